@@ -52,10 +52,10 @@ func (c *cli) showCluster(cmd *cobra.Command, files string, made *changeover.Con
 	}
 	made.Complete(cmd.Context(), site)
 	verifyConversion(made, before, site.Node != "")
-	made.GuardPasswords()
+	made.RedactPasswords()
 	v.Text = made.Text()
 	v.Warnings = made.Warnings
-	v.Lost = made.Lost
+	v.Lost = made.Unsupported
 	v.Plan = made.Plan
 	return c.showConversion(v)
 }
@@ -84,7 +84,7 @@ func givenAddresses(cmd *cobra.Command, c *config.Cluster) (map[string][]string,
 		node, address, _ := strings.Cut(text, "=")
 		a, err := netip.ParseAddr(address)
 		if _, known := c.Node(node); err != nil || !known {
-			return nil, usage("--address %s: expected NODE=ADDRESS, where NODE is one of %s", text, strings.Join(changeover.Nodes(c), ", "))
+			return nil, usage("--address %s: expected NODE=ADDRESS, where NODE is one of %s", text, strings.Join(changeover.NodeNames(c), ", "))
 		}
 		addresses[node] = append(addresses[node], a.String())
 	}
@@ -127,7 +127,7 @@ func localSite(c *config.Cluster) changeover.Site {
 	if v, err := network.Current(); err == nil {
 		for _, a := range v.Addresses() {
 			if l := v.Interface(a.Index); l != nil && !l.Loopback() {
-				site.Own = append(site.Own, netip.PrefixFrom(a.IP, a.Bits))
+				site.LocalAddresses = append(site.LocalAddresses, netip.PrefixFrom(a.IP, a.Bits))
 			}
 		}
 	}

@@ -180,9 +180,9 @@ Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
 				made := ldirectord.Convert(f)
 				v.Text = config.FormatFragment(&config.Cluster{Directors: made.Directors,
 					Alerts: made.Alerts})
-				v.Words = made.Words
+				v.Words = made.Resources
 				v.Warnings = f.Warnings
-				v.Lost = made.Lost
+				v.Lost = made.Unsupported
 				if slices.ContainsFunc(made.Directors, hasPassword) {
 					v.Warnings = append(v.Warnings, config.Problem{
 						Place: config.Place{File: args[0]},

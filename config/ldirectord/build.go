@@ -20,30 +20,30 @@ func (r *reader) build() *File {
 	f := &File{Autoreload: g.autoreload, Callback: g.callback, MaintenanceDir: g.maintenance, Mails: map[string]Mail{}, names: r.names}
 	seen := map[config.Virtual]int{}
 	for _, b := range r.blocks {
-		if len(r.mistakes) > maxProblems {
+		if len(r.errors) > maxProblems {
 			break
 		}
-		v, ok := r.virtual(b)
+		v, ok := r.parseVirtual(b)
 		if !ok {
 			continue
 		}
-		if before, twice := seen[v]; twice {
+		if before, duplicate := seen[v]; duplicate {
 			r.fail(b.place, fmt.Sprintf("%s=%s is the same service as that of line %d", b.key, b.value, before), "one of the two, with the servers of both")
 			continue
 		}
 		seen[v] = b.number
-		d, ok := r.director(b, v)
+		d, ok := r.buildDirector(b, v)
 		if !ok {
 			continue
 		}
 		f.Directors = append(f.Directors, d)
-		if m, ok := r.mail(b); ok {
+		if m, ok := r.mailSettings(b); ok {
 			f.Mails[v.Text()] = m
 		}
 	}
 
-	if l := g.at["checkcount"]; l != nil && g.checkCount > 1 && !r.pings {
-		r.warnOnce(l.place, noCount, useFailures)
+	if l := g.at["checkcount"]; l != nil && g.checkCount > 1 && !r.hasPingCheck {
+		r.warnOnce(l.place, warnCheckcountUnused, fixUseFailurecount)
 	}
 	if g.callback != nil && !g.autoreload {
 		r.warnOnce(g.at["callback"].place,
@@ -56,65 +56,65 @@ func (r *reader) build() *File {
 		r.warnOnce(l.place, "maintenancedir: a file named after a host matches only a server that has that name in this file; "+
 			"ldirectord also asked the DNS for the names of addresses", "files named ADDRESS or ADDRESS:PORT")
 	}
-	if len(r.blocks) == 0 && len(r.mistakes) == 0 {
+	if len(r.blocks) == 0 && len(r.errors) == 0 {
 		r.warnOnce(config.Place{File: r.file}, "the file has no virtual service",
 			"virtual=ADDRESS:PORT in the first column, and its lines below it, indented by four spaces")
 	}
 	return f
 }
 
-// director converts one virtual service. It returns false if the service has no server.
-func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
+// buildDirector converts one virtual service. It returns false if the service has no server.
+func (r *reader) buildDirector(b *block, v config.Virtual) (config.Director, bool) {
 	d := config.Director{Name: v.Text(), Virtual: []config.Virtual{v}, Scheduler: "wrr", Persistence: b.persistent, Quorum: 1, Line: b.number}
 	if b.scheduler != "" {
 		d.Scheduler = b.scheduler
 	}
-	r.flags(b, &d)
-	r.netmask(b, &d)
+	r.applySchedulerFlags(b, &d)
+	r.applyNetmask(b, &d)
 	if b.onePacket != nil && *b.onePacket {
 		d.OnePacket = true
 		if v.Protocol != "udp" {
-			r.fail(b.on("ops"), fmt.Sprintf("ops = yes is for udp services, and this one is %s", v), "remove the line, or protocol = udp")
+			r.fail(b.placeOf("ops"), fmt.Sprintf("ops = yes is for udp services, and this one is %s", v), "remove the line, or protocol = udp")
 		}
 	}
-	d.Quiescent = r.choice(b, func(o *options) *bool { return o.quiescent }, false)
+	d.Quiescent = r.boolOption(b, func(o *options) *bool { return o.quiescent }, false)
 	if b.quiescent == nil && r.global.quiescent == nil {
 		r.warnOnce(b.place, "quiescent is not set: a server that is down is taken out of the table (no), as ldirectord's program does; its manual says yes",
 			"quiescent = no above the first virtual=, or yes to leave its connections alone")
 	}
-	d.Leave = !r.choice(b, func(o *options) *bool { return o.cleanstop }, true)
+	d.Leave = !r.boolOption(b, func(o *options) *bool { return o.cleanstop }, true)
 	d.Hooks.Fallback = b.fallbackCommand
 	if b.fallbackCommand == nil {
 		d.Hooks.Fallback = r.global.fallbackCommand
 	}
 
-	c := r.checker(b, v)
+	c := r.newCheckBuilder(b, v)
 	d.Check = c.pool
-	r.servers(b, v, c, &d)
+	r.addServers(b, v, c, &d)
 
 	key := "fallback"
 	own := b.fallback
-	general := r.global.fallback
-	other := b.fallback6
+	global := r.global.fallback
+	wrongFamily := b.fallback6
 	if v.Is6() {
 		key = "fallback6"
 		own = b.fallback6
-		general = r.global.fallback6
-		other = b.fallback
+		global = r.global.fallback6
+		wrongFamily = b.fallback
 	}
-	if other != nil {
-		r.fail(other.place, fmt.Sprintf("%s= in a virtual service for %s", other.key, family(v.Is6())),
-			fmt.Sprintf("%s=%s, with an %s address", key, other.value, family(v.Is6())))
+	if wrongFamily != nil {
+		r.fail(wrongFamily.place, fmt.Sprintf("%s= in a virtual service for %s", wrongFamily.key, family(v.Is6())),
+			fmt.Sprintf("%s=%s, with an %s address", key, wrongFamily.value, family(v.Is6())))
 	}
 	switch {
-	case d.Check.Type == config.CheckOff && (own != nil || general != nil):
-		r.warnOnce(b.on("checktype"), "with checktype = off the fallback is not used either, as with ldirectord", "")
+	case d.Check.Type == config.CheckOff && (own != nil || global != nil):
+		r.warnOnce(b.placeOf("checktype"), "with checktype = off the fallback is not used either, as with ldirectord", "")
 	case own != nil:
-		d.Fallback = r.fallback(own, v)
-	case general != nil:
-		d.Fallback = r.fallback(general, v)
+		d.Fallback = r.parseFallback(own, v)
+	case global != nil:
+		d.Fallback = r.parseFallback(global, v)
 		if v.Mark != 0 {
-			r.warnOnce(general.place, fmt.Sprintf("the global %s= also applies to firewall marks; in ldirectord that entry did not work", key), "")
+			r.warnOnce(global.place, fmt.Sprintf("the global %s= also applies to firewall marks; in ldirectord that entry did not work", key), "")
 		}
 	}
 
@@ -136,8 +136,8 @@ func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 	return d, true
 }
 
-// choice returns the virtual service's setting, or else the global one.
-func (r *reader) choice(b *block, field func(*options) *bool, otherwise bool) bool {
+// boolOption returns the virtual service's setting, or else the global one.
+func (r *reader) boolOption(b *block, field func(*options) *bool, otherwise bool) bool {
 	if yes := field(&b.options); yes != nil {
 		return *yes
 	}
@@ -147,12 +147,12 @@ func (r *reader) choice(b *block, field func(*options) *bool, otherwise bool) bo
 	return otherwise
 }
 
-// servers adds the servers of a virtual service, expanding ranges.
-func (r *reader) servers(b *block, v config.Virtual, c *checker, d *config.Director) {
+// addServers adds the servers of a virtual service, expanding ranges.
+func (r *reader) addServers(b *block, v config.Virtual, c *checkBuilder, d *config.Director) {
 	seen := map[netip.AddrPort]int{}
 lines:
 	for i := range b.reals {
-		s, ok := r.real(&b.reals[i], v.Is6())
+		s, ok := r.parseReal(&b.reals[i], v.Is6())
 		if !ok {
 			continue
 		}
@@ -161,8 +161,8 @@ lines:
 			r.fail(s.line.place, fmt.Sprintf("%s=%s has more than %d servers", b.key, b.value, maxServers), "fewer servers, or several virtual services")
 			return
 		}
-		r.total += s.count
-		if r.total > maxTotal {
+		r.serverCount += s.count
+		if r.serverCount > maxTotal {
 			r.fail(s.line.place, fmt.Sprintf("the file has more than %d servers", maxTotal), "several files")
 			return
 		}
@@ -173,7 +173,7 @@ lines:
 			if port == 0 {
 				at = netip.AddrPortFrom(addr, v.Address.Port())
 			}
-			if before, twice := seen[at]; twice {
+			if before, duplicate := seen[at]; duplicate {
 				r.fail(s.line.place, fmt.Sprintf("%s: the server %s is also in line %d", s.line.key, at, before),
 					"one line for each server; a weight gives it a larger share")
 				continue lines
@@ -184,20 +184,20 @@ lines:
 					"on the active director that is this node itself, but a standby's checks go to the other one", s.line.key, addr),
 					fmt.Sprintf("%s=127.0.0.1 for a program on the director", s.line.key))
 			}
-			x.Check = c.server(&s, x)
+			x.Check = c.serverCheck(&s, x)
 			d.Servers = append(d.Servers, x)
 			addr = addr.Next()
 		}
 	}
-	hoist(d)
+	hoistCommonCheck(d)
 	if c.portless {
 		r.fail(b.place, fmt.Sprintf("%s=%s: its servers have no port to check", b.key, b.value),
 			fmt.Sprintf("checkport = 80, indented below %s=%s; or service = http, which has a usual port", b.key, b.value))
 	}
 }
 
-// hoist moves a check that all servers share to the pool.
-func hoist(d *config.Director) {
+// hoistCommonCheck moves a check that all servers share to the pool.
+func hoistCommonCheck(d *config.Director) {
 	for i := range d.Servers {
 		if d.Servers[i].Check == nil || !reflect.DeepEqual(d.Servers[i].Check, d.Servers[0].Check) {
 			return
@@ -212,12 +212,12 @@ func hoist(d *config.Director) {
 	}
 }
 
-// flags translates the scheduler flags, whose names depend on the scheduler.
-func (r *reader) flags(b *block, d *config.Director) {
+// applySchedulerFlags translates the scheduler flags, whose names depend on the scheduler.
+func (r *reader) applySchedulerFlags(b *block, d *config.Director) {
 	for _, f := range b.flags {
 		of, _, named := strings.Cut(f, "-")
 		if named && of != "flag" && of != d.Scheduler {
-			r.fail(b.on("schedflags"), fmt.Sprintf("schedflags: %s is a flag of the scheduler %s, and this one is %s", f, of, d.Scheduler), "scheduler = "+of)
+			r.fail(b.placeOf("schedflags"), fmt.Sprintf("schedflags: %s is a flag of the scheduler %s, and this one is %s", f, of, d.Scheduler), "scheduler = "+of)
 			continue
 		}
 		name := schedulerFlags[f]
@@ -236,12 +236,12 @@ func (r *reader) flags(b *block, d *config.Director) {
 	slices.Sort(d.Flags)
 }
 
-// netmask sets the prefix within which clients count as one.
-func (r *reader) netmask(b *block, d *config.Director) {
+// applyNetmask sets the prefix within which clients count as one.
+func (r *reader) applyNetmask(b *block, d *config.Director) {
 	if b.netmask == "" {
 		return
 	}
-	at := b.on("netmask")
+	at := b.placeOf("netmask")
 	if d.Persistence == 0 {
 		r.warn(at, "netmask has no effect without persistent", "persistent = 600")
 		return
@@ -269,8 +269,8 @@ func (r *reader) netmask(b *block, d *config.Director) {
 	}
 }
 
-// mail returns the mail settings of a virtual service, and whether it sends mail.
-func (r *reader) mail(b *block) (Mail, bool) {
+// mailSettings returns the mail settings of a virtual service, and whether it sends mail.
+func (r *reader) mailSettings(b *block) (Mail, bool) {
 	g := r.global.mail
 	m := b.mail
 	if m.To == nil {

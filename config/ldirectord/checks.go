@@ -23,28 +23,28 @@ type service struct {
 }
 
 var (
-	web      = []string{"request", "receive", "httpmethod", "virtualhost"}
-	mailbox  = []string{"login", "passwd"}
-	database = []string{"request", "login", "passwd", "database"}
+	httpDirectives     = []string{"request", "receive", "httpmethod", "virtualhost"}
+	mailboxDirectives  = []string{"login", "passwd"}
+	databaseDirectives = []string{"request", "login", "passwd", "database"}
 )
 
 var services = map[string]service{
-	"http":       {config.CheckHTTP, 80, web},
-	"https":      {config.CheckHTTPS, 443, web},
-	"http_proxy": {config.CheckHTTP, 3128, web},
+	"http":       {config.CheckHTTP, 80, httpDirectives},
+	"https":      {config.CheckHTTPS, 443, httpDirectives},
+	"http_proxy": {config.CheckHTTP, 3128, httpDirectives},
 	"ftp":        {config.CheckFTP, 21, []string{"request", "receive", "login", "passwd"}},
 	"smtp":       {config.CheckSMTP, 25, nil},
 	"submission": {config.CheckSMTP, 587, nil},
 	"dns":        {config.CheckDNS, 53, []string{"request", "receive"}},
-	"pop":        {config.CheckPOP, 110, mailbox},
-	"pops":       {config.CheckPOPS, 995, mailbox},
+	"pop":        {config.CheckPOP, 110, mailboxDirectives},
+	"pops":       {config.CheckPOPS, 995, mailboxDirectives},
 	"nntp":       {config.CheckNNTP, 119, nil},
-	"imap":       {config.CheckIMAP, 143, mailbox},
-	"imaps":      {config.CheckIMAPS, 993, mailbox},
+	"imap":       {config.CheckIMAP, 143, mailboxDirectives},
+	"imaps":      {config.CheckIMAPS, 993, mailboxDirectives},
 	"ldap":       {config.CheckLDAP, 389, []string{"request", "receive", "login", "passwd"}},
 	"ldaps":      {config.CheckLDAPS, 636, []string{"request", "receive", "login", "passwd"}},
-	"mysql":      {config.CheckMySQL, 3306, database},
-	"pgsql":      {config.CheckPgSQL, 5432, database},
+	"mysql":      {config.CheckMySQL, 3306, databaseDirectives},
+	"pgsql":      {config.CheckPgSQL, 5432, databaseDirectives},
 	"radius":     {config.CheckRadius, 1812, []string{"login", "passwd", "secret"}},
 	"sip":        {config.CheckSIP, 5060, []string{"login"}},
 	"oracle":     {config.CheckTCP, 1521, nil},
@@ -52,8 +52,8 @@ var services = map[string]service{
 	"none":       {config.CheckOn, 0, nil},
 }
 
-// byPort returns ldirectord's default service for a port.
-func byPort(port uint16) string {
+// serviceForPort returns ldirectord's default service for a port.
+func serviceForPort(port uint16) string {
 	for name, s := range services {
 		if s.port == port && port != 0 {
 			return name
@@ -62,8 +62,8 @@ func byPort(port uint16) string {
 	return "none"
 }
 
-// checker builds the health checks of one virtual service.
-type checker struct {
+// checkBuilder builds the health checks of one virtual service.
+type checkBuilder struct {
 	*reader
 	b       *block
 	v       config.Virtual
@@ -73,10 +73,10 @@ type checker struct {
 	portless bool
 }
 
-// checker derives the pool's health check from the directives of a virtual service.
-func (r *reader) checker(b *block, v config.Virtual) *checker {
-	c := &checker{reader: r, b: b, v: v}
-	c.pool = config.HealthCheck{Interval: r.interval(b), Fall: max(cmp.Or(b.failureCount, r.global.failureCount), 1), Rise: 1, Port: b.checkPort}
+// newCheckBuilder derives the pool's health check from the directives of a virtual service.
+func (r *reader) newCheckBuilder(b *block, v config.Virtual) *checkBuilder {
+	c := &checkBuilder{reader: r, b: b, v: v}
+	c.pool = config.HealthCheck{Interval: r.checkInterval(b), Fall: max(cmp.Or(b.failureCount, r.global.failureCount), 1), Rise: 1, Port: b.checkPort}
 	connect := cmp.Or(b.checkTimeout, b.negotiateTimeout, r.global.checkTimeout, r.global.negotiateTimeout, 5*time.Second)
 	negotiate := cmp.Or(b.negotiateTimeout, b.checkTimeout, r.global.negotiateTimeout, r.global.checkTimeout, 30*time.Second)
 	c.pool.Timeout = connect
@@ -87,74 +87,74 @@ func (r *reader) checker(b *block, v config.Virtual) *checker {
 		c.pool.Type = config.CheckType(kind)
 		uses = nil
 	case "ping":
-		c.ping()
+		c.usePing()
 		uses = nil
 	case "connect":
 		if v.Protocol == "udp" {
-			r.warnOnce(b.on("checktype"), "a server of a udp service cannot be connected to: it is pinged, as ldirectord did",
+			r.warnOnce(b.placeOf("checktype"), "a server of a udp service cannot be connected to: it is pinged, as ldirectord did",
 				"checktype = ping is equivalent; checktype = negotiate with a service asks the server itself")
-			c.ping()
+			c.usePing()
 		} else {
 			c.pool.Type = config.CheckTCP
 		}
 	case "external", "external-perl":
-		c.external(kind)
+		c.useExternal(kind)
 		uses = []string{"checkcommand"}
 	default:
 		c.pool.Timeout = negotiate
-		uses = append(uses, c.negotiate(connect)...)
+		uses = append(uses, c.useNegotiate(connect)...)
 	}
 	if k := c.pool.Type; k == config.CheckOn || k == config.CheckOff {
 		c.pool.Port = 0
 	}
-	c.unused(uses)
+	c.warnUnused(uses)
 	switch {
 	case c.pool.Type == config.CheckPing:
-		r.pings = true
+		r.hasPingCheck = true
 	case b.checkCount > 1:
-		r.warnOnce(b.on("checkcount"), noCount, useFailures)
+		r.warnOnce(b.placeOf("checkcount"), warnCheckcountUnused, fixUseFailurecount)
 	}
 	return c
 }
 
 const (
-	noCount     = "checkcount has no effect on checks that are not of the type ping"
-	useFailures = "failurecount = 2 takes a server out after two failed checks"
+	warnCheckcountUnused = "checkcount has no effect on checks that are not of the type ping"
+	fixUseFailurecount   = "failurecount = 2 takes a server out after two failed checks"
 )
 
-// on returns the place of a directive in the block, or else of the block.
-func (b *block) on(key string) config.Place {
+// placeOf returns the place of a directive in the block, or else of the block.
+func (b *block) placeOf(key string) config.Place {
 	if l := b.at[key]; l != nil {
 		return l.place
 	}
 	return b.place
 }
 
-func (r *reader) interval(b *block) time.Duration {
+func (r *reader) checkInterval(b *block) time.Duration {
 	if b.interval != 0 {
 		if !r.global.fork {
-			r.warnOnce(b.on("checkinterval"), "checkinterval applies to this virtual service; without fork = yes, ldirectord used the global one", "")
+			r.warnOnce(b.placeOf("checkinterval"), "checkinterval applies to this virtual service; without fork = yes, ldirectord used the global one", "")
 		}
 		return b.interval
 	}
 	return cmp.Or(r.global.interval, 10*time.Second)
 }
 
-func (c *checker) ping() {
+func (c *checkBuilder) usePing() {
 	c.pool.Type = config.CheckPing
 	c.pool.Port = 0
 	if n := cmp.Or(c.b.checkCount, c.global.checkCount); n > 1 {
 		c.pool.Retry = n - 1
 		c.warnOnce(cmp.Or(c.b.at["checkcount"], c.global.at["checkcount"]).place,
-			"checkcount is treated as the number of attempts before a ping counts as failed; ldirectord calls it obsolete", useFailures)
+			"checkcount is treated as the number of attempts before a ping counts as failed; ldirectord calls it obsolete", fixUseFailurecount)
 	}
 }
 
-func (c *checker) external(kind string) {
+func (c *checkBuilder) useExternal(kind string) {
 	c.pool.Port = 0
 	if len(c.b.command) == 0 {
 		c.pool.Type = config.CheckOn
-		c.warn(c.b.on("checktype"), fmt.Sprintf("checktype = %s without checkcommand: its servers are always up (ldirectord ran /bin/true)", kind),
+		c.warn(c.b.placeOf("checktype"), fmt.Sprintf("checktype = %s without checkcommand: its servers are always up (ldirectord ran /bin/true)", kind),
 			"checkcommand = /path/of/the/program")
 		return
 	}
@@ -163,24 +163,24 @@ func (c *checker) external(kind string) {
 	c.pool.Convention = config.ConventionLdirectord
 	c.pool.User = "root"
 	c.pool.Command = slices.Clone(c.b.command)
-	if arguments := len(c.b.command) - 1; arguments > 1 || arguments == 1 && c.b.command[0] != search {
-		c.warnOnce(c.b.on("checkcommand"), "the words after the program are its first arguments; ldirectord used the whole value as the program's name", "")
+	if arguments := len(c.b.command) - 1; arguments > 1 || arguments == 1 && c.b.command[0] != envCommand {
+		c.warnOnce(c.b.placeOf("checkcommand"), "the words after the program are its first arguments; ldirectord used the whole value as the program's name", "")
 	}
 	if kind == "external-perl" {
 		c.pool.Command = append([]string{"/usr/bin/perl"}, c.b.command...)
-		c.warnOnce(c.b.on("checktype"), "external-perl: the file is run by /usr/bin/perl in a process of its own, "+
+		c.warnOnce(c.b.placeOf("checktype"), "external-perl: the file is run by /usr/bin/perl in a process of its own, "+
 			"with the same arguments, and has to end with exit 0 when the server works; ldirectord ran it within itself",
 			"checktype = external with a program")
 	}
 }
 
-// negotiate sets up a check in the service's own protocol. It returns the directives that the
+// useNegotiate sets up a check in the service's own protocol. It returns the directives that the
 // check uses.
-func (c *checker) negotiate(connect time.Duration) []string {
+func (c *checkBuilder) useNegotiate(connect time.Duration) []string {
 	b := c.b
 	c.service = b.service
 	if c.service == "" {
-		c.service = byPort(c.v.Address.Port())
+		c.service = serviceForPort(c.v.Address.Port())
 	}
 	s := services[c.service]
 	c.pool.Type = s.check
@@ -194,13 +194,13 @@ func (c *checker) negotiate(connect time.Duration) []string {
 		return nil
 	case c.service == "oracle":
 		c.pool.Timeout = connect
-		c.warn(b.on("service"), fmt.Sprintf("%s=%s: Oracle is checked by connecting only: there is no free client for it", b.key, b.value),
+		c.warn(b.placeOf("service"), fmt.Sprintf("%s=%s: Oracle is checked by connecting only: there is no free client for it", b.key, b.value),
 			"checktype = external, and a checkcommand that runs sqlplus and ends with 0 when the database works")
 		return nil
 	case c.service == "none":
 		c.pool.Type = config.CheckTCP
 		c.pool.Timeout = connect
-		c.warn(b.on("checktype"),
+		c.warn(b.placeOf("checktype"),
 			fmt.Sprintf("checktype = %d: nothing is to be negotiated with service none, so all probes connect; every %s was a success without one",
 				b.connects, ordinal(b.connects+1)), "checktype = connect")
 		return nil
@@ -208,19 +208,19 @@ func (c *checker) negotiate(connect time.Duration) []string {
 	c.pool.Connects = b.connects
 	if b.connects > 0 && s.check == config.CheckRadius {
 		c.pool.Connects = 0
-		c.warn(b.on("checktype"), "a radius server cannot be connected to: every probe negotiates", "checktype = negotiate")
+		c.warn(b.placeOf("checktype"), "a radius server cannot be connected to: every probe negotiates", "checktype = negotiate")
 	} else if b.connects > 0 && connect != c.pool.Timeout {
-		c.warn(b.on("checktype"), fmt.Sprintf("all probes have the timeout of the negotiation, %s; ldirectord gave those that only connect %s",
+		c.warn(b.placeOf("checktype"), fmt.Sprintf("all probes have the timeout of the negotiation, %s; ldirectord gave those that only connect %s",
 			config.Span(c.pool.Timeout), config.Span(connect)), "")
 	}
-	c.parameters()
+	c.setParameters()
 	return s.uses
 }
 
 func ordinal(n int) string { return strconv.Itoa(n) + "th probe" }
 
-// parameters fills in the protocol-specific settings of the check.
-func (c *checker) parameters() {
+// setParameters fills in the protocol-specific settings of the check.
+func (c *checkBuilder) setParameters() {
 	b, k := c.b, &c.pool
 	switch k.Type {
 	case config.CheckHTTP, config.CheckHTTPS:
@@ -229,7 +229,7 @@ func (c *checker) parameters() {
 		k.Redirects = true
 		k.Path = "/"
 		if b.method == "HEAD" && b.receive != nil && *b.receive != "" {
-			c.fail(b.on("httpmethod"), "httpmethod = HEAD gets no text in which receive could be found: no server would ever be up",
+			c.fail(b.placeOf("httpmethod"), "httpmethod = HEAD gets no text in which receive could be found: no server would ever be up",
 				"httpmethod = GET, or take receive out")
 		}
 	case config.CheckFTP:
@@ -238,17 +238,17 @@ func (c *checker) parameters() {
 			c.warnOnce(b.place, "an ftp check without request only logs in; ldirectord fetched / and always marked such a server down", `request = "file"`)
 		}
 	case config.CheckDNS:
-		c.dnsDifferences()
+		c.warnDNSDifferences()
 	case config.CheckMySQL, config.CheckPgSQL:
-		c.sqlParameters()
+		c.setSQLParameters()
 	case config.CheckRadius:
-		c.radiusParameters()
+		c.setRadiusParameters()
 	case config.CheckLDAP, config.CheckLDAPS:
 		k.Login = b.login
 		k.Password = b.password
 		if b.login != "" && b.password == "" {
 			k.Login = ""
-			c.warn(b.on("login"), "login has no effect without passwd: the server is asked anonymously, as with ldirectord", `passwd = "…"`)
+			c.warn(b.placeOf("login"), "login has no effect without passwd: the server is asked anonymously, as with ldirectord", `passwd = "…"`)
 		}
 	case config.CheckPOP, config.CheckPOPS, config.CheckIMAP, config.CheckIMAPS:
 		k.Login = b.login
@@ -266,13 +266,13 @@ func (c *checker) parameters() {
 	}
 	if k.Login == "" && k.Password != "" {
 		k.Password = ""
-		c.warn(b.on("passwd"), "passwd has no effect without login", `login = "…"`)
+		c.warn(b.placeOf("passwd"), "passwd has no effect without login", `login = "…"`)
 	}
-	c.exchange()
+	c.setRequestAndReceive()
 }
 
-// dnsDifferences warns where the dns check differs from ldirectord's.
-func (c *checker) dnsDifferences() {
+// warnDNSDifferences warns where the dns check differs from ldirectord's.
+func (c *checkBuilder) warnDNSDifferences() {
 	b := c.b
 	if b.receive == nil || *b.receive == "" {
 		c.warnOnce(b.place, "a dns check without receive takes any answer; ldirectord always marked such a server down", `receive = "10.0.0.7"`)
@@ -288,7 +288,7 @@ func (c *checker) dnsDifferences() {
 	}
 }
 
-func (c *checker) radiusParameters() {
+func (c *checkBuilder) setRadiusParameters() {
 	b, k := c.b, &c.pool
 	k.Login = b.login
 	k.Password = b.password
@@ -300,7 +300,7 @@ func (c *checker) radiusParameters() {
 	}
 }
 
-func (c *checker) sqlParameters() {
+func (c *checkBuilder) setSQLParameters() {
 	b, k := c.b, &c.pool
 	k.Login = b.login
 	k.Password = b.password
@@ -315,25 +315,25 @@ func (c *checker) sqlParameters() {
 	}
 }
 
-// exchange sets the pool's request and expected answer.
-func (c *checker) exchange() {
+// setRequestAndReceive sets the pool's request and expected answer.
+func (c *checkBuilder) setRequestAndReceive() {
 	b, k := c.b, &c.pool
 	uses := services[c.service].uses
 	if b.request != nil && slices.Contains(uses, "request") {
-		c.request(k, b.at["request"], *b.request)
+		c.setRequest(k, b.at["request"], *b.request)
 	}
 	if b.receive != nil && slices.Contains(uses, "receive") {
-		c.receive(k, b.at["receive"], *b.receive)
+		c.setReceive(k, b.at["receive"], *b.receive)
 	}
 }
 
-// request sets the page, file, name, query or text to send.
-func (c *checker) request(k *config.HealthCheck, l *line, request string) {
+// setRequest sets the page, file, name, query or text to send.
+func (c *checkBuilder) setRequest(k *config.HealthCheck, l *line, request string) {
 	// ldirectord adds a missing leading slash, and removes it again if the request is not a path.
 	name := strings.TrimPrefix(request, "/")
 	switch k.Type {
 	case config.CheckHTTP, config.CheckHTTPS:
-		c.page(k, l, request)
+		c.setURL(k, l, request)
 	case config.CheckFTP:
 		k.Send = "/" + name
 	case config.CheckDNS:
@@ -352,8 +352,8 @@ func (c *checker) request(k *config.HealthCheck, l *line, request string) {
 	}
 }
 
-// page sets a path, or a full URL to fetch instead of probing the server.
-func (c *checker) page(k *config.HealthCheck, l *line, request string) {
+// setURL sets a path, or a full URL to fetch instead of probing the server.
+func (c *checkBuilder) setURL(k *config.HealthCheck, l *line, request string) {
 	if !strings.Contains(request, "://") {
 		k.Path = "/" + strings.TrimPrefix(request, "/")
 		if strings.ContainsAny(request, " \t") {
@@ -410,8 +410,8 @@ func (c *checker) page(k *config.HealthCheck, l *line, request string) {
 		"a path, request = \"alive\", asks each server itself")
 }
 
-// receive sets the expected reply.
-func (c *checker) receive(k *config.HealthCheck, l *line, receive string) {
+// setReceive sets the expected reply.
+func (c *checkBuilder) setReceive(k *config.HealthCheck, l *line, receive string) {
 	needsRequest := k.Type == config.CheckFTP || k.Type == config.CheckLDAP || k.Type == config.CheckLDAPS
 	if needsRequest && k.Send == "" && receive != "" {
 		c.warnOnce(l.place, fmt.Sprintf("receive has no effect on an %s check without request; ldirectord always marked such a server down", c.service),
@@ -419,9 +419,9 @@ func (c *checker) receive(k *config.HealthCheck, l *line, receive string) {
 		receive = ""
 	}
 	var err error
-	k.Expect, k.Match, err = pattern(receive, k.Type == config.CheckSimpleTCP)
+	k.Expect, k.Match, err = translatePattern(receive, k.Type == config.CheckSimpleTCP)
 	if k.Type == config.CheckDNS && err == nil && receive != "" {
-		c.record(k, l, receive)
+		c.setDNSAnswer(k, l, receive)
 		return
 	}
 	if err != nil {
@@ -430,8 +430,8 @@ func (c *checker) receive(k *config.HealthCheck, l *line, receive string) {
 	}
 }
 
-// record sets the expected DNS answer: a complete address or host name.
-func (c *checker) record(k *config.HealthCheck, l *line, receive string) {
+// setDNSAnswer sets the expected DNS answer: a complete address or host name.
+func (c *checkBuilder) setDNSAnswer(k *config.HealthCheck, l *line, receive string) {
 	if a, err := netip.ParseAddr(receive); err == nil {
 		k.Expect = a.String()
 		k.Match = "" // compared as an address
@@ -445,8 +445,8 @@ func (c *checker) record(k *config.HealthCheck, l *line, receive string) {
 	}
 }
 
-// unused warns about directives that the check's type ignores.
-func (c *checker) unused(uses []string) {
+// warnUnused warns about directives that the check's type ignores.
+func (c *checkBuilder) warnUnused(uses []string) {
 	kind := cmp.Or(c.b.checktype, "negotiate")
 	if c.service != "" {
 		kind = "service " + c.service
@@ -455,7 +455,7 @@ func (c *checker) unused(uses []string) {
 	}
 	for _, key := range []string{"request", "receive", "httpmethod", "virtualhost", "login", "passwd", "database", "secret", "checkport", "checkcommand"} {
 		if c.b.at[key] != nil && !slices.Contains(uses, key) {
-			c.warnOnce(c.b.on(key), fmt.Sprintf("%s has no effect with %s", key, kind), "")
+			c.warnOnce(c.b.placeOf(key), fmt.Sprintf("%s has no effect with %s", key, kind), "")
 		}
 	}
 	if l := c.b.at["service"]; l != nil && c.service == "" && c.b.checktype != "" {
@@ -463,19 +463,19 @@ func (c *checker) unused(uses []string) {
 	}
 }
 
-// server returns a server's own check, or nil if the pool's check fits.
-func (c *checker) server(s *real, server config.RealServer) *config.HealthCheck {
+// serverCheck returns a server's own check, or nil if the pool's check fits.
+func (c *checkBuilder) serverCheck(s *realLine, server config.RealServer) *config.HealthCheck {
 	k := c.pool
 	k.Command = slices.Clone(k.Command)
 	own := false
 	if s.request != nil {
 		uses := services[c.service].uses
 		if c.service != "" && slices.Contains(uses, "request") {
-			c.request(&k, s.line, *s.request)
+			c.setRequest(&k, s.line, *s.request)
 			own = true
 		}
 		if c.service != "" && slices.Contains(uses, "receive") {
-			c.receive(&k, s.line, *s.receive)
+			c.setReceive(&k, s.line, *s.receive)
 			own = true
 		}
 		if !own {
@@ -506,7 +506,7 @@ func (c *checker) server(s *real, server config.RealServer) *config.HealthCheck 
 }
 
 // probePort returns the port to probe, or 0 for the server's own.
-func (c *checker) probePort(s *real, server config.RealServer) int {
+func (c *checkBuilder) probePort(s *realLine, server config.RealServer) int {
 	usual := services[cmp.Or(c.service, c.b.service)].port
 	switch {
 	case s.port != 0 && s.port != server.Address.Port():

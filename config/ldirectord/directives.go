@@ -13,19 +13,19 @@ import (
 	"haven/config"
 )
 
-// where says in which part of the file a directive is allowed.
-type where int
+// scope says in which part of the file a directive is allowed.
+type scope int
 
 const (
-	inBoth where = iota
-	inFile
-	inVirtual
+	scopeAny scope = iota
+	scopeGlobal
+	scopeVirtual
 )
 
 // directive is one row of the table below.
 type directive struct {
 	advice config.Advice
-	where  where
+	scope  scope
 	note   string // why it is ignored, mapped or refused
 	fix    string // a suggested correction
 	quoted bool   // ldirectord required quotes
@@ -36,9 +36,9 @@ type directive struct {
 type value struct {
 	*reader
 	*line
-	o    *options
-	to   *block // nil: the whole file
-	text string // without its quotes
+	o     *options
+	block *block // nil: the whole file
+	text  string // without its quotes
 }
 
 // options holds the settings of the whole file or of one virtual service. A zero value or nil
@@ -101,87 +101,87 @@ var directives map[string]directive
 
 func init() {
 	directives = map[string]directive{
-		"virtual":  {advice: config.Supported, where: inVirtual},
-		"virtual6": {advice: config.Supported, where: inVirtual},
-		"real":     {advice: config.Supported, where: inVirtual, set: addReal},
-		"real6":    {advice: config.Supported, where: inVirtual, set: addReal},
+		"virtual":  {advice: config.Supported, scope: scopeVirtual},
+		"virtual6": {advice: config.Supported, scope: scopeVirtual},
+		"real":     {advice: config.Supported, scope: scopeVirtual, set: addReal},
+		"real6":    {advice: config.Supported, scope: scopeVirtual, set: addReal},
 
 		"checktimeout": {advice: config.Supported,
-			set: seconds("checktimeout = 5", maxTimeout, func(o *options) *time.Duration { return &o.checkTimeout })},
+			set: secondsSetter("checktimeout = 5", maxTimeout, func(o *options) *time.Duration { return &o.checkTimeout })},
 		"negotiatetimeout": {advice: config.Supported,
-			set: seconds("negotiatetimeout = 30", maxTimeout, func(o *options) *time.Duration { return &o.negotiateTimeout })},
-		"checkinterval": {advice: config.Supported, set: seconds("checkinterval = 10", maxInterval, func(o *options) *time.Duration { return &o.interval })},
-		"failurecount":  {advice: config.Supported, set: count("failurecount = 1", 1000, func(o *options) *int { return &o.failureCount })},
-		"checkcount":    {advice: config.Mapped, set: count("checkcount = 1", 100, func(o *options) *int { return &o.checkCount })},
+			set: secondsSetter("negotiatetimeout = 30", maxTimeout, func(o *options) *time.Duration { return &o.negotiateTimeout })},
+		"checkinterval": {advice: config.Supported, set: secondsSetter("checkinterval = 10", maxInterval, func(o *options) *time.Duration { return &o.interval })},
+		"failurecount":  {advice: config.Supported, set: intSetter("failurecount = 1", 1000, func(o *options) *int { return &o.failureCount })},
+		"checkcount":    {advice: config.Mapped, set: intSetter("checkcount = 1", 100, func(o *options) *int { return &o.checkCount })},
 		"timeout": {advice: config.Refused, note: "timeout " + oldName,
 			fix: "checktimeout = 5 for connect, ping and external checks, negotiatetimeout = 30 for the others"},
 		"connecttimeout": {advice: config.Refused, note: "connecttimeout " + oldName,
 			fix: "checktimeout = 5 for connect, ping and external checks, negotiatetimeout = 30 for the others"},
 
-		"quiescent": {advice: config.Supported, set: boolean(func(o *options) **bool { return &o.quiescent })},
+		"quiescent": {advice: config.Supported, set: boolSetter(func(o *options) **bool { return &o.quiescent })},
 		"readdquiescent": {advice: config.Ignored,
-			note: "a server that was removed from the table by hand is put back, with the weight its check gives it", set: check(yesNo)},
-		"cleanstop":       {advice: config.Supported, set: boolean(func(o *options) **bool { return &o.cleanstop })},
+			note: "a server that was removed from the table by hand is put back, with the weight its check gives it", set: validateOnly(parseYesNo)},
+		"cleanstop":       {advice: config.Supported, set: boolSetter(func(o *options) **bool { return &o.cleanstop })},
 		"fallback":        {advice: config.Supported, set: func(v *value) { v.o.fallback = v.line }},
 		"fallback6":       {advice: config.Supported, set: func(v *value) { v.o.fallback6 = v.line }},
-		"fallbackcommand": {advice: config.Supported, set: program("fallbackcommand", func(o *options) *[]string { return &o.fallbackCommand })},
+		"fallbackcommand": {advice: config.Supported, set: programSetter("fallbackcommand", func(o *options) *[]string { return &o.fallbackCommand })},
 
-		"autoreload":     {advice: config.Supported, where: inFile, set: func(v *value) { v.o.autoreload, _ = yesNo(v) }},
-		"callback":       {advice: config.Supported, where: inFile, quoted: true, set: program("callback", func(o *options) *[]string { return &o.callback })},
-		"maintenancedir": {advice: config.Supported, where: inFile, set: setMaintenance},
-		"logfile":        {advice: config.Ignored, where: inFile, note: "Haven logs to the journal, or to its standard error", quoted: true},
-		"supervised":     {advice: config.Ignored, where: inFile, note: "no program of its own runs for this file", set: setSupervised},
-		"fork": {advice: config.Ignored, where: inFile,
-			note: "all servers are checked at the same time anyway", set: func(v *value) { v.o.fork, _ = yesNo(v) }},
-		"execute": {advice: config.Mapped, where: inFile, set: setExecute},
+		"autoreload":     {advice: config.Supported, scope: scopeGlobal, set: func(v *value) { v.o.autoreload, _ = parseYesNo(v) }},
+		"callback":       {advice: config.Supported, scope: scopeGlobal, quoted: true, set: programSetter("callback", func(o *options) *[]string { return &o.callback })},
+		"maintenancedir": {advice: config.Supported, scope: scopeGlobal, set: setMaintenance},
+		"logfile":        {advice: config.Ignored, scope: scopeGlobal, note: "Haven logs to the journal, or to its standard error", quoted: true},
+		"supervised":     {advice: config.Ignored, scope: scopeGlobal, note: "no program of its own runs for this file", set: setSupervised},
+		"fork": {advice: config.Ignored, scope: scopeGlobal,
+			note: "all servers are checked at the same time anyway", set: func(v *value) { v.o.fork, _ = parseYesNo(v) }},
+		"execute": {advice: config.Mapped, scope: scopeGlobal, set: setExecute},
 
 		"emailalert":       {advice: config.Supported, set: setMailTo},
-		"emailalertfrom":   {advice: config.Supported, where: inFile, set: mailText(func(m *Mail) *string { return &m.From })},
+		"emailalertfrom":   {advice: config.Supported, scope: scopeGlobal, set: mailSetter(func(m *Mail) *string { return &m.From })},
 		"emailalertfreq":   {advice: config.Supported, set: setRepeat},
 		"emailalertstatus": {advice: config.Mapped, note: mailWhen, set: setMailOn},
-		"smtp":             {advice: config.Supported, set: mailText(func(m *Mail) *string { return &m.SMTP })},
-		"servicename": {advice: config.Ignored, where: inVirtual, note: "it was for the text of mails",
-			set: mailText(func(m *Mail) *string { return &m.Service })},
-		"comment": {advice: config.Ignored, where: inVirtual, note: "it was for the text of mails",
-			set: mailText(func(m *Mail) *string { return &m.Comment })},
-		"monitorfile": {advice: config.Ignored, where: inVirtual,
+		"smtp":             {advice: config.Supported, set: mailSetter(func(m *Mail) *string { return &m.SMTP })},
+		"servicename": {advice: config.Ignored, scope: scopeVirtual, note: "it was for the text of mails",
+			set: mailSetter(func(m *Mail) *string { return &m.Service })},
+		"comment": {advice: config.Ignored, scope: scopeVirtual, note: "it was for the text of mails",
+			set: mailSetter(func(m *Mail) *string { return &m.Comment })},
+		"monitorfile": {advice: config.Ignored, scope: scopeVirtual,
 			note: "not every check is written to a file: the journal logs changes, and haven ipvs status shows the current state"},
 
-		"checktype":    {advice: config.Supported, where: inVirtual, set: setChecktype},
-		"service":      {advice: config.Supported, where: inVirtual, set: setService},
-		"checkcommand": {advice: config.Supported, where: inVirtual, set: program("checkcommand", func(o *options) *[]string { return &o.command })},
-		"checkport":    {advice: config.Supported, where: inVirtual, set: count("checkport = 80", 65535, func(o *options) *int { return &o.checkPort })},
-		"request":      {advice: config.Supported, where: inVirtual, quoted: true, set: func(v *value) { v.o.request = &v.text }},
-		"receive":      {advice: config.Supported, where: inVirtual, quoted: true, set: func(v *value) { v.o.receive = &v.text }},
-		"httpmethod":   {advice: config.Supported, where: inVirtual, set: setMethod},
-		"virtualhost":  {advice: config.Supported, where: inVirtual, set: setHost},
-		"login":        {advice: config.Supported, where: inVirtual, quoted: true, set: func(v *value) { v.o.login = v.text }},
-		"passwd":       {advice: config.Supported, where: inVirtual, quoted: true, set: func(v *value) { v.o.password = v.text }},
-		"database":     {advice: config.Supported, where: inVirtual, quoted: true, set: func(v *value) { v.o.database = v.text }},
-		"secret":       {advice: config.Supported, where: inVirtual, quoted: true, set: func(v *value) { v.o.secret = v.text }},
-		"load":         {advice: config.Ignored, where: inVirtual, note: "ldirectord reads it and never uses it", quoted: true},
-		"scheduler":    {advice: config.Supported, where: inVirtual, set: setScheduler},
-		"schedflags":   {advice: config.Supported, where: inVirtual, set: setFlags},
-		"persistent": {advice: config.Supported, where: inVirtual,
-			set: seconds("persistent = 600", maxPersistence, func(o *options) *time.Duration { return &o.persistent })},
-		"netmask":  {advice: config.Supported, where: inVirtual, set: func(v *value) { v.o.netmask = v.text }},
-		"protocol": {advice: config.Supported, where: inVirtual, set: setProtocol},
-		"ops":      {advice: config.Supported, where: inVirtual, set: boolean(func(o *options) **bool { return &o.onePacket })},
+		"checktype":    {advice: config.Supported, scope: scopeVirtual, set: setChecktype},
+		"service":      {advice: config.Supported, scope: scopeVirtual, set: setService},
+		"checkcommand": {advice: config.Supported, scope: scopeVirtual, set: programSetter("checkcommand", func(o *options) *[]string { return &o.command })},
+		"checkport":    {advice: config.Supported, scope: scopeVirtual, set: intSetter("checkport = 80", 65535, func(o *options) *int { return &o.checkPort })},
+		"request":      {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.request = &v.text }},
+		"receive":      {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.receive = &v.text }},
+		"httpmethod":   {advice: config.Supported, scope: scopeVirtual, set: setMethod},
+		"virtualhost":  {advice: config.Supported, scope: scopeVirtual, set: setHost},
+		"login":        {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.login = v.text }},
+		"passwd":       {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.password = v.text }},
+		"database":     {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.database = v.text }},
+		"secret":       {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.secret = v.text }},
+		"load":         {advice: config.Ignored, scope: scopeVirtual, note: "ldirectord reads it and never uses it", quoted: true},
+		"scheduler":    {advice: config.Supported, scope: scopeVirtual, set: setScheduler},
+		"schedflags":   {advice: config.Supported, scope: scopeVirtual, set: setFlags},
+		"persistent": {advice: config.Supported, scope: scopeVirtual,
+			set: secondsSetter("persistent = 600", maxPersistence, func(o *options) *time.Duration { return &o.persistent })},
+		"netmask":  {advice: config.Supported, scope: scopeVirtual, set: func(v *value) { v.o.netmask = v.text }},
+		"protocol": {advice: config.Supported, scope: scopeVirtual, set: setProtocol},
+		"ops":      {advice: config.Supported, scope: scopeVirtual, set: boolSetter(func(o *options) **bool { return &o.onePacket })},
 	}
 }
 
-// set applies a line to its virtual service, or to the whole file if to is nil.
-func (r *reader) set(o *options, l *line, to *block) {
+// applyDirective applies a line to its virtual service, or to the whole file if to is nil.
+func (r *reader) applyDirective(o *options, l *line, to *block) {
 	d, known := directives[l.key]
 	switch {
 	case !known:
-		r.unknown(l)
+		r.reportUnknown(l)
 		return
-	case to != nil && d.where == inFile:
+	case to != nil && d.scope == scopeGlobal:
 		r.fail(l.place, fmt.Sprintf("%s is for the whole file and is not allowed in a virtual service", l.key),
 			"put it in the first column, above the first virtual=")
 		return
-	case to == nil && d.where == inVirtual:
+	case to == nil && d.scope == scopeVirtual:
 		r.fail(l.place, fmt.Sprintf("%s belongs to a virtual service, and there is no virtual= above it", l.key),
 			fmt.Sprintf("virtual=ADDRESS:PORT in the first column, and %s= below it, indented by four spaces", l.key))
 		return
@@ -190,10 +190,10 @@ func (r *reader) set(o *options, l *line, to *block) {
 		return
 	}
 
-	if l.cut && to == nil {
+	if l.hasTrailingComment && to == nil {
 		r.warnOnce(l.place, "the comment after the value is cut off; ldirectord did not in lines for the whole file", "")
 	}
-	v := &value{reader: r, line: l, o: o, to: to}
+	v := &value{reader: r, line: l, o: o, block: to}
 	if !v.parse(d) {
 		return
 	}
@@ -216,9 +216,9 @@ func (r *reader) set(o *options, l *line, to *block) {
 func (v *value) parse(d directive) bool {
 	r, l := v.reader, v.line
 	switch {
-	case !l.equals && l.key == "supervised": // the only directive that needs no value
+	case !l.hasEquals && l.key == "supervised": // the only directive that needs no value
 		v.text = "yes"
-	case !l.equals:
+	case !l.hasEquals:
 		r.fail(l.place, l.key+" has no =", l.key+" = VALUE")
 		return false
 	case l.value == "":
@@ -243,8 +243,8 @@ func (v *value) parse(d directive) bool {
 	return true
 }
 
-// unknown reports an unknown directive and suggests a similar one.
-func (r *reader) unknown(l *line) {
+// reportUnknown reports an unknown directive and suggests a similar one.
+func (r *reader) reportUnknown(l *line) {
 	names, _ := Directives()
 	fix := "the directives are in /usr/share/doc/haven/reference/ldirectord.md; # makes the line a comment"
 	word, rest := l.key, ""
@@ -253,8 +253,8 @@ func (r *reader) unknown(l *line) {
 	}
 	if near := config.Nearest(word, names); near != "" {
 		fix = near + " = …"
-		if !l.equals && near != "passwd" && near != "secret" {
-			fix = short(near + " = " + rest)
+		if !l.hasEquals && near != "passwd" && near != "secret" {
+			fix = truncate(near + " = " + rest)
 		}
 	}
 	what := fmt.Sprintf("%q is not a directive of ldirectord.cf", word)
@@ -282,18 +282,18 @@ func unquote(s string) (string, bool) {
 var leadingDigits = regexp.MustCompile(`[0-9]+`)
 
 // number parses a number from 1 to limit. ldirectord used the first digits anywhere in the value.
-func (v *value) number(most int, what string) (int, bool) {
+func (v *value) number(limit int, what string) (int, bool) {
 	n, err := strconv.Atoi(v.text)
 	plain := err == nil && !strings.ContainsAny(v.text, "+-")
 	switch digits := leadingDigits.FindString(v.text); {
-	case plain && n >= 1 && n <= most:
+	case plain && n >= 1 && n <= limit:
 		return n, true
 	case plain && n == 0:
-		v.fail(v.place, fmt.Sprintf("%s = 0 is refused, as ldirectord does", v.key), fmt.Sprintf("%s from 1 to %d", what, most))
+		v.fail(v.place, fmt.Sprintf("%s = 0 is refused, as ldirectord does", v.key), fmt.Sprintf("%s from 1 to %d", what, limit))
 	case plain:
-		v.fail(v.place, fmt.Sprintf("%s = %s is more than %d", v.key, v.text, most), fmt.Sprintf("%s from 1 to %d", what, most))
+		v.fail(v.place, fmt.Sprintf("%s = %s is more than %d", v.key, v.text, limit), fmt.Sprintf("%s from 1 to %d", what, limit))
 	case digits == "":
-		v.fail(v.place, fmt.Sprintf("%s = %s is not a number", v.key, v.text), fmt.Sprintf("%s from 1 to %d", what, most))
+		v.fail(v.place, fmt.Sprintf("%s = %s is not a number", v.key, v.text), fmt.Sprintf("%s from 1 to %d", what, limit))
 	default:
 		v.fail(v.place, fmt.Sprintf("%s = %s is not a number; ldirectord took its first digits", v.key, v.text),
 			fmt.Sprintf("%s = %s, if that is intended", v.key, digits))
@@ -309,24 +309,24 @@ const (
 	maxRepeat      = 365 * 24 * 3600
 )
 
-func seconds(fix string, most int, field func(*options) *time.Duration) func(*value) {
+func secondsSetter(fix string, limit int, field func(*options) *time.Duration) func(*value) {
 	return func(v *value) {
-		if n, ok := v.number(most, fix+": whole seconds,"); ok {
+		if n, ok := v.number(limit, fix+": whole seconds,"); ok {
 			*field(v.o) = time.Duration(n) * time.Second
 		}
 	}
 }
 
-func count(fix string, most int, field func(*options) *int) func(*value) {
+func intSetter(fix string, limit int, field func(*options) *int) func(*value) {
 	return func(v *value) {
-		if n, ok := v.number(most, fix+": a number"); ok {
+		if n, ok := v.number(limit, fix+": a number"); ok {
 			*field(v.o) = n
 		}
 	}
 }
 
-// yesNo reads yes or no. ldirectord accepted only lower case.
-func yesNo(v *value) (yes, ok bool) {
+// parseYesNo reads yes or no. ldirectord accepted only lower case.
+func parseYesNo(v *value) (yes, ok bool) {
 	switch v.text {
 	case "yes":
 		return true, true
@@ -342,31 +342,31 @@ func yesNo(v *value) (yes, ok bool) {
 	return false, false
 }
 
-func boolean(field func(*options) **bool) func(*value) {
+func boolSetter(field func(*options) **bool) func(*value) {
 	return func(v *value) {
-		if yes, ok := yesNo(v); ok {
+		if yes, ok := parseYesNo(v); ok {
 			*field(v.o) = &yes
 		}
 	}
 }
 
-// check returns a setter that validates the value and discards it.
-func check(f func(v *value) (bool, bool)) func(*value) {
+// validateOnly returns a setter that validates the value and discards it.
+func validateOnly(f func(v *value) (bool, bool)) func(*value) {
 	return func(v *value) { f(v) }
 }
 
 func setSupervised(v *value) {
-	if !v.equals {
+	if !v.hasEquals {
 		v.warnOnce(v.place, "supervised alone is treated as supervised = yes, as ldirectord did", "")
 	}
-	yesNo(v)
+	parseYesNo(v)
 }
 
-// search is the command that finds a program in PATH.
-const search = "/usr/bin/env"
+// envCommand is the command that finds a program in PATH.
+const envCommand = "/usr/bin/env"
 
-// program returns a setter for a program and its arguments.
-func program(name string, field func(*options) *[]string) func(*value) {
+// programSetter returns a setter for a program and its arguments.
+func programSetter(name string, field func(*options) *[]string) func(*value) {
 	return func(v *value) {
 		words := strings.Fields(v.text)
 		if len(words) == 0 {
@@ -376,7 +376,7 @@ func program(name string, field func(*options) *[]string) func(*value) {
 		if !path.IsAbs(words[0]) {
 			v.warn(v.place, fmt.Sprintf("%s: %s is not an absolute path: it is searched in the daemon's PATH", name, words[0]),
 				fmt.Sprintf("%s = /path/of/%s", name, path.Base(words[0])))
-			words = append([]string{search}, words...)
+			words = append([]string{envCommand}, words...)
 		}
 		*field(v.o) = words
 	}
@@ -400,7 +400,7 @@ func setMaintenance(v *value) {
 	v.o.maintenance = path.Clean(v.text)
 }
 
-func mailText(field func(*Mail) *string) func(*value) {
+func mailSetter(field func(*Mail) *string) func(*value) {
 	return func(v *value) { *field(&v.o.mail) = v.text }
 }
 
@@ -539,5 +539,5 @@ func setProtocol(v *value) {
 }
 
 func addReal(v *value) {
-	v.to.reals = append(v.to.reals, *v.line)
+	v.block.reals = append(v.block.reals, *v.line)
 }

@@ -69,7 +69,7 @@ func TestAdvice(t *testing.T) {
 			continue
 		case advice[name] != config.Ignored:
 			continue
-		case directives[name].where == inVirtual:
+		case directives[name].scope == scopeVirtual:
 			f, err = Parse("ldirectord.cf", []byte(good+"    "+name+"=\"1\"\n"), known)
 		default:
 			value := "no"

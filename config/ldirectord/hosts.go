@@ -11,16 +11,16 @@ import (
 	"strings"
 )
 
-// answer is the result of a name lookup.
-type answer struct {
+// lookupResult is the result of a name lookup.
+type lookupResult struct {
 	addrs []netip.Addr
 	err   error
 }
 
-// machine asks this machine's resolver, /etc/hosts first.
-type machine struct{}
+// systemResolver asks this machine's resolver, /etc/hosts first.
+type systemResolver struct{}
 
-func (machine) Resolve(ctx context.Context, name string) ([]netip.Addr, error) {
+func (systemResolver) Resolve(ctx context.Context, name string) ([]netip.Addr, error) {
 	return net.DefaultResolver.LookupNetIP(ctx, "ip", name)
 }
 
@@ -33,24 +33,24 @@ var (
 // isHostName checks the length separately: a repeat count in the pattern would cost 250 KiB of memory.
 func isHostName(text string) bool { return len(text) <= 253 && hostName.MatchString(text) }
 
-func family(six bool) string {
-	if six {
+func family(ipv6 bool) string {
+	if ipv6 {
 		return "IPv6"
 	}
 	return "IPv4"
 }
 
-// host parses an address or resolves a name. It reports problems at l.
-func (r *reader) host(l *line, text string, six bool) (netip.Addr, bool) {
+// resolveHost parses an address or resolves a name. It reports problems at l.
+func (r *reader) resolveHost(l *line, text string, ipv6 bool) (netip.Addr, bool) {
 	if a, err := netip.ParseAddr(text); err == nil {
 		switch {
 		case a.Zone() != "" || a.Is4In6():
 			r.fail(l.place, fmt.Sprintf("%s: %s is not an address that IPVS takes", l.key, text), "an address without a zone, IPv4 not in IPv6's form")
 		case !usable(a):
 			r.fail(l.place, fmt.Sprintf("%s: %s is not the address of a host", l.key, text), "an address that one host has")
-		case a.Is6() && !six:
+		case a.Is6() && !ipv6:
 			r.fail(l.place, fmt.Sprintf("%s=%s: an IPv6 address belongs to %s6", l.key, l.value, l.key), fmt.Sprintf("%s6=%s", l.key, bracketed(l.value, text)))
-		case a.Is4() && six:
+		case a.Is4() && ipv6:
 			r.fail(l.place, fmt.Sprintf("%s=%s: an IPv4 address in a line for IPv6", l.key, l.value), strings.TrimSuffix(l.key, "6")+"="+l.value)
 		default:
 			return a, true
@@ -60,10 +60,10 @@ func (r *reader) host(l *line, text string, six bool) (netip.Addr, bool) {
 
 	if dotted.MatchString(text) || !isHostName(text) {
 		example := "10.0.0.21:80, or a name of /etc/hosts"
-		if six {
+		if ipv6 {
 			example = "[2001:db8::21]:80"
 		}
-		r.fail(l.place, fmt.Sprintf("%s: %q is neither an %s address nor a host name", l.key, text, family(six)), example)
+		r.fail(l.place, fmt.Sprintf("%s: %q is neither an %s address nor a host name", l.key, text, family(ipv6)), example)
 		return netip.Addr{}, false
 	}
 	got := r.lookup(text)
@@ -73,16 +73,16 @@ func (r *reader) host(l *line, text string, six bool) (netip.Addr, bool) {
 		return netip.Addr{}, false
 	}
 	addrs := slices.DeleteFunc(slices.Clone(got.addrs), func(a netip.Addr) bool {
-		return a.Is6() != six || !usable(a) || a.Zone() != ""
+		return a.Is6() != ipv6 || !usable(a) || a.Zone() != ""
 	})
 	if len(addrs) == 0 {
-		r.fail(l.place, fmt.Sprintf("%s: %s has no %s address", l.key, text, family(six)),
+		r.fail(l.place, fmt.Sprintf("%s: %s has no %s address", l.key, text, family(ipv6)),
 			fmt.Sprintf("an address instead of the name, or a line in /etc/hosts on every node: ADDRESS %s", text))
 		return netip.Addr{}, false
 	}
 	if len(addrs) > 1 {
 		r.warn(l.place, fmt.Sprintf("%s: %s has %d %s addresses: %s is taken, the lowest, so that all nodes take the same",
-			l.key, text, len(addrs), family(six), addrs[0]), "the address instead of the name")
+			l.key, text, len(addrs), family(ipv6), addrs[0]), "the address instead of the name")
 	}
 	return addrs[0], true
 }
@@ -101,15 +101,15 @@ func bracketed(value, addr string) string {
 }
 
 // lookup resolves each name once per file. After the deadline it makes no more lookups.
-func (r *reader) lookup(name string) answer {
+func (r *reader) lookup(name string) lookupResult {
 	name = strings.ToLower(name)
 	if a, ok := r.hosts[name]; ok {
 		return a
 	}
-	var a answer
+	var a lookupResult
 	switch {
 	case r.ctx.Err() != nil:
-		a.err = fmt.Errorf("all names together took longer than %s", resolveTime)
+		a.err = fmt.Errorf("all names together took longer than %s", resolveTimeout)
 	default:
 		a.addrs, a.err = r.resolver.Resolve(r.ctx, name)
 		a.addrs = slices.Clone(a.addrs)
@@ -123,8 +123,8 @@ func (r *reader) lookup(name string) answer {
 	return a
 }
 
-// port reads a number or the name of a service.
-func (r *reader) port(l *line, text string) (uint16, bool) {
+// parsePort reads a number or the name of a service.
+func (r *reader) parsePort(l *line, text string) (uint16, bool) {
 	if digits.MatchString(text) {
 		n, err := strconv.ParseUint(text, 10, 16)
 		if err != nil || n == 0 {
@@ -148,8 +148,8 @@ func (r *reader) port(l *line, text string) (uint16, bool) {
 	return 0, false
 }
 
-// split separates host[:port]; an IPv6 address is in brackets.
-func (r *reader) split(l *line, text string) (host, port string, ok bool) {
+// splitHostPort separates host[:port]; an IPv6 address is in brackets.
+func (r *reader) splitHostPort(l *line, text string) (host, port string, ok bool) {
 	if rest, bracket := strings.CutPrefix(text, "["); bracket {
 		host, port, ok = strings.Cut(rest, "]")
 		validSuffix := port == "" || (strings.HasPrefix(port, ":") && port != ":")

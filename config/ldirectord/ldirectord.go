@@ -30,14 +30,14 @@ const (
 
 // Bounds of a file, beyond config.MaxFile.
 const (
-	maxServers  = 1024  // of one virtual service, with ranges expanded
-	maxTotal    = 16384 // of all of them
-	maxVirtuals = 4096
-	maxProblems = 200
-	maxLine     = 8192
-	maxShown    = 40              // lines of a corrected virtual service in a message
-	maxExcerpt  = 200             // bytes of a line in a message
-	resolveTime = 5 * time.Second // for all names together
+	maxServers     = 1024  // of one virtual service, with ranges expanded
+	maxTotal       = 16384 // of all of them
+	maxVirtuals    = 4096
+	maxProblems    = 200
+	maxLine        = 8192
+	maxShown       = 40              // lines of a corrected virtual service in a message
+	maxExcerpt     = 200             // bytes of a line in a message
+	resolveTimeout = 5 * time.Second // for all names together
 )
 
 // Resolver looks up a host name in /etc/hosts or the DNS.
@@ -123,30 +123,30 @@ func Load(path string, resolve Resolver) (*File, error) {
 // within five seconds for all of them. The error is of type config.Problems and holds every
 // mistake (the first 200).
 func Parse(file string, text []byte, resolve Resolver) (*File, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), resolveTime)
+	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
 	defer cancel()
 	if resolve == nil {
-		resolve = machine{}
+		resolve = systemResolver{}
 	}
 	r := &reader{
-		file:     file,
-		ctx:      ctx,
-		resolver: resolve,
-		hosts:    map[string]answer{},
-		notes:    map[string]*note{},
-		names:    map[netip.Addr][]string{},
+		file:             file,
+		ctx:              ctx,
+		resolver:         resolve,
+		hosts:            map[string]lookupResult{},
+		repeatedWarnings: map[string]*repeatedWarning{},
+		names:            map[netip.Addr][]string{},
 	}
 	if len(text) > config.MaxFile {
 		r.fail(config.Place{File: file}, fmt.Sprintf("the file has %d bytes; a configuration file has at most %d", len(text), config.MaxFile), "")
-		return nil, r.mistakes
+		return nil, r.errors
 	}
 	r.read(string(text))
 	f := r.build()
 	r.finish()
 	f.Warnings = r.warnings
-	if len(r.mistakes) > 0 {
-		r.mistakes.NameTemplates()
-		return nil, r.mistakes
+	if len(r.errors) > 0 {
+		r.errors.NameTemplates()
+		return nil, r.errors
 	}
 	return f, nil
 }

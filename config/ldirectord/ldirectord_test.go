@@ -232,9 +232,9 @@ func TestPublished(t *testing.T) {
 // fixIndentation indents the virtual services that have lost their indentation, and returns
 // how many it fixed. An operator does this by hand, using the blocks shown in the errors.
 func fixIndentation(text []byte) ([]byte, int) {
-	r := &reader{notes: map[string]*note{}}
-	lines := r.lines(string(text))
-	all := spans(lines)
+	r := &reader{repeatedWarnings: map[string]*repeatedWarning{}}
+	lines := r.splitLines(string(text))
+	all := unindentedSpans(lines)
 	if len(all) == 0 {
 		return text, 0
 	}
@@ -490,7 +490,7 @@ func TestPattern(t *testing.T) {
 		{perl: `say \"hi\"`, match: `say \"hi\"`, matches: []string{`say "hi"`}},
 		{perl: `a\+\+`, match: `a\+\+`, matches: []string{"a++"}},
 	} {
-		expect, match, err := pattern(c.perl, c.lines)
+		expect, match, err := translatePattern(c.perl, c.lines)
 		if err != nil || expect != c.expect || match != c.match {
 			t.Errorf("%s: %q, %q, %v", c.perl, expect, match, err)
 			continue
@@ -511,7 +511,7 @@ func TestPattern(t *testing.T) {
 		`a{2}+`, `(?|a|b)`, `(?R)`, `(?1)`, `(?(1)a|b)`, `(*FAIL)`, `(?{1})`, `\Kx`, `\X+`, `(a`, `a)`, `[a`, `*`,
 		`a{1001}`, `x\`, `(?#open`, `(?x) a b`, `\bfoo\b\1`,
 	} {
-		if _, match, err := pattern(perl, false); err == nil {
+		if _, match, err := translatePattern(perl, false); err == nil {
 			t.Errorf("%s is treated as %s", perl, match)
 		}
 	}

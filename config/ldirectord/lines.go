@@ -12,23 +12,23 @@ import (
 
 // line is one parsed line of the file.
 type line struct {
-	number  int
-	raw     string // without its line end
-	place   config.Place
-	indent  int // columns; a tab counts four, as in ldirectord
-	key     string
-	value   string // as written, quotes included, the comment cut off
-	equals  bool   // there is an equals sign
-	comment bool   // nothing but a comment
-	cut     bool   // a comment after the value was cut off
-	hash    bool   // there is a # between quotes
-	skip    bool   // invalid, and already reported
+	number             int
+	raw                string // without its line end
+	place              config.Place
+	indent             int // columns; a tab counts four, as in ldirectord
+	key                string
+	value              string // as written, quotes included, the comment cut off
+	hasEquals          bool   // there is an equals sign
+	isComment          bool   // nothing but a comment
+	hasTrailingComment bool   // a comment after the value was cut off
+	hasQuotedHash      bool   // there is a # between quotes
+	invalid            bool   // invalid, and already reported
 }
 
-func (l *line) blank() bool { return l.key == "" && !l.equals && !l.comment }
+func (l *line) isBlank() bool { return l.key == "" && !l.hasEquals && !l.isComment }
 
-// opens reports whether the line begins a virtual service.
-func (l *line) opens() bool { return !l.skip && (l.key == "virtual" || l.key == "virtual6") }
+// opensBlock reports whether the line begins a virtual service.
+func (l *line) opensBlock() bool { return !l.invalid && (l.key == "virtual" || l.key == "virtual6") }
 
 // block is a virtual service as written: its line and those that belong to it.
 type block struct {
@@ -39,21 +39,21 @@ type block struct {
 
 // read applies each line to the whole file or to its virtual service.
 func (r *reader) read(text string) {
-	lines := r.lines(strings.TrimPrefix(text, "\ufeff"))
-	lost := r.lost(lines)
+	lines := r.splitLines(strings.TrimPrefix(text, "\ufeff"))
+	unindented := r.findUnindented(lines)
 	var current *block
 	var ended *line // the line that ended the block before an indented line
 	blank := false  // a blank line has followed the block's latest line
 	for i := range lines {
 		l := &lines[i]
-		if len(r.mistakes) > maxProblems {
+		if len(r.errors) > maxProblems {
 			return
 		}
 		switch {
-		case l.skip || l.comment:
-		case l.blank():
+		case l.invalid || l.isComment:
+		case l.isBlank():
 			blank = true
-		case l.opens():
+		case l.opensBlock():
 			if l.indent > 0 {
 				r.fail(l.place, l.key+"= has to begin in the first column", "remove the spaces before it")
 			}
@@ -65,41 +65,41 @@ func (r *reader) read(text string) {
 			}
 			r.blocks = append(r.blocks, current)
 			ended, blank = nil, false
-		case l.indent > 0 || lost[i]:
+		case l.indent > 0 || unindented[i]:
 			if current == nil {
 				r.fail(l.place, fmt.Sprintf("%s is indented, and there is no virtual= above it", l.key),
 					"virtual=ADDRESS:PORT in the first column above it, or no spaces before a line that is for the whole file")
 				continue
 			}
-			if lost[i] && wholeFileOnly(l.key) {
-				r.set(&r.global, l, nil)
+			if unindented[i] && globalOnly(l.key) {
+				r.applyDirective(&r.global, l, nil)
 				continue
 			}
-			if ended != nil && !lost[i] {
+			if ended != nil && !unindented[i] {
 				r.fail(l.place, fmt.Sprintf("this line is indented, but %s in line %d has ended the block of %s=%s in line %d",
 					ended.key, ended.number, current.key, current.value, current.number),
 					fmt.Sprintf("put line %d above line %d if it is for the whole file, or indent it too", ended.number, current.number))
 				ended = nil // report it only once
 			}
-			if !lost[i] {
-				r.looseLayout(l, blank)
+			if !unindented[i] {
+				r.warnLooseLayout(l, blank)
 			}
-			if l.hash {
+			if l.hasQuotedHash {
 				r.warnOnce(l.place, "the # between quotes is kept; ldirectord cut the line there", "")
 			}
 			blank = false
-			r.set(&current.options, l, current)
+			r.applyDirective(&current.options, l, current)
 		default:
 			if current != nil {
 				ended = l
 			}
-			r.set(&r.global, l, nil)
+			r.applyDirective(&r.global, l, nil)
 		}
 	}
 }
 
-// looseLayout warns about an indented line that ldirectord would have refused.
-func (r *reader) looseLayout(l *line, afterBlank bool) {
+// warnLooseLayout warns about an indented line that ldirectord would have refused.
+func (r *reader) warnLooseLayout(l *line, afterBlank bool) {
 	if afterBlank {
 		r.warnOnce(l.place, "the blank line above is ignored; in ldirectord it ended the block, and this line was an error", "")
 	}
@@ -108,8 +108,8 @@ func (r *reader) looseLayout(l *line, afterBlank bool) {
 	}
 }
 
-// lines splits the text into lines, and reports those that are too long or unprintable.
-func (r *reader) lines(text string) []line {
+// splitLines splits the text into lines, and reports those that are too long or unprintable.
+func (r *reader) splitLines(text string) []line {
 	var lines []line
 	number := 0
 	for raw := range strings.SplitSeq(text, "\n") {
@@ -122,7 +122,7 @@ func (r *reader) lines(text string) []line {
 		}
 		if len(l.raw) > maxLine {
 			r.fail(l.place, fmt.Sprintf("the line is longer than %d bytes", maxLine), "")
-			l.skip = true
+			l.invalid = true
 			lines = append(lines, l)
 			continue
 		}
@@ -134,12 +134,12 @@ func (r *reader) lines(text string) []line {
 			}
 		}
 		rest = strings.TrimRight(rest, " \t")
-		l.comment = strings.HasPrefix(rest, "#")
-		if !l.comment && rest != "" {
-			l.content(rest)
+		l.isComment = strings.HasPrefix(rest, "#")
+		if !l.isComment && rest != "" {
+			l.parseContent(rest)
 			if what := unprintable(rest[:len(l.key)] + l.value); what != "" {
 				r.fail(l.place, "the line has "+what, "text in UTF-8, on one line")
-				l.skip = true
+				l.invalid = true
 			}
 		}
 		lines = append(lines, l)
@@ -147,9 +147,9 @@ func (r *reader) lines(text string) []line {
 	return lines
 }
 
-// content cuts off a comment and splits at the first equals sign. A # between
+// parseContent cuts off a comment and splits at the first equals sign. A # between
 // quotes begins no comment.
-func (l *line) content(rest string) {
+func (l *line) parseContent(rest string) {
 	quoted := false
 	for i, c := range rest {
 		if c == '"' {
@@ -159,14 +159,14 @@ func (l *line) content(rest string) {
 			continue
 		}
 		if quoted {
-			l.hash = true
+			l.hasQuotedHash = true
 			continue
 		}
 		rest = strings.TrimRight(rest[:i], " \t")
-		l.cut = true
+		l.hasTrailingComment = true
 		break
 	}
-	l.key, l.value, l.equals = strings.Cut(rest, "=")
+	l.key, l.value, l.hasEquals = strings.Cut(rest, "=")
 	l.key, l.value = strings.TrimSpace(l.key), strings.TrimSpace(l.value)
 }
 
@@ -186,31 +186,31 @@ func unprintable(s string) string {
 // virtualOnly reports whether a directive is valid only in a virtual service.
 func virtualOnly(key string) bool {
 	d, ok := directives[key]
-	return ok && d.where == inVirtual
+	return ok && d.scope == scopeVirtual
 }
 
-// wholeFileOnly reports whether a directive is valid only outside virtual services.
-func wholeFileOnly(key string) bool {
+// globalOnly reports whether a directive is valid only outside virtual services.
+func globalOnly(key string) bool {
 	d, ok := directives[key]
-	return ok && d.where == inFile
+	return ok && d.scope == scopeGlobal
 }
 
 // span is the part of a file that has lost its indentation: lines[from] is the
 // virtual=, lines[from+1:to] belong to it.
 type span struct{ from, to int }
 
-// spans finds virtual services whose lines are not indented, as happens when a file is copied from
+// unindentedSpans finds virtual services whose lines are not indented, as happens when a file is copied from
 // a web page. A span reaches to the last directive that is valid only in a virtual service, plus
 // the directives that follow without a blank line.
-func spans(lines []line) []span {
+func unindentedSpans(lines []line) []span {
 	var all []span
 	for from := range lines {
-		if !lines[from].opens() {
+		if !lines[from].opensBlock() {
 			continue
 		}
 		to := from
-		for i := from + 1; i < len(lines) && !lines[i].opens(); i++ {
-			if l := &lines[i]; !l.skip && l.indent == 0 && virtualOnly(l.key) {
+		for i := from + 1; i < len(lines) && !lines[i].opensBlock(); i++ {
+			if l := &lines[i]; !l.invalid && l.indent == 0 && virtualOnly(l.key) {
 				to = i + 1
 			}
 		}
@@ -227,36 +227,36 @@ func spans(lines []line) []span {
 
 // continuesSpan reports whether an unindented line may belong to the virtual service above it.
 func continuesSpan(l *line) bool {
-	if l.skip || l.indent > 0 {
+	if l.invalid || l.indent > 0 {
 		return false
 	}
-	if l.opens() || l.blank() {
+	if l.opensBlock() || l.isBlank() {
 		return false
 	}
-	if l.comment {
-		return disabled(l)
+	if l.isComment {
+		return isCommentedDirective(l)
 	}
 	_, known := directives[l.key]
-	return known && !wholeFileOnly(l.key)
+	return known && !globalOnly(l.key)
 }
 
-// disabled reports whether a comment is a commented-out directive.
-func disabled(l *line) bool {
+// isCommentedDirective reports whether a comment is a commented-out directive.
+func isCommentedDirective(l *line) bool {
 	key, _, ok := strings.Cut(strings.TrimLeft(l.raw, " \t#"), "=")
 	key = strings.TrimSpace(key)
 	_, known := directives[key]
 	return ok && known && key != "virtual" && key != "virtual6"
 }
 
-// lost returns the lines that have lost their indentation, and reports each affected service with
+// findUnindented returns the lines that have lost their indentation, and reports each affected service with
 // a fix.
-func (r *reader) lost(lines []line) map[int]bool {
-	lost := map[int]bool{}
-	for _, s := range spans(lines) {
+func (r *reader) findUnindented(lines []line) map[int]bool {
+	unindented := map[int]bool{}
+	for _, s := range unindentedSpans(lines) {
 		first := -1
 		for i := s.from + 1; i < s.to; i++ {
-			if l := &lines[i]; l.indent == 0 && !l.comment && !l.blank() && !l.skip {
-				lost[i] = true
+			if l := &lines[i]; l.indent == 0 && !l.isComment && !l.isBlank() && !l.invalid {
+				unindented[i] = true
 				if first < 0 && virtualOnly(l.key) {
 					first = i
 				}
@@ -268,18 +268,18 @@ func (r *reader) lost(lines []line) map[int]bool {
 			text = append(text[:maxShown], fmt.Sprintf("… and %d more lines", len(text)-maxShown))
 		}
 		for i, l := range text {
-			text[i] = short(redact(l))
+			text[i] = truncate(redact(l))
 		}
-		before := len(r.mistakes)
+		before := len(r.errors)
 		r.fail(f.place,
 			fmt.Sprintf("%s= is in the first column, so it belongs to no virtual service: the lines of %s=%s have lost their indentation (web pages do that)",
 				f.key, v.key, v.value), "")
 		if before < maxProblems { // set directly, because fail would truncate it
-			r.mistakes[before].Fix = fmt.Sprintf("indent the lines that belong to %s=%s (%d to %d) by four spaces or a tab, like this:\n%s",
+			r.errors[before].Fix = fmt.Sprintf("indent the lines that belong to %s=%s (%d to %d) by four spaces or a tab, like this:\n%s",
 				v.key, v.value, s.from+2, s.to, strings.Join(text, "\n"))
 		}
 	}
-	return lost
+	return unindented
 }
 
 // reindented returns the corrected lines of a virtual service, with global directives moved above it
@@ -289,10 +289,10 @@ func reindented(lines []line, s span) []string {
 	for i := s.from + 1; i < s.to; i++ {
 		l := &lines[i]
 		switch {
-		case l.blank():
-		case l.comment && !disabled(l) || l.indent > 0:
+		case l.isBlank():
+		case l.isComment && !isCommentedDirective(l) || l.indent > 0:
 			below = append(below, l.raw)
-		case wholeFileOnly(l.key):
+		case globalOnly(l.key):
 			above = append(above, l.raw)
 		default:
 			below = append(below, "    "+l.raw)

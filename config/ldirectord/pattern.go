@@ -8,11 +8,11 @@ import (
 
 const maxPattern = 4096
 
-// pattern translates receive, an unanchored Perl regular expression, to RE2. It returns a plain
+// translatePattern translates receive, an unanchored Perl regular expression, to RE2. It returns a plain
 // string as expect. The error names the feature that RE2 lacks.
 //
 // If lines is set, each line of the reply is matched separately.
-func pattern(perl string, lines bool) (expect, match string, err error) {
+func translatePattern(perl string, lines bool) (expect, match string, err error) {
 	if len(perl) > maxPattern {
 		return "", "", fmt.Errorf("it is longer than %d bytes", maxPattern)
 	}
@@ -32,7 +32,7 @@ func pattern(perl string, lines bool) (expect, match string, err error) {
 		n, text := 1, rest[:1]
 		switch {
 		case rest[0] == '\\':
-			n, text, err = escape(rest, class)
+			n, text, err = translateEscape(rest, class)
 			if err != nil {
 				return "", "", err
 			}
@@ -48,7 +48,7 @@ func pattern(perl string, lines bool) (expect, match string, err error) {
 		case rest[0] == '$':
 			text = end
 		case strings.HasPrefix(rest, "(?") || strings.HasPrefix(rest, "(*"):
-			n, text, err = group(rest)
+			n, text, err = translateGroup(rest)
 			if err != nil {
 				return "", "", err
 			}
@@ -79,8 +79,8 @@ func openClass(rest string) (n int, text string) {
 	return 1, "["
 }
 
-// escape translates a backslash sequence.
-func escape(rest string, class bool) (n int, text string, err error) {
+// translateEscape translates a backslash sequence.
+func translateEscape(rest string, class bool) (n int, text string, err error) {
 	if len(rest) < 2 {
 		return 0, "", fmt.Errorf(`it ends in a lone \`)
 	}
@@ -113,8 +113,8 @@ func escape(rest string, class bool) (n int, text string, err error) {
 	return 2, two, nil
 }
 
-// group translates a construct that begins with (? or (*.
-func group(rest string) (n int, text string, err error) {
+// translateGroup translates a construct that begins with (? or (*.
+func translateGroup(rest string) (n int, text string, err error) {
 	for begin, what := range map[string]string{
 		"(?=": "the look ahead", "(?!": "the look ahead", "(?<=": "the look behind", "(?<!": "the look behind", "(?>": "the atomic group",
 		"(?|": "the branch reset", "(?(": "the condition", "(?&": "the recursion", "(?R": "the recursion",

@@ -14,34 +14,34 @@ import (
 
 // reader collects the settings and problems of one file.
 type reader struct {
-	file               string
-	mistakes, warnings config.Problems
-	notes              map[string]*note
+	file             string
+	errors, warnings config.Problems
+	repeatedWarnings map[string]*repeatedWarning
 
 	ctx      context.Context
 	resolver Resolver
-	hosts    map[string]answer       // names resolved so far
+	hosts    map[string]lookupResult // names resolved so far
 	names    map[netip.Addr][]string // of servers
 
-	global options
-	blocks []*block
-	total  int // servers so far
-	pings  bool
+	global       options
+	blocks       []*block
+	serverCount  int // servers so far
+	hasPingCheck bool
 }
 
-// note is a warning that is reported once per file, however many lines it concerns.
-type note struct {
+// repeatedWarning is a warning that is reported once per file, however many lines it concerns.
+type repeatedWarning struct {
 	config.Problem
 	lines map[int]bool
 }
 
 func (r *reader) fail(p config.Place, what, fix string) {
 	switch {
-	case len(r.mistakes) < maxProblems:
-		r.mistakes = append(r.mistakes, config.Problem{Place: p, What: short(what), Fix: short(fix)})
-	case len(r.mistakes) == maxProblems:
-		r.mistakes = append(r.mistakes, config.Problem{
-			Place: config.Place{File: r.file, Line: max(p.Line, r.mistakes[len(r.mistakes)-1].Line)},
+	case len(r.errors) < maxProblems:
+		r.errors = append(r.errors, config.Problem{Place: p, What: truncate(what), Fix: truncate(fix)})
+	case len(r.errors) == maxProblems:
+		r.errors = append(r.errors, config.Problem{
+			Place: config.Place{File: r.file, Line: max(p.Line, r.errors[len(r.errors)-1].Line)},
 			What:  fmt.Sprintf("more than %d mistakes; the rest of the file is not checked", maxProblems),
 		})
 	}
@@ -49,36 +49,36 @@ func (r *reader) fail(p config.Place, what, fix string) {
 
 func (r *reader) warn(p config.Place, what, fix string) {
 	if len(r.warnings) < maxProblems {
-		r.warnings = append(r.warnings, config.Problem{Place: p, What: short(what), Fix: short(fix)})
+		r.warnings = append(r.warnings, config.Problem{Place: p, What: truncate(what), Fix: truncate(fix)})
 	}
 }
 
-// short truncates a long message and replaces control characters.
-func short(s string) string {
-	const most = 400
+// truncate truncates a long message and replaces control characters.
+func truncate(s string) string {
+	const maxLength = 400
 	s = printable(s)
-	if len(s) <= most {
+	if len(s) <= maxLength {
 		return s
 	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
+	return strings.ToValidUTF8(s[:maxLength], "") + "…"
 }
 
 // warnOnce warns about the first of many lines and counts the others.
 func (r *reader) warnOnce(p config.Place, what, fix string) {
-	n := r.notes[what]
-	if n == nil && len(r.notes) >= maxProblems {
+	n := r.repeatedWarnings[what]
+	if n == nil && len(r.repeatedWarnings) >= maxProblems {
 		return
 	}
 	if n == nil {
-		n = &note{Problem: config.Problem{Place: p, What: short(what), Fix: short(fix)}, lines: map[int]bool{}}
-		r.notes[what] = n
+		n = &repeatedWarning{Problem: config.Problem{Place: p, What: truncate(what), Fix: truncate(fix)}, lines: map[int]bool{}}
+		r.repeatedWarnings[what] = n
 	}
 	n.lines[p.Line] = true
 }
 
 // finish puts the problems in the order of the file.
 func (r *reader) finish() {
-	for _, n := range r.notes {
+	for _, n := range r.repeatedWarnings {
 		switch len(n.lines) {
 		case 1:
 		case 2:
@@ -91,7 +91,7 @@ func (r *reader) finish() {
 	byLine := func(a, b config.Problem) int {
 		return cmp.Or(a.Line-b.Line, a.Column-b.Column, strings.Compare(a.What, b.What))
 	}
-	slices.SortStableFunc(r.mistakes, func(a, b config.Problem) int { return a.Line - b.Line })
+	slices.SortStableFunc(r.errors, func(a, b config.Problem) int { return a.Line - b.Line })
 	slices.SortFunc(r.warnings, byLine)
 }
 

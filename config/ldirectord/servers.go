@@ -12,9 +12,9 @@ import (
 	"haven/config"
 )
 
-// virtual parses the address or firewall mark of a block.
-func (r *reader) virtual(b *block) (config.Virtual, bool) {
-	six := b.key == "virtual6"
+// parseVirtual parses the address or firewall mark of a block.
+func (r *reader) parseVirtual(b *block) (config.Virtual, bool) {
+	ipv6 := b.key == "virtual6"
 	text := b.value
 	bad := func(what, fix string) (config.Virtual, bool) {
 		r.fail(b.place, what, fix)
@@ -28,7 +28,7 @@ func (r *reader) virtual(b *block) (config.Virtual, bool) {
 		if p := b.protocol; p != "" && p != "fwm" {
 			return bad(fmt.Sprintf("%s=%s is a firewall mark, and protocol = %s does not agree with it", b.key, text, p), "protocol = fwm, or leave it out")
 		}
-		return config.Virtual{Mark: uint32(mark), IPv6: six}, true
+		return config.Virtual{Mark: uint32(mark), IPv6: ipv6}, true
 	}
 	if a, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
 		what := fmt.Sprintf("%s=%s has no port", b.key, text)
@@ -39,16 +39,16 @@ func (r *reader) virtual(b *block) (config.Virtual, bool) {
 		return bad(what, fmt.Sprintf("virtual6=[%s]:80", a))
 	}
 
-	host, service, ok := r.split(&b.line, text)
+	host, service, ok := r.splitHostPort(&b.line, text)
 	if !ok {
 		return config.Virtual{}, false
 	}
 	if service == "" {
 		return bad(fmt.Sprintf("%s=%s has no port", b.key, text), fmt.Sprintf("%s=%s:80", b.key, text))
 	}
-	addr, ok := r.host(&b.line, host, six)
-	port, fine := r.port(&b.line, service)
-	if !ok || !fine {
+	addr, ok := r.resolveHost(&b.line, host, ipv6)
+	port, portOK := r.parsePort(&b.line, service)
+	if !ok || !portOK {
 		return config.Virtual{}, false
 	}
 	if addr.IsLoopback() {
@@ -66,8 +66,8 @@ func (r *reader) virtual(b *block) (config.Virtual, bool) {
 	return v, true
 }
 
-// real is a parsed real= line, which may be a range of servers.
-type real struct {
+// realLine is a parsed real= line, which may be a range of servers.
+type realLine struct {
 	line    *line
 	first   netip.Addr
 	count   int
@@ -88,8 +88,8 @@ type word struct {
 	quoted bool
 }
 
-// words splits at spaces and commas that are not between quotes.
-func words(s string) ([]word, bool) {
+// splitWords splits at spaces and commas that are not between quotes.
+func splitWords(s string) ([]word, bool) {
 	var all []word
 	for s = strings.TrimLeft(s, " \t,"); s != ""; s = strings.TrimLeft(s, " \t,") {
 		if s[0] == '"' {
@@ -118,25 +118,25 @@ var (
 
 const realForm = `real=10.0.0.21:80 gate 1, or masq or ipip; after the weight "request", "receive" and l:NUMBER u:NUMBER`
 
-// real parses a real= line.
-func (r *reader) real(l *line, six bool) (real, bool) {
-	s := real{line: l, weight: 1, count: 1}
-	bad := func(what, fix string) (real, bool) {
+// parseReal parses a real= line.
+func (r *reader) parseReal(l *line, ipv6 bool) (realLine, bool) {
+	s := realLine{line: l, weight: 1, count: 1}
+	bad := func(what, fix string) (realLine, bool) {
 		r.fail(l.place, what, fix)
 		return s, false
 	}
-	if (l.key == "real6") != six {
+	if (l.key == "real6") != ipv6 {
 		other := strings.TrimSuffix(l.key, "6")
-		if six {
+		if ipv6 {
 			other += "6"
 		}
-		return bad(fmt.Sprintf("%s= in a virtual service for %s", l.key, family(six)), fmt.Sprintf("%s=%s, with an %s address", other, l.value, family(six)))
+		return bad(fmt.Sprintf("%s= in a virtual service for %s", l.key, family(ipv6)), fmt.Sprintf("%s=%s, with an %s address", other, l.value, family(ipv6)))
 	}
-	all, ok := words(arrow.ReplaceAllString(l.value, "$1->"))
+	all, ok := splitWords(arrow.ReplaceAllString(l.value, "$1->"))
 	if !ok || len(all) == 0 || all[0].quoted {
 		return bad(l.key+": the quotes are not in pairs, or the server does not come first", realForm)
 	}
-	if !r.target(&s, all[0].text, six) {
+	if !r.parseServerRange(&s, all[0].text, ipv6) {
 		return s, false
 	}
 	if len(all) > 1 && !all[1].quoted && forwards[all[1].text] == "" {
@@ -148,21 +148,21 @@ func (r *reader) real(l *line, six bool) (real, bool) {
 			fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
 	}
 	s.forward = forwards[all[1].text]
-	ok = r.realOptions(&s, all[2:])
+	ok = r.parseRealOptions(&s, all[2:])
 	return s, ok
 }
 
-// realOptions parses the weight, thresholds, request and receive of a real= line.
-func (r *reader) realOptions(s *real, options []word) bool {
+// parseRealOptions parses the weight, thresholds, request and receive of a real= line.
+func (r *reader) parseRealOptions(s *realLine, options []word) bool {
 	l := s.line
 	bad := func(what, fix string) bool {
 		r.fail(l.place, what, fix)
 		return false
 	}
 	var texts []string
-	weighed := false
+	hasWeight := false
 	for _, w := range options {
-		if weight, ok := strings.CutPrefix(w.text, "-w"); ok && !w.quoted && !weighed {
+		if weight, ok := strings.CutPrefix(w.text, "-w"); ok && !w.quoted && !hasWeight {
 			r.warn(l.place, fmt.Sprintf("%s: -w is read as in ipvsadm: a weight follows", l.key),
 				l.key+"="+strings.NewReplacer("-w ", "", "-w", "").Replace(l.value))
 			w.text = weight
@@ -171,18 +171,18 @@ func (r *reader) realOptions(s *real, options []word) bool {
 			}
 		}
 		switch {
-		case w.quoted && r.thresholds(s, w.text):
+		case w.quoted && r.parseThresholds(s, w.text):
 			r.warnOnce(l.place, `thresholds in quotes are taken as thresholds; ldirectord took them for request and receive`, "l:10 u:20 without quotes")
 		case w.quoted:
 			texts = append(texts, w.text)
-		case r.thresholds(s, w.text):
-		case digits.MatchString(w.text) && !weighed:
+		case r.parseThresholds(s, w.text):
+		case digits.MatchString(w.text) && !hasWeight:
 			n, err := strconv.Atoi(w.text)
 			if err != nil || n > 65535 {
 				return bad(fmt.Sprintf("%s: the weight %s is more than 65535", l.key, w.text), "a weight from 0 to 65535")
 			}
 			s.weight = n
-			weighed = true
+			hasWeight = true
 		default:
 			return bad(fmt.Sprintf("%s: %q is not expected here", l.key, w.text), realForm)
 		}
@@ -207,8 +207,8 @@ func (r *reader) realOptions(s *real, options []word) bool {
 	return true
 }
 
-// thresholds reads l:10 and u:20, alone or together.
-func (r *reader) thresholds(s *real, text string) bool {
+// parseThresholds reads l:10 and u:20, alone or together.
+func (r *reader) parseThresholds(s *realLine, text string) bool {
 	var found [][]string
 	for _, w := range strings.FieldsFunc(text, func(c rune) bool { return c == ' ' || c == ',' }) {
 		m := threshold.FindStringSubmatch(w)
@@ -231,38 +231,38 @@ func (r *reader) thresholds(s *real, text string) bool {
 	return len(found) > 0
 }
 
-// target reads HOST[->HOST][:PORT].
-func (r *reader) target(s *real, text string, six bool) bool {
+// parseServerRange reads HOST[->HOST][:PORT].
+func (r *reader) parseServerRange(s *realLine, text string, ipv6 bool) bool {
 	l := s.line
 	begin, end, ranged := strings.Cut(text, "->")
-	if ranged && six {
+	if ranged && ipv6 {
 		r.fail(l.place, fmt.Sprintf("%s: ranges are of IPv4 addresses only, as in ldirectord", l.key), "one line for each server")
 		return false
 	}
 	if !ranged {
 		end = begin
 	}
-	host, service, ok := r.split(l, end)
+	host, service, ok := r.splitHostPort(l, end)
 	if !ok {
 		return false
 	}
 	if service != "" {
-		s.port, ok = r.port(l, service)
+		s.port, ok = r.parsePort(l, service)
 		if !ok {
 			return false
 		}
 	}
-	last, ok := r.host(l, host, six)
+	last, ok := r.resolveHost(l, host, ipv6)
 	if !ok {
 		return false
 	}
 	s.first = last
 	if !ranged {
-		r.named(last, host)
+		r.recordHostName(last, host)
 		return true
 	}
 
-	s.first, ok = r.host(l, begin, six)
+	s.first, ok = r.resolveHost(l, begin, ipv6)
 	if !ok {
 		return false
 	}
@@ -290,8 +290,8 @@ func afterLast(text, word string) string {
 	return ""
 }
 
-// named records a host name that the file uses for a server.
-func (r *reader) named(a netip.Addr, host string) {
+// recordHostName records a host name that the file uses for a server.
+func (r *reader) recordHostName(a netip.Addr, host string) {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return
 	}
@@ -301,9 +301,9 @@ func (r *reader) named(a netip.Addr, host string) {
 	}
 }
 
-// fallback parses a fallback= line.
-func (r *reader) fallback(l *line, v config.Virtual) *config.RealServer {
-	six := v.Is6()
+// parseFallback parses a fallback= line.
+func (r *reader) parseFallback(l *line, v config.Virtual) *config.RealServer {
+	ipv6 := v.Is6()
 	f := strings.Fields(strings.ReplaceAll(l.value, `"`, " "))
 	valid := len(f) == 1 || (len(f) == 2 && forwards[f[1]] != "")
 	if !valid {
@@ -314,18 +314,18 @@ func (r *reader) fallback(l *line, v config.Virtual) *config.RealServer {
 	if len(f) == 2 {
 		s.Forward = forwards[f[1]]
 	}
-	host, service, ok := r.split(l, f[0])
+	host, service, ok := r.splitHostPort(l, f[0])
 	if !ok {
 		return nil
 	}
 	var port uint16
 	if service != "" {
-		port, ok = r.port(l, service)
+		port, ok = r.parsePort(l, service)
 		if !ok {
 			return nil
 		}
 	}
-	addr, ok := r.host(l, host, six)
+	addr, ok := r.resolveHost(l, host, ipv6)
 	if !ok {
 		return nil
 	}

@@ -72,7 +72,7 @@ virtual=10.0.0.102:5060
 			return err.Error(), nil
 		}
 		c := Convert(f)
-		return config.FormatFragment(&config.Cluster{Directors: c.Directors, Alerts: c.Alerts}) + strings.Join(append(c.Words, c.Lost...), "\n"), f.Warnings
+		return config.FormatFragment(&config.Cluster{Directors: c.Directors, Alerts: c.Alerts}) + strings.Join(append(c.Resources, c.Unsupported...), "\n"), f.Warnings
 	},
 		"/alive:,",    // the comma is optional
 		"service=sip", // implied by the port
@@ -87,8 +87,8 @@ func TestLocalUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := Convert(f)
-	if got := strings.Join(c.Alerts[0].Email, " "); got != "root@localhost ops@example.org" || !strings.Contains(strings.Join(c.Lost, "\n"), "root@localhost") {
-		t.Errorf("%s %q", got, c.Lost)
+	if got := strings.Join(c.Alerts[0].Email, " "); got != "root@localhost ops@example.org" || !strings.Contains(strings.Join(c.Unsupported, "\n"), "root@localhost") {
+		t.Errorf("%s %q", got, c.Unsupported)
 	}
 	if got := strings.Join(f.Alerts("")[0].Email, " "); got != "root ops@example.org" {
 		t.Errorf("in place: %s", got)

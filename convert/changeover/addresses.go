@@ -16,15 +16,15 @@ import (
 	"haven/internal/process"
 )
 
-// Address is a virtual IP of a group.
-type Address struct {
+// VirtualIP is a virtual IP of a group.
+type VirtualIP struct {
 	IP   netip.Addr // without a zone
 	Bits int        // prefix length; 0 if not configured
 }
 
-// Addresses returns the virtual IPs of a group.
-func Addresses(g *config.Group) []Address {
-	var all []Address
+// VirtualIPs returns the virtual IPs of a group.
+func VirtualIPs(g *config.Group) []VirtualIP {
+	var all []VirtualIP
 	for _, r := range g.Resources {
 		ip, ok := r.ServiceAddress()
 		if !ok {
@@ -42,7 +42,7 @@ func Addresses(g *config.Group) []Address {
 		if err != nil {
 			bits, _ = net.IPMask(net.ParseIP(mask).To4()).Size()
 		}
-		all = append(all, Address{ip.WithZone(""), bits})
+		all = append(all, VirtualIP{ip.WithZone(""), bits})
 	}
 	return all
 }
@@ -73,7 +73,7 @@ func (c *Conversion) findAddresses(ctx context.Context, site Site) {
 	for _, local := range []bool{false, true} {
 		for i, n := range nodes {
 			if n.Addresses[0] == "" && local == (n.Name == site.Node) {
-				nodes[i].Addresses[0] = c.choose(site.candidates(ctx, n.Name), site.Own)
+				nodes[i].Addresses[0] = c.chooseAddress(site.candidates(ctx, n.Name), site.LocalAddresses)
 			}
 		}
 	}
@@ -87,7 +87,7 @@ func (c *Conversion) findAddresses(ctx context.Context, site Site) {
 		for link, a := range n.Addresses {
 			hints = append(hints, process.Quote("--address", n.Name+"="+cmp.Or(a, "ADDRESS")))
 			if a == "" {
-				nodes[i].Addresses[link] = c.example(link)
+				nodes[i].Addresses[link] = c.allocateExample(link)
 			}
 		}
 	}
@@ -113,22 +113,22 @@ func (s Site) candidates(ctx context.Context, node string) []netip.Addr {
 		return all
 	}
 	var own []netip.Addr
-	for _, p := range s.Own {
+	for _, p := range s.LocalAddresses {
 		own = append(own, p.Addr())
 	}
 	resolvedOwn := slices.DeleteFunc(all, func(a netip.Addr) bool { return !slices.Contains(own, a) })
 	return append(resolvedOwn, own...)
 }
 
-// choose returns the best candidate for the first link, or "". It prefers the network of the
+// chooseAddress returns the best candidate for the first link, or "". It prefers the network of the
 // other nodes, then that of a virtual IP.
-func (c *Conversion) choose(candidates []netip.Addr, networks []netip.Prefix) string {
-	others := c.link(0)
+func (c *Conversion) chooseAddress(candidates []netip.Addr, networks []netip.Prefix) string {
+	others := c.linkAddresses(0)
 	candidates = slices.DeleteFunc(candidates, func(a netip.Addr) bool {
 		wrongFamily := len(others) > 0 && a.Is4() != others[0].Is4()
-		return !a.IsGlobalUnicast() || c.uses(a) || wrongFamily
+		return !a.IsGlobalUnicast() || c.addressInUse(a) || wrongFamily
 	})
-	for _, near := range append(others, c.services()...) {
+	for _, near := range append(others, c.virtualIPs()...) {
 		for _, a := range candidates {
 			if slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(near) && p.Contains(a) }) {
 				return a.String()
@@ -141,21 +141,21 @@ func (c *Conversion) choose(candidates []netip.Addr, networks []netip.Prefix) st
 	return candidates[0].String()
 }
 
-// example returns a free address from the ranges for documentation (RFC 5737, RFC 3849).
-func (c *Conversion) example(link int) string {
+// allocateExample returns a free address from the ranges for documentation (RFC 5737, RFC 3849).
+func (c *Conversion) allocateExample(link int) string {
 	a := netip.MustParseAddr([]string{"192.0.2.1", "198.51.100.1", "203.0.113.1"}[link%config.MaxLinks])
-	if others := c.link(link); len(others) > 0 && others[0].Is6() {
+	if others := c.linkAddresses(link); len(others) > 0 && others[0].Is6() {
 		a = netip.MustParseAddr("2001:db8::1")
 	}
-	for c.uses(a) {
+	for c.addressInUse(a) {
 		a = a.Next()
 	}
 	c.examples = append(c.examples, a.String())
 	return a.String()
 }
 
-// link returns the addresses of the nodes on a link, as far as they are known.
-func (c *Conversion) link(link int) []netip.Addr {
+// linkAddresses returns the addresses of the nodes on a link, as far as they are known.
+func (c *Conversion) linkAddresses(link int) []netip.Addr {
 	var known []netip.Addr
 	for _, n := range c.Cluster.Nodes {
 		if link >= len(n.Addresses) {
@@ -168,19 +168,19 @@ func (c *Conversion) link(link int) []netip.Addr {
 	return known
 }
 
-// services returns the addresses of all groups.
-func (c *Conversion) services() []netip.Addr {
+// virtualIPs returns the addresses of all groups.
+func (c *Conversion) virtualIPs() []netip.Addr {
 	var all []netip.Addr
 	for i := range c.Cluster.Groups {
-		for _, a := range Addresses(&c.Cluster.Groups[i]) {
+		for _, a := range VirtualIPs(&c.Cluster.Groups[i]) {
 			all = append(all, a.IP)
 		}
 	}
 	return all
 }
 
-// uses reports whether a node or a group has the address.
-func (c *Conversion) uses(a netip.Addr) bool {
-	return slices.Contains(c.services(), a) ||
+// addressInUse reports whether a node or a group has the address.
+func (c *Conversion) addressInUse(a netip.Addr) bool {
+	return slices.Contains(c.virtualIPs(), a) ||
 		slices.ContainsFunc(c.Cluster.Nodes, func(n config.Node) bool { return slices.Contains(n.Addresses, a.String()) })
 }

@@ -23,8 +23,8 @@ type Conversion struct {
 	Cluster config.Cluster
 	// Warnings lists differences from the old program, and between its files.
 	Warnings config.Problems
-	// Lost lists the settings that have no equivalent, with what to do instead.
-	Lost []string
+	// Unsupported lists the settings that have no equivalent, with what to do instead.
+	Unsupported []string
 	// Plan assumes that every node has the key and a verified haven.toml, and that havend is not
 	// running yet. Complete prepends the steps that establish this.
 	Plan Plan
@@ -66,8 +66,8 @@ type Site struct {
 	Addresses map[string][]string
 	// Node is this machine's name in the cluster; empty: it is none of the nodes.
 	Node string
-	// Own are the addresses of this machine's interfaces.
-	Own []netip.Prefix
+	// LocalAddresses are the addresses of this machine's interfaces.
+	LocalAddresses []netip.Prefix
 	// Resolve returns the addresses of a host's name. It may be nil.
 	Resolve func(ctx context.Context, name string) ([]netip.Addr, error)
 	// File is the path that the output goes to; empty: not known.
@@ -83,9 +83,9 @@ func (c *Conversion) Complete(ctx context.Context, site Site) {
 	if c.existing == nil {
 		c.findAddresses(ctx, site)
 	} else {
-		c.join()
+		c.adaptToExisting()
 	}
-	c.Plan.Steps = append(c.preparations(site), c.Plan.Steps...)
+	c.Plan.Steps = append(c.preparationSteps(site), c.Plan.Steps...)
 }
 
 // Text returns the haven.toml, or the tables for the end of an existing one. Call Complete first.
@@ -96,12 +96,12 @@ func (c *Conversion) Text() string {
 	text := config.Format(&c.Cluster)
 
 	// Omit the top-level settings if they all have their default values.
-	usual := Defaults(c.Cluster.Name, Nodes(&c.Cluster)...)
-	usual.FailbackDelay = c.Cluster.FailbackDelay // no default depends on it
-	if top, _, _ := strings.Cut(config.Format(&usual), "\n\n"); strings.HasPrefix(text, top+"\n\n") {
+	defaults := Defaults(c.Cluster.Name, NodeNames(&c.Cluster)...)
+	defaults.FailbackDelay = c.Cluster.FailbackDelay // no default depends on it
+	if top, _, _ := strings.Cut(config.Format(&defaults), "\n\n"); strings.HasPrefix(text, top+"\n\n") {
 		short, _, _ := strings.Cut(top, "\n")
-		if usual.FailbackDelay > 0 {
-			short += fmt.Sprintf("\nfailback_delay = %q", config.Span(usual.FailbackDelay))
+		if defaults.FailbackDelay > 0 {
+			short += fmt.Sprintf("\nfailback_delay = %q", config.Span(defaults.FailbackDelay))
 		}
 		text = short + text[len(top):]
 	}
@@ -117,29 +117,29 @@ func (c *Conversion) Text() string {
 	return strings.Join(lines, "\n")
 }
 
-// join adapts the conversion to the existing file, whose settings are kept.
-func (c *Conversion) join() {
+// adaptToExisting adapts the conversion to the existing file, whose settings are kept.
+func (c *Conversion) adaptToExisting() {
 	settings := func(c config.Cluster) []string {
 		top, _, _ := strings.Cut(config.Format(&c), "\n[nodes]")
 		return strings.Split(top, "\n")[1:] // the first is the name
 	}
-	known := append(settings(c.existing.Cluster), settings(Defaults("c", Nodes(&c.Cluster)...))...)
+	known := append(settings(c.existing.Cluster), settings(Defaults("c", NodeNames(&c.Cluster)...))...)
 	left := slices.DeleteFunc(settings(c.Cluster), func(line string) bool { return slices.Contains(known, line) })
 	if text := strings.Join(left, ", "); text != "" {
-		c.Lost = append(c.Lost, strings.Replace(text, "], ", "] ", 1)+": the file has its own name, nodes and settings, so only tables are appended")
+		c.Unsupported = append(c.Unsupported, strings.Replace(text, "], ", "] ", 1)+": the file has its own name, nodes and settings, so only tables are appended")
 	}
 
 	var more []Step
-	known = Nodes(&c.Cluster)
-	others := slices.DeleteFunc(Nodes(&c.existing.Cluster), func(n string) bool { return slices.Contains(known, n) })
+	known = NodeNames(&c.Cluster)
+	others := slices.DeleteFunc(NodeNames(&c.existing.Cluster), func(n string) bool { return slices.Contains(known, n) })
 	if len(others) > 0 {
-		more = append(more, Step{Why: "Start Haven on the file's other nodes.", Nodes: others, Commands: []string{startHaven}})
+		more = append(more, Step{Description: "Start Haven on the file's other nodes.", Nodes: others, Commands: []string{startHaven}})
 	}
 	// A cluster that is already running uses its stored configuration, not the file.
-	if len(c.existing.Cluster.Groups) > 0 && len(c.Plan.Back) > 0 {
-		more = append(more, Step{Why: "If Haven was running already, give it the new groups.",
-			Nodes: First(&c.Cluster), Commands: []string{"haven configure reload"}})
-		c.Plan.Back[0].Cost = "This way back ends the whole cluster: nothing watches the groups that the file had before, either."
+	if len(c.existing.Cluster.Groups) > 0 && len(c.Plan.Rollback) > 0 {
+		more = append(more, Step{Description: "If Haven was running already, give it the new groups.",
+			Nodes: FirstNode(&c.Cluster), Commands: []string{"haven configure reload"}})
+		c.Plan.Rollback[0].Impact = "This way back ends the whole cluster: nothing watches the groups that the file had before, either."
 	}
 	if i := slices.IndexFunc(c.Plan.Steps, func(s Step) bool { return s.awaitsAdoption }); i >= 0 {
 		c.Plan.Steps = slices.Insert(c.Plan.Steps, i, more...)

@@ -18,7 +18,7 @@ func pair(n1, n2 []string) *Conversion {
 	c.Cluster.Nodes[0].Addresses, c.Cluster.Nodes[1].Addresses = n1, n2
 	c.Cluster.Groups = []config.Group{{Name: "web", Nodes: []string{"n1", "n2"}, Preferred: 1, Requires: config.RequiresNothing, Text: "n1 10.0.0.100/24",
 		Resources: resources("10.0.0.100/24")}}
-	c.Plan = Plan{Steps: Adopt(&c.Cluster), Back: LetGo(&c.Cluster)}
+	c.Plan = Plan{Steps: AdoptionSteps(&c.Cluster), Rollback: ReleaseSteps(&c.Cluster)}
 	return c
 }
 
@@ -46,8 +46,8 @@ func TestAddressesOfNodes(t *testing.T) {
 		{"nothing is known", nil, nil, Site{}, "[192.0.2.1] [192.0.2.2]"},
 		{"the operator wins", []string{"10.0.0.1"}, []string{"10.0.0.2"}, Site{Addresses: map[string][]string{"n2": {"10.0.0.12"}}}, "[10.0.0.1] [10.0.0.12]"},
 		{"the resolver", nil, nil, Site{Resolve: hosts(map[string]string{"n1": "fd00::11 10.0.0.11", "n2": "10.0.0.12"})}, "[10.0.0.11] [10.0.0.12]"},
-		{"Debian's own name", nil, nil, Site{Node: "n1", Own: own, Resolve: hosts(map[string]string{"n1": "127.0.1.1"})}, "[10.0.0.11] [192.0.2.1]"},
-		{"the interface towards the peer", nil, []string{"192.168.9.12"}, Site{Node: "n1", Own: own}, "[192.168.9.11] [192.168.9.12]"},
+		{"Debian's own name", nil, nil, Site{Node: "n1", LocalAddresses: own, Resolve: hosts(map[string]string{"n1": "127.0.1.1"})}, "[10.0.0.11] [192.0.2.1]"},
+		{"the interface towards the peer", nil, []string{"192.168.9.12"}, Site{Node: "n1", LocalAddresses: own}, "[192.168.9.11] [192.168.9.12]"},
 		{"a name of the service", nil, []string{"10.0.0.12"}, Site{Resolve: hosts(map[string]string{"n1": "10.0.0.100"})}, "[192.0.2.1] [10.0.0.12]"},
 		{"IPv6", []string{"2001:db8::1"}, nil, Site{Resolve: hosts(map[string]string{"n2": "10.0.0.12"})}, "[2001:db8::1] [2001:db8::2]"},
 		{"a second link", []string{"10.0.0.11", ""}, []string{"10.0.0.12"}, Site{}, "[10.0.0.11 198.51.100.1] [10.0.0.12 198.51.100.2]"},
@@ -76,7 +76,7 @@ func TestAddressesOfNodes(t *testing.T) {
 func TestAddressesOfGroups(t *testing.T) {
 	g := config.Group{Resources: resources("10.0.0.1 10.0.0.2/24/eth0 IPaddr2::10.0.0.3/255.255.0.0 " +
 		"IPv6addr::fd00::4/64 IPaddr2::ip=10.0.0.5::cidr_netmask=25 nginx")}
-	if got, want := fmt.Sprint(Addresses(&g)), "[{10.0.0.1 0} {10.0.0.2 24} {10.0.0.3 16} {fd00::4 64} {10.0.0.5 25}]"; got != want {
+	if got, want := fmt.Sprint(VirtualIPs(&g)), "[{10.0.0.1 0} {10.0.0.2 24} {10.0.0.3 16} {fd00::4 64} {10.0.0.5 25}]"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }
@@ -96,11 +96,11 @@ func TestAppend(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v\n%s", err, before+c.Text())
 		}
-		if _, ok := loaded.Cluster.Group("web"); !ok || len(c.Warnings) > 0 || len(c.Lost) != 1 || !strings.Contains(c.Lost[0], "boot_alone") {
-			t.Errorf("%s\n%v\n%v", c.Text(), c.Warnings, c.Lost)
+		if _, ok := loaded.Cluster.Group("web"); !ok || len(c.Warnings) > 0 || len(c.Unsupported) != 1 || !strings.Contains(c.Unsupported[0], "boot_alone") {
+			t.Errorf("%s\n%v\n%v", c.Text(), c.Warnings, c.Unsupported)
 		}
 		var started []string
-		for _, s := range slices.Concat(c.Plan.Steps, c.Plan.Back) {
+		for _, s := range slices.Concat(c.Plan.Steps, c.Plan.Rollback) {
 			if slices.Contains(s.Commands, startHaven) {
 				started = append(started, s.Nodes...)
 			}
@@ -126,10 +126,10 @@ func TestPasswords(t *testing.T) {
 	for _, command := range []string{"mysqladmin ping", "mysqladmin -pHunter22 ping"} {
 		c := pair([]string{"10.0.0.1"}, []string{"10.0.0.2"})
 		c.Cluster.Groups[0].Hooks.Start = []string{"/bin/sh", "-c", command}
-		c.Warnings, c.Lost = config.Problems{{What: command, Place: config.Place{Excerpt: command}}}, []string{command}
+		c.Warnings, c.Unsupported = config.Problems{{What: command, Place: config.Place{Excerpt: command}}}, []string{command}
 		c.Complete(t.Context(), Site{})
-		c.GuardPasswords()
-		said := c.Warnings.Error() + c.Lost[0]
+		c.RedactPasswords()
+		said := c.Warnings.Error() + c.Unsupported[0]
 		if strings.Contains(said, "Hunter22") || strings.Contains(said, "clear text") != strings.Contains(c.Text(), "Hunter22") {
 			t.Errorf("%s:\n%s", command, said)
 		}
@@ -143,7 +143,7 @@ func TestFailedStartStopsTheOtherDaemon(t *testing.T) {
 	const started = "root@n2 systemctl enable --now havend\n"
 	for code, want := range []string{started, started + "root@n2 systemctl disable --now havend\n"} {
 		fakes := fmt.Sprintf(`ssh() { echo "$@"; }; sh() { return %d; }; `, code)
-		out, err := exec.CommandContext(t.Context(), "sh", "-c", fakes+Adopt(&c)[0].Commands[0]).Output()
+		out, err := exec.CommandContext(t.Context(), "sh", "-c", fakes+AdoptionSteps(&c)[0].Commands[0]).Output()
 		if string(out) != want || (err != nil) != (code != 0) {
 			t.Errorf("exit code %d on n1: %v\n%s", code, err, out)
 		}

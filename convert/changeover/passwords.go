@@ -2,16 +2,16 @@ package changeover
 
 import "haven/config"
 
-// GuardPasswords removes passwords from the messages, which tend to be shared, and warns if the
+// RedactPasswords removes passwords from the messages, which tend to be shared, and warns if the
 // output contains any. Call it last.
-func (c *Conversion) GuardPasswords() {
+func (c *Conversion) RedactPasswords() {
 	censor := c.Cluster.Censor()
 	for i := range c.Warnings {
 		p := &c.Warnings[i]
 		p.What, p.Excerpt = censor(p.What), censor(p.Excerpt)
 	}
-	for i := range c.Lost {
-		c.Lost[i] = censor(c.Lost[i])
+	for i := range c.Unsupported {
+		c.Unsupported[i] = censor(c.Unsupported[i])
 	}
 	if text := c.Text(); censor(text) != text {
 		c.Warnings = append(c.Warnings, config.Problem{What: "the output has the old files' passwords in clear text",

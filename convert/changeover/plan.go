@@ -12,18 +12,18 @@ import (
 // Plan is what an operator does to change a running cluster over to Haven. It works whichever node
 // owns a group, and is safe however long the operator pauses between two steps.
 type Plan struct {
-	Steps []Step `json:"steps"`
-	Back  []Step `json:"back"` // from Haven to the old program, after all of Steps
+	Steps    []Step `json:"steps"`
+	Rollback []Step `json:"back"` // from Haven to the old program, after all of Steps
 }
 
 // Step is done on all of its nodes, in any order, before the next step begins.
 type Step struct {
-	Why   string   `json:"why"`             // one or two short sentences, with full stops
-	Nodes []string `json:"nodes,omitempty"` // none: the machine that has converted the files
+	Description string   `json:"why"`             // one or two short sentences, with full stops
+	Nodes       []string `json:"nodes,omitempty"` // none: the machine that has converted the files
 	// Commands are shell lines to run as root. Each exits with 0 on success, and none depends on the
 	// shell state of another. A step without commands is manual work, as its description explains.
 	Commands []string `json:"commands,omitempty"`
-	Cost     string   `json:"cost,omitempty"` // what clients notice, or what is at risk meanwhile; empty: nothing
+	Impact   string   `json:"cost,omitempty"` // what clients notice, or what is at risk meanwhile; empty: nothing
 
 	awaitsAdoption bool
 }
@@ -40,23 +40,23 @@ func (p Plan) String() string {
 			if len(s.Nodes) > 0 {
 				where = phrase.And(s.Nodes)
 			}
-			fmt.Fprintf(&b, "\n%2d. On %s: %s\n", i+1, where, s.Why)
+			fmt.Fprintf(&b, "\n%2d. On %s: %s\n", i+1, where, s.Description)
 			for _, command := range s.Commands {
 				fmt.Fprintf(&b, "      %s\n", command)
 			}
-			if s.Cost != "" {
-				fmt.Fprintf(&b, "    Cost: %s\n", s.Cost)
+			if s.Impact != "" {
+				fmt.Fprintf(&b, "    Cost: %s\n", s.Impact)
 			}
 		}
 	}
 	list("The plan for the day. Work as root, and finish each step on all its nodes before the next.\n"+
 		"If a command fails, do not go on: fix the cause and repeat the command, or take the way back from its first step.", p.Steps)
-	list("The way back:", p.Back)
+	list("The way back:", p.Rollback)
 	return b.String()
 }
 
-// Nodes returns the names of all nodes.
-func Nodes(c *config.Cluster) []string {
+// NodeNames returns the names of all nodes.
+func NodeNames(c *config.Cluster) []string {
 	var names []string
 	for _, n := range c.Nodes {
 		names = append(names, n.Name)
@@ -64,8 +64,8 @@ func Nodes(c *config.Cluster) []string {
 	return names
 }
 
-// First returns the name of the first node that is no witness, for a step that any one node can do.
-func First(c *config.Cluster) []string {
+// FirstNode returns the name of the first node that is no witness, for a step that any one node can do.
+func FirstNode(c *config.Cluster) []string {
 	i := slices.IndexFunc(c.Nodes, func(n config.Node) bool { return !n.Witness })
 	if i < 0 {
 		return nil

@@ -19,8 +19,8 @@ const (
 	keyFile    = "/etc/haven/key"
 )
 
-// preparations returns the steps that give each node the key and the file. They touch nothing that runs.
-func (c *Conversion) preparations(site Site) []Step {
+// preparationSteps returns the steps that give each node the key and the file. They touch nothing that runs.
+func (c *Conversion) preparationSteps(site Site) []Step {
 	cluster := &c.Cluster
 	if c.existing != nil {
 		cluster = &c.existing.Cluster
@@ -36,109 +36,109 @@ func (c *Conversion) preparations(site Site) []Step {
 		saved = "Save the output as haven.toml. "
 	}
 	if len(c.examples) > 0 {
-		steps = append(steps, Step{Why: saved + "Replace the examples in [nodes] with the nodes' own addresses. This fails while one is left.", Nodes: here,
+		steps = append(steps, Step{Description: saved + "Replace the examples in [nodes] with the nodes' own addresses. This fails while one is left.", Nodes: here,
 			Commands: []string{fmt.Sprintf(`! grep -F -e '"%s"' %s`, strings.Join(c.examples, `"' -e '"`), file)}})
 		saved = ""
 	}
 	if len(cluster.Nodes) == 1 {
 		steps = append(steps,
-			Step{Why: "Stop here if the cluster has other nodes: they would take the groups over beside Haven. Convert again, with all nodes."})
+			Step{Description: "Stop here if the cluster has other nodes: they would take the groups over beside Haven. Convert again, with all nodes."})
 	}
 
 	first := site.Node
 	put := fmt.Sprintf("install -D -m 600 %s %s", file, ConfigFile)
 	if first == "" {
-		first = First(cluster)[0]
-		put = fmt.Sprintf("ssh %s 'install -D -m 600 /dev/stdin %s' <%s", login(first), ConfigFile, file)
+		first = FirstNode(cluster)[0]
+		put = fmt.Sprintf("ssh %s 'install -D -m 600 /dev/stdin %s' <%s", sshTarget(first), ConfigFile, file)
 	}
 	if site.Node == "" || site.File != ConfigFile {
-		steps = append(steps, Step{Why: saved + "Read the new file and the warnings. Then install it on " + first + ".", Nodes: here, Commands: []string{put}})
+		steps = append(steps, Step{Description: saved + "Read the new file and the warnings. Then install it on " + first + ".", Nodes: here, Commands: []string{put}})
 	}
 
 	var names []string
 	for _, n := range cluster.Nodes {
 		names = append(names, regexp.QuoteMeta(n.Name))
 	}
-	return append(steps, distribute(cluster, first), Step{
-		Why: "Check the node's name and the file. Fix what doctor finds, above all a firewall, but leave the old program running. " +
+	return append(steps, distributionStep(cluster, first), Step{
+		Description: "Check the node's name and the file. Fix what doctor finds, above all a firewall, but leave the old program running. " +
 			"Up to here, nothing that runs is touched.",
-		Nodes:    Nodes(cluster),
+		Nodes:    NodeNames(cluster),
 		Commands: []string{"uname -n | grep -iE " + process.Quote(`^(`+strings.Join(names, "|")+`)(\.|$)`), "haven configure verify", "haven doctor || true"},
 	})
 }
 
-// distribute returns the step that copies key and file from one node to the others. A witness gets no secrets.
-func distribute(c *config.Cluster, from string) Step {
-	s := Step{Why: "Make the key, and copy it and the file. This needs the package haven on all nodes, and ssh as root.", Nodes: []string{from},
+// distributionStep returns the step that copies key and file from one node to the others. A witness gets no secrets.
+func distributionStep(c *config.Cluster, from string) Step {
+	s := Step{Description: "Make the key, and copy it and the file. This needs the package haven on all nodes, and ssh as root.", Nodes: []string{from},
 		Commands: []string{"test -e " + keyFile + " || haven key generate"}}
 	for _, n := range c.Nodes {
 		switch {
 		case n.Witness:
 			s.Commands = append(s.Commands,
-				fmt.Sprintf("haven key witness /run/witness.key && scp -p /run/witness.key %s:%s && rm /run/witness.key", login(n.Name), keyFile),
-				fmt.Sprintf("ssh %s %s", login(n.Name),
+				fmt.Sprintf("haven key witness /run/witness.key && scp -p /run/witness.key %s:%s && rm /run/witness.key", sshTarget(n.Name), keyFile),
+				fmt.Sprintf("ssh %s %s", sshTarget(n.Name),
 					process.Quote("printf %b "+process.Quote(strings.ReplaceAll(config.Format(c.Public()), "\n", `\n`))+" >"+ConfigFile)))
 		case n.Name != from:
-			s.Commands = append(s.Commands, fmt.Sprintf("scp -p %s %s %s:/etc/haven/", keyFile, ConfigFile, login(n.Name)))
+			s.Commands = append(s.Commands, fmt.Sprintf("scp -p %s %s %s:/etc/haven/", keyFile, ConfigFile, sshTarget(n.Name)))
 		}
 	}
 	return s
 }
 
-func login(node string) string { return process.Quote("root@" + node) }
+func sshTarget(node string) string { return process.Quote("root@" + node) }
 
-// AtOnce returns a step that runs a command on all nodes without a pause between them. Only the first
+// OnAllNodes returns a step that runs a command on all nodes without a pause between them. Only the first
 // login may ask for a password, so the others are tried beforehand.
-func AtOnce(c *config.Cluster, why, command string) Step {
-	s := Step{Why: why, Nodes: First(c)}
+func OnAllNodes(c *config.Cluster, description, command string) Step {
+	s := Step{Description: description, Nodes: FirstNode(c)}
 	var parts []string
-	for i, n := range slices.DeleteFunc(Nodes(c), func(n string) bool { return slices.Contains(s.Nodes, n) }) {
+	for i, n := range slices.DeleteFunc(NodeNames(c), func(n string) bool { return slices.Contains(s.Nodes, n) }) {
 		if i > 0 {
-			s.Commands = append(s.Commands, fmt.Sprintf("ssh -o BatchMode=yes %s true", login(n)))
+			s.Commands = append(s.Commands, fmt.Sprintf("ssh -o BatchMode=yes %s true", sshTarget(n)))
 		}
-		parts = append(parts, fmt.Sprintf(`ssh %s "$c"`, login(n)))
+		parts = append(parts, fmt.Sprintf(`ssh %s "$c"`, sshTarget(n)))
 	}
 	s.Commands = append(s.Commands, "c="+process.Quote(command)+"; "+strings.Join(append(parts, `sh -c "$c"`), " && "))
 	return s
 }
 
-// Await returns a command that waits until a condition holds, and fails if that takes two minutes.
-func Await(condition string) string {
+// WaitCommand returns a command that waits until a condition holds, and fails if that takes two minutes.
+func WaitCommand(condition string) string {
 	return "timeout 120 sh -c " + process.Quote("until "+condition+"; do sleep 0.5; done")
 }
 
 const startHaven = "systemctl enable --now havend"
 
-// Adopt returns the steps that start Haven and show that it has adopted the groups. Before them, the
+// AdoptionSteps returns the steps that start Haven and show that it has adopted the groups. Before them, the
 // old cluster manager must have released the groups without stopping them.
-func Adopt(c *config.Cluster) []Step {
-	start := Step{Why: "Start Haven. When all nodes are up, it adopts each group where it runs.", Nodes: Nodes(c), Commands: []string{startHaven}}
+func AdoptionSteps(c *config.Cluster) []Step {
+	start := Step{Description: "Start Haven. When all nodes are up, it adopts each group where it runs.", Nodes: NodeNames(c), Commands: []string{startHaven}}
 	if len(c.Voters()) == 2 && c.BootAlone != config.BootWait {
-		start = AtOnce(c, "Start Haven on all nodes at once, so that none goes on alone. It adopts each group where it runs.", startHaven)
+		start = OnAllNodes(c, "Start Haven on all nodes at once, so that none goes on alone. It adopts each group where it runs.", startHaven)
 		// A daemon that stays alone would start the groups a second time, before anybody has read the error.
 		last := &start.Commands[len(start.Commands)-1]
-		for _, n := range Nodes(c) {
+		for _, n := range NodeNames(c) {
 			if n != start.Nodes[0] {
-				*last += fmt.Sprintf(" || { ssh %s systemctl disable --now havend; false; }", login(n))
+				*last += fmt.Sprintf(" || { ssh %s systemctl disable --now havend; false; }", sshTarget(n))
 			}
 		}
 	}
 	var costs []string
-	if names := Groups(c, func(g *config.Group) bool { return g.AutoFailback }); names != "" {
+	if names := GroupNames(c, func(g *config.Group) bool { return g.AutoFailback }); names != "" {
 		costs = append(costs, "With auto_failback ("+names+"), a group that is not on its preferred node then moves there, which ends its connections.")
 	}
-	if names := Groups(c, func(g *config.Group) bool { return len(g.Hooks.Start)+len(g.Hooks.Standby) > 0 }); names != "" {
+	if names := GroupNames(c, func(g *config.Group) bool { return len(g.Hooks.Start)+len(g.Hooks.Standby) > 0 }); names != "" {
 		costs = append(costs, "The hooks of "+names+" run: start on the owner, standby elsewhere. If one restarts the service, its connections end.")
 	}
-	start.Cost = strings.Join(costs, " ")
+	start.Impact = strings.Join(costs, " ")
 	return []Step{start, {
-		Why:   "See that it has worked: the status becomes OK. If not, haven status says what to do, and haven history what was adopted.",
-		Nodes: First(c), Commands: []string{Await("haven status -s"), "haven status"}, awaitsAdoption: true,
+		Description: "See that it has worked: the status becomes OK. If not, haven status says what to do, and haven history what was adopted.",
+		Nodes:       FirstNode(c), Commands: []string{WaitCommand("haven status -s"), "haven status"}, awaitsAdoption: true,
 	}}
 }
 
-// Groups lists the groups that satisfy test, as in "a, b and c". It returns "" if none does.
-func Groups(c *config.Cluster, test func(*config.Group) bool) string {
+// GroupNames lists the groups that satisfy test, as in "a, b and c". It returns "" if none does.
+func GroupNames(c *config.Cluster, test func(*config.Group) bool) string {
 	var names []string
 	for i := range c.Groups {
 		if test(&c.Groups[i]) {
@@ -148,8 +148,8 @@ func Groups(c *config.Cluster, test func(*config.Group) bool) string {
 	return phrase.And(names)
 }
 
-// Uses reports whether a group has a resource of the agent.
-func Uses(c *config.Cluster, agent string) bool {
+// UsesAgent reports whether a group has a resource of the agent.
+func UsesAgent(c *config.Cluster, agent string) bool {
 	return slices.ContainsFunc(c.Groups, func(g config.Group) bool {
 		return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == agent })
 	})
@@ -159,33 +159,33 @@ func Uses(c *config.Cluster, agent string) bool {
 // a store on all nodes, and the groups still run, with addresses that do not expire.
 func StopHaven(c *config.Cluster) []Step {
 	return []Step{
-		{Why: "Let go of the groups; they go on running. Skip this only if haven status finds no daemon, or no cluster yet.", Nodes: First(c),
-			Commands: []string{"haven node maintenance --all --wait"}, Cost: "Nothing fails over until the last step is done."},
-		{Why: "Stop Haven, also at boot. Without its store it can adopt the groups again another day.", Nodes: Nodes(c),
+		{Description: "Let go of the groups; they go on running. Skip this only if haven status finds no daemon, or no cluster yet.", Nodes: FirstNode(c),
+			Commands: []string{"haven node maintenance --all --wait"}, Impact: "Nothing fails over until the last step is done."},
+		{Description: "Stop Haven, also at boot. Without its store it can adopt the groups again another day.", Nodes: NodeNames(c),
 			Commands: []string{"systemctl disable --now havend", "rm -rf /var/lib/haven /run/haven"}},
 	}
 }
 
-// LetGo is StopHaven for a program that takes over the addresses that it finds. The agent IPaddr2 knows
+// ReleaseSteps is StopHaven for a program that takes over the addresses that it finds. The agent IPaddr2 knows
 // an address only with its mask, and would leave the /32 that Haven adds behind at the next failover.
-func LetGo(c *config.Cluster) []Step { return letGo(c, false) }
+func ReleaseSteps(c *config.Cluster) []Step { return releaseSteps(c, false) }
 
-// LetGoAsAliases is ReleaseSteps for the agent IPaddr. That agent uses ifconfig, which shows a
+// ReleaseStepsWithAliases is ReleaseSteps for the agent IPaddr. That agent uses ifconfig, which shows a
 // secondary IPv4 address only if it has a label.
-func LetGoAsAliases(c *config.Cluster) []Step { return letGo(c, true) }
+func ReleaseStepsWithAliases(c *config.Cluster) []Step { return releaseSteps(c, true) }
 
-func letGo(c *config.Cluster, aliases bool) []Step {
+func releaseSteps(c *config.Cluster, aliases bool) []Step {
 	const firstAlias = 100 // above those that the agent and the operator choose
-	masks := Step{Why: "An address that Haven has started has no mask. Give it the one that the old agent looks for.", Nodes: Nodes(c)}
+	masks := Step{Description: "An address that Haven has started has no mask. Give it the one that the old agent looks for.", Nodes: NodeNames(c)}
 	for i := range c.Groups {
-		for _, a := range Addresses(&c.Groups[i]) {
+		for _, a := range VirtualIPs(&c.Groups[i]) {
 			if a.Bits == a.IP.BitLen() {
 				continue
 			}
 			find := ""
 			bits := fmt.Sprint(a.Bits)
 			if a.Bits == 0 { // use the prefix length of the interface's network, if it has one
-				find = fmt.Sprintf(`net=$(ip%s route show match $a dev $dev proto kernel | awk '{ print $1; exit }'); [ -z "$net" ] || `, Family(a.IP))
+				find = fmt.Sprintf(`net=$(ip%s route show match $a dev $dev proto kernel | awk '{ print $1; exit }'); [ -z "$net" ] || `, FamilyFlag(a.IP))
 				bits = "${net#*/}"
 			}
 			label := ""
@@ -195,7 +195,7 @@ func letGo(c *config.Cluster, aliases bool) []Step {
 			change := fmt.Sprintf("ip address add %s/%s dev $dev%s && ip address del $a dev $dev", a.IP, bits, label)
 			if a.IP.Is6() {
 				change = fmt.Sprintf("ip address del $a dev $dev && ip address add %s/%s dev $dev nodad", a.IP, bits)
-				masks.Cost = "An IPv6 address that Haven has started is away for a few milliseconds."
+				masks.Impact = "An IPv6 address that Haven has started is away for a few milliseconds."
 			}
 			masks.Commands = append(masks.Commands, ForAddress(a.IP.String(), fmt.Sprintf("%s[ ${a#*/} != %d ] || { %s; }", find, a.IP.BitLen(), change)))
 		}
@@ -209,8 +209,8 @@ func ForAddress(ip, do string) string {
 	return fmt.Sprintf("ip -o address show to %s | grep -v ': lo ' | while read -r _ dev _ a _; do %s; done", ip, do)
 }
 
-// Family returns the option that `ip route` needs for an address, with a space before it.
-func Family(a netip.Addr) string {
+// FamilyFlag returns the option that `ip route` needs for an address, with a space before it.
+func FamilyFlag(a netip.Addr) string {
 	if a.Is6() {
 		return " -6"
 	}

@@ -18,11 +18,11 @@ type authkeys struct {
 	keys [][]byte // the sending key comes first
 }
 
-// secret is one key line.
-type secret struct {
-	number       int
-	method, word string
-	line         int
+// keyLine is one key line.
+type keyLine struct {
+	number         int
+	method, secret string
+	line           int
 }
 
 // parseAuthkeys parses authkeys. It never panics, and its messages never quote the text.
@@ -35,7 +35,7 @@ func parseAuthkeys(file, text string) *authkeys {
 	const form = "auth 1 on one line and 1 sha1 SECRET on the next"
 	wanted, chosen := -1, -1
 	wantedLine, line := 0, 0
-	var secrets []secret
+	var secrets []keyLine
 	for t := range strings.SplitSeq(text, "\n") {
 		line++
 		p := config.Place{File: file, Line: line} // no excerpt: it may hold a secret
@@ -59,7 +59,7 @@ func parseAuthkeys(file, text string) *authkeys {
 			continue
 		}
 
-		s := secret{number: keyNumber(words[0]), line: line}
+		s := keyLine{number: keyNumber(words[0]), line: line}
 		if s.number < 0 {
 			ak.fail(p, "the line is neither auth nor a key with a number from 0 to 15", form)
 			continue
@@ -70,12 +70,12 @@ func parseAuthkeys(file, text string) *authkeys {
 		}
 		s.method = words[1]
 		if len(words) > 2 {
-			s.word = words[2]
+			s.secret = words[2]
 		}
-		if !ak.method(&s, p) {
+		if !ak.validateMethod(&s, p) {
 			continue
 		}
-		if i := slices.IndexFunc(secrets, func(o secret) bool { return o.number == s.number }); i >= 0 {
+		if i := slices.IndexFunc(secrets, func(o keyLine) bool { return o.number == s.number }); i >= 0 {
 			ak.warn(p, fmt.Sprintf("key %d is in line %d already; this line overrides it", s.number, secrets[i].line), "each number once")
 			secrets = slices.Delete(secrets, i, i+1)
 		}
@@ -87,7 +87,7 @@ func parseAuthkeys(file, text string) *authkeys {
 
 	whole := config.Place{File: file}
 	switch {
-	case len(ak.mistakes) > 0:
+	case len(ak.errors) > 0:
 		return ak
 	case wanted < 0:
 		ak.fail(whole, "no auth line says which key to send with", form)
@@ -112,16 +112,16 @@ func keyNumber(s string) int {
 	return n
 }
 
-// method validates the method and the secret of a key line.
-func (ak *authkeys) method(s *secret, p config.Place) bool {
+// validateMethod validates the method and the secret of a key line.
+func (ak *authkeys) validateMethod(s *keyLine, p config.Place) bool {
 	switch s.method {
 	case "crc":
-		if s.word != "" {
+		if s.secret != "" {
 			ak.fail(p, fmt.Sprintf("key %d: crc takes no secret, and no comment after it either", s.number), fmt.Sprintf("%d crc", s.number))
 			return false
 		}
 	case "md5", "sha1":
-		if s.word == "" {
+		if s.secret == "" {
 			ak.fail(p, fmt.Sprintf("key %d: %s without a secret", s.number, s.method), fmt.Sprintf("%d %s SECRET", s.number, s.method))
 			return false
 		}
@@ -134,8 +134,8 @@ func (ak *authkeys) method(s *secret, p config.Place) bool {
 
 // derive derives 32-byte keys from the secrets with HKDF-SHA-256 (RFC 5869). Haven uses
 // neither md5 nor sha1.
-func (ak *authkeys) derive(secrets []secret, chosen int) {
-	i := slices.IndexFunc(secrets, func(s secret) bool { return s.number == chosen })
+func (ak *authkeys) derive(secrets []keyLine, chosen int) {
+	i := slices.IndexFunc(secrets, func(s keyLine) bool { return s.number == chosen })
 	secrets = slices.Concat(secrets[i:i+1], secrets[:i], secrets[i+1:])
 	for i, s := range secrets {
 		p := config.Place{File: ak.file, Line: s.line}
@@ -151,7 +151,7 @@ func (ak *authkeys) derive(secrets []secret, chosen int) {
 			ak.warn(p, fmt.Sprintf("%s is outdated; Haven derives its own key from the secret of key %d (HKDF with SHA-256), "+
 				"so nodes that still run Heartbeat cannot talk to it", s.method, s.number), "")
 		}
-		key, err := hkdf.Key(sha256.New, []byte(s.word), []byte("haven heartbeat authkeys"), s.method, 32)
+		key, err := hkdf.Key(sha256.New, []byte(s.secret), []byte("haven heartbeat authkeys"), s.method, 32)
 		if err != nil {
 			ak.fail(p, fmt.Sprintf("key %d cannot be derived: %v", s.number, err), "")
 			return

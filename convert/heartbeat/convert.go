@@ -30,11 +30,11 @@ func Convert(dir string, o Options) (*changeover.Conversion, error) {
 	if len(source.Ignored) > 0 {
 		warn(hacf, "not needed, and without effect on where and when a service runs: "+phrase.And(source.Ignored), "")
 	}
-	if names := changeover.Groups(&result.Cluster, hasService); names != "" {
+	if names := changeover.GroupNames(&result.Cluster, hasService); names != "" {
 		warn(haresources, "unlike Heartbeat, Haven monitors the resources of "+names+
 			": it restarts one that has stopped, and moves the group at the third failure", "")
 	}
-	if changeover.Uses(&result.Cluster, "ldirectord") {
+	if changeover.UsesAgent(&result.Cluster, "ldirectord") {
 		warn(haresources, "Haven reads ldirectord's file and does its work: the program no longer runs",
 			"haven convert ldirectord FILE names what differs")
 	}
@@ -46,7 +46,7 @@ func Convert(dir string, o Options) (*changeover.Conversion, error) {
 			unsupported = append(unsupported, config.Problem{Place: config.Place{File: path}, What: f.what, Fix: f.fix})
 		}
 	}
-	result.Lost = unsupported.Strings()
+	result.Unsupported = unsupported.Strings()
 	result.Plan = buildPlan(source, &result.Cluster)
 	return result, nil
 }

@@ -93,7 +93,7 @@ func TestConvert(t *testing.T) {
 			if said := made.Warnings.Error() + made.Plan.String(); !strings.Contains(said, test.said) {
 				t.Errorf("%s is missing in\n%s", test.said, said)
 			}
-			if lost := strings.Join(made.Lost, "\n"); !strings.Contains(lost, test.lost) || (lost == "") != (test.lost == "") {
+			if lost := strings.Join(made.Unsupported, "\n"); !strings.Contains(lost, test.lost) || (lost == "") != (test.lost == "") {
 				t.Errorf("left out: %q, want %q", lost, test.lost)
 			}
 		})

@@ -15,12 +15,12 @@ type setter func(cf *haCF, args []string, p config.Place) error
 
 // directive is one row of the table below.
 type directive struct {
-	advice config.Advice
-	whole  bool                  // commas do not separate
-	note   string                // why it is ignored or refused
-	fix    string                // a suggested correction
-	off    func(arg string) bool // matches the one accepted value of a refused directive
-	set    setter                // called per argument, or per line if whole
+	advice     config.Advice
+	wholeLine  bool                  // commas do not separate
+	note       string                // why it is ignored or refused
+	fix        string                // a suggested correction
+	isDisabled func(arg string) bool // matches the one accepted value of a refused directive
+	set        setter                // called per argument, or per line if whole
 }
 
 // Directives returns the sorted names of all known ha.cf directives, and how Haven treats each.
@@ -35,11 +35,11 @@ func Directives() (names []string, advice map[string]config.Advice) {
 }
 
 const (
-	logs      = "Haven logs to the journal, or to its standard error"
-	pacemaker = "it is for Pacemaker only"
+	noteLogging       = "Haven logs to the journal, or to its standard error"
+	notePacemakerOnly = "it is for Pacemaker only"
 )
 
-func off(s string) bool {
+func isOff(s string) bool {
 	on, err := parseBool(s)
 	return err == nil && !on
 }
@@ -49,94 +49,94 @@ func ignored(note string, check setter) directive {
 	return directive{advice: config.Ignored, note: note, set: check}
 }
 
-var withPacemaker = directive{advice: config.Refused, off: off, note: "Pacemaker manages the resources of this cluster, and haresources is not used",
+var withPacemaker = directive{advice: config.Refused, isDisabled: isOff, note: "Pacemaker manages the resources of this cluster, and haresources is not used",
 	fix: "cibadmin --query >cib.xml, then haven convert pacemaker cib.xml"}
 
 // directives lists every ha.cf directive of Heartbeat 3.0.6.
 var directives = map[string]directive{
 	"node": {advice: config.Supported, fix: "node n1 n2, the names as in uname -n", set: addNode},
 	"keepalive": {advice: config.Supported, fix: "keepalive 2, or keepalive 500ms",
-		set: duration(func(cf *haCF) *time.Duration { return &cf.keepalive })},
+		set: durationSetter(func(cf *haCF) *time.Duration { return &cf.keepalive })},
 	"deadtime": {advice: config.Supported, fix: "deadtime 30",
-		set: duration(func(cf *haCF) *time.Duration { return &cf.deadtime })},
+		set: durationSetter(func(cf *haCF) *time.Duration { return &cf.deadtime })},
 	"warntime": {advice: config.Supported, fix: "warntime 10, longer than zero",
-		set: duration(func(cf *haCF) *time.Duration { return &cf.warntime })},
+		set: durationSetter(func(cf *haCF) *time.Duration { return &cf.warntime })},
 	"initdead": {advice: config.Supported, fix: "initdead 120",
-		set: duration(func(cf *haCF) *time.Duration { return &cf.initdead })},
+		set: durationSetter(func(cf *haCF) *time.Duration { return &cf.initdead })},
 	"deadping": {advice: config.Supported, fix: "deadping 30",
-		set: duration(func(cf *haCF) *time.Duration { return &cf.deadping })},
+		set: durationSetter(func(cf *haCF) *time.Duration { return &cf.deadping })},
 
 	"auto_failback": {advice: config.Supported, fix: "auto_failback on, off or legacy", set: setFailback},
 	"nice_failback": {advice: config.Mapped, fix: "auto_failback on or off", set: setNiceFailback},
 
-	"udpport": {advice: config.Supported, fix: "udpport 694", set: number(1, 65535, func(cf *haCF) *int { return &cf.port })},
+	"udpport": {advice: config.Supported, fix: "udpport 694", set: intSetter(1, 65535, func(cf *haCF) *int { return &cf.port })},
 	"bcast":   {advice: config.Supported, fix: "bcast eth0", set: addInterface},
 	"udp":     {advice: config.Mapped, fix: "bcast eth0", set: addOldInterface},
-	"ucast":   {advice: config.Supported, whole: true, fix: "ucast eth0 10.0.0.12: the interface and the other node's address or name", set: addPeer("ucast")},
-	"ucast6":  {advice: config.Supported, whole: true, fix: "ucast6 eth0 fd00::12: the interface and the other node's address", set: addPeer("ucast6")},
-	"mcast": {advice: config.Mapped, whole: true,
+	"ucast":   {advice: config.Supported, wholeLine: true, fix: "ucast eth0 10.0.0.12: the interface and the other node's address or name", set: addPeer("ucast")},
+	"ucast6":  {advice: config.Supported, wholeLine: true, fix: "ucast6 eth0 fd00::12: the interface and the other node's address", set: addPeer("ucast6")},
+	"mcast": {advice: config.Mapped, wholeLine: true,
 		fix: "mcast eth0 225.0.0.1 694 1 0: interface, group, port, ttl, loop 0 or 1", set: addMulticast("mcast")},
-	"mcast6": {advice: config.Mapped, whole: true,
+	"mcast6": {advice: config.Mapped, wholeLine: true,
 		fix: "mcast6 eth0 ff05::694 694 1 0: interface, group, port, hops, loop 0 or 1", set: addMulticast("mcast6")},
 	"serial":   {advice: config.Ignored, note: "this version has no serial links; the other links are used", fix: "serial /dev/ttyS0"},
 	"baud":     {advice: config.Ignored, note: "there are no serial links", fix: "baud 19200, once", set: setBaud},
-	"hopfudge": {advice: config.Ignored, note: "there is no ring of serial links", fix: "hopfudge 1", set: number(0, 255, nil)},
+	"hopfudge": {advice: config.Ignored, note: "there is no ring of serial links", fix: "hopfudge 1", set: intSetter(0, 255, nil)},
 
 	"ping":       {advice: config.Mapped, fix: "ping 10.0.0.1", set: addPing(false)},
 	"ping6":      {advice: config.Mapped, fix: "ping6 fd00::1", set: addPing(true)},
-	"ping_group": {advice: config.Mapped, whole: true, fix: "ping_group routers 10.0.0.1 10.0.0.2: a name and hosts", set: addPingGroup},
+	"ping_group": {advice: config.Mapped, wholeLine: true, fix: "ping_group routers 10.0.0.1 10.0.0.2: a name and hosts", set: addPingGroup},
 	"hbaping":    {advice: config.Refused, note: "Haven has no fibre-channel pings", fix: "remove the line"},
-	"tipc":       {advice: config.Refused, whole: true, note: "Haven has no TIPC links", fix: "bcast, ucast or mcast"},
-	"rds":        {advice: config.Refused, whole: true, note: "Haven has no RDS links", fix: "bcast, ucast or mcast"},
+	"tipc":       {advice: config.Refused, wholeLine: true, note: "Haven has no TIPC links", fix: "bcast, ucast or mcast"},
+	"rds":        {advice: config.Refused, wholeLine: true, note: "Haven has no RDS links", fix: "bcast, ucast or mcast"},
 	"openais":    {advice: config.Refused, note: "Haven has no OpenAIS links", fix: "bcast, ucast or mcast"},
 
-	"respawn": {advice: config.Mapped, whole: true, fix: "make the command a systemd service, or a resource of a group", set: setRespawn},
-	"failfast": {advice: config.Refused, whole: true,
+	"respawn": {advice: config.Mapped, wholeLine: true, fix: "make the command a systemd service, or a resource of a group", set: setRespawn},
+	"failfast": {advice: config.Refused, wholeLine: true,
 		note: "this version of Haven does not supervise commands for Heartbeat, and a command whose death must reset the node is never ignored",
 		fix:  "make the command a systemd service, or a resource of a group"},
 	"env":     {advice: config.Mapped, set: setEnv},
-	"apiauth": {advice: config.Ignored, whole: true, note: "the socket's group, haven, controls access to the daemon"},
+	"apiauth": {advice: config.Ignored, wholeLine: true, note: "the socket's group, haven, controls access to the daemon"},
 
-	"stonith": {advice: config.Mapped, whole: true,
+	"stonith": {advice: config.Mapped, wholeLine: true,
 		fix: "stonith external/ipmi /etc/ha.d/ipmi.cfg: a plugin, and the file that has its parameters", set: addPluginFile},
-	"stonith_host": {advice: config.Mapped, whole: true,
+	"stonith_host": {advice: config.Mapped, wholeLine: true,
 		fix: "stonith_host * external/ipmi n2 10.0.9.2 USER PASSWORD lanplus, a line for every node", set: addStonith},
 	"watchdog": {advice: config.Supported, fix: "watchdog /dev/watchdog", set: setWatchdog},
 
-	"logfacility":    ignored(logs, nil),
-	"logfile":        ignored(logs, nil),
-	"debugfile":      ignored(logs, nil),
-	"use_logd":       ignored(logs, boolean(nil)),
-	"conn_logd_time": ignored(logs, nil),
-	"syslogmsgfmt":   ignored(logs, boolean(nil)),
-	"debug":          ignored("the daemon has a log level of its own", number(0, 255, nil)),
-	"log_badpack":    ignored("packets that are not the cluster's are always counted and logged", boolean(nil)),
-	"coredumps":      ignored("a Go program writes its own traces", boolean(nil)),
+	"logfacility":    ignored(noteLogging, nil),
+	"logfile":        ignored(noteLogging, nil),
+	"debugfile":      ignored(noteLogging, nil),
+	"use_logd":       ignored(noteLogging, boolSetter(nil)),
+	"conn_logd_time": ignored(noteLogging, nil),
+	"syslogmsgfmt":   ignored(noteLogging, boolSetter(nil)),
+	"debug":          ignored("the daemon has a log level of its own", intSetter(0, 255, nil)),
+	"log_badpack":    ignored("packets that are not the cluster's are always counted and logged", boolSetter(nil)),
+	"coredumps":      ignored("a Go program writes its own traces", boolSetter(nil)),
 	"coreroot":       ignored("a Go program writes its own traces", nil),
-	"realtime":       {advice: config.Supported, fix: "realtime on or off", set: boolean(func(cf *haCF) *bool { return &cf.realtime })},
-	"rtprio":         ignored("the priority is fixed", number(-100, 100, nil)),
-	"memreserve":     ignored("memory is locked as it is used", number(0, 1<<31-1, nil)),
+	"realtime":       {advice: config.Supported, fix: "realtime on or off", set: boolSetter(func(cf *haCF) *bool { return &cf.realtime })},
+	"rtprio":         ignored("the priority is fixed", intSetter(-100, 100, nil)),
+	"memreserve":     ignored("memory is locked as it is used", intSetter(0, 1<<31-1, nil)),
 	"hbgenmethod":    ignored("packets are tied to the boot and the start of the daemon that sent them", nil),
 	"uuidfrom":       ignored("nodes are known by their names", nil),
 	"autojoin": {advice: config.Refused, note: "nodes that are not listed cannot join in haresources mode",
-		fix: "autojoin none, and every node in a node line", off: func(s string) bool { return s == "none" }},
+		fix: "autojoin none, and every node in a node line", isDisabled: func(s string) bool { return s == "none" }},
 	"cluster":                 {advice: config.Supported, fix: "cluster office", set: setClusterName},
 	"quorum_server":           ignored("a witness node has the third vote", nil),
 	"msgfmt":                  ignored("Haven has its own messages", nil),
 	"compression":             ignored("Haven has its own messages", nil),
 	"compression_threshold":   ignored("Haven has its own messages", nil),
-	"traditional_compression": ignored("Haven has its own messages", boolean(nil)),
-	"max_rexmit_delay":        ignored("Haven has its own messages", number(0, 1<<31-1, nil)),
-	"use_apphbd":              ignored("systemd's watchdog watches the daemon", boolean(nil)),
-	"normalpoll":              ignored("the daemon waits for events", boolean(nil)),
+	"traditional_compression": ignored("Haven has its own messages", boolSetter(nil)),
+	"max_rexmit_delay":        ignored("Haven has its own messages", intSetter(0, 1<<31-1, nil)),
+	"use_apphbd":              ignored("systemd's watchdog watches the daemon", boolSetter(nil)),
+	"normalpoll":              ignored("the daemon waits for events", boolSetter(nil)),
 
 	"crm":                   withPacemaker,
 	"pacemaker":             withPacemaker,
-	"crm_daemon_dir":        ignored(pacemaker, nil),
-	"crmd_spawns_pengine":   ignored(pacemaker, boolean(nil)),
-	"record_config_changes": ignored(pacemaker, nil),
-	"record_pengine_inputs": ignored(pacemaker, nil),
-	"enable_config_writes":  ignored(pacemaker, nil),
+	"crm_daemon_dir":        ignored(notePacemakerOnly, nil),
+	"crmd_spawns_pengine":   ignored(notePacemakerOnly, boolSetter(nil)),
+	"record_config_changes": ignored(notePacemakerOnly, nil),
+	"record_pengine_inputs": ignored(notePacemakerOnly, nil),
+	"enable_config_writes":  ignored(notePacemakerOnly, nil),
 }
 
 func setClusterName(cf *haCF, args []string, _ config.Place) error {
@@ -148,13 +148,13 @@ func setFailback(cf *haCF, args []string, p config.Place) error {
 	if strings.EqualFold(args[0], "legacy") {
 		cf.warn(p, "auto_failback legacy is treated as on: groups go back to their preferred node", "auto_failback on or off")
 		cf.failback = true
-		cf.legacy = true
+		cf.legacyFailback = true
 		return nil
 	}
 	v, err := parseBool(args[0])
 	if err == nil {
 		cf.failback = v
-		cf.legacy = false
+		cf.legacyFailback = false
 	}
 	return err
 }
@@ -166,7 +166,7 @@ func setNiceFailback(cf *haCF, args []string, p config.Place) error {
 		return err
 	}
 	cf.failback = !v
-	cf.legacy = !v
+	cf.legacyFailback = !v
 	word := "off"
 	if cf.failback {
 		word = "on"
@@ -188,19 +188,19 @@ func setBaud(cf *haCF, args []string, _ config.Place) error {
 // setEnv reports a variable, which Heartbeat passed to its scripts with the prefix HA_.
 func setEnv(cf *haCF, args []string, p config.Place) error {
 	report := cf.warn
-	if cf.convert {
-		report = cf.unsupported
+	if cf.partial {
+		report = cf.reportUnsupported
 	}
 	report(p, "env: agents do not get the variable HA_"+args[0], "set it in the script that reads it")
 	return nil
 }
 
-// helpers maps Heartbeat's own daemons to the reason why Haven does not need them.
-var helpers = map[string]string{
-	"pingd": pacemaker, "mgmtd": pacemaker, "cibmon": pacemaker, "lrmd": pacemaker, "stonithd": pacemaker, "attrd": pacemaker,
+// obsoleteDaemons maps Heartbeat's own daemons to the reason why Haven does not need them.
+var obsoleteDaemons = map[string]string{
+	"pingd": notePacemakerOnly, "mgmtd": notePacemakerOnly, "cibmon": notePacemakerOnly, "lrmd": notePacemakerOnly, "stonithd": notePacemakerOnly, "attrd": notePacemakerOnly,
 	"ccm":     "the daemon tracks membership itself",
 	"hbagent": "it reports on Heartbeat; Haven has metrics and alerts",
-	"ha_logd": logs,
+	"ha_logd": noteLogging,
 }
 
 // DRBDHandlers names, for messages, the handlers in drbd.conf that replace Heartbeat's dopd.
@@ -222,9 +222,9 @@ func setRespawn(cf *haCF, args []string, p config.Place) error {
 		cf.runsDopd = true
 		cf.warn(p, "dopd ends with Heartbeat; Haven itself records which copy of DRBD is outdated",
 			"in drbd.conf, "+DRBDHandlers+" instead of drbd-peer-outdater")
-	case helpers[name] != "":
-		cf.idle(p, "respawn of "+name, helpers[name])
-	case cf.convert:
+	case obsoleteDaemons[name] != "":
+		cf.reportIgnored(p, "respawn of "+name, obsoleteDaemons[name])
+	case cf.partial:
 		cf.respawns = append(cf.respawns, r)
 		cf.warn(p, "respawn: systemd keeps "+args[1]+" running from now on; the plan makes its unit", "")
 	default:

@@ -26,25 +26,25 @@ type haCF struct {
 
 	keepalive, deadtime, warntime, initdead, deadping time.Duration
 
-	name     string
-	port     int
-	realtime bool
-	failback bool
-	nodes    []string
-	links    []*link
-	pings    []pingNode
-	plugins  []pluginFile
-	fencing  []config.FenceDevice
-	unfenced config.Place // of a device without an equivalent
-	watchdog string
+	name              string
+	port              int
+	realtime          bool
+	failback          bool
+	nodes             []string
+	links             []*link
+	pings             []pingNode
+	plugins           []pluginFile
+	fencing           []config.FenceDevice
+	unsupportedDevice config.Place // of a device without an equivalent
+	watchdog          string
 
-	legacy     bool // auto_failback is neither on nor off; ipfail then refuses to run
-	runsIpfail bool
-	runsDopd   bool
-	respawns   []Respawn       // commands other than Heartbeat's own; only for LoadPartial
-	pacemaker  bool            // Pacemaker manages the resources
-	idlers     []string        // see Partial.Ignored
-	lost       config.Problems // see Partial.Unsupported
+	legacyFailback bool // auto_failback is neither on nor off; ipfail then refuses to run
+	runsIpfail     bool
+	runsDopd       bool
+	respawns       []Respawn       // commands other than Heartbeat's own; only for LoadPartial
+	pacemaker      bool            // Pacemaker manages the resources
+	ignored        []string        // see Partial.Ignored
+	omitted        config.Problems // see Partial.Unsupported
 }
 
 // link is one network path between the nodes.
@@ -68,9 +68,9 @@ type peer struct {
 // Arguments are separated by spaces, for most directives by commas too; of several values for one
 // directive the last counts. Directive names are case-sensitive.
 func parseHaCF(file, text string, convert bool) *haCF {
-	cf := &haCF{reader: reader{file: file, convert: convert}, places: map[string]config.Place{}, seen: map[string]int{},
+	cf := &haCF{reader: reader{file: file, partial: convert}, places: map[string]config.Place{}, seen: map[string]int{},
 		keepalive: time.Second, deadtime: 30 * time.Second,
-		name: "linux-ha", port: config.DefaultPort, realtime: true, failback: true, legacy: true}
+		name: "linux-ha", port: config.DefaultPort, realtime: true, failback: true, legacyFailback: true}
 	number := 0
 	for line := range strings.SplitSeq(text, "\n") {
 		number++
@@ -83,20 +83,20 @@ func parseHaCF(file, text string, convert bool) *haCF {
 			continue
 		}
 		line, _, _ = strings.Cut(line, "#")
-		fields := strings.FieldsFunc(line, blank)
+		fields := strings.FieldsFunc(line, isBlank)
 		if len(fields) == 0 {
 			continue
 		}
-		cf.directive(fields[0], fields[1:], p)
+		cf.applyDirective(fields[0], fields[1:], p)
 	}
-	cf.finish()
+	cf.validate()
 	return cf
 }
 
-func blank(r rune) bool { return r == ' ' || r == '\t' || r == '\f' || r == '\v' }
+func isBlank(r rune) bool { return r == ' ' || r == '\t' || r == '\f' || r == '\v' }
 
-// directive applies one line of the file.
-func (cf *haCF) directive(name string, args []string, p config.Place) {
+// applyDirective applies one line of the file.
+func (cf *haCF) applyDirective(name string, args []string, p config.Place) {
 	d, ok := directives[name]
 	if !ok {
 		fix := "directive names are lower-case; see ha.cf(5)"
@@ -107,7 +107,7 @@ func (cf *haCF) directive(name string, args []string, p config.Place) {
 		return
 	}
 	cf.seen[name]++
-	if !d.whole {
+	if !d.wholeLine {
 		var split []string
 		for _, a := range args {
 			split = append(split, strings.FieldsFunc(a, func(r rune) bool { return r == ',' })...)
@@ -124,8 +124,8 @@ func (cf *haCF) directive(name string, args []string, p config.Place) {
 		cf.refuse(name, d, args, p)
 		return
 	case config.Ignored:
-		cf.idle(p, name, d.note)
-		if cf.convert { // an invalid value of an ignored directive must not fail the conversion
+		cf.reportIgnored(p, name, d.note)
+		if cf.partial { // an invalid value of an ignored directive must not fail the conversion
 			return
 		}
 	}
@@ -138,7 +138,7 @@ func (cf *haCF) directive(name string, args []string, p config.Place) {
 	if d.set == nil {
 		return
 	}
-	if d.whole {
+	if d.wholeLine {
 		if err := d.set(cf, args, p); err != nil {
 			cf.fail(p, fmt.Sprintf("%s: %v", name, err), d.fix)
 		}
@@ -154,19 +154,19 @@ func (cf *haCF) directive(name string, args []string, p config.Place) {
 // refuse reports a directive that Haven does not follow, unless it is switched off.
 func (cf *haCF) refuse(name string, d directive, args []string, p config.Place) {
 	switch {
-	case d.off == nil:
-		cf.unsupported(p, name+": "+d.note, d.fix)
-	case len(args) > 0 && d.off(args[len(args)-1]):
+	case d.isDisabled == nil:
+		cf.reportUnsupported(p, name+": "+d.note, d.fix)
+	case len(args) > 0 && d.isDisabled(args[len(args)-1]):
 	default:
 		cf.pacemaker = cf.pacemaker || name == "crm" || name == "pacemaker"
 		cf.fail(p, name+": "+d.note, d.fix)
 	}
 }
 
-// finish runs the validations that need the whole file.
-func (cf *haCF) finish() {
+// validate runs the validations that need the whole file.
+func (cf *haCF) validate() {
 	whole := config.Place{File: cf.file}
-	cf.timing()
+	cf.resolveTimeouts()
 	if cf.seen["auto_failback"] == 0 && cf.seen["nice_failback"] == 0 {
 		cf.warn(whole, "auto_failback is not set; Heartbeat's legacy mode is treated as on: groups go back to their preferred node",
 			"auto_failback on or auto_failback off")
@@ -179,7 +179,7 @@ func (cf *haCF) finish() {
 		switch {
 		case cf.seen["serial"] == 0:
 			cf.fail(whole, "no link is defined", "bcast eth0, or ucast eth0 and the other node's address")
-		case cf.convert:
+		case cf.partial:
 			cf.warn(whole, "serial is the only link, and Haven has no serial links: the nodes use their network", "a second link, on a cable of its own")
 		default:
 			cf.fail(cf.places["serial"], "serial is the only link, and this version has no serial links",
@@ -201,8 +201,8 @@ func (cf *haCF) finish() {
 	}
 }
 
-// timing fills in the default timeouts and validates the timeouts against each other.
-func (cf *haCF) timing() {
+// resolveTimeouts fills in the default timeouts and validates the timeouts against each other.
+func (cf *haCF) resolveTimeouts() {
 	if cf.warntime == 0 {
 		cf.warntime = cf.deadtime / 2
 	}
@@ -225,20 +225,20 @@ func (cf *haCF) timing() {
 	}
 	switch {
 	case cf.deadtime <= 2*cf.keepalive:
-		cf.fail(cf.first("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is not more than two times keepalive %s",
+		cf.fail(cf.firstPlace("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is not more than two times keepalive %s",
 			config.Span(cf.deadtime), config.Span(cf.keepalive)), "deadtime of at least three times keepalive")
 		cf.keepalive = max(cf.deadtime/3, config.MinKeepalive) // avoid a second error from Check
 		cf.deadtime = max(cf.deadtime, 3*cf.keepalive)
 		cf.initdead = max(cf.initdead, cf.deadtime)
 	case cf.deadtime < 3*config.MinKeepalive:
-		cf.fail(cf.first("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is less than three times the shortest keepalive, %s",
+		cf.fail(cf.firstPlace("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is less than three times the shortest keepalive, %s",
 			config.Span(cf.deadtime), config.Span(config.MinKeepalive)), "deadtime 30ms or more")
 		cf.keepalive = config.MinKeepalive
 		cf.deadtime = 3 * config.MinKeepalive
 		cf.initdead = max(cf.initdead, cf.deadtime)
 	case cf.deadtime < 3*cf.keepalive:
 		k := (cf.deadtime / 3).Truncate(time.Millisecond)
-		cf.warn(cf.first("deadtime", "keepalive"),
+		cf.warn(cf.firstPlace("deadtime", "keepalive"),
 			fmt.Sprintf("keepalive is treated as %s, a third of deadtime: %s would let two lost packets cause a failover",
 				config.Span(k), config.Span(cf.keepalive)), "")
 		cf.keepalive = k
@@ -249,15 +249,15 @@ func (cf *haCF) timing() {
 			config.Span(cf.deadping), config.Span(cf.keepalive)), "deadping of at least three times keepalive")
 	}
 	if cf.warntime > cf.deadtime {
-		cf.warn(cf.first("warntime", "deadtime"),
+		cf.warn(cf.firstPlace("warntime", "deadtime"),
 			fmt.Sprintf("warntime %s is longer than deadtime and is treated as %s: it would never be reached",
 				config.Span(cf.warntime), config.Span(cf.deadtime)), "")
 		cf.warntime = cf.deadtime
 	}
 }
 
-// first returns the place of the first of the directives that the file has.
-func (cf *haCF) first(names ...string) config.Place {
+// firstPlace returns the place of the first of the directives that the file has.
+func (cf *haCF) firstPlace(names ...string) config.Place {
 	for _, n := range names {
 		if p, ok := cf.places[n]; ok {
 			return p
@@ -266,8 +266,8 @@ func (cf *haCF) first(names ...string) config.Place {
 	return config.Place{File: cf.file}
 }
 
-// cluster returns the configuration from ha.cf alone, without addresses and groups.
-func (cf *haCF) cluster() config.Cluster {
+// baseCluster returns the configuration from ha.cf alone, without addresses and groups.
+func (cf *haCF) baseCluster() config.Cluster {
 	c := config.Cluster{
 		Name: cf.name, Profile: "classic",
 		Keepalive: cf.keepalive, Deadtime: cf.deadtime, Warntime: cf.warntime, Initdead: cf.initdead,
@@ -383,8 +383,8 @@ func addMulticast(media string) setter {
 	}
 }
 
-// duration returns a setter for a positive duration.
-func duration(field func(*haCF) *time.Duration) setter {
+// durationSetter returns a setter for a positive duration.
+func durationSetter(field func(*haCF) *time.Duration) setter {
 	return func(cf *haCF, args []string, p config.Place) error {
 		d, err := parseTime(args[0])
 		if err != nil {
@@ -435,7 +435,7 @@ func parseBool(s string) (bool, error) {
 	return false, fmt.Errorf("%q is neither on nor off", s)
 }
 
-func boolean(field func(*haCF) *bool) setter {
+func boolSetter(field func(*haCF) *bool) setter {
 	return func(cf *haCF, args []string, _ config.Place) error {
 		v, err := parseBool(args[0])
 		if err == nil && field != nil {
@@ -445,8 +445,8 @@ func boolean(field func(*haCF) *bool) setter {
 	}
 }
 
-// number returns a setter that validates an integer, and stores it unless field is nil.
-func number(low, high int, field func(*haCF) *int) setter {
+// intSetter returns a setter that validates an integer, and stores it unless field is nil.
+func intSetter(low, high int, field func(*haCF) *int) setter {
 	return func(cf *haCF, args []string, _ config.Place) error {
 		n, err := strconv.Atoi(args[0])
 		if err != nil || n < low || n > high {

@@ -17,8 +17,8 @@ type haresources struct {
 	places map[string]config.Place // by the first resource of a line, and of "resource NAME"
 }
 
-// logical is one line after joining, and the physical lines it came from.
-type logical struct {
+// logicalLine is one line after joining, and the physical lines it came from.
+type logicalLine struct {
 	text   string
 	words  []string // the node and its resources
 	places []config.Place
@@ -34,25 +34,25 @@ type logical struct {
 // the other, and they always move together.
 func parseHaresources(file, text string, nodes []config.Node) *haresources {
 	rs := &haresources{reader: reader{file: file}, places: map[string]config.Place{}}
-	var together []*logical
-	for _, l := range rs.lines(text) {
-		together = rs.join(together, &l)
+	var merged []*logicalLine
+	for _, l := range rs.splitLines(text) {
+		merged = rs.mergeByNode(merged, &l)
 	}
-	for _, l := range together {
-		rs.group(l, nodes)
+	for _, l := range merged {
+		rs.addGroup(l, nodes)
 	}
 	return rs
 }
 
-// lines strips comments and joins continued lines.
-func (rs *haresources) lines(text string) []logical {
-	var lines []logical
-	var l logical
+// splitLines strips comments and joins continued lines.
+func (rs *haresources) splitLines(text string) []logicalLine {
+	var lines []logicalLine
+	var l logicalLine
 	flush := func() {
 		if strings.TrimSpace(l.text) != "" {
 			lines = append(lines, l)
 		}
-		l = logical{}
+		l = logicalLine{}
 	}
 	number := 0
 	for line := range strings.SplitSeq(text, "\n") {
@@ -77,31 +77,31 @@ func (rs *haresources) lines(text string) []logical {
 	return lines
 }
 
-// join appends a line to the earlier lines of its node.
-func (rs *haresources) join(together []*logical, l *logical) []*logical {
+// mergeByNode appends a line to the earlier lines of its node.
+func (rs *haresources) mergeByNode(merged []*logicalLine, l *logicalLine) []*logicalLine {
 	node := strings.ToLower(strings.Fields(l.text)[0])
 	words := strings.Fields(l.text)[1:]
 	if len(words) == 0 {
 		rs.warn(l.places[0], fmt.Sprintf("node %q has no resources in this line: it does nothing", node), "the node and its resources, or remove the line")
-		return together
+		return merged
 	}
 	for i := range words {
-		words[i] = plainAddress(words[i])
+		words[i] = normalizeAddress(words[i])
 	}
 	first := words[0]
 	if p, ok := rs.places[first]; ok {
-		rs.fail(l.at(first), fmt.Sprintf("the first resource %q is also in line %d: a group is named by its first resource", first, p.Line),
+		rs.fail(l.placeOf(first), fmt.Sprintf("the first resource %q is also in line %d: a group is named by its first resource", first, p.Line),
 			"put another resource first, or join the two lines")
-		return together
+		return merged
 	}
 	rs.places[first] = l.places[0]
 
-	i := slices.IndexFunc(together, func(g *logical) bool { return g.words[0] == node })
+	i := slices.IndexFunc(merged, func(g *logicalLine) bool { return g.words[0] == node })
 	if i < 0 {
-		i = len(together)
-		together = append(together, &logical{words: []string{node}})
+		i = len(merged)
+		merged = append(merged, &logicalLine{words: []string{node}})
 	}
-	g := together[i]
+	g := merged[i]
 	if len(g.words) > 1 {
 		rs.warn(l.places[0],
 			fmt.Sprintf("the line belongs to the group %s: as in Heartbeat, the lines of %s start one after the other and stay together", g.words[1], node),
@@ -109,20 +109,20 @@ func (rs *haresources) join(together []*logical, l *logical) []*logical {
 	}
 	g.places = append(g.places, l.places...)
 	for _, word := range words {
-		switch p := l.at(word); {
+		switch p := l.placeOf(word); {
 		case slices.Contains(g.words[1:], word):
-			rs.warn(p, fmt.Sprintf("%s is in line %d already: it is started once", word, g.at(word).Line), "")
-		case announces(word, g.words[1:]):
+			rs.warn(p, fmt.Sprintf("%s is in line %d already: it is started once", word, g.placeOf(word).Line), "")
+		case isRedundantSendArp(word, g.words[1:]):
 			rs.warn(p, word+" is not needed: an address is announced when it is added, again after 0.1, 1, 3 and 8 s, then every minute", "")
 		default:
 			g.words = append(g.words, word)
 		}
 	}
-	return together
+	return merged
 }
 
-// plainAddress rewrites what only Heartbeat's scripts accept in an address: a dotted mask, and empty fields at the end.
-func plainAddress(word string) string {
+// normalizeAddress rewrites what only Heartbeat's scripts accept in an address: a dotted mask, and empty fields at the end.
+func normalizeAddress(word string) string {
 	fields := strings.Split(strings.TrimRight(word, "/"), "/")
 	r, _ := config.ParseWord(fields[0])
 	if _, ok := r.ServiceAddress(); !ok {
@@ -136,8 +136,8 @@ func plainAddress(word string) string {
 	return strings.Join(fields, "/")
 }
 
-// announces reports whether a word is SendArp for the address of an earlier one.
-func announces(word string, earlier []string) bool {
+// isRedundantSendArp reports whether a word is SendArp for the address of an earlier one.
+func isRedundantSendArp(word string, earlier []string) bool {
 	argument, ok := strings.CutPrefix(word, "SendArp::")
 	ip, _, _ := strings.Cut(strings.ReplaceAll(argument, "::", "/"), "/")
 	return ok && slices.ContainsFunc(earlier, func(w string) bool {
@@ -147,16 +147,16 @@ func announces(word string, earlier []string) bool {
 	})
 }
 
-// group adds the group for the merged lines of one node.
-func (rs *haresources) group(l *logical, nodes []config.Node) {
+// addGroup adds the group for the merged lines of one node.
+func (rs *haresources) addGroup(l *logicalLine, nodes []config.Node) {
 	name := l.words[1]
 	rs.places[name] = l.places[0]
 	g, mistakes := config.NewGroup(name, strings.Join(l.words, " "), l.places[0].Line, nodes, nil)
 	for _, m := range mistakes {
-		rs.mistakes = append(rs.mistakes, m.At(l.at(m.Word)))
+		rs.errors = append(rs.errors, m.At(l.placeOf(m.Word)))
 	}
 	for i, w := range l.words[1:] {
-		p := l.at(w)
+		p := l.placeOf(w)
 		if strings.ContainsAny(w, "*?[") {
 			rs.warn(p, fmt.Sprintf("%q is treated as it is; Heartbeat's shell would have looked for files that match it", w), "")
 		}
@@ -174,8 +174,8 @@ func (rs *haresources) group(l *logical, nodes []config.Node) {
 	rs.groups = append(rs.groups, g)
 }
 
-// at returns the physical line that holds the word.
-func (l *logical) at(word string) config.Place {
+// placeOf returns the physical line that holds the word.
+func (l *logicalLine) placeOf(word string) config.Place {
 	for _, p := range l.places {
 		if q := p.On(word); word != "" && q != p {
 			return q

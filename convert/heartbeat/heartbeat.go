@@ -30,8 +30,8 @@ type Options struct {
 	// Timeout limits all name lookups together; 0: five seconds.
 	Timeout time.Duration
 
-	// convert is set by LoadPartial.
-	convert bool
+	// partial is set by LoadPartial.
+	partial bool
 }
 
 // Load reads ha.cf, haresources and authkeys in dir. The error is of type
@@ -45,7 +45,7 @@ func Load(dir string, o Options) (*config.Loaded, error) {
 // read implements Load and LoadPartial.
 func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 	if o.Network == nil {
-		o.Network = Machine{}
+		o.Network = systemNetwork{}
 	}
 	if o.Timeout == 0 {
 		o.Timeout = 5 * time.Second
@@ -54,47 +54,47 @@ func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	paths, texts, err := readFiles(dir, o.convert)
+	paths, texts, err := readFiles(dir, o.partial)
 	if len(texts) == 0 {
 		return nil, nil, err
 	}
-	cf := parseHaCF(paths[0], texts[0], o.convert)
+	cf := parseHaCF(paths[0], texts[0], o.partial)
 	if err != nil && cf.pacemaker { // such a cluster need not have the other files
-		return nil, nil, cf.mistakes
+		return nil, nil, cf.errors
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	c, rs := cf.withGroups(paths[1], texts[1], node, o)
+	c, rs := cf.buildCluster(paths[1], texts[1], node, o)
 
 	ak := &authkeys{}
-	if !o.convert {
+	if !o.partial {
 		ak = parseAuthkeys(paths[2], texts[2])
 		ak.checkMode(paths[2])
 	}
 
-	mistakes := slices.Concat(cf.mistakes, rs.mistakes, ak.mistakes)
+	errs := slices.Concat(cf.errors, rs.errors, ak.errors)
 	warnings := slices.Concat(cf.warnings, rs.warnings, ak.warnings)
 	checked := c
 	missesAddress := func(n config.Node) bool { return len(n.Addresses) == 0 || slices.Contains(n.Addresses, "") }
-	if len(mistakes) > 0 || slices.ContainsFunc(c.Nodes, missesAddress) {
-		checked.Nodes = placeholders(c.Nodes)
+	if len(errs) > 0 || slices.ContainsFunc(c.Nodes, missesAddress) {
+		checked.Nodes = withPlaceholderAddresses(c.Nodes)
 	}
 	if len(checked.Nodes) == 0 {
-		mistakes.Sort(paths...)
-		mistakes.NameTemplates()
-		return nil, nil, mistakes // Check would only add follow-up errors
+		errs.Sort(paths...)
+		errs.NameTemplates()
+		return nil, nil, errs // Check would only add follow-up errors
 	}
 	at := func(path ...string) config.Place { return locate(cf, rs, path) }
 	m, w := config.Check(&checked, at)
-	mistakes = append(mistakes, m...)
+	errs = append(errs, m...)
 	warnings = append(warnings, w...)
-	mistakes.Sort(paths...)
+	errs.Sort(paths...)
 	warnings.Sort(paths...)
-	mistakes.NameTemplates()
+	errs.NameTemplates()
 	warnings.NameTemplates()
-	if len(mistakes) > 0 {
-		return nil, nil, mistakes
+	if len(errs) > 0 {
+		return nil, nil, errs
 	}
 	return &config.Loaded{
 		Cluster: c, Warnings: warnings, Digest: c.Digest(),
@@ -102,13 +102,13 @@ func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 	}, cf, nil
 }
 
-// withGroups returns the configuration of ha.cf and haresources together.
-func (cf *haCF) withGroups(file, text, node string, o Options) (config.Cluster, *haresources) {
+// buildCluster returns the configuration of ha.cf and haresources together.
+func (cf *haCF) buildCluster(file, text, node string, o Options) (config.Cluster, *haresources) {
 	cf.readPlugins()
-	c := cf.cluster()
-	cf.fence(&c)
-	cf.watch(&c)
-	mustBeMember := !o.convert || o.Node != "" // a conversion may run on any machine
+	c := cf.baseCluster()
+	cf.configureFencing(&c)
+	cf.configureWatchdog(&c)
+	mustBeMember := !o.partial || o.Node != "" // a conversion may run on any machine
 	if mustBeMember && len(cf.nodes) > 0 && !slices.Contains(cf.nodes, node) {
 		cf.fail(cf.places["nodes"], fmt.Sprintf("current node %q is not in the configuration: the nodes are %s", node, strings.Join(cf.nodes, ", ")),
 			"node "+node+", or run havend --node NAME with this machine's name in the file")
@@ -125,14 +125,14 @@ func (cf *haCF) withGroups(file, text, node string, o Options) (config.Cluster, 
 		}
 	}
 
-	if len(cf.mistakes) == 0 {
+	if len(cf.errors) == 0 {
 		errs, warnings := resolveLinks(&c, cf, node, o)
-		cf.mistakes = errs
+		cf.errors = errs
 		cf.warnings = append(cf.warnings, warnings...)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), o.Timeout)
 	defer cancel()
-	cf.ipfail(ctx, &c, o.Network)
+	cf.configurePingChecks(ctx, &c, o.Network)
 	return c, rs
 }
 
@@ -146,7 +146,7 @@ func Keys(dir string) ([][]byte, error) {
 	}
 	ak := parseAuthkeys(path, string(text))
 	ak.checkMode(path)
-	return ak.keys, ak.mistakes.Err()
+	return ak.keys, ak.errors.Err()
 }
 
 // readFiles reads ha.cf, haresources and, unless converting, authkeys. On error it also returns the
@@ -168,9 +168,9 @@ func readFiles(dir string, convert bool) (paths, texts []string, err error) {
 	return paths, texts, nil
 }
 
-// placeholders gives every node an address from the discard prefix (RFC 6666), so that the
+// withPlaceholderAddresses gives every node an address from the discard prefix (RFC 6666), so that the
 // rest of the configuration can be checked if addresses are missing.
-func placeholders(nodes []config.Node) []config.Node {
+func withPlaceholderAddresses(nodes []config.Node) []config.Node {
 	nodes = slices.Clone(nodes)
 	for i := range nodes {
 		nodes[i].Addresses = []string{fmt.Sprintf("100::%d", i+1)}
@@ -208,9 +208,9 @@ func locate(cf *haCF, rs *haresources, path []string) config.Place {
 		}
 	}
 	if path[0] == "quorum" || path[0] == "fencing" {
-		return cf.first("stonith_host")
+		return cf.firstPlace("stonith_host")
 	}
-	return cf.first(path[0])
+	return cf.firstPlace(path[0])
 }
 
 // LocalName is this node's name, lower-cased: given, or else the host's. The first
@@ -235,13 +235,13 @@ func LocalName(dir, given string) (string, error) {
 
 // reader collects the problems of one file.
 type reader struct {
-	file               string
-	convert            bool // see Options
-	mistakes, warnings config.Problems
+	file             string
+	partial          bool // see Options
+	errors, warnings config.Problems
 }
 
 func (r *reader) fail(p config.Place, what, fix string) {
-	r.mistakes = append(r.mistakes, config.Problem{Place: p, What: what, Fix: fix})
+	r.errors = append(r.errors, config.Problem{Place: p, What: what, Fix: fix})
 }
 
 func (r *reader) warn(p config.Place, what, fix string) {

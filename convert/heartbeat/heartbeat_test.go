@@ -373,19 +373,19 @@ func TestResolveTimeout(t *testing.T) {
 
 // TestMachine runs the real Machine against loopback, which exists on every host.
 func TestMachine(t *testing.T) {
-	prefixes, err := Machine{}.Prefixes("lo")
+	prefixes, err := systemNetwork{}.Prefixes("lo")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(prefixes) > 0 && !slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Addr().IsLoopback() }) {
 		t.Errorf("lo has %v", prefixes)
 	}
-	if _, err := (Machine{}).Prefixes("no-such-iface"); err == nil {
+	if _, err := (systemNetwork{}).Prefixes("no-such-iface"); err == nil {
 		t.Error("no error for a missing interface")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
-	if addrs, err := (Machine{}).Resolve(ctx, "localhost"); err == nil && !addrs[0].IsLoopback() {
+	if addrs, err := (systemNetwork{}).Resolve(ctx, "localhost"); err == nil && !addrs[0].IsLoopback() {
 		t.Errorf("localhost is %v", addrs)
 	}
 }
@@ -472,8 +472,8 @@ func TestManyNodes(t *testing.T) {
 func TestAuthkeys(t *testing.T) {
 	keys := func(text string) [][]byte {
 		ak := parseAuthkeys("authkeys", text)
-		if len(ak.mistakes) > 0 {
-			t.Fatalf("%q: %v", text, ak.mistakes)
+		if len(ak.errors) > 0 {
+			t.Fatalf("%q: %v", text, ak.errors)
 		}
 		return ak.keys
 	}
@@ -574,13 +574,13 @@ func FuzzHaCF(f *testing.F) {
 		"ping_group g h\nwatchdog /dev/watchdog\nstonith_host * external/ipmi n1 10.0.9.1 a b lan\nstonith_host n1 meatware n1\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		cf := parseHaCF("ha.cf", text, false)
-		checkProblems(t, cf.mistakes, text)
+		checkProblems(t, cf.errors, text)
 		checkProblems(t, cf.warnings, text)
-		if len(cf.mistakes) > 0 {
+		if len(cf.errors) > 0 {
 			return
 		}
 		// parseHaCF validates times and ports but leaves names to Check, so use valid names.
-		c := cf.cluster()
+		c := cf.baseCluster()
 		c.Name, c.Nodes = "fuzz", []config.Node{{Name: "n1", Addresses: []string{"100::1"}, Votes: 1}}
 		if mistakes, _ := config.Check(&c, config.Nowhere); len(mistakes) > 0 {
 			t.Fatalf("%q: %v", text, mistakes)
@@ -594,12 +594,12 @@ func FuzzHaresources(f *testing.F) {
 	nodes := []config.Node{{Name: "n1", Addresses: []string{"100::1"}, Votes: 1}, {Name: "n2", Addresses: []string{"100::2"}, Votes: 1}}
 	f.Fuzz(func(t *testing.T, text string) {
 		rs := parseHaresources("haresources", text, nodes)
-		checkProblems(t, rs.mistakes, text)
+		checkProblems(t, rs.errors, text)
 		checkProblems(t, rs.warnings, text)
-		if len(rs.mistakes) > 0 {
+		if len(rs.errors) > 0 {
 			return
 		}
-		c := parseHaCF("ha.cf", base, false).cluster()
+		c := parseHaCF("ha.cf", base, false).baseCluster()
 		c.Nodes, c.Groups = nodes, rs.groups
 		mistakes, _ := config.Check(&c, config.Nowhere)
 		for _, m := range mistakes {
@@ -615,9 +615,9 @@ func FuzzAuthkeys(f *testing.F) {
 	f.Add("# c\nauth 2\n1 crc\n2 md5 x\n 15 sha1 y z\na 3\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		ak := parseAuthkeys("authkeys", text)
-		checkProblems(t, ak.mistakes, text)
-		if (len(ak.mistakes) > 0) == (len(ak.keys) > 0) {
-			t.Fatalf("%d keys and mistakes %v", len(ak.keys), ak.mistakes)
+		checkProblems(t, ak.errors, text)
+		if (len(ak.errors) > 0) == (len(ak.keys) > 0) {
+			t.Fatalf("%d keys and mistakes %v", len(ak.keys), ak.errors)
 		}
 		for _, k := range ak.keys {
 			if len(k) != 32 {
@@ -648,15 +648,15 @@ func TestLimits(t *testing.T) {
 		{"long name", "node " + strings.Repeat("n", 100) + "\n", "a node name has fewer than 100 bytes"},
 	} {
 		cf := parseHaCF("ha.cf", c.hacf, false)
-		if !strings.Contains(cf.mistakes.Error(), c.want) {
-			t.Errorf("%s: %v", c.name, cf.mistakes)
+		if !strings.Contains(cf.errors.Error(), c.want) {
+			t.Errorf("%s: %v", c.name, cf.errors)
 		}
-		if len(cf.mistakes.Error()) > 2000 {
-			t.Errorf("%s: the message has %d bytes", c.name, len(cf.mistakes.Error()))
+		if len(cf.errors.Error()) > 2000 {
+			t.Errorf("%s: the message has %d bytes", c.name, len(cf.errors.Error()))
 		}
 	}
-	if cf := parseHaCF("ha.cf", base+"# "+strings.Repeat("x", 5000)+"\n", false); len(cf.mistakes) > 0 {
-		t.Errorf("%v", cf.mistakes)
+	if cf := parseHaCF("ha.cf", base+"# "+strings.Repeat("x", 5000)+"\n", false); len(cf.errors) > 0 {
+		t.Errorf("%v", cf.errors)
 	}
 }
 

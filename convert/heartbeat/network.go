@@ -23,16 +23,16 @@ type Network interface {
 	Prefixes(iface string) ([]netip.Prefix, error)
 }
 
-// Machine is the Network of this machine.
-type Machine struct{}
+// systemNetwork is the Network of this machine.
+type systemNetwork struct{}
 
 // Resolve asks the system's resolver, /etc/hosts first.
-func (Machine) Resolve(ctx context.Context, name string) ([]netip.Addr, error) {
+func (systemNetwork) Resolve(ctx context.Context, name string) ([]netip.Addr, error) {
 	return net.DefaultResolver.LookupNetIP(ctx, "ip", name)
 }
 
 // Prefixes returns the addresses of the interface, primary ones first.
-func (Machine) Prefixes(iface string) (prefixes []netip.Prefix, err error) {
+func (systemNetwork) Prefixes(iface string) (prefixes []netip.Prefix, err error) {
 	v, err := network.Current()
 	if err != nil {
 		return nil, fmt.Errorf("interface %s: %w", iface, err)
@@ -55,12 +55,12 @@ func (Machine) Prefixes(iface string) (prefixes []netip.Prefix, err error) {
 // resolver finds the address of every node on every link.
 type resolver struct {
 	reader
-	ctx     context.Context
-	network Network
-	local   string
-	nodes   []config.Node
-	service map[netip.Addr]bool // never used as a node's own address
-	names   map[string][]netip.Addr
+	ctx        context.Context
+	network    Network
+	local      string
+	nodes      []config.Node
+	virtualIPs map[netip.Addr]bool // never used as a node's own address
+	names      map[string][]netip.Addr
 }
 
 // resolveLinks fills in the addresses of the nodes. All nodes must get the same result from the
@@ -70,68 +70,68 @@ type resolver struct {
 func resolveLinks(c *config.Cluster, cf *haCF, local string, o Options) (mistakes, warnings config.Problems) {
 	ctx, cancel := context.WithTimeout(context.Background(), o.Timeout)
 	defer cancel()
-	r := &resolver{reader: reader{file: cf.file, convert: o.convert}, ctx: ctx, network: o.Network, local: local, nodes: c.Nodes,
-		service: map[netip.Addr]bool{}, names: map[string][]netip.Addr{}}
+	r := &resolver{reader: reader{file: cf.file, partial: o.partial}, ctx: ctx, network: o.Network, local: local, nodes: c.Nodes,
+		virtualIPs: map[netip.Addr]bool{}, names: map[string][]netip.Addr{}}
 	for _, g := range c.Groups {
 		for i := range g.Resources {
 			if a, ok := g.Resources[i].ServiceAddress(); ok {
-				r.service[a] = true
+				r.virtualIPs[a] = true
 			}
 		}
 	}
 	for _, l := range cf.links {
-		found := r.link(l)
+		found := r.resolveLink(l)
 		var unknown []string
 		for i, n := range c.Nodes {
 			if a, ok := found[n.Name]; ok {
 				c.Nodes[i].Addresses = append(c.Nodes[i].Addresses, a.String())
-			} else if o.convert {
+			} else if o.partial {
 				unknown = append(unknown, n.Name)
 				c.Nodes[i].Addresses = append(c.Nodes[i].Addresses, "")
 			}
 		}
 		if len(unknown) > 0 {
-			r.unknown(l, unknown)
+			r.warnUnknownAddresses(l, unknown)
 		}
 	}
-	if o.convert { // missing addresses have been reported as warnings
+	if o.partial { // missing addresses have been reported as warnings
 		return nil, r.warnings
 	}
-	return r.mistakes, r.warnings
+	return r.errors, r.warnings
 }
 
-// link returns each node's address on one link.
-func (r *resolver) link(l *link) map[string]netip.Addr {
+// resolveLink returns each node's address on one link.
+func (r *resolver) resolveLink(l *link) map[string]netip.Addr {
 	prefixes, err := r.network.Prefixes(l.iface)
 	if err != nil {
 		r.fail(l.place.On(l.iface), fmt.Sprintf("%s %s: %v", l.media, l.iface, err),
 			"an interface of this machine; haven needs its address to be one end of the link")
-		if !r.convert {
+		if !r.partial {
 			return nil
 		}
 	}
 	prefixes = slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool {
-		return !usable(p.Addr(), l.ipv6)
+		return !isUsable(p.Addr(), l.ipv6)
 	})
-	found := r.peers(l, prefixes)
+	found := r.resolvePeers(l, prefixes)
 	for _, n := range r.nodes {
 		if _, ok := found[n.Name]; ok {
 			continue
 		}
-		if a, ok := r.own(n.Name, l, prefixes, found); ok {
+		if a, ok := r.findNodeAddress(n.Name, l, prefixes, found); ok {
 			found[n.Name] = a
 		} else if n.Name == r.local {
-			r.fail(l.place.On(l.iface), fmt.Sprintf("%s %s: the interface has no %s address of this node", l.media, l.iface, version(l)),
+			r.fail(l.place.On(l.iface), fmt.Sprintf("%s %s: the interface has no %s address of this node", l.media, l.iface, familyName(l)),
 				"give the interface an address before havend starts")
 		} else {
-			r.unresolved(n.Name, l, prefixes)
+			r.reportUnresolved(n.Name, l, prefixes)
 		}
 	}
 	return found
 }
 
-// peers reads the ucast lines of a link.
-func (r *resolver) peers(l *link, prefixes []netip.Prefix) map[string]netip.Addr {
+// resolvePeers reads the ucast lines of a link.
+func (r *resolver) resolvePeers(l *link, prefixes []netip.Prefix) map[string]netip.Addr {
 	found := map[string]netip.Addr{}
 	type unknown struct {
 		addr netip.Addr
@@ -144,7 +144,7 @@ func (r *resolver) peers(l *link, prefixes []netip.Prefix) map[string]netip.Addr
 			host := strings.ToLower(p.host)
 			addrs := r.resolve(host, l)
 			if len(addrs) == 0 {
-				r.fail(p.place, fmt.Sprintf("%s %s %s: the name has no %s address", l.media, l.iface, p.host, version(l)),
+				r.fail(p.place, fmt.Sprintf("%s %s %s: the name has no %s address", l.media, l.iface, p.host, familyName(l)),
 					"an address instead of the name, or a line in /etc/hosts: ADDRESS "+p.host)
 				continue
 			}
@@ -189,8 +189,8 @@ func (r *resolver) peers(l *link, prefixes []netip.Prefix) map[string]netip.Addr
 	return found
 }
 
-// unknown warns about nodes whose address on the link could not be determined for a conversion.
-func (r *resolver) unknown(l *link, nodes []string) {
+// warnUnknownAddresses warns about nodes whose address on the link could not be determined for a conversion.
+func (r *resolver) warnUnknownAddresses(l *link, nodes []string) {
 	hosts := ""
 	for i, p := range l.peers {
 		if i == 0 {
@@ -205,8 +205,8 @@ func (r *resolver) unknown(l *link, nodes []string) {
 
 // warnOutsideNetwork warns about a peer outside the interface's networks.
 func (r *resolver) warnOutsideNetwork(l *link, p peer, addr netip.Addr, prefixes []netip.Prefix) {
-	here := slices.ContainsFunc(r.nodes, func(n config.Node) bool { return n.Name == r.local })
-	if here && len(prefixes) > 0 && !slices.ContainsFunc(prefixes, func(q netip.Prefix) bool { return q.Contains(addr) }) {
+	isMember := slices.ContainsFunc(r.nodes, func(n config.Node) bool { return n.Name == r.local })
+	if isMember && len(prefixes) > 0 && !slices.ContainsFunc(prefixes, func(q netip.Prefix) bool { return q.Contains(addr) }) {
 		r.warn(p.place, fmt.Sprintf(
 			"%s %s %s: the address is not in the interface's network %s: the nodes cannot reach each other on this link, unless a router is between them",
 			l.media, l.iface, p.host, prefixes[0].Masked()),
@@ -214,8 +214,8 @@ func (r *resolver) warnOutsideNetwork(l *link, p peer, addr netip.Addr, prefixes
 	}
 }
 
-// own finds a node's address in the network of the interface.
-func (r *resolver) own(name string, l *link, prefixes []netip.Prefix, found map[string]netip.Addr) (netip.Addr, bool) {
+// findNodeAddress finds a node's address in the network of the interface.
+func (r *resolver) findNodeAddress(name string, l *link, prefixes []netip.Prefix, found map[string]netip.Addr) (netip.Addr, bool) {
 	resolved := r.resolve(name, l)
 	if name != r.local {
 		for _, a := range resolved {
@@ -232,7 +232,7 @@ func (r *resolver) own(name string, l *link, prefixes []netip.Prefix, found map[
 	}
 	// The name is missing in /etc/hosts, or resolves to 127.0.1.1 as on Debian. A virtual IP may
 	// be on the interface at the moment; skip it.
-	prefixes = slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool { return r.service[p.Addr()] })
+	prefixes = slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool { return r.virtualIPs[p.Addr()] })
 	for _, p := range prefixes {
 		for _, n := range r.nodes {
 			if a, ok := found[n.Name]; ok && p.Contains(a) {
@@ -246,8 +246,8 @@ func (r *resolver) own(name string, l *link, prefixes []netip.Prefix, found map[
 	return prefixes[0].Addr(), true
 }
 
-// unresolved reports that another node's address is unknown.
-func (r *resolver) unresolved(name string, l *link, prefixes []netip.Prefix) {
+// reportUnresolved reports that another node's address is unknown.
+func (r *resolver) reportUnresolved(name string, l *link, prefixes []netip.Prefix) {
 	resolved := r.resolve(name, l)
 	if len(prefixes) == 0 {
 		return // already reported for the local node
@@ -276,14 +276,14 @@ func (r *resolver) resolve(name string, l *link) []netip.Addr {
 		slices.SortFunc(all, netip.Addr.Compare)
 		r.names[name] = all
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(a netip.Addr) bool { return !usable(a, l.ipv6) })
+	return slices.DeleteFunc(slices.Clone(all), func(a netip.Addr) bool { return !isUsable(a, l.ipv6) })
 }
 
-func usable(a netip.Addr, ipv6 bool) bool {
+func isUsable(a netip.Addr, ipv6 bool) bool {
 	return a.Is6() == ipv6 && !a.IsLoopback() && !a.IsLinkLocalUnicast() && !a.IsUnspecified()
 }
 
-func version(l *link) string {
+func familyName(l *link) string {
 	if l.ipv6 {
 		return "IPv6"
 	}

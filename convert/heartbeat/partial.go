@@ -28,38 +28,38 @@ type Partial struct {
 // authkeys, works on a machine outside the cluster, and records unsupported features instead of
 // failing on them.
 func LoadPartial(dir string, o Options) (*Partial, error) {
-	o.convert = true
+	o.partial = true
 	loaded, cf, err := read(dir, o)
 	if err != nil {
 		return nil, err
 	}
 	return &Partial{
 		Loaded:       loaded,
-		Ignored:      cf.idlers,
-		Unsupported:  cf.lost,
+		Ignored:      cf.ignored,
+		Unsupported:  cf.omitted,
 		Respawns:     cf.respawns,
 		AutoFailback: cf.failback,
 		RunsDopd:     cf.runsDopd,
 	}, nil
 }
 
-// unsupported reports a Heartbeat feature that Haven does not have. That is an error for Load.
+// reportUnsupported reports a Heartbeat feature that Haven does not have. That is an error for Load.
 // LoadPartial only records it, because the rest is still worth converting.
-func (cf *haCF) unsupported(p config.Place, what, fix string) {
-	if cf.convert {
-		cf.lost = append(cf.lost, config.Problem{Place: p, What: what, Fix: fix})
+func (cf *haCF) reportUnsupported(p config.Place, what, fix string) {
+	if cf.partial {
+		cf.omitted = append(cf.omitted, config.Problem{Place: p, What: what, Fix: fix})
 	} else {
 		cf.fail(p, what, fix)
 	}
 }
 
-// idle reports a setting that has no effect on where and when a service runs. Most files have
+// reportIgnored reports a setting that has no effect on where and when a service runs. Most files have
 // several, so LoadPartial collects their names for a single warning.
-func (cf *haCF) idle(p config.Place, name, reason string) {
-	if !cf.convert {
+func (cf *haCF) reportIgnored(p config.Place, name, reason string) {
+	if !cf.partial {
 		cf.warn(p, fmt.Sprintf("%s has no effect: %s", name, reason), "")
-	} else if !slices.Contains(cf.idlers, name) {
-		cf.idlers = append(cf.idlers, name)
+	} else if !slices.Contains(cf.ignored, name) {
+		cf.ignored = append(cf.ignored, name)
 	}
 }
 

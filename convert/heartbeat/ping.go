@@ -37,18 +37,18 @@ func addPingGroup(cf *haCF, args []string, p config.Place) error {
 	return nil
 }
 
-// ipfail gives all groups a check of weight 1 for each ping node, so that they run where the most
+// configurePingChecks gives all groups a check of weight 1 for each ping node, so that they run where the most
 // answer. The nodes' addresses must already be known.
-func (cf *haCF) ipfail(ctx context.Context, c *config.Cluster, network Network) {
+func (cf *haCF) configurePingChecks(ctx context.Context, c *config.Cluster, network Network) {
 	switch {
 	case !cf.runsIpfail && len(cf.pings) == 0:
 		return
 	case len(cf.pings) == 0:
-		cf.idle(cf.places["ipfail"], "ipfail", "there is no ping node")
+		cf.reportIgnored(cf.places["ipfail"], "ipfail", "there is no ping node")
 		return
-	case !cf.runsIpfail || cf.legacy:
+	case !cf.runsIpfail || cf.legacyFailback:
 		for _, n := range cf.pings {
-			cf.idle(n.place, "ping "+n.name, "as in Heartbeat, ping nodes move groups only with ipfail, and with auto_failback on or off")
+			cf.reportIgnored(n.place, "ping "+n.name, "as in Heartbeat, ping nodes move groups only with ipfail, and with auto_failback on or off")
 		}
 		return
 	}
@@ -105,14 +105,14 @@ func (cf *haCF) pingAddresses(ctx context.Context, c *config.Cluster, n pingNode
 		place := n.place.On(host)
 		addr, err := netip.ParseAddr(host)
 		if err != nil {
-			addr = lowest(ctx, network, host, n.ipv6)
+			addr = lowestAddress(ctx, network, host, n.ipv6)
 		}
-		switch own := owner(c, host, addr); {
+		switch own := addressOwner(c, host, addr); {
 		case own != "":
 			cf.warn(place, fmt.Sprintf("ping: %s belongs to %s, so one node always reaches it: it does not count", host, own),
 				"a host outside the cluster, such as the router or an essential server")
 		case !addr.IsValid():
-			cf.unsupported(place, fmt.Sprintf("ping: the name %q has no address", host),
+			cf.reportUnsupported(place, fmt.Sprintf("ping: the name %q has no address", host),
 				"an address instead of the name, or a line in /etc/hosts: ADDRESS "+host)
 		case !slices.Contains(all, addr):
 			all = append(all, addr)
@@ -121,20 +121,20 @@ func (cf *haCF) pingAddresses(ctx context.Context, c *config.Cluster, n pingNode
 	return all
 }
 
-// lowest returns the lowest address of a name, so that all nodes pick the same; invalid if there is none.
-func lowest(ctx context.Context, network Network, name string, ipv6 bool) (low netip.Addr) {
+// lowestAddress returns the lowest address of a name, so that all nodes pick the same; invalid if there is none.
+func lowestAddress(ctx context.Context, network Network, name string, ipv6 bool) (low netip.Addr) {
 	all, _ := network.Resolve(ctx, strings.ToLower(name)) // the caller reports a name without an address
 	for _, a := range all {
 		a = a.Unmap()
-		if usable(a, ipv6) && (!low.IsValid() || a.Less(low)) {
+		if isUsable(a, ipv6) && (!low.IsValid() || a.Less(low)) {
 			low = a
 		}
 	}
 	return low
 }
 
-// owner names the node or group that has a host name or address, or returns "".
-func owner(c *config.Cluster, host string, addr netip.Addr) string {
+// addressOwner names the node or group that has a host name or address, or returns "".
+func addressOwner(c *config.Cluster, host string, addr netip.Addr) string {
 	for _, n := range c.Nodes {
 		if strings.EqualFold(n.Name, host) || slices.Contains(n.Addresses, addr.String()) {
 			return "the node " + n.Name

@@ -22,91 +22,91 @@ const (
 
 // buildPlan returns the steps from a running Heartbeat to Haven, and the rollback.
 func buildPlan(source *Partial, c *config.Cluster) changeover.Plan {
-	all := changeover.Nodes(c)
-	stop := changeover.Step{Why: "Stop Heartbeat. The resources go on running. Then put its file back.", Nodes: all,
+	all := changeover.NodeNames(c)
+	stop := changeover.Step{Description: "Stop Heartbeat. The resources go on running. Then put its file back.", Nodes: all,
 		Commands: []string{"systemctl stop heartbeat", restoreResources}}
 	steps := []changeover.Step{{
-		Why: "Make sure that systemd spares the services when Heartbeat stops. If this fails, set KillMode=process with systemctl edit heartbeat.", Nodes: all,
+		Description: "Make sure that systemd spares the services when Heartbeat stops. If this fails, set KillMode=process with systemctl edit heartbeat.", Nodes: all,
 		Commands: []string{"systemctl show --property KillMode heartbeat | grep -E '=(process|none)$'"},
 	}, {
-		Why: "Give Heartbeat an empty haresources, so that it starts and stops nothing any more.", Nodes: all,
-		Commands: []string{"systemctl disable heartbeat", hideResources}, Cost: "Nothing fails over until Haven runs.",
+		Description: "Give Heartbeat an empty haresources, so that it starts and stops nothing any more.", Nodes: all,
+		Commands: []string{"systemctl disable heartbeat", hideResources}, Impact: "Nothing fails over until Haven runs.",
 	}, stop}
-	if changeover.Uses(c, "ldirectord") {
-		steps = append(steps, changeover.Step{Why: "End ldirectord so that it leaves its table in the kernel. Haven takes that over.", Nodes: all,
+	if changeover.UsesAgent(c, "ldirectord") {
+		steps = append(steps, changeover.Step{Description: "End ldirectord so that it leaves its table in the kernel. Haven takes that over.", Nodes: all,
 			Commands: []string{`for f in /run/ldirectord.*.pid; do [ ! -e "$f" ] || { kill -KILL "$(cat "$f")"; rm "$f"; }; done`},
-			Cost:     "Nobody checks the real servers until Haven runs."})
+			Impact:   "Nobody checks the real servers until Haven runs."})
 	}
 	start, end := respawnSteps(source.Respawns, all)
 	steps = slices.Concat(steps, start, adoptionSteps(c, source.AutoFailback))
-	if source.RunsDopd && changeover.Uses(c, "drbddisk") {
+	if source.RunsDopd && changeover.UsesAgent(c, "drbddisk") {
 		steps = append(steps, changeover.Step{Nodes: all,
-			Why:      "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " + DRBDHandlers + ". This fails while it is there.",
-			Commands: []string{"! drbdadm dump all | grep peer-outdater", "drbdadm adjust all"}})
+			Description: "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " + DRBDHandlers + ". This fails while it is there.",
+			Commands:    []string{"! drbdadm dump all | grep peer-outdater", "drbdadm adjust all"}})
 	}
-	return changeover.Plan{Steps: steps, Back: back(c, end)}
+	return changeover.Plan{Steps: steps, Rollback: rollbackSteps(c, end)}
 }
 
 // adoptionSteps returns the steps that start Haven. After hb_standby, Heartbeat left a group on the other node despite
 // auto_failback, until the preferred node rejoined. A move does the same, but is only possible after the adoption.
 func adoptionSteps(c *config.Cluster, autoFailback bool) []changeover.Step {
 	if !autoFailback || len(c.Groups) == 0 {
-		return changeover.Adopt(c)
+		return changeover.AdoptionSteps(c)
 	}
 
 	const file = changeover.ConfigFile
-	const whole = file + ".failback"
-	meanwhile := *c
-	all := changeover.Nodes(c)
-	meanwhile.Groups = slices.Clone(c.Groups)
-	keep := changeover.Step{Nodes: changeover.First(c), Why: "Turn auto_failback on. A group that is not on its preferred node stays where it is, " +
+	const backup = file + ".failback"
+	withoutFailback := *c
+	all := changeover.NodeNames(c)
+	withoutFailback.Groups = slices.Clone(c.Groups)
+	enableFailback := changeover.Step{Nodes: changeover.FirstNode(c), Description: "Turn auto_failback on. A group that is not on its preferred node stays where it is, " +
 		"whatever the ping nodes say, until that node joins anew or you run haven resource clear GROUP."}
 	for i, g := range c.Groups {
-		meanwhile.Groups[i].AutoFailback = false
+		withoutFailback.Groups[i].AutoFailback = false
 		for _, node := range g.Nodes[1:] {
-			keep.Commands = append(keep.Commands,
+			enableFailback.Commands = append(enableFailback.Commands,
 				fmt.Sprintf(`[ "$(haven resource locate %s | sed 's/.* //')" != %s ] || haven resource move %[1]s %[2]s --wait`,
 					process.Quote(g.Name), process.Quote(node)))
 		}
 	}
-	keep.Commands = append(keep.Commands, "haven configure apply --force "+whole)
+	enableFailback.Commands = append(enableFailback.Commands, "haven configure apply --force "+backup)
 
 	disableFailback := changeover.Step{
-		Why:      "Turn auto_failback off for the moment, so that no group moves when Haven starts.",
-		Nodes:    all,
-		Commands: []string{"cp -pn " + file + " " + whole, "sed -i 's/auto_failback = true/auto_failback = false/' " + file},
+		Description: "Turn auto_failback off for the moment, so that no group moves when Haven starts.",
+		Nodes:       all,
+		Commands:    []string{"cp -pn " + file + " " + backup, "sed -i 's/auto_failback = true/auto_failback = false/' " + file},
 	}
-	removeBackup := changeover.Step{Why: "Remove the copy.", Nodes: all, Commands: []string{"rm " + whole}}
+	removeBackup := changeover.Step{Description: "Remove the copy.", Nodes: all, Commands: []string{"rm " + backup}}
 
 	steps := []changeover.Step{disableFailback}
-	steps = append(steps, changeover.Adopt(&meanwhile)...)
-	return append(steps, keep, removeBackup)
+	steps = append(steps, changeover.AdoptionSteps(&withoutFailback)...)
+	return append(steps, enableFailback, removeBackup)
 }
 
-// back returns the steps from Haven back to Heartbeat. When all its nodes start together, Heartbeat starts
+// rollbackSteps returns the steps from Haven back to Heartbeat. When all its nodes start together, Heartbeat starts
 // each group on its preferred node without probing the others, so the group must be there already.
-func back(c *config.Cluster, endUnits []changeover.Step) []changeover.Step {
-	home := changeover.Step{Why: "Bring each group to its preferred node, or Heartbeat starts it a second time. " +
+func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.Step {
+	failback := changeover.Step{Description: "Bring each group to its preferred node, or Heartbeat starts it a second time. " +
 		"If Haven does not run, skip the commands; if Heartbeat has ended too, stop a group that is elsewhere by hand.",
-		Nodes: changeover.First(c), Cost: "A group that is elsewhere moves, which ends its connections."}
+		Nodes: changeover.FirstNode(c), Impact: "A group that is elsewhere moves, which ends its connections."}
 	var directors []changeover.Step
-	letGo := changeover.LetGo
+	release := changeover.ReleaseSteps
 	for _, g := range c.Groups {
 		if slices.ContainsFunc(strings.Fields(g.Text)[1:], isIPaddr) {
-			letGo = changeover.LetGoAsAliases
+			release = changeover.ReleaseStepsWithAliases
 		}
-		home.Commands = append(home.Commands, fmt.Sprintf("haven resource move %s %s --wait", process.Quote(g.Name), process.Quote(g.Nodes[0])))
+		failback.Commands = append(failback.Commands, fmt.Sprintf("haven resource move %s %s --wait", process.Quote(g.Name), process.Quote(g.Nodes[0])))
 		for _, r := range g.Resources {
 			if r.Agent == "ldirectord" {
 				directors = append(directors,
-					changeover.Step{Why: "Start ldirectord: Heartbeat starts nothing in a group that it finds running.", Nodes: g.Nodes[:1],
+					changeover.Step{Description: "Start ldirectord: Heartbeat starts nothing in a group that it finds running.", Nodes: g.Nodes[:1],
 						Commands: []string{process.Quote(slices.Concat([]string{"/etc/ha.d/resource.d/ldirectord"}, r.Args, []string{"start"})...)}})
 			}
 		}
 	}
-	steps := slices.Concat([]changeover.Step{home}, letGo(c), endUnits, directors, []changeover.Step{
-		{Why: "Make sure that Heartbeat has its file.", Nodes: changeover.Nodes(c), Commands: []string{restoreResources}},
-		changeover.AtOnce(c, "Start Heartbeat on all nodes at once, so that none goes on alone. It keeps what runs.", "systemctl enable --now heartbeat"),
+	steps := slices.Concat([]changeover.Step{failback}, release(c), endUnits, directors, []changeover.Step{
+		{Description: "Make sure that Heartbeat has its file.", Nodes: changeover.NodeNames(c), Commands: []string{restoreResources}},
+		changeover.OnAllNodes(c, "Start Heartbeat on all nodes at once, so that none goes on alone. It keeps what runs.", "systemctl enable --now heartbeat"),
 	})
 	return slices.DeleteFunc(steps, func(s changeover.Step) bool { return len(s.Commands) == 0 })
 }
@@ -121,10 +121,10 @@ func isIPaddr(word string) bool {
 func respawnSteps(respawns []Respawn, nodes []string) (start, end []changeover.Step) {
 	for i, r := range respawns {
 		name := fmt.Sprintf("respawn-%d-%s.service", i+1, config.SanitizeName(path.Base(r.Command[0])))
-		start = append(start, changeover.Step{Why: "Let systemd keep " + r.Command[0] + " running, as Heartbeat did.", Nodes: nodes,
+		start = append(start, changeover.Step{Description: "Let systemd keep " + r.Command[0] + " running, as Heartbeat did.", Nodes: nodes,
 			Commands: []string{`printf '%s\n' ` + process.Quote(r.Unit()...) + " >/etc/systemd/system/" + name, "systemctl enable --now " + name},
-			Cost:     "It has ended with Heartbeat, and starts anew."})
-		end = append(end, changeover.Step{Why: "Leave " + r.Command[0] + " to Heartbeat again.", Nodes: nodes,
+			Impact:   "It has ended with Heartbeat, and starts anew."})
+		end = append(end, changeover.Step{Description: "Leave " + r.Command[0] + " to Heartbeat again.", Nodes: nodes,
 			Commands: []string{"systemctl disable --now " + name}})
 	}
 	return start, end

@@ -113,33 +113,33 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 	plug, ok := plugins[name]
 	switch {
 	case !ok:
-		cf.unsupported(p, fmt.Sprintf("stonith_host: the plugin %q has no equivalent in Haven", name),
+		cf.reportUnsupported(p, fmt.Sprintf("stonith_host: the plugin %q has no equivalent in Haven", name),
 			inToml(`the agent of the fence-agents package that fits the device, or agent = "manual"`))
-		cf.unfenced = p
+		cf.unsupportedDevice = p
 		return nil
 	case plug.refused != "":
-		cf.unsupported(p, fmt.Sprintf("stonith_host: %s: %s", name, plug.refused), plug.fix)
-		cf.unfenced = p
+		cf.reportUnsupported(p, fmt.Sprintf("stonith_host: %s: %s", name, plug.refused), plug.fix)
+		cf.unsupportedDevice = p
 		return nil
 	}
 
 	given := map[string]string{}
-	least, most := 0, len(plug.params)
+	minArgs, maxArgs := 0, len(plug.params)
 	for i, param := range plug.params {
 		if list, ok := strings.CutSuffix(param, "…"); ok {
 			given[list] = strings.ToLower(strings.Join(values, " "))
-			least, most = 1, len(values)
+			minArgs, maxArgs = 1, len(values)
 			break
 		}
 		key := strings.Trim(param, "[]")
 		if key == param {
-			least = i + 1
+			minArgs = i + 1
 		}
 		if i < len(values) {
 			given[key] = values[i]
 		}
 	}
-	if len(values) < least || len(values) > most {
+	if len(values) < minArgs || len(values) > maxArgs {
 		return fmt.Errorf("%s takes %s, but %d words follow", name, strings.Join(plug.params, " "), len(values))
 	}
 	given["hostname"] = strings.ToLower(given["hostname"])
@@ -205,8 +205,8 @@ func (cf *haCF) readPlugins() {
 			}
 		}
 		if err != nil {
-			cf.unsupported(f.place, fmt.Sprintf("stonith: %v", err), "the file, or stonith_host * "+f.plugin+" and its parameters")
-			cf.unfenced = f.place
+			cf.reportUnsupported(f.place, fmt.Sprintf("stonith: %v", err), "the file, or stonith_host * "+f.plugin+" and its parameters")
+			cf.unsupportedDevice = f.place
 			continue
 		}
 		args := []string{"*", f.plugin}
@@ -222,30 +222,30 @@ func (cf *haCF) readPlugins() {
 	}
 }
 
-// fence configures fencing as in Heartbeat: no failover until fencing has succeeded.
-func (cf *haCF) fence(c *config.Cluster) {
-	omittedDevice := cf.convert && cf.unfenced != config.Place{}
+// configureFencing configures fencing as in Heartbeat: no failover until fencing has succeeded.
+func (cf *haCF) configureFencing(c *config.Cluster) {
+	omittedDevice := cf.partial && cf.unsupportedDevice != config.Place{}
 	if len(cf.fencing) == 0 && !omittedDevice {
 		return
 	}
-	var without []string
+	var unfenced []string
 	for _, n := range c.Nodes {
 		if !slices.ContainsFunc(cf.fencing, func(d config.FenceDevice) bool { return slices.Contains(d.Targets, n.Name) }) {
-			without = append(without, n.Name)
+			unfenced = append(unfenced, n.Name)
 		}
 	}
 	switch {
-	case len(without) == 0:
-	case !cf.convert:
+	case len(unfenced) == 0:
+	case !cf.partial:
 		cf.fail(cf.places["fencing "+cf.fencing[0].Name],
-			fmt.Sprintf("stonith_host: no line names a device that can fence %q: its groups could never fail over", without[0]),
+			fmt.Sprintf("stonith_host: no line names a device that can fence %q: its groups could never fail over", unfenced[0]),
 			"a stonith_host line for every node")
 		return
 	default:
-		cf.warn(cf.unfenced, fmt.Sprintf(
+		cf.warn(cf.unsupportedDevice, fmt.Sprintf(
 			"no supported device can fence %s: [fencing.operator] waits for an operator to confirm that the node is off: haven node confirm-fenced NODE",
-			strings.Join(without, ", ")), "a device that switches the power, in its place")
-		cf.fencing = append(cf.fencing, config.FenceDevice{Name: "operator", Agent: config.FenceManual, Targets: without, Level: 1, Action: "reboot",
+			strings.Join(unfenced, ", ")), "a device that switches the power, in its place")
+		cf.fencing = append(cf.fencing, config.FenceDevice{Name: "operator", Agent: config.FenceManual, Targets: unfenced, Level: 1, Action: "reboot",
 			Timeout: config.DefaultFenceTimeout, Retries: config.DefaultFenceRetries, MonitorInterval: config.DefaultFenceInterval})
 	}
 	c.Fencing = cf.fencing
@@ -262,7 +262,7 @@ func setWatchdog(cf *haCF, args []string, _ config.Place) error {
 	return nil
 }
 
-func (cf *haCF) watch(c *config.Cluster) {
+func (cf *haCF) configureWatchdog(c *config.Cluster) {
 	if cf.watchdog == "" {
 		return
 	}

@@ -110,11 +110,11 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 	if len(r.mistakes) > 0 {
 		return nil, r.mistakes
 	}
-	names := changeover.Nodes(&c)
+	names := changeover.NodeNames(&c)
 	day := plan(&c, nodes)
 	day.Steps = slices.Concat(r.inspection(names), day.Steps, r.removal(names, "keepalived's", keepalivedProtocols...))
-	day.Back = append(day.Back, r.removal(names, "Haven's", network.Protocol)...)
-	return &changeover.Conversion{Cluster: c, Warnings: r.finish(), Lost: r.describeLost(), Plan: day}, nil
+	day.Rollback = append(day.Rollback, r.removal(names, "Haven's", network.Protocol)...)
+	return &changeover.Conversion{Cluster: c, Warnings: r.finish(), Unsupported: r.describeLost(), Plan: day}, nil
 }
 
 // timing makes the longest time that an instance waits for its master the deadtime.

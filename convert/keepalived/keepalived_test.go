@@ -165,7 +165,7 @@ func TestPublished(t *testing.T) {
 			if mails != test.mails {
 				t.Errorf("%d mails", mails)
 			}
-			warning := c.Warnings.Error() + "\n" + strings.Join(c.Lost, "\n")
+			warning := c.Warnings.Error() + "\n" + strings.Join(c.Unsupported, "\n")
 			for _, want := range test.warning {
 				if !strings.Contains(warning, want) {
 					t.Errorf("%q is missing in:\n%s", want, warning)
@@ -414,7 +414,7 @@ func TestLeftOut(t *testing.T) {
 		" track_interface {\n eth1\n }\n virtual_ipaddress {\n 10.0.0.100\n }\n authentication { auth_type PASS auth_pass x }\n}\n"
 	c := convert(t, text, text)
 	var names []string
-	for _, line := range c.Lost {
+	for _, line := range c.Unsupported {
 		name, _, _ := strings.Cut(line, ": ")
 		names = append(names, name)
 	}

@@ -24,7 +24,7 @@ func plan(c *config.Cluster, nodes []*node) changeover.Plan {
 		h.files.block = append(h.files.block, n.top.block...)
 	}
 	for i := range c.Groups {
-		for k, a := range changeover.Addresses(&c.Groups[i]) {
+		for k, a := range changeover.VirtualIPs(&c.Groups[i]) {
 			h.addresses = append(h.addresses, a.IP.String())
 			if k == 0 {
 				h.markers = append(h.markers, a.IP.String())
@@ -32,8 +32,8 @@ func plan(c *config.Cluster, nodes []*node) changeover.Plan {
 		}
 	}
 	return changeover.Plan{
-		Steps: slices.Concat(h.endKeepalived(), changeover.Adopt(c), h.removeLeftovers()),
-		Back:  append(changeover.StopHaven(c), h.startKeepalived()...),
+		Steps:    slices.Concat(h.endKeepalived(), changeover.AdoptionSteps(c), h.removeLeftovers()),
+		Rollback: append(changeover.StopHaven(c), h.startKeepalived()...),
 	}
 }
 
@@ -53,25 +53,25 @@ const abrupt = `[Unit]\nRefuseManualStart=yes\n[Service]\nExecStop=\nExecStop=-/
 
 // endKeepalived returns the steps that end keepalived. A backup must not outlive its master: it would add the addresses too.
 func (h *handOver) endKeepalived() []changeover.Step {
-	all := changeover.Nodes(h.Cluster)
+	all := changeover.NodeNames(h.Cluster)
 	stop := "systemctl stop keepalived"
 	first := changeover.Step{
-		Why:   "Keep keepalived from starting again, and from removing anything or running its scripts when it stops.",
-		Nodes: all,
+		Description: "Keep keepalived from starting again, and from removing anything or running its scripts when it stops.",
+		Nodes:       all,
 		Commands: []string{"systemctl disable keepalived",
 			"mkdir -p /etc/systemd/system/keepalived.service.d && printf '" + abrupt + "' >" + dropIn},
-		Cost: "From here until Haven has adopted the groups, nothing fails over.",
+		Impact: "From here until Haven has adopted the groups, nothing fails over.",
 	}
-	last := changeover.AtOnce(h.Cluster, "Stop keepalived on all nodes at once: each may be the master of a group. The addresses stay.", stop)
+	last := changeover.OnAllNodes(h.Cluster, "Stop keepalived on all nodes at once: each may be the master of a group. The addresses stay.", stop)
 	if h.oneMaster() {
 		// Until the reload, a script that stops the master's keepalived still hands the addresses over.
 		stop = "{ systemctl daemon-reload && " + stop + "; }"
-		last = changeover.Step{Why: "Now stop keepalived on the master too. The addresses stay.", Nodes: all, Commands: []string{strings.Trim(stop, "{; }")}}
+		last = changeover.Step{Description: "Now stop keepalived on the master too. The addresses stay.", Nodes: all, Commands: []string{strings.Trim(stop, "{; }")}}
 	} else {
 		first.Commands = append(first.Commands, "systemctl daemon-reload")
 	}
 	if len(h.markers) == len(h.Groups) && len(h.Groups) > 0 {
-		first.Why += " The last command stops it only on a backup."
+		first.Description += " The last command stops it only on a backup."
 		first.Commands = append(first.Commands,
 			fmt.Sprintf("ip -o address | grep -v ': lo ' | grep -F -e ' %s/' || %s", strings.Join(h.markers, "/' -e ' "), stop))
 	}
@@ -80,16 +80,16 @@ func (h *handOver) endKeepalived() []changeover.Step {
 
 // removeLeftovers returns the step that removes what keepalived would have removed, and Haven has not adopted.
 func (h *handOver) removeLeftovers() []changeover.Step {
-	s := changeover.Step{Why: "Remove what is left of keepalived. Haven has its own.", Nodes: changeover.Nodes(h.Cluster)}
+	s := changeover.Step{Description: "Remove what is left of keepalived. Haven has its own.", Nodes: changeover.NodeNames(h.Cluster)}
 	if h.has("use_vmac", "use_vmac_addr") { // Haven has added the addresses to the real interfaces
 		s.Commands = append(s.Commands, `grep -l '^00:00:5e:00:0[12]:' /sys/class/net/*/address | cut -d / -f 5 | xargs -r -n 1 ip link delete`)
 	}
 	for _, r := range h.routes() {
 		s.Commands = append(s.Commands, fmt.Sprintf("for p in %d %d; do ip%s route flush table all exact %s proto $p; done",
-			keepalivedProtocols[0], keepalivedProtocols[1], changeover.Family(r.To.Addr()), r.To))
+			keepalivedProtocols[0], keepalivedProtocols[1], changeover.FamilyFlag(r.To.Addr()), r.To))
 	}
 	if h.has("vrrp_strict", "strict_mode", "no_accept") {
-		s.Why += " If iptables has rules that drop packets to the addresses, delete them too."
+		s.Description += " If iptables has rules that drop packets to the addresses, delete them too."
 		s.Commands = append(s.Commands, "for f in ip ip6; do ! nft list table $f keepalived >/dev/null 2>&1 || nft delete table $f keepalived; done")
 	}
 	if len(s.Commands) == 0 {
@@ -117,16 +117,16 @@ const parked = "/run/keepalived.parked"
 // startKeepalived returns the way back. keepalived removes its addresses when it starts, and adds them when it has
 // won the election. Meanwhile lo receives their packets. The owners start first, so that they win.
 func (h *handOver) startKeepalived() []changeover.Step {
-	all := changeover.Nodes(h.Cluster)
-	steps := []changeover.Step{{Why: "Let keepalived start and stop as it did.", Nodes: all,
+	all := changeover.NodeNames(h.Cluster)
+	steps := []changeover.Step{{Description: "Let keepalived start and stop as it did.", Nodes: all,
 		Commands: []string{"rm -f " + dropIn + " " + parked, "systemctl daemon-reload"}}}
-	last := changeover.Step{Why: "Start keepalived everywhere, also at boot.", Nodes: all, Commands: []string{"systemctl enable --now keepalived"}}
+	last := changeover.Step{Description: "Start keepalived everywhere, also at boot.", Nodes: all, Commands: []string{"systemctl enable --now keepalived"}}
 	if len(h.routes()) > 0 {
-		last.Why += " Remove Haven's routes."
+		last.Description += " Remove Haven's routes."
 		last.Commands = append(last.Commands, fmt.Sprintf("ip route flush table all proto %[1]d && ip -6 route flush table all proto %[1]d", network.Protocol))
 	}
-	if names := changeover.Groups(h.Cluster, func(g *config.Group) bool { return g.AutoFailback }); names != "" {
-		last.Cost = "Without nopreempt (" + names + "), addresses that are not on the node with the highest priority move there."
+	if names := changeover.GroupNames(h.Cluster, func(g *config.Group) bool { return g.AutoFailback }); names != "" {
+		last.Impact = "Without nopreempt (" + names + "), addresses that are not on the node with the highest priority move there."
 	}
 	if len(h.addresses) == 0 {
 		return append(steps, last)
@@ -134,12 +134,12 @@ func (h *handOver) startKeepalived() []changeover.Step {
 	start := fmt.Sprintf("for ip in %s; do %s; done; [ ! -e %s ] || systemctl start keepalived", strings.Join(h.addresses, " "),
 		changeover.ForAddress("$ip", "{ ip address add $ip dev lo && echo $ip; ip address del $a dev $dev; } >>"+parked), parked)
 	const why = "Start keepalived where the addresses are, and keep them on lo until it has them."
-	owners := changeover.Step{Why: why, Nodes: all, Commands: []string{start}}
+	owners := changeover.Step{Description: why, Nodes: all, Commands: []string{start}}
 	if !h.oneMaster() {
-		owners = changeover.AtOnce(h.Cluster, why, start)
+		owners = changeover.OnAllNodes(h.Cluster, why, start)
 	}
-	owners.Cost = h.electionCost()
-	return append(steps, owners, changeover.Step{Why: "Wait until keepalived has the addresses, and take them off lo.", Nodes: all, Commands: []string{
+	owners.Impact = h.electionCost()
+	return append(steps, owners, changeover.Step{Description: "Wait until keepalived has the addresses, and take them off lo.", Nodes: all, Commands: []string{
 		fmt.Sprintf(`[ ! -e %[1]s ] || for ip in $(cat %[1]s); do timeout 60 sh -c "until ip -o address show to $ip | grep -v ': lo '; do sleep 0.5; done"; `+
 			"ip address flush dev lo to $ip; done", parked),
 	}}, last)

@@ -139,7 +139,7 @@ func (x route) command(verb string, protocol int) []string {
 
 // removal returns the step that removes one program's copies of the routes and rules that hooks add.
 func (r *reader) removal(nodes []string, whose string, protocols ...int) []changeover.Step {
-	s := changeover.Step{Why: "Remove " + whose + " copies of the routes and rules that hooks add.", Nodes: nodes}
+	s := changeover.Step{Description: "Remove " + whose + " copies of the routes and rules that hooks add.", Nodes: nodes}
 	for _, x := range r.hooked {
 		for _, protocol := range protocols {
 			line := process.Quote(x.command("del", protocol)...) + " 2>/dev/null || true"

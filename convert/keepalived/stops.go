@@ -80,9 +80,9 @@ func (r *reader) inspection(nodes []string) []changeover.Step {
 		"if it does, convert on a node, or with a copy of the script beside keepalived.conf")
 	const stop = `^[^#]*((stop|kill|pidof|grep).*[ /]keepalived([^/]|$)|keepalived +stop|keepalived\.pid)`
 	return []changeover.Step{{
-		Why:      "Make sure that these scripts do not stop keepalived, which would no longer move anything. If one does, convert again with a copy of it.",
-		Nodes:    nodes,
-		Commands: []string{"! " + process.Quote(append([]string{"grep", "-sHIE", stop}, slices.Sorted(maps.Keys(r.unseen))...)...) + " | grep ."},
+		Description: "Make sure that these scripts do not stop keepalived, which would no longer move anything. If one does, convert again with a copy of it.",
+		Nodes:       nodes,
+		Commands:    []string{"! " + process.Quote(append([]string{"grep", "-sHIE", stop}, slices.Sorted(maps.Keys(r.unseen))...)...) + " | grep ."},
 	}}
 }
 

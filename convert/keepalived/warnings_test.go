@@ -277,7 +277,7 @@ func TestNoWordIsIgnored(t *testing.T) {
 		for i := range c.Warnings {
 			c.Warnings[i].Excerpt = "" // quoting the line does not count as reporting it
 		}
-		return config.Format(&c.Cluster) + strings.Join(c.Lost, "\n"), c.Warnings
+		return config.Format(&c.Cluster) + strings.Join(c.Unsupported, "\n"), c.Warnings
 	}
 	file := func(n int) string { return fmt.Sprintf(everything, fmt.Sprint(n), fmt.Sprint(3-n)) }
 	second := file(2)

@@ -166,9 +166,9 @@ type databaseSteps struct {
 }
 
 func (c *converter) databaseSteps() (s databaseSteps) {
-	first := changeover.First(&c.Cluster)
+	first := changeover.FirstNode(&c.Cluster)
 	step := func(to *[]changeover.Step, nodes []string, why, cost string, commands ...string) {
-		*to = append(*to, changeover.Step{Why: why, Nodes: nodes, Commands: commands, Cost: cost})
+		*to = append(*to, changeover.Step{Description: why, Nodes: nodes, Commands: commands, Impact: cost})
 	}
 	for _, p := range slices.DeleteFunc(c.with(inLine), func(p *primitive) bool { return !p.isDatabase() }) {
 		r, _ := p.line.Database()

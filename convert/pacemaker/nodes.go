@@ -119,7 +119,7 @@ func (c *converter) order(e *element, what string, o order) {
 
 // runners returns the nodes that can run groups.
 func (c *converter) runners() []string {
-	return slices.DeleteFunc(changeover.Nodes(&c.Cluster), c.Cluster.IsWitness)
+	return slices.DeleteFunc(changeover.NodeNames(&c.Cluster), c.Cluster.IsWitness)
 }
 
 // witness turns the quorum device into a witness.

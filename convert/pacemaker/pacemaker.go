@@ -146,7 +146,7 @@ func (c *converter) report() {
 	}
 	c.Warnings.Sort(c.cib.File)
 	c.lost.Sort(c.cib.File)
-	c.Lost = c.lost.Strings()
+	c.Unsupported = c.lost.Strings()
 }
 
 func (c *converter) unread(e *element, attr string) {

@@ -51,8 +51,8 @@ func convert(t *testing.T, cib, corosync File, registry *agents.Registry) *chang
 
 func TestWholeClusters(t *testing.T) {
 	for cib, corosync := range map[string]string{"nfs": "two", "web": "two", "apart": "two", "order": "three", "scores": "three"} {
-		if made := convertFiles(t, cib+".xml", corosync+".conf"); len(made.Lost) > 0 {
-			t.Errorf("%s: %q", cib, made.Lost)
+		if made := convertFiles(t, cib+".xml", corosync+".conf"); len(made.Unsupported) > 0 {
+			t.Errorf("%s: %q", cib, made.Unsupported)
 		}
 	}
 }
@@ -274,9 +274,9 @@ func TestExamples(t *testing.T) {
 			expect(text, e.has, true)
 			expect(text, e.lacks, false)
 			expect(made.Warnings.Error(), e.warned, true)
-			expect(strings.Join(made.Lost, "\n"), e.lost, true)
-			if len(made.Lost) != len(e.lost) {
-				t.Errorf("left out: %q", made.Lost)
+			expect(strings.Join(made.Unsupported, "\n"), e.lost, true)
+			if len(made.Unsupported) != len(e.lost) {
+				t.Errorf("left out: %q", made.Unsupported)
 			}
 		})
 	}
@@ -303,8 +303,8 @@ func TestNothingIsDroppedInSilence(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(made.Lost) != 1 || !strings.HasPrefix(made.Lost[0], fmt.Sprintf("cib.xml:%d: novel", i+1)) {
-				t.Errorf("%s: %q", changed, made.Lost)
+			if len(made.Unsupported) != 1 || !strings.HasPrefix(made.Unsupported[0], fmt.Sprintf("cib.xml:%d: novel", i+1)) {
+				t.Errorf("%s: %q", changed, made.Unsupported)
 			}
 		}
 	}
@@ -314,8 +314,8 @@ func TestUnknownParameter(t *testing.T) {
 	machine.Need(t, "/usr/lib/ocf/resource.d/heartbeat/IPaddr2")
 	cib, corosync := example{resources: resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100", "netmask=24"))}.files(t)
 	made := convert(t, cib, corosync, standard.New(standard.Options{Programs: resources.Programs{Purpose: "meta-data"}}))
-	if len(made.Lost) != 1 || !strings.Contains(made.Lost[0], "parameter netmask of vip") || made.Cluster.Groups[0].Resources[0].Agent != "IPaddr2" {
-		t.Errorf("left out: %q\n%s", made.Lost, config.Format(&made.Cluster))
+	if len(made.Unsupported) != 1 || !strings.Contains(made.Unsupported[0], "parameter netmask of vip") || made.Cluster.Groups[0].Resources[0].Agent != "IPaddr2" {
+		t.Errorf("left out: %q\n%s", made.Unsupported, config.Format(&made.Cluster))
 	}
 }
 

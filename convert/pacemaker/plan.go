@@ -17,8 +17,8 @@ func (c *converter) plan() changeover.Plan {
 	there, back := c.replication(nodes)
 	db := c.databaseSteps()
 	return changeover.Plan{
-		Steps: slices.Concat(db.stop, c.endPacemaker(nodes), there, db.prepare, c.adopt(db.check)),
-		Back:  slices.Concat(db.home, changeover.LetGo(&c.Cluster), back, db.undo, c.startPacemaker(nodes), db.start),
+		Steps:    slices.Concat(db.stop, c.endPacemaker(nodes), there, db.prepare, c.adopt(db.check)),
+		Rollback: slices.Concat(db.home, changeover.ReleaseSteps(&c.Cluster), back, db.undo, c.startPacemaker(nodes), db.start),
 	}
 }
 
@@ -30,19 +30,19 @@ const (
 // endPacemaker returns the steps that end the cluster. Corosync ends last: no Pacemaker may see a loss of quorum,
 // which makes it fence, and makes sbd reset the node.
 func (c *converter) endPacemaker(nodes []string) []changeover.Step {
-	release := changeover.Step{Why: "Let Pacemaker finish what it does, and then let go of the resources. They go on running.",
-		Nodes: changeover.First(&c.Cluster), Commands: []string{settle, maintenance + "true", settle},
-		Cost: "From here until Haven has adopted the groups, nothing fails over."}
-	if len(c.Lost) > 0 {
-		release.Cost += " A resource that is left out goes on running, and nothing watches or moves it."
+	release := changeover.Step{Description: "Let Pacemaker finish what it does, and then let go of the resources. They go on running.",
+		Nodes: changeover.FirstNode(&c.Cluster), Commands: []string{settle, maintenance + "true", settle},
+		Impact: "From here until Haven has adopted the groups, nothing fails over."}
+	if len(c.Unsupported) > 0 {
+		release.Impact += " A resource that is left out goes on running, and nothing watches or moves it."
 	}
-	pacemaker := changeover.Step{Why: "Stop Pacemaker, also at boot. Corosync keeps the quorum meanwhile.", Nodes: nodes,
+	pacemaker := changeover.Step{Description: "Stop Pacemaker, also at boot. Corosync keeps the quorum meanwhile.", Nodes: nodes,
 		Commands: []string{"systemctl disable --now pacemaker"}}
-	corosync := changeover.Step{Why: "Stop Corosync, also at boot.", Nodes: nodes, Commands: []string{"systemctl disable --now " + c.corosyncUnits()}}
+	corosync := changeover.Step{Description: "Stop Corosync, also at boot.", Nodes: nodes, Commands: []string{"systemctl disable --now " + c.corosyncUnits()}}
 	if c.sbd {
-		pacemaker.Cost = "An sbd from before July 2019 resets a node whose Pacemaker ends while resources run: upgrade it first."
-		corosync.Why += " sbd ends with it, and releases the watchdog for Haven."
-		corosync.Commands = append(corosync.Commands, "systemctl disable sbd", changeover.Await("! systemctl is-active sbd"))
+		pacemaker.Impact = "An sbd from before July 2019 resets a node whose Pacemaker ends while resources run: upgrade it first."
+		corosync.Description += " sbd ends with it, and releases the watchdog for Haven."
+		corosync.Commands = append(corosync.Commands, "systemctl disable sbd", changeover.WaitCommand("! systemctl is-active sbd"))
 	}
 	return []changeover.Step{release, pacemaker, corosync}
 }
@@ -57,52 +57,52 @@ func (c *converter) corosyncUnits() string {
 // replication returns the steps that give DRBD to Haven, and back. Pacemaker's agent brought DRBD up. drbdadm reads
 // the handlers each time that it calls one.
 func (c *converter) replication(nodes []string) (there, back []changeover.Step) {
-	if !changeover.Uses(&c.Cluster, "drbddisk") {
+	if !changeover.UsesAgent(&c.Cluster, "drbddisk") {
 		return nil, nil
 	}
 	const replace = `grep -slE 'crm-(un)?fence-peer|stonith_admin' /etc/drbd.conf /etc/drbd.d/*.conf /etc/drbd.d/*.res | xargs -r sed -E -i.pacemaker ` +
 		`-e "s,[^\"[:space:]]*crm-unfence-peer[^\";]*,$(command -v haven) drbd unfence-peer," ` +
 		`-e "s,[^\"[:space:]]*(crm|stonith_admin)-fence-peer[^\";]*,$(command -v haven) drbd fence-peer,"`
 	const restore = `for f in /etc/drbd.conf.pacemaker /etc/drbd.d/*.pacemaker; do [ ! -e "$f" ] || mv "$f" "${f%.pacemaker}"; done`
-	there = []changeover.Step{{Why: "Let DRBD call Haven instead of Pacemaker, and come up at boot.", Nodes: nodes,
+	there = []changeover.Step{{Description: "Let DRBD call Haven instead of Pacemaker, and come up at boot.", Nodes: nodes,
 		Commands: []string{replace, "drbdadm dump >/dev/null", "systemctl enable drbd"}}}
-	back = []changeover.Step{{Why: "Give DRBD back to Pacemaker.", Nodes: nodes, Commands: []string{restore, "systemctl disable drbd"}}}
+	back = []changeover.Step{{Description: "Give DRBD back to Pacemaker.", Nodes: nodes, Commands: []string{restore, "systemctl disable drbd"}}}
 	return there, back
 }
 
 // adopt returns changeover.Adopt with the orders that were in force. Those that keep something from running come
 // as early as they can. The others come last, because the status warns of them.
 func (c *converter) adopt(databases []changeover.Step) []changeover.Step {
-	first := changeover.First(&c.Cluster)
-	early := changeover.Step{Why: "Repeat the orders that Pacemaker had. Do not pause before this step.", Nodes: first,
-		Cost: "A group may go to a node that was in standby, and then leaves it again."}
-	late := changeover.Step{Why: "Leave alone what Pacemaker left alone.", Nodes: first}
+	first := changeover.FirstNode(&c.Cluster)
+	early := changeover.Step{Description: "Repeat the orders that Pacemaker had. Do not pause before this step.", Nodes: first,
+		Impact: "A group may go to a node that was in standby, and then leaves it again."}
+	late := changeover.Step{Description: "Leave alone what Pacemaker left alone.", Nodes: first}
 	for _, o := range c.orders {
 		if o.freezes {
 			late.Commands = append(late.Commands, o.command)
 		} else {
-			early.Commands = append(early.Commands, changeover.Await(o.command))
+			early.Commands = append(early.Commands, changeover.WaitCommand(o.command))
 		}
 	}
-	steps := append(slices.Insert(changeover.Adopt(&c.Cluster), 1, early), late)
+	steps := append(slices.Insert(changeover.AdoptionSteps(&c.Cluster), 1, early), late)
 	steps = slices.DeleteFunc(steps, func(s changeover.Step) bool { return len(s.Commands) == 0 })
 	return slices.Insert(steps, 1+min(len(early.Commands), 1), databases...)
 }
 
 // startPacemaker returns the way back. The CIB on the disks is still in maintenance mode, so Pacemaker only probes.
 func (c *converter) startPacemaker(nodes []string) []changeover.Step {
-	corosync := changeover.Step{Why: "Start Corosync first: Pacemaker fences a node that Corosync does not see.", Nodes: nodes,
+	corosync := changeover.Step{Description: "Start Corosync first: Pacemaker fences a node that Corosync does not see.", Nodes: nodes,
 		Commands: []string{"systemctl enable --now " + c.corosyncUnits()}}
 	if c.sbd {
 		corosync.Commands = slices.Insert(corosync.Commands, 0, "systemctl enable sbd")
 	}
-	manage := changeover.Step{Why: "When all nodes have joined and probed, let Pacemaker manage the resources again.", Nodes: changeover.First(&c.Cluster),
-		Cost: "Pacemaker moves a group if its scores prefer another node."}
+	manage := changeover.Step{Description: "When all nodes have joined and probed, let Pacemaker manage the resources again.", Nodes: changeover.FirstNode(&c.Cluster),
+		Impact: "Pacemaker moves a group if its scores prefer another node."}
 	for _, n := range nodes {
 		joined := fmt.Sprintf(`cibadmin --query | grep " uname=.%s. " | grep -q " join=.member"`, n)
-		manage.Commands = append(manage.Commands, changeover.Await(joined))
+		manage.Commands = append(manage.Commands, changeover.WaitCommand(joined))
 	}
 	manage.Commands = append(manage.Commands, settle, maintenance+"false", settle, "crm_mon --one-shot")
 	return []changeover.Step{corosync,
-		{Why: "Start Pacemaker. It is still in maintenance mode.", Nodes: nodes, Commands: []string{"systemctl enable --now pacemaker"}}, manage}
+		{Description: "Start Pacemaker. It is still in maintenance mode.", Nodes: nodes, Commands: []string{"systemctl enable --now pacemaker"}}, manage}
 }

@@ -11,10 +11,10 @@ import (
 func TestInstructions(t *testing.T) {
 	text := "warning: a line\n      of a file\n" + changeover.Plan{
 		Steps: []changeover.Step{
-			{Why: "Copy: now.", Commands: []string{"one", "two"}, Cost: "Nothing."},
-			{Why: "Start.", Nodes: []string{"n1", "n2", "n3"}, Commands: []string{"three"}},
+			{Description: "Copy: now.", Commands: []string{"one", "two"}, Impact: "Nothing."},
+			{Description: "Start.", Nodes: []string{"n1", "n2", "n3"}, Commands: []string{"three"}},
 		},
-		Back: []changeover.Step{{Why: "Stop.", Nodes: []string{"n2"}, Commands: []string{"four"}}},
+		Rollback: []changeover.Step{{Description: "Stop.", Nodes: []string{"n2"}, Commands: []string{"four"}}},
 	}.String()
 	for title, want := range map[string][]instruction{
 		wayThere: {
