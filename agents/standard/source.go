@@ -9,7 +9,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/convert/heartbeat"
+	"haven/config/heartbeat"
 	"haven/internal/process"
 )
 

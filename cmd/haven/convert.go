@@ -15,10 +15,12 @@ import (
 	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/config"
-	"haven/config/ldirectord"
+	heartbeatconfig "haven/config/heartbeat"
+	ldirectordconfig "haven/config/ldirectord"
 	"haven/convert/changeover"
 	"haven/convert/heartbeat"
 	"haven/convert/keepalived"
+	"haven/convert/ldirectord"
 	"haven/convert/pacemaker"
 	"haven/internal/phrase"
 	"haven/resources"
@@ -64,7 +66,7 @@ Exit codes: 0 done, 66 files not found, 78 they have mistakes.`,
 			if err := s.name(nil, c.instance.Config()); err != nil {
 				return err
 			}
-			made, err := heartbeat.Convert(s.heartbeat, heartbeat.Options{Node: s.node, SplitBrainAccepted: s.splitBrain != ""})
+			made, err := heartbeat.Convert(s.heartbeat, heartbeatconfig.Options{Node: s.node, SplitBrainAccepted: s.splitBrain != ""})
 			return c.showCluster(cmd, s.heartbeat, made, err)
 		},
 	}
@@ -171,7 +173,7 @@ Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
 		Args: between(1, 1, "which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			v := conversion{File: args[0]}
-			f, err := ldirectord.Load(args[0], nil)
+			f, err := ldirectordconfig.Load(args[0], nil)
 			switch {
 			case errors.As(err, &v.Mistakes):
 			case err != nil:

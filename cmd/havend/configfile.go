@@ -17,7 +17,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/convert/heartbeat"
+	"haven/config/heartbeat"
 	"haven/internal/atomicfile"
 	"haven/internal/process"
 )

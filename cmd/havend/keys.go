@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"haven/config/heartbeat"
 	"haven/config/key"
-	"haven/convert/heartbeat"
 	"haven/internal/atomicfile"
 )
 

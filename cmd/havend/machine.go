@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/heartbeat"
 	"haven/control/health"
-	"haven/convert/heartbeat"
 	"haven/internal/network"
 )
 

@@ -9,14 +9,15 @@ import (
 	"slices"
 
 	"haven/config"
+	"haven/config/heartbeat"
 	"haven/convert/changeover"
 	"haven/internal/phrase"
 )
 
 // Convert converts ha.cf and haresources in dir. The error is of type config.Problems if the files
 // are readable but invalid.
-func Convert(dir string, o Options) (*changeover.Conversion, error) {
-	source, err := LoadPartial(dir, o)
+func Convert(dir string, o heartbeat.Options) (*changeover.Conversion, error) {
+	source, err := heartbeat.LoadPartial(dir, o)
 	if err != nil {
 		return nil, err
 	}

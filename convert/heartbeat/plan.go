@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/config/heartbeat"
 	"haven/convert/changeover"
 	"haven/internal/process"
 )
@@ -21,7 +22,7 @@ const (
 )
 
 // buildPlan returns the steps from a running Heartbeat to Haven, and the rollback.
-func buildPlan(source *Partial, c *config.Cluster) changeover.Plan {
+func buildPlan(source *heartbeat.Partial, c *config.Cluster) changeover.Plan {
 	all := changeover.NodeNames(c)
 	stop := changeover.Step{Description: "Stop Heartbeat. The resources go on running. Then put its file back.", Nodes: all,
 		Commands: []string{"systemctl stop heartbeat", restoreResources}}
@@ -41,7 +42,7 @@ func buildPlan(source *Partial, c *config.Cluster) changeover.Plan {
 	steps = slices.Concat(steps, start, adoptionSteps(c, source.AutoFailback))
 	if source.RunsDopd && changeover.UsesAgent(c, "drbddisk") {
 		steps = append(steps, changeover.Step{Nodes: all,
-			Description: "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " + DRBDHandlers + ". This fails while it is there.",
+			Description: "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " + heartbeat.DRBDHandlers + ". This fails while it is there.",
 			Commands:    []string{"! drbdadm dump all | grep peer-outdater", "drbdadm adjust all"}})
 	}
 	return changeover.Plan{Steps: steps, Rollback: rollbackSteps(c, end)}
@@ -118,7 +119,7 @@ func isIPaddr(word string) bool {
 }
 
 // respawnSteps returns the steps that start and stop a systemd unit for each respawn line.
-func respawnSteps(respawns []Respawn, nodes []string) (start, end []changeover.Step) {
+func respawnSteps(respawns []heartbeat.Respawn, nodes []string) (start, end []changeover.Step) {
 	for i, r := range respawns {
 		name := fmt.Sprintf("respawn-%d-%s.service", i+1, config.SanitizeName(path.Base(r.Command[0])))
 		start = append(start, changeover.Step{Description: "Let systemd keep " + r.Command[0] + " running, as Heartbeat did.", Nodes: nodes,

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/convert/heartbeat"
+	"haven/config/heartbeat"
 	"haven/internal/phrase"
 )
 

@@ -18,7 +18,7 @@ import (
 // A pair of LVS directors whose ha.cf, haresources and authkeys must work unchanged:
 // keepalive 2, deadtime 30, initdead 120, auto_failback on.
 const (
-	heartbeatFiles = "../../convert/heartbeat/testdata/directors"
+	heartbeatFiles = "../../config/heartbeat/testdata/directors"
 	heartbeatHosts = "127.0.0.1 localhost\n172.16.3.75 lvsdr\n172.16.3.73 lvsdrbak\n"
 	// The original lvsDR script has start and stop, but no status.
 	heartbeatScript = `#!/bin/sh

@@ -1,3 +1,5 @@
+// Package ldirectord converts an ldirectord.cf to tables of a haven.toml. The parser is in
+// haven/config/ldirectord, because the daemon can also run directly from that file.
 package ldirectord
 
 import (
@@ -7,6 +9,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/config/ldirectord"
 )
 
 // Conversion is the haven.toml equivalent of an ldirectord.cf.
@@ -22,7 +25,7 @@ type Conversion struct {
 }
 
 // Convert returns the haven.toml equivalent of the file.
-func Convert(f *File) Conversion {
+func Convert(f *ldirectord.File) Conversion {
 	var c Conversion
 	used := map[string]bool{}
 	for _, d := range f.Directors {
@@ -93,33 +96,6 @@ func (c *Conversion) qualifyAddress(address string) string {
 		c.Unsupported = append(c.Unsupported, lost)
 	}
 	return address + "@localhost"
-}
-
-// Alerts returns one alert for each director that sends mail. prefix is prepended to the
-// directors' names.
-func (f *File) Alerts(prefix string) []config.Alert {
-	var all []config.Alert
-	for _, d := range f.Directors {
-		m, ok := f.Mails[d.Name]
-		if !ok || !slices.Contains(m.On, "running") {
-			continue
-		}
-		a := m.Alert()
-		a.Name = prefix + d.Name
-		a.Director = a.Name
-		all = append(all, a)
-	}
-	return all
-}
-
-// Alert converts the mail settings. The level is info because ldirectord also reported recoveries.
-func (m Mail) Alert() config.Alert {
-	a := config.Alert{Email: slices.Clone(m.To), From: m.From, SMTP: m.SMTP, Repeat: m.Repeat, Timeout: config.DefaultAlertTimeout,
-		Events: []config.AlertKind{config.AlertServer, config.AlertDirector}, Level: config.AlertInfo}
-	if a.SMTP != "" && !strings.Contains(a.SMTP, ":") {
-		a.SMTP += ":25"
-	}
-	return a
 }
 
 // directorName makes a name valid for haven.toml, such as 10.0.0.100-80.
