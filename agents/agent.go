@@ -5,7 +5,7 @@
 // agents/standard builds the one with the agents that Haven ships.
 //
 // An agent may also implement PrerequisiteChecker, Validator, Verifier, Waiter, Restartable, Preparer,
-// Standby, Replicated or Expiring.
+// Standby, Replicated, Expiring or DuplicateDetector.
 package agents
 
 import (
@@ -84,8 +84,8 @@ type Call struct {
 	// Foreign is true for a probe of a group that may be adopted. It also looks where only another
 	// manager would have put the resource.
 	Foreign bool
-	// Adopt is true for the Start that follows a Blind probe if the rest of the group was adopted. The
-	// resource may run already, and so do the later ones.
+	// Adopt is true for the Start that follows an Inconclusive probe if the rest of the group was adopted.
+	// The resource may already be running, and the later ones are.
 	Adopt bool
 	// Idle is true if the resource is believed to be stopped here. A Monitor then also checks
 	// whether it could run.
@@ -109,6 +109,7 @@ func (c *Call) Key() string { return Key(c.Group, c.Resource.Name) }
 // those of cluster.Outcome.
 type Outcome string
 
+// The outcomes of an operation.
 const (
 	Running Outcome = "running" // running and healthy
 	Stopped Outcome = "stopped" // not running
@@ -142,11 +143,11 @@ func (o Outcome) Valid() bool {
 type Report struct {
 	Outcome Outcome
 	Reason  string // human-readable; may be empty
-	// Blind goes with Stopped: the agent would say the same if another manager had started the resource.
-	// That does not keep the group from being adopted; see Call.Adopt.
+	// Blind qualifies Stopped: the agent cannot detect an instance that another manager has started.
+	// Such a report does not prevent the group from being adopted; see Call.Adopt.
 	Blind bool
-	// Shortage is the error behind the outcome, if it is a process.IsShortage. The operation is then
-	// repeated. Fail and Lack set it from an error that is formatted with %w.
+	// Shortage is the underlying error if the node ran out of system resources (process.IsShortage). The
+	// operation is then retried. Fail and Missing set it from an error that is formatted with %w.
 	Shortage error
 }
 
@@ -156,7 +157,7 @@ func Fail(format string, args ...any) Report {
 	return reportOf(Failed, fmt.Errorf(format, args...))
 }
 
-// Lack returns an Unable report with a formatted reason.
+// Lack returns an Unable report for a missing prerequisite, with a formatted reason.
 func Lack(format string, args ...any) Report {
 	return reportOf(Unable, fmt.Errorf(format, args...))
 }
@@ -171,8 +172,10 @@ func reportOf(outcome Outcome, err error) Report {
 
 // Timing holds default timeouts and the time between two monitors.
 type Timing struct {
-	Start, Stop, Monitor time.Duration // timeouts
-	Interval             time.Duration // between monitors; zero: never monitored. An address uses it only if it has a check.
+	// Start, Stop and Monitor are the timeouts of the three operations.
+	Start, Stop, Monitor time.Duration
+	// Interval is the time between monitors; zero disables them. An address uses it only if it has a check.
+	Interval time.Duration
 }
 
 // Metadata describes an agent, or one of its resources. Address, Exclusive, Shareable and

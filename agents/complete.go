@@ -14,7 +14,12 @@ import (
 
 // ScriptTiming is the default timing of scripts. It also applies to scripts that are missing
 // on this node, because all nodes must complete a configuration to the same values.
-var ScriptTiming = Timing{Start: 60 * time.Second, Stop: 60 * time.Second, Monitor: 20 * time.Second, Interval: 20 * time.Second}
+var ScriptTiming = Timing{
+	Start:    60 * time.Second,
+	Stop:     60 * time.Second,
+	Monitor:  20 * time.Second,
+	Interval: 20 * time.Second,
+}
 
 // storage lists the agents, of any provider, whose resources must never be active on two
 // nodes. They open a disk or an image (virtual machines included), or lock other nodes out
@@ -28,8 +33,16 @@ var storage = []string{
 // IsStorage reports whether name is a known storage agent or a systemd mount unit. Scheme,
 // provider and case are ignored: ocf:heartbeat:LVM is LVM.
 func IsStorage(name string) bool {
-	base := name[strings.LastIndexByte(name, ':')+1:]
-	return strings.HasSuffix(base, ".mount") || slices.ContainsFunc(storage, func(s string) bool { return strings.EqualFold(s, base) })
+	base := baseName(name)
+	if strings.HasSuffix(base, ".mount") {
+		return true
+	}
+	return slices.ContainsFunc(storage, func(s string) bool { return strings.EqualFold(s, base) })
+}
+
+// baseName returns the name of an agent without its scheme and provider.
+func baseName(agent string) string {
+	return agent[strings.LastIndexByte(agent, ':')+1:]
 }
 
 // Problem is an error or a warning about a resource's definition.
@@ -56,6 +69,7 @@ func (p Problem) Error() string {
 func Complete(c *config.Cluster, reg *Registry) []Problem {
 	ctx, cancel := context.WithTimeout(context.Background(), inspectTimeout)
 	defer cancel()
+
 	var problems []Problem
 	defaults := map[*config.Resource]Timing{}
 	for gi := range c.Groups {
@@ -76,63 +90,82 @@ func Complete(c *config.Cluster, reg *Registry) []Problem {
 	if !reg.o.Witness {
 		problems = append(problems, reg.verify(c)...)
 	}
+
 	for r, t := range defaults {
 		r.StartTimeout = cmp.Or(r.StartTimeout, t.Start)
 		r.StopTimeout = cmp.Or(r.StopTimeout, t.Stop)
 		r.MonitorTimeout = cmp.Or(r.MonitorTimeout, t.Monitor)
-		if !r.Address || r.Check != nil { // otherwise the kernel tells of each change
+		if !r.Address || r.Check != nil { // a plain address is watched through netlink instead of polled
 			r.MonitorInterval = cmp.Or(r.MonitorInterval, t.Interval)
 		}
 	}
 	return problems
 }
 
-// inspectTimeout limits the Lacks calls for all resources of a configuration together, so
+// inspectTimeout limits the prerequisite checks for all resources of a configuration together, so
 // that a hung systemd, for example, is waited for only once.
 const inspectTimeout = 5 * time.Second
 
 // complete fills in a resource's traits and returns its default timing.
-func (reg *Registry) complete(ctx context.Context, c *Call, r *config.Resource) (t Timing, problems []Problem) {
-	t = ScriptTiming
+func (reg *Registry) complete(ctx context.Context, c *Call, r *config.Resource) (Timing, []Problem) {
 	r.Exclusive = r.Exclusive || IsStorage(r.Agent)
 
-	f, err := reg.Find(r.Agent)
-	switch {
-	case err == nil:
-		m := f.Agent.Metadata(*r)
-		t = m.Timing
-		r.Address = m.Address
-		r.Claims = m.Claims
-		r.Exclusive = (r.Exclusive || m.Exclusive) && !m.Shareable
-		_, copies := f.Agent.(Replicated)
-		r.Replicated = copies || m.Replication != ""
-		r.Replication = m.Replication
-		if err := f.Agent.Check(*r); err != nil {
-			problems = append(problems, Problem{Text: err.Error()})
-		} else if err := Validate(f.Agent, *r); err != nil {
-			problems = append(problems, Problem{Warning: reg.o.Lenient || reg.o.Witness, Text: err.Error()})
-		} else if !reg.o.Witness {
-			if lacks := Lacks(ctx, f.Agent, c); lacks != "" {
-				problems = append(problems, Problem{Warning: true, Lacks: true, Text: lacks})
-			}
-		}
-	case errors.Is(err, ErrNotFound):
-		if strings.HasPrefix(r.Agent, "ocf:") && reg.o.Frameworks != nil {
-			var known bool
-			t, known = reg.o.Frameworks.Timing(r.Agent)
-			if !known &&
-				(r.StartTimeout == 0 || r.StopTimeout == 0 || r.MonitorTimeout == 0 || r.MonitorInterval == 0) {
-				problems = append(problems, Problem{Warning: true, Text: fmt.Sprintf("the meta-data of %s is not known here: "+
-					"if this node applies the configuration, the defaults are start = %q, stop = %q, monitor = { interval = %q, timeout = %q } on all nodes",
-					r.Agent, config.Span(t.Start), config.Span(t.Stop), config.Span(t.Interval), config.Span(t.Monitor))})
-			}
-		}
+	found, err := reg.Find(r.Agent)
+	if errors.Is(err, ErrNotFound) {
+		timing, problems := reg.fallbackTiming(r)
 		// A missing script matters only on the nodes that run the group, where a start reports it. A
 		// native agent that is not implemented yet is an error everywhere.
-		unbuilt := slices.Contains(planned, r.Agent)
-		problems = append(problems, Problem{Warning: !unbuilt || reg.o.Witness, Lacks: reg.Lacks(ctx, c) != "", Text: err.Error()})
-	default:
-		problems = append(problems, Problem{Text: err.Error()})
+		unimplemented := slices.Contains(planned, r.Agent)
+		return timing, append(problems, Problem{
+			Warning: !unimplemented || reg.o.Witness,
+			Lacks:   reg.Lacks(ctx, c) != "",
+			Text:    err.Error(),
+		})
 	}
-	return t, problems
+	if err != nil {
+		return ScriptTiming, []Problem{{Text: err.Error()}}
+	}
+
+	m := found.Agent.Metadata(*r)
+	r.Address = m.Address
+	r.Claims = m.Claims
+	r.Exclusive = (r.Exclusive || m.Exclusive) && !m.Shareable
+	_, replicated := found.Agent.(Replicated)
+	r.Replicated = replicated || m.Replication != ""
+	r.Replication = m.Replication
+	return m.Timing, reg.checkResource(ctx, found.Agent, c, *r)
+}
+
+// checkResource returns the first problem with a definition or with its prerequisites on this node.
+func (reg *Registry) checkResource(ctx context.Context, a Agent, c *Call, r config.Resource) []Problem {
+	if err := a.Check(r); err != nil {
+		return []Problem{{Text: err.Error()}}
+	}
+	if err := Validate(a, r); err != nil {
+		return []Problem{{Warning: reg.o.Lenient || reg.o.Witness, Text: err.Error()}}
+	}
+	if reg.o.Witness {
+		return nil
+	}
+	if missing := Lacks(ctx, a, c); missing != "" {
+		return []Problem{{Warning: true, Lacks: true, Text: missing}}
+	}
+	return nil
+}
+
+// fallbackTiming returns the default timing of a resource whose agent is not installed. It warns if
+// the resource depends on defaults that only the missing agent knows.
+func (reg *Registry) fallbackTiming(r *config.Resource) (Timing, []Problem) {
+	if !strings.HasPrefix(r.Agent, "ocf:") || reg.o.Frameworks == nil {
+		return ScriptTiming, nil
+	}
+	t, known := reg.o.Frameworks.Timing(r.Agent)
+	usesDefaults := r.StartTimeout == 0 || r.StopTimeout == 0 || r.MonitorTimeout == 0 || r.MonitorInterval == 0
+	if known || !usesDefaults {
+		return t, nil
+	}
+	text := fmt.Sprintf("the meta-data of %s is not known here: if this node applies the configuration, "+
+		"the defaults are start = %q, stop = %q, monitor = { interval = %q, timeout = %q } on all nodes",
+		r.Agent, config.Span(t.Start), config.Span(t.Stop), config.Span(t.Interval), config.Span(t.Monitor))
+	return t, []Problem{{Warning: true, Text: text}}
 }

@@ -14,32 +14,32 @@ import (
 
 // PrerequisiteChecker is an agent that knows what a resource needs on its node.
 type PrerequisiteChecker interface {
-	// Lacks describes what this node is missing to run the resource, and how to fix that. It
-	// returns "" if nothing is known to be missing. Files that an earlier resource of the group
-	// may provide do not count (Call.MayProvide). Lacks is called repeatedly, even while the
+	// Lacks describes what this node needs to run the resource, and how to fix that.
+	// It returns "" if nothing is known to be missing. Files that an earlier resource of the group
+	// may provide do not count (Call.MayProvide). It is called repeatedly, even while the
 	// resource runs, and must change nothing. Call.Runner may be nil.
 	Lacks(ctx context.Context, c *Call) string
 }
 
-// Lacks calls the agent's Lacks method. It returns "" if there is none.
+// Lacks asks the agent if it is a PrerequisiteChecker, and returns "" otherwise.
 func Lacks(ctx context.Context, a Agent, c *Call) string {
-	if n, ok := a.(PrerequisiteChecker); ok {
-		return n.Lacks(ctx, c)
+	if checker, ok := a.(PrerequisiteChecker); ok {
+		return checker.Lacks(ctx, c)
 	}
 	return ""
 }
 
-// Lacks is like PrerequisiteChecker.Lacks, but first checks that the agent is on this node and accepts
-// the definition.
+// Lacks is like the method of PrerequisiteChecker, but first checks that the agent is
+// installed on this node and accepts the definition.
 func (r *Registry) Lacks(ctx context.Context, c *Call) string {
 	f, err := r.Find(c.Resource.Agent)
 	if errors.Is(err, ErrNotFound) && slices.ContainsFunc(r.scriptPaths(c.Resource.Agent), c.MayProvide) {
 		return ""
 	}
-	if err == nil {
-		err = f.Agent.Check(c.Resource) // another version may have accepted it
-	}
 	if err != nil {
+		return err.Error()
+	}
+	if err := f.Agent.Check(c.Resource); err != nil { // another version may have accepted it
 		return err.Error()
 	}
 	return Lacks(ctx, f.Agent, c)
@@ -49,7 +49,7 @@ func (r *Registry) Lacks(ctx context.Context, c *Call) string {
 func (r *Registry) scriptPaths(name string) []string {
 	name = strings.TrimPrefix(name, "lsb:")
 	var paths []string
-	for _, dir := range append(slices.Clone(r.o.ResourceDirs), r.o.InitDir) {
+	for _, dir := range r.scriptDirs() {
 		paths = append(paths, filepath.Join(dir, name))
 	}
 	return paths
@@ -59,13 +59,13 @@ func (r *Registry) scriptPaths(name string) []string {
 // returns "" if the node can run it, or may be able to once the earlier resources run.
 func (c *Call) Program(path string) string { return c.ProgramAs(path, "") }
 
-// ProgramAs is Program for another user; empty: root.
+// ProgramAs is like CheckProgram for the given user. An empty user means root.
 func (c *Call) ProgramAs(path, user string) string {
-	where, why := process.WhyNotRunnableAs(path, user)
-	if why == "" || c.MayProvide(where) {
+	file, reason := process.WhyNotRunnableAs(path, user)
+	if reason == "" || c.MayProvide(file) {
 		return ""
 	}
-	return why
+	return reason
 }
 
 // MayProvide reports whether an earlier resource of the group may provide path, by mounting
@@ -108,12 +108,13 @@ func mayProvide(r config.Resource, path string) bool {
 		words = append(words, "/"+strings.NewReplacer("-", "/", `\x2d`, "-").Replace(strings.TrimPrefix(unit, "systemd:")))
 	}
 	for _, w := range words {
-		if i := strings.IndexByte(w, '/'); i == 0 || i > 0 && w[i-1] == '=' { // a directory, or parameter=directory
-			if below(resolveLinks(filepath.Clean(w[i:]), 0)) {
-				return true
-			}
+		i := strings.IndexByte(w, '/')
+		isPath := i == 0 || i > 0 && w[i-1] == '=' // a directory, or parameter=directory
+		if isPath && below(resolveLinks(filepath.Clean(w[i:]), 0)) {
+			return true
 		}
 	}
+
 	switch {
 	case r.Address, IsAddress(r.Agent), slices.Contains(providesNothing, r.Agent):
 		return false
@@ -122,6 +123,9 @@ func mayProvide(r config.Resource, path string) bool {
 	}
 	return !slices.ContainsFunc(system, below) // a script, unit or OCF agent may mount anything
 }
+
+// maxSymlinks is the number of symbolic links that Linux follows in one path; see path_resolution(7).
+const maxSymlinks = 40
 
 // resolveLinks resolves symbolic links, even if their target is missing.
 func resolveLinks(path string, links int) string {
@@ -132,7 +136,7 @@ func resolveLinks(path string, links int) string {
 	}
 	path = filepath.Join(resolveLinks(dir, links), name)
 	to, err := os.Readlink(path)
-	if err != nil || links == 40 {
+	if err != nil || links == maxSymlinks {
 		return path
 	}
 	if !filepath.IsAbs(to) {

@@ -19,6 +19,7 @@ var ErrNotFound = errors.New("no such agent")
 // Kind is the type of an agent: built in, script, unit or OCF.
 type Kind string
 
+// The kinds of agents.
 const (
 	Native    Kind = "native"    // built in
 	Heartbeat Kind = "heartbeat" // a script in resource.d: arguments, then the action
@@ -29,6 +30,7 @@ const (
 
 // Options configures a Registry.
 type Options struct {
+	// Natives are the built-in agents.
 	Natives []Agent
 	// Script returns the agent for a script; kind is Heartbeat or LSB.
 	Script func(path string, kind Kind) Agent
@@ -149,14 +151,14 @@ func (r *Registry) unqualified(name string) (Found, error) {
 // framework is the last resort for a name: the OCF agent behind Heartbeat's wrapper script.
 // Other OCF agents are only suggested.
 func (r *Registry) framework(name string, err error) (Found, error) {
-	a, path, err2 := r.o.Frameworks.Wrapped(name)
+	a, path, wrapperErr := r.o.Frameworks.Wrapped(name)
 	switch {
-	case err2 == nil:
+	case wrapperErr == nil:
 		return Found{Agent: a, Kind: OCF, Path: path}, nil
-	case !errors.Is(err2, ErrNotFound):
-		return Found{}, err2
-	case err2 != ErrNotFound: //nolint:errorlint // only a wrapped one has more to say
-		return Found{}, fmt.Errorf("%w; %w", err, err2)
+	case !errors.Is(wrapperErr, ErrNotFound):
+		return Found{}, wrapperErr
+	case wrapperErr != ErrNotFound: //nolint:errorlint // only a wrapped error adds detail
+		return Found{}, fmt.Errorf("%w; %w", err, wrapperErr)
 	}
 	if named := r.o.Frameworks.Suggest(name); len(named) > 0 {
 		err = fmt.Errorf("%w; an OCF agent needs its full name: %s", err, strings.Join(named, " or "))
@@ -166,7 +168,7 @@ func (r *Registry) framework(name string, err error) (Found, error) {
 
 // findUnprefixed finds the script or unit of that name. A unit without a file needs the "systemd:" prefix.
 func (r *Registry) findUnprefixed(name string) (Found, error) {
-	all := append(slices.Clone(r.o.ResourceDirs), r.o.InitDir)
+	all := r.scriptDirs()
 	if r.o.Unit == nil {
 		return r.script(name, all)
 	}
@@ -183,6 +185,11 @@ func (r *Registry) findUnprefixed(name string) (Found, error) {
 		err = fmt.Errorf("%w; there is no systemd unit file of that name either", err)
 	}
 	return f, err
+}
+
+// scriptDirs returns all directories with scripts, in search order.
+func (r *Registry) scriptDirs() []string {
+	return append(slices.Clone(r.o.ResourceDirs), r.o.InitDir)
 }
 
 // script looks for an executable regular file.
@@ -239,13 +246,14 @@ func (r *Registry) Names() []string {
 			seen[s] = true
 		}
 	}
-	for _, dir := range append(slices.Clone(r.o.ResourceDirs), r.o.InitDir) {
+	for _, dir := range r.scriptDirs() {
 		entries, err := os.ReadDir(dir)
 		if err != nil {
 			continue // a directory that is not there has no agents
 		}
 		for _, e := range entries {
-			if info, err := os.Stat(filepath.Join(dir, e.Name())); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 {
+			info, err := os.Stat(filepath.Join(dir, e.Name()))
+			if err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 {
 				seen[e.Name()] = true
 			}
 		}
@@ -265,9 +273,10 @@ func (r *Registry) Names() []string {
 
 // Similar returns the names that are at most two typos away from name.
 func Similar(name string, names []string) []string {
+	limit := min(2, len(name)/2)
 	var near []string
 	for _, s := range names {
-		if limit := min(2, len(name)/2); distance(strings.ToLower(s), strings.ToLower(name)) <= limit {
+		if distance(strings.ToLower(s), strings.ToLower(name)) <= limit {
 			near = append(near, s)
 		}
 	}

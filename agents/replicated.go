@@ -6,7 +6,7 @@ import "context"
 type Replicated interface {
 	// CopyState reports the state of this node's copy, whether or not the resource runs here. It
 	// changes nothing and may be called at any time, even during an operation. Fields that it
-	// cannot determine stay zero, but for Rank, which is RankUnknown then.
+	// cannot determine stay zero, except for Rank, which is then RankUnknown.
 	CopyState(ctx context.Context, c *Call) CopyState
 }
 

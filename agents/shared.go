@@ -9,40 +9,57 @@ import (
 	"haven/config"
 )
 
+// groupResource is a resource together with its group.
+type groupResource struct {
+	group    *config.Group
+	resource *config.Resource
+	file     string // path of the script or unit; its name if it is not installed
+}
+
+// conflictsWith reports whether a and b control the same thing from two groups that may share a node.
+func (a groupResource) conflictsWith(b groupResource) bool {
+	if a.group == b.group || !intersects(a.group.Nodes, b.group.Nodes) {
+		return false
+	}
+	if intersects(a.resource.Claims, b.resource.Claims) {
+		return true
+	}
+	sameAgent := a.resource.Agent == b.resource.Agent || a.file != "" && a.file == b.file
+	return sameAgent && slices.Equal(a.resource.Args, b.resource.Args) && maps.Equal(a.resource.Params, b.resource.Params)
+}
+
+func intersects(a, b []string) bool {
+	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
+}
+
 // sharedResources finds resources that appear in two groups. If both groups are on one node, stopping
 // one also stops the other's resource.
 func (reg *Registry) sharedResources(c *config.Cluster) []Problem {
-	type owner struct {
-		group *config.Group
-		r     *config.Resource
-		file  string // path of the script or unit; its name if it is not installed
-	}
-	var owners []owner
+	var seen []groupResource
 	var problems []Problem
 	for gi := range c.Groups {
 		g := &c.Groups[gi]
 		for ri := range g.Resources {
-			x := owner{g, &g.Resources[ri], reg.file(g.Resources[ri].Agent)}
-			earlier := owners
-			owners = append(owners, x)
-			if x.file == "" && !x.r.Exclusive {
+			r := &g.Resources[ri]
+			current := groupResource{group: g, resource: r, file: reg.file(r.Agent)}
+			earlier := seen
+			seen = append(seen, current)
+			if current.file == "" && !r.Exclusive {
 				continue
 			}
-			i := slices.IndexFunc(earlier, func(o owner) bool {
-				together := o.group != g && slices.ContainsFunc(o.group.Nodes, func(n string) bool { return slices.Contains(g.Nodes, n) })
-				same := o.r.Agent == x.r.Agent || x.file != "" && o.file == x.file
-				return together && (same && slices.Equal(o.r.Args, x.r.Args) && maps.Equal(o.r.Params, x.r.Params) ||
-					slices.ContainsFunc(x.r.Claims, func(claim string) bool { return slices.Contains(o.r.Claims, claim) }))
-			})
+			i := slices.IndexFunc(earlier, current.conflictsWith)
 			if i < 0 {
 				continue
 			}
-			p := Problem{Group: g.Name, Resource: x.r.Name, Line: x.r.Line, Warning: true}
+
+			other := earlier[i]
+			p := Problem{Group: g.Name, Resource: r.Name, Line: r.Line, Warning: true}
 			p.Text = fmt.Sprintf("it is in group %s too: if both groups are on one node, stopping one also stops it for the other; "+
-				"let both groups need a check of it instead ([checks.NAME] with unit and everywhere = true)", owners[i].group.Name)
-			if x.r.Exclusive {
+				"let both groups need a check of it instead ([checks.NAME] with unit and everywhere = true)", other.group.Name)
+			if r.Exclusive {
 				p.Warning = reg.o.Lenient || reg.o.Witness
-				p.Text = fmt.Sprintf("it is the same storage as %s/%s: put it and everything that uses it in one group", owners[i].group.Name, owners[i].r.Name)
+				p.Text = fmt.Sprintf("it is the same storage as %s/%s: put it and everything that uses it in one group",
+					other.group.Name, other.resource.Name)
 			}
 			problems = append(problems, p)
 		}

@@ -10,8 +10,12 @@ type Validator interface {
 }
 
 // UnknownParameterError is a Validator's error for a parameter that the agent does not have.
-type UnknownParameterError struct{ Name, Text string }
+type UnknownParameterError struct {
+	Name string // the parameter
+	Text string // the complete message
+}
 
+// Error returns Text.
 func (e *UnknownParameterError) Error() string { return e.Text }
 
 // InstanceParameter replaces the instance name that Haven derives from resource and group. Every OCF agent takes it.
@@ -31,7 +35,7 @@ func Validate(a Agent, r config.Resource) error {
 type Verifier interface {
 	// Verify returns warnings about the i-th resource of a group, one sentence each. Default
 	// timeouts are not filled in yet. It must change nothing, and should not repeat the findings
-	// of Lacks.
+	// of MissingPrerequisite.
 	Verify(c *config.Cluster, g *config.Group, i int) []string
 }
 

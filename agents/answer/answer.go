@@ -87,8 +87,16 @@ func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("answer probes: %w", err)
 	}
-	s := &http.Server{ReadTimeout: 5 * time.Second, WriteTimeout: 5 * time.Second, MaxHeaderBytes: 4096, ConnState: new(clients).change,
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })}
+
+	s := &http.Server{
+		ReadTimeout:    5 * time.Second,
+		WriteTimeout:   5 * time.Second,
+		MaxHeaderBytes: 4096,
+		ConnState:      new(clients).change,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, "ok\n")
+		}),
+	}
 	s.SetKeepAlivesEnabled(false) // each probe must open a new connection
 	if a.open == nil {
 		a.open = map[string]*http.Server{}

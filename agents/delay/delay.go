@@ -48,33 +48,39 @@ func read(r config.Resource) (times, error) {
 	}
 	copy(values, r.Args)
 	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
-		v := r.Params[name]
-		known := false
-		for i, n := range names {
-			if n == name {
-				values[i] = v
-				known = true
-			}
-		}
-		if !known {
+		i := slices.Index(names, name)
+		if i < 0 {
 			return times{}, fmt.Errorf("delay: unknown parameter %q; known: startdelay, stopdelay, mondelay", name)
 		}
+		values[i] = r.Params[name]
 	}
-	t := times{start: 10 * time.Second}
-	for i, to := range []*time.Duration{&t.start, &t.stop, &t.monitor} {
-		if i == 1 {
-			t.stop = t.start
-		}
-		if values[i] == "" {
-			continue
-		}
-		s, err := strconv.ParseFloat(values[i], 64)
-		if err != nil || !(s >= 0 && s <= 86400) {
-			return times{}, fmt.Errorf("delay: %s %q: want seconds from 0 to 86400", names[i], values[i])
-		}
-		*to = time.Duration(s * float64(time.Second))
+
+	start, err := parseSeconds(names[0], values[0], 10*time.Second)
+	if err != nil {
+		return times{}, err
 	}
-	return t, nil
+	stop, err := parseSeconds(names[1], values[1], start)
+	if err != nil {
+		return times{}, err
+	}
+	monitor, err := parseSeconds(names[2], values[2], 0)
+	if err != nil {
+		return times{}, err
+	}
+	return times{start: start, stop: stop, monitor: monitor}, nil
+}
+
+// parseSeconds parses the value of the named parameter. It returns fallback for an empty value.
+func parseSeconds(name, value string, fallback time.Duration) (time.Duration, error) {
+	if value == "" {
+		return fallback, nil
+	}
+	seconds, err := strconv.ParseFloat(value, 64)
+	inRange := seconds >= 0 && seconds <= 86400 // false for NaN
+	if err != nil || !inRange {
+		return 0, fmt.Errorf("delay: %s %q: want seconds from 0 to 86400", name, value)
+	}
+	return time.Duration(seconds * float64(time.Second)), nil
 }
 
 // Check validates the delays.
@@ -145,10 +151,10 @@ func (a *Agent) stop(ctx context.Context, c *agents.Call, delays config.Resource
 // Monitor waits for mondelay and reports the state.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	t, err := read(c.Resource)
-	if err == nil {
-		err = process.Pause(ctx, t.monitor)
-	}
 	if err != nil {
+		return agents.Fail("monitor delay: %w", err)
+	}
+	if err := process.Pause(ctx, t.monitor); err != nil {
 		return agents.Fail("monitor delay: %w", err)
 	}
 	_, err = os.Stat(a.file(c))

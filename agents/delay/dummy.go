@@ -8,7 +8,7 @@ import (
 	"haven/config"
 )
 
-// Dummy is the agent that does nothing: a Delay without delays. Like that, it remembers in Dir whether it runs.
+// Dummy is the agent that does nothing: a Delay without delays. A file in Dir marks a resource as running.
 type Dummy struct {
 	Dir string
 }
@@ -18,7 +18,10 @@ var noDelay = config.Resource{Args: []string{"0"}}
 // Metadata describes the agent.
 func (*Dummy) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name: config.DummyAgent, Summary: "does nothing, for a group that has only hooks", Usage: config.DummyAgent, Timing: timing(noDelay),
+		Name:    config.DummyAgent,
+		Summary: "does nothing, for a group that has only hooks",
+		Usage:   config.DummyAgent,
+		Timing:  timing(noDelay),
 	}
 }
 

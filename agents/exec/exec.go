@@ -58,7 +58,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// definition is a checked resource.
+// definition is a parsed and validated resource.
 type definition struct {
 	run             process.Command
 	settle, endWait time.Duration
@@ -93,7 +93,8 @@ func (a *Agent) read(group string, r config.Resource) (definition, error) {
 }
 
 // set applies one parameter.
-func (d *definition) set(name, v string) (err error) {
+func (d *definition) set(name, v string) error {
+	var err error
 	switch name {
 	case "command":
 		d.run = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
@@ -102,26 +103,37 @@ func (d *definition) set(name, v string) (err error) {
 		}
 	case "user":
 		d.run.User = v
-	case "directory", "log":
-		if !filepath.IsAbs(v) {
-			err = errors.New("want an absolute path")
-		}
-		if name == "log" {
-			d.log = v
-		}
-	case "settle", "stop_wait":
-		to := &d.settle
-		if name == "stop_wait" {
-			to = &d.endWait
-		}
-		*to, err = time.ParseDuration(v)
-		if err == nil && *to < 0 {
-			err = errors.New("must not be negative")
-		}
+	case "directory":
+		err = checkAbsolute(v)
+	case "log":
+		d.log = v
+		err = checkAbsolute(v)
+	case "settle":
+		d.settle, err = parseDuration(v)
+	case "stop_wait":
+		d.endWait, err = parseDuration(v)
 	default:
 		err = errors.New("unknown parameter; known: command, user, directory, settle, stop_wait, log")
 	}
 	return err
+}
+
+func checkAbsolute(path string) error {
+	if !filepath.IsAbs(path) {
+		return errors.New("want an absolute path")
+	}
+	return nil
+}
+
+func parseDuration(text string) (time.Duration, error) {
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		return 0, err
+	}
+	if d < 0 {
+		return 0, errors.New("must not be negative")
+	}
+	return d, nil
 }
 
 // Check validates the definition.
@@ -167,6 +179,7 @@ type service struct {
 	Log   int64  `json:"log,omitempty"` // size of the log in bytes before this start
 }
 
+// marker begins the environment variable that identifies the processes of a service.
 const marker = "HAVEN_EXEC="
 
 func (s service) scope() process.Scope {
@@ -190,7 +203,8 @@ func (a *Agent) load(c *agents.Call) (service, bool, error) {
 		return service{}, false, fmt.Errorf("read process id: %w", err)
 	}
 	var s service
-	if err := json.Unmarshal(b, &s); err != nil || s.PID <= 0 || s.Token == "" {
+	err = json.Unmarshal(b, &s)
+	if err != nil || s.PID <= 0 || s.Token == "" {
 		return service{}, false, fmt.Errorf("read process id: %s is damaged; stop the command by hand and remove the file", a.file(c))
 	}
 	return s, true, nil
@@ -228,6 +242,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			return agents.Fail("start: %w", err)
 		}
 	}
+
 	random := make([]byte, 12)
 	rand.Read(random) // never fails
 	s := service{Token: hex.EncodeToString(random)}
@@ -250,9 +265,11 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err := a.save(c, s); err != nil {
 		return agents.Fail("start: %w", err)
 	}
+
 	settling, cancel := context.WithTimeout(ctx, d.settle)
 	defer cancel()
-	switch err := s.Wait(settling); {
+	err = s.Wait(settling)
+	switch {
 	case ctx.Err() != nil: // checked first: the timeout may have killed the command
 		_ = os.Remove(a.file(c))
 		return agents.Fail("start: %w", context.Cause(ctx))
@@ -309,6 +326,7 @@ func (a *Agent) terminate(ctx context.Context, c *agents.Call, s service, wait t
 			break
 		}
 	}
+
 	left, err := scope.End(ctx)
 	if len(left) > 0 {
 		names := make([]string, len(left))
@@ -355,7 +373,8 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-// Wait returns when the command has ended. Until then it bounds a log outside the run directory, monitored or not.
+// Wait returns when the command has ended. Meanwhile it limits the size of a log outside the run
+// directory, even if the resource is not monitored.
 func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	s, found, err := a.load(c)
 	if err != nil || !found {
@@ -384,9 +403,11 @@ func (s service) tail(path string) string {
 	if info.Size() < from { // it has been truncated since
 		from = 0
 	}
-	b, _ := io.ReadAll(io.NewSectionReader(f, max(from, info.Size()-2048), 2048))
-	if s := (process.Output{All: string(b)}).Tail(); s != "" {
-		return s
+	const maxTail = 2048
+	b, _ := io.ReadAll(io.NewSectionReader(f, max(from, info.Size()-maxTail), maxTail))
+	output := process.Output{All: string(b)}
+	if tail := output.Tail(); tail != "" {
+		return tail
 	}
 	return "no output"
 }

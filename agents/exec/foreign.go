@@ -15,7 +15,7 @@ import (
 )
 
 // probeForeign looks for the command among the processes that another manager has started, and supervises
-// it from then on. It must lead a session, as a daemon does: a stop finds its descendants by that.
+// it from then on. It must be a session leader, like a daemon, because a stop finds its descendants by session.
 func (a *Agent) probeForeign(c *agents.Call, d definition) agents.Report {
 	words := c.Resource.Args
 	if len(words) == 0 {
@@ -25,21 +25,23 @@ func (a *Agent) probeForeign(c *agents.Call, d definition) agents.Report {
 	if err != nil {
 		return agents.Fail("monitor: %w", err)
 	}
-	found := slices.DeleteFunc(all, func(p process.Process) bool { return p.PID != p.Session || !runsForeign(p.PID, words, d.run.User) })
+	found := slices.DeleteFunc(all, func(p process.Process) bool {
+		return p.PID != p.Session || !runsForeign(p.PID, words, d.run.User)
+	})
 	if len(found) != 1 {
 		return agents.Report{Outcome: agents.Stopped, Blind: true}
 	}
-	if err = os.MkdirAll(a.Dir, 0o755); err == nil {
-		err = a.save(c, service{ID: found[0].ID, Token: rand.Text()})
+	if err := os.MkdirAll(a.Dir, 0o755); err != nil {
+		return agents.Fail("monitor: %w", err)
 	}
-	if err != nil {
+	if err := a.save(c, service{ID: found[0].ID, Token: rand.Text()}); err != nil {
 		return agents.Fail("monitor: %w", err)
 	}
 	return agents.Report{Outcome: agents.Running}
 }
 
-// runsForeign reports whether a process runs these words, and Haven has not started it. Anybody can choose the
-// words of a process, so it must be that user's, and not in a container.
+// runsForeign reports whether a process has this command line and was not started by Haven. Anyone can
+// forge a command line, so the process must also belong to the given user and not be in a container.
 func runsForeign(pid int, words []string, name string) bool {
 	dir := fmt.Sprintf("/proc/%d/", pid)
 	if line, _ := os.ReadFile(dir + "cmdline"); string(line) != strings.Join(words, "\x00")+"\x00" {

@@ -8,7 +8,8 @@ import (
 	"haven/config"
 )
 
-// containerClient matches a command that has a container engine start something. The container is no child of that command.
+// containerClient matches a command that asks a container engine to start a container, which is then
+// not a child of that command.
 var containerClient = regexp.MustCompile(`(?:^|[\s/;&])(docker|podman|nerdctl)(?:-compose)?\s(?:[^;&|\n]*\s)?(?:run|start|up)(?:\s|$)`)
 
 // Verify warns about a command that runs a container, which a stop may leave running.

@@ -115,7 +115,8 @@ func Monitor(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	case err != nil:
 		return agents.Fail("%w", err)
 	case !running:
-		return agents.Report{Outcome: agents.Stopped, Blind: true} // a table in the kernel does not tell whether this node is the active one
+		// The table in the kernel does not show whether this node is the active director.
+		return agents.Report{Outcome: agents.Stopped, Blind: true}
 	}
 	return agents.Report{Outcome: agents.Running, Reason: complaint}
 }

@@ -7,8 +7,8 @@ import (
 	"haven/config"
 )
 
-// Sync is the agent LVSSyncDaemonSwap: a director without services that only has sync. It serves
-// the directors that have no such key, those of an ldirectord.cf or of a script.
+// Sync is the agent LVSSyncDaemonSwap: a director without services that only synchronizes connections.
+// It is for directors that have no sync setting, such as those of an ldirectord.cf or of a script.
 type Sync struct{ Agent }
 
 // Metadata describes the agent.
@@ -24,7 +24,8 @@ func (*Sync) Metadata(config.Resource) agents.Metadata {
 
 // Check validates the arguments.
 func (s *Sync) Check(r config.Resource) error {
-	if len(r.Params) > 0 || len(r.Args) > 2 || len(r.Args) > 0 && r.Args[0] != "master" {
+	wrongRole := len(r.Args) > 0 && r.Args[0] != "master"
+	if len(r.Params) > 0 || len(r.Args) > 2 || wrongRole {
 		return fmt.Errorf("it is written %s: the node that runs the group sends", s.Metadata(r).Usage)
 	}
 	return nil

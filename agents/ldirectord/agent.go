@@ -114,25 +114,33 @@ func (a *Agent) Validate(r config.Resource) error {
 // Verify returns the file's warnings. It also warns about missing programs, and about
 // scripts that change the IPVS table.
 func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
+	path, err := a.Path(g.Resources[i])
+	if err != nil {
+		return nil
+	}
+	return append(fileWarnings(path), agents.TableRewriters(g, i)...)
+}
+
+// fileWarnings returns the warnings about an ldirectord.cf and the files that it refers to.
+func fileWarnings(path string) []string {
+	f, err := ldirectord.Load(path, nil)
+	if err != nil {
+		return nil // Validate reports it
+	}
 	var texts []string
-	if path, err := a.Path(g.Resources[i]); err == nil {
-		if f, err := ldirectord.Load(path, nil); err == nil {
-			for _, w := range f.Warnings {
-				text := fmt.Sprintf("%s:%d: %s", w.File, w.Line, w.What)
-				if w.Fix != "" {
-					text += "; " + w.Fix
-				}
+	for _, w := range f.Warnings {
+		text := fmt.Sprintf("%s:%d: %s", w.File, w.Line, w.What)
+		if w.Fix != "" {
+			text += "; " + w.Fix
+		}
+		texts = append(texts, text)
+	}
+	for i := range f.Directors {
+		for _, text := range ipvs.Missing(&f.Directors[i]) {
+			if !slices.Contains(texts, text) { // several services have the same check
 				texts = append(texts, text)
 			}
-			for i := range f.Directors {
-				for _, text := range ipvs.Missing(&f.Directors[i]) {
-					if !slices.Contains(texts, text) { // several services have the same check
-						texts = append(texts, text)
-					}
-				}
-			}
 		}
-		texts = append(texts, agents.TableRewriters(g, i)...)
 	}
 	return texts
 }
@@ -161,7 +169,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return ipvs.Monitor(ctx, a.Directors, c)
 	}
 	if a.Directors != nil {
-		if running, complaint, err := a.Directors.Monitor(ctx, c.Group, c.Resource.Name, c.Probe); err == nil && running {
+		running, complaint, err := a.Directors.Monitor(ctx, c.Group, c.Resource.Name, c.Probe)
+		if err == nil && running {
 			return agents.Report{Outcome: agents.Running, Reason: complaint}
 		}
 	}

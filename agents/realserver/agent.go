@@ -51,11 +51,11 @@ func (*Agent) Check(r config.Resource) error {
 // Start takes the addresses off lo: this node becomes the director.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	addrs, err := Addresses(c.Resource)
-	if err == nil && ctx.Err() != nil {
-		err = context.Cause(ctx)
-	}
 	if err != nil {
 		return agents.Fail("start %s: %w", c.Resource.Name, err)
+	}
+	if ctx.Err() != nil {
+		return agents.Fail("start %s: %w", c.Resource.Name, context.Cause(ctx))
 	}
 	changed, err := a.Host.Suspend(c.Key(), addrs...)
 	address.LogLoopbackChanges(c, changed)
@@ -75,8 +75,9 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	changed, err := a.Host.Set(c.Key(), addrs...)
 	address.LogLoopbackChanges(c, changed)
 	if err != nil {
-		if suspended, err2 := a.Host.Suspended(c.Key()); err2 != nil || len(suspended) > 0 {
-			return agents.Fail("stop %s: %w", c.Resource.Name, errors.Join(err, err2)) // the stop could not even be recorded
+		suspended, stateErr := a.Host.Suspended(c.Key())
+		if stateErr != nil || len(suspended) > 0 { // the stop could not even be recorded
+			return agents.Fail("stop %s: %w", c.Resource.Name, errors.Join(err, stateErr))
 		}
 		return agents.Report{Outcome: agents.Stopped, Reason: "this node is not a real server: " + err.Error()}
 	}

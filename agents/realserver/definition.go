@@ -35,10 +35,10 @@ func Addresses(r config.Resource) ([]netip.Addr, error) {
 		a, err := realserver.ParseAddress(words[i])
 		if err != nil && i+1 < len(words) && len(r.Args) > 0 {
 			// Splitting the line into arguments has also split an IPv6 address at its "::".
-			if whole, err2 := realserver.ParseAddress(words[i] + "::" + words[i+1]); err2 == nil {
-				a = whole
+			if joined, joinedErr := realserver.ParseAddress(words[i] + "::" + words[i+1]); joinedErr == nil {
+				a = joined
 				err = nil
-				i = i + 1
+				i++
 			}
 		}
 		if err != nil {
