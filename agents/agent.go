@@ -143,9 +143,9 @@ func (o Outcome) Valid() bool {
 type Report struct {
 	Outcome Outcome
 	Reason  string // human-readable; may be empty
-	// Blind qualifies Stopped: the agent cannot detect an instance that another manager has started.
+	// Inconclusive qualifies Stopped: the agent cannot detect an instance that another manager has started.
 	// Such a report does not prevent the group from being adopted; see Call.Adopt.
-	Blind bool
+	Inconclusive bool
 	// Shortage is the underlying error if the node ran out of system resources (process.IsShortage). The
 	// operation is then retried. Fail and Missing set it from an error that is formatted with %w.
 	Shortage error
@@ -154,15 +154,15 @@ type Report struct {
 // Fail returns a Failed report with a formatted reason. It trims a trailing ": ", so the
 // format may end with a program's possibly empty output.
 func Fail(format string, args ...any) Report {
-	return reportOf(Failed, fmt.Errorf(format, args...))
+	return newReport(Failed, fmt.Errorf(format, args...))
 }
 
-// Lack returns an Unable report for a missing prerequisite, with a formatted reason.
-func Lack(format string, args ...any) Report {
-	return reportOf(Unable, fmt.Errorf(format, args...))
+// Missing returns an Unable report for a missing prerequisite, with a formatted reason.
+func Missing(format string, args ...any) Report {
+	return newReport(Unable, fmt.Errorf(format, args...))
 }
 
-func reportOf(outcome Outcome, err error) Report {
+func newReport(outcome Outcome, err error) Report {
 	r := Report{Outcome: outcome, Reason: strings.TrimRight(err.Error(), ": ")}
 	if process.IsShortage(err) {
 		r.Shortage = err

@@ -21,10 +21,10 @@ var ScriptTiming = Timing{
 	Interval: 20 * time.Second,
 }
 
-// storage lists the agents, of any provider, whose resources must never be active on two
+// storageAgents lists the agents, of any provider, whose resources must never be active on two
 // nodes. They open a disk or an image (virtual machines included), or lock other nodes out
 // of a disk.
-var storage = []string{
+var storageAgents = []string{
 	"drbd", "drbddisk", "drbdupper", "Filesystem", "LVM", "LVM-activate", "Raid1", "mdraid", "ManageRAID", "ZFS", "zpool",
 	"iscsi", "iSCSITarget", "iSCSILogicalUnit", "AoEtarget", "nvmet-subsystem", "nvmet-namespace", "ServeRAID", "LinuxSCSI", "ICP",
 	"crypt", "vdo-vol", "sfex", "scsi2reservation", "gcp-pd-move", "oraasm", "VirtualDomain", "Xen", "vmware", "ManageVE",
@@ -37,7 +37,7 @@ func IsStorage(name string) bool {
 	if strings.HasSuffix(base, ".mount") {
 		return true
 	}
-	return slices.ContainsFunc(storage, func(s string) bool { return strings.EqualFold(s, base) })
+	return slices.ContainsFunc(storageAgents, func(s string) bool { return strings.EqualFold(s, base) })
 }
 
 // baseName returns the name of an agent without its scheme and provider.
@@ -47,11 +47,11 @@ func baseName(agent string) string {
 
 // Problem is an error or a warning about a resource's definition.
 type Problem struct {
-	Group, Resource string
-	Line            int  // in its file; 0 when unknown
-	Warning         bool // the configuration is still usable
-	Lacks           bool // the resource cannot currently run on this node
-	Text            string
+	Group, Resource     string
+	Line                int  // in its file; 0 when unknown
+	Warning             bool // the configuration is still usable
+	MissingPrerequisite bool // the resource cannot currently run on this node
+	Text                string
 }
 
 // Error returns "GROUP/RESOURCE: text".
@@ -87,7 +87,7 @@ func Complete(c *config.Cluster, reg *Registry) []Problem {
 		}
 	}
 	problems = append(problems, reg.sharedResources(c)...)
-	if !reg.o.Witness {
+	if !reg.options.Witness {
 		problems = append(problems, reg.verify(c)...)
 	}
 
@@ -115,11 +115,11 @@ func (reg *Registry) complete(ctx context.Context, c *Call, r *config.Resource) 
 		timing, problems := reg.fallbackTiming(r)
 		// A missing script matters only on the nodes that run the group, where a start reports it. A
 		// native agent that is not implemented yet is an error everywhere.
-		unimplemented := slices.Contains(planned, r.Agent)
+		unimplemented := slices.Contains(plannedAgents, r.Agent)
 		return timing, append(problems, Problem{
-			Warning: !unimplemented || reg.o.Witness,
-			Lacks:   reg.Lacks(ctx, c) != "",
-			Text:    err.Error(),
+			Warning:             !unimplemented || reg.options.Witness,
+			MissingPrerequisite: reg.MissingPrerequisite(ctx, c) != "",
+			Text:                err.Error(),
 		})
 	}
 	if err != nil {
@@ -142,13 +142,13 @@ func (reg *Registry) checkResource(ctx context.Context, a Agent, c *Call, r conf
 		return []Problem{{Text: err.Error()}}
 	}
 	if err := Validate(a, r); err != nil {
-		return []Problem{{Warning: reg.o.Lenient || reg.o.Witness, Text: err.Error()}}
+		return []Problem{{Warning: reg.options.Lenient || reg.options.Witness, Text: err.Error()}}
 	}
-	if reg.o.Witness {
+	if reg.options.Witness {
 		return nil
 	}
-	if missing := Lacks(ctx, a, c); missing != "" {
-		return []Problem{{Warning: true, Lacks: true, Text: missing}}
+	if missing := MissingPrerequisite(ctx, a, c); missing != "" {
+		return []Problem{{Warning: true, MissingPrerequisite: true, Text: missing}}
 	}
 	return nil
 }
@@ -156,10 +156,10 @@ func (reg *Registry) checkResource(ctx context.Context, a Agent, c *Call, r conf
 // fallbackTiming returns the default timing of a resource whose agent is not installed. It warns if
 // the resource depends on defaults that only the missing agent knows.
 func (reg *Registry) fallbackTiming(r *config.Resource) (Timing, []Problem) {
-	if !strings.HasPrefix(r.Agent, "ocf:") || reg.o.Frameworks == nil {
+	if !strings.HasPrefix(r.Agent, "ocf:") || reg.options.OCF == nil {
 		return ScriptTiming, nil
 	}
-	t, known := reg.o.Frameworks.Timing(r.Agent)
+	t, known := reg.options.OCF.Timing(r.Agent)
 	usesDefaults := r.StartTimeout == 0 || r.StopTimeout == 0 || r.MonitorTimeout == 0 || r.MonitorInterval == 0
 	if known || !usesDefaults {
 		return t, nil

@@ -31,9 +31,9 @@ var knownDatabases = []knownDatabase{
 	{"mongodb", ""},
 }
 
-// strandedData returns a warning if the i-th resource is a database server that would fail
+// localDataWarning returns a warning if the i-th resource is a database server that would fail
 // over without its data, and "" otherwise.
-func strandedData(g *config.Group, i int) string {
+func localDataWarning(g *config.Group, i int) string {
 	name := strings.TrimSuffix(baseName(g.Resources[i].Agent), ".service")
 	known := slices.IndexFunc(knownDatabases, func(d knownDatabase) bool {
 		matched, _ := path.Match(d.pattern, name)

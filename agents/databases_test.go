@@ -24,10 +24,10 @@ func TestStrandedData(t *testing.T) {
 			r, _ := config.ParseWord(word)
 			g.Resources = append(g.Resources, r)
 		}
-		if got := strandedData(&g, len(g.Resources)-1); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := localDataWarning(&g, len(g.Resources)-1); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
-		if g.Nodes = g.Nodes[:1]; strandedData(&g, len(g.Resources)-1) != "" {
+		if g.Nodes = g.Nodes[:1]; localDataWarning(&g, len(g.Resources)-1) != "" {
 			t.Errorf("%s: a warning for a group that never moves", line)
 		}
 	}

@@ -32,7 +32,7 @@ func TestDocumentation(t *testing.T) {
 		r, _ := config.ParseWord(word)
 		name := r.Agent
 		for _, p := range agents.Complete(cluster(r), reg) {
-			if p.Warning && (p.Lacks || name == "drbddisk" || name == "ldirectord" || name == "ipvs") {
+			if p.Warning && (p.MissingPrerequisite || name == "drbddisk" || name == "ldirectord" || name == "ipvs") {
 				continue // the reader supplies the program, the kernel, drbd.conf and ldirectord.cf
 			}
 			if p.Warning && name == "realserver" && strings.Contains(p.Text, "no address of the group is") {

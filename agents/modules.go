@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Loadable reports whether the module lists below root contain a kernel module with this
+// KernelModuleAvailable reports whether the module lists below root contain a kernel module with this
 // name or alias. It returns true if there are no lists, as in a container whose host loads
 // the modules.
-func Loadable(root, name string) bool {
+func KernelModuleAvailable(root, name string) bool {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
 		return true

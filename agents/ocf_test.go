@@ -113,7 +113,7 @@ func TestCompleteOCF(t *testing.T) {
 	unknown := config.Resource{Name: "x", Agent: "ocf:acme:thing"}
 	const says = `the defaults are start = "1m", stop = "1m", monitor = { interval = "20s", timeout = "20s" } on all nodes`
 	problems := agents.Complete(cluster(unknown), without.registry(false))
-	if len(problems) != 2 || !problems[0].Warning || !strings.Contains(problems[0].Text, says) || !problems[1].Lacks {
+	if len(problems) != 2 || !problems[0].Warning || !strings.Contains(problems[0].Text, says) || !problems[1].MissingPrerequisite {
 		t.Errorf("an unknown agent that is missing: %v", problems)
 	}
 	unknown.StartTimeout, unknown.StopTimeout, unknown.MonitorTimeout, unknown.MonitorInterval = time.Second, time.Second, time.Second, time.Second

@@ -38,8 +38,8 @@ type Options struct {
 	// no file. The error wraps ErrNotFound if systemd is not running. Nil disables systemd
 	// units.
 	Unit func(name string) (agent Agent, path string, err error)
-	// Frameworks finds OCF agents; nil: there are none.
-	Frameworks Framework
+	// OCF finds OCF agents; nil: there are none.
+	OCF OCFFinder
 	// ResourceDirs are searched in order; empty: /etc/ha.d/resource.d.
 	ResourceDirs []string
 	// InitDir holds LSB scripts; empty: /etc/init.d.
@@ -51,9 +51,9 @@ type Options struct {
 	Witness bool
 }
 
-// Framework finds agents that must be named in full, as ocf:PROVIDER:TYPE. Its errors wrap
+// OCFFinder finds agents that must be named in full, as ocf:PROVIDER:TYPE. Its errors wrap
 // ErrNotFound if the only problem is that the agent is not installed.
-type Framework interface {
+type OCFFinder interface {
 	// Find returns the agent with this full name, and its path.
 	Find(name string) (Agent, string, error)
 	// Wrapped returns the agent behind Heartbeat's wrapper script of that name. If Heartbeat had
@@ -69,7 +69,7 @@ type Framework interface {
 
 // Registry finds agents by name. It caches nothing and is safe for concurrent use.
 type Registry struct {
-	o Options
+	options Options
 }
 
 // NewRegistry returns a registry, with defaults for empty options.
@@ -80,7 +80,7 @@ func NewRegistry(o Options) *Registry {
 	if o.InitDir == "" {
 		o.InitDir = "/etc/init.d"
 	}
-	return &Registry{o: o}
+	return &Registry{options: o}
 }
 
 // Found is an agent and where it came from.
@@ -90,9 +90,9 @@ type Found struct {
 	Path  string // of a script or a unit
 }
 
-// planned lists native agents that are not implemented yet. A script of that name is used
+// plannedAgents lists native agents that are not implemented yet. A script of that name is used
 // instead, as under Heartbeat.
-var planned = []string{"SendArp", "Route"}
+var plannedAgents = []string{"SendArp", "Route"}
 
 // Find looks up a name among native agents, resource.d, systemd units and init.d, in that
 // order. The prefixes "systemd:", "lsb:" and "ocf:" select one kind. The error wraps
@@ -101,7 +101,7 @@ func (r *Registry) Find(name string) (Found, error) {
 	if IsAddress(name) {
 		name = "IPaddr2"
 	}
-	for _, a := range r.o.Natives {
+	for _, a := range r.options.Natives {
 		m := a.Metadata(config.Resource{})
 		if m.Name == name || slices.Contains(m.Aliases, name) {
 			return Found{Agent: a, Kind: Native}, nil
@@ -110,48 +110,48 @@ func (r *Registry) Find(name string) (Found, error) {
 	scheme, rest, qualified := strings.Cut(name, ":")
 	switch {
 	case qualified && scheme == "lsb":
-		return r.script(rest, []string{r.o.InitDir})
-	case qualified && scheme == "systemd" && r.o.Unit != nil:
+		return r.findScript(rest, []string{r.options.InitDir})
+	case qualified && scheme == "systemd" && r.options.Unit != nil:
 		// Accept a unit without a file: the agent reports it as missing, and can still stop it.
-		a, path, err := r.o.Unit(rest)
+		a, path, err := r.options.Unit(rest)
 		if err != nil {
 			return Found{}, fmt.Errorf("agent %q: %w", name, err)
 		}
 		return Found{Agent: a, Kind: Systemd, Path: path}, nil
-	case qualified && scheme == "ocf" && r.o.Frameworks != nil:
-		a, path, err := r.o.Frameworks.Find(name)
+	case qualified && scheme == "ocf" && r.options.OCF != nil:
+		a, path, err := r.options.OCF.Find(name)
 		if err != nil {
-			return Found{}, r.suggest(name, err)
+			return Found{}, r.addSuggestions(name, err)
 		}
 		return Found{Agent: a, Kind: OCF, Path: path}, nil
 	case qualified && (scheme == "systemd" || scheme == "ocf"):
 		return Found{}, fmt.Errorf("agent %q: this version has no %s agents; use a script in %s or %s, or the native agent exec",
-			name, scheme, r.o.ResourceDirs[0], r.o.InitDir)
+			name, scheme, r.options.ResourceDirs[0], r.options.InitDir)
 	}
-	return r.unqualified(name)
+	return r.findUnqualified(name)
 }
 
-// unqualified looks up a name without a scheme: scripts and units first, then the OCF agents
+// findUnqualified looks up a name without a scheme: scripts and units first, then the OCF agents
 // behind Heartbeat's wrapper scripts.
-func (r *Registry) unqualified(name string) (Found, error) {
-	f, err := r.findUnprefixed(name)
-	if errors.Is(err, ErrNotFound) && slices.Contains(planned, name) {
+func (r *Registry) findUnqualified(name string) (Found, error) {
+	f, err := r.findScriptOrUnit(name)
+	if errors.Is(err, ErrNotFound) && slices.Contains(plannedAgents, name) {
 		err = fmt.Errorf("agent %q: %w: this version has no native %s agent, and there is no script of that name in %s or %s",
-			name, ErrNotFound, name, strings.Join(r.o.ResourceDirs, ", "), r.o.InitDir)
+			name, ErrNotFound, name, strings.Join(r.options.ResourceDirs, ", "), r.options.InitDir)
 		if name == "Route" {
 			return f, fmt.Errorf("%w; write route::TO::VIA", err)
 		}
 	}
-	if errors.Is(err, ErrNotFound) && r.o.Frameworks != nil {
-		return r.framework(name, err)
+	if errors.Is(err, ErrNotFound) && r.options.OCF != nil {
+		return r.findWrappedOCF(name, err)
 	}
 	return f, err
 }
 
-// framework is the last resort for a name: the OCF agent behind Heartbeat's wrapper script.
+// findWrappedOCF is the last resort for a name: the OCF agent behind Heartbeat's wrapper script.
 // Other OCF agents are only suggested.
-func (r *Registry) framework(name string, err error) (Found, error) {
-	a, path, wrapperErr := r.o.Frameworks.Wrapped(name)
+func (r *Registry) findWrappedOCF(name string, err error) (Found, error) {
+	a, path, wrapperErr := r.options.OCF.Wrapped(name)
 	switch {
 	case wrapperErr == nil:
 		return Found{Agent: a, Kind: OCF, Path: path}, nil
@@ -160,28 +160,28 @@ func (r *Registry) framework(name string, err error) (Found, error) {
 	case wrapperErr != ErrNotFound: //nolint:errorlint // only a wrapped error adds detail
 		return Found{}, fmt.Errorf("%w; %w", err, wrapperErr)
 	}
-	if named := r.o.Frameworks.Suggest(name); len(named) > 0 {
+	if named := r.options.OCF.Suggest(name); len(named) > 0 {
 		err = fmt.Errorf("%w; an OCF agent needs its full name: %s", err, strings.Join(named, " or "))
 	}
 	return Found{}, err
 }
 
-// findUnprefixed finds the script or unit of that name. A unit without a file needs the "systemd:" prefix.
-func (r *Registry) findUnprefixed(name string) (Found, error) {
+// findScriptOrUnit finds the script or unit of that name. A unit without a file needs the "systemd:" prefix.
+func (r *Registry) findScriptOrUnit(name string) (Found, error) {
 	all := r.scriptDirs()
-	if r.o.Unit == nil {
-		return r.script(name, all)
+	if r.options.Unit == nil {
+		return r.findScript(name, all)
 	}
-	f, err := r.script(name, r.o.ResourceDirs)
+	f, err := r.findScript(name, r.options.ResourceDirs)
 	if err == nil || !errors.Is(err, ErrNotFound) {
 		return f, err
 	}
-	a, path, absent := r.o.Unit(name)
-	if absent == nil && path != "" {
+	a, path, unitErr := r.options.Unit(name)
+	if unitErr == nil && path != "" {
 		return Found{Agent: a, Kind: Systemd, Path: path}, nil
 	}
-	f, err = r.script(name, all)
-	if absent == nil && errors.Is(err, ErrNotFound) {
+	f, err = r.findScript(name, all)
+	if unitErr == nil && errors.Is(err, ErrNotFound) {
 		err = fmt.Errorf("%w; there is no systemd unit file of that name either", err)
 	}
 	return f, err
@@ -189,11 +189,11 @@ func (r *Registry) findUnprefixed(name string) (Found, error) {
 
 // scriptDirs returns all directories with scripts, in search order.
 func (r *Registry) scriptDirs() []string {
-	return append(slices.Clone(r.o.ResourceDirs), r.o.InitDir)
+	return append(slices.Clone(r.options.ResourceDirs), r.options.InitDir)
 }
 
-// script looks for an executable regular file.
-func (r *Registry) script(name string, dirs []string) (Found, error) {
+// findScript looks for an executable regular file.
+func (r *Registry) findScript(name string, dirs []string) (Found, error) {
 	if name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\x00") {
 		return Found{}, fmt.Errorf("agent %q: not a valid script name", name)
 	}
@@ -215,21 +215,21 @@ func (r *Registry) script(name string, dirs []string) (Found, error) {
 			continue
 		}
 		kind := Heartbeat
-		if dir == r.o.InitDir {
+		if dir == r.options.InitDir {
 			kind = LSB
 		}
-		return Found{Agent: r.o.Script(path, kind), Kind: kind, Path: path}, nil
+		return Found{Agent: r.options.Script(path, kind), Kind: kind, Path: path}, nil
 	}
 	text := "it is not native and not in " + strings.Join(dirs, ", ")
 	if len(unusable) > 0 {
 		text += " (" + strings.Join(unusable, "; ") + ")"
 	}
-	return Found{}, r.suggest(name, fmt.Errorf("agent %q: %w: %s", name, ErrNotFound, text))
+	return Found{}, r.addSuggestions(name, fmt.Errorf("agent %q: %w: %s", name, ErrNotFound, text))
 }
 
-// suggest adds similar names to a not-found error.
-func (r *Registry) suggest(name string, err error) error {
-	if near := Similar(name, r.Names()); errors.Is(err, ErrNotFound) && len(near) > 0 {
+// addSuggestions adds similar names to a not-found error.
+func (r *Registry) addSuggestions(name string, err error) error {
+	if near := SimilarNames(name, r.Names()); errors.Is(err, ErrNotFound) && len(near) > 0 {
 		return fmt.Errorf("%w; did you mean %s?", err, strings.Join(near, " or "))
 	}
 	return err
@@ -239,7 +239,7 @@ func (r *Registry) suggest(name string, err error) error {
 // scripts, and OCF agents by their full names.
 func (r *Registry) Names() []string {
 	seen := map[string]bool{}
-	for _, a := range r.o.Natives {
+	for _, a := range r.options.Natives {
 		m := a.Metadata(config.Resource{})
 		seen[m.Name] = true
 		for _, s := range m.Aliases {
@@ -258,8 +258,8 @@ func (r *Registry) Names() []string {
 			}
 		}
 	}
-	if r.o.Frameworks != nil {
-		for _, s := range r.o.Frameworks.Names() {
+	if r.options.OCF != nil {
+		for _, s := range r.options.OCF.Names() {
 			seen[s] = true
 		}
 	}
@@ -271,20 +271,20 @@ func (r *Registry) Names() []string {
 	return names
 }
 
-// Similar returns the names that are at most two typos away from name.
-func Similar(name string, names []string) []string {
+// SimilarNames returns the names that are at most two typos away from name.
+func SimilarNames(name string, names []string) []string {
 	limit := min(2, len(name)/2)
 	var near []string
 	for _, s := range names {
-		if distance(strings.ToLower(s), strings.ToLower(name)) <= limit {
+		if editDistance(strings.ToLower(s), strings.ToLower(name)) <= limit {
 			near = append(near, s)
 		}
 	}
 	return near
 }
 
-// distance returns the Levenshtein distance.
-func distance(a, b string) int {
+// editDistance returns the Levenshtein distance.
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

@@ -41,7 +41,7 @@ func (reg *Registry) sharedResources(c *config.Cluster) []Problem {
 		g := &c.Groups[gi]
 		for ri := range g.Resources {
 			r := &g.Resources[ri]
-			current := groupResource{group: g, resource: r, file: reg.file(r.Agent)}
+			current := groupResource{group: g, resource: r, file: reg.agentIdentity(r.Agent)}
 			earlier := seen
 			seen = append(seen, current)
 			if current.file == "" && !r.Exclusive {
@@ -57,7 +57,7 @@ func (reg *Registry) sharedResources(c *config.Cluster) []Problem {
 			p.Text = fmt.Sprintf("it is in group %s too: if both groups are on one node, stopping one also stops it for the other; "+
 				"let both groups need a check of it instead ([checks.NAME] with unit and everywhere = true)", other.group.Name)
 			if r.Exclusive {
-				p.Warning = reg.o.Lenient || reg.o.Witness
+				p.Warning = reg.options.Lenient || reg.options.Witness
 				p.Text = fmt.Sprintf("it is the same storage as %s/%s: put it and everything that uses it in one group",
 					other.group.Name, other.resource.Name)
 			}
@@ -67,9 +67,9 @@ func (reg *Registry) sharedResources(c *config.Cluster) []Problem {
 	return problems
 }
 
-// file returns an identity that all names of one script or unit share. It is empty for
+// agentIdentity returns an identity that all names of one script or unit share. It is empty for
 // native agents and MailTo, whose resources are independent of each other.
-func (reg *Registry) file(name string) string {
+func (reg *Registry) agentIdentity(name string) string {
 	f, err := reg.Find(name)
 	switch {
 	case err != nil:

@@ -45,7 +45,7 @@ func (reg *Registry) verify(c *config.Cluster) []Problem {
 	for gi := range c.Groups {
 		g := &c.Groups[gi]
 		for ri, r := range g.Resources {
-			if text := strandedData(g, ri); text != "" {
+			if text := localDataWarning(g, ri); text != "" {
 				problems = append(problems, Problem{Group: g.Name, Resource: r.Name, Line: r.Line, Warning: true, Text: text})
 			}
 			f, err := reg.Find(r.Agent)

@@ -235,7 +235,7 @@ func checkLacks(r config.Resource, providers []config.Resource) string {
 	}
 	call := &agents.Call{Earlier: providers}
 	if r.Check.Type == config.CheckExec && len(r.Check.Command) > 0 {
-		if why := call.ProgramAs(r.Check.Command[0], cmp.Or(r.Check.User, "nobody")); why != "" {
+		if why := call.CheckProgramAs(r.Check.Command[0], cmp.Or(r.Check.User, "nobody")); why != "" {
 			return "its check cannot run: " + why
 		}
 	}

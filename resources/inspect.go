@@ -223,7 +223,7 @@ func (m *Manager) lacks(ctx context.Context, g config.Group) (x inspection) {
 	runner := transient{Programs{Purpose: "inspection"}}
 	for i, r := range g.Resources {
 		call := &agents.Call{Group: g.Name, Resource: r, Earlier: g.Resources[:i], Runner: runner, Log: m.o.Log}
-		if why := cmp.Or(m.o.Registry.Lacks(ctx, call), checkLacks(r, g.Resources[:i+1])); why != "" {
+		if why := cmp.Or(m.o.Registry.MissingPrerequisite(ctx, call), checkLacks(r, g.Resources[:i+1])); why != "" {
 			return inspection{resource: r.Name, why: why}
 		}
 	}

@@ -27,7 +27,7 @@ type fakePrerequisites struct {
 	hangs string            // resource
 }
 
-func (a *fakePrerequisites) Lacks(_ context.Context, c *agents.Call) string {
+func (a *fakePrerequisites) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	a.mu.Lock()
 	why, hangs := a.lacks[c.Resource.Name], a.hangs == c.Resource.Name
 	a.mu.Unlock()

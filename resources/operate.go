@@ -178,7 +178,7 @@ func (m *Manager) execute(ctx context.Context, op protocol.Operation, a agents.A
 		reason = s.refused.Error()
 	}
 	outcome, reason = m.applyDoubt(op, outcome, reason)
-	if outcome == api.Stopped && op.Foreign && report.Blind {
+	if outcome == api.Stopped && op.Foreign && report.Inconclusive {
 		return api.Blind, reason
 	}
 	if outcome == api.Failed && call.Lifetime != nil {
@@ -212,7 +212,7 @@ func (m *Manager) track(op protocol.Operation, a agents.Agent, call *agents.Call
 // until then.
 func (m *Manager) withoutAgent(ctx context.Context, c *agents.Call, action api.Action, err error) (api.Outcome, string) {
 	switch {
-	case action == api.Stop || m.o.Registry.Lacks(ctx, c) != "":
+	case action == api.Stop || m.o.Registry.MissingPrerequisite(ctx, c) != "":
 		return api.Unable, err.Error()
 	case action == api.Start:
 		return api.Failed, fmt.Sprintf("start on %s: %v", m.o.Node, err)
@@ -253,7 +253,7 @@ func (m *Manager) call(ctx context.Context, a agents.Agent, action api.Action, c
 func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Call) agents.Report {
 	switch action {
 	case api.Start:
-		if why := agents.Lacks(ctx, a, c); why != "" {
+		if why := agents.MissingPrerequisite(ctx, a, c); why != "" {
 			return agents.Report{Outcome: agents.Unable, Reason: why}
 		}
 		return a.Start(ctx, c)
@@ -262,7 +262,7 @@ func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Ca
 	case api.Probe, api.Monitor:
 		report := a.Monitor(ctx, c)
 		if report.Outcome == agents.Failed && (c.Probe || c.Idle) || report.Outcome == agents.Stopped && c.Idle {
-			if why := agents.Lacks(ctx, a, c); why != "" {
+			if why := agents.MissingPrerequisite(ctx, a, c); why != "" {
 				return agents.Report{Outcome: agents.Unable, Reason: why}
 			}
 		}

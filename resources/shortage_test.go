@@ -106,7 +106,7 @@ func TestShortageHidden(t *testing.T) {
 
 // TestShortageOfOneResource: a shortage that the node does not share is tried again, but not for ever.
 func TestShortageOfOneResource(t *testing.T) {
-	a := &reporting{stop: func() agents.Report { return agents.Lack("stop: %w", unix.ENOSPC) }}
+	a := &reporting{stop: func() agents.Report { return agents.Missing("stop: %w", unix.ENOSPC) }}
 	b := newFixture(t, a.register)
 	r := config.Resource{Name: "r", Agent: "reporting"}
 	for range 5 {

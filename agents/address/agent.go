@@ -75,9 +75,9 @@ func (a *Agent) Check(r config.Resource) error {
 	return err
 }
 
-// Lacks reports a configured interface that does not exist, which is probably a typo. It
+// MissingPrerequisite reports a configured interface that does not exist, which is probably a typo. It
 // ignores an interface that is only down, or that an earlier resource may create.
-func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
+func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	x, err := a.definitions.parse(&c.Resource)
 	if err != nil || x.Interface == "" || !a.missing(x.Interface) || a.toBeCreated(c, x.Spec) {
 		return ""

@@ -269,7 +269,7 @@ func TestLacks(t *testing.T) {
 		t.Fatal(err)
 	}
 	for word, want := range map[string]string{"10.9.0.100": "", "10.9.0.100/24": "", "10.9.0.100/24/v0": "", "10.9.0.100/24/vo": "there is no interface vo"} {
-		if got := New().Lacks(t.Context(), call(word)); got != want {
+		if got := New().MissingPrerequisite(t.Context(), call(word)); got != want {
 			t.Errorf("%s lacks %q, want %q", word, got, want)
 		}
 	}

@@ -22,8 +22,8 @@ import (
 // Agent keeps a port open while its resource runs. The daemon itself listens, so a node
 // whose daemon has died gets no clients.
 type Agent struct {
-	mu   sync.Mutex
-	open map[string]*http.Server // by agents.Call.Key
+	mu      sync.Mutex
+	servers map[string]*http.Server // by agents.Call.Key
 }
 
 var (
@@ -42,22 +42,22 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-func port(r config.Resource) (string, error) {
-	written := r.Params["port"]
-	if len(r.Args) == 1 && written == "" {
-		written = r.Args[0]
+func parsePort(r config.Resource) (string, error) {
+	text := r.Params["port"]
+	if len(r.Args) == 1 && text == "" {
+		text = r.Args[0]
 	} else if len(r.Args) > 0 || len(r.Params) != 1 {
 		return "", fmt.Errorf("answer takes one argument, the port: answer::61000")
 	}
-	if n, err := strconv.ParseUint(written, 10, 16); err != nil || n == 0 {
-		return "", fmt.Errorf("answer: port %q: want a number from 1 to 65535", written)
+	if n, err := strconv.ParseUint(text, 10, 16); err != nil || n == 0 {
+		return "", fmt.Errorf("answer: port %q: want a number from 1 to 65535", text)
 	}
-	return written, nil
+	return text, nil
 }
 
 // Check validates the port.
 func (*Agent) Check(r config.Resource) error {
-	_, err := port(r)
+	_, err := parsePort(r)
 	return err
 }
 
@@ -74,13 +74,13 @@ func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 
 // Start opens the port.
 func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
-	p, err := port(c.Resource)
+	p, err := parsePort(c.Resource)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.open[c.Key()] != nil {
+	if a.servers[c.Key()] != nil {
 		return agents.Report{Outcome: agents.Running}
 	}
 	l, err := net.Listen("tcp", ":"+p)
@@ -92,22 +92,22 @@ func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
 		ReadTimeout:    5 * time.Second,
 		WriteTimeout:   5 * time.Second,
 		MaxHeaderBytes: 4096,
-		ConnState:      new(clients).change,
+		ConnState:      new(clients).track,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, "ok\n")
 		}),
 	}
 	s.SetKeepAlivesEnabled(false) // each probe must open a new connection
-	if a.open == nil {
-		a.open = map[string]*http.Server{}
+	if a.servers == nil {
+		a.servers = map[string]*http.Server{}
 	}
-	a.open[c.Key()] = s
+	a.servers[c.Key()] = s
 	go func() {
 		_ = s.Serve(process.Retrying(l)) // ends with Stop, or with an error; Monitor then reports Stopped
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if a.open[c.Key()] == s {
-			delete(a.open, c.Key())
+		if a.servers[c.Key()] == s {
+			delete(a.servers, c.Key())
 		}
 	}()
 	return agents.Report{Outcome: agents.Running}
@@ -121,21 +121,21 @@ const maxClients = 64
 // so idle connections cannot lock out the load balancer.
 type clients struct {
 	mu    sync.Mutex
-	count []net.Conn
+	conns []net.Conn
 }
 
-func (c *clients) change(conn net.Conn, state http.ConnState) {
+func (c *clients) track(conn net.Conn, state http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch state {
 	case http.StateNew:
-		c.count = append(c.count, conn)
-		if len(c.count) > maxClients {
-			c.count[0].Close()
-			c.count = slices.Delete(c.count, 0, 1)
+		c.conns = append(c.conns, conn)
+		if len(c.conns) > maxClients {
+			c.conns[0].Close()
+			c.conns = slices.Delete(c.conns, 0, 1)
 		}
 	case http.StateClosed:
-		c.count = slices.DeleteFunc(c.count, func(other net.Conn) bool { return other == conn })
+		c.conns = slices.DeleteFunc(c.conns, func(other net.Conn) bool { return other == conn })
 	}
 }
 
@@ -143,8 +143,8 @@ func (c *clients) change(conn net.Conn, state http.ConnState) {
 func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if s := a.open[c.Key()]; s != nil {
-		delete(a.open, c.Key())
+	if s := a.servers[c.Key()]; s != nil {
+		delete(a.servers, c.Key())
 		if err := s.Close(); err != nil {
 			return agents.Fail("stop answering probes: %w", err)
 		}
@@ -156,8 +156,8 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.open[c.Key()] == nil {
-		return agents.Report{Outcome: agents.Stopped, Blind: true}
+	if a.servers[c.Key()] == nil {
+		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
 	}
 	return agents.Report{Outcome: agents.Running}
 }

@@ -198,8 +198,8 @@ func (def *definition) readReplication() (err error) {
 	return nil
 }
 
-// Lacks reports a unit that is not installed.
-func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
+// MissingPrerequisite reports a unit that is not installed.
+func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
 	def, err := a.define(c.Resource)
 	if err != nil {
 		return err.Error()

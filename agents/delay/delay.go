@@ -37,37 +37,37 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	}
 }
 
-// times are the three delays.
-type times struct{ start, stop, monitor time.Duration }
+// durations are the three delays.
+type durations struct{ start, stop, monitor time.Duration }
 
-func read(r config.Resource) (times, error) {
+func parseDelays(r config.Resource) (durations, error) {
 	names := []string{"startdelay", "stopdelay", "mondelay"}
 	values := make([]string, len(names))
 	if len(r.Args) > len(names) {
-		return times{}, fmt.Errorf("delay takes at most three arguments, got %d", len(r.Args))
+		return durations{}, fmt.Errorf("delay takes at most three arguments, got %d", len(r.Args))
 	}
 	copy(values, r.Args)
 	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
 		i := slices.Index(names, name)
 		if i < 0 {
-			return times{}, fmt.Errorf("delay: unknown parameter %q; known: startdelay, stopdelay, mondelay", name)
+			return durations{}, fmt.Errorf("delay: unknown parameter %q; known: startdelay, stopdelay, mondelay", name)
 		}
 		values[i] = r.Params[name]
 	}
 
 	start, err := parseSeconds(names[0], values[0], 10*time.Second)
 	if err != nil {
-		return times{}, err
+		return durations{}, err
 	}
 	stop, err := parseSeconds(names[1], values[1], start)
 	if err != nil {
-		return times{}, err
+		return durations{}, err
 	}
 	monitor, err := parseSeconds(names[2], values[2], 0)
 	if err != nil {
-		return times{}, err
+		return durations{}, err
 	}
-	return times{start: start, stop: stop, monitor: monitor}, nil
+	return durations{start: start, stop: stop, monitor: monitor}, nil
 }
 
 // parseSeconds parses the value of the named parameter. It returns fallback for an empty value.
@@ -85,21 +85,21 @@ func parseSeconds(name, value string, fallback time.Duration) (time.Duration, er
 
 // Check validates the delays.
 func (*Agent) Check(r config.Resource) error {
-	_, err := read(r)
+	_, err := parseDelays(r)
 	return err
 }
 
 // timing allows each operation its delay plus 20 s. An invalid definition gets the defaults.
 func timing(r config.Resource) agents.Timing {
-	t, err := read(r)
+	t, err := parseDelays(r)
 	if err != nil {
 		return timing(config.Resource{})
 	}
-	const spare = 20 * time.Second
-	return agents.Timing{Start: t.start + spare, Stop: t.stop + spare, Monitor: t.monitor + spare, Interval: 20 * time.Second}
+	const margin = 20 * time.Second
+	return agents.Timing{Start: t.start + margin, Stop: t.stop + margin, Monitor: t.monitor + margin, Interval: 20 * time.Second}
 }
 
-func (a *Agent) file(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()) }
+func (a *Agent) stateFile(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()) }
 
 // Start waits for startdelay, unless the resource is already running.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
@@ -107,11 +107,11 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 }
 
 func (a *Agent) start(ctx context.Context, c *agents.Call, delays config.Resource) agents.Report {
-	t, err := read(delays)
+	t, err := parseDelays(delays)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
-	if _, err := os.Stat(a.file(c)); err == nil {
+	if _, err := os.Stat(a.stateFile(c)); err == nil {
 		return agents.Report{Outcome: agents.Running}
 	}
 	if err := process.Pause(ctx, t.start); err != nil {
@@ -120,7 +120,7 @@ func (a *Agent) start(ctx context.Context, c *agents.Call, delays config.Resourc
 	if err := os.MkdirAll(a.Dir, 0o755); err != nil {
 		return agents.Fail("start delay: %w", err)
 	}
-	if err := os.WriteFile(a.file(c), nil, 0o644); err != nil {
+	if err := os.WriteFile(a.stateFile(c), nil, 0o644); err != nil {
 		return agents.Fail("start delay: %w", err)
 	}
 	return agents.Report{Outcome: agents.Running}
@@ -132,17 +132,17 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 }
 
 func (a *Agent) stop(ctx context.Context, c *agents.Call, delays config.Resource) agents.Report {
-	t, err := read(delays)
+	t, err := parseDelays(delays)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
-	if _, err := os.Stat(a.file(c)); os.IsNotExist(err) {
+	if _, err := os.Stat(a.stateFile(c)); os.IsNotExist(err) {
 		return agents.Report{Outcome: agents.Stopped}
 	}
 	if err := process.Pause(ctx, t.stop); err != nil {
 		return agents.Fail("stop delay: %w", err)
 	}
-	if err := os.Remove(a.file(c)); err != nil && !os.IsNotExist(err) {
+	if err := os.Remove(a.stateFile(c)); err != nil && !os.IsNotExist(err) {
 		return agents.Fail("stop delay: %w", err)
 	}
 	return agents.Report{Outcome: agents.Stopped}
@@ -150,19 +150,19 @@ func (a *Agent) stop(ctx context.Context, c *agents.Call, delays config.Resource
 
 // Monitor waits for mondelay and reports the state.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
-	t, err := read(c.Resource)
+	t, err := parseDelays(c.Resource)
 	if err != nil {
 		return agents.Fail("monitor delay: %w", err)
 	}
 	if err := process.Pause(ctx, t.monitor); err != nil {
 		return agents.Fail("monitor delay: %w", err)
 	}
-	_, err = os.Stat(a.file(c))
+	_, err = os.Stat(a.stateFile(c))
 	switch {
 	case err == nil:
 		return agents.Report{Outcome: agents.Running}
 	case os.IsNotExist(err):
-		return agents.Report{Outcome: agents.Stopped, Blind: true}
+		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
 	}
 	return agents.Fail("monitor delay: %w", err)
 }

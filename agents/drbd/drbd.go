@@ -125,13 +125,13 @@ func (a *Agent) Check(r config.Resource) error {
 	return err
 }
 
-// Lacks reports that DRBD is not installed, or that drbd.conf does not define the resource.
-func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
+// MissingPrerequisite reports that DRBD is not installed, or that drbd.conf does not define the resource.
+func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	k := Kernel{Root: a.Root}
 	if _, err := k.program("drbdadm"); err != nil {
 		return "drbddisk: " + err.Error()
 	}
-	if version, _, err := k.version(); err == nil && version == "" && !agents.Loadable(k.path("/"), "drbd") {
+	if version, _, err := k.version(); err == nil && version == "" && !agents.KernelModuleAvailable(k.path("/"), "drbd") {
 		return "drbddisk: this kernel has no module drbd: install the matching module (drbd-dkms rebuilds it for each kernel)"
 	}
 	conf, err := k.Conf()

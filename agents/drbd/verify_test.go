@@ -33,7 +33,7 @@ func verifiedUnder(t *testing.T, requires config.Requires, h *host, c *config.Cl
 	c.Groups = append(c.Groups, g)
 	i := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "drbddisk" })
 	warnings := h.agent().Verify(c, &g, i)
-	if lacks := h.agent().Lacks(t.Context(), &agents.Call{Group: "g", Resource: g.Resources[i]}); lacks != "" {
+	if lacks := h.agent().MissingPrerequisite(t.Context(), &agents.Call{Group: "g", Resource: g.Resources[i]}); lacks != "" {
 		warnings = append(warnings, lacks)
 	}
 	return warnings

@@ -60,15 +60,15 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 
 // definition is a parsed and validated resource.
 type definition struct {
-	run             process.Command
-	settle, endWait time.Duration
-	log             string
+	command          process.Command
+	settle, stopWait time.Duration
+	log              string
 }
 
-func (a *Agent) read(group string, r config.Resource) (definition, error) {
-	d := definition{settle: 100 * time.Millisecond, endWait: r.StopTimeout / 2}
-	if d.endWait <= 0 {
-		d.endWait = 10 * time.Second
+func (a *Agent) parseDefinition(group string, r config.Resource) (definition, error) {
+	d := definition{settle: 100 * time.Millisecond, stopWait: r.StopTimeout / 2}
+	if d.stopWait <= 0 {
+		d.stopWait = 10 * time.Second
 	}
 	d.log = filepath.Join(a.Dir, agents.Key(group, r.Name)+".log")
 	for _, name := range slices.Sorted(maps.Keys(r.Params)) { // sorted, so that the first error is always the same
@@ -78,17 +78,17 @@ func (a *Agent) read(group string, r config.Resource) (definition, error) {
 		}
 	}
 	switch {
-	case len(r.Args) > 0 && d.run.Path != "":
+	case len(r.Args) > 0 && d.command.Path != "":
 		return definition{}, fmt.Errorf("exec: given both arguments %q and command = %q", r.Args, r.Params["command"])
 	case len(r.Args) > 0 && !filepath.IsAbs(r.Args[0]):
 		return definition{}, fmt.Errorf("exec: program %q: want an absolute path", r.Args[0])
 	case len(r.Args) > 0:
-		d.run = process.Command{Path: r.Args[0], Args: r.Args[1:]}
-	case d.run.Path == "":
+		d.command = process.Command{Path: r.Args[0], Args: r.Args[1:]}
+	case d.command.Path == "":
 		return definition{}, errors.New("exec: no command; write exec::/path/of/program::argument or params = { command = \"…\" }")
 	}
-	d.run.User = r.Params["user"]
-	d.run.Dir = r.Params["directory"]
+	d.command.User = r.Params["user"]
+	d.command.Dir = r.Params["directory"]
 	return d, nil
 }
 
@@ -97,12 +97,12 @@ func (d *definition) set(name, v string) error {
 	var err error
 	switch name {
 	case "command":
-		d.run = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
+		d.command = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
 		if strings.TrimSpace(v) == "" {
 			err = errors.New("is empty")
 		}
 	case "user":
-		d.run.User = v
+		d.command.User = v
 	case "directory":
 		err = checkAbsolute(v)
 	case "log":
@@ -111,7 +111,7 @@ func (d *definition) set(name, v string) error {
 	case "settle":
 		d.settle, err = parseDuration(v)
 	case "stop_wait":
-		d.endWait, err = parseDuration(v)
+		d.stopWait, err = parseDuration(v)
 	default:
 		err = errors.New("unknown parameter; known: command, user, directory, settle, stop_wait, log")
 	}
@@ -138,35 +138,35 @@ func parseDuration(text string) (time.Duration, error) {
 
 // Check validates the definition.
 func (a *Agent) Check(r config.Resource) error {
-	_, err := a.read("", r)
+	_, err := a.parseDefinition("", r)
 	return err
 }
 
-// Lacks reports a missing user, directory or program.
-func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
-	d, err := a.read(c.Group, c.Resource)
+// MissingPrerequisite reports a missing user, directory or program.
+func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
+	d, err := a.parseDefinition(c.Group, c.Resource)
 	if err != nil {
 		return ""
 	}
-	if name := d.run.User; name != "" {
+	if name := d.command.User; name != "" {
 		if _, err := user.Lookup(name); errors.As(err, new(user.UnknownUserError)) {
 			return fmt.Sprintf("exec: user %s is not on this node", name)
 		}
 	}
-	if dir := d.run.Dir; dir != "" && !c.MayProvide(dir) {
+	if dir := d.command.Dir; dir != "" && !c.MayProvide(dir) {
 		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 			return fmt.Sprintf("exec: directory %s is not on this node", dir)
 		}
 	}
-	switch program := d.run.Program(); {
+	switch program := d.command.Program(); {
 	case program == "":
 	case !filepath.IsAbs(program):
 		if process.Find(program) == "" && !c.MayProvide("/usr/local/bin/"+program) {
 			return fmt.Sprintf("exec: program %s is not on this node; looked in %s", program, process.Path)
 		}
 	default:
-		if why := c.ProgramAs(program, d.run.User); why != "" {
-			return "exec: " + why
+		if reason := c.CheckProgramAs(program, d.command.User); reason != "" {
+			return "exec: " + reason
 		}
 	}
 	return ""
@@ -175,27 +175,27 @@ func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 // service is the record of a started command. It survives a daemon restart.
 type service struct {
 	process.ID
-	Token string `json:"token"`         // marks all its descendants
-	Log   int64  `json:"log,omitempty"` // size of the log in bytes before this start
+	Token     string `json:"token"`         // marks all its descendants
+	LogOffset int64  `json:"log,omitempty"` // size of the log in bytes before this start
 }
 
-// marker begins the environment variable that identifies the processes of a service.
-const marker = "HAVEN_EXEC="
+// tokenPrefix begins the environment variable that identifies the processes of a service.
+const tokenPrefix = "HAVEN_EXEC="
 
 func (s service) scope() process.Scope {
-	scope := process.Scope{Variable: marker + s.Token, Since: s.Start}
+	scope := process.Scope{Variable: tokenPrefix + s.Token, Since: s.Start}
 	if !s.Ended() { // once the leader has exited, its session ID may be reused
 		scope.Sessions = []process.ID{s.ID}
 	}
 	return scope
 }
 
-func (a *Agent) file(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()+".json") }
+func (a *Agent) stateFile(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()+".json") }
 
 // load reads the record of the last start. If Dir is on a disk, the record may date from an
 // earlier boot; that service is gone.
 func (a *Agent) load(c *agents.Call) (service, bool, error) {
-	b, err := os.ReadFile(a.file(c))
+	b, err := os.ReadFile(a.stateFile(c))
 	if errors.Is(err, os.ErrNotExist) {
 		return service{}, false, nil
 	}
@@ -205,7 +205,7 @@ func (a *Agent) load(c *agents.Call) (service, bool, error) {
 	var s service
 	err = json.Unmarshal(b, &s)
 	if err != nil || s.PID <= 0 || s.Token == "" {
-		return service{}, false, fmt.Errorf("read process id: %s is damaged; stop the command by hand and remove the file", a.file(c))
+		return service{}, false, fmt.Errorf("read process id: %s is damaged; stop the command by hand and remove the file", a.stateFile(c))
 	}
 	return s, true, nil
 }
@@ -215,7 +215,7 @@ func (a *Agent) save(c *agents.Call, s service) error {
 	if err != nil {
 		return fmt.Errorf("write process id: %w", err)
 	}
-	if err := atomicfile.Write(a.file(c), b, 0o600); err != nil {
+	if err := atomicfile.Write(a.stateFile(c), b, 0o600); err != nil {
 		return fmt.Errorf("write process id: %w", err)
 	}
 	return nil
@@ -223,7 +223,7 @@ func (a *Agent) save(c *agents.Call, s service) error {
 
 // Start starts the command and waits until it has stayed alive for the settle time.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
-	d, err := a.read(c.Group, c.Resource)
+	d, err := a.parseDefinition(c.Group, c.Resource)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
@@ -238,7 +238,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		if !old.Ended() {
 			return agents.Report{Outcome: agents.Running}
 		}
-		if err := a.terminate(ctx, c, old, d.endWait); err != nil { // leftovers of an earlier start
+		if err := a.terminate(ctx, c, old, d.stopWait); err != nil { // leftovers of an earlier start
 			return agents.Fail("start: %w", err)
 		}
 	}
@@ -246,11 +246,11 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	random := make([]byte, 12)
 	rand.Read(random) // never fails
 	s := service{Token: hex.EncodeToString(random)}
-	run := d.run
+	run := d.command
 	run.Log = d.log
-	run.Env = append(run.Env, marker+s.Token, "HAVEN_GROUP="+c.Group, "HAVEN_RESOURCE="+c.Resource.Name)
+	run.Env = append(run.Env, tokenPrefix+s.Token, "HAVEN_GROUP="+c.Group, "HAVEN_RESOURCE="+c.Resource.Name)
 	if info, err := os.Stat(d.log); err == nil {
-		s.Log = info.Size()
+		s.LogOffset = info.Size()
 	}
 	began := time.Now()
 	s.PID, err = c.Runner.Spawn(ctx, run)
@@ -271,10 +271,10 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	err = s.Wait(settling)
 	switch {
 	case ctx.Err() != nil: // checked first: the timeout may have killed the command
-		_ = os.Remove(a.file(c))
+		_ = os.Remove(a.stateFile(c))
 		return agents.Fail("start: %w", context.Cause(ctx))
 	case err == nil:
-		_ = os.Remove(a.file(c))
+		_ = os.Remove(a.stateFile(c))
 		ended := "at once"
 		if lasted := time.Since(began).Round(time.Second); lasted > 0 {
 			ended = "after " + lasted.String()
@@ -289,7 +289,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 // Stop sends SIGTERM to everything the command has started, and SIGKILL to
 // what is left after stop_wait.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
-	d, err := a.read(c.Group, c.Resource)
+	d, err := a.parseDefinition(c.Group, c.Resource)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
@@ -300,7 +300,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if !found {
 		return agents.Report{Outcome: agents.Stopped}
 	}
-	if err := a.terminate(ctx, c, s, d.endWait); err != nil {
+	if err := a.terminate(ctx, c, s, d.stopWait); err != nil {
 		return agents.Fail("stop: %w", err)
 	}
 	return agents.Report{Outcome: agents.Stopped}
@@ -308,7 +308,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 
 // terminate terminates a service and its descendants, and removes its record.
 func (a *Agent) terminate(ctx context.Context, c *agents.Call, s service, wait time.Duration) error {
-	gentle, cancel := context.WithTimeout(ctx, wait)
+	graceCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	scope := s.scope()
 	members, err := scope.Members()
@@ -322,15 +322,15 @@ func (a *Agent) terminate(ctx context.Context, c *agents.Call, s service, wait t
 		}
 	}
 	for _, p := range members {
-		if err := p.Wait(gentle); err != nil {
+		if err := p.Wait(graceCtx); err != nil {
 			break
 		}
 	}
 
-	left, err := scope.End(ctx)
-	if len(left) > 0 {
-		names := make([]string, len(left))
-		for i, p := range left {
+	survivors, err := scope.End(ctx)
+	if len(survivors) > 0 {
+		names := make([]string, len(survivors))
+		for i, p := range survivors {
 			names[i] = p.String()
 		}
 		return fmt.Errorf("still alive after SIGKILL: %s", strings.Join(names, ", "))
@@ -338,7 +338,7 @@ func (a *Agent) terminate(ctx context.Context, c *agents.Call, s service, wait t
 	if err != nil {
 		return err
 	}
-	if err := os.Remove(a.file(c)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(a.stateFile(c)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove process id: %w", err)
 	}
 	return nil
@@ -346,7 +346,7 @@ func (a *Agent) terminate(ctx context.Context, c *agents.Call, s service, wait t
 
 // Monitor checks that the command is alive.
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
-	d, err := a.read(c.Group, c.Resource)
+	d, err := a.parseDefinition(c.Group, c.Resource)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
@@ -399,7 +399,7 @@ func (s service) tail(path string) string {
 	if err != nil || !info.Mode().IsRegular() {
 		return "no output"
 	}
-	from := s.Log
+	from := s.LogOffset
 	if info.Size() < from { // it has been truncated since
 		from = 0
 	}

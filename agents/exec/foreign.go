@@ -17,19 +17,19 @@ import (
 // probeForeign looks for the command among the processes that another manager has started, and supervises
 // it from then on. It must be a session leader, like a daemon, because a stop finds its descendants by session.
 func (a *Agent) probeForeign(c *agents.Call, d definition) agents.Report {
-	words := c.Resource.Args
-	if len(words) == 0 {
-		words = strings.Fields(strings.TrimPrefix(c.Resource.Params["command"], "exec "))
+	argv := c.Resource.Args
+	if len(argv) == 0 {
+		argv = strings.Fields(strings.TrimPrefix(c.Resource.Params["command"], "exec "))
 	}
 	all, err := process.List()
 	if err != nil {
 		return agents.Fail("monitor: %w", err)
 	}
 	found := slices.DeleteFunc(all, func(p process.Process) bool {
-		return p.PID != p.Session || !runsForeign(p.PID, words, d.run.User)
+		return p.PID != p.Session || !isForeignInstance(p.PID, argv, d.command.User)
 	})
 	if len(found) != 1 {
-		return agents.Report{Outcome: agents.Stopped, Blind: true}
+		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
 	}
 	if err := os.MkdirAll(a.Dir, 0o755); err != nil {
 		return agents.Fail("monitor: %w", err)
@@ -40,17 +40,17 @@ func (a *Agent) probeForeign(c *agents.Call, d definition) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-// runsForeign reports whether a process has this command line and was not started by Haven. Anyone can
+// isForeignInstance reports whether a process has this command line and was not started by Haven. Anyone can
 // forge a command line, so the process must also belong to the given user and not be in a container.
-func runsForeign(pid int, words []string, name string) bool {
+func isForeignInstance(pid int, argv []string, userName string) bool {
 	dir := fmt.Sprintf("/proc/%d/", pid)
-	if line, _ := os.ReadFile(dir + "cmdline"); string(line) != strings.Join(words, "\x00")+"\x00" {
+	if line, _ := os.ReadFile(dir + "cmdline"); string(line) != strings.Join(argv, "\x00")+"\x00" {
 		return false
 	}
 	uid := strconv.Itoa(os.Geteuid())
-	if name != "" {
-		uid = name
-		if u, err := user.Lookup(name); err == nil {
+	if userName != "" {
+		uid = userName
+		if u, err := user.Lookup(userName); err == nil {
 			uid = u.Uid
 		}
 	}
@@ -61,5 +61,5 @@ func runsForeign(pid int, words []string, name string) bool {
 	theirs, _ := os.Readlink(dir + "ns/net")
 	ours, _ := os.Readlink("/proc/self/ns/net")
 	environment, err := process.Environment(pid)
-	return err == nil && theirs == ours && !strings.Contains(string(environment), marker)
+	return err == nil && theirs == ours && !strings.Contains(string(environment), tokenPrefix)
 }

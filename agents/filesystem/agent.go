@@ -111,10 +111,10 @@ func (a *Agent) recordMountID(c *agents.Call, made int) {
 	}
 }
 
-// Lacks reports a missing program, kernel driver or device, or the server or path that the
+// MissingPrerequisite reports a missing program, kernel driver or device, or the server or path that the
 // last start found missing. It accesses no other directories, because their file system may
 // hang.
-func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
+func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
 	d, err := read(c.Resource)
 	if err != nil {
 		return ""
@@ -158,7 +158,7 @@ func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 // supportsType reports whether the kernel, a loadable module or a mount helper supports fstype.
 func (a *Agent) supportsType(fstype string) bool {
 	b, err := os.ReadFile(filepath.Join(a.Proc, "filesystems"))
-	if fstype == "" || err != nil || slices.Contains(strings.Fields(string(b)), fstype) || agents.Loadable("/", "fs-"+fstype) || agents.Loadable("/", fstype) {
+	if fstype == "" || err != nil || slices.Contains(strings.Fields(string(b)), fstype) || agents.KernelModuleAvailable("/", "fs-"+fstype) || agents.KernelModuleAvailable("/", fstype) {
 		return true
 	}
 	_, err = a.program("mount."+fstype, "mount."+strings.SplitN(fstype, ".", 2)[0])

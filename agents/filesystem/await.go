@@ -43,7 +43,7 @@ func (d *definition) key() string { return fmt.Sprint(d.device, d.options, d.dir
 func (a *Agent) await(key string, x awaited) agents.Report {
 	x.since = time.Now()
 	a.awaited.Store(key, x)
-	return agents.Lack("%s", x.why)
+	return agents.Missing("%s", x.why)
 }
 
 // awaits describes the server or path that is still missing since the last start, if any.

@@ -74,10 +74,10 @@ func TestAwaits(t *testing.T) {
 			want("after a script that may bring it", agents.Failed)
 			c.Earlier = []config.Resource{{Agent: "IPaddr2", Address: true}}
 			want("without it", agents.Unable)
-			if why := a.Lacks(t.Context(), c); !strings.Contains(why, x.missed) {
+			if why := a.MissingPrerequisite(t.Context(), c); !strings.Contains(why, x.missed) {
 				t.Errorf("without it: lacks %q", why)
 			}
-			if err := errors.Join(x.bring(t, x.missed), asError(a.Lacks(t.Context(), c))); err != nil {
+			if err := errors.Join(x.bring(t, x.missed), asError(a.MissingPrerequisite(t.Context(), c))); err != nil {
 				t.Fatal(err)
 			}
 			want("with it", agents.Failed)
@@ -90,7 +90,7 @@ func TestAwaitsNotForEver(t *testing.T) {
 		a, c := unmountable(t, t.TempDir()+"/source", t.TempDir(), "bind")
 		a.Start(t.Context(), c)
 		time.Sleep(time.Minute)
-		if why := a.Lacks(t.Context(), c); why != "" {
+		if why := a.MissingPrerequisite(t.Context(), c); why != "" {
 			t.Errorf("after a minute: lacks %q", why)
 		}
 	})

@@ -331,13 +331,13 @@ func TestLacks(t *testing.T) {
 		{"filer:/x::/y::nfs4", nil, "nfs-common"},
 		{"tmpfs::/y::tmpfs", nil, ""},
 	} {
-		got := a.Lacks(t.Context(), &agents.Call{Resource: config.Resource{Args: strings.Split(c.args, "::")}, Earlier: c.earlier})
+		got := a.MissingPrerequisite(t.Context(), &agents.Call{Resource: config.Resource{Args: strings.Split(c.args, "::")}, Earlier: c.earlier})
 		if c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q, want %q", c.args, got, c.want)
 		}
 	}
 	a.Path = nil
-	if got := a.Lacks(t.Context(), &agents.Call{Resource: config.Resource{Args: []string{"/dev/x", "/y"}}}); !strings.Contains(got,
+	if got := a.MissingPrerequisite(t.Context(), &agents.Call{Resource: config.Resource{Args: []string{"/dev/x", "/y"}}}); !strings.Contains(got,
 		"mount is not on this node") {
 		t.Errorf("without mount: %q", got)
 	}

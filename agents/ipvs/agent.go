@@ -14,9 +14,9 @@ import (
 
 // Directors is the part of director.Directors that the agent uses.
 type Directors interface {
-	Start(ctx context.Context, group, resource string) (complaint string, err error)
+	Start(ctx context.Context, group, resource string) (warning string, err error)
 	Stop(ctx context.Context, group, resource string) error
-	Monitor(ctx context.Context, group, resource string, probe bool) (running bool, complaint string, err error)
+	Monitor(ctx context.Context, group, resource string, probe bool) (running bool, warning string, err error)
 }
 
 // Timing is the default timing of a director.
@@ -50,17 +50,17 @@ func (*Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// Lacks reports a kernel without IPVS.
-func (*Agent) Lacks(context.Context, *agents.Call) string { return ipvs.Lacks() }
+// MissingPrerequisite reports a kernel without IPVS.
+func (*Agent) MissingPrerequisite(context.Context, *agents.Call) string { return ipvs.Lacks() }
 
 // Verify warns about missing programs and files, and about scripts that also change the IPVS table.
 func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 	var texts []string
 	name, _ := g.Resources[i].DirectorName()
 	if d, ok := c.Director(name); ok {
-		texts = Missing(&d)
+		texts = MissingFiles(&d)
 	}
-	return append(texts, agents.TableRewriters(g, i)...)
+	return append(texts, agents.IpvsadmWarnings(g, i)...)
 }
 
 // Start makes this node the active director.
@@ -87,11 +87,11 @@ func Start(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	if d == nil {
 		return agents.Fail(errNoDaemon)
 	}
-	complaint, err := d.Start(ctx, c.Group, c.Resource.Name)
+	warning, err := d.Start(ctx, c.Group, c.Resource.Name)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
-	return agents.Report{Outcome: agents.Running, Reason: complaint}
+	return agents.Report{Outcome: agents.Running, Reason: warning}
 }
 
 // Stop deactivates a director of any kind.
@@ -110,13 +110,13 @@ func Monitor(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	if d == nil {
 		return agents.Fail(errNoDaemon)
 	}
-	running, complaint, err := d.Monitor(ctx, c.Group, c.Resource.Name, c.Probe)
+	running, warning, err := d.Monitor(ctx, c.Group, c.Resource.Name, c.Probe)
 	switch {
 	case err != nil:
 		return agents.Fail("%w", err)
 	case !running:
 		// The table in the kernel does not show whether this node is the active director.
-		return agents.Report{Outcome: agents.Stopped, Blind: true}
+		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
 	}
-	return agents.Report{Outcome: agents.Running, Reason: complaint}
+	return agents.Report{Outcome: agents.Running, Reason: warning}
 }

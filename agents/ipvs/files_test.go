@@ -39,7 +39,7 @@ func TestMissing(t *testing.T) {
 		"a server's own, once": {config.Director{Check: exec(good, ""), Servers: []config.RealServer{{Check: &own}, {Check: &own}}},
 			[]string{"the check " + none}},
 	} {
-		got := Missing(&c.d)
+		got := MissingFiles(&c.d)
 		if len(got) != len(c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 			continue

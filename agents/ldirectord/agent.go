@@ -60,8 +60,8 @@ func File(r config.Resource) string {
 // Path locates the resource's file. The error wraps fs.ErrNotExist if there is none.
 func (a *Agent) Path(r config.Resource) (string, error) { return ldirectord.Find(a.Dir, File(r)) }
 
-// Expected returns the first path that is searched for the resource's file.
-func (a *Agent) Expected(r config.Resource) string {
+// ExpectedPath returns the first path that is searched for the resource's file.
+func (a *Agent) ExpectedPath(r config.Resource) string {
 	name := cmp.Or(File(r), ldirectord.DefaultName)
 	dir := cmp.Or(a.Dir, ldirectord.Dir)
 	if filepath.IsAbs(name) {
@@ -86,16 +86,16 @@ func (a *Agent) fallback(r config.Resource) (agents.Agent, bool) {
 	return a.Script()
 }
 
-// Lacks reports a file that is missing or that another user can change, or a kernel without IPVS.
-func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
+// MissingPrerequisite reports a file that is missing or that another user can change, or a kernel without IPVS.
+func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
 	if s, ok := a.fallback(c.Resource); ok {
-		return agents.Lacks(ctx, s, c)
+		return agents.MissingPrerequisite(ctx, s, c)
 	}
 	path, err := a.Path(c.Resource)
 	if err == nil {
 		err = safefile.Protected(path)
 	}
-	if err != nil && !c.MayProvide(a.Expected(c.Resource)) {
+	if err != nil && !c.MayProvide(a.ExpectedPath(c.Resource)) {
 		return err.Error()
 	}
 	return table.Lacks()
@@ -118,7 +118,7 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	if err != nil {
 		return nil
 	}
-	return append(fileWarnings(path), agents.TableRewriters(g, i)...)
+	return append(fileWarnings(path), agents.IpvsadmWarnings(g, i)...)
 }
 
 // fileWarnings returns the warnings about an ldirectord.cf and the files that it refers to.
@@ -136,7 +136,7 @@ func fileWarnings(path string) []string {
 		texts = append(texts, text)
 	}
 	for i := range f.Directors {
-		for _, text := range ipvs.Missing(&f.Directors[i]) {
+		for _, text := range ipvs.MissingFiles(&f.Directors[i]) {
 			if !slices.Contains(texts, text) { // several services have the same check
 				texts = append(texts, text)
 			}
@@ -169,9 +169,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return ipvs.Monitor(ctx, a.Directors, c)
 	}
 	if a.Directors != nil {
-		running, complaint, err := a.Directors.Monitor(ctx, c.Group, c.Resource.Name, c.Probe)
+		running, warning, err := a.Directors.Monitor(ctx, c.Group, c.Resource.Name, c.Probe)
 		if err == nil && running {
-			return agents.Report{Outcome: agents.Running, Reason: complaint}
+			return agents.Report{Outcome: agents.Running, Reason: warning}
 		}
 	}
 	return s.Monitor(ctx, c)

@@ -188,7 +188,7 @@ func (a *Agent) Validate(r config.Resource) error {
 			continue
 		}
 		hint := ": it has " + cmp.Or(strings.Join(names, ", "), "none")
-		if near := agents.Similar(k, names); len(near) > 0 {
+		if near := agents.SimilarNames(k, names); len(near) > 0 {
 			hint = "; did you mean " + strings.Join(near, " or ") + "?"
 		}
 		return &agents.UnknownParameterError{Name: k, Text: fmt.Sprintf("%s has no parameter %s%s", a.name(), k, hint)}
@@ -222,8 +222,10 @@ func (a *Agent) limits(given map[string]string) error {
 	return nil
 }
 
-// Lacks reports an agent that cannot be executed. The agent's own dependencies are not checked.
-func (a *Agent) Lacks(_ context.Context, c *agents.Call) string { return c.Program(a.path()) }
+// MissingPrerequisite reports an agent that cannot be executed. The agent's own dependencies are not checked.
+func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
+	return c.CheckProgram(a.path())
+}
 
 // Verify warns about address agents, unreadable meta-data, short timeouts and unsafe iSCSI disks.
 func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {

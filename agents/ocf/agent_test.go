@@ -268,7 +268,7 @@ func TestCheck(t *testing.T) {
 func TestOtherVersion(t *testing.T) {
 	tr := tree(t, "acme:thing")
 	for _, lenient := range []bool{false, true} {
-		reg := agents.NewRegistry(agents.Options{Frameworks: tr, Lenient: lenient})
+		reg := agents.NewRegistry(agents.Options{OCF: tr, Lenient: lenient})
 		for _, c := range []struct {
 			args    []string
 			warning bool
@@ -372,7 +372,7 @@ func TestSilentAgent(t *testing.T) {
 			return process.Output{}, context.Cause(ctx)
 		}}
 		c := config.Cluster{Groups: []config.Group{{Name: "g", Resources: []config.Resource{{Name: "x", Agent: "ocf:acme:thing"}}}}}
-		problems := agents.Complete(&c, agents.NewRegistry(agents.Options{Frameworks: tr}))
+		problems := agents.Complete(&c, agents.NewRegistry(agents.Options{OCF: tr}))
 		if len(problems) != 1 || !problems[0].Warning || !strings.Contains(problems[0].Text, "thing for its meta-data: no answer within 10s") || asked != 1 {
 			t.Errorf("asked %d times: %v", asked, problems)
 		}

@@ -96,25 +96,25 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("monitor %s: %w", c.Resource.Name, err)
 	}
 	if len(suspended) == 0 {
-		return agents.Report{Outcome: agents.Stopped, Blind: true}
+		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
 	}
 	if c.Probe {
 		return agents.Report{Outcome: agents.Running}
 	}
-	var wrong []string
+	var problems []string
 	for _, x := range addrs {
-		there, err := realserver.OnLoopback(x)
+		present, err := realserver.OnLoopback(x)
 		switch {
 		case err != nil:
 			return agents.Fail("monitor %s: %w", c.Resource.Name, err)
-		case there:
-			wrong = append(wrong, fmt.Sprintf("%s is back on lo", x))
+		case present:
+			problems = append(problems, fmt.Sprintf("%s is back on lo", x))
 		case !slices.Contains(suspended, x):
-			wrong = append(wrong, fmt.Sprintf("%s has not been taken off lo", x))
+			problems = append(problems, fmt.Sprintf("%s has not been taken off lo", x))
 		}
 	}
-	if len(wrong) > 0 {
-		return agents.Report{Outcome: agents.Failed, Reason: strings.Join(wrong, "; ")}
+	if len(problems) > 0 {
+		return agents.Report{Outcome: agents.Failed, Reason: strings.Join(problems, "; ")}
 	}
 	return agents.Report{Outcome: agents.Running}
 }

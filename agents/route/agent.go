@@ -116,7 +116,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	x, v, err := open(c)
 	if err != nil {
-		return agents.Lack("%w", err)
+		return agents.Missing("%w", err)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -159,7 +159,7 @@ func (a *Agent) probe(v *network.View, c *agents.Call, x config.Route) agents.Re
 	if err := a.release(v, c, h); err != nil {
 		return agents.Fail("%w", err)
 	}
-	return agents.Report{Outcome: agents.Stopped, Blind: true}
+	return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
 }
 
 // Arm renews the lifetime of IPv6 routes, and restores missing routes. Only the lack of a lifetime is an

@@ -186,7 +186,7 @@ func TestMistakes(t *testing.T) {
 		}
 		for i, r := range g.Resources {
 			if r.IsRoute() {
-				got += a.Lacks(t.Context(), &agents.Call{Resource: r, Earlier: g.Resources[:i]}) + strings.Join(a.Verify(nil, &g, i), "")
+				got += a.MissingPrerequisite(t.Context(), &agents.Call{Resource: r, Earlier: g.Resources[:i]}) + strings.Join(a.Verify(nil, &g, i), "")
 			}
 		}
 		if !strings.Contains(got, text) || text == "" && got != "" {
@@ -198,7 +198,7 @@ func TestMistakes(t *testing.T) {
 	c.Earlier = nil
 	want(t, agents.Running, a.Start(t.Context(), c))
 	ip(t, "address flush dev v0")
-	if why := a.Lacks(t.Context(), c); why != "" {
+	if why := a.MissingPrerequisite(t.Context(), c); why != "" {
 		t.Errorf("a lost route excludes its node: %s", why)
 	}
 }

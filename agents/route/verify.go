@@ -11,9 +11,9 @@ import (
 	"haven/internal/network"
 )
 
-// Lacks reports what would make a start fail: a missing interface or source, or a gateway in no subnet. So a typo
+// MissingPrerequisite reports what would make a start fail: a missing interface or source, or a gateway in no subnet. So a typo
 // is found before the group is stopped for it. An earlier script may provide any of these.
-func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
+func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	x, v, err := open(c)
 	if err != nil || len(c.InterfaceCreators()) > 0 {
 		return ""

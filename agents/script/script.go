@@ -69,9 +69,9 @@ func (a *Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// Lacks reports a script that cannot run on this node, or that exits early.
-func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
-	if why := c.Program(a.Path); why != "" {
+// MissingPrerequisite reports a script that cannot run on this node, or that exits early.
+func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
+	if why := c.CheckProgram(a.Path); why != "" {
 		return why
 	}
 	if missing, why := earlyExit(a.Path); missing == "" || !c.MayProvide(missing) {
@@ -109,10 +109,10 @@ func (a *Agent) command(c *agents.Call, action string) process.Command {
 // is in its standard output alone, that of an LSB script in its exit code.
 func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, process.Output) {
 	if why := a.unusable(); why != "" {
-		if a.Lacks(ctx, c) == "" { // an earlier resource provides it, and this one cannot run without that
+		if a.MissingPrerequisite(ctx, c) == "" { // an earlier resource provides it, and this one cannot run without that
 			return agents.Report{Outcome: agents.Stopped, Reason: why}, process.Output{}
 		}
-		return agents.Lack("%s", why), process.Output{}
+		return agents.Missing("%s", why), process.Output{}
 	}
 	if alwaysActs(a.Path) {
 		return noStatus, process.Output{}
@@ -138,7 +138,7 @@ func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, proc
 }
 
 // noStatus is the status of a script that cannot tell.
-var noStatus = agents.Report{Outcome: agents.Stopped, Reason: "the script has no status action", Blind: true}
+var noStatus = agents.Report{Outcome: agents.Stopped, Reason: "the script has no status action", Inconclusive: true}
 
 // verdict reads the status of an init script. Many end with 0 or 3 after their usage, and some with 0 whatever they have found.
 func (a *Agent) verdict(out process.Output) agents.Report {
@@ -150,7 +150,7 @@ func (a *Agent) verdict(out process.Output) agents.Report {
 	case out.Exit == 0:
 		return agents.Report{Outcome: agents.Running}
 	case out.Exit == notInstalled:
-		return agents.Lack("%s status: exit code %d, its program is not installed: %s", a.Path, out.Exit, out.Tail())
+		return agents.Missing("%s status: exit code %d, its program is not installed: %s", a.Path, out.Exit, out.Tail())
 	}
 	return agents.Fail("%s status: exit code %d (%s): %s", a.Path, out.Exit, describeStatus(out.Exit), out.Tail())
 }
@@ -181,7 +181,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if a.Kind == agents.LSB && r.Outcome == agents.Failed && isUsage(out) {
 		r = noStatus
 	}
-	r.Blind = r.Blind || a.Kind == agents.Heartbeat && r.Outcome == agents.Stopped && r.Reason == "" && isUsage(out)
+	r.Inconclusive = r.Inconclusive || a.Kind == agents.Heartbeat && r.Outcome == agents.Stopped && r.Reason == "" && isUsage(out)
 	return r
 }
 
@@ -195,7 +195,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if before.Outcome == agents.Running || before.Outcome == agents.Unable {
 		return before
 	}
-	if c.Adopt && (before.Blind || strings.TrimSpace(said.All) != "" && isUsage(said)) {
+	if c.Adopt && (before.Inconclusive || strings.TrimSpace(said.All) != "" && isUsage(said)) {
 		// A second start may do harm. A script that says nothing gets one all the same: that may mean "stopped".
 		return agents.Report{Outcome: agents.Unmonitored, Reason: a.Path + " has no status action, and counts as running like the rest of its group"}
 	}
@@ -238,7 +238,7 @@ func isUsage(out process.Output) bool {
 // Stop runs the stop action. It fails if the status is still "running", whatever the exit code.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if why := a.unusable(); why != "" {
-		return agents.Lack("%s", why)
+		return agents.Missing("%s", why)
 	}
 	out, err := c.Runner.Run(ctx, a.command(c, "stop"))
 	if err != nil {

@@ -63,7 +63,7 @@ func (s Source) Read() (*Reading, error) {
 	var mistakes config.Problems
 	r.Warnings = r.Loaded.Warnings
 	for _, p := range agents.Complete(&r.Loaded.Cluster, r.Registry) {
-		if g, _ := r.Loaded.Cluster.Group(p.Group); p.Lacks && p.Warning && r.Node != "" {
+		if g, _ := r.Loaded.Cluster.Group(p.Group); p.MissingPrerequisite && p.Warning && r.Node != "" {
 			if !slices.Contains(g.Nodes, r.Node) {
 				continue // it never runs here
 			}

@@ -77,7 +77,7 @@ func New(o Options) *agents.Registry {
 		},
 		Script:       scripts.New,
 		Unit:         units.Unit,
-		Frameworks:   &ocf.Tree{Root: o.OCFRoot, Runner: o.Programs},
+		OCF:          &ocf.Tree{Root: o.OCFRoot, Runner: o.Programs},
 		ResourceDirs: o.ResourceDirs,
 		InitDir:      o.InitDir,
 		Lenient:      o.Lenient,

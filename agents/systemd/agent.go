@@ -61,8 +61,8 @@ func (a *Agent) Check(r config.Resource) error {
 // queryTimeout limits the queries of Lacks and Verify.
 const queryTimeout = 2 * time.Second
 
-// Lacks reports a unit that is missing, masked or invalid. It returns "" if systemd is unreachable.
-func (a *Agent) Lacks(ctx context.Context, _ *agents.Call) string {
+// MissingPrerequisite reports a unit that is missing, masked or invalid. It returns "" if systemd is unreachable.
+func (a *Agent) MissingPrerequisite(ctx context.Context, _ *agents.Call) string {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	t := a.units.session()

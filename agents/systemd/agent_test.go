@@ -176,7 +176,7 @@ func TestUnusable(t *testing.T) {
 			expect(t, r, agents.Stopped, c.text)
 			r, _ = try(a.Stop)
 			expect(t, r, agents.Stopped)
-			if got := a.Lacks(t.Context(), &agents.Call{}); !strings.Contains(got, c.text) {
+			if got := a.MissingPrerequisite(t.Context(), &agents.Call{}); !strings.Contains(got, c.text) {
 				t.Errorf("says %q, want %q", got, c.text)
 			}
 			if got := w.called(); got != "" {

@@ -18,11 +18,11 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case err != nil && s.Active != "":
 		return agents.Fail("%s is %s: %w", a.unit, s.describe(), err)
 	case err != nil:
-		return agents.Lack("%w", err)
+		return agents.Missing("%w", err)
 	}
 	members, err := t.members(ctx, s, c)
 	if err != nil {
-		return agents.Lack("%w", err)
+		return agents.Missing("%w", err)
 	}
 	if err := t.settle(ctx, members); err != nil {
 		return agents.Fail("%s: %w", a.unit, err)
@@ -57,7 +57,7 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 	if !s.up() && !c.Idle {
 		whole, err := t.inspect(ctx, a.unit)
 		if err != nil {
-			return agents.Lack("%w", err)
+			return agents.Missing("%w", err)
 		}
 		if !whole.oneshot() || whole.Active == "failed" {
 			return agents.Fail("%s is %s%s, and members of it still run", a.unit, s.describe(), a.failureDetail(ctx, c.Runner, whole, time.Time{}))

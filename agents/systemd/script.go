@@ -41,8 +41,8 @@ func holderName(c *agents.Call) string {
 	return strings.TrimSuffix(scopeName(c.Group, c.Resource.Name), ".scope") + ":order.service"
 }
 
-func (s *script) Lacks(ctx context.Context, c *agents.Call) string {
-	return agents.Lacks(ctx, s.Agent, c)
+func (s *script) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
+	return agents.MissingPrerequisite(ctx, s.Agent, c)
 }
 
 // Start holds the units that have become active during the script's start.

@@ -45,7 +45,7 @@ func (s *Service) Lacks(ctx context.Context) string {
 	if s.agent.units.checkRunning() != nil {
 		return "systemd is not running on this node"
 	}
-	return s.agent.Lacks(ctx, &agents.Call{})
+	return s.agent.MissingPrerequisite(ctx, &agents.Call{})
 }
 
 // Prepare installs the drop-in, so that a start needs no daemon-reload.

@@ -25,14 +25,14 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	defer t.close()
 	s, err := t.query(ctx, a.unit)
 	if err != nil {
-		return agents.Lack("start: %w", err)
+		return agents.Missing("start: %w", err)
 	}
 	if why := a.unusable(s); why != "" {
-		return agents.Lack("%s", why)
+		return agents.Missing("%s", why)
 	}
 	members, err := t.members(ctx, s, c)
 	if err != nil {
-		return agents.Lack("start: %w", err)
+		return agents.Missing("start: %w", err)
 	}
 	units := managed(s, members)
 	for _, u := range units {

@@ -63,7 +63,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	defer t.close()
 	s, members, err := t.family(ctx, a.unit, c)
 	if err != nil {
-		return agents.Lack("stop: %w", err)
+		return agents.Missing("stop: %w", err)
 	}
 	gentle := agents.ScriptTiming.Stop
 	if deadline, ok := ctx.Deadline(); ok {
@@ -80,7 +80,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 func (a *Agent) stop(ctx context.Context, t *session, c *agents.Call, gentle time.Duration) agents.Report {
 	s, err := t.peek(ctx, a.unit)
 	if err != nil {
-		return agents.Lack("stop: %w", err)
+		return agents.Missing("stop: %w", err)
 	}
 	unit := s.ID
 	if s.down() {

@@ -146,7 +146,7 @@ func (d *daemon) ldirectordFile(group string, r config.Resource) string {
 	}
 	path := d.directors.files[key]
 	if path == "" && d.directors.Recorded(group, r.Name) {
-		path = a.Expected(r) // the previous daemon ran it: keep its table until the probe
+		path = a.ExpectedPath(r) // the previous daemon ran it: keep its table until the probe
 	}
 	return path
 }

@@ -14,24 +14,24 @@ import (
 
 // PrerequisiteChecker is an agent that knows what a resource needs on its node.
 type PrerequisiteChecker interface {
-	// Lacks describes what this node needs to run the resource, and how to fix that.
+	// MissingPrerequisite describes what this node needs to run the resource, and how to fix that.
 	// It returns "" if nothing is known to be missing. Files that an earlier resource of the group
 	// may provide do not count (Call.MayProvide). It is called repeatedly, even while the
 	// resource runs, and must change nothing. Call.Runner may be nil.
-	Lacks(ctx context.Context, c *Call) string
+	MissingPrerequisite(ctx context.Context, c *Call) string
 }
 
-// Lacks asks the agent if it is a PrerequisiteChecker, and returns "" otherwise.
-func Lacks(ctx context.Context, a Agent, c *Call) string {
+// MissingPrerequisite asks the agent if it is a PrerequisiteChecker, and returns "" otherwise.
+func MissingPrerequisite(ctx context.Context, a Agent, c *Call) string {
 	if checker, ok := a.(PrerequisiteChecker); ok {
-		return checker.Lacks(ctx, c)
+		return checker.MissingPrerequisite(ctx, c)
 	}
 	return ""
 }
 
-// Lacks is like the method of PrerequisiteChecker, but first checks that the agent is
+// MissingPrerequisite is like the method of PrerequisiteChecker, but first checks that the agent is
 // installed on this node and accepts the definition.
-func (r *Registry) Lacks(ctx context.Context, c *Call) string {
+func (r *Registry) MissingPrerequisite(ctx context.Context, c *Call) string {
 	f, err := r.Find(c.Resource.Agent)
 	if errors.Is(err, ErrNotFound) && slices.ContainsFunc(r.scriptPaths(c.Resource.Agent), c.MayProvide) {
 		return ""
@@ -42,7 +42,7 @@ func (r *Registry) Lacks(ctx context.Context, c *Call) string {
 	if err := f.Agent.Check(c.Resource); err != nil { // another version may have accepted it
 		return err.Error()
 	}
-	return Lacks(ctx, f.Agent, c)
+	return MissingPrerequisite(ctx, f.Agent, c)
 }
 
 // scriptPaths returns the paths where a script of that name could be.
@@ -55,12 +55,12 @@ func (r *Registry) scriptPaths(name string) []string {
 	return paths
 }
 
-// Program explains why root cannot run the program at path on this node, and how to fix that. It
+// CheckProgram explains why root cannot run the program at path on this node, and how to fix that. It
 // returns "" if the node can run it, or may be able to once the earlier resources run.
-func (c *Call) Program(path string) string { return c.ProgramAs(path, "") }
+func (c *Call) CheckProgram(path string) string { return c.CheckProgramAs(path, "") }
 
-// ProgramAs is like CheckProgram for the given user. An empty user means root.
-func (c *Call) ProgramAs(path, user string) string {
+// CheckProgramAs is like CheckProgram for the given user. An empty user means root.
+func (c *Call) CheckProgramAs(path, user string) string {
 	file, reason := process.WhyNotRunnableAs(path, user)
 	if reason == "" || c.MayProvide(file) {
 		return ""
@@ -95,8 +95,8 @@ var providesNothing = []string{
 	config.SyncAgent, config.DummyAgent, config.RouteAgent, config.SourceAgent, config.OCFSourceAgent,
 }
 
-// system lists the directories of locally installed software.
-var system = []string{"/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr"}
+// systemDirs lists the directories of locally installed software.
+var systemDirs = []string{"/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr"}
 
 func mayProvide(r config.Resource, path string) bool {
 	below := func(dir string) bool { return dir != "/" && strings.HasPrefix(path, dir+"/") }
@@ -121,7 +121,7 @@ func mayProvide(r config.Resource, path string) bool {
 	case r.Agent == "Filesystem": // its directory and nothing else
 		return path == ""
 	}
-	return !slices.ContainsFunc(system, below) // a script, unit or OCF agent may mount anything
+	return !slices.ContainsFunc(systemDirs, below) // a script, unit or OCF agent may mount anything
 }
 
 // maxSymlinks is the number of symbolic links that Linux follows in one path; see path_resolution(7).
@@ -135,14 +135,14 @@ func resolveLinks(path string, links int) string {
 		return path
 	}
 	path = filepath.Join(resolveLinks(dir, links), name)
-	to, err := os.Readlink(path)
+	target, err := os.Readlink(path)
 	if err != nil || links == maxSymlinks {
 		return path
 	}
-	if !filepath.IsAbs(to) {
-		to = filepath.Join(filepath.Dir(path), to)
+	if !filepath.IsAbs(target) {
+		target = filepath.Join(filepath.Dir(path), target)
 	}
-	return resolveLinks(to, links+1)
+	return resolveLinks(target, links+1)
 }
 
 // DuplicateDetector is an agent whose resource another machine may have already.

@@ -9,22 +9,22 @@ import (
 	"haven/config"
 )
 
-// rewriterDirs are searched for a group's scripts.
-var rewriterDirs = []string{"/etc/ha.d/resource.d", "/etc/init.d"}
+// ipvsadmScriptDirs are searched for a group's scripts.
+var ipvsadmScriptDirs = []string{"/etc/ha.d/resource.d", "/etc/init.d"}
 
-// maxScript is the size in bytes of the largest script that is read.
-const maxScript = 1 << 20
+// maxScriptSize is the size in bytes of the largest script that is read.
+const maxScriptSize = 1 << 20
 
-// TableRewriters returns a warning for each script after the i-th resource of a group that
+// IpvsadmWarnings returns a warning for each script after the i-th resource of a group that
 // calls ipvsadm, because a director at position i undoes its changes. It is meant for a
 // Verifier.
-func TableRewriters(g *config.Group, i int) []string {
+func IpvsadmWarnings(g *config.Group, i int) []string {
 	var texts []string
 	for _, r := range g.Resources[i+1:] {
-		for _, dir := range rewriterDirs {
+		for _, dir := range ipvsadmScriptDirs {
 			path := filepath.Join(dir, filepath.Base(r.Agent))
 			info, err := os.Stat(path)
-			if err != nil || !info.Mode().IsRegular() || info.Size() > maxScript {
+			if err != nil || !info.Mode().IsRegular() || info.Size() > maxScriptSize {
 				continue
 			}
 			text, err := os.ReadFile(path)
