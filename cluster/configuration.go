@@ -11,7 +11,7 @@ import (
 
 // followConfiguration emits the list of members when it has changed.
 func (c *Core) followConfiguration() {
-	nodes := c.consensus.Renamer.Contacts(c.consensus.Roster.Nodes())
+	nodes := c.consensus.Roster.Nodes()
 	if more := c.consensus.Roster.IntroducedNodes(); len(more) > 0 { // rare; avoids a copy in every Step
 		nodes = slices.Concat(nodes, more)
 	}

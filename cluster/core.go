@@ -59,12 +59,10 @@ func New(o protocol.Options, now clock.Instant) (*Core, error) {
 	}
 	s.Changes.Related = c.consensus.Related
 	c.local = local.New(s, c.consensus)
-	c.followNames()
 	c.local.SyncGroups()
 	if err := c.replay(); err != nil {
 		return nil, err
 	}
-	c.consensus.Renamer.Begin()
 	// A first state is no cluster yet: the formation starts over if the files have changed.
 	formed := c.consensus.Log.HasState() && !c.consensus.Log.Pristine()
 	if _, listed := o.Config.Node(o.Node); !listed && !(formed && c.consensus.Roster.Has(c.Self)) {
@@ -225,7 +223,6 @@ func (c *Core) runMachines() {
 	c.local.Watchdog.Update()
 	c.leaveStep()
 	c.consensus.ProcessReady()
-	c.consensus.Renamer.RestartIfRenamed()
 	c.announceConfiguration()
 	c.announceTiming()
 	c.refreshView()
@@ -297,8 +294,7 @@ func (c *Core) pausedFor(d time.Duration) {
 // different things.
 func (c *Core) received(m *protocol.Message) {
 	r := c.consensus
-	r.Renamer.Translate(m)
-	if m.To != "" && !r.Renamer.IsThisNode(m.To) || r.Removal.ToldBy != "" || r.Removal.Answers(m) {
+	if m.To != "" && m.To != c.Self || r.Removal.ToldBy != "" || r.Removal.Answers(m) {
 		return
 	}
 	if r.IsWitness(m.From) {

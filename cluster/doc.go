@@ -41,7 +41,6 @@
 //	leadership.go      this node's own lead
 //	following.go       contact with the coordinator
 //	alone.go           two nodes: going on without the peer
-//	rename.go          a node gets another name                      renamer
 //	recovery.go        going on after a majority is lost for good    recovery
 //	roster.go          the list of nodes                             roster
 //	elections.go       when to campaign, and when to refuse a vote   election

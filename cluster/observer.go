@@ -37,7 +37,6 @@ func (c *Core) activate() {
 // Applied is called when the applied index has moved.
 func (c *Core) Applied() {
 	c.Changed, c.Stale = true, true
-	c.followNames()
 	c.consensus.Elect.CaughtUp()
 	c.local.SyncGroups()
 	if l := c.coordinator; l != nil && !l.Active && l.Log.FirstOwnApplied(l.Term) {
@@ -70,8 +69,8 @@ func (c *Core) EntryApplied(rec *state.Record) {
 	if failure := func(r *state.Record) bool { return r.Kind == state.RecordFailure }; failure(rec) || slices.ContainsFunc(rec.Parts, failure) {
 		c.consensus.Log.Failed(c.Now)
 	}
-	if l := c.consensus.Log; l.State.Timing.Index == l.Applied || l.State.Renaming != nil && l.State.Renaming.Index == l.Applied {
-		// The next step of a change of timing or a rename relies on this node to know this one, also after a
+	if l := c.consensus.Log; l.State.Timing.Index == l.Applied {
+		// The next step of a change of timing relies on this node to know this one, also after a
 		// restart. So it stores the commit index, and then confirms the step.
 		c.consensus.Disk.After(protocol.Store{HardState: l.HardState()}, func() { c.ContactNow(true) })
 	}
@@ -111,7 +110,6 @@ func (c *Core) VotersChanged() {
 
 // Opened is called when this node switches to another log. It then sends a full report.
 func (c *Core) Opened() {
-	c.followNames()
 	c.local.ReportAnew()
 	c.local.SyncGroups()
 }

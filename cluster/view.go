@@ -37,9 +37,6 @@ func (c *Core) Status() *api.Status {
 			w.Removed = s.Removed
 		}
 		w.Nodes, w.Groups = slices.Clone(v.Nodes), c.withOwnGrants(v.Groups)
-		if s.Renaming != nil {
-			w.Renaming = s.Renaming
-		}
 		if s.Index >= v.Index && !c.consensus.Log.OfWitness() {
 			w.ServerOrders = s.ServerOrders
 		}
@@ -102,7 +99,7 @@ func (c *Core) Config() config.Cluster { return *c.consensus.Config() }
 
 // Members returns the nodes that this one talks to; see the effect Members.
 func (c *Core) Members() []config.Node {
-	nodes := slices.Clone(c.consensus.Renamer.Contacts(c.consensus.Roster.Nodes()))
+	nodes := slices.Clone(c.consensus.Roster.Nodes())
 	if own, listed := c.consensus.File.Node(c.Self); listed && !c.consensus.Roster.Has(c.Self) {
 		nodes = append(nodes, own) // the configuration that was to add this node has been replaced
 	}
@@ -137,9 +134,6 @@ func (c *Core) buildStatus() *api.Status {
 	s.ServerOrders = slices.Clone(st.ServerOrders)
 	if st.Pending != nil {
 		s.Pending = st.Pending.Digest
-	}
-	if st.Renaming != nil {
-		s.Renaming = new(st.Renaming.Rename)
 	}
 	s.Devices = c.local.Executor.DeviceStatus()
 	if c.consensus.Active() {

@@ -16,7 +16,7 @@ func (c *Core) nodeStatus(n config.Node) api.NodeStatus {
 	out := api.NodeStatus{Name: n.Name, Witness: n.Witness}
 	if ns != nil {
 		out.Voter, out.Learner = st.IsVoter(ns.RaftID), slices.Contains(st.Learners, ns.RaftID)
-		out.Boot, out.Standby, out.Maintenance, out.FormerNames = ns.Boot, ns.Standby, ns.Maintenance, ns.FormerNames
+		out.Boot, out.Standby, out.Maintenance = ns.Boot, ns.Standby, ns.Maintenance
 		out.Fenced, out.Watchdog = ns.FencedBoot != "" && !ns.In, ns.Watchdog.Milliseconds()
 		out.Fencing, out.Forgotten = c.fencingStatus(n.Name, ns), ns.Forgotten && !ns.In
 	}

@@ -20,8 +20,6 @@ type ApplyRequest struct {
 	// Base is the digest of the configuration that the file replaces; empty: the one in force on this
 	// node. If another has come into force meanwhile, the request fails with cluster.CodeAgain.
 	Base string `json:"base,omitempty"`
-	// Rename says which node has a new name in the file. Without it, such a file is refused.
-	Rename *api.Rename `json:"rename,omitempty"`
 }
 
 // Applied is the answer to an ApplyRequest. If the file has Mistakes, Code is

@@ -18,7 +18,7 @@ const withheld = "…"
 var (
 	// Names, addresses, digests, and Haven's own advice.
 	keptWhole = strings.Fields(`After Agent Apart Behind Boot By Check Cluster Command Coordinator Digest Director DownReason Engine Executor Fallback Fix Flags
-		FormerNames From Group Home Interface Keeps KeptAside Leftovers Local LogID Lost Missing Moved Name New NoAddress Node Old
+		From Group Home Interface Keeps KeptAside Leftovers Local LogID Lost Missing Moved Name NoAddress Node
 		Ordered OrderedBy Others Owner Path Peer Pending Primary Protocol Remedy Remote Removed Requires Resource Scheduler SealedWith
 		Server Starts State Stops Targets To StoppedWith Twins Unheard Uninspected Unit WaitsFor`)
 	// Sentences of Haven, which may go on to quote somebody.

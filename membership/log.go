@@ -165,11 +165,11 @@ func (r *rejections) wrongKey(address netip.Addr) {
 }
 
 // unproved reports a frame without a valid proof. One that has a proof was made for another name of this
-// node: during a rename the others send to both.
+// node, for example the one that it had before it left and joined again.
 func (r *rejections) unproved(address netip.Addr, name string, hasProof bool) {
 	if hasProof {
 		r.report(address, reasonOtherName, slog.LevelInfo,
-			"a packet from %s in the name of node %s is not meant for this node's name, dropped: that is normal during a rename", address, name)
+			"a packet from %s in the name of node %s is not meant for this node's name, dropped: compare [nodes] on both", address, name)
 		return
 	}
 	r.report(address, reasonUnproved, slog.LevelError,

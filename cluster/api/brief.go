@@ -44,7 +44,7 @@ func (n NodeStatus) Public() NodeStatus {
 	p := NodeStatus{Name: n.Name, State: n.State, Witness: n.Witness, Voter: n.Voter, Learner: n.Learner, Standby: n.Standby, Boot: n.Boot,
 		SilentSince: n.SilentSince, Starts: n.Starts, ClockAhead: n.ClockAhead, Late: n.Late, Maintenance: n.Maintenance, Fenced: n.Fenced,
 		Watchdog: n.Watchdog, NoPing: n.NoPing, Leftovers: n.Leftovers, Forgotten: n.Forgotten, DiskFault: n.DiskFault, DiskLow: n.DiskLow,
-		Shortage: n.Shortage, NoAddress: n.NoAddress, Key: n.Key, FormerNames: n.FormerNames,
+		Shortage: n.Shortage, NoAddress: n.NoAddress, Key: n.Key,
 		File: FileStatus{State: n.File.State, Path: n.File.Path, Reason: Hidden(n.File.Reason), Refused: Hidden(n.File.Refused), ByHand: n.File.ByHand}}
 	if f := n.Fencing; f != nil {
 		p.Fencing = &FencingStatus{State: f.State, Why: Hidden(f.Why), Executor: f.Executor, Tries: f.Tries, Reason: Hidden(f.Reason), By: f.By}

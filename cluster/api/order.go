@@ -59,8 +59,6 @@ type Order struct {
 	// Base is the digest of the configuration that Config replaces. If another one is in force when
 	// the entry is applied, the order is refused.
 	Base string `json:"base,omitempty"`
-	// Rename means that Config has this node under its new name.
-	Rename *Rename `json:"rename,omitempty"`
 	// Force lets a group leave the only complete copy of its data. A move then also ignores
 	// failing checks and an older copy. A configuration may then be an earlier one, or cancel a pending one.
 	Force bool `json:"force,omitempty"`

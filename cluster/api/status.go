@@ -51,8 +51,6 @@ type Status struct {
 	OrderedBy map[string]OrderOrigin `json:"ordered_by,omitempty"`
 	// ServerOrders lists the orders in force about real servers.
 	ServerOrders ServerOrders `json:"server_orders,omitempty"`
-	// Renaming is a rename that is not over yet.
-	Renaming *Rename `json:"renaming,omitempty"`
 	// Pending is the digest of a configuration that is stored but not in force yet.
 	Pending string `json:"pending,omitempty"`
 	// Timing is a change of keepalive and deadtime that is under way, or nil.
@@ -105,8 +103,6 @@ type NodeStatus struct {
 	Learner bool      `json:"learner,omitempty"`
 	Standby bool      `json:"standby,omitempty"` // by order, also while it is away
 	Boot    string    `json:"boot,omitempty"`
-	// FormerNames lists the names that it has had, oldest first.
-	FormerNames []string `json:"former_names,omitempty"`
 	// SilentSince is when a silent node last answered, in Unix milliseconds by the
 	// coordinator's clock.
 	SilentSince int64 `json:"silent_since,omitempty"`

@@ -19,7 +19,7 @@ func (v *View) Public() *View {
 		Version: v.Version, Cluster: v.Cluster, Node: v.Node, Coordinator: v.Coordinator, Term: v.Term, Index: v.Index, Quorum: v.Quorum, Alone: v.Alone,
 		FailureTolerance: v.FailureTolerance, LogID: v.LogID, Digest: v.Digest, LogUnwritable: v.LogUnwritable, Lag: v.Lag, Removed: v.Removed, Twins: v.Twins,
 		Maintenance: v.Maintenance, OrderedBy: maps.Clone(v.OrderedBy), ServerOrders: v.ServerOrders, Pending: v.Pending, Timing: v.Timing,
-		Recovered: v.Recovered, Renaming: v.Renaming, Nodes: api.Each(v.Nodes, api.NodeStatus.Public), Groups: api.Each(v.Groups, api.GroupStatus.Public),
+		Recovered: v.Recovered, Nodes: api.Each(v.Nodes, api.NodeStatus.Public), Groups: api.Each(v.Groups, api.GroupStatus.Public),
 	}}
 	p.Checks = api.Each(v.Checks, func(c api.CheckStatus) api.CheckStatus {
 		return api.CheckStatus{Name: c.Name, Node: c.Node, State: c.State, Reason: api.Hidden(c.Reason), Since: c.Since, Group: c.Group}

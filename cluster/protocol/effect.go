@@ -135,9 +135,6 @@ type (
 		// Removed means that this node is no longer part of the cluster, and has stopped
 		// everything. No daemon may start with its store again.
 		Removed bool
-		// Renamed means that this node has a new name. Nothing has been stopped, and the next daemon
-		// must start at once.
-		Renamed bool
 	}
 )
 

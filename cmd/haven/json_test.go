@@ -78,9 +78,6 @@ func TestJSON(t *testing.T) {
 	lost := newFixture(t, dead)
 	lost.daemon.OrderFunc = x.daemon.OrderFunc
 	text += lost.show(t, "--json node confirm-fenced n2 --force", "--json node forget n2 --force")
-	renamed := office()
-	renamed.Nodes[1].FormerNames = []string{"old2"}
-	text += newFixture(t, renamed).show(t, "--json node rename old2 n2")
 	x.daemon.MetricsText = `# TYPE haven_cluster_quorum gauge
 haven_cluster_quorum 1
 haven_group_state{group="web",state="running"} 1

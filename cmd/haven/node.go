@@ -24,7 +24,6 @@ func (c *cli) nodeCommand() *cobra.Command {
 		c.nodeMaintenanceCommand(api.OrderMaintenance, "maintenance [NODE…|--all]", "Put a node (default: this one) or the whole cluster in maintenance"),
 		c.nodeMaintenanceCommand(api.OrderReady, "ready [NODE…|--all]", "End maintenance"),
 		c.renewCommand(),
-		c.renameCommand(),
 		c.fenceCommand(),
 		c.confirmCommand(),
 		c.forgetCommand(),

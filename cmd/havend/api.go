@@ -45,9 +45,6 @@ func (d *daemon) publish() {
 
 // configure gives the parts the configuration in force. None of these calls waits.
 func (d *daemon) configure() {
-	if d.core.Node() != d.source.Node {
-		return // the parts would not find their node in it, and give up their work; the next daemon has the new name
-	}
 	d.newAddresses.Store(new(d.core.NewAddresses())) // first: a new configuration is inspected at once
 	if f, c, digest := d.inForce.Load(), d.core.Config(), d.core.Digest(); f == nil || f.digest != digest || !reflect.DeepEqual(f.config, c) {
 		d.inForce.Store(&inForce{config: c, digest: digest})

@@ -39,7 +39,7 @@ func (d *daemon) Apply(ctx context.Context, by string, a control.ApplyRequest) (
 		return refusal(api.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d", a.File, len(a.Text), config.MaxFile), nil
 	}
 	// The operator has seen what the file changes, so it may be an earlier one.
-	o := api.Order{By: by, Base: cmp.Or(a.Base, d.inForce.Load().digest), Force: true, DryRun: a.DryRun, Rename: a.Rename}
+	o := api.Order{By: by, Base: cmp.Or(a.Base, d.inForce.Load().digest), Force: true, DryRun: a.DryRun}
 	out, err := d.propose(ctx, standard.Source{File: a.File, Text: a.Text}, o)
 	if out.Unchanged && !a.DryRun {
 		d.askEach(ctx, methodRestore, func(api.NodeStatus) (string, bool) { return onlyStale, true }, d.handleRestore)
@@ -119,9 +119,6 @@ func (d *daemon) describeReload(r api.OrderResult, digest string) api.OrderResul
 func (d *daemon) propose(ctx context.Context, files standard.Source, o api.Order) (control.Applied, error) {
 	in := d.inForce.Load()
 	out := control.Applied{DryRun: o.DryRun, Base: o.Base}
-	if o.Rename != nil && o.Rename.Old == d.source.Node {
-		files.Node = o.Rename.New
-	}
 	r, err := d.read(ctx, files)
 	if r != nil {
 		out.Warnings = r.Warnings
@@ -134,7 +131,7 @@ func (d *daemon) propose(ctx context.Context, files standard.Source, o api.Order
 		return out, err
 	case r.Node == "":
 		return refusal(api.CodeError, "this node, %s, is not among the nodes in %s: to remove a node, apply the file on a node that stays; "+
-			"to rename it: haven node rename %[1]s NAME",
+			"to rename it: haven leave, then haven join under the new name",
 			d.source.Node, r.Loaded.Source.Files[0]), nil
 	}
 	for _, p := range r.Lacks {
@@ -185,7 +182,7 @@ func (d *daemon) propose(ctx context.Context, files standard.Source, o api.Order
 
 // read loads a configuration with all checks that this machine can make.
 func (d *daemon) read(ctx context.Context, files standard.Source) (*standard.Reading, error) {
-	files.Node = cmp.Or(files.Node, d.source.Node)
+	files.Node = d.source.Node
 	files.RunDir = d.settings.runDir
 	files.Programs, files.Check = resources.Programs{Purpose: "meta-data"}, withFencing(ctx)
 	return files.Read()

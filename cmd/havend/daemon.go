@@ -44,7 +44,6 @@ type daemon struct {
 	unit        string // see Status.Unit
 	source      *source
 	startConfig config.Cluster // the configuration that the parts were started with
-	formerNames []string       // of this node
 	fromStore   bool           // it has started without reading its file
 	locked      bool           // its memory is locked
 	machine     machineWatch

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"haven/cluster/api"
@@ -111,12 +110,6 @@ func (d *daemon) add(ctx context.Context, n config.Node, by string, hand func(fi
 	}
 	if old, known := d.inForce.Load().config.Node(n.Name); known {
 		return d.replace(ctx, replacement{old: old, next: n, by: by, text: before, base: base}, hand)
-	}
-	for _, old := range d.status.Load().Nodes {
-		if slices.Contains(old.FormerNames, n.Name) && !health.Present(old) {
-			return fmt.Errorf("%s is called %s now, and is away: to replace it, give this machine that host name; otherwise choose another one",
-				n.Name, old.Name)
-		}
 	}
 	with, err := config.AddNode(before, n)
 	if err != nil {

@@ -50,10 +50,8 @@ func (s *settings) predecessor(boot, node string) *predecessor {
 }
 
 // keepKeys sets the keys that the next daemon of this boot takes instead of the key file's.
-func (d *daemon) keepKeys(keys key.Keys) { d.keepKeysFor(d.source.Node, keys) }
-
-func (d *daemon) keepKeysFor(node string, keys key.Keys) {
-	b, err := json.Marshal(predecessor{Boot: d.boot, Node: node, Keys: keys})
+func (d *daemon) keepKeys(keys key.Keys) {
+	b, err := json.Marshal(predecessor{Boot: d.boot, Node: d.source.Node, Keys: keys})
 	if err == nil {
 		err = atomicfile.Write(d.settings.predecessorFile(), b, 0o600)
 	}

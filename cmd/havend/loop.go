@@ -117,9 +117,6 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 			if o.failed {
 				return errors.New(o.reason)
 			}
-			if o.renamed {
-				return d.startAgain(o.reason)
-			}
 			if o.removed {
 				return d.endRemoved(o.reason)
 			}
@@ -209,7 +206,6 @@ type outcome struct {
 	exit    bool
 	failed  bool
 	removed bool
-	renamed bool
 	reason  string
 }
 
@@ -282,7 +278,6 @@ func (d *daemon) step(ev protocol.Event) (o outcome) {
 			o.exit = true
 			o.failed = e.Failed
 			o.removed = e.Removed
-			o.renamed = e.Renamed
 			o.reason = e.Reason
 		}
 	}

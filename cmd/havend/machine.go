@@ -8,20 +8,21 @@ import (
 	"sync"
 	"time"
 
+	"haven/agents/standard"
 	"haven/config"
 	"haven/config/heartbeat"
 	"haven/control/health"
 	"haven/internal/network"
 )
 
-// otherHostName returns this machine's name if that is none of the node's, and "" if it does
+// otherHostName returns this machine's name if that does not stand for the node, and "" if it does
 // or --node has replaced it.
-func (s *settings) otherHostName(names ...string) string {
+func (s *settings) otherHostName(node string) string {
 	host, err := os.Hostname()
 	if s.heartbeat != "" {
 		host, err = heartbeat.LocalName(s.heartbeat, "")
 	}
-	if s.node != "" || err != nil || standsFor(host, names) {
+	if s.node != "" || err != nil || standard.Names(host, node) {
 		return ""
 	}
 	return host
@@ -92,7 +93,7 @@ func (d *daemon) logMachineProblems() {
 func (d *daemon) inspectMachine() (found []health.Problem) {
 	s, node := d.settings, d.source.Node
 	found = d.inspectKeys()
-	if host := s.otherHostName(append([]string{node}, d.formerNames...)...); host != "" {
+	if host := s.otherHostName(node); host != "" {
 		// Haven does not need the host name any more, so this alone leaves the status OK.
 		p := health.Problem{Level: health.OK, Fix: "hostname " + node, Text: fmt.Sprintf("the host name of node %s has changed to %s", node, host)}
 		if usesDRBD(&d.inForce.Load().config, node) {

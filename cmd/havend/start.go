@@ -9,6 +9,7 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
+	"haven/agents/standard"
 	"haven/cluster"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
@@ -93,7 +94,6 @@ func (d *daemon) begin(lease clock.Instant) error {
 		return err
 	}
 	d.core, d.startConfig, d.fromStore, s.stored = b.core, b.core.Config(), b.file == nil, b.node
-	d.formerNames = b.core.FormerNames()
 	d.source = &source{Node: b.node, Registry: s.files(nil).Registry(b.node, b.isWitness()), keys: b.keys, witness: b.isWitness()}
 	d.keeper = d.newKeeper()
 	if b.file != nil {
@@ -131,7 +131,7 @@ func (s *settings) resume(file *reading, o protocol.Options) (startState, error)
 		}
 		o.Sealer = keys
 		if core, err := cluster.New(o, membership.Now()); err == nil {
-			return s.recognise(startState{node: core.Node(), core: core, keys: keys}, before)
+			return s.recognise(startState{node: id.Node, core: core, keys: keys}, before)
 		} else if !errors.Is(err, cluster.ErrNeedsFile) {
 			return startState{}, err
 		}
@@ -157,7 +157,7 @@ func (s *settings) resume(file *reading, o protocol.Options) (startState, error)
 }
 
 // loadBetweenLogs reads the files of a node whose store has no log, but may have its name. The host name may differ,
-// after a rename or by mistake. Either name then counts only if the machine has an address of that node.
+// by mistake. Either name then counts only if the machine has an address of that node.
 func (s *settings) loadBetweenLogs(node string) (*reading, error) {
 	file, err := s.load(nil)
 	if err == nil && node != "" && s.otherHostName(node) != "" && !hasAddressOf(file.Node, file.Loaded.Cluster.Nodes) {
@@ -178,11 +178,10 @@ func (s *settings) loadBetweenLogs(node string) (*reading, error) {
 // recognise makes sure that the store is this machine's. A host name can get
 // lost, and addresses can come late. Only if nothing fits may the store be a copy of another node's.
 func (s *settings) recognise(b startState, before *predecessor) (startState, error) {
-	names := append([]string{b.node}, b.core.FormerNames()...)
-	if s.node != "" && !standsFor(s.node, names) {
+	if s.node != "" && !standard.Names(s.node, b.node) {
 		return b, finalError{s.otherNode(b.node, "--node says "+s.node)}
 	}
-	if host := s.otherHostName(names...); host != "" && before == nil && !hasAddressOf(b.node, b.core.Members()) {
+	if host := s.otherHostName(b.node); host != "" && before == nil && !hasAddressOf(b.node, b.core.Members()) {
 		return b, waitError{"waits, because its store may be another machine's",
 			s.otherNode(b.node, "this machine is called "+host+", and has none of that node's addresses")}
 	}

@@ -112,7 +112,7 @@ func TestStartsFromTheStore(t *testing.T) {
 	}
 }
 
-// A renamed node has set its store aside, and starts again before it has the next log.
+// A node whose host name has changed has set its store aside, and starts again before it has the next log.
 func TestStartsBetweenLogsUnderAFormerHostName(t *testing.T) {
 	for address, starts := range map[string]bool{"127.0.0.1": true, "192.0.2.1": false} {
 		s := formed(t, address)

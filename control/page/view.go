@@ -128,7 +128,7 @@ func (v *view) member(n api.NodeStatus) member {
 
 // Colour returns the number of a node's colour in page.css, or -1 for a node that has been removed.
 func (v *view) Colour(node string) int {
-	return slices.IndexFunc(v.Columns, func(c column) bool { return c.Name == node || slices.Contains(c.FormerNames, node) }) % colours
+	return slices.IndexFunc(v.Columns, func(c column) bool { return c.Name == node }) % colours
 }
 
 func (v *view) time(wall int64) time.Time { return time.UnixMilli(wall).In(v.Now.Location()) }

@@ -43,7 +43,6 @@ type life struct {
 	groups  []group
 
 	ledger ledger
-	naming sync.RWMutex // a rename holds it; a step that takes a member out holds it for reading
 	keying sync.RWMutex // the removal of a machine that is off holds it; a change of the key holds it for reading
 
 	mu    sync.Mutex

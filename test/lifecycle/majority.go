@@ -12,10 +12,9 @@ import (
 // loseMajority switches all other members off, and has t.on go on without them. They come back with
 // their old disks, once t.on has had its answer.
 func (t *turn) loseMajority() error {
-	if len(t.members) < 3 || !t.naming.TryRLock() {
+	if len(t.members) < 3 {
 		return errSkipped
 	}
-	defer t.naming.RUnlock()
 	// One lock after the other, and never a wait: another step may hold one.
 	var names []string
 	for _, m := range t.members {

@@ -123,10 +123,9 @@ func (t *turn) mayGo() bool {
 }
 
 func (t *turn) leave() error {
-	if !t.mayGo() || !t.naming.TryRLock() {
+	if !t.mayGo() {
 		return errSkipped
 	}
-	defer t.naming.RUnlock()
 	if t.on == t.witness { // it cannot take itself out
 		return t.applyOn(t.another(), func(f *file) {
 			f.nodes = slices.DeleteFunc(f.nodes, func(n config.Node) bool { return n.Name == t.on.Name() })
@@ -141,10 +140,9 @@ func (t *turn) leave() error {
 // lose switches t.on off, and calls then with another member once that one has noticed. Nothing
 // switches the machine on meanwhile, so the operator may confirm that it is off.
 func (t *turn) lose(then func(other *machine) error) error {
-	if !t.mayGo() || !t.naming.TryRLock() {
+	if !t.mayGo() {
 		return errSkipped
 	}
-	defer t.naming.RUnlock()
 	other := t.another()
 	t.on.power.Lock()
 	defer t.on.power.Unlock()

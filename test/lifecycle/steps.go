@@ -42,7 +42,6 @@ var steps = []step{
 	{"join-again", 100 * time.Millisecond, true, (*turn).joinAgain},
 	{"remove", 5 * time.Second, false, (*turn).remove},
 	{"lose-majority", 5 * time.Second, true, (*turn).loseMajority},
-	{"rename", 2 * time.Second, true, (*turn).rename},
 	{"renew", time.Second, true, shell("haven node renew --timeout 15s")},
 	{"maintenance", time.Second, true, (*turn).maintenance},
 	{"look", 500 * time.Millisecond, true, shell(lookScript)},

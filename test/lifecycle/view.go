@@ -94,9 +94,6 @@ func undoOrders(s *api.Status) (commands []string) {
 		if n.Maintenance {
 			commands = append(commands, "haven node ready "+n.Name)
 		}
-		if own, renamed := strings.CutPrefix(n.Name, "x"); renamed {
-			commands = append(commands, "haven node rename "+n.Name+" "+own)
-		}
 		if n.Standby {
 			commands = append(commands, "haven node online "+n.Name)
 		}

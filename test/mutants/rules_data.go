@@ -223,12 +223,6 @@ var dataMutants = []mutant{
 		new: "\t\t_ = d\n",
 	},
 	{
-		rule:   "the record of a database follows a renamed node",
-		script: "story-database-record-renamed", file: "internal/state/rename.go",
-		old: "\t\td.rename(rn)\n",
-		new: "\t\t_ = d\n",
-	},
-	{
 		rule:   "the record of a database outlives its line",
 		script: "story-database-record-removed", file: "internal/state/database.go",
 		old: "if !SameDatabase(old, now) && (d.Primary != \"\" || d.Doubted != nil) {",

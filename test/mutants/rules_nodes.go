@@ -3,32 +3,8 @@ package main
 // nodesMutants are about the list of nodes, their presence and their votes.
 var nodesMutants = []mutant{
 	{
-		rule:   "rename: the owner keeps its grant",
-		script: "story-rename", file: "internal/state/rename.go",
-		old: "g.FencedNode = rn.Of(g.Owner), ",
-		new: "g.FencedNode = g.Owner, ",
-	},
-	{
-		rule:   "rename: the newest data keeps its node",
-		script: "story-rename-newest-data", file: "internal/state/rename.go",
-		old: "if n.Node = rn.Of(n.Node); n.Diverged",
-		new: "if n.Diverged",
-	},
-	{
-		rule:   "rename: both names stand for the node",
-		script: "story-rename-of-two", file: "internal/consensus/rename.go",
-		old: "\tm.From = name\n",
-		new: "",
-	},
-	{
-		rule:   "rename: every node knows both names first",
-		script: "story-rename-cut-off", file: "internal/coordinator/rename.go",
-		old: "case s.Renames() && lost != \"\":\n\t\tc.proposeOnce(aboutConfig, state.Record{Kind: state.RecordRenamed",
-		new: "case s.Renames() && lost != \"\":\n\t\tc.proposeOnce(aboutConfig, state.Record{Kind: state.RecordActivate",
-	},
-	{
-		rule:   "rename: a file cannot do it",
-		script: "story-rename", file: "internal/coordinator/rename.go",
+		rule:   "a file cannot rename a running node",
+		script: "story-rename-refused", file: "internal/coordinator/configuration.go",
 		old: "stays || c.isOut(old.Name) {",
 		new: "stays || true {",
 	},

@@ -64,7 +64,7 @@ import (
 //	forge WITNESS NODE order|entry|handover|removal|lineage|failure|future [GROUP]   one message of a stolen witness
 //	rotate                                  all nodes get a new key, and forget the old one
 //	file NODE                               only this node's file becomes the newest one; no node: all
-//	rename NODE NAME AT [plain]             as haven node rename does; plain: as an edited file. Both names stand for the machine
+//	rename NODE NAME AT                     AT offers a file in which the node has another name
 //	reload NODE [force]                     offers its own file
 //	apply NODE [dry]                        offers the newest file to the whole cluster, which writes it everywhere
 //	change NODE                             on a cluster at rest: a dry run, apply, and a check that the two agree

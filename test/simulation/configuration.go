@@ -167,7 +167,7 @@ func (n *node) listed() bool {
 
 // wanted reports whether the node is in the operator's newest file.
 func (n *node) wanted() bool {
-	return slices.ContainsFunc(n.w.file.Nodes, func(m config.Node) bool { return m.Name == n.nodeName() || n.w.byName[m.Name] == n })
+	return slices.ContainsFunc(n.w.file.Nodes, func(m config.Node) bool { return m.Name == n.nodeName() })
 }
 
 // addNode puts a new machine into the operator's file.
@@ -258,3 +258,33 @@ func (c *command) removeNode() error {
 
 // sourceOf stands for the content of the file with that digest.
 func sourceOf(digest string) string { return "file " + digest }
+
+// rename offers a file in which a node has another name. The operator's own file stays as it is, since the
+// cluster must refuse this one.
+func (c *command) rename() error {
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	name := c.next()
+	at, err := c.node()
+	if err != nil {
+		return err
+	}
+	if !at.awake() {
+		return fmt.Errorf("the daemon of %s does not run", at.name)
+	}
+
+	file := c.w.file
+	file.Nodes = slices.Clone(file.Nodes)
+	for i := range file.Nodes {
+		if file.Nodes[i].Name == n.name {
+			file.Nodes[i].Name = name
+		}
+	}
+	digest := file.Digest()
+	c.w.ops.newest[digest] = file
+	c.w.order(at, api.Order{Verb: api.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest),
+		Base: at.daemon.configured, Force: true})
+	return nil
+}

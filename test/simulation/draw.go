@@ -39,7 +39,6 @@ func Draw(seed uint64) *Script {
 	d.timings(seed)
 	d.majority(seed)
 	d.replacement(seed)
-	d.renames(seed)
 	d.adoptions(seed)
 	d.after(seed)
 	d.statusless(seed) // last: it depends on the repair commands

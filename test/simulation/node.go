@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -19,8 +18,7 @@ type node struct {
 	id   int
 	name string
 
-	firstName string // if it has been renamed
-	witness   bool   // it was installed as one, and stays one even if its file no longer lists it
+	witness bool // it was installed as one, and stays one even if its file no longer lists it
 
 	twin, original *node // its copy, or the machine that it is a copy of
 	exactCopy      bool  // it has the original's hardware identity
@@ -107,8 +105,7 @@ type daemon struct {
 	networkChanged bool         // and its addresses have not been looked at yet
 	leaving        bool
 	exited         string
-	renamed        bool // that is why it has exited
-	spin           int  // steps at this moment
+	spin           int // steps at this moment
 	spinAt         time.Duration
 	coord          string
 
@@ -117,7 +114,7 @@ type daemon struct {
 }
 
 // bootID is a counter, to keep transcripts readable.
-func (n *node) bootID() string { return cmp.Or(n.firstName, n.name) + "-b" + strconv.Itoa(n.boots) }
+func (n *node) bootID() string { return n.name + "-b" + strconv.Itoa(n.boots) }
 
 // status returns the core's status. Only a step changes it. Callers share it
 // and must not change it.
@@ -225,7 +222,7 @@ func (n *node) startDaemon() error {
 		Node:          n.nodeName(),
 		AwaitHardware: true,
 		Boot:          n.bootID(),
-		Start:         fmt.Sprintf("%s-s%06d", cmp.Or(n.firstName, n.name), n.starts),
+		Start:         fmt.Sprintf("%s-s%06d", n.name, n.starts),
 		Config:        n.file,
 		Digest:        n.file.Digest(),
 		Source:        sourceOf(n.file.Digest()),
@@ -248,9 +245,6 @@ func (n *node) startDaemon() error {
 	if err != nil {
 		w.violate("start", "the daemon of %s does not start: %v", n.name, err)
 		return err
-	}
-	if renamed, ok := core.(interface{ Node() string }); ok && n.original == nil {
-		n.takeName(renamed.Node())
 	}
 	n.daemon = &daemon{
 		core: core, life: w.seq, start: opts.Start, begun: w.now, firstLease: n.nodeLease.IsZero(), lifetimes: map[string]protocol.Lifetime{},
@@ -484,11 +478,6 @@ func (n *node) step(ev protocol.Event) {
 	}
 	if d.exited != "" {
 		w.tracef("%s daemon exits: %s", n.name, d.exited)
-		if d.renamed {
-			n.endDaemon()
-			w.after(w.between(time.Millisecond, 30*time.Millisecond), func() { _ = n.startDaemon() })
-			return
-		}
 		w.rules.exits(n, d.exited)
 		n.endDaemon()
 		return
@@ -554,7 +543,6 @@ func (n *node) carryOut(d *daemon, e protocol.Effect) {
 		})
 	case protocol.Exit:
 		d.exited = e.Reason
-		d.renamed = e.Renamed
 		n.disk.removed = e.Removed
 		if d.exited == "" {
 			d.exited = "no reason given"

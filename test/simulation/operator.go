@@ -20,9 +20,8 @@ type operators struct {
 	newest map[string]config.Cluster // configurations by digest
 	apart  bool                      // an operator has caused both of two nodes to run alone, see confirmedOff
 
-	rename    *issuedRename // the newest
-	confirmed bool          // a node has been confirmed to be off
-	recovered int64         // the newest Status.Recovered of any node
+	confirmed bool  // a node has been confirmed to be off
+	recovered int64 // the newest Status.Recovered of any node
 
 	directorsChangedAt time.Duration // when the directors in the file were changed last
 }
@@ -214,14 +213,11 @@ func (o *issuedOrder) effects(w *World) map[string]string {
 			}
 			return facts
 		}
-		if n := w.byName[node]; n != nil {
-			node = n.name // it may have been renamed since
-		}
 		return map[string]string{"banned " + order.Group + " " + node: "true"}
 	case api.OrderClear:
 		facts := map[string]string{}
 		for _, n := range w.nodes {
-			if order.Node == "" || w.byName[order.Node] == n {
+			if order.Node == "" || order.Node == n.name {
 				facts["banned "+order.Group+" "+n.name] = "false"
 			}
 		}

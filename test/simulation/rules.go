@@ -266,9 +266,7 @@ func (r *rules) ordered(o *operation) {
 // group counts as the node's own.
 func (n *node) ownerOf(group string) (owner string, grant uint64) {
 	for _, s := range n.daemon.status().Groups {
-		if s.Name == group && n.w.byName[s.Owner] == n {
-			return n.name, s.Grant // under either of its names
-		} else if s.Name == group {
+		if s.Name == group {
 			return s.Owner, s.Grant
 		}
 	}

@@ -109,7 +109,7 @@ func (w *World) Settle() {
 	w.confirmEmptyPeer()
 	w.confirmEmptyMajority()
 	w.endMaintenance()
-	w.finishRename()
+	_ = w.member() // draws a random number, on which the recorded transcripts depend
 	w.reloadDropped()
 	w.retire()
 	for _, group := range w.rules.names() { // those that were removed as well
@@ -149,6 +149,7 @@ func (w *World) SettleWithout(away []*node) {
 		w.confirm(n)
 	}
 	w.endMaintenance()
+	_ = w.member() // draws a random number, on which the recorded transcripts depend
 	for _, group := range w.rules.names() {
 		w.cleanup(group)
 	}

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -52,7 +51,7 @@ func (n *node) hardware() string {
 	if n.exactCopy {
 		return n.nodeName()
 	}
-	return cmp.Or(n.firstName, n.name)
+	return n.name
 }
 
 // receiver returns the machine that gets the packets for a node.

@@ -48,7 +48,6 @@ type Member struct {
 	Race         fenceRace // for two_node = "fence"
 	Heal         healer
 	Recovery     recovery
-	Renamer      renamer
 	ServingTimes servingTimes
 	Twins        twins
 
@@ -73,7 +72,6 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 	r.Discovery = discovery{replica: r, Hellos: map[string]LastHello{}}
 	r.Twins = twins{replica: r, Heard: map[string]heardBoot{}, refused: map[string]*series{}}
 	r.Recovery = recovery{replica: r, hellos: map[string]LastHello{}, confirmed: map[string]confirmation{}}
-	r.Renamer = renamer{replica: r}
 	r.Race = fenceRace{replica: r, Intent: s.Options.Stored.Intent}
 	r.Formation = formation{replica: r, confirmedOff: map[string]bool{}, stored: map[string]bool{}}
 	if r.ID.Lineage != "" {
@@ -163,13 +161,13 @@ func (r *Member) FileRead(ev protocol.FileRead) {
 // Send addresses a message. It goes out with the other effects of this Step.
 func (r *Member) Send(to string, m protocol.Message) {
 	r.count++
-	m.From, m.Boot, m.Start, m.Count = r.Renamer.own, r.Options.Boot, r.Options.Start, r.count
+	m.From, m.Boot, m.Start, m.Count = r.Self, r.Options.Boot, r.Options.Start, r.count
 	m.Lineage, m.Parent, m.ID, m.ToBoot = r.ID.Lineage, r.ID.Parent, r.ownID(), cmp.Or(m.ToBoot, r.Twins.currentBoot(to))
 	if r.Log != nil {
 		m.Applied = r.Log.AppliedPosition()
 		r.tellTiming(&m)
 	}
-	if to = r.Renamer.CallsItself(to); m.ToBoot == "" {
+	if m.ToBoot == "" {
 		m.To = to
 	}
 	r.Emit(protocol.Send{To: to, Message: m})

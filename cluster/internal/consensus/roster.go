@@ -82,7 +82,7 @@ func (ro *roster) find() []config.Node {
 	if s == nil {
 		return nodes
 	}
-	if s.Pending != nil && !s.Renames() {
+	if s.Pending != nil {
 		for _, n := range s.Pending.Config.Nodes {
 			add(n)
 		}
@@ -157,6 +157,5 @@ func (ro *roster) IntroducedNodes() []config.Node {
 		*i = introduction{}
 		return nil
 	}
-	_, alias := r.Known().Names()
-	return slices.DeleteFunc(slices.Clone(i.nodes), func(n config.Node) bool { return ro.Has(n.Name) || n.Name == alias })
+	return slices.DeleteFunc(slices.Clone(i.nodes), func(n config.Node) bool { return ro.Has(n.Name) })
 }

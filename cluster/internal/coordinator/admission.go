@@ -275,7 +275,7 @@ func (ad *admission) changing() bool {
 // proposeVoters proposes a new role for a raft id, and reports whether raft took the proposal.
 func (ad *admission) proposeVoters(to consensus.RoleChange, id uint64, node, why string) bool {
 	c := ad.coordinator
-	ok := !c.awaitsRename() && c.consensus.ProposeChange(to, id, node, why)
+	ok := c.consensus.ProposeChange(to, id, node, why)
 	if ok {
 		c.proposed.Set(aboutVoters, c.Now)
 	}

@@ -16,8 +16,7 @@ const aboutConfig = "configuration"
 func (ad *admission) decideConfiguration() {
 	c := ad.coordinator
 	s := c.Log.State
-	ad.decideRename()
-	if p := s.Pending; p != nil && !s.Renames() && !c.pending(aboutConfig) && c.Log.MayBeAloneToo(c.Self) == "" {
+	if p := s.Pending; p != nil && !c.pending(aboutConfig) && c.Log.MayBeAloneToo(c.Self) == "" {
 		ad.decideActivation(p)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
@@ -111,4 +110,22 @@ func (ad *admission) runsNothing(node string) bool {
 		}
 	}
 	return true
+}
+
+// checkNodeNames refuses a configuration that gives the address of a running node to a new name. That
+// machine would never answer to the name, so the configuration would stay pending.
+func (c *Coordinator) checkNodeNames(o *api.Order) *api.OrderResult {
+	for _, old := range c.Log.State.Config.Nodes {
+		if _, stays := o.Config.Node(old.Name); stays || c.isOut(old.Name) {
+			continue
+		}
+		isOldAddress := func(address string) bool { return slices.Contains(old.Addresses, address) }
+		for _, n := range o.Config.Nodes {
+			if !c.consensus.Roster.Has(n.Name) && slices.ContainsFunc(n.Addresses, isOldAddress) {
+				return state.Refuse(api.CodeBadConfig, "%s has the address of %s: nothing has been changed. "+
+					"Take %[2]s out first with haven leave, then add %[1]s with haven join", n.Name, old.Name)
+			}
+		}
+	}
+	return nil
 }

@@ -96,7 +96,7 @@ func (c *Coordinator) pending(subject string) bool {
 // proposal only together with the leadership.
 func (c *Coordinator) proposeOnce(subject string, r state.Record) {
 	c.PendingTimers++
-	if c.pending(subject) || c.awaitsRename() || !c.Admission.successorKnows() || c.LogUnwritable() != "" {
+	if c.pending(subject) || !c.Admission.successorKnows() || c.LogUnwritable() != "" {
 		return // a proposal that waits for a disk may be wrong by the time it commits
 	}
 	if c.batch != nil && r.Batchable() {
@@ -169,7 +169,7 @@ func (c *Coordinator) RecordApplied(rec *state.Record, ok bool) {
 	case state.RecordTiming:
 		delete(c.proposed, aboutTiming)
 		c.LeaderLease.BeatNow() // the interval may be shorter now
-	case state.RecordActivate, state.RecordRenamed:
+	case state.RecordActivate:
 		delete(c.proposed, aboutConfig)
 	case state.RecordFailure, state.RecordExpire:
 		delete(c.proposed, aboutFailure(rec))

@@ -56,7 +56,7 @@ func (c *Coordinator) Answered(m *protocol.Message) {
 	p.count = m.Count
 	c.heardFrom(p, m)
 	p.applied, p.appliedInMemory = a.Applied, max(a.Applied, a.AppliedInMemory)
-	c.Stale = c.Stale || c.Admission.resigned > 0 || c.Log.State.Renaming != nil // see successorKnows and decideRename
+	c.Stale = c.Stale || c.Admission.resigned > 0 // see successorKnows
 	if p.OtherThan(&a.Condition) || len(a.Fencings) > 0 || p.kept.Key != a.Kept.Key {
 		c.Invalidate()
 	}

@@ -16,7 +16,7 @@ func (s *State) Public(after uint64) *State {
 	p := &State{
 		Lineage: s.Lineage, Parent: s.Parent, Superseded: s.Superseded, Ancestors: s.Ancestors, Forks: s.Forks, Recovered: s.Recovered,
 		Config: *s.Config.Public(), ConfigIndex: s.ConfigIndex, Digest: s.Digest, StoreDelay: s.StoreDelay, Timing: s.Timing, Removed: s.Removed,
-		Voters: s.Voters, Learners: s.Learners, PairIndex: s.PairIndex, AbsentPeer: s.AbsentPeer, Maintenance: s.Maintenance, Renaming: s.Renaming,
+		Voters: s.Voters, Learners: s.Learners, PairIndex: s.PairIndex, AbsentPeer: s.AbsentPeer, Maintenance: s.Maintenance,
 		Nodes: map[string]*Node{}, Groups: map[string]*Group{},
 	}
 	if c := s.Pending; c != nil {
@@ -24,8 +24,7 @@ func (s *State) Public(after uint64) *State {
 	}
 	for name, n := range s.Nodes {
 		p.Nodes[name] = &Node{RaftID: n.RaftID, In: n.In, Boot: n.Boot, Start: n.Start, EverJoined: n.EverJoined, Standby: n.Standby,
-			Maintenance: n.Maintenance, FencedBoot: n.FencedBoot, Retired: n.Retired, Forgotten: n.Forgotten, Predecessor: n.Predecessor,
-			FormerNames: n.FormerNames}
+			Maintenance: n.Maintenance, FencedBoot: n.FencedBoot, Retired: n.Retired, Forgotten: n.Forgotten, Predecessor: n.Predecessor}
 	}
 	for _, n := range s.History {
 		if n.Index > after || after == 0 {

@@ -29,8 +29,6 @@ func (s *State) AnswerInstead(o *api.Order) *api.OrderResult {
 	case o.Digest == s.Digest && (s.Pending == nil || !o.Force):
 		// Whatever its base: all nodes may be given the same file, and reloaded at once.
 		return &api.OrderResult{Text: "nothing has changed: configuration " + s.Digest + " is in force already", Unchanged: true}
-	case o.Rename != nil && (s.Renaming != nil || s.Pending != nil):
-		return Refuse(api.CodeAgain, "another change of the nodes is not over yet: see haven status, and try again")
 	case o.Force && o.Base != s.Digest:
 		return Refuse(api.CodeAgain, "another configuration has come into force meanwhile (%s, not %s): review again what the file would change", s.Digest, o.Base)
 	case o.Force, s.Pending != nil && s.Pending.Digest == o.Digest:
@@ -50,9 +48,7 @@ func (s *State) AnswerInstead(o *api.Order) *api.OrderResult {
 func (s *State) Offer(index uint64, o *api.Order) {
 	s.cancelPending(index, o.Config)
 	s.Pending = &PendingConfig{Index: index, Config: *o.Config, Digest: o.Digest, Source: o.Source}
-	if o.Rename != nil {
-		s.Renaming = &renaming{*o.Rename, index}
-	} else if slices.Equal(s.Config.Voters(), o.Config.Voters()) {
+	if slices.Equal(s.Config.Voters(), o.Config.Voters()) {
 		s.Activate(index)
 	}
 }
@@ -61,10 +57,6 @@ func (s *State) Offer(index uint64, o *api.Order) {
 // them too. Their daemons may run already, and would otherwise wait for ever without an answer.
 func (s *State) cancelPending(index uint64, next *config.Cluster) {
 	if s.Pending == nil {
-		return
-	}
-	if s.Renames() {
-		s.Renaming.Index = index
 		return
 	}
 	for _, n := range s.Pending.Config.Nodes {
@@ -77,9 +69,6 @@ func (s *State) cancelPending(index uint64, next *config.Cluster) {
 
 // Activate puts the pending configuration in force.
 func (s *State) Activate(index uint64) {
-	if s.Renames() {
-		s.rename(index)
-	}
 	p := s.Pending
 	s.Pending = nil
 	if s.Digest != p.Digest {

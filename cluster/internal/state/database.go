@@ -81,16 +81,16 @@ func (d *Database) lose(index uint64, node string) {
 	if slices.Contains(d.InSync, node) {
 		d.countOnPrimary(index) // it may be the only replica that had a write
 	}
-	gone := api.Rename{Old: node, New: "the old " + node} // no node has such a name
-	d.Index, d.Primary, d.Doubted = index, gone.Of(d.Primary), gone.OfAll(d.Doubted)
-}
-
-func (d *Database) rename(rn api.Rename) {
-	d.Primary, d.WaitFor, d.InSync, d.Doubted = rn.Of(d.Primary), rn.OfAll(d.WaitFor), rn.OfAll(d.InSync), rn.OfAll(d.Doubted)
-	slices.Sort(d.WaitFor)
-	slices.Sort(d.InSync)
-	if c := d.Diverged; c != nil {
-		d.Diverged = &api.DivergedCopy{Node: rn.Of(c.Node), Served: c.Served, Kept: c.Kept}
+	gone := "the old " + node // no node has such a name
+	d.Index = index
+	if d.Primary == node {
+		d.Primary = gone
+	}
+	d.Doubted = slices.Clone(d.Doubted)
+	for i, doubted := range d.Doubted {
+		if doubted == node {
+			d.Doubted[i] = gone
+		}
 	}
 }
 

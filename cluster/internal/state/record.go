@@ -92,7 +92,6 @@ const (
 	RecordActivate = "activate" // the configuration of entry Prev is in force (configuration.go)
 	RecordTiming   = "timing"   // the step of a change of timing that follows entry Prev (timing.go)
 	RecordRemove   = "remove"   // Node is no longer part of the cluster (configuration.go)
-	RecordRenamed  = "renamed"  // the rename of entry Prev is cancelled if it is pending, and otherwise over (rename.go)
 	RecordDemoted  = "demoted"  // for the history: Node has no vote until it is back (dynamic_quorum.go)
 	RecordOutage   = "outage"   // for the history: the whole cluster was down; Number: since when at most (outage.go)
 )
@@ -262,8 +261,6 @@ func (s *State) Apply(index uint64, r *Record) (n api.Notice, ok bool) {
 		if ok = ns.In && ns.Boot == r.Boot; ok {
 			ns.Watchdog = r.Watchdog
 		}
-	case RecordRenamed:
-		ok = s.applyRenamed(index, r)
 	case RecordDemoted:
 		ok = true
 	case RecordOutage:

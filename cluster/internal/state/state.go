@@ -62,8 +62,6 @@ type State struct {
 
 	Shelved []shelvedDatabase `json:"shelved,omitempty"`
 
-	Renaming *renaming `json:"renaming,omitempty"`
-
 	Witness *WitnessState `json:"witness,omitempty"` // set if this is only the public part (brief.go)
 
 	// Unchanged is the id of the newest order that had nothing to change.
@@ -96,8 +94,6 @@ type Node struct {
 	Retired *config.Node `json:"retired,omitempty"`
 	// Devices lists the fence devices of a node that is Retired.
 	Devices []config.FenceDevice `json:"devices,omitempty"`
-	// FormerNames lists the names that the node has had, oldest first. Its host name may still be one.
-	FormerNames []string `json:"former_names,omitempty"`
 	// Forgotten means that an operator has declared the node lost. It loses its vote, and its
 	// store no longer counts.
 	Forgotten bool `json:"forgotten,omitempty"`

@@ -107,18 +107,6 @@ func (f *fencePeer) wait(ctx context.Context, limit time.Duration) drbd.Answer {
 	}
 }
 
-// presentName returns the name of the node that drbd.conf knows by a host name. It may have been renamed.
-func presentName(nodes []api.NodeStatus, host string) string {
-	if !slices.ContainsFunc(nodes, func(n api.NodeStatus) bool { return n.Name == host }) {
-		for _, n := range nodes {
-			if slices.Contains(n.FormerNames, host) {
-				return n.Name
-			}
-		}
-	}
-	return host
-}
-
 // poll asks once. If there is no answer yet, text explains why.
 func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
@@ -131,7 +119,6 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 	if err != nil {
 		return "this node's havend: " + err.Error(), a, false
 	}
-	f.Peer = presentName(report.Nodes, f.Peer)
 	d := decide(report, &configuration.InForce, f.Call, f.stonith && !f.ordered)
 	switch d.next {
 	case stepAnswer:
