@@ -6,9 +6,6 @@ import (
 	"time"
 )
 
-// alertTime is the timeout for testing all alerts: the longest timeout of an alert, plus a margin.
-const alertTime = 5*time.Minute + 10*time.Second
-
 // AlertTest requests a test of one alert, or of all if Name is empty.
 type AlertTest struct {
 	Name string `json:"name,omitempty"`

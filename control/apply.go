@@ -18,12 +18,12 @@ type ApplyRequest struct {
 	// DryRun only asks what it would change.
 	DryRun bool `json:"dry_run,omitempty"`
 	// Base is the digest of the configuration that the file replaces; empty: the one in force on this
-	// node. If another has come into force meanwhile, the request fails with cluster.CodeAgain.
+	// node. If another has come into force meanwhile, the request fails with api.CodeAgain.
 	Base string `json:"base,omitempty"`
 }
 
 // Applied is the answer to an ApplyRequest. If the file has Mistakes, Code is
-// cluster.CodeBadConfig and the cluster has not seen the file.
+// api.CodeBadConfig and the cluster has not seen the file.
 type Applied struct {
 	api.OrderResult
 	Changed  bool            `json:"changed"` // something is, or would be, different

@@ -28,8 +28,8 @@ import (
 const LogCommand = "journalctl -u havend -n 20"
 
 // Client talks to a daemon. It is safe for concurrent use. Every error it returns is an *Error,
-// with cluster.CodeDisconnected if no daemon answers, cluster.CodeNoPermission if the user may not
-// open the socket, cluster.CodeTimeout if a deadline passed, or else the daemon's code.
+// with api.CodeDisconnected if no daemon answers, api.CodeNoPermission if the user may not
+// open the socket, api.CodeTimeout if a deadline passed, or else the daemon's code.
 type Client struct {
 	socket string
 	http   *http.Client
@@ -117,7 +117,7 @@ func (c *Client) Agents(ctx context.Context) ([]AgentSummary, error) {
 	return call[[]AgentSummary](ctx, c, queryTime, http.MethodGet, "/v1/agents", nil)
 }
 
-// Agent describes an agent. An unknown name gives cluster.CodeNoSuch.
+// Agent describes an agent. An unknown name gives api.CodeNoSuch.
 func (c *Client) Agent(ctx context.Context, name string) (AgentInfo, error) {
 	return call[AgentInfo](ctx, c, queryTime, http.MethodGet, "/v1/agents/"+url.PathEscape(name), nil)
 }
@@ -148,6 +148,7 @@ func (c *Client) Events(ctx context.Context, after uint64) iter.Seq2[Record, err
 	}
 }
 
+// call sends a request and decodes its JSON response. It retries once if the daemon is busy and that is safe.
 func call[T any](ctx context.Context, c *Client, limit time.Duration, method, path string, body any) (T, error) {
 	// Let the server's deadline expire first: its error is more specific.
 	ctx, cancel := context.WithTimeout(ctx, limit+readTime)
@@ -174,6 +175,7 @@ func once[T any](ctx context.Context, c *Client, method, path string, body any) 
 	return v, nil
 }
 
+// do sends a request. Any status but 200 is returned as an *Error.
 func (c *Client) do(ctx context.Context, method, path string, body any) (*http.Response, error) {
 	var reader io.Reader
 	if body != nil {
@@ -209,7 +211,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 // explain turns a connection error into a message with a remedy.
 func (c *Client) explain(ctx context.Context, err error) *Error {
 	var op *net.OpError
-	cut := !errors.As(err, &op) || op.Op != "dial" // there was a connection
+	connected := !errors.As(err, &op) || op.Op != "dial"
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return &Error{
@@ -224,12 +226,12 @@ func (c *Client) explain(ctx context.Context, err error) *Error {
 			Text: fmt.Sprintf("no permission to talk to havend at %s: to look, join group %s (usermod -aG %[2]s USER, then log in again); "+
 				"to give orders, %s", c.socket, readerGroup, rootAdvice),
 		}
-	case cut && c.listening(), errors.Is(err, syscall.EAGAIN): // the second: too many connections wait
+	case connected && c.listening(), errors.Is(err, syscall.EAGAIN): // EAGAIN: the listen backlog is full
 		return &Error{
 			Code: api.CodeAgain, busy: true,
 			Text: fmt.Sprintf("havend at %s is running but did not answer: this machine is busy; try again", c.socket),
 		}
-	case cut:
+	case connected:
 		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s exited during the request: %s", c.socket, LogCommand)}
 	}
 	return &Error{
@@ -258,16 +260,19 @@ func (c *Client) listening() bool {
 // follow calls path again and reconnects.
 func follow[T any](ctx context.Context, c *Client, path func() string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		for came := true; came; {
-			came = false
+		for {
+			received := false
 			for v, err := range connection[T](ctx, c, path()) {
-				if err != nil && busy(err) && came {
-					break
+				if received && busy(err) {
+					break // reconnect
 				}
-				came = err == nil
-				if !yield(v, err) || !came {
+				if !yield(v, err) || err != nil {
 					return
 				}
+				received = true
+			}
+			if !received {
+				return
 			}
 		}
 	}
@@ -315,6 +320,7 @@ func connection[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 	}
 }
 
+// ended returns the error for a stream that has ended, perhaps because its idle timer has expired.
 func (c *Client) ended(ctx context.Context, quiet *time.Timer, err error) *Error {
 	if ctx.Err() != nil && !quiet.Stop() {
 		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s has fallen silent: %s", c.socket, LogCommand)}

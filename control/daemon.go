@@ -117,7 +117,7 @@ type Report struct {
 	Timestamp int64          `json:"timestamp"` // Unix milliseconds when this was answered
 	Links     []health.Link  `json:"links"`
 	Health    health.Verdict `json:"health"`
-	Public    bool           `json:"public,omitempty"` // texts are cut or withheld; see Public
+	Public    bool           `json:"public,omitempty"` // texts are redacted for an unprivileged reader
 }
 
 // About restricts the report to some groups; see health.Verdict.About.

@@ -3,23 +3,19 @@ package control
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"haven/cluster/api"
 )
-
-// databaseTime limits the wait for an election that is going on.
-const databaseTime = 30 * time.Second
 
 // DatabaseAction is something that a daemon does with its own server of a database.
 type DatabaseAction string
 
 const (
-	// DatabaseCopy begins to replace its data with the primary's, unless that is going on.
+	// DatabaseCopy starts to replace the server's data with the primary's, unless a copy is in progress.
 	DatabaseCopy DatabaseAction = "copy"
-	// DatabaseProgress changes nothing.
+	// DatabaseProgress only reports the server's state.
 	DatabaseProgress DatabaseAction = "progress"
-	// DatabaseRestart gives it a new process: a replica now, and a primary when its group stops.
+	// DatabaseRestart restarts the server: a replica at once, and a primary when its group stops.
 	DatabaseRestart DatabaseAction = "restart"
 )
 
@@ -34,7 +30,8 @@ type DatabaseAnswer struct {
 	Server api.DatabaseServer `json:"server"`
 	// Failure is why its last copy has failed.
 	Failure string `json:"failure,omitempty"`
-	// Primary and Unmanaged answer a restart: it waits for the group's stop, or the cluster does not run the server now.
+	// Primary and Unmanaged explain why a restart has not happened: the server is the primary, and restarts when
+	// its group stops; or the cluster does not manage it at present.
 	Primary   bool `json:"primary,omitempty"`
 	Unmanaged bool `json:"unmanaged,omitempty"`
 }

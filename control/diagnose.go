@@ -4,13 +4,9 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"time"
 
 	"haven/control/health"
 )
-
-// diagnoseTime is the timeout for diagnosing all nodes.
-const diagnoseTime = 25 * time.Second
 
 // Diagnosis is the result of haven doctor on one node.
 type Diagnosis struct {

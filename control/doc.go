@@ -1,22 +1,17 @@
-// Package control is the API of a node's daemon: HTTP and JSON on a unix socket. It has the
-// server for the daemon and a Go client for the command line.
-//
-// The server sees the daemon only through the Daemon interface, and never blocks it: Status
-// is a copy, the Journal is a ring that readers follow at their own pace, and a stalled reader
-// is disconnected. The user's identity comes from the socket (SO_PEERCRED, unix(7)), never
-// from the request.
+// Package control defines the API of a node's daemon, which is HTTP and JSON on a unix socket. It has the
+// requests and responses, and the Client that the command line uses. Package control/server serves the API.
 //
 // Routes, all below /v1:
 //
 //	GET  /v1/status           Report
 //	GET  /v1/status/watch     a stream of Report: the present one, then one after each change
-//	POST /v1/orders           cluster.Order in, cluster.OrderResult out
-//	POST /v1/reload           cluster.OrderResult: the daemon applies its own file; ?force=true
-//	POST /v1/restore          cluster.OrderResult: a node's file gets the configuration in force; ?node=NAME
+//	POST /v1/orders           api.Order in, api.OrderResult out
+//	POST /v1/reload           api.OrderResult: the daemon applies its own file; ?force=true
+//	POST /v1/restore          api.OrderResult: a node's file gets the configuration in force; ?node=NAME
 //	GET  /v1/history          []Record, oldest first; ?group=NAME, ?limit=N
 //	GET  /v1/events           a stream of Record; ?after=SEQ
-//	GET  /v1/checks           []cluster.CheckStatus
-//	GET  /v1/what-if          cluster.OrderResult; ?node=NAME
+//	GET  /v1/checks           []api.CheckStatus
+//	GET  /v1/what-if          api.OrderResult; ?node=NAME
 //	GET  /v1/links            []health.Link
 //	GET  /v1/directors        DirectorReport
 //	GET  /v1/diagnosis        []Diagnosis, of every node; ?files=yes for a bug report
@@ -29,8 +24,8 @@
 //	POST /v1/database         DatabaseRequest in, DatabaseAnswer out: about this node's server
 //	POST /v1/drbd/outdate     OutdateRequest in, Outdated out: asked of another node
 //
-// Readers without root have a second socket (readers.go), and the page's port has PublicAPI. Both have
-// only routes that look, and their answers pass Public.
+// Unprivileged users have a second socket; see ReaderSocket. Like the port of the status page, it has
+// only read-only routes, and its responses are redacted.
 //
 // A stream is text/event-stream (WHATWG HTML, "Server-sent events"), so that
 //

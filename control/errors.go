@@ -6,13 +6,13 @@ import (
 	"haven/cluster/api"
 )
 
-// NotFound returns a Daemon's error about a name that it does not know. Its code is cluster.CodeNoSuch.
+// NotFound returns the error for a name that the daemon does not know. Its code is api.CodeNoSuch.
 func NotFound(format string, a ...any) error {
 	return &Error{Code: api.CodeNoSuch, Text: fmt.Sprintf(format, a...)}
 }
 
-// Error is a failed request. Code is the exit code for the command line, and Text the message. An
-// Error from a Daemon is passed on as it is; other errors get cluster.CodeError.
+// Error is a failed request. Code is the exit code for the command line, and Text the message. The
+// server passes an Error on as it is; other errors get api.CodeError.
 type Error struct {
 	Code api.Code `json:"code"`
 	Text string   `json:"text"`

@@ -8,7 +8,7 @@ import (
 	"haven/cluster/api"
 )
 
-// Record is a notice with its place in this daemon's journal.
+// Record is a notice with its sequence number in this daemon's journal.
 type Record struct {
 	Seq uint64 `json:"seq"` // counts from 1, again after a restart
 	api.Notice
@@ -42,7 +42,9 @@ func (j *Journal) Append(n api.Notice) {
 	n.Replayed = false
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if (n.Index > 0 || n.Kind == api.NoticeForked) && j.has(n) { // a fork is in the log's history, but is no entry
+	// A fork belongs to the log's history, although it is no entry and has no index.
+	replicated := n.Index > 0 || n.Kind == api.NoticeForked
+	if replicated && j.has(n) {
 		return
 	}
 	j.last++
@@ -130,6 +132,7 @@ func (s *Subscription) Next(ctx context.Context) (Record, error) {
 	}
 }
 
+// take returns the next record if there is one, and otherwise a channel that is closed when one arrives.
 func (s *Subscription) take() (Record, bool, <-chan struct{}) {
 	j := s.journal
 	j.mu.Lock()

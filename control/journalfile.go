@@ -21,7 +21,7 @@ const maxFileSize = 512 << 10
 const aliveEvery = 10 * time.Second
 
 // Restore loads the notices that Persist wrote in earlier daemons. It skips lines truncated by a power cut.
-// They go before the notices that the journal has already, which get new places.
+// They go before the notices that the journal has already, which get new sequence numbers.
 func (j *Journal) Restore(path string) error {
 	old := NewJournal(j.size)
 	for _, file := range []string{path + ".old", path} {
@@ -57,29 +57,40 @@ func (j *Journal) Persist(ctx context.Context, path string) {
 	alive := time.NewTimer(process.UntilTick(aliveEvery))
 	defer alive.Stop()
 	sub := j.Subscribe(j.restored)
-	for ended := false; ; {
-		before, lines := sub.seen, []byte(nil)
-		r, ok, change := sub.take()
-		for ; ok; r, ok, change = sub.take() {
-			if b, err := json.Marshal(r.Notice); err == nil && r.Kind != KindMissed {
-				lines = append(append(lines, '\n'), b...) // a leading newline ends a truncated line
-			}
-		}
-		if len(lines) > 0 && appendToFile(path, lines) != nil {
-			sub.seen = before
-		}
-		if ended {
-			return
-		}
+	for {
+		change := sub.flush(path)
 		select {
 		case <-change:
 		case now := <-alive.C:
 			_ = os.Chtimes(path, now, now) // the outage only seems longer if this fails
 			alive.Reset(process.UntilTick(aliveEvery))
 		case <-ctx.Done():
-			ended = true
+			sub.flush(path)
+			return
 		}
 	}
+}
+
+// flush appends the unread notices to a file. If that fails, they remain unread.
+// It returns a channel that is closed when the next notice arrives.
+func (s *Subscription) flush(path string) <-chan struct{} {
+	start := s.seen
+	var lines []byte
+	r, ok, change := s.take()
+	for ok {
+		if b, err := json.Marshal(r.Notice); err == nil && r.Kind != KindMissed {
+			lines = append(lines, '\n') // a leading newline ends a truncated line
+			lines = append(lines, b...)
+		}
+		r, ok, change = s.take()
+	}
+
+	if len(lines) > 0 {
+		if err := appendToFile(path, lines); err != nil {
+			s.seen = start
+		}
+	}
+	return change
 }
 
 func appendToFile(path string, lines []byte) error {

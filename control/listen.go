@@ -14,9 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// group, if it exists, may use the socket. Membership is equivalent to root: the API runs programs.
-const group = "haven"
-
 // ErrInUse means that another process has the socket.
 var ErrInUse = errors.New("listens there already")
 
@@ -38,7 +35,8 @@ func Listen(path string) (net.Listener, error) {
 		return nil, fmt.Errorf("listen on %s: %w", path, err)
 	}
 	l := &listener{path: path, lock: lock}
-	// The readers' socket comes first and goes last: a reader who finds only the other one is told "no permission".
+	// The readers' socket is created first and removed last: a reader who finds only the main socket gets a
+	// permission error.
 	if readers := ReaderSocket(path); len(readers+"~") < len(unix.RawSockaddrUnix{}.Path) {
 		l.readers, err = listen(readers, readerGroup)
 		if err != nil {
@@ -134,15 +132,18 @@ func setPermissions(fresh, path, group string) error {
 }
 
 func giveToGroup(path, group string) error {
-	if g, err := user.LookupGroup(group); err == nil {
-		gid, err := strconv.Atoi(g.Gid)
-		if err != nil {
-			return fmt.Errorf("group %s has the id %q: %w", group, g.Gid, err)
-		}
-		// A daemon that is not root may be unable to change the group; that is no error.
-		if err := os.Lchown(path, -1, gid); err != nil && os.Geteuid() == 0 && !errors.Is(err, unix.EINVAL) {
-			return fmt.Errorf("give it to group %s: %w", group, err)
-		}
+	g, err := user.LookupGroup(group)
+	if err != nil {
+		return nil // the group is optional
+	}
+	gid, err := strconv.Atoi(g.Gid)
+	if err != nil {
+		return fmt.Errorf("group %s has the id %q: %w", group, g.Gid, err)
+	}
+	// A daemon that is not root may be unable to change the group; that is no error.
+	err = os.Lchown(path, -1, gid)
+	if err != nil && os.Geteuid() == 0 && !errors.Is(err, unix.EINVAL) {
+		return fmt.Errorf("give it to group %s: %w", group, err)
 	}
 	return nil
 }

@@ -3,13 +3,9 @@ package control
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"haven/cluster/api"
 )
-
-// outdateTime is the timeout for another node's DRBD to answer.
-const outdateTime = 20 * time.Second
 
 // OutdateRequest asks a node to mark its copy of a DRBD resource as outdated.
 type OutdateRequest struct {

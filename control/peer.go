@@ -60,6 +60,7 @@ func DaemonPID(socket string) int {
 	return int(cred.Pid)
 }
 
+// credentials returns the process and user at the other end of a unix socket (SO_PEERCRED, unix(7)).
 func credentials(c net.Conn) (*unix.Ucred, error) {
 	u, ok := c.(*net.UnixConn)
 	if !ok {

@@ -19,7 +19,7 @@ import (
 
 // Limits of a port, whose clients are unauthenticated.
 const (
-	reopenPause     = 30 * time.Second // between two tries to open an address
+	reopenPause     = 30 * time.Second // between attempts to listen
 	maxConnections  = 32
 	responseTimeout = 10 * time.Second
 )
@@ -77,8 +77,9 @@ func (l *Port) closeServer() {
 }
 
 func (l *Port) listen() {
-	// A name would be looked up, which can hang, and the daemon's loop calls Configure.
-	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", strings.Replace(l.address, "localhost:", "127.0.0.1:", 1))
+	// Avoid a name lookup: it can hang, and the daemon's main loop calls Configure.
+	address := strings.Replace(l.address, "localhost:", "127.0.0.1:", 1)
+	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", address)
 	if err != nil {
 		if l.problem == "" {
 			l.log.Warn("the address for "+l.name+" cannot be opened; retrying", "address", l.address, "every", reopenPause, "error", err)
@@ -98,10 +99,17 @@ func (l *Port) listen() {
 	if l.problem != "" {
 		l.log.Info("the address for "+l.name+" is open now", "address", l.address)
 	}
-	l.problem, l.retry, l.open = "", nil, listener.Addr()
+	l.problem = ""
+	l.retry = nil
+	l.open = listener.Addr()
+
 	server := &http.Server{
-		Handler: l.handler, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 5 * time.Second, WriteTimeout: responseTimeout,
-		MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
+		Handler:           l.handler,
+		ReadHeaderTimeout: 5 * time.Second,
+		ReadTimeout:       5 * time.Second,
+		WriteTimeout:      responseTimeout,
+		MaxHeaderBytes:    16 << 10,
+		ErrorLog:          log.New(io.Discard, "", 0),
 	}
 	server.SetKeepAlivesEnabled(false) // so each request passes slowListener
 	l.server = server

@@ -21,18 +21,18 @@ var (
 		From Group Home Interface Keeps KeptAside Leftovers Local LogID Lost Missing Moved Name NoAddress Node
 		Ordered OrderedBy Others Owner Path Peer Pending Primary Protocol Remedy Remote Removed Requires Resource Scheduler SealedWith
 		Server Starts State Stops Targets To StoppedWith Twins Unheard Uninspected Unit WaitsFor`)
-	// Sentences of Haven, which may go on to quote somebody.
+	// Haven's own messages, which may end in a quotation of a program's output.
 	keptHeadline = strings.Fields(`Never Progress Text What Why Waiting Stranded Trouble`)
 )
 
-// Public returns a deep copy of an answer for readers who are not root. It tells what has happened, but quotes no
-// configuration, no command and nothing that a program or a server has said: no pattern can find every secret in those.
+// Public returns a deep copy of a response for unprivileged readers. It tells what has happened, but quotes no
+// configuration, command or output of a program or server, since no pattern can find every secret in those.
 func Public[T any](answer T) T {
 	publish(reflect.ValueOf(&answer).Elem(), "")
 	return answer
 }
 
-// publish changes v, a field of that name or a part of one. It copies whatever v shares with others first.
+// publish redacts v in place. v is the named field or a part of it. Memory that v shares is copied first.
 func publish(v reflect.Value, field string) {
 	switch v.Kind() {
 	case reflect.String:
@@ -75,21 +75,34 @@ func published(v reflect.Value, field string) reflect.Value {
 }
 
 func publishStruct(v reflect.Value) {
-	if r, ok := v.Addr().Interface().(*Record); ok {
-		text := r.Text
-		if r.Cause != "" { // it may follow the resource's name directly
-			text = strings.ReplaceAll(text, ": "+r.Cause, ": failed")
-		}
-		subject := r.Group + "/" + r.Resource
-		if r.Kind == api.NoticeOrder { // "n2: standby"
-			subject = r.Node
-		}
-		text = headline(text, subject+": ")
-		defer func() { r.Text = text }()
+	switch r := v.Addr().Interface().(type) {
+	case *Record:
+		text := recordHeadline(r) // needs the fields before they are redacted
+		redactFields(v)
+		r.Text = text
+	case *Report:
+		redactFields(v)
+		r.Public = true
+		r.Health = health.Verdict{}.With(r.Status, r.Health.Problems)
+	default:
+		redactFields(v)
 	}
-	if r, ok := v.Addr().Interface().(*Report); ok {
-		defer func() { r.Public, r.Health = true, health.Verdict{}.With(r.Status, r.Health.Problems) }()
+}
+
+// recordHeadline returns the public part of a record's text.
+func recordHeadline(r *Record) string {
+	text := r.Text
+	if r.Cause != "" { // it may follow the resource's name directly
+		text = strings.ReplaceAll(text, ": "+r.Cause, ": failed")
 	}
+	subject := r.Group + "/" + r.Resource
+	if r.Kind == api.NoticeOrder { // "n2: standby"
+		subject = r.Node
+	}
+	return headline(text, subject+": ")
+}
+
+func redactFields(v reflect.Value) {
 	for i := range v.NumField() {
 		if f := v.Field(i); f.CanSet() && !f.IsZero() {
 			publish(f, v.Type().Field(i).Name)

@@ -10,7 +10,7 @@ import (
 	"haven/cluster/api"
 )
 
-// query answers a request that only looks. It cannot write to the client, so all that it says passes an encoder.
+// query handles a read-only request. It cannot write to the client, so its result always passes an encoder.
 type query func(*http.Request) (any, error)
 
 // encoder calls get, and returns the JSON that a client may see of its result.
@@ -63,8 +63,12 @@ func (s *Server) history(r *http.Request) (any, error) {
 		}
 		limit = n
 	}
-	group := r.FormValue("group")
-	records := slices.DeleteFunc(s.History(), func(r Record) bool { return group != "" && !slices.Contains(slices.Collect(r.Groups()), group) })
+	records := s.History()
+	if group := r.FormValue("group"); group != "" {
+		records = slices.DeleteFunc(records, func(r Record) bool {
+			return !slices.Contains(slices.Collect(r.Groups()), group)
+		})
+	}
 	if limit > 0 && len(records) > limit {
 		records = records[len(records)-limit:]
 	}

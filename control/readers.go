@@ -18,28 +18,21 @@ import (
 	"haven/internal/process"
 )
 
-// Readers are the members of readerGroup. They have a socket of their own, whose server knows only routes that look.
-// So they get neither an order through, nor root's connections.
-const readerGroup = "haven-read"
-
-// Limits of what readers can cost.
+// Limits on the load that unprivileged readers can cause.
 const (
 	readerConnections = 64
-	userConnections   = 16                   // of one user, who so cannot keep the others out
+	userConnections   = 16                   // so that one user cannot lock the others out
 	acceptPause       = 5 * time.Millisecond // between two connections; each has one request
-	paceFactor        = 10                   // answers take at most a tenth of the time
-	paceBurst         = time.Second          // unused time that counts
-	maxPace           = 5 * time.Second      // an answer also takes long if the machine has stalled
-	whatIfPause       = time.Second          // between two questions to the coordinator
+	paceFactor        = 10                   // responses take at most a tenth of the time
+	paceBurst         = time.Second          // how much idle time can be saved up
+	maxPace           = 5 * time.Second      // a response is also slow if the machine has stalled
+	whatIfPause       = time.Second          // between two requests to the coordinator
 )
 
 // ReaderSocket returns the path of the readers' socket of the daemon at socket: haven-read.sock for haven.sock.
 func ReaderSocket(socket string) string { return strings.TrimSuffix(socket, ".sock") + "-read.sock" }
 
-// rootAdvice says who may use the whole API.
-const rootAdvice = "run this as root. Members of group " + group + " may too, but that makes them root on every node"
-
-// PublicAPI returns a handler for the page's port. It has the queries below /v1, whose answers pass Public.
+// PublicAPI returns a handler for the status page's port. It serves the queries below /v1, redacted.
 func (s *Server) PublicAPI() http.Handler {
 	mux := http.NewServeMux()
 	s.handleQueries(mux, publicEncoder())
@@ -72,10 +65,14 @@ func (s *Server) readerAPI() http.Handler {
 	return mux
 }
 
-// serveReaders answers the readers that l has a socket for, until the result is closed.
+// serveReaders serves h on the readers' socket of l, if it has one, until the result is closed.
 func serveReaders(l net.Listener, h http.Handler) io.Closer {
 	server := &http.Server{
-		Handler: sameOrigin(h), ReadTimeout: readTime, WriteTimeout: orderTime + writeTime, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
+		Handler:        sameOrigin(h),
+		ReadTimeout:    readTime,
+		WriteTimeout:   orderTime + writeTime,
+		MaxHeaderBytes: 16 << 10,
+		ErrorLog:       log.New(io.Discard, "", 0),
 	}
 	server.SetKeepAlivesEnabled(false)
 	if both, ok := l.(*listener); ok && both.readers != nil {
@@ -85,7 +82,7 @@ func serveReaders(l net.Listener, h http.Handler) io.Closer {
 	return server
 }
 
-// publicEncoder returns an encoder that applies Public. It makes one answer at a time, and rests in between:
+// publicEncoder returns an encoder that redacts. It is throttled to one response at a time, with pauses:
 // the daemon runs at top priority, so readers must not be able to keep it busy.
 func publicEncoder() encoder {
 	p := newPace()
@@ -102,7 +99,7 @@ func publicEncoder() encoder {
 	}
 }
 
-// pace lets callers work one after the other. It holds the time at which the next may begin.
+// pace serializes work and limits its rate. The channel holds the time at which the next caller may begin.
 type pace chan time.Time
 
 func newPace() pace {
@@ -111,7 +108,7 @@ func newPace() pace {
 	return p
 }
 
-// do calls work when it is due, unless ctx ends first. work returns by how much it puts off the next.
+// do calls work when it is due, unless ctx ends first. work returns the delay for the next caller.
 func (p pace) do(ctx context.Context, work func() (time.Duration, error)) error {
 	var due time.Time
 	select {
@@ -132,7 +129,7 @@ func (p pace) do(ctx context.Context, work func() (time.Duration, error)) error 
 	return err
 }
 
-// Paced returns a handler for a port without a login. Like publicEncoder, it makes one answer at a time, and rests in between.
+// Paced limits the rate of a handler on an unauthenticated port, in the same way as for the readers' socket.
 func Paced(h http.Handler) http.Handler {
 	p := newPace()
 	return within(responseTimeout, func(w http.ResponseWriter, r *http.Request) {
@@ -150,7 +147,7 @@ func Paced(h http.Handler) http.Handler {
 	})
 }
 
-// heldAnswer keeps the body back, so that a slow client does not hold up the others.
+// heldAnswer buffers the body, so that a slow client does not hold up the others.
 type heldAnswer struct {
 	http.ResponseWriter
 	body bytes.Buffer
@@ -158,7 +155,7 @@ type heldAnswer struct {
 
 func (a *heldAnswer) Write(b []byte) (int, error) { return a.body.Write(b) }
 
-// restAfter is by how much work that ends now puts off the next.
+// restAfter returns the delay for the next caller after work that ends now.
 func restAfter(began time.Time) time.Duration { return min(paceFactor*time.Since(began), maxPace) }
 
 // slowListener limits the connections per second, and so the requests that are only refused.
@@ -182,27 +179,39 @@ func (l *fairListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if cred, err := credentials(c); err == nil && l.count(cred.Uid, 1) {
-			return &countedConn{c, sync.OnceValue(func() bool { return l.count(cred.Uid, -1) })}, nil
+		cred, err := credentials(c)
+		if err != nil {
+			c.Close()
+			continue
 		}
-		c.Close()
+		if !l.acquire(cred.Uid) {
+			c.Close()
+			continue
+		}
+		return &countedConn{Conn: c, release: sync.OnceFunc(func() { l.release(cred.Uid) })}, nil
 	}
 }
 
-// count adds n to a user's connections, unless they would be too many.
-func (l *fairListener) count(uid uint32, n int) bool {
+// acquire counts a new connection of a user. It returns false if the user is at the limit.
+func (l *fairListener) acquire(uid uint32) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open[uid]+n > userConnections {
+	if l.open[uid] >= userConnections {
 		return false
 	}
-	l.open[uid] += n
+	l.open[uid]++
 	return true
+}
+
+func (l *fairListener) release(uid uint32) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open[uid]--
 }
 
 type countedConn struct {
 	net.Conn
-	release func() bool
+	release func()
 }
 
 func (c *countedConn) Close() error {

@@ -17,7 +17,8 @@ func (r Record) subject() string {
 	if name != "" && r.Resource != "" {
 		name += "/" + r.Resource
 	}
-	if name == "" || strings.Contains(r.Text, r.Group) && (r.Resource == "" || strings.Contains(r.Text, r.Resource)) {
+	mentioned := strings.Contains(r.Text, r.Group) && strings.Contains(r.Text, r.Resource)
+	if name == "" || mentioned {
 		return ""
 	}
 	return name + ": "
@@ -49,8 +50,9 @@ func Deduplicate(records []Record) []Record {
 		failure := r.Kind == api.NoticeStartFailed || r.Kind == api.NoticeStopFailed || r.Kind == api.NoticeFailed
 		return r.Index == 0 && failure && slices.ContainsFunc(records, func(x Record) bool {
 			near := x.Timestamp-r.Timestamp < 10_000 && r.Timestamp-x.Timestamp < 10_000
-			return x.Index > 0 && near && x.Group == r.Group && x.Resource == r.Resource && x.Node == r.Node &&
-				(x.Cause == r.Cause || r.Cause == "")
+			sameResource := x.Group == r.Group && x.Resource == r.Resource && x.Node == r.Node
+			sameCause := x.Cause == r.Cause || r.Cause == ""
+			return x.Index > 0 && near && sameResource && sameCause
 		})
 	})
 }

@@ -12,24 +12,22 @@ import (
 	"haven/cluster/api"
 )
 
-// rotateTime is how long the replacement of the key may take.
-const rotateTime = 3 * time.Minute
-
-// Rotated is the result of a replacement of the key.
+// Rotated is the result of a key rotation.
 type Rotated struct {
 	Key      string   `json:"key"`                // its ID, which is no secret
 	Machines []string `json:"machines"`           // those that use it
-	LeftOut  []string `json:"left_out,omitempty"` // those that were away, and need a copy now
+	LeftOut  []string `json:"left_out,omitempty"` // those that were offline, and need a copy now
 }
 
 // KeyRotator is a Daemon that supports haven key rotate.
 type KeyRotator interface {
-	// RotateKey replaces the key on all machines; with force, on all that are not away. It calls
+	// RotateKey replaces the key on all machines; with force, on all that are online. It calls
 	// progress after each step, from its own goroutine.
 	RotateKey(ctx context.Context, by string, force bool, progress func(text string)) (Rotated, error)
 }
 
-// rotateLine is one line of the answer, which is JSON Lines. It has one field; the last has Done or Error.
+// rotateLine is one line of the response to a key rotation, which is JSON Lines.
+// Exactly one field is set; the last line has Done or Error.
 type rotateLine struct {
 	Progress string   `json:"progress,omitempty"`
 	Done     *Rotated `json:"done,omitempty"`
@@ -42,7 +40,7 @@ func (s *Server) rotateKey(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot replace the key")
 		return
 	}
-	// It goes on without the client: a lost ssh session should not leave two keys behind.
+	// The rotation continues without the client: a lost ssh session should not leave two keys behind.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), rotateTime)
 	defer cancel()
 	w.Header().Set("Content-Type", "application/jsonl")
@@ -52,7 +50,8 @@ func (s *Server) rotateKey(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(line)
 		_ = connection.Flush()
 	}
-	done, err := d.RotateKey(ctx, requester(r.Context()), r.FormValue("force") == "true", func(text string) { send(rotateLine{Progress: text}) })
+	progress := func(text string) { send(rotateLine{Progress: text}) }
+	done, err := d.RotateKey(ctx, requester(r.Context()), r.FormValue("force") == "true", progress)
 	if err == nil {
 		send(rotateLine{Done: &done})
 		return
@@ -64,7 +63,8 @@ func (s *Server) rotateKey(w http.ResponseWriter, r *http.Request) {
 	send(rotateLine{Error: refusal})
 }
 
-// RotateKey has the daemon replace the cluster's key; see KeyRotator.
+// RotateKey has the daemon replace the cluster's key on all machines; with force, on all that are online.
+// It calls progress after each step.
 func (c *Client) RotateKey(ctx context.Context, force bool, progress func(text string)) (Rotated, error) {
 	ctx, cancel := context.WithTimeout(ctx, rotateTime+readTime)
 	defer cancel()
@@ -73,9 +73,11 @@ func (c *Client) RotateKey(ctx context.Context, force bool, progress func(text s
 		return Rotated{}, err
 	}
 	defer response.Body.Close()
-	for lines := json.NewDecoder(response.Body); ; {
+	lines := json.NewDecoder(response.Body)
+	for {
 		var line rotateLine
-		switch err := lines.Decode(&line); {
+		err := lines.Decode(&line)
+		switch {
 		case err != nil:
 			e := c.explain(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
 			e.Text += "\nno machine is locked out; haven status says whether haven key rotate must run again"

@@ -21,17 +21,8 @@ import (
 	"haven/internal/process"
 )
 
-// Deadlines of the server.
-const (
-	readTime   = 5 * time.Second  // to send a request
-	writeTime  = 5 * time.Second  // to take an answer, or one event of a stream
-	queryTime  = 10 * time.Second // for a query
-	orderTime  = 30 * time.Second // for the cluster to store an order
-	testTime   = 10 * time.Minute // for an operation run by hand; the agent's own timeout is shorter
-	aliveTime  = 10 * time.Second // between keepalives on a quiet stream
-	finishTime = time.Second      // for running requests at shutdown
-	bodyLimit  = 1 << 20          // bytes
-)
+// finishTime is how long running requests may take to finish at shutdown.
+const finishTime = time.Second
 
 // Options configures a Server. Daemon and Journal are required.
 type Options struct {
@@ -64,17 +55,28 @@ type Server struct {
 
 // NewServer makes a server; Serve runs it, once.
 func NewServer(o Options) *Server {
-	s := &Server{daemon: o.Daemon, journal: o.Journal, log: o.Log, now: o.Now,
-		mux: http.NewServeMux(), closing: make(chan struct{}), alertTest: o.TestAlerts, metrics: o.Metrics, problems: o.Problems}
+	s := &Server{
+		daemon:    o.Daemon,
+		journal:   o.Journal,
+		log:       o.Log,
+		now:       o.Now,
+		mux:       http.NewServeMux(),
+		alertTest: o.TestAlerts,
+		metrics:   o.Metrics,
+		problems:  o.Problems,
+		closing:   make(chan struct{}),
+	}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
 	if s.now == nil {
 		s.now = time.Now
 	}
+
 	s.handleQueries(s.mux, encodeAll)
 	s.handleStreams(s.mux, encodeAll)
-	// These routes are root's alone. Those of readers are in readerAPI.
+
+	// These routes are privileged. Those for readers are in readerAPI.
 	s.mux.Handle("GET /v1/what-if", within(orderTime, func(w http.ResponseWriter, r *http.Request) {
 		result, err := s.whatIf(r)
 		s.respond(w, result, err)
@@ -116,7 +118,9 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		ConnContext:       withPeer,
 		ErrorLog:          log.New(logWriter{s.log}, "", 0),
 	}
-	defer serveReaders(l, s.readerAPI()).Close()
+	readers := serveReaders(l, s.readerAPI())
+	defer readers.Close()
+
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(process.Retrying(l)) }()
 	select {
@@ -125,11 +129,12 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		return fmt.Errorf("serve the API on %s: %w", l.Addr(), err)
 	case <-ctx.Done():
 	}
+
 	l.Close() // first, so that disconnected clients cannot reconnect
 	close(s.closing)
 	finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTime)
 	defer cancel()
-	if server.Shutdown(finish) != nil {
+	if err := server.Shutdown(finish); err != nil {
 		server.Close() // drop the remaining connections
 	}
 	<-served
@@ -183,6 +188,8 @@ func (s *Server) order(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
 		return
 	}
+
+	// A client must not set the fields that the daemon fills in.
 	o.By = requester(r.Context())
 	o.Config = nil
 	o.Digest = ""
@@ -234,7 +241,7 @@ func (s *Server) result(w http.ResponseWriter, r *http.Request, result any, err 
 	}
 }
 
-// History returns the journal sorted by time: decisions made while this node was away arrive late.
+// History returns the journal sorted by time: decisions made while this node was offline arrive late.
 func (s *Server) History() []Record {
 	records := s.journal.Records()
 	slices.SortStableFunc(records, func(a, b Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
@@ -294,6 +301,7 @@ func (s *Server) respond(w http.ResponseWriter, v any, err error) {
 	}
 }
 
+// decode parses the JSON body into v. If that fails, it writes the error response and returns false.
 func decode(w http.ResponseWriter, r *http.Request, v any) bool {
 	return decodeUpTo(w, r, v, bodyLimit)
 }

@@ -22,7 +22,10 @@ func (s *Server) watchStatus(w http.ResponseWriter, r *http.Request, encode enco
 	for {
 		changed := s.daemon.Changed()
 		b, err := encode(r.Context(), func() (any, error) { return s.Report(), nil })
-		if err != nil || !out.send("status", 0, b) {
+		if err != nil {
+			return
+		}
+		if !out.send("status", 0, b) {
 			return
 		}
 		if !out.wait(r.Context(), changed) {
@@ -51,13 +54,17 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, encode encoder) 
 	out := s.stream(w)
 	for {
 		record, ok, changed := sub.take()
-		if ok {
-			b, err := encode(r.Context(), func() (any, error) { return record, nil })
-			ok = err == nil && out.send("notice", record.Seq, b)
-		} else {
-			ok = out.wait(r.Context(), changed)
-		}
 		if !ok {
+			if !out.wait(r.Context(), changed) {
+				return
+			}
+			continue
+		}
+		b, err := encode(r.Context(), func() (any, error) { return record, nil })
+		if err != nil {
+			return
+		}
+		if !out.send("notice", record.Seq, b) {
 			return
 		}
 	}

@@ -15,14 +15,14 @@ const settleTime = 2 * time.Second
 
 // Wait watches the status until an accepted order has taken effect, or cannot. The result has Code
 // 0 and the new state, or the reason for the failure. If ctx expires first, Code is
-// cluster.CodeTimeout and Text names what was still pending. A newly started service must stay up
+// api.CodeTimeout and Text names what was still pending. A newly started service must stay up
 // for two seconds.
 func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
 	goal := health.NewGoal(o, accepted)
 	still := "no status received yet"
 	watch, end := context.WithCancel(ctx)
 	defer end()
-	var held *time.Timer // ends the watch; nil: it does not run
+	var held *time.Timer // ends the watch once the goal has held for settleTime; nil while it is not reached
 	for report, err := range c.Watch(watch) {
 		if err != nil && held != nil && watch.Err() != nil {
 			return accepted.Then(api.CodeOK, still), nil
@@ -43,8 +43,10 @@ func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult
 			return accepted.Then(v.Code, v.Text), nil
 		case v.Final && held == nil:
 			held = time.AfterFunc(settleTime, end)
-		case !v.Final && held != nil && held.Stop():
-			held = nil
+		case !v.Final && held != nil:
+			if held.Stop() {
+				held = nil
+			}
 		}
 		if v.Final || held == nil {
 			still = v.Text
