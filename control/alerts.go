@@ -36,5 +36,5 @@ func (s *Server) testAlerts(w http.ResponseWriter, r *http.Request) {
 // TestAlerts has the daemon send a test to [alerts.NAME], or to all alerts if name is empty. A
 // failed delivery is reported in AlertTested.Error, not as an error.
 func (c *Client) TestAlerts(ctx context.Context, name string) ([]AlertTested, error) {
-	return call[[]AlertTested](ctx, c, alertTime, http.MethodPost, "/v1/alerts/test", AlertTest{Name: name})
+	return call[[]AlertTested](ctx, c, AlertTestTimeout, http.MethodPost, "/v1/alerts/test", AlertTest{Name: name})
 }

@@ -8,8 +8,8 @@ import (
 	"haven/config"
 )
 
-// applyLimit is the size limit of an ApplyRequest as JSON, in bytes: the largest file, with some escaping.
-const applyLimit = 2*config.MaxFile + 64<<10
+// maxApplySize is the size limit of an ApplyRequest as JSON, in bytes: the largest file, with some escaping.
+const maxApplySize = 2*config.MaxFile + 64<<10
 
 // ApplyRequest is a request to apply a configuration file to every node.
 type ApplyRequest struct {
@@ -46,16 +46,16 @@ type Reloaded struct {
 
 func (s *Server) apply(w http.ResponseWriter, r *http.Request) {
 	var a ApplyRequest
-	if !decodeUpTo(w, r, &a, applyLimit) {
+	if !decodeUpTo(w, r, &a, maxApplySize) {
 		return
 	}
 	applied, err := s.daemon.Apply(r.Context(), requester(r.Context()), a)
-	s.result(w, r, applied, err, "apply "+a.File)
+	s.respondToOrder(w, r, applied, err, "apply "+a.File)
 }
 
 // Apply sends a configuration file to the daemon, which checks it and, unless
 // it is a dry run, applies it on every node. It is in force once the status
 // has the file's Digest and nothing is Pending.
 func (c *Client) Apply(ctx context.Context, a ApplyRequest) (Applied, error) {
-	return call[Applied](ctx, c, orderTime, http.MethodPost, "/v1/config", a)
+	return call[Applied](ctx, c, OrderTimeout, http.MethodPost, "/v1/config", a)
 }

@@ -67,7 +67,7 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Status returns the cluster's state as the node sees it.
 func (c *Client) Status(ctx context.Context) (Report, error) {
-	return call[Report](ctx, c, queryTime, http.MethodGet, "/v1/status", nil)
+	return call[Report](ctx, c, QueryTimeout, http.MethodGet, "/v1/status", nil)
 }
 
 // Order gives an order; an empty ID is filled in. An order that the cluster
@@ -76,17 +76,17 @@ func (c *Client) Order(ctx context.Context, o api.Order) (api.OrderResult, error
 	if o.ID == "" {
 		o.ID = rand.Text()
 	}
-	return call[api.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/orders", o)
+	return call[api.OrderResult](ctx, c, OrderTimeout, http.MethodPost, "/v1/orders", o)
 }
 
 // Reload has the daemon put its own file in force. force allows a file that undoes a newer change.
 func (c *Client) Reload(ctx context.Context, force bool) (Reloaded, error) {
-	return call[Reloaded](ctx, c, orderTime, http.MethodPost, "/v1/reload?force="+strconv.FormatBool(force), nil)
+	return call[Reloaded](ctx, c, OrderTimeout, http.MethodPost, "/v1/reload?force="+strconv.FormatBool(force), nil)
 }
 
 // Restore puts the configuration in force back into the file of a node; empty: of the daemon's own.
 func (c *Client) Restore(ctx context.Context, node string) (api.OrderResult, error) {
-	return call[api.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/restore?node="+url.QueryEscape(node), nil)
+	return call[api.OrderResult](ctx, c, OrderTimeout, http.MethodPost, "/v1/restore?node="+url.QueryEscape(node), nil)
 }
 
 // History returns the stored records, oldest first. A non-empty group selects that group's
@@ -99,32 +99,32 @@ func (c *Client) History(ctx context.Context, group string, limit int) ([]Record
 	if limit > 0 {
 		q.Set("limit", strconv.Itoa(limit))
 	}
-	return call[[]Record](ctx, c, queryTime, http.MethodGet, "/v1/history?"+q.Encode(), nil)
+	return call[[]Record](ctx, c, QueryTimeout, http.MethodGet, "/v1/history?"+q.Encode(), nil)
 }
 
 // Links returns the node's links.
 func (c *Client) Links(ctx context.Context) ([]health.Link, error) {
-	return call[[]health.Link](ctx, c, queryTime, http.MethodGet, "/v1/links", nil)
+	return call[[]health.Link](ctx, c, QueryTimeout, http.MethodGet, "/v1/links", nil)
 }
 
 // Configuration returns the configuration in force and the node's file.
 func (c *Client) Configuration(ctx context.Context) (Configuration, error) {
-	return call[Configuration](ctx, c, queryTime, http.MethodGet, "/v1/config", nil)
+	return call[Configuration](ctx, c, QueryTimeout, http.MethodGet, "/v1/config", nil)
 }
 
 // Agents lists the agents available on the node.
 func (c *Client) Agents(ctx context.Context) ([]AgentSummary, error) {
-	return call[[]AgentSummary](ctx, c, queryTime, http.MethodGet, "/v1/agents", nil)
+	return call[[]AgentSummary](ctx, c, QueryTimeout, http.MethodGet, "/v1/agents", nil)
 }
 
 // Agent describes an agent. An unknown name gives api.CodeNoSuch.
 func (c *Client) Agent(ctx context.Context, name string) (AgentInfo, error) {
-	return call[AgentInfo](ctx, c, queryTime, http.MethodGet, "/v1/agents/"+url.PathEscape(name), nil)
+	return call[AgentInfo](ctx, c, QueryTimeout, http.MethodGet, "/v1/agents/"+url.PathEscape(name), nil)
 }
 
 // TestAgent runs one operation by hand.
 func (c *Client) TestAgent(ctx context.Context, name string, a AgentCall) (AgentRun, error) {
-	return call[AgentRun](ctx, c, testTime, http.MethodPost, "/v1/agents/"+url.PathEscape(name)+"/test", a)
+	return call[AgentRun](ctx, c, AgentTestTimeout, http.MethodPost, "/v1/agents/"+url.PathEscape(name)+"/test", a)
 }
 
 // Watch yields the present Report and then a new one after each change, until
@@ -149,19 +149,19 @@ func (c *Client) Events(ctx context.Context, after uint64) iter.Seq2[Record, err
 }
 
 // call sends a request and decodes its JSON response. It retries once if the daemon is busy and that is safe.
-func call[T any](ctx context.Context, c *Client, limit time.Duration, method, path string, body any) (T, error) {
+func call[T any](ctx context.Context, c *Client, timeout time.Duration, method, path string, body any) (T, error) {
 	// Let the server's deadline expire first: its error is more specific.
-	ctx, cancel := context.WithTimeout(ctx, limit+readTime)
+	ctx, cancel := context.WithTimeout(ctx, timeout+ReadTimeout)
 	defer cancel()
-	v, err := once[T](ctx, c, method, path, body)
+	v, err := callOnce[T](ctx, c, method, path, body)
 	// Retrying an order is safe: the cluster executes each ID once.
-	if _, order := body.(api.Order); busy(err) && (order || method == http.MethodGet) {
-		return once[T](ctx, c, method, path, body)
+	if _, order := body.(api.Order); isBusy(err) && (order || method == http.MethodGet) {
+		return callOnce[T](ctx, c, method, path, body)
 	}
 	return v, err
 }
 
-func once[T any](ctx context.Context, c *Client, method, path string, body any) (T, error) {
+func callOnce[T any](ctx context.Context, c *Client, method, path string, body any) (T, error) {
 	var v T
 	response, err := c.do(ctx, method, path, body)
 	if err != nil {
@@ -169,7 +169,7 @@ func once[T any](ctx context.Context, c *Client, method, path string, body any) 
 	}
 	defer response.Body.Close()
 	if err := json.NewDecoder(response.Body).Decode(&v); err != nil {
-		return v, c.explain(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
+		return v, c.connectionError(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
 	}
 	_, _ = io.Copy(io.Discard, response.Body) // so that the connection can be used again
 	return v, nil
@@ -194,13 +194,13 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 	}
 	response, err := c.http.Do(request)
 	if err != nil {
-		return nil, c.explain(ctx, err)
+		return nil, c.connectionError(ctx, err)
 	}
 	if response.StatusCode == http.StatusOK {
 		return response, nil
 	}
 	defer response.Body.Close()
-	b, _ := io.ReadAll(io.LimitReader(response.Body, bodyLimit))
+	b, _ := io.ReadAll(io.LimitReader(response.Body, MaxBodySize))
 	var e Error
 	if json.Unmarshal(b, &e) != nil || e.Text == "" {
 		e = Error{Code: api.CodeError, Text: fmt.Sprintf("havend at %s answers %s", c.socket, response.Status)}
@@ -208,8 +208,8 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 	return nil, &e
 }
 
-// explain turns a connection error into a message with a remedy.
-func (c *Client) explain(ctx context.Context, err error) *Error {
+// connectionError turns a connection error into a message with a remedy.
+func (c *Client) connectionError(ctx context.Context, err error) *Error {
 	var op *net.OpError
 	connected := !errors.As(err, &op) || op.Op != "dial"
 	switch {
@@ -224,7 +224,7 @@ func (c *Client) explain(ctx context.Context, err error) *Error {
 		return &Error{
 			Code: api.CodeNoPermission,
 			Text: fmt.Sprintf("no permission to talk to havend at %s: to look, join group %s (usermod -aG %[2]s USER, then log in again); "+
-				"to give orders, %s", c.socket, readerGroup, rootAdvice),
+				"to give orders, %s", c.socket, ReaderGroup, RootAdvice),
 		}
 	case connected && c.listening(), errors.Is(err, syscall.EAGAIN): // EAGAIN: the listen backlog is full
 		return &Error{
@@ -240,8 +240,8 @@ func (c *Client) explain(ctx context.Context, err error) *Error {
 	}
 }
 
-// busy reports whether a running daemon closed the connection because it or the client was too slow.
-func busy(err error) bool {
+// isBusy reports whether a running daemon closed the connection because it or the client was too slow.
+func isBusy(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.busy
 }
@@ -262,8 +262,8 @@ func follow[T any](ctx context.Context, c *Client, path func() string) iter.Seq2
 	return func(yield func(T, error) bool) {
 		for {
 			received := false
-			for v, err := range connection[T](ctx, c, path()) {
-				if received && busy(err) {
+			for v, err := range readStream[T](ctx, c, path()) {
+				if received && isBusy(err) {
 					break // reconnect
 				}
 				if !yield(v, err) || err != nil {
@@ -278,19 +278,19 @@ func follow[T any](ctx context.Context, c *Client, path func() string) iter.Seq2
 	}
 }
 
-// connection yields the events of one connection, and finally the error that ended it.
-func connection[T any](ctx context.Context, c *Client, path string) iter.Seq2[T, error] {
+// readStream yields the events of one connection, and finally the error that ended it.
+func readStream[T any](ctx context.Context, c *Client, path string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		// A running daemon sends something at least every aliveTime.
-		quiet := time.AfterFunc(3*aliveTime, cancel)
-		defer quiet.Stop()
+		// A running daemon sends something at least every KeepaliveInterval.
+		idle := time.AfterFunc(3*KeepaliveInterval, cancel)
+		defer idle.Stop()
 		response, err := c.do(ctx, http.MethodGet, path, nil)
 		if err != nil {
 			if ctx.Err() != nil {
-				err = c.ended(ctx, quiet, err)
+				err = c.streamError(ctx, idle, err)
 			}
 			yield(none, err)
 			return
@@ -300,10 +300,10 @@ func connection[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 		for {
 			line, err := lines.ReadString('\n')
 			if err != nil {
-				yield(none, c.ended(ctx, quiet, err))
+				yield(none, c.streamError(ctx, idle, err))
 				return
 			}
-			quiet.Reset(3 * aliveTime)
+			idle.Reset(3 * KeepaliveInterval)
 			data, ok := strings.CutPrefix(line, "data: ")
 			if !ok {
 				continue
@@ -320,10 +320,10 @@ func connection[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 	}
 }
 
-// ended returns the error for a stream that has ended, perhaps because its idle timer has expired.
-func (c *Client) ended(ctx context.Context, quiet *time.Timer, err error) *Error {
-	if ctx.Err() != nil && !quiet.Stop() {
+// streamError returns the error for a stream that has ended, perhaps because its idle timer has expired.
+func (c *Client) streamError(ctx context.Context, idle *time.Timer, err error) *Error {
+	if ctx.Err() != nil && !idle.Stop() {
 		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s has fallen silent: %s", c.socket, LogCommand)}
 	}
-	return c.explain(ctx, err)
+	return c.connectionError(ctx, err)
 }

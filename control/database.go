@@ -36,8 +36,8 @@ type DatabaseAnswer struct {
 	Unmanaged bool `json:"unmanaged,omitempty"`
 }
 
-// DatabaseKeeper is a Daemon that runs the servers of databases.
-type DatabaseKeeper interface {
+// DatabaseManager is a Daemon that runs the servers of databases.
+type DatabaseManager interface {
 	Database(ctx context.Context, r DatabaseRequest) (DatabaseAnswer, error)
 }
 
@@ -46,7 +46,7 @@ func (s *Server) database(w http.ResponseWriter, r *http.Request) {
 	if !decode(w, r, &request) {
 		return
 	}
-	d, ok := s.daemon.(DatabaseKeeper)
+	d, ok := s.daemon.(DatabaseManager)
 	if !ok {
 		s.respond(w, nil, NotFound("this daemon has no databases"))
 		return
@@ -60,5 +60,5 @@ func (s *Server) database(w http.ResponseWriter, r *http.Request) {
 
 // Database has the daemon act on its own server of a database.
 func (c *Client) Database(ctx context.Context, group string, action DatabaseAction) (DatabaseAnswer, error) {
-	return call[DatabaseAnswer](ctx, c, databaseTime, http.MethodPost, "/v1/database", DatabaseRequest{Group: group, Action: action})
+	return call[DatabaseAnswer](ctx, c, DatabaseTimeout, http.MethodPost, "/v1/database", DatabaseRequest{Group: group, Action: action})
 }

@@ -43,7 +43,7 @@ func (s *Server) diagnose(w http.ResponseWriter, r *http.Request) {
 		s.respond(w, nil, errors.New("this daemon does not support haven doctor"))
 		return
 	}
-	answer(w, http.StatusOK, d.Diagnose(r.Context(), r.FormValue("files") != ""))
+	writeJSON(w, http.StatusOK, d.Diagnose(r.Context(), r.FormValue("files") != ""))
 }
 
 // Diagnose runs the doctor's checks on every node. files also requests the files for a bug report.
@@ -52,5 +52,5 @@ func (c *Client) Diagnose(ctx context.Context, files bool) ([]Diagnosis, error) 
 	if files {
 		path += "?files=yes"
 	}
-	return call[[]Diagnosis](ctx, c, diagnoseTime, http.MethodGet, path, nil)
+	return call[[]Diagnosis](ctx, c, DiagnoseTimeout, http.MethodGet, path, nil)
 }

@@ -8,33 +8,33 @@ import (
 
 // ErrorServer answers every request on a daemon's socket with one error, while the daemon cannot start up.
 type ErrorServer struct {
-	why     atomic.Pointer[Error]
+	err     atomic.Pointer[Error]
 	server  *http.Server
 	readers io.Closer
 }
 
 // ServeError listens at a socket, as Listen does, and answers until Close.
-func ServeError(path string, why Error) (*ErrorServer, error) {
+func ServeError(path string, response Error) (*ErrorServer, error) {
 	l, err := Listen(path)
 	if err != nil {
 		return nil, err
 	}
 	e := new(ErrorServer)
-	e.Set(why)
-	e.server = &http.Server{ReadHeaderTimeout: readTime, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		e := e.why.Load()
-		refuse(w, http.StatusServiceUnavailable, e.Code, e.Text)
+	e.Set(response)
+	e.server = &http.Server{ReadHeaderTimeout: ReadTimeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		e := e.err.Load()
+		writeError(w, http.StatusServiceUnavailable, e.Code, e.Text)
 	})}
 	e.readers = serveReaders(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		e := Public(*e.why.Load())
-		refuse(w, http.StatusServiceUnavailable, e.Code, e.Text)
+		e := Redact(*e.err.Load())
+		writeError(w, http.StatusServiceUnavailable, e.Code, e.Text)
 	}))
 	go func() { _ = e.server.Serve(l) }() // ends with Close
 	return e, nil
 }
 
 // Set replaces the error.
-func (e *ErrorServer) Set(why Error) { e.why.Store(&why) }
+func (e *ErrorServer) Set(err Error) { e.err.Store(&err) }
 
 // Close releases the socket.
 func (e *ErrorServer) Close() error {

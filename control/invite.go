@@ -30,32 +30,32 @@ type Inviter interface {
 // CheckLeave returns an error if the cluster would not have quorum once the node has left. voters
 // are those of the configuration in force.
 func CheckLeave(s *api.Status, voters []string, node string) error {
-	var here int
-	var away []string
+	var online int
+	var offline []string
 	for _, n := range s.Nodes {
 		switch {
 		case n.Name == node || !slices.Contains(voters, n.Name):
 		case health.Present(n):
-			here++
+			online++
 		default:
-			away = append(away, n.Name)
+			offline = append(offline, n.Name)
 		}
 	}
 	// The node keeps its vote for a moment after it has gone, so all voters count.
-	if len(away) == 0 || here > len(voters)/2 {
+	if len(offline) == 0 || online > len(voters)/2 {
 		return nil
 	}
 	return &Error{
 		Code: api.CodeNoQuorum,
 		Text: fmt.Sprintf("without %s the cluster would lose quorum: first bring %s back, or remove it with haven configure apply",
-			node, strings.Join(away, " or ")),
+			node, strings.Join(offline, " or ")),
 	}
 }
 
 func (s *Server) inviter(w http.ResponseWriter) (Inviter, bool) {
 	d, ok := s.daemon.(Inviter)
 	if !ok {
-		refuse(w, http.StatusNotFound, api.CodeUsage, "this daemon does not support invitations")
+		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon does not support invitations")
 	}
 	return d, ok
 }
@@ -70,16 +70,16 @@ func (s *Server) invite(w http.ResponseWriter, r *http.Request) {
 func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
 	if d, ok := s.inviter(w); ok {
 		result, err := d.Leave(r.Context(), requester(r.Context()))
-		s.result(w, r, result, err, "leave")
+		s.respondToOrder(w, r, result, err, "leave")
 	}
 }
 
 // Invite asks the daemon for a token that lets one machine join; with witness, only as a witness.
 func (c *Client) Invite(ctx context.Context, witness bool) (Invitation, error) {
-	return call[Invitation](ctx, c, queryTime, http.MethodPost, "/v1/invitations?witness="+strconv.FormatBool(witness), nil)
+	return call[Invitation](ctx, c, QueryTimeout, http.MethodPost, "/v1/invitations?witness="+strconv.FormatBool(witness), nil)
 }
 
 // Leave asks another node to remove this one from the configuration. The caller must then stop the daemon.
 func (c *Client) Leave(ctx context.Context) (api.OrderResult, error) {
-	return call[api.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/leave", nil)
+	return call[api.OrderResult](ctx, c, OrderTimeout, http.MethodPost, "/v1/leave", nil)
 }

@@ -19,7 +19,7 @@ type DirectorReport struct {
 
 // Directors asks for the node's directors: their services and real servers.
 func (c *Client) Directors(ctx context.Context) (DirectorReport, error) {
-	return call[DirectorReport](ctx, c, queryTime, http.MethodGet, "/v1/directors", nil)
+	return call[DirectorReport](ctx, c, QueryTimeout, http.MethodGet, "/v1/directors", nil)
 }
 
 func (s *Server) directors(*http.Request) (any, error) {
@@ -30,9 +30,9 @@ func (s *Server) directors(*http.Request) (any, error) {
 	return DirectorReport{Node: s.daemon.Status().Node, Timestamp: s.now().UnixMilli(), Directors: list}, nil
 }
 
-// detailed adds to each director's resource how many servers are up. The counts come from this
+// withDirectorDetails adds to each director's resource how many servers are up. The counts come from this
 // node's checks, and are marked so if the group runs elsewhere.
-func detailed(s api.Status, directors []status.Director) api.Status {
+func withDirectorDetails(s api.Status, directors []status.Director) api.Status {
 	if len(directors) == 0 {
 		return s
 	}

@@ -53,7 +53,7 @@ func (j *Journal) Append(n api.Notice) {
 	if len(j.ring) < j.size {
 		j.ring = append(j.ring, r)
 	} else {
-		j.ring[j.place(j.last)] = r
+		j.ring[j.slot(j.last)] = r
 	}
 	close(j.change)
 	j.change = make(chan struct{})
@@ -71,14 +71,14 @@ func (j *Journal) has(n api.Notice) bool {
 		return false
 	}
 	for seq := j.last; seq > j.last-uint64(len(j.ring)); seq-- {
-		if r := &j.ring[j.place(seq)]; r.Timestamp == n.Timestamp && r.Notice == n {
+		if r := &j.ring[j.slot(seq)]; r.Timestamp == n.Timestamp && r.Notice == n {
 			return true
 		}
 	}
 	return false
 }
 
-func (j *Journal) place(seq uint64) int { return int((seq - 1) % uint64(j.size)) }
+func (j *Journal) slot(seq uint64) int { return int((seq - 1) % uint64(j.size)) }
 
 // Records are the records kept, oldest first.
 func (j *Journal) Records() []Record {
@@ -90,7 +90,7 @@ func (j *Journal) Records() []Record {
 func (j *Journal) records() []Record {
 	records := make([]Record, 0, len(j.ring))
 	for seq := j.last - uint64(len(j.ring)) + 1; seq <= j.last; seq++ {
-		records = append(records, j.ring[j.place(seq)])
+		records = append(records, j.ring[j.slot(seq)])
 	}
 	return records
 }
@@ -120,7 +120,7 @@ type Subscription struct {
 // Next waits for the next record, at most until ctx ends.
 func (s *Subscription) Next(ctx context.Context) (Record, error) {
 	for {
-		r, ok, change := s.take()
+		r, ok, change := s.poll()
 		if ok {
 			return r, nil
 		}
@@ -132,8 +132,8 @@ func (s *Subscription) Next(ctx context.Context) (Record, error) {
 	}
 }
 
-// take returns the next record if there is one, and otherwise a channel that is closed when one arrives.
-func (s *Subscription) take() (Record, bool, <-chan struct{}) {
+// poll returns the next record if there is one, and otherwise a channel that is closed when one arrives.
+func (s *Subscription) poll() (Record, bool, <-chan struct{}) {
 	j := s.journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -144,10 +144,10 @@ func (s *Subscription) take() (Record, bool, <-chan struct{}) {
 		missed := before - s.seen
 		s.seen = before
 		return Record{Seq: before, Notice: api.Notice{
-			Timestamp: j.ring[j.place(before+1)].Timestamp, Level: api.LevelWarn, Kind: KindMissed,
+			Timestamp: j.ring[j.slot(before+1)].Timestamp, Level: api.LevelWarn, Kind: KindMissed,
 			Text: fmt.Sprintf("%d earlier notices are no longer stored", missed),
 		}}, true, nil
 	}
 	s.seen++
-	return j.ring[j.place(s.seen)], true, nil
+	return j.ring[j.slot(s.seen)], true, nil
 }

@@ -17,8 +17,8 @@ import (
 // few thousand notices.
 const maxFileSize = 512 << 10
 
-// aliveEvery is how often Persist sets the modification time of its file.
-const aliveEvery = 10 * time.Second
+// touchInterval is how often Persist sets the modification time of its file.
+const touchInterval = 10 * time.Second
 
 // Restore loads the notices that Persist wrote in earlier daemons. It skips lines truncated by a power cut.
 // They go before the notices that the journal has already, which get new sequence numbers.
@@ -54,16 +54,16 @@ func (j *Journal) Restore(path string) error {
 // notice. It does not sync: after a power cut the cluster's log still has the newest decisions.
 // It keeps the file's modification time current, so that the next daemon can tell when an outage began.
 func (j *Journal) Persist(ctx context.Context, path string) {
-	alive := time.NewTimer(process.UntilTick(aliveEvery))
-	defer alive.Stop()
+	touch := time.NewTimer(process.UntilTick(touchInterval))
+	defer touch.Stop()
 	sub := j.Subscribe(j.restored)
 	for {
 		change := sub.flush(path)
 		select {
 		case <-change:
-		case now := <-alive.C:
+		case now := <-touch.C:
 			_ = os.Chtimes(path, now, now) // the outage only seems longer if this fails
-			alive.Reset(process.UntilTick(aliveEvery))
+			touch.Reset(process.UntilTick(touchInterval))
 		case <-ctx.Done():
 			sub.flush(path)
 			return
@@ -76,13 +76,13 @@ func (j *Journal) Persist(ctx context.Context, path string) {
 func (s *Subscription) flush(path string) <-chan struct{} {
 	start := s.seen
 	var lines []byte
-	r, ok, change := s.take()
+	r, ok, change := s.poll()
 	for ok {
 		if b, err := json.Marshal(r.Notice); err == nil && r.Kind != KindMissed {
 			lines = append(lines, '\n') // a leading newline ends a truncated line
 			lines = append(lines, b...)
 		}
-		r, ok, change = s.take()
+		r, ok, change = s.poll()
 	}
 
 	if len(lines) > 0 {

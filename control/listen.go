@@ -17,9 +17,9 @@ import (
 // ErrInUse means that another process has the socket.
 var ErrInUse = errors.New("listens there already")
 
-// groupTime is how long Listen waits for the socket's group, which is looked up in /etc. After that the
+// groupLookupTimeout is how long Listen waits for the socket's group, which is looked up in /etc. After that the
 // socket gets its group whenever it is found.
-const groupTime = 100 * time.Millisecond
+const groupLookupTimeout = 100 * time.Millisecond
 
 // Listen creates the daemon's socket with mode 0660, owned by group "haven" if that exists. It
 // creates a missing directory with mode 0755. It replaces a stale socket, but fails if another
@@ -38,13 +38,13 @@ func Listen(path string) (net.Listener, error) {
 	// The readers' socket is created first and removed last: a reader who finds only the main socket gets a
 	// permission error.
 	if readers := ReaderSocket(path); len(readers+"~") < len(unix.RawSockaddrUnix{}.Path) {
-		l.readers, err = listen(readers, readerGroup)
+		l.readers, err = listen(readers, ReaderGroup)
 		if err != nil {
 			l.release()
 			return nil, fmt.Errorf("listen on %s: %w", readers, err)
 		}
 	}
-	l.UnixListener, err = listen(path, group)
+	l.UnixListener, err = listen(path, AdminGroup)
 	if err != nil {
 		l.release()
 		return nil, fmt.Errorf("listen on %s: %w", path, err)
@@ -97,41 +97,41 @@ func listen(path, group string) (*net.UnixListener, error) {
 		}
 	}
 	// Set the mode under a temporary name, so that the socket is never open to everybody.
-	fresh := path + "~"
-	if err := os.Remove(fresh); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	temp := path + "~"
+	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: fresh, Net: "unix"})
+	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: temp, Net: "unix"})
 	if err != nil {
 		return nil, err
 	}
 	l.SetUnlinkOnClose(false)
-	if err := setPermissions(fresh, path, group); err != nil {
+	if err := setPermissions(temp, path, group); err != nil {
 		l.Close()
-		os.Remove(fresh)
+		os.Remove(temp)
 		return nil, err
 	}
 	return l, nil
 }
 
-func setPermissions(fresh, path, group string) error {
-	if err := os.Chmod(fresh, 0o660); err != nil {
+func setPermissions(temp, path, group string) error {
+	if err := os.Chmod(temp, 0o660); err != nil {
 		return err
 	}
-	if err := os.Rename(fresh, path); err != nil {
+	if err := os.Rename(temp, path); err != nil {
 		return err
 	}
-	given := make(chan error, 1)
-	go func() { given <- giveToGroup(path, group) }()
+	done := make(chan error, 1)
+	go func() { done <- setGroup(path, group) }()
 	select {
-	case err := <-given:
+	case err := <-done:
 		return err
-	case <-time.After(groupTime):
+	case <-time.After(groupLookupTimeout):
 		return nil
 	}
 }
 
-func giveToGroup(path, group string) error {
+func setGroup(path, group string) error {
 	g, err := user.LookupGroup(group)
 	if err != nil {
 		return nil // the group is optional

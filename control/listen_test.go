@@ -49,7 +49,7 @@ func TestListenMakesSocket(t *testing.T) {
 	} else if dir.Mode().Perm() != 0o755 {
 		t.Errorf("its directory has mode %v", dir.Mode())
 	}
-	if g, err := user.LookupGroup(group); err == nil && os.Geteuid() == 0 {
+	if g, err := user.LookupGroup(AdminGroup); err == nil && os.Geteuid() == 0 {
 		gid, _ := strconv.Atoi(g.Gid)
 		if got := info.Sys().(*syscall.Stat_t).Gid; int(got) != gid {
 			t.Errorf("it belongs to group %d, want %d", got, gid)

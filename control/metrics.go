@@ -10,32 +10,32 @@ import (
 	"haven/cluster/api"
 )
 
-// metricsLimit is the size limit for metrics, in bytes: a director with
+// maxMetricsSize is the size limit for metrics, in bytes: a director with
 // ten thousand servers has about 10 MiB of them.
-const metricsLimit = 64 << 20
+const maxMetricsSize = 64 << 20
 
 // serveMetrics serves the metrics in Prometheus' text format.
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	if s.metrics == nil {
-		refuse(w, http.StatusNotFound, api.CodeNoSuch, "this daemon has no metrics")
+		writeError(w, http.StatusNotFound, api.CodeNoSuch, "this daemon has no metrics")
 		return
 	}
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(queryTime))
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(QueryTimeout))
 	s.metrics.ServeHTTP(w, r)
 }
 
 // Metrics asks for the node's metrics, in Prometheus' text format.
 func (c *Client) Metrics(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTime+readTime)
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout+ReadTimeout)
 	defer cancel()
 	response, err := c.do(ctx, http.MethodGet, "/metrics", nil)
 	if err != nil {
 		return "", err
 	}
 	defer response.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(response.Body, metricsLimit))
+	b, err := io.ReadAll(io.LimitReader(response.Body, maxMetricsSize))
 	if err != nil {
-		return "", c.explain(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
+		return "", c.connectionError(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
 	}
 	return string(b), nil
 }

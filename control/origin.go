@@ -18,19 +18,19 @@ import (
 func sameOrigin(h http.Handler) http.Handler {
 	origin := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asks := *r
+		checked := *r
 		if r.URL.Path != "/" { // links to the page are fine; any other GET causes work, so check it like a POST
-			asks.Method = http.MethodPost
+			checked.Method = http.MethodPost
 		}
 		kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 		switch {
 		case r.Host != "haven" && !TrustedHost(r.Host): // "haven:PORT" comes from a browser, and another host may claim that name
-			refuse(w, http.StatusMisdirectedRequest, api.CodeNoPermission,
+			writeError(w, http.StatusMisdirectedRequest, api.CodeNoPermission,
 				fmt.Sprintf("this daemon is not called %q: ask http://localhost or http://haven", r.Host))
-		case origin.Check(&asks) != nil:
-			refuse(w, http.StatusForbidden, api.CodeNoPermission, "cross-origin requests are not allowed")
+		case origin.Check(&checked) != nil:
+			writeError(w, http.StatusForbidden, api.CodeNoPermission, "cross-origin requests are not allowed")
 		case kind != "" && kind != "application/json":
-			refuse(w, http.StatusUnsupportedMediaType, api.CodeUsage, fmt.Sprintf("the request has the Content-Type %s, and needs application/json", kind))
+			writeError(w, http.StatusUnsupportedMediaType, api.CodeUsage, fmt.Sprintf("the request has the Content-Type %s, and needs application/json", kind))
 		default:
 			h.ServeHTTP(w, r)
 		}

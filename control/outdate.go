@@ -33,12 +33,12 @@ func (s *Server) outdate(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if o.Node == "" || o.Resource == "" {
-		refuse(w, http.StatusBadRequest, api.CodeUsage, "an outdate request needs a resource and a node")
+		writeError(w, http.StatusBadRequest, api.CodeUsage, "an outdate request needs a resource and a node")
 		return
 	}
 	d, ok := s.daemon.(Outdater)
 	if !ok {
-		refuse(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot outdate DRBD copies on other nodes")
+		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot outdate DRBD copies on other nodes")
 		return
 	}
 	out, err := d.Outdate(r.Context(), o)
@@ -49,5 +49,5 @@ func (s *Server) outdate(w http.ResponseWriter, r *http.Request) {
 
 // Outdate asks a node to mark its copy of a DRBD resource as outdated.
 func (c *Client) Outdate(ctx context.Context, o OutdateRequest) (Outdated, error) {
-	return call[Outdated](ctx, c, outdateTime, http.MethodPost, "/v1/drbd/outdate", o)
+	return call[Outdated](ctx, c, OutdateTimeout, http.MethodPost, "/v1/drbd/outdate", o)
 }

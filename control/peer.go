@@ -18,7 +18,7 @@ type peerKey struct{}
 
 // withPeer stores the connection's user in the context.
 func withPeer(ctx context.Context, c net.Conn) context.Context {
-	who, err := peer(c)
+	who, err := peerName(c)
 	if err != nil {
 		who = "unknown"
 	}
@@ -31,10 +31,10 @@ func requester(ctx context.Context) string {
 	return who
 }
 
-// peer names the user who connected to a unix socket (SO_PEERCRED, unix(7)). For root it adds the
+// peerName names the user who connected to a unix socket (SO_PEERCRED, unix(7)). For root it adds the
 // login user, because several people may be root.
-func peer(c net.Conn) (string, error) {
-	cred, err := credentials(c)
+func peerName(c net.Conn) (string, error) {
+	cred, err := PeerCredentials(c)
 	if err != nil {
 		return "", err
 	}
@@ -53,15 +53,15 @@ func DaemonPID(socket string) int {
 		return 0
 	}
 	defer c.Close()
-	cred, err := credentials(c)
+	cred, err := PeerCredentials(c)
 	if err != nil {
 		return 0
 	}
 	return int(cred.Pid)
 }
 
-// credentials returns the process and user at the other end of a unix socket (SO_PEERCRED, unix(7)).
-func credentials(c net.Conn) (*unix.Ucred, error) {
+// PeerCredentials returns the process and user at the other end of a unix socket (SO_PEERCRED, unix(7)).
+func PeerCredentials(c net.Conn) (*unix.Ucred, error) {
 	u, ok := c.(*net.UnixConn)
 	if !ok {
 		return nil, fmt.Errorf("%T is not a unix socket", c)

@@ -13,6 +13,6 @@ func TestPinned(t *testing.T) {
 		"configuration": Configuration{}, "apply": ApplyRequest{}, "applied": Applied{}, "invitation": Invitation{}, "rotated": Rotated{},
 		"agents": AgentSummary{}, "agent": AgentInfo{}, "agent-call": AgentCall{}, "agent-run": AgentRun{},
 		"alert-test": AlertTest{}, "alert-tested": AlertTested{}, "outdate": OutdateRequest{}, "outdated": Outdated{},
-		"reloaded": Reloaded{}, "rotate-line": rotateLine{}, "database-request": DatabaseRequest{}, "database-answer": DatabaseAnswer{},
+		"reloaded": Reloaded{}, "rotate-line": RotateEvent{}, "database-request": DatabaseRequest{}, "database-answer": DatabaseAnswer{},
 	})
 }

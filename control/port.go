@@ -19,9 +19,9 @@ import (
 
 // Limits of a port, whose clients are unauthenticated.
 const (
-	reopenPause     = 30 * time.Second // between attempts to listen
-	maxConnections  = 32
-	responseTimeout = 10 * time.Second
+	listenRetryInterval = 30 * time.Second // between attempts to listen
+	maxConnections      = 32
+	responseTimeout     = 10 * time.Second
 )
 
 // Port serves a read-only handler on a configured TCP address. If it cannot listen, it reports
@@ -36,7 +36,7 @@ type Port struct {
 	problem string
 	retry   *time.Timer
 	server  *http.Server
-	open    net.Addr
+	bound   net.Addr
 	closed  bool
 }
 
@@ -72,7 +72,7 @@ func (l *Port) closeServer() {
 	}
 	l.server = nil
 	l.retry = nil
-	l.open = nil
+	l.bound = nil
 	l.problem = ""
 }
 
@@ -82,11 +82,11 @@ func (l *Port) listen() {
 	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", address)
 	if err != nil {
 		if l.problem == "" {
-			l.log.Warn("the address for "+l.name+" cannot be opened; retrying", "address", l.address, "every", reopenPause, "error", err)
+			l.log.Warn("the address for "+l.name+" cannot be opened; retrying", "address", l.address, "every", listenRetryInterval, "error", err)
 		}
 		l.problem = fmt.Sprintf("the address for %s cannot be opened: %v", l.name, err)
 		var timer *time.Timer
-		timer = time.AfterFunc(reopenPause, func() {
+		timer = time.AfterFunc(listenRetryInterval, func() {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			if l.retry == timer && !l.closed {
@@ -101,7 +101,7 @@ func (l *Port) listen() {
 	}
 	l.problem = ""
 	l.retry = nil
-	l.open = listener.Addr()
+	l.bound = listener.Addr()
 
 	server := &http.Server{
 		Handler:           l.handler,
@@ -129,7 +129,7 @@ func (l *Port) Problem() string {
 func (l *Port) Addr() net.Addr {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.open
+	return l.bound
 }
 
 // Close closes the port and its connections for good.

@@ -90,7 +90,7 @@ func TestPortTriesAgain(t *testing.T) {
 		l.mu.Lock()
 		first := l.retry
 		l.mu.Unlock()
-		time.Sleep(reopenPause + time.Second)
+		time.Sleep(listenRetryInterval + time.Second)
 		synctest.Wait()
 		l.mu.Lock()
 		second := l.retry

@@ -25,7 +25,7 @@ var ProfileKinds = []string{"cpu", "heap", "goroutine", "trace"}
 func (s *Server) profile(w http.ResponseWriter, r *http.Request) {
 	length, err := time.ParseDuration(r.FormValue("for"))
 	if err != nil || length <= 0 || length > MaxProfileTime {
-		refuse(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("cannot record for %q: expected up to %v", r.FormValue("for"), MaxProfileTime))
+		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("cannot record for %q: expected up to %v", r.FormValue("for"), MaxProfileTime))
 		return
 	}
 	var b bytes.Buffer
@@ -53,7 +53,7 @@ func (s *Server) profile(w http.ResponseWriter, r *http.Request) {
 		s.respond(w, nil, err)
 		return
 	}
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(queryTime))
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(QueryTimeout))
 	w.Header().Set("Content-Type", "application/octet-stream")
 	_, _ = b.WriteTo(w) // fails only if the client has gone
 }
@@ -61,7 +61,7 @@ func (s *Server) profile(w http.ResponseWriter, r *http.Request) {
 // Profile returns a profile of the daemon, of one of ProfileKinds. It records cpu and trace for length;
 // the others are snapshots. A profile has names of functions and figures, and none of the daemon's data.
 func (c *Client) Profile(ctx context.Context, kind string, length time.Duration) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, length+queryTime+readTime)
+	ctx, cancel := context.WithTimeout(ctx, length+QueryTimeout+ReadTimeout)
 	defer cancel()
 	response, err := c.do(ctx, http.MethodGet, "/v1/profiles/"+url.PathEscape(kind)+"?for="+url.QueryEscape(length.String()), nil)
 	if err != nil {
@@ -70,7 +70,7 @@ func (c *Client) Profile(ctx context.Context, kind string, length time.Duration)
 	defer response.Body.Close()
 	b, err := io.ReadAll(response.Body)
 	if err != nil {
-		return nil, c.explain(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
+		return nil, c.connectionError(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
 	}
 	return b, nil
 }

@@ -17,64 +17,64 @@ const withheld = "…"
 // secret until it is listed here. States and codes have types of their own, and are kept.
 var (
 	// Names, addresses, digests, and Haven's own advice.
-	keptWhole = strings.Fields(`After Agent Apart Behind Boot By Check Cluster Command Coordinator Digest Director DownReason Engine Executor Fallback Fix Flags
+	publicFields = strings.Fields(`After Agent Apart Behind Boot By Check Cluster Command Coordinator Digest Director DownReason Engine Executor Fallback Fix Flags
 		From Group Home Interface Keeps KeptAside Leftovers Local LogID Lost Missing Moved Name NoAddress Node
 		Ordered OrderedBy Others Owner Path Peer Pending Primary Protocol Remedy Remote Removed Requires Resource Scheduler SealedWith
 		Server Starts State Stops Targets To StoppedWith Twins Unheard Uninspected Unit WaitsFor`)
 	// Haven's own messages, which may end in a quotation of a program's output.
-	keptHeadline = strings.Fields(`Never Progress Text What Why Waiting Stranded Trouble`)
+	headlineFields = strings.Fields(`Never Progress Text What Why Waiting Stranded Trouble`)
 )
 
-// Public returns a deep copy of a response for unprivileged readers. It tells what has happened, but quotes no
+// Redact returns a deep copy of a response for unprivileged readers. It tells what has happened, but quotes no
 // configuration, command or output of a program or server, since no pattern can find every secret in those.
-func Public[T any](answer T) T {
-	publish(reflect.ValueOf(&answer).Elem(), "")
+func Redact[T any](answer T) T {
+	redact(reflect.ValueOf(&answer).Elem(), "")
 	return answer
 }
 
-// publish redacts v in place. v is the named field or a part of it. Memory that v shares is copied first.
-func publish(v reflect.Value, field string) {
+// redact redacts v in place. v is the named field or a part of it. Memory that v shares is copied first.
+func redact(v reflect.Value, field string) {
 	switch v.Kind() {
 	case reflect.String:
 		if v.Len() > 0 && v.Type() == reflect.TypeFor[string]() {
-			v.SetString(publicText(v.String(), field))
+			v.SetString(redactText(v.String(), field))
 		}
 	case reflect.Struct:
-		publishStruct(v)
+		redactStruct(v)
 	case reflect.Slice, reflect.Array:
 		if v.Kind() == reflect.Slice && v.Len() > 0 {
 			v.Set(reflect.AppendSlice(reflect.Zero(v.Type()), v))
 		}
 		for i := range v.Len() {
-			publish(v.Index(i), field)
+			redact(v.Index(i), field)
 		}
 	case reflect.Map:
 		if v.Len() > 0 {
 			m := reflect.MakeMap(v.Type())
 			for key, value := range v.Seq2() {
-				m.SetMapIndex(key, published(value, field))
+				m.SetMapIndex(key, redactedCopy(value, field))
 			}
 			v.Set(m)
 		}
 	case reflect.Pointer:
 		if !v.IsNil() {
-			v.Set(published(v.Elem(), field).Addr())
+			v.Set(redactedCopy(v.Elem(), field).Addr())
 		}
 	case reflect.Interface:
 		if !v.IsNil() {
-			v.Set(published(v.Elem(), field))
+			v.Set(redactedCopy(v.Elem(), field))
 		}
 	}
 }
 
-func published(v reflect.Value, field string) reflect.Value {
+func redactedCopy(v reflect.Value, field string) reflect.Value {
 	c := reflect.New(v.Type()).Elem()
 	c.Set(v)
-	publish(c, field)
+	redact(c, field)
 	return c
 }
 
-func publishStruct(v reflect.Value) {
+func redactStruct(v reflect.Value) {
 	switch r := v.Addr().Interface().(type) {
 	case *Record:
 		text := recordHeadline(r) // needs the fields before they are redacted
@@ -105,29 +105,29 @@ func recordHeadline(r *Record) string {
 func redactFields(v reflect.Value) {
 	for i := range v.NumField() {
 		if f := v.Field(i); f.CanSet() && !f.IsZero() {
-			publish(f, v.Type().Field(i).Name)
+			redact(f, v.Type().Field(i).Name)
 		}
 	}
 }
 
-func publicText(text, field string) string {
+func redactText(text, field string) string {
 	switch {
-	case slices.Contains(keptWhole, field):
+	case slices.Contains(publicFields, field):
 		return text
-	case slices.Contains(keptHeadline, field):
+	case slices.Contains(headlineFields, field):
 		return headline(text, "")
 	}
 	return withheld
 }
 
-// about matches the subject that some problems begin with.
-var about = regexp.MustCompile(`^(?:group|director) \S+: `)
+// subjectPattern matches the subject that some problems begin with.
+var subjectPattern = regexp.MustCompile(`^(?:group|director) \S+: `)
 
 // headline returns a message up to its first colon or bracket after the subject. Haven's messages say
 // what has happened first, and quote others only after that.
 func headline(text, subject string) string {
 	if !strings.HasPrefix(text, subject) || subject == "" {
-		subject = about.FindString(text)
+		subject = subjectPattern.FindString(text)
 	}
 	rest, _, _ := strings.Cut(text[len(subject):], ": ")
 	rest, _, _ = strings.Cut(rest, " (")

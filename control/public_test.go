@@ -32,7 +32,7 @@ func TestPublicWithholdsNewFields(t *testing.T) {
 	}
 	all := fresh()
 	want := answer{"n1", "it fails …", "…", "online", []string{"…"}, map[string]string{"k": "…"}, &answer{Added: "…"}, "…"}
-	if got := Public(all); !reflect.DeepEqual(got, want) {
+	if got := Redact(all); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
 	}
 	if !reflect.DeepEqual(all, fresh()) {
@@ -43,7 +43,7 @@ func TestPublicWithholdsNewFields(t *testing.T) {
 // Public withholds a field that it does not know. So that this never hides a plain name, each has to be listed.
 func TestEveryTextIsPublicOrNot(t *testing.T) {
 	secret := strings.Fields(`Cause Caveat Detail DiskFault DiskLow Drift Ended Line LogUnwritable Pinned Reason Refused Summary`)
-	listed, seen := slices.Concat(keptWhole, keptHeadline, secret), map[reflect.Type]bool{}
+	listed, seen := slices.Concat(publicFields, headlineFields, secret), map[reflect.Type]bool{}
 	var visit func(typ reflect.Type, field string, in reflect.Type)
 	visit = func(typ reflect.Type, field string, in reflect.Type) {
 		switch kind := typ.Kind(); {
@@ -77,7 +77,7 @@ func TestPublicReport(t *testing.T) {
 			Failures:  []api.Failure{{Resource: "sql", Node: "n1", Count: 1, Reason: said}},
 			Why:       []api.Reason{{Node: "n1", Text: "sql failed on n1: " + said, What: "sql failed", Cause: said}}}}}
 	all := Report{Status: s, Health: health.Assess(s, nil)}
-	r := Public(all)
+	r := Redact(all)
 	if b, err := json.Marshal(r); err != nil || strings.Contains(string(b), said) {
 		t.Errorf("%v: %s", err, b)
 	}
@@ -108,7 +108,7 @@ func TestReadersGetATenthOfTheTime(t *testing.T) {
 
 func TestPortsGetATenthOfTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h, began := Paced(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		h, began := Throttle(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			time.Sleep(100 * time.Millisecond)
 			io.WriteString(w, "here")
 		})), time.Now()

@@ -34,7 +34,7 @@ func (s *Server) handleQueries(mux *http.ServeMux, encode encoder) {
 		"/v1/history":   s.history,
 		"/v1/directors": s.directors,
 	} {
-		mux.Handle("GET "+path, within(queryTime, func(w http.ResponseWriter, r *http.Request) {
+		mux.Handle("GET "+path, withTimeout(QueryTimeout, func(w http.ResponseWriter, r *http.Request) {
 			b, err := encode(r.Context(), func() (any, error) { return q(r) })
 			s.respondEncoded(w, b, err)
 		}))

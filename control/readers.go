@@ -20,13 +20,13 @@ import (
 
 // Limits on the load that unprivileged readers can cause.
 const (
-	readerConnections = 64
-	userConnections   = 16                   // so that one user cannot lock the others out
-	acceptPause       = 5 * time.Millisecond // between two connections; each has one request
-	paceFactor        = 10                   // responses take at most a tenth of the time
-	paceBurst         = time.Second          // how much idle time can be saved up
-	maxPace           = 5 * time.Second      // a response is also slow if the machine has stalled
-	whatIfPause       = time.Second          // between two requests to the coordinator
+	maxReaderConnections = 64
+	maxUserConnections   = 16                   // so that one user cannot lock the others out
+	acceptInterval       = 5 * time.Millisecond // between two connections; each has one request
+	throttleFactor       = 10                   // responses take at most a tenth of the time
+	throttleBurst        = time.Second          // how much idle time can be saved up
+	maxThrottleDelay     = 5 * time.Second      // a response is also slow if the machine has stalled
+	whatIfInterval       = time.Second          // between two requests to the coordinator
 )
 
 // ReaderSocket returns the path of the readers' socket of the daemon at socket: haven-read.sock for haven.sock.
@@ -43,15 +43,15 @@ func (s *Server) PublicAPI() http.Handler {
 func (s *Server) readerAPI() http.Handler {
 	mux := http.NewServeMux()
 	encode := publicEncoder()
-	questions := newPace()
+	questions := newThrottle()
 	s.handleQueries(mux, encode)
 	s.handleStreams(mux, encode)
-	mux.Handle("GET /v1/what-if", within(orderTime, func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("GET /v1/what-if", withTimeout(OrderTimeout, func(w http.ResponseWriter, r *http.Request) {
 		var result api.OrderResult
 		var b []byte
 		err := questions.do(r.Context(), func() (pause time.Duration, err error) {
 			result, err = s.whatIf(r)
-			return whatIfPause, err
+			return whatIfInterval, err
 		})
 		if err == nil {
 			b, err = encode(r.Context(), func() (any, error) { return result, nil })
@@ -59,8 +59,8 @@ func (s *Server) readerAPI() http.Handler {
 		s.respondEncoded(w, b, err)
 	}))
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		refuse(w, http.StatusForbidden, api.CodeNoPermission,
-			fmt.Sprintf("no permission: group %s may only look, as with haven status, history and check; %s", readerGroup, rootAdvice))
+		writeError(w, http.StatusForbidden, api.CodeNoPermission,
+			fmt.Sprintf("no permission: group %s may only look, as with haven status, history and check; %s", ReaderGroup, RootAdvice))
 	})
 	return mux
 }
@@ -69,15 +69,15 @@ func (s *Server) readerAPI() http.Handler {
 func serveReaders(l net.Listener, h http.Handler) io.Closer {
 	server := &http.Server{
 		Handler:        sameOrigin(h),
-		ReadTimeout:    readTime,
-		WriteTimeout:   orderTime + writeTime,
+		ReadTimeout:    ReadTimeout,
+		WriteTimeout:   OrderTimeout + WriteTimeout,
 		MaxHeaderBytes: 16 << 10,
 		ErrorLog:       log.New(io.Discard, "", 0),
 	}
 	server.SetKeepAlivesEnabled(false)
 	if both, ok := l.(*listener); ok && both.readers != nil {
 		fair := &fairListener{Listener: slowListener{process.Retrying(both.readers)}, open: map[uint32]int{}}
-		go func() { _ = server.Serve(netutil.LimitListener(fair, readerConnections)) }() // ends with Close
+		go func() { _ = server.Serve(netutil.LimitListener(fair, maxReaderConnections)) }() // ends with Close
 	}
 	return server
 }
@@ -85,31 +85,31 @@ func serveReaders(l net.Listener, h http.Handler) io.Closer {
 // publicEncoder returns an encoder that redacts. It is throttled to one response at a time, with pauses:
 // the daemon runs at top priority, so readers must not be able to keep it busy.
 func publicEncoder() encoder {
-	p := newPace()
+	p := newThrottle()
 	return func(ctx context.Context, get func() (any, error)) (b []byte, err error) {
 		err = p.do(ctx, func() (pause time.Duration, err error) {
 			began := time.Now()
 			b, err = encodeAll(ctx, func() (any, error) {
 				v, err := get()
-				return Public(v), err
+				return Redact(v), err
 			})
-			return restAfter(began), err
+			return throttleDelay(began), err
 		})
 		return b, err
 	}
 }
 
-// pace serializes work and limits its rate. The channel holds the time at which the next caller may begin.
-type pace chan time.Time
+// throttle serializes work and limits its rate. The channel holds the time at which the next caller may begin.
+type throttle chan time.Time
 
-func newPace() pace {
-	p := make(pace, 1)
+func newThrottle() throttle {
+	p := make(throttle, 1)
 	p <- time.Time{}
 	return p
 }
 
 // do calls work when it is due, unless ctx ends first. work returns the delay for the next caller.
-func (p pace) do(ctx context.Context, work func() (time.Duration, error)) error {
+func (p throttle) do(ctx context.Context, work func() (time.Duration, error)) error {
 	var due time.Time
 	select {
 	case due = <-p:
@@ -121,23 +121,23 @@ func (p pace) do(ctx context.Context, work func() (time.Duration, error)) error 
 		if err := process.Pause(ctx, wait); err != nil {
 			return err
 		}
-	} else if wait < -paceBurst {
-		due = time.Now().Add(-paceBurst)
+	} else if wait < -throttleBurst {
+		due = time.Now().Add(-throttleBurst)
 	}
 	pause, err := work()
 	due = due.Add(pause)
 	return err
 }
 
-// Paced limits the rate of a handler on an unauthenticated port, in the same way as for the readers' socket.
-func Paced(h http.Handler) http.Handler {
-	p := newPace()
-	return within(responseTimeout, func(w http.ResponseWriter, r *http.Request) {
-		answer := &heldAnswer{ResponseWriter: w}
+// Throttle limits the rate of a handler on an unauthenticated port, in the same way as for the readers' socket.
+func Throttle(h http.Handler) http.Handler {
+	p := newThrottle()
+	return withTimeout(responseTimeout, func(w http.ResponseWriter, r *http.Request) {
+		answer := &bufferedResponse{ResponseWriter: w}
 		err := p.do(r.Context(), func() (time.Duration, error) {
 			began := time.Now()
 			h.ServeHTTP(answer, r)
-			return restAfter(began), nil
+			return throttleDelay(began), nil
 		})
 		if err != nil {
 			http.Error(w, "too many readers: try again", http.StatusServiceUnavailable)
@@ -147,26 +147,28 @@ func Paced(h http.Handler) http.Handler {
 	})
 }
 
-// heldAnswer buffers the body, so that a slow client does not hold up the others.
-type heldAnswer struct {
+// bufferedResponse buffers the body, so that a slow client does not hold up the others.
+type bufferedResponse struct {
 	http.ResponseWriter
 	body bytes.Buffer
 }
 
-func (a *heldAnswer) Write(b []byte) (int, error) { return a.body.Write(b) }
+func (a *bufferedResponse) Write(b []byte) (int, error) { return a.body.Write(b) }
 
-// restAfter returns the delay for the next caller after work that ends now.
-func restAfter(began time.Time) time.Duration { return min(paceFactor*time.Since(began), maxPace) }
+// throttleDelay returns the delay for the next caller after work that ends now.
+func throttleDelay(began time.Time) time.Duration {
+	return min(throttleFactor*time.Since(began), maxThrottleDelay)
+}
 
 // slowListener limits the connections per second, and so the requests that are only refused.
 type slowListener struct{ net.Listener }
 
 func (l slowListener) Accept() (net.Conn, error) {
-	time.Sleep(acceptPause)
+	time.Sleep(acceptInterval)
 	return l.Listener.Accept()
 }
 
-// fairListener closes the connections of a user who has userConnections already.
+// fairListener closes the connections of a user who has maxUserConnections already.
 type fairListener struct {
 	net.Listener
 	mu   sync.Mutex
@@ -179,7 +181,7 @@ func (l *fairListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		cred, err := credentials(c)
+		cred, err := PeerCredentials(c)
 		if err != nil {
 			c.Close()
 			continue
@@ -196,7 +198,7 @@ func (l *fairListener) Accept() (net.Conn, error) {
 func (l *fairListener) acquire(uid uint32) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open[uid] >= userConnections {
+	if l.open[uid] >= maxUserConnections {
 		return false
 	}
 	l.open[uid]++

@@ -9,7 +9,7 @@ import (
 )
 
 // Describe formats the record with its group, node and operator.
-func (r Record) Describe() string { return r.subject() + r.Text + r.where() + r.orderedBy() }
+func (r Record) Describe() string { return r.subject() + r.Text + r.location() + r.orderedBy() }
 
 // subject names the group, unless the sentence does.
 func (r Record) subject() string {
@@ -24,11 +24,11 @@ func (r Record) subject() string {
 	return name + ": "
 }
 
-// where names the node on which something happened to a resource, unless the
+// location names the node on which something happened to a resource, unless the
 // sentence does.
-func (r Record) where() string {
-	named := func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '-' && c != '.' }
-	if r.Node == "" || r.Resource == "" || slices.Contains(strings.FieldsFunc(r.Text, named), r.Node) {
+func (r Record) location() string {
+	isSeparator := func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '-' && c != '.' }
+	if r.Node == "" || r.Resource == "" || slices.Contains(strings.FieldsFunc(r.Text, isSeparator), r.Node) {
 		return ""
 	}
 	if r.Kind == api.NoticeStarted || r.Kind == api.NoticeStopped {

@@ -26,9 +26,9 @@ type KeyRotator interface {
 	RotateKey(ctx context.Context, by string, force bool, progress func(text string)) (Rotated, error)
 }
 
-// rotateLine is one line of the response to a key rotation, which is JSON Lines.
+// RotateEvent is one line of the response to a key rotation, which is JSON Lines.
 // Exactly one field is set; the last line has Done or Error.
-type rotateLine struct {
+type RotateEvent struct {
 	Progress string   `json:"progress,omitempty"`
 	Done     *Rotated `json:"done,omitempty"`
 	Error    *Error   `json:"error,omitempty"`
@@ -37,36 +37,36 @@ type rotateLine struct {
 func (s *Server) rotateKey(w http.ResponseWriter, r *http.Request) {
 	d, ok := s.daemon.(KeyRotator)
 	if !ok {
-		refuse(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot replace the key")
+		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot replace the key")
 		return
 	}
 	// The rotation continues without the client: a lost ssh session should not leave two keys behind.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), rotateTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), RotateTimeout)
 	defer cancel()
 	w.Header().Set("Content-Type", "application/jsonl")
 	connection := http.NewResponseController(w)
-	send := func(line rotateLine) { // fails only if the client has gone
-		connection.SetWriteDeadline(time.Now().Add(writeTime))
+	send := func(line RotateEvent) { // fails only if the client has gone
+		connection.SetWriteDeadline(time.Now().Add(WriteTimeout))
 		_ = json.NewEncoder(w).Encode(line)
 		_ = connection.Flush()
 	}
-	progress := func(text string) { send(rotateLine{Progress: text}) }
+	progress := func(text string) { send(RotateEvent{Progress: text}) }
 	done, err := d.RotateKey(ctx, requester(r.Context()), r.FormValue("force") == "true", progress)
 	if err == nil {
-		send(rotateLine{Done: &done})
+		send(RotateEvent{Done: &done})
 		return
 	}
 	refusal, ok := errors.AsType[*Error](err)
 	if !ok {
 		refusal = &Error{Code: api.CodeError, Text: err.Error()}
 	}
-	send(rotateLine{Error: refusal})
+	send(RotateEvent{Error: refusal})
 }
 
 // RotateKey has the daemon replace the cluster's key on all machines; with force, on all that are online.
 // It calls progress after each step.
 func (c *Client) RotateKey(ctx context.Context, force bool, progress func(text string)) (Rotated, error) {
-	ctx, cancel := context.WithTimeout(ctx, rotateTime+readTime)
+	ctx, cancel := context.WithTimeout(ctx, RotateTimeout+ReadTimeout)
 	defer cancel()
 	response, err := c.do(ctx, http.MethodPost, "/v1/key/rotate?force="+strconv.FormatBool(force), nil)
 	if err != nil {
@@ -75,11 +75,11 @@ func (c *Client) RotateKey(ctx context.Context, force bool, progress func(text s
 	defer response.Body.Close()
 	lines := json.NewDecoder(response.Body)
 	for {
-		var line rotateLine
+		var line RotateEvent
 		err := lines.Decode(&line)
 		switch {
 		case err != nil:
-			e := c.explain(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
+			e := c.connectionError(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
 			e.Text += "\nno machine is locked out; haven status says whether haven key rotate must run again"
 			return Rotated{}, e
 		case line.Error != nil:

@@ -21,8 +21,8 @@ import (
 	"haven/internal/process"
 )
 
-// finishTime is how long running requests may take to finish at shutdown.
-const finishTime = time.Second
+// shutdownTimeout is how long running requests may take to finish at shutdown.
+const shutdownTimeout = time.Second
 
 // Options configures a Server. Daemon and Journal are required.
 type Options struct {
@@ -77,29 +77,29 @@ func NewServer(o Options) *Server {
 	s.handleStreams(s.mux, encodeAll)
 
 	// These routes are privileged. Those for readers are in readerAPI.
-	s.mux.Handle("GET /v1/what-if", within(orderTime, func(w http.ResponseWriter, r *http.Request) {
+	s.mux.Handle("GET /v1/what-if", withTimeout(OrderTimeout, func(w http.ResponseWriter, r *http.Request) {
 		result, err := s.whatIf(r)
 		s.respond(w, result, err)
 	}))
-	s.mux.Handle("POST /v1/orders", within(orderTime, s.order))
-	s.mux.Handle("POST /v1/reload", within(orderTime, s.reload))
-	s.mux.Handle("POST /v1/restore", within(orderTime, s.restore))
-	s.mux.Handle("GET /v1/diagnosis", within(diagnoseTime, s.diagnose))
-	s.mux.Handle("GET /v1/config", within(queryTime, s.configuration))
-	s.mux.Handle("POST /v1/config", within(orderTime, s.apply))
-	s.mux.Handle("GET /v1/agents", within(queryTime, s.agents))
-	s.mux.Handle("GET /v1/agents/{name}", within(queryTime, s.agent))
-	s.mux.Handle("POST /v1/agents/{name}/test", within(testTime, s.testAgent))
-	s.mux.Handle("POST /v1/database", within(databaseTime, s.database))
-	s.mux.Handle("POST /v1/drbd/outdate", within(outdateTime, s.outdate))
-	s.mux.Handle("POST /v1/invitations", within(queryTime, s.invite))
-	s.mux.Handle("POST /v1/leave", within(orderTime, s.leave))
+	s.mux.Handle("POST /v1/orders", withTimeout(OrderTimeout, s.order))
+	s.mux.Handle("POST /v1/reload", withTimeout(OrderTimeout, s.reload))
+	s.mux.Handle("POST /v1/restore", withTimeout(OrderTimeout, s.restore))
+	s.mux.Handle("GET /v1/diagnosis", withTimeout(DiagnoseTimeout, s.diagnose))
+	s.mux.Handle("GET /v1/config", withTimeout(QueryTimeout, s.configuration))
+	s.mux.Handle("POST /v1/config", withTimeout(OrderTimeout, s.apply))
+	s.mux.Handle("GET /v1/agents", withTimeout(QueryTimeout, s.agents))
+	s.mux.Handle("GET /v1/agents/{name}", withTimeout(QueryTimeout, s.agent))
+	s.mux.Handle("POST /v1/agents/{name}/test", withTimeout(AgentTestTimeout, s.testAgent))
+	s.mux.Handle("POST /v1/database", withTimeout(DatabaseTimeout, s.database))
+	s.mux.Handle("POST /v1/drbd/outdate", withTimeout(OutdateTimeout, s.outdate))
+	s.mux.Handle("POST /v1/invitations", withTimeout(QueryTimeout, s.invite))
+	s.mux.Handle("POST /v1/leave", withTimeout(OrderTimeout, s.leave))
 	s.mux.HandleFunc("POST /v1/key/rotate", s.rotateKey)
-	s.mux.Handle("POST /v1/alerts/test", within(alertTime, s.testAlerts))
+	s.mux.Handle("POST /v1/alerts/test", withTimeout(AlertTestTimeout, s.testAlerts))
 	s.mux.HandleFunc("GET /metrics", s.serveMetrics)
 	s.mux.HandleFunc("GET /v1/profiles/{kind}", s.profile)
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, http.StatusNotFound, api.CodeUsage, fmt.Sprintf("%s %s is not part of this daemon's API", r.Method, r.URL.Path))
+		writeError(w, http.StatusNotFound, api.CodeUsage, fmt.Sprintf("%s %s is not part of this daemon's API", r.Method, r.URL.Path))
 	})
 	return s
 }
@@ -110,9 +110,9 @@ func (s *Server) HandlePage(page http.Handler) { s.mux.Handle("GET /{$}", page) 
 // Serve answers on l until ctx ends; then streams end at once and other
 // requests get a second to finish. It closes l. If l is from Listen, it also answers the readers.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	server := &http.Server{
+	httpServer := &http.Server{
 		Handler:           sameOrigin(s.mux),
-		ReadHeaderTimeout: readTime,
+		ReadHeaderTimeout: ReadTimeout,
 		IdleTimeout:       time.Minute,
 		MaxHeaderBytes:    64 << 10,
 		ConnContext:       withPeer,
@@ -122,7 +122,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	defer readers.Close()
 
 	served := make(chan error, 1)
-	go func() { served <- server.Serve(process.Retrying(l)) }()
+	go func() { served <- httpServer.Serve(process.Retrying(l)) }()
 	select {
 	case err := <-served:
 		close(s.closing)
@@ -132,10 +132,10 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 
 	l.Close() // first, so that disconnected clients cannot reconnect
 	close(s.closing)
-	finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTime)
+	finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
-	if err := server.Shutdown(finish); err != nil {
-		server.Close() // drop the remaining connections
+	if err := httpServer.Shutdown(finish); err != nil {
+		httpServer.Close() // drop the remaining connections
 	}
 	<-served
 	return nil
@@ -148,8 +148,8 @@ func (w logWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// within gives a handler its deadline.
-func within(d time.Duration, h func(http.ResponseWriter, *http.Request)) http.Handler {
+// withTimeout gives a handler its deadline.
+func withTimeout(d time.Duration, h func(http.ResponseWriter, *http.Request)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), d)
 		defer cancel()
@@ -175,7 +175,7 @@ func (s *Server) Report() Report {
 			status.Groups[i].Line = config.HidePasswords(g.Line)
 		}
 	}
-	return Report{Status: detailed(status, directors), Timestamp: s.now().UnixMilli(), Links: links, Health: h}
+	return Report{Status: withDirectorDetails(status, directors), Timestamp: s.now().UnixMilli(), Links: links, Health: h}
 }
 
 func (s *Server) order(w http.ResponseWriter, r *http.Request) {
@@ -185,7 +185,7 @@ func (s *Server) order(w http.ResponseWriter, r *http.Request) {
 	}
 	if !o.Verb.Known() || o.Verb == api.OrderConfig || o.Verb == api.OrderReplace {
 		// A configuration has its own route, which validates the file.
-		refuse(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
+		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
 		return
 	}
 
@@ -202,10 +202,10 @@ func (s *Server) order(w http.ResponseWriter, r *http.Request) {
 		o.ID = rand.Text()
 	}
 	result, err := s.daemon.Order(r.Context(), o)
-	s.result(w, r, result, err, fmt.Sprintf("order %s %s", o.Verb, target(o)))
+	s.respondToOrder(w, r, result, err, fmt.Sprintf("order %s %s", o.Verb, orderTarget(o)))
 }
 
-func target(o api.Order) string {
+func orderTarget(o api.Order) string {
 	switch {
 	case o.Group != "":
 		return o.Group
@@ -219,22 +219,22 @@ func target(o api.Order) string {
 
 func (s *Server) reload(w http.ResponseWriter, r *http.Request) {
 	result, err := s.daemon.Reload(r.Context(), requester(r.Context()), r.FormValue("force") == "true")
-	s.result(w, r, result, err, "reload")
+	s.respondToOrder(w, r, result, err, "reload")
 }
 
 func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 	result, err := s.daemon.Restore(r.Context(), r.FormValue("node"))
-	s.result(w, r, result, err, "restore")
+	s.respondToOrder(w, r, result, err, "restore")
 }
 
-// result writes the result of an order. A refused order is a normal answer with a non-zero Code.
-func (s *Server) result(w http.ResponseWriter, r *http.Request, result any, err error, what string) {
+// respondToOrder writes the result of an order. A refused order is a normal answer with a non-zero Code.
+func (s *Server) respondToOrder(w http.ResponseWriter, r *http.Request, result any, err error, what string) {
 	switch {
 	case err == nil:
-		answer(w, http.StatusOK, result)
+		writeJSON(w, http.StatusOK, result)
 	case errors.Is(err, context.DeadlineExceeded):
-		refuse(w, http.StatusGatewayTimeout, api.CodeTimeout,
-			fmt.Sprintf("%s: not answered within %v: it may still be carried out; see haven history", what, orderTime))
+		writeError(w, http.StatusGatewayTimeout, api.CodeTimeout,
+			fmt.Sprintf("%s: not answered within %v: it may still be carried out; see haven history", what, OrderTimeout))
 	default:
 		s.log.Warn("api: "+what, "by", requester(r.Context()), "error", err)
 		s.respond(w, nil, err)
@@ -274,7 +274,7 @@ func (s *Server) testAgent(w http.ResponseWriter, r *http.Request) {
 	switch call.Action {
 	case api.Probe, api.Start, api.Stop, api.Monitor:
 	default:
-		refuse(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("an agent has no action %q: probe, start, stop or monitor", call.Action))
+		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("an agent has no action %q: probe, start, stop or monitor", call.Action))
 		return
 	}
 	s.log.Info("api: agent run by hand", "agent", r.PathValue("name"), "action", call.Action, "by", requester(r.Context()))
@@ -287,48 +287,48 @@ func (s *Server) respond(w http.ResponseWriter, v any, err error) {
 	var e *Error
 	switch {
 	case err == nil:
-		answer(w, http.StatusOK, v)
+		writeJSON(w, http.StatusOK, v)
 	case errors.As(err, &e) && e.Code == api.CodeNoSuch:
-		refuse(w, http.StatusNotFound, e.Code, e.Text)
+		writeError(w, http.StatusNotFound, e.Code, e.Text)
 	case errors.As(err, &e) && e.Code == api.CodeUsage:
-		refuse(w, http.StatusBadRequest, e.Code, e.Text)
+		writeError(w, http.StatusBadRequest, e.Code, e.Text)
 	case errors.As(err, &e):
-		refuse(w, http.StatusInternalServerError, e.Code, e.Text)
+		writeError(w, http.StatusInternalServerError, e.Code, e.Text)
 	case errors.Is(err, context.DeadlineExceeded):
-		refuse(w, http.StatusGatewayTimeout, api.CodeTimeout, err.Error())
+		writeError(w, http.StatusGatewayTimeout, api.CodeTimeout, err.Error())
 	default:
-		refuse(w, http.StatusInternalServerError, api.CodeError, err.Error())
+		writeError(w, http.StatusInternalServerError, api.CodeError, err.Error())
 	}
 }
 
 // decode parses the JSON body into v. If that fails, it writes the error response and returns false.
 func decode(w http.ResponseWriter, r *http.Request, v any) bool {
-	return decodeUpTo(w, r, v, bodyLimit)
+	return decodeUpTo(w, r, v, MaxBodySize)
 }
 
 func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) bool {
-	control := http.NewResponseController(w)
-	control.SetReadDeadline(time.Now().Add(readTime))
+	controller := http.NewResponseController(w)
+	controller.SetReadDeadline(time.Now().Add(ReadTimeout))
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		refuse(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("%s: invalid request: %v", r.URL.Path, err))
+		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("%s: invalid request: %v", r.URL.Path, err))
 		return false
 	}
-	control.SetReadDeadline(time.Time{})
+	controller.SetReadDeadline(time.Time{})
 	return true
 }
 
-func answer(w http.ResponseWriter, status int, v any) {
+func writeJSON(w http.ResponseWriter, status int, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
-		refuse(w, http.StatusInternalServerError, api.CodeError, fmt.Sprintf("encode the answer: %v", err))
+		writeError(w, http.StatusInternalServerError, api.CodeError, fmt.Sprintf("encode the answer: %v", err))
 		return
 	}
 	write(w, status, b)
 }
 
-func refuse(w http.ResponseWriter, status int, code api.Code, text string) {
+func writeError(w http.ResponseWriter, status int, code api.Code, text string) {
 	b, err := json.Marshal(Error{Code: code, Text: text})
 	if err != nil {
 		panic("control: an Error is always marshallable: " + err.Error())
@@ -337,7 +337,7 @@ func refuse(w http.ResponseWriter, status int, code api.Code, text string) {
 }
 
 func write(w http.ResponseWriter, status int, b []byte) {
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime))
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(WriteTimeout))
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_, _ = w.Write(append(b, '\n')) // fails only if the client has gone

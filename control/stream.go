@@ -45,7 +45,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, encode encoder) 
 	if text != "" {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			refuse(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("after %q is not the number of a record", text))
+			writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("after %q is not the number of a record", text))
 			return
 		}
 		after = n
@@ -53,7 +53,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, encode encoder) 
 	sub := s.journal.Subscribe(after)
 	out := s.stream(w)
 	for {
-		record, ok, changed := sub.take()
+		record, ok, changed := sub.poll()
 		if !ok {
 			if !out.wait(r.Context(), changed) {
 				return
@@ -73,13 +73,13 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, encode encoder) 
 // stream writes server-sent events. Each write has a deadline, so a stalled reader is disconnected
 // and blocks only its own goroutine.
 type stream struct {
-	w       http.ResponseWriter
-	control *http.ResponseController
-	closing <-chan struct{}
+	w          http.ResponseWriter
+	controller *http.ResponseController
+	closing    <-chan struct{}
 }
 
 func (s *Server) stream(w http.ResponseWriter) *stream {
-	out := &stream{w: w, control: http.NewResponseController(w), closing: s.closing}
+	out := &stream{w: w, controller: http.NewResponseController(w), closing: s.closing}
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	out.write([]byte(": haven\n\n"))
@@ -95,14 +95,14 @@ func (s *stream) send(event string, id uint64, b []byte) bool {
 }
 
 // wait sends keepalives until news is ready. It returns false if the stream has ended.
-func (s *stream) wait(ctx context.Context, news <-chan struct{}) bool {
-	alive := time.NewTicker(aliveTime)
-	defer alive.Stop()
+func (s *stream) wait(ctx context.Context, changed <-chan struct{}) bool {
+	keepalive := time.NewTicker(KeepaliveInterval)
+	defer keepalive.Stop()
 	for {
 		select {
-		case <-news:
+		case <-changed:
 			return true
-		case <-alive.C:
+		case <-keepalive.C:
 			if !s.write([]byte(": alive\n\n")) {
 				return false
 			}
@@ -115,9 +115,9 @@ func (s *stream) wait(ctx context.Context, news <-chan struct{}) bool {
 }
 
 func (s *stream) write(b []byte) bool {
-	s.control.SetWriteDeadline(time.Now().Add(writeTime))
+	s.controller.SetWriteDeadline(time.Now().Add(WriteTimeout))
 	if _, err := s.w.Write(b); err != nil {
 		return false
 	}
-	return s.control.Flush() == nil
+	return s.controller.Flush() == nil
 }

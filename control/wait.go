@@ -19,18 +19,18 @@ const settleTime = 2 * time.Second
 // for two seconds.
 func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
 	goal := health.NewGoal(o, accepted)
-	still := "no status received yet"
-	watch, end := context.WithCancel(ctx)
-	defer end()
-	var held *time.Timer // ends the watch once the goal has held for settleTime; nil while it is not reached
+	progress := "no status received yet"
+	watch, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var settle *time.Timer // ends the watch once the goal has held for settleTime; nil while it is not reached
 	for report, err := range c.Watch(watch) {
-		if err != nil && held != nil && watch.Err() != nil {
-			return accepted.Then(api.CodeOK, still), nil
+		if err != nil && settle != nil && watch.Err() != nil {
+			return accepted.Then(api.CodeOK, progress), nil
 		}
 		if err != nil {
 			var e *Error
 			if errors.As(err, &e) && e.Code == api.CodeTimeout {
-				return accepted.Then(api.CodeTimeout, still), nil
+				return accepted.Then(api.CodeTimeout, progress), nil
 			}
 			if e != nil {
 				err = &Error{Code: e.Code, Text: e.Text + " (the order is stored: " + accepted.Text + ")"}
@@ -41,15 +41,15 @@ func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult
 		switch {
 		case v.Final && !v.Fresh:
 			return accepted.Then(v.Code, v.Text), nil
-		case v.Final && held == nil:
-			held = time.AfterFunc(settleTime, end)
-		case !v.Final && held != nil:
-			if held.Stop() {
-				held = nil
+		case v.Final && settle == nil:
+			settle = time.AfterFunc(settleTime, cancel)
+		case !v.Final && settle != nil:
+			if settle.Stop() {
+				settle = nil
 			}
 		}
-		if v.Final || held == nil {
-			still = v.Text
+		if v.Final || settle == nil {
+			progress = v.Text
 		}
 	}
 	return accepted, &Error{Code: api.CodeDisconnected, Text: "the daemon's stream ended"}

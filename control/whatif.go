@@ -16,5 +16,5 @@ func (s *Server) whatIf(r *http.Request) (api.OrderResult, error) {
 
 // WhatIf asks the coordinator what would happen if a node lost power now. A refusal is an OrderResult with that Code.
 func (c *Client) WhatIf(ctx context.Context, node string) (api.OrderResult, error) {
-	return call[api.OrderResult](ctx, c, orderTime, http.MethodGet, "/v1/what-if?node="+url.QueryEscape(node), nil)
+	return call[api.OrderResult](ctx, c, OrderTimeout, http.MethodGet, "/v1/what-if?node="+url.QueryEscape(node), nil)
 }

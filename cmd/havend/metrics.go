@@ -16,7 +16,7 @@ func (d *daemon) makeMetrics() {
 		Version: version.Number(), Status: d.Status, Links: d.Links, Directors: d.Directors, Alerts: d.alerts.Counts,
 		Checks: func() checks.Stats { return d.directors.engine.Stats() },
 	})
-	d.scrapes = control.NewPort("metrics", "GET /metrics", control.Paced(d.metrics.Handler()), d.log)
+	d.scrapes = control.NewPort("metrics", "GET /metrics", control.Throttle(d.metrics.Handler()), d.log)
 }
 
 func (d *daemon) startMetrics(context.Context) (func(), error) {

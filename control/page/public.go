@@ -12,11 +12,11 @@ import (
 // To prevent DNS rebinding, it refuses host names other than localhost and names, which must be safe for concurrent use.
 func Public(all Source, api http.Handler, names func() []string) http.Handler {
 	s := all
-	s.Report = func() control.Report { return control.Public(all.Report()) }
-	s.History = func() []control.Record { return control.Public(all.History()) }
-	s.Directors = func() []status.Director { return control.Public(all.Directors()) }
+	s.Report = func() control.Report { return control.Redact(all.Report()) }
+	s.History = func() []control.Record { return control.Redact(all.History()) }
+	s.Directors = func() []status.Director { return control.Redact(all.Directors()) }
 	mux := http.NewServeMux()
-	mux.Handle("GET /{$}", control.Paced(New(s)))
+	mux.Handle("GET /{$}", control.Throttle(New(s)))
 	mux.Handle("GET /v1/", api)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !control.TrustedHost(r.Host, names()...) {
