@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"time"
+
+	"haven/control/internal/wire"
 )
 
 // AlertTest requests a test of one alert, or of all if Name is empty.
@@ -20,21 +22,8 @@ type AlertTested struct {
 	Took  time.Duration `json:"took"` // nanoseconds
 }
 
-func (s *Server) testAlerts(w http.ResponseWriter, r *http.Request) {
-	var t AlertTest
-	if !decode(w, r, &t) {
-		return
-	}
-	if s.alertTest == nil {
-		s.respond(w, nil, NotFound("this daemon has no alerts"))
-		return
-	}
-	tested, err := s.alertTest(r.Context(), t.Name, requester(r.Context()))
-	s.respond(w, tested, err)
-}
-
 // TestAlerts has the daemon send a test to [alerts.NAME], or to all alerts if name is empty. A
 // failed delivery is reported in AlertTested.Error, not as an error.
 func (c *Client) TestAlerts(ctx context.Context, name string) ([]AlertTested, error) {
-	return call[[]AlertTested](ctx, c, AlertTestTimeout, http.MethodPost, "/v1/alerts/test", AlertTest{Name: name})
+	return call[[]AlertTested](ctx, c, wire.AlertTestTimeout, http.MethodPost, "/v1/alerts/test", AlertTest{Name: name})
 }

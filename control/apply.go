@@ -3,13 +3,13 @@ package control
 import (
 	"context"
 	"net/http"
+	"net/url"
+	"strconv"
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/control/internal/wire"
 )
-
-// maxApplySize is the size limit of an ApplyRequest as JSON, in bytes: the largest file, with some escaping.
-const maxApplySize = 2*config.MaxFile + 64<<10
 
 // ApplyRequest is a request to apply a configuration file to every node.
 type ApplyRequest struct {
@@ -44,18 +44,38 @@ type Reloaded struct {
 	Warnings config.Problems `json:"warnings,omitempty"` // about the file
 }
 
-func (s *Server) apply(w http.ResponseWriter, r *http.Request) {
-	var a ApplyRequest
-	if !decodeUpTo(w, r, &a, maxApplySize) {
-		return
-	}
-	applied, err := s.daemon.Apply(r.Context(), requester(r.Context()), a)
-	s.respondToOrder(w, r, applied, err, "apply "+a.File)
-}
-
 // Apply sends a configuration file to the daemon, which checks it and, unless
 // it is a dry run, applies it on every node. It is in force once the status
 // has the file's Digest and nothing is Pending.
 func (c *Client) Apply(ctx context.Context, a ApplyRequest) (Applied, error) {
-	return call[Applied](ctx, c, OrderTimeout, http.MethodPost, "/v1/config", a)
+	return call[Applied](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/config", a)
+}
+
+// Reload has the daemon put its own file in force. force allows a file that undoes a newer change.
+func (c *Client) Reload(ctx context.Context, force bool) (Reloaded, error) {
+	return call[Reloaded](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/reload?force="+strconv.FormatBool(force), nil)
+}
+
+// Restore puts the configuration in force back into the file of a node; empty: of the daemon's own.
+func (c *Client) Restore(ctx context.Context, node string) (api.OrderResult, error) {
+	return call[api.OrderResult](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/restore?node="+url.QueryEscape(node), nil)
+}
+
+// Configuration returns the configuration in force and the node's file.
+func (c *Client) Configuration(ctx context.Context) (Configuration, error) {
+	return call[Configuration](ctx, c, wire.QueryTimeout, http.MethodGet, "/v1/config", nil)
+}
+
+// Configuration is the cluster's configuration and this node's file.
+type Configuration struct {
+	InForce config.Cluster `json:"in_force"`
+	Digest  string         `json:"digest"`         // of the source InForce was read from
+	Text    string         `json:"text,omitempty"` // of that source; empty if it was heartbeat's files
+	Source  string         `json:"source"`         // this node's file, or the directory of Heartbeat's files
+	// Heartbeat is true if Source is a directory with ha.cf, haresources and authkeys.
+	Heartbeat bool `json:"heartbeat,omitempty"`
+	// File is the current content of Source, with defaults filled in like InForce. If Source cannot be
+	// read, File is nil and FileError has the reason.
+	File      *config.Cluster `json:"file,omitempty"`
+	FileError string          `json:"file_error,omitempty"`
 }

@@ -22,6 +22,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/control/health"
+	"haven/control/internal/wire"
 )
 
 // LogCommand shows the end of the log of havend.service. The errors of a Client recommend it.
@@ -67,7 +68,7 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Status returns the cluster's state as the node sees it.
 func (c *Client) Status(ctx context.Context) (Report, error) {
-	return call[Report](ctx, c, QueryTimeout, http.MethodGet, "/v1/status", nil)
+	return call[Report](ctx, c, wire.QueryTimeout, http.MethodGet, "/v1/status", nil)
 }
 
 // Order gives an order; an empty ID is filled in. An order that the cluster
@@ -76,17 +77,7 @@ func (c *Client) Order(ctx context.Context, o api.Order) (api.OrderResult, error
 	if o.ID == "" {
 		o.ID = rand.Text()
 	}
-	return call[api.OrderResult](ctx, c, OrderTimeout, http.MethodPost, "/v1/orders", o)
-}
-
-// Reload has the daemon put its own file in force. force allows a file that undoes a newer change.
-func (c *Client) Reload(ctx context.Context, force bool) (Reloaded, error) {
-	return call[Reloaded](ctx, c, OrderTimeout, http.MethodPost, "/v1/reload?force="+strconv.FormatBool(force), nil)
-}
-
-// Restore puts the configuration in force back into the file of a node; empty: of the daemon's own.
-func (c *Client) Restore(ctx context.Context, node string) (api.OrderResult, error) {
-	return call[api.OrderResult](ctx, c, OrderTimeout, http.MethodPost, "/v1/restore?node="+url.QueryEscape(node), nil)
+	return call[api.OrderResult](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/orders", o)
 }
 
 // History returns the stored records, oldest first. A non-empty group selects that group's
@@ -99,32 +90,12 @@ func (c *Client) History(ctx context.Context, group string, limit int) ([]Record
 	if limit > 0 {
 		q.Set("limit", strconv.Itoa(limit))
 	}
-	return call[[]Record](ctx, c, QueryTimeout, http.MethodGet, "/v1/history?"+q.Encode(), nil)
+	return call[[]Record](ctx, c, wire.QueryTimeout, http.MethodGet, "/v1/history?"+q.Encode(), nil)
 }
 
 // Links returns the node's links.
 func (c *Client) Links(ctx context.Context) ([]health.Link, error) {
-	return call[[]health.Link](ctx, c, QueryTimeout, http.MethodGet, "/v1/links", nil)
-}
-
-// Configuration returns the configuration in force and the node's file.
-func (c *Client) Configuration(ctx context.Context) (Configuration, error) {
-	return call[Configuration](ctx, c, QueryTimeout, http.MethodGet, "/v1/config", nil)
-}
-
-// Agents lists the agents available on the node.
-func (c *Client) Agents(ctx context.Context) ([]AgentSummary, error) {
-	return call[[]AgentSummary](ctx, c, QueryTimeout, http.MethodGet, "/v1/agents", nil)
-}
-
-// Agent describes an agent. An unknown name gives api.CodeNoSuch.
-func (c *Client) Agent(ctx context.Context, name string) (AgentInfo, error) {
-	return call[AgentInfo](ctx, c, QueryTimeout, http.MethodGet, "/v1/agents/"+url.PathEscape(name), nil)
-}
-
-// TestAgent runs one operation by hand.
-func (c *Client) TestAgent(ctx context.Context, name string, a AgentCall) (AgentRun, error) {
-	return call[AgentRun](ctx, c, AgentTestTimeout, http.MethodPost, "/v1/agents/"+url.PathEscape(name)+"/test", a)
+	return call[[]health.Link](ctx, c, wire.QueryTimeout, http.MethodGet, "/v1/links", nil)
 }
 
 // Watch yields the present Report and then a new one after each change, until
@@ -151,7 +122,7 @@ func (c *Client) Events(ctx context.Context, after uint64) iter.Seq2[Record, err
 // call sends a request and decodes its JSON response. It retries once if the daemon is busy and that is safe.
 func call[T any](ctx context.Context, c *Client, timeout time.Duration, method, path string, body any) (T, error) {
 	// Let the server's deadline expire first: its error is more specific.
-	ctx, cancel := context.WithTimeout(ctx, timeout+ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout+wire.ReadTimeout)
 	defer cancel()
 	v, err := callOnce[T](ctx, c, method, path, body)
 	// Retrying an order is safe: the cluster executes each ID once.
@@ -200,7 +171,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 		return response, nil
 	}
 	defer response.Body.Close()
-	b, _ := io.ReadAll(io.LimitReader(response.Body, MaxBodySize))
+	b, _ := io.ReadAll(io.LimitReader(response.Body, wire.MaxBodySize))
 	var e Error
 	if json.Unmarshal(b, &e) != nil || e.Text == "" {
 		e = Error{Code: api.CodeError, Text: fmt.Sprintf("havend at %s answers %s", c.socket, response.Status)}
@@ -224,7 +195,7 @@ func (c *Client) connectionError(ctx context.Context, err error) *Error {
 		return &Error{
 			Code: api.CodeNoPermission,
 			Text: fmt.Sprintf("no permission to talk to havend at %s: to look, join group %s (usermod -aG %[2]s USER, then log in again); "+
-				"to give orders, %s", c.socket, ReaderGroup, RootAdvice),
+				"to give orders, %s", c.socket, wire.ReaderGroup, wire.RootAdvice),
 		}
 	case connected && c.listening(), errors.Is(err, syscall.EAGAIN): // EAGAIN: the listen backlog is full
 		return &Error{
@@ -285,7 +256,7 @@ func readStream[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		// A running daemon sends something at least every KeepaliveInterval.
-		idle := time.AfterFunc(3*KeepaliveInterval, cancel)
+		idle := time.AfterFunc(3*wire.KeepaliveInterval, cancel)
 		defer idle.Stop()
 		response, err := c.do(ctx, http.MethodGet, path, nil)
 		if err != nil {
@@ -303,7 +274,7 @@ func readStream[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 				yield(none, c.streamError(ctx, idle, err))
 				return
 			}
-			idle.Reset(3 * KeepaliveInterval)
+			idle.Reset(3 * wire.KeepaliveInterval)
 			data, ok := strings.CutPrefix(line, "data: ")
 			if !ok {
 				continue

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"haven/cluster/api"
+	"haven/control/internal/wire"
 )
 
 // DatabaseAction is something that a daemon does with its own server of a database.
@@ -36,29 +37,7 @@ type DatabaseAnswer struct {
 	Unmanaged bool `json:"unmanaged,omitempty"`
 }
 
-// DatabaseManager is a Daemon that runs the servers of databases.
-type DatabaseManager interface {
-	Database(ctx context.Context, r DatabaseRequest) (DatabaseAnswer, error)
-}
-
-func (s *Server) database(w http.ResponseWriter, r *http.Request) {
-	var request DatabaseRequest
-	if !decode(w, r, &request) {
-		return
-	}
-	d, ok := s.daemon.(DatabaseManager)
-	if !ok {
-		s.respond(w, nil, NotFound("this daemon has no databases"))
-		return
-	}
-	answer, err := d.Database(r.Context(), request)
-	if request.Action != DatabaseProgress {
-		s.log.Info("api: "+string(request.Action)+" this node's database", "group", request.Group, "by", requester(r.Context()), "error", err)
-	}
-	s.respond(w, answer, err)
-}
-
 // Database has the daemon act on its own server of a database.
 func (c *Client) Database(ctx context.Context, group string, action DatabaseAction) (DatabaseAnswer, error) {
-	return call[DatabaseAnswer](ctx, c, DatabaseTimeout, http.MethodPost, "/v1/database", DatabaseRequest{Group: group, Action: action})
+	return call[DatabaseAnswer](ctx, c, wire.DatabaseTimeout, http.MethodPost, "/v1/database", DatabaseRequest{Group: group, Action: action})
 }

@@ -2,10 +2,10 @@ package control
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"haven/control/health"
+	"haven/control/internal/wire"
 )
 
 // Diagnosis is the result of haven doctor on one node.
@@ -31,26 +31,11 @@ type Finding struct {
 	Fix     string       `json:"fix,omitempty"`
 }
 
-// Diagnoser is a Daemon that can run the doctor's checks on all nodes.
-type Diagnoser interface {
-	// Diagnose changes nothing. The result includes unreachable nodes. files requests Diagnosis.Files.
-	Diagnose(ctx context.Context, files bool) []Diagnosis
-}
-
-func (s *Server) diagnose(w http.ResponseWriter, r *http.Request) {
-	d, ok := s.daemon.(Diagnoser)
-	if !ok {
-		s.respond(w, nil, errors.New("this daemon does not support haven doctor"))
-		return
-	}
-	writeJSON(w, http.StatusOK, d.Diagnose(r.Context(), r.FormValue("files") != ""))
-}
-
 // Diagnose runs the doctor's checks on every node. files also requests the files for a bug report.
 func (c *Client) Diagnose(ctx context.Context, files bool) ([]Diagnosis, error) {
 	path := "/v1/diagnosis"
 	if files {
 		path += "?files=yes"
 	}
-	return call[[]Diagnosis](ctx, c, DiagnoseTimeout, http.MethodGet, path, nil)
+	return call[[]Diagnosis](ctx, c, wire.DiagnoseTimeout, http.MethodGet, path, nil)
 }

@@ -10,6 +10,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/control/health"
+	"haven/control/internal/wire"
 )
 
 // Invitation holds the token and the address that a new machine needs to join: see package invitation.
@@ -17,14 +18,6 @@ type Invitation struct {
 	Token   string `json:"token"`
 	Address string `json:"address"` // of the node that has made it, with its port unless that is the usual one
 	Until   int64  `json:"until"`   // Unix milliseconds
-}
-
-// Inviter is a Daemon that supports haven invite and haven leave.
-type Inviter interface {
-	// Invite creates a token for one machine, and invalidates the previous token. With witness, that can only become a witness.
-	Invite(ctx context.Context, by string, witness bool) (Invitation, error)
-	// Leave asks another node to remove this one from the configuration.
-	Leave(ctx context.Context, by string) (api.OrderResult, error)
 }
 
 // CheckLeave returns an error if the cluster would not have quorum once the node has left. voters
@@ -52,34 +45,12 @@ func CheckLeave(s *api.Status, voters []string, node string) error {
 	}
 }
 
-func (s *Server) inviter(w http.ResponseWriter) (Inviter, bool) {
-	d, ok := s.daemon.(Inviter)
-	if !ok {
-		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon does not support invitations")
-	}
-	return d, ok
-}
-
-func (s *Server) invite(w http.ResponseWriter, r *http.Request) {
-	if d, ok := s.inviter(w); ok {
-		invitation, err := d.Invite(r.Context(), requester(r.Context()), r.FormValue("witness") == "true")
-		s.respond(w, invitation, err)
-	}
-}
-
-func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
-	if d, ok := s.inviter(w); ok {
-		result, err := d.Leave(r.Context(), requester(r.Context()))
-		s.respondToOrder(w, r, result, err, "leave")
-	}
-}
-
 // Invite asks the daemon for a token that lets one machine join; with witness, only as a witness.
 func (c *Client) Invite(ctx context.Context, witness bool) (Invitation, error) {
-	return call[Invitation](ctx, c, QueryTimeout, http.MethodPost, "/v1/invitations?witness="+strconv.FormatBool(witness), nil)
+	return call[Invitation](ctx, c, wire.QueryTimeout, http.MethodPost, "/v1/invitations?witness="+strconv.FormatBool(witness), nil)
 }
 
 // Leave asks another node to remove this one from the configuration. The caller must then stop the daemon.
 func (c *Client) Leave(ctx context.Context) (api.OrderResult, error) {
-	return call[api.OrderResult](ctx, c, OrderTimeout, http.MethodPost, "/v1/leave", nil)
+	return call[api.OrderResult](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/leave", nil)
 }

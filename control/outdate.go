@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"haven/cluster/api"
+	"haven/control/internal/wire"
 )
 
 // OutdateRequest asks a node to mark its copy of a DRBD resource as outdated.
@@ -21,33 +21,7 @@ type Outdated struct {
 	Text string `json:"text"`
 }
 
-// Outdater is a Daemon that reaches the DRBD of other nodes through their daemons.
-type Outdater interface {
-	// Outdate asks the node until it answers, at most until ctx ends.
-	Outdate(ctx context.Context, o OutdateRequest) (Outdated, error)
-}
-
-func (s *Server) outdate(w http.ResponseWriter, r *http.Request) {
-	var o OutdateRequest
-	if !decode(w, r, &o) {
-		return
-	}
-	if o.Node == "" || o.Resource == "" {
-		writeError(w, http.StatusBadRequest, api.CodeUsage, "an outdate request needs a resource and a node")
-		return
-	}
-	d, ok := s.daemon.(Outdater)
-	if !ok {
-		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot outdate DRBD copies on other nodes")
-		return
-	}
-	out, err := d.Outdate(r.Context(), o)
-	s.log.Info("api: outdate a copy of DRBD on another node", "node", o.Node, "resource", o.Resource,
-		"by", requester(r.Context()), "code", out.Code, "answer", out.Text, "error", err)
-	s.respond(w, out, err)
-}
-
 // Outdate asks a node to mark its copy of a DRBD resource as outdated.
 func (c *Client) Outdate(ctx context.Context, o OutdateRequest) (Outdated, error) {
-	return call[Outdated](ctx, c, OutdateTimeout, http.MethodPost, "/v1/drbd/outdate", o)
+	return call[Outdated](ctx, c, wire.OutdateTimeout, http.MethodPost, "/v1/drbd/outdate", o)
 }

@@ -56,3 +56,13 @@ func Deduplicate(records []Record) []Record {
 		})
 	})
 }
+
+// Record is a notice with its sequence number in this daemon's journal.
+type Record struct {
+	Seq uint64 `json:"seq"` // counts from 1, again after a restart
+	api.Notice
+}
+
+// KindMissed marks a placeholder for discarded records.
+// It has the Seq of the newest of them.
+const KindMissed api.NoticeKind = "missed"

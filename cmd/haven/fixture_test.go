@@ -19,6 +19,7 @@ import (
 	"haven/control"
 	"haven/control/controltest"
 	"haven/control/health"
+	"haven/control/server"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files and the examples in docs/reference/commands.md")
@@ -26,7 +27,7 @@ var update = flag.Bool("update", false, "rewrite the golden files and the exampl
 // fixture is the environment of a command: a fake daemon, its journal, and a terminal.
 type fixture struct {
 	daemon  *controltest.Daemon
-	journal *control.Journal
+	journal *server.Journal
 	socket  string // empty: no daemon runs
 	typed   string // terminal input; empty: no terminal
 	drbd    *drbd.Kernel
@@ -44,7 +45,7 @@ func newFixture(t *testing.T, s api.Status) *fixture {
 		}
 	}
 	s.FailureTolerance = max(1-away, 0) // of three
-	x := &fixture{daemon: controltest.New(s), journal: control.NewJournal(100)}
+	x := &fixture{daemon: controltest.New(s), journal: server.NewJournal(100)}
 	x.daemon.LinksFunc = func() []health.Link { return links() }
 	x.socket = controltest.Serve(t, x.daemon, x.journal)
 	return x

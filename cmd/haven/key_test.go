@@ -11,10 +11,11 @@ import (
 	"haven/config/key"
 	"haven/control"
 	"haven/control/controltest"
+	"haven/control/server"
 )
 
 // rotating is a daemon whose peer n2 is away.
-type rotating struct{ control.Daemon }
+type rotating struct{ server.Daemon }
 
 func (rotating) RotateKey(_ context.Context, _ string, force bool, progress func(string)) (control.Rotated, error) {
 	if !force {

@@ -10,6 +10,7 @@ import (
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
+	"haven/control/server"
 )
 
 // plugin runs a command, and expects one line on stdout, nothing on stderr, and the exit code of a state.
@@ -33,7 +34,7 @@ func TestPluginSaysUnknown(t *testing.T) {
 	x.plugin(t, "status -st 20 web", health.OK)
 
 	x = &fixture{socket: x.socket + "2"}
-	mute, err := control.Listen(x.socket)
+	mute, err := server.Listen(x.socket)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +44,7 @@ func TestPluginSaysUnknown(t *testing.T) {
 
 	for code, want := range map[api.Code]health.Level{api.CodeNoPermission: pluginUnknown, api.CodeUnavailable: health.Crit} {
 		x.socket = filepath.Join(filepath.Dir(x.socket), "refuses")
-		server, err := control.ServeError(x.socket, control.Error{Code: code, Text: "two\nlines"})
+		server, err := server.ServeError(x.socket, control.Error{Code: code, Text: "two\nlines"})
 		if err != nil {
 			t.Fatal(err)
 		}

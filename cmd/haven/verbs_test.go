@@ -16,6 +16,7 @@ import (
 	"haven/config/key"
 	"haven/control"
 	"haven/control/health"
+	"haven/control/server"
 	"haven/internal/version"
 )
 
@@ -55,7 +56,7 @@ func TestLink(t *testing.T) {
 }
 
 // night fills a journal with a move, a resource failure and a failover.
-func night(j *control.Journal) {
+func night(j *server.Journal) {
 	for _, n := range []api.Notice{
 		{Timestamp: now3am - 200*minute, Level: "info", Kind: "order", Index: 170, Group: "web", By: "alice", Text: "group web is to run on n2"},
 		{Timestamp: now3am - 200*minute + 4, Level: "info", Kind: "grant", Index: 171, Group: "web", Node: "n2", Text: "group web goes to n2: moved by hand"},

@@ -23,6 +23,7 @@ import (
 	"haven/control/alerts"
 	"haven/control/health"
 	"haven/control/metrics"
+	"haven/control/server"
 	"haven/fencing"
 	"haven/fencing/watchdog"
 	"haven/internal/clock"
@@ -67,7 +68,7 @@ type daemon struct {
 	keeper      *rotation.Keeper
 	keyStatus   api.KeyStatus // what the core was told; guarded by the keeper
 	rotating    sync.Mutex    // held by RotateKey
-	journal     *control.Journal
+	journal     *server.Journal
 	loopHistory loopHistory
 
 	alerts  *alerts.Alerter
@@ -75,8 +76,8 @@ type daemon struct {
 	outages health.Outages        // only publish uses it
 	report  func() control.Report // what `haven status` gets
 	metrics *metrics.Metrics
-	scrapes *control.Port
-	page    *control.Port
+	scrapes *server.Port
+	page    *server.Port
 
 	boot, start string
 	inbox       *queue[protocol.Event]
@@ -114,7 +115,7 @@ type daemon struct {
 func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	d = &daemon{
 		settings: s, log: log, unit: s.instance.OwnUnit(),
-		journal: control.NewJournal(5000), hooks: newQueue[protocol.Effect](),
+		journal: server.NewJournal(5000), hooks: newQueue[protocol.Effect](),
 		inbox: newQueue[protocol.Event](), stores: newQueue[protocol.Store](), leases: make(chan clock.Instant, 1),
 		failed: make(chan error, 4), longPackets: make(chan membership.Message, 8), hurry: make(chan struct{}, 1),
 		changed: make(chan struct{}), replies: map[string]chan api.OrderResult{}, ended: map[string]string{},

@@ -16,6 +16,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/control"
+	"haven/control/server"
 	"haven/fencing/watchdog"
 	"haven/internal/clock"
 	"haven/membership/store"
@@ -135,7 +136,7 @@ func TestStoreThatCannotBeOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.store.Close()
-	if l, err := control.Listen(d.settings.socket); err != nil {
+	if l, err := server.Listen(d.settings.socket); err != nil {
 		t.Errorf("the socket is not free again: %v", err)
 	} else {
 		l.Close()

@@ -4,14 +4,14 @@ import (
 	"testing"
 
 	"haven/cluster/api"
-	"haven/control"
+	"haven/control/server"
 	"haven/membership/rpc"
 )
 
 // TestFatalErrorIsAnnounced: the exit reason of a peer's daemon is logged once. The status shows it
 // until that node is online again.
 func TestFatalErrorIsAnnounced(t *testing.T) {
-	d := &daemon{source: &source{Node: "n3"}, journal: control.NewJournal(9), changed: make(chan struct{}), ended: map[string]string{}}
+	d := &daemon{source: &source{Node: "n3"}, journal: server.NewJournal(9), changed: make(chan struct{}), ended: map[string]string{}}
 	status := func(state string) *api.Status {
 		s := &api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: api.NodeState(state)}}}
 		d.status.Store(s)

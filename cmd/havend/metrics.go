@@ -5,9 +5,9 @@ import (
 
 	"haven/checks"
 	"haven/cluster/protocol"
-	"haven/control"
 	"haven/control/health"
 	"haven/control/metrics"
+	"haven/control/server"
 	"haven/internal/version"
 )
 
@@ -16,7 +16,7 @@ func (d *daemon) makeMetrics() {
 		Version: version.Number(), Status: d.Status, Links: d.Links, Directors: d.Directors, Alerts: d.alerts.Counts,
 		Checks: func() checks.Stats { return d.directors.engine.Stats() },
 	})
-	d.scrapes = control.NewPort("metrics", "GET /metrics", control.Throttle(d.metrics.Handler()), d.log)
+	d.scrapes = server.NewPort("metrics", "GET /metrics", server.Throttle(d.metrics.Handler()), d.log)
 }
 
 func (d *daemon) startMetrics(context.Context) (func(), error) {
@@ -49,7 +49,7 @@ func (d *daemon) deliver(ev protocol.Event) {
 // problems returns this daemon's local problems, which the core does not know.
 func (d *daemon) problems() []health.Problem {
 	all := d.machineProblems()
-	for _, p := range []*control.Port{d.scrapes, d.page} {
+	for _, p := range []*server.Port{d.scrapes, d.page} {
 		if text := p.Problem(); text != "" {
 			all = append(all, health.Problem{
 				Level: health.Warn, Text: text,

@@ -9,8 +9,8 @@ import (
 
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/control"
 	"haven/control/page"
+	"haven/control/server"
 	"haven/internal/process"
 	"haven/membership"
 	"haven/membership/ping"
@@ -152,8 +152,8 @@ func (d *daemon) startMembership(context.Context) (end func(), err error) {
 
 // startControl publishes the first status and serves the control socket.
 func (d *daemon) startControl(ctx context.Context) (func(), error) {
-	listener, err := control.Listen(d.settings.socket)
-	if errors.Is(err, control.ErrInUse) {
+	listener, err := server.Listen(d.settings.socket)
+	if errors.Is(err, server.ErrInUse) {
 		return nil, err
 	}
 	d.publish()
@@ -162,14 +162,14 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 		n.Replayed = true
 		d.notices.FromNotice(n)
 	}
-	server := control.NewServer(control.Options{
+	apiServer := server.New(server.Options{
 		Daemon: d, Journal: d.journal, Log: d.log, TestAlerts: d.testAlerts, Metrics: d.metrics.Handler(),
 		Problems: d.problems,
 	})
-	facts := page.Source{Report: server.Report, History: server.History, Directors: d.Directors, Now: time.Now, Log: d.log}
-	server.HandlePage(page.New(facts))
-	d.page = control.NewPort("the page", "GET /", page.Public(facts, server.PublicAPI(), d.pageNames), d.log)
-	d.report = server.Report
+	facts := page.Source{Report: apiServer.Report, History: apiServer.History, Directors: d.Directors, Now: time.Now, Log: d.log}
+	apiServer.HandlePage(page.New(facts))
+	d.page = server.NewPort("the page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.pageNames), d.log)
+	d.report = apiServer.Report
 	return background(func(ctx context.Context) {
 		if err != nil {
 			d.log.Error("cannot open the control socket: haven commands fail on this node until that is fixed; havend keeps running", "error", err)
@@ -178,9 +178,9 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 			if process.Pause(ctx, diskRetry) != nil {
 				return
 			}
-			listener, err = control.Listen(d.settings.socket)
+			listener, err = server.Listen(d.settings.socket)
 		}
-		if err := server.Serve(ctx, listener); err != nil {
+		if err := apiServer.Serve(ctx, listener); err != nil {
 			d.failed <- fmt.Errorf("serve the control socket: %w", err)
 		}
 	})(ctx)

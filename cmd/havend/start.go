@@ -16,6 +16,7 @@ import (
 	"haven/config"
 	"haven/config/key"
 	"haven/control"
+	"haven/control/server"
 	"haven/internal/clock"
 	"haven/membership"
 	"haven/membership/store"
@@ -36,7 +37,7 @@ func (e waitError) Error() string { return fmt.Sprintf("%s: %v", e.what, e.cause
 // await calls try until it returns anything but a waitError. Exiting would only cause a restart
 // loop in which haven status could not show the reason.
 func (d *daemon) await(try func() error) error {
-	var refusal *control.ErrorServer
+	var refusal *server.ErrorServer
 	for logged := ""; ; time.Sleep(diskRetry) {
 		err := try()
 		if !errors.As(err, new(waitError)) {
@@ -55,7 +56,7 @@ func (d *daemon) await(try func() error) error {
 		notify(sd.SdNotifyWatchdog)
 		if refusal != nil {
 			refusal.Set(why)
-		} else if refusal, err = control.ServeError(d.settings.socket, why); err != nil {
+		} else if refusal, err = server.ServeError(d.settings.socket, why); err != nil {
 			return err
 		}
 	}

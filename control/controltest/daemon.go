@@ -16,6 +16,7 @@ import (
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
+	"haven/control/server"
 	"haven/director/status"
 )
 
@@ -187,7 +188,7 @@ func missing(method string) error { return fmt.Errorf("this test's daemon has no
 var Now = time.Date(2026, 3, 14, 3, 0, 0, 0, time.UTC)
 
 // Serve serves a daemon on a socket until the test ends, and returns its path.
-func Serve(t testing.TB, d control.Daemon, j *control.Journal) string {
+func Serve(t testing.TB, d server.Daemon, j *server.Journal) string {
 	t.Helper()
 	// t.TempDir has the test's name in it, and a socket's path has 107 bytes.
 	dir, err := os.MkdirTemp("", "haven")
@@ -195,7 +196,7 @@ func Serve(t testing.TB, d control.Daemon, j *control.Journal) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	l, err := control.Listen(filepath.Join(dir, "haven.sock"))
+	l, err := server.Listen(filepath.Join(dir, "haven.sock"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,17 +206,17 @@ func Serve(t testing.TB, d control.Daemon, j *control.Journal) string {
 
 // ServeOn serves a daemon on a listener until the test ends, or until the
 // returned function is called.
-func ServeOn(t testing.TB, l net.Listener, d control.Daemon, j *control.Journal) (stop func()) {
+func ServeOn(t testing.TB, l net.Listener, d server.Daemon, j *server.Journal) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	o := control.Options{Daemon: d, Journal: j, Now: func() time.Time { return Now }}
+	o := server.Options{Daemon: d, Journal: j, Now: func() time.Time { return Now }}
 	if d, ok := d.(*Daemon); ok {
 		o.TestAlerts = d.testAlerts
 		o.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, d.MetricsText) })
 		o.Problems = func() []health.Problem { return d.Problems }
 	}
-	server := control.NewServer(o)
+	server := server.New(o)
 	go func() { done <- server.Serve(ctx, l) }()
 	stop = sync.OnceFunc(func() {
 		cancel()

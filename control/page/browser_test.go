@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/control"
+	"haven/control/server"
 	"haven/test/machine"
 )
 
@@ -71,7 +71,7 @@ func TestPageInABrowser(t *testing.T) {
 
 // open shows the page of a story, paused. It is served on a TCP port, as the setting "page" does.
 func (b *browser) open(s *story, query string) {
-	port := control.NewPort("the page", "GET /{$}", New(s.source()), slog.New(slog.DiscardHandler))
+	port := server.NewPort("the page", "GET /{$}", New(s.source()), slog.New(slog.DiscardHandler))
 	b.t.Cleanup(port.Close)
 	if port.Configure("127.0.0.1:0"); port.Addr() == nil {
 		b.t.Fatal(port.Problem())

@@ -8,23 +8,23 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
-	"haven/control"
 	"haven/control/controltest"
 	"haven/control/health"
+	"haven/control/server"
 	"haven/director/status"
 )
 
 // story makes the status and the journal of a cluster, with the records that real daemons write.
 type story struct {
 	api.Status
-	journal   *control.Journal
+	journal   *server.Journal
 	directors []status.Director
 }
 
 func ago(d time.Duration) int64 { return controltest.Now.Add(-d).UnixMilli() }
 
 func newStory() *story {
-	return &story{journal: control.NewJournal(5000), Status: api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 190, Quorum: true,
+	return &story{journal: server.NewJournal(5000), Status: api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 190, Quorum: true,
 		OrderedBy: map[string]api.OrderOrigin{},
 		Nodes: []api.NodeStatus{{Name: "n1", State: "online", Voter: true}, {Name: "n2", State: "online", Voter: true},
 			{Name: "w1", State: "online", Voter: true, Witness: true}}}}

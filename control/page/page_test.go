@@ -15,11 +15,12 @@ import (
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/controltest"
+	"haven/control/server"
 )
 
 func (s *story) source() Source {
 	d, now := s.daemon(), func() time.Time { return controltest.Now }
-	server := control.NewServer(control.Options{Daemon: d, Journal: s.journal, Now: now})
+	server := server.New(server.Options{Daemon: d, Journal: s.journal, Now: now})
 	return Source{Report: server.Report, History: server.History, Directors: d.Directors, Now: now, Log: slog.New(slog.DiscardHandler)}
 }
 

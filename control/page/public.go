@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"haven/control"
+	"haven/control/server"
 	"haven/director/status"
 )
 
@@ -12,14 +13,14 @@ import (
 // To prevent DNS rebinding, it refuses host names other than localhost and names, which must be safe for concurrent use.
 func Public(all Source, api http.Handler, names func() []string) http.Handler {
 	s := all
-	s.Report = func() control.Report { return control.Redact(all.Report()) }
-	s.History = func() []control.Record { return control.Redact(all.History()) }
-	s.Directors = func() []status.Director { return control.Redact(all.Directors()) }
+	s.Report = func() control.Report { return server.Redact(all.Report()) }
+	s.History = func() []control.Record { return server.Redact(all.History()) }
+	s.Directors = func() []status.Director { return server.Redact(all.Directors()) }
 	mux := http.NewServeMux()
-	mux.Handle("GET /{$}", control.Throttle(New(s)))
+	mux.Handle("GET /{$}", server.Throttle(New(s)))
 	mux.Handle("GET /v1/", api)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !control.TrustedHost(r.Host, names()...) {
+		if !server.TrustedHost(r.Host, names()...) {
 			http.Error(w, fmt.Sprintf("This node is not called %q: open its page by its address or by its name in the cluster, "+
 				"or add that name to page_names in haven.toml.", r.Host), http.StatusMisdirectedRequest)
 			return

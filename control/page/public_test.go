@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"haven/cluster/api"
-	"haven/control"
+	"haven/control/server"
 )
 
 func TestPublicPageQuotesNobody(t *testing.T) {
@@ -31,7 +31,7 @@ func TestPublicPageQuotesNobody(t *testing.T) {
 
 func TestPublicRoutesAndNames(t *testing.T) {
 	s := badNight()
-	api := control.NewServer(control.Options{Daemon: s.daemon(), Journal: s.journal}).PublicAPI()
+	api := server.New(server.Options{Daemon: s.daemon(), Journal: s.journal}).PublicAPI()
 	site := Public(s.source(), api, func() []string { return []string{"n1", "ha.example.org"} })
 	for request, want := range map[string]int{
 		"GET n1/": 200, "GET HA.example.org:9695/": 200, "GET 10.0.0.11/v1/status": 200, "GET ha.example.org/v1/history": 200,

@@ -8,6 +8,7 @@ import (
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
+	"haven/control/server"
 	"haven/director/status"
 )
 
@@ -73,7 +74,7 @@ type problem struct {
 func (v *view) problems() excerpt[problem] {
 	var all []problem
 	for _, p := range v.Health.Problems {
-		head, rest := control.Headline(p.Text)
+		head, rest := server.Headline(p.Text)
 		all = append(all, problem{p, head, rest})
 	}
 	e := excerptOf(all, maxProblems, v.Choice)

@@ -16,6 +16,7 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/controltest"
+	"haven/control/server"
 )
 
 // scene is a node with a fake daemon and a fake DRBD.
@@ -27,7 +28,7 @@ type scene struct {
 
 func newScene(t *testing.T, s api.Status) *scene {
 	d := controltest.New(s)
-	return &scene{daemon: d, socket: controltest.Serve(t, d, control.NewJournal(1))}
+	return &scene{daemon: d, socket: controltest.Serve(t, d, server.NewJournal(1))}
 }
 
 // fencePeer handles the call that is in the environment. It returns the log and the exit code.
@@ -193,7 +194,7 @@ func TestFencePeer(t *testing.T) {
 				remembered = true
 				return c.refused, nil
 			}
-			x.socket = controltest.Serve(t, outdatingDaemon{x.daemon, c.outdate}, control.NewJournal(1))
+			x.socket = controltest.Serve(t, outdatingDaemon{x.daemon, c.outdate}, server.NewJournal(1))
 			if c.limit == 0 {
 				c.limit = 20 * time.Second
 			}
@@ -221,7 +222,7 @@ func TestPromotedByHand(t *testing.T) {
 	x.socket = controltest.Serve(t, outdatingDaemon{x.daemon, func(context.Context, control.OutdateRequest) (control.Outdated, error) {
 		t.Error("the peer was asked to outdate its copy")
 		return control.Outdated{Code: 4}, nil
-	}}, control.NewJournal(1))
+	}}, server.NewJournal(1))
 	if text, code := x.fencePeer(t, 500*time.Millisecond); code != 1 || !strings.Contains(text, "the copy on n2 may be newer") {
 		t.Errorf("exit code %d: %s", code, text)
 	}
@@ -350,7 +351,7 @@ func TestFencePeerGoesOffline(t *testing.T) {
 		x.daemon.Set(after)
 		<-ctx.Done()
 		return control.Outdated{}, ctx.Err()
-	}}, control.NewJournal(1))
+	}}, server.NewJournal(1))
 	if text, code := x.fencePeer(t, 15*time.Second); code != 7 {
 		t.Errorf("exit code %d: %s", code, text)
 	}

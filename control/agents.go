@@ -1,0 +1,71 @@
+package control
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+
+	"haven/cluster/api"
+	"haven/control/internal/wire"
+)
+
+// Agents lists the agents available on the node.
+func (c *Client) Agents(ctx context.Context) ([]AgentSummary, error) {
+	return call[[]AgentSummary](ctx, c, wire.QueryTimeout, http.MethodGet, "/v1/agents", nil)
+}
+
+// Agent describes an agent. An unknown name gives api.CodeNoSuch.
+func (c *Client) Agent(ctx context.Context, name string) (AgentInfo, error) {
+	return call[AgentInfo](ctx, c, wire.QueryTimeout, http.MethodGet, "/v1/agents/"+url.PathEscape(name), nil)
+}
+
+// TestAgent runs one operation by hand.
+func (c *Client) TestAgent(ctx context.Context, name string, a AgentCall) (AgentRun, error) {
+	return call[AgentRun](ctx, c, wire.AgentTestTimeout, http.MethodPost, "/v1/agents/"+url.PathEscape(name)+"/test", a)
+}
+
+// AgentSummary is one line of `haven agent list`.
+type AgentSummary struct {
+	Name string `json:"name"`
+	Kind string `json:"kind"` // native, resource.d, systemd, lsb, ocf
+	Text string `json:"text,omitempty"`
+}
+
+// AgentInfo describes the agent that a name in a group's line resolves to.
+type AgentInfo struct {
+	Name      string           `json:"name"`
+	Kind      string           `json:"kind"`
+	Path      string           `json:"path,omitempty"` // the script or unit; empty for a native agent
+	Text      string           `json:"text,omitempty"`
+	Usage     string           `json:"usage,omitempty"` // how it is written in a group's line
+	Params    []AgentParam     `json:"params,omitempty"`
+	Address   bool             `json:"address,omitempty"`   // an IP address with a kernel lifetime
+	Exclusive bool             `json:"exclusive,omitempty"` // storage: never in two places
+	Timeouts  map[string]int64 `json:"timeouts,omitempty"`  // action → milliseconds
+	Interval  int64            `json:"interval,omitempty"`  // of the monitor, milliseconds; 0: not monitored
+	Warning   string           `json:"warning,omitempty"`   // what an operator should know before using it
+}
+
+// AgentParam is one parameter of an agent.
+type AgentParam struct {
+	Name     string `json:"name"`
+	Default  string `json:"default,omitempty"`
+	Required bool   `json:"required,omitempty"`
+	Text     string `json:"text,omitempty"`
+}
+
+// AgentCall is one operation to run by hand.
+type AgentCall struct {
+	Action api.Action        `json:"action"`
+	Args   []string          `json:"args,omitempty"` // the words after ::
+	Params map[string]string `json:"params,omitempty"`
+}
+
+// AgentRun is the result of an AgentCall.
+type AgentRun struct {
+	Outcome api.Outcome   `json:"outcome"`
+	Reason  string        `json:"reason,omitempty"`
+	Output  string        `json:"output,omitempty"` // what it printed
+	Took    time.Duration `json:"took"`             // nanoseconds
+}

@@ -1,0 +1,76 @@
+package server
+
+import (
+	"context"
+
+	"haven/cluster/api"
+	"haven/control"
+	"haven/control/health"
+	"haven/director/status"
+)
+
+// Daemon is the server's view of havend. All methods must be safe for concurrent use.
+type Daemon interface {
+	// Status returns a copy of the newest status. It never blocks.
+	Status() api.Status
+	// Changed is closed when Status, or the Up of a link, has changed since the
+	// call. Take the channel first, then read, and nothing is missed.
+	Changed() <-chan struct{}
+	// Order gives an operator's order to the cluster and waits for the answer,
+	// at most until ctx ends.
+	Order(ctx context.Context, o api.Order) (api.OrderResult, error)
+	// Reload is Apply for the node's own file. Unless forced, it refuses a file that would undo a
+	// newer change.
+	Reload(ctx context.Context, by string, force bool) (control.Reloaded, error)
+	// Restore puts the configuration in force back into the file of a node; empty: of this one.
+	Restore(ctx context.Context, node string) (api.OrderResult, error)
+	// Apply checks a configuration file and offers it to the cluster, or does a dry run. Mistakes in
+	// the file are reported in Applied, not as an error.
+	Apply(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error)
+	// Links are the paths to the other nodes, by peer and link.
+	Links() []health.Link
+	// Directors returns this node's virtual services and real servers. The node checks them even while
+	// the group runs elsewhere.
+	Directors() []status.Director
+	// Configuration returns the configuration in force and this node's file.
+	Configuration(ctx context.Context) (control.Configuration, error)
+	// Agents lists the agents available on this node, sorted by name.
+	Agents(ctx context.Context) ([]control.AgentSummary, error)
+	// Agent resolves a name from a group's line. The error for an unknown name comes from NotFound.
+	Agent(ctx context.Context, name string) (control.AgentInfo, error)
+	// TestAgent runs one operation of an agent by hand, outside the cluster's
+	// knowledge. A failed operation is an AgentRun, not an error.
+	TestAgent(ctx context.Context, name string, call control.AgentCall) (control.AgentRun, error)
+}
+
+// DatabaseManager is a Daemon that runs the servers of databases.
+type DatabaseManager interface {
+	Database(ctx context.Context, r control.DatabaseRequest) (control.DatabaseAnswer, error)
+}
+
+// Diagnoser is a Daemon that can run the doctor's checks on all nodes.
+type Diagnoser interface {
+	// Diagnose changes nothing. The result includes unreachable nodes. files requests Diagnosis.Files.
+	Diagnose(ctx context.Context, files bool) []control.Diagnosis
+}
+
+// Inviter is a Daemon that supports haven invite and haven leave.
+type Inviter interface {
+	// Invite creates a token for one machine, and invalidates the previous token. With witness, that can only become a witness.
+	Invite(ctx context.Context, by string, witness bool) (control.Invitation, error)
+	// Leave asks another node to remove this one from the configuration.
+	Leave(ctx context.Context, by string) (api.OrderResult, error)
+}
+
+// Outdater is a Daemon that reaches the DRBD of other nodes through their daemons.
+type Outdater interface {
+	// Outdate asks the node until it answers, at most until ctx ends.
+	Outdate(ctx context.Context, o control.OutdateRequest) (control.Outdated, error)
+}
+
+// KeyRotator is a Daemon that supports haven key rotate.
+type KeyRotator interface {
+	// RotateKey replaces the key on all machines; with force, on all that are online. It calls
+	// progress after each step, from its own goroutine.
+	RotateKey(ctx context.Context, by string, force bool, progress func(text string)) (control.Rotated, error)
+}

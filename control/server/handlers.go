@@ -1,0 +1,237 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+	"haven/control"
+	"haven/control/internal/wire"
+)
+
+func (s *Server) testAlerts(w http.ResponseWriter, r *http.Request) {
+	var t control.AlertTest
+	if !decode(w, r, &t) {
+		return
+	}
+	if s.alertTest == nil {
+		s.respond(w, nil, control.NotFound("this daemon has no alerts"))
+		return
+	}
+	tested, err := s.alertTest(r.Context(), t.Name, requester(r.Context()))
+	s.respond(w, tested, err)
+}
+
+// maxApplySize is the size limit of an ApplyRequest as JSON, in bytes: the largest file, with some escaping.
+const maxApplySize = 2*config.MaxFile + 64<<10
+
+func (s *Server) apply(w http.ResponseWriter, r *http.Request) {
+	var a control.ApplyRequest
+	if !decodeUpTo(w, r, &a, maxApplySize) {
+		return
+	}
+	applied, err := s.daemon.Apply(r.Context(), requester(r.Context()), a)
+	s.respondToOrder(w, r, applied, err, "apply "+a.File)
+}
+
+func (s *Server) database(w http.ResponseWriter, r *http.Request) {
+	var request control.DatabaseRequest
+	if !decode(w, r, &request) {
+		return
+	}
+	d, ok := s.daemon.(DatabaseManager)
+	if !ok {
+		s.respond(w, nil, control.NotFound("this daemon has no databases"))
+		return
+	}
+	answer, err := d.Database(r.Context(), request)
+	if request.Action != control.DatabaseProgress {
+		s.log.Info("api: "+string(request.Action)+" this node's database", "group", request.Group, "by", requester(r.Context()), "error", err)
+	}
+	s.respond(w, answer, err)
+}
+
+func (s *Server) diagnose(w http.ResponseWriter, r *http.Request) {
+	d, ok := s.daemon.(Diagnoser)
+	if !ok {
+		s.respond(w, nil, errors.New("this daemon does not support haven doctor"))
+		return
+	}
+	writeJSON(w, http.StatusOK, d.Diagnose(r.Context(), r.FormValue("files") != ""))
+}
+
+func (s *Server) inviter(w http.ResponseWriter) (Inviter, bool) {
+	d, ok := s.daemon.(Inviter)
+	if !ok {
+		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon does not support invitations")
+	}
+	return d, ok
+}
+
+func (s *Server) invite(w http.ResponseWriter, r *http.Request) {
+	if d, ok := s.inviter(w); ok {
+		invitation, err := d.Invite(r.Context(), requester(r.Context()), r.FormValue("witness") == "true")
+		s.respond(w, invitation, err)
+	}
+}
+
+func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
+	if d, ok := s.inviter(w); ok {
+		result, err := d.Leave(r.Context(), requester(r.Context()))
+		s.respondToOrder(w, r, result, err, "leave")
+	}
+}
+
+// serveMetrics serves the metrics in Prometheus' text format.
+func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	if s.metrics == nil {
+		writeError(w, http.StatusNotFound, api.CodeNoSuch, "this daemon has no metrics")
+		return
+	}
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wire.QueryTimeout))
+	s.metrics.ServeHTTP(w, r)
+}
+
+func (s *Server) outdate(w http.ResponseWriter, r *http.Request) {
+	var o control.OutdateRequest
+	if !decode(w, r, &o) {
+		return
+	}
+	if o.Node == "" || o.Resource == "" {
+		writeError(w, http.StatusBadRequest, api.CodeUsage, "an outdate request needs a resource and a node")
+		return
+	}
+	d, ok := s.daemon.(Outdater)
+	if !ok {
+		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot outdate DRBD copies on other nodes")
+		return
+	}
+	out, err := d.Outdate(r.Context(), o)
+	s.log.Info("api: outdate a copy of DRBD on another node", "node", o.Node, "resource", o.Resource,
+		"by", requester(r.Context()), "code", out.Code, "answer", out.Text, "error", err)
+	s.respond(w, out, err)
+}
+
+func (s *Server) rotateKey(w http.ResponseWriter, r *http.Request) {
+	d, ok := s.daemon.(KeyRotator)
+	if !ok {
+		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot replace the key")
+		return
+	}
+	// The rotation continues without the client: a lost ssh session should not leave two keys behind.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), wire.RotateTimeout)
+	defer cancel()
+	w.Header().Set("Content-Type", "application/jsonl")
+	connection := http.NewResponseController(w)
+	send := func(line control.RotateEvent) { // fails only if the client has gone
+		connection.SetWriteDeadline(time.Now().Add(wire.WriteTimeout))
+		_ = json.NewEncoder(w).Encode(line)
+		_ = connection.Flush()
+	}
+	progress := func(text string) { send(control.RotateEvent{Progress: text}) }
+	done, err := d.RotateKey(ctx, requester(r.Context()), r.FormValue("force") == "true", progress)
+	if err == nil {
+		send(control.RotateEvent{Done: &done})
+		return
+	}
+	refusal, ok := errors.AsType[*control.Error](err)
+	if !ok {
+		refusal = &control.Error{Code: api.CodeError, Text: err.Error()}
+	}
+	send(control.RotateEvent{Error: refusal})
+}
+
+func (s *Server) order(w http.ResponseWriter, r *http.Request) {
+	var o api.Order
+	if !decode(w, r, &o) {
+		return
+	}
+	if !o.Verb.Known() || o.Verb == api.OrderConfig || o.Verb == api.OrderReplace {
+		// A configuration has its own route, which validates the file.
+		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
+		return
+	}
+
+	// A client must not set the fields that the daemon fills in.
+	o.By = requester(r.Context())
+	o.Config = nil
+	o.Digest = ""
+	o.Source = ""
+	o.Base = ""
+	o.DryRun = false
+	o.Ends = 0
+	o.Lacks = nil
+	if o.ID == "" {
+		o.ID = rand.Text()
+	}
+	result, err := s.daemon.Order(r.Context(), o)
+	s.respondToOrder(w, r, result, err, fmt.Sprintf("order %s %s", o.Verb, orderTarget(o)))
+}
+
+func orderTarget(o api.Order) string {
+	switch {
+	case o.Group != "":
+		return o.Group
+	case o.Node != "":
+		return o.Node
+	case o.Server != "":
+		return strings.TrimSpace(o.Server + " " + o.Director)
+	}
+	return "the cluster"
+}
+
+func (s *Server) reload(w http.ResponseWriter, r *http.Request) {
+	result, err := s.daemon.Reload(r.Context(), requester(r.Context()), r.FormValue("force") == "true")
+	s.respondToOrder(w, r, result, err, "reload")
+}
+
+func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
+	result, err := s.daemon.Restore(r.Context(), r.FormValue("node"))
+	s.respondToOrder(w, r, result, err, "restore")
+}
+
+func (s *Server) configuration(w http.ResponseWriter, r *http.Request) {
+	c, err := s.daemon.Configuration(r.Context())
+	s.respond(w, c, err)
+}
+
+func (s *Server) agents(w http.ResponseWriter, r *http.Request) {
+	list, err := s.daemon.Agents(r.Context())
+	if list == nil {
+		list = []control.AgentSummary{}
+	}
+	s.respond(w, list, err)
+}
+
+func (s *Server) agent(w http.ResponseWriter, r *http.Request) {
+	info, err := s.daemon.Agent(r.Context(), r.PathValue("name"))
+	s.respond(w, info, err)
+}
+
+func (s *Server) testAgent(w http.ResponseWriter, r *http.Request) {
+	var call control.AgentCall
+	if !decode(w, r, &call) {
+		return
+	}
+	switch call.Action {
+	case api.Probe, api.Start, api.Stop, api.Monitor:
+	default:
+		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("an agent has no action %q: probe, start, stop or monitor", call.Action))
+		return
+	}
+	s.log.Info("api: agent run by hand", "agent", r.PathValue("name"), "action", call.Action, "by", requester(r.Context()))
+	run, err := s.daemon.TestAgent(r.Context(), r.PathValue("name"), call)
+	s.respond(w, run, err)
+}
+
+// whatIf has a route of its own, so that readers need none for orders.
+func (s *Server) whatIf(r *http.Request) (api.OrderResult, error) {
+	return s.daemon.Order(r.Context(), api.Order{ID: rand.Text(), Verb: api.OrderWhatIf, Node: r.FormValue("node")})
+}

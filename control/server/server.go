@@ -1,0 +1,185 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+	"haven/control"
+	"haven/control/health"
+	"haven/control/internal/wire"
+	"haven/internal/process"
+)
+
+// shutdownTimeout is how long running requests may take to finish at shutdown.
+const shutdownTimeout = time.Second
+
+// Options configures a Server. Daemon and Journal are required.
+type Options struct {
+	Daemon  Daemon
+	Journal *Journal
+	Log     *slog.Logger     // nil: nothing is logged
+	Now     func() time.Time // nil: time.Now
+
+	// TestAlerts sends a test alert by the alert of that name, or by all of them; nil:
+	// there are none. An unknown name is an error from NotFound.
+	TestAlerts func(ctx context.Context, name, by string) ([]control.AlertTested, error)
+	Metrics    http.Handler            // what Prometheus reads; nil: nothing
+	Problems   func() []health.Problem // of the daemon itself, for its Health; nil: none
+}
+
+// Server answers the API's requests.
+type Server struct {
+	daemon  Daemon
+	journal *Journal
+	log     *slog.Logger
+	now     func() time.Time
+	mux     *http.ServeMux
+
+	alertTest func(ctx context.Context, name, by string) ([]control.AlertTested, error)
+	metrics   http.Handler
+	problems  func() []health.Problem
+
+	closing chan struct{} // closed when streams are to end
+}
+
+// New makes a server; Serve runs it, once.
+func New(o Options) *Server {
+	s := &Server{
+		daemon:    o.Daemon,
+		journal:   o.Journal,
+		log:       o.Log,
+		now:       o.Now,
+		mux:       http.NewServeMux(),
+		alertTest: o.TestAlerts,
+		metrics:   o.Metrics,
+		problems:  o.Problems,
+		closing:   make(chan struct{}),
+	}
+	if s.log == nil {
+		s.log = slog.New(slog.DiscardHandler)
+	}
+	if s.now == nil {
+		s.now = time.Now
+	}
+
+	s.handleQueries(s.mux, encodeAll)
+	s.handleStreams(s.mux, encodeAll)
+
+	// These routes are privileged. Those for readers are in readerAPI.
+	s.mux.Handle("GET /v1/what-if", withTimeout(wire.OrderTimeout, func(w http.ResponseWriter, r *http.Request) {
+		result, err := s.whatIf(r)
+		s.respond(w, result, err)
+	}))
+	s.mux.Handle("POST /v1/orders", withTimeout(wire.OrderTimeout, s.order))
+	s.mux.Handle("POST /v1/reload", withTimeout(wire.OrderTimeout, s.reload))
+	s.mux.Handle("POST /v1/restore", withTimeout(wire.OrderTimeout, s.restore))
+	s.mux.Handle("GET /v1/diagnosis", withTimeout(wire.DiagnoseTimeout, s.diagnose))
+	s.mux.Handle("GET /v1/config", withTimeout(wire.QueryTimeout, s.configuration))
+	s.mux.Handle("POST /v1/config", withTimeout(wire.OrderTimeout, s.apply))
+	s.mux.Handle("GET /v1/agents", withTimeout(wire.QueryTimeout, s.agents))
+	s.mux.Handle("GET /v1/agents/{name}", withTimeout(wire.QueryTimeout, s.agent))
+	s.mux.Handle("POST /v1/agents/{name}/test", withTimeout(wire.AgentTestTimeout, s.testAgent))
+	s.mux.Handle("POST /v1/database", withTimeout(wire.DatabaseTimeout, s.database))
+	s.mux.Handle("POST /v1/drbd/outdate", withTimeout(wire.OutdateTimeout, s.outdate))
+	s.mux.Handle("POST /v1/invitations", withTimeout(wire.QueryTimeout, s.invite))
+	s.mux.Handle("POST /v1/leave", withTimeout(wire.OrderTimeout, s.leave))
+	s.mux.HandleFunc("POST /v1/key/rotate", s.rotateKey)
+	s.mux.Handle("POST /v1/alerts/test", withTimeout(wire.AlertTestTimeout, s.testAlerts))
+	s.mux.HandleFunc("GET /metrics", s.serveMetrics)
+	s.mux.HandleFunc("GET /v1/profiles/{kind}", s.profile)
+	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		writeError(w, http.StatusNotFound, api.CodeUsage, fmt.Sprintf("%s %s is not part of this daemon's API", r.Method, r.URL.Path))
+	})
+	return s
+}
+
+// HandlePage serves the page for the browser at "/". Call it at most once.
+func (s *Server) HandlePage(page http.Handler) { s.mux.Handle("GET /{$}", page) }
+
+// Serve answers on l until ctx ends; then streams end at once and other
+// requests get a second to finish. It closes l. If l is from Listen, it also answers the readers.
+func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	httpServer := &http.Server{
+		Handler:           sameOrigin(s.mux),
+		ReadHeaderTimeout: wire.ReadTimeout,
+		IdleTimeout:       time.Minute,
+		MaxHeaderBytes:    64 << 10,
+		ConnContext:       withPeer,
+		ErrorLog:          log.New(logWriter{s.log}, "", 0),
+	}
+	readers := serveReaders(l, s.readerAPI())
+	defer readers.Close()
+
+	served := make(chan error, 1)
+	go func() { served <- httpServer.Serve(process.Retrying(l)) }()
+	select {
+	case err := <-served:
+		close(s.closing)
+		return fmt.Errorf("serve the API on %s: %w", l.Addr(), err)
+	case <-ctx.Done():
+	}
+
+	l.Close() // first, so that disconnected clients cannot reconnect
+	close(s.closing)
+	finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
+	defer cancel()
+	if err := httpServer.Shutdown(finish); err != nil {
+		httpServer.Close() // drop the remaining connections
+	}
+	<-served
+	return nil
+}
+
+type logWriter struct{ log *slog.Logger }
+
+func (w logWriter) Write(p []byte) (int, error) {
+	w.log.Warn("api: " + string(p))
+	return len(p), nil
+}
+
+// withTimeout gives a handler its deadline.
+func withTimeout(d time.Duration, h func(http.ResponseWriter, *http.Request)) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), d)
+		defer cancel()
+		h(w, r.WithContext(ctx))
+	})
+}
+
+// Report returns what GET /v1/status answers.
+func (s *Server) Report() control.Report {
+	status := s.daemon.Status()
+	links := s.daemon.Links()
+	directors := s.daemon.Directors()
+	if links == nil {
+		links = []health.Link{}
+	}
+	h := health.Assess(status, links, directors...)
+	if s.problems != nil {
+		h = h.With(status, s.problems())
+	}
+	status.Groups = slices.Clone(status.Groups)
+	for i, g := range status.Groups {
+		if strings.Contains(g.Line, "::") { // it has arguments
+			status.Groups[i].Line = config.HidePasswords(g.Line)
+		}
+	}
+	return control.Report{Status: withDirectorDetails(status, directors), Timestamp: s.now().UnixMilli(), Links: links, Health: h}
+}
+
+// History returns the journal sorted by time: decisions made while this node was offline arrive late.
+func (s *Server) History() []control.Record {
+	records := s.journal.Records()
+	slices.SortStableFunc(records, func(a, b control.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
+	return records
+}

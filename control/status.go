@@ -1,0 +1,24 @@
+package control
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+	"haven/control/health"
+)
+
+// Report is the cluster's state as one node sees it, with that node's links and verdict.
+type Report struct {
+	api.Status
+	Timestamp int64          `json:"timestamp"` // Unix milliseconds when this was answered
+	Links     []health.Link  `json:"links"`
+	Health    health.Verdict `json:"health"`
+	Public    bool           `json:"public,omitempty"` // texts are redacted for an unprivileged reader
+}
+
+// About restricts the report to some groups; see health.Verdict.About.
+func (r Report) About(groups []string) Report {
+	r.Groups = slices.DeleteFunc(slices.Clone(r.Groups), func(g api.GroupStatus) bool { return !slices.Contains(groups, g.Name) })
+	r.Health = r.Health.About(r.Status, groups)
+	return r
+}
