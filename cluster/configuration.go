@@ -73,7 +73,7 @@ func (c *Core) announcePublicPart(s *state.State) {
 		return
 	}
 	c.announcedOf = s
-	now := protocol.Configured{Digest: s.Config.Digest(), Text: s.Config.WitnessFile(), Public: true}
+	now := protocol.Configured{Digest: s.Config.Digest(), Public: true, PublicConfig: s.Config.Public()}
 	if s.Pending != nil {
 		now.Pending = s.Pending.Config.Digest()
 	}

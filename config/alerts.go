@@ -109,7 +109,8 @@ const (
 
 // DefaultTLS returns the default of tls, which depends on the port and the login.
 func (a *Alert) DefaultTLS() MailTLS {
-	switch _, port, _ := net.SplitHostPort(a.SMTP); {
+	_, port, _ := net.SplitHostPort(a.SMTP)
+	switch {
 	case port == strconv.Itoa(smtpsPort):
 		return TLSImplicit
 	case a.User != "":
@@ -137,8 +138,11 @@ func (f *file) alerts() []Alert {
 func (f *file) alert(name string, t table) Alert {
 	a := Alert{Name: name, Line: f.doc.keyAt(t.path...).Line}
 	alertKeys.read(t, &a)
-	if t.has("exec") && len(a.Exec) == 0 || t.has("email") && len(a.Email) == 0 || t.has("webhook") && a.Webhook == "" && t.values["webhook"] != "" {
-		f.suppressed[noAlert(name)] = true // reported
+	invalidExec := t.has("exec") && len(a.Exec) == 0
+	invalidEmail := t.has("email") && len(a.Email) == 0
+	invalidWebhook := t.has("webhook") && a.Webhook == "" && t.values["webhook"] != ""
+	if invalidExec || invalidEmail || invalidWebhook {
+		f.suppressed[noAlert(name)] = true // the invalid key has been reported
 	}
 	for _, key := range []string{"from", "smtp", "tls", "user", "password_file"} {
 		if t.has(key) && !t.has("email") {
@@ -214,20 +218,21 @@ func (k *checker) alertMail(a *Alert) {
 			`smtp = "host:port", as in "mail.example.org:25"; "localhost:25" by default`)
 	}
 	where := k.at("alerts", a.Name, "user")
+	insecure := a.TLS == TLSNone || a.TLS == TLSOffered
 	switch {
 	case (a.User == "") != (a.PasswordFile == ""):
 		k.fail(k.first([]string{"alerts", a.Name, "user"}, []string{"alerts", a.Name, "password_file"}),
 			fmt.Sprintf("alert %q has only one of user and password_file", a.Name), `both, or neither for a server without a login`)
 	case a.PasswordFile != "" && !path.IsAbs(a.PasswordFile):
 		k.fail(k.at("alerts", a.Name, "password_file"), fmt.Sprintf("%q is not an absolute path", a.PasswordFile), `password_file = "/etc/haven/smtp.pass"`)
-	case a.User != "" && (a.TLS == TLSNone || a.TLS == TLSOffered) && !a.localSMTP():
+	case a.User != "" && insecure && !hasLocalSMTP(a):
 		k.fail(where, fmt.Sprintf("alert %q would send its password to %s over an insecure connection", a.Name, a.SMTP),
 			`tls = "required", the default; or "implicit"`)
 	}
 }
 
-// localSMTP reports whether the mail server is on the same machine.
-func (a *Alert) localSMTP() bool {
+// hasLocalSMTP reports whether the mail server is on the same machine.
+func hasLocalSMTP(a *Alert) bool {
 	host, _, _ := net.SplitHostPort(a.SMTP)
 	ip, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && ip.IsLoopback()
@@ -239,7 +244,7 @@ func (k *checker) alertEvents(a *Alert) {
 		where := k.at("alerts", a.Name, "events", fmt.Sprintf("[%d]", i))
 		if !slices.Contains(AlertKinds, kind) {
 			fix := "the events are " + strings.Join(words, ", ") + "; all of them by default"
-			if near := nearest(string(kind), words); near != "" {
+			if near := Nearest(string(kind), words); near != "" {
 				fix = fmt.Sprintf("did you mean %q? %s", near, fix)
 			}
 			k.fail(where, fmt.Sprintf("unknown event %q", kind), fix)

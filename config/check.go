@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"haven/internal/phrase"
 )
@@ -18,9 +19,9 @@ const (
 	MaxVoters    = 7
 	MaxLinks     = 3
 	MaxDuration  = 365 * 24 * time.Hour
-
-	maxFailureLimit = 1000000
 )
+
+const maxFailureLimit = 1000000
 
 // Locate finds a part of a configuration in its file, by a path such as "deadtime" or "groups",
 // NAME, "line". It returns the nearest known place.
@@ -55,6 +56,7 @@ func Check(c *Cluster, at Locate) (mistakes, warnings Problems) {
 	return k.mistakes, k.warnings
 }
 
+// checker collects the errors and warnings of one configuration.
 type checker struct {
 	c                  *Cluster
 	at                 Locate
@@ -98,6 +100,8 @@ func (k *checker) name() {
 	}
 }
 
+const alphanumerics = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+
 // isName reports whether s is at most limit letters, digits, dots, dashes and
 // underscores and begins with a letter or digit.
 func isName(s string, limit int) bool {
@@ -105,8 +109,9 @@ func isName(s string, limit int) bool {
 		return false
 	}
 	for i, r := range s {
-		letter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
-		if !letter && (i == 0 || r != '.' && r != '-' && r != '_') {
+		alphanumeric := strings.ContainsRune(alphanumerics, r)
+		innerPunctuation := i > 0 && strings.ContainsRune(".-_", r)
+		if !alphanumeric && !innerPunctuation {
 			return false
 		}
 	}
@@ -115,7 +120,8 @@ func isName(s string, limit int) bool {
 
 func (k *checker) timing() {
 	c := k.c
-	if all := []time.Duration{c.Keepalive, c.Deadtime, c.Warntime, c.Initdead}; slices.Min(all) < 0 || slices.Max(all) > MaxDuration {
+	all := []time.Duration{c.Keepalive, c.Deadtime, c.Warntime, c.Initdead}
+	if slices.Min(all) < 0 || slices.Max(all) > MaxDuration {
 		return // already reported as out of range
 	}
 	if c.Keepalive < MinKeepalive {
@@ -123,8 +129,8 @@ func (k *checker) timing() {
 	}
 	if c.Deadtime < 3*c.Keepalive {
 		fix := fmt.Sprintf("deadtime = %q or more", Span(3*c.Keepalive))
-		if k := (c.Deadtime / 3).Truncate(time.Millisecond); k >= MinKeepalive {
-			fix += fmt.Sprintf(", or keepalive = %q or less", Span(k))
+		if keepalive := (c.Deadtime / 3).Truncate(time.Millisecond); keepalive >= MinKeepalive {
+			fix += fmt.Sprintf(", or keepalive = %q or less", Span(keepalive))
 		}
 		k.fail(k.at("deadtime"),
 			fmt.Sprintf("deadtime %s is less than three times keepalive %s: two lost packets would cause a failover", Span(c.Deadtime), Span(c.Keepalive)),
@@ -238,7 +244,8 @@ func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
 			taken[a] = fmt.Sprintf("node %q", n.Name)
 		}
 		if i < len(first.Addresses) {
-			if b, err := netip.ParseAddr(first.Addresses[i]); err == nil && a.Is4() != b.Is4() && !a.Is4In6() && !b.Is4In6() {
+			b, err := netip.ParseAddr(first.Addresses[i])
+			if err == nil && a.Is4() != b.Is4() && !a.Is4In6() && !b.Is4In6() {
 				k.fail(where, fmt.Sprintf("link %d is %s for node %q and %s for node %q", i+1, family(b), first.Name, family(a), n.Name),
 					"the addresses of one link are all IPv4 or all IPv6, in the same order for every node")
 			}
@@ -248,6 +255,16 @@ func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
 
 func isUnicast(a netip.Addr) bool {
 	return !a.IsUnspecified() && !a.IsMulticast() && a != netip.AddrFrom4([4]byte{255, 255, 255, 255})
+}
+
+// isPlainAddress reports whether a has no zone and is not an IPv4 address in IPv6 notation.
+func isPlainAddress(a netip.Addr) bool {
+	return a.Zone() == "" && !a.Is4In6()
+}
+
+// isHostAddress reports whether a can be the source or the target of a probe.
+func isHostAddress(a netip.Addr) bool {
+	return isPlainAddress(a) && !a.IsUnspecified() && !a.IsMulticast()
 }
 
 func family(a netip.Addr) string {
@@ -261,27 +278,18 @@ func family(a netip.Addr) string {
 // machine (docs/reference/performance.md, Many groups).
 const mostGroups = 4000
 
-//nolint:gocyclo // a list of rules
 func (k *checker) groups() {
 	c := k.c
 	if n := len(c.Groups); n > mostGroups {
 		k.fail(k.at("groups"), fmt.Sprintf("there are %d groups; at most %d are known to start in time", n, mostGroups),
 			"several resources in one line, or a second cluster")
 	}
-	if len(c.Groups) == 0 && !c.isPublicPart() {
+	if len(c.Groups) == 0 && !isPublicPart(c) {
 		k.warn(k.at("groups"), "there are no groups: nothing will be run", "one line per group, a node and its resources: n1 10.0.0.100/24")
 	}
+
 	names := map[string]string{}
-	nodes := map[netip.Addr]string{}
-	for _, n := range c.Nodes {
-		for _, text := range n.Addresses {
-			if a, err := netip.ParseAddr(text); err == nil {
-				nodes[a] = n.Name
-			}
-		}
-	}
-	owners := map[netip.Addr]string{}
-	links := map[netip.Addr]string{}
+	used := newAddressUse(c.Nodes)
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		where := k.at("groups", g.Name)
@@ -311,26 +319,54 @@ func (k *checker) groups() {
 			}
 			resources[r.Name] = true
 			k.resource(r)
-			a, ok := r.ServiceAddress()
-			if !ok {
-				continue
-			}
-			if n, ok := nodes[a]; ok {
-				k.fail(line.On(wordOf(g, r)), fmt.Sprintf("address %s of group %q is node %q's own", a, g.Name, n), "an address that is not a node's own")
-			}
-			if other, ok := owners[a]; ok {
-				what := fmt.Sprintf("address %s is in group %q and in group %q", a, other, g.Name)
-				if other == g.Name {
-					what = fmt.Sprintf("address %s is in group %q twice", a, g.Name)
-				}
-				k.fail(line.On(wordOf(g, r)), what, "one address belongs to one group")
-			}
-			if BelongsToLink(a) {
-				k.oneLinkEach(line.On(wordOf(g, r)), a, links)
-			}
-			owners[a] = g.Name
+			k.serviceAddress(g, r, line, used)
 		}
 	}
+}
+
+// addressUse records who uses which IP address, to detect duplicates.
+type addressUse struct {
+	nodes  map[netip.Addr]string // the name of the node
+	groups map[netip.Addr]string // the name of the group
+	zones  map[netip.Addr]string // of link-local addresses: the zone last seen
+}
+
+func newAddressUse(nodes []Node) addressUse {
+	used := addressUse{
+		nodes:  map[netip.Addr]string{},
+		groups: map[netip.Addr]string{},
+		zones:  map[netip.Addr]string{},
+	}
+	for _, n := range nodes {
+		for _, text := range n.Addresses {
+			if a, err := netip.ParseAddr(text); err == nil {
+				used.nodes[a] = n.Name
+			}
+		}
+	}
+	return used
+}
+
+// serviceAddress checks that the resource's virtual IP, if it has one, is not used elsewhere.
+func (k *checker) serviceAddress(g *Group, r *Resource, line Place, used addressUse) {
+	a, ok := r.ServiceAddress()
+	if !ok {
+		return
+	}
+	if n, ok := used.nodes[a]; ok {
+		k.fail(line.On(wordOf(g, r)), fmt.Sprintf("address %s of group %q is node %q's own", a, g.Name, n), "an address that is not a node's own")
+	}
+	if other, ok := used.groups[a]; ok {
+		what := fmt.Sprintf("address %s is in group %q and in group %q", a, other, g.Name)
+		if other == g.Name {
+			what = fmt.Sprintf("address %s is in group %q twice", a, g.Name)
+		}
+		k.fail(line.On(wordOf(g, r)), what, "one address belongs to one group")
+	}
+	if BelongsToLink(a) {
+		k.oneLinkEach(line.On(wordOf(g, r)), a, used.zones)
+	}
+	used.groups[a] = g.Name
 }
 
 // oneLinkEach checks that a link-local address that is used several times always names its interface:
@@ -358,12 +394,16 @@ func isGroupName(s string) bool {
 	if s == "" || len(s) > 200 || s[0] == '-' {
 		return false
 	}
-	for _, r := range s {
-		if r <= ' ' || r == 0x7f || r == 0xfffd || r == 0x85 || r == 0xa0 {
-			return false
-		}
+	return !strings.ContainsFunc(s, isBlankOrUnprintable)
+}
+
+// isBlankOrUnprintable matches ASCII spaces and control characters, NEL, the no-break space and invalid UTF-8.
+func isBlankOrUnprintable(r rune) bool {
+	switch r {
+	case 0x7f, 0x85, 0xa0, utf8.RuneError:
+		return true
 	}
-	return true
+	return r <= ' '
 }
 
 func (k *checker) groupNodes(g *Group) {
@@ -410,11 +450,11 @@ func (k *checker) listenAddress(key, address string, usual int) {
 	}
 	fix := fmt.Sprintf(`%s = ":%d" for every address of a node, "127.0.0.1:%d" for this machine only; "" or left out: none`, key, usual, usual)
 	host, port, err := net.SplitHostPort(address)
-	_, ip := netip.ParseAddr(host)
+	_, addressErr := netip.ParseAddr(host)
 	switch {
 	case err != nil || !isPort(port):
 		k.fail(k.at(key), fmt.Sprintf("%q is not an address to listen on", address), fix)
-	case host != "" && host != "localhost" && ip != nil:
+	case host != "" && host != "localhost" && addressErr != nil:
 		k.fail(k.at(key), fmt.Sprintf("%s: %q is not an IP address", key, host), fix)
 	case port == strconv.Itoa(k.c.Port):
 		k.fail(k.at(key), fmt.Sprintf("%s has port %s, which the nodes themselves use", key, port), fix)

@@ -1,12 +1,12 @@
-// Package config reads haven.toml into a checked Cluster value.
+// Package config defines the values of a cluster's configuration: nodes, groups, resources, checks,
+// directors, fence devices and alerts.
 //
-// The rest of Haven works from that value and reads no configuration file itself. A Cluster is
+// The rest of Haven works from a [Cluster] and reads no configuration file itself. A Cluster is
 // plain data: the cluster's log stores it as JSON, and two nodes that read the same file get equal
 // values. It is safe for concurrent reads.
 //
-// Start with [Load] or [Parse]. [Format] writes a configuration, and [Diff] compares two. The keys
-// are listed in keys.go and described in docs/reference/configuration.md. The subpackages read the files of
-// Heartbeat, keepalived, ldirectord and Pacemaker.
+// Package haventoml reads, validates, formats and edits haven.toml. The cluster's core does not import it,
+// so a new validation rule cannot change a decision of a running cluster.
 package config
 
 import (
@@ -58,11 +58,11 @@ type Cluster struct {
 type TwoNode string
 
 const (
-	// Takeover goes on alone after deadtime, as Heartbeat and keepalived do.
+	// Takeover continues alone after deadtime, as Heartbeat and keepalived do.
 	Takeover TwoNode = "takeover"
-	// TwoNodeFence goes on alone after the other has been fenced.
+	// TwoNodeFence continues alone after the other has been fenced.
 	TwoNodeFence TwoNode = "fence"
-	// StopAlone lets neither node go on alone.
+	// StopAlone lets neither node continue alone.
 	StopAlone TwoNode = "stop"
 )
 
@@ -163,7 +163,7 @@ type Watchdog struct {
 	Device  string        `json:"device,omitempty"` // /dev/watchdog
 	Mode    WatchdogMode  `json:"mode,omitempty"`
 	Timeout time.Duration `json:"timeout,omitempty"` // the driver may round it; zero: the driver's default
-	// StopTime is how long a node whose lease has ended goes on feeding the watchdog while it stops
+	// StopTime is how long a node whose lease has expired keeps feeding the watchdog while it stops
 	// its groups. Zero: MinStopTime.
 	StopTime time.Duration `json:"stop_time,omitempty"`
 }
@@ -203,8 +203,8 @@ type Group struct {
 
 	// MoveByWeight moves the running group to a node whose failing checks weigh less, also without AutoFailback.
 	MoveByWeight bool `json:"move_by_weight,omitempty"`
-	// Preference is the weight of each place by which a node comes after the first in the line. So failing
-	// needs move the group only if they weigh more. Zero: any difference in weight counts before the order.
+	// Preference is the penalty for each position that a node is behind the first one in the line. Failing
+	// checks move the group only if they weigh more. Zero: any difference in weight overrides the order.
 	Preference int `json:"preference,omitempty"`
 
 	// RequiresWritten is true if the file sets requires. If it does not, DefaultRequires may raise Requires
@@ -240,7 +240,7 @@ type Resource struct {
 	MonitorInterval time.Duration `json:"monitor_interval,omitempty"` // zero after Complete: monitored only on events
 	MonitorTimeout  time.Duration `json:"monitor_timeout,omitempty"`
 
-	// Check tests that it serves; nil: only its agent monitors it.
+	// Check probes the running service; nil: only its agent monitors it.
 	Check *ResourceCheck `json:"check,omitempty"`
 
 	OnFailure      OnFailure     `json:"on_failure"`
@@ -287,7 +287,8 @@ func (c *Cluster) Group(name string) (Group, bool) {
 func (c *Cluster) Defined(name string) (group string, r Resource, ok bool) {
 	for _, g := range c.Groups {
 		for _, r := range g.Resources {
-			if r.Name == name && (r.Agent != name || r.Check != nil) || g.Name+"/"+r.Name == name {
+			matchesAlone := r.Name == name && (r.Agent != name || r.Check != nil)
+			if matchesAlone || g.Name+"/"+r.Name == name {
 				return g.Name, r, true
 			}
 		}
@@ -346,13 +347,15 @@ func (g *Group) StartBudget() time.Duration {
 	return g.budget(func(r *Resource) time.Duration { return r.StartTimeout })
 }
 
-// budget adds up the resources' timeouts. Of addresses that go together only the longest counts.
+// budget adds up the resources' timeouts. Adjacent plain addresses start and stop in parallel,
+// so only the longest of their timeouts counts.
 func (g *Group) budget(timeout func(*Resource) time.Duration) time.Duration {
 	var earlier, stage time.Duration
 	for i := range g.Resources {
 		r := &g.Resources[i]
 		if i == 0 || !r.PlainAddress() || !g.Resources[i-1].PlainAddress() {
-			earlier, stage = earlier+stage, 0
+			earlier += stage
+			stage = 0
 		}
 		stage = max(stage, timeout(r))
 	}
@@ -372,9 +375,9 @@ func (g *Group) AddressesOnly() bool {
 	return addresses
 }
 
-// fileDigest is like Digest, but distinguishes an explicit requires = "nothing" from the default,
+// fileDigest is like Cluster.Digest, but distinguishes an explicit requires = "nothing" from the default,
 // because DefaultRequires treats them differently.
-func (c *Cluster) fileDigest() string {
+func fileDigest(c *Cluster) string {
 	var written []string
 	for _, g := range c.Groups {
 		if g.RequiresWritten && g.Requires == RequiresNothing {

@@ -148,7 +148,7 @@ func diffSettings(a, b settings) []string {
 	for _, s := range b {
 		was := a.value(s.key)
 		arguments := s.key == "command" && strings.Contains(was+s.value, ",")
-		if s.key != "password" && s.key != "secret" && !arguments {
+		if !IsSecretKey(s.key) && !arguments {
 			changes = append(changes, changed(s.key, was, s.value)...)
 		} else if was != s.value {
 			changes = append(changes, s.key+" changed")
@@ -248,7 +248,7 @@ func diffResource(a, b *Resource) []string {
 // diffParams compares a resource's parameters without printing secrets.
 func diffParams(a, b map[string]string) []string {
 	return diffMap("parameter", a, b, func(key string) string {
-		if secretNames.MatchString(key) && !isPath(key) {
+		if IsSecretKey(key) {
 			return "changed"
 		}
 		return fmt.Sprintf("%q → %q", redact(a[key]), redact(b[key]))

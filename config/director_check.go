@@ -80,7 +80,7 @@ func (k *directorChecker) virtual(owners map[string]string) {
 		case !v.Address.IsValid() || !slices.Contains(protocols, v.Protocol) || v.IPv6:
 			k.fail(where, fmt.Sprintf("%q of director %q is not a virtual service", v.Text(), d.Name), `"10.0.0.100:80"`)
 			continue
-		case a.Is4In6() || a.Zone() != "" || !isUnicast(a) || a.IsLoopback():
+		case !isPlainAddress(a) || !isUnicast(a) || a.IsLoopback():
 			k.fail(where, fmt.Sprintf("%s cannot be an address of a service", a), `an address that clients reach, such as "10.0.0.100:80"`)
 		case v.Address.Port() == 0 && d.Persistence == 0:
 			k.fail(where, fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel allows port 0 only with persistence",
@@ -162,7 +162,6 @@ func (k *directorChecker) persistence() {
 		k.fail(k.place("persistence_netmask"), fmt.Sprintf("director %q has a persistence_netmask without persistence", d.Name),
 			`persistence = "5m", or leave it out`)
 	}
-
 }
 
 func (k *directorChecker) servers() {
@@ -182,15 +181,7 @@ func (k *directorChecker) servers() {
 		s := &d.Servers[i]
 		path := []string{"servers", s.String()}
 		k.server(s, path...)
-		// A server without a port uses the port of each virtual service.
-		twice := seen[s.Address]
-		for port := range ports {
-			twice = twice || s.Address.Port() == 0 && seen[netip.AddrPortFrom(s.Address.Addr(), port)]
-		}
-		if s.Address.Port() != 0 && ports[s.Address.Port()] {
-			twice = twice || seen[netip.AddrPortFrom(s.Address.Addr(), 0)]
-		}
-		if twice {
+		if isDuplicateServer(s.Address, seen, ports) {
 			k.fail(k.place(path...), fmt.Sprintf("server %s is in director %q twice", s, d.Name), "each server once, with its weight")
 		}
 		seen[s.Address] = true
@@ -211,22 +202,44 @@ func (k *directorChecker) servers() {
 	}
 }
 
+// isDuplicateServer reports whether server is among seen. A server without a port uses the port of each
+// virtual service.
+func isDuplicateServer(server netip.AddrPort, seen map[netip.AddrPort]bool, virtualPorts map[uint16]bool) bool {
+	if seen[server] {
+		return true
+	}
+	if server.Port() != 0 {
+		return virtualPorts[server.Port()] && seen[netip.AddrPortFrom(server.Addr(), 0)]
+	}
+	for port := range virtualPorts {
+		if seen[netip.AddrPortFrom(server.Addr(), port)] {
+			return true
+		}
+	}
+	return false
+}
+
 func (k *directorChecker) server(s *RealServer, path ...string) {
 	d := k.d
 	where := k.place(path...)
 	a := s.Address.Addr()
 	switch {
-	case !a.IsValid() || a.Is4In6() || a.Zone() != "" || !isUnicast(a):
+	case !a.IsValid() || !isPlainAddress(a) || !isUnicast(a):
 		k.fail(where, fmt.Sprintf("%s cannot be the address of a server", a), `an address that the director reaches, such as "10.0.0.21:80"`)
 		return
 	case len(d.Virtual) > 0 && a.Is6() != d.Virtual[0].Is6():
+		virtualFamily := "IPv4"
+		if d.Virtual[0].Is6() {
+			virtualFamily = "IPv6"
+		}
 		k.fail(where, fmt.Sprintf("server %s of director %q is %s, and its virtual services are %s",
-			s, d.Name, family(a), map[bool]string{true: "IPv6", false: "IPv4"}[d.Virtual[0].Is6()]),
+			s, d.Name, family(a), virtualFamily),
 			"servers of the same family, or a director of their own")
 	}
 	// NAT to another port of the virtual address reaches a program on the director.
 	local := func(v Virtual) bool {
-		return s.Forward == ForwardNAT && s.Address.Port() != 0 && v.Address.Port() != 0 && v.Address.Port() != s.Address.Port()
+		bothHavePorts := s.Address.Port() != 0 && v.Address.Port() != 0
+		return s.Forward == ForwardNAT && bothHavePorts && v.Address.Port() != s.Address.Port()
 	}
 	if slices.ContainsFunc(d.Virtual, func(v Virtual) bool { return v.Address.Addr() == a && !local(v) }) {
 		k.fail(where, fmt.Sprintf("server %s of director %q is one of its virtual addresses: packets would loop", s, d.Name),
@@ -242,9 +255,10 @@ func (k *directorChecker) server(s *RealServer, path ...string) {
 	k.serverPort(s, where)
 }
 
-// serverPort refuses a port of the server's own where packets cannot get there.
+// serverPort rejects a server's port if the forwarding method cannot deliver packets to it.
 func (k *directorChecker) serverPort(s *RealServer, where Place) {
-	d, a := k.d, s.Address.Addr()
+	d := k.d
+	a := s.Address.Addr()
 	for _, v := range d.Virtual {
 		own := s.Address.Port()
 		if own == 0 || own == v.Address.Port() {
@@ -271,7 +285,9 @@ func (k *directorChecker) serverPort(s *RealServer, where Place) {
 // probePort checks that a server has a port to probe.
 func (k *directorChecker) probePort(s *RealServer, path []string) {
 	c := k.d.CheckOf(*s)
-	if s.Address.Port() != 0 || c.Port != 0 || slices.Contains([]CheckType{CheckPing, CheckExec, CheckOn, CheckOff}, c.Type) || c.Type.Port() != 0 {
+	hasPort := s.Address.Port() != 0 || c.Port != 0 || c.Type.Port() != 0
+	portless := slices.Contains([]CheckType{CheckPing, CheckExec, CheckOn, CheckOff}, c.Type)
+	if hasPort || portless {
 		return
 	}
 	for _, v := range k.d.Virtual {
@@ -301,7 +317,8 @@ func (k *directorChecker) timeouts() {
 		return
 	}
 	k.add(idleKeys.check(&d.Timeouts, fmt.Sprintf("the timeouts of director %q", d.Name), k.below("ipvs", d.Name, "timeouts")))
-	first := k.c.Directors[slices.IndexFunc(k.c.Directors, func(o Director) bool { return o.Timeouts != IdleTimeouts{} })]
+	hasTimeouts := func(other Director) bool { return other.Timeouts != IdleTimeouts{} }
+	first := k.c.Directors[slices.IndexFunc(k.c.Directors, hasTimeouts)]
 	if first.Timeouts != d.Timeouts {
 		k.fail(k.place("timeouts"), fmt.Sprintf("directors %q and %q have different timeouts, and the kernel has one set", first.Name, d.Name),
 			"the same in both, or timeouts in only one")
@@ -311,11 +328,14 @@ func (k *directorChecker) timeouts() {
 func (k *directorChecker) quorum() {
 	d := k.d
 	where := k.place("quorum")
-	sum, dynamic := 0, false
+	sum := 0
+	dynamic := false
 	for i := range d.Servers {
 		sum += d.Servers[i].Weight
 		c := d.CheckOf(d.Servers[i])
-		dynamic = dynamic || c.Type == CheckExec && c.Convention == ConventionKeepalived
+		if c.Type == CheckExec && c.Convention == ConventionKeepalived {
+			dynamic = true
+		}
 	}
 	switch {
 	case d.Quorum < 1 || d.Quorum > maxQuorum:
@@ -351,7 +371,7 @@ func (k *checker) program(where Place, what string, command []string) {
 	switch {
 	case len(command) == 0 || command[0] == "":
 		k.fail(where, what+" is empty", example)
-	case strings.ContainsFunc(strings.Join(command, ""), func(r rune) bool { return r == 0 }):
+	case strings.ContainsRune(strings.Join(command, ""), 0):
 		k.fail(where, what+" has a NUL in it", example)
 	case !filepath.IsAbs(command[0]):
 		fix := example

@@ -46,7 +46,7 @@ func diffServers(a, b *Director) []string {
 	all, reordered := match(a.Servers, b.Servers, RealServer.String, "order of servers:")
 	for _, v := range all {
 		if v.old == nil {
-			changes = append(changes, "server added: "+v.new.text(ForwardRoute))
+			changes = append(changes, "server added: "+serverText(*v.new, ForwardRoute))
 		} else if v.new == nil {
 			changes = append(changes, "server "+v.name+" removed")
 		} else if fields := serverKeys.diff(v.old, v.new, ""); len(fields) > 0 {

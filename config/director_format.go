@@ -17,7 +17,7 @@ func formatNetmask(d *Director) string {
 }
 
 // poolForward returns the forwarding method to write for the whole director.
-func (d *Director) poolForward() Forward {
+func poolForward(d *Director) Forward {
 	switch {
 	case len(d.Servers) > 0:
 		return d.Servers[0].Forward
@@ -31,22 +31,23 @@ func formatServers(d *Director) string {
 	if len(d.Servers) == 0 {
 		return ""
 	}
-	return "[\n  " + strings.Join(each(d.Servers, d.formatServer), ",\n  ") + ",\n]"
+	servers := each(d.Servers, func(s RealServer) string { return formatServer(d, s) })
+	return "[\n  " + strings.Join(servers, ",\n  ") + ",\n]"
 }
 
 func formatFallback(d *Director) string {
 	if d.Fallback == nil {
 		return ""
 	}
-	return d.formatServer(*d.Fallback)
+	return formatServer(d, *d.Fallback)
 }
 
 // formatServer uses the string form unless the server has its own check.
-func (d *Director) formatServer(s RealServer) string {
+func formatServer(d *Director, s RealServer) string {
 	if s.Check == nil {
-		return quoteText(s.text(d.poolForward()))
+		return quoteText(serverText(s, poolForward(d)))
 	}
-	if s.Forward == d.poolForward() {
+	if s.Forward == poolForward(d) {
 		s.Forward = ""
 	}
 	return serverKeys.write(&s).inline()
@@ -70,11 +71,11 @@ func formatCheck(c *HealthCheck) string {
 	if c == nil {
 		return ""
 	}
-	return c.nonDefault().short()
+	return nonDefault(c).short()
 }
 
 // nonDefault returns the check's type and the settings that differ from that type's defaults.
-func (c *HealthCheck) nonDefault() settings {
+func nonDefault(c *HealthCheck) settings {
 	defaults := checkKeys.write(new(checkDefaults(c.Type)))
 	return slices.DeleteFunc(checkKeys.write(c), func(s setting) bool { return s.key != "type" && slices.Contains(defaults, s) })
 }

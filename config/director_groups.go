@@ -179,7 +179,10 @@ func (k *checker) virtualAddresses(g *Group, d *Director) {
 			continue
 		}
 		seen[a] = true
-		has := func(r Resource) bool { s, ok := r.ServiceAddress(); return ok && s == a }
+		has := func(r Resource) bool {
+			address, ok := r.ServiceAddress()
+			return ok && address == a
+		}
 		if slices.ContainsFunc(g.Resources, has) {
 			continue // either order in the line works
 		}
@@ -237,7 +240,8 @@ func (k *checker) serverNodes(g *Group, d *Director) {
 			"a standby without the table forgets each client's server, so new connections may go to another one", d.Name),
 			"everywhere = true: no node of the group is one of its servers")
 	}
-	if g.AutoFailback && d.Sync == nil && !slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == SyncAgent }) {
+	hasSyncResource := slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == SyncAgent })
+	if g.AutoFailback && d.Sync == nil && !hasSyncResource {
 		k.warn(k.at("ipvs", d.Name), fmt.Sprintf(
 			"group %q fails back automatically (auto_failback), and director %q keeps no connections across a move (no sync): every failback breaks them",
 			g.Name, d.Name), `sync = true, or auto_failback = false`)
@@ -250,9 +254,12 @@ func (k *checker) loopbackAddress(g *Group, d *Director, what string, s RealServ
 	for _, v := range d.Virtual {
 		a := v.Address.Addr()
 		held := slices.ContainsFunc(g.Resources, func(r Resource) bool {
+			if r.Agent == realserverAgent {
+				addresses := slices.Concat(r.Args, strings.Fields(r.Params["ip"]))
+				return slices.Contains(addresses, a.String())
+			}
 			own, ok := r.ServiceAddress()
-			return r.Agent == realserverAgent && (slices.Contains(r.Args, a.String()) || slices.Contains(strings.Fields(r.Params["ip"]), a.String())) ||
-				ok && own == a && r.Params["lvs_support"] == "true"
+			return ok && own == a && r.Params["lvs_support"] == "true"
 		})
 		if v.Mark == 0 && !held {
 			k.warn(at, fmt.Sprintf("%s %s of director %q is node %q: while group %q runs elsewhere it needs %s on lo, and nothing here puts it there",

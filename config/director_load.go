@@ -10,15 +10,16 @@ import (
 	"time"
 )
 
-// Defaults and limits of a director.
+// Defaults of a director.
 const (
 	// DefaultScheduler is the kernel's and ipvsadm's. Without weights it is lc.
 	DefaultScheduler = "wlc"
 	// DefaultForward is ipvsadm's.
 	DefaultForward = ForwardRoute
-
-	maxServers = 1024 // of one director, with ranges expanded
 )
+
+// maxServers limits the servers of one director, with ranges expanded.
+const maxServers = 1024
 
 // defaultSyncID returns the default id for connection synchronisation, 1 to 255. It is derived from the
 // cluster's name, so that two clusters on one network do not mix their connections.
@@ -43,8 +44,7 @@ func (f *file) directors(cluster string) []Director {
 		long, ok := t.sub(name, fmt.Sprintf(directorExample, quoteKey(name)))
 		if !ok {
 			// The mistake is already reported. Keep the director, so that groups may name it.
-			directors = append(directors, Director{Name: name, Scheduler: DefaultScheduler, Quorum: 1, Check: checkDefaults(CheckTCP)})
-			f.suppressed[noVirtual(name)], f.suppressed[noServers(name)] = true, true
+			directors = append(directors, f.placeholderDirector(name))
 			continue
 		}
 		d := directorReader{file: f, table: long}
@@ -52,10 +52,16 @@ func (f *file) directors(cluster string) []Director {
 	}
 	// The same goes for a name with unquoted dots.
 	for _, name := range f.intended["ipvs"] {
-		directors = append(directors, Director{Name: name, Scheduler: DefaultScheduler, Quorum: 1, Check: checkDefaults(CheckTCP)})
-		f.suppressed[noVirtual(name)], f.suppressed[noServers(name)] = true, true
+		directors = append(directors, f.placeholderDirector(name))
 	}
 	return directors
+}
+
+// placeholderDirector stands in for a director that could not be read, and suppresses follow-up errors.
+func (f *file) placeholderDirector(name string) Director {
+	f.suppressed[noVirtual(name)] = true
+	f.suppressed[noServers(name)] = true
+	return Director{Name: name, Scheduler: DefaultScheduler, Quorum: 1, Check: checkDefaults(CheckTCP)}
 }
 
 // directorReader reads one [ipvs.NAME].
@@ -81,14 +87,16 @@ func (d *directorReader) read(name, cluster string) Director {
 	d.pool = t.forward("forward", DefaultForward)
 	before = len(d.mistakes())
 	v.Servers = d.servers(v.Check)
-	d.file.suppressed[noServers(name)] = len(d.mistakes()) > before || t.skip[joined(slices.Concat(t.path, []string{"servers"}))]
+	serversSkipped := t.skip[joined(slices.Concat(t.path, []string{"servers"}))]
+	d.file.suppressed[noServers(name)] = len(d.mistakes()) > before || serversSkipped
 	v.Fallback = d.fallback()
 
 	v.Sync = d.sync(cluster)
 	if d.file.suppressed[noServers(name)] {
 		d.file.suppressed[quorumUnreached(&v)] = true // servers that could not be read are not in the sum
 	}
-	if !t.has("check") && len(v.Virtual) > 0 && !slices.ContainsFunc(v.Virtual, func(s Virtual) bool { return s.Protocol == "tcp" || s.Mark != 0 }) {
+	mayUseTCP := slices.ContainsFunc(v.Virtual, func(s Virtual) bool { return s.Protocol == "tcp" || s.Mark != 0 })
+	if !t.has("check") && len(v.Virtual) > 0 && !mayUseTCP {
 		t.fail(t.at(), fmt.Sprintf("director %q has no check, and the default TCP check cannot test a %s server", name, v.Virtual[0].Protocol),
 			`check = "dns", "radius", "sip", "udp", "ping" or another type; "on" for servers that always count as up`)
 	}
@@ -197,7 +205,7 @@ func (d *directorReader) servers(pool HealthCheck) []RealServer {
 		return nil
 	}
 	list, ok := t.values["servers"].([]any)
-	if tables, are := t.values["servers"].([]map[string]any); are {
+	if tables, isTableList := t.values["servers"].([]map[string]any); isTableList {
 		for _, v := range tables {
 			list = append(list, v)
 		}
@@ -368,7 +376,7 @@ func suggest(word string, known []string, foreign map[string]string, head string
 	list := head + " " + strings.Join(known, ", ")
 	near := foreign[strings.ToLower(word)]
 	if near == "" {
-		near = nearest(word, known)
+		near = Nearest(word, known)
 	}
 	if near == "" {
 		return list

@@ -380,10 +380,10 @@ func FuzzServer(f *testing.F) {
 		}
 		s.Address = first
 		again := RealServer{Forward: ForwardRoute, Weight: 1}
-		a, b, m := parseServer(s.text(ForwardRoute), &again, first.Addr().Is6())
+		a, b, m := parseServer(serverText(s, ForwardRoute), &again, first.Addr().Is6())
 		again.Address = a
 		if m != nil || a != b || again != s {
-			t.Fatalf("%q is written %q: %+v, %v", text, s.text(ForwardRoute), again, m)
+			t.Fatalf("%q is written %q: %+v, %v", text, serverText(s, ForwardRoute), again, m)
 		}
 	})
 }

@@ -56,7 +56,7 @@ func parseVirtual(text, protocol string) (Virtual, *Mistake) {
 	return Virtual{Protocol: protocol, Address: at}, nil
 }
 
-// Text writes a service as haven.toml does; parseVirtual reads it.
+// Text formats the service as haven.toml does.
 func (v Virtual) Text() string {
 	switch {
 	case v.Mark != 0 && v.IPv6:
@@ -147,7 +147,7 @@ var foreignKeys = map[string]string{
 	"fallbackcommand": `hooks = { fallback = ["/etc/haven/fallback.sh"] }`,
 }
 
-// foreignGroupKeys maps what people write into a group or its hooks to what they mean.
+// foreignGroupKeys maps keys that users of keepalived and Pacemaker try in a group to Haven's equivalents.
 var foreignGroupKeys = map[string]string{
 	"notify": "hooks: start, standby, failed and shutdown",
 	"master": "the hook start", "backup": "the hook standby", "fault": "the hook failed",
@@ -160,16 +160,19 @@ var foreignGroupKeys = map[string]string{
 // foreignKey suggests Haven's equivalent of another program's key under [ipvs], [checks] or
 // [groups], or returns "".
 func foreignKey(path []string, key string) string {
+	directlyInGroup := path[0] == "groups" && len(path) == 2
+	tracksCheck := strings.HasPrefix(key, "track_") || key == "check" || key == "checks"
+
 	switch {
 	case path[0] == "checks" && key == "script":
 		return `Haven's equivalent is type = "exec" and command = ["/etc/haven/alive.sh"]`
 	case path[0] == "checks" && key == "weight":
 		return `the weight belongs to the group that needs the check: needs = [{ check = "…", weight = 5 }]`
-	case key == "strict" && (path[0] == "checks" || path[0] == "groups" && len(path) == 2):
+	case key == "strict" && (path[0] == "checks" || directlyInGroup):
 		return `strict belongs to a need of the group: needs = [{ check = "…", strict = true }]`
 	case path[0] == "groups" && foreignGroupKeys[key] != "":
 		return "Haven's equivalent is " + foreignGroupKeys[key]
-	case path[0] == "groups" && (strings.HasPrefix(key, "track_") || key == "check" || key == "checks"):
+	case path[0] == "groups" && tracksCheck:
 		return `Haven's equivalent is needs = ["haproxy"], the names of [checks.NAME]; a service in the line has its check in [resources.NAME]`
 	case path[0] != "ipvs":
 		return ""
@@ -286,8 +289,8 @@ func distance(a, b netip.Addr) int {
 	return int(n.Int64())
 }
 
-// text returns the string form of a server. It omits the forwarding method if that equals pool.
-func (s RealServer) text(pool Forward) string {
+// serverText returns the string form of a server. It omits the forwarding method if that equals pool.
+func serverText(s RealServer, pool Forward) string {
 	var b strings.Builder
 	b.WriteString(s.String())
 	if s.Weight != 1 {

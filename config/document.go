@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // document records the position of every key in a TOML text. The decoder returns only values, but
@@ -39,26 +40,35 @@ func joined(path []string) string { return strings.Join(path, pathSeparator) }
 // reports the syntax error.
 func scan(file, text string) *document {
 	d := &document{file: file, text: text, lines: strings.Split(text, "\n"), index: map[string]int{}}
-	at, alerts := 0, false
-	for i, l := range d.lines {
-		d.starts = append(d.starts, at)
-		at = at + len(l) + 1
-		if header, ok := strings.CutPrefix(strings.TrimSpace(l), "["); ok {
-			alerts = strings.Contains(header, "alert")
+	offset := 0
+	inAlerts := false
+	for i, line := range d.lines {
+		d.starts = append(d.starts, offset)
+		offset += len(line) + 1
+		if header, ok := strings.CutPrefix(strings.TrimSpace(line), "["); ok {
+			inAlerts = strings.Contains(header, "alert")
 		}
-		d.lines[i] = masked(l)
-		if alerts { // a webhook's URL, also under a misspelt key or without quotes
-			d.lines[i] = afterScheme.ReplaceAllStringFunc(d.lines[i], func(s string) string { return "://" + strings.Repeat("*", len(s)-len("://")) })
+		d.lines[i] = masked(line)
+		if inAlerts { // a webhook's URL, also under a misspelt key or without quotes
+			d.lines[i] = MaskURLs(d.lines[i])
 		}
 	}
-	s := scanner{text: text, found: func(e entry) {
+
+	d.entries = Scan(text)
+	for i, e := range d.entries {
 		if _, ok := d.index[joined(e.path)]; !ok {
-			d.index[joined(e.path)] = len(d.entries)
+			d.index[joined(e.path)] = i
 		}
-		d.entries = append(d.entries, e)
-	}}
-	s.run()
+	}
 	return d
+}
+
+// Scan returns the keys and table headers of a TOML text, in order. It stops at the first syntax error.
+func Scan(text string) []entry {
+	var entries []entry
+	s := scanner{text: text, found: func(e entry) { entries = append(entries, e) }}
+	s.run()
+	return entries
 }
 
 // at returns the place of the longest known prefix of path: its value, or its table header. An
@@ -82,9 +92,10 @@ func (d *document) keyAt(path ...string) Place {
 		return d.place(d.entries[i].key)
 	}
 	// If the file has only [a.b], use that header for a.
-	if i := slices.IndexFunc(d.entries, func(e entry) bool {
+	i := slices.IndexFunc(d.entries, func(e entry) bool {
 		return e.header && len(e.path) > len(path) && slices.Equal(e.path[:len(path)], path)
-	}); i >= 0 {
+	})
+	if i >= 0 {
 		return d.place(d.entries[i].key)
 	}
 	return d.at(path...)
@@ -108,14 +119,22 @@ var secret = regexp.MustCompile(`(?i)([\w-]*(?:passw|secret|token|api_?key|commu
 
 var afterScheme = regexp.MustCompile(`://[^\s"']+`)
 
+// MaskURLs overwrites each URL after its scheme with asterisks, and keeps the line's length.
+func MaskURLs(line string) string {
+	return afterScheme.ReplaceAllStringFunc(line, func(s string) string {
+		return "://" + strings.Repeat("*", len(s)-len("://"))
+	})
+}
+
 // masked hides secrets and keeps the line's length. Paths of password files and scripts stay
 // visible.
 func masked(line string) string {
 	b := []byte(line)
 	for _, m := range secret.FindAllStringSubmatchIndex(line, -1) {
-		if key := strings.ToLower(line[m[2]:m[3]]); strings.HasSuffix(key, "_file") || strings.HasSuffix(key, "_script") {
+		if key := strings.ToLower(line[m[2]:m[3]]); isPath(key) {
 			continue
 		}
+		// Groups 2 and 3 are the value in double and in single quotes. One of them is unset.
 		for i := 4; i < len(m); i += 2 {
 			for j := m[i]; j >= 0 && j < m[i+1]; j++ {
 				b[j] = '*'
@@ -158,7 +177,7 @@ func (s *scanner) run() {
 func (s *scanner) skip(lines bool) {
 	for s.pos < len(s.text) {
 		switch c := s.text[s.pos]; {
-		case c == ' ' || c == '\t' || c == '\r' || c == '\n' && lines:
+		case c == ' ', c == '\t', c == '\r', c == '\n' && lines:
 			s.pos++
 		case c == '#':
 			if i := strings.IndexByte(s.text[s.pos:], '\n'); i >= 0 {
@@ -172,6 +191,7 @@ func (s *scanner) skip(lines bool) {
 	}
 }
 
+// take advances past prefix if the text continues with it, and reports whether it did.
 func (s *scanner) take(prefix string) bool {
 	if !strings.HasPrefix(s.text[s.pos:], prefix) {
 		return false
@@ -182,12 +202,16 @@ func (s *scanner) take(prefix string) bool {
 
 func (s *scanner) header() bool {
 	begin := s.pos
-	list := s.take("[[")
-	if !list && !s.take("[") {
+	opening, closing := "[", "]"
+	list := strings.HasPrefix(s.text[s.pos:], "[[")
+	if list {
+		opening, closing = "[[", "]]"
+	}
+	if !s.take(opening) {
 		return false
 	}
 	path, _, ok := s.key()
-	if !ok || !s.take("]") || list && !s.take("]") {
+	if !ok || !s.take(closing) {
 		return false
 	}
 	s.table = path
@@ -250,12 +274,17 @@ func (s *scanner) key() (parts []string, where span, ok bool) {
 
 // isBare accepts all non-ASCII bytes; the decoder decides whether they are valid.
 func isBare(c byte) bool {
-	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_' || c >= 0x80
+	switch {
+	case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9':
+		return true
+	}
+	return c == '-' || c == '_' || c >= utf8.RuneSelf
 }
 
 // quoted reads a string on one line and returns its value.
 func (s *scanner) quoted() (string, bool) {
-	quote, begin := s.text[s.pos], s.pos
+	quote := s.text[s.pos]
+	begin := s.pos
 	for s.pos++; s.pos < len(s.text); s.pos++ {
 		switch c := s.text[s.pos]; {
 		case c == '\n':

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Endpoints returns where the other nodes send to, one for each link. port is the cluster's. What is
-// not an IP address is left out; Check reports it.
+// Endpoints returns the node's advertised addresses, one for each link. port is the cluster's.
+// Invalid addresses are omitted; validation reports them.
 func (n *Node) Endpoints(port int) (all []netip.AddrPort) {
 	for _, text := range n.Addresses {
 		if a, err := netip.ParseAddr(text); err == nil {
@@ -19,15 +19,15 @@ func (n *Node) Endpoints(port int) (all []netip.AddrPort) {
 	return all
 }
 
-// Listen is where a node opens its first link, if that is not where the others send to. Whatever is
-// zero is taken from the configuration.
+// Listen is the bind address of a node's first link, if it differs from the advertised one. Zero
+// fields are taken from the configuration.
 type Listen struct {
 	Address netip.Addr
 	Port    uint16
 }
 
-// Locals returns the addresses that a node opens, one for each link. port is the cluster's. A node
-// behind NAT opens all addresses of its machine, since it does not have the one in [nodes].
+// Locals returns the addresses that a node binds to, one for each link. port is the cluster's. A node
+// behind NAT binds to the wildcard address, since it does not have the one in [nodes].
 func (l Listen) Locals(n *Node, port int) []netip.AddrPort {
 	locals := n.Endpoints(port)
 	if len(locals) == 0 {
@@ -78,7 +78,8 @@ func (l *Listen) String() string {
 // Type names the value in the help of a flag.
 func (l *Listen) Type() string { return "address" }
 
-// translation checks a node behind NAT. The others cannot reach it before it calls, which is too little for a node that runs groups.
+// translation checks a node behind NAT. The others cannot reach it until it contacts them, which is
+// acceptable only for a witness.
 func (k *checker) translation(n Node) {
 	if !n.NAT {
 		return

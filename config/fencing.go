@@ -8,30 +8,36 @@ import (
 	"time"
 )
 
-// Defaults and limits of fence devices and the watchdog. The default timeout and retries are
-// Pacemaker's.
+// Defaults of fence devices. The timeout and the retries are Pacemaker's.
 const (
 	DefaultFenceTimeout  = 60 * time.Second
 	DefaultFenceRetries  = 2
 	DefaultFenceInterval = 60 * time.Second
+)
 
+// The values of a fence device's action.
+const (
 	FenceReboot = "reboot"
 	fenceOff    = "off"
+)
 
+// MinStopTime is the shortest stop_time of [watchdog], and its default. A stop can also use
+// most of the watchdog's timeout.
+const MinStopTime = time.Second
+
+// fenceMargin is added to deadtime for the default fence_delay.
+const fenceMargin = 10 * time.Second
+
+// Limits of fence devices and the watchdog.
+const (
 	minFenceTimeout = time.Second
 	maxFenceTimeout = time.Hour
 	maxFenceRetries = 10
 	maxFenceLevel   = 9
 
-	fenceMargin = 10 * time.Second // added to deadtime for the default fence_delay
-
 	minWatchdogTimeout = 2 * time.Second
 	maxWatchdogTimeout = time.Hour
-
-	// MinStopTime is the shortest stop_time of [watchdog], and its default. A stop can also use
-	// most of the watchdog's timeout.
-	MinStopTime = time.Second
-	maxStopTime = time.Hour
+	maxStopTime        = time.Hour
 
 	fenceAgents = "the name of a fence agent's program without a path, such as fence_ipmilan; or manual, or watchdog"
 )
@@ -60,9 +66,9 @@ func DefaultTwoNode(c *Cluster) TwoNode {
 // that require fencing can safely keep running. It is stop without them, or if anything relies on
 // the stop: a group that requires quorum, or watchdog fencing.
 func DefaultNoQuorum(c *Cluster, groups []Group) NoQuorum {
-	if len(c.Fencing) == 0 ||
-		slices.ContainsFunc(c.Fencing, func(d FenceDevice) bool { return d.Agent == FenceWatchdog }) ||
-		slices.ContainsFunc(groups, func(g Group) bool { return g.Requires == RequiresQuorum }) {
+	usesWatchdog := slices.ContainsFunc(c.Fencing, func(d FenceDevice) bool { return d.Agent == FenceWatchdog })
+	requiresQuorum := slices.ContainsFunc(groups, func(g Group) bool { return g.Requires == RequiresQuorum })
+	if len(c.Fencing) == 0 || usesWatchdog || requiresQuorum {
 		return QuorumStop
 	}
 	return QuorumFreeze
@@ -108,7 +114,8 @@ func (f *file) fencing() []FenceDevice {
 	}
 	var devices []FenceDevice
 	for _, name := range t.keys() {
-		if long, ok := t.sub(name, fmt.Sprintf("[fencing.%s] with agent = \"…\" and targets = […] below it", quoteKey(name))); ok {
+		example := fmt.Sprintf("[fencing.%s] with agent = \"…\" and targets = […] below it", quoteKey(name))
+		if long, ok := t.sub(name, example); ok {
 			devices = append(devices, f.device(name, long))
 		}
 	}
@@ -177,7 +184,8 @@ func (k *checker) fenceAgent(d *FenceDevice) {
 	where := k.at("fencing", d.Name, "agent")
 	native := d.Agent == FenceManual || d.Agent == FenceWatchdog
 	bare := strings.TrimPrefix(d.Agent, "stonith:")
-	switch other, known := foreignAgents[bare]; {
+	other, known := foreignAgents[bare]
+	switch {
 	case d.Agent == "":
 		k.fail(k.at("fencing", d.Name), noFenceAgent(d.Name), "agent = \"…\": "+fenceAgents)
 	case known:
@@ -206,7 +214,8 @@ func (k *checker) fenceParams(d *FenceDevice) {
 		case key == "port" || key == "plug":
 			fix = fmt.Sprintf("ports = { NODE = %s }", quoteText(d.Params[key]))
 		case key == "pcmk_host_list":
-			fix = fmt.Sprintf("targets = %s", quoteList(strings.FieldsFunc(d.Params[key], func(r rune) bool { return r == ' ' || r == ',' || r == ';' })))
+			hosts := strings.FieldsFunc(d.Params[key], func(r rune) bool { return r == ' ' || r == ',' || r == ';' })
+			fix = "targets = " + quoteList(hosts)
 		case key == "pcmk_host_map":
 			fix = `targets = ["NODE"] and ports = { NODE = "PORT" }`
 		case strings.HasPrefix(key, "pcmk_delay"):
@@ -271,7 +280,7 @@ func (k *checker) ping() {
 			k.fail(where, fmt.Sprintf("ping: %q is not an IP address", text),
 				`a literal such as "10.0.0.1", the router's for instance; host names are not accepted`)
 			continue
-		case a.Zone() != "" || a.Is6() && a.IsLinkLocalUnicast() || a.Is4In6():
+		case !isPlainAddress(a) || BelongsToLink(a):
 			k.fail(where, fmt.Sprintf("ping: %s does not mean the same host on every node", text), `an address such as "10.0.0.1" or "fd00::1"`)
 			continue
 		case !isUnicast(a) || a.IsLoopback():

@@ -203,7 +203,9 @@ func (f field[T, V]) isZero(value V) bool {
 
 func (f field[T, V]) write(v *T) string {
 	value := f.toml(*f.at(v))
-	if !f.writeDefault && value == f.defaultText(v) || f.skipZero && f.isZero(*f.at(v)) {
+	omitAsDefault := !f.writeDefault && value == f.defaultText(v)
+	omitAsZero := f.skipZero && f.isZero(*f.at(v))
+	if omitAsDefault || omitAsZero {
 		return ""
 	}
 	return value

@@ -28,7 +28,8 @@ func Format(c *Cluster) string {
 	return w.String()
 }
 
-// FormatAddition returns the tables below [nodes], for the end of another haven.toml. That keeps its [watchdog].
+// FormatAddition returns the tables that follow [nodes], to be appended to another haven.toml.
+// If that file has a [watchdog], it is kept.
 func FormatAddition(c *Cluster, to *Loaded) string {
 	var w writer
 	w.WriteByte('\n') // so that the first table has an empty line before it, too
@@ -94,7 +95,8 @@ func (w *writer) groups(c *Cluster) {
 		short = len(c.Groups)
 	}
 	if short > 0 || len(c.Groups) == 0 {
-		w.table(each(c.Groups[:short], func(g Group) setting { return setting{quoteKey(g.Name), formatGroup(c, &g)} }), "groups")
+		line := func(g Group) setting { return setting{quoteKey(g.Name), formatGroup(c, &g)} }
+		w.table(each(c.Groups[:short], line), "groups")
 	}
 	for _, g := range c.Groups[short:] {
 		w.group(c, &g)
@@ -102,29 +104,33 @@ func (w *writer) groups(c *Cluster) {
 }
 
 func (w *writer) group(c *Cluster, g *Group) {
-	w.table(slices.DeleteFunc(groupSettings(c, g), func(s setting) bool { return s.key == "hooks" }), "groups", g.Name)
+	withoutHooks := slices.DeleteFunc(groupSettings(c, g), func(s setting) bool { return s.key == "hooks" })
+	w.table(withoutHooks, "groups", g.Name)
 	if hooks := groupHookKeys.write(&g.Hooks); len(hooks) > 0 {
 		w.table(hooks, "groups", g.Name, "hooks")
 	}
 }
 
 func (w *writer) resources(c *Cluster) {
-	long := map[string]*Resource{}
+	defined := map[string]*Resource{}
 	for _, g := range c.Groups {
-		for i, word := range strings.Fields(g.Text)[min(1, len(g.Text)):] {
+		if g.Text == "" {
+			continue
+		}
+		for i, word := range strings.Fields(g.Text)[1:] {
 			if i < len(g.Resources) && isDefined(word, &g.Resources[i]) {
-				long[word] = &g.Resources[i]
+				defined[word] = &g.Resources[i]
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(long)) {
-		w.table(resourceKeys.write(long[name]), "resources", name)
+	for _, name := range slices.Sorted(maps.Keys(defined)) {
+		w.table(resourceKeys.write(defined[name]), "resources", name)
 	}
 }
 
 func (w *writer) checksAndDirectors(c *Cluster) {
 	for _, s := range c.Checks {
-		w.table(append(s.nonDefault(), serviceCheckKeys.write(&s)...), "checks", s.Name)
+		w.table(append(nonDefault(&s.HealthCheck), serviceCheckKeys.write(&s)...), "checks", s.Name)
 	}
 	for _, d := range c.Directors {
 		w.table(directorKeys.write(&d), "ipvs", d.Name)

@@ -54,7 +54,8 @@ func (g *Group) BaseWeight(node string) int {
 	if g.Preference == 0 {
 		return 0
 	}
-	return g.Preference * min(max(slices.Index(g.Nodes, node), 0), g.Preferred)
+	position := max(slices.Index(g.Nodes, node), 0)
+	return g.Preference * min(position, g.Preferred)
 }
 
 // ServiceCheck returns the check of that name.
@@ -74,7 +75,11 @@ func (c *Cluster) ChecksOn(node string) []ServiceCheck {
 // RunsCheck reports whether the named check is one of ChecksOn(node).
 func (c *Cluster) RunsCheck(node, check string) bool {
 	s, _ := c.ServiceCheck(check)
-	return s.AppliesTo(node) && slices.ContainsFunc(c.Groups, func(g Group) bool {
-		return slices.Contains(g.Nodes, node) && slices.ContainsFunc(g.Needs, func(n Need) bool { return n.Check == check })
+	if !s.AppliesTo(node) {
+		return false
+	}
+	isCheck := func(n Need) bool { return n.Check == check }
+	return slices.ContainsFunc(c.Groups, func(g Group) bool {
+		return slices.Contains(g.Nodes, node) && slices.ContainsFunc(g.Needs, isCheck)
 	})
 }

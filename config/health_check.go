@@ -12,10 +12,25 @@ import (
 const MaxNeedWeight = 1000
 
 // subjects has an example Subject for each of NodeCheckTypes.
-var subjects = map[CheckType]string{CheckUnit: "haproxy", CheckProcess: "haproxy", CheckInterface: "eth1", CheckRoute: "default", CheckFile: "/run/haven/ready",
-	CheckReplica: "db"}
+var subjects = map[CheckType]string{
+	CheckUnit:      "haproxy",
+	CheckProcess:   "haproxy",
+	CheckInterface: "eth1",
+	CheckRoute:     "default",
+	CheckFile:      "/run/haven/ready",
+	CheckReplica:   "db",
+}
 
-// checks checks all [checks.NAME].
+// subjectDescriptions says what a valid Subject is, for error messages.
+var subjectDescriptions = map[CheckType]string{
+	CheckUnit:      "the name of a systemd unit",
+	CheckProcess:   "the name of a program",
+	CheckInterface: "an interface",
+	CheckRoute:     "the destination of a route",
+	CheckFile:      "an absolute path",
+}
+
+// checks validates all [checks.NAME].
 func (k *checker) checks() {
 	names := map[string]string{}
 	kept := map[string]string{}
@@ -71,13 +86,11 @@ func (k *checker) serviceCheck(s *ServiceCheck, place Locate) {
 	}
 	if example, ok := subjects[s.Type]; ok {
 		key := string(s.Type)
-		if fix := subjectFix(s.Type, s.Subject); s.Subject == "" {
+		fix := subjectFix(s.Type, s.Subject)
+		if s.Subject == "" {
 			k.fail(p.place(key), lacks(s, key), fmt.Sprintf("%s = %q", key, example))
 		} else if fix != "" {
-			k.fail(p.place(key), fmt.Sprintf("%q is not %s", s.Subject, map[CheckType]string{
-				CheckUnit: "the name of a systemd unit", CheckProcess: "the name of a program",
-				CheckInterface: "an interface", CheckRoute: "the destination of a route", CheckFile: "an absolute path",
-			}[s.Type]), fix)
+			k.fail(p.place(key), fmt.Sprintf("%q is not %s", s.Subject, subjectDescriptions[s.Type]), fix)
 		}
 	} else if s.Subject != "" {
 		k.fail(p.place("type"), fmt.Sprintf("%s has the subject %q, which its type does not use", p.who, s.Subject), "leave it out")
@@ -99,16 +112,17 @@ func subjectFix(kind CheckType, subject string) string {
 	switch kind {
 	case CheckUnit:
 		base := strings.TrimSuffix(unitWithSuffix(subject), filepath.Ext(unitWithSuffix(subject)))
+		isInvalid := func(r rune) bool { return !strings.ContainsRune(alphanumerics+`:-_.\@`, r) }
 		switch {
-		case len(subject) > 255 ||
-			strings.ContainsFunc(subject, func(r rune) bool { return !strings.ContainsRune(`:-_.\@`, r) && !isName(string(r), 1) }) ||
-			strings.HasPrefix(base, "@"):
+		case len(subject) > 255 || strings.ContainsFunc(subject, isInvalid) || strings.HasPrefix(base, "@"):
 			return example + ", or with its suffix: \"run-nfs.mount\""
 		case strings.HasSuffix(base, "@"):
 			return fmt.Sprintf("unit = %q: a template alone does not run", base+"INSTANCE")
 		}
 	case CheckProcess:
-		if strings.ContainsFunc(subject, func(r rune) bool { return r < ' ' || r == 0x7f }) || strings.Contains(subject, "/") && !filepath.IsAbs(subject) {
+		hasControl := strings.ContainsFunc(subject, func(r rune) bool { return r < ' ' || r == 0x7f })
+		relativePath := strings.Contains(subject, "/") && !filepath.IsAbs(subject)
+		if hasControl || relativePath {
 			return example + `, as ps -e shows it, or its path: "/usr/sbin/haproxy"`
 		}
 	case CheckInterface:
@@ -129,10 +143,10 @@ func routeFix(subject, example string) string {
 	if subject == "default" {
 		return ""
 	}
-	p, err := netip.ParsePrefix(subject)
-	if a, e := netip.ParseAddr(subject); e == nil {
+	if a, err := netip.ParseAddr(subject); err == nil {
 		return fmt.Sprintf("%q for the route to this address alone, or \"default\"", netip.PrefixFrom(a, a.BitLen()))
 	}
+	p, err := netip.ParsePrefix(subject)
 	switch {
 	case err != nil:
 		return example + `, "::/0" or "10.1.0.0/16"`
@@ -147,14 +161,14 @@ func routeFix(subject, example string) string {
 // isInterface reports whether name is a valid interface name. Unlike the kernel, it refuses
 // template placeholders such as <NIC> and ${NIC}.
 func isInterface(name string) bool {
-	return name != "" && len(name) <= 15 &&
-		!strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || strings.ContainsRune("/<>{}$%", r) || r >= 0x7f })
+	isInvalid := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune("/<>{}$%", r) }
+	return name != "" && len(name) <= 15 && !strings.ContainsFunc(name, isInvalid)
 }
 
 // unitWithSuffix returns a unit's name with its suffix.
 func unitWithSuffix(name string) string {
-	if slices.Contains([]string{".service", ".mount", ".target", ".timer", ".socket",
-		".path", ".device", ".automount", ".swap", ".slice", ".scope"}, filepath.Ext(name)) {
+	switch filepath.Ext(name) {
+	case ".service", ".mount", ".target", ".timer", ".socket", ".path", ".device", ".automount", ".swap", ".slice", ".scope":
 		return name
 	}
 	return name + ".service"
@@ -185,8 +199,9 @@ func (k *checker) needs() {
 			where := k.at("groups", g.Name, "needs", fmt.Sprintf("[%d]", j))
 			needed[n.Check] = true
 			s, ok := k.c.ServiceCheck(n.Check)
+			hasCheckName := func(other Group) bool { return other.Name == n.Check }
 			switch {
-			case !ok && n.Check != g.Name && slices.ContainsFunc(k.c.Groups, func(o Group) bool { return o.Name == n.Check }):
+			case !ok && n.Check != g.Name && slices.ContainsFunc(k.c.Groups, hasCheckName):
 				k.fail(where, fmt.Sprintf("group %q needs %q, which is a group and not a check", g.Name, n.Check),
 					fmt.Sprintf("after = [%q] to run only while that group runs, or a [checks.%s]", n.Check, quoteKey(n.Check)))
 			case !ok && len(names) == 0:

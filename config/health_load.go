@@ -24,7 +24,8 @@ func (f *file) checks() []ServiceCheck {
 		before := len(f.mistakes)
 		s := long.serviceCheck(name)
 		if len(f.mistakes) > before { // an invalid key must not also count as missing
-			f.suppressed[lacks(&s, "port")], f.suppressed[lacks(&s, string(s.Type))] = true, true
+			f.suppressed[lacks(&s, "port")] = true
+			f.suppressed[lacks(&s, string(s.Type))] = true
 		}
 		all = append(all, s)
 	}
@@ -45,7 +46,8 @@ func (t table) serviceCheck(name string) ServiceCheck {
 			kind = k
 		}
 	}
-	s := ServiceCheck{Name: name, HealthCheck: t.check(checkDefaults(kind), slices.Concat(CheckTypes, NodeCheckTypes)), Line: t.doc.keyAt(t.path...).Line}
+	check := t.check(checkDefaults(kind), slices.Concat(CheckTypes, NodeCheckTypes))
+	s := ServiceCheck{Name: name, HealthCheck: check, Line: t.doc.keyAt(t.path...).Line}
 	serviceCheckKeys.fill(t, &s)
 	if text, ok := t.values["everywhere"].(string); ok {
 		t.fail(t.at("everywhere"), fmt.Sprintf("%s = %q is not true or false", t.name("everywhere"), text),

@@ -23,9 +23,9 @@ type Hook string
 const (
 	HookStart    Hook = "start"    // all of the group has started on this node, or was adopted there
 	HookStop     Hook = "stop"     // it has stopped there, for any reason
-	HookStandby  Hook = "standby"  // the node goes on without the group, and could run it
+	HookStandby  Hook = "standby"  // the node could run the group, but does not
 	HookFailed   Hook = "failed"   // the node cannot run it: it has failed there, or a needed check fails
-	HookShutdown Hook = "shutdown" // its daemon ends in order, whether or not it had the group
+	HookShutdown Hook = "shutdown" // its daemon shuts down cleanly, whether or not it had the group
 )
 
 // AllHooks lists the hooks of a group.

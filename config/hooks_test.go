@@ -19,7 +19,7 @@ func TestGroupHooksAreWrittenAndCompared(t *testing.T) {
 	if want := "group web changed: hook start /bin/a → /bin/c; hook stop changed"; len(changes) != 1 || changes[0].What != want {
 		t.Errorf("got %v, want %s", changes, want)
 	}
-	if text := old.Cluster.Redactor()(Format(&old.Cluster)); strings.Contains(text, "CANARY") {
+	if text := Redactor(&old.Cluster)(Format(&old.Cluster)); strings.Contains(text, "CANARY") {
 		t.Errorf("an argument is not redacted:\n%s", text)
 	}
 }

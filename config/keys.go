@@ -67,7 +67,8 @@ var groupKeys = section[Group]{
 	valueKey("apart", func(g *Group) *[]Apart { return &g.Apart }, table.apart, formatApart),
 	listKey("after", func(g *Group) *[]string { return &g.After }, table.after),
 	flagKey("move_by_weight", func(g *Group) *bool { return &g.MoveByWeight }),
-	custom[Group]{name: "reads", format: func(*Group) string { return "" }}, // table.reads turns it into the keys above
+	// table.reads turns this shorthand into the keys above.
+	custom[Group]{name: "reads", format: func(*Group) string { return "" }},
 	valueKey("split_brain", func(g *Group) *bool { return &g.SplitBrain }, table.accepted, formatAccepted),
 	valueKey("hooks", func(g *Group) *GroupHooks { return &g.Hooks }, table.groupHooks, formatGroupHooks).comparedBy(diffGroupHooks),
 }
@@ -91,7 +92,7 @@ var resourceKeys = section[Resource]{
 	timeoutKey("start", func(r *Resource) *time.Duration { return &r.StartTimeout }),
 	timeoutKey("stop", func(r *Resource) *time.Duration { return &r.StopTimeout }),
 	custom[Resource]{name: "monitor", parse: table.monitor, format: formatMonitor, compare: diffMonitor},
-	custom[Resource]{name: "check", parse: table.resourceCheck, format: func(r *Resource) string { return r.Check.format() }, compare: diffResourceCheck},
+	custom[Resource]{name: "check", parse: table.resourceCheck, format: func(r *Resource) string { return formatResourceCheck(r.Check) }, compare: diffResourceCheck},
 	choiceKey("on_failure", func(r *Resource) *OnFailure { return &r.OnFailure },
 		FailRestart, FailMove, FailStop, FailIgnore, FailBlock, FailFence).or(FailRestart),
 	rangeKey("failure_limit", func(r *Resource) *int { return &r.FailureLimit }, 1, maxFailureLimit).or(DefaultFailureLimit),
@@ -149,7 +150,8 @@ var directorKeys = section[Director]{
 	durationKey("persistence", func(d *Director) *time.Duration { return &d.Persistence }, 0, maxPersistence).readBy(table.durationOrZero),
 	custom[Director]{name: "persistence_netmask", format: formatNetmask, compare: diffNetmask},
 	flagKey("one_packet", func(d *Director) *bool { return &d.OnePacket }),
-	custom[Director]{name: "forward", format: func(d *Director) string { return quoted(d.poolForward()) }}, // stored in each server
+	// forward is stored in each server.
+	custom[Director]{name: "forward", format: func(d *Director) string { return quoted(poolForward(d)) }},
 	custom[Director]{name: "servers", format: formatServers, compare: diffServers},
 	custom[Director]{name: "fallback", format: formatFallback, compare: diffFallback},
 	custom[Director]{name: "check", format: func(d *Director) string { return formatCheck(&d.Check) }, compare: diffPoolCheck},
@@ -164,7 +166,7 @@ var directorKeys = section[Director]{
 	valueKey("hooks", func(d *Director) *Hooks { return &d.Hooks }, table.hooks, formatHooks).comparedBy(diffHooks),
 }
 
-// serverKeys is the table form of a real server. parseServer and RealServer.text handle the string form.
+// serverKeys is the table form of a real server. parseServer and serverText handle the string form.
 var serverKeys = section[RealServer]{
 	custom[RealServer]{name: "address", format: func(s *RealServer) string { return quoteText(s.String()) }, compare: diffAddress},
 	rangeKey("weight", func(s *RealServer) *int { return &s.Weight }, 0, maxWeight).or(1),
@@ -193,7 +195,8 @@ var hookKeys = section[Hooks]{
 // checkKeys is a director's check, and the first part of [checks.NAME]. The defaults are in
 // checkDefaults, not here, because a server's check inherits missing keys from the pool's.
 var checkKeys = section[HealthCheck]{
-	custom[HealthCheck]{name: "type", format: func(c *HealthCheck) string { return quoted(c.Type) }}, // read first, by table.check
+	// table.check reads the type first.
+	custom[HealthCheck]{name: "type", format: func(c *HealthCheck) string { return quoted(c.Type) }},
 	durationKey("interval", func(c *HealthCheck) *time.Duration { return &c.Interval }, minCheckInterval, maxCheckInterval).alwaysWritten(),
 	durationKey("timeout", func(c *HealthCheck) *time.Duration { return &c.Timeout }, minCheckTimeout, MaxCheckTimeout).alwaysWritten(),
 	rangeKey("fall", func(c *HealthCheck) *int { return &c.Fall }, 1, maxCheckCount),

@@ -15,6 +15,7 @@ const (
 	DefaultFailureTimeout = 10 * time.Minute
 )
 
+// agentNames is the suggested fix for an invalid agent name.
 const agentNames = "the name of an agent or of a script in resource.d or init.d, without a path, such as IPaddr2, exec or nginx"
 
 // ParseWord reads one word of a group's line: an agent with its arguments, `agent::arg::arg`, or a bare
@@ -36,7 +37,9 @@ func ParseWord(word string) (Resource, []Mistake) {
 	}
 
 	if addr, ok := literal(word); ok {
-		r.Agent, r.Args, r.Name = addressAgent(addr), []string{word}, plainName(word)
+		r.Agent = addressAgent(addr)
+		r.Args = []string{word}
+		r.Name = plainName(word)
 		return r, addressMistakes(word, word)
 	}
 	if bareIP(word) {
@@ -122,7 +125,7 @@ func bareIP(word string) bool {
 	return true
 }
 
-// addressMistakes checks addr[/bits[/iface[:label]][/broadcast]].
+// addressMistakes checks that arg is addr[/bits[/iface[:label]][/broadcast]]. The problems refer to word.
 func addressMistakes(word, arg string) []Mistake {
 	wrong := func(format string, args ...any) []Mistake {
 		return []Mistake{
@@ -167,13 +170,16 @@ func addressMistakes(word, arg string) []Mistake {
 
 // isLabelledInterface reports whether text is INTERFACE or INTERFACE:LABEL.
 func isLabelledInterface(text string) bool {
-	name, _, _ := strings.Cut(text, ":")
-	return len(text) <= 15 && isInterface(name) && !strings.HasSuffix(text, ":") && strings.Count(text, ":") <= 1
+	name, label, hasLabel := strings.Cut(text, ":")
+	if hasLabel && (label == "" || strings.Contains(label, ":")) {
+		return false
+	}
+	return len(text) <= 15 && isInterface(name)
 }
 
 // ServiceAddress returns the IP address that a resource brings up, if any: the argument of IPaddr,
 // IPaddr2 or IPv6addr, or the parameter ip or ipv6addr of the same agents, under any OCF provider.
-// An address that belongs to its link has its interface as zone, if that is given: fe80::1%eth0.
+// An IPv6 link-local address has its interface as zone, if that is given: fe80::1%eth0.
 func (r *Resource) ServiceAddress() (netip.Addr, bool) {
 	agent := r.Agent
 	if strings.HasPrefix(agent, "ocf:") {
@@ -209,7 +215,7 @@ func (r *Resource) Param(key string) (string, bool) {
 	return "", false
 }
 
-// zoned is like literal, but gives an address that belongs to its link the word's interface as zone.
+// zoned is like parseAddress, but gives an IPv6 link-local address the word's interface as zone.
 func zoned(word string) (netip.Addr, bool) {
 	a, ok := literal(word)
 	if ok && BelongsToLink(a) {
@@ -274,7 +280,8 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 			r, bad = ParseWord(word)
 			mistakes = append(mistakes, bad...)
 			r.Line = line
-			if i == 0 && len(bad) == 0 && len(r.Args) == 0 && slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == word }) {
+			bareWord := len(bad) == 0 && len(r.Args) == 0
+			if i == 0 && bareWord && slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == word }) {
 				mistakes = append(mistakes, Mistake{
 					Word: word, What: fmt.Sprintf("group %q names the node %q as a resource", name, word),
 					Fix: fmt.Sprintf("several preferred nodes are joined by commas: %q", words[0]+","+word),
@@ -288,14 +295,18 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 		}
 		g.Resources = append(g.Resources, r)
 	}
+
+	// Number the remaining resources whose names collide.
 	for i := range g.Resources {
-		if r := &g.Resources[i]; !named[i] {
-			base := r.Name
-			for n := 2; used[r.Name]; n++ {
-				r.Name = base + "-" + strconv.Itoa(n)
-			}
-			used[r.Name] = true
+		if named[i] {
+			continue
 		}
+		r := &g.Resources[i]
+		base := r.Name
+		for n := 2; used[r.Name]; n++ {
+			r.Name = base + "-" + strconv.Itoa(n)
+		}
+		used[r.Name] = true
 	}
 	return g, mistakes
 }
@@ -344,25 +355,25 @@ func suggestNode(nodes []Node, meant string) string {
 	if len(names) == 0 {
 		return "list the nodes first"
 	}
-	if near := nearest(meant, names); near != "" {
+	if near := Nearest(meant, names); near != "" {
 		return fmt.Sprintf("did you mean %q? the nodes are %s", near, strings.Join(names, ", "))
 	}
 	return "the nodes are " + strings.Join(names, ", ")
 }
 
 // Nearest returns the candidate closest to a mistyped word, or "" if none is close.
-func Nearest(word string, candidates []string) string { return nearest(word, candidates) }
-
-// nearest accepts a difference in case, or of up to two letters in a long enough word.
-func nearest(word string, candidates []string) string {
-	best, distance := "", 3
+// It accepts a difference in case, or of up to two letters in a long enough word.
+func Nearest(word string, candidates []string) string {
+	best := ""
+	distance := 3
 	for _, c := range candidates {
 		d := 0
 		if !strings.EqualFold(c, word) {
 			d = editDistance(strings.ToLower(word), strings.ToLower(c))
 		}
 		if d < distance && 2*d < len(c) {
-			best, distance = c, d
+			best = c
+			distance = d
 		}
 	}
 	return best

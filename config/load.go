@@ -121,7 +121,7 @@ func Parse(name string, text []byte) (*Loaded, error) {
 		return nil, r.mistakes
 	}
 	source := Source{Files: []string{name}, Text: string(text)}
-	return &Loaded{Cluster: c, Warnings: r.warnings, Digest: c.fileDigest(), Source: source, At: f.locate}, nil
+	return &Loaded{Cluster: c, Warnings: r.warnings, Digest: fileDigest(&c), Source: source, At: f.locate}, nil
 }
 
 func sortProblems(ps Problems) {
@@ -174,14 +174,14 @@ func (r *reader) keysAsWritten() map[string][]string {
 		if !e.header && e.parts > 1 {
 			table := e.path[:len(e.path)-e.parts]
 			name := strings.Join(e.path[len(table):], ".")
-			r.fail(p, fmt.Sprintf("the dots in %s are not quoted: TOML reads it as nested tables",
-				p.Excerpt[p.Column-1:min(p.Column-1+p.Length, len(p.Excerpt))]),
+			written := p.Excerpt[p.Column-1 : min(p.Column-1+p.Length, len(p.Excerpt))]
+			r.fail(p, fmt.Sprintf("the dots in %s are not quoted: TOML reads it as nested tables", written),
 				fmt.Sprintf("%s = … for a name with dots; for a key of a table write the table as [table] with the key below it", quoteText(name)))
 			r.skip[joined(e.path[:len(table)+1])] = true
 			intended[joined(table)] = append(intended[joined(table)], name)
 			continue
 		}
-		if most := headerDepth(e.path); e.header && len(e.path) > most {
+		if e.header && len(e.path) > headerDepth(e.path) {
 			name := strings.Join(e.path[1:], ".")
 			r.fail(p, fmt.Sprintf("[%s] has more parts than a table here can have", strings.Join(e.path, ".")),
 				fmt.Sprintf("[%s.%s] if the name has dots in it", e.path[0], quoteText(name)))
@@ -190,8 +190,10 @@ func (r *reader) keysAsWritten() map[string][]string {
 			continue
 		}
 		key := joined(e.path)
+		isListMember := strings.HasPrefix(e.path[len(e.path)-1], "[")
 		if before, ok := exact[key]; ok {
-			if !(e.list && before.entry.list) && !strings.HasPrefix(e.path[len(e.path)-1], "[") {
+			isTableArray := e.list && before.entry.list
+			if !isTableArray && !isListMember {
 				r.fail(p, fmt.Sprintf("%s is defined twice, first in line %d", strings.Join(e.path, "."), before.line), duplicateKeyFix(e, before.entry))
 			}
 			continue
@@ -202,7 +204,7 @@ func (r *reader) keysAsWritten() map[string][]string {
 		}
 		fold := strings.ToLower(key)
 		// A header of a sub-table names its tables again.
-		if before, ok := folded[fold]; ok && !strings.HasPrefix(e.path[len(e.path)-1], "[") {
+		if before, ok := folded[fold]; ok && !isListMember {
 			r.fail(p, fmt.Sprintf("%s and %s (line %d) differ only in case", strings.Join(e.path, "."), strings.Join(before.entry.path, "."), before.line),
 				"keys are lower-case; names differ in more than case")
 			r.skip[key] = true
@@ -261,6 +263,7 @@ func duplicateKeyFix(a, b entry) string {
 // file converts a decoded haven.toml to a Cluster.
 type file struct {
 	table
+	// intended has the names that were written with unquoted dots, by the path of their table.
 	intended map[string][]string
 	// elsewhere maps the path of a director's server or service to its path in the file.
 	elsewhere map[string][]string
@@ -320,7 +323,7 @@ func (f *file) cluster() Cluster {
 	var c Cluster
 	clusterKeys.read(f.table, &c, sectionNames...)
 	if !f.has("keepalive") {
-		c.Keepalive = c.Timing().fittingKeepalive()
+		c.Keepalive = fittingKeepalive(c.Timing())
 	}
 	if _, ok := f.values["cluster"].(string); !ok && f.has("cluster") {
 		c.Name = "unnamed" // already reported
@@ -447,7 +450,8 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 		for _, word := range strings.Fields(line) {
 			delete(used, word)
 		}
-		g.AutoFailback, g.RequiresWritten = failback, long.has("requires")
+		g.AutoFailback = failback
+		g.RequiresWritten = long.has("requires")
 		groupKeys.fill(long, &g)
 		long.reads(c, &g)
 		if long.has("nodes") {

@@ -64,8 +64,8 @@ func DropNode(text, name string) (string, error) {
 	if !ok {
 		return "", fmt.Errorf("there is no [nodes] with a line for %s: remove it by hand and apply the file", name)
 	}
-	begin, end := e.key.begin, e.value.end
-	begin = strings.LastIndexByte(text[:begin], '\n') + 1
+	begin := strings.LastIndexByte(text[:e.key.begin], '\n') + 1
+	end := e.value.end
 	if j := strings.IndexByte(text[end:], '\n'); j >= 0 {
 		end += j + 1
 	} else {

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// A need must pass on a node before the group goes there. If it looks at something that the group
-// itself brings, it fails on every standby, and no planned move or failback is possible.
+// A needed check must pass on a node before the group moves there. If it probes something that the group
+// itself provides, it fails on every standby, and no planned move or failback is possible.
 
 // wellKnown lists services by the names of their units and agents, with the names of their processes
 // and the ports that they open unless they are configured otherwise.
@@ -44,7 +44,7 @@ func (k *checker) ownerOnly(where Place, g *Group, s *ServiceCheck) {
 		if what == "" {
 			continue
 		}
-		check := (&ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject}).String()
+		check := DescribeCheck(&ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject})
 		fix := fmt.Sprintf("to check the service where it runs, leave the need out and write check = %s in [resources.NAME] of that service", check)
 		if _, address := r.ServiceAddress(); address {
 			fix += "; to check a service that runs on every node, leave the group's address out of the check"
@@ -52,7 +52,8 @@ func (k *checker) ownerOnly(where Place, g *Group, s *ServiceCheck) {
 			fix = fmt.Sprintf("to check %s where it runs, leave the need out and write [resources.%s] with check = %s; "+
 				"if it is to run on every node, take it out of the line", word, quoteKey(word), check)
 		}
-		if s.port() != 0 && r.Check == nil && slices.Contains(usualPortsOf(r), s.port()) {
+		port := localPort(&s.HealthCheck)
+		if port != 0 && r.Check == nil && slices.Contains(usualPortsOf(r), port) {
 			fix += "; if another service has that port, give " + word + " a check with its own port"
 		}
 		k.fail(where, fmt.Sprintf("group %q needs check %q, which looks at %s, but the group brings that itself: the check cannot tell "+
@@ -61,14 +62,18 @@ func (k *checker) ownerOnly(where Place, g *Group, s *ServiceCheck) {
 	}
 }
 
-// brings returns what s looks at, if that is there only where the resource runs; otherwise "".
+// brings describes the target of check s if only resource r provides it; otherwise it returns "".
 func brings(g *Group, r *Resource, s *ServiceCheck) string {
 	if a, ok := r.ServiceAddress(); ok {
-		if onEveryNode(g, r) || s.Address != a.WithZone("") && s.Source != a.WithZone("") && !slices.Contains(s.Addresses, a.WithZone("")) {
+		plain := a.WithZone("")
+		usesAddress := s.Address == plain || s.Source == plain || slices.Contains(s.Addresses, plain)
+		if !usesAddress || onEveryNode(g, r) {
 			return ""
 		}
 		return "address " + a.String()
 	}
+
+	port := localPort(&s.HealthCheck)
 	switch {
 	case s.Type == CheckUnit && unitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == unitWithSuffix(s.Subject):
 		return "unit " + s.Subject
@@ -76,17 +81,17 @@ func brings(g *Group, r *Resource, s *ServiceCheck) string {
 		return "the file system of " + s.Subject
 	case s.Type == CheckExec && len(s.Command) > 0 && mounts(r, s.Command[0]):
 		return "the file system of " + s.Command[0]
-	case s.Everywhere != "": // it looks at the unit that runs on every node
+	case s.Everywhere != "": // it probes the unit that runs on every node
 	case s.Type == CheckProcess && slices.Contains(processesOf(r), filepath.Base(s.Subject)):
 		return "process " + s.Subject
-	case s.port() != 0 && opens(g, r, s.port()):
-		return fmt.Sprintf("port %d of %s", s.port(), r.Name)
+	case port != 0 && opens(g, r, port):
+		return fmt.Sprintf("port %d of %s", port, r.Name)
 	}
 	return ""
 }
 
-// port returns the port of this node that the check connects to, or 0.
-func (c *HealthCheck) port() int {
+// localPort returns the port of this node that the check connects to, or 0.
+func localPort(c *HealthCheck) int {
 	if c.Type == CheckExec || c.Address.IsValid() && !c.Address.IsLoopback() {
 		return 0
 	}
@@ -159,19 +164,26 @@ func usualPortsOf(r *Resource) []int {
 // server that it connects to, so the host is returned too.
 var listening = regexp.MustCompile(`(?i)(?:listen[\w-]*[\s=:]+(?:\S*:)?|\s--port[\s=]|http\.server\s+|[\s=]([\d.*]*|\[[\da-f:]*\]):)(\d+)\b`)
 
-// opens reports whether the resource listens on a port. What the configuration says counts before what is usual.
+// opens reports whether the resource listens on a port. Configured ports override well-known ones.
 func opens(g *Group, r *Resource, port int) bool {
 	var said []string
-	if r.Check != nil && r.Check.port() != 0 {
-		said = append(said, strconv.Itoa(r.Check.port()))
+	if r.Check != nil {
+		if probed := localPort(&r.Check.HealthCheck); probed != 0 {
+			said = append(said, strconv.Itoa(probed))
+		}
 	}
 	if r.Agent == "answer" {
-		said = append(append(said, r.Params["port"]), r.Args...)
+		said = append(said, r.Params["port"])
+		said = append(said, r.Args...)
 	}
 	for _, m := range listening.FindAllStringSubmatch(commandOf(r), -1) {
 		host := strings.Trim(m[1], "[]")
-		own := func(x Resource) bool { a, ok := x.ServiceAddress(); return ok && a.String() == host }
-		if slices.Contains([]string{"", "*", "0.0.0.0", "::"}, host) || slices.ContainsFunc(g.Resources, own) {
+		hasHost := func(other Resource) bool {
+			a, ok := other.ServiceAddress()
+			return ok && a.String() == host
+		}
+		wildcard := slices.Contains([]string{"", "*", "0.0.0.0", "::"}, host)
+		if wildcard || slices.ContainsFunc(g.Resources, hasHost) {
 			said = append(said, m[2])
 		}
 	}

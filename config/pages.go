@@ -18,7 +18,11 @@ type Page struct {
 
 // For returns the check that asks for this page alone.
 func (c HealthCheck) For(p Page) HealthCheck {
-	c.Path, c.Host, c.Status, c.Digest, c.Match = p.Path, cmp.Or(p.Host, c.Host), p.Status, p.Digest, p.Match
+	c.Path = p.Path
+	c.Host = cmp.Or(p.Host, c.Host)
+	c.Status = p.Status
+	c.Digest = p.Digest
+	c.Match = p.Match
 	c.Expect = ""
 	c.Also = nil
 	return c

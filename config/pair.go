@@ -7,10 +7,12 @@ import (
 	"strings"
 )
 
-// Pair returns the configuration as if only these two nodes voted, for use when the others are
-// lost. Its BootAlone is BootWait. why is the first mistake that keeps the two from forming a
-// cluster, or "".
-func (c *Cluster) Pair(one, other string) (pair *Cluster, why string) {
+// The rules in this file decide whether a running cluster may shrink its quorum to two voters, so changing
+// one changes quorum decisions. Validation applies the same rules to a file with two voters.
+
+// Pair returns a valid configuration as if only these two nodes voted, for use when the others are
+// lost. Its BootAlone is BootWait. reason says why the two cannot form a cluster, or is "".
+func (c *Cluster) Pair(one, other string) (pair *Cluster, reason string) {
 	two := *c
 	two.BootAlone = BootWait
 	two.Nodes = slices.Clone(c.Nodes)
@@ -19,24 +21,113 @@ func (c *Cluster) Pair(one, other string) (pair *Cluster, why string) {
 			n.Votes = 0
 		}
 	}
-	k := checker{c: &two, at: Nowhere}
-	k.contradictions()
-	// The last two would each let their own primary go on alone.
-	database := slices.IndexFunc(two.Groups, func(g Group) bool { return TwoPrimaries(&two, &g) != "" })
-	if len(k.mistakes) > 0 {
-		why = k.mistakes[0].What
-	} else if database >= 0 {
-		why = fmt.Sprintf("without a majority, the database of group %q could get two primaries", two.Groups[database].Name)
-	} else if witness := c.IsWitness(one) || c.IsWitness(other); witness && c.TwoNode != StopAlone {
-		// A witness decides nothing. It can only let the third voter go on in its place.
-		if c.TwoNode != Takeover || len(c.Voters()) > 3 || len(slices.DeleteFunc(c.Voters(), c.IsWitness)) < len(c.Voters())-1 {
-			why = "a witness cannot go on alone"
+
+	if reason := twoVoterConflict(&two); reason != "" {
+		return &two, reason
+	}
+	for i := range two.Groups {
+		// Each of the last two nodes would let its own primary continue.
+		if g := &two.Groups[i]; TwoPrimaries(&two, g) != "" {
+			return &two, fmt.Sprintf("without a majority, the database of group %q could get two primaries", g.Name)
 		}
 	}
-	return &two, why
+
+	hasWitness := c.IsWitness(one) || c.IsWitness(other)
+	if hasWitness && c.TwoNode != StopAlone {
+		// A witness decides nothing. It can only let the third voter continue in its place.
+		voters := len(c.Voters())
+		witnesses := voters - len(slices.DeleteFunc(c.Voters(), c.IsWitness))
+		if c.TwoNode != Takeover || voters > 3 || witnesses > 1 {
+			return &two, "a witness cannot go on alone"
+		}
+	}
+	return &two, ""
 }
 
-// describeLastNode describes whether the last of three or more nodes goes on alone.
+// twoVoterConflict describes the first setting that is unsafe because exactly two nodes vote, or returns "".
+func twoVoterConflict(c *Cluster) string {
+	if reason := VoterFencingConflict(c); reason != "" {
+		return reason
+	}
+	for i := range c.Groups {
+		if reason := NonVoterFencingConflict(c, &c.Groups[i]); reason != "" {
+			return reason
+		}
+	}
+	for i := range c.Groups {
+		if reason := TakeoverConflict(c, &c.Groups[i]); reason != "" {
+			return reason
+		}
+	}
+	for i := range c.Fencing {
+		if reason := WatchdogConflict(c, &c.Fencing[i]); reason != "" {
+			return reason
+		}
+	}
+	return ""
+}
+
+// VoterFencingConflict returns a reason if two voters rely on fencing each other and one of them has
+// no fence device; otherwise "".
+func VoterFencingConflict(c *Cluster) string {
+	unfenceable := c.Unfenceable(c.Voters())
+	if !c.TwoFence() || len(unfenceable) == 0 {
+		return ""
+	}
+	what := `two_node = "fence" lets a node go on alone after it has fenced the other one`
+	if len(c.Fencing) > 0 {
+		what += ", and is the default with [fencing]"
+	}
+	return fmt.Sprintf("%s; there is no fence device for %s", what, quotedList(unfenceable))
+}
+
+// NonVoterFencingConflict returns a reason if two voters rely on fencing and g can run on a non-voter without
+// a fence device; otherwise "". Losing contact does not stop the groups there, so a failover must fence it too.
+func NonVoterFencingConflict(c *Cluster, g *Group) string {
+	// A group that requires fencing needs a device for each of its nodes, whoever votes.
+	if !c.TwoFence() || g.Requires == RequiresFencing {
+		return ""
+	}
+	unfenceable := c.Unfenceable(c.NonVoters(g.Nodes))
+	if len(unfenceable) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(`group %q can run on %s, which no fence device can fence: `+
+		`with two_node = "fence" nothing is taken over from a node before it has been fenced, whatever the group requires`, g.Name, quotedList(unfenceable))
+}
+
+// TakeoverConflict returns a reason if each of two voters may continue alone, although g requires
+// quorum or fencing; otherwise "".
+func TakeoverConflict(c *Cluster, g *Group) string {
+	if len(c.Voters()) != 2 || c.TwoNode != Takeover {
+		return ""
+	}
+	switch g.Requires {
+	case RequiresQuorum:
+		return fmt.Sprintf(`group %q requires quorum, and two_node = "takeover" lets one of two nodes decide without it: they contradict each other`, g.Name)
+	case RequiresFencing:
+		return fmt.Sprintf(`group %q requires fencing, and two_node = "takeover" lets both nodes continue when the network between them is cut: `+
+			`they would fence each other`, g.Name)
+	}
+	return ""
+}
+
+// WatchdogConflict returns a reason if d fences by watchdog and there are two voters; otherwise "".
+func WatchdogConflict(c *Cluster, d *FenceDevice) string {
+	if len(c.Voters()) != 2 || d.Agent != FenceWatchdog {
+		return ""
+	}
+	return fmt.Sprintf("fence device %q is the watchdog, and there are two votes: "+
+		"cut off from each other, neither node has the majority, so both watchdogs reset and neither can rely on it", d.Name)
+}
+
+// NonVoters returns those of nodes that have no vote.
+func (c *Cluster) NonVoters(nodes []string) []string {
+	voters := c.Voters()
+	return slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return slices.Contains(voters, n) })
+}
+
+// describeLastNode describes whether the last of three or more nodes continues alone.
 func describeLastNode(c *Cluster) string {
 	voters := c.Voters()
 	if len(voters) < 3 {
@@ -46,11 +137,12 @@ func describeLastNode(c *Cluster) string {
 	reason := ""
 	for i, one := range voters {
 		for _, other := range voters[i+1:] {
-			if _, why := c.Pair(one, other); why == "" && c.TwoNode != StopAlone {
+			_, conflict := c.Pair(one, other)
+			if conflict == "" && c.TwoNode != StopAlone {
 				able = append(able, one+" and "+other)
 			} else {
 				unable = append(unable, one+" and "+other)
-				reason = cmp.Or(reason, why, `two_node = "stop"`)
+				reason = cmp.Or(reason, conflict, `two_node = "stop"`)
 			}
 		}
 	}

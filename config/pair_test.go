@@ -18,6 +18,10 @@ func TestPair(t *testing.T) {
 		{"[groups]\ndb = \"n1 primary::mariadb\"\n[fencing.a]\nagent = \"fence_apc\"\ntargets = [\"n1\", \"n2\"]\n", "n1", "n2", ""},
 		{"[fencing.a]\nagent = \"fence_apc\"\ntargets = [\"n1\", \"n2\"]\n", "n1", "n2", ""},
 		{"[fencing.a]\nagent = \"fence_apc\"\ntargets = [\"n1\", \"n2\"]\n", "n1", "w1", `no fence device for "w1"`},
+		{"[fencing.a]\nagent = \"fence_apc\"\ntargets = [\"n1\", \"w1\"]\n[groups]\nweb = \"n1 10.0.0.100\"\n", "n1", "w1", `can run on "n2"`},
+		{"[watchdog]\n[fencing.a]\nagent = \"watchdog\"\ntargets = [\"n1\", \"n2\"]\n", "n1", "n2", "is the watchdog"},
+		{"[quorum]\ntwo_node = \"takeover\"\n[fencing.a]\nagent = \"fence_apc\"\ntargets = [\"n1\", \"n2\"]\n" +
+			"[groups]\nweb = { line = \"n1 10.0.0.100\", requires = \"fencing\" }\n", "n1", "n2", "fence each other"},
 	} {
 		l := mustParse(t, "cluster = \"c\"\n[nodes]\nn1 = [\"10.0.0.1\"]\nn2 = [\"10.0.0.2\"]\nw1 = { addresses = [\"10.0.0.3\"], witness = true }\n"+test.file)
 		traits(&l.Cluster)

@@ -100,23 +100,28 @@ func (k *probeChecker) check(c *HealthCheck, types []CheckType) {
 		place := func(path ...string) Place {
 			return k.place(append([]string{"also", fmt.Sprintf("[%d]", i)}, path...)...)
 		}
-		(&probeChecker{checker: k.checker, who: k.who, place: place}).texts(new(c.For(p)))
+		pageValidator := probeChecker{checker: k.checker, who: k.who, place: place}
+		pageValidator.texts(new(c.For(p)))
 	}
 	k.secrets(c)
 	k.login(c)
 	if c.Type == CheckExec {
-		if len(c.Command) == 0 {
-			k.fail(k.place("command"), k.who+" has no command", `command = ["/etc/haven/alive.sh"]`)
-		} else {
-			k.program(k.place("command"), "command of "+k.who, c.Command)
-		}
-		if !slices.Contains(Conventions, c.Convention) {
-			k.fail(k.place("convention"), fmt.Sprintf("convention = %q is not a valid choice", c.Convention),
-				`convention = "plain", "ldirectord" or "keepalived"`)
-		}
-		if c.User != "" && !isName(strings.TrimPrefix(c.User, "_"), 32) {
-			k.fail(k.place("user"), fmt.Sprintf("%q is not the name of a user", c.User), `user = "nobody", the default`)
-		}
+		k.exec(c)
+	}
+}
+
+func (k *probeChecker) exec(c *HealthCheck) {
+	if len(c.Command) == 0 {
+		k.fail(k.place("command"), k.who+" has no command", `command = ["/etc/haven/alive.sh"]`)
+	} else {
+		k.program(k.place("command"), "command of "+k.who, c.Command)
+	}
+	if !slices.Contains(Conventions, c.Convention) {
+		k.fail(k.place("convention"), fmt.Sprintf("convention = %q is not a valid choice", c.Convention),
+			`convention = "plain", "ldirectord" or "keepalived"`)
+	}
+	if c.User != "" && !isName(strings.TrimPrefix(c.User, "_"), 32) {
+		k.fail(k.place("user"), fmt.Sprintf("%q is not the name of a user", c.User), `user = "nobody", the default`)
 	}
 }
 
@@ -149,13 +154,16 @@ func (k *probeChecker) timing(c *HealthCheck) {
 
 func (k *probeChecker) endpoints(c *HealthCheck) {
 	for key, a := range map[string]netip.Addr{"address": c.Address, "source": c.Source} {
-		if a.IsValid() && (a.Is4In6() || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast()) {
+		if a.IsValid() && !isHostAddress(a) {
 			k.fail(k.place(key), fmt.Sprintf("%s of %s cannot be %s", key, k.who, a), `the address of a machine, such as "10.0.0.21"`)
 		}
 	}
-	if c.Address.IsValid() && c.Source.IsValid() && c.Address.Is4() != c.Source.Is4() {
+	if !c.Source.IsValid() {
+		return
+	}
+	if c.Address.IsValid() && c.Address.Is4() != c.Source.Is4() {
 		k.fail(k.place("source"), fmt.Sprintf("%s goes from %s to %s", k.who, family(c.Source), family(c.Address)), "two addresses of one family")
-	} else if c.Source.IsValid() && !c.Address.IsValid() && k.from.IsValid() && c.Source.Is6() != k.from.Is6() {
+	} else if !c.Address.IsValid() && k.from.IsValid() && c.Source.Is6() != k.from.Is6() {
 		k.fail(k.place("source"), fmt.Sprintf("%s goes from %s to %s", k.who, family(c.Source), family(k.from)), "an address of the same family")
 	}
 }
@@ -166,8 +174,9 @@ func (k *probeChecker) anyAddress(c *HealthCheck) {
 		k.fail(k.place("addresses"), k.who+" has address and addresses", "one of them")
 	}
 	for _, a := range c.Addresses {
-		switch first := cmp.Or(c.Source, c.Addresses[0]); {
-		case a.Is4In6() || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast():
+		first := cmp.Or(c.Source, c.Addresses[0])
+		switch {
+		case !isHostAddress(a):
 			k.fail(k.place("addresses"), fmt.Sprintf("%s cannot ping %s", k.who, a), `the address of a machine, such as "10.0.0.21"`)
 		case a.Is4() != first.Is4():
 			k.fail(k.place("addresses"), fmt.Sprintf("%s has %s and %s", k.who, first, a), "addresses of one family")
@@ -192,7 +201,8 @@ func (k *probeChecker) texts(c *HealthCheck) {
 		if !slices.Contains(methods, c.Method) {
 			k.fail(k.place("method"), fmt.Sprintf("method = %q of %s is not a valid choice", c.Method, k.who), "method = "+strings.Join(methods, ", "))
 		}
-		if c.Method == "HEAD" && (c.Expect != "" || c.Match != "" || c.Digest != "") {
+		expectsBody := c.Expect != "" || c.Match != "" || c.Digest != ""
+		if c.Method == "HEAD" && expectsBody {
 			k.fail(k.place("method"), fmt.Sprintf("the answer to HEAD has no body, and %s expects something in it", k.who), `method = "GET"`)
 		}
 	}
@@ -208,12 +218,21 @@ func (k *probeChecker) send(c *HealthCheck) {
 	if c.Type == CheckSIP && c.Send != "" && c.Send != "udp" && c.Send != "tcp" {
 		k.fail(k.place("send"), fmt.Sprintf("send = %q of %s is not a valid choice", c.Send, k.who), `send = "udp" or "tcp": the transport for OPTIONS`)
 	}
-	if (c.Type == CheckLDAP || c.Type == CheckLDAPS) && c.Send != "" && !strings.Contains(c.Send, "=") {
+	isLDAP := c.Type == CheckLDAP || c.Type == CheckLDAPS
+	if isLDAP && c.Send != "" && !strings.Contains(c.Send, "=") {
 		k.fail(k.place("send"), fmt.Sprintf("send = %q of %s is not the DN of an entry", c.Send, k.who), `send = "dc=example,dc=com"`)
 	}
-	if (c.Expect != "" || c.Match != "") && c.Send == "" && slices.Contains(asking, c.Type) {
-		what := map[CheckType]string{CheckFTP: "the file to fetch", CheckRedis: "the command", CheckMySQL: "the query", CheckPgSQL: "the query"}[c.Type]
-		if what == "" {
+	expectsReply := c.Expect != "" || c.Match != ""
+	if expectsReply && c.Send == "" && slices.Contains(asking, c.Type) {
+		var what string
+		switch c.Type {
+		case CheckFTP:
+			what = "the file to fetch"
+		case CheckRedis:
+			what = "the command"
+		case CheckMySQL, CheckPgSQL:
+			what = "the query"
+		default:
 			what = "the DN of an entry"
 		}
 		k.fail(k.place("expect"), k.who+" expects a reply but sends no request", fmt.Sprintf(`send = "…": %s`, what))
@@ -244,14 +263,22 @@ func (k *probeChecker) answer(c *HealthCheck) {
 func (k *probeChecker) references(c *HealthCheck) {
 	if c.Proxy != "" {
 		host, port, ok := cutPort(c.Proxy)
-		if n, err := strconv.Atoi(port); !ok || host == "" || err != nil || n < 1 || n > 65535 || strings.ContainsAny(host, "/ @") {
+		validHost := host != "" && !strings.ContainsAny(host, "/ @")
+		n, err := strconv.Atoi(port)
+		validPort := err == nil && n >= 1 && n <= 65535
+		if !ok || !validHost || !validPort {
 			k.fail(k.place("proxy"), fmt.Sprintf("%q is not host:port of a proxy", c.Proxy), `proxy = "10.0.0.8:3128"`)
 		}
 	}
 	if c.Record != "" && !slices.Contains(records, c.Record) {
 		k.fail(k.place("record"), fmt.Sprintf("record = %q is not a valid choice", c.Record), suggest(c.Record, records, nil, "the types of records are"))
 	}
-	for _, f := range []struct{ key, path string }{{"ca", c.CA}, {"password_file", c.PasswordFile}, {"secret_file", c.SecretFile}} {
+	files := []struct{ key, path string }{
+		{"ca", c.CA},
+		{"password_file", c.PasswordFile},
+		{"secret_file", c.SecretFile},
+	}
+	for _, f := range files {
 		if f.path != "" && !filepath.IsAbs(f.path) {
 			k.fail(k.place(f.key), fmt.Sprintf("%s = %q of %s is not an absolute path", f.key, f.path, k.who), fmt.Sprintf(`%s = "/etc/haven/…"`, f.key))
 		}
@@ -298,7 +325,8 @@ func (k *probeChecker) login(c *HealthCheck) {
 	secret := c.Secret != "" || c.SecretFile != ""
 	switch c.Type {
 	case CheckMySQL, CheckPgSQL:
-		if c.Login == "" && (c.Send != "" || c.Behind != 0 || password) {
+		needsLogin := c.Send != "" || c.Behind != 0 || password
+		if needsLogin && c.Login == "" {
 			k.fail(k.place("login"), k.who+" has a query or a password and no login",
 				`login = "haven", and password_file = "/etc/haven/check.pass" where it needs a password`)
 		}
@@ -316,7 +344,8 @@ func (k *probeChecker) login(c *HealthCheck) {
 			k.fail(k.place("login"), k.who+" has a password and no login", `login = "…", or leave the password out`)
 		}
 	}
-	if (c.Type == CheckLDAP || c.Type == CheckLDAPS) && c.Login != "" && !password {
+	isLDAP := c.Type == CheckLDAP || c.Type == CheckLDAPS
+	if isLDAP && c.Login != "" && !password {
 		k.fail(k.place("login"), k.who+" has a login and no password", `password_file = "/etc/haven/check.pass", or leave login out to bind anonymously`)
 	}
 }

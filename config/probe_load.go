@@ -62,7 +62,7 @@ func (t table) checkType(where Place, text string, fallback CheckType, known []C
 		return fallback
 	}
 	t.fail(where, fmt.Sprintf("%q is not a type of check", text), suggest(text, names, foreignChecks, "the types are"))
-	return cmp.Or(CheckType(foreignChecks[strings.ToLower(text)]), CheckType(nearest(text, names)), fallback)
+	return cmp.Or(CheckType(foreignChecks[strings.ToLower(text)]), CheckType(Nearest(text, names)), fallback)
 }
 
 // foreignChecks maps check types of ldirectord and keepalived to Haven's.
@@ -97,7 +97,9 @@ func (t table) address(key string, fallback netip.Addr) netip.Addr {
 		return fallback
 	}
 	a, err := netip.ParseAddr(text)
-	if _, ok := t.values[key].(string); ok && (err != nil || a.Is4In6() || a.Zone() != "" || a.IsUnspecified()) {
+	valid := err == nil && isPlainAddress(a) && !a.IsUnspecified()
+	_, isString := t.values[key].(string)
+	if isString && !valid {
 		t.fail(t.at(key), fmt.Sprintf("%q is not an IP address", text), fmt.Sprintf(`a literal such as %s = "10.0.0.21"; host names are not accepted`, key))
 		return fallback
 	}

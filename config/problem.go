@@ -30,9 +30,11 @@ func (p Place) On(word string) Place {
 		if i < 0 {
 			return p
 		}
-		begin, end := from+i, from+i+len(word)
-		if (begin == 0 || strings.IndexByte(around, p.Excerpt[begin-1]) >= 0) &&
-			(end == len(p.Excerpt) || strings.IndexByte(around, p.Excerpt[end]) >= 0) {
+		begin := from + i
+		end := begin + len(word)
+		startsWord := begin == 0 || strings.IndexByte(around, p.Excerpt[begin-1]) >= 0
+		endsWord := end == len(p.Excerpt) || strings.IndexByte(around, p.Excerpt[end]) >= 0
+		if startsWord && endsWord {
 			p.Column = begin + 1
 			p.Length = len(word)
 			return p
@@ -48,7 +50,7 @@ type Problem struct {
 	What string `json:"what"`          // a sentence without a full stop
 	Fix  string `json:"fix,omitempty"` // a suggested correction
 	// Consequence marks a warning that only says what follows from a valid choice. It is shown when a
-	// file is verified or applied, and is no finding of the doctor: nothing would ever make it go away.
+	// file is verified or applied. haven doctor does not report it, because there is nothing to fix.
 	Consequence bool `json:"-"`
 }
 

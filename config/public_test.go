@@ -54,7 +54,7 @@ web = "n1 10.0.0.100 exec::/bin/serve::hunter2"
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := whole.Cluster.WitnessFile()
+	text := WitnessFile(&whole.Cluster)
 	read, err := Parse("witness.toml", []byte(text))
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)

@@ -6,13 +6,10 @@ import (
 	"time"
 )
 
-// A group for the readers of a database is an ordinary one: it needs a check of type replica, and should
-// be apart from the database's group.
-
 // DefaultBehind is the lag up to which a check of type replica passes.
 const DefaultBehind = 10 * time.Second
 
-// reads reads the short form of such a group. It adds the check DATABASE-replica, unless the file has one of that name.
+// reads expands reads = "DATABASE", the shorthand for a group that follows a database's read replicas.
 func (t table) reads(c *Cluster, g *Group) {
 	database := t.text("reads", "", "db")
 	if database == "" {
@@ -27,7 +24,8 @@ func (t table) reads(c *Cluster, g *Group) {
 	g.MoveByWeight = weighs || !t.has("move_by_weight")
 }
 
-// Read makes g a group for the readers of the database in another group.
+// Read makes g follow the read replicas of the database in another group: g needs a check of type replica,
+// and prefers to be apart from that group. It adds the check DATABASE-replica, unless there is one of that name.
 func (c *Cluster) Read(g *Group, database string) {
 	check := database + "-replica"
 	if _, ok := c.ServiceCheck(check); !ok {
@@ -42,7 +40,7 @@ func (c *Cluster) Read(g *Group, database string) {
 	g.MoveByWeight = true
 }
 
-// ReadBy returns the groups whose databases g is for the readers of: it needs a check of their replicas.
+// ReadBy returns the database groups whose replicas g needs a check of.
 func (c *Cluster) ReadBy(g *Group) (databases []string) {
 	for _, n := range g.Needs {
 		if s, _ := c.ServiceCheck(n.Check); s.Type == CheckReplica {
@@ -59,10 +57,13 @@ func (k *checker) replicaCheck(s *ServiceCheck) {
 		where.Line = s.Line
 	}
 	g, known := k.c.Group(s.Subject)
-	switch _, database := g.Database(); {
+	_, database := g.Database()
+	// agents.Complete may not have marked the database yet.
+	hasPrimary := slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == "primary" })
+	switch {
 	case !known:
 		k.fail(where, fmt.Sprintf("check %q looks at the replicas of %q, and there is no such group", s.Name, s.Subject), "the name of the database's group")
-	case !database && !slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == "primary" }): // the agents may not have been asked yet
+	case !database && !hasPrimary:
 		k.fail(where, fmt.Sprintf("check %q looks at the replicas of group %q, which has no replicated database", s.Name, s.Subject),
 			"a group with primary::UNIT in its line")
 	case slices.ContainsFunc(g.Needs, func(n Need) bool { return n.Check == s.Name }):

@@ -1,6 +1,7 @@
 package config
 
-// Apart keeps two groups on different nodes. It holds for both, whichever of them names the other.
+// Apart is an anti-affinity rule: it keeps two groups on different nodes. It holds for both, whichever of
+// them names the other.
 type Apart struct {
 	Group string `json:"group"`
 	// Weight 0 never lets them share a node: if only one node is left, the group that is listed first in [groups] runs.
@@ -18,7 +19,8 @@ func (t table) apart(key string) []Apart {
 }
 
 func formatApart(all []Apart) string {
-	return "[" + commas(each(all, func(a Apart) string { return formatReference("group", a.Group, a.Weight, false) })) + "]"
+	format := func(a Apart) string { return formatReference("group", a.Group, a.Weight, false) }
+	return "[" + commas(each(all, format)) + "]"
 }
 
 func (t table) after(key string) []string {
@@ -38,6 +40,7 @@ func (c *Cluster) positions() map[string]int {
 }
 
 // prerequisites returns the groups that g runs after, directly or through others, the nearest first.
+// position is the result of GroupIndexes.
 func (c *Cluster) prerequisites(g *Group, position map[string]int) []*Group {
 	return Reachable(func(g *Group) (direct []*Group) {
 		for _, name := range g.After {
@@ -49,8 +52,8 @@ func (c *Cluster) prerequisites(g *Group, position map[string]int) []*Group {
 	}, g)
 }
 
-// Reachable follows a relation between groups, such as after. It returns what next leads to, directly or through
-// others: each once, the nearest first, and none of those that it starts from. The relation may have cycles.
+// Reachable traverses a relation between groups, such as after, breadth first. It returns each group that
+// next leads to once, excluding the starting groups. The relation may have cycles.
 func Reachable[G comparable](next func(G) []G, from ...G) (all []G) {
 	seen := map[G]bool{}
 	for _, g := range from {

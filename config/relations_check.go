@@ -34,7 +34,7 @@ func (k *checker) relations() {
 	}
 }
 
-// relationChecker knows groups by their positions in the configuration.
+// relationChecker validates apart and after. It identifies groups by their indexes in Cluster.Groups.
 type relationChecker struct {
 	*checker
 	position map[string]int
@@ -46,14 +46,15 @@ func (r *relationChecker) name(i int) string { return r.c.Groups[i].Name }
 
 // other finds the group that the j-th entry of a key of group i names. names are all entries.
 func (r *relationChecker) other(i int, key string, names []string, j int) (position int, where Place, ok bool) {
-	own, name := r.name(i), names[j]
+	own := r.name(i)
+	name := names[j]
 	where = r.at("groups", own, key, fmt.Sprintf("[%d]", j))
 	position, known := r.position[name]
 	switch {
 	case !known:
 		fix := fmt.Sprintf("if %q is being removed, take it out of %s too", name, key)
 		others := slices.Delete(each(r.c.Groups, func(g Group) string { return g.Name }), i, i+1)
-		if near := nearest(name, others); near != "" {
+		if near := Nearest(name, others); near != "" {
 			fix = fmt.Sprintf("did you mean %q? %s", near, fix)
 		} else if len(others) > 0 && len(others) <= 10 {
 			fix = "write " + phrase.Or(each(others, quoteText)) + "; " + fix
@@ -81,10 +82,13 @@ func (r *relationChecker) apart(i int, weights map[[2]int]int) {
 	}
 	for j, a := range g.Apart {
 		o, where, ok := r.other(i, "apart", names, j)
-		pair := [2]int{min(i, o), max(i, o)}
-		switch weight, named := weights[pair]; {
-		case !ok:
+		if !ok {
 			continue
+		}
+		pair := [2]int{min(i, o), max(i, o)}
+		weight, named := weights[pair]
+		isShared := func(node string) bool { return slices.Contains(r.c.Groups[o].Nodes, node) }
+		switch {
 		case a.Weight < 0 || a.Weight > MaxNeedWeight:
 			r.fail(where, fmt.Sprintf("weight %d of %q in apart of group %q is out of range", a.Weight, a.Group, g.Name),
 				fmt.Sprintf("a number from 1 to %d: the higher, the lower the other group's node ranks; without a weight they never share a node",
@@ -92,8 +96,9 @@ func (r *relationChecker) apart(i int, weights map[[2]int]int) {
 		case named && weight != a.Weight:
 			r.fail(where, fmt.Sprintf("group %q is apart from %q %s, and %[2]q from %[1]q %[4]s", g.Name, a.Group, how(a.Weight), how(weight)),
 				"apart in one of the two: it holds for both")
-		case !named && a.Weight == 0 && slices.ContainsFunc(g.Nodes, func(n string) bool { return slices.Contains(r.c.Groups[o].Nodes, n) }):
-			r.rivals[i], r.rivals[o] = append(r.rivals[i], o), append(r.rivals[o], i)
+		case !named && a.Weight == 0 && slices.ContainsFunc(g.Nodes, isShared):
+			r.rivals[i] = append(r.rivals[i], o)
+			r.rivals[o] = append(r.rivals[o], i)
 		}
 		weights[pair] = a.Weight
 	}
@@ -115,7 +120,8 @@ func (r *relationChecker) cycles() {
 		path = append(path, g.Name)
 		entered[g.Name] = true
 		for j, name := range g.After {
-			switch o, known := r.position[name]; {
+			o, known := r.position[name]
+			switch {
 			case !known || name == g.Name || left[name]:
 			case entered[name]:
 				circle := append([]string{g.Name}, path[slices.Index(path, name):]...)
@@ -152,10 +158,12 @@ func (r *relationChecker) rivalSets() (sets [][]int) {
 	return sets
 }
 
-// searchSteps limits the work of fit for a whole configuration. The problem is that of colouring a graph, so it can be vast.
+// searchSteps limits the work of canPlace for a whole configuration. It solves a graph colouring problem,
+// which can take exponential time.
 const searchSteps = 1_000_000
 
-// fit reports whether the groups can all run without the node lost. In doubt they can.
+// fit reports whether the groups can all run without the lost node. It returns true if the search
+// runs out of steps.
 func (r *relationChecker) fit(set []int, lost string) bool {
 	on := make(map[int]string, len(set))
 	var from func(next int) bool
@@ -180,7 +188,7 @@ func (r *relationChecker) fit(set []int, lost string) bool {
 	return from(0)
 }
 
-// room reports a set of rivals that can never all run. It names only those that are needed for the contradiction.
+// room reports a set of conflicting groups that can never all run. It names a minimal such subset.
 func (r *relationChecker) room(set []int) {
 	if r.fit(set, "") {
 		return
@@ -270,7 +278,8 @@ func (r *relationChecker) displaced(set []int, lost string) (out []int) {
 	}
 	var running []int
 	for _, i := range set {
-		if with := append(running, i); r.fit(with, lost) {
+		with := append(running, i)
+		if r.fit(with, lost) {
 			running = with
 		} else if r.fit([]int{i}, lost) {
 			out = append(out, i)

@@ -4,7 +4,7 @@ package config
 type Replication string
 
 const (
-	// Synchronous commits wait for a replica. When the last one is lost they go on, but only
+	// Synchronous commits wait for a replica. When the last one is lost they continue, but only
 	// after the cluster's log has recorded that the primary is alone.
 	Synchronous Replication = "synchronous"
 	// Strict commits wait for a replica, even while there is none.

@@ -7,7 +7,7 @@ import (
 )
 
 // database checks a group with a replicated database. It needs neither fencing nor a watchdog: a
-// primary that is cut off acknowledges nothing, because it cannot go on without its replicas unless the log allows it.
+// partitioned primary acknowledges nothing, because it cannot continue without its replicas unless the log allows it.
 func (k *checker) database(g *Group) {
 	for i := range g.Resources {
 		r := &g.Resources[i]
@@ -90,7 +90,8 @@ func (k *checker) databaseUnit(g *Group, r *Resource, where Place) {
 		}
 	}
 	for _, s := range k.c.Checks {
-		if s.Everywhere != "" && unitWithSuffix(s.Everywhere) == unit && (len(s.Nodes) == 0 || meets(s.Nodes)) {
+		sharesNode := len(s.Nodes) == 0 || meets(s.Nodes)
+		if s.Everywhere != "" && unitWithSuffix(s.Everywhere) == unit && sharesNode {
 			k.fail(k.at("checks", s.Name, "everywhere"),
 				fmt.Sprintf("check %q keeps %s running, which is the database of group %q: it would start a server that is being demoted or copied",
 					s.Name, s.Everywhere, g.Name),

@@ -13,8 +13,7 @@ import (
 // depend on storage.
 func (k *checker) contradictions() {
 	c := k.c
-	two := len(c.Voters()) == 2
-	if two {
+	if len(c.Voters()) == 2 {
 		k.twoNode()
 	}
 	for i := range c.Groups {
@@ -22,15 +21,15 @@ func (k *checker) contradictions() {
 		k.requirement(g)
 		for j := range g.Resources {
 			if r := &g.Resources[j]; r.OnFailure == FailFence {
-				if bare := unfenced(c, g.Nodes); len(bare) > 0 {
+				if unfenceable := c.Unfenceable(g.Nodes); len(unfenceable) > 0 {
 					k.fail(k.at("resources", r.Name, "on_failure"),
 						fmt.Sprintf(`on_failure = "fence" of resource %q, and there is no fence device for %s, where group %q can run`,
-							r.Name, quotedList(bare), g.Name), deviceFor(bare[0]))
+							r.Name, quotedList(unfenceable), g.Name), deviceFor(unfenceable[0]))
 				}
 			}
 		}
 	}
-	k.devices(two)
+	k.devices()
 }
 
 // twoNode checks the rules for exactly two voters.
@@ -41,17 +40,12 @@ func (k *checker) twoNode() {
 		device = append(device, c.Fencing[0].Name)
 	}
 	where := k.first([]string{"quorum", "two_node"}, device)
-	if bare := unfenced(c, c.Voters()); c.TwoNode == TwoNodeFence && len(bare) > 0 {
-		what := `two_node = "fence" lets a node go on alone after it has fenced the other one`
-		if len(c.Fencing) > 0 {
-			what += ", and is the default with [fencing]"
-		}
-		k.fail(where, fmt.Sprintf("%s; there is no fence device for %s", what, quotedList(bare)),
-			deviceFor(bare[0])+`, or two_node = "takeover" or "stop", or a witness as third vote`)
+	unfenceable := c.Unfenceable(c.Voters())
+	if conflict := VoterFencingConflict(c); conflict != "" {
+		k.fail(where, conflict, deviceFor(unfenceable[0])+`, or two_node = "takeover" or "stop", or a witness as third vote`)
 	}
-	if c.TwoNode == TwoNodeFence {
-		k.nonVoters()
-	}
+	k.nonVoters()
+
 	where = k.at("quorum", "boot_alone")
 	switch {
 	case c.TwoNode == StopAlone && c.BootAlone == BootTakeover:
@@ -65,39 +59,38 @@ func (k *checker) twoNode() {
 			`a node that boots and does not hear the other one would start that node's groups, without fencing it`,
 			`boot_alone = "wait" or "fence"`)
 	}
-	if c.TwoNode == TwoNodeFence && c.NoQuorum == QuorumStop && len(unfenced(c, c.Voters())) == 0 && !watchdogDevices(c) {
+	fenceEachOther := c.TwoNode == TwoNodeFence && len(unfenceable) == 0
+	if fenceEachOther && c.NoQuorum == QuorumStop && !watchdogDevices(c) {
 		k.warn(k.first([]string{"quorum", "no_quorum"}, device),
 			`no_quorum = "stop" with two_node = "fence": when one of two nodes dies, the other one stops its groups too and starts them again after fencing`,
 			`no_quorum = "freeze", the default unless a group requires quorum: groups keep running, because a failover needs fencing first`)
 	}
 }
 
-// nonVoters checks the non-voting nodes under two_node = "fence". Silence does not stop their
-// groups, so a failover needs to fence them too.
+// nonVoters checks that the non-voting nodes can be fenced under two_node = "fence".
 func (k *checker) nonVoters() {
 	c := k.c
 	for i := range c.Groups {
 		g := &c.Groups[i]
-		bare := slices.DeleteFunc(unfenced(c, g.Nodes), func(n string) bool { return slices.Contains(c.Voters(), n) })
-		if g.Requires == RequiresFencing || len(bare) == 0 {
-			continue // requirement and twoNode report these cases
+		conflict := NonVoterFencingConflict(c, g)
+		if conflict == "" {
+			continue
 		}
-		k.fail(k.at("groups", g.Name, "line"), fmt.Sprintf(`group %q can run on %s, which no fence device can fence: `+
-			`with two_node = "fence" nothing is taken over from a node before it has been fenced, whatever the group requires`, g.Name, quotedList(bare)),
-			deviceFor(bare[0])+", or nodes = […] without that node, or a third vote")
+		unfenceable := c.Unfenceable(c.NonVoters(g.Nodes))
+		k.fail(k.at("groups", g.Name, "line"), conflict,
+			deviceFor(unfenceable[0])+", or nodes = […] without that node, or a third vote")
 	}
 }
 
 // requirement checks a group's requires against the quorum settings and fence devices.
 func (k *checker) requirement(g *Group) {
 	c := k.c
-	takeover := len(c.Voters()) == 2 && c.TwoNode == Takeover
+	conflict := TakeoverConflict(c, g)
 	where := k.at("groups", g.Name, "requires")
 	switch g.Requires {
 	case RequiresQuorum:
-		if takeover {
-			k.fail(where,
-				fmt.Sprintf(`group %q requires quorum, and two_node = "takeover" lets one of two nodes decide without it: they contradict each other`, g.Name),
+		if conflict != "" {
+			k.fail(where, conflict,
 				`a witness as third vote, or [quorum] two_node = "stop", or requires = "nothing"`)
 		}
 		if c.NoQuorum == QuorumFreeze || c.NoQuorum == QuorumIgnore {
@@ -107,21 +100,20 @@ func (k *checker) requirement(g *Group) {
 				`no_quorum = "stop", or requires = "fencing"`)
 		}
 	case RequiresFencing:
-		if takeover {
-			k.fail(where, fmt.Sprintf(`group %q requires fencing, and two_node = "takeover" lets both nodes continue when the network between them is cut: `+
-				`they would fence each other`, g.Name),
+		if conflict != "" {
+			k.fail(where, conflict,
 				`[quorum] two_node = "fence", where one of the two fences first, or "stop", or a witness as third vote`)
 		}
-		if bare := unfenced(c, g.Nodes); len(bare) > 0 {
+		if unfenceable := c.Unfenceable(g.Nodes); len(unfenceable) > 0 {
 			k.fail(where, fmt.Sprintf("group %q requires fencing, and there is no fence device for %s, where it can run: it could never fail over from there",
-				g.Name, quotedList(bare)),
-				deviceFor(bare[0])+", or nodes = […] without that node")
+				g.Name, quotedList(unfenceable)),
+				deviceFor(unfenceable[0])+", or nodes = […] without that node")
 		}
 	}
 }
 
 // devices checks the fence devices against the other settings, and warns about weak setups.
-func (k *checker) devices(two bool) {
+func (k *checker) devices() {
 	c := k.c
 	if len(c.Fencing) == 0 {
 		return
@@ -134,9 +126,8 @@ func (k *checker) devices(two bool) {
 			continue
 		}
 		where := k.at("fencing", d.Name, "agent")
-		if two {
-			k.fail(where, fmt.Sprintf("fence device %q is the watchdog, and there are two votes: "+
-				"cut off from each other, neither node has the majority, so both watchdogs reset and neither can rely on it", d.Name),
+		if conflict := WatchdogConflict(c, d); conflict != "" {
+			k.fail(where, conflict,
 				"a witness as third vote, or a fence agent that switches the power, such as fence_ipmilan")
 		}
 		if c.Watchdog.Mode != WatchdogRequired {
@@ -156,6 +147,12 @@ func (k *checker) devices(two bool) {
 			"a device that switches the power, such as fence_ipmilan, at level 1, and the manual one at level 2")
 	}
 	k.levels()
+	k.sharedPower()
+}
+
+// sharedPower warns about nodes whose only fence device loses power together with them.
+func (k *checker) sharedPower() {
+	c := k.c
 	for i := range c.Fencing {
 		d := &c.Fencing[i]
 		if !usesBMC(d.Agent) {
@@ -198,8 +195,7 @@ func (k *checker) levels() {
 	}
 }
 
-// usesBMC reports whether a fence agent uses a controller
-// inside its target.
+// usesBMC reports whether a fence agent uses a management controller inside its target.
 func usesBMC(agent string) bool {
 	for _, prefix := range []string{
 		"fence_ipmilan", "fence_ilo", "fence_idrac", "fence_drac", "fence_imm", "fence_redfish", "fence_rsa",
@@ -216,21 +212,27 @@ func watchdogDevices(c *Cluster) bool {
 	return slices.ContainsFunc(c.Fencing, func(d FenceDevice) bool { return d.Agent == FenceWatchdog })
 }
 
-// unfenced returns the nodes that no device can fence.
-func unfenced(c *Cluster, nodes []string) []string {
-	var bare []string
+// Unfenceable returns those of nodes that no device can fence.
+func (c *Cluster) Unfenceable(nodes []string) []string {
+	var unfenceable []string
 	for _, n := range nodes {
 		if len(c.Devices(n)) == 0 {
-			bare = append(bare, n)
+			unfenceable = append(unfenceable, n)
 		}
 	}
-	return bare
+	return unfenceable
 }
 
 func deviceFor(node string) string { return fmt.Sprintf("[fencing.NAME] with targets = [%q]", node) }
 
 // quotedList formats names as "a", "b" and "c".
-func quotedList(names []string) string { return phrase.And(each(names, strconv.Quote)) }
+func quotedList(names []string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = strconv.Quote(name)
+	}
+	return phrase.And(quoted)
+}
 
 // first returns the first place that has a line number.
 func (k *checker) first(paths ...[]string) Place {
@@ -273,7 +275,10 @@ func DefaultRequires(c *Cluster, at Locate) (mistakes, warnings Problems) {
 		}
 		k.database(g)
 		k.weakRequirement(g, storage >= 0)
-		used = used || g.Requires == RequiresFencing || slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.OnFailure == FailFence })
+		fencesOnFailure := slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.OnFailure == FailFence })
+		if g.Requires == RequiresFencing || fencesOnFailure {
+			used = true
+		}
 	}
 	if len(c.Fencing) > 0 && !used && len(c.Groups) > 0 {
 		k.warn(k.at("fencing", c.Fencing[0].Name), "nothing requires fencing: the devices are used only on an operator's order (haven node fence)",
@@ -290,7 +295,9 @@ func (g *Group) HoldsData() bool {
 // weakRequirement warns if a group may never fail over, or may run twice without limit.
 func (k *checker) weakRequirement(g *Group, storage bool) {
 	c := k.c
-	if g.Requires == RequiresQuorum && !g.AddressesOnly() && c.Watchdog.Mode != WatchdogRequired && (!storage || g.SplitBrain) {
+	needsWatchdog := g.Requires == RequiresQuorum && !g.AddressesOnly()
+	alreadyRejected := storage && !g.SplitBrain
+	if needsWatchdog && c.Watchdog.Mode != WatchdogRequired && !alreadyRejected {
 		taken := "never taken over from one"
 		if c.Watchdog.On() {
 			taken = "taken over only from one that has armed a watchdog"
@@ -300,7 +307,8 @@ func (k *checker) weakRequirement(g *Group, storage bool) {
 				"so it is %s (groups of only addresses and their directors need no watchdog)", g.Name, taken),
 			`[watchdog], or requires = "nothing" or "fencing"`)
 	}
-	if g.Requires == RequiresNothing && c.NoQuorum == QuorumIgnore && (len(c.Voters()) != 2 || c.TwoNode == StopAlone) {
+	canLoseQuorum := len(c.Voters()) != 2 || c.TwoNode == StopAlone
+	if g.Requires == RequiresNothing && c.NoQuorum == QuorumIgnore && canLoseQuorum {
 		k.warn(k.first([]string{"quorum", "no_quorum"}),
 			fmt.Sprintf(`no_quorum = "ignore" and group %q requires nothing: it runs on both sides for as long as the network is cut`, g.Name),
 			`no_quorum = "freeze" or "stop"`)

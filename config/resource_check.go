@@ -13,18 +13,18 @@ type ResourceCheck struct {
 	Subject string `json:"subject,omitempty"`
 }
 
-func (c *ResourceCheck) named(name string) *ServiceCheck {
+func asServiceCheck(c *ResourceCheck, name string) *ServiceCheck {
 	return &ServiceCheck{Name: name, HealthCheck: c.HealthCheck, Subject: c.Subject}
 }
 
-// String returns the check as in a haven.toml, without its secrets.
-func (c *ResourceCheck) String() string { return redact(c.format()) }
+// DescribeCheck formats a resource's check as in a haven.toml, without its secrets. c may be nil.
+func DescribeCheck(c *ResourceCheck) string { return redact(formatResourceCheck(c)) }
 
-func (c *ResourceCheck) format() string {
+func formatResourceCheck(c *ResourceCheck) string {
 	if c == nil {
 		return ""
 	}
-	return append(c.nonDefault(), serviceCheckKeys.write(c.named(""))...).inline()
+	return append(nonDefault(&c.HealthCheck), serviceCheckKeys.write(asServiceCheck(c, ""))...).inline()
 }
 
 const resourceCheckExample = `check = { type = "http", path = "/" }`
@@ -56,7 +56,8 @@ func (t table) resourceCheck(r *Resource) {
 		}
 	}
 	before := len(t.mistakes)
-	if s := long.serviceCheck(r.Name); len(t.mistakes) == before { // an invalid key must not also count as missing
+	s := long.serviceCheck(r.Name)
+	if len(t.mistakes) == before { // an invalid key must not also count as missing
 		r.Check = &ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject}
 	}
 }
@@ -79,14 +80,14 @@ func (k *checker) resourceCheck(r *Resource) {
 		k.fail(k.at("resources", r.Name, "check"), fmt.Sprintf("the check of resource %q has the type replica, which is for a group", r.Name),
 			fmt.Sprintf("reads = %q in the group", r.Check.Subject))
 	} else if r.Check != nil {
-		k.serviceCheck(r.Check.named(r.Name), k.below("resources", r.Name, "check"))
+		k.serviceCheck(asServiceCheck(r.Check, r.Name), k.below("resources", r.Name, "check"))
 	}
 }
 
 func diffResourceCheck(a, b *Resource) []string {
 	switch {
 	case a.Check != nil && b.Check != nil:
-		return prefixed("check: ", diffServiceCheck(a.Check.named(""), b.Check.named("")))
+		return prefixed("check: ", diffServiceCheck(asServiceCheck(a.Check, ""), asServiceCheck(b.Check, "")))
 	case b.Check != nil:
 		return []string{"check added: " + string(b.Check.Type)}
 	case a.Check != nil:

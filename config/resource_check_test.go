@@ -22,7 +22,7 @@ func TestResourceCheck(t *testing.T) {
 				t.Errorf("%s, %s: %v after\n%s", word, check, Diff(&c, &again), Format(&c))
 			}
 			other := mustParse(t, strings.ReplaceAll(Format(&c), "CANARY", "CANARY2")).Cluster
-			if shown := fmt.Sprint(Diff(&c, &other), c.Groups[0].Resources[0].Check); strings.Contains(shown, "CANARY") {
+			if shown := fmt.Sprint(Diff(&c, &other), DescribeCheck(c.Groups[0].Resources[0].Check)); strings.Contains(shown, "CANARY") {
 				t.Errorf("a secret is shown: %s", shown)
 			}
 		}

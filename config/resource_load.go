@@ -25,7 +25,7 @@ func (f *file) unused(names map[string]bool, groups []Group) {
 		same := slices.IndexFunc(words, func(w string) bool { return serviceName(w) == serviceName(name) })
 		if same >= 0 {
 			fix = fmt.Sprintf("a line has %q: the table needs the same name", words[same])
-		} else if near := nearest(name, words); near != "" {
+		} else if near := Nearest(name, words); near != "" {
 			fix = fmt.Sprintf("did you mean %q? Otherwise %s", near, fix)
 		}
 		report(f.doc.at("resources", name), fmt.Sprintf("[resources.%s] is in no group", quoteKey(name)), fix)
@@ -58,9 +58,7 @@ func (f *file) resources() (map[string]Resource, map[string]bool) {
 		if !ok {
 			continue
 		}
-		if name == "" || len(name) > 200 || strings.ContainsFunc(name, func(r rune) bool {
-			return r <= ' ' || r == ',' || r == '#' || r == 0x7f || r == 0x85 || r == 0xa0 || r == 0xfffd
-		}) || strings.Contains(name, "::") || name[0] == '-' || len(strings.Fields(name)) != 1 {
+		if !isResourceName(name) {
 			t.fail(t.keyAt(name), fmt.Sprintf("%q is not a valid name for a resource", name),
 				"1 to 200 printable characters without spaces, commas, # or ::, not starting with a dash")
 			continue
@@ -68,6 +66,12 @@ func (f *file) resources() (map[string]Resource, map[string]bool) {
 		defined[name] = f.resource(name, long)
 	}
 	return defined, unused
+}
+
+// isResourceName reports whether name can be one word of a group's line.
+func isResourceName(name string) bool {
+	hasSeparator := strings.ContainsAny(name, ",#") || strings.Contains(name, "::")
+	return isGroupName(name) && !hasSeparator && len(strings.Fields(name)) == 1
 }
 
 func (f *file) resource(name string, t table) Resource {
@@ -81,22 +85,26 @@ func (f *file) resource(name string, t table) Resource {
 				f.mistakes = append(f.mistakes, m.At(t.at()))
 			}
 		}
-		r.Agent, r.Args = word.Agent, withoutEmpty(append(word.Args, r.Args...))
+		r.Agent = word.Agent
+		r.Args = withoutEmpty(append(word.Args, r.Args...))
 	case r.Agent == "" && t.values["agent"] != "":
-		// not a text: reported
+		// It is not a string, which has been reported.
 	case strings.Contains(r.Agent, "::"):
 		agent, rest, _ := strings.Cut(r.Agent, "::")
 		t.fail(t.at("agent"), fmt.Sprintf("agent = %q has arguments in it", r.Agent),
 			fmt.Sprintf("agent = %q and args = %s", agent, quoteList(strings.Split(rest, "::"))))
 	default:
 		word, mistakes := ParseWord(r.Agent)
-		if len(word.Args) > 0 || r.Agent == "" || len(strings.Fields(r.Agent)) != 1 || len(mistakes) > 0 && !isAddressAgent(r.Agent) {
+		singleWord := len(word.Args) == 0 && len(strings.Fields(r.Agent)) == 1
+		invalid := len(mistakes) > 0 && !isAddressAgent(r.Agent)
+		if !singleWord || invalid {
 			t.fail(t.at("agent"), fmt.Sprintf("%q is not the name of an agent", r.Agent), agentNames)
 		}
 	}
 	if isAddressAgent(r.Agent) {
 		r.Name = plainName(name)
-		if r.Name != name && (t.has("start") || t.has("stop") || t.has("monitor")) {
+		hasTimeouts := t.has("start") || t.has("stop") || t.has("monitor")
+		if r.Name != name && hasTimeouts {
 			t.fail(t.at(), "an address with timeouts of its own needs a name",
 				fmt.Sprintf("[resources.NAME] with agent = %q and args = [%q], and NAME in the line", r.Agent, name))
 		}
@@ -149,7 +157,8 @@ func withoutEmpty(args []string) []string {
 func timeoutKey(name string, at func(*Resource) *time.Duration) row[Resource] {
 	read := func(t table, key string) time.Duration { return t.timeout(key, "timeout") }
 	write := func(d time.Duration) string { return settings{{"timeout", quoteSpan(d)}}.inline() }
-	return valueKey(name, at, read, write).comparedBy(func(a, b time.Duration) []string { return changed(name+" timeout", a, b) })
+	compare := func(a, b time.Duration) []string { return changed(name+" timeout", a, b) }
+	return valueKey(name, at, read, write).comparedBy(compare)
 }
 
 // timeout reads a duration, or the timeout of a table with the known keys.

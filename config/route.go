@@ -42,12 +42,14 @@ var routeOption = regexp.MustCompile(`::[a-z_]+=`)
 func splitRoute(text string) (args []string) {
 	text = "::" + text
 	for _, at := range slices.Backward(routeOption.FindAllStringIndex(text, -1)) {
-		text, args = text[:at[0]], slices.Insert(args, 0, text[at[0]+2:])
+		args = slices.Insert(args, 0, text[at[0]+len("::"):])
+		text = text[:at[0]]
 	}
 	text = strings.TrimPrefix(text, "::")
 	bits := max(strings.IndexByte(text, '/'), 0)
 	to, via, _ := strings.Cut(text[bits:], "::")
-	return slices.DeleteFunc(append([]string{text[:bits] + to, via}, args...), func(arg string) bool { return arg == "" })
+	args = slices.Insert(args, 0, text[:bits]+to, via)
+	return slices.DeleteFunc(args, func(arg string) bool { return arg == "" })
 }
 
 // IsRoute reports whether the resource's agent adds routes.
@@ -66,7 +68,10 @@ func (r *Resource) Route(earlier []Resource) (Route, error) {
 		return Route{}, err
 	}
 	x := Route{Interface: p["dev"]}
-	if err := errors.Join(x.readPath(p["to"], p["via"]), readNumber(p, "table", &x.Table), readNumber(p, "metric", &x.Metric)); err != nil {
+	pathErr := x.readPath(p["to"], p["via"])
+	tableErr := readNumber(p, "table", &x.Table)
+	metricErr := readNumber(p, "metric", &x.Metric)
+	if err := errors.Join(pathErr, tableErr, metricErr); err != nil {
 		return Route{}, err
 	}
 	if x.Table == mainTable {
@@ -87,14 +92,16 @@ func (r *Resource) Route(earlier []Resource) (Route, error) {
 
 func (x *Route) readPath(to, via string) (err error) {
 	x.Via, err = netip.ParseAddr(via)
-	if err != nil && x.Interface == "" && strings.Trim(via, "0123456789.") != "" && !strings.Contains(via, ":") {
+	validGateway := err == nil && x.Via.Zone() == "" && !x.Via.IsUnspecified()
+	looksLikeInterface := strings.Trim(via, "0123456789.") != "" && !strings.Contains(via, ":")
+	if err != nil && x.Interface == "" && looksLikeInterface {
 		x.Interface = via
 		via = ""
 	}
 	switch {
 	case to == "" || via == "" && x.Interface == "":
 		return errors.New("route takes a destination, and a gateway or an interface: route::10.9.0.0/16::10.0.0.1")
-	case via != "" && (err != nil || x.Via.Zone() != "" || x.Via.IsUnspecified()):
+	case via != "" && !validGateway:
 		return fmt.Errorf("route: %q is not the address of a gateway", via)
 	case x.Interface != "" && !isInterface(x.Interface):
 		return fmt.Errorf("route: %q is not the name of an interface", x.Interface)
@@ -111,7 +118,10 @@ func (x *Route) readPath(to, via string) (err error) {
 // destination reads a network, an address, or "default".
 func destination(text string, ipv6 bool) (netip.Prefix, error) {
 	if text == "default" {
-		text = map[bool]string{false: "0.0.0.0/0", true: "::/0"}[ipv6]
+		text = "0.0.0.0/0"
+		if ipv6 {
+			text = "::/0"
+		}
 	}
 	if a, err := netip.ParseAddr(text); err == nil {
 		return netip.PrefixFrom(a, a.BitLen()), nil
@@ -140,7 +150,9 @@ func (x *Route) defaultSource(earlier []Resource) netip.Addr {
 		if !ok || !a.Is4() || !x.To.Addr().Is4() || x.Table != 0 {
 			continue
 		}
-		if subnet, nic := earlier[i].WrittenPlace(); subnet.Contains(x.Via) || !x.Via.Is4() && nic == x.Interface {
+		subnet, nic := earlier[i].WrittenPlace()
+		onRouteInterface := !x.Via.Is4() && nic == x.Interface
+		if subnet.Contains(x.Via) || onRouteInterface {
 			return a
 		}
 	}

@@ -21,7 +21,8 @@ func ReadSecret(path string) (string, error) {
 	if !filepath.IsAbs(path) {
 		return "", fmt.Errorf("read %s: the path must be absolute", path)
 	}
-	// Through a link in its own directory, a server's user could have the cluster's key sent to it as a password.
+	// safefile refuses untrusted symbolic links. Otherwise a database's user could point the file at the cluster's
+	// key, and receive that as a password.
 	f, err := safefile.Open(path, os.O_RDONLY, 0)
 	if err != nil {
 		return "", err

@@ -11,6 +11,12 @@ import (
 // secretNames matches the names of keys and parameters with secret values.
 var secretNames = regexp.MustCompile(`(?i)passw|passphrase|secret|token|api_?key|community|credential|webhook`)
 
+// IsSecretKey reports whether the value of a key or parameter is a secret. The path of a file or program
+// that supplies a secret is not one.
+func IsSecretKey(key string) bool {
+	return secretNames.MatchString(key) && !isPath(key)
+}
+
 // publicParams matches fence agent parameters that are not secret. Any other may be.
 var publicParams = regexp.MustCompile(`(?i)^(action|cipher|delay|disable_timeout|filter|ip|ipaddr|ip_address|ipport|ipv[46]|lanplus|login|login_timeout|` +
 	`method|plug|port|power_timeout|power_wait|privlvl|project|quiet|region|shell_timeout|ssh|ssl\w*|stonith_status_sleep|timeout|username|verbose|zone)$`)
@@ -44,23 +50,24 @@ const removed = "REMOVED"
 // Redactor returns a function that redacts this configuration's secrets from a text, and anything
 // else that looks like a secret. Redacted output of Format is still a readable haven.toml. c may
 // be nil.
-func (c *Cluster) Redactor() func(string) string {
-	known := c.remover(true)
+func Redactor(c *Cluster) func(string) string {
+	known := newReplacer(c, true)
 	return func(text string) string { return redact(known.Replace(text)) }
 }
 
 // Censor returns a function that removes this configuration's passwords from a message, and any
 // others that HidePasswords finds. It leaves more than Redactor, because the message must still
-// help at night. It reads the password files. c may be nil.
-func (c *Cluster) Censor() func(string) string {
-	known := c.remover(false)
+// be useful for troubleshooting. It reads the password files. c may be nil.
+func Censor(c *Cluster) func(string) string {
+	known := newReplacer(c, false)
 	return func(text string) string { return HidePasswords(known.Replace(text)) }
 }
 
-func (c *Cluster) remover(doubtful bool) *strings.Replacer {
+// newReplacer replaces the secrets of c, both as they are and as escaped in TOML.
+func newReplacer(c *Cluster, doubtful bool) *strings.Replacer {
 	var words []string
 	if c != nil {
-		for _, s := range c.secrets(doubtful) {
+		for _, s := range collectSecrets(c, doubtful) {
 			quoted := quoteText(s)
 			words = append(words, quoted[1:len(quoted)-1], removed, s, removed)
 		}
@@ -91,43 +98,22 @@ func isPath(key string) bool {
 	return strings.HasSuffix(key, "_file") || strings.HasSuffix(key, "_script")
 }
 
-// secrets returns the values that must not leave the cluster, longest first: passwords, also those in
-// commands, and the contents of the password files on this machine. doubtful adds the fence agent parameters
+// collectSecrets returns the values that must not leave the cluster, longest first: passwords, also those in
+// commands, and the contents of the password files on this machine. allFenceParams adds the fence agent parameters
 // not known to be harmless. It omits values shorter than four bytes, which also occur in ordinary words.
-func (c *Cluster) secrets(doubtful bool) []string {
-	var found []string
-	add := func(values ...string) { found = append(found, values...) }
-	var walk func(key string, v any)
-	walk = func(key string, v any) {
-		switch v := v.(type) {
-		case map[string]any:
-			for k, v := range v {
-				walk(k, v)
-			}
-		case []any:
-			var words []string
-			for _, v := range v {
-				walk(key, v)
-				if word, ok := v.(string); ok {
-					words = append(words, word)
-				}
-			}
-			add(spelledPasswords(strings.Join(words, " "))...)
-		case string:
-			add(secretsIn(key, v)...)
-		}
-	}
+func collectSecrets(c *Cluster, doubtful bool) []string {
 	b, err := json.Marshal(c)
 	if err != nil {
 		panic("config: a Cluster is always marshallable: " + err.Error())
 	}
 	var all any
 	_ = json.Unmarshal(b, &all) // it has just been written
-	walk("", all)
+	found := secretsInJSON("", all)
+
 	for _, d := range c.Fencing {
 		for k, v := range d.Params {
 			if doubtful && !publicParams.MatchString(k) && !isPath(k) {
-				add(v)
+				found = append(found, v)
 			}
 		}
 	}
@@ -136,8 +122,31 @@ func (c *Cluster) secrets(doubtful bool) []string {
 	return slices.Compact(found)
 }
 
+// secretsInJSON returns the secrets anywhere in the decoded JSON value of a key.
+func secretsInJSON(key string, value any) []string {
+	var found []string
+	switch value := value.(type) {
+	case map[string]any:
+		for name, member := range value {
+			found = append(found, secretsInJSON(name, member)...)
+		}
+	case []any:
+		var words []string
+		for _, element := range value {
+			found = append(found, secretsInJSON(key, element)...)
+			if word, ok := element.(string); ok {
+				words = append(words, word)
+			}
+		}
+		found = append(found, spelledPasswords(strings.Join(words, " "))...)
+	case string:
+		found = secretsIn(key, value)
+	}
+	return found
+}
+
 // HasSecretFiles reports whether Censor reads files, so that its result may change without the configuration.
-func (c *Cluster) HasSecretFiles() bool {
+func HasSecretFiles(c *Cluster) bool {
 	b, err := json.Marshal(c)
 	return err != nil || strings.Contains(string(b), `_file":`)
 }
@@ -152,12 +161,12 @@ func secretsIn(key, value string) []string {
 		return nil
 	case isPath(key):
 		return nil
-	case secretNames.MatchString(key):
+	case IsSecretKey(key):
 		return []string{value}
 	}
 	found := spelledPasswords(value)
 	// A parameter in a line: mysql::password=…
-	if k, v, ok := strings.Cut(value, "="); ok && secretNames.MatchString(k) && !isPath(k) && !strings.ContainsAny(k, " \t") {
+	if k, v, ok := strings.Cut(value, "="); ok && IsSecretKey(k) && !strings.ContainsAny(k, " \t") {
 		found = append(found, v)
 	}
 	return found

@@ -54,7 +54,7 @@ command = ["/etc/alive", "CANARY-check-exec", "CANARY-two"]
 		t.Fatal(err)
 	}
 	c := &loaded.Cluster
-	hide := c.Redactor()
+	hide := config.Redactor(c)
 	for _, s := range []string{
 		config.Format(c),
 		"journal: CANARY-in-a-file, CANARY-no-name, CANARY-param, CANARY\"quoted and CANARY-password were refused",
@@ -76,7 +76,7 @@ command = ["/etc/alive", "CANARY-check-exec", "CANARY-two"]
 	if _, err := config.Parse("haven.toml", []byte(got)); err != nil {
 		t.Errorf("the redacted configuration does not parse: %v", err)
 	}
-	if quiet := "10:00 node n2 is offline: silent for 2 s; /etc/haven/key has mode 0600\n"; (*config.Cluster)(nil).Redactor()(quiet) != quiet {
+	if quiet := "10:00 node n2 is offline: silent for 2 s; /etc/haven/key has mode 0600\n"; config.Redactor(nil)(quiet) != quiet {
 		t.Errorf("%q was changed", quiet)
 	}
 }

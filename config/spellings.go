@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// The parts of spellings. They fit a shell's command, a group's line, and a list or string in TOML or JSON.
+// The parts of passwordPatterns. They fit a shell's command, a group's line, and a list or string in TOML or JSON.
 const (
 	begins    = `(?:^|[\s"'(]|::)`      // before an option
 	separator = `(?:\s+|::|",?\s*")`    // between two arguments
@@ -15,7 +15,7 @@ const (
 	inQuotes = `"[^\s",\]}](?:[^"\\]|\\.)*"|'[^']*'|\\"[^"]*\\"`
 )
 
-// spelling matches a text that announces a password, as group 1, and the password, as group 2.
+// spelling matches the context that precedes a password, as group 1, and the password, as group 2.
 func spelling(before, value string) *regexp.Regexp {
 	return regexp.MustCompile(`(` + before + `)(` + inQuotes + `|` + value + `)`)
 }
@@ -25,7 +25,8 @@ func optionOf(programs, option string) *regexp.Regexp {
 	return spelling(`\b(?:`+programs+`)\b[^|;&\n]*?`+begins+option+separator+`?`, bare)
 }
 
-// spellings are the usual ways to write a password into a command, a header or a message. See also spellingsIn.
+// spellings match the usual ways to write a password into a command, a header or a message.
+// A new pattern may need a case in patternsFor.
 var spellings = []*regexp.Regexp{
 	spelling(`(?i:(?:authorization|cookie|x-[\w-]*(?:key|auth))"?:\s*"?(?:(?:basic|bearer|digest|token)\s+)?|\bbearer\s+)`, bare),
 	// PGPASSWORD=x, --password=x, MYSQL_PWD=x; but not password_file=x
@@ -44,12 +45,17 @@ var spellings = []*regexp.Regexp{
 	regexp.MustCompile(`(://[^/\s:@"]*:)([^/\s"]+)@`),
 }
 
-// spellingsIn returns the spellings, or none for a text that lacks what each of them needs: an option, or
-// one of a few words. Most texts do, and thousands of groups make the expressions slow.
+// spellingsIn returns passwordPatterns, or nil if a quick scan shows that none can match. That is true of
+// most texts, and matters because the regular expressions are slow with thousands of groups.
 func spellingsIn(text string) []*regexp.Regexp {
 	lower := strings.ToLower(text)
 	for i := range len(lower) {
-		if c := lower[i]; c >= utf8.RuneSelf || c == '=' || c == '-' && (i == 0 || strings.IndexByte("abcdefghijklmnopqrstuvwyz0123456789", lower[i-1]) < 0) {
+		c := lower[i]
+		if c >= utf8.RuneSelf || c == '=' {
+			return spellings
+		}
+		// A dash inside a word starts no option. x is not listed because of headers such as X-Auth.
+		if c == '-' && (i == 0 || strings.IndexByte("abcdefghijklmnopqrstuvwyz0123456789", lower[i-1]) < 0) {
 			return spellings
 		}
 	}
@@ -64,8 +70,8 @@ func spellingsIn(text string) []*regexp.Regexp {
 // secretWords are the ends of names whose values are passwords.
 const secretWords = `pass(?:w|wd|word|phrase)?|[_-]pwd|secret|token|api[_-]?key|(?:secret|access)[_-]?key|community|webhook`
 
-// HidePasswords replaces each password that a text gives away by its spelling, as in --password=x,
-// by REMOVED. If in doubt it removes too much. See also Cluster.Censor.
+// HidePasswords replaces each password that can be recognised by its context, as in --password=x,
+// by REMOVED. If in doubt it removes too much. See also Censor.
 func HidePasswords(text string) string {
 	for _, s := range spellingsIn(text) {
 		found := s.FindAllStringSubmatchIndex(text, -1)

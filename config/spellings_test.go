@@ -69,7 +69,7 @@ command = ["/bin/x", "--password", "$2"]
 		}
 		return &loaded.Cluster
 	}
-	if got := with("CANARY").Censor()("CANARY1, CANARY2 and CANARY3 are wrong at 5432"); got != "REMOVED, REMOVED and REMOVED are wrong at 5432" {
+	if got := Censor(with("CANARY"))("CANARY1, CANARY2 and CANARY3 are wrong at 5432"); got != "REMOVED, REMOVED and REMOVED are wrong at 5432" {
 		t.Error(got)
 	}
 	if got := fmt.Sprint(Diff(with("CANARY"), with("CANARY0")), Diff(&Cluster{}, with("CANARY"))); strings.Contains(got, "CANARY") {

@@ -86,7 +86,7 @@ func (t table) only(known ...string) {
 			t.fail(t.keyAt(k), t.unknown(k), where)
 			continue
 		}
-		if near := nearest(k, known); near != "" {
+		if near := Nearest(k, known); near != "" {
 			fix = fmt.Sprintf("did you mean %q? %s", near, fix)
 		}
 		t.fail(t.keyAt(k), t.unknown(k), fix)
@@ -111,7 +111,8 @@ func (t table) rightPlace(key string) string {
 		if slices.Contains(clusterKeys.names(), key) {
 			return fmt.Sprintf("%s is a top-level key: put it above the first [table]", key)
 		}
-		if misspeltLine := t.path[0] == "groups" && !t.has("line"); !misspeltLine && isGroup(t.values[key]) {
+		misspeltLine := t.path[0] == "groups" && !t.has("line")
+		if !misspeltLine && isGroup(t.values[key]) {
 			return fmt.Sprintf("if %s is a group, put it directly below [groups]", key)
 		}
 		return ""
@@ -121,7 +122,7 @@ func (t table) rightPlace(key string) string {
 	}
 	switch v := t.values[key].(type) {
 	case []any:
-		if len(v) > 0 && nearest(key, clusterKeys.names()) == "" {
+		if len(v) > 0 && Nearest(key, clusterKeys.names()) == "" {
 			if a, ok := v[0].(string); ok {
 				if _, err := netip.ParseAddr(a); err == nil {
 					return fmt.Sprintf("[nodes] above it, if %s is a node", key)
@@ -154,7 +155,10 @@ func isGroup(v any) bool {
 		return v["line"] != nil
 	case string:
 		words := strings.Fields(v)
-		return len(words) > 1 && !strings.Contains(words[0], "/") && slices.ContainsFunc(words[1:], func(w string) bool {
+		if len(words) < 2 || strings.Contains(words[0], "/") {
+			return false
+		}
+		return slices.ContainsFunc(words[1:], func(w string) bool {
 			address, _, _ := strings.Cut(w, "/")
 			_, err := netip.ParseAddr(address)
 			return err == nil
@@ -173,7 +177,7 @@ func (t table) mistyped(key string, v any, want, fix string) {
 	t.fail(t.at(key), fmt.Sprintf("%s is %s, not %s", t.name(key), kind(v), want), fix)
 }
 
-// text, number and flag return a key's value, or fallback if it is missing or invalid.
+// text returns a key's value, or fallback if it is missing or invalid. So do the readers of the other types.
 func (t table) text(key, fallback, example string) string {
 	if !t.has(key) {
 		return fallback
@@ -244,7 +248,8 @@ func (t table) parseDuration(key string, fallback time.Duration, zero bool) time
 			fix = withUnit(key, strconv.FormatInt(v, 10), float64(v), fallback)
 		case float64:
 			if v > 0 && v < 1e6 {
-				fix = fmt.Sprintf("%s = %q for seconds", key, Span(time.Duration(v*float64(time.Second)).Round(time.Millisecond)))
+				rounded := time.Duration(v * float64(time.Second)).Round(time.Millisecond)
+				fix = fmt.Sprintf("%s = %q for seconds", key, Span(rounded))
 			}
 		}
 		t.mistyped(key, value, "a duration", fix)

@@ -31,7 +31,7 @@ type TakeoverTime struct {
 	After *AfterTime `json:"after,omitempty"`
 }
 
-// AfterTime is how long a group waits for those that it runs after, when the owner of one of them is lost.
+// AfterTime is how long a group waits for its prerequisites (after) when the owner of one of them is lost.
 type AfterTime struct {
 	Groups []string      `json:"groups"` // those that it runs after, directly or through others
 	Wait   Wait          `json:"wait"`   // until the last of them, and the group itself, may start
@@ -93,7 +93,7 @@ func TakeoverTimes(c *Cluster) []TakeoverTime {
 				t.PowerCut = w
 				continue
 			}
-			t.PowerCut = t.PowerCut.or(w)
+			t.PowerCut = mergeWaits(t.PowerCut, w)
 		}
 		t.CutOff = t.PowerCut
 		t.overlap(c, g)
@@ -130,26 +130,30 @@ func addAfterTimes(c *Cluster, times []TakeoverTime) {
 				w.Never = fmt.Sprintf("%s does not fail over (%s)", first.Name, w.Never)
 			}
 			if j > 0 {
-				w = a.Wait.or(w)
+				w = mergeWaits(a.Wait, w)
 			}
 			a.Groups = append(a.Groups, first.Name)
 			a.Wait = w
 		}
 		if own := times[i].CutOff; own.Never == "" { // it may have been on the same node
-			a.Wait = a.Wait.or(own)
+			a.Wait = mergeWaits(a.Wait, own)
 		}
 		times[i].After = a
 	}
 }
 
-// or combines the waits for two possible owners.
-func (w Wait) or(o Wait) Wait {
+// mergeWaits combines the waits for two possible owners.
+func mergeWaits(w, o Wait) Wait {
 	if w.Never != "" || o.Never != "" {
 		return Wait{Never: cmp.Or(w.Never, o.Never)}
 	}
 	return Wait{
-		Least: min(w.Least, o.Least), Most: max(w.Most, o.Most), Fencing: max(w.Fencing, o.Fencing),
-		Watchdog: w.Watchdog || o.Watchdog, Armed: w.Armed || o.Armed, Operator: w.Operator || o.Operator,
+		Least:    min(w.Least, o.Least),
+		Most:     max(w.Most, o.Most),
+		Fencing:  max(w.Fencing, o.Fencing),
+		Watchdog: w.Watchdog || o.Watchdog,
+		Armed:    w.Armed || o.Armed,
+		Operator: w.Operator || o.Operator,
 	}
 }
 
@@ -176,13 +180,13 @@ func takeoverFrom(c *Cluster, g *Group, owner string) Wait {
 		if slices.Contains(voters, owner) {
 			w.Most += 3 * c.FenceDelay
 		}
-		return w.fencing(c, g, owner)
+		return withFencing(w, c, g, owner)
 	}
 	switch g.Requires {
 	case RequiresQuorum:
-		return w.leaseExpiry(c, g)
+		return withLeaseExpiry(w, c, g)
 	case RequiresFencing:
-		return w.fencing(c, g, owner)
+		return withFencing(w, c, g, owner)
 	}
 	return w
 }
@@ -200,15 +204,15 @@ func FencingTime(devices []FenceDevice) (total time.Duration) {
 	return total
 }
 
-// fencing is the wait for the owner to be fenced.
-func (w Wait) fencing(c *Cluster, g *Group, owner string) Wait {
+// withFencing extends w until the owner has been fenced.
+func withFencing(w Wait, c *Cluster, g *Group, owner string) Wait {
 	w.Fencing = FencingTime(c.Devices(owner))
 	w.Operator = w.Fencing == 0
 	if !slices.ContainsFunc(c.Devices(owner), func(d FenceDevice) bool { return d.Agent == FenceWatchdog }) {
 		return w
 	}
 	w.Operator = false
-	l := w.leaseExpiry(c, g)
+	l := withLeaseExpiry(w, c, g)
 	if w.Fencing > 0 {
 		l.Least = w.Least // whichever finishes first
 	}
@@ -216,9 +220,9 @@ func (w Wait) fencing(c *Cluster, g *Group, owner string) Wait {
 	return l
 }
 
-// leaseExpiry returns the wait until the owner's lease has certainly expired. If the owner was the
+// withLeaseExpiry extends w until the owner's lease has certainly expired. If the owner was the
 // coordinator, it counts from the next election.
-func (w Wait) leaseExpiry(c *Cluster, g *Group) Wait {
+func withLeaseExpiry(w Wait, c *Cluster, g *Group) Wait {
 	over := c.Timing().Grace(Slack)
 	switch {
 	case g.AddressesOnly() && g.Requires == RequiresQuorum:
@@ -227,10 +231,11 @@ func (w Wait) leaseExpiry(c *Cluster, g *Group) Wait {
 		return Wait{Never: "without a watchdog other nodes cannot know that it has stopped"}
 	default:
 		over += c.Watchdog.TimeToStop() + c.Watchdog.Timeout
-		w.Watchdog, w.Armed = c.Watchdog.Timeout == 0, c.Watchdog.Mode != WatchdogRequired
+		w.Watchdog = c.Watchdog.Timeout == 0
+		w.Armed = c.Watchdog.Mode != WatchdogRequired
 	}
 	w.Least = over - c.Keepalive
-	w.Most = w.Most + over
+	w.Most += over
 	return w
 }
 
@@ -316,7 +321,7 @@ func (t TakeoverTime) DescribeOverlap() string {
 	return ""
 }
 
-// short rounds up for display.
+// short formats a duration for display, rounded up to 100 ms, or to 1 ms below a second.
 func short(d time.Duration) string {
 	unit := 100 * time.Millisecond
 	if d < time.Second {
@@ -365,7 +370,8 @@ func Report(c *Cluster) string {
 	if c.TwoFence() {
 		fmt.Fprintf(&b, "  fence_delay %s is included: twice if the surviving node runs fewer groups, and once more if it is not first in [nodes]\n",
 			Span(c.FenceDelay))
-		if slow, limit := slowDevices(c), c.FenceDelay-c.Deadtime; len(slow) > 0 {
+		if slow := slowDevices(c); len(slow) > 0 {
+			limit := c.FenceDelay - c.Deadtime
 			fmt.Fprintf(&b, "  fencing must finish within %s (fence_delay minus deadtime), or both nodes may be switched off; "+
 				"the timeout of %s allows more: check the log for the real time\n", Span(limit), quotedList(slow))
 		}
@@ -384,7 +390,7 @@ func Report(c *Cluster) string {
 	return b.String()
 }
 
-// foldEqual makes one entry of more than five groups for which Report would say the same.
+// foldEqual merges groups with identical descriptions into one entry, if there are more than five of them.
 func foldEqual(times []TakeoverTime) (folded []TakeoverTime) {
 	key := func(t TakeoverTime) string {
 		return t.CutOff.String() + "\n" + t.DescribeOverlap() + "\n" + t.After.String() + "\n" + string(t.Replication)
@@ -396,7 +402,8 @@ func foldEqual(times []TakeoverTime) (folded []TakeoverTime) {
 	for _, t := range times {
 		n := count[key(t)]
 		if n > 5 {
-			t.Group, count[key(t)] = fmt.Sprintf("%s and %d more", t.Group, n-1), 0
+			count[key(t)] = 0 // skip the others
+			t.Group = fmt.Sprintf("%s and %d more", t.Group, n-1)
 		}
 		if n > 0 {
 			folded = append(folded, t)
@@ -411,7 +418,7 @@ func twoOwnerRisks(c *Cluster) (risks []string) {
 	some := func(holds func(*Group) bool) bool {
 		return slices.ContainsFunc(c.Groups, func(g Group) bool { return len(g.Nodes) > 1 && holds(&g) })
 	}
-	if !c.TwoFence() && some(func(g *Group) bool { return g.Requires == RequiresNothing && g.outlivesDaemon() }) {
+	if !c.TwoFence() && some(func(g *Group) bool { return g.Requires == RequiresNothing && outlivesDaemon(g) }) {
 		risks = append(risks, `if it requires nothing, and its owner's havend stays down while the machine is up: services keep running there`)
 	}
 	if !c.TwoFence() && some(func(g *Group) bool { return g.Requires == RequiresQuorum }) {
@@ -423,14 +430,16 @@ func twoOwnerRisks(c *Cluster) (risks []string) {
 	if some(func(g *Group) bool { return g.Requires != RequiresNothing || c.TwoFence() }) {
 		risks = append(risks, "if a restored, copied or removed node boots while the network is cut: empty its state directory first")
 	}
-	if slices.ContainsFunc(c.Fencing, func(d FenceDevice) bool { return d.Agent != FenceManual && d.Agent != FenceWatchdog }) {
+	switchesPower := func(d FenceDevice) bool { return d.Agent != FenceManual && d.Agent != FenceWatchdog }
+	if slices.ContainsFunc(c.Fencing, switchesPower) {
 		risks = append(risks, "if a node moves to another machine, and its fence device still switches the previous one")
 	}
 	return risks
 }
 
-// outlivesDaemon reports whether something of the group goes on serving on a node whose daemon is dead, after a failover.
-func (g *Group) outlivesDaemon() bool {
-	rest := Group{Resources: slices.DeleteFunc(slices.Clone(g.Resources), func(r Resource) bool { return r.Replication.waits() })}
+// outlivesDaemon reports whether part of the group keeps serving after a failover, on a node whose daemon is dead.
+func outlivesDaemon(g *Group) bool {
+	synchronous := func(r Resource) bool { return r.Replication.waits() }
+	rest := Group{Resources: slices.DeleteFunc(slices.Clone(g.Resources), synchronous)}
 	return len(rest.Resources) > 0 && !rest.AddressesOnly()
 }

@@ -15,13 +15,13 @@ type Timing struct {
 // Timing returns the configured keepalive and deadtime.
 func (c *Cluster) Timing() Timing { return Timing{c.Keepalive, c.Deadtime} }
 
-// String names both times, for people.
+// String formats both times for messages.
 func (t Timing) String() string {
 	return fmt.Sprintf("keepalive %s and deadtime %s", Span(t.Keepalive), Span(t.Deadtime))
 }
 
 // fittingKeepalive returns the keepalive, or a quarter of deadtime if that is too short for it.
-func (t Timing) fittingKeepalive() time.Duration {
+func fittingKeepalive(t Timing) time.Duration {
 	if t.Deadtime >= 3*t.Keepalive {
 		return t.Keepalive
 	}

@@ -28,9 +28,14 @@ func (a *Alert) WebhookURL() (*url.URL, error) {
 }
 
 func parseWebhook(text string) (*url.URL, error) {
+	invalid := errors.New("it is not a URL that begins with https:// or http://")
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || strings.ContainsAny(text, ` "'\`) {
-		return nil, errors.New("it is not a URL that begins with https:// or http://")
+	if err != nil {
+		return nil, invalid
+	}
+	isHTTP := u.Scheme == "https" || u.Scheme == "http"
+	if !isHTTP || u.Hostname() == "" || strings.ContainsAny(text, ` "'\`) {
+		return nil, invalid
 	}
 	return u, nil
 }
@@ -43,7 +48,7 @@ func (k *checker) alertWebhook(a *Alert) {
 	case a.WebhookFile != "" && !path.IsAbs(a.WebhookFile):
 		k.fail(file, fmt.Sprintf("webhook_file of alert %q is not an absolute path", a.Name), `webhook_file = "/etc/haven/chat.url"`)
 	case a.Webhook != "":
-		if _, err := parseWebhook(a.Webhook); err != nil {
+		if _, err := a.WebhookURL(); err != nil {
 			k.fail(k.at("alerts", a.Name, "webhook"), fmt.Sprintf("alert %q cannot use its webhook, because %v", a.Name, err),
 				"the address that the receiver has given you, with %20 for a space")
 		}

@@ -20,8 +20,8 @@ func TestWebhookURLIsSecret(t *testing.T) {
 	const url = "https://chat.example.org/hooks/CANARY1?key=CANARY2"
 	none, one, other := load(`exec = "/bin/true"`), load(`webhook = "`+url+`"`), load(`webhook = "https://CANARY.example.org/"`)
 	shown := []string{
-		fmt.Sprint(Diff(none, one), Diff(one, other), Diff(one, none), Diff(&Cluster{}, one)), one.Censor()("cannot reach " + url),
-		one.Redactor()("cannot reach " + url), (*Cluster)(nil).Redactor()(beforeWebhook + `webhook = '` + url + `'`),
+		fmt.Sprint(Diff(none, one), Diff(one, other), Diff(one, none), Diff(&Cluster{}, one)), Censor(one)("cannot reach " + url),
+		Redactor(one)("cannot reach " + url), Redactor(nil)(beforeWebhook + `webhook = '` + url + `'`),
 	}
 	if len(Diff(one, other)) != 1 {
 		t.Errorf("another URL is no change: %v", Diff(one, other))

@@ -87,6 +87,8 @@ type (
 		// Public means that this is a witness: all of this is about the public part of the configuration, and
 		// Earlier is not known.
 		Public bool
+		// PublicConfig replaces Text on a witness. The driver formats it.
+		PublicConfig *config.Cluster
 	}
 
 	// Members sets the nodes to talk to: those of the configuration in force, of a pending

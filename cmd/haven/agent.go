@@ -113,7 +113,7 @@ func (c *cli) printDefinition(group string, r config.Resource) {
 		c.printf(", not monitored\n")
 	}
 	if r.Check != nil {
-		c.printf("  check = %s\n", r.Check)
+		c.printf("  check = %s\n", config.DescribeCheck(r.Check))
 	}
 	c.printf("  when it fails: %s; failure_limit %d, failure_timeout %v\n", r.OnFailure, r.FailureLimit, r.FailureTimeout)
 }

@@ -158,10 +158,10 @@ func (c *cli) redactor(ctx context.Context) func(string) string {
 	} else if r, _ := (&source{file: c.instance.Config()}).read(); r != nil {
 		known = append(known, &r.Loaded.Cluster)
 	}
-	hide := (*config.Cluster)(nil).Redactor()
+	hide := config.Redactor(nil)
 	for _, k := range known {
 		if k != nil {
-			others, own := hide, k.Redactor()
+			others, own := hide, config.Redactor(k)
 			hide = func(text string) string { return others(own(text)) }
 		}
 	}

@@ -50,10 +50,10 @@ func (d *daemon) followSecrets(ctx context.Context) {
 		changed := d.Changed()
 		if c, _ := d.Config(); c != seen {
 			seen = c
-			hide := c.Censor()
+			hide := config.Censor(c)
 			d.censor.known.Store(&hide)
 			again.Stop()
-			if c.HasSecretFiles() {
+			if config.HasSecretFiles(c) {
 				again.Reset(time.Minute)
 			}
 		}

@@ -15,7 +15,7 @@ import (
 
 func TestCensor(t *testing.T) {
 	c := new(censor)
-	hide := (&config.Cluster{Fencing: []config.FenceDevice{{Params: map[string]string{"password": "CANARY"}}}}).Censor()
+	hide := config.Censor(&config.Cluster{Fencing: []config.FenceDevice{{Params: map[string]string{"password": "CANARY"}}}})
 	c.known.Store(&hide)
 	words := "CAN\x1b[0mARY is wrong\n\x1b]0; --password=CANARY2 " + strings.Repeat("x", 10*maxReason)
 	var log bytes.Buffer

@@ -60,6 +60,9 @@ func newConfigFile(s *settings, node string, log *slog.Logger, report func(api.F
 
 // follow sets the configuration in force. It does not block.
 func (f *configFile) follow(c protocol.Configured) {
+	if c.Public {
+		c.Text = config.WitnessFile(c.PublicConfig)
+	}
 	f.configured.Store(&c)
 	select {
 	case f.wake <- struct{}{}:

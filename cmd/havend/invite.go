@@ -151,7 +151,7 @@ func publicOnly(hand func(file string) error) func(file string) error {
 		if err != nil {
 			return errors.New("the new configuration cannot be read") // the error quotes the file, and goes to the witness
 		}
-		return hand(whole.Cluster.WitnessFile())
+		return hand(config.WitnessFile(&whole.Cluster))
 	}
 }
 

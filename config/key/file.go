@@ -111,8 +111,8 @@ func Generate(path string) error {
 	return nil
 }
 
-// Replace replaces the key file in one step, and returns when it is on the disk. It follows a symbolic
-// link, and makes a missing file. Comments are lost.
+// Replace replaces the key file atomically, and returns when it is on the disk. It follows a symbolic
+// link, and creates the file if it is missing. Comments are lost.
 func (ks Keys) Replace(path string) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target

@@ -50,8 +50,8 @@ func (k Key) Witness() Key {
 	return Key{secret: [Size]byte(k.Derive("witness key")), witness: true}
 }
 
-// Derive returns Size secret bytes for one purpose (HKDF-SHA256, RFC 5869). They say nothing about k, nor
-// about those for another purpose. What witnesses must know too is derived from k.Witness().
+// Derive returns Size secret bytes for one purpose (HKDF-SHA256, RFC 5869). They reveal nothing about k or
+// about the bytes for another purpose. Secrets that witnesses need too are derived from k.Witness().
 func (k Key) Derive(purpose string) []byte {
 	derived, err := hkdf.Key(sha256.New, k.secret[:], []byte("haven"), purpose, Size)
 	if err != nil {
@@ -60,13 +60,13 @@ func (k Key) Derive(purpose string) []byte {
 	return derived
 }
 
-// ID names a key without revealing it. A node key and its witness key have the same.
+// ID identifies a key without revealing it. A node key and its witness key have the same ID.
 type ID string
 
-// idSize is the number of bytes that an ID spells in hex.
+// idSize is the length of an ID in bytes, before hex encoding.
 const idSize = 6
 
-// ID returns the key's name.
+// ID returns the key's identifier.
 func (k Key) ID() ID { return ID(hex.EncodeToString(k.Witness().Derive("id")[:idSize])) }
 
 // String returns the ID, so that a key never reaches a log.
@@ -114,7 +114,7 @@ func (ks Keys) Witness() Keys {
 	return derived
 }
 
-// IDs returns the name of each, in order.
+// IDs returns the ID of each key, in order.
 func (ks Keys) IDs() []ID {
 	ids := make([]ID, len(ks))
 	for i, k := range ks {
@@ -123,7 +123,8 @@ func (ks Keys) IDs() []ID {
 	return ids
 }
 
-// Understood reports whether machines with these two lists of keys hear each other: each accepts what the other sends.
+// Understood reports whether machines with these two lists of keys can communicate: each accepts the
+// other's primary (first) key.
 func Understood(a, b []ID) bool {
 	return len(a) > 0 && len(b) > 0 && slices.Contains(a, b[0]) && slices.Contains(b, a[0])
 }

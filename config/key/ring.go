@@ -33,7 +33,7 @@ var (
 // never wait, and are deterministic.
 type Ring struct{ now atomic.Pointer[ringKeys] }
 
-// ringKeys is never changed.
+// ringKeys is an immutable snapshot of a Ring.
 type ringKeys struct {
 	keys    Keys
 	ciphers []siv // one for each node key
@@ -71,8 +71,8 @@ func (r *Ring) Seal(plain, context []byte) ([]byte, error) {
 	if len(ciphers) == 0 {
 		return nil, ErrWitness
 	}
-	sealed := append(make([]byte, 0, Overhead+len(plain)), ciphers[0].tag(plain, context)...)
-	sealed = sealed[:Overhead+len(plain)]
+	sealed := make([]byte, Overhead+len(plain))
+	copy(sealed, ciphers[0].tag(plain, context))
 	cipher.NewCTR(ciphers[0].block, sealed[:Overhead]).XORKeyStream(sealed[Overhead:], plain)
 	return sealed, nil
 }
@@ -91,7 +91,7 @@ func (r *Ring) Open(sealed, context []byte) ([]byte, error) {
 	return nil, ErrNotAuthentic
 }
 
-// siv is what one node key seals with.
+// siv holds the cipher and the MAC key that are derived from one node key.
 type siv struct {
 	block  cipher.Block
 	tagKey []byte

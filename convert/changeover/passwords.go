@@ -5,7 +5,7 @@ import "haven/config"
 // RedactPasswords removes passwords from the messages, which tend to be shared, and warns if the
 // output contains any. Call it last.
 func (c *Conversion) RedactPasswords() {
-	censor := c.Cluster.Censor()
+	censor := config.Censor(&c.Cluster)
 	for i := range c.Warnings {
 		p := &c.Warnings[i]
 		p.What, p.Excerpt = censor(p.What), censor(p.Excerpt)
