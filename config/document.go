@@ -115,7 +115,7 @@ func (d *document) place(s span) Place {
 }
 
 // secret matches keys whose values must not appear in excerpts, which go to the journal.
-var secret = regexp.MustCompile(`(?i)([\w-]*(?:passw|secret|token|api_?key|community|webhook)[\w-]*)["']?\s*=\s*(?:"([^"]*)"|'([^']*)')`)
+var secret = regexp.MustCompile(`(?i)(` + secretKey + `)["']?\s*=\s*(?:"([^"]*)"|'([^']*)')`)
 
 var afterScheme = regexp.MustCompile(`://[^\s"']+`)
 

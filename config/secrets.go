@@ -8,9 +8,6 @@ import (
 	"strings"
 )
 
-// secretNames matches the names of keys and parameters with secret values.
-var secretNames = regexp.MustCompile(`(?i)passw|passphrase|secret|token|api_?key|community|credential|webhook`)
-
 // IsSecretKey reports whether the value of a key or parameter is a secret. The path of a file or program
 // that supplies a secret is not one.
 func IsSecretKey(key string) bool {
@@ -28,7 +25,7 @@ const shortest = 4
 const text = `"(?:[^"\\]|\\.)*"`
 
 // named matches password = "x", passwd=x, "token":"x", and login names.
-var named = regexp.MustCompile(`(?i)([\w-]*(?:` + secretNames.String()[len("(?i)"):] +
+var named = regexp.MustCompile(`(?i)([\w-]*(?:` + secretWords +
 	`|login|username)[\w-]*)(["']?\s*[=:]\s*)(?:` + text + `|'[^']*'|[^\s"',;}\]]+)`)
 
 // patterns find other secrets by their context, and give the replacement.

@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -78,5 +79,46 @@ command = ["/etc/alive", "CANARY-check-exec", "CANARY-two"]
 	}
 	if quiet := "10:00 node n2 is offline: silent for 2 s; /etc/haven/key has mode 0600\n"; config.Redactor(nil)(quiet) != quiet {
 		t.Errorf("%q was changed", quiet)
+	}
+}
+
+// TestEverySecretWordIsHiddenEverywhere: error excerpts, diffs, reports and messages hide the same keys.
+func TestEverySecretWordIsHiddenEverywhere(t *testing.T) {
+	keys := strings.Fields(`password passwd passphrase pass db_pass mysql_pwd secret token apikey api_key api-key
+		access_key secret_key community credential webhook`)
+	for _, key := range keys {
+		file := func(params, value string) []byte {
+			return fmt.Appendf(nil, `cluster = "c"
+[nodes]
+n1 = ["10.0.0.11"]
+[groups]
+db = "n1 db"
+[resources.db]
+%s = { %s = %q }
+`, params, key, value)
+		}
+		parse := func(value string) *config.Cluster {
+			loaded, err := config.Parse("haven.toml", file("params", value))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return &loaded.Cluster
+		}
+		_, err := config.Parse("haven.toml", file("parms", "CANARY"))
+		if err == nil {
+			t.Fatal("a misspelt key is accepted")
+		}
+
+		for where, text := range map[string]string{
+			"an error":  err.Error(),
+			"a diff":    fmt.Sprint(config.Diff(parse("CANARY"), parse("CANARY2"))),
+			"a report":  config.Redactor(nil)(string(file("params", "CANARY"))),
+			"a message": config.Censor(parse("CANARY"))("CANARY is wrong"),
+			"a command": config.HidePasswords("x --" + key + " CANARY"),
+		} {
+			if strings.Contains(text, "CANARY") {
+				t.Errorf("%s shows the value of %s", where, key)
+			}
+		}
 	}
 }

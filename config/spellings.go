@@ -30,10 +30,10 @@ func optionOf(programs, option string) *regexp.Regexp {
 var spellings = []*regexp.Regexp{
 	spelling(`(?i:(?:authorization|cookie|x-[\w-]*(?:key|auth))"?:\s*"?(?:(?:basic|bearer|digest|token)\s+)?|\bbearer\s+)`, bare),
 	// PGPASSWORD=x, --password=x, MYSQL_PWD=x; but not password_file=x
-	spelling(`(?i:(?:`+secretWords+`|[_-]auth)(?:[_-]?(?:key|id|\d+))?\s*=\s*)`, bare),
+	spelling(`(?i:(?:`+secretWords+`|`+abbreviations+`|[_-]auth)(?:[_-]?(?:key|id|\d+))?\s*=\s*)`, bare),
 	// password: x, "token":"x"; but not /etc/secret: x
-	spelling(`(?i:(?:^|[^\w/.-])[\w-]*(?:passw(?:or)?d|secret|token|api[_-]?key)["']?:\s*)`, bare),
-	spelling(begins+`(?i:--?[\w-]*(?:`+secretWords+`|auth))`+separator, bare),
+	spelling(`(?i:(?:^|[^\w/.-])[\w-]*(?:`+passwordWords+`)["']?:\s*)`, bare),
+	spelling(begins+`(?i:--?[\w-]*(?:`+secretWords+`|`+abbreviations+`|auth))`+separator, bare),
 	spelling(begins+`-p`, `[^\s"'\\;,):](?:`+bare+`)?`),
 	spelling(begins+`(?:-[uU]`+separator+`?|--user(?:=|`+separator+`))["']?[\w.@\\-]+[:%]`, bare),
 	optionOf(`sshpass|mongo\w*|fence_\w+`, `-p`),
@@ -59,16 +59,18 @@ func spellingsIn(text string) []*regexp.Regexp {
 			return spellings
 		}
 	}
-	for _, word := range []string{"://", "authorization", "cookie", "bearer", "passw", "secret", "token", "api", "identified"} {
+	for _, word := range []string{"://", "authorization", "cookie", "bearer", "identified"} {
 		if strings.Contains(lower, word) {
 			return spellings
 		}
 	}
+	if strings.Contains(lower, ":") && passwordWord.MatchString(lower) {
+		return spellings
+	}
 	return nil
 }
 
-// secretWords are the ends of names whose values are passwords.
-const secretWords = `pass(?:w|wd|word|phrase)?|[_-]pwd|secret|token|api[_-]?key|(?:secret|access)[_-]?key|community|webhook`
+var passwordWord = regexp.MustCompile(passwordWords)
 
 // HidePasswords replaces each password that can be recognised by its context, as in --password=x,
 // by REMOVED. If in doubt it removes too much. See also Censor.
