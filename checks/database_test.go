@@ -352,7 +352,7 @@ func needDatabase(t *testing.T, programs ...string) (dir string, to netip.AddrPo
 	if testing.Short() {
 		t.Skip("too slow for -short")
 	}
-	machine.NeedRoot(t)
+	machine.Require(t, machine.SecondUser, machine.Chown)
 	machine.Need(t, programs...)
 	dir, err := os.MkdirTemp("/tmp", "haven-checks-") // only root can enter t.TempDir's parents
 	if err != nil {

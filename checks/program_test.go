@@ -16,7 +16,7 @@ import (
 // A real program runs as the check's user, with that user's groups and home. Its
 // oom_score_adj is 0, whatever the daemon's is.
 func TestExecUser(t *testing.T) {
-	machine.NeedRoot(t)
+	machine.Require(t, machine.SecondUser)
 	score, err := os.ReadFile("/proc/self/oom_score_adj")
 	if err != nil {
 		t.Fatal(err)
@@ -35,10 +35,10 @@ func TestExecUser(t *testing.T) {
 
 // A program does not inherit the daemon's real-time scheduling policy.
 func TestExecPolicy(t *testing.T) {
+	machine.Require(t, machine.Realtime)
 	runtime.LockOSThread() // the policy is per thread, and this one ends with the test
 	if err := unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: 1}, 0); err != nil {
-		runtime.UnlockOSThread()
-		machine.Skip(t, machine.Root, "no real-time priority here: ", err)
+		t.Fatal(err)
 	}
 	out, err := (&resources.Programs{Purpose: "a check"}).Run(t.Context(), process.Command{Path: "/bin/cat", Args: []string{"/proc/self/stat"}})
 	if err != nil {

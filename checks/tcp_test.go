@@ -87,12 +87,7 @@ func TestPing(t *testing.T) {
 	loopback := netip.MustParseAddr("127.0.0.1")
 	v := once(t, netip.AddrPortFrom(loopback, 0), config.HealthCheck{Type: config.CheckPing})
 	if !v.OK {
-		var c net.ListenConfig
-		if conn, err := c.ListenPacket(t.Context(), "ip4:icmp", "127.0.0.1"); err != nil {
-			machine.Skip(t, machine.Root, "no permission to ping: ", err)
-		} else {
-			conn.Close()
-		}
+		machine.Require(t, machine.RawSockets) // ping sockets need no privilege, but not every machine has them
 	}
 	wantResult(t, v, "")
 	wantResult(t, once(t, netip.AddrPortFrom(loopback, 80), config.HealthCheck{Type: config.CheckPing, Source: netip.MustParseAddr("127.0.0.7")}), "")

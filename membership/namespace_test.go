@@ -18,24 +18,18 @@ import (
 
 const inNamespace = "HAVEN_TEST_IN_NAMESPACE"
 
-// alone reruns the calling test in new user and network namespaces, where lo is down and
+// alone reruns the calling test in a new network namespace, where lo is down and
 // the test may configure it. It returns true in the inner run.
 func alone(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(inNamespace) != "" {
 		return true
 	}
+	machine.Require(t, machine.Namespaces)
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=60s")
 	cmd.Env = append(os.Environ(), inNamespace+"=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET,
-		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
-		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
-	}
+	cmd.SysProcAttr = machine.Isolation(syscall.CLONE_NEWNET)
 	out, err := cmd.CombinedOutput()
-	if err != nil && len(out) == 0 {
-		machine.Skip(t, machine.Kernel, "user and network namespaces are not allowed here: ", err)
-	}
 	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
 		t.Fatalf("in the namespace: %v\n%s", err, out)
 	}

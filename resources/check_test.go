@@ -262,7 +262,7 @@ func TestCheckFindsItsService(t *testing.T) {
 
 // TestHungCommand: a command check notices a failure by itself, and a stopped process does not delay the stop.
 func TestHungCommand(t *testing.T) {
-	machine.NeedRoot(t) // a check changes its user
+	machine.Require(t, machine.SecondUser) // a check changes its user
 	b := newFixture(t)
 	r := b.command("command", "trap 'touch DIR/clean; exit' TERM; echo $$ >> DIR/pids; while :; do sleep 0.1; done")
 	r.StopTimeout = 20 * time.Second

@@ -117,7 +117,8 @@ func TestGateResetsPriority(t *testing.T) {
 				t.Fatal(err)
 			}
 			if refused != nil {
-				machine.Skip(t, machine.Root, "this priority cannot be set: ", refused)
+				machine.Require(t, machine.HighPriority, machine.Realtime)
+				t.Fatal(refused)
 			}
 			if out.String() != "0 0\n" {
 				t.Errorf("nice value and policy are %q, want 0 0", out.String())

@@ -17,6 +17,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/resources"
+	"haven/test/namespace"
 )
 
 // useUpDescriptors leaves this process no free descriptor until release is called.
@@ -117,6 +118,7 @@ func TestShortageOfOneResource(t *testing.T) {
 
 // TestNoRoomInRun: with a full /run a start cannot be recorded, so it does not begin. Stops go on.
 func TestNoRoomInRun(t *testing.T) {
+	namespace.Need(t)
 	b := newFixture(t)
 	if err := unix.Mount("none", b.dir, "tmpfs", 0, "size=256k"); err != nil {
 		t.Fatal(err)

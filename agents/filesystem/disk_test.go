@@ -29,9 +29,7 @@ func disk(t testing.TB) (device, image string) {
 func diskOf(t testing.TB, size int64, mkfs ...string) (device, image string) {
 	t.Helper()
 	need(t)
-	if b, _ := os.ReadFile("/proc/self/uid_map"); !strings.Contains(string(b), "4294967295") {
-		machine.Skip(t, machine.Root, "needs root")
-	}
+	machine.Require(t, machine.LoopDevices)
 	machine.Need(t, mkfs[0], "losetup")
 	image = t.TempDir() + "/image"
 	if err := os.WriteFile(image, nil, 0o600); err != nil {
@@ -43,7 +41,7 @@ func diskOf(t testing.TB, size int64, mkfs ...string) (device, image string) {
 	run(t, mkfs[0], append(mkfs[1:], image)...)
 	out, err := exec.Command("losetup", "-f", "--show", image).CombinedOutput()
 	if err != nil {
-		machine.Skip(t, machine.Kernel, "no loop device: ", string(out))
+		t.Fatalf("losetup: %v: %s", err, out)
 	}
 	device = strings.TrimSpace(string(out))
 	t.Cleanup(func() { run(t, "losetup", "-d", device) })

@@ -29,29 +29,23 @@ func isolated(m *testing.M) int {
 		if os.Getpid() != 1 {
 			return m.Run() // a worker of a fuzz test
 		}
-		// What is mounted here must not be seen outside, nor the other way round.
-		err := unix.Mount("none", "/", "", unix.MS_REC|unix.MS_PRIVATE, "")
-		if err == nil {
-			err = unix.Mount("proc", "/proc", "proc", 0, "")
-		}
-		if err != nil {
-			fmt.Fprintln(os.Stderr, "no mounts of our own here:", err)
-			os.Unsetenv(inside)
+		if err := unix.Mount("proc", "/proc", "proc", 0, ""); err != nil {
+			fmt.Fprintln(os.Stderr, "mount /proc:", err)
+			return 1
 		}
 		return m.Run()
 	case "no":
+		return m.Run()
+	}
+	if machine.Probe(machine.Namespaces) != nil {
 		return m.Run()
 	}
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 	cmd.Args[0] = os.Args[0]
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = append(os.Environ(), inside+"=yes")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}
-	if os.Getuid() != 0 {
-		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
-		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}
-		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}
-	}
+	cmd.SysProcAttr = machine.Isolation(syscall.CLONE_NEWNS | syscall.CLONE_NEWPID)
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	runtime.LockOSThread() // the signal comes when this thread ends
 	err := cmd.Run()
 	var exit *exec.ExitError
@@ -61,14 +55,15 @@ func isolated(m *testing.M) int {
 	case errors.As(err, &exit):
 		return max(exit.ExitCode(), 1)
 	}
-	fmt.Fprintln(os.Stderr, "no mount and process namespaces here:", err)
-	return m.Run()
+	fmt.Fprintln(os.Stderr, "run the tests in new namespaces:", err)
+	return 1
 }
 
 // need skips the test where nothing can be mounted.
 func need(t testing.TB) {
 	t.Helper()
 	if os.Getenv(inside) != "yes" {
-		machine.Skip(t, machine.Kernel, "needs a mount and a process namespace, which could not be made here")
+		machine.Require(t, machine.Namespaces)
+		t.Fatal("the test runs outside of its namespaces")
 	}
 }

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	fuzzing := strings.Contains(strings.Join(os.Args, " "), "-test.fuzz=") // which speaks to its children by other files
-	if os.Geteuid() != 0 || fuzzing {
+	if fuzzing || machine.Probe(machine.Root) != nil {
 		os.Exit(m.Run())
 	}
 	cmd := again("machine")
@@ -37,8 +37,8 @@ func TestMain(m *testing.M) {
 	runtime.LockOSThread() // the signal comes when this thread ends
 	if err := cmd.Run(); err != nil {
 		if cmd.ProcessState == nil {
-			fmt.Fprintln(os.Stderr, "no mount, network and process namespaces here:", err)
-			os.Exit(m.Run())
+			fmt.Fprintln(os.Stderr, "run the tests in new namespaces:", err)
+			os.Exit(1)
 		}
 		os.Exit(max(cmd.ProcessState.ExitCode(), 1))
 	}
@@ -101,9 +101,9 @@ func needAgents(t *testing.T, programs ...string) {
 	if testing.Short() {
 		t.Skip("too slow for -short")
 	}
-	machine.NeedRoot(t)
+	machine.Require(t, machine.Root, machine.SecondUser, machine.Chown)
 	if os.Getenv(stage) != "tests" {
-		machine.Skip(t, machine.Kernel, "mount, network and process namespaces could not be made")
+		t.Skip("a fuzz run has no namespaces")
 	}
 	machine.Need(t, "/usr/lib/ocf/resource.d/heartbeat/Dummy")
 	machine.Need(t, programs...)

@@ -17,7 +17,7 @@ import (
 // would stall the main loop and the watchdog feeder.
 func TestJournalBusy(t *testing.T) {
 	if os.Getenv("HAVEN_TEST_JOURNAL") == "" {
-		machine.NeedRoot(t)
+		machine.Require(t, machine.Root)
 		// Use a private /run, so that no other program logs to the socket.
 		cmd := exec.Command("unshare", "-m", "sh", "-c",
 			`mount -t tmpfs none /run && mkdir -p /run/systemd/journal && exec "$0" -test.run '^TestJournalBusy$' -test.v`, os.Args[0])

@@ -138,9 +138,10 @@ func TestReadNoRegularFile(t *testing.T) {
 }
 
 func TestReadOwner(t *testing.T) {
+	machine.Require(t, machine.Chown)
 	path := write(t, one, 0o600)
 	if err := os.Chown(path, 12345, -1); err != nil {
-		machine.Skip(t, machine.Root, "needs root")
+		t.Fatal(err)
 	}
 	if _, err := Read(path); err == nil || !strings.Contains(err.Error(), "belongs to user 12345") || !strings.Contains(err.Error(), "chown root") {
 		t.Errorf("%v", err)

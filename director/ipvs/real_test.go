@@ -32,7 +32,9 @@ const ipvsVariable = "HAVEN_TEST_IPVS"
 // root, so a user namespace does not work.
 func namespace(t *testing.T) string {
 	t.Helper()
-	machine.NeedRoot(t)
+	if os.Getenv(ipvsVariable) == "" {
+		machine.Require(t, machine.Root)
+	}
 	type result struct {
 		file string
 		err  error

@@ -64,9 +64,7 @@ func feeder(path string) int {
 // node returns a lab node whose watchdog has a default timeout of 1.5 s.
 func node(t *testing.T) *lab.Node {
 	t.Helper()
-	if err := lab.Available(); err != nil {
-		machine.Skip(t, machine.Kernel, "no lab here: ", err)
-	}
+	machine.Require(t, machine.Namespaces)
 	l, err := lab.New(lab.Topology{Nodes: []lab.NodeSpec{{Name: "n1", Watchdog: 1500 * time.Millisecond}}})
 	if err != nil {
 		t.Fatal(err)

@@ -379,12 +379,13 @@ func TestMark(t *testing.T) {
 // The feeder must run at the process's priority, even if its thread was created before the
 // priority was raised.
 func TestFeederIsAsUrgentAsTheProcess(t *testing.T) {
+	machine.Require(t, machine.HighPriority)
 	before, err := unix.SchedGetAttr(os.Getpid(), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := unix.SchedSetAttr(os.Getpid(), &unix.SchedAttr{Nice: -7}, 0); err != nil {
-		machine.Skip(t, machine.Root, "raising the priority is not allowed here: ", err)
+		t.Fatal(err)
 	}
 	defer func() { _ = unix.SchedSetAttr(os.Getpid(), before, 0) }()
 	f := newFake()

@@ -27,17 +27,11 @@ func mounted(t *testing.T, size string) string {
 		t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
 		return dir
 	}
+	machine.Require(t, machine.Namespaces)
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=60s")
 	cmd.Env = append(os.Environ(), inside+"=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
-		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
-		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
-	}
+	cmd.SysProcAttr = machine.Isolation(syscall.CLONE_NEWNS)
 	out, err := cmd.CombinedOutput()
-	if err != nil && len(out) == 0 {
-		machine.Skip(t, machine.Kernel, "user and mount namespaces are not allowed here: ", err)
-	}
 	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
 		t.Fatalf("in the namespace: %v\n%s", err, out)
 	}
@@ -231,7 +225,7 @@ func TestDeadDisk(t *testing.T) {
 		}
 		return err
 	}
-	machine.NeedRoot(t)
+	machine.Require(t, machine.LoopDevices)
 	machine.Need(t, "mkfs.ext4")
 	remount := func() error { return run("mount", "-o", "loop", image, dir) }
 	if err := errors.Join(run("truncate", "-s", "32M", image), run("mkfs.ext4", "-q", image), remount()); err != nil {

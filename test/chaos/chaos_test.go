@@ -27,9 +27,7 @@ func TestMain(m *testing.M) {
 // all observers.
 func watched(t *testing.T, requires string) (*harness, *observer) {
 	t.Helper()
-	if err := lab.Available(); err != nil {
-		machine.Skip(t, machine.Kernel, "no lab here: ", err)
-	}
+	machine.Require(t, machine.Namespaces)
 	dir, remove, err := lab.MemoryDir()
 	if err != nil {
 		t.Fatal(err)

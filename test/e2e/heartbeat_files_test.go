@@ -36,9 +36,7 @@ esac
 
 func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 	t.Parallel()
-	if err := lab.Available(); err != nil {
-		machine.Skip(t, machine.Kernel, "no lab here: ", err)
-	}
+	machine.Require(t, machine.Namespaces)
 	dir := memoryDir(t)
 	etc := map[string]string{
 		"hosts":                      heartbeatHosts,

@@ -14,9 +14,7 @@ import (
 // needs it. They start in that order and stay on the same node.
 func TestLinesOfHaresources(t *testing.T) {
 	t.Parallel()
-	if err := lab.Available(); err != nil {
-		machine.Skip(t, machine.Kernel, "no lab here: ", err)
-	}
+	machine.Require(t, machine.Namespaces)
 	const status = "status) [ ! -e /run/%s ] || echo running ;;\nesac\n"
 	etc := map[string]string{
 		"hosts":            "127.0.0.1 localhost\n10.80.1.1 n1\n10.80.1.2 n2\n",

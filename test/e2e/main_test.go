@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 				return 1
 			}
 			defer os.RemoveAll(dir)
-			build := exec.Command("go", "build", "-o", dir+"/")
+			build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", dir+"/") // as make build, to share its cache
 			if os.Getenv("HAVEN_E2E_RACE") != "" {
 				build.Args = append(build.Args, "-race")
 				build.Env = append(os.Environ(), "CGO_ENABLED=1")

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"haven/test/lab"
 	"haven/test/lab/namespaces"
 	"haven/test/machine"
 	"haven/test/scenario"
@@ -22,9 +21,7 @@ var playedAlone = []string{"addresses-300.txt", "full-routing-table.txt", "udp-t
 
 // TestScenarios plays the lab scenarios that need neither systemd nor their own kernel.
 func TestScenarios(t *testing.T) {
-	if err := lab.Available(); err != nil {
-		machine.Skip(t, machine.Kernel, "no lab here: ", err)
-	}
+	machine.Require(t, machine.Namespaces)
 	files, err := filepath.Glob("../scenarios/*.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -44,9 +41,7 @@ func TestScenarios(t *testing.T) {
 			t.Errorf("%s uses /tmp, which its hosts share with this machine; each has a /root of its own", file)
 		}
 		t.Run(filepath.Base(file), func(t *testing.T) {
-			if bytes.Contains(text, []byte("setpriv")) {
-				machine.NeedRoot(t) // a user namespace has only one user
-			}
+			machine.Require(t, s.Requires...)
 			if !slices.Contains(playedAlone, filepath.Base(file)) {
 				t.Parallel()
 			}

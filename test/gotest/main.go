@@ -21,21 +21,32 @@ func main() {
 	flag.BoolVar(&r.complete, "complete", false, "a test fails if this machine lacks what it needs")
 	flag.BoolVar(&r.verbose, "v", false, "print all output of all tests")
 	flag.Parse()
-	for rest := flag.Args(); len(rest) > 0; {
-		end := slices.Index(rest, "--")
-		if end < 0 {
-			end = len(rest)
-		}
-		failed := len(r.failed)
+	for _, args := range splitRuns(flag.Args()) {
+		failedBefore := len(r.failed)
+		err := goTest(r, args)
 		// go test can fail without an event, for example on a wrong flag.
-		if err := goTest(r, rest[:end]); err != nil && len(r.failed) == failed {
+		if err != nil && len(r.failed) == failedBefore {
 			r.failed = append(r.failed, fmt.Sprintf("go test: %v", err))
 		}
-		rest = rest[min(end+1, len(rest)):]
 	}
-	if !r.summarize() {
+	passed := r.summarize()
+	if !passed {
 		os.Exit(1)
 	}
+}
+
+// splitRuns splits the arguments at each "--".
+func splitRuns(args []string) [][]string {
+	var runs [][]string
+	for len(args) > 0 {
+		end := slices.Index(args, "--")
+		if end < 0 {
+			return append(runs, args)
+		}
+		runs = append(runs, args[:end])
+		args = args[end+1:]
+	}
+	return runs
 }
 
 func goTest(r *report, args []string) error {

@@ -20,14 +20,14 @@ type event struct {
 
 // test is a test that has not ended yet. With an empty name it is a package.
 type test struct {
-	output []string
-	lacks  machine.Lack
+	output  []string
+	missing machine.Category
 }
 
 // skip is a reason for which tests were skipped.
 type skip struct {
-	lacks  machine.Lack
-	reason string
+	missing machine.Category
+	reason  string
 }
 
 // report collects the events of go test.
@@ -46,21 +46,28 @@ func newReport(out io.Writer) *report {
 	return &report{out: out, running: map[string]map[string]*test{}, skipped: map[skip][]string{}}
 }
 
+// read consumes the output of `go test -json` to its end.
 func (r *report) read(events io.Reader) {
-	for lines := bufio.NewReader(events); ; {
+	lines := bufio.NewReader(events)
+	for {
 		line, err := lines.ReadBytes('\n')
-		var e event
-		switch {
-		case json.Unmarshal(line, &e) != nil:
-			fmt.Fprintf(r.out, "%s", line)
-		case e.Package == "": // from the compiler
-			fmt.Fprint(r.out, e.Output)
-		default:
-			r.add(e)
-		}
+		r.readLine(line)
 		if err != nil {
 			return
 		}
+	}
+}
+
+func (r *report) readLine(line []byte) {
+	var e event
+	err := json.Unmarshal(line, &e)
+	switch {
+	case err != nil:
+		fmt.Fprintf(r.out, "%s", line)
+	case e.Package == "": // from the compiler
+		fmt.Fprint(r.out, e.Output)
+	default:
+		r.add(e)
 	}
 }
 
@@ -76,7 +83,7 @@ func (r *report) add(e event) {
 	switch e.Action {
 	case "attr":
 		if e.Key == machine.Attribute {
-			t.lacks = machine.Lack(e.Value)
+			t.missing = machine.Category(e.Value)
 		}
 	case "output":
 		if r.verbose {
@@ -102,10 +109,10 @@ func (r *report) endTest(e event, t *test) {
 		r.passed++
 	case e.Action == "fail":
 		r.fail(name, t)
-	case r.complete && t.lacks != "":
+	case r.complete && t.missing != "":
 		r.fail(name+" (it may not be skipped: "+t.reason()+")", t)
 	default:
-		s := skip{t.lacks, t.reason()}
+		s := skip{t.missing, t.reason()}
 		r.skipped[s] = append(r.skipped[s], name)
 	}
 }
@@ -163,12 +170,13 @@ func (t *test) reason() string {
 
 // sections are the parts of the list of skipped tests, in their order.
 var sections = []struct {
-	lacks   machine.Lack
+	missing machine.Category
 	heading string
 }{
 	{"", "Skipped, because they do not apply here:"},
-	{machine.Kernel, "Skipped, because the kernel lacks or forbids something:"},
-	{machine.Root, "Skipped, because only root can run them:"},
+	{machine.Kernel, "Skipped, because the kernel lacks something:"},
+	{machine.Confined, "Skipped, because namespaces are not allowed here. To run them, use\n" + machine.NamespacesRemedy},
+	{machine.Privilege, "Skipped, because a privilege is missing. To run them, use sudo, or docker run --privileged:"},
 	{machine.Program, "Skipped, because a program is missing. To install all of them, run as root: make test-deps"},
 }
 
@@ -178,7 +186,7 @@ func (r *report) summarize() bool {
 	for _, section := range sections {
 		var lines []string
 		for s, names := range r.skipped {
-			if s.lacks == section.lacks {
+			if s.missing == section.missing {
 				skipped += len(names)
 				lines = append(lines, fmt.Sprintf("  %s\n%s", s.reason, wrap(names)))
 			}
@@ -198,10 +206,12 @@ func (r *report) summarize() bool {
 // wrap lists names on indented lines of about 120 columns.
 func wrap(names []string) string {
 	const indent = "     "
-	text, line := "", indent
+	text := ""
+	line := indent
 	for _, name := range slices.Sorted(slices.Values(names)) {
 		if line != indent && len(line)+len(name) >= 120 {
-			text, line = text+line+"\n", indent
+			text += line + "\n"
+			line = indent
 		}
 		line += " " + name
 	}

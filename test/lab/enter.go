@@ -9,15 +9,13 @@ import (
 	"runtime"
 	"syscall"
 
-	"golang.org/x/sys/unix"
+	"github.com/vishvananda/netlink"
+
+	"haven/test/machine"
 )
 
 // roleVariable selects the role of a re-executed program.
 const roleVariable = "HAVEN_LAB_ROLE"
-
-// unavailableVariable holds the reason why the program could not enter its
-// namespaces.
-const unavailableVariable = "HAVEN_LAB_UNAVAILABLE"
 
 const (
 	roleInside = "inside" // the program itself, in its own namespaces
@@ -32,7 +30,7 @@ const (
 // original only waits for it. A program that uses a Lab must call Main, since
 // the lab's nodes and helpers are the same program in other roles.
 //
-// If the kernel refuses the namespaces, run is still called and [Available]
+// If the machine forbids namespaces, run is called without them and [Available]
 // returns the error.
 func Main(run func() int) {
 	// The thread that starts the child must outlive it: the child is killed
@@ -47,75 +45,55 @@ func Main(run func() int) {
 		os.Exit(fenceAgent())
 	case roleInside:
 		os.Unsetenv(roleVariable)
-		if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-			os.Setenv(unavailableVariable, fmt.Sprintf("make mounts private: %v", err))
+		if err := setUp(new(netlink.Handle), "lo"); err != nil {
+			fmt.Fprintln(os.Stderr, "lab:", err)
+			os.Exit(1)
 		}
-		// A reader that goes away (`demo | head`) must not end the program before
-		// it has cleaned up.
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-		runtime.UnlockOSThread()
-		os.Exit(run())
+	default:
+		if Available() == nil {
+			os.Exit(reexecute())
+		}
 	}
-	code, err := reexecute()
-	if err != nil {
-		os.Setenv(unavailableVariable, err.Error())
-		runtime.UnlockOSThread()
-		os.Exit(run())
-	}
-	os.Exit(code)
+	runtime.UnlockOSThread()
+
+	// A reader that goes away (`demo | head`) must not end the program before
+	// it has cleaned up.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	os.Exit(run())
 }
 
 // Reexecuted reports whether Main or a Lab started this process. If so, the
 // process must call Main.
 func Reexecuted() bool { return os.Getenv(roleVariable) != "" }
 
-// Available returns nil if labs can be built here, and otherwise the reason.
+// Available returns nil if labs can be built here, and otherwise the reason and
+// its remedy. A test requires [machine.Namespaces] instead.
 func Available() error {
-	if reason := os.Getenv(unavailableVariable); reason != "" {
-		return errors.New(reason)
+	if err := machine.Probe(machine.Namespaces); err != nil {
+		return fmt.Errorf("namespaces are not allowed here (%w): use %s", err, machine.NamespacesRemedy)
 	}
 	return nil
 }
 
-// reexecute starts the program again in new namespaces and waits for it.
-func reexecute() (int, error) {
-	attempts := []*syscall.SysProcAttr{inUserNamespace()}
-	if os.Geteuid() == 0 {
-		// Real root may use real-time scheduling and lock memory, which root of
-		// a user namespace may not: prefer it.
-		attempts = []*syscall.SysProcAttr{{Cloneflags: namespaces}, inUserNamespace()}
+// reexecute starts the program again in new namespaces and returns its exit code.
+func reexecute() int {
+	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
+	cmd.Args[0] = os.Args[0]
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
+	cmd.Env = append(os.Environ(), roleVariable+"="+roleInside)
+	cmd.SysProcAttr = machine.Isolation(syscall.CLONE_NEWNET | syscall.CLONE_NEWNS)
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	if err := cmd.Start(); err != nil {
+		fmt.Fprintln(os.Stderr, "lab: create namespaces:", err)
+		return 1
 	}
-	var failures []error
-	for _, attributes := range attempts {
-		attributes.Pdeathsig = syscall.SIGKILL
-		cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
-		cmd.Args[0] = os.Args[0]
-		cmd.Stdin = os.Stdin
-		cmd.Stdout = os.Stdout
-		cmd.Stderr = os.Stderr
-		cmd.Env = append(os.Environ(), roleVariable+"="+roleInside)
-		cmd.SysProcAttr = attributes
-		if err := cmd.Start(); err != nil {
-			failures = append(failures, err)
-			continue
-		}
-		return wait(cmd)
-	}
-	return 0, fmt.Errorf("create user and network namespaces: %w", errors.Join(failures...))
+	return wait(cmd)
 }
 
-const namespaces = syscall.CLONE_NEWNET | syscall.CLONE_NEWNS
-
-func inUserNamespace() *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{
-		Cloneflags:  namespaces | syscall.CLONE_NEWUSER,
-		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
-		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
-	}
-}
-
-// wait passes signals on and returns the child's exit code.
-func wait(cmd *exec.Cmd) (int, error) {
+// wait forwards signals to the child and returns its exit code.
+func wait(cmd *exec.Cmd) int {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	go func() {
@@ -129,12 +107,12 @@ func wait(cmd *exec.Cmd) (int, error) {
 	var exit *exec.ExitError
 	switch {
 	case err == nil:
-		return 0, nil
+		return 0
 	case errors.As(err, &exit) && exit.ExitCode() >= 0:
-		return exit.ExitCode(), nil
+		return exit.ExitCode()
 	default:
 		fmt.Fprintln(os.Stderr, "lab:", err)
-		return 1, nil
+		return 1
 	}
 }
 

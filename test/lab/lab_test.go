@@ -22,9 +22,7 @@ func TestMain(m *testing.M) { Main(m.Run) }
 // build makes a lab that ends with the test.
 func build(t *testing.T, topology Topology) *Lab {
 	t.Helper()
-	if err := Available(); err != nil {
-		machine.Skip(t, machine.Kernel, "no lab here: ", err)
-	}
+	machine.Require(t, machine.Namespaces)
 	l, err := New(topology)
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,5 @@
-// Package machine skips the tests that this machine cannot run, and records what it lacks.
+// Package machine lets a test declare what it needs of the machine: programs with [Need], and
+// privileges or kernel features with [Require]. If something is missing, the test is skipped.
 // Command gotest lists these skips with their remedy, and with -complete counts them as failures.
 //
 // A test that does not apply here for another reason, such as one for ordinary users only,
@@ -7,31 +8,32 @@ package machine
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
-	"strings"
 	"testing"
 )
 
-// Attribute is the key under which a skipped test records its Lack (testing.T.Attr).
-const Attribute = "lacks"
+// Attribute is the key under which a skipped test records its Category (testing.T.Attr).
+const Attribute = "missing"
 
-// Lack is the kind of thing that a test needs and the machine does not have.
-type Lack string
+// Category groups the skipped tests that have the same remedy.
+type Category string
 
 const (
-	// Program is a program or Debian package that `make test-deps` installs.
-	Program Lack = "program"
-	// Root is the real root user, not that of a user namespace.
-	Root Lack = "root"
-	// Kernel is a feature that the kernel lacks or forbids, such as user namespaces.
-	Kernel Lack = "kernel"
+	// Program means that a program or package is missing which `make test-deps` installs.
+	Program Category = "program"
+	// Privilege means that the test needs root, or a capability that containers take from root.
+	Privilege Category = "privilege"
+	// Confined means that namespaces are forbidden; see NamespacesRemedy.
+	Confined Category = "confined"
+	// Kernel means that the kernel was built without a feature.
+	Kernel Category = "kernel"
 )
 
-// Skip skips the test. The reason is formatted as by fmt.Sprint.
-func Skip(t testing.TB, lack Lack, reason ...any) {
+// Skip skips the test for a need that neither Need nor Require covers. The reason is formatted
+// as by fmt.Sprint.
+func Skip(t testing.TB, category Category, reason ...any) {
 	t.Helper()
-	t.Attr(Attribute, string(lack))
+	t.Attr(Attribute, string(category))
 	t.Skip(fmt.Sprint(reason...))
 }
 
@@ -45,11 +47,15 @@ func Need(t testing.TB, programs ...string) {
 	}
 }
 
-// NeedRoot skips the test unless it runs as root, and not as the only user of a user namespace.
-func NeedRoot(t testing.TB) {
+// Require skips the test unless this process can use all features.
+func Require(t testing.TB, features ...Feature) {
 	t.Helper()
-	users, _ := os.ReadFile("/proc/self/uid_map") // the first user inside, the first outside, and their number
-	if f := strings.Fields(string(users)); os.Geteuid() != 0 || len(f) == 3 && f[2] == "1" {
-		Skip(t, Root, "needs root")
+	for _, feature := range features {
+		err := Probe(feature)
+		if err == nil {
+			continue
+		}
+		t.Log(err) // not part of the reason, so that gotest lists each feature once
+		Skip(t, probes[feature].category, "needs ", probes[feature].description)
 	}
 }

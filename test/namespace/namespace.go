@@ -1,5 +1,5 @@
 // Package namespace lets tests change the network without root. It re-executes the test
-// binary in a new network namespace, and for an ordinary user in user and mount namespaces too.
+// binary in new network and mount namespaces, and for an ordinary user in a user namespace too.
 package namespace
 
 import (
@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -19,51 +18,45 @@ import (
 	"haven/test/machine"
 )
 
-const inside = "HAVEN_TEST_NAMESPACE"
+// insideVariable is set for the test binary that runs in the new namespaces.
+const insideVariable = "HAVEN_TEST_NAMESPACE"
 
 // Main runs the tests in new namespaces. If the machine forbids that, it runs them directly,
 // and tests that call Need are skipped. Call it from TestMain and exit with its result.
 func Main(m *testing.M) int {
-	if os.Getenv(inside) != "" {
+	if os.Getenv(insideVariable) != "" || machine.Probe(machine.Namespaces) != nil {
 		return m.Run()
 	}
-	attempts := []*syscall.SysProcAttr{{
-		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, // so that it may mount
-		UidMappings: []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}},
-		GidMappings: []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getgid(), Size: 1}},
-	}}
-	if os.Geteuid() == 0 {
-		// Real root may raise priorities, and root of a user namespace may not: prefer it.
-		attempts = slices.Insert(attempts, 0, &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET})
+
+	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
+	cmd.Args[0] = os.Args[0]
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
+	cmd.Env = append(os.Environ(), insideVariable+"=yes")
+	cmd.SysProcAttr = machine.Isolation(syscall.CLONE_NEWNET | syscall.CLONE_NEWNS)
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	runtime.LockOSThread() // Pdeathsig is sent when this thread ends
+
+	err := cmd.Run()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return max(exit.ExitCode(), 1)
 	}
-	runtime.LockOSThread() // the signal comes when this thread ends
-	var err error
-	for _, attributes := range attempts {
-		attributes.Pdeathsig = syscall.SIGKILL
-		cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
-		cmd.Args[0] = os.Args[0]
-		cmd.Stdin = os.Stdin
-		cmd.Stdout = os.Stdout
-		cmd.Stderr = os.Stderr
-		cmd.Env = append(os.Environ(), inside+"=yes")
-		cmd.SysProcAttr = attributes
-		if err = cmd.Run(); err == nil {
-			return 0
-		}
-		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-			return max(exit.ExitCode(), 1)
-		}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "run the tests in new namespaces:", err)
+		return 1
 	}
-	fmt.Fprintln(os.Stderr, "no user and network namespaces here:", err)
-	return m.Run()
+	return 0
 }
 
 // Need skips the test if Main could not create namespaces.
 func Need(t testing.TB) {
 	t.Helper()
-	if os.Getenv(inside) == "" {
-		machine.Skip(t, machine.Kernel, "needs user and network namespaces, which could not be made here")
+	if os.Getenv(insideVariable) != "" {
+		return
 	}
+	machine.Require(t, machine.Namespaces)
+	t.Fatal("TestMain must call namespace.Main, or this test would change the machine's own network")
 }
 
 // Host is a second machine: a network namespace with one thread in it.
@@ -93,7 +86,10 @@ func NewHost(t testing.TB) *Host {
 // Do runs f in the namespace. Goroutines that f starts are not in it.
 func (h *Host) Do(f func()) {
 	done := make(chan struct{})
-	h.work <- func() { defer close(done); f() }
+	h.work <- func() {
+		defer close(done)
+		f()
+	}
 	<-done
 }
 
@@ -108,47 +104,62 @@ func Connect(t testing.TB, name string, addresses []string, h *Host, peer string
 		t.Fatal(err)
 	}
 	defer unix.Close(fd)
+
 	veth := netlink.NewVeth(netlink.LinkAttrs{Name: name})
-	veth.PeerName, veth.PeerNamespace = peer, netlink.NsFd(fd)
+	veth.PeerName = peer
+	veth.PeerNamespace = netlink.NsFd(fd)
 	if err := netlink.LinkAdd(veth); err != nil {
-		t.Fatalf("make a cable: %v", err)
+		t.Fatalf("add a veth pair: %v", err)
 	}
 	t.Cleanup(func() {
 		if l, err := netlink.LinkByName(name); err == nil {
 			_ = netlink.LinkDel(l)
 		}
 	})
+
 	Configure(t, name, addresses)
 	h.Do(func() { Configure(t, peer, peerAddresses) })
 	Await(t, name)
 	h.Do(func() { Await(t, peer) })
 }
 
-// Await waits until the kernel has put an interface and its IPv6 addresses with nodad to use. It does both
-// in the background. Until then it drops what is sent there, and has not reported the addresses.
+// Await waits until an interface and its IPv6 addresses with nodad are ready. The kernel activates both
+// in the background. Until then it drops their packets, and has not announced the addresses over netlink.
 func Await(t testing.TB, name string) {
-	for end := time.Now().Add(time.Minute); !inUse(name); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
+	deadline := time.Now().Add(time.Minute)
+	for !isReady(name) {
+		if time.Now().After(deadline) {
 			t.Errorf("%s or one of its addresses is not in use after a minute", name)
 			return
 		}
+		time.Sleep(time.Millisecond)
 	}
 }
 
-// inUse looks for the local route of each address, which the kernel adds after it has reported the address.
-func inUse(name string) bool {
-	l, err := netlink.LinkByName(name)
-	if err != nil || l.Attrs().OperState != netlink.OperUp && name != "lo" {
+// isReady looks for the local route of each address, which the kernel adds after it has announced the address.
+func isReady(name string) bool {
+	link, err := netlink.LinkByName(name)
+	if err != nil {
 		return false
 	}
-	addresses, err := netlink.AddrList(l, netlink.FAMILY_V6)
-	return err == nil && !slices.ContainsFunc(addresses, func(a netlink.Addr) bool {
-		if a.Flags&unix.IFA_F_NODAD == 0 || a.IP.IsLinkLocalUnicast() {
+	if name != "lo" && link.Attrs().OperState != netlink.OperUp {
+		return false
+	}
+
+	addresses, err := netlink.AddrList(link, netlink.FAMILY_V6)
+	if err != nil {
+		return false
+	}
+	for _, address := range addresses {
+		if address.Flags&unix.IFA_F_NODAD == 0 || address.IP.IsLinkLocalUnicast() {
+			continue
+		}
+		routes, err := netlink.RouteGet(address.IP)
+		if err != nil || len(routes) == 0 || routes[0].Type != unix.RTN_LOCAL {
 			return false
 		}
-		routes, err := netlink.RouteGet(a.IP)
-		return err != nil || len(routes) == 0 || routes[0].Type != unix.RTN_LOCAL
-	})
+	}
+	return true
 }
 
 // Configure adds addresses to an interface and brings it up.
@@ -158,20 +169,24 @@ func Configure(t testing.TB, name string, addresses []string) {
 		t.Errorf("configure %s: %v", name, err)
 		return
 	}
-	for _, s := range addresses {
-		a, err := netlink.ParseAddr(s)
-		if err == nil {
-			a.Flags = unix.IFA_F_NODAD
-			if a.IP.To4() != nil {
-				a.Flags = 0
-			}
-			err = netlink.AddrAdd(l, a)
-		}
-		if err != nil {
-			t.Errorf("configure %s: %s: %v", name, s, err)
+	for _, address := range addresses {
+		if err := addAddress(l, address); err != nil {
+			t.Errorf("configure %s: %s: %v", name, address, err)
 		}
 	}
 	if err := netlink.LinkSetUp(l); err != nil {
 		t.Errorf("configure %s: %v", name, err)
 	}
+}
+
+// addAddress skips IPv6's duplicate address detection, which would take a second.
+func addAddress(link netlink.Link, cidr string) error {
+	address, err := netlink.ParseAddr(cidr)
+	if err != nil {
+		return err
+	}
+	if address.IP.To4() == nil {
+		address.Flags = unix.IFA_F_NODAD
+	}
+	return netlink.AddrAdd(link, address)
 }

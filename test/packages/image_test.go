@@ -16,7 +16,7 @@ func TestImage(t *testing.T) {
 	if len(images) == 0 {
 		t.Skip("needs the output of make dist: run make dist-test")
 	}
-	machine.NeedRoot(t)
+	machine.Require(t, machine.Root)
 	// skopeo reads archives with the library of podman, and checks every digest.
 	for _, format := range []string{"oci-archive", "docker-archive"} {
 		shell(t, "skopeo --insecure-policy copy -q "+format+":"+images[0]+" dir:"+t.TempDir())

@@ -142,7 +142,7 @@ func TestPackagesInstall(t *testing.T) {
 	if os.Getenv("HAVEN_TEST_DIST") == "" {
 		t.Skip("needs the output of make dist: run make dist-test")
 	}
-	machine.NeedRoot(t)
+	machine.Require(t, machine.Root)
 	const overlay = `mount -t tmpfs tmpfs "$1"
 cd "$1"
 mkdir upper work root

@@ -36,12 +36,9 @@ func TestPairs(t *testing.T) {
 	if dir == "" {
 		t.Skip("it takes minutes: make keepalived-pairs")
 	}
-	machine.NeedRoot(t)
+	machine.Require(t, machine.Root)
 	machine.Need(t, "/usr/sbin/keepalived", "killall", "pidof", "service", "flock")
-	err := lab.Available()
-	if err != nil {
-		machine.Skip(t, machine.Kernel, err)
-	}
+	var err error
 	if programs, err = testcluster.Find(filepath.Join(dir, "havend"), filepath.Join(dir, "haven")); err != nil {
 		t.Fatal(err)
 	}

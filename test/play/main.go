@@ -24,6 +24,7 @@ import (
 	"haven/test/lab/namespaces"
 	"haven/test/lab/nspawn"
 	"haven/test/lab/vm"
+	"haven/test/machine"
 	"haven/test/scenario"
 )
 
@@ -160,6 +161,11 @@ func find(lab, dir string, names []string) ([]*scenario.Scenario, error) {
 // playOne plays one scenario in a new lab.
 func playOne(ctx context.Context, open scenario.Open, player *scenario.Player, s *scenario.Scenario, keep bool) (err error) {
 	fmt.Printf("\n=== %s\n", s.File)
+	for _, feature := range s.Requires {
+		if err := machine.Probe(feature); err != nil {
+			return fmt.Errorf("the scenario requires %s (%w): play it as root", feature, err)
+		}
+	}
 	// Build first: the hosts will need the processors.
 	if err := player.Build(ctx, s); err != nil {
 		return err

@@ -37,6 +37,8 @@
 //	client NAME…        hosts without a daemon, numbered on
 //	links N             networks that all hosts share, default 1: 10.77.1.0/24, 10.77.2.0/24
 //	packages NAME…      Debian packages on every host; for the same list the tree is made once
+//	requires FEATURE…   privileges that an ordinary user's namespaces do not have; see machine.Feature.
+//	                    Mostly second-user, which every exec check needs, or loop-devices
 //	programs DIR…       Go programs of this module, built and put into /usr/local/bin of every
 //	                    host under their base name: test/traffic is traffic there; with .test their
 //	                    tests: director/ipvs.test, called ipvs.test there

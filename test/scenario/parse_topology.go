@@ -1,9 +1,12 @@
 package scenario
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+
+	"haven/test/machine"
 )
 
 // topologies maps each topology keyword to its parser.
@@ -14,6 +17,7 @@ var topologies = map[string]func(*reader){
 	"client":   readHosts(func(t *Topology) *[]string { return &t.Clients }),
 	"links":    readLinks,
 	"packages": readPackages,
+	"requires": readRequires,
 	"programs": readPrograms,
 	"disk":     readDisk,
 }
@@ -61,6 +65,16 @@ func readPackages(r *reader) {
 			r.fail(name, name+" is not a Debian package name", "")
 		}
 		r.s.Topology.Packages = append(r.s.Topology.Packages, name)
+	}
+}
+
+func readRequires(r *reader) {
+	for _, name := range r.rest("a feature") {
+		feature := machine.Feature(name)
+		if !slices.Contains(machine.Features(), feature) {
+			r.fail(name, "there is no feature "+name, fmt.Sprint("one of ", machine.Features()))
+		}
+		r.s.Requires = append(r.s.Requires, feature)
 	}
 }
 

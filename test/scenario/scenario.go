@@ -4,12 +4,15 @@ import (
 	"io/fs"
 	"slices"
 	"time"
+
+	"haven/test/machine"
 )
 
 // Scenario is a parsed scenario file.
 type Scenario struct {
 	File     string
-	Labs     []string // that can play it
+	Labs     []string          // that can play it
+	Requires []machine.Feature // what it needs of the machine beyond its lab
 	Topology Topology
 	Programs []Program // built and put on every host
 	Steps    []Step

@@ -312,16 +312,14 @@ func TestAReplicaKeepsItsPositionWhenItBeginsToAcknowledge(t *testing.T) {
 }
 
 func TestAServerWhoseDiskWasFullSurvivesACrash(t *testing.T) {
-	machine.NeedRoot(t)
+	machine.Require(t, machine.Root)
 	nodes := handMade(t, mariaDB(t), 2)
 	n1, n2 := nodes[0], nodes[1]
 	n1.Await()
 	n2.Do("Stop", n2.Service.Stop)
 	data := n2.Path("/var/lib/mysql")
 	check(t, errors.Join(os.Rename(data, data+".old"), os.Mkdir(data, 0o700)))
-	if err := syscall.Mount("tmpfs", data, "tmpfs", 0, "size=64m"); err != nil {
-		machine.Skip(t, machine.Kernel, "cannot mount a small disk: ", err)
-	}
+	check(t, syscall.Mount("tmpfs", data, "tmpfs", 0, "size=64m"))
 	t.Cleanup(func() { check(t, syscall.Unmount(data, syscall.MNT_DETACH)) })
 	check(t, os.CopyFS(data, os.DirFS(data+".old")))
 	n2.Up(true)

@@ -10,7 +10,7 @@ import (
 
 // Without CAP_IPC_LOCK, a daemon that locks its memory ends when its heap grows on that thread.
 func TestTheOwnersThreadMayOnlyLockMemory(t *testing.T) {
-	machine.NeedRoot(t)
+	machine.Require(t, machine.SecondUser)
 	effective := func() [2]uint32 {
 		var sets [2]unix.CapUserData
 		if err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0]); err != nil {

@@ -103,7 +103,7 @@ func TestShare(t *testing.T) {
 
 // Haven rewrites postgresql.conf as the server's user, who can make that a link to any file.
 func TestRootsFilesAreNotCopiedForTheOwner(t *testing.T) {
-	machine.NeedRoot(t)
+	machine.Require(t, machine.SecondUser, machine.Chown)
 	dir, err := os.MkdirTemp("", "owner")
 	must(t, err)
 	defer os.RemoveAll(dir)
