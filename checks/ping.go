@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/internal/echo"
 	"haven/internal/process"
 )
 
@@ -89,7 +88,7 @@ type pinger struct {
 
 // familySocket is one IP version's socket.
 type familySocket struct {
-	socket *echo.Socket
+	socket *icmpSocket
 	token  uint64 // tells our replies from those of others on this node
 	round  uint64
 	await  map[uint64]chan netip.Addr // the waiting probe for each request
@@ -114,7 +113,7 @@ func (p *pinger) expect(v6 bool) (round uint64, replied chan netip.Addr, err err
 	}
 	if s.socket == nil {
 		token := rand.Uint64()
-		socket, err := echo.Open(v6, func(r echo.Reply) { p.handleReply(v6, token, r) })
+		socket, err := openICMP(v6, func(r echoReply) { p.handleReply(v6, token, r) })
 		if err != nil {
 			return 0, nil, err
 		}
@@ -144,7 +143,7 @@ func (p *pinger) send(v6 bool, from, to netip.Addr, round uint64) error {
 	return nil
 }
 
-func (p *pinger) handleReply(v6 bool, token uint64, r echo.Reply) {
+func (p *pinger) handleReply(v6 bool, token uint64, r echoReply) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.of(v6)

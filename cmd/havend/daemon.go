@@ -15,6 +15,7 @@ import (
 
 	"haven/agents/database"
 	"haven/agents/systemd"
+	"haven/checks/uplink"
 	"haven/cluster"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
@@ -31,7 +32,6 @@ import (
 	"haven/internal/version"
 	"haven/membership"
 	"haven/membership/invitation"
-	"haven/membership/ping"
 	"haven/membership/rotation"
 	"haven/membership/rpc"
 	"haven/membership/store"
@@ -57,7 +57,7 @@ type daemon struct {
 	manager *resources.Manager
 	store   *store.Store
 	guard   *watchdog.Guard
-	pinger  *ping.Prober
+	pinger  *uplink.Monitor
 	fencer  *fencing.Fencer          // nil until the parts may run programs
 	orphans func(group string) error // waits for the end of the previous daemon's operations
 

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"haven/checks/uplink"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/control/page"
 	"haven/control/server"
 	"haven/internal/process"
 	"haven/membership"
-	"haven/membership/ping"
 )
 
 // part is a component of the daemon that runs concurrently with the loop.
@@ -131,7 +131,7 @@ func (d *daemon) startIdentifying(ctx context.Context) (func(), error) {
 }
 
 func (d *daemon) startPings(context.Context) (func(), error) {
-	d.pinger = ping.Start(ping.Options{Deliver: func(p protocol.Pinged) { d.inbox.put(p) }, Log: d.log})
+	d.pinger = uplink.New(uplink.Options{Deliver: func(p protocol.Pinged) { d.inbox.put(p) }, Log: d.log})
 	return d.pinger.Close, nil
 }
 

@@ -1,8 +1,8 @@
-// Package echo sends ICMP echo requests and receives the replies, over one
-// socket for any number of hosts.
-package echo
+package checks
 
 import (
+	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,18 +18,45 @@ import (
 	"golang.org/x/net/ipv6"
 )
 
-// writeTimeout is the timeout for sending one request.
-const writeTimeout = 100 * time.Millisecond
+// icmpWriteTimeout is the timeout for sending one request.
+const icmpWriteTimeout = 100 * time.Millisecond
 
-// Reply is an echo reply: its source, and the values passed to Send.
-type Reply struct {
+// ErrPingSocket is wrapped by the error of a ping for which no socket can be opened.
+var ErrPingSocket = errors.New("open a socket for pings")
+
+// Ping sends one echo request over the socket of the ping checks, and waits for the reply. It fails at once if
+// the request cannot be sent, and with the error of ctx if that ends first.
+func Ping(ctx context.Context, to netip.Addr) error {
+	v6 := to.Is6()
+	round, replies, err := pings.expect(v6)
+	if err != nil {
+		return err
+	}
+	defer pings.forget(v6, round)
+	if err := pings.send(v6, netip.Addr{}, to, round); err != nil {
+		return cmp.Or(errors.Unwrap(err), err) // without the prefix "ping:"
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case from := <-replies:
+			if from.WithZone("") == to.WithZone("") {
+				return nil
+			}
+		}
+	}
+}
+
+// echoReply is an echo reply: its source, and the values passed to Send.
+type echoReply struct {
 	From         netip.Addr
 	Token, Round uint64
 }
 
-// Socket sends and receives echo requests of one IP version (RFC 792, RFC 4443).
+// icmpSocket sends and receives echo requests of one IP version (RFC 792, RFC 4443).
 // Its methods may be called from any goroutine.
-type Socket struct {
+type icmpSocket struct {
 	conn *icmp.PacketConn
 	v6   bool
 	raw  bool // of type SOCK_RAW; else the kernel's ping socket (icmp(7))
@@ -38,18 +65,18 @@ type Socket struct {
 	wg   sync.WaitGroup
 }
 
-// Open opens a raw socket, or the kernel's ping socket where that is not
-// allowed. heard gets all replies, including those for other sockets on this
+// openICMP opens a raw socket, or the kernel's ping socket where that is not
+// allowed. onReply gets all replies, including those for other sockets on this
 // node; use the token to distinguish them. It is called from one goroutine
 // and must not block.
-func Open(v6 bool, heard func(Reply)) (*Socket, error) {
+func openICMP(v6 bool, onReply func(echoReply)) (*icmpSocket, error) {
 	networks := [2]string{"ip4:icmp", "udp4"}
 	address := "0.0.0.0"
 	if v6 {
 		networks = [2]string{"ip6:ipv6-icmp", "udp6"}
 		address = "::"
 	}
-	s := &Socket{v6: v6, raw: true, id: os.Getpid() & 0xffff}
+	s := &icmpSocket{v6: v6, raw: true, id: os.Getpid() & 0xffff}
 	var err error
 	s.conn, err = icmp.ListenPacket(networks[0], address)
 	if errors.Is(err, os.ErrPermission) {
@@ -57,18 +84,18 @@ func Open(v6 bool, heard func(Reply)) (*Socket, error) {
 		s.conn, err = icmp.ListenPacket(networks[1], address)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open a socket for pings (it needs CAP_NET_RAW, or this group in net.ipv4.ping_group_range): %w", err)
+		return nil, fmt.Errorf("%w (it needs CAP_NET_RAW, or this group in net.ipv4.ping_group_range): %w", ErrPingSocket, err)
 	}
 	if s.raw {
 		s.filter()
 	}
-	s.wg.Go(func() { s.read(heard) })
+	s.wg.Go(func() { s.read(onReply) })
 	return s, nil
 }
 
 // filter makes the kernel drop everything but echo replies. It is only an
 // optimisation.
-func (s *Socket) filter() {
+func (s *icmpSocket) filter() {
 	if s.v6 {
 		var f ipv6.ICMPFilter
 		f.SetAll(true)
@@ -84,7 +111,7 @@ func (s *Socket) filter() {
 
 // Send sends one request. If from is the zero Addr, the kernel chooses the
 // source address.
-func (s *Socket) Send(from, to netip.Addr, token, round uint64) error {
+func (s *icmpSocket) Send(from, to netip.Addr, token, round uint64) error {
 	data := binary.BigEndian.AppendUint64(make([]byte, 0, 16), token)
 	data = binary.BigEndian.AppendUint64(data, round)
 	m := icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{ID: s.id, Seq: int(round & 0xffff), Data: data}}
@@ -99,7 +126,7 @@ func (s *Socket) Send(from, to netip.Addr, token, round uint64) error {
 	if !s.raw {
 		at = &net.UDPAddr{IP: to.AsSlice(), Zone: to.Zone()}
 	}
-	if err := s.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+	if err := s.conn.SetWriteDeadline(time.Now().Add(icmpWriteTimeout)); err != nil {
 		return err
 	}
 	err = s.write(b, from, at)
@@ -110,7 +137,7 @@ func (s *Socket) Send(from, to netip.Addr, token, round uint64) error {
 	return err
 }
 
-func (s *Socket) write(b []byte, from netip.Addr, to net.Addr) (err error) {
+func (s *icmpSocket) write(b []byte, from netip.Addr, to net.Addr) (err error) {
 	switch {
 	case !from.IsValid():
 		_, err = s.conn.WriteTo(b, to)
@@ -122,7 +149,7 @@ func (s *Socket) write(b []byte, from netip.Addr, to net.Addr) (err error) {
 	return err
 }
 
-func (s *Socket) read(heard func(Reply)) {
+func (s *icmpSocket) read(onReply func(echoReply)) {
 	b := make([]byte, 2048)
 	failures := 0
 	for {
@@ -138,15 +165,15 @@ func (s *Socket) read(heard func(Reply)) {
 			continue
 		}
 		failures = 0
-		if r, ok := parse(s.v6, b[:n]); ok {
-			r.From = address(from)
-			heard(r)
+		if r, ok := parseEchoReply(s.v6, b[:n]); ok {
+			r.From = sourceIP(from)
+			onReply(r)
 		}
 	}
 }
 
-// parse decodes a reply to a request from Send.
-func parse(v6 bool, b []byte) (Reply, bool) {
+// parseEchoReply decodes a reply to a request from Send.
+func parseEchoReply(v6 bool, b []byte) (echoReply, bool) {
 	protocol := 1
 	reply := icmp.Type(ipv4.ICMPTypeEchoReply)
 	if v6 {
@@ -155,16 +182,16 @@ func parse(v6 bool, b []byte) (Reply, bool) {
 	}
 	m, err := icmp.ParseMessage(protocol, b)
 	if err != nil || m.Type != reply {
-		return Reply{}, false
+		return echoReply{}, false
 	}
 	echo, ok := m.Body.(*icmp.Echo)
 	if !ok || len(echo.Data) != 16 {
-		return Reply{}, false
+		return echoReply{}, false
 	}
-	return Reply{Token: binary.BigEndian.Uint64(echo.Data), Round: binary.BigEndian.Uint64(echo.Data[8:])}, true
+	return echoReply{Token: binary.BigEndian.Uint64(echo.Data), Round: binary.BigEndian.Uint64(echo.Data[8:])}, true
 }
 
-func address(a net.Addr) netip.Addr {
+func sourceIP(a net.Addr) netip.Addr {
 	var ip net.IP
 	switch a := a.(type) {
 	case *net.IPAddr:
@@ -177,10 +204,10 @@ func address(a net.Addr) netip.Addr {
 }
 
 // Broken reports whether the socket cannot be used any more.
-func (s *Socket) Broken() bool { return s.dead.Load() }
+func (s *icmpSocket) Broken() bool { return s.dead.Load() }
 
 // Close closes the socket. No reply is delivered after it returns.
-func (s *Socket) Close() {
+func (s *icmpSocket) Close() {
 	s.conn.Close()
 	s.wg.Wait()
 }

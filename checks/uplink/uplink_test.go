@@ -1,6 +1,7 @@
-package ping
+package uplink
 
 import (
+	"context"
 	"errors"
 	"net/netip"
 	"os"
@@ -22,10 +23,8 @@ type fakeNetwork struct {
 	mu       sync.Mutex
 	up       map[string]bool
 	delay    time.Duration
-	opened   int
 	err      error
 	sent     int
-	dead     bool
 	reported []protocol.Pinged
 	at       []time.Duration
 	began    time.Time
@@ -43,54 +42,43 @@ func (w *fakeNetwork) pings() int {
 	return w.sent
 }
 
-type fakeSender struct {
-	w     *fakeNetwork
-	heard func(answer)
-}
-
 func (w *fakeNetwork) set(host string, up bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.up[host] = up
 }
 
-func (f *fakeSender) send(to netip.Addr, token, round uint64) error {
-	f.w.mu.Lock()
-	defer f.w.mu.Unlock()
-	f.w.sent++
-	if f.w.up[to.String()] {
-		time.AfterFunc(f.w.delay, func() { f.heard(answer{to, token, round}) })
+func (w *fakeNetwork) ping(ctx context.Context, to netip.Addr) error {
+	w.mu.Lock()
+	w.sent++
+	err := w.err
+	var reply <-chan time.Time
+	if w.up[to.String()] {
+		reply = time.After(w.delay)
 	}
-	f.heard(answer{to, token + 1, round}) // a reply to another process's ping
-	return nil
+	w.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-reply:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
-
-func (f *fakeSender) broken() bool {
-	f.w.mu.Lock()
-	defer f.w.mu.Unlock()
-	dead := f.w.dead
-	f.w.dead = false
-	return dead
-}
-
-func (f *fakeSender) close() {}
 
 // in runs a test in a synctest bubble. All hosts start down.
-func in(t *testing.T, f func(w *fakeNetwork, p *Prober)) {
+func in(t *testing.T, f func(w *fakeNetwork, p *Monitor)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &fakeNetwork{up: map[string]bool{}, delay: 10 * time.Millisecond, began: time.Now()}
-		p := Start(Options{
+		p := New(Options{
 			Deliver: func(e protocol.Pinged) {
 				w.mu.Lock()
 				defer w.mu.Unlock()
 				w.reported, w.at = append(w.reported, e), append(w.at, time.Since(w.began))
 			},
-			open: func(_ bool, heard func(answer)) (sender, error) {
-				w.mu.Lock()
-				defer w.mu.Unlock()
-				w.opened++
-				return &fakeSender{w, heard}, w.err
-			},
+			ping: w.ping,
 		})
 		defer p.Close()
 		f(w, p)
@@ -116,7 +104,7 @@ func (w *fakeNetwork) want(t *testing.T, oks []bool, seconds []int) {
 }
 
 func TestOneThatAnswersIsEnough(t *testing.T) {
-	in(t, func(w *fakeNetwork, p *Prober) {
+	in(t, func(w *fakeNetwork, p *Monitor) {
 		w.set("10.0.0.2", true)
 		p.Configure([]string{"10.0.0.1", "10.0.0.2"})
 		time.Sleep(30500 * time.Millisecond)
@@ -131,8 +119,8 @@ func TestOneThatAnswersIsEnough(t *testing.T) {
 	})
 }
 
-func TestNobodyAnswersFromTheStart(t *testing.T) {
-	in(t, func(w *fakeNetwork, p *Prober) {
+func TestNobodyAnswersFromTheNew(t *testing.T) {
+	in(t, func(w *fakeNetwork, p *Monitor) {
 		p.Configure([]string{"10.0.0.1", "fd00::1"})
 		time.Sleep(20500 * time.Millisecond)
 		w.mu.Lock()
@@ -149,7 +137,7 @@ func TestNobodyAnswersFromTheStart(t *testing.T) {
 
 // Short outages are not reported.
 func TestFlapping(t *testing.T) {
-	in(t, func(w *fakeNetwork, p *Prober) {
+	in(t, func(w *fakeNetwork, p *Monitor) {
 		w.set("10.0.0.1", true)
 		p.Configure([]string{"10.0.0.1"})
 		time.Sleep(1500 * time.Millisecond)
@@ -169,7 +157,7 @@ func TestFlapping(t *testing.T) {
 }
 
 func TestReconfigure(t *testing.T) {
-	in(t, func(w *fakeNetwork, p *Prober) {
+	in(t, func(w *fakeNetwork, p *Monitor) {
 		time.Sleep(9500 * time.Millisecond)
 		if w.pings() != 0 {
 			t.Error("pings were sent with no host configured")
@@ -194,7 +182,7 @@ func TestReconfigure(t *testing.T) {
 }
 
 func TestNotAllowedToPing(t *testing.T) {
-	in(t, func(w *fakeNetwork, p *Prober) {
+	in(t, func(w *fakeNetwork, p *Monitor) {
 		w.mu.Lock()
 		w.err = errors.New("operation not permitted")
 		w.mu.Unlock()
@@ -210,17 +198,6 @@ func TestNotAllowedToPing(t *testing.T) {
 		w.mu.Unlock()
 		time.Sleep(20 * time.Second)
 		w.want(t, []bool{true}, []int{9})
-		w.mu.Lock()
-		opened := w.opened
-		w.dead = true
-		w.mu.Unlock()
-		time.Sleep(20 * time.Second)
-		w.want(t, nil, nil)
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if w.opened != opened+1 {
-			t.Error("a broken socket was not replaced")
-		}
 	})
 }
 
@@ -231,7 +208,7 @@ func TestReal(t *testing.T) {
 	namespace.Connect(t, "v0", []string{"10.9.0.1/24", "fd09::1/64"}, h, "v1", []string{"10.9.0.2/24", "fd09::2/64"})
 	for _, hosts := range [][]string{{"10.9.0.2"}, {"fd09::2"}, {"10.9.0.77", "fd09::2", "10.9.0.2"}} {
 		reported := make(chan protocol.Pinged, 1)
-		p := Start(Options{Deliver: func(e protocol.Pinged) { reported <- e }})
+		p := New(Options{Deliver: func(e protocol.Pinged) { reported <- e }})
 		p.Configure(hosts)
 		if e := next(t, reported); !e.OK {
 			t.Errorf("%v: %s", hosts, e.Reason)
@@ -240,7 +217,7 @@ func TestReal(t *testing.T) {
 	}
 	// One address is unused and the other has no route. Later the first one comes up.
 	reported := make(chan protocol.Pinged, 1)
-	p := Start(Options{Deliver: func(e protocol.Pinged) { reported <- e }})
+	p := New(Options{Deliver: func(e protocol.Pinged) { reported <- e }})
 	defer p.Close()
 	p.Configure([]string{"10.9.0.77", "10.200.0.1"})
 	e := next(t, reported)
