@@ -74,9 +74,9 @@ const (
 
 var alertLevels = []AlertLevel{AlertInfo, AlertWarn, AlertError}
 
-// Reaches reports whether l is at least as severe as least.
-func (l AlertLevel) Reaches(least AlertLevel) bool {
-	return slices.Index(alertLevels, l) >= slices.Index(alertLevels, least)
+// Reaches reports whether l is at least as severe as lowest.
+func (l AlertLevel) Reaches(lowest AlertLevel) bool {
+	return slices.Index(alertLevels, l) >= slices.Index(alertLevels, lowest)
 }
 
 // MailTLS sets how the connection to the mail server is encrypted.
@@ -128,8 +128,8 @@ func (f *file) alerts() []Alert {
 	}
 	var alerts []Alert
 	for _, name := range t.keys() {
-		if long, ok := t.sub(name, strings.Replace(example, "NAME", quoteKey(name), 1)); ok {
-			alerts = append(alerts, f.alert(name, long))
+		if nested, ok := t.sub(name, strings.Replace(example, "NAME", quoteKey(name), 1)); ok {
+			alerts = append(alerts, f.alert(name, nested))
 		}
 	}
 	return alerts
@@ -167,66 +167,66 @@ func noAlert(name string) string {
 	return fmt.Sprintf("alert %q has no exec, email or webhook: it has no recipient", name)
 }
 
-func (k *checker) alerts() {
+func (v *checker) alerts() {
 	names := map[string]string{}
-	for i := range k.c.Alerts {
-		a := &k.c.Alerts[i]
-		where := k.at("alerts", a.Name)
+	for i := range v.c.Alerts {
+		a := &v.c.Alerts[i]
+		where := v.at("alerts", a.Name)
 		if i == maxAlerts {
-			k.fail(where, fmt.Sprintf("there are more than %d alerts", maxAlerts), "one program that routes the alerts, or several addresses in one email")
+			v.fail(where, fmt.Sprintf("there are more than %d alerts", maxAlerts), "one program that routes the alerts, or several addresses in one email")
 		}
-		k.sectionName(where, "an alert", a.Name, names)
+		v.sectionName(where, "an alert", a.Name, names)
 		if len(a.Exec)+len(a.Email) == 0 && !a.HasWebhook() {
-			k.fail(where, noAlert(a.Name), `exec = "/etc/haven/alert.sh", email = ["ops@example.org"], or webhook_file = "/etc/haven/chat.url"`)
+			v.fail(where, noAlert(a.Name), `exec = "/etc/haven/alert.sh", email = ["ops@example.org"], or webhook_file = "/etc/haven/chat.url"`)
 		}
 		if len(a.Exec) > 0 && (!path.IsAbs(a.Exec[0]) || path.Clean(a.Exec[0]) != a.Exec[0]) {
 			fix := `exec = ["/path/of/program", "argument"]: use a list for arguments, because no shell is involved`
-			k.fail(k.at("alerts", a.Name, "exec"), fmt.Sprintf("%q is not the absolute path of a program", a.Exec[0]), fix)
+			v.fail(v.at("alerts", a.Name, "exec"), fmt.Sprintf("%q is not the absolute path of a program", a.Exec[0]), fix)
 		} else if len(a.Exec) == 1 && strings.Contains(a.Exec[0], " ") {
-			k.warn(k.at("alerts", a.Name, "exec"), fmt.Sprintf("alert %q runs the program %q, whose name contains a space", a.Name, a.Exec[0]),
+			v.warn(v.at("alerts", a.Name, "exec"), fmt.Sprintf("alert %q runs the program %q, whose name contains a space", a.Name, a.Exec[0]),
 				fmt.Sprintf("exec = %s, if these are a program and its arguments", quoteList(strings.Fields(a.Exec[0]))))
 		}
 		for _, arg := range a.Exec {
 			if strings.ContainsRune(arg, 0) {
-				k.fail(k.at("alerts", a.Name, "exec"), "exec has a zero byte in it", "leave it out: arguments cannot contain one")
+				v.fail(v.at("alerts", a.Name, "exec"), "exec has a zero byte in it", "leave it out: arguments cannot contain one")
 			}
 		}
-		k.alertMail(a)
-		k.alertWebhook(a)
-		k.alertEvents(a)
-		k.add(alertKeys.check(a, fmt.Sprintf("alert %q", a.Name), k.below("alerts", a.Name)))
+		v.alertMail(a)
+		v.alertWebhook(a)
+		v.alertEvents(a)
+		v.add(alertKeys.check(a, fmt.Sprintf("alert %q", a.Name), v.below("alerts", a.Name)))
 	}
 }
 
-func (k *checker) alertMail(a *Alert) {
+func (v *checker) alertMail(a *Alert) {
 	for i, text := range a.Email {
-		where := k.at("alerts", a.Name, "email", fmt.Sprintf("[%d]", i))
+		where := v.at("alerts", a.Name, "email", fmt.Sprintf("[%d]", i))
 		if !isMailbox(text) {
-			k.fail(where, fmt.Sprintf("%q is not a mail address", text), `"ops@example.org"; without a display name`)
+			v.fail(where, fmt.Sprintf("%q is not a mail address", text), `"ops@example.org"; without a display name`)
 		} else if slices.Contains(a.Email[:i], text) {
-			k.fail(where, fmt.Sprintf("alert %q has the address %s twice", a.Name, text), "each address once")
+			v.fail(where, fmt.Sprintf("alert %q has the address %s twice", a.Name, text), "each address once")
 		}
 	}
 	if a.From != "" && !isMailbox(a.From) {
-		k.fail(k.at("alerts", a.Name, "from"), fmt.Sprintf("%q is not a mail address", a.From), `from = "haven@example.org"`)
+		v.fail(v.at("alerts", a.Name, "from"), fmt.Sprintf("%q is not a mail address", a.From), `from = "haven@example.org"`)
 	}
 	if len(a.Email) == 0 {
 		return
 	}
 	if host, port, err := net.SplitHostPort(a.SMTP); err != nil || !isHost(host) || !isPort(port) {
-		k.fail(k.at("alerts", a.Name, "smtp"), fmt.Sprintf("%q is not a mail server", a.SMTP),
+		v.fail(v.at("alerts", a.Name, "smtp"), fmt.Sprintf("%q is not a mail server", a.SMTP),
 			`smtp = "host:port", as in "mail.example.org:25"; "localhost:25" by default`)
 	}
-	where := k.at("alerts", a.Name, "user")
+	where := v.at("alerts", a.Name, "user")
 	insecure := a.TLS == TLSNone || a.TLS == TLSOffered
 	switch {
 	case (a.User == "") != (a.PasswordFile == ""):
-		k.fail(k.first([]string{"alerts", a.Name, "user"}, []string{"alerts", a.Name, "password_file"}),
+		v.fail(v.first([]string{"alerts", a.Name, "user"}, []string{"alerts", a.Name, "password_file"}),
 			fmt.Sprintf("alert %q has only one of user and password_file", a.Name), `both, or neither for a server without a login`)
 	case a.PasswordFile != "" && !path.IsAbs(a.PasswordFile):
-		k.fail(k.at("alerts", a.Name, "password_file"), fmt.Sprintf("%q is not an absolute path", a.PasswordFile), `password_file = "/etc/haven/smtp.pass"`)
+		v.fail(v.at("alerts", a.Name, "password_file"), fmt.Sprintf("%q is not an absolute path", a.PasswordFile), `password_file = "/etc/haven/smtp.pass"`)
 	case a.User != "" && insecure && !hasLocalSMTP(a):
-		k.fail(where, fmt.Sprintf("alert %q would send its password to %s over an insecure connection", a.Name, a.SMTP),
+		v.fail(where, fmt.Sprintf("alert %q would send its password to %s over an insecure connection", a.Name, a.SMTP),
 			`tls = "required", the default; or "implicit"`)
 	}
 }
@@ -238,18 +238,18 @@ func hasLocalSMTP(a *Alert) bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-func (k *checker) alertEvents(a *Alert) {
+func (v *checker) alertEvents(a *Alert) {
 	words := each(AlertKinds, sprint[AlertKind])
 	for i, kind := range a.Events {
-		where := k.at("alerts", a.Name, "events", fmt.Sprintf("[%d]", i))
+		where := v.at("alerts", a.Name, "events", fmt.Sprintf("[%d]", i))
 		if !slices.Contains(AlertKinds, kind) {
 			fix := "the events are " + strings.Join(words, ", ") + "; all of them by default"
-			if near := Nearest(string(kind), words); near != "" {
-				fix = fmt.Sprintf("did you mean %q? %s", near, fix)
+			if suggestion := Nearest(string(kind), words); suggestion != "" {
+				fix = fmt.Sprintf("did you mean %q? %s", suggestion, fix)
 			}
-			k.fail(where, fmt.Sprintf("unknown event %q", kind), fix)
+			v.fail(where, fmt.Sprintf("unknown event %q", kind), fix)
 		} else if slices.Contains(a.Events[:i], kind) {
-			k.fail(where, fmt.Sprintf("alert %q lists the event %q twice", a.Name, kind), "each once")
+			v.fail(where, fmt.Sprintf("alert %q lists the event %q twice", a.Name, kind), "each once")
 		}
 	}
 }

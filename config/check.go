@@ -32,70 +32,70 @@ func Nowhere(...string) Place { return Place{} }
 
 // Check validates a configuration, whatever file format it came from. Every reader calls it last.
 // Warnings do not prevent the configuration's use.
-func Check(c *Cluster, at Locate) (mistakes, warnings Problems) {
-	k := checker{c: c, at: at}
-	k.name()
-	k.add(clusterKeys.check(c, "", at))
-	k.timing()
-	k.nodes()
-	k.ping()
-	k.fencing()
-	k.watchdog()
-	k.alerts()
-	k.listenAddress("metrics", k.c.Metrics, 9694)
-	k.listenAddress("page", k.c.Page, 9695)
-	k.pageNames()
-	k.add(quorumKeys.check(c, "", k.below("quorum")))
-	k.groups()
-	k.checks()
-	k.needs()
-	k.relations()
-	k.directors()
-	k.inGroups()
-	k.contradictions()
-	return k.mistakes, k.warnings
+func Check(c *Cluster, at Locate) (errs, warnings Problems) {
+	v := checker{c: c, at: at}
+	v.name()
+	v.add(clusterKeys.check(c, "", at))
+	v.timing()
+	v.nodes()
+	v.ping()
+	v.fencing()
+	v.watchdog()
+	v.alerts()
+	v.listenAddress("metrics", v.c.Metrics, 9694)
+	v.listenAddress("page", v.c.Page, 9695)
+	v.pageNames()
+	v.add(quorumKeys.check(c, "", v.below("quorum")))
+	v.groups()
+	v.checks()
+	v.needs()
+	v.relations()
+	v.directors()
+	v.inGroups()
+	v.contradictions()
+	return v.errs, v.warnings
 }
 
 // checker collects the errors and warnings of one configuration.
 type checker struct {
-	c                  *Cluster
-	at                 Locate
-	mistakes, warnings Problems
+	c              *Cluster
+	at             Locate
+	errs, warnings Problems
 }
 
-func (k *checker) fail(p Place, what, fix string) {
-	k.mistakes = append(k.mistakes, Problem{Place: p, What: what, Fix: fix})
+func (v *checker) fail(p Place, what, fix string) {
+	v.errs = append(v.errs, Problem{Place: p, What: what, Fix: fix})
 }
 
-func (k *checker) warn(p Place, what, fix string) {
-	k.warnings = append(k.warnings, Problem{Place: p, What: what, Fix: fix})
+func (v *checker) warn(p Place, what, fix string) {
+	v.warnings = append(v.warnings, Problem{Place: p, What: what, Fix: fix})
 }
 
-func (k *checker) add(mistakes Problems) { k.mistakes = append(k.mistakes, mistakes...) }
+func (v *checker) add(errs Problems) { v.errs = append(v.errs, errs...) }
 
 // below returns a Locate relative to a table.
-func (k *checker) below(table ...string) Locate {
-	return func(path ...string) Place { return k.at(slices.Concat(table, path)...) }
+func (v *checker) below(table ...string) Locate {
+	return func(path ...string) Place { return v.at(slices.Concat(table, path)...) }
 }
 
 // sectionName checks the NAME of a [section.NAME] and adds it to seen. what is a noun with its article.
-func (k *checker) sectionName(where Place, what, name string, seen map[string]string) {
+func (v *checker) sectionName(where Place, what, name string, seen map[string]string) {
 	if !isName(name, 64) {
-		k.fail(where, fmt.Sprintf("%q is not a valid name for %s", name, what),
+		v.fail(where, fmt.Sprintf("%q is not a valid name for %s", name, what),
 			"1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
 	}
 	if other, ok := seen[strings.ToLower(name)]; ok {
 		_, noun, _ := strings.Cut(what, " ")
-		k.fail(where, fmt.Sprintf("%ss %q and %q have the same name, ignoring case", noun, other, name), "names that differ in more than case")
+		v.fail(where, fmt.Sprintf("%ss %q and %q have the same name, ignoring case", noun, other, name), "names that differ in more than case")
 	}
 	seen[strings.ToLower(name)] = name
 }
 
-func (k *checker) name() {
-	if k.c.Name == "" {
-		k.fail(k.at("cluster"), "the cluster has no name", `cluster = "office"; the name distinguishes clusters on the same network`)
-	} else if !isName(k.c.Name, 64) {
-		k.fail(k.at("cluster"), fmt.Sprintf("%q is not a valid name for a cluster", k.c.Name),
+func (v *checker) name() {
+	if v.c.Name == "" {
+		v.fail(v.at("cluster"), "the cluster has no name", `cluster = "office"; the name distinguishes clusters on the same network`)
+	} else if !isName(v.c.Name, 64) {
+		v.fail(v.at("cluster"), fmt.Sprintf("%q is not a valid name for a cluster", v.c.Name),
 			"1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
 	}
 }
@@ -118,32 +118,32 @@ func isName(s string, limit int) bool {
 	return true
 }
 
-func (k *checker) timing() {
-	c := k.c
+func (v *checker) timing() {
+	c := v.c
 	all := []time.Duration{c.Keepalive, c.Deadtime, c.Warntime, c.Initdead}
 	if slices.Min(all) < 0 || slices.Max(all) > MaxDuration {
 		return // already reported as out of range
 	}
 	if c.Keepalive < MinKeepalive {
-		k.fail(k.at("keepalive"), fmt.Sprintf("keepalive %s is shorter than %s", Span(c.Keepalive), Span(MinKeepalive)), `keepalive = "10ms" or more`)
+		v.fail(v.at("keepalive"), fmt.Sprintf("keepalive %s is shorter than %s", Span(c.Keepalive), Span(MinKeepalive)), `keepalive = "10ms" or more`)
 	}
 	if c.Deadtime < 3*c.Keepalive {
 		fix := fmt.Sprintf("deadtime = %q or more", Span(3*c.Keepalive))
 		if keepalive := (c.Deadtime / 3).Truncate(time.Millisecond); keepalive >= MinKeepalive {
 			fix += fmt.Sprintf(", or keepalive = %q or less", Span(keepalive))
 		}
-		k.fail(k.at("deadtime"),
+		v.fail(v.at("deadtime"),
 			fmt.Sprintf("deadtime %s is less than three times keepalive %s: two lost packets would cause a failover", Span(c.Deadtime), Span(c.Keepalive)),
 			fix)
 	}
 	if c.Warntime <= 0 {
-		k.fail(k.at("warntime"), "warntime must be longer than zero", fmt.Sprintf("warntime = %q (half of deadtime, the default)", Span(c.Deadtime/2)))
+		v.fail(v.at("warntime"), "warntime must be longer than zero", fmt.Sprintf("warntime = %q (half of deadtime, the default)", Span(c.Deadtime/2)))
 	} else if c.Warntime > c.Deadtime {
-		k.fail(k.at("warntime"), fmt.Sprintf("warntime %s is longer than deadtime %s: it would never be reached", Span(c.Warntime), Span(c.Deadtime)),
+		v.fail(v.at("warntime"), fmt.Sprintf("warntime %s is longer than deadtime %s: it would never be reached", Span(c.Warntime), Span(c.Deadtime)),
 			fmt.Sprintf("warntime = %q (half of deadtime, the default)", Span(c.Deadtime/2)))
 	}
 	if c.Initdead < c.Deadtime {
-		k.fail(k.at("initdead"), fmt.Sprintf("initdead %s is shorter than deadtime %s", Span(c.Initdead), Span(c.Deadtime)),
+		v.fail(v.at("initdead"), fmt.Sprintf("initdead %s is shorter than deadtime %s", Span(c.Initdead), Span(c.Deadtime)),
 			fmt.Sprintf("initdead = %q or more, or leave it out", Span(c.Deadtime)))
 	}
 }
@@ -152,101 +152,101 @@ const noNodes = "there are no nodes"
 
 func noAddress(node string) string { return fmt.Sprintf("node %q has no address", node) }
 
-func (k *checker) nodes() {
-	c := k.c
+func (v *checker) nodes() {
+	c := v.c
 	if len(c.Nodes) == 0 {
-		k.fail(k.at("nodes"), noNodes, "[nodes] with one line per node: n1 = [\"10.0.0.11\"]")
+		v.fail(v.at("nodes"), noNodes, "[nodes] with one line per node: n1 = [\"10.0.0.11\"]")
 		return
 	}
 	names := map[string]string{}
 	addresses := map[netip.Addr]string{}
-	voters, runners := 0, 0
+	voters, workers := 0, 0
 	for _, n := range c.Nodes {
-		where := k.at("nodes", n.Name)
+		where := v.at("nodes", n.Name)
 		if !isName(n.Name, 64) {
-			k.fail(where, fmt.Sprintf("%q is not a host name", n.Name), "the name as in uname -n: 1 to 64 letters, digits, dashes, underscores and dots")
+			v.fail(where, fmt.Sprintf("%q is not a host name", n.Name), "the name as in uname -n: 1 to 64 letters, digits, dashes, underscores and dots")
 		}
 		if other, ok := names[strings.ToLower(n.Name)]; ok {
 			if other == n.Name {
-				k.fail(where, fmt.Sprintf("node %q is listed twice", n.Name), "each node once")
+				v.fail(where, fmt.Sprintf("node %q is listed twice", n.Name), "each node once")
 			} else {
-				k.fail(where, fmt.Sprintf("nodes %q and %q differ only in case", other, n.Name),
+				v.fail(where, fmt.Sprintf("nodes %q and %q differ only in case", other, n.Name),
 					"names that differ in more than case: host names are case-insensitive")
 			}
 		}
 		names[strings.ToLower(n.Name)] = n.Name
 		switch {
 		case n.Votes < 0 || n.Votes > 1:
-			k.fail(k.at("nodes", n.Name, "votes"), fmt.Sprintf("node %q has %d votes", n.Name, n.Votes),
+			v.fail(v.at("nodes", n.Name, "votes"), fmt.Sprintf("node %q has %d votes", n.Name, n.Votes),
 				"votes = 1, or votes = 0 for a node that follows without voting")
 		case n.Witness && n.Votes == 0:
-			k.fail(k.at("nodes", n.Name, "votes"), fmt.Sprintf("witness %q without a vote does nothing at all", n.Name), "leave out votes = 0, or the witness")
+			v.fail(v.at("nodes", n.Name, "votes"), fmt.Sprintf("witness %q without a vote does nothing at all", n.Name), "leave out votes = 0, or the witness")
 		}
 		if n.Votes > 0 {
 			voters++
 			if voters == MaxVoters+1 {
-				k.fail(where, fmt.Sprintf("node %q is the eighth voter; the maximum is seven", n.Name),
+				v.fail(where, fmt.Sprintf("node %q is the eighth voter; the maximum is seven", n.Name),
 					fmt.Sprintf("%s = { addresses = […], votes = 0 }: it follows, and can run groups", quoteKey(n.Name)))
 			}
 		}
 		if !n.Witness {
-			runners++
+			workers++
 		}
-		k.add(nodeKeys.check(&n, fmt.Sprintf("node %q", n.Name), k.below("nodes", n.Name)))
-		k.linkCount(n)
-		k.translation(n)
-		k.addresses(n, addresses)
+		v.add(nodeKeys.check(&n, fmt.Sprintf("node %q", n.Name), v.below("nodes", n.Name)))
+		v.linkCount(n)
+		v.translation(n)
+		v.addresses(n, addresses)
 	}
 	if voters == 0 {
-		k.fail(k.at("nodes"), "no node has a vote", "votes = 1 (or no votes key) for up to seven nodes")
+		v.fail(v.at("nodes"), "no node has a vote", "votes = 1 (or no votes key) for up to seven nodes")
 	}
-	if runners == 0 {
-		k.fail(k.at("nodes"), "every node is a witness: nothing could run anywhere", "at least one node without witness = true")
-	} else if voters > 0 && len(slices.DeleteFunc(k.c.Voters(), k.c.IsWitness)) == 0 {
-		k.fail(k.at("nodes"), "only witnesses have a vote, and a witness decides nothing", "a vote for at least one node without witness = true")
+	if workers == 0 {
+		v.fail(v.at("nodes"), "every node is a witness: nothing could run anywhere", "at least one node without witness = true")
+	} else if voters > 0 && len(slices.DeleteFunc(v.c.Voters(), v.c.IsWitness)) == 0 {
+		v.fail(v.at("nodes"), "only witnesses have a vote, and a witness decides nothing", "a vote for at least one node without witness = true")
 	}
 }
 
-func (k *checker) linkCount(n Node) {
-	first := k.c.Nodes[0]
-	where := k.at("nodes", n.Name)
+func (v *checker) linkCount(n Node) {
+	first := v.c.Nodes[0]
+	where := v.at("nodes", n.Name)
 	switch links := len(n.Addresses); {
 	case links == 0:
-		k.fail(where, noAddress(n.Name), quoteKey(n.Name)+` = ["10.0.0.11"], one address per link`)
+		v.fail(where, noAddress(n.Name), quoteKey(n.Name)+` = ["10.0.0.11"], one address per link`)
 	case links > MaxLinks:
-		k.fail(where, fmt.Sprintf("node %q has %d addresses; there can be at most %d links", n.Name, links, MaxLinks), "one to three addresses, one per link")
+		v.fail(where, fmt.Sprintf("node %q has %d addresses; there can be at most %d links", n.Name, links, MaxLinks), "one to three addresses, one per link")
 	case n.Witness && links < len(first.Addresses): // a witness need not be on every link
 	case links != len(first.Addresses) && len(first.Addresses) > 0 && len(first.Addresses) <= MaxLinks:
-		k.fail(where, fmt.Sprintf("node %q has %s where %q has %d", n.Name, phrase.Count(links, "address"), first.Name, len(first.Addresses)),
+		v.fail(where, fmt.Sprintf("node %q has %s where %q has %d", n.Name, phrase.Count(links, "address"), first.Name, len(first.Addresses)),
 			"one address per link, the same number for every node, in the same order")
 	}
 }
 
-func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
-	first := k.c.Nodes[0]
+func (v *checker) addresses(n Node, taken map[netip.Addr]string) {
+	first := v.c.Nodes[0]
 	for i, text := range n.Addresses {
-		where := k.at("nodes", n.Name, fmt.Sprintf("[%d]", i))
+		where := v.at("nodes", n.Name, fmt.Sprintf("[%d]", i))
 		a, err := netip.ParseAddr(text)
 		switch {
 		case err != nil:
-			k.fail(where, fmt.Sprintf("%q is not an IP address", text), `a literal such as "10.0.0.11" or "fd00::11"; host names and masks are not accepted`)
+			v.fail(where, fmt.Sprintf("%q is not an IP address", text), `a literal such as "10.0.0.11" or "fd00::11"; host names and masks are not accepted`)
 			continue
 		case a.Zone() != "" || a.Is6() && a.IsLinkLocalUnicast():
-			k.fail(where, fmt.Sprintf("link-local address %s is ambiguous between nodes", text), "a global or unique-local address, as in fd00::11")
+			v.fail(where, fmt.Sprintf("link-local address %s is ambiguous between nodes", text), "a global or unique-local address, as in fd00::11")
 		case a.Is4In6():
-			k.fail(where, fmt.Sprintf("%s is an IPv4 address in IPv6 notation", text), fmt.Sprintf("%q", a.Unmap()))
+			v.fail(where, fmt.Sprintf("%s is an IPv4 address in IPv6 notation", text), fmt.Sprintf("%q", a.Unmap()))
 		case !isUnicast(a):
-			k.fail(where, fmt.Sprintf("%s is not the address of one machine", text), `the node's own address on this link, such as "10.0.0.11"`)
+			v.fail(where, fmt.Sprintf("%s is not the address of one machine", text), `the node's own address on this link, such as "10.0.0.11"`)
 		}
 		if other, ok := taken[a]; ok {
-			k.fail(where, fmt.Sprintf("address %s of node %q is already %s's", a, n.Name, other), "every node and every link has its own address")
+			v.fail(where, fmt.Sprintf("address %s of node %q is already %s's", a, n.Name, other), "every node and every link has its own address")
 		} else {
 			taken[a] = fmt.Sprintf("node %q", n.Name)
 		}
 		if i < len(first.Addresses) {
 			b, err := netip.ParseAddr(first.Addresses[i])
 			if err == nil && a.Is4() != b.Is4() && !a.Is4In6() && !b.Is4In6() {
-				k.fail(where, fmt.Sprintf("link %d is %s for node %q and %s for node %q", i+1, family(b), first.Name, family(a), n.Name),
+				v.fail(where, fmt.Sprintf("link %d is %s for node %q and %s for node %q", i+1, family(b), first.Name, family(a), n.Name),
 					"the addresses of one link are all IPv4 or all IPv6, in the same order for every node")
 			}
 		}
@@ -278,48 +278,48 @@ func family(a netip.Addr) string {
 // machine (docs/reference/performance.md, Many groups).
 const mostGroups = 4000
 
-func (k *checker) groups() {
-	c := k.c
+func (v *checker) groups() {
+	c := v.c
 	if n := len(c.Groups); n > mostGroups {
-		k.fail(k.at("groups"), fmt.Sprintf("there are %d groups; at most %d are known to start in time", n, mostGroups),
+		v.fail(v.at("groups"), fmt.Sprintf("there are %d groups; at most %d are known to start in time", n, mostGroups),
 			"several resources in one line, or a second cluster")
 	}
 	if len(c.Groups) == 0 && !isPublicPart(c) {
-		k.warn(k.at("groups"), "there are no groups: nothing will be run", "one line per group, a node and its resources: n1 10.0.0.100/24")
+		v.warn(v.at("groups"), "there are no groups: nothing will be run", "one line per group, a node and its resources: n1 10.0.0.100/24")
 	}
 
 	names := map[string]string{}
 	used := newAddressUse(c.Nodes)
 	for i := range c.Groups {
 		g := &c.Groups[i]
-		where := k.at("groups", g.Name)
-		line := k.at("groups", g.Name, "line")
+		where := v.at("groups", g.Name)
+		line := v.at("groups", g.Name, "line")
 		if !isGroupName(g.Name) {
-			k.fail(where, fmt.Sprintf("%q is not a valid name for a group", g.Name), "1 to 200 printable characters without spaces, not starting with a dash")
+			v.fail(where, fmt.Sprintf("%q is not a valid name for a group", g.Name), "1 to 200 printable characters without spaces, not starting with a dash")
 		}
 		if other, ok := names[strings.ToLower(g.Name)]; ok {
 			if other == g.Name {
-				k.fail(where, fmt.Sprintf("group %q is defined twice", g.Name), "one line per group")
+				v.fail(where, fmt.Sprintf("group %q is defined twice", g.Name), "one line per group")
 			} else {
-				k.fail(where, fmt.Sprintf("groups %q and %q differ only in case", other, g.Name), "names that differ in more than case")
+				v.fail(where, fmt.Sprintf("groups %q and %q differ only in case", other, g.Name), "names that differ in more than case")
 			}
 		}
 		names[strings.ToLower(g.Name)] = g.Name
-		k.groupNodes(g)
-		k.groupHooks(g)
-		k.add(groupKeys.check(g, fmt.Sprintf("group %q", g.Name), k.below("groups", g.Name)))
+		v.groupNodes(g)
+		v.groupHooks(g)
+		v.add(groupKeys.check(g, fmt.Sprintf("group %q", g.Name), v.below("groups", g.Name)))
 		resources := map[string]bool{}
 		if len(g.Resources) == 0 {
-			k.fail(line, fmt.Sprintf("group %q has no resources", g.Name), `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`)
+			v.fail(line, fmt.Sprintf("group %q has no resources", g.Name), `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`)
 		}
 		for i := range g.Resources {
 			r := &g.Resources[i]
 			if r.Name == "" || r.Agent == "" || resources[r.Name] {
-				k.fail(line, fmt.Sprintf("group %q has two resources named %q, or one without a name", g.Name, r.Name), "each resource once in a group")
+				v.fail(line, fmt.Sprintf("group %q has two resources named %q, or one without a name", g.Name, r.Name), "each resource once in a group")
 			}
 			resources[r.Name] = true
-			k.resource(r)
-			k.serviceAddress(g, r, line, used)
+			v.resource(r)
+			v.serviceAddress(g, r, line, used)
 		}
 	}
 }
@@ -348,33 +348,33 @@ func newAddressUse(nodes []Node) addressUse {
 }
 
 // serviceAddress checks that the resource's virtual IP, if it has one, is not used elsewhere.
-func (k *checker) serviceAddress(g *Group, r *Resource, line Place, used addressUse) {
+func (v *checker) serviceAddress(g *Group, r *Resource, line Place, used addressUse) {
 	a, ok := r.ServiceAddress()
 	if !ok {
 		return
 	}
 	if n, ok := used.nodes[a]; ok {
-		k.fail(line.On(wordOf(g, r)), fmt.Sprintf("address %s of group %q is node %q's own", a, g.Name, n), "an address that is not a node's own")
+		v.fail(line.On(wordOf(g, r)), fmt.Sprintf("address %s of group %q is node %q's own", a, g.Name, n), "an address that is not a node's own")
 	}
 	if other, ok := used.groups[a]; ok {
 		what := fmt.Sprintf("address %s is in group %q and in group %q", a, other, g.Name)
 		if other == g.Name {
 			what = fmt.Sprintf("address %s is in group %q twice", a, g.Name)
 		}
-		k.fail(line.On(wordOf(g, r)), what, "one address belongs to one group")
+		v.fail(line.On(wordOf(g, r)), what, "one address belongs to one group")
 	}
 	if BelongsToLink(a) {
-		k.oneLinkEach(line.On(wordOf(g, r)), a, used.zones)
+		v.oneLinkEach(line.On(wordOf(g, r)), a, used.zones)
 	}
 	used.groups[a] = g.Name
 }
 
 // oneLinkEach checks that a link-local address that is used several times always names its interface:
 // the route might choose the same one again. links has the previous zone of each address.
-func (k *checker) oneLinkEach(where Place, a netip.Addr, links map[netip.Addr]string) {
+func (v *checker) oneLinkEach(where Place, a netip.Addr, links map[netip.Addr]string) {
 	plain := a.WithZone("")
 	if zone, seen := links[plain]; seen && (zone == "") != (a.Zone() == "") {
-		k.fail(where, fmt.Sprintf("address %s is used with and without an interface", plain), fmt.Sprintf("an interface for each, as in %s/64/eth0", plain))
+		v.fail(where, fmt.Sprintf("address %s is used with and without an interface", plain), fmt.Sprintf("an interface for each, as in %s/64/eth0", plain))
 	}
 	links[plain] = a.Zone()
 }
@@ -406,59 +406,59 @@ func isBlankOrUnprintable(r rune) bool {
 	return r <= ' '
 }
 
-func (k *checker) groupNodes(g *Group) {
-	where := k.at("groups", g.Name, "nodes")
+func (v *checker) groupNodes(g *Group) {
+	where := v.at("groups", g.Name, "nodes")
 	for i, name := range g.Nodes {
-		n, ok := k.c.Node(name)
+		n, ok := v.c.Node(name)
 		switch {
 		case !ok:
-			k.fail(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), suggestNode(k.c.Nodes, name))
+			v.fail(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), suggestNode(v.c.Nodes, name))
 		case n.Witness:
-			k.fail(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), suggestNode(k.c.Nodes, name))
+			v.fail(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), suggestNode(v.c.Nodes, name))
 		case slices.Contains(g.Nodes[:i], name):
-			k.fail(where, fmt.Sprintf("group %q names node %q twice", g.Name, name), "each node once")
+			v.fail(where, fmt.Sprintf("group %q names node %q twice", g.Name, name), "each node once")
 		}
 	}
 	if g.Preferred < 1 || g.Preferred > len(g.Nodes) {
-		k.fail(k.at("groups", g.Name, "line"), fmt.Sprintf("group %q has no preferred node", g.Name), "the first word of the line is the preferred node")
+		v.fail(v.at("groups", g.Name, "line"), fmt.Sprintf("group %q has no preferred node", g.Name), "the first word of the line is the preferred node")
 	}
 }
 
-func (k *checker) resource(r *Resource) {
-	where := k.at("resources", r.Name)
-	k.add(resourceKeys.check(r, "", k.below("resources", r.Name)))
-	k.resourceCheck(r)
+func (v *checker) resource(r *Resource) {
+	where := v.at("resources", r.Name)
+	v.add(resourceKeys.check(r, "", v.below("resources", r.Name)))
+	v.resourceCheck(r)
 	for _, d := range []time.Duration{r.StartTimeout, r.StopTimeout, r.MonitorInterval, r.MonitorTimeout} {
 		if d < 0 || d > MaxDuration {
-			k.fail(where, fmt.Sprintf("%s is out of range", Span(d)), "at most a year, and not negative")
+			v.fail(where, fmt.Sprintf("%s is out of range", Span(d)), "at most a year, and not negative")
 		}
 	}
 }
 
-func (k *checker) pageNames() {
-	for i, name := range k.c.PageNames {
+func (v *checker) pageNames() {
+	for i, name := range v.c.PageNames {
 		if !isHost(name) {
-			k.fail(k.at("page_names", fmt.Sprintf("[%d]", i)), fmt.Sprintf("%q is not a host name", name), `"n1.example.org", without http://, a port or *`)
+			v.fail(v.at("page_names", fmt.Sprintf("[%d]", i)), fmt.Sprintf("%q is not a host name", name), `"n1.example.org", without http://, a port or *`)
 		}
 	}
 }
 
 // listenAddress checks the listen address of the metrics or the status page.
-func (k *checker) listenAddress(key, address string, usual int) {
+func (v *checker) listenAddress(key, address string, defaultValue int) {
 	if address == "" {
 		return
 	}
-	fix := fmt.Sprintf(`%s = ":%d" for every address of a node, "127.0.0.1:%d" for this machine only; "" or left out: none`, key, usual, usual)
+	fix := fmt.Sprintf(`%s = ":%d" for every address of a node, "127.0.0.1:%d" for this machine only; "" or left out: none`, key, defaultValue, defaultValue)
 	host, port, err := net.SplitHostPort(address)
 	_, addressErr := netip.ParseAddr(host)
 	switch {
 	case err != nil || !isPort(port):
-		k.fail(k.at(key), fmt.Sprintf("%q is not an address to listen on", address), fix)
+		v.fail(v.at(key), fmt.Sprintf("%q is not an address to listen on", address), fix)
 	case host != "" && host != "localhost" && addressErr != nil:
-		k.fail(k.at(key), fmt.Sprintf("%s: %q is not an IP address", key, host), fix)
-	case port == strconv.Itoa(k.c.Port):
-		k.fail(k.at(key), fmt.Sprintf("%s has port %s, which the nodes themselves use", key, port), fix)
-	case key == "page" && address == k.c.Metrics:
-		k.fail(k.at(key), "page and metrics have the same address: "+address, fix)
+		v.fail(v.at(key), fmt.Sprintf("%s: %q is not an IP address", key, host), fix)
+	case port == strconv.Itoa(v.c.Port):
+		v.fail(v.at(key), fmt.Sprintf("%s has port %s, which the nodes themselves use", key, port), fix)
+	case key == "page" && address == v.c.Metrics:
+		v.fail(v.at(key), "page and metrics have the same address: "+address, fix)
 	}
 }

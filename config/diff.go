@@ -80,19 +80,19 @@ func match[T any](old, new []T, name func(T) string, label string) (all []versio
 		}
 		return at
 	}
-	was := positions(before)
-	is := positions(after)
+	inOld := positions(before)
+	inNew := positions(after)
 	var oldOrder, newOrder []string
 	for i, n := range after {
 		v := versions[T]{name: n, new: &new[i]}
-		if j, ok := was[n]; ok {
+		if j, ok := inOld[n]; ok {
 			v.old = &old[j]
 			newOrder = append(newOrder, n)
 		}
 		all = append(all, v)
 	}
 	for i, n := range before {
-		if _, ok := is[n]; ok {
+		if _, ok := inNew[n]; ok {
 			oldOrder = append(oldOrder, n)
 		} else {
 			all = append(all, versions[T]{name: n, old: &old[i]})
@@ -146,11 +146,11 @@ func sortedKeys(m map[string]string) []string { return slices.Sorted(maps.Keys(m
 func diffSettings(a, b settings) []string {
 	var changes []string
 	for _, s := range b {
-		was := a.value(s.key)
-		arguments := s.key == "command" && strings.Contains(was+s.value, ",")
+		inOld := a.value(s.key)
+		arguments := s.key == "command" && strings.Contains(inOld+s.value, ",")
 		if !IsSecretKey(s.key) && !arguments {
-			changes = append(changes, changed(s.key, was, s.value)...)
-		} else if was != s.value {
+			changes = append(changes, changed(s.key, inOld, s.value)...)
+		} else if inOld != s.value {
 			changes = append(changes, s.key+" changed")
 		}
 	}

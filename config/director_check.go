@@ -22,15 +22,15 @@ const (
 var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh", "mh", "sed", "nq", "fo", "ovf", "twos"}
 
 // directors checks each director, and that no two share a service.
-func (k *checker) directors() {
+func (v *checker) directors() {
 	names := map[string]string{}
 	owners := map[string]string{}
 	var synced *Director
-	for i := range k.c.Directors {
-		d := &k.c.Directors[i]
-		k.sectionName(k.at("ipvs", d.Name), "a director", d.Name, names)
-		k.add(directorKeys.check(d, fmt.Sprintf("director %q", d.Name), k.below("ipvs", d.Name)))
-		c := directorChecker{checker: k, d: d}
+	for i := range v.c.Directors {
+		d := &v.c.Directors[i]
+		v.sectionName(v.at("ipvs", d.Name), "a director", d.Name, names)
+		v.add(directorKeys.check(d, fmt.Sprintf("director %q", d.Name), v.below("ipvs", d.Name)))
+		c := directorChecker{checker: v, d: d}
 		c.virtual(owners)
 		c.scheduling()
 		c.persistence()
@@ -55,8 +55,8 @@ type directorChecker struct {
 	d *Director
 }
 
-func (k *directorChecker) place(path ...string) Place {
-	return k.at(slices.Concat([]string{"ipvs", k.d.Name}, path)...)
+func (v *directorChecker) place(path ...string) Place {
+	return v.at(slices.Concat([]string{"ipvs", v.d.Name}, path)...)
 }
 
 func noVirtual(name string) string { return fmt.Sprintf("director %q has no virtual service", name) }
@@ -65,69 +65,69 @@ func noServers(name string) string {
 	return fmt.Sprintf("director %q has neither servers nor a fallback", name)
 }
 
-func (k *directorChecker) virtual(owners map[string]string) {
-	d := k.d
+func (v *directorChecker) virtual(owners map[string]string) {
+	d := v.d
 	if len(d.Virtual) == 0 {
-		k.fail(k.place("virtual"), noVirtual(d.Name), `virtual = "10.0.0.100:80"`)
+		v.fail(v.place("virtual"), noVirtual(d.Name), `virtual = "10.0.0.100:80"`)
 	}
-	for _, v := range d.Virtual {
-		where := k.place("virtual", v.Text())
-		a := v.Address.Addr()
+	for _, service := range d.Virtual {
+		where := v.place("virtual", service.Text())
+		a := service.Address.Addr()
 		switch {
-		case v.Mark != 0 && (v.Address != netip.AddrPort{} || v.Protocol != ""):
-			k.fail(where, fmt.Sprintf("a firewall mark of director %q has an address or a protocol", d.Name), `"fwmark:1"`)
-		case v.Mark != 0:
-		case !v.Address.IsValid() || !slices.Contains(protocols, v.Protocol) || v.IPv6:
-			k.fail(where, fmt.Sprintf("%q of director %q is not a virtual service", v.Text(), d.Name), `"10.0.0.100:80"`)
+		case service.Mark != 0 && (service.Address != netip.AddrPort{} || service.Protocol != ""):
+			v.fail(where, fmt.Sprintf("a firewall mark of director %q has an address or a protocol", d.Name), `"fwmark:1"`)
+		case service.Mark != 0:
+		case !service.Address.IsValid() || !slices.Contains(protocols, service.Protocol) || service.IPv6:
+			v.fail(where, fmt.Sprintf("%q of director %q is not a virtual service", service.Text(), d.Name), `"10.0.0.100:80"`)
 			continue
 		case !isPlainAddress(a) || !isUnicast(a) || a.IsLoopback():
-			k.fail(where, fmt.Sprintf("%s cannot be an address of a service", a), `an address that clients reach, such as "10.0.0.100:80"`)
-		case v.Address.Port() == 0 && d.Persistence == 0:
-			k.fail(where, fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel allows port 0 only with persistence",
-				v.Text()), `persistence = "5m", or a port`)
+			v.fail(where, fmt.Sprintf("%s cannot be an address of a service", a), `an address that clients reach, such as "10.0.0.100:80"`)
+		case service.Address.Port() == 0 && d.Persistence == 0:
+			v.fail(where, fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel allows port 0 only with persistence",
+				service.Text()), `persistence = "5m", or a port`)
 		}
-		if v.Is6() != d.Virtual[0].Is6() {
-			k.fail(where, fmt.Sprintf("director %q has virtual services of IPv4 and of IPv6: they cannot share servers", d.Name), "two directors, one for each")
+		if service.Is6() != d.Virtual[0].Is6() {
+			v.fail(where, fmt.Sprintf("director %q has virtual services of IPv4 and of IPv6: they cannot share servers", d.Name), "two directors, one for each")
 		}
-		k.claim(v, where, owners)
-		if d.OnePacket && v.Mark == 0 && v.Protocol != "udp" {
-			k.fail(k.place("one_packet"), fmt.Sprintf("one_packet is for UDP, and virtual service %s of director %q is %s",
-				v.Text(), d.Name, v.Protocol), fmt.Sprintf("%q, or leave it out", v.Address.String()+"/udp"))
+		v.claim(service, where, owners)
+		if d.OnePacket && service.Mark == 0 && service.Protocol != "udp" {
+			v.fail(v.place("one_packet"), fmt.Sprintf("one_packet is for UDP, and virtual service %s of director %q is %s",
+				service.Text(), d.Name, service.Protocol), fmt.Sprintf("%q, or leave it out", service.Address.String()+"/udp"))
 		}
 	}
 }
 
 // claim records which director has a virtual service, and reports a duplicate.
-func (k *directorChecker) claim(v Virtual, where Place, owners map[string]string) {
-	d := k.d
-	if other, ok := owners[v.String()]; ok {
-		what := fmt.Sprintf("virtual service %s is in director %q and in director %q", v.Text(), other, d.Name)
+func (v *directorChecker) claim(service Virtual, where Place, owners map[string]string) {
+	d := v.d
+	if other, ok := owners[service.String()]; ok {
+		what := fmt.Sprintf("virtual service %s is in director %q and in director %q", service.Text(), other, d.Name)
 		if other == d.Name {
-			what = fmt.Sprintf("virtual service %s is in director %q twice", v.Text(), d.Name)
+			what = fmt.Sprintf("virtual service %s is in director %q twice", service.Text(), d.Name)
 		}
-		k.fail(where, what, "each service once: the kernel has one table on a node")
+		v.fail(where, what, "each service once: the kernel has one table on a node")
 	}
-	owners[v.String()] = d.Name
+	owners[service.String()] = d.Name
 }
 
-func (k *directorChecker) scheduling() {
-	d := k.d
+func (v *directorChecker) scheduling() {
+	d := v.d
 	if !slices.Contains(schedulers, d.Scheduler) {
-		k.fail(k.place("scheduler"), fmt.Sprintf("%q is not a scheduler", d.Scheduler), suggest(d.Scheduler, schedulers,
+		v.fail(v.place("scheduler"), fmt.Sprintf("%q is not a scheduler", d.Scheduler), suggest(d.Scheduler, schedulers,
 			map[string]string{"maglev": "mh", "roundrobin": "rr", "round-robin": "rr", "leastconn": "lc"}, "the kernel's are"))
 	}
 	hashes := d.Scheduler == "sh" || d.Scheduler == "mh"
 	for i, flag := range d.Flags {
-		where := k.place("flags")
+		where := v.place("flags")
 		switch flag {
 		case "fallback", "port":
 			if !hashes {
-				k.fail(where.On(flag),
+				v.fail(where.On(flag),
 					fmt.Sprintf("the flag %q is for the schedulers sh and mh; director %q has %s", flag, d.Name, d.Scheduler), "leave it out")
 			}
 		case "flag-1", "flag-2":
 			if hashes {
-				k.fail(where.On(flag), fmt.Sprintf("%s has a name with the scheduler %s", flag, d.Scheduler),
+				v.fail(where.On(flag), fmt.Sprintf("%s has a name with the scheduler %s", flag, d.Scheduler),
 					fmt.Sprintf("flags = [%q]", map[string]string{"flag-1": "fallback", "flag-2": "port"}[flag]))
 			}
 		case "flag-3":
@@ -136,68 +136,68 @@ func (k *directorChecker) scheduling() {
 			if _, name, ok := strings.Cut(flag, "-"); ok && (name == "fallback" || name == "port") {
 				fix = fmt.Sprintf("did you mean %q? %s", name, fix)
 			}
-			k.fail(where.On(flag), fmt.Sprintf("%q is not a flag of a scheduler", flag), fix)
+			v.fail(where.On(flag), fmt.Sprintf("%q is not a flag of a scheduler", flag), fix)
 		}
 		if i > 0 && d.Flags[i-1] == flag {
-			k.fail(where.On(flag), fmt.Sprintf("director %q has the flag %q twice", d.Name, flag), "each flag once")
+			v.fail(where.On(flag), fmt.Sprintf("director %q has the flag %q twice", d.Name, flag), "each flag once")
 		}
 	}
 }
 
-func (k *directorChecker) persistence() {
-	d := k.d
+func (v *directorChecker) persistence() {
+	d := v.d
 	if p := d.Persistence; p > 0 && p < maxPersistence && p%time.Second != 0 {
-		k.fail(k.place("persistence"),
+		v.fail(v.place("persistence"),
 			fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which the kernel requires", Span(p), d.Name),
 			fmt.Sprintf("persistence = %q", Span(seconds(p))))
 	}
-	whole := 32
+	addressBits := 32
 	if len(d.Virtual) > 0 && d.Virtual[0].Is6() {
-		whole = 128
+		addressBits = 128
 	}
-	if bits := d.PersistenceBits; bits < 0 || bits >= whole {
-		k.fail(k.place("persistence_netmask"), fmt.Sprintf("%d is not a netmask of 1 to %d bits", bits, whole),
+	if bits := d.PersistenceBits; bits < 0 || bits >= addressBits {
+		v.fail(v.place("persistence_netmask"), fmt.Sprintf("%d is not a netmask of 1 to %d bits", bits, addressBits),
 			"leave it out: each address is then a separate client")
 	} else if bits > 0 && d.Persistence == 0 {
-		k.fail(k.place("persistence_netmask"), fmt.Sprintf("director %q has a persistence_netmask without persistence", d.Name),
+		v.fail(v.place("persistence_netmask"), fmt.Sprintf("director %q has a persistence_netmask without persistence", d.Name),
 			`persistence = "5m", or leave it out`)
 	}
 }
 
-func (k *directorChecker) servers() {
-	d := k.d
+func (v *directorChecker) servers() {
+	d := v.d
 	if len(d.Servers) == 0 && d.Fallback == nil {
-		k.fail(k.place("servers"), noServers(d.Name), serversExample)
+		v.fail(v.place("servers"), noServers(d.Name), serversExample)
 	}
 	if len(d.Servers) > maxServers {
-		k.fail(k.place("servers"), fmt.Sprintf("director %q has more than %d servers", d.Name, maxServers), "fewer, or several directors")
+		v.fail(v.place("servers"), fmt.Sprintf("director %q has more than %d servers", d.Name, maxServers), "fewer, or several directors")
 	}
 	seen := map[netip.AddrPort]bool{}
 	ports := map[uint16]bool{} // of the virtual services
-	for _, v := range d.Virtual {
-		ports[v.Address.Port()] = true
+	for _, service := range d.Virtual {
+		ports[service.Address.Port()] = true
 	}
 	for i := range d.Servers {
 		s := &d.Servers[i]
 		path := []string{"servers", s.String()}
-		k.server(s, path...)
+		v.server(s, path...)
 		if isDuplicateServer(s.Address, seen, ports) {
-			k.fail(k.place(path...), fmt.Sprintf("server %s is in director %q twice", s, d.Name), "each server once, with its weight")
+			v.fail(v.place(path...), fmt.Sprintf("server %s is in director %q twice", s, d.Name), "each server once, with its weight")
 		}
 		seen[s.Address] = true
 		if s.Check != nil {
-			k.check(s.Check, slices.Concat(path, []string{"check"})...)
+			v.check(s.Check, slices.Concat(path, []string{"check"})...)
 		}
-		k.probePort(s, path)
+		v.probePort(s, path)
 	}
 	if f := d.Fallback; f != nil {
-		k.server(f, "fallback")
+		v.server(f, "fallback")
 		if f.Check != nil {
-			k.fail(k.place("fallback", "check"),
+			v.fail(v.place("fallback", "check"),
 				fmt.Sprintf("the fallback of director %q has a check: it serves when nothing else does, and is not checked", d.Name), "leave it out")
 		}
 		if f.Weight == 0 {
-			k.fail(k.place("fallback"), fmt.Sprintf("the fallback of director %q has weight 0: it would get no connections", d.Name), "leave the weight out")
+			v.fail(v.place("fallback"), fmt.Sprintf("the fallback of director %q has weight 0: it would get no connections", d.Name), "leave the weight out")
 		}
 	}
 }
@@ -219,63 +219,63 @@ func isDuplicateServer(server netip.AddrPort, seen map[netip.AddrPort]bool, virt
 	return false
 }
 
-func (k *directorChecker) server(s *RealServer, path ...string) {
-	d := k.d
-	where := k.place(path...)
+func (v *directorChecker) server(s *RealServer, path ...string) {
+	d := v.d
+	where := v.place(path...)
 	a := s.Address.Addr()
 	switch {
 	case !a.IsValid() || !isPlainAddress(a) || !isUnicast(a):
-		k.fail(where, fmt.Sprintf("%s cannot be the address of a server", a), `an address that the director reaches, such as "10.0.0.21:80"`)
+		v.fail(where, fmt.Sprintf("%s cannot be the address of a server", a), `an address that the director reaches, such as "10.0.0.21:80"`)
 		return
 	case len(d.Virtual) > 0 && a.Is6() != d.Virtual[0].Is6():
 		virtualFamily := "IPv4"
 		if d.Virtual[0].Is6() {
 			virtualFamily = "IPv6"
 		}
-		k.fail(where, fmt.Sprintf("server %s of director %q is %s, and its virtual services are %s",
+		v.fail(where, fmt.Sprintf("server %s of director %q is %s, and its virtual services are %s",
 			s, d.Name, family(a), virtualFamily),
 			"servers of the same family, or a director of their own")
 	}
 	// NAT to another port of the virtual address reaches a program on the director.
-	local := func(v Virtual) bool {
-		bothHavePorts := s.Address.Port() != 0 && v.Address.Port() != 0
-		return s.Forward == ForwardNAT && bothHavePorts && v.Address.Port() != s.Address.Port()
+	local := func(service Virtual) bool {
+		bothHavePorts := s.Address.Port() != 0 && service.Address.Port() != 0
+		return s.Forward == ForwardNAT && bothHavePorts && service.Address.Port() != s.Address.Port()
 	}
-	if slices.ContainsFunc(d.Virtual, func(v Virtual) bool { return v.Address.Addr() == a && !local(v) }) {
-		k.fail(where, fmt.Sprintf("server %s of director %q is one of its virtual addresses: packets would loop", s, d.Name),
+	if slices.ContainsFunc(d.Virtual, func(service Virtual) bool { return service.Address.Addr() == a && !local(service) }) {
+		v.fail(where, fmt.Sprintf("server %s of director %q is one of its virtual addresses: packets would loop", s, d.Name),
 			`the server's own address; "local" for a program on the director itself`)
 	}
-	k.add(serverKeys.check(s, "server "+s.String(), func(...string) Place { return where }))
+	v.add(serverKeys.check(s, "server "+s.String(), func(...string) Place { return where }))
 	if s.Lower != 0 && s.Upper == 0 {
-		k.fail(where, fmt.Sprintf("server %s has a lower limit of connections and no upper one", s), "upper=, or leave lower= out")
+		v.fail(where, fmt.Sprintf("server %s has a lower limit of connections and no upper one", s), "upper=, or leave lower= out")
 	} else if s.Lower >= s.Upper && s.Lower != 0 {
-		k.fail(where, fmt.Sprintf("server %s has a lower limit of %d, which is not below its upper limit of %d", s, s.Lower, s.Upper),
+		v.fail(where, fmt.Sprintf("server %s has a lower limit of %d, which is not below its upper limit of %d", s, s.Lower, s.Upper),
 			"lower= less than upper=; three quarters of it by default")
 	}
-	k.serverPort(s, where)
+	v.serverPort(s, where)
 }
 
 // serverPort rejects a server's port if the forwarding method cannot deliver packets to it.
-func (k *directorChecker) serverPort(s *RealServer, where Place) {
-	d := k.d
+func (v *directorChecker) serverPort(s *RealServer, where Place) {
+	d := v.d
 	a := s.Address.Addr()
-	for _, v := range d.Virtual {
+	for _, service := range d.Virtual {
 		own := s.Address.Port()
-		if own == 0 || own == v.Address.Port() {
+		if own == 0 || own == service.Address.Port() {
 			continue
 		}
 		switch {
-		case v.Mark == 0 && v.Address.Port() == 0:
-			k.fail(where, fmt.Sprintf("server %s has a port of its own, and virtual service %s of director %q has every port", s, v.Text(), d.Name),
+		case service.Mark == 0 && service.Address.Port() == 0:
+			v.fail(where, fmt.Sprintf("server %s has a port of its own, and virtual service %s of director %q has every port", s, service.Text(), d.Name),
 				fmt.Sprintf("%q", a))
 		case s.Forward == ForwardNAT:
 			continue
-		case v.Mark != 0:
-			k.fail(where, fmt.Sprintf("server %s has a port of its own, and forward = %q does not change a packet's port", s, s.Forward),
+		case service.Mark != 0:
+			v.fail(where, fmt.Sprintf("server %s has a port of its own, and forward = %q does not change a packet's port", s, s.Forward),
 				fmt.Sprintf("%q (and check = { port = %d } for its check), or forward=nat", a, own))
 		default:
-			k.fail(where, fmt.Sprintf("server %s has a different port from virtual service %s, and forward = %q does not change a packet's port: "+
-				"clients would reach port %d there", s, v.Text(), s.Forward, v.Address.Port()),
+			v.fail(where, fmt.Sprintf("server %s has a different port from virtual service %s, and forward = %q does not change a packet's port: "+
+				"clients would reach port %d there", s, service.Text(), s.Forward, service.Address.Port()),
 				fmt.Sprintf("%q, or forward=nat", a))
 		}
 		return
@@ -283,16 +283,16 @@ func (k *directorChecker) serverPort(s *RealServer, where Place) {
 }
 
 // probePort checks that a server has a port to probe.
-func (k *directorChecker) probePort(s *RealServer, path []string) {
-	c := k.d.CheckOf(*s)
+func (v *directorChecker) probePort(s *RealServer, path []string) {
+	c := v.d.CheckOf(*s)
 	hasPort := s.Address.Port() != 0 || c.Port != 0 || c.Type.Port() != 0
 	portless := slices.Contains([]CheckType{CheckPing, CheckExec, CheckOn, CheckOff}, c.Type)
 	if hasPort || portless {
 		return
 	}
-	for _, v := range k.d.Virtual {
-		if v.Address.Port() == 0 {
-			k.fail(k.place(path...), fmt.Sprintf("server %s has no port to be checked on with %s: %s has none either", s, c.Type, v.Text()),
+	for _, service := range v.d.Virtual {
+		if service.Address.Port() == 0 {
+			v.fail(v.place(path...), fmt.Sprintf("server %s has no port to be checked on with %s: %s has none either", s, c.Type, service.Text()),
 				`check = { type = "…", port = 80 }, or check = "ping" or "on"`)
 			return
 		}
@@ -311,23 +311,23 @@ func quorumUnreached(d *Director) string {
 	return fmt.Sprintf("the quorum of director %q is %d, and its weights add up to %d: it would never serve", d.Name, d.Quorum, sum)
 }
 
-func (k *directorChecker) timeouts() {
-	d := k.d
+func (v *directorChecker) timeouts() {
+	d := v.d
 	if d.Timeouts == (IdleTimeouts{}) {
 		return
 	}
-	k.add(idleKeys.check(&d.Timeouts, fmt.Sprintf("the timeouts of director %q", d.Name), k.below("ipvs", d.Name, "timeouts")))
+	v.add(idleKeys.check(&d.Timeouts, fmt.Sprintf("the timeouts of director %q", d.Name), v.below("ipvs", d.Name, "timeouts")))
 	hasTimeouts := func(other Director) bool { return other.Timeouts != IdleTimeouts{} }
-	first := k.c.Directors[slices.IndexFunc(k.c.Directors, hasTimeouts)]
+	first := v.c.Directors[slices.IndexFunc(v.c.Directors, hasTimeouts)]
 	if first.Timeouts != d.Timeouts {
-		k.fail(k.place("timeouts"), fmt.Sprintf("directors %q and %q have different timeouts, and the kernel has one set", first.Name, d.Name),
+		v.fail(v.place("timeouts"), fmt.Sprintf("directors %q and %q have different timeouts, and the kernel has one set", first.Name, d.Name),
 			"the same in both, or timeouts in only one")
 	}
 }
 
-func (k *directorChecker) quorum() {
-	d := k.d
-	where := k.place("quorum")
+func (v *directorChecker) quorum() {
+	d := v.d
+	where := v.place("quorum")
 	sum := 0
 	dynamic := false
 	for i := range d.Servers {
@@ -339,62 +339,62 @@ func (k *directorChecker) quorum() {
 	}
 	switch {
 	case d.Quorum < 1 || d.Quorum > maxQuorum:
-		k.fail(where, fmt.Sprintf("quorum = %d of director %q is out of range", d.Quorum, d.Name), "a sum of weights, 1 or more; 1 by default")
+		v.fail(where, fmt.Sprintf("quorum = %d of director %q is out of range", d.Quorum, d.Name), "a sum of weights, 1 or more; 1 by default")
 	case d.Hysteresis < 0 || d.Hysteresis >= d.Quorum:
-		k.fail(k.place("hysteresis"),
+		v.fail(v.place("hysteresis"),
 			fmt.Sprintf("hysteresis = %d of director %q is not less than its quorum, %d: the quorum would be lost only with the last server, or never",
 				d.Hysteresis, d.Name, d.Quorum), fmt.Sprintf("hysteresis = %d or less", d.Quorum-1))
 	case dynamic || len(d.Servers) == 0: // a check's exit code sets the weight
 	case sum == 0 && d.Quorum == 1:
-		k.warn(k.place("servers"), fmt.Sprintf("all servers of director %q have weight 0: none gets a connection", d.Name), "a weight for one of them at least")
+		v.warn(v.place("servers"), fmt.Sprintf("all servers of director %q have weight 0: none gets a connection", d.Name), "a weight for one of them at least")
 	case d.Quorum+d.Hysteresis > sum:
 		fix := fmt.Sprintf("quorum = %d or less", max(sum, 1))
 		if d.Quorum <= sum {
 			fix = fmt.Sprintf("hysteresis = %d or less", sum-d.Quorum)
 		}
-		k.fail(where, quorumUnreached(d), fix)
+		v.fail(where, quorumUnreached(d), fix)
 	}
 }
 
-func (k *directorChecker) hooks() {
+func (v *directorChecker) hooks() {
 	for _, r := range hookKeys {
-		if hook, ok := r.(field[Hooks, []string]); ok && *hook.at(&k.d.Hooks) != nil {
-			k.program(k.place("hooks", hook.name), fmt.Sprintf("%s of director %q", hook.name, k.d.Name), *hook.at(&k.d.Hooks))
+		if hook, ok := r.(field[Hooks, []string]); ok && *hook.at(&v.d.Hooks) != nil {
+			v.program(v.place("hooks", hook.name), fmt.Sprintf("%s of director %q", hook.name, v.d.Name), *hook.at(&v.d.Hooks))
 		}
 	}
 }
 
 // program checks that a command names a file: there is no search path and no shell.
 // what is the command's name for messages.
-func (k *checker) program(where Place, what string, command []string) {
+func (v *checker) program(where Place, what string, command []string) {
 	const example = `["/etc/haven/script", "argument"]`
 	switch {
 	case len(command) == 0 || command[0] == "":
-		k.fail(where, what+" is empty", example)
+		v.fail(where, what+" is empty", example)
 	case strings.ContainsRune(strings.Join(command, ""), 0):
-		k.fail(where, what+" has a NUL in it", example)
+		v.fail(where, what+" has a NUL in it", example)
 	case !filepath.IsAbs(command[0]):
 		fix := example
 		if strings.ContainsAny(command[0], " |;&$<>") && len(command) == 1 {
 			fix = fmt.Sprintf(`["/bin/sh", "-c", %s]`, quoteText(command[0]))
 		}
-		k.fail(where, fmt.Sprintf("%s: %q is not the path of a program", what, command[0]), fix)
+		v.fail(where, fmt.Sprintf("%s: %q is not the path of a program", what, command[0]), fix)
 	case len(command) == 1 && strings.ContainsRune(command[0], ' '):
-		k.fail(where, fmt.Sprintf("%s: %q has arguments in the program's path", what, command[0]), quoteList(strings.Fields(command[0])))
+		v.fail(where, fmt.Sprintf("%s: %q has arguments in the program's path", what, command[0]), quoteList(strings.Fields(command[0])))
 	}
 }
 
-func (k *directorChecker) sync(synced *Director) {
-	s := k.d.Sync
+func (v *directorChecker) sync(synced *Director) {
+	s := v.d.Sync
 	if s.ID < 1 || s.ID > 255 {
-		k.fail(k.place("sync", "id"), fmt.Sprintf("sync id %d of director %q is out of range", s.ID, k.d.Name),
-			fmt.Sprintf("1 to 255; %d, from the cluster's name, by default", defaultSyncID(k.c.Name)))
+		v.fail(v.place("sync", "id"), fmt.Sprintf("sync id %d of director %q is out of range", s.ID, v.d.Name),
+			fmt.Sprintf("1 to 255; %d, from the cluster's name, by default", defaultSyncID(v.c.Name)))
 	}
 	if s.Interface != "" && !isInterface(s.Interface) {
-		k.fail(k.place("sync"), fmt.Sprintf("%q is not an interface", s.Interface), `sync = "eth1", or sync = true for the one with the node's first address`)
+		v.fail(v.place("sync"), fmt.Sprintf("%q is not an interface", s.Interface), `sync = "eth1", or sync = true for the one with the node's first address`)
 	}
 	if synced != nil && *synced.Sync != *s {
-		k.fail(k.place("sync"), fmt.Sprintf("directors %q and %q synchronise connections in different ways: the kernel has one daemon of each kind on a node",
-			synced.Name, k.d.Name), "the same interface and id in all directors that have sync")
+		v.fail(v.place("sync"), fmt.Sprintf("directors %q and %q synchronise connections in different ways: the kernel has one daemon of each kind on a node",
+			synced.Name, v.d.Name), "the same interface and id in all directors that have sync")
 	}
 }

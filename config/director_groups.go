@@ -83,19 +83,19 @@ func (g *Group) Addresses() []netip.Addr {
 // destination is an address of that machine; a firewall mark can be given to
 // any packet.
 func (c *Cluster) withAddress(g *Group, r *Resource) bool {
-	here := g.Addresses()
+	addresses := g.Addresses()
 	if r.IsRoute() {
 		i := slices.IndexFunc(g.Resources, func(o Resource) bool { return o.Name == r.Name })
-		x, err := r.Route(g.Resources[:i])
-		return err == nil && x.Expires(here)
+		route, err := r.Route(g.Resources[:i])
+		return err == nil && route.Expires(addresses)
 	}
 	switch r.Agent {
 	case ldirectordAgent:
-		return len(here) > 0 // only its own node knows the file's content
+		return len(addresses) > 0 // only its own node knows the file's content
 	case SyncAgent:
-		return len(here) > 0 // without them there are no connections to send
+		return len(addresses) > 0 // without them there are no connections to send
 	case realserverAgent:
-		return len(here) > 0 // where it runs it only keeps an address off lo
+		return len(addresses) > 0 // where it runs it only keeps an address off lo
 	}
 	name, ok := r.DirectorName()
 	if !ok {
@@ -105,17 +105,17 @@ func (c *Cluster) withAddress(g *Group, r *Resource) bool {
 	if !ok || len(d.Virtual) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(d.Virtual, func(v Virtual) bool { return v.Mark != 0 || !slices.Contains(here, v.Address.Addr()) })
+	return !slices.ContainsFunc(d.Virtual, func(v Virtual) bool { return v.Mark != 0 || !slices.Contains(addresses, v.Address.Addr()) })
 }
 
 // inGroups checks the directors against the groups that run them.
-func (k *checker) inGroups() {
-	c := k.c
+func (v *checker) inGroups() {
+	c := v.c
 	var names []string
 	for _, d := range c.Directors {
 		names = append(names, d.Name)
 	}
-	in := map[string]string{} // director: its group
+	groupOf := map[string]string{} // director: its group
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		for j := range g.Resources {
@@ -123,10 +123,10 @@ func (k *checker) inGroups() {
 			if r.Agent != DirectorAgent {
 				continue
 			}
-			where := k.resourcePlace(g, r)
+			where := v.resourcePlace(g, r)
 			name, ok := r.DirectorName()
 			if !ok {
-				k.fail(where, fmt.Sprintf("%s in group %q names %d directors", DirectorAgent, g.Name, len(r.Args)),
+				v.fail(where, fmt.Sprintf("%s in group %q names %d directors", DirectorAgent, g.Name, len(r.Args)),
 					"ipvs::NAME, one director per word, and [ipvs.NAME]")
 				continue
 			}
@@ -136,46 +136,46 @@ func (k *checker) inGroups() {
 				if len(names) > 0 {
 					fix = suggest(name, names, nil, "the directors are")
 				}
-				k.fail(where, fmt.Sprintf("group %q names the director %q, and there is no [ipvs.%s]", g.Name, name, quoteKey(name)), fix)
+				v.fail(where, fmt.Sprintf("group %q names the director %q, and there is no [ipvs.%s]", g.Name, name, quoteKey(name)), fix)
 				continue
 			}
-			if other, ok := in[name]; ok {
+			if other, ok := groupOf[name]; ok {
 				what := fmt.Sprintf("director %q is in group %q and in group %q", name, other, g.Name)
 				if other == g.Name {
 					what = fmt.Sprintf("director %q is in group %q twice", name, g.Name)
 				}
-				k.fail(where, what, "one director belongs to one group")
+				v.fail(where, what, "one director belongs to one group")
 				continue
 			}
-			in[name] = g.Name
-			k.virtualAddresses(g, &d)
-			k.serverNodes(g, &d)
+			groupOf[name] = g.Name
+			v.virtualAddresses(g, &d)
+			v.serverNodes(g, &d)
 		}
 	}
 	for i := range c.Directors {
 		d := &c.Directors[i]
-		if _, ok := in[d.Name]; !ok && !d.Everywhere {
-			k.warn(k.at("ipvs", d.Name), fmt.Sprintf("[ipvs.%s] is in no group", quoteKey(d.Name)),
+		if _, ok := groupOf[d.Name]; !ok && !d.Everywhere {
+			v.warn(v.at("ipvs", d.Name), fmt.Sprintf("[ipvs.%s] is in no group", quoteKey(d.Name)),
 				fmt.Sprintf("name ipvs::%s in a group's line, after its addresses, or remove it", d.Name))
 		}
 	}
 }
 
 // resourcePlace returns the place of a resource: its [resources.NAME], or its word.
-func (k *checker) resourcePlace(g *Group, r *Resource) Place {
+func (v *checker) resourcePlace(g *Group, r *Resource) Place {
 	word := wordOf(g, r)
-	if p := k.at("resources", word); word == r.Name && p.Line > 0 && p.Line == r.Line {
+	if p := v.at("resources", word); word == r.Name && p.Line > 0 && p.Line == r.Line {
 		return p
 	}
-	return k.at("groups", g.Name, "line").On(word)
+	return v.at("groups", g.Name, "line").On(word)
 }
 
 // virtualAddresses checks that the virtual addresses move with the group.
-func (k *checker) virtualAddresses(g *Group, d *Director) {
+func (v *checker) virtualAddresses(g *Group, d *Director) {
 	seen := map[netip.Addr]bool{}
-	for _, v := range d.Virtual {
-		a := v.Address.Addr()
-		if v.Mark != 0 || seen[a] {
+	for _, service := range d.Virtual {
+		a := service.Address.Addr()
+		if service.Mark != 0 || seen[a] {
 			continue
 		}
 		seen[a] = true
@@ -186,63 +186,63 @@ func (k *checker) virtualAddresses(g *Group, d *Director) {
 		if slices.ContainsFunc(g.Resources, has) {
 			continue // either order in the line works
 		}
-		where := k.at("ipvs", d.Name, "virtual", v.Text())
-		other := slices.IndexFunc(k.c.Groups, func(o Group) bool { return slices.ContainsFunc(o.Resources, has) })
+		where := v.at("ipvs", d.Name, "virtual", service.Text())
+		other := slices.IndexFunc(v.c.Groups, func(o Group) bool { return slices.ContainsFunc(o.Resources, has) })
 		switch {
 		case other >= 0 && d.Everywhere:
 		case other >= 0:
-			o := k.c.Groups[other].Name
-			k.warn(where, fmt.Sprintf(
+			o := v.c.Groups[other].Name
+			v.warn(where, fmt.Sprintf(
 				"virtual address %s of director %q is in group %q, and ipvs::%s in group %q: if they run on different nodes, the address is not served",
 				a, d.Name, o, d.Name, g.Name),
 				fmt.Sprintf("both in one group, or everywhere = true in [ipvs.%s]", quoteKey(d.Name)))
-		case k.isNodeAddress(a):
-			k.warn(where, fmt.Sprintf("virtual address %s of director %q is a node's own: it does not move with group %q", a, d.Name, g.Name),
+		case v.isNodeAddress(a):
+			v.warn(where, fmt.Sprintf("virtual address %s of director %q is a node's own: it does not move with group %q", a, d.Name, g.Name),
 				fmt.Sprintf("an address that is not a node's own, before ipvs::%s in the line", d.Name))
 		default:
-			k.warn(where, fmt.Sprintf("nothing here brings virtual address %s of director %q up", a, d.Name),
+			v.warn(where, fmt.Sprintf("nothing here brings virtual address %s of director %q up", a, d.Name),
 				fmt.Sprintf("%s before ipvs::%s in the line of group %q", a, d.Name, g.Name))
 		}
 	}
 }
 
 // isNodeAddress reports whether an address is one of a node's.
-func (k *checker) isNodeAddress(a netip.Addr) bool {
-	return slices.ContainsFunc(k.c.Nodes, func(n Node) bool { return slices.Contains(n.Addresses, a.String()) })
+func (v *checker) isNodeAddress(a netip.Addr) bool {
+	return slices.ContainsFunc(v.c.Nodes, func(n Node) bool { return slices.Contains(n.Addresses, a.String()) })
 }
 
 // serverNodes warns about servers that are directors too, and about moves that break connections.
-func (k *checker) serverNodes(g *Group, d *Director) {
-	possible := true // everywhere = true would be safe
+func (v *checker) serverNodes(g *Group, d *Director) {
+	everywhereIsSafe := true // everywhere = true would be safe
 	check := func(s RealServer, what string, at Place) {
-		i := slices.IndexFunc(k.c.Nodes, func(n Node) bool { return slices.Contains(n.Addresses, s.Address.Addr().String()) })
-		if i < 0 || !slices.Contains(g.Nodes, k.c.Nodes[i].Name) {
+		i := slices.IndexFunc(v.c.Nodes, func(n Node) bool { return slices.Contains(n.Addresses, s.Address.Addr().String()) })
+		if i < 0 || !slices.Contains(g.Nodes, v.c.Nodes[i].Name) {
 			return
 		}
-		possible = possible && s.Forward == ForwardNAT
+		everywhereIsSafe = everywhereIsSafe && s.Forward == ForwardNAT
 		if d.Everywhere && s.Forward != ForwardNAT {
-			k.warn(at, fmt.Sprintf(
+			v.warn(at, fmt.Sprintf(
 				"%s %s of director %q is node %q, which has the same table (everywhere = true): it forwards packets again, so they loop between the nodes",
-				what, s, d.Name, k.c.Nodes[i].Name),
+				what, s, d.Name, v.c.Nodes[i].Name),
 				"everywhere = false: the table is only where the group runs")
 		} else if s.Forward == ForwardRoute {
-			k.loopbackAddress(g, d, what, s, k.c.Nodes[i].Name, at)
+			v.loopbackAddress(g, d, what, s, v.c.Nodes[i].Name, at)
 		}
 	}
 	for _, s := range d.Servers {
-		check(s, "server", k.at("ipvs", d.Name, "servers", s.String()))
+		check(s, "server", v.at("ipvs", d.Name, "servers", s.String()))
 	}
 	if d.Fallback != nil {
-		check(*d.Fallback, "fallback", k.at("ipvs", d.Name, "fallback"))
+		check(*d.Fallback, "fallback", v.at("ipvs", d.Name, "fallback"))
 	}
-	if d.Persistence > 0 && d.Sync != nil && !d.Everywhere && possible {
-		k.warn(k.at("ipvs", d.Name, "persistence"), fmt.Sprintf("director %q has persistence, which is lost in a failover despite sync: "+
+	if d.Persistence > 0 && d.Sync != nil && !d.Everywhere && everywhereIsSafe {
+		v.warn(v.at("ipvs", d.Name, "persistence"), fmt.Sprintf("director %q has persistence, which is lost in a failover despite sync: "+
 			"a standby without the table forgets each client's server, so new connections may go to another one", d.Name),
 			"everywhere = true: no node of the group is one of its servers")
 	}
 	hasSyncResource := slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == SyncAgent })
 	if g.AutoFailback && d.Sync == nil && !hasSyncResource {
-		k.warn(k.at("ipvs", d.Name), fmt.Sprintf(
+		v.warn(v.at("ipvs", d.Name), fmt.Sprintf(
 			"group %q fails back automatically (auto_failback), and director %q keeps no connections across a move (no sync): every failback breaks them",
 			g.Name, d.Name), `sync = true, or auto_failback = false`)
 	}
@@ -250,9 +250,9 @@ func (k *checker) serverNodes(g *Group, d *Director) {
 
 // loopbackAddress warns about a real server that is a node and lacks the virtual address on lo while the
 // group runs elsewhere. Such a server drops the packets.
-func (k *checker) loopbackAddress(g *Group, d *Director, what string, s RealServer, node string, at Place) {
-	for _, v := range d.Virtual {
-		a := v.Address.Addr()
+func (v *checker) loopbackAddress(g *Group, d *Director, what string, s RealServer, node string, at Place) {
+	for _, service := range d.Virtual {
+		a := service.Address.Addr()
 		held := slices.ContainsFunc(g.Resources, func(r Resource) bool {
 			if r.Agent == realserverAgent {
 				addresses := slices.Concat(r.Args, strings.Fields(r.Params["ip"]))
@@ -261,8 +261,8 @@ func (k *checker) loopbackAddress(g *Group, d *Director, what string, s RealServ
 			own, ok := r.ServiceAddress()
 			return ok && own == a && r.Params["lvs_support"] == "true"
 		})
-		if v.Mark == 0 && !held {
-			k.warn(at, fmt.Sprintf("%s %s of director %q is node %q: while group %q runs elsewhere it needs %s on lo, and nothing here puts it there",
+		if service.Mark == 0 && !held {
+			v.warn(at, fmt.Sprintf("%s %s of director %q is node %q: while group %q runs elsewhere it needs %s on lo, and nothing here puts it there",
 				what, s, d.Name, node, g.Name, a),
 				fmt.Sprintf("realserver::%s as first word of group %q", a, g.Name))
 			return

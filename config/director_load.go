@@ -41,13 +41,13 @@ func (f *file) directors(cluster string) []Director {
 	}
 	var directors []Director
 	for _, name := range t.keys() {
-		long, ok := t.sub(name, fmt.Sprintf(directorExample, quoteKey(name)))
+		nested, ok := t.sub(name, fmt.Sprintf(directorExample, quoteKey(name)))
 		if !ok {
-			// The mistake is already reported. Keep the director, so that groups may name it.
+			// The error is already reported. Keep the director, so that groups may name it.
 			directors = append(directors, f.placeholderDirector(name))
 			continue
 		}
-		d := directorReader{file: f, table: long}
+		d := directorReader{file: f, table: nested}
 		directors = append(directors, d.read(name, cluster))
 	}
 	// The same goes for a name with unquoted dots.
@@ -77,18 +77,18 @@ func (d *directorReader) read(name, cluster string) Director {
 	v := Director{Name: name, Line: t.doc.keyAt(t.path...).Line}
 	directorKeys.read(t, &v)
 
-	before := len(d.mistakes())
+	before := len(d.errs())
 	v.Virtual = d.virtual(choice(t, "protocol", "tcp", protocols))
-	d.file.suppressed[noVirtual(name)] = len(d.mistakes()) > before
+	d.file.suppressed[noVirtual(name)] = len(d.errs()) > before
 	d.is6 = len(v.Virtual) > 0 && v.Virtual[0].Is6()
 	v.PersistenceBits = d.netmask()
 
 	v.Check = t.checkAt("check", checkDefaults(CheckTCP))
 	d.pool = t.forward("forward", DefaultForward)
-	before = len(d.mistakes())
+	before = len(d.errs())
 	v.Servers = d.servers(v.Check)
 	serversSkipped := t.skip[joined(slices.Concat(t.path, []string{"servers"}))]
-	d.file.suppressed[noServers(name)] = len(d.mistakes()) > before || serversSkipped
+	d.file.suppressed[noServers(name)] = len(d.errs()) > before || serversSkipped
 	v.Fallback = d.fallback()
 
 	v.Sync = d.sync(cluster)
@@ -103,7 +103,7 @@ func (d *directorReader) read(name, cluster string) Director {
 	return v
 }
 
-func (d *directorReader) mistakes() Problems { return d.table.reader.mistakes }
+func (d *directorReader) errs() Problems { return d.table.reader.errs }
 
 // virtual reads the services, one or a list.
 func (d *directorReader) virtual(protocol string) []Virtual {
@@ -134,11 +134,11 @@ func (d *directorReader) virtual(protocol string) []Virtual {
 
 // recordPath records the file path of a server or service, because list entries have no names in the
 // file.
-func (f *file) recordPath(path, there []string) {
-	if f.elsewhere == nil {
-		f.elsewhere = map[string][]string{}
+func (f *file) recordPath(path, filePath []string) {
+	if f.entryPaths == nil {
+		f.entryPaths = map[string][]string{}
 	}
-	f.elsewhere[joined(path)] = there
+	f.entryPaths[joined(path)] = filePath
 }
 
 func sortedSet(words []string) []string {
@@ -153,10 +153,10 @@ func (d *directorReader) netmask() int {
 	if !t.has("persistence_netmask") {
 		return 0
 	}
-	whole := 32
+	addressBits := 32
 	example := `persistence_netmask = 24, or "255.255.255.0"`
 	if d.is6 {
-		whole = 128
+		addressBits = 128
 		example = "persistence_netmask = 64"
 	}
 	bits := -1
@@ -173,11 +173,11 @@ func (d *directorReader) netmask() int {
 		t.mistyped("persistence_netmask", v, "a number of bits", example)
 		return 0
 	}
-	if bits < 1 || bits > whole {
-		t.fail(t.at("persistence_netmask"), fmt.Sprintf("%v is not a netmask of 1 to %d bits", t.values["persistence_netmask"], whole), example)
+	if bits < 1 || bits > addressBits {
+		t.fail(t.at("persistence_netmask"), fmt.Sprintf("%v is not a netmask of 1 to %d bits", t.values["persistence_netmask"], addressBits), example)
 		return 0
 	}
-	if bits == whole {
+	if bits == addressBits {
 		return 0
 	}
 	return bits
@@ -244,21 +244,21 @@ func (d *directorReader) server(t table, key []string, value any, pool HealthChe
 	case string:
 		first, last, m = parseServer(v, &s, d.is6)
 	case map[string]any:
-		long := table{reader: t.reader, path: slices.Concat(t.path, key), values: v}
-		before := len(d.mistakes())
-		serverKeys.read(long, &s)
-		text := long.text("address", "", "10.0.0.21:80")
-		if !long.has("address") {
+		nested := table{reader: t.reader, path: slices.Concat(t.path, key), values: v}
+		before := len(d.errs())
+		serverKeys.read(nested, &s)
+		text := nested.text("address", "", "10.0.0.21:80")
+		if !nested.has("address") {
 			t.fail(where, fmt.Sprintf("a server of director %q has no address", d.table.path[1]), `{ address = "10.0.0.21:80" }`)
 		}
-		if long.has("check") {
-			own := long.checkAt("check", pool)
+		if nested.has("check") {
+			own := nested.checkAt("check", pool)
 			s.Check = &own
 		}
-		if len(d.mistakes()) > before {
+		if len(d.errs()) > before {
 			return nil, false
 		}
-		where = long.at("address")
+		where = nested.at("address")
 		first, last, m = parseRange(text, d.is6)
 	default:
 		t.fail(where, fmt.Sprintf("servers of director %q has %s where a server belongs", d.table.path[1], kind(v)), serversExample)
@@ -334,10 +334,10 @@ func (d *directorReader) sync(cluster string) *ConnectionSync {
 			t.fail(t.at("sync"), "sync names no interface", `sync = true for the one with the node's first address, or "eth1"`)
 		}
 	case map[string]any:
-		long := table{reader: t.reader, path: slices.Concat(t.path, []string{"sync"}), values: v}
-		long.only("interface", "id")
-		s.Interface = long.text("interface", "", "eth1")
-		s.ID = long.number("id", s.ID)
+		nested := table{reader: t.reader, path: slices.Concat(t.path, []string{"sync"}), values: v}
+		nested.only("interface", "id")
+		s.Interface = nested.text("interface", "", "eth1")
+		s.ID = nested.number("id", s.ID)
 	default:
 		t.mistyped("sync", v, "true, an interface or a table", `sync = true, sync = "eth1", or sync = { interface = "eth1", id = 7 }`)
 		return nil
@@ -374,14 +374,14 @@ func (t table) command(key string) []string {
 // suggest lists the known words, after suggesting the closest one.
 func suggest(word string, known []string, foreign map[string]string, head string) string {
 	list := head + " " + strings.Join(known, ", ")
-	near := foreign[strings.ToLower(word)]
-	if near == "" {
-		near = Nearest(word, known)
+	suggestion := foreign[strings.ToLower(word)]
+	if suggestion == "" {
+		suggestion = Nearest(word, known)
 	}
-	if near == "" {
+	if suggestion == "" {
 		return list
 	}
-	return fmt.Sprintf("did you mean %q? %s", near, list)
+	return fmt.Sprintf("did you mean %q? %s", suggestion, list)
 }
 
 // seconds rounds up to whole seconds.

@@ -15,43 +15,43 @@ var (
 )
 
 // parseVirtual reads a virtual service as haven.toml writes it: 10.0.0.100:80,
-// [2001:db8::100]:80/udp, fwmark:1, fwmark:1/ipv6. protocol is the default protocol. The mistake
+// [2001:db8::100]:80/udp, fwmark:1, fwmark:1/ipv6. protocol is the default protocol. The error
 // is nil on success.
 func parseVirtual(text, protocol string) (Virtual, *Mistake) {
 	const forms = `"10.0.0.100:80", "[2001:db8::100]:80", "10.0.0.100:53/udp", "fwmark:1" or "fwmark:1/ipv6"`
-	wrong := func(fix, format string, args ...any) (Virtual, *Mistake) {
+	invalid := func(fix, format string, args ...any) (Virtual, *Mistake) {
 		return Virtual{}, &Mistake{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
 	}
 	head, tail, cut := strings.Cut(text, "/")
 	if mark, ok := strings.CutPrefix(head, "fwmark:"); ok {
 		n, err := strconv.ParseUint(mark, 0, 32)
 		if err != nil || n == 0 {
-			return wrong(forms, "%q is not a firewall mark from 1 to 4294967295", mark)
+			return invalid(forms, "%q is not a firewall mark from 1 to 4294967295", mark)
 		}
 		if cut && tail != "ipv6" && tail != "ipv4" {
-			return wrong(forms, "%q of a firewall mark is neither ipv4 nor ipv6: a mark has no protocol", tail)
+			return invalid(forms, "%q of a firewall mark is neither ipv4 nor ipv6: a mark has no protocol", tail)
 		}
 		return Virtual{Mark: uint32(n), IPv6: tail == "ipv6"}, nil
 	}
 	if cut {
 		if !slices.Contains(protocols, tail) {
 			if a, err := netip.ParseAddr(head); err == nil {
-				return wrong(fmt.Sprintf("%q, with the port", netip.AddrPortFrom(a, 80)), "%q is an address with a netmask, not a virtual service", text)
+				return invalid(fmt.Sprintf("%q, with the port", netip.AddrPortFrom(a, 80)), "%q is an address with a netmask, not a virtual service", text)
 			}
-			return wrong(forms, "%q is not a protocol", tail)
+			return invalid(forms, "%q is not a protocol", tail)
 		}
 		protocol = tail
 	}
 	at, err := netip.ParseAddrPort(head)
 	if err != nil {
 		if a, e := netip.ParseAddr(head); e == nil {
-			return wrong(fmt.Sprintf("%q, or port 0 for every port, which needs persistence", netip.AddrPortFrom(a, 80)),
+			return invalid(fmt.Sprintf("%q, or port 0 for every port, which needs persistence", netip.AddrPortFrom(a, 80)),
 				"virtual service %q has no port", text)
 		}
 		if _, e := strconv.Atoi(head); e == nil {
-			return wrong(fmt.Sprintf(`"fwmark:%s" for a firewall mark, else `+`"10.0.0.100:%s"`, head, head), "%q is not a virtual service", text)
+			return invalid(fmt.Sprintf(`"fwmark:%s" for a firewall mark, else `+`"10.0.0.100:%s"`, head, head), "%q is not a virtual service", text)
 		}
-		return wrong(forms+"; host names and names of ports are not accepted", "%q is not a virtual service", text)
+		return invalid(forms+"; host names and names of ports are not accepted", "%q is not a virtual service", text)
 	}
 	return Virtual{Protocol: protocol, Address: at}, nil
 }
@@ -217,18 +217,18 @@ func foreignServerWord(word string) string {
 // where a port follows. "local" is this node: the kernel hands such packets to
 // its own programs.
 func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *Mistake) {
-	wrong := func(fix, format string, args ...any) (netip.AddrPort, netip.AddrPort, *Mistake) {
+	invalid := func(fix, format string, args ...any) (netip.AddrPort, netip.AddrPort, *Mistake) {
 		return first, last, &Mistake{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
 	}
 	if rest, ok := strings.CutPrefix(text, "local"); ok && (rest == "" || rest[0] == ':') {
-		here := "127.0.0.1"
+		local := "127.0.0.1"
 		if is6 {
-			here = "[::1]"
+			local = "[::1]"
 		}
-		text = here + rest
+		text = local + rest
 	}
 	if first, last, ok := strings.Cut(text, "->"); ok {
-		return wrong(fmt.Sprintf("%q", first+"-"+last), "%q is not a range of servers", text)
+		return invalid(fmt.Sprintf("%q", first+"-"+last), "%q is not a range of servers", text)
 	}
 	begin, end, ranged := strings.Cut(text, "-")
 	if !ranged {
@@ -238,10 +238,10 @@ func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *Mistake) 
 	if !ok {
 		if ranged && !strings.ContainsAny(strings.SplitN(end, ":", 2)[0], ".") {
 			if i := strings.LastIndexByte(begin, '.'); i >= 0 {
-				return wrong(fmt.Sprintf("%q: write the last address in full", begin+"-"+begin[:i+1]+end), "%q is not a range of servers", text)
+				return invalid(fmt.Sprintf("%q: write the last address in full", begin+"-"+begin[:i+1]+end), "%q is not a range of servers", text)
 			}
 		}
-		return wrong(serverForms, "%q is not the address of a server", text)
+		return invalid(serverForms, "%q is not the address of a server", text)
 	}
 	if !ranged {
 		return last, last, nil
@@ -249,18 +249,18 @@ func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *Mistake) 
 	a, ok := addressPort(begin)
 	switch {
 	case !ok:
-		return wrong(serverForms, "%q is not the address of a server", begin)
+		return invalid(serverForms, "%q is not the address of a server", begin)
 	case a.Port() != 0 && a.Port() != last.Port():
-		return wrong(fmt.Sprintf("%s-%s", a.Addr(), end), "range %q has a port in its first address", text)
+		return invalid(fmt.Sprintf("%s-%s", a.Addr(), end), "range %q has a port in its first address", text)
 	}
 	first = netip.AddrPortFrom(a.Addr(), last.Port())
 	switch n := distance(first.Addr(), last.Addr()); {
 	case first.Addr().Is4() != last.Addr().Is4():
-		return wrong(serverForms, "range %q begins with %s and ends with %s", text, family(first.Addr()), family(last.Addr()))
+		return invalid(serverForms, "range %q begins with %s and ends with %s", text, family(first.Addr()), family(last.Addr()))
 	case n < 0:
-		return wrong("the lower address first", "range %q ends before it begins", text)
+		return invalid("the lower address first", "range %q ends before it begins", text)
 	case n >= maxServers:
-		return wrong("fewer, or several directors", "range %q has more than %d servers", text, maxServers)
+		return invalid("fewer, or several directors", "range %q has more than %d servers", text, maxServers)
 	}
 	return first, last, nil
 }

@@ -304,7 +304,7 @@ func (s *scanner) quoted() (string, bool) {
 }
 
 // unescaped undoes the escapes of a TOML basic string. A bad one is left as it
-// is: the decoder refuses it.
+// is: the decoder rejects it.
 func unescaped(raw string) string {
 	var b strings.Builder
 	for i := 0; i < len(raw); i++ {

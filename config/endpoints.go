@@ -80,15 +80,15 @@ func (l *Listen) Type() string { return "address" }
 
 // translation checks a node behind NAT. The others cannot reach it until it contacts them, which is
 // acceptable only for a witness.
-func (k *checker) translation(n Node) {
+func (v *checker) translation(n Node) {
 	if !n.NAT {
 		return
 	}
-	where := k.at("nodes", n.Name, "nat")
+	where := v.at("nodes", n.Name, "nat")
 	if !n.Witness {
-		k.fail(where, fmt.Sprintf("node %q is behind NAT, and only a witness may be", n.Name), "witness = true, or an address that the other nodes reach")
+		v.fail(where, fmt.Sprintf("node %q is behind NAT, and only a witness may be", n.Name), "witness = true, or an address that the other nodes reach")
 	}
 	if len(n.Addresses) > 1 {
-		k.fail(where, fmt.Sprintf("node %q is behind NAT, and has more than one address", n.Name), "one address: that of its router")
+		v.fail(where, fmt.Sprintf("node %q is behind NAT, and has more than one address", n.Name), "one address: that of its router")
 	}
 }

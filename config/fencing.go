@@ -115,8 +115,8 @@ func (f *file) fencing() []FenceDevice {
 	var devices []FenceDevice
 	for _, name := range t.keys() {
 		example := fmt.Sprintf("[fencing.%s] with agent = \"…\" and targets = […] below it", quoteKey(name))
-		if long, ok := t.sub(name, example); ok {
-			devices = append(devices, f.device(name, long))
+		if nested, ok := t.sub(name, example); ok {
+			devices = append(devices, f.device(name, nested))
 		}
 	}
 	return devices
@@ -132,9 +132,9 @@ func (f *file) device(name string, t table) FenceDevice {
 }
 
 func (t table) targets(key string) []string {
-	before := len(t.mistakes)
+	before := len(t.errs)
 	targets := t.texts(key, t.values[key], `targets = ["n1"]`)
-	t.suppressed[noTargets(t.path[1])] = len(t.mistakes) > before
+	t.suppressed[noTargets(t.path[1])] = len(t.errs) > before
 	return targets
 }
 
@@ -152,22 +152,22 @@ func noTargets(device string) string {
 	return fmt.Sprintf("fence device %q has no targets", device)
 }
 
-func (k *checker) fencing() {
-	if d := k.c.FenceDelay; len(k.c.Fencing) > 0 && d < k.c.Deadtime {
-		k.fail(k.at("quorum", "fence_delay"),
+func (v *checker) fencing() {
+	if d := v.c.FenceDelay; len(v.c.Fencing) > 0 && d < v.c.Deadtime {
+		v.fail(v.at("quorum", "fence_delay"),
 			fmt.Sprintf("fence_delay %s is shorter than deadtime %s: in a fence race the second node would start too early, and both could be fenced",
-				Span(d), Span(k.c.Deadtime)),
-			fmt.Sprintf("fence_delay = %q (deadtime plus 10s, the default)", Span(k.c.Deadtime+fenceMargin)))
+				Span(d), Span(v.c.Deadtime)),
+			fmt.Sprintf("fence_delay = %q (deadtime plus 10s, the default)", Span(v.c.Deadtime+fenceMargin)))
 	}
 	names := map[string]string{}
-	for i := range k.c.Fencing {
-		d := &k.c.Fencing[i]
-		k.sectionName(k.at("fencing", d.Name), "a fence device", d.Name, names)
-		k.fenceAgent(d)
-		k.fenceTargets(d)
-		k.add(deviceKeys.check(d, fmt.Sprintf("fence device %q", d.Name), k.below("fencing", d.Name)))
+	for i := range v.c.Fencing {
+		d := &v.c.Fencing[i]
+		v.sectionName(v.at("fencing", d.Name), "a fence device", d.Name, names)
+		v.fenceAgent(d)
+		v.fenceTargets(d)
+		v.add(deviceKeys.check(d, fmt.Sprintf("fence device %q", d.Name), v.below("fencing", d.Name)))
 		if d.MonitorInterval < time.Second || d.MonitorInterval > MaxDuration {
-			k.fail(k.at("fencing", d.Name, "monitor", "interval"),
+			v.fail(v.at("fencing", d.Name, "monitor", "interval"),
 				fmt.Sprintf("monitor interval %s of fence device %q is out of range", Span(d.MonitorInterval), d.Name),
 				`"1s" or more, at most a year; 60s by default`)
 		}
@@ -180,30 +180,30 @@ var foreignAgents = map[string]string{
 	"external/sbd": FenceWatchdog, "fence_sbd": FenceWatchdog, "sbd": FenceWatchdog, "apcmaster": "fence_apc", "apcmastersnmp": "fence_apc_snmp",
 }
 
-func (k *checker) fenceAgent(d *FenceDevice) {
-	where := k.at("fencing", d.Name, "agent")
+func (v *checker) fenceAgent(d *FenceDevice) {
+	where := v.at("fencing", d.Name, "agent")
 	native := d.Agent == FenceManual || d.Agent == FenceWatchdog
 	bare := strings.TrimPrefix(d.Agent, "stonith:")
 	other, known := foreignAgents[bare]
 	switch {
 	case d.Agent == "":
-		k.fail(k.at("fencing", d.Name), noFenceAgent(d.Name), "agent = \"…\": "+fenceAgents)
+		v.fail(v.at("fencing", d.Name), noFenceAgent(d.Name), "agent = \"…\": "+fenceAgents)
 	case known:
-		k.fail(where, fmt.Sprintf("%q is not a fence agent here", d.Agent), fmt.Sprintf("agent = %q", other))
+		v.fail(where, fmt.Sprintf("%q is not a fence agent here", d.Agent), fmt.Sprintf("agent = %q", other))
 	case bare != d.Agent && isName(bare, 64):
-		k.fail(where, fmt.Sprintf("%q is not the name of a fence agent", d.Agent), fmt.Sprintf("agent = %q", bare))
+		v.fail(where, fmt.Sprintf("%q is not the name of a fence agent", d.Agent), fmt.Sprintf("agent = %q", bare))
 	case !isName(d.Agent, 64):
-		k.fail(where, fmt.Sprintf("%q is not the name of a fence agent", d.Agent), fenceAgents)
+		v.fail(where, fmt.Sprintf("%q is not the name of a fence agent", d.Agent), fenceAgents)
 	case native && len(d.Params)+len(d.Ports) > 0:
-		k.fail(k.at("fencing", d.Name), fmt.Sprintf("fence device %q: %s takes neither params nor ports", d.Name, d.Agent), "leave them out")
+		v.fail(v.at("fencing", d.Name), fmt.Sprintf("fence device %q: %s takes neither params nor ports", d.Name, d.Agent), "leave them out")
 	}
 	if !native {
-		k.fenceParams(d)
+		v.fenceParams(d)
 	}
 }
 
-// fenceParams refuses parameters that Haven sets itself or has a key for.
-func (k *checker) fenceParams(d *FenceDevice) {
+// fenceParams rejects parameters that Haven sets itself or has a key for.
+func (v *checker) fenceParams(d *FenceDevice) {
 	for _, key := range sortedKeys(d.Params) {
 		fix := ""
 		switch {
@@ -225,88 +225,88 @@ func (k *checker) fenceParams(d *FenceDevice) {
 		default:
 			continue
 		}
-		k.fail(k.at("fencing", d.Name, "params", key), fmt.Sprintf("the parameter %q of fence device %q cannot be set in params", key, d.Name), fix)
+		v.fail(v.at("fencing", d.Name, "params", key), fmt.Sprintf("the parameter %q of fence device %q cannot be set in params", key, d.Name), fix)
 	}
 }
 
-func (k *checker) fenceTargets(d *FenceDevice) {
+func (v *checker) fenceTargets(d *FenceDevice) {
 	if len(d.Targets) == 0 {
-		k.fail(k.at("fencing", d.Name), noTargets(d.Name), `targets = ["NODE"]: the nodes it can fence`)
+		v.fail(v.at("fencing", d.Name), noTargets(d.Name), `targets = ["NODE"]: the nodes it can fence`)
 	}
 	var names []string
-	for _, n := range k.c.Nodes {
+	for _, n := range v.c.Nodes {
 		names = append(names, n.Name)
 	}
 	for i, name := range d.Targets {
-		where := k.at("fencing", d.Name, "targets", fmt.Sprintf("[%d]", i))
-		if _, ok := k.c.Node(name); !ok {
-			k.fail(where, fmt.Sprintf("fence device %q has the target %q, which is not a node", d.Name, name), suggest(name, names, nil, "the nodes are"))
+		where := v.at("fencing", d.Name, "targets", fmt.Sprintf("[%d]", i))
+		if _, ok := v.c.Node(name); !ok {
+			v.fail(where, fmt.Sprintf("fence device %q has the target %q, which is not a node", d.Name, name), suggest(name, names, nil, "the nodes are"))
 		} else if slices.Contains(d.Targets[:i], name) {
-			k.fail(where, fmt.Sprintf("fence device %q has the target %q twice", d.Name, name), "each node once")
+			v.fail(where, fmt.Sprintf("fence device %q has the target %q twice", d.Name, name), "each node once")
 		}
 	}
 	for _, name := range sortedKeys(d.Ports) {
 		if !slices.Contains(d.Targets, name) {
-			k.fail(k.at("fencing", d.Name, "ports", name),
+			v.fail(v.at("fencing", d.Name, "ports", name),
 				fmt.Sprintf("fence device %q has a port for %q, which is not among its targets", d.Name, name),
 				"ports = { NODE = \"PORT\" } with nodes of targets")
 		}
 	}
 }
 
-func (k *checker) watchdog() {
-	w := &k.c.Watchdog
+func (v *checker) watchdog() {
+	w := &v.c.Watchdog
 	if *w == (Watchdog{}) {
 		return
 	}
-	k.add(watchdogKeys.check(w, "the watchdog", k.below("watchdog")))
+	v.add(watchdogKeys.check(w, "the watchdog", v.below("watchdog")))
 	if !strings.HasPrefix(w.Device, "/dev/") || strings.Contains(w.Device, "/../") {
-		k.fail(k.at("watchdog", "device"), fmt.Sprintf("%q is not a device", w.Device), `device = "/dev/watchdog", the default`)
+		v.fail(v.at("watchdog", "device"), fmt.Sprintf("%q is not a device", w.Device), `device = "/dev/watchdog", the default`)
 	}
 	if w.Timeout > minWatchdogTimeout && w.Timeout < maxWatchdogTimeout && w.Timeout%time.Second != 0 {
-		k.fail(k.at("watchdog", "timeout"),
+		v.fail(v.at("watchdog", "timeout"),
 			fmt.Sprintf("timeout %s of the watchdog is not a whole number of seconds, which the driver requires", Span(w.Timeout)),
 			fmt.Sprintf("timeout = %q", Span((w.Timeout+time.Second).Truncate(time.Second))))
 	}
 }
 
-func (k *checker) ping() {
+func (v *checker) ping() {
 	seen := map[netip.Addr]bool{}
-	for i, text := range k.c.Ping {
-		where := k.at("ping", fmt.Sprintf("[%d]", i))
+	for i, text := range v.c.Ping {
+		where := v.at("ping", fmt.Sprintf("[%d]", i))
 		a, err := netip.ParseAddr(text)
 		switch {
 		case err != nil:
-			k.fail(where, fmt.Sprintf("ping: %q is not an IP address", text),
+			v.fail(where, fmt.Sprintf("ping: %q is not an IP address", text),
 				`a literal such as "10.0.0.1", the router's for instance; host names are not accepted`)
 			continue
 		case !isPlainAddress(a) || BelongsToLink(a):
-			k.fail(where, fmt.Sprintf("ping: %s does not mean the same host on every node", text), `an address such as "10.0.0.1" or "fd00::1"`)
+			v.fail(where, fmt.Sprintf("ping: %s does not mean the same host on every node", text), `an address such as "10.0.0.1" or "fd00::1"`)
 			continue
 		case !isUnicast(a) || a.IsLoopback():
-			k.fail(where, fmt.Sprintf("ping: %s is not the address of one other machine", text), `an address such as "10.0.0.1", the router's for instance`)
+			v.fail(where, fmt.Sprintf("ping: %s is not the address of one other machine", text), `an address such as "10.0.0.1", the router's for instance`)
 			continue
 		case seen[a]:
-			k.fail(where, fmt.Sprintf("ping names %s twice", a), "each host once")
+			v.fail(where, fmt.Sprintf("ping names %s twice", a), "each host once")
 		}
 		seen[a] = true
-		for _, n := range k.c.Nodes {
+		for _, n := range v.c.Nodes {
 			if !n.NAT && slices.Contains(n.Addresses, a.String()) { // behind NAT it is the router's
-				k.fail(where, fmt.Sprintf("ping: %s is node %q's own address, which that node always reaches", a, n.Name),
+				v.fail(where, fmt.Sprintf("ping: %s is node %q's own address, which that node always reaches", a, n.Name),
 					"a host outside the cluster, such as the router or an essential server")
 			}
 		}
-		for i := range k.c.Groups {
-			for j := range k.c.Groups[i].Resources {
-				if s, ok := k.c.Groups[i].Resources[j].ServiceAddress(); ok && s == a {
-					k.fail(where, fmt.Sprintf("ping: %s is an address of group %q, which its owner always reaches", a, k.c.Groups[i].Name),
+		for i := range v.c.Groups {
+			for j := range v.c.Groups[i].Resources {
+				if s, ok := v.c.Groups[i].Resources[j].ServiceAddress(); ok && s == a {
+					v.fail(where, fmt.Sprintf("ping: %s is an address of group %q, which its owner always reaches", a, v.c.Groups[i].Name),
 						"a host outside the cluster, such as the router or an essential server")
 				}
 			}
 		}
 	}
-	if len(k.c.Ping) == 1 {
-		k.warn(k.at("ping"), "ping has a single host: while it is down, no node takes anything over",
+	if len(v.c.Ping) == 1 {
+		v.warn(v.at("ping"), "ping has a single host: while it is down, no node takes anything over",
 			"two hosts or more that do not go down together; one that answers is enough")
 	}
 }

@@ -43,30 +43,30 @@ func numberKey[T any](name string, at func(*T) *int) field[T, int] {
 	return field[T, int]{name: name, at: at, parse: table.number, toml: strconv.Itoa, show: strconv.Itoa}
 }
 
-// rangeKey is a number from least to most.
-func rangeKey[T any](name string, at func(*T) *int, least, most int) field[T, int] {
+// rangeKey is a number from lowest to highest.
+func rangeKey[T any](name string, at func(*T) *int, lowest, highest int) field[T, int] {
 	f := numberKey(name, at)
 	f.invalid = func(n int) (problem, fix string) {
-		if n >= least && n <= most {
+		if n >= lowest && n <= highest {
 			return "", ""
 		}
-		return "is out of range", fmt.Sprintf("a number from %d to %d", least, most)
+		return "is out of range", fmt.Sprintf("a number from %d to %d", lowest, highest)
 	}
 	return f
 }
 
-// durationKey is a duration from least to most. A file may set it to zero only after
+// durationKey is a duration from lowest to highest. A file may set it to zero only after
 // readBy(table.durationOrZero).
-func durationKey[T any](name string, at func(*T) *time.Duration, least, most time.Duration) field[T, time.Duration] {
+func durationKey[T any](name string, at func(*T) *time.Duration, lowest, highest time.Duration) field[T, time.Duration] {
 	f := field[T, time.Duration]{name: name, at: at, parse: table.duration, toml: quoteSpan, show: Span}
 	f.invalid = func(d time.Duration) (problem, fix string) {
 		switch {
-		case d >= least && d <= most:
+		case d >= lowest && d <= highest:
 			return "", ""
-		case most >= MaxDuration:
-			return "is out of range", quoteSpan(least) + " or more, at most a year"
+		case highest >= MaxDuration:
+			return "is out of range", quoteSpan(lowest) + " or more, at most a year"
 		}
-		return "is out of range", quoteSpan(least) + " to " + quoteSpan(most)
+		return "is out of range", quoteSpan(lowest) + " to " + quoteSpan(highest)
 	}
 	return f
 }

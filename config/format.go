@@ -143,7 +143,7 @@ func isDefined(word string, r *Resource) bool {
 	if r.Name != word && r.Name != plainName(word) || strings.Contains(word, "::") {
 		return false
 	}
-	plain, mistakes := ParseWord(word)
+	plain, errs := ParseWord(word)
 	plain.Name = r.Name
 	plain.Line = r.Line
 	plain.Address = r.Address
@@ -158,7 +158,7 @@ func isDefined(word string, r *Resource) bool {
 		plain.MonitorInterval = r.MonitorInterval
 		plain.MonitorTimeout = r.MonitorTimeout
 	}
-	return len(mistakes) > 0 || len(diffResource(&plain, r)) > 0
+	return len(errs) > 0 || len(diffResource(&plain, r)) > 0
 }
 
 func formatNode(n Node) setting { return setting{quoteKey(n.Name), nodeKeys.write(&n).short()} }
@@ -166,9 +166,9 @@ func formatNode(n Node) setting { return setting{quoteKey(n.Name), nodeKeys.writ
 func formatGroup(c *Cluster, g *Group) string { return groupSettings(c, g).short() }
 
 func groupSettings(c *Cluster, g *Group) settings {
-	able := slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return n.Witness })
+	eligible := slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return n.Witness })
 	omit := map[string]bool{
-		"nodes": len(g.Nodes) == len(able),
+		"nodes": len(g.Nodes) == len(eligible),
 		// A group with storage or a database may have another default.
 		"requires": g.Requires == RequiresNothing && !g.RequiresWritten && !g.HoldsData(),
 	}

@@ -31,19 +31,19 @@ var subjectDescriptions = map[CheckType]string{
 }
 
 // checks validates all [checks.NAME].
-func (k *checker) checks() {
+func (v *checker) checks() {
 	names := map[string]string{}
-	kept := map[string]string{}
-	for i := range k.c.Checks {
-		s := &k.c.Checks[i]
-		k.sectionName(k.at("checks", s.Name), "a check", s.Name, names)
-		k.serviceCheck(s, k.below("checks", s.Name))
+	checkByUnit := map[string]string{}
+	for i := range v.c.Checks {
+		s := &v.c.Checks[i]
+		v.sectionName(v.at("checks", s.Name), "a check", s.Name, names)
+		v.serviceCheck(s, v.below("checks", s.Name))
 		if s.Type == CheckReplica && s.Subject != "" {
-			k.replicaCheck(s)
+			v.replicaCheck(s)
 		}
 		for _, name := range s.Nodes {
-			if _, ok := k.c.Node(name); !ok {
-				k.fail(k.at("checks", s.Name, "nodes"), fmt.Sprintf("check %q is for node %q, which is not in [nodes]", s.Name, name),
+			if _, ok := v.c.Node(name); !ok {
+				v.fail(v.at("checks", s.Name, "nodes"), fmt.Sprintf("check %q is for node %q, which is not in [nodes]", s.Name, name),
 					"names of [nodes], or leave nodes out")
 			}
 		}
@@ -51,15 +51,15 @@ func (k *checker) checks() {
 			continue
 		}
 		unit := unitWithSuffix(s.Everywhere)
-		if other, ok := kept[unit]; ok {
-			k.fail(k.at("checks", s.Name, "everywhere"),
+		if other, ok := checkByUnit[unit]; ok {
+			v.fail(v.at("checks", s.Name, "everywhere"),
 				fmt.Sprintf("checks %q and %q both have Haven keep unit %s running", other, s.Name, s.Everywhere),
 				"everywhere = true in one of them")
 		}
-		kept[unit] = s.Name
-		for _, g := range k.c.Groups {
+		checkByUnit[unit] = s.Name
+		for _, g := range v.c.Groups {
 			if r := runsUnit(&g, unit); r != nil {
-				k.fail(k.at("checks", s.Name, "everywhere"),
+				v.fail(v.at("checks", s.Name, "everywhere"),
 					fmt.Sprintf("check %q keeps unit %s running on every node, and group %q stops it where the group does not run",
 						s.Name, s.Everywhere, g.Name),
 					fmt.Sprintf("take %s out of the line of group %q, or remove everywhere here", wordOf(&g, r), g.Name))
@@ -72,36 +72,36 @@ func lacks(s *ServiceCheck, key string) string {
 	return fmt.Sprintf("the %s check %q has no %s", s.Type, s.Name, key)
 }
 
-func (k *checker) serviceCheck(s *ServiceCheck, place Locate) {
-	p := probeChecker{checker: k, who: fmt.Sprintf("the %s check %q", s.Type, s.Name), from: netip.IPv4Unspecified(), place: place}
+func (v *checker) serviceCheck(s *ServiceCheck, place Locate) {
+	p := probeChecker{checker: v, description: fmt.Sprintf("the %s check %q", s.Type, s.Name), from: netip.IPv4Unspecified(), place: place}
 	p.check(&s.HealthCheck, slices.Concat(CheckTypes, NodeCheckTypes))
-	k.add(serviceCheckKeys.check(s, p.who, p.place))
+	v.add(serviceCheckKeys.check(s, p.description, p.place))
 	needsPort := slices.Contains(withPort, s.Type) && s.Type != CheckExec
 	switch {
 	case needsPort && s.Port == 0 && s.Type.Port() == 0:
-		k.fail(p.place("port"), lacks(s, "port"), "port = 80")
+		v.fail(p.place("port"), lacks(s, "port"), "port = 80")
 	case s.Type == CheckExec && s.Convention != ConventionPlain:
-		k.fail(p.place("convention"), fmt.Sprintf("convention = %q of %s is for the servers of a director", s.Convention, p.who),
+		v.fail(p.place("convention"), fmt.Sprintf("convention = %q of %s is for the servers of a director", s.Convention, p.description),
 			"leave it out: exit code 0 passes, any other fails")
 	}
 	if example, ok := subjects[s.Type]; ok {
 		key := string(s.Type)
 		fix := subjectFix(s.Type, s.Subject)
 		if s.Subject == "" {
-			k.fail(p.place(key), lacks(s, key), fmt.Sprintf("%s = %q", key, example))
+			v.fail(p.place(key), lacks(s, key), fmt.Sprintf("%s = %q", key, example))
 		} else if fix != "" {
-			k.fail(p.place(key), fmt.Sprintf("%q is not %s", s.Subject, subjectDescriptions[s.Type]), fix)
+			v.fail(p.place(key), fmt.Sprintf("%q is not %s", s.Subject, subjectDescriptions[s.Type]), fix)
 		}
 	} else if s.Subject != "" {
-		k.fail(p.place("type"), fmt.Sprintf("%s has the subject %q, which its type does not use", p.who, s.Subject), "leave it out")
+		v.fail(p.place("type"), fmt.Sprintf("%s has the subject %q, which its type does not use", p.description, s.Subject), "leave it out")
 	}
 	switch {
 	case s.Everywhere == "":
 	case s.Type == CheckUnit && s.Everywhere != s.Subject:
-		k.fail(p.place("everywhere"), fmt.Sprintf("%s checks %s but keeps %s running", p.who, s.Subject, s.Everywhere), "the same unit")
+		v.fail(p.place("everywhere"), fmt.Sprintf("%s checks %s but keeps %s running", p.description, s.Subject, s.Everywhere), "the same unit")
 	case s.Type != CheckUnit:
 		if fix := subjectFix(CheckUnit, s.Everywhere); fix != "" {
-			k.fail(p.place("unit"), fmt.Sprintf("%q is not the name of a systemd unit", s.Everywhere), fix)
+			v.fail(p.place("unit"), fmt.Sprintf("%q is not the name of a systemd unit", s.Everywhere), fix)
 		}
 	}
 }
@@ -158,7 +158,7 @@ func routeFix(subject, example string) string {
 	return ""
 }
 
-// isInterface reports whether name is a valid interface name. Unlike the kernel, it refuses
+// isInterface reports whether name is a valid interface name. Unlike the kernel, it rejects
 // template placeholders such as <NIC> and ${NIC}.
 func isInterface(name string) bool {
 	isInvalid := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune("/<>{}$%", r) }
@@ -186,53 +186,53 @@ func runsUnit(g *Group, unit string) *Resource {
 }
 
 // needs checks the groups' needs, and warns about unused checks.
-func (k *checker) needs() {
+func (v *checker) needs() {
 	var names []string
-	for _, s := range k.c.Checks {
+	for _, s := range v.c.Checks {
 		names = append(names, s.Name)
 	}
 	needed := map[string]bool{}
-	for i := range k.c.Groups {
-		g := &k.c.Groups[i]
+	for i := range v.c.Groups {
+		g := &v.c.Groups[i]
 		seen := map[string]bool{}
 		for j, n := range g.Needs {
-			where := k.at("groups", g.Name, "needs", fmt.Sprintf("[%d]", j))
+			where := v.at("groups", g.Name, "needs", fmt.Sprintf("[%d]", j))
 			needed[n.Check] = true
-			s, ok := k.c.ServiceCheck(n.Check)
+			s, ok := v.c.ServiceCheck(n.Check)
 			hasCheckName := func(other Group) bool { return other.Name == n.Check }
 			switch {
-			case !ok && n.Check != g.Name && slices.ContainsFunc(k.c.Groups, hasCheckName):
-				k.fail(where, fmt.Sprintf("group %q needs %q, which is a group and not a check", g.Name, n.Check),
+			case !ok && n.Check != g.Name && slices.ContainsFunc(v.c.Groups, hasCheckName):
+				v.fail(where, fmt.Sprintf("group %q needs %q, which is a group and not a check", g.Name, n.Check),
 					fmt.Sprintf("after = [%q] to run only while that group runs, or a [checks.%s]", n.Check, quoteKey(n.Check)))
 			case !ok && len(names) == 0:
-				k.fail(where, fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check, quoteKey(n.Check)),
+				v.fail(where, fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check, quoteKey(n.Check)),
 					fmt.Sprintf(serviceCheckExample, quoteKey(n.Check)))
 			case !ok:
-				k.fail(where, fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check, quoteKey(n.Check)),
+				v.fail(where, fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check, quoteKey(n.Check)),
 					suggest(n.Check, names, nil, "the checks are"))
 			case seen[n.Check]:
-				k.fail(where, fmt.Sprintf("group %q needs check %q twice", g.Name, n.Check), "each check once")
+				v.fail(where, fmt.Sprintf("group %q needs check %q twice", g.Name, n.Check), "each check once")
 			default:
-				k.ownerOnly(where, g, &s)
+				v.ownerOnly(where, g, &s)
 			}
 			seen[n.Check] = true
-			k.needWeight(where, g, n)
+			v.needWeight(where, g, n)
 		}
 		if len(g.Nodes) == 1 && slices.ContainsFunc(g.Needs, func(n Need) bool { return !n.Strict }) {
-			k.warn(k.at("groups", g.Name, "needs"),
+			v.warn(v.at("groups", g.Name, "needs"),
 				fmt.Sprintf("group %q can run on %s only: it stays there when a check that it needs fails, and the failure is only reported",
 					g.Name, g.Nodes[0]), "another node for it, or leave needs out")
 		}
 	}
-	for _, s := range k.c.Checks {
+	for _, s := range v.c.Checks {
 		if !needed[s.Name] {
-			k.warn(k.at("checks", s.Name), fmt.Sprintf("no group needs check %q: it runs nowhere", s.Name),
+			v.warn(v.at("checks", s.Name), fmt.Sprintf("no group needs check %q: it runs nowhere", s.Name),
 				fmt.Sprintf("{ line = \"…\", needs = [%s] } for a group, or remove it", quoteText(s.Name)))
 		}
 	}
 }
 
-func (k *checker) needWeight(where Place, g *Group, n Need) {
+func (v *checker) needWeight(where Place, g *Group, n Need) {
 	switch {
 	case n.Weight < 0 || n.Weight > MaxNeedWeight:
 		fix := fmt.Sprintf("a number from 1 to %d: the higher, the lower a node ranks where the check fails; "+
@@ -240,9 +240,9 @@ func (k *checker) needWeight(where Place, g *Group, n Need) {
 		if n.Weight < 0 && -n.Weight <= MaxNeedWeight {
 			fix = fmt.Sprintf("weight = %d: %s", -n.Weight, fix)
 		}
-		k.fail(where, fmt.Sprintf("weight %d of check %q in group %q is out of range", n.Weight, n.Check, g.Name), fix)
+		v.fail(where, fmt.Sprintf("weight %d of check %q in group %q is out of range", n.Weight, n.Check, g.Name), fix)
 	case n.Weight > 0 && n.Strict:
-		k.fail(where, fmt.Sprintf("group %q needs check %q both strictly and with a weight", g.Name, n.Check),
+		v.fail(where, fmt.Sprintf("group %q needs check %q both strictly and with a weight", g.Name, n.Check),
 			"strict = true, and the group never runs where the check fails; or the weight, and such a node only ranks lower")
 	}
 }

@@ -15,15 +15,15 @@ func (f *file) checks() []ServiceCheck {
 	}
 	var all []ServiceCheck
 	for _, name := range t.keys() {
-		long, ok := t.sub(name, fmt.Sprintf(serviceCheckExample, quoteKey(name)))
+		nested, ok := t.sub(name, fmt.Sprintf(serviceCheckExample, quoteKey(name)))
 		if !ok {
-			// The mistake is already reported. Keep the check, so that groups may need it.
+			// The error is already reported. Keep the check, so that groups may need it.
 			all = append(all, ServiceCheck{Name: name, HealthCheck: checkDefaults(CheckOn)})
 			continue
 		}
-		before := len(f.mistakes)
-		s := long.serviceCheck(name)
-		if len(f.mistakes) > before { // an invalid key must not also count as missing
+		before := len(f.errs)
+		s := nested.serviceCheck(name)
+		if len(f.errs) > before { // an invalid key must not also count as missing
 			f.suppressed[lacks(&s, "port")] = true
 			f.suppressed[lacks(&s, string(s.Type))] = true
 		}
@@ -84,8 +84,8 @@ func (t table) serviceCheck(name string) ServiceCheck {
 func (t table) needs(key string) []Need {
 	const example = `needs = ["haproxy"], or needs = [{ check = "haproxy", weight = 5 }]`
 	var all []Need
-	for name, long := range t.references(key, "check", "a need", example, "weight", "strict") {
-		all = append(all, Need{Check: name, Weight: long.weight(), Strict: long.flag("strict", false)})
+	for name, nested := range t.references(key, "check", "a need", example, "weight", "strict") {
+		all = append(all, Need{Check: name, Weight: nested.weight(), Strict: nested.flag("strict", false)})
 	}
 	return all
 }

@@ -94,15 +94,15 @@ func hookKey(hook Hook, at func(*GroupHooks) *[]string) row[GroupHooks] {
 	})
 }
 
-func (k *checker) groupHooks(g *Group) {
-	at := k.below("groups", g.Name, "hooks")
-	k.add(groupHookKeys.check(&g.Hooks, fmt.Sprintf("the hooks of group %q", g.Name), at))
+func (v *checker) groupHooks(g *Group) {
+	at := v.below("groups", g.Name, "hooks")
+	v.add(groupHookKeys.check(&g.Hooks, fmt.Sprintf("the hooks of group %q", g.Name), at))
 	for _, hook := range AllHooks {
 		if command := g.Hooks.Command(hook); command != nil {
-			k.program(at(string(hook)), fmt.Sprintf("hook %s of group %q", hook, g.Name), command)
+			v.program(at(string(hook)), fmt.Sprintf("hook %s of group %q", hook, g.Name), command)
 		}
 	}
 	if user := g.Hooks.User; user != "" && !isName(strings.TrimPrefix(user, "_"), 32) {
-		k.fail(at("user"), fmt.Sprintf("%q is not the name of a user", user), `user = "root", the default`)
+		v.fail(at("user"), fmt.Sprintf("%q is not the name of a user", user), `user = "root", the default`)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// This file lists every key of haven.toml, one table per section. Parse, Check, Format and
+// This file lists every key of haven.toml, one table per section. Parse, Validate, Format and
 // Diff all work from these tables, and a test compares them with docs/reference/configuration.md and checks.md.
-// field.go has the kinds of rows. Rules that involve several keys are in the checker.
+// field.go has the kinds of rows. Rules that involve several keys are in the validator.
 
 // sectionNames are the tables of the top level.
 var sectionNames = []string{"quorum", "watchdog", "fencing", "alerts", "nodes", "groups", "resources", "checks", "ipvs"}

@@ -23,17 +23,17 @@ const agentNames = "the name of an agent or of a script in resource.d or init.d,
 // keeps its own `::`, which Heartbeat split. NewGroup later makes the name unique.
 func ParseWord(word string) (Resource, []Mistake) {
 	r := Resource{OnFailure: FailRestart, FailureLimit: DefaultFailureLimit, FailureTimeout: DefaultFailureTimeout}
-	mistake := func(what, fix string) (Resource, []Mistake) {
+	invalid := func(what, fix string) (Resource, []Mistake) {
 		r.Name = word
 		r.Agent = word
 		return r, []Mistake{{Word: word, What: what, Fix: fix}}
 	}
 	switch {
 	case strings.HasPrefix(word, "#"):
-		return mistake(fmt.Sprintf("%q does not start a comment inside a group's line", word),
+		return invalid(fmt.Sprintf("%q does not start a comment inside a group's line", word),
 			"put the comment after the closing quote, or on a line of its own")
 	case word == `\`:
-		return mistake(`a lone \ is not a resource`, `a continued line ends in \ with nothing after it, neither spaces nor a comment`)
+		return invalid(`a lone \ is not a resource`, `a continued line ends in \ with nothing after it, neither spaces nor a comment`)
 	}
 
 	if addr, ok := literal(word); ok {
@@ -43,12 +43,12 @@ func ParseWord(word string) (Resource, []Mistake) {
 		return r, addressMistakes(word, word)
 	}
 	if bareIP(word) {
-		return mistake(fmt.Sprintf("%q is not an IPv4 address", firstField(word)), "address/bits/interface, as in 10.0.0.100/24/eth0")
+		return invalid(fmt.Sprintf("%q is not an IPv4 address", firstField(word)), "address/bits/interface, as in 10.0.0.100/24/eth0")
 	}
 
 	agent, rest, _ := strings.Cut(word, "::")
 	if agent == "" {
-		return mistake(fmt.Sprintf("%q has arguments but no agent", word), "agent::argument, or a bare address")
+		return invalid(fmt.Sprintf("%q has arguments but no agent", word), "agent::argument, or a bare address")
 	}
 	r.Agent = agent
 	r.Name = agent
@@ -64,11 +64,11 @@ func ParseWord(word string) (Resource, []Mistake) {
 		}
 	}
 	if strings.HasPrefix(agent, "/") {
-		return mistake(fmt.Sprintf("%q is a path, not the name of an agent", agent), fmt.Sprintf(
+		return invalid(fmt.Sprintf("%q is a path, not the name of an agent", agent), fmt.Sprintf(
 			"to run it when the group has started or stopped: hooks = { start = %s, stop = … } beside the line; otherwise %s", quoteText(agent), agentNames))
 	}
 	if strings.Contains(agent, "/") || strings.HasPrefix(agent, "-") || strings.HasPrefix(agent, ".") {
-		return mistake(fmt.Sprintf("%q is not the name of an agent", agent), agentNames)
+		return invalid(fmt.Sprintf("%q is not the name of an agent", agent), agentNames)
 	}
 	if !isAddressAgent(agent) {
 		return r, nil
@@ -127,7 +127,7 @@ func bareIP(word string) bool {
 
 // addressMistakes checks that arg is addr[/bits[/iface[:label]][/broadcast]]. The problems refer to word.
 func addressMistakes(word, arg string) []Mistake {
-	wrong := func(format string, args ...any) []Mistake {
+	invalid := func(format string, args ...any) []Mistake {
 		return []Mistake{
 			{Word: word, What: fmt.Sprintf(format, args...),
 				Fix: "address/bits/interface[:label]/broadcast, as in 10.0.0.100/24/eth0 (all but the address may be left out)"},
@@ -135,33 +135,33 @@ func addressMistakes(word, arg string) []Mistake {
 	}
 	addr, ok := literal(arg)
 	if !ok {
-		return wrong("%q is not an IP address", firstField(arg))
+		return invalid("%q is not an IP address", firstField(arg))
 	}
 	if addr.Is4In6() || addr.IsUnspecified() || addr.IsMulticast() {
-		return wrong("%s cannot be an address of a service", addr)
+		return invalid("%s cannot be an address of a service", addr)
 	}
 	fields := strings.Split(arg, "/")[1:]
 	if len(fields) > 0 {
 		bits, err := strconv.Atoi(fields[0])
 		if err != nil || bits < 1 || bits > addr.BitLen() || fields[0] != strconv.Itoa(bits) {
-			return wrong("%q is not a number of network bits from 1 to %d", fields[0], addr.BitLen())
+			return invalid("%q is not a number of network bits from 1 to %d", fields[0], addr.BitLen())
 		}
 	}
 	if len(fields) > 1 {
 		rest := fields[1:]
 		if iface := rest[0]; iface != "" && (iface[0] < '0' || iface[0] > '9') {
 			if !isLabelledInterface(iface) {
-				return wrong("%q is not an interface, or interface:label, of at most 15 bytes", iface)
+				return invalid("%q is not an interface, or interface:label, of at most 15 bytes", iface)
 			}
 			rest = rest[1:]
 		}
 		switch {
 		case len(rest) > 1:
-			return wrong("%q has too many parts", arg)
+			return invalid("%q has too many parts", arg)
 		case len(rest) == 1:
 			b, err := netip.ParseAddr(rest[0])
 			if err != nil || !b.Is4() || !addr.Is4() {
-				return wrong("%q is neither an interface nor a broadcast address", rest[0])
+				return invalid("%q is neither an interface nor a broadcast address", rest[0])
 			}
 		}
 	}
@@ -233,7 +233,7 @@ func BelongsToLink(a netip.Addr) bool { return a.Is6() && a.IsLinkLocalUnicast()
 // NewGroup parses a group's line: the preferred nodes, joined by commas, then the resources in
 // start order. The other nodes follow in the order of nodes, except witnesses. A word that is a
 // key of defined refers to that resource. NewGroup returns the group with default settings, and
-// all mistakes in the line.
+// all errors in the line.
 //
 // line is the line number, which the resources keep for messages.
 func NewGroup(name, text string, line int, nodes []Node, defined map[string]Resource) (Group, []Mistake) {
@@ -242,7 +242,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	if len(words) == 0 {
 		return g, []Mistake{{What: fmt.Sprintf("the line of group %q is empty", name), Fix: `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`}}
 	}
-	preferred, mistakes := preferredNodes(name, words[0], nodes)
+	preferred, errs := preferredNodes(name, words[0], nodes)
 	g.Nodes = preferred
 	g.Preferred = len(preferred)
 	for _, n := range nodes {
@@ -251,7 +251,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 		}
 	}
 	if len(words) == 1 {
-		return g, append(mistakes, Mistake{
+		return g, append(errs, Mistake{
 			What: fmt.Sprintf("group %q has no resources", name),
 			Fix:  fmt.Sprintf(`"%s RESOURCE…", as in "%[1]s 10.0.0.100/24", or "%[1]s %s" for a group that has only hooks`, words[0], DummyAgent),
 		})
@@ -262,7 +262,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	named := make([]bool, len(words)) // resources that have their name already
 	for i, word := range words[1:] {
 		if seen[word] {
-			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names %q twice", name, word), Fix: "each resource once in a group"})
+			errs = append(errs, Mistake{Word: word, What: fmt.Sprintf("group %q names %q twice", name, word), Fix: "each resource once in a group"})
 			continue
 		}
 		seen[word] = true
@@ -270,7 +270,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 		if !ok {
 			if base, _, found := strings.Cut(word, "::"); found {
 				if _, ok := defined[base]; ok {
-					mistakes = append(mistakes, Mistake{
+					errs = append(errs, Mistake{
 						Word: word, What: fmt.Sprintf("%q gives arguments to [resources.%s]", word, base),
 						Fix: fmt.Sprintf("write %q in the line and args = […] in [resources.%s]", base, base),
 					})
@@ -278,11 +278,11 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 			}
 			var bad []Mistake
 			r, bad = ParseWord(word)
-			mistakes = append(mistakes, bad...)
+			errs = append(errs, bad...)
 			r.Line = line
 			bareWord := len(bad) == 0 && len(r.Args) == 0
 			if i == 0 && bareWord && slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == word }) {
-				mistakes = append(mistakes, Mistake{
+				errs = append(errs, Mistake{
 					Word: word, What: fmt.Sprintf("group %q names the node %q as a resource", name, word),
 					Fix: fmt.Sprintf("several preferred nodes are joined by commas: %q", words[0]+","+word),
 				})
@@ -308,35 +308,35 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 		}
 		used[r.Name] = true
 	}
-	return g, mistakes
+	return g, errs
 }
 
 // preferredNodes parses the first word of the named group's line.
 func preferredNodes(name, word string, nodes []Node) ([]string, []Mistake) {
-	var mistakes []Mistake
+	var errs []Mistake
 	var preferred []string
 	for n := range strings.SplitSeq(word, ",") {
 		i := slices.IndexFunc(nodes, func(node Node) bool { return node.Name == n })
 		switch {
 		case n == "":
-			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("%q has an empty node name", word), Fix: "n1,n2 without spaces or empty names"})
+			errs = append(errs, Mistake{Word: word, What: fmt.Sprintf("%q has an empty node name", word), Fix: "n1,n2 without spaces or empty names"})
 		case i < 0:
-			mistakes = append(mistakes, Mistake{
+			errs = append(errs, Mistake{
 				Word: word, What: fmt.Sprintf("group %q names %q, which is not a node", name, n),
 				Fix: "the first word of a line is the preferred node; " + suggestNode(nodes, n),
 			})
 		case nodes[i].Witness:
-			mistakes = append(mistakes, Mistake{
+			errs = append(errs, Mistake{
 				Word: word, What: fmt.Sprintf("group %q names the witness %q, which runs nothing", name, n),
 				Fix: suggestNode(nodes, n),
 			})
 		case slices.Contains(preferred, n):
-			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names node %q twice", name, n), Fix: "each node once"})
+			errs = append(errs, Mistake{Word: word, What: fmt.Sprintf("group %q names node %q twice", name, n), Fix: "each node once"})
 		default:
 			preferred = append(preferred, n)
 		}
 	}
-	return preferred, mistakes
+	return preferred, errs
 }
 
 // RestrictNodes restricts the group to the listed nodes.
@@ -345,7 +345,7 @@ func (g *Group) RestrictNodes(nodes []string) {
 }
 
 // suggestNode lists the nodes that can run groups, after suggesting the closest name.
-func suggestNode(nodes []Node, meant string) string {
+func suggestNode(nodes []Node, name string) string {
 	var names []string
 	for _, n := range nodes {
 		if !n.Witness {
@@ -355,8 +355,8 @@ func suggestNode(nodes []Node, meant string) string {
 	if len(names) == 0 {
 		return "list the nodes first"
 	}
-	if near := Nearest(meant, names); near != "" {
-		return fmt.Sprintf("did you mean %q? the nodes are %s", near, strings.Join(names, ", "))
+	if suggestion := Nearest(name, names); suggestion != "" {
+		return fmt.Sprintf("did you mean %q? the nodes are %s", suggestion, strings.Join(names, ", "))
 	}
 	return "the nodes are " + strings.Join(names, ", ")
 }

@@ -64,7 +64,7 @@ func DefaultInitdead(deadtime time.Duration) time.Duration {
 const MaxFile = 1 << 20
 
 // Load reads a haven.toml. If the file is readable but invalid, the error is of type Problems and
-// lists every mistake.
+// lists every error.
 func Load(path string) (*Loaded, error) {
 	text, err := ReadLimited(path)
 	if err != nil {
@@ -102,23 +102,23 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	var values map[string]any
 	if _, err := toml.Decode(doc.text, &values); err != nil {
 		// The scan has a better message for a duplicate key. Any other syntax error comes first.
-		if p := doc.syntax(err); len(r.mistakes) == 0 || !strings.Contains(p.What, "already") {
-			r.mistakes = append(Problems{p}, r.mistakes...)
+		if p := doc.syntax(err); len(r.errs) == 0 || !strings.Contains(p.What, "already") {
+			r.errs = append(Problems{p}, r.errs...)
 		}
-		return nil, r.mistakes
+		return nil, r.errs
 	}
 
 	top := table{reader: r, values: values}
 	f := file{table: top, intended: intended}
 	c := f.cluster()
-	mistakes, warnings := Check(&c, f.locate)
-	mistakes = slices.DeleteFunc(mistakes, func(p Problem) bool { return f.suppressed[p.What] })
-	r.mistakes = append(r.mistakes, mistakes...)
+	errs, warnings := Check(&c, f.locate)
+	errs = slices.DeleteFunc(errs, func(p Problem) bool { return f.suppressed[p.What] })
+	r.errs = append(r.errs, errs...)
 	r.warnings = append(r.warnings, warnings...)
-	sortProblems(r.mistakes)
+	sortProblems(r.errs)
 	sortProblems(r.warnings)
-	if len(r.mistakes) > 0 {
-		return nil, r.mistakes
+	if len(r.errs) > 0 {
+		return nil, r.errs
 	}
 	source := Source{Files: []string{name}, Text: string(text)}
 	return &Loaded{Cluster: c, Warnings: r.warnings, Digest: fileDigest(&c), Source: source, At: f.locate}, nil
@@ -147,7 +147,7 @@ func (d *document) syntax(err error) Problem {
 	return Problem{Place: p, What: "not TOML: " + what, Fix: `key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; text needs quotes`}
 }
 
-// keysAsWritten reports mistakes that decoding would hide: unquoted dots, duplicate keys, and keys
+// keysAsWritten reports errors that decoding would hide: unquoted dots, duplicate keys, and keys
 // that differ only in case. It returns the intended names of keys with unquoted dots, by table
 // path.
 func (r *reader) keysAsWritten() map[string][]string {
@@ -265,8 +265,8 @@ type file struct {
 	table
 	// intended has the names that were written with unquoted dots, by the path of their table.
 	intended map[string][]string
-	// elsewhere maps the path of a director's server or service to its path in the file.
-	elsewhere map[string][]string
+	// entryPaths maps the path of a director's server or service to its path in the file.
+	entryPaths map[string][]string
 }
 
 // locate finds the values of a Cluster in the file.
@@ -275,14 +275,14 @@ func (f *file) locate(path ...string) Place {
 		return Place{File: f.doc.file}
 	}
 	if len(path) == 3 && path[0] == "nodes" && strings.HasPrefix(path[2], "[") {
-		long := []string{path[0], path[1], "addresses", path[2]}
-		if _, ok := f.doc.index[joined(long)]; ok {
-			path = long
+		nested := []string{path[0], path[1], "addresses", path[2]}
+		if _, ok := f.doc.index[joined(nested)]; ok {
+			path = nested
 		}
 	}
 	if len(path) > 3 && path[0] == "ipvs" {
-		if there, ok := f.elsewhere[joined(path[:4])]; ok {
-			path = slices.Concat(there, path[4:])
+		if filePath, ok := f.entryPaths[joined(path[:4])]; ok {
+			path = slices.Concat(filePath, path[4:])
 		}
 	}
 	p := f.doc.at(path...)
@@ -351,11 +351,11 @@ func (f *file) nodes() []Node {
 		if f.misplaced(t, name) {
 			continue
 		}
-		before := len(f.mistakes)
+		before := len(f.errs)
 		n := Node{Name: name}
-		long := table{reader: t.reader, path: slices.Concat(t.path, []string{name})}
-		long.values, _ = t.values[name].(map[string]any)
-		nodeKeys.read(long, &n)
+		nested := table{reader: t.reader, path: slices.Concat(t.path, []string{name})}
+		nested.values, _ = t.values[name].(map[string]any)
+		nodeKeys.read(nested, &n)
 		switch v := t.values[name].(type) {
 		case map[string]any:
 		case string:
@@ -364,7 +364,7 @@ func (f *file) nodes() []Node {
 		default:
 			n.Addresses = t.texts(name, v, example)
 		}
-		if len(f.mistakes) > before {
+		if len(f.errs) > before {
 			f.suppressed[noAddress(name)] = true
 		}
 		for i, a := range n.Addresses {
@@ -418,20 +418,20 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 			continue
 		}
 		var line string
-		long := table{reader: t.reader, path: slices.Concat(t.path, []string{name})}
+		nested := table{reader: t.reader, path: slices.Concat(t.path, []string{name})}
 		switch v := t.values[name].(type) {
 		case string:
 			line = v
 		case map[string]any:
-			long.values = v
-			long.only(groupKeys.names()...)
-			if !long.has("line") {
-				long.fail(t.at(name), fmt.Sprintf("group %q has no line", name), `line = "NODE RESOURCE…"`)
+			nested.values = v
+			nested.only(groupKeys.names()...)
+			if !nested.has("line") {
+				nested.fail(t.at(name), fmt.Sprintf("group %q has no line", name), `line = "NODE RESOURCE…"`)
 				continue
 			}
 			line, ok = v["line"].(string)
 			if !ok {
-				long.mistyped("line", v["line"], "a text", `line = "NODE RESOURCE…"`)
+				nested.mistyped("line", v["line"], "a text", `line = "NODE RESOURCE…"`)
 				continue
 			}
 		default:
@@ -442,23 +442,23 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 			t.mistyped(name, v, "a line or a table", fix)
 			continue
 		}
-		where := long.at("line")
-		g, mistakes := NewGroup(name, line, where.Line, c.Nodes, defined)
-		for _, m := range mistakes {
-			f.mistakes = append(f.mistakes, m.At(where))
+		where := nested.at("line")
+		g, errs := NewGroup(name, line, where.Line, c.Nodes, defined)
+		for _, m := range errs {
+			f.errs = append(f.errs, m.At(where))
 		}
 		for _, word := range strings.Fields(line) {
 			delete(used, word)
 		}
 		g.AutoFailback = failback
-		g.RequiresWritten = long.has("requires")
-		groupKeys.fill(long, &g)
-		long.reads(c, &g)
-		if long.has("nodes") {
-			f.limit(long, &g, c.Nodes)
+		g.RequiresWritten = nested.has("requires")
+		groupKeys.fill(nested, &g)
+		nested.reads(c, &g)
+		if nested.has("nodes") {
+			f.limit(nested, &g, c.Nodes)
 		}
-		if len(mistakes) > 0 {
-			// Let Check see the rest of it.
+		if len(errs) > 0 {
+			// Let Validate see the rest of it.
 			if len(g.Nodes) == 0 || len(g.Resources) == 0 {
 				continue
 			}
@@ -485,7 +485,7 @@ func (f *file) limit(t table, g *Group, nodes []Node) {
 	if len(names) == 0 {
 		return
 	}
-	before := len(f.mistakes)
+	before := len(f.errs)
 	for i, name := range names {
 		where := t.at("nodes", fmt.Sprintf("[%d]", i))
 		k := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == name })
@@ -504,7 +504,7 @@ func (f *file) limit(t table, g *Group, nodes []Node) {
 				fmt.Sprintf("add %q to nodes, or name another node first in the line", name))
 		}
 	}
-	if len(f.mistakes) == before {
+	if len(f.errs) == before {
 		g.RestrictNodes(names)
 	}
 }

@@ -75,12 +75,12 @@ func DropNode(text, name string) (string, error) {
 }
 
 // verifyEdit parses the edited text and verifies that the node is present or absent.
-func verifyEdit(text, node string, there bool) (string, error) {
+func verifyEdit(text, node string, wantPresent bool) (string, error) {
 	loaded, err := Parse("haven.toml", []byte(text))
 	if err != nil {
 		return "", err
 	}
-	if _, ok := loaded.Cluster.Node(node); ok != there {
+	if _, ok := loaded.Cluster.Node(node); ok != wantPresent {
 		return "", fmt.Errorf("[nodes] has a layout that cannot be edited automatically: do it by hand for %s, and apply the file", node)
 	}
 	return text, nil

@@ -36,7 +36,7 @@ var wellKnown = []struct {
 }
 
 // ownerOnly reports a need that can only pass on the group's owner.
-func (k *checker) ownerOnly(where Place, g *Group, s *ServiceCheck) {
+func (v *checker) ownerOnly(where Place, g *Group, s *ServiceCheck) {
 	for i := range g.Resources {
 		r := &g.Resources[i]
 		what := brings(g, r, s)
@@ -56,7 +56,7 @@ func (k *checker) ownerOnly(where Place, g *Group, s *ServiceCheck) {
 		if port != 0 && r.Check == nil && slices.Contains(usualPortsOf(r), port) {
 			fix += "; if another service has that port, give " + word + " a check with its own port"
 		}
-		k.fail(where, fmt.Sprintf("group %q needs check %q, which looks at %s, but the group brings that itself: the check cannot tell "+
+		v.fail(where, fmt.Sprintf("group %q needs check %q, which looks at %s, but the group brings that itself: the check cannot tell "+
 			"whether another node could run the group", g.Name, s.Name, what), fix)
 		return
 	}
@@ -166,15 +166,15 @@ var listening = regexp.MustCompile(`(?i)(?:listen[\w-]*[\s=:]+(?:\S*:)?|\s--port
 
 // opens reports whether the resource listens on a port. Configured ports override well-known ones.
 func opens(g *Group, r *Resource, port int) bool {
-	var said []string
+	var configured []string
 	if r.Check != nil {
 		if probed := localPort(&r.Check.HealthCheck); probed != 0 {
-			said = append(said, strconv.Itoa(probed))
+			configured = append(configured, strconv.Itoa(probed))
 		}
 	}
 	if r.Agent == "answer" {
-		said = append(said, r.Params["port"])
-		said = append(said, r.Args...)
+		configured = append(configured, r.Params["port"])
+		configured = append(configured, r.Args...)
 	}
 	for _, m := range listening.FindAllStringSubmatch(commandOf(r), -1) {
 		host := strings.Trim(m[1], "[]")
@@ -184,11 +184,11 @@ func opens(g *Group, r *Resource, port int) bool {
 		}
 		wildcard := slices.Contains([]string{"", "*", "0.0.0.0", "::"}, host)
 		if wildcard || slices.ContainsFunc(g.Resources, hasHost) {
-			said = append(said, m[2])
+			configured = append(configured, m[2])
 		}
 	}
-	if len(said) > 0 {
-		return slices.Contains(said, strconv.Itoa(port))
+	if len(configured) > 0 {
+		return slices.Contains(configured, strconv.Itoa(port))
 	}
 	return slices.Contains(usualPortsOf(r), port)
 }

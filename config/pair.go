@@ -133,25 +133,25 @@ func describeLastNode(c *Cluster) string {
 	if len(voters) < 3 {
 		return ""
 	}
-	var able, unable []string
+	var eligible, ineligible []string
 	reason := ""
 	for i, one := range voters {
 		for _, other := range voters[i+1:] {
 			_, conflict := c.Pair(one, other)
 			if conflict == "" && c.TwoNode != StopAlone {
-				able = append(able, one+" and "+other)
+				eligible = append(eligible, one+" and "+other)
 			} else {
-				unable = append(unable, one+" and "+other)
+				ineligible = append(ineligible, one+" and "+other)
 				reason = cmp.Or(reason, conflict, `two_node = "stop"`)
 			}
 		}
 	}
 	const last = "when nodes are lost one after the other, with a minute between, the last one goes on alone"
 	switch {
-	case len(unable) == 0:
+	case len(ineligible) == 0:
 		return fmt.Sprintf("%s (two_node = %q)\n", last, c.TwoNode)
-	case len(able) == 0:
+	case len(eligible) == 0:
 		return fmt.Sprintf("two of the %d voting nodes must be online: %s\n", len(voters), reason)
 	}
-	return fmt.Sprintf("%s (two_node = %q), but not of %s: %s\n", last, c.TwoNode, strings.Join(unable, ", nor of "), reason)
+	return fmt.Sprintf("%s (two_node = %q), but not of %s: %s\n", last, c.TwoNode, strings.Join(ineligible, ", nor of "), reason)
 }

@@ -61,67 +61,67 @@ func without(types ...CheckType) []CheckType {
 // probeChecker validates the HealthCheck of a director or a [checks.NAME].
 type probeChecker struct {
 	*checker
-	who   string // for messages: the http check of director "www"
-	place Locate
-	from  netip.Addr // has the target's address family; invalid: unknown
+	description string // for messages: the http check of director "www"
+	place       Locate
+	from        netip.Addr // has the target's address family; invalid: unknown
 }
 
 // check validates a director's check; path is relative to the director.
-func (k *directorChecker) check(c *HealthCheck, path ...string) {
+func (v *directorChecker) check(c *HealthCheck, path ...string) {
 	p := probeChecker{
-		checker: k.checker, who: fmt.Sprintf("the %s check of director %q", c.Type, k.d.Name),
-		place: k.below(slices.Concat([]string{"ipvs", k.d.Name}, path)...),
+		checker: v.checker, description: fmt.Sprintf("the %s check of director %q", c.Type, v.d.Name),
+		place: v.below(slices.Concat([]string{"ipvs", v.d.Name}, path)...),
 	}
-	if len(k.d.Virtual) > 0 {
+	if len(v.d.Virtual) > 0 {
 		p.from = netip.IPv4Unspecified()
-		if k.d.Virtual[0].Is6() {
+		if v.d.Virtual[0].Is6() {
 			p.from = netip.IPv6Unspecified()
 		}
 	}
 	p.check(c, CheckTypes)
 }
 
-func (k *probeChecker) check(c *HealthCheck, types []CheckType) {
+func (v *probeChecker) check(c *HealthCheck, types []CheckType) {
 	if !slices.Contains(types, c.Type) {
-		k.fail(k.place("type"), fmt.Sprintf("%q is not a type of check", c.Type), "tcp, http, …")
+		v.fail(v.place("type"), fmt.Sprintf("%q is not a type of check", c.Type), "tcp, http, …")
 		return
 	}
 	for _, r := range checkKeys {
 		if r, ok := r.(typedKey); ok && r.write(c) != "" && !slices.Contains(r.types, c.Type) {
-			k.fail(k.place(r.key()), fmt.Sprintf("%s does not belong to %s", r.key(), k.who), wrongTypeFix(r.key(), r.types, c.Type))
+			v.fail(v.place(r.key()), fmt.Sprintf("%s does not belong to %s", r.key(), v.description), wrongTypeFix(r.key(), r.types, c.Type))
 		}
 	}
-	k.add(checkKeys.check(c, k.who, k.place))
-	k.timing(c)
-	k.endpoints(c)
-	k.anyAddress(c)
-	k.texts(c)
+	v.add(checkKeys.check(c, v.description, v.place))
+	v.timing(c)
+	v.endpoints(c)
+	v.anyAddress(c)
+	v.texts(c)
 	for i, p := range c.Also {
 		place := func(path ...string) Place {
-			return k.place(append([]string{"also", fmt.Sprintf("[%d]", i)}, path...)...)
+			return v.place(append([]string{"also", fmt.Sprintf("[%d]", i)}, path...)...)
 		}
-		pageValidator := probeChecker{checker: k.checker, who: k.who, place: place}
+		pageValidator := probeChecker{checker: v.checker, description: v.description, place: place}
 		pageValidator.texts(new(c.For(p)))
 	}
-	k.secrets(c)
-	k.login(c)
+	v.secrets(c)
+	v.login(c)
 	if c.Type == CheckExec {
-		k.exec(c)
+		v.exec(c)
 	}
 }
 
-func (k *probeChecker) exec(c *HealthCheck) {
+func (v *probeChecker) exec(c *HealthCheck) {
 	if len(c.Command) == 0 {
-		k.fail(k.place("command"), k.who+" has no command", `command = ["/etc/haven/alive.sh"]`)
+		v.fail(v.place("command"), v.description+" has no command", `command = ["/etc/haven/alive.sh"]`)
 	} else {
-		k.program(k.place("command"), "command of "+k.who, c.Command)
+		v.program(v.place("command"), "command of "+v.description, c.Command)
 	}
 	if !slices.Contains(Conventions, c.Convention) {
-		k.fail(k.place("convention"), fmt.Sprintf("convention = %q is not a valid choice", c.Convention),
+		v.fail(v.place("convention"), fmt.Sprintf("convention = %q is not a valid choice", c.Convention),
 			`convention = "plain", "ldirectord" or "keepalived"`)
 	}
 	if c.User != "" && !isName(strings.TrimPrefix(c.User, "_"), 32) {
-		k.fail(k.place("user"), fmt.Sprintf("%q is not the name of a user", c.User), `user = "nobody", the default`)
+		v.fail(v.place("user"), fmt.Sprintf("%q is not the name of a user", c.User), `user = "nobody", the default`)
 	}
 }
 
@@ -142,85 +142,85 @@ func wrongTypeFix(key string, types []CheckType, on CheckType) string {
 	return fmt.Sprintf("leave %s out, or another type", key)
 }
 
-func (k *probeChecker) timing(c *HealthCheck) {
+func (v *probeChecker) timing(c *HealthCheck) {
 	if c.RetryDelay > 0 && c.Retry == 0 {
-		k.fail(k.place("retry_delay"), k.who+" has a retry_delay without retry", "retry = 1, or leave it out")
+		v.fail(v.place("retry_delay"), v.description+" has a retry_delay without retry", "retry = 1, or leave it out")
 	}
 	if c.Timeout > 5*c.Interval && c.Interval >= minCheckInterval {
-		k.warn(k.place("timeout"), fmt.Sprintf("%s has a timeout of %s and an interval of %s: a hang is detected only after the timeout, whatever the interval",
-			k.who, Span(c.Timeout), Span(c.Interval)), "a shorter timeout, or a longer interval")
+		v.warn(v.place("timeout"), fmt.Sprintf("%s has a timeout of %s and an interval of %s: a hang is detected only after the timeout, whatever the interval",
+			v.description, Span(c.Timeout), Span(c.Interval)), "a shorter timeout, or a longer interval")
 	}
 }
 
-func (k *probeChecker) endpoints(c *HealthCheck) {
+func (v *probeChecker) endpoints(c *HealthCheck) {
 	for key, a := range map[string]netip.Addr{"address": c.Address, "source": c.Source} {
 		if a.IsValid() && !isHostAddress(a) {
-			k.fail(k.place(key), fmt.Sprintf("%s of %s cannot be %s", key, k.who, a), `the address of a machine, such as "10.0.0.21"`)
+			v.fail(v.place(key), fmt.Sprintf("%s of %s cannot be %s", key, v.description, a), `the address of a machine, such as "10.0.0.21"`)
 		}
 	}
 	if !c.Source.IsValid() {
 		return
 	}
 	if c.Address.IsValid() && c.Address.Is4() != c.Source.Is4() {
-		k.fail(k.place("source"), fmt.Sprintf("%s goes from %s to %s", k.who, family(c.Source), family(c.Address)), "two addresses of one family")
-	} else if !c.Address.IsValid() && k.from.IsValid() && c.Source.Is6() != k.from.Is6() {
-		k.fail(k.place("source"), fmt.Sprintf("%s goes from %s to %s", k.who, family(c.Source), family(k.from)), "an address of the same family")
+		v.fail(v.place("source"), fmt.Sprintf("%s goes from %s to %s", v.description, family(c.Source), family(c.Address)), "two addresses of one family")
+	} else if !c.Address.IsValid() && v.from.IsValid() && c.Source.Is6() != v.from.Is6() {
+		v.fail(v.place("source"), fmt.Sprintf("%s goes from %s to %s", v.description, family(c.Source), family(v.from)), "an address of the same family")
 	}
 }
 
 // anyAddress checks the addresses of a ping check that has several.
-func (k *probeChecker) anyAddress(c *HealthCheck) {
+func (v *probeChecker) anyAddress(c *HealthCheck) {
 	if len(c.Addresses) > 0 && c.Address.IsValid() {
-		k.fail(k.place("addresses"), k.who+" has address and addresses", "one of them")
+		v.fail(v.place("addresses"), v.description+" has address and addresses", "one of them")
 	}
 	for _, a := range c.Addresses {
 		first := cmp.Or(c.Source, c.Addresses[0])
 		switch {
 		case !isHostAddress(a):
-			k.fail(k.place("addresses"), fmt.Sprintf("%s cannot ping %s", k.who, a), `the address of a machine, such as "10.0.0.21"`)
+			v.fail(v.place("addresses"), fmt.Sprintf("%s cannot ping %s", v.description, a), `the address of a machine, such as "10.0.0.21"`)
 		case a.Is4() != first.Is4():
-			k.fail(k.place("addresses"), fmt.Sprintf("%s has %s and %s", k.who, first, a), "addresses of one family")
+			v.fail(v.place("addresses"), fmt.Sprintf("%s has %s and %s", v.description, first, a), "addresses of one family")
 		}
 	}
 }
 
-func (k *probeChecker) texts(c *HealthCheck) {
+func (v *probeChecker) texts(c *HealthCheck) {
 	web := c.Type == CheckHTTP || c.Type == CheckHTTPS
 	printable := func(key, text string) {
 		if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
-			k.fail(k.place(key), fmt.Sprintf("%s = %q of %s has spaces or control characters in it", key, text, k.who),
+			v.fail(v.place(key), fmt.Sprintf("%s = %q of %s has spaces or control characters in it", key, text, v.description),
 				"leave them out; in a path a space is %20")
 		}
 	}
 	if web {
 		if !strings.HasPrefix(c.Path, "/") {
-			k.fail(k.place("path"), fmt.Sprintf("path = %q of %s does not begin with /", c.Path, k.who), pathFix(c.Path))
+			v.fail(v.place("path"), fmt.Sprintf("path = %q of %s does not begin with /", c.Path, v.description), pathFix(c.Path))
 		} else {
 			printable("path", c.Path)
 		}
 		if !slices.Contains(methods, c.Method) {
-			k.fail(k.place("method"), fmt.Sprintf("method = %q of %s is not a valid choice", c.Method, k.who), "method = "+strings.Join(methods, ", "))
+			v.fail(v.place("method"), fmt.Sprintf("method = %q of %s is not a valid choice", c.Method, v.description), "method = "+strings.Join(methods, ", "))
 		}
 		expectsBody := c.Expect != "" || c.Match != "" || c.Digest != ""
 		if c.Method == "HEAD" && expectsBody {
-			k.fail(k.place("method"), fmt.Sprintf("the answer to HEAD has no body, and %s expects something in it", k.who), `method = "GET"`)
+			v.fail(v.place("method"), fmt.Sprintf("the answer to HEAD has no body, and %s expects something in it", v.description), `method = "GET"`)
 		}
 	}
-	k.send(c)
+	v.send(c)
 	printable("host", c.Host)
 	printable("server_name", c.ServerName)
 	printable("database", c.Database)
-	k.answer(c)
-	k.references(c)
+	v.answer(c)
+	v.references(c)
 }
 
-func (k *probeChecker) send(c *HealthCheck) {
+func (v *probeChecker) send(c *HealthCheck) {
 	if c.Type == CheckSIP && c.Send != "" && c.Send != "udp" && c.Send != "tcp" {
-		k.fail(k.place("send"), fmt.Sprintf("send = %q of %s is not a valid choice", c.Send, k.who), `send = "udp" or "tcp": the transport for OPTIONS`)
+		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not a valid choice", c.Send, v.description), `send = "udp" or "tcp": the transport for OPTIONS`)
 	}
 	isLDAP := c.Type == CheckLDAP || c.Type == CheckLDAPS
 	if isLDAP && c.Send != "" && !strings.Contains(c.Send, "=") {
-		k.fail(k.place("send"), fmt.Sprintf("send = %q of %s is not the DN of an entry", c.Send, k.who), `send = "dc=example,dc=com"`)
+		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not the DN of an entry", c.Send, v.description), `send = "dc=example,dc=com"`)
 	}
 	expectsReply := c.Expect != "" || c.Match != ""
 	if expectsReply && c.Send == "" && slices.Contains(asking, c.Type) {
@@ -235,43 +235,43 @@ func (k *probeChecker) send(c *HealthCheck) {
 		default:
 			what = "the DN of an entry"
 		}
-		k.fail(k.place("expect"), k.who+" expects a reply but sends no request", fmt.Sprintf(`send = "…": %s`, what))
+		v.fail(v.place("expect"), v.description+" expects a reply but sends no request", fmt.Sprintf(`send = "…": %s`, what))
 	}
 }
 
 // answer checks what the probe expects.
-func (k *probeChecker) answer(c *HealthCheck) {
+func (v *probeChecker) answer(c *HealthCheck) {
 	for _, s := range c.Status {
 		m := statusForm.FindStringSubmatch(s)
 		if m == nil || m[2] != "" && m[1] > m[2] {
-			k.fail(k.place("status").On(s), fmt.Sprintf("%q is not an HTTP status or a range of them", s), `status = ["200-299", 301]`)
+			v.fail(v.place("status").On(s), fmt.Sprintf("%q is not an HTTP status or a range of them", s), `status = ["200-299", 301]`)
 		}
 	}
 	if c.Digest != "" && !digestForm.MatchString(c.Digest) {
-		k.fail(k.place("digest"), fmt.Sprintf("%q is not the digest of a body", c.Digest),
+		v.fail(v.place("digest"), fmt.Sprintf("%q is not the digest of a body", c.Digest),
 			`"sha256:" and 64, or "md5:" and 32 hexadecimal digits: curl -s URL | sha256sum`)
 	}
 	if c.Match != "" {
 		if _, err := regexp.Compile(c.Match); err != nil {
-			k.fail(k.place("match"), fmt.Sprintf("match = %q of %s is not a regular expression: %v", c.Match, k.who, err),
+			v.fail(v.place("match"), fmt.Sprintf("match = %q of %s is not a regular expression: %v", c.Match, v.description, err),
 				"an RE2 expression; '…' in single quotes needs no doubled backslashes")
 		}
 	}
 }
 
 // references checks the keys that name a proxy, a DNS record type or a file.
-func (k *probeChecker) references(c *HealthCheck) {
+func (v *probeChecker) references(c *HealthCheck) {
 	if c.Proxy != "" {
 		host, port, ok := cutPort(c.Proxy)
 		validHost := host != "" && !strings.ContainsAny(host, "/ @")
 		n, err := strconv.Atoi(port)
 		validPort := err == nil && n >= 1 && n <= 65535
 		if !ok || !validHost || !validPort {
-			k.fail(k.place("proxy"), fmt.Sprintf("%q is not host:port of a proxy", c.Proxy), `proxy = "10.0.0.8:3128"`)
+			v.fail(v.place("proxy"), fmt.Sprintf("%q is not host:port of a proxy", c.Proxy), `proxy = "10.0.0.8:3128"`)
 		}
 	}
 	if c.Record != "" && !slices.Contains(records, c.Record) {
-		k.fail(k.place("record"), fmt.Sprintf("record = %q is not a valid choice", c.Record), suggest(c.Record, records, nil, "the types of records are"))
+		v.fail(v.place("record"), fmt.Sprintf("record = %q is not a valid choice", c.Record), suggest(c.Record, records, nil, "the types of records are"))
 	}
 	files := []struct{ key, path string }{
 		{"ca", c.CA},
@@ -280,11 +280,11 @@ func (k *probeChecker) references(c *HealthCheck) {
 	}
 	for _, f := range files {
 		if f.path != "" && !filepath.IsAbs(f.path) {
-			k.fail(k.place(f.key), fmt.Sprintf("%s = %q of %s is not an absolute path", f.key, f.path, k.who), fmt.Sprintf(`%s = "/etc/haven/…"`, f.key))
+			v.fail(v.place(f.key), fmt.Sprintf("%s = %q of %s is not an absolute path", f.key, f.path, v.description), fmt.Sprintf(`%s = "/etc/haven/…"`, f.key))
 		}
 	}
 	if c.CA != "" && !c.Verify && slices.Contains(encrypted, c.Type) {
-		k.fail(k.place("ca"), k.who+" has a ca and does not verify the certificate", "verify = true, or leave ca out")
+		v.fail(v.place("ca"), v.description+" has a ca and does not verify the certificate", "verify = true, or leave ca out")
 	}
 }
 
@@ -310,42 +310,42 @@ func cutPort(text string) (host, port string, ok bool) {
 }
 
 // secrets checks that each secret has only one source. No message shows a password.
-func (k *probeChecker) secrets(c *HealthCheck) {
+func (v *probeChecker) secrets(c *HealthCheck) {
 	if c.Password != "" && c.PasswordFile != "" {
-		k.fail(k.place("password_file"), k.who+" has a password and a password_file", "one of the two; a file with mode 0600 is safer")
+		v.fail(v.place("password_file"), v.description+" has a password and a password_file", "one of the two; a file with mode 0600 is safer")
 	}
 	if c.Secret != "" && c.SecretFile != "" {
-		k.fail(k.place("secret_file"), k.who+" has a secret and a secret_file", "one of the two; a file with mode 0600 is safer")
+		v.fail(v.place("secret_file"), v.description+" has a secret and a secret_file", "one of the two; a file with mode 0600 is safer")
 	}
 }
 
 // login checks that the probe has the credentials its protocol needs.
-func (k *probeChecker) login(c *HealthCheck) {
+func (v *probeChecker) login(c *HealthCheck) {
 	password := c.Password != "" || c.PasswordFile != ""
 	secret := c.Secret != "" || c.SecretFile != ""
 	switch c.Type {
 	case CheckMySQL, CheckPgSQL:
 		needsLogin := c.Send != "" || c.Behind != 0 || password
 		if needsLogin && c.Login == "" {
-			k.fail(k.place("login"), k.who+" has a query or a password and no login",
+			v.fail(v.place("login"), v.description+" has a query or a password and no login",
 				`login = "haven", and password_file = "/etc/haven/check.pass" where it needs a password`)
 		}
 	case CheckRadius:
 		if !secret {
-			k.fail(k.place("secret"), k.who+" needs the secret that it shares with the server", `secret_file = "/etc/haven/radius.secret"`)
+			v.fail(v.place("secret"), v.description+" needs the secret that it shares with the server", `secret_file = "/etc/haven/radius.secret"`)
 		}
 		if (c.Login != "") != password {
-			k.fail(k.place("login"), k.who+" needs a login with a password, or neither",
+			v.fail(v.place("login"), v.description+" needs a login with a password, or neither",
 				`login = "haven", password_file = "/etc/haven/check.pass"; without them it asks for the server's status`)
 		}
 	case CheckRedis: // a password alone is enough
 	default:
 		if password && c.Login == "" && slices.Contains(loggedIn, c.Type) {
-			k.fail(k.place("login"), k.who+" has a password and no login", `login = "…", or leave the password out`)
+			v.fail(v.place("login"), v.description+" has a password and no login", `login = "…", or leave the password out`)
 		}
 	}
 	isLDAP := c.Type == CheckLDAP || c.Type == CheckLDAPS
 	if isLDAP && c.Login != "" && !password {
-		k.fail(k.place("login"), k.who+" has a login and no password", `password_file = "/etc/haven/check.pass", or leave login out to bind anonymously`)
+		v.fail(v.place("login"), v.description+" has a login and no password", `password_file = "/etc/haven/check.pass", or leave login out to bind anonymously`)
 	}
 }

@@ -28,22 +28,22 @@ func checkDefaults(kind CheckType) HealthCheck {
 }
 
 // checkAt reads a check, which is a type name or a table. A table without a type inherits from
-// given; for a server that is the pool's check.
-func (t table) checkAt(key string, given HealthCheck) HealthCheck {
+// base; for a server that is the pool's check.
+func (t table) checkAt(key string, base HealthCheck) HealthCheck {
 	if !t.has(key) {
-		return given
+		return base
 	}
 	switch v := t.values[key].(type) {
 	case string:
-		return checkDefaults(t.checkType(t.at(key), v, given.Type, CheckTypes))
+		return checkDefaults(t.checkType(t.at(key), v, base.Type, CheckTypes))
 	case map[string]any:
-		long := table{reader: t.reader, path: slices.Concat(t.path, []string{key}), values: v}
-		long.only(checkKeys.names()...)
-		return long.check(given, CheckTypes)
+		nested := table{reader: t.reader, path: slices.Concat(t.path, []string{key}), values: v}
+		nested.only(checkKeys.names()...)
+		return nested.check(base, CheckTypes)
 	default:
 		t.mistyped(key, v, "the name of a type or a table", `check = "tcp", or check = { type = "http", path = "/alive", interval = "1s" }`)
 	}
-	return given
+	return base
 }
 
 // checkType looks up a type. It reports an unknown one and returns the closest match, so that the
@@ -72,16 +72,16 @@ var foreignChecks = map[string]string{
 	"postgres": "pgsql", "postgresql": "pgsql", "mariadb": "mysql", "none": "on", "script": "exec", "ssl": "https",
 }
 
-// check reads a check's keys on top of given. Setting type resets it to that type's defaults.
-func (t table) check(given HealthCheck, types []CheckType) HealthCheck {
-	c := given
+// check reads a check's keys on top of base. Setting type resets it to that type's defaults.
+func (t table) check(base HealthCheck, types []CheckType) HealthCheck {
+	c := base
 	c.Status = slices.Clone(c.Status)
 	c.Command = slices.Clone(c.Command)
 	if t.has("type") {
 		if text, ok := t.values["type"].(string); !ok {
 			t.mistyped("type", t.values["type"], "a text", `type = "http"`)
 		} else {
-			c = checkDefaults(t.checkType(t.at("type"), text, given.Type, types))
+			c = checkDefaults(t.checkType(t.at("type"), text, base.Type, types))
 		}
 	}
 	checkKeys.fill(t, &c)

@@ -24,7 +24,7 @@ func (p Place) On(word string) Place {
 	if word == "" || p.Column == 0 {
 		return p
 	}
-	const around = " \t\"',[]{}="
+	const delimiters = " \t\"',[]{}="
 	for from := p.Column - 1; from < len(p.Excerpt); {
 		i := strings.Index(p.Excerpt[from:], word)
 		if i < 0 {
@@ -32,8 +32,8 @@ func (p Place) On(word string) Place {
 		}
 		begin := from + i
 		end := begin + len(word)
-		startsWord := begin == 0 || strings.IndexByte(around, p.Excerpt[begin-1]) >= 0
-		endsWord := end == len(p.Excerpt) || strings.IndexByte(around, p.Excerpt[end]) >= 0
+		startsWord := begin == 0 || strings.IndexByte(delimiters, p.Excerpt[begin-1]) >= 0
+		endsWord := end == len(p.Excerpt) || strings.IndexByte(delimiters, p.Excerpt[end]) >= 0
 		if startsWord && endsWord {
 			p.Column = begin + 1
 			p.Length = len(word)
@@ -44,7 +44,7 @@ func (p Place) On(word string) Place {
 	return p
 }
 
-// Problem is a mistake or a warning, with its place and a suggested fix.
+// Problem is an error or a warning, with its place and a suggested fix.
 type Problem struct {
 	Place
 	What string `json:"what"`          // a sentence without a full stop
@@ -100,7 +100,7 @@ func padding(s string) string {
 	}, s)
 }
 
-// Problems are all mistakes found in a configuration, in the order of the file.
+// Problems are all errors found in a configuration, in the order of the file.
 // As an error it prints every one of them.
 type Problems []Problem
 
@@ -155,7 +155,7 @@ type Mistake struct {
 	Fix  string
 }
 
-// At returns the mistake as a Problem at p.
+// At returns the error as a Problem at p.
 func (m Mistake) At(p Place) Problem {
 	return Problem{Place: p.On(m.Word), What: m.What, Fix: m.Fix}
 }

@@ -16,12 +16,12 @@ func (t table) reads(c *Cluster, g *Group) {
 		return
 	}
 	checks := len(c.Checks)
-	weighs := g.MoveByWeight
+	moveByWeight := g.MoveByWeight
 	c.Read(g, database)
 	if len(c.Checks) > checks {
 		c.Checks[checks].Line = t.at("reads").Line
 	}
-	g.MoveByWeight = weighs || !t.has("move_by_weight")
+	g.MoveByWeight = moveByWeight || !t.has("move_by_weight")
 }
 
 // Read makes g follow the read replicas of the database in another group: g needs a check of type replica,
@@ -51,23 +51,23 @@ func (c *Cluster) ReadBy(g *Group) (databases []string) {
 }
 
 // replicaCheck checks the subject of a check of type replica.
-func (k *checker) replicaCheck(s *ServiceCheck) {
-	where := k.at("checks", s.Name, "replica")
+func (v *checker) replicaCheck(s *ServiceCheck) {
+	where := v.at("checks", s.Name, "replica")
 	if s.Line > 0 && where.Line == 0 { // it comes from reads
 		where.Line = s.Line
 	}
-	g, known := k.c.Group(s.Subject)
+	g, known := v.c.Group(s.Subject)
 	_, database := g.Database()
 	// agents.Complete may not have marked the database yet.
 	hasPrimary := slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == "primary" })
 	switch {
 	case !known:
-		k.fail(where, fmt.Sprintf("check %q looks at the replicas of %q, and there is no such group", s.Name, s.Subject), "the name of the database's group")
+		v.fail(where, fmt.Sprintf("check %q looks at the replicas of %q, and there is no such group", s.Name, s.Subject), "the name of the database's group")
 	case !database && !hasPrimary:
-		k.fail(where, fmt.Sprintf("check %q looks at the replicas of group %q, which has no replicated database", s.Name, s.Subject),
+		v.fail(where, fmt.Sprintf("check %q looks at the replicas of group %q, which has no replicated database", s.Name, s.Subject),
 			"a group with primary::UNIT in its line")
 	case slices.ContainsFunc(g.Needs, func(n Need) bool { return n.Check == s.Name }):
-		k.fail(where, fmt.Sprintf("group %q needs check %q, which looks at its own replicas", g.Name, s.Name),
+		v.fail(where, fmt.Sprintf("group %q needs check %q, which looks at its own replicas", g.Name, s.Name),
 			"leave the need out: Haven promotes only a replica that is in sync")
 	}
 }

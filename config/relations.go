@@ -12,8 +12,8 @@ type Apart struct {
 func (t table) apart(key string) []Apart {
 	const example = `apart = ["db"], or apart = [{ group = "db", weight = 5 }]`
 	var all []Apart
-	for name, long := range t.references(key, "group", "an entry of apart", example, "weight") {
-		all = append(all, Apart{Group: name, Weight: long.weight()})
+	for name, nested := range t.references(key, "group", "an entry of apart", example, "weight") {
+		all = append(all, Apart{Group: name, Weight: nested.weight()})
 	}
 	return all
 }

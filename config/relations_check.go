@@ -9,19 +9,19 @@ import (
 )
 
 // relations checks apart and after.
-func (k *checker) relations() {
-	if !slices.ContainsFunc(k.c.Groups, func(g Group) bool { return len(g.Apart)+len(g.After) > 0 }) {
+func (v *checker) relations() {
+	if !slices.ContainsFunc(v.c.Groups, func(g Group) bool { return len(g.Apart)+len(g.After) > 0 }) {
 		return
 	}
-	r := &relationChecker{checker: k, position: k.c.positions(), rivals: make([][]int, len(k.c.Groups)), steps: searchSteps}
-	before := len(k.mistakes)
+	r := &relationChecker{checker: v, position: v.c.positions(), conflicts: make([][]int, len(v.c.Groups)), steps: searchSteps}
+	before := len(v.errs)
 	weights := map[[2]int]int{}
-	for i := range k.c.Groups {
+	for i := range v.c.Groups {
 		r.apart(i, weights)
 		r.after(i)
 	}
 	r.cycles()
-	if len(k.mistakes) > before {
+	if len(v.errs) > before {
 		return
 	}
 	sets := r.rivalSets()
@@ -29,7 +29,7 @@ func (k *checker) relations() {
 		r.room(set)
 		r.priorities(set)
 	}
-	if len(k.mistakes) == before {
+	if len(v.errs) == before {
 		r.losses(sets)
 	}
 }
@@ -37,9 +37,9 @@ func (k *checker) relations() {
 // relationChecker validates apart and after. It identifies groups by their indexes in Cluster.Groups.
 type relationChecker struct {
 	*checker
-	position map[string]int
-	rivals   [][]int // the groups that each is apart from without a weight, and has a node in common with
-	steps    int     // what is left of searchSteps
+	position  map[string]int
+	conflicts [][]int // the groups that each is apart from without a weight, and has a node in common with
+	steps     int     // what is left of searchSteps
 }
 
 func (r *relationChecker) name(i int) string { return r.c.Groups[i].Name }
@@ -54,8 +54,8 @@ func (r *relationChecker) other(i int, key string, names []string, j int) (posit
 	case !known:
 		fix := fmt.Sprintf("if %q is being removed, take it out of %s too", name, key)
 		others := slices.Delete(each(r.c.Groups, func(g Group) string { return g.Name }), i, i+1)
-		if near := Nearest(name, others); near != "" {
-			fix = fmt.Sprintf("did you mean %q? %s", near, fix)
+		if suggestion := Nearest(name, others); suggestion != "" {
+			fix = fmt.Sprintf("did you mean %q? %s", suggestion, fix)
 		} else if len(others) > 0 && len(others) <= 10 {
 			fix = "write " + phrase.Or(each(others, quoteText)) + "; " + fix
 		}
@@ -97,8 +97,8 @@ func (r *relationChecker) apart(i int, weights map[[2]int]int) {
 			r.fail(where, fmt.Sprintf("group %q is apart from %q %s, and %[2]q from %[1]q %[4]s", g.Name, a.Group, how(a.Weight), how(weight)),
 				"apart in one of the two: it holds for both")
 		case !named && a.Weight == 0 && slices.ContainsFunc(g.Nodes, isShared):
-			r.rivals[i] = append(r.rivals[i], o)
-			r.rivals[o] = append(r.rivals[o], i)
+			r.conflicts[i] = append(r.conflicts[i], o)
+			r.conflicts[o] = append(r.conflicts[o], i)
 		}
 		weights[pair] = a.Weight
 	}
@@ -124,9 +124,9 @@ func (r *relationChecker) cycles() {
 			switch {
 			case !known || name == g.Name || left[name]:
 			case entered[name]:
-				circle := append([]string{g.Name}, path[slices.Index(path, name):]...)
+				cycle := append([]string{g.Name}, path[slices.Index(path, name):]...)
 				r.fail(r.at("groups", g.Name, "after", fmt.Sprintf("[%d]", j)),
-					"these groups wait for each other, so none of them can start: "+strings.Join(circle, " after "), "take one of them out of after")
+					"these groups wait for each other, so none of them can start: "+strings.Join(cycle, " after "), "take one of them out of after")
 			default:
 				visit(&r.c.Groups[o])
 			}
@@ -143,12 +143,12 @@ func (r *relationChecker) cycles() {
 
 // rivalSets returns the sets of groups that compete for nodes, directly or through others, each in the order of the file.
 func (r *relationChecker) rivalSets() (sets [][]int) {
-	seen := make([]bool, len(r.rivals))
-	for i := range r.rivals {
-		if seen[i] || len(r.rivals[i]) == 0 {
+	seen := make([]bool, len(r.conflicts))
+	for i := range r.conflicts {
+		if seen[i] || len(r.conflicts[i]) == 0 {
 			continue
 		}
-		set := append(Reachable(func(g int) []int { return r.rivals[g] }, i), i)
+		set := append(Reachable(func(g int) []int { return r.conflicts[g] }, i), i)
 		for _, g := range set {
 			seen[g] = true
 		}
@@ -174,7 +174,7 @@ func (r *relationChecker) fit(set []int, lost string) bool {
 		}
 		i := set[next]
 		for _, node := range r.c.Groups[i].Nodes {
-			if node == lost || slices.ContainsFunc(r.rivals[i], func(o int) bool { return on[o] == node }) {
+			if node == lost || slices.ContainsFunc(r.conflicts[i], func(o int) bool { return on[o] == node }) {
 				continue
 			}
 			on[i] = node
@@ -225,7 +225,7 @@ func (r *relationChecker) whereApart(set []int) Place {
 func (r *relationChecker) priorities(set []int) {
 	for _, i := range set {
 		for _, first := range r.c.prerequisites(&r.c.Groups[i], r.position) {
-			if _, rival := slices.BinarySearch(set, r.position[first.Name]); rival && r.position[first.Name] > i {
+			if _, conflicting := slices.BinarySearch(set, r.position[first.Name]); conflicting && r.position[first.Name] > i {
 				r.fail(r.at("groups", r.name(i), "after"),
 					fmt.Sprintf("group %q runs after %q, and can displace it by apart, because it is listed first: then neither runs", r.name(i), first.Name),
 					fmt.Sprintf("list %q before %q in [groups]", first.Name, r.name(i)))
@@ -247,7 +247,7 @@ func (r *relationChecker) losses(sets [][]int) {
 	for i := range r.c.Groups {
 		g := &r.c.Groups[i]
 		if lost := stopsWithout[g.Name]; len(lost) > 0 {
-			first := slices.DeleteFunc(slices.Sorted(slices.Values(r.rivals[i])), func(o int) bool { return o > i })
+			first := slices.DeleteFunc(slices.Sorted(slices.Values(r.conflicts[i])), func(o int) bool { return o > i })
 			r.consequence(r.whereApart(append(first, i)),
 				fmt.Sprintf("group %q stops when %s is lost: it is apart from %s, and the group that is listed first wins",
 					g.Name, phrase.Or(lost), phrase.And(each(first, r.name))), "nothing, if that is meant; otherwise another node, or a weight in apart")

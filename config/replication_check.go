@@ -8,32 +8,32 @@ import (
 
 // database checks a group with a replicated database. It needs neither fencing nor a watchdog: a
 // partitioned primary acknowledges nothing, because it cannot continue without its replicas unless the log allows it.
-func (k *checker) database(g *Group) {
+func (v *checker) database(g *Group) {
 	for i := range g.Resources {
 		r := &g.Resources[i]
 		if r.Replication == "" {
 			continue
 		}
-		where := k.at("groups", g.Name, "line").On(wordOf(g, r))
+		where := v.at("groups", g.Name, "line").On(wordOf(g, r))
 		if first, _ := g.Database(); first.Name != r.Name {
-			k.fail(where, fmt.Sprintf("group %q has two databases, %s and %s: after a failure their newest writes may be on different nodes",
+			v.fail(where, fmt.Sprintf("group %q has two databases, %s and %s: after a failure their newest writes may be on different nodes",
 				g.Name, first.DatabaseUnit(), r.DatabaseUnit()), "a group with an address of its own for each")
 			return
 		}
-		k.databaseUnit(g, r, where)
-		if why := TwoPrimaries(k.c, g); why != "" {
-			k.fail(where, why, k.onePrimary(g))
+		v.databaseUnit(g, r, where)
+		if reason := TwoPrimaries(v.c, g); reason != "" {
+			v.fail(where, reason, v.onePrimary(g))
 		}
 		if r.OnFailure == FailIgnore {
-			k.fail(k.at("resources", r.Name, "on_failure"),
+			v.fail(v.at("resources", r.Name, "on_failure"),
 				fmt.Sprintf(`on_failure = "ignore" would leave group %q without a primary: a server that has failed comes back read-only`, g.Name),
 				`leave it out; or "block", which leaves everything as it is until haven resource cleanup`)
 		}
 		if len(g.Nodes) == 1 {
-			k.warn(where, fmt.Sprintf("the database of group %q has one node only, so it has no replica", g.Name), "a second node for the group")
+			v.warn(where, fmt.Sprintf("the database of group %q has one node only, so it has no replica", g.Name), "a second node for the group")
 		}
 		if j := slices.IndexFunc(g.Resources[:i], func(r Resource) bool { return r.Exclusive }); j >= 0 {
-			k.warn(where, fmt.Sprintf("group %q has storage (%s) before its database, but the replicas run on the nodes that do not have that storage",
+			v.warn(where, fmt.Sprintf("group %q has storage (%s) before its database, but the replicas run on the nodes that do not have that storage",
 				g.Name, g.Resources[j].Name),
 				fmt.Sprintf("keep each server's data on its own node; or, if the data moves with the storage, only %s", r.DatabaseUnit()))
 		}
@@ -56,9 +56,9 @@ func TwoPrimaries(c *Cluster, g *Group) string {
 }
 
 // onePrimary is the fix for TwoPrimaries.
-func (k *checker) onePrimary(g *Group) string {
+func (v *checker) onePrimary(g *Group) string {
 	accept := fmt.Sprintf(`if you accept two primaries, split_brain = "accepted" in group %q`, g.Name)
-	if len(k.c.Voters()) != 2 {
+	if len(v.c.Voters()) != 2 {
 		return `no_quorum = "stop"; or, ` + accept
 	}
 	return "add a witness, which is any small third machine and gets no data: haven invite --witness here, then haven join --witness ADDRESS there\n" +
@@ -66,33 +66,33 @@ func (k *checker) onePrimary(g *Group) string {
 		"   or: " + accept
 }
 
-// databaseUnit refuses anything else that starts or stops the server's unit.
-func (k *checker) databaseUnit(g *Group, r *Resource, where Place) {
+// databaseUnit rejects anything else that starts or stops the server's unit.
+func (v *checker) databaseUnit(g *Group, r *Resource, where Place) {
 	unit := unitWithSuffix(r.DatabaseUnit())
-	meets := func(nodes []string) bool {
+	overlaps := func(nodes []string) bool {
 		return slices.ContainsFunc(nodes, func(n string) bool { return slices.Contains(g.Nodes, n) })
 	}
 	earlier := true
-	for i := range k.c.Groups {
-		other := &k.c.Groups[i]
+	for i := range v.c.Groups {
+		other := &v.c.Groups[i]
 		earlier = earlier && other != g
-		if !meets(other.Nodes) {
+		if !overlaps(other.Nodes) {
 			continue
 		}
 		if same, ok := other.Database(); ok && earlier && unitWithSuffix(same.DatabaseUnit()) == unit {
-			k.fail(where, fmt.Sprintf("groups %q and %q both have the primary of %s", other.Name, g.Name, r.DatabaseUnit()),
+			v.fail(where, fmt.Sprintf("groups %q and %q both have the primary of %s", other.Name, g.Name, r.DatabaseUnit()),
 				"one group with all addresses of the primary")
 		}
 		if plain := runsUnit(other, unit); plain != nil && plain.Replication == "" {
-			k.fail(k.at("groups", other.Name, "line").On(wordOf(other, plain)),
+			v.fail(v.at("groups", other.Name, "line").On(wordOf(other, plain)),
 				fmt.Sprintf("group %q starts and stops %s, which is the database of group %q and runs on all its nodes", other.Name, r.DatabaseUnit(), g.Name),
 				fmt.Sprintf("take %s out of the line: Haven starts the server by itself", wordOf(other, plain)))
 		}
 	}
-	for _, s := range k.c.Checks {
-		sharesNode := len(s.Nodes) == 0 || meets(s.Nodes)
+	for _, s := range v.c.Checks {
+		sharesNode := len(s.Nodes) == 0 || overlaps(s.Nodes)
 		if s.Everywhere != "" && unitWithSuffix(s.Everywhere) == unit && sharesNode {
-			k.fail(k.at("checks", s.Name, "everywhere"),
+			v.fail(v.at("checks", s.Name, "everywhere"),
 				fmt.Sprintf("check %q keeps %s running, which is the database of group %q: it would start a server that is being demoted or copied",
 					s.Name, s.Everywhere, g.Name),
 				"remove everywhere: Haven runs that server on all nodes of the group")

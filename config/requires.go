@@ -9,67 +9,67 @@ import (
 	"haven/internal/phrase"
 )
 
-// contradictions refuses settings that are valid alone but contradict each other. DefaultRequires has the rules that
+// contradictions rejects settings that are valid alone but contradict each other. DefaultRequires has the rules that
 // depend on storage.
-func (k *checker) contradictions() {
-	c := k.c
+func (v *checker) contradictions() {
+	c := v.c
 	if len(c.Voters()) == 2 {
-		k.twoNode()
+		v.twoNode()
 	}
 	for i := range c.Groups {
 		g := &c.Groups[i]
-		k.requirement(g)
+		v.requirement(g)
 		for j := range g.Resources {
 			if r := &g.Resources[j]; r.OnFailure == FailFence {
 				if unfenceable := c.Unfenceable(g.Nodes); len(unfenceable) > 0 {
-					k.fail(k.at("resources", r.Name, "on_failure"),
+					v.fail(v.at("resources", r.Name, "on_failure"),
 						fmt.Sprintf(`on_failure = "fence" of resource %q, and there is no fence device for %s, where group %q can run`,
 							r.Name, quotedList(unfenceable), g.Name), deviceFor(unfenceable[0]))
 				}
 			}
 		}
 	}
-	k.devices()
+	v.devices()
 }
 
 // twoNode checks the rules for exactly two voters.
-func (k *checker) twoNode() {
-	c := k.c
+func (v *checker) twoNode() {
+	c := v.c
 	device := []string{"fencing"}
 	if len(c.Fencing) > 0 {
 		device = append(device, c.Fencing[0].Name)
 	}
-	where := k.first([]string{"quorum", "two_node"}, device)
+	where := v.first([]string{"quorum", "two_node"}, device)
 	unfenceable := c.Unfenceable(c.Voters())
 	if conflict := VoterFencingConflict(c); conflict != "" {
-		k.fail(where, conflict, deviceFor(unfenceable[0])+`, or two_node = "takeover" or "stop", or a witness as third vote`)
+		v.fail(where, conflict, deviceFor(unfenceable[0])+`, or two_node = "takeover" or "stop", or a witness as third vote`)
 	}
-	k.nonVoters()
+	v.nonVoters()
 
-	where = k.at("quorum", "boot_alone")
+	where = v.at("quorum", "boot_alone")
 	switch {
 	case c.TwoNode == StopAlone && c.BootAlone == BootTakeover:
-		k.fail(where, `boot_alone = "takeover" and two_node = "stop" contradict each other: the first lets a node go on alone, the second forbids it`,
+		v.fail(where, `boot_alone = "takeover" and two_node = "stop" contradict each other: the first lets a node go on alone, the second forbids it`,
 			`boot_alone = "wait", or two_node = "takeover"`)
 	case c.TwoNode != TwoNodeFence && c.BootAlone == BootFence:
-		k.fail(where, fmt.Sprintf(`boot_alone = "fence" and two_node = %q contradict each other: that two_node never fences`, c.TwoNode),
+		v.fail(where, fmt.Sprintf(`boot_alone = "fence" and two_node = %q contradict each other: that two_node never fences`, c.TwoNode),
 			`two_node = "fence", or boot_alone = "wait"`)
 	case c.TwoNode == TwoNodeFence && c.BootAlone == BootTakeover:
-		k.fail(where, `boot_alone = "takeover" and two_node = "fence" contradict each other: `+
+		v.fail(where, `boot_alone = "takeover" and two_node = "fence" contradict each other: `+
 			`a node that boots and does not hear the other one would start that node's groups, without fencing it`,
 			`boot_alone = "wait" or "fence"`)
 	}
 	fenceEachOther := c.TwoNode == TwoNodeFence && len(unfenceable) == 0
 	if fenceEachOther && c.NoQuorum == QuorumStop && !watchdogDevices(c) {
-		k.warn(k.first([]string{"quorum", "no_quorum"}, device),
+		v.warn(v.first([]string{"quorum", "no_quorum"}, device),
 			`no_quorum = "stop" with two_node = "fence": when one of two nodes dies, the other one stops its groups too and starts them again after fencing`,
 			`no_quorum = "freeze", the default unless a group requires quorum: groups keep running, because a failover needs fencing first`)
 	}
 }
 
 // nonVoters checks that the non-voting nodes can be fenced under two_node = "fence".
-func (k *checker) nonVoters() {
-	c := k.c
+func (v *checker) nonVoters() {
+	c := v.c
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		conflict := NonVoterFencingConflict(c, g)
@@ -77,35 +77,35 @@ func (k *checker) nonVoters() {
 			continue
 		}
 		unfenceable := c.Unfenceable(c.NonVoters(g.Nodes))
-		k.fail(k.at("groups", g.Name, "line"), conflict,
+		v.fail(v.at("groups", g.Name, "line"), conflict,
 			deviceFor(unfenceable[0])+", or nodes = […] without that node, or a third vote")
 	}
 }
 
 // requirement checks a group's requires against the quorum settings and fence devices.
-func (k *checker) requirement(g *Group) {
-	c := k.c
+func (v *checker) requirement(g *Group) {
+	c := v.c
 	conflict := TakeoverConflict(c, g)
-	where := k.at("groups", g.Name, "requires")
+	where := v.at("groups", g.Name, "requires")
 	switch g.Requires {
 	case RequiresQuorum:
 		if conflict != "" {
-			k.fail(where, conflict,
+			v.fail(where, conflict,
 				`a witness as third vote, or [quorum] two_node = "stop", or requires = "nothing"`)
 		}
 		if c.NoQuorum == QuorumFreeze || c.NoQuorum == QuorumIgnore {
-			k.fail(where,
+			v.fail(where,
 				fmt.Sprintf("group %q requires quorum: another node starts it when the owner's lease has expired, but no_quorum = %q keeps it running",
 					g.Name, c.NoQuorum),
 				`no_quorum = "stop", or requires = "fencing"`)
 		}
 	case RequiresFencing:
 		if conflict != "" {
-			k.fail(where, conflict,
+			v.fail(where, conflict,
 				`[quorum] two_node = "fence", where one of the two fences first, or "stop", or a witness as third vote`)
 		}
 		if unfenceable := c.Unfenceable(g.Nodes); len(unfenceable) > 0 {
-			k.fail(where, fmt.Sprintf("group %q requires fencing, and there is no fence device for %s, where it can run: it could never fail over from there",
+			v.fail(where, fmt.Sprintf("group %q requires fencing, and there is no fence device for %s, where it can run: it could never fail over from there",
 				g.Name, quotedList(unfenceable)),
 				deviceFor(unfenceable[0])+", or nodes = […] without that node")
 		}
@@ -113,8 +113,8 @@ func (k *checker) requirement(g *Group) {
 }
 
 // devices checks the fence devices against the other settings, and warns about weak setups.
-func (k *checker) devices() {
-	c := k.c
+func (v *checker) devices() {
+	c := v.c
 	if len(c.Fencing) == 0 {
 		return
 	}
@@ -125,34 +125,34 @@ func (k *checker) devices() {
 		if d.Agent != FenceWatchdog {
 			continue
 		}
-		where := k.at("fencing", d.Name, "agent")
+		where := v.at("fencing", d.Name, "agent")
 		if conflict := WatchdogConflict(c, d); conflict != "" {
-			k.fail(where, conflict,
+			v.fail(where, conflict,
 				"a witness as third vote, or a fence agent that switches the power, such as fence_ipmilan")
 		}
 		if c.Watchdog.Mode != WatchdogRequired {
-			k.fail(where, fmt.Sprintf("fence device %q relies on the watchdog of %s, but the watchdog is not required",
+			v.fail(where, fmt.Sprintf("fence device %q relies on the watchdog of %s, but the watchdog is not required",
 				d.Name, quotedList(d.Targets)), "[watchdog] (mode = \"required\", the default)")
 		}
 		if c.NoQuorum == QuorumFreeze || c.NoQuorum == QuorumIgnore {
-			k.fail(k.first([]string{"quorum", "no_quorum"}, []string{"fencing", d.Name}),
+			v.fail(v.first([]string{"quorum", "no_quorum"}, []string{"fencing", d.Name}),
 				fmt.Sprintf("no_quorum = %q keeps groups running without a majority, "+
 					"and the watchdog (fence device %q) resets the node for it: they contradict each other", c.NoQuorum, d.Name),
 				`no_quorum = "stop", the default`)
 		}
 	}
 	if manual {
-		k.warn(k.at("fencing", c.Fencing[0].Name),
+		v.warn(v.at("fencing", c.Fencing[0].Name),
 			"all fencing is manual: after every failure of a node, groups that require fencing wait until an operator confirms that it is off",
 			"a device that switches the power, such as fence_ipmilan, at level 1, and the manual one at level 2")
 	}
-	k.levels()
-	k.sharedPower()
+	v.levels()
+	v.sharedPower()
 }
 
 // sharedPower warns about nodes whose only fence device loses power together with them.
-func (k *checker) sharedPower() {
-	c := k.c
+func (v *checker) sharedPower() {
+	c := v.c
 	for i := range c.Fencing {
 		d := &c.Fencing[i]
 		if !usesBMC(d.Agent) {
@@ -165,29 +165,29 @@ func (k *checker) sharedPower() {
 			}
 		}
 		if len(alone) > 0 {
-			k.warn(k.at("fencing", d.Name), fmt.Sprintf("fence device %q (%s) is the only one for %s and usually shares the node's power supply: "+
+			v.warn(v.at("fencing", d.Name), fmt.Sprintf("fence device %q (%s) is the only one for %s and usually shares the node's power supply: "+
 				"in a power cut fencing fails too, and groups that require it wait for an operator", d.Name, d.Agent, quotedList(alone)),
 				`a second device at level = 2: a switched power outlet (fence_apc, fence_eaton_snmp, …), or agent = "manual" to accept this`)
 		}
 	}
 }
 
-// levels refuses a manual or watchdog device on the same level as another device. All devices of a
+// levels rejects a manual or watchdog device on the same level as another device. All devices of a
 // level must succeed, and these two never succeed through an agent call.
-func (k *checker) levels() {
-	for i := range k.c.Fencing {
-		d := &k.c.Fencing[i]
+func (v *checker) levels() {
+	for i := range v.c.Fencing {
+		d := &v.c.Fencing[i]
 		if d.Agent != FenceManual && d.Agent != FenceWatchdog {
 			continue
 		}
 		for _, t := range d.Targets {
-			beside := slices.IndexFunc(k.c.Fencing, func(o FenceDevice) bool {
+			other := slices.IndexFunc(v.c.Fencing, func(o FenceDevice) bool {
 				return o.Name != d.Name && o.Level == d.Level && slices.Contains(o.Targets, t)
 			})
-			if beside >= 0 {
-				k.fail(k.at("fencing", d.Name), fmt.Sprintf(
+			if other >= 0 {
+				v.fail(v.at("fencing", d.Name), fmt.Sprintf(
 					"fence device %q (%s) is at level %d of %q together with %q: all devices of a level must succeed, and a level with %s never does",
-					d.Name, d.Agent, d.Level, t, k.c.Fencing[beside].Name, d.Agent),
+					d.Name, d.Agent, d.Level, t, v.c.Fencing[other].Name, d.Agent),
 					fmt.Sprintf("level = %d for %s: it is tried if the others fail", min(d.Level+1, maxFenceLevel), d.Name))
 				break
 			}
@@ -235,10 +235,10 @@ func quotedList(names []string) string {
 }
 
 // first returns the first place that has a line number.
-func (k *checker) first(paths ...[]string) Place {
+func (v *checker) first(paths ...[]string) Place {
 	var p Place
 	for _, path := range paths {
-		p = k.at(path...)
+		p = v.at(path...)
 		if p.Line > 0 {
 			break
 		}
@@ -247,14 +247,14 @@ func (k *checker) first(paths ...[]string) Place {
 }
 
 // DefaultRequires sets the default requires of groups with storage: fencing if there are fence devices,
-// else quorum if there are at least three voters and a required watchdog. It then refuses storage
+// else quorum if there are at least three voters and a required watchdog. It then rejects storage
 // that two nodes could write at once, unless the group has `split_brain = "accepted"`. A database
 // requires fencing if there are fence devices, and is refused if it could get two primaries. It also calls FillDirectors.
 //
 // Call it after agents.Complete, which sets the resources' traits. It is idempotent.
-func DefaultRequires(c *Cluster, at Locate) (mistakes, warnings Problems) {
+func DefaultRequires(c *Cluster, at Locate) (errs, warnings Problems) {
 	c.FillDirectors()
-	k := checker{c: c, at: at}
+	v := checker{c: c, at: at}
 	used := c.TwoFence()
 	for i := range c.Groups {
 		g := &c.Groups[i]
@@ -267,24 +267,24 @@ func DefaultRequires(c *Cluster, at Locate) (mistakes, warnings Problems) {
 				g.Requires = RequiresQuorum
 			}
 			if g.Requires != RequiresNothing {
-				k.requirement(g)
+				v.requirement(g)
 			}
 		}
 		if storage >= 0 {
-			k.storage(g, &g.Resources[storage])
+			v.storage(g, &g.Resources[storage])
 		}
-		k.database(g)
-		k.weakRequirement(g, storage >= 0)
+		v.database(g)
+		v.weakRequirement(g, storage >= 0)
 		fencesOnFailure := slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.OnFailure == FailFence })
 		if g.Requires == RequiresFencing || fencesOnFailure {
 			used = true
 		}
 	}
 	if len(c.Fencing) > 0 && !used && len(c.Groups) > 0 {
-		k.warn(k.at("fencing", c.Fencing[0].Name), "nothing requires fencing: the devices are used only on an operator's order (haven node fence)",
+		v.warn(v.at("fencing", c.Fencing[0].Name), "nothing requires fencing: the devices are used only on an operator's order (haven node fence)",
 			`requires = "fencing" in the groups that must never run twice`)
 	}
-	return k.mistakes, k.warnings
+	return v.errs, v.warnings
 }
 
 // HoldsData reports whether the group has storage or a database.
@@ -293,8 +293,8 @@ func (g *Group) HoldsData() bool {
 }
 
 // weakRequirement warns if a group may never fail over, or may run twice without limit.
-func (k *checker) weakRequirement(g *Group, storage bool) {
-	c := k.c
+func (v *checker) weakRequirement(g *Group, storage bool) {
+	c := v.c
 	needsWatchdog := g.Requires == RequiresQuorum && !g.AddressesOnly()
 	alreadyRejected := storage && !g.SplitBrain
 	if needsWatchdog && c.Watchdog.Mode != WatchdogRequired && !alreadyRejected {
@@ -302,14 +302,14 @@ func (k *checker) weakRequirement(g *Group, storage bool) {
 		if c.Watchdog.On() {
 			taken = "taken over only from one that has armed a watchdog"
 		}
-		k.warn(k.at("groups", g.Name, "requires"),
+		v.warn(v.at("groups", g.Name, "requires"),
 			fmt.Sprintf("group %q requires quorum and there is no required watchdog: other nodes cannot know that a silent owner has stopped it, "+
 				"so it is %s (groups of only addresses and their directors need no watchdog)", g.Name, taken),
 			`[watchdog], or requires = "nothing" or "fencing"`)
 	}
 	canLoseQuorum := len(c.Voters()) != 2 || c.TwoNode == StopAlone
 	if g.Requires == RequiresNothing && c.NoQuorum == QuorumIgnore && canLoseQuorum {
-		k.warn(k.first([]string{"quorum", "no_quorum"}),
+		v.warn(v.first([]string{"quorum", "no_quorum"}),
 			fmt.Sprintf(`no_quorum = "ignore" and group %q requires nothing: it runs on both sides for as long as the network is cut`, g.Name),
 			`no_quorum = "freeze" or "stop"`)
 	}
@@ -331,10 +331,10 @@ func ResourcePlace(c *Cluster, at Locate, group, resource string) Place {
 	return line
 }
 
-// storage refuses a group with a resource that two nodes could write at once.
-func (k *checker) storage(g *Group, r *Resource) {
-	c := k.c
-	where := k.at("groups", g.Name, "line").On(wordOf(g, r))
+// storage rejects a group with a resource that two nodes could write at once.
+func (v *checker) storage(g *Group, r *Resource) {
+	c := v.c
+	where := v.at("groups", g.Name, "line").On(wordOf(g, r))
 	name := r.Name
 	if r.Agent != r.Name {
 		name += ", " + r.Agent
@@ -344,20 +344,20 @@ func (k *checker) storage(g *Group, r *Resource) {
 		`if you accept that both nodes may write at once, split_brain = "accepted" in group %q (for Heartbeat's files: havend --split-brain accepted)`, g.Name)
 	switch {
 	case g.Requires == RequiresFencing && g.SplitBrain:
-		k.warn(k.at("groups", g.Name, "split_brain"),
+		v.warn(v.at("groups", g.Name, "split_brain"),
 			fmt.Sprintf(`split_brain = "accepted" has no effect on group %q: it requires fencing`, g.Name),
 			`leave it out, or requires = "nothing"`)
 	case g.SplitBrain || g.Requires == RequiresFencing:
 	case g.Requires == RequiresQuorum && c.Watchdog.Mode != WatchdogRequired:
-		k.fail(where, fmt.Sprintf("group %q holds storage (%s) and requires quorum without a required watchdog: a stop could hang forever, and %s",
+		v.fail(where, fmt.Sprintf("group %q holds storage (%s) and requires quorum without a required watchdog: a stop could hang forever, and %s",
 			g.Name, name, cutOff), `[watchdog], or requires = "fencing" and a [fencing.NAME] for each of its nodes`)
 	case g.Requires == RequiresQuorum:
 	case g.RequiresWritten && len(c.Fencing) > 0:
-		k.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff), `requires = "fencing"; or, `+accept)
+		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff), `requires = "fencing"; or, `+accept)
 	case g.RequiresWritten && c.Watchdog.Mode == WatchdogRequired && len(c.Voters()) >= 3:
-		k.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff), `requires = "quorum"; or, `+accept)
+		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff), `requires = "quorum"; or, `+accept)
 	default:
-		k.fail(where, fmt.Sprintf("group %q holds storage (%s) and there is neither fencing nor, with three votes or more, a required watchdog: %s",
+		v.fail(where, fmt.Sprintf("group %q holds storage (%s) and there is neither fencing nor, with three votes or more, a required watchdog: %s",
 			g.Name, name, cutOff),
 			"a [fencing.NAME] for each of its nodes, or a witness and [watchdog]; or, "+accept)
 	}

@@ -34,30 +34,30 @@ func (t table) resourceCheck(r *Resource) {
 	if !t.has("check") {
 		return
 	}
-	long := table{reader: t.reader, path: slices.Concat(t.path, []string{"check"})}
+	nested := table{reader: t.reader, path: slices.Concat(t.path, []string{"check"})}
 	switch v := t.values["check"].(type) {
 	case map[string]any:
-		long.values = v
+		nested.values = v
 	case string:
 		if kind := CheckType(v); !slices.Contains(CheckTypes, kind) && !slices.Contains(NodeCheckTypes, kind) {
 			t.fail(t.at("check"), fmt.Sprintf("the check of resource %q is not a type of check", r.Name), resourceCheckExample+", or "+shellCheckForm(""))
 			return
 		}
-		long.values = map[string]any{"type": v}
+		nested.values = map[string]any{"type": v}
 	default:
 		t.mistyped("check", v, "the name of a type or a table", resourceCheckExample)
 		return
 	}
 	for _, key := range []string{"everywhere", "nodes"} {
-		if long.has(key) {
-			t.fail(long.at(key), fmt.Sprintf("the check of resource %q has %s, but runs only where the resource runs", r.Name, key),
+		if nested.has(key) {
+			t.fail(nested.at(key), fmt.Sprintf("the check of resource %q has %s, but runs only where the resource runs", r.Name, key),
 				"leave it out; a service that runs on every node is not in the line, and has a [checks.NAME] that the group needs")
 			return
 		}
 	}
-	before := len(t.mistakes)
-	s := long.serviceCheck(r.Name)
-	if len(t.mistakes) == before { // an invalid key must not also count as missing
+	before := len(t.errs)
+	s := nested.serviceCheck(r.Name)
+	if len(t.errs) == before { // an invalid key must not also count as missing
 		r.Check = &ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject}
 	}
 }
@@ -71,16 +71,16 @@ func shellCheckForm(user string) string {
 }
 
 // resourceCheck validates the check of a resource.
-func (k *checker) resourceCheck(r *Resource) {
+func (v *checker) resourceCheck(r *Resource) {
 	if _, ok := r.Params["check"]; ok && r.Agent == "exec" {
-		k.fail(k.at("resources", r.Name, "params", "check"), fmt.Sprintf("check is not a parameter of exec, but a key of [resources.%s]", quoteKey(r.Name)),
+		v.fail(v.at("resources", r.Name, "params", "check"), fmt.Sprintf("check is not a parameter of exec, but a key of [resources.%s]", quoteKey(r.Name)),
 			"on a line of its own: "+shellCheckForm(r.Params["user"])+", or "+resourceCheckExample)
 	}
 	if r.Check != nil && r.Check.Type == CheckReplica {
-		k.fail(k.at("resources", r.Name, "check"), fmt.Sprintf("the check of resource %q has the type replica, which is for a group", r.Name),
+		v.fail(v.at("resources", r.Name, "check"), fmt.Sprintf("the check of resource %q has the type replica, which is for a group", r.Name),
 			fmt.Sprintf("reads = %q in the group", r.Check.Subject))
 	} else if r.Check != nil {
-		k.serviceCheck(asServiceCheck(r.Check, r.Name), k.below("resources", r.Name, "check"))
+		v.serviceCheck(asServiceCheck(r.Check, r.Name), v.below("resources", r.Name, "check"))
 	}
 }
 

@@ -25,8 +25,8 @@ func (f *file) unused(names map[string]bool, groups []Group) {
 		same := slices.IndexFunc(words, func(w string) bool { return serviceName(w) == serviceName(name) })
 		if same >= 0 {
 			fix = fmt.Sprintf("a line has %q: the table needs the same name", words[same])
-		} else if near := Nearest(name, words); near != "" {
-			fix = fmt.Sprintf("did you mean %q? Otherwise %s", near, fix)
+		} else if suggestion := Nearest(name, words); suggestion != "" {
+			fix = fmt.Sprintf("did you mean %q? Otherwise %s", suggestion, fix)
 		}
 		report(f.doc.at("resources", name), fmt.Sprintf("[resources.%s] is in no group", quoteKey(name)), fix)
 	}
@@ -52,7 +52,7 @@ func (f *file) resources() (map[string]Resource, map[string]bool) {
 		return defined, unused
 	}
 	for _, name := range t.keys() {
-		long, ok := t.sub(name, fmt.Sprintf("[resources.%s] with agent = \"…\" below it", quoteKey(name)))
+		nested, ok := t.sub(name, fmt.Sprintf("[resources.%s] with agent = \"…\" below it", quoteKey(name)))
 		defined[name] = Resource{Name: name, Agent: name, OnFailure: FailRestart, FailureLimit: 1}
 		unused[name] = true
 		if !ok {
@@ -63,7 +63,7 @@ func (f *file) resources() (map[string]Resource, map[string]bool) {
 				"1 to 200 printable characters without spaces, commas, # or ::, not starting with a dash")
 			continue
 		}
-		defined[name] = f.resource(name, long)
+		defined[name] = f.resource(name, nested)
 	}
 	return defined, unused
 }
@@ -79,10 +79,10 @@ func (f *file) resource(name string, t table) Resource {
 	resourceKeys.read(t, &r)
 	switch {
 	case !t.has("agent"): // the table refines what its name means in a line
-		word, mistakes := ParseWord(name)
-		for _, m := range mistakes {
+		word, errs := ParseWord(name)
+		for _, m := range errs {
 			if !isAddressAgent(word.Agent) { // addressResource reports those
-				f.mistakes = append(f.mistakes, m.At(t.at()))
+				f.errs = append(f.errs, m.At(t.at()))
 			}
 		}
 		r.Agent = word.Agent
@@ -94,9 +94,9 @@ func (f *file) resource(name string, t table) Resource {
 		t.fail(t.at("agent"), fmt.Sprintf("agent = %q has arguments in it", r.Agent),
 			fmt.Sprintf("agent = %q and args = %s", agent, quoteList(strings.Split(rest, "::"))))
 	default:
-		word, mistakes := ParseWord(r.Agent)
+		word, errs := ParseWord(r.Agent)
 		singleWord := len(word.Args) == 0 && len(strings.Fields(r.Agent)) == 1
-		invalid := len(mistakes) > 0 && !isAddressAgent(r.Agent)
+		invalid := len(errs) > 0 && !isAddressAgent(r.Agent)
 		if !singleWord || invalid {
 			t.fail(t.at("agent"), fmt.Sprintf("%q is not the name of an agent", r.Agent), agentNames)
 		}
@@ -110,9 +110,9 @@ func (f *file) resource(name string, t table) Resource {
 		}
 		f.addressResource(t, &r)
 	}
-	// Check would miss a resource that is in no group.
+	// Validate would miss a resource that is in no group.
 	for _, p := range resourceKeys.check(&r, "", t.at) {
-		f.mistakes = append(f.mistakes, p)
+		f.errs = append(f.errs, p)
 		f.suppressed[p.What] = true
 	}
 	return r
@@ -132,7 +132,7 @@ func (f *file) addressResource(t table, r *Resource) {
 	switch {
 	case len(r.Args) == 1:
 		for _, m := range addressMistakes(r.Args[0], r.Args[0]) {
-			f.mistakes = append(f.mistakes, m.At(t.at("args")))
+			f.errs = append(f.errs, m.At(t.at("args")))
 		}
 	case len(r.Args) > 1:
 		t.fail(t.at("args"), fmt.Sprintf("%s takes one argument, an address, not %d", r.Agent, len(r.Args)), fmt.Sprintf("args = [%q]", r.Args[0]))

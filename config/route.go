@@ -67,49 +67,49 @@ func (r *Resource) Route(earlier []Resource) (Route, error) {
 	if err != nil {
 		return Route{}, err
 	}
-	x := Route{Interface: p["dev"]}
-	pathErr := x.readPath(p["to"], p["via"])
-	tableErr := readNumber(p, "table", &x.Table)
-	metricErr := readNumber(p, "metric", &x.Metric)
+	route := Route{Interface: p["dev"]}
+	pathErr := route.readPath(p["to"], p["via"])
+	tableErr := readNumber(p, "table", &route.Table)
+	metricErr := readNumber(p, "metric", &route.Metric)
 	if err := errors.Join(pathErr, tableErr, metricErr); err != nil {
 		return Route{}, err
 	}
-	if x.Table == mainTable {
-		x.Table = 0
+	if route.Table == mainTable {
+		route.Table = 0
 	}
 	switch src := p["src"]; src {
 	case "":
-		x.Source = x.defaultSource(earlier)
+		route.Source = route.defaultSource(earlier)
 	case "none":
 	default:
-		x.Source, err = netip.ParseAddr(src)
-		if err != nil || x.Source.Is4() != x.To.Addr().Is4() {
-			return Route{}, fmt.Errorf("route: src %q: want an address of the same IP version as %s, or none", src, x.To)
+		route.Source, err = netip.ParseAddr(src)
+		if err != nil || route.Source.Is4() != route.To.Addr().Is4() {
+			return Route{}, fmt.Errorf("route: src %q: want an address of the same IP version as %s, or none", src, route.To)
 		}
 	}
-	return x, nil
+	return route, nil
 }
 
-func (x *Route) readPath(to, via string) (err error) {
-	x.Via, err = netip.ParseAddr(via)
-	validGateway := err == nil && x.Via.Zone() == "" && !x.Via.IsUnspecified()
+func (route *Route) readPath(to, via string) (err error) {
+	route.Via, err = netip.ParseAddr(via)
+	validGateway := err == nil && route.Via.Zone() == "" && !route.Via.IsUnspecified()
 	looksLikeInterface := strings.Trim(via, "0123456789.") != "" && !strings.Contains(via, ":")
-	if err != nil && x.Interface == "" && looksLikeInterface {
-		x.Interface = via
+	if err != nil && route.Interface == "" && looksLikeInterface {
+		route.Interface = via
 		via = ""
 	}
 	switch {
-	case to == "" || via == "" && x.Interface == "":
+	case to == "" || via == "" && route.Interface == "":
 		return errors.New("route takes a destination, and a gateway or an interface: route::10.9.0.0/16::10.0.0.1")
 	case via != "" && !validGateway:
 		return fmt.Errorf("route: %q is not the address of a gateway", via)
-	case x.Interface != "" && !isInterface(x.Interface):
-		return fmt.Errorf("route: %q is not the name of an interface", x.Interface)
-	case BelongsToLink(x.Via) && x.Interface == "":
+	case route.Interface != "" && !isInterface(route.Interface):
+		return fmt.Errorf("route: %q is not the name of an interface", route.Interface)
+	case BelongsToLink(route.Via) && route.Interface == "":
 		return fmt.Errorf("route: the link-local gateway %s needs its interface: add ::dev=eth0", via)
 	}
-	x.To, err = destination(to, x.Via.Is6())
-	if err == nil && x.To.Addr().Is6() && x.Via.Is4() {
+	route.To, err = destination(to, route.Via.Is6())
+	if err == nil && route.To.Addr().Is6() && route.Via.Is4() {
 		err = fmt.Errorf("route: the IPv6 network %s cannot have the IPv4 gateway %s", to, via)
 	}
 	return err
@@ -144,15 +144,15 @@ func readNumber(p map[string]string, key string, to *uint32) error {
 
 // defaultSource returns the earlier address that is in the gateway's subnet or on the route's interface. The
 // kernel removes a route together with its source, but only in IPv4 and in the main table.
-func (x *Route) defaultSource(earlier []Resource) netip.Addr {
+func (route *Route) defaultSource(earlier []Resource) netip.Addr {
 	for i := range earlier {
 		a, ok := earlier[i].ServiceAddress()
-		if !ok || !a.Is4() || !x.To.Addr().Is4() || x.Table != 0 {
+		if !ok || !a.Is4() || !route.To.Addr().Is4() || route.Table != 0 {
 			continue
 		}
 		subnet, nic := earlier[i].WrittenPlace()
-		onRouteInterface := !x.Via.Is4() && nic == x.Interface
-		if subnet.Contains(x.Via) || onRouteInterface {
+		onRouteInterface := !route.Via.Is4() && nic == route.Interface
+		if subnet.Contains(route.Via) || onRouteInterface {
 			return a
 		}
 	}
@@ -179,27 +179,27 @@ func (r *Resource) WrittenPlace() (subnet netip.Prefix, nic string) {
 
 // sourceRoute reads a definition of SourceAgent. cidr_netmask, proto and metric tell the OCF agent which of
 // the node's routes to change, and have no effect here.
-func (r *Resource) sourceRoute() (x Route, err error) {
+func (r *Resource) sourceRoute() (route Route, err error) {
 	p, err := r.namedArgs([]string{"ipaddress"}, "destination", "cidr_netmask", "proto", "metric", "table")
 	if err != nil {
-		return x, err
+		return route, err
 	}
-	x.Source, err = netip.ParseAddr(firstField(p["ipaddress"]))
-	if err != nil || x.Source.Zone() != "" {
-		return x, fmt.Errorf("%s takes an address: %s::10.0.0.100", r.Agent, SourceAgent)
+	route.Source, err = netip.ParseAddr(firstField(p["ipaddress"]))
+	if err != nil || route.Source.Zone() != "" {
+		return route, fmt.Errorf("%s takes an address: %s::10.0.0.100", r.Agent, SourceAgent)
 	}
 	if t := p["table"]; t != "" && t != "main" {
-		return x, fmt.Errorf("%s works only on the main table; write route::TO::VIA::table=NUMBER::src=%s", r.Agent, x.Source)
+		return route, fmt.Errorf("%s works only on the main table; write route::TO::VIA::table=NUMBER::src=%s", r.Agent, route.Source)
 	}
 	if p["destination"] == "" {
 		p["destination"] = "default"
 	}
-	x.To, err = destination(p["destination"], x.Source.Is6())
-	if err == nil && x.To.Addr().Is4() != x.Source.Is4() {
-		err = fmt.Errorf("%s: %s cannot be the source of packets to %s", r.Agent, x.Source, x.To)
+	route.To, err = destination(p["destination"], route.Source.Is6())
+	if err == nil && route.To.Addr().Is4() != route.Source.Is4() {
+		err = fmt.Errorf("%s: %s cannot be the source of packets to %s", r.Agent, route.Source, route.To)
 	}
-	x.Inherited = true
-	return x, err
+	route.Inherited = true
+	return route, err
 }
 
 // namedArgs merges parameters and arguments. An argument is key=value, or else the next of positional.
@@ -229,9 +229,9 @@ func (r *Resource) namedArgs(positional []string, others ...string) (map[string]
 
 // Expires reports whether the kernel removes the route together with these addresses if the daemon dies.
 // An IPv6 route has their lifetime.
-func (x Route) Expires(addresses []netip.Addr) bool {
-	if x.To.Addr().Is6() {
+func (route Route) Expires(addresses []netip.Addr) bool {
+	if route.To.Addr().Is6() {
 		return len(addresses) > 0
 	}
-	return x.Table == 0 && slices.Contains(addresses, x.Source)
+	return route.Table == 0 && slices.Contains(addresses, route.Source)
 }

@@ -61,10 +61,10 @@ func Censor(c *Cluster) func(string) string {
 }
 
 // newReplacer replaces the secrets of c, both as they are and as escaped in TOML.
-func newReplacer(c *Cluster, doubtful bool) *strings.Replacer {
+func newReplacer(c *Cluster, allFenceParams bool) *strings.Replacer {
 	var words []string
 	if c != nil {
-		for _, s := range collectSecrets(c, doubtful) {
+		for _, s := range collectSecrets(c, allFenceParams) {
 			quoted := quoteText(s)
 			words = append(words, quoted[1:len(quoted)-1], removed, s, removed)
 		}
@@ -98,7 +98,7 @@ func isPath(key string) bool {
 // collectSecrets returns the values that must not leave the cluster, longest first: passwords, also those in
 // commands, and the contents of the password files on this machine. allFenceParams adds the fence agent parameters
 // not known to be harmless. It omits values shorter than four bytes, which also occur in ordinary words.
-func collectSecrets(c *Cluster, doubtful bool) []string {
+func collectSecrets(c *Cluster, allFenceParams bool) []string {
 	b, err := json.Marshal(c)
 	if err != nil {
 		panic("config: a Cluster is always marshallable: " + err.Error())
@@ -109,7 +109,7 @@ func collectSecrets(c *Cluster, doubtful bool) []string {
 
 	for _, d := range c.Fencing {
 		for k, v := range d.Params {
-			if doubtful && !publicParams.MatchString(k) && !isPath(k) {
+			if allFenceParams && !publicParams.MatchString(k) && !isPath(k) {
 				found = append(found, v)
 			}
 		}

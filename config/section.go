@@ -53,13 +53,13 @@ func (s section[T]) write(v *T) settings {
 
 // check validates each value on its own. at locates a key of this section.
 func (s section[T]) check(v *T, owner string, at Locate) Problems {
-	var mistakes Problems
+	var errs Problems
 	for _, r := range s {
 		if what, fix := r.check(v, owner); what != "" {
-			mistakes = append(mistakes, Problem{Place: at(r.key()), What: what, Fix: fix})
+			errs = append(errs, Problem{Place: at(r.key()), What: what, Fix: fix})
 		}
 	}
-	return mistakes
+	return errs
 }
 
 // diff describes the changes from a to b. suffix follows each key's name.

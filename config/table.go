@@ -16,16 +16,16 @@ import (
 // reader collects problems while a decoded document is read.
 type reader struct {
 	doc      *document
-	mistakes Problems
+	errs     Problems
 	warnings Problems
 	// skip holds the paths of keys already reported as a whole.
 	skip map[string]bool
-	// suppressed holds messages of Check to drop, because they only follow from a mistake already reported.
+	// suppressed holds messages of Validate to drop, because they only follow from an error already reported.
 	suppressed map[string]bool
 }
 
 func (r *reader) fail(p Place, what, fix string) {
-	r.mistakes = append(r.mistakes, Problem{Place: p, What: what, Fix: fix})
+	r.errs = append(r.errs, Problem{Place: p, What: what, Fix: fix})
 }
 
 func (r *reader) warn(p Place, what, fix string) {
@@ -86,8 +86,8 @@ func (t table) only(known ...string) {
 			t.fail(t.keyAt(k), t.unknown(k), where)
 			continue
 		}
-		if near := Nearest(k, known); near != "" {
-			fix = fmt.Sprintf("did you mean %q? %s", near, fix)
+		if suggestion := Nearest(k, known); suggestion != "" {
+			fix = fmt.Sprintf("did you mean %q? %s", suggestion, fix)
 		}
 		t.fail(t.keyAt(k), t.unknown(k), fix)
 	}
@@ -279,8 +279,8 @@ func (t table) parseDuration(key string, fallback time.Duration, zero bool) time
 
 // withUnit suggests a unit for a bare number. It picks milliseconds if seconds would be at least
 // 100 times the default, as in deadtime = "500".
-func withUnit(key, number string, value float64, usual time.Duration) string {
-	if usual > 0 && value >= 100*usual.Seconds() {
+func withUnit(key, number string, value float64, defaultValue time.Duration) string {
+	if defaultValue > 0 && value >= 100*defaultValue.Seconds() {
 		return fmt.Sprintf("%s = \"%sms\" for milliseconds", key, number)
 	}
 	return fmt.Sprintf("%s = \"%ss\" for seconds", key, number)
@@ -316,9 +316,9 @@ func oneOrMore(example string) func(table, string) []string {
 		if text, ok := t.values[key].(string); ok {
 			return []string{text}
 		}
-		before := len(t.mistakes)
+		before := len(t.errs)
 		list := t.texts(key, t.values[key], example)
-		if len(list) == 0 && len(t.mistakes) == before {
+		if len(list) == 0 && len(t.errs) == before {
 			t.fail(t.at(key), fmt.Sprintf("%s is empty", t.name(key)), example+", or leave it out")
 		}
 		return list
@@ -340,25 +340,25 @@ func (t table) references(key, noun, entry, example string, options ...string) i
 			t.mistyped(key, v, "a list of "+noun+"s", example)
 		}
 		for i, v := range list {
-			long := table{reader: t.reader, path: slices.Concat(t.path, []string{key, fmt.Sprintf("[%d]", i)})}
+			nested := table{reader: t.reader, path: slices.Concat(t.path, []string{key, fmt.Sprintf("[%d]", i)})}
 			name, plain := v.(string)
 			if !plain {
-				long.values, _ = v.(map[string]any)
-				if long.values == nil {
-					t.fail(long.at(), fmt.Sprintf("%s has %s where the name of a %s belongs", t.name(key), kind(v), noun), example)
+				nested.values, _ = v.(map[string]any)
+				if nested.values == nil {
+					t.fail(nested.at(), fmt.Sprintf("%s has %s where the name of a %s belongs", t.name(key), kind(v), noun), example)
 					continue
 				}
-				long.only(append([]string{noun}, options...)...)
-				before := len(t.mistakes)
-				name = long.text(noun, "", "NAME")
+				nested.only(append([]string{noun}, options...)...)
+				before := len(t.errs)
+				name = nested.text(noun, "", "NAME")
 				if name == "" {
-					if len(t.mistakes) == before {
-						t.fail(long.at(), entry+" names no "+noun, example)
+					if len(t.errs) == before {
+						t.fail(nested.at(), entry+" names no "+noun, example)
 					}
 					continue
 				}
 			}
-			if !yield(name, long) {
+			if !yield(name, nested) {
 				return
 			}
 		}

@@ -223,19 +223,19 @@ func withFencing(w Wait, c *Cluster, g *Group, owner string) Wait {
 // withLeaseExpiry extends w until the owner's lease has certainly expired. If the owner was the
 // coordinator, it counts from the next election.
 func withLeaseExpiry(w Wait, c *Cluster, g *Group) Wait {
-	over := c.Timing().Grace(Slack)
+	expiry := c.Timing().Grace(Slack)
 	switch {
 	case g.AddressesOnly() && g.Requires == RequiresQuorum:
-		over += AddressExpiry
+		expiry += AddressExpiry
 	case !c.Watchdog.On():
 		return Wait{Never: "without a watchdog other nodes cannot know that it has stopped"}
 	default:
-		over += c.Watchdog.TimeToStop() + c.Watchdog.Timeout
+		expiry += c.Watchdog.TimeToStop() + c.Watchdog.Timeout
 		w.Watchdog = c.Watchdog.Timeout == 0
 		w.Armed = c.Watchdog.Mode != WatchdogRequired
 	}
-	w.Least = over - c.Keepalive
-	w.Most += over
+	w.Least = expiry - c.Keepalive
+	w.Most += expiry
 	return w
 }
 

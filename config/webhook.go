@@ -40,16 +40,16 @@ func parseWebhook(text string) (*url.URL, error) {
 	return u, nil
 }
 
-func (k *checker) alertWebhook(a *Alert) {
-	file := k.at("alerts", a.Name, "webhook_file")
+func (v *checker) alertWebhook(a *Alert) {
+	file := v.at("alerts", a.Name, "webhook_file")
 	switch {
 	case a.Webhook != "" && a.WebhookFile != "":
-		k.fail(file, fmt.Sprintf("alert %q has both webhook and webhook_file", a.Name), "one of them; a second alert for a second URL")
+		v.fail(file, fmt.Sprintf("alert %q has both webhook and webhook_file", a.Name), "one of them; a second alert for a second URL")
 	case a.WebhookFile != "" && !path.IsAbs(a.WebhookFile):
-		k.fail(file, fmt.Sprintf("webhook_file of alert %q is not an absolute path", a.Name), `webhook_file = "/etc/haven/chat.url"`)
+		v.fail(file, fmt.Sprintf("webhook_file of alert %q is not an absolute path", a.Name), `webhook_file = "/etc/haven/chat.url"`)
 	case a.Webhook != "":
 		if _, err := a.WebhookURL(); err != nil {
-			k.fail(k.at("alerts", a.Name, "webhook"), fmt.Sprintf("alert %q cannot use its webhook, because %v", a.Name, err),
+			v.fail(v.at("alerts", a.Name, "webhook"), fmt.Sprintf("alert %q cannot use its webhook, because %v", a.Name, err),
 				"the address that the receiver has given you, with %20 for a space")
 		}
 	}
