@@ -166,6 +166,6 @@ func (reg *Registry) fallbackTiming(r *config.Resource) (Timing, []Problem) {
 	}
 	text := fmt.Sprintf("the meta-data of %s is not known here: if this node applies the configuration, "+
 		"the defaults are start = %q, stop = %q, monitor = { interval = %q, timeout = %q } on all nodes",
-		r.Agent, config.Span(t.Start), config.Span(t.Stop), config.Span(t.Interval), config.Span(t.Monitor))
+		r.Agent, config.FormatDuration(t.Start), config.FormatDuration(t.Stop), config.FormatDuration(t.Interval), config.FormatDuration(t.Monitor))
 	return t, []Problem{{Warning: true, Text: text}}
 }

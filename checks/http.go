@@ -39,7 +39,7 @@ func preparePages(t Target, o Options) (Probe, error) {
 	paths := []string{t.Check.Path}
 	for _, p := range t.Check.Also {
 		one := t
-		one.Check = t.Check.For(p)
+		one.Check = t.Check.ForPage(p)
 		next, err := prepareHTTP(one, o)
 		if err != nil {
 			return nil, err

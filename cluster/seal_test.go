@@ -11,7 +11,7 @@ import (
 
 // A node that catches up may learn that a witness's name is a node's now, while messages of that witness wait.
 func TestWitnessIsNotTakenForANode(t *testing.T) {
-	file, err := config.Parse("haven.toml", []byte(config.FirstFile("office", "n1", []string{"10.0.0.1"}, "")))
+	file, err := config.Parse("haven.toml", []byte(config.InitialFile("office", "n1", []string{"10.0.0.1"}, "")))
 	if err != nil {
 		t.Fatal(err)
 	}

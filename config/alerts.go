@@ -74,8 +74,8 @@ const (
 
 var alertLevels = []AlertLevel{AlertInfo, AlertWarn, AlertError}
 
-// Reaches reports whether l is at least as severe as lowest.
-func (l AlertLevel) Reaches(lowest AlertLevel) bool {
+// AtLeast reports whether l is at least as severe as lowest.
+func (l AlertLevel) AtLeast(lowest AlertLevel) bool {
 	return slices.Index(alertLevels, l) >= slices.Index(alertLevels, lowest)
 }
 
@@ -119,30 +119,30 @@ func (a *Alert) DefaultTLS() MailTLS {
 	return TLSOffered
 }
 
-// alerts reads all [alerts.NAME].
-func (f *file) alerts() []Alert {
+// readAlerts reads all [alerts.NAME].
+func (f *fileReader) readAlerts() []Alert {
 	const example = `[alerts.NAME] with exec = "/etc/haven/alert.sh" or email = ["ops@example.org"] below it`
-	t, ok := f.sub("alerts", example)
+	t, ok := f.subtable("alerts", example)
 	if !ok {
 		return nil
 	}
 	var alerts []Alert
 	for _, name := range t.keys() {
-		if nested, ok := t.sub(name, strings.Replace(example, "NAME", quoteKey(name), 1)); ok {
-			alerts = append(alerts, f.alert(name, nested))
+		if nested, ok := t.subtable(name, strings.Replace(example, "NAME", quoteKey(name), 1)); ok {
+			alerts = append(alerts, f.readAlert(name, nested))
 		}
 	}
 	return alerts
 }
 
-func (f *file) alert(name string, t table) Alert {
+func (f *fileReader) readAlert(name string, t table) Alert {
 	a := Alert{Name: name, Line: f.doc.keyAt(t.path...).Line}
 	alertKeys.read(t, &a)
 	invalidExec := t.has("exec") && len(a.Exec) == 0
 	invalidEmail := t.has("email") && len(a.Email) == 0
 	invalidWebhook := t.has("webhook") && a.Webhook == "" && t.values["webhook"] != ""
 	if invalidExec || invalidEmail || invalidWebhook {
-		f.suppressed[noAlert(name)] = true // the invalid key has been reported
+		f.suppressed[noRecipientMessage(name)] = true // the invalid key has been reported
 	}
 	for _, key := range []string{"from", "smtp", "tls", "user", "password_file"} {
 		if t.has(key) && !t.has("email") {
@@ -158,26 +158,26 @@ func sendsMail(a *Alert) bool { return len(a.Email) > 0 }
 
 func (t table) events(key string) []AlertKind {
 	words := oneOrMore(`events = ["group", "node"]`)(t, key)
-	return each(words, func(word string) AlertKind { return AlertKind(word) })
+	return mapSlice(words, func(word string) AlertKind { return AlertKind(word) })
 }
 
-func formatEvents(kinds []AlertKind) string { return quoteList(each(kinds, sprint[AlertKind])) }
+func formatEvents(kinds []AlertKind) string { return quoteList(mapSlice(kinds, sprint[AlertKind])) }
 
-func noAlert(name string) string {
+func noRecipientMessage(name string) string {
 	return fmt.Sprintf("alert %q has no exec, email or webhook: it has no recipient", name)
 }
 
-func (v *checker) alerts() {
+func (v *validator) validateAlerts() {
 	names := map[string]string{}
-	for i := range v.c.Alerts {
-		a := &v.c.Alerts[i]
+	for i := range v.cluster.Alerts {
+		a := &v.cluster.Alerts[i]
 		where := v.at("alerts", a.Name)
 		if i == maxAlerts {
 			v.fail(where, fmt.Sprintf("there are more than %d alerts", maxAlerts), "one program that routes the alerts, or several addresses in one email")
 		}
-		v.sectionName(where, "an alert", a.Name, names)
+		v.validateSectionName(where, "an alert", a.Name, names)
 		if len(a.Exec)+len(a.Email) == 0 && !a.HasWebhook() {
-			v.fail(where, noAlert(a.Name), `exec = "/etc/haven/alert.sh", email = ["ops@example.org"], or webhook_file = "/etc/haven/chat.url"`)
+			v.fail(where, noRecipientMessage(a.Name), `exec = "/etc/haven/alert.sh", email = ["ops@example.org"], or webhook_file = "/etc/haven/chat.url"`)
 		}
 		if len(a.Exec) > 0 && (!path.IsAbs(a.Exec[0]) || path.Clean(a.Exec[0]) != a.Exec[0]) {
 			fix := `exec = ["/path/of/program", "argument"]: use a list for arguments, because no shell is involved`
@@ -191,14 +191,14 @@ func (v *checker) alerts() {
 				v.fail(v.at("alerts", a.Name, "exec"), "exec has a zero byte in it", "leave it out: arguments cannot contain one")
 			}
 		}
-		v.alertMail(a)
-		v.alertWebhook(a)
-		v.alertEvents(a)
+		v.validateAlertMail(a)
+		v.validateAlertWebhook(a)
+		v.validateAlertEvents(a)
 		v.add(alertKeys.check(a, fmt.Sprintf("alert %q", a.Name), v.below("alerts", a.Name)))
 	}
 }
 
-func (v *checker) alertMail(a *Alert) {
+func (v *validator) validateAlertMail(a *Alert) {
 	for i, text := range a.Email {
 		where := v.at("alerts", a.Name, "email", fmt.Sprintf("[%d]", i))
 		if !isMailbox(text) {
@@ -221,7 +221,7 @@ func (v *checker) alertMail(a *Alert) {
 	insecure := a.TLS == TLSNone || a.TLS == TLSOffered
 	switch {
 	case (a.User == "") != (a.PasswordFile == ""):
-		v.fail(v.first([]string{"alerts", a.Name, "user"}, []string{"alerts", a.Name, "password_file"}),
+		v.fail(v.firstPlace([]string{"alerts", a.Name, "user"}, []string{"alerts", a.Name, "password_file"}),
 			fmt.Sprintf("alert %q has only one of user and password_file", a.Name), `both, or neither for a server without a login`)
 	case a.PasswordFile != "" && !path.IsAbs(a.PasswordFile):
 		v.fail(v.at("alerts", a.Name, "password_file"), fmt.Sprintf("%q is not an absolute path", a.PasswordFile), `password_file = "/etc/haven/smtp.pass"`)
@@ -238,8 +238,8 @@ func hasLocalSMTP(a *Alert) bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-func (v *checker) alertEvents(a *Alert) {
-	words := each(AlertKinds, sprint[AlertKind])
+func (v *validator) validateAlertEvents(a *Alert) {
+	words := mapSlice(AlertKinds, sprint[AlertKind])
 	for i, kind := range a.Events {
 		where := v.at("alerts", a.Name, "events", fmt.Sprintf("[%d]", i))
 		if !slices.Contains(AlertKinds, kind) {

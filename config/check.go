@@ -30,56 +30,56 @@ type Locate func(path ...string) Place
 // Nowhere is the Locate of a configuration without a file.
 func Nowhere(...string) Place { return Place{} }
 
-// Check validates a configuration, whatever file format it came from. Every reader calls it last.
+// Validate validates a configuration, whatever file format it came from. Every reader calls it last.
 // Warnings do not prevent the configuration's use.
-func Check(c *Cluster, at Locate) (errs, warnings Problems) {
-	v := checker{c: c, at: at}
-	v.name()
+func Validate(c *Cluster, at Locate) (errs, warnings Problems) {
+	v := validator{cluster: c, at: at}
+	v.validateName()
 	v.add(clusterKeys.check(c, "", at))
-	v.timing()
-	v.nodes()
-	v.ping()
-	v.fencing()
-	v.watchdog()
-	v.alerts()
-	v.listenAddress("metrics", v.c.Metrics, 9694)
-	v.listenAddress("page", v.c.Page, 9695)
-	v.pageNames()
+	v.validateTiming()
+	v.validateNodes()
+	v.validatePing()
+	v.validateFencing()
+	v.validateWatchdog()
+	v.validateAlerts()
+	v.validateListenAddress("metrics", v.cluster.Metrics, 9694)
+	v.validateListenAddress("page", v.cluster.Page, 9695)
+	v.validatePageNames()
 	v.add(quorumKeys.check(c, "", v.below("quorum")))
-	v.groups()
-	v.checks()
-	v.needs()
-	v.relations()
-	v.directors()
-	v.inGroups()
-	v.contradictions()
+	v.validateGroups()
+	v.validateServiceChecks()
+	v.validateNeeds()
+	v.validateRelations()
+	v.validateDirectors()
+	v.validateDirectorGroups()
+	v.validateConsistency()
 	return v.errs, v.warnings
 }
 
-// checker collects the errors and warnings of one configuration.
-type checker struct {
-	c              *Cluster
+// validator collects the errors and warnings of one configuration.
+type validator struct {
+	cluster        *Cluster
 	at             Locate
 	errs, warnings Problems
 }
 
-func (v *checker) fail(p Place, what, fix string) {
+func (v *validator) fail(p Place, what, fix string) {
 	v.errs = append(v.errs, Problem{Place: p, What: what, Fix: fix})
 }
 
-func (v *checker) warn(p Place, what, fix string) {
+func (v *validator) warn(p Place, what, fix string) {
 	v.warnings = append(v.warnings, Problem{Place: p, What: what, Fix: fix})
 }
 
-func (v *checker) add(errs Problems) { v.errs = append(v.errs, errs...) }
+func (v *validator) add(errs Problems) { v.errs = append(v.errs, errs...) }
 
 // below returns a Locate relative to a table.
-func (v *checker) below(table ...string) Locate {
+func (v *validator) below(table ...string) Locate {
 	return func(path ...string) Place { return v.at(slices.Concat(table, path)...) }
 }
 
-// sectionName checks the NAME of a [section.NAME] and adds it to seen. what is a noun with its article.
-func (v *checker) sectionName(where Place, what, name string, seen map[string]string) {
+// validateSectionName checks the NAME of a [section.NAME] and adds it to seen. what is a noun with its article.
+func (v *validator) validateSectionName(where Place, what, name string, seen map[string]string) {
 	if !isName(name, 64) {
 		v.fail(where, fmt.Sprintf("%q is not a valid name for %s", name, what),
 			"1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
@@ -91,11 +91,11 @@ func (v *checker) sectionName(where Place, what, name string, seen map[string]st
 	seen[strings.ToLower(name)] = name
 }
 
-func (v *checker) name() {
-	if v.c.Name == "" {
+func (v *validator) validateName() {
+	if v.cluster.Name == "" {
 		v.fail(v.at("cluster"), "the cluster has no name", `cluster = "office"; the name distinguishes clusters on the same network`)
-	} else if !isName(v.c.Name, 64) {
-		v.fail(v.at("cluster"), fmt.Sprintf("%q is not a valid name for a cluster", v.c.Name),
+	} else if !isName(v.cluster.Name, 64) {
+		v.fail(v.at("cluster"), fmt.Sprintf("%q is not a valid name for a cluster", v.cluster.Name),
 			"1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
 	}
 }
@@ -118,44 +118,44 @@ func isName(s string, limit int) bool {
 	return true
 }
 
-func (v *checker) timing() {
-	c := v.c
+func (v *validator) validateTiming() {
+	c := v.cluster
 	all := []time.Duration{c.Keepalive, c.Deadtime, c.Warntime, c.Initdead}
 	if slices.Min(all) < 0 || slices.Max(all) > MaxDuration {
 		return // already reported as out of range
 	}
 	if c.Keepalive < MinKeepalive {
-		v.fail(v.at("keepalive"), fmt.Sprintf("keepalive %s is shorter than %s", Span(c.Keepalive), Span(MinKeepalive)), `keepalive = "10ms" or more`)
+		v.fail(v.at("keepalive"), fmt.Sprintf("keepalive %s is shorter than %s", FormatDuration(c.Keepalive), FormatDuration(MinKeepalive)), `keepalive = "10ms" or more`)
 	}
 	if c.Deadtime < 3*c.Keepalive {
-		fix := fmt.Sprintf("deadtime = %q or more", Span(3*c.Keepalive))
+		fix := fmt.Sprintf("deadtime = %q or more", FormatDuration(3*c.Keepalive))
 		if keepalive := (c.Deadtime / 3).Truncate(time.Millisecond); keepalive >= MinKeepalive {
-			fix += fmt.Sprintf(", or keepalive = %q or less", Span(keepalive))
+			fix += fmt.Sprintf(", or keepalive = %q or less", FormatDuration(keepalive))
 		}
 		v.fail(v.at("deadtime"),
-			fmt.Sprintf("deadtime %s is less than three times keepalive %s: two lost packets would cause a failover", Span(c.Deadtime), Span(c.Keepalive)),
+			fmt.Sprintf("deadtime %s is less than three times keepalive %s: two lost packets would cause a failover", FormatDuration(c.Deadtime), FormatDuration(c.Keepalive)),
 			fix)
 	}
 	if c.Warntime <= 0 {
-		v.fail(v.at("warntime"), "warntime must be longer than zero", fmt.Sprintf("warntime = %q (half of deadtime, the default)", Span(c.Deadtime/2)))
+		v.fail(v.at("warntime"), "warntime must be longer than zero", fmt.Sprintf("warntime = %q (half of deadtime, the default)", FormatDuration(c.Deadtime/2)))
 	} else if c.Warntime > c.Deadtime {
-		v.fail(v.at("warntime"), fmt.Sprintf("warntime %s is longer than deadtime %s: it would never be reached", Span(c.Warntime), Span(c.Deadtime)),
-			fmt.Sprintf("warntime = %q (half of deadtime, the default)", Span(c.Deadtime/2)))
+		v.fail(v.at("warntime"), fmt.Sprintf("warntime %s is longer than deadtime %s: it would never be reached", FormatDuration(c.Warntime), FormatDuration(c.Deadtime)),
+			fmt.Sprintf("warntime = %q (half of deadtime, the default)", FormatDuration(c.Deadtime/2)))
 	}
 	if c.Initdead < c.Deadtime {
-		v.fail(v.at("initdead"), fmt.Sprintf("initdead %s is shorter than deadtime %s", Span(c.Initdead), Span(c.Deadtime)),
-			fmt.Sprintf("initdead = %q or more, or leave it out", Span(c.Deadtime)))
+		v.fail(v.at("initdead"), fmt.Sprintf("initdead %s is shorter than deadtime %s", FormatDuration(c.Initdead), FormatDuration(c.Deadtime)),
+			fmt.Sprintf("initdead = %q or more, or leave it out", FormatDuration(c.Deadtime)))
 	}
 }
 
-const noNodes = "there are no nodes"
+const noNodesMessage = "there are no nodes"
 
-func noAddress(node string) string { return fmt.Sprintf("node %q has no address", node) }
+func noAddressMessage(node string) string { return fmt.Sprintf("node %q has no address", node) }
 
-func (v *checker) nodes() {
-	c := v.c
+func (v *validator) validateNodes() {
+	c := v.cluster
 	if len(c.Nodes) == 0 {
-		v.fail(v.at("nodes"), noNodes, "[nodes] with one line per node: n1 = [\"10.0.0.11\"]")
+		v.fail(v.at("nodes"), noNodesMessage, "[nodes] with one line per node: n1 = [\"10.0.0.11\"]")
 		return
 	}
 	names := map[string]string{}
@@ -193,26 +193,26 @@ func (v *checker) nodes() {
 			workers++
 		}
 		v.add(nodeKeys.check(&n, fmt.Sprintf("node %q", n.Name), v.below("nodes", n.Name)))
-		v.linkCount(n)
-		v.translation(n)
-		v.addresses(n, addresses)
+		v.validateLinkCount(n)
+		v.validateNAT(n)
+		v.validateNodeAddresses(n, addresses)
 	}
 	if voters == 0 {
 		v.fail(v.at("nodes"), "no node has a vote", "votes = 1 (or no votes key) for up to seven nodes")
 	}
 	if workers == 0 {
 		v.fail(v.at("nodes"), "every node is a witness: nothing could run anywhere", "at least one node without witness = true")
-	} else if voters > 0 && len(slices.DeleteFunc(v.c.Voters(), v.c.IsWitness)) == 0 {
+	} else if voters > 0 && len(slices.DeleteFunc(v.cluster.Voters(), v.cluster.IsWitness)) == 0 {
 		v.fail(v.at("nodes"), "only witnesses have a vote, and a witness decides nothing", "a vote for at least one node without witness = true")
 	}
 }
 
-func (v *checker) linkCount(n Node) {
-	first := v.c.Nodes[0]
+func (v *validator) validateLinkCount(n Node) {
+	first := v.cluster.Nodes[0]
 	where := v.at("nodes", n.Name)
 	switch links := len(n.Addresses); {
 	case links == 0:
-		v.fail(where, noAddress(n.Name), quoteKey(n.Name)+` = ["10.0.0.11"], one address per link`)
+		v.fail(where, noAddressMessage(n.Name), quoteKey(n.Name)+` = ["10.0.0.11"], one address per link`)
 	case links > MaxLinks:
 		v.fail(where, fmt.Sprintf("node %q has %d addresses; there can be at most %d links", n.Name, links, MaxLinks), "one to three addresses, one per link")
 	case n.Witness && links < len(first.Addresses): // a witness need not be on every link
@@ -222,8 +222,8 @@ func (v *checker) linkCount(n Node) {
 	}
 }
 
-func (v *checker) addresses(n Node, taken map[netip.Addr]string) {
-	first := v.c.Nodes[0]
+func (v *validator) validateNodeAddresses(n Node, taken map[netip.Addr]string) {
+	first := v.cluster.Nodes[0]
 	for i, text := range n.Addresses {
 		where := v.at("nodes", n.Name, fmt.Sprintf("[%d]", i))
 		a, err := netip.ParseAddr(text)
@@ -274,14 +274,14 @@ func family(a netip.Addr) string {
 	return "IPv6"
 }
 
-// mostGroups is how many groups were measured to start and fail over without a false alarm on a busy
+// maxGroups is how many groups were measured to start and fail over without a false alarm on a busy
 // machine (docs/reference/performance.md, Many groups).
-const mostGroups = 4000
+const maxGroups = 4000
 
-func (v *checker) groups() {
-	c := v.c
-	if n := len(c.Groups); n > mostGroups {
-		v.fail(v.at("groups"), fmt.Sprintf("there are %d groups; at most %d are known to start in time", n, mostGroups),
+func (v *validator) validateGroups() {
+	c := v.cluster
+	if n := len(c.Groups); n > maxGroups {
+		v.fail(v.at("groups"), fmt.Sprintf("there are %d groups; at most %d are known to start in time", n, maxGroups),
 			"several resources in one line, or a second cluster")
 	}
 	if len(c.Groups) == 0 && !isPublicPart(c) {
@@ -305,8 +305,8 @@ func (v *checker) groups() {
 			}
 		}
 		names[strings.ToLower(g.Name)] = g.Name
-		v.groupNodes(g)
-		v.groupHooks(g)
+		v.validateGroupNodes(g)
+		v.validateGroupHooks(g)
 		v.add(groupKeys.check(g, fmt.Sprintf("group %q", g.Name), v.below("groups", g.Name)))
 		resources := map[string]bool{}
 		if len(g.Resources) == 0 {
@@ -318,8 +318,8 @@ func (v *checker) groups() {
 				v.fail(line, fmt.Sprintf("group %q has two resources named %q, or one without a name", g.Name, r.Name), "each resource once in a group")
 			}
 			resources[r.Name] = true
-			v.resource(r)
-			v.serviceAddress(g, r, line, used)
+			v.validateResource(r)
+			v.validateServiceAddress(g, r, line, used)
 		}
 	}
 }
@@ -347,8 +347,8 @@ func newAddressUse(nodes []Node) addressUse {
 	return used
 }
 
-// serviceAddress checks that the resource's virtual IP, if it has one, is not used elsewhere.
-func (v *checker) serviceAddress(g *Group, r *Resource, line Place, used addressUse) {
+// validateServiceAddress checks that the resource's virtual IP, if it has one, is not used elsewhere.
+func (v *validator) validateServiceAddress(g *Group, r *Resource, line Place, used addressUse) {
 	a, ok := r.ServiceAddress()
 	if !ok {
 		return
@@ -363,15 +363,15 @@ func (v *checker) serviceAddress(g *Group, r *Resource, line Place, used address
 		}
 		v.fail(line.On(wordOf(g, r)), what, "one address belongs to one group")
 	}
-	if BelongsToLink(a) {
-		v.oneLinkEach(line.On(wordOf(g, r)), a, used.zones)
+	if IsIPv6LinkLocal(a) {
+		v.validateLinkLocal(line.On(wordOf(g, r)), a, used.zones)
 	}
 	used.groups[a] = g.Name
 }
 
-// oneLinkEach checks that a link-local address that is used several times always names its interface:
+// validateLinkLocal checks that a link-local address that is used several times always names its interface:
 // the route might choose the same one again. links has the previous zone of each address.
-func (v *checker) oneLinkEach(where Place, a netip.Addr, links map[netip.Addr]string) {
+func (v *validator) validateLinkLocal(where Place, a netip.Addr, links map[netip.Addr]string) {
 	plain := a.WithZone("")
 	if zone, seen := links[plain]; seen && (zone == "") != (a.Zone() == "") {
 		v.fail(where, fmt.Sprintf("address %s is used with and without an interface", plain), fmt.Sprintf("an interface for each, as in %s/64/eth0", plain))
@@ -406,15 +406,15 @@ func isBlankOrUnprintable(r rune) bool {
 	return r <= ' '
 }
 
-func (v *checker) groupNodes(g *Group) {
+func (v *validator) validateGroupNodes(g *Group) {
 	where := v.at("groups", g.Name, "nodes")
 	for i, name := range g.Nodes {
-		n, ok := v.c.Node(name)
+		n, ok := v.cluster.Node(name)
 		switch {
 		case !ok:
-			v.fail(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), suggestNode(v.c.Nodes, name))
+			v.fail(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), suggestNode(v.cluster.Nodes, name))
 		case n.Witness:
-			v.fail(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), suggestNode(v.c.Nodes, name))
+			v.fail(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), suggestNode(v.cluster.Nodes, name))
 		case slices.Contains(g.Nodes[:i], name):
 			v.fail(where, fmt.Sprintf("group %q names node %q twice", g.Name, name), "each node once")
 		}
@@ -424,27 +424,27 @@ func (v *checker) groupNodes(g *Group) {
 	}
 }
 
-func (v *checker) resource(r *Resource) {
+func (v *validator) validateResource(r *Resource) {
 	where := v.at("resources", r.Name)
 	v.add(resourceKeys.check(r, "", v.below("resources", r.Name)))
-	v.resourceCheck(r)
+	v.validateResourceCheck(r)
 	for _, d := range []time.Duration{r.StartTimeout, r.StopTimeout, r.MonitorInterval, r.MonitorTimeout} {
 		if d < 0 || d > MaxDuration {
-			v.fail(where, fmt.Sprintf("%s is out of range", Span(d)), "at most a year, and not negative")
+			v.fail(where, fmt.Sprintf("%s is out of range", FormatDuration(d)), "at most a year, and not negative")
 		}
 	}
 }
 
-func (v *checker) pageNames() {
-	for i, name := range v.c.PageNames {
+func (v *validator) validatePageNames() {
+	for i, name := range v.cluster.PageNames {
 		if !isHost(name) {
 			v.fail(v.at("page_names", fmt.Sprintf("[%d]", i)), fmt.Sprintf("%q is not a host name", name), `"n1.example.org", without http://, a port or *`)
 		}
 	}
 }
 
-// listenAddress checks the listen address of the metrics or the status page.
-func (v *checker) listenAddress(key, address string, defaultValue int) {
+// validateListenAddress checks the listen address of the metrics or the status page.
+func (v *validator) validateListenAddress(key, address string, defaultValue int) {
 	if address == "" {
 		return
 	}
@@ -456,9 +456,9 @@ func (v *checker) listenAddress(key, address string, defaultValue int) {
 		v.fail(v.at(key), fmt.Sprintf("%q is not an address to listen on", address), fix)
 	case host != "" && host != "localhost" && addressErr != nil:
 		v.fail(v.at(key), fmt.Sprintf("%s: %q is not an IP address", key, host), fix)
-	case port == strconv.Itoa(v.c.Port):
+	case port == strconv.Itoa(v.cluster.Port):
 		v.fail(v.at(key), fmt.Sprintf("%s has port %s, which the nodes themselves use", key, port), fix)
-	case key == "page" && address == v.c.Metrics:
+	case key == "page" && address == v.cluster.Metrics:
 		v.fail(v.at(key), "page and metrics have the same address: "+address, fix)
 	}
 }

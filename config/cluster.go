@@ -168,11 +168,11 @@ type Watchdog struct {
 	StopTime time.Duration `json:"stop_time,omitempty"`
 }
 
-// TimeToStop is StopTime, or its default.
-func (w *Watchdog) TimeToStop() time.Duration { return max(w.StopTime, MinStopTime) }
+// EffectiveStopTime is StopTime, or its default.
+func (w *Watchdog) EffectiveStopTime() time.Duration { return max(w.StopTime, MinStopTime) }
 
-// On reports whether a watchdog is to be armed.
-func (w *Watchdog) On() bool { return w.Mode == WatchdogAutomatic || w.Mode == WatchdogRequired }
+// Enabled reports whether a watchdog is to be armed.
+func (w *Watchdog) Enabled() bool { return w.Mode == WatchdogAutomatic || w.Mode == WatchdogRequired }
 
 // Devices returns the fence devices of a target, by level and then in the order of the file.
 func (c *Cluster) Devices(target string) []FenceDevice {
@@ -207,9 +207,9 @@ type Group struct {
 	// checks move the group only if they weigh more. Zero: any difference in weight overrides the order.
 	Preference int `json:"preference,omitempty"`
 
-	// RequiresWritten is true if the file sets requires. If it does not, DefaultRequires may raise Requires
+	// RequiresExplicit is true if the file sets requires. If it does not, DefaultRequires may raise Requires
 	// once the agents have identified storage.
-	RequiresWritten bool `json:"-"`
+	RequiresExplicit bool `json:"-"`
 }
 
 // OnFailure is the reaction to a failed resource.
@@ -282,9 +282,9 @@ func (c *Cluster) Group(name string) (Group, bool) {
 	return c.Groups[i], true
 }
 
-// Defined finds a resource by GROUP/RESOURCE, or by its name alone if that differs from its
+// FindResource finds a resource by GROUP/RESOURCE, or by its name alone if that differs from its
 // agent's name or the resource has a check.
-func (c *Cluster) Defined(name string) (group string, r Resource, ok bool) {
+func (c *Cluster) FindResource(name string) (group string, r Resource, ok bool) {
 	for _, g := range c.Groups {
 		for _, r := range g.Resources {
 			matchesAlone := r.Name == name && (r.Agent != name || r.Check != nil)
@@ -319,8 +319,8 @@ func (c *Cluster) Rank(name string) int {
 	return -1
 }
 
-// TwoFence reports whether two voters decide by fencing which of them continues.
-func (c *Cluster) TwoFence() bool { return c.TwoNode == TwoNodeFence && len(c.Voters()) == 2 }
+// UsesTwoNodeFencing reports whether two voters decide by fencing which of them continues.
+func (c *Cluster) UsesTwoNodeFencing() bool { return c.TwoNode == TwoNodeFence && len(c.Voters()) == 2 }
 
 // Voters returns the names of the nodes that vote, witnesses included, in file order.
 func (c *Cluster) Voters() []string {
@@ -380,14 +380,14 @@ func (g *Group) AddressesOnly() bool {
 func fileDigest(c *Cluster) string {
 	var written []string
 	for _, g := range c.Groups {
-		if g.RequiresWritten && g.Requires == RequiresNothing {
+		if g.RequiresExplicit && g.Requires == RequiresNothing {
 			written = append(written, g.Name)
 		}
 	}
 	if len(written) == 0 {
 		return c.Digest()
 	}
-	sum := sha256.Sum256([]byte(c.Digest() + pathSeparator + joined(written)))
+	sum := sha256.Sum256([]byte(c.Digest() + pathSeparator + joinPath(written)))
 	return hex.EncodeToString(sum[:8])
 }
 

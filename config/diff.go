@@ -34,13 +34,13 @@ func Diff(old, new *Cluster) []Change {
 	general := slices.Concat(
 		clusterKeys.diff(old, new, ":"),
 		quorumKeys.diff(old, new, ":"),
-		changed("watchdog:", describeWatchdog(&old.Watchdog), describeWatchdog(&new.Watchdog)),
-		diffNamed("node", old.Nodes, new.Nodes, func(n Node) string { return n.Name }, describeNode, asWhole(describeNode)),
+		diffValue("watchdog:", describeWatchdog(&old.Watchdog), describeWatchdog(&new.Watchdog)),
+		diffNamed("node", old.Nodes, new.Nodes, func(n Node) string { return n.Name }, describeNode, diffByDescription(describeNode)),
 		diffNamed("fence device", old.Fencing, new.Fencing, func(d FenceDevice) string { return d.Name }, describeDevice, diffDevice),
-		diffNamed("alert", old.Alerts, new.Alerts, func(a Alert) string { return a.Name }, describeAlert, asWhole(describeAlert)),
+		diffNamed("alert", old.Alerts, new.Alerts, func(a Alert) string { return a.Name }, describeAlert, diffByDescription(describeAlert)),
 		diffNamed("check", old.Checks, new.Checks, func(s ServiceCheck) string { return s.Name }, describeServiceCheck, diffServiceCheck),
 	)
-	changes := slices.Concat(each(general, settingsChange), diffGroups(old, new), diffDirectors(old, new))
+	changes := slices.Concat(mapSlice(general, settingsChange), diffGroups(old, new), diffDirectors(old, new))
 	for i := range changes {
 		changes[i].What = HidePasswords(changes[i].What)
 	}
@@ -49,16 +49,16 @@ func Diff(old, new *Cluster) []Change {
 
 func settingsChange(what string) Change { return Change{Kind: Settings, What: what} }
 
-// changed returns "label a → b", or nothing if the two are equal.
-func changed[V comparable](label string, a, b V) []string {
+// diffValue returns "label a → b", or nothing if the two are equal.
+func diffValue[V comparable](label string, a, b V) []string {
 	if a == b {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s %s → %s", label, cmp.Or(sprint(a), "none"), cmp.Or(sprint(b), "none"))}
 }
 
-func prefixed(prefix string, changes []string) []string {
-	return each(changes, func(s string) string { return prefix + s })
+func addPrefix(prefix string, changes []string) []string {
+	return mapSlice(changes, func(s string) string { return prefix + s })
 }
 
 // versions holds the old and the new version of a list entry. old is nil if the entry was
@@ -68,11 +68,11 @@ type versions[T any] struct {
 	old, new *T
 }
 
-// match pairs the entries of two lists by name: those of new first, then the removed ones.
+// matchByName pairs the entries of two lists by name: those of new first, then the removed ones.
 // reordered describes a change in the order of the common entries, under the given label.
-func match[T any](old, new []T, name func(T) string, label string) (all []versions[T], reordered []string) {
-	before := each(old, name)
-	after := each(new, name)
+func matchByName[T any](old, new []T, name func(T) string, label string) (all []versions[T], reordered []string) {
+	before := mapSlice(old, name)
+	after := mapSlice(new, name)
 	positions := func(names []string) map[string]int {
 		at := map[string]int{}
 		for i, n := range slices.Backward(names) {
@@ -98,13 +98,13 @@ func match[T any](old, new []T, name func(T) string, label string) (all []versio
 			all = append(all, versions[T]{name: n, old: &old[i]})
 		}
 	}
-	return all, changed(label, commas(oldOrder), commas(newOrder))
+	return all, diffValue(label, joinCommas(oldOrder), joinCommas(newOrder))
 }
 
 // diffNamed compares two lists of nodes, fence devices, alerts or checks.
 func diffNamed[T any](noun string, old, new []T, name func(T) string, describe func(*T) string, diff func(a, b *T) []string) []string {
 	var changes []string
-	all, reordered := match(old, new, name, "order of "+noun+"s:")
+	all, reordered := matchByName(old, new, name, "order of "+noun+"s:")
 	for _, v := range all {
 		if v.old == nil {
 			changes = append(changes, v.name+" added: "+describe(v.new))
@@ -114,12 +114,12 @@ func diffNamed[T any](noun string, old, new []T, name func(T) string, describe f
 			changes = append(changes, v.name+": "+strings.Join(fields, "; "))
 		}
 	}
-	return append(prefixed(noun+" ", changes), reordered...)
+	return append(addPrefix(noun+" ", changes), reordered...)
 }
 
-// asWhole compares two entries by their descriptions.
-func asWhole[T any](describe func(*T) string) func(a, b *T) []string {
-	return func(a, b *T) []string { return each(changed("", describe(a), describe(b)), strings.TrimSpace) }
+// diffByDescription compares two entries by their descriptions.
+func diffByDescription[T any](describe func(*T) string) func(a, b *T) []string {
+	return func(a, b *T) []string { return mapSlice(diffValue("", describe(a), describe(b)), strings.TrimSpace) }
 }
 
 // diffMap compares two tables of strings. how describes a changed value.
@@ -137,7 +137,7 @@ func diffMap(noun string, a, b map[string]string, how func(key string) string) [
 			changes = append(changes, key+" added")
 		}
 	}
-	return prefixed(noun+" ", changes)
+	return addPrefix(noun+" ", changes)
 }
 
 func sortedKeys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
@@ -149,7 +149,7 @@ func diffSettings(a, b settings) []string {
 		inOld := a.value(s.key)
 		arguments := s.key == "command" && strings.Contains(inOld+s.value, ",")
 		if !IsSecretKey(s.key) && !arguments {
-			changes = append(changes, changed(s.key, inOld, s.value)...)
+			changes = append(changes, diffValue(s.key, inOld, s.value)...)
 		} else if inOld != s.value {
 			changes = append(changes, s.key+" changed")
 		}
@@ -170,7 +170,7 @@ func describeWatchdog(w *Watchdog) string {
 }
 
 func describeNode(n *Node) string {
-	s := commas(n.Addresses)
+	s := joinCommas(n.Addresses)
 	for _, other := range nodeKeys.write(n)[1:] {
 		s += ", " + strings.TrimSuffix(other.String(), " = true")
 	}
@@ -179,7 +179,7 @@ func describeNode(n *Node) string {
 
 func describeAlert(a *Alert) string { return alertKeys.write(a).join(", ") }
 
-func describeDevice(d *FenceDevice) string { return d.Agent + " for " + commas(d.Targets) }
+func describeDevice(d *FenceDevice) string { return d.Agent + " for " + joinCommas(d.Targets) }
 
 func diffDevice(a, b *FenceDevice) []string { return deviceKeys.diff(a, b, "") }
 
@@ -191,25 +191,25 @@ func diffServiceCheck(a, b *ServiceCheck) []string {
 
 func diffGroups(old, new *Cluster) []Change {
 	var changes []Change
-	all, reordered := match(old.Groups, new.Groups, func(g Group) string { return g.Name }, "order of groups:")
+	all, reordered := matchByName(old.Groups, new.Groups, func(g Group) string { return g.Name }, "order of groups:")
 	for _, v := range all {
 		add := func(kind ChangeKind, details string) {
 			changes = append(changes, Change{Kind: kind, Group: v.name, What: fmt.Sprintf("group %s %s: %s", v.name, kind, details)})
 		}
 		if v.old == nil {
-			add(Added, redact(v.new.Text))
+			add(Added, Text(v.new.Text))
 		} else if v.new == nil {
 			add(Removed, "it is stopped")
 		} else if fields := diffGroup(v.old, v.new); len(fields) > 0 {
 			add(Changed, strings.Join(fields, "; "))
 		}
 	}
-	return append(changes, each(reordered, settingsChange)...)
+	return append(changes, mapSlice(reordered, settingsChange)...)
 }
 
 func diffGroup(a, b *Group) []string {
 	changes := groupKeys.diff(a, b, "")
-	all, reordered := match(a.Resources, b.Resources, func(r Resource) string { return r.Name }, "start order")
+	all, reordered := matchByName(a.Resources, b.Resources, func(r Resource) string { return r.Name }, "start order")
 	for _, v := range all {
 		switch {
 		case v.old == nil:
@@ -217,7 +217,7 @@ func diffGroup(a, b *Group) []string {
 		case v.new == nil:
 			changes = append(changes, "resource "+v.name+" removed")
 		default:
-			changes = append(changes, prefixed("resource "+v.name+": ", diffResource(v.old, v.new))...)
+			changes = append(changes, addPrefix("resource "+v.name+": ", diffResource(v.old, v.new))...)
 		}
 	}
 	return append(changes, reordered...)
@@ -225,11 +225,11 @@ func diffGroup(a, b *Group) []string {
 
 // diffLine compares the lines of two groups and the nodes that follow from them.
 func diffLine(a, b *Group) []string {
-	preferred := func(g *Group) string { return commas(g.Nodes[:min(g.Preferred, len(g.Nodes))]) }
+	preferred := func(g *Group) string { return joinCommas(g.Nodes[:min(g.Preferred, len(g.Nodes))]) }
 	return slices.Concat(
-		changedRedacted("line", strconv.Quote(a.Text), strconv.Quote(b.Text)),
-		changed("nodes", commas(a.Nodes), commas(b.Nodes)),
-		changed("preferred nodes", preferred(a), preferred(b)),
+		diffRedacted("line", strconv.Quote(a.Text), strconv.Quote(b.Text)),
+		diffValue("nodes", joinCommas(a.Nodes), joinCommas(b.Nodes)),
+		diffValue("preferred nodes", preferred(a), preferred(b)),
 	)
 }
 
@@ -237,11 +237,11 @@ func diffLine(a, b *Group) []string {
 func diffResource(a, b *Resource) []string {
 	return slices.Concat(
 		resourceKeys.diff(a, b, ""),
-		changed("address", a.Address, b.Address),
-		changed("exclusive", a.Exclusive, b.Exclusive),
-		changed("a copy on each node", a.Replicated, b.Replicated),
-		changed("replication", a.Replication, b.Replication),
-		changed("harmless without the group's addresses", a.WithAddress, b.WithAddress),
+		diffValue("address", a.Address, b.Address),
+		diffValue("exclusive", a.Exclusive, b.Exclusive),
+		diffValue("a copy on each node", a.Replicated, b.Replicated),
+		diffValue("replication", a.Replication, b.Replication),
+		diffValue("harmless without the group's addresses", a.WithAddress, b.WithAddress),
 	)
 }
 
@@ -251,7 +251,7 @@ func diffParams(a, b map[string]string) []string {
 		if IsSecretKey(key) {
 			return "changed"
 		}
-		return fmt.Sprintf("%q → %q", redact(a[key]), redact(b[key]))
+		return fmt.Sprintf("%q → %q", Text(a[key]), Text(b[key]))
 	})
 }
 
@@ -262,17 +262,17 @@ func diffArgs(a, b []string) []string {
 		}
 		return quoteList(args)
 	}
-	return changedRedacted("args", text(a), text(b))
+	return diffRedacted("args", text(a), text(b))
 }
 
-// changedRedacted is like changed, for values that may contain secrets.
-func changedRedacted(label, a, b string) []string {
-	if a != b && redact(a) == redact(b) {
+// diffRedacted is like changed, for values that may contain secrets.
+func diffRedacted(label, a, b string) []string {
+	if a != b && Text(a) == Text(b) {
 		return []string{label + " changed"}
 	}
-	return changed(label, redact(a), redact(b))
+	return diffValue(label, Text(a), Text(b))
 }
 
 func diffMonitor(a, b *Resource) []string {
-	return append(changed("monitor interval", a.MonitorInterval, b.MonitorInterval), changed("monitor timeout", a.MonitorTimeout, b.MonitorTimeout)...)
+	return append(diffValue("monitor interval", a.MonitorInterval, b.MonitorInterval), diffValue("monitor timeout", a.MonitorTimeout, b.MonitorTimeout)...)
 }

@@ -49,7 +49,7 @@ type Director struct {
 	// Timeouts apply to all of IPVS on a node, so the directors that have them must agree.
 	Timeouts IdleTimeouts `json:"timeouts,omitzero"`
 
-	Hooks Hooks `json:"hooks,omitzero"`
+	Hooks DirectorHooks `json:"hooks,omitzero"`
 
 	Line int `json:"-"` // line number, for messages
 }
@@ -124,11 +124,11 @@ type IdleTimeouts struct {
 	UDP    time.Duration `json:"udp,omitempty"`
 }
 
-// Hooks are programs that run when a director's servers change state. Each is a program with its
+// DirectorHooks are programs that run when a director's servers change state. Each is a program with its
 // first arguments. Haven appends the director, the virtual service and, except for quorum hooks,
 // the server. A node runs one hook at a time across all directors, in event order. Nothing else
 // waits for them.
-type Hooks struct {
+type DirectorHooks struct {
 	ServerUp   []string `json:"server_up,omitempty"`
 	ServerDown []string `json:"server_down,omitempty"`
 	QuorumUp   []string `json:"quorum_up,omitempty"`
@@ -250,15 +250,15 @@ var CheckTypes = []CheckType{
 	CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis, CheckRadius, CheckSIP, CheckSimpleTCP, CheckExec, CheckOn, CheckOff,
 }
 
-// usualPorts are the protocols' well-known ports.
-var usualPorts = map[CheckType]uint16{
+// wellKnownPorts are the protocols' well-known ports.
+var wellKnownPorts = map[CheckType]uint16{
 	CheckHTTP: 80, CheckHTTPS: 443, CheckDNS: 53, CheckSMTP: 25, CheckFTP: 21, CheckIMAP: 143, CheckIMAPS: 993, CheckPOP: 110, CheckPOPS: 995,
 	CheckNNTP: 119, CheckLDAP: 389, CheckLDAPS: 636, CheckMySQL: 3306, CheckPgSQL: 5432, CheckRedis: 6379, CheckRadius: 1812, CheckSIP: 5060,
 }
 
 // Port returns the type's well-known port, or 0. It is probed if neither the server nor its check
 // has a port, as with a firewall mark.
-func (t CheckType) Port() uint16 { return usualPorts[t] }
+func (t CheckType) Port() uint16 { return wellKnownPorts[t] }
 
 // CheckOf returns the server's own check, or else the pool's.
 func (d *Director) CheckOf(s RealServer) HealthCheck {

@@ -21,54 +21,56 @@ const (
 // schedulers are the kernel's IPVS schedulers.
 var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh", "mh", "sed", "nq", "fo", "ovf", "twos"}
 
-// directors checks each director, and that no two share a service.
-func (v *checker) directors() {
+// validateDirectors checks each director, and that no two share a service.
+func (v *validator) validateDirectors() {
 	names := map[string]string{}
 	owners := map[string]string{}
 	var synced *Director
-	for i := range v.c.Directors {
-		d := &v.c.Directors[i]
-		v.sectionName(v.at("ipvs", d.Name), "a director", d.Name, names)
+	for i := range v.cluster.Directors {
+		d := &v.cluster.Directors[i]
+		v.validateSectionName(v.at("ipvs", d.Name), "a director", d.Name, names)
 		v.add(directorKeys.check(d, fmt.Sprintf("director %q", d.Name), v.below("ipvs", d.Name)))
-		c := directorChecker{checker: v, d: d}
-		c.virtual(owners)
-		c.scheduling()
-		c.persistence()
-		c.servers()
-		c.quorum()
-		c.check(&d.Check, "check")
-		c.hooks()
-		c.timeouts()
+		c := directorValidator{validator: v, director: d}
+		c.validateVirtual(owners)
+		c.validateScheduling()
+		c.validatePersistence()
+		c.validateServers()
+		c.validateQuorum()
+		c.validateCheck(&d.Check, "check")
+		c.validateHooks()
+		c.validateTimeouts()
 		if d.Sync == nil {
 			continue
 		}
-		c.sync(synced)
+		c.validateSync(synced)
 		if synced == nil {
 			synced = d
 		}
 	}
 }
 
-// directorChecker checks one director.
-type directorChecker struct {
-	*checker
-	d *Director
+// directorValidator checks one director.
+type directorValidator struct {
+	*validator
+	director *Director
 }
 
-func (v *directorChecker) place(path ...string) Place {
-	return v.at(slices.Concat([]string{"ipvs", v.d.Name}, path)...)
+func (v *directorValidator) place(path ...string) Place {
+	return v.at(slices.Concat([]string{"ipvs", v.director.Name}, path)...)
 }
 
-func noVirtual(name string) string { return fmt.Sprintf("director %q has no virtual service", name) }
+func noVirtualMessage(name string) string {
+	return fmt.Sprintf("director %q has no virtual service", name)
+}
 
-func noServers(name string) string {
+func noServersMessage(name string) string {
 	return fmt.Sprintf("director %q has neither servers nor a fallback", name)
 }
 
-func (v *directorChecker) virtual(owners map[string]string) {
-	d := v.d
+func (v *directorValidator) validateVirtual(owners map[string]string) {
+	d := v.director
 	if len(d.Virtual) == 0 {
-		v.fail(v.place("virtual"), noVirtual(d.Name), `virtual = "10.0.0.100:80"`)
+		v.fail(v.place("virtual"), noVirtualMessage(d.Name), `virtual = "10.0.0.100:80"`)
 	}
 	for _, service := range d.Virtual {
 		where := v.place("virtual", service.Text())
@@ -98,8 +100,8 @@ func (v *directorChecker) virtual(owners map[string]string) {
 }
 
 // claim records which director has a virtual service, and reports a duplicate.
-func (v *directorChecker) claim(service Virtual, where Place, owners map[string]string) {
-	d := v.d
+func (v *directorValidator) claim(service Virtual, where Place, owners map[string]string) {
+	d := v.director
 	if other, ok := owners[service.String()]; ok {
 		what := fmt.Sprintf("virtual service %s is in director %q and in director %q", service.Text(), other, d.Name)
 		if other == d.Name {
@@ -110,8 +112,8 @@ func (v *directorChecker) claim(service Virtual, where Place, owners map[string]
 	owners[service.String()] = d.Name
 }
 
-func (v *directorChecker) scheduling() {
-	d := v.d
+func (v *directorValidator) validateScheduling() {
+	d := v.director
 	if !slices.Contains(schedulers, d.Scheduler) {
 		v.fail(v.place("scheduler"), fmt.Sprintf("%q is not a scheduler", d.Scheduler), suggest(d.Scheduler, schedulers,
 			map[string]string{"maglev": "mh", "roundrobin": "rr", "round-robin": "rr", "leastconn": "lc"}, "the kernel's are"))
@@ -144,12 +146,12 @@ func (v *directorChecker) scheduling() {
 	}
 }
 
-func (v *directorChecker) persistence() {
-	d := v.d
+func (v *directorValidator) validatePersistence() {
+	d := v.director
 	if p := d.Persistence; p > 0 && p < maxPersistence && p%time.Second != 0 {
 		v.fail(v.place("persistence"),
-			fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which the kernel requires", Span(p), d.Name),
-			fmt.Sprintf("persistence = %q", Span(seconds(p))))
+			fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which the kernel requires", FormatDuration(p), d.Name),
+			fmt.Sprintf("persistence = %q", FormatDuration(roundUpToSeconds(p))))
 	}
 	addressBits := 32
 	if len(d.Virtual) > 0 && d.Virtual[0].Is6() {
@@ -164,10 +166,10 @@ func (v *directorChecker) persistence() {
 	}
 }
 
-func (v *directorChecker) servers() {
-	d := v.d
+func (v *directorValidator) validateServers() {
+	d := v.director
 	if len(d.Servers) == 0 && d.Fallback == nil {
-		v.fail(v.place("servers"), noServers(d.Name), serversExample)
+		v.fail(v.place("servers"), noServersMessage(d.Name), serversExample)
 	}
 	if len(d.Servers) > maxServers {
 		v.fail(v.place("servers"), fmt.Sprintf("director %q has more than %d servers", d.Name, maxServers), "fewer, or several directors")
@@ -180,18 +182,18 @@ func (v *directorChecker) servers() {
 	for i := range d.Servers {
 		s := &d.Servers[i]
 		path := []string{"servers", s.String()}
-		v.server(s, path...)
+		v.validateServer(s, path...)
 		if isDuplicateServer(s.Address, seen, ports) {
 			v.fail(v.place(path...), fmt.Sprintf("server %s is in director %q twice", s, d.Name), "each server once, with its weight")
 		}
 		seen[s.Address] = true
 		if s.Check != nil {
-			v.check(s.Check, slices.Concat(path, []string{"check"})...)
+			v.validateCheck(s.Check, slices.Concat(path, []string{"check"})...)
 		}
-		v.probePort(s, path)
+		v.validateProbePort(s, path)
 	}
 	if f := d.Fallback; f != nil {
-		v.server(f, "fallback")
+		v.validateServer(f, "fallback")
 		if f.Check != nil {
 			v.fail(v.place("fallback", "check"),
 				fmt.Sprintf("the fallback of director %q has a check: it serves when nothing else does, and is not checked", d.Name), "leave it out")
@@ -219,8 +221,8 @@ func isDuplicateServer(server netip.AddrPort, seen map[netip.AddrPort]bool, virt
 	return false
 }
 
-func (v *directorChecker) server(s *RealServer, path ...string) {
-	d := v.d
+func (v *directorValidator) validateServer(s *RealServer, path ...string) {
+	d := v.director
 	where := v.place(path...)
 	a := s.Address.Addr()
 	switch {
@@ -252,12 +254,12 @@ func (v *directorChecker) server(s *RealServer, path ...string) {
 		v.fail(where, fmt.Sprintf("server %s has a lower limit of %d, which is not below its upper limit of %d", s, s.Lower, s.Upper),
 			"lower= less than upper=; three quarters of it by default")
 	}
-	v.serverPort(s, where)
+	v.validateServerPort(s, where)
 }
 
-// serverPort rejects a server's port if the forwarding method cannot deliver packets to it.
-func (v *directorChecker) serverPort(s *RealServer, where Place) {
-	d := v.d
+// validateServerPort rejects a server's port if the forwarding method cannot deliver packets to it.
+func (v *directorValidator) validateServerPort(s *RealServer, where Place) {
+	d := v.director
 	a := s.Address.Addr()
 	for _, service := range d.Virtual {
 		own := s.Address.Port()
@@ -282,15 +284,15 @@ func (v *directorChecker) serverPort(s *RealServer, where Place) {
 	}
 }
 
-// probePort checks that a server has a port to probe.
-func (v *directorChecker) probePort(s *RealServer, path []string) {
-	c := v.d.CheckOf(*s)
+// validateProbePort checks that a server has a port to probe.
+func (v *directorValidator) validateProbePort(s *RealServer, path []string) {
+	c := v.director.CheckOf(*s)
 	hasPort := s.Address.Port() != 0 || c.Port != 0 || c.Type.Port() != 0
 	portless := slices.Contains([]CheckType{CheckPing, CheckExec, CheckOn, CheckOff}, c.Type)
 	if hasPort || portless {
 		return
 	}
-	for _, service := range v.d.Virtual {
+	for _, service := range v.director.Virtual {
 		if service.Address.Port() == 0 {
 			v.fail(v.place(path...), fmt.Sprintf("server %s has no port to be checked on with %s: %s has none either", s, c.Type, service.Text()),
 				`check = { type = "…", port = 80 }, or check = "ping" or "on"`)
@@ -299,7 +301,7 @@ func (v *directorChecker) probePort(s *RealServer, path []string) {
 	}
 }
 
-func quorumUnreached(d *Director) string {
+func unreachableQuorumMessage(d *Director) string {
 	sum := 0
 	for i := range d.Servers {
 		sum += d.Servers[i].Weight
@@ -311,22 +313,22 @@ func quorumUnreached(d *Director) string {
 	return fmt.Sprintf("the quorum of director %q is %d, and its weights add up to %d: it would never serve", d.Name, d.Quorum, sum)
 }
 
-func (v *directorChecker) timeouts() {
-	d := v.d
+func (v *directorValidator) validateTimeouts() {
+	d := v.director
 	if d.Timeouts == (IdleTimeouts{}) {
 		return
 	}
 	v.add(idleKeys.check(&d.Timeouts, fmt.Sprintf("the timeouts of director %q", d.Name), v.below("ipvs", d.Name, "timeouts")))
 	hasTimeouts := func(other Director) bool { return other.Timeouts != IdleTimeouts{} }
-	first := v.c.Directors[slices.IndexFunc(v.c.Directors, hasTimeouts)]
+	first := v.cluster.Directors[slices.IndexFunc(v.cluster.Directors, hasTimeouts)]
 	if first.Timeouts != d.Timeouts {
 		v.fail(v.place("timeouts"), fmt.Sprintf("directors %q and %q have different timeouts, and the kernel has one set", first.Name, d.Name),
 			"the same in both, or timeouts in only one")
 	}
 }
 
-func (v *directorChecker) quorum() {
-	d := v.d
+func (v *directorValidator) validateQuorum() {
+	d := v.director
 	where := v.place("quorum")
 	sum := 0
 	dynamic := false
@@ -352,21 +354,21 @@ func (v *directorChecker) quorum() {
 		if d.Quorum <= sum {
 			fix = fmt.Sprintf("hysteresis = %d or less", sum-d.Quorum)
 		}
-		v.fail(where, quorumUnreached(d), fix)
+		v.fail(where, unreachableQuorumMessage(d), fix)
 	}
 }
 
-func (v *directorChecker) hooks() {
+func (v *directorValidator) validateHooks() {
 	for _, r := range hookKeys {
-		if hook, ok := r.(field[Hooks, []string]); ok && *hook.at(&v.d.Hooks) != nil {
-			v.program(v.place("hooks", hook.name), fmt.Sprintf("%s of director %q", hook.name, v.d.Name), *hook.at(&v.d.Hooks))
+		if hook, ok := r.(field[DirectorHooks, []string]); ok && *hook.at(&v.director.Hooks) != nil {
+			v.validateProgram(v.place("hooks", hook.name), fmt.Sprintf("%s of director %q", hook.name, v.director.Name), *hook.at(&v.director.Hooks))
 		}
 	}
 }
 
-// program checks that a command names a file: there is no search path and no shell.
+// validateProgram checks that a command names a file: there is no search path and no shell.
 // what is the command's name for messages.
-func (v *checker) program(where Place, what string, command []string) {
+func (v *validator) validateProgram(where Place, what string, command []string) {
 	const example = `["/etc/haven/script", "argument"]`
 	switch {
 	case len(command) == 0 || command[0] == "":
@@ -376,7 +378,7 @@ func (v *checker) program(where Place, what string, command []string) {
 	case !filepath.IsAbs(command[0]):
 		fix := example
 		if strings.ContainsAny(command[0], " |;&$<>") && len(command) == 1 {
-			fix = fmt.Sprintf(`["/bin/sh", "-c", %s]`, quoteText(command[0]))
+			fix = fmt.Sprintf(`["/bin/sh", "-c", %s]`, Quote(command[0]))
 		}
 		v.fail(where, fmt.Sprintf("%s: %q is not the path of a program", what, command[0]), fix)
 	case len(command) == 1 && strings.ContainsRune(command[0], ' '):
@@ -384,17 +386,17 @@ func (v *checker) program(where Place, what string, command []string) {
 	}
 }
 
-func (v *directorChecker) sync(synced *Director) {
-	s := v.d.Sync
+func (v *directorValidator) validateSync(synced *Director) {
+	s := v.director.Sync
 	if s.ID < 1 || s.ID > 255 {
-		v.fail(v.place("sync", "id"), fmt.Sprintf("sync id %d of director %q is out of range", s.ID, v.d.Name),
-			fmt.Sprintf("1 to 255; %d, from the cluster's name, by default", defaultSyncID(v.c.Name)))
+		v.fail(v.place("sync", "id"), fmt.Sprintf("sync id %d of director %q is out of range", s.ID, v.director.Name),
+			fmt.Sprintf("1 to 255; %d, from the cluster's name, by default", defaultSyncID(v.cluster.Name)))
 	}
-	if s.Interface != "" && !isInterface(s.Interface) {
+	if s.Interface != "" && !IsInterfaceName(s.Interface) {
 		v.fail(v.place("sync"), fmt.Sprintf("%q is not an interface", s.Interface), `sync = "eth1", or sync = true for the one with the node's first address`)
 	}
 	if synced != nil && *synced.Sync != *s {
 		v.fail(v.place("sync"), fmt.Sprintf("directors %q and %q synchronise connections in different ways: the kernel has one daemon of each kind on a node",
-			synced.Name, v.d.Name), "the same interface and id in all directors that have sync")
+			synced.Name, v.director.Name), "the same interface and id in all directors that have sync")
 	}
 }

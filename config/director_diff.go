@@ -10,47 +10,49 @@ import (
 // diffDirectors never prints a password or secret.
 func diffDirectors(old, new *Cluster) []Change {
 	var changes []Change
-	all, reordered := match(old.Directors, new.Directors, func(d Director) string { return d.Name }, "order of directors:")
+	all, reordered := matchByName(old.Directors, new.Directors, func(d Director) string { return d.Name }, "order of directors:")
 	for _, v := range all {
 		add := func(kind ChangeKind, c *Cluster, details string) {
 			group, _, _ := c.DirectorGroup(v.name)
 			changes = append(changes, Change{Kind: kind, Group: group, What: fmt.Sprintf("director %s %s%s", v.name, kind, details)})
 		}
 		if v.old == nil {
-			add(Added, new, fmt.Sprintf(": %s for %s", phrase.Count(len(v.new.Servers), "server"), services(v.new)))
+			add(Added, new, fmt.Sprintf(": %s for %s", phrase.Count(len(v.new.Servers), "server"), describeVirtuals(v.new)))
 		} else if v.new == nil {
 			add(Removed, old, "")
 		} else if fields := directorKeys.diff(v.old, v.new, ""); len(fields) > 0 {
 			add(Changed, new, ": "+strings.Join(fields, "; "))
 		}
 	}
-	return append(changes, each(reordered, settingsChange)...)
+	return append(changes, mapSlice(reordered, settingsChange)...)
 }
 
-func services(d *Director) string { return commas(each(d.Virtual, Virtual.Text)) }
+func describeVirtuals(d *Director) string { return joinCommas(mapSlice(d.Virtual, Virtual.Text)) }
 
-func diffVirtual(a, b *Director) []string { return changed("virtual", services(a), services(b)) }
+func diffVirtual(a, b *Director) []string {
+	return diffValue("virtual", describeVirtuals(a), describeVirtuals(b))
+}
 
 func diffNetmask(a, b *Director) []string {
-	return changed("persistence_netmask", a.PersistenceBits, b.PersistenceBits)
+	return diffValue("persistence_netmask", a.PersistenceBits, b.PersistenceBits)
 }
 
-func diffSync(a, b *Director) []string { return changed("sync", formatSync(a), formatSync(b)) }
+func diffSync(a, b *Director) []string { return diffValue("sync", formatSync(a), formatSync(b)) }
 
-func diffHooks(a, b Hooks) []string {
-	return prefixed("hook ", diffSettings(hookKeys.write(&a), hookKeys.write(&b)))
+func diffHooks(a, b DirectorHooks) []string {
+	return addPrefix("hook ", diffSettings(hookKeys.write(&a), hookKeys.write(&b)))
 }
 
 func diffServers(a, b *Director) []string {
 	var changes []string
-	all, reordered := match(a.Servers, b.Servers, RealServer.String, "order of servers:")
+	all, reordered := matchByName(a.Servers, b.Servers, RealServer.String, "order of servers:")
 	for _, v := range all {
 		if v.old == nil {
 			changes = append(changes, "server added: "+serverText(*v.new, ForwardRoute))
 		} else if v.new == nil {
 			changes = append(changes, "server "+v.name+" removed")
 		} else if fields := serverKeys.diff(v.old, v.new, ""); len(fields) > 0 {
-			changes = append(changes, "server "+v.name+": "+commas(fields))
+			changes = append(changes, "server "+v.name+": "+joinCommas(fields))
 		}
 	}
 	return append(changes, reordered...)
@@ -59,7 +61,7 @@ func diffServers(a, b *Director) []string {
 func diffFallback(a, b *Director) []string {
 	switch {
 	case a.Fallback != nil && b.Fallback != nil:
-		return prefixed("fallback: ", serverKeys.diff(a.Fallback, b.Fallback, ""))
+		return addPrefix("fallback: ", serverKeys.diff(a.Fallback, b.Fallback, ""))
 	case b.Fallback != nil:
 		return []string{"fallback added: " + b.Fallback.String()}
 	case a.Fallback != nil:
@@ -68,12 +70,12 @@ func diffFallback(a, b *Director) []string {
 	return nil
 }
 
-func diffAddress(a, b *RealServer) []string { return changed("address", a.Address, b.Address) }
+func diffAddress(a, b *RealServer) []string { return diffValue("address", a.Address, b.Address) }
 
 func diffOwnCheck(a, b *RealServer) []string {
 	switch {
 	case a.Check != nil && b.Check != nil:
-		return prefixed("its check: ", diffCheck(a.Check, b.Check))
+		return addPrefix("its check: ", diffCheck(a.Check, b.Check))
 	case b.Check != nil:
 		return []string{"a check of its own: " + string(b.Check.Type)}
 	case a.Check != nil:
@@ -83,7 +85,7 @@ func diffOwnCheck(a, b *RealServer) []string {
 }
 
 func diffPoolCheck(a, b *Director) []string {
-	return prefixed("check: ", diffCheck(&a.Check, &b.Check))
+	return addPrefix("check: ", diffCheck(&a.Check, &b.Check))
 }
 
 func diffCheck(a, b *HealthCheck) []string {

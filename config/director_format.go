@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-func formatVirtual(d *Director) string { return quoteOneOrMore(each(d.Virtual, Virtual.Text)) }
+func formatVirtual(d *Director) string { return quoteOneOrMore(mapSlice(d.Virtual, Virtual.Text)) }
 
 func formatNetmask(d *Director) string {
 	if d.PersistenceBits == 0 {
@@ -31,7 +31,7 @@ func formatServers(d *Director) string {
 	if len(d.Servers) == 0 {
 		return ""
 	}
-	servers := each(d.Servers, func(s RealServer) string { return formatServer(d, s) })
+	servers := mapSlice(d.Servers, func(s RealServer) string { return formatServer(d, s) })
 	return "[\n  " + strings.Join(servers, ",\n  ") + ",\n]"
 }
 
@@ -45,7 +45,7 @@ func formatFallback(d *Director) string {
 // formatServer uses the string form unless the server has its own check.
 func formatServer(d *Director, s RealServer) string {
 	if s.Check == nil {
-		return quoteText(serverText(s, poolForward(d)))
+		return Quote(serverText(s, poolForward(d)))
 	}
 	if s.Forward == poolForward(d) {
 		s.Forward = ""
@@ -60,10 +60,10 @@ func formatSync(d *Director) string {
 	case d.Sync.Interface == "":
 		return fmt.Sprintf("{ id = %d }", d.Sync.ID)
 	}
-	return fmt.Sprintf("{ interface = %s, id = %d }", quoteText(d.Sync.Interface), d.Sync.ID)
+	return fmt.Sprintf("{ interface = %s, id = %d }", Quote(d.Sync.Interface), d.Sync.ID)
 }
 
-func formatHooks(h Hooks) string { return hookKeys.write(&h).inline() }
+func formatHooks(h DirectorHooks) string { return hookKeys.write(&h).inline() }
 
 func formatIdleTimeouts(t IdleTimeouts) string { return idleKeys.write(&t).inline() }
 
@@ -71,11 +71,11 @@ func formatCheck(c *HealthCheck) string {
 	if c == nil {
 		return ""
 	}
-	return nonDefault(c).short()
+	return nonDefaultSettings(c).short()
 }
 
-// nonDefault returns the check's type and the settings that differ from that type's defaults.
-func nonDefault(c *HealthCheck) settings {
-	defaults := checkKeys.write(new(checkDefaults(c.Type)))
+// nonDefaultSettings returns the check's type and the settings that differ from that type's defaults.
+func nonDefaultSettings(c *HealthCheck) settings {
+	defaults := checkKeys.write(new(DefaultCheck(c.Type)))
 	return slices.DeleteFunc(checkKeys.write(c), func(s setting) bool { return s.key != "type" && slices.Contains(defaults, s) })
 }

@@ -56,9 +56,9 @@ func (c *Cluster) DirectorGroup(name string) (group, resource string, ok bool) {
 	return "", "", false
 }
 
-// FillDirectors sets WithAddress on all resources. Their Address trait must already be set. It is
+// MarkAddressBound sets WithAddress on all resources. Their Address trait must already be set. It is
 // idempotent.
-func (c *Cluster) FillDirectors() {
+func (c *Cluster) MarkAddressBound() {
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		for j := range g.Resources {
@@ -87,7 +87,7 @@ func (c *Cluster) withAddress(g *Group, r *Resource) bool {
 	if r.IsRoute() {
 		i := slices.IndexFunc(g.Resources, func(o Resource) bool { return o.Name == r.Name })
 		route, err := r.Route(g.Resources[:i])
-		return err == nil && route.Expires(addresses)
+		return err == nil && route.ExpiresWith(addresses)
 	}
 	switch r.Agent {
 	case ldirectordAgent:
@@ -108,9 +108,9 @@ func (c *Cluster) withAddress(g *Group, r *Resource) bool {
 	return !slices.ContainsFunc(d.Virtual, func(v Virtual) bool { return v.Mark != 0 || !slices.Contains(addresses, v.Address.Addr()) })
 }
 
-// inGroups checks the directors against the groups that run them.
-func (v *checker) inGroups() {
-	c := v.c
+// validateDirectorGroups checks the directors against the groups that run them.
+func (v *validator) validateDirectorGroups() {
+	c := v.cluster
 	var names []string
 	for _, d := range c.Directors {
 		names = append(names, d.Name)
@@ -148,8 +148,8 @@ func (v *checker) inGroups() {
 				continue
 			}
 			groupOf[name] = g.Name
-			v.virtualAddresses(g, &d)
-			v.serverNodes(g, &d)
+			v.validateVirtualAddresses(g, &d)
+			v.validateServerNodes(g, &d)
 		}
 	}
 	for i := range c.Directors {
@@ -162,7 +162,7 @@ func (v *checker) inGroups() {
 }
 
 // resourcePlace returns the place of a resource: its [resources.NAME], or its word.
-func (v *checker) resourcePlace(g *Group, r *Resource) Place {
+func (v *validator) resourcePlace(g *Group, r *Resource) Place {
 	word := wordOf(g, r)
 	if p := v.at("resources", word); word == r.Name && p.Line > 0 && p.Line == r.Line {
 		return p
@@ -170,8 +170,8 @@ func (v *checker) resourcePlace(g *Group, r *Resource) Place {
 	return v.at("groups", g.Name, "line").On(word)
 }
 
-// virtualAddresses checks that the virtual addresses move with the group.
-func (v *checker) virtualAddresses(g *Group, d *Director) {
+// validateVirtualAddresses checks that the virtual addresses move with the group.
+func (v *validator) validateVirtualAddresses(g *Group, d *Director) {
 	seen := map[netip.Addr]bool{}
 	for _, service := range d.Virtual {
 		a := service.Address.Addr()
@@ -187,11 +187,11 @@ func (v *checker) virtualAddresses(g *Group, d *Director) {
 			continue // either order in the line works
 		}
 		where := v.at("ipvs", d.Name, "virtual", service.Text())
-		other := slices.IndexFunc(v.c.Groups, func(o Group) bool { return slices.ContainsFunc(o.Resources, has) })
+		other := slices.IndexFunc(v.cluster.Groups, func(o Group) bool { return slices.ContainsFunc(o.Resources, has) })
 		switch {
 		case other >= 0 && d.Everywhere:
 		case other >= 0:
-			o := v.c.Groups[other].Name
+			o := v.cluster.Groups[other].Name
 			v.warn(where, fmt.Sprintf(
 				"virtual address %s of director %q is in group %q, and ipvs::%s in group %q: if they run on different nodes, the address is not served",
 				a, d.Name, o, d.Name, g.Name),
@@ -207,26 +207,26 @@ func (v *checker) virtualAddresses(g *Group, d *Director) {
 }
 
 // isNodeAddress reports whether an address is one of a node's.
-func (v *checker) isNodeAddress(a netip.Addr) bool {
-	return slices.ContainsFunc(v.c.Nodes, func(n Node) bool { return slices.Contains(n.Addresses, a.String()) })
+func (v *validator) isNodeAddress(a netip.Addr) bool {
+	return slices.ContainsFunc(v.cluster.Nodes, func(n Node) bool { return slices.Contains(n.Addresses, a.String()) })
 }
 
-// serverNodes warns about servers that are directors too, and about moves that break connections.
-func (v *checker) serverNodes(g *Group, d *Director) {
+// validateServerNodes warns about servers that are directors too, and about moves that break connections.
+func (v *validator) validateServerNodes(g *Group, d *Director) {
 	everywhereIsSafe := true // everywhere = true would be safe
 	check := func(s RealServer, what string, at Place) {
-		i := slices.IndexFunc(v.c.Nodes, func(n Node) bool { return slices.Contains(n.Addresses, s.Address.Addr().String()) })
-		if i < 0 || !slices.Contains(g.Nodes, v.c.Nodes[i].Name) {
+		i := slices.IndexFunc(v.cluster.Nodes, func(n Node) bool { return slices.Contains(n.Addresses, s.Address.Addr().String()) })
+		if i < 0 || !slices.Contains(g.Nodes, v.cluster.Nodes[i].Name) {
 			return
 		}
 		everywhereIsSafe = everywhereIsSafe && s.Forward == ForwardNAT
 		if d.Everywhere && s.Forward != ForwardNAT {
 			v.warn(at, fmt.Sprintf(
 				"%s %s of director %q is node %q, which has the same table (everywhere = true): it forwards packets again, so they loop between the nodes",
-				what, s, d.Name, v.c.Nodes[i].Name),
+				what, s, d.Name, v.cluster.Nodes[i].Name),
 				"everywhere = false: the table is only where the group runs")
 		} else if s.Forward == ForwardRoute {
-			v.loopbackAddress(g, d, what, s, v.c.Nodes[i].Name, at)
+			v.validateLoopbackAddress(g, d, what, s, v.cluster.Nodes[i].Name, at)
 		}
 	}
 	for _, s := range d.Servers {
@@ -248,9 +248,9 @@ func (v *checker) serverNodes(g *Group, d *Director) {
 	}
 }
 
-// loopbackAddress warns about a real server that is a node and lacks the virtual address on lo while the
+// validateLoopbackAddress warns about a real server that is a node and lacks the virtual address on lo while the
 // group runs elsewhere. Such a server drops the packets.
-func (v *checker) loopbackAddress(g *Group, d *Director, what string, s RealServer, node string, at Place) {
+func (v *validator) validateLoopbackAddress(g *Group, d *Director, what string, s RealServer, node string, at Place) {
 	for _, service := range d.Virtual {
 		a := service.Address.Addr()
 		held := slices.ContainsFunc(g.Resources, func(r Resource) bool {

@@ -33,15 +33,15 @@ var directorTables = []string{"check", "fallback", "sync", "hooks"}
 
 const directorExample = `[ipvs.%s] with virtual = "10.0.0.100:80" and servers = ["10.0.0.21:80"] below it`
 
-// directors reads all [ipvs.NAME].
-func (f *file) directors(cluster string) []Director {
-	t, ok := f.sub("ipvs", fmt.Sprintf(directorExample, "NAME"))
+// readDirectors reads all [ipvs.NAME].
+func (f *fileReader) readDirectors(cluster string) []Director {
+	t, ok := f.subtable("ipvs", fmt.Sprintf(directorExample, "NAME"))
 	if !ok {
 		return nil
 	}
 	var directors []Director
 	for _, name := range t.keys() {
-		nested, ok := t.sub(name, fmt.Sprintf(directorExample, quoteKey(name)))
+		nested, ok := t.subtable(name, fmt.Sprintf(directorExample, quoteKey(name)))
 		if !ok {
 			// The error is already reported. Keep the director, so that groups may name it.
 			directors = append(directors, f.placeholderDirector(name))
@@ -58,15 +58,15 @@ func (f *file) directors(cluster string) []Director {
 }
 
 // placeholderDirector stands in for a director that could not be read, and suppresses follow-up errors.
-func (f *file) placeholderDirector(name string) Director {
-	f.suppressed[noVirtual(name)] = true
-	f.suppressed[noServers(name)] = true
-	return Director{Name: name, Scheduler: DefaultScheduler, Quorum: 1, Check: checkDefaults(CheckTCP)}
+func (f *fileReader) placeholderDirector(name string) Director {
+	f.suppressed[noVirtualMessage(name)] = true
+	f.suppressed[noServersMessage(name)] = true
+	return Director{Name: name, Scheduler: DefaultScheduler, Quorum: 1, Check: DefaultCheck(CheckTCP)}
 }
 
 // directorReader reads one [ipvs.NAME].
 type directorReader struct {
-	file  *file
+	file  *fileReader
 	table table
 	pool  Forward
 	is6   bool // the first virtual service's family
@@ -78,22 +78,22 @@ func (d *directorReader) read(name, cluster string) Director {
 	directorKeys.read(t, &v)
 
 	before := len(d.errs())
-	v.Virtual = d.virtual(choice(t, "protocol", "tcp", protocols))
-	d.file.suppressed[noVirtual(name)] = len(d.errs()) > before
+	v.Virtual = d.readVirtual(choice(t, "protocol", "tcp", protocols))
+	d.file.suppressed[noVirtualMessage(name)] = len(d.errs()) > before
 	d.is6 = len(v.Virtual) > 0 && v.Virtual[0].Is6()
-	v.PersistenceBits = d.netmask()
+	v.PersistenceBits = d.readNetmask()
 
-	v.Check = t.checkAt("check", checkDefaults(CheckTCP))
+	v.Check = t.checkAt("check", DefaultCheck(CheckTCP))
 	d.pool = t.forward("forward", DefaultForward)
 	before = len(d.errs())
-	v.Servers = d.servers(v.Check)
-	serversSkipped := t.skip[joined(slices.Concat(t.path, []string{"servers"}))]
-	d.file.suppressed[noServers(name)] = len(d.errs()) > before || serversSkipped
-	v.Fallback = d.fallback()
+	v.Servers = d.readServers(v.Check)
+	serversSkipped := t.skip[joinPath(slices.Concat(t.path, []string{"servers"}))]
+	d.file.suppressed[noServersMessage(name)] = len(d.errs()) > before || serversSkipped
+	v.Fallback = d.readFallback()
 
-	v.Sync = d.sync(cluster)
-	if d.file.suppressed[noServers(name)] {
-		d.file.suppressed[quorumUnreached(&v)] = true // servers that could not be read are not in the sum
+	v.Sync = d.readSync(cluster)
+	if d.file.suppressed[noServersMessage(name)] {
+		d.file.suppressed[unreachableQuorumMessage(&v)] = true // servers that could not be read are not in the sum
 	}
 	mayUseTCP := slices.ContainsFunc(v.Virtual, func(s Virtual) bool { return s.Protocol == "tcp" || s.Mark != 0 })
 	if !t.has("check") && len(v.Virtual) > 0 && !mayUseTCP {
@@ -105,8 +105,8 @@ func (d *directorReader) read(name, cluster string) Director {
 
 func (d *directorReader) errs() Problems { return d.table.reader.errs }
 
-// virtual reads the services, one or a list.
-func (d *directorReader) virtual(protocol string) []Virtual {
+// readVirtual reads the services, one or a list.
+func (d *directorReader) readVirtual(protocol string) []Virtual {
 	t := d.table
 	const example = `virtual = "10.0.0.100:80", or ["10.0.0.100:80", "10.0.0.100:443"]`
 	var texts []string
@@ -134,11 +134,11 @@ func (d *directorReader) virtual(protocol string) []Virtual {
 
 // recordPath records the file path of a server or service, because list entries have no names in the
 // file.
-func (f *file) recordPath(path, filePath []string) {
+func (f *fileReader) recordPath(path, filePath []string) {
 	if f.entryPaths == nil {
 		f.entryPaths = map[string][]string{}
 	}
-	f.entryPaths[joined(path)] = filePath
+	f.entryPaths[joinPath(path)] = filePath
 }
 
 func sortedSet(words []string) []string {
@@ -146,9 +146,9 @@ func sortedSet(words []string) []string {
 	return slices.Compact(words)
 }
 
-// netmask reads the length of a prefix: 24, "/24" or "255.255.255.0". A full-length prefix gives
+// readNetmask reads the length of a prefix: 24, "/24" or "255.255.255.0". A full-length prefix gives
 // zero, the default.
-func (d *directorReader) netmask() int {
+func (d *directorReader) readNetmask() int {
 	t := d.table
 	if !t.has("persistence_netmask") {
 		return 0
@@ -170,7 +170,7 @@ func (d *directorReader) netmask() int {
 			bits = n
 		}
 	default:
-		t.mistyped("persistence_netmask", v, "a number of bits", example)
+		t.failType("persistence_netmask", v, "a number of bits", example)
 		return 0
 	}
 	if bits < 1 || bits > addressBits {
@@ -199,7 +199,7 @@ func maskBits(a netip.Addr) int {
 
 const serversExample = `servers = ["10.0.0.21:80", "10.0.0.22:80 weight=2"]`
 
-func (d *directorReader) servers(pool HealthCheck) []RealServer {
+func (d *directorReader) readServers(pool HealthCheck) []RealServer {
 	t := d.table
 	if !t.has("servers") {
 		return nil
@@ -212,13 +212,13 @@ func (d *directorReader) servers(pool HealthCheck) []RealServer {
 		ok = true
 	}
 	if !ok {
-		t.mistyped("servers", t.values["servers"], "a list", serversExample)
+		t.failType("servers", t.values["servers"], "a list", serversExample)
 		return nil
 	}
 	var all []RealServer
 	for i, v := range list {
 		member := fmt.Sprintf("[%d]", i)
-		found, read := d.server(t, []string{"servers", member}, v, pool)
+		found, read := d.readServer(t, []string{"servers", member}, v, pool)
 		if !read {
 			continue
 		}
@@ -234,12 +234,12 @@ func (d *directorReader) servers(pool HealthCheck) []RealServer {
 	return all
 }
 
-// server reads one entry, a string or a table. A range yields several servers.
-func (d *directorReader) server(t table, key []string, value any, pool HealthCheck) ([]RealServer, bool) {
+// readServer reads one entry, a string or a table. A range yields several servers.
+func (d *directorReader) readServer(t table, key []string, value any, pool HealthCheck) ([]RealServer, bool) {
 	where := t.at(key...)
 	s := RealServer{Forward: d.pool, Weight: 1}
 	var first, last netip.AddrPort
-	var m *Mistake
+	var m *WordProblem
 	switch v := value.(type) {
 	case string:
 		first, last, m = parseServer(v, &s, d.is6)
@@ -261,7 +261,7 @@ func (d *directorReader) server(t table, key []string, value any, pool HealthChe
 		where = nested.at("address")
 		first, last, m = parseRange(text, d.is6)
 	default:
-		t.fail(where, fmt.Sprintf("servers of director %q has %s where a server belongs", d.table.path[1], kind(v)), serversExample)
+		t.fail(where, fmt.Sprintf("servers of director %q has %s where a server belongs", d.table.path[1], describeValue(v)), serversExample)
 		return nil, false
 	}
 	if m != nil {
@@ -293,15 +293,15 @@ func (t table) connections(key string) uint32 {
 	return uint32(n)
 }
 
-// fallback reads the sorry server, which has the form of a server.
-func (d *directorReader) fallback() *RealServer {
+// readFallback reads the sorry server, which has the form of a server.
+func (d *directorReader) readFallback() *RealServer {
 	t := d.table
 	if !t.has("fallback") {
 		return nil
 	}
 	switch v := t.values["fallback"].(type) {
 	case string, map[string]any:
-		all, ok := d.server(t, []string{"fallback"}, v, HealthCheck{})
+		all, ok := d.readServer(t, []string{"fallback"}, v, HealthCheck{})
 		if !ok {
 			return nil
 		}
@@ -311,13 +311,13 @@ func (d *directorReader) fallback() *RealServer {
 		}
 		return &all[0]
 	default:
-		t.mistyped("fallback", v, "a server", `fallback = "10.0.0.77:80", or "local" for one on the director itself`)
+		t.failType("fallback", v, "a server", `fallback = "10.0.0.77:80", or "local" for one on the director itself`)
 	}
 	return nil
 }
 
-// sync reads connection synchronisation: true, an interface, or a table.
-func (d *directorReader) sync(cluster string) *ConnectionSync {
+// readSync reads connection synchronisation: true, an interface, or a table.
+func (d *directorReader) readSync(cluster string) *ConnectionSync {
 	t := d.table
 	if !t.has("sync") {
 		return nil
@@ -335,26 +335,26 @@ func (d *directorReader) sync(cluster string) *ConnectionSync {
 		}
 	case map[string]any:
 		nested := table{reader: t.reader, path: slices.Concat(t.path, []string{"sync"}), values: v}
-		nested.only("interface", "id")
+		nested.allowKeys("interface", "id")
 		s.Interface = nested.text("interface", "", "eth1")
 		s.ID = nested.number("id", s.ID)
 	default:
-		t.mistyped("sync", v, "true, an interface or a table", `sync = true, sync = "eth1", or sync = { interface = "eth1", id = 7 }`)
+		t.failType("sync", v, "true, an interface or a table", `sync = true, sync = "eth1", or sync = { interface = "eth1", id = 7 }`)
 		return nil
 	}
 	return &s
 }
 
-func (t table) hooks(key string) Hooks {
-	var h Hooks
-	sub, _ := t.sub(key, `hooks = { server_down = ["/etc/haven/down.sh"] }`)
+func (t table) hooks(key string) DirectorHooks {
+	var h DirectorHooks
+	sub, _ := t.subtable(key, `hooks = { server_down = ["/etc/haven/down.sh"] }`)
 	hookKeys.read(sub, &h)
 	return h
 }
 
 func (t table) idleTimeouts(key string) IdleTimeouts {
 	var idle IdleTimeouts
-	sub, _ := t.sub(key, `timeouts = { tcp = "15m", tcpfin = "2m", udp = "5m" }`)
+	sub, _ := t.subtable(key, `timeouts = { tcp = "15m", tcpfin = "2m", udp = "5m" }`)
 	idleKeys.read(sub, &idle)
 	return idle
 }
@@ -384,7 +384,7 @@ func suggest(word string, known []string, foreign map[string]string, head string
 	return fmt.Sprintf("did you mean %q? %s", suggestion, list)
 }
 
-// seconds rounds up to whole seconds.
-func seconds(d time.Duration) time.Duration {
+// roundUpToSeconds rounds up to whole seconds.
+func roundUpToSeconds(d time.Duration) time.Duration {
 	return (d + time.Second - 1).Truncate(time.Second)
 }

@@ -118,7 +118,7 @@ sync = { interface = "eth1" }
 		Verify: true, ServerName: "x", CA: "/etc/ca.pem", Expect: "a", Match: "b+"}
 	own := check
 	own.Path, own.Rise = "/own", 2
-	ping := checkDefaults("ping")
+	ping := DefaultCheck("ping")
 	id := defaultSyncID("office")
 	server := func(at string, forward Forward, weight int) RealServer {
 		return RealServer{Address: port(at), Forward: forward, Weight: weight}
@@ -135,7 +135,7 @@ sync = { interface = "eth1" }
 			{Address: port("10.0.0.41:0"), Forward: "nat", Weight: 1, Check: &ping}},
 		Fallback:  &RealServer{Address: port("127.0.0.1:0"), Forward: "nat", Weight: 1},
 		Quiescent: true, Quorum: 3, Hysteresis: 1, SlowStart: 30 * time.Second, Everywhere: true, Sync: &ConnectionSync{Interface: "eth1", ID: id}, Leave: true,
-		Hooks: Hooks{
+		Hooks: DirectorHooks{
 			ServerUp: []string{"/etc/up.sh"}, ServerDown: []string{"/etc/down.sh", "x"}, QuorumUp: []string{"/etc/q.sh"},
 			QuorumDown: []string{"/etc/q.sh"}, Fallback: []string{"/etc/f.sh"},
 		},
@@ -302,7 +302,7 @@ func TestSettledTakeover(t *testing.T) {
 			"[ipvs.www]\nvirtual = \"10.0.0.100:80\"\nservers = [\"10.0.0.21\"]\n")
 		traits(&l.Cluster)
 		_, warnings := DefaultRequires(&l.Cluster, l.At)
-		if got := TakeoverTimes(&l.Cluster)[0].CutOff.Never == ""; got != want || (len(warnings) == 0) != want {
+		if got := Estimates(&l.Cluster)[0].CutOff.Never == ""; got != want || (len(warnings) == 0) != want {
 			t.Errorf("%s: taken over %t, warnings %v", line, got, warnings)
 		}
 	}

@@ -17,10 +17,10 @@ var (
 // parseVirtual reads a virtual service as haven.toml writes it: 10.0.0.100:80,
 // [2001:db8::100]:80/udp, fwmark:1, fwmark:1/ipv6. protocol is the default protocol. The error
 // is nil on success.
-func parseVirtual(text, protocol string) (Virtual, *Mistake) {
+func parseVirtual(text, protocol string) (Virtual, *WordProblem) {
 	const forms = `"10.0.0.100:80", "[2001:db8::100]:80", "10.0.0.100:53/udp", "fwmark:1" or "fwmark:1/ipv6"`
-	invalid := func(fix, format string, args ...any) (Virtual, *Mistake) {
-		return Virtual{}, &Mistake{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
+	invalid := func(fix, format string, args ...any) (Virtual, *WordProblem) {
+		return Virtual{}, &WordProblem{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
 	}
 	head, tail, cut := strings.Cut(text, "/")
 	if mark, ok := strings.CutPrefix(head, "fwmark:"); ok {
@@ -74,10 +74,10 @@ const serverForms = `"10.0.0.21:80", "10.0.0.22:80 weight=2 forward=nat upper=10
 
 // parseServer parses the string form of a server into s. It returns the first and last address of
 // its range.
-func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPort, m *Mistake) {
+func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPort, m *WordProblem) {
 	words := strings.Fields(text)
 	if len(words) == 0 {
-		return first, last, &Mistake{What: "a server entry is empty", Fix: serverForms}
+		return first, last, &WordProblem{What: "a server entry is empty", Fix: serverForms}
 	}
 	first, last, m = parseRange(words[0], is6)
 	if m != nil {
@@ -91,7 +91,7 @@ func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPo
 			if ok {
 				what = fmt.Sprintf("%s appears twice in server %q", key, words[0])
 			}
-			return first, last, &Mistake{Word: word, What: what, Fix: foreignServerWord(word)}
+			return first, last, &WordProblem{Word: word, What: what, Fix: foreignServerWord(word)}
 		}
 		seen[key] = true
 		number, err := strconv.ParseUint(value, 10, 31)
@@ -106,19 +106,19 @@ func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPo
 			s.Forward = Forward(value)
 			err = nil
 			if !slices.Contains(forwards, s.Forward) {
-				return first, last, &Mistake{
+				return first, last, &WordProblem{
 					Word: word, What: fmt.Sprintf("forward=%s of server %q is not a valid choice", value, words[0]),
 					Fix: foreignServerWord(value),
 				}
 			}
 		default:
-			return first, last, &Mistake{
+			return first, last, &WordProblem{
 				Word: word, What: fmt.Sprintf("unknown key %q in server %q", key, words[0]),
 				Fix: "weight=, forward=, upper= and lower= are allowed in a string; " + `{ address = "…", check = { … } } for a check of its own`,
 			}
 		}
 		if err != nil {
-			return first, last, &Mistake{
+			return first, last, &WordProblem{
 				Word: word, What: fmt.Sprintf("%s=%s of server %q is not a whole number from 0", key, value, words[0]),
 				Fix: key + "=2, for example",
 			}
@@ -216,9 +216,9 @@ func foreignServerWord(word string) string {
 // parseRange reads ADDRESS[:PORT] or FIRST-LAST[:PORT], with IPv6 in brackets
 // where a port follows. "local" is this node: the kernel hands such packets to
 // its own programs.
-func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *Mistake) {
-	invalid := func(fix, format string, args ...any) (netip.AddrPort, netip.AddrPort, *Mistake) {
-		return first, last, &Mistake{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
+func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *WordProblem) {
+	invalid := func(fix, format string, args ...any) (netip.AddrPort, netip.AddrPort, *WordProblem) {
+		return first, last, &WordProblem{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
 	}
 	if rest, ok := strings.CutPrefix(text, "local"); ok && (rest == "" || rest[0] == ':') {
 		local := "127.0.0.1"
@@ -234,7 +234,7 @@ func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *Mistake) 
 	if !ranged {
 		end = begin
 	}
-	last, ok := addressPort(end)
+	last, ok := parseAddressPort(end)
 	if !ok {
 		if ranged && !strings.ContainsAny(strings.SplitN(end, ":", 2)[0], ".") {
 			if i := strings.LastIndexByte(begin, '.'); i >= 0 {
@@ -246,7 +246,7 @@ func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *Mistake) 
 	if !ranged {
 		return last, last, nil
 	}
-	a, ok := addressPort(begin)
+	a, ok := parseAddressPort(begin)
 	switch {
 	case !ok:
 		return invalid(serverForms, "%q is not the address of a server", begin)
@@ -265,8 +265,8 @@ func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *Mistake) 
 	return first, last, nil
 }
 
-// addressPort parses an address with an optional port, which defaults to zero.
-func addressPort(text string) (netip.AddrPort, bool) {
+// parseAddressPort parses an address with an optional port, which defaults to zero.
+func parseAddressPort(text string) (netip.AddrPort, bool) {
 	if at, err := netip.ParseAddrPort(text); err == nil {
 		return at, at.Port() != 0 && at.Addr().Zone() == ""
 	}

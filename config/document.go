@@ -34,11 +34,11 @@ type span struct{ begin, end int }
 
 const pathSeparator = "\x00"
 
-func joined(path []string) string { return strings.Join(path, pathSeparator) }
+func joinPath(path []string) string { return strings.Join(path, pathSeparator) }
 
-// scan walks a TOML text. At invalid TOML it stops and keeps what it has found so far: the decoder
+// newDocument walks a TOML text. At invalid TOML it stops and keeps what it has found so far: the decoder
 // reports the syntax error.
-func scan(file, text string) *document {
+func newDocument(file, text string) *document {
 	d := &document{file: file, text: text, lines: strings.Split(text, "\n"), index: map[string]int{}}
 	offset := 0
 	inAlerts := false
@@ -48,7 +48,7 @@ func scan(file, text string) *document {
 		if header, ok := strings.CutPrefix(strings.TrimSpace(line), "["); ok {
 			inAlerts = strings.Contains(header, "alert")
 		}
-		d.lines[i] = masked(line)
+		d.lines[i] = MaskLine(line)
 		if inAlerts { // a webhook's URL, also under a misspelt key or without quotes
 			d.lines[i] = MaskURLs(d.lines[i])
 		}
@@ -56,8 +56,8 @@ func scan(file, text string) *document {
 
 	d.entries = Scan(text)
 	for i, e := range d.entries {
-		if _, ok := d.index[joined(e.path)]; !ok {
-			d.index[joined(e.path)] = i
+		if _, ok := d.index[joinPath(e.path)]; !ok {
+			d.index[joinPath(e.path)] = i
 		}
 	}
 	return d
@@ -75,7 +75,7 @@ func Scan(text string) []entry {
 // unknown top-level key has no line.
 func (d *document) at(path ...string) Place {
 	for n := len(path); n > 0; n-- {
-		if i, ok := d.index[joined(path[:n])]; ok {
+		if i, ok := d.index[joinPath(path[:n])]; ok {
 			e := d.entries[i]
 			if e.header || e.value == (span{}) {
 				return d.place(e.key)
@@ -88,7 +88,7 @@ func (d *document) at(path ...string) Place {
 
 // keyAt returns the place of a key itself.
 func (d *document) keyAt(path ...string) Place {
-	if i, ok := d.index[joined(path)]; ok {
+	if i, ok := d.index[joinPath(path)]; ok {
 		return d.place(d.entries[i].key)
 	}
 	// If the file has only [a.b], use that header for a.
@@ -114,8 +114,8 @@ func (d *document) place(s span) Place {
 	}
 }
 
-// secret matches keys whose values must not appear in excerpts, which go to the journal.
-var secret = regexp.MustCompile(`(?i)(` + secretKey + `)["']?\s*=\s*(?:"([^"]*)"|'([^']*)')`)
+// secretAssignment matches keys whose values must not appear in excerpts, which go to the journal.
+var secretAssignment = regexp.MustCompile(`(?i)(` + secretKey + `)["']?\s*=\s*(?:"([^"]*)"|'([^']*)')`)
 
 var afterScheme = regexp.MustCompile(`://[^\s"']+`)
 
@@ -126,12 +126,12 @@ func MaskURLs(line string) string {
 	})
 }
 
-// masked hides secrets and keeps the line's length. Paths of password files and scripts stay
+// MaskLine hides secrets and keeps the line's length. Paths of password files and scripts stay
 // visible.
-func masked(line string) string {
+func MaskLine(line string) string {
 	b := []byte(line)
-	for _, m := range secret.FindAllStringSubmatchIndex(line, -1) {
-		if key := strings.ToLower(line[m[2]:m[3]]); isPath(key) {
+	for _, m := range secretAssignment.FindAllStringSubmatchIndex(line, -1) {
+		if key := strings.ToLower(line[m[2]:m[3]]); isPathKey(key) {
 			continue
 		}
 		// Groups 2 and 3 are the value in double and in single quotes. One of them is unset.
@@ -295,7 +295,7 @@ func (s *scanner) quoted() (string, bool) {
 			s.pos++
 			raw := s.text[begin+1 : s.pos-1]
 			if quote == '"' && strings.Contains(raw, `\`) {
-				return unescaped(raw), true
+				return unescape(raw), true
 			}
 			return raw, true
 		}
@@ -303,9 +303,9 @@ func (s *scanner) quoted() (string, bool) {
 	return "", false
 }
 
-// unescaped undoes the escapes of a TOML basic string. A bad one is left as it
+// unescape undoes the escapes of a TOML basic string. A bad one is left as it
 // is: the decoder rejects it.
-func unescaped(raw string) string {
+func unescape(raw string) string {
 	var b strings.Builder
 	for i := 0; i < len(raw); i++ {
 		if raw[i] != '\\' || i+1 == len(raw) {

@@ -26,9 +26,9 @@ type Listen struct {
 	Port    uint16
 }
 
-// Locals returns the addresses that a node binds to, one for each link. port is the cluster's. A node
+// BindAddresses returns the addresses that a node binds to, one for each link. port is the cluster's. A node
 // behind NAT binds to the wildcard address, since it does not have the one in [nodes].
-func (l Listen) Locals(n *Node, port int) []netip.AddrPort {
+func (l Listen) BindAddresses(n *Node, port int) []netip.AddrPort {
 	locals := n.Endpoints(port)
 	if len(locals) == 0 {
 		return nil
@@ -78,9 +78,9 @@ func (l *Listen) String() string {
 // Type names the value in the help of a flag.
 func (l *Listen) Type() string { return "address" }
 
-// translation checks a node behind NAT. The others cannot reach it until it contacts them, which is
+// validateNAT checks a node behind NAT. The others cannot reach it until it contacts them, which is
 // acceptable only for a witness.
-func (v *checker) translation(n Node) {
+func (v *validator) validateNAT(n Node) {
 	if !n.NAT {
 		return
 	}

@@ -25,8 +25,8 @@ const (
 // most of the watchdog's timeout.
 const MinStopTime = time.Second
 
-// fenceMargin is added to deadtime for the default fence_delay.
-const fenceMargin = 10 * time.Second
+// FenceDelayMargin is added to deadtime for the default fence_delay.
+const FenceDelayMargin = 10 * time.Second
 
 // Limits of fence devices and the watchdog.
 const (
@@ -51,7 +51,7 @@ func DefaultFenceDelay(c *Cluster) time.Duration {
 	if len(c.Fencing) == 0 {
 		return 0
 	}
-	return c.Deadtime + fenceMargin
+	return c.Deadtime + FenceDelayMargin
 }
 
 // DefaultTwoNode returns the default two_node: fence if there are fence devices, else takeover.
@@ -92,9 +92,9 @@ func (t table) pingHosts(key string) []string {
 	return hosts
 }
 
-// watchdog reads [watchdog]. Its presence alone means that one is required.
-func (f *file) watchdog() Watchdog {
-	t, ok := f.sub("watchdog", `[watchdog] with device, mode, timeout or stop_time below it`)
+// readWatchdog reads [watchdog]. Its presence alone means that one is required.
+func (f *fileReader) readWatchdog() Watchdog {
+	t, ok := f.subtable("watchdog", `[watchdog] with device, mode, timeout or stop_time below it`)
 	if !ok {
 		return Watchdog{}
 	}
@@ -106,27 +106,27 @@ func (f *file) watchdog() Watchdog {
 	return w
 }
 
-// fencing reads all [fencing.NAME].
-func (f *file) fencing() []FenceDevice {
-	t, ok := f.sub("fencing", "[fencing.NAME] with agent = \"…\" and targets = […] below it")
+// readFencing reads all [fencing.NAME].
+func (f *fileReader) readFencing() []FenceDevice {
+	t, ok := f.subtable("fencing", "[fencing.NAME] with agent = \"…\" and targets = […] below it")
 	if !ok {
 		return nil
 	}
 	var devices []FenceDevice
 	for _, name := range t.keys() {
 		example := fmt.Sprintf("[fencing.%s] with agent = \"…\" and targets = […] below it", quoteKey(name))
-		if nested, ok := t.sub(name, example); ok {
-			devices = append(devices, f.device(name, nested))
+		if nested, ok := t.subtable(name, example); ok {
+			devices = append(devices, f.readDevice(name, nested))
 		}
 	}
 	return devices
 }
 
-func (f *file) device(name string, t table) FenceDevice {
+func (f *fileReader) readDevice(name string, t table) FenceDevice {
 	d := FenceDevice{Name: name, Line: f.doc.keyAt(t.path...).Line}
 	deviceKeys.read(t, &d)
 	if _, ok := t.values["agent"].(string); !ok && t.has("agent") {
-		f.suppressed[noFenceAgent(name)] = true
+		f.suppressed[noFenceAgentMessage(name)] = true
 	}
 	return d
 }
@@ -134,41 +134,41 @@ func (f *file) device(name string, t table) FenceDevice {
 func (t table) targets(key string) []string {
 	before := len(t.errs)
 	targets := t.texts(key, t.values[key], `targets = ["n1"]`)
-	t.suppressed[noTargets(t.path[1])] = len(t.errs) > before
+	t.suppressed[noTargetsMessage(t.path[1])] = len(t.errs) > before
 	return targets
 }
 
 func (t table) deviceMonitor(key string) time.Duration {
-	monitor, _ := t.sub(key, `monitor = { interval = "60s" }`)
-	monitor.only("interval")
+	monitor, _ := t.subtable(key, `monitor = { interval = "60s" }`)
+	monitor.allowKeys("interval")
 	return monitor.duration("interval", DefaultFenceInterval)
 }
 
-func noFenceAgent(device string) string {
+func noFenceAgentMessage(device string) string {
 	return fmt.Sprintf("fence device %q has no agent", device)
 }
 
-func noTargets(device string) string {
+func noTargetsMessage(device string) string {
 	return fmt.Sprintf("fence device %q has no targets", device)
 }
 
-func (v *checker) fencing() {
-	if d := v.c.FenceDelay; len(v.c.Fencing) > 0 && d < v.c.Deadtime {
+func (v *validator) validateFencing() {
+	if d := v.cluster.FenceDelay; len(v.cluster.Fencing) > 0 && d < v.cluster.Deadtime {
 		v.fail(v.at("quorum", "fence_delay"),
 			fmt.Sprintf("fence_delay %s is shorter than deadtime %s: in a fence race the second node would start too early, and both could be fenced",
-				Span(d), Span(v.c.Deadtime)),
-			fmt.Sprintf("fence_delay = %q (deadtime plus 10s, the default)", Span(v.c.Deadtime+fenceMargin)))
+				FormatDuration(d), FormatDuration(v.cluster.Deadtime)),
+			fmt.Sprintf("fence_delay = %q (deadtime plus 10s, the default)", FormatDuration(v.cluster.Deadtime+FenceDelayMargin)))
 	}
 	names := map[string]string{}
-	for i := range v.c.Fencing {
-		d := &v.c.Fencing[i]
-		v.sectionName(v.at("fencing", d.Name), "a fence device", d.Name, names)
-		v.fenceAgent(d)
-		v.fenceTargets(d)
+	for i := range v.cluster.Fencing {
+		d := &v.cluster.Fencing[i]
+		v.validateSectionName(v.at("fencing", d.Name), "a fence device", d.Name, names)
+		v.validateFenceAgent(d)
+		v.validateFenceTargets(d)
 		v.add(deviceKeys.check(d, fmt.Sprintf("fence device %q", d.Name), v.below("fencing", d.Name)))
 		if d.MonitorInterval < time.Second || d.MonitorInterval > MaxDuration {
 			v.fail(v.at("fencing", d.Name, "monitor", "interval"),
-				fmt.Sprintf("monitor interval %s of fence device %q is out of range", Span(d.MonitorInterval), d.Name),
+				fmt.Sprintf("monitor interval %s of fence device %q is out of range", FormatDuration(d.MonitorInterval), d.Name),
 				`"1s" or more, at most a year; 60s by default`)
 		}
 	}
@@ -180,14 +180,14 @@ var foreignAgents = map[string]string{
 	"external/sbd": FenceWatchdog, "fence_sbd": FenceWatchdog, "sbd": FenceWatchdog, "apcmaster": "fence_apc", "apcmastersnmp": "fence_apc_snmp",
 }
 
-func (v *checker) fenceAgent(d *FenceDevice) {
+func (v *validator) validateFenceAgent(d *FenceDevice) {
 	where := v.at("fencing", d.Name, "agent")
 	native := d.Agent == FenceManual || d.Agent == FenceWatchdog
 	bare := strings.TrimPrefix(d.Agent, "stonith:")
 	other, known := foreignAgents[bare]
 	switch {
 	case d.Agent == "":
-		v.fail(v.at("fencing", d.Name), noFenceAgent(d.Name), "agent = \"…\": "+fenceAgents)
+		v.fail(v.at("fencing", d.Name), noFenceAgentMessage(d.Name), "agent = \"…\": "+fenceAgents)
 	case known:
 		v.fail(where, fmt.Sprintf("%q is not a fence agent here", d.Agent), fmt.Sprintf("agent = %q", other))
 	case bare != d.Agent && isName(bare, 64):
@@ -198,12 +198,12 @@ func (v *checker) fenceAgent(d *FenceDevice) {
 		v.fail(v.at("fencing", d.Name), fmt.Sprintf("fence device %q: %s takes neither params nor ports", d.Name, d.Agent), "leave them out")
 	}
 	if !native {
-		v.fenceParams(d)
+		v.validateFenceParams(d)
 	}
 }
 
-// fenceParams rejects parameters that Haven sets itself or has a key for.
-func (v *checker) fenceParams(d *FenceDevice) {
+// validateFenceParams rejects parameters that Haven sets itself or has a key for.
+func (v *validator) validateFenceParams(d *FenceDevice) {
 	for _, key := range sortedKeys(d.Params) {
 		fix := ""
 		switch {
@@ -212,7 +212,7 @@ func (v *checker) fenceParams(d *FenceDevice) {
 		case key == "nodename":
 			fix = `targets = ["NODE"]`
 		case key == "port" || key == "plug":
-			fix = fmt.Sprintf("ports = { NODE = %s }", quoteText(d.Params[key]))
+			fix = fmt.Sprintf("ports = { NODE = %s }", Quote(d.Params[key]))
 		case key == "pcmk_host_list":
 			hosts := strings.FieldsFunc(d.Params[key], func(r rune) bool { return r == ' ' || r == ',' || r == ';' })
 			fix = "targets = " + quoteList(hosts)
@@ -229,17 +229,17 @@ func (v *checker) fenceParams(d *FenceDevice) {
 	}
 }
 
-func (v *checker) fenceTargets(d *FenceDevice) {
+func (v *validator) validateFenceTargets(d *FenceDevice) {
 	if len(d.Targets) == 0 {
-		v.fail(v.at("fencing", d.Name), noTargets(d.Name), `targets = ["NODE"]: the nodes it can fence`)
+		v.fail(v.at("fencing", d.Name), noTargetsMessage(d.Name), `targets = ["NODE"]: the nodes it can fence`)
 	}
 	var names []string
-	for _, n := range v.c.Nodes {
+	for _, n := range v.cluster.Nodes {
 		names = append(names, n.Name)
 	}
 	for i, name := range d.Targets {
 		where := v.at("fencing", d.Name, "targets", fmt.Sprintf("[%d]", i))
-		if _, ok := v.c.Node(name); !ok {
+		if _, ok := v.cluster.Node(name); !ok {
 			v.fail(where, fmt.Sprintf("fence device %q has the target %q, which is not a node", d.Name, name), suggest(name, names, nil, "the nodes are"))
 		} else if slices.Contains(d.Targets[:i], name) {
 			v.fail(where, fmt.Sprintf("fence device %q has the target %q twice", d.Name, name), "each node once")
@@ -254,8 +254,8 @@ func (v *checker) fenceTargets(d *FenceDevice) {
 	}
 }
 
-func (v *checker) watchdog() {
-	w := &v.c.Watchdog
+func (v *validator) validateWatchdog() {
+	w := &v.cluster.Watchdog
 	if *w == (Watchdog{}) {
 		return
 	}
@@ -265,14 +265,14 @@ func (v *checker) watchdog() {
 	}
 	if w.Timeout > minWatchdogTimeout && w.Timeout < maxWatchdogTimeout && w.Timeout%time.Second != 0 {
 		v.fail(v.at("watchdog", "timeout"),
-			fmt.Sprintf("timeout %s of the watchdog is not a whole number of seconds, which the driver requires", Span(w.Timeout)),
-			fmt.Sprintf("timeout = %q", Span((w.Timeout+time.Second).Truncate(time.Second))))
+			fmt.Sprintf("timeout %s of the watchdog is not a whole number of seconds, which the driver requires", FormatDuration(w.Timeout)),
+			fmt.Sprintf("timeout = %q", FormatDuration((w.Timeout+time.Second).Truncate(time.Second))))
 	}
 }
 
-func (v *checker) ping() {
+func (v *validator) validatePing() {
 	seen := map[netip.Addr]bool{}
-	for i, text := range v.c.Ping {
+	for i, text := range v.cluster.Ping {
 		where := v.at("ping", fmt.Sprintf("[%d]", i))
 		a, err := netip.ParseAddr(text)
 		switch {
@@ -280,7 +280,7 @@ func (v *checker) ping() {
 			v.fail(where, fmt.Sprintf("ping: %q is not an IP address", text),
 				`a literal such as "10.0.0.1", the router's for instance; host names are not accepted`)
 			continue
-		case !isPlainAddress(a) || BelongsToLink(a):
+		case !isPlainAddress(a) || IsIPv6LinkLocal(a):
 			v.fail(where, fmt.Sprintf("ping: %s does not mean the same host on every node", text), `an address such as "10.0.0.1" or "fd00::1"`)
 			continue
 		case !isUnicast(a) || a.IsLoopback():
@@ -290,22 +290,22 @@ func (v *checker) ping() {
 			v.fail(where, fmt.Sprintf("ping names %s twice", a), "each host once")
 		}
 		seen[a] = true
-		for _, n := range v.c.Nodes {
+		for _, n := range v.cluster.Nodes {
 			if !n.NAT && slices.Contains(n.Addresses, a.String()) { // behind NAT it is the router's
 				v.fail(where, fmt.Sprintf("ping: %s is node %q's own address, which that node always reaches", a, n.Name),
 					"a host outside the cluster, such as the router or an essential server")
 			}
 		}
-		for i := range v.c.Groups {
-			for j := range v.c.Groups[i].Resources {
-				if s, ok := v.c.Groups[i].Resources[j].ServiceAddress(); ok && s == a {
-					v.fail(where, fmt.Sprintf("ping: %s is an address of group %q, which its owner always reaches", a, v.c.Groups[i].Name),
+		for i := range v.cluster.Groups {
+			for j := range v.cluster.Groups[i].Resources {
+				if s, ok := v.cluster.Groups[i].Resources[j].ServiceAddress(); ok && s == a {
+					v.fail(where, fmt.Sprintf("ping: %s is an address of group %q, which its owner always reaches", a, v.cluster.Groups[i].Name),
 						"a host outside the cluster, such as the router or an essential server")
 				}
 			}
 		}
 	}
-	if len(v.c.Ping) == 1 {
+	if len(v.cluster.Ping) == 1 {
 		v.warn(v.at("ping"), "ping has a single host: while it is down, no node takes anything over",
 			"two hosts or more that do not go down together; one that answers is enough")
 	}

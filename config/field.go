@@ -11,7 +11,7 @@ import (
 	"haven/internal/phrase"
 )
 
-// field is a key whose value is one field, of type V, of a T. Make one with flagKey,
+// field is a key whose value is one field, of type V, of a T. Make one with boolKey,
 // numberKey and so on, and refine it with the methods that return a field.
 type field[T, V any] struct {
 	name  string
@@ -29,14 +29,14 @@ type field[T, V any] struct {
 
 func sprint[V any](v V) string { return fmt.Sprint(v) }
 
-func quoted[V ~string](v V) string { return quoteText(string(v)) }
+func quoted[V ~string](v V) string { return Quote(string(v)) }
 
-func quoteSpan(d time.Duration) string { return quoteText(Span(d)) }
+func quoteDuration(d time.Duration) string { return Quote(FormatDuration(d)) }
 
-func commas(texts []string) string { return strings.Join(texts, ", ") }
+func joinCommas(texts []string) string { return strings.Join(texts, ", ") }
 
-func flagKey[T any](name string, at func(*T) *bool) field[T, bool] {
-	return field[T, bool]{name: name, at: at, parse: table.flag, toml: strconv.FormatBool, show: strconv.FormatBool}
+func boolKey[T any](name string, at func(*T) *bool) field[T, bool] {
+	return field[T, bool]{name: name, at: at, parse: table.boolean, toml: strconv.FormatBool, show: strconv.FormatBool}
 }
 
 func numberKey[T any](name string, at func(*T) *int) field[T, int] {
@@ -58,15 +58,15 @@ func rangeKey[T any](name string, at func(*T) *int, lowest, highest int) field[T
 // durationKey is a duration from lowest to highest. A file may set it to zero only after
 // readBy(table.durationOrZero).
 func durationKey[T any](name string, at func(*T) *time.Duration, lowest, highest time.Duration) field[T, time.Duration] {
-	f := field[T, time.Duration]{name: name, at: at, parse: table.duration, toml: quoteSpan, show: Span}
+	f := field[T, time.Duration]{name: name, at: at, parse: table.duration, toml: quoteDuration, show: FormatDuration}
 	f.invalid = func(d time.Duration) (problem, fix string) {
 		switch {
 		case d >= lowest && d <= highest:
 			return "", ""
 		case highest >= MaxDuration:
-			return "is out of range", quoteSpan(lowest) + " or more, at most a year"
+			return "is out of range", quoteDuration(lowest) + " or more, at most a year"
 		}
-		return "is out of range", quoteSpan(lowest) + " to " + quoteSpan(highest)
+		return "is out of range", quoteDuration(lowest) + " to " + quoteDuration(highest)
 	}
 	return f
 }
@@ -74,7 +74,7 @@ func durationKey[T any](name string, at func(*T) *time.Duration, lowest, highest
 // textKey is a string. The example appears in error messages.
 func textKey[T any](name string, at func(*T) *string, example string) field[T, string] {
 	parse := func(t table, key, fallback string) string { return t.text(key, fallback, example) }
-	return field[T, string]{name: name, at: at, parse: parse, toml: quoteText, show: sprint[string]}
+	return field[T, string]{name: name, at: at, parse: parse, toml: Quote, show: sprint[string]}
 }
 
 // choiceKey is one of a few words.
@@ -85,7 +85,7 @@ func choiceKey[T any, V ~string](name string, at func(*T) *V, choices ...V) fiel
 		if slices.Contains(choices, v) {
 			return "", ""
 		}
-		return "is not a valid choice", name + " = " + phrase.Or(each(choices, quoted[V]))
+		return "is not a valid choice", name + " = " + phrase.Or(mapSlice(choices, quoted[V]))
 	}
 	return f
 }
@@ -99,7 +99,7 @@ func valueKey[T, V any](name string, at func(*T) *V, read func(t table, key stri
 // listKey is a list of strings.
 func listKey[T any](name string, at func(*T) *[]string, read func(t table, key string) []string) field[T, []string] {
 	f := valueKey(name, at, read, quoteList)
-	f.show = commas
+	f.show = joinCommas
 	return f
 }
 
@@ -113,15 +113,17 @@ func mapKey[T any](name string, at func(*T) *map[string]string, noun, example st
 
 // addressKey is an IP address.
 func addressKey[T any](name string, at func(*T) *netip.Addr) field[T, netip.Addr] {
-	toml := func(a netip.Addr) string { return quoteText(a.String()) }
+	toml := func(a netip.Addr) string { return Quote(a.String()) }
 	return field[T, netip.Addr]{name: name, at: at, parse: table.address, toml: toml, show: netip.Addr.String}
 }
 
-// or sets the default.
-func (f field[T, V]) or(value V) field[T, V] { return f.orFrom(func(*T) V { return value }) }
+// withDefault sets the default.
+func (f field[T, V]) withDefault(value V) field[T, V] {
+	return f.withDefaultFunc(func(*T) V { return value })
+}
 
-// orFrom sets a default that depends on keys read earlier.
-func (f field[T, V]) orFrom(fallback func(*T) V) field[T, V] {
+// withDefaultFunc sets a default that depends on keys read earlier.
+func (f field[T, V]) withDefaultFunc(fallback func(*T) V) field[T, V] {
 	f.fallback = fallback
 	return f
 }
@@ -234,5 +236,5 @@ func (f field[T, V]) diff(label string, a, b *T) []string {
 	if f.compare != nil {
 		return f.compare(x, y)
 	}
-	return changed(label, f.show(x), f.show(y))
+	return diffValue(label, f.show(x), f.show(y))
 }

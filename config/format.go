@@ -17,14 +17,14 @@ func Format(c *Cluster) string {
 	var w writer
 	w.WriteString(clusterKeys.write(c).join("\n") + "\n")
 	if quorum := quorumKeys.write(c); len(quorum) > 0 {
-		w.table(quorum, "quorum")
+		w.writeTable(quorum, "quorum")
 	}
-	w.table(each(c.Nodes, formatNode), "nodes")
-	w.fencing(c, true)
-	w.alerts(c)
-	w.groups(c)
-	w.resources(c)
-	w.checksAndDirectors(c)
+	w.writeTable(mapSlice(c.Nodes, formatNode), "nodes")
+	w.writeFencing(c, true)
+	w.writeAlerts(c)
+	w.writeGroups(c)
+	w.writeResources(c)
+	w.writeChecksAndDirectors(c)
 	return w.String()
 }
 
@@ -33,17 +33,17 @@ func Format(c *Cluster) string {
 func FormatAddition(c *Cluster, to *Loaded) string {
 	var w writer
 	w.WriteByte('\n') // so that the first table has an empty line before it, too
-	w.fencing(c, to.Cluster.Watchdog.Mode == "")
-	w.alerts(c)
+	w.writeFencing(c, to.Cluster.Watchdog.Mode == "")
+	w.writeAlerts(c)
 	if to.At("groups").Line > 0 || len(to.Cluster.Groups) > 0 { // TOML has each table once
 		for _, g := range c.Groups {
-			w.group(c, &g)
+			w.writeGroup(c, &g)
 		}
 	} else {
-		w.groups(c)
+		w.writeGroups(c)
 	}
-	w.resources(c)
-	w.checksAndDirectors(c)
+	w.writeResources(c)
+	w.writeChecksAndDirectors(c)
 	return w.String()[1:]
 }
 
@@ -52,95 +52,95 @@ func FormatAddition(c *Cluster, to *Loaded) string {
 func FormatFragment(c *Cluster) string {
 	var w writer
 	if len(c.Groups) > 0 {
-		w.groups(c)
-		w.resources(c)
+		w.writeGroups(c)
+		w.writeResources(c)
 	}
-	w.checksAndDirectors(c)
-	w.alerts(c)
+	w.writeChecksAndDirectors(c)
+	w.writeAlerts(c)
 	return w.String()
 }
 
 type writer struct{ strings.Builder }
 
-func (w *writer) table(body settings, path ...string) {
+func (w *writer) writeTable(body settings, path ...string) {
 	if w.Len() > 0 {
 		w.WriteByte('\n')
 	}
-	fmt.Fprintf(w, "[%s]\n", strings.Join(each(path, quoteKey), "."))
+	fmt.Fprintf(w, "[%s]\n", strings.Join(mapSlice(path, quoteKey), "."))
 	for _, s := range body {
 		fmt.Fprintln(w, s)
 	}
 }
 
-func (w *writer) fencing(c *Cluster, watchdog bool) {
+func (w *writer) writeFencing(c *Cluster, watchdog bool) {
 	if watchdog && c.Watchdog.Mode != "" {
-		w.table(watchdogKeys.write(&c.Watchdog), "watchdog")
+		w.writeTable(watchdogKeys.write(&c.Watchdog), "watchdog")
 	}
 	for _, d := range c.Fencing {
-		w.table(deviceKeys.write(&d), "fencing", d.Name)
+		w.writeTable(deviceKeys.write(&d), "fencing", d.Name)
 	}
 }
 
-func (w *writer) alerts(c *Cluster) {
+func (w *writer) writeAlerts(c *Cluster) {
 	for _, a := range c.Alerts {
-		w.table(alertKeys.write(&a), "alerts", a.Name)
+		w.writeTable(alertKeys.write(&a), "alerts", a.Name)
 	}
 }
 
-// groups writes a line for each group. Hooks do not fit into one, so such a group gets tables.
+// writeGroups writes a line for each group. Hooks do not fit into one, so such a group gets tables.
 // The later groups get them too, because the order counts.
-func (w *writer) groups(c *Cluster) {
+func (w *writer) writeGroups(c *Cluster) {
 	short := slices.IndexFunc(c.Groups, func(g Group) bool { return g.Hooks.Any() })
 	if short < 0 {
 		short = len(c.Groups)
 	}
 	if short > 0 || len(c.Groups) == 0 {
 		line := func(g Group) setting { return setting{quoteKey(g.Name), formatGroup(c, &g)} }
-		w.table(each(c.Groups[:short], line), "groups")
+		w.writeTable(mapSlice(c.Groups[:short], line), "groups")
 	}
 	for _, g := range c.Groups[short:] {
-		w.group(c, &g)
+		w.writeGroup(c, &g)
 	}
 }
 
-func (w *writer) group(c *Cluster, g *Group) {
+func (w *writer) writeGroup(c *Cluster, g *Group) {
 	withoutHooks := slices.DeleteFunc(groupSettings(c, g), func(s setting) bool { return s.key == "hooks" })
-	w.table(withoutHooks, "groups", g.Name)
+	w.writeTable(withoutHooks, "groups", g.Name)
 	if hooks := groupHookKeys.write(&g.Hooks); len(hooks) > 0 {
-		w.table(hooks, "groups", g.Name, "hooks")
+		w.writeTable(hooks, "groups", g.Name, "hooks")
 	}
 }
 
-func (w *writer) resources(c *Cluster) {
+func (w *writer) writeResources(c *Cluster) {
 	defined := map[string]*Resource{}
 	for _, g := range c.Groups {
 		if g.Text == "" {
 			continue
 		}
 		for i, word := range strings.Fields(g.Text)[1:] {
-			if i < len(g.Resources) && isDefined(word, &g.Resources[i]) {
+			if i < len(g.Resources) && needsOwnTable(word, &g.Resources[i]) {
 				defined[word] = &g.Resources[i]
 			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(defined)) {
-		w.table(resourceKeys.write(defined[name]), "resources", name)
+		w.writeTable(resourceKeys.write(defined[name]), "resources", name)
 	}
 }
 
-func (w *writer) checksAndDirectors(c *Cluster) {
+func (w *writer) writeChecksAndDirectors(c *Cluster) {
 	for _, s := range c.Checks {
-		w.table(append(nonDefault(&s.HealthCheck), serviceCheckKeys.write(&s)...), "checks", s.Name)
+		w.writeTable(append(nonDefaultSettings(&s.HealthCheck), serviceCheckKeys.write(&s)...), "checks", s.Name)
 	}
 	for _, d := range c.Directors {
-		w.table(directorKeys.write(&d), "ipvs", d.Name)
+		w.writeTable(directorKeys.write(&d), "ipvs", d.Name)
 	}
 }
 
-// isDefined reports whether a resource needs a [resources.NAME], because its word alone does not
+// needsOwnTable reports whether a resource needs a [resources.NAME], because its word alone does not
 // describe it.
-func isDefined(word string, r *Resource) bool {
-	if r.Name != word && r.Name != plainName(word) || strings.Contains(word, "::") {
+func needsOwnTable(word string, r *Resource) bool {
+	if r.Name != word && r.Name != ResourceName(word) || strings.Contains(word, "::") {
 		return false
 	}
 	plain, errs := ParseWord(word)
@@ -170,7 +170,7 @@ func groupSettings(c *Cluster, g *Group) settings {
 	omit := map[string]bool{
 		"nodes": len(g.Nodes) == len(eligible),
 		// A group with storage or a database may have another default.
-		"requires": g.Requires == RequiresNothing && !g.RequiresWritten && !g.HoldsData(),
+		"requires": g.Requires == RequiresNothing && !g.RequiresExplicit && !g.HoldsData(),
 	}
 	return slices.DeleteFunc(groupKeys.write(g), func(s setting) bool { return omit[s.key] })
 }
@@ -183,28 +183,28 @@ func formatAccepted(accepted bool) string {
 }
 
 func formatMonitor(r *Resource) string {
-	both := settings{{"interval", quoteSpan(r.MonitorInterval)}, {"timeout", quoteSpan(r.MonitorTimeout)}}
-	return slices.DeleteFunc(both, func(s setting) bool { return s.value == quoteSpan(0) }).inline()
+	both := settings{{"interval", quoteDuration(r.MonitorInterval)}, {"timeout", quoteDuration(r.MonitorTimeout)}}
+	return slices.DeleteFunc(both, func(s setting) bool { return s.value == quoteDuration(0) }).inline()
 }
 
 func formatDeviceMonitor(interval time.Duration) string {
-	return settings{{"interval", quoteSpan(interval)}}.inline()
+	return settings{{"interval", quoteDuration(interval)}}.inline()
 }
 
 // quoteTable writes an inline table of strings.
 func quoteTable(texts map[string]string) string {
 	var pairs []string
 	for _, key := range sortedKeys(texts) {
-		pairs = append(pairs, quoteKey(key)+" = "+quoteText(texts[key]))
+		pairs = append(pairs, quoteKey(key)+" = "+Quote(texts[key]))
 	}
 	return "{ " + strings.Join(pairs, ", ") + " }"
 }
 
-func quoteList(texts []string) string { return "[" + commas(each(texts, quoteText)) + "]" }
+func quoteList(texts []string) string { return "[" + joinCommas(mapSlice(texts, Quote)) + "]" }
 
 func quoteOneOrMore(texts []string) string {
 	if len(texts) == 1 {
-		return quoteText(texts[0])
+		return Quote(texts[0])
 	}
 	return quoteList(texts)
 }

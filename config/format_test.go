@@ -145,7 +145,7 @@ func clusterText(t *rapid.T) string {
 			}
 			if maybe("device tables?") {
 				line("ports = { %s = %s }\nparams = { ip = \"10.0.9.1\", password = %s }",
-					quoteKey(names[0]), quoteText(rapid.String().Draw(t, "port")), quoteText(rapid.String().Draw(t, "password")))
+					quoteKey(names[0]), Quote(rapid.String().Draw(t, "port")), Quote(rapid.String().Draw(t, "password")))
 			}
 		}
 	}
@@ -158,7 +158,7 @@ func clusterText(t *rapid.T) string {
 			line("args = %s", quoteList([]string{rapid.StringN(0, 10, 20).Draw(t, "arg"), "x"}))
 		}
 		if maybe("params?") {
-			line("params = { a = %s, \"b c\" = %s }", quoteText(rapid.String().Draw(t, "param")), quoteText(pick("other param", "", "\\", "\"", "\t\n")))
+			line("params = { a = %s, \"b c\" = %s }", Quote(rapid.String().Draw(t, "param")), Quote(pick("other param", "", "\\", "\"", "\t\n")))
 		}
 		if maybe("times?") {
 			line("start = \"%dms\"\nstop = { timeout = \"90s\" }\nmonitor = { interval = \"10s\", timeout = \"1h30m\" }",
@@ -183,7 +183,7 @@ func clusterText(t *rapid.T) string {
 		if i < len(directors) && maybe("director in the group") {
 			words = append(words, fmt.Sprintf("10.8.%d.100", i), fmt.Sprintf("ipvs::d%d", i))
 		}
-		text := quoteText(strings.Join(words, pick("blank", " ", "  ", "\t")))
+		text := Quote(strings.Join(words, pick("blank", " ", "  ", "\t")))
 		name := quoteKey(fmt.Sprintf(pick("group name", "g%d", "10.0.0.%d/24", "x::%d"), i))
 		allowed := []string{"nothing"}
 		if (voters != 2 || twoNode != "takeover") && (voters != 2 || fenced || twoNode != "") && noQuorum != "freeze" && noQuorum != "ignore" {
@@ -200,7 +200,7 @@ func clusterText(t *rapid.T) string {
 		} else {
 			line("%s = %s", name, text)
 		}
-		other := quoteText(strings.Trim(name, `"`))
+		other := Quote(strings.Trim(name, `"`))
 		relations = append(relations, ", after = "+other, ", after = ["+other+"], apart = [{ group = "+other+", weight = 3 }]")
 	}
 	b.WriteString(strings.Join(checks, "") + strings.Join(directors, ""))
@@ -245,26 +245,26 @@ func directorsText(t *rapid.T) []string {
 	check := func() string {
 		kind := pick("check type", "tcp", "http", "https", "ping", "redis", "exec", "dns", "on")
 		if kind != "exec" && maybe("short check") {
-			return quoteText(kind)
+			return Quote(kind)
 		}
 		fields := []string{
-			"type = " + quoteText(kind), fmt.Sprintf("interval = \"%dms\"", number("check interval", 100, 100000)),
+			"type = " + Quote(kind), fmt.Sprintf("interval = \"%dms\"", number("check interval", 100, 100000)),
 			fmt.Sprintf("fall = %d", number("fall", 1, 5)),
 		}
 		switch kind {
 		case "http", "https":
-			fields = append(fields, "path = "+quoteText("/"+pick("path", "", "a?b=c", "%20")),
-				"method = "+quoteText(pick("method", "GET", "post", "OPTIONS")),
+			fields = append(fields, "path = "+Quote("/"+pick("path", "", "a?b=c", "%20")),
+				"method = "+Quote(pick("method", "GET", "post", "OPTIONS")),
 				pick("status", "status = 200", "status = '300-399'", "status = [200, '404']", "redirects = true"),
-				"match = "+quoteText(pick("match", "", "^a+$", "\\d")), "expect = "+quoteText(rapid.String().Draw(t, "expect")))
+				"match = "+Quote(pick("match", "", "^a+$", "\\d")), "expect = "+Quote(rapid.String().Draw(t, "expect")))
 		case "redis":
-			fields = append(fields, "send = "+quoteText("GET "+rapid.StringN(1, 5, 10).Draw(t, "redis send")),
-				"password = "+quoteText(rapid.String().Draw(t, "redis password")), "connects = 3")
+			fields = append(fields, "send = "+Quote("GET "+rapid.StringN(1, 5, 10).Draw(t, "redis send")),
+				"password = "+Quote(rapid.String().Draw(t, "redis password")), "connects = 3")
 		case "exec":
 			fields = append(fields, "command = "+quoteList([]string{"/bin/check", pick("check argument", "", "a b", "\"", "\n")}),
-				"convention = "+quoteText(pick("convention", Conventions...)))
+				"convention = "+Quote(pick("convention", Conventions...)))
 		case "dns":
-			fields = append(fields, "record = "+quoteText(pick("record", "a", "AAAA", "SOA")), "port = 53", "source = '10.0.0.1'")
+			fields = append(fields, "record = "+Quote(pick("record", "a", "AAAA", "SOA")), "port = 53", "source = '10.0.0.1'")
 		}
 		return "{ " + strings.Join(fields, ", ") + " }"
 	}
@@ -281,8 +281,8 @@ func directorsText(t *rapid.T) []string {
 				number("persistence", 1, 86400), pick("netmask", "24", "32", "'255.255.0.0'", "'/8'"))
 		}
 		servers := []string{
-			quoteText(fmt.Sprintf("10.7.%d.1", i)),
-			quoteText(fmt.Sprintf("10.7.%d.10-10.7.%d.%d weight=%d", i, i, number("last", 10, 20), number("weight", 0, 65535))),
+			Quote(fmt.Sprintf("10.7.%d.1", i)),
+			Quote(fmt.Sprintf("10.7.%d.10-10.7.%d.%d weight=%d", i, i, number("last", 10, 20), number("weight", 0, 65535))),
 		}
 		if maybe("a server in full") {
 			servers = append(servers, fmt.Sprintf("{ address = '10.7.%d.2:80', weight = 2, forward = 'nat', upper = %d, lower = 3, check = %s }",
@@ -295,7 +295,7 @@ func directorsText(t *rapid.T) []string {
 		if maybe("more of it") {
 			line("slow_start = \"%dms\"\neverywhere = %t\nleave = %t\nquorum = 1\nhysteresis = 0\n"+
 				"sync = { interface = 'eth1', id = 7 }\n[ipvs.d%d.hooks]\nserver_up = '/a'\nquorum_down = ['/b', %s]",
-				number("slow_start", 0, 3600000), maybe("everywhere"), maybe("leave"), i, quoteText(rapid.StringMatching("[^\\x00]*").Draw(t, "hook argument")))
+				number("slow_start", 0, 3600000), maybe("everywhere"), maybe("leave"), i, Quote(rapid.StringMatching("[^\\x00]*").Draw(t, "hook argument")))
 		}
 		all = append(all, b.String())
 	}
@@ -324,7 +324,7 @@ func TestFormatParses(t *testing.T) {
 		if Format(&again.Cluster) != printed {
 			t.Fatal("Format is not canonical")
 		}
-		if m, _ := Check(&l.Cluster, Nowhere); len(m) > 0 {
+		if m, _ := Validate(&l.Cluster, Nowhere); len(m) > 0 {
 			t.Fatalf("the file loads but fails Check: %v", m)
 		}
 		if d := Diff(&l.Cluster, &again.Cluster); len(d) > 0 {
@@ -446,10 +446,10 @@ func TestSpan(t *testing.T) {
 		90 * time.Minute: "1h30m", time.Hour: "1h", 10 * time.Hour: "10h",
 		time.Hour + time.Second: "1h0m1s", 1500 * time.Millisecond: "1.5s", 20 * time.Second: "20s", 610 * time.Second: "10m10s",
 	} {
-		if got := Span(d); got != want {
+		if got := FormatDuration(d); got != want {
 			t.Errorf("%v: %s, want %s", d, got, want)
 		}
-		if back, err := time.ParseDuration(Span(d)); err != nil || back != d {
+		if back, err := time.ParseDuration(FormatDuration(d)); err != nil || back != d {
 			t.Errorf("%v reads back as %v, %v", d, back, err)
 		}
 	}
@@ -490,7 +490,7 @@ func FuzzParse(f *testing.F) {
 			_ = err.Error()
 			return
 		}
-		if m, _ := Check(&l.Cluster, Nowhere); len(m) > 0 {
+		if m, _ := Validate(&l.Cluster, Nowhere); len(m) > 0 {
 			t.Fatalf("loads but does not pass the checks: %v", m)
 		}
 		again, err := Parse("printed", []byte(Format(&l.Cluster)))
@@ -509,7 +509,7 @@ func FuzzScan(f *testing.F) {
 	f.Add("a.b = { c = [1, { d = 2 }], \"e\\u0041\" = '''x'''}\n[[x]]\n y = 1979-05-27 07:32:00Z\n[[x]]\n[x.z]\n")
 	f.Add("'a' = \"\"\"\"\" \\\"\"\"\"\"\nb=1#\n\"\\x41\\e\" = [[], [\n1,]]\r\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		d := scan("f", text)
+		d := newDocument("f", text)
 		keys, err := decodedKeys(text)
 		if err != nil {
 			return

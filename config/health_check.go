@@ -11,8 +11,8 @@ import (
 // MaxNeedWeight is the largest weight of a need or of apart, and the largest preference.
 const MaxNeedWeight = 1000
 
-// subjects has an example Subject for each of NodeCheckTypes.
-var subjects = map[CheckType]string{
+// subjectExamples has an example Subject for each of NodeCheckTypes.
+var subjectExamples = map[CheckType]string{
 	CheckUnit:      "haproxy",
 	CheckProcess:   "haproxy",
 	CheckInterface: "eth1",
@@ -30,19 +30,19 @@ var subjectDescriptions = map[CheckType]string{
 	CheckFile:      "an absolute path",
 }
 
-// checks validates all [checks.NAME].
-func (v *checker) checks() {
+// validateServiceChecks validates all [checks.NAME].
+func (v *validator) validateServiceChecks() {
 	names := map[string]string{}
 	checkByUnit := map[string]string{}
-	for i := range v.c.Checks {
-		s := &v.c.Checks[i]
-		v.sectionName(v.at("checks", s.Name), "a check", s.Name, names)
-		v.serviceCheck(s, v.below("checks", s.Name))
+	for i := range v.cluster.Checks {
+		s := &v.cluster.Checks[i]
+		v.validateSectionName(v.at("checks", s.Name), "a check", s.Name, names)
+		v.validateServiceCheck(s, v.below("checks", s.Name))
 		if s.Type == CheckReplica && s.Subject != "" {
-			v.replicaCheck(s)
+			v.validateReplicaCheck(s)
 		}
 		for _, name := range s.Nodes {
-			if _, ok := v.c.Node(name); !ok {
+			if _, ok := v.cluster.Node(name); !ok {
 				v.fail(v.at("checks", s.Name, "nodes"), fmt.Sprintf("check %q is for node %q, which is not in [nodes]", s.Name, name),
 					"names of [nodes], or leave nodes out")
 			}
@@ -57,8 +57,8 @@ func (v *checker) checks() {
 				"everywhere = true in one of them")
 		}
 		checkByUnit[unit] = s.Name
-		for _, g := range v.c.Groups {
-			if r := runsUnit(&g, unit); r != nil {
+		for _, g := range v.cluster.Groups {
+			if r := resourceForUnit(&g, unit); r != nil {
 				v.fail(v.at("checks", s.Name, "everywhere"),
 					fmt.Sprintf("check %q keeps unit %s running on every node, and group %q stops it where the group does not run",
 						s.Name, s.Everywhere, g.Name),
@@ -68,27 +68,27 @@ func (v *checker) checks() {
 	}
 }
 
-func lacks(s *ServiceCheck, key string) string {
+func missingKeyMessage(s *ServiceCheck, key string) string {
 	return fmt.Sprintf("the %s check %q has no %s", s.Type, s.Name, key)
 }
 
-func (v *checker) serviceCheck(s *ServiceCheck, place Locate) {
-	p := probeChecker{checker: v, description: fmt.Sprintf("the %s check %q", s.Type, s.Name), from: netip.IPv4Unspecified(), place: place}
-	p.check(&s.HealthCheck, slices.Concat(CheckTypes, NodeCheckTypes))
+func (v *validator) validateServiceCheck(s *ServiceCheck, place Locate) {
+	p := probeValidator{validator: v, description: fmt.Sprintf("the %s check %q", s.Type, s.Name), from: netip.IPv4Unspecified(), place: place}
+	p.validateCheck(&s.HealthCheck, slices.Concat(CheckTypes, NodeCheckTypes))
 	v.add(serviceCheckKeys.check(s, p.description, p.place))
-	needsPort := slices.Contains(withPort, s.Type) && s.Type != CheckExec
+	needsPort := slices.Contains(portTypes, s.Type) && s.Type != CheckExec
 	switch {
 	case needsPort && s.Port == 0 && s.Type.Port() == 0:
-		v.fail(p.place("port"), lacks(s, "port"), "port = 80")
+		v.fail(p.place("port"), missingKeyMessage(s, "port"), "port = 80")
 	case s.Type == CheckExec && s.Convention != ConventionPlain:
 		v.fail(p.place("convention"), fmt.Sprintf("convention = %q of %s is for the servers of a director", s.Convention, p.description),
 			"leave it out: exit code 0 passes, any other fails")
 	}
-	if example, ok := subjects[s.Type]; ok {
+	if example, ok := subjectExamples[s.Type]; ok {
 		key := string(s.Type)
 		fix := subjectFix(s.Type, s.Subject)
 		if s.Subject == "" {
-			v.fail(p.place(key), lacks(s, key), fmt.Sprintf("%s = %q", key, example))
+			v.fail(p.place(key), missingKeyMessage(s, key), fmt.Sprintf("%s = %q", key, example))
 		} else if fix != "" {
 			v.fail(p.place(key), fmt.Sprintf("%q is not %s", s.Subject, subjectDescriptions[s.Type]), fix)
 		}
@@ -108,7 +108,7 @@ func (v *checker) serviceCheck(s *ServiceCheck, place Locate) {
 
 // subjectFix returns a fix for an invalid subject, or "" if it is valid.
 func subjectFix(kind CheckType, subject string) string {
-	example := fmt.Sprintf("%s = %q", kind, subjects[kind])
+	example := fmt.Sprintf("%s = %q", kind, subjectExamples[kind])
 	switch kind {
 	case CheckUnit:
 		base := strings.TrimSuffix(unitWithSuffix(subject), filepath.Ext(unitWithSuffix(subject)))
@@ -126,7 +126,7 @@ func subjectFix(kind CheckType, subject string) string {
 			return example + `, as ps -e shows it, or its path: "/usr/sbin/haproxy"`
 		}
 	case CheckInterface:
-		if !isInterface(subject) {
+		if !IsInterfaceName(subject) {
 			return example
 		}
 	case CheckRoute:
@@ -158,9 +158,9 @@ func routeFix(subject, example string) string {
 	return ""
 }
 
-// isInterface reports whether name is a valid interface name. Unlike the kernel, it rejects
+// IsInterfaceName reports whether name is a valid interface name. Unlike the kernel, it rejects
 // template placeholders such as <NIC> and ${NIC}.
-func isInterface(name string) bool {
+func IsInterfaceName(name string) bool {
 	isInvalid := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune("/<>{}$%", r) }
 	return name != "" && len(name) <= 15 && !strings.ContainsFunc(name, isInvalid)
 }
@@ -174,9 +174,9 @@ func unitWithSuffix(name string) string {
 	return name + ".service"
 }
 
-// runsUnit returns the group's resource that runs a systemd unit, or nil. A bare word counts as
+// resourceForUnit returns the group's resource that runs a systemd unit, or nil. A bare word counts as
 // the unit of that name, which is right unless a script has the name.
-func runsUnit(g *Group, unit string) *Resource {
+func resourceForUnit(g *Group, unit string) *Resource {
 	for i := range g.Resources {
 		if r := &g.Resources[i]; unitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == unit {
 			return r
@@ -185,23 +185,23 @@ func runsUnit(g *Group, unit string) *Resource {
 	return nil
 }
 
-// needs checks the groups' needs, and warns about unused checks.
-func (v *checker) needs() {
+// validateNeeds checks the groups' needs, and warns about unused checks.
+func (v *validator) validateNeeds() {
 	var names []string
-	for _, s := range v.c.Checks {
+	for _, s := range v.cluster.Checks {
 		names = append(names, s.Name)
 	}
 	needed := map[string]bool{}
-	for i := range v.c.Groups {
-		g := &v.c.Groups[i]
+	for i := range v.cluster.Groups {
+		g := &v.cluster.Groups[i]
 		seen := map[string]bool{}
 		for j, n := range g.Needs {
 			where := v.at("groups", g.Name, "needs", fmt.Sprintf("[%d]", j))
 			needed[n.Check] = true
-			s, ok := v.c.ServiceCheck(n.Check)
+			s, ok := v.cluster.ServiceCheck(n.Check)
 			hasCheckName := func(other Group) bool { return other.Name == n.Check }
 			switch {
-			case !ok && n.Check != g.Name && slices.ContainsFunc(v.c.Groups, hasCheckName):
+			case !ok && n.Check != g.Name && slices.ContainsFunc(v.cluster.Groups, hasCheckName):
 				v.fail(where, fmt.Sprintf("group %q needs %q, which is a group and not a check", g.Name, n.Check),
 					fmt.Sprintf("after = [%q] to run only while that group runs, or a [checks.%s]", n.Check, quoteKey(n.Check)))
 			case !ok && len(names) == 0:
@@ -213,10 +213,10 @@ func (v *checker) needs() {
 			case seen[n.Check]:
 				v.fail(where, fmt.Sprintf("group %q needs check %q twice", g.Name, n.Check), "each check once")
 			default:
-				v.ownerOnly(where, g, &s)
+				v.validateNeedTarget(where, g, &s)
 			}
 			seen[n.Check] = true
-			v.needWeight(where, g, n)
+			v.validateNeedWeight(where, g, n)
 		}
 		if len(g.Nodes) == 1 && slices.ContainsFunc(g.Needs, func(n Need) bool { return !n.Strict }) {
 			v.warn(v.at("groups", g.Name, "needs"),
@@ -224,15 +224,15 @@ func (v *checker) needs() {
 					g.Name, g.Nodes[0]), "another node for it, or leave needs out")
 		}
 	}
-	for _, s := range v.c.Checks {
+	for _, s := range v.cluster.Checks {
 		if !needed[s.Name] {
 			v.warn(v.at("checks", s.Name), fmt.Sprintf("no group needs check %q: it runs nowhere", s.Name),
-				fmt.Sprintf("{ line = \"…\", needs = [%s] } for a group, or remove it", quoteText(s.Name)))
+				fmt.Sprintf("{ line = \"…\", needs = [%s] } for a group, or remove it", Quote(s.Name)))
 		}
 	}
 }
 
-func (v *checker) needWeight(where Place, g *Group, n Need) {
+func (v *validator) validateNeedWeight(where Place, g *Group, n Need) {
 	switch {
 	case n.Weight < 0 || n.Weight > MaxNeedWeight:
 		fix := fmt.Sprintf("a number from 1 to %d: the higher, the lower a node ranks where the check fails; "+

@@ -11,9 +11,9 @@ func subjectKey(kind CheckType) row[ServiceCheck] {
 	return custom[ServiceCheck]{name: string(kind), format: func(s *ServiceCheck) string {
 		switch {
 		case s.Type == kind && s.Subject != "":
-			return quoteText(s.Subject)
+			return Quote(s.Subject)
 		case kind == CheckUnit && s.Everywhere != "":
-			return quoteText(s.Everywhere)
+			return Quote(s.Everywhere)
 		}
 		return ""
 	}}
@@ -36,7 +36,7 @@ func formatNeeds(needs []Need) string {
 
 // formatReference writes an entry that table.references reads.
 func formatReference(noun, name string, weight int, strict bool) string {
-	all := settings{{noun, quoteText(name)}}
+	all := settings{{noun, Quote(name)}}
 	if weight != 0 {
 		all = append(all, setting{"weight", fmt.Sprint(weight)})
 	}
@@ -44,7 +44,7 @@ func formatReference(noun, name string, weight int, strict bool) string {
 		all = append(all, setting{"strict", "true"})
 	}
 	if len(all) == 1 {
-		return quoteText(name)
+		return Quote(name)
 	}
 	return all.inline()
 }

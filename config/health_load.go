@@ -7,31 +7,31 @@ import (
 
 const serviceCheckExample = `[checks.%s] with type = "http" and port = 80 below it`
 
-// checks reads all [checks.NAME].
-func (f *file) checks() []ServiceCheck {
-	t, ok := f.sub("checks", fmt.Sprintf(serviceCheckExample, "NAME"))
+// readChecks reads all [checks.NAME].
+func (f *fileReader) readChecks() []ServiceCheck {
+	t, ok := f.subtable("checks", fmt.Sprintf(serviceCheckExample, "NAME"))
 	if !ok {
 		return nil
 	}
 	var all []ServiceCheck
 	for _, name := range t.keys() {
-		nested, ok := t.sub(name, fmt.Sprintf(serviceCheckExample, quoteKey(name)))
+		nested, ok := t.subtable(name, fmt.Sprintf(serviceCheckExample, quoteKey(name)))
 		if !ok {
 			// The error is already reported. Keep the check, so that groups may need it.
-			all = append(all, ServiceCheck{Name: name, HealthCheck: checkDefaults(CheckOn)})
+			all = append(all, ServiceCheck{Name: name, HealthCheck: DefaultCheck(CheckOn)})
 			continue
 		}
 		before := len(f.errs)
 		s := nested.serviceCheck(name)
 		if len(f.errs) > before { // an invalid key must not also count as missing
-			f.suppressed[lacks(&s, "port")] = true
-			f.suppressed[lacks(&s, string(s.Type))] = true
+			f.suppressed[missingKeyMessage(&s, "port")] = true
+			f.suppressed[missingKeyMessage(&s, string(s.Type))] = true
 		}
 		all = append(all, s)
 	}
 	// The same goes for a name with unquoted dots.
 	for _, name := range f.intended["checks"] {
-		all = append(all, ServiceCheck{Name: name, HealthCheck: checkDefaults(CheckOn)})
+		all = append(all, ServiceCheck{Name: name, HealthCheck: DefaultCheck(CheckOn)})
 	}
 	return all
 }
@@ -39,22 +39,22 @@ func (f *file) checks() []ServiceCheck {
 // serviceCheck reads one [checks.NAME]. A subject implies the type: process = "haproxy" is a check
 // of type process.
 func (t table) serviceCheck(name string) ServiceCheck {
-	t.only(slices.Concat(checkKeys.names(), serviceCheckKeys.names())...)
+	t.allowKeys(slices.Concat(checkKeys.names(), serviceCheckKeys.names())...)
 	kind := CheckTCP
 	for _, k := range slices.Backward(NodeCheckTypes) {
 		if t.has(string(k)) {
 			kind = k
 		}
 	}
-	check := t.check(checkDefaults(kind), slices.Concat(CheckTypes, NodeCheckTypes))
+	check := t.check(DefaultCheck(kind), slices.Concat(CheckTypes, NodeCheckTypes))
 	s := ServiceCheck{Name: name, HealthCheck: check, Line: t.doc.keyAt(t.path...).Line}
 	serviceCheckKeys.fill(t, &s)
 	if text, ok := t.values["everywhere"].(string); ok {
 		t.fail(t.at("everywhere"), fmt.Sprintf("%s = %q is not true or false", t.name("everywhere"), text),
-			fmt.Sprintf("unit = %s and everywhere = true: Haven keeps that unit running", quoteText(text)))
+			fmt.Sprintf("unit = %s and everywhere = true: Haven keeps that unit running", Quote(text)))
 		return s
 	}
-	everywhere := t.flag("everywhere", false)
+	everywhere := t.boolean("everywhere", false)
 	unit := t.text("unit", "", "haproxy")
 	if everywhere {
 		s.Everywhere = unit
@@ -68,7 +68,7 @@ func (t table) serviceCheck(name string) ServiceCheck {
 		switch {
 		case !t.has(key):
 		case k == s.Type:
-			s.Subject = t.text(key, "", subjects[k])
+			s.Subject = t.text(key, "", subjectExamples[k])
 		case k == CheckUnit && everywhere:
 		case k == CheckUnit:
 			t.fail(t.at(key), fmt.Sprintf("unit does not belong to the %s check %q", s.Type, name),
@@ -85,7 +85,7 @@ func (t table) needs(key string) []Need {
 	const example = `needs = ["haproxy"], or needs = [{ check = "haproxy", weight = 5 }]`
 	var all []Need
 	for name, nested := range t.references(key, "check", "a need", example, "weight", "strict") {
-		all = append(all, Need{Check: name, Weight: nested.weight(), Strict: nested.flag("strict", false)})
+		all = append(all, Need{Check: name, Weight: nested.weight(), Strict: nested.boolean("strict", false)})
 	}
 	return all
 }

@@ -66,14 +66,14 @@ func (h *GroupHooks) Any() bool {
 	return len(h.Start)+len(h.Stop)+len(h.Standby)+len(h.Failed)+len(h.Shutdown) > 0
 }
 
-// Limit returns Timeout, or its default.
-func (h *GroupHooks) Limit() time.Duration { return cmp.Or(h.Timeout, DefaultHookTimeout) }
+// EffectiveTimeout returns Timeout, or its default.
+func (h *GroupHooks) EffectiveTimeout() time.Duration { return cmp.Or(h.Timeout, DefaultHookTimeout) }
 
 const groupHooksExample = `hooks = { start = "/etc/haven/start.sh", stop = ["/etc/haven/stop.sh", "argument"] }`
 
 func (t table) groupHooks(key string) GroupHooks {
 	var h GroupHooks
-	sub, _ := t.sub(key, groupHooksExample)
+	sub, _ := t.subtable(key, groupHooksExample)
 	groupHookKeys.read(sub, &h)
 	return h
 }
@@ -81,7 +81,7 @@ func (t table) groupHooks(key string) GroupHooks {
 func formatGroupHooks(h GroupHooks) string { return groupHookKeys.write(&h).inline() }
 
 func diffGroupHooks(a, b GroupHooks) []string {
-	return prefixed("hook ", groupHookKeys.diff(&a, &b, ""))
+	return addPrefix("hook ", groupHookKeys.diff(&a, &b, ""))
 }
 
 // hookKey is one hook of a group. Its diff never shows arguments, which may hold a password.
@@ -90,16 +90,16 @@ func hookKey(hook Hook, at func(*GroupHooks) *[]string) row[GroupHooks] {
 		if !slices.Equal(a, b) && max(len(a), len(b)) > 1 {
 			return []string{string(hook) + " changed"}
 		}
-		return changed(string(hook), commas(a), commas(b))
+		return diffValue(string(hook), joinCommas(a), joinCommas(b))
 	})
 }
 
-func (v *checker) groupHooks(g *Group) {
+func (v *validator) validateGroupHooks(g *Group) {
 	at := v.below("groups", g.Name, "hooks")
 	v.add(groupHookKeys.check(&g.Hooks, fmt.Sprintf("the hooks of group %q", g.Name), at))
 	for _, hook := range AllHooks {
 		if command := g.Hooks.Command(hook); command != nil {
-			v.program(at(string(hook)), fmt.Sprintf("hook %s of group %q", hook, g.Name), command)
+			v.validateProgram(at(string(hook)), fmt.Sprintf("hook %s of group %q", hook, g.Name), command)
 		}
 	}
 	if user := g.Hooks.User; user != "" && !isName(strings.TrimPrefix(user, "_"), 32) {

@@ -15,18 +15,18 @@ const (
 	DefaultFailureTimeout = 10 * time.Minute
 )
 
-// agentNames is the suggested fix for an invalid agent name.
-const agentNames = "the name of an agent or of a script in resource.d or init.d, without a path, such as IPaddr2, exec or nginx"
+// AgentNameFix is the suggested fix for an invalid agent name.
+const AgentNameFix = "the name of an agent or of a script in resource.d or init.d, without a path, such as IPaddr2, exec or nginx"
 
 // ParseWord reads one word of a group's line: an agent with its arguments, `agent::arg::arg`, or a bare
 // address, `10.0.0.100/24/eth0`. Empty arguments are dropped, as in Heartbeat. An IPv6 address
 // keeps its own `::`, which Heartbeat split. NewGroup later makes the name unique.
-func ParseWord(word string) (Resource, []Mistake) {
+func ParseWord(word string) (Resource, []WordProblem) {
 	r := Resource{OnFailure: FailRestart, FailureLimit: DefaultFailureLimit, FailureTimeout: DefaultFailureTimeout}
-	invalid := func(what, fix string) (Resource, []Mistake) {
+	invalid := func(what, fix string) (Resource, []WordProblem) {
 		r.Name = word
 		r.Agent = word
-		return r, []Mistake{{Word: word, What: what, Fix: fix}}
+		return r, []WordProblem{{Word: word, What: what, Fix: fix}}
 	}
 	switch {
 	case strings.HasPrefix(word, "#"):
@@ -36,13 +36,13 @@ func ParseWord(word string) (Resource, []Mistake) {
 		return invalid(`a lone \ is not a resource`, `a continued line ends in \ with nothing after it, neither spaces nor a comment`)
 	}
 
-	if addr, ok := literal(word); ok {
+	if addr, ok := parseAddress(word); ok {
 		r.Agent = addressAgent(addr)
 		r.Args = []string{word}
-		r.Name = plainName(word)
-		return r, addressMistakes(word, word)
+		r.Name = ResourceName(word)
+		return r, AddressProblems(word, word)
 	}
-	if bareIP(word) {
+	if looksLikeIPv4(word) {
 		return invalid(fmt.Sprintf("%q is not an IPv4 address", firstField(word)), "address/bits/interface, as in 10.0.0.100/24/eth0")
 	}
 
@@ -52,7 +52,7 @@ func ParseWord(word string) (Resource, []Mistake) {
 	}
 	r.Agent = agent
 	r.Name = agent
-	if _, ok := literal(rest); ok && takesAddress(agent) {
+	if _, ok := parseAddress(rest); ok && takesAddress(agent) {
 		r.Args = []string{rest}
 	} else if r.IsRoute() {
 		r.Args = splitRoute(rest)
@@ -65,24 +65,24 @@ func ParseWord(word string) (Resource, []Mistake) {
 	}
 	if strings.HasPrefix(agent, "/") {
 		return invalid(fmt.Sprintf("%q is a path, not the name of an agent", agent), fmt.Sprintf(
-			"to run it when the group has started or stopped: hooks = { start = %s, stop = … } beside the line; otherwise %s", quoteText(agent), agentNames))
+			"to run it when the group has started or stopped: hooks = { start = %s, stop = … } beside the line; otherwise %s", Quote(agent), AgentNameFix))
 	}
 	if strings.Contains(agent, "/") || strings.HasPrefix(agent, "-") || strings.HasPrefix(agent, ".") {
-		return invalid(fmt.Sprintf("%q is not the name of an agent", agent), agentNames)
+		return invalid(fmt.Sprintf("%q is not the name of an agent", agent), AgentNameFix)
 	}
 	if !isAddressAgent(agent) {
 		return r, nil
 	}
 	if len(r.Args) == 0 {
-		return r, []Mistake{{Word: word, What: agent + " needs an address", Fix: agent + "::10.0.0.100/24"}}
+		return r, []WordProblem{{Word: word, What: agent + " needs an address", Fix: agent + "::10.0.0.100/24"}}
 	}
 	if len(r.Args) > 1 {
-		return r, []Mistake{{Word: word, What: fmt.Sprintf("%s takes one argument, an address, not %d", agent, len(r.Args)), Fix: agent + "::" + r.Args[0]}}
+		return r, []WordProblem{{Word: word, What: fmt.Sprintf("%s takes one argument, an address, not %d", agent, len(r.Args)), Fix: agent + "::" + r.Args[0]}}
 	}
-	if _, ok := literal(r.Args[0]); ok {
-		r.Name = plainName(r.Args[0])
+	if _, ok := parseAddress(r.Args[0]); ok {
+		r.Name = ResourceName(r.Args[0])
 	}
-	return r, addressMistakes(word, r.Args[0])
+	return r, AddressProblems(word, r.Args[0])
 }
 
 // isAddressAgent reports whether the agent manages one IP address.
@@ -105,14 +105,14 @@ func firstField(word string) string {
 	return first
 }
 
-// literal parses the address at the start of a word.
-func literal(word string) (netip.Addr, bool) {
+// parseAddress parses the address at the start of a word.
+func parseAddress(word string) (netip.Addr, bool) {
 	a, err := netip.ParseAddr(firstField(word))
 	return a, err == nil && a.Zone() == ""
 }
 
-// bareIP is Heartbeat's pattern for a bare address: [0-9]*.[0-9]*.[0-9]*.[0-9]*
-func bareIP(word string) bool {
+// looksLikeIPv4 is Heartbeat's pattern for a bare address: [0-9]*.[0-9]*.[0-9]*.[0-9]*
+func looksLikeIPv4(word string) bool {
 	parts := strings.SplitN(firstField(word), ".", 4)
 	if len(parts) != 4 {
 		return false
@@ -125,15 +125,15 @@ func bareIP(word string) bool {
 	return true
 }
 
-// addressMistakes checks that arg is addr[/bits[/iface[:label]][/broadcast]]. The problems refer to word.
-func addressMistakes(word, arg string) []Mistake {
-	invalid := func(format string, args ...any) []Mistake {
-		return []Mistake{
+// AddressProblems checks that arg is addr[/bits[/iface[:label]][/broadcast]]. The problems refer to word.
+func AddressProblems(word, arg string) []WordProblem {
+	invalid := func(format string, args ...any) []WordProblem {
+		return []WordProblem{
 			{Word: word, What: fmt.Sprintf(format, args...),
 				Fix: "address/bits/interface[:label]/broadcast, as in 10.0.0.100/24/eth0 (all but the address may be left out)"},
 		}
 	}
-	addr, ok := literal(arg)
+	addr, ok := parseAddress(arg)
 	if !ok {
 		return invalid("%q is not an IP address", firstField(arg))
 	}
@@ -174,7 +174,7 @@ func isLabelledInterface(text string) bool {
 	if hasLabel && (label == "" || strings.Contains(label, ":")) {
 		return false
 	}
-	return len(text) <= 15 && isInterface(name)
+	return len(text) <= 15 && IsInterfaceName(name)
 }
 
 // ServiceAddress returns the IP address that a resource brings up, if any: the argument of IPaddr,
@@ -195,8 +195,8 @@ func (r *Resource) ServiceAddress() (netip.Addr, bool) {
 	if !ok && len(r.Args) > 0 {
 		word = r.Args[0]
 	}
-	a, ok := zoned(word)
-	if nic, given := r.Param("nic"); ok && given && BelongsToLink(a) {
+	a, ok := parseZonedAddress(word)
+	if nic, given := r.Param("nic"); ok && given && IsIPv6LinkLocal(a) {
 		a = a.WithZone(nic)
 	}
 	return a, ok
@@ -215,10 +215,10 @@ func (r *Resource) Param(key string) (string, bool) {
 	return "", false
 }
 
-// zoned is like parseAddress, but gives an IPv6 link-local address the word's interface as zone.
-func zoned(word string) (netip.Addr, bool) {
-	a, ok := literal(word)
-	if ok && BelongsToLink(a) {
+// parseZonedAddress is like parseAddress, but gives an IPv6 link-local address the word's interface as zone.
+func parseZonedAddress(word string) (netip.Addr, bool) {
+	a, ok := parseAddress(word)
+	if ok && IsIPv6LinkLocal(a) {
 		if fields := strings.Split(word, "/"); len(fields) > 2 {
 			a = a.WithZone(fields[2])
 		}
@@ -226,9 +226,9 @@ func zoned(word string) (netip.Addr, bool) {
 	return a, ok
 }
 
-// BelongsToLink reports whether an address is identified only together with its interface: a router
+// IsIPv6LinkLocal reports whether an address is identified only together with its interface: a router
 // is fe80::1 on each of its links (RFC 4007). Linux has no such zones in IPv4.
-func BelongsToLink(a netip.Addr) bool { return a.Is6() && a.IsLinkLocalUnicast() }
+func IsIPv6LinkLocal(a netip.Addr) bool { return a.Is6() && a.IsLinkLocalUnicast() }
 
 // NewGroup parses a group's line: the preferred nodes, joined by commas, then the resources in
 // start order. The other nodes follow in the order of nodes, except witnesses. A word that is a
@@ -236,11 +236,11 @@ func BelongsToLink(a netip.Addr) bool { return a.Is6() && a.IsLinkLocalUnicast()
 // all errors in the line.
 //
 // line is the line number, which the resources keep for messages.
-func NewGroup(name, text string, line int, nodes []Node, defined map[string]Resource) (Group, []Mistake) {
+func NewGroup(name, text string, line int, nodes []Node, defined map[string]Resource) (Group, []WordProblem) {
 	words := strings.Fields(text)
 	g := Group{Name: name, Requires: RequiresNothing, Text: strings.Join(words, " ")}
 	if len(words) == 0 {
-		return g, []Mistake{{What: fmt.Sprintf("the line of group %q is empty", name), Fix: `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`}}
+		return g, []WordProblem{{What: fmt.Sprintf("the line of group %q is empty", name), Fix: `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`}}
 	}
 	preferred, errs := preferredNodes(name, words[0], nodes)
 	g.Nodes = preferred
@@ -251,7 +251,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 		}
 	}
 	if len(words) == 1 {
-		return g, append(errs, Mistake{
+		return g, append(errs, WordProblem{
 			What: fmt.Sprintf("group %q has no resources", name),
 			Fix:  fmt.Sprintf(`"%s RESOURCE…", as in "%[1]s 10.0.0.100/24", or "%[1]s %s" for a group that has only hooks`, words[0], DummyAgent),
 		})
@@ -262,7 +262,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	named := make([]bool, len(words)) // resources that have their name already
 	for i, word := range words[1:] {
 		if seen[word] {
-			errs = append(errs, Mistake{Word: word, What: fmt.Sprintf("group %q names %q twice", name, word), Fix: "each resource once in a group"})
+			errs = append(errs, WordProblem{Word: word, What: fmt.Sprintf("group %q names %q twice", name, word), Fix: "each resource once in a group"})
 			continue
 		}
 		seen[word] = true
@@ -270,19 +270,19 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 		if !ok {
 			if base, _, found := strings.Cut(word, "::"); found {
 				if _, ok := defined[base]; ok {
-					errs = append(errs, Mistake{
+					errs = append(errs, WordProblem{
 						Word: word, What: fmt.Sprintf("%q gives arguments to [resources.%s]", word, base),
 						Fix: fmt.Sprintf("write %q in the line and args = […] in [resources.%s]", base, base),
 					})
 				}
 			}
-			var bad []Mistake
+			var bad []WordProblem
 			r, bad = ParseWord(word)
 			errs = append(errs, bad...)
 			r.Line = line
 			bareWord := len(bad) == 0 && len(r.Args) == 0
 			if i == 0 && bareWord && slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == word }) {
-				errs = append(errs, Mistake{
+				errs = append(errs, WordProblem{
 					Word: word, What: fmt.Sprintf("group %q names the node %q as a resource", name, word),
 					Fix: fmt.Sprintf("several preferred nodes are joined by commas: %q", words[0]+","+word),
 				})
@@ -312,26 +312,26 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 }
 
 // preferredNodes parses the first word of the named group's line.
-func preferredNodes(name, word string, nodes []Node) ([]string, []Mistake) {
-	var errs []Mistake
+func preferredNodes(name, word string, nodes []Node) ([]string, []WordProblem) {
+	var errs []WordProblem
 	var preferred []string
 	for n := range strings.SplitSeq(word, ",") {
 		i := slices.IndexFunc(nodes, func(node Node) bool { return node.Name == n })
 		switch {
 		case n == "":
-			errs = append(errs, Mistake{Word: word, What: fmt.Sprintf("%q has an empty node name", word), Fix: "n1,n2 without spaces or empty names"})
+			errs = append(errs, WordProblem{Word: word, What: fmt.Sprintf("%q has an empty node name", word), Fix: "n1,n2 without spaces or empty names"})
 		case i < 0:
-			errs = append(errs, Mistake{
+			errs = append(errs, WordProblem{
 				Word: word, What: fmt.Sprintf("group %q names %q, which is not a node", name, n),
 				Fix: "the first word of a line is the preferred node; " + suggestNode(nodes, n),
 			})
 		case nodes[i].Witness:
-			errs = append(errs, Mistake{
+			errs = append(errs, WordProblem{
 				Word: word, What: fmt.Sprintf("group %q names the witness %q, which runs nothing", name, n),
 				Fix: suggestNode(nodes, n),
 			})
 		case slices.Contains(preferred, n):
-			errs = append(errs, Mistake{Word: word, What: fmt.Sprintf("group %q names node %q twice", name, n), Fix: "each node once"})
+			errs = append(errs, WordProblem{Word: word, What: fmt.Sprintf("group %q names node %q twice", name, n), Fix: "each node once"})
 		default:
 			preferred = append(preferred, n)
 		}

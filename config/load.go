@@ -60,8 +60,8 @@ func DefaultInitdead(deadtime time.Duration) time.Duration {
 	}
 }
 
-// MaxFile is the maximum size of a configuration file, in bytes.
-const MaxFile = 1 << 20
+// MaxFileSize is the maximum size of a configuration file, in bytes.
+const MaxFileSize = 1 << 20
 
 // Load reads a haven.toml. If the file is readable but invalid, the error is of type Problems and
 // lists every error.
@@ -73,7 +73,7 @@ func Load(path string) (*Loaded, error) {
 	return Parse(path, text)
 }
 
-// ReadLimited reads a file of at most MaxFile bytes.
+// ReadLimited reads a file of at most MaxFileSize bytes.
 func ReadLimited(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe must not block the open
 	if err != nil {
@@ -86,32 +86,32 @@ func ReadLimited(path string) ([]byte, error) {
 		return nil, err
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file", path)
-	case info.Size() > MaxFile:
-		return nil, fmt.Errorf("%s has %d bytes; a configuration file has at most %d", path, info.Size(), MaxFile)
+	case info.Size() > MaxFileSize:
+		return nil, fmt.Errorf("%s has %d bytes; a configuration file has at most %d", path, info.Size(), MaxFileSize)
 	}
-	return io.ReadAll(io.LimitReader(f, MaxFile))
+	return io.ReadAll(io.LimitReader(f, MaxFileSize))
 }
 
 // Parse reads the text of a haven.toml; name is the file name for messages. It never panics. See
 // Load for the error.
 func Parse(name string, text []byte) (*Loaded, error) {
-	doc := scan(name, strings.TrimPrefix(string(text), "\ufeff"))
+	doc := newDocument(name, strings.TrimPrefix(string(text), "\ufeff"))
 	r := &reader{doc: doc, skip: map[string]bool{}, suppressed: map[string]bool{}}
-	intended := r.keysAsWritten()
+	intended := r.validateRawKeys()
 
 	var values map[string]any
 	if _, err := toml.Decode(doc.text, &values); err != nil {
 		// The scan has a better message for a duplicate key. Any other syntax error comes first.
-		if p := doc.syntax(err); len(r.errs) == 0 || !strings.Contains(p.What, "already") {
+		if p := doc.syntaxProblem(err); len(r.errs) == 0 || !strings.Contains(p.What, "already") {
 			r.errs = append(Problems{p}, r.errs...)
 		}
 		return nil, r.errs
 	}
 
 	top := table{reader: r, values: values}
-	f := file{table: top, intended: intended}
-	c := f.cluster()
-	errs, warnings := Check(&c, f.locate)
+	f := fileReader{table: top, intended: intended}
+	c := f.readCluster()
+	errs, warnings := Validate(&c, f.locate)
 	errs = slices.DeleteFunc(errs, func(p Problem) bool { return f.suppressed[p.What] })
 	r.errs = append(r.errs, errs...)
 	r.warnings = append(r.warnings, warnings...)
@@ -128,8 +128,8 @@ func sortProblems(ps Problems) {
 	slices.SortStableFunc(ps, func(a, b Problem) int { return a.Line - b.Line })
 }
 
-// syntax converts the decoder's error to a Problem.
-func (d *document) syntax(err error) Problem {
+// syntaxProblem converts the decoder's error to a Problem.
+func (d *document) syntaxProblem(err error) Problem {
 	var pe toml.ParseError
 	if !errors.As(err, &pe) {
 		return Problem{Place: Place{File: d.file}, What: strings.TrimPrefix(err.Error(), "toml: ")}
@@ -147,10 +147,10 @@ func (d *document) syntax(err error) Problem {
 	return Problem{Place: p, What: "not TOML: " + what, Fix: `key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; text needs quotes`}
 }
 
-// keysAsWritten reports errors that decoding would hide: unquoted dots, duplicate keys, and keys
+// validateRawKeys reports errors that decoding would hide: unquoted dots, duplicate keys, and keys
 // that differ only in case. It returns the intended names of keys with unquoted dots, by table
 // path.
-func (r *reader) keysAsWritten() map[string][]string {
+func (r *reader) validateRawKeys() map[string][]string {
 	type first struct {
 		entry entry
 		line  int
@@ -159,15 +159,15 @@ func (r *reader) keysAsWritten() map[string][]string {
 	exact := map[string]first{}
 	folded := map[string]first{}
 	for _, e := range r.doc.entries {
-		if len(e.path) > 3 && r.skip[joined(e.path[:3])] {
+		if len(e.path) > 3 && r.skip[joinPath(e.path[:3])] {
 			continue // [[ipvs.NAME.servers]], reported as a whole
 		}
 		p := r.doc.place(e.key)
 		if e.list && len(e.path) == 3 && e.path[0] == "ipvs" && e.path[2] == "servers" {
-			if !r.skip[joined(e.path)] {
+			if !r.skip[joinPath(e.path)] {
 				r.fail(p, fmt.Sprintf("%s: servers must be a single list", p.Excerpt),
 					`servers = [{ address = "10.0.0.21:80", weight = 2 }, "10.0.0.22:80"] below `+fmt.Sprintf("[ipvs.%s]", quoteKey(e.path[1])))
-				r.skip[joined(e.path)] = true
+				r.skip[joinPath(e.path)] = true
 			}
 			continue
 		}
@@ -176,20 +176,20 @@ func (r *reader) keysAsWritten() map[string][]string {
 			name := strings.Join(e.path[len(table):], ".")
 			written := p.Excerpt[p.Column-1 : min(p.Column-1+p.Length, len(p.Excerpt))]
 			r.fail(p, fmt.Sprintf("the dots in %s are not quoted: TOML reads it as nested tables", written),
-				fmt.Sprintf("%s = … for a name with dots; for a key of a table write the table as [table] with the key below it", quoteText(name)))
-			r.skip[joined(e.path[:len(table)+1])] = true
-			intended[joined(table)] = append(intended[joined(table)], name)
+				fmt.Sprintf("%s = … for a name with dots; for a key of a table write the table as [table] with the key below it", Quote(name)))
+			r.skip[joinPath(e.path[:len(table)+1])] = true
+			intended[joinPath(table)] = append(intended[joinPath(table)], name)
 			continue
 		}
 		if e.header && len(e.path) > headerDepth(e.path) {
 			name := strings.Join(e.path[1:], ".")
 			r.fail(p, fmt.Sprintf("[%s] has more parts than a table here can have", strings.Join(e.path, ".")),
-				fmt.Sprintf("[%s.%s] if the name has dots in it", e.path[0], quoteText(name)))
-			r.skip[joined(e.path[:2])] = true
+				fmt.Sprintf("[%s.%s] if the name has dots in it", e.path[0], Quote(name)))
+			r.skip[joinPath(e.path[:2])] = true
 			intended[e.path[0]] = append(intended[e.path[0]], name)
 			continue
 		}
-		key := joined(e.path)
+		key := joinPath(e.path)
 		isListMember := strings.HasPrefix(e.path[len(e.path)-1], "[")
 		if before, ok := exact[key]; ok {
 			isTableArray := e.list && before.entry.list
@@ -219,7 +219,7 @@ func (r *reader) keysAsWritten() map[string][]string {
 func parents(path []string) []string {
 	var all []string
 	for n := 1; n < len(path); n++ {
-		all = append(all, joined(path[:n]))
+		all = append(all, joinPath(path[:n]))
 	}
 	return all
 }
@@ -260,8 +260,8 @@ func duplicateKeyFix(a, b entry) string {
 	return "keep one of the two"
 }
 
-// file converts a decoded haven.toml to a Cluster.
-type file struct {
+// fileReader converts a decoded haven.toml to a Cluster.
+type fileReader struct {
 	table
 	// intended has the names that were written with unquoted dots, by the path of their table.
 	intended map[string][]string
@@ -270,18 +270,18 @@ type file struct {
 }
 
 // locate finds the values of a Cluster in the file.
-func (f *file) locate(path ...string) Place {
+func (f *fileReader) locate(path ...string) Place {
 	if len(path) == 0 {
 		return Place{File: f.doc.file}
 	}
 	if len(path) == 3 && path[0] == "nodes" && strings.HasPrefix(path[2], "[") {
 		nested := []string{path[0], path[1], "addresses", path[2]}
-		if _, ok := f.doc.index[joined(nested)]; ok {
+		if _, ok := f.doc.index[joinPath(nested)]; ok {
 			path = nested
 		}
 	}
 	if len(path) > 3 && path[0] == "ipvs" {
-		if filePath, ok := f.entryPaths[joined(path[:4])]; ok {
+		if filePath, ok := f.entryPaths[joinPath(path[:4])]; ok {
 			path = slices.Concat(filePath, path[4:])
 		}
 	}
@@ -297,9 +297,9 @@ func (f *file) locate(path ...string) Place {
 	return p
 }
 
-// misplaced reports a top-level key under [nodes] or [groups], where any name is allowed. In TOML
+// reportMisplaced reports a top-level key under [nodes] or [groups], where any name is allowed. In TOML
 // the top level ends at the first [table].
-func (f *file) misplaced(t table, name string) bool {
+func (f *fileReader) reportMisplaced(t table, name string) bool {
 	if !slices.Contains(clusterKeys.names(), name) {
 		return false
 	}
@@ -315,40 +315,40 @@ func (f *file) misplaced(t table, name string) bool {
 			return false // a node's addresses
 		}
 	}
-	t.fail(t.keyAt(name), fmt.Sprintf("%s is misplaced under [%s]", name, t.path[0]), t.rightPlace(name))
+	t.fail(t.keyAt(name), fmt.Sprintf("%s is misplaced under [%s]", name, t.path[0]), t.suggestPlace(name))
 	return true
 }
 
-func (f *file) cluster() Cluster {
+func (f *fileReader) readCluster() Cluster {
 	var c Cluster
 	clusterKeys.read(f.table, &c, sectionNames...)
 	if !f.has("keepalive") {
-		c.Keepalive = fittingKeepalive(c.Timing())
+		c.Keepalive = defaultKeepalive(c.Timing())
 	}
 	if _, ok := f.values["cluster"].(string); !ok && f.has("cluster") {
 		c.Name = "unnamed" // already reported
 	}
-	c.Nodes = f.nodes()
-	c.Fencing = f.fencing()
-	c.Watchdog = f.watchdog()
-	c.Alerts = f.alerts()
-	c.Checks = f.checks()
-	c.Directors = f.directors(c.Name)
-	c.Groups = f.groups(&c, f.flag("auto_failback", false))
-	f.quorum(&c)
+	c.Nodes = f.readNodes()
+	c.Fencing = f.readFencing()
+	c.Watchdog = f.readWatchdog()
+	c.Alerts = f.readAlerts()
+	c.Checks = f.readChecks()
+	c.Directors = f.readDirectors(c.Name)
+	c.Groups = f.readGroups(&c, f.boolean("auto_failback", false))
+	f.readQuorum(&c)
 	return c
 }
 
-func (f *file) nodes() []Node {
+func (f *fileReader) readNodes() []Node {
 	const example = `n1 = ["10.0.0.11"], or n1 = { addresses = ["10.0.0.11"], witness = true }`
 	var nodes []Node
-	t, ok := f.sub("nodes", "[nodes] with one line per node: "+example)
+	t, ok := f.subtable("nodes", "[nodes] with one line per node: "+example)
 	if !ok {
-		f.suppressed[noNodes] = f.has("nodes")
+		f.suppressed[noNodesMessage] = f.has("nodes")
 		return nil
 	}
 	for _, name := range t.keys() {
-		if f.misplaced(t, name) {
+		if f.reportMisplaced(t, name) {
 			continue
 		}
 		before := len(f.errs)
@@ -365,7 +365,7 @@ func (f *file) nodes() []Node {
 			n.Addresses = t.texts(name, v, example)
 		}
 		if len(f.errs) > before {
-			f.suppressed[noAddress(name)] = true
+			f.suppressed[noAddressMessage(name)] = true
 		}
 		for i, a := range n.Addresses {
 			if addr, err := netip.ParseAddr(a); err == nil {
@@ -377,14 +377,14 @@ func (f *file) nodes() []Node {
 	// Unquoted dots are already reported. Keep the node, so that groups may name it.
 	for _, name := range f.intended["nodes"] {
 		nodes = append(nodes, Node{Name: name, Votes: 1})
-		f.suppressed[noAddress(name)] = true
+		f.suppressed[noAddressMessage(name)] = true
 	}
 	return nodes
 }
 
-// quorum runs after the groups are read, because its defaults depend on them.
-func (f *file) quorum(c *Cluster) {
-	t, _ := f.sub("quorum", "[quorum] with two_node, boot_alone, no_quorum or fence_delay below it")
+// readQuorum runs after the groups are read, because its defaults depend on them.
+func (f *fileReader) readQuorum(c *Cluster) {
+	t, _ := f.subtable("quorum", "[quorum] with two_node, boot_alone, no_quorum or fence_delay below it")
 	quorumKeys.read(t, c)
 	if voters := len(c.Voters()); voters != 2 && t.has("boot_alone") {
 		verb := "vote"
@@ -404,17 +404,17 @@ func (f *file) quorum(c *Cluster) {
 	}
 }
 
-func (f *file) groups(c *Cluster, failback bool) []Group {
-	defined, used := f.resources()
-	t, ok := f.sub("groups", `[groups] with one line per group: web = "n1 10.0.0.100/24"`)
+func (f *fileReader) readGroups(c *Cluster, failback bool) []Group {
+	defined, used := f.readResources()
+	t, ok := f.subtable("groups", `[groups] with one line per group: web = "n1 10.0.0.100/24"`)
 	if !ok {
-		f.unused(used, nil)
+		f.reportUnused(used, nil)
 		return nil
 	}
 	var groups []Group
 	const example = `"NODE RESOURCE…", or { line = "NODE RESOURCE…", auto_failback = true }`
 	for _, name := range t.keys() {
-		if f.misplaced(t, name) {
+		if f.reportMisplaced(t, name) {
 			continue
 		}
 		var line string
@@ -424,14 +424,14 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 			line = v
 		case map[string]any:
 			nested.values = v
-			nested.only(groupKeys.names()...)
+			nested.allowKeys(groupKeys.names()...)
 			if !nested.has("line") {
 				nested.fail(t.at(name), fmt.Sprintf("group %q has no line", name), `line = "NODE RESOURCE…"`)
 				continue
 			}
 			line, ok = v["line"].(string)
 			if !ok {
-				nested.mistyped("line", v["line"], "a text", `line = "NODE RESOURCE…"`)
+				nested.failType("line", v["line"], "a text", `line = "NODE RESOURCE…"`)
 				continue
 			}
 		default:
@@ -439,7 +439,7 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 			if slices.Contains(groupKeys.names(), name) {
 				fix = fmt.Sprintf(`%s belongs to one group: web = { line = "NODE RESOURCE…", %[1]s = … }`, name)
 			}
-			t.mistyped(name, v, "a line or a table", fix)
+			t.failType(name, v, "a line or a table", fix)
 			continue
 		}
 		where := nested.at("line")
@@ -451,11 +451,11 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 			delete(used, word)
 		}
 		g.AutoFailback = failback
-		g.RequiresWritten = nested.has("requires")
+		g.RequiresExplicit = nested.has("requires")
 		groupKeys.fill(nested, &g)
 		nested.reads(c, &g)
 		if nested.has("nodes") {
-			f.limit(nested, &g, c.Nodes)
+			f.restrictNodes(nested, &g, c.Nodes)
 		}
 		if len(errs) > 0 {
 			// Let Validate see the rest of it.
@@ -466,7 +466,7 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 		}
 		groups = append(groups, g)
 	}
-	f.unused(used, groups)
+	f.reportUnused(used, groups)
 	return groups
 }
 
@@ -475,8 +475,8 @@ func (t table) accepted(key string) bool {
 	return choice(t, key, "accepted", []string{"accepted"}) == "accepted"
 }
 
-// limit applies nodes = […].
-func (f *file) limit(t table, g *Group, nodes []Node) {
+// restrictNodes applies nodes = […].
+func (f *fileReader) restrictNodes(t table, g *Group, nodes []Node) {
 	names := t.texts("nodes", t.values["nodes"], `nodes = ["n1", "n2"]`)
 	if list, ok := t.values["nodes"].([]any); ok && len(list) == 0 {
 		t.fail(t.at("nodes"), fmt.Sprintf("group %q may run nowhere: nodes is empty", g.Name), "at least one node, or leave it out for all of them")

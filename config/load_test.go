@@ -74,12 +74,12 @@ func mistakesIn(t *testing.T, file string) {
 
 func TestManyGroups(t *testing.T) {
 	text := "[groups]\n"
-	for i := range mostGroups {
+	for i := range maxGroups {
 		text += fmt.Sprintf("g%d = \"n1 10.1.%d.%d\"\n", i, i/250, i%250)
 	}
 	mustParse(t, whole(text))
 	if _, err := Parse("haven.toml", []byte(whole(text+"more = \"n1 10.2.9.9\"\n"))); err == nil ||
-		!strings.Contains(err.Error(), fmt.Sprintf("there are %d groups; at most %d", mostGroups+1, mostGroups)) {
+		!strings.Contains(err.Error(), fmt.Sprintf("there are %d groups; at most %d", maxGroups+1, maxGroups)) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -377,7 +377,7 @@ func TestLoadFile(t *testing.T) {
 	if d := cmp.Diff(want, l, cmpopts.EquateEmpty(), cmpopts.IgnoreFields(Loaded{}, "At")); d != "" {
 		t.Error(d)
 	}
-	if err := os.WriteFile(path, make([]byte, MaxFile+1), 0o644); err != nil {
+	if err := os.WriteFile(path, make([]byte, MaxFileSize+1), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Load(path); err == nil || !strings.Contains(err.Error(), "at most") {

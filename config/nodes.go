@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// FirstFile returns the haven.toml of a new one-node cluster. If service (address/bits) is not empty,
+// InitialFile returns the haven.toml of a new one-node cluster. If service (address/bits) is not empty,
 // the file has a group for that address.
-func FirstFile(cluster, node string, addresses []string, service string) string {
+func InitialFile(cluster, node string, addresses []string, service string) string {
 	text := fmt.Sprintf("# Every key: man haven.toml. Change a copy of this file, then: haven configure apply FILE\ncluster = %s\n\n[nodes]\n%s\n\n[groups]\n",
-		quoteText(cluster), formatNode(Node{Name: node, Addresses: addresses, Votes: 1}))
+		Quote(cluster), formatNode(Node{Name: node, Addresses: addresses, Votes: 1}))
 	if service != "" {
-		text += "web = " + quoteText(node+" "+service) + "\n"
+		text += "web = " + Quote(node+" "+service) + "\n"
 	}
 	return text
 }
@@ -20,7 +20,7 @@ func FirstFile(cluster, node string, addresses []string, service string) string 
 // AddNode adds a line to [nodes] in the text of a haven.toml and leaves the rest unchanged. It
 // fails if [nodes] has another layout or the result is invalid.
 func AddNode(text string, n Node) (string, error) {
-	doc := scan("", text)
+	doc := newDocument("", text)
 	end := -1
 	for _, e := range doc.entries {
 		if len(e.path) == 2 && e.path[0] == "nodes" && e.parts == 1 && !e.header {
@@ -50,7 +50,7 @@ func RewriteNode(text string, n Node) (string, error) {
 
 // nodeEntry finds a node's line in [nodes].
 func nodeEntry(text, name string) (entry, bool) {
-	for _, e := range scan("", text).entries {
+	for _, e := range newDocument("", text).entries {
 		if slices.Equal(e.path, []string{"nodes", name}) && e.parts == 1 && !e.header {
 			return e, true
 		}
@@ -58,8 +58,8 @@ func nodeEntry(text, name string) (entry, bool) {
 	return entry{}, false
 }
 
-// DropNode removes a node's line from the text of a haven.toml. It fails like AddNode.
-func DropNode(text, name string) (string, error) {
+// RemoveNode removes a node's line from the text of a haven.toml. It fails like AddNode.
+func RemoveNode(text, name string) (string, error) {
 	e, ok := nodeEntry(text, name)
 	if !ok {
 		return "", fmt.Errorf("there is no [nodes] with a line for %s: remove it by hand and apply the file", name)

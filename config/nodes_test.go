@@ -31,12 +31,12 @@ func TestAddAndDropNode(t *testing.T) {
 			if !strings.Contains(with, "\n"+formatNode(n).String()) || len(with) != len(text)+len(formatNode(n).String())+1 {
 				t.Errorf("with %s:\n%s", n.Name, with)
 			}
-			if without, err := DropNode(with, n.Name); err != nil || strings.TrimSpace(without) != strings.TrimSpace(text) {
+			if without, err := RemoveNode(with, n.Name); err != nil || strings.TrimSpace(without) != strings.TrimSpace(text) {
 				t.Errorf("error %v, after DropNode:\n%s", err, without)
 			}
 		}
 	}
-	if without, err := DropNode(commented, "n2"); err != nil || strings.Contains(without, "door") ||
+	if without, err := RemoveNode(commented, "n2"); err != nil || strings.Contains(without, "door") ||
 		strings.Contains(without, "new one") || !strings.Contains(without, "old one") {
 		t.Errorf("%v\n%s", err, without)
 	}
@@ -52,10 +52,10 @@ func TestAddAndDropNodeRefuse(t *testing.T) {
 			t.Errorf("%s: %v\n%s", c.name, err, text)
 		}
 	}
-	if _, err := DropNode(commented, "n1"); err == nil || !strings.Contains(err.Error(), "web") {
+	if _, err := RemoveNode(commented, "n1"); err == nil || !strings.Contains(err.Error(), "web") {
 		t.Errorf("a node that a group names: %v", err)
 	}
-	if _, err := DropNode(commented, "n4"); err == nil {
+	if _, err := RemoveNode(commented, "n4"); err == nil {
 		t.Error("DropNode accepted an unknown node")
 	}
 }

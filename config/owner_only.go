@@ -13,9 +13,9 @@ import (
 // A needed check must pass on a node before the group moves there. If it probes something that the group
 // itself provides, it fails on every standby, and no planned move or failback is possible.
 
-// wellKnown lists services by the names of their units and agents, with the names of their processes
+// wellKnownServices lists services by the names of their units and agents, with the names of their processes
 // and the ports that they open unless they are configured otherwise.
-var wellKnown = []struct {
+var wellKnownServices = []struct {
 	names, processes string
 	ports            []int
 }{
@@ -35,11 +35,11 @@ var wellKnown = []struct {
 	{"smbd smb", "smbd", []int{445}},
 }
 
-// ownerOnly reports a need that can only pass on the group's owner.
-func (v *checker) ownerOnly(where Place, g *Group, s *ServiceCheck) {
+// validateNeedTarget reports a need that can only pass on the group's owner.
+func (v *validator) validateNeedTarget(where Place, g *Group, s *ServiceCheck) {
 	for i := range g.Resources {
 		r := &g.Resources[i]
-		what := brings(g, r, s)
+		what := providedTarget(g, r, s)
 		word := wordOf(g, r)
 		if what == "" {
 			continue
@@ -53,7 +53,7 @@ func (v *checker) ownerOnly(where Place, g *Group, s *ServiceCheck) {
 				"if it is to run on every node, take it out of the line", word, quoteKey(word), check)
 		}
 		port := localPort(&s.HealthCheck)
-		if port != 0 && r.Check == nil && slices.Contains(usualPortsOf(r), port) {
+		if port != 0 && r.Check == nil && slices.Contains(wellKnownPortsOf(r), port) {
 			fix += "; if another service has that port, give " + word + " a check with its own port"
 		}
 		v.fail(where, fmt.Sprintf("group %q needs check %q, which looks at %s, but the group brings that itself: the check cannot tell "+
@@ -62,12 +62,12 @@ func (v *checker) ownerOnly(where Place, g *Group, s *ServiceCheck) {
 	}
 }
 
-// brings describes the target of check s if only resource r provides it; otherwise it returns "".
-func brings(g *Group, r *Resource, s *ServiceCheck) string {
+// providedTarget describes the target of check s if only resource r provides it; otherwise it returns "".
+func providedTarget(g *Group, r *Resource, s *ServiceCheck) string {
 	if a, ok := r.ServiceAddress(); ok {
 		plain := a.WithZone("")
 		usesAddress := s.Address == plain || s.Source == plain || slices.Contains(s.Addresses, plain)
-		if !usesAddress || onEveryNode(g, r) {
+		if !usesAddress || isOnEveryNode(g, r) {
 			return ""
 		}
 		return "address " + a.String()
@@ -84,7 +84,7 @@ func brings(g *Group, r *Resource, s *ServiceCheck) string {
 	case s.Everywhere != "": // it probes the unit that runs on every node
 	case s.Type == CheckProcess && slices.Contains(processesOf(r), filepath.Base(s.Subject)):
 		return "process " + s.Subject
-	case port != 0 && opens(g, r, port):
+	case port != 0 && listensOn(g, r, port):
 		return fmt.Sprintf("port %d of %s", port, r.Name)
 	}
 	return ""
@@ -98,8 +98,8 @@ func localPort(c *HealthCheck) int {
 	return cmp.Or(c.Port, int(c.Type.Port()))
 }
 
-// onEveryNode reports whether the standbys may have the address on lo, as real servers.
-func onEveryNode(g *Group, address *Resource) bool {
+// isOnEveryNode reports whether the standbys may have the address on lo, as real servers.
+func isOnEveryNode(g *Group, address *Resource) bool {
 	return address.Params["lvs_support"] != "" || slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == "realserver" })
 }
 
@@ -137,9 +137,9 @@ func programOf(r *Resource) string {
 	return serviceName(r.Agent)
 }
 
-// knownService returns what wellKnown has about the resource.
+// knownService returns what wellKnownServices has about the resource.
 func knownService(r *Resource) (processes []string, ports []int) {
-	for _, w := range wellKnown {
+	for _, w := range wellKnownServices {
 		if slices.Contains(strings.Fields(w.names+" "+w.processes), programOf(r)) {
 			return strings.Fields(w.processes), w.ports
 		}
@@ -155,17 +155,17 @@ func processesOf(r *Resource) []string {
 	return append(processes, programOf(r))
 }
 
-func usualPortsOf(r *Resource) []int {
+func wellKnownPortsOf(r *Resource) []int {
 	_, ports := knownService(r)
 	return ports
 }
 
-// listening finds the ports that a command line tells a server to open. HOST:PORT alone may be a
+// listenPattern finds the ports that a command line tells a server to open. HOST:PORT alone may be a
 // server that it connects to, so the host is returned too.
-var listening = regexp.MustCompile(`(?i)(?:listen[\w-]*[\s=:]+(?:\S*:)?|\s--port[\s=]|http\.server\s+|[\s=]([\d.*]*|\[[\da-f:]*\]):)(\d+)\b`)
+var listenPattern = regexp.MustCompile(`(?i)(?:listen[\w-]*[\s=:]+(?:\S*:)?|\s--port[\s=]|http\.server\s+|[\s=]([\d.*]*|\[[\da-f:]*\]):)(\d+)\b`)
 
-// opens reports whether the resource listens on a port. Configured ports override well-known ones.
-func opens(g *Group, r *Resource, port int) bool {
+// listensOn reports whether the resource listens on a port. Configured ports override well-known ones.
+func listensOn(g *Group, r *Resource, port int) bool {
 	var configured []string
 	if r.Check != nil {
 		if probed := localPort(&r.Check.HealthCheck); probed != 0 {
@@ -176,7 +176,7 @@ func opens(g *Group, r *Resource, port int) bool {
 		configured = append(configured, r.Params["port"])
 		configured = append(configured, r.Args...)
 	}
-	for _, m := range listening.FindAllStringSubmatch(commandOf(r), -1) {
+	for _, m := range listenPattern.FindAllStringSubmatch(commandOf(r), -1) {
 		host := strings.Trim(m[1], "[]")
 		hasHost := func(other Resource) bool {
 			a, ok := other.ServiceAddress()
@@ -190,5 +190,5 @@ func opens(g *Group, r *Resource, port int) bool {
 	if len(configured) > 0 {
 		return slices.Contains(configured, strconv.Itoa(port))
 	}
-	return slices.Contains(usualPortsOf(r), port)
+	return slices.Contains(wellKnownPortsOf(r), port)
 }

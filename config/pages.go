@@ -16,8 +16,8 @@ type Page struct {
 	Match  string   `json:"match,omitempty"`
 }
 
-// For returns the check that asks for this page alone.
-func (c HealthCheck) For(p Page) HealthCheck {
+// ForPage returns the check that asks for this page alone.
+func (c HealthCheck) ForPage(p Page) HealthCheck {
 	c.Path = p.Path
 	c.Host = cmp.Or(p.Host, c.Host)
 	c.Status = p.Status
@@ -40,14 +40,14 @@ func (t table) pages(key string) []Page {
 	const example = `also = [{ path = "/shop", status = 200 }]`
 	list, ok := t.values[key].([]any)
 	if !ok {
-		t.mistyped(key, t.values[key], "a list of tables", example)
+		t.failType(key, t.values[key], "a list of tables", example)
 	}
 	var all []Page
 	for i, v := range list {
 		member := fmt.Sprintf("[%d]", i)
 		values, ok := v.(map[string]any)
 		if !ok {
-			t.fail(t.at(key, member), fmt.Sprintf("%s has %s where a page belongs", t.name(key), kind(v)), example)
+			t.fail(t.at(key, member), fmt.Sprintf("%s has %s where a page belongs", t.name(key), describeValue(v)), example)
 			continue
 		}
 		var p Page
@@ -58,5 +58,5 @@ func (t table) pages(key string) []Page {
 }
 
 func formatPages(pages []Page) string {
-	return "[" + commas(each(pages, func(p Page) string { return pageKeys.write(&p).inline() })) + "]"
+	return "[" + joinCommas(mapSlice(pages, func(p Page) string { return pageKeys.write(&p).inline() })) + "]"
 }

@@ -71,21 +71,21 @@ func twoVoterConflict(c *Cluster) string {
 // no fence device; otherwise "".
 func VoterFencingConflict(c *Cluster) string {
 	unfenceable := c.Unfenceable(c.Voters())
-	if !c.TwoFence() || len(unfenceable) == 0 {
+	if !c.UsesTwoNodeFencing() || len(unfenceable) == 0 {
 		return ""
 	}
 	what := `two_node = "fence" lets a node go on alone after it has fenced the other one`
 	if len(c.Fencing) > 0 {
 		what += ", and is the default with [fencing]"
 	}
-	return fmt.Sprintf("%s; there is no fence device for %s", what, quotedList(unfenceable))
+	return fmt.Sprintf("%s; there is no fence device for %s", what, QuotedAnd(unfenceable))
 }
 
 // NonVoterFencingConflict returns a reason if two voters rely on fencing and g can run on a non-voter without
 // a fence device; otherwise "". Losing contact does not stop the groups there, so a failover must fence it too.
 func NonVoterFencingConflict(c *Cluster, g *Group) string {
 	// A group that requires fencing needs a device for each of its nodes, whoever votes.
-	if !c.TwoFence() || g.Requires == RequiresFencing {
+	if !c.UsesTwoNodeFencing() || g.Requires == RequiresFencing {
 		return ""
 	}
 	unfenceable := c.Unfenceable(c.NonVoters(g.Nodes))
@@ -93,7 +93,7 @@ func NonVoterFencingConflict(c *Cluster, g *Group) string {
 		return ""
 	}
 	return fmt.Sprintf(`group %q can run on %s, which no fence device can fence: `+
-		`with two_node = "fence" nothing is taken over from a node before it has been fenced, whatever the group requires`, g.Name, quotedList(unfenceable))
+		`with two_node = "fence" nothing is taken over from a node before it has been fenced, whatever the group requires`, g.Name, QuotedAnd(unfenceable))
 }
 
 // TakeoverConflict returns a reason if each of two voters may continue alone, although g requires

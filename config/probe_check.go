@@ -36,52 +36,52 @@ func onlyFor(r row[HealthCheck], types ...CheckType) typedKey { return typedKey{
 
 // Sets of check types that share keys.
 var (
-	encrypted = []CheckType{CheckHTTPS, CheckIMAPS, CheckPOPS, CheckLDAPS, CheckMySQL, CheckPgSQL}
-	asking    = []CheckType{CheckFTP, CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis} // these need send for expect to work
-	answering = slices.Concat(asking, []CheckType{CheckHTTP, CheckHTTPS, CheckDNS, CheckRadius, CheckSIP, CheckSimpleTCP, CheckUDP})
-	loggedIn  = []CheckType{
+	tlsTypes   = []CheckType{CheckHTTPS, CheckIMAPS, CheckPOPS, CheckLDAPS, CheckMySQL, CheckPgSQL}
+	queryTypes = []CheckType{CheckFTP, CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis} // these need send for expect to work
+	replyTypes = slices.Concat(queryTypes, []CheckType{CheckHTTP, CheckHTTPS, CheckDNS, CheckRadius, CheckSIP, CheckSimpleTCP, CheckUDP})
+	loginTypes = []CheckType{
 		CheckFTP, CheckIMAP, CheckIMAPS, CheckPOP, CheckPOPS, CheckNNTP, CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL,
 		CheckRedis, CheckRadius,
 	}
-	sending  = slices.Concat(asking, []CheckType{CheckDNS, CheckSIP, CheckSimpleTCP, CheckUDP})
-	withPort = without(CheckPing, CheckOn, CheckOff)
-	overTCP  = without(CheckTCP, CheckUDP, CheckPing, CheckRadius, CheckExec, CheckOn, CheckOff)
-	repeated = slices.Concat(without(CheckOn, CheckOff), NodeCheckTypes)
+	sendTypes  = slices.Concat(queryTypes, []CheckType{CheckDNS, CheckSIP, CheckSimpleTCP, CheckUDP})
+	portTypes  = typesExcept(CheckPing, CheckOn, CheckOff)
+	tcpTypes   = typesExcept(CheckTCP, CheckUDP, CheckPing, CheckRadius, CheckExec, CheckOn, CheckOff)
+	retryTypes = slices.Concat(typesExcept(CheckOn, CheckOff), NodeCheckTypes)
 )
 
 var (
-	records = []string{"A", "AAAA", "ANY", "CAA", "CNAME", "DNSKEY", "DS", "MX", "NAPTR", "NS", "PTR", "SOA", "SRV", "TLSA", "TXT"}
-	methods = []string{"GET", "HEAD", "POST", "PUT", "OPTIONS"}
+	dnsRecordTypes = []string{"A", "AAAA", "ANY", "CAA", "CNAME", "DNSKEY", "DS", "MX", "NAPTR", "NS", "PTR", "SOA", "SRV", "TLSA", "TXT"}
+	httpMethods    = []string{"GET", "HEAD", "POST", "PUT", "OPTIONS"}
 )
 
-func without(types ...CheckType) []CheckType {
+func typesExcept(types ...CheckType) []CheckType {
 	return slices.DeleteFunc(slices.Clone(CheckTypes), func(t CheckType) bool { return slices.Contains(types, t) })
 }
 
-// probeChecker validates the HealthCheck of a director or a [checks.NAME].
-type probeChecker struct {
-	*checker
+// probeValidator validates the HealthCheck of a director or a [checks.NAME].
+type probeValidator struct {
+	*validator
 	description string // for messages: the http check of director "www"
 	place       Locate
 	from        netip.Addr // has the target's address family; invalid: unknown
 }
 
-// check validates a director's check; path is relative to the director.
-func (v *directorChecker) check(c *HealthCheck, path ...string) {
-	p := probeChecker{
-		checker: v.checker, description: fmt.Sprintf("the %s check of director %q", c.Type, v.d.Name),
-		place: v.below(slices.Concat([]string{"ipvs", v.d.Name}, path)...),
+// validateCheck validates a director's check; path is relative to the director.
+func (v *directorValidator) validateCheck(c *HealthCheck, path ...string) {
+	p := probeValidator{
+		validator: v.validator, description: fmt.Sprintf("the %s check of director %q", c.Type, v.director.Name),
+		place: v.below(slices.Concat([]string{"ipvs", v.director.Name}, path)...),
 	}
-	if len(v.d.Virtual) > 0 {
+	if len(v.director.Virtual) > 0 {
 		p.from = netip.IPv4Unspecified()
-		if v.d.Virtual[0].Is6() {
+		if v.director.Virtual[0].Is6() {
 			p.from = netip.IPv6Unspecified()
 		}
 	}
-	p.check(c, CheckTypes)
+	p.validateCheck(c, CheckTypes)
 }
 
-func (v *probeChecker) check(c *HealthCheck, types []CheckType) {
+func (v *probeValidator) validateCheck(c *HealthCheck, types []CheckType) {
 	if !slices.Contains(types, c.Type) {
 		v.fail(v.place("type"), fmt.Sprintf("%q is not a type of check", c.Type), "tcp, http, …")
 		return
@@ -92,29 +92,29 @@ func (v *probeChecker) check(c *HealthCheck, types []CheckType) {
 		}
 	}
 	v.add(checkKeys.check(c, v.description, v.place))
-	v.timing(c)
-	v.endpoints(c)
-	v.anyAddress(c)
-	v.texts(c)
+	v.validateTiming(c)
+	v.validateEndpoints(c)
+	v.validatePingAddresses(c)
+	v.validateRequest(c)
 	for i, p := range c.Also {
 		place := func(path ...string) Place {
 			return v.place(append([]string{"also", fmt.Sprintf("[%d]", i)}, path...)...)
 		}
-		pageValidator := probeChecker{checker: v.checker, description: v.description, place: place}
-		pageValidator.texts(new(c.For(p)))
+		pageValidator := probeValidator{validator: v.validator, description: v.description, place: place}
+		pageValidator.validateRequest(new(c.ForPage(p)))
 	}
-	v.secrets(c)
-	v.login(c)
+	v.validateSecrets(c)
+	v.validateLogin(c)
 	if c.Type == CheckExec {
-		v.exec(c)
+		v.validateExec(c)
 	}
 }
 
-func (v *probeChecker) exec(c *HealthCheck) {
+func (v *probeValidator) validateExec(c *HealthCheck) {
 	if len(c.Command) == 0 {
 		v.fail(v.place("command"), v.description+" has no command", `command = ["/etc/haven/alive.sh"]`)
 	} else {
-		v.program(v.place("command"), "command of "+v.description, c.Command)
+		v.validateProgram(v.place("command"), "command of "+v.description, c.Command)
 	}
 	if !slices.Contains(Conventions, c.Convention) {
 		v.fail(v.place("convention"), fmt.Sprintf("convention = %q is not a valid choice", c.Convention),
@@ -142,17 +142,17 @@ func wrongTypeFix(key string, types []CheckType, on CheckType) string {
 	return fmt.Sprintf("leave %s out, or another type", key)
 }
 
-func (v *probeChecker) timing(c *HealthCheck) {
+func (v *probeValidator) validateTiming(c *HealthCheck) {
 	if c.RetryDelay > 0 && c.Retry == 0 {
 		v.fail(v.place("retry_delay"), v.description+" has a retry_delay without retry", "retry = 1, or leave it out")
 	}
 	if c.Timeout > 5*c.Interval && c.Interval >= minCheckInterval {
 		v.warn(v.place("timeout"), fmt.Sprintf("%s has a timeout of %s and an interval of %s: a hang is detected only after the timeout, whatever the interval",
-			v.description, Span(c.Timeout), Span(c.Interval)), "a shorter timeout, or a longer interval")
+			v.description, FormatDuration(c.Timeout), FormatDuration(c.Interval)), "a shorter timeout, or a longer interval")
 	}
 }
 
-func (v *probeChecker) endpoints(c *HealthCheck) {
+func (v *probeValidator) validateEndpoints(c *HealthCheck) {
 	for key, a := range map[string]netip.Addr{"address": c.Address, "source": c.Source} {
 		if a.IsValid() && !isHostAddress(a) {
 			v.fail(v.place(key), fmt.Sprintf("%s of %s cannot be %s", key, v.description, a), `the address of a machine, such as "10.0.0.21"`)
@@ -168,8 +168,8 @@ func (v *probeChecker) endpoints(c *HealthCheck) {
 	}
 }
 
-// anyAddress checks the addresses of a ping check that has several.
-func (v *probeChecker) anyAddress(c *HealthCheck) {
+// validatePingAddresses checks the addresses of a ping check that has several.
+func (v *probeValidator) validatePingAddresses(c *HealthCheck) {
 	if len(c.Addresses) > 0 && c.Address.IsValid() {
 		v.fail(v.place("addresses"), v.description+" has address and addresses", "one of them")
 	}
@@ -184,7 +184,7 @@ func (v *probeChecker) anyAddress(c *HealthCheck) {
 	}
 }
 
-func (v *probeChecker) texts(c *HealthCheck) {
+func (v *probeValidator) validateRequest(c *HealthCheck) {
 	web := c.Type == CheckHTTP || c.Type == CheckHTTPS
 	printable := func(key, text string) {
 		if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
@@ -198,23 +198,23 @@ func (v *probeChecker) texts(c *HealthCheck) {
 		} else {
 			printable("path", c.Path)
 		}
-		if !slices.Contains(methods, c.Method) {
-			v.fail(v.place("method"), fmt.Sprintf("method = %q of %s is not a valid choice", c.Method, v.description), "method = "+strings.Join(methods, ", "))
+		if !slices.Contains(httpMethods, c.Method) {
+			v.fail(v.place("method"), fmt.Sprintf("method = %q of %s is not a valid choice", c.Method, v.description), "method = "+strings.Join(httpMethods, ", "))
 		}
 		expectsBody := c.Expect != "" || c.Match != "" || c.Digest != ""
 		if c.Method == "HEAD" && expectsBody {
 			v.fail(v.place("method"), fmt.Sprintf("the answer to HEAD has no body, and %s expects something in it", v.description), `method = "GET"`)
 		}
 	}
-	v.send(c)
+	v.validateSend(c)
 	printable("host", c.Host)
 	printable("server_name", c.ServerName)
 	printable("database", c.Database)
-	v.answer(c)
-	v.references(c)
+	v.validateExpectations(c)
+	v.validateReferences(c)
 }
 
-func (v *probeChecker) send(c *HealthCheck) {
+func (v *probeValidator) validateSend(c *HealthCheck) {
 	if c.Type == CheckSIP && c.Send != "" && c.Send != "udp" && c.Send != "tcp" {
 		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not a valid choice", c.Send, v.description), `send = "udp" or "tcp": the transport for OPTIONS`)
 	}
@@ -223,7 +223,7 @@ func (v *probeChecker) send(c *HealthCheck) {
 		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not the DN of an entry", c.Send, v.description), `send = "dc=example,dc=com"`)
 	}
 	expectsReply := c.Expect != "" || c.Match != ""
-	if expectsReply && c.Send == "" && slices.Contains(asking, c.Type) {
+	if expectsReply && c.Send == "" && slices.Contains(queryTypes, c.Type) {
 		var what string
 		switch c.Type {
 		case CheckFTP:
@@ -239,15 +239,15 @@ func (v *probeChecker) send(c *HealthCheck) {
 	}
 }
 
-// answer checks what the probe expects.
-func (v *probeChecker) answer(c *HealthCheck) {
+// validateExpectations checks what the probe expects.
+func (v *probeValidator) validateExpectations(c *HealthCheck) {
 	for _, s := range c.Status {
-		m := statusForm.FindStringSubmatch(s)
+		m := statusPattern.FindStringSubmatch(s)
 		if m == nil || m[2] != "" && m[1] > m[2] {
 			v.fail(v.place("status").On(s), fmt.Sprintf("%q is not an HTTP status or a range of them", s), `status = ["200-299", 301]`)
 		}
 	}
-	if c.Digest != "" && !digestForm.MatchString(c.Digest) {
+	if c.Digest != "" && !digestPattern.MatchString(c.Digest) {
 		v.fail(v.place("digest"), fmt.Sprintf("%q is not the digest of a body", c.Digest),
 			`"sha256:" and 64, or "md5:" and 32 hexadecimal digits: curl -s URL | sha256sum`)
 	}
@@ -259,8 +259,8 @@ func (v *probeChecker) answer(c *HealthCheck) {
 	}
 }
 
-// references checks the keys that name a proxy, a DNS record type or a file.
-func (v *probeChecker) references(c *HealthCheck) {
+// validateReferences checks the keys that name a proxy, a DNS record type or a file.
+func (v *probeValidator) validateReferences(c *HealthCheck) {
 	if c.Proxy != "" {
 		host, port, ok := cutPort(c.Proxy)
 		validHost := host != "" && !strings.ContainsAny(host, "/ @")
@@ -270,8 +270,8 @@ func (v *probeChecker) references(c *HealthCheck) {
 			v.fail(v.place("proxy"), fmt.Sprintf("%q is not host:port of a proxy", c.Proxy), `proxy = "10.0.0.8:3128"`)
 		}
 	}
-	if c.Record != "" && !slices.Contains(records, c.Record) {
-		v.fail(v.place("record"), fmt.Sprintf("record = %q is not a valid choice", c.Record), suggest(c.Record, records, nil, "the types of records are"))
+	if c.Record != "" && !slices.Contains(dnsRecordTypes, c.Record) {
+		v.fail(v.place("record"), fmt.Sprintf("record = %q is not a valid choice", c.Record), suggest(c.Record, dnsRecordTypes, nil, "the types of records are"))
 	}
 	files := []struct{ key, path string }{
 		{"ca", c.CA},
@@ -283,7 +283,7 @@ func (v *probeChecker) references(c *HealthCheck) {
 			v.fail(v.place(f.key), fmt.Sprintf("%s = %q of %s is not an absolute path", f.key, f.path, v.description), fmt.Sprintf(`%s = "/etc/haven/…"`, f.key))
 		}
 	}
-	if c.CA != "" && !c.Verify && slices.Contains(encrypted, c.Type) {
+	if c.CA != "" && !c.Verify && slices.Contains(tlsTypes, c.Type) {
 		v.fail(v.place("ca"), v.description+" has a ca and does not verify the certificate", "verify = true, or leave ca out")
 	}
 }
@@ -291,9 +291,9 @@ func (v *probeChecker) references(c *HealthCheck) {
 // pathFix suggests a fix for a path without a leading /. It splits a URL into host and path.
 func pathFix(path string) string {
 	if u, err := url.Parse(path); err == nil && u.Host != "" {
-		return fmt.Sprintf("host = %s, path = %s", quoteText(u.Hostname()), quoteText("/"+strings.TrimPrefix(u.RequestURI(), "/")))
+		return fmt.Sprintf("host = %s, path = %s", Quote(u.Hostname()), Quote("/"+strings.TrimPrefix(u.RequestURI(), "/")))
 	}
-	return "path = " + quoteText("/"+path)
+	return "path = " + Quote("/"+path)
 }
 
 // cutPort splits host:port or [host]:port.
@@ -309,8 +309,8 @@ func cutPort(text string) (host, port string, ok bool) {
 	return host, port, !strings.Contains(host, ":")
 }
 
-// secrets checks that each secret has only one source. No message shows a password.
-func (v *probeChecker) secrets(c *HealthCheck) {
+// validateSecrets checks that each secret has only one source. No message shows a password.
+func (v *probeValidator) validateSecrets(c *HealthCheck) {
 	if c.Password != "" && c.PasswordFile != "" {
 		v.fail(v.place("password_file"), v.description+" has a password and a password_file", "one of the two; a file with mode 0600 is safer")
 	}
@@ -319,8 +319,8 @@ func (v *probeChecker) secrets(c *HealthCheck) {
 	}
 }
 
-// login checks that the probe has the credentials its protocol needs.
-func (v *probeChecker) login(c *HealthCheck) {
+// validateLogin checks that the probe has the credentials its protocol needs.
+func (v *probeValidator) validateLogin(c *HealthCheck) {
 	password := c.Password != "" || c.PasswordFile != ""
 	secret := c.Secret != "" || c.SecretFile != ""
 	switch c.Type {
@@ -340,7 +340,7 @@ func (v *probeChecker) login(c *HealthCheck) {
 		}
 	case CheckRedis: // a password alone is enough
 	default:
-		if password && c.Login == "" && slices.Contains(loggedIn, c.Type) {
+		if password && c.Login == "" && slices.Contains(loginTypes, c.Type) {
 			v.fail(v.place("login"), v.description+" has a password and no login", `login = "…", or leave the password out`)
 		}
 	}

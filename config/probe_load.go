@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// checkDefaults returns a check of the given type with all defaults.
-func checkDefaults(kind CheckType) HealthCheck {
+// DefaultCheck returns a check of the given type with all defaults.
+func DefaultCheck(kind CheckType) HealthCheck {
 	c := HealthCheck{Type: kind, Interval: DefaultCheckInterval, Timeout: DefaultCheckTimeout, Fall: 1, Rise: 1}
 	switch kind {
 	case CheckHTTP, CheckHTTPS:
@@ -35,13 +35,13 @@ func (t table) checkAt(key string, base HealthCheck) HealthCheck {
 	}
 	switch v := t.values[key].(type) {
 	case string:
-		return checkDefaults(t.checkType(t.at(key), v, base.Type, CheckTypes))
+		return DefaultCheck(t.checkType(t.at(key), v, base.Type, CheckTypes))
 	case map[string]any:
 		nested := table{reader: t.reader, path: slices.Concat(t.path, []string{key}), values: v}
-		nested.only(checkKeys.names()...)
+		nested.allowKeys(checkKeys.names()...)
 		return nested.check(base, CheckTypes)
 	default:
-		t.mistyped(key, v, "the name of a type or a table", `check = "tcp", or check = { type = "http", path = "/alive", interval = "1s" }`)
+		t.failType(key, v, "the name of a type or a table", `check = "tcp", or check = { type = "http", path = "/alive", interval = "1s" }`)
 	}
 	return base
 }
@@ -79,9 +79,9 @@ func (t table) check(base HealthCheck, types []CheckType) HealthCheck {
 	c.Command = slices.Clone(c.Command)
 	if t.has("type") {
 		if text, ok := t.values["type"].(string); !ok {
-			t.mistyped("type", t.values["type"], "a text", `type = "http"`)
+			t.failType("type", t.values["type"], "a text", `type = "http"`)
 		} else {
-			c = checkDefaults(t.checkType(t.at("type"), text, base.Type, types))
+			c = DefaultCheck(t.checkType(t.at("type"), text, base.Type, types))
 		}
 	}
 	checkKeys.fill(t, &c)
@@ -120,7 +120,7 @@ func (t table) addressList(key string) []netip.Addr {
 	return all
 }
 
-func formatAddressList(all []netip.Addr) string { return quoteList(each(all, netip.Addr.String)) }
+func formatAddressList(all []netip.Addr) string { return quoteList(mapSlice(all, netip.Addr.String)) }
 
 // status reads the accepted HTTP codes: 200, "200-299", or a list of these.
 func (t table) status(key string) []string {
@@ -137,7 +137,7 @@ func (t table) status(key string) []string {
 		case string:
 			all = append(all, v)
 		default:
-			t.fail(t.at(key), fmt.Sprintf("%s has %s where an HTTP status belongs", t.name(key), kind(v)), example)
+			t.fail(t.at(key), fmt.Sprintf("%s has %s where an HTTP status belongs", t.name(key), describeValue(v)), example)
 		}
 	}
 	if len(list) == 0 {
@@ -146,6 +146,6 @@ func (t table) status(key string) []string {
 	return all
 }
 
-var statusForm = regexp.MustCompile(`^([1-5][0-9]{2})(?:-([1-5][0-9]{2}))?$`)
+var statusPattern = regexp.MustCompile(`^([1-5][0-9]{2})(?:-([1-5][0-9]{2}))?$`)
 
-var digestForm = regexp.MustCompile(`^(sha256:[0-9a-f]{64}|md5:[0-9a-f]{32})$`)
+var digestPattern = regexp.MustCompile(`^(sha256:[0-9a-f]{64}|md5:[0-9a-f]{32})$`)

@@ -148,14 +148,14 @@ func (ps Problems) Strings() (texts []string) {
 	return texts
 }
 
-// Mistake is a Problem without a place. The file's reader adds the place with At.
-type Mistake struct {
+// WordProblem is a Problem without a place. The file's reader adds the place with At.
+type WordProblem struct {
 	Word string // the word that is wrong, empty: all of it
 	What string
 	Fix  string
 }
 
 // At returns the error as a Problem at p.
-func (m Mistake) At(p Place) Problem {
+func (m WordProblem) At(p Place) Problem {
 	return Problem{Place: p.On(m.Word), What: m.What, Fix: m.Fix}
 }

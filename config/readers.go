@@ -17,19 +17,19 @@ func (t table) reads(c *Cluster, g *Group) {
 	}
 	checks := len(c.Checks)
 	moveByWeight := g.MoveByWeight
-	c.Read(g, database)
+	c.FollowReplicas(g, database)
 	if len(c.Checks) > checks {
 		c.Checks[checks].Line = t.at("reads").Line
 	}
 	g.MoveByWeight = moveByWeight || !t.has("move_by_weight")
 }
 
-// Read makes g follow the read replicas of the database in another group: g needs a check of type replica,
+// FollowReplicas makes g follow the read replicas of the database in another group: g needs a check of type replica,
 // and prefers to be apart from that group. It adds the check DATABASE-replica, unless there is one of that name.
-func (c *Cluster) Read(g *Group, database string) {
+func (c *Cluster) FollowReplicas(g *Group, database string) {
 	check := database + "-replica"
 	if _, ok := c.ServiceCheck(check); !ok {
-		c.Checks = append(c.Checks, ServiceCheck{Name: check, HealthCheck: checkDefaults(CheckReplica), Subject: database})
+		c.Checks = append(c.Checks, ServiceCheck{Name: check, HealthCheck: DefaultCheck(CheckReplica), Subject: database})
 	}
 	if !slices.ContainsFunc(g.Needs, func(n Need) bool { return n.Check == check }) {
 		g.Needs = append(g.Needs, Need{Check: check})
@@ -40,8 +40,8 @@ func (c *Cluster) Read(g *Group, database string) {
 	g.MoveByWeight = true
 }
 
-// ReadBy returns the database groups whose replicas g needs a check of.
-func (c *Cluster) ReadBy(g *Group) (databases []string) {
+// FollowedDatabases returns the database groups whose replicas g needs a check of.
+func (c *Cluster) FollowedDatabases(g *Group) (databases []string) {
 	for _, n := range g.Needs {
 		if s, _ := c.ServiceCheck(n.Check); s.Type == CheckReplica {
 			databases = append(databases, s.Subject)
@@ -50,13 +50,13 @@ func (c *Cluster) ReadBy(g *Group) (databases []string) {
 	return databases
 }
 
-// replicaCheck checks the subject of a check of type replica.
-func (v *checker) replicaCheck(s *ServiceCheck) {
+// validateReplicaCheck checks the subject of a check of type replica.
+func (v *validator) validateReplicaCheck(s *ServiceCheck) {
 	where := v.at("checks", s.Name, "replica")
 	if s.Line > 0 && where.Line == 0 { // it comes from reads
 		where.Line = s.Line
 	}
-	g, known := v.c.Group(s.Subject)
+	g, known := v.cluster.Group(s.Subject)
 	_, database := g.Database()
 	// agents.Complete may not have marked the database yet.
 	hasPrimary := slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == "primary" })

@@ -20,7 +20,7 @@ func (t table) apart(key string) []Apart {
 
 func formatApart(all []Apart) string {
 	format := func(a Apart) string { return formatReference("group", a.Group, a.Weight, false) }
-	return "[" + commas(each(all, format)) + "]"
+	return "[" + joinCommas(mapSlice(all, format)) + "]"
 }
 
 func (t table) after(key string) []string {
@@ -30,8 +30,8 @@ func (t table) after(key string) []string {
 	return t.texts(key, t.values[key], `after = ["nfs"]`)
 }
 
-// positions returns the index of each group in Groups, by its name.
-func (c *Cluster) positions() map[string]int {
+// GroupIndexes returns the index of each group in Groups, by its name.
+func (c *Cluster) GroupIndexes() map[string]int {
 	position := make(map[string]int, len(c.Groups))
 	for i := range c.Groups {
 		position[c.Groups[i].Name] = i

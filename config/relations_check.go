@@ -8,44 +8,44 @@ import (
 	"haven/internal/phrase"
 )
 
-// relations checks apart and after.
-func (v *checker) relations() {
-	if !slices.ContainsFunc(v.c.Groups, func(g Group) bool { return len(g.Apart)+len(g.After) > 0 }) {
+// validateRelations checks apart and after.
+func (v *validator) validateRelations() {
+	if !slices.ContainsFunc(v.cluster.Groups, func(g Group) bool { return len(g.Apart)+len(g.After) > 0 }) {
 		return
 	}
-	r := &relationChecker{checker: v, position: v.c.positions(), conflicts: make([][]int, len(v.c.Groups)), steps: searchSteps}
+	r := &relationValidator{validator: v, position: v.cluster.GroupIndexes(), conflicts: make([][]int, len(v.cluster.Groups)), steps: searchSteps}
 	before := len(v.errs)
 	weights := map[[2]int]int{}
-	for i := range v.c.Groups {
-		r.apart(i, weights)
-		r.after(i)
+	for i := range v.cluster.Groups {
+		r.validateApart(i, weights)
+		r.validateAfter(i)
 	}
-	r.cycles()
+	r.validateAcyclic()
 	if len(v.errs) > before {
 		return
 	}
-	sets := r.rivalSets()
+	sets := r.conflictSets()
 	for _, set := range sets {
-		r.room(set)
-		r.priorities(set)
+		r.validateCapacity(set)
+		r.validatePriorities(set)
 	}
 	if len(v.errs) == before {
-		r.losses(sets)
+		r.validateNodeLoss(sets)
 	}
 }
 
-// relationChecker validates apart and after. It identifies groups by their indexes in Cluster.Groups.
-type relationChecker struct {
-	*checker
+// relationValidator validates apart and after. It identifies groups by their indexes in Cluster.Groups.
+type relationValidator struct {
+	*validator
 	position  map[string]int
 	conflicts [][]int // the groups that each is apart from without a weight, and has a node in common with
 	steps     int     // what is left of searchSteps
 }
 
-func (r *relationChecker) name(i int) string { return r.c.Groups[i].Name }
+func (r *relationValidator) name(i int) string { return r.cluster.Groups[i].Name }
 
-// other finds the group that the j-th entry of a key of group i names. names are all entries.
-func (r *relationChecker) other(i int, key string, names []string, j int) (position int, where Place, ok bool) {
+// resolve finds the group that the j-th entry of a key of group i names. names are all entries.
+func (r *relationValidator) resolve(i int, key string, names []string, j int) (position int, where Place, ok bool) {
 	own := r.name(i)
 	name := names[j]
 	where = r.at("groups", own, key, fmt.Sprintf("[%d]", j))
@@ -53,11 +53,11 @@ func (r *relationChecker) other(i int, key string, names []string, j int) (posit
 	switch {
 	case !known:
 		fix := fmt.Sprintf("if %q is being removed, take it out of %s too", name, key)
-		others := slices.Delete(each(r.c.Groups, func(g Group) string { return g.Name }), i, i+1)
+		others := slices.Delete(mapSlice(r.cluster.Groups, func(g Group) string { return g.Name }), i, i+1)
 		if suggestion := Nearest(name, others); suggestion != "" {
 			fix = fmt.Sprintf("did you mean %q? %s", suggestion, fix)
 		} else if len(others) > 0 && len(others) <= 10 {
-			fix = "write " + phrase.Or(each(others, quoteText)) + "; " + fix
+			fix = "write " + phrase.Or(mapSlice(others, Quote)) + "; " + fix
 		}
 		r.fail(where, fmt.Sprintf("group %q has %q in %s, and there is no such group", own, name, key), fix)
 	case position == i:
@@ -70,10 +70,10 @@ func (r *relationChecker) other(i int, key string, names []string, j int) (posit
 	return 0, where, false
 }
 
-// apart checks the entries of one group. weights has those of the pairs so far.
-func (r *relationChecker) apart(i int, weights map[[2]int]int) {
-	g := &r.c.Groups[i]
-	names := each(g.Apart, func(a Apart) string { return a.Group })
+// validateApart checks the entries of one group. weights has those of the pairs so far.
+func (r *relationValidator) validateApart(i int, weights map[[2]int]int) {
+	g := &r.cluster.Groups[i]
+	names := mapSlice(g.Apart, func(a Apart) string { return a.Group })
 	how := func(weight int) string {
 		if weight == 0 {
 			return "without a weight"
@@ -81,13 +81,13 @@ func (r *relationChecker) apart(i int, weights map[[2]int]int) {
 		return fmt.Sprintf("with weight %d", weight)
 	}
 	for j, a := range g.Apart {
-		o, where, ok := r.other(i, "apart", names, j)
+		o, where, ok := r.resolve(i, "apart", names, j)
 		if !ok {
 			continue
 		}
 		pair := [2]int{min(i, o), max(i, o)}
 		weight, named := weights[pair]
-		isShared := func(node string) bool { return slices.Contains(r.c.Groups[o].Nodes, node) }
+		isShared := func(node string) bool { return slices.Contains(r.cluster.Groups[o].Nodes, node) }
 		switch {
 		case a.Weight < 0 || a.Weight > MaxNeedWeight:
 			r.fail(where, fmt.Sprintf("weight %d of %q in apart of group %q is out of range", a.Weight, a.Group, g.Name),
@@ -104,14 +104,14 @@ func (r *relationChecker) apart(i int, weights map[[2]int]int) {
 	}
 }
 
-func (r *relationChecker) after(i int) {
-	for j := range r.c.Groups[i].After {
-		r.other(i, "after", r.c.Groups[i].After, j)
+func (r *relationValidator) validateAfter(i int) {
+	for j := range r.cluster.Groups[i].After {
+		r.resolve(i, "after", r.cluster.Groups[i].After, j)
 	}
 }
 
-// cycles reports groups that wait for each other.
-func (r *relationChecker) cycles() {
+// validateAcyclic reports groups that wait for each other.
+func (r *relationValidator) validateAcyclic() {
 	var path []string
 	entered := map[string]bool{}
 	left := map[string]bool{}
@@ -128,21 +128,21 @@ func (r *relationChecker) cycles() {
 				r.fail(r.at("groups", g.Name, "after", fmt.Sprintf("[%d]", j)),
 					"these groups wait for each other, so none of them can start: "+strings.Join(cycle, " after "), "take one of them out of after")
 			default:
-				visit(&r.c.Groups[o])
+				visit(&r.cluster.Groups[o])
 			}
 		}
 		path = path[:len(path)-1]
 		left[g.Name] = true
 	}
-	for i := range r.c.Groups {
+	for i := range r.cluster.Groups {
 		if !entered[r.name(i)] {
-			visit(&r.c.Groups[i])
+			visit(&r.cluster.Groups[i])
 		}
 	}
 }
 
-// rivalSets returns the sets of groups that compete for nodes, directly or through others, each in the order of the file.
-func (r *relationChecker) rivalSets() (sets [][]int) {
+// conflictSets returns the sets of groups that compete for nodes, directly or through others, each in the order of the file.
+func (r *relationValidator) conflictSets() (sets [][]int) {
 	seen := make([]bool, len(r.conflicts))
 	for i := range r.conflicts {
 		if seen[i] || len(r.conflicts[i]) == 0 {
@@ -162,9 +162,9 @@ func (r *relationChecker) rivalSets() (sets [][]int) {
 // which can take exponential time.
 const searchSteps = 1_000_000
 
-// fit reports whether the groups can all run without the lost node. It returns true if the search
+// canPlace reports whether the groups can all run without the lost node. It returns true if the search
 // runs out of steps.
-func (r *relationChecker) fit(set []int, lost string) bool {
+func (r *relationValidator) canPlace(set []int, lost string) bool {
 	on := make(map[int]string, len(set))
 	var from func(next int) bool
 	from = func(next int) bool {
@@ -173,7 +173,7 @@ func (r *relationChecker) fit(set []int, lost string) bool {
 			return true
 		}
 		i := set[next]
-		for _, node := range r.c.Groups[i].Nodes {
+		for _, node := range r.cluster.Groups[i].Nodes {
 			if node == lost || slices.ContainsFunc(r.conflicts[i], func(o int) bool { return on[o] == node }) {
 				continue
 			}
@@ -188,31 +188,31 @@ func (r *relationChecker) fit(set []int, lost string) bool {
 	return from(0)
 }
 
-// room reports a set of conflicting groups that can never all run. It names a minimal such subset.
-func (r *relationChecker) room(set []int) {
-	if r.fit(set, "") {
+// validateCapacity reports a set of conflicting groups that can never all run. It names a minimal such subset.
+func (r *relationValidator) validateCapacity(set []int) {
+	if r.canPlace(set, "") {
 		return
 	}
 	for j := len(set) - 1; j >= 0; j-- {
-		if fewer := slices.Concat(set[:j], set[j+1:]); !r.fit(fewer, "") {
+		if fewer := slices.Concat(set[:j], set[j+1:]); !r.canPlace(fewer, "") {
 			set = fewer
 		}
 	}
 	var nodes []string
-	for _, n := range r.c.Nodes {
-		if slices.ContainsFunc(set, func(i int) bool { return slices.Contains(r.c.Groups[i].Nodes, n.Name) }) {
+	for _, n := range r.cluster.Nodes {
+		if slices.ContainsFunc(set, func(i int) bool { return slices.Contains(r.cluster.Groups[i].Nodes, n.Name) }) {
 			nodes = append(nodes, n.Name)
 		}
 	}
-	r.fail(r.whereApart(set),
-		fmt.Sprintf("groups %s can never all run: they are kept apart, and have only %s", phrase.And(each(set, r.name)), phrase.And(nodes)),
+	r.fail(r.apartPlace(set),
+		fmt.Sprintf("groups %s can never all run: they are kept apart, and have only %s", phrase.And(mapSlice(set, r.name)), phrase.And(nodes)),
 		`more nodes for them; or a weight, which lets two share a node if they must: apart = [{ group = "NAME", weight = 5 }]`)
 }
 
-// whereApart returns the place of the last apart that names one of the groups in another.
-func (r *relationChecker) whereApart(set []int) Place {
+// apartPlace returns the place of the last apart that names one of the groups in another.
+func (r *relationValidator) apartPlace(set []int) Place {
 	for _, i := range slices.Backward(set) {
-		for j, a := range r.c.Groups[i].Apart {
+		for j, a := range r.cluster.Groups[i].Apart {
 			if slices.Contains(set, r.position[a.Group]) {
 				return r.at("groups", r.name(i), "apart", fmt.Sprintf("[%d]", j))
 			}
@@ -221,10 +221,10 @@ func (r *relationChecker) whereApart(set []int) Place {
 	return r.at("groups", r.name(set[len(set)-1]))
 }
 
-// priorities reports a group that could take the last node from one that it runs after. Then neither would run.
-func (r *relationChecker) priorities(set []int) {
+// validatePriorities reports a group that could take the last node from one that it runs after. Then neither would run.
+func (r *relationValidator) validatePriorities(set []int) {
 	for _, i := range set {
-		for _, first := range r.c.prerequisites(&r.c.Groups[i], r.position) {
+		for _, first := range r.cluster.prerequisites(&r.cluster.Groups[i], r.position) {
 			if _, conflicting := slices.BinarySearch(set, r.position[first.Name]); conflicting && r.position[first.Name] > i {
 				r.fail(r.at("groups", r.name(i), "after"),
 					fmt.Sprintf("group %q runs after %q, and can displace it by apart, because it is listed first: then neither runs", r.name(i), first.Name),
@@ -234,31 +234,31 @@ func (r *relationChecker) priorities(set []int) {
 	}
 }
 
-// losses warns about the groups that have another node, and still stop when one node is lost.
-func (r *relationChecker) losses(sets [][]int) {
+// validateNodeLoss warns about the groups that have another node, and still stop when one node is lost.
+func (r *relationValidator) validateNodeLoss(sets [][]int) {
 	stopsWithout := map[string][]string{} // by group: the nodes
 	for _, set := range sets {
-		for _, n := range r.c.Nodes {
-			for _, i := range r.displaced(set, n.Name) {
+		for _, n := range r.cluster.Nodes {
+			for _, i := range r.displacedGroups(set, n.Name) {
 				stopsWithout[r.name(i)] = append(stopsWithout[r.name(i)], n.Name)
 			}
 		}
 	}
-	for i := range r.c.Groups {
-		g := &r.c.Groups[i]
+	for i := range r.cluster.Groups {
+		g := &r.cluster.Groups[i]
 		if lost := stopsWithout[g.Name]; len(lost) > 0 {
 			first := slices.DeleteFunc(slices.Sorted(slices.Values(r.conflicts[i])), func(o int) bool { return o > i })
-			r.consequence(r.whereApart(append(first, i)),
+			r.warnConsequence(r.apartPlace(append(first, i)),
 				fmt.Sprintf("group %q stops when %s is lost: it is apart from %s, and the group that is listed first wins",
-					g.Name, phrase.Or(lost), phrase.And(each(first, r.name))), "nothing, if that is meant; otherwise another node, or a weight in apart")
+					g.Name, phrase.Or(lost), phrase.And(mapSlice(first, r.name))), "nothing, if that is meant; otherwise another node, or a weight in apart")
 		}
-		for _, first := range r.c.prerequisites(g, r.position) {
+		for _, first := range r.cluster.prerequisites(g, r.position) {
 			lost := stopsWithout[first.Name]
 			if len(first.Nodes) == 1 && !slices.Equal(g.Nodes, first.Nodes) {
 				lost = first.Nodes
 			}
 			if len(lost) > 0 {
-				r.consequence(r.at("groups", g.Name, "after"),
+				r.warnConsequence(r.at("groups", g.Name, "after"),
 					fmt.Sprintf("group %q stops when %s is lost: it runs after %q, which then has no node", g.Name, phrase.Or(lost), first.Name),
 					fmt.Sprintf("nothing, if that is meant; otherwise another node for %q", first.Name))
 				break
@@ -267,21 +267,21 @@ func (r *relationChecker) losses(sets [][]int) {
 	}
 }
 
-func (r *relationChecker) consequence(p Place, what, fix string) {
+func (r *relationValidator) warnConsequence(p Place, what, fix string) {
 	r.warnings = append(r.warnings, Problem{Place: p, What: what, Fix: fix, Consequence: true})
 }
 
-// displaced returns the groups of a set that find no node beside the earlier ones, if one node is lost.
-func (r *relationChecker) displaced(set []int, lost string) (out []int) {
-	if r.fit(set, lost) {
+// displacedGroups returns the groups of a set that find no node beside the earlier ones, if one node is lost.
+func (r *relationValidator) displacedGroups(set []int, lost string) (out []int) {
+	if r.canPlace(set, lost) {
 		return nil
 	}
 	var running []int
 	for _, i := range set {
 		with := append(running, i)
-		if r.fit(with, lost) {
+		if r.canPlace(with, lost) {
 			running = with
-		} else if r.fit([]int{i}, lost) {
+		} else if r.canPlace([]int{i}, lost) {
 			out = append(out, i)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// database checks a group with a replicated database. It needs neither fencing nor a watchdog: a
+// validateDatabase checks a group with a replicated database. It needs neither fencing nor a watchdog: a
 // partitioned primary acknowledges nothing, because it cannot continue without its replicas unless the log allows it.
-func (v *checker) database(g *Group) {
+func (v *validator) validateDatabase(g *Group) {
 	for i := range g.Resources {
 		r := &g.Resources[i]
 		if r.Replication == "" {
@@ -20,9 +20,9 @@ func (v *checker) database(g *Group) {
 				g.Name, first.DatabaseUnit(), r.DatabaseUnit()), "a group with an address of its own for each")
 			return
 		}
-		v.databaseUnit(g, r, where)
-		if reason := TwoPrimaries(v.c, g); reason != "" {
-			v.fail(where, reason, v.onePrimary(g))
+		v.validateDatabaseUnit(g, r, where)
+		if reason := TwoPrimaries(v.cluster, g); reason != "" {
+			v.fail(where, reason, v.twoPrimariesFix(g))
 		}
 		if r.OnFailure == FailIgnore {
 			v.fail(v.at("resources", r.Name, "on_failure"),
@@ -55,10 +55,10 @@ func TwoPrimaries(c *Cluster, g *Group) string {
 	return ""
 }
 
-// onePrimary is the fix for TwoPrimaries.
-func (v *checker) onePrimary(g *Group) string {
+// twoPrimariesFix is the fix for TwoPrimaries.
+func (v *validator) twoPrimariesFix(g *Group) string {
 	accept := fmt.Sprintf(`if you accept two primaries, split_brain = "accepted" in group %q`, g.Name)
-	if len(v.c.Voters()) != 2 {
+	if len(v.cluster.Voters()) != 2 {
 		return `no_quorum = "stop"; or, ` + accept
 	}
 	return "add a witness, which is any small third machine and gets no data: haven invite --witness here, then haven join --witness ADDRESS there\n" +
@@ -66,15 +66,15 @@ func (v *checker) onePrimary(g *Group) string {
 		"   or: " + accept
 }
 
-// databaseUnit rejects anything else that starts or stops the server's unit.
-func (v *checker) databaseUnit(g *Group, r *Resource, where Place) {
+// validateDatabaseUnit rejects anything else that starts or stops the server's unit.
+func (v *validator) validateDatabaseUnit(g *Group, r *Resource, where Place) {
 	unit := unitWithSuffix(r.DatabaseUnit())
 	overlaps := func(nodes []string) bool {
 		return slices.ContainsFunc(nodes, func(n string) bool { return slices.Contains(g.Nodes, n) })
 	}
 	earlier := true
-	for i := range v.c.Groups {
-		other := &v.c.Groups[i]
+	for i := range v.cluster.Groups {
+		other := &v.cluster.Groups[i]
 		earlier = earlier && other != g
 		if !overlaps(other.Nodes) {
 			continue
@@ -83,13 +83,13 @@ func (v *checker) databaseUnit(g *Group, r *Resource, where Place) {
 			v.fail(where, fmt.Sprintf("groups %q and %q both have the primary of %s", other.Name, g.Name, r.DatabaseUnit()),
 				"one group with all addresses of the primary")
 		}
-		if plain := runsUnit(other, unit); plain != nil && plain.Replication == "" {
+		if plain := resourceForUnit(other, unit); plain != nil && plain.Replication == "" {
 			v.fail(v.at("groups", other.Name, "line").On(wordOf(other, plain)),
 				fmt.Sprintf("group %q starts and stops %s, which is the database of group %q and runs on all its nodes", other.Name, r.DatabaseUnit(), g.Name),
 				fmt.Sprintf("take %s out of the line: Haven starts the server by itself", wordOf(other, plain)))
 		}
 	}
-	for _, s := range v.c.Checks {
+	for _, s := range v.cluster.Checks {
 		sharesNode := len(s.Nodes) == 0 || overlaps(s.Nodes)
 		if s.Everywhere != "" && unitWithSuffix(s.Everywhere) == unit && sharesNode {
 			v.fail(v.at("checks", s.Name, "everywhere"),

@@ -9,42 +9,42 @@ import (
 	"haven/internal/phrase"
 )
 
-// contradictions rejects settings that are valid alone but contradict each other. DefaultRequires has the rules that
+// validateConsistency rejects settings that are valid alone but contradict each other. DefaultRequires has the rules that
 // depend on storage.
-func (v *checker) contradictions() {
-	c := v.c
+func (v *validator) validateConsistency() {
+	c := v.cluster
 	if len(c.Voters()) == 2 {
-		v.twoNode()
+		v.validateTwoNode()
 	}
 	for i := range c.Groups {
 		g := &c.Groups[i]
-		v.requirement(g)
+		v.validateRequirement(g)
 		for j := range g.Resources {
 			if r := &g.Resources[j]; r.OnFailure == FailFence {
 				if unfenceable := c.Unfenceable(g.Nodes); len(unfenceable) > 0 {
 					v.fail(v.at("resources", r.Name, "on_failure"),
 						fmt.Sprintf(`on_failure = "fence" of resource %q, and there is no fence device for %s, where group %q can run`,
-							r.Name, quotedList(unfenceable), g.Name), deviceFor(unfenceable[0]))
+							r.Name, QuotedAnd(unfenceable), g.Name), suggestDevice(unfenceable[0]))
 				}
 			}
 		}
 	}
-	v.devices()
+	v.validateDevices()
 }
 
-// twoNode checks the rules for exactly two voters.
-func (v *checker) twoNode() {
-	c := v.c
+// validateTwoNode checks the rules for exactly two voters.
+func (v *validator) validateTwoNode() {
+	c := v.cluster
 	device := []string{"fencing"}
 	if len(c.Fencing) > 0 {
 		device = append(device, c.Fencing[0].Name)
 	}
-	where := v.first([]string{"quorum", "two_node"}, device)
+	where := v.firstPlace([]string{"quorum", "two_node"}, device)
 	unfenceable := c.Unfenceable(c.Voters())
 	if conflict := VoterFencingConflict(c); conflict != "" {
-		v.fail(where, conflict, deviceFor(unfenceable[0])+`, or two_node = "takeover" or "stop", or a witness as third vote`)
+		v.fail(where, conflict, suggestDevice(unfenceable[0])+`, or two_node = "takeover" or "stop", or a witness as third vote`)
 	}
-	v.nonVoters()
+	v.validateNonVoters()
 
 	where = v.at("quorum", "boot_alone")
 	switch {
@@ -60,16 +60,16 @@ func (v *checker) twoNode() {
 			`boot_alone = "wait" or "fence"`)
 	}
 	fenceEachOther := c.TwoNode == TwoNodeFence && len(unfenceable) == 0
-	if fenceEachOther && c.NoQuorum == QuorumStop && !watchdogDevices(c) {
-		v.warn(v.first([]string{"quorum", "no_quorum"}, device),
+	if fenceEachOther && c.NoQuorum == QuorumStop && !hasWatchdogDevice(c) {
+		v.warn(v.firstPlace([]string{"quorum", "no_quorum"}, device),
 			`no_quorum = "stop" with two_node = "fence": when one of two nodes dies, the other one stops its groups too and starts them again after fencing`,
 			`no_quorum = "freeze", the default unless a group requires quorum: groups keep running, because a failover needs fencing first`)
 	}
 }
 
-// nonVoters checks that the non-voting nodes can be fenced under two_node = "fence".
-func (v *checker) nonVoters() {
-	c := v.c
+// validateNonVoters checks that the non-voting nodes can be fenced under two_node = "fence".
+func (v *validator) validateNonVoters() {
+	c := v.cluster
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		conflict := NonVoterFencingConflict(c, g)
@@ -78,13 +78,13 @@ func (v *checker) nonVoters() {
 		}
 		unfenceable := c.Unfenceable(c.NonVoters(g.Nodes))
 		v.fail(v.at("groups", g.Name, "line"), conflict,
-			deviceFor(unfenceable[0])+", or nodes = […] without that node, or a third vote")
+			suggestDevice(unfenceable[0])+", or nodes = […] without that node, or a third vote")
 	}
 }
 
-// requirement checks a group's requires against the quorum settings and fence devices.
-func (v *checker) requirement(g *Group) {
-	c := v.c
+// validateRequirement checks a group's requires against the quorum settings and fence devices.
+func (v *validator) validateRequirement(g *Group) {
+	c := v.cluster
 	conflict := TakeoverConflict(c, g)
 	where := v.at("groups", g.Name, "requires")
 	switch g.Requires {
@@ -106,15 +106,15 @@ func (v *checker) requirement(g *Group) {
 		}
 		if unfenceable := c.Unfenceable(g.Nodes); len(unfenceable) > 0 {
 			v.fail(where, fmt.Sprintf("group %q requires fencing, and there is no fence device for %s, where it can run: it could never fail over from there",
-				g.Name, quotedList(unfenceable)),
-				deviceFor(unfenceable[0])+", or nodes = […] without that node")
+				g.Name, QuotedAnd(unfenceable)),
+				suggestDevice(unfenceable[0])+", or nodes = […] without that node")
 		}
 	}
 }
 
-// devices checks the fence devices against the other settings, and warns about weak setups.
-func (v *checker) devices() {
-	c := v.c
+// validateDevices checks the fence devices against the other settings, and warns about weak setups.
+func (v *validator) validateDevices() {
+	c := v.cluster
 	if len(c.Fencing) == 0 {
 		return
 	}
@@ -132,10 +132,10 @@ func (v *checker) devices() {
 		}
 		if c.Watchdog.Mode != WatchdogRequired {
 			v.fail(where, fmt.Sprintf("fence device %q relies on the watchdog of %s, but the watchdog is not required",
-				d.Name, quotedList(d.Targets)), "[watchdog] (mode = \"required\", the default)")
+				d.Name, QuotedAnd(d.Targets)), "[watchdog] (mode = \"required\", the default)")
 		}
 		if c.NoQuorum == QuorumFreeze || c.NoQuorum == QuorumIgnore {
-			v.fail(v.first([]string{"quorum", "no_quorum"}, []string{"fencing", d.Name}),
+			v.fail(v.firstPlace([]string{"quorum", "no_quorum"}, []string{"fencing", d.Name}),
 				fmt.Sprintf("no_quorum = %q keeps groups running without a majority, "+
 					"and the watchdog (fence device %q) resets the node for it: they contradict each other", c.NoQuorum, d.Name),
 				`no_quorum = "stop", the default`)
@@ -146,13 +146,13 @@ func (v *checker) devices() {
 			"all fencing is manual: after every failure of a node, groups that require fencing wait until an operator confirms that it is off",
 			"a device that switches the power, such as fence_ipmilan, at level 1, and the manual one at level 2")
 	}
-	v.levels()
-	v.sharedPower()
+	v.validateLevels()
+	v.warnSharedPower()
 }
 
-// sharedPower warns about nodes whose only fence device loses power together with them.
-func (v *checker) sharedPower() {
-	c := v.c
+// warnSharedPower warns about nodes whose only fence device loses power together with them.
+func (v *validator) warnSharedPower() {
+	c := v.cluster
 	for i := range c.Fencing {
 		d := &c.Fencing[i]
 		if !usesBMC(d.Agent) {
@@ -166,28 +166,28 @@ func (v *checker) sharedPower() {
 		}
 		if len(alone) > 0 {
 			v.warn(v.at("fencing", d.Name), fmt.Sprintf("fence device %q (%s) is the only one for %s and usually shares the node's power supply: "+
-				"in a power cut fencing fails too, and groups that require it wait for an operator", d.Name, d.Agent, quotedList(alone)),
+				"in a power cut fencing fails too, and groups that require it wait for an operator", d.Name, d.Agent, QuotedAnd(alone)),
 				`a second device at level = 2: a switched power outlet (fence_apc, fence_eaton_snmp, …), or agent = "manual" to accept this`)
 		}
 	}
 }
 
-// levels rejects a manual or watchdog device on the same level as another device. All devices of a
+// validateLevels rejects a manual or watchdog device on the same level as another device. All devices of a
 // level must succeed, and these two never succeed through an agent call.
-func (v *checker) levels() {
-	for i := range v.c.Fencing {
-		d := &v.c.Fencing[i]
+func (v *validator) validateLevels() {
+	for i := range v.cluster.Fencing {
+		d := &v.cluster.Fencing[i]
 		if d.Agent != FenceManual && d.Agent != FenceWatchdog {
 			continue
 		}
 		for _, t := range d.Targets {
-			other := slices.IndexFunc(v.c.Fencing, func(o FenceDevice) bool {
+			other := slices.IndexFunc(v.cluster.Fencing, func(o FenceDevice) bool {
 				return o.Name != d.Name && o.Level == d.Level && slices.Contains(o.Targets, t)
 			})
 			if other >= 0 {
 				v.fail(v.at("fencing", d.Name), fmt.Sprintf(
 					"fence device %q (%s) is at level %d of %q together with %q: all devices of a level must succeed, and a level with %s never does",
-					d.Name, d.Agent, d.Level, t, v.c.Fencing[other].Name, d.Agent),
+					d.Name, d.Agent, d.Level, t, v.cluster.Fencing[other].Name, d.Agent),
 					fmt.Sprintf("level = %d for %s: it is tried if the others fail", min(d.Level+1, maxFenceLevel), d.Name))
 				break
 			}
@@ -208,7 +208,7 @@ func usesBMC(agent string) bool {
 	return false
 }
 
-func watchdogDevices(c *Cluster) bool {
+func hasWatchdogDevice(c *Cluster) bool {
 	return slices.ContainsFunc(c.Fencing, func(d FenceDevice) bool { return d.Agent == FenceWatchdog })
 }
 
@@ -223,10 +223,12 @@ func (c *Cluster) Unfenceable(nodes []string) []string {
 	return unfenceable
 }
 
-func deviceFor(node string) string { return fmt.Sprintf("[fencing.NAME] with targets = [%q]", node) }
+func suggestDevice(node string) string {
+	return fmt.Sprintf("[fencing.NAME] with targets = [%q]", node)
+}
 
-// quotedList formats names as "a", "b" and "c".
-func quotedList(names []string) string {
+// QuotedAnd formats names as "a", "b" and "c".
+func QuotedAnd(names []string) string {
 	quoted := make([]string, len(names))
 	for i, name := range names {
 		quoted[i] = strconv.Quote(name)
@@ -234,8 +236,8 @@ func quotedList(names []string) string {
 	return phrase.And(quoted)
 }
 
-// first returns the first place that has a line number.
-func (v *checker) first(paths ...[]string) Place {
+// firstPlace returns the first place that has a line number.
+func (v *validator) firstPlace(paths ...[]string) Place {
 	var p Place
 	for _, path := range paths {
 		p = v.at(path...)
@@ -249,17 +251,17 @@ func (v *checker) first(paths ...[]string) Place {
 // DefaultRequires sets the default requires of groups with storage: fencing if there are fence devices,
 // else quorum if there are at least three voters and a required watchdog. It then rejects storage
 // that two nodes could write at once, unless the group has `split_brain = "accepted"`. A database
-// requires fencing if there are fence devices, and is refused if it could get two primaries. It also calls FillDirectors.
+// requires fencing if there are fence devices, and is refused if it could get two primaries. It also calls MarkAddressBound.
 //
 // Call it after agents.Complete, which sets the resources' traits. It is idempotent.
 func DefaultRequires(c *Cluster, at Locate) (errs, warnings Problems) {
-	c.FillDirectors()
-	v := checker{c: c, at: at}
-	used := c.TwoFence()
+	c.MarkAddressBound()
+	v := validator{cluster: c, at: at}
+	used := c.UsesTwoNodeFencing()
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		storage := slices.IndexFunc(g.Resources, func(r Resource) bool { return r.Exclusive })
-		if g.HoldsData() && !g.RequiresWritten {
+		if g.HoldsData() && !g.RequiresExplicit {
 			switch {
 			case len(c.Fencing) > 0:
 				g.Requires = RequiresFencing
@@ -267,14 +269,14 @@ func DefaultRequires(c *Cluster, at Locate) (errs, warnings Problems) {
 				g.Requires = RequiresQuorum
 			}
 			if g.Requires != RequiresNothing {
-				v.requirement(g)
+				v.validateRequirement(g)
 			}
 		}
 		if storage >= 0 {
-			v.storage(g, &g.Resources[storage])
+			v.validateStorage(g, &g.Resources[storage])
 		}
-		v.database(g)
-		v.weakRequirement(g, storage >= 0)
+		v.validateDatabase(g)
+		v.warnWeakRequirement(g, storage >= 0)
 		fencesOnFailure := slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.OnFailure == FailFence })
 		if g.Requires == RequiresFencing || fencesOnFailure {
 			used = true
@@ -292,14 +294,14 @@ func (g *Group) HoldsData() bool {
 	return slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Exclusive || r.Replication != "" })
 }
 
-// weakRequirement warns if a group may never fail over, or may run twice without limit.
-func (v *checker) weakRequirement(g *Group, storage bool) {
-	c := v.c
+// warnWeakRequirement warns if a group may never fail over, or may run twice without limit.
+func (v *validator) warnWeakRequirement(g *Group, storage bool) {
+	c := v.cluster
 	needsWatchdog := g.Requires == RequiresQuorum && !g.AddressesOnly()
 	alreadyRejected := storage && !g.SplitBrain
 	if needsWatchdog && c.Watchdog.Mode != WatchdogRequired && !alreadyRejected {
 		taken := "never taken over from one"
-		if c.Watchdog.On() {
+		if c.Watchdog.Enabled() {
 			taken = "taken over only from one that has armed a watchdog"
 		}
 		v.warn(v.at("groups", g.Name, "requires"),
@@ -309,7 +311,7 @@ func (v *checker) weakRequirement(g *Group, storage bool) {
 	}
 	canLoseQuorum := len(c.Voters()) != 2 || c.TwoNode == StopAlone
 	if g.Requires == RequiresNothing && c.NoQuorum == QuorumIgnore && canLoseQuorum {
-		v.warn(v.first([]string{"quorum", "no_quorum"}),
+		v.warn(v.firstPlace([]string{"quorum", "no_quorum"}),
 			fmt.Sprintf(`no_quorum = "ignore" and group %q requires nothing: it runs on both sides for as long as the network is cut`, g.Name),
 			`no_quorum = "freeze" or "stop"`)
 	}
@@ -331,9 +333,9 @@ func ResourcePlace(c *Cluster, at Locate, group, resource string) Place {
 	return line
 }
 
-// storage rejects a group with a resource that two nodes could write at once.
-func (v *checker) storage(g *Group, r *Resource) {
-	c := v.c
+// validateStorage rejects a group with a resource that two nodes could write at once.
+func (v *validator) validateStorage(g *Group, r *Resource) {
+	c := v.cluster
 	where := v.at("groups", g.Name, "line").On(wordOf(g, r))
 	name := r.Name
 	if r.Agent != r.Name {
@@ -352,9 +354,9 @@ func (v *checker) storage(g *Group, r *Resource) {
 		v.fail(where, fmt.Sprintf("group %q holds storage (%s) and requires quorum without a required watchdog: a stop could hang forever, and %s",
 			g.Name, name, cutOff), `[watchdog], or requires = "fencing" and a [fencing.NAME] for each of its nodes`)
 	case g.Requires == RequiresQuorum:
-	case g.RequiresWritten && len(c.Fencing) > 0:
+	case g.RequiresExplicit && len(c.Fencing) > 0:
 		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff), `requires = "fencing"; or, `+accept)
-	case g.RequiresWritten && c.Watchdog.Mode == WatchdogRequired && len(c.Voters()) >= 3:
+	case g.RequiresExplicit && c.Watchdog.Mode == WatchdogRequired && len(c.Voters()) >= 3:
 		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff), `requires = "quorum"; or, `+accept)
 	default:
 		v.fail(where, fmt.Sprintf("group %q holds storage (%s) and there is neither fencing nor, with three votes or more, a required watchdog: %s",

@@ -18,13 +18,13 @@ func asServiceCheck(c *ResourceCheck, name string) *ServiceCheck {
 }
 
 // DescribeCheck formats a resource's check as in a haven.toml, without its secrets. c may be nil.
-func DescribeCheck(c *ResourceCheck) string { return redact(formatResourceCheck(c)) }
+func DescribeCheck(c *ResourceCheck) string { return Text(formatResourceCheck(c)) }
 
 func formatResourceCheck(c *ResourceCheck) string {
 	if c == nil {
 		return ""
 	}
-	return append(nonDefault(&c.HealthCheck), serviceCheckKeys.write(asServiceCheck(c, ""))...).inline()
+	return append(nonDefaultSettings(&c.HealthCheck), serviceCheckKeys.write(asServiceCheck(c, ""))...).inline()
 }
 
 const resourceCheckExample = `check = { type = "http", path = "/" }`
@@ -45,7 +45,7 @@ func (t table) resourceCheck(r *Resource) {
 		}
 		nested.values = map[string]any{"type": v}
 	default:
-		t.mistyped("check", v, "the name of a type or a table", resourceCheckExample)
+		t.failType("check", v, "the name of a type or a table", resourceCheckExample)
 		return
 	}
 	for _, key := range []string{"everywhere", "nodes"} {
@@ -67,11 +67,11 @@ func shellCheckForm(user string) string {
 	if user == "" {
 		user = "root"
 	}
-	return fmt.Sprintf(`check = { type = "exec", command = ["/bin/sh", "-c", "COMMAND"], user = %s }`, quoteText(user))
+	return fmt.Sprintf(`check = { type = "exec", command = ["/bin/sh", "-c", "COMMAND"], user = %s }`, Quote(user))
 }
 
-// resourceCheck validates the check of a resource.
-func (v *checker) resourceCheck(r *Resource) {
+// validateResourceCheck validates the check of a resource.
+func (v *validator) validateResourceCheck(r *Resource) {
 	if _, ok := r.Params["check"]; ok && r.Agent == "exec" {
 		v.fail(v.at("resources", r.Name, "params", "check"), fmt.Sprintf("check is not a parameter of exec, but a key of [resources.%s]", quoteKey(r.Name)),
 			"on a line of its own: "+shellCheckForm(r.Params["user"])+", or "+resourceCheckExample)
@@ -80,14 +80,14 @@ func (v *checker) resourceCheck(r *Resource) {
 		v.fail(v.at("resources", r.Name, "check"), fmt.Sprintf("the check of resource %q has the type replica, which is for a group", r.Name),
 			fmt.Sprintf("reads = %q in the group", r.Check.Subject))
 	} else if r.Check != nil {
-		v.serviceCheck(asServiceCheck(r.Check, r.Name), v.below("resources", r.Name, "check"))
+		v.validateServiceCheck(asServiceCheck(r.Check, r.Name), v.below("resources", r.Name, "check"))
 	}
 }
 
 func diffResourceCheck(a, b *Resource) []string {
 	switch {
 	case a.Check != nil && b.Check != nil:
-		return prefixed("check: ", diffServiceCheck(asServiceCheck(a.Check, ""), asServiceCheck(b.Check, "")))
+		return addPrefix("check: ", diffServiceCheck(asServiceCheck(a.Check, ""), asServiceCheck(b.Check, "")))
 	case b.Check != nil:
 		return []string{"check added: " + string(b.Check.Type)}
 	case a.Check != nil:

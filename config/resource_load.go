@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// unused reports resources that no line names. A table without an agent can only be meant for a
+// reportUnused reports resources that no line names. A table without an agent can only be meant for a
 // word of a line. If it is misspelt, that resource would run without its check.
-func (f *file) unused(names map[string]bool, groups []Group) {
+func (f *fileReader) reportUnused(names map[string]bool, groups []Group) {
 	var words []string
 	for _, g := range groups {
 		words = append(words, strings.Fields(g.Text)[1:]...)
@@ -40,9 +40,9 @@ func serviceName(agent string) string {
 // resourceTables are the keys of a resource that can be tables of their own.
 var resourceTables = []string{"params", "start", "stop", "monitor", "check"}
 
-// resources reads all [resources.NAME], and returns the set of their names too.
-func (f *file) resources() (map[string]Resource, map[string]bool) {
-	t, ok := f.sub("resources", "[resources.NAME] with agent = \"…\" below it")
+// readResources reads all [resources.NAME], and returns the set of their names too.
+func (f *fileReader) readResources() (map[string]Resource, map[string]bool) {
+	t, ok := f.subtable("resources", "[resources.NAME] with agent = \"…\" below it")
 	defined := map[string]Resource{}
 	unused := map[string]bool{}
 	for _, name := range f.intended["resources"] {
@@ -52,7 +52,7 @@ func (f *file) resources() (map[string]Resource, map[string]bool) {
 		return defined, unused
 	}
 	for _, name := range t.keys() {
-		nested, ok := t.sub(name, fmt.Sprintf("[resources.%s] with agent = \"…\" below it", quoteKey(name)))
+		nested, ok := t.subtable(name, fmt.Sprintf("[resources.%s] with agent = \"…\" below it", quoteKey(name)))
 		defined[name] = Resource{Name: name, Agent: name, OnFailure: FailRestart, FailureLimit: 1}
 		unused[name] = true
 		if !ok {
@@ -63,7 +63,7 @@ func (f *file) resources() (map[string]Resource, map[string]bool) {
 				"1 to 200 printable characters without spaces, commas, # or ::, not starting with a dash")
 			continue
 		}
-		defined[name] = f.resource(name, nested)
+		defined[name] = f.readResource(name, nested)
 	}
 	return defined, unused
 }
@@ -74,14 +74,14 @@ func isResourceName(name string) bool {
 	return isGroupName(name) && !hasSeparator && len(strings.Fields(name)) == 1
 }
 
-func (f *file) resource(name string, t table) Resource {
+func (f *fileReader) readResource(name string, t table) Resource {
 	r := Resource{Name: name, Line: f.doc.keyAt(t.path...).Line}
 	resourceKeys.read(t, &r)
 	switch {
 	case !t.has("agent"): // the table refines what its name means in a line
 		word, errs := ParseWord(name)
 		for _, m := range errs {
-			if !isAddressAgent(word.Agent) { // addressResource reports those
+			if !isAddressAgent(word.Agent) { // validateAddressResource reports those
 				f.errs = append(f.errs, m.At(t.at()))
 			}
 		}
@@ -98,17 +98,17 @@ func (f *file) resource(name string, t table) Resource {
 		singleWord := len(word.Args) == 0 && len(strings.Fields(r.Agent)) == 1
 		invalid := len(errs) > 0 && !isAddressAgent(r.Agent)
 		if !singleWord || invalid {
-			t.fail(t.at("agent"), fmt.Sprintf("%q is not the name of an agent", r.Agent), agentNames)
+			t.fail(t.at("agent"), fmt.Sprintf("%q is not the name of an agent", r.Agent), AgentNameFix)
 		}
 	}
 	if isAddressAgent(r.Agent) {
-		r.Name = plainName(name)
+		r.Name = ResourceName(name)
 		hasTimeouts := t.has("start") || t.has("stop") || t.has("monitor")
 		if r.Name != name && hasTimeouts {
 			t.fail(t.at(), "an address with timeouts of its own needs a name",
 				fmt.Sprintf("[resources.NAME] with agent = %q and args = [%q], and NAME in the line", r.Agent, name))
 		}
-		f.addressResource(t, &r)
+		f.validateAddressResource(t, &r)
 	}
 	// Validate would miss a resource that is in no group.
 	for _, p := range resourceKeys.check(&r, "", t.at) {
@@ -118,20 +118,20 @@ func (f *file) resource(name string, t table) Resource {
 	return r
 }
 
-// plainName returns the name of the resource that a word without arguments stands for. An address
+// ResourceName returns the name of the resource that a word without arguments stands for. An address
 // has the same name with and without a table, or adding one would restart it.
-func plainName(word string) string {
-	if a, ok := zoned(word); ok {
+func ResourceName(word string) string {
+	if a, ok := parseZonedAddress(word); ok {
 		return a.String()
 	}
 	return word
 }
 
-// addressResource checks the address of a [resources.NAME].
-func (f *file) addressResource(t table, r *Resource) {
+// validateAddressResource checks the address of a [resources.NAME].
+func (f *fileReader) validateAddressResource(t table, r *Resource) {
 	switch {
 	case len(r.Args) == 1:
-		for _, m := range addressMistakes(r.Args[0], r.Args[0]) {
+		for _, m := range AddressProblems(r.Args[0], r.Args[0]) {
 			f.errs = append(f.errs, m.At(t.at("args")))
 		}
 	case len(r.Args) > 1:
@@ -156,8 +156,8 @@ func withoutEmpty(args []string) []string {
 // timeoutKey is start or stop.
 func timeoutKey(name string, at func(*Resource) *time.Duration) row[Resource] {
 	read := func(t table, key string) time.Duration { return t.timeout(key, "timeout") }
-	write := func(d time.Duration) string { return settings{{"timeout", quoteSpan(d)}}.inline() }
-	compare := func(a, b time.Duration) []string { return changed(name+" timeout", a, b) }
+	write := func(d time.Duration) string { return settings{{"timeout", quoteDuration(d)}}.inline() }
+	compare := func(a, b time.Duration) []string { return diffValue(name+" timeout", a, b) }
 	return valueKey(name, at, read, write).comparedBy(compare)
 }
 
@@ -166,15 +166,15 @@ func (t table) timeout(key string, known ...string) time.Duration {
 	if _, ok := t.values[key].(map[string]any); !ok {
 		return t.duration(key, 0)
 	}
-	sub, _ := t.sub(key, "")
-	sub.only(known...)
+	sub, _ := t.subtable(key, "")
+	sub.allowKeys(known...)
 	return sub.duration("timeout", 0)
 }
 
 func (t table) monitor(r *Resource) {
 	r.MonitorTimeout = t.timeout("monitor", "timeout", "interval")
 	if _, ok := t.values["monitor"].(map[string]any); ok {
-		sub, _ := t.sub("monitor", "")
+		sub, _ := t.subtable("monitor", "")
 		r.MonitorInterval = sub.duration("interval", 0)
 	}
 }

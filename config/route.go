@@ -103,20 +103,20 @@ func (route *Route) readPath(to, via string) (err error) {
 		return errors.New("route takes a destination, and a gateway or an interface: route::10.9.0.0/16::10.0.0.1")
 	case via != "" && !validGateway:
 		return fmt.Errorf("route: %q is not the address of a gateway", via)
-	case route.Interface != "" && !isInterface(route.Interface):
+	case route.Interface != "" && !IsInterfaceName(route.Interface):
 		return fmt.Errorf("route: %q is not the name of an interface", route.Interface)
-	case BelongsToLink(route.Via) && route.Interface == "":
+	case IsIPv6LinkLocal(route.Via) && route.Interface == "":
 		return fmt.Errorf("route: the link-local gateway %s needs its interface: add ::dev=eth0", via)
 	}
-	route.To, err = destination(to, route.Via.Is6())
+	route.To, err = parseDestination(to, route.Via.Is6())
 	if err == nil && route.To.Addr().Is6() && route.Via.Is4() {
 		err = fmt.Errorf("route: the IPv6 network %s cannot have the IPv4 gateway %s", to, via)
 	}
 	return err
 }
 
-// destination reads a network, an address, or "default".
-func destination(text string, ipv6 bool) (netip.Prefix, error) {
+// parseDestination reads a network, an address, or "default".
+func parseDestination(text string, ipv6 bool) (netip.Prefix, error) {
 	if text == "default" {
 		text = "0.0.0.0/0"
 		if ipv6 {
@@ -150,7 +150,7 @@ func (route *Route) defaultSource(earlier []Resource) netip.Addr {
 		if !ok || !a.Is4() || !route.To.Addr().Is4() || route.Table != 0 {
 			continue
 		}
-		subnet, nic := earlier[i].WrittenPlace()
+		subnet, nic := earlier[i].SubnetAndInterface()
 		onRouteInterface := !route.Via.Is4() && nic == route.Interface
 		if subnet.Contains(route.Via) || onRouteInterface {
 			return a
@@ -159,8 +159,8 @@ func (route *Route) defaultSource(earlier []Resource) netip.Addr {
 	return netip.Addr{}
 }
 
-// WrittenPlace returns the subnet and the interface of an address. Each is zero if the definition leaves it to the node.
-func (r *Resource) WrittenPlace() (subnet netip.Prefix, nic string) {
+// SubnetAndInterface returns the subnet and the interface of an address. Each is zero if the definition leaves it to the node.
+func (r *Resource) SubnetAndInterface() (subnet netip.Prefix, nic string) {
 	a, _ := r.ServiceAddress()
 	fields := []string{"", r.Params["cidr_netmask"], r.Params["nic"]}
 	if len(r.Args) > 0 {
@@ -194,7 +194,7 @@ func (r *Resource) sourceRoute() (route Route, err error) {
 	if p["destination"] == "" {
 		p["destination"] = "default"
 	}
-	route.To, err = destination(p["destination"], route.Source.Is6())
+	route.To, err = parseDestination(p["destination"], route.Source.Is6())
 	if err == nil && route.To.Addr().Is4() != route.Source.Is4() {
 		err = fmt.Errorf("%s: %s cannot be the source of packets to %s", r.Agent, route.Source, route.To)
 	}
@@ -227,9 +227,9 @@ func (r *Resource) namedArgs(positional []string, others ...string) (map[string]
 	return p, nil
 }
 
-// Expires reports whether the kernel removes the route together with these addresses if the daemon dies.
+// ExpiresWith reports whether the kernel removes the route together with these addresses if the daemon dies.
 // An IPv6 route has their lifetime.
-func (route Route) Expires(addresses []netip.Addr) bool {
+func (route Route) ExpiresWith(addresses []netip.Addr) bool {
 	if route.To.Addr().Is6() {
 		return len(addresses) > 0
 	}

@@ -41,7 +41,7 @@ func TestRoute(t *testing.T) {
 		}
 		g.Resources[0].Address, g.Resources[1].Address = true, true
 		cluster := Cluster{Groups: []Group{g}}
-		if cluster.FillDirectors(); cluster.Groups[0].AddressesOnly() != c.expires {
+		if cluster.MarkAddressBound(); cluster.Groups[0].AddressesOnly() != c.expires {
 			t.Errorf("%s: AddressesOnly is %v", c.word, !c.expires)
 		}
 	}

@@ -11,33 +11,33 @@ import (
 // IsSecretKey reports whether the value of a key or parameter is a secret. The path of a file or program
 // that supplies a secret is not one.
 func IsSecretKey(key string) bool {
-	return secretNames.MatchString(key) && !isPath(key)
+	return secretKeyPattern.MatchString(key) && !isPathKey(key)
 }
 
 // publicParams matches fence agent parameters that are not secret. Any other may be.
 var publicParams = regexp.MustCompile(`(?i)^(action|cipher|delay|disable_timeout|filter|ip|ipaddr|ip_address|ipport|ipv[46]|lanplus|login|login_timeout|` +
 	`method|plug|port|power_timeout|power_wait|privlvl|project|quiet|region|shell_timeout|ssh|ssl\w*|stonith_status_sleep|timeout|username|verbose|zone)$`)
 
-// shortest is the minimum length of a secret, in bytes. Shorter ones occur in ordinary words.
-const shortest = 4
+// minSecretLength is the minimum length of a secret, in bytes. Shorter ones occur in ordinary words.
+const minSecretLength = 4
 
-// text matches a quoted string in TOML or JSON.
-const text = `"(?:[^"\\]|\\.)*"`
+// quotedString matches a quoted string in TOML or JSON.
+const quotedString = `"(?:[^"\\]|\\.)*"`
 
-// named matches password = "x", passwd=x, "token":"x", and login names.
-var named = regexp.MustCompile(`(?i)([\w-]*(?:` + secretWords +
-	`|login|username)[\w-]*)(["']?\s*[=:]\s*)(?:` + text + `|'[^']*'|[^\s"',;}\]]+)`)
+// namedSecret matches password = "x", passwd=x, "token":"x", and login names.
+var namedSecret = regexp.MustCompile(`(?i)([\w-]*(?:` + secretWords +
+	`|login|username)[\w-]*)(["']?\s*[=:]\s*)(?:` + quotedString + `|'[^']*'|[^\s"',;}\]]+)`)
 
-// patterns find other secrets by their context, and give the replacement.
-var patterns = []struct {
+// contextPatterns find other secrets by their context, and give the replacement.
+var contextPatterns = []struct {
 	find *regexp.Regexp
 	put  string
 }{
 	// Requests and expected replies of checks, and the mail login.
-	{regexp.MustCompile(`(\b(?:send|expect|match|user)\s*=\s*)` + text), `${1}"REMOVED"`},
+	{regexp.MustCompile(`(\b(?:send|expect|match|user)\s*=\s*)` + quotedString), `${1}"REMOVED"`},
 	// Program arguments: command = ["/bin/x", "…"], command = "/bin/x …", exec::/bin/x::…
 	{regexp.MustCompile(`(\b(?:command|exec|server_up|server_down|quorum_up|quorum_down|fallback|start|stop|standby|failed|shutdown)\s*=\s*\[` +
-		text + `,\s*)` + text + `(?:,\s*` + text + `)*`), `${1}"REMOVED"`},
+		quotedString + `,\s*)` + quotedString + `(?:,\s*` + quotedString + `)*`), `${1}"REMOVED"`},
 	{regexp.MustCompile(`(\bcommand\s*=\s*"[^\s"]+\s)(?:[^"\\]|\\.)+`), `${1}REMOVED`},
 	{regexp.MustCompile(`(\bexec::[^\s":]+::)[^\s"]+`), `${1}REMOVED`},
 }
@@ -49,7 +49,7 @@ const removed = "REMOVED"
 // be nil.
 func Redactor(c *Cluster) func(string) string {
 	known := newReplacer(c, true)
-	return func(text string) string { return redact(known.Replace(text)) }
+	return func(text string) string { return Text(known.Replace(text)) }
 }
 
 // Censor returns a function that removes this configuration's passwords from a message, and any
@@ -65,21 +65,21 @@ func newReplacer(c *Cluster, allFenceParams bool) *strings.Replacer {
 	var words []string
 	if c != nil {
 		for _, s := range collectSecrets(c, allFenceParams) {
-			quoted := quoteText(s)
+			quoted := Quote(s)
 			words = append(words, quoted[1:len(quoted)-1], removed, s, removed)
 		}
 	}
 	return strings.NewReplacer(words...)
 }
 
-// redact removes anything that looks like a secret from a text.
-func redact(text string) string {
-	for _, p := range patterns {
+// Text removes anything that looks like a secret from a text.
+func Text(text string) string {
+	for _, p := range contextPatterns {
 		text = p.find.ReplaceAllString(text, p.put)
 	}
-	return named.ReplaceAllStringFunc(HidePasswords(text), func(found string) string {
-		m := named.FindStringSubmatch(found)
-		if isPath(m[1]) {
+	return namedSecret.ReplaceAllStringFunc(HidePasswords(text), func(found string) string {
+		m := namedSecret.FindStringSubmatch(found)
+		if isPathKey(m[1]) {
 			return found
 		}
 		if strings.HasSuffix(found, `"`) {
@@ -89,9 +89,9 @@ func redact(text string) string {
 	})
 }
 
-// isPath reports whether a key has the path of a file that holds a secret, or of a program
+// isPathKey reports whether a key has the path of a file that holds a secret, or of a program
 // that prints it.
-func isPath(key string) bool {
+func isPathKey(key string) bool {
 	return strings.HasSuffix(key, "_file") || strings.HasSuffix(key, "_script")
 }
 
@@ -109,12 +109,12 @@ func collectSecrets(c *Cluster, allFenceParams bool) []string {
 
 	for _, d := range c.Fencing {
 		for k, v := range d.Params {
-			if allFenceParams && !publicParams.MatchString(k) && !isPath(k) {
+			if allFenceParams && !publicParams.MatchString(k) && !isPathKey(k) {
 				found = append(found, v)
 			}
 		}
 	}
-	found = slices.DeleteFunc(found, func(s string) bool { return len(s) < shortest })
+	found = slices.DeleteFunc(found, func(s string) bool { return len(s) < minSecretLength })
 	slices.SortFunc(found, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
 	return slices.Compact(found)
 }
@@ -135,7 +135,7 @@ func secretsInJSON(key string, value any) []string {
 				words = append(words, word)
 			}
 		}
-		found = append(found, spelledPasswords(strings.Join(words, " "))...)
+		found = append(found, findPasswords(strings.Join(words, " "))...)
 	case string:
 		found = secretsIn(key, value)
 	}
@@ -156,12 +156,12 @@ func secretsIn(key, value string) []string {
 			return []string{text}
 		}
 		return nil
-	case isPath(key):
+	case isPathKey(key):
 		return nil
 	case IsSecretKey(key):
 		return []string{value}
 	}
-	found := spelledPasswords(value)
+	found := findPasswords(value)
 	// A parameter in a line: mysql::password=…
 	if k, v, ok := strings.Cut(value, "="); ok && IsSecretKey(k) && !strings.ContainsAny(k, " \t") {
 		found = append(found, v)

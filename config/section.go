@@ -25,12 +25,12 @@ type row[T any] interface {
 }
 
 func (s section[T]) names() []string {
-	return each(s, row[T].key)
+	return mapSlice(s, row[T].key)
 }
 
 // read reads all keys into v, and reports keys that are neither in s nor among others.
 func (s section[T]) read(t table, v *T, others ...string) {
-	t.only(append(s.names(), others...)...)
+	t.allowKeys(append(s.names(), others...)...)
 	s.fill(t, v)
 }
 
@@ -112,7 +112,7 @@ func (s setting) String() string { return s.key + " = " + s.value }
 type settings []setting
 
 func (s settings) join(separator string) string {
-	return strings.Join(each(s, setting.String), separator)
+	return strings.Join(mapSlice(s, setting.String), separator)
 }
 
 // inline returns the settings as an inline table, or "" if there are none.
@@ -139,8 +139,8 @@ func (s settings) value(key string) string {
 	return ""
 }
 
-// each maps a list. An empty list gives nil.
-func each[A, B any](list []A, f func(A) B) []B {
+// mapSlice maps a list. An empty list gives nil.
+func mapSlice[A, B any](list []A, f func(A) B) []B {
 	var all []B
 	for _, a := range list {
 		all = append(all, f(a))

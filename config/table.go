@@ -53,7 +53,7 @@ func (t table) keys() []string {
 	order := make(map[string]int, len(t.values))
 	keys := make([]string, 0, len(t.values))
 	for k := range t.values {
-		if t.skip[joined(slices.Concat(t.path, []string{k}))] {
+		if t.skip[joinPath(slices.Concat(t.path, []string{k}))] {
 			continue
 		}
 		keys = append(keys, k)
@@ -75,25 +75,25 @@ func (t table) keys() []string {
 	return keys
 }
 
-// only reports every key that is not in known.
-func (t table) only(known ...string) {
+// allowKeys reports every key that is not in known.
+func (t table) allowKeys(known ...string) {
 	for _, k := range t.keys() {
 		if slices.Contains(known, k) {
 			continue
 		}
 		fix := "the keys here are " + strings.Join(known, ", ")
-		if where := t.rightPlace(k); where != "" {
-			t.fail(t.keyAt(k), t.unknown(k), where)
+		if where := t.suggestPlace(k); where != "" {
+			t.fail(t.keyAt(k), t.unknownKeyMessage(k), where)
 			continue
 		}
 		if suggestion := Nearest(k, known); suggestion != "" {
 			fix = fmt.Sprintf("did you mean %q? %s", suggestion, fix)
 		}
-		t.fail(t.keyAt(k), t.unknown(k), fix)
+		t.fail(t.keyAt(k), t.unknownKeyMessage(k), fix)
 	}
 }
 
-func (t table) unknown(key string) string {
+func (t table) unknownKeyMessage(key string) string {
 	what := fmt.Sprintf("unknown key %q", key)
 	if len(t.path) > 0 {
 		what += " in " + strings.Join(t.path, ".")
@@ -101,9 +101,9 @@ func (t table) unknown(key string) string {
 	return what
 }
 
-// rightPlace suggests the right place for a misplaced key, such as a top-level key under a [table],
+// suggestPlace suggests the right place for a misplaced key, such as a top-level key under a [table],
 // or a node or group without its [table]. It returns "" if it has no suggestion.
-func (t table) rightPlace(key string) string {
+func (t table) suggestPlace(key string) string {
 	if len(t.path) > 0 {
 		if fix := foreignKey(t.path, key); fix != "" {
 			return fix
@@ -112,7 +112,7 @@ func (t table) rightPlace(key string) string {
 			return fmt.Sprintf("%s is a top-level key: put it above the first [table]", key)
 		}
 		misspeltLine := t.path[0] == "groups" && !t.has("line")
-		if !misspeltLine && isGroup(t.values[key]) {
+		if !misspeltLine && looksLikeGroup(t.values[key]) {
 			return fmt.Sprintf("if %s is a group, put it directly below [groups]", key)
 		}
 		return ""
@@ -147,9 +147,9 @@ func (t table) rightPlace(key string) string {
 	return ""
 }
 
-// isGroup reports whether a value is most likely a group that was added at the end of the file, in another table:
+// looksLikeGroup reports whether a value is most likely a group that was added at the end of the file, in another table:
 // a table with a line, or a name followed by words of which one is an address.
-func isGroup(v any) bool {
+func looksLikeGroup(v any) bool {
 	switch v := v.(type) {
 	case map[string]any:
 		return v["line"] != nil
@@ -169,12 +169,12 @@ func isGroup(v any) bool {
 
 func (t table) has(key string) bool {
 	_, ok := t.values[key]
-	return ok && !t.skip[joined(slices.Concat(t.path, []string{key}))]
+	return ok && !t.skip[joinPath(slices.Concat(t.path, []string{key}))]
 }
 
-// mistyped reports a value of the wrong type.
-func (t table) mistyped(key string, v any, want, fix string) {
-	t.fail(t.at(key), fmt.Sprintf("%s is %s, not %s", t.name(key), kind(v), want), fix)
+// failType reports a value of the wrong type.
+func (t table) failType(key string, v any, want, fix string) {
+	t.fail(t.at(key), fmt.Sprintf("%s is %s, not %s", t.name(key), describeValue(v), want), fix)
 }
 
 // text returns a key's value, or fallback if it is missing or invalid. So do the readers of the other types.
@@ -184,7 +184,7 @@ func (t table) text(key, fallback, example string) string {
 	}
 	v, ok := t.values[key].(string)
 	if !ok {
-		t.mistyped(key, t.values[key], "a text", fmt.Sprintf("%s = %q", key, example))
+		t.failType(key, t.values[key], "a text", fmt.Sprintf("%s = %q", key, example))
 		return fallback
 	}
 	return v
@@ -196,19 +196,19 @@ func (t table) number(key string, fallback int) int {
 	}
 	v, ok := t.values[key].(int64)
 	if !ok {
-		t.mistyped(key, t.values[key], "a whole number", fmt.Sprintf("%s = %d", key, fallback))
+		t.failType(key, t.values[key], "a whole number", fmt.Sprintf("%s = %d", key, fallback))
 		return fallback
 	}
 	return int(max(min(v, math.MaxInt32), math.MinInt32))
 }
 
-func (t table) flag(key string, fallback bool) bool {
+func (t table) boolean(key string, fallback bool) bool {
 	if !t.has(key) {
 		return fallback
 	}
 	v, ok := t.values[key].(bool)
 	if !ok {
-		t.mistyped(key, t.values[key], "true or false", fmt.Sprintf("%s = %t, without quotes", key, !fallback))
+		t.failType(key, t.values[key], "true or false", fmt.Sprintf("%s = %t, without quotes", key, !fallback))
 		return fallback
 	}
 	return v
@@ -220,7 +220,7 @@ func choice[T ~string](t table, key string, fallback T, choices []T) T {
 	if slices.Contains(choices, v) {
 		return v
 	}
-	t.fail(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), v), fmt.Sprintf("%s = %s", key, phrase.Or(each(choices, quoted[T]))))
+	t.fail(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), v), fmt.Sprintf("%s = %s", key, phrase.Or(mapSlice(choices, quoted[T]))))
 	return fallback
 }
 
@@ -245,21 +245,21 @@ func (t table) parseDuration(key string, fallback time.Duration, zero bool) time
 		fix := units
 		switch v := value.(type) {
 		case int64:
-			fix = withUnit(key, strconv.FormatInt(v, 10), float64(v), fallback)
+			fix = suggestUnit(key, strconv.FormatInt(v, 10), float64(v), fallback)
 		case float64:
 			if v > 0 && v < 1e6 {
 				rounded := time.Duration(v * float64(time.Second)).Round(time.Millisecond)
-				fix = fmt.Sprintf("%s = %q for seconds", key, Span(rounded))
+				fix = fmt.Sprintf("%s = %q for seconds", key, FormatDuration(rounded))
 			}
 		}
-		t.mistyped(key, value, "a duration", fix)
+		t.failType(key, value, "a duration", fix)
 		return fallback
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil {
 		fix := units
 		if v, err := strconv.ParseFloat(text, 64); err == nil {
-			fix = withUnit(key, text, v, fallback)
+			fix = suggestUnit(key, text, v, fallback)
 		}
 		t.fail(t.at(key), fmt.Sprintf("%s = %q is not a duration", t.name(key), text), fix)
 		return fallback
@@ -277,9 +277,9 @@ func (t table) parseDuration(key string, fallback time.Duration, zero bool) time
 	return fallback
 }
 
-// withUnit suggests a unit for a bare number. It picks milliseconds if seconds would be at least
+// suggestUnit suggests a unit for a bare number. It picks milliseconds if seconds would be at least
 // 100 times the default, as in deadtime = "500".
-func withUnit(key, number string, value float64, defaultValue time.Duration) string {
+func suggestUnit(key, number string, value float64, defaultValue time.Duration) string {
 	if defaultValue > 0 && value >= 100*defaultValue.Seconds() {
 		return fmt.Sprintf("%s = \"%sms\" for milliseconds", key, number)
 	}
@@ -290,14 +290,14 @@ func withUnit(key, number string, value float64, defaultValue time.Duration) str
 func (t table) texts(key string, value any, example string) []string {
 	list, ok := value.([]any)
 	if !ok {
-		t.mistyped(key, value, "a list of texts", example)
+		t.failType(key, value, "a list of texts", example)
 		return nil
 	}
 	var texts []string
 	for i, v := range list {
 		s, ok := v.(string)
 		if !ok {
-			t.fail(t.at(key, fmt.Sprintf("[%d]", i)), fmt.Sprintf("%s has %s where a text belongs", t.name(key), kind(v)), example)
+			t.fail(t.at(key, fmt.Sprintf("[%d]", i)), fmt.Sprintf("%s has %s where a text belongs", t.name(key), describeValue(v)), example)
 			continue
 		}
 		texts = append(texts, s)
@@ -305,8 +305,8 @@ func (t table) texts(key string, value any, example string) []string {
 	return texts
 }
 
-// list returns a reader for a list of strings.
-func list(example string) func(table, string) []string {
+// stringList returns a reader for a list of strings.
+func stringList(example string) func(table, string) []string {
 	return func(t table, key string) []string { return t.texts(key, t.values[key], example) }
 }
 
@@ -337,7 +337,7 @@ func (t table) references(key, noun, entry, example string, options ...string) i
 		case []any:
 			list = v
 		default:
-			t.mistyped(key, v, "a list of "+noun+"s", example)
+			t.failType(key, v, "a list of "+noun+"s", example)
 		}
 		for i, v := range list {
 			nested := table{reader: t.reader, path: slices.Concat(t.path, []string{key, fmt.Sprintf("[%d]", i)})}
@@ -345,10 +345,10 @@ func (t table) references(key, noun, entry, example string, options ...string) i
 			if !plain {
 				nested.values, _ = v.(map[string]any)
 				if nested.values == nil {
-					t.fail(nested.at(), fmt.Sprintf("%s has %s where the name of a %s belongs", t.name(key), kind(v), noun), example)
+					t.fail(nested.at(), fmt.Sprintf("%s has %s where the name of a %s belongs", t.name(key), describeValue(v), noun), example)
 					continue
 				}
-				nested.only(append([]string{noun}, options...)...)
+				nested.allowKeys(append([]string{noun}, options...)...)
 				before := len(t.errs)
 				name = nested.text(noun, "", "NAME")
 				if name == "" {
@@ -375,7 +375,7 @@ func (t table) weight() int {
 
 // textTable reads a table of strings. It returns nil if there is none.
 func (t table) textTable(key, example string) map[string]string {
-	sub, ok := t.sub(key, example)
+	sub, ok := t.subtable(key, example)
 	if !ok {
 		return nil
 	}
@@ -388,7 +388,7 @@ func (t table) textTable(key, example string) map[string]string {
 			case int64, float64, bool:
 				fix = fmt.Sprintf("%s = \"%v\"", quoteKey(k), sub.values[k])
 			}
-			sub.mistyped(k, sub.values[k], "a text", fix)
+			sub.failType(k, sub.values[k], "a text", fix)
 			continue
 		}
 		if texts == nil {
@@ -399,21 +399,21 @@ func (t table) textTable(key, example string) map[string]string {
 	return texts
 }
 
-// sub returns the table under a key, or an empty table and false.
-func (t table) sub(key, example string) (table, bool) {
+// subtable returns the table under a key, or an empty table and false.
+func (t table) subtable(key, example string) (table, bool) {
 	path := slices.Concat(t.path, []string{key})
 	if !t.has(key) {
 		return table{reader: t.reader, path: path}, false
 	}
 	values, ok := t.values[key].(map[string]any)
 	if !ok {
-		t.mistyped(key, t.values[key], "a table", example)
+		t.failType(key, t.values[key], "a table", example)
 	}
 	return table{reader: t.reader, path: path, values: values}, ok
 }
 
-// kind describes a decoded value for an error message.
-func kind(v any) string {
+// describeValue describes a decoded value for an error message.
+func describeValue(v any) string {
 	switch v := v.(type) {
 	case string:
 		return fmt.Sprintf("the text %q", v)
@@ -435,9 +435,9 @@ func kind(v any) string {
 	return fmt.Sprintf("%T", v)
 }
 
-// Span formats a duration compactly: 2s, 500ms, 10m, 1h30m. time.ParseDuration can parse the
+// FormatDuration formats a duration compactly: 2s, 500ms, 10m, 1h30m. time.ParseDuration can parse the
 // result.
-func Span(d time.Duration) string {
+func FormatDuration(d time.Duration) string {
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {
 		s = strings.TrimSuffix(s, "0s")
@@ -452,7 +452,7 @@ func Span(d time.Duration) string {
 func quoteKey(key string) string {
 	for _, c := range []byte(key) {
 		if !isBare(c) || c >= 0x80 {
-			return quoteText(key)
+			return Quote(key)
 		}
 	}
 	if key == "" {
@@ -461,8 +461,8 @@ func quoteKey(key string) string {
 	return key
 }
 
-// quoteText writes a TOML basic string.
-func quoteText(s string) string {
+// Quote writes a TOML basic string.
+func Quote(s string) string {
 	var b strings.Builder
 	b.WriteByte('"')
 	for _, r := range s {

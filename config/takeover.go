@@ -10,8 +10,8 @@ import (
 	"haven/internal/phrase"
 )
 
-// TakeoverTime is how long a group's failover takes, not counting the group's start.
-type TakeoverTime struct {
+// Estimate is how long a group's failover takes, not counting the group's start.
+type Estimate struct {
 	Group    string   `json:"group"`
 	Requires Requires `json:"requires"`
 	PowerCut Wait     `json:"power_cut"` // the owner is dead
@@ -28,18 +28,18 @@ type TakeoverTime struct {
 	Replication Replication `json:"replication,omitempty"`
 
 	// After is set for a group that runs after others. It applies when one of their owners is lost.
-	After *AfterTime `json:"after,omitempty"`
+	After *DependencyWait `json:"after,omitempty"`
 }
 
-// AfterTime is how long a group waits for its prerequisites (after) when the owner of one of them is lost.
-type AfterTime struct {
+// DependencyWait is how long a group waits for its prerequisites (after) when the owner of one of them is lost.
+type DependencyWait struct {
 	Groups []string      `json:"groups"` // those that it runs after, directly or through others
 	Wait   Wait          `json:"wait"`   // until the last of them, and the group itself, may start
 	Starts time.Duration `json:"starts"` // then the longest time for their starts, by the timeouts
 }
 
 // String describes the wait; a may be nil.
-func (a *AfterTime) String() string {
+func (a *DependencyWait) String() string {
 	switch {
 	case a == nil:
 		return ""
@@ -47,13 +47,13 @@ func (a *AfterTime) String() string {
 		return fmt.Sprintf("it stops with %s, and may not start again: %s", phrase.Or(a.Groups), a.Wait.Never)
 	}
 	return fmt.Sprintf("it stops with %s, and starts again: %s, plus the start of %s (at most %s)",
-		phrase.Or(a.Groups), a.Wait, phrase.And(a.Groups), short(a.Starts))
+		phrase.Or(a.Groups), a.Wait, phrase.And(a.Groups), RoundedDuration(a.Starts))
 }
 
 // Wait is the time from a failure until the group may start elsewhere.
 type Wait struct {
-	Least time.Duration `json:"least,omitempty"`
-	Most  time.Duration `json:"most,omitempty"`
+	Min time.Duration `json:"least,omitempty"`
+	Max time.Duration `json:"most,omitempty"`
 	// Fencing is the longest additional time for one attempt to fence the owner. Most devices answer
 	// within seconds. Zero: no fencing.
 	Fencing time.Duration `json:"fencing,omitempty"`
@@ -79,16 +79,16 @@ func delayLimit(c *Cluster) time.Duration {
 	return min(p/4, (3*p-2*c.Keepalive-p/2+Slack-10*time.Millisecond-3*Slack/4)/7)
 }
 
-// TakeoverTimes returns the failover time of each group. Call it after agents.Complete and DefaultRequires,
+// Estimates returns the failover time of each group. Call it after agents.Complete and DefaultRequires,
 // because it needs the stop timeouts.
-func TakeoverTimes(c *Cluster) []TakeoverTime {
-	var times []TakeoverTime
+func Estimates(c *Cluster) []Estimate {
+	var times []Estimate
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		database, _ := g.Database()
-		t := TakeoverTime{Group: g.Name, Requires: g.Requires, Replication: database.Replication}
+		t := Estimate{Group: g.Name, Requires: g.Requires, Replication: database.Replication}
 		for i, owner := range g.Nodes {
-			w := takeoverFrom(c, g, owner)
+			w := waitForOwner(c, g, owner)
 			if i == 0 {
 				t.PowerCut = w
 				continue
@@ -96,16 +96,16 @@ func TakeoverTimes(c *Cluster) []TakeoverTime {
 			t.PowerCut = mergeWaits(t.PowerCut, w)
 		}
 		t.CutOff = t.PowerCut
-		t.overlap(c, g)
+		t.computeOverlap(c, g)
 		times = append(times, t)
 	}
-	addAfterTimes(c, times)
+	addDependencyWaits(c, times)
 	return times
 }
 
-// addAfterTimes fills in After. times has the groups in their order.
-func addAfterTimes(c *Cluster, times []TakeoverTime) {
-	position := c.positions()
+// addDependencyWaits fills in After. times has the groups in their order.
+func addDependencyWaits(c *Cluster, times []Estimate) {
+	position := c.GroupIndexes()
 	starts := map[string]time.Duration{}
 	var before func(g *Group) time.Duration // the longest chain of starts
 	before = func(g *Group) time.Duration {
@@ -123,7 +123,7 @@ func addAfterTimes(c *Cluster, times []TakeoverTime) {
 		if len(g.After) == 0 {
 			continue
 		}
-		a := &AfterTime{Starts: before(g)}
+		a := &DependencyWait{Starts: before(g)}
 		for j, first := range c.prerequisites(g, position) {
 			w := times[position[first.Name]].CutOff
 			if w.Never != "" {
@@ -148,8 +148,8 @@ func mergeWaits(w, o Wait) Wait {
 		return Wait{Never: cmp.Or(w.Never, o.Never)}
 	}
 	return Wait{
-		Least:    min(w.Least, o.Least),
-		Most:     max(w.Most, o.Most),
+		Min:      min(w.Min, o.Min),
+		Max:      max(w.Max, o.Max),
 		Fencing:  max(w.Fencing, o.Fencing),
 		Watchdog: w.Watchdog || o.Watchdog,
 		Armed:    w.Armed || o.Armed,
@@ -157,9 +157,9 @@ func mergeWaits(w, o Wait) Wait {
 	}
 }
 
-// takeoverFrom returns the failover time from one owner. It is the same whether the owner is dead
+// waitForOwner returns the failover time from one owner. It is the same whether the owner is dead
 // or cut off, because the other nodes cannot distinguish the two.
-func takeoverFrom(c *Cluster, g *Group, owner string) Wait {
+func waitForOwner(c *Cluster, g *Group, owner string) Wait {
 	voters := c.Voters()
 	switch {
 	case len(g.Nodes) < 2:
@@ -175,10 +175,10 @@ func takeoverFrom(c *Cluster, g *Group, owner string) Wait {
 	if len(voters) > 2 && slices.Contains(voters, owner) {
 		election = c.Timing().Pace() / 4
 	}
-	w := Wait{Least: c.Deadtime - c.Keepalive, Most: c.Deadtime + election}
-	if c.TwoFence() {
+	w := Wait{Min: c.Deadtime - c.Keepalive, Max: c.Deadtime + election}
+	if c.UsesTwoNodeFencing() {
 		if slices.Contains(voters, owner) {
-			w.Most += 3 * c.FenceDelay
+			w.Max += 3 * c.FenceDelay
 		}
 		return withFencing(w, c, g, owner)
 	}
@@ -214,7 +214,7 @@ func withFencing(w Wait, c *Cluster, g *Group, owner string) Wait {
 	w.Operator = false
 	l := withLeaseExpiry(w, c, g)
 	if w.Fencing > 0 {
-		l.Least = w.Least // whichever finishes first
+		l.Min = w.Min // whichever finishes first
 	}
 	l.Fencing = 0
 	return l
@@ -227,41 +227,41 @@ func withLeaseExpiry(w Wait, c *Cluster, g *Group) Wait {
 	switch {
 	case g.AddressesOnly() && g.Requires == RequiresQuorum:
 		expiry += AddressExpiry
-	case !c.Watchdog.On():
+	case !c.Watchdog.Enabled():
 		return Wait{Never: "without a watchdog other nodes cannot know that it has stopped"}
 	default:
-		expiry += c.Watchdog.TimeToStop() + c.Watchdog.Timeout
+		expiry += c.Watchdog.EffectiveStopTime() + c.Watchdog.Timeout
 		w.Watchdog = c.Watchdog.Timeout == 0
 		w.Armed = c.Watchdog.Mode != WatchdogRequired
 	}
-	w.Least = expiry - c.Keepalive
-	w.Most += expiry
+	w.Min = expiry - c.Keepalive
+	w.Max += expiry
 	return w
 }
 
-// overlap computes how long a cut-off owner and the new owner may both run the group.
-func (t *TakeoverTime) overlap(c *Cluster, g *Group) {
+// computeOverlap computes how long a cut-off owner and the new owner may both run the group.
+func (t *Estimate) computeOverlap(c *Cluster, g *Group) {
 	voters := c.Voters()
-	if t.CutOff.Never != "" || g.Requires != RequiresNothing || c.TwoFence() {
+	if t.CutOff.Never != "" || g.Requires != RequiresNothing || c.UsesTwoNodeFencing() {
 		return
 	}
 	switch {
 	case len(voters) == 2 && c.TwoNode == Takeover:
 		t.Endless = true
-	case t.Replication.waits(): // its replicas have detached, so the old primary acknowledges nothing
+	case t.Replication.WaitsForReplica(): // its replicas have detached, so the old primary acknowledges nothing
 	case c.NoQuorum == QuorumIgnore:
 		t.Endless = true
 	default:
 		t.Stop = g.StopBudget()
-		t.Overlap = c.Timing().Grace(Slack) - t.CutOff.Least + t.Stop
+		t.Overlap = c.Timing().Grace(Slack) - t.CutOff.Min + t.Stop
 	}
 }
 
-// waits reports whether commits wait for a replica.
-func (r Replication) waits() bool { return r == Synchronous || r == Strict }
+// WaitsForReplica reports whether commits wait for a replica.
+func (r Replication) WaitsForReplica() bool { return r == Synchronous || r == Strict }
 
 // describeDatabase says when the group's database fails over, and what that can lose.
-func (t TakeoverTime) describeDatabase() []string {
+func (t Estimate) describeDatabase() []string {
 	switch {
 	case t.Replication == "" || t.CutOff.Never != "":
 		return nil
@@ -290,9 +290,9 @@ func (w Wait) String() string {
 	case w.Operator:
 		return "when an operator confirms it"
 	}
-	s := short(w.Least) + " to " + short(w.Most)
+	s := RoundedDuration(w.Min) + " to " + RoundedDuration(w.Max)
 	if w.Fencing > 0 {
-		s += fmt.Sprintf(", plus fencing (at most %s per attempt)", short(w.Fencing))
+		s += fmt.Sprintf(", plus fencing (at most %s per attempt)", RoundedDuration(w.Fencing))
 	}
 	if w.Watchdog {
 		s += ", and the watchdog's own timeout"
@@ -303,8 +303,8 @@ func (w Wait) String() string {
 	return s
 }
 
-// DescribeOverlap describes how long both sides may run the group; empty: never.
-func (t TakeoverTime) DescribeOverlap() string {
+// describeOverlap describes how long both sides may run the group; empty: never.
+func (t Estimate) describeOverlap() string {
 	both := "both sides run it"
 	if t.Replication != "" {
 		both = "both sides can take writes"
@@ -316,18 +316,18 @@ func (t TakeoverTime) DescribeOverlap() string {
 		if t.Replication != "" {
 			both += " (not with Redis or Valkey)"
 		}
-		return fmt.Sprintf("%s for up to %s, and while the previous owner stops it", both, short(t.Overlap-t.Stop))
+		return fmt.Sprintf("%s for up to %s, and while the previous owner stops it", both, RoundedDuration(t.Overlap-t.Stop))
 	}
 	return ""
 }
 
-// short formats a duration for display, rounded up to 100 ms, or to 1 ms below a second.
-func short(d time.Duration) string {
+// RoundedDuration formats a duration for display, rounded up to 100 ms, or to 1 ms below a second.
+func RoundedDuration(d time.Duration) string {
 	unit := 100 * time.Millisecond
 	if d < time.Second {
 		unit = time.Millisecond
 	}
-	return Span((d + unit - 1).Truncate(unit))
+	return FormatDuration((d + unit - 1).Truncate(unit))
 }
 
 // slowDevices returns the fence devices whose timeout exceeds the head start in a fence race.
@@ -344,13 +344,13 @@ func slowDevices(c *Cluster) []string {
 // Report describes the failover times of all groups and their assumptions. It is empty without
 // groups.
 func Report(c *Cluster) string {
-	times := TakeoverTimes(c)
+	times := Estimates(c)
 	if len(times) == 0 {
 		return ""
 	}
 	var b strings.Builder
 	b.WriteString("when the owner dies or is cut off, its groups start elsewhere after:\n")
-	times = foldEqual(times)
+	times = mergeEqual(times)
 	width := 0
 	for _, t := range times {
 		width = max(width, len([]rune(t.Group)))
@@ -360,40 +360,40 @@ func Report(c *Cluster) string {
 		for _, line := range t.describeDatabase() {
 			fmt.Fprintf(&b, "  %-*s  %s\n", width, "", line)
 		}
-		if both := t.DescribeOverlap(); both != "" {
+		if both := t.describeOverlap(); both != "" {
 			fmt.Fprintf(&b, "  %-*s  where the network is cut, %s\n", width, "", both)
 		}
 		if t.After != nil {
 			fmt.Fprintf(&b, "  %-*s  %s\n", width, "", t.After)
 		}
 	}
-	if c.TwoFence() {
+	if c.UsesTwoNodeFencing() {
 		fmt.Fprintf(&b, "  fence_delay %s is included: twice if the surviving node runs fewer groups, and once more if it is not first in [nodes]\n",
-			Span(c.FenceDelay))
+			FormatDuration(c.FenceDelay))
 		if slow := slowDevices(c); len(slow) > 0 {
 			limit := c.FenceDelay - c.Deadtime
 			fmt.Fprintf(&b, "  fencing must finish within %s (fence_delay minus deadtime), or both nodes may be switched off; "+
-				"the timeout of %s allows more: check the log for the real time\n", Span(limit), quotedList(slow))
+				"the timeout of %s allows more: check the log for the real time\n", FormatDuration(limit), QuotedAnd(slow))
 		}
 	}
-	if c.Watchdog.On() {
+	if c.Watchdog.Enabled() {
 		fmt.Fprintf(&b, "  a node that is cut off feeds its watchdog for %s more (stop_time); if its stop then outlasts the watchdog's timeout, it is reset\n",
-			Span(c.Watchdog.TimeToStop()))
+			FormatDuration(c.Watchdog.EffectiveStopTime()))
 	}
 	if last := describeLastNode(c); last != "" {
 		b.WriteString("  " + last)
 	}
-	fmt.Fprintf(&b, "  this holds with a delay of at most %s from node to node\n", Span(delayLimit(c).Truncate(time.Millisecond)))
+	fmt.Fprintf(&b, "  this holds with a delay of at most %s from node to node\n", FormatDuration(delayLimit(c).Truncate(time.Millisecond)))
 	if risks := twoOwnerRisks(c); len(risks) > 0 {
 		b.WriteString("a group can also run twice:\n  " + strings.Join(risks, "\n  ") + "\n")
 	}
 	return b.String()
 }
 
-// foldEqual merges groups with identical descriptions into one entry, if there are more than five of them.
-func foldEqual(times []TakeoverTime) (folded []TakeoverTime) {
-	key := func(t TakeoverTime) string {
-		return t.CutOff.String() + "\n" + t.DescribeOverlap() + "\n" + t.After.String() + "\n" + string(t.Replication)
+// mergeEqual merges groups with identical descriptions into one entry, if there are more than five of them.
+func mergeEqual(times []Estimate) (folded []Estimate) {
+	key := func(t Estimate) string {
+		return t.CutOff.String() + "\n" + t.describeOverlap() + "\n" + t.After.String() + "\n" + string(t.Replication)
 	}
 	count := map[string]int{}
 	for _, t := range times {
@@ -418,16 +418,16 @@ func twoOwnerRisks(c *Cluster) (risks []string) {
 	some := func(holds func(*Group) bool) bool {
 		return slices.ContainsFunc(c.Groups, func(g Group) bool { return len(g.Nodes) > 1 && holds(&g) })
 	}
-	if !c.TwoFence() && some(func(g *Group) bool { return g.Requires == RequiresNothing && outlivesDaemon(g) }) {
+	if !c.UsesTwoNodeFencing() && some(func(g *Group) bool { return g.Requires == RequiresNothing && outlivesDaemon(g) }) {
 		risks = append(risks, `if it requires nothing, and its owner's havend stays down while the machine is up: services keep running there`)
 	}
-	if !c.TwoFence() && some(func(g *Group) bool { return g.Requires == RequiresQuorum }) {
+	if !c.UsesTwoNodeFencing() && some(func(g *Group) bool { return g.Requires == RequiresQuorum }) {
 		risks = append(risks, `if it requires quorum, and its owner is a virtual machine that resumes after a pause; only fencing prevents that`)
 	}
 	if len(c.Voters()) == 2 && c.BootAlone == BootTakeover {
 		risks = append(risks, `if a node boots and does not hear the other one (boot_alone = "takeover"), even after a failed stop there`)
 	}
-	if some(func(g *Group) bool { return g.Requires != RequiresNothing || c.TwoFence() }) {
+	if some(func(g *Group) bool { return g.Requires != RequiresNothing || c.UsesTwoNodeFencing() }) {
 		risks = append(risks, "if a restored, copied or removed node boots while the network is cut: empty its state directory first")
 	}
 	switchesPower := func(d FenceDevice) bool { return d.Agent != FenceManual && d.Agent != FenceWatchdog }
@@ -439,7 +439,7 @@ func twoOwnerRisks(c *Cluster) (risks []string) {
 
 // outlivesDaemon reports whether part of the group keeps serving after a failover, on a node whose daemon is dead.
 func outlivesDaemon(g *Group) bool {
-	synchronous := func(r Resource) bool { return r.Replication.waits() }
+	synchronous := func(r Resource) bool { return r.Replication.WaitsForReplica() }
 	rest := Group{Resources: slices.DeleteFunc(slices.Clone(g.Resources), synchronous)}
 	return len(rest.Resources) > 0 && !rest.AddressesOnly()
 }

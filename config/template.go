@@ -14,8 +14,8 @@ func Placeholder(line string) string {
 	return strings.Trim(placeholder.FindString(line), " \t/\"'=:")
 }
 
-// NameTemplates adds the likely cause to each problem whose line has a placeholder. It modifies ps.
-func (ps Problems) NameTemplates() {
+// AnnotateTemplates adds the likely cause to each problem whose line has a placeholder. It modifies ps.
+func (ps Problems) AnnotateTemplates() {
 	for i := range ps {
 		uncommented, _, _ := strings.Cut(ps[i].Excerpt, " #")
 		if word := Placeholder(uncommented); word != "" {

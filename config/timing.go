@@ -17,26 +17,26 @@ func (c *Cluster) Timing() Timing { return Timing{c.Keepalive, c.Deadtime} }
 
 // String formats both times for messages.
 func (t Timing) String() string {
-	return fmt.Sprintf("keepalive %s and deadtime %s", Span(t.Keepalive), Span(t.Deadtime))
+	return fmt.Sprintf("keepalive %s and deadtime %s", FormatDuration(t.Keepalive), FormatDuration(t.Deadtime))
 }
 
-// fittingKeepalive returns the keepalive, or a quarter of deadtime if that is too short for it.
-func fittingKeepalive(t Timing) time.Duration {
+// defaultKeepalive returns the keepalive, or a quarter of deadtime if that is too short for it.
+func defaultKeepalive(t Timing) time.Duration {
 	if t.Deadtime >= 3*t.Keepalive {
 		return t.Keepalive
 	}
 	return max((t.Deadtime / 4).Truncate(time.Millisecond), MinKeepalive)
 }
 
-// WithTiming adds a profile and a deadtime to the result of FirstFile. An empty one is left out.
+// WithTiming adds a profile and a deadtime to the result of InitialFile. An empty one is left out.
 // Parse checks them.
 func WithTiming(first, profile, deadtime string) string {
 	lines := ""
 	if profile != "" {
-		lines += "profile = " + quoteText(profile) + "\n"
+		lines += "profile = " + Quote(profile) + "\n"
 	}
 	if deadtime != "" {
-		lines += "deadtime = " + quoteText(deadtime) + "\n"
+		lines += "deadtime = " + Quote(deadtime) + "\n"
 	}
 	return strings.Replace(first, "\n[nodes]\n", lines+"\n[nodes]\n", 1)
 }

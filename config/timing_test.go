@@ -21,7 +21,7 @@ func TestTimingOfFirstFile(t *testing.T) {
 		{"", "10s", config.Timing{Keepalive: 500 * ms, Deadtime: 10000 * ms}},
 		{"classic", "4s", config.Timing{Keepalive: 1000 * ms, Deadtime: 4000 * ms}},
 	} {
-		text := config.WithTiming(config.FirstFile("office", "n1", []string{"10.0.0.1"}, ""), c.profile, c.deadtime)
+		text := config.WithTiming(config.InitialFile("office", "n1", []string{"10.0.0.1"}, ""), c.profile, c.deadtime)
 		got, err := config.Parse("haven.toml", []byte(text))
 		if err != nil {
 			t.Errorf("profile %q, deadtime %q: %v", c.profile, c.deadtime, err)

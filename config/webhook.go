@@ -40,7 +40,7 @@ func parseWebhook(text string) (*url.URL, error) {
 	return u, nil
 }
 
-func (v *checker) alertWebhook(a *Alert) {
+func (v *validator) validateAlertWebhook(a *Alert) {
 	file := v.at("alerts", a.Name, "webhook_file")
 	switch {
 	case a.Webhook != "" && a.WebhookFile != "":

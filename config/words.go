@@ -16,4 +16,4 @@ const (
 // secretKey matches the whole name of a key with a secret value. It does not match "bypass".
 const secretKey = `[\w-]*(?:` + secretWords + `)[\w-]*|[\w-]*(?:\b|_)pass|[\w-]*[_-]pwd`
 
-var secretNames = regexp.MustCompile(`(?i)` + secretWords + `|(?:` + secretKey + `)$`)
+var secretKeyPattern = regexp.MustCompile(`(?i)` + secretWords + `|(?:` + secretKey + `)$`)

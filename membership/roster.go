@@ -57,7 +57,7 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 	r := &roster{peers: map[string]*peer{}}
 	i := slices.IndexFunc(nodes, func(n config.Node) bool { return n.Name == t.node })
 	own := &nodes[i]
-	self := t.listenAt.Locals(own, t.port)
+	self := t.listenAt.BindAddresses(own, t.port)
 	r.locals, r.first, r.witness = self, own.Endpoints(t.port)[0], own.Witness
 	for i := range nodes {
 		n := &nodes[i]

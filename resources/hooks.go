@@ -16,7 +16,7 @@ import (
 // RunHook runs a hook of a group, and returns why it has failed. At the timeout, or when the context ends,
 // all that the hook has started is killed. What it leaves behind when it ends by itself keeps running.
 func (m *Manager) RunHook(ctx context.Context, h protocol.RunHook) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, fmt.Errorf("timed out after %s", config.Span(h.Timeout)))
+	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, fmt.Errorf("timed out after %s", config.FormatDuration(h.Timeout)))
 	defer cancel()
 	name := "hook-" + string(h.Hook)
 	s := openScope(m.o.Dir, m.o.Boot, h.Group, name, "hook")

@@ -183,7 +183,7 @@ func (k kernel) startFailed(x *address, err error) agents.Report {
 
 // alsoElsewhere reports whether the node has the address on another interface too, such as lo.
 func (k kernel) alsoElsewhere(x network.Address) bool {
-	return !config.BelongsToLink(x.IP) && slices.ContainsFunc(k.Find(x.IP), func(y network.Address) bool { return y.Index != x.Index })
+	return !config.IsIPv6LinkLocal(x.IP) && slices.ContainsFunc(k.Find(x.IP), func(y network.Address) bool { return y.Index != x.Index })
 }
 
 // Stop resets the connections to the address, and removes exactly that address.

@@ -207,7 +207,7 @@ func (k sockets) connections(batch []*leaving) (found []connection, err error) {
 			}
 			id := socketID(m[4:])
 			for _, x := range byAddress[id.local(m[0])] {
-				if id.port() != nfsPort && (!config.BelongsToLink(x.ip) || id.index() == x.index) {
+				if id.port() != nfsPort && (!config.IsIPv6LinkLocal(x.ip) || id.index() == x.index) {
 					found = append(found, connection{m[0], id, x})
 				}
 			}

@@ -35,7 +35,7 @@ func (k kernel) find(x *address) (ours, others []network.Address) {
 		case x.beside(l):
 			ours = append(ours, found)
 		case l.Loopback() && !named: // a real server has its director's address there
-		case x.Interface != "" && !named && config.BelongsToLink(x.Addr): // another address
+		case x.Interface != "" && !named && config.IsIPv6LinkLocal(x.Addr): // another address
 		case x.Interface != "" && !named, x.Bits >= 0 && found.Bits != x.Bits && found.Bits != x.Addr.BitLen():
 			others = append(others, found)
 		case ours == nil:

@@ -180,7 +180,7 @@ func guessedInterface(cluster *config.Cluster, c *agents.Call, g *config.Group, 
 	if s.Interface != "" {
 		return nil
 	}
-	if config.BelongsToLink(s.Addr) {
+	if config.IsIPv6LinkLocal(s.Addr) {
 		return []string{"every interface has the link-local subnet, so Haven takes any one; write the interface: " + suggestion(s)}
 	}
 	k, err := openKernel()

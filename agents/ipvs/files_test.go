@@ -29,13 +29,13 @@ func TestMissing(t *testing.T) {
 		d    config.Director
 		want []string
 	}{
-		"all there":     {config.Director{Check: exec(good, "root"), Hooks: config.Hooks{ServerDown: []string{good}}}, nil},
+		"all there":     {config.Director{Check: exec(good, "root"), Hooks: config.DirectorHooks{ServerDown: []string{good}}}, nil},
 		"no program":    {config.Director{Check: exec(none, "")}, []string{"the check " + none + " is not on this node"}},
 		"no permission": {config.Director{Check: exec(plain, "")}, []string{plain + " is not executable"}},
 		"no user":       {config.Director{Check: exec(good, "no-such-user")}, []string{"there is no user no-such-user on this node"}},
 		"no password":   {config.Director{Check: config.HealthCheck{Type: config.CheckMySQL, PasswordFile: none}}, []string{"password_file " + none}},
 		"no ca":         {config.Director{Check: config.HealthCheck{Type: config.CheckHTTPS, CA: none}}, []string{"ca " + none}},
-		"no hook":       {config.Director{Hooks: config.Hooks{QuorumDown: []string{none}}}, []string{"the hook " + none}},
+		"no hook":       {config.Director{Hooks: config.DirectorHooks{QuorumDown: []string{none}}}, []string{"the hook " + none}},
 		"a server's own, once": {config.Director{Check: exec(good, ""), Servers: []config.RealServer{{Check: &own}, {Check: &own}}},
 			[]string{"the check " + none}},
 	} {

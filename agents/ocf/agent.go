@@ -264,7 +264,7 @@ func (a *Agent) warnings(r config.Resource) []string {
 		if t.written == 0 && t.use < t.wanted {
 			return []string{fmt.Sprintf(
 				"%s: this node's version suggests a timeout of %s for %s, and %s is what every node uses: write %s = { timeout = %q } in [resources.NAME]",
-				a.name(), config.Span(t.wanted), t.name, config.Span(t.use), t.name, config.Span(t.wanted))}
+				a.name(), config.FormatDuration(t.wanted), t.name, config.FormatDuration(t.use), t.name, config.FormatDuration(t.wanted))}
 		}
 	}
 	return nil

@@ -70,7 +70,7 @@ func leadsToGateway(v *network.View, x config.Route, link *network.Interface, ea
 				return true
 			}
 		} else if a, ok := r.ServiceAddress(); ok && a.Is4() == x.Via.Is4() {
-			subnet, nic := r.WrittenPlace()
+			subnet, nic := r.SubnetAndInterface()
 			if (link == nil || nic == "" || link.HasName(nic)) && (subnet.Contains(x.Via) || !subnet.IsValid() && len(v.Covering(a)) == 0) {
 				return true
 			}

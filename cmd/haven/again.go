@@ -113,7 +113,7 @@ func takesPart(r control.Report) bool {
 // configuration that init would write. Its timing counts only if the operator has chosen it.
 func (m *member) differsFromInit(first *config.Cluster, timing bool) string {
 	if timing && m.Deadtime != first.Deadtime {
-		return "its deadtime is " + config.Span(m.Deadtime)
+		return "its deadtime is " + config.FormatDuration(m.Deadtime)
 	}
 	if m.Name != first.Name {
 		return "the cluster is not called " + first.Name

@@ -9,7 +9,7 @@ import (
 
 func TestInitOnANode(t *testing.T) {
 	first := func(name, address, service string) *config.Cluster {
-		in, err := config.Parse("", []byte(config.FirstFile(name, "n1", []string{address}, service)))
+		in, err := config.Parse("", []byte(config.InitialFile(name, "n1", []string{address}, service)))
 		if err != nil {
 			t.Fatal(err)
 		}

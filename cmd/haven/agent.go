@@ -64,7 +64,7 @@ func (c *cli) agentInfoCommand() *cobra.Command {
 				return err
 			}
 			name := args[0]
-			group, resource, defined := configuration.InForce.Defined(name)
+			group, resource, defined := configuration.InForce.FindResource(name)
 			if defined {
 				name = resource.Agent
 			}

@@ -80,9 +80,9 @@ func (c *cli) readFile(name string) (file, text string, err error) {
 	if name == "-" {
 		name = "standard input"
 		c.interactive = false // stdin cannot also answer a prompt
-		b, err = io.ReadAll(io.LimitReader(c.in, config.MaxFile+1))
-		if err == nil && len(b) > config.MaxFile {
-			err = fmt.Errorf("%s has more than %d bytes", name, config.MaxFile)
+		b, err = io.ReadAll(io.LimitReader(c.in, config.MaxFileSize+1))
+		if err == nil && len(b) > config.MaxFileSize {
+			err = fmt.Errorf("%s has more than %d bytes", name, config.MaxFileSize)
 		}
 	} else {
 		b, err = config.ReadLimited(name)
@@ -232,7 +232,7 @@ func (c *cli) showApplication(file string, a control.Applied, dryRun bool) {
 	c.printf("Effects:\n")
 	for _, x := range a.Changes {
 		if x.Within > 0 {
-			x.Text += fmt.Sprintf("; the stop and the start take at most %s by their timeouts", config.Span(x.Within))
+			x.Text += fmt.Sprintf("; the stop and the start take at most %s by their timeouts", config.FormatDuration(x.Within))
 		}
 		c.printf("  %s\n", x.Text)
 		for _, step := range x.Steps() {

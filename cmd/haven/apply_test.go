@@ -208,7 +208,7 @@ func TestApplyFromStandardInput(t *testing.T) {
 	if text, code := x.haven(t, "configure", "apply", "-"); code != 0 || len(*got) != 2 || (*got)[0].File != "standard input" || (*got)[0].Text != "same" {
 		t.Errorf("%d %q: %+v", code, text, *got)
 	}
-	x.typed = strings.Repeat("#", config.MaxFile+1)
+	x.typed = strings.Repeat("#", config.MaxFileSize+1)
 	if text, code := x.haven(t, "configure", "apply", "-"); code != 1 || !strings.Contains(text, "more than") || len(*got) != 2 {
 		t.Errorf("a file that is too large: %d %q", code, text)
 	}

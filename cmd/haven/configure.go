@@ -31,7 +31,7 @@ type verification struct {
 	Warnings config.Problems `json:"warnings,omitempty"`
 	Digest   string          `json:"digest,omitempty"`
 	// Takeover is how long the takeover of each group takes; durations in nanoseconds.
-	Takeover []config.TakeoverTime `json:"takeover,omitempty"`
+	Takeover []config.Estimate `json:"takeover,omitempty"`
 }
 
 func (c *cli) verifyCommand() *cobra.Command {
@@ -58,7 +58,7 @@ Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mista
 			if v.Good {
 				v.Files = loaded.Source.Files
 				v.Digest = loaded.Digest
-				v.Takeover = config.TakeoverTimes(&loaded.Cluster)
+				v.Takeover = config.Estimates(&loaded.Cluster)
 			}
 			if c.json {
 				c.printJSON(v)

@@ -46,7 +46,7 @@ what it would make it, it succeeds without a change, and makes no token. If it i
 			if err != nil {
 				return fail(api.CodeError, "%v", err)
 			}
-			text := config.WithTiming(config.FirstFile(name, host, addresses, strings.Join(args, "")), profile, deadtime)
+			text := config.WithTiming(config.InitialFile(name, host, addresses, strings.Join(args, "")), profile, deadtime)
 			first, err := config.Parse(c.instance.Config(), []byte(text))
 			if err != nil {
 				return fail(api.CodeUsage, "the resulting configuration is invalid:\n%v", err)

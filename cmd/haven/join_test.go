@@ -74,7 +74,7 @@ func TestOnlyAPairIsAdvisedToAddAWitness(t *testing.T) {
 // If the last message of a join is lost, isNode asks the local daemon. The machine has
 // joined only if the file it received is in force and it does not run alone.
 func TestIsNode(t *testing.T) {
-	file := config.FirstFile("office", "n1", []string{"127.0.0.1"}, "")
+	file := config.InitialFile("office", "n1", []string{"127.0.0.1"}, "")
 	given, err := config.Parse("", []byte(file))
 	if err != nil {
 		t.Fatal(err)

@@ -114,7 +114,7 @@ func (c *cli) mayLeave(s *api.Status) error {
 		file, err = config.Parse(c.instance.Config(), text)
 	}
 	if err == nil {
-		_, err = config.DropNode(string(text), s.Node)
+		_, err = config.RemoveNode(string(text), s.Node)
 	}
 	if err != nil {
 		return fail(api.CodeBadConfig,

@@ -11,7 +11,7 @@ import (
 func TestWhatIf(t *testing.T) {
 	x := newFixture(t, office())
 	x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-		after := config.Wait{Least: 1500e6, Most: 2200e6}
+		after := config.Wait{Min: 1500e6, Max: 2200e6}
 		r := api.OrderResult{Text: "nothing has been done: this is what would happen", Node: o.Node}
 		switch {
 		case o.Verb != api.OrderWhatIf:

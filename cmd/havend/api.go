@@ -272,7 +272,7 @@ func (d *daemon) Agent(_ context.Context, name string) (control.AgentInfo, error
 // resourceToTest resolves the NAME of haven agent test: a configured resource, or else an agent.
 // The call's arguments and parameters override the configured ones.
 func resourceToTest(c *config.Cluster, name string, call control.AgentCall) (group string, r config.Resource) {
-	group, r, ok := c.Defined(name)
+	group, r, ok := c.FindResource(name)
 	if !ok {
 		return "test", config.Resource{Name: name, Agent: name, Args: call.Args, Params: call.Params}
 	}

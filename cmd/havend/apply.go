@@ -35,8 +35,8 @@ func (d *daemon) Apply(ctx context.Context, by string, a control.ApplyRequest) (
 				"or start havend with the haven.toml that haven configure show prints", d.settings.heartbeat)}
 	case strings.TrimSpace(a.Text) == "":
 		return refusal(api.CodeBadConfig, "%s is empty", a.File), nil
-	case len(a.Text) > config.MaxFile:
-		return refusal(api.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d", a.File, len(a.Text), config.MaxFile), nil
+	case len(a.Text) > config.MaxFileSize:
+		return refusal(api.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d", a.File, len(a.Text), config.MaxFileSize), nil
 	}
 	// The operator has seen what the file changes, so it may be an earlier one.
 	o := api.Order{By: by, Base: cmp.Or(a.Base, d.inForce.Load().digest), Force: true, DryRun: a.DryRun}

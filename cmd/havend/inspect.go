@@ -121,7 +121,7 @@ func (d *daemon) watchAddresses(ctx context.Context) {
 	for reported := ""; process.Tick(ctx, time.Second) == nil; {
 		own, _ := d.inForce.Load().config.Node(d.source.Node)
 		var needed []string
-		for _, at := range d.settings.listen.Locals(&own, 0) {
+		for _, at := range d.settings.listen.BindAddresses(&own, 0) {
 			if !at.Addr().IsUnspecified() {
 				needed = append(needed, at.Addr().String())
 			}

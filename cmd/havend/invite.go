@@ -208,7 +208,7 @@ func (d *daemon) handleLeave(ctx context.Context, r rpc.Request) rpc.Reply {
 		err = control.CheckLeave(d.status.Load(), d.inForce.Load().config.Voters(), node)
 	}
 	if err == nil {
-		without, err = config.DropNode(before, node)
+		without, err = config.RemoveNode(before, node)
 	}
 	if err == nil {
 		_, err = d.change(ctx, by+" on "+node, without, base)

@@ -18,7 +18,7 @@ import (
 // A joining node gives up while the configuration that adds it is pending. The node is
 // removed again, unless that configuration is already in force.
 func TestGuestGivesUpEarly(t *testing.T) {
-	text := config.FirstFile("office", "n1", []string{"127.0.0.1"}, "")
+	text := config.InitialFile("office", "n1", []string{"127.0.0.1"}, "")
 	file := filepath.Join(t.TempDir(), "haven.toml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

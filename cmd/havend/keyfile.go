@@ -58,7 +58,7 @@ func (d *daemon) inspectKeys() (found []health.Problem) {
 		case err != nil:
 			status.File = api.KeyFileUnusable
 		case slices.Equal(file, inUse):
-		case key.Understood(file.IDs(), inUse.IDs()):
+		case key.Compatible(file.IDs(), inUse.IDs()):
 			status.File = api.KeyFileChanged
 		default:
 			status.File = api.KeyFileOther
@@ -141,7 +141,7 @@ func (d *daemon) mayUseKeys(ctx context.Context, file, inUse []key.ID) error {
 		case n.Name == d.source.Node:
 		case err != nil:
 			return fmt.Errorf("%s does not answer, and could be locked out", n.Name)
-		case !key.Understood(file, theirs):
+		case !key.Compatible(file, theirs):
 			return fmt.Errorf("%s and this node would no longer hear each other; haven key rotate changes the key safely", n.Name)
 		}
 	}

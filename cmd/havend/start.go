@@ -212,7 +212,7 @@ func (s *settings) wouldStart() error {
 	// After an orderly end the next daemon takes the key file, if it can be used.
 	if next, err := s.readKeys(); err == nil && next.IsWitness() && !b.isWitness() {
 		return fmt.Errorf("a new daemon would not start: %w", s.onlyWitnessKey())
-	} else if err == nil && !key.Understood(b.keys.Keys().IDs(), next.IDs()) {
+	} else if err == nil && !key.Compatible(b.keys.Keys().IDs(), next.IDs()) {
 		return fmt.Errorf("a new daemon would be cut off from the other nodes: %s and the running daemon do not accept each other's key; %s",
 			s.keyFile(), "put the previous file back, or write new ones everywhere with haven key rotate")
 	}

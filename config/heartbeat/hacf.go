@@ -210,29 +210,29 @@ func (cf *haCF) resolveTimeouts() {
 	case cf.initdead == 0:
 		cf.initdead = config.DefaultInitdead(cf.deadtime)
 	case cf.initdead < cf.deadtime:
-		cf.fail(cf.places["initdead"], fmt.Sprintf("initdead %s is shorter than deadtime %s", config.Span(cf.initdead), config.Span(cf.deadtime)),
+		cf.fail(cf.places["initdead"], fmt.Sprintf("initdead %s is shorter than deadtime %s", config.FormatDuration(cf.initdead), config.FormatDuration(cf.deadtime)),
 			"initdead of at least deadtime, better twice that, or no initdead at all")
 		cf.initdead = cf.deadtime // avoid a second error from Check
 	case cf.initdead < 10*time.Second:
 		cf.warn(cf.places["initdead"],
-			fmt.Sprintf("initdead %s is less than 10s: a node that boots may find the network not ready", config.Span(cf.initdead)), "")
+			fmt.Sprintf("initdead %s is less than 10s: a node that boots may find the network not ready", config.FormatDuration(cf.initdead)), "")
 	}
 
 	if cf.keepalive < config.MinKeepalive {
 		cf.fail(cf.places["keepalive"],
-			fmt.Sprintf("keepalive %s is shorter than %s", config.Span(cf.keepalive), config.Span(config.MinKeepalive)), "keepalive 10ms or more")
+			fmt.Sprintf("keepalive %s is shorter than %s", config.FormatDuration(cf.keepalive), config.FormatDuration(config.MinKeepalive)), "keepalive 10ms or more")
 		cf.keepalive = config.MinKeepalive
 	}
 	switch {
 	case cf.deadtime <= 2*cf.keepalive:
 		cf.fail(cf.firstPlace("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is not more than two times keepalive %s",
-			config.Span(cf.deadtime), config.Span(cf.keepalive)), "deadtime of at least three times keepalive")
+			config.FormatDuration(cf.deadtime), config.FormatDuration(cf.keepalive)), "deadtime of at least three times keepalive")
 		cf.keepalive = max(cf.deadtime/3, config.MinKeepalive) // avoid a second error from Check
 		cf.deadtime = max(cf.deadtime, 3*cf.keepalive)
 		cf.initdead = max(cf.initdead, cf.deadtime)
 	case cf.deadtime < 3*config.MinKeepalive:
 		cf.fail(cf.firstPlace("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is less than three times the shortest keepalive, %s",
-			config.Span(cf.deadtime), config.Span(config.MinKeepalive)), "deadtime 30ms or more")
+			config.FormatDuration(cf.deadtime), config.FormatDuration(config.MinKeepalive)), "deadtime 30ms or more")
 		cf.keepalive = config.MinKeepalive
 		cf.deadtime = 3 * config.MinKeepalive
 		cf.initdead = max(cf.initdead, cf.deadtime)
@@ -240,18 +240,18 @@ func (cf *haCF) resolveTimeouts() {
 		k := (cf.deadtime / 3).Truncate(time.Millisecond)
 		cf.warn(cf.firstPlace("deadtime", "keepalive"),
 			fmt.Sprintf("keepalive is treated as %s, a third of deadtime: %s would let two lost packets cause a failover",
-				config.Span(k), config.Span(cf.keepalive)), "")
+				config.FormatDuration(k), config.FormatDuration(cf.keepalive)), "")
 		cf.keepalive = k
 	}
 
 	if cf.deadping > 0 && cf.deadping <= 2*cf.keepalive {
 		cf.fail(cf.places["deadping"], fmt.Sprintf("deadping %s is not more than two times keepalive %s",
-			config.Span(cf.deadping), config.Span(cf.keepalive)), "deadping of at least three times keepalive")
+			config.FormatDuration(cf.deadping), config.FormatDuration(cf.keepalive)), "deadping of at least three times keepalive")
 	}
 	if cf.warntime > cf.deadtime {
 		cf.warn(cf.firstPlace("warntime", "deadtime"),
 			fmt.Sprintf("warntime %s is longer than deadtime and is treated as %s: it would never be reached",
-				config.Span(cf.warntime), config.Span(cf.deadtime)), "")
+				config.FormatDuration(cf.warntime), config.FormatDuration(cf.deadtime)), "")
 		cf.warntime = cf.deadtime
 	}
 }

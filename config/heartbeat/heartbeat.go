@@ -82,17 +82,17 @@ func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 	}
 	if len(checked.Nodes) == 0 {
 		errs.Sort(paths...)
-		errs.NameTemplates()
+		errs.AnnotateTemplates()
 		return nil, nil, errs // Check would only add follow-up errors
 	}
 	at := func(path ...string) config.Place { return locate(cf, rs, path) }
-	m, w := config.Check(&checked, at)
+	m, w := config.Validate(&checked, at)
 	errs = append(errs, m...)
 	warnings = append(warnings, w...)
 	errs.Sort(paths...)
 	warnings.Sort(paths...)
-	errs.NameTemplates()
-	warnings.NameTemplates()
+	errs.AnnotateTemplates()
+	warnings.AnnotateTemplates()
 	if len(errs) > 0 {
 		return nil, nil, errs
 	}
@@ -121,7 +121,7 @@ func (cf *haCF) buildCluster(file, text, node string, o Options) (config.Cluster
 		c.Groups[i].SplitBrain = o.SplitBrainAccepted
 		if len(c.Fencing) > 0 {
 			c.Groups[i].Requires = config.RequiresFencing
-			c.Groups[i].RequiresWritten = true
+			c.Groups[i].RequiresExplicit = true
 		}
 	}
 

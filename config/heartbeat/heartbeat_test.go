@@ -582,7 +582,7 @@ func FuzzHaCF(f *testing.F) {
 		// parseHaCF validates times and ports but leaves names to Check, so use valid names.
 		c := cf.baseCluster()
 		c.Name, c.Nodes = "fuzz", []config.Node{{Name: "n1", Addresses: []string{"100::1"}, Votes: 1}}
-		if mistakes, _ := config.Check(&c, config.Nowhere); len(mistakes) > 0 {
+		if mistakes, _ := config.Validate(&c, config.Nowhere); len(mistakes) > 0 {
 			t.Fatalf("%q: %v", text, mistakes)
 		}
 	})
@@ -601,7 +601,7 @@ func FuzzHaresources(f *testing.F) {
 		}
 		c := parseHaCF("ha.cf", base, false).baseCluster()
 		c.Nodes, c.Groups = nodes, rs.groups
-		mistakes, _ := config.Check(&c, config.Nowhere)
+		mistakes, _ := config.Validate(&c, config.Nowhere)
 		for _, m := range mistakes {
 			if !strings.Contains(m.What, "address") && !strings.Contains(m.What, "name for a group") && !strings.Contains(m.What, "differ only in case") {
 				t.Fatalf("%q: %s", text, m.What)

@@ -17,8 +17,8 @@ import (
 // maxKeys is far more than a key rotation needs.
 const maxKeys = 16
 
-// maxFile is large enough for comments.
-const maxFile = 4096
+// maxFileSize is large enough for comments.
+const maxFileSize = 4096
 
 // Read reads a key file: a line with 32 bytes in base64 for every key, after the word "witness" for a
 // witness key; blank lines and lines that begin with # are ignored.
@@ -47,12 +47,12 @@ func Read(path string) (Keys, error) {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && st.Uid != 0 && int(st.Uid) != os.Geteuid() {
 		return nil, fmt.Errorf("read key file: %s belongs to user %d, not to root; run: chown root %s", path, st.Uid, path)
 	}
-	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	text, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
 	if err != nil {
 		return nil, fmt.Errorf("read key file: %w", err)
 	}
-	if len(text) > maxFile {
-		return nil, fmt.Errorf("read key file: %s is longer than %d bytes; it should have one line of base64 per key", path, maxFile)
+	if len(text) > maxFileSize {
+		return nil, fmt.Errorf("read key file: %s is longer than %d bytes; it should have one line of base64 per key", path, maxFileSize)
 	}
 	k, err := Parse(text)
 	if err != nil {

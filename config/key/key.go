@@ -19,8 +19,8 @@ import (
 // Size of a key in bytes: AES-256.
 const Size = 32
 
-// witnessMark precedes a witness key in a key file.
-const witnessMark = "witness "
+// witnessPrefix precedes a witness key in a key file.
+const witnessPrefix = "witness "
 
 // Key is a node key or a witness key. Keys can be compared with ==. Printing one shows only its ID;
 // in JSON it is the secret, as in a key file.
@@ -74,7 +74,7 @@ func (k Key) String() string { return string(k.ID()) }
 
 func (k Key) appendText(b []byte) []byte {
 	if k.witness {
-		b = append(b, witnessMark...)
+		b = append(b, witnessPrefix...)
 	}
 	return base64.StdEncoding.AppendEncode(b, k.secret[:])
 }
@@ -84,7 +84,7 @@ func (k Key) MarshalText() ([]byte, error) { return k.appendText(nil), nil }
 
 // UnmarshalText reads a line of a key file. Its errors continue "line 3 …", and never quote the text.
 func (k *Key) UnmarshalText(line []byte) error {
-	line, witness := bytes.CutPrefix(line, []byte(witnessMark))
+	line, witness := bytes.CutPrefix(line, []byte(witnessPrefix))
 	secret, err := base64.StdEncoding.Strict().DecodeString(string(line))
 	switch {
 	case err != nil:
@@ -123,8 +123,8 @@ func (ks Keys) IDs() []ID {
 	return ids
 }
 
-// Understood reports whether machines with these two lists of keys can communicate: each accepts the
+// Compatible reports whether machines with these two lists of keys can communicate: each accepts the
 // other's primary (first) key.
-func Understood(a, b []ID) bool {
+func Compatible(a, b []ID) bool {
 	return len(a) > 0 && len(b) > 0 && slices.Contains(a, b[0]) && slices.Contains(b, a[0])
 }

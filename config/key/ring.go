@@ -31,7 +31,7 @@ var (
 
 // Ring holds the keys that a daemon uses. Its methods may be called from any goroutine; they do no I/O,
 // never wait, and are deterministic.
-type Ring struct{ now atomic.Pointer[ringKeys] }
+type Ring struct{ current atomic.Pointer[ringKeys] }
 
 // ringKeys is an immutable snapshot of a Ring.
 type ringKeys struct {
@@ -55,11 +55,11 @@ func (r *Ring) Set(keys Keys) {
 			next.ciphers = append(next.ciphers, siv{block, k.Derive("seal: tag")})
 		}
 	}
-	r.now.Store(next)
+	r.current.Store(next)
 }
 
 // Keys returns the keys in use. The caller must not change them.
-func (r *Ring) Keys() Keys { return r.now.Load().keys }
+func (r *Ring) Keys() Keys { return r.current.Load().keys }
 
 // IsWitness reports whether the ring has only witness keys.
 func (r *Ring) IsWitness() bool { return r.Keys().IsWitness() }
@@ -67,7 +67,7 @@ func (r *Ring) IsWitness() bool { return r.Keys().IsWitness() }
 // Seal encrypts and authenticates plain with the first key. context is authenticated too, but is not part
 // of the result: Open needs the same. The only error is ErrWitness.
 func (r *Ring) Seal(plain, context []byte) ([]byte, error) {
-	ciphers := r.now.Load().ciphers
+	ciphers := r.current.Load().ciphers
 	if len(ciphers) == 0 {
 		return nil, ErrWitness
 	}
@@ -79,7 +79,7 @@ func (r *Ring) Seal(plain, context []byte) ([]byte, error) {
 
 // Open returns what any key of the ring has sealed with this context. The error is ErrWitness or ErrNotAuthentic.
 func (r *Ring) Open(sealed, context []byte) ([]byte, error) {
-	ciphers := r.now.Load().ciphers
+	ciphers := r.current.Load().ciphers
 	if len(ciphers) == 0 {
 		return nil, ErrWitness
 	}

@@ -53,7 +53,7 @@ func TestWitnessKeyNeitherSealsNorOpens(t *testing.T) {
 		t.Errorf("%v, %v", sealErr, err)
 	}
 	// A thief removes the mark from the file.
-	unmarked, err := Parse(bytes.TrimPrefix(keys.Witness().Text(), []byte(witnessMark)))
+	unmarked, err := Parse(bytes.TrimPrefix(keys.Witness().Text(), []byte(witnessPrefix)))
 	if err != nil {
 		t.Fatal(err)
 	}

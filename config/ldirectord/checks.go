@@ -211,7 +211,7 @@ func (c *checkBuilder) useNegotiate(connect time.Duration) []string {
 		c.warn(b.placeOf("checktype"), "a radius server cannot be connected to: every probe negotiates", "checktype = negotiate")
 	} else if b.connects > 0 && connect != c.pool.Timeout {
 		c.warn(b.placeOf("checktype"), fmt.Sprintf("all probes have the timeout of the negotiation, %s; ldirectord gave those that only connect %s",
-			config.Span(c.pool.Timeout), config.Span(connect)), "")
+			config.FormatDuration(c.pool.Timeout), config.FormatDuration(connect)), "")
 	}
 	c.setParameters()
 	return s.uses

@@ -136,8 +136,8 @@ func Parse(file string, text []byte, resolve Resolver) (*File, error) {
 		repeatedWarnings: map[string]*repeatedWarning{},
 		names:            map[netip.Addr][]string{},
 	}
-	if len(text) > config.MaxFile {
-		r.fail(config.Place{File: file}, fmt.Sprintf("the file has %d bytes; a configuration file has at most %d", len(text), config.MaxFile), "")
+	if len(text) > config.MaxFileSize {
+		r.fail(config.Place{File: file}, fmt.Sprintf("the file has %d bytes; a configuration file has at most %d", len(text), config.MaxFileSize), "")
 		return nil, r.errors
 	}
 	r.read(string(text))
@@ -145,7 +145,7 @@ func Parse(file string, text []byte, resolve Resolver) (*File, error) {
 	r.finish()
 	f.Warnings = r.warnings
 	if len(r.errors) > 0 {
-		r.errors.NameTemplates()
+		r.errors.AnnotateTemplates()
 		return nil, r.errors
 	}
 	return f, nil

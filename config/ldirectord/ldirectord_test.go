@@ -154,7 +154,7 @@ func checkDirectors(t *testing.T, f *File) {
 	for i := range c.Directors { // a name in haven.toml has no colons
 		c.Directors[i].Name = fmt.Sprintf("d%d", i)
 	}
-	mistakes, _ := config.Check(&c, config.Nowhere)
+	mistakes, _ := config.Validate(&c, config.Nowhere)
 	for _, m := range mistakes {
 		if strings.Contains(m.What, "is one of its virtual addresses") {
 			continue // the kernel treats this server as the local node, as ldirectord did
@@ -395,7 +395,7 @@ func TestBounds(t *testing.T) {
 		return b.String()
 	}
 	for _, c := range []struct{ name, text, want string }{
-		{"size", strings.Repeat("#", config.MaxFile+1), "the file has 1048577 bytes"},
+		{"size", strings.Repeat("#", config.MaxFileSize+1), "the file has 1048577 bytes"},
 		{"line", "#" + strings.Repeat("x", maxLine) + "\nvirtual=1:80", "ldirectord.cf:1: the line is longer than 8192 bytes"},
 		{"mistakes", strings.Repeat("x=1\n", 5000), "more than 200 mistakes; the rest of the file is not checked"},
 		{"range", "virtual=10.0.0.100:80\n\treal=10.0.0.0->10.0.255.255:80 gate\n", "has 65536 servers; a virtual service has at most 1024"},

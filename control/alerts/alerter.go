@@ -150,7 +150,7 @@ func (a *Alerter) end(x *alert) {
 }
 
 func (x *alert) wants(e Event) bool {
-	return e.Level.Reaches(x.config.Level) && (x.config.Director == "" || x.config.Director == e.Fields["director"]) &&
+	return e.Level.AtLeast(x.config.Level) && (x.config.Director == "" || x.config.Director == e.Fields["director"]) &&
 		(len(x.config.Events) == 0 || slices.Contains(x.config.Events, e.Kind))
 }
 
@@ -182,11 +182,11 @@ func (a *Alerter) send(e Event) {
 		begun, known := a.active[e.Condition]
 		again := a.cancelResolve(e.Condition)
 		switch {
-		case again && !e.Resolved && begun.Level.Reaches(e.Level):
+		case again && !e.Resolved && begun.Level.AtLeast(e.Level):
 			return
 		case e.Resolved:
 			// The end must reach every alert that got the beginning.
-			if known && !e.Level.Reaches(begun.Level) {
+			if known && !e.Level.AtLeast(begun.Level) {
 				e.Level = begun.Level
 			}
 			a.forget(e.Condition)
@@ -274,7 +274,7 @@ func (a *Alerter) remind(x *alert, e Event) {
 		now := time.Now()
 		again := e
 		again.At = now
-		again.Text = fmt.Sprintf("still, for %s: %s", config.Span(now.Sub(e.At).Round(time.Second)), e.Text)
+		again.Text = fmt.Sprintf("still, for %s: %s", config.FormatDuration(now.Sub(e.At).Round(time.Second)), e.Text)
 		again.Fields = maps.Clone(e.Fields)
 		again.Fields["since"] = e.At.Format(time.RFC3339)
 		if a.resolving[e.Condition] == nil {

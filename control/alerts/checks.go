@@ -32,7 +32,7 @@ func (s *Notices) checkEvents(st *api.Status) []Event {
 			continue
 		}
 		level, stuck := severity(st, c)
-		if s.failing[c.Name].Reaches(level) {
+		if s.failing[c.Name].AtLeast(level) {
 			continue
 		}
 		s.failing[c.Name] = level

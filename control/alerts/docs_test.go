@@ -43,7 +43,7 @@ func TestDocumentation(t *testing.T) {
 		}
 	}
 	words := func(d time.Duration) string {
-		return strings.NewReplacer("m", " min", "s", " s").Replace(config.Span(d))
+		return strings.NewReplacer("m", " min", "s", " s").Replace(config.FormatDuration(d))
 	}
 	var pauses []string
 	for _, d := range retryPauses {

@@ -65,7 +65,7 @@ func (p *mailer) send(ctx context.Context, events []Event, arrived map[string]bo
 		return permanentError{fmt.Errorf("mail server %s refuses the mail to %s: %w", p.alert.SMTP, strings.Join(refused, ", "), err)}
 	case ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) || pastDeadline(ctx):
 		return fmt.Errorf("mail server %s did not take the mail to %s in time (timeout %s): %w",
-			p.alert.SMTP, strings.Join(missed, ", "), config.Span(p.alert.Timeout), err)
+			p.alert.SMTP, strings.Join(missed, ", "), config.FormatDuration(p.alert.Timeout), err)
 	}
 	return fmt.Errorf("mail server %s did not take the mail to %s: %w", p.alert.SMTP, strings.Join(append(missed, refused...), ", "), err)
 }
@@ -173,7 +173,7 @@ func (p *mailer) message(to string, events []Event) (*mail.Msg, error) {
 func (p *mailer) subject(events []Event) string {
 	worst := events[0]
 	for _, e := range events[1:] {
-		if !worst.Level.Reaches(e.Level) {
+		if !worst.Level.AtLeast(e.Level) {
 			worst = e
 		}
 	}

@@ -59,7 +59,7 @@ func (h *webhook) post(ctx context.Context, u *url.URL, body []byte) error {
 		response.Body.Close()
 		return refusal(u.Host, response)
 	case ctx.Err() != nil:
-		return fmt.Errorf("the webhook at %s did not answer in time (timeout %s)", u.Host, config.Span(h.alert.Timeout))
+		return fmt.Errorf("the webhook at %s did not answer in time (timeout %s)", u.Host, config.FormatDuration(h.alert.Timeout))
 	case errors.As(err, new(*net.OpError)), errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(proxyError)):
 		return fmt.Errorf("the webhook at %s cannot be reached: %w", u.Host, err)
 	}

@@ -126,7 +126,7 @@ func names(ctx context.Context, m *Machine) (found []cause) {
 
 // watchdog finds a watchdog device that is missing or held by systemd.
 func watchdog(ctx context.Context, m *Machine) []cause {
-	if m.Cluster == nil || !m.Cluster.Watchdog.On() {
+	if m.Cluster == nil || !m.Cluster.Watchdog.Enabled() {
 		return nil
 	}
 	devices := m.glob("/sys/class/watchdog/*")

@@ -25,7 +25,7 @@ func TimingChange(s api.Status) (text string, away []string) {
 		waits = "they wait for " + strings.Join(away, " and ")
 	}
 	return fmt.Sprintf("%s are not in force yet: %s; until then deadtime is %s", goal, waits,
-		config.Span(time.Duration(t.DeadtimeInUse)*time.Millisecond)), away
+		config.FormatDuration(time.Duration(t.DeadtimeInUse)*time.Millisecond)), away
 }
 
 // timing warns of a change of timing that does not end by itself.

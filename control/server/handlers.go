@@ -30,7 +30,7 @@ func (s *Server) testAlerts(w http.ResponseWriter, r *http.Request) {
 }
 
 // maxApplySize is the size limit of an ApplyRequest as JSON, in bytes: the largest file, with some escaping.
-const maxApplySize = 2*config.MaxFile + 64<<10
+const maxApplySize = 2*config.MaxFileSize + 64<<10
 
 func (s *Server) apply(w http.ResponseWriter, r *http.Request) {
 	var a control.ApplyRequest

@@ -126,7 +126,7 @@ func TestApply(t *testing.T) {
 			Diff: []config.Change{{What: "deadtime"}}, Mistakes: config.Problems{{What: "none"}}}, nil
 	}
 	c := dial(t, controltest.Serve(t, d, server.NewJournal(10)))
-	a := control.ApplyRequest{File: "haven.toml", Text: strings.Repeat("\t# \"ü\"\n", config.MaxFile/9), DryRun: true, Base: "1af8"}
+	a := control.ApplyRequest{File: "haven.toml", Text: strings.Repeat("\t# \"ü\"\n", config.MaxFileSize/9), DryRun: true, Base: "1af8"}
 	r, err := c.Apply(t.Context(), a)
 	if err != nil || got != a {
 		t.Fatalf("%v; %d bytes of %d arrived", err, len(got.Text), len(a.Text))
@@ -134,7 +134,7 @@ func TestApply(t *testing.T) {
 	if !strings.HasPrefix(r.Text, "by ") || r.Text == "by " || !r.Changed || len(r.Changes) != 1 || len(r.Diff) != 1 || len(r.Mistakes) != 1 {
 		t.Errorf("the answer is %+v", r)
 	}
-	_, err = c.Apply(t.Context(), control.ApplyRequest{Text: strings.Repeat("x", 3*config.MaxFile)})
+	_, err = c.Apply(t.Context(), control.ApplyRequest{Text: strings.Repeat("x", 3*config.MaxFileSize)})
 	wantError(t, err, 64, "too large")
 	d.ApplyFunc = func(ctx context.Context, _ string, _ control.ApplyRequest) (control.Applied, error) {
 		return control.Applied{}, fmt.Errorf("apply: %w", context.DeadlineExceeded)

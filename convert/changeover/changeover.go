@@ -101,7 +101,7 @@ func (c *Conversion) Text() string {
 	if top, _, _ := strings.Cut(config.Format(&defaults), "\n\n"); strings.HasPrefix(text, top+"\n\n") {
 		short, _, _ := strings.Cut(top, "\n")
 		if defaults.FailbackDelay > 0 {
-			short += fmt.Sprintf("\nfailback_delay = %q", config.Span(defaults.FailbackDelay))
+			short += fmt.Sprintf("\nfailback_delay = %q", config.FormatDuration(defaults.FailbackDelay))
 		}
 		text = short + text[len(top):]
 	}

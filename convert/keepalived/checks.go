@@ -81,7 +81,7 @@ func implies(s, other *statement) bool {
 
 // exampleExecCheck returns an example exec check for a suggested fix.
 func exampleExecCheck(interval, timeout time.Duration) string {
-	return fmt.Sprintf(`check = { type = "exec", interval = %q, timeout = %q, command = ["/etc/haven/alive.sh"] }`, config.Span(interval), config.Span(timeout))
+	return fmt.Sprintf(`check = { type = "exec", interval = %q, timeout = %q, command = ["/etc/haven/alive.sh"] }`, config.FormatDuration(interval), config.FormatDuration(timeout))
 }
 
 func (r *reader) checker(in scope, server netip.AddrPort) config.HealthCheck {
@@ -147,7 +147,7 @@ func (r *reader) web(in scope, c *config.HealthCheck) {
 	host := c.Host
 	for i, url := range in[0].all("url") {
 		if p := r.page(url, host); i == 0 {
-			*c = c.For(p)
+			*c = c.ForPage(p)
 		} else {
 			if p.Host == c.Host {
 				p.Host = ""

@@ -146,7 +146,7 @@ func (r *reader) addresses(all router) []address {
 			at := counterpart(a, i, addresses)
 			if at < 0 {
 				addresses = append(addresses, a)
-			} else if b := &addresses[at]; a.nic != b.nic && config.BelongsToLink(a.ip) {
+			} else if b := &addresses[at]; a.nic != b.nic && config.IsIPv6LinkLocal(a.ip) {
 				r.warn(a.place, fmt.Sprintf("%s is on %s here, and on %s on another node: no route tells the link of a link-local address, so %s is taken",
 					a.ip, a.nic, b.nic, b.nic), fmt.Sprintf("give the interface that name here too: ip link property add dev %s altname %s", a.nic, b.nic))
 			} else if a.nic != b.nic && b.nic != "" {
@@ -242,7 +242,7 @@ func (r *reader) failbackDelay() (longest time.Duration) {
 	for _, i := range r.delays {
 		if i.delay != longest {
 			r.warn(i.place, fmt.Sprintf("%s comes back to %s after %s, not after %s: failback_delay applies to all groups",
-				i.name, i.node, config.Span(longest), config.Span(i.delay)), "")
+				i.name, i.node, config.FormatDuration(longest), config.FormatDuration(i.delay)), "")
 		} else if longest > 0 {
 			r.warn(i.place, "preempt_delay is failback_delay now, which doubles with each further move of a group within an hour", "")
 		}

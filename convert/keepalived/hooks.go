@@ -114,7 +114,7 @@ func (r *reader) hooks(g *group, nodes []contender) config.GroupHooks {
 		h.Timeout = min(config.DefaultHookTimeout+sleeps, time.Hour).Round(time.Second)
 	}
 	r.warn(config.Place{}, fmt.Sprintf("notify scripts are hooks now. They run one after the other, and one that takes more than %s is killed",
-		config.Span(h.Limit())), "")
+		config.FormatDuration(h.EffectiveTimeout())), "")
 	return h
 }
 

@@ -133,7 +133,7 @@ func (r *reader) timing(c *config.Cluster, nodes []*node) {
 		changeover.SetDeadtime(c, longest)
 	}
 	if all[0] != all[len(all)-1] {
-		r.warn(config.Place{}, fmt.Sprintf("advert_int differs between the instances: Haven has one deadtime, %s", config.Span(c.Deadtime)), "")
+		r.warn(config.Place{}, fmt.Sprintf("advert_int differs between the instances: Haven has one deadtime, %s", config.FormatDuration(c.Deadtime)), "")
 	}
 }
 

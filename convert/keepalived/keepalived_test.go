@@ -142,11 +142,11 @@ func TestPublished(t *testing.T) {
 				checks = append(checks, fmt.Sprintf("%s %s interval=%s timeout=%s fall=%d rise=%d", s.Name, s.Type, s.Interval, s.Timeout, s.Fall, s.Rise))
 			}
 			for _, d := range cluster.Directors {
-				words := []string{d.Virtual[0].Text(), d.Scheduler, config.Span(d.Persistence), string(d.Servers[0].Forward), string(d.Check.Type)}
+				words := []string{d.Virtual[0].Text(), d.Scheduler, config.FormatDuration(d.Persistence), string(d.Servers[0].Forward), string(d.Check.Type)}
 				if len(d.Check.Status) > 0 {
 					words = append(words, fmt.Sprint(d.Check.Status))
 				}
-				words = append(words, config.Span(d.Check.Interval))
+				words = append(words, config.FormatDuration(d.Check.Interval))
 				for _, s := range d.Servers {
 					words = append(words, s.String())
 				}

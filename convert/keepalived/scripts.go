@@ -48,7 +48,7 @@ func (r *reader) execute(p *program, c *config.HealthCheck) (stops bool) {
 		before := c.Timeout
 		c.Timeout = min(c.Timeout+sleeps+restartTime, config.MaxCheckTimeout)
 		r.warn(p.place, fmt.Sprintf("the script may sleep for %s. keepalived ends it after %s, which is a failure; Haven waits %s for its result",
-			config.Span(sleeps), config.Span(before), config.Span(c.Timeout)), "")
+			config.FormatDuration(sleeps), config.FormatDuration(before), config.FormatDuration(c.Timeout)), "")
 	}
 	return stops
 }

@@ -37,7 +37,7 @@ func (r *reader) serverHooks(virtual *statement) (all []serverHook) {
 
 // directorHooks converts a director's programs. Haven has one hook for all servers, and appends the director, the
 // service and the server to its arguments. So a shell chooses the program, and keeps these from it.
-func (r *reader) directorHooks(d *director) config.Hooks {
+func (r *reader) directorHooks(d *director) config.DirectorHooks {
 	hook := func(keyword string) []string {
 		var cases []string
 		for _, h := range d.hooks {
@@ -59,5 +59,5 @@ func (r *reader) directorHooks(d *director) config.Hooks {
 		}
 		return append(inShell(fmt.Sprintf("case $3 in %s esac", strings.Join(cases, " "))), "sh")
 	}
-	return config.Hooks{ServerUp: hook("notify_up"), ServerDown: hook("notify_down"), QuorumUp: hook("quorum_up"), QuorumDown: hook("quorum_down")}
+	return config.DirectorHooks{ServerUp: hook("notify_up"), ServerDown: hook("notify_down"), QuorumUp: hook("quorum_up"), QuorumDown: hook("quorum_down")}
 }

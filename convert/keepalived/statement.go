@@ -110,7 +110,7 @@ func (r *reader) span(s *statement, fallback time.Duration) time.Duration {
 	}
 	n, err := strconv.ParseFloat(s.word(1), 64)
 	if err != nil || n <= 0 || n > math.MaxInt32 {
-		r.warn(s.place, fmt.Sprintf("%s %q is not a number of seconds: %s is taken", s.words[0], s.word(1), config.Span(fallback)), "")
+		r.warn(s.place, fmt.Sprintf("%s %q is not a number of seconds: %s is taken", s.words[0], s.word(1), config.FormatDuration(fallback)), "")
 		return fallback
 	}
 	return time.Duration(math.Round(n*1000)) * time.Millisecond

@@ -45,7 +45,7 @@ type address struct {
 
 // id identifies the address on its node: a link-local one together with its interface.
 func (a address) id() netip.Addr {
-	if config.BelongsToLink(a.ip) {
+	if config.IsIPv6LinkLocal(a.ip) {
 		return a.ip.WithZone(a.nic)
 	}
 	return a.ip

@@ -152,9 +152,9 @@ func (l *line) read() *line {
 func (c *converter) readers() {
 	for _, l := range c.lines {
 		if db := l.read(); db != nil {
-			c.Cluster.Read(&l.Group, db.Name)
+			c.Cluster.FollowReplicas(&l.Group, db.Name)
 			c.warn(l.members[0].element, fmt.Sprintf("group %s is for the readers of %s: it runs on a replica at most %s behind, or else on the primary",
-				l.Name, db.Name, config.Span(config.DefaultBehind)), "")
+				l.Name, db.Name, config.FormatDuration(config.DefaultBehind)), "")
 		}
 	}
 }

@@ -204,7 +204,7 @@ func command(c *config.Cluster, fault []string) string {
 	case "ping":
 		return fmt.Sprintf("service %s %s %s", fault[1], c.Checks[0].Name, map[bool]string{true: "fails", false: "works"}[fault[2] == "0"])
 	case "fails":
-		group, _, _ := c.Defined(fault[1])
+		group, _, _ := c.FindResource(fault[1])
 		return fmt.Sprintf("die %s %s/%s", fault[2], group, fault[1])
 	}
 	return "boot all"

@@ -41,7 +41,7 @@ func (g *Guest) listenAtFreePort(own *config.Node, usual int, probe []byte, h *h
 		choice = []int{cmp.Or(own.Port, usual)}
 	}
 	for _, own.Port = range choice {
-		end, err = listen(g.Listen.Locals(own, usual), probe, h)
+		end, err = listen(g.Listen.BindAddresses(own, usual), probe, h)
 		if !errors.Is(err, syscall.EADDRINUSE) {
 			break
 		}

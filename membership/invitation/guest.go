@@ -64,7 +64,7 @@ func (g *Guest) Ask(ctx context.Context, address, token string) (*Grant, error) 
 	if err != nil {
 		return nil, err
 	}
-	w := newWire(conn, 4*config.MaxFile)
+	w := newWire(conn, 4*config.MaxFileSize)
 	context.AfterFunc(ctx, func() { w.Close() })
 	granted, err := g.introduce(ctx, s, w)
 	if err != nil {

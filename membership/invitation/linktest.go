@@ -36,7 +36,7 @@ func (h *heard) take(link int, datagram, probe []byte) bool {
 func testLinks(ctx context.Context, own config.Node, at config.Listen, other config.Node, port int, probe []byte, h *heard) (problems []string) {
 	ctx, cancel := context.WithTimeout(ctx, linkTestTime)
 	defer cancel()
-	locals := at.Locals(&own, port)
+	locals := at.BindAddresses(&own, port)
 	remotes := other.Endpoints(port)
 	links := min(len(locals), len(remotes))
 	for link := range links {

@@ -73,7 +73,7 @@ func (l *lab) check() {
 		for _, b := range machines {
 			for _, ours := range []key.Keys{l.files[a.Name], l.keepers[a.Name].Ring.Keys()} {
 				for _, theirs := range []key.Keys{l.files[b.Name], l.keepers[b.Name].Ring.Keys()} {
-					if a != b && !key.Understood(l.idsOf(ours), l.idsOf(theirs)) || len(ours) > 2+len(machines)+1 {
+					if a != b && !key.Compatible(l.idsOf(ours), l.idsOf(theirs)) || len(ours) > 2+len(machines)+1 {
 						l.t.Errorf("%s has %v, and %s has %v", a.Name, ours, b.Name, theirs)
 					}
 				}

@@ -79,11 +79,11 @@ func statedTakeover(t *table, p testcluster.Programs, _ int) error {
 		if err != nil {
 			return err
 		}
-		var stated struct{ Takeover []config.TakeoverTime }
-		if json.Unmarshal([]byte(out), &stated) != nil || len(stated.Takeover) != 1 || stated.Takeover[0].PowerCut.Most == 0 {
+		var stated struct{ Takeover []config.Estimate }
+		if json.Unmarshal([]byte(out), &stated) != nil || len(stated.Takeover) != 1 || stated.Takeover[0].PowerCut.Max == 0 {
 			return fmt.Errorf("haven configure verify states no failover time: %s", out)
 		}
-		t.row("LVM to Apache, watchdog of 10 s: as verify states it", []time.Duration{stated.Takeover[0].PowerCut.Most}, limits{highest: 25 * time.Second})
+		t.row("LVM to Apache, watchdog of 10 s: as verify states it", []time.Duration{stated.Takeover[0].PowerCut.Max}, limits{highest: 25 * time.Second})
 		t.note("  sbd: 40 s (the setting of a real cluster, not measured)")
 		return nil
 	})

@@ -187,7 +187,7 @@ func (l *life) comesTrue(ch api.Transition, since func() time.Duration) error {
 	}
 	limit := startTime
 	if ch.After != nil {
-		limit += ch.After.Most
+		limit += ch.After.Max
 	}
 	err := l.await(since, limit, func() error {
 		node, err := l.server(groupNamed(ch.Group))

@@ -285,7 +285,7 @@ var dataMutants = []mutant{
 	{
 		rule:   "the readers of a database never move its primary",
 		script: "story-database-readers", file: "internal/coordinator/apart.go",
-		old: "out.Follows = c.consensus.Config().ReadBy(&def)",
+		old: "out.Follows = c.consensus.Config().FollowedDatabases(&def)",
 		new: "out.Follows = nil",
 	},
 	{

@@ -110,8 +110,8 @@ var fencingMutants = []mutant{
 	{
 		rule:   "stop time: a shortened one counts for a node that may not know (1)",
 		script: "attack-01-stop-time-shortened", file: "internal/coordinator/watchdog.go",
-		old: "TimeToStop(), ns.OldStopTime.Length)",
-		new: "TimeToStop(), 0)",
+		old: "EffectiveStopTime(), ns.OldStopTime.Length)",
+		new: "EffectiveStopTime(), 0)",
 	},
 	{
 		rule:   "stop time: the longest of several shortened ones counts (1)",
@@ -160,7 +160,7 @@ var fencingMutants = []mutant{
 		rule:   "an armed watchdog keeps its rules without [watchdog] (1)",
 		script: "attack-01-watchdog-no-longer-configured", file: "internal/local/watchdog.go",
 		old: "if guarded(&lg.def, inForce, fencesNode) &&",
-		new: "if cfg.Watchdog.On() && guarded(&lg.def, inForce, fencesNode) &&",
+		new: "if cfg.Watchdog.Enabled() && guarded(&lg.def, inForce, fencesNode) &&",
 	},
 	{
 		rule:   "a watchdog that fences guards all but addresses (1)",

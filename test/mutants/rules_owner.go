@@ -148,20 +148,20 @@ var ownerMutants = []mutant{
 	{
 		rule:   "of two in a fence race nothing moves by silence (24)",
 		script: "attack-24-silence-is-not-enough", file: "internal/coordinator/grant.go",
-		old:  "if c.consensus.QuorumConfig().TwoFence() {\n\t\treturn config.RequiresFencing",
+		old:  "if c.consensus.QuorumConfig().UsesTwoNodeFencing() {\n\t\treturn config.RequiresFencing",
 		new:  "if false {\n\t\treturn config.RequiresFencing",
 		also: []edit{{"internal/coordinator/decide.go", "|| c.LeaderLease.isDeaf() || c.SaidBye {", "|| c.SaidBye {"}},
 	},
 	{
 		rule:   "what requires fencing runs on at the lapse (7)",
 		script: "attack-11-owner-away", file: "internal/state/lifetime.go",
-		old: "case g.Requires == config.RequiresFencing, cfg.TwoFence()",
-		new: "case cfg.TwoFence()",
+		old: "case g.Requires == config.RequiresFencing, cfg.UsesTwoNodeFencing()",
+		new: "case cfg.UsesTwoNodeFencing()",
 	},
 	{
 		rule:   "of two in a fence race everything runs on at the lapse (24)",
 		script: "attack-24-the-survivor-keeps-its-address", file: "internal/state/lifetime.go",
-		old: "case g.Requires == config.RequiresFencing, cfg.TwoFence():",
+		old: "case g.Requires == config.RequiresFencing, cfg.UsesTwoNodeFencing():",
 		new: "case g.Requires == config.RequiresFencing:",
 	},
 	{

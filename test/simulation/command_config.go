@@ -138,7 +138,7 @@ func (c *command) group() error {
 		switch key {
 		case "requires":
 			g.Requires = config.Requires(value)
-			g.RequiresWritten = true
+			g.RequiresExplicit = true
 		case "move_by_weight":
 			g.MoveByWeight = true
 		case "auto_failback":

@@ -102,7 +102,7 @@ func (w *World) changed() {
 // newest file.
 func (w *World) refused() error {
 	file := w.file
-	mistakes, _ := config.Check(&file, config.Nowhere)
+	mistakes, _ := config.Validate(&file, config.Nowhere)
 	more, _ := config.DefaultRequires(&file, config.Nowhere)
 	mistakes = append(mistakes, more...)
 	if len(mistakes) > 0 {

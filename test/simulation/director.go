@@ -60,7 +60,7 @@ func (w *World) updateDirectors() {
 		g := &w.file.Groups[i]
 		g.Resources = slices.Clone(g.Resources)
 	}
-	w.file.FillDirectors()
+	w.file.MarkAddressBound()
 	for _, g := range w.file.Groups {
 		w.rules.group(g.Name).def = g
 	}

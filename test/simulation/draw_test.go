@@ -60,7 +60,7 @@ func TestDrawnConfigurationsAreAccepted(t *testing.T) {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 		}
-		mistakes, _ := config.Check(&w.file, config.Nowhere)
+		mistakes, _ := config.Validate(&w.file, config.Nowhere)
 		later, _ := config.DefaultRequires(&w.file, config.Nowhere)
 		for _, p := range append(mistakes, later...) {
 			t.Errorf("seed %d: %v\n%s", seed, p, s)

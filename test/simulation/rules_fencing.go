@@ -149,7 +149,7 @@ func (r *rules) checkReset(n *node) {
 		w.violate("I14", "%s is reset by its watchdog, though its daemon was running and its lease was valid", n.name)
 		return
 	}
-	fedUntil := n.nodeLease.Add(w.file.Watchdog.TimeToStop())
+	fedUntil := n.nodeLease.Add(w.file.Watchdog.EffectiveStopTime())
 	if n.daemon.hasStarted && !r.fencing.altered && !n.leaseValid() && !n.clocks().Reached(fedUntil) {
 		w.violate("I14", "%s is reset by its watchdog before its stop time is over", n.name)
 		return

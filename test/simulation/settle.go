@@ -94,8 +94,8 @@ func (w *World) settleTime() time.Duration {
 		fencing = 2*fencing + 3*w.file.FenceDelay + time.Minute
 	}
 	watchdog := time.Duration(0)
-	if w.file.Watchdog.On() {
-		watchdog = budget + w.file.Watchdog.TimeToStop() + max(w.file.Watchdog.Timeout, defaultWatchdogTimeout) + time.Minute
+	if w.file.Watchdog.Enabled() {
+		watchdog = budget + w.file.Watchdog.EffectiveStopTime() + max(w.file.Watchdog.Timeout, defaultWatchdogTimeout) + time.Minute
 	}
 	return w.timing.Initdead + 6*w.rules.graceWithDrift() + w.healTime() + 2*budget + 20*time.Second + fencing + watchdog
 }
@@ -211,7 +211,7 @@ func (w *World) unguarded(n *node, g *config.Group) bool {
 	guarded := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive }) ||
 		g.Requires == config.RequiresFencing &&
 			slices.ContainsFunc(f.Devices(n.name), func(d config.FenceDevice) bool { return d.Agent == config.FenceWatchdog })
-	needed := f.Watchdog.Mode == config.WatchdogRequired || f.Watchdog.On() && g.Requires == config.RequiresQuorum
+	needed := f.Watchdog.Mode == config.WatchdogRequired || f.Watchdog.Enabled() && g.Requires == config.RequiresQuorum
 	return guarded && needed
 }
 

@@ -99,11 +99,11 @@ func follows(w *World, x api.Transition, after time.Duration, last bool) (done b
 	switch {
 	case x.What == api.TransitionStay && runs != x.From,
 		(x.What == api.TransitionStop || x.What == api.TransitionWait) && last && runs != "",
-		x.What == api.TransitionMove && x.After != nil && runs != "" && (runs != x.To || after < x.After.Least):
+		x.What == api.TransitionMove && x.After != nil && runs != "" && (runs != x.To || after < x.After.Min):
 		return true, fmt.Sprintf("it runs on %q", runs)
 	case x.After == nil || x.After.Operator:
 		return false, ""
-	case after > x.Within && runs != x.To, after > x.After.Most+x.After.Fencing+20*time.Millisecond && !begun:
+	case after > x.Within && runs != x.To, after > x.After.Max+x.After.Fencing+20*time.Millisecond && !begun:
 		return true, "it does not run there"
 	}
 	return x.What == api.TransitionMove && runs == x.To, ""

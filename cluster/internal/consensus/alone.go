@@ -218,7 +218,7 @@ func (r *Member) mustHear(peer string) bool {
 	}
 	f, heard := r.Discovery.Recent(peer)
 	rival := heard && f.Hello.Alone && f.Lineage != r.ID.Lineage
-	if !r.ID.RivalSeen && (r.inSinceBoot() || !rival && !(cfg.TwoFence() && cfg.BootAlone == config.BootFence)) {
+	if !r.ID.RivalSeen && (r.inSinceBoot() || !rival && !(cfg.UsesTwoNodeFencing() && cfg.BootAlone == config.BootFence)) {
 		return false
 	}
 	switch {

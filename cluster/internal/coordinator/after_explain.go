@@ -94,9 +94,9 @@ func (l *Loss) afterPrerequisites(g *state.Group, x api.Transition) api.Transiti
 func (l *Loss) startsAfter(g *state.Group, x api.Transition, first *state.Group, y api.Transition) api.Transition {
 	own, theirs := *cmp.Or(x.After, &l.resumes), *cmp.Or(y.After, &l.resumes)
 	step := l.consensus.Keepalive() + l.consensus.Slack()
-	stopped := l.resumes.Most + g.Spec.StopBudget() + l.Log.State.DependentsStopTime(g, step, map[*state.Group]time.Duration{})
-	w := config.Wait{Least: own.Least, Fencing: max(own.Fencing, theirs.Fencing),
-		Most: max(own.Most, theirs.Most+first.Spec.StartBudget(), stopped) + step}
+	stopped := l.resumes.Max + g.Spec.StopBudget() + l.Log.State.DependentsStopTime(g, step, map[*state.Group]time.Duration{})
+	w := config.Wait{Min: own.Min, Fencing: max(own.Fencing, theirs.Fencing),
+		Max: max(own.Max, theirs.Max+first.Spec.StartBudget(), stopped) + step}
 	if x.To == g.Owner {
 		x = would(api.TransitionRestart, x.To, "would stop on %s, and start there again when %s runs: %s", x.To, first.Spec.Name, y.Text)
 	} else {

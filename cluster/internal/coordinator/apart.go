@@ -63,7 +63,7 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 	c, name := pl.coordinator, g.Spec.Name
 	def, _ := c.Log.State.Configured(name)
 	out.Apart, out.WithOthers = def.Apart, true
-	out.Follows = c.consensus.Config().ReadBy(&def) // a lagging replica sends the readers to the primary, which must stay
+	out.Follows = c.consensus.Config().FollowedDatabases(&def) // a lagging replica sends the readers to the primary, which must stay
 	out.Fixed = c.Log.State.Frozen(g) || len(g.Blocks) > 0
 	out.Running = pl.mayBeRunning(g, g.Owner)
 	if i := slices.IndexFunc(g.Adoption.Found, func(n string) bool { return c.leavesAlone(n, g) }); i >= 0 && g.Owner == "" {

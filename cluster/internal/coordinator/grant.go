@@ -113,7 +113,7 @@ func (c *Coordinator) releasedRecently(name string, g *state.Group) bool {
 // Required returns the condition for starting a group elsewhere. Under two_node = "fence" it
 // is always fencing, because those nodes keep all groups when their lease ends.
 func (c *Coordinator) Required(g *state.Group) config.Requires {
-	if c.consensus.QuorumConfig().TwoFence() {
+	if c.consensus.QuorumConfig().UsesTwoNodeFencing() {
 		return config.RequiresFencing
 	}
 	return g.EffectiveRequires()

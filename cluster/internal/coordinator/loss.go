@@ -33,27 +33,27 @@ func (c *Coordinator) lossOf(node string) *Loss {
 	l.elects = node == c.Self || pair
 	// Silence counts from the last answer. A node that takes over allows 2% for the clocks.
 	d := c.consensus.LongestDeadtime() + c.consensus.LongestDeadtime()/50
-	l.resumes = config.Wait{Least: c.consensus.LongestDeadtime() - c.consensus.Keepalive(), Most: d + c.consensus.Slack()}
+	l.resumes = config.Wait{Min: c.consensus.LongestDeadtime() - c.consensus.Keepalive(), Max: d + c.consensus.Slack()}
 	if l.elects {
 		l.ElectedAt = c.Now
 		if slices.ContainsFunc(c.consensus.Roster.Members(), func(n string) bool { return c.PresenceOf(n) == silent }) {
-			l.resumes.Most += d // a new coordinator waits for every node
+			l.resumes.Max += d // a new coordinator waits for every node
 		}
 	}
 	switch {
 	case voter && l.Admission.spareVoters() < 0 || !slices.ContainsFunc(left, func(n string) bool { return !cfg.IsWitness(n) }):
 		l.noQuorum = "there is no majority"
-	case pair && cfg.TwoFence():
+	case pair && cfg.UsesTwoNodeFencing():
 		if !l.Fencer.fenceable(node) {
 			l.noQuorum = "it cannot be fenced"
 		}
 		delay := s.RaceDelay(left[0], s.Node(left[0]).Boot, node)
-		l.resumes.Least, l.resumes.Most = l.resumes.Least+delay, l.resumes.Most+delay+delay/50
+		l.resumes.Min, l.resumes.Max = l.resumes.Min+delay, l.resumes.Max+delay+delay/50
 		l.resumes.Fencing = config.FencingTime(s.DevicesOf(node))
 		l.resumes.Operator, l.lostOff = l.resumes.Fencing == 0, true
 	case l.elects && !pair:
 		// The voter that campaigns last may be the only one with the newest entry.
-		l.resumes.Most += time.Duration(cfg.Rank(left[len(left)-1])) * c.consensus.Pace() / 4
+		l.resumes.Max += time.Duration(cfg.Rank(left[len(left)-1])) * c.consensus.Pace() / 4
 	}
 	return l
 }
@@ -72,7 +72,7 @@ func (l *Loss) predict(g *state.Group) api.Transition {
 	x = l.withDatabase(g, l.afterPrerequisites(g, x))
 	x.Group, x.From, x.Text = g.Spec.Name, g.Owner, g.Spec.Name+" "+x.Text
 	if x.After != nil && !x.After.Operator {
-		x.Within = x.After.Most + x.After.Fencing + g.Spec.StartBudget()
+		x.Within = x.After.Max + x.After.Fencing + g.Spec.StartBudget()
 	}
 	if len(g.Spec.After) > 0 {
 		l.predicted[g] = x
@@ -122,7 +122,7 @@ func (l *Loss) yields(g *state.Group, p placement.Decision) api.Transition {
 func (l *Loss) afterApart(g *state.Group, x api.Transition) api.Transition {
 	for _, name := range l.Log.State.ApartFrom(g.Spec.Name) {
 		if other := l.Log.State.Groups[name]; x.What == api.TransitionMove && other.Owner == x.To {
-			x.After.Most += other.Spec.StopBudget() + l.consensus.Slack()
+			x.After.Max += other.Spec.StopBudget() + l.consensus.Slack()
 			x.Text += fmt.Sprintf(", and after %s has stopped there", name)
 		}
 	}
@@ -131,7 +131,7 @@ func (l *Loss) afterApart(g *state.Group, x api.Transition) api.Transition {
 
 // bystander predicts what happens to a group whose owner stays up.
 func (l *Loss) bystander(g *state.Group) api.Transition {
-	owner, grace := g.Owner, config.Span(l.consensus.LongestGrace().Round(100*time.Millisecond))
+	owner, grace := g.Owner, config.FormatDuration(l.consensus.LongestGrace().Round(100*time.Millisecond))
 	lapses := !l.Log.State.Frozen(g) && !g.SurvivesLapse(l.consensus.QuorumConfig(), owner)
 	var p placement.Decision
 	if l.noQuorum == "" && !l.Log.State.Frozen(g) && len(g.Blocks) == 0 {
@@ -147,7 +147,7 @@ func (l *Loss) bystander(g *state.Group) api.Transition {
 	case l.lostOff && lapses:
 		x := would(api.TransitionRestart, owner, "would stop on %s after %s, unless %s is fenced by then, and start again after %s",
 			owner, grace, l.lost, l.resumes)
-		x.After = &config.Wait{Least: l.resumes.Least, Most: l.resumes.Most + g.Spec.StopBudget(), Fencing: l.resumes.Fencing}
+		x.After = &config.Wait{Min: l.resumes.Min, Max: l.resumes.Max + g.Spec.StopBudget(), Fencing: l.resumes.Fencing}
 		return x
 	case p.Node != "" && p.Node != owner:
 		return would(api.TransitionMove, p.Node, "would start on %s: %s", p.Node, p.Why(owner))
@@ -179,11 +179,11 @@ func (l *Loss) orphaned(g *state.Group) api.Transition {
 	}
 	x := l.failover(g, p.Node)
 	if g.Owner == "" && x.What == api.TransitionMove {
-		x.After.Least = 0 // it may not have to wait for the lost node
+		x.After.Min = 0 // it may not have to wait for the lost node
 		x.Text = fmt.Sprintf("would start on %s after %s", p.Node, x.After)
 	}
 	if pause > 0 && x.What == api.TransitionMove {
-		x.After.Most += pause
+		x.After.Max += pause
 		x.Text = fmt.Sprintf("would be retried on %s after %s; it has failed there before", p.Node, x.After)
 	}
 	x = l.afterApart(g, x)
@@ -213,10 +213,10 @@ func (l *Loss) failover(g *state.Group, target string) api.Transition {
 		if !ok {
 			return would(api.TransitionWait, target, "would wait, and then start on %s: %s is not known to have stopped it", target, n)
 		}
-		others.Most, others.Fencing = max(others.Most, w.Most), max(others.Fencing, w.Fencing)
+		others.Max, others.Fencing = max(others.Max, w.Max), max(others.Fencing, w.Fencing)
 	}
 	starts := func(w config.Wait, note string) api.Transition {
-		w.Most, w.Fencing = max(w.Most, others.Most), max(w.Fencing, others.Fencing)
+		w.Max, w.Fencing = max(w.Max, others.Max), max(w.Fencing, others.Fencing)
 		return l.startsOn(target, w, note)
 	}
 	w, ok := stoppedOn(l.lost)
@@ -229,8 +229,8 @@ func (l *Loss) failover(g *state.Group, target string) api.Transition {
 		return starts(off, "")
 	case group != "" && !ok:
 		return starts(off, fmt.Sprintf(", when %s has been fenced for %s", l.lost, group))
-	case group != "" && !off.Operator && off.Least < w.Least:
-		w.Least = off.Least
+	case group != "" && !off.Operator && off.Min < w.Min:
+		w.Min = off.Min
 		return starts(w, fmt.Sprintf(", as soon as %s has been fenced for %s or must have stopped it", l.lost, group))
 	case ok:
 		return starts(w, "")
@@ -256,9 +256,9 @@ func (l *Loss) startsOn(node string, w config.Wait, note string) api.Transition 
 func (l *Loss) after(d time.Duration) config.Wait {
 	w := l.resumes
 	if d > 0 && l.elects {
-		w.Least, w.Most = w.Least+d-d/50, w.Most+d
+		w.Min, w.Max = w.Min+d-d/50, w.Max+d
 	} else if d > 0 {
-		w.Least, w.Most = max(w.Least, d-d/50-l.consensus.Keepalive()), max(w.Most, d+l.consensus.Slack())
+		w.Min, w.Max = max(w.Min, d-d/50-l.consensus.Keepalive()), max(w.Max, d+l.consensus.Slack())
 	}
 	return w
 }
@@ -293,7 +293,7 @@ func (l *Loss) fenced(node, group string) config.Wait {
 	if d, ok := l.until(func() bool { return l.Fencer.resetByWatchdog(node, s.Node(node)) }); ok {
 		reset := l.after(d)
 		if !w.Operator {
-			reset.Least = w.Least // whichever finishes first
+			reset.Min = w.Min // whichever finishes first
 		}
 		return reset
 	}

@@ -99,7 +99,7 @@ func (pl *placer) weightsSteady(g *state.Group) bool {
 // primary moves, its old node weighs less at once, but its server is a replica only after a restart.
 func (pl *placer) servesReaders(g *state.Group, node string) bool {
 	c := pl.coordinator
-	return !slices.ContainsFunc(c.consensus.Config().ReadBy(&g.Spec), func(name string) bool {
+	return !slices.ContainsFunc(c.consensus.Config().FollowedDatabases(&g.Spec), func(name string) bool {
 		db := c.Log.State.Groups[name]
 		if db == nil || node == db.Owner {
 			return !pl.fitness(g, cmp.Or(g.Owner, g.Last)).Failing

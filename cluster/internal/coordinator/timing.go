@@ -49,7 +49,7 @@ func (c *Coordinator) previewTiming(next *config.Cluster) []api.Transition {
 	}
 	text := fmt.Sprintf("%s replace %s, and no group is touched; they count as soon as every node has confirmed them", goal, s.Config.Timing())
 	if left := c.consensus.LongestGrace() - goal.Grace(c.consensus.Slack()); left >= time.Second {
-		text += fmt.Sprintf(", in about %s: the present leases must run out first", config.Span(left.Round(time.Second)))
+		text += fmt.Sprintf(", in about %s: the present leases must run out first", config.FormatDuration(left.Round(time.Second)))
 	}
 	away := slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool { return !s.Nodes[node].In || !c.IsSilent(node) })
 	if len(away) > 0 {

@@ -15,7 +15,7 @@ func (c *Coordinator) surelyReset(node string) bool {
 	if ns == nil || ns.Watchdog == 0 {
 		return false
 	}
-	stopTime := max(c.Log.State.Config.Watchdog.TimeToStop(), ns.OldStopTime.Length)
+	stopTime := max(c.Log.State.Config.Watchdog.EffectiveStopTime(), ns.OldStopTime.Length)
 	return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+stopTime+ns.Watchdog)
 }
 

@@ -67,7 +67,7 @@ func (x *executor) ExecuteFencing() {
 			ln.consensus.Observer.ContactNow(false)
 			continue
 		}
-		if cfg := ln.consensus.QuorumConfig(); cfg.TwoFence() && slices.Contains(cfg.Voters(), target) && ln.consensus.Race.Intent.Target != target {
+		if cfg := ln.consensus.QuorumConfig(); cfg.UsesTwoNodeFencing() && slices.Contains(cfg.Voters(), target) && ln.consensus.Race.Intent.Target != target {
 			// With two nodes, a restarted daemon could not ask any other node for the result.
 			it := protocol.Intent{Target: target, TargetBoot: ns.Fencing.Boot, Boot: ln.Options.Boot}
 			ln.consensus.Race.StoreIntent(it, func() {})
@@ -175,7 +175,7 @@ func (x *executor) FenceChecked(ev protocol.FenceHealth) {
 	d := api.DeviceStatus{Name: ev.Device, State: api.CheckOK}
 	if !ev.OK {
 		d.State, d.Reason = api.CheckFailed, ev.Reason
-	} else if cfg := ln.consensus.QuorumConfig(); cfg.TwoFence() && cfg.Deadtime+ev.Took > cfg.FenceDelay && !x.warnedSlow {
+	} else if cfg := ln.consensus.QuorumConfig(); cfg.UsesTwoNodeFencing() && cfg.Deadtime+ev.Took > cfg.FenceDelay && !x.warnedSlow {
 		x.warnedSlow = true
 		ln.Note(api.LevelWarn, api.NoticeFencing, "", "",
 			"fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime plus the device's time",

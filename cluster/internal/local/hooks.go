@@ -119,7 +119,7 @@ func (ln *Node) runHook(lg *localGroup) {
 	}
 	h.running = true
 	ln.Emit(protocol.KeepRole{h.done})
-	ln.Emit(protocol.RunHook{Group: lg.name, Hook: next.hook, Reason: next.reason, Command: command, User: hooks.User, Timeout: hooks.Limit()})
+	ln.Emit(protocol.RunHook{Group: lg.name, Hook: next.hook, Reason: next.reason, Command: command, User: hooks.User, Timeout: hooks.EffectiveTimeout()})
 }
 
 func (ln *Node) finishHook(h *hookQueue) {

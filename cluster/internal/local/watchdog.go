@@ -37,7 +37,7 @@ func guarded(g *config.Group, inForce config.Requires, fencesNode bool) bool {
 // storage, or requires fencing by the watchdog. Other groups may run without one, but then
 // never surely lapse.
 func NeedsWatchdog(g *config.Group, node string, cfg *config.Cluster) bool {
-	return cfg.Watchdog.On() && (HasStorage(*g) || g.Requires == config.RequiresFencing && state.WatchdogFenced(cfg, node))
+	return cfg.Watchdog.Enabled() && (HasStorage(*g) || g.Requires == config.RequiresFencing && state.WatchdogFenced(cfg, node))
 }
 
 // Update arms the watchdog before any exclusive resource can start, and then extends the time
@@ -48,7 +48,7 @@ func (w *watchdog) Update() {
 	if w.timeout == 0 {
 		n, _ := cfg.Node(ln.Self)
 		// A watchdog that the previous daemon armed is still running, so take it over at once.
-		if !w.asked && (ln.Options.WatchdogOpen || cfg.Watchdog.On() && !n.Witness && ln.consensus.Log.HasState()) {
+		if !w.asked && (ln.Options.WatchdogOpen || cfg.Watchdog.Enabled() && !n.Witness && ln.consensus.Log.HasState()) {
 			w.asked = true
 			ln.Emit(protocol.Arm{Watchdog: cfg.Watchdog})
 		}
@@ -95,7 +95,7 @@ func (w *watchdog) stopTime() time.Duration {
 	if !w.local.isIn() {
 		return config.MinStopTime
 	}
-	return w.local.consensus.Log.State.Config.Watchdog.TimeToStop()
+	return w.local.consensus.Log.State.Config.Watchdog.EffectiveStopTime()
 }
 
 // mustSelfFence reports whether the log wants this boot of the node fenced by its own
@@ -137,7 +137,7 @@ func (w *watchdog) Armed(ev protocol.WatchdogArmed) {
 	if ev.Timeout == 0 {
 		if ln.consensus.Config().Watchdog.Mode == config.WatchdogRequired {
 			ln.Note(api.LevelError, api.NoticeWatchdog, "", "", "the watchdog cannot be armed: %s; groups with storage do not start here", ev.Reason)
-		} else if ln.consensus.Config().Watchdog.On() {
+		} else if ln.consensus.Config().Watchdog.Enabled() {
 			ln.Note(api.LevelWarn, api.NoticeWatchdog, "", "", "there is no watchdog: %s", ev.Reason)
 		}
 		w.asked = true // the next daemon tries again
@@ -153,7 +153,7 @@ func (w *watchdog) pending() bool {
 	ln := w.local
 	cfg := ln.consensus.Config()
 	n, _ := cfg.Node(ln.Self)
-	return cfg.Watchdog.On() && !n.Witness && w.timeout == 0 && w.reason == ""
+	return cfg.Watchdog.Enabled() && !n.Witness && w.timeout == 0 && w.reason == ""
 }
 
 // lacking reports whether a group must not start here for lack of a watchdog. Other nodes rely

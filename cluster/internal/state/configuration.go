@@ -77,7 +77,7 @@ func (s *State) Activate(index uint64) {
 	}
 	s.Source = p.Source
 	for name, ns := range s.Nodes {
-		if old := s.Config.Watchdog.TimeToStop(); ns.In && p.Config.Watchdog.TimeToStop() < old {
+		if old := s.Config.Watchdog.EffectiveStopTime(); ns.In && p.Config.Watchdog.EffectiveStopTime() < old {
 			ns.OldStopTime = oldStopTime{Length: max(old, ns.OldStopTime.Length), Index: index}
 		}
 		if ns.In && WatchdogFenced(&p.Config, name) && !WatchdogFenced(&s.Config, name) {

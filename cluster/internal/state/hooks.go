@@ -11,5 +11,5 @@ func handOverTime(hooks *config.GroupHooks) time.Duration {
 	if !hooks.Any() {
 		return 0
 	}
-	return 2 * hooks.Limit()
+	return 2 * hooks.EffectiveTimeout()
 }

@@ -11,7 +11,7 @@ func (g *Group) SurvivesLapse(cfg *config.Cluster, node string) bool {
 	switch {
 	case cfg.NoQuorum == config.QuorumStop || WatchdogFenced(cfg, node):
 		return false
-	case g.Requires == config.RequiresFencing, cfg.TwoFence():
+	case g.Requires == config.RequiresFencing, cfg.UsesTwoNodeFencing():
 		// Under two_node = "fence" all groups stay: the peer cannot decide before it has
 		// fenced this node.
 		return true

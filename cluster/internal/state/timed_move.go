@@ -39,7 +39,7 @@ func (g *Group) setTimedMove(index uint64, o *api.Order, before *timedMove) stri
 		g.TimedMove.Home = before.Home
 		return ": it goes back"
 	}
-	return fmt.Sprintf(" for %s, then back to %s", config.Span(o.For), g.TimedMove.Home)
+	return fmt.Sprintf(" for %s, then back to %s", config.FormatDuration(o.For), g.TimedMove.Home)
 }
 
 // noticed records that the resource of a drill, if there is one, will be started again.

@@ -134,7 +134,7 @@ func (d *Drill) chooseTargets() error {
 		d.prober = tcpProber(d.opts.Address)
 	case len(addresses) > 0:
 		// A link-local address is the last choice: only its own link reaches it.
-		first := max(slices.IndexFunc(addresses, func(a netip.Addr) bool { return !config.BelongsToLink(a) }), 0)
+		first := max(slices.IndexFunc(addresses, func(a netip.Addr) bool { return !config.IsIPv6LinkLocal(a) }), 0)
 		d.prober = tcpProber(addresses[first].String())
 	default:
 		return control.Errorf(api.CodeUsage, "%s has no address: --at ADDRESS:PORT or --command says how clients reach it", d.group.Name)
@@ -276,14 +276,14 @@ func (d *Drill) Limit() (time.Duration, string) {
 	case ByService:
 		limit := d.noticedWithin() + stop + start
 		return limit, fmt.Sprintf("noticed within %s, then a stop and a start: at most %s by their timeouts",
-			config.Span(d.resource.MonitorInterval), config.Span(limit))
+			config.FormatDuration(d.resource.MonitorInterval), config.FormatDuration(limit))
 	case ByPower:
 		w := d.takeover
 		w.Fencing = config.FencingTime(d.inForce.Devices(d.group.Owner)) // the drill fences the owner in any case
-		limit := w.Most + w.Fencing + start
-		return limit, fmt.Sprintf("it starts elsewhere after %s; with its start at most %s by the timeouts", w, config.Span(limit.Round(100*time.Millisecond)))
+		limit := w.Max + w.Fencing + start
+		return limit, fmt.Sprintf("it starts elsewhere after %s; with its start at most %s by the timeouts", w, config.FormatDuration(limit.Round(100*time.Millisecond)))
 	}
-	return stop + start, fmt.Sprintf("a stop and a start: at most %s by their timeouts", config.Span(stop+start))
+	return stop + start, fmt.Sprintf("a stop and a start: at most %s by their timeouts", config.FormatDuration(stop+start))
 }
 
 // InitialResult returns the part of the result that is known before the drill.
@@ -329,10 +329,10 @@ func (d *Drill) fault() string {
 	switch d.opts.How {
 	case ByService:
 		return fmt.Sprintf("%s of %s is stopped on %s, and the cluster has to notice; if the group moves, the cluster takes it back after %s",
-			d.resource.Name, name, owner, config.Span(d.stay()))
+			d.resource.Name, name, owner, config.FormatDuration(d.stay()))
 	case ByPower:
 		return fmt.Sprintf("%s is switched off and on again; when it is back, and after %s at the earliest, the cluster takes %s back there",
-			owner, config.Span(d.opts.Stay), name)
+			owner, config.FormatDuration(d.opts.Stay), name)
 	}
-	return fmt.Sprintf("%s goes from %s to another node; after %s the cluster takes it back", name, owner, config.Span(d.opts.Stay))
+	return fmt.Sprintf("%s goes from %s to another node; after %s the cluster takes it back", name, owner, config.FormatDuration(d.opts.Stay))
 }
