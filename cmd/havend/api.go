@@ -16,7 +16,7 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
-	"haven/membership"
+	"haven/internal/clock/sysclock"
 	"haven/resources"
 )
 
@@ -124,7 +124,7 @@ func (d *daemon) Status() api.Status {
 	s.Unit = d.unit
 	// The loop runs at least once per keepalive.
 	last := time.Duration(d.stepped.Load())
-	if idle := membership.Now().Boot - last; last > 0 && idle > max(d.deadtime(), 2*time.Second) {
+	if idle := sysclock.Now().Boot - last; last > 0 && idle > max(d.deadtime(), 2*time.Second) {
 		s.Stuck = idle.Milliseconds()
 	}
 	s.Nodes = slices.Clone(s.Nodes)

@@ -9,7 +9,7 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
-	"haven/membership"
+	"haven/internal/clock/sysclock"
 )
 
 // TestResourceToTest: a manual agent test uses the resource defined under that name.
@@ -58,7 +58,7 @@ func TestStuckLoop(t *testing.T) {
 	d.deadtimeInUse.Store(int64(10 * time.Second))
 	d.status.Store(&api.Status{Node: "n1", Quorum: true})
 	for idle, want := range map[time.Duration]health.Level{0: health.OK, 11 * time.Second: health.Crit} {
-		d.stepped.Store(int64(max(membership.Now().Boot-idle, 1)))
+		d.stepped.Store(int64(max(sysclock.Now().Boot-idle, 1)))
 		if v := health.Assess(d.Status(), nil); v.Level != want {
 			t.Errorf("after %v: %v: %s", idle, v.Level, v.Summary)
 		}

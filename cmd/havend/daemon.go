@@ -28,6 +28,7 @@ import (
 	"haven/fencing"
 	"haven/fencing/watchdog"
 	"haven/internal/clock"
+	"haven/internal/clock/sysclock"
 	"haven/internal/process"
 	"haven/internal/version"
 	"haven/membership"
@@ -125,7 +126,7 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	if err := s.wasRemoved(); err != nil {
 		return nil, err
 	}
-	d.boot, err = membership.BootID()
+	d.boot, err = sysclock.BootID()
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +134,7 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 		return nil, fmt.Errorf("make the run directory: %w", err)
 	}
 	d.guard = watchdog.NewGuard(watchdog.GuardOptions{
-		Mark: filepath.Join(s.runDir, "watchdog"), Boot: d.boot, Deliver: d.inbox.put, Now: membership.Now, Log: log,
+		Mark: filepath.Join(s.runDir, "watchdog"), Boot: d.boot, Deliver: d.inbox.put, Now: sysclock.Now, Log: log,
 	})
 	lease := store.ReadLease(d.leaseFile(), d.boot)
 	if err := d.await(func() error { return d.begin(lease) }); err != nil {
@@ -156,7 +157,7 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	d.makeMetrics()
 	options := resources.Options{
 		Node: src.Node, Boot: d.boot, Registry: src.Registry, Dir: s.runDir,
-		Deliver: d.deliver, Now: membership.Now, Log: log, Grace: d.core.Timing().Grace, BeforeAddress: d.directors.Preinstall,
+		Deliver: d.deliver, Now: sysclock.Now, Log: log, Grace: d.core.Timing().Grace, BeforeAddress: d.directors.Preinstall,
 	}
 	if systemd.Supervised("havend.service") {
 		units := new(systemd.Units)

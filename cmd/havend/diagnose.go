@@ -18,9 +18,9 @@ import (
 	"haven/control"
 	"haven/control/doctor"
 	"haven/control/health"
+	"haven/internal/clock/sysclock"
 	"haven/internal/safefile"
 	"haven/internal/version"
-	"haven/membership"
 	"haven/membership/rpc"
 	"haven/resources"
 )
@@ -113,7 +113,7 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	m.Unit = d.unit
 	m.Daemon = &doctor.Daemon{
 		Started: d.loopHistory.started, FirstContact: time.Duration(d.loopHistory.heard.Load()),
-		Now: membership.Now().Boot, Pause: d.loopHistory.pause.Load(),
+		Now: sysclock.Now().Boot, Pause: d.loopHistory.pause.Load(),
 	}
 	m.Cluster = &d.inForce.Load().config
 	m.Node = d.source.Node

@@ -7,8 +7,8 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/fencing"
+	"haven/internal/clock/sysclock"
 	"haven/internal/process"
-	"haven/membership"
 	"haven/resources"
 )
 
@@ -17,7 +17,7 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 	d.fencer = fencing.New(fencing.Options{
 		Node:    d.source.Node,
 		Runner:  fencePrograms{resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "fencing"}, d.orphans},
-		Deliver: d.deliver, Now: membership.Now, Log: d.log,
+		Deliver: d.deliver, Now: sysclock.Now, Log: d.log,
 		Notify: func(node, text string) {
 			text = d.censor.clean(text)
 			d.note(api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeFencing, Node: node, Text: text})

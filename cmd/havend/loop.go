@@ -14,6 +14,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/internal/clock/sysclock"
 	"haven/membership"
 	"haven/membership/rpc"
 )
@@ -153,7 +154,7 @@ const publishPause = 25 * time.Microsecond
 // because their clients read the status next. It returns when to call it again. The last one holds nothing back.
 func (d *daemon) flush(last bool) (again time.Duration) {
 	d.outbox.flush()
-	now := membership.Now().Boot
+	now := sysclock.Now().Boot
 	pause := time.Duration(len(d.status.Load().Groups)) * publishPause
 	again = d.flushNotes(now, 4*pause, last)
 	var due []answer
@@ -213,7 +214,7 @@ type outcome struct {
 //
 //nolint:gocyclo // one case for each effect
 func (d *daemon) step(ev protocol.Event) (o outcome) {
-	now := membership.Now()
+	now := sysclock.Now()
 	d.stepped.Store(int64(now.Boot))
 	if late := now.Boot - d.due; d.due > 0 && late >= 0 {
 		d.metrics.Late(late)

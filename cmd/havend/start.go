@@ -18,7 +18,7 @@ import (
 	"haven/control"
 	"haven/control/server"
 	"haven/internal/clock"
-	"haven/membership"
+	"haven/internal/clock/sysclock"
 	"haven/membership/store"
 	"haven/resources"
 )
@@ -81,7 +81,7 @@ func (d *daemon) begin(lease clock.Instant) error {
 	} else if err != nil {
 		return waitError{"waits for its disk, and cannot join the cluster until it works", err}
 	}
-	d.loopHistory.started = membership.Now().Boot
+	d.loopHistory.started = sysclock.Now().Boot
 	d.start = startID(d.loopHistory.started)
 	b, err := s.resume(file, protocol.Options{
 		Boot: d.boot, Start: d.start, Stored: stored, NodeLease: lease, WatchdogOpen: d.guard.Inherited(), StoreDelay: int64(delay),
@@ -131,7 +131,7 @@ func (s *settings) resume(file *reading, o protocol.Options) (startState, error)
 			return startState{}, err
 		}
 		o.Sealer = keys
-		if core, err := cluster.New(o, membership.Now()); err == nil {
+		if core, err := cluster.New(o, sysclock.Now()); err == nil {
 			return s.recognise(startState{node: id.Node, core: core, keys: keys}, before)
 		} else if !errors.Is(err, cluster.ErrNeedsFile) {
 			return startState{}, err
@@ -153,7 +153,7 @@ func (s *settings) resume(file *reading, o protocol.Options) (startState, error)
 	o.Source = file.Loaded.Source.Text
 	keys := key.NewRing(file.keys)
 	o.Sealer = keys
-	core, err := cluster.New(o, membership.Now())
+	core, err := cluster.New(o, sysclock.Now())
 	return startState{node: o.Node, core: core, keys: keys, file: file}, err
 }
 
@@ -197,7 +197,7 @@ func (s *settings) otherNode(node, but string) error {
 // wouldStart returns what would keep a daemon with these settings from taking over from the
 // running one. It changes nothing.
 func (s *settings) wouldStart() error {
-	boot, err := membership.BootID()
+	boot, err := sysclock.BootID()
 	if err != nil {
 		return err
 	}

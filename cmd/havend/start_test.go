@@ -12,7 +12,7 @@ import (
 
 	"haven/cluster/protocol"
 	"haven/config/key"
-	"haven/membership"
+	"haven/internal/clock/sysclock"
 	"haven/membership/store"
 )
 
@@ -37,7 +37,7 @@ func formed(t *testing.T, address string) settings {
 		t.Fatal(err)
 	}
 	defer disk.Close()
-	now := membership.Now()
+	now := sysclock.Now()
 	for range 10 {
 		now = now.Add(10 * time.Millisecond)
 		for events := []protocol.Event{protocol.Tick{}}; len(events) > 0; events = events[1:] {

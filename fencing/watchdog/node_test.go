@@ -14,7 +14,7 @@ import (
 
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/membership"
+	"haven/internal/clock/sysclock"
 	"haven/test/lab"
 	"haven/test/machine"
 )
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 func feeder(path string) int {
 	stop, done := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer done()
-	o := Options{Device: path, Timeout: time.Second, Now: membership.Now, Log: slog.New(slog.NewTextHandler(os.Stdout, nil))}
+	o := Options{Device: path, Timeout: time.Second, Now: sysclock.Now, Log: slog.New(slog.NewTextHandler(os.Stdout, nil))}
 	if os.Getenv("INHERITED") != "" {
 		o.Inherited = &Mark{Device: path, Timeout: time.Second}
 	}
@@ -50,7 +50,7 @@ func feeder(path string) int {
 		fmt.Println(err)
 		return 1
 	}
-	w.Feed(membership.Now().Add(span))
+	w.Feed(sysclock.Now().Add(span))
 	fmt.Println("armed", w.Timeout())
 	<-stop.Done()
 	if err := w.Disarm(); err != nil {
@@ -174,7 +174,7 @@ func TestSuccessorTakesItOver(t *testing.T) {
 	next := feed(t, n, "next", "1h", "INHERITED=1")
 	noReset(t, n, 2500*time.Millisecond)
 	// Only one daemon may have the watchdog open.
-	if _, err := Open(Options{Device: n.Watchdog(), Now: membership.Now}); err == nil || !strings.Contains(err.Error(), "another daemon is connected") {
+	if _, err := Open(Options{Device: n.Watchdog(), Now: sysclock.Now}); err == nil || !strings.Contains(err.Error(), "another daemon is connected") {
 		t.Errorf("opened twice: %v", err)
 	}
 	if err := next.Signal(syscall.SIGTERM); err != nil {
@@ -192,7 +192,7 @@ func TestSuccessorTakesItOver(t *testing.T) {
 func TestProgramBehindTheSocketEnds(t *testing.T) {
 	n := node(t)
 	lost := make(chan error, 1)
-	w, err := Open(Options{Device: n.Watchdog(), Now: membership.Now, Lost: func(err error) { lost <- err }})
+	w, err := Open(Options{Device: n.Watchdog(), Now: sysclock.Now, Lost: func(err error) { lost <- err }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +205,7 @@ func TestProgramBehindTheSocketEnds(t *testing.T) {
 		t.Errorf("%v allocations per feed", allocs)
 	}
 	n.PowerCut() // also ends the node's watchdog
-	w.Feed(membership.Now().Add(time.Hour))
+	w.Feed(sysclock.Now().Add(time.Hour))
 	select {
 	case <-lost:
 	case <-time.After(3 * time.Second):
@@ -220,7 +220,7 @@ func TestGuardTakesOver(t *testing.T) {
 	mark := t.TempDir() + "/mark"
 	guard := func() *Guard {
 		return NewGuard(GuardOptions{
-			Mark: mark, Boot: "b1", Now: membership.Now, Log: slog.New(slog.DiscardHandler),
+			Mark: mark, Boot: "b1", Now: sysclock.Now, Log: slog.New(slog.DiscardHandler),
 			Deliver: func(e protocol.Event) { armed <- e.(protocol.WatchdogArmed) },
 		})
 	}
@@ -233,7 +233,7 @@ func TestGuardTakesOver(t *testing.T) {
 	if a := <-armed; a.Timeout != time.Second {
 		t.Fatalf("%+v", a)
 	}
-	first.Feed(membership.Now().Add(time.Hour))
+	first.Feed(sysclock.Now().Add(time.Hour))
 	first.Close(t.Context())
 	if counting, _ := n.WatchdogState(); !counting {
 		t.Error("Close disarmed the watchdog without Disarm")

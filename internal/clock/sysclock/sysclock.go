@@ -1,4 +1,6 @@
-package membership
+// Package sysclock reads the clocks and the boot id of this machine. It is apart from package clock so that
+// the deterministic core can compute with instants without being able to read the time.
+package sysclock
 
 import (
 	"fmt"
@@ -27,7 +29,7 @@ func readClock(id int32) time.Duration {
 	// unix.ClockGettime tells the scheduler that the call may block, which wakes another thread.
 	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, uintptr(id), uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
 		// Both clocks exist since Linux 2.6.39; without them nothing here is safe.
-		panic(fmt.Sprintf("membership: read clock %d: %v", id, err))
+		panic(fmt.Sprintf("read clock %d: %v", id, err))
 	}
 	return time.Duration(ts.Nano())
 }
