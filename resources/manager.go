@@ -49,8 +49,6 @@ type Options struct {
 	Script func(a agents.Agent, path string) agents.Agent
 	// CheckTypes are the types of checks that inspect the node itself.
 	CheckTypes map[config.CheckType]checks.Constructor
-	// SpareProcesses is what WatchShortages calls in place of process.SpareProcesses. It may be nil.
-	SpareProcesses func() error
 }
 
 // Manager runs operations. All methods are safe for concurrent use. Only Follow, WatchShortages

@@ -50,14 +50,10 @@ type shortages struct {
 // WatchShortages tests the node until the context ends, and delivers a Shortage when one begins or is
 // over. A node on which nothing runs would otherwise find out only at a failover.
 func (m *Manager) WatchShortages(ctx context.Context) {
-	spareProcesses := m.o.SpareProcesses
-	if spareProcesses == nil {
-		spareProcesses = process.SpareProcesses
-	}
 	for n, wait := 1, false; process.Tick(ctx, shortagePause) == nil; n++ {
 		err := process.SpareDescriptors()
 		if err == nil && (wait || n%forkEvery == 0) {
-			err = spareProcesses()
+			err = process.SpareProcesses()
 		}
 		wait = m.tested(cmp.Or(err, process.SpareSpace(m.o.Dir)))
 	}

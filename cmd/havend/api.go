@@ -66,7 +66,6 @@ func (d *daemon) setTiming(t protocol.Timing) {
 	d.deadtimeInUse.Store(int64(t.Deadtime))
 	d.members.SetKeepalive(t.Keepalive)
 	d.manager.SetGrace(t.Grace)
-	d.endRest()
 }
 
 // deadtime is the one in use, which differs from the configured one during a change. It is safe for concurrent use.

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"haven/cluster"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/cmd/havend/realtime"
 	"haven/config"
 	"haven/control"
 	"haven/control/alerts"
@@ -29,7 +32,6 @@ import (
 	"haven/fencing/watchdog"
 	"haven/internal/clock"
 	"haven/internal/clock/sysclock"
-	"haven/internal/process"
 	"haven/internal/version"
 	"haven/membership"
 	"haven/membership/invitation"
@@ -47,9 +49,7 @@ type daemon struct {
 	source      *source
 	startConfig config.Cluster // the configuration that the parts were started with
 	fromStore   bool           // it has started without reading its file
-	locked      bool           // its memory is locked
 	machine     machineWatch
-	processors  processors
 	log         *slog.Logger
 	censor      censor
 
@@ -97,8 +97,7 @@ type daemon struct {
 	// witnessGarbled is set once a message of a witness could not be decoded.
 	witnessGarbled atomic.Bool
 	leases         chan clock.Instant
-	failed         chan error    // fatal errors of the parts
-	hurry          chan struct{} // ends the rest
+	failed         chan error // fatal errors of the parts
 
 	deadtimeInUse atomic.Int64 // see deadtime
 	stepped       atomic.Int64 // when the loop last stepped the core, on CLOCK_BOOTTIME
@@ -118,7 +117,7 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 		settings: s, log: log, unit: s.instance.OwnUnit(),
 		journal: server.NewJournal(5000), hooks: newQueue[protocol.Effect](),
 		inbox: newQueue[protocol.Event](), stores: newQueue[protocol.Store](), leases: make(chan clock.Instant, 1),
-		failed: make(chan error, 4), longPackets: make(chan membership.Message, 8), hurry: make(chan struct{}, 1),
+		failed: make(chan error, 4), longPackets: make(chan membership.Message, 8),
 		changed: make(chan struct{}), replies: map[string]chan api.OrderResult{}, ended: map[string]string{},
 	}
 	log = slog.New(censoredLog{log.Handler(), &d.censor})
@@ -165,7 +164,6 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 		options.Script = units.Script
 	}
 	options.CheckTypes = nodeChecks()
-	options.SpareProcesses = func() error { return d.processors.withSpare(process.SpareProcesses) }
 	d.manager = resources.New(options)
 	d.attachDatabases()
 	if !lease.IsZero() {
@@ -182,7 +180,10 @@ func (d *daemon) historyFile() string { return filepath.Join(d.settings.stateDir
 // run starts the parts, runs the loop until it ends, and stops them.
 func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 	if d.startConfig.Realtime {
-		d.locked = goRealtime(d.log, d.source.witness)
+		err := realtime.Enable(d.log)
+		if err != nil && !d.source.witness { // a late witness costs nothing while both nodes run
+			d.log.Warn("cannot raise havend's priority: heartbeats may be late on a busy machine", "denied", err.Error())
+		}
 	}
 	end, err := startParts(ctx, d.parts())
 	if err != nil {
@@ -205,4 +206,11 @@ func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 		d.keepKeys(nil)
 	}
 	return err
+}
+
+// startID is unique to this start of the daemon, and later starts of the same
+// boot compare greater.
+func startID(boot time.Duration) string {
+	s := strconv.FormatInt(int64(boot), 16)
+	return strings.Repeat("0", 16-len(s)) + s
 }

@@ -107,7 +107,6 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 		case packet := <-d.members.Messages():
 			events = d.unpack(packet, events)
 		}
-		began := time.Now()
 		events = protocol.Combine(d.inbox.take(d.received(events), roundEvents))
 		var after time.Duration
 		for i := 0; i < len(events); i++ {
@@ -131,7 +130,6 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 			after = o.wake
 		}
 		after = min(after, d.flush(false))
-		d.noteRound(time.Since(began))
 		if next := alive.tick(after); len(events) > 0 {
 			timer.Reset(next)
 		}
@@ -259,7 +257,6 @@ func (d *daemon) step(ev protocol.Event) (o outcome) {
 			d.setTiming(e)
 		case protocol.Configured:
 			d.file.follow(e)
-			d.endRest() // the new configuration may start programs, which inherit the timer slack
 		case protocol.SampleCopies:
 			d.manager.SampleCopies(e.Number)
 		case protocol.Announce:

@@ -13,6 +13,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"haven/cmd/havend/realtime"
 	"haven/config"
 	"haven/internal/instance"
 	"haven/internal/version"
@@ -48,7 +49,7 @@ func run(args []string) int {
 		}
 		return exitOK
 	}
-	reserveThreads() // early: their stacks then get pages that have never been used, and stay out of memory
+	realtime.ReserveThreads() // early: their stacks then get pages that have never been used, and stay out of memory
 	d, err := newDaemon(s, slog.New(logHandler(stderr, s.verbose)))
 	if err != nil {
 		return refuse(stderr, err)

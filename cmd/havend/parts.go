@@ -108,7 +108,7 @@ func (d *daemon) parts() []part {
 		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.run)},
 		{"own addresses", background(d.watchAddresses)},
 		{"history", backgroundWithin(time.Second, d.keepHistory)},
-		{"rest", backgroundWithin(0, d.followLoad)},
+		{"memory", backgroundWithin(0, d.releaseMemory)},
 	}
 }
 

@@ -35,7 +35,7 @@ func TestOrderOfParts(t *testing.T) {
 		"deadline",
 		"configuration file",
 		"own addresses",
-		"history", "rest",
+		"history", "memory",
 	}
 	var want []string
 	for _, name := range order {

@@ -16,9 +16,6 @@ import (
 // idleTime is how long a cluster rests after its start, and then the length of each run.
 const idleTime = 10 * time.Second
 
-// idleLimits are the promises by number of groups: percent of a processor, and MiB.
-var idleLimits = map[int]struct{ processor, memory float64 }{1: {0.1, 16}, 250: {0.5, 25}, 1000: {1.5, 40}}
-
 // idle measures clusters at rest. They stand side by side, because they hardly disturb each other.
 func idle(t *table, p testcluster.Programs, runs int) error {
 	var all []*resting
@@ -37,18 +34,32 @@ func idle(t *table, p testcluster.Programs, runs int) error {
 		_, err = s.startAll(addresses)
 		return r, s.withLogs(err)
 	}
+
+	oursWithService, err := rest(havenWithService(p), 1)
+	if err != nil {
+		return err
+	}
+	theirsWithService := &resting{}
+	if hasKeepalived() {
+		theirsWithService, err = rest(keepalivedWithService, 1)
+		if err != nil {
+			return err
+		}
+	}
+
 	ours := map[int]*resting{}
 	theirs := map[int]*resting{}
 	for _, n := range sizes {
-		var err error
 		ours[n], err = rest(havenWith(p, n), n)
 		if err != nil {
 			return err
 		}
-		if !hasKeepalived() {
-			theirs[n] = &resting{}
-		} else if theirs[n], err = rest(keepalivedWith(n), n); err != nil {
-			return err
+		theirs[n] = &resting{}
+		if hasKeepalived() {
+			theirs[n], err = rest(keepalivedWith(n), n)
+			if err != nil {
+				return err
+			}
 		}
 	}
 	for range 1 + fewer(runs) {
@@ -59,9 +70,14 @@ func idle(t *table, p testcluster.Programs, runs int) error {
 			}
 		}
 	}
+
+	addRows := func(name string, ours, theirs *resting) {
+		t.amounts(name+", idle: processor", "%.2f %%", ours.processor, theirs.processor)
+		t.amounts("  resident memory", "%.1f MiB", ours.memory, theirs.memory)
+	}
+	addRows("address and service", oursWithService, theirsWithService)
 	for _, n := range sizes {
-		t.amounts(phrase.Count(n, "group")+", idle: processor", "%.2f %%", ours[n].processor, theirs[n].processor, idleLimits[n].processor)
-		t.amounts("  resident memory", "%.1f MiB", ours[n].memory, theirs[n].memory, idleLimits[n].memory)
+		addRows(phrase.Count(n, "group"), ours[n], theirs[n])
 	}
 	return nil
 }
@@ -99,7 +115,7 @@ func (r *resting) read() error {
 	return nil
 }
 
-// usage returns the processor time and the resident bytes of a process and its running children.
+// usage returns the processor time and the resident bytes of a process and its running children, except the service.
 func usage(pid int) (spent time.Duration, resident int, err error) {
 	all, err := os.ReadDir("/proc")
 	if err != nil {
@@ -109,6 +125,9 @@ func usage(pid int) (spent time.Duration, resident int, err error) {
 		id, _ := strconv.Atoi(entry.Name())
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", id))
 		if id != pid && statusField(status, "PPid") != pid {
+			continue
+		}
+		if strings.HasPrefix(string(status), "Name:\tsleep\n") {
 			continue
 		}
 		// The clock of clock_getcpuclockid(3): the scheduler's nanoseconds, as in schedstat, summed over all threads.

@@ -17,7 +17,14 @@ func hasKeepalived() bool {
 
 // fastKeepalived has one address, and an advertisement every 50 ms. The master counts as down
 // after three of them and a skew that depends on the priority (RFC 5798, 6.1).
-var fastKeepalived = keepalived("state BACKUP\nnopreempt\nadvert_int 0.05", []string{address.String() + "/24"})
+var fastKeepalived = keepalived("", "state BACKUP\nnopreempt\nadvert_int 0.05", []string{address.String() + "/24"})
+
+// keepalivedWithService is the counterpart of havenWithService. keepalived starts no services, but tracks
+// them with a script.
+var keepalivedWithService = keepalived(
+	"vrrp_script service {\nscript /bin/true\ninterval 10\n}\n",
+	"advert_int 0.5\ntrack_script {\nservice\n}",
+	[]string{poolAddress(0)})
 
 // keepalivedWith is the counterpart of havenWith.
 func keepalivedWith(n int) product {
@@ -25,20 +32,21 @@ func keepalivedWith(n int) product {
 	for i := range n {
 		addresses = append(addresses, poolAddress(i))
 	}
-	return keepalived("advert_int 0.5", addresses)
+	return keepalived("", "advert_int 0.5", addresses)
 }
 
 // mostInstances is a round number below VRRP's limit of 255 routers on a link.
 const mostInstances = 250
 
 // keepalived has one VRRPv3 instance with these settings for each address. Beyond mostInstances
-// they share the addresses. n1 has the higher priority.
-func keepalived(settings string, addresses []string) product {
+// they share the addresses. n1 has the higher priority. scripts has the blocks that settings refers to.
+func keepalived(scripts, settings string, addresses []string) product {
 	priorities := map[string]int{"n1": 150, "n2": 100}
 	return product{nodes: []string{"n1", "n2"}, install: func(l *lab.Lab) (daemons, error) {
 		for _, n := range l.Nodes() {
 			var b strings.Builder
 			b.WriteString("global_defs {\nvrrp_version 3\nvrrp_garp_master_delay 1\n}\n")
+			b.WriteString(scripts)
 			for i := range min(len(addresses), mostInstances) {
 				fmt.Fprintf(&b, "vrrp_instance v%d {\ninterface eth0\nvirtual_router_id %[1]d\npriority %d\n%s\nvirtual_ipaddress {\n",
 					i+1, priorities[n.Name()], settings)

@@ -163,6 +163,12 @@ func havenWith(p testcluster.Programs, n int) product {
 	return haven(p, nodes, b.String(), n)
 }
 
+// havenWithService has one group with an address and a service, which it starts and monitors.
+func havenWithService(p testcluster.Programs) product {
+	group := fmt.Sprintf("[groups]\nweb = \"n1,n2 %s/eth0 exec::/bin/sleep::86400\"\n", poolAddress(0))
+	return haven(p, nodes, "cluster = \"bench\"\n"+testcluster.NodesSection(nodes, "w1", 1)+group, 1)
+}
+
 // failOver lets the owner fail, and returns how long the client has waited for another node's answer.
 func (s *site) failOver(fail func(s *site, owner string) error) (owner string, outage time.Duration, err error) {
 	owner, err = s.owner()

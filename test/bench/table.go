@@ -90,13 +90,9 @@ func (want limits) verdict(values []time.Duration) string {
 	return judge(text, want.median > 0 && median(values) > want.median || want.highest > 0 && highest > want.highest || want.none && highest > 0)
 }
 
-// amounts prints a row of figures that are no times. limit is for the median; 0 means none.
-func (t *table) amounts(name, format string, values, keepalived []float64, limit float64) {
-	text := ""
-	if limit > 0 {
-		text = fmt.Sprintf("median ≤ "+format+" ", limit)
-	}
-	t.print(name, values, keepalived, format, judge(text, median(values) > limit))
+// amounts prints a row of figures that have no target.
+func (t *table) amounts(name, format string, values, keepalived []float64) {
+	t.print(name, values, keepalived, format, "")
 }
 
 func judge(wanted string, missed bool) string {

@@ -1,6 +1,6 @@
 // Command pacemaker measures Haven beside Debian's Pacemaker with Corosync, one after the other, in the lab
-// with a real systemd. Each keeps one address up, with three votes, its default timing and no fencing.
-// It needs root.
+// with a real systemd. Each keeps an address and a systemd service up, with three votes, its default timing and
+// no fencing. It needs root.
 //
 //	pacemaker [-runs 5]
 //
@@ -32,6 +32,17 @@ witness w1
 client c1
 packages pacemaker pacemaker-cli-utils corosync resource-agents openssh-server
 `
+
+// installService gives the nodes a service. It is independent of the address, so that an outage is that
+// of the address alone, and each manager is told to keep it on n1, where the address starts too.
+const installService = `file n1,n2 /etc/systemd/system/app.service
+    [Service]
+    ExecStart=/bin/sleep infinity
+run n1,n2: systemctl daemon-reload
+`
+
+// awaitService ends a set-up. Memory is measured first, while n1 has both resources.
+const awaitService = "expect within 2m n1: systemctl is-active app && " + hasAddress + "\n"
 
 var measurements = []struct {
 	name, unit string
@@ -79,7 +90,7 @@ func measure(ctx context.Context, m manager, runs int) (values map[string][]floa
 	if err != nil {
 		return nil, err
 	}
-	setUp, err := scenario.Parse("the set-up of "+m.name, hosts+m.setUp)
+	setUp, err := scenario.Parse("the set-up of "+m.name, hosts+installService+m.setUp+awaitService)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,6 @@
 package main
 
-// manager is Haven or Pacemaker, with one address on n1 or n2, a third vote on w1, and no fencing.
+// manager is Haven or Pacemaker, with an address and a service on n1 or n2, a third vote on w1, and no fencing.
 // ready, move and clear are scripts for a node.
 type manager struct {
 	name  string
@@ -21,6 +21,7 @@ var haven = manager{
     w1 = { addresses = ["10.77.1.13"], witness = true }
     [groups]
     web = "n1 10.77.1.100/24"
+    app = "n1 app.service"
 start all
 `,
 	units: "havend",
@@ -76,8 +77,14 @@ file n1 /root/web.xml
           </instance_attributes>
           <operations><op id="o" name="monitor" interval="10s"/></operations>
         </primitive>
+        <primitive id="app" class="systemd" type="app">
+          <operations><op id="app-monitor" name="monitor" interval="10s"/></operations>
+        </primitive>
       </resources>
-      <constraints><rsc_location id="l" rsc="web" node="w1" score="-INFINITY" resource-discovery="never"/></constraints>
+      <constraints>
+        <rsc_location id="prefer" rsc-pattern=".*" node="n1" score="50"/>
+        <rsc_location id="witness" rsc-pattern=".*" node="w1" score="-INFINITY" resource-discovery="never"/>
+      </constraints>
     </configuration>
 run n1,n2,w1: systemctl enable --now corosync pacemaker
 expect within 2m n1: ` + joined + `

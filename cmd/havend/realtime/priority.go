@@ -1,0 +1,65 @@
+package realtime
+
+import (
+	"os"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// raisePriority sets every thread to nice -20; later threads inherit it (sched(7)). It avoids
+// real-time policies: under them a spinning thread of Go's runtime blocks the thread it waits for
+// during a whole time slice of 100 ms (docs/internals/daemon.md).
+func raisePriority() error {
+	// Since Linux 6.12, a thread with a short slice is scheduled sooner. Older kernels ignore this.
+	const slice = 100 * time.Microsecond
+	threads, err := os.ReadDir("/proc/self/task")
+	if err != nil {
+		return err
+	}
+	for _, t := range threads {
+		id, err := strconv.Atoi(t.Name())
+		if err != nil {
+			continue
+		}
+		attr := unix.SchedAttr{Size: unix.SizeofSchedAttr, Nice: -20, Runtime: uint64(slice)}
+		if err := unix.SchedSetAttr(id, &attr, 0); err != nil && err != unix.ESRCH {
+			return err
+		}
+	}
+
+	// With autogroups, a thread's niceness counts only within its session. The session has a niceness of
+	// its own, which applies to all programs in it.
+	if hasOwnSession() {
+		_ = os.WriteFile("/proc/self/autogroup", []byte("-20"), 0) // the kernel may have no autogroups
+	}
+	return nil
+}
+
+// hasOwnSession reports whether this process leads a session that has no other member, as a systemd service
+// does. Agents and services do not join it later: each is started in a new session.
+func hasOwnSession() bool {
+	self := os.Getpid()
+	if !inSession(self, self) {
+		return false
+	}
+
+	// A shell may have started other programs before it exec'ed the daemon.
+	entries, err := os.ReadDir("/proc")
+	if err != nil {
+		return false
+	}
+	for _, entry := range entries {
+		pid, err := strconv.Atoi(entry.Name())
+		if err == nil && pid != self && inSession(pid, self) {
+			return false
+		}
+	}
+	return true
+}
+
+func inSession(pid, session int) bool {
+	sid, err := unix.Getsid(pid)
+	return err == nil && sid == session
+}
