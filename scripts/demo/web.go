@@ -1,10 +1,8 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -12,26 +10,35 @@ import (
 	"time"
 
 	"haven/test/lab"
+	"haven/test/lab/testcluster"
 )
 
 // webService is the argument that makes the program the demo's web service.
 const webService = "web"
 
+// webResources returns the sections of haven.toml that run this program, at the
+// path self, as the web services of both groups.
+func webResources(self string, services map[string]string) string {
+	const section = "\n[resources.%s]\nagent = \"exec\"\nparams = { command = %q }\n"
+	command := "exec '" + strings.ReplaceAll(self, "'", `'\''`) + "' " + webService + " "
+	return fmt.Sprintf(section, "www1", command+services["web1"]) +
+		fmt.Sprintf(section, "www2", command+services["web2"])
+}
+
 // serve answers every request with the name of the node, until killed.
-func serve(address string) int {
-	host, err := os.Hostname()
-	if err == nil {
-		s := &http.Server{
-			Addr:              address,
-			ReadHeaderTimeout: time.Second,
-			Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-				fmt.Fprintf(w, "Hello from %s", host)
-			}),
-		}
-		err = s.ListenAndServe()
+func serve(address string) error {
+	node, err := testcluster.NodeOfDaemon(os.Getppid())
+	if err != nil {
+		return err
 	}
-	fmt.Fprintln(os.Stderr, "web:", err)
-	return 1
+	server := &http.Server{
+		Addr:              address,
+		ReadHeaderTimeout: time.Second,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, "Hello from %s", node)
+		}),
+	}
+	return server.ListenAndServe()
 }
 
 // client fetches a page every 10 ms and remembers when it got one.
@@ -50,84 +57,75 @@ type page struct {
 	text string
 }
 
-func newClient(from *lab.Client, url string) *client {
-	v := &client{url: url, stopped: make(chan struct{})}
-	v.http = &http.Client{
-		Timeout: 200 * time.Millisecond,
-		Transport: &http.Transport{
-			DisableKeepAlives: true,
-			DialContext: func(ctx context.Context, network, address string) (conn net.Conn, err error) {
-				err = from.Do(func() (err error) {
-					conn, err = new(net.Dialer).DialContext(ctx, network, address)
-					return err
-				})
-				return conn, err
-			},
-		},
+func startClient(from cluster, url string) *client {
+	c := &client{url: url, stopped: make(chan struct{})}
+	c.http = &http.Client{
+		Timeout:   200 * time.Millisecond,
+		Transport: &http.Transport{DisableKeepAlives: true, DialContext: from.dial},
 	}
-	v.requests.Go(func() {
+	c.requests.Go(func() {
 		tick := time.NewTicker(10 * time.Millisecond)
 		defer tick.Stop()
 		for {
 			select {
-			case <-v.stopped:
+			case <-c.stopped:
 				return
 			case <-tick.C:
-				v.requests.Go(v.fetch) // the next one does not wait for this one
+				c.requests.Go(c.fetch) // the next one does not wait for this one
 			}
 		}
 	})
-	return v
+	return c
 }
 
-func (v *client) fetch() {
-	answer, err := v.http.Get(v.url)
+func (c *client) fetch() {
+	response, err := c.http.Get(c.url)
 	if err != nil {
 		return
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, 1000))
-	if err != nil || answer.StatusCode != http.StatusOK {
+	defer response.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(response.Body, 1000))
+	if err != nil || response.StatusCode != http.StatusOK {
 		return
 	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.pages = append(v.pages, page{time.Now(), string(text)})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pages = append(c.pages, page{time.Now(), string(text)})
 }
 
-func (v *client) stop() {
-	close(v.stopped)
-	v.requests.Wait()
+func (c *client) stop() {
+	close(c.stopped)
+	c.requests.Wait()
 }
 
-// next waits for the first page received after the given time.
-func (v *client) next(after time.Time) (string, error) { return v.nextFrom("", after) }
+// anyNode makes awaitPage accept every page.
+const anyNode = ""
 
-// nextFrom is like next, for a page from the named node.
-func (v *client) nextFrom(node string, after time.Time) (text string, err error) {
+// awaitPage waits for the first page from a node that was received after the given time.
+func (c *client) awaitPage(node string, after time.Time) (text string, err error) {
 	err = lab.Eventually(stepTimeout, func() error {
-		v.mu.Lock()
-		defer v.mu.Unlock()
-		for _, p := range v.pages {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, p := range c.pages {
 			if p.at.After(after) && strings.HasSuffix(p.text, node) {
 				text = p.text
 				return nil
 			}
 		}
-		return fmt.Errorf("%s: no page from %s", v.url, node)
+		return fmt.Errorf("%s: no page from %s", c.url, node)
 	})
 	return text, err
 }
 
 // outage returns the longest gap between two pages that ended after the given
 // time.
-func (v *client) outage(after time.Time) time.Duration {
-	v.mu.Lock()
-	defer v.mu.Unlock()
+func (c *client) outage(after time.Time) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	var longest time.Duration
-	for i := 1; i < len(v.pages); i++ {
-		if v.pages[i].at.After(after) {
-			longest = max(longest, v.pages[i].at.Sub(v.pages[i-1].at))
+	for i := 1; i < len(c.pages); i++ {
+		if c.pages[i].at.After(after) {
+			longest = max(longest, c.pages[i].at.Sub(c.pages[i-1].at))
 		}
 	}
 	return longest

@@ -207,7 +207,7 @@ func begin(t *testing.T, shape topology, o options) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { checkLogs(t, c.Cluster, dir) })
+	t.Cleanup(func() { checkLogs(t, c.Logs(), dir) })
 	l.Power().Handle(func(n *lab.Node) error { n.PowerCut(); return nil }, func(n *lab.Node) error {
 		time.Sleep(firmware)
 		if err := n.PowerOn(); err != nil {
@@ -231,8 +231,7 @@ func begin(t *testing.T, shape topology, o options) *cluster {
 
 // checkLogs fails the test if a daemon logged a data race or a crash. It prints all logs
 // if the test has failed.
-func checkLogs(t *testing.T, c *testcluster.Cluster, dir string) {
-	logs := c.Logs()
+func checkLogs(t *testing.T, logs, dir string) {
 	for _, bad := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
 		if strings.Contains(logs, bad) {
 			t.Errorf("a daemon printed %q", bad)

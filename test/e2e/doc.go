@@ -2,6 +2,7 @@
 // real addresses, real processes, real faults. The tests do not trust a
 // daemon's own status: addresses are read from the kernels and asked for with
 // ARP, services are found by their processes.
+// Only the tests named TestLoopback… also run where namespaces are forbidden.
 //
 //	make e2e E2E_RUN=TestPowerCut
 //

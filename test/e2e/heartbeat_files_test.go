@@ -197,6 +197,6 @@ func heartbeatLab(t *testing.T, topology lab.Topology) (*lab.Lab, *testcluster.C
 		}
 	})
 	c := testcluster.NewHeartbeat(l, programs, "/etc/ha.d")
-	t.Cleanup(func() { checkLogs(t, c, topology.Dir) })
+	t.Cleanup(func() { checkLogs(t, c.Logs(), topology.Dir) })
 	return l, c
 }

@@ -38,7 +38,7 @@
 // The packages below this one use the same verbs for hosts: PowerCut, PowerOn,
 // Pause, Resume, Cut and Join.
 //
-//	testcluster  havend on the nodes of a Lab, driven from Go
+//	testcluster  havend on the nodes of a Lab, or on loopback, driven from Go
 //	namespaces   a Lab for scenarios
 //	nspawn       containers with systemd, for scenarios
 //	vm           virtual machines, for scenarios

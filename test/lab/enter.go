@@ -22,6 +22,7 @@ const (
 	roleInit   = "init"   // process 1 of a node
 	roleEcho   = "echo"   // answers the datagrams of Probe
 	roleFence  = "fence"  // the fence agent
+	roleReaper = "reaper" // the process above a ProcessTree
 )
 
 // Main runs the program inside new namespaces and ends it with run's result.
@@ -43,6 +44,12 @@ func Main(run func() int) {
 		os.Exit(echo())
 	case roleFence:
 		os.Exit(fenceAgent())
+	case roleReaper:
+		if err := runReaper(os.Args[1:]); err != nil {
+			fmt.Fprintln(os.Stderr, "lab:", err)
+			os.Exit(1)
+		}
+		os.Exit(0)
 	case roleInside:
 		os.Unsetenv(roleVariable)
 		if err := setUp(new(netlink.Handle), "lo"); err != nil {

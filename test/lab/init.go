@@ -3,7 +3,6 @@ package lab
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"os/signal"
@@ -43,22 +42,13 @@ func nodeInit() int {
 	}
 	fmt.Println("ready")
 
-	ended := make(chan struct{})
-	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin)
-		close(ended)
-	}()
+	closed := stdinClosed()
 	for {
 		select {
-		case <-ended:
+		case <-closed:
 			return 0
 		case <-children:
-			for {
-				pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil)
-				if err != nil || pid <= 0 {
-					break
-				}
-			}
+			reapChildren()
 		}
 	}
 }

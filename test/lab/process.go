@@ -21,6 +21,11 @@ type Command struct {
 	Env  []string // beside PATH, HOME, HOSTNAME and HAVEN_BOOT_ID
 }
 
+// openLog opens the command's log file in dir for appending.
+func (c Command) openLog(dir string) (*os.File, error) {
+	return os.OpenFile(filepath.Join(dir, c.Name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+}
+
 // Process is a program that was started on a node.
 type Process struct {
 	Log string // path of the file with its standard output and error
@@ -33,12 +38,13 @@ type Process struct {
 
 // Start runs a command in the node's namespaces.
 func (n *Node) Start(c Command) (*Process, error) {
-	p := &Process{Log: filepath.Join(n.dir, c.Name+".log"), done: make(chan struct{})}
-	log, err := os.OpenFile(p.Log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	log, err := c.openLog(n.dir)
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
+
+	p := &Process{Log: log.Name(), done: make(chan struct{})}
 	p.cmd = exec.Command(c.Path, c.Args...)
 	p.cmd.Dir = "/"
 	p.cmd.Env = append(n.environment(), c.Env...)
@@ -48,6 +54,7 @@ func (n *Node) Start(c Command) (*Process, error) {
 	if err := n.inside(p.cmd.Start); err != nil {
 		return nil, fmt.Errorf("start %s on %s: %w", c.Name, n.spec.Name, err)
 	}
+
 	n.mu.Lock()
 	n.processes = append(n.processes, p)
 	n.mu.Unlock()

@@ -1,11 +1,9 @@
-// Package testcluster runs a cluster of real havend daemons on the nodes of a lab,
-// and talks to them as an operator does. The demo, the benchmark and the
-// end-to-end tests use it.
+// Package testcluster runs a cluster of real havend daemons, on the nodes of a lab
+// ([Cluster]) or on loopback ([Loopback]), and talks to them as an operator does.
+// The demo, the benchmark and the end-to-end tests use it.
 package testcluster
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,10 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"haven/cluster/api"
 	"haven/config"
 	"haven/config/key"
-	"haven/control"
 	"haven/internal/atomicfile"
 	"haven/test/lab"
 )
@@ -34,25 +30,29 @@ const (
 type Programs struct{ Havend, Haven string }
 
 // Find checks that the programs exist and makes their paths absolute.
-func Find(havend, haven string) (p Programs, err error) {
-	for _, f := range []struct {
-		path string
-		to   *string
-	}{{havend, &p.Havend}, {haven, &p.Haven}} {
-		*f.to, err = exec.LookPath(f.path)
-		if err != nil {
-			return p, fmt.Errorf("find the program %s (make build): %w", f.path, err)
-		}
-		*f.to, err = filepath.Abs(*f.to)
-		if err != nil {
-			return p, err
-		}
+func Find(havend, haven string) (Programs, error) {
+	havend, err := findProgram(havend)
+	if err != nil {
+		return Programs{}, err
 	}
-	return p, nil
+	haven, err = findProgram(haven)
+	if err != nil {
+		return Programs{}, err
+	}
+	return Programs{Havend: havend, Haven: haven}, nil
+}
+
+func findProgram(name string) (string, error) {
+	path, err := exec.LookPath(name)
+	if err != nil {
+		return "", fmt.Errorf("find the program %s (make build): %w", name, err)
+	}
+	return filepath.Abs(path)
 }
 
 // Cluster is havend on the nodes of a lab.
 type Cluster struct {
+	*Operator
 	Lab      *lab.Lab
 	Programs Programs
 
@@ -61,30 +61,33 @@ type Cluster struct {
 
 	mu      sync.Mutex
 	daemons map[string]*lab.Process
-	clients map[string]*control.Client
 }
 
 // New writes the configuration and a new key, and starts nothing.
 func New(l *lab.Lab, p Programs, configuration string) (*Cluster, error) {
-	c := build(l, p)
+	c := newCluster(l, p)
 	if err := c.SetConfig(configuration); err != nil {
 		return nil, err
 	}
 	c.key = filepath.Join(l.Dir(), "key")
-	if out, err := exec.Command(p.Haven, "key", "generate", c.key).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("generate key: %w: %s", err, out)
+	if err := c.generateKey(c.key); err != nil {
+		return nil, err
 	}
 	return c, nil
 }
 
 // NewHeartbeat runs havend from ha.cf, haresources and authkeys in a
 // directory, as seen from the nodes.
-func NewHeartbeat(l *lab.Lab, p Programs, dir string, more ...string) *Cluster {
-	return build(l, p, append([]string{"--heartbeat", dir}, more...)...)
+func NewHeartbeat(l *lab.Lab, p Programs, dir string, extraFlags ...string) *Cluster {
+	c := newCluster(l, p)
+	c.heartbeat = append([]string{"--heartbeat", dir}, extraFlags...)
+	return c
 }
 
-func build(l *lab.Lab, p Programs, heartbeat ...string) *Cluster {
-	return &Cluster{Lab: l, Programs: p, heartbeat: heartbeat, daemons: map[string]*lab.Process{}, clients: map[string]*control.Client{}}
+func newCluster(l *lab.Lab, p Programs) *Cluster {
+	c := &Cluster{Lab: l, Programs: p, daemons: map[string]*lab.Process{}}
+	c.Operator = newOperator(p.Haven, c.Socket)
+	return c
 }
 
 // NodesSection returns the [nodes] section of haven.toml for a lab with default addresses. The
@@ -149,19 +152,28 @@ func (c *Cluster) Start(nodes ...string) error {
 
 // keyFile returns the file that the nodes share; a witness gets its own, with the witness key.
 func (c *Cluster) keyFile(n *lab.Node) (string, error) {
-	own := filepath.Join(n.Dir(), "witness-key")
-	if file, err := config.Load(ConfigFile(n)); err == nil {
-		if node, _ := file.Cluster.Node(n.Name()); !node.Witness {
-			return c.key, nil
-		}
-	} else if _, err := os.Stat(own); err != nil { // a test has broken the configuration
+	if !isWitness(n) {
 		return c.key, nil
 	}
 	keys, err := key.Read(c.key)
 	if err != nil {
 		return "", err
 	}
-	return own, keys.Witness().Replace(own)
+	file := witnessKeyFile(n)
+	return file, keys.Witness().Replace(file)
+}
+
+func witnessKeyFile(n *lab.Node) string { return filepath.Join(n.Dir(), "witness-key") }
+
+func isWitness(n *lab.Node) bool {
+	file, err := config.Load(ConfigFile(n))
+	if err != nil {
+		// A test has broken the configuration: go by the key of an earlier start.
+		_, err := os.Stat(witnessKeyFile(n))
+		return err == nil
+	}
+	node, _ := file.Cluster.Node(n.Name())
+	return node.Witness
 }
 
 // StateDir is where a node's daemon keeps its store.
@@ -207,105 +219,25 @@ func (c *Cluster) Stop(node string, timeout time.Duration) error {
 	return nil
 }
 
-// Client talks to a node's daemon. It stays valid until the node's next boot.
-func (c *Cluster) Client(node string) *control.Client {
-	path := c.Socket(node)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if old := c.clients[node]; old != nil {
-		if old.Socket() == path {
-			return old
-		}
-		old.Close()
-	}
-	c.clients[node] = control.Dial(path)
-	return c.clients[node]
-}
-
 // Socket is the node's control socket as seen from outside.
 func (c *Cluster) Socket(node string) string {
 	return fmt.Sprintf("/proc/%d/root%s", c.Lab.Node(node).PID(), socket)
-}
-
-// Status asks a node's daemon.
-func (c *Cluster) Status(node string) (control.Report, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-	defer cancel()
-	return c.Client(node).Status(ctx)
-}
-
-// Haven runs the command line against a node's daemon and returns what it
-// printed, and its exit code.
-func (c *Cluster) Haven(node string, args ...string) (string, int, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, c.Programs.Haven, append([]string{"--socket", c.Socket(node)}, args...)...)
-	cmd.WaitDelay = time.Second
-	out, err := cmd.CombinedOutput()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) && exit.ExitCode() >= 0 {
-		return string(out), exit.ExitCode(), nil
-	}
-	if err != nil {
-		return string(out), -1, fmt.Errorf("run haven %s: %w", strings.Join(args, " "), err)
-	}
-	return string(out), 0, nil
-}
-
-// Runs returns nil if node asked reports the group as running on owner.
-func (c *Cluster) Runs(asked, group, owner string) error {
-	report, err := c.Status(asked)
-	if err != nil {
-		return err
-	}
-	for _, g := range report.Groups {
-		if g.Name != group {
-			continue
-		}
-		if g.State == api.GroupRunning && g.Owner == owner {
-			return nil
-		}
-		return fmt.Errorf("%s says: group %s is %s on %q, not running on %q", asked, group, g.State, g.Owner, owner)
-	}
-	return fmt.Errorf("%s knows no group %s", asked, group)
-}
-
-// Online returns nil if node asked has a coordinator and sees exactly these
-// nodes online (witnesses included), and all are voters again.
-func (c *Cluster) Online(asked string, nodes ...string) error {
-	report, err := c.Status(asked)
-	if err != nil {
-		return err
-	}
-	if report.Coordinator == "" || report.Waiting != "" {
-		return fmt.Errorf("%s has no coordinator: %s", asked, report.Waiting)
-	}
-	online := map[string]bool{}
-	for _, n := range report.Nodes {
-		if n.State == api.NodeOnline && n.Voter && !n.Learner {
-			online[n.Name] = true
-		}
-	}
-	for _, name := range nodes {
-		if !online[name] {
-			return fmt.Errorf("%s does not see %s online and voting: %+v", asked, name, report.Nodes)
-		}
-		delete(online, name)
-	}
-	if len(online) > 0 {
-		return fmt.Errorf("%s sees %v online too", asked, online)
-	}
-	return nil
 }
 
 // Logs returns the output of all daemons.
 func (c *Cluster) Logs() string {
 	var b strings.Builder
 	for _, n := range c.Lab.Nodes() {
-		text, err := os.ReadFile(filepath.Join(n.Dir(), "havend.log"))
-		if err == nil {
-			fmt.Fprintf(&b, "===== havend on %s\n%s", n.Name(), text)
-		}
+		b.WriteString(daemonLog(n.Name(), n.Dir()))
 	}
 	return b.String()
+}
+
+// daemonLog returns the log in a node's directory with a heading, or "" if there is none.
+func daemonLog(node, dir string) string {
+	text, err := os.ReadFile(filepath.Join(dir, "havend.log"))
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("===== havend on %s\n%s", node, text)
 }

@@ -1,0 +1,191 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"haven/test/lab"
+	"haven/test/lab/testcluster"
+)
+
+// settings begin the haven.toml of every node.
+const settings = `cluster = "demo"
+keepalive = "100ms"              # a heartbeat ten times a second
+deadtime = "500ms"               # a node silent for half a second is lost
+`
+
+// stepTimeout is how long any step may take before the demo gives up.
+const stepTimeout = 20 * time.Second
+
+// cluster is the hosts n1, n2 and w1: in namespaces, or on loopback.
+type cluster interface {
+	// Start starts the named daemons, or all.
+	Start(nodes ...string) error
+	// Crash ends a node without warning, and returns the time of that.
+	Crash(node string) time.Time
+	// Reboot brings a crashed node back.
+	Reboot(node string) error
+	Logs() string
+	Close() error
+
+	// dial connects from the client's host.
+	dial(ctx context.Context, network, address string) (net.Conn, error)
+	// printAccess tells the user how to work with the running cluster.
+	printAccess()
+}
+
+// narration is the text that depends on the kind of cluster.
+type narration struct {
+	intro, crash, reboot, closing string
+}
+
+// demo plays the steps on a cluster.
+type demo struct {
+	cluster  cluster
+	operator *testcluster.Operator
+	services map[string]string // host:port, by group
+	text     narration
+
+	step    int
+	clients map[string]*client // by group
+}
+
+func (d *demo) play() error {
+	began := time.Now()
+	fmt.Println(d.text.intro)
+	defer d.stopClients()
+	for _, step := range []func() error{d.start, d.startClients, d.crash, d.reboot, d.move} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	fmt.Printf("\nThat took %.0f seconds.\n", time.Since(began).Seconds())
+	return nil
+}
+
+func (d *demo) printTitle(title string) {
+	d.step++
+	fmt.Printf("\n%d. %s\n\n", d.step, title)
+}
+
+func (d *demo) start() error {
+	d.printTitle("The daemons start.")
+	began := time.Now()
+	if err := d.cluster.Start(); err != nil {
+		return err
+	}
+	if err := d.awaitRunning("web1", "n1"); err != nil {
+		return err
+	}
+	if err := d.awaitRunning("web2", "n2"); err != nil {
+		return err
+	}
+	fmt.Printf("   Both groups run %s after the start. n1 says:\n\n", round(time.Since(began)))
+	return d.printStatus("n1")
+}
+
+func (d *demo) startClients() error {
+	d.printTitle("The client fetches a page of both every 10 ms, each time over a new connection.")
+	d.clients = map[string]*client{}
+	for _, group := range []string{"web1", "web2"} {
+		d.clients[group] = startClient(d.cluster, "http://"+d.services[group]+"/")
+		page, err := d.clients[group].awaitPage(anyNode, time.Now())
+		if err != nil {
+			return err
+		}
+		fmt.Printf("   %s: %q\n", group, page)
+	}
+	return nil
+}
+
+func (d *demo) stopClients() {
+	for _, c := range d.clients {
+		c.stop()
+	}
+}
+
+func (d *demo) crash() error {
+	d.printTitle(d.text.crash)
+	crashedAt := d.cluster.Crash("n1")
+	return d.reportDowntime(crashedAt, "n2")
+}
+
+func (d *demo) reboot() error {
+	d.printTitle(d.text.reboot)
+	began := time.Now()
+	if err := d.cluster.Reboot("n1"); err != nil {
+		return err
+	}
+	allOnline := func() error { return d.operator.Online("n2", "n1", "n2", "w1") }
+	if err := lab.Eventually(stepTimeout, allOnline); err != nil {
+		return err
+	}
+	fmt.Printf("   n1 is back in the cluster after %s. What runs is not interrupted: web1 stays on n2.\n",
+		round(time.Since(began)))
+	return d.awaitRunning("web1", "n2")
+}
+
+func (d *demo) move() error {
+	d.printTitle("The operator moves web1 home:  haven resource move web1 n1 --wait")
+	began := time.Now()
+	out, code, err := d.operator.Haven("n2", "resource", "move", "web1", "n1", "--wait")
+	elapsed := time.Since(began)
+	if err != nil {
+		return err
+	}
+	fmt.Print(indent(out))
+	if code != 0 {
+		return fmt.Errorf("the move ended with code %d", code)
+	}
+	fmt.Printf("   The command took %s.\n", round(elapsed))
+	return d.reportDowntime(began, "n1")
+}
+
+// reportDowntime waits until newOwner serves web1, and prints what the clients have seen.
+func (d *demo) reportDowntime(since time.Time, newOwner string) error {
+	if err := d.awaitRunning("web1", newOwner); err != nil {
+		return err
+	}
+	page, err := d.clients["web1"].awaitPage(newOwner, since)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("   web1 was away for %s (web2: longest wait %s). Now: %q\n\n",
+		round(d.clients["web1"].outage(since)), round(d.clients["web2"].outage(since)), page)
+	return d.printStatus(newOwner)
+}
+
+// awaitRunning waits until the node reports that it runs the group.
+func (d *demo) awaitRunning(group, node string) error {
+	return lab.Eventually(stepTimeout, func() error { return d.operator.Runs(node, group, node) })
+}
+
+func (d *demo) printStatus(node string) error {
+	out, code, err := d.operator.Haven(node, "status")
+	fmt.Print(indent(out))
+	if err != nil {
+		return err
+	}
+	if code != 0 {
+		return fmt.Errorf("haven status on %s ended with code %d", node, code)
+	}
+	return nil
+}
+
+func indent(text string) string {
+	var b strings.Builder
+	for line := range strings.Lines(text) {
+		b.WriteString("      " + line)
+	}
+	return b.String()
+}
+
+func round(d time.Duration) time.Duration {
+	if d > time.Second {
+		return d.Round(10 * time.Millisecond)
+	}
+	return d.Round(time.Millisecond)
+}
