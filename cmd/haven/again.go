@@ -18,9 +18,9 @@ import (
 	"haven/membership/invitation"
 )
 
-// init and join can be run again: after they have succeeded, and after they were cut off.
+// init and join are idempotent: they can be repeated after a success, and after an interruption.
 
-// lockUnfinished opens the instance's Unfinished file with more flags, and locks it until it is closed.
+// lockUnfinished opens the instance's Unfinished marker with additional open flags, and locks it until it is closed.
 func (c *cli) lockUnfinished(flags int) (*os.File, error) {
 	f, err := os.OpenFile(c.instance.Unfinished(), os.O_WRONLY|flags, 0o600)
 	if err != nil {
@@ -37,11 +37,11 @@ func (c *cli) lockUnfinished(flags int) (*os.File, error) {
 type member struct {
 	config.Cluster             // in force
 	own            config.Node // this machine
-	resumed        bool        // this command has finished the work of one that was cut off
+	resumed        bool        // this command has completed an interrupted init or join
 }
 
 // findMember returns this machine as a part of its cluster, or nil if it is free to become a node.
-func (c *cli) findMember(ctx context.Context) (*member, error) {
+func (c *installer) findMember(ctx context.Context) (*member, error) {
 	resumed, err := c.resume(ctx)
 	if err != nil {
 		return nil, fail(api.CodeError, "%v", err)
@@ -64,30 +64,33 @@ func (c *cli) findMember(ctx context.Context) (*member, error) {
 	return &member{now.InForce, own, resumed}, nil
 }
 
-// resume deals with the files of an init or join that was cut off. If they make this machine a node,
+// resume handles the files of an interrupted init or join. If they make this machine a node,
 // it reports that. Otherwise it removes them, unless the daemon has a cluster's log: the other nodes
 // may count on its vote.
-func (c *cli) resume(ctx context.Context) (isNode bool, err error) {
-	mark, err := c.lockUnfinished(0)
+func (c *installer) resume(ctx context.Context) (isNode bool, err error) {
+	marker, err := c.lockUnfinished(0)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 		return false, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return false, err
 	}
-	defer mark.Close()
+	defer marker.Close()
+
 	if _, err := config.Load(c.instance.Config()); err == nil && c.removed() == "" { // it is written last
 		r, err := c.settle(ctx)
 		switch {
-		case c.removed() != "":
+		case c.removed() != "": // the cluster has removed this node: clean up below
 		case err != nil:
 			return false, fmt.Errorf("an earlier attempt was cut off, and its daemon does not start: %w", err)
 		case takesPart(r):
-			return true, os.Remove(mark.Name())
+			return true, os.Remove(marker.Name())
 		case r.LogID != "":
 			return false, fmt.Errorf("an earlier attempt has made this machine a part of %s, but it is not online: haven status says why; then try again",
 				r.Cluster)
 		}
 	}
+
 	if err := c.disableDaemon(ctx); err != nil {
 		return false, err
 	}
@@ -95,7 +98,7 @@ func (c *cli) resume(ctx context.Context) (isNode bool, err error) {
 }
 
 // settle starts the daemon, and returns the status when this machine takes part in a cluster, or after settleTime.
-func (c *cli) settle(ctx context.Context) (control.Report, error) {
+func (c *installer) settle(ctx context.Context) (control.Report, error) {
 	if err := c.startDaemon(ctx); err != nil {
 		return control.Report{}, err
 	}
@@ -105,11 +108,13 @@ func (c *cli) settle(ctx context.Context) (control.Report, error) {
 	return client.Status(ctx)
 }
 
+// takesPart reports whether this node is online in a cluster with quorum and no pending configuration.
 func takesPart(r control.Report) bool {
-	return r.Quorum && r.Pending == "" && slices.ContainsFunc(r.Nodes, func(n api.NodeStatus) bool { return n.Name == r.Node && health.Present(n) })
+	online := slices.ContainsFunc(r.Nodes, func(n api.NodeStatus) bool { return n.Name == r.Node && health.Present(n) })
+	return r.Quorum && r.Pending == "" && online
 }
 
-// differsFromInit says how a member is not what init would make, or returns "". first is the
+// differsFromInit describes how a member differs from what init would create, or returns "". first is the
 // configuration that init would write. Its timing counts only if the operator has chosen it.
 func (m *member) differsFromInit(first *config.Cluster, timing bool) string {
 	if timing && m.Deadtime != first.Deadtime {
@@ -120,24 +125,26 @@ func (m *member) differsFromInit(first *config.Cluster, timing bool) string {
 	}
 	for _, want := range first.Groups {
 		service := want.Resources[0]
-		if !slices.ContainsFunc(m.Groups, func(g config.Group) bool {
-			return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == service.Agent && slices.Equal(r.Args, service.Args) })
-		}) {
+		isService := func(r config.Resource) bool { return r.Agent == service.Agent && slices.Equal(r.Args, service.Args) }
+		hasService := func(g config.Group) bool { return slices.ContainsFunc(g.Resources, isService) }
+		if !slices.ContainsFunc(m.Groups, hasService) {
 			return "no group has " + strings.Join(service.Args, " ")
 		}
 	}
 	return m.differsFrom(false, first.Nodes[0].Addresses)
 }
 
-// differsFromJoin says how a member is not what a guest would get from the node at address, or returns "".
+// differsFromJoin describes how a member differs from the result of joining the node at address, or returns "".
 func (m *member) differsFromJoin(ctx context.Context, g *invitation.Guest, address string) string {
 	if host, _, err := net.SplitHostPort(address); err == nil {
 		address = host
 	}
 	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", address) // a name that does not resolve may still be a node's
-	if !slices.ContainsFunc(m.Nodes, func(n config.Node) bool {
-		return n.Name == address || slices.ContainsFunc(found, func(a netip.Addr) bool { return slices.Contains(n.Addresses, a.Unmap().String()) })
-	}) {
+	isTarget := func(n config.Node) bool {
+		belongsToNode := func(a netip.Addr) bool { return slices.Contains(n.Addresses, a.Unmap().String()) }
+		return n.Name == address || slices.ContainsFunc(found, belongsToNode)
+	}
+	if !slices.ContainsFunc(m.Nodes, isTarget) {
 		return address + " is no node of that cluster"
 	}
 	return m.differsFrom(g.Witness, g.Addresses)
@@ -155,8 +162,8 @@ func (m *member) differsFrom(witness bool, addresses []string) string {
 	return ""
 }
 
-// printMember is the result of init or join on a machine that is a node already. difference says how
-// it is not what was asked for.
+// printMember prints the result of init or join on a machine that is a node already. difference describes how
+// the node differs from the request; if it is not empty, the result is an error.
 func (c *cli) printMember(m *member, difference string) error {
 	switch {
 	case difference != "":

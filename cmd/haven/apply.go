@@ -170,7 +170,7 @@ func risks(file string, a control.Applied) (texts []string) {
 	return texts
 }
 
-// lacksTime is how long to wait for the nodes to report what they lack for a new configuration.
+// lacksTime bounds the wait for the nodes to report missing prerequisites of a new configuration.
 const lacksTime = 5 * time.Second
 
 // lacks waits until every node has checked the changed groups, and returns what is missing where.
@@ -286,7 +286,7 @@ func (c *cli) untilInForce(ctx context.Context, client *control.Client, a contro
 		case report.Index < a.Index:
 			continue
 		case report.Pending == "" && report.Digest == a.Digest,
-			a.InForce && report.Digest != a.Base: // the next change, made to this one, has followed already
+			a.InForce && report.Digest != a.Base: // a later change, based on this one, has superseded it
 			return end(api.CodeOK, "configuration %s is in force%s", a.Digest, aloneWord(r))
 		case report.Pending == "" && printed != "":
 			return end(api.CodeError, "configuration %s has not come into force: %s is", a.Digest, report.Digest)

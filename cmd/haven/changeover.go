@@ -18,7 +18,7 @@ import (
 	"haven/internal/network"
 )
 
-// withSite adds the flag that showCluster reads, and explains what it prints.
+// withSite adds the --address flag to a converter's command, and the changeover plan to its help text.
 func withSite(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringArray("address", nil, "a node's own address as `NODE=ADDRESS`, if the files do not tell it; once for each node and link")
 	last := strings.LastIndexByte(cmd.Long, '\n') // the exit codes
@@ -30,17 +30,18 @@ has a name and nodes already, only the tables are printed.
 	return cmd
 }
 
-// showCluster completes, verifies and prints what a converter has made of the files. err is the converter's.
+// showCluster completes, verifies and prints a converter's result. err is the converter's error.
 func (c *cli) showCluster(cmd *cobra.Command, files string, made *changeover.Conversion, err error) error {
 	v := conversion{File: files}
 	if errors.As(err, &v.Mistakes) {
 		return c.showConversion(v)
-	} else if err != nil {
+	}
+	if err != nil {
 		return unreadable(err)
 	}
 	var site changeover.Site
-	if c.site != nil {
-		site = c.site(&made.Cluster)
+	if c.Host.Site != nil {
+		site = c.Host.Site(&made.Cluster)
 	}
 	site.Addresses, err = givenAddresses(cmd, &made.Cluster)
 	if err != nil {
@@ -60,8 +61,9 @@ func (c *cli) showCluster(cmd *cobra.Command, files string, made *changeover.Con
 	return c.showConversion(v)
 }
 
-// verifyConversion checks the output as verify would, behind the text that its file has already.
-// It leaves the warnings to verify on the nodes, which have the agents and interfaces. Only a node needs the fence agents.
+// verifyConversion validates the output as haven configure verify would, appended to the file's existing text.
+// Warnings are left to a verify on the nodes, which have the agents and interfaces. Fence agents are required
+// only if this machine is a node.
 func verifyConversion(made *changeover.Conversion, before string, onNode bool) {
 	s := source{file: "haven.toml", text: before + made.Text(), agents: onNode}
 	r, err := s.read()
@@ -91,7 +93,8 @@ func givenAddresses(cmd *cobra.Command, c *config.Cluster) (map[string][]string,
 	return addresses, nil
 }
 
-// readOutput tells the site which file standard output is, if any. It returns the haven.toml that is there already.
+// readOutput records in site which file standard output is redirected to, if any. If that file already holds
+// a haven.toml, it returns the text.
 func (c *cli) readOutput(site *changeover.Site) (string, error) {
 	out, ok := c.out.(*os.File)
 	if !ok || c.json {

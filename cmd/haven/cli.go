@@ -24,56 +24,63 @@ import (
 	"haven/internal/instance"
 )
 
-// cli is one invocation of the program: its input, output and global options.
+// cli is the environment of one invocation of the program: its input, output and global options.
+// It is not safe for concurrent use.
 type cli struct {
 	in          io.Reader
 	out, err    io.Writer
 	now         func() time.Time
-	zone        *time.Location
-	interactive bool // in is a terminal
-	terminal    bool // out is a terminal
+	zone        *time.Location // for timestamps in the output
+	interactive bool           // the input is a terminal
+	terminal    bool           // the output is a terminal
 	color       bool
 	size        func() (rows, columns int) // of the terminal
 
-	every time.Duration // polling interval; 0: serversEvery
-
-	drbd   *drbd.Kernel      // nil: this node's
-	syslog func(text string) // logs for the DRBD handlers; may be nil
-
-	restart    func(context.Context) error // of this node's daemon
-	wouldStart func(context.Context) error // whether the daemon after a restart would
-	// machine diagnoses this machine when no daemon answers.
-	machine func(ctx context.Context, files bool) (control.Diagnosis, error)
-
-	site func(*config.Cluster) changeover.Site // what this machine knows about the nodes; nil: nothing
-
-	instance instance.Instance // the daemon of this machine that is meant
-	listen   config.Listen     // for a daemon that join starts
-	spawned  bool              // this command has started haven run in the background
-
+	// The global options.
+	instance instance.Instance // selected by --instance or --dir
 	socket   string
 	json     bool
-	isPlugin bool  // errors are reported as status -s does
-	helped   error // set if help was requested for an unknown command
+
+	Host Host
+
+	helped error // set if help was requested for an unknown command
 }
 
-// run carries out the arguments and returns the exit code.
+// Host is what commands use on this machine without going through the daemon. Tests replace it.
+type Host struct {
+	// DRBD is the kernel's DRBD. If it is nil, the real one is used.
+	DRBD *drbd.Kernel
+	// Syslog logs a line for the DRBD handlers. It may be nil.
+	Syslog func(text string)
+	// RestartDaemon restarts this node's daemon, and returns when it is ready.
+	RestartDaemon func(context.Context) error
+	// CheckDaemonStart returns an error if the daemon would not come up after a restart.
+	CheckDaemonStart func(context.Context) error
+	// Diagnose examines this machine when no daemon answers. With files it also collects those for a report.
+	Diagnose func(ctx context.Context, files bool) (control.Diagnosis, error)
+	// Site returns what this machine knows about the nodes of a converted cluster. It may be nil.
+	Site func(*config.Cluster) changeover.Site
+	// PollInterval is how often haven ipvs --wait polls the IPVS table. Zero means once a second.
+	PollInterval time.Duration
+}
+
+// run executes a command line, without the program's name, and returns the exit code.
 func (c *cli) run(ctx context.Context, args []string) int {
 	root := c.root()
-	c.isPlugin = callsPlugin(args)
 	root.SetArgs(args)
 	root.SetIn(c.in)
 	root.SetOut(c.out)
 	root.SetErr(c.err)
+
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		err = c.helped
 	}
-	return c.end(err)
+	return c.end(err, callsPlugin(args))
 }
 
-// end prints an error and returns its exit code.
-func (c *cli) end(err error) int {
+// end prints an error and returns its exit code. With asPlugin it follows the conventions of status -s.
+func (c *cli) end(err error, asPlugin bool) int {
 	if err == nil {
 		return int(api.CodeOK)
 	}
@@ -91,10 +98,11 @@ func (c *cli) end(err error) int {
 	if e.Code == api.CodeDisconnected {
 		e.Text = cmp.Or(c.whyNoDaemon(), e.Text)
 	}
-	if why := c.removed(); e.Code == api.CodeDisconnected && why != "" {
-		e.Text = "havend has ended: " + why
+	if reason := c.removed(); e.Code == api.CodeDisconnected && reason != "" {
+		e.Text = "havend has ended: " + reason
 	}
-	if c.isPlugin {
+
+	if asPlugin {
 		return c.pluginFailed(e)
 	}
 	if c.json {
@@ -114,10 +122,12 @@ func (c *cli) removed() string {
 	return strings.TrimSpace(string(text))
 }
 
-// noCluster reports whether this machine has no configuration and no store in the places of its instance.
+// noCluster reports whether the selected instance has neither a configuration nor a store.
 func (c *cli) noCluster() bool {
 	for _, path := range []string{c.instance.Config(), filepath.Join(heartbeatDirectory, "ha.cf")} {
-		if _, err := os.Stat(path); err == nil || errors.Is(err, os.ErrPermission) && path == c.instance.Config() {
+		_, err := os.Stat(path)
+		mayExist := errors.Is(err, os.ErrPermission) && path == c.instance.Config()
+		if err == nil || mayExist {
 			return false
 		}
 	}
@@ -129,14 +139,18 @@ type exit int
 
 func (e exit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
+// fail returns an error with an exit code.
 func fail(code api.Code, format string, a ...any) error {
 	return control.Errorf(code, format, a...)
 }
 
+// usage returns an error with the exit code for wrong usage.
 func usage(format string, a ...any) error { return fail(api.CodeUsage, format, a...) }
 
+// printf writes to standard output.
 func (c *cli) printf(format string, a ...any) { fmt.Fprintf(c.out, format, a...) }
 
+// printJSON writes v to standard output as one line of JSON.
 func (c *cli) printJSON(v any) {
 	e := json.NewEncoder(c.out)
 	e.SetEscapeHTML(false)
@@ -161,12 +175,12 @@ func (c *cli) table(rows ...[]string) {
 	}
 }
 
-// precise is like clock, with milliseconds: a failover can take less than a second.
+// precise formats Unix milliseconds as local time with milliseconds: a failover can take less than a second.
 func (c *cli) precise(wall int64) string {
 	return time.UnixMilli(wall).In(c.zone).Format("2006-01-02 15:04:05.000")
 }
 
-// clock formats Unix milliseconds as local time.
+// clock formats Unix milliseconds as local time, and 0 as "never".
 func (c *cli) clock(wall int64) string {
 	if wall == 0 {
 		return "never"
@@ -193,6 +207,7 @@ func (c *cli) parentCommand(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.
 	return cmd
 }
 
+// showHelp prints a command's description and usage.
 func showHelp(cmd *cobra.Command) {
 	out := cmd.OutOrStdout()
 	text := cmd.Long
@@ -202,7 +217,7 @@ func showHelp(cmd *cobra.Command) {
 	fmt.Fprintf(out, "%s\n\n%s", strings.TrimSpace(text), cmd.UsageString())
 }
 
-// unknownVerb names the verbs that may have been meant.
+// unknownVerb returns the usage error for a missing or unknown subcommand, with suggestions.
 func unknownVerb(cmd *cobra.Command, args []string) error {
 	var verbs []string
 	for _, v := range cmd.Commands() {

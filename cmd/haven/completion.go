@@ -32,7 +32,7 @@ func (c *cli) completionCommand() *cobra.Command {
 	)
 }
 
-// completionTime is how long a key press may wait for names. Tests allow more.
+// completionTime bounds a query to the daemon during shell completion. Tests raise it.
 var completionTime = 500 * time.Millisecond
 
 // ask calls a client method, such as (*control.Client).Status, for completion. It returns the zero
@@ -48,16 +48,18 @@ func ask[T any](c *cli, cmd *cobra.Command, what func(*control.Client, context.C
 	defer client.Close()
 	answer, err := what(client, ctx)
 	if err != nil {
-		return *new(T)
+		var zero T
+		return zero
 	}
 	return answer
 }
 
-// live is the cluster as the daemon sees it.
+// live returns the cluster's status for completion, or an empty one if no daemon answers.
 func (c *cli) live(cmd *cobra.Command) control.Report {
 	return ask(c, cmd, (*control.Client).Status)
 }
 
+// noFiles keeps the shell from offering file names.
 const noFiles = cobra.ShellCompDirectiveNoFileComp
 
 // completions returns the names that start with word and are not taken.
@@ -84,6 +86,7 @@ func (c *cli) completeGroups(resources bool) cobra.CompletionFunc {
 	}
 }
 
+// completeGroup offers a group as the only argument.
 func (c *cli) completeGroup(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, noFiles
@@ -91,6 +94,7 @@ func (c *cli) completeGroup(cmd *cobra.Command, args []string, word string) ([]s
 	return c.completeGroups(false)(cmd, args, word)
 }
 
+// completeNodes offers the nodes that are not among the arguments yet.
 func (c *cli) completeNodes(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 	report := c.live(cmd)
 	var names []string

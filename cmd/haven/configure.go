@@ -91,6 +91,7 @@ func (c *cli) printVerification(s *source, v verification, loaded *config.Loaded
 	c.printf("%s\n%s", text, config.Report(&loaded.Cluster))
 }
 
+// printWarnings prints a configuration's warnings to standard error.
 func (c *cli) printWarnings(warnings config.Problems) {
 	for _, p := range warnings {
 		fmt.Fprintf(c.err, "warning: %s\n", p)
@@ -213,7 +214,7 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 					return err
 				}
 				loaded, _, err := s.load()
-				if mistakes := (config.Problems)(nil); errors.As(err, &mistakes) {
+				if mistakes, ok := errors.AsType[config.Problems](err); ok {
 					return fail(api.CodeBadConfig, "%s cannot be compared, it has mistakes:\n%v", s.path(), mistakes)
 				}
 				if err != nil {

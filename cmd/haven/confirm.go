@@ -14,6 +14,7 @@ import (
 // confirmFlags is the --force option of commands that ask before an irreversible action.
 type confirmFlags struct{ force bool }
 
+// flags adds --force to cmd, and returns cmd.
 func (f *confirmFlags) flags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVarP(&f.force, "force", "F", false, "do not ask for confirmation")
 	return cmd
@@ -25,7 +26,7 @@ func (c *cli) confirm(ctx context.Context, f *confirmFlags, word, text string) e
 	return c.confirmUnless(ctx, f.force, "--force", word, text)
 }
 
-// confirmUnless is confirm for any option. given says whether the command line has it.
+// confirmUnless asks for confirmation unless the command line has the named option, as given reports.
 func (c *cli) confirmUnless(ctx context.Context, given bool, option, word, text string) error {
 	switch {
 	case given:

@@ -26,7 +26,7 @@ and starts the node's groups elsewhere.
 
 If a majority is lost for good, name every voter that is off or has come back with an empty
 disk: haven status lists them. The cluster then goes on with what the survivors know.`,
-		Example: examples[api.OrderConfirm], Args: between(1, 1000, "which node?"), ValidArgsFunction: c.completeNodes,
+		Example: nodeExamples[api.OrderConfirm], Args: between(1, 1000, "which node?"), ValidArgsFunction: c.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error { return c.confirmFenced(cmd.Context(), &w, &f, names) },
 	}))
 }
@@ -38,7 +38,7 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 	if err != nil {
 		return err
 	}
-	if report.OnWitness() { // before the question, whose answer would be refused
+	if report.OnWitness() { // do not prompt for an order that would be refused
 		return fail(api.CodeNoPermission, "a witness gives no orders, and cannot go on without the nodes: run this on a node that is left")
 	}
 	orders, err := nodeOrders(report, api.OrderConfirm, names)
@@ -59,7 +59,8 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 	if err := c.confirm(ctx, f, strings.Join(names, " "), text); err != nil {
 		return err
 	}
-	for len(report.Lost) > 0 && len(orders) > 1 { // only the answer that ends the wait is of interest
+	// While the majority is lost, print only the result of the confirmation that completes the list.
+	for len(report.Lost) > 0 && len(orders) > 1 {
 		r, err := client.Order(ctx, orders[0])
 		if err != nil {
 			return err
@@ -76,7 +77,7 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 	return c.sendOrders(ctx, client, w, report.Status, orders...)
 }
 
-// meaningOfConfirm says what the operator is about to promise. It fails for a node that is heard.
+// meaningOfConfirm explains what the operator is about to confirm. It fails for a node that is in contact.
 func meaningOfConfirm(r control.Report, names []string) (string, error) {
 	text := ""
 	for _, n := range r.Nodes {
@@ -104,10 +105,11 @@ If %[1]s still runs, two nodes then use the same addresses and write to the same
 the data will be destroyed without warning. Not hearing from %[1]s is no proof.`, names[0]), nil
 }
 
-// databasesLeft says what the confirmation does not bring back: the databases whose newest writes are on those nodes.
+// databasesLeft returns warnings about the databases whose newest writes are on the named nodes.
 func databasesLeft(s api.Status, names []string) (text string) {
 	for _, d := range health.Databases(s) {
-		switch survives := func(x health.Server) bool { return x.InSync && !slices.Contains(names, x.Node) }; {
+		survives := func(x health.Server) bool { return x.InSync && !slices.Contains(names, x.Node) }
+		switch {
 		case !slices.Contains(names, d.Primary):
 		case !slices.ContainsFunc(d.Servers, survives):
 			text += fmt.Sprintf("Database %s stays down all the same: no other node is known to have its newest writes (haven database %[1]s).\n", d.Group)
@@ -118,7 +120,7 @@ func databasesLeft(s api.Status, names []string) (text string) {
 	return text
 }
 
-// mayBeLost says what it costs to go on without the majority.
+// mayBeLost explains what may be lost by continuing without the majority.
 func mayBeLost(r control.Report, inForce *config.Cluster) string {
 	text := fmt.Sprintf(`The majority is gone. Once you have confirmed %s, the cluster goes on with what is known here.
 Orders and configurations that the others stored without this node are lost: the newest

@@ -9,7 +9,7 @@ func (c *cli) databaseCommand() *cobra.Command {
 	}, c.databaseStatusCommand(), c.databasePrepareCommand(), c.databaseCopyCommand())
 	// Without a verb it is status.
 	cmd.Args = between(0, 1, "which group?")
-	cmd.RunE = c.databaseStatus
+	cmd.RunE = func(cmd *cobra.Command, words []string) error { return c.databaseStatus(cmd, words) }
 	cmd.FParseErrWhitelist.UnknownFlags = false
 	return cmd
 }

@@ -105,17 +105,21 @@ func (c *cli) localDatabase(ctx context.Context, client *control.Client, args []
 func databaseGroups(c *config.Cluster, node string, names []string) (groups []*config.Group) {
 	for i := range c.Groups {
 		g := &c.Groups[i]
-		if _, ok := g.Database(); ok && slices.Contains(g.Nodes, node) && (len(names) == 0 || slices.Contains(names, g.Name)) {
+		_, hasDatabase := g.Database()
+		selected := len(names) == 0 || slices.Contains(names, g.Name)
+		if hasDatabase && selected && slices.Contains(g.Nodes, node) {
 			groups = append(groups, g)
 		}
 	}
 	return groups
 }
 
-// fitTime limits the change of a server's settings, and serverTime its restart.
-const fitTime, serverTime = time.Minute, 10 * time.Minute
+const (
+	fitTime    = time.Minute      // for changing a server's settings
+	serverTime = 10 * time.Minute // for restarting it
+)
 
-// fitServer writes the settings, and prints what it has done and what is left.
+// fitServer writes the settings, and prints what it has changed and what the operator still has to fix.
 func (c *cli) fitServer(ctx context.Context, db localServer) (database.Prepared, error) {
 	ctx, cancel := context.WithTimeout(ctx, fitTime)
 	defer cancel()
@@ -140,7 +144,8 @@ func (c *cli) fitServer(ctx context.Context, db localServer) (database.Prepared,
 	return p, nil
 }
 
-// restartServer restarts the server through the cluster, if that runs it: it would count a restart as a failure.
+// restartServer restarts the server. If the cluster manages it, the restart goes through the cluster, which
+// would otherwise count it as a failure.
 func (c *cli) restartServer(ctx context.Context, client *control.Client, db localServer, unit string) (err error) {
 	c.printf("restarting %s\n", unit)
 	answer := control.DatabaseAnswer{Unmanaged: true}
@@ -205,20 +210,24 @@ again to see its progress.`,
 // primaryTime is how long a copy waits for a primary to copy from, and then for the new replica to follow.
 const primaryTime = 30 * time.Second
 
-// beginCopy has the daemon begin a copy. Without a primary this node's data may be the last, so it stays in place.
+// beginCopy asks the daemon to start a copy. It waits for a running primary first: without one, this node
+// may have the last copy of the data.
 func (c *cli) beginCopy(ctx context.Context, client *control.Client, db localServer) error {
 	waiting, cancel := context.WithTimeout(ctx, primaryTime)
 	defer cancel()
-	for primary := ""; primary == ""; {
+	for {
 		report, err := client.Status(ctx)
 		if err != nil {
 			return err
 		}
-		primary = runningPrimary(report.Status, db.group.Name)
+		primary := runningPrimary(report.Status, db.group.Name)
 		if primary == db.agent.Node {
 			return fail(api.CodeUnsafe, "%s has the primary, whose data the others copy: run this on another node", primary)
 		}
-		if primary == "" && process.Pause(waiting, copyEvery) != nil {
+		if primary != "" {
+			break
+		}
+		if process.Pause(waiting, copyEvery) != nil {
 			return fail(api.CodeUnsafe, "group %s has no running primary to copy from: haven status %[1]s", db.group.Name)
 		}
 	}
@@ -244,7 +253,7 @@ func runningPrimary(s api.Status, group string) string {
 
 // connected reports whether the primary of a group sees a node's server as its replica.
 func connected(ctx context.Context, client *control.Client, group, node string) bool {
-	report, _ := client.Status(ctx) // without one it is not known yet
+	report, _ := client.Status(ctx) // after an error the report is empty, and the caller retries
 	return slices.ContainsFunc(report.Status.Groups, func(g api.GroupStatus) bool {
 		return g.Name == group && g.Database != nil &&
 			slices.ContainsFunc(g.Database.Servers, func(s api.DatabaseServer) bool { return s.Node == node && s.Connected })
@@ -256,7 +265,8 @@ const copyEvery = 250 * time.Millisecond
 // followCopy prints the progress of a copy, until the server is a replica.
 func (c *cli) followCopy(ctx context.Context, client *control.Client, group string) error {
 	var shown string
-	for working := time.Now(); process.Pause(ctx, copyEvery) == nil; {
+	working := time.Now()
+	for process.Pause(ctx, copyEvery) == nil {
 		answer, err := client.Database(ctx, group, control.DatabaseProgress)
 		s := answer.Server
 		switch {

@@ -23,7 +23,7 @@ The word status may be left out.
 Exit codes: 0 no database has a problem, 1 one has, 105 there is no such database.`,
 		Example: "  haven database\n  haven database status db",
 		Args:    between(0, 1, "which group?"), ValidArgsFunction: c.completeGroup,
-		RunE: c.databaseStatus,
+		RunE: func(cmd *cobra.Command, words []string) error { return c.databaseStatus(cmd, words) },
 	}
 }
 
@@ -31,9 +31,10 @@ func (c *cli) databaseStatus(cmd *cobra.Command, words []string) error {
 	client := c.client()
 	defer client.Close()
 	report, err := client.Status(cmd.Context())
-	if err == nil {
-		report, err = only(report, words)
+	if err != nil {
+		return err
 	}
+	report, err = only(report, words)
 	if err != nil {
 		return err
 	}
@@ -53,7 +54,9 @@ func (c *cli) databaseStatus(cmd *cobra.Command, words []string) error {
 			result = exit(api.CodeError)
 		}
 		if !c.json {
-			c.printf("%s", strings.Repeat("\n", min(i, 1)))
+			if i > 0 {
+				c.printf("\n")
+			}
 			c.printDatabase(d, problems)
 		}
 	}
@@ -73,9 +76,7 @@ func (c *cli) printDatabase(d health.Database, h health.Verdict) {
 		}
 	}
 	if h.Level != health.OK {
-		t := statusText{cli: c}
-		t.verdict(h)
-		c.printf("%s", t.b.String())
+		c.printVerdict(h)
 	}
 }
 

@@ -42,8 +42,8 @@ Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause 
 			} else {
 				c.printDiagnoses(all, alone)
 			}
-			if worst := worst(all); worst != health.OK {
-				return exit(int(worst))
+			if level := worst(all); level != health.OK {
+				return exit(int(level))
 			}
 			return nil
 		},
@@ -59,7 +59,7 @@ func (c *cli) diagnose(ctx context.Context, files bool) (all []control.Diagnosis
 	if !errors.As(err, &e) || e.Code != api.CodeDisconnected {
 		return all, false, err
 	}
-	own, err := c.machine(ctx, files)
+	own, err := c.Host.Diagnose(ctx, files)
 	return []control.Diagnosis{own}, true, err
 }
 
@@ -94,12 +94,13 @@ func (c *cli) warnOfFindings(ctx context.Context) {
 	if c.json || !c.instance.Usual() { // the checks are about port 694 and havend.service
 		return
 	}
-	own, _ := c.machine(ctx, false) // a failed diagnosis has no findings
+	own, _ := c.Host.Diagnose(ctx, false) // a failed diagnosis has no findings
 	for _, f := range own.Findings {
 		c.printFinding(f, "")
 	}
 }
 
+// printFinding prints a finding with its consequence and its fix. where is a prefix such as "n1: ", or empty.
 func (c *cli) printFinding(f control.Finding, where string) {
 	c.printf("%s: %s%s\n    leads to: %s\n", f.Level, where, f.Cause, f.Symptom)
 	if f.Fix != "" {

@@ -26,8 +26,8 @@ func (c *cli) drbdCommand() *cobra.Command {
 }
 
 func (c *cli) kernel() *drbd.Kernel {
-	if c.drbd != nil {
-		return c.drbd
+	if c.Host.DRBD != nil {
+		return c.Host.DRBD
 	}
 	return &drbd.Kernel{Runner: resources.Programs{Purpose: "drbd"}}
 }
@@ -137,7 +137,7 @@ down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not
 			}
 			client := c.client()
 			defer client.Close()
-			h := drbdhandler.Handler{Client: client, Kernel: c.kernel(), Log: c.logHandler}
+			h := drbdhandler.Handler{Client: client, Kernel: c.kernel(), Log: c.logHandler()}
 			return exit(h.FencePeer(cmd.Context(), call, limit).Code)
 		},
 	}
@@ -159,17 +159,19 @@ is UpToDate. Like fence-peer, this handler logs to syslog.`,
 			if err != nil {
 				return err
 			}
-			drbdhandler.Handler{Log: c.logHandler}.UnfencePeer(call)
+			drbdhandler.Handler{Log: c.logHandler()}.UnfencePeer(call)
 			return nil
 		},
 	}
 }
 
-// logHandler logs a handler's action to standard error, and to syslog because DRBD hides handlers' output.
-func (c *cli) logHandler(text string) {
-	fmt.Fprintf(c.err, "haven drbd: %s\n", text)
-	if c.syslog != nil {
-		c.syslog(text)
+// logHandler returns a function that logs to standard error, and to syslog because DRBD hides handlers' output.
+func (c *cli) logHandler() func(text string) {
+	return func(text string) {
+		fmt.Fprintf(c.err, "haven drbd: %s\n", text)
+		if c.Host.Syslog != nil {
+			c.Host.Syslog(text)
+		}
 	}
 }
 

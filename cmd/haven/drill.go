@@ -93,7 +93,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, f *drillFlags, 
 			return err
 		}
 	}
-	result, err := d.Run(ctx, c.printStage)
+	result, err := d.Run(ctx, func(s drill.Stage) { c.printStage(s) })
 	if err != nil {
 		return err
 	}

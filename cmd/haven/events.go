@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
+
+	"haven/control"
 )
 
 func (c *cli) eventsCommand() *cobra.Command {
@@ -17,35 +19,40 @@ func (c *cli) eventsCommand() *cobra.Command {
 			client := c.client()
 			defer client.Close()
 			if follow {
-				for r, err := range client.Events(cmd.Context(), 0) {
-					if err != nil {
-						if cmd.Context().Err() == context.Canceled {
-							return nil // an interrupt is the normal way to end
-						}
-						return err
-					}
-					if c.json {
-						c.printJSON(r)
-					} else {
-						c.printRecord(r)
-					}
-				}
-				return nil
+				return c.followEvents(cmd.Context(), client)
 			}
 			records, err := client.History(cmd.Context(), "", 0)
 			if err != nil {
 				return err
 			}
 			for _, r := range records {
-				if c.json {
-					c.printJSON(r)
-				} else {
-					c.printRecord(r)
-				}
+				c.printEvent(r)
 			}
 			return nil
 		},
 	}
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new events until interrupted")
 	return cmd
+}
+
+// followEvents prints events as they happen, until ctx ends.
+func (c *cli) followEvents(ctx context.Context, client *control.Client) error {
+	for r, err := range client.Events(ctx, 0) {
+		if err != nil {
+			if ctx.Err() == context.Canceled {
+				return nil // an interrupt is the normal way to end
+			}
+			return err
+		}
+		c.printEvent(r)
+	}
+	return nil
+}
+
+func (c *cli) printEvent(r control.Record) {
+	if c.json {
+		c.printJSON(r)
+		return
+	}
+	c.printRecord(r)
 }

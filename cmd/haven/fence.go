@@ -15,14 +15,16 @@ import (
 	"haven/internal/phrase"
 )
 
+// explainFunc describes the consequences of an order for a node, or returns an error if it must be refused.
+type explainFunc func(context.Context, *control.Client, control.Report, api.NodeStatus) (string, error)
+
 // irreversibleOrder returns the command for a node order that cannot be undone. It explains the
 // consequences and has the operator type the node's name.
-func (c *cli) irreversibleOrder(verb api.Verb, use, short, long string, meaning func(context.Context,
-	*control.Client, control.Report, api.NodeStatus) (string, error), aliases ...string) *cobra.Command {
+func (c *cli) irreversibleOrder(verb api.Verb, use, short, long string, explain explainFunc, aliases ...string) *cobra.Command {
 	var w waitFlags
 	var f confirmFlags
 	return f.flags(w.flags(&cobra.Command{
-		Use: use, Short: short, Long: long, Example: examples[verb], Aliases: aliases,
+		Use: use, Short: short, Long: long, Example: nodeExamples[verb], Aliases: aliases,
 		Args:              between(1, 1, "which node?"),
 		ValidArgsFunction: c.completeNode,
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -41,7 +43,7 @@ func (c *cli) irreversibleOrder(verb api.Verb, use, short, long string, meaning 
 					node = n
 				}
 			}
-			text, err := meaning(cmd.Context(), client, report, node)
+			text, err := explain(cmd.Context(), client, report, node)
 			if err != nil {
 				return err
 			}
@@ -114,7 +116,7 @@ func runsThere(r control.Report, n api.NodeStatus) string {
 	return fmt.Sprintf("It was last known to run %s.\n", strings.Join(names, ", "))
 }
 
-// groupsOf are the groups a node runs, or ran when it was last heard.
+// groupsOf returns the groups that a node runs, or ran when it was last heard.
 func groupsOf(s api.Status, node string) []string {
 	var names []string
 	for _, g := range s.Groups {

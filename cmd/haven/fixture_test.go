@@ -67,9 +67,12 @@ func (x *fixture) run(t *testing.T, out, err *bytes.Buffer, args ...string) int 
 		x.socket = socket
 	}
 	c := &cli{
-		in: strings.NewReader(x.typed), interactive: x.typed != "", every: time.Millisecond, drbd: x.drbd,
-		restart: x.restart, machine: x.machine, out: out, err: err, now: func() time.Time { return controltest.Now },
-		zone: time.UTC, wouldStart: func(context.Context) error { return x.next },
+		in: strings.NewReader(x.typed), interactive: x.typed != "", out: out, err: err,
+		now: func() time.Time { return controltest.Now }, zone: time.UTC,
+		Host: Host{
+			DRBD: x.drbd, RestartDaemon: x.restart, Diagnose: x.machine, PollInterval: time.Millisecond,
+			CheckDaemonStart: func(context.Context) error { return x.next },
+		},
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()

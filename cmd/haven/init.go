@@ -22,8 +22,7 @@ import (
 )
 
 func (c *cli) initCommand() *cobra.Command {
-	var name, profile, deadtime string
-	var addresses []string
+	var opts initOptions
 	cmd := &cobra.Command{
 		Use: "init [SERVICE-ADDRESS/BITS]", Short: "Create a cluster with this machine as its first node",
 		Long: `Creates a key and a haven.toml, starts the daemon, and prints the command for the next machine.
@@ -33,48 +32,82 @@ what it would make it, it succeeds without a change, and makes no token. If it i
 		Example: "  haven init 10.0.0.100/24\n  haven init --name office --address 10.0.0.11 --address 192.168.9.11",
 		Args:    cobra.MatchAll(between(0, 1, "which address?"), serviceAddress), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := c.findMember(cmd.Context())
-			if err != nil {
-				return err
-			} else if p != nil && len(addresses) == 0 {
-				addresses = p.own.Addresses
+			installer := &installer{cli: c}
+			opts.customTiming = cmd.Flags().Changed("profile") || cmd.Flags().Changed("deadtime")
+			if len(args) == 1 {
+				opts.virtualIP = args[0]
 			}
-			host, err := os.Hostname()
-			if err == nil && len(addresses) == 0 {
-				addresses, err = usualAddress(strings.Join(args, ""))
-			}
-			if err != nil {
-				return fail(api.CodeError, "%v", err)
-			}
-			text := config.WithTiming(config.InitialFile(name, host, addresses, strings.Join(args, "")), profile, deadtime)
-			first, err := config.Parse(c.instance.Config(), []byte(text))
-			if err != nil {
-				return fail(api.CodeUsage, "the resulting configuration is invalid:\n%v", err)
-			}
-			if p != nil {
-				return c.printMember(p, p.differsFromInit(&first.Cluster, cmd.Flags().Changed("profile") || cmd.Flags().Changed("deadtime")))
-			}
-			c.warnOfFindings(cmd.Context())
-			if len(args) == 1 && !c.json && outsideNetworks(args[0]) {
-				c.printFinding(control.Finding{Level: health.Warn, Cause: args[0] + " is in no network of this machine",
-					Symptom: "clients may not find it", Fix: initAgain}, "")
-			}
-			if err := c.becomeNode(cmd.Context(), text, func() error { return key.Generate(c.instance.Key()) }, nil); err != nil {
-				return err
-			}
-			if !c.json {
-				c.printf("cluster %s runs on %s (%s); its configuration is %s\n", name, host, strings.Join(addresses, ", "), c.instance.Config())
-				c.warnIfDown(cmd.Context())
-			}
-			return c.invite(cmd.Context(), &joinResult{Cluster: name, Node: host, Changed: true}, false)
+			return installer.initCluster(cmd.Context(), opts)
 		},
 	}
-	cmd.Flags().StringVar(&name, "name", "haven", "the cluster's name, which cannot be changed later")
-	cmd.Flags().StringVar(&profile, "profile", "", "the timing: normal (deadtime 2s, the default), fast (200ms) or classic (30s)")
-	cmd.Flags().StringVar(&deadtime, "deadtime", "", "the silence after which a node counts as lost, such as 1s (default: that of the profile)")
-	cmd.Flags().StringArrayVar(&addresses, "address", nil, "this machine's address on a network between the nodes; "+
+	cmd.Flags().StringVar(&opts.name, "name", "haven", "the cluster's name, which cannot be changed later")
+	cmd.Flags().StringVar(&opts.profile, "profile", "", "the timing: normal (deadtime 2s, the default), fast (200ms) or classic (30s)")
+	cmd.Flags().StringVar(&opts.deadtime, "deadtime", "", "the silence after which a node counts as lost, such as 1s (default: that of the profile)")
+	cmd.Flags().StringArrayVar(&opts.addresses, "address", nil, "this machine's address on a network between the nodes; "+
 		"once for each of up to three (default: the one in the service address's network, or else that of its default route)")
 	return cmd
+}
+
+// initOptions holds the argument and the flags of haven init.
+type initOptions struct {
+	virtualIP    string // ADDRESS/BITS; empty: the cluster gets no group
+	name         string
+	profile      string
+	deadtime     string
+	customTiming bool     // --profile or --deadtime was given
+	addresses    []string // of this machine
+}
+
+// initCluster creates a cluster with this machine as its only node, and prints a token for the next one.
+func (c *installer) initCluster(ctx context.Context, opts initOptions) error {
+	existing, err := c.findMember(ctx)
+	if err != nil {
+		return err
+	}
+	host, err := os.Hostname()
+	if err != nil {
+		return fail(api.CodeError, "%v", err)
+	}
+
+	addresses := opts.addresses
+	if existing != nil && len(addresses) == 0 {
+		addresses = existing.own.Addresses
+	}
+	if len(addresses) == 0 {
+		addresses, err = usualAddress(opts.virtualIP)
+		if err != nil {
+			return fail(api.CodeError, "%v", err)
+		}
+	}
+
+	text := config.WithTiming(config.InitialFile(opts.name, host, addresses, opts.virtualIP), opts.profile, opts.deadtime)
+	first, err := config.Parse(c.instance.Config(), []byte(text))
+	if err != nil {
+		return fail(api.CodeUsage, "the resulting configuration is invalid:\n%v", err)
+	}
+	if existing != nil {
+		return c.printMember(existing, existing.differsFromInit(&first.Cluster, opts.customTiming))
+	}
+
+	c.warnOfFindings(ctx)
+	if opts.virtualIP != "" && !c.json && outsideNetworks(opts.virtualIP) {
+		c.printFinding(control.Finding{
+			Level:   health.Warn,
+			Cause:   opts.virtualIP + " is in no network of this machine",
+			Symptom: "clients may not find it",
+			Fix:     initAgain,
+		}, "")
+	}
+
+	generateKey := func() error { return key.Generate(c.instance.Key()) }
+	if err := c.becomeNode(ctx, text, generateKey, nil); err != nil {
+		return err
+	}
+	if !c.json {
+		c.printf("cluster %s runs on %s (%s); its configuration is %s\n", opts.name, host, strings.Join(addresses, ", "), c.instance.Config())
+		c.warnIfDown(ctx)
+	}
+	return c.invite(ctx, &joinResult{Cluster: opts.name, Node: host, Changed: true}, false)
 }
 
 // serviceAddress checks the argument of init, if there is one.
@@ -102,7 +135,12 @@ func (c *cli) warnIfDown(ctx context.Context) {
 		}
 		for _, x := range r.Groups[0].Resources {
 			if x.Reason != "" {
-				c.printFinding(control.Finding{Level: health.Warn, Cause: x.Reason, Symptom: "group " + r.Groups[0].Name + " does not run", Fix: initAgain}, "")
+				c.printFinding(control.Finding{
+					Level:   health.Warn,
+					Cause:   x.Reason,
+					Symptom: "group " + r.Groups[0].Name + " does not run",
+					Fix:     initAgain,
+				}, "")
 				return
 			}
 		}
@@ -130,7 +168,8 @@ func usualAddress(service string) ([]string, error) {
 		if err != nil {
 			continue
 		}
-		if own, err := invitation.SourceAddress(to); err == nil && own != far.String() { // else it has the service address already
+		// The two are equal if this machine has the service address already.
+		if own, err := invitation.SourceAddress(to); err == nil && own != far.String() {
 			return []string{own}, nil
 		}
 	}

@@ -34,6 +34,7 @@ func (c *cli) instanceFlags(root *cobra.Command) {
 	}
 }
 
+// use selects an instance, and its socket unless --socket names another.
 func (c *cli) use(i instance.Instance) {
 	c.instance = i
 	if c.socket == control.DefaultSocket {
@@ -41,12 +42,12 @@ func (c *cli) use(i instance.Instance) {
 	}
 }
 
-// command returns how a command of haven is typed for this instance.
+// command returns the haven command line that runs words against the selected instance.
 func (c *cli) command(words string) string {
 	return strings.Join(slices.Concat([]string{"haven"}, c.instance.Flags(), []string{words}), " ")
 }
 
-// startCommand starts the daemon.
+// startCommand returns the shell command that starts the daemon, for use in messages.
 func (c *cli) startCommand() string {
 	if unit := c.instance.Unit(); unit != "" {
 		return "systemctl start " + strings.TrimSuffix(unit, ".service")
@@ -54,7 +55,7 @@ func (c *cli) startCommand() string {
 	return c.command("run")
 }
 
-// logCommand shows the end of the daemon's log.
+// logCommand returns the shell command that shows the end of the daemon's log, for use in messages.
 func (c *cli) logCommand() string {
 	if unit := c.instance.Unit(); unit != "" {
 		return "journalctl -u " + strings.TrimSuffix(unit, ".service") + " -n 20"
@@ -62,7 +63,7 @@ func (c *cli) logCommand() string {
 	return "tail " + c.instance.Log()
 }
 
-// whyNoDaemon returns better advice than the client's, which is for havend.service; or "".
+// whyNoDaemon explains why no daemon answers. It returns "" if the client's own advice for havend.service fits.
 func (c *cli) whyNoDaemon() string {
 	if c.socket != c.instance.Socket() {
 		return ""
@@ -87,11 +88,15 @@ func (c *cli) whyNoDaemon() string {
 	return fmt.Sprintf("havend does not answer at %s: %s starts it; %s", c.socket, c.command("run"), c.logCommand())
 }
 
-// Ports of the witnesses that cannot count on the cluster's: it may need root, or be another cluster's.
-const firstWitnessPort, witnessPorts = 6940, 100
+// The range of ports for witnesses that cannot use the cluster's port, which may need root or be taken by
+// another cluster.
+const (
+	firstWitnessPort = 6940
+	witnessPorts     = 100
+)
 
-// placeGuest chooses the instance and the ports of a machine that joins. port is that of the flag.
-func (c *cli) placeGuest(g *invitation.Guest, port uint16) error {
+// placeGuest chooses the instance and the ports of a machine that joins. port is the value of --port.
+func (c *installer) placeGuest(g *invitation.Guest, port uint16) error {
 	if !g.Witness && (c.instance.Name != "" || os.Geteuid() != 0) {
 		if c.instance.Name != "" {
 			return usage("an instance of havend@.service has no privileges, so it can only be a witness: add --witness")
@@ -136,7 +141,7 @@ func (c *cli) portsOfOthers() (ports []int) {
 
 // startDaemon starts the daemon, and returns when it is ready. A unit is enabled first: the others count on this
 // node as soon as its daemon runs, even if this command is killed then. So it has to come back after a reboot.
-func (c *cli) startDaemon(ctx context.Context) (err error) {
+func (c *installer) startDaemon(ctx context.Context) (err error) {
 	if at := c.listen.String(); at != "" {
 		if err := errors.Join(os.RemoveAll(c.instance.Listen()), writeNew(c.instance.Listen(), at+"\n")); err != nil {
 			return err
@@ -144,13 +149,21 @@ func (c *cli) startDaemon(ctx context.Context) (err error) {
 	}
 	if unit := c.instance.Unit(); unit == "" {
 		c.spawned, err = supervisor.Start(ctx, c.instance, c.socket)
-	} else if err = systemctl(ctx, "enable", unit); err == nil {
-		err = systemctl(ctx, "start", unit)
+	} else {
+		err = enableAndStart(ctx, unit)
 	}
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, c.logCommand())
 	}
 	return nil
+}
+
+// enableAndStart enables a systemd unit, then starts it.
+func enableAndStart(ctx context.Context, unit string) error {
+	if err := systemctl(ctx, "enable", unit); err != nil {
+		return err
+	}
+	return systemctl(ctx, "start", unit)
 }
 
 // disableDaemon stops the daemon for good, and returns when it has ended.
@@ -166,7 +179,7 @@ func (c *cli) disableDaemon(ctx context.Context) error {
 	return err
 }
 
-// restartDaemon returns when the new daemon is ready.
+// restartDaemon restarts the daemon, and returns when the new one is ready.
 func (c *cli) restartDaemon(ctx context.Context) error {
 	if unit := c.instance.Unit(); unit != "" {
 		return systemctl(ctx, "restart", unit)
@@ -182,7 +195,7 @@ func (c *cli) startCheck(ctx context.Context) ([]string, error) {
 	}
 	shown, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=ExecStart", "--value", c.instance.Unit()).Output()
 	var running []string
-	if c.instance.Usual() { // a witness can write its own command line
+	if c.instance.Usual() { // an unprivileged witness could forge its command line
 		running = runningCommand(c.socket)
 	}
 	argv := nextCommand(string(shown), running)
@@ -196,8 +209,8 @@ func (c *cli) startCheck(ctx context.Context) ([]string, error) {
 	return append(argv, "--check"), nil
 }
 
-// sayHowToBoot tells the operator what Haven cannot arrange without systemd.
-func (c *cli) sayHowToBoot() {
+// sayHowToBoot tells the operator how to start the daemon at boot without systemd.
+func (c *installer) sayHowToBoot() {
 	if self, err := os.Executable(); err == nil && c.spawned && !c.json {
 		c.printf("Its daemon runs, but nothing starts it at boot. Add this line with crontab -e:\n@reboot %s --dir %s run >>%s 2>&1\n",
 			self, c.instance.Dir, c.instance.Log())

@@ -176,9 +176,11 @@ const serversEvery = time.Second
 // waitForServer polls this node's table until the order has taken effect, and prints the progress.
 func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *waitFlags,
 	o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
-	again := time.NewTicker(cmp.Or(c.every, serversEvery))
+	again := time.NewTicker(cmp.Or(c.Host.PollInterval, serversEvery))
 	defer again.Stop()
-	in, last := false, ""
+
+	in := false // the director has shown the order at least once
+	last := ""
 	for {
 		r, err := client.Directors(ctx)
 		if err != nil && ctx.Err() == nil {
@@ -223,12 +225,17 @@ func (p serverInService) pending(verb api.Verb) bool {
 	s := p.server
 	switch verb {
 	case api.OrderDrain:
-		return s.Ordered == "" || s.Active > 0 || s.InTable && s.Weight > 0
+		getsTraffic := s.InTable && s.Weight > 0
+		return s.Ordered == "" || s.Active > 0 || getsTraffic
 	case api.OrderDisable:
 		return s.Ordered != string(api.OrderDisable) || s.InTable
 	}
+	if s.Ordered != "" || s.State == status.ServerUnproven {
+		return true
+	}
+	shouldServe := p.director.Role.InTable() && s.State == status.ServerUp
 	serves := s.InTable && (s.Weight > 0 || s.Configured == 0)
-	return s.Ordered != "" || p.director.Role.InTable() && s.State == status.ServerUp && !serves || s.State == status.ServerUnproven
+	return shouldServe && !serves
 }
 
 // orderProgress describes the progress of an order, and reports whether it has taken effect.
@@ -240,8 +247,8 @@ func orderProgress(o api.Order, node string, found []serverInService) (text stri
 	var still []string
 	for _, p := range found {
 		s := p.server
-		active = active + s.Active
-		inactive = inactive + s.Inactive
+		active += s.Active
+		inactive += s.Inactive
 		if name := p.String(); p.pending(o.Verb) && !slices.Contains(still, name) {
 			still = append(still, name)
 		}
@@ -273,7 +280,7 @@ func orderProgress(o api.Order, node string, found []serverInService) (text stri
 	return o.Server + " serves", true
 }
 
-// liveDirectors are this node's directors; none without a daemon.
+// liveDirectors returns this node's directors for completion, or none if no daemon answers.
 func (c *cli) liveDirectors(cmd *cobra.Command) []status.Director {
 	return ask(c, cmd, (*control.Client).Directors).Directors
 }

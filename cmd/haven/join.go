@@ -26,6 +26,13 @@ import (
 // startTime is how long a daemon may take to start and join a cluster.
 const startTime = time.Minute
 
+// installer makes this machine a node. It holds the state of one init or join.
+type installer struct {
+	*cli
+	listen  config.Listen // for the daemon that join starts
+	spawned bool          // this command has started haven run in the background
+}
+
 func (c *cli) joinCommand() *cobra.Command {
 	g := invitation.Guest{Version: version.Number()}
 	var port uint16
@@ -49,10 +56,11 @@ If this machine is what it would make it, it succeeds without a change, and need
 		},
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.placeGuest(&g, port); err != nil {
+			installer := &installer{cli: c}
+			if err := installer.placeGuest(&g, port); err != nil {
 				return err
 			}
-			return c.join(cmd.Context(), &g, args[0])
+			return installer.join(cmd.Context(), &g, args[0])
 		},
 	}
 	cmd.Flags().StringArrayVar(&g.Addresses, "address", nil,
@@ -64,12 +72,16 @@ If this machine is what it would make it, it succeeds without a change, and need
 	return cmd
 }
 
-func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (err error) {
-	if p, err := c.findMember(ctx); err != nil {
+// join reads a token from standard input, and joins the cluster of the node at address.
+func (c *installer) join(ctx context.Context, g *invitation.Guest, address string) error {
+	existing, err := c.findMember(ctx)
+	if err != nil {
 		return err
-	} else if p != nil {
-		return c.printMember(p, p.differsFromJoin(ctx, g, address))
 	}
+	if existing != nil {
+		return c.printMember(existing, existing.differsFromJoin(ctx, g, address))
+	}
+
 	g.Name, err = os.Hostname()
 	if err != nil {
 		return fail(api.CodeError, "%v", err)
@@ -105,12 +117,15 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	if err := c.becomeNode(ctx, granted.File, writeKey, joined); err != nil {
 		return err
 	}
-	c.awaitReport(ctx, takesPart) // it has joined either way; a status right after this should not call it pending
+
+	// The node has joined either way, but a status right after this command should not show it as pending.
+	c.awaitReport(ctx, takesPart)
 	c.printJoined(joinResult{Cluster: granted.Cluster, Node: g.Name, Changed: true, Replaced: granted.Replaces}, granted.File)
 	c.sayHowToBoot()
 	return nil
 }
 
+// joinResult is what init and join print as JSON.
 type joinResult struct {
 	Cluster  string `json:"cluster"`
 	Node     string `json:"node"`
@@ -128,8 +143,12 @@ func (c *cli) printJoined(r joinResult, file string) {
 		c.printf("It has replaced the old %s. Keep that machine off: it stops its groups only when it hears another node.\n"+
 			"If %[1]s has a fence device, check that it switches this machine.\n", r.Node)
 	}
-	if in, err := config.Parse(c.instance.Config(), []byte(file)); err == nil && len(in.Cluster.Voters()) == 2 &&
-		!slices.ContainsFunc(in.Cluster.Nodes, func(n config.Node) bool { return n.Witness }) {
+	in, err := config.Parse(c.instance.Config(), []byte(file))
+	if err != nil {
+		return
+	}
+	hasWitness := slices.ContainsFunc(in.Cluster.Nodes, func(n config.Node) bool { return n.Witness })
+	if len(in.Cluster.Voters()) == 2 && !hasWitness {
 		c.printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\n" +
 			"small, solves that: run haven invite --witness here, and on a third machine haven join --witness ADDRESS\n")
 	}
@@ -167,8 +186,8 @@ func (c *cli) checkNotANode(ctx context.Context) error {
 }
 
 // becomeNode makes this machine a node: it writes the files and starts the daemon. joined waits for
-// the other nodes to agree; it is nil for the first node. On error become removes all it created.
-func (c *cli) becomeNode(ctx context.Context, text string, writeKey, joined func() error) (err error) {
+// the other nodes to agree; it is nil for the first node. On error it removes everything that it created.
+func (c *installer) becomeNode(ctx context.Context, text string, writeKey, joined func() error) (err error) {
 	if err := c.checkNotANode(ctx); err != nil {
 		return err
 	}
@@ -181,7 +200,8 @@ func (c *cli) becomeNode(ctx context.Context, text string, writeKey, joined func
 		return fail(api.CodeError, "%v", err)
 	}
 	defer mark.Close()
-	if err = mark.Sync(); err == nil {
+	err = mark.Sync()
+	if err == nil {
 		err = writeKey()
 	}
 	if err != nil {
@@ -189,14 +209,7 @@ func (c *cli) becomeNode(ctx context.Context, text string, writeKey, joined func
 	}
 	defer func() {
 		if err != nil {
-			undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTime)
-			defer cancel()
-			stopped := c.disableDaemon(undo)
-			if left := errors.Join(stopped, c.removeNode()); left != nil {
-				err = fail(api.CodeError, "%v\nthe cleanup failed, finish it by hand: %v", err, left)
-			} else {
-				err = fail(api.CodeError, "%v\nnothing has been left behind", err)
-			}
+			err = c.rollBack(ctx, err)
 		}
 	}()
 	if err := writeNew(c.instance.Config(), text); err != nil {
@@ -204,13 +217,14 @@ func (c *cli) becomeNode(ctx context.Context, text string, writeKey, joined func
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
-	switch err = c.startDaemon(ctx); {
+	err = c.startDaemon(ctx)
+	switch {
 	case err == nil && joined == nil:
 		err = c.untilFormed(ctx)
 	case err == nil:
 		err = joined()
 	case joined != nil && c.instance.HasStore() && joined() == nil:
-		// The daemon has ended after the others had taken it in. They count on this node, so its files must stay.
+		// The daemon exited after the others had admitted it. They count on this node, so its files must stay.
 		err = nil
 		if again := c.startDaemon(ctx); again != nil {
 			fmt.Fprintf(c.err, "warning: this machine has joined, but its daemon has ended: %v\n", again)
@@ -220,6 +234,19 @@ func (c *cli) becomeNode(ctx context.Context, text string, writeKey, joined func
 		_ = os.Remove(mark.Name()) // or else the next init or join does
 	}
 	return err
+}
+
+// rollBack undoes a failed init or join, even if ctx has ended. It returns cause with the result of the cleanup.
+func (c *cli) rollBack(ctx context.Context, cause error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTime)
+	defer cancel()
+
+	stopErr := c.disableDaemon(ctx)
+	removeErr := c.removeNode()
+	if err := errors.Join(stopErr, removeErr); err != nil {
+		return fail(api.CodeError, "%v\nthe cleanup failed, finish it by hand: %v", cause, err)
+	}
+	return fail(api.CodeError, "%v\nnothing has been left behind", cause)
 }
 
 // writeNew writes a file that may hold passwords, and returns when it is on the disk.
@@ -257,7 +284,9 @@ func (c *cli) isNode(ctx context.Context, file string) bool {
 		return false
 	}
 	joined := func(r control.Report) bool {
-		return r.Quorum && !r.Alone && r.Waiting == "" && r.Pending == "" && (r.Digest == given.Digest || given.Cluster.IsWitness(r.Node))
+		inCluster := r.Quorum && !r.Alone && r.Waiting == ""
+		hasConfig := r.Digest == given.Digest || given.Cluster.IsWitness(r.Node)
+		return inCluster && hasConfig && r.Pending == ""
 	}
 	client := c.client()
 	defer client.Close()
@@ -266,6 +295,7 @@ func (c *cli) isNode(ctx context.Context, file string) bool {
 	return err == nil && joined(r)
 }
 
+// untilFormed waits until the first node's daemon has formed its cluster.
 func (c *cli) untilFormed(ctx context.Context) error {
 	client := c.client()
 	defer client.Close()
@@ -285,7 +315,8 @@ func (c *cli) untilFormed(ctx context.Context) error {
 // removeNode removes the configuration, the state and the key, with which the machine could rejoin.
 func (c *cli) removeNode() (err error) {
 	paths := []string{c.instance.Config(), c.instance.Key(), c.instance.Listen()} // in the order that resume expects
-	if c.instance.Usual() {                                                       // its directory may be a mount point
+	if c.instance.Usual() {
+		// Only empty the directory: it may be a mount point.
 		of, _ := os.ReadDir(c.instance.State())
 		for _, f := range of {
 			paths = append(paths, filepath.Join(c.instance.State(), f.Name()))

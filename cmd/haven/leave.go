@@ -40,7 +40,8 @@ func (c *cli) leave(ctx context.Context, f *confirmFlags, w *waitFlags) error {
 	report, err := client.Status(ctx)
 	if c.removed() != "" {
 		return c.cleanUp(ctx, "its cluster", "this machine")
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	if report.OnWitness() {
@@ -54,7 +55,7 @@ func (c *cli) leave(ctx context.Context, f *confirmFlags, w *waitFlags) error {
 	if err := c.confirm(ctx, f, "yes", strandedBy(report.Status, standby)+text); err != nil {
 		return err
 	}
-	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // as in become
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // finish even if the terminal goes away
 	if len(report.Nodes) > 1 {
 		if err := c.mayLeave(&report.Status); err != nil {
 			return err
@@ -106,7 +107,7 @@ func (c *cli) leaveAsWitness(ctx context.Context, f *confirmFlags, s *api.Status
 	return c.cleanUp(ctx, s.Cluster, s.Node)
 }
 
-// mayLeave fails before any group moves. The other nodes repeat its checks.
+// mayLeave checks that the node can leave, before any group is moved. The other nodes repeat these checks.
 func (c *cli) mayLeave(s *api.Status) error {
 	text, err := config.ReadLimited(c.instance.Config())
 	var file *config.Loaded
@@ -123,6 +124,7 @@ func (c *cli) mayLeave(s *api.Status) error {
 	return control.CheckLeave(s, file.Cluster.Voters(), s.Node)
 }
 
+// leaveResult is what leave prints as JSON.
 type leaveResult struct {
 	Left string `json:"left"`
 }

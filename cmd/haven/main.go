@@ -9,21 +9,34 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"haven/control"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	c := &cli{in: os.Stdin, out: os.Stdout, err: os.Stderr, now: time.Now, zone: time.Local}
-	c.interactive = isTerminal(os.Stdin)
-	c.syslog = noteInSyslog
-	c.restart = c.restartDaemon
-	c.wouldStart = c.checkStart
-	c.machine = c.diagnoseLocally
-	c.site = localSite
-	c.terminal = isTerminal(os.Stdout)
-	c.size = func() (int, int) { return terminalSize(os.Stdout) }
+	c := &cli{
+		in:          os.Stdin,
+		out:         os.Stdout,
+		err:         os.Stderr,
+		now:         time.Now,
+		zone:        time.Local,
+		interactive: isTerminal(os.Stdin),
+		terminal:    isTerminal(os.Stdout),
+		size:        func() (int, int) { return terminalSize(os.Stdout) },
+	}
 	c.color = c.terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+	c.Host = Host{
+		Syslog:           noteInSyslog,
+		RestartDaemon:    func(ctx context.Context) error { return c.restartDaemon(ctx) },
+		CheckDaemonStart: func(ctx context.Context) error { return c.checkStart(ctx) },
+		Diagnose: func(ctx context.Context, files bool) (control.Diagnosis, error) {
+			return c.diagnoseLocally(ctx, files)
+		},
+		Site: localSite,
+	}
+
 	os.Exit(c.run(ctx, os.Args[1:]))
 }
 

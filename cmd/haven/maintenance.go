@@ -6,6 +6,7 @@ import (
 	"haven/cluster/api"
 )
 
+// maintenanceText is the help text that the maintenance of groups and of nodes share.
 const maintenanceText = `In maintenance nothing is started, stopped or monitored, and addresses stay even when the
 daemon ends: the daemons can be stopped, updated and started under running services.
 When maintenance ends, Haven probes the resources before it acts.`
@@ -56,7 +57,7 @@ func (c *cli) nodeMaintenanceCommand(verb api.Verb, use, short string) *cobra.Co
 	var w waitFlags
 	var all bool
 	cmd := w.flags(&cobra.Command{
-		Use: use, Short: short, Example: examples[verb], Long: short + ".\n" + maintenanceText,
+		Use: use, Short: short, Example: nodeExamples[verb], Long: short + ".\n" + maintenanceText,
 		ValidArgsFunction: c.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if all && len(names) > 0 {

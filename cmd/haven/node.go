@@ -35,7 +35,7 @@ func (c *cli) nodeOrder(verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	var force forceFlags
 	return force.flags(verb, w.flags(&cobra.Command{
-		Use: use, Short: short, Example: examples[verb],
+		Use: use, Short: short, Example: nodeExamples[verb],
 		ValidArgsFunction: c.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			client := c.client()

@@ -22,16 +22,18 @@ type waitFlags struct {
 	timeout time.Duration
 }
 
+// flags adds --wait and --timeout to cmd, and returns cmd.
 func (w *waitFlags) flags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVar(&w.wait, "wait", false, "wait until the order has taken effect or failed")
 	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long to wait; then exit code 124")
 	return cmd
 }
 
-// forceFlags are the options of orders that are refused while a group must stay on its node, or that ask before
-// they leave a group without a node. They are two, so that an answer to that question puts no data at risk.
+// forceFlags holds --force, which overrides the pinning of a group to its node, and --yes, which accepts that a
+// group is left without a node. They are separate so that skipping that prompt puts no data at risk.
 type forceFlags struct{ force, yes bool }
 
+// flags adds the flags that apply to verb to cmd, and returns cmd.
 func (f *forceFlags) flags(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 	also := "even if the owner has the only complete copy of the data"
 	if verb == api.OrderMove {
@@ -101,6 +103,7 @@ func (c *cli) orderAll(ctx context.Context, client *control.Client, w *waitFlags
 	return results, nil
 }
 
+// printResult prints the result of an order. Without --json a refusal goes to standard error.
 func (c *cli) printResult(o api.Order, r api.OrderResult) {
 	if c.json {
 		c.printJSON(r)
@@ -197,7 +200,7 @@ func noGroup(s api.Status, word string) error {
 	return fail(api.CodeNoSuch, "there is no group %s: choose from %s", word, strings.Join(names, ", "))
 }
 
-// findNode checks a node's name.
+// findNode returns an error that lists the nodes if none has that name.
 func findNode(s api.Status, name string) error {
 	var names []string
 	for _, n := range s.Nodes {
@@ -209,7 +212,7 @@ func findNode(s api.Status, name string) error {
 	return fail(api.CodeNoSuch, "there is no node %s: choose from %s", name, strings.Join(names, ", "))
 }
 
-// wholeGroup is like findGroup, but rejects GROUP/RESOURCE.
+// wholeGroup resolves the name of a group, and rejects GROUP/RESOURCE.
 func wholeGroup(s api.Status, verb api.Verb, word string) (api.GroupStatus, error) {
 	g, resource, err := findGroup(s, word)
 	if err == nil && resource != "" {
@@ -234,7 +237,8 @@ func stoppedPinned(s api.Status, o api.Order) int {
 	})
 }
 
-// withConsequences adds to r, the result of orders[which], what else the order does. After a wait, r tells most of that already.
+// withConsequences appends the side effects of orders[which] to its result r. After a wait, r already
+// describes most of them.
 func withConsequences(r api.OrderResult, before api.Status, orders []api.Order, which int, waited bool) api.OrderResult {
 	o := orders[which]
 	add := func(text string) {

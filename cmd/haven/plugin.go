@@ -16,7 +16,7 @@ import (
 // This file makes `haven status -s` a plugin for Nagios and its relatives:
 // https://www.monitoring-plugins.org/doc/guidelines.html
 
-// pluginUnknown is the level of a plugin that could not find out.
+// pluginUnknown is the level of a plugin that could not determine the status.
 const pluginUnknown health.Level = 3
 
 var pluginStates = [...]string{health.OK: "OK", health.Warn: "WARNING", health.Crit: "CRITICAL", pluginUnknown: "UNKNOWN"}
@@ -43,9 +43,10 @@ func (c *cli) plugin(ctx context.Context, client *control.Client, words []string
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	report, err := client.Status(ctx)
-	if err == nil {
-		report, err = only(report, words)
+	if err != nil {
+		return err
 	}
+	report, err = only(report, words)
 	if err != nil {
 		return err
 	}

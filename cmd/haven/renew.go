@@ -49,7 +49,7 @@ func (c *cli) renew(ctx context.Context, w *waitFlags) error {
 			return fail(api.CodeAgain, "%s is %s: the daemon is not restarted before it is back; then: haven node renew", n.Name, n.State)
 		}
 	}
-	if err := c.wouldStart(ctx); err != nil {
+	if err := c.Host.CheckDaemonStart(ctx); err != nil {
 		return fail(api.CodeError, "the daemon is not restarted, and keeps running: %v; then: haven node renew", err)
 	}
 	if !resting {
@@ -57,7 +57,7 @@ func (c *cli) renew(ctx context.Context, w *waitFlags) error {
 			return err
 		}
 	}
-	if err := c.restart(ctx); err != nil {
+	if err := c.Host.RestartDaemon(ctx); err != nil {
 		return fail(api.CodeError, "the daemon did not start again: %v; "+
 			"services keep running, and nothing takes over from this node: %s; when it runs: haven node ready", err, c.logCommand())
 	}
@@ -67,7 +67,7 @@ func (c *cli) renew(ctx context.Context, w *waitFlags) error {
 	return c.sendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderReady, Node: report.Node})
 }
 
-// checkStart has the program that would start next check itself, with its flags.
+// checkStart runs havend --check with the binary and the flags that the next start would use.
 func (c *cli) checkStart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -90,7 +90,12 @@ func nextCommand(execStart string, running []string) []string {
 	if len(argv) == 0 {
 		return running
 	}
-	if len(running) > 0 && (strings.Contains(line, "$") || strings.Join(argv[1:], " ") == strings.Join(running[1:], " ")) {
+	if len(running) == 0 {
+		return argv
+	}
+	hasVariables := strings.Contains(line, "$")
+	sameArguments := strings.Join(argv[1:], " ") == strings.Join(running[1:], " ")
+	if hasVariables || sameArguments {
 		return append(argv[:1], running[1:]...)
 	}
 	return argv

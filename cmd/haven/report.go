@@ -48,7 +48,11 @@ type part struct {
 	text string
 }
 
-func (c *cli) reportCommand() *cobra.Command {
+// RunFunc executes a haven command line and returns its exit code.
+type RunFunc func(ctx context.Context, c *cli, args []string) int
+
+// reportCommand returns haven report. It calls run for the commands whose output goes into the archive.
+func (c *cli) reportCommand(run RunFunc) *cobra.Command {
 	return &cobra.Command{
 		Use:   "report [FILE]",
 		Short: "Put all that a bug report needs into one archive, without secrets",
@@ -70,7 +74,7 @@ Exit codes: 0 written, 1 failed.`,
 			if len(names) == 1 {
 				path = names[0]
 			}
-			parts, err := c.collectFiles(cmd.Context())
+			parts, err := c.collectFiles(cmd.Context(), run)
 			if err != nil {
 				return err
 			}
@@ -99,7 +103,7 @@ Exit codes: 0 written, 1 failed.`,
 }
 
 // collectFiles collects the files, without their secrets.
-func (c *cli) collectFiles(ctx context.Context) ([]part, error) {
+func (c *cli) collectFiles(ctx context.Context, run RunFunc) ([]part, error) {
 	all, alone, err := c.diagnose(ctx, true)
 	if err != nil {
 		return nil, err
@@ -113,13 +117,15 @@ func (c *cli) collectFiles(ctx context.Context) ([]part, error) {
 		}
 	}
 	findings := c.capture(func(c *cli) { c.printDiagnoses(all, alone) })
+	status := c.outputOf(ctx, run, "status", "--why")
+	history := c.outputOf(ctx, run, "history", fmt.Sprintf("--limit=%d", recent))
 	summary := fmt.Sprintf("haven %s, %s\n\n== haven status --why\n%s\n== haven doctor\n%s\n== haven history --limit %d\n%s",
 		version.Full(), c.now().Format("2006-01-02 15:04:05 -0700"),
-		c.outputOf(ctx, "status", "--why"), findings, recent, c.outputOf(ctx, "history", fmt.Sprintf("--limit=%d", recent)))
+		status, findings, recent, history)
 	add("summary.txt", "status, findings of haven doctor, recent history: read this first", summary)
 	for _, t := range commandFiles {
 		if !alone {
-			add(t.name, t.what, c.outputOf(ctx, t.command...))
+			add(t.name, t.what, c.outputOf(ctx, run, t.command...))
 		}
 	}
 	for _, e := range all {
@@ -131,8 +137,8 @@ func (c *cli) collectFiles(ctx context.Context) ([]part, error) {
 }
 
 // outputOf runs a haven command and returns its output, including errors.
-func (c *cli) outputOf(ctx context.Context, args ...string) string {
-	return c.capture(func(c *cli) { c.run(ctx, append([]string{"--socket", c.socket}, args...)) })
+func (c *cli) outputOf(ctx context.Context, run RunFunc, args ...string) string {
+	return c.capture(func(c *cli) { run(ctx, c, append([]string{"--socket", c.socket}, args...)) })
 }
 
 // capture returns what do prints, as plain text.
@@ -179,7 +185,8 @@ func archive(path, dir string, parts []part, at time.Time) (err error) {
 		return err
 	}
 	defer func() {
-		if err = errors.Join(err, f.Close()); err != nil {
+		err = errors.Join(err, f.Close())
+		if err != nil {
 			os.Remove(path)
 		}
 	}()

@@ -41,13 +41,16 @@ var examples = map[api.Verb]string{
 	api.OrderRestart: "  haven resource restart web --wait",
 	api.OrderMove: "  haven resource move web n2 --wait  it stays there: haven resource clear web\n" +
 		"  haven resource move web           to the best other node",
-	api.OrderBan:         "  haven resource ban web n2         undo: haven resource clear web n2",
-	api.OrderClear:       "  haven resource clear web",
-	api.OrderUnmanage:    "  haven resource unmanage web       undo: haven resource manage web",
-	api.OrderManage:      "  haven resource manage web",
+	api.OrderBan:      "  haven resource ban web n2         undo: haven resource clear web n2",
+	api.OrderClear:    "  haven resource clear web",
+	api.OrderUnmanage: "  haven resource unmanage web       undo: haven resource manage web",
+	api.OrderManage:   "  haven resource manage web",
+	api.OrderCleanup:  "  haven resource cleanup web",
+}
+
+var nodeExamples = map[api.Verb]string{
 	api.OrderStandby:     "  haven node standby --wait         before work on this node; undo: haven node online",
 	api.OrderOnline:      "  haven node online n2",
-	api.OrderCleanup:     "  haven resource cleanup web",
 	api.OrderMaintenance: "  haven node maintenance --wait     before work on Haven itself; undo: haven node ready",
 	api.OrderReady:       "  haven node ready --wait",
 	api.OrderFence:       "  haven node fence n2 --wait",
@@ -247,6 +250,7 @@ func locate(g api.GroupStatus, resource string) location {
 	return l
 }
 
+// atLeast requires at least n arguments. question asks for the missing ones in the error.
 func atLeast(n int, question string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < n {
@@ -256,6 +260,7 @@ func atLeast(n int, question string) cobra.PositionalArgs {
 	}
 }
 
+// between requires low to high arguments. question asks for the missing ones in the error.
 func between(low, high int, question string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < low {
@@ -268,7 +273,7 @@ func between(low, high int, question string) cobra.PositionalArgs {
 	}
 }
 
-// none is for commands without arguments.
+// none rejects any argument.
 func none(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return usage("%s takes no argument, but got %q", cmd.CommandPath(), args[0])

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -40,30 +41,41 @@ func flagError(err error) error {
 	if !errors.As(err, &invalid) {
 		return err
 	}
-	takes := map[string]string{"bool": "nothing, or =true or =false",
-		"duration": "a time, such as 30s or 2m", "int": "a whole number"}[invalid.GetFlag().Value.Type()]
-	if takes == "" {
+	var expected string
+	switch invalid.GetFlag().Value.Type() {
+	case "bool":
+		expected = "nothing, or =true or =false"
+	case "duration":
+		expected = "a time, such as 30s or 2m"
+	case "int":
+		expected = "a whole number"
+	default:
 		return err
 	}
-	return usage("--%s %q: expected %s", invalid.GetFlag().Name, invalid.GetValue(), takes)
+	return usage("--%s %q: expected %s", invalid.GetFlag().Name, invalid.GetValue(), expected)
 }
 
 // shortcuts makes the noun optional for verbs that only groups or only nodes have: haven move web n2.
 func (c *cli) shortcuts(root *cobra.Command) {
 	groups := c.resourceCommand().Commands()
 	nodes := c.nodeCommand().Commands()
-	for i, of := range [][]*cobra.Command{groups, nodes} {
-		for _, verb := range of {
-			known := func(x *cobra.Command) bool { return x.Name() == verb.Name() || x.HasAlias(verb.Name()) }
-			if !slices.ContainsFunc([][]*cobra.Command{nodes, groups}[i], known) && !slices.ContainsFunc(root.Commands(), known) {
-				verb.Hidden = true
-				root.AddCommand(verb)
-			}
+	addUniqueVerbs(root, groups, nodes)
+	addUniqueVerbs(root, nodes, groups)
+}
+
+// addUniqueVerbs adds verbs to root as hidden commands, unless root or others have a command of the same name.
+func addUniqueVerbs(root *cobra.Command, verbs, others []*cobra.Command) {
+	for _, verb := range verbs {
+		sameName := func(x *cobra.Command) bool { return x.Name() == verb.Name() || x.HasAlias(verb.Name()) }
+		if slices.ContainsFunc(others, sameName) || slices.ContainsFunc(root.Commands(), sameName) {
+			continue
 		}
+		verb.Hidden = true
+		root.AddCommand(verb)
 	}
 }
 
-// root is the whole tree of commands.
+// root returns the whole tree of commands.
 func (c *cli) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:               "haven",
@@ -92,7 +104,7 @@ func (c *cli) root() *cobra.Command {
 		c.eventsCommand(),
 		c.linkCommand(),
 		c.doctorCommand(),
-		c.reportCommand(),
+		c.reportCommand(func(ctx context.Context, c *cli, args []string) int { return c.run(ctx, args) }),
 		c.alertsCommand(),
 		c.metricsCommand(),
 		c.profileCommand(),

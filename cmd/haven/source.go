@@ -33,6 +33,7 @@ func (s *source) check(c *config.Cluster, at config.Locate) (mistakes, warnings 
 	return p.Check(context.Background(), c, at)
 }
 
+// flags adds --heartbeat, --node and --split-brain to cmd, and returns cmd.
 func (s *source) flags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&s.heartbeat, "heartbeat", "", "read ha.cf, haresources and authkeys in this directory instead of a file")
 	s.hints(cmd)
@@ -45,8 +46,8 @@ func (s *source) hints(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.splitBrain, "split-brain", "", `"accepted": heartbeat's groups with storage may run without fencing`)
 }
 
-// name takes the file from the arguments. Without any it is usual.
-func (s *source) name(args []string, usual string) error {
+// name validates the flags, and takes the file from the arguments. Without one it uses defaultFile.
+func (s *source) name(args []string, defaultFile string) error {
 	switch {
 	case s.heartbeat != "" && len(args) > 0:
 		return usage("--heartbeat %s or the file %s: one of the two", s.heartbeat, args[0])
@@ -55,7 +56,7 @@ func (s *source) name(args []string, usual string) error {
 	case s.splitBrain != "" && s.heartbeat == "":
 		return usage(`--split-brain needs --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
 	}
-	s.file = usual
+	s.file = defaultFile
 	if len(args) == 1 {
 		s.file = args[0]
 	}
@@ -90,6 +91,7 @@ func (s *source) load() (*config.Loaded, config.Problems, error) {
 	return r.Loaded, warnings, nil
 }
 
+// read reads the source. It may return a partial result together with an error.
 func (s *source) read() (*standard.Reading, error) {
 	return standard.Source{File: s.file, Heartbeat: s.heartbeat, SplitBrain: s.splitBrain != "", Text: s.text, Node: s.node,
 		RunDir: filepath.Dir(control.DefaultSocket), Programs: resources.Programs{Purpose: "meta-data"}, Check: s.check}.Read()

@@ -44,9 +44,10 @@ wrong usage, no answer in time). Without -s the exit code says only whether the 
 				return c.watchStatus(cmd.Context(), client, why, words)
 			}
 			report, err := client.Status(cmd.Context())
-			if err == nil {
-				report, err = only(report, words)
+			if err != nil {
+				return err
 			}
+			report, err = only(report, words)
 			if err != nil {
 				return err
 			}

@@ -22,6 +22,13 @@ type statusText struct {
 	b          strings.Builder
 }
 
+// printVerdict prints a level and its problems as haven status does.
+func (c *cli) printVerdict(h health.Verdict) {
+	t := statusText{cli: c}
+	t.verdict(h)
+	c.printf("%s", t.b.String())
+}
+
 func (t *statusText) line(format string, a ...any) { fmt.Fprintf(&t.b, format+"\n", a...) }
 
 func (t *statusText) render(r control.Report) string {
@@ -47,11 +54,14 @@ func (t *statusText) render(r control.Report) string {
 // knowsGroups reports whether an empty list of groups means that there are none.
 func knowsGroups(s *api.Status) bool { return len(s.Groups) > 0 || s.Quorum || !s.OnWitness() }
 
+// levelColors are the terminal's escape sequences for green, yellow and bold red.
+var levelColors = map[health.Level]string{health.OK: "\x1b[32m", health.Warn: "\x1b[33m", health.Crit: "\x1b[1;31m"}
+
 // verdict prints the level and the problems, worst first.
 func (t *statusText) verdict(h health.Verdict) {
 	word := h.Level.String()
 	if t.color {
-		word = map[health.Level]string{health.OK: "\x1b[32m", health.Warn: "\x1b[33m", health.Crit: "\x1b[1;31m"}[h.Level] + word + "\x1b[0m"
+		word = levelColors[h.Level] + word + "\x1b[0m"
 	}
 	if len(h.Problems) == 0 {
 		t.line("%s: %s", word, h.Summary)
@@ -60,7 +70,8 @@ func (t *statusText) verdict(h health.Verdict) {
 	t.line("%s: %s", word, h.Problems[0].Text)
 	t.problemDetails(h.Problems[0])
 	for rest := h.Problems[1:]; len(rest) > 0; {
-		x, n := rest[0], alike(rest)
+		x := rest[0]
+		n := alike(rest)
 		t.line("  also: %s", x.Text)
 		if n > 5 {
 			t.line("    and %d more groups with this remedy; haven status GROUP shows each", n-1)
@@ -73,12 +84,17 @@ func (t *statusText) verdict(h health.Verdict) {
 }
 
 // alike counts the leading problems of groups that have one level and one remedy, as when a cable is missing.
-func alike(problems []health.Problem) (n int) {
+func alike(problems []health.Problem) int {
 	first := problems[0]
-	for n < len(problems) && problems[n].Group != "" && first.Fix != "" && problems[n].Fix == first.Fix && problems[n].Level == first.Level {
-		n++
+	if first.Fix == "" {
+		return 0
 	}
-	return n
+	for i, p := range problems {
+		if p.Group == "" || p.Fix != first.Fix || p.Level != first.Level {
+			return i
+		}
+	}
+	return len(problems)
 }
 
 // problemDetails prints when a problem began, when Haven retries, and the remedy.
@@ -120,7 +136,11 @@ func (t *statusText) summary(r control.Report) {
 		nodes += " (" + phrase.Count(witnesses, "witness") + ")"
 	}
 	if r.Coordinator != "" && r.Quorum {
-		nodes += ", " + map[bool]string{true: "none", false: strconv.Itoa(r.FailureTolerance) + " more"}[r.FailureTolerance == 0] + " can be lost"
+		tolerance := "none"
+		if r.FailureTolerance != 0 {
+			tolerance = strconv.Itoa(r.FailureTolerance) + " more"
+		}
+		nodes += ", " + tolerance + " can be lost"
 		if names := health.Stranded(r.Status); names != "" && r.FailureTolerance > 0 {
 			nodes += " without losing quorum, but there is no failover for " + names + ": haven what-if says why"
 		}
@@ -303,11 +323,11 @@ func groupFlags(g api.GroupStatus) string {
 
 // stoppedHere reports whether the group is stopped on this node and unknown on the others.
 func stoppedHere(g api.GroupStatus) bool {
-	return g.State == api.GroupUnknown && len(g.Resources) > 0 &&
-		!slices.ContainsFunc(g.Resources, func(r api.ResourceStatus) bool { return r.Node == "" || r.State != api.ResourceStopped })
+	mayRun := func(r api.ResourceStatus) bool { return r.Node == "" || r.State != api.ResourceStopped }
+	return g.State == api.GroupUnknown && len(g.Resources) > 0 && !slices.ContainsFunc(g.Resources, mayRun)
 }
 
-// kindOf names the agent of a resource. That of a database is called "primary", and so is its resource.
+// kindOf returns a resource's agent for display. A database's agent, "primary", would only repeat the resource's name.
 func kindOf(g api.GroupStatus, r api.ResourceStatus) string {
 	if g.Database != nil && g.Database.Resource == r.Name {
 		return "database"

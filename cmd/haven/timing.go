@@ -11,12 +11,12 @@ import (
 	"haven/control/health"
 )
 
-// changesTiming reports whether a dry run has found another keepalive or deadtime.
+// changesTiming reports whether a dry run has found a change of keepalive or deadtime.
 func changesTiming(a control.Applied) bool {
 	return slices.ContainsFunc(a.Changes, func(x api.Transition) bool { return x.What == api.TransitionTiming })
 }
 
-// untilRetimed waits until the timing of a configuration in force counts on all nodes, and prints
+// untilRetimed waits until the timing of a configuration in force is effective on all nodes, and prints
 // what it is waiting for. r is the result so far.
 func (c *cli) untilRetimed(ctx context.Context, client *control.Client, r api.OrderResult) api.OrderResult {
 	waits := "its timing is not known to be"

@@ -39,9 +39,8 @@ Exit code 113: a group that runs would run nowhere, or wait for an operator.`,
 			}
 			if c.json {
 				c.printJSON(r)
-			}
-			for _, x := range r.Changes {
-				if !c.json {
+			} else {
+				for _, x := range r.Changes {
 					c.printf("%s\n", x.Text)
 				}
 			}

@@ -25,7 +25,7 @@ const (
 	statusTimeout      = 10 * time.Second // of a query to DRBD
 )
 
-// FencePeer answers whether this node may go on without its peer. The answer's Code is the exit
+// FencePeer decides whether this node may continue without its peer. The answer's Code is the exit
 // code for DRBD. If nothing is known within limit, it is drbd.PeerUnknown; but while a Primary's
 // writes are frozen, FencePeer waits until ctx ends.
 func (h Handler) FencePeer(ctx context.Context, call Call, limit time.Duration) drbd.Answer {
@@ -127,7 +127,9 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 		}
 		return "", d.answer, true
 	case stepOutdate:
-		if g, _, found := drbd.GroupOf(&configuration.InForce, f.Resource); found && owner(report, g.Name) != report.Node && f.secondary(ctx) {
+		g, _, found := drbd.GroupOf(&configuration.InForce, f.Resource)
+		notOwner := found && owner(report, g.Name) != report.Node
+		if notOwner && f.secondary(ctx) {
 			return fmt.Sprintf("this node does not own group %s, and the copy on %s may be newer", g.Name, f.Peer), a, false
 		}
 		got, err := f.outdatePeer(ctx)

@@ -28,7 +28,7 @@ type Call struct {
 }
 
 // CallFromEnvironment reads a handler's environment. DRBD 8.4 sets DRBD_PEER and DRBD_PEERS; DRBD 9
-// sets a node id, and a name for each id. Without them the error has cluster.CodeUsage.
+// sets a node id, and a name for each id. Without them the error has api.CodeUsage.
 func CallFromEnvironment() (Call, error) {
 	c := Call{Resource: os.Getenv("DRBD_RESOURCE"), Peer: os.Getenv("DRBD_PEER")}
 	if id := os.Getenv("DRBD_PEER_NODE_ID"); c.Peer == "" && id != "" {

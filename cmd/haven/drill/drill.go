@@ -1,9 +1,9 @@
-// Package drill fails a group over on purpose, and measures the outage as a client sees it.
+// Package drill implements haven drill, which fails a group over on purpose and measures the outage as a
+// client sees it.
 //
-// Prepare checks that this is safe now, and Run carries it out through the daemon's API. The failback
-// is stored in the cluster before the failure, with the service that is stopped. So the cluster
-// restores both even if the drill is killed. Errors
-// are *control.Error, with the exit code for the command line.
+// A drill first checks that it is safe now, and then acts through the daemon's API. The failback and the
+// name of a service to be stopped are stored in the cluster before the failure, so the cluster
+// restores both even if the drill is killed.
 package drill
 
 import (
@@ -95,7 +95,7 @@ type Stage struct {
 }
 
 // Prepare plans a drill of group g of the report, with options that have passed Check. It changes
-// nothing in the cluster. If the drill is not safe now, the error has cluster.CodeUnsafe and lists
+// nothing in the cluster. If the drill is not safe now, the error has api.CodeUnsafe and lists
 // the reasons.
 func Prepare(ctx context.Context, client *control.Client, r control.Report, g api.GroupStatus, o Options) (*Drill, error) {
 	if r.OnWitness() {
@@ -123,7 +123,9 @@ func Prepare(ctx context.Context, client *control.Client, r control.Report, g ap
 func (d *Drill) chooseTargets() error {
 	d.def, _ = d.inForce.Group(d.group.Name)
 	for i := range d.def.Resources {
-		if r := &d.def.Resources[i]; !r.Address && !r.Exclusive && !r.Replicated && r.MonitorInterval > 0 && d.monitored(r.Name) {
+		r := &d.def.Resources[i]
+		isService := !r.Address && !r.Exclusive && !r.Replicated
+		if isService && r.MonitorInterval > 0 && d.monitored(r.Name) {
 			d.resource = r
 		}
 	}
@@ -247,7 +249,8 @@ func (d *Drill) serviceRefusals(add func(string, ...any)) {
 // powerRefusals adds the reasons not to fence the owner: a device must work, and must switch the
 // node on again.
 func (d *Drill) powerRefusals(add func(string, ...any)) {
-	owner, able := d.group.Owner, false
+	owner := d.group.Owner
+	able := false
 	if owner == d.report.Node {
 		add("this node would lose its power: run this command on another node")
 	}
@@ -310,7 +313,8 @@ func (d *Drill) note() string {
 
 // Plan says what Run will do, and what that means for a database.
 func (d *Drill) Plan() string {
-	text, db := d.fault(), d.group.Database
+	text := d.fault()
+	db := d.group.Database
 	if db == nil {
 		return text
 	}

@@ -25,7 +25,7 @@ type prober struct {
 }
 
 type sample struct {
-	at  time.Time // begun
+	at  time.Time // when the probe started
 	err error
 }
 
@@ -38,7 +38,8 @@ const probeTimeout = time.Second
 // tcpProber returns a prober that connects to an address or address:port. Without a port, a
 // refused connection counts as an answer: the address is up.
 func tcpProber(address string) *prober {
-	target, anyPort := address, false
+	target := address
+	anyPort := false
 	if !hasPort(address) {
 		target = net.JoinHostPort(strings.Trim(address, "[]"), "9")
 		anyPort = true

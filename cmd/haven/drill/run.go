@@ -104,7 +104,8 @@ func (r *run) injectFault(ctx context.Context) error {
 		r.stopped = time.Now()
 		if err != nil { // even a stop that has failed may have done harm
 			return err
-		} else if run.Outcome != api.Stopped {
+		}
+		if run.Outcome != api.Stopped {
 			return control.Errorf(api.CodeError, "%s could not be stopped: %s %s", r.resource.Name, run.Outcome, run.Reason)
 		}
 		r.reached(r.resource.Name + " is stopped, and the cluster has to notice")
@@ -151,11 +152,13 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 
 // awaitFailback waits until a group that has moved is back on its original node.
 func (r *run) awaitFailback(ctx context.Context) error {
-	home, left := r.group.Owner, time.Now()
+	home := r.group.Owner
+	left := time.Now()
 	if r.out.To == home {
 		return nil
 	}
-	if err := r.until(ctx, "it is back on "+home, func(g api.GroupStatus) bool { return g.State == api.GroupRunning && g.Owner == home }); err != nil {
+	isHome := func(g api.GroupStatus) bool { return g.State == api.GroupRunning && g.Owner == home }
+	if err := r.until(ctx, "it is back on "+home, isHome); err != nil {
 		return err
 	}
 	back := r.prober.since(left)
@@ -171,7 +174,9 @@ func (r *run) until(ctx context.Context, what string, done func(api.GroupStatus)
 	defer tick.Stop()
 	progress := time.NewTicker(progressEvery)
 	defer progress.Stop()
-	for since := (time.Time{}); ; { // when done became true
+
+	var since time.Time // when done became true
+	for {
 		select {
 		case <-ctx.Done():
 			return r.abortError(ctx, what)
@@ -183,7 +188,7 @@ func (r *run) until(ctx context.Context, what string, done func(api.GroupStatus)
 			if i < 0 {
 				return control.Errorf(api.CodeNoSuch, "there is no group %s any longer", name)
 			}
-			if is := done(s.Groups[i]); !is {
+			if !done(s.Groups[i]) {
 				since = time.Time{}
 			} else if since.IsZero() {
 				since = time.Now()

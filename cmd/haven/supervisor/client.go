@@ -64,14 +64,20 @@ func Start(ctx context.Context, i instance.Instance, socket string) (spawned boo
 
 // untilAnswered waits for a daemon other than the process old to listen at the socket.
 func untilAnswered(ctx context.Context, socket string, old int) error {
-	return poll(ctx, "havend does not answer", func() bool { pid := control.DaemonPID(socket); return pid != 0 && pid != old })
+	return poll(ctx, "havend does not answer", func() bool {
+		pid := control.DaemonPID(socket)
+		return pid != 0 && pid != old
+	})
 }
 
 // Stop stops the daemon for good, and returns when it has ended.
 func Stop(ctx context.Context, i instance.Instance) error {
 	pid, _ := holder(i, supervisorLock)
 	send(pid, signalStop)
-	return poll(ctx, "havend has not ended", func() bool { _, runs := holder(i, daemonLock); return !runs })
+	return poll(ctx, "havend has not ended", func() bool {
+		_, running := holder(i, daemonLock)
+		return !running
+	})
 }
 
 // Restart ends the daemon, and returns when the next one listens at socket.

@@ -30,8 +30,8 @@ const (
 	signalStart = unix.SIGUSR1
 	signalStop  = unix.SIGUSR2
 
-	supervisorLock = 0 // offsets in the lock file: the supervisor runs,
-	daemonLock     = 1 // and so does its daemon
+	supervisorLock = 0 // offset in the lock file; locked while the supervisor runs
+	daemonLock     = 1 // likewise, while its daemon runs
 
 	restartPause = 100 * time.Millisecond
 )
@@ -41,10 +41,10 @@ type supervisor struct {
 	instance     instance.Instance
 	messages     io.Writer
 	lock         *os.File
-	daemon, join int  // their processes; 0: none
-	wanted       bool // the daemon is to run
-	ending       bool // the supervisor exits after its children
-	code         int  // with this
+	daemon, join int  // process IDs; 0: not running
+	wanted       bool // the daemon should be running
+	ending       bool // the supervisor exits once its children have
+	code         int  // the supervisor's exit code
 }
 
 // Run runs an instance's daemon, and starts it again when it ends. If the instance is no node yet, it runs
@@ -52,7 +52,7 @@ type supervisor struct {
 // It takes over the signals and all children of the process.
 func Run(i instance.Instance, join []string, messages io.Writer) (code int, err error) {
 	s := &supervisor{instance: i, messages: messages}
-	// Before the lock, by which others find this process.
+	// Install the handlers before taking the lock, through which other commands find and signal this process.
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, unix.SIGCHLD, unix.SIGTERM, unix.SIGINT, unix.SIGHUP, signalStart, signalStop)
 	if err := errors.Join(i.MakeDir(), os.MkdirAll(s.instance.Run(), 0o700)); err != nil {
@@ -80,11 +80,13 @@ func Run(i instance.Instance, join []string, messages io.Writer) (code int, err 
 	return s.code, nil
 }
 
-// begin decides what to do with the directory. A join that was cut off is repeated, which finishes it.
+// begin decides whether to join, start the daemon or wait. An interrupted join is repeated, which completes it.
 func (s *supervisor) begin(join []string) error {
-	_, missing := os.Stat(s.instance.Config())
-	isNode := missing == nil || s.instance.HasStore()
-	if _, err := os.Stat(s.instance.Unfinished()); len(join) > 0 && (!isNode || err == nil) {
+	_, err := os.Stat(s.instance.Config())
+	isNode := err == nil || s.instance.HasStore()
+	_, err = os.Stat(s.instance.Unfinished())
+	interrupted := err == nil
+	if len(join) > 0 && (!isNode || interrupted) {
 		return s.startJoin(join)
 	}
 	s.wanted = isNode
@@ -164,8 +166,14 @@ func (s *supervisor) handle(sig os.Signal) {
 	}
 }
 
-// rest starts no more daemons. Process 1 stays: with it, the command that cleans up would end too.
-func (s *supervisor) rest() { s.wanted, s.ending = false, s.ending || os.Getpid() != 1 }
+// rest keeps the daemon from being restarted, and lets the supervisor exit. As PID 1 it keeps running, because
+// its exit would kill the command that is cleaning up.
+func (s *supervisor) rest() {
+	s.wanted = false
+	if os.Getpid() != 1 {
+		s.ending = true
+	}
+}
 
 // reap waits for every child that has ended, also for the orphans that process 1 inherits.
 func (s *supervisor) reap() {
