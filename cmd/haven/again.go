@@ -36,7 +36,7 @@ func (c *cli) lockUnfinished(flags int) (*os.File, error) {
 // member is a machine that is part of a cluster.
 type member struct {
 	config.Cluster             // in force
-	own            config.Node // this machine
+	self           config.Node // this machine
 	resumed        bool        // this command has completed an interrupted init or join
 }
 
@@ -44,9 +44,9 @@ type member struct {
 func (c *installer) findMember(ctx context.Context) (*member, error) {
 	resumed, err := c.resume(ctx)
 	if err != nil {
-		return nil, fail(api.CodeError, "%v", err)
+		return nil, Errorf(api.CodeError, "%v", err)
 	}
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
 	r, err := client.Status(ctx)
 	if err != nil {
@@ -58,7 +58,7 @@ func (c *installer) findMember(ctx context.Context) (*member, error) {
 	}
 	own, named := now.InForce.Node(r.Node)
 	if !named || r.LogID == "" {
-		return nil, fail(api.CodeError, "havend runs here with a configuration of %s, but this machine is no part of that cluster now: "+
+		return nil, Errorf(api.CodeError, "havend runs here with a configuration of %s, but this machine is no part of that cluster now: "+
 			"nothing has been changed; haven status says why", r.Cluster)
 	}
 	return &member{now.InForce, own, resumed}, nil
@@ -77,13 +77,13 @@ func (c *installer) resume(ctx context.Context) (isNode bool, err error) {
 	}
 	defer marker.Close()
 
-	if _, err := config.Load(c.instance.Config()); err == nil && c.removed() == "" { // it is written last
-		r, err := c.settle(ctx)
+	if _, err := config.Load(c.instance.Config()); err == nil && c.RemovalMessage() == "" { // it is written last
+		r, err := c.startAndAwaitOnline(ctx)
 		switch {
-		case c.removed() != "": // the cluster has removed this node: clean up below
+		case c.RemovalMessage() != "": // the cluster has removed this node: clean up below
 		case err != nil:
 			return false, fmt.Errorf("an earlier attempt was cut off, and its daemon does not start: %w", err)
-		case takesPart(r):
+		case isOnline(r):
 			return true, os.Remove(marker.Name())
 		case r.LogID != "":
 			return false, fmt.Errorf("an earlier attempt has made this machine a part of %s, but it is not online: haven status says why; then try again",
@@ -94,22 +94,22 @@ func (c *installer) resume(ctx context.Context) (isNode bool, err error) {
 	if err := c.disableDaemon(ctx); err != nil {
 		return false, err
 	}
-	return false, c.removeNode()
+	return false, c.removeNodeFiles()
 }
 
-// settle starts the daemon, and returns the status when this machine takes part in a cluster, or after settleTime.
-func (c *installer) settle(ctx context.Context) (control.Report, error) {
+// startAndAwaitOnline starts the daemon, and returns the status when this machine takes part in a cluster, or after joinTimeout.
+func (c *installer) startAndAwaitOnline(ctx context.Context) (control.Report, error) {
 	if err := c.startDaemon(ctx); err != nil {
 		return control.Report{}, err
 	}
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
-	c.awaitReport(ctx, takesPart)
+	c.awaitReport(ctx, isOnline)
 	return client.Status(ctx)
 }
 
-// takesPart reports whether this node is online in a cluster with quorum and no pending configuration.
-func takesPart(r control.Report) bool {
+// isOnline reports whether this node is online in a cluster with quorum and no pending configuration.
+func isOnline(r control.Report) bool {
 	online := slices.ContainsFunc(r.Nodes, func(n api.NodeStatus) bool { return n.Name == r.Node && health.Present(n) })
 	return r.Quorum && r.Pending == "" && online
 }
@@ -152,12 +152,12 @@ func (m *member) differsFromJoin(ctx context.Context, g *invitation.Guest, addre
 
 func (m *member) differsFrom(witness bool, addresses []string) string {
 	switch {
-	case m.own.Witness && !witness:
+	case m.self.Witness && !witness:
 		return "it is a witness"
-	case witness && !m.own.Witness:
+	case witness && !m.self.Witness:
 		return "it is no witness"
-	case len(addresses) > 0 && !slices.Equal(addresses, m.own.Addresses):
-		return "its addresses are " + strings.Join(m.own.Addresses, ", ")
+	case len(addresses) > 0 && !slices.Equal(addresses, m.self.Addresses):
+		return "its addresses are " + strings.Join(m.self.Addresses, ", ")
 	}
 	return ""
 }
@@ -167,14 +167,14 @@ func (m *member) differsFrom(witness bool, addresses []string) string {
 func (c *cli) printMember(m *member, difference string) error {
 	switch {
 	case difference != "":
-		return fail(api.CodeError, "this machine is a node of %s already, but %s: nothing has been changed; "+
+		return Errorf(api.CodeError, "this machine is a node of %s already, but %s: nothing has been changed; "+
 			"haven configure apply changes addresses, groups and timing; for anything else, run haven leave first", m.Name, difference)
-	case c.json:
-		c.printJSON(joinResult{Cluster: m.Name, Node: m.own.Name, Changed: m.resumed})
+	case c.JSON:
+		c.PrintJSON(joinResult{Cluster: m.Name, Node: m.self.Name, Changed: m.resumed})
 	case m.resumed:
-		c.printf("%s is a node of %s: the attempt that was cut off is finished\n", m.own.Name, m.Name)
+		c.Printf("%s is a node of %s: the attempt that was cut off is finished\n", m.self.Name, m.Name)
 	default:
-		c.printf("nothing has changed: %s is a node of %s already; haven invite makes a token for another machine\n", m.own.Name, m.Name)
+		c.Printf("nothing has changed: %s is a node of %s already; haven invite makes a token for another machine\n", m.self.Name, m.Name)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func TestInitOnANode(t *testing.T) {
 	}
 	now := first("office", "10.0.0.11", "10.0.0.100/24")
 	now.Deadtime = 5 * time.Second
-	p := member{Cluster: *now, own: now.Nodes[0]}
+	p := member{Cluster: *now, self: now.Nodes[0]}
 	for _, c := range []struct {
 		first  *config.Cluster
 		timing bool

@@ -16,7 +16,7 @@ import (
 )
 
 func (c *cli) agentCommand() *cobra.Command {
-	return c.parentCommand(&cobra.Command{
+	return c.ParentCommand(&cobra.Command{
 		Use:   "agent",
 		Short: "List, describe and test this node's resource agents",
 	}, c.agentListCommand(), c.agentInfoCommand(), c.agentTestCommand())
@@ -27,23 +27,23 @@ func (c *cli) agentListCommand() *cobra.Command {
 		Use:     "list",
 		Short:   "List the agents found on this node",
 		Example: "  haven agent list",
-		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			list, err := client.Agents(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if c.json {
-				c.printJSON(list)
+			if c.JSON {
+				c.PrintJSON(list)
 				return nil
 			}
 			var rows [][]string
 			for _, a := range list {
 				rows = append(rows, []string{a.Name, a.Kind, a.Text})
 			}
-			c.table(rows...)
+			c.PrintTable(rows...)
 			return nil
 		},
 	}
@@ -54,10 +54,10 @@ func (c *cli) agentInfoCommand() *cobra.Command {
 		Use:               "info NAME",
 		Short:             "Describe the agent behind a name in a group's line",
 		Example:           "  haven agent info IPaddr2",
-		Args:              between(1, 1, "which agent?"),
+		Args:              RangeArgs(1, 1, "which agent?"),
 		ValidArgsFunction: c.completeAgents,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			configuration, err := client.Configuration(cmd.Context())
 			if err != nil {
@@ -73,10 +73,10 @@ func (c *cli) agentInfoCommand() *cobra.Command {
 				return err
 			}
 			switch {
-			case c.json && defined:
-				c.printJSON(definedAgent{info, group, &resource})
-			case c.json:
-				c.printJSON(info)
+			case c.JSON && defined:
+				c.PrintJSON(definedAgent{info, group, &resource})
+			case c.JSON:
+				c.PrintJSON(info)
 			default:
 				if defined {
 					c.printDefinition(group, resource)
@@ -96,63 +96,63 @@ type definedAgent struct {
 }
 
 func (c *cli) printDefinition(group string, r config.Resource) {
-	c.printf("%s: a resource of group %s, with the agent %s\n", r.Name, group, r.Agent)
+	c.Printf("%s: a resource of group %s, with the agent %s\n", r.Name, group, r.Agent)
 	if len(r.Args) > 0 {
-		c.printf("  arguments: %s\n", strings.Join(r.Args, " "))
+		c.Printf("  arguments: %s\n", strings.Join(r.Args, " "))
 	}
 	for _, k := range slices.Sorted(maps.Keys(r.Params)) {
-		c.printf("  %s = %q\n", k, r.Params[k])
+		c.Printf("  %s = %q\n", k, r.Params[k])
 	}
-	c.printf("  start %v, stop %v", r.StartTimeout, r.StopTimeout)
+	c.Printf("  start %v, stop %v", r.StartTimeout, r.StopTimeout)
 	switch {
 	case r.MonitorInterval > 0:
-		c.printf(", monitor %v every %v\n", r.MonitorTimeout, r.MonitorInterval)
+		c.Printf(", monitor %v every %v\n", r.MonitorTimeout, r.MonitorInterval)
 	case r.Address:
-		c.printf(", monitor %v when the network changes\n", r.MonitorTimeout)
+		c.Printf(", monitor %v when the network changes\n", r.MonitorTimeout)
 	default:
-		c.printf(", not monitored\n")
+		c.Printf(", not monitored\n")
 	}
 	if r.Check != nil {
-		c.printf("  check = %s\n", config.DescribeCheck(r.Check))
+		c.Printf("  check = %s\n", config.DescribeCheck(r.Check))
 	}
-	c.printf("  when it fails: %s; failure_limit %d, failure_timeout %v\n", r.OnFailure, r.FailureLimit, r.FailureTimeout)
+	c.Printf("  when it fails: %s; failure_limit %d, failure_timeout %v\n", r.OnFailure, r.FailureLimit, r.FailureTimeout)
 }
 
 func (c *cli) printAgent(a control.AgentInfo) {
-	c.printf("%s: %s", a.Name, a.Kind)
+	c.Printf("%s: %s", a.Name, a.Kind)
 	if a.Path != "" {
-		c.printf(", %s", a.Path)
+		c.Printf(", %s", a.Path)
 	}
-	c.printf("\n")
+	c.Printf("\n")
 	if a.Text != "" {
-		c.printf("  %s\n", a.Text)
+		c.Printf("  %s\n", a.Text)
 	}
 	if a.Usage != "" {
-		c.printf("  in a group's line: %s\n", a.Usage)
+		c.Printf("  in a group's line: %s\n", a.Usage)
 	}
 	if a.Address {
-		c.printf("  an address: it expires in the kernel if havend dies\n")
+		c.Printf("  an address: it expires in the kernel if havend dies\n")
 	}
 	if a.Exclusive {
-		c.printf("  exclusive: it must never run on two nodes\n")
+		c.Printf("  exclusive: it must never run on two nodes\n")
 	}
 	var timing []string
 	for _, action := range slices.Sorted(maps.Keys(a.Timeouts)) {
 		timing = append(timing, fmt.Sprintf("%s %v", action, time.Duration(a.Timeouts[action])*time.Millisecond))
 	}
 	if len(timing) > 0 {
-		c.printf("  timeouts: %s\n", strings.Join(timing, ", "))
+		c.Printf("  timeouts: %s\n", strings.Join(timing, ", "))
 	}
 	switch {
 	case a.Address:
-		c.printf("  monitored when the network changes\n")
+		c.Printf("  monitored when the network changes\n")
 	case a.Interval > 0:
-		c.printf("  monitored every %v\n", time.Duration(a.Interval)*time.Millisecond)
+		c.Printf("  monitored every %v\n", time.Duration(a.Interval)*time.Millisecond)
 	default:
-		c.printf("  not monitored\n")
+		c.Printf("  not monitored\n")
 	}
 	if len(a.Params) > 0 {
-		c.printf("  parameters:\n")
+		c.Printf("  parameters:\n")
 		var rows [][]string
 		for _, p := range a.Params {
 			note := ""
@@ -163,10 +163,10 @@ func (c *cli) printAgent(a control.AgentInfo) {
 			}
 			rows = append(rows, []string{"    " + p.Name, note, p.Text})
 		}
-		c.table(rows...)
+		c.PrintTable(rows...)
 	}
 	if a.Warning != "" {
-		c.printf("  warning: %s\n", a.Warning)
+		c.Printf("  warning: %s\n", a.Warning)
 	}
 }
 
@@ -181,7 +181,7 @@ the others are the arguments after ::. This bypasses the cluster: do not start a
 Exit codes: 0 success, 7 not running, 1 failed.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return usage("%s: which agent, and probe, start, stop or monitor?", cmd.CommandPath())
+				return Usagef("%s: which agent, and probe, start, stop or monitor?", cmd.CommandPath())
 			}
 			return nil
 		},
@@ -196,7 +196,7 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 			switch call.Action {
 			case api.Probe, api.Start, api.Stop, api.Monitor:
 			default:
-				return usage("an agent has no action %q: probe, start, stop or monitor", args[1])
+				return Usagef("an agent has no action %q: probe, start, stop or monitor", args[1])
 			}
 			for _, word := range args[2:] {
 				if k, v, ok := strings.Cut(word, "="); ok {
@@ -208,14 +208,14 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 					call.Args = append(call.Args, word)
 				}
 			}
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			run, err := client.TestAgent(cmd.Context(), args[0], call)
 			if err != nil {
 				return err
 			}
-			if c.json {
-				c.printJSON(run)
+			if c.JSON {
+				c.PrintJSON(run)
 			} else {
 				c.printRun(args[0], call.Action, run)
 			}
@@ -226,13 +226,13 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 
 func (c *cli) printRun(name string, action api.Action, run control.AgentRun) {
 	if run.Output != "" {
-		c.printf("%s\n", strings.TrimRight(run.Output, "\n"))
+		c.Printf("%s\n", strings.TrimRight(run.Output, "\n"))
 	}
 	text := fmt.Sprintf("%s %s: %s after %s", name, action, run.Outcome, phrase.Duration(run.Took))
 	if run.Reason != "" {
 		text += ": " + run.Reason
 	}
-	c.printf("%s\n", text)
+	c.Printf("%s\n", text)
 }
 
 // outcomeCode maps the outcome of an action to the exit code of haven agent test.
@@ -243,7 +243,7 @@ func outcomeCode(action api.Action, o api.Outcome) error {
 	case o == api.Stopped && action == api.Stop:
 		return nil
 	case o == api.Stopped:
-		return exit(api.CodeNotRunning)
+		return ExitCode(api.CodeNotRunning)
 	}
-	return exit(api.CodeError)
+	return ExitCode(api.CodeError)
 }

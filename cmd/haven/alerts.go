@@ -9,7 +9,7 @@ import (
 )
 
 func (c *cli) alertsCommand() *cobra.Command {
-	return c.parentCommand(&cobra.Command{
+	return c.ParentCommand(&cobra.Command{
 		Use:   "alerts",
 		Short: "Test the configured alerts",
 	}, c.alertsTestCommand())
@@ -25,13 +25,13 @@ ignoring their event and level filters, and prints each result. Nothing is retri
 rejection counts as an error.
 
 Exit codes: 0 all sent, 1 at least one failed, 105 there is no such alert.`,
-		Args: between(0, 1, "which alert?"), ValidArgsFunction: c.completeAlert,
+		Args: RangeArgs(0, 1, "which alert?"), ValidArgsFunction: c.completeAlert,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			name := ""
 			if len(names) == 1 {
 				name = names[0]
 			}
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			tested, err := client.TestAlerts(cmd.Context(), name)
 			if err != nil {
@@ -43,19 +43,19 @@ Exit codes: 0 all sent, 1 at least one failed, 105 there is no such alert.`,
 					failed++
 				}
 			}
-			if c.json {
-				c.printJSON(tested)
+			if c.JSON {
+				c.PrintJSON(tested)
 			} else {
 				for _, t := range tested {
 					what := "sent"
 					if t.Error != "" {
 						what = "NOT SENT: " + t.Error
 					}
-					c.printf("%s: %s to %s: %s (%s)\n", t.Alert, t.Via, t.To, what, phrase.Duration(t.Took))
+					c.Printf("%s: %s to %s: %s (%s)\n", t.Alert, t.Via, t.To, what, phrase.Duration(t.Took))
 				}
 			}
 			if failed > 0 {
-				return fail(api.CodeError, "%d of %d could not be sent", failed, len(tested))
+				return Errorf(api.CodeError, "%d of %d could not be sent", failed, len(tested))
 			}
 			return nil
 		},
@@ -68,7 +68,7 @@ func (c *cli) completeAlert(cmd *cobra.Command, args []string, word string) ([]s
 		return nil, noFiles
 	}
 	var names []string
-	for _, a := range ask(c, cmd, (*control.Client).Configuration).InForce.Alerts {
+	for _, a := range QueryForCompletion(c, cmd, (*control.Client).Configuration).InForce.Alerts {
 		names = append(names, a.Name)
 	}
 	return completions(names, nil, word)

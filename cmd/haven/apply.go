@@ -21,10 +21,10 @@ import (
 
 func (c *cli) applyCommand() *cobra.Command {
 	var f confirmFlags
-	var dryRun, tell bool
+	var dryRun, exitCode bool
 	var from, to string
 	var timeout time.Duration
-	cmd := f.flags(&cobra.Command{
+	cmd := f.AddTo(&cobra.Command{
 		Use:   "apply FILE",
 		Short: "Apply a configuration file to every node",
 		Long: `Checks a file (- is standard input), shows the changes and their effect on the groups, and
@@ -43,21 +43,21 @@ With --exit-code a change gives exit code 2, also with --dry-run.
 
   haven configure apply --dry-run haven.toml     preview the changes
   haven configure apply haven.toml`,
-		Args: between(1, 1, "which file?"),
+		Args: RangeArgs(1, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if timeout <= 0 {
-				return usage("--timeout %v: expected a duration above 0, such as 30s", timeout)
+				return Usagef("--timeout %v: expected a duration above 0, such as 30s", timeout)
 			}
 			file, text, err := c.readFile(args[0])
 			if err != nil {
 				return err
 			}
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			a := control.ApplyRequest{File: file, Text: text, DryRun: dryRun, Base: from}
 			changed, err := c.apply(cmd.Context(), client, a, args[0], to, &f, timeout)
-			if err == nil && changed && tell {
-				return exit(codeChanged)
+			if err == nil && changed && exitCode {
+				return ExitCode(codeChanged)
 			}
 			return err
 		},
@@ -65,7 +65,7 @@ With --exit-code a change gives exit code 2, also with --dry-run.
 	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "only show what would happen")
 	cmd.Flags().StringVar(&from, "from", "", "only if this configuration is in force")
 	cmd.Flags().StringVar(&to, "to", "", "only if FILE is this configuration")
-	cmd.Flags().BoolVar(&tell, "exit-code", false, "exit with 2 if something changed, otherwise with 0")
+	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 2 if something changed, otherwise with 0")
 	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait until it is in force; then exit code 124")
 	return cmd
 }
@@ -80,7 +80,7 @@ func (c *cli) readFile(name string) (file, text string, err error) {
 	if name == "-" {
 		name = "standard input"
 		c.interactive = false // stdin cannot also answer a prompt
-		b, err = io.ReadAll(io.LimitReader(c.in, config.MaxFileSize+1))
+		b, err = io.ReadAll(io.LimitReader(c.In, config.MaxFileSize+1))
 		if err == nil && len(b) > config.MaxFileSize {
 			err = fmt.Errorf("%s has more than %d bytes", name, config.MaxFileSize)
 		}
@@ -88,7 +88,7 @@ func (c *cli) readFile(name string) (file, text string, err error) {
 		b, err = config.ReadLimited(name)
 	}
 	if err != nil {
-		return "", "", unreadable(fmt.Errorf("read the configuration: %w", err))
+		return "", "", FileError(fmt.Errorf("read the configuration: %w", err))
 	}
 	return name, string(b), nil
 }
@@ -97,49 +97,49 @@ func (c *cli) readFile(name string) (file, text string, err error) {
 // change. If to is not empty, the file must have that digest. arg is the file as it was typed.
 func (c *cli) apply(ctx context.Context, client *control.Client, a control.ApplyRequest, arg, to string, f *confirmFlags,
 	timeout time.Duration) (changed bool, err error) {
-	real := a
+	request := a
 	a.DryRun = true
-	seen, err := client.Apply(ctx, a)
+	preview, err := client.Apply(ctx, a)
 	if err != nil {
 		return false, err
 	}
-	if seen.Code == api.CodeOK && to != "" && seen.Digest != to {
-		return false, fail(api.CodeAgain,
-			"%s has changed: it is configuration %s now, not %s; review it again: haven configure apply --dry-run %[1]s", a.File, seen.Digest, to)
+	if preview.Code == api.CodeOK && to != "" && preview.Digest != to {
+		return false, Errorf(api.CodeAgain,
+			"%s has changed: it is configuration %s now, not %s; review it again: haven configure apply --dry-run %[1]s", a.File, preview.Digest, to)
 	}
-	if !c.json {
-		c.showApplication(a.File, seen, real.DryRun)
+	if !c.JSON {
+		c.printPreview(a.File, preview, request.DryRun)
 	}
-	if seen.Code != api.CodeOK || real.DryRun {
-		seen.DryRun = real.DryRun
-		err := c.applied(seen)
-		if err == nil && seen.Changed && !c.json {
-			c.printf("to apply exactly this: haven configure apply --from %s --to %s %s\n", seen.Base, seen.Digest, process.Quote(arg))
+	if preview.Code != api.CodeOK || request.DryRun {
+		preview.DryRun = request.DryRun
+		err := c.printApplyResult(preview)
+		if err == nil && preview.Changed && !c.JSON {
+			c.Printf("to apply exactly this: haven configure apply --from %s --to %s %s\n", preview.Base, preview.Digest, process.Quote(arg))
 		}
-		return seen.Changed, err
+		return preview.Changed, err
 	}
-	if texts := risks(a.File, seen); len(texts) > 0 {
-		if err := c.confirm(ctx, f, "yes", strings.Join(texts, "\n")); err != nil {
+	if texts := risks(a.File, preview); len(texts) > 0 {
+		if err := c.Confirm(ctx, f, "yes", strings.Join(texts, "\n")); err != nil {
 			return false, err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	real.Base = seen.Base
-	done, err := client.Apply(ctx, real)
+	request.Base = preview.Base
+	result, err := client.Apply(ctx, request)
 	if err != nil {
 		return false, err
 	}
-	if done.Code == api.CodeOK && !done.Unchanged {
-		done.OrderResult = c.untilInForce(ctx, client, done, timeout)
-		if done.Code == api.CodeOK {
-			done.Lacks = c.lacks(ctx, client, done.Diff)
+	if result.Code == api.CodeOK && !result.Unchanged {
+		result.OrderResult = c.awaitInForce(ctx, client, result, timeout)
+		if result.Code == api.CodeOK {
+			result.Lacks = c.awaitPrerequisites(ctx, client, result.Diff)
 		}
-		if done.Code == api.CodeOK && changesTiming(seen) {
-			done.OrderResult = c.untilRetimed(ctx, client, done.OrderResult)
+		if result.Code == api.CodeOK && changesTiming(preview) {
+			result.OrderResult = c.awaitTimingChange(ctx, client, result.OrderResult)
 		}
 	}
-	return done.Changed, c.applied(done)
+	return result.Changed, c.printApplyResult(result)
 }
 
 // risks lists the effects that need confirmation: running groups that would stop, or that could
@@ -170,47 +170,47 @@ func risks(file string, a control.Applied) (texts []string) {
 	return texts
 }
 
-// lacksTime bounds the wait for the nodes to report missing prerequisites of a new configuration.
-const lacksTime = 5 * time.Second
+// prerequisitesTimeout bounds the wait for the nodes to report missing prerequisites of a new configuration.
+const prerequisitesTimeout = 5 * time.Second
 
-// lacks waits until every node has checked the changed groups, and returns what is missing where.
-func (c *cli) lacks(ctx context.Context, client *control.Client, diff []config.Change) (lacks []api.Lack) {
-	ctx, cancel := context.WithTimeout(ctx, lacksTime)
+// awaitPrerequisites waits until every node has checked the changed groups, and returns what is missing where.
+func (c *cli) awaitPrerequisites(ctx context.Context, client *control.Client, diff []config.Change) (missing []api.Lack) {
+	ctx, cancel := context.WithTimeout(ctx, prerequisitesTimeout)
 	defer cancel()
 	printed := ""
 	for report, err := range client.Watch(ctx) {
 		if err != nil {
 			break // return the results so far
 		}
-		lacks = nil
-		var looking []string
+		missing = nil
+		var pendingNodes []string
 		for _, g := range report.Groups {
 			if !slices.ContainsFunc(diff, func(d config.Change) bool { return d.Group == g.Name }) {
 				continue
 			}
 			for _, w := range g.Why {
 				if w.Code == placement.ReasonLacks || w.Code == placement.ReasonOldDefinition {
-					lacks = append(lacks, api.Lack{Group: g.Name, Node: w.Node, Text: w.Text})
+					missing = append(missing, api.Lack{Group: g.Name, Node: w.Node, Text: w.Text})
 				}
 			}
-			looking = append(looking, g.Uninspected...)
+			pendingNodes = append(pendingNodes, g.Uninspected...)
 		}
-		if len(looking) == 0 {
+		if len(pendingNodes) == 0 {
 			break
 		}
-		slices.Sort(looking)
-		if text := strings.Join(slices.Compact(looking), ", "); text != printed && !c.json {
+		slices.Sort(pendingNodes)
+		if text := strings.Join(slices.Compact(pendingNodes), ", "); text != printed && !c.JSON {
 			printed = text
-			c.printf("waiting for %s to check the groups' requirements\n", text)
+			c.Printf("waiting for %s to check the groups' requirements\n", text)
 		}
 	}
-	return lacks
+	return missing
 }
 
-// showApplication prints the result of the dry run.
-func (c *cli) showApplication(file string, a control.Applied, dryRun bool) {
+// printPreview prints the result of the dry run.
+func (c *cli) printPreview(file string, a control.Applied, dryRun bool) {
 	for _, p := range a.Mistakes {
-		fmt.Fprintf(c.err, "%s\n", p)
+		fmt.Fprintf(c.Err, "%s\n", p)
 	}
 	c.printWarnings(a.Warnings)
 	if a.Code != api.CodeOK || a.Unchanged {
@@ -220,94 +220,94 @@ func (c *cli) showApplication(file string, a control.Applied, dryRun bool) {
 	if dryRun {
 		verb = "would change"
 	}
-	c.printf("%s %s:\n", file, verb)
+	c.Printf("%s %s:\n", file, verb)
 	c.printDiff(a.Diff)
 	if len(a.Diff) == 0 {
-		c.printf("  no visible change in the configuration\n")
+		c.Printf("  no visible change in the configuration\n")
 	}
 	if len(a.Changes) == 0 {
-		c.printf("No group is affected.\n")
+		c.Printf("No group is affected.\n")
 		return
 	}
-	c.printf("Effects:\n")
+	c.Printf("Effects:\n")
 	for _, x := range a.Changes {
 		if x.Within > 0 {
 			x.Text += fmt.Sprintf("; the stop and the start take at most %s by their timeouts", config.FormatDuration(x.Within))
 		}
-		c.printf("  %s\n", x.Text)
+		c.Printf("  %s\n", x.Text)
 		for _, step := range x.Steps() {
-			c.printf("    %s\n", step)
+			c.Printf("    %s\n", step)
 		}
 	}
 }
 
-// applied prints the final result and returns its exit code.
-func (c *cli) applied(a control.Applied) error {
+// printApplyResult prints the final result and returns its exit code.
+func (c *cli) printApplyResult(a control.Applied) error {
 	switch {
-	case c.json:
+	case c.JSON:
 		if a.Diff == nil {
 			a.Diff = []config.Change{}
 		}
-		c.printJSON(a)
+		c.PrintJSON(a)
 	case a.Code != api.CodeOK:
-		fmt.Fprintf(c.err, "haven: %s\n", a.Text)
+		fmt.Fprintf(c.Err, "haven: %s\n", a.Text)
 	case a.Unchanged:
-		c.printf("nothing has changed: configuration %s is in force already\n", a.Digest)
+		c.Printf("nothing has changed: configuration %s is in force already\n", a.Digest)
 	case a.DryRun:
-		c.printf("nothing has been done: --dry-run\n")
+		c.Printf("nothing has been done: --dry-run\n")
 	default:
-		c.printf("%s\n", a.Text)
+		c.Printf("%s\n", a.Text)
 		for _, l := range a.Lacks {
-			fmt.Fprintf(c.err, "warning: %s: %s\n", l.Group, l.Text)
+			fmt.Fprintf(c.Err, "warning: %s: %s\n", l.Group, l.Text)
 		}
 	}
 	if a.Code != api.CodeOK {
-		return exit(a.Code)
+		return ExitCode(a.Code)
 	}
 	return nil
 }
 
-// untilInForce waits until the configuration is in force, and prints what it is waiting for.
-func (c *cli) untilInForce(ctx context.Context, client *control.Client, a control.Applied, timeout time.Duration) api.OrderResult {
+// awaitInForce waits until the configuration is in force, and prints what it is waiting for.
+func (c *cli) awaitInForce(ctx context.Context, client *control.Client, a control.Applied, timeout time.Duration) api.OrderResult {
 	r := a.OrderResult
 	end := func(code api.Code, format string, args ...any) api.OrderResult {
 		return r.Then(code, fmt.Sprintf(format, args...))
 	}
 	printed := ""
-	waits := "no status received yet"
+	waitingFor := "no status received yet"
 	for report, err := range client.Watch(ctx) {
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 			return end(api.CodeTimeout,
 				"configuration %s is not in force after %v: %s; it stays pending and comes into force automatically; see haven status",
-				a.Digest, timeout, waits)
+				a.Digest, timeout, waitingFor)
 		case err != nil:
 			return end(asError(err).Code, "%s (configuration %s is stored: %s)", asError(err).Text, a.Digest, r.Text)
 		case report.Index < a.Index:
 			continue
 		case report.Pending == "" && report.Digest == a.Digest,
 			a.InForce && report.Digest != a.Base: // a later change, based on this one, has superseded it
-			return end(api.CodeOK, "configuration %s is in force%s", a.Digest, aloneWord(r))
+			return end(api.CodeOK, "configuration %s is in force%s", a.Digest, singleCopySuffix(r))
 		case report.Pending == "" && printed != "":
 			return end(api.CodeError, "configuration %s has not come into force: %s is", a.Digest, report.Digest)
 		case report.Pending != "" && report.Pending != a.Digest:
 			return end(api.CodeError, "configuration %s has been replaced by %s, which is pending", a.Digest, report.Pending)
 		}
-		waits = "it must be stored by every new voter, a majority of the old voters and a majority of all"
+		waitingFor = "it must be stored by every new voter, a majority of the old voters and a majority of all"
 		if missing := health.Missing(report.Status); len(missing) > 0 {
-			waits += "; missing: " + strings.Join(missing, ", ")
+			waitingFor += "; missing: " + strings.Join(missing, ", ")
 		}
-		if report.Pending != "" && printed != waits {
-			printed = waits
-			if !c.json {
-				c.printf("pending: %s\n", waits)
+		if report.Pending != "" && printed != waitingFor {
+			printed = waitingFor
+			if !c.JSON {
+				c.Printf("pending: %s\n", waitingFor)
 			}
 		}
 	}
 	return end(api.CodeDisconnected, "the daemon's stream ended; configuration %s is stored", a.Digest)
 }
 
-func aloneWord(r api.OrderResult) string {
+func singleCopySuffix(r api.OrderResult) string {
 	if r.Alone {
 		return "; stored on this node only, because the other one is away"
 	}

@@ -195,7 +195,7 @@ func TestLacks(t *testing.T) {
 	var out bytes.Buffer
 	client := control.Dial(x.socket)
 	defer client.Close()
-	got := (&cli{out: &out}).lacks(t.Context(), client, []config.Change{{Group: "web"}})
+	got := (&cli{Out: &out}).awaitPrerequisites(t.Context(), client, []config.Change{{Group: "web"}})
 	if len(got) != 1 || got[0].Text != "it runs on as it was" || out.String() != "waiting for n1, n2 to check the groups' requirements\n" {
 		t.Errorf("%+v\n%s", got, out.String())
 	}
@@ -218,7 +218,7 @@ func TestApplySaysHowLong(t *testing.T) {
 	var out strings.Builder
 	var a control.Applied
 	a.Changes = []api.Transition{{What: "move", Text: "web goes from n2 to n1", Within: 40 * time.Second}}
-	(&cli{out: &out}).showApplication("haven.toml", a, true)
+	(&cli{Out: &out}).printPreview("haven.toml", a, true)
 	if want := "  web goes from n2 to n1; the stop and the start take at most 40s by their timeouts\n"; !strings.HasSuffix(out.String(), want) {
 		t.Errorf("got:\n%s", &out)
 	}

@@ -18,8 +18,8 @@ import (
 	"haven/internal/network"
 )
 
-// withSite adds the --address flag to a converter's command, and the changeover plan to its help text.
-func withSite(cmd *cobra.Command) *cobra.Command {
+// addSiteFlags adds the --address flag to a converter's command, and the changeover plan to its help text.
+func addSiteFlags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringArray("address", nil, "a node's own address as `NODE=ADDRESS`, if the files do not tell it; once for each node and link")
 	last := strings.LastIndexByte(cmd.Long, '\n') // the exit codes
 	cmd.Long = cmd.Long[:last] + `
@@ -30,74 +30,74 @@ has a name and nodes already, only the tables are printed.
 	return cmd
 }
 
-// showCluster completes, verifies and prints a converter's result. err is the converter's error.
-func (c *cli) showCluster(cmd *cobra.Command, files string, made *changeover.Conversion, err error) error {
+// finishConversion completes, verifies and prints a converter's result. err is the converter's error.
+func (c *cli) finishConversion(cmd *cobra.Command, files string, converted *changeover.Conversion, err error) error {
 	v := conversion{File: files}
 	if errors.As(err, &v.Mistakes) {
 		return c.showConversion(v)
 	}
 	if err != nil {
-		return unreadable(err)
+		return FileError(err)
 	}
 	var site changeover.Site
 	if c.Host.Site != nil {
-		site = c.Host.Site(&made.Cluster)
+		site = c.Host.Site(&converted.Cluster)
 	}
-	site.Addresses, err = givenAddresses(cmd, &made.Cluster)
+	site.Addresses, err = parseAddressFlags(cmd, &converted.Cluster)
 	if err != nil {
 		return err
 	}
-	before, err := c.readOutput(&site)
+	before, err := c.readExistingOutput(&site)
 	if err != nil {
 		return err
 	}
-	made.Complete(cmd.Context(), site)
-	verifyConversion(made, before, site.Node != "")
-	made.RedactPasswords()
-	v.Text = made.Text()
-	v.Warnings = made.Warnings
-	v.Lost = made.Unsupported
-	v.Plan = made.Plan
+	converted.Complete(cmd.Context(), site)
+	verifyConversion(converted, before, site.Node != "")
+	converted.RedactPasswords()
+	v.Text = converted.Text()
+	v.Warnings = converted.Warnings
+	v.Lost = converted.Unsupported
+	v.Plan = converted.Plan
 	return c.showConversion(v)
 }
 
 // verifyConversion validates the output as haven configure verify would, appended to the file's existing text.
 // Warnings are left to a verify on the nodes, which have the agents and interfaces. Fence agents are required
 // only if this machine is a node.
-func verifyConversion(made *changeover.Conversion, before string, onNode bool) {
-	s := source{file: "haven.toml", text: before + made.Text(), agents: onNode}
+func verifyConversion(converted *changeover.Conversion, before string, onNode bool) {
+	s := source{file: "haven.toml", text: before + converted.Text(), CheckAgents: onNode}
 	r, err := s.read()
-	if r != nil && made.AcceptSplitBrain(&r.Loaded.Cluster) {
-		s.text = before + made.Text()
+	if r != nil && converted.AcceptSplitBrain(&r.Loaded.Cluster) {
+		s.text = before + converted.Text()
 		_, err = s.read()
 	}
 	mistakes, _ := errors.AsType[config.Problems](err) // a text cannot be unreadable
 	for _, p := range mistakes {
 		p.What = "the output needs a fix: " + p.What
-		made.Warnings = append(made.Warnings, p)
+		converted.Warnings = append(converted.Warnings, p)
 	}
 }
 
-// givenAddresses reads --address.
-func givenAddresses(cmd *cobra.Command, c *config.Cluster) (map[string][]string, error) {
+// parseAddressFlags reads --address.
+func parseAddressFlags(cmd *cobra.Command, c *config.Cluster) (map[string][]string, error) {
 	addresses := map[string][]string{}
-	given, _ := cmd.Flags().GetStringArray("address") // see withSite
+	given, _ := cmd.Flags().GetStringArray("address") // see addSiteFlags
 	for _, text := range given {
 		node, address, _ := strings.Cut(text, "=")
 		a, err := netip.ParseAddr(address)
 		if _, known := c.Node(node); err != nil || !known {
-			return nil, usage("--address %s: expected NODE=ADDRESS, where NODE is one of %s", text, strings.Join(changeover.NodeNames(c), ", "))
+			return nil, Usagef("--address %s: expected NODE=ADDRESS, where NODE is one of %s", text, strings.Join(changeover.NodeNames(c), ", "))
 		}
 		addresses[node] = append(addresses[node], a.String())
 	}
 	return addresses, nil
 }
 
-// readOutput records in site which file standard output is redirected to, if any. If that file already holds
+// readExistingOutput records in site which file standard output is redirected to, if any. If that file already holds
 // a haven.toml, it returns the text.
-func (c *cli) readOutput(site *changeover.Site) (string, error) {
-	out, ok := c.out.(*os.File)
-	if !ok || c.json {
+func (c *cli) readExistingOutput(site *changeover.Site) (string, error) {
+	out, ok := c.Out.(*os.File)
+	if !ok || c.JSON {
 		return "", nil
 	}
 	link := fmt.Sprintf("/proc/self/fd/%d", out.Fd())
@@ -111,7 +111,7 @@ func (c *cli) readOutput(site *changeover.Site) (string, error) {
 	}
 	site.Existing, err = config.Parse(site.File, text)
 	if err != nil {
-		return "", fail(api.CodeBadConfig, "nothing is appended to %s, which has mistakes:\n%v", site.File, err)
+		return "", Errorf(api.CodeBadConfig, "nothing is appended to %s, which has mistakes:\n%v", site.File, err)
 	}
 	return string(text), nil
 }

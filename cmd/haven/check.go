@@ -23,9 +23,9 @@ and is shown for the node where it runs.
 
 Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 		Example: "  haven check\n  haven check haproxy",
-		Args:    between(0, 1, "which check?"), ValidArgsFunction: c.completeCheck,
+		Args:    RangeArgs(0, 1, "which check?"), ValidArgsFunction: c.completeCheck,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -35,14 +35,14 @@ Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 			if len(names) == 1 {
 				checks = slices.DeleteFunc(slices.Clone(checks), func(x api.CheckStatus) bool { return x.Name != names[0] })
 				if len(checks) == 0 {
-					return noCheck(report.Status, names[0])
+					return unknownCheckError(report.Status, names[0])
 				}
 			}
 			switch {
-			case c.json:
-				c.printJSON(append([]api.CheckStatus{}, checks...))
+			case c.JSON:
+				c.PrintJSON(append([]api.CheckStatus{}, checks...))
 			case len(checks) == 0:
-				c.printf("there is no check: no resource has one, and no group needs one\n")
+				c.Printf("there is no check: no resource has one, and no group needs one\n")
 			default:
 				if len(names) == 1 {
 					c.printNeeds(report.Status, names[0])
@@ -50,7 +50,7 @@ Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 				c.printChecks(report.Status, checks)
 			}
 			if slices.ContainsFunc(checks, func(x api.CheckStatus) bool { return x.State == api.CheckFailed }) {
-				return exit(api.CodeError)
+				return ExitCode(api.CodeError)
 			}
 			return nil
 		},
@@ -68,7 +68,7 @@ func (c *cli) printNeeds(s api.Status, check string) {
 			if n.Weight > 0 {
 				how = fmt.Sprintf(" with weight %d", n.Weight)
 			}
-			c.printf("group %s needs it%s, and is %s%s\n", g.Name, how, g.State, phrase.On(g.Owner))
+			c.Printf("group %s needs it%s, and is %s%s\n", g.Name, how, g.State, phrase.On(g.Owner))
 		}
 	}
 }
@@ -86,19 +86,19 @@ func (c *cli) printChecks(s api.Status, checks []api.CheckStatus) {
 			if words == "" && strings.Contains(x.Name, "/") {
 				words = "the resource does not run, or is in maintenance"
 			} else if words == "" {
-				words = unknownCheck(s, x.Node)
+				words = explainUnknownCheck(s, x.Node)
 			}
 		}
 		if x.Since > 0 {
-			since = c.clock(x.Since)
+			since = c.FormatTime(x.Since)
 		}
 		rows = append(rows, []string{x.Name, x.Node, state, since, words})
 	}
-	c.table(rows...)
+	c.PrintTable(rows...)
 }
 
-// unknownCheck explains why a node's check has no result.
-func unknownCheck(s api.Status, node string) string {
+// explainUnknownCheck explains why a node's check has no result.
+func explainUnknownCheck(s api.Status, node string) string {
 	for _, n := range s.Nodes {
 		if n.Name == node && !health.Present(n) {
 			return node + " is " + string(n.State)
@@ -118,12 +118,12 @@ func checkNames(s api.Status) []string {
 	return names
 }
 
-func noCheck(s api.Status, name string) error {
+func unknownCheckError(s api.Status, name string) error {
 	names := checkNames(s)
 	if len(names) == 0 {
-		return fail(api.CodeNoSuch, "there is no check %s: no resource has one, and no group needs one", name)
+		return Errorf(api.CodeNoSuch, "there is no check %s: no resource has one, and no group needs one", name)
 	}
-	return fail(api.CodeNoSuch, "there is no check %s: choose from %s", name, strings.Join(names, ", "))
+	return Errorf(api.CodeNoSuch, "there is no check %s: choose from %s", name, strings.Join(names, ", "))
 }
 
 // completeCheck offers a check as the only argument.
@@ -131,5 +131,5 @@ func (c *cli) completeCheck(cmd *cobra.Command, args []string, word string) ([]s
 	if len(args) > 0 {
 		return nil, noFiles
 	}
-	return completions(checkNames(c.live(cmd).Status), nil, word)
+	return completions(checkNames(c.CompletionStatus(cmd).Status), nil, word)
 }

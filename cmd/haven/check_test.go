@@ -11,11 +11,11 @@ import (
 
 func TestCheck(t *testing.T) {
 	s := office()
-	needing(&s)
+	addChecks(&s)
 	text := newFixture(t, s).show(t, "check", "check nosuch")
-	checked(&s, "haproxy", "n1", "failed", refused)
-	checked(&s, "haproxy", "n2", "unknown", "")
-	checked(&s, "replica", "n2", "unknown", "")
+	setCheck(&s, "haproxy", "n1", "failed", refused)
+	setCheck(&s, "haproxy", "n2", "unknown", "")
+	setCheck(&s, "replica", "n2", "unknown", "")
 	s.Nodes[1].State = "offline"
 	x := newFixture(t, s)
 	text += x.show(t, "check", "check haproxy", "check replica", "--json check haproxy")
@@ -34,8 +34,8 @@ func TestCheck(t *testing.T) {
 func TestNeedThatPassesOnlyOnTheOwner(t *testing.T) {
 	for _, services := range []bool{true, false} {
 		s := office()
-		needing(&s)
-		checked(&s, "haproxy", "n1", "failed", refused)
+		addChecks(&s)
+		setCheck(&s, "haproxy", "n1", "failed", refused)
 		web := group(&s, "web")
 		web.HasServices, web.Why = services, []api.Reason{{Node: "n1", Code: placement.ReasonNeeds}}
 		if text, _ := newFixture(t, s).haven(t, "status"); strings.Contains(text, "[resources.NAME]") != services {

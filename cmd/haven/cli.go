@@ -27,23 +27,23 @@ import (
 // cli is the environment of one invocation of the program: its input, output and global options.
 // It is not safe for concurrent use.
 type cli struct {
-	in          io.Reader
-	out, err    io.Writer
-	now         func() time.Time
-	zone        *time.Location // for timestamps in the output
-	interactive bool           // the input is a terminal
-	terminal    bool           // the output is a terminal
-	color       bool
-	size        func() (rows, columns int) // of the terminal
+	In           io.Reader
+	Out, Err     io.Writer
+	now          func() time.Time
+	zone         *time.Location // for timestamps in the output
+	interactive  bool           // the input is a terminal
+	terminal     bool           // the output is a terminal
+	color        bool
+	TerminalSize func() (rows, columns int) // of the terminal
 
 	// The global options.
 	instance instance.Instance // selected by --instance or --dir
 	socket   string
-	json     bool
+	JSON     bool
 
 	Host Host
 
-	helped error // set if help was requested for an unknown command
+	HelpError error // set if help was requested for an unknown command
 }
 
 // Host is what commands use on this machine without going through the daemon. Tests replace it.
@@ -64,27 +64,27 @@ type Host struct {
 	PollInterval time.Duration
 }
 
-// run executes a command line, without the program's name, and returns the exit code.
-func (c *cli) run(ctx context.Context, args []string) int {
-	root := c.root()
+// Run executes a command line, without the program's name, and returns the exit code.
+func (c *cli) Run(ctx context.Context, args []string) int {
+	root := c.newRoot()
 	root.SetArgs(args)
-	root.SetIn(c.in)
-	root.SetOut(c.out)
-	root.SetErr(c.err)
+	root.SetIn(c.In)
+	root.SetOut(c.Out)
+	root.SetErr(c.Err)
 
 	err := root.ExecuteContext(ctx)
 	if err == nil {
-		err = c.helped
+		err = c.HelpError
 	}
-	return c.end(err, callsPlugin(args))
+	return c.reportError(err, IsPluginCall(args))
 }
 
-// end prints an error and returns its exit code. With asPlugin it follows the conventions of status -s.
-func (c *cli) end(err error, asPlugin bool) int {
+// reportError prints an error and returns its exit code. With asPlugin it follows the conventions of status -s.
+func (c *cli) reportError(err error, asPlugin bool) int {
 	if err == nil {
 		return int(api.CodeOK)
 	}
-	var code exit
+	var code ExitCode
 	if errors.As(err, &code) {
 		return int(code)
 	}
@@ -93,28 +93,28 @@ func (c *cli) end(err error, asPlugin bool) int {
 		e = &control.Error{Code: api.CodeUsage, Text: err.Error()} // cobra's own complaints are about usage
 	}
 	if !c.instance.Usual() { // the client knows only havend.service
-		e.Text = strings.ReplaceAll(e.Text, control.LogCommand, c.logCommand())
+		e.Text = strings.ReplaceAll(e.Text, control.LogCommand, c.LogCommand())
 	}
 	if e.Code == api.CodeDisconnected {
-		e.Text = cmp.Or(c.whyNoDaemon(), e.Text)
+		e.Text = cmp.Or(c.explainNoDaemon(), e.Text)
 	}
-	if reason := c.removed(); e.Code == api.CodeDisconnected && reason != "" {
+	if reason := c.RemovalMessage(); e.Code == api.CodeDisconnected && reason != "" {
 		e.Text = "havend has ended: " + reason
 	}
 
 	if asPlugin {
-		return c.pluginFailed(e)
+		return c.ReportPluginError(e)
 	}
-	if c.json {
-		c.printJSON(e)
+	if c.JSON {
+		c.PrintJSON(e)
 	} else {
-		fmt.Fprintf(c.err, "haven: %s\n", e.Text)
+		fmt.Fprintf(c.Err, "haven: %s\n", e.Text)
 	}
 	return int(e.Code)
 }
 
-// removed returns the message that this machine's daemon has left if its node has been removed, or "".
-func (c *cli) removed() string {
+// RemovalMessage returns the message that this machine's daemon has left if its node has been removed, or "".
+func (c *cli) RemovalMessage() string {
 	if c.socket != c.instance.Socket() {
 		return ""
 	}
@@ -122,8 +122,8 @@ func (c *cli) removed() string {
 	return strings.TrimSpace(string(text))
 }
 
-// noCluster reports whether the selected instance has neither a configuration nor a store.
-func (c *cli) noCluster() bool {
+// isUnconfigured reports whether the selected instance has neither a configuration nor a store.
+func (c *cli) isUnconfigured() bool {
 	for _, path := range []string{c.instance.Config(), filepath.Join(heartbeatDirectory, "ha.cf")} {
 		_, err := os.Stat(path)
 		mayExist := errors.Is(err, os.ErrPermission) && path == c.instance.Config()
@@ -134,36 +134,36 @@ func (c *cli) noCluster() bool {
 	return !c.instance.HasStore()
 }
 
-// exit is an error that only sets the exit code; the message has been printed already.
-type exit int
+// ExitCode is an error that only sets the exit code; the message has been printed already.
+type ExitCode int
 
-func (e exit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
+func (e ExitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// fail returns an error with an exit code.
-func fail(code api.Code, format string, a ...any) error {
+// Errorf returns an error with an exit code.
+func Errorf(code api.Code, format string, a ...any) error {
 	return control.Errorf(code, format, a...)
 }
 
-// usage returns an error with the exit code for wrong usage.
-func usage(format string, a ...any) error { return fail(api.CodeUsage, format, a...) }
+// Usagef returns an error with the exit code for wrong usage.
+func Usagef(format string, a ...any) error { return Errorf(api.CodeUsage, format, a...) }
 
-// printf writes to standard output.
-func (c *cli) printf(format string, a ...any) { fmt.Fprintf(c.out, format, a...) }
+// Printf writes to standard output.
+func (c *cli) Printf(format string, a ...any) { fmt.Fprintf(c.Out, format, a...) }
 
-// printJSON writes v to standard output as one line of JSON.
-func (c *cli) printJSON(v any) {
-	e := json.NewEncoder(c.out)
+// PrintJSON writes v to standard output as one line of JSON.
+func (c *cli) PrintJSON(v any) {
+	e := json.NewEncoder(c.Out)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
-		fmt.Fprintf(c.err, "haven: print JSON: %v\n", err)
+		fmt.Fprintf(c.Err, "haven: print JSON: %v\n", err)
 	}
 }
 
-// client returns a new client, which the caller must close.
-func (c *cli) client() *control.Client { return control.Dial(c.socket) }
+// Dial returns a new client, which the caller must close.
+func (c *cli) Dial() *control.Client { return control.Dial(c.socket) }
 
-// table prints rows in columns.
-func (c *cli) table(rows ...[]string) {
+// PrintTable prints rows in columns.
+func (c *cli) PrintTable(rows ...[]string) {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
@@ -171,35 +171,35 @@ func (c *cli) table(rows ...[]string) {
 	}
 	t.Flush()
 	for line := range strings.Lines(b.String()) {
-		c.printf("%s\n", strings.TrimRight(line, " \n"))
+		c.Printf("%s\n", strings.TrimRight(line, " \n"))
 	}
 }
 
-// precise formats Unix milliseconds as local time with milliseconds: a failover can take less than a second.
-func (c *cli) precise(wall int64) string {
+// FormatTimeMillis formats Unix milliseconds as local time with milliseconds: a failover can take less than a second.
+func (c *cli) FormatTimeMillis(wall int64) string {
 	return time.UnixMilli(wall).In(c.zone).Format("2006-01-02 15:04:05.000")
 }
 
-// clock formats Unix milliseconds as local time, and 0 as "never".
-func (c *cli) clock(wall int64) string {
+// FormatTime formats Unix milliseconds as local time, and 0 as "never".
+func (c *cli) FormatTime(wall int64) string {
 	if wall == 0 {
 		return "never"
 	}
 	return time.UnixMilli(wall).In(c.zone).Format("2006-01-02 15:04:05")
 }
 
-// parentCommand sets up a command that only has subcommands. By default cobra would print help for an
+// ParentCommand sets up a command that only has subcommands. By default cobra would print help for an
 // unknown subcommand and report success.
-func (c *cli) parentCommand(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.Command {
+func (c *cli) ParentCommand(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.Command {
 	cmd.AddCommand(verbs...)
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.DisableFlagsInUseLine = true
 	cmd.SuggestionsMinimumDistance = 2
 	cmd.FParseErrWhitelist.UnknownFlags = true // they belong to the unknown verb
-	cmd.RunE = func(cmd *cobra.Command, args []string) error { return unknownVerb(cmd, args) }
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return UnknownCommandError(cmd, args) }
 	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if rest := cmd.Flags().Args(); cmd.HasSubCommands() && len(rest) > 0 {
-			c.helped = unknownVerb(cmd, rest)
+			c.HelpError = UnknownCommandError(cmd, rest)
 			return
 		}
 		showHelp(cmd)
@@ -217,8 +217,8 @@ func showHelp(cmd *cobra.Command) {
 	fmt.Fprintf(out, "%s\n\n%s", strings.TrimSpace(text), cmd.UsageString())
 }
 
-// unknownVerb returns the usage error for a missing or unknown subcommand, with suggestions.
-func unknownVerb(cmd *cobra.Command, args []string) error {
+// UnknownCommandError returns the usage error for a missing or unknown subcommand, with suggestions.
+func UnknownCommandError(cmd *cobra.Command, args []string) error {
 	var verbs []string
 	for _, v := range cmd.Commands() {
 		if v.IsAvailableCommand() {
@@ -226,10 +226,10 @@ func unknownVerb(cmd *cobra.Command, args []string) error {
 		}
 	}
 	if len(args) == 0 && !cmd.HasParent() {
-		return usage("missing command: one of %s; try haven status or haven --help", strings.Join(verbs, ", "))
+		return Usagef("missing command: one of %s; try haven status or haven --help", strings.Join(verbs, ", "))
 	}
 	if len(args) == 0 {
-		return usage("%s: missing command: one of %s (%s --help)", cmd.CommandPath(), strings.Join(verbs, ", "), cmd.CommandPath())
+		return Usagef("%s: missing command: one of %s (%s --help)", cmd.CommandPath(), strings.Join(verbs, ", "), cmd.CommandPath())
 	}
 	near := cmd.SuggestionsFor(args[0])
 	for _, noun := range cmd.Root().Commands() {
@@ -240,9 +240,9 @@ func unknownVerb(cmd *cobra.Command, args []string) error {
 		}
 	}
 	if len(near) == 0 {
-		return usage("%s has no %q: one of %s", cmd.CommandPath(), args[0], strings.Join(verbs, ", "))
+		return Usagef("%s has no %q: one of %s", cmd.CommandPath(), args[0], strings.Join(verbs, ", "))
 	}
-	return usage("%s has no %q: did you mean %s?", cmd.CommandPath(), args[0], strings.Join(near, " or "))
+	return Usagef("%s has no %q: did you mean %s?", cmd.CommandPath(), args[0], strings.Join(near, " or "))
 }
 
 // terminalSize returns 0, 0 if the size is unknown.

@@ -15,36 +15,36 @@ func (c *cli) completionCommand() *cobra.Command {
 	shell := func(name, how string, write func(root *cobra.Command) error) *cobra.Command {
 		return &cobra.Command{
 			Use: name, Short: "Print the completion script for " + name, Example: "  " + how,
-			Args: none, ValidArgsFunction: cobra.NoFileCompletions,
+			Args: NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 			RunE: func(cmd *cobra.Command, _ []string) error { return write(cmd.Root()) },
 		}
 	}
-	return c.parentCommand(&cobra.Command{
+	return c.ParentCommand(&cobra.Command{
 		Use:   "completion",
 		Short: "Print a shell completion script",
 	},
 		shell("bash", "source <(haven completion bash)",
-			func(root *cobra.Command) error { return root.GenBashCompletionV2(c.out, true) }),
+			func(root *cobra.Command) error { return root.GenBashCompletionV2(c.Out, true) }),
 		shell("zsh", `haven completion zsh > "${fpath[1]}/_haven"`,
-			func(root *cobra.Command) error { return root.GenZshCompletion(c.out) }),
+			func(root *cobra.Command) error { return root.GenZshCompletion(c.Out) }),
 		shell("fish", "haven completion fish | source",
-			func(root *cobra.Command) error { return root.GenFishCompletion(c.out, true) }),
+			func(root *cobra.Command) error { return root.GenFishCompletion(c.Out, true) }),
 	)
 }
 
-// completionTime bounds a query to the daemon during shell completion. Tests raise it.
-var completionTime = 500 * time.Millisecond
+// CompletionTimeout bounds a query to the daemon during shell completion. Tests raise it.
+var CompletionTimeout = 500 * time.Millisecond
 
-// ask calls a client method, such as (*control.Client).Status, for completion. It returns the zero
+// QueryForCompletion calls a client method, such as (*control.Client).Status, for completion. It returns the zero
 // value if no daemon answers.
-func ask[T any](c *cli, cmd *cobra.Command, what func(*control.Client, context.Context) (T, error)) T {
+func QueryForCompletion[T any](c *cli, cmd *cobra.Command, what func(*control.Client, context.Context) (T, error)) T {
 	ctx := cmd.Context()
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	ctx, cancel := context.WithTimeout(ctx, completionTime)
+	ctx, cancel := context.WithTimeout(ctx, CompletionTimeout)
 	defer cancel()
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
 	answer, err := what(client, ctx)
 	if err != nil {
@@ -54,9 +54,9 @@ func ask[T any](c *cli, cmd *cobra.Command, what func(*control.Client, context.C
 	return answer
 }
 
-// live returns the cluster's status for completion, or an empty one if no daemon answers.
-func (c *cli) live(cmd *cobra.Command) control.Report {
-	return ask(c, cmd, (*control.Client).Status)
+// CompletionStatus returns the cluster's status for completion, or an empty one if no daemon answers.
+func (c *cli) CompletionStatus(cmd *cobra.Command) control.Report {
+	return QueryForCompletion(c, cmd, (*control.Client).Status)
 }
 
 // noFiles keeps the shell from offering file names.
@@ -72,7 +72,7 @@ func completions(names, taken []string, word string) ([]string, cobra.ShellCompD
 // completeGroups offers groups, and their resources as GROUP/RESOURCE.
 func (c *cli) completeGroups(resources bool) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-		report := c.live(cmd)
+		report := c.CompletionStatus(cmd)
 		var names []string
 		for _, g := range report.Groups {
 			names = append(names, g.Name)
@@ -96,7 +96,7 @@ func (c *cli) completeGroup(cmd *cobra.Command, args []string, word string) ([]s
 
 // completeNodes offers the nodes that are not among the arguments yet.
 func (c *cli) completeNodes(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-	report := c.live(cmd)
+	report := c.CompletionStatus(cmd)
 	var names []string
 	for _, n := range report.Nodes {
 		names = append(names, n.Name)
@@ -110,7 +110,7 @@ func (c *cli) completeGroupNode(cmd *cobra.Command, args []string, word string) 
 	case 0:
 		return c.completeGroup(cmd, args, word)
 	case 1:
-		report := c.live(cmd)
+		report := c.CompletionStatus(cmd)
 		var names []string
 		for _, n := range report.Nodes {
 			if !n.Witness {
@@ -127,7 +127,7 @@ func (c *cli) completeAgents(cmd *cobra.Command, args []string, word string) ([]
 		return nil, noFiles
 	}
 	var names []string
-	for _, a := range ask(c, cmd, (*control.Client).Agents) {
+	for _, a := range QueryForCompletion(c, cmd, (*control.Client).Agents) {
 		names = append(names, a.Name)
 	}
 	return completions(names, nil, word)

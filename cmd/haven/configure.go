@@ -17,14 +17,14 @@ import (
 const defaultConfig = "/etc/haven/haven.toml"
 
 func (c *cli) configureCommand() *cobra.Command {
-	return c.parentCommand(&cobra.Command{
+	return c.ParentCommand(&cobra.Command{
 		Use:   "configure",
 		Short: "Check, show, compare and apply the cluster's configuration",
 	}, c.verifyCommand(), c.showConfigCommand(), c.diffCommand(), c.applyCommand(), c.reloadCommand(), c.restoreCommand())
 }
 
-// verification is what verify prints as JSON.
-type verification struct {
+// VerifyResult is what verify prints as JSON.
+type VerifyResult struct {
 	Files    []string        `json:"files"`
 	Good     bool            `json:"good"`
 	Mistakes config.Problems `json:"mistakes,omitempty"`
@@ -35,7 +35,7 @@ type verification struct {
 }
 
 func (c *cli) verifyCommand() *cobra.Command {
-	s := source{agents: true}
+	s := source{CheckAgents: true}
 	cmd := &cobra.Command{
 		Use:     "verify [FILE]",
 		Short:   "Check a configuration (" + defaultConfig + ") without a daemon",
@@ -44,13 +44,13 @@ func (c *cli) verifyCommand() *cobra.Command {
 and prints the resulting failover times.
 
 Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mistakes.`,
-		Args: between(0, 1, "which file?"),
+		Args: RangeArgs(0, 1, "which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if err := s.name(args, c.instance.Config()); err != nil {
+			if err := s.SelectFile(args, c.instance.Config()); err != nil {
 				return err
 			}
 			loaded, warnings, err := s.load()
-			v := verification{Files: []string{s.path()}, Warnings: warnings}
+			v := VerifyResult{Files: []string{s.path()}, Warnings: warnings}
 			if err != nil && !errors.As(err, &v.Mistakes) {
 				return err
 			}
@@ -60,27 +60,27 @@ Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mista
 				v.Digest = loaded.Digest
 				v.Takeover = config.Estimates(&loaded.Cluster)
 			}
-			if c.json {
-				c.printJSON(v)
+			if c.JSON {
+				c.PrintJSON(v)
 			} else {
 				c.printVerification(&s, v, loaded)
 			}
 			if !v.Good {
-				return exit(api.CodeBadConfig)
+				return ExitCode(api.CodeBadConfig)
 			}
 			return nil
 		},
 	}
-	return s.flags(cmd)
+	return s.addFlags(cmd)
 }
 
-func (c *cli) printVerification(s *source, v verification, loaded *config.Loaded) {
+func (c *cli) printVerification(s *source, v VerifyResult, loaded *config.Loaded) {
 	for _, p := range v.Mistakes {
-		fmt.Fprintf(c.err, "%s\n", p)
+		fmt.Fprintf(c.Err, "%s\n", p)
 	}
 	c.printWarnings(v.Warnings)
 	if !v.Good {
-		fmt.Fprintf(c.err, "haven: %s has %s: it cannot be used\n", s.path(), phrase.Count(len(v.Mistakes), "mistake"))
+		fmt.Fprintf(c.Err, "haven: %s has %s: it cannot be used\n", s.path(), phrase.Count(len(v.Mistakes), "mistake"))
 		return
 	}
 	text := fmt.Sprintf("%s is valid: cluster %s, %s, %s", s.path(), loaded.Cluster.Name,
@@ -88,13 +88,13 @@ func (c *cli) printVerification(s *source, v verification, loaded *config.Loaded
 	if len(v.Warnings) > 0 {
 		text += ", " + phrase.Count(len(v.Warnings), "warning")
 	}
-	c.printf("%s\n%s", text, config.Report(&loaded.Cluster))
+	c.Printf("%s\n%s", text, config.Report(&loaded.Cluster))
 }
 
 // printWarnings prints a configuration's warnings to standard error.
 func (c *cli) printWarnings(warnings config.Problems) {
 	for _, p := range warnings {
-		fmt.Fprintf(c.err, "warning: %s\n", p)
+		fmt.Fprintf(c.Err, "warning: %s\n", p)
 	}
 }
 
@@ -103,22 +103,22 @@ func (c *cli) showConfigCommand() *cobra.Command {
 		Use:     "show",
 		Short:   "Print the configuration in force, as haven.toml",
 		Example: "  haven configure show > new.toml",
-		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			configuration, err := client.Configuration(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if c.json {
-				c.printJSON(configuration)
+			if c.JSON {
+				c.PrintJSON(configuration)
 				return nil
 			}
 			if configuration.Text == "" { // it came from heartbeat's files
 				configuration.Text = config.Format(&configuration.InForce)
 			}
-			c.printf("%s", configuration.Text)
+			c.Printf("%s", configuration.Text)
 			return nil
 		},
 	}
@@ -136,15 +136,15 @@ nothing (exit code 78).
 
 Unless --force, it refuses a file that would undo a newer change: an earlier configuration
 (107), an edit of one (75), or any edit while another configuration is pending (75).`,
-		Args: none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args: NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			r, err := client.Reload(cmd.Context(), force)
-			if !c.json {
+			if !c.JSON {
 				c.printWarnings(r.Warnings)
 			} else if err == nil && r.Code == api.CodeOK {
-				c.printJSON(r)
+				c.PrintJSON(r)
 				return nil
 			}
 			return c.printAnswer(r.OrderResult, err)
@@ -161,9 +161,9 @@ func (c *cli) restoreCommand() *cobra.Command {
 		Example: "  haven configure restore\n  haven configure restore n2",
 		Long: `Replaces the file of NODE, or of this node, by the configuration in force. The old content is
 kept as FILE.old. Nothing changes in the cluster.`,
-		Args: between(0, 1, "which node?"), ValidArgsFunction: cobra.NoFileCompletions,
+		Args: RangeArgs(0, 1, "which node?"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			return c.printAnswer(client.Restore(cmd.Context(), strings.Join(args, "")))
 		},
@@ -176,17 +176,17 @@ func (c *cli) printAnswer(r api.OrderResult, err error) error {
 	case err != nil:
 		return err
 	case r.Code != api.CodeOK:
-		return fail(r.Code, "%s", r.Text)
-	case c.json:
-		c.printJSON(r)
+		return Errorf(r.Code, "%s", r.Text)
+	case c.JSON:
+		c.PrintJSON(r)
 	default:
-		c.printf("%s\n", r.Text)
+		c.Printf("%s\n", r.Text)
 	}
 	return nil
 }
 
-// difference is what diff prints as JSON.
-type difference struct {
+// DiffResult is what diff prints as JSON.
+type DiffResult struct {
 	File    string          `json:"file"`
 	Changes []config.Change `json:"changes"`
 }
@@ -199,23 +199,23 @@ func (c *cli) diffCommand() *cobra.Command {
 		Example: "  haven configure diff\n  haven configure diff new.toml",
 		Long: `Compares a file with the configuration in force; without FILE it is the one this
 node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are errors.`,
-		Args: between(0, 1, "which file?"),
+		Args: RangeArgs(0, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			configuration, err := client.Configuration(cmd.Context())
 			if err != nil {
 				return err
 			}
-			d := difference{File: configuration.Source}
+			d := DiffResult{File: configuration.Source}
 			file := configuration.File
 			if len(args) > 0 || s.heartbeat != "" {
-				if err := s.name(args, c.instance.Config()); err != nil {
+				if err := s.SelectFile(args, c.instance.Config()); err != nil {
 					return err
 				}
 				loaded, _, err := s.load()
 				if mistakes, ok := errors.AsType[config.Problems](err); ok {
-					return fail(api.CodeBadConfig, "%s cannot be compared, it has mistakes:\n%v", s.path(), mistakes)
+					return Errorf(api.CodeBadConfig, "%s cannot be compared, it has mistakes:\n%v", s.path(), mistakes)
 				}
 				if err != nil {
 					return err
@@ -227,44 +227,44 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 				}
 			}
 			if file == nil {
-				return fail(api.CodeBadConfig, "%s cannot be compared: %s", d.File, configuration.FileError)
+				return Errorf(api.CodeBadConfig, "%s cannot be compared: %s", d.File, configuration.FileError)
 			}
 			d.Changes = config.Diff(&configuration.InForce, file)
-			if c.json {
+			if c.JSON {
 				if d.Changes == nil {
 					d.Changes = []config.Change{}
 				}
-				c.printJSON(d)
+				c.PrintJSON(d)
 			} else {
 				c.printChanges(d)
 			}
 			if len(d.Changes) > 0 {
-				return exit(api.CodeError)
+				return ExitCode(api.CodeError)
 			}
 			return nil
 		},
 	}
-	return s.flags(cmd)
+	return s.addFlags(cmd)
 }
 
-func (c *cli) printChanges(d difference) {
+func (c *cli) printChanges(d DiffResult) {
 	if len(d.Changes) == 0 {
-		c.printf("%s matches the configuration in force\n", d.File)
+		c.Printf("%s matches the configuration in force\n", d.File)
 		return
 	}
-	c.printf("%s would change:\n", d.File)
+	c.Printf("%s would change:\n", d.File)
 	c.printDiff(d.Changes)
 }
 
 func (c *cli) printDiff(changes []config.Change) {
 	sign := map[config.ChangeKind]string{config.Added: "+", config.Removed: "-", config.Changed: "~", config.Settings: "~"}
 	for _, change := range changes {
-		c.printf("  %s %s\n", sign[change.Kind], change.What)
+		c.Printf("  %s %s\n", sign[change.Kind], change.What)
 	}
 }
 
-// unreadable adds the matching exit code to an error from reading a file.
-func unreadable(err error) error {
+// FileError adds the matching exit code to an error from reading a file.
+func FileError(err error) error {
 	code := api.CodeError
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -272,5 +272,5 @@ func unreadable(err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		code = api.CodeNoPermission
 	}
-	return fail(code, "%v", err)
+	return Errorf(code, "%v", err)
 }

@@ -14,15 +14,15 @@ import (
 // confirmFlags is the --force option of commands that ask before an irreversible action.
 type confirmFlags struct{ force bool }
 
-// flags adds --force to cmd, and returns cmd.
-func (f *confirmFlags) flags(cmd *cobra.Command) *cobra.Command {
+// AddTo adds --force to cmd, and returns cmd.
+func (f *confirmFlags) AddTo(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVarP(&f.force, "force", "F", false, "do not ask for confirmation")
 	return cmd
 }
 
-// confirm prints text and has the operator type word. Without a terminal it returns an error that
+// Confirm prints text and has the operator type word. Without a terminal it returns an error that
 // suggests --force.
-func (c *cli) confirm(ctx context.Context, f *confirmFlags, word, text string) error {
+func (c *cli) Confirm(ctx context.Context, f *confirmFlags, word, text string) error {
 	return c.confirmUnless(ctx, f.force, "--force", word, text)
 }
 
@@ -32,22 +32,22 @@ func (c *cli) confirmUnless(ctx context.Context, given bool, option, word, text 
 	case given:
 		return nil
 	case !c.interactive:
-		return fail(api.CodeUnsafe, "%s\nnothing has been done: standard input is not a terminal; use %s to skip the confirmation", text, option)
+		return Errorf(api.CodeUnsafe, "%s\nnothing has been done: standard input is not a terminal; use %s to skip the confirmation", text, option)
 	}
-	fmt.Fprintf(c.err, "%s\nType %s to continue: ", text, word)
+	fmt.Fprintf(c.Err, "%s\nType %s to continue: ", text, word)
 	typed := make(chan string, 1)
 	go func() { // a read from a terminal cannot be cancelled
-		line, _ := bufio.NewReader(c.in).ReadString('\n')
+		line, _ := bufio.NewReader(c.In).ReadString('\n')
 		typed <- strings.TrimSpace(line)
 	}()
 	select {
 	case line := <-typed:
 		if line != word {
-			return fail(api.CodeError, "%q is not %q: nothing has been done", line, word)
+			return Errorf(api.CodeError, "%q is not %q: nothing has been done", line, word)
 		}
 		return nil
 	case <-ctx.Done():
-		fmt.Fprintln(c.err)
-		return fail(api.CodeError, "interrupted: nothing has been done")
+		fmt.Fprintln(c.Err)
+		return Errorf(api.CodeError, "interrupted: nothing has been done")
 	}
 }

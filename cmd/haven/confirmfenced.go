@@ -15,10 +15,10 @@ import (
 	"haven/internal/phrase"
 )
 
-func (c *cli) confirmCommand() *cobra.Command {
+func (c *cli) confirmFencedCommand() *cobra.Command {
 	var w waitFlags
 	var f confirmFlags
-	return f.flags(w.flags(&cobra.Command{
+	return f.AddTo(w.AddTo(&cobra.Command{
 		Use: "confirm-fenced NODE…", Short: "Confirm that nodes are powered off", Aliases: []string{"clearstate"},
 		Long: `Use this if a node cannot be fenced. First verify, in person or on its management board,
 that it is powered off, or has been reset since it was last heard. The cluster trusts you,
@@ -26,26 +26,26 @@ and starts the node's groups elsewhere.
 
 If a majority is lost for good, name every voter that is off or has come back with an empty
 disk: haven status lists them. The cluster then goes on with what the survivors know.`,
-		Example: nodeExamples[api.OrderConfirm], Args: between(1, 1000, "which node?"), ValidArgsFunction: c.completeNodes,
+		Example: nodeExamples[api.OrderConfirm], Args: RangeArgs(1, 1000, "which node?"), ValidArgsFunction: c.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error { return c.confirmFenced(cmd.Context(), &w, &f, names) },
 	}))
 }
 
 func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, names []string) error {
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
 	report, err := client.Status(ctx)
 	if err != nil {
 		return err
 	}
 	if report.OnWitness() { // do not prompt for an order that would be refused
-		return fail(api.CodeNoPermission, "a witness gives no orders, and cannot go on without the nodes: run this on a node that is left")
+		return Errorf(api.CodeNoPermission, "a witness gives no orders, and cannot go on without the nodes: run this on a node that is left")
 	}
 	orders, err := nodeOrders(report, api.OrderConfirm, names)
 	if err != nil {
 		return err
 	}
-	text, err := meaningOfConfirm(report, names)
+	text, err := explainConfirmation(report, names)
 	if err != nil {
 		return err
 	}
@@ -54,9 +54,9 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 		if err != nil {
 			return err
 		}
-		text += "\n\n" + mayBeLost(report, &configuration.InForce)
+		text += "\n\n" + lostMajorityWarning(report, &configuration.InForce)
 	}
-	if err := c.confirm(ctx, f, strings.Join(names, " "), text); err != nil {
+	if err := c.Confirm(ctx, f, strings.Join(names, " "), text); err != nil {
 		return err
 	}
 	// While the majority is lost, print only the result of the confirmation that completes the list.
@@ -66,9 +66,9 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 			return err
 		}
 		if len(r.Missing) == 0 {
-			c.printResult(orders[0], r)
+			c.PrintOrderResult(orders[0], r)
 			if r.Code != api.CodeOK {
-				return exit(r.Code)
+				return ExitCode(r.Code)
 			}
 			report.Lost = nil
 		}
@@ -77,8 +77,8 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 	return c.sendOrders(ctx, client, w, report.Status, orders...)
 }
 
-// meaningOfConfirm explains what the operator is about to confirm. It fails for a node that is in contact.
-func meaningOfConfirm(r control.Report, names []string) (string, error) {
+// explainConfirmation explains what the operator is about to confirm. It fails for a node that is in contact.
+func explainConfirmation(r control.Report, names []string) (string, error) {
 	text := ""
 	for _, n := range r.Nodes {
 		heard := !r.Quorum && r.Index > 0 && n.State == api.NodePending
@@ -87,12 +87,12 @@ func meaningOfConfirm(r control.Report, names []string) (string, error) {
 		case heard && slices.Contains(r.Lost, n.Name):
 			text += fmt.Sprintf("node %s is up with an empty store: for it, you confirm that its old store is gone.\n", n.Name)
 		case heard || health.Present(n):
-			return "", fail(api.CodeUnsafe, "node %s is not off: it is in contact (%s); haven node fence %s switches it off", n.Name, n.State, n.Name)
+			return "", Errorf(api.CodeUnsafe, "node %s is not off: it is in contact (%s); haven node fence %s switches it off", n.Name, n.State, n.Name)
 		default:
-			text += fmt.Sprintf("node %s %s.\n%s", n.Name, lastHeard(n), runsThere(r, n))
+			text += fmt.Sprintf("node %s %s.\n%s", n.Name, describeLastContact(n), describeGroupsOn(r, n))
 		}
 	}
-	text += databasesLeft(r.Status, names)
+	text += databaseWarnings(r.Status, names)
 	if len(names) > 1 {
 		return text + fmt.Sprintf(`You are about to confirm that %s are powered off, or have been reset since then.
 The cluster will trust this and start their groups elsewhere at once.
@@ -105,8 +105,8 @@ If %[1]s still runs, two nodes then use the same addresses and write to the same
 the data will be destroyed without warning. Not hearing from %[1]s is no proof.`, names[0]), nil
 }
 
-// databasesLeft returns warnings about the databases whose newest writes are on the named nodes.
-func databasesLeft(s api.Status, names []string) (text string) {
+// databaseWarnings returns warnings about the databases whose newest writes are on the named nodes.
+func databaseWarnings(s api.Status, names []string) (text string) {
 	for _, d := range health.Databases(s) {
 		survives := func(x health.Server) bool { return x.InSync && !slices.Contains(names, x.Node) }
 		switch {
@@ -120,8 +120,8 @@ func databasesLeft(s api.Status, names []string) (text string) {
 	return text
 }
 
-// mayBeLost explains what may be lost by continuing without the majority.
-func mayBeLost(r control.Report, inForce *config.Cluster) string {
+// lostMajorityWarning explains what may be lost by continuing without the majority.
+func lostMajorityWarning(r control.Report, inForce *config.Cluster) string {
 	text := fmt.Sprintf(`The majority is gone. Once you have confirmed %s, the cluster goes on with what is known here.
 Orders and configurations that the others stored without this node are lost: the newest
 configuration here is %s, and haven history ends with what else it knows.

@@ -27,10 +27,10 @@ import (
 )
 
 func (c *cli) convertCommand() *cobra.Command {
-	return c.parentCommand(&cobra.Command{
+	return c.ParentCommand(&cobra.Command{
 		Use:   "convert",
 		Short: "Come over from keepalived, Heartbeat or Pacemaker: a haven.toml and a plan",
-	}, withSite(c.convertHeartbeatCommand()), withSite(c.convertKeepalivedCommand()), withSite(c.convertPacemakerCommand()),
+	}, addSiteFlags(c.convertHeartbeatCommand()), addSiteFlags(c.convertKeepalivedCommand()), addSiteFlags(c.convertPacemakerCommand()),
 		c.convertLdirectordCommand())
 }
 
@@ -57,20 +57,20 @@ Differences and unsupported settings are reported on standard error.
 They need not be converted to be used: havend --heartbeat DIR reads them in place.
 
 Exit codes: 0 done, 66 files not found, 78 they have mistakes.`,
-		Args: between(0, 1, "which directory?"),
+		Args: RangeArgs(0, 1, "which directory?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.heartbeat = heartbeatDirectory
 			if len(args) == 1 {
 				s.heartbeat = args[0]
 			}
-			if err := s.name(nil, c.instance.Config()); err != nil {
+			if err := s.SelectFile(nil, c.instance.Config()); err != nil {
 				return err
 			}
 			made, err := heartbeat.Convert(s.heartbeat, heartbeatconfig.Options{Node: s.node, SplitBrainAccepted: s.splitBrain != ""})
-			return c.showCluster(cmd, s.heartbeat, made, err)
+			return c.finishConversion(cmd, s.heartbeat, made, err)
 		},
 	}
-	s.hints(cmd)
+	s.AddHeartbeatFlags(cmd)
 	return cmd
 }
 
@@ -90,7 +90,7 @@ The node's name comes from NODE= or the file name: n1=keepalived.conf and n1.con
 keepalived.conf alone is this machine's.
 
 Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
-		Args: between(1, math.MaxInt, "which files?"),
+		Args: RangeArgs(1, math.MaxInt, "which files?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var sources []keepalived.Source
 			var paths []string
@@ -107,7 +107,7 @@ Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
 				paths = append(paths, path)
 			}
 			made, err := keepalived.Load(sources)
-			return c.showCluster(cmd, strings.Join(paths, ", "), made, err)
+			return c.finishConversion(cmd, strings.Join(paths, ", "), made, err)
 		},
 	}
 }
@@ -122,19 +122,19 @@ standard input. corosync.conf tells the nodes' addresses, the quorum device and 
 Differences, unsupported settings and the plan for the change-over go to standard error.
 
 Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
-		Args: between(1, 2, "which CIB?"),
+		Args: RangeArgs(1, 2, "which CIB?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var files [2]*pacemaker.File
 			for i, path := range args {
 				f, err := c.readPacemakerFile(path)
 				if err != nil {
-					return unreadable(err)
+					return FileError(err)
 				}
 				files[i] = &f
 			}
 			registry := standard.New(standard.Options{Programs: resources.Programs{Purpose: "meta-data"}})
 			made, err := pacemaker.Convert(*files[0], files[1], registry)
-			return c.showCluster(cmd, strings.Join(args, ", "), made, err)
+			return c.finishConversion(cmd, strings.Join(args, ", "), made, err)
 		},
 	}
 }
@@ -142,7 +142,7 @@ Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
 // readPacemakerFile reads a file, which may be a pipe. With its status, a CIB can be much larger than a haven.toml.
 func (c *cli) readPacemakerFile(path string) (pacemaker.File, error) {
 	const limit = 64 << 20
-	name, in := "standard input", c.in
+	name, in := "standard input", c.In
 	if path != "-" {
 		f, err := os.Open(path)
 		if err != nil {
@@ -170,14 +170,14 @@ settings are reported on standard error.
 It need not be converted to be used: ldirectord::FILE in a group's line reads it in place.
 
 Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
-		Args: between(1, 1, "which file?"),
+		Args: RangeArgs(1, 1, "which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			v := conversion{File: args[0]}
 			f, err := ldirectordconfig.Load(args[0], nil)
 			switch {
 			case errors.As(err, &v.Mistakes):
 			case err != nil:
-				return unreadable(err)
+				return FileError(err)
 			default:
 				made := ldirectord.Convert(f)
 				v.Text = config.FormatFragment(&config.Cluster{Directors: made.Directors,
@@ -200,13 +200,13 @@ Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
 }
 
 func (c *cli) showConversion(v conversion) error {
-	if c.json {
-		c.printJSON(v)
+	if c.JSON {
+		c.PrintJSON(v)
 	} else {
 		c.printConversion(v)
 	}
 	if len(v.Mistakes) > 0 {
-		return exit(api.CodeBadConfig)
+		return ExitCode(api.CodeBadConfig)
 	}
 	return nil
 }
@@ -219,21 +219,21 @@ func hasPassword(d config.Director) bool {
 
 func (c *cli) printConversion(v conversion) {
 	for _, p := range v.Mistakes {
-		fmt.Fprintf(c.err, "%s\n", p)
+		fmt.Fprintf(c.Err, "%s\n", p)
 	}
 	if n := len(v.Mistakes); n > 0 {
-		fmt.Fprintf(c.err, "haven: %s in %s: nothing is converted\n", phrase.Count(n, "mistake"), v.File)
+		fmt.Fprintf(c.Err, "haven: %s in %s: nothing is converted\n", phrase.Count(n, "mistake"), v.File)
 		return
 	}
 	for _, p := range v.Warnings {
-		fmt.Fprintf(c.err, "warning: %s\n", p)
+		fmt.Fprintf(c.Err, "warning: %s\n", p)
 	}
 	for _, text := range v.Lost {
-		fmt.Fprintf(c.err, "left out: %s\n", text)
+		fmt.Fprintf(c.Err, "left out: %s\n", text)
 	}
-	fmt.Fprint(c.err, v.Plan)
+	fmt.Fprint(c.Err, v.Plan)
 	if len(v.Words) > 0 {
-		c.printf("# In the line of the group that has the addresses: %s\n\n", strings.Join(v.Words, " "))
+		c.Printf("# In the line of the group that has the addresses: %s\n\n", strings.Join(v.Words, " "))
 	}
-	c.printf("%s", v.Text)
+	c.Printf("%s", v.Text)
 }

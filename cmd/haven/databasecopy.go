@@ -31,15 +31,15 @@ and restarts it if a setting needs that. The group may be in force, or only in t
 Run it on the node that has the data. On the others haven database copy includes it.
 
 Exit codes: 0 the server is fit, 1 a person must mend a setting.`,
-		Args: between(0, 1, "which group?"), ValidArgsFunction: c.completeGroups(false),
+		Args: RangeArgs(0, 1, "which group?"), ValidArgsFunction: c.completeGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			db, err := c.localDatabase(cmd.Context(), client, args)
 			if err != nil {
 				return err
 			}
-			p, err := c.fitServer(cmd.Context(), db)
+			p, err := c.prepareServer(cmd.Context(), db)
 			if err == nil && p.Restart {
 				err = c.restartServer(cmd.Context(), client, db, p.Unit)
 			}
@@ -47,9 +47,9 @@ Exit codes: 0 the server is fit, 1 a person must mend a setting.`,
 				return err
 			}
 			if len(p.Left) > 0 {
-				return exit(api.CodeError)
+				return ExitCode(api.CodeError)
 			}
-			c.printf("%s is prepared\n", p.Unit)
+			c.Printf("%s is prepared\n", p.Unit)
 			return nil
 		},
 	}
@@ -66,7 +66,7 @@ type localServer struct {
 // localDatabase finds the group in the configuration in force, or else in this node's file.
 func (c *cli) localDatabase(ctx context.Context, client *control.Client, args []string) (db localServer, err error) {
 	if os.Geteuid() != 0 {
-		return db, fail(api.CodeNoPermission, "only root can change a database server")
+		return db, Errorf(api.CodeNoPermission, "only root can change a database server")
 	}
 	var node string
 	if configuration, err := client.Configuration(ctx); err == nil {
@@ -81,7 +81,7 @@ func (c *cli) localDatabase(ctx context.Context, client *control.Client, args []
 	if !db.inForce {
 		r, err := (&source{file: c.instance.Config(), node: node}).read()
 		if err != nil {
-			return db, fail(api.CodeError, "no such database is in force, and %s cannot be used: %v", c.instance.Config(), err)
+			return db, Errorf(api.CodeError, "no such database is in force, and %s cannot be used: %v", c.instance.Config(), err)
 		}
 		db.cluster = &r.Loaded.Cluster
 		node = r.Node
@@ -93,7 +93,7 @@ func (c *cli) localDatabase(ctx context.Context, client *control.Client, args []
 	case 1:
 		db.group = groups[0]
 	default:
-		return db, usage("which group? This node has several databases, such as %s and %s", groups[0].Name, groups[1].Name)
+		return db, Usagef("which group? This node has several databases, such as %s and %s", groups[0].Name, groups[1].Name)
 	}
 	db.agent = standard.Databases(standard.New(standard.Options{
 		Dir: filepath.Dir(c.socket), Node: node, Programs: resources.Programs{Purpose: "database"},
@@ -115,31 +115,31 @@ func databaseGroups(c *config.Cluster, node string, names []string) (groups []*c
 }
 
 const (
-	fitTime    = time.Minute      // for changing a server's settings
-	serverTime = 10 * time.Minute // for restarting it
+	prepareTimeout = time.Minute      // for changing a server's settings
+	restartTimeout = 10 * time.Minute // for restarting it
 )
 
-// fitServer writes the settings, and prints what it has changed and what the operator still has to fix.
-func (c *cli) fitServer(ctx context.Context, db localServer) (database.Prepared, error) {
-	ctx, cancel := context.WithTimeout(ctx, fitTime)
+// prepareServer writes the settings, and prints what it has changed and what the operator still has to fix.
+func (c *cli) prepareServer(ctx context.Context, db localServer) (database.Prepared, error) {
+	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 	p, err := db.agent.Fit(ctx, db.cluster, db.group)
 	file := ""
 	for _, s := range p.Written {
 		if s.File != file {
 			file = s.File
-			c.printf("written to %s:\n", file)
+			c.Printf("written to %s:\n", file)
 		}
-		c.printf("    %s\n", strings.ReplaceAll(strings.TrimSpace(s.Line), "\n", "\n    "))
+		c.Printf("    %s\n", strings.ReplaceAll(strings.TrimSpace(s.Line), "\n", "\n    "))
 	}
 	if err != nil {
-		return p, fail(api.CodeError, "%v", err)
+		return p, Errorf(api.CodeError, "%v", err)
 	}
 	if p.Disabled {
-		c.printf("%s no longer starts at boot: Haven starts it\n", p.Unit)
+		c.Printf("%s no longer starts at boot: Haven starts it\n", p.Unit)
 	}
 	for _, s := range p.Left {
-		c.printf("left to you: %s\n", s)
+		c.Printf("left to you: %s\n", s)
 	}
 	return p, nil
 }
@@ -147,7 +147,7 @@ func (c *cli) fitServer(ctx context.Context, db localServer) (database.Prepared,
 // restartServer restarts the server. If the cluster manages it, the restart goes through the cluster, which
 // would otherwise count it as a failure.
 func (c *cli) restartServer(ctx context.Context, client *control.Client, db localServer, unit string) (err error) {
-	c.printf("restarting %s\n", unit)
+	c.Printf("restarting %s\n", unit)
 	answer := control.DatabaseAnswer{Unmanaged: true}
 	if db.inForce {
 		answer, err = client.Database(ctx, db.group.Name, control.DatabaseRestart)
@@ -162,12 +162,12 @@ func (c *cli) restartServer(ctx context.Context, client *control.Client, db loca
 			return err
 		}
 		restart := api.Order{Verb: api.OrderRestart, Group: db.group.Name}
-		return c.sendOrders(ctx, client, &waitFlags{wait: true, timeout: serverTime}, report.Status, restart)
+		return c.sendOrders(ctx, client, &waitFlags{wait: true, timeout: restartTimeout}, report.Status, restart)
 	case answer.Unmanaged:
-		ctx, cancel := context.WithTimeout(ctx, serverTime)
+		ctx, cancel := context.WithTimeout(ctx, restartTimeout)
 		defer cancel()
 		if err := db.agent.RestartUnit(ctx, unit); err != nil {
-			return fail(api.CodeError, "%v", err)
+			return Errorf(api.CodeError, "%v", err)
 		}
 	}
 	return nil
@@ -183,17 +183,17 @@ deleted. It is refused on the node that has the primary.
 
 The copy goes on if this command or havend ends, and begins again after a reboot. Run the command
 again to see its progress.`,
-		Args: between(0, 1, "which group?"), ValidArgsFunction: c.completeGroups(false),
+		Args: RangeArgs(0, 1, "which group?"), ValidArgsFunction: c.completeGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			db, err := c.localDatabase(ctx, client, args)
 			if err != nil {
 				return err
 			}
 			if !db.inForce {
-				return fail(api.CodeError, "group %s is not in force, or havend does not run: haven configure apply", db.group.Name)
+				return Errorf(api.CodeError, "group %s is not in force, or havend does not run: haven configure apply", db.group.Name)
 			}
 			answer, err := client.Database(ctx, db.group.Name, control.DatabaseProgress)
 			if err == nil && answer.Server.Role != replication.RoleCopying {
@@ -207,13 +207,13 @@ again to see its progress.`,
 	}
 }
 
-// primaryTime is how long a copy waits for a primary to copy from, and then for the new replica to follow.
-const primaryTime = 30 * time.Second
+// primaryTimeout is how long a copy waits for a primary to copy from, and then for the new replica to follow.
+const primaryTimeout = 30 * time.Second
 
 // beginCopy asks the daemon to start a copy. It waits for a running primary first: without one, this node
 // may have the last copy of the data.
 func (c *cli) beginCopy(ctx context.Context, client *control.Client, db localServer) error {
-	waiting, cancel := context.WithTimeout(ctx, primaryTime)
+	waiting, cancel := context.WithTimeout(ctx, primaryTimeout)
 	defer cancel()
 	for {
 		report, err := client.Status(ctx)
@@ -222,16 +222,16 @@ func (c *cli) beginCopy(ctx context.Context, client *control.Client, db localSer
 		}
 		primary := runningPrimary(report.Status, db.group.Name)
 		if primary == db.agent.Node {
-			return fail(api.CodeUnsafe, "%s has the primary, whose data the others copy: run this on another node", primary)
+			return Errorf(api.CodeUnsafe, "%s has the primary, whose data the others copy: run this on another node", primary)
 		}
 		if primary != "" {
 			break
 		}
-		if process.Pause(waiting, copyEvery) != nil {
-			return fail(api.CodeUnsafe, "group %s has no running primary to copy from: haven status %[1]s", db.group.Name)
+		if process.Pause(waiting, copyPollInterval) != nil {
+			return Errorf(api.CodeUnsafe, "group %s has no running primary to copy from: haven status %[1]s", db.group.Name)
 		}
 	}
-	if _, err := c.fitServer(ctx, db); err != nil {
+	if _, err := c.prepareServer(ctx, db); err != nil {
 		return err
 	}
 	_, err := client.Database(ctx, db.group.Name, control.DatabaseCopy)
@@ -251,8 +251,8 @@ func runningPrimary(s api.Status, group string) string {
 	return ""
 }
 
-// connected reports whether the primary of a group sees a node's server as its replica.
-func connected(ctx context.Context, client *control.Client, group, node string) bool {
+// isReplicaConnected reports whether the primary of a group sees a node's server as its replica.
+func isReplicaConnected(ctx context.Context, client *control.Client, group, node string) bool {
 	report, _ := client.Status(ctx) // after an error the report is empty, and the caller retries
 	return slices.ContainsFunc(report.Status.Groups, func(g api.GroupStatus) bool {
 		return g.Name == group && g.Database != nil &&
@@ -260,38 +260,38 @@ func connected(ctx context.Context, client *control.Client, group, node string) 
 	})
 }
 
-const copyEvery = 250 * time.Millisecond
+const copyPollInterval = 250 * time.Millisecond
 
 // followCopy prints the progress of a copy, until the server is a replica.
 func (c *cli) followCopy(ctx context.Context, client *control.Client, group string) error {
 	var shown string
-	working := time.Now()
-	for process.Pause(ctx, copyEvery) == nil {
+	lastActive := time.Now()
+	for process.Pause(ctx, copyPollInterval) == nil {
 		answer, err := client.Database(ctx, group, control.DatabaseProgress)
 		s := answer.Server
 		switch {
-		case err != nil && time.Since(working) < primaryTime: // havend may be restarting
+		case err != nil && time.Since(lastActive) < primaryTimeout: // havend may be restarting
 			continue
 		case err != nil:
 			return err
 		case answer.Failure != "":
-			return fail(api.CodeError, "the copy has failed: %s", answer.Failure)
-		case s.Role == replication.RoleReplica && s.Trouble == "" && connected(ctx, client, group, s.Node):
+			return Errorf(api.CodeError, "the copy has failed: %s", answer.Failure)
+		case s.Role == replication.RoleReplica && s.Trouble == "" && isReplicaConnected(ctx, client, group, s.Node):
 			for _, path := range s.KeptAside {
-				c.printf("kept aside: %s; remove it when you no longer need it\n", path)
+				c.Printf("kept aside: %s; remove it when you no longer need it\n", path)
 			}
-			c.printf("%s is a replica of %s now\n", s.Node, group)
+			c.Printf("%s is a replica of %s now\n", s.Node, group)
 			return nil
 		case s.Role == replication.RoleCopying, s.Role == replication.RoleRewind, s.Role == replication.RoleStarting,
 			s.Role == replication.RoleReplica && s.Trouble == "": // Redis gets its data only now
-			working = time.Now()
-		case s.Remedy != "" || time.Since(working) > primaryTime:
-			return fail(api.CodeError, "the data is copied, but the server is no replica yet: %s", cmp.Or(s.Trouble, "see haven status "+group))
+			lastActive = time.Now()
+		case s.Remedy != "" || time.Since(lastActive) > primaryTimeout:
+			return Errorf(api.CodeError, "the data is copied, but the server is no replica yet: %s", cmp.Or(s.Trouble, "see haven status "+group))
 		}
 		if s.Progress != "" && s.Progress != shown {
 			shown = s.Progress
-			c.printf("%s\n", shown)
+			c.Printf("%s\n", shown)
 		}
 	}
-	return fail(api.CodeError, "interrupted: the copy goes on; haven database copy %s shows it again", group)
+	return Errorf(api.CodeError, "interrupted: the copy goes on; haven database copy %s shows it again", group)
 }

@@ -22,40 +22,40 @@ The word status may be left out.
 
 Exit codes: 0 no database has a problem, 1 one has, 105 there is no such database.`,
 		Example: "  haven database\n  haven database status db",
-		Args:    between(0, 1, "which group?"), ValidArgsFunction: c.completeGroup,
+		Args:    RangeArgs(0, 1, "which group?"), ValidArgsFunction: c.completeGroup,
 		RunE: func(cmd *cobra.Command, words []string) error { return c.databaseStatus(cmd, words) },
 	}
 }
 
 func (c *cli) databaseStatus(cmd *cobra.Command, words []string) error {
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
 	report, err := client.Status(cmd.Context())
 	if err != nil {
 		return err
 	}
-	report, err = only(report, words)
+	report, err = FilterGroups(report, words)
 	if err != nil {
 		return err
 	}
 	all := health.Databases(report.Status)
 	switch {
 	case len(all) == 0 && len(words) > 0:
-		return fail(api.CodeNoSuch, "group %s has no replicated database: its line has no primary::UNIT", words[0])
-	case c.json:
-		c.printJSON(append([]health.Database{}, all...))
+		return Errorf(api.CodeNoSuch, "group %s has no replicated database: its line has no primary::UNIT", words[0])
+	case c.JSON:
+		c.PrintJSON(append([]health.Database{}, all...))
 	case len(all) == 0:
-		c.printf("there is no replicated database: no group's line has primary::UNIT\n")
+		c.Printf("there is no replicated database: no group's line has primary::UNIT\n")
 	}
 	var result error
 	for i, d := range all {
 		problems := report.Health.About(report.Status, []string{d.Group})
 		if problems.Level != health.OK {
-			result = exit(api.CodeError)
+			result = ExitCode(api.CodeError)
 		}
-		if !c.json {
+		if !c.JSON {
 			if i > 0 {
-				c.printf("\n")
+				c.Printf("\n")
 			}
 			c.printDatabase(d, problems)
 		}
@@ -64,15 +64,15 @@ func (c *cli) databaseStatus(cmd *cobra.Command, words []string) error {
 }
 
 func (c *cli) printDatabase(d health.Database, h health.Verdict) {
-	c.printf("%s (%s): %s\n", d.Group, d.Kind(), d.Risk())
+	c.Printf("%s (%s): %s\n", d.Group, d.Kind(), d.Risk())
 	rows := [][]string{{"NODE", "ROLE", "REPLICATION", "CAN TAKE OVER"}}
 	for _, x := range d.Servers {
 		rows = append(rows, []string{x.Node, x.RoleText(), cmp.Or(x.Sync, "-"), cmp.Or(x.Takeover(), "-")})
 	}
-	c.table(rows...)
+	c.PrintTable(rows...)
 	for _, x := range d.Servers {
 		for _, path := range x.KeptAside {
-			c.printf("kept aside on %s: %s (from before it became a replica; remove it when you no longer need it)\n", x.Node, path)
+			c.Printf("kept aside on %s: %s (from before it became a replica; remove it when you no longer need it)\n", x.Node, path)
 		}
 	}
 	if h.Level != health.OK {
@@ -99,8 +99,8 @@ func (t *statusText) database(d health.Database) {
 	t.line("        %s", strings.Join(servers, ", "))
 }
 
-// replicaFigures returns how many replicas are connected and in sync, of how many, and their largest lag in seconds.
-func replicaFigures(r control.Report) (inSync, all, lag int) {
+// replicaStats returns how many replicas are connected and in sync, of how many, and their largest lag in seconds.
+func replicaStats(r control.Report) (inSync, all, lag int) {
 	for _, d := range health.Databases(r.Status) {
 		all += max(len(d.Servers)-1, 0)
 		for _, x := range d.Servers {

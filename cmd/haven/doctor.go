@@ -31,19 +31,19 @@ Every node checks itself. On a witness, or if no daemon runs yet, only this mach
 
 Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause an outage.`,
 		Example: "  haven doctor",
-		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, alone, err := c.diagnose(cmd.Context(), false)
 			if err != nil {
 				return err
 			}
-			if c.json {
-				c.printJSON(all)
+			if c.JSON {
+				c.PrintJSON(all)
 			} else {
 				c.printDiagnoses(all, alone)
 			}
-			if level := worst(all); level != health.OK {
-				return exit(int(level))
+			if level := worstLevel(all); level != health.OK {
+				return ExitCode(int(level))
 			}
 			return nil
 		},
@@ -51,8 +51,8 @@ Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause 
 }
 
 // diagnose asks the daemon to diagnose all nodes. Without a daemon it diagnoses only this machine.
-func (c *cli) diagnose(ctx context.Context, files bool) (all []control.Diagnosis, alone bool, err error) {
-	client := c.client()
+func (c *cli) diagnose(ctx context.Context, files bool) (all []control.Diagnosis, localOnly bool, err error) {
+	client := c.Dial()
 	defer client.Close()
 	all, err = client.Diagnose(ctx, files)
 	var e *control.Error
@@ -69,13 +69,13 @@ const localTimeout = 20 * time.Second
 // diagnoseLocally diagnoses this machine without a daemon, using its configuration if there is one.
 func (c *cli) diagnoseLocally(ctx context.Context, files bool) (control.Diagnosis, error) {
 	if os.Geteuid() != 0 {
-		return control.Diagnosis{}, fail(api.CodeNoPermission, "no daemon answers, and only root can run the checks without it: run this as root")
+		return control.Diagnosis{}, Errorf(api.CodeNoPermission, "no daemon answers, and only root can run the checks without it: run this as root")
 	}
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
 	m := doctor.Local(resources.Programs{Purpose: "doctor"}, c.instance.State())
 	m.Unit = c.instance.OwnUnit()
-	s := source{file: c.instance.Config(), agents: true}
+	s := source{file: c.instance.Config(), CheckAgents: true}
 	r, err := s.read()
 	if r != nil {
 		m.Cluster = &r.Loaded.Cluster
@@ -88,10 +88,10 @@ func (c *cli) diagnoseLocally(ctx context.Context, files bool) (control.Diagnosi
 	return doctor.Diagnose(ctx, m, version.Number(), files), nil
 }
 
-// warnOfFindings prints the doctor's findings on a machine that is about to become a node. They are only
+// warnAboutHost prints the doctor's findings on a machine that is about to become a node. They are only
 // warnings: during a migration, keepalived runs until Haven is ready.
-func (c *cli) warnOfFindings(ctx context.Context) {
-	if c.json || !c.instance.Usual() { // the checks are about port 694 and havend.service
+func (c *cli) warnAboutHost(ctx context.Context) {
+	if c.JSON || !c.instance.Usual() { // the checks are about port 694 and havend.service
 		return
 	}
 	own, _ := c.Host.Diagnose(ctx, false) // a failed diagnosis has no findings
@@ -102,13 +102,13 @@ func (c *cli) warnOfFindings(ctx context.Context) {
 
 // printFinding prints a finding with its consequence and its fix. where is a prefix such as "n1: ", or empty.
 func (c *cli) printFinding(f control.Finding, where string) {
-	c.printf("%s: %s%s\n    leads to: %s\n", f.Level, where, f.Cause, f.Symptom)
+	c.Printf("%s: %s%s\n    leads to: %s\n", f.Level, where, f.Cause, f.Symptom)
 	if f.Fix != "" {
-		c.printf("    do: %s\n", f.Fix)
+		c.Printf("    do: %s\n", f.Fix)
 	}
 }
 
-func worst(all []control.Diagnosis) health.Level {
+func worstLevel(all []control.Diagnosis) health.Level {
 	level := health.OK
 	for _, e := range all {
 		if e.Unknown != "" {
@@ -122,7 +122,7 @@ func worst(all []control.Diagnosis) health.Level {
 }
 
 // printDiagnoses shows each finding once, the worst first, with the nodes that have it.
-func (c *cli) printDiagnoses(all []control.Diagnosis, alone bool) {
+func (c *cli) printDiagnoses(all []control.Diagnosis, localOnly bool) {
 	var found []control.Finding
 	nodes := map[control.Finding][]string{}
 	var diagnosed []string
@@ -151,16 +151,16 @@ func (c *cli) printDiagnoses(all []control.Diagnosis, alone bool) {
 	}
 	for _, e := range all {
 		if e.Unknown != "" {
-			c.printf("WARN: %s could not be asked: %s\n    do: run haven doctor on that node\n", e.Node, e.Unknown)
+			c.Printf("WARN: %s could not be asked: %s\n    do: run haven doctor on that node\n", e.Node, e.Unknown)
 		}
 	}
 	where := "on " + strings.Join(diagnosed, ", ")
-	if alone {
+	if localOnly {
 		where = "on this machine; no daemon answers here, so no other node was asked"
 	}
 	if len(found) == 0 {
-		c.printf("nothing was found %s\n", where)
+		c.Printf("nothing was found %s\n", where)
 	} else {
-		c.printf("%s found %s\n", phrase.Count(len(found), "problem"), where)
+		c.Printf("%s found %s\n", phrase.Count(len(found), "problem"), where)
 	}
 }

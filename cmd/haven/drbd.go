@@ -15,11 +15,11 @@ import (
 	"haven/resources"
 )
 
-// drbdTime is the timeout of a DRBD status query.
-const drbdTime = 10 * time.Second
+// statusTimeout is the timeout of a DRBD status query.
+const statusTimeout = 10 * time.Second
 
 func (c *cli) drbdCommand() *cobra.Command {
-	return c.parentCommand(&cobra.Command{
+	return c.ParentCommand(&cobra.Command{
 		Use:   "drbd",
 		Short: "Show this node's DRBD status; handlers for drbd.conf",
 	}, c.drbdStatusCommand(), c.fencePeerCommand(), c.unfencePeerCommand())
@@ -41,31 +41,31 @@ func (c *cli) drbdStatusCommand() *cobra.Command {
 and their remedies. It needs root, but no daemon.
 
 Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
-		Args: between(0, 1, "which resource?"), ValidArgsFunction: cobra.NoFileCompletions,
+		Args: RangeArgs(0, 1, "which resource?"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			ctx, cancel := context.WithTimeout(cmd.Context(), drbdTime)
+			ctx, cancel := context.WithTimeout(cmd.Context(), statusTimeout)
 			defer cancel()
 			k := c.kernel()
 			all, err := k.Status(ctx, names...)
 			if err != nil {
-				return fail(api.CodeError, "%v", err)
+				return Errorf(api.CodeError, "%v", err)
 			}
 			faulty := false
-			if c.json {
-				c.printJSON(all)
+			if c.JSON {
+				c.PrintJSON(all)
 			}
 			for i := range all {
 				trouble := k.Problems(&all[i])
 				faulty = faulty || len(trouble) > 0
-				if !c.json {
+				if !c.JSON {
 					c.printDRBD(&all[i], trouble)
 				}
 			}
-			if len(all) == 0 && !c.json {
-				c.printf("drbd.conf has no resource for this node\n")
+			if len(all) == 0 && !c.JSON {
+				c.Printf("drbd.conf has no resource for this node\n")
 			}
 			if faulty {
-				return exit(api.CodeError)
+				return ExitCode(api.CodeError)
 			}
 			return nil
 		},
@@ -82,7 +82,7 @@ func (c *cli) printDRBD(s *drbd.Status, trouble []string) {
 	default:
 		head += s.Role + " (DRBD " + s.Version + ")"
 	}
-	c.printf("%s\n", head)
+	c.Printf("%s\n", head)
 	var rows [][]string
 	for _, d := range s.Volumes {
 		disk := d.State
@@ -106,9 +106,9 @@ func (c *cli) printDRBD(s *drbd.Status, trouble []string) {
 			rows = append(rows, []string{"  " + name, p.Connection + ", " + p.Role, strings.Join(text, ", ")})
 		}
 	}
-	c.table(rows...)
+	c.PrintTable(rows...)
 	for _, t := range trouble {
-		c.printf("  ! %s\n", t)
+		c.Printf("  ! %s\n", t)
 	}
 }
 
@@ -117,7 +117,7 @@ func (c *cli) fencePeerCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "fence-peer",
 		Short:   "DRBD's handler fence-peer: may this node go on without its peer?",
-		Example: `  in drbd.conf: handlers { fence-peer "` + program() + ` drbd fence-peer"; }`,
+		Example: `  in drbd.conf: handlers { fence-peer "` + executablePath() + ` drbd fence-peer"; }`,
 		Long: `DRBD calls it when a Primary has lost its peer, and before a node becomes Primary without
 it. The cluster answers: it asks the peer's daemon to outdate its copy, or waits until the
 peer is fenced. Where drbd.conf says resource-and-stonith and the group requires fencing,
@@ -129,16 +129,16 @@ limit. Writes resume after "haven node confirm-fenced PEER".
 
 Exit codes, for DRBD: 3 the peer's copy is inconsistent, 4 the peer is outdated, 5 it is
 down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not go on.`,
-		Args: none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args: NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			call, err := drbdhandler.CallFromEnvironment()
 			if err != nil {
 				return err
 			}
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
-			h := drbdhandler.Handler{Client: client, Kernel: c.kernel(), Log: c.logHandler()}
-			return exit(h.FencePeer(cmd.Context(), call, limit).Code)
+			h := drbdhandler.Handler{Client: client, Kernel: c.kernel(), Log: c.handlerLogger()}
+			return ExitCode(h.FencePeer(cmd.Context(), call, limit).Code)
 		},
 	}
 	cmd.Flags().DurationVar(&limit, "timeout", drbdhandler.DefaultTimeout, "how long to wait for an answer; unlimited while a Primary's writes are frozen")
@@ -149,34 +149,34 @@ func (c *cli) unfencePeerCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "unfence-peer",
 		Short:   "DRBD's handler after-resync-target: this node's copy is good again",
-		Example: `  in drbd.conf: handlers { after-resync-target "` + program() + ` drbd unfence-peer"; }`,
+		Example: `  in drbd.conf: handlers { after-resync-target "` + executablePath() + ` drbd unfence-peer"; }`,
 		Long: `DRBD calls it on the node that has been brought up to date. Haven records no ban when
 a copy is outdated, so there is none to remove: the node can take over as soon as its disk
 is UpToDate. Like fence-peer, this handler logs to syslog.`,
-		Args: none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args: NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
 			call, err := drbdhandler.CallFromEnvironment()
 			if err != nil {
 				return err
 			}
-			drbdhandler.Handler{Log: c.logHandler()}.UnfencePeer(call)
+			drbdhandler.Handler{Log: c.handlerLogger()}.UnfencePeer(call)
 			return nil
 		},
 	}
 }
 
-// logHandler returns a function that logs to standard error, and to syslog because DRBD hides handlers' output.
-func (c *cli) logHandler() func(text string) {
+// handlerLogger returns a function that logs to standard error, and to syslog because DRBD hides handlers' output.
+func (c *cli) handlerLogger() func(text string) {
 	return func(text string) {
-		fmt.Fprintf(c.err, "haven drbd: %s\n", text)
+		fmt.Fprintf(c.Err, "haven drbd: %s\n", text)
 		if c.Host.Syslog != nil {
 			c.Host.Syslog(text)
 		}
 	}
 }
 
-// program returns the path of this executable.
-func program() string {
+// executablePath returns the path of this executable.
+func executablePath() string {
 	path, err := os.Executable()
 	if err != nil {
 		return "haven"

@@ -21,7 +21,7 @@ type drillFlags struct {
 
 func (c *cli) drillCommand() *cobra.Command {
 	d := &drillFlags{}
-	cmd := d.flags(&cobra.Command{
+	cmd := d.AddTo(&cobra.Command{
 		Use:   "drill GROUP",
 		Short: "Fail a group over on purpose, measure the outage, and fail back",
 		Long: `Fails a group over on purpose, and probes it every 100 ms to measure the outage:
@@ -41,12 +41,12 @@ The drill is refused (107) unless the status is OK, another node can run the gro
 order affects it, and the service answers now. --dry-run only prints the plan.
 Exit code 1: the outage was longer than the configuration allows.`,
 		Example:           "  haven drill web --at 10.0.0.100:80\n  haven drill db --how power --command 'mysqladmin -h 10.0.0.101 ping'",
-		Args:              between(1, 1, "which group?"),
+		Args:              RangeArgs(1, 1, "which group?"),
 		ValidArgsFunction: c.completeGroup,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
-			return c.drill(cmd.Context(), client, d, words[0])
+			return c.runDrill(cmd.Context(), client, d, words[0])
 		},
 	})
 	cmd.Flags().StringVar(&d.How, "how", drill.ByMove, "the kind of failure: move, service or power")
@@ -58,7 +58,7 @@ Exit code 1: the outage was longer than the configuration allows.`,
 	return cmd
 }
 
-func (c *cli) drill(ctx context.Context, client *control.Client, f *drillFlags, word string) error {
+func (c *cli) runDrill(ctx context.Context, client *control.Client, f *drillFlags, word string) error {
 	if err := f.Check(); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, f *drillFlags, 
 		return err
 	}
 	if resource != "" {
-		return usage("a drill is about a whole group: haven drill %s", g.Name)
+		return Usagef("a drill is about a whole group: haven drill %s", g.Name)
 	}
 	d, err := drill.Prepare(ctx, client, report, g, f.Options)
 	if err != nil {
@@ -87,9 +87,9 @@ func (c *cli) drill(ctx context.Context, client *control.Client, f *drillFlags, 
 		text := "This is a real failure: clients of " + g.Name + " will notice."
 		if f.How == drill.ByPower {
 			text = fmt.Sprintf("This is a real failure: %s will be powered off, and it runs %s.",
-				g.Owner, strings.Join(groupsOf(report.Status, g.Owner), ", "))
+				g.Owner, strings.Join(GroupsOn(report.Status, g.Owner), ", "))
 		}
-		if err := c.confirm(ctx, &f.confirmFlags, g.Name, text); err != nil {
+		if err := c.Confirm(ctx, &f.confirmFlags, g.Name, text); err != nil {
 			return err
 		}
 	}
@@ -99,46 +99,46 @@ func (c *cli) drill(ctx context.Context, client *control.Client, f *drillFlags, 
 	}
 	c.printOutages(d, result)
 	if result.ExceedsLimit() {
-		return exit(api.CodeError)
+		return ExitCode(api.CodeError)
 	}
 	return nil
 }
 
 func (c *cli) printPlan(d *drill.Drill, dryRun bool) {
 	p := d.InitialResult()
-	if c.json {
+	if c.JSON {
 		if dryRun {
-			c.printJSON(p)
+			c.PrintJSON(p)
 		}
 		return
 	}
 	_, limit := d.Limit()
-	c.printf("%s\npromised: %s\nmeasured: %s, from %s\n", d.Plan(), limit, p.Target, p.From)
+	c.Printf("%s\npromised: %s\nmeasured: %s, from %s\n", d.Plan(), limit, p.Target, p.From)
 	if p.Note != "" {
-		c.printf("note: %s\n", p.Note)
+		c.Printf("note: %s\n", p.Note)
 	}
 	if dryRun {
-		c.printf("nothing has been done: --dry-run\n")
+		c.Printf("nothing has been done: --dry-run\n")
 	}
 }
 
 func (c *cli) printStage(s drill.Stage) {
-	if !c.json {
-		c.printf("  +%-6s %s\n", fmt.Sprintf("%.1fs", s.After.Seconds()), s.Text)
+	if !c.JSON {
+		c.Printf("  +%-6s %s\n", fmt.Sprintf("%.1fs", s.After.Seconds()), s.Text)
 	}
 }
 
 func (c *cli) printOutages(d *drill.Drill, r drill.Result) {
-	if c.json {
-		c.printJSON(r)
+	if c.JSON {
+		c.PrintJSON(r)
 		return
 	}
-	c.printf("there: %s\n", r.Failover)
+	c.Printf("there: %s\n", r.Failover)
 	if r.Failback != nil {
-		c.printf("back:  %s\n", *r.Failback)
+		c.Printf("back:  %s\n", *r.Failback)
 	}
 	if r.ExceedsLimit() {
 		_, limit := d.Limit()
-		fmt.Fprintf(c.err, "haven: %s was away for longer than promised: %s\n", r.Group, limit)
+		fmt.Fprintf(c.Err, "haven: %s was away for longer than promised: %s\n", r.Group, limit)
 	}
 }

@@ -95,7 +95,7 @@ func (x *fixture) moved(t *testing.T, l service, steps ...func(*api.GroupStatus)
 
 // is returns a step that puts the group in a state on a node.
 func is(state, node string) func(*api.GroupStatus) {
-	return func(g *api.GroupStatus) { put(g, state, node) }
+	return func(g *api.GroupStatus) { setGroupState(g, state, node) }
 }
 
 // TestDrill: the drill measures an outage while the port is closed. The cluster itself
@@ -162,7 +162,7 @@ func TestDrillFindsWhatIsMissing(t *testing.T) {
 	l := served(t, "127.0.0.1:0")
 	x := drillable(t)
 	x.moved(t, l, is("starting", "n1"), func(g *api.GroupStatus) {
-		put(g, "running", "n2")
+		setGroupState(g, "running", "n2")
 		g.Failures = []api.Failure{{Resource: "nginx", Node: "n1", Action: api.Start, Reason: "not installed"}}
 	})
 	text, code := x.haven(t, "drill", "web", "--at", l.Addr().String(), "--stay", "1s")

@@ -14,9 +14,9 @@ func (c *cli) eventsCommand() *cobra.Command {
 		Use:     "events",
 		Short:   "Print this node's events, one per line",
 		Example: "  haven events --follow",
-		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			if follow {
 				return c.followEvents(cmd.Context(), client)
@@ -50,8 +50,8 @@ func (c *cli) followEvents(ctx context.Context, client *control.Client) error {
 }
 
 func (c *cli) printEvent(r control.Record) {
-	if c.json {
-		c.printJSON(r)
+	if c.JSON {
+		c.PrintJSON(r)
 		return
 	}
 	c.printRecord(r)

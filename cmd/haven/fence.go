@@ -18,23 +18,23 @@ import (
 // explainFunc describes the consequences of an order for a node, or returns an error if it must be refused.
 type explainFunc func(context.Context, *control.Client, control.Report, api.NodeStatus) (string, error)
 
-// irreversibleOrder returns the command for a node order that cannot be undone. It explains the
+// irreversibleOrderCommand returns the command for a node order that cannot be undone. It explains the
 // consequences and has the operator type the node's name.
-func (c *cli) irreversibleOrder(verb api.Verb, use, short, long string, explain explainFunc, aliases ...string) *cobra.Command {
+func (c *cli) irreversibleOrderCommand(verb api.Verb, use, short, long string, explain explainFunc, aliases ...string) *cobra.Command {
 	var w waitFlags
 	var f confirmFlags
-	return f.flags(w.flags(&cobra.Command{
+	return f.AddTo(w.AddTo(&cobra.Command{
 		Use: use, Short: short, Long: long, Example: nodeExamples[verb], Aliases: aliases,
-		Args:              between(1, 1, "which node?"),
+		Args:              RangeArgs(1, 1, "which node?"),
 		ValidArgsFunction: c.completeNode,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if err := findNode(report.Status, names[0]); err != nil {
+			if err := CheckNode(report.Status, names[0]); err != nil {
 				return err
 			}
 			var node api.NodeStatus
@@ -48,7 +48,7 @@ func (c *cli) irreversibleOrder(verb api.Verb, use, short, long string, explain 
 				return err
 			}
 			o := api.Order{Verb: verb, Node: node.Name}
-			if err := c.confirm(cmd.Context(), &f, node.Name, strandedBy(report.Status, o)+text); err != nil {
+			if err := c.Confirm(cmd.Context(), &f, node.Name, OutageWarning(report.Status, o)+text); err != nil {
 				return err
 			}
 			return c.sendOrders(cmd.Context(), client, &w, report.Status, o)
@@ -57,7 +57,7 @@ func (c *cli) irreversibleOrder(verb api.Verb, use, short, long string, explain 
 }
 
 func (c *cli) fenceCommand() *cobra.Command {
-	return c.irreversibleOrder(api.OrderFence, "fence NODE", "Power a node off with its fence devices",
+	return c.irreversibleOrderCommand(api.OrderFence, "fence NODE", "Power a node off with its fence devices",
 		`Powers the node off at once and without warning, and verifies that it is off. A device with
 action "reboot" then powers it on again. The node's groups fail over.
 With --wait the command returns when the node is off.`,
@@ -68,11 +68,11 @@ With --wait the command returns when the node is off.`,
 			}
 			devices := configuration.InForce.Devices(n.Name)
 			if len(devices) == 0 {
-				return "", fail(api.CodeUnsatisfied,
+				return "", Errorf(api.CodeUnsatisfied,
 					"there is no fence device for %s: no [fencing.NAME] has it among its targets; switch it off yourself, then: haven node confirm-fenced %s",
 					n.Name, n.Name)
 			}
-			text := fmt.Sprintf("node %s is %s%s.\n", n.Name, n.State, thisNode(r, n)) + runsThere(r, n)
+			text := fmt.Sprintf("node %s is %s%s.\n", n.Name, n.State, localNodeSuffix(r, n)) + describeGroupsOn(r, n)
 			if n.Voter && health.Present(n) && r.FailureTolerance == 0 {
 				text += "Without it the cluster loses quorum: haven what-if " + n.Name + " down shows which groups stop.\n"
 			}
@@ -97,16 +97,16 @@ func describeDevices(devices []config.FenceDevice) string {
 	return strings.Join(levels, ", or if that fails ")
 }
 
-func thisNode(r control.Report, n api.NodeStatus) string {
+func localNodeSuffix(r control.Report, n api.NodeStatus) string {
 	if n.Name == r.Node {
 		return ", and the node you are on"
 	}
 	return ""
 }
 
-// runsThere returns a sentence about a node's groups, or "".
-func runsThere(r control.Report, n api.NodeStatus) string {
-	names := groupsOf(r.Status, n.Name)
+// describeGroupsOn returns a sentence about a node's groups, or "".
+func describeGroupsOn(r control.Report, n api.NodeStatus) string {
+	names := GroupsOn(r.Status, n.Name)
 	if len(names) == 0 {
 		return ""
 	}
@@ -116,8 +116,8 @@ func runsThere(r control.Report, n api.NodeStatus) string {
 	return fmt.Sprintf("It was last known to run %s.\n", strings.Join(names, ", "))
 }
 
-// groupsOf returns the groups that a node runs, or ran when it was last heard.
-func groupsOf(s api.Status, node string) []string {
+// GroupsOn returns the groups that a node runs, or ran when it was last heard.
+func GroupsOn(s api.Status, node string) []string {
 	var names []string
 	for _, g := range s.Groups {
 		if g.Owner == node && g.State != api.GroupStopped && g.State != api.GroupWaiting {
@@ -128,13 +128,13 @@ func groupsOf(s api.Status, node string) []string {
 }
 
 func (c *cli) forgetCommand() *cobra.Command {
-	return c.irreversibleOrder(api.OrderForget, "forget NODE", "Give up a lost node: it loses its vote and its stored state",
+	return c.irreversibleOrderCommand(api.OrderForget, "forget NODE", "Give up a lost node: it loses its vote and its stored state",
 		`Use this if a node's disk or machine is lost. The node counts as off and loses its vote, and
 its stored state no longer counts. If it returns, it joins as a new node. To remove it for good,
 delete it from the file and run haven configure apply. A new machine replaces it with haven join.`,
 		func(_ context.Context, _ *control.Client, r control.Report, n api.NodeStatus) (string, error) {
 			if health.Present(n) {
-				return "", fail(api.CodeUnsafe,
+				return "", Errorf(api.CodeUnsafe,
 					"node %s is in contact (%s): it is not lost; to take it out: systemctl stop havend there first", n.Name, n.State)
 			}
 			return fmt.Sprintf(`node %s %s.
@@ -143,12 +143,12 @@ It loses its vote: fewer nodes then decide. Orders that only it has stored are l
 Its groups start elsewhere at once. If %s still runs, two nodes then use the
 same addresses and write to the same storage: the data will be destroyed.
 If it is only off for a while, use this instead: haven node confirm-fenced %s`,
-				n.Name, lastHeard(n), runsThere(r, n), n.Name, n.Name, n.Name), nil
+				n.Name, describeLastContact(n), describeGroupsOn(r, n), n.Name, n.Name, n.Name), nil
 		}, "delete")
 }
 
-// lastHeard completes the sentence "node NAME ..." for a node that is not in contact.
-func lastHeard(n api.NodeStatus) string {
+// describeLastContact completes the sentence "node NAME ..." for a node that is not in contact.
+func describeLastContact(n api.NodeStatus) string {
 	switch {
 	case n.Forgotten:
 		return "was declared lost"

@@ -29,7 +29,7 @@ func (x *fixture) devices() {
 func away() api.Status {
 	s := office()
 	s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
-	put(group(&s, "web"), "unknown", "n2")
+	setGroupState(group(&s, "web"), "unknown", "n2")
 	return s
 }
 
@@ -81,7 +81,7 @@ func TestConfirmationInterrupted(t *testing.T) {
 	x.devices()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	asked := &gate{want: "Type n2 to continue: ", seen: make(chan struct{})}
+	asked := &watchedBuffer{want: "Type n2 to continue: ", seen: make(chan struct{})}
 	var out bytes.Buffer
 	block := make(chan struct{})
 	defer close(block)
@@ -89,8 +89,8 @@ func TestConfirmationInterrupted(t *testing.T) {
 		<-asked.seen
 		cancel()
 	}()
-	c := &cli{in: silent(block), interactive: true, out: &out, err: asked, now: time.Now, zone: time.UTC}
-	if code := c.run(ctx, []string{"--socket", x.socket, "node", "fence", "n2"}); code != 1 || !strings.Contains(asked.String(), "nothing has been done") {
+	c := &cli{In: silent(block), interactive: true, Out: &out, Err: asked, now: time.Now, zone: time.UTC}
+	if code := c.Run(ctx, []string{"--socket", x.socket, "node", "fence", "n2"}); code != 1 || !strings.Contains(asked.String(), "nothing has been done") {
 		t.Errorf("exit code %d:\n%s", code, asked)
 	}
 }

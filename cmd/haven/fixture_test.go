@@ -67,7 +67,7 @@ func (x *fixture) run(t *testing.T, out, err *bytes.Buffer, args ...string) int 
 		x.socket = socket
 	}
 	c := &cli{
-		in: strings.NewReader(x.typed), interactive: x.typed != "", out: out, err: err,
+		In: strings.NewReader(x.typed), interactive: x.typed != "", Out: out, Err: err,
 		now: func() time.Time { return controltest.Now }, zone: time.UTC,
 		Host: Host{
 			DRBD: x.drbd, RestartDaemon: x.restart, Diagnose: x.machine, PollInterval: time.Millisecond,
@@ -76,7 +76,7 @@ func (x *fixture) run(t *testing.T, out, err *bytes.Buffer, args ...string) int 
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	return c.run(ctx, append([]string{"--socket", socket}, args...))
+	return c.Run(ctx, append([]string{"--socket", socket}, args...))
 }
 
 // show runs the commands and returns a terminal transcript.
@@ -156,8 +156,8 @@ func office() api.Status {
 	}
 }
 
-// needing makes the office's groups depend on checks, all of which pass.
-func needing(s *api.Status) {
+// addChecks makes the office's groups depend on checks, all of which pass.
+func addChecks(s *api.Status) {
 	group(s, "web").Needs = []config.Need{{Check: "haproxy"}}
 	group(s, "db").Needs = []config.Need{{Check: "replica", Weight: 5}}
 	for _, x := range []struct{ name, words string }{{"haproxy", "200 OK"}, {"replica", "0 s behind"}} {
@@ -169,8 +169,8 @@ func needing(s *api.Status) {
 
 const refused = "127.0.0.1:80: connection refused"
 
-// checked sets the state of a check on a node.
-func checked(s *api.Status, name, node, state, words string) {
+// setCheck sets the state of a check on a node.
+func setCheck(s *api.Status, name, node, state, words string) {
 	for i, x := range s.Checks {
 		if x.Name == name && x.Node == node {
 			s.Checks[i] = api.CheckStatus{Name: name, Node: node, State: api.CheckState(state), Reason: words, Since: now3am - 5*minute}
@@ -204,17 +204,17 @@ func group(s *api.Status, name string) *api.GroupStatus {
 	panic("no group " + name)
 }
 
-// put sets the state and node of a group and all its resources.
-func put(g *api.GroupStatus, state, node string) {
+// setGroupState sets the state and node of a group and all its resources.
+func setGroupState(g *api.GroupStatus, state, node string) {
 	g.State, g.Owner = api.GroupState(state), node
 	for i := range g.Resources {
 		g.Resources[i].State, g.Resources[i].Node = api.ResourceState(state), node
 	}
 }
 
-// nowhere marks a group as waiting because no node can run it.
-func nowhere(g *api.GroupStatus, why ...api.Reason) {
-	put(g, "stopped", "")
+// setUnplaced marks a group as waiting because no node can run it.
+func setUnplaced(g *api.GroupStatus, why ...api.Reason) {
+	setGroupState(g, "stopped", "")
 	g.State, g.Why = "waiting", why
 }
 
@@ -236,17 +236,17 @@ web = "n2 10.0.0.100/24 nginx"
 // storedHere is the core's caveat for an order that only one of two nodes has stored.
 const storedHere = "; stored on this node only, because the other one is away"
 
-// reasonOn, until and asItWas make reasons as the core does.
+// reasonOn, until and oldDefinitionReason make reasons as the core does.
 func reasonOn(node string, code placement.ReasonCode, what, cause string) api.Reason {
 	return api.Reason{Node: node, Code: code, What: what, Cause: cause, Text: what + " on " + node + ": " + cause}
 }
 
-func until(r api.Reason, command string) api.Reason {
+func withCommand(r api.Reason, command string) api.Reason {
 	r.Command, r.Text = command, r.Text+" (`"+command+"`)"
 	return r
 }
 
-func asItWas(cause string) api.Reason {
+func oldDefinitionReason(cause string) api.Reason {
 	text := "it keeps its old definition, because no node can run the new one: " + cause
 	return api.Reason{Code: placement.ReasonOldDefinition, Cause: cause, Text: text}
 }

@@ -23,21 +23,21 @@ only in the history of the node that saw them.
 
   haven history --since "last night"
   haven history web --since 2h`,
-		Args:              between(0, 1, "of which group?"),
+		Args:              RangeArgs(0, 1, "of which group?"),
 		ValidArgsFunction: c.completeGroup,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if limit < 0 {
-				return usage("--limit %d: a number from 0", limit)
+				return Usagef("--limit %d: a number from 0", limit)
 			}
 			var begin int64
 			if cmd.Flags().Changed("since") {
-				t, err := since(from, c.now().In(c.zone))
+				t, err := parseSince(from, c.now().In(c.zone))
 				if err != nil {
 					return err
 				}
 				begin = t.UnixMilli()
 			}
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			group := ""
 			if len(words) == 1 {
@@ -57,12 +57,12 @@ only in the history of the node that saw them.
 					return err
 				}
 			}
-			if !c.json {
+			if !c.JSON {
 				records = control.Deduplicate(records)
 			}
 			records = slices.DeleteFunc(records, func(r control.Record) bool { return r.Timestamp < begin })
-			if c.json {
-				c.printJSON(records)
+			if c.JSON {
+				c.PrintJSON(records)
 				return nil
 			}
 			for _, r := range records {
@@ -71,9 +71,9 @@ only in the history of the node that saw them.
 			switch {
 			case len(records) > 0:
 			case begin > 0:
-				c.printf("no events recorded since %s\n", c.clock(begin))
+				c.Printf("no events recorded since %s\n", c.FormatTime(begin))
 			default:
-				c.printf("no events recorded\n")
+				c.Printf("no events recorded\n")
 			}
 			return nil
 		},
@@ -84,10 +84,10 @@ only in the history of the node that saw them.
 }
 
 func (c *cli) printRecord(r control.Record) {
-	c.printf("%s  %s%s\n", c.precise(r.Timestamp), levelWord(r.Level), r.Describe())
+	c.Printf("%s  %s%s\n", c.FormatTimeMillis(r.Timestamp), levelPrefix(r.Level), r.Describe())
 }
 
-func levelWord(level api.NoticeLevel) string {
+func levelPrefix(level api.NoticeLevel) string {
 	switch level {
 	case api.LevelWarn, api.LevelError:
 		return strings.ToUpper(string(level)) + " "

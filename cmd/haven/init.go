@@ -30,7 +30,7 @@ With SERVICE-ADDRESS the cluster gets a group "web" that keeps this address up.
 On failure it removes what it created. It never touches an existing cluster: if this machine is
 what it would make it, it succeeds without a change, and makes no token. If it is cut off, run it again.`,
 		Example: "  haven init 10.0.0.100/24\n  haven init --name office --address 10.0.0.11 --address 192.168.9.11",
-		Args:    cobra.MatchAll(between(0, 1, "which address?"), serviceAddress), ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    cobra.MatchAll(RangeArgs(0, 1, "which address?"), validateServiceAddress), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			installer := &installer{cli: c}
 			opts.customTiming = cmd.Flags().Changed("profile") || cmd.Flags().Changed("deadtime")
@@ -66,36 +66,36 @@ func (c *installer) initCluster(ctx context.Context, opts initOptions) error {
 	}
 	host, err := os.Hostname()
 	if err != nil {
-		return fail(api.CodeError, "%v", err)
+		return Errorf(api.CodeError, "%v", err)
 	}
 
 	addresses := opts.addresses
 	if existing != nil && len(addresses) == 0 {
-		addresses = existing.own.Addresses
+		addresses = existing.self.Addresses
 	}
 	if len(addresses) == 0 {
-		addresses, err = usualAddress(opts.virtualIP)
+		addresses, err = defaultAddress(opts.virtualIP)
 		if err != nil {
-			return fail(api.CodeError, "%v", err)
+			return Errorf(api.CodeError, "%v", err)
 		}
 	}
 
 	text := config.WithTiming(config.InitialFile(opts.name, host, addresses, opts.virtualIP), opts.profile, opts.deadtime)
 	first, err := config.Parse(c.instance.Config(), []byte(text))
 	if err != nil {
-		return fail(api.CodeUsage, "the resulting configuration is invalid:\n%v", err)
+		return Errorf(api.CodeUsage, "the resulting configuration is invalid:\n%v", err)
 	}
 	if existing != nil {
 		return c.printMember(existing, existing.differsFromInit(&first.Cluster, opts.customTiming))
 	}
 
-	c.warnOfFindings(ctx)
-	if opts.virtualIP != "" && !c.json && outsideNetworks(opts.virtualIP) {
+	c.warnAboutHost(ctx)
+	if opts.virtualIP != "" && !c.JSON && outsideNetworks(opts.virtualIP) {
 		c.printFinding(control.Finding{
 			Level:   health.Warn,
 			Cause:   opts.virtualIP + " is in no network of this machine",
 			Symptom: "clients may not find it",
-			Fix:     initAgain,
+			Fix:     reinitHint,
 		}, "")
 	}
 
@@ -103,31 +103,31 @@ func (c *installer) initCluster(ctx context.Context, opts initOptions) error {
 	if err := c.becomeNode(ctx, text, generateKey, nil); err != nil {
 		return err
 	}
-	if !c.json {
-		c.printf("cluster %s runs on %s (%s); its configuration is %s\n", opts.name, host, strings.Join(addresses, ", "), c.instance.Config())
+	if !c.JSON {
+		c.Printf("cluster %s runs on %s (%s); its configuration is %s\n", opts.name, host, strings.Join(addresses, ", "), c.instance.Config())
 		c.warnIfDown(ctx)
 	}
 	return c.invite(ctx, &joinResult{Cluster: opts.name, Node: host, Changed: true}, false)
 }
 
-// serviceAddress checks the argument of init, if there is one.
-func serviceAddress(_ *cobra.Command, args []string) error {
+// validateServiceAddress checks the argument of init, if there is one.
+func validateServiceAddress(_ *cobra.Command, args []string) error {
 	for _, word := range args {
 		if address, _, _ := strings.Cut(word, "/"); net.ParseIP(address) == nil {
-			return usage("%q is not an IP address: haven init takes a free one for the service, such as 10.0.0.100/24", word)
+			return Usagef("%q is not an IP address: haven init takes a free one for the service, such as 10.0.0.100/24", word)
 		}
 	}
 	return nil
 }
 
-const initAgain = "if that is a mistake: haven leave, then haven init with a free address of your own network"
+const reinitHint = "if that is a mistake: haven leave, then haven init with a free address of your own network"
 
 // warnIfDown waits for the first start of a new cluster's group, and says why it has failed. That
 // is only a warning: during a migration, another machine has the address until Haven is ready.
 func (c *cli) warnIfDown(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
 	for r, err := range client.Watch(ctx) {
 		if err != nil || len(r.Groups) == 0 || r.Groups[0].State == api.GroupRunning {
@@ -139,7 +139,7 @@ func (c *cli) warnIfDown(ctx context.Context) {
 					Level:   health.Warn,
 					Cause:   x.Reason,
 					Symptom: "group " + r.Groups[0].Name + " does not run",
-					Fix:     initAgain,
+					Fix:     reinitHint,
 				}, "")
 				return
 			}
@@ -159,9 +159,9 @@ func outsideNetworks(service string) bool {
 	return err == nil && len(v.Covering(ip)) == 0 && len(v.Find(ip)) == 0
 }
 
-// usualAddress returns this machine's source address towards the service address, or else that of
+// defaultAddress returns this machine's source address towards the service address, or else that of
 // its default route.
-func usualAddress(service string) ([]string, error) {
+func defaultAddress(service string) ([]string, error) {
 	service, _, _ = strings.Cut(service, "/")
 	for _, to := range []string{service, "192.0.2.1", "2001:db8::1"} {
 		far, err := netip.ParseAddr(to)

@@ -19,31 +19,31 @@ import (
 	"haven/membership/invitation"
 )
 
-// instanceFlags lets every command address one of the daemons of this machine.
-func (c *cli) instanceFlags(root *cobra.Command) {
+// addInstanceFlags lets every command address one of the daemons of this machine.
+func (c *cli) addInstanceFlags(root *cobra.Command) {
 	var name, dir string
 	root.PersistentFlags().StringVar(&name, "instance", "", "the witness havend@`NAME` of this machine")
 	root.PersistentFlags().StringVar(&dir, "dir", "", "the daemon that has all its files in this `directory` (default: $HAVEN_DIR)")
 	root.PersistentPreRunE = func(*cobra.Command, []string) error {
 		chosen, err := instance.Choose(name, dir)
 		if err != nil {
-			return usage("%v", err)
+			return Usagef("%v", err)
 		}
-		c.use(chosen)
+		c.SelectInstance(chosen)
 		return nil
 	}
 }
 
-// use selects an instance, and its socket unless --socket names another.
-func (c *cli) use(i instance.Instance) {
+// SelectInstance selects an instance, and its socket unless --socket names another.
+func (c *cli) SelectInstance(i instance.Instance) {
 	c.instance = i
 	if c.socket == control.DefaultSocket {
 		c.socket = i.Socket()
 	}
 }
 
-// command returns the haven command line that runs words against the selected instance.
-func (c *cli) command(words string) string {
+// CommandLine returns the haven command line that runs words against the selected instance.
+func (c *cli) CommandLine(words string) string {
 	return strings.Join(slices.Concat([]string{"haven"}, c.instance.Flags(), []string{words}), " ")
 }
 
@@ -52,23 +52,23 @@ func (c *cli) startCommand() string {
 	if unit := c.instance.Unit(); unit != "" {
 		return "systemctl start " + strings.TrimSuffix(unit, ".service")
 	}
-	return c.command("run")
+	return c.CommandLine("run")
 }
 
-// logCommand returns the shell command that shows the end of the daemon's log, for use in messages.
-func (c *cli) logCommand() string {
+// LogCommand returns the shell command that shows the end of the daemon's log, for use in messages.
+func (c *cli) LogCommand() string {
 	if unit := c.instance.Unit(); unit != "" {
 		return "journalctl -u " + strings.TrimSuffix(unit, ".service") + " -n 20"
 	}
 	return "tail " + c.instance.Log()
 }
 
-// whyNoDaemon explains why no daemon answers. It returns "" if the client's own advice for havend.service fits.
-func (c *cli) whyNoDaemon() string {
+// explainNoDaemon explains why no daemon answers. It returns "" if the client's own advice for havend.service fits.
+func (c *cli) explainNoDaemon() string {
 	if c.socket != c.instance.Socket() {
 		return ""
 	}
-	none := c.noCluster()
+	none := c.isUnconfigured()
 	if others := instance.Named(); none && len(others) > 0 {
 		var names []string
 		for _, i := range others {
@@ -83,9 +83,9 @@ func (c *cli) whyNoDaemon() string {
 	case c.instance.Usual():
 		return ""
 	case c.instance.Name != "":
-		return fmt.Sprintf("havend does not answer at %s: systemctl status havend@%s; %s", c.socket, c.instance.Name, c.logCommand())
+		return fmt.Sprintf("havend does not answer at %s: systemctl status havend@%s; %s", c.socket, c.instance.Name, c.LogCommand())
 	}
-	return fmt.Sprintf("havend does not answer at %s: %s starts it; %s", c.socket, c.command("run"), c.logCommand())
+	return fmt.Sprintf("havend does not answer at %s: %s starts it; %s", c.socket, c.CommandLine("run"), c.LogCommand())
 }
 
 // The range of ports for witnesses that cannot use the cluster's port, which may need root or be taken by
@@ -95,20 +95,20 @@ const (
 	witnessPorts     = 100
 )
 
-// placeGuest chooses the instance and the ports of a machine that joins. port is the value of --port.
-func (c *installer) placeGuest(g *invitation.Guest, port uint16) error {
+// chooseInstanceAndPorts chooses the instance and the ports of a machine that joins. port is the value of --port.
+func (c *installer) chooseInstanceAndPorts(g *invitation.Guest, port uint16) error {
 	if !g.Witness && (c.instance.Name != "" || os.Geteuid() != 0) {
 		if c.instance.Name != "" {
-			return usage("an instance of havend@.service has no privileges, so it can only be a witness: add --witness")
+			return Usagef("an instance of havend@.service has no privileges, so it can only be a witness: add --witness")
 		}
-		return fail(api.CodeNoPermission, "only root can make this machine a node: run this as root, or add --witness")
+		return Errorf(api.CodeNoPermission, "only root can make this machine a node: run this as root, or add --witness")
 	}
 	if c.instance.Usual() && os.Geteuid() != 0 {
 		own, err := instance.OfUser()
 		if err != nil {
-			return usage("%v: choose a directory with --dir", err)
+			return Usagef("%v: choose a directory with --dir", err)
 		}
-		c.use(own)
+		c.SelectInstance(own)
 	}
 	c.listen = g.Listen
 	switch {
@@ -117,7 +117,7 @@ func (c *installer) placeGuest(g *invitation.Guest, port uint16) error {
 	case g.Listen.Port != 0:
 		g.Ports = []int{int(g.Listen.Port)}
 	case g.Witness && !c.instance.Usual():
-		taken := c.portsOfOthers()
+		taken := c.otherInstancePorts()
 		for p := firstWitnessPort; p < firstWitnessPort+witnessPorts; p++ {
 			if !slices.Contains(taken, p) {
 				g.Ports = append(g.Ports, p)
@@ -127,8 +127,8 @@ func (c *installer) placeGuest(g *invitation.Guest, port uint16) error {
 	return nil
 }
 
-// portsOfOthers returns the ports in the files of the other instances. Their daemons may be stopped just now.
-func (c *cli) portsOfOthers() (ports []int) {
+// otherInstancePorts returns the ports in the files of the other instances. Their daemons may be stopped just now.
+func (c *cli) otherInstancePorts() (ports []int) {
 	for _, other := range instance.Named() {
 		if file, err := config.Load(other.Config()); err == nil && other != c.instance {
 			for _, n := range file.Cluster.Nodes {
@@ -153,7 +153,7 @@ func (c *installer) startDaemon(ctx context.Context) (err error) {
 		err = enableAndStart(ctx, unit)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; %s", err, c.logCommand())
+		return fmt.Errorf("%w; %s", err, c.LogCommand())
 	}
 	return nil
 }
@@ -187,8 +187,8 @@ func (c *cli) restartDaemon(ctx context.Context) error {
 	return supervisor.Restart(ctx, c.instance, c.socket)
 }
 
-// startCheck returns the command that checks whether this instance's next daemon would start.
-func (c *cli) startCheck(ctx context.Context) ([]string, error) {
+// checkCommandLine returns the command that checks whether this instance's next daemon would start.
+func (c *cli) checkCommandLine(ctx context.Context) ([]string, error) {
 	if c.instance.Unit() == "" {
 		program, err := supervisor.FindDaemon()
 		return slices.Concat([]string{program}, c.instance.Flags(), []string{"--check"}), err
@@ -209,10 +209,10 @@ func (c *cli) startCheck(ctx context.Context) ([]string, error) {
 	return append(argv, "--check"), nil
 }
 
-// sayHowToBoot tells the operator how to start the daemon at boot without systemd.
-func (c *installer) sayHowToBoot() {
-	if self, err := os.Executable(); err == nil && c.spawned && !c.json {
-		c.printf("Its daemon runs, but nothing starts it at boot. Add this line with crontab -e:\n@reboot %s --dir %s run >>%s 2>&1\n",
+// printBootHint tells the operator how to start the daemon at boot without systemd.
+func (c *installer) printBootHint() {
+	if self, err := os.Executable(); err == nil && c.spawned && !c.JSON {
+		c.Printf("Its daemon runs, but nothing starts it at boot. Add this line with crontab -e:\n@reboot %s --dir %s run >>%s 2>&1\n",
 			self, c.instance.Dir, c.instance.Log())
 	}
 }

@@ -16,7 +16,7 @@ func (c *cli) inviteCommand() *cobra.Command {
 		Long: `Creates a token that lets one machine join, once and within an hour. Until then, protect it
 like the cluster's key. A new token invalidates the previous one.`,
 		Example: "  haven invite",
-		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.invite(cmd.Context(), nil, witness) },
 	}
 	cmd.Flags().BoolVar(&witness, "witness", false, "the machine can only become a witness, and so never gets the nodes' key")
@@ -30,18 +30,18 @@ reach each other, it can give both a majority: only fencing covers that.
 `
 
 // invite prints a new token. made is the result of init, or nil.
-func (c *cli) invite(ctx context.Context, made *joinResult, witness bool) error {
-	client := c.client()
+func (c *cli) invite(ctx context.Context, initResult *joinResult, witness bool) error {
+	client := c.Dial()
 	defer client.Close()
 	i, err := client.Invite(ctx, witness)
 	if err != nil {
 		return err
 	}
-	if c.json {
-		c.printJSON(struct {
+	if c.JSON {
+		c.PrintJSON(struct {
 			*joinResult
 			control.Invitation
-		}{made, i})
+		}{initResult, i})
 		return nil
 	}
 	args, limits := i.Address, ""
@@ -49,6 +49,6 @@ func (c *cli) invite(ctx context.Context, made *joinResult, witness bool) error 
 		args = "--witness " + args
 		limits = witnessLimits
 	}
-	c.printf("on the next machine, before %s: haven join %s\ntoken: %s\n%s", time.UnixMilli(i.Until).In(c.zone).Format("15:04"), args, i.Token, limits)
+	c.Printf("on the next machine, before %s: haven join %s\ntoken: %s\n%s", time.UnixMilli(i.Until).In(c.zone).Format("15:04"), args, i.Token, limits)
 	return nil
 }

@@ -16,15 +16,15 @@ import (
 )
 
 func (c *cli) ipvsCommand() *cobra.Command {
-	return c.parentCommand(&cobra.Command{
+	return c.ParentCommand(&cobra.Command{
 		Use:   "ipvs",
 		Short: "Show virtual services; drain, disable and enable real servers",
 	},
 		c.ipvsStatusCommand(),
 		c.realserverSetupCommand(),
-		c.serverOrder(api.OrderDrain, "drain SERVER…", "Send no new connections to a real server; existing ones continue"),
-		c.serverOrder(api.OrderDisable, "disable SERVER…", "Take a real server out of the table at once"),
-		c.serverOrder(api.OrderEnable, "enable SERVER…", "Undo drain or disable"),
+		c.serverOrderCommand(api.OrderDrain, "drain SERVER…", "Send no new connections to a real server; existing ones continue"),
+		c.serverOrderCommand(api.OrderDisable, "disable SERVER…", "Take a real server out of the table at once"),
+		c.serverOrderCommand(api.OrderEnable, "enable SERVER…", "Undo drain or disable"),
 	)
 }
 
@@ -39,9 +39,9 @@ operator's order.
 
 A node where the group does not run checks the servers too, and has no table: weights
 and connections are those of the node where it runs.`,
-		Args: between(0, 1, "which director?"), ValidArgsFunction: c.completeDirectors,
+		Args: RangeArgs(0, 1, "which director?"), ValidArgsFunction: c.completeDirectors,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			r, err := client.Directors(cmd.Context())
 			if err != nil {
@@ -51,11 +51,11 @@ and connections are those of the node where it runs.`,
 				all := r.Directors
 				r.Directors = slices.DeleteFunc(slices.Clone(all), func(d status.Director) bool { return d.Name != names[0] })
 				if len(r.Directors) == 0 {
-					return noDirector(r.Node, all, names[0])
+					return unknownDirectorError(r.Node, all, names[0])
 				}
 			}
-			if c.json {
-				c.printJSON(r)
+			if c.JSON {
+				c.PrintJSON(r)
 				return nil
 			}
 			report, err := client.Status(cmd.Context())
@@ -64,27 +64,27 @@ and connections are those of the node where it runs.`,
 			}
 			for i := range r.Directors {
 				if i > 0 {
-					c.printf("\n")
+					c.Printf("\n")
 				}
 				c.printDirector(&r.Directors[i], report.Status)
 			}
 			if len(r.Directors) == 0 {
-				c.printf("%s has no directors: the configuration names no ipvs or ldirectord resource that may run here\n", r.Node)
+				c.Printf("%s has no directors: the configuration names no ipvs or ldirectord resource that may run here\n", r.Node)
 			}
 			return nil
 		},
 	}
 }
 
-func noDirector(node string, all []status.Director, name string) error {
+func unknownDirectorError(node string, all []status.Director, name string) error {
 	var names []string
 	for _, d := range all {
 		names = append(names, d.Name)
 	}
 	if len(names) == 0 {
-		return fail(api.CodeNoSuch, "there is no director %s: %s has none", name, node)
+		return Errorf(api.CodeNoSuch, "there is no director %s: %s has none", name, node)
 	}
-	return fail(api.CodeNoSuch, "there is no director %s: choose from %s", name, strings.Join(names, ", "))
+	return Errorf(api.CodeNoSuch, "there is no director %s: choose from %s", name, strings.Join(names, ", "))
 }
 
 func (c *cli) printDirector(d *status.Director, s api.Status) {
@@ -107,7 +107,7 @@ func (c *cli) printDirector(d *status.Director, s api.Status) {
 	if d.Group != "" {
 		head += fmt.Sprintf(" (%s/%s)", d.Group, d.Resource)
 	}
-	c.printf("%s\n", head)
+	c.Printf("%s\n", head)
 	for _, v := range d.Services {
 		c.printService(d, v)
 	}
@@ -116,16 +116,16 @@ func (c *cli) printDirector(d *status.Director, s api.Status) {
 		if y.Interface != "" {
 			text += " on " + y.Interface
 		}
-		c.printf("  connection synchronisation: %s, id %d\n", text, y.ID)
+		c.Printf("  connection synchronisation: %s, id %d\n", text, y.ID)
 		if y.Trouble != "" {
-			c.printf("  ! %s\n", y.Trouble)
+			c.Printf("  ! %s\n", y.Trouble)
 		}
 	}
 	if d.Repaired > 0 {
-		c.printf("  the table was changed outside Haven, and restored at %s: %s\n", c.clock(d.Repaired), d.Drift)
+		c.Printf("  the table was changed outside Haven, and restored at %s: %s\n", c.FormatTime(d.Repaired), d.Drift)
 	}
 	if d.Trouble != "" {
-		c.printf("  ! %s\n", d.Trouble)
+		c.Printf("  ! %s\n", d.Trouble)
 	}
 }
 
@@ -144,9 +144,9 @@ func (c *cli) printService(d *status.Director, v status.Service) {
 	if v.QuorumLost {
 		words[len(words)-1] += " LOST"
 	}
-	c.printf("  %s  %s\n", v.Virtual, strings.Join(words, ", "))
+	c.Printf("  %s  %s\n", v.Virtual, strings.Join(words, ", "))
 	if t := v.Traffic; t != nil {
-		c.printf("    %d connections so far, %s/s; %s/s in, %s/s out\n", t.Connections, number(t.PerSecond), amount(t.BytesInPS), amount(t.BytesOutPS))
+		c.Printf("    %d connections so far, %s/s; %s/s in, %s/s out\n", t.Connections, formatRate(t.PerSecond), formatBytes(t.BytesInPS), formatBytes(t.BytesOutPS))
 	}
 	rows := [][]string{{"    SERVER", "STATE", "SINCE", "WEIGHT", "FORWARD", "ACTIVE", "INACTIVE", "CONN/S", ""}}
 	for _, r := range v.Servers {
@@ -156,7 +156,7 @@ func (c *cli) printService(d *status.Director, v status.Service) {
 		}
 		since := "-"
 		if r.Since > 0 {
-			since = c.clock(r.Since)
+			since = c.FormatTime(r.Since)
 		}
 		active := "-"
 		inactive := "-"
@@ -166,22 +166,22 @@ func (c *cli) printService(d *status.Director, v status.Service) {
 			inactive = fmt.Sprint(r.Inactive)
 		}
 		if r.Traffic != nil {
-			rate = number(r.Traffic.PerSecond)
+			rate = formatRate(r.Traffic.PerSecond)
 		}
-		rows = append(rows, []string{"    " + serverName(r), state, since, weight(d.Role, r), string(r.Forward), active, inactive, rate, c.serverNotes(r)})
+		rows = append(rows, []string{"    " + serverName(r), state, since, formatWeight(d.Role, r), string(r.Forward), active, inactive, rate, c.serverNotes(r)})
 	}
-	c.table(rows...)
+	c.PrintTable(rows...)
 	if v.Fallback != "" {
 		text := "not in use"
 		if v.FallbackInUse {
 			text = "IN USE"
 		}
-		c.printf("    fallback %s: %s\n", v.Fallback, text)
+		c.Printf("    fallback %s: %s\n", v.Fallback, text)
 	}
 }
 
-// weight formats a server's current weight, with the configured one if it differs.
-func weight(role status.Role, r status.Server) string {
+// formatWeight formats a server's current weight, with the configured one if it differs.
+func formatWeight(role status.Role, r status.Server) string {
 	switch {
 	case !role.InTable():
 		return fmt.Sprint(r.Configured)
@@ -199,7 +199,7 @@ func (c *cli) serverNotes(r status.Server) string {
 	if r.Ordered != "" {
 		text := health.PastParticiple(api.Verb(r.Ordered))
 		if r.OrderedBy != "" {
-			text += fmt.Sprintf(" by %s at %s", r.OrderedBy, c.clock(r.OrderedAt))
+			text += fmt.Sprintf(" by %s at %s", r.OrderedBy, c.FormatTime(r.OrderedAt))
 		}
 		notes = append(notes, text)
 	}
@@ -217,22 +217,22 @@ func serverName(r status.Server) string {
 	return r.Address.String()
 }
 
-// number formats a rate, with one decimal below 10.
-func number(f float64) string {
+// formatRate formats a rate, with one decimal below 10.
+func formatRate(f float64) string {
 	if f < 10 {
 		return fmt.Sprintf("%.1f", f)
 	}
 	return fmt.Sprintf("%.0f", f)
 }
 
-func amount(f float64) string {
+func formatBytes(f float64) string {
 	for _, unit := range []string{"B", "KiB", "MiB"} {
 		if f < 1024 {
-			return number(f) + " " + unit
+			return formatRate(f) + " " + unit
 		}
 		f /= 1024
 	}
-	return number(f) + " GiB"
+	return formatRate(f) + " GiB"
 }
 
 func (c *cli) completeDirectors(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {

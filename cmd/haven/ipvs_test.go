@@ -49,7 +49,7 @@ func balanced() api.Status {
 	web := group(&s, "web")
 	web.Line = "n1 10.0.0.100/24 ipvs::www"
 	web.Resources[1].Name, web.Resources[1].Agent = "ipvs", "ipvs"
-	put(web, "running", "n1")
+	setGroupState(web, "running", "n1")
 	return s
 }
 
@@ -90,7 +90,7 @@ func TestIPVSStatus(t *testing.T) {
 	text += directorFixture(t, s, standby).show(t, "ipvs status")
 	nowhere := balanced()
 	nowhere.Node = "n2"
-	put(group(&nowhere, "web"), "stopped", "")
+	setGroupState(group(&nowhere, "web"), "stopped", "")
 	standby.Sync = nil
 	text += directorFixture(t, nowhere, standby).show(t, "ipvs status")
 	text += directorFixture(t, office()).show(t, "ipvs status", "ipvs status www", "--json ipvs status")

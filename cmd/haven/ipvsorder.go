@@ -41,24 +41,24 @@ const orderPersistsText = `
 The order applies wherever the director runs, and survives a reboot of all nodes, until it
 is undone or the server is taken out of the configuration.`
 
-// serverOrder returns the command for an order about real servers.
-func (c *cli) serverOrder(verb api.Verb, use, short string) *cobra.Command {
+// serverOrderCommand returns the command for an order about real servers.
+func (c *cli) serverOrderCommand(verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	var name string
-	cmd := w.flags(&cobra.Command{
+	cmd := w.AddTo(&cobra.Command{
 		Use: use, Short: short, Long: serverTexts[verb],
-		Args:              atLeast(1, "which server?"),
+		Args:              MinArgs(1, "which server?"),
 		ValidArgsFunction: c.completeServers,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			var orders []api.Order
 			for _, word := range words {
 				server, err := api.ParseServer(word)
 				if err != nil {
-					return usage("%s: %v", cmd.CommandPath(), err)
+					return Usagef("%s: %v", cmd.CommandPath(), err)
 				}
 				orders = append(orders, api.Order{Verb: verb, Server: server, Director: name})
 			}
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			return c.sendServerOrders(cmd.Context(), client, &w, orders)
 		},
@@ -76,7 +76,7 @@ func (c *cli) serverOrder(verb api.Verb, use, short string) *cobra.Command {
 // connections, so on other nodes --wait is refused before any order is sent.
 func (c *cli) sendServerOrders(ctx context.Context, client *control.Client, w *waitFlags, orders []api.Order) error {
 	if w.timeout <= 0 {
-		return usage("--timeout %v: expected a duration above 0, such as 30s", w.timeout)
+		return Usagef("--timeout %v: expected a duration above 0, such as 30s", w.timeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
@@ -85,11 +85,11 @@ func (c *cli) sendServerOrders(ctx context.Context, client *control.Client, w *w
 		return err
 	}
 	for _, o := range orders {
-		if err := canWait(o, before); w.wait && err != nil {
+		if err := checkCanWait(o, before); w.wait && err != nil {
 			return err
 		}
 	}
-	results, err := c.orderAll(ctx, client, w, orders)
+	results, err := c.SubmitOrders(ctx, client, w, orders)
 	if err != nil {
 		return err
 	}
@@ -106,10 +106,10 @@ func (c *cli) sendServerOrders(ctx context.Context, client *control.Client, w *w
 			}
 		}
 		code = cmp.Or(code, r.Code)
-		c.printResult(o, r)
+		c.PrintOrderResult(o, r)
 	}
 	if code != api.CodeOK {
-		return exit(code)
+		return ExitCode(code)
 	}
 	return nil
 }
@@ -156,36 +156,36 @@ func scopeRemark(o api.Order, r control.DirectorReport) string {
 	return ""
 }
 
-// canWait returns an error if this node cannot observe the order's effect.
-func canWait(o api.Order, r control.DirectorReport) error {
+// checkCanWait returns an error if this node cannot observe the order's effect.
+func checkCanWait(o api.Order, r control.DirectorReport) error {
 	found := matchingServers(o, r)
 	switch {
 	case len(found) == 0:
-		return fail(api.CodeNoSuch,
+		return Errorf(api.CodeNoSuch,
 			"--wait: no director on %s has a server %s: nothing has been ordered; without --wait the cluster is asked", r.Node, o.Server)
 	case o.Verb != api.OrderEnable && !slices.ContainsFunc(found, func(p serverInService) bool { return p.director.Role.InTable() }):
-		return fail(api.CodeError, "--wait: the connections of %s are not in the table of %s, where the director is on standby: "+
+		return Errorf(api.CodeError, "--wait: the connections of %s are not in the table of %s, where the director is on standby: "+
 			"nothing has been ordered; give the order where it runs (haven ipvs status), or without --wait", o.Server, r.Node)
 	}
 	return nil
 }
 
-// serversEvery is the polling interval of --wait: there is no event for a closed connection.
-const serversEvery = time.Second
+// defaultPollInterval is the polling interval of --wait: there is no event for a closed connection.
+const defaultPollInterval = time.Second
 
 // waitForServer polls this node's table until the order has taken effect, and prints the progress.
 func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *waitFlags,
 	o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
-	again := time.NewTicker(cmp.Or(c.Host.PollInterval, serversEvery))
-	defer again.Stop()
+	ticker := time.NewTicker(cmp.Or(c.Host.PollInterval, defaultPollInterval))
+	defer ticker.Stop()
 
-	in := false // the director has shown the order at least once
+	orderSeen := false // the director has shown the order at least once
 	last := ""
 	for {
 		r, err := client.Directors(ctx)
 		if err != nil && ctx.Err() == nil {
 			e := asError(err)
-			return accepted, fail(e.Code, "%s (the order is stored: %s)", e.Text, accepted.Text)
+			return accepted, Errorf(e.Code, "%s (the order is stored: %s)", e.Text, accepted.Text)
 		}
 		if err == nil {
 			found := matchingServers(o, r)
@@ -194,22 +194,22 @@ func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *wait
 			switch {
 			case finished:
 				return accepted.Then(api.CodeOK, text), nil
-			case in && !ordered && o.Verb != api.OrderEnable:
+			case orderSeen && !ordered && o.Verb != api.OrderEnable:
 				return accepted.Then(api.CodeError,
 					fmt.Sprintf("%s is no longer %s: another order has come, or the configuration has changed (haven history)",
 						o.Server, health.PastParticiple(o.Verb))), nil
 			}
-			in = in || ordered
-			if text != last && !c.json {
-				fmt.Fprintf(c.err, "%s\n", text)
+			orderSeen = orderSeen || ordered
+			if text != last && !c.JSON {
+				fmt.Fprintf(c.Err, "%s\n", text)
 			}
 			last = text
 		}
 		select {
-		case <-again.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			if ctx.Err() == context.Canceled {
-				return accepted, fail(api.CodeError, "interrupted; the order stands: %s", accepted.Text)
+				return accepted, Errorf(api.CodeError, "interrupted; the order stands: %s", accepted.Text)
 			}
 			text := fmt.Sprintf("not done after %v: %s; the order stands", w.timeout, cmp.Or(last, "no status received yet"))
 			if o.Verb == api.OrderDrain {
@@ -244,22 +244,22 @@ func orderProgress(o api.Order, node string, found []serverInService) (text stri
 		return fmt.Sprintf("%s is in no director on %s any longer", o.Server, node), true
 	}
 	active, inactive := 0, 0
-	var still []string
+	var pending []string
 	for _, p := range found {
 		s := p.server
 		active += s.Active
 		inactive += s.Inactive
-		if name := p.String(); p.pending(o.Verb) && !slices.Contains(still, name) {
-			still = append(still, name)
+		if name := p.String(); p.pending(o.Verb) && !slices.Contains(pending, name) {
+			pending = append(pending, name)
 		}
 	}
 	switch {
-	case len(still) > 0 && o.Verb == api.OrderDrain:
-		return fmt.Sprintf("%s: %s left", strings.Join(still, ", "), phrase.Count(active, "active connection")), false
-	case len(still) > 0 && o.Verb == api.OrderDisable:
-		return fmt.Sprintf("%s: still in the table, with %s", strings.Join(still, ", "), phrase.Count(active, "active connection")), false
-	case len(still) > 0:
-		return fmt.Sprintf("%s: not in service yet", strings.Join(still, ", ")), false
+	case len(pending) > 0 && o.Verb == api.OrderDrain:
+		return fmt.Sprintf("%s: %s left", strings.Join(pending, ", "), phrase.Count(active, "active connection")), false
+	case len(pending) > 0 && o.Verb == api.OrderDisable:
+		return fmt.Sprintf("%s: still in the table, with %s", strings.Join(pending, ", "), phrase.Count(active, "active connection")), false
+	case len(pending) > 0:
+		return fmt.Sprintf("%s: not in service yet", strings.Join(pending, ", ")), false
 	case o.Verb == api.OrderDrain:
 		text := o.Server + " is drained: no active connection is left"
 		if inactive > 0 {
@@ -282,5 +282,5 @@ func orderProgress(o api.Order, node string, found []serverInService) (text stri
 
 // liveDirectors returns this node's directors for completion, or none if no daemon answers.
 func (c *cli) liveDirectors(cmd *cobra.Command) []status.Director {
-	return ask(c, cmd, (*control.Client).Directors).Directors
+	return QueryForCompletion(c, cmd, (*control.Client).Directors).Directors
 }

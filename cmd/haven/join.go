@@ -23,8 +23,8 @@ import (
 	"haven/membership/invitation"
 )
 
-// startTime is how long a daemon may take to start and join a cluster.
-const startTime = time.Minute
+// startTimeout is how long a daemon may take to start and join a cluster.
+const startTimeout = time.Minute
 
 // installer makes this machine a node. It holds the state of one init or join.
 type installer struct {
@@ -50,14 +50,14 @@ If this machine is what it would make it, it succeeds without a change, and need
 		Example: "  haven join 10.0.0.11\n  haven join --witness 10.0.0.11 < token",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
-				return usage("haven join %s asks for the token: as an argument others would see it in the list of processes", args[0])
+				return Usagef("haven join %s asks for the token: as an argument others would see it in the list of processes", args[0])
 			}
-			return between(1, 1, "the address of which node?")(cmd, args)
+			return RangeArgs(1, 1, "the address of which node?")(cmd, args)
 		},
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			installer := &installer{cli: c}
-			if err := installer.placeGuest(&g, port); err != nil {
+			if err := installer.chooseInstanceAndPorts(&g, port); err != nil {
 				return err
 			}
 			return installer.join(cmd.Context(), &g, args[0])
@@ -84,32 +84,32 @@ func (c *installer) join(ctx context.Context, g *invitation.Guest, address strin
 
 	g.Name, err = os.Hostname()
 	if err != nil {
-		return fail(api.CodeError, "%v", err)
+		return Errorf(api.CodeError, "%v", err)
 	}
 	g.Progress = func(format string, a ...any) {
-		if !c.json {
-			c.printf(format+"\n", a...)
+		if !c.JSON {
+			c.Printf(format+"\n", a...)
 		}
 	}
-	c.warnOfFindings(ctx)
+	c.warnAboutHost(ctx)
 	if c.interactive {
-		fmt.Fprint(c.err, "token: ")
+		fmt.Fprint(c.Err, "token: ")
 	}
-	token, err := bufio.NewReader(c.in).ReadString('\n')
+	token, err := bufio.NewReader(c.In).ReadString('\n')
 	if strings.TrimSpace(token) == "" {
 		if err != nil && !errors.Is(err, io.EOF) {
-			return fail(api.CodeError, "the token cannot be read: %v", err)
+			return Errorf(api.CodeError, "the token cannot be read: %v", err)
 		}
-		return usage("no token was given: haven invite makes one on a node")
+		return Usagef("no token was given: haven invite makes one on a node")
 	}
 	granted, err := g.Ask(ctx, address, token)
 	if err != nil {
-		return fail(api.CodeError, "%v\nnothing has been changed", err)
+		return Errorf(api.CodeError, "%v\nnothing has been changed", err)
 	}
 	defer granted.Close()
 	writeKey := func() error { return granted.Keys.Write(c.instance.Key()) }
 	joined := func() error {
-		if err := granted.Wait(); err != nil && !c.isNode(ctx, granted.File) { // the final message may have been lost
+		if err := granted.Wait(); err != nil && !c.hasJoined(ctx, granted.File) { // the final message may have been lost
 			return err
 		}
 		return nil
@@ -119,9 +119,9 @@ func (c *installer) join(ctx context.Context, g *invitation.Guest, address strin
 	}
 
 	// The node has joined either way, but a status right after this command should not show it as pending.
-	c.awaitReport(ctx, takesPart)
+	c.awaitReport(ctx, isOnline)
 	c.printJoined(joinResult{Cluster: granted.Cluster, Node: g.Name, Changed: true, Replaced: granted.Replaces}, granted.File)
-	c.sayHowToBoot()
+	c.printBootHint()
 	return nil
 }
 
@@ -134,13 +134,13 @@ type joinResult struct {
 }
 
 func (c *cli) printJoined(r joinResult, file string) {
-	if c.json {
-		c.printJSON(r)
+	if c.JSON {
+		c.PrintJSON(r)
 		return
 	}
-	c.printf("%s is a node of %s: %s\n", r.Node, r.Cluster, c.command("status"))
+	c.Printf("%s is a node of %s: %s\n", r.Node, r.Cluster, c.CommandLine("status"))
 	if r.Replaced {
-		c.printf("It has replaced the old %s. Keep that machine off: it stops its groups only when it hears another node.\n"+
+		c.Printf("It has replaced the old %s. Keep that machine off: it stops its groups only when it hears another node.\n"+
 			"If %[1]s has a fence device, check that it switches this machine.\n", r.Node)
 	}
 	in, err := config.Parse(c.instance.Config(), []byte(file))
@@ -149,7 +149,7 @@ func (c *cli) printJoined(r joinResult, file string) {
 	}
 	hasWitness := slices.ContainsFunc(in.Cluster.Nodes, func(n config.Node) bool { return n.Witness })
 	if len(in.Cluster.Voters()) == 2 && !hasWitness {
-		c.printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\n" +
+		c.Printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\n" +
 			"small, solves that: run haven invite --witness here, and on a third machine haven join --witness ADDRESS\n")
 	}
 }
@@ -157,18 +157,18 @@ func (c *cli) printJoined(r joinResult, file string) {
 // checkNotANode returns an error if this machine has cluster files or a daemon that init or join would replace.
 func (c *cli) checkNotANode(ctx context.Context) error {
 	if os.Geteuid() != 0 && c.instance.Unit() != "" {
-		return fail(api.CodeNoPermission, "only root can make this machine a node: run this as root")
+		return Errorf(api.CodeNoPermission, "only root can make this machine a node: run this as root")
 	}
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
 	if r, err := client.Status(ctx); err == nil {
-		return fail(api.CodeError, "this machine is a node of %s already: run haven leave first", r.Cluster)
+		return Errorf(api.CodeError, "this machine is a node of %s already: run haven leave first", r.Cluster)
 	}
-	if c.removed() != "" {
-		return fail(api.CodeError, "this machine has been removed from a cluster, and still has its files: run haven leave first")
+	if c.RemovalMessage() != "" {
+		return Errorf(api.CodeError, "this machine has been removed from a cluster, and still has its files: run haven leave first")
 	}
 	if c.instance.HasStore() {
-		return fail(api.CodeError, "this machine has the log of a cluster, but havend does not answer: nothing has been changed; "+
+		return Errorf(api.CodeError, "this machine has the log of a cluster, but havend does not answer: nothing has been changed; "+
 			"%s, or move %s away if it is not needed", c.startCommand(), c.instance.State())
 	}
 	paths := []string{c.instance.Config(), c.instance.Key()}
@@ -177,9 +177,9 @@ func (c *cli) checkNotANode(ctx context.Context) error {
 	}
 	for _, path := range paths {
 		if _, err := os.Lstat(path); err == nil {
-			return fail(api.CodeError, "%s exists, from another cluster: nothing has been changed; move it away if it is not needed", path)
+			return Errorf(api.CodeError, "%s exists, from another cluster: nothing has been changed; move it away if it is not needed", path)
 		} else if !errors.Is(err, os.ErrNotExist) {
-			return fail(api.CodeError, "%v", err)
+			return Errorf(api.CodeError, "%v", err)
 		}
 	}
 	return nil
@@ -187,25 +187,25 @@ func (c *cli) checkNotANode(ctx context.Context) error {
 
 // becomeNode makes this machine a node: it writes the files and starts the daemon. joined waits for
 // the other nodes to agree; it is nil for the first node. On error it removes everything that it created.
-func (c *installer) becomeNode(ctx context.Context, text string, writeKey, joined func() error) (err error) {
+func (c *installer) becomeNode(ctx context.Context, text string, writeKey, awaitJoined func() error) (err error) {
 	if err := c.checkNotANode(ctx); err != nil {
 		return err
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // finish even if the terminal goes away
 	if err := c.instance.MakeDir(); err != nil {
-		return fail(api.CodeError, "%v", err)
+		return Errorf(api.CodeError, "%v", err)
 	}
-	mark, err := c.lockUnfinished(os.O_CREATE | os.O_EXCL) // fails if another init or join is running
+	marker, err := c.lockUnfinished(os.O_CREATE | os.O_EXCL) // fails if another init or join is running
 	if err != nil {
-		return fail(api.CodeError, "%v", err)
+		return Errorf(api.CodeError, "%v", err)
 	}
-	defer mark.Close()
-	err = mark.Sync()
+	defer marker.Close()
+	err = marker.Sync()
 	if err == nil {
 		err = writeKey()
 	}
 	if err != nil {
-		return fail(api.CodeError, "%v", errors.Join(err, os.Remove(mark.Name())))
+		return Errorf(api.CodeError, "%v", errors.Join(err, os.Remove(marker.Name())))
 	}
 	defer func() {
 		if err != nil {
@@ -215,38 +215,38 @@ func (c *installer) becomeNode(ctx context.Context, text string, writeKey, joine
 	if err := writeNew(c.instance.Config(), text); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTime)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	err = c.startDaemon(ctx)
 	switch {
-	case err == nil && joined == nil:
-		err = c.untilFormed(ctx)
+	case err == nil && awaitJoined == nil:
+		err = c.awaitBootstrap(ctx)
 	case err == nil:
-		err = joined()
-	case joined != nil && c.instance.HasStore() && joined() == nil:
+		err = awaitJoined()
+	case awaitJoined != nil && c.instance.HasStore() && awaitJoined() == nil:
 		// The daemon exited after the others had admitted it. They count on this node, so its files must stay.
 		err = nil
-		if again := c.startDaemon(ctx); again != nil {
-			fmt.Fprintf(c.err, "warning: this machine has joined, but its daemon has ended: %v\n", again)
+		if restartErr := c.startDaemon(ctx); restartErr != nil {
+			fmt.Fprintf(c.Err, "warning: this machine has joined, but its daemon has ended: %v\n", restartErr)
 		}
 	}
 	if err == nil {
-		_ = os.Remove(mark.Name()) // or else the next init or join does
+		_ = os.Remove(marker.Name()) // or else the next init or join does
 	}
 	return err
 }
 
 // rollBack undoes a failed init or join, even if ctx has ended. It returns cause with the result of the cleanup.
 func (c *cli) rollBack(ctx context.Context, cause error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout)
 	defer cancel()
 
 	stopErr := c.disableDaemon(ctx)
-	removeErr := c.removeNode()
+	removeErr := c.removeNodeFiles()
 	if err := errors.Join(stopErr, removeErr); err != nil {
-		return fail(api.CodeError, "%v\nthe cleanup failed, finish it by hand: %v", cause, err)
+		return Errorf(api.CodeError, "%v\nthe cleanup failed, finish it by hand: %v", cause, err)
 	}
-	return fail(api.CodeError, "%v\nnothing has been left behind", cause)
+	return Errorf(api.CodeError, "%v\nnothing has been left behind", cause)
 }
 
 // writeNew writes a file that may hold passwords, and returns when it is on the disk.
@@ -259,15 +259,15 @@ func writeNew(path, text string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// settleTime is how long a join may still succeed after the inviting daemon has gone: that daemon
+// joinTimeout is how long a join may still succeed after the inviting daemon has gone: that daemon
 // restarts, or another node takes over from it.
-const settleTime = 15 * time.Second
+const joinTimeout = 15 * time.Second
 
-// awaitReport returns when the status fulfils a condition, when the daemon does not answer, or after settleTime.
+// awaitReport returns when the status fulfils a condition, when the daemon does not answer, or after joinTimeout.
 func (c *cli) awaitReport(ctx context.Context, done func(control.Report) bool) {
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, settleTime)
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	for r, err := range client.Watch(ctx) {
 		if err != nil || done(r) {
@@ -276,9 +276,9 @@ func (c *cli) awaitReport(ctx context.Context, done func(control.Report) bool) {
 	}
 }
 
-// isNode reports whether the local daemon joins within settleTime, with file in force. It checks
+// hasJoined reports whether the local daemon joins within joinTimeout, with file in force. It checks
 // once even if ctx is done, because the other nodes then already count on this one.
-func (c *cli) isNode(ctx context.Context, file string) bool {
+func (c *cli) hasJoined(ctx context.Context, file string) bool {
 	given, err := config.Parse(c.instance.Config(), []byte(file))
 	if err != nil {
 		return false
@@ -288,32 +288,32 @@ func (c *cli) isNode(ctx context.Context, file string) bool {
 		hasConfig := r.Digest == given.Digest || given.Cluster.IsWitness(r.Node)
 		return inCluster && hasConfig && r.Pending == ""
 	}
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
 	c.awaitReport(ctx, joined)
 	r, err := client.Status(context.WithoutCancel(ctx))
 	return err == nil && joined(r)
 }
 
-// untilFormed waits until the first node's daemon has formed its cluster.
-func (c *cli) untilFormed(ctx context.Context) error {
-	client := c.client()
+// awaitBootstrap waits until the first node's daemon has formed its cluster.
+func (c *cli) awaitBootstrap(ctx context.Context) error {
+	client := c.Dial()
 	defer client.Close()
-	waits := "it has not answered"
+	waitingFor := "it has not answered"
 	for r, err := range client.Watch(ctx) {
 		if err != nil {
-			return fmt.Errorf("the daemon has formed no cluster: %s: %w", waits, err)
+			return fmt.Errorf("the daemon has formed no cluster: %s: %w", waitingFor, err)
 		}
 		if r.Quorum && r.Coordinator != "" && r.Waiting == "" {
 			return nil
 		}
-		waits = r.Waiting
+		waitingFor = r.Waiting
 	}
-	return errors.New("the daemon has ended: " + c.logCommand())
+	return errors.New("the daemon has ended: " + c.LogCommand())
 }
 
-// removeNode removes the configuration, the state and the key, with which the machine could rejoin.
-func (c *cli) removeNode() (err error) {
+// removeNodeFiles removes the configuration, the state and the key, with which the machine could rejoin.
+func (c *cli) removeNodeFiles() (err error) {
 	paths := []string{c.instance.Config(), c.instance.Key(), c.instance.Listen()} // in the order that resume expects
 	if c.instance.Usual() {
 		// Only empty the directory: it may be a mount point.

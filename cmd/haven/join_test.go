@@ -47,7 +47,7 @@ func TestInvite(t *testing.T) {
 func TestJoinJSON(t *testing.T) {
 	x := newFixture(t, office())
 	var out strings.Builder
-	c := &cli{out: &out, err: &out, json: true, socket: controltest.Serve(t, inviting{x.daemon}, x.journal)}
+	c := &cli{Out: &out, Err: &out, JSON: true, socket: controltest.Serve(t, inviting{x.daemon}, x.journal)}
 	out.WriteString("$ haven --json init\n")
 	if err := c.invite(t.Context(), &joinResult{Cluster: "office", Node: "n1", Changed: true}, false); err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestJoinJSON(t *testing.T) {
 func TestOnlyAPairIsAdvisedToAddAWitness(t *testing.T) {
 	for second, advised := range map[string]bool{`["10.0.0.12"]`: true, `{ addresses = ["10.0.0.12"], witness = true }`: false} {
 		var out strings.Builder
-		c := &cli{out: &out, err: &out}
+		c := &cli{Out: &out, Err: &out}
 		c.printJoined(joinResult{Cluster: "office", Node: "n2"},
 			"cluster = 'office'\n[nodes]\nn1 = ['10.0.0.11']\nn2 = "+second+"\n[groups]\nweb = 'n1 10.0.0.100'")
 		if strings.Contains(out.String(), "haven invite --witness") != advised {
@@ -71,7 +71,7 @@ func TestOnlyAPairIsAdvisedToAddAWitness(t *testing.T) {
 	}
 }
 
-// If the last message of a join is lost, isNode asks the local daemon. The machine has
+// If the last message of a join is lost, hasJoined asks the local daemon. The machine has
 // joined only if the file it received is in force and it does not run alone.
 func TestIsNode(t *testing.T) {
 	file := config.InitialFile("office", "n1", []string{"127.0.0.1"}, "")
@@ -95,17 +95,17 @@ func TestIsNode(t *testing.T) {
 		c := &cli{socket: newFixture(t, s).socket}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel() // by ^C
-		if got := c.isNode(ctx, file); got != x.want {
+		if got := c.hasJoined(ctx, file); got != x.want {
 			t.Errorf("%s: %t", x.name, got)
 		}
 	}
 }
 
 func TestUsualAddress(t *testing.T) {
-	if got, err := usualAddress("127.0.0.5/8"); err != nil || got[0] != "127.0.0.1" {
+	if got, err := defaultAddress("127.0.0.5/8"); err != nil || got[0] != "127.0.0.1" {
 		t.Errorf("a service address in the network of this machine: %v, %v", got, err)
 	}
-	if got, err := usualAddress("127.0.0.1/8"); err == nil && got[0] == "127.0.0.1" {
+	if got, err := defaultAddress("127.0.0.1/8"); err == nil && got[0] == "127.0.0.1" {
 		t.Error("the service address itself is taken for this machine's own")
 	}
 }
@@ -137,7 +137,7 @@ func TestInitTellsOfATakenAddress(t *testing.T) {
 			g.State, g.Resources[0].Reason = api.GroupStopped, reason
 		}
 		var out strings.Builder
-		c := &cli{out: &out, socket: newFixture(t, s).socket}
+		c := &cli{Out: &out, socket: newFixture(t, s).socket}
 		c.warnIfDown(t.Context())
 		if got := out.String(); strings.Contains(got, reason) != taken || (got != "") != taken {
 			t.Errorf("taken %t: %q", taken, got)

@@ -14,7 +14,7 @@ import (
 const defaultKey = "/etc/haven/key"
 
 func (c *cli) keyCommand() *cobra.Command {
-	return c.parentCommand(&cobra.Command{
+	return c.ParentCommand(&cobra.Command{
 		Use:   "key",
 		Short: "Manage the key that the nodes share",
 	}, c.keyGenerateCommand(), c.keyWitnessCommand(), c.keyRotateCommand())
@@ -31,13 +31,13 @@ group moves. A witness gets only the witness key. If it is cut off, no machine i
 It refuses while a machine is away, which would be locked out. If a machine was stolen, remove it from
 the configuration first.`,
 		Example: "  haven key rotate",
-		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			done, err := client.RotateKey(cmd.Context(), force, func(text string) {
-				if !c.json {
-					c.printf("%s\n", text)
+				if !c.JSON {
+					c.Printf("%s\n", text)
 				}
 			})
 			if err == nil {
@@ -51,13 +51,13 @@ the configuration first.`,
 }
 
 func (c *cli) printRotated(done control.Rotated) {
-	if c.json {
-		c.printJSON(done)
+	if c.JSON {
+		c.PrintJSON(done)
 		return
 	}
-	c.printf("the key is replaced; copies of the old one are useless now\n")
+	c.Printf("the key is replaced; copies of the old one are useless now\n")
 	for _, name := range done.LeftOut {
-		c.printf("%s is locked out: before its daemon starts, copy %s to it from this node (scp -p; for a witness, what haven key witness writes).\n"+
+		c.Printf("%s is locked out: before its daemon starts, copy %s to it from this node (scp -p; for a witness, what haven key witness writes).\n"+
 			"    If its daemon runs already, run haven configure reload there after that. Until then it acts as in a network partition\n",
 			name, c.instance.Key())
 	}
@@ -68,14 +68,14 @@ func (c *cli) keyGenerateCommand() *cobra.Command {
 		Use:     "generate [FILE]",
 		Short:   "Make a new key file (" + defaultKey + "); copy it to every node, but not to a witness",
 		Example: "  haven key generate",
-		Args:    between(0, 1, "into which file?"),
+		Args:    RangeArgs(0, 1, "into which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			path := c.instance.Key()
 			if len(args) == 1 {
 				path = args[0]
 			}
 			if err := key.Generate(path); err != nil {
-				return fail(api.CodeError, "%v", err)
+				return Errorf(api.CodeError, "%v", err)
 			}
 			c.printKeyFile(path, "copy it to every node; anyone who has it can act as a node")
 			return nil
@@ -94,23 +94,23 @@ no password. haven join --witness gets it by itself.
 
 FILE is replaced only if it is a witness's key file already. With - the key goes to standard output.`,
 		Example: "  haven key witness /root/witness.key && scp -p /root/witness.key w1:" + defaultKey,
-		Args:    between(1, 1, "into which file?"),
+		Args:    RangeArgs(1, 1, "into which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			keys, err := key.Read(cmp.Or(from, c.instance.Key()))
 			if err != nil {
-				return fail(api.CodeError, "%v", err)
+				return Errorf(api.CodeError, "%v", err)
 			}
 			path := args[0]
 			write := keys.Witness().Write
 			if path == "-" {
-				c.printf("%s", keys.Witness().Text())
+				c.Printf("%s", keys.Witness().Text())
 				return nil
 			}
 			if old, err := key.Read(path); err == nil && old.IsWitness() {
 				write = keys.Witness().Replace
 			}
 			if err := write(path); err != nil {
-				return fail(api.CodeError, "%v", err)
+				return Errorf(api.CodeError, "%v", err)
 			}
 			c.printKeyFile(path, "copy it to the witness as "+defaultKey)
 			return nil
@@ -121,11 +121,11 @@ FILE is replaced only if it is a witness's key file already. With - the key goes
 }
 
 func (c *cli) printKeyFile(path, next string) {
-	if c.json {
-		c.printJSON(struct {
+	if c.JSON {
+		c.PrintJSON(struct {
 			File string `json:"file"`
 		}{path})
 		return
 	}
-	c.printf("%s made, mode 0600: %s\n", path, next)
+	c.Printf("%s made, mode 0600: %s\n", path, next)
 }

@@ -19,7 +19,7 @@ import (
 func (c *cli) leaveCommand() *cobra.Command {
 	var f confirmFlags
 	w := waitFlags{wait: true}
-	cmd := f.flags(&cobra.Command{
+	cmd := f.AddTo(&cobra.Command{
 		Use: "leave", Short: "Take this machine out of its cluster for good",
 		Long: `Moves this node's groups away, removes the node from the cluster's configuration, stops its
 daemon and removes its key and its copy of the cluster's log. Its haven.toml is kept as
@@ -27,7 +27,7 @@ haven.toml.left. On a node that has been removed already it only cleans up. For 
 haven node standby. A witness cannot remove itself: take it out of [nodes] on a node first.
 One that has no contact with its cluster only cleans up.`,
 		Example: "  haven leave",
-		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.leave(cmd.Context(), &f, &w) },
 	})
 	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long the groups may take to move; then exit code 124, and the node stays")
@@ -35,10 +35,10 @@ One that has no contact with its cluster only cleans up.`,
 }
 
 func (c *cli) leave(ctx context.Context, f *confirmFlags, w *waitFlags) error {
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
 	report, err := client.Status(ctx)
-	if c.removed() != "" {
+	if c.RemovalMessage() != "" {
 		return c.cleanUp(ctx, "its cluster", "this machine")
 	}
 	if err != nil {
@@ -52,12 +52,12 @@ func (c *cli) leave(ctx context.Context, f *confirmFlags, w *waitFlags) error {
 		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is deleted.", report.Node, report.Cluster)
 	}
 	standby := api.Order{Verb: api.OrderStandby, Node: report.Node}
-	if err := c.confirm(ctx, f, "yes", strandedBy(report.Status, standby)+text); err != nil {
+	if err := c.Confirm(ctx, f, "yes", OutageWarning(report.Status, standby)+text); err != nil {
 		return err
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // finish even if the terminal goes away
 	if len(report.Nodes) > 1 {
-		if err := c.mayLeave(&report.Status); err != nil {
+		if err := c.checkCanLeave(&report.Status); err != nil {
 			return err
 		}
 		if err := c.sendOrders(ctx, client, w, report.Status, standby); err != nil {
@@ -66,11 +66,11 @@ func (c *cli) leave(ctx context.Context, f *confirmFlags, w *waitFlags) error {
 		ctx = context.WithoutCancel(ctx) // once the node is removed, the cleanup must run
 		r, err := client.Leave(ctx)
 		switch {
-		case c.removed() != "": // the daemon may have ended before its answer
+		case c.RemovalMessage() != "": // the daemon may have ended before its answer
 		case err != nil:
-			return fail(api.CodeAgain, "%v\nthe cluster may still need the vote of %s: keep havend running, and repeat haven leave", err, report.Node)
+			return Errorf(api.CodeAgain, "%v\nthe cluster may still need the vote of %s: keep havend running, and repeat haven leave", err, report.Node)
 		case r.Code != api.CodeOK:
-			return fail(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)
+			return Errorf(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)
 		}
 	}
 	return c.cleanUp(ctx, report.Cluster, report.Node)
@@ -79,14 +79,14 @@ func (c *cli) leave(ctx context.Context, f *confirmFlags, w *waitFlags) error {
 // cleanUp stops the daemon of a node that is out of its cluster, and removes its files.
 func (c *cli) cleanUp(ctx context.Context, name, node string) error {
 	if err := c.disableDaemon(ctx); err != nil {
-		return fail(api.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, c.instance.Key())
+		return Errorf(api.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, c.instance.Key())
 	}
-	kept := os.Rename(c.instance.Config(), c.instance.Config()+".left")
-	if errors.Is(kept, os.ErrNotExist) {
-		kept = nil
+	renameErr := os.Rename(c.instance.Config(), c.instance.Config()+".left")
+	if errors.Is(renameErr, os.ErrNotExist) {
+		renameErr = nil
 	}
-	if err := errors.Join(kept, c.removeNode()); err != nil {
-		return fail(api.CodeError, "the cluster goes on without this node, but the local cleanup failed: %v", err)
+	if err := errors.Join(renameErr, c.removeNodeFiles()); err != nil {
+		return Errorf(api.CodeError, "the cluster goes on without this node, but the local cleanup failed: %v", err)
 	}
 	c.printLeft(name, node)
 	return nil
@@ -96,19 +96,19 @@ func (c *cli) cleanUp(ctx context.Context, name, node string) error {
 // or may have taken it out while it was away. To a cluster that still counts on it, that is a lost disk.
 func (c *cli) leaveAsWitness(ctx context.Context, f *confirmFlags, s *api.Status) error {
 	if s.Quorum {
-		return fail(api.CodeNoPermission, "a witness cannot change the configuration: on a node, take %s out of [nodes] and run haven configure apply; "+
+		return Errorf(api.CodeNoPermission, "a witness cannot change the configuration: on a node, take %s out of [nodes] and run haven configure apply; "+
 			"then haven leave cleans up here", s.Node)
 	}
 	text := fmt.Sprintf("%s has no contact with the cluster %s, and cannot tell it. This deletes the witness's key and log.\n"+
 		"A node that is left may need them to get a majority: look at haven status there first.", s.Node, s.Cluster)
-	if err := c.confirm(ctx, f, "yes", text); err != nil {
+	if err := c.Confirm(ctx, f, "yes", text); err != nil {
 		return err
 	}
 	return c.cleanUp(ctx, s.Cluster, s.Node)
 }
 
-// mayLeave checks that the node can leave, before any group is moved. The other nodes repeat these checks.
-func (c *cli) mayLeave(s *api.Status) error {
+// checkCanLeave checks that the node can leave, before any group is moved. The other nodes repeat these checks.
+func (c *cli) checkCanLeave(s *api.Status) error {
 	text, err := config.ReadLimited(c.instance.Config())
 	var file *config.Loaded
 	if err == nil {
@@ -118,7 +118,7 @@ func (c *cli) mayLeave(s *api.Status) error {
 		_, err = config.RemoveNode(string(text), s.Node)
 	}
 	if err != nil {
-		return fail(api.CodeBadConfig,
+		return Errorf(api.CodeBadConfig,
 			"%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v", c.instance.Config(), s.Node, err)
 	}
 	return control.CheckLeave(s, file.Cluster.Voters(), s.Node)
@@ -130,9 +130,9 @@ type leaveResult struct {
 }
 
 func (c *cli) printLeft(name, node string) {
-	if c.json {
-		c.printJSON(leaveResult{name})
+	if c.JSON {
+		c.PrintJSON(leaveResult{name})
 		return
 	}
-	c.printf("%s has left %s; its configuration is kept as %s.left\n", node, name, c.instance.Config())
+	c.Printf("%s has left %s; its configuration is kept as %s.left\n", node, name, c.instance.Config())
 }

@@ -16,34 +16,34 @@ func (c *cli) linkCommand() *cobra.Command {
 		Use:     "link",
 		Short:   "Show the network links from this node to the others",
 		Example: "  haven link",
-		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err
 			}
 			links := report.Links
-			if c.json {
-				c.printJSON(links)
+			if c.JSON {
+				c.PrintJSON(links)
 				return nil
 			}
 			if len(links) == 0 {
-				c.printf("this node has no links: it is the only one\n")
+				c.Printf("this node has no links: it is the only one\n")
 				return nil
 			}
 			rows := [][]string{{"PEER", "LINK", "LOCAL", "REMOTE", "STATE", "RTT", "LOST", "CARRIES", "LAST HEARD"}}
 			for _, l := range links {
 				rows = append(rows, []string{
-					l.Peer, strconv.Itoa(l.Link), l.Local, l.Remote, upWord(report.Status, l), rtt(l), lost(l),
-					carries(l), c.clock(l.LastHeard),
+					l.Peer, strconv.Itoa(l.Link), l.Local, l.Remote, linkState(report.Status, l), formatRTT(l), formatLoss(l),
+					formatPathMTU(l), c.FormatTime(l.LastHeard),
 				})
 			}
-			c.table(rows...)
+			c.PrintTable(rows...)
 			for _, l := range links {
 				if what, fix := l.Explain(); what != "" {
-					c.printf("%s, link %d: %s\n    try: %s\n", l.Peer, l.Link, what, fix)
+					c.Printf("%s, link %d: %s\n    try: %s\n", l.Peer, l.Link, what, fix)
 				}
 			}
 			return nil
@@ -51,8 +51,8 @@ func (c *cli) linkCommand() *cobra.Command {
 	}
 }
 
-// upWord returns a link's state. The peer may be silent for deadtime before the link counts as down.
-func upWord(s api.Status, l health.Link) string {
+// linkState returns a link's state. The peer may be silent for deadtime before the link counts as down.
+func linkState(s api.Status, l health.Link) string {
 	silent := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == l.Peer && n.State == api.NodeOffline && s.Quorum })
 	switch {
 	case !l.Up:
@@ -63,15 +63,15 @@ func upWord(s api.Status, l health.Link) string {
 	return "up"
 }
 
-func rtt(l health.Link) string {
+func formatRTT(l health.Link) string {
 	if l.RTT == 0 {
 		return "-"
 	}
 	return fmt.Sprintf("%.2f ms", l.RTT.Seconds()*1000)
 }
 
-// carries formats the size of the largest packet that arrives.
-func carries(l health.Link) string {
+// formatPathMTU formats the size of the largest packet that arrives.
+func formatPathMTU(l health.Link) string {
 	switch {
 	case l.PathMTU == 0:
 		return "-"
@@ -81,7 +81,7 @@ func carries(l health.Link) string {
 	return strconv.Itoa(l.PathMTU)
 }
 
-func lost(l health.Link) string {
+func formatLoss(l health.Link) string {
 	if l.Sent == 0 {
 		return "-"
 	}

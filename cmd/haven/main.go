@@ -17,18 +17,18 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	c := &cli{
-		in:          os.Stdin,
-		out:         os.Stdout,
-		err:         os.Stderr,
-		now:         time.Now,
-		zone:        time.Local,
-		interactive: isTerminal(os.Stdin),
-		terminal:    isTerminal(os.Stdout),
-		size:        func() (int, int) { return terminalSize(os.Stdout) },
+		In:           os.Stdin,
+		Out:          os.Stdout,
+		Err:          os.Stderr,
+		now:          time.Now,
+		zone:         time.Local,
+		interactive:  isTerminal(os.Stdin),
+		terminal:     isTerminal(os.Stdout),
+		TerminalSize: func() (int, int) { return terminalSize(os.Stdout) },
 	}
 	c.color = c.terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 	c.Host = Host{
-		Syslog:           noteInSyslog,
+		Syslog:           writeSyslog,
 		RestartDaemon:    func(ctx context.Context) error { return c.restartDaemon(ctx) },
 		CheckDaemonStart: func(ctx context.Context) error { return c.checkStart(ctx) },
 		Diagnose: func(ctx context.Context, files bool) (control.Diagnosis, error) {
@@ -37,11 +37,11 @@ func main() {
 		Site: localSite,
 	}
 
-	os.Exit(c.run(ctx, os.Args[1:]))
+	os.Exit(c.Run(ctx, os.Args[1:]))
 }
 
-// noteInSyslog writes a line to syslog, if it is available.
-func noteInSyslog(text string) {
+// writeSyslog writes a line to syslog, if it is available.
+func writeSyslog(text string) {
 	if w, err := syslog.New(syslog.LOG_DAEMON|syslog.LOG_NOTICE, "haven-drbd"); err == nil {
 		_ = w.Notice(text)
 		_ = w.Close()

@@ -13,14 +13,14 @@ When maintenance ends, Haven probes the resources before it acts.`
 
 func (c *cli) groupMaintenanceCommand() *cobra.Command {
 	var w waitFlags
-	return w.flags(&cobra.Command{
+	return w.AddTo(&cobra.Command{
 		Use:   "maintenance GROUP [on|off]",
 		Short: "Do not start, stop or monitor a group, until off",
 		Long: "Puts a group in maintenance (on, the default), or takes it out again.\n" + maintenanceText + `
 
   haven resource maintenance web
   haven resource maintenance web off --wait`,
-		Args: between(1, 2, "which group, and on or off?"),
+		Args: RangeArgs(1, 2, "which group, and on or off?"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 1 {
 				return completions([]string{"on", "off"}, nil, word)
@@ -35,16 +35,16 @@ func (c *cli) groupMaintenanceCommand() *cobra.Command {
 				case "off", "false", "no":
 					verb = api.OrderReady
 				default:
-					return usage("%s: %q is neither on nor off (%s)", cmd.CommandPath(), words[1], cmd.UseLine())
+					return Usagef("%s: %q is neither on nor off (%s)", cmd.CommandPath(), words[1], cmd.UseLine())
 				}
 			}
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err
 			}
-			g, err := wholeGroup(report.Status, api.OrderMaintenance, words[0])
+			g, err := findWholeGroup(report.Status, api.OrderMaintenance, words[0])
 			if err != nil {
 				return err
 			}
@@ -56,14 +56,14 @@ func (c *cli) groupMaintenanceCommand() *cobra.Command {
 func (c *cli) nodeMaintenanceCommand(verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	var all bool
-	cmd := w.flags(&cobra.Command{
+	cmd := w.AddTo(&cobra.Command{
 		Use: use, Short: short, Example: nodeExamples[verb], Long: short + ".\n" + maintenanceText,
 		ValidArgsFunction: c.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if all && len(names) > 0 {
-				return usage("%s: --all means the whole cluster: leave out %s", cmd.CommandPath(), names[0])
+				return Usagef("%s: --all means the whole cluster: leave out %s", cmd.CommandPath(), names[0])
 			}
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {

@@ -16,18 +16,18 @@ func (c *cli) metricsCommand() *cobra.Command {
 		Example: "  haven metrics | grep haven_group_state",
 		Long: `Prints this node's metrics in Prometheus' text format. With metrics = ":9694" in the
 configuration every node also serves them over HTTP. --json prints a list of samples.`,
-		Args: none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args: NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			text, err := client.Metrics(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if c.json {
-				c.printJSON(samples(text))
+			if c.JSON {
+				c.PrintJSON(parseSamples(text))
 			} else {
-				c.printf("%s", text)
+				c.Printf("%s", text)
 			}
 			return nil
 		},
@@ -41,8 +41,8 @@ type sample struct {
 	Value  float64           `json:"value"`
 }
 
-// samples reads Prometheus' text format. It leaves out NaN and infinite values, which JSON lacks.
-func samples(text string) []sample {
+// parseSamples reads Prometheus' text format. It leaves out NaN and infinite values, which JSON lacks.
+func parseSamples(text string) []sample {
 	line := regexp.MustCompile(`(?m)^([\w:]+)(\{.*\})? (\S+)`)
 	label := regexp.MustCompile(`(\w+)="((?:[^"\\]|\\.)*)"`)
 	unescape := strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\n`, "\n")

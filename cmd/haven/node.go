@@ -15,30 +15,30 @@ import (
 )
 
 func (c *cli) nodeCommand() *cobra.Command {
-	return c.parentCommand(&cobra.Command{
+	return c.ParentCommand(&cobra.Command{
 		Use:   "node",
 		Short: "List and manage nodes: standby, maintenance, fencing",
 	},
-		c.nodeOrder(api.OrderStandby, "standby [NODE…]", "Move all groups off a node (default: this one) and keep them off"),
-		c.nodeOrder(api.OrderOnline, "online [NODE…]", "Let a node (default: this one) run groups again"),
+		c.nodeOrderCommand(api.OrderStandby, "standby [NODE…]", "Move all groups off a node (default: this one) and keep them off"),
+		c.nodeOrderCommand(api.OrderOnline, "online [NODE…]", "Let a node (default: this one) run groups again"),
 		c.nodeMaintenanceCommand(api.OrderMaintenance, "maintenance [NODE…|--all]", "Put a node (default: this one) or the whole cluster in maintenance"),
 		c.nodeMaintenanceCommand(api.OrderReady, "ready [NODE…|--all]", "End maintenance"),
 		c.renewCommand(),
 		c.fenceCommand(),
-		c.confirmCommand(),
+		c.confirmFencedCommand(),
 		c.forgetCommand(),
 		c.nodeListCommand(),
 	)
 }
 
-func (c *cli) nodeOrder(verb api.Verb, use, short string) *cobra.Command {
+func (c *cli) nodeOrderCommand(verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	var force forceFlags
-	return force.flags(verb, w.flags(&cobra.Command{
+	return force.AddTo(verb, w.AddTo(&cobra.Command{
 		Use: use, Short: short, Example: nodeExamples[verb],
 		ValidArgsFunction: c.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -51,7 +51,7 @@ func (c *cli) nodeOrder(verb api.Verb, use, short string) *cobra.Command {
 			for i := range orders {
 				orders[i].Force = force.force
 			}
-			if err := c.confirmStranding(cmd.Context(), force, report.Status, orders...); err != nil {
+			if err := c.ConfirmOutage(cmd.Context(), force, report.Status, orders...); err != nil {
 				return err
 			}
 			return c.sendOrders(cmd.Context(), client, &w, report.Status, orders...)
@@ -66,7 +66,7 @@ func nodeOrders(report control.Report, verb api.Verb, names []string) ([]api.Ord
 	}
 	var orders []api.Order
 	for _, name := range names {
-		if err := findNode(report.Status, name); err != nil {
+		if err := CheckNode(report.Status, name); err != nil {
 			return nil, err
 		}
 		orders = append(orders, api.Order{Verb: verb, Node: name})
@@ -79,29 +79,29 @@ func (c *cli) nodeListCommand() *cobra.Command {
 		Use: "list [NODE…]", Short: "List the nodes and their states", Example: "  haven node list", Aliases: []string{"show", "status"},
 		ValidArgsFunction: c.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err
 			}
 			for _, name := range names {
-				if err := findNode(report.Status, name); err != nil {
+				if err := CheckNode(report.Status, name); err != nil {
 					return err
 				}
 			}
 			nodes := slices.DeleteFunc(slices.Clone(report.Nodes), func(n api.NodeStatus) bool {
 				return len(names) > 0 && !slices.Contains(names, n.Name)
 			})
-			if c.json {
-				c.printJSON(nodes)
+			if c.JSON {
+				c.PrintJSON(nodes)
 				return nil
 			}
 			var rows [][]string
 			for _, n := range nodes {
 				rows = append(rows, []string{n.Name, string(n.State), strings.Join(nodeRemarks(report.Status, n), ", ")})
 			}
-			c.table(rows...)
+			c.PrintTable(rows...)
 			return nil
 		},
 	}

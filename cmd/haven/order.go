@@ -22,8 +22,8 @@ type waitFlags struct {
 	timeout time.Duration
 }
 
-// flags adds --wait and --timeout to cmd, and returns cmd.
-func (w *waitFlags) flags(cmd *cobra.Command) *cobra.Command {
+// AddTo adds --wait and --timeout to cmd, and returns cmd.
+func (w *waitFlags) AddTo(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVar(&w.wait, "wait", false, "wait until the order has taken effect or failed")
 	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long to wait; then exit code 124")
 	return cmd
@@ -33,8 +33,8 @@ func (w *waitFlags) flags(cmd *cobra.Command) *cobra.Command {
 // group is left without a node. They are separate so that skipping that prompt puts no data at risk.
 type forceFlags struct{ force, yes bool }
 
-// flags adds the flags that apply to verb to cmd, and returns cmd.
-func (f *forceFlags) flags(verb api.Verb, cmd *cobra.Command) *cobra.Command {
+// AddTo adds the flags that apply to verb to cmd, and returns cmd.
+func (f *forceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 	also := "even if the owner has the only complete copy of the data"
 	if verb == api.OrderMove {
 		also += ", or a check that the group needs fails on the target"
@@ -53,11 +53,11 @@ func (f *forceFlags) flags(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 // stop.
 func (c *cli) sendOrders(ctx context.Context, client *control.Client, w *waitFlags, before api.Status, orders ...api.Order) error {
 	if w.timeout <= 0 {
-		return usage("--timeout %v: expected a duration above 0, such as 30s", w.timeout)
+		return Usagef("--timeout %v: expected a duration above 0, such as 30s", w.timeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
-	results, err := c.orderAll(ctx, client, w, orders)
+	results, err := c.SubmitOrders(ctx, client, w, orders)
 	if err != nil {
 		return err
 	}
@@ -78,21 +78,21 @@ func (c *cli) sendOrders(ctx context.Context, client *control.Client, w *waitFla
 			r = withConsequences(r, before, orders, i, w.wait)
 		}
 		code = cmp.Or(code, r.Code)
-		c.printResult(o, r)
+		c.PrintOrderResult(o, r)
 	}
 	if code != api.CodeOK {
-		return exit(code)
+		return ExitCode(code)
 	}
 	return nil
 }
 
-// orderAll sends the orders and returns the cluster's answers.
-func (c *cli) orderAll(ctx context.Context, client *control.Client, w *waitFlags, orders []api.Order) ([]api.OrderResult, error) {
+// SubmitOrders sends the orders and returns the cluster's answers.
+func (c *cli) SubmitOrders(ctx context.Context, client *control.Client, w *waitFlags, orders []api.Order) ([]api.OrderResult, error) {
 	results := make([]api.OrderResult, len(orders))
 	for i, o := range orders {
 		r, err := client.Order(ctx, o)
 		if err != nil && asError(err).Code == api.CodeTimeout && ctx.Err() != nil {
-			return nil, fail(api.CodeTimeout, "%s was not answered within %v: it may still be carried out; see haven history",
+			return nil, Errorf(api.CodeTimeout, "%s was not answered within %v: it may still be carried out; see haven history",
 				describeOrder(o, api.OrderResult{}), w.timeout)
 		}
 		if err != nil {
@@ -103,19 +103,19 @@ func (c *cli) orderAll(ctx context.Context, client *control.Client, w *waitFlags
 	return results, nil
 }
 
-// printResult prints the result of an order. Without --json a refusal goes to standard error.
-func (c *cli) printResult(o api.Order, r api.OrderResult) {
-	if c.json {
-		c.printJSON(r)
+// PrintOrderResult prints the result of an order. Without --json a refusal goes to standard error.
+func (c *cli) PrintOrderResult(o api.Order, r api.OrderResult) {
+	if c.JSON {
+		c.PrintJSON(r)
 		return
 	}
 	if r.Code != api.CodeOK {
-		fmt.Fprintf(c.err, "haven: %s\n", r.Text)
+		fmt.Fprintf(c.Err, "haven: %s\n", r.Text)
 		return
 	}
-	c.printf("%s\n", resultText(o, r))
+	c.Printf("%s\n", resultText(o, r))
 	if r.Alone && r.Caveat == "" {
-		c.printf("stored on this node only: its peer is away\n")
+		c.Printf("stored on this node only: its peer is away\n")
 	}
 }
 
@@ -168,10 +168,10 @@ func findGroup(s api.Status, word string) (group api.GroupStatus, resource strin
 			}
 		}
 	}
-	return group, "", noGroup(s, word)
+	return group, "", unknownGroupError(s, word)
 }
 
-func noGroup(s api.Status, word string) error {
+func unknownGroupError(s api.Status, word string) error {
 	var names, holders []string
 	for _, g := range s.Groups {
 		names = append(names, g.Name)
@@ -185,23 +185,23 @@ func noGroup(s api.Status, word string) error {
 			for i, r := range g.Resources {
 				members[i] = r.Name
 			}
-			return fail(api.CodeNoSuch, "group %s has no resource %s: it has %s", g.Name, word[len(g.Name)+1:], strings.Join(members, ", "))
+			return Errorf(api.CodeNoSuch, "group %s has no resource %s: it has %s", g.Name, word[len(g.Name)+1:], strings.Join(members, ", "))
 		}
 	}
 	isNode := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == word })
 	switch {
 	case isNode:
-		return fail(api.CodeNoSuch, "there is no group %s: it is a node (haven node list %[1]s)", word)
+		return Errorf(api.CodeNoSuch, "there is no group %s: it is a node (haven node list %[1]s)", word)
 	case len(holders) > 0:
-		return fail(api.CodeNoSuch, "there is no group %s: it is a resource, %s", word, strings.Join(holders, " and "))
+		return Errorf(api.CodeNoSuch, "there is no group %s: it is a resource, %s", word, strings.Join(holders, " and "))
 	case len(names) == 0:
-		return fail(api.CodeNoSuch, "there is no group %s: the cluster has none", word)
+		return Errorf(api.CodeNoSuch, "there is no group %s: the cluster has none", word)
 	}
-	return fail(api.CodeNoSuch, "there is no group %s: choose from %s", word, strings.Join(names, ", "))
+	return Errorf(api.CodeNoSuch, "there is no group %s: choose from %s", word, strings.Join(names, ", "))
 }
 
-// findNode returns an error that lists the nodes if none has that name.
-func findNode(s api.Status, name string) error {
+// CheckNode returns an error that lists the nodes if none has that name.
+func CheckNode(s api.Status, name string) error {
 	var names []string
 	for _, n := range s.Nodes {
 		if n.Name == name {
@@ -209,14 +209,14 @@ func findNode(s api.Status, name string) error {
 		}
 		names = append(names, n.Name)
 	}
-	return fail(api.CodeNoSuch, "there is no node %s: choose from %s", name, strings.Join(names, ", "))
+	return Errorf(api.CodeNoSuch, "there is no node %s: choose from %s", name, strings.Join(names, ", "))
 }
 
-// wholeGroup resolves the name of a group, and rejects GROUP/RESOURCE.
-func wholeGroup(s api.Status, verb api.Verb, word string) (api.GroupStatus, error) {
+// findWholeGroup resolves the name of a group, and rejects GROUP/RESOURCE.
+func findWholeGroup(s api.Status, verb api.Verb, word string) (api.GroupStatus, error) {
 	g, resource, err := findGroup(s, word)
 	if err == nil && resource != "" {
-		err = usage("this order applies only to a whole group: haven resource %s %s", verb, g.Name)
+		err = Usagef("this order applies only to a whole group: haven resource %s %s", verb, g.Name)
 	}
 	return g, err
 }
@@ -230,8 +230,8 @@ func asError(err error) *control.Error {
 	return &control.Error{Code: api.CodeError, Text: err.Error()}
 }
 
-// stoppedPinned returns the index of the pinned group that the order stops, or -1.
-func stoppedPinned(s api.Status, o api.Order) int {
+// stoppedPinnedGroup returns the index of the pinned group that the order stops, or -1.
+func stoppedPinnedGroup(s api.Status, o api.Order) int {
 	return slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool {
 		return o.Verb == api.OrderStop && g.Name == o.Group && g.Pinned != ""
 	})
@@ -254,7 +254,7 @@ func withConsequences(r api.OrderResult, before api.Status, orders []api.Order, 
 	if too := health.StopsToo(before, o, r); !waited && !r.Unchanged && too != "" {
 		add("; " + too)
 	}
-	if i := stoppedPinned(before, o); i >= 0 {
+	if i := stoppedPinnedGroup(before, o); i >= 0 {
 		add("; start it again on " + before.Groups[i].Owner + ", whose data is the newest: " + before.Groups[i].Pinned)
 	}
 	return r

@@ -213,12 +213,12 @@ func TestHelp(t *testing.T) {
 
 func TestWait(t *testing.T) {
 	move := func(s *api.Status, o api.Order) api.OrderResult {
-		put(group(s, "web"), "stopping", "n2")
+		setGroupState(group(s, "web"), "stopping", "n2")
 		group(s, "web").Moved = "n1"
 		return api.OrderResult{Text: "group web is to run on n1", Index: 300, Node: "n1"}
 	}
-	starting := func(s *api.Status) { put(group(s, "web"), "starting", "n1"); group(s, "web").Moved = "n1" }
-	running := func(s *api.Status) { put(group(s, "web"), "running", "n1"); group(s, "web").Moved = "n1" }
+	starting := func(s *api.Status) { setGroupState(group(s, "web"), "starting", "n1"); group(s, "web").Moved = "n1" }
+	running := func(s *api.Status) { setGroupState(group(s, "web"), "running", "n1"); group(s, "web").Moved = "n1" }
 	broken := func(s *api.Status) {
 		starting(s)
 		group(s, "web").Why = []api.Reason{reasonOn("n1", "failed", "start of nginx failed", "exit code 1")}
@@ -285,9 +285,9 @@ func TestWaitIsPrompt(t *testing.T) {
 	for range 5 {
 		x := newFixture(t, office())
 		x.obey(func(s *api.Status, _ api.Order) api.OrderResult {
-			put(group(s, "web"), "stopping", "n2")
+			setGroupState(group(s, "web"), "stopping", "n2")
 			return api.OrderResult{Index: 300, Node: "n1"}
-		}, func(s *api.Status) { put(group(s, "web"), "running", "n1") })
+		}, func(s *api.Status) { setGroupState(group(s, "web"), "running", "n1") })
 		began := time.Now()
 		if text, code := x.haven(t, "resource", "move", "web", "n1", "--wait"); code != 0 {
 			t.Fatal(code, text)
@@ -303,12 +303,12 @@ func TestWaitIsPrompt(t *testing.T) {
 // --wait succeeds only if the service stays up for a moment after its start.
 func TestWaitUntilItHolds(t *testing.T) {
 	order := func(s *api.Status, _ api.Order) api.OrderResult {
-		put(group(s, "web"), "stopping", "n2")
+		setGroupState(group(s, "web"), "stopping", "n2")
 		group(s, "web").Moved = "n1"
 		return api.OrderResult{Index: 300, Node: "n1"}
 	}
 	running := func(s *api.Status) {
-		put(group(s, "web"), "running", "n1")
+		setGroupState(group(s, "web"), "running", "n1")
 		group(s, "web").Grant, group(s, "web").HasServices = 302, true
 	}
 	x := newFixture(t, office())
@@ -319,11 +319,11 @@ func TestWaitUntilItHolds(t *testing.T) {
 	x = newFixture(t, office())
 	x.obey(order, running, func(s *api.Status) {
 		g := group(s, "web")
-		put(g, "running", "n2")
+		setGroupState(g, "running", "n2")
 		g.Moved, g.Grant = "", 306
 		g.Why = []api.Reason{
 			{Node: "n2", Code: "owner", Text: "it runs here"},
-			until(api.Reason{Node: "n1", Code: "failed", Text: "nginx failed 3 times on n1, limit 3: its process has ended"}, "haven resource cleanup web"),
+			withCommand(api.Reason{Node: "n1", Code: "failed", Text: "nginx failed 3 times on n1, limit 3: its process has ended"}, "haven resource cleanup web"),
 		}
 	})
 	if text, code := x.haven(t, "resource", "move", "web", "n1", "--wait"); code != 113 ||

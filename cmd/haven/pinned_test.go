@@ -15,7 +15,7 @@ import (
 // What the commands print beside the answers of the API, which package control pins. The exit codes are there too.
 func TestPinnedJSON(t *testing.T) {
 	pinned.JSON(t, map[string]any{"database": health.Database{}, "link": health.Link{}, "metrics": sample{}, "drill": drill.Result{},
-		"join": joinResult{}, "leave": leaveResult{}, "verify": verification{}, "diff": difference{}, "convert": conversion{}, "locate": location{}})
+		"join": joinResult{}, "leave": leaveResult{}, "verify": VerifyResult{}, "diff": DiffResult{}, "convert": conversion{}, "locate": location{}})
 }
 
 func TestPinnedCommands(t *testing.T) {
@@ -41,6 +41,6 @@ func TestPinnedCommands(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk((&cli{}).root())
+	walk((&cli{}).newRoot())
 	pinned.Lines(t, "commands.txt", today)
 }

@@ -26,19 +26,19 @@ const maxPluginText = 750
 
 var pluginFlag = regexp.MustCompile(`^(-w*s|--simple-status($|=[1tT]))`)
 
-// callsPlugin reports whether the arguments ask for `status -s`. It works for those that cannot be parsed, too.
-func callsPlugin(args []string) bool {
+// IsPluginCall reports whether the arguments ask for `status -s`. It works for those that cannot be parsed, too.
+func IsPluginCall(args []string) bool {
 	return slices.Contains(args, "status") && slices.ContainsFunc(args, pluginFlag.MatchString)
 }
 
-// plugin prints the verdict on the named groups, or on all. timeout is a time or, as other plugins take it, a number of seconds.
-func (c *cli) plugin(ctx context.Context, client *control.Client, words []string, timeout string) error {
+// runPlugin prints the verdict on the named groups, or on all. timeout is a time or, as other plugins take it, a number of seconds.
+func (c *cli) runPlugin(ctx context.Context, client *control.Client, words []string, timeout string) error {
 	limit, err := time.ParseDuration(timeout)
 	if err != nil {
 		limit, err = time.ParseDuration(timeout + "s")
 	}
 	if err != nil || limit <= 0 {
-		return usage("--timeout %q: expected seconds, or a time such as 500ms", timeout)
+		return Usagef("--timeout %q: expected seconds, or a time such as 500ms", timeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -46,17 +46,17 @@ func (c *cli) plugin(ctx context.Context, client *control.Client, words []string
 	if err != nil {
 		return err
 	}
-	report, err = only(report, words)
+	report, err = FilterGroups(report, words)
 	if err != nil {
 		return err
 	}
 	c.printPlugin(report.Health, performanceData(report))
-	return exit(report.Health.Level)
+	return ExitCode(report.Health.Level)
 }
 
-// pluginFailed prints why there is no status, and returns the exit code. A daemon that is down or cannot start is
+// ReportPluginError prints why there is no status, and returns the exit code. A daemon that is down or cannot start is
 // a finding, and critical: this node takes nothing over. Everything else says nothing about the cluster.
-func (c *cli) pluginFailed(e *control.Error) int {
+func (c *cli) ReportPluginError(e *control.Error) int {
 	level := pluginUnknown
 	if e.Code == api.CodeDisconnected || e.Code == api.CodeUnavailable {
 		level = health.Crit
@@ -66,15 +66,15 @@ func (c *cli) pluginFailed(e *control.Error) int {
 }
 
 func (c *cli) printPlugin(h health.Verdict, data string) {
-	if c.json {
-		c.printJSON(h)
+	if c.JSON {
+		c.PrintJSON(h)
 		return
 	}
 	text := strings.Join(strings.Fields(strings.ReplaceAll(h.Summary, "|", "/")), " ") // a bar begins the performance data
 	if len(text) > maxPluginText {
 		text = strings.ToValidUTF8(text[:maxPluginText], "") + "…"
 	}
-	c.printf("CLUSTER %s: %s%s\n", pluginStates[h.Level], text, data)
+	c.Printf("CLUSTER %s: %s%s\n", pluginStates[h.Level], text, data)
 }
 
 // performanceData returns a bar and the figures, each as label=value;warn;crit;min;max. The labels are always the same,
@@ -94,7 +94,7 @@ func performanceData(r control.Report) string {
 	add("checks_failed", countIf(checks, func(x api.CheckStatus) bool { return x.State == api.CheckFailed }), len(checks))
 	add("links_up", countIf(r.Links, func(l health.Link) bool { return l.Up }), len(r.Links))
 	add("failure_tolerance", r.FailureTolerance, 0)
-	inSync, replicas, lag := replicaFigures(r)
+	inSync, replicas, lag := replicaStats(r)
 	add("replicas_in_sync", inSync, replicas)
 	add("replica_lag_seconds", lag, 0)
 	return " |" + b.String()

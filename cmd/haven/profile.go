@@ -27,32 +27,32 @@ func (c *cli) profileCommand() *cobra.Command {
 go tool trace reads a trace, and go tool pprof the others, on any machine.
 A profile has names of functions and figures, and no keys or passwords.`,
 		Example:   "  haven profile cpu --for 1m",
-		Args:      between(1, 2, "which kind: "+strings.Join(control.ProfileKinds, ", ")+"?"),
+		Args:      RangeArgs(1, 2, "which kind: "+strings.Join(control.ProfileKinds, ", ")+"?"),
 		ValidArgs: control.ProfileKinds,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			kind := args[0]
 			path := "havend." + args[0]
 			if !slices.Contains(control.ProfileKinds, kind) {
-				return usage("there is no profile %q: expected one of %s", kind, strings.Join(control.ProfileKinds, ", "))
+				return Usagef("there is no profile %q: expected one of %s", kind, strings.Join(control.ProfileKinds, ", "))
 			}
 			if len(args) == 2 {
 				path = args[1]
 			}
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			profile, err := client.Profile(cmd.Context(), kind, length)
 			if err != nil {
 				return err
 			}
 			if err := os.WriteFile(path, profile, 0o600); err != nil {
-				return fail(api.CodeError, "the profile could not be written: %v", err)
+				return Errorf(api.CodeError, "the profile could not be written: %v", err)
 			}
-			if c.json {
-				c.printJSON(struct {
+			if c.JSON {
+				c.PrintJSON(struct {
 					File string `json:"file"`
 				}{path})
 			} else {
-				c.printf("%s written\n", path)
+				c.Printf("%s written\n", path)
 			}
 			return nil
 		},

@@ -35,13 +35,13 @@ but no daemon, and prints each change. A reboot undoes it.
 settings, or only those (sysctl). None of them needs Haven on that machine.
 
 On a node of the cluster use the agent realserver instead.`,
-		Args: atLeast(1, "which addresses?"), ValidArgsFunction: cobra.NoFileCompletions,
+		Args: MinArgs(1, "which addresses?"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, words []string) error {
 			var addrs []netip.Addr
 			for _, w := range words {
 				a, err := realserver.ParseAddress(w)
 				if err != nil {
-					return usage("realserver-setup: %v", err)
+					return Usagef("realserver-setup: %v", err)
 				}
 				if !slices.Contains(addrs, a) {
 					addrs = append(addrs, a)
@@ -49,7 +49,7 @@ On a node of the cluster use the agent realserver instead.`,
 			}
 			if form != "" {
 				if remove {
-					return usage("realserver-setup: --print and --remove do not go together")
+					return Usagef("realserver-setup: --print and --remove do not go together")
 				}
 				return c.printPermanent(form, addrs)
 			}
@@ -70,12 +70,12 @@ On a node of the cluster use the agent realserver instead.`,
 func (c *cli) printPermanent(form string, addrs []netip.Addr) error {
 	text, err := realserver.Permanent(form, addrs)
 	if err != nil {
-		return usage("realserver-setup: %v", err)
+		return Usagef("realserver-setup: %v", err)
 	}
-	if c.json {
-		c.printJSON(map[string]string{"form": form, "text": text})
+	if c.JSON {
+		c.PrintJSON(map[string]string{"form": form, "text": text})
 	} else {
-		c.printf("%s", text)
+		c.Printf("%s", text)
 	}
 	return nil
 }
@@ -84,30 +84,30 @@ func (c *cli) setupRealserver(host *realserver.Host, addrs []netip.Addr) error {
 	for _, a := range addrs {
 		places, err := realserver.Interfaces(a)
 		if err != nil {
-			return fail(api.CodeError, "realserver-setup: %v", err)
+			return Errorf(api.CodeError, "realserver-setup: %v", err)
 		}
 		if i := slices.IndexFunc(places, func(s string) bool { return s != "lo" }); i >= 0 {
-			return fail(api.CodeError, "realserver-setup: %s is on %s: this machine answers for it, as a director does; "+
+			return Errorf(api.CodeError, "realserver-setup: %s is on %s: this machine answers for it, as a director does; "+
 				"take it away there (ip address show dev %[2]s), or run this on a real server", a, places[i])
 		}
 	}
 	changed, err := host.Add(manualOwner, addrs...)
 	c.showChanged(changed, err)
 	if err != nil {
-		return fail(api.CodeError, "realserver-setup: %v", err)
+		return Errorf(api.CodeError, "realserver-setup: %v", err)
 	}
 	for _, a := range addrs {
 		there, err := realserver.OnLoopback(a)
 		switch {
 		case err != nil:
-			return fail(api.CodeError, "realserver-setup: %v", err)
+			return Errorf(api.CodeError, "realserver-setup: %v", err)
 		case !there:
-			return fail(api.CodeError, "realserver-setup: %s is not put on lo now: "+
+			return Errorf(api.CodeError, "realserver-setup: %s is not put on lo now: "+
 				"this node runs a group that has it as director; it comes back when the group has left (haven status)", a)
 		}
 	}
-	if !c.json {
-		c.printf("until the next boot; haven ipvs realserver-setup --print systemd %s shows how to make it permanent\n", joined(addrs))
+	if !c.JSON {
+		c.Printf("until the next boot; haven ipvs realserver-setup --print systemd %s shows how to make it permanent\n", joinAddresses(addrs))
 	}
 	return nil
 }
@@ -116,15 +116,15 @@ func (c *cli) removeRealserver(host *realserver.Host, addrs []netip.Addr) error 
 	changed, err := host.Release(manualOwner, addrs...)
 	c.showChanged(changed, err)
 	if err != nil {
-		return fail(api.CodeError, "realserver-setup: %v", err)
+		return Errorf(api.CodeError, "realserver-setup: %v", err)
 	}
 	for _, a := range addrs {
 		there, err := realserver.OnLoopback(a)
 		if err != nil {
-			return fail(api.CodeError, "realserver-setup: %v", err)
+			return Errorf(api.CodeError, "realserver-setup: %v", err)
 		}
 		if there {
-			return fail(api.CodeError,
+			return Errorf(api.CodeError,
 				"realserver-setup: %s stays on lo: it was there before, or a resource of the cluster wants it there; by hand: ip address del %[1]s/%d dev lo",
 				a, a.BitLen())
 		}
@@ -135,19 +135,19 @@ func (c *cli) removeRealserver(host *realserver.Host, addrs []netip.Addr) error 
 func (c *cli) showChanged(changed []string, err error) {
 	switch {
 	case err != nil && len(changed) == 0: // the caller reports the error
-	case c.json:
+	case c.JSON:
 		if changed == nil {
 			changed = []string{}
 		}
-		c.printJSON(map[string][]string{"changed": changed})
+		c.PrintJSON(map[string][]string{"changed": changed})
 	case len(changed) == 0:
-		c.printf("nothing to change\n")
+		c.Printf("nothing to change\n")
 	default:
-		c.printf("%s\n", strings.Join(changed, "\n"))
+		c.Printf("%s\n", strings.Join(changed, "\n"))
 	}
 }
 
-func joined(addrs []netip.Addr) string {
+func joinAddresses(addrs []netip.Addr) string {
 	var words []string
 	for _, a := range addrs {
 		words = append(words, fmt.Sprint(a))

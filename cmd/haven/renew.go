@@ -26,7 +26,7 @@ It is refused while another node that votes is away, since the others might then
 quorum for a moment. It is also refused unless havend --check finds that the new daemon would
 start. The old daemon then keeps running.`,
 		Example: "  haven node renew",
-		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.renew(cmd.Context(), &w) },
 	}
 	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long each of the two orders may take; then exit code 124")
@@ -34,34 +34,34 @@ start. The old daemon then keeps running.`,
 }
 
 func (c *cli) renew(ctx context.Context, w *waitFlags) error {
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
 	report, err := client.Status(ctx)
 	if err != nil {
 		return err
 	}
-	var resting bool // already in maintenance, and stays so; or a witness, which needs none
+	var skipMaintenance bool // already in maintenance, and stays so; or a witness, which needs none
 	for _, n := range report.Nodes {
 		switch {
 		case n.Name == report.Node:
-			resting = n.Maintenance || n.Witness
+			skipMaintenance = n.Maintenance || n.Witness
 		case n.Voter && !health.Present(n):
-			return fail(api.CodeAgain, "%s is %s: the daemon is not restarted before it is back; then: haven node renew", n.Name, n.State)
+			return Errorf(api.CodeAgain, "%s is %s: the daemon is not restarted before it is back; then: haven node renew", n.Name, n.State)
 		}
 	}
 	if err := c.Host.CheckDaemonStart(ctx); err != nil {
-		return fail(api.CodeError, "the daemon is not restarted, and keeps running: %v; then: haven node renew", err)
+		return Errorf(api.CodeError, "the daemon is not restarted, and keeps running: %v; then: haven node renew", err)
 	}
-	if !resting {
+	if !skipMaintenance {
 		if err := c.sendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderMaintenance, Node: report.Node}); err != nil {
 			return err
 		}
 	}
 	if err := c.Host.RestartDaemon(ctx); err != nil {
-		return fail(api.CodeError, "the daemon did not start again: %v; "+
-			"services keep running, and nothing takes over from this node: %s; when it runs: haven node ready", err, c.logCommand())
+		return Errorf(api.CodeError, "the daemon did not start again: %v; "+
+			"services keep running, and nothing takes over from this node: %s; when it runs: haven node ready", err, c.LogCommand())
 	}
-	if resting {
+	if skipMaintenance {
 		return nil
 	}
 	return c.sendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderReady, Node: report.Node})
@@ -71,11 +71,11 @@ func (c *cli) renew(ctx context.Context, w *waitFlags) error {
 func (c *cli) checkStart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	argv, err := c.startCheck(ctx)
+	argv, err := c.checkCommandLine(ctx)
 	if err != nil {
 		return err
 	}
-	if err := run(exec.CommandContext(ctx, argv[0], argv[1:]...)); err != nil {
+	if err := runProgram(exec.CommandContext(ctx, argv[0], argv[1:]...)); err != nil {
 		return fmt.Errorf("%s: %w", strings.Join(argv, " "), err)
 	}
 	return nil
@@ -111,14 +111,14 @@ func runningCommand(socket string) []string {
 }
 
 func systemctl(ctx context.Context, args ...string) error {
-	if err := run(exec.CommandContext(ctx, "systemctl", args...)); err != nil {
+	if err := runProgram(exec.CommandContext(ctx, "systemctl", args...)); err != nil {
 		return fmt.Errorf("systemctl %s: %w", strings.Join(args, " "), err)
 	}
 	return nil
 }
 
-// run runs a command. An error includes the command's output on one line.
-func run(command *exec.Cmd) error {
+// runProgram runs a command. An error includes the command's output on one line.
+func runProgram(command *exec.Cmd) error {
 	out, err := command.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, strings.Join(strings.Fields(string(out)), " "))

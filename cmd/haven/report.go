@@ -37,11 +37,11 @@ var commandFiles = []struct {
 	{"metrics.txt", "the metrics of this node", []string{"metrics"}},
 }
 
-// recent is the number of history records in the summary.
-const recent = 50
+// summaryRecords is the number of history records in the summary.
+const summaryRecords = 50
 
-// part is one file of a report.
-type part struct {
+// reportFile is one file of a report.
+type reportFile struct {
 	Name string `json:"name"`
 	What string `json:"what"`
 	Size int    `json:"size"` // bytes
@@ -66,7 +66,7 @@ looks like a secret are replaced by REMOVED. Names and addresses stay. Read it b
 
 Exit codes: 0 written, 1 failed.`,
 		Example: "  haven report",
-		Args:    between(0, 1, "which file?"),
+		Args:    RangeArgs(0, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			at := c.now()
 			name := "haven-report-" + at.In(c.zone).Format("20060102-150405")
@@ -78,53 +78,53 @@ Exit codes: 0 written, 1 failed.`,
 			if err != nil {
 				return err
 			}
-			if !c.json {
+			if !c.JSON {
 				var rows [][]string
 				for _, p := range parts {
 					rows = append(rows, []string{"  " + p.Name, fmt.Sprintf("%d KiB", (p.Size+1023)/1024), p.What})
 				}
-				c.printf("The report has these files:\n")
-				c.table(rows...)
+				c.Printf("The report has these files:\n")
+				c.PrintTable(rows...)
 			}
-			if err := archive(path, name, parts, at); err != nil {
-				return fail(api.CodeError, "the report could not be written: %v", err)
+			if err := writeArchive(path, name, parts, at); err != nil {
+				return Errorf(api.CodeError, "the report could not be written: %v", err)
 			}
-			if c.json {
-				c.printJSON(struct {
-					File  string `json:"file"`
-					Parts []part `json:"parts"`
+			if c.JSON {
+				c.PrintJSON(struct {
+					File  string       `json:"file"`
+					Parts []reportFile `json:"parts"`
 				}{path, parts})
 				return nil
 			}
-			c.printf("Secrets are replaced by REMOVED. Read it before you share it: tar xzf %s, then the files in %s\n%[1]s\n", path, name)
+			c.Printf("Secrets are replaced by REMOVED. Read it before you share it: tar xzf %s, then the files in %s\n%[1]s\n", path, name)
 			return nil
 		},
 	}
 }
 
 // collectFiles collects the files, without their secrets.
-func (c *cli) collectFiles(ctx context.Context, run RunFunc) ([]part, error) {
-	all, alone, err := c.diagnose(ctx, true)
+func (c *cli) collectFiles(ctx context.Context, run RunFunc) ([]reportFile, error) {
+	all, localOnly, err := c.diagnose(ctx, true)
 	if err != nil {
 		return nil, err
 	}
-	hide := c.redactor(ctx)
-	var parts []part
+	redact := c.redactor(ctx)
+	var parts []reportFile
 	add := func(name, what, text string) {
-		text = hide(text)
+		text = redact(text)
 		if strings.TrimSpace(text) != "" {
-			parts = append(parts, part{Name: name, What: what, Size: len(text), text: text})
+			parts = append(parts, reportFile{Name: name, What: what, Size: len(text), text: text})
 		}
 	}
-	findings := c.capture(func(c *cli) { c.printDiagnoses(all, alone) })
+	findings := c.capture(func(c *cli) { c.printDiagnoses(all, localOnly) })
 	status := c.outputOf(ctx, run, "status", "--why")
-	history := c.outputOf(ctx, run, "history", fmt.Sprintf("--limit=%d", recent))
+	history := c.outputOf(ctx, run, "history", fmt.Sprintf("--limit=%d", summaryRecords))
 	summary := fmt.Sprintf("haven %s, %s\n\n== haven status --why\n%s\n== haven doctor\n%s\n== haven history --limit %d\n%s",
 		version.Full(), c.now().Format("2006-01-02 15:04:05 -0700"),
-		status, findings, recent, history)
+		status, findings, summaryRecords, history)
 	add("summary.txt", "status, findings of haven doctor, recent history: read this first", summary)
 	for _, t := range commandFiles {
-		if !alone {
+		if !localOnly {
 			add(t.name, t.what, c.outputOf(ctx, run, t.command...))
 		}
 	}
@@ -145,18 +145,18 @@ func (c *cli) outputOf(ctx context.Context, run RunFunc, args ...string) string 
 func (c *cli) capture(do func(*cli)) string {
 	var b bytes.Buffer
 	inner := *c
-	inner.out = &b
-	inner.err = &b
+	inner.Out = &b
+	inner.Err = &b
 	inner.terminal = false
 	inner.color = false
-	inner.json = false
+	inner.JSON = false
 	do(&inner)
 	return b.String()
 }
 
 // redactor returns a function that removes the secrets of the daemon's configuration and of the local file.
 func (c *cli) redactor(ctx context.Context) func(string) string {
-	client := c.client()
+	client := c.Dial()
 	defer client.Close()
 	var known []*config.Cluster
 	if got, err := client.Configuration(ctx); err == nil {
@@ -164,19 +164,19 @@ func (c *cli) redactor(ctx context.Context) func(string) string {
 	} else if r, _ := (&source{file: c.instance.Config()}).read(); r != nil {
 		known = append(known, &r.Loaded.Cluster)
 	}
-	hide := config.Redactor(nil)
+	redact := config.Redactor(nil)
 	for _, k := range known {
 		if k != nil {
-			others, own := hide, config.Redactor(k)
-			hide = func(text string) string { return others(own(text)) }
+			others, own := redact, config.Redactor(k)
+			redact = func(text string) string { return others(own(text)) }
 		}
 	}
-	return hide
+	return redact
 }
 
-// archive writes the parts below dir into a tar.gz file. It never overwrites a file, and removes
+// writeArchive writes the parts below dir into a tar.gz file. It never overwrites a file, and removes
 // an incomplete one.
-func archive(path, dir string, parts []part, at time.Time) (err error) {
+func writeArchive(path, dir string, parts []reportFile, at time.Time) (err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s already exists: name another file", path)

@@ -16,20 +16,20 @@ func (c *cli) resourceCommand() *cobra.Command {
 	status := c.statusCommand() // operators may expect it here too
 	status.Hidden = true
 	status.Aliases = []string{"list", "show"}
-	return c.parentCommand(&cobra.Command{
+	return c.ParentCommand(&cobra.Command{
 		Use:   "resource",
 		Short: "Start, stop and move groups of resources",
 	},
-		c.groupsOrder(api.OrderStart, "start GROUP…", "Let a group run: undoes stop"),
-		c.groupsOrder(api.OrderStop, "stop GROUP…", "Stop a group, and keep it stopped until start"),
-		c.groupsOrder(api.OrderRestart, "restart GROUP…", "Stop a group and start it again on the same node"),
-		c.placeOrder(api.OrderMove, "move GROUP [NODE]", "Run a group on another node until clear, or until its preferred node joins", "migrate"),
-		c.placeOrder(api.OrderBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner) until clear"),
-		c.placeOrder(api.OrderClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove", "unmigrate", "unban"),
+		c.groupOrderCommand(api.OrderStart, "start GROUP…", "Let a group run: undoes stop"),
+		c.groupOrderCommand(api.OrderStop, "stop GROUP…", "Stop a group, and keep it stopped until start"),
+		c.groupOrderCommand(api.OrderRestart, "restart GROUP…", "Stop a group and start it again on the same node"),
+		c.placementCommand(api.OrderMove, "move GROUP [NODE]", "Run a group on another node until clear, or until its preferred node joins", "migrate"),
+		c.placementCommand(api.OrderBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner) until clear"),
+		c.placementCommand(api.OrderClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove", "unmigrate", "unban"),
 		c.cleanupCommand(),
 		c.groupMaintenanceCommand(),
-		c.groupsOrder(api.OrderUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it"),
-		c.groupsOrder(api.OrderManage, "manage GROUP…", "Undo unmanage"),
+		c.groupOrderCommand(api.OrderUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it"),
+		c.groupOrderCommand(api.OrderManage, "manage GROUP…", "Undo unmanage"),
 		c.locateCommand(),
 		status,
 	)
@@ -58,15 +58,15 @@ var nodeExamples = map[api.Verb]string{
 	api.OrderForget:      "  haven node forget n2",
 }
 
-// groupsOrder returns the command for an order about whole groups.
-func (c *cli) groupsOrder(verb api.Verb, use, short string) *cobra.Command {
+// groupOrderCommand returns the command for an order about whole groups.
+func (c *cli) groupOrderCommand(verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
-	return w.flags(&cobra.Command{
+	return w.AddTo(&cobra.Command{
 		Use: use, Short: short, Example: examples[verb],
-		Args:              atLeast(1, "which group?"),
+		Args:              MinArgs(1, "which group?"),
 		ValidArgsFunction: c.completeGroups(false),
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -74,7 +74,7 @@ func (c *cli) groupsOrder(verb api.Verb, use, short string) *cobra.Command {
 			}
 			var orders []api.Order
 			for _, word := range words {
-				g, err := wholeGroup(report.Status, verb, word)
+				g, err := findWholeGroup(report.Status, verb, word)
 				if err != nil {
 					return err
 				}
@@ -85,44 +85,44 @@ func (c *cli) groupsOrder(verb api.Verb, use, short string) *cobra.Command {
 	})
 }
 
-// placeOrder returns the command for an order about a group and an optional node.
-func (c *cli) placeOrder(verb api.Verb, use, short string, aliases ...string) *cobra.Command {
+// placementCommand returns the command for an order about a group and an optional node.
+func (c *cli) placementCommand(verb api.Verb, use, short string, aliases ...string) *cobra.Command {
 	var w waitFlags
 	var force forceFlags
 	var duration time.Duration
-	cmd := force.flags(verb, w.flags(&cobra.Command{
+	cmd := force.AddTo(verb, w.AddTo(&cobra.Command{
 		Use: use, Short: short, Aliases: aliases, Example: examples[verb],
-		Args:              between(1, 2, "which group, and which node?"),
+		Args:              RangeArgs(1, 2, "which group, and which node?"),
 		ValidArgsFunction: c.completeGroupNode,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err
 			}
-			g, err := wholeGroup(report.Status, verb, words[0])
+			g, err := findWholeGroup(report.Status, verb, words[0])
 			if err != nil {
 				return err
 			}
 			if duration < 0 || duration == 0 && cmd.Flags().Changed("for") {
-				return usage("--for %v: expected a duration above 0, such as 10m", duration)
+				return Usagef("--for %v: expected a duration above 0, such as 10m", duration)
 			}
 			o := api.Order{Verb: verb, Group: g.Name, Force: force.force, For: duration}
 			if len(words) == 2 {
-				if err := findNode(report.Status, words[1]); err != nil {
+				if err := CheckNode(report.Status, words[1]); err != nil {
 					return err
 				}
 				o.Node = words[1]
 			}
 			if verb == api.OrderClear && report.Quorum && nothingToClear(g, o.Node) {
-				c.printResult(o, api.OrderResult{
+				c.PrintOrderResult(o, api.OrderResult{
 					Text:      fmt.Sprintf("nothing to clear: group %s has neither been moved nor banned%s", g.Name, phrase.On(o.Node)),
 					Unchanged: true,
 				})
 				return nil
 			}
-			if err := c.confirmStranding(cmd.Context(), force, report.Status, o); err != nil {
+			if err := c.ConfirmOutage(cmd.Context(), force, report.Status, o); err != nil {
 				return err
 			}
 			return c.sendOrders(cmd.Context(), client, &w, report.Status, o)
@@ -145,14 +145,14 @@ func nothingToClear(g api.GroupStatus, node string) bool {
 
 func (c *cli) cleanupCommand() *cobra.Command {
 	var w waitFlags
-	return w.flags(&cobra.Command{
+	return w.AddTo(&cobra.Command{
 		Use:               "cleanup GROUP[/RESOURCE]…",
 		Short:             "Clear failures, probe the resources again, and unblock the group",
 		Example:           examples[api.OrderCleanup],
-		Args:              atLeast(1, "which group?"),
+		Args:              MinArgs(1, "which group?"),
 		ValidArgsFunction: c.completeGroups(true),
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -184,10 +184,10 @@ func (c *cli) locateCommand() *cobra.Command {
 		Use:               "locate GROUP[/RESOURCE]…",
 		Short:             "Show where a group or resource runs; exit code 7: not running, 106: unknown",
 		Example:           "  haven resource locate web",
-		Args:              atLeast(1, "which group?"),
+		Args:              MinArgs(1, "which group?"),
 		ValidArgsFunction: c.completeGroups(true),
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -204,27 +204,27 @@ func (c *cli) locateCommand() *cobra.Command {
 				switch {
 				case l.State == string(api.GroupUnknown):
 					code = cmp.Or(code, api.CodeNoQuorum)
-					text = fmt.Sprintf("whether %s is running is not known on %s: %s", word, report.Node, whyUnknown(report.Status))
+					text = fmt.Sprintf("whether %s is running is not known on %s: %s", word, report.Node, explainUnknownState(report.Status))
 				case l.Node == "":
 					code = cmp.Or(code, api.CodeNotRunning)
 					text = fmt.Sprintf("%s is not running (%s)", word, l.State)
 				}
-				if c.json {
-					c.printJSON(l)
+				if c.JSON {
+					c.PrintJSON(l)
 				} else {
-					c.printf("%s\n", text)
+					c.Printf("%s\n", text)
 				}
 			}
 			if code != api.CodeOK {
-				return exit(code)
+				return ExitCode(code)
 			}
 			return nil
 		},
 	}
 }
 
-// whyUnknown explains why this node does not know a group's state.
-func whyUnknown(s api.Status) string {
+// explainUnknownState explains why this node does not know a group's state.
+func explainUnknownState(s api.Status) string {
 	if s.Quorum {
 		return "no node has reported it yet; haven status --why"
 	}
@@ -250,33 +250,33 @@ func locate(g api.GroupStatus, resource string) location {
 	return l
 }
 
-// atLeast requires at least n arguments. question asks for the missing ones in the error.
-func atLeast(n int, question string) cobra.PositionalArgs {
+// MinArgs requires at least n arguments. question asks for the missing ones in the error.
+func MinArgs(n int, question string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < n {
-			return usage("%s: %s (%s)", cmd.CommandPath(), question, cmd.UseLine())
+			return Usagef("%s: %s (%s)", cmd.CommandPath(), question, cmd.UseLine())
 		}
 		return nil
 	}
 }
 
-// between requires low to high arguments. question asks for the missing ones in the error.
-func between(low, high int, question string) cobra.PositionalArgs {
+// RangeArgs requires low to high arguments. question asks for the missing ones in the error.
+func RangeArgs(low, high int, question string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < low {
-			return usage("%s: %s (%s)", cmd.CommandPath(), question, cmd.UseLine())
+			return Usagef("%s: %s (%s)", cmd.CommandPath(), question, cmd.UseLine())
 		}
 		if len(args) > high {
-			return usage("%s: unexpected argument %q (%s)", cmd.CommandPath(), args[high], cmd.UseLine())
+			return Usagef("%s: unexpected argument %q (%s)", cmd.CommandPath(), args[high], cmd.UseLine())
 		}
 		return nil
 	}
 }
 
-// none rejects any argument.
-func none(cmd *cobra.Command, args []string) error {
+// NoArgs rejects any argument.
+func NoArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return usage("%s takes no argument, but got %q", cmd.CommandPath(), args[0])
+		return Usagef("%s takes no argument, but got %q", cmd.CommandPath(), args[0])
 	}
 	return nil
 }

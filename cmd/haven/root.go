@@ -52,11 +52,11 @@ func flagError(err error) error {
 	default:
 		return err
 	}
-	return usage("--%s %q: expected %s", invalid.GetFlag().Name, invalid.GetValue(), expected)
+	return Usagef("--%s %q: expected %s", invalid.GetFlag().Name, invalid.GetValue(), expected)
 }
 
-// shortcuts makes the noun optional for verbs that only groups or only nodes have: haven move web n2.
-func (c *cli) shortcuts(root *cobra.Command) {
+// addShortcuts makes the noun optional for verbs that only groups or only nodes have: haven move web n2.
+func (c *cli) addShortcuts(root *cobra.Command) {
 	groups := c.resourceCommand().Commands()
 	nodes := c.nodeCommand().Commands()
 	addUniqueVerbs(root, groups, nodes)
@@ -75,8 +75,8 @@ func addUniqueVerbs(root *cobra.Command, verbs, others []*cobra.Command) {
 	}
 }
 
-// root returns the whole tree of commands.
-func (c *cli) root() *cobra.Command {
+// newRoot returns the whole tree of commands.
+func (c *cli) newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:               "haven",
 		Short:             "Show and control a Haven cluster",
@@ -89,9 +89,9 @@ func (c *cli) root() *cobra.Command {
 	}
 	root.SetVersionTemplate("haven {{.Version}}\n")
 	root.PersistentFlags().StringVar(&c.socket, "socket", control.DefaultSocket, "the daemon's socket")
-	root.PersistentFlags().BoolVar(&c.json, "json", false, "print JSON as the API gives it")
-	c.instanceFlags(root)
-	c.parentCommand(root,
+	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "print JSON as the API gives it")
+	c.addInstanceFlags(root)
+	c.ParentCommand(root,
 		c.statusCommand(),
 		c.resourceCommand(),
 		c.nodeCommand(),
@@ -104,7 +104,7 @@ func (c *cli) root() *cobra.Command {
 		c.eventsCommand(),
 		c.linkCommand(),
 		c.doctorCommand(),
-		c.reportCommand(func(ctx context.Context, c *cli, args []string) int { return c.run(ctx, args) }),
+		c.reportCommand(func(ctx context.Context, c *cli, args []string) int { return c.Run(ctx, args) }),
 		c.alertsCommand(),
 		c.metricsCommand(),
 		c.profileCommand(),
@@ -128,7 +128,7 @@ func (c *cli) root() *cobra.Command {
 			}
 		}
 	}
-	c.shortcuts(root)
+	c.addShortcuts(root)
 	root.FParseErrWhitelist.UnknownFlags = false
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flagError(err) })
 	// A noun is runnable only to report the missing verb.
@@ -140,10 +140,10 @@ func (c *cli) root() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			cmd, rest, err := root.Find(args)
 			if err != nil || cmd == nil {
-				return unknownVerb(root, args)
+				return UnknownCommandError(root, args)
 			}
 			if cmd.HasSubCommands() && len(rest) > 0 {
-				return unknownVerb(cmd, rest)
+				return UnknownCommandError(cmd, rest)
 			}
 			showHelp(cmd)
 			return nil

@@ -24,19 +24,19 @@ neither. Without arguments it waits for haven init or haven join.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, join []string) error {
 			if own, err := instance.OfUser(); err == nil && c.instance.Usual() && os.Geteuid() != 0 {
-				c.use(own)
+				c.SelectInstance(own)
 			}
 			if c.instance.Unit() != "" {
-				return usage("haven run needs --dir: %s is started by systemd", c.instance.Unit())
+				return Usagef("haven run needs --dir: %s is started by systemd", c.instance.Unit())
 			}
 			if len(join) == 0 {
 				join = strings.Fields(os.Getenv("HAVEN_JOIN"))
 			}
-			code, err := supervisor.Run(c.instance, join, c.err)
+			code, err := supervisor.Run(c.instance, join, c.Err)
 			if err != nil {
-				return fail(api.CodeError, "%v", err)
+				return Errorf(api.CodeError, "%v", err)
 			}
-			return exit(code)
+			return ExitCode(code)
 		},
 	}
 }

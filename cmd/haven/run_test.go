@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// gate is a writer that closes seen once want has been written.
-type gate struct {
+// watchedBuffer is a writer that closes seen once want has been written.
+type watchedBuffer struct {
 	mu   sync.Mutex
 	b    bytes.Buffer
 	want string
@@ -18,7 +18,7 @@ type gate struct {
 	done bool
 }
 
-func (g *gate) Write(p []byte) (int, error) {
+func (g *watchedBuffer) Write(p []byte) (int, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	n, err := g.b.Write(p)
@@ -29,13 +29,13 @@ func (g *gate) Write(p []byte) (int, error) {
 	return n, err
 }
 
-func (g *gate) String() string {
+func (g *watchedBuffer) String() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.b.String()
 }
 
-func limited(t *testing.T) (context.Context, context.CancelFunc) {
+func timeoutContext(t *testing.T) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	t.Cleanup(cancel)
 	return ctx, cancel

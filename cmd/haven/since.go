@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// nightBegins is the hour at which a night begins.
-const nightBegins = 18
+// nightStartHour is the hour at which a night begins.
+const nightStartHour = 18
 
-// since parses the value of --since: "last night", "yesterday", "2h", "03:00", or a time as haven prints it.
-func since(text string, now time.Time) (time.Time, error) {
+// parseSince parses the value of --since: "last night", "yesterday", "2h", "03:00", or a time as haven prints it.
+func parseSince(text string, now time.Time) (time.Time, error) {
 	midnight := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, now.Location())
 	word := strings.ToLower(strings.Join(strings.Fields(text), " "))
 	switch word {
 	case "last night":
-		return midnight.AddDate(0, 0, -1).Add(nightBegins * time.Hour), nil
+		return midnight.AddDate(0, 0, -1).Add(nightStartHour * time.Hour), nil
 	case "today":
 		return midnight, nil
 	case "yesterday":
@@ -42,6 +42,6 @@ func since(text string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, usage(`--since %q: expected "last night", yesterday, today, a span such as 2h or 3d, or a time such as 03:00 or "%s"`,
+	return time.Time{}, Usagef(`--since %q: expected "last night", yesterday, today, a span such as 2h or 3d, or a time such as 03:00 or "%s"`,
 		text, now.Format("2006-01-02 15:04"))
 }

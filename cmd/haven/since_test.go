@@ -15,7 +15,7 @@ func TestSince(t *testing.T) {
 		"2026-02-27": "2026-02-27 00:00:00", "2026-02-27 04:05": "2026-02-27 04:05:00", "2026-02-27 04:05:06.789": "2026-02-27 04:05:06",
 		"": "", "-2h": "", "-3d": "", "soon": "", "25:00": "", "2026-02-30": "",
 	} {
-		got, err := since(text, now)
+		got, err := parseSince(text, now)
 		if want == "" {
 			if err == nil {
 				t.Errorf("%q is %v", text, got)

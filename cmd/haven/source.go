@@ -16,45 +16,45 @@ import (
 
 // source reads a configuration without a daemon, as havend does with the same options.
 type source struct {
-	file       string
-	text       string // the content of file; empty: it is read
-	heartbeat  string // directory of Heartbeat's three files; empty: the source is a haven.toml
-	node       string // this node's name; empty: the host's
-	splitBrain string
-	agents     bool // validate fence devices against the local agents
+	file        string
+	text        string // the content of file; empty: it is read
+	heartbeat   string // directory of Heartbeat's three files; empty: the source is a haven.toml
+	node        string // this node's name; empty: the host's
+	splitBrain  string
+	CheckAgents bool // validate fence devices against the local agents
 }
 
-// check validates the fence devices against this machine's fence agents.
-func (s *source) check(c *config.Cluster, at config.Locate) (mistakes, warnings config.Problems) {
-	if !s.agents {
+// checkFenceDevices validates the fence devices against this machine's fence agents.
+func (s *source) checkFenceDevices(c *config.Cluster, at config.Locate) (mistakes, warnings config.Problems) {
+	if !s.CheckAgents {
 		return nil, nil
 	}
 	p := fencing.Programs{Runner: resources.Programs{Purpose: "fencing"}}
 	return p.Check(context.Background(), c, at)
 }
 
-// flags adds --heartbeat, --node and --split-brain to cmd, and returns cmd.
-func (s *source) flags(cmd *cobra.Command) *cobra.Command {
+// addFlags adds --heartbeat, --node and --split-brain to cmd, and returns cmd.
+func (s *source) addFlags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&s.heartbeat, "heartbeat", "", "read ha.cf, haresources and authkeys in this directory instead of a file")
-	s.hints(cmd)
+	s.AddHeartbeatFlags(cmd)
 	return cmd
 }
 
-// hints adds the flags for settings that Heartbeat's files cannot express.
-func (s *source) hints(cmd *cobra.Command) {
+// AddHeartbeatFlags adds the flags for settings that Heartbeat's files cannot express.
+func (s *source) AddHeartbeatFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.node, "node", "", "this node's name (default: the host's)")
 	cmd.Flags().StringVar(&s.splitBrain, "split-brain", "", `"accepted": heartbeat's groups with storage may run without fencing`)
 }
 
-// name validates the flags, and takes the file from the arguments. Without one it uses defaultFile.
-func (s *source) name(args []string, defaultFile string) error {
+// SelectFile validates the flags, and takes the file from the arguments. Without one it uses defaultFile.
+func (s *source) SelectFile(args []string, defaultFile string) error {
 	switch {
 	case s.heartbeat != "" && len(args) > 0:
-		return usage("--heartbeat %s or the file %s: one of the two", s.heartbeat, args[0])
+		return Usagef("--heartbeat %s or the file %s: one of the two", s.heartbeat, args[0])
 	case s.splitBrain != "" && s.splitBrain != "accepted":
-		return usage("--split-brain %q: the only valid value is accepted", s.splitBrain)
+		return Usagef("--split-brain %q: the only valid value is accepted", s.splitBrain)
 	case s.splitBrain != "" && s.heartbeat == "":
-		return usage(`--split-brain needs --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
+		return Usagef(`--split-brain needs --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
 	}
 	s.file = defaultFile
 	if len(args) == 1 {
@@ -83,7 +83,7 @@ func (s *source) load() (*config.Loaded, config.Problems, error) {
 	case errors.As(err, &mistakes):
 		return nil, warnings, mistakes
 	case err != nil:
-		return nil, warnings, unreadable(err)
+		return nil, warnings, FileError(err)
 	}
 	if s.node != "" && r.Node == "" {
 		return nil, warnings, config.Problems{{Place: config.Place{File: s.path()}, What: "there is no node " + s.node, Fix: "--node with one of its nodes"}}
@@ -94,5 +94,5 @@ func (s *source) load() (*config.Loaded, config.Problems, error) {
 // read reads the source. It may return a partial result together with an error.
 func (s *source) read() (*standard.Reading, error) {
 	return standard.Source{File: s.file, Heartbeat: s.heartbeat, SplitBrain: s.splitBrain != "", Text: s.text, Node: s.node,
-		RunDir: filepath.Dir(control.DefaultSocket), Programs: resources.Programs{Purpose: "meta-data"}, Check: s.check}.Read()
+		RunDir: filepath.Dir(control.DefaultSocket), Programs: resources.Programs{Purpose: "meta-data"}, Check: s.checkFenceDevices}.Read()
 }

@@ -30,15 +30,15 @@ wrong usage, no answer in time). Without -s the exit code says only whether the 
 		ValidArgsFunction: c.completeGroups(false),
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if simple && (watch || why) {
-				return usage("status -s is one line: it does not go with --watch or --why")
+				return Usagef("status -s is one line: it does not go with --watch or --why")
 			}
 			if !simple && cmd.Flags().Changed("timeout") {
-				return usage("--timeout goes with -s")
+				return Usagef("--timeout goes with -s")
 			}
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			if simple {
-				return c.plugin(cmd.Context(), client, words, timeout)
+				return c.runPlugin(cmd.Context(), client, words, timeout)
 			}
 			if watch {
 				return c.watchStatus(cmd.Context(), client, why, words)
@@ -47,7 +47,7 @@ wrong usage, no answer in time). Without -s the exit code says only whether the 
 			if err != nil {
 				return err
 			}
-			report, err = only(report, words)
+			report, err = FilterGroups(report, words)
 			if err != nil {
 				return err
 			}
@@ -62,8 +62,8 @@ wrong usage, no answer in time). Without -s the exit code says only whether the 
 	return cmd
 }
 
-// only restricts the report to the named groups, if any.
-func only(r control.Report, words []string) (control.Report, error) {
+// FilterGroups restricts the report to the named groups, if any.
+func FilterGroups(r control.Report, words []string) (control.Report, error) {
 	var groups []string
 	for _, word := range words {
 		g, _, err := findGroup(r.Status, word)
@@ -79,14 +79,14 @@ func only(r control.Report, words []string) (control.Report, error) {
 }
 
 func (c *cli) showStatus(r control.Report, why, groups bool) {
-	if c.json {
-		c.printJSON(r)
+	if c.JSON {
+		c.PrintJSON(r)
 		return
 	}
-	c.printf("%s", c.statusText(r, why, groups))
+	c.Printf("%s", c.renderStatus(r, why, groups))
 }
 
-func (c *cli) statusText(r control.Report, why, groups bool) string {
+func (c *cli) renderStatus(r control.Report, why, groups bool) string {
 	page := statusText{cli: c, why: why || groups, groupsOnly: groups}
 	if r.Public {
 		return page.render(r) + "\nOnly root sees the configuration, and what programs have said (…).\n"
@@ -102,25 +102,25 @@ func (c *cli) watchStatus(ctx context.Context, client *control.Client, why bool,
 			}
 			return err
 		}
-		report, err = only(report, words)
+		report, err = FilterGroups(report, words)
 		if err != nil {
 			return err
 		}
 		switch {
-		case c.json:
-			c.printJSON(report)
+		case c.JSON:
+			c.PrintJSON(report)
 		case c.terminal:
-			c.printf("\x1b[H\x1b[2J%s", c.fit(c.statusText(report, why, len(words) > 0)))
+			c.Printf("\x1b[H\x1b[2J%s", c.fitToTerminal(c.renderStatus(report, why, len(words) > 0)))
 		default:
-			c.printf("%s\n", c.statusText(report, why, len(words) > 0))
+			c.Printf("%s\n", c.renderStatus(report, why, len(words) > 0))
 		}
 	}
 	return nil
 }
 
-// fit truncates text to the terminal's height, so that the verdict at the top stays visible.
-func (c *cli) fit(text string) string {
-	rows, columns := c.size()
+// fitToTerminal truncates text to the terminal's height, so that the verdict at the top stays visible.
+func (c *cli) fitToTerminal(text string) string {
+	rows, columns := c.TerminalSize()
 	if rows < 2 || columns < 1 {
 		return text
 	}

@@ -22,7 +22,7 @@ var situations = []struct {
 	{"healthy", nil, nil, 0},
 	{"node-dead", func(s *api.Status) {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
-		put(group(s, "web"), "running", "n1")
+		setGroupState(group(s, "web"), "running", "n1")
 		group(s, "web").Why = []api.Reason{
 			{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
 			{Node: "n1", Code: "first", Text: "first of its nodes that can run it"},
@@ -31,7 +31,7 @@ var situations = []struct {
 	{"wrong-clock", func(s *api.Status) { s.Nodes[1].ClockAhead = -3_600_123 }, nil, 1},
 	{"wrong-key", func(s *api.Status) {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
-		put(group(s, "web"), "running", "n1")
+		setGroupState(group(s, "web"), "running", "n1")
 	}, func(l []health.Link) {
 		l[0].Up, l[1].Up, l[0].DownReason, l[1].DownReason = false, false, "key", "silence"
 	}, 1},
@@ -40,7 +40,7 @@ var situations = []struct {
 		s.Unheard = []string{"n2", "w1"}
 		s.Nodes[1].State, s.Nodes[2].State = "offline", "offline"
 		for i := range s.Groups {
-			put(&s.Groups[i], "unknown", "")
+			setGroupState(&s.Groups[i], "unknown", "")
 		}
 	}, func(l []health.Link) {
 		for i := range l {
@@ -52,7 +52,7 @@ var situations = []struct {
 	}, nil, 1},
 	{"taking-over", func(s *api.Status) {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 2_140}
-		nowhere(group(s, "web"), api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
+		setUnplaced(group(s, "web"), api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
 			api.Reason{Code: "waiting-lapse", Text: "waits until n2 has surely let go, at most 3.1 s more"})
 		group(s, "db").State = "starting"
 		group(s, "db").Resources[1].State = "starting"
@@ -65,7 +65,7 @@ var situations = []struct {
 			s.Nodes[1+i].State = "offline"
 		}
 		for i := range s.Groups {
-			put(&s.Groups[i], "unknown", "")
+			setGroupState(&s.Groups[i], "unknown", "")
 			s.Groups[i].Why = []api.Reason{{Code: "no-coordinator", Text: "no coordinator is in contact with this node: not heard: n2, w1"}}
 		}
 	}, func(l []health.Link) {
@@ -77,8 +77,8 @@ var situations = []struct {
 		s.Coordinator, s.Quorum, s.Waiting = "", false, "not heard: n2, w1"
 		s.Unheard = []string{"n2", "w1"}
 		s.Nodes[1].State, s.Nodes[2].State = "offline", "offline"
-		put(group(s, "web"), "stopping", "n1")
-		put(group(s, "db"), "stopped", "n1")
+		setGroupState(group(s, "web"), "stopping", "n1")
+		setGroupState(group(s, "db"), "stopped", "n1")
 		group(s, "db").State = "unknown"
 	}, nil, 2},
 	{"no-cluster-yet", func(s *api.Status) {
@@ -95,18 +95,18 @@ var situations = []struct {
 		lacks := func(node string) api.Reason {
 			return reasonOn(node, "lacks", "it cannot run", "ngnix: agent \"ngnix\": no such agent; did you mean nginx?")
 		}
-		nowhere(group(s, "web"), lacks("n2"), lacks("n1"))
-		group(s, "db").Why = append(group(s, "db").Why, asItWas("n1: mysql: its program is missing"))
+		setUnplaced(group(s, "web"), lacks("n2"), lacks("n1"))
+		group(s, "db").Why = append(group(s, "db").Why, oldDefinitionReason("n1: mysql: its program is missing"))
 	}, nil, 2},
 	{"alone", func(s *api.Status) {
 		s.Nodes = s.Nodes[:2]
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "left"}
 		s.Alone = true
-		put(group(s, "web"), "running", "n1")
+		setGroupState(group(s, "web"), "running", "n1")
 	}, nil, 1},
 	{"leaving", func(s *api.Status) {
 		s.Nodes[1].State = "leaving"
-		put(group(s, "web"), "stopping", "n2")
+		setGroupState(group(s, "web"), "stopping", "n2")
 	}, nil, 1},
 	{"failed-everywhere", func(s *api.Status) {
 		failedEverywhere(group(s, "web"))
@@ -118,9 +118,9 @@ var situations = []struct {
 	}, nil, 2},
 	{"failed-there", func(s *api.Status) {
 		g := group(s, "web")
-		put(g, "running", "n1")
+		setGroupState(g, "running", "n1")
 		g.Why = []api.Reason{
-			until(api.Reason{Node: "n2", Code: "failed", Text: "nginx failed 3 times on n2, limit 3: its process has ended"}, "haven resource cleanup web"),
+			withCommand(api.Reason{Node: "n2", Code: "failed", Text: "nginx failed 3 times on n2, limit 3: its process has ended"}, "haven resource cleanup web"),
 			{Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"},
 		}
 		g.Failures = []api.Failure{
@@ -130,7 +130,7 @@ var situations = []struct {
 	}, nil, 1},
 	{"lacks", func(s *api.Status) {
 		group(s, "db").Why[1] = reasonOn("n2", "lacks", "it cannot run", "mysql: its program /usr/sbin/mysqld is missing")
-		nowhere(group(s, "web"), reasonOn("n2", "lacks", "it cannot run", "10.0.0.100: interface eth0 is down"),
+		setUnplaced(group(s, "web"), reasonOn("n2", "lacks", "it cannot run", "10.0.0.100: interface eth0 is down"),
 			reasonOn("n1", "lacks", "it cannot run", "10.0.0.100: interface eth0 is down"))
 	}, nil, 2},
 	{"old-definition", func(s *api.Status) {
@@ -138,7 +138,7 @@ var situations = []struct {
 		g.Line = "n2 10.0.0.100/24 ngnix"
 		g.Why = []api.Reason{{Node: "n2", Code: "owner", Text: "it runs here and has no reason to move"},
 			reasonOn("n1", "lacks", "it cannot run", "ngnix: no such agent"),
-			asItWas("n1: ngnix: no such agent; n2: ngnix: no such agent")}
+			oldDefinitionReason("n1: ngnix: no such agent; n2: ngnix: no such agent")}
 	}, nil, 1},
 	{"not-fenced", func(s *api.Status) {
 		g := group(s, "db")
@@ -170,17 +170,17 @@ var situations = []struct {
 	{"by-hand", func(s *api.Status) {
 		s.Nodes[1].State = "standby"
 		g := group(s, "web")
-		put(g, "running", "n1")
+		setGroupState(g, "running", "n1")
 		g.Moved = "n1"
 		g.Bans = []api.Ban{{Node: "n2", By: "alice", Timestamp: now3am - 200*minute}}
 		d := group(s, "db")
-		put(d, "stopped", "")
-		d.Wanted, d.Why = false, []api.Reason{until(api.Reason{Code: "stopped", Text: "it is stopped by order"}, "haven resource start db")}
+		setGroupState(d, "stopped", "")
+		d.Wanted, d.Why = false, []api.Reason{withCommand(api.Reason{Code: "stopped", Text: "it is stopped by order"}, "haven resource start db")}
 	}, nil, 0},
 	{"banned-from-all", func(s *api.Status) {
 		s.Nodes[0].State = "standby"
-		nowhere(group(s, "db"), until(api.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1"),
-			until(api.Reason{Node: "n2", Code: "banned", Text: "banned from n2 by hand"}, "haven resource clear db n2"))
+		setUnplaced(group(s, "db"), withCommand(api.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1"),
+			withCommand(api.Reason{Node: "n2", Code: "banned", Text: "banned from n2 by hand"}, "haven resource clear db n2"))
 		group(s, "db").Bans = []api.Ban{{Node: "n2", By: "root (pid 811)", Timestamp: now3am - minute}}
 	}, nil, 2},
 	{"disk-full", func(s *api.Status) {
@@ -204,34 +204,34 @@ var situations = []struct {
 			Detail: "r0: Primary, UpToDate; n2: Secondary, Inconsistent, it is brought up to date: 41.0 %, 96 MiB/s, 1m32s left"}
 	}, nil, 1},
 	{"check-fails", func(s *api.Status) {
-		needing(s)
-		checked(s, "haproxy", "n1", "failed", refused)
-		checked(s, "replica", "n2", "failed", "84 s behind n1, most allowed 10 s")
+		addChecks(s)
+		setCheck(s, "haproxy", "n1", "failed", refused)
+		setCheck(s, "replica", "n2", "failed", "84 s behind n1, most allowed 10 s")
 		group(s, "web").Why[1] = reasonOn("n1", "needs", "check haproxy fails", refused)
 	}, nil, 1},
 	{"check-fails-everywhere", func(s *api.Status) {
-		needing(s)
+		addChecks(s)
 		for _, n := range []string{"n1", "n2"} {
-			checked(s, "haproxy", n, "failed", refused)
+			setCheck(s, "haproxy", n, "failed", refused)
 		}
 		group(s, "web").Why[1] = reasonOn("n1", "needs", "check haproxy fails", refused)
 	}, nil, 2},
 	{"check-fails-of-nobody", func(s *api.Status) { // n1 is in standby: no group is affected
-		needing(s)
-		checked(s, "haproxy", "n1", "failed", refused)
+		addChecks(s)
+		setCheck(s, "haproxy", "n1", "failed", refused)
 		s.Nodes[0].State, s.Nodes[0].Standby = "standby", true
-		group(s, "web").Why[1] = until(api.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1")
-		put(group(s, "db"), "running", "n2")
+		group(s, "web").Why[1] = withCommand(api.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1")
+		setGroupState(group(s, "db"), "running", "n2")
 	}, nil, 0},
 	{"check-fails-in-maintenance", func(s *api.Status) {
-		needing(s)
-		checked(s, "haproxy", "n2", "failed", refused)
+		addChecks(s)
+		setCheck(s, "haproxy", "n2", "failed", refused)
 		group(s, "web").Maintenance = true
 	}, nil, 1},
 	{"check-fails-by-force", func(s *api.Status) {
-		needing(s)
-		checked(s, "haproxy", "n1", "failed", refused)
-		put(group(s, "web"), "running", "n1")
+		addChecks(s)
+		setCheck(s, "haproxy", "n1", "failed", refused)
+		setGroupState(group(s, "web"), "running", "n1")
 		group(s, "web").Moved = "n1"
 		group(s, "web").Why = []api.Reason{
 			{Node: "n2", Code: "ready", Text: "n2 could run it"},
@@ -239,11 +239,11 @@ var situations = []struct {
 		}
 	}, nil, 1},
 	{"check-undecided", func(s *api.Status) {
-		needing(s)
+		addChecks(s)
 		for _, n := range []string{"n1", "n2"} {
-			checked(s, "haproxy", n, "unknown", "")
+			setCheck(s, "haproxy", n, "unknown", "")
 		}
-		nowhere(group(s, "web"), api.Reason{Node: "n2", Code: "check-pending", Text: "check haproxy has no result on n2 yet"},
+		setUnplaced(group(s, "web"), api.Reason{Node: "n2", Code: "check-pending", Text: "check haproxy has no result on n2 yet"},
 			api.Reason{Node: "n1", Code: "ready", Text: "n1 could run it"}, api.Reason{Node: "n2", Code: "awaited", Text: "waiting for n2 to answer"})
 	}, nil, 2},
 	{"file-differs", func(s *api.Status) { s.Nodes[0].File.State = api.FileEdited }, nil, 1},
@@ -254,7 +254,7 @@ var situations = []struct {
 			{Name: "ipmi1", Agent: "fence_ipmilan", Targets: []string{"n1"}, State: "unknown"},
 			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "ok"},
 		}
-		nowhere(group(s, "web"), api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"})
+		setUnplaced(group(s, "web"), api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"})
 		group(s, "web").Owner = "n2"
 	}, nil, 2},
 	{"cannot-be-fenced", func(s *api.Status) {
@@ -263,7 +263,7 @@ var situations = []struct {
 		s.Devices = []api.DeviceStatus{
 			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "failed", Reason: "monitor: exit code 1: Unable to connect"},
 		}
-		put(group(s, "web"), "unknown", "n2")
+		setGroupState(group(s, "web"), "unknown", "n2")
 		group(s, "web").Why = append(group(s, "web").Why[:0], api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
 			api.Reason{Node: "n1", Code: "first", Text: "first of its nodes that can run it"},
 			api.Reason{
@@ -275,7 +275,7 @@ var situations = []struct {
 	}, nil, 2},
 	{"fenced", func(s *api.Status) {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "fenced", Voter: true, Fenced: true}
-		put(group(s, "web"), "running", "n1")
+		setGroupState(group(s, "web"), "running", "n1")
 	}, nil, 1},
 	{"fence-device-fails", func(s *api.Status) {
 		s.Devices = []api.DeviceStatus{{Name: "ipmi1", Agent: "fence_ipmilan", Targets: []string{"n1"}, State: "unknown"},
@@ -298,7 +298,7 @@ var situations = []struct {
 	{"maintenance-group", func(s *api.Status) {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
 		group(s, "web").Maintenance, group(s, "web").Permanent = true, true
-		put(group(s, "web"), "unknown", "n2")
+		setGroupState(group(s, "web"), "unknown", "n2")
 		group(s, "db").Maintenance = true
 	}, nil, 1},
 	{"elsewhere", func(s *api.Status) {
@@ -324,9 +324,9 @@ var situations = []struct {
 }
 
 func failedEverywhere(g *api.GroupStatus) {
-	nowhere(g,
-		until(reasonOn("n2", "failed", "start of nginx failed", "exit code 1: bind() to 10.0.0.100:80 failed"), "haven resource cleanup web"),
-		until(reasonOn("n1", "failed", "start of nginx failed", "exit code 1: bind() to 10.0.0.100:80 failed"), "haven resource cleanup web"))
+	setUnplaced(g,
+		withCommand(reasonOn("n2", "failed", "start of nginx failed", "exit code 1: bind() to 10.0.0.100:80 failed"), "haven resource cleanup web"),
+		withCommand(reasonOn("n1", "failed", "start of nginx failed", "exit code 1: bind() to 10.0.0.100:80 failed"), "haven resource cleanup web"))
 	g.State = "failed"
 	for _, node := range []string{"n2", "n1"} {
 		g.Failures = append(g.Failures, api.Failure{Resource: "nginx", Node: node, Count: 1, Limit: 3, Fatal: true, Action: api.Start,
@@ -362,13 +362,13 @@ func TestStatusSituations(t *testing.T) {
 
 func TestStatusWhy(t *testing.T) {
 	s := office()
-	nowhere(group(&s, "db"), until(api.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1"),
+	setUnplaced(group(&s, "db"), withCommand(api.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1"),
 		api.Reason{Code: "waiting-stop", Text: "waits for n1 to say that it has stopped"})
 	golden(t, "status/why", newFixture(t, s).show(t, "status --why"))
 
 	s = office()
-	needing(&s)
-	checked(&s, "haproxy", "n1", "failed", refused)
+	addChecks(&s)
+	setCheck(&s, "haproxy", "n1", "failed", refused)
 	group(&s, "web").Why[1] = reasonOn("n1", "needs", "check haproxy fails", refused)
 	if text, _ := newFixture(t, s).haven(t, "status", "--why"); !strings.Contains(text, "\n      n1: check haproxy fails on n1: "+refused+"\n") {
 		t.Errorf("--why does not name the check:\n%s", text)
@@ -404,19 +404,19 @@ func TestStatusWatch(t *testing.T) {
 	for len(x.daemon.Asked()) > 0 {
 		<-x.daemon.Asked()
 	}
-	out := &gate{want: "group web is starting on n1", seen: make(chan struct{})}
+	out := &watchedBuffer{want: "group web is starting on n1", seen: make(chan struct{})}
 	var errs bytes.Buffer
-	c := &cli{out: out, err: &errs, zone: time.UTC, terminal: true, color: true, size: func() (int, int) { return 24, 80 }}
-	ctx, cancel := limited(t)
+	c := &cli{Out: out, Err: &errs, zone: time.UTC, terminal: true, color: true, TerminalSize: func() (int, int) { return 24, 80 }}
+	ctx, cancel := timeoutContext(t)
 	go func() {
 		<-x.daemon.Asked() // the watch has started
 		s := office()
-		put(group(&s, "web"), "starting", "n1")
+		setGroupState(group(&s, "web"), "starting", "n1")
 		x.daemon.Set(s)
 		<-out.seen
 		cancel()
 	}()
-	if code := c.run(ctx, []string{"--socket", x.socket, "status", "--watch"}); code != 0 {
+	if code := c.Run(ctx, []string{"--socket", x.socket, "status", "--watch"}); code != 0 {
 		t.Errorf("an interrupted watch ends with %d: %s", code, &errs)
 	}
 	if text := out.String(); !strings.Contains(text, "\x1b[H\x1b[2J\x1b[33mWARN\x1b[0m: group web is starting on n1") {
@@ -426,19 +426,19 @@ func TestStatusWatch(t *testing.T) {
 
 // Long output is cut, so that the verdict does not scroll off the screen.
 func TestWatchFitsTheTerminal(t *testing.T) {
-	c := &cli{size: func() (int, int) { return 5, 10 }}
+	c := &cli{TerminalSize: func() (int, int) { return 5, 10 }}
 	for text, want := range map[string]string{
 		"1\n2\n3\n4\n":                    "1\n2\n3\n4\n",
 		"1\n2\n3\n4\n5\n":                 "1\n2\n3\n… 2 more lines: haven status\n",
 		"a line of 20 letters\n2\n3\n":    "a line of 20 letters\n2\n3\n",
 		"a line of 20 letters\n2\n3\n4\n": "a line of 20 letters\n2\n… 2 more lines: haven status\n",
 	} {
-		if got := c.fit(text); got != want {
+		if got := c.fitToTerminal(text); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
-	c.size = func() (int, int) { return 0, 0 } // not known
-	if got := c.fit("1\n2\n"); got != "1\n2\n" {
+	c.TerminalSize = func() (int, int) { return 0, 0 } // not known
+	if got := c.fitToTerminal("1\n2\n"); got != "1\n2\n" {
 		t.Errorf("%q", got)
 	}
 }

@@ -26,7 +26,7 @@ type statusText struct {
 func (c *cli) printVerdict(h health.Verdict) {
 	t := statusText{cli: c}
 	t.verdict(h)
-	c.printf("%s", t.b.String())
+	c.Printf("%s", t.b.String())
 }
 
 func (t *statusText) line(format string, a ...any) { fmt.Fprintf(&t.b, format+"\n", a...) }
@@ -71,7 +71,7 @@ func (t *statusText) verdict(h health.Verdict) {
 	t.problemDetails(h.Problems[0])
 	for rest := h.Problems[1:]; len(rest) > 0; {
 		x := rest[0]
-		n := alike(rest)
+		n := countSameFix(rest)
 		t.line("  also: %s", x.Text)
 		if n > 5 {
 			t.line("    and %d more groups with this remedy; haven status GROUP shows each", n-1)
@@ -83,8 +83,8 @@ func (t *statusText) verdict(h health.Verdict) {
 	}
 }
 
-// alike counts the leading problems of groups that have one level and one remedy, as when a cable is missing.
-func alike(problems []health.Problem) int {
+// countSameFix counts the leading problems of groups that have one level and one remedy, as when a cable is missing.
+func countSameFix(problems []health.Problem) int {
 	first := problems[0]
 	if first.Fix == "" {
 		return 0
@@ -100,10 +100,10 @@ func alike(problems []health.Problem) int {
 // problemDetails prints when a problem began, when Haven retries, and the remedy.
 func (t *statusText) problemDetails(x health.Problem) {
 	if x.Since > 0 {
-		t.line("    since: %s", t.clock(x.Since))
+		t.line("    since: %s", t.FormatTime(x.Since))
 	}
 	if x.Retry > 0 {
-		t.line("    next retry: %s", t.clock(x.Retry))
+		t.line("    next retry: %s", t.FormatTime(x.Retry))
 	}
 	if x.Fix != "" {
 		t.line("    do: %s", x.Fix)
@@ -124,7 +124,7 @@ func (t *statusText) summary(r control.Report) {
 	default:
 		t.line("  * Coordinator: %s - partition with quorum", r.Coordinator)
 	}
-	t.line("  * Seen from %s at %s (log %d, term %d)", r.Node, t.clock(r.Timestamp), r.Index, r.Term)
+	t.line("  * Seen from %s at %s (log %d, term %d)", r.Node, t.FormatTime(r.Timestamp), r.Index, r.Term)
 	witnesses := 0
 	for _, n := range r.Nodes {
 		if n.Witness {
@@ -209,7 +209,7 @@ func (t *statusText) nodes(s api.Status) {
 	}
 	for _, n := range s.Nodes {
 		if state := health.NodeState(n); state != "" {
-			t.line("  * Node %s: %s%s", n.Name, state, witnessWord(n))
+			t.line("  * Node %s: %s%s", n.Name, state, witnessSuffix(n))
 		}
 	}
 	list("Online", false)
@@ -250,7 +250,7 @@ func (t *statusText) devices(s api.Status) {
 	}
 }
 
-func witnessWord(n api.NodeStatus) string {
+func witnessSuffix(n api.NodeStatus) string {
 	if n.Witness {
 		return " (witness)"
 	}
@@ -274,7 +274,7 @@ func (t *statusText) groups(s api.Status) {
 		}
 		t.line("  * Group %s:%s", title, groupFlags(g))
 		for _, r := range g.Resources {
-			t.line("    * %s (%s):  %s", r.Name, kindOf(g, r), resourceState(g, r))
+			t.line("    * %s (%s):  %s", r.Name, displayAgent(g, r), resourceState(g, r))
 			if r.Detail != "" {
 				t.line("        %s", r.Detail)
 			}
@@ -283,7 +283,7 @@ func (t *statusText) groups(s api.Status) {
 			}
 		}
 		for _, r := range g.Elsewhere {
-			t.line("    * %s (%s):  %s AS WELL", r.Name, kindOf(g, r), resourceState(g, r))
+			t.line("    * %s (%s):  %s AS WELL", r.Name, displayAgent(g, r), resourceState(g, r))
 		}
 		if t.why {
 			t.reasons(g)
@@ -327,8 +327,8 @@ func stoppedHere(g api.GroupStatus) bool {
 	return g.State == api.GroupUnknown && len(g.Resources) > 0 && !slices.ContainsFunc(g.Resources, mayRun)
 }
 
-// kindOf returns a resource's agent for display. A database's agent, "primary", would only repeat the resource's name.
-func kindOf(g api.GroupStatus, r api.ResourceStatus) string {
+// displayAgent returns a resource's agent for display. A database's agent, "primary", would only repeat the resource's name.
+func displayAgent(g api.GroupStatus, r api.ResourceStatus) string {
 	if g.Database != nil && g.Database.Resource == r.Name {
 		return "database"
 	}
@@ -369,7 +369,7 @@ func resourceState(g api.GroupStatus, r api.ResourceStatus) string {
 }
 
 func (t *statusText) reasons(g api.GroupStatus) {
-	t.line("    why: %s", requires(g.Requires))
+	t.line("    why: %s", explainRequires(g.Requires))
 	if g.Database != nil {
 		t.line("      but only to a replica that is in sync")
 	}
@@ -385,8 +385,8 @@ func (t *statusText) reasons(g api.GroupStatus) {
 	}
 }
 
-// requires explains when a group may fail over.
-func requires(word string) string {
+// explainRequires explains when a group may fail over.
+func explainRequires(word string) string {
 	switch word {
 	case "nothing":
 		return "fails over when its owner has been silent for deadtime (requires nothing)"
@@ -412,7 +412,7 @@ func (t *statusText) failures(s api.Status) {
 				verdict += fmt.Sprintf("; %s gets %s only as a last resort until %s", f.Node, g.Name, t.failureExpiry(f))
 			}
 			t.line("  * %s/%s on %s: %s", g.Name, f.Resource, f.Node, verdict)
-			t.line("    %s at %s: %s", f.Action, t.clock(f.Timestamp), f.Reason)
+			t.line("    %s at %s: %s", f.Action, t.FormatTime(f.Timestamp), f.Reason)
 			t.line("    to clear: haven resource cleanup %s/%s", g.Name, f.Resource)
 		}
 	}
@@ -423,7 +423,7 @@ func (t *statusText) failureExpiry(f api.Failure) string {
 	if f.Until == 0 {
 		return "a cleanup"
 	}
-	return t.clock(f.Until) + ", or a cleanup"
+	return t.FormatTime(f.Until) + ", or a cleanup"
 }
 
 // activeOrders prints the operators' orders still in force, each with its undo command.
@@ -435,7 +435,7 @@ func (t *statusText) activeOrders(s api.Status) {
 		}
 		by := ""
 		if h.By != "" {
-			by = fmt.Sprintf(" by %s at %s", h.By, t.clock(h.Timestamp))
+			by = fmt.Sprintf(" by %s at %s", h.By, t.FormatTime(h.Timestamp))
 		}
 		t.line("  * %s%s%s", h.Text, by, h.Expiry)
 		if h.Undo != "" {
@@ -452,7 +452,7 @@ func (t *statusText) links(r control.Report) {
 	t.line("")
 	t.line("Links that are down:")
 	for _, l := range down {
-		t.line("  * %s to %s, link %d: %s - %s, last heard %s", r.Node, l.Peer, l.Link, l.Local, l.Remote, t.clock(l.LastHeard))
+		t.line("  * %s to %s, link %d: %s - %s, last heard %s", r.Node, l.Peer, l.Link, l.Local, l.Remote, t.FormatTime(l.LastHeard))
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 
 // A command that would leave a group without a node says so before it acts, always in the same words.
 
-// strandedBy returns the warning about the groups that the orders would leave without a node, with a
+// OutageWarning returns the warning about the groups that the orders would leave without a node, with a
 // newline; "" if there are none.
-func strandedBy(s api.Status, orders ...api.Order) string {
+func OutageWarning(s api.Status, orders ...api.Order) string {
 	var groups []string
 	for i := range orders {
 		groups = append(groups, health.WouldStop(s, orders, i)...)
@@ -25,9 +25,9 @@ func strandedBy(s api.Status, orders ...api.Order) string {
 	return api.StrandedText(slices.Compact(groups)) + "\n"
 }
 
-// confirmStranding asks for confirmation if the orders would leave a group without a node.
-func (c *cli) confirmStranding(ctx context.Context, f forceFlags, s api.Status, orders ...api.Order) error {
-	if text := strandedBy(s, orders...); text != "" {
+// ConfirmOutage asks for confirmation if the orders would leave a group without a node.
+func (c *cli) ConfirmOutage(ctx context.Context, f forceFlags, s api.Status, orders ...api.Order) error {
+	if text := OutageWarning(s, orders...); text != "" {
 		return c.confirmUnless(ctx, f.yes || f.force, "--yes", "yes", strings.TrimSpace(text))
 	}
 	return nil

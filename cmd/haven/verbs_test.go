@@ -22,13 +22,13 @@ import (
 
 func TestLocate(t *testing.T) {
 	s := office()
-	put(group(&s, "db"), "starting", "n1")
+	setGroupState(group(&s, "db"), "starting", "n1")
 	group(&s, "db").Resources[0].State = "running"
 	x := newFixture(t, s)
 	text := x.show(t, "resource locate web", "resource locate db",
 		"resource locate db/10.0.0.101 db/mysql", "--json resource locate web db", "resource locate nosuch")
-	put(group(&s, "web"), "unknown", "")
-	put(group(&s, "db"), "stopped", "")
+	setGroupState(group(&s, "web"), "unknown", "")
+	setGroupState(group(&s, "db"), "stopped", "")
 	s.Quorum = false
 	text += newFixture(t, s).show(t, "resource locate web web/nginx", "resource locate web db", "--json resource locate web")
 	golden(t, "locate", text)
@@ -123,9 +123,9 @@ func TestEventsFollow(t *testing.T) {
 	x := newFixture(t, office())
 	night(x.journal)
 	golden(t, "events", x.show(t, "events"))
-	ctx, cancel := limited(t)
-	out := &gate{want: "silent for deadtime", seen: make(chan struct{})}
-	later := &gate{want: `"text":"something new"`, seen: make(chan struct{})}
+	ctx, cancel := timeoutContext(t)
+	out := &watchedBuffer{want: "silent for deadtime", seen: make(chan struct{})}
+	later := &watchedBuffer{want: `"text":"something new"`, seen: make(chan struct{})}
 	var errs bytes.Buffer
 	go func() {
 		<-out.seen
@@ -135,8 +135,8 @@ func TestEventsFollow(t *testing.T) {
 		<-later.seen
 		cancel()
 	}()
-	c := &cli{out: both{out, later}, err: &errs, zone: time.UTC}
-	if code := c.run(ctx, []string{"--socket", x.socket, "--json", "events", "--follow"}); code != 0 {
+	c := &cli{Out: both{out, later}, Err: &errs, zone: time.UTC}
+	if code := c.Run(ctx, []string{"--socket", x.socket, "--json", "events", "--follow"}); code != 0 {
 		t.Errorf("an interrupted stream ends with %d: %s", code, &errs)
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
@@ -152,7 +152,7 @@ func TestEventsFollow(t *testing.T) {
 }
 
 // both writes to two gates.
-type both struct{ a, b *gate }
+type both struct{ a, b *watchedBuffer }
 
 func (w both) Write(p []byte) (int, error) {
 	w.a.Write(p)
@@ -323,7 +323,7 @@ func TestConfigureFiles(t *testing.T) {
 	}
 	for path, want := range map[string]bool{good: true, bad: false} {
 		text, _ := x.haven(t, "--json", "configure", "verify", path)
-		var v verification
+		var v VerifyResult
 		if err := json.Unmarshal([]byte(text), &v); err != nil || v.Good != want || (len(v.Mistakes) == 0) != want {
 			t.Errorf("--json verify %s: %v %s", path, err, text)
 		}
@@ -371,13 +371,13 @@ func TestKeyGenerate(t *testing.T) {
 	}
 }
 
-func init() { completionTime = time.Minute } // the machine may be busy
+func init() { CompletionTimeout = time.Minute } // the machine may be busy
 
 func TestCompletion(t *testing.T) {
 	mail := without(pool(), 4)
 	mail.Name = "mail"
 	s := office()
-	needing(&s)
+	addChecks(&s)
 	x := directorFixture(t, s, without(pool(), 0, 1), mail)
 	x.daemon.AgentsFunc = func(context.Context) ([]control.AgentSummary, error) {
 		return []control.AgentSummary{{Name: "IPaddr2"}, {Name: "exec"}}, nil

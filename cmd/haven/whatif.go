@@ -20,32 +20,32 @@ It assumes that fence devices work and that starts succeed.
 
 Exit code 113: a group that runs would run nowhere, or wait for an operator.`,
 		Example:           "  haven what-if n1 down && haven node standby n1 --wait",
-		Args:              between(2, 2, "name a node, and then the word down"),
+		Args:              RangeArgs(2, 2, "name a node, and then the word down"),
 		ValidArgsFunction: c.completeNode,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if words[1] != "down" {
-				return usage("what if %s is %q? The only supported question is: haven what-if %[1]s down", words[0], words[1])
+				return Usagef("what if %s is %q? The only supported question is: haven what-if %[1]s down", words[0], words[1])
 			}
-			client := c.client()
+			client := c.Dial()
 			defer client.Close()
 			r, err := client.WhatIf(cmd.Context(), words[0])
 			switch {
 			case err != nil:
 				return err
-			case r.Code != api.CodeOK && !c.json:
-				return fail(r.Code, "%s", r.Text)
+			case r.Code != api.CodeOK && !c.JSON:
+				return Errorf(r.Code, "%s", r.Text)
 			case r.Code == api.CodeOK && slices.ContainsFunc(r.Changes, health.CausesOutage):
 				r.Code = api.CodeUnsatisfied
 			}
-			if c.json {
-				c.printJSON(r)
+			if c.JSON {
+				c.PrintJSON(r)
 			} else {
 				for _, x := range r.Changes {
-					c.printf("%s\n", x.Text)
+					c.Printf("%s\n", x.Text)
 				}
 			}
 			if r.Code != api.CodeOK {
-				return exit(r.Code)
+				return ExitCode(r.Code)
 			}
 			return nil
 		},

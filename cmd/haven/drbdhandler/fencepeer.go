@@ -51,7 +51,7 @@ type fencePeer struct {
 func (f *fencePeer) run(ctx context.Context, limit time.Duration) drbd.Answer {
 	a := f.wait(ctx, limit)
 	frozen := false
-	for a.Code == drbd.PeerUnknown && ctx.Err() == nil && f.frozen(ctx, frozen) {
+	for a.Code == drbd.PeerUnknown && ctx.Err() == nil && f.writesFrozen(ctx, frozen) {
 		if !frozen {
 			f.Log(fmt.Sprintf("%s: writes stay frozen until the state of %s is known: %s", f.Resource, f.Peer, a.Text))
 		}
@@ -68,9 +68,9 @@ func (f *fencePeer) run(ctx context.Context, limit time.Duration) drbd.Answer {
 	return a
 }
 
-// frozen reports whether writes on this node wait for the answer. If DRBD cannot be queried, it
+// writesFrozen reports whether writes on this node wait for the answer. If DRBD cannot be queried, it
 // returns before.
-func (f *fencePeer) frozen(ctx context.Context, before bool) bool {
+func (f *fencePeer) writesFrozen(ctx context.Context, before bool) bool {
 	for range 3 {
 		limited, cancel := context.WithTimeout(ctx, statusTimeout)
 		all, err := f.Kernel.Status(limited, f.Resource)
@@ -82,8 +82,8 @@ func (f *fencePeer) frozen(ctx context.Context, before bool) bool {
 	return before
 }
 
-// secondary reports whether DRBD asks because this node is to become Primary.
-func (f *fencePeer) secondary(ctx context.Context) bool {
+// isSecondary reports whether DRBD asks because this node is to become Primary.
+func (f *fencePeer) isSecondary(ctx context.Context) bool {
 	all, err := f.Kernel.Status(ctx, f.Resource)
 	return err == nil && !all[0].Primary()
 }
@@ -129,7 +129,7 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 	case stepOutdate:
 		g, _, found := drbd.GroupOf(&configuration.InForce, f.Resource)
 		notOwner := found && owner(report, g.Name) != report.Node
-		if notOwner && f.secondary(ctx) {
+		if notOwner && f.isSecondary(ctx) {
 			return fmt.Sprintf("this node does not own group %s, and the copy on %s may be newer", g.Name, f.Peer), a, false
 		}
 		got, err := f.outdatePeer(ctx)

@@ -109,12 +109,12 @@ func Prepare(ctx context.Context, client *control.Client, r control.Report, g ap
 	if err := d.chooseTargets(); err != nil {
 		return nil, err
 	}
-	why, err := d.refusals(ctx)
+	reasons, err := d.refusals(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if len(why) > 0 {
-		return nil, control.Errorf(api.CodeUnsafe, "no drill of %s now: %s", g.Name, strings.Join(why, "; "))
+	if len(reasons) > 0 {
+		return nil, control.Errorf(api.CodeUnsafe, "no drill of %s now: %s", g.Name, strings.Join(reasons, "; "))
 	}
 	return d, nil
 }
@@ -125,7 +125,7 @@ func (d *Drill) chooseTargets() error {
 	for i := range d.def.Resources {
 		r := &d.def.Resources[i]
 		isService := !r.Address && !r.Exclusive && !r.Replicated
-		if isService && r.MonitorInterval > 0 && d.monitored(r.Name) {
+		if isService && r.MonitorInterval > 0 && d.isMonitored(r.Name) {
 			d.resource = r
 		}
 	}
@@ -144,21 +144,21 @@ func (d *Drill) chooseTargets() error {
 	return nil
 }
 
-// monitored reports whether the owner would notice that a resource has stopped. Only the owner
+// isMonitored reports whether the owner would notice that a resource has stopped. Only the owner
 // knows whether a script's status is of any use.
-func (d *Drill) monitored(resource string) bool {
+func (d *Drill) isMonitored(resource string) bool {
 	return !slices.ContainsFunc(d.group.Resources, func(r api.ResourceStatus) bool { return r.Name == resource && (r.Unmonitored || r.Unchecked) })
 }
 
-// noticedWithin is the time within which the monitor must have found the stopped service.
-func (d *Drill) noticedWithin() time.Duration {
+// detectionTimeout is the time within which the monitor must have found the stopped service.
+func (d *Drill) detectionTimeout() time.Duration {
 	return d.resource.MonitorInterval + d.resource.MonitorTimeout
 }
 
-// stay is the time from the order until the failback. It must not end before the failure is noticed.
-func (d *Drill) stay() time.Duration {
+// failbackDelay is the time from the order until the failback. It must not end before the failure is noticed.
+func (d *Drill) failbackDelay() time.Duration {
 	if d.opts.How == ByService {
-		return max(d.opts.Stay, d.resource.StopTimeout+d.noticedWithin()+noticeMargin)
+		return max(d.opts.Stay, d.resource.StopTimeout+d.detectionTimeout()+detectionMargin)
 	}
 	return d.opts.Stay
 }
@@ -166,8 +166,8 @@ func (d *Drill) stay() time.Duration {
 // refusals returns the reasons not to fail the group over now.
 //
 //nolint:gocyclo // a list of rules
-func (d *Drill) refusals(ctx context.Context) (why []string, err error) {
-	add := func(format string, a ...any) { why = append(why, fmt.Sprintf(format, a...)) }
+func (d *Drill) refusals(ctx context.Context) (reasons []string, err error) {
+	add := func(format string, a ...any) { reasons = append(reasons, fmt.Sprintf(format, a...)) }
 	s, g := d.report.Status, d.group
 	if h := d.report.Health; h.Level != health.OK {
 		add("the cluster is not healthy (haven status): %s", h.Summary)
@@ -186,7 +186,7 @@ func (d *Drill) refusals(ctx context.Context) (why []string, err error) {
 	switch {
 	case g.State != api.GroupRunning || g.Owner == "":
 		add("it does not run, it is %s", g.State)
-		return why, nil
+		return reasons, nil
 	case g.Pinned != "":
 		add("it must stay on %s for now: %s", g.Owner, g.Pinned)
 	case len(g.Diverged) > 0:
@@ -215,10 +215,10 @@ func (d *Drill) refusals(ctx context.Context) (why []string, err error) {
 			}
 		}
 	}
-	if err := d.prober.once(ctx); err != nil {
+	if err := d.prober.probeOnce(ctx); err != nil {
 		add("%s is unreachable before the drill has begun: %v (--at ADDRESS:PORT or --command says how clients reach it)", d.prober.target, err)
 	}
-	return why, nil
+	return reasons, nil
 }
 
 // orders returns the operators' orders that affect the group or its nodes.
@@ -250,7 +250,7 @@ func (d *Drill) serviceRefusals(add func(string, ...any)) {
 // node on again.
 func (d *Drill) powerRefusals(add func(string, ...any)) {
 	owner := d.group.Owner
-	able := false
+	canReboot := false
 	if owner == d.report.Node {
 		add("this node would lose its power: run this command on another node")
 	}
@@ -258,7 +258,7 @@ func (d *Drill) powerRefusals(add func(string, ...any)) {
 		if f.Agent == config.FenceManual || f.Agent == config.FenceWatchdog {
 			continue
 		}
-		able = true
+		canReboot = true
 		if f.Action != config.FenceReboot {
 			add("%s has action = %q: %s would stay off", f.Name, f.Action, owner)
 		}
@@ -266,7 +266,7 @@ func (d *Drill) powerRefusals(add func(string, ...any)) {
 			add("fence device %s is not known to work", f.Name)
 		}
 	}
-	if !able {
+	if !canReboot {
 		add("there is no fence device that could switch %s off and on", owner)
 	}
 }
@@ -277,7 +277,7 @@ func (d *Drill) Limit() (time.Duration, string) {
 	start := d.def.StartBudget()
 	switch d.opts.How {
 	case ByService:
-		limit := d.noticedWithin() + stop + start
+		limit := d.detectionTimeout() + stop + start
 		return limit, fmt.Sprintf("noticed within %s, then a stop and a start: at most %s by their timeouts",
 			config.FormatDuration(d.resource.MonitorInterval), config.FormatDuration(limit))
 	case ByPower:
@@ -313,7 +313,7 @@ func (d *Drill) note() string {
 
 // Plan says what Run will do, and what that means for a database.
 func (d *Drill) Plan() string {
-	text := d.fault()
+	text := d.describeFault()
 	db := d.group.Database
 	if db == nil {
 		return text
@@ -327,13 +327,13 @@ func (d *Drill) Plan() string {
 	return text
 }
 
-func (d *Drill) fault() string {
+func (d *Drill) describeFault() string {
 	name := d.group.Name
 	owner := d.group.Owner
 	switch d.opts.How {
 	case ByService:
 		return fmt.Sprintf("%s of %s is stopped on %s, and the cluster has to notice; if the group moves, the cluster takes it back after %s",
-			d.resource.Name, name, owner, config.FormatDuration(d.stay()))
+			d.resource.Name, name, owner, config.FormatDuration(d.failbackDelay()))
 	case ByPower:
 		return fmt.Sprintf("%s is switched off and on again; when it is back, and after %s at the earliest, the cluster takes %s back there",
 			owner, config.FormatDuration(d.opts.Stay), name)

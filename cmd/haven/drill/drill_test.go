@@ -31,7 +31,7 @@ func TestOutage(t *testing.T) {
 		for i, c := range probes {
 			p.samples = append(p.samples, sample{at: begin.Add(time.Duration(i) * Interval), err: map[rune]error{'x': refused}[c]})
 		}
-		if got := p.since(begin); got != want {
+		if got := p.outageSince(begin); got != want {
 			t.Errorf("%s: %#v, want %#v", probes, got, want)
 		}
 	}

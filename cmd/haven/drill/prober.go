@@ -74,7 +74,7 @@ func commandProber(text string) *prober {
 	}}
 }
 
-func (p *prober) once(ctx context.Context) error {
+func (p *prober) probeOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	return p.probe(ctx)
@@ -101,7 +101,7 @@ func (p *prober) run(ctx context.Context) {
 		inFlight.Go(func() {
 			defer func() { <-slots }()
 			t := sample{at: time.Now()}
-			t.err = p.once(ctx)
+			t.err = p.probeOnce(ctx)
 			if ctx.Err() != nil {
 				return // cancelled
 			}
@@ -122,8 +122,8 @@ type Outage struct {
 	ended bool // the service has answered for a while since
 }
 
-// since summarises the probes started at or after begin.
-func (p *prober) since(begin time.Time) (o Outage) {
+// outageSince summarises the probes started at or after begin.
+func (p *prober) outageSince(begin time.Time) (o Outage) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	slices.SortFunc(p.samples, func(a, b sample) int { return a.at.Compare(b.at) })

@@ -22,14 +22,14 @@ type run struct {
 	statuses <-chan api.Status
 	began    time.Time
 	stage    string // the last one reported
-	out      Result
+	result   Result
 	stopped  time.Time // when the service was stopped; zero unless the cluster has yet to notice
 }
 
 const (
-	noticeMargin  = 5 * time.Second  // for a failed monitor to show in the status
-	restoreWithin = 10 * time.Second // for the order that restores a service
-	progressEvery = 10 * time.Second // between lines that say what a drill waits for
+	detectionMargin  = 5 * time.Second  // for a failed monitor to show in the status
+	restoreTimeout   = 10 * time.Second // for the order that restores a service
+	progressInterval = 10 * time.Second // between lines that say what a drill waits for
 )
 
 // Run causes the failure, waits for the failover and the failback, and measures their outages. It
@@ -39,14 +39,14 @@ func (d *Drill) Run(ctx context.Context, onStage func(Stage)) (Result, error) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	go d.prober.run(ctx)
-	r := run{Drill: d, onStage: onStage, began: time.Now(), statuses: d.watch(ctx), out: d.InitialResult()}
+	r := run{Drill: d, onStage: onStage, began: time.Now(), statuses: d.watch(ctx), result: d.InitialResult()}
 	for _, step := range []func(context.Context) error{r.injectFault, r.awaitRecovery, r.awaitFailback} {
 		if err := step(ctx); err != nil {
-			return r.out, r.restore(ctx, err)
+			return r.result, r.restore(ctx, err)
 		}
 	}
 	// The temporary move would expire anyway; clearing it allows the next drill at once.
-	return r.out, r.order(ctx, api.Order{Verb: api.OrderClear, Group: d.group.Name, Node: d.group.Owner})
+	return r.result, r.order(ctx, api.Order{Verb: api.OrderClear, Group: d.group.Name, Node: d.group.Owner})
 }
 
 // restore restarts the group if the drill ends with cause before the cluster has noticed the stopped
@@ -55,7 +55,7 @@ func (r *run) restore(ctx context.Context, cause error) error {
 	if r.stopped.IsZero() {
 		return cause
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
 	defer cancel()
 	done := r.group.Name + " is restarted, so that " + r.resource.Name + " runs again"
 	if err := r.order(ctx, api.Order{Verb: api.OrderRestart, Group: r.group.Name}); err != nil {
@@ -68,10 +68,10 @@ func (r *run) restore(ctx context.Context, cause error) error {
 	return control.Errorf(code, "%v; %s", cause, done)
 }
 
-// reached records a stage.
-func (r *run) reached(text string) {
+// recordStage records a stage.
+func (r *run) recordStage(text string) {
 	stage := Stage{After: time.Since(r.began), Text: text}
-	r.out.Stages = append(r.out.Stages, stage)
+	r.result.Stages = append(r.result.Stages, stage)
 	r.onStage(stage)
 }
 
@@ -88,7 +88,7 @@ func (r *run) order(ctx context.Context, o api.Order) error {
 func (r *run) injectFault(ctx context.Context) error {
 	name := r.group.Name
 	home := r.group.Owner
-	move := api.Order{Verb: api.OrderMove, Group: name, For: r.stay()}
+	move := api.Order{Verb: api.OrderMove, Group: name, For: r.failbackDelay()}
 	if r.opts.How != ByMove {
 		move.Node = home // moves nothing now, but brings the group back later
 	}
@@ -108,7 +108,7 @@ func (r *run) injectFault(ctx context.Context) error {
 		if run.Outcome != api.Stopped {
 			return control.Errorf(api.CodeError, "%s could not be stopped: %s %s", r.resource.Name, run.Outcome, run.Reason)
 		}
-		r.reached(r.resource.Name + " is stopped, and the cluster has to notice")
+		r.recordStage(r.resource.Name + " is stopped, and the cluster has to notice")
 	case ByPower:
 		return r.order(ctx, api.Order{Verb: api.OrderFence, Node: home})
 	}
@@ -120,7 +120,7 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	name := r.group.Name
 	home := r.group.Owner
 	var last api.GroupStatus
-	again := func(g api.GroupStatus) bool {
+	recovered := func(g api.GroupStatus) bool {
 		last = g
 		noticed := r.opts.How != ByService || slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Resource == r.resource.Name })
 		if noticed {
@@ -130,22 +130,22 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 			return false
 		}
 		if g.Owner != home || r.opts.How == ByService {
-			r.out.To = g.Owner
+			r.result.To = g.Owner
 		}
-		return r.out.To != "" || g.Grant > r.group.Grant
+		return r.result.To != "" || g.Grant > r.group.Grant
 	}
-	if err := r.until(ctx, "it runs again", again); err != nil {
+	if err := r.await(ctx, "it runs again", recovered); err != nil {
 		return err
 	}
-	r.out.Failover = r.prober.since(r.began)
+	r.result.Failover = r.prober.outageSince(r.began)
 	if r.opts.How == ByService { // the recorded failure could prevent the failback
 		if err := r.order(ctx, api.Order{Verb: api.OrderCleanup, Group: name, Resource: r.resource.Name}); err != nil {
 			return err
 		}
 	}
-	if r.out.To == "" {
+	if r.result.To == "" {
 		return control.Errorf(api.CodeUnsatisfied, "%s could not run elsewhere, and is back on %s: %s; it was %s",
-			name, home, failures(last, home), r.out.Failover)
+			name, home, describeFailures(last, home), r.result.Failover)
 	}
 	return nil
 }
@@ -154,25 +154,25 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 func (r *run) awaitFailback(ctx context.Context) error {
 	home := r.group.Owner
 	left := time.Now()
-	if r.out.To == home {
+	if r.result.To == home {
 		return nil
 	}
 	isHome := func(g api.GroupStatus) bool { return g.State == api.GroupRunning && g.Owner == home }
-	if err := r.until(ctx, "it is back on "+home, isHome); err != nil {
+	if err := r.await(ctx, "it is back on "+home, isHome); err != nil {
 		return err
 	}
-	back := r.prober.since(left)
-	r.out.Failback = &back
+	back := r.prober.outageSince(left)
+	r.result.Failback = &back
 	return nil
 }
 
-// until records the stages until done is true and the service answers again.
-func (r *run) until(ctx context.Context, what string, done func(api.GroupStatus) bool) error {
+// await records the stages until done is true and the service answers again.
+func (r *run) await(ctx context.Context, what string, done func(api.GroupStatus) bool) error {
 	name := r.group.Name
 	home := r.group.Owner
 	tick := time.NewTicker(Interval)
 	defer tick.Stop()
-	progress := time.NewTicker(progressEvery)
+	progress := time.NewTicker(progressInterval)
 	defer progress.Stop()
 
 	var since time.Time // when done became true
@@ -195,18 +195,18 @@ func (r *run) until(ctx context.Context, what string, done func(api.GroupStatus)
 			}
 			if text := stageText(s, s.Groups[i], home); text != r.stage && text != "" {
 				r.stage = text
-				r.reached(text)
-				progress.Reset(progressEvery)
+				r.recordStage(text)
+				progress.Reset(progressInterval)
 			}
 		case <-progress.C:
 			r.onStage(Stage{After: time.Since(r.began), Text: "waiting until " + what + ", and " + r.prober.target + " answers"})
 		case <-tick.C:
-			if !r.stopped.IsZero() && time.Since(r.stopped) > r.noticedWithin()+noticeMargin {
+			if !r.stopped.IsZero() && time.Since(r.stopped) > r.detectionTimeout()+detectionMargin {
 				return control.Errorf(api.CodeError, "the monitor of %s has not noticed the stop within %v, and would not notice a real failure either",
-					r.resource.Name, r.noticedWithin())
+					r.resource.Name, r.detectionTimeout())
 			}
 		}
-		if !since.IsZero() && r.prober.since(since).ended {
+		if !since.IsZero() && r.prober.outageSince(since).ended {
 			return nil
 		}
 	}
@@ -215,20 +215,20 @@ func (r *run) until(ctx context.Context, what string, done func(api.GroupStatus)
 // abortError returns the error for a drill that was interrupted, timed out or lost its daemon.
 func (r *run) abortError(ctx context.Context, what string) error {
 	code := api.CodeError
-	why := "interrupted"
+	reason := "interrupted"
 	switch {
 	case ctx.Err() == nil:
 		code = api.CodeDisconnected
-		why = "the daemon has ended"
+		reason = "the daemon has ended"
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		code = api.CodeTimeout
-		why = fmt.Sprintf("not done after %v", r.opts.Timeout)
+		reason = fmt.Sprintf("not done after %v", r.opts.Timeout)
 	}
-	return control.Errorf(code, "%s, before %s; the cluster takes %s back to %s by itself: haven status", why, what, r.group.Name, r.group.Owner)
+	return control.Errorf(code, "%s, before %s; the cluster takes %s back to %s by itself: haven status", reason, what, r.group.Name, r.group.Owner)
 }
 
-// failures explains why a group did not run on the other nodes.
-func failures(g api.GroupStatus, home string) string {
+// describeFailures explains why a group did not run on the other nodes.
+func describeFailures(g api.GroupStatus, home string) string {
 	var all []string
 	for _, f := range g.Failures {
 		if f.Node != home {

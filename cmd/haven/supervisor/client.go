@@ -16,11 +16,11 @@ import (
 	"haven/internal/process"
 )
 
-// waitTime is how long Start, Stop and Restart wait for the daemon at most.
-const waitTime = time.Minute
+// daemonTimeout is how long Start, Stop and Restart wait for the daemon at most.
+const daemonTimeout = time.Minute
 
-// holder returns the process that holds one of the supervisor's locks. It is 0 in another container.
-func holder(i instance.Instance, offset int64) (pid int, held bool) {
+// lockHolder returns the process that holds one of the supervisor's locks. It is 0 in another container.
+func lockHolder(i instance.Instance, offset int64) (pid int, held bool) {
 	f, err := os.Open(lockFile(i))
 	if err != nil {
 		return 0, false
@@ -36,9 +36,9 @@ func holder(i instance.Instance, offset int64) (pid int, held bool) {
 func Start(ctx context.Context, i instance.Instance, socket string) (spawned bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if pid, runs := holder(i, supervisorLock); runs {
-		send(pid, signalStart)
-		return false, untilAnswered(ctx, socket, 0)
+	if pid, runs := lockHolder(i, supervisorLock); runs {
+		sendSignal(pid, signalStart)
+		return false, awaitDaemon(ctx, socket, 0)
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -59,11 +59,11 @@ func Start(ctx context.Context, i instance.Instance, socket string) (spawned boo
 		return false, err
 	}
 	go func() { cancel(errors.Join(errors.New("haven run has ended"), cmd.Wait())) }()
-	return true, untilAnswered(ctx, socket, 0)
+	return true, awaitDaemon(ctx, socket, 0)
 }
 
-// untilAnswered waits for a daemon other than the process old to listen at the socket.
-func untilAnswered(ctx context.Context, socket string, old int) error {
+// awaitDaemon waits for a daemon other than the process old to listen at the socket.
+func awaitDaemon(ctx context.Context, socket string, old int) error {
 	return poll(ctx, "havend does not answer", func() bool {
 		pid := control.DaemonPID(socket)
 		return pid != 0 && pid != old
@@ -72,31 +72,31 @@ func untilAnswered(ctx context.Context, socket string, old int) error {
 
 // Stop stops the daemon for good, and returns when it has ended.
 func Stop(ctx context.Context, i instance.Instance) error {
-	pid, _ := holder(i, supervisorLock)
-	send(pid, signalStop)
+	pid, _ := lockHolder(i, supervisorLock)
+	sendSignal(pid, signalStop)
 	return poll(ctx, "havend has not ended", func() bool {
-		_, running := holder(i, daemonLock)
+		_, running := lockHolder(i, daemonLock)
 		return !running
 	})
 }
 
 // Restart ends the daemon, and returns when the next one listens at socket.
 func Restart(ctx context.Context, i instance.Instance, socket string) error {
-	if _, runs := holder(i, daemonLock); !runs {
+	if _, runs := lockHolder(i, daemonLock); !runs {
 		return errors.New("haven run has not started this daemon, so nothing would start the next one")
 	}
 	old := control.DaemonPID(socket)
-	send(old, unix.SIGTERM)
-	return untilAnswered(ctx, socket, old)
+	sendSignal(old, unix.SIGTERM)
+	return awaitDaemon(ctx, socket, old)
 }
 
-// poll waits up to waitTime for done.
-func poll(ctx context.Context, otherwise string, done func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, waitTime)
+// poll waits up to daemonTimeout for done.
+func poll(ctx context.Context, timeoutMessage string, done func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, daemonTimeout)
 	defer cancel()
 	for !done() {
 		if process.Pause(ctx, 20*time.Millisecond) != nil {
-			return fmt.Errorf("%s: %w", otherwise, context.Cause(ctx))
+			return fmt.Errorf("%s: %w", timeoutMessage, context.Cause(ctx))
 		}
 	}
 	return nil

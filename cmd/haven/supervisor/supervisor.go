@@ -33,7 +33,7 @@ const (
 	supervisorLock = 0 // offset in the lock file; locked while the supervisor runs
 	daemonLock     = 1 // likewise, while its daemon runs
 
-	restartPause = 100 * time.Millisecond
+	restartDelay = 100 * time.Millisecond
 )
 
 // supervisor is the state of haven run.
@@ -43,7 +43,7 @@ type supervisor struct {
 	lock         *os.File
 	daemon, join int  // process IDs; 0: not running
 	wanted       bool // the daemon should be running
-	ending       bool // the supervisor exits once its children have
+	exiting      bool // the supervisor exits once its children have
 	code         int  // the supervisor's exit code
 }
 
@@ -69,7 +69,7 @@ func Run(i instance.Instance, join []string, messages io.Writer) (code int, err 
 	if err := s.begin(join); err != nil {
 		return 0, err
 	}
-	for !s.ending || s.daemon != 0 || s.join != 0 {
+	for !s.exiting || s.daemon != 0 || s.join != 0 {
 		if s.wanted && s.daemon == 0 {
 			if err := s.startDaemon(); err != nil {
 				return 0, err
@@ -151,27 +151,27 @@ func (s *supervisor) handle(sig os.Signal) {
 	case unix.SIGCHLD:
 		s.reap()
 	case unix.SIGHUP:
-		send(s.daemon, unix.SIGHUP)
+		sendSignal(s.daemon, unix.SIGHUP)
 	case signalStart:
 		s.wanted = true
-		s.ending = false
+		s.exiting = false
 	case signalStop:
-		s.rest()
-		send(s.daemon, unix.SIGTERM)
+		s.stopSupervising()
+		sendSignal(s.daemon, unix.SIGTERM)
 	default:
 		s.wanted = false
-		s.ending = true
-		send(s.daemon, unix.SIGTERM)
-		send(s.join, unix.SIGTERM)
+		s.exiting = true
+		sendSignal(s.daemon, unix.SIGTERM)
+		sendSignal(s.join, unix.SIGTERM)
 	}
 }
 
-// rest keeps the daemon from being restarted, and lets the supervisor exit. As PID 1 it keeps running, because
+// stopSupervising keeps the daemon from being restarted, and lets the supervisor exit. As PID 1 it keeps running, because
 // its exit would kill the command that is cleaning up.
-func (s *supervisor) rest() {
+func (s *supervisor) stopSupervising() {
 	s.wanted = false
 	if os.Getpid() != 1 {
-		s.ending = true
+		s.exiting = true
 	}
 }
 
@@ -192,7 +192,7 @@ func (s *supervisor) reap() {
 		case pid == s.join:
 			s.join = 0
 			s.code = code
-			s.ending = !s.wanted // a daemon that runs may have a vote
+			s.exiting = !s.wanted // a daemon that runs may have a vote
 		case pid == s.daemon:
 			s.daemonEnded(code)
 		}
@@ -206,9 +206,9 @@ func (s *supervisor) daemonEnded(code int) {
 		s.code = cmp.Or(s.code, code)
 	case code == int(api.CodeUsage) || code == int(api.CodeBadConfig): // no restart cures these
 		s.code = code
-		s.rest()
+		s.stopSupervising()
 	default:
-		time.Sleep(restartPause)
+		time.Sleep(restartDelay)
 		return
 	}
 	_ = s.setLock(daemonLock, unix.F_UNLCK) // it ends with this process at the latest
@@ -218,8 +218,8 @@ func (s *supervisor) setLock(offset int64, kind int16) error {
 	return unix.FcntlFlock(s.lock.Fd(), unix.F_SETLK, &unix.Flock_t{Type: kind, Start: offset, Len: 1})
 }
 
-// send signals a process, if there is one. One that has just ended needs no signal.
-func send(pid int, sig syscall.Signal) {
+// sendSignal signals a process, if there is one. One that has just ended needs no signal.
+func sendSignal(pid int, sig syscall.Signal) {
 	if pid > 0 {
 		_ = unix.Kill(pid, sig)
 	}
