@@ -21,8 +21,8 @@ import (
 // init and join are idempotent: they can be repeated after a success, and after an interruption.
 
 // lockUnfinished opens the instance's Unfinished marker with additional open flags, and locks it until it is closed.
-func (c *cli) lockUnfinished(flags int) (*os.File, error) {
-	f, err := os.OpenFile(c.instance.Unfinished(), os.O_WRONLY|flags, 0o600)
+func lockUnfinished(env *Env, flags int) (*os.File, error) {
+	f, err := os.OpenFile(env.instance.Unfinished(), os.O_WRONLY|flags, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -41,16 +41,16 @@ type member struct {
 }
 
 // findMember returns this machine as a part of its cluster, or nil if it is free to become a node.
-func (c *installer) findMember(ctx context.Context) (*member, error) {
-	resumed, err := c.resume(ctx)
+func (inst *installer) findMember(ctx context.Context) (*member, error) {
+	resumed, err := inst.resume(ctx)
 	if err != nil {
 		return nil, Errorf(api.CodeError, "%v", err)
 	}
-	client := c.Dial()
+	client := inst.env.Dial()
 	defer client.Close()
 	r, err := client.Status(ctx)
 	if err != nil {
-		return nil, c.checkNotANode(ctx)
+		return nil, checkNotANode(ctx, inst.env)
 	}
 	now, err := client.Configuration(ctx)
 	if err != nil {
@@ -67,8 +67,8 @@ func (c *installer) findMember(ctx context.Context) (*member, error) {
 // resume handles the files of an interrupted init or join. If they make this machine a node,
 // it reports that. Otherwise it removes them, unless the daemon has a cluster's log: the other nodes
 // may count on its vote.
-func (c *installer) resume(ctx context.Context) (isNode bool, err error) {
-	marker, err := c.lockUnfinished(0)
+func (inst *installer) resume(ctx context.Context) (isNode bool, err error) {
+	marker, err := lockUnfinished(inst.env, 0)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 		return false, nil
 	}
@@ -77,10 +77,10 @@ func (c *installer) resume(ctx context.Context) (isNode bool, err error) {
 	}
 	defer marker.Close()
 
-	if _, err := config.Load(c.instance.Config()); err == nil && c.RemovalMessage() == "" { // it is written last
-		r, err := c.startAndAwaitOnline(ctx)
+	if _, err := config.Load(inst.env.instance.Config()); err == nil && inst.env.RemovalMessage() == "" { // it is written last
+		r, err := inst.startAndAwaitOnline(ctx)
 		switch {
-		case c.RemovalMessage() != "": // the cluster has removed this node: clean up below
+		case inst.env.RemovalMessage() != "": // the cluster has removed this node: clean up below
 		case err != nil:
 			return false, fmt.Errorf("an earlier attempt was cut off, and its daemon does not start: %w", err)
 		case isOnline(r):
@@ -91,20 +91,20 @@ func (c *installer) resume(ctx context.Context) (isNode bool, err error) {
 		}
 	}
 
-	if err := c.disableDaemon(ctx); err != nil {
+	if err := disableDaemon(ctx, inst.env); err != nil {
 		return false, err
 	}
-	return false, c.removeNodeFiles()
+	return false, removeNodeFiles(inst.env)
 }
 
 // startAndAwaitOnline starts the daemon, and returns the status when this machine takes part in a cluster, or after joinTimeout.
-func (c *installer) startAndAwaitOnline(ctx context.Context) (control.Report, error) {
-	if err := c.startDaemon(ctx); err != nil {
+func (inst *installer) startAndAwaitOnline(ctx context.Context) (control.Report, error) {
+	if err := inst.startDaemon(ctx); err != nil {
 		return control.Report{}, err
 	}
-	client := c.Dial()
+	client := inst.env.Dial()
 	defer client.Close()
-	c.awaitReport(ctx, isOnline)
+	awaitReport(ctx, inst.env, isOnline)
 	return client.Status(ctx)
 }
 
@@ -164,17 +164,17 @@ func (m *member) differsFrom(witness bool, addresses []string) string {
 
 // printMember prints the result of init or join on a machine that is a node already. difference describes how
 // the node differs from the request; if it is not empty, the result is an error.
-func (c *cli) printMember(m *member, difference string) error {
+func printMember(env *Env, m *member, difference string) error {
 	switch {
 	case difference != "":
 		return Errorf(api.CodeError, "this machine is a node of %s already, but %s: nothing has been changed; "+
 			"haven configure apply changes addresses, groups and timing; for anything else, run haven leave first", m.Name, difference)
-	case c.JSON:
-		c.PrintJSON(joinResult{Cluster: m.Name, Node: m.self.Name, Changed: m.resumed})
+	case env.JSON:
+		env.PrintJSON(joinResult{Cluster: m.Name, Node: m.self.Name, Changed: m.resumed})
 	case m.resumed:
-		c.Printf("%s is a node of %s: the attempt that was cut off is finished\n", m.self.Name, m.Name)
+		env.Printf("%s is a node of %s: the attempt that was cut off is finished\n", m.self.Name, m.Name)
 	default:
-		c.Printf("nothing has changed: %s is a node of %s already; haven invite makes a token for another machine\n", m.self.Name, m.Name)
+		env.Printf("nothing has changed: %s is a node of %s already; haven invite makes a token for another machine\n", m.self.Name, m.Name)
 	}
 	return nil
 }

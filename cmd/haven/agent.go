@@ -15,49 +15,49 @@ import (
 	"haven/internal/phrase"
 )
 
-func (c *cli) agentCommand() *cobra.Command {
-	return c.ParentCommand(&cobra.Command{
+func agentCommand(env *Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
 		Use:   "agent",
 		Short: "List, describe and test this node's resource agents",
-	}, c.agentListCommand(), c.agentInfoCommand(), c.agentTestCommand())
+	}, agentListCommand(env), agentInfoCommand(env), agentTestCommand(env))
 }
 
-func (c *cli) agentListCommand() *cobra.Command {
+func agentListCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "List the agents found on this node",
 		Example: "  haven agent list",
 		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			list, err := client.Agents(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if c.JSON {
-				c.PrintJSON(list)
+			if env.JSON {
+				env.PrintJSON(list)
 				return nil
 			}
 			var rows [][]string
 			for _, a := range list {
 				rows = append(rows, []string{a.Name, a.Kind, a.Text})
 			}
-			c.PrintTable(rows...)
+			env.PrintTable(rows...)
 			return nil
 		},
 	}
 }
 
-func (c *cli) agentInfoCommand() *cobra.Command {
+func agentInfoCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:               "info NAME",
 		Short:             "Describe the agent behind a name in a group's line",
 		Example:           "  haven agent info IPaddr2",
 		Args:              RangeArgs(1, 1, "which agent?"),
-		ValidArgsFunction: c.completeAgents,
+		ValidArgsFunction: completeAgents(env),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			configuration, err := client.Configuration(cmd.Context())
 			if err != nil {
@@ -73,15 +73,15 @@ func (c *cli) agentInfoCommand() *cobra.Command {
 				return err
 			}
 			switch {
-			case c.JSON && defined:
-				c.PrintJSON(definedAgent{info, group, &resource})
-			case c.JSON:
-				c.PrintJSON(info)
+			case env.JSON && defined:
+				env.PrintJSON(definedAgent{info, group, &resource})
+			case env.JSON:
+				env.PrintJSON(info)
 			default:
 				if defined {
-					c.printDefinition(group, resource)
+					printDefinition(env, group, resource)
 				}
-				c.printAgent(info)
+				printAgent(env, info)
 			}
 			return nil
 		},
@@ -95,64 +95,64 @@ type definedAgent struct {
 	Resource *config.Resource `json:"resource"`
 }
 
-func (c *cli) printDefinition(group string, r config.Resource) {
-	c.Printf("%s: a resource of group %s, with the agent %s\n", r.Name, group, r.Agent)
+func printDefinition(env *Env, group string, r config.Resource) {
+	env.Printf("%s: a resource of group %s, with the agent %s\n", r.Name, group, r.Agent)
 	if len(r.Args) > 0 {
-		c.Printf("  arguments: %s\n", strings.Join(r.Args, " "))
+		env.Printf("  arguments: %s\n", strings.Join(r.Args, " "))
 	}
 	for _, k := range slices.Sorted(maps.Keys(r.Params)) {
-		c.Printf("  %s = %q\n", k, r.Params[k])
+		env.Printf("  %s = %q\n", k, r.Params[k])
 	}
-	c.Printf("  start %v, stop %v", r.StartTimeout, r.StopTimeout)
+	env.Printf("  start %v, stop %v", r.StartTimeout, r.StopTimeout)
 	switch {
 	case r.MonitorInterval > 0:
-		c.Printf(", monitor %v every %v\n", r.MonitorTimeout, r.MonitorInterval)
+		env.Printf(", monitor %v every %v\n", r.MonitorTimeout, r.MonitorInterval)
 	case r.Address:
-		c.Printf(", monitor %v when the network changes\n", r.MonitorTimeout)
+		env.Printf(", monitor %v when the network changes\n", r.MonitorTimeout)
 	default:
-		c.Printf(", not monitored\n")
+		env.Printf(", not monitored\n")
 	}
 	if r.Check != nil {
-		c.Printf("  check = %s\n", config.DescribeCheck(r.Check))
+		env.Printf("  check = %s\n", config.DescribeCheck(r.Check))
 	}
-	c.Printf("  when it fails: %s; failure_limit %d, failure_timeout %v\n", r.OnFailure, r.FailureLimit, r.FailureTimeout)
+	env.Printf("  when it fails: %s; failure_limit %d, failure_timeout %v\n", r.OnFailure, r.FailureLimit, r.FailureTimeout)
 }
 
-func (c *cli) printAgent(a control.AgentInfo) {
-	c.Printf("%s: %s", a.Name, a.Kind)
+func printAgent(env *Env, a control.AgentInfo) {
+	env.Printf("%s: %s", a.Name, a.Kind)
 	if a.Path != "" {
-		c.Printf(", %s", a.Path)
+		env.Printf(", %s", a.Path)
 	}
-	c.Printf("\n")
+	env.Printf("\n")
 	if a.Text != "" {
-		c.Printf("  %s\n", a.Text)
+		env.Printf("  %s\n", a.Text)
 	}
 	if a.Usage != "" {
-		c.Printf("  in a group's line: %s\n", a.Usage)
+		env.Printf("  in a group's line: %s\n", a.Usage)
 	}
 	if a.Address {
-		c.Printf("  an address: it expires in the kernel if havend dies\n")
+		env.Printf("  an address: it expires in the kernel if havend dies\n")
 	}
 	if a.Exclusive {
-		c.Printf("  exclusive: it must never run on two nodes\n")
+		env.Printf("  exclusive: it must never run on two nodes\n")
 	}
 	var timing []string
 	for _, action := range slices.Sorted(maps.Keys(a.Timeouts)) {
 		timing = append(timing, fmt.Sprintf("%s %v", action, time.Duration(a.Timeouts[action])*time.Millisecond))
 	}
 	if len(timing) > 0 {
-		c.Printf("  timeouts: %s\n", strings.Join(timing, ", "))
+		env.Printf("  timeouts: %s\n", strings.Join(timing, ", "))
 	}
 	switch {
 	case a.Address:
-		c.Printf("  monitored when the network changes\n")
+		env.Printf("  monitored when the network changes\n")
 	case a.Interval > 0:
-		c.Printf("  monitored every %v\n", time.Duration(a.Interval)*time.Millisecond)
+		env.Printf("  monitored every %v\n", time.Duration(a.Interval)*time.Millisecond)
 	default:
-		c.Printf("  not monitored\n")
+		env.Printf("  not monitored\n")
 	}
 	if len(a.Params) > 0 {
-		c.Printf("  parameters:\n")
+		env.Printf("  parameters:\n")
 		var rows [][]string
 		for _, p := range a.Params {
 			note := ""
@@ -163,14 +163,14 @@ func (c *cli) printAgent(a control.AgentInfo) {
 			}
 			rows = append(rows, []string{"    " + p.Name, note, p.Text})
 		}
-		c.PrintTable(rows...)
+		env.PrintTable(rows...)
 	}
 	if a.Warning != "" {
-		c.Printf("  warning: %s\n", a.Warning)
+		env.Printf("  warning: %s\n", a.Warning)
 	}
 }
 
-func (c *cli) agentTestCommand() *cobra.Command {
+func agentTestCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "test NAME ACTION [ARGUMENT…] [KEY=VALUE…]",
 		Short:   "Run one operation of an agent by hand and show what it prints",
@@ -189,7 +189,7 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 			if len(args) == 1 {
 				return []string{"probe", "start", "stop", "monitor"}, cobra.ShellCompDirectiveNoFileComp
 			}
-			return c.completeAgents(cmd, args, word)
+			return completeAgents(env)(cmd, args, word)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			call := control.AgentCall{Action: api.Action(args[1])}
@@ -208,31 +208,31 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 					call.Args = append(call.Args, word)
 				}
 			}
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			run, err := client.TestAgent(cmd.Context(), args[0], call)
 			if err != nil {
 				return err
 			}
-			if c.JSON {
-				c.PrintJSON(run)
+			if env.JSON {
+				env.PrintJSON(run)
 			} else {
-				c.printRun(args[0], call.Action, run)
+				printRun(env, args[0], call.Action, run)
 			}
 			return outcomeCode(call.Action, run.Outcome)
 		},
 	}
 }
 
-func (c *cli) printRun(name string, action api.Action, run control.AgentRun) {
+func printRun(env *Env, name string, action api.Action, run control.AgentRun) {
 	if run.Output != "" {
-		c.Printf("%s\n", strings.TrimRight(run.Output, "\n"))
+		env.Printf("%s\n", strings.TrimRight(run.Output, "\n"))
 	}
 	text := fmt.Sprintf("%s %s: %s after %s", name, action, run.Outcome, phrase.Duration(run.Took))
 	if run.Reason != "" {
 		text += ": " + run.Reason
 	}
-	c.Printf("%s\n", text)
+	env.Printf("%s\n", text)
 }
 
 // outcomeCode maps the outcome of an action to the exit code of haven agent test.

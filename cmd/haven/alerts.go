@@ -8,14 +8,14 @@ import (
 	"haven/internal/phrase"
 )
 
-func (c *cli) alertsCommand() *cobra.Command {
-	return c.ParentCommand(&cobra.Command{
+func alertsCommand(env *Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
 		Use:   "alerts",
 		Short: "Test the configured alerts",
-	}, c.alertsTestCommand())
+	}, alertsTestCommand(env))
 }
 
-func (c *cli) alertsTestCommand() *cobra.Command {
+func alertsTestCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "test [NAME]",
 		Short:   "Send a test alert from this node, to one [alerts.NAME] or to all",
@@ -25,13 +25,13 @@ ignoring their event and level filters, and prints each result. Nothing is retri
 rejection counts as an error.
 
 Exit codes: 0 all sent, 1 at least one failed, 105 there is no such alert.`,
-		Args: RangeArgs(0, 1, "which alert?"), ValidArgsFunction: c.completeAlert,
+		Args: RangeArgs(0, 1, "which alert?"), ValidArgsFunction: completeAlert(env),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			name := ""
 			if len(names) == 1 {
 				name = names[0]
 			}
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			tested, err := client.TestAlerts(cmd.Context(), name)
 			if err != nil {
@@ -43,15 +43,15 @@ Exit codes: 0 all sent, 1 at least one failed, 105 there is no such alert.`,
 					failed++
 				}
 			}
-			if c.JSON {
-				c.PrintJSON(tested)
+			if env.JSON {
+				env.PrintJSON(tested)
 			} else {
 				for _, t := range tested {
 					what := "sent"
 					if t.Error != "" {
 						what = "NOT SENT: " + t.Error
 					}
-					c.Printf("%s: %s to %s: %s (%s)\n", t.Alert, t.Via, t.To, what, phrase.Duration(t.Took))
+					env.Printf("%s: %s to %s: %s (%s)\n", t.Alert, t.Via, t.To, what, phrase.Duration(t.Took))
 				}
 			}
 			if failed > 0 {
@@ -63,13 +63,15 @@ Exit codes: 0 all sent, 1 at least one failed, 105 there is no such alert.`,
 }
 
 // completeAlert offers an alert of the configuration in force as the only argument.
-func (c *cli) completeAlert(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, noFiles
+func completeAlert(env *Env) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, noFiles
+		}
+		var names []string
+		for _, a := range QueryForCompletion(env, cmd, (*control.Client).Configuration).InForce.Alerts {
+			names = append(names, a.Name)
+		}
+		return completions(names, nil, word)
 	}
-	var names []string
-	for _, a := range QueryForCompletion(c, cmd, (*control.Client).Configuration).InForce.Alerts {
-		names = append(names, a.Name)
-	}
-	return completions(names, nil, word)
 }

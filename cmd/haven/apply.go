@@ -19,7 +19,7 @@ import (
 	"haven/internal/process"
 )
 
-func (c *cli) applyCommand() *cobra.Command {
+func applyCommand(env *Env) *cobra.Command {
 	var f confirmFlags
 	var dryRun, exitCode bool
 	var from, to string
@@ -48,14 +48,14 @@ With --exit-code a change gives exit code 2, also with --dry-run.
 			if timeout <= 0 {
 				return Usagef("--timeout %v: expected a duration above 0, such as 30s", timeout)
 			}
-			file, text, err := c.readFile(args[0])
+			file, text, err := readFile(env, args[0])
 			if err != nil {
 				return err
 			}
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			a := control.ApplyRequest{File: file, Text: text, DryRun: dryRun, Base: from}
-			changed, err := c.apply(cmd.Context(), client, a, args[0], to, &f, timeout)
+			changed, err := apply(cmd.Context(), env, client, a, args[0], to, &f, timeout)
 			if err == nil && changed && exitCode {
 				return ExitCode(codeChanged)
 			}
@@ -75,12 +75,12 @@ const codeChanged = 2
 
 // readFile reads the file to apply. The daemon may see another file system, so it gets the text,
 // and uses the name only in messages.
-func (c *cli) readFile(name string) (file, text string, err error) {
+func readFile(env *Env, name string) (file, text string, err error) {
 	var b []byte
 	if name == "-" {
 		name = "standard input"
-		c.interactive = false // stdin cannot also answer a prompt
-		b, err = io.ReadAll(io.LimitReader(c.In, config.MaxFileSize+1))
+		env.interactive = false // stdin cannot also answer a prompt
+		b, err = io.ReadAll(io.LimitReader(env.In, config.MaxFileSize+1))
 		if err == nil && len(b) > config.MaxFileSize {
 			err = fmt.Errorf("%s has more than %d bytes", name, config.MaxFileSize)
 		}
@@ -95,7 +95,7 @@ func (c *cli) readFile(name string) (file, text string, err error) {
 
 // apply shows a dry run, then applies the file. It reports whether anything changed, or would
 // change. If to is not empty, the file must have that digest. arg is the file as it was typed.
-func (c *cli) apply(ctx context.Context, client *control.Client, a control.ApplyRequest, arg, to string, f *confirmFlags,
+func apply(ctx context.Context, env *Env, client *control.Client, a control.ApplyRequest, arg, to string, f *confirmFlags,
 	timeout time.Duration) (changed bool, err error) {
 	request := a
 	a.DryRun = true
@@ -107,19 +107,19 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Apply
 		return false, Errorf(api.CodeAgain,
 			"%s has changed: it is configuration %s now, not %s; review it again: haven configure apply --dry-run %[1]s", a.File, preview.Digest, to)
 	}
-	if !c.JSON {
-		c.printPreview(a.File, preview, request.DryRun)
+	if !env.JSON {
+		printPreview(env, a.File, preview, request.DryRun)
 	}
 	if preview.Code != api.CodeOK || request.DryRun {
 		preview.DryRun = request.DryRun
-		err := c.printApplyResult(preview)
-		if err == nil && preview.Changed && !c.JSON {
-			c.Printf("to apply exactly this: haven configure apply --from %s --to %s %s\n", preview.Base, preview.Digest, process.Quote(arg))
+		err := printApplyResult(env, preview)
+		if err == nil && preview.Changed && !env.JSON {
+			env.Printf("to apply exactly this: haven configure apply --from %s --to %s %s\n", preview.Base, preview.Digest, process.Quote(arg))
 		}
 		return preview.Changed, err
 	}
 	if texts := risks(a.File, preview); len(texts) > 0 {
-		if err := c.Confirm(ctx, f, "yes", strings.Join(texts, "\n")); err != nil {
+		if err := env.Confirm(ctx, f, "yes", strings.Join(texts, "\n")); err != nil {
 			return false, err
 		}
 	}
@@ -131,15 +131,15 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Apply
 		return false, err
 	}
 	if result.Code == api.CodeOK && !result.Unchanged {
-		result.OrderResult = c.awaitInForce(ctx, client, result, timeout)
+		result.OrderResult = awaitInForce(ctx, env, client, result, timeout)
 		if result.Code == api.CodeOK {
-			result.Lacks = c.awaitPrerequisites(ctx, client, result.Diff)
+			result.Lacks = awaitPrerequisites(ctx, env, client, result.Diff)
 		}
 		if result.Code == api.CodeOK && changesTiming(preview) {
-			result.OrderResult = c.awaitTimingChange(ctx, client, result.OrderResult)
+			result.OrderResult = awaitTimingChange(ctx, env, client, result.OrderResult)
 		}
 	}
-	return result.Changed, c.printApplyResult(result)
+	return result.Changed, printApplyResult(env, result)
 }
 
 // risks lists the effects that need confirmation: running groups that would stop, or that could
@@ -174,7 +174,7 @@ func risks(file string, a control.Applied) (texts []string) {
 const prerequisitesTimeout = 5 * time.Second
 
 // awaitPrerequisites waits until every node has checked the changed groups, and returns what is missing where.
-func (c *cli) awaitPrerequisites(ctx context.Context, client *control.Client, diff []config.Change) (missing []api.Lack) {
+func awaitPrerequisites(ctx context.Context, env *Env, client *control.Client, diff []config.Change) (missing []api.Lack) {
 	ctx, cancel := context.WithTimeout(ctx, prerequisitesTimeout)
 	defer cancel()
 	printed := ""
@@ -199,20 +199,20 @@ func (c *cli) awaitPrerequisites(ctx context.Context, client *control.Client, di
 			break
 		}
 		slices.Sort(pendingNodes)
-		if text := strings.Join(slices.Compact(pendingNodes), ", "); text != printed && !c.JSON {
+		if text := strings.Join(slices.Compact(pendingNodes), ", "); text != printed && !env.JSON {
 			printed = text
-			c.Printf("waiting for %s to check the groups' requirements\n", text)
+			env.Printf("waiting for %s to check the groups' requirements\n", text)
 		}
 	}
 	return missing
 }
 
 // printPreview prints the result of the dry run.
-func (c *cli) printPreview(file string, a control.Applied, dryRun bool) {
+func printPreview(env *Env, file string, a control.Applied, dryRun bool) {
 	for _, p := range a.Mistakes {
-		fmt.Fprintf(c.Err, "%s\n", p)
+		fmt.Fprintf(env.Err, "%s\n", p)
 	}
-	c.printWarnings(a.Warnings)
+	printWarnings(env, a.Warnings)
 	if a.Code != api.CodeOK || a.Unchanged {
 		return
 	}
@@ -220,45 +220,45 @@ func (c *cli) printPreview(file string, a control.Applied, dryRun bool) {
 	if dryRun {
 		verb = "would change"
 	}
-	c.Printf("%s %s:\n", file, verb)
-	c.printDiff(a.Diff)
+	env.Printf("%s %s:\n", file, verb)
+	printDiff(env, a.Diff)
 	if len(a.Diff) == 0 {
-		c.Printf("  no visible change in the configuration\n")
+		env.Printf("  no visible change in the configuration\n")
 	}
 	if len(a.Changes) == 0 {
-		c.Printf("No group is affected.\n")
+		env.Printf("No group is affected.\n")
 		return
 	}
-	c.Printf("Effects:\n")
+	env.Printf("Effects:\n")
 	for _, x := range a.Changes {
 		if x.Within > 0 {
 			x.Text += fmt.Sprintf("; the stop and the start take at most %s by their timeouts", config.FormatDuration(x.Within))
 		}
-		c.Printf("  %s\n", x.Text)
+		env.Printf("  %s\n", x.Text)
 		for _, step := range x.Steps() {
-			c.Printf("    %s\n", step)
+			env.Printf("    %s\n", step)
 		}
 	}
 }
 
 // printApplyResult prints the final result and returns its exit code.
-func (c *cli) printApplyResult(a control.Applied) error {
+func printApplyResult(env *Env, a control.Applied) error {
 	switch {
-	case c.JSON:
+	case env.JSON:
 		if a.Diff == nil {
 			a.Diff = []config.Change{}
 		}
-		c.PrintJSON(a)
+		env.PrintJSON(a)
 	case a.Code != api.CodeOK:
-		fmt.Fprintf(c.Err, "haven: %s\n", a.Text)
+		fmt.Fprintf(env.Err, "haven: %s\n", a.Text)
 	case a.Unchanged:
-		c.Printf("nothing has changed: configuration %s is in force already\n", a.Digest)
+		env.Printf("nothing has changed: configuration %s is in force already\n", a.Digest)
 	case a.DryRun:
-		c.Printf("nothing has been done: --dry-run\n")
+		env.Printf("nothing has been done: --dry-run\n")
 	default:
-		c.Printf("%s\n", a.Text)
+		env.Printf("%s\n", a.Text)
 		for _, l := range a.Lacks {
-			fmt.Fprintf(c.Err, "warning: %s: %s\n", l.Group, l.Text)
+			fmt.Fprintf(env.Err, "warning: %s: %s\n", l.Group, l.Text)
 		}
 	}
 	if a.Code != api.CodeOK {
@@ -268,7 +268,7 @@ func (c *cli) printApplyResult(a control.Applied) error {
 }
 
 // awaitInForce waits until the configuration is in force, and prints what it is waiting for.
-func (c *cli) awaitInForce(ctx context.Context, client *control.Client, a control.Applied, timeout time.Duration) api.OrderResult {
+func awaitInForce(ctx context.Context, env *Env, client *control.Client, a control.Applied, timeout time.Duration) api.OrderResult {
 	r := a.OrderResult
 	end := func(code api.Code, format string, args ...any) api.OrderResult {
 		return r.Then(code, fmt.Sprintf(format, args...))
@@ -299,8 +299,8 @@ func (c *cli) awaitInForce(ctx context.Context, client *control.Client, a contro
 		}
 		if report.Pending != "" && printed != waitingFor {
 			printed = waitingFor
-			if !c.JSON {
-				c.Printf("pending: %s\n", waitingFor)
+			if !env.JSON {
+				env.Printf("pending: %s\n", waitingFor)
 			}
 		}
 	}

@@ -21,7 +21,7 @@ const newDigest = "55aa0c1d22e3f401"
 // applying makes the daemon answer apply requests as if it had checked the file, and
 // records them. After a request that is no dry run, each read of the status advances to the
 // next step of after.
-func (x *fixture) applying(changes []api.Transition, after ...func(s *api.Status)) *[]control.ApplyRequest {
+func applying(x *fixture, changes []api.Transition, after ...func(s *api.Status)) *[]control.ApplyRequest {
 	var got []control.ApplyRequest
 	x.daemon.ApplyFunc = func(_ context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 		got = append(got, a)
@@ -121,7 +121,7 @@ func TestApply(t *testing.T) {
 	} {
 		x := newFixture(t, office())
 		x.typed = c.typed
-		got := x.applying(c.changes, c.after...)
+		got := applying(x, c.changes, c.after...)
 		words := strings.Fields(c.command)
 		for i, w := range words {
 			if strings.HasSuffix(w, ".toml") {
@@ -163,7 +163,7 @@ func TestApplyATypingError(t *testing.T) {
 	}
 	restart := []api.Transition{{Group: "web", What: "restart", From: "n2", To: "n2", Text: "web is stopped on n2 and started again: its resources change"}}
 	x := newFixture(t, office())
-	got := x.applying(restart)
+	got := applying(x, restart)
 	text, code := x.haven(t, "configure", "apply", file)
 	if code != int(api.CodeUnsafe) || len(*got) != 1 ||
 		!strings.Contains(text, "Group web is running, but as defined in "+file+" it could not run on n1: ngnix: agent") {
@@ -171,7 +171,7 @@ func TestApplyATypingError(t *testing.T) {
 	}
 
 	x = newFixture(t, office())
-	x.applying(restart, func(s *api.Status) {
+	applying(x, restart, func(s *api.Status) {
 		s.Digest = newDigest
 		group(s, "web").Why = []api.Reason{{Node: "n2", Code: "owner", Text: "it runs here"}, reasonOn("n1", "lacks", "it cannot run", "ngnix is missing")}
 	})
@@ -195,7 +195,7 @@ func TestLacks(t *testing.T) {
 	var out bytes.Buffer
 	client := control.Dial(x.socket)
 	defer client.Close()
-	got := (&cli{Out: &out}).awaitPrerequisites(t.Context(), client, []config.Change{{Group: "web"}})
+	got := awaitPrerequisites(t.Context(), &Env{Out: &out}, client, []config.Change{{Group: "web"}})
 	if len(got) != 1 || got[0].Text != "it runs on as it was" || out.String() != "waiting for n1, n2 to check the groups' requirements\n" {
 		t.Errorf("%+v\n%s", got, out.String())
 	}
@@ -203,7 +203,7 @@ func TestLacks(t *testing.T) {
 
 func TestApplyFromStandardInput(t *testing.T) {
 	x := newFixture(t, office())
-	got := x.applying(nil)
+	got := applying(x, nil)
 	x.typed = "same"
 	if text, code := x.haven(t, "configure", "apply", "-"); code != 0 || len(*got) != 2 || (*got)[0].File != "standard input" || (*got)[0].Text != "same" {
 		t.Errorf("%d %q: %+v", code, text, *got)
@@ -218,7 +218,7 @@ func TestApplySaysHowLong(t *testing.T) {
 	var out strings.Builder
 	var a control.Applied
 	a.Changes = []api.Transition{{What: "move", Text: "web goes from n2 to n1", Within: 40 * time.Second}}
-	(&cli{Out: &out}).printPreview("haven.toml", a, true)
+	printPreview(&Env{Out: &out}, "haven.toml", a, true)
 	if want := "  web goes from n2 to n1; the stop and the start take at most 40s by their timeouts\n"; !strings.HasSuffix(out.String(), want) {
 		t.Errorf("got:\n%s", &out)
 	}

@@ -31,23 +31,23 @@ has a name and nodes already, only the tables are printed.
 }
 
 // finishConversion completes, verifies and prints a converter's result. err is the converter's error.
-func (c *cli) finishConversion(cmd *cobra.Command, files string, converted *changeover.Conversion, err error) error {
+func finishConversion(env *Env, cmd *cobra.Command, files string, converted *changeover.Conversion, err error) error {
 	v := conversion{File: files}
 	if errors.As(err, &v.Mistakes) {
-		return c.showConversion(v)
+		return showConversion(env, v)
 	}
 	if err != nil {
 		return FileError(err)
 	}
 	var site changeover.Site
-	if c.Host.Site != nil {
-		site = c.Host.Site(&converted.Cluster)
+	if env.Host.Site != nil {
+		site = env.Host.Site(&converted.Cluster)
 	}
 	site.Addresses, err = parseAddressFlags(cmd, &converted.Cluster)
 	if err != nil {
 		return err
 	}
-	before, err := c.readExistingOutput(&site)
+	before, err := readExistingOutput(env, &site)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (c *cli) finishConversion(cmd *cobra.Command, files string, converted *chan
 	v.Warnings = converted.Warnings
 	v.Lost = converted.Unsupported
 	v.Plan = converted.Plan
-	return c.showConversion(v)
+	return showConversion(env, v)
 }
 
 // verifyConversion validates the output as haven configure verify would, appended to the file's existing text.
@@ -95,9 +95,9 @@ func parseAddressFlags(cmd *cobra.Command, c *config.Cluster) (map[string][]stri
 
 // readExistingOutput records in site which file standard output is redirected to, if any. If that file already holds
 // a haven.toml, it returns the text.
-func (c *cli) readExistingOutput(site *changeover.Site) (string, error) {
-	out, ok := c.Out.(*os.File)
-	if !ok || c.JSON {
+func readExistingOutput(env *Env, site *changeover.Site) (string, error) {
+	out, ok := env.Out.(*os.File)
+	if !ok || env.JSON {
 		return "", nil
 	}
 	link := fmt.Sprintf("/proc/self/fd/%d", out.Fd())

@@ -12,7 +12,7 @@ import (
 	"haven/internal/phrase"
 )
 
-func (c *cli) checkCommand() *cobra.Command {
+func checkCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [NAME]",
 		Short: "Show the results of the checks",
@@ -23,9 +23,9 @@ and is shown for the node where it runs.
 
 Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 		Example: "  haven check\n  haven check haproxy",
-		Args:    RangeArgs(0, 1, "which check?"), ValidArgsFunction: c.completeCheck,
+		Args:    RangeArgs(0, 1, "which check?"), ValidArgsFunction: completeCheck(env),
 		RunE: func(cmd *cobra.Command, names []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -39,15 +39,15 @@ Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 				}
 			}
 			switch {
-			case c.JSON:
-				c.PrintJSON(append([]api.CheckStatus{}, checks...))
+			case env.JSON:
+				env.PrintJSON(append([]api.CheckStatus{}, checks...))
 			case len(checks) == 0:
-				c.Printf("there is no check: no resource has one, and no group needs one\n")
+				env.Printf("there is no check: no resource has one, and no group needs one\n")
 			default:
 				if len(names) == 1 {
-					c.printNeeds(report.Status, names[0])
+					printNeeds(env, report.Status, names[0])
 				}
-				c.printChecks(report.Status, checks)
+				printChecks(env, report.Status, checks)
 			}
 			if slices.ContainsFunc(checks, func(x api.CheckStatus) bool { return x.State == api.CheckFailed }) {
 				return ExitCode(api.CodeError)
@@ -58,7 +58,7 @@ Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 }
 
 // printNeeds prints the groups that need a check, and where they run.
-func (c *cli) printNeeds(s api.Status, check string) {
+func printNeeds(env *Env, s api.Status, check string) {
 	for _, g := range s.Groups {
 		for _, n := range g.Needs {
 			if n.Check != check {
@@ -68,12 +68,12 @@ func (c *cli) printNeeds(s api.Status, check string) {
 			if n.Weight > 0 {
 				how = fmt.Sprintf(" with weight %d", n.Weight)
 			}
-			c.Printf("group %s needs it%s, and is %s%s\n", g.Name, how, g.State, phrase.On(g.Owner))
+			env.Printf("group %s needs it%s, and is %s%s\n", g.Name, how, g.State, phrase.On(g.Owner))
 		}
 	}
 }
 
-func (c *cli) printChecks(s api.Status, checks []api.CheckStatus) {
+func printChecks(env *Env, s api.Status, checks []api.CheckStatus) {
 	rows := [][]string{{"CHECK", "NODE", "STATE", "SINCE", "MESSAGE"}}
 	for _, x := range checks {
 		state := string(x.State)
@@ -90,11 +90,11 @@ func (c *cli) printChecks(s api.Status, checks []api.CheckStatus) {
 			}
 		}
 		if x.Since > 0 {
-			since = c.FormatTime(x.Since)
+			since = env.FormatTime(x.Since)
 		}
 		rows = append(rows, []string{x.Name, x.Node, state, since, words})
 	}
-	c.PrintTable(rows...)
+	env.PrintTable(rows...)
 }
 
 // explainUnknownCheck explains why a node's check has no result.
@@ -127,9 +127,11 @@ func unknownCheckError(s api.Status, name string) error {
 }
 
 // completeCheck offers a check as the only argument.
-func (c *cli) completeCheck(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, noFiles
+func completeCheck(env *Env) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, noFiles
+		}
+		return completions(checkNames(env.CompletionStatus(cmd).Status), nil, word)
 	}
-	return completions(checkNames(c.CompletionStatus(cmd).Status), nil, word)
 }

@@ -24,9 +24,9 @@ import (
 	"haven/internal/instance"
 )
 
-// cli is the environment of one invocation of the program: its input, output and global options.
+// Env is the environment of one invocation of the program: its input, output and global options.
 // It is not safe for concurrent use.
-type cli struct {
+type Env struct {
 	In           io.Reader
 	Out, Err     io.Writer
 	now          func() time.Time
@@ -65,22 +65,22 @@ type Host struct {
 }
 
 // Run executes a command line, without the program's name, and returns the exit code.
-func (c *cli) Run(ctx context.Context, args []string) int {
-	root := c.newRoot()
+func Run(ctx context.Context, env *Env, args []string) int {
+	root := newRoot(env)
 	root.SetArgs(args)
-	root.SetIn(c.In)
-	root.SetOut(c.Out)
-	root.SetErr(c.Err)
+	root.SetIn(env.In)
+	root.SetOut(env.Out)
+	root.SetErr(env.Err)
 
 	err := root.ExecuteContext(ctx)
 	if err == nil {
-		err = c.HelpError
+		err = env.HelpError
 	}
-	return c.reportError(err, IsPluginCall(args))
+	return reportError(env, err, IsPluginCall(args))
 }
 
 // reportError prints an error and returns its exit code. With asPlugin it follows the conventions of status -s.
-func (c *cli) reportError(err error, asPlugin bool) int {
+func reportError(env *Env, err error, asPlugin bool) int {
 	if err == nil {
 		return int(api.CodeOK)
 	}
@@ -92,46 +92,46 @@ func (c *cli) reportError(err error, asPlugin bool) int {
 	if !errors.As(err, &e) {
 		e = &control.Error{Code: api.CodeUsage, Text: err.Error()} // cobra's own complaints are about usage
 	}
-	if !c.instance.Usual() { // the client knows only havend.service
-		e.Text = strings.ReplaceAll(e.Text, control.LogCommand, c.LogCommand())
+	if !env.instance.Usual() { // the client knows only havend.service
+		e.Text = strings.ReplaceAll(e.Text, control.LogCommand, env.LogCommand())
 	}
 	if e.Code == api.CodeDisconnected {
-		e.Text = cmp.Or(c.explainNoDaemon(), e.Text)
+		e.Text = cmp.Or(explainNoDaemon(env), e.Text)
 	}
-	if reason := c.RemovalMessage(); e.Code == api.CodeDisconnected && reason != "" {
+	if reason := env.RemovalMessage(); e.Code == api.CodeDisconnected && reason != "" {
 		e.Text = "havend has ended: " + reason
 	}
 
 	if asPlugin {
-		return c.ReportPluginError(e)
+		return ReportPluginError(env, e)
 	}
-	if c.JSON {
-		c.PrintJSON(e)
+	if env.JSON {
+		env.PrintJSON(e)
 	} else {
-		fmt.Fprintf(c.Err, "haven: %s\n", e.Text)
+		fmt.Fprintf(env.Err, "haven: %s\n", e.Text)
 	}
 	return int(e.Code)
 }
 
 // RemovalMessage returns the message that this machine's daemon has left if its node has been removed, or "".
-func (c *cli) RemovalMessage() string {
-	if c.socket != c.instance.Socket() {
+func (env *Env) RemovalMessage() string {
+	if env.socket != env.instance.Socket() {
 		return ""
 	}
-	text, _ := os.ReadFile(filepath.Join(c.instance.State(), control.RemovedFile)) // it is missing otherwise
+	text, _ := os.ReadFile(filepath.Join(env.instance.State(), control.RemovedFile)) // it is missing otherwise
 	return strings.TrimSpace(string(text))
 }
 
 // isUnconfigured reports whether the selected instance has neither a configuration nor a store.
-func (c *cli) isUnconfigured() bool {
-	for _, path := range []string{c.instance.Config(), filepath.Join(heartbeatDirectory, "ha.cf")} {
+func isUnconfigured(env *Env) bool {
+	for _, path := range []string{env.instance.Config(), filepath.Join(heartbeatDirectory, "ha.cf")} {
 		_, err := os.Stat(path)
-		mayExist := errors.Is(err, os.ErrPermission) && path == c.instance.Config()
+		mayExist := errors.Is(err, os.ErrPermission) && path == env.instance.Config()
 		if err == nil || mayExist {
 			return false
 		}
 	}
-	return !c.instance.HasStore()
+	return !env.instance.HasStore()
 }
 
 // ExitCode is an error that only sets the exit code; the message has been printed already.
@@ -148,22 +148,22 @@ func Errorf(code api.Code, format string, a ...any) error {
 func Usagef(format string, a ...any) error { return Errorf(api.CodeUsage, format, a...) }
 
 // Printf writes to standard output.
-func (c *cli) Printf(format string, a ...any) { fmt.Fprintf(c.Out, format, a...) }
+func (env *Env) Printf(format string, a ...any) { fmt.Fprintf(env.Out, format, a...) }
 
 // PrintJSON writes v to standard output as one line of JSON.
-func (c *cli) PrintJSON(v any) {
-	e := json.NewEncoder(c.Out)
+func (env *Env) PrintJSON(v any) {
+	e := json.NewEncoder(env.Out)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
-		fmt.Fprintf(c.Err, "haven: print JSON: %v\n", err)
+		fmt.Fprintf(env.Err, "haven: print JSON: %v\n", err)
 	}
 }
 
 // Dial returns a new client, which the caller must close.
-func (c *cli) Dial() *control.Client { return control.Dial(c.socket) }
+func (env *Env) Dial() *control.Client { return control.Dial(env.socket) }
 
 // PrintTable prints rows in columns.
-func (c *cli) PrintTable(rows ...[]string) {
+func (env *Env) PrintTable(rows ...[]string) {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
@@ -171,26 +171,26 @@ func (c *cli) PrintTable(rows ...[]string) {
 	}
 	t.Flush()
 	for line := range strings.Lines(b.String()) {
-		c.Printf("%s\n", strings.TrimRight(line, " \n"))
+		env.Printf("%s\n", strings.TrimRight(line, " \n"))
 	}
 }
 
 // FormatTimeMillis formats Unix milliseconds as local time with milliseconds: a failover can take less than a second.
-func (c *cli) FormatTimeMillis(wall int64) string {
-	return time.UnixMilli(wall).In(c.zone).Format("2006-01-02 15:04:05.000")
+func (env *Env) FormatTimeMillis(wall int64) string {
+	return time.UnixMilli(wall).In(env.zone).Format("2006-01-02 15:04:05.000")
 }
 
 // FormatTime formats Unix milliseconds as local time, and 0 as "never".
-func (c *cli) FormatTime(wall int64) string {
+func (env *Env) FormatTime(wall int64) string {
 	if wall == 0 {
 		return "never"
 	}
-	return time.UnixMilli(wall).In(c.zone).Format("2006-01-02 15:04:05")
+	return time.UnixMilli(wall).In(env.zone).Format("2006-01-02 15:04:05")
 }
 
 // ParentCommand sets up a command that only has subcommands. By default cobra would print help for an
 // unknown subcommand and report success.
-func (c *cli) ParentCommand(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.Command {
+func (env *Env) ParentCommand(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.Command {
 	cmd.AddCommand(verbs...)
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.DisableFlagsInUseLine = true
@@ -199,7 +199,7 @@ func (c *cli) ParentCommand(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return UnknownCommandError(cmd, args) }
 	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if rest := cmd.Flags().Args(); cmd.HasSubCommands() && len(rest) > 0 {
-			c.HelpError = UnknownCommandError(cmd, rest)
+			env.HelpError = UnknownCommandError(cmd, rest)
 			return
 		}
 		showHelp(cmd)

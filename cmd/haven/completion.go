@@ -11,7 +11,7 @@ import (
 	"haven/control"
 )
 
-func (c *cli) completionCommand() *cobra.Command {
+func completionCommand(env *Env) *cobra.Command {
 	shell := func(name, how string, write func(root *cobra.Command) error) *cobra.Command {
 		return &cobra.Command{
 			Use: name, Short: "Print the completion script for " + name, Example: "  " + how,
@@ -19,16 +19,16 @@ func (c *cli) completionCommand() *cobra.Command {
 			RunE: func(cmd *cobra.Command, _ []string) error { return write(cmd.Root()) },
 		}
 	}
-	return c.ParentCommand(&cobra.Command{
+	return env.ParentCommand(&cobra.Command{
 		Use:   "completion",
 		Short: "Print a shell completion script",
 	},
 		shell("bash", "source <(haven completion bash)",
-			func(root *cobra.Command) error { return root.GenBashCompletionV2(c.Out, true) }),
+			func(root *cobra.Command) error { return root.GenBashCompletionV2(env.Out, true) }),
 		shell("zsh", `haven completion zsh > "${fpath[1]}/_haven"`,
-			func(root *cobra.Command) error { return root.GenZshCompletion(c.Out) }),
+			func(root *cobra.Command) error { return root.GenZshCompletion(env.Out) }),
 		shell("fish", "haven completion fish | source",
-			func(root *cobra.Command) error { return root.GenFishCompletion(c.Out, true) }),
+			func(root *cobra.Command) error { return root.GenFishCompletion(env.Out, true) }),
 	)
 }
 
@@ -37,14 +37,14 @@ var CompletionTimeout = 500 * time.Millisecond
 
 // QueryForCompletion calls a client method, such as (*control.Client).Status, for completion. It returns the zero
 // value if no daemon answers.
-func QueryForCompletion[T any](c *cli, cmd *cobra.Command, what func(*control.Client, context.Context) (T, error)) T {
+func QueryForCompletion[T any](env *Env, cmd *cobra.Command, what func(*control.Client, context.Context) (T, error)) T {
 	ctx := cmd.Context()
 	if ctx == nil {
 		ctx = context.Background()
 	}
 	ctx, cancel := context.WithTimeout(ctx, CompletionTimeout)
 	defer cancel()
-	client := c.Dial()
+	client := env.Dial()
 	defer client.Close()
 	answer, err := what(client, ctx)
 	if err != nil {
@@ -55,8 +55,8 @@ func QueryForCompletion[T any](c *cli, cmd *cobra.Command, what func(*control.Cl
 }
 
 // CompletionStatus returns the cluster's status for completion, or an empty one if no daemon answers.
-func (c *cli) CompletionStatus(cmd *cobra.Command) control.Report {
-	return QueryForCompletion(c, cmd, (*control.Client).Status)
+func (env *Env) CompletionStatus(cmd *cobra.Command) control.Report {
+	return QueryForCompletion(env, cmd, (*control.Client).Status)
 }
 
 // noFiles keeps the shell from offering file names.
@@ -70,9 +70,9 @@ func completions(names, taken []string, word string) ([]string, cobra.ShellCompD
 }
 
 // completeGroups offers groups, and their resources as GROUP/RESOURCE.
-func (c *cli) completeGroups(resources bool) cobra.CompletionFunc {
+func (env *Env) completeGroups(resources bool) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-		report := c.CompletionStatus(cmd)
+		report := env.CompletionStatus(cmd)
 		var names []string
 		for _, g := range report.Groups {
 			names = append(names, g.Name)
@@ -87,16 +87,16 @@ func (c *cli) completeGroups(resources bool) cobra.CompletionFunc {
 }
 
 // completeGroup offers a group as the only argument.
-func (c *cli) completeGroup(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+func (env *Env) completeGroup(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, noFiles
 	}
-	return c.completeGroups(false)(cmd, args, word)
+	return env.completeGroups(false)(cmd, args, word)
 }
 
 // completeNodes offers the nodes that are not among the arguments yet.
-func (c *cli) completeNodes(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-	report := c.CompletionStatus(cmd)
+func (env *Env) completeNodes(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+	report := env.CompletionStatus(cmd)
 	var names []string
 	for _, n := range report.Nodes {
 		names = append(names, n.Name)
@@ -105,12 +105,12 @@ func (c *cli) completeNodes(cmd *cobra.Command, args []string, word string) ([]s
 }
 
 // completeGroupNode offers a group, then the nodes that can run groups.
-func (c *cli) completeGroupNode(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+func (env *Env) completeGroupNode(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 	switch len(args) {
 	case 0:
-		return c.completeGroup(cmd, args, word)
+		return env.completeGroup(cmd, args, word)
 	case 1:
-		report := c.CompletionStatus(cmd)
+		report := env.CompletionStatus(cmd)
 		var names []string
 		for _, n := range report.Nodes {
 			if !n.Witness {
@@ -122,13 +122,15 @@ func (c *cli) completeGroupNode(cmd *cobra.Command, args []string, word string) 
 	return nil, noFiles
 }
 
-func (c *cli) completeAgents(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, noFiles
+func completeAgents(env *Env) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, noFiles
+		}
+		var names []string
+		for _, a := range QueryForCompletion(env, cmd, (*control.Client).Agents) {
+			names = append(names, a.Name)
+		}
+		return completions(names, nil, word)
 	}
-	var names []string
-	for _, a := range QueryForCompletion(c, cmd, (*control.Client).Agents) {
-		names = append(names, a.Name)
-	}
-	return completions(names, nil, word)
 }

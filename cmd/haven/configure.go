@@ -16,11 +16,11 @@ import (
 // defaultConfig is the file the daemon reads.
 const defaultConfig = "/etc/haven/haven.toml"
 
-func (c *cli) configureCommand() *cobra.Command {
-	return c.ParentCommand(&cobra.Command{
+func configureCommand(env *Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
 		Use:   "configure",
 		Short: "Check, show, compare and apply the cluster's configuration",
-	}, c.verifyCommand(), c.showConfigCommand(), c.diffCommand(), c.applyCommand(), c.reloadCommand(), c.restoreCommand())
+	}, verifyCommand(env), showConfigCommand(env), diffCommand(env), applyCommand(env), reloadCommand(env), restoreCommand(env))
 }
 
 // VerifyResult is what verify prints as JSON.
@@ -34,7 +34,7 @@ type VerifyResult struct {
 	Takeover []config.Estimate `json:"takeover,omitempty"`
 }
 
-func (c *cli) verifyCommand() *cobra.Command {
+func verifyCommand(env *Env) *cobra.Command {
 	s := source{CheckAgents: true}
 	cmd := &cobra.Command{
 		Use:     "verify [FILE]",
@@ -46,7 +46,7 @@ and prints the resulting failover times.
 Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mistakes.`,
 		Args: RangeArgs(0, 1, "which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if err := s.SelectFile(args, c.instance.Config()); err != nil {
+			if err := s.SelectFile(args, env.instance.Config()); err != nil {
 				return err
 			}
 			loaded, warnings, err := s.load()
@@ -60,10 +60,10 @@ Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mista
 				v.Digest = loaded.Digest
 				v.Takeover = config.Estimates(&loaded.Cluster)
 			}
-			if c.JSON {
-				c.PrintJSON(v)
+			if env.JSON {
+				env.PrintJSON(v)
 			} else {
-				c.printVerification(&s, v, loaded)
+				printVerification(env, &s, v, loaded)
 			}
 			if !v.Good {
 				return ExitCode(api.CodeBadConfig)
@@ -74,13 +74,13 @@ Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mista
 	return s.addFlags(cmd)
 }
 
-func (c *cli) printVerification(s *source, v VerifyResult, loaded *config.Loaded) {
+func printVerification(env *Env, s *source, v VerifyResult, loaded *config.Loaded) {
 	for _, p := range v.Mistakes {
-		fmt.Fprintf(c.Err, "%s\n", p)
+		fmt.Fprintf(env.Err, "%s\n", p)
 	}
-	c.printWarnings(v.Warnings)
+	printWarnings(env, v.Warnings)
 	if !v.Good {
-		fmt.Fprintf(c.Err, "haven: %s has %s: it cannot be used\n", s.path(), phrase.Count(len(v.Mistakes), "mistake"))
+		fmt.Fprintf(env.Err, "haven: %s has %s: it cannot be used\n", s.path(), phrase.Count(len(v.Mistakes), "mistake"))
 		return
 	}
 	text := fmt.Sprintf("%s is valid: cluster %s, %s, %s", s.path(), loaded.Cluster.Name,
@@ -88,43 +88,43 @@ func (c *cli) printVerification(s *source, v VerifyResult, loaded *config.Loaded
 	if len(v.Warnings) > 0 {
 		text += ", " + phrase.Count(len(v.Warnings), "warning")
 	}
-	c.Printf("%s\n%s", text, config.Report(&loaded.Cluster))
+	env.Printf("%s\n%s", text, config.Report(&loaded.Cluster))
 }
 
 // printWarnings prints a configuration's warnings to standard error.
-func (c *cli) printWarnings(warnings config.Problems) {
+func printWarnings(env *Env, warnings config.Problems) {
 	for _, p := range warnings {
-		fmt.Fprintf(c.Err, "warning: %s\n", p)
+		fmt.Fprintf(env.Err, "warning: %s\n", p)
 	}
 }
 
-func (c *cli) showConfigCommand() *cobra.Command {
+func showConfigCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "show",
 		Short:   "Print the configuration in force, as haven.toml",
 		Example: "  haven configure show > new.toml",
 		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			configuration, err := client.Configuration(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if c.JSON {
-				c.PrintJSON(configuration)
+			if env.JSON {
+				env.PrintJSON(configuration)
 				return nil
 			}
 			if configuration.Text == "" { // it came from heartbeat's files
 				configuration.Text = config.Format(&configuration.InForce)
 			}
-			c.Printf("%s", configuration.Text)
+			env.Printf("%s", configuration.Text)
 			return nil
 		},
 	}
 }
 
-func (c *cli) reloadCommand() *cobra.Command {
+func reloadCommand(env *Env) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:     "reload",
@@ -138,23 +138,23 @@ Unless --force, it refuses a file that would undo a newer change: an earlier con
 (107), an edit of one (75), or any edit while another configuration is pending (75).`,
 		Args: NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			r, err := client.Reload(cmd.Context(), force)
-			if !c.JSON {
-				c.printWarnings(r.Warnings)
+			if !env.JSON {
+				printWarnings(env, r.Warnings)
 			} else if err == nil && r.Code == api.CodeOK {
-				c.PrintJSON(r)
+				env.PrintJSON(r)
 				return nil
 			}
-			return c.printAnswer(r.OrderResult, err)
+			return printAnswer(env, r.OrderResult, err)
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "even if that undoes a newer change")
 	return cmd
 }
 
-func (c *cli) restoreCommand() *cobra.Command {
+func restoreCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "restore [NODE]",
 		Short:   "Put the configuration in force back into a node's file",
@@ -163,24 +163,25 @@ func (c *cli) restoreCommand() *cobra.Command {
 kept as FILE.old. Nothing changes in the cluster.`,
 		Args: RangeArgs(0, 1, "which node?"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
-			return c.printAnswer(client.Restore(cmd.Context(), strings.Join(args, "")))
+			result, err := client.Restore(cmd.Context(), strings.Join(args, ""))
+			return printAnswer(env, result, err)
 		},
 	}
 }
 
 // printAnswer prints an answer of the daemon, or returns it as an error if it is a refusal.
-func (c *cli) printAnswer(r api.OrderResult, err error) error {
+func printAnswer(env *Env, r api.OrderResult, err error) error {
 	switch {
 	case err != nil:
 		return err
 	case r.Code != api.CodeOK:
 		return Errorf(r.Code, "%s", r.Text)
-	case c.JSON:
-		c.PrintJSON(r)
+	case env.JSON:
+		env.PrintJSON(r)
 	default:
-		c.Printf("%s\n", r.Text)
+		env.Printf("%s\n", r.Text)
 	}
 	return nil
 }
@@ -191,7 +192,7 @@ type DiffResult struct {
 	Changes []config.Change `json:"changes"`
 }
 
-func (c *cli) diffCommand() *cobra.Command {
+func diffCommand(env *Env) *cobra.Command {
 	var s source
 	cmd := &cobra.Command{
 		Use:     "diff [FILE]",
@@ -201,7 +202,7 @@ func (c *cli) diffCommand() *cobra.Command {
 node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are errors.`,
 		Args: RangeArgs(0, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			configuration, err := client.Configuration(cmd.Context())
 			if err != nil {
@@ -210,7 +211,7 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 			d := DiffResult{File: configuration.Source}
 			file := configuration.File
 			if len(args) > 0 || s.heartbeat != "" {
-				if err := s.SelectFile(args, c.instance.Config()); err != nil {
+				if err := s.SelectFile(args, env.instance.Config()); err != nil {
 					return err
 				}
 				loaded, _, err := s.load()
@@ -230,13 +231,13 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 				return Errorf(api.CodeBadConfig, "%s cannot be compared: %s", d.File, configuration.FileError)
 			}
 			d.Changes = config.Diff(&configuration.InForce, file)
-			if c.JSON {
+			if env.JSON {
 				if d.Changes == nil {
 					d.Changes = []config.Change{}
 				}
-				c.PrintJSON(d)
+				env.PrintJSON(d)
 			} else {
-				c.printChanges(d)
+				printChanges(env, d)
 			}
 			if len(d.Changes) > 0 {
 				return ExitCode(api.CodeError)
@@ -247,19 +248,19 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 	return s.addFlags(cmd)
 }
 
-func (c *cli) printChanges(d DiffResult) {
+func printChanges(env *Env, d DiffResult) {
 	if len(d.Changes) == 0 {
-		c.Printf("%s matches the configuration in force\n", d.File)
+		env.Printf("%s matches the configuration in force\n", d.File)
 		return
 	}
-	c.Printf("%s would change:\n", d.File)
-	c.printDiff(d.Changes)
+	env.Printf("%s would change:\n", d.File)
+	printDiff(env, d.Changes)
 }
 
-func (c *cli) printDiff(changes []config.Change) {
+func printDiff(env *Env, changes []config.Change) {
 	sign := map[config.ChangeKind]string{config.Added: "+", config.Removed: "-", config.Changed: "~", config.Settings: "~"}
 	for _, change := range changes {
-		c.Printf("  %s %s\n", sign[change.Kind], change.What)
+		env.Printf("  %s %s\n", sign[change.Kind], change.What)
 	}
 }
 

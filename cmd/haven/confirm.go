@@ -22,22 +22,22 @@ func (f *confirmFlags) AddTo(cmd *cobra.Command) *cobra.Command {
 
 // Confirm prints text and has the operator type word. Without a terminal it returns an error that
 // suggests --force.
-func (c *cli) Confirm(ctx context.Context, f *confirmFlags, word, text string) error {
-	return c.confirmUnless(ctx, f.force, "--force", word, text)
+func (env *Env) Confirm(ctx context.Context, f *confirmFlags, word, text string) error {
+	return env.confirmUnless(ctx, f.force, "--force", word, text)
 }
 
 // confirmUnless asks for confirmation unless the command line has the named option, as given reports.
-func (c *cli) confirmUnless(ctx context.Context, given bool, option, word, text string) error {
+func (env *Env) confirmUnless(ctx context.Context, given bool, option, word, text string) error {
 	switch {
 	case given:
 		return nil
-	case !c.interactive:
+	case !env.interactive:
 		return Errorf(api.CodeUnsafe, "%s\nnothing has been done: standard input is not a terminal; use %s to skip the confirmation", text, option)
 	}
-	fmt.Fprintf(c.Err, "%s\nType %s to continue: ", text, word)
+	fmt.Fprintf(env.Err, "%s\nType %s to continue: ", text, word)
 	typed := make(chan string, 1)
 	go func() { // a read from a terminal cannot be cancelled
-		line, _ := bufio.NewReader(c.In).ReadString('\n')
+		line, _ := bufio.NewReader(env.In).ReadString('\n')
 		typed <- strings.TrimSpace(line)
 	}()
 	select {
@@ -47,7 +47,7 @@ func (c *cli) confirmUnless(ctx context.Context, given bool, option, word, text 
 		}
 		return nil
 	case <-ctx.Done():
-		fmt.Fprintln(c.Err)
+		fmt.Fprintln(env.Err)
 		return Errorf(api.CodeError, "interrupted: nothing has been done")
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"haven/internal/phrase"
 )
 
-func (c *cli) confirmFencedCommand() *cobra.Command {
+func confirmFencedCommand(env *Env) *cobra.Command {
 	var w waitFlags
 	var f confirmFlags
 	return f.AddTo(w.AddTo(&cobra.Command{
@@ -26,13 +26,15 @@ and starts the node's groups elsewhere.
 
 If a majority is lost for good, name every voter that is off or has come back with an empty
 disk: haven status lists them. The cluster then goes on with what the survivors know.`,
-		Example: nodeExamples[api.OrderConfirm], Args: RangeArgs(1, 1000, "which node?"), ValidArgsFunction: c.completeNodes,
-		RunE: func(cmd *cobra.Command, names []string) error { return c.confirmFenced(cmd.Context(), &w, &f, names) },
+		Example: nodeExamples[api.OrderConfirm], Args: RangeArgs(1, 1000, "which node?"), ValidArgsFunction: env.completeNodes,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return confirmFenced(cmd.Context(), env, &w, &f, names)
+		},
 	}))
 }
 
-func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, names []string) error {
-	client := c.Dial()
+func confirmFenced(ctx context.Context, env *Env, w *waitFlags, f *confirmFlags, names []string) error {
+	client := env.Dial()
 	defer client.Close()
 	report, err := client.Status(ctx)
 	if err != nil {
@@ -56,7 +58,7 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 		}
 		text += "\n\n" + lostMajorityWarning(report, &configuration.InForce)
 	}
-	if err := c.Confirm(ctx, f, strings.Join(names, " "), text); err != nil {
+	if err := env.Confirm(ctx, f, strings.Join(names, " "), text); err != nil {
 		return err
 	}
 	// While the majority is lost, print only the result of the confirmation that completes the list.
@@ -66,7 +68,7 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 			return err
 		}
 		if len(r.Missing) == 0 {
-			c.PrintOrderResult(orders[0], r)
+			env.PrintOrderResult(orders[0], r)
 			if r.Code != api.CodeOK {
 				return ExitCode(r.Code)
 			}
@@ -74,7 +76,7 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 		}
 		orders = orders[1:]
 	}
-	return c.sendOrders(ctx, client, w, report.Status, orders...)
+	return env.sendOrders(ctx, client, w, report.Status, orders...)
 }
 
 // explainConfirmation explains what the operator is about to confirm. It fails for a node that is in contact.

@@ -26,12 +26,12 @@ import (
 	"haven/resources"
 )
 
-func (c *cli) convertCommand() *cobra.Command {
-	return c.ParentCommand(&cobra.Command{
+func convertCommand(env *Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
 		Use:   "convert",
 		Short: "Come over from keepalived, Heartbeat or Pacemaker: a haven.toml and a plan",
-	}, addSiteFlags(c.convertHeartbeatCommand()), addSiteFlags(c.convertKeepalivedCommand()), addSiteFlags(c.convertPacemakerCommand()),
-		c.convertLdirectordCommand())
+	}, addSiteFlags(convertHeartbeatCommand(env)), addSiteFlags(convertKeepalivedCommand(env)), addSiteFlags(convertPacemakerCommand(env)),
+		convertLdirectordCommand(env))
 }
 
 // conversion is what convert prints as JSON.
@@ -45,7 +45,7 @@ type conversion struct {
 	Plan     changeover.Plan `json:"plan,omitzero"`
 }
 
-func (c *cli) convertHeartbeatCommand() *cobra.Command {
+func convertHeartbeatCommand(env *Env) *cobra.Command {
 	var s source
 	cmd := &cobra.Command{
 		Use:     "heartbeat [DIR]",
@@ -63,11 +63,11 @@ Exit codes: 0 done, 66 files not found, 78 they have mistakes.`,
 			if len(args) == 1 {
 				s.heartbeat = args[0]
 			}
-			if err := s.SelectFile(nil, c.instance.Config()); err != nil {
+			if err := s.SelectFile(nil, env.instance.Config()); err != nil {
 				return err
 			}
 			made, err := heartbeat.Convert(s.heartbeat, heartbeatconfig.Options{Node: s.node, SplitBrainAccepted: s.splitBrain != ""})
-			return c.finishConversion(cmd, s.heartbeat, made, err)
+			return finishConversion(env, cmd, s.heartbeat, made, err)
 		},
 	}
 	s.AddHeartbeatFlags(cmd)
@@ -77,7 +77,7 @@ Exit codes: 0 done, 66 files not found, 78 they have mistakes.`,
 // heartbeatDirectory is where Heartbeat has its files.
 const heartbeatDirectory = "/etc/ha.d"
 
-func (c *cli) convertKeepalivedCommand() *cobra.Command {
+func convertKeepalivedCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "keepalived [NODE=]FILE...",
 		Short:   "Print the keepalived.conf of each node as a haven.toml",
@@ -107,12 +107,12 @@ Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
 				paths = append(paths, path)
 			}
 			made, err := keepalived.Load(sources)
-			return c.finishConversion(cmd, strings.Join(paths, ", "), made, err)
+			return finishConversion(env, cmd, strings.Join(paths, ", "), made, err)
 		},
 	}
 }
 
-func (c *cli) convertPacemakerCommand() *cobra.Command {
+func convertPacemakerCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "pacemaker CIB [COROSYNC.CONF]",
 		Short:   "Print a Pacemaker cluster as a haven.toml",
@@ -126,7 +126,7 @@ Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var files [2]*pacemaker.File
 			for i, path := range args {
-				f, err := c.readPacemakerFile(path)
+				f, err := readPacemakerFile(env, path)
 				if err != nil {
 					return FileError(err)
 				}
@@ -134,15 +134,15 @@ Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
 			}
 			registry := standard.New(standard.Options{Programs: resources.Programs{Purpose: "meta-data"}})
 			made, err := pacemaker.Convert(*files[0], files[1], registry)
-			return c.finishConversion(cmd, strings.Join(args, ", "), made, err)
+			return finishConversion(env, cmd, strings.Join(args, ", "), made, err)
 		},
 	}
 }
 
 // readPacemakerFile reads a file, which may be a pipe. With its status, a CIB can be much larger than a haven.toml.
-func (c *cli) readPacemakerFile(path string) (pacemaker.File, error) {
+func readPacemakerFile(env *Env, path string) (pacemaker.File, error) {
 	const limit = 64 << 20
-	name, in := "standard input", c.In
+	name, in := "standard input", env.In
 	if path != "-" {
 		f, err := os.Open(path)
 		if err != nil {
@@ -158,7 +158,7 @@ func (c *cli) readPacemakerFile(path string) (pacemaker.File, error) {
 	return pacemaker.File{Name: name, Text: text}, err
 }
 
-func (c *cli) convertLdirectordCommand() *cobra.Command {
+func convertLdirectordCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "ldirectord FILE",
 		Short:   "Print an ldirectord.cf as [ipvs.NAME] tables",
@@ -194,16 +194,16 @@ Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
 					})
 				}
 			}
-			return c.showConversion(v)
+			return showConversion(env, v)
 		},
 	}
 }
 
-func (c *cli) showConversion(v conversion) error {
-	if c.JSON {
-		c.PrintJSON(v)
+func showConversion(env *Env, v conversion) error {
+	if env.JSON {
+		env.PrintJSON(v)
 	} else {
-		c.printConversion(v)
+		printConversion(env, v)
 	}
 	if len(v.Mistakes) > 0 {
 		return ExitCode(api.CodeBadConfig)
@@ -217,23 +217,23 @@ func hasPassword(d config.Director) bool {
 	return has(&d.Check) || slices.ContainsFunc(d.Servers, func(s config.RealServer) bool { return has(s.Check) })
 }
 
-func (c *cli) printConversion(v conversion) {
+func printConversion(env *Env, v conversion) {
 	for _, p := range v.Mistakes {
-		fmt.Fprintf(c.Err, "%s\n", p)
+		fmt.Fprintf(env.Err, "%s\n", p)
 	}
 	if n := len(v.Mistakes); n > 0 {
-		fmt.Fprintf(c.Err, "haven: %s in %s: nothing is converted\n", phrase.Count(n, "mistake"), v.File)
+		fmt.Fprintf(env.Err, "haven: %s in %s: nothing is converted\n", phrase.Count(n, "mistake"), v.File)
 		return
 	}
 	for _, p := range v.Warnings {
-		fmt.Fprintf(c.Err, "warning: %s\n", p)
+		fmt.Fprintf(env.Err, "warning: %s\n", p)
 	}
 	for _, text := range v.Lost {
-		fmt.Fprintf(c.Err, "left out: %s\n", text)
+		fmt.Fprintf(env.Err, "left out: %s\n", text)
 	}
-	fmt.Fprint(c.Err, v.Plan)
+	fmt.Fprint(env.Err, v.Plan)
 	if len(v.Words) > 0 {
-		c.Printf("# In the line of the group that has the addresses: %s\n\n", strings.Join(v.Words, " "))
+		env.Printf("# In the line of the group that has the addresses: %s\n\n", strings.Join(v.Words, " "))
 	}
-	c.Printf("%s", v.Text)
+	env.Printf("%s", v.Text)
 }

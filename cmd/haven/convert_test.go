@@ -146,7 +146,7 @@ func TestConvertIntoFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		var said bytes.Buffer
-		code := (&cli{Out: out, Err: &said}).Run(t.Context(),
+		code := Run(t.Context(), &Env{Out: out, Err: &said},
 			[]string{"convert", "keepalived", "--address", "lb1=10.0.0.11", "--address", "lb2=10.0.0.12", published + "lb1.conf", published + "lb2.conf"})
 		loaded, _, err := (&source{file: path}).load()
 		if code != 0 || err != nil || !strings.Contains(said.String(), path) {

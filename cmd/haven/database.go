@@ -2,14 +2,14 @@ package main
 
 import "github.com/spf13/cobra"
 
-func (c *cli) databaseCommand() *cobra.Command {
-	cmd := c.ParentCommand(&cobra.Command{
+func databaseCommand(env *Env) *cobra.Command {
+	cmd := env.ParentCommand(&cobra.Command{
 		Use:   "database",
 		Short: "Show and set up replicated databases",
-	}, c.databaseStatusCommand(), c.databasePrepareCommand(), c.databaseCopyCommand())
+	}, databaseStatusCommand(env), databasePrepareCommand(env), databaseCopyCommand(env))
 	// Without a verb it is status.
 	cmd.Args = RangeArgs(0, 1, "which group?")
-	cmd.RunE = func(cmd *cobra.Command, words []string) error { return c.databaseStatus(cmd, words) }
+	cmd.RunE = func(cmd *cobra.Command, words []string) error { return databaseStatus(env, cmd, words) }
 	cmd.FParseErrWhitelist.UnknownFlags = false
 	return cmd
 }

@@ -21,7 +21,7 @@ import (
 	"haven/resources"
 )
 
-func (c *cli) databasePrepareCommand() *cobra.Command {
+func databasePrepareCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "prepare [GROUP]",
 		Short:   "Make this node's database server fit for a failover",
@@ -31,17 +31,17 @@ and restarts it if a setting needs that. The group may be in force, or only in t
 Run it on the node that has the data. On the others haven database copy includes it.
 
 Exit codes: 0 the server is fit, 1 a person must mend a setting.`,
-		Args: RangeArgs(0, 1, "which group?"), ValidArgsFunction: c.completeGroups(false),
+		Args: RangeArgs(0, 1, "which group?"), ValidArgsFunction: env.completeGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
-			db, err := c.localDatabase(cmd.Context(), client, args)
+			db, err := localDatabase(cmd.Context(), env, client, args)
 			if err != nil {
 				return err
 			}
-			p, err := c.prepareServer(cmd.Context(), db)
+			p, err := prepareServer(cmd.Context(), env, db)
 			if err == nil && p.Restart {
-				err = c.restartServer(cmd.Context(), client, db, p.Unit)
+				err = restartServer(cmd.Context(), env, client, db, p.Unit)
 			}
 			if err != nil {
 				return err
@@ -49,7 +49,7 @@ Exit codes: 0 the server is fit, 1 a person must mend a setting.`,
 			if len(p.Left) > 0 {
 				return ExitCode(api.CodeError)
 			}
-			c.Printf("%s is prepared\n", p.Unit)
+			env.Printf("%s is prepared\n", p.Unit)
 			return nil
 		},
 	}
@@ -64,7 +64,7 @@ type localServer struct {
 }
 
 // localDatabase finds the group in the configuration in force, or else in this node's file.
-func (c *cli) localDatabase(ctx context.Context, client *control.Client, args []string) (db localServer, err error) {
+func localDatabase(ctx context.Context, env *Env, client *control.Client, args []string) (db localServer, err error) {
 	if os.Geteuid() != 0 {
 		return db, Errorf(api.CodeNoPermission, "only root can change a database server")
 	}
@@ -79,9 +79,9 @@ func (c *cli) localDatabase(ctx context.Context, client *control.Client, args []
 		db.inForce = len(databaseGroups(db.cluster, node, args)) > 0
 	}
 	if !db.inForce {
-		r, err := (&source{file: c.instance.Config(), node: node}).read()
+		r, err := (&source{file: env.instance.Config(), node: node}).read()
 		if err != nil {
-			return db, Errorf(api.CodeError, "no such database is in force, and %s cannot be used: %v", c.instance.Config(), err)
+			return db, Errorf(api.CodeError, "no such database is in force, and %s cannot be used: %v", env.instance.Config(), err)
 		}
 		db.cluster = &r.Loaded.Cluster
 		node = r.Node
@@ -89,14 +89,14 @@ func (c *cli) localDatabase(ctx context.Context, client *control.Client, args []
 	switch groups := databaseGroups(db.cluster, node, args); len(groups) {
 	case 0:
 		return db, control.NotFound("this node has no database group %s: first add a line such as db = \"%s primary::UNIT ADDRESS/BITS\" to %s, "+
-			"and run haven configure reload", strings.Join(append(args, "yet"), " "), db.cluster.Nodes[0].Name, c.instance.Config())
+			"and run haven configure reload", strings.Join(append(args, "yet"), " "), db.cluster.Nodes[0].Name, env.instance.Config())
 	case 1:
 		db.group = groups[0]
 	default:
 		return db, Usagef("which group? This node has several databases, such as %s and %s", groups[0].Name, groups[1].Name)
 	}
 	db.agent = standard.Databases(standard.New(standard.Options{
-		Dir: filepath.Dir(c.socket), Node: node, Programs: resources.Programs{Purpose: "database"},
+		Dir: filepath.Dir(env.socket), Node: node, Programs: resources.Programs{Purpose: "database"},
 	}))
 	return db, nil
 }
@@ -120,7 +120,7 @@ const (
 )
 
 // prepareServer writes the settings, and prints what it has changed and what the operator still has to fix.
-func (c *cli) prepareServer(ctx context.Context, db localServer) (database.Prepared, error) {
+func prepareServer(ctx context.Context, env *Env, db localServer) (database.Prepared, error) {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 	p, err := db.agent.Fit(ctx, db.cluster, db.group)
@@ -128,26 +128,26 @@ func (c *cli) prepareServer(ctx context.Context, db localServer) (database.Prepa
 	for _, s := range p.Written {
 		if s.File != file {
 			file = s.File
-			c.Printf("written to %s:\n", file)
+			env.Printf("written to %s:\n", file)
 		}
-		c.Printf("    %s\n", strings.ReplaceAll(strings.TrimSpace(s.Line), "\n", "\n    "))
+		env.Printf("    %s\n", strings.ReplaceAll(strings.TrimSpace(s.Line), "\n", "\n    "))
 	}
 	if err != nil {
 		return p, Errorf(api.CodeError, "%v", err)
 	}
 	if p.Disabled {
-		c.Printf("%s no longer starts at boot: Haven starts it\n", p.Unit)
+		env.Printf("%s no longer starts at boot: Haven starts it\n", p.Unit)
 	}
 	for _, s := range p.Left {
-		c.Printf("left to you: %s\n", s)
+		env.Printf("left to you: %s\n", s)
 	}
 	return p, nil
 }
 
 // restartServer restarts the server. If the cluster manages it, the restart goes through the cluster, which
 // would otherwise count it as a failure.
-func (c *cli) restartServer(ctx context.Context, client *control.Client, db localServer, unit string) (err error) {
-	c.Printf("restarting %s\n", unit)
+func restartServer(ctx context.Context, env *Env, client *control.Client, db localServer, unit string) (err error) {
+	env.Printf("restarting %s\n", unit)
 	answer := control.DatabaseAnswer{Unmanaged: true}
 	if db.inForce {
 		answer, err = client.Database(ctx, db.group.Name, control.DatabaseRestart)
@@ -162,7 +162,7 @@ func (c *cli) restartServer(ctx context.Context, client *control.Client, db loca
 			return err
 		}
 		restart := api.Order{Verb: api.OrderRestart, Group: db.group.Name}
-		return c.sendOrders(ctx, client, &waitFlags{wait: true, timeout: restartTimeout}, report.Status, restart)
+		return env.sendOrders(ctx, client, &waitFlags{wait: true, timeout: restartTimeout}, report.Status, restart)
 	case answer.Unmanaged:
 		ctx, cancel := context.WithTimeout(ctx, restartTimeout)
 		defer cancel()
@@ -173,7 +173,7 @@ func (c *cli) restartServer(ctx context.Context, client *control.Client, db loca
 	return nil
 }
 
-func (c *cli) databaseCopyCommand() *cobra.Command {
+func databaseCopyCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "copy [GROUP]",
 		Short:   "Make this node's database server a replica, with a new copy of the primary's data",
@@ -183,12 +183,12 @@ deleted. It is refused on the node that has the primary.
 
 The copy goes on if this command or havend ends, and begins again after a reboot. Run the command
 again to see its progress.`,
-		Args: RangeArgs(0, 1, "which group?"), ValidArgsFunction: c.completeGroups(false),
+		Args: RangeArgs(0, 1, "which group?"), ValidArgsFunction: env.completeGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
-			db, err := c.localDatabase(ctx, client, args)
+			db, err := localDatabase(ctx, env, client, args)
 			if err != nil {
 				return err
 			}
@@ -197,12 +197,12 @@ again to see its progress.`,
 			}
 			answer, err := client.Database(ctx, db.group.Name, control.DatabaseProgress)
 			if err == nil && answer.Server.Role != replication.RoleCopying {
-				err = c.beginCopy(ctx, client, db)
+				err = beginCopy(ctx, env, client, db)
 			}
 			if err != nil {
 				return err
 			}
-			return c.followCopy(ctx, client, db.group.Name)
+			return followCopy(ctx, env, client, db.group.Name)
 		},
 	}
 }
@@ -212,7 +212,7 @@ const primaryTimeout = 30 * time.Second
 
 // beginCopy asks the daemon to start a copy. It waits for a running primary first: without one, this node
 // may have the last copy of the data.
-func (c *cli) beginCopy(ctx context.Context, client *control.Client, db localServer) error {
+func beginCopy(ctx context.Context, env *Env, client *control.Client, db localServer) error {
 	waiting, cancel := context.WithTimeout(ctx, primaryTimeout)
 	defer cancel()
 	for {
@@ -231,7 +231,7 @@ func (c *cli) beginCopy(ctx context.Context, client *control.Client, db localSer
 			return Errorf(api.CodeUnsafe, "group %s has no running primary to copy from: haven status %[1]s", db.group.Name)
 		}
 	}
-	if _, err := c.prepareServer(ctx, db); err != nil {
+	if _, err := prepareServer(ctx, env, db); err != nil {
 		return err
 	}
 	_, err := client.Database(ctx, db.group.Name, control.DatabaseCopy)
@@ -263,7 +263,7 @@ func isReplicaConnected(ctx context.Context, client *control.Client, group, node
 const copyPollInterval = 250 * time.Millisecond
 
 // followCopy prints the progress of a copy, until the server is a replica.
-func (c *cli) followCopy(ctx context.Context, client *control.Client, group string) error {
+func followCopy(ctx context.Context, env *Env, client *control.Client, group string) error {
 	var shown string
 	lastActive := time.Now()
 	for process.Pause(ctx, copyPollInterval) == nil {
@@ -278,9 +278,9 @@ func (c *cli) followCopy(ctx context.Context, client *control.Client, group stri
 			return Errorf(api.CodeError, "the copy has failed: %s", answer.Failure)
 		case s.Role == replication.RoleReplica && s.Trouble == "" && isReplicaConnected(ctx, client, group, s.Node):
 			for _, path := range s.KeptAside {
-				c.Printf("kept aside: %s; remove it when you no longer need it\n", path)
+				env.Printf("kept aside: %s; remove it when you no longer need it\n", path)
 			}
-			c.Printf("%s is a replica of %s now\n", s.Node, group)
+			env.Printf("%s is a replica of %s now\n", s.Node, group)
 			return nil
 		case s.Role == replication.RoleCopying, s.Role == replication.RoleRewind, s.Role == replication.RoleStarting,
 			s.Role == replication.RoleReplica && s.Trouble == "": // Redis gets its data only now
@@ -290,7 +290,7 @@ func (c *cli) followCopy(ctx context.Context, client *control.Client, group stri
 		}
 		if s.Progress != "" && s.Progress != shown {
 			shown = s.Progress
-			c.Printf("%s\n", shown)
+			env.Printf("%s\n", shown)
 		}
 	}
 	return Errorf(api.CodeError, "interrupted: the copy goes on; haven database copy %s shows it again", group)

@@ -12,7 +12,7 @@ import (
 	"haven/control/health"
 )
 
-func (c *cli) databaseStatusCommand() *cobra.Command {
+func databaseStatusCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status [GROUP]",
 		Short: "Show roles, lag, what a failover would lose, and who could take over",
@@ -22,13 +22,13 @@ The word status may be left out.
 
 Exit codes: 0 no database has a problem, 1 one has, 105 there is no such database.`,
 		Example: "  haven database\n  haven database status db",
-		Args:    RangeArgs(0, 1, "which group?"), ValidArgsFunction: c.completeGroup,
-		RunE: func(cmd *cobra.Command, words []string) error { return c.databaseStatus(cmd, words) },
+		Args:    RangeArgs(0, 1, "which group?"), ValidArgsFunction: env.completeGroup,
+		RunE: func(cmd *cobra.Command, words []string) error { return databaseStatus(env, cmd, words) },
 	}
 }
 
-func (c *cli) databaseStatus(cmd *cobra.Command, words []string) error {
-	client := c.Dial()
+func databaseStatus(env *Env, cmd *cobra.Command, words []string) error {
+	client := env.Dial()
 	defer client.Close()
 	report, err := client.Status(cmd.Context())
 	if err != nil {
@@ -42,10 +42,10 @@ func (c *cli) databaseStatus(cmd *cobra.Command, words []string) error {
 	switch {
 	case len(all) == 0 && len(words) > 0:
 		return Errorf(api.CodeNoSuch, "group %s has no replicated database: its line has no primary::UNIT", words[0])
-	case c.JSON:
-		c.PrintJSON(append([]health.Database{}, all...))
+	case env.JSON:
+		env.PrintJSON(append([]health.Database{}, all...))
 	case len(all) == 0:
-		c.Printf("there is no replicated database: no group's line has primary::UNIT\n")
+		env.Printf("there is no replicated database: no group's line has primary::UNIT\n")
 	}
 	var result error
 	for i, d := range all {
@@ -53,30 +53,30 @@ func (c *cli) databaseStatus(cmd *cobra.Command, words []string) error {
 		if problems.Level != health.OK {
 			result = ExitCode(api.CodeError)
 		}
-		if !c.JSON {
+		if !env.JSON {
 			if i > 0 {
-				c.Printf("\n")
+				env.Printf("\n")
 			}
-			c.printDatabase(d, problems)
+			printDatabase(env, d, problems)
 		}
 	}
 	return result
 }
 
-func (c *cli) printDatabase(d health.Database, h health.Verdict) {
-	c.Printf("%s (%s): %s\n", d.Group, d.Kind(), d.Risk())
+func printDatabase(env *Env, d health.Database, h health.Verdict) {
+	env.Printf("%s (%s): %s\n", d.Group, d.Kind(), d.Risk())
 	rows := [][]string{{"NODE", "ROLE", "REPLICATION", "CAN TAKE OVER"}}
 	for _, x := range d.Servers {
 		rows = append(rows, []string{x.Node, x.RoleText(), cmp.Or(x.Sync, "-"), cmp.Or(x.Takeover(), "-")})
 	}
-	c.PrintTable(rows...)
+	env.PrintTable(rows...)
 	for _, x := range d.Servers {
 		for _, path := range x.KeptAside {
-			c.Printf("kept aside on %s: %s (from before it became a replica; remove it when you no longer need it)\n", x.Node, path)
+			env.Printf("kept aside on %s: %s (from before it became a replica; remove it when you no longer need it)\n", x.Node, path)
 		}
 	}
 	if h.Level != health.OK {
-		c.printVerdict(h)
+		printVerdict(env, h)
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 	"haven/resources"
 )
 
-func (c *cli) doctorCommand() *cobra.Command {
+func doctorCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor",
 		Short: "Check every node for common causes of outages",
@@ -33,14 +33,14 @@ Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause 
 		Example: "  haven doctor",
 		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, alone, err := c.diagnose(cmd.Context(), false)
+			all, alone, err := diagnose(cmd.Context(), env, false)
 			if err != nil {
 				return err
 			}
-			if c.JSON {
-				c.PrintJSON(all)
+			if env.JSON {
+				env.PrintJSON(all)
 			} else {
-				c.printDiagnoses(all, alone)
+				printDiagnoses(env, all, alone)
 			}
 			if level := worstLevel(all); level != health.OK {
 				return ExitCode(int(level))
@@ -51,15 +51,15 @@ Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause 
 }
 
 // diagnose asks the daemon to diagnose all nodes. Without a daemon it diagnoses only this machine.
-func (c *cli) diagnose(ctx context.Context, files bool) (all []control.Diagnosis, localOnly bool, err error) {
-	client := c.Dial()
+func diagnose(ctx context.Context, env *Env, files bool) (all []control.Diagnosis, localOnly bool, err error) {
+	client := env.Dial()
 	defer client.Close()
 	all, err = client.Diagnose(ctx, files)
 	var e *control.Error
 	if !errors.As(err, &e) || e.Code != api.CodeDisconnected {
 		return all, false, err
 	}
-	own, err := c.Host.Diagnose(ctx, files)
+	own, err := env.Host.Diagnose(ctx, files)
 	return []control.Diagnosis{own}, true, err
 }
 
@@ -67,15 +67,15 @@ func (c *cli) diagnose(ctx context.Context, files bool) (all []control.Diagnosis
 const localTimeout = 20 * time.Second
 
 // diagnoseLocally diagnoses this machine without a daemon, using its configuration if there is one.
-func (c *cli) diagnoseLocally(ctx context.Context, files bool) (control.Diagnosis, error) {
+func diagnoseLocally(ctx context.Context, env *Env, files bool) (control.Diagnosis, error) {
 	if os.Geteuid() != 0 {
 		return control.Diagnosis{}, Errorf(api.CodeNoPermission, "no daemon answers, and only root can run the checks without it: run this as root")
 	}
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
-	m := doctor.Local(resources.Programs{Purpose: "doctor"}, c.instance.State())
-	m.Unit = c.instance.OwnUnit()
-	s := source{file: c.instance.Config(), CheckAgents: true}
+	m := doctor.Local(resources.Programs{Purpose: "doctor"}, env.instance.State())
+	m.Unit = env.instance.OwnUnit()
+	s := source{file: env.instance.Config(), CheckAgents: true}
 	r, err := s.read()
 	if r != nil {
 		m.Cluster = &r.Loaded.Cluster
@@ -90,21 +90,21 @@ func (c *cli) diagnoseLocally(ctx context.Context, files bool) (control.Diagnosi
 
 // warnAboutHost prints the doctor's findings on a machine that is about to become a node. They are only
 // warnings: during a migration, keepalived runs until Haven is ready.
-func (c *cli) warnAboutHost(ctx context.Context) {
-	if c.JSON || !c.instance.Usual() { // the checks are about port 694 and havend.service
+func warnAboutHost(ctx context.Context, env *Env) {
+	if env.JSON || !env.instance.Usual() { // the checks are about port 694 and havend.service
 		return
 	}
-	own, _ := c.Host.Diagnose(ctx, false) // a failed diagnosis has no findings
+	own, _ := env.Host.Diagnose(ctx, false) // a failed diagnosis has no findings
 	for _, f := range own.Findings {
-		c.printFinding(f, "")
+		printFinding(env, f, "")
 	}
 }
 
 // printFinding prints a finding with its consequence and its fix. where is a prefix such as "n1: ", or empty.
-func (c *cli) printFinding(f control.Finding, where string) {
-	c.Printf("%s: %s%s\n    leads to: %s\n", f.Level, where, f.Cause, f.Symptom)
+func printFinding(env *Env, f control.Finding, where string) {
+	env.Printf("%s: %s%s\n    leads to: %s\n", f.Level, where, f.Cause, f.Symptom)
 	if f.Fix != "" {
-		c.Printf("    do: %s\n", f.Fix)
+		env.Printf("    do: %s\n", f.Fix)
 	}
 }
 
@@ -122,7 +122,7 @@ func worstLevel(all []control.Diagnosis) health.Level {
 }
 
 // printDiagnoses shows each finding once, the worst first, with the nodes that have it.
-func (c *cli) printDiagnoses(all []control.Diagnosis, localOnly bool) {
+func printDiagnoses(env *Env, all []control.Diagnosis, localOnly bool) {
 	var found []control.Finding
 	nodes := map[control.Finding][]string{}
 	var diagnosed []string
@@ -146,12 +146,12 @@ func (c *cli) printDiagnoses(all []control.Diagnosis, localOnly bool) {
 			if where != "" {
 				where += ": "
 			}
-			c.printFinding(f, where)
+			printFinding(env, f, where)
 		}
 	}
 	for _, e := range all {
 		if e.Unknown != "" {
-			c.Printf("WARN: %s could not be asked: %s\n    do: run haven doctor on that node\n", e.Node, e.Unknown)
+			env.Printf("WARN: %s could not be asked: %s\n    do: run haven doctor on that node\n", e.Node, e.Unknown)
 		}
 	}
 	where := "on " + strings.Join(diagnosed, ", ")
@@ -159,8 +159,8 @@ func (c *cli) printDiagnoses(all []control.Diagnosis, localOnly bool) {
 		where = "on this machine; no daemon answers here, so no other node was asked"
 	}
 	if len(found) == 0 {
-		c.Printf("nothing was found %s\n", where)
+		env.Printf("nothing was found %s\n", where)
 	} else {
-		c.Printf("%s found %s\n", phrase.Count(len(found), "problem"), where)
+		env.Printf("%s found %s\n", phrase.Count(len(found), "problem"), where)
 	}
 }

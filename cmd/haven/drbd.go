@@ -18,21 +18,21 @@ import (
 // statusTimeout is the timeout of a DRBD status query.
 const statusTimeout = 10 * time.Second
 
-func (c *cli) drbdCommand() *cobra.Command {
-	return c.ParentCommand(&cobra.Command{
+func drbdCommand(env *Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
 		Use:   "drbd",
 		Short: "Show this node's DRBD status; handlers for drbd.conf",
-	}, c.drbdStatusCommand(), c.fencePeerCommand(), c.unfencePeerCommand())
+	}, drbdStatusCommand(env), fencePeerCommand(env), unfencePeerCommand(env))
 }
 
-func (c *cli) kernel() *drbd.Kernel {
-	if c.Host.DRBD != nil {
-		return c.Host.DRBD
+func kernel(env *Env) *drbd.Kernel {
+	if env.Host.DRBD != nil {
+		return env.Host.DRBD
 	}
 	return &drbd.Kernel{Runner: resources.Programs{Purpose: "drbd"}}
 }
 
-func (c *cli) drbdStatusCommand() *cobra.Command {
+func drbdStatusCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "status [RESOURCE]",
 		Short:   "Show this node's DRBD resources: roles, disks, connections, resynchronisation",
@@ -45,24 +45,24 @@ Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), statusTimeout)
 			defer cancel()
-			k := c.kernel()
+			k := kernel(env)
 			all, err := k.Status(ctx, names...)
 			if err != nil {
 				return Errorf(api.CodeError, "%v", err)
 			}
 			faulty := false
-			if c.JSON {
-				c.PrintJSON(all)
+			if env.JSON {
+				env.PrintJSON(all)
 			}
 			for i := range all {
 				trouble := k.Problems(&all[i])
 				faulty = faulty || len(trouble) > 0
-				if !c.JSON {
-					c.printDRBD(&all[i], trouble)
+				if !env.JSON {
+					printDRBD(env, &all[i], trouble)
 				}
 			}
-			if len(all) == 0 && !c.JSON {
-				c.Printf("drbd.conf has no resource for this node\n")
+			if len(all) == 0 && !env.JSON {
+				env.Printf("drbd.conf has no resource for this node\n")
 			}
 			if faulty {
 				return ExitCode(api.CodeError)
@@ -72,7 +72,7 @@ Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
 	}
 }
 
-func (c *cli) printDRBD(s *drbd.Status, trouble []string) {
+func printDRBD(env *Env, s *drbd.Status, trouble []string) {
 	head := s.Resource + ": "
 	switch {
 	case s.Version == "":
@@ -82,7 +82,7 @@ func (c *cli) printDRBD(s *drbd.Status, trouble []string) {
 	default:
 		head += s.Role + " (DRBD " + s.Version + ")"
 	}
-	c.Printf("%s\n", head)
+	env.Printf("%s\n", head)
 	var rows [][]string
 	for _, d := range s.Volumes {
 		disk := d.State
@@ -106,13 +106,13 @@ func (c *cli) printDRBD(s *drbd.Status, trouble []string) {
 			rows = append(rows, []string{"  " + name, p.Connection + ", " + p.Role, strings.Join(text, ", ")})
 		}
 	}
-	c.PrintTable(rows...)
+	env.PrintTable(rows...)
 	for _, t := range trouble {
-		c.Printf("  ! %s\n", t)
+		env.Printf("  ! %s\n", t)
 	}
 }
 
-func (c *cli) fencePeerCommand() *cobra.Command {
+func fencePeerCommand(env *Env) *cobra.Command {
 	limit := drbdhandler.DefaultTimeout
 	cmd := &cobra.Command{
 		Use:     "fence-peer",
@@ -135,9 +135,9 @@ down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not
 			if err != nil {
 				return err
 			}
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
-			h := drbdhandler.Handler{Client: client, Kernel: c.kernel(), Log: c.handlerLogger()}
+			h := drbdhandler.Handler{Client: client, Kernel: kernel(env), Log: handlerLogger(env)}
 			return ExitCode(h.FencePeer(cmd.Context(), call, limit).Code)
 		},
 	}
@@ -145,7 +145,7 @@ down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not
 	return cmd
 }
 
-func (c *cli) unfencePeerCommand() *cobra.Command {
+func unfencePeerCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "unfence-peer",
 		Short:   "DRBD's handler after-resync-target: this node's copy is good again",
@@ -159,18 +159,18 @@ is UpToDate. Like fence-peer, this handler logs to syslog.`,
 			if err != nil {
 				return err
 			}
-			drbdhandler.Handler{Log: c.handlerLogger()}.UnfencePeer(call)
+			drbdhandler.Handler{Log: handlerLogger(env)}.UnfencePeer(call)
 			return nil
 		},
 	}
 }
 
 // handlerLogger returns a function that logs to standard error, and to syslog because DRBD hides handlers' output.
-func (c *cli) handlerLogger() func(text string) {
+func handlerLogger(env *Env) func(text string) {
 	return func(text string) {
-		fmt.Fprintf(c.Err, "haven drbd: %s\n", text)
-		if c.Host.Syslog != nil {
-			c.Host.Syslog(text)
+		fmt.Fprintf(env.Err, "haven drbd: %s\n", text)
+		if env.Host.Syslog != nil {
+			env.Host.Syslog(text)
 		}
 	}
 }

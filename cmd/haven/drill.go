@@ -19,7 +19,7 @@ type drillFlags struct {
 	dryRun bool
 }
 
-func (c *cli) drillCommand() *cobra.Command {
+func drillCommand(env *Env) *cobra.Command {
 	d := &drillFlags{}
 	cmd := d.AddTo(&cobra.Command{
 		Use:   "drill GROUP",
@@ -42,11 +42,11 @@ order affects it, and the service answers now. --dry-run only prints the plan.
 Exit code 1: the outage was longer than the configuration allows.`,
 		Example:           "  haven drill web --at 10.0.0.100:80\n  haven drill db --how power --command 'mysqladmin -h 10.0.0.101 ping'",
 		Args:              RangeArgs(1, 1, "which group?"),
-		ValidArgsFunction: c.completeGroup,
+		ValidArgsFunction: env.completeGroup,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
-			return c.runDrill(cmd.Context(), client, d, words[0])
+			return runDrill(cmd.Context(), env, client, d, words[0])
 		},
 	})
 	cmd.Flags().StringVar(&d.How, "how", drill.ByMove, "the kind of failure: move, service or power")
@@ -58,7 +58,7 @@ Exit code 1: the outage was longer than the configuration allows.`,
 	return cmd
 }
 
-func (c *cli) runDrill(ctx context.Context, client *control.Client, f *drillFlags, word string) error {
+func runDrill(ctx context.Context, env *Env, client *control.Client, f *drillFlags, word string) error {
 	if err := f.Check(); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (c *cli) runDrill(ctx context.Context, client *control.Client, f *drillFlag
 	if err != nil {
 		return err
 	}
-	c.printPlan(d, f.dryRun)
+	printPlan(env, d, f.dryRun)
 	if f.dryRun {
 		return nil
 	}
@@ -89,56 +89,56 @@ func (c *cli) runDrill(ctx context.Context, client *control.Client, f *drillFlag
 			text = fmt.Sprintf("This is a real failure: %s will be powered off, and it runs %s.",
 				g.Owner, strings.Join(GroupsOn(report.Status, g.Owner), ", "))
 		}
-		if err := c.Confirm(ctx, &f.confirmFlags, g.Name, text); err != nil {
+		if err := env.Confirm(ctx, &f.confirmFlags, g.Name, text); err != nil {
 			return err
 		}
 	}
-	result, err := d.Run(ctx, func(s drill.Stage) { c.printStage(s) })
+	result, err := d.Run(ctx, func(s drill.Stage) { printStage(env, s) })
 	if err != nil {
 		return err
 	}
-	c.printOutages(d, result)
+	printOutages(env, d, result)
 	if result.ExceedsLimit() {
 		return ExitCode(api.CodeError)
 	}
 	return nil
 }
 
-func (c *cli) printPlan(d *drill.Drill, dryRun bool) {
+func printPlan(env *Env, d *drill.Drill, dryRun bool) {
 	p := d.InitialResult()
-	if c.JSON {
+	if env.JSON {
 		if dryRun {
-			c.PrintJSON(p)
+			env.PrintJSON(p)
 		}
 		return
 	}
 	_, limit := d.Limit()
-	c.Printf("%s\npromised: %s\nmeasured: %s, from %s\n", d.Plan(), limit, p.Target, p.From)
+	env.Printf("%s\npromised: %s\nmeasured: %s, from %s\n", d.Plan(), limit, p.Target, p.From)
 	if p.Note != "" {
-		c.Printf("note: %s\n", p.Note)
+		env.Printf("note: %s\n", p.Note)
 	}
 	if dryRun {
-		c.Printf("nothing has been done: --dry-run\n")
+		env.Printf("nothing has been done: --dry-run\n")
 	}
 }
 
-func (c *cli) printStage(s drill.Stage) {
-	if !c.JSON {
-		c.Printf("  +%-6s %s\n", fmt.Sprintf("%.1fs", s.After.Seconds()), s.Text)
+func printStage(env *Env, s drill.Stage) {
+	if !env.JSON {
+		env.Printf("  +%-6s %s\n", fmt.Sprintf("%.1fs", s.After.Seconds()), s.Text)
 	}
 }
 
-func (c *cli) printOutages(d *drill.Drill, r drill.Result) {
-	if c.JSON {
-		c.PrintJSON(r)
+func printOutages(env *Env, d *drill.Drill, r drill.Result) {
+	if env.JSON {
+		env.PrintJSON(r)
 		return
 	}
-	c.Printf("there: %s\n", r.Failover)
+	env.Printf("there: %s\n", r.Failover)
 	if r.Failback != nil {
-		c.Printf("back:  %s\n", *r.Failback)
+		env.Printf("back:  %s\n", *r.Failback)
 	}
 	if r.ExceedsLimit() {
 		_, limit := d.Limit()
-		fmt.Fprintf(c.Err, "haven: %s was away for longer than promised: %s\n", r.Group, limit)
+		fmt.Fprintf(env.Err, "haven: %s was away for longer than promised: %s\n", r.Group, limit)
 	}
 }

@@ -56,7 +56,7 @@ func drillable(t *testing.T) *fixture {
 
 // moved fakes a cluster that carries out a temporary move. Group web goes through steps;
 // each step lasts until a client has read the status.
-func (x *fixture) moved(t *testing.T, l service, steps ...func(*api.GroupStatus)) *[]api.Order {
+func moved(t *testing.T, x *fixture, l service, steps ...func(*api.GroupStatus)) *[]api.Order {
 	var orders []api.Order
 	at := l.Addr().String()
 	x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
@@ -104,7 +104,7 @@ func TestDrill(t *testing.T) {
 	l := served(t, "127.0.0.1:0")
 	at := l.Addr().String()
 	x := drillable(t)
-	orders := x.moved(t, l, is("starting", "n1"), is("running", "n1"), is("starting", "n2"), is("running", "n2"))
+	orders := moved(t, x, l, is("starting", "n1"), is("running", "n1"), is("starting", "n2"), is("running", "n2"))
 	text, code := x.haven(t, "drill", "web", "--at", at, "--stay", "1s")
 	text = regexp.MustCompile(`\d+(\.\d+)?m?s: \d+ of \d+`).ReplaceAllString(strings.ReplaceAll(text, at, "10.0.0.100:80"), "310ms: 3 of 20")
 	text = regexp.MustCompile(`\+\d+\.\ds *`).ReplaceAllString(text, "+0.0s   ")
@@ -122,7 +122,7 @@ func TestDrillJSON(t *testing.T) {
 	l := served(t, "127.0.0.1:0")
 	at := l.Addr().String()
 	x := drillable(t)
-	x.moved(t, l, is("starting", "n1"), is("running", "n1"), is("starting", "n2"), is("running", "n2"))
+	moved(t, x, l, is("starting", "n1"), is("running", "n1"), is("starting", "n2"), is("running", "n2"))
 	text := strings.ReplaceAll(x.show(t, "--json drill web --stay 1s --at "+at), at, "10.0.0.100:80")
 	text = regexp.MustCompile(`"reason":"[^"]+"`).ReplaceAllString(text, `"reason":"connection refused"`)
 	golden(t, "drill-json", regexp.MustCompile(`"(after|duration|failed|probes)":[1-9]\d*`).ReplaceAllString(text, `"$1":1`))
@@ -161,7 +161,7 @@ func TestDrillProbes(t *testing.T) {
 func TestDrillFindsWhatIsMissing(t *testing.T) {
 	l := served(t, "127.0.0.1:0")
 	x := drillable(t)
-	x.moved(t, l, is("starting", "n1"), func(g *api.GroupStatus) {
+	moved(t, x, l, is("starting", "n1"), func(g *api.GroupStatus) {
 		setGroupState(g, "running", "n2")
 		g.Failures = []api.Failure{{Resource: "nginx", Node: "n1", Action: api.Start, Reason: "not installed"}}
 	})

@@ -8,7 +8,7 @@ import (
 	"haven/control"
 )
 
-func (c *cli) eventsCommand() *cobra.Command {
+func eventsCommand(env *Env) *cobra.Command {
 	var follow bool
 	cmd := &cobra.Command{
 		Use:     "events",
@@ -16,17 +16,17 @@ func (c *cli) eventsCommand() *cobra.Command {
 		Example: "  haven events --follow",
 		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			if follow {
-				return c.followEvents(cmd.Context(), client)
+				return followEvents(cmd.Context(), env, client)
 			}
 			records, err := client.History(cmd.Context(), "", 0)
 			if err != nil {
 				return err
 			}
 			for _, r := range records {
-				c.printEvent(r)
+				printEvent(env, r)
 			}
 			return nil
 		},
@@ -36,7 +36,7 @@ func (c *cli) eventsCommand() *cobra.Command {
 }
 
 // followEvents prints events as they happen, until ctx ends.
-func (c *cli) followEvents(ctx context.Context, client *control.Client) error {
+func followEvents(ctx context.Context, env *Env, client *control.Client) error {
 	for r, err := range client.Events(ctx, 0) {
 		if err != nil {
 			if ctx.Err() == context.Canceled {
@@ -44,15 +44,15 @@ func (c *cli) followEvents(ctx context.Context, client *control.Client) error {
 			}
 			return err
 		}
-		c.printEvent(r)
+		printEvent(env, r)
 	}
 	return nil
 }
 
-func (c *cli) printEvent(r control.Record) {
-	if c.JSON {
-		c.PrintJSON(r)
+func printEvent(env *Env, r control.Record) {
+	if env.JSON {
+		env.PrintJSON(r)
 		return
 	}
-	c.printRecord(r)
+	printRecord(env, r)
 }

@@ -20,15 +20,15 @@ type explainFunc func(context.Context, *control.Client, control.Report, api.Node
 
 // irreversibleOrderCommand returns the command for a node order that cannot be undone. It explains the
 // consequences and has the operator type the node's name.
-func (c *cli) irreversibleOrderCommand(verb api.Verb, use, short, long string, explain explainFunc, aliases ...string) *cobra.Command {
+func irreversibleOrderCommand(env *Env, verb api.Verb, use, short, long string, explain explainFunc, aliases ...string) *cobra.Command {
 	var w waitFlags
 	var f confirmFlags
 	return f.AddTo(w.AddTo(&cobra.Command{
 		Use: use, Short: short, Long: long, Example: nodeExamples[verb], Aliases: aliases,
 		Args:              RangeArgs(1, 1, "which node?"),
-		ValidArgsFunction: c.completeNode,
+		ValidArgsFunction: env.completeNode,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -48,16 +48,16 @@ func (c *cli) irreversibleOrderCommand(verb api.Verb, use, short, long string, e
 				return err
 			}
 			o := api.Order{Verb: verb, Node: node.Name}
-			if err := c.Confirm(cmd.Context(), &f, node.Name, OutageWarning(report.Status, o)+text); err != nil {
+			if err := env.Confirm(cmd.Context(), &f, node.Name, OutageWarning(report.Status, o)+text); err != nil {
 				return err
 			}
-			return c.sendOrders(cmd.Context(), client, &w, report.Status, o)
+			return env.sendOrders(cmd.Context(), client, &w, report.Status, o)
 		},
 	}))
 }
 
-func (c *cli) fenceCommand() *cobra.Command {
-	return c.irreversibleOrderCommand(api.OrderFence, "fence NODE", "Power a node off with its fence devices",
+func fenceCommand(env *Env) *cobra.Command {
+	return irreversibleOrderCommand(env, api.OrderFence, "fence NODE", "Power a node off with its fence devices",
 		`Powers the node off at once and without warning, and verifies that it is off. A device with
 action "reboot" then powers it on again. The node's groups fail over.
 With --wait the command returns when the node is off.`,
@@ -127,8 +127,8 @@ func GroupsOn(s api.Status, node string) []string {
 	return names
 }
 
-func (c *cli) forgetCommand() *cobra.Command {
-	return c.irreversibleOrderCommand(api.OrderForget, "forget NODE", "Give up a lost node: it loses its vote and its stored state",
+func forgetCommand(env *Env) *cobra.Command {
+	return irreversibleOrderCommand(env, api.OrderForget, "forget NODE", "Give up a lost node: it loses its vote and its stored state",
 		`Use this if a node's disk or machine is lost. The node counts as off and loses its vote, and
 its stored state no longer counts. If it returns, it joins as a new node. To remove it for good,
 delete it from the file and run haven configure apply. A new machine replaces it with haven join.`,
@@ -163,9 +163,9 @@ func describeLastContact(n api.NodeStatus) string {
 }
 
 // completeNode offers nodes for the only argument.
-func (c *cli) completeNode(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+func (env *Env) completeNode(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, noFiles
 	}
-	return c.completeNodes(cmd, args, word)
+	return env.completeNodes(cmd, args, word)
 }

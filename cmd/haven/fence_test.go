@@ -89,8 +89,8 @@ func TestConfirmationInterrupted(t *testing.T) {
 		<-asked.seen
 		cancel()
 	}()
-	c := &cli{In: silent(block), interactive: true, Out: &out, Err: asked, now: time.Now, zone: time.UTC}
-	if code := c.Run(ctx, []string{"--socket", x.socket, "node", "fence", "n2"}); code != 1 || !strings.Contains(asked.String(), "nothing has been done") {
+	env := &Env{In: silent(block), interactive: true, Out: &out, Err: asked, now: time.Now, zone: time.UTC}
+	if code := Run(ctx, env, []string{"--socket", x.socket, "node", "fence", "n2"}); code != 1 || !strings.Contains(asked.String(), "nothing has been done") {
 		t.Errorf("exit code %d:\n%s", code, asked)
 	}
 }

@@ -66,7 +66,7 @@ func (x *fixture) run(t *testing.T, out, err *bytes.Buffer, args ...string) int 
 		socket = filepath.Join(t.TempDir(), "none")
 		x.socket = socket
 	}
-	c := &cli{
+	env := &Env{
 		In: strings.NewReader(x.typed), interactive: x.typed != "", Out: out, Err: err,
 		now: func() time.Time { return controltest.Now }, zone: time.UTC,
 		Host: Host{
@@ -76,7 +76,7 @@ func (x *fixture) run(t *testing.T, out, err *bytes.Buffer, args ...string) int 
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	return c.Run(ctx, append([]string{"--socket", socket}, args...))
+	return Run(ctx, env, append([]string{"--socket", socket}, args...))
 }
 
 // show runs the commands and returns a terminal transcript.

@@ -10,7 +10,7 @@ import (
 	"haven/control"
 )
 
-func (c *cli) historyCommand() *cobra.Command {
+func historyCommand(env *Env) *cobra.Command {
 	var limit int
 	var from string
 	cmd := &cobra.Command{
@@ -24,20 +24,20 @@ only in the history of the node that saw them.
   haven history --since "last night"
   haven history web --since 2h`,
 		Args:              RangeArgs(0, 1, "of which group?"),
-		ValidArgsFunction: c.completeGroup,
+		ValidArgsFunction: env.completeGroup,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if limit < 0 {
 				return Usagef("--limit %d: a number from 0", limit)
 			}
 			var begin int64
 			if cmd.Flags().Changed("since") {
-				t, err := parseSince(from, c.now().In(c.zone))
+				t, err := parseSince(from, env.now().In(env.zone))
 				if err != nil {
 					return err
 				}
 				begin = t.UnixMilli()
 			}
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			group := ""
 			if len(words) == 1 {
@@ -57,23 +57,23 @@ only in the history of the node that saw them.
 					return err
 				}
 			}
-			if !c.JSON {
+			if !env.JSON {
 				records = control.Deduplicate(records)
 			}
 			records = slices.DeleteFunc(records, func(r control.Record) bool { return r.Timestamp < begin })
-			if c.JSON {
-				c.PrintJSON(records)
+			if env.JSON {
+				env.PrintJSON(records)
 				return nil
 			}
 			for _, r := range records {
-				c.printRecord(r)
+				printRecord(env, r)
 			}
 			switch {
 			case len(records) > 0:
 			case begin > 0:
-				c.Printf("no events recorded since %s\n", c.FormatTime(begin))
+				env.Printf("no events recorded since %s\n", env.FormatTime(begin))
 			default:
-				c.Printf("no events recorded\n")
+				env.Printf("no events recorded\n")
 			}
 			return nil
 		},
@@ -83,8 +83,8 @@ only in the history of the node that saw them.
 	return cmd
 }
 
-func (c *cli) printRecord(r control.Record) {
-	c.Printf("%s  %s%s\n", c.FormatTimeMillis(r.Timestamp), levelPrefix(r.Level), r.Describe())
+func printRecord(env *Env, r control.Record) {
+	env.Printf("%s  %s%s\n", env.FormatTimeMillis(r.Timestamp), levelPrefix(r.Level), r.Describe())
 }
 
 func levelPrefix(level api.NoticeLevel) string {

@@ -21,7 +21,7 @@ import (
 	"haven/membership/invitation"
 )
 
-func (c *cli) initCommand() *cobra.Command {
+func initCommand(env *Env) *cobra.Command {
 	var opts initOptions
 	cmd := &cobra.Command{
 		Use: "init [SERVICE-ADDRESS/BITS]", Short: "Create a cluster with this machine as its first node",
@@ -32,7 +32,7 @@ what it would make it, it succeeds without a change, and makes no token. If it i
 		Example: "  haven init 10.0.0.100/24\n  haven init --name office --address 10.0.0.11 --address 192.168.9.11",
 		Args:    cobra.MatchAll(RangeArgs(0, 1, "which address?"), validateServiceAddress), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			installer := &installer{cli: c}
+			installer := &installer{env: env}
 			opts.customTiming = cmd.Flags().Changed("profile") || cmd.Flags().Changed("deadtime")
 			if len(args) == 1 {
 				opts.virtualIP = args[0]
@@ -59,8 +59,8 @@ type initOptions struct {
 }
 
 // initCluster creates a cluster with this machine as its only node, and prints a token for the next one.
-func (c *installer) initCluster(ctx context.Context, opts initOptions) error {
-	existing, err := c.findMember(ctx)
+func (inst *installer) initCluster(ctx context.Context, opts initOptions) error {
+	existing, err := inst.findMember(ctx)
 	if err != nil {
 		return err
 	}
@@ -81,17 +81,17 @@ func (c *installer) initCluster(ctx context.Context, opts initOptions) error {
 	}
 
 	text := config.WithTiming(config.InitialFile(opts.name, host, addresses, opts.virtualIP), opts.profile, opts.deadtime)
-	first, err := config.Parse(c.instance.Config(), []byte(text))
+	first, err := config.Parse(inst.env.instance.Config(), []byte(text))
 	if err != nil {
 		return Errorf(api.CodeUsage, "the resulting configuration is invalid:\n%v", err)
 	}
 	if existing != nil {
-		return c.printMember(existing, existing.differsFromInit(&first.Cluster, opts.customTiming))
+		return printMember(inst.env, existing, existing.differsFromInit(&first.Cluster, opts.customTiming))
 	}
 
-	c.warnAboutHost(ctx)
-	if opts.virtualIP != "" && !c.JSON && outsideNetworks(opts.virtualIP) {
-		c.printFinding(control.Finding{
+	warnAboutHost(ctx, inst.env)
+	if opts.virtualIP != "" && !inst.env.JSON && outsideNetworks(opts.virtualIP) {
+		printFinding(inst.env, control.Finding{
 			Level:   health.Warn,
 			Cause:   opts.virtualIP + " is in no network of this machine",
 			Symptom: "clients may not find it",
@@ -99,15 +99,15 @@ func (c *installer) initCluster(ctx context.Context, opts initOptions) error {
 		}, "")
 	}
 
-	generateKey := func() error { return key.Generate(c.instance.Key()) }
-	if err := c.becomeNode(ctx, text, generateKey, nil); err != nil {
+	generateKey := func() error { return key.Generate(inst.env.instance.Key()) }
+	if err := inst.becomeNode(ctx, text, generateKey, nil); err != nil {
 		return err
 	}
-	if !c.JSON {
-		c.Printf("cluster %s runs on %s (%s); its configuration is %s\n", opts.name, host, strings.Join(addresses, ", "), c.instance.Config())
-		c.warnIfDown(ctx)
+	if !inst.env.JSON {
+		inst.env.Printf("cluster %s runs on %s (%s); its configuration is %s\n", opts.name, host, strings.Join(addresses, ", "), inst.env.instance.Config())
+		warnIfDown(ctx, inst.env)
 	}
-	return c.invite(ctx, &joinResult{Cluster: opts.name, Node: host, Changed: true}, false)
+	return invite(ctx, inst.env, &joinResult{Cluster: opts.name, Node: host, Changed: true}, false)
 }
 
 // validateServiceAddress checks the argument of init, if there is one.
@@ -124,10 +124,10 @@ const reinitHint = "if that is a mistake: haven leave, then haven init with a fr
 
 // warnIfDown waits for the first start of a new cluster's group, and says why it has failed. That
 // is only a warning: during a migration, another machine has the address until Haven is ready.
-func (c *cli) warnIfDown(ctx context.Context) {
+func warnIfDown(ctx context.Context, env *Env) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	client := c.Dial()
+	client := env.Dial()
 	defer client.Close()
 	for r, err := range client.Watch(ctx) {
 		if err != nil || len(r.Groups) == 0 || r.Groups[0].State == api.GroupRunning {
@@ -135,7 +135,7 @@ func (c *cli) warnIfDown(ctx context.Context) {
 		}
 		for _, x := range r.Groups[0].Resources {
 			if x.Reason != "" {
-				c.printFinding(control.Finding{
+				printFinding(env, control.Finding{
 					Level:   health.Warn,
 					Cause:   x.Reason,
 					Symptom: "group " + r.Groups[0].Name + " does not run",

@@ -9,7 +9,7 @@ import (
 	"haven/control"
 )
 
-func (c *cli) inviteCommand() *cobra.Command {
+func inviteCommand(env *Env) *cobra.Command {
 	var witness bool
 	cmd := &cobra.Command{
 		Use: "invite", Short: "Create a token that lets one machine join",
@@ -17,7 +17,7 @@ func (c *cli) inviteCommand() *cobra.Command {
 like the cluster's key. A new token invalidates the previous one.`,
 		Example: "  haven invite",
 		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.invite(cmd.Context(), nil, witness) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return invite(cmd.Context(), env, nil, witness) },
 	}
 	cmd.Flags().BoolVar(&witness, "witness", false, "the machine can only become a witness, and so never gets the nodes' key")
 	return cmd
@@ -30,15 +30,15 @@ reach each other, it can give both a majority: only fencing covers that.
 `
 
 // invite prints a new token. made is the result of init, or nil.
-func (c *cli) invite(ctx context.Context, initResult *joinResult, witness bool) error {
-	client := c.Dial()
+func invite(ctx context.Context, env *Env, initResult *joinResult, witness bool) error {
+	client := env.Dial()
 	defer client.Close()
 	i, err := client.Invite(ctx, witness)
 	if err != nil {
 		return err
 	}
-	if c.JSON {
-		c.PrintJSON(struct {
+	if env.JSON {
+		env.PrintJSON(struct {
 			*joinResult
 			control.Invitation
 		}{initResult, i})
@@ -49,6 +49,6 @@ func (c *cli) invite(ctx context.Context, initResult *joinResult, witness bool) 
 		args = "--witness " + args
 		limits = witnessLimits
 	}
-	c.Printf("on the next machine, before %s: haven join %s\ntoken: %s\n%s", time.UnixMilli(i.Until).In(c.zone).Format("15:04"), args, i.Token, limits)
+	env.Printf("on the next machine, before %s: haven join %s\ntoken: %s\n%s", time.UnixMilli(i.Until).In(env.zone).Format("15:04"), args, i.Token, limits)
 	return nil
 }

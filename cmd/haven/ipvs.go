@@ -15,20 +15,20 @@ import (
 	"haven/internal/phrase"
 )
 
-func (c *cli) ipvsCommand() *cobra.Command {
-	return c.ParentCommand(&cobra.Command{
+func ipvsCommand(env *Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
 		Use:   "ipvs",
 		Short: "Show virtual services; drain, disable and enable real servers",
 	},
-		c.ipvsStatusCommand(),
-		c.realserverSetupCommand(),
-		c.serverOrderCommand(api.OrderDrain, "drain SERVER…", "Send no new connections to a real server; existing ones continue"),
-		c.serverOrderCommand(api.OrderDisable, "disable SERVER…", "Take a real server out of the table at once"),
-		c.serverOrderCommand(api.OrderEnable, "enable SERVER…", "Undo drain or disable"),
+		ipvsStatusCommand(env),
+		realserverSetupCommand(env),
+		serverOrderCommand(env, api.OrderDrain, "drain SERVER…", "Send no new connections to a real server; existing ones continue"),
+		serverOrderCommand(env, api.OrderDisable, "disable SERVER…", "Take a real server out of the table at once"),
+		serverOrderCommand(env, api.OrderEnable, "enable SERVER…", "Undo drain or disable"),
 	)
 }
 
-func (c *cli) ipvsStatusCommand() *cobra.Command {
+func ipvsStatusCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "status [DIRECTOR]",
 		Short:   "Show this node's virtual services and real servers, and why a server does not serve",
@@ -39,9 +39,9 @@ operator's order.
 
 A node where the group does not run checks the servers too, and has no table: weights
 and connections are those of the node where it runs.`,
-		Args: RangeArgs(0, 1, "which director?"), ValidArgsFunction: c.completeDirectors,
+		Args: RangeArgs(0, 1, "which director?"), ValidArgsFunction: completeDirectors(env),
 		RunE: func(cmd *cobra.Command, names []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			r, err := client.Directors(cmd.Context())
 			if err != nil {
@@ -54,8 +54,8 @@ and connections are those of the node where it runs.`,
 					return unknownDirectorError(r.Node, all, names[0])
 				}
 			}
-			if c.JSON {
-				c.PrintJSON(r)
+			if env.JSON {
+				env.PrintJSON(r)
 				return nil
 			}
 			report, err := client.Status(cmd.Context())
@@ -64,12 +64,12 @@ and connections are those of the node where it runs.`,
 			}
 			for i := range r.Directors {
 				if i > 0 {
-					c.Printf("\n")
+					env.Printf("\n")
 				}
-				c.printDirector(&r.Directors[i], report.Status)
+				printDirector(env, &r.Directors[i], report.Status)
 			}
 			if len(r.Directors) == 0 {
-				c.Printf("%s has no directors: the configuration names no ipvs or ldirectord resource that may run here\n", r.Node)
+				env.Printf("%s has no directors: the configuration names no ipvs or ldirectord resource that may run here\n", r.Node)
 			}
 			return nil
 		},
@@ -87,7 +87,7 @@ func unknownDirectorError(node string, all []status.Director, name string) error
 	return Errorf(api.CodeNoSuch, "there is no director %s: choose from %s", name, strings.Join(names, ", "))
 }
 
-func (c *cli) printDirector(d *status.Director, s api.Status) {
+func printDirector(env *Env, d *status.Director, s api.Status) {
 	head := fmt.Sprintf("director %s: ", d.Name)
 	switch d.Role {
 	case status.RoleActive:
@@ -107,29 +107,29 @@ func (c *cli) printDirector(d *status.Director, s api.Status) {
 	if d.Group != "" {
 		head += fmt.Sprintf(" (%s/%s)", d.Group, d.Resource)
 	}
-	c.Printf("%s\n", head)
+	env.Printf("%s\n", head)
 	for _, v := range d.Services {
-		c.printService(d, v)
+		printService(env, d, v)
 	}
 	if y := d.Sync; y != nil {
 		text := y.State
 		if y.Interface != "" {
 			text += " on " + y.Interface
 		}
-		c.Printf("  connection synchronisation: %s, id %d\n", text, y.ID)
+		env.Printf("  connection synchronisation: %s, id %d\n", text, y.ID)
 		if y.Trouble != "" {
-			c.Printf("  ! %s\n", y.Trouble)
+			env.Printf("  ! %s\n", y.Trouble)
 		}
 	}
 	if d.Repaired > 0 {
-		c.Printf("  the table was changed outside Haven, and restored at %s: %s\n", c.FormatTime(d.Repaired), d.Drift)
+		env.Printf("  the table was changed outside Haven, and restored at %s: %s\n", env.FormatTime(d.Repaired), d.Drift)
 	}
 	if d.Trouble != "" {
-		c.Printf("  ! %s\n", d.Trouble)
+		env.Printf("  ! %s\n", d.Trouble)
 	}
 }
 
-func (c *cli) printService(d *status.Director, v status.Service) {
+func printService(env *Env, d *status.Director, v status.Service) {
 	words := []string{v.Scheduler}
 	if len(v.Flags) > 0 {
 		words[0] += " (" + strings.Join(v.Flags, ", ") + ")"
@@ -144,9 +144,9 @@ func (c *cli) printService(d *status.Director, v status.Service) {
 	if v.QuorumLost {
 		words[len(words)-1] += " LOST"
 	}
-	c.Printf("  %s  %s\n", v.Virtual, strings.Join(words, ", "))
+	env.Printf("  %s  %s\n", v.Virtual, strings.Join(words, ", "))
 	if t := v.Traffic; t != nil {
-		c.Printf("    %d connections so far, %s/s; %s/s in, %s/s out\n", t.Connections, formatRate(t.PerSecond), formatBytes(t.BytesInPS), formatBytes(t.BytesOutPS))
+		env.Printf("    %d connections so far, %s/s; %s/s in, %s/s out\n", t.Connections, formatRate(t.PerSecond), formatBytes(t.BytesInPS), formatBytes(t.BytesOutPS))
 	}
 	rows := [][]string{{"    SERVER", "STATE", "SINCE", "WEIGHT", "FORWARD", "ACTIVE", "INACTIVE", "CONN/S", ""}}
 	for _, r := range v.Servers {
@@ -156,7 +156,7 @@ func (c *cli) printService(d *status.Director, v status.Service) {
 		}
 		since := "-"
 		if r.Since > 0 {
-			since = c.FormatTime(r.Since)
+			since = env.FormatTime(r.Since)
 		}
 		active := "-"
 		inactive := "-"
@@ -168,15 +168,15 @@ func (c *cli) printService(d *status.Director, v status.Service) {
 		if r.Traffic != nil {
 			rate = formatRate(r.Traffic.PerSecond)
 		}
-		rows = append(rows, []string{"    " + serverName(r), state, since, formatWeight(d.Role, r), string(r.Forward), active, inactive, rate, c.serverNotes(r)})
+		rows = append(rows, []string{"    " + serverName(r), state, since, formatWeight(d.Role, r), string(r.Forward), active, inactive, rate, serverNotes(env, r)})
 	}
-	c.PrintTable(rows...)
+	env.PrintTable(rows...)
 	if v.Fallback != "" {
 		text := "not in use"
 		if v.FallbackInUse {
 			text = "IN USE"
 		}
-		c.Printf("    fallback %s: %s\n", v.Fallback, text)
+		env.Printf("    fallback %s: %s\n", v.Fallback, text)
 	}
 }
 
@@ -194,12 +194,12 @@ func formatWeight(role status.Role, r status.Server) string {
 }
 
 // serverNotes explains why a server gets no traffic, or less than configured.
-func (c *cli) serverNotes(r status.Server) string {
+func serverNotes(env *Env, r status.Server) string {
 	var notes []string
 	if r.Ordered != "" {
 		text := health.PastParticiple(api.Verb(r.Ordered))
 		if r.OrderedBy != "" {
-			text += fmt.Sprintf(" by %s at %s", r.OrderedBy, c.FormatTime(r.OrderedAt))
+			text += fmt.Sprintf(" by %s at %s", r.OrderedBy, env.FormatTime(r.OrderedAt))
 		}
 		notes = append(notes, text)
 	}
@@ -235,32 +235,36 @@ func formatBytes(f float64) string {
 	return formatRate(f) + " GiB"
 }
 
-func (c *cli) completeDirectors(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, noFiles
+func completeDirectors(env *Env) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, noFiles
+		}
+		var names []string
+		for _, d := range liveDirectors(env, cmd) {
+			names = append(names, d.Name)
+		}
+		return completions(names, nil, word)
 	}
-	var names []string
-	for _, d := range c.liveDirectors(cmd) {
-		names = append(names, d.Name)
-	}
-	return completions(names, nil, word)
 }
 
 // completeServers offers the servers of all directors, or of the one that is named.
-func (c *cli) completeServers(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-	only := ""
-	if f := cmd.Flags().Lookup("director"); f != nil {
-		only = f.Value.String()
-	}
-	var names []string
-	for _, d := range c.liveDirectors(cmd) {
-		for _, v := range d.Services {
-			for _, r := range v.Servers {
-				if name := serverName(r); cmp.Or(only, d.Name) == d.Name && !slices.Contains(names, name) {
-					names = append(names, name)
+func completeServers(env *Env) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		only := ""
+		if f := cmd.Flags().Lookup("director"); f != nil {
+			only = f.Value.String()
+		}
+		var names []string
+		for _, d := range liveDirectors(env, cmd) {
+			for _, v := range d.Services {
+				for _, r := range v.Servers {
+					if name := serverName(r); cmp.Or(only, d.Name) == d.Name && !slices.Contains(names, name) {
+						names = append(names, name)
+					}
 				}
 			}
 		}
+		return completions(names, args, word)
 	}
-	return completions(names, args, word)
 }

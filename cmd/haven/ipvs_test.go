@@ -147,7 +147,7 @@ func TestStatusOfServers(t *testing.T) {
 
 // acting fakes a director on which an order takes effect. Each query returns the next
 // state; the last state repeats.
-func (x *fixture) acting(states ...status.Director) {
+func acting(x *fixture, states ...status.Director) {
 	var mu sync.Mutex
 	at := 0
 	x.daemon.DirectorsFunc = func() []status.Director {
@@ -203,7 +203,7 @@ func TestIPVSOrders(t *testing.T) {
 		{[]status.Director{one(idle), one(left(12)), one(left(0))}, "--json ipvs drain 10.0.0.21:80 --wait"},
 	} {
 		x := newFixture(t, balanced())
-		x.acting(c.states...)
+		acting(x, c.states...)
 		x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
 			return api.OrderResult{
 				Text:  fmt.Sprintf("%s %s%s: it is stored", o.Verb, o.Server, strings.TrimSuffix(" in "+o.Director, " in ")),

@@ -42,13 +42,13 @@ The order applies wherever the director runs, and survives a reboot of all nodes
 is undone or the server is taken out of the configuration.`
 
 // serverOrderCommand returns the command for an order about real servers.
-func (c *cli) serverOrderCommand(verb api.Verb, use, short string) *cobra.Command {
+func serverOrderCommand(env *Env, verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	var name string
 	cmd := w.AddTo(&cobra.Command{
 		Use: use, Short: short, Long: serverTexts[verb],
 		Args:              MinArgs(1, "which server?"),
-		ValidArgsFunction: c.completeServers,
+		ValidArgsFunction: completeServers(env),
 		RunE: func(cmd *cobra.Command, words []string) error {
 			var orders []api.Order
 			for _, word := range words {
@@ -58,14 +58,14 @@ func (c *cli) serverOrderCommand(verb api.Verb, use, short string) *cobra.Comman
 				}
 				orders = append(orders, api.Order{Verb: verb, Server: server, Director: name})
 			}
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
-			return c.sendServerOrders(cmd.Context(), client, &w, orders)
+			return sendServerOrders(cmd.Context(), env, client, &w, orders)
 		},
 	})
 	cmd.Flags().StringVar(&name, "director", "", "only in this director; otherwise in every one that has the server")
 	if err := cmd.RegisterFlagCompletionFunc("director", func(cmd *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
-		return c.completeDirectors(cmd, nil, word)
+		return completeDirectors(env)(cmd, nil, word)
 	}); err != nil {
 		panic("haven: the flag was made above: " + err.Error())
 	}
@@ -74,7 +74,7 @@ func (c *cli) serverOrderCommand(verb api.Verb, use, short string) *cobra.Comman
 
 // sendServerOrders sends orders for real servers. Only the node with the IPVS table sees the
 // connections, so on other nodes --wait is refused before any order is sent.
-func (c *cli) sendServerOrders(ctx context.Context, client *control.Client, w *waitFlags, orders []api.Order) error {
+func sendServerOrders(ctx context.Context, env *Env, client *control.Client, w *waitFlags, orders []api.Order) error {
 	if w.timeout <= 0 {
 		return Usagef("--timeout %v: expected a duration above 0, such as 30s", w.timeout)
 	}
@@ -89,7 +89,7 @@ func (c *cli) sendServerOrders(ctx context.Context, client *control.Client, w *w
 			return err
 		}
 	}
-	results, err := c.SubmitOrders(ctx, client, w, orders)
+	results, err := env.SubmitOrders(ctx, client, w, orders)
 	if err != nil {
 		return err
 	}
@@ -100,13 +100,13 @@ func (c *cli) sendServerOrders(ctx context.Context, client *control.Client, w *w
 			r.Text += scopeRemark(o, before)
 		}
 		if r.Code == api.CodeOK && w.wait {
-			r, err = c.waitForServer(ctx, client, w, o, r)
+			r, err = waitForServer(ctx, env, client, w, o, r)
 			if err != nil {
 				return err
 			}
 		}
 		code = cmp.Or(code, r.Code)
-		c.PrintOrderResult(o, r)
+		env.PrintOrderResult(o, r)
 	}
 	if code != api.CodeOK {
 		return ExitCode(code)
@@ -174,9 +174,9 @@ func checkCanWait(o api.Order, r control.DirectorReport) error {
 const defaultPollInterval = time.Second
 
 // waitForServer polls this node's table until the order has taken effect, and prints the progress.
-func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *waitFlags,
+func waitForServer(ctx context.Context, env *Env, client *control.Client, w *waitFlags,
 	o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
-	ticker := time.NewTicker(cmp.Or(c.Host.PollInterval, defaultPollInterval))
+	ticker := time.NewTicker(cmp.Or(env.Host.PollInterval, defaultPollInterval))
 	defer ticker.Stop()
 
 	orderSeen := false // the director has shown the order at least once
@@ -200,8 +200,8 @@ func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *wait
 						o.Server, health.PastParticiple(o.Verb))), nil
 			}
 			orderSeen = orderSeen || ordered
-			if text != last && !c.JSON {
-				fmt.Fprintf(c.Err, "%s\n", text)
+			if text != last && !env.JSON {
+				fmt.Fprintf(env.Err, "%s\n", text)
 			}
 			last = text
 		}
@@ -281,6 +281,6 @@ func orderProgress(o api.Order, node string, found []serverInService) (text stri
 }
 
 // liveDirectors returns this node's directors for completion, or none if no daemon answers.
-func (c *cli) liveDirectors(cmd *cobra.Command) []status.Director {
-	return QueryForCompletion(c, cmd, (*control.Client).Directors).Directors
+func liveDirectors(env *Env, cmd *cobra.Command) []status.Director {
+	return QueryForCompletion(env, cmd, (*control.Client).Directors).Directors
 }

@@ -28,12 +28,12 @@ const startTimeout = time.Minute
 
 // installer makes this machine a node. It holds the state of one init or join.
 type installer struct {
-	*cli
+	env     *Env
 	listen  config.Listen // for the daemon that join starts
 	spawned bool          // this command has started haven run in the background
 }
 
-func (c *cli) joinCommand() *cobra.Command {
+func joinCommand(env *Env) *cobra.Command {
 	g := invitation.Guest{Version: version.Number()}
 	var port uint16
 	cmd := &cobra.Command{
@@ -56,7 +56,7 @@ If this machine is what it would make it, it succeeds without a change, and need
 		},
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			installer := &installer{cli: c}
+			installer := &installer{env: env}
 			if err := installer.chooseInstanceAndPorts(&g, port); err != nil {
 				return err
 			}
@@ -73,13 +73,13 @@ If this machine is what it would make it, it succeeds without a change, and need
 }
 
 // join reads a token from standard input, and joins the cluster of the node at address.
-func (c *installer) join(ctx context.Context, g *invitation.Guest, address string) error {
-	existing, err := c.findMember(ctx)
+func (inst *installer) join(ctx context.Context, g *invitation.Guest, address string) error {
+	existing, err := inst.findMember(ctx)
 	if err != nil {
 		return err
 	}
 	if existing != nil {
-		return c.printMember(existing, existing.differsFromJoin(ctx, g, address))
+		return printMember(inst.env, existing, existing.differsFromJoin(ctx, g, address))
 	}
 
 	g.Name, err = os.Hostname()
@@ -87,15 +87,15 @@ func (c *installer) join(ctx context.Context, g *invitation.Guest, address strin
 		return Errorf(api.CodeError, "%v", err)
 	}
 	g.Progress = func(format string, a ...any) {
-		if !c.JSON {
-			c.Printf(format+"\n", a...)
+		if !inst.env.JSON {
+			inst.env.Printf(format+"\n", a...)
 		}
 	}
-	c.warnAboutHost(ctx)
-	if c.interactive {
-		fmt.Fprint(c.Err, "token: ")
+	warnAboutHost(ctx, inst.env)
+	if inst.env.interactive {
+		fmt.Fprint(inst.env.Err, "token: ")
 	}
-	token, err := bufio.NewReader(c.In).ReadString('\n')
+	token, err := bufio.NewReader(inst.env.In).ReadString('\n')
 	if strings.TrimSpace(token) == "" {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return Errorf(api.CodeError, "the token cannot be read: %v", err)
@@ -107,21 +107,21 @@ func (c *installer) join(ctx context.Context, g *invitation.Guest, address strin
 		return Errorf(api.CodeError, "%v\nnothing has been changed", err)
 	}
 	defer granted.Close()
-	writeKey := func() error { return granted.Keys.Write(c.instance.Key()) }
+	writeKey := func() error { return granted.Keys.Write(inst.env.instance.Key()) }
 	joined := func() error {
-		if err := granted.Wait(); err != nil && !c.hasJoined(ctx, granted.File) { // the final message may have been lost
+		if err := granted.Wait(); err != nil && !hasJoined(ctx, inst.env, granted.File) { // the final message may have been lost
 			return err
 		}
 		return nil
 	}
-	if err := c.becomeNode(ctx, granted.File, writeKey, joined); err != nil {
+	if err := inst.becomeNode(ctx, granted.File, writeKey, joined); err != nil {
 		return err
 	}
 
 	// The node has joined either way, but a status right after this command should not show it as pending.
-	c.awaitReport(ctx, isOnline)
-	c.printJoined(joinResult{Cluster: granted.Cluster, Node: g.Name, Changed: true, Replaced: granted.Replaces}, granted.File)
-	c.printBootHint()
+	awaitReport(ctx, inst.env, isOnline)
+	printJoined(inst.env, joinResult{Cluster: granted.Cluster, Node: g.Name, Changed: true, Replaced: granted.Replaces}, granted.File)
+	inst.printBootHint()
 	return nil
 }
 
@@ -133,47 +133,47 @@ type joinResult struct {
 	Replaced bool   `json:"replaced,omitempty"`
 }
 
-func (c *cli) printJoined(r joinResult, file string) {
-	if c.JSON {
-		c.PrintJSON(r)
+func printJoined(env *Env, r joinResult, file string) {
+	if env.JSON {
+		env.PrintJSON(r)
 		return
 	}
-	c.Printf("%s is a node of %s: %s\n", r.Node, r.Cluster, c.CommandLine("status"))
+	env.Printf("%s is a node of %s: %s\n", r.Node, r.Cluster, env.CommandLine("status"))
 	if r.Replaced {
-		c.Printf("It has replaced the old %s. Keep that machine off: it stops its groups only when it hears another node.\n"+
+		env.Printf("It has replaced the old %s. Keep that machine off: it stops its groups only when it hears another node.\n"+
 			"If %[1]s has a fence device, check that it switches this machine.\n", r.Node)
 	}
-	in, err := config.Parse(c.instance.Config(), []byte(file))
+	in, err := config.Parse(env.instance.Config(), []byte(file))
 	if err != nil {
 		return
 	}
 	hasWitness := slices.ContainsFunc(in.Cluster.Nodes, func(n config.Node) bool { return n.Witness })
 	if len(in.Cluster.Voters()) == 2 && !hasWitness {
-		c.Printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\n" +
+		env.Printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\n" +
 			"small, solves that: run haven invite --witness here, and on a third machine haven join --witness ADDRESS\n")
 	}
 }
 
 // checkNotANode returns an error if this machine has cluster files or a daemon that init or join would replace.
-func (c *cli) checkNotANode(ctx context.Context) error {
-	if os.Geteuid() != 0 && c.instance.Unit() != "" {
+func checkNotANode(ctx context.Context, env *Env) error {
+	if os.Geteuid() != 0 && env.instance.Unit() != "" {
 		return Errorf(api.CodeNoPermission, "only root can make this machine a node: run this as root")
 	}
-	client := c.Dial()
+	client := env.Dial()
 	defer client.Close()
 	if r, err := client.Status(ctx); err == nil {
 		return Errorf(api.CodeError, "this machine is a node of %s already: run haven leave first", r.Cluster)
 	}
-	if c.RemovalMessage() != "" {
+	if env.RemovalMessage() != "" {
 		return Errorf(api.CodeError, "this machine has been removed from a cluster, and still has its files: run haven leave first")
 	}
-	if c.instance.HasStore() {
+	if env.instance.HasStore() {
 		return Errorf(api.CodeError, "this machine has the log of a cluster, but havend does not answer: nothing has been changed; "+
-			"%s, or move %s away if it is not needed", c.startCommand(), c.instance.State())
+			"%s, or move %s away if it is not needed", startCommand(env), env.instance.State())
 	}
-	paths := []string{c.instance.Config(), c.instance.Key()}
-	if of, err := os.ReadDir(c.instance.State()); err == nil && len(of) > 0 {
-		paths = append(paths, filepath.Join(c.instance.State(), of[0].Name()))
+	paths := []string{env.instance.Config(), env.instance.Key()}
+	if of, err := os.ReadDir(env.instance.State()); err == nil && len(of) > 0 {
+		paths = append(paths, filepath.Join(env.instance.State(), of[0].Name()))
 	}
 	for _, path := range paths {
 		if _, err := os.Lstat(path); err == nil {
@@ -187,15 +187,15 @@ func (c *cli) checkNotANode(ctx context.Context) error {
 
 // becomeNode makes this machine a node: it writes the files and starts the daemon. joined waits for
 // the other nodes to agree; it is nil for the first node. On error it removes everything that it created.
-func (c *installer) becomeNode(ctx context.Context, text string, writeKey, awaitJoined func() error) (err error) {
-	if err := c.checkNotANode(ctx); err != nil {
+func (inst *installer) becomeNode(ctx context.Context, text string, writeKey, awaitJoined func() error) (err error) {
+	if err := checkNotANode(ctx, inst.env); err != nil {
 		return err
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // finish even if the terminal goes away
-	if err := c.instance.MakeDir(); err != nil {
+	if err := inst.env.instance.MakeDir(); err != nil {
 		return Errorf(api.CodeError, "%v", err)
 	}
-	marker, err := c.lockUnfinished(os.O_CREATE | os.O_EXCL) // fails if another init or join is running
+	marker, err := lockUnfinished(inst.env, os.O_CREATE|os.O_EXCL) // fails if another init or join is running
 	if err != nil {
 		return Errorf(api.CodeError, "%v", err)
 	}
@@ -209,25 +209,25 @@ func (c *installer) becomeNode(ctx context.Context, text string, writeKey, await
 	}
 	defer func() {
 		if err != nil {
-			err = c.rollBack(ctx, err)
+			err = rollBack(ctx, inst.env, err)
 		}
 	}()
-	if err := writeNew(c.instance.Config(), text); err != nil {
+	if err := writeNew(inst.env.instance.Config(), text); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	err = c.startDaemon(ctx)
+	err = inst.startDaemon(ctx)
 	switch {
 	case err == nil && awaitJoined == nil:
-		err = c.awaitBootstrap(ctx)
+		err = awaitBootstrap(ctx, inst.env)
 	case err == nil:
 		err = awaitJoined()
-	case awaitJoined != nil && c.instance.HasStore() && awaitJoined() == nil:
+	case awaitJoined != nil && inst.env.instance.HasStore() && awaitJoined() == nil:
 		// The daemon exited after the others had admitted it. They count on this node, so its files must stay.
 		err = nil
-		if restartErr := c.startDaemon(ctx); restartErr != nil {
-			fmt.Fprintf(c.Err, "warning: this machine has joined, but its daemon has ended: %v\n", restartErr)
+		if restartErr := inst.startDaemon(ctx); restartErr != nil {
+			fmt.Fprintf(inst.env.Err, "warning: this machine has joined, but its daemon has ended: %v\n", restartErr)
 		}
 	}
 	if err == nil {
@@ -237,12 +237,12 @@ func (c *installer) becomeNode(ctx context.Context, text string, writeKey, await
 }
 
 // rollBack undoes a failed init or join, even if ctx has ended. It returns cause with the result of the cleanup.
-func (c *cli) rollBack(ctx context.Context, cause error) error {
+func rollBack(ctx context.Context, env *Env, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout)
 	defer cancel()
 
-	stopErr := c.disableDaemon(ctx)
-	removeErr := c.removeNodeFiles()
+	stopErr := disableDaemon(ctx, env)
+	removeErr := removeNodeFiles(env)
 	if err := errors.Join(stopErr, removeErr); err != nil {
 		return Errorf(api.CodeError, "%v\nthe cleanup failed, finish it by hand: %v", cause, err)
 	}
@@ -264,8 +264,8 @@ func writeNew(path, text string) error {
 const joinTimeout = 15 * time.Second
 
 // awaitReport returns when the status fulfils a condition, when the daemon does not answer, or after joinTimeout.
-func (c *cli) awaitReport(ctx context.Context, done func(control.Report) bool) {
-	client := c.Dial()
+func awaitReport(ctx context.Context, env *Env, done func(control.Report) bool) {
+	client := env.Dial()
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -278,8 +278,8 @@ func (c *cli) awaitReport(ctx context.Context, done func(control.Report) bool) {
 
 // hasJoined reports whether the local daemon joins within joinTimeout, with file in force. It checks
 // once even if ctx is done, because the other nodes then already count on this one.
-func (c *cli) hasJoined(ctx context.Context, file string) bool {
-	given, err := config.Parse(c.instance.Config(), []byte(file))
+func hasJoined(ctx context.Context, env *Env, file string) bool {
+	given, err := config.Parse(env.instance.Config(), []byte(file))
 	if err != nil {
 		return false
 	}
@@ -288,16 +288,16 @@ func (c *cli) hasJoined(ctx context.Context, file string) bool {
 		hasConfig := r.Digest == given.Digest || given.Cluster.IsWitness(r.Node)
 		return inCluster && hasConfig && r.Pending == ""
 	}
-	client := c.Dial()
+	client := env.Dial()
 	defer client.Close()
-	c.awaitReport(ctx, joined)
+	awaitReport(ctx, env, joined)
 	r, err := client.Status(context.WithoutCancel(ctx))
 	return err == nil && joined(r)
 }
 
 // awaitBootstrap waits until the first node's daemon has formed its cluster.
-func (c *cli) awaitBootstrap(ctx context.Context) error {
-	client := c.Dial()
+func awaitBootstrap(ctx context.Context, env *Env) error {
+	client := env.Dial()
 	defer client.Close()
 	waitingFor := "it has not answered"
 	for r, err := range client.Watch(ctx) {
@@ -309,22 +309,22 @@ func (c *cli) awaitBootstrap(ctx context.Context) error {
 		}
 		waitingFor = r.Waiting
 	}
-	return errors.New("the daemon has ended: " + c.LogCommand())
+	return errors.New("the daemon has ended: " + env.LogCommand())
 }
 
 // removeNodeFiles removes the configuration, the state and the key, with which the machine could rejoin.
-func (c *cli) removeNodeFiles() (err error) {
-	paths := []string{c.instance.Config(), c.instance.Key(), c.instance.Listen()} // in the order that resume expects
-	if c.instance.Usual() {
+func removeNodeFiles(env *Env) (err error) {
+	paths := []string{env.instance.Config(), env.instance.Key(), env.instance.Listen()} // in the order that resume expects
+	if env.instance.Usual() {
 		// Only empty the directory: it may be a mount point.
-		of, _ := os.ReadDir(c.instance.State())
+		of, _ := os.ReadDir(env.instance.State())
 		for _, f := range of {
-			paths = append(paths, filepath.Join(c.instance.State(), f.Name()))
+			paths = append(paths, filepath.Join(env.instance.State(), f.Name()))
 		}
 	} else { // another user may have put a symbolic link there, which RemoveAll does not follow
-		paths = append(paths, c.instance.State())
+		paths = append(paths, env.instance.State())
 	}
-	for _, path := range append(paths, c.instance.Unfinished()) {
+	for _, path := range append(paths, env.instance.Unfinished()) {
 		err = errors.Join(err, os.RemoveAll(path))
 	}
 	return err

@@ -47,23 +47,23 @@ func TestInvite(t *testing.T) {
 func TestJoinJSON(t *testing.T) {
 	x := newFixture(t, office())
 	var out strings.Builder
-	c := &cli{Out: &out, Err: &out, JSON: true, socket: controltest.Serve(t, inviting{x.daemon}, x.journal)}
+	env := &Env{Out: &out, Err: &out, JSON: true, socket: controltest.Serve(t, inviting{x.daemon}, x.journal)}
 	out.WriteString("$ haven --json init\n")
-	if err := c.invite(t.Context(), &joinResult{Cluster: "office", Node: "n1", Changed: true}, false); err != nil {
+	if err := invite(t.Context(), env, &joinResult{Cluster: "office", Node: "n1", Changed: true}, false); err != nil {
 		t.Fatal(err)
 	}
 	out.WriteString("$ haven --json join 10.0.0.11\n")
-	c.printJoined(joinResult{Cluster: "office", Node: "n2", Changed: true, Replaced: true}, "")
+	printJoined(env, joinResult{Cluster: "office", Node: "n2", Changed: true, Replaced: true}, "")
 	out.WriteString("$ haven --json leave --force\n")
-	c.printLeft("office", "n2")
+	printLeft(env, "office", "n2")
 	golden(t, "join", out.String())
 }
 
 func TestOnlyAPairIsAdvisedToAddAWitness(t *testing.T) {
 	for second, advised := range map[string]bool{`["10.0.0.12"]`: true, `{ addresses = ["10.0.0.12"], witness = true }`: false} {
 		var out strings.Builder
-		c := &cli{Out: &out, Err: &out}
-		c.printJoined(joinResult{Cluster: "office", Node: "n2"},
+		env := &Env{Out: &out, Err: &out}
+		printJoined(env, joinResult{Cluster: "office", Node: "n2"},
 			"cluster = 'office'\n[nodes]\nn1 = ['10.0.0.11']\nn2 = "+second+"\n[groups]\nweb = 'n1 10.0.0.100'")
 		if strings.Contains(out.String(), "haven invite --witness") != advised {
 			t.Errorf("n2 = %s:\n%s", second, &out)
@@ -92,10 +92,10 @@ func TestIsNode(t *testing.T) {
 		s := office()
 		s.Digest = given.Digest
 		x.change(&s)
-		c := &cli{socket: newFixture(t, s).socket}
+		env := &Env{socket: newFixture(t, s).socket}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel() // by ^C
-		if got := c.hasJoined(ctx, file); got != x.want {
+		if got := hasJoined(ctx, env, file); got != x.want {
 			t.Errorf("%s: %t", x.name, got)
 		}
 	}
@@ -137,8 +137,8 @@ func TestInitTellsOfATakenAddress(t *testing.T) {
 			g.State, g.Resources[0].Reason = api.GroupStopped, reason
 		}
 		var out strings.Builder
-		c := &cli{Out: &out, socket: newFixture(t, s).socket}
-		c.warnIfDown(t.Context())
+		env := &Env{Out: &out, socket: newFixture(t, s).socket}
+		warnIfDown(t.Context(), env)
 		if got := out.String(); strings.Contains(got, reason) != taken || (got != "") != taken {
 			t.Errorf("taken %t: %q", taken, got)
 		}

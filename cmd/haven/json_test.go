@@ -122,5 +122,5 @@ undefined NaN
 			t.Errorf("the help of haven %s has no example", path)
 		}
 	}
-	walk((&cli{}).newRoot())
+	walk(newRoot(&Env{}))
 }

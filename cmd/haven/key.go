@@ -13,14 +13,14 @@ import (
 // defaultKey is where the daemon looks for its key.
 const defaultKey = "/etc/haven/key"
 
-func (c *cli) keyCommand() *cobra.Command {
-	return c.ParentCommand(&cobra.Command{
+func keyCommand(env *Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
 		Use:   "key",
 		Short: "Manage the key that the nodes share",
-	}, c.keyGenerateCommand(), c.keyWitnessCommand(), c.keyRotateCommand())
+	}, keyGenerateCommand(env), keyWitnessCommand(env), keyRotateCommand(env))
 }
 
-func (c *cli) keyRotateCommand() *cobra.Command {
+func keyRotateCommand(env *Env) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "rotate",
@@ -33,15 +33,15 @@ the configuration first.`,
 		Example: "  haven key rotate",
 		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			done, err := client.RotateKey(cmd.Context(), force, func(text string) {
-				if !c.JSON {
-					c.Printf("%s\n", text)
+				if !env.JSON {
+					env.Printf("%s\n", text)
 				}
 			})
 			if err == nil {
-				c.printRotated(done)
+				printRotated(env, done)
 			}
 			return err
 		},
@@ -50,40 +50,40 @@ the configuration first.`,
 	return cmd
 }
 
-func (c *cli) printRotated(done control.Rotated) {
-	if c.JSON {
-		c.PrintJSON(done)
+func printRotated(env *Env, done control.Rotated) {
+	if env.JSON {
+		env.PrintJSON(done)
 		return
 	}
-	c.Printf("the key is replaced; copies of the old one are useless now\n")
+	env.Printf("the key is replaced; copies of the old one are useless now\n")
 	for _, name := range done.LeftOut {
-		c.Printf("%s is locked out: before its daemon starts, copy %s to it from this node (scp -p; for a witness, what haven key witness writes).\n"+
+		env.Printf("%s is locked out: before its daemon starts, copy %s to it from this node (scp -p; for a witness, what haven key witness writes).\n"+
 			"    If its daemon runs already, run haven configure reload there after that. Until then it acts as in a network partition\n",
-			name, c.instance.Key())
+			name, env.instance.Key())
 	}
 }
 
-func (c *cli) keyGenerateCommand() *cobra.Command {
+func keyGenerateCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "generate [FILE]",
 		Short:   "Make a new key file (" + defaultKey + "); copy it to every node, but not to a witness",
 		Example: "  haven key generate",
 		Args:    RangeArgs(0, 1, "into which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			path := c.instance.Key()
+			path := env.instance.Key()
 			if len(args) == 1 {
 				path = args[0]
 			}
 			if err := key.Generate(path); err != nil {
 				return Errorf(api.CodeError, "%v", err)
 			}
-			c.printKeyFile(path, "copy it to every node; anyone who has it can act as a node")
+			printKeyFile(env, path, "copy it to every node; anyone who has it can act as a node")
 			return nil
 		},
 	}
 }
 
-func (c *cli) keyWitnessCommand() *cobra.Command {
+func keyWitnessCommand(env *Env) *cobra.Command {
 	var from string
 	cmd := &cobra.Command{
 		Use:   "witness FILE",
@@ -96,14 +96,14 @@ FILE is replaced only if it is a witness's key file already. With - the key goes
 		Example: "  haven key witness /root/witness.key && scp -p /root/witness.key w1:" + defaultKey,
 		Args:    RangeArgs(1, 1, "into which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			keys, err := key.Read(cmp.Or(from, c.instance.Key()))
+			keys, err := key.Read(cmp.Or(from, env.instance.Key()))
 			if err != nil {
 				return Errorf(api.CodeError, "%v", err)
 			}
 			path := args[0]
 			write := keys.Witness().Write
 			if path == "-" {
-				c.Printf("%s", keys.Witness().Text())
+				env.Printf("%s", keys.Witness().Text())
 				return nil
 			}
 			if old, err := key.Read(path); err == nil && old.IsWitness() {
@@ -112,7 +112,7 @@ FILE is replaced only if it is a witness's key file already. With - the key goes
 			if err := write(path); err != nil {
 				return Errorf(api.CodeError, "%v", err)
 			}
-			c.printKeyFile(path, "copy it to the witness as "+defaultKey)
+			printKeyFile(env, path, "copy it to the witness as "+defaultKey)
 			return nil
 		},
 	}
@@ -120,12 +120,12 @@ FILE is replaced only if it is a witness's key file already. With - the key goes
 	return cmd
 }
 
-func (c *cli) printKeyFile(path, next string) {
-	if c.JSON {
-		c.PrintJSON(struct {
+func printKeyFile(env *Env, path, next string) {
+	if env.JSON {
+		env.PrintJSON(struct {
 			File string `json:"file"`
 		}{path})
 		return
 	}
-	c.Printf("%s made, mode 0600: %s\n", path, next)
+	env.Printf("%s made, mode 0600: %s\n", path, next)
 }

@@ -16,7 +16,7 @@ import (
 	"haven/control"
 )
 
-func (c *cli) leaveCommand() *cobra.Command {
+func leaveCommand(env *Env) *cobra.Command {
 	var f confirmFlags
 	w := waitFlags{wait: true}
 	cmd := f.AddTo(&cobra.Command{
@@ -28,98 +28,98 @@ haven node standby. A witness cannot remove itself: take it out of [nodes] on a 
 One that has no contact with its cluster only cleans up.`,
 		Example: "  haven leave",
 		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.leave(cmd.Context(), &f, &w) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, &f, &w) },
 	})
 	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long the groups may take to move; then exit code 124, and the node stays")
 	return cmd
 }
 
-func (c *cli) leave(ctx context.Context, f *confirmFlags, w *waitFlags) error {
-	client := c.Dial()
+func leave(ctx context.Context, env *Env, f *confirmFlags, w *waitFlags) error {
+	client := env.Dial()
 	defer client.Close()
 	report, err := client.Status(ctx)
-	if c.RemovalMessage() != "" {
-		return c.cleanUp(ctx, "its cluster", "this machine")
+	if env.RemovalMessage() != "" {
+		return cleanUp(ctx, env, "its cluster", "this machine")
 	}
 	if err != nil {
 		return err
 	}
 	if report.OnWitness() {
-		return c.leaveAsWitness(ctx, f, &report.Status)
+		return leaveAsWitness(ctx, env, f, &report.Status)
 	}
 	text := fmt.Sprintf("%s leaves the cluster %s for good.", report.Node, report.Cluster)
 	if len(report.Nodes) == 1 {
 		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is deleted.", report.Node, report.Cluster)
 	}
 	standby := api.Order{Verb: api.OrderStandby, Node: report.Node}
-	if err := c.Confirm(ctx, f, "yes", OutageWarning(report.Status, standby)+text); err != nil {
+	if err := env.Confirm(ctx, f, "yes", OutageWarning(report.Status, standby)+text); err != nil {
 		return err
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // finish even if the terminal goes away
 	if len(report.Nodes) > 1 {
-		if err := c.checkCanLeave(&report.Status); err != nil {
+		if err := checkCanLeave(env, &report.Status); err != nil {
 			return err
 		}
-		if err := c.sendOrders(ctx, client, w, report.Status, standby); err != nil {
+		if err := env.sendOrders(ctx, client, w, report.Status, standby); err != nil {
 			return err
 		}
 		ctx = context.WithoutCancel(ctx) // once the node is removed, the cleanup must run
 		r, err := client.Leave(ctx)
 		switch {
-		case c.RemovalMessage() != "": // the daemon may have ended before its answer
+		case env.RemovalMessage() != "": // the daemon may have ended before its answer
 		case err != nil:
 			return Errorf(api.CodeAgain, "%v\nthe cluster may still need the vote of %s: keep havend running, and repeat haven leave", err, report.Node)
 		case r.Code != api.CodeOK:
 			return Errorf(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)
 		}
 	}
-	return c.cleanUp(ctx, report.Cluster, report.Node)
+	return cleanUp(ctx, env, report.Cluster, report.Node)
 }
 
 // cleanUp stops the daemon of a node that is out of its cluster, and removes its files.
-func (c *cli) cleanUp(ctx context.Context, name, node string) error {
-	if err := c.disableDaemon(ctx); err != nil {
-		return Errorf(api.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, c.instance.Key())
+func cleanUp(ctx context.Context, env *Env, name, node string) error {
+	if err := disableDaemon(ctx, env); err != nil {
+		return Errorf(api.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, env.instance.Key())
 	}
-	renameErr := os.Rename(c.instance.Config(), c.instance.Config()+".left")
+	renameErr := os.Rename(env.instance.Config(), env.instance.Config()+".left")
 	if errors.Is(renameErr, os.ErrNotExist) {
 		renameErr = nil
 	}
-	if err := errors.Join(renameErr, c.removeNodeFiles()); err != nil {
+	if err := errors.Join(renameErr, removeNodeFiles(env)); err != nil {
 		return Errorf(api.CodeError, "the cluster goes on without this node, but the local cleanup failed: %v", err)
 	}
-	c.printLeft(name, node)
+	printLeft(env, name, node)
 	return nil
 }
 
 // leaveAsWitness only cleans up, and only if the witness has no cluster: its nodes may be gone for good,
 // or may have taken it out while it was away. To a cluster that still counts on it, that is a lost disk.
-func (c *cli) leaveAsWitness(ctx context.Context, f *confirmFlags, s *api.Status) error {
+func leaveAsWitness(ctx context.Context, env *Env, f *confirmFlags, s *api.Status) error {
 	if s.Quorum {
 		return Errorf(api.CodeNoPermission, "a witness cannot change the configuration: on a node, take %s out of [nodes] and run haven configure apply; "+
 			"then haven leave cleans up here", s.Node)
 	}
 	text := fmt.Sprintf("%s has no contact with the cluster %s, and cannot tell it. This deletes the witness's key and log.\n"+
 		"A node that is left may need them to get a majority: look at haven status there first.", s.Node, s.Cluster)
-	if err := c.Confirm(ctx, f, "yes", text); err != nil {
+	if err := env.Confirm(ctx, f, "yes", text); err != nil {
 		return err
 	}
-	return c.cleanUp(ctx, s.Cluster, s.Node)
+	return cleanUp(ctx, env, s.Cluster, s.Node)
 }
 
 // checkCanLeave checks that the node can leave, before any group is moved. The other nodes repeat these checks.
-func (c *cli) checkCanLeave(s *api.Status) error {
-	text, err := config.ReadLimited(c.instance.Config())
+func checkCanLeave(env *Env, s *api.Status) error {
+	text, err := config.ReadLimited(env.instance.Config())
 	var file *config.Loaded
 	if err == nil {
-		file, err = config.Parse(c.instance.Config(), text)
+		file, err = config.Parse(env.instance.Config(), text)
 	}
 	if err == nil {
 		_, err = config.RemoveNode(string(text), s.Node)
 	}
 	if err != nil {
 		return Errorf(api.CodeBadConfig,
-			"%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v", c.instance.Config(), s.Node, err)
+			"%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v", env.instance.Config(), s.Node, err)
 	}
 	return control.CheckLeave(s, file.Cluster.Voters(), s.Node)
 }
@@ -129,10 +129,10 @@ type leaveResult struct {
 	Left string `json:"left"`
 }
 
-func (c *cli) printLeft(name, node string) {
-	if c.JSON {
-		c.PrintJSON(leaveResult{name})
+func printLeft(env *Env, name, node string) {
+	if env.JSON {
+		env.PrintJSON(leaveResult{name})
 		return
 	}
-	c.Printf("%s has left %s; its configuration is kept as %s.left\n", node, name, c.instance.Config())
+	env.Printf("%s has left %s; its configuration is kept as %s.left\n", node, name, env.instance.Config())
 }

@@ -11,39 +11,39 @@ import (
 	"haven/control/health"
 )
 
-func (c *cli) linkCommand() *cobra.Command {
+func linkCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "link",
 		Short:   "Show the network links from this node to the others",
 		Example: "  haven link",
 		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err
 			}
 			links := report.Links
-			if c.JSON {
-				c.PrintJSON(links)
+			if env.JSON {
+				env.PrintJSON(links)
 				return nil
 			}
 			if len(links) == 0 {
-				c.Printf("this node has no links: it is the only one\n")
+				env.Printf("this node has no links: it is the only one\n")
 				return nil
 			}
 			rows := [][]string{{"PEER", "LINK", "LOCAL", "REMOTE", "STATE", "RTT", "LOST", "CARRIES", "LAST HEARD"}}
 			for _, l := range links {
 				rows = append(rows, []string{
 					l.Peer, strconv.Itoa(l.Link), l.Local, l.Remote, linkState(report.Status, l), formatRTT(l), formatLoss(l),
-					formatPathMTU(l), c.FormatTime(l.LastHeard),
+					formatPathMTU(l), env.FormatTime(l.LastHeard),
 				})
 			}
-			c.PrintTable(rows...)
+			env.PrintTable(rows...)
 			for _, l := range links {
 				if what, fix := l.Explain(); what != "" {
-					c.Printf("%s, link %d: %s\n    try: %s\n", l.Peer, l.Link, what, fix)
+					env.Printf("%s, link %d: %s\n    try: %s\n", l.Peer, l.Link, what, fix)
 				}
 			}
 			return nil

@@ -16,7 +16,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	c := &cli{
+	env := &Env{
 		In:           os.Stdin,
 		Out:          os.Stdout,
 		Err:          os.Stderr,
@@ -26,18 +26,18 @@ func main() {
 		terminal:     isTerminal(os.Stdout),
 		TerminalSize: func() (int, int) { return terminalSize(os.Stdout) },
 	}
-	c.color = c.terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
-	c.Host = Host{
+	env.color = env.terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+	env.Host = Host{
 		Syslog:           writeSyslog,
-		RestartDaemon:    func(ctx context.Context) error { return c.restartDaemon(ctx) },
-		CheckDaemonStart: func(ctx context.Context) error { return c.checkStart(ctx) },
+		RestartDaemon:    func(ctx context.Context) error { return restartDaemon(ctx, env) },
+		CheckDaemonStart: func(ctx context.Context) error { return checkStart(ctx, env) },
 		Diagnose: func(ctx context.Context, files bool) (control.Diagnosis, error) {
-			return c.diagnoseLocally(ctx, files)
+			return diagnoseLocally(ctx, env, files)
 		},
 		Site: localSite,
 	}
 
-	os.Exit(c.Run(ctx, os.Args[1:]))
+	os.Exit(Run(ctx, env, os.Args[1:]))
 }
 
 // writeSyslog writes a line to syslog, if it is available.

@@ -11,7 +11,7 @@ const maintenanceText = `In maintenance nothing is started, stopped or monitored
 daemon ends: the daemons can be stopped, updated and started under running services.
 When maintenance ends, Haven probes the resources before it acts.`
 
-func (c *cli) groupMaintenanceCommand() *cobra.Command {
+func groupMaintenanceCommand(env *Env) *cobra.Command {
 	var w waitFlags
 	return w.AddTo(&cobra.Command{
 		Use:   "maintenance GROUP [on|off]",
@@ -25,7 +25,7 @@ func (c *cli) groupMaintenanceCommand() *cobra.Command {
 			if len(args) == 1 {
 				return completions([]string{"on", "off"}, nil, word)
 			}
-			return c.completeGroup(cmd, args, word)
+			return env.completeGroup(cmd, args, word)
 		},
 		RunE: func(cmd *cobra.Command, words []string) error {
 			verb := api.OrderMaintenance
@@ -38,7 +38,7 @@ func (c *cli) groupMaintenanceCommand() *cobra.Command {
 					return Usagef("%s: %q is neither on nor off (%s)", cmd.CommandPath(), words[1], cmd.UseLine())
 				}
 			}
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -48,35 +48,35 @@ func (c *cli) groupMaintenanceCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.sendOrders(cmd.Context(), client, &w, report.Status, api.Order{Verb: verb, Group: g.Name})
+			return env.sendOrders(cmd.Context(), client, &w, report.Status, api.Order{Verb: verb, Group: g.Name})
 		},
 	})
 }
 
-func (c *cli) nodeMaintenanceCommand(verb api.Verb, use, short string) *cobra.Command {
+func nodeMaintenanceCommand(env *Env, verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	var all bool
 	cmd := w.AddTo(&cobra.Command{
 		Use: use, Short: short, Example: nodeExamples[verb], Long: short + ".\n" + maintenanceText,
-		ValidArgsFunction: c.completeNodes,
+		ValidArgsFunction: env.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if all && len(names) > 0 {
 				return Usagef("%s: --all means the whole cluster: leave out %s", cmd.CommandPath(), names[0])
 			}
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err
 			}
 			if all {
-				return c.sendOrders(cmd.Context(), client, &w, report.Status, api.Order{Verb: verb})
+				return env.sendOrders(cmd.Context(), client, &w, report.Status, api.Order{Verb: verb})
 			}
 			orders, err := nodeOrders(report, verb, names)
 			if err != nil {
 				return err
 			}
-			return c.sendOrders(cmd.Context(), client, &w, report.Status, orders...)
+			return env.sendOrders(cmd.Context(), client, &w, report.Status, orders...)
 		},
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "the whole cluster")

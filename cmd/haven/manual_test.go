@@ -95,5 +95,5 @@ func TestManualIsComplete(t *testing.T) {
 			}
 		}
 	}
-	walk((&cli{}).newRoot())
+	walk(newRoot(&Env{}))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (c *cli) metricsCommand() *cobra.Command {
+func metricsCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "metrics",
 		Short:   "Print this node's Prometheus metrics",
@@ -18,16 +18,16 @@ func (c *cli) metricsCommand() *cobra.Command {
 configuration every node also serves them over HTTP. --json prints a list of samples.`,
 		Args: NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			text, err := client.Metrics(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if c.JSON {
-				c.PrintJSON(parseSamples(text))
+			if env.JSON {
+				env.PrintJSON(parseSamples(text))
 			} else {
-				c.Printf("%s", text)
+				env.Printf("%s", text)
 			}
 			return nil
 		},

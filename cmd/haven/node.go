@@ -14,31 +14,31 @@ import (
 	"haven/internal/phrase"
 )
 
-func (c *cli) nodeCommand() *cobra.Command {
-	return c.ParentCommand(&cobra.Command{
+func nodeCommand(env *Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
 		Use:   "node",
 		Short: "List and manage nodes: standby, maintenance, fencing",
 	},
-		c.nodeOrderCommand(api.OrderStandby, "standby [NODE…]", "Move all groups off a node (default: this one) and keep them off"),
-		c.nodeOrderCommand(api.OrderOnline, "online [NODE…]", "Let a node (default: this one) run groups again"),
-		c.nodeMaintenanceCommand(api.OrderMaintenance, "maintenance [NODE…|--all]", "Put a node (default: this one) or the whole cluster in maintenance"),
-		c.nodeMaintenanceCommand(api.OrderReady, "ready [NODE…|--all]", "End maintenance"),
-		c.renewCommand(),
-		c.fenceCommand(),
-		c.confirmFencedCommand(),
-		c.forgetCommand(),
-		c.nodeListCommand(),
+		nodeOrderCommand(env, api.OrderStandby, "standby [NODE…]", "Move all groups off a node (default: this one) and keep them off"),
+		nodeOrderCommand(env, api.OrderOnline, "online [NODE…]", "Let a node (default: this one) run groups again"),
+		nodeMaintenanceCommand(env, api.OrderMaintenance, "maintenance [NODE…|--all]", "Put a node (default: this one) or the whole cluster in maintenance"),
+		nodeMaintenanceCommand(env, api.OrderReady, "ready [NODE…|--all]", "End maintenance"),
+		renewCommand(env),
+		fenceCommand(env),
+		confirmFencedCommand(env),
+		forgetCommand(env),
+		nodeListCommand(env),
 	)
 }
 
-func (c *cli) nodeOrderCommand(verb api.Verb, use, short string) *cobra.Command {
+func nodeOrderCommand(env *Env, verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	var force forceFlags
 	return force.AddTo(verb, w.AddTo(&cobra.Command{
 		Use: use, Short: short, Example: nodeExamples[verb],
-		ValidArgsFunction: c.completeNodes,
+		ValidArgsFunction: env.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -51,10 +51,10 @@ func (c *cli) nodeOrderCommand(verb api.Verb, use, short string) *cobra.Command 
 			for i := range orders {
 				orders[i].Force = force.force
 			}
-			if err := c.ConfirmOutage(cmd.Context(), force, report.Status, orders...); err != nil {
+			if err := env.ConfirmOutage(cmd.Context(), force, report.Status, orders...); err != nil {
 				return err
 			}
-			return c.sendOrders(cmd.Context(), client, &w, report.Status, orders...)
+			return env.sendOrders(cmd.Context(), client, &w, report.Status, orders...)
 		},
 	}))
 }
@@ -74,12 +74,12 @@ func nodeOrders(report control.Report, verb api.Verb, names []string) ([]api.Ord
 	return orders, nil
 }
 
-func (c *cli) nodeListCommand() *cobra.Command {
+func nodeListCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "list [NODE…]", Short: "List the nodes and their states", Example: "  haven node list", Aliases: []string{"show", "status"},
-		ValidArgsFunction: c.completeNodes,
+		ValidArgsFunction: env.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -93,15 +93,15 @@ func (c *cli) nodeListCommand() *cobra.Command {
 			nodes := slices.DeleteFunc(slices.Clone(report.Nodes), func(n api.NodeStatus) bool {
 				return len(names) > 0 && !slices.Contains(names, n.Name)
 			})
-			if c.JSON {
-				c.PrintJSON(nodes)
+			if env.JSON {
+				env.PrintJSON(nodes)
 				return nil
 			}
 			var rows [][]string
 			for _, n := range nodes {
 				rows = append(rows, []string{n.Name, string(n.State), strings.Join(nodeRemarks(report.Status, n), ", ")})
 			}
-			c.PrintTable(rows...)
+			env.PrintTable(rows...)
 			return nil
 		},
 	}

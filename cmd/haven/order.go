@@ -51,13 +51,13 @@ func (f *forceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 // sendOrders sends all orders, then waits for each if asked to, and prints the results. The first
 // failure sets the exit code. It uses before, the earlier status, to warn of groups that will
 // stop.
-func (c *cli) sendOrders(ctx context.Context, client *control.Client, w *waitFlags, before api.Status, orders ...api.Order) error {
+func (env *Env) sendOrders(ctx context.Context, client *control.Client, w *waitFlags, before api.Status, orders ...api.Order) error {
 	if w.timeout <= 0 {
 		return Usagef("--timeout %v: expected a duration above 0, such as 30s", w.timeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
-	results, err := c.SubmitOrders(ctx, client, w, orders)
+	results, err := env.SubmitOrders(ctx, client, w, orders)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (c *cli) sendOrders(ctx context.Context, client *control.Client, w *waitFla
 			r = withConsequences(r, before, orders, i, w.wait)
 		}
 		code = cmp.Or(code, r.Code)
-		c.PrintOrderResult(o, r)
+		env.PrintOrderResult(o, r)
 	}
 	if code != api.CodeOK {
 		return ExitCode(code)
@@ -87,7 +87,7 @@ func (c *cli) sendOrders(ctx context.Context, client *control.Client, w *waitFla
 }
 
 // SubmitOrders sends the orders and returns the cluster's answers.
-func (c *cli) SubmitOrders(ctx context.Context, client *control.Client, w *waitFlags, orders []api.Order) ([]api.OrderResult, error) {
+func (env *Env) SubmitOrders(ctx context.Context, client *control.Client, w *waitFlags, orders []api.Order) ([]api.OrderResult, error) {
 	results := make([]api.OrderResult, len(orders))
 	for i, o := range orders {
 		r, err := client.Order(ctx, o)
@@ -104,18 +104,18 @@ func (c *cli) SubmitOrders(ctx context.Context, client *control.Client, w *waitF
 }
 
 // PrintOrderResult prints the result of an order. Without --json a refusal goes to standard error.
-func (c *cli) PrintOrderResult(o api.Order, r api.OrderResult) {
-	if c.JSON {
-		c.PrintJSON(r)
+func (env *Env) PrintOrderResult(o api.Order, r api.OrderResult) {
+	if env.JSON {
+		env.PrintJSON(r)
 		return
 	}
 	if r.Code != api.CodeOK {
-		fmt.Fprintf(c.Err, "haven: %s\n", r.Text)
+		fmt.Fprintf(env.Err, "haven: %s\n", r.Text)
 		return
 	}
-	c.Printf("%s\n", resultText(o, r))
+	env.Printf("%s\n", resultText(o, r))
 	if r.Alone && r.Caveat == "" {
-		c.Printf("stored on this node only: its peer is away\n")
+		env.Printf("stored on this node only: its peer is away\n")
 	}
 }
 

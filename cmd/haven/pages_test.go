@@ -34,7 +34,7 @@ func TestPagesNameRealCommands(t *testing.T) {
 
 func realCommand(t *testing.T, page string, line int, words []string) {
 	t.Helper()
-	root := (&cli{}).newRoot()
+	root := newRoot(&Env{})
 	root.InitDefaultHelpCmd()
 	root.InitDefaultVersionFlag()
 	cmd, rest, _ := root.Find(words)

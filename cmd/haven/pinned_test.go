@@ -41,6 +41,6 @@ func TestPinnedCommands(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk((&cli{}).newRoot())
+	walk(newRoot(&Env{}))
 	pinned.Lines(t, "commands.txt", today)
 }

@@ -32,7 +32,7 @@ func IsPluginCall(args []string) bool {
 }
 
 // runPlugin prints the verdict on the named groups, or on all. timeout is a time or, as other plugins take it, a number of seconds.
-func (c *cli) runPlugin(ctx context.Context, client *control.Client, words []string, timeout string) error {
+func runPlugin(ctx context.Context, env *Env, client *control.Client, words []string, timeout string) error {
 	limit, err := time.ParseDuration(timeout)
 	if err != nil {
 		limit, err = time.ParseDuration(timeout + "s")
@@ -50,31 +50,31 @@ func (c *cli) runPlugin(ctx context.Context, client *control.Client, words []str
 	if err != nil {
 		return err
 	}
-	c.printPlugin(report.Health, performanceData(report))
+	printPlugin(env, report.Health, performanceData(report))
 	return ExitCode(report.Health.Level)
 }
 
 // ReportPluginError prints why there is no status, and returns the exit code. A daemon that is down or cannot start is
 // a finding, and critical: this node takes nothing over. Everything else says nothing about the cluster.
-func (c *cli) ReportPluginError(e *control.Error) int {
+func ReportPluginError(env *Env, e *control.Error) int {
 	level := pluginUnknown
 	if e.Code == api.CodeDisconnected || e.Code == api.CodeUnavailable {
 		level = health.Crit
 	}
-	c.printPlugin(health.Verdict{Level: level, Summary: e.Text}, "")
+	printPlugin(env, health.Verdict{Level: level, Summary: e.Text}, "")
 	return int(level)
 }
 
-func (c *cli) printPlugin(h health.Verdict, data string) {
-	if c.JSON {
-		c.PrintJSON(h)
+func printPlugin(env *Env, h health.Verdict, data string) {
+	if env.JSON {
+		env.PrintJSON(h)
 		return
 	}
 	text := strings.Join(strings.Fields(strings.ReplaceAll(h.Summary, "|", "/")), " ") // a bar begins the performance data
 	if len(text) > maxPluginText {
 		text = strings.ToValidUTF8(text[:maxPluginText], "") + "…"
 	}
-	c.Printf("CLUSTER %s: %s%s\n", pluginStates[h.Level], text, data)
+	env.Printf("CLUSTER %s: %s%s\n", pluginStates[h.Level], text, data)
 }
 
 // performanceData returns a bar and the figures, each as label=value;warn;crit;min;max. The labels are always the same,

@@ -14,7 +14,7 @@ import (
 )
 
 // plugin runs a command, and expects one line on stdout, nothing on stderr, and the exit code of a state.
-func (x *fixture) plugin(t *testing.T, command string, want health.Level) string {
+func plugin(t *testing.T, x *fixture, command string, want health.Level) string {
 	t.Helper()
 	var out, errs bytes.Buffer
 	code := x.run(t, &out, &errs, strings.Fields(command)...)
@@ -29,18 +29,18 @@ func TestPluginSaysUnknown(t *testing.T) {
 	x := newFixture(t, office())
 	for _, command := range []string{"status -s nosuch", "status -s --why", "status -ws", "status --typo -s", "--typo status --simple-status",
 		"status -s -t soon", "status -s -t 0", "status -s -t"} {
-		x.plugin(t, command, pluginUnknown)
+		plugin(t, x, command, pluginUnknown)
 	}
-	x.plugin(t, "status -st 20 web", health.OK)
+	plugin(t, x, "status -st 20 web", health.OK)
 
 	x = &fixture{socket: x.socket + "2"}
 	mute, err := server.Listen(x.socket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	x.plugin(t, "status -s --timeout 10ms", pluginUnknown)
+	plugin(t, x, "status -s --timeout 10ms", pluginUnknown)
 	mute.Close()
-	x.plugin(t, "status -s", health.Crit)
+	plugin(t, x, "status -s", health.Crit)
 
 	for code, want := range map[api.Code]health.Level{api.CodeNoPermission: pluginUnknown, api.CodeUnavailable: health.Crit} {
 		x.socket = filepath.Join(filepath.Dir(x.socket), "refuses")
@@ -48,7 +48,7 @@ func TestPluginSaysUnknown(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		x.plugin(t, "status -s", want)
+		plugin(t, x, "status -s", want)
 		server.Close()
 	}
 }
@@ -56,7 +56,7 @@ func TestPluginSaysUnknown(t *testing.T) {
 func TestPluginPrintsOneLineWithOneBar(t *testing.T) {
 	x := newFixture(t, office())
 	x.daemon.Problems = []health.Problem{{Level: health.Warn, Text: "ps | grep x=1\nhas failed" + strings.Repeat(" ä", 1000)}}
-	if line := x.plugin(t, "status -s", health.Warn); !strings.Contains(line, "| problems=1;;;0 nodes_present=3;;;0;3 groups_running=2;;;0;2 ") {
+	if line := plugin(t, x, "status -s", health.Warn); !strings.Contains(line, "| problems=1;;;0 nodes_present=3;;;0;3 groups_running=2;;;0;2 ") {
 		t.Errorf("the performance data: %s", line)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"haven/control"
 )
 
-func (c *cli) profileCommand() *cobra.Command {
+func profileCommand(env *Env) *cobra.Command {
 	var length time.Duration
 	cmd := &cobra.Command{
 		Use:   "profile KIND [FILE]",
@@ -38,7 +38,7 @@ A profile has names of functions and figures, and no keys or passwords.`,
 			if len(args) == 2 {
 				path = args[1]
 			}
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			profile, err := client.Profile(cmd.Context(), kind, length)
 			if err != nil {
@@ -47,12 +47,12 @@ A profile has names of functions and figures, and no keys or passwords.`,
 			if err := os.WriteFile(path, profile, 0o600); err != nil {
 				return Errorf(api.CodeError, "the profile could not be written: %v", err)
 			}
-			if c.JSON {
-				c.PrintJSON(struct {
+			if env.JSON {
+				env.PrintJSON(struct {
 					File string `json:"file"`
 				}{path})
 			} else {
-				c.Printf("%s written\n", path)
+				env.Printf("%s written\n", path)
 			}
 			return nil
 		},

@@ -16,7 +16,7 @@ import (
 // manualOwner is the owner of the addresses that realserver-setup adds to lo.
 const manualOwner = "realserver-setup"
 
-func (c *cli) realserverSetupCommand() *cobra.Command {
+func realserverSetupCommand(env *Env) *cobra.Command {
 	var remove bool
 	var form, runDir string
 	cmd := &cobra.Command{
@@ -51,13 +51,13 @@ On a node of the cluster use the agent realserver instead.`,
 				if remove {
 					return Usagef("realserver-setup: --print and --remove do not go together")
 				}
-				return c.printPermanent(form, addrs)
+				return printPermanent(env, form, addrs)
 			}
 			host := &realserver.Host{Dir: filepath.Join(runDir, "realserver")}
 			if remove {
-				return c.removeRealserver(host, addrs)
+				return removeRealserver(env, host, addrs)
 			}
-			return c.setupRealserver(host, addrs)
+			return setupRealserver(env, host, addrs)
 		},
 	}
 	cmd.Flags().BoolVar(&remove, "remove", false, "take the addresses off lo again")
@@ -67,20 +67,20 @@ On a node of the cluster use the agent realserver instead.`,
 	return cmd
 }
 
-func (c *cli) printPermanent(form string, addrs []netip.Addr) error {
+func printPermanent(env *Env, form string, addrs []netip.Addr) error {
 	text, err := realserver.Permanent(form, addrs)
 	if err != nil {
 		return Usagef("realserver-setup: %v", err)
 	}
-	if c.JSON {
-		c.PrintJSON(map[string]string{"form": form, "text": text})
+	if env.JSON {
+		env.PrintJSON(map[string]string{"form": form, "text": text})
 	} else {
-		c.Printf("%s", text)
+		env.Printf("%s", text)
 	}
 	return nil
 }
 
-func (c *cli) setupRealserver(host *realserver.Host, addrs []netip.Addr) error {
+func setupRealserver(env *Env, host *realserver.Host, addrs []netip.Addr) error {
 	for _, a := range addrs {
 		places, err := realserver.Interfaces(a)
 		if err != nil {
@@ -92,7 +92,7 @@ func (c *cli) setupRealserver(host *realserver.Host, addrs []netip.Addr) error {
 		}
 	}
 	changed, err := host.Add(manualOwner, addrs...)
-	c.showChanged(changed, err)
+	showChanged(env, changed, err)
 	if err != nil {
 		return Errorf(api.CodeError, "realserver-setup: %v", err)
 	}
@@ -106,15 +106,15 @@ func (c *cli) setupRealserver(host *realserver.Host, addrs []netip.Addr) error {
 				"this node runs a group that has it as director; it comes back when the group has left (haven status)", a)
 		}
 	}
-	if !c.JSON {
-		c.Printf("until the next boot; haven ipvs realserver-setup --print systemd %s shows how to make it permanent\n", joinAddresses(addrs))
+	if !env.JSON {
+		env.Printf("until the next boot; haven ipvs realserver-setup --print systemd %s shows how to make it permanent\n", joinAddresses(addrs))
 	}
 	return nil
 }
 
-func (c *cli) removeRealserver(host *realserver.Host, addrs []netip.Addr) error {
+func removeRealserver(env *Env, host *realserver.Host, addrs []netip.Addr) error {
 	changed, err := host.Release(manualOwner, addrs...)
-	c.showChanged(changed, err)
+	showChanged(env, changed, err)
 	if err != nil {
 		return Errorf(api.CodeError, "realserver-setup: %v", err)
 	}
@@ -132,18 +132,18 @@ func (c *cli) removeRealserver(host *realserver.Host, addrs []netip.Addr) error 
 	return nil
 }
 
-func (c *cli) showChanged(changed []string, err error) {
+func showChanged(env *Env, changed []string, err error) {
 	switch {
 	case err != nil && len(changed) == 0: // the caller reports the error
-	case c.JSON:
+	case env.JSON:
 		if changed == nil {
 			changed = []string{}
 		}
-		c.PrintJSON(map[string][]string{"changed": changed})
+		env.PrintJSON(map[string][]string{"changed": changed})
 	case len(changed) == 0:
-		c.Printf("nothing to change\n")
+		env.Printf("nothing to change\n")
 	default:
-		c.Printf("%s\n", strings.Join(changed, "\n"))
+		env.Printf("%s\n", strings.Join(changed, "\n"))
 	}
 }
 

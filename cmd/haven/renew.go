@@ -15,7 +15,7 @@ import (
 	"haven/control/health"
 )
 
-func (c *cli) renewCommand() *cobra.Command {
+func renewCommand(env *Env) *cobra.Command {
 	w := waitFlags{wait: true}
 	cmd := &cobra.Command{
 		Use: "renew", Short: "Restart this node's daemon with the installed version; services keep running",
@@ -27,14 +27,14 @@ quorum for a moment. It is also refused unless havend --check finds that the new
 start. The old daemon then keeps running.`,
 		Example: "  haven node renew",
 		Args:    NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.renew(cmd.Context(), &w) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return renew(cmd.Context(), env, &w) },
 	}
 	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long each of the two orders may take; then exit code 124")
 	return cmd
 }
 
-func (c *cli) renew(ctx context.Context, w *waitFlags) error {
-	client := c.Dial()
+func renew(ctx context.Context, env *Env, w *waitFlags) error {
+	client := env.Dial()
 	defer client.Close()
 	report, err := client.Status(ctx)
 	if err != nil {
@@ -49,29 +49,29 @@ func (c *cli) renew(ctx context.Context, w *waitFlags) error {
 			return Errorf(api.CodeAgain, "%s is %s: the daemon is not restarted before it is back; then: haven node renew", n.Name, n.State)
 		}
 	}
-	if err := c.Host.CheckDaemonStart(ctx); err != nil {
+	if err := env.Host.CheckDaemonStart(ctx); err != nil {
 		return Errorf(api.CodeError, "the daemon is not restarted, and keeps running: %v; then: haven node renew", err)
 	}
 	if !skipMaintenance {
-		if err := c.sendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderMaintenance, Node: report.Node}); err != nil {
+		if err := env.sendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderMaintenance, Node: report.Node}); err != nil {
 			return err
 		}
 	}
-	if err := c.Host.RestartDaemon(ctx); err != nil {
+	if err := env.Host.RestartDaemon(ctx); err != nil {
 		return Errorf(api.CodeError, "the daemon did not start again: %v; "+
-			"services keep running, and nothing takes over from this node: %s; when it runs: haven node ready", err, c.LogCommand())
+			"services keep running, and nothing takes over from this node: %s; when it runs: haven node ready", err, env.LogCommand())
 	}
 	if skipMaintenance {
 		return nil
 	}
-	return c.sendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderReady, Node: report.Node})
+	return env.sendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderReady, Node: report.Node})
 }
 
 // checkStart runs havend --check with the binary and the flags that the next start would use.
-func (c *cli) checkStart(ctx context.Context) error {
+func checkStart(ctx context.Context, env *Env) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	argv, err := c.checkCommandLine(ctx)
+	argv, err := checkCommandLine(ctx, env)
 	if err != nil {
 		return err
 	}

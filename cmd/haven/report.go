@@ -49,10 +49,10 @@ type reportFile struct {
 }
 
 // RunFunc executes a haven command line and returns its exit code.
-type RunFunc func(ctx context.Context, c *cli, args []string) int
+type RunFunc func(ctx context.Context, env *Env, args []string) int
 
 // reportCommand returns haven report. It calls run for the commands whose output goes into the archive.
-func (c *cli) reportCommand(run RunFunc) *cobra.Command {
+func reportCommand(env *Env, run RunFunc) *cobra.Command {
 	return &cobra.Command{
 		Use:   "report [FILE]",
 		Short: "Put all that a bug report needs into one archive, without secrets",
@@ -68,47 +68,47 @@ Exit codes: 0 written, 1 failed.`,
 		Example: "  haven report",
 		Args:    RangeArgs(0, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, names []string) error {
-			at := c.now()
-			name := "haven-report-" + at.In(c.zone).Format("20060102-150405")
+			at := env.now()
+			name := "haven-report-" + at.In(env.zone).Format("20060102-150405")
 			path := name + ".tar.gz"
 			if len(names) == 1 {
 				path = names[0]
 			}
-			parts, err := c.collectFiles(cmd.Context(), run)
+			parts, err := collectFiles(cmd.Context(), env, run)
 			if err != nil {
 				return err
 			}
-			if !c.JSON {
+			if !env.JSON {
 				var rows [][]string
 				for _, p := range parts {
 					rows = append(rows, []string{"  " + p.Name, fmt.Sprintf("%d KiB", (p.Size+1023)/1024), p.What})
 				}
-				c.Printf("The report has these files:\n")
-				c.PrintTable(rows...)
+				env.Printf("The report has these files:\n")
+				env.PrintTable(rows...)
 			}
 			if err := writeArchive(path, name, parts, at); err != nil {
 				return Errorf(api.CodeError, "the report could not be written: %v", err)
 			}
-			if c.JSON {
-				c.PrintJSON(struct {
+			if env.JSON {
+				env.PrintJSON(struct {
 					File  string       `json:"file"`
 					Parts []reportFile `json:"parts"`
 				}{path, parts})
 				return nil
 			}
-			c.Printf("Secrets are replaced by REMOVED. Read it before you share it: tar xzf %s, then the files in %s\n%[1]s\n", path, name)
+			env.Printf("Secrets are replaced by REMOVED. Read it before you share it: tar xzf %s, then the files in %s\n%[1]s\n", path, name)
 			return nil
 		},
 	}
 }
 
 // collectFiles collects the files, without their secrets.
-func (c *cli) collectFiles(ctx context.Context, run RunFunc) ([]reportFile, error) {
-	all, localOnly, err := c.diagnose(ctx, true)
+func collectFiles(ctx context.Context, env *Env, run RunFunc) ([]reportFile, error) {
+	all, localOnly, err := diagnose(ctx, env, true)
 	if err != nil {
 		return nil, err
 	}
-	redact := c.redactor(ctx)
+	redact := redactor(ctx, env)
 	var parts []reportFile
 	add := func(name, what, text string) {
 		text = redact(text)
@@ -116,16 +116,16 @@ func (c *cli) collectFiles(ctx context.Context, run RunFunc) ([]reportFile, erro
 			parts = append(parts, reportFile{Name: name, What: what, Size: len(text), text: text})
 		}
 	}
-	findings := c.capture(func(c *cli) { c.printDiagnoses(all, localOnly) })
-	status := c.outputOf(ctx, run, "status", "--why")
-	history := c.outputOf(ctx, run, "history", fmt.Sprintf("--limit=%d", summaryRecords))
+	findings := capture(env, func(env *Env) { printDiagnoses(env, all, localOnly) })
+	status := outputOf(ctx, env, run, "status", "--why")
+	history := outputOf(ctx, env, run, "history", fmt.Sprintf("--limit=%d", summaryRecords))
 	summary := fmt.Sprintf("haven %s, %s\n\n== haven status --why\n%s\n== haven doctor\n%s\n== haven history --limit %d\n%s",
-		version.Full(), c.now().Format("2006-01-02 15:04:05 -0700"),
+		version.Full(), env.now().Format("2006-01-02 15:04:05 -0700"),
 		status, findings, summaryRecords, history)
 	add("summary.txt", "status, findings of haven doctor, recent history: read this first", summary)
 	for _, t := range commandFiles {
 		if !localOnly {
-			add(t.name, t.what, c.outputOf(ctx, run, t.command...))
+			add(t.name, t.what, outputOf(ctx, env, run, t.command...))
 		}
 	}
 	for _, e := range all {
@@ -137,14 +137,14 @@ func (c *cli) collectFiles(ctx context.Context, run RunFunc) ([]reportFile, erro
 }
 
 // outputOf runs a haven command and returns its output, including errors.
-func (c *cli) outputOf(ctx context.Context, run RunFunc, args ...string) string {
-	return c.capture(func(c *cli) { run(ctx, c, append([]string{"--socket", c.socket}, args...)) })
+func outputOf(ctx context.Context, env *Env, run RunFunc, args ...string) string {
+	return capture(env, func(env *Env) { run(ctx, env, append([]string{"--socket", env.socket}, args...)) })
 }
 
 // capture returns what do prints, as plain text.
-func (c *cli) capture(do func(*cli)) string {
+func capture(env *Env, do func(*Env)) string {
 	var b bytes.Buffer
-	inner := *c
+	inner := *env
 	inner.Out = &b
 	inner.Err = &b
 	inner.terminal = false
@@ -155,13 +155,13 @@ func (c *cli) capture(do func(*cli)) string {
 }
 
 // redactor returns a function that removes the secrets of the daemon's configuration and of the local file.
-func (c *cli) redactor(ctx context.Context) func(string) string {
-	client := c.Dial()
+func redactor(ctx context.Context, env *Env) func(string) string {
+	client := env.Dial()
 	defer client.Close()
 	var known []*config.Cluster
 	if got, err := client.Configuration(ctx); err == nil {
 		known = append(known, &got.InForce, got.File)
-	} else if r, _ := (&source{file: c.instance.Config()}).read(); r != nil {
+	} else if r, _ := (&source{file: env.instance.Config()}).read(); r != nil {
 		known = append(known, &r.Loaded.Cluster)
 	}
 	redact := config.Redactor(nil)

@@ -12,25 +12,25 @@ import (
 	"haven/internal/phrase"
 )
 
-func (c *cli) resourceCommand() *cobra.Command {
-	status := c.statusCommand() // operators may expect it here too
+func resourceCommand(env *Env) *cobra.Command {
+	status := statusCommand(env) // operators may expect it here too
 	status.Hidden = true
 	status.Aliases = []string{"list", "show"}
-	return c.ParentCommand(&cobra.Command{
+	return env.ParentCommand(&cobra.Command{
 		Use:   "resource",
 		Short: "Start, stop and move groups of resources",
 	},
-		c.groupOrderCommand(api.OrderStart, "start GROUP…", "Let a group run: undoes stop"),
-		c.groupOrderCommand(api.OrderStop, "stop GROUP…", "Stop a group, and keep it stopped until start"),
-		c.groupOrderCommand(api.OrderRestart, "restart GROUP…", "Stop a group and start it again on the same node"),
-		c.placementCommand(api.OrderMove, "move GROUP [NODE]", "Run a group on another node until clear, or until its preferred node joins", "migrate"),
-		c.placementCommand(api.OrderBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner) until clear"),
-		c.placementCommand(api.OrderClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove", "unmigrate", "unban"),
-		c.cleanupCommand(),
-		c.groupMaintenanceCommand(),
-		c.groupOrderCommand(api.OrderUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it"),
-		c.groupOrderCommand(api.OrderManage, "manage GROUP…", "Undo unmanage"),
-		c.locateCommand(),
+		groupOrderCommand(env, api.OrderStart, "start GROUP…", "Let a group run: undoes stop"),
+		groupOrderCommand(env, api.OrderStop, "stop GROUP…", "Stop a group, and keep it stopped until start"),
+		groupOrderCommand(env, api.OrderRestart, "restart GROUP…", "Stop a group and start it again on the same node"),
+		placementCommand(env, api.OrderMove, "move GROUP [NODE]", "Run a group on another node until clear, or until its preferred node joins", "migrate"),
+		placementCommand(env, api.OrderBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner) until clear"),
+		placementCommand(env, api.OrderClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove", "unmigrate", "unban"),
+		cleanupCommand(env),
+		groupMaintenanceCommand(env),
+		groupOrderCommand(env, api.OrderUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it"),
+		groupOrderCommand(env, api.OrderManage, "manage GROUP…", "Undo unmanage"),
+		locateCommand(env),
 		status,
 	)
 }
@@ -59,14 +59,14 @@ var nodeExamples = map[api.Verb]string{
 }
 
 // groupOrderCommand returns the command for an order about whole groups.
-func (c *cli) groupOrderCommand(verb api.Verb, use, short string) *cobra.Command {
+func groupOrderCommand(env *Env, verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	return w.AddTo(&cobra.Command{
 		Use: use, Short: short, Example: examples[verb],
 		Args:              MinArgs(1, "which group?"),
-		ValidArgsFunction: c.completeGroups(false),
+		ValidArgsFunction: env.completeGroups(false),
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -80,22 +80,22 @@ func (c *cli) groupOrderCommand(verb api.Verb, use, short string) *cobra.Command
 				}
 				orders = append(orders, api.Order{Verb: verb, Group: g.Name})
 			}
-			return c.sendOrders(cmd.Context(), client, &w, report.Status, orders...)
+			return env.sendOrders(cmd.Context(), client, &w, report.Status, orders...)
 		},
 	})
 }
 
 // placementCommand returns the command for an order about a group and an optional node.
-func (c *cli) placementCommand(verb api.Verb, use, short string, aliases ...string) *cobra.Command {
+func placementCommand(env *Env, verb api.Verb, use, short string, aliases ...string) *cobra.Command {
 	var w waitFlags
 	var force forceFlags
 	var duration time.Duration
 	cmd := force.AddTo(verb, w.AddTo(&cobra.Command{
 		Use: use, Short: short, Aliases: aliases, Example: examples[verb],
 		Args:              RangeArgs(1, 2, "which group, and which node?"),
-		ValidArgsFunction: c.completeGroupNode,
+		ValidArgsFunction: env.completeGroupNode,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -116,16 +116,16 @@ func (c *cli) placementCommand(verb api.Verb, use, short string, aliases ...stri
 				o.Node = words[1]
 			}
 			if verb == api.OrderClear && report.Quorum && nothingToClear(g, o.Node) {
-				c.PrintOrderResult(o, api.OrderResult{
+				env.PrintOrderResult(o, api.OrderResult{
 					Text:      fmt.Sprintf("nothing to clear: group %s has neither been moved nor banned%s", g.Name, phrase.On(o.Node)),
 					Unchanged: true,
 				})
 				return nil
 			}
-			if err := c.ConfirmOutage(cmd.Context(), force, report.Status, o); err != nil {
+			if err := env.ConfirmOutage(cmd.Context(), force, report.Status, o); err != nil {
 				return err
 			}
-			return c.sendOrders(cmd.Context(), client, &w, report.Status, o)
+			return env.sendOrders(cmd.Context(), client, &w, report.Status, o)
 		},
 	}))
 	if verb == api.OrderMove {
@@ -143,16 +143,16 @@ func nothingToClear(g api.GroupStatus, node string) bool {
 	return !slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return node == "" || b.Node == node })
 }
 
-func (c *cli) cleanupCommand() *cobra.Command {
+func cleanupCommand(env *Env) *cobra.Command {
 	var w waitFlags
 	return w.AddTo(&cobra.Command{
 		Use:               "cleanup GROUP[/RESOURCE]…",
 		Short:             "Clear failures, probe the resources again, and unblock the group",
 		Example:           examples[api.OrderCleanup],
 		Args:              MinArgs(1, "which group?"),
-		ValidArgsFunction: c.completeGroups(true),
+		ValidArgsFunction: env.completeGroups(true),
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -166,7 +166,7 @@ func (c *cli) cleanupCommand() *cobra.Command {
 				}
 				orders = append(orders, api.Order{Verb: api.OrderCleanup, Group: g.Name, Resource: resource})
 			}
-			return c.sendOrders(cmd.Context(), client, &w, report.Status, orders...)
+			return env.sendOrders(cmd.Context(), client, &w, report.Status, orders...)
 		},
 	})
 }
@@ -179,15 +179,15 @@ type location struct {
 	State    string `json:"state"`
 }
 
-func (c *cli) locateCommand() *cobra.Command {
+func locateCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:               "locate GROUP[/RESOURCE]…",
 		Short:             "Show where a group or resource runs; exit code 7: not running, 106: unknown",
 		Example:           "  haven resource locate web",
 		Args:              MinArgs(1, "which group?"),
-		ValidArgsFunction: c.completeGroups(true),
+		ValidArgsFunction: env.completeGroups(true),
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -209,10 +209,10 @@ func (c *cli) locateCommand() *cobra.Command {
 					code = cmp.Or(code, api.CodeNotRunning)
 					text = fmt.Sprintf("%s is not running (%s)", word, l.State)
 				}
-				if c.JSON {
-					c.PrintJSON(l)
+				if env.JSON {
+					env.PrintJSON(l)
 				} else {
-					c.Printf("%s\n", text)
+					env.Printf("%s\n", text)
 				}
 			}
 			if code != api.CodeOK {

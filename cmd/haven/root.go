@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -56,9 +55,9 @@ func flagError(err error) error {
 }
 
 // addShortcuts makes the noun optional for verbs that only groups or only nodes have: haven move web n2.
-func (c *cli) addShortcuts(root *cobra.Command) {
-	groups := c.resourceCommand().Commands()
-	nodes := c.nodeCommand().Commands()
+func addShortcuts(env *Env, root *cobra.Command) {
+	groups := resourceCommand(env).Commands()
+	nodes := nodeCommand(env).Commands()
 	addUniqueVerbs(root, groups, nodes)
 	addUniqueVerbs(root, nodes, groups)
 }
@@ -76,7 +75,7 @@ func addUniqueVerbs(root *cobra.Command, verbs, others []*cobra.Command) {
 }
 
 // newRoot returns the whole tree of commands.
-func (c *cli) newRoot() *cobra.Command {
+func newRoot(env *Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:               "haven",
 		Short:             "Show and control a Haven cluster",
@@ -88,37 +87,37 @@ func (c *cli) newRoot() *cobra.Command {
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
 	root.SetVersionTemplate("haven {{.Version}}\n")
-	root.PersistentFlags().StringVar(&c.socket, "socket", control.DefaultSocket, "the daemon's socket")
-	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "print JSON as the API gives it")
-	c.addInstanceFlags(root)
-	c.ParentCommand(root,
-		c.statusCommand(),
-		c.resourceCommand(),
-		c.nodeCommand(),
-		c.checkCommand(),
-		c.whatIfCommand(),
-		c.drillCommand(),
-		c.configureCommand(),
-		c.agentCommand(),
-		c.historyCommand(),
-		c.eventsCommand(),
-		c.linkCommand(),
-		c.doctorCommand(),
-		c.reportCommand(func(ctx context.Context, c *cli, args []string) int { return c.Run(ctx, args) }),
-		c.alertsCommand(),
-		c.metricsCommand(),
-		c.profileCommand(),
-		c.databaseCommand(),
-		c.drbdCommand(),
-		c.ipvsCommand(),
-		c.convertCommand(),
-		c.keyCommand(),
-		c.initCommand(),
-		c.inviteCommand(),
-		c.joinCommand(),
-		c.leaveCommand(),
-		c.runCommand(),
-		c.completionCommand(),
+	root.PersistentFlags().StringVar(&env.socket, "socket", control.DefaultSocket, "the daemon's socket")
+	root.PersistentFlags().BoolVar(&env.JSON, "json", false, "print JSON as the API gives it")
+	addInstanceFlags(env, root)
+	env.ParentCommand(root,
+		statusCommand(env),
+		resourceCommand(env),
+		nodeCommand(env),
+		checkCommand(env),
+		whatIfCommand(env),
+		drillCommand(env),
+		configureCommand(env),
+		agentCommand(env),
+		historyCommand(env),
+		eventsCommand(env),
+		linkCommand(env),
+		doctorCommand(env),
+		reportCommand(env, Run),
+		alertsCommand(env),
+		metricsCommand(env),
+		profileCommand(env),
+		databaseCommand(env),
+		drbdCommand(env),
+		ipvsCommand(env),
+		convertCommand(env),
+		keyCommand(env),
+		initCommand(env),
+		inviteCommand(env),
+		joinCommand(env),
+		leaveCommand(env),
+		runCommand(env),
+		completionCommand(env),
 	)
 	for _, chapter := range helpGroups {
 		root.AddGroup(&cobra.Group{ID: chapter.title, Title: chapter.title})
@@ -128,7 +127,7 @@ func (c *cli) newRoot() *cobra.Command {
 			}
 		}
 	}
-	c.addShortcuts(root)
+	addShortcuts(env, root)
 	root.FParseErrWhitelist.UnknownFlags = false
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flagError(err) })
 	// A noun is runnable only to report the missing verb.

@@ -11,7 +11,7 @@ import (
 	"haven/internal/instance"
 )
 
-func (c *cli) runCommand() *cobra.Command {
+func runCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "run [-- JOIN-ARGUMENTS]", Short: "Run the daemon without systemd: as an ordinary user, or in a container",
 		Long: `Runs the daemon that has its files in --dir, and starts it again if it crashes. It stays in the
@@ -23,16 +23,16 @@ neither. Without arguments it waits for haven init or haven join.`,
 		Example:           "  haven run\n  HAVEN_TOKEN_FILE=token haven --dir /srv/witness run -- --witness 10.0.0.11",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, join []string) error {
-			if own, err := instance.OfUser(); err == nil && c.instance.Usual() && os.Geteuid() != 0 {
-				c.SelectInstance(own)
+			if own, err := instance.OfUser(); err == nil && env.instance.Usual() && os.Geteuid() != 0 {
+				env.SelectInstance(own)
 			}
-			if c.instance.Unit() != "" {
-				return Usagef("haven run needs --dir: %s is started by systemd", c.instance.Unit())
+			if env.instance.Unit() != "" {
+				return Usagef("haven run needs --dir: %s is started by systemd", env.instance.Unit())
 			}
 			if len(join) == 0 {
 				join = strings.Fields(os.Getenv("HAVEN_JOIN"))
 			}
-			code, err := supervisor.Run(c.instance, join, c.Err)
+			code, err := supervisor.Run(env.instance, join, env.Err)
 			if err != nil {
 				return Errorf(api.CodeError, "%v", err)
 			}

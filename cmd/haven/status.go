@@ -13,7 +13,7 @@ import (
 	"haven/internal/phrase"
 )
 
-func (c *cli) statusCommand() *cobra.Command {
+func statusCommand(env *Env) *cobra.Command {
 	var watch, why, simple bool
 	var timeout string
 	cmd := &cobra.Command{
@@ -27,7 +27,7 @@ With GROUP it shows only those groups, with the reasons for their placement.
 With -s it is a Nagios plugin: it prints one line with performance data, and exits with
 0 (OK), 1 (WARNING), 2 (CRITICAL, also if the daemon is down) or 3 (UNKNOWN: no permission,
 wrong usage, no answer in time). Without -s the exit code says only whether the daemon answered.`,
-		ValidArgsFunction: c.completeGroups(false),
+		ValidArgsFunction: env.completeGroups(false),
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if simple && (watch || why) {
 				return Usagef("status -s is one line: it does not go with --watch or --why")
@@ -35,13 +35,13 @@ wrong usage, no answer in time). Without -s the exit code says only whether the 
 			if !simple && cmd.Flags().Changed("timeout") {
 				return Usagef("--timeout goes with -s")
 			}
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			if simple {
-				return c.runPlugin(cmd.Context(), client, words, timeout)
+				return runPlugin(cmd.Context(), env, client, words, timeout)
 			}
 			if watch {
-				return c.watchStatus(cmd.Context(), client, why, words)
+				return watchStatus(cmd.Context(), env, client, why, words)
 			}
 			report, err := client.Status(cmd.Context())
 			if err != nil {
@@ -51,7 +51,7 @@ wrong usage, no answer in time). Without -s the exit code says only whether the 
 			if err != nil {
 				return err
 			}
-			c.showStatus(report, why, len(words) > 0)
+			showStatus(env, report, why, len(words) > 0)
 			return nil
 		},
 	}
@@ -78,23 +78,23 @@ func FilterGroups(r control.Report, words []string) (control.Report, error) {
 	return r.About(groups), nil
 }
 
-func (c *cli) showStatus(r control.Report, why, groups bool) {
-	if c.JSON {
-		c.PrintJSON(r)
+func showStatus(env *Env, r control.Report, why, groups bool) {
+	if env.JSON {
+		env.PrintJSON(r)
 		return
 	}
-	c.Printf("%s", c.renderStatus(r, why, groups))
+	env.Printf("%s", renderStatus(env, r, why, groups))
 }
 
-func (c *cli) renderStatus(r control.Report, why, groups bool) string {
-	page := statusText{cli: c, why: why || groups, groupsOnly: groups}
+func renderStatus(env *Env, r control.Report, why, groups bool) string {
+	page := statusText{env: env, why: why || groups, groupsOnly: groups}
 	if r.Public {
 		return page.render(r) + "\nOnly root sees the configuration, and what programs have said (…).\n"
 	}
 	return page.render(r)
 }
 
-func (c *cli) watchStatus(ctx context.Context, client *control.Client, why bool, words []string) error {
+func watchStatus(ctx context.Context, env *Env, client *control.Client, why bool, words []string) error {
 	for report, err := range client.Watch(ctx) {
 		if err != nil {
 			if ctx.Err() != nil && errors.Is(ctx.Err(), context.Canceled) {
@@ -107,20 +107,20 @@ func (c *cli) watchStatus(ctx context.Context, client *control.Client, why bool,
 			return err
 		}
 		switch {
-		case c.JSON:
-			c.PrintJSON(report)
-		case c.terminal:
-			c.Printf("\x1b[H\x1b[2J%s", c.fitToTerminal(c.renderStatus(report, why, len(words) > 0)))
+		case env.JSON:
+			env.PrintJSON(report)
+		case env.terminal:
+			env.Printf("\x1b[H\x1b[2J%s", fitToTerminal(env, renderStatus(env, report, why, len(words) > 0)))
 		default:
-			c.Printf("%s\n", c.renderStatus(report, why, len(words) > 0))
+			env.Printf("%s\n", renderStatus(env, report, why, len(words) > 0))
 		}
 	}
 	return nil
 }
 
 // fitToTerminal truncates text to the terminal's height, so that the verdict at the top stays visible.
-func (c *cli) fitToTerminal(text string) string {
-	rows, columns := c.TerminalSize()
+func fitToTerminal(env *Env, text string) string {
+	rows, columns := env.TerminalSize()
 	if rows < 2 || columns < 1 {
 		return text
 	}

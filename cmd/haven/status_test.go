@@ -406,7 +406,7 @@ func TestStatusWatch(t *testing.T) {
 	}
 	out := &watchedBuffer{want: "group web is starting on n1", seen: make(chan struct{})}
 	var errs bytes.Buffer
-	c := &cli{Out: out, Err: &errs, zone: time.UTC, terminal: true, color: true, TerminalSize: func() (int, int) { return 24, 80 }}
+	env := &Env{Out: out, Err: &errs, zone: time.UTC, terminal: true, color: true, TerminalSize: func() (int, int) { return 24, 80 }}
 	ctx, cancel := timeoutContext(t)
 	go func() {
 		<-x.daemon.Asked() // the watch has started
@@ -416,7 +416,7 @@ func TestStatusWatch(t *testing.T) {
 		<-out.seen
 		cancel()
 	}()
-	if code := c.Run(ctx, []string{"--socket", x.socket, "status", "--watch"}); code != 0 {
+	if code := Run(ctx, env, []string{"--socket", x.socket, "status", "--watch"}); code != 0 {
 		t.Errorf("an interrupted watch ends with %d: %s", code, &errs)
 	}
 	if text := out.String(); !strings.Contains(text, "\x1b[H\x1b[2J\x1b[33mWARN\x1b[0m: group web is starting on n1") {
@@ -426,19 +426,19 @@ func TestStatusWatch(t *testing.T) {
 
 // Long output is cut, so that the verdict does not scroll off the screen.
 func TestWatchFitsTheTerminal(t *testing.T) {
-	c := &cli{TerminalSize: func() (int, int) { return 5, 10 }}
+	env := &Env{TerminalSize: func() (int, int) { return 5, 10 }}
 	for text, want := range map[string]string{
 		"1\n2\n3\n4\n":                    "1\n2\n3\n4\n",
 		"1\n2\n3\n4\n5\n":                 "1\n2\n3\n… 2 more lines: haven status\n",
 		"a line of 20 letters\n2\n3\n":    "a line of 20 letters\n2\n3\n",
 		"a line of 20 letters\n2\n3\n4\n": "a line of 20 letters\n2\n… 2 more lines: haven status\n",
 	} {
-		if got := c.fitToTerminal(text); got != want {
+		if got := fitToTerminal(env, text); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
-	c.TerminalSize = func() (int, int) { return 0, 0 } // not known
-	if got := c.fitToTerminal("1\n2\n"); got != "1\n2\n" {
+	env.TerminalSize = func() (int, int) { return 0, 0 } // not known
+	if got := fitToTerminal(env, "1\n2\n"); got != "1\n2\n" {
 		t.Errorf("%q", got)
 	}
 }

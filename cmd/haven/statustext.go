@@ -16,17 +16,17 @@ import (
 
 // statusText renders haven status: a verdict, then the layout of crm_mon.
 type statusText struct {
-	*cli
+	env        *Env
 	why        bool
 	groupsOnly bool
 	b          strings.Builder
 }
 
 // printVerdict prints a level and its problems as haven status does.
-func (c *cli) printVerdict(h health.Verdict) {
-	t := statusText{cli: c}
+func printVerdict(env *Env, h health.Verdict) {
+	t := statusText{env: env}
 	t.verdict(h)
-	c.Printf("%s", t.b.String())
+	env.Printf("%s", t.b.String())
 }
 
 func (t *statusText) line(format string, a ...any) { fmt.Fprintf(&t.b, format+"\n", a...) }
@@ -60,7 +60,7 @@ var levelColors = map[health.Level]string{health.OK: "\x1b[32m", health.Warn: "\
 // verdict prints the level and the problems, worst first.
 func (t *statusText) verdict(h health.Verdict) {
 	word := h.Level.String()
-	if t.color {
+	if t.env.color {
 		word = levelColors[h.Level] + word + "\x1b[0m"
 	}
 	if len(h.Problems) == 0 {
@@ -100,10 +100,10 @@ func countSameFix(problems []health.Problem) int {
 // problemDetails prints when a problem began, when Haven retries, and the remedy.
 func (t *statusText) problemDetails(x health.Problem) {
 	if x.Since > 0 {
-		t.line("    since: %s", t.FormatTime(x.Since))
+		t.line("    since: %s", t.env.FormatTime(x.Since))
 	}
 	if x.Retry > 0 {
-		t.line("    next retry: %s", t.FormatTime(x.Retry))
+		t.line("    next retry: %s", t.env.FormatTime(x.Retry))
 	}
 	if x.Fix != "" {
 		t.line("    do: %s", x.Fix)
@@ -124,7 +124,7 @@ func (t *statusText) summary(r control.Report) {
 	default:
 		t.line("  * Coordinator: %s - partition with quorum", r.Coordinator)
 	}
-	t.line("  * Seen from %s at %s (log %d, term %d)", r.Node, t.FormatTime(r.Timestamp), r.Index, r.Term)
+	t.line("  * Seen from %s at %s (log %d, term %d)", r.Node, t.env.FormatTime(r.Timestamp), r.Index, r.Term)
 	witnesses := 0
 	for _, n := range r.Nodes {
 		if n.Witness {
@@ -412,7 +412,7 @@ func (t *statusText) failures(s api.Status) {
 				verdict += fmt.Sprintf("; %s gets %s only as a last resort until %s", f.Node, g.Name, t.failureExpiry(f))
 			}
 			t.line("  * %s/%s on %s: %s", g.Name, f.Resource, f.Node, verdict)
-			t.line("    %s at %s: %s", f.Action, t.FormatTime(f.Timestamp), f.Reason)
+			t.line("    %s at %s: %s", f.Action, t.env.FormatTime(f.Timestamp), f.Reason)
 			t.line("    to clear: haven resource cleanup %s/%s", g.Name, f.Resource)
 		}
 	}
@@ -423,7 +423,7 @@ func (t *statusText) failureExpiry(f api.Failure) string {
 	if f.Until == 0 {
 		return "a cleanup"
 	}
-	return t.FormatTime(f.Until) + ", or a cleanup"
+	return t.env.FormatTime(f.Until) + ", or a cleanup"
 }
 
 // activeOrders prints the operators' orders still in force, each with its undo command.
@@ -435,7 +435,7 @@ func (t *statusText) activeOrders(s api.Status) {
 		}
 		by := ""
 		if h.By != "" {
-			by = fmt.Sprintf(" by %s at %s", h.By, t.FormatTime(h.Timestamp))
+			by = fmt.Sprintf(" by %s at %s", h.By, t.env.FormatTime(h.Timestamp))
 		}
 		t.line("  * %s%s%s", h.Text, by, h.Expiry)
 		if h.Undo != "" {
@@ -452,7 +452,7 @@ func (t *statusText) links(r control.Report) {
 	t.line("")
 	t.line("Links that are down:")
 	for _, l := range down {
-		t.line("  * %s to %s, link %d: %s - %s, last heard %s", r.Node, l.Peer, l.Link, l.Local, l.Remote, t.FormatTime(l.LastHeard))
+		t.line("  * %s to %s, link %d: %s - %s, last heard %s", r.Node, l.Peer, l.Link, l.Local, l.Remote, t.env.FormatTime(l.LastHeard))
 	}
 }
 

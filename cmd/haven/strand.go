@@ -26,9 +26,9 @@ func OutageWarning(s api.Status, orders ...api.Order) string {
 }
 
 // ConfirmOutage asks for confirmation if the orders would leave a group without a node.
-func (c *cli) ConfirmOutage(ctx context.Context, f forceFlags, s api.Status, orders ...api.Order) error {
+func (env *Env) ConfirmOutage(ctx context.Context, f forceFlags, s api.Status, orders ...api.Order) error {
 	if text := OutageWarning(s, orders...); text != "" {
-		return c.confirmUnless(ctx, f.yes || f.force, "--yes", "yes", strings.TrimSpace(text))
+		return env.confirmUnless(ctx, f.yes || f.force, "--yes", "yes", strings.TrimSpace(text))
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func changesTiming(a control.Applied) bool {
 
 // awaitTimingChange waits until the timing of a configuration in force is effective on all nodes, and prints
 // what it is waiting for. r is the result so far.
-func (c *cli) awaitTimingChange(ctx context.Context, client *control.Client, r api.OrderResult) api.OrderResult {
+func awaitTimingChange(ctx context.Context, env *Env, client *control.Client, r api.OrderResult) api.OrderResult {
 	waitingFor := "its timing is not known to be"
 	printed := ""
 	for report, err := range client.Watch(ctx) {
@@ -34,9 +34,9 @@ func (c *cli) awaitTimingChange(ctx context.Context, client *control.Client, r a
 		}
 		var offline []string
 		waitingFor, offline = health.TimingChange(report.Status)
-		if len(offline) > 0 && waitingFor != printed && !c.JSON {
+		if len(offline) > 0 && waitingFor != printed && !env.JSON {
 			printed = waitingFor
-			c.Printf("pending: %s\n", waitingFor)
+			env.Printf("pending: %s\n", waitingFor)
 		}
 	}
 	return r.Then(api.CodeDisconnected, "the daemon's stream ended; "+r.Text)

@@ -135,8 +135,8 @@ func TestEventsFollow(t *testing.T) {
 		<-later.seen
 		cancel()
 	}()
-	c := &cli{Out: both{out, later}, Err: &errs, zone: time.UTC}
-	if code := c.Run(ctx, []string{"--socket", x.socket, "--json", "events", "--follow"}); code != 0 {
+	env := &Env{Out: both{out, later}, Err: &errs, zone: time.UTC}
+	if code := Run(ctx, env, []string{"--socket", x.socket, "--json", "events", "--follow"}); code != 0 {
 		t.Errorf("an interrupted stream ends with %d: %s", code, &errs)
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")

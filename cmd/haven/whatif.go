@@ -9,7 +9,7 @@ import (
 	"haven/control/health"
 )
 
-func (c *cli) whatIfCommand() *cobra.Command {
+func whatIfCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "what-if NODE down",
 		Short: "Predict where the groups would run if a node lost power now",
@@ -21,27 +21,27 @@ It assumes that fence devices work and that starts succeed.
 Exit code 113: a group that runs would run nowhere, or wait for an operator.`,
 		Example:           "  haven what-if n1 down && haven node standby n1 --wait",
 		Args:              RangeArgs(2, 2, "name a node, and then the word down"),
-		ValidArgsFunction: c.completeNode,
+		ValidArgsFunction: env.completeNode,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if words[1] != "down" {
 				return Usagef("what if %s is %q? The only supported question is: haven what-if %[1]s down", words[0], words[1])
 			}
-			client := c.Dial()
+			client := env.Dial()
 			defer client.Close()
 			r, err := client.WhatIf(cmd.Context(), words[0])
 			switch {
 			case err != nil:
 				return err
-			case r.Code != api.CodeOK && !c.JSON:
+			case r.Code != api.CodeOK && !env.JSON:
 				return Errorf(r.Code, "%s", r.Text)
 			case r.Code == api.CodeOK && slices.ContainsFunc(r.Changes, health.CausesOutage):
 				r.Code = api.CodeUnsatisfied
 			}
-			if c.JSON {
-				c.PrintJSON(r)
+			if env.JSON {
+				env.PrintJSON(r)
 			} else {
 				for _, x := range r.Changes {
-					c.Printf("%s\n", x.Text)
+					env.Printf("%s\n", x.Text)
 				}
 			}
 			if r.Code != api.CodeOK {
