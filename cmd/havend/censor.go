@@ -14,12 +14,21 @@ import (
 	"haven/internal/process"
 )
 
-// censor cleans the words of programs and servers where they enter the daemon's state or its log.
-// The status, the history, the alerts and the other nodes then never have a password or a terminal's
-// command. The zero value is ready to use, and it is safe for concurrent use.
+// censor sanitizes the output of programs and servers where it enters the daemon's state or its log.
+// So the status, the history, the alerts and the other nodes never get a password or a terminal escape
+// sequence. The zero value is ready to use, and it is safe for concurrent use.
 type censor struct {
-	known atomic.Pointer[func(string) string] // of the configuration in force
+	known atomic.Pointer[func(string) string] // hides the passwords of the configuration in force
 }
+
+// Configure sets the configuration whose passwords are hidden. It reads password files, and so may block.
+func (c *censor) Configure(cfg *config.Cluster) {
+	hide := config.Censor(cfg)
+	c.known.Store(&hide)
+}
+
+// Wrap returns a log handler that sanitizes records before it passes them to h.
+func (c *censor) Wrap(h slog.Handler) slog.Handler { return censoredLog{h, c} }
 
 // maxReason is the length in bytes of the longest text that is kept. Reasons go into heartbeats and the log.
 const maxReason = 2000
@@ -47,11 +56,10 @@ func (d *daemon) followSecrets(ctx context.Context) {
 	defer again.Stop()
 	var seen *config.Cluster
 	for ctx.Err() == nil {
-		changed := d.Changed()
-		if c, _ := d.Config(); c != seen {
+		changed := d.view.Changed()
+		if c, _ := d.view.Config(); c != seen {
 			seen = c
-			hide := config.Censor(c)
-			d.censor.known.Store(&hide)
+			d.censor.Configure(c)
 			again.Stop()
 			if config.HasSecretFiles(c) {
 				again.Reset(time.Minute)
@@ -82,7 +90,8 @@ func (c *censor) event(ev protocol.Event) protocol.Event {
 		e.Lacks = c.clean(e.Lacks)
 		return e
 	case protocol.DatabaseReported:
-		e.Report.Trouble, e.Report.Progress = c.clean(e.Report.Trouble), c.clean(e.Report.Progress)
+		e.Report.Trouble = c.clean(e.Report.Trouble)
+		e.Report.Progress = c.clean(e.Report.Progress)
 		return e
 	case protocol.FenceResult:
 		e.Reason = c.clean(e.Reason)
@@ -107,7 +116,8 @@ func (c *censor) directors(all []status.Director) []status.Director {
 	return all
 }
 
-// censoredLog is a log handler that cleans errors and sentences. Names, which are one word, and stack traces stay as they are.
+// censoredLog is a log handler that sanitizes errors and free text. Names, which are one word, and stack
+// traces are left unchanged.
 type censoredLog struct {
 	slog.Handler
 	censor *censor
@@ -116,8 +126,10 @@ type censoredLog struct {
 func (h censoredLog) Handle(ctx context.Context, r slog.Record) error {
 	clean := slog.NewRecord(r.Time, r.Level, config.HidePasswords(process.Printable(r.Message)), r.PC)
 	r.Attrs(func(a slog.Attr) bool {
-		_, failure := a.Value.Any().(error)
-		if text := fmt.Sprint(a.Value); a.Key != "stack" && (failure || a.Key == "reason" || strings.Contains(text, " ")) {
+		text := fmt.Sprint(a.Value)
+		_, isError := a.Value.Any().(error)
+		isFreeText := isError || a.Key == "reason" || strings.Contains(text, " ")
+		if isFreeText && a.Key != "stack" {
 			a.Value = slog.StringValue(h.censor.clean(text))
 		}
 		clean.AddAttrs(a)

@@ -15,11 +15,10 @@ import (
 
 func TestCensor(t *testing.T) {
 	c := new(censor)
-	hide := config.Censor(&config.Cluster{Fencing: []config.FenceDevice{{Params: map[string]string{"password": "CANARY"}}}})
-	c.known.Store(&hide)
+	c.Configure(&config.Cluster{Fencing: []config.FenceDevice{{Params: map[string]string{"password": "CANARY"}}}})
 	words := "CAN\x1b[0mARY is wrong\n\x1b]0; --password=CANARY2 " + strings.Repeat("x", 10*maxReason)
 	var log bytes.Buffer
-	slog.New(censoredLog{slog.NewTextHandler(&log, nil), c}).With("unit", "a").Warn("x -pCANARY", "error", errors.New(words))
+	slog.New(c.Wrap(slog.NewTextHandler(&log, nil))).With("unit", "a").Warn("x -pCANARY", "error", errors.New(words))
 	for _, shown := range []any{
 		c.event(protocol.Result{Reason: words}), c.event(protocol.Checked{Reason: words}), c.event(protocol.Inspected{Lacks: words}),
 		c.event(protocol.FenceResult{Reason: words}), c.event(protocol.FenceHealth{Reason: words}),

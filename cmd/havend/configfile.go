@@ -26,33 +26,53 @@ import (
 // write is retried.
 const fileInterval = time.Second
 
-// configFile keeps this node's file in line with the configuration in force, and reports what is
-// really on the disk. Only run touches the disk, so a disk that hangs holds nothing else up.
+// diskTimeout is how long a caller waits for the goroutine that accesses the disk.
+const diskTimeout = 3 * time.Second
+
+// Options says where this node's configuration is.
+type Options struct {
+	Path               string // of haven.toml
+	HeartbeatDir       string // if set, ha.cf and haresources in it are used instead, and never written
+	SplitBrainAccepted bool   // for Heartbeat's files
+	StateDir           string
+}
+
+// configFile keeps this node's file in sync with the configuration in force, and reports what is really on
+// the disk. Only Run accesses the disk, so a disk that hangs blocks nothing else. It is safe for concurrent use.
 type configFile struct {
-	settings *settings
-	node     string
-	log      *slog.Logger
-	report   func(api.FileStatus) // called after each change of status; must not block
+	options Options
+	node    string
+	log     *slog.Logger
+	report  func(api.FileStatus) // called after each change of status; must not block
 
 	configured atomic.Pointer[protocol.Configured]
 	found      atomic.Pointer[api.FileStatus]
 	wake       chan struct{}
 	calls      chan func()
 
-	// Only run uses the rest.
+	// Only Run uses the remaining fields.
 	followed string // the digest that was in force at the last check
-	due      bool   // a file that is missing or earlier is to be replaced, whoever has made it so
-	// origin is the digest that the file had when it was last in force: what an edit was made to. It
+	due      bool   // a missing or outdated file is to be replaced, whatever the cause
+	// origin is the digest that the file had when it was last in force: the base of an edit. It
 	// is kept in the state directory, because the edit may be reloaded after a reboot.
-	origin          string
-	content, digest string // of the file at the last check; digest is empty if it was unusable
-	discard         bool   // an operator has asked to replace that content
-	stamp           stamp  // of the file with that content
-	refusal         string // why a reload of that content was refused
+	origin  string
+	content string // of the file at the last check
+	digest  string // of that content; empty if it is invalid
+	discard bool   // an operator has asked to replace that content
+	stamp   stamp  // of the file with that content
+	refusal string // why a reload of that content was refused
 }
 
-func newConfigFile(s *settings, node string, log *slog.Logger, report func(api.FileStatus)) *configFile {
-	f := &configFile{settings: s, node: node, log: log, report: report, wake: make(chan struct{}, 1), calls: make(chan func())}
+// newConfigFile returns the file of a node. report is called after each change of status, and must not block.
+func newConfigFile(o Options, node string, log *slog.Logger, report func(api.FileStatus)) *configFile {
+	f := &configFile{
+		options: o,
+		node:    node,
+		log:     log,
+		report:  report,
+		wake:    make(chan struct{}, 1),
+		calls:   make(chan func()),
+	}
 	f.configured.Store(new(protocol.Configured))
 	f.found.Store(new(api.FileStatus))
 	return f
@@ -80,7 +100,8 @@ func (f *configFile) status() api.FileStatus { return *f.found.Load() }
 func (f *configFile) run(ctx context.Context) {
 	b, _ := os.ReadFile(f.originFile()) // if it is lost, the file counts as unedited
 	f.origin = string(b)
-	for f.check(); ctx.Err() == nil; f.check() { // a last check at the end: the file of a removed node changes just before
+	f.check()
+	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 		case <-time.After(process.UntilTick(fileInterval)):
@@ -88,33 +109,41 @@ func (f *configFile) run(ctx context.Context) {
 		case call := <-f.calls:
 			call()
 		}
+		f.check() // also when ctx has ended: the file of a removed node changes just before
 	}
 }
 
-// do has run call step between two checks, and waits for that, at most askTime.
+// do calls step on the goroutine of Run, between two checks. It waits at most diskTimeout.
 func (f *configFile) do(ctx context.Context, step func()) error {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
 	defer cancel()
+
 	done := make(chan struct{})
+	call := func() {
+		f.check()
+		step()
+		f.check()
+		close(done)
+	}
 	select {
-	case f.calls <- func() { f.check(); step(); f.check(); close(done) }:
+	case f.calls <- call:
 	case <-ctx.Done():
 	}
 	select {
 	case <-done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("the disk with %s or %s has not answered within %v: try again", f.path(), f.settings.stateDir, askTime)
+		return fmt.Errorf("the disk with %s or %s has not answered within %v: try again", f.path(), f.options.StateDir, diskTimeout)
 	}
 }
 
-// await waits for a check. This and the next three methods give up silently: the status shows the rest.
+// await waits for a check. Like the next three methods it ignores a timeout: the status shows the outcome.
 func (f *configFile) await(ctx context.Context) { _ = f.do(ctx, func() {}) }
 
 // repair replaces the file if it is missing or an earlier configuration.
 func (f *configFile) repair(ctx context.Context) { _ = f.do(ctx, func() { f.due = true }) }
 
-// accepted notes that the cluster has taken the file with this digest.
+// accepted records that the cluster has accepted the file with this digest.
 func (f *configFile) accepted(ctx context.Context, digest string) {
 	_ = f.do(ctx, func() {
 		f.setOrigin(digest)
@@ -123,7 +152,7 @@ func (f *configFile) accepted(ctx context.Context, digest string) {
 	})
 }
 
-// refused notes why a reload has failed. The status shows that until the file changes.
+// refused records why a reload has failed. The status shows that until the file changes.
 func (f *configFile) refused(ctx context.Context, why string) {
 	_ = f.do(ctx, func() { f.refusal = why })
 }
@@ -137,7 +166,7 @@ func (f *configFile) base(ctx context.Context) (string, error) {
 	return origin, nil
 }
 
-// restore replaces the file, whatever it has. It returns where the old content is kept, if anywhere.
+// restore replaces the file unconditionally. It returns the path of the backup, if it has made one.
 func (f *configFile) restore(ctx context.Context) (string, error) {
 	var old string
 	var failed error
@@ -146,6 +175,7 @@ func (f *configFile) restore(ctx context.Context) (string, error) {
 		case in.Digest == "":
 			failed = errors.New("there is no cluster yet, and so no configuration in force")
 		case f.digest == in.Digest && (!in.Public || f.content == in.Text):
+			// The file is up to date.
 		case f.byHand(in):
 			failed = errors.New("heartbeat's files are not stored in the cluster: copy them from another node")
 		default:
@@ -159,16 +189,17 @@ func (f *configFile) restore(ctx context.Context) (string, error) {
 	return old, failed
 }
 
-// check looks at the file, replaces it if that is due, and reports its state.
+// check reads the file, replaces it if it is stale, and reports its state.
 func (f *configFile) check() {
 	in := f.inForce()
-	f.due = f.due || f.followed != "" && f.followed != in.Digest
+	if f.followed != "" && f.followed != in.Digest {
+		f.due = true
+	}
 	f.followed = in.Digest
 	s := f.compare(in)
-	// An operator's work is never overwritten: not an edit, and not an earlier file that has just been
-	// put back in order to be reloaded.
-	stale := s.State == api.FileEarlier && (f.due || f.digest == f.origin) || s.State == api.FileMissing && f.due
-	f.due = (stale || f.discard && s.State != "") && !f.byHand(in)
+
+	discard := f.discard && s.State != ""
+	f.due = (f.isStale(s.State) || discard) && !f.byHand(in)
 	if f.due {
 		if _, err := f.write(in); err != nil {
 			s = api.FileStatus{State: api.FileUnwritten, Reason: rootCause(err).Error()}
@@ -177,8 +208,12 @@ func (f *configFile) check() {
 			f.due = false
 		}
 	}
+
 	if s.State != "" {
-		s.Path, s.ByHand, s.Reason, s.Refused = f.path(), f.byHand(in), brief(s.Reason), brief(f.refusal)
+		s.Path = f.path()
+		s.ByHand = f.byHand(in)
+		s.Reason = brief(s.Reason)
+		s.Refused = brief(f.refusal)
 	}
 	if s == f.status() {
 		return
@@ -190,6 +225,18 @@ func (f *configFile) check() {
 	f.report(s)
 }
 
+// isStale reports whether a file in this state may be replaced. An operator's work is never overwritten:
+// neither an edit, nor an earlier file that has just been put back in order to be reloaded.
+func (f *configFile) isStale(state api.FileState) bool {
+	switch state {
+	case api.FileEarlier:
+		return f.due || f.digest == f.origin
+	case api.FileMissing:
+		return f.due
+	}
+	return false
+}
+
 // compare reads the file, and returns its State and Reason.
 func (f *configFile) compare(in protocol.Configured) api.FileStatus {
 	err := f.read()
@@ -197,7 +244,7 @@ func (f *configFile) compare(in protocol.Configured) api.FileStatus {
 		f.setOrigin(f.digest)
 	}
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && f.settings.heartbeat == "":
+	case errors.Is(err, fs.ErrNotExist) && f.options.HeartbeatDir == "":
 		return api.FileStatus{State: api.FileMissing}
 	case err != nil:
 		return api.FileStatus{State: api.FileBroken, Reason: firstMistake(err)}
@@ -211,17 +258,21 @@ func (f *configFile) compare(in protocol.Configured) api.FileStatus {
 
 // read sets content and digest. It reads and parses a valid file only once.
 func (f *configFile) read() error {
-	s := f.settings
-	if s.heartbeat == "" && f.stamp.unchanged(s.config) && f.digest != "" {
-		return nil
+	s := f.options
+	if s.HeartbeatDir == "" {
+		unchanged := f.stamp.unchanged(s.Path)
+		if unchanged && f.digest != "" {
+			return nil
+		}
 	}
+
 	var text []byte
 	var err error
-	if s.heartbeat == "" {
-		text, err = config.ReadLimited(s.config)
+	if s.HeartbeatDir == "" {
+		text, err = config.ReadLimited(s.Path)
 	} else {
 		for _, name := range []string{"ha.cf", "haresources"} {
-			b, _ := config.ReadLimited(filepath.Join(s.heartbeat, name)) // Load reports the error
+			b, _ := config.ReadLimited(filepath.Join(s.HeartbeatDir, name)) // Load reports the error
 			text = append(text, b...)
 		}
 	}
@@ -233,15 +284,17 @@ func (f *configFile) read() error {
 	}
 	if err != nil {
 		f.stamp = stamp{}
-	}
-	if err != nil || f.digest != "" {
 		return err
 	}
+	if f.digest != "" {
+		return nil
+	}
+
 	var l *config.Loaded
-	if s.heartbeat == "" {
-		l, err = config.Parse(s.config, text)
+	if s.HeartbeatDir == "" {
+		l, err = config.Parse(s.Path, text)
 	} else {
-		l, err = heartbeat.Load(s.heartbeat, heartbeat.Options{Node: f.node, SplitBrainAccepted: s.splitBrain != ""})
+		l, err = heartbeat.Load(s.HeartbeatDir, heartbeat.Options{Node: f.node, SplitBrainAccepted: s.SplitBrainAccepted})
 	}
 	if err == nil {
 		f.digest = ownDigest(l, f.node)
@@ -249,7 +302,7 @@ func (f *configFile) read() error {
 	return err
 }
 
-// ownDigest is the digest of as much of a file as counts on a node. A witness may have been given all of it.
+// ownDigest returns the digest of the part of a file that applies to a node. On a witness that is the public part.
 func ownDigest(l *config.Loaded, node string) string {
 	if l.Cluster.IsWitness(node) {
 		return l.Cluster.Public().Digest()
@@ -262,11 +315,11 @@ func (f *configFile) privateOnWitness() (found []config.Problem) {
 	if !f.inForce().Public {
 		return nil
 	}
-	for _, path := range []string{f.settings.config, f.settings.config + ".old"} {
+	for _, path := range []string{f.options.Path, f.options.Path + ".old"} {
 		if l, err := config.Load(path); err == nil && l.Digest != l.Cluster.Public().Digest() {
 			found = append(found, config.Problem{
 				What: fmt.Sprintf("%s has more than a witness needs: whoever takes %s can read the commands and passwords in it", path, f.node),
-				Fix:  fmt.Sprintf("on %s: haven configure restore && rm %s.old", f.node, f.settings.config),
+				Fix:  fmt.Sprintf("on %s: haven configure restore && rm %s.old", f.node, f.options.Path),
 			})
 		}
 	}
@@ -274,10 +327,10 @@ func (f *configFile) privateOnWitness() (found []config.Problem) {
 }
 
 func (f *configFile) write(in protocol.Configured) (old string, err error) {
-	old, err = replaceConfig(f.settings.config, in.Text)
+	old, err = replaceConfig(f.options.Path, in.Text)
 	if err == nil {
 		f.setOrigin(in.Digest)
-		f.log.Info("this node's file has been replaced by the configuration in force", "file", f.settings.config, "digest", in.Digest, "old", old)
+		f.log.Info("this node's file has been replaced by the configuration in force", "file", f.options.Path, "digest", in.Digest, "old", old)
 	}
 	return old, err
 }
@@ -290,15 +343,16 @@ func (f *configFile) setOrigin(digest string) {
 	}
 }
 
-func (f *configFile) originFile() string { return filepath.Join(f.settings.stateDir, "file-origin") }
+func (f *configFile) originFile() string { return filepath.Join(f.options.StateDir, "file-origin") }
 
-func (f *configFile) path() string { return cmp.Or(f.settings.heartbeat, f.settings.config) }
+func (f *configFile) path() string { return cmp.Or(f.options.HeartbeatDir, f.options.Path) }
 
+// byHand reports whether only an operator can update the file, because the cluster does not store its text.
 func (f *configFile) byHand(in protocol.Configured) bool {
-	return f.settings.heartbeat != "" || in.Text == ""
+	return f.options.HeartbeatDir != "" || in.Text == ""
 }
 
-// firstMistake describes an error of loading in one line, without an excerpt: that may hold a password.
+// firstMistake describes a load error in one line, without an excerpt: that may hold a password.
 func firstMistake(err error) string {
 	var mistakes config.Problems
 	if errors.As(err, &mistakes) && len(mistakes) > 0 {

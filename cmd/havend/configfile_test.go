@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"haven/cluster/api"
@@ -37,7 +38,7 @@ type keptFile struct {
 }
 
 func newKeptFile(t *testing.T) *keptFile {
-	k := &keptFile{t: t, configFile: &configFile{settings: &settings{config: filepath.Join(t.TempDir(), "haven.toml"), stateDir: t.TempDir()}}}
+	k := &keptFile{t: t, configFile: &configFile{options: Options{Path: filepath.Join(t.TempDir(), "haven.toml"), StateDir: t.TempDir()}}}
 	k.put(fileOne)
 	k.start(fileOne)
 	return k
@@ -48,10 +49,12 @@ func (k *keptFile) start(texts ...string) {
 	if k.stop != nil {
 		k.stop()
 	}
-	k.configFile = newConfigFile(k.settings, "n1", slog.New(slog.DiscardHandler), func(api.FileStatus) {})
+	k.configFile = newConfigFile(k.options, "n1", slog.New(slog.DiscardHandler), func(api.FileStatus) {})
 	ctx, cancel := context.WithCancel(k.t.Context())
-	wait, _ := background(k.run)(ctx)
-	k.stop = func() { cancel(); wait() }
+	var running sync.WaitGroup
+	file := k.configFile
+	running.Go(func() { file.run(ctx) })
+	k.stop = func() { cancel(); running.Wait() }
 	k.t.Cleanup(k.stop)
 	k.apply(texts...)
 }
@@ -77,9 +80,9 @@ func (k *keptFile) apply(texts ...string) {
 func (k *keptFile) put(text string) {
 	var err error
 	if text == "" {
-		err = os.Remove(k.settings.config)
+		err = os.Remove(k.options.Path)
 	} else {
-		err = writeWhole(k.settings.config, text, nil)
+		err = writeWhole(k.options.Path, text, nil)
 	}
 	if err != nil {
 		k.t.Fatal(err)
@@ -89,7 +92,7 @@ func (k *keptFile) put(text string) {
 func (k *keptFile) want(text string, state api.FileState) {
 	k.t.Helper()
 	k.await(k.t.Context())
-	if b, _ := os.ReadFile(k.settings.config); string(b) != text || k.status().State != state {
+	if b, _ := os.ReadFile(k.options.Path); string(b) != text || k.status().State != state {
 		k.t.Fatalf("the file has %q and is %+v, want %q and %q", b, k.status(), text, state)
 	}
 }
@@ -158,7 +161,7 @@ func TestBaseOfAnEdit(t *testing.T) {
 
 func TestFileThatCannotBeWrittenIsRetried(t *testing.T) {
 	k := newKeptFile(t)
-	if err := os.Mkdir(k.settings.config+".old", 0o755); err != nil { // cannot be replaced by a file
+	if err := os.Mkdir(k.options.Path+".old", 0o755); err != nil { // cannot be replaced by a file
 		t.Fatal(err)
 	}
 	k.apply(fileTwo, fileOne)
@@ -168,7 +171,7 @@ func TestFileThatCannotBeWrittenIsRetried(t *testing.T) {
 	if k.status() != first {
 		t.Errorf("%+v, then %+v", first, k.status())
 	}
-	if err := os.Remove(k.settings.config + ".old"); err != nil {
+	if err := os.Remove(k.options.Path + ".old"); err != nil {
 		t.Fatal(err)
 	}
 	k.want(fileTwo, "")
@@ -177,13 +180,13 @@ func TestFileThatCannotBeWrittenIsRetried(t *testing.T) {
 func TestHeartbeatsFilesAreNotRewritten(t *testing.T) {
 	k := newKeptFile(t)
 	k.stop()
-	k.settings.heartbeat = t.TempDir()
+	k.options.HeartbeatDir = t.TempDir()
 	k.start(fileOne)
 	k.apply(fileTwo, fileOne)
 	if _, err := k.restore(t.Context()); err == nil || !strings.Contains(err.Error(), "copy them") || !k.status().ByHand {
 		t.Errorf("%v, %+v", err, k.status())
 	}
-	if got := files(t, k.settings.heartbeat); len(got) != 0 {
+	if got := files(t, k.options.HeartbeatDir); len(got) != 0 {
 		t.Error(got)
 	}
 }

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
+	"syscall"
 	"time"
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
@@ -19,14 +19,10 @@ import (
 	"haven/agents/systemd"
 	"haven/checks/uplink"
 	"haven/cluster"
-	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/realtime"
 	"haven/config"
 	"haven/control"
-	"haven/control/alerts"
-	"haven/control/health"
-	"haven/control/metrics"
 	"haven/control/server"
 	"haven/fencing"
 	"haven/fencing/watchdog"
@@ -34,9 +30,6 @@ import (
 	"haven/internal/clock/sysclock"
 	"haven/internal/version"
 	"haven/membership"
-	"haven/membership/invitation"
-	"haven/membership/rotation"
-	"haven/membership/rpc"
 	"haven/membership/store"
 	"haven/resources"
 )
@@ -45,83 +38,82 @@ import (
 // elsewhere and returns its result as an event.
 type daemon struct {
 	settings    *settings
-	unit        string // see Status.Unit
 	source      *source
+	unit        string         // see Status.Unit
+	boot        string         // the kernel's boot ID
+	start       string         // see startID
 	startConfig config.Cluster // the configuration that the parts were started with
 	fromStore   bool           // it has started without reading its file
-	machine     machineWatch
 	log         *slog.Logger
-	censor      censor
+	censor      *censor
 
-	core    *cluster.Core
-	members *membership.Membership
-	manager *resources.Manager
-	store   *store.Store
-	guard   *watchdog.Guard
-	pinger  *uplink.Monitor
-	fencer  *fencing.Fencer          // nil until the parts may run programs
-	orphans func(group string) error // waits for the end of the previous daemon's operations
-
-	file        *configFile
-	directors   *directorSet
-	databases   *database.Agent
-	host        *invitation.Host // admits machines that present a token
-	keeper      *rotation.Keeper
-	keyStatus   api.KeyStatus // what the core was told; guarded by the keeper
-	rotating    sync.Mutex    // held by RotateKey
-	journal     *server.Journal
+	// The core, and its input and output.
+	core        *cluster.Core
+	eventLoop   *eventLoop
 	loopHistory loopHistory
-
-	alerts  *alerts.Alerter
-	notices *alerts.Notices
-	outages health.Outages        // only publish uses it
-	report  func() control.Report // what `haven status` gets
-	metrics *metrics.Metrics
-	scrapes *server.Port
-	page    *server.Port
-
-	boot, start string
 	inbox       *queue[protocol.Event]
-	outbox      *outbox // only the loop uses this field and the next seven
-	answers     []answer
-	notes       []api.Notice  // not logged yet
-	noted       time.Duration // when the last were, on CLOCK_BOOTTIME
-	journaled   uint64        // log index up to which the journal is complete
-	unpublished bool          // the status has changed since publish
-	published   time.Duration // when that was, on CLOCK_BOOTTIME
-	due         time.Duration // when the core wants its next step, on CLOCK_BOOTTIME
-	rpc         *rpc.Endpoint // calls between daemons, which bypass the core
+	receiver    *receiver
+	orders      *orderQueue
+	view        *view
 	stores      *queue[protocol.Store]
 	hooks       *queue[protocol.Effect]
-	longPackets chan membership.Message
-	// witnessGarbled is set once a message of a witness could not be decoded.
-	witnessGarbled atomic.Bool
-	leases         chan clock.Instant
-	failed         chan error // fatal errors of the parts
+	leases      chan clock.Instant
+	failed      chan error // fatal errors of the parts
 
-	deadtimeInUse atomic.Int64 // see deadtime
-	stepped       atomic.Int64 // when the loop last stepped the core, on CLOCK_BOOTTIME
-	status        atomic.Pointer[api.Status]
-	inForce       atomic.Pointer[inForce]
-	newAddresses  atomic.Pointer[map[string][]config.Resource] // by group; set before inForce
-	left          atomic.Pointer[context.CancelCauseFunc]      // ends the wait of Leave
-	mu            sync.Mutex
-	changed       chan struct{}
-	replies       map[string]chan api.OrderResult
-	ended         map[string]string // exit reasons reported by other nodes' daemons
+	// These execute the core's effects, or observe for it.
+	members   *membership.Membership
+	manager   *resources.Manager
+	store     *store.Store
+	guard     *watchdog.Guard
+	pinger    *uplink.Monitor
+	fencer    *fencing.Fencer          // nil until the parts may run programs
+	orphans   func(group string) error // waits for the end of the previous daemon's operations
+	file      *configFile
+	directors *directorSet
+	databases *database.Agent
+
+	// These serve operators and other daemons.
+	peers        *peerClient
+	exits        *peerExits
+	keys         *keyManager
+	configurator *configurator
+	admission    *admission
+	reporter     *reporter
+	machine      machineWatch
+	report       func() control.Report // what `haven status` gets
+	scrapes      *server.Port
+	page         *server.Port
 }
 
-// newDaemon opens the store and makes the core, so that errors show before anything starts.
+// Run runs the daemon until it has left the cluster after SIGTERM or SIGINT, ctx ends, or a fatal error occurs.
+// SIGHUP reloads the configuration. A restart is useless after a startup.PermanentError or config.Problems.
+func Run(ctx context.Context, s *settings, log *slog.Logger) error {
+	d, err := newDaemon(s, log)
+	if err != nil {
+		return err
+	}
+
+	// Not earlier: a signal must terminate a daemon that still waits for its store or key.
+	signals := make(chan os.Signal, 4)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
+	return d.run(ctx, signals)
+}
+
+// newDaemon opens the store and creates the core, so that errors show before anything starts.
 func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	d = &daemon{
-		settings: s, log: log, unit: s.instance.OwnUnit(),
-		journal: server.NewJournal(5000), hooks: newQueue[protocol.Effect](),
-		inbox: newQueue[protocol.Event](), stores: newQueue[protocol.Store](), leases: make(chan clock.Instant, 1),
-		failed: make(chan error, 4), longPackets: make(chan membership.Message, 8),
-		changed: make(chan struct{}), replies: map[string]chan api.OrderResult{}, ended: map[string]string{},
+		settings: s,
+		unit:     s.instance.OwnUnit(),
+		censor:   new(censor),
+		inbox:    newQueue[protocol.Event](),
+		stores:   newQueue[protocol.Store](),
+		hooks:    newQueue[protocol.Effect](),
+		leases:   make(chan clock.Instant, 1),
+		failed:   make(chan error, 4),
 	}
-	log = slog.New(censoredLog{log.Handler(), &d.censor})
+	log = slog.New(d.censor.Wrap(log.Handler()))
 	d.log = log
+
 	if err := s.wasRemoved(); err != nil {
 		return nil, err
 	}
@@ -136,24 +128,21 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 		Mark: filepath.Join(s.runDir, "watchdog"), Boot: d.boot, Deliver: d.inbox.put, Now: sysclock.Now, Log: log,
 	})
 	lease := store.ReadLease(d.leaseFile(), d.boot)
-	if err := d.await(func() error { return d.begin(lease) }); err != nil {
+	if err := s.await(d.log, func() error { return d.begin(lease) }); err != nil {
 		return nil, err
 	}
+
 	src := d.source
-	d.file = newConfigFile(s, src.Node, log, func(f api.FileStatus) { d.deliver(protocol.FileChecked{File: f}) })
-	defer func() {
-		if err != nil {
-			_ = d.store.Close()
-		}
-	}()
-	d.rpc = d.newEndpoint(src.Node)
-	d.host = d.newHost()
+	d.makeLoop()
+	d.makeConfigFile()
 	d.directors, err = d.newDirectorSet()
 	if err != nil {
+		_ = d.store.Close()
 		return nil, err
 	}
 	d.makeAlerts(src.Node)
 	d.makeMetrics()
+
 	options := resources.Options{
 		Node: src.Node, Boot: d.boot, Registry: src.Registry, Dir: s.runDir,
 		Deliver: d.deliver, Now: sysclock.Now, Log: log, Grace: d.core.Timing().Grace, BeforeAddress: d.directors.Preinstall,
@@ -166,6 +155,8 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	options.CheckTypes = nodeChecks()
 	d.manager = resources.New(options)
 	d.attachDatabases()
+	d.makeServices()
+
 	if !lease.IsZero() {
 		// Keep the previous daemon's addresses alive until its lease expires.
 		d.manager.SetNodeLease(lease)
@@ -190,20 +181,21 @@ func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 		return err
 	}
 	defer end()
-	d.keepKeys(d.source.keys.Keys())
+
+	d.keys.keepKeys(d.source.keys.Keys())
 	if d.fromStore {
 		go d.readFile(d.core.Digest())
 	}
 	go d.logMachineProblems()
 	d.log.Info("havend is up", "version", version.Number(), "node", d.source.Node, "cluster", d.startConfig.Name, "boot", d.boot)
 	notify(sd.SdNotifyReady + "\nSTATUS=")
-	err = d.loop(ctx, signals)
+	err = d.eventLoop.loop(ctx, signals)
 	if errors.As(err, new(finalError)) {
-		d.keepKeys(nil) // it was removed
+		d.keys.keepKeys(nil) // it was removed
 	} else if err != nil {
-		d.announceExit(err)
+		d.exits.announceExit(err)
 	} else if _, unusable := d.settings.readKeys(); unusable == nil {
-		d.keepKeys(nil)
+		d.keys.keepKeys(nil)
 	}
 	return err
 }

@@ -16,7 +16,7 @@ import (
 	"haven/resources"
 )
 
-// jobCommand makes havend carry out one copy or rewind of a database. Only havend itself uses it.
+// jobCommand makes havend run one copy or rewind of a database. Only havend itself uses it.
 const jobCommand = "database-job"
 
 // attachDatabases connects the agent "primary" to this daemon. It starts nothing.
@@ -26,10 +26,12 @@ func (d *daemon) attachDatabases() {
 	d.databases.Attach(database.Host{
 		StateDir: d.settings.stateDir, Job: []string{program, jobCommand}, Log: d.log,
 		Runner: resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "database"},
-		// A witness has no tasks, and its key would give other bytes.
+		// A witness, whose key would derive a different secret, has no databases.
 		Secret: func(purpose string) []byte { return d.source.keys.Keys()[0].Derive(purpose) },
 		Reaches: func(address string) bool {
-			return slices.ContainsFunc(d.members.Links(), func(l membership.LinkStatus) bool { return l.Up && l.Remote == address })
+			return slices.ContainsFunc(d.members.Links(), func(l membership.LinkStatus) bool {
+				return l.Up && l.Remote == address
+			})
 		},
 		Report: func(group string, r replication.Report) {
 			d.deliver(protocol.DatabaseReported{Group: group, Report: r})
@@ -61,6 +63,7 @@ func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (contr
 	default:
 		return control.DatabaseAnswer{}, control.Errorf(api.CodeUsage, "a database has no action %q", r.Action)
 	}
+
 	now, failure, err := d.databases.Progress(r.Group)
 	if err != nil {
 		return control.DatabaseAnswer{}, control.NotFound("%v", err)

@@ -30,23 +30,26 @@ const (
 	replyTime    = 18 * time.Second // for another node's answer
 )
 
-// loopHistory holds the loop's observations for doctor.Daemon.
+// loopHistory holds the loop's timing, for the status and the doctor.
 type loopHistory struct {
-	started time.Duration
-	heard   atomic.Int64
-	pause   atomic.Pointer[doctor.Pause]
+	stepped atomic.Int64                 // when the loop last stepped the core, on CLOCK_BOOTTIME
+	started time.Duration                // on CLOCK_BOOTTIME
+	heard   atomic.Int64                 // when the first message arrived, on CLOCK_BOOTTIME
+	pause   atomic.Pointer[doctor.Pause] // the last long stall
 }
 
 // noteLate records a pause that came close to deadtime.
 func (d *daemon) noteLate(late time.Duration) {
-	if limit := d.deadtime() / 2; limit > 0 && late >= limit {
+	if limit := d.view.deadtime() / 2; limit > 0 && late >= limit {
 		d.loopHistory.pause.Store(&doctor.Pause{Length: late, End: time.Now()})
 	}
 }
 
-// Diagnose runs the doctor's checks on all nodes. This node's result comes first. A witness may ask nobody.
+// Diagnose runs the doctor's checks on all nodes, or on a witness only locally. This node's result comes first.
 func (d *daemon) Diagnose(ctx context.Context, files bool) []control.Diagnosis {
-	others := slices.DeleteFunc(d.Status().Nodes, func(n api.NodeStatus) bool { return n.Name == d.source.Node || d.source.witness })
+	others := slices.DeleteFunc(d.Status().Nodes, func(n api.NodeStatus) bool {
+		return n.Name == d.source.Node || d.source.witness
+	})
 	all := make([]control.Diagnosis, 1+len(others))
 	came := make([]int64, len(all))
 	var wg sync.WaitGroup
@@ -73,13 +76,14 @@ func (d *daemon) callDiagnose(ctx context.Context, n api.NodeStatus, files bool)
 	if !health.Present(n) {
 		return unknown("it is %s", n.State)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, replyTime)
 	defer cancel()
 	what := ""
 	if files {
 		what = "files"
 	}
-	got, err := d.call(ctx, n.Name, methodDiagnose, what)
+	got, err := d.peers.call(ctx, n.Name, methodDiagnose, what)
 	var e control.Diagnosis
 	switch {
 	case err != nil:
@@ -115,16 +119,17 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 		Started: d.loopHistory.started, FirstContact: time.Duration(d.loopHistory.heard.Load()),
 		Now: sysclock.Now().Boot, Pause: d.loopHistory.pause.Load(),
 	}
-	m.Cluster = &d.inForce.Load().config
+	m.Cluster = &d.view.inForce.Load().config
 	m.Node = d.source.Node
 	m.Links = slices.DeleteFunc(d.Links(), func(l health.Link) bool { return d.isAwayOnPurpose(l.Peer) })
+
 	// What counts is the configuration in force, whatever the file has. Only heartbeat's files are not stored.
 	source := standard.Source{File: d.settings.config, Text: d.file.inForce().Text}
 	if source.Text == "" {
 		source.Heartbeat = d.settings.heartbeat
 		source.SplitBrain = d.settings.splitBrain != ""
 	}
-	r, err := d.read(ctx, source)
+	r, err := d.configurator.read(ctx, source)
 	if r != nil {
 		m.Problems = r.Warnings
 	}
@@ -135,7 +140,8 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	if text, fix := health.ExplainFile(d.source.Node, d.file.status()); text != "" {
 		m.Problems = append(m.Problems, config.Problem{What: text, Fix: fix})
 	}
-	m.Problems = append(m.Problems, d.nodeKeyOnWitness()...)
+	m.Problems = append(m.Problems, d.keys.nodeKeyOnWitness()...)
+
 	file := d.settings.config
 	if d.settings.heartbeat != "" {
 		file = filepath.Join(d.settings.heartbeat, "haresources")
@@ -143,14 +149,16 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	if err := safefile.Protected(file); errors.Is(err, safefile.ErrUnsafe) && !d.source.witness {
 		m.Problems = append(m.Problems, config.Problem{What: "whoever can change the configuration is root on every node", Fix: err.Error()})
 	}
-	inline := m.Cluster != nil && slices.ContainsFunc(m.Cluster.Alerts, func(a config.Alert) bool { return a.Webhook != "" })
-	if info, err := os.Stat(file); inline && err == nil && info.Mode()&0o004 != 0 {
+	hasWebhook := slices.ContainsFunc(m.Cluster.Alerts, func(a config.Alert) bool { return a.Webhook != "" })
+	info, err := os.Stat(file)
+	worldReadable := err == nil && info.Mode()&0o004 != 0
+	if hasWebhook && worldReadable {
 		m.Problems = append(m.Problems, config.Problem{What: "every user can read the URL of a webhook in " + file, Fix: "chmod 600 " + file + "*"})
 	}
 	return doctor.Diagnose(ctx, m, version.Number(), files)
 }
 
-// isAwayOnPurpose reports whether a node is away on purpose.
+// isAwayOnPurpose reports whether a node was shut down or fenced, so that its links are expected to be down.
 func (d *daemon) isAwayOnPurpose(node string) bool {
 	return slices.ContainsFunc(d.Status().Nodes, func(n api.NodeStatus) bool {
 		return n.Name == node && (n.State == api.NodeLeft || n.State == api.NodeFenced)

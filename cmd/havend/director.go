@@ -4,13 +4,11 @@ import (
 	"context"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"haven/agents"
 	ipvsagent "haven/agents/ipvs"
 	ldirectordagent "haven/agents/ldirectord"
 	"haven/checks"
-	"haven/cluster/api"
 	"haven/config"
 	"haven/config/ldirectord"
 	"haven/director"
@@ -24,7 +22,11 @@ import (
 // directorSet holds the daemon's directors and their health check engine.
 type directorSet struct {
 	*director.Directors
-	engine *checks.Engine
+	engine      *checks.Engine
+	source      *source
+	view        *view
+	reporter    *reporter
+	startConfig *config.Cluster
 	// files remembers the path of each resource's ldirectord.cf, so that its virtual services survive
 	// if the file is moved away.
 	files map[string]string
@@ -33,9 +35,23 @@ type directorSet struct {
 // newDirectorSet makes the directors of this node. Nothing is checked before they
 // are configured.
 func (d *daemon) newDirectorSet() (*directorSet, error) {
-	x := &directorSet{files: map[string]string{}}
+	x := &directorSet{
+		source:      d.source,
+		view:        d.view,
+		reporter:    d.reporter,
+		startConfig: &d.startConfig,
+		files:       map[string]string{},
+	}
 	programs := resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "check"}
-	x.engine = checks.New(checks.Options{Programs: programs, Log: d.log, Changed: func(string, checks.Health) { x.Changed(); d.announceChange() }})
+	x.engine = checks.New(checks.Options{
+		Programs: programs,
+		Log:      d.log,
+		Changed: func(string, checks.Health) {
+			x.Changed()
+			d.view.announceChange()
+		},
+	})
+
 	delay := &ipvs.ConnectionDelay{File: filepath.Join(d.settings.runDir, "ipvs-delay.json")}
 	err := delay.ReleaseStale()
 	if err != nil {
@@ -43,10 +59,10 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 	}
 	x.Directors, err = director.New(director.Options{
 		Table: ipvs.New(ipvs.NewSystem(ipvs.Options{})), Checker: x.engine, Dir: d.settings.runDir, Log: d.log,
-		Notify: d.onDirectorEvent, Present: director.Present, DelayConnections: delay.Begin,
+		Notify: d.reporter.onDirectorEvent, Present: director.Present, DelayConnections: delay.Begin,
 		Run:       func(ctx context.Context, argv []string) error { return runHook(ctx, d.settings.runDir, d.boot, argv) },
-		Interface: d.firstInterface,
-		Open:      d.openLdirectord,
+		Interface: x.firstInterface,
+		Open:      x.openLdirectord,
 		Tune: func() {
 			changed, err := ipvs.Expire()
 			if err != nil {
@@ -61,16 +77,19 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 		x.engine.Close()
 		return nil, err
 	}
+
 	for _, name := range []string{"ipvs", "ldirectord", config.SyncAgent} {
-		if found, err := d.source.Registry.Find(name); err == nil {
-			switch a := found.Agent.(type) {
-			case *ipvsagent.Agent:
-				a.Directors = x.Directors
-			case *ipvsagent.Sync:
-				a.Directors = x.Directors
-			case *ldirectordagent.Agent:
-				a.Directors = x.Directors
-			}
+		found, err := d.source.Registry.Find(name)
+		if err != nil {
+			continue
+		}
+		switch a := found.Agent.(type) {
+		case *ipvsagent.Agent:
+			a.Directors = x.Directors
+		case *ipvsagent.Sync:
+			a.Directors = x.Directors
+		case *ldirectordagent.Agent:
+			a.Directors = x.Directors
 		}
 	}
 	return x, nil
@@ -83,16 +102,17 @@ func (x *directorSet) run(ctx context.Context) {
 }
 
 // configureDirectors gives the directors the configuration in force and the operators' orders, until
-// ctx ends. The loop must not: it takes a search for files, and a lock that is held while others write.
-func (d *daemon) configureDirectors(ctx context.Context) {
-	for seen := (*inForce)(nil); ctx.Err() == nil; {
-		changed := d.Changed()
-		s := d.status.Load()
-		d.directors.SetFrozen(frozenGroups(s, d.source.Node))
-		d.directors.SetOrders(s.ServerOrders)
-		if f := d.inForce.Load(); f != seen {
+// ctx ends. This could block the loop: it searches for files, and needs a lock that is held during writes.
+func (x *directorSet) configureDirectors(ctx context.Context) {
+	var seen *inForce
+	for ctx.Err() == nil {
+		changed := x.view.Changed()
+		s := x.view.status.Load()
+		x.SetFrozen(frozenGroups(s, x.source.Node))
+		x.SetOrders(s.ServerOrders)
+		if f := x.view.inForce.Load(); f != seen {
 			seen = f
-			d.directors.Configure(d.units(&f.config))
+			x.Configure(x.units(&f.config))
 		}
 		select {
 		case <-changed:
@@ -102,7 +122,7 @@ func (d *daemon) configureDirectors(ctx context.Context) {
 }
 
 // openLdirectord reads an ldirectord.cf for the directors, and registers its mail alerts.
-func (d *daemon) openLdirectord(path string) (director.File, error) {
+func (x *directorSet) openLdirectord(path string) (director.File, error) {
 	if err := safefile.Protected(path); err != nil { // it names programs that run as root
 		return director.File{}, err
 	}
@@ -110,7 +130,7 @@ func (d *daemon) openLdirectord(path string) (director.File, error) {
 	if err != nil {
 		return director.File{}, err
 	}
-	d.alerts.SetFileAlerts(path, f.Alerts(director.FileName(path, "")))
+	x.reporter.alerts.SetFileAlerts(path, f.Alerts(director.FileName(path, "")))
 	return director.File{
 		Directors: f.Directors, Autoreload: f.Autoreload, Callback: f.Callback, MaintenanceDir: f.MaintenanceDir,
 		InMaintenance: f.InMaintenance,
@@ -119,20 +139,21 @@ func (d *daemon) openLdirectord(path string) (director.File, error) {
 
 // runHook runs a director's hook.
 func runHook(ctx context.Context, dir, boot string, argv []string) error {
-	return resources.HookError(resources.Programs{Dir: dir, Boot: boot, Purpose: "hook"}.Run(ctx, process.Command{Path: argv[0], Args: argv[1:]}))
+	programs := resources.Programs{Dir: dir, Boot: boot, Purpose: "hook"}
+	return resources.HookError(programs.Run(ctx, process.Command{Path: argv[0], Args: argv[1:]}))
 }
 
 // units are the directors that this node may run.
-func (d *daemon) units(c *config.Cluster) []director.Unit {
-	return director.Units(c, d.source.Node, d.ldirectordFile)
+func (x *directorSet) units(c *config.Cluster) []director.Unit {
+	return director.Units(c, x.source.Node, x.ldirectordFile)
 }
 
 // ldirectordFile returns the path of a resource's ldirectord.cf, or "" if it has none.
-func (d *daemon) ldirectordFile(group string, r config.Resource) string {
+func (x *directorSet) ldirectordFile(group string, r config.Resource) string {
 	if r.Agent != "ldirectord" {
 		return "" // without a search for scripts, which could hang
 	}
-	found, err := d.source.Registry.Find(r.Agent)
+	found, err := x.source.Registry.Find(r.Agent)
 	if err != nil {
 		return "" // the start will report the error
 	}
@@ -142,36 +163,22 @@ func (d *daemon) ldirectordFile(group string, r config.Resource) string {
 	}
 	key := agents.Key(group, r.Name)
 	if path, err := a.Path(r); err == nil {
-		d.directors.files[key] = path
+		x.files[key] = path
 	}
-	path := d.directors.files[key]
-	if path == "" && d.directors.Recorded(group, r.Name) {
+	path := x.files[key]
+	if path == "" && x.Recorded(group, r.Name) {
 		path = a.ExpectedPath(r) // the previous daemon ran it: keep its table until the probe
 	}
 	return path
 }
 
-// onDirectorEvent reports a director's event. Every node checks the servers, but only the active one adds
-// to the history.
-func (d *daemon) onDirectorEvent(e director.Event) {
-	e.Text = d.censor.clean(e.Text)
-	n := api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.NoticeLevel(e.Level), Kind: api.NoticeKind(e.Kind),
-		Node: d.source.Node, Group: e.Group, Resource: e.Resource, Text: e.Text}
-	d.alertDirector(e)
-	if !e.Active {
-		d.log.Debug("on standby: "+e.Text, "group", e.Group, "resource", e.Resource)
-		return
-	}
-	d.note(n)
-}
-
 // firstInterface returns the interface that has this node's first address.
-func (d *daemon) firstInterface() (string, error) {
-	c := &d.startConfig
-	if f := d.inForce.Load(); f != nil {
+func (x *directorSet) firstInterface() (string, error) {
+	c := x.startConfig
+	if f := x.view.inForce.Load(); f != nil {
 		c = &f.config
 	}
-	return director.FirstInterface(c, d.source.Node)
+	return director.FirstInterface(c, x.source.Node)
 }
 
 // Directors implements control.Daemon.

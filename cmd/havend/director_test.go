@@ -31,20 +31,21 @@ func (idle) Health(string) (checks.Health, bool) { return checks.Health{}, false
 func TestUnitOfAFileThatHasGone(t *testing.T) {
 	dir := t.TempDir()
 	ha := filepath.Join(dir, "ha.d")
-	daemon := func() *daemon {
+	restart := func() *directorSet {
 		dirs, err := director.New(director.Options{Checker: idle{}, Dir: dir})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return &daemon{
+		return &directorSet{
 			source:    &source{Node: "n1", Registry: standard.New(standard.Options{HeartbeatDir: ha})},
-			directors: &directorSet{Directors: dirs, files: map[string]string{}},
+			Directors: dirs,
+			files:     map[string]string{},
 		}
 	}
 	c := &config.Cluster{Groups: []config.Group{{Name: "web", Nodes: []string{"n1"}, Resources: []config.Resource{
 		{Name: "ldirectord", Agent: "ldirectord", Args: []string{"www.cf"}},
 	}}}}
-	if units := daemon().units(c); len(units) != 0 {
+	if units := restart().units(c); len(units) != 0 {
 		t.Fatal("units for a file that never existed: ", units)
 	}
 	if err := os.MkdirAll(filepath.Join(dir, "ipvs"), 0o755); err != nil {
@@ -54,7 +55,7 @@ func TestUnitOfAFileThatHasGone(t *testing.T) {
 		[]byte(`{"services":[],"units":[{"group":"web","resource":"ldirectord"}]}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if units := daemon().units(c); len(units) != 1 || units[0].File != filepath.Join(ha, "www.cf") {
+	if units := restart().units(c); len(units) != 1 || units[0].File != filepath.Join(ha, "www.cf") {
 		t.Fatalf("%+v", units)
 	}
 }
@@ -98,31 +99,34 @@ func TestOneMachineWithItsLdirectordFile(t *testing.T) {
 			}
 		}
 	}}
-	d := &daemon{source: &source{Node: reading.Node, Registry: reading.Registry}, alerts: alerts.New(alerts.Options{}),
-		directors: &directorSet{files: map[string]string{}}}
-	defer d.alerts.Close(t.Context())
-	d.directors.engine = checks.New(checks.Options{Changed: func(string, checks.Health) { d.directors.Changed() }})
-	d.directors.Directors, err = director.New(director.Options{Table: ipvs.New(kernel), Checker: d.directors.engine, Dir: dir, Open: d.openLdirectord})
+	d := &directorSet{
+		source:   &source{Node: reading.Node, Registry: reading.Registry},
+		reporter: &reporter{alerts: alerts.New(alerts.Options{})},
+		files:    map[string]string{},
+	}
+	defer d.reporter.alerts.Close(t.Context())
+	d.engine = checks.New(checks.Options{Changed: func(string, checks.Health) { d.Changed() }})
+	d.Directors, err = director.New(director.Options{Table: ipvs.New(kernel), Checker: d.engine, Dir: dir, Open: d.openLdirectord})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
-	go func() { defer close(ended); d.directors.run(ctx) }()
+	go func() { defer close(ended); d.run(ctx) }()
 	defer func() { cancel(); <-ended }()
 
 	c := &reading.Loaded.Cluster
-	d.directors.Configure(d.units(c))
+	d.Configure(d.units(c))
 	group := c.Groups[0]
-	if _, err := d.directors.Start(ctx, group.Name, group.Resources[0].Name); err != nil {
+	if _, err := d.Start(ctx, group.Name, group.Resources[0].Name); err != nil {
 		t.Fatal(err)
 	}
 	select {
 	case <-serves:
 	case <-time.After(30 * time.Second):
-		t.Fatalf("the server is not in the table: %+v", d.directors.Status())
+		t.Fatalf("the server is not in the table: %+v", d.Status())
 	}
-	if err := d.directors.Stop(ctx, group.Name, group.Resources[0].Name); err != nil || len(kernel.Services()) > 0 {
+	if err := d.Stop(ctx, group.Name, group.Resources[0].Name); err != nil || len(kernel.Services()) > 0 {
 		t.Fatal(err, kernel.Services())
 	}
 }

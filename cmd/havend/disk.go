@@ -31,7 +31,8 @@ func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err e
 	d.store, _, err = store.Open(d.settings.stateDir)
 	if errors.Is(err, store.ErrInUse) || errors.Is(err, store.ErrNewerFormat) {
 		return stored, 0, err
-	} else if err != nil {
+	}
+	if err != nil {
 		// The previous daemon's services still run, so this one must not wait for the disk.
 		d.store = store.FromCopy(d.settings.stateDir, copied, d.boot)
 		if d.store == nil {
@@ -39,6 +40,7 @@ func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err e
 		}
 		d.log.Error("the cluster's log on disk cannot be read: using the copy in memory, and writing it again; check the disk", "error", err)
 	}
+
 	stored, returned, err := d.store.RecoverRollback(copied, d.boot)
 	if returned {
 		d.log.Warn("the cluster's log on disk was put back to an earlier state, or replaced by another node's, while this machine was running: "+
@@ -46,10 +48,12 @@ func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err e
 	}
 	if err != nil {
 		_ = d.store.Close()
-	}
-	if err != nil || stored.Identity.Lineage != "" {
 		return stored, 0, err
 	}
+	if stored.Identity.Lineage != "" {
+		return stored, 0, nil
+	}
+
 	// A new cluster includes the disk's latency in its agreed timing.
 	delay, err = d.store.MeasureCommit(20)
 	if err != nil {
@@ -164,7 +168,7 @@ func (d *daemon) setNodeLease(until clock.Instant) {
 func (d *daemon) writeLeases(ctx context.Context) {
 	file := store.NewLeaseFile(d.leaseFile(), d.boot)
 	defer file.Close()
-	warned := false // warn once: a lease arrives with every beat
+	warned := false // warn once: a lease arrives with every heartbeat
 	for {
 		select {
 		case <-ctx.Done():

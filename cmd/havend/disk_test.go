@@ -15,6 +15,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/config/key"
 	"haven/control"
 	"haven/control/server"
 	"haven/fencing/watchdog"
@@ -106,14 +107,19 @@ func TestLowSpace(t *testing.T) {
 // TestStoreThatCannotBeOpened: the daemon waits, reports why, and continues as soon as it
 // can open the store.
 func TestStoreThatCannotBeOpened(t *testing.T) {
-	s := formed(t, "127.0.0.1")
+	dir := t.TempDir()
+	s := settings{config: filepath.Join(dir, "haven.toml"), key: filepath.Join(dir, "key"), node: "first", runDir: dir}
+	const text = "cluster = \"stored\"\n[nodes]\nfirst = [\"127.0.0.1\"]\n"
+	if err := errors.Join(key.Generate(s.key), os.WriteFile(s.config, []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
 	s.stateDir, s.socket = filepath.Join(s.runDir, "new"), filepath.Join(s.runDir, "socket")
 	d := &daemon{settings: &s, guard: watchdog.NewGuard(watchdog.GuardOptions{}), log: slog.New(slog.DiscardHandler)}
 	if err := os.WriteFile(d.settings.stateDir, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	opened := make(chan error)
-	go func() { opened <- d.await(func() error { return d.begin(clock.Instant{}) }) }()
+	go func() { opened <- s.await(d.log, func() error { return d.begin(clock.Instant{}) }) }()
 	client := control.Dial(d.settings.socket)
 	defer client.Close()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"haven/cluster/api"
@@ -9,49 +10,68 @@ import (
 	"haven/membership/rpc"
 )
 
+// peerExits exchanges fatal errors with the other daemons. It is safe for concurrent use.
+type peerExits struct {
+	source   *source
+	censor   *censor
+	view     *view
+	peers    *peerClient
+	reporter *reporter
+
+	mu    sync.Mutex
+	ended map[string]string // by node
+}
+
 // announceExit sends a fatal error to the other nodes. Their status would otherwise show only that
 // this node is offline or restarting.
-func (d *daemon) announceExit(err error) {
-	for _, n := range d.inForce.Load().config.Nodes {
+func (e *peerExits) announceExit(err error) {
+	for _, n := range e.view.inForce.Load().config.Nodes {
 		switch {
-		case n.Name == d.source.Node:
+		case n.Name == e.source.Node:
 		case n.Witness: // the error may quote the configuration
-			d.rpc.Notify(n.Name, methodEnded, "the details are in its journal")
+			e.peers.rpc.Notify(n.Name, methodEnded, "the details are in its journal")
 		default:
-			d.rpc.Notify(n.Name, methodEnded, err.Error())
+			e.peers.rpc.Notify(n.Name, methodEnded, err.Error())
 		}
 	}
 }
 
-// maxExitText is how many bytes of another daemon's error are looked at. A witness could send megabytes.
+// maxExitText limits another daemon's error, in bytes. A witness could send megabytes.
 const maxExitText = 8 << 10
 
 // handleEnded records another daemon's fatal error. A repeated error is recorded once.
-func (d *daemon) handleEnded(_ context.Context, r rpc.Request) rpc.Reply {
+func (e *peerExits) handleEnded(_ context.Context, r rpc.Request) rpc.Reply {
 	node := r.From
-	why := d.censor.clean(r.Arg[:min(len(r.Arg), maxExitText)])
-	d.mu.Lock()
-	news := d.ended[node] != why
-	d.ended[node] = why
-	d.mu.Unlock()
+	why := e.censor.clean(r.Arg[:min(len(r.Arg), maxExitText)])
+	e.mu.Lock()
+	news := e.ended[node] != why
+	e.ended[node] = why
+	e.mu.Unlock()
 	if !news || r.Untrusted { // a witness could fill the history
 		return rpc.Reply{}
 	}
-	d.journal.Append(api.Notice{
+	e.reporter.journal.Append(api.Notice{
 		Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeEnded, Node: node,
 		Text: "the daemon of " + node + " has ended: " + why,
 	})
-	d.announceChange()
+	e.view.announceChange()
 	return rpc.Reply{}
 }
 
-// forgetExits drops the fatal errors of daemons that are in contact again.
-func (d *daemon) forgetExits(s *api.Status) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+// exitReason returns the fatal error of a node's daemon, or "".
+func (e *peerExits) exitReason(node string) string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.ended[node]
+}
+
+// forgetExits drops the fatal errors of daemons that are online again.
+func (e *peerExits) forgetExits(s *api.Status) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	for _, n := range s.Nodes {
 		if health.Present(n) {
-			delete(d.ended, n.Name)
+			delete(e.ended, n.Name)
 		}
 	}
 }

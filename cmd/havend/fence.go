@@ -20,14 +20,14 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 		Deliver: d.deliver, Now: sysclock.Now, Log: d.log,
 		Notify: func(node, text string) {
 			text = d.censor.clean(text)
-			d.note(api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeFencing, Node: node, Text: text})
+			d.reporter.note(api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeFencing, Node: node, Text: text})
 		},
 	})
 	d.fencer.Configure(d.startConfig)
 	go func() {
-		// At startup, mistakes in fence devices are only warnings: a missing node would be worse. Reload
-		// and apply reject the same mistakes.
-		mistakes, warnings := checkFencing(ctx, &d.inForce.Load().config, config.Nowhere)
+		// At startup, errors in fence devices are only warnings: a missing node would be worse. Reload
+		// and apply reject the same errors.
+		mistakes, warnings := checkFencing(ctx, &d.view.inForce.Load().config, config.Nowhere)
 		for _, p := range append(mistakes, warnings...) {
 			d.log.Warn(oneLine(p))
 		}
@@ -53,7 +53,7 @@ func checkFencing(ctx context.Context, c *config.Cluster, at config.Locate) (mis
 	return p.Check(ctx, c, at)
 }
 
-// withFencing validates a configuration that is about to come into force, fence devices included.
+// withFencing returns checkFencing as an additional validation for a new configuration.
 func withFencing(ctx context.Context) func(*config.Cluster, config.Locate) (mistakes, warnings config.Problems) {
 	return func(c *config.Cluster, at config.Locate) (config.Problems, config.Problems) {
 		return checkFencing(ctx, c, at)

@@ -11,37 +11,22 @@ import (
 	"haven/internal/process"
 )
 
-// record adds what the status has shown to the history and the alerts. The log has the causes already.
-func (d *daemon) record(notices []api.Notice) {
-	for _, n := range api.Summarize(notices) {
-		d.journal.Append(n)
-		if n.Kind != api.NoticeResolved {
-			d.alertNotice(n)
-		}
-	}
-	for _, n := range notices {
-		if n.Kind == api.NoticeResolved { // they may end problems that were reported apart
-			d.alertNotice(n)
-		}
-	}
-}
-
-// watchProblems records the problems that last, and what happens to databases. It reads the report that `haven status` gets,
-// so it misses none. That rates every group, so it is read only after a change, or while a problem is too young to be told.
+// watchProblems records persistent problems and database events. It reads the same report as `haven status`, so it
+// misses none. That report assesses every group, so it is read only after a change, or while a problem is pending.
 func (d *daemon) watchProblems(ctx context.Context) {
 	var lasting health.Lasting
 	var databases health.DatabaseEvents
 	var rated *api.Status
 	var own []health.Problem
 	for process.Tick(ctx, time.Second) == nil {
-		changed := d.Changed()
-		published := d.status.Load()
+		changed := d.view.Changed()
+		published := d.view.status.Load()
 		was := own
 		own = d.problemsWithoutGroups()
 		if published != rated || lasting.Waits() || databases.Waits() || !slices.Equal(own, was) {
 			r := d.report()
-			d.record(databases.Observe(r.Status, time.Now()))
-			d.record(lasting.Observe(r.Status, r.Health, time.Now()))
+			d.reporter.record(databases.Observe(r.Status, time.Now()))
+			d.reporter.record(lasting.Observe(r.Status, r.Health, time.Now()))
 			rated = published
 			continue
 		}
@@ -53,7 +38,7 @@ func (d *daemon) watchProblems(ctx context.Context) {
 	}
 }
 
-// problemsEvery is the interval at which a daemon at rest looks for problems that no event announces.
+// problemsEvery is the interval at which an idle daemon polls for problems that cause no event.
 const problemsEvery = 5 * time.Second
 
 // problemsWithoutGroups includes the problems that come without a new status: of the machine, its links and its loop.

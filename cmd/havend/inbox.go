@@ -26,7 +26,7 @@ func (q *queue[T]) put(item T) {
 	}
 }
 
-// take appends up to most items to to, oldest first. It signals ready again if items remain.
+// take appends up to limit items to dst, oldest first. It signals ready again if items remain.
 func (q *queue[T]) take(to []T, most int) []T {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -28,14 +28,14 @@ type findings struct {
 	Lacks     []api.Lack `json:"lacks,omitempty"`
 }
 
-// inspectLimit bounds the groups of an inspection, in bytes of JSON: a request is repeated until it is
-// answered. For further groups a dry run knows only what this node lacks.
+// inspectLimit bounds the groups of an inspection, in bytes of JSON, because a request is retransmitted until
+// it is answered. A dry run checks further groups only on this node.
 const inspectLimit = 64 << 10
 
-// inspect asks the nodes about a new configuration. missing says which of them do not have a new address
-// of theirs. lacks is for a dry run, and covers the other nodes. A node that does not answer is no reason
+// inspect has the nodes check a new configuration. missing names those that do not have their new address.
+// For a dry run, unmet lists the other nodes' missing prerequisites. A node that does not answer is no reason
 // to refuse a change: watchAddresses reports it later.
-func (d *daemon) inspect(ctx context.Context, old, next *config.Cluster, diff []config.Change, dryRun bool) (missing string, lacks []api.Lack) {
+func (cf *configurator) inspect(ctx context.Context, old, next *config.Cluster, diff []config.Change, dryRun bool) (missing string, lacks []api.Lack) {
 	ask := inspection{Addresses: map[string][]string{}}
 	for _, n := range next.Nodes {
 		was, member := old.Node(n.Name)
@@ -45,21 +45,27 @@ func (d *daemon) inspect(ctx context.Context, old, next *config.Cluster, diff []
 			}
 		}
 	}
+
 	size := 0
 	for _, g := range next.Groups {
-		if dryRun && size < inspectLimit && slices.ContainsFunc(diff, func(c config.Change) bool { return c.Group == g.Name }) {
-			ask.Groups, size = append(ask.Groups, g), size+len(asJSON(g))
+		if !dryRun || size >= inspectLimit {
+			break
+		}
+		if slices.ContainsFunc(diff, func(c config.Change) bool { return c.Group == g.Name }) {
+			ask.Groups = append(ask.Groups, g)
+			size += len(asJSON(g))
 		}
 	}
 	if len(ask.Addresses)+len(ask.Groups) == 0 {
 		return "", nil
 	}
-	replies := d.askEach(ctx, methodInspect, ask.of, d.handleInspect)
+
+	replies := cf.peers.askEach(ctx, methodInspect, ask.of, cf.handleInspect)
 	var texts []string
 	for _, node := range slices.Sorted(maps.Keys(replies)) {
 		var f findings
 		_ = json.Unmarshal([]byte(replies[node].Text), &f) // a refusal is like no answer
-		if d.namesWitness(node) {
+		if cf.view.namesWitness(node) {
 			f = ask.fromWitness(node, f)
 		}
 		lacks = append(lacks, f.Lacks...)
@@ -70,15 +76,16 @@ func (d *daemon) inspect(ctx context.Context, old, next *config.Cluster, diff []
 	return strings.Join(texts, "; "), lacks
 }
 
-// of returns the question for one machine. A witness is asked only about its own addresses: groups have passwords.
+// of returns the request for one node. A witness is asked only about its own addresses: groups have passwords.
 func (ask inspection) of(n api.NodeStatus) (arg string, asked bool) {
 	if !n.Witness {
 		return asJSON(ask), true
 	}
-	return asJSON(inspection{Addresses: map[string][]string{n.Name: ask.Addresses[n.Name]}}), len(ask.Addresses[n.Name]) > 0
+	own := ask.Addresses[n.Name]
+	return asJSON(inspection{Addresses: map[string][]string{n.Name: own}}), len(own) > 0
 }
 
-// fromWitness returns what counts of a witness's answer. It can object to nothing but new addresses of its own.
+// fromWitness filters a witness's answer. It may object only to its own new addresses.
 func (ask inspection) fromWitness(name string, f findings) findings {
 	said := strings.Split(f.NoAddress, ", ")
 	missing := slices.DeleteFunc(slices.Clone(ask.Addresses[name]), func(a string) bool { return !slices.Contains(said, a) })
@@ -86,21 +93,21 @@ func (ask inspection) fromWitness(name string, f findings) findings {
 }
 
 // handleInspect handles methodInspect.
-func (d *daemon) handleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
+func (cf *configurator) handleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 	var ask inspection
 	if err := json.Unmarshal([]byte(r.Arg), &ask); err != nil {
 		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
 	}
-	node := d.source.Node
+	node := cf.source.Node
 	var f findings
-	if !d.settings.listen.Address.IsValid() { // otherwise its address in [nodes] is not meant to be its own
+	if !cf.settings.listen.Address.IsValid() { // otherwise its address in [nodes] is not meant to be its own
 		f.NoAddress = missingAddresses(ask.Addresses[node])
 	}
 	for _, g := range ask.Groups {
-		if r.From == node || !slices.Contains(g.Nodes, node) { // the caller has looked when it read the file
+		if r.From == node || !slices.Contains(g.Nodes, node) { // the caller has checked itself when it read the file
 			continue
 		}
-		if text := d.manager.Lacks(ctx, g); text != "" {
+		if text := cf.manager.Lacks(ctx, g); text != "" {
 			f.Lacks = append(f.Lacks, api.Lack{Group: g.Name, Node: node, Text: text})
 		}
 	}
@@ -118,8 +125,9 @@ func asJSON(v any) string {
 // watchAddresses tells the core which of its own addresses this machine lacks. The links do not show
 // that: a running daemon keeps a former address until it has the new one.
 func (d *daemon) watchAddresses(ctx context.Context) {
-	for reported := ""; process.Tick(ctx, time.Second) == nil; {
-		own, _ := d.inForce.Load().config.Node(d.source.Node)
+	reported := ""
+	for process.Tick(ctx, time.Second) == nil {
+		own, _ := d.view.inForce.Load().config.Node(d.source.Node)
 		var needed []string
 		for _, at := range d.settings.listen.BindAddresses(&own, 0) {
 			if !at.Addr().IsUnspecified() {
@@ -133,7 +141,7 @@ func (d *daemon) watchAddresses(ctx context.Context) {
 	}
 }
 
-// missingAddresses lists those of the addresses that this machine surely does not have.
+// missingAddresses lists the addresses that are known not to be configured on this machine.
 func missingAddresses(addresses []string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(addresses), mayHaveAddress), ", ")
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"haven/cluster/api"
@@ -15,41 +17,57 @@ import (
 	"haven/membership/rpc"
 )
 
+// admission adds, replaces and removes nodes, for haven invite, join and leave.
+type admission struct {
+	settings     *settings
+	source       *source
+	log          *slog.Logger
+	view         *view
+	orders       *orderQueue
+	peers        *peerClient
+	file         *configFile
+	configurator *configurator
+
+	host *invitation.Host                        // admits machines that present a token
+	left atomic.Pointer[context.CancelCauseFunc] // ends the wait of Leave
+}
+
 func (d *daemon) newHost() *invitation.Host {
 	return invitation.NewHost(invitation.Options{
 		Version: version.Number(), Node: d.source.Node, Keys: d.source.keys, Log: d.log, Listen: d.settings.listen,
-		Configuration: func() *config.Cluster { return &d.inForce.Load().config },
+		Configuration: func() *config.Cluster { return &d.view.inForce.Load().config },
 		Admit: func(open bool) {
 			if open {
-				d.members.Admit(d.host)
+				d.members.Admit(d.admission.host)
 			} else {
 				d.members.Admit(nil)
 			}
 		},
 		Add: func(ctx context.Context, n config.Node, by string, hand func(file string) error) error {
-			return d.forGuest(n, d.add(ctx, n, by, hand))
+			return d.admission.forGuest(n, d.admission.add(ctx, n, by, hand))
 		},
 	})
 }
 
 // Invite creates a token that lets one machine join.
-func (d *daemon) Invite(_ context.Context, by string, witness bool) (control.Invitation, error) {
-	if d.source.witness {
+func (ad *admission) Invite(_ context.Context, by string, witness bool) (control.Invitation, error) {
+	if ad.source.witness {
 		return control.Invitation{}, control.Errorf(api.CodeNoPermission, "a witness cannot invite: run haven invite on a node")
 	}
-	if _, _, err := d.configText(); err != nil {
+	if _, _, err := ad.configText(); err != nil {
 		return control.Invitation{}, err
 	}
-	in := d.inForce.Load()
-	own, ok := in.config.Node(d.source.Node)
+	in := ad.view.inForce.Load()
+	own, ok := in.config.Node(ad.source.Node)
 	if !ok {
 		return control.Invitation{}, errors.New("this node is being removed from the cluster: invite on another one")
 	}
-	token, until, err := d.host.Invite(invitation.Terms{By: by, OnlyWitness: witness})
+
+	token, until, err := ad.host.Invite(invitation.Terms{By: by, OnlyWitness: witness})
 	if err != nil {
 		return control.Invitation{}, err
 	}
-	d.log.Info("a machine can join with a token", "by", by, "until", until.Format(time.TimeOnly))
+	ad.log.Info("a machine can join with a token", "by", by, "until", until.Format(time.TimeOnly))
 	address := own.Addresses[0]
 	if at := own.Endpoints(in.config.Port)[0]; at.Port() != config.DefaultPort {
 		address = at.String()
@@ -59,12 +77,12 @@ func (d *daemon) Invite(_ context.Context, by string, witness bool) (control.Inv
 
 // configText returns the text of the configuration in force, and its digest. It fails unless the cluster
 // can change it.
-func (d *daemon) configText() (text, digest string, err error) {
-	if d.settings.heartbeat != "" {
+func (ad *admission) configText() (text, digest string, err error) {
+	if ad.settings.heartbeat != "" {
 		return "", "",
 			errors.New("this cluster runs from heartbeat's files: nodes are added to them by hand, or to the haven.toml that haven configure show prints")
 	}
-	st := d.status.Load()
+	st := ad.view.status.Load()
 	if !st.Quorum || st.Pending != "" || st.LogUnwritable != "" {
 		return "", "", &control.Error{
 			Code: api.CodeNoQuorum,
@@ -72,22 +90,23 @@ func (d *daemon) configText() (text, digest string, err error) {
 				"if one of two nodes is dead, first: haven node confirm-fenced NODE",
 		}
 	}
-	in := d.file.inForce()
-	if file, err := config.Load(d.settings.config); err == nil && file.Digest == in.Digest {
+
+	in := ad.file.inForce()
+	if file, err := config.Load(ad.settings.config); err == nil && file.Digest == in.Digest {
 		in.Text = file.Source.Text // it may have newer comments
 	}
 	if in.Text == "" {
-		return "", "", fmt.Errorf("%s is not the configuration in force (haven configure diff): apply the right one first", d.settings.config)
+		return "", "", fmt.Errorf("%s is not the configuration in force (haven configure diff): apply the right one first", ad.settings.config)
 	}
 	return in.Text, in.Digest, nil
 }
 
 // change applies text, which was derived from the configuration with digest base. It ignores
 // cancellation: a sent order is executed anyway, and the caller needs the result to undo it.
-func (d *daemon) change(ctx context.Context, by, text, base string) (control.Applied, error) {
+func (ad *admission) change(ctx context.Context, by, text, base string) (control.Applied, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
-	a, err := d.Apply(ctx, by, control.ApplyRequest{File: d.settings.config, Text: text, Base: base})
+	a, err := ad.configurator.Apply(ctx, by, control.ApplyRequest{File: ad.settings.config, Text: text, Base: base})
 	if err == nil && a.Code != api.CodeOK {
 		err = &control.Error{Code: a.Code, Text: a.Text}
 		if len(a.Mistakes) > 0 {
@@ -97,54 +116,57 @@ func (d *daemon) change(ctx context.Context, by, text, base string) (control.App
 	return a, err
 }
 
-// add applies a configuration with one more node. Once that is stored, hand gives the node its
+// add applies a configuration with one more node. Once that is stored, sendFile gives the node its
 // file. The configuration comes into force when the new node has stored it too; until then add can
 // undo it.
-func (d *daemon) add(ctx context.Context, n config.Node, by string, hand func(file string) error) error {
-	before, base, err := d.configText()
+func (ad *admission) add(ctx context.Context, n config.Node, by string, hand func(file string) error) error {
+	before, base, err := ad.configText()
 	if err != nil {
 		return err
 	}
 	if n.Witness {
 		hand = publicOnly(hand)
 	}
-	if old, known := d.inForce.Load().config.Node(n.Name); known {
-		return d.replace(ctx, replacement{old: old, next: n, by: by, text: before, base: base}, hand)
+	if old, known := ad.view.inForce.Load().config.Node(n.Name); known {
+		return ad.replace(ctx, replacement{old: old, next: n, by: by, text: before, base: base}, hand)
 	}
 	with, err := config.AddNode(before, n)
 	if err != nil {
 		return err
 	}
-	applied, err := d.change(ctx, by, with, base)
+	applied, err := ad.change(ctx, by, with, base)
 	if err != nil {
 		return err
 	}
-	if err = hand(with); err == nil {
-		err = d.awaitGuest(ctx, func(st *api.Status) bool { return st.Digest == applied.Digest && st.Pending == "" })
+	err = hand(with)
+	if err == nil {
+		err = ad.awaitGuest(ctx, func(st *api.Status) bool { return st.Digest == applied.Digest && st.Pending == "" })
 	}
 	if err == nil {
 		return nil
 	}
-	_, undone := d.change(ctx, by, before, base)
+
+	_, undone := ad.change(ctx, by, before, base)
 	switch {
 	case undone == nil:
 		return err
-	case d.inForce.Load().digest == applied.Digest:
+	case ad.view.inForce.Load().digest == applied.Digest:
 		return nil // the node has joined after all
 	}
 	return fmt.Errorf("%w; and %s is still in a configuration that is pending: apply one without it (%w)", err, n.Name, undone)
 }
 
-// forGuest returns what a guest may be told of an error. Mistakes quote the file, and a guest can cause one with its name.
-func (d *daemon) forGuest(guest config.Node, err error) error {
+// forGuest redacts an error for a joining witness. Validation errors quote the file, and the witness can
+// provoke one with its name.
+func (ad *admission) forGuest(guest config.Node, err error) error {
 	if !guest.Witness || !errors.As(err, new(config.Problems)) {
 		return err
 	}
-	d.log.Warn("the configuration would not be valid with this witness", "witness", guest.Name, "error", err)
+	ad.log.Warn("the configuration would not be valid with this witness", "witness", guest.Name, "error", err)
 	return errors.New("the configuration would not be valid with this name and these addresses: the journal of havend there says why")
 }
 
-// publicOnly makes a function that hands a file over pass on only what a witness may have.
+// publicOnly wraps sendFile, so that it sends only the part of the file that a witness may have.
 func publicOnly(hand func(file string) error) func(file string) error {
 	return func(text string) error {
 		whole, err := config.Parse("haven.toml", []byte(text))
@@ -155,9 +177,9 @@ func publicOnly(hand func(file string) error) func(file string) error {
 	}
 }
 
-// awaitGuest waits until the status shows that a guest is a node.
-func (d *daemon) awaitGuest(ctx context.Context, joined func(*api.Status) bool) error {
-	if err := d.awaitStatus(ctx, joined); err != nil {
+// awaitGuest waits until the status shows that a joining machine is a member.
+func (ad *admission) awaitGuest(ctx context.Context, joined func(*api.Status) bool) error {
+	if err := ad.view.awaitStatus(ctx, joined); err != nil {
 		return fmt.Errorf("it has not become a node: %w", err)
 	}
 	return nil
@@ -165,16 +187,17 @@ func (d *daemon) awaitGuest(ctx context.Context, joined func(*api.Status) bool) 
 
 // Leave asks another node to remove this one from the configuration. It succeeds only when this node has
 // been told of its removal. Until then it may have a vote, without which the other nodes lose their quorum.
-func (d *daemon) Leave(ctx context.Context, by string) (api.OrderResult, error) {
-	d.log.Info("asking another node to remove this node from the configuration", "by", by)
+func (ad *admission) Leave(ctx context.Context, by string) (api.OrderResult, error) {
+	ad.log.Info("asking another node to remove this node from the configuration", "by", by)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	d.left.Store(&cancel)
-	for _, n := range d.status.Load().Nodes {
-		if n.Name == d.source.Node || n.Witness || !health.Present(n) {
+	ad.left.Store(&cancel)
+
+	for _, n := range ad.view.status.Load().Nodes {
+		if n.Name == ad.source.Node || n.Witness || !health.Present(n) {
 			continue
 		}
-		a, err := d.rpc.Call(ctx, n.Name, methodLeave, by)
+		a, err := ad.peers.rpc.Call(ctx, n.Name, methodLeave, by)
 		if err == nil && api.Code(a.Code) == api.CodeOK {
 			<-ctx.Done()
 			err = context.Cause(ctx)
@@ -193,26 +216,16 @@ func (d *daemon) Leave(ctx context.Context, by string) (api.OrderResult, error) 
 var errLeft = errors.New("this node is out of the configuration")
 
 // wakeLeave is called when this node has been removed. The reply that Leave waits for may never come.
-func (d *daemon) wakeLeave() {
-	if end := d.left.Load(); end != nil {
+func (ad *admission) wakeLeave() {
+	if end := ad.left.Load(); end != nil {
 		(*end)(errLeft)
 	}
 }
 
 // handleLeave handles methodLeave: it removes a leaving node from the configuration.
-func (d *daemon) handleLeave(ctx context.Context, r rpc.Request) rpc.Reply {
-	node, by := r.From, r.Arg
-	before, base, err := d.configText()
-	var without string
-	if err == nil {
-		err = control.CheckLeave(d.status.Load(), d.inForce.Load().config.Voters(), node)
-	}
-	if err == nil {
-		without, err = config.RemoveNode(before, node)
-	}
-	if err == nil {
-		_, err = d.change(ctx, by+" on "+node, without, base)
-	}
+func (ad *admission) handleLeave(ctx context.Context, r rpc.Request) rpc.Reply {
+	node := r.From
+	err := ad.remove(ctx, node, r.Arg)
 	var e *control.Error
 	switch {
 	case err == nil:
@@ -221,4 +234,21 @@ func (d *daemon) handleLeave(ctx context.Context, r rpc.Request) rpc.Reply {
 		return rpc.Reply{Code: int(e.Code), Text: err.Error()}
 	}
 	return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
+}
+
+// remove applies a configuration without a node, for the operator by on that node.
+func (ad *admission) remove(ctx context.Context, node, by string) error {
+	before, base, err := ad.configText()
+	if err != nil {
+		return err
+	}
+	if err := control.CheckLeave(ad.view.status.Load(), ad.view.inForce.Load().config.Voters(), node); err != nil {
+		return err
+	}
+	without, err := config.RemoveNode(before, node)
+	if err != nil {
+		return err
+	}
+	_, err = ad.change(ctx, by+" on "+node, without, base)
+	return err
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,20 +26,18 @@ func TestGuestGivesUpEarly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &daemon{settings: &settings{config: file, node: "n1", runDir: t.TempDir()}, source: &source{Node: "n1"},
-		inbox: newQueue[protocol.Event](), changed: make(chan struct{}), replies: map[string]chan api.OrderResult{}}
-	d.status.Store(&api.Status{Quorum: true, Digest: loaded.Digest})
-	d.inForce.Store(&inForce{loaded.Cluster, loaded.Digest})
-	d.file = new(configFile)
-	d.file.configured.Store(&protocol.Configured{Digest: loaded.Digest})
+	d := testDaemon("n1", &settings{config: file, node: "n1", runDir: t.TempDir()})
+	d.view.status.Store(&api.Status{Quorum: true, Digest: loaded.Digest})
+	d.view.inForce.Store(&inForce{loaded.Cluster, loaded.Digest})
+	d.file.follow(protocol.Configured{Digest: loaded.Digest})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, late := range []bool{false, true} { // late: n2 is already a member
 		added := make(chan error, 1)
 		go func() {
-			added <- d.add(ctx, config.Node{Name: "n2", Addresses: []string{"127.0.0.2"}, Votes: 1}, "alice", func(with string) error {
+			added <- d.admission.add(ctx, config.Node{Name: "n2", Addresses: []string{"127.0.0.2"}, Votes: 1}, "alice", func(with string) error {
 				if in, err := config.Parse(file, []byte(with)); late && err == nil {
-					d.inForce.Store(&inForce{in.Cluster, in.Digest})
+					d.view.inForce.Store(&inForce{in.Cluster, in.Digest})
 				}
 				return nil
 			})
@@ -58,16 +55,16 @@ func TestGuestGivesUpEarly(t *testing.T) {
 // If a request to leave gets no answer, it succeeds only if the node has been told of its removal.
 func TestLeaveWithoutAnswer(t *testing.T) {
 	for _, left := range []bool{true, false} {
-		d := &daemon{source: &source{Node: "n2"}, log: slog.New(slog.DiscardHandler)}
-		d.status.Store(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
+		d := testDaemon("n2", new(settings))
+		d.view.status.Store(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
 		ctx, giveUp := context.WithCancel(t.Context())
-		d.rpc = rpc.New(rpc.Options{Node: "n2", Send: func(string, []byte) {
+		d.peers.rpc = rpc.New(rpc.Options{Node: "n2", Send: func(string, []byte) {
 			if left {
-				d.wakeLeave()
+				d.admission.wakeLeave()
 			}
 			giveUp()
 		}})
-		if _, err := d.Leave(ctx, "alice"); (err == nil) != left {
+		if _, err := d.admission.Leave(ctx, "alice"); (err == nil) != left {
 			t.Errorf("told of its removal: %t; %v", left, err)
 		}
 	}
@@ -75,17 +72,17 @@ func TestLeaveWithoutAnswer(t *testing.T) {
 
 // A node whose request to leave was granted still has its vote. It must go on until it has been removed.
 func TestLeaveWaitsForTheRemoval(t *testing.T) {
-	d := &daemon{source: &source{Node: "n2"}, log: slog.New(slog.DiscardHandler)}
-	d.status.Store(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
+	d := testDaemon("n2", new(settings))
+	d.view.status.Store(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
 	other := rpc.New(rpc.Options{
 		Node:     "n1",
-		Send:     func(_ string, packet []byte) { d.rpc.Receive("n1", true, packet) },
+		Send:     func(_ string, packet []byte) { d.peers.rpc.Receive("n1", true, packet) },
 		Handlers: map[string]rpc.Handler{methodLeave: func(context.Context, rpc.Request) rpc.Reply { return rpc.Reply{} }},
 	})
-	d.rpc = rpc.New(rpc.Options{Node: "n2", Send: func(_ string, packet []byte) { other.Receive("n2", true, packet) }})
+	d.peers.rpc = rpc.New(rpc.Options{Node: "n2", Send: func(_ string, packet []byte) { other.Receive("n2", true, packet) }})
 	ctx, giveUp := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer giveUp()
-	if r, err := d.Leave(ctx, "alice"); err == nil {
+	if r, err := d.admission.Leave(ctx, "alice"); err == nil {
 		t.Errorf("it was never told of its removal, and has left: %+v", r)
 	}
 }
@@ -98,12 +95,12 @@ func ordered(d *daemon, end <-chan error) (nodes []int, err error) {
 		case <-d.inbox.ready:
 			for _, ev := range d.inbox.take(nil, 1) {
 				o := ev.(protocol.Ordered).Order
-				if o.Base != d.inForce.Load().digest { // as the core does
-					d.reply(o.ID, api.OrderResult{Code: api.CodeAgain})
+				if o.Base != d.view.inForce.Load().digest { // as the core does
+					d.orders.reply(o.ID, api.OrderResult{Code: api.CodeAgain})
 					continue
 				}
 				nodes = append(nodes, len(o.Config.Nodes))
-				d.reply(o.ID, api.OrderResult{})
+				d.orders.reply(o.ID, api.OrderResult{})
 			}
 		case err := <-end:
 			return nodes, err

@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
@@ -19,40 +21,56 @@ import (
 	"haven/membership/rpc"
 )
 
+// keyManager checks and reloads the key file, and rotates the cluster's key.
+type keyManager struct {
+	settings *settings
+	source   *source
+	boot     string
+	log      *slog.Logger
+	inbox    *queue[protocol.Event]
+	view     *view
+	peers    *peerClient
+
+	links     func() []membership.LinkStatus
+	keeper    *rotation.Keeper
+	keyStatus api.KeyStatus // last reported to the core; guarded by the keeper
+	rotating  sync.Mutex    // held by RotateKey
+}
+
 var errHeartbeatKeys = errors.New("this node runs from heartbeat's files: change authkeys by hand in three steps, as haven.toml(5) says")
 
-func (d *daemon) newKeeper() *rotation.Keeper {
+func (k *keyManager) newKeeper() *rotation.Keeper {
 	return &rotation.Keeper{
-		Ring: d.source.keys, Witness: d.source.witness, Ready: d.readyToRotate, Read: d.settings.readKeys, Changed: d.keysChanged,
+		Ring: k.source.keys, Witness: k.source.witness, Ready: k.readyToRotate, Read: k.settings.readKeys, Changed: k.keysChanged,
 		Write: func(keys key.Keys) error {
-			if d.settings.heartbeat != "" {
+			if k.settings.heartbeat != "" {
 				return errHeartbeatKeys
 			}
-			return keys.Replace(d.settings.key)
+			return keys.Replace(k.settings.key)
 		},
 	}
 }
 
-func (d *daemon) keysChanged(before key.Keys) {
-	keys := d.source.keys.Keys()
+func (k *keyManager) keysChanged(before key.Keys) {
+	keys := k.source.keys.Keys()
 	if slices.Equal(keys, before) {
 		return
 	}
-	d.keepKeys(keys)
-	d.log.Info("the keys in use have changed; the first is used for sending", "ids", keys.IDs())
+	k.keepKeys(keys)
+	k.log.Info("the keys in use have changed; the first is used for sending", "ids", keys.IDs())
 	if keys.IsWitness() && !before.IsWitness() { // nodes encrypt with the node key until a packet comes without its proof
-		for _, n := range d.status.Load().Nodes {
-			d.rpc.Notify(n.Name, methodKeyIDs, "")
+		for _, n := range k.view.status.Load().Nodes {
+			k.peers.rpc.Notify(n.Name, methodKeyIDs, "")
 		}
 	}
 }
 
 // inspectKeys compares the key file with the keys in use, tells the core, and returns the file's problem, if any.
-func (d *daemon) inspectKeys() (found []health.Problem) {
-	d.keeper.Inspect(func(file, inUse key.Keys, err error) {
-		status := api.KeyStatus{Changing: len(inUse) > 1 && d.settings.heartbeat == ""} // authkeys often keeps spare keys
-		if err == nil && file.IsWitness() && !d.source.witness {
-			err = d.settings.onlyWitnessKey()
+func (k *keyManager) inspectKeys() (found []health.Problem) {
+	k.keeper.Inspect(func(file, inUse key.Keys, err error) {
+		status := api.KeyStatus{Changing: len(inUse) > 1 && k.settings.heartbeat == ""} // authkeys often keeps spare keys
+		if err == nil && file.IsWitness() && !k.source.witness {
+			err = k.settings.onlyWitnessKey()
 		}
 		switch {
 		case err != nil:
@@ -63,57 +81,63 @@ func (d *daemon) inspectKeys() (found []health.Problem) {
 		default:
 			status.File = api.KeyFileOther
 		}
-		if status != d.keyStatus {
-			d.keyStatus = status
-			d.inbox.put(protocol.KeyChecked{Key: status})
+		if status != k.keyStatus {
+			k.keyStatus = status
+			k.inbox.put(protocol.KeyChecked{Key: status})
 		}
 		if status.File != "" {
-			found = append(found, d.keyFileProblem(status.File, err))
+			found = append(found, k.keyFileProblem(status.File, err))
 		}
 	})
 	return found
 }
 
-// keyFileProblem adds what only this node knows.
-func (d *daemon) keyFileProblem(state api.KeyFileState, err error) health.Problem {
-	p := health.KeyFileProblem(d.source.Node, state)
-	path := d.settings.keyFile()
-	if state == api.KeyFileOther && d.isLockedOut() { // somebody has copied the cluster's key here
-		return health.KeyFileProblem(d.source.Node, api.KeyFileChanged)
+// keyFileProblem describes a problem of the key file, with the details that only this node knows.
+func (k *keyManager) keyFileProblem(state api.KeyFileState, err error) health.Problem {
+	p := health.KeyFileProblem(k.source.Node, state)
+	path := k.settings.keyFile()
+	if state == api.KeyFileOther && k.isLockedOut() { // somebody has copied the cluster's key here
+		return health.KeyFileProblem(k.source.Node, api.KeyFileChanged)
 	}
 	if err != nil {
 		p.Text += ": " + strings.Join(strings.Fields(err.Error()), " ")
 	}
-	if info, statErr := os.Stat(path); err != nil && statErr == nil && info.Mode().Perm()&0o077 != 0 {
+
+	info, statErr := os.Stat(path)
+	unsafeMode := statErr == nil && info.Mode().Perm()&0o077 != 0
+	if err != nil && unsafeMode {
 		p.Fix = "chmod 600 " + path
-	} else if d.settings.heartbeat != "" && state != api.KeyFileChanged {
+	} else if k.settings.heartbeat != "" && state != api.KeyFileChanged {
 		p.Fix = fmt.Sprintf("copy %s from another node (scp -p)", path)
 	}
 	return p
 }
 
 // nodeKeyOnWitness warns of a witness that is as dangerous to lose as a node.
-func (d *daemon) nodeKeyOnWitness() []config.Problem {
-	if !d.source.witness || d.source.keys.IsWitness() {
+func (k *keyManager) nodeKeyOnWitness() []config.Problem {
+	if !k.source.witness || k.source.keys.IsWitness() {
 		return nil
 	}
 	return []config.Problem{{
-		What: "the witness " + d.source.Node + " has the nodes' key: whoever takes it is root on every node",
+		What: "the witness " + k.source.Node + " has the nodes' key: whoever takes it is root on every node",
 		Fix:  "on a node: haven key rotate, which leaves a witness only the witness key; to copy a key to a witness, make it with haven key witness",
 	}}
 }
 
 // reloadKeys puts a changed key file in use, unless that would lock a machine out. It returns what to tell the operator.
-func (d *daemon) reloadKeys(ctx context.Context) string {
+func (k *keyManager) reloadKeys(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*askTime)
 	defer cancel()
 	said := make(chan string, 1)
 	go func() { // the file may hang
-		switch changed, err := d.keeper.Reload(func(file, inUse key.Keys) error { return d.mayUseKeys(ctx, file.IDs(), inUse.IDs()) }); {
+		changed, err := k.keeper.Reload(func(file, inUse key.Keys) error {
+			return k.mayUseKeys(ctx, file.IDs(), inUse.IDs())
+		})
+		switch {
 		case err != nil:
 			said <- fmt.Sprintf("the key file is not put in use: %v", err)
 		case changed:
-			d.inspectKeys()
+			k.inspectKeys()
 			said <- "the key file is in use now"
 		default:
 			said <- ""
@@ -127,21 +151,24 @@ func (d *daemon) reloadKeys(ctx context.Context) string {
 	}
 }
 
-// mayUseKeys returns an error unless every other machine and this one would still hear each other. A node that
-// is locked out has nothing to lose.
-func (d *daemon) mayUseKeys(ctx context.Context, file, inUse []key.ID) error {
-	onlyAdded := file[0] == inUse[0] && !slices.ContainsFunc(inUse, func(id key.ID) bool { return !slices.Contains(file, id) })
-	if onlyAdded || d.isLockedOut() {
+// mayUseKeys returns an error unless this node and each peer would still accept each other's packets. A node
+// that is locked out already has nothing to lose.
+func (k *keyManager) mayUseKeys(ctx context.Context, file, inUse []key.ID) error {
+	dropsKey := slices.ContainsFunc(inUse, func(id key.ID) bool { return !slices.Contains(file, id) })
+	onlyAdded := file[0] == inUse[0] && !dropsKey
+	if onlyAdded || k.isLockedOut() {
 		return nil
 	}
-	replies := d.askEach(ctx, methodKeyIDs, func(api.NodeStatus) (string, bool) { return "", true }, d.handleKeyIDs)
-	for _, n := range d.status.Load().Nodes {
+	replies := k.peers.askEach(ctx, methodKeyIDs, func(api.NodeStatus) (string, bool) { return "", true }, k.handleKeyIDs)
+	for _, n := range k.view.status.Load().Nodes {
+		if n.Name == k.source.Node {
+			continue
+		}
 		var theirs []key.ID
-		switch err := json.Unmarshal([]byte(replies[n.Name].Text), &theirs); {
-		case n.Name == d.source.Node:
-		case err != nil:
+		if err := json.Unmarshal([]byte(replies[n.Name].Text), &theirs); err != nil {
 			return fmt.Errorf("%s does not answer, and could be locked out", n.Name)
-		case !key.Compatible(file, theirs):
+		}
+		if !key.Compatible(file, theirs) {
 			return fmt.Errorf("%s and this node would no longer hear each other; haven key rotate changes the key safely", n.Name)
 		}
 	}
@@ -149,13 +176,21 @@ func (d *daemon) mayUseKeys(ctx context.Context, file, inUse []key.ID) error {
 }
 
 // isLockedOut reports whether a peer uses another key, and this node is in a minority or alone.
-func (d *daemon) isLockedOut() bool {
-	links := d.members.Links()
-	return slices.ContainsFunc(links, func(l membership.LinkStatus) bool { return l.DownReason == membership.DownKey }) &&
-		(!d.status.Load().Quorum || !slices.ContainsFunc(links, func(l membership.LinkStatus) bool { return l.Up }))
+func (k *keyManager) isLockedOut() bool {
+	links := k.links()
+	keyMismatch := slices.ContainsFunc(links, func(l membership.LinkStatus) bool { return l.DownReason == membership.DownKey })
+	anyLinkUp := slices.ContainsFunc(links, func(l membership.LinkStatus) bool { return l.Up })
+	return keyMismatch && (!k.view.status.Load().Quorum || !anyLinkUp)
 }
 
 // handleKeyIDs handles methodKeyIDs.
-func (d *daemon) handleKeyIDs(context.Context, rpc.Request) rpc.Reply {
-	return rpc.Reply{Text: asJSON(d.source.keys.Keys().IDs())}
+func (k *keyManager) handleKeyIDs(context.Context, rpc.Request) rpc.Reply {
+	return rpc.Reply{Text: asJSON(k.source.keys.Keys().IDs())}
+}
+
+// keepKeys sets the keys that the next daemon of this boot takes instead of the key file's.
+func (k *keyManager) keepKeys(keys key.Keys) {
+	if err := k.settings.SaveKeys(k.boot, k.source.Node, keys); err != nil {
+		k.log.Warn("cannot keep the key for the next daemon, which will need the key file", "error", err)
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"haven/internal/atomicfile"
 )
 
+// keyFile returns the path of the key file, which may be Heartbeat's authkeys.
 func (s *settings) keyFile() string {
 	if s.heartbeat != "" {
 		return filepath.Join(s.heartbeat, "authkeys")
@@ -35,30 +36,38 @@ func (s *settings) readKeys() (keys key.Keys, err error) {
 type predecessor struct {
 	Boot string   `json:"boot"`
 	Node string   `json:"node"`
-	Keys key.Keys `json:"keys"` // none: it has ended in order, and the key file could be used
+	Keys key.Keys `json:"keys"` // empty after a clean shutdown with a usable key file
 }
 
 func (s *settings) predecessorFile() string { return filepath.Join(s.runDir, "predecessor") }
 
 // predecessor returns nil if no daemon has run as this node in this boot.
 func (s *settings) predecessor(boot, node string) *predecessor {
+	b, err := os.ReadFile(s.predecessorFile())
+	if err != nil {
+		return nil
+	}
 	p := new(predecessor)
-	if b, err := os.ReadFile(s.predecessorFile()); err != nil || json.Unmarshal(b, p) != nil || p.Boot != boot || p.Node != node {
+	if err := json.Unmarshal(b, p); err != nil {
+		return nil
+	}
+	if p.Boot != boot || p.Node != node {
 		return nil
 	}
 	return p
 }
 
-// keepKeys sets the keys that the next daemon of this boot takes instead of the key file's.
-func (d *daemon) keepKeys(keys key.Keys) {
-	b, err := json.Marshal(predecessor{Boot: d.boot, Node: d.source.Node, Keys: keys})
+// SaveKeys leaves keys in the run directory for the next daemon of this boot. Without any, or after an error,
+// that daemon reads the key file.
+func (s *settings) SaveKeys(boot, node string, keys key.Keys) error {
+	b, err := json.Marshal(predecessor{Boot: boot, Node: node, Keys: keys})
 	if err == nil {
-		err = atomicfile.Write(d.settings.predecessorFile(), b, 0o600)
+		err = atomicfile.Write(s.predecessorFile(), b, 0o600)
 	}
 	if err != nil {
-		_ = os.Remove(d.settings.predecessorFile()) // it may have older keys
-		d.log.Warn("cannot keep the key for the next daemon, which will need the key file", "error", err)
+		_ = os.Remove(s.predecessorFile()) // it may have older keys
 	}
+	return err
 }
 
 // startKeys returns the keys that a daemon with a store starts with. before may be nil.
@@ -73,7 +82,7 @@ func (s *settings) startKeys(before *predecessor) (*key.Ring, error) {
 	return key.NewRing(keys), nil
 }
 
-// checkKeyKind keeps a node from starting with a witness key: nobody would hear it.
+// checkKeyKind keeps a node from starting with a witness key: its peers would reject its packets.
 func (s *settings) checkKeyKind(b startState) error {
 	if b.keys.IsWitness() && !b.isWitness() {
 		return waitError{"waits for the nodes' key", s.onlyWitnessKey()}
@@ -81,6 +90,7 @@ func (s *settings) checkKeyKind(b startState) error {
 	return nil
 }
 
+// onlyWitnessKey returns the error for a node whose key file has only a witness key.
 func (s *settings) onlyWitnessKey() error {
 	return fmt.Errorf("%s has only a witness key, and this machine is no witness: copy the file from a node (scp -p)", s.keyFile())
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -13,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// logHandler writes to the journal when standard error goes there, and as text
-// otherwise: one line an event. w must never block.
+// logHandler returns a handler that writes to the journal if standard error goes there. Otherwise it writes
+// one line of text for each record to w, which must never block.
 func logHandler(w io.Writer, verbose bool) slog.Handler {
 	level := slog.LevelInfo
 	if verbose {
@@ -37,15 +38,14 @@ func (h *journalHandler) Enabled(_ context.Context, l slog.Level) bool { return 
 
 func (h *journalHandler) Handle(_ context.Context, r slog.Record) error {
 	fields := map[string]string{}
-	for k, v := range h.fields {
-		fields[k] = v
-	}
+	maps.Copy(fields, h.fields)
 	text := r.Message
 	r.Attrs(func(a slog.Attr) bool {
 		fields[fieldName(a.Key)] = a.Value.String()
 		text += fmt.Sprintf(" %s=%v", a.Key, a.Value)
 		return true
 	})
+
 	priority := journal.PriInfo
 	switch {
 	case r.Level >= slog.LevelError:
@@ -55,7 +55,8 @@ func (h *journalHandler) Handle(_ context.Context, r slog.Record) error {
 	case r.Level < slog.LevelInfo:
 		priority = journal.PriDebug
 	}
-	fields["PRIORITY"], fields["MESSAGE"] = strconv.Itoa(int(priority)), text
+	fields["PRIORITY"] = strconv.Itoa(int(priority))
+	fields["MESSAGE"] = text
 	return send(fields)
 }
 
@@ -67,7 +68,7 @@ var journalSocket, _ = unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEX
 // which may be the loop or the goroutine that feeds the watchdog.
 func send(fields map[string]string) error {
 	var b []byte
-	for name, value := range fields { // with its length: it may have several lines
+	for name, value := range fields { // length-prefixed, because a value may have several lines
 		b = append(append(b, name...), '\n')
 		b = binary.LittleEndian.AppendUint64(b, uint64(len(value)))
 		b = append(append(b, value...), '\n')
@@ -77,9 +78,7 @@ func send(fields map[string]string) error {
 
 func (h *journalHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	next := &journalHandler{level: h.level, fields: map[string]string{}}
-	for k, v := range h.fields {
-		next.fields[k] = v
-	}
+	maps.Copy(next.fields, h.fields)
 	for _, a := range attrs {
 		next.fields[fieldName(a.Key)] = a.Value.String()
 	}
@@ -90,10 +89,10 @@ func (h *journalHandler) WithGroup(string) slog.Handler { return h }
 
 func fieldName(key string) string {
 	return "HAVEN_" + strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' {
+		switch {
+		case 'a' <= r && r <= 'z':
 			return r - 'a' + 'A'
-		}
-		if r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
+		case 'A' <= r && r <= 'Z', '0' <= r && r <= '9':
 			return r
 		}
 		return '_'

@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"log/slog"
 	"os"
 	"slices"
 	"syscall"
@@ -14,80 +12,37 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/control/health"
 	"haven/internal/clock/sysclock"
-	"haven/membership"
-	"haven/membership/rpc"
 )
 
-// received appends the queued messages to events.
-func (d *daemon) received(events []protocol.Event) []protocol.Event {
-	for range len(d.members.Messages()) {
-		events = d.unpack(<-d.members.Messages(), events)
-	}
-	return events
-}
+// eventLoop passes events to the core and executes its effects. Only one goroutine uses it.
+// Its times are on CLOCK_BOOTTIME.
+type eventLoop struct {
+	daemon  *daemon
+	outbox  *outbox
+	outages health.Outages
 
-func (d *daemon) unpack(packet membership.Message, events []protocol.Event) []protocol.Event {
-	if rpc.IsPacket(packet.Payload) {
-		if d.inForce.Load() != nil { // before that the daemon is not up, and the sender retries
-			d.rpc.Receive(packet.From, packet.Trusted, packet.Payload)
-		}
-		return events
-	}
-	if len(packet.Payload) < longPacket {
-		return d.decode(packet, events)
-	}
-	select {
-	case d.longPackets <- packet:
-	default: // as if the network had lost it
-	}
-	return events
+	answers     []answer
+	notes       []api.Notice  // not logged yet
+	noted       time.Duration // when notices were last logged
+	journaled   uint64        // log index up to which the journal is complete
+	unpublished bool          // the status has changed since publish
+	published   time.Duration
+	due         time.Duration // when the core wants its next step
 }
 
 // longPacket is the size in bytes from which decoding would hold up the loop, by about 10 ms.
 const longPacket = 400 << 10
-
-// decodeLongPackets decodes for the loop, until ctx ends.
-func (d *daemon) decodeLongPackets(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case packet := <-d.longPackets:
-			for _, ev := range d.decode(packet, nil) {
-				d.inbox.put(ev)
-			}
-		}
-	}
-}
-
-// decode appends the messages of a packet to events.
-func (d *daemon) decode(packet membership.Message, events []protocol.Event) []protocol.Event {
-	decode := protocol.DecodePacket
-	if !packet.Trusted {
-		decode = protocol.DecodeWitnessPacket
-	}
-	messages, err := decode(packet.Payload)
-	if err != nil && (packet.Trusted || !d.witnessGarbled.Swap(true)) { // a witness could fill the journal
-		d.log.Warn("dropping a message that cannot be decoded", "from", packet.From, "error", fmt.Sprintf("%.500v", err))
-	}
-	for _, m := range messages {
-		// The core believes a message's From, so a witness may speak only for itself.
-		if packet.Trusted || m.From == packet.From {
-			events = append(events, protocol.Received{Message: m})
-		}
-	}
-	return events
-}
 
 // roundEvents limits the local events handled in one round. Thousands of groups produce thousands of
 // events at once, and heartbeats must not wait for them all.
 const roundEvents = 1000
 
 // loop steps the core until an error occurs or the core emits Exit.
-func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
-	alive := watchdogNotifier{notify: func() { notify(sd.SdNotifyWatchdog) }}
-	alive.limit, _ = sd.SdWatchdogEnabled(false)
+func (l *eventLoop) loop(ctx context.Context, signals <-chan os.Signal) error {
+	d := l.daemon
+	alive := NewWatchdog()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var events []protocol.Event
@@ -105,14 +60,18 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 			events = append(events, protocol.Tick{})
 		case <-d.inbox.ready:
 		case packet := <-d.members.Messages():
-			events = d.unpack(packet, events)
+			events = d.receiver.unpack(packet, events)
 		}
-		events = protocol.Combine(d.inbox.take(d.received(events), roundEvents))
+
+		events = d.receiver.received(events)
+		events = d.inbox.take(events, roundEvents)
+		events = protocol.Combine(events)
+
 		var after time.Duration
 		for i := 0; i < len(events); i++ {
-			o := d.step(events[i])
+			o := l.step(events[i])
 			if o.failed || o.exit {
-				d.flush(true)
+				l.flush(true)
 			}
 			if o.failed {
 				return errors.New(o.reason)
@@ -129,8 +88,9 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 			}
 			after = o.wake
 		}
-		after = min(after, d.flush(false))
-		if next := alive.tick(after); len(events) > 0 {
+		after = min(after, l.flush(false))
+		next := alive.tick(after)
+		if len(events) > 0 {
 			timer.Reset(next)
 		}
 	}
@@ -142,59 +102,66 @@ type answer struct {
 	latest time.Duration // on CLOCK_BOOTTIME
 }
 
-// showTimeout is how long an answer waits for the status.
+// showTimeout is how long a reply waits for the status.
 const showTimeout = 2 * time.Second
 
-// publishPause is the least time between two statuses, for each group. It keeps their share of the loop small.
+// publishPause is the minimum interval between two statuses, per group. It limits their share of the loop's time.
 const publishPause = 25 * time.Microsecond
 
 // flush ends a round: it sends messages, logs, publishes the status, and only then answers orders,
-// because their clients read the status next. It returns when to call it again. The last one holds nothing back.
-func (d *daemon) flush(last bool) (again time.Duration) {
-	d.outbox.flush()
+// because their clients read the status next. It returns when to call it again. If last is set, it defers nothing.
+func (l *eventLoop) flush(last bool) (again time.Duration) {
+	d := l.daemon
+	l.outbox.flush()
 	now := sysclock.Now().Boot
-	pause := time.Duration(len(d.status.Load().Groups)) * publishPause
-	again = d.flushNotes(now, 4*pause, last)
-	var due []answer
-	d.answers = slices.DeleteFunc(d.answers, func(a answer) bool {
-		if !last && now < a.latest && !d.core.Shows(a.Result.Index) {
-			again = min(again, a.latest-now)
-			return false
+	pause := time.Duration(len(d.view.status.Load().Groups)) * publishPause
+	again = l.flushNotes(now, 4*pause, last)
+	var due, waiting []answer
+	for _, a := range l.answers {
+		if last || now >= a.latest || d.core.Shows(a.Result.Index) {
+			due = append(due, a)
+			continue
 		}
-		due = append(due, a)
-		return true
-	})
-	if d.unpublished {
-		wait := d.published + pause - now
-		if wait < time.Millisecond || last || len(due) > 0 || d.core.Digest() != d.inForce.Load().digest {
-			d.unpublished = false
-			d.published = now
-			d.publish()
+		waiting = append(waiting, a)
+		again = min(again, a.latest-now)
+	}
+	l.answers = waiting
+
+	if l.unpublished {
+		wait := l.published + pause - now
+		urgent := last || len(due) > 0 || d.core.Digest() != d.view.inForce.Load().digest
+		if urgent || wait < time.Millisecond {
+			l.unpublished = false
+			l.published = now
+			l.publish()
 		} else {
 			again = min(again, wait)
 		}
 	}
+
 	for _, a := range due {
-		d.reply(a.ID, a.Result)
+		d.orders.reply(a.ID, a.Result)
 	}
 	return again
 }
 
 // flushNotes logs the notices of the core, and returns when to call it again. This node's observations
-// of its groups gather for a pause, so that they can be summarized. Any other notice ends that.
-func (d *daemon) flushNotes(now, pause time.Duration, last bool) (again time.Duration) {
-	if len(d.notes) == 0 {
+// of its groups are batched for pause, so that they can be summarized. Any other notice flushes the batch.
+func (l *eventLoop) flushNotes(now, pause time.Duration, last bool) (again time.Duration) {
+	d := l.daemon
+	if len(l.notes) == 0 {
 		return time.Hour
 	}
 	urgent := func(n api.Notice) bool { return n.Group == "" || n.Index > 0 }
-	if wait := d.noted + pause - now; wait > 4*time.Millisecond && !last && !slices.ContainsFunc(d.notes, urgent) {
+	wait := l.noted + pause - now
+	if wait > 4*time.Millisecond && !last && !slices.ContainsFunc(l.notes, urgent) {
 		return wait
 	}
-	for _, n := range api.Summarize(d.notes) {
-		d.note(n)
+	for _, n := range api.Summarize(l.notes) {
+		d.reporter.note(n)
 	}
-	d.notes = nil
-	d.noted = now
+	l.notes = nil
+	l.noted = now
 	return time.Hour
 }
 
@@ -211,24 +178,26 @@ type outcome struct {
 // step gives one event to the core and carries out its effects.
 //
 //nolint:gocyclo // one case for each effect
-func (d *daemon) step(ev protocol.Event) (o outcome) {
+func (l *eventLoop) step(ev protocol.Event) (o outcome) {
+	d := l.daemon
 	now := sysclock.Now()
-	d.stepped.Store(int64(now.Boot))
-	if late := now.Boot - d.due; d.due > 0 && late >= 0 {
-		d.metrics.Late(late)
+	d.loopHistory.stepped.Store(int64(now.Boot))
+	if late := now.Boot - l.due; l.due > 0 && late >= 0 {
+		d.reporter.metrics.Late(late)
 		d.noteLate(late)
 	}
 	if _, ok := ev.(protocol.Received); ok {
 		d.loopHistory.heard.CompareAndSwap(0, int64(now.Boot))
 	}
+
 	for _, e := range d.core.Step(ev, now) {
 		switch e := e.(type) {
 		case protocol.Send:
-			d.outbox.put(e.To, e.Message)
+			l.outbox.put(e.To, e.Message)
 		case protocol.Store:
 			d.stores.put(e)
 		case protocol.Operate:
-			d.metrics.Began(e.Operation)
+			d.reporter.metrics.Began(e.Operation)
 			d.manager.Run(e.Operation)
 		case protocol.Cancel:
 			d.manager.Cancel(e.ID)
@@ -262,14 +231,14 @@ func (d *daemon) step(ev protocol.Event) (o outcome) {
 		case protocol.Announce:
 			d.manager.Announce(e.Group)
 		case protocol.Reply:
-			d.answers = append(d.answers, answer{e, now.Boot + showTimeout})
+			l.answers = append(l.answers, answer{e, now.Boot + showTimeout})
 		case protocol.Note:
-			d.notes = append(d.notes, e.Note)
+			l.notes = append(l.notes, e.Note)
 		case protocol.Changed:
-			d.unpublished = true
+			l.unpublished = true
 		case protocol.Wake:
 			o.wake = e.After
-			d.due = now.Boot + e.After
+			l.due = now.Boot + e.After
 		case protocol.DropInput:
 			o.drop = true
 		case protocol.Exit:
@@ -282,6 +251,7 @@ func (d *daemon) step(ev protocol.Event) (o outcome) {
 	return o
 }
 
+// fail ends the loop with a fatal error. It does not block.
 func (d *daemon) fail(err error) {
 	select {
 	case d.failed <- err:
@@ -293,7 +263,7 @@ func (d *daemon) fail(err error) {
 func (d *daemon) end(reason string) error {
 	d.log.Info("havend is stopping", "reason", reason)
 	notify(sd.SdNotifyStopping)
-	// The binding goodbye is in the log. This one only keeps the other member lists from suspecting this node.
+	// The departure that counts is in the log. This message only keeps memberlist from suspecting this node.
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
 	if err := d.members.Goodbye(ctx); err != nil {
@@ -303,44 +273,40 @@ func (d *daemon) end(reason string) error {
 }
 
 func (d *daemon) signal(sig os.Signal) {
-	switch sig {
-	case syscall.SIGHUP:
-		go func() {
-			ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-			defer cancel()
-			notify(sd.SdNotifyReloading)
-			r, err := d.Reload(ctx, "SIGHUP", false)
-			switch {
-			case err != nil:
-				d.log.Error("reload: nothing has been changed", "error", err)
-			case r.Code != api.CodeOK:
-				d.log.Error("reload: nothing has been changed", "reason", r.Text)
-			default:
-				d.log.Info("reload: " + r.Text)
-			}
-			notify(sd.SdNotifyReady)
-		}()
-	default:
-		d.log.Info("asked to leave", "signal", sig.String())
-		d.inbox.put(protocol.Leave{})
+	if sig == syscall.SIGHUP {
+		go d.configurator.reloadOnSignal()
+		return
 	}
+	d.log.Info("asked to leave", "signal", sig.String())
+	d.inbox.put(protocol.Leave{})
 }
 
-func (d *daemon) note(n api.Notice) {
-	d.journal.Append(n)
-	d.alertNotice(n)
-	level := slog.LevelInfo
-	switch n.Level {
-	case api.LevelWarn:
-		level = slog.LevelWarn
-	case api.LevelError:
-		level = slog.LevelError
+// publish makes the newest status available to readers. Called by the loop.
+func (l *eventLoop) publish() {
+	d := l.daemon
+	s := d.core.Status()
+	d.view.status.Store(s)
+	d.configure()
+	l.backfillJournal(s.Index)
+	d.exits.forgetExits(s)
+	d.reporter.alertStatus(s)
+	if !s.Quorum || s.Version > 0 { // the first view may be older than what this node knows by itself
+		d.reporter.record(l.outages.Observe(s, time.Now(), d.view.deadtime()))
 	}
-	var attrs []any
-	for _, a := range [][2]string{{"kind", string(n.Kind)}, {"group", n.Group}, {"resource", n.Resource}, {"by", n.By}} {
-		if a[1] != "" {
-			attrs = append(attrs, a[0], a[1])
+	d.view.announceChange()
+}
+
+// backfillJournal adds the decisions made while this node was offline to the journal. Such decisions arrive
+// without notices: in a snapshot, or from a returning node with orders of its own.
+func (l *eventLoop) backfillJournal(index uint64) {
+	d := l.daemon
+	if index == l.journaled {
+		return
+	}
+	l.journaled = index
+	if all := d.core.History(); len(all) > 0 && !d.reporter.journal.Has(all[len(all)-1]) {
+		for _, n := range all {
+			d.reporter.journal.Append(n)
 		}
 	}
-	d.log.Log(context.Background(), level, n.Text, attrs...)
 }

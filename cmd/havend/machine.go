@@ -28,7 +28,7 @@ func (s *settings) otherHostName(node string) string {
 	return host
 }
 
-// hasAddress reports whether an address of the configuration is this machine's. An error leaves that open.
+// hasAddress reports whether an IP address is configured on this machine. After an error that is unknown.
 func hasAddress(text string) (bool, error) {
 	a, err := netip.ParseAddr(text)
 	if err != nil {
@@ -37,52 +37,61 @@ func hasAddress(text string) (bool, error) {
 	return network.IsLocal(a)
 }
 
-// hasAddressOf reports whether this machine surely has any of a node's addresses.
+// hasAddressOf reports whether this machine is known to have one of a node's addresses.
 func hasAddressOf(node string, nodes []config.Node) bool {
 	n, _ := (&config.Cluster{Nodes: nodes}).Node(node)
-	return slices.ContainsFunc(n.Addresses, func(text string) bool { has, _ := hasAddress(text); return has })
+	return slices.ContainsFunc(n.Addresses, func(text string) bool {
+		has, _ := hasAddress(text)
+		return has
+	})
 }
 
 // machineTimeout is how long a status waits for the key file.
 const machineTimeout = 200 * time.Millisecond
 
-// machineWatch has the newest result of inspectMachine.
+// machineWatch caches the result of inspectMachine, which may hang on a file.
 type machineWatch struct {
 	mu       sync.Mutex
 	problems []health.Problem
 	running  chan struct{} // closed when the inspection under way ends; nil: there is none
 }
 
-// machineProblems returns where this machine differs from what the daemon runs with. If a file
-// hangs, that is the previous result.
-func (d *daemon) machineProblems() []health.Problem {
-	w := &d.machine
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.running == nil {
-		done := make(chan struct{})
-		w.running = done
-		go func() {
-			found := d.inspectMachine()
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			w.problems = found
-			w.running = nil
-			close(done)
-		}()
-	}
-	done := w.running
-	w.mu.Unlock()
+// check starts inspect unless it is still running, and returns its result. After machineTimeout it returns
+// the previous result.
+func (w *machineWatch) check(inspect func() []health.Problem) []health.Problem {
+	done := w.start(inspect)
 	select {
 	case <-done:
 	case <-time.After(machineTimeout):
 	}
+
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	return slices.Clone(w.problems)
 }
 
+func (w *machineWatch) start(inspect func() []health.Problem) <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.running != nil {
+		return w.running
+	}
+
+	done := make(chan struct{})
+	w.running = done
+	go func() {
+		found := inspect()
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.problems = found
+		w.running = nil
+		close(done)
+	}()
+	return done
+}
+
 func (d *daemon) logMachineProblems() {
-	for _, p := range d.nodeKeyOnWitness() {
+	for _, p := range d.keys.nodeKeyOnWitness() {
 		d.log.Warn(oneLine(p))
 	}
 	for _, p := range d.inspectMachine() {
@@ -90,13 +99,14 @@ func (d *daemon) logMachineProblems() {
 	}
 }
 
+// inspectMachine returns where the key file and the host name differ from what the daemon runs with.
 func (d *daemon) inspectMachine() (found []health.Problem) {
 	s, node := d.settings, d.source.Node
-	found = d.inspectKeys()
+	found = d.keys.inspectKeys()
 	if host := s.otherHostName(node); host != "" {
 		// Haven does not need the host name any more, so this alone leaves the status OK.
 		p := health.Problem{Level: health.OK, Fix: "hostname " + node, Text: fmt.Sprintf("the host name of node %s has changed to %s", node, host)}
-		if usesDRBD(&d.inForce.Load().config, node) {
+		if usesDRBD(&d.view.inForce.Load().config, node) {
 			p.Level = health.Warn
 			p.Text = p.Text + ": DRBD finds its resources by that name"
 		}
@@ -108,6 +118,7 @@ func (d *daemon) inspectMachine() (found []health.Problem) {
 // usesDRBD reports whether a group with a DRBD resource may run on a node.
 func usesDRBD(c *config.Cluster, node string) bool {
 	return slices.ContainsFunc(c.Groups, func(g config.Group) bool {
-		return slices.Contains(g.Nodes, node) && slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "drbddisk" })
+		hasDRBD := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "drbddisk" })
+		return hasDRBD && slices.Contains(g.Nodes, node)
 	})
 }

@@ -1,5 +1,4 @@
-// Command havend is Haven's daemon: it opens the store, puts the parts
-// together, and runs the loop that passes events to the core.
+// Command havend is Haven's daemon. It parses the flags, and leaves the rest to package daemon.
 package main
 
 import (
@@ -39,7 +38,8 @@ func run(args []string) int {
 	if s == nil {
 		return code
 	}
-	// Otherwise the daemon would die with the reader of its log. Ignoring it would pass to its programs.
+
+	// Catch SIGPIPE, so that the daemon survives the reader of its log. An ignored signal would be inherited.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	stderr := newSpool(os.Stderr, "havend: %d lines of this log are lost: it was not read in time\n")
 	defer stderr.flush()
@@ -50,13 +50,8 @@ func run(args []string) int {
 		return exitOK
 	}
 	realtime.ReserveThreads() // early: their stacks then get pages that have never been used, and stay out of memory
-	d, err := newDaemon(s, slog.New(logHandler(stderr, s.verbose)))
-	if err != nil {
-		return refuse(stderr, err)
-	}
-	stop := make(chan os.Signal, 4)
-	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
-	if err := d.run(context.Background(), stop); err != nil {
+	log := slog.New(logHandler(stderr, s.verbose))
+	if err := Run(context.Background(), s, log); err != nil {
 		return refuse(stderr, err)
 	}
 	return exitOK
@@ -76,17 +71,19 @@ func refuse(stderr io.Writer, err error) int {
 	return exitError
 }
 
-// finalError is a fatal error that no restart cures.
-type finalError struct{ error }
+// finalError is a fatal error that a restart does not fix.
+type finalError struct{ Err error }
 
-// settings are the daemon's flags.
+func (e finalError) Error() string { return e.Err.Error() }
+
+// settings are the daemon's flags, which havend --help describes.
 type settings struct {
 	instance   instance.Instance
 	config     string
 	heartbeat  string
 	splitBrain string
 	node       string
-	stored     string // this node's name, once the daemon knows it
+	stored     string // this node's name, once the daemon has read it from its store or its file
 	check      bool
 	stateDir   string
 	runDir     string
@@ -96,6 +93,7 @@ type settings struct {
 	verbose    bool
 }
 
+// parse returns nil and an exit code if the daemon is not to run.
 func parse(args []string) (*settings, int) {
 	s := new(settings)
 	f := flag.NewFlagSet("havend", flag.ContinueOnError)
@@ -118,6 +116,7 @@ func parse(args []string) (*settings, int) {
 		f.PrintDefaults()
 		fmt.Fprintf(f.Output(), "\nSIGTERM stops this node's groups, hands them over and leaves; SIGHUP reads the configuration again.\n")
 	}
+
 	if err := f.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return nil, exitOK
@@ -140,7 +139,7 @@ func parse(args []string) (*settings, int) {
 		fmt.Fprintln(os.Stderr, `havend: --split-brain needs --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
 		return nil, exitUsage
 	}
-	if err := s.locate(f, *name, *dir); err != nil {
+	if err := locate(s, f, *name, *dir); err != nil {
 		fmt.Fprintf(os.Stderr, "havend: %v\n", err)
 		return nil, exitUsage
 	}

@@ -12,11 +12,11 @@ import (
 )
 
 func (d *daemon) makeMetrics() {
-	d.metrics = metrics.New(metrics.Source{
-		Version: version.Number(), Status: d.Status, Links: d.Links, Directors: d.Directors, Alerts: d.alerts.Counts,
+	d.reporter.metrics = metrics.New(metrics.Source{
+		Version: version.Number(), Status: d.Status, Links: d.Links, Directors: d.Directors, Alerts: d.reporter.alerts.Counts,
 		Checks: func() checks.Stats { return d.directors.engine.Stats() },
 	})
-	d.scrapes = server.NewPort("metrics", "GET /metrics", server.Throttle(d.metrics.Handler()), d.log)
+	d.scrapes = server.NewPort("metrics", "GET /metrics", server.Throttle(d.reporter.metrics.Handler()), d.log)
 }
 
 func (d *daemon) startMetrics(context.Context) (func(), error) {
@@ -29,26 +29,17 @@ func (d *daemon) startPage(context.Context) (func(), error) {
 	return d.page.Close, nil
 }
 
-// pageNames returns the host names under which the page may be opened.
-func (d *daemon) pageNames() (names []string) {
-	c, _ := d.Config()
-	for _, n := range c.Nodes {
-		names = append(names, n.Name)
-	}
-	return append(names, c.PageNames...)
-}
-
 // deliver passes an event to the loop, without secrets, and counts finished operations.
 func (d *daemon) deliver(ev protocol.Event) {
 	if r, ok := ev.(protocol.Result); ok {
-		d.metrics.Ended(r)
+		d.reporter.metrics.Ended(r)
 	}
 	d.inbox.put(d.censor.event(ev))
 }
 
 // problems returns this daemon's local problems, which the core does not know.
 func (d *daemon) problems() []health.Problem {
-	all := d.machineProblems()
+	all := d.machine.check(d.inspectMachine)
 	for _, p := range []*server.Port{d.scrapes, d.page} {
 		if text := p.Problem(); text != "" {
 			all = append(all, health.Problem{

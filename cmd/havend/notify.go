@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	sd "github.com/coreos/go-systemd/v22/daemon"
 	"golang.org/x/sys/unix"
 )
 
@@ -38,6 +39,12 @@ type watchdogNotifier struct {
 	limit  time.Duration // systemd's WatchdogSec; 0: disabled
 	last   time.Time
 	notify func()
+}
+
+// NewWatchdog returns the notifier for this process. It does nothing if the unit has no WatchdogSec.
+func NewWatchdog() *watchdogNotifier {
+	limit, _ := sd.SdWatchdogEnabled(false)
+	return &watchdogNotifier{limit: limit, notify: func() { notify(sd.SdNotifyWatchdog) }}
 }
 
 // tick is called in each round with the time the core may sleep. It returns the time the loop

@@ -11,7 +11,7 @@ import (
 // A longer message is sent alone, and membership splits it.
 const packetSize = 1050
 
-// longView is the number of groups from which a view is not encoded by the loop.
+// longView is the number of groups from which a view is encoded outside the loop.
 const longView = 200
 
 // outbox batches the messages of one round of the loop. Most come in pairs for the same node, and
@@ -19,8 +19,8 @@ const longView = 200
 type outbox struct {
 	send     func(to, topic string, packet []byte) // safe for concurrent use; it does not keep the packet
 	log      *slog.Logger
-	messages map[string][]protocol.Message // by node; the slices are used again
-	packet   []byte                        // likewise
+	messages map[string][]protocol.Message // by node; the slices are reused
+	packet   []byte                        // reused buffer
 }
 
 func newOutbox(send func(to, topic string, packet []byte), log *slog.Logger) *outbox {
@@ -30,7 +30,8 @@ func newOutbox(send func(to, topic string, packet []byte), log *slog.Logger) *ou
 // put queues a message for a node, in order. It drops earlier messages that the new one
 // supersedes: with many groups they are long and frequent.
 func (o *outbox) put(to string, m protocol.Message) {
-	o.messages[to] = append(slices.DeleteFunc(o.messages[to], func(old protocol.Message) bool { return m.Replaces(&old) }), m)
+	queued := slices.DeleteFunc(o.messages[to], func(old protocol.Message) bool { return m.Replaces(&old) })
+	o.messages[to] = append(queued, m)
 }
 
 // flush sends the queued messages.
@@ -43,7 +44,8 @@ func (o *outbox) flush() {
 				go o.sendAlone(to, *m) // a view never changes, and need not arrive in order
 				continue
 			}
-			switch b := o.encode(to, m); {
+			b := o.encode(to, m)
+			switch {
 			case b == nil:
 			case len(b) > packetSize:
 				if len(packet) > 0 {

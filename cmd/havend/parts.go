@@ -49,7 +49,10 @@ func startParts(ctx context.Context, parts []part) (end func(), err error) {
 func background(run func(context.Context)) func(context.Context) (func(), error) {
 	return func(ctx context.Context) (func(), error) {
 		ended := make(chan struct{})
-		go func() { defer close(ended); run(ctx) }()
+		go func() {
+			defer close(ended)
+			run(ctx)
+		}()
 		return func() { <-ended }, nil
 	}
 }
@@ -58,7 +61,10 @@ func background(run func(context.Context)) func(context.Context) (func(), error)
 func backgroundWithin(limit time.Duration, run func(context.Context)) func(context.Context) (func(), error) {
 	return func(ctx context.Context) (func(), error) {
 		ended := make(chan struct{})
-		go func() { defer close(ended); run(ctx) }()
+		go func() {
+			defer close(ended)
+			run(ctx)
+		}()
 		return func() {
 			select {
 			case <-ended:
@@ -68,12 +74,12 @@ func backgroundWithin(limit time.Duration, run func(context.Context)) func(conte
 	}
 }
 
-// parts are in the order in which they start; they end from the last to the first. The first heartbeat
+// parts returns the parts in the order in which they start; they stop in reverse. The first heartbeat
 // waits for every start, so no start may wait for anything (docs/internals/daemon.md).
 func (d *daemon) parts() []part {
 	return []part{
 		// Stops last, so that the reason for the shutdown is still sent.
-		{"alerts", d.keepAlerts},
+		{"alerts", d.reporter.keepAlerts},
 		// A watchdog armed by the previous daemon resets this machine unless it is fed soon. During
 		// shutdown it is fed for as long as the core allows.
 		{"watchdog", d.startGuard},
@@ -81,16 +87,19 @@ func (d *daemon) parts() []part {
 		{"pings", d.startPings},
 		// The control socket needs it to show links and to ask other nodes.
 		{"membership", d.startMembership},
-		{"long packets", background(d.decodeLongPackets)},
+		{"long packets", background(d.receiver.decodeLongPackets)},
 		// Before operations: a second daemon ends here, and must not stop those of the first.
 		{"control socket", d.startControl},
 		{"hardware", d.startIdentifying},
 		// The later parts run programs or probe resources.
 		{"operations", d.startOperations},
-		{"databases", backgroundWithin(diskCloseTimeout, func(ctx context.Context) { <-ctx.Done(); d.databases.Close() })},
+		{"databases", backgroundWithin(diskCloseTimeout, func(ctx context.Context) {
+			<-ctx.Done()
+			d.databases.Close()
+		})},
 		{"secrets", backgroundWithin(0, d.followSecrets)}, // a password file may hang
 		{"directors", background(d.directors.run)},
-		{"configuration of directors", backgroundWithin(time.Second, d.configureDirectors)},
+		{"configuration of directors", backgroundWithin(time.Second, d.directors.configureDirectors)},
 		{"shortages", backgroundWithin(time.Second, func(ctx context.Context) { d.manager.WatchShortages(ctx) })},
 		{"needs", background(d.runNeeds)},
 		{"hooks", backgroundWithin(diskCloseTimeout, d.runHooks)},
@@ -99,7 +108,7 @@ func (d *daemon) parts() []part {
 		{"page", d.startPage},
 		{"problems", backgroundWithin(time.Second, d.watchProblems)},
 		// Its shutdown may take 20 seconds to undo preparations.
-		{"resources", background(func(ctx context.Context) { d.manager.Follow(ctx, d) })},
+		{"resources", background(func(ctx context.Context) { d.manager.Follow(ctx, d.view) })},
 		// Stops before resources: after the loop has ended, fencing must not continue for those 20 seconds.
 		{"fencing", d.startFencing},
 		// These write for the loop, which starts after them and ends before them.
@@ -127,7 +136,10 @@ func (d *daemon) startGuard(context.Context) (func(), error) {
 // startIdentifying tells the core which machine this is. Heartbeats do not wait for that.
 func (d *daemon) startIdentifying(ctx context.Context) (func(), error) {
 	own, _ := (&config.Cluster{Nodes: d.core.Members()}).Node(d.source.Node)
-	return backgroundWithin(0, func(context.Context) { d.inbox.put(protocol.Identified{Hardware: membership.Hardware(own)}) })(ctx)
+	identify := func(context.Context) {
+		d.inbox.put(protocol.Identified{Hardware: membership.Hardware(own)})
+	}
+	return backgroundWithin(0, identify)(ctx)
 }
 
 func (d *daemon) startPings(context.Context) (func(), error) {
@@ -141,12 +153,13 @@ func (d *daemon) startMembership(context.Context) (end func(), err error) {
 		Boot: d.boot, Start: d.start, Keepalive: d.core.Timing().Keepalive, Logger: d.log,
 		Listen:     d.settings.listen,
 		OnStranger: func(node string) { d.inbox.put(protocol.Stranger{Node: node}) },
-		OnLink:     func(membership.LinkStatus) { d.announceChange() },
+		OnLink:     func(membership.LinkStatus) { d.view.announceChange() },
 	})
 	if err != nil {
 		return nil, err
 	}
-	d.outbox = newOutbox(d.members.SendLatest, d.log)
+	d.eventLoop.outbox = newOutbox(d.members.SendLatest, d.log)
+	d.receiver.members = d.members
 	return d.members.Close, nil
 }
 
@@ -156,20 +169,23 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 	if errors.Is(err, server.ErrInUse) {
 		return nil, err
 	}
-	d.publish()
+
+	d.eventLoop.publish()
 	for _, n := range d.core.History() {
-		d.journal.Append(n)
+		d.reporter.journal.Append(n)
 		n.Replayed = true
-		d.notices.FromNotice(n)
+		d.reporter.notices.FromNotice(n)
 	}
+
 	apiServer := server.New(server.Options{
-		Daemon: d, Journal: d.journal, Log: d.log, TestAlerts: d.testAlerts, Metrics: d.metrics.Handler(),
+		Daemon: d.newControlAPI(), Journal: d.reporter.journal, Log: d.log, TestAlerts: d.reporter.testAlerts, Metrics: d.reporter.metrics.Handler(),
 		Problems: d.problems,
 	})
 	facts := page.Source{Report: apiServer.Report, History: apiServer.History, Directors: d.Directors, Now: time.Now, Log: d.log}
 	apiServer.HandlePage(page.New(facts))
-	d.page = server.NewPort("the page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.pageNames), d.log)
+	d.page = server.NewPort("the page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.view.pageNames), d.log)
 	d.report = apiServer.Report
+
 	return background(func(ctx context.Context) {
 		if err != nil {
 			d.log.Error("cannot open the control socket: haven commands fail on this node until that is fixed; havend keeps running", "error", err)
@@ -188,10 +204,10 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 
 // keepHistory reads the history file, and then appends to it.
 func (d *daemon) keepHistory(ctx context.Context) {
-	if err := d.journal.Restore(d.historyFile()); err != nil {
+	if err := d.reporter.journal.Restore(d.historyFile()); err != nil {
 		d.log.Warn("cannot read the history file; showing only the history in the cluster's log", "error", err)
 	}
-	d.journal.Persist(ctx, d.historyFile())
+	d.reporter.journal.Persist(ctx, d.historyFile())
 }
 
 // startOperations begins to stop the operations left by the previous daemon. After that this daemon may
@@ -204,6 +220,6 @@ func (d *daemon) startOperations(context.Context) (func(), error) {
 				"error", err)
 		}
 	}()
-	d.alerts.Configure(&d.startConfig)
+	d.reporter.alerts.Configure(&d.startConfig)
 	return d.manager.Close, nil
 }

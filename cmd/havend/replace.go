@@ -11,17 +11,17 @@ import (
 	"haven/control/health"
 )
 
-// replacement is a guest that has the name of a node.
+// replacement is a joining machine that has the name of an existing node.
 type replacement struct {
 	old, next  config.Node
 	by         string
 	text, base string // the configuration in force, and its digest
 }
 
-// replace gives a dead node's name to a guest: it gives the old machine up, changes the addresses if
-// they differ, and hands the guest its file. Nothing is undone after an error. The node is away as it
-// was before, and each step can be repeated.
-func (d *daemon) replace(ctx context.Context, r replacement, hand func(file string) error) error {
+// replace gives a dead node's name to a joining machine: it retires the old machine, changes the addresses if
+// they differ, and sends the new one its file. Nothing is rolled back after an error: the node stays offline,
+// and each step can be repeated.
+func (ad *admission) replace(ctx context.Context, r replacement, hand func(file string) error) error {
 	name := r.old.Name
 	switch {
 	case r.old.Witness && !r.next.Witness:
@@ -29,6 +29,7 @@ func (d *daemon) replace(ctx context.Context, r replacement, hand func(file stri
 	case r.next.Witness && !r.old.Witness:
 		return fmt.Errorf("%s is no witness: replace it without --witness, or give this machine another name", name)
 	}
+
 	text := r.text
 	moves := !slices.Equal(r.old.Addresses, r.next.Addresses) || r.old.Port != r.next.Port || r.old.NAT != r.next.NAT
 	if moves {
@@ -39,20 +40,25 @@ func (d *daemon) replace(ctx context.Context, r replacement, hand func(file stri
 			return err
 		}
 	}
-	result, err := d.Order(ctx, api.Order{Verb: api.OrderReplace, Node: name, By: r.by})
-	if err == nil && result.Code != api.CodeOK {
-		err = errors.New(result.Text)
-	}
-	if err == nil && moves {
-		_, err = d.change(ctx, r.by, text, r.base)
-	}
-	if err == nil {
-		err = hand(text)
-	}
+
+	result, err := ad.orders.Order(ctx, api.Order{Verb: api.OrderReplace, Node: name, By: r.by})
 	if err != nil {
 		return err
 	}
-	return d.awaitGuest(ctx, func(st *api.Status) bool {
-		return st.Index > result.Index && slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == name && health.Present(n) })
+	if result.Code != api.CodeOK {
+		return errors.New(result.Text)
+	}
+	if moves {
+		if _, err := ad.change(ctx, r.by, text, r.base); err != nil {
+			return err
+		}
+	}
+	if err := hand(text); err != nil {
+		return err
+	}
+
+	return ad.awaitGuest(ctx, func(st *api.Status) bool {
+		online := slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == name && health.Present(n) })
+		return online && st.Index > result.Index
 	})
 }

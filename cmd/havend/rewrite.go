@@ -21,6 +21,7 @@ func replaceConfig(file, text string) (old string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("replace %s: %w", file, err)
 	}
+
 	st, err := os.Stat(path)
 	var before []byte
 	if err == nil && !st.Mode().IsRegular() {
@@ -40,8 +41,10 @@ func replaceConfig(file, text string) (old string, err error) {
 	case string(before) == text:
 		return "", nil
 	}
+
 	old = path + ".old"
-	if kept, _ := config.ReadLimited(old); kept == nil || !bytes.Equal(kept, before) { // a retry need not write it again
+	backup, _ := config.ReadLimited(old)
+	if backup == nil || !bytes.Equal(backup, before) { // a retry need not write it again
 		err = writeWhole(old, string(before), st)
 	}
 	if err == nil {

@@ -22,19 +22,20 @@ import (
 const drainTime = time.Second
 
 // RotateKey replaces the cluster's key; see package rotation.
-func (d *daemon) RotateKey(ctx context.Context, by string, force bool, progress func(string)) (control.Rotated, error) {
-	if !d.rotating.TryLock() {
+func (k *keyManager) RotateKey(ctx context.Context, by string, force bool, progress func(string)) (control.Rotated, error) {
+	if !k.rotating.TryLock() {
 		return control.Rotated{}, control.Errorf(api.CodeAgain, "this node is replacing the key already: haven status")
 	}
-	defer d.rotating.Unlock()
-	r, out, err := d.planRotation(force)
+	defer k.rotating.Unlock()
+	r, out, err := k.planRotation(force)
 	if err != nil {
 		return out, err
 	}
-	d.log.Info("replacing the cluster's key", "by", by, "without", strings.Join(out.LeftOut, ","))
+
+	k.log.Info("replacing the cluster's key", "by", by, "without", strings.Join(out.LeftOut, ","))
 	all := strings.Join(out.Machines, ", ")
 	state := "the key has not been changed"
-	r.Call = d.callKeeper
+	r.Call = k.callKeeper
 	r.Done = func(ctx context.Context, s rotation.Step) error {
 		switch s {
 		case rotation.Confirm:
@@ -48,7 +49,7 @@ func (d *daemon) RotateKey(ctx context.Context, by string, force bool, progress 
 			}
 			ctx, cancel := context.WithTimeoutCause(ctx, replyTime, errors.New("a witness still keeps a log that is sealed with the old key"))
 			defer cancel()
-			return d.awaitStatus(ctx, d.resealed)
+			return k.view.awaitStatus(ctx, k.resealed)
 		case rotation.Drop:
 			progress("3/3 the old key is dropped on " + all)
 		}
@@ -56,35 +57,37 @@ func (d *daemon) RotateKey(ctx context.Context, by string, force bool, progress 
 	}
 	id, err := r.Run(ctx)
 	if err != nil {
-		d.log.Warn(state, "error", err)
+		k.log.Warn(state, "error", err)
 		return out, control.Errorf(api.CodeAgain, "%v\n%s; when that is mended, run haven key rotate again", err, state)
 	}
+
 	// A script may read the status next. The key is replaced even if that lags.
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	_ = d.awaitStatus(ctx, func(s *api.Status) bool {
+	_ = k.view.awaitStatus(ctx, func(s *api.Status) bool {
 		return !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Key != api.KeyStatus{} })
 	})
 	out.Key = string(id)
 	return out, nil
 }
 
-// planRotation decides who takes part.
-func (d *daemon) planRotation(force bool) (r rotation.Rotation, out control.Rotated, err error) {
-	if d.settings.heartbeat != "" {
+// planRotation decides which nodes take part.
+func (k *keyManager) planRotation(force bool) (r rotation.Rotation, out control.Rotated, err error) {
+	if k.settings.heartbeat != "" {
 		return r, out, errHeartbeatKeys
 	}
-	if d.source.witness {
+	if k.source.witness {
 		return r, out, control.Errorf(api.CodeNoPermission, "a witness cannot replace the key: run this on a node")
 	}
-	s := d.status.Load()
+	s := k.view.status.Load()
 	r.Members = memberNames(s)
-	if err := d.readyToRotate(r.Members); err != nil {
+	if err := k.readyToRotate(r.Members); err != nil {
 		return r, out, control.Errorf(api.CodeNoQuorum, "%v\nthe key has not been changed", err)
 	}
 	for _, n := range s.Nodes {
-		if n.Name == d.source.Node || health.Present(n) {
-			r.Machines, out.Machines = append(r.Machines, rotation.Machine{Name: n.Name, Witness: d.namesWitness(n.Name)}), append(out.Machines, n.Name)
+		if n.Name == k.source.Node || health.Present(n) {
+			r.Machines = append(r.Machines, rotation.Machine{Name: n.Name, Witness: k.view.namesWitness(n.Name)})
+			out.Machines = append(out.Machines, n.Name)
 		} else {
 			out.LeftOut = append(out.LeftOut, n.Name)
 		}
@@ -105,11 +108,11 @@ func memberNames(s *api.Status) (names []string) {
 	return names
 }
 
-// readyToRotate is rotation.Keeper.Ready. A guest gets its keys only when its host's status has it, or a
-// pending configuration. The quorum keeps two halves of a cluster from getting different keys.
-func (d *daemon) readyToRotate(members []string) error {
-	switch s := d.status.Load(); {
-	case d.source.witness:
+// readyToRotate implements rotation.Keeper.Ready. A joining machine gets its keys only when the inviting node's status
+// lists it or a pending configuration. The quorum keeps two partitions from getting different keys.
+func (k *keyManager) readyToRotate(members []string) error {
+	switch s := k.view.status.Load(); {
+	case k.source.witness:
 		return nil // it invites nobody, and its status lags
 	case !s.Quorum:
 		return errors.New("the key is replaced only while the cluster can decide: haven status")
@@ -120,34 +123,34 @@ func (d *daemon) readyToRotate(members []string) error {
 }
 
 // resealed reports whether no witness needs the old key any more.
-func (d *daemon) resealed(st *api.Status) bool {
-	mark := protocol.KeyMark(d.source.keys)
+func (k *keyManager) resealed(st *api.Status) bool {
+	mark := protocol.KeyMark(k.source.keys)
 	return !slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.SealedWith != "" && n.SealedWith != mark })
 }
 
 // callKeeper is rotation.Rotation.Call.
-func (d *daemon) callKeeper(ctx context.Context, machine string, r rotation.Request) (answer rotation.Answer, err error) {
+func (k *keyManager) callKeeper(ctx context.Context, machine string, r rotation.Request) (answer rotation.Answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, replyTime)
 	defer cancel()
-	reply, err := d.call(ctx, machine, methodRotate, asJSON(r)) // also to itself: its disk may hang too
+	reply, err := k.peers.call(ctx, machine, methodRotate, asJSON(r)) // also to itself: its disk may hang too
 	switch {
 	case err != nil:
 		return answer, fmt.Errorf("no answer within %s", replyTime)
 	case reply.Code != int(api.CodeOK):
 		return answer, errors.New(reply.Text)
 	}
-	return answer, json.Unmarshal([]byte(reply.Text), &answer)
+	err = json.Unmarshal([]byte(reply.Text), &answer)
+	return answer, err
 }
 
 // handleRotate handles methodRotate.
-func (d *daemon) handleRotate(_ context.Context, r rpc.Request) rpc.Reply {
+func (k *keyManager) handleRotate(_ context.Context, r rpc.Request) rpc.Reply {
 	var request rotation.Request
-	var answer rotation.Answer
-	err := json.Unmarshal([]byte(r.Arg), &request)
-	if err == nil {
-		answer, err = d.keeper.Handle(request)
-		d.inspectKeys()
+	if err := json.Unmarshal([]byte(r.Arg), &request); err != nil {
+		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
 	}
+	answer, err := k.keeper.Handle(request)
+	k.inspectKeys()
 	if err != nil {
 		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
 	}

@@ -5,7 +5,7 @@ import (
 	"haven/membership/rpc"
 )
 
-// The methods that daemons call on each other. Unless noted, a reply has a cluster.Code and a message.
+// The methods that daemons call on each other. Unless noted, a reply has an api.Code and a message.
 const (
 	// methodOutdate has the node outdate its copy of the DRBD resource in the argument. The reply's
 	// code is an exit code of the fence-peer handler.
@@ -40,13 +40,13 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 		Open: []string{methodEnded, methodKeyIDs},
 		Handlers: map[string]rpc.Handler{
 			methodOutdate:  d.handleOutdate,
-			methodLeave:    d.handleLeave,
+			methodLeave:    d.admission.handleLeave,
 			methodDiagnose: d.handleDiagnose,
-			methodInspect:  d.handleInspect,
-			methodRestore:  d.handleRestore,
-			methodRotate:   d.handleRotate,
-			methodKeyIDs:   d.handleKeyIDs,
-			methodEnded:    d.handleEnded,
+			methodInspect:  d.configurator.handleInspect,
+			methodRestore:  d.configurator.handleRestore,
+			methodRotate:   d.keys.handleRotate,
+			methodKeyIDs:   d.keys.handleKeyIDs,
+			methodEnded:    d.exits.handleEnded,
 		},
 	})
 }

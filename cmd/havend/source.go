@@ -13,7 +13,7 @@ import (
 	"haven/resources"
 )
 
-// source is what a daemon runs with, apart from the configuration.
+// source holds what is fixed when the daemon starts: the node's name and role, its agents and its key ring.
 type source struct {
 	Node     string
 	Registry *agents.Registry
@@ -27,32 +27,32 @@ type reading struct {
 	keys key.Keys
 }
 
-// files describes this node's files. check adds further validation. If it is nil, reading is
-// lenient: the daemon must start even if an OCF agent's version differs from other nodes'.
-func (s *settings) files(check func(*config.Cluster, config.Locate) (mistakes, warnings config.Problems)) standard.Source {
+// files describes this node's files. Reading is lenient: the daemon must start even if an OCF agent's
+// version differs from other nodes'.
+func (s *settings) files() standard.Source {
 	return standard.Source{
 		File: s.config, Heartbeat: s.heartbeat, SplitBrain: s.splitBrain != "", Node: cmp.Or(s.stored, s.node), RunDir: s.runDir,
-		Programs: resources.Programs{Purpose: "meta-data"}, Lenient: check == nil, Check: check,
+		Programs: resources.Programs{Purpose: "meta-data"}, Lenient: true,
 	}
 }
 
-// load reads and validates the files; see files.
-func (s *settings) load(check func(*config.Cluster, config.Locate) (mistakes, warnings config.Problems)) (*reading, error) {
-	r, err := s.files(check).Read()
+// load reads and validates the configuration and the keys.
+func (s *settings) load() (*reading, error) {
+	r, err := s.files().Read()
 	if err != nil {
 		return nil, err
 	}
 	if err := r.CheckNode(); err != nil {
-		return nil, finalError{err}
+		return nil, finalError{Err: err}
 	}
 	keys, err := s.readKeys()
 	return &reading{Reading: r, keys: keys}, err
 }
 
 // readFile logs what is wrong with this node's file, and gives it to the core. digest is in force.
-// The file's agents may hang, so a daemon that has started from its store does this on the side.
+// The file's agents may hang, so a daemon that has started from its store does this in the background.
 func (d *daemon) readFile(digest string) {
-	r, err := d.settings.files(nil).Read()
+	r, err := d.settings.files().Read()
 	if err != nil {
 		d.log.Error("this node runs with the configuration in its store, and its file cannot be used: haven configure diff",
 			"error", firstMistake(err))
@@ -60,7 +60,7 @@ func (d *daemon) readFile(digest string) {
 	if r == nil {
 		return
 	}
-	(&reading{Reading: r}).warn(d.log)
+	logWarnings(d.log, r.Warnings)
 	if r.Loaded.Digest != digest && !r.Loaded.Cluster.IsWitness(d.source.Node) { // the status compares a witness's file
 		d.log.Warn("this node runs with the configuration in its store, and its file has another one: haven configure diff",
 			"store", digest, "file", r.Loaded.Digest)
@@ -68,27 +68,24 @@ func (d *daemon) readFile(digest string) {
 	d.inbox.put(protocol.FileRead{Config: r.Loaded.Cluster, Digest: r.Loaded.Digest})
 }
 
-// atStart lists the settings that are read only at startup and now differ from began.
+// atStart lists the settings that are read only at startup and now differ from initial.
 // Most of them cannot change at all in a running cluster.
 func (s *reading) atStart(began *config.Cluster) []string {
 	now := &s.Loaded.Cluster
 	var changed []string
-	for _, c := range []struct {
-		name string
-		same bool
-	}{
-		{"cluster", now.Name == began.Name},
-		{"port", now.Port == began.Port},
-		{"realtime", now.Realtime == began.Realtime},
-	} {
-		if !c.same {
-			changed = append(changed, c.name)
-		}
+	if now.Name != began.Name {
+		changed = append(changed, "cluster")
+	}
+	if now.Port != began.Port {
+		changed = append(changed, "port")
+	}
+	if now.Realtime != began.Realtime {
+		changed = append(changed, "realtime")
 	}
 	return changed
 }
 
-// oneLine formats a problem and its remedy, if any, for the log.
+// oneLine formats a problem and its fix, if any, for the log.
 func oneLine(p config.Problem) string {
 	text := p.What
 	if p.Fix != "" {
@@ -97,9 +94,9 @@ func oneLine(p config.Problem) string {
 	return strings.Join(strings.Fields(text), " ")
 }
 
-// warn logs each warning about the files on one line.
-func (s *reading) warn(log *slog.Logger) {
-	for _, w := range s.Warnings {
+// logWarnings logs each warning about a file on one line.
+func logWarnings(log *slog.Logger, warnings config.Problems) {
+	for _, w := range warnings {
 		log.Warn(oneLine(w), "file", w.File, "line", w.Line)
 	}
 }

@@ -33,7 +33,7 @@ func TestAtStart(t *testing.T) {
 		if err := os.WriteFile(s.config, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		src, err := s.load(nil)
+		src, err := s.load()
 		if err != nil {
 			t.Fatal(err)
 		}

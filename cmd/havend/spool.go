@@ -25,6 +25,8 @@ type spool struct {
 	dropped int
 }
 
+// newSpool returns a writer to w. gap is the format, with one %d, of the line that reports dropped writes.
+// If it is empty, they are not reported.
 func newSpool(w io.Writer, gap string) *spool {
 	s := &spool{writes: make(chan []byte, spoolLength), gap: gap, flushed: make(chan struct{}, 1)}
 	go func() {
@@ -39,6 +41,7 @@ func newSpool(w io.Writer, gap string) *spool {
 	return s
 }
 
+// Write queues a copy of b, or drops it. It never fails.
 func (s *spool) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

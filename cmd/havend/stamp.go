@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stampGrain is the coarsest clock of a file system. Two changes within it may have the same time.
+// stampGrain is the coarsest timestamp resolution of a file system. Two changes within it may have the same time.
 const stampGrain = 2 * time.Second
 
 // stamp tells by one stat(2) that a file need not be read again. Unlike inotify(7) that also covers a
@@ -17,7 +17,7 @@ type stamp struct {
 	sure  bool      // the file was read when its last change was older than stampGrain
 }
 
-// unchanged reports whether the file is surely what it was at the previous call. If not, the caller reads it.
+// unchanged reports whether the file is certain to be unchanged since the previous call. If not, the caller reads it.
 func (s *stamp) unchanged(path string) bool {
 	var now unix.Stat_t
 	err := unix.Stat(path, &now)

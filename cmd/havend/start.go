@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -23,12 +24,9 @@ import (
 	"haven/resources"
 )
 
-// A node that has a store starts from it: a daemon that did not start would leave its services
-// running, while the other nodes start them too. Only a node without a cluster needs its file.
-
-// waitError is an obstacle to the start that may go away. The text says what the daemon waits for.
+// waitError is a startup error that may be temporary, so the daemon retries.
 type waitError struct {
-	what  string
+	what  string // what the daemon waits for
 	cause error
 }
 
@@ -36,9 +34,10 @@ func (e waitError) Error() string { return fmt.Sprintf("%s: %v", e.what, e.cause
 
 // await calls try until it returns anything but a waitError. Exiting would only cause a restart
 // loop in which haven status could not show the reason.
-func (d *daemon) await(try func() error) error {
+func (s *settings) await(log *slog.Logger, try func() error) error {
 	var refusal *server.ErrorServer
-	for logged := ""; ; time.Sleep(diskRetry) {
+	logged := ""
+	for {
 		err := try()
 		if !errors.As(err, new(waitError)) {
 			if refusal != nil {
@@ -46,19 +45,24 @@ func (d *daemon) await(try func() error) error {
 			}
 			return err
 		}
+
 		why := control.Error{Code: api.CodeUnavailable, Text: "havend " + err.Error()}
 		if why.Text != logged {
 			logged = why.Text
-			d.log.Error(logged)
+			log.Error(logged)
 			// Report readiness, since startup can get no further.
 			notify(sd.SdNotifyReady + "\nSTATUS=" + strings.ReplaceAll(logged, "\n", " "))
 		}
 		notify(sd.SdNotifyWatchdog)
 		if refusal != nil {
 			refusal.Set(why)
-		} else if refusal, err = server.ServeError(d.settings.socket, why); err != nil {
-			return err
+		} else {
+			refusal, err = server.ServeError(s.socket, why)
+			if err != nil {
+				return err
+			}
 		}
+		time.Sleep(time.Second)
 	}
 }
 
@@ -68,19 +72,23 @@ func (d *daemon) begin(lease clock.Instant) error {
 	var file *reading
 	var err error
 	if !store.Exists(s.stateDir) { // a machine that cannot become a node gets no store
-		file, err = s.load(nil)
+		file, err = s.load()
 		if err != nil {
 			return err
 		}
 	}
+
 	stored, delay, err := d.openStore()
-	if errors.Is(err, store.ErrInUse) {
+	switch {
+	case errors.Is(err, store.ErrInUse):
 		return err
-	} else if errors.Is(err, store.ErrDamaged) {
-		return waitError{"waits for its store", fmt.Errorf("%w; if another node has the cluster's log, move that file away: this node then fetches it", err)}
-	} else if err != nil {
-		return waitError{"waits for its disk, and cannot join the cluster until it works", err}
+	case errors.Is(err, store.ErrDamaged):
+		err = fmt.Errorf("%w; if another node has the cluster's log, move that file away: this node then fetches it", err)
+		return waitError{what: "waits for its store", cause: err}
+	case err != nil:
+		return waitError{what: "waits for its disk, and cannot join the cluster until it works", cause: err}
 	}
+
 	d.loopHistory.started = sysclock.Now().Boot
 	d.start = startID(d.loopHistory.started)
 	b, err := s.resume(file, protocol.Options{
@@ -94,11 +102,19 @@ func (d *daemon) begin(lease clock.Instant) error {
 		_ = d.store.Close()
 		return err
 	}
-	d.core, d.startConfig, d.fromStore, s.stored = b.core, b.core.Config(), b.file == nil, b.node
-	d.source = &source{Node: b.node, Registry: s.files(nil).Registry(b.node, b.isWitness()), keys: b.keys, witness: b.isWitness()}
-	d.keeper = d.newKeeper()
+
+	s.stored = b.node
+	d.core = b.core
+	d.startConfig = b.core.Config()
+	d.fromStore = b.file == nil
+	d.source = &source{
+		Node:     b.node,
+		Registry: s.files().Registry(b.node, b.isWitness()),
+		keys:     b.keys,
+		witness:  b.isWitness(),
+	}
 	if b.file != nil {
-		b.file.warn(d.log)
+		logWarnings(d.log, b.file.Warnings)
 	}
 	return nil
 }
@@ -111,6 +127,7 @@ type startState struct {
 	file *reading // nil: it was not needed
 }
 
+// isWitness reports whether the node is a witness.
 func (b startState) isWitness() bool {
 	return (&config.Cluster{Nodes: b.core.Members()}).IsWitness(b.node)
 }
@@ -131,12 +148,15 @@ func (s *settings) resume(file *reading, o protocol.Options) (startState, error)
 			return startState{}, err
 		}
 		o.Sealer = keys
-		if core, err := cluster.New(o, sysclock.Now()); err == nil {
+		core, err := cluster.New(o, sysclock.Now())
+		if err == nil {
 			return s.recognise(startState{node: id.Node, core: core, keys: keys}, before)
-		} else if !errors.Is(err, cluster.ErrNeedsFile) {
+		}
+		if !errors.Is(err, cluster.ErrNeedsFile) {
 			return startState{}, err
 		}
 	}
+
 	var err error
 	if file == nil {
 		file, err = s.loadBetweenLogs(id.Node)
@@ -145,8 +165,9 @@ func (s *settings) resume(file *reading, o protocol.Options) (startState, error)
 		}
 	}
 	if id.Lineage != "" && id.Node != file.Node {
-		return startState{}, finalError{s.otherNode(id.Node, "this node is "+file.Node)}
+		return startState{}, finalError{Err: s.otherNode(id.Node, "this node is "+file.Node)}
 	}
+
 	o.Node = file.Node
 	o.Config = file.Loaded.Cluster
 	o.Digest = file.Loaded.Digest
@@ -160,27 +181,30 @@ func (s *settings) resume(file *reading, o protocol.Options) (startState, error)
 // loadBetweenLogs reads the files of a node whose store has no log, but may have its name. The host name may differ,
 // by mistake. Either name then counts only if the machine has an address of that node.
 func (s *settings) loadBetweenLogs(node string) (*reading, error) {
-	file, err := s.load(nil)
-	if err == nil && node != "" && s.otherHostName(node) != "" && !hasAddressOf(file.Node, file.Loaded.Cluster.Nodes) {
+	file, err := s.load()
+	hostNameDiffers := node != "" && s.otherHostName(node) != ""
+	if err == nil && hostNameDiffers && !hasAddressOf(file.Node, file.Loaded.Cluster.Nodes) {
 		err = waitError{"waits, because its host name may be wrong",
 			s.otherNode(node, "this machine is called "+file.Node+", and has no address of "+file.Node)}
 	}
 	if err == nil || node == "" {
 		return file, err
 	}
+
 	named := *s
 	named.stored = node
-	if file, failed := named.load(nil); failed == nil && hasAddressOf(node, file.Loaded.Cluster.Nodes) {
+	file, namedErr := named.load()
+	if namedErr == nil && hasAddressOf(node, file.Loaded.Cluster.Nodes) {
 		return file, nil
 	}
 	return nil, err
 }
 
-// recognise makes sure that the store is this machine's. A host name can get
-// lost, and addresses can come late. Only if nothing fits may the store be a copy of another node's.
+// recognise verifies that the store belongs to this machine. A host name can get lost, and addresses can
+// come up late. So the store is taken for a copy of another node's only if nothing matches.
 func (s *settings) recognise(b startState, before *predecessor) (startState, error) {
 	if s.node != "" && !standard.Names(s.node, b.node) {
-		return b, finalError{s.otherNode(b.node, "--node says "+s.node)}
+		return b, finalError{Err: s.otherNode(b.node, "--node says "+s.node)}
 	}
 	if host := s.otherHostName(b.node); host != "" && before == nil && !hasAddressOf(b.node, b.core.Members()) {
 		return b, waitError{"waits, because its store may be another machine's",
@@ -209,10 +233,14 @@ func (s *settings) wouldStart() error {
 	if err != nil {
 		return fmt.Errorf("a new daemon would not start: %w", err)
 	}
-	// After an orderly end the next daemon takes the key file, if it can be used.
-	if next, err := s.readKeys(); err == nil && next.IsWitness() && !b.isWitness() {
+
+	// After a clean shutdown the next daemon takes the key file, if that is usable.
+	next, err := s.readKeys()
+	usable := err == nil
+	if usable && next.IsWitness() && !b.isWitness() {
 		return fmt.Errorf("a new daemon would not start: %w", s.onlyWitnessKey())
-	} else if err == nil && !key.Compatible(b.keys.Keys().IDs(), next.IDs()) {
+	}
+	if usable && !key.Compatible(b.keys.Keys().IDs(), next.IDs()) {
 		return fmt.Errorf("a new daemon would be cut off from the other nodes: %s and the running daemon do not accept each other's key; %s",
 			s.keyFile(), "put the previous file back, or write new ones everywhere with haven key rotate")
 	}

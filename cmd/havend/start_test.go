@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -86,7 +85,9 @@ func TestStartsFromTheStore(t *testing.T) {
 			s := formed(t, c.address)
 			if c.crashed {
 				keys, _ := s.readKeys()
-				(&daemon{settings: &s, boot: "this", source: &source{Node: "first"}, log: slog.Default()}).keepKeys(keys)
+				if err := s.SaveKeys("this", "first", keys); err != nil {
+					t.Fatal(err)
+				}
 			}
 			if err := c.change(&s); err != nil {
 				t.Fatal(err)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -13,13 +12,13 @@ import (
 )
 
 func TestWitnessSpeaksOnlyForItself(t *testing.T) {
-	d := &daemon{log: slog.New(slog.DiscardHandler)}
+	d := testDaemon("n1", new(settings))
 	for from, want := range map[string]int{"w1": 1, "n2": 0} {
 		payload, err := (&protocol.Message{From: from, Boot: "b", Start: "s", Hello: &protocol.Hello{}}).Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := d.decode(membership.Message{From: "w1", Payload: payload}, nil); len(got) != want {
+		if got := d.receiver.decode(membership.Message{From: "w1", Payload: payload}, nil); len(got) != want {
 			t.Errorf("from w1 in the name of %s: %d events, want %d", from, len(got), want)
 		}
 	}
@@ -54,13 +53,13 @@ func TestWitnessDiagnosisIsOnlyShown(t *testing.T) {
 }
 
 func TestJoiningWitnessIsQuotedNoLine(t *testing.T) {
-	d := &daemon{log: slog.New(slog.DiscardHandler)}
+	d := testDaemon("n1", new(settings))
 	guest := config.Node{Name: "apache", Addresses: []string{"10.0.0.3"}, Witness: true, Votes: 1}
 	_, err := config.AddNode("name = \"office\"\n[nodes]\nn1 = [\"10.0.0.1\"]\n[groups]\nweb = \"apache exec::/bin/serve::hunter2\"\n", guest)
 	if err == nil || !strings.Contains(err.Error(), "hunter2") {
 		t.Fatalf("the name causes no mistake that quotes the line: %v", err)
 	}
-	if told := d.forGuest(guest, err); told == nil || strings.Contains(told.Error(), "hunter2") {
+	if told := d.admission.forGuest(guest, err); told == nil || strings.Contains(told.Error(), "hunter2") {
 		t.Errorf("the witness is told: %v", told)
 	}
 }

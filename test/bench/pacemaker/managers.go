@@ -21,7 +21,7 @@ var haven = manager{
     w1 = { addresses = ["10.77.1.13"], witness = true }
     [groups]
     web = "n1 10.77.1.100/24"
-    app = "n1 app.service"
+    app = "n1 systemd:app"
 start all
 `,
 	units: "havend",

@@ -1,0 +1,22 @@
+package main
+
+import (
+	"log/slog"
+
+	"haven/cluster/protocol"
+)
+
+// testDaemon returns a daemon whose components are connected. It has no core, and none of its parts runs.
+func testDaemon(node string, s *settings) *daemon {
+	d := &daemon{
+		settings: s,
+		source:   &source{Node: node},
+		log:      slog.New(slog.DiscardHandler),
+		censor:   new(censor),
+		inbox:    newQueue[protocol.Event](),
+	}
+	d.makeLoop()
+	d.makeConfigFile()
+	d.makeServices()
+	return d
+}

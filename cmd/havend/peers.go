@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+
+	"haven/cluster/api"
+	"haven/control/health"
+	"haven/internal/process"
+	"haven/membership/rpc"
+)
+
+// peerClient makes remote procedure calls to the other daemons. These calls bypass the core.
+type peerClient struct {
+	source *source
+	view   *view
+
+	rpc *rpc.Endpoint
+}
+
+// call is rpc.Endpoint.Call for a reply that may be displayed. It strips escape sequences from that of a witness.
+func (p *peerClient) call(ctx context.Context, to, method, arg string) (rpc.Reply, error) {
+	r, err := p.rpc.Call(ctx, to, method, arg)
+	if p.view.namesWitness(to) {
+		if strings.Count(r.Text, ",") > maxWitnessValues {
+			return rpc.Reply{}, fmt.Errorf("the answer of %s is too long", to)
+		}
+		r.Text = process.Printable(r.Text)
+	}
+	return r, err
+}
+
+// askEach calls a method on each online node for which question returns an argument; a witness must get nothing
+// secret. local handles the call on this node. It returns the replies that arrive within askTime, by node.
+func (p *peerClient) askEach(ctx context.Context, method string, question func(api.NodeStatus) (arg string, ask bool), local rpc.Handler) map[string]rpc.Reply {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+
+	replies := map[string]rpc.Reply{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, n := range p.view.status.Load().Nodes {
+		wg.Go(func() {
+			var r rpc.Reply
+			var err error
+			arg, ask := question(n)
+			switch {
+			case !ask:
+				return
+			case n.Name == p.source.Node:
+				r = local(ctx, rpc.Request{From: n.Name, Arg: arg})
+			case health.Present(n):
+				r, err = p.rpc.Call(ctx, n.Name, method, arg)
+			default:
+				return
+			}
+			if err != nil {
+				return
+			}
+
+			mu.Lock()
+			defer mu.Unlock()
+			replies[n.Name] = r
+		})
+	}
+	wg.Wait()
+	return replies
+}
