@@ -59,9 +59,8 @@ func preparePages(t Target, o Options) (Probe, error) {
 }
 
 // httpProbe requests one page. Each probe uses a new connection, to show that
-// a new client would be served. It sends a prebuilt request and parses the
-// response itself. That is several times cheaper than net/http, and keeps at
-// most one line of a hostile header in memory.
+// a new client would be served. It writes a prebuilt request directly to the
+// connection, which is several times cheaper than an http.Client.
 type httpProbe struct {
 	target  Target
 	first   page
@@ -127,7 +126,7 @@ func firstPage(t Target) (page, error) {
 	if g.path == "" {
 		g.path = "/"
 	}
-	if i := strings.IndexFunc(g.path+g.host, func(r rune) bool { return r < ' ' || r == 0x7f }); i >= 0 {
+	if strings.ContainsFunc(g.path+g.host, func(r rune) bool { return r < ' ' || r == 0x7f }) {
 		return g, fmt.Errorf("the path %q or the host %q has a control character", g.path, g.host)
 	}
 	if strings.ContainsAny(g.host, " /") {
@@ -143,6 +142,7 @@ func firstPage(t Target) (page, error) {
 		g.path = "/" + g.path
 	}
 	g.path = escape(g.path)
+
 	to, err := endpoint(t)
 	if err != nil {
 		return g, err
@@ -158,8 +158,9 @@ func firstPage(t Target) (page, error) {
 		}
 	}
 	if c.Proxy != "" {
-		host, port, err := net.SplitHostPort(c.Proxy)
-		if n, err2 := strconv.ParseUint(port, 10, 16); err != nil || host == "" || err2 != nil || n == 0 {
+		host, portText, err := net.SplitHostPort(c.Proxy)
+		_, validPort := port(portText)
+		if err != nil || host == "" || !validPort {
 			return g, fmt.Errorf("proxy %q is not written as host:port", c.Proxy)
 		}
 		g.proxy = true
@@ -201,7 +202,8 @@ func parseStatus(list []string) ([]span, error) {
 		}
 		a, err1 := strconv.Atoi(from)
 		b, err2 := strconv.Atoi(to)
-		if err1 != nil || err2 != nil || a < 100 || b > 999 || a > b {
+		validRange := 100 <= a && a <= b && b <= 999
+		if err1 != nil || err2 != nil || !validRange {
 			return nil, fmt.Errorf(`status %q is neither a status such as "200" nor a range such as "200-299"`, text)
 		}
 		spans = append(spans, span{a, b})
@@ -268,7 +270,11 @@ func (p *httpProbe) fetch(ctx context.Context, g page, request []byte) (next *st
 	}
 	defer func() { conn.Close() }()
 	r := readers.Get().(*bufio.Reader)
-	defer func() { r.Reset(nil); readers.Put(r) }()
+	defer func() {
+		r.Reset(nil)
+		readers.Put(r)
+	}()
+
 	if g.secure {
 		if g.proxy {
 			if err := tunnel(conn, r, g); err != nil {
@@ -285,21 +291,25 @@ func (p *httpProbe) fetch(ctx context.Context, g page, request []byte) (next *st
 			return nil, err
 		}
 	}
+
 	if _, err := conn.Write(request); err != nil {
 		return nil, err
 	}
-	r.Reset(conn)
-	a, err := readResponse(r, p.method())
+	response, err := readResponse(conn, r, p.method())
 	if err != nil {
 		return nil, err
 	}
-	if p.target.Check.Redirects && a.location != "" && slices.Contains([]int{301, 302, 303, 307, 308}, a.status) {
-		return &a.location, nil
+
+	status := response.StatusCode
+	location := response.Header.Get("Location")
+	isRedirect := location != "" && slices.Contains([]int{301, 302, 303, 307, 308}, status)
+	if p.target.Check.Redirects && isRedirect {
+		return &location, nil
 	}
-	if !slices.ContainsFunc(p.status, func(s span) bool { return s.from <= a.status && a.status <= s.to }) {
-		return nil, fmt.Errorf("status %s", a.line())
+	if !slices.ContainsFunc(p.status, func(s span) bool { return s.from <= status && status <= s.to }) {
+		return nil, fmt.Errorf("status %s", formatStatus(status))
 	}
-	return nil, p.validate(a)
+	return nil, p.validate(response.Body)
 }
 
 func (p *httpProbe) connect(ctx context.Context, g page) (net.Conn, error) {
@@ -326,13 +336,12 @@ func tunnel(conn net.Conn, r *bufio.Reader, g page) error {
 	if _, err := fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: haven\r\n\r\n", g.to, g.to); err != nil {
 		return err
 	}
-	r.Reset(conn)
-	a, err := readResponse(r, "CONNECT")
+	response, err := readResponse(conn, r, "CONNECT")
 	if err != nil {
 		return fmt.Errorf("the proxy: %s", explain(err))
 	}
-	if a.status/100 != 2 {
-		return fmt.Errorf("the proxy answers CONNECT with status %s", a.line())
+	if response.StatusCode/100 != 2 {
+		return fmt.Errorf("the proxy answers CONNECT with status %s", formatStatus(response.StatusCode))
 	}
 	if r.Buffered() > 0 {
 		return errors.New("the proxy has sent data before the request")
@@ -374,7 +383,10 @@ func (p *httpProbe) follow(ctx context.Context, from page, location string) (pag
 	}
 	port := u.Port()
 	if port == "" {
-		port = map[bool]string{false: "80", true: "443"}[to.secure]
+		port = "80"
+		if to.secure {
+			port = "443"
+		}
 	}
 	if strings.EqualFold(u.Hostname(), bare(from.host)) {
 		n, err := strconv.ParseUint(port, 10, 16)

@@ -306,14 +306,14 @@ var hostile = map[string]struct {
 		flood(conn, b)
 	}, "", true},
 	"speaks TLS":    {func(conn net.Conn) { flood(conn, []byte("\x15\x03\x01\x00\x02\x02\x16")) }, "", true},
-	"endless line":  {func(conn net.Conn) { flood(conn, bytes.Repeat([]byte("x"), 4096)) }, "the server has sent a header of more than 256 KiB", true},
-	"endless zeros": {func(conn net.Conn) { flood(conn, make([]byte, 4096)) }, "the server has sent a header of more than 256 KiB", true},
+	"endless line":  {func(conn net.Conn) { flood(conn, bytes.Repeat([]byte("x"), 4096)) }, "the server has sent a header of more than 64 KiB", true},
+	"endless zeros": {func(conn net.Conn) { flood(conn, make([]byte, 4096)) }, "the server has sent a header of more than 64 KiB", true},
 	"endless header": {func(conn net.Conn) { io.WriteString(conn, "HTTP/1.1 200 OK\r\n"); flood(conn, []byte("a:b\r\n")) },
-		"the server has sent a header of more than 256 KiB", true},
+		"the server has sent a header of more than 64 KiB", true},
 	"endless header line": {func(conn net.Conn) {
 		io.WriteString(conn, "HTTP/1.1 200 OK\r\nLocation: ")
 		flood(conn, []byte("xxxxxxx"))
-	}, "the server has sent a header of more than 256 KiB", true},
+	}, "the server has sent a header of more than 64 KiB", true},
 	"endless interim answers": {func(conn net.Conn) { flood(conn, []byte("HTTP/1.1 100 Continue\r\n\r\n")) },
 		"the server has sent more than 5 interim answers", true},
 	"endless body": {func(conn net.Conn) {
@@ -339,7 +339,7 @@ var hostile = map[string]struct {
 	"no such length": {func(conn net.Conn) {
 		io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 99999999999999999999\r\n\r\n")
 		flood(conn, []byte("x"))
-	}, "the server does not speak HTTP: its Content-Length", true},
+	}, `the server does not speak HTTP: "bad Content-Length`, true},
 	"slow drip": {func(conn net.Conn) {
 		drip(conn, "HTTP/1.1 200 OK\r\n"+
 			"X: yyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyy")
@@ -450,7 +450,30 @@ func TestProbesEndAtOnce(t *testing.T) {
 	}
 }
 
-// If readHead and net/http both accept a response, they agree on its status and body.
+// Responses at the edge of the protocol, as scripts behind inetd send them.
+func TestUnusualResponses(t *testing.T) {
+	const ok = "HTTP/1.1 200 OK\r\n"
+	for _, test := range []struct{ name, response, reason string }{
+		{"bare line feeds", "HTTP/1.0 200\n\nup", ""},
+		{"interim response", "HTTP/1.1 103 Early Hints\r\n\r\n" + ok + "\r\nup", ""},
+		{"folded field", ok + "Content-Length:\r\n 2\r\n\r\nup", ""},
+		{"long field", ok + "A: " + strings.Repeat("b", 60<<10) + "\r\n\r\nup", ""},
+		{"unfinished header", ok + "Content-", "the server has closed the connection"},
+		{"another protocol", "SSH-2.0-OpenSSH\r\n", `the server does not speak HTTP: it says "SSH-2.0-OpenSSH"`},
+		{"status below 100", "HTTP/1.1 099 OK\r\n\r\nup", `the server does not speak HTTP: it says "HTTP/1.1 099 OK"`},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			to := listen(t, func(conn net.Conn) {
+				readRequest(conn)
+				io.WriteString(conn, test.response)
+			})
+			wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckHTTP, Expect: "up"}), test.reason)
+		})
+	}
+}
+
+// Within the limit, readResponse accepts every final response that net/http accepts, with the same
+// status and body. Its errors fit on a status line.
 func FuzzResponse(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nTest"), "GET")
 	f.Add([]byte("HTTP/1.0 404 Not Found\n\nnothing"), "GET")
@@ -464,40 +487,31 @@ func FuzzResponse(f *testing.F) {
 		if method != "GET" && method != "HEAD" {
 			method = "GET"
 		}
-		a, err := readHead(bufio.NewReaderSize(bytes.NewReader(text), 64), method)
-		if err == nil && (a.status < 100 || a.status > 999 || a.body == nil) {
-			t.Fatalf("%+v", a)
+		got, err := readResponse(iotest.OneByteReader(bytes.NewReader(text)), bufio.NewReader(nil), method)
+		if err != nil && (len(err.Error()) > 500 || strings.ContainsAny(err.Error(), "\r\n\x1b")) {
+			t.Fatalf("the error is %q", err)
 		}
-		r, err2 := http.ReadResponse(bufio.NewReader(bytes.NewReader(text)), &http.Request{Method: method})
-		if err != nil || err2 != nil || r.StatusCode < 100 || len(text) > 60 && longLine(text) {
+		if err == nil && (got.StatusCode < 200 || got.StatusCode > 999 || got.Body == nil) {
+			t.Fatalf("%+v", got)
+		}
+
+		want, wantErr := http.ReadResponse(bufio.NewReader(bytes.NewReader(text)), &http.Request{Method: method})
+		if wantErr != nil || want.StatusCode < 200 || len(text) > maxHeaderBytes {
 			return
 		}
-		defer r.Body.Close()
-		if a.status != r.StatusCode {
-			t.Fatalf("status %d, net/http reads %d", a.status, r.StatusCode)
+		defer want.Body.Close()
+		if err != nil || got.StatusCode != want.StatusCode {
+			t.Fatalf("%+v, %v; net/http reads status %d", got, err, want.StatusCode)
 		}
-		if a.status/100 == 1 || r.Uncompressed {
-			return
-		}
-		mine, e1 := io.ReadAll(a.body)
-		theirs, e2 := io.ReadAll(r.Body)
-		if e1 == nil && e2 == nil && !bytes.Equal(mine, theirs) {
-			t.Fatalf("the body is %q, net/http reads %q", mine, theirs)
+		gotBody, err := io.ReadAll(got.Body)
+		wantBody, wantErr := io.ReadAll(want.Body)
+		if err == nil && wantErr == nil && !bytes.Equal(gotBody, wantBody) {
+			t.Fatalf("the body is %q, net/http reads %q", gotBody, wantBody)
 		}
 	})
 }
 
-// longLine reports whether a line is too long for the test's small buffer.
-func longLine(text []byte) bool {
-	for line := range bytes.Lines(text) {
-		if len(line) > 60 {
-			return true
-		}
-	}
-	return false
-}
-
-// watch finds the wanted text however the page is split into reads.
+// bodyScanner finds the wanted text however the page is split into reads.
 func FuzzBodyScanner(f *testing.F) {
 	f.Add([]byte("<h1>Test Page</h1>"), []byte("Test Page"), uint64(1))
 	f.Add([]byte("aaaaaaab"), []byte("aab"), uint64(2))
