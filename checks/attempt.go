@@ -12,7 +12,7 @@ import (
 )
 
 // attempt records why one probe did not reach its server. It travels in the probe's context,
-// because the protocols and their libraries turn errors into sentences.
+// because the protocols and their libraries flatten errors to strings.
 type attempt struct {
 	absent atomic.Bool // nothing listens at the address, or the source address is not on this node
 	unable atomic.Bool // see process.IsShortage
@@ -20,7 +20,7 @@ type attempt struct {
 
 type attemptKey struct{}
 
-// noteError tells the attempt in ctx about an error of the operating system, which may be nil.
+// noteError records a system error, which may be nil, in the attempt that ctx carries.
 func noteError(ctx context.Context, err error) {
 	a, ok := ctx.Value(attemptKey{}).(*attempt)
 	switch {

@@ -74,8 +74,13 @@ type limited struct {
 
 // newLimited limits what is read from conn to maxAnswer.
 func newLimited(ctx context.Context, conn net.Conn) net.Conn {
-	leave := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	return &limited{conn, maxAnswer, leave, func(err error) { noteError(ctx, err) }}
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+	return &limited{
+		Conn:  conn,
+		left:  maxAnswer,
+		leave: stop,
+		note:  func(err error) { noteError(ctx, err) },
+	}
 }
 
 func (l *limited) Close() error {

@@ -20,7 +20,7 @@ const maxDatagram = 8 << 10
 // answer decides. accept gets each datagram and returns answer = false for an
 // unrelated one, such as a late or forged reply. Its error is reported if no
 // real answer arrives.
-func datagramAsk(ctx context.Context, conn net.Conn, packet []byte, accept func([]byte) (answer bool, why error)) error {
+func datagramAsk(ctx context.Context, conn net.Conn, packet []byte, accept func([]byte) (answer bool, err error)) error {
 	start := time.Now()
 	whole := process.Remaining(ctx)
 	var stray error
@@ -44,11 +44,11 @@ func datagramAsk(ctx context.Context, conn net.Conn, packet []byte, accept func(
 			if err != nil {
 				return err
 			}
-			answer, why := accept(buf[:n])
+			answer, err := accept(buf[:n])
 			if answer {
-				return why
+				return err
 			}
-			stray = why
+			stray = err
 		}
 	}
 	return noAnswerError(context.DeadlineExceeded, stray)

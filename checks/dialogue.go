@@ -77,7 +77,10 @@ func (d *dialogue) readReply(what string) (reply, error) {
 
 // replyLine returns the code of one line, and whether more lines follow.
 func replyLine(line string) (code int, more, ok bool) {
-	if len(line) < 3 || len(line) > 3 && line[3] != ' ' && line[3] != '-' {
+	if len(line) < 3 {
+		return 0, false, false
+	}
+	if len(line) > 3 && line[3] != ' ' && line[3] != '-' {
 		return 0, false, false
 	}
 	n, err := strconv.ParseUint(line[:3], 10, 16)

@@ -35,8 +35,8 @@ type Engine struct {
 	due        queue
 	network    limiter
 	program    limiter
-	unreported []*target // targets with an unreported change, in order; each at most once
-	seats      map[time.Duration]int
+	unreported []*target             // targets with an unreported change, in order; each at most once
+	seats      map[time.Duration]int // how many offsets have been assigned, per interval
 	stats      Stats
 }
 
@@ -78,9 +78,17 @@ func newEngine(o Options, prepare func(Target, Options) (Probe, error)) *Engine 
 	if o.ProgramsAtOnce <= 0 {
 		o.ProgramsAtOnce = 32
 	}
-	e := &Engine{o: o, prepare: prepare, targets: map[string]*target{},
-		seats: map[time.Duration]int{}, wake: make(chan struct{}, 1), changed: make(chan struct{}, 1),
-		network: limiter{slots: o.AtOnce}, program: limiter{slots: o.ProgramsAtOnce}}
+
+	e := &Engine{
+		o:       o,
+		prepare: prepare,
+		wake:    make(chan struct{}, 1),
+		changed: make(chan struct{}, 1),
+		targets: map[string]*target{},
+		network: limiter{slots: o.AtOnce},
+		program: limiter{slots: o.ProgramsAtOnce},
+		seats:   map[time.Duration]int{},
+	}
 	e.ctx, e.stop = context.WithCancel(context.Background())
 	e.running.Go(e.schedule)
 	e.running.Go(e.report)
@@ -95,7 +103,7 @@ func (e *Engine) Close() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, t := range e.targets {
-		t.probes(func(p Probe) { closeProbe(p) })
+		t.closeProbes()
 	}
 	e.targets = map[string]*target{}
 	e.stats.Targets = 0
@@ -119,6 +127,7 @@ func (e *Engine) Set(targets []Target) {
 	if e.ctx.Err() != nil {
 		return
 	}
+
 	wanted := make(map[string]bool, len(keys))
 	for _, k := range keys {
 		wanted[k] = true
@@ -130,6 +139,7 @@ func (e *Engine) Set(targets []Target) {
 			left[t.Target.keyWithoutTiming()] = t.state.health
 		}
 	}
+
 	now := time.Now()
 	within := max(firstProbeWithin, time.Duration(len(wanted)-len(e.targets))*time.Second/firstProbeRate)
 	for i, k := range keys {
@@ -180,7 +190,7 @@ func (e *Engine) remove(t *target) {
 		t.end()
 	}
 	if !t.busy {
-		t.probes(func(p Probe) { closeProbe(p) })
+		t.closeProbes()
 	}
 }
 
@@ -293,6 +303,7 @@ func (e *Engine) begin(t *target) {
 	e.running.Go(func() { e.probe(ctx, t, simple, began) })
 }
 
+// probe runs one probe, records its result and schedules the next one.
 func (e *Engine) probe(ctx context.Context, t *target, simple bool, began time.Time) {
 	v := e.runProbe(ctx, t, simple)
 	e.mu.Lock()
@@ -302,12 +313,13 @@ func (e *Engine) probe(ctx context.Context, t *target, simple bool, began time.T
 	t.busy = false
 	e.releaseSlot(e.limiterOf(t))
 	if t.gone || e.ctx.Err() != nil {
-		t.probes(func(p Probe) { closeProbe(p) })
+		t.closeProbes()
 		return
 	}
 	if !v.OK {
 		e.stats.Failed++
 	}
+
 	now := time.Now()
 	check := t.Check
 	undecided := e.o.Eager && !t.state.health.Known
@@ -315,21 +327,24 @@ func (e *Engine) probe(ctx context.Context, t *target, simple bool, began time.T
 		check.Rise = 1
 	}
 	changed, again := t.state.take(v, simple, check, now, now.Sub(began))
+
 	for !t.nextSlot.After(now) {
 		t.nextSlot = t.nextSlot.Add((now.Sub(t.nextSlot)/t.interval() + 1) * t.interval())
 	}
+	mayHang := t.state.health.Up && t.state.failures > 0 && now.Sub(began) >= t.interval()
 	switch {
 	case again:
 		t.due = now.Add(max(t.Check.RetryDelay, 0))
 	case undecided && !changed:
 		t.due = now.Add(firstProbeWithin / time.Duration(max(check.Fall, 1)))
-	case t.retry, t.state.health.Up && t.state.failures > 0 && now.Sub(began) >= t.interval():
+	case t.retry, mayHang:
 		// Do not wait another interval to confirm that it hangs.
 		t.due = now
 	default:
 		t.due = t.nextSlot
 	}
 	t.retry = false
+
 	if changed {
 		// Probe it again only after the change is reported, so a slow callback
 		// builds no backlog.
@@ -385,7 +400,7 @@ func (e *Engine) releaseSlot(l *limiter) {
 		l.waiting = l.waiting[1:]
 		if t.gone {
 			t.busy = false
-			t.probes(func(p Probe) { closeProbe(p) })
+			t.closeProbes()
 			continue
 		}
 		e.begin(t)
@@ -450,12 +465,9 @@ func (t *target) timeout() time.Duration {
 	return t.Check.Timeout
 }
 
-func (t *target) probes(each func(Probe)) {
-	for _, p := range []Probe{t.full, t.simple} {
-		if p != nil {
-			each(p)
-		}
-	}
+func (t *target) closeProbes() {
+	closeProbe(t.full)
+	closeProbe(t.simple)
 }
 
 // keyWithoutTiming returns the target's key without its times and counts.

@@ -115,7 +115,7 @@ func (p *ldapProbe) talk(ctx context.Context, conn net.Conn, pass string) (err e
 	return nil
 }
 
-// ldapWire limits what is read, and remembers how the connection ended: the library turns that into text.
+// ldapWire limits what is read, and records the read error, which the library flattens to a string.
 type ldapWire struct {
 	net.Conn
 	left  int

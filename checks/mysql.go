@@ -66,7 +66,8 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 	if c.User == "" {
 		c.User = "haven"
 	}
-	c.Net, c.Addr = "tcp", to.String()
+	c.Net = "tcp"
+	c.Addr = to.String()
 	c.MaxAllowedPacket = maxAnswer // else the server would be asked for its own
 	c.Logger = &mysql.NopLogger{}  // what it would print is in the reason
 	c.CheckConnLiveness = false    // no connection is used a second time
@@ -113,11 +114,12 @@ func (p *mysqlProbe) Probe(ctx context.Context) Result {
 	if wire != nil {
 		_ = wire.Close() // the driver may not close it after an error
 	}
+
 	// The driver's error hides why the connection broke.
-	if wire != nil && wire.err != nil && (errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, driver.ErrBadConn)) {
+	if wire != nil && wire.err != nil && isAnyOf(err, mysql.ErrInvalidConn, driver.ErrBadConn) {
 		err = wire.err
 	}
-	if errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, mysql.ErrMalformPkt) || errors.Is(err, mysql.ErrPktSync) || errors.Is(err, mysql.ErrPktSyncMul) {
+	if isAnyOf(err, mysql.ErrInvalidConn, mysql.ErrMalformPkt, mysql.ErrPktSync, mysql.ErrPktSyncMul) {
 		return failed("the server does not speak the protocol of MySQL")
 	}
 	v := resultOf(err)
@@ -222,11 +224,11 @@ func matchRows(m matcher, next func() (string, error)) error {
 // connection ended.
 type mysqlWire struct {
 	net.Conn
-	once   bool // only the greeting is in clear, TLS follows
+	once   bool // TLS follows the greeting
 	header [4]byte
-	have   int // of the header
-	body   int // bytes to come of the packet
-	off    bool
+	have   int  // bytes of the header read so far
+	body   int  // unread bytes of the current packet
+	off    bool // packets can no longer be inspected
 	err    error
 }
 

@@ -130,7 +130,8 @@ func pgStartup(conn io.ReadWriter, database string) error {
 	if _, err := conn.Write(start); err != nil {
 		return step("sending the startup message", err)
 	}
-	for r := bufio.NewReader(conn); ; {
+	r := bufio.NewReader(conn)
+	for {
 		kind, body, err := readPgMessage(r)
 		if err != nil {
 			return step("the answer to the startup message", err)
@@ -211,6 +212,7 @@ func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err 
 	c.MaxProtocolMessageBodyLen = maxPgMessage
 	c.Fallbacks = nil
 	c.ConnectTimeout = 0
+
 	once := make(chan net.Conn, 1)
 	once <- conn
 	c.DialFunc = func(context.Context, string, string) (net.Conn, error) {
@@ -222,6 +224,7 @@ func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err 
 		}
 	}
 	c.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
+
 	pg, err := pgconn.ConnectConfig(ctx, c)
 	if err != nil {
 		return pgExplain("the login of "+c.User, err)
@@ -256,11 +259,11 @@ func pgExplain(what string, err error) error {
 		return fmt.Errorf("%s: %s %s %s", what, refused.Severity, refused.Code, excerpt([]byte(refused.Message)))
 	}
 	_, isNet := errors.AsType[net.Error](err)
-	if isNet || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errTooMuch) {
+	if isNet || isAnyOf(err, io.EOF, io.ErrUnexpectedEOF, context.DeadlineExceeded, errTooMuch) {
 		return step(what, err)
 	}
 	text := err.Error()
-	if i := strings.LastIndex(text, "\n"); i >= 0 { // attempts, one on a line
+	if i := strings.LastIndex(text, "\n"); i >= 0 { // the driver lists one attempt per line
 		text = strings.TrimSpace(text[i:])
 	}
 	return fmt.Errorf("%s: %s", what, text)

@@ -91,10 +91,12 @@ func defaultAtOnce() int {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
 		return 256
 	}
-	return int(min(max(r.Cur, 400)-256, 10922)) * 3 / 4
+	const maxFiles = 10922 // three quarters of it are just under 8192
+	available := max(r.Cur, 400) - 256
+	return int(min(available, maxFiles)) * 3 / 4
 }
 
-// closeProbe closes a probe that implements io.Closer.
+// closeProbe closes a probe that implements io.Closer. p may be nil.
 func closeProbe(p Probe) {
 	if c, ok := p.(io.Closer); ok {
 		c.Close()

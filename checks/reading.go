@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // errLongLine aborts a line that exceeds maxLine.
@@ -41,4 +42,9 @@ func recoverAsError(err *error) {
 	if p := recover(); p != nil {
 		*err = fmt.Errorf("the answer cannot be parsed: %v", p)
 	}
+}
+
+// isAnyOf reports whether err matches one of the targets, as in errors.Is.
+func isAnyOf(err error, targets ...error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }

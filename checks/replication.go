@@ -15,8 +15,8 @@ import (
 
 // replication checks that a MySQL or MariaDB server is a replica with little lag.
 type replication struct {
-	question int    // index of the last of replicaQuestions that the server understood
-	words    string // how far it is behind
+	question int    // index in replicaStatusQueries of the variant that the server accepted last
+	words    string // the lag, for the status
 }
 
 // replicaQuestions are the variants of the status query: for MariaDB (all
@@ -28,7 +28,7 @@ var replicaQuestions = []string{"SHOW ALL SLAVES STATUS", "SHOW REPLICA STATUS",
 const notUnderstood = 1064
 
 // check returns nil if both threads of every replication channel run and the
-// lag does not exceed most.
+// lag does not exceed maxLag.
 func (r *replication) check(ctx context.Context, server driver.QueryerContext, most time.Duration) error {
 	var rows driver.Rows
 	var err error
@@ -47,6 +47,7 @@ func (r *replication) check(ctx context.Context, server driver.QueryerContext, m
 	if err != nil {
 		return err
 	}
+
 	defer rows.Close()
 	row := make([]driver.Value, len(rows.Columns()))
 	longest := time.Duration(-1)

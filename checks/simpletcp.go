@@ -54,14 +54,15 @@ func simpleTalk(conn net.Conn, send string, m matcher) error {
 	var (
 		text    []byte
 		part    = make([]byte, 4<<10)
-		matched int       // length when it was matched last
-		when    time.Time // and the time
+		matched int       // length of text at the last match attempt
+		when    time.Time // time of that attempt
 	)
 	for {
 		n, err := conn.Read(part)
 		text = append(text, part[:n]...)
 		end := err != nil
-		if len(text) > 0 && (end || len(text) <= matchAlways || len(text) > matched+matched/8 || time.Since(when) >= matchEvery) {
+		matchDue := len(text) <= matchAlways || len(text) > matched+matched/8 || time.Since(when) >= matchEvery
+		if len(text) > 0 && (end || matchDue) {
 			wrong := m.check(text)
 			switch {
 			case wrong == nil:
@@ -69,7 +70,8 @@ func simpleTalk(conn net.Conn, send string, m matcher) error {
 			case errors.Is(err, io.EOF):
 				return wrong
 			}
-			matched, when = len(text), time.Now()
+			matched = len(text)
+			when = time.Now()
 		}
 		if end {
 			if len(text) == 0 {

@@ -80,7 +80,8 @@ func (p *sipProbe) stream(conn net.Conn, ask []byte, id string) error {
 	if _, err := conn.Write(ask); err != nil {
 		return step("sending OPTIONS", err)
 	}
-	for r := bufio.NewReader(conn); ; {
+	r := bufio.NewReader(conn)
+	for {
 		a, err := readSIP(r)
 		if err != nil {
 			return step("the answer to OPTIONS", err)
@@ -91,7 +92,7 @@ func (p *sipProbe) stream(conn net.Conn, ask []byte, id string) error {
 	}
 }
 
-// options is the request.
+// options builds the OPTIONS request.
 func (p *sipProbe) options(local, id string) []byte {
 	host := p.t.Check.Host
 	if host == "" {
@@ -147,7 +148,8 @@ type sipAnswer struct {
 // readSIP reads the head of an answer and skips its body.
 func readSIP(r *bufio.Reader) (sipAnswer, error) {
 	line, err := readLine(r)
-	for ; err == nil && line == ""; line, err = readLine(r) { // allowed before a message (RFC 3261, 7.5)
+	for err == nil && line == "" { // blank lines may precede a message (RFC 3261, 7.5)
+		line, err = readLine(r)
 	}
 	if err != nil {
 		return sipAnswer{}, err
@@ -190,5 +192,6 @@ func sipStatus(line string) (int, bool) {
 	rest, ok := strings.CutPrefix(line, "SIP/2.0 ")
 	digits, _, _ := strings.Cut(rest, " ")
 	n, err := strconv.ParseUint(digits, 10, 16)
-	return int(n), ok && err == nil && len(digits) == 3 && n >= 100 && n <= 699
+	validCode := err == nil && len(digits) == 3 && n >= 100 && n <= 699
+	return int(n), ok && validCode
 }

@@ -9,21 +9,22 @@ import (
 // state counts a target's probe results.
 type state struct {
 	health    Health
-	successes int // good probes in a row
-	failures  int // failed ones in a row, repetitions not counted
-	retries   int // of the failed probe that is being repeated
-	connects  int // probes that only connected since the newest whole one
+	successes int // consecutive successful probes
+	failures  int // consecutive failed probes, not counting retries
+	retries   int // retries of the current failed probe
+	connects  int // connect-only probes since the last full one
 }
 
 // simple reports whether the next probe only connects. That requires a server
 // that is up and passed its last probe: a connection alone must not bring a
 // server back or clear a failure.
 func (s *state) simple(c config.HealthCheck) bool {
-	return s.health.Up && s.failures == 0 && s.retries == 0 && s.successes > 0 && s.connects < c.Connects
+	lastProbePassed := s.failures == 0 && s.retries == 0 && s.successes > 0
+	return s.health.Up && lastProbePassed && s.connects < c.Connects
 }
 
-// take records a result. changed: the health must be reported. again: the
-// probe failed and is retried before that counts.
+// take records a result. It reports whether the health has changed, and whether a
+// failed probe must be retried before it counts.
 func (s *state) take(v Result, simple bool, c config.HealthCheck, now time.Time, took time.Duration) (changed, again bool) {
 	h := &s.health
 	if v.Unable {
@@ -38,6 +39,7 @@ func (s *state) take(v Result, simple bool, c config.HealthCheck, now time.Time,
 	} else {
 		s.connects = 0
 	}
+
 	if !v.OK {
 		h.Failed++
 		h.Reason = v.Reason
@@ -48,7 +50,8 @@ func (s *state) take(v Result, simple bool, c config.HealthCheck, now time.Time,
 		}
 		s.retries = 0
 		s.failures++
-		if s.failures < c.Fall || h.Known && !h.Up {
+		alreadyDown := h.Known && !h.Up
+		if s.failures < c.Fall || alreadyDown {
 			return false, false
 		}
 		h.Up = false
@@ -56,6 +59,7 @@ func (s *state) take(v Result, simple bool, c config.HealthCheck, now time.Time,
 		h.Since = now
 		return true, false
 	}
+
 	s.failures = 0
 	s.retries = 0
 	s.successes++

@@ -10,7 +10,7 @@ type Stats struct {
 	Targets int
 	Running int    // probes under way
 	Waiting int    // probes that are due but wait for a slot
-	Probes  uint64 // begun, repetitions too
+	Probes  uint64 // probes started, including retries
 	Failed  uint64
 	// Lateness is the delay between a probe's due time and its start.
 	Lateness Histogram

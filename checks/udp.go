@@ -60,8 +60,9 @@ func (p *udpProbe) Probe(ctx context.Context) Result {
 	}
 	var b [1]byte
 	_, err = conn.Read(b[:])
-	if err == nil || errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil {
-		return passed() // it has answered, or has not refused
+	notRefused := errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil
+	if err == nil || notRefused {
+		return passed()
 	}
 	return resultOf(err)
 }

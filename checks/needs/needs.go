@@ -167,7 +167,8 @@ func (r *runner) report(reasons bool) {
 			now.Reason = h.Detail
 		}
 		old, known := r.reported[c.Name]
-		if now == old || known && now.OK == old.OK && !reasons {
+		sameVerdict := known && now.OK == old.OK
+		if now == old || (sameVerdict && !reasons) {
 			continue
 		}
 		r.reported[c.Name] = now

@@ -118,22 +118,27 @@ func interfaceCarries(name string) error {
 // watchInterface calls changed when the interface of that name changes, comes or goes, until the context ends.
 func watchInterface(ctx context.Context, name string, changed func()) {
 	v, err := network.Shared()
-	for ; err != nil; v, err = network.Shared() {
+	for err != nil {
 		if process.Pause(ctx, reasonsEvery) != nil { // the probes report the error
 			return
 		}
+		v, err = network.Shared()
 	}
+
 	var last atomic.Pointer[network.Interface]
 	last.Store(v.Named(name))
-	defer v.Subscribe(func(network.Change) {
-		if now := v.Named(name); last.Swap(now) != now {
+	unsubscribe := v.Subscribe(func(network.Change) {
+		current := v.Named(name)
+		previous := last.Swap(current)
+		if previous != current {
 			changed()
 		}
-	})()
+	})
+	defer unsubscribe()
 	<-ctx.Done()
 }
 
-// routeSamples is for how many addresses of a prefix routeExists asks at most.
+// routeSamples is the maximum number of addresses that routeExists looks up.
 const routeSamples = 64
 
 // routeExists returns nil if the node has a usable route to exactly this prefix, or to "default".
@@ -167,7 +172,8 @@ func routeExists(to string) error {
 		case r.To.Bits() < prefix.Bits():
 			return missing
 		case r.To.Bits() > prefix.Bits():
-			hidden, gap = true, gap || r.Dead
+			hidden = true
+			gap = gap || r.Dead
 		case r.Dead:
 			return fmt.Errorf("the route to %s leads nowhere: its link is down", prefix)
 		default:
@@ -180,7 +186,7 @@ func routeExists(to string) error {
 	return missing
 }
 
-// addressIn draws an address of the prefix.
+// addressIn returns a random address within the prefix.
 func addressIn(p netip.Prefix, random rand.Source) netip.Addr {
 	b := p.Masked().Addr().AsSlice()
 	for i := p.Bits() / 8; i < len(b); i++ {

@@ -64,6 +64,8 @@ func (p *replicaProbe) judge(now time.Time) (ok bool, why string) {
 		}
 		return false, fmt.Sprintf("its server of %s is %s", p.group, x.Role)
 	}
+
+	primaryChanging := d.Exposure == "" || d.Primary != p.primary
 	switch {
 	case x.Role == replication.RoleReplica && x.Connected && lag > p.behind:
 		return false, fmt.Sprintf("its replica of %s is more than %s behind", p.group, phrase.Duration(p.behind))
@@ -71,7 +73,7 @@ func (p *replicaProbe) judge(now time.Time) (ok bool, why string) {
 		p.current = now.Add(-lag)
 		p.primary = d.Primary
 		return true, "it follows the primary"
-	case since <= p.behind || since <= startTime && (d.Exposure == "" || d.Primary != p.primary): // or the primary changes
+	case since <= p.behind, since <= startTime && primaryChanging:
 		return true, "it has followed the primary until a moment ago"
 	}
 	return false, fmt.Sprintf("its server of %s is not known to follow the primary", p.group)
