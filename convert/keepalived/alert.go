@@ -31,6 +31,7 @@ func (r *reader) alert(global, top *statement) *config.Alert {
 	}
 	a.TLS = a.DefaultTLS()
 	a.Timeout = min(max(r.span(global.last("smtp_connect_timeout"), a.Timeout), time.Second), 5*time.Minute)
+
 	instances, servers := mails(global, top)
 	if len(a.Email) == 0 {
 		return nil
@@ -53,24 +54,25 @@ func (r *reader) alert(global, top *statement) *config.Alert {
 // mails reports whether keepalived sends mails about any instance, and about any virtual or real server. Only real
 // servers have them by default.
 func mails(global, top *statement) (instances, servers bool) {
-	on := func(s *statement, kind string, usual bool) bool {
-		for _, each := range []struct {
-			in      *statement
-			keyword string
-		}{{global, "smtp_alert"}, {global, kind}, {s, "smtp_alert"}} {
-			if each.in.last(each.keyword) != nil {
-				usual = each.in.flag(each.keyword)
-			}
-		}
-		return usual
+	// The most specific setting wins.
+	enabled := func(s *statement, globalKeyword string, byDefault bool) bool {
+		on := global.flagOr("smtp_alert", byDefault)
+		on = global.flagOr(globalKeyword, on)
+		return s.flagOr("smtp_alert", on)
 	}
 	for _, s := range top.all("vrrp_instance", "vrrp_sync_group") {
-		instances = on(s, "smtp_alert_vrrp", false) || instances
+		if enabled(s, "smtp_alert_vrrp", false) {
+			instances = true
+		}
 	}
 	for _, s := range top.all("virtual_server") {
-		servers = on(s, "smtp_alert_checker", false) || servers
+		if enabled(s, "smtp_alert_checker", false) {
+			servers = true
+		}
 		for _, server := range s.all("real_server") {
-			servers = on(server, "smtp_alert_checker", true) || servers
+			if enabled(server, "smtp_alert_checker", true) {
+				servers = true
+			}
 		}
 	}
 	return instances, !global.flag("no_checker_emails") && servers

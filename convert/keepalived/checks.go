@@ -42,24 +42,21 @@ func (r *reader) check(in scope, server netip.AddrPort) config.HealthCheck {
 		switch text := s.text(); {
 		case !known && !strings.HasSuffix(s.words[0], "_CHECK"):
 		case !known:
-			s.read = true
-			s.block = nil
+			s.discard()
 			r.warn(s.place, fmt.Sprintf("%s has no equivalent: it is left out", text), "a program that does the check: "+program)
 		case found != nil && implies(s, found):
-			found.read = true
-			found.block = nil
+			found.discard()
 			found = s
 		case found != nil && implies(found, s):
-			s.read = true
-			s.block = nil
+			s.discard()
 		case found != nil:
-			s.read = true
-			s.block = nil
+			s.discard()
 			r.warn(s.place, fmt.Sprintf("in Haven a server has one check: %s is left out", text), "a program that does all of them: "+program)
 		default:
 			found = s
 		}
 	}
+
 	if found == nil {
 		fix := `check = "dns", "radius" or "sip", or "udp", which notices only a refused packet`
 		if strings.EqualFold(in.last("protocol").word(1), "tcp") {
@@ -75,8 +72,11 @@ func (r *reader) check(in scope, server netip.AddrPort) config.HealthCheck {
 // implies reports whether a server that passes one check also passes another: a TCP_CHECK of the same port.
 func implies(s, other *statement) bool {
 	same := func(keyword string) bool { return s.last(keyword).word(1) == other.last(keyword).word(1) }
-	return other.words[0] == "TCP_CHECK" && slices.Contains([]string{"HTTP_GET", "SSL_GET", "SMTP_CHECK"}, s.words[0]) &&
-		same("connect_port") && same("connect_ip")
+	connects := slices.Contains([]string{"HTTP_GET", "SSL_GET", "SMTP_CHECK"}, s.words[0])
+	if other.words[0] != "TCP_CHECK" || !connects {
+		return false
+	}
+	return same("connect_port") && same("connect_ip")
 }
 
 // exampleExecCheck returns an example exec check for a suggested fix.
@@ -84,6 +84,7 @@ func exampleExecCheck(interval, timeout time.Duration) string {
 	return fmt.Sprintf(`check = { type = "exec", interval = %q, timeout = %q, command = ["/etc/haven/alive.sh"] }`, config.FormatDuration(interval), config.FormatDuration(timeout))
 }
 
+// checker converts the check whose block is in[0].
 func (r *reader) checker(in scope, server netip.AddrPort) config.HealthCheck {
 	s := in[0]
 	usual := checkers[in[0].words[0]]
@@ -91,7 +92,8 @@ func (r *reader) checker(in scope, server netip.AddrPort) config.HealthCheck {
 	c.Interval = r.span(in.last("delay_loop"), time.Minute)
 	c.Timeout = r.span(in.last("connect_timeout"), 5*time.Second)
 	retry := in.last("retry", "nb_get_retry")
-	if retry != nil && retry.words[0] == "nb_get_retry" && c.Type != config.CheckHTTP && c.Type != config.CheckHTTPS {
+	isHTTP := c.Type == config.CheckHTTP || c.Type == config.CheckHTTPS
+	if retry != nil && retry.words[0] == "nb_get_retry" && !isHTTP {
 		r.warn(retry.place, fmt.Sprintf("keepalived ignores nb_get_retry in %s, and repeats a failed check once: Haven repeats it as written", s.words[0]), "")
 	}
 	c.Retry = r.number(retry, usual.retry, 0, 1000)
@@ -99,6 +101,7 @@ func (r *reader) checker(in scope, server netip.AddrPort) config.HealthCheck {
 	if c.Retry > 0 {
 		c.RetryDelay = delay
 	}
+
 	r.target(s, &c, server)
 	switch c.Type {
 	case config.CheckHTTP, config.CheckHTTPS:
@@ -109,7 +112,8 @@ func (r *reader) checker(in scope, server netip.AddrPort) config.HealthCheck {
 			r.target(host, &c, server)
 		}
 	case config.CheckDNS:
-		c.Record, c.Send = "SOA", strings.TrimSuffix(s.last("name").word(1), ".")
+		c.Record = "SOA"
+		c.Send = strings.TrimSuffix(s.last("name").word(1), ".")
 		if t := s.last("type"); t != nil {
 			c.Record = strings.ToUpper(t.word(1))
 		}
@@ -146,14 +150,15 @@ func (r *reader) web(in scope, c *config.HealthCheck) {
 	c.Host = in.last("virtualhost").word(1)
 	host := c.Host
 	for i, url := range in[0].all("url") {
-		if p := r.page(url, host); i == 0 {
+		p := r.page(url, host)
+		if i == 0 {
 			*c = c.ForPage(p)
-		} else {
-			if p.Host == c.Host {
-				p.Host = ""
-			}
-			c.Also = append(c.Also, p)
+			continue
 		}
+		if p.Host == c.Host {
+			p.Host = ""
+		}
+		c.Also = append(c.Also, p)
 	}
 	if c.Type == config.CheckHTTPS {
 		c.ServerName = in[0].last("sni_name").word(1)
@@ -194,7 +199,8 @@ func (r *reader) misc(s *statement, c *config.HealthCheck) {
 	if u := s.last("user"); u != nil {
 		r.runAs(p, u.words[1:])
 	}
-	if r.execute(p, c) {
+	stopsKeepalived := r.execute(p, c)
+	if stopsKeepalived {
 		r.warn(p.place, "the program of MISC_CHECK stops keepalived. In Haven that is a failure of its server, and the addresses stay",
 			"the same check in needs of the group, if they should move")
 	}

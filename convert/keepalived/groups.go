@@ -1,7 +1,6 @@
 package keepalived
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,8 +18,8 @@ type group struct {
 	routers []router
 	words   []string // directors that belong to its addresses
 
-	services []string   // that notify scripts have started, and that are in the line now
-	inLine   []*tracker // the checks of those
+	services []string   // services that notify scripts used to start, and that are now resources
+	inLine   []*tracker // the trackers that became the checks of those resources
 }
 
 // on returns the group's instances on a node.
@@ -41,6 +40,7 @@ func (r *reader) groups(nodes []*node) []*group {
 			}
 		}
 	}
+
 	var groups []*group
 	for _, each := range routers {
 		r.compare(each, len(nodes))
@@ -113,8 +113,15 @@ func (r *reader) compare(all router, nodes int) {
 func (all router) ranked() router {
 	ranked := slices.Clone(all)
 	slices.SortStableFunc(ranked, func(a, b *instance) int {
-		first := map[bool]int{true: 1}
-		return cmp.Or(b.priority-a.priority, first[b.master]-first[a.master])
+		switch {
+		case a.priority != b.priority:
+			return b.priority - a.priority
+		case a.master == b.master:
+			return 0
+		case a.master:
+			return -1
+		}
+		return 1
 	})
 	return ranked
 }
@@ -174,6 +181,7 @@ func (r *reader) group(g *group) (config.Group, bool) {
 			return made, false
 		}
 	}
+
 	delayed := false
 	for _, c := range nodes {
 		made.Nodes = append(made.Nodes, c.node)
@@ -183,11 +191,16 @@ func (r *reader) group(g *group) (config.Group, bool) {
 				"the preferred node first in the group's line")
 		}
 	}
+
 	k := r.ranking(g.name, nodes, !delayed && made.Hooks.Failed == nil)
 	watched := slices.ContainsFunc(nodes, func(c contender) bool { return len(c.tracks) > 0 })
-	r.needLinks(g, nodes, k.failback && !delayed && !made.Hooks.Any() && len(g.services) == 0)
-	made.AutoFailback, made.MoveByWeight, made.Preference, made.Needs = k.failback, k.byWeight, k.preference, r.needs(nodes, k.plain)
-	if k.failback || k.byWeight && k.preference > 0 {
+	cutOffIsHarmless := k.failback && !delayed && !made.Hooks.Any() && len(g.services) == 0
+	r.needLinks(g, nodes, cutOffIsHarmless)
+	made.AutoFailback = k.failback
+	made.MoveByWeight = k.byWeight
+	made.Preference = k.preference
+	made.Needs = r.needs(nodes, k.plain)
+	if k.failback || (k.byWeight && k.preference > 0) {
 		r.delays = append(r.delays, best.instance)
 	}
 	if len(g.words)+len(g.services) == 0 && !watched {
@@ -195,6 +208,7 @@ func (r *reader) group(g *group) (config.Group, bool) {
 			`needs = ["haproxy"] of the group, and [checks.haproxy] with type = "http" and port = 80: `+
 				`the service runs on every node, and the addresses are where it is healthy`)
 	}
+
 	made.Text = strings.Join(append([]string{strings.Join(made.Nodes, ",")}, words...), " ")
 	for _, word := range words {
 		resource, ok := resources[word]

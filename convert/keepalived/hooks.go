@@ -12,7 +12,7 @@ import (
 	"haven/internal/process"
 )
 
-// state is what an instance becomes, as keepalived tells a notify script.
+// state is the state of a VRRP instance, as keepalived passes it to a notify script.
 type state string
 
 const (
@@ -20,11 +20,11 @@ const (
 	backup   state = "BACKUP"
 	faulty   state = "FAULT"
 	stopping state = "STOP"
-	// leaving is no state of keepalived's: the node gives the addresses up, for whatever reason.
+	// leaving is not a keepalived state: the node releases the addresses, for whatever reason.
 	leaving state = "leaving"
 )
 
-// notifier is a program that runs when an instance comes into a state.
+// notifier is a program that runs when an instance enters a state.
 type notifier struct {
 	*program
 	state state
@@ -37,7 +37,10 @@ var readsPriority = regexp.MustCompile(`\$\{?[4-9@*#!]|\bshift\b|\bgetopts\b|\bf
 
 // notifiers reads the notify scripts of a vrrp_instance, or of a vrrp_sync_group, whose priority is 0.
 func (r *reader) notifiers(s *statement, priority int) (all []notifier) {
-	kind := map[bool]string{true: "GROUP", false: "INSTANCE"}[priority == 0]
+	kind := "INSTANCE"
+	if priority == 0 {
+		kind = "GROUP"
+	}
 	general := r.program(r.first(s, "notify"))
 	for _, to := range []state{master, backup, faulty, stopping} {
 		if p := r.program(r.first(s, "notify_"+strings.ToLower(string(to)))); p != nil {
@@ -54,13 +57,14 @@ func (r *reader) notifiers(s *statement, priority int) (all []notifier) {
 			p.argv = slices.Clone(general.argv)
 			p.argv[text.words-1] += " " + process.Quote(args...)
 		}
-		ignores := text != nil && text.path != "" && text.shell != nil && !readsPriority.MatchString(text.text)
+		isShellFile := text != nil && text.path != "" && text.shell != nil
+		ignores := isShellFile && !readsPriority.MatchString(text.text)
 		all = append(all, notifier{program: &p, state: to, ignoresPriority: ignores})
 	}
 	return all
 }
 
-// first returns the first statement with a keyword of which keepalived ignores any further one.
+// first returns the first statement with the keyword, and warns about the others, which keepalived ignores.
 func (r *reader) first(s *statement, keyword string) *statement {
 	all := s.all(keyword)
 	if len(all) == 0 {
@@ -96,14 +100,18 @@ func (r *reader) hooks(g *group, nodes []contender) config.GroupHooks {
 			}
 		}
 	}
+
 	// Where a check stopped keepalived, notify_stop ran.
 	stops := slices.ContainsFunc(nodes, func(c contender) bool { return slices.ContainsFunc(c.tracks, func(t track) bool { return t.stops }) })
 	failed := []state{faulty}
 	if stops {
 		failed = append(failed, stopping)
 	}
-	h.Start, h.Stop, h.Standby = r.hook(g, nodes, h.User, master), r.hook(g, nodes, h.User, leaving), r.hook(g, nodes, h.User, backup)
-	h.Failed, h.Shutdown = r.hook(g, nodes, h.User, failed...), r.hook(g, nodes, h.User, stopping)
+	h.Start = r.hook(g, nodes, h.User, master)
+	h.Stop = r.hook(g, nodes, h.User, leaving)
+	h.Standby = r.hook(g, nodes, h.User, backup)
+	h.Failed = r.hook(g, nodes, h.User, failed...)
+	h.Shutdown = r.hook(g, nodes, h.User, stopping)
 	if !h.Any() {
 		return config.GroupHooks{}
 	}
@@ -126,7 +134,7 @@ func (r *reader) hook(g *group, nodes []contender, user string, states ...state)
 		var own [][]string
 		for k, n := range g.notifiers(c.node, states...) {
 			argv := r.hookCommand(n.program, user)
-			if last := len(argv) - 1; n.ignoresPriority && k < len(first) && len(first[k]) == len(argv) && slices.Equal(first[k][:last], argv[:last]) {
+			if n.ignoresPriority && k < len(first) && equalExceptLast(first[k], argv) {
 				argv = first[k]
 			}
 			own = append(own, argv)
@@ -148,6 +156,12 @@ func (r *reader) hook(g *group, nodes []contender, user string, states ...state)
 		return first[0]
 	}
 	return inShell(inTurn(first))
+}
+
+// equalExceptLast reports whether two commands differ at most in their last argument.
+func equalExceptLast(a, b []string) bool {
+	last := len(a) - 1
+	return len(a) == len(b) && slices.Equal(a[:last], b[:last])
 }
 
 // hookCommand returns the command for a program in a hook that runs as user.

@@ -59,13 +59,16 @@ func (r *reader) node(s Source, text string) *node {
 	if len(top.block) == 0 && len(r.mistakes) == before {
 		r.fail(config.Place{File: s.Path}, "the file has only comments", "each keyword on a line of its own: what follows a ! or # in a line is a comment")
 	}
+
 	global := top.merged("global_defs")
 	n.alert = r.alert(global, top)
 	r.strict(global)
-	r.scriptUser, r.nic = nil, global.last("default_interface").word(1)
+	r.scriptUser = nil
+	r.nic = global.last("default_interface").word(1)
 	if s := global.last("script_user"); s != nil {
 		r.scriptUser = s.words[1:]
 	}
+
 	known := r.trackers(top)
 	n.instances = r.instances(n.name, top, known)
 	r.warnUntracked(known)
@@ -89,6 +92,7 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 				id+"=FILE: the node's name comes before the =")
 		}
 	}
+
 	r.ownServices(nodes)
 	for _, n := range nodes {
 		shareStops(n.instances)
@@ -97,6 +101,7 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 		r.warn(config.Place{}, "with three or more nodes, the last one keeps the addresses only if the others were lost at least a minute apart. "+
 			"If two are lost at once it has no quorum and stops. keepalived would continue", "")
 	}
+
 	groups := r.groups(nodes)
 	c.Directors = r.joinDirectors(nodes, groups)
 	for _, g := range groups {
@@ -104,12 +109,14 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 			c.Groups = append(c.Groups, made)
 		}
 	}
-	c.Checks, c.FailbackDelay = r.checks, r.failbackDelay()
+	c.Checks = r.checks
+	c.FailbackDelay = r.failbackDelay()
 	c.Alerts = r.joinAlerts(nodes)
 	r.timing(&c, nodes)
 	if len(r.mistakes) > 0 {
 		return nil, r.mistakes
 	}
+
 	names := changeover.NodeNames(&c)
 	day := plan(&c, nodes)
 	day.Steps = slices.Concat(r.inspection(names), day.Steps, r.removal(names, "keepalived's", keepalivedProtocols...))
@@ -117,7 +124,7 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 	return &changeover.Conversion{Cluster: c, Warnings: r.finish(), Unsupported: r.describeLost(), Plan: day}, nil
 }
 
-// timing makes the longest time that an instance waits for its master the deadtime.
+// timing sets the deadtime to the longest master down interval of all instances.
 func (r *reader) timing(c *config.Cluster, nodes []*node) {
 	var all []time.Duration
 	for _, n := range nodes {
@@ -141,10 +148,10 @@ func (r *reader) timing(c *config.Cluster, nodes []*node) {
 type reader struct {
 	mistakes config.Problems
 	warnings config.Problems
-	warned   map[string]map[config.Place]bool // by the text of a warning: all that it concerns
+	warned   map[string]map[config.Place]bool // the places of each warning, by its text
 	lost     map[string]bool                  // statements without an equivalent, as written
 	ids      map[string]config.Place          // nodes named in @ conditions
-	taken    map[netip.Addr]string            // the groups of the addresses
+	taken    map[netip.Addr]string            // the group of each virtual IP
 	unseen   map[string]bool                  // scripts that cannot be read here
 	hooked   []route                          // routes and rules that hooks add
 	checks   []config.ServiceCheck
@@ -157,8 +164,14 @@ type reader struct {
 }
 
 func newReader() *reader {
-	return &reader{defaultUser: defaultUser(), unseen: map[string]bool{},
-		warned: map[string]map[config.Place]bool{}, lost: map[string]bool{}, ids: map[string]config.Place{}, taken: map[netip.Addr]string{}}
+	return &reader{
+		warned:      map[string]map[config.Place]bool{},
+		lost:        map[string]bool{},
+		ids:         map[string]config.Place{},
+		taken:       map[netip.Addr]string{},
+		unseen:      map[string]bool{},
+		defaultUser: defaultUser(),
+	}
 }
 
 // maxProblems limits the number of mistakes, and of warnings.

@@ -63,12 +63,13 @@ var translated = strings.Fields(`global_defs notification_email_from smtp_server
 	misc_path misc_timeout misc_dynamic helo_name enable_sni sni_name regex
 	script_user smtp_alert lvs_sync_daemon lvs_sync_daemon_interface lvs_timeouts quorum_max terminate_delay fork_delay sync_group_tracking_weight`)
 
-// advice returns a keyword's index in leftOut, or -1.
+// advice returns a keyword's index in unsupportedKeywords, or -1.
 func advice(keyword string) int {
 	for i, each := range leftOut {
 		for name := range strings.FieldsSeq(each.keywords) {
-			before, after, open := strings.Cut(name, "*")
-			if name == keyword || open && strings.HasPrefix(keyword, before) && strings.HasSuffix(keyword, after) {
+			prefix, suffix, isPattern := strings.Cut(name, "*")
+			matchesPattern := isPattern && strings.HasPrefix(keyword, prefix) && strings.HasSuffix(keyword, suffix)
+			if name == keyword || matchesPattern {
 				return i
 			}
 		}

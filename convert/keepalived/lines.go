@@ -63,6 +63,8 @@ func (p *parser) file(name, text string) {
 			p.template = true
 			return
 		}
+
+		// A line with @ID applies only to that node, and one with @^ID to all others.
 		holds := true
 		if m := condition.FindStringSubmatch(line); m != nil {
 			holds = (m[2] == p.node) != (m[1] == "^")
@@ -168,6 +170,7 @@ func (p *parser) include(place config.Place, pattern string, required bool) {
 	case len(files) == 0 && required:
 		p.fail(place, fmt.Sprintf("there is no file %s", path), "copy the files that are included, too")
 	case len(files) == 0 && noDirectory == nil && strings.Contains(pattern, "*"):
+		// A wildcard may match nothing in a directory that exists.
 	case len(files) == 0:
 		p.warn(place, fmt.Sprintf("there is no file %s: its settings are missing", path), "copy the files that are included, too")
 	case p.included == maxDepth:
@@ -192,7 +195,8 @@ func (p *parser) include(place config.Place, pattern string, required bool) {
 
 // line splits a line at unquoted braces.
 func (p *parser) line(place config.Place, line string) {
-	quoted, from := false, 0
+	quoted := false
+	from := 0
 	for i := 0; i < len(line); i++ {
 		switch c := line[i]; {
 		case c == '\\':
@@ -274,8 +278,9 @@ func split(text string) []string {
 			word.WriteByte(text[i])
 			begun = true
 		case c == '"':
-			quoted, begun = !quoted, true
-		case !quoted && (c == ' ' || c == '\t' || c == '\r'):
+			quoted = !quoted
+			begun = true
+		case !quoted && strings.IndexByte(" \t\r", c) >= 0:
 			if begun {
 				words = append(words, word.String())
 			}

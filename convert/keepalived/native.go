@@ -79,9 +79,15 @@ func (s *shell) onlyCommand() []string {
 	if len(stmts) != 1 {
 		return nil
 	}
-	stmt := s.without(s.without(stmts[0], syntax.OrStmt, "1"), syntax.AndStmt, "0")
+
+	stmt := s.without(stmts[0], syntax.OrStmt, "1")
+	stmt = s.without(stmt, syntax.AndStmt, "0")
 	words, known := s.words(stmt)
-	if !known && stmt.Cmd != nil || stmt.Negated || stmt.Background {
+	onlyRedirects := stmt.Cmd == nil
+	if !known && !onlyRedirects {
+		return nil
+	}
+	if stmt.Negated || stmt.Background {
 		return nil
 	}
 	for _, r := range stmt.Redirs {

@@ -17,14 +17,15 @@ func (g *group) tracks(node string) []track {
 				continue
 			}
 			seen = append(seen, t.tracker)
-			switch at := slices.IndexFunc(all, func(other track) bool { return definition(other.check) == definition(t.check) }); {
+			at := slices.IndexFunc(all, func(other track) bool { return definition(other.check) == definition(t.check) })
+			switch {
 			case at < 0:
 				all = append(all, t)
 			case t.weight == 0 || all[at].weight == 0:
 				all[at].weight = 0
 			default:
-				all[at].weight = all[at].weight + t.weight
-				all[at].bonus = all[at].bonus + t.bonus
+				all[at].weight += t.weight
+				all[at].bonus += t.bonus
 			}
 		}
 	}
@@ -70,32 +71,43 @@ func (r *reader) needs(nodes []contender, plain bool) []config.Need {
 
 // shared adds a check to the cluster, unless an equal one is there, and returns its name.
 func (r *reader) shared(s config.ServiceCheck) string {
-	if at := slices.IndexFunc(r.checks, func(other config.ServiceCheck) bool { return definition(other) == definition(s) }); at >= 0 {
-		return r.checks[at].Name
+	for _, other := range r.checks {
+		if definition(other) == definition(s) {
+			return other.Name
+		}
 	}
-	s.Name = config.UniqueName(config.SanitizeName(strings.Join(append([]string{s.Name}, s.Nodes...), "-")), func(name string) bool {
+
+	base := strings.Join(append([]string{s.Name}, s.Nodes...), "-")
+	s.Name = config.UniqueName(config.SanitizeName(base), func(name string) bool {
 		return slices.ContainsFunc(r.checks, func(other config.ServiceCheck) bool { return strings.EqualFold(other.Name, name) })
 	})
 	r.checks = append(r.checks, s)
 	return s.Name
 }
 
-// needLinks makes a group need the carrier of its addresses' interfaces. Without one keepalived gives everything up, whereas
-// a Haven node that is cut off goes on alone. It would keep its services and its addresses on other links, and get the group
-// back when the link returns. harmless says that the group has no services and would go back anyway.
+// needLinks makes a group depend on the carrier of its interfaces. Without a carrier keepalived
+// releases everything, whereas an isolated Haven node continues without its peer. It would keep its
+// services and its addresses on other links, and get the group back when the link returns. harmless
+// means that the group has no services and would fail back anyway.
 func (r *reader) needLinks(g *group, nodes []contender, harmless bool) {
 	for n, c := range nodes {
 		var all, tracked []string
 		for _, i := range g.on(c.node) {
 			all = append(all, i.interfaces()...)
-			tracked = append(tracked, slices.DeleteFunc(i.interfaces(), func(nic string) bool { return nic == "" || i.spared && nic == i.nic })...)
+			for _, nic := range i.interfaces() {
+				exempt := i.spared && nic == i.nic
+				if nic != "" && !exempt {
+					tracked = append(tracked, nic)
+				}
+			}
 		}
 		if harmless && len(slices.Compact(all)) == 1 {
 			continue
 		}
 		for _, nic := range tracked {
 			t := r.track(carrier(nic), c.instance, c.place, 0, false)
-			if !slices.ContainsFunc(nodes[n].tracks, func(other track) bool { return other.weight == 0 && definition(other.check) == definition(t.check) }) {
+			equivalent := func(other track) bool { return other.weight == 0 && definition(other.check) == definition(t.check) }
+			if !slices.ContainsFunc(nodes[n].tracks, equivalent) {
 				nodes[n].tracks = append(nodes[n].tracks, t)
 			}
 		}

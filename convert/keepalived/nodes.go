@@ -8,7 +8,7 @@ import (
 	"haven/convert/changeover"
 )
 
-// cluster returns a cluster that has only the nodes, with the addresses that their files tell.
+// cluster returns a cluster that has only the nodes, with the addresses found in their files.
 func cluster(nodes []*node) config.Cluster {
 	var names []string
 	for _, n := range nodes {
@@ -18,13 +18,13 @@ func cluster(nodes []*node) config.Cluster {
 	if len(nodes) == 2 {
 		c.BootAlone = config.BootTakeover // keepalived waits for no other node
 	}
-	family := netip.Addr.Is4 // all addresses of a link have the same
+	family := netip.Addr.Is4 // all addresses of a link are of one family
 	if !slices.ContainsFunc(nodes, func(n *node) bool { return ownAddress(n, nodes, family).IsValid() }) {
 		family = netip.Addr.Is6
 	}
 	for i, n := range nodes {
 		a := ownAddress(n, nodes, family)
-		// If two nodes have the same, a file has been copied and tells nothing about its node.
+		// Two nodes with the same address mean that a file was copied, so the address is unreliable.
 		if a.IsValid() && !slices.ContainsFunc(nodes, func(o *node) bool { return o != n && ownAddress(o, nodes, family) == a }) {
 			c.Nodes[i].Addresses = []string{a.String()}
 		}
@@ -42,7 +42,8 @@ func ownAddress(n *node, nodes []*node, family func(netip.Addr) bool) netip.Addr
 	for _, other := range nodes {
 		source, theirs := other.endpoints(family)
 		for _, a := range theirs {
-			if a != source && !slices.Contains(left, a) && (!slices.Contains(peers, a) || len(nodes) == 2 && source.IsValid()) {
+			mayBeOwn := !slices.Contains(peers, a) || (len(nodes) == 2 && source.IsValid())
+			if mayBeOwn && a != source && !slices.Contains(left, a) {
 				left = append(left, a)
 			}
 		}

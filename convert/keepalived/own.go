@@ -20,8 +20,12 @@ func (r *reader) ownServices(nodes []*node) {
 			owner := slices.IndexFunc(n.instances, func(i *instance) bool {
 				return slices.ContainsFunc(i.addresses, func(a address) bool { return a.ip == d.Virtual[0].Address.Addr() })
 			})
-			if at < 0 || owner < 0 || len(n.directors[at].Servers) != 1 || n.directors[at].Servers[0].Address.Port() != d.Virtual[0].Address.Port() ||
-				slices.ContainsFunc(all, func(other director) bool { return other.Servers[0].Address == n.directors[at].Servers[0].Address }) {
+			if at < 0 || owner < 0 || len(n.directors[at].Servers) != 1 {
+				break
+			}
+			server := n.directors[at].Servers[0].Address
+			shared := slices.ContainsFunc(all, func(other director) bool { return other.Servers[0].Address == server })
+			if shared || server.Port() != d.Virtual[0].Address.Port() {
 				break
 			}
 			all = append(all, n.directors[at])
@@ -30,6 +34,7 @@ func (r *reader) ownServices(nodes []*node) {
 		if len(all) < len(nodes) || len(nodes) == 1 && !all[0].endsKeepalived() {
 			continue
 		}
+
 		var servers []string
 		for i, own := range all {
 			p := &tracker{ServiceCheck: own.localCheck(), keyword: "virtual_server", place: own.place}
@@ -58,10 +63,18 @@ func (d *director) endsKeepalived() bool {
 // onlySwitchesKeepalived reports whether a hook is known to do nothing but stop or start keepalived.
 func (h serverHook) onlySwitchesKeepalived() bool {
 	all, sure := h.commands()
-	return sure && !slices.ContainsFunc(all, func(words []string) bool {
-		instead := (&rewriting{standIn: inCheck}).command(words)
-		return instead != inCheck.stop && instead != inCheck.start && !slices.Contains([]string{"sleep", "exit"}, programName(words))
-	})
+	if !sure {
+		return false
+	}
+	for _, words := range all {
+		w := &rewriting{standIn: inCheck}
+		replacement := w.command(words)
+		switches := replacement == inCheck.stop || replacement == inCheck.start
+		if !switches && !slices.Contains([]string{"sleep", "exit"}, programName(words)) {
+			return false
+		}
+	}
+	return true
 }
 
 // localCheck converts the check of a director's only server to a local check.

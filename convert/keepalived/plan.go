@@ -13,7 +13,7 @@ import (
 // handOver plans the change-over from keepalived.
 type handOver struct {
 	*config.Cluster
-	files     statement // those of all nodes
+	files     statement // the files of all nodes, concatenated
 	addresses []string  // of all groups
 	markers   []string  // one address of each group that has any
 }
@@ -44,10 +44,12 @@ func (h *handOver) oneMaster() bool { return len(h.Groups) == 1 && len(h.markers
 
 const dropIn = "/etc/systemd/system/keepalived.service.d/haven.conf"
 
-// abrupt are the lines of dropIn. On SIGTERM keepalived removes addresses, routes and virtual servers, and runs
-// its scripts. So it gets SIGKILL: the children first, which would get SIGTERM when the parent dies, while the
-// parent is frozen and cannot replace them. Services that a script has started are in its control group, and
-// have become its children. They have other process groups, and stay. Old scripts start keepalived again: RefuseManualStart.
+// abrupt is the content of dropIn. On SIGTERM keepalived removes addresses, routes and virtual servers,
+// and runs its scripts, so it gets SIGKILL instead. Its children are killed first, because they would get
+// SIGTERM when the parent dies; the parent is frozen meanwhile, so that it cannot respawn them.
+//
+// Services that a script has started are in keepalived's cgroup and have become its children, but survive
+// because they have other process groups. RefuseManualStart keeps old scripts from restarting keepalived.
 const abrupt = `[Unit]\nRefuseManualStart=yes\n[Service]\nExecStop=\nExecStop=-/bin/kill -STOP $MAINPID\n` +
 	`ExecStop=-/usr/bin/pkill -KILL -P $MAINPID -g $MAINPID\nKillMode=process\nKillSignal=SIGKILL\nSuccessExitStatus=SIGKILL\n`
 
@@ -114,7 +116,7 @@ func (h *handOver) routes() []config.Route {
 // parked exists on a node that had addresses when Haven stopped, and lists those that are now on lo.
 const parked = "/run/keepalived.parked"
 
-// startKeepalived returns the way back. keepalived removes its addresses when it starts, and adds them when it has
+// startKeepalived returns the rollback. keepalived removes its addresses when it starts, and adds them when it has
 // won the election. Meanwhile lo receives their packets. The owners start first, so that they win.
 func (h *handOver) startKeepalived() []changeover.Step {
 	all := changeover.NodeNames(h.Cluster)
@@ -131,6 +133,7 @@ func (h *handOver) startKeepalived() []changeover.Step {
 	if len(h.addresses) == 0 {
 		return append(steps, last)
 	}
+
 	start := fmt.Sprintf("for ip in %s; do %s; done; [ ! -e %s ] || systemctl start keepalived", strings.Join(h.addresses, " "),
 		changeover.ForAddress("$ip", "{ ip address add $ip dev lo && echo $ip; ip address del $a dev $dev; } >>"+parked), parked)
 	const why = "Start keepalived where the addresses are, and keep them on lo until it has them."

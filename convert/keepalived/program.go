@@ -29,7 +29,8 @@ func (r *reader) program(s *statement) *program {
 	}
 	text, rest := s.word(1), s.words[2:]
 	for strings.HasPrefix(text, "'") && !strings.HasSuffix(text[1:], "'") && len(rest) > 0 {
-		text, rest = text+" "+rest[0], rest[1:]
+		text += " " + rest[0]
+		rest = rest[1:]
 	}
 	if keyword := s.words[0]; len(rest) > 0 && (keyword == "script" || keyword == "misc_path") { // their user has a line of its own
 		r.warn(s.place, fmt.Sprintf("%s has no quotes around it: keepalived runs %s alone, and Haven runs the whole line", keyword, text), "")
@@ -80,8 +81,10 @@ func (r *reader) command(place config.Place, text string) []string {
 	if s := parseShell(text, nil); s != nil && len(s.tree.Stmts) == 1 {
 		stmt := s.tree.Stmts[0]
 		words, known := s.words(stmt)
+		usesShellSyntax := len(stmt.Redirs) > 0 || stmt.Negated || stmt.Background
 		switch {
-		case !known || len(words) == 0 || len(stmt.Redirs) > 0 || stmt.Negated || stmt.Background || expands.MatchString(text):
+		case !known || len(words) == 0, usesShellSyntax, expands.MatchString(text):
+			// It needs a shell.
 		case filepath.IsAbs(words[0]):
 			return words
 		case !slices.Contains([]string{"exit", ":", "cd", "command", "type", "."}, words[0]):
@@ -134,7 +137,8 @@ func scriptOf(argv []string, from string) *script {
 	}
 	s := &script{words: len(argv) - len(words) + at + 1, interpreter: words[:at:at]}
 	if at > 1 && shells.MatchString(name) && strings.HasSuffix(words[at-1], "c") {
-		s.text, s.shell = words[at], parseShell(words[at], words[at+1:])
+		s.text = words[at]
+		s.shell = parseShell(s.text, words[at+1:])
 		return s
 	}
 	s.path = words[at]

@@ -23,7 +23,8 @@ var routeDefaults = []string{"table main", "metric 0", "scope link", "scope glob
 
 // routeWord returns a line of virtual_routes as a resource, or "" if the agent cannot express it.
 func routeWord(words []string) string {
-	p, ipv6 := map[string]string{}, false
+	p := map[string]string{}
+	ipv6 := false
 	for ; len(words) > 0; words = words[1:] {
 		switch key := routeKeys[words[0]]; {
 		case len(words) > 1 && slices.Contains(routeDefaults, words[0]+" "+words[1]):
@@ -98,7 +99,11 @@ func (r *reader) routes(g *group) (words []string) {
 					return !slices.ContainsFunc(other.routes, func(y route) bool { return y.kind == x.kind && routeWord(y.words) == word })
 				}
 				if x.kind == "rule" || word == "" || slices.ContainsFunc(each, lacks) {
-					add = append(add, x.notifier(master, map[string]string{"route": "prepend", "rule": "add"}[x.kind]))
+					verb := "prepend"
+					if x.kind == "rule" {
+						verb = "add"
+					}
+					add = append(add, x.notifier(master, verb))
 					remove = slices.Insert(remove, 0, x.notifier(leaving, "del"))
 					r.hooked = append(r.hooked, x)
 				} else if !slices.Contains(words, word) {
@@ -114,7 +119,8 @@ func (r *reader) routes(g *group) (words []string) {
 // notifier returns the command of ip(8) with that verb. It never replaces a route of the node's, and
 // its protocol keeps it from removing one.
 func (x route) notifier(to state, verb string) notifier {
-	return notifier{program: &program{place: x.place, argv: append([]string{"/usr/bin/env"}, x.command(verb, network.Protocol)...), user: "root"}, state: to}
+	argv := append([]string{"/usr/bin/env"}, x.command(verb, network.Protocol)...)
+	return notifier{program: &program{place: x.place, argv: argv, user: "root"}, state: to}
 }
 
 func (x route) command(verb string, protocol int) []string {
@@ -124,8 +130,14 @@ func (x route) command(verb string, protocol int) []string {
 		if word == "inet6" || word == "default6" || strings.Count(word, ":") > 1 {
 			argv[1] = "-6"
 		}
-		if word != "inet" && word != "inet6" {
-			words = append(words, cmp.Or(map[string]string{"gw": "via", "default6": "default"}[word], word))
+		switch word {
+		case "inet", "inet6":
+		case "gw":
+			words = append(words, "via")
+		case "default6":
+			words = append(words, "default")
+		default:
+			words = append(words, word)
 		}
 	}
 	if or := slices.Index(words, "or"); or > 1 && or < len(words)-1 { // via A or B

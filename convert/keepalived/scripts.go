@@ -22,7 +22,8 @@ func (r *reader) script(s *statement, t *tracker) bool {
 	t.program = p
 	t.Interval = interval
 	t.Timeout = timeout
-	t.Fall, t.Rise = r.number(s.last("fall"), 1, 1, 1000), r.number(s.last("rise"), 1, 1, 1000)
+	t.Fall = r.number(s.last("fall"), 1, 1, 1000)
+	t.Rise = r.number(s.last("rise"), 1, 1, 1000)
 	t.native, _ = p.native()
 	if programName(p.argv) == "pidof" {
 		r.warn(p.place, "Debian 12's keepalived follows the link from pidof to killall5, so this check always fails there. In Haven it works", "")
@@ -53,5 +54,5 @@ func (r *reader) execute(p *program, c *config.HealthCheck) (stops bool) {
 	return stops
 }
 
-// restartTime is allowed for the restart that a script sleeps after.
+// restartTime is added to the timeout of a script that sleeps, which it usually does after restarting a service.
 const restartTime = 3 * time.Second

@@ -11,7 +11,7 @@ import (
 	"haven/internal/process"
 )
 
-// serverHook is a program that runs when a real server or the quorum comes or goes.
+// serverHook is a program that runs when a real server or the quorum goes up or down.
 type serverHook struct {
 	*program
 	keyword string
@@ -36,7 +36,7 @@ func (r *reader) serverHooks(virtual *statement) (all []serverHook) {
 }
 
 // directorHooks converts a director's programs. Haven has one hook for all servers, and appends the director, the
-// service and the server to its arguments. So a shell chooses the program, and keeps these from it.
+// service and the server to its arguments. So a shell selects the program, and does not pass these arguments on.
 func (r *reader) directorHooks(d *director) config.DirectorHooks {
 	hook := func(keyword string) []string {
 		var cases []string
@@ -59,5 +59,10 @@ func (r *reader) directorHooks(d *director) config.DirectorHooks {
 		}
 		return append(inShell(fmt.Sprintf("case $3 in %s esac", strings.Join(cases, " "))), "sh")
 	}
-	return config.DirectorHooks{ServerUp: hook("notify_up"), ServerDown: hook("notify_down"), QuorumUp: hook("quorum_up"), QuorumDown: hook("quorum_down")}
+	return config.DirectorHooks{
+		ServerUp:   hook("notify_up"),
+		ServerDown: hook("notify_down"),
+		QuorumUp:   hook("quorum_up"),
+		QuorumDown: hook("quorum_down"),
+	}
 }

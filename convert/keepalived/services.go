@@ -27,6 +27,7 @@ func (r *reader) ownersServices(g *group) map[string]config.Resource {
 				t.Name, unit.name), fmt.Sprintf("%s and what it depends on in the line of %s, instead of the hooks and the need", unit.word, g.name))
 			continue
 		}
+
 		resource, _ := config.ParseWord(unit.word)
 		resource.Name = unit.word
 		if t.check.Type == config.CheckExec {
@@ -51,8 +52,8 @@ func (r *reader) ownersServices(g *group) map[string]config.Resource {
 // unit is a service that a script starts or stops.
 type unit struct{ name, word string }
 
-// unitsIn returns the services that a node's scripts for a state may give one of these verbs to. only is true if that is certain,
-// and all that the scripts do, apart from telling of it.
+// unitsIn returns the services to which a node's scripts for a state may apply one of the verbs. only is
+// true if the scripts certainly do so, and do nothing else but log.
 func (g *group) unitsIn(node string, to state, verbs ...string) (units []unit, only bool) {
 	only = true
 	for _, n := range g.notifiers(node, to) {
@@ -66,7 +67,10 @@ func (g *group) unitsIn(node string, to state, verbs ...string) (units []unit, o
 				continue
 			}
 			for _, name := range names {
-				u := unit{name, map[bool]string{true: "systemd:"}[program == "systemctl"] + name}
+				u := unit{name: name, word: name}
+				if program == "systemctl" {
+					u.word = "systemd:" + name
+				}
 				if plainWord.MatchString(name) && !slices.Contains(units, u) {
 					units = append(units, u)
 				}
@@ -78,11 +82,17 @@ func (g *group) unitsIn(node string, to state, verbs ...string) (units []unit, o
 
 // onlyStarts reports whether all nodes have the check, and start that service and no other when they become the owner.
 func (g *group) onlyStarts(u unit, t track) bool {
-	return !isKeepalived(u.name) && !slices.ContainsFunc(g.routers[0].nodes(), func(node string) bool {
+	if isKeepalived(u.name) {
+		return false
+	}
+	sameCheck := func(other track) bool { return definition(other.check) == definition(t.check) }
+	for _, node := range g.routers[0].nodes() {
 		started, only := g.unitsIn(node, master, "start", "restart")
-		same := func(other track) bool { return definition(other.check) == definition(t.check) }
-		return !only || !slices.Equal(started, []unit{u}) || !slices.ContainsFunc(g.tracks(node), same)
-	})
+		if !only || !slices.Equal(started, []unit{u}) || !slices.ContainsFunc(g.tracks(node), sameCheck) {
+			return false
+		}
+	}
+	return true
 }
 
 // dropScripts removes a node's check of a service that is now in the line, and the scripts that only start or stop it.
@@ -115,7 +125,10 @@ func (t track) commands() [][]string {
 // watches reports whether the check names a service, other than in a message.
 func (t track) watches(unit string) bool {
 	names := func(word string) bool { return strings.TrimSuffix(word, ".service") == unit }
-	return t.check.Type != config.CheckInterface && names(t.check.Subject) || slices.ContainsFunc(t.commands(), func(words []string) bool {
+	if t.check.Type != config.CheckInterface && names(t.check.Subject) {
+		return true
+	}
+	return slices.ContainsFunc(t.commands(), func(words []string) bool {
 		_, units := unitCommand(words)
 		name := programName(words)
 		return slices.ContainsFunc(slices.Concat(words, units), names) && (name == "grep" || !slices.Contains(talking, name))

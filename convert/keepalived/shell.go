@@ -14,7 +14,7 @@ import (
 type shell struct {
 	text   string
 	tree   *syntax.File
-	values map[string]string // arguments, and variables that are set once and for all
+	values map[string]string // arguments, and variables that are assigned exactly once
 }
 
 // parseShell returns nil if text is not a shell script. args begins with $0.
@@ -24,7 +24,8 @@ func parseShell(text string, args []string) *shell {
 		return nil
 	}
 	s := &shell{text: text, tree: tree, values: map[string]string{}}
-	set, shifts := map[string]int{}, false
+	set := map[string]int{}
+	shifts := false
 	for n := range syntax.Preorder(tree) {
 		switch n := n.(type) {
 		case *syntax.Assign:
@@ -32,9 +33,12 @@ func parseShell(text string, args []string) *shell {
 				set[n.Name.Value]++
 			}
 		case *syntax.CallExpr:
-			shifts = shifts || len(n.Args) > 0 && n.Args[0].Lit() == "shift"
+			if len(n.Args) > 0 && n.Args[0].Lit() == "shift" {
+				shifts = true
+			}
 		}
 	}
+
 	for i, arg := range args {
 		if !shifts || i == 0 {
 			s.values[strconv.Itoa(i)] = arg
@@ -95,7 +99,8 @@ func (s *shell) parts(parts []syntax.WordPart, quoted bool) (value string, known
 				text, ok = v, true
 			}
 		}
-		value, known = value+text, known && ok
+		value += text
+		known = known && ok
 	}
 	return value, known
 }
@@ -190,16 +195,32 @@ func (s *shell) holds(condition []*syntax.Stmt) (holds, known bool) {
 			words, known = inner.words(inner.tree.Stmts[0])
 		}
 	}
-	if !known || len(words) != 5 || words[0] != "[" || !slices.Contains([]string{"=", "==", "!="}, words[2]) || strings.ContainsAny(words[3], "*?[") {
+	if !known || len(words) != 5 || words[0] != "[" {
 		return false, false
 	}
-	return (words[1] == words[3]) != (words[2] == "!="), true
+	if strings.ContainsAny(words[3], "*?[") {
+		return false, false // it may be a pattern
+	}
+	switch words[2] {
+	case "=", "==":
+		return words[1] == words[3], true
+	case "!=":
+		return words[1] != words[3], true
+	}
+	return false, false
 }
 
-// bare returns a command without what only runs it, such as sudo.
+// wrappers are programs that only run another command.
+var wrappers = []string{"sudo", "env", "exec", "command", "nohup", "setsid", "timeout"}
+
+// bare removes wrappers such as sudo, and their arguments, from the start of a command.
 func bare(words []string) []string {
-	for len(words) > 0 && slices.Contains([]string{"sudo", "env", "exec", "command", "nohup", "setsid", "timeout"}, filepath.Base(words[0])) {
-		for words = words[1:]; len(words) > 0 && (strings.IndexAny(words[0], "-0123456789") == 0 || strings.Contains(words[0], "=")); {
+	isWrapperArgument := func(word string) bool {
+		return strings.IndexAny(word, "-0123456789") == 0 || strings.Contains(word, "=")
+	}
+	for len(words) > 0 && slices.Contains(wrappers, filepath.Base(words[0])) {
+		words = words[1:]
+		for len(words) > 0 && isWrapperArgument(words[0]) {
 			words = words[1:]
 		}
 	}
@@ -232,8 +253,13 @@ func unitCommand(words []string) (verb string, units []string) {
 	case len(args) > 0 && strings.Contains(bare(words)[0], "/init.d/"):
 		verb, units = args[0], []string{name}
 	}
-	if now := map[string]string{"enable": "start", "disable": "stop", "mask": "stop"}[verb]; now != "" && slices.Contains(words, "--now") {
-		verb = now
+	if slices.Contains(words, "--now") {
+		switch verb {
+		case "enable":
+			verb = "start"
+		case "disable", "mask":
+			verb = "stop"
+		}
 	}
 	for i := range units {
 		units[i] = strings.TrimSuffix(units[i], ".service")

@@ -77,6 +77,20 @@ func (s *statement) flag(keywords ...string) bool {
 	return f != nil && !slices.Contains([]string{"off", "false", "no"}, f.word(1))
 }
 
+// flagOr is like flag, but returns fallback if the block does not have the keyword.
+func (s *statement) flagOr(keyword string, fallback bool) bool {
+	if s.last(keyword) == nil {
+		return fallback
+	}
+	return s.flag(keyword)
+}
+
+// discard keeps the statement and its block from being reported as unused.
+func (s *statement) discard() {
+	s.read = true
+	s.block = nil
+}
+
 // scope is a block and its enclosing blocks, innermost first. A block inherits their settings.
 type scope []*statement
 

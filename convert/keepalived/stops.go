@@ -16,7 +16,7 @@ import (
 	"haven/internal/process"
 )
 
-// Many scripts stop keepalived to give the addresses away. After the change-over that does nothing, and the
+// Many scripts stop keepalived to force a failover. After the changeover that does nothing, and the
 // script succeeds. So such a script runs from its file as before, but through a sed that replaces just the
 // commands which concern keepalived. Its text stays out of the command line, where it would show its passwords,
 // and where its own ps | grep would find it.
@@ -34,7 +34,7 @@ var (
 	inHook = standIn{stop: "haven node standby", start: "haven node online", restart: "true"}
 )
 
-// rewriting is a search for what a program does to keepalived.
+// rewriting finds and replaces the commands by which a program controls keepalived.
 type rewriting struct {
 	standIn
 	from   string // the file that has the program
@@ -103,12 +103,14 @@ func (w *rewriting) script(argv []string) (head []string, words int) {
 		}
 		return nil, 0
 	}
+
 	e := &editor{rewriting: w, shell: s.shell, name: cmp.Or(s.path, "the command"), edits: map[string]string{}}
 	syntax.Walk(s.shell.tree, e.visit)
 	pairs := e.finish()
 	if len(pairs) == 0 {
 		return nil, 0
 	}
+
 	text := w.prelude
 	if len(e.calls) > 0 && text != "" {
 		text += "export top=${top:-$$}; "
@@ -123,7 +125,11 @@ func (w *rewriting) script(argv []string) (head []string, words int) {
 	return slices.Concat(argv[:len(argv)-len(bare(argv))], s.interpreter, []string{"-c", text, s.path}), s.words
 }
 
-var sedPattern, sedReplacement = regexp.MustCompile(`[\\.*[^$#]`), regexp.MustCompile(`[\\&#]`)
+// The characters that must be escaped on each side of sed's s command.
+var (
+	sedPattern     = regexp.MustCompile(`[\\.*[^$#]`)
+	sedReplacement = regexp.MustCompile(`[\\&#]`)
+)
 
 // sedScript replaces the first text of each pair with the second.
 func sedScript(pairs []string) string {
@@ -156,7 +162,13 @@ func (w *rewriting) command(words []string) string {
 		return ""
 	}
 	instead := map[string]string{
-		"stop": w.stop, "kill": w.stop, "start": w.start, "restart": w.restart, "reload": "true", "is-active": "echo active", "status": "echo running",
+		"stop":      w.stop,
+		"kill":      w.stop,
+		"start":     w.start,
+		"restart":   w.restart,
+		"reload":    "true",
+		"is-active": "echo active",
+		"status":    "echo running",
 	}[verb]
 	w.stops = w.stops || instead == w.stop
 	others := slices.DeleteFunc(units, func(u string) bool {
@@ -195,6 +207,7 @@ func (e *editor) visit(n syntax.Node) bool {
 		}
 		return false
 	}
+
 	words, _ := e.words(stmt)
 	if len(words) == 0 {
 		return true
@@ -226,13 +239,22 @@ func (e *editor) other(stmt *syntax.Stmt, words []string) {
 	}
 	unseen := e.unseen
 	head, n := e.script(words)
-	// The programs that a script calls are rarely at hand, so only scripts are worth a warning.
-	e.unseen = append(unseen, slices.DeleteFunc(e.unseen[len(unseen):], func(path string) bool { return !strings.HasSuffix(path, ".sh") })...)
+	// The programs that a script calls are rarely available here, so only shell scripts are worth a warning.
+	scripts := slices.DeleteFunc(e.unseen[len(unseen):], func(path string) bool { return !strings.HasSuffix(path, ".sh") })
+	e.unseen = append(unseen, scripts...)
+
+	if head != nil && !included && len(args) == len(words) {
+		call := e.source(args[0], args[n-1])
+		replaceable := n == len(words) || strings.HasPrefix(words[n-1], "/")
+		if replaceable && strings.Count(e.text, call) == 1 {
+			e.calls = append(e.calls, call, process.Quote(head...))
+			return
+		}
+	}
+
+	isFileTest := len(words) == 4 && name == "[" && slices.Contains([]string{"-e", "-f", "-s", "-r"}, words[1])
 	switch {
-	case head != nil && !included && len(args) == len(words) && (n == len(words) || strings.HasPrefix(words[n-1], "/")) &&
-		strings.Count(e.text, e.source(args[0], args[n-1])) == 1:
-		e.calls = append(e.calls, e.source(args[0], args[n-1]), process.Quote(head...))
-	case len(words) == 4 && name == "[" && slices.Contains([]string{"-e", "-f", "-s", "-r"}, words[1]) && isKeepalived(words[2]):
+	case isFileTest && isKeepalived(words[2]):
 		e.edits[e.source(stmt.Cmd, stmt.Cmd)] = "true"
 	case head != nil, namesKeepalived(words) && !slices.Contains(talking, name):
 		e.doubts = append(e.doubts, e.source(stmt.Cmd, stmt.Cmd)+" in "+e.name)
@@ -249,7 +271,7 @@ func namesKeepalived(words []string) bool {
 	return false
 }
 
-// talking are commands that only tell of something.
+// talking only print, log or send a message.
 var talking = []string{"echo", "printf", "logger", "mail", "mailx", "date", "hostname", "grep", "tee"}
 
 // finds returns how many of a pipeline's first stages find keepalived's process, or 0.
@@ -273,7 +295,9 @@ func (e *editor) finds(all []*syntax.Stmt) int {
 		names := func(w string) bool {
 			return isKeepalived(w) || strings.Contains(w, "eepalived/") && !strings.Contains(w, "!/")
 		}
-		found = found || name == "ps" && slices.ContainsFunc(words, names) && !slices.Contains(words, "-v")
+		if name == "ps" && slices.ContainsFunc(words, names) && !slices.Contains(words, "-v") {
+			found = true
+		}
 	}
 	if !found {
 		return 0
@@ -298,20 +322,27 @@ func (e *editor) signal(kill []string) string {
 func (e *editor) replace(stmt *syntax.Stmt, text, instead string) {
 	if stmt.Background { // the script would end before its failure
 		text = e.source(stmt, stmt)
-		instead = instead + ";"
+		instead += ";"
 	}
 	e.edits[text] = instead
 }
 
-// finish returns the changes as pairs of old and new text, in an order in which none spoils another.
+// finish returns the edits as pairs of old and new text. Longer texts come first, because they may
+// contain shorter ones.
 func (e *editor) finish() (pairs []string) {
 	for _, kill := range e.kills {
-		if e.lookup != "" && !slices.Contains(kill, "-0") && (e.signal(kill) != e.stop || e.prelude == "") {
+		if e.lookup == "" || slices.Contains(kill, "-0") {
+			continue
+		}
+		replacement := e.signal(kill)
+		if replacement != e.stop || e.prelude == "" {
 			e.doubts = append(e.doubts, strings.Join(kill, " ")+" in "+e.name)
 			delete(e.edits, e.lookup)
 		}
 	}
-	for _, text := range slices.SortedFunc(maps.Keys(e.edits), func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) }) {
+
+	longestFirst := func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) }
+	for _, text := range slices.SortedFunc(maps.Keys(e.edits), longestFirst) {
 		if strings.Contains(text, "\n") {
 			e.doubts = append(e.doubts, text+" in "+e.name)
 		} else if text != "" {

@@ -58,9 +58,16 @@ func (r *reader) trackers(top *statement) map[string][]*tracker {
 				s.block = nil
 				continue
 			}
-			p.weight, p.reverse = r.weight(s.last("weight"), 0), s.last("weight").word(2) == "reverse"
-			read := map[string]func(*statement, *tracker) bool{"track_script": r.script, "track_process": r.process, "track_file": r.flagFile}
-			p.unusable = !read[t.keyword](s, p)
+			p.weight = r.weight(s.last("weight"), 0)
+			p.reverse = s.last("weight").word(2) == "reverse"
+			switch t.keyword {
+			case "track_script":
+				p.unusable = !r.script(s, p)
+			case "track_process":
+				p.unusable = !r.process(s, p)
+			case "track_file":
+				p.unusable = !r.flagFile(s, p)
+			}
 			if p.unusable {
 				s.block = nil
 			}
@@ -100,6 +107,7 @@ func (r *reader) process(s *statement, t *tracker) bool {
 		r.warn(command.place, fmt.Sprintf("in Haven any %s is enough, whatever its arguments are", words[0]),
 			`[checks.NAME] with type = "exec" and command = ["/usr/bin/pgrep", "-f", "…"], if they matter`)
 	}
+
 	least := r.number(s.last("quorum"), 1, 0, 65535)
 	most := r.number(s.last("quorum_max"), math.MaxInt32, 0, 65535)
 	test := fmt.Sprintf("n=$(pidof %s | wc -w); [ $n -ge %d ]", process.Quote(words[0]), min(least, most))
@@ -111,11 +119,12 @@ func (r *reader) process(s *statement, t *tracker) bool {
 	}
 	t.Command = inShell(test)
 	probes := func(delay *statement) int { return 1 + min(int(math.Ceil(r.span(delay, 0).Seconds())), 999) }
-	t.Fall, t.Rise = probes(s.last("delay", "terminate_delay")), probes(s.last("delay", "fork_delay"))
+	t.Fall = probes(s.last("delay", "terminate_delay"))
+	t.Rise = probes(s.last("delay", "fork_delay"))
 	return true
 }
 
-// flagFile reads a vrrp_track_file. Its test depends on the weight: see fileTest.
+// flagFile reads a vrrp_track_file. Its test depends on the weight: see setFileTest.
 func (r *reader) flagFile(s *statement, t *tracker) bool {
 	t.Subject = unquoted(s.last("file").script())
 	if !strings.HasPrefix(t.Subject, "/") {
@@ -132,19 +141,35 @@ func (r *reader) flagFile(s *statement, t *tracker) bool {
 // priority. With weight 0, any number but 0 is a fault. A missing file counts as 0.
 func (r *reader) fileTest(t *track, weight int, reverse bool) {
 	path := t.Subject
-	test := func(not, pattern string) []string { return inShell(not + process.Quote("grep", "-qs", pattern, path)) }
+	test := func(pattern string, mustMatch bool) []string {
+		command := process.Quote("grep", "-qs", pattern, path)
+		if !mustMatch {
+			command = "! " + command
+		}
+		return inShell(command)
+	}
 	t.check.Subject = ""
 	if weight == 0 {
-		t.check.Command = test(map[bool]string{false: "! "}[reverse], "[1-9]")
+		t.check.Command = test("[1-9]", reverse)
 		return
 	}
 	if reverse {
 		weight = -weight
 	}
-	t.weight, t.bonus, t.check.Command = max(weight, -weight), max(weight, 0), test(map[bool]string{true: "! "}[weight < 0], "^ *[1-9]")
+
+	const positive, negative = "^ *[1-9]", "^ *-"
+	t.weight = max(weight, -weight)
+	t.bonus = max(weight, 0)
+	t.check.Command = test(positive, weight > 0)
 	what := "any number above 0 counts as 1, and any other as 0"
 	if t.weight == 1 { // the number itself is the weight
-		t.weight, t.bonus, t.check.Command = 254, 0, test("! ", map[int]string{1: "^ *-", -1: "^ *[1-9]"}[weight])
+		lowersPriority := negative
+		if weight < 0 {
+			lowersPriority = positive
+		}
+		t.weight = 254
+		t.bonus = 0
+		t.check.Command = test(lowersPriority, false)
 		what = "a number that lowers the priority lowers it below that of all other nodes, and one that raises it is ignored"
 	}
 	r.warn(t.place, fmt.Sprintf("keepalived multiplies the weight with the number in %s; in Haven %s", path, what), "")
@@ -157,7 +182,7 @@ func local(kind config.CheckType) config.ServiceCheck {
 	c.Timeout = time.Second
 	if kind == config.CheckExec {
 		c.Convention = config.ConventionPlain
-		c.User = "root" // keepalived itself looks as root
+		c.User = "root" // keepalived runs its built-in checks as root
 	}
 	return c
 }
@@ -197,7 +222,7 @@ func (r *reader) tracked(line *statement, keyword string, known map[string][]*tr
 	name := line.words[0]
 	if keyword == "track_interface" {
 		if slices.Contains(i.interfaces(), i.below(name)) {
-			return nil // see needLinks
+			return nil // see trackCarriers
 		}
 		return carrier(i.below(name))
 	}
@@ -234,6 +259,7 @@ func (r *reader) track(p *tracker, i *instance, place config.Place, weight int, 
 	case p.program != nil:
 		t.stops = r.execute(p.program, &t.check.HealthCheck)
 	}
+
 	switch {
 	case t.stops:
 		t.weight = 0
@@ -248,8 +274,9 @@ func (r *reader) track(p *tracker, i *instance, place config.Place, weight int, 
 	return t
 }
 
-// carrier returns the tracker for an interface. When the carrier is back, keepalived listens for three adverts before it
-// takes anything. Haven needs such a pause too: a node that was cut off would else start the group before it hears the owner.
+// carrier returns the tracker for an interface. When the carrier returns, keepalived waits three advert
+// intervals before it takes over. Haven needs such a delay too: otherwise a node that was isolated
+// would start the group before it receives the owner's heartbeat.
 func carrier(name string) *tracker {
 	p := &tracker{ServiceCheck: local(config.CheckExec), native: local(config.CheckInterface), keyword: "track_interface"}
 	p.Name = name

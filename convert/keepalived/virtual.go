@@ -72,6 +72,7 @@ func (r *reader) director(s *statement, named map[string]*statement) (director, 
 			lines = append(lines, line.words)
 		}
 	}
+
 	forward := r.forward(s, config.ForwardNAT)
 	for _, each := range s.all("real_server") {
 		if server, ok := r.server(scope{each, s}, forward); ok {
@@ -89,6 +90,7 @@ func (r *reader) director(s *statement, named map[string]*statement) (director, 
 	if d.Name == "" {
 		d.Name = name(d.Virtual[0])
 	}
+
 	r.scheduling(s, &d.Director)
 	if sorry := s.last("sorry_server"); sorry != nil {
 		if at, ok := r.addressPort(sorry.place, sorry.words[1:]); ok {
@@ -125,6 +127,7 @@ func (r *reader) virtual(place config.Place, words []string, protocol string, is
 		}
 		return []config.Virtual{{Mark: uint32(mark), IPv6: is6}}
 	}
+
 	first := ""
 	last := ""
 	ranged := false
@@ -229,6 +232,7 @@ func (r *reader) scheduling(s *statement, d *config.Director) {
 		}
 	}
 	d.OnePacket = s.flag("ops")
+
 	if p := s.last("persistence_timeout"); p != nil && p.word(1) == "" {
 		d.Persistence = 6 * time.Minute
 	} else if p.word(1) == "0" {
@@ -296,8 +300,7 @@ func (r *reader) quorum(s *statement, d *config.Director) {
 		sum += server.Weight
 	}
 	quorum := min(d.Quorum, max(sum, 1))
-	hysteresis := d.Hysteresis
-	hysteresis = max(min(hysteresis, quorum-1, sum-quorum), 0)
+	hysteresis := max(min(d.Hysteresis, quorum-1, sum-quorum), 0)
 	if quorum != d.Quorum || hysteresis != d.Hysteresis {
 		r.warn(s.place, fmt.Sprintf("quorum %d and hysteresis %d are more than the servers' weights, %d, allow: %d and %d are taken",
 			d.Quorum, d.Hysteresis, sum, quorum, hysteresis), "")
@@ -312,7 +315,8 @@ func (r *reader) quiescent(s *statement) bool {
 	inherited := s.flag("inhibit_on_failure")
 	for _, each := range s.all("real_server") {
 		own := each.flag("inhibit_on_failure") || inherited
-		all, some = all && own, some || own
+		all = all && own
+		some = some || own
 	}
 	if some && !all {
 		r.warn(s.place, "inhibit_on_failure is set for some of the servers: in Haven it applies to all",
@@ -355,6 +359,7 @@ func (r *reader) joinDirectors(nodes []*node, groups []*group) []config.Director
 			all = append(all, d)
 		}
 	}
+
 	var directors []config.Director
 	for _, d := range all {
 		if len(on[d.Name]) < len(nodes) {
@@ -382,9 +387,10 @@ func (r *reader) kernelSettings(global, top *statement, n *node) {
 		return
 	}
 	var idle config.IdleTimeouts
+	timeouts := map[string]*time.Duration{"tcp": &idle.TCP, "tcpfin": &idle.TCPFin, "udp": &idle.UDP}
 	if s := global.last("lvs_timeouts"); s != nil {
 		for pair := range slices.Chunk(s.words[1:], 2) {
-			if to := map[string]*time.Duration{"tcp": &idle.TCP, "tcpfin": &idle.TCPFin, "udp": &idle.UDP}[pair[0]]; to != nil {
+			if to := timeouts[pair[0]]; to != nil {
 				*to = time.Duration(r.number(&statement{place: s.place, words: pair}, 0, 0, 2_000_000)) * time.Second
 			} else {
 				r.warn(s.place, fmt.Sprintf("%s of lvs_timeouts is none of tcp, tcpfin and udp: it is left out", printable(pair[0])), "")
@@ -401,7 +407,7 @@ func (r *reader) kernelSettings(global, top *statement, n *node) {
 	}
 }
 
-// connectionSync reads INTERFACE [[inst] INSTANCE] [id N]. The nodes need no more than to agree on the id.
+// connectionSync reads INTERFACE [[inst] INSTANCE] [id N]. Any id works if the nodes agree on it.
 func (r *reader) connectionSync(s *statement) *config.ConnectionSync {
 	if s.word(1) == "" {
 		return nil
@@ -443,15 +449,17 @@ func (r *reader) compareDirectors(first, second *director, on, other string) {
 }
 
 // differences lists the lines that only one of two texts has, each with its node.
-func differences(on, a, other, b string) string {
+func differences(nodeA, a, nodeB, b string) string {
 	var all []string
-	for _, pair := range [][3]string{{on, a, b}, {other, b, a}} {
-		lacks := strings.Split(pair[2], "\n")
-		for line := range strings.SplitSeq(pair[1], "\n") {
-			if !slices.Contains(lacks, line) {
-				all = append(all, fmt.Sprintf("%s on %s only", strings.TrimSpace(line), pair[0]))
+	addUnique := func(node, text, other string) {
+		otherLines := strings.Split(other, "\n")
+		for line := range strings.SplitSeq(text, "\n") {
+			if !slices.Contains(otherLines, line) {
+				all = append(all, fmt.Sprintf("%s on %s only", strings.TrimSpace(line), node))
 			}
 		}
 	}
+	addUnique(nodeA, a, b)
+	addUnique(nodeB, b, a)
 	return strings.Join(all, "; ")
 }

@@ -30,7 +30,7 @@ type instance struct {
 	notifiers  []notifier
 	routes     []route
 	delay      time.Duration // preempt_delay
-	deadtime   time.Duration // see reader.deadtime
+	deadtime   time.Duration // see reader.masterDownInterval
 	virtualMAC string        // the interface that use_vmac creates; empty: none
 }
 
@@ -64,7 +64,7 @@ func (i *instance) interfaces() []string {
 	return all
 }
 
-// below returns the instance's own interface in place of the one that use_vmac creates on it, and any other name as it is.
+// below maps the interface that use_vmac creates to its parent. Other names are returned unchanged.
 func (i *instance) below(nic string) string {
 	if nic == i.virtualMAC && nic != "" {
 		return i.nic
@@ -92,6 +92,7 @@ func (r *reader) instances(node string, top *statement, known map[string][]*trac
 			}
 		}
 	}
+
 	var all []*instance
 	for _, s := range top.all("vrrp_instance") {
 		i := r.instance(s)
@@ -99,15 +100,17 @@ func (r *reader) instances(node string, top *statement, known map[string][]*trac
 		g := sync[i.name]
 		i.tracks = r.tracks(s, known, i, i.unweighted(g))
 		i.spared = slices.ContainsFunc(s.block, func(b *statement) bool { return b.words[0] == "dont_track_primary" })
-		if i.nic != "" && !slices.Contains(i.interfaces(), i.nic) && !i.spared &&
-			!slices.ContainsFunc(i.tracks, func(t track) bool { return t.Name == i.nic }) {
+		covered := slices.Contains(i.interfaces(), i.nic) ||
+			slices.ContainsFunc(i.tracks, func(t track) bool { return t.Name == i.nic })
+		if i.nic != "" && !i.spared && !covered {
 			i.tracks = append(i.tracks, r.track(carrier(i.nic), i, s.place, 0, false)) // keepalived tracks it implicitly
 		}
 		if g != nil {
 			if !slices.ContainsFunc(all, func(other *instance) bool { return other.sync == g.word(1) }) {
 				i.notifiers = append(i.notifiers, r.notifiers(g, 0)...)
 			}
-			i.sync, i.tracks = g.word(1), append(i.tracks, r.tracks(g, known, i, i.unweighted(nil))...)
+			i.sync = g.word(1)
+			i.tracks = append(i.tracks, r.tracks(g, known, i, i.unweighted(nil))...)
 		}
 		delete(sync, i.name)
 		if slices.ContainsFunc(all, func(other *instance) bool { return other.name == i.name }) {
@@ -153,7 +156,7 @@ func (r *reader) instance(s *statement) *instance {
 	return i
 }
 
-// preemption reads whether and when an instance takes the addresses from a worse one.
+// preemption reads whether and when an instance preempts one of lower priority.
 func (r *reader) preemption(s *statement, i *instance, strict bool) {
 	if last := s.last("nopreempt", "preempt"); last != nil {
 		i.nopreempt = s.flag("nopreempt", "preempt") == (last.words[0] == "nopreempt")
@@ -171,7 +174,7 @@ func (r *reader) preemption(s *statement, i *instance, strict bool) {
 	}
 }
 
-// holdings reads what the instance has while it is the master.
+// holdings reads the addresses and routes that the instance holds while it is the master.
 func (r *reader) holdings(s *statement, i *instance) {
 	if at := slices.IndexFunc(s.block, func(b *statement) bool { return b.words[0] == "use_vmac" }); at >= 0 {
 		i.virtualMAC = cmp.Or(s.block[at].word(1), fmt.Sprintf("vrrp.%d", i.router))
@@ -273,7 +276,8 @@ func (r *reader) strict(global *statement) {
 	}
 }
 
-// isStrict reports whether an instance follows RFC 5798 strictly. Then only the owner of the addresses begins as MASTER, and there is no preempt_delay.
+// isStrict reports whether an instance follows RFC 5798 strictly. Then only the owner of the addresses
+// begins as MASTER, and there is no preempt_delay.
 func (r *reader) isStrict(instance *statement) bool {
 	if len(within(instance, "strict_mode")) > 0 {
 		r.lost["strict_mode"] = true
@@ -282,11 +286,13 @@ func (r *reader) isStrict(instance *statement) bool {
 	return r.strictFile
 }
 
-// deadtime returns how long an instance waits for its master, or 0 with the usual advert_int, which Haven's
-// default serves. Who has chosen another knows the network, so that time is kept.
+// deadtime returns how long an instance waits for its master. It returns 0 for the default advert_int,
+// so that Haven's default applies. Any other value was presumably tuned to the network, and is kept.
 func (r *reader) deadtime(s *statement) time.Duration {
 	if all := within(s, "advert_int"); len(all) == 0 || all[len(all)-1].word(1) == "1" {
 		return 0
 	}
-	return min(r.span(s.last("advert_int"), time.Second), 255*time.Second) * time.Duration(r.number(s.last("down_timer_adverts"), 3, 1, 100))
+	interval := min(r.span(s.last("advert_int"), time.Second), 255*time.Second)
+	adverts := r.number(s.last("down_timer_adverts"), 3, 1, 100)
+	return interval * time.Duration(adverts)
 }

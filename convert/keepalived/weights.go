@@ -12,8 +12,8 @@ import (
 )
 
 // keepalived elects by priority, which failing checks lower; Haven ranks by order and weights. Not every mix of
-// priorities, weights and nopreempt has an equal. So this file plays all failures of checks through both, takes
-// the keys that differ least, and says what difference is left.
+// priorities, weights and nopreempt has an equivalent. So this file simulates all combinations of failed checks
+// under both, picks the placement policy that differs least, and reports the remaining difference.
 
 const (
 	addressOwner = 255 // the priority that nothing lowers
@@ -59,7 +59,7 @@ func elected(nodes []contender, owner int, failing []int) int {
 	return owner
 }
 
-// ranking has the keys of a group that say when it moves.
+// ranking holds the settings of a group that decide when it moves.
 type ranking struct {
 	failback, byWeight bool
 	preference         int
@@ -78,13 +78,14 @@ func (k ranking) placed(owner int, failing []int) int {
 			best = n
 		}
 	}
-	if k.failback || (k.byWeight || k.plain) && weight(best) < weight(owner) {
+	followsChecks := k.byWeight || k.plain
+	if k.failback || (followsChecks && weight(best) < weight(owner)) {
 		return best
 	}
 	return owner
 }
 
-// rankings returns the keys that are worth a try, the simplest first. A need without a weight moves a group
+// rankings returns the policies to compare, the simplest first. A need without a weight moves a group
 // at once, however often; but it would run the hook for a fault, and it cannot wait for a delay.
 func rankings(nodes []contender, plain bool) []ranking {
 	var all []ranking
@@ -110,20 +111,28 @@ type fault struct {
 // situation is an owner, and a set of faults.
 type situation struct {
 	owner int
-	set   uint
+	set   uint // bit i is set if fault i is present
 }
 
+// failing returns the total weight of the failing checks on each node.
 func (s situation) failing(nodes int, faults []fault) []int {
 	weights := make([]int, nodes)
 	for i, f := range faults {
-		weights[f.node] += f.weight * int(s.set>>i&1)
+		if s.set>>i&1 == 1 {
+			weights[f.node] += f.weight
+		}
 	}
 	return weights
 }
 
-// likelihood is far lower with each thing that must have gone wrong.
+// likelihood is a rough relative probability. Each fault divides it by 100, and an owner other than
+// the preferred node by 10.
 func (s situation) likelihood() float64 {
-	return math.Pow(0.01, float64(bits.OnesCount(s.set))+float64(min(s.owner, 1))/2)
+	faults := float64(bits.OnesCount(s.set))
+	if s.owner != 0 {
+		faults += 0.5
+	}
+	return math.Pow(0.01, faults)
 }
 
 // differs returns how likely it is that Haven and keepalived differ, and the most likely case.
@@ -142,7 +151,7 @@ func (k ranking) differs(nodes []contender, faults []fault) (sum float64, first 
 	return sum, first
 }
 
-// ranking returns the keys with which a group moves most like its instances. plain allows needs without weights.
+// ranking returns the policy that behaves most like keepalived. plain allows needs without weights.
 func (r *reader) ranking(group string, nodes []contender, plain bool) ranking {
 	var faults []fault
 	for n, c := range nodes {
@@ -160,6 +169,7 @@ func (r *reader) ranking(group string, nodes []contender, plain bool) ranking {
 		r.warn(nodes[0].place, fmt.Sprintf("%s has too many checks with weights to compare all their failures: the group may move differently", group), "")
 		faults = faults[:maxPlayed]
 	}
+
 	var best ranking
 	var left *situation
 	least := math.Inf(1)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,15 +20,22 @@ var natives = map[string]string{
 	"ocf:heartbeat:IPaddr2": "IPaddr2", "ocf:heartbeat:IPaddr": "IPaddr2", "ocf:heartbeat:IPv6addr": "IPv6addr", "ocf:heartbeat:Filesystem": "Filesystem",
 }
 
-// tuning lists their parameters that only say how the OCF agent goes about its work.
+// tuning lists the parameters of those agents that only tune the OCF implementation.
 var tuning = []string{"arp_interval", "arp_count", "arp_count_refresh", "arp_bg", "arp_sender", "flush_routes", "fast_stop", "statusfile_prefix"}
 
-// resource converts a primitive of a line. It leaves out one that Haven cannot run.
+// resource converts a member of a group. It omits one that Haven cannot run.
 func (c *converter) resource(p *primitive) config.Resource {
-	r := config.Resource{Name: p.id, Agent: p.agent, Params: p.params.rest(),
-		OnFailure: config.FailRestart, FailureLimit: config.DefaultFailureLimit, FailureTimeout: config.DefaultFailureTimeout}
+	r := config.Resource{
+		Name:           p.id,
+		Agent:          p.agent,
+		Params:         p.params.rest(),
+		OnFailure:      config.FailRestart,
+		FailureLimit:   config.DefaultFailureLimit,
+		FailureTimeout: config.DefaultFailureTimeout,
+	}
 	c.operations(p, &r)
 	c.failures(p, &r)
+
 	switch class, name, _ := strings.Cut(p.agent, ":"); {
 	case p.isDatabase():
 		c.database(p, &r)
@@ -36,9 +44,11 @@ func (c *converter) resource(p *primitive) config.Resource {
 	case class == "ocf":
 		c.ocf(p, &r)
 	case class == "heartbeat": // its parameters are numbered
-		for r.Agent = name; r.Params[fmt.Sprint(len(r.Args)+1)] != ""; {
-			r.Args = append(r.Args, r.Params[fmt.Sprint(len(r.Args)+1)])
-			delete(r.Params, fmt.Sprint(len(r.Args)))
+		r.Agent = name
+		for n := 1; r.Params[strconv.Itoa(n)] != ""; n++ {
+			key := strconv.Itoa(n)
+			r.Args = append(r.Args, r.Params[key])
+			delete(r.Params, key)
 		}
 		c.dropParams(p, &r)
 	case class == "service":
@@ -50,6 +60,7 @@ func (c *converter) resource(p *primitive) config.Resource {
 		c.leave(p, "Haven has no agents of class "+class, "start the service by a systemd unit, and name that in a group's line")
 		return r
 	}
+
 	if err := c.inspect(&r); err != nil {
 		c.leave(p, err.Error(), "add what replaces it to the group's line")
 		return r
@@ -64,13 +75,15 @@ func (c *converter) resource(p *primitive) config.Resource {
 	return r
 }
 
-// inspect sets whether the resource is storage or a database, and returns why its agent refuses it. The agent may be installed later.
+// inspect records whether the resource is storage or a database, and validates it with its agent.
+// A missing agent is not an error, because it may be installed later.
 func (c *converter) inspect(r *config.Resource) error {
 	r.Exclusive = agents.IsStorage(r.Agent)
 	found, err := c.agents.Find(r.Agent)
 	if errors.Is(err, agents.ErrNotFound) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	m := found.Agent.Metadata(*r)
@@ -114,7 +127,8 @@ func (c *converter) ocf(p *primitive, r *config.Resource) {
 			delete(r.Params, unknown.Name)
 		}
 	}
-	if !c.native(p, r) {
+	replaced := c.native(p, r)
+	if !replaced {
 		r.Params[agents.InstanceParameter] = p.id
 	}
 }
@@ -141,8 +155,12 @@ func (c *converter) native(p *primitive, r *config.Resource) bool {
 
 // reactions maps on-fail to on_failure.
 var reactions = map[string]config.OnFailure{
-	"": config.FailRestart, "restart": config.FailRestart, "stop": config.FailStop, "ignore": config.FailIgnore, "block": config.FailBlock,
-	"fence": config.FailFence,
+	"":        config.FailRestart,
+	"restart": config.FailRestart,
+	"stop":    config.FailStop,
+	"ignore":  config.FailIgnore,
+	"block":   config.FailBlock,
+	"fence":   config.FailFence,
 }
 
 // operation is an <op> with its settings, wherever they are written.
@@ -164,8 +182,8 @@ func (o operation) value(name string) string {
 	return e.get(attr)
 }
 
-// operation returns the primitive's first enabled operation of that name. A monitor must be recurring, and be for the role
-// that counts. Without one, the result has only the defaults.
+// operation returns the primitive's first enabled operation of that name. A monitor must be recurring,
+// and be for the active role. If there is none, the result has only the defaults.
 func (c *converter) operation(p *primitive, name string) operation {
 	defaults := c.cib.first("op_defaults").settings("meta_attributes")
 	for _, e := range p.ops {
@@ -173,7 +191,9 @@ func (c *converter) operation(p *primitive, name string) operation {
 			continue
 		}
 		role := cmp.Or(e.get("role"), "Started")
-		if every := c.span(e, "interval"); name != "monitor" || every > 0 && isPromoted(role) == p.promotable() && role != "Stopped" {
+		interval := c.span(e, "interval")
+		forActiveRole := isPromoted(role) == p.promotable() && role != "Stopped"
+		if name != "monitor" || (interval > 0 && forActiveRole) {
 			return operation{e, slices.Concat(e.settings("meta_attributes"), defaults)}
 		}
 	}
@@ -195,8 +215,11 @@ func (c *converter) operations(p *primitive, r *config.Resource) {
 		start = c.operation(p, "promote")
 		stop = c.operation(p, "demote")
 	}
-	r.StartTimeout, r.StopTimeout = c.timeout(start), c.timeout(stop)
-	r.MonitorInterval, r.MonitorTimeout = c.span(monitor.element, "interval"), c.timeout(monitor)
+
+	r.StartTimeout = c.timeout(start)
+	r.StopTimeout = c.timeout(stop)
+	r.MonitorInterval = c.span(monitor.element, "interval")
+	r.MonitorTimeout = c.timeout(monitor)
 	level := cmp.Or(monitor.settings("instance_attributes").get("OCF_CHECK_LEVEL"), monitor.value("OCF_CHECK_LEVEL"))
 	if score(level) > 0 {
 		r.Params["OCF_CHECK_LEVEL"] = level
@@ -205,10 +228,12 @@ func (c *converter) operations(p *primitive, r *config.Resource) {
 		c.unmonitored = append(c.unmonitored, p.id)
 	}
 	r.OnFailure = c.onFailure(p, start, stop, monitor)
+
 	for _, e := range p.ops {
-		switch name := e.get("name"); {
+		isPlainMonitor := e.get("name") == "monitor" && !p.promotable()
+		switch {
 		case e == start.element || e == stop.element || e == monitor.element:
-		case name == "monitor" && !p.promotable() && yes(e.get("enabled"), true) && c.span(e, "interval") > 0:
+		case isPlainMonitor && yes(e.get("enabled"), true) && c.span(e, "interval") > 0:
 			c.lose(e, fmt.Sprintf("a further monitor of %s", p.id), "a resource has one monitor; give it a check for a deeper test")
 		default: // Haven never calls it
 			e.settle()
@@ -237,7 +262,7 @@ func (c *converter) onFailure(p *primitive, start, stop, monitor operation) conf
 	return reaction
 }
 
-// failures sets how often a resource may fail on a node. Pacemaker's default is for ever, which helps nobody.
+// failures sets how often a resource may fail on a node. Pacemaker's default, no limit, is not kept.
 func (c *converter) failures(p *primitive, r *config.Resource) {
 	limit := p.meta.find("migration-threshold")
 	timeout := p.meta.find("failure-timeout")
@@ -248,7 +273,10 @@ func (c *converter) failures(p *primitive, r *config.Resource) {
 		c.warn(c.cib.first("resources"), "Pacemaker restarts a resource without a migration-threshold in place for ever; Haven moves its group "+
 			"at the third failure, and without a failure-timeout forgets failures after 10 minutes",
 			"set failure_limit and failure_timeout if you want otherwise")
-	} else if r.FailureLimit = score(limit.get("value")); r.FailureLimit < 1 {
+		return
+	}
+	r.FailureLimit = score(limit.get("value"))
+	if r.FailureLimit < 1 {
 		r.FailureLimit = infinity
 	}
 }

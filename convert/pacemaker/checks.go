@@ -12,7 +12,8 @@ import (
 	"haven/config"
 )
 
-// sensorAttribute is how a sensor sets its node attribute: to multiplier for each subject that is well.
+// sensorAttribute describes the node attribute that a sensor (ping, pingd or ethmonitor) sets. Its
+// value is multiplier times the number of healthy subjects.
 type sensorAttribute struct {
 	attribute  string
 	subjects   []string // hosts, or an interface
@@ -20,7 +21,11 @@ type sensorAttribute struct {
 }
 
 func sensorOf(p *primitive) sensorAttribute {
-	g := sensorAttribute{cmp.Or(p.params.get("name"), "pingd"), strings.Fields(p.params.get("host_list")), max(score(p.params.get("multiplier")), 1)}
+	g := sensorAttribute{
+		attribute:  cmp.Or(p.params.get("name"), "pingd"),
+		subjects:   strings.Fields(p.params.get("host_list")),
+		multiplier: max(score(p.params.get("multiplier")), 1),
+	}
 	if p.name() == "ethmonitor" {
 		g.subjects = []string{p.params.get("interface")}
 		g.attribute = cmp.Or(p.params.get("name"), "ethmonitor-"+g.subjects[0])
@@ -28,7 +33,7 @@ func sensorOf(p *primitive) sensorAttribute {
 	return g
 }
 
-// scoredCheck is a check that a line needs, with the scores of a node where it passes and fails.
+// scoredCheck is a check that a group needs, with the scores of a node where it passes and fails.
 type scoredCheck struct {
 	*element
 	check       string
@@ -36,7 +41,7 @@ type scoredCheck struct {
 	ranks       bool // it is one of several that count hosts
 }
 
-// needSensor converts a rule about a sensor. It lets one host after the other fail, and sees what becomes of the score.
+// needSensor converts a rule about a sensor, by evaluating it for each number of failed hosts.
 func (c *converter) needSensor(rule *element, v evaluation, subjects []side) {
 	p := v.sensor
 	hosts := sensorOf(v.sensor).subjects
@@ -45,6 +50,7 @@ func (c *converter) needSensor(rule *element, v evaluation, subjects []side) {
 		points, _ := v.score(rule)
 		scores = append(scores, points)
 	}
+
 	var needs []scoredCheck
 	switch best, worst := scores[0], scores[len(hosts)]; {
 	case best <= worst:
@@ -68,16 +74,17 @@ func (c *converter) needSensor(rule *element, v evaluation, subjects []side) {
 	}
 }
 
-// weigh turns the scores of a line's checks into needs. Its other scores are known by now.
+// weigh turns the scores of a group's checks into needs. Its location scores must be complete.
 func (c *converter) weigh(l *line) {
 	best := l.scores[l.Nodes[0]]
 	worst := l.scores[l.Nodes[len(l.Nodes)-1]]
 	for _, s := range l.scoredChecks {
 		need := config.Need{Check: s.check}
 		loss := s.pass - s.fails
+		sumTurnsNegative := plus(best, l.stickiness) < loss && s.pass < infinity
 		switch {
-		case s.fails == -infinity || !s.ranks && plus(best, l.stickiness) < loss && s.pass < infinity:
-			need.Strict = true // the sum is negative
+		case s.fails == -infinity, !s.ranks && sumTurnsNegative:
+			need.Strict = true
 		case loss <= best-worst+l.stickiness && s.pass < infinity:
 			need.Weight = min(max(loss, 1), config.MaxNeedWeight)
 			c.warn(s.element, fmt.Sprintf("%s is too weak to move group %s in every case; it becomes a weight, which counts before the order of "+
@@ -104,7 +111,7 @@ func (l *line) need(n config.Need) {
 const pingSome = `left=$1 tries=$2 wait=$3; shift 3; for host; do ping -nq -c1 -w$((tries*wait)) "$host" && left=$((left-1)); ` +
 	`[ $left -gt 0 ] || exit 0; done; exit 1`
 
-// sensorCheck adds the check that passes if enough of these subjects of a sensor are well, and returns its name.
+// sensorCheck adds a check that passes if at least minHealthy of the subjects are healthy, and returns its name.
 func (c *converter) sensorCheck(p *primitive, suffix string, subjects []string, enough int) string {
 	s := config.ServiceCheck{Name: config.SanitizeName(p.id + suffix), HealthCheck: c.probing(p)}
 	if p.name() == "ethmonitor" {
@@ -114,6 +121,7 @@ func (c *converter) sensorCheck(p *primitive, suffix string, subjects []string, 
 		p.settleAll()
 		return c.add(p, s)
 	}
+
 	// A change counts when it has lasted for dampen.
 	dampen := cmp.Or(c.span(p.params.find("dampen"), "value"), 5*time.Second)
 	s.Interval = min(s.Interval, max(dampen, time.Second))
@@ -121,14 +129,17 @@ func (c *converter) sensorCheck(p *primitive, suffix string, subjects []string, 
 	s.Rise = s.Fall
 	tries := cmp.Or(max(score(p.params.get("attempts")), 0), 3)
 	wait := cmp.Or(max(score(p.params.get("timeout")), 0), 2)
-	s.Type, s.Timeout = config.CheckPing, time.Duration(min(tries*wait, int(config.MaxCheckTimeout.Seconds())))*time.Second
+	s.Type = config.CheckPing
+	s.Timeout = time.Duration(min(tries*wait, int(config.MaxCheckTimeout.Seconds()))) * time.Second
 	p.params.find("debug", "pidfile", "use_fping")
 	for _, host := range subjects {
 		if a, err := netip.ParseAddr(host); err == nil && (s.Addresses == nil || a.Is4() == s.Addresses[0].Is4()) {
 			s.Addresses = append(s.Addresses, a)
 		}
 	}
-	if enough > 1 || len(s.Addresses) < len(subjects) { // the native check takes addresses of one family, and is content with one answer
+
+	// The native check takes only addresses of one family, and passes on a single reply.
+	if enough > 1 || len(s.Addresses) < len(subjects) {
 		s.Type = config.CheckExec
 		s.Addresses = nil
 		s.Convention = config.ConventionPlain

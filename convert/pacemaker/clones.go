@@ -13,7 +13,7 @@ import (
 
 const oneWriter = "Haven gives storage to one node at a time: put it into a group, and export it by NFS"
 
-// clone decides about a primitive that Pacemaker runs on several nodes.
+// clone classifies a primitive that Pacemaker runs on several nodes.
 func (c *converter) clone(p *primitive) {
 	instances := score(cmp.Or(p.meta.get("clone-max"), "INFINITY"))
 	switch fstype := p.params.get("fstype"); {
@@ -30,7 +30,7 @@ func (c *converter) clone(p *primitive) {
 	}
 }
 
-// promotable decides about a primitive with two roles. It counts as running where it is promoted.
+// promotable classifies a primitive with two roles. It counts as running where it is promoted.
 func (c *converter) promotable(p *primitive) {
 	switch {
 	case p.promotions() > 1:
@@ -53,17 +53,26 @@ func (p *primitive) promotions() int {
 
 func isPromoted(role string) bool { return role == "Master" || role == "Promoted" }
 
-// follows reports whether a clone may run only beside something that is on one node. It then has one instance.
+// follows reports whether a clone must be colocated with something that runs on one node. It then
+// has one instance.
 func (c *converter) follows(p *primitive) bool {
-	return slices.ContainsFunc(c.cib.first("constraints").peek("rsc_colocation"), func(e *element) bool {
-		return score(e.attrs["score"]) == infinity && slices.Contains(c.named[e.attrs["rsc"]], p) &&
-			slices.ContainsFunc(c.named[e.attrs["with-rsc"]], func(with *primitive) bool {
-				return with.clone == nil || with.promotable() && with.promotions() == 1 && isPromoted(e.attrs["with-rsc-role"])
-			})
-	})
+	for _, e := range c.cib.first("constraints").peek("rsc_colocation") {
+		if score(e.attrs["score"]) != infinity || !slices.Contains(c.named[e.attrs["rsc"]], p) {
+			continue
+		}
+		for _, with := range c.named[e.attrs["with-rsc"]] {
+			if with.clone == nil {
+				return true
+			}
+			if with.promotable() && with.promotions() == 1 && isPromoted(e.attrs["with-rsc-role"]) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
-// instances returns a line for each node of each cloned OCF agent. Unlike a unit, a check cannot keep these running.
+// instances returns one group per node for each cloned OCF agent. A check can keep only units running.
 func (c *converter) instances() (lines []*line) {
 	for _, p := range c.with(everywhere) {
 		if !p.isOCF() {
@@ -86,26 +95,36 @@ func (c *converter) instances() (lines []*line) {
 			l.Nodes = []string{node}
 			l.Preferred = 1
 			l.Resources = []config.Resource{r}
-			l.Text, lines = l.text(), append(lines, l)
+			l.Text = l.text()
+			lines = append(lines, l)
 		}
 	}
 	return lines
 }
 
-// needClone converts a relation of a line to a clone.
+// needClone converts a constraint between a group and a clone to a need.
 func (c *converter) needClone(t relation) {
 	p, l := t.base, t.top.line
 	s := config.ServiceCheck{Name: config.SanitizeName(p.id), HealthCheck: c.probing(p)}
 	if p.isOCF() {
-		s.Type, s.Convention, s.User, s.Command = config.CheckExec, config.ConventionPlain, "root", p.monitorCommand()
+		s.Type = config.CheckExec
+		s.Convention = config.ConventionPlain
+		s.User = "root"
+		s.Command = p.monitorCommand()
 		s.Timeout = min(max(c.timeout(c.operation(p, "monitor")), agents.ScriptTiming.Monitor), config.MaxCheckTimeout)
 	} else {
-		s.Type, s.Subject, s.Everywhere = config.CheckUnit, p.unit(), p.unit()
+		s.Type = config.CheckUnit
+		s.Subject = p.unit()
+		s.Everywhere = p.unit()
 		c.warn(p.element, fmt.Sprintf("Haven keeps the unit %s running on the nodes of the groups that need it, however often it fails, "+
 			"and does not stop it on a node in standby", p.unit()), "")
 	}
-	l.need(config.Need{Check: c.add(p, s), Strict: !t.order && t.score == infinity})
-	if !slices.ContainsFunc(c.relations, func(o relation) bool { return !o.order && o.score == infinity && o.base == p && o.top.line == l }) {
+	l.need(config.Need{Check: c.add(p, s), Strict: t.isMandatoryColocation()})
+
+	colocated := slices.ContainsFunc(c.relations, func(o relation) bool {
+		return o.isMandatoryColocation() && o.base == p && o.top.line == l
+	})
+	if !colocated {
 		c.warn(t.element, fmt.Sprintf("%s becomes a need: group %s leaves a node where %s fails, if there is a better one", t.element, l.Name, p.id), "")
 	}
 }

@@ -10,9 +10,11 @@ import (
 type relation struct {
 	*element
 	order     bool
-	base, top *primitive // top is placed by base, or starts after it
+	base, top *primitive // dependent is placed relative to base, or starts after it
 	score     int        // of an order: infinity if it is mandatory
 }
+
+func (r relation) isMandatoryColocation() bool { return !r.order && r.score == infinity }
 
 // side is what a constraint names on one of its sides.
 type side struct {
@@ -24,9 +26,13 @@ type side struct {
 func (c *converter) constraints() {
 	for i, p := range c.primitives {
 		if i > 0 && p.group != nil && p.group == c.primitives[i-1].group {
-			// All earlier ones, since some may be left out.
-			for _, base := range c.primitives[slices.IndexFunc(c.primitives, func(q *primitive) bool { return q.group == p.group }):i] {
-				c.relations = append(c.relations, relation{p.group, false, base, p, infinity}, relation{p.group, true, base, p, infinity})
+			// Relate it to all earlier members, since some may be omitted.
+			first := slices.IndexFunc(c.primitives, func(q *primitive) bool { return q.group == p.group })
+			for _, base := range c.primitives[first:i] {
+				colocation := relation{element: p.group, base: base, top: p, score: infinity}
+				order := colocation
+				order.order = true
+				c.relations = append(c.relations, colocation, order)
 			}
 		}
 	}
@@ -76,9 +82,12 @@ func (c *converter) colocation(e *element) {
 		return
 	}
 	join := func(base, top side) {
-		if replica := base.mode == "Slave" || base.mode == "Unpromoted"; replica && score(e.get("score")) > 0 && len(base.primitives) == 1 &&
-			c.reader(e, base.primitives[0], top.primitives) {
-			return
+		withReplica := base.mode == "Slave" || base.mode == "Unpromoted"
+		if withReplica && score(e.get("score")) > 0 && len(base.primitives) == 1 {
+			handled := c.reader(e, base.primitives[0], top.primitives)
+			if handled {
+				return
+			}
 		}
 		for _, s := range []side{base, top} {
 			if !slices.Contains([]string{"", "Started", "Master", "Promoted"}, s.mode) {
@@ -96,12 +105,15 @@ func (c *converter) colocation(e *element) {
 	}
 	// In a set the later member follows the earlier one, but an earlier set follows the later one.
 	c.sets(e, "role", join, func(earlier, later side) { join(later, earlier) })
-	e.get("score")
+	e.get("score") // mark it as read, even if no pair has used it
 }
 
 func (c *converter) ordering(e *element) {
 	t := relation{element: e, order: true}
-	if kind, points := e.get("kind"), e.get("score"); kind == "Mandatory" || kind == "" && (points == "" || score(points) > 0) {
+	kind := e.get("kind")
+	points := e.get("score")
+	mandatoryByScore := points == "" || score(points) > 0
+	if kind == "Mandatory" || (kind == "" && mandatoryByScore) {
 		t.score = infinity
 	}
 	symmetrical := yes(e.get("symmetrical"), true)
@@ -128,9 +140,12 @@ func (c *converter) ordering(e *element) {
 	c.sets(e, "action", join, join)
 }
 
-func (c *converter) addRelations(t relation, base, top side) {
-	for _, t.base = range base.primitives {
-		for _, t.top = range top.primitives {
+// addRelations adds a copy of t for each pair of primitives from the two sides.
+func (c *converter) addRelations(t relation, bases, dependents side) {
+	for _, base := range bases.primitives {
+		for _, dependent := range dependents.primitives {
+			t.base = base
+			t.top = dependent
 			if t.base != t.top && (t.order || t.score != 0) {
 				c.relations = append(c.relations, t)
 			}
@@ -138,21 +153,29 @@ func (c *converter) addRelations(t relation, base, top side) {
 	}
 }
 
-// sorted returns the items in their order, except that each comes after those that it waits for. Where several kinds of waiting
-// contradict each other, the first kind wins.
-func sorted[T comparable](items []T, kinds ...map[T][]T) (result []T) {
-	left := slices.Clone(items)
-	for len(left) > 0 {
-		next := -1
-		for n := len(kinds); next < 0; n-- {
-			next = slices.IndexFunc(left, func(item T) bool {
-				return !slices.ContainsFunc(kinds[:n], func(waits map[T][]T) bool {
-					return slices.ContainsFunc(waits[item], func(other T) bool { return other != item && slices.Contains(left, other) })
-				})
-			})
+// sorted returns the items in their given order, except that each comes after its dependencies. If
+// the dependency graphs contradict each other, the earlier graph wins.
+func sorted[T comparable](items []T, graphs ...map[T][]T) (result []T) {
+	pending := slices.Clone(items)
+	isReady := func(item T, graphs []map[T][]T) bool {
+		for _, graph := range graphs {
+			for _, dependency := range graph[item] {
+				if dependency != item && slices.Contains(pending, dependency) {
+					return false
+				}
+			}
 		}
-		result = append(result, left[next])
-		left = slices.Delete(left, next, next+1)
+		return true
+	}
+
+	for len(pending) > 0 {
+		// Break a cycle by ignoring graphs, starting with the last.
+		next := -1
+		for n := len(graphs); next < 0; n-- {
+			next = slices.IndexFunc(pending, func(item T) bool { return isReady(item, graphs[:n]) })
+		}
+		result = append(result, pending[next])
+		pending = slices.Delete(pending, next, next+1)
 	}
 	return result
 }

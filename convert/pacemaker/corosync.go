@@ -13,7 +13,9 @@ func readCorosync(file File) (*element, error) {
 	mistake := func(at config.Place, what string) error {
 		return config.Problems{{Place: at, What: what, Fix: "give /etc/corosync/corosync.conf of a node, after the CIB"}}
 	}
-	at, depth := root, 0
+
+	at := root
+	depth := 0
 	for i, line := range strings.Split(string(file.Text), "\n") {
 		place := config.Place{File: file.Name, Line: i + 1}
 		line = strings.TrimSpace(line)
@@ -23,9 +25,10 @@ func readCorosync(file File) (*element, error) {
 		case line == "" || line[0] == '#':
 		case opens && depth < maxDepth:
 			at = at.add(strings.TrimSpace(section), place)
-			depth = depth + 1
+			depth++
 		case line == "}" && depth > 0:
-			at, depth = at.parent, depth-1
+			at = at.parent
+			depth--
 		case pair:
 			at.add("nvpair", place).attrs = map[string]string{"name": strings.TrimSpace(name), "value": strings.TrimSpace(value)}
 		default:

@@ -29,8 +29,10 @@ var replicating = strings.Fields(`
 // database converts a promotable database. Its unit starts the server, so the agent's parameters only hint at the unit's name.
 func (c *converter) database(p *primitive, r *config.Resource) {
 	params := r.Params
-	r.Agent, r.Args, r.Params = "primary", []string{databaseUnit(p.name(), params)}, map[string]string{}
-	// The times of the OCF agent are for polling a script. Haven's would only get worse by them.
+	r.Agent = "primary"
+	r.Args = []string{databaseUnit(p.name(), params)}
+	r.Params = map[string]string{}
+	// The OCF agent's timeouts and interval are meant for polling a script. Haven's defaults are better.
 	r.StartTimeout = 0
 	r.StopTimeout = 0
 	r.MonitorInterval = 0
@@ -38,6 +40,7 @@ func (c *converter) database(p *primitive, r *config.Resource) {
 	if r.OnFailure == config.FailIgnore {
 		r.OnFailure = config.FailBlock
 	}
+
 	fix := "see that " + r.Args[0] + " is that server's unit on all nodes (/usr/share/doc/haven/reference/databases.md)"
 	own := slices.DeleteFunc(slices.Sorted(maps.Keys(params)), func(name string) bool { return slices.Contains(replicating, name) })
 	if len(own) > 0 {
@@ -48,6 +51,7 @@ func (c *converter) database(p *primitive, r *config.Resource) {
 	if oldPostgreSQL.MatchString(r.Args[0]) {
 		c.warn(p.element, p.id+" seems to be older than PostgreSQL 13, which Haven needs", "upgrade it first, and convert again")
 	}
+
 	switch name := p.name(); {
 	case name == "redis" || name == "valkey":
 		if params["config"] == "/etc/redis.conf" {
@@ -86,22 +90,25 @@ func databaseUnit(agent string, params map[string]string) string {
 	case "redis", "valkey":
 		if m := redisInstance.FindStringSubmatch(params["config"]); m != nil {
 			return agent + "-server@" + m[1]
-		} else if params["config"] == "/etc/redis.conf" {
+		}
+		if params["config"] == "/etc/redis.conf" {
 			return "redis"
 		}
 		return agent + "-server"
 	}
 	if m := debianCluster.FindStringSubmatch(paths); m != nil {
 		return "postgresql@" + m[1] + "-" + m[2]
-	} else if m := debianVersion.FindStringSubmatch(paths); m != nil {
+	}
+	if m := debianVersion.FindStringSubmatch(paths); m != nil {
 		return "postgresql@" + m[1] + "-main"
-	} else if m := pgdgVersion.FindStringSubmatch(paths); m != nil {
+	}
+	if m := pgdgVersion.FindStringSubmatch(paths); m != nil {
 		return "postgresql-" + m[1]
 	}
 	return "postgresql"
 }
 
-// forgetState takes the attributes in which a database's agent keeps its state.
+// forgetState consumes the attributes in which a database's agent keeps its state.
 func (c *converter) forgetState(p *primitive) {
 	c.options.find(p.id + "_REPL_INFO")
 	for _, s := range c.attributes {
@@ -121,7 +128,8 @@ func (c *converter) reader(e *element, base *primitive, readers []*primitive) bo
 	return true
 }
 
-// databaseRule takes a location by an attribute that a database's agent sets. What is not tied to the primary is then for its readers.
+// databaseRule handles a location that depends on an attribute set by a database's agent, and reports
+// whether e is one. Subjects that are not colocated with the primary serve the database's readers.
 func (c *converter) databaseRule(e *element, subjects []side) bool {
 	for _, db := range c.with(inLine) {
 		names := []string{db.id + "-status", cmp.Or(db.params.get("reader_attribute"), "readable")}
@@ -138,7 +146,7 @@ func (c *converter) databaseRule(e *element, subjects []side) bool {
 	return false
 }
 
-// read returns the line of the database whose readers a line is for, or nil.
+// read returns the group of the database whose readers this group serves, or nil.
 func (l *line) read() *line {
 	for _, p := range l.members {
 		if p.reads != nil && p.reads.line != l {
@@ -148,7 +156,7 @@ func (l *line) read() *line {
 	return nil
 }
 
-// readers ties the lines for readers to the replicas.
+// readers ties the groups that serve readers to the replicas.
 func (c *converter) readers() {
 	for _, l := range c.lines {
 		if db := l.read(); db != nil {
@@ -162,7 +170,7 @@ func (c *converter) readers() {
 // databaseSteps are the parts of the plan for databases. An OCF agent starts its server outside the unit, so that cannot be adopted.
 type databaseSteps struct {
 	stop, prepare, check []changeover.Step
-	home, undo, start    []changeover.Step // the way back
+	home, undo, start    []changeover.Step // the rollback
 }
 
 func (c *converter) databaseSteps() (s databaseSteps) {
@@ -183,6 +191,7 @@ func (c *converter) databaseSteps() (s databaseSteps) {
 		step(&s.prepare, p.line.Nodes, "Write the settings that a failover needs. Note what it prints, for the way back.", "", "haven database prepare "+group)
 		step(&s.check, first, fmt.Sprintf("Wait until haven database %s shows all in sync. If it names haven database copy for a node, run it there.",
 			group), "")
+
 		step(&s.home, first, fmt.Sprintf("Put the primary back where Pacemaker's scores expect it. Skip this if Haven has not started %s.", group), "",
 			process.Quote("haven", "resource", "move", p.line.Name, home, "--wait"))
 		step(&s.undo, p.line.Nodes, "Stop the server, which Pacemaker starts in its own way.", p.id+" is down until the last step.",

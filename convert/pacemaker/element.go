@@ -17,7 +17,7 @@ import (
 	"haven/config"
 )
 
-// element is a part of a CIB or of corosync.conf. It remembers what the converter has read of it, so
+// element is a part of a CIB or of corosync.conf. It records what the converter has consumed, so
 // that the rest can be reported. A nil element is empty.
 type element struct {
 	config.Place
@@ -49,7 +49,7 @@ func (e *element) get(attr string) string {
 	return e.attrs[attr]
 }
 
-// peek returns the children of these kinds, with references resolved, without taking them.
+// peek returns the children of these kinds, with references resolved, without consuming them.
 func (e *element) peek(kinds ...string) (found []*element) {
 	if e == nil {
 		return nil
@@ -62,7 +62,7 @@ func (e *element) peek(kinds ...string) (found []*element) {
 	return found
 }
 
-// all takes the children of these kinds. Their own attributes and children remain to be read.
+// all consumes and returns the children of these kinds. Their own attributes and children remain to be read.
 func (e *element) all(kinds ...string) []*element {
 	found := e.peek(kinds...)
 	for _, child := range found {
@@ -71,16 +71,17 @@ func (e *element) all(kinds ...string) []*element {
 	return found
 }
 
-// first takes the first child of a kind.
+// first consumes and returns the first child of a kind, or returns nil.
 func (e *element) first(kind string) *element {
-	for _, child := range e.peek(kind) {
-		child.taken = true
-		return child
+	children := e.peek(kind)
+	if len(children) == 0 {
+		return nil
 	}
-	return nil
+	children[0].taken = true
+	return children[0]
 }
 
-// settle takes all of an element, because it has been reported or means nothing outside Pacemaker.
+// settle consumes an element recursively, because it has been reported or means nothing outside Pacemaker.
 func (e *element) settle() {
 	if e == nil {
 		return
@@ -99,7 +100,7 @@ func (e *element) String() string {
 	return strings.TrimSpace(e.kind + " " + cmp.Or(e.attrs["uname"], e.attrs["id"]))
 }
 
-// unread calls report for each element that was not taken, and each attribute that was not read.
+// unread calls report for each element that was not consumed, and each attribute that was not read.
 func (e *element) unread(report func(e *element, attr string)) {
 	if !e.taken {
 		report(e, "")
@@ -142,7 +143,8 @@ func readCIB(file File) (*element, error) {
 	return configuration, nil
 }
 
-// withControls returns an element in which a name could begin a line of its own in a message or the plan, or nil.
+// withControls returns an element with a control character in a name, or nil. Such a name
+// could inject a line into a message or the plan.
 func withControls(e *element) *element {
 	for attr, value := range e.attrs {
 		if attr != "value" && attr != "description" && strings.ContainsFunc(value, unicode.IsControl) {
@@ -160,12 +162,15 @@ func withControls(e *element) *element {
 func readXML(name string, text []byte) (root *element, line int, err error) {
 	d := xml.NewDecoder(bytes.NewReader(text))
 	root = &element{}
-	for at, depth := root, 0; ; {
+	at := root
+	depth := 0
+	for {
 		line, _ = d.InputPos()
 		token, err := d.Token()
 		if errors.Is(err, io.EOF) {
 			return root, 0, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			line, _ = d.InputPos()
 			return nil, line, err
 		}
@@ -181,7 +186,8 @@ func readXML(name string, text []byte) (root *element, line int, err error) {
 			}
 			at.get("description") // a comment
 		case xml.EndElement:
-			at, depth = at.parent, depth-1
+			at = at.parent
+			depth--
 		}
 	}
 }
@@ -214,7 +220,7 @@ func resolve(root *element) {
 // settings are <nvpair> elements. Of two with the same name the first counts.
 type settings []*element
 
-// settings returns the pairs in the sets of a kind. It does not take a set that depends on a rule.
+// settings returns the pairs in the sets of a kind. It skips sets that depend on a rule.
 func (e *element) settings(kind string) (s settings) {
 	sets := slices.DeleteFunc(e.peek(kind), func(set *element) bool { return len(set.peek("rule")) > 0 })
 	slices.SortStableFunc(sets, func(a, b *element) int { return score(b.attrs["score"]) - score(a.attrs["score"]) })
@@ -226,7 +232,7 @@ func (e *element) settings(kind string) (s settings) {
 	return s
 }
 
-// find takes the pairs with any of these names, and returns the one that counts.
+// find consumes the pairs with any of these names, and returns the first, or nil.
 func (s settings) find(names ...string) (first *element) {
 	for _, pair := range s {
 		if slices.Contains(names, pair.attrs["name"]) {
@@ -239,12 +245,12 @@ func (s settings) find(names ...string) (first *element) {
 
 func (s settings) get(names ...string) string { return s.find(names...).get("value") }
 
-// differs reports whether a setting has another value than this, and does not take it.
+// differs reports whether a setting has a different value. It does not consume the setting.
 func (s settings) differs(name, value string) bool {
 	return slices.ContainsFunc(s, func(pair *element) bool { return pair.attrs["name"] == name && pair.attrs["value"] != value })
 }
 
-// rest takes the pairs that are not empty, and returns them by name.
+// rest consumes all pairs, and returns the non-empty values by name.
 func (s settings) rest() map[string]string {
 	values := map[string]string{}
 	for _, pair := range slices.Backward(s) {
@@ -294,7 +300,8 @@ func yes(text string, otherwise bool) bool {
 
 // duration reads 90, 90s, 500ms, 2min, 1h or PT1M30S.
 func duration(text string) (time.Duration, bool) {
-	text = strings.TrimPrefix(strings.ToLower(strings.ReplaceAll(cmp.Or(text, "0"), " ", "")), "pt")
+	text = strings.ReplaceAll(cmp.Or(text, "0"), " ", "")
+	text = strings.TrimPrefix(strings.ToLower(text), "pt")
 	if strings.Trim(text, "0123456789") == "" {
 		text += "s"
 	}

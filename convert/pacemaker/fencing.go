@@ -35,6 +35,7 @@ func (c *converter) fencing() {
 	timeout := c.options.find("stonith-timeout", "fencing-timeout")
 	watchdog := c.options.find("stonith-watchdog-timeout", "fencing-watchdog-timeout")
 	c.sbd = yes(c.options.get("have-watchdog"), false) || strings.Trim(watchdog.get("value"), "0s") != ""
+
 	var devices []config.FenceDevice
 	for _, p := range c.with(device) {
 		d := config.FenceDevice{Name: p.id, Action: action, Timeout: c.span(timeout, "value"), Line: p.Line}
@@ -55,7 +56,8 @@ func (c *converter) fencing() {
 
 // device converts a fence device, except for its level. It reports false if there is none to add.
 func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
-	d.Agent, d.Params = p.unit(), p.params.rest()
+	d.Agent = p.unit()
+	d.Params = p.params.rest()
 	p.settleRunning()
 	take := func(names ...string) (value string) {
 		for _, name := range names {
@@ -64,6 +66,7 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 		}
 		return value
 	}
+
 	switch {
 	case !c.fences():
 		c.leave(p, "stonith-enabled is false", "to use it, write a [fencing.NAME] (/usr/share/doc/haven/how-to/fencing.md)")
@@ -79,7 +82,8 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 			return false
 		}
 		take("ipaddr", "userid", "passwd", "passwd_method", "priv", "interface")
-		d.Agent, ipmi.Params["pcmk_host_list"] = ipmi.Agent, take("pcmk_host_list", "hostname")
+		d.Agent = ipmi.Agent
+		ipmi.Params["pcmk_host_list"] = take("pcmk_host_list", "hostname")
 		maps.Copy(d.Params, ipmi.Params)
 		maps.DeleteFunc(d.Params, func(_, value string) bool { return value == "" })
 	case !strings.HasPrefix(d.Agent, "fence_") || slices.Contains(powerless, d.Agent):
@@ -87,21 +91,28 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 			"write a [fencing.NAME] with "+cmp.Or(successors[d.Agent], "one of them")+" (/usr/share/doc/haven/how-to/fencing.md)")
 		return false
 	}
+
 	c.targets(p, d, take("pcmk_host_map"), take("pcmk_host_list"), take("plug", "port"))
 	if len(d.Targets) == 0 {
 		c.leave(p, "it does not say which nodes it can fence", "give it a pcmk_host_list in the CIB's copy, and convert that")
 		return false
 	}
-	if action := cmp.Or(take("pcmk_reboot_action"), take("action"), d.Action); action == "off" || action == "poweroff" {
+
+	action := cmp.Or(take("pcmk_reboot_action"), take("action"), d.Action)
+	if action == "off" || action == "poweroff" {
 		d.Action = "off"
 	} else {
 		d.Action = config.FenceReboot
 	}
 	own, _ := duration(take("pcmk_reboot_timeout", "pcmk_off_timeout"))
 	d.Timeout = min(max(cmp.Or(own, d.Timeout, config.DefaultFenceTimeout), time.Second), time.Hour)
-	d.Retries = min(max(score(cmp.Or(take("pcmk_reboot_retries", "pcmk_off_retries"), strconv.Itoa(config.DefaultFenceRetries))), 0), 10)
-	d.MonitorInterval = max(cmp.Or(c.span(c.operation(p, "monitor").element, "interval"), config.DefaultFenceInterval), time.Second)
-	if take("pcmk_delay_base", "pcmk_delay_max", "delay") != "" {
+	retries := cmp.Or(take("pcmk_reboot_retries", "pcmk_off_retries"), strconv.Itoa(config.DefaultFenceRetries))
+	d.Retries = min(max(score(retries), 0), 10)
+	interval := c.span(c.operation(p, "monitor").element, "interval")
+	d.MonitorInterval = max(cmp.Or(interval, config.DefaultFenceInterval), time.Second)
+
+	delay := take("pcmk_delay_base", "pcmk_delay_max", "delay")
+	if delay != "" {
 		c.warn(p.element, fmt.Sprintf("the delay of %s is not kept: of two nodes, the one with more groups fences first", p.id),
 			"see fence_delay in /usr/share/doc/haven/reference/fencing.md")
 	}
@@ -164,6 +175,7 @@ func (c *converter) levels(devices []config.FenceDevice) {
 				levels = append(levels, []string{d.Name})
 			}
 		}
+
 		level := 1
 		for _, names := range levels {
 			all := slices.DeleteFunc(slices.Clone(able), func(d config.FenceDevice) bool { return !slices.Contains(names, d.Name) })
@@ -205,7 +217,8 @@ func (c *converter) addDevice(d config.FenceDevice, node string, level int) {
 		d.Targets = nil
 		d.Ports = map[string]string{}
 		d.Level = level
-		i, *all = len(*all), append(*all, d)
+		i = len(*all)
+		*all = append(*all, d)
 	}
 	(*all)[i].Targets = append((*all)[i].Targets, node)
 	if port != "" {
@@ -213,11 +226,19 @@ func (c *converter) addDevice(d config.FenceDevice, node string, level int) {
 	}
 }
 
-// lastResort puts the watchdog in the place of SBD, and an operator in the place of a missing device.
+// lastResort replaces SBD by the watchdog, and adds manual fencing for nodes without a device.
 func (c *converter) lastResort(wait *element) {
 	k := &c.Cluster
-	d := config.FenceDevice{Name: config.FenceWatchdog, Agent: config.FenceWatchdog, Targets: c.runners(), Level: 9, Action: config.FenceReboot,
-		Timeout: config.DefaultFenceTimeout, Retries: config.DefaultFenceRetries, MonitorInterval: config.DefaultFenceInterval}
+	d := config.FenceDevice{
+		Name:            config.FenceWatchdog,
+		Agent:           config.FenceWatchdog,
+		Targets:         c.runners(),
+		Level:           9,
+		Action:          config.FenceReboot,
+		Timeout:         config.DefaultFenceTimeout,
+		Retries:         config.DefaultFenceRetries,
+		MonitorInterval: config.DefaultFenceInterval,
+	}
 	if c.sbd && len(k.Voters()) >= 3 {
 		half, _ := duration(wait.get("value")) // Pacemaker waits twice as long as the watchdog takes
 		k.Watchdog = config.Watchdog{Device: config.DefaultWatchdog, Mode: config.WatchdogRequired,
@@ -227,6 +248,7 @@ func (c *converter) lastResort(wait *element) {
 			"compare [watchdog] with SBD_WATCHDOG_DEV and SBD_WATCHDOG_TIMEOUT (/usr/share/doc/haven/how-to/watchdog.md)")
 		return
 	}
+
 	d.Name = "operator"
 	d.Agent = config.FenceManual
 	d.Targets = slices.DeleteFunc(d.Targets, func(node string) bool { return len(k.Devices(node)) > 0 })
@@ -245,7 +267,9 @@ func (c *converter) lastResort(wait *element) {
 func (c *converter) require(l *line, g *config.Group) {
 	g.Requires = config.RequiresNothing
 	for _, p := range l.members {
-		if requires := p.meta.get("requires"); c.fences() && (g.HoldsData() || requires != "nothing" && requires != "quorum") {
+		requires := p.meta.get("requires")
+		waivesFencing := requires == "nothing" || requires == "quorum"
+		if c.fences() && (g.HoldsData() || !waivesFencing) {
 			g.Requires = config.RequiresFencing
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"haven/internal/process"
 )
 
-// line is a group in the making: primitives that Pacemaker keeps on one node.
+// line is a Haven group under construction: primitives that Pacemaker keeps on one node.
 type line struct {
 	config.Group
 	members      []*primitive
@@ -33,6 +33,7 @@ func (c *converter) groups() {
 		c.warn(c.cib.first("resources"), fmt.Sprintf("Pacemaker does not monitor %s; Haven monitors every resource, and restarts one that fails",
 			phrase.And(c.unmonitored)), `where it must not: on_failure = "ignore"`)
 	}
+
 	c.join()
 	for _, l := range c.lines {
 		c.arrange(l)
@@ -41,12 +42,14 @@ func (c *converter) groups() {
 			c.inherit(l, p)
 		}
 	}
+
 	c.locations()
 	c.rank()
 	c.place()
 	c.relate()
 	c.readers()
 	c.unusedChecks()
+
 	c.lines = append(c.lines, instances...)
 	for _, l := range c.lines {
 		c.Cluster.Groups = append(c.Cluster.Groups, l.Group)
@@ -72,21 +75,28 @@ func (c *converter) leaveDependents() {
 	}
 }
 
-// join makes a line of all primitives that colocations keep together.
+// join puts the primitives that are colocated into one group. Mandatory colocations come first.
 func (c *converter) join() {
 	beside := map[*primitive][]*primitive{}
 	for _, must := range []bool{true, false} {
 		for _, t := range c.relations {
-			if t.order || t.score < 0 || t.base.use != inLine || t.top.use != inLine || must != (t.score == infinity) || reaches(beside, t.base, t.top) {
+			attracts := !t.order && t.score >= 0
+			bothInGroups := t.base.use == inLine && t.top.use == inLine
+			if !attracts || !bothInGroups {
+				continue
+			}
+			if must != (t.score == infinity) || reaches(beside, t.base, t.top) {
 				continue
 			}
 			if !must {
 				c.warn(t.element, fmt.Sprintf("%s only prefers one node for both; in Haven they are one group, and never part", t.element),
 					"if they are to fail over separately, write two groups with the same preferred node")
 			}
-			beside[t.base], beside[t.top] = append(beside[t.base], t.top), append(beside[t.top], t.base)
+			beside[t.base] = append(beside[t.base], t.top)
+			beside[t.top] = append(beside[t.top], t.base)
 		}
 	}
+
 	for _, p := range c.with(inLine) {
 		i := slices.IndexFunc(c.lines, func(l *line) bool { return reaches(beside, l.members[0], p) })
 		if i < 0 {
@@ -98,7 +108,8 @@ func (c *converter) join() {
 	}
 }
 
-// arrange puts a line into start order, and names it. Where no order says otherwise, what is placed first starts first, and storage before services.
+// arrange puts a group's members into start order, and names the group. Unless a constraint says
+// otherwise, what is placed first starts first, and storage starts before services.
 func (c *converter) arrange(l *line) {
 	after := map[*primitive][]*primitive{}
 	placed := map[*primitive][]*primitive{}
@@ -111,11 +122,13 @@ func (c *converter) arrange(l *line) {
 	}
 	slices.SortStableFunc(l.members, func(a, b *primitive) int { return a.layer() - b.layer() })
 	l.members = sorted(l.members, after, placed)
+
 	named := l.members[len(l.members)-1] // the service, or its address
 	if i := slices.IndexFunc(l.members, func(p *primitive) bool { return p.group != nil }); i >= 0 {
 		named = l.members[i]
 	}
 	l.Name = named.top()
+
 	var loose []string
 	for i, p := range l.members[1:] {
 		if !reaches(after, p, l.members[i]) {
@@ -146,9 +159,10 @@ func (p *primitive) layer() int {
 	return 2
 }
 
-// inherit adds a member's meta attributes to its line.
+// inherit adds a member's meta attributes to its group.
 func (c *converter) inherit(l *line, p *primitive) {
-	stickiness, fallback := p.meta.find("resource-stickiness"), c.options.find("default-resource-stickiness")
+	stickiness := p.meta.find("resource-stickiness")
+	fallback := c.options.find("default-resource-stickiness")
 	switch {
 	case stickiness != nil:
 		l.stickiness = plus(l.stickiness, score(stickiness.get("value")))
@@ -156,12 +170,15 @@ func (c *converter) inherit(l *line, p *primitive) {
 		l.stickiness = plus(l.stickiness, score(fallback.get("value")))
 	}
 	l.priority = max(l.priority, score(p.meta.get("priority")))
-	if managed, maintained := yes(p.meta.get("is-managed"), true), yes(p.meta.get("maintenance"), false); !managed || maintained {
+
+	managed := yes(p.meta.get("is-managed"), true)
+	inMaintenance := yes(p.meta.get("maintenance"), false)
+	if !managed || inMaintenance {
 		c.order(p.element, fmt.Sprintf("%s of group %s is not managed", p.id, l.Name), order{"haven resource unmanage " + process.Quote(l.Name), true})
 	}
 }
 
-// rank puts the lines into the order in which Pacemaker places them, because the earlier group wins in Haven.
+// rank puts the groups into the order in which Pacemaker places them, because the earlier group wins in Haven.
 // A prerequisite comes before its dependent in any case: a dependent that displaced it could not run either.
 func (c *converter) rank() {
 	slices.SortStableFunc(c.lines, func(a, b *line) int { return b.priority - a.priority })
@@ -180,7 +197,7 @@ func (c *converter) rank() {
 	c.lines = sorted(c.lines, waits, yields)
 }
 
-// relate converts the relations that do not lie within a line, and reports those that are broken.
+// relate converts the relations between groups, and reports those that a group violates.
 func (c *converter) relate() {
 	after := map[*line][]*line{}
 	for _, t := range c.relations {
@@ -200,11 +217,11 @@ func (c *converter) relate() {
 	}
 }
 
-// relateOthers handles a relation of something that is in no line.
+// relateOthers handles a relation in which at least one primitive is in no group.
 func (c *converter) relateOthers(t relation) {
 	switch {
 	case t.base.use == device || t.top.use == device: // any node may use a fence device at any time
-	case t.top.use == leftOut && (t.base.use == leftOut || t.kind == "group" || t.top.disabled()): // the resource is reported
+	case t.isReportedWithDependent():
 	case t.base.use == everywhere && t.score > 0 && t.top.use == inLine:
 		c.needClone(t)
 	case t.top.use == everywhere:
@@ -216,6 +233,14 @@ func (c *converter) relateOthers(t relation) {
 		c.loseSome(t.element, fmt.Sprintf("%s, which ties %s to %s: they are not both in groups", t.element, t.top.top(), t.base.top()),
 			"if one needs the other, let its group need a check of the other")
 	}
+}
+
+// isReportedWithDependent reports whether the message about the omitted dependent covers the relation too.
+func (r relation) isReportedWithDependent() bool {
+	if r.top.use != leftOut {
+		return false
+	}
+	return r.base.use == leftOut || r.kind == "group" || r.top.disabled()
 }
 
 // amidLine reports whether a primitive is a sensor in a group that is no clone.
@@ -239,7 +264,7 @@ func (c *converter) apart(t relation) {
 	l.Apart = append(l.Apart, apart)
 }
 
-// after converts an order between two lines. edges has those that are converted already.
+// after converts an order between two groups. edges has those that are converted already.
 func (c *converter) after(t relation, edges map[*line][]*line) {
 	base, top := t.base.line, t.top.line
 	switch {
@@ -251,15 +276,16 @@ func (c *converter) after(t relation, edges map[*line][]*line) {
 	case !slices.Contains(edges[top], base):
 		edges[top] = append(edges[top], base)
 		top.After = append(top.After, base.Name)
-		if t.top != top.members[0] || !slices.ContainsFunc(c.relations, func(o relation) bool {
+		waitsForLastMember := slices.ContainsFunc(c.relations, func(o relation) bool {
 			return o.order && o.top == t.top && o.base == base.members[len(base.members)-1]
-		}) {
+		})
+		if t.top != top.members[0] || !waitsForLastMember {
 			c.warn(t.element, fmt.Sprintf("%s now holds for the whole groups: all of %s waits for all of %s", t.element, top.Name, base.Name), "")
 		}
 	}
 }
 
-// text returns the line as haven.toml has it.
+// text returns the group's line in haven.toml.
 func (l *line) text() string {
 	words := []string{strings.Join(l.Nodes[:l.Preferred], ",")}
 	for _, r := range l.Resources {

@@ -3,7 +3,6 @@ package pacemaker
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,7 +12,7 @@ import (
 	"haven/internal/process"
 )
 
-// locations adds up each line's score for each node.
+// locations adds up each group's score for each node.
 func (c *converter) locations() {
 	allowed := map[*primitive][]string{}
 	for _, e := range c.cib.first("constraints").all("rsc_location") {
@@ -31,6 +30,7 @@ func (c *converter) locations() {
 			e.settle()
 			continue
 		}
+
 		scores := c.scores(e, subjects)
 		if len(scores) > 0 && strings.HasPrefix(id, "cli-") {
 			c.warn(e, fmt.Sprintf("%s is left over from a move or ban by hand; it is converted like any other", e),
@@ -52,7 +52,7 @@ func (c *converter) locations() {
 	}
 }
 
-// optIn bans each line from the nodes that no location names for one of its parts.
+// optIn bans each group from the nodes that no location names for one of its members.
 func (c *converter) optIn(allowed map[*primitive][]string) {
 	for _, p := range c.with(inLine) {
 		for _, node := range c.runners() {
@@ -63,7 +63,7 @@ func (c *converter) optIn(allowed map[*primitive][]string) {
 	}
 }
 
-// lines returns the lines of the side's primitives, each once.
+// lines returns the groups of the side's primitives, each once.
 func (s side) lines() (lines []*line) {
 	for _, p := range s.primitives {
 		if p.line != nil && !slices.Contains(lines, p.line) {
@@ -73,7 +73,7 @@ func (s side) lines() (lines []*line) {
 	return lines
 }
 
-// subjects returns what a location is about.
+// subjects returns the resources to which a location applies.
 func (c *converter) subjects(e *element) (subjects []side) {
 	role := e.get("role")
 	for _, set := range e.all("resource_set") {
@@ -100,7 +100,7 @@ func (c *converter) subjects(e *element) (subjects []side) {
 	return subjects
 }
 
-// locatable reports whether a location matters for a line. It reports one that mattered for something else.
+// locatable reports whether a location affects a group. It warns about any other effect, which is lost.
 func (c *converter) locatable(e *element, s side) bool {
 	roles := []string{s.mode}
 	for _, rule := range e.peek("rule") {
@@ -122,7 +122,7 @@ func (c *converter) locatable(e *element, s side) bool {
 }
 
 // scores returns what a location adds for the nodes to which it applies. A rule about a sensor becomes a need; the scores are
-// those of nodes where all is well.
+// those of healthy nodes.
 func (c *converter) scores(e *element, subjects []side) map[string]int {
 	scores := map[string]int{}
 	if e.get("node") != "" {
@@ -131,7 +131,8 @@ func (c *converter) scores(e *element, subjects []side) map[string]int {
 	for _, rule := range e.all("rule") {
 		v := evaluation{converter: c}
 		of := map[string]int{}
-		for _, v.node = range c.runners() {
+		for _, node := range c.runners() {
+			v.node = node
 			if points, applies := v.score(rule); applies {
 				of[v.node] = points
 			}
@@ -157,9 +158,9 @@ type evaluation struct {
 	node   string
 	failed int // how many of the sensor's hosts do not answer
 
-	sensor   *primitive // the one that the rule has asked
+	sensor   *primitive // the sensor whose attribute the rule has read
 	obstacle string     // why the rule cannot be evaluated now
-	steps    int        // references may lead in a circle
+	steps    int        // guards against cyclic references
 }
 
 // score returns the rule's score, and whether it applies.
@@ -209,8 +210,24 @@ func (v *evaluation) compare(e *element) bool {
 	if !defined {
 		return operation == "not_defined" || operation == "ne"
 	}
-	return map[string]bool{"defined": true, "eq": order == 0, "ne": order != 0,
-		"lt": order < 0, "lte": order <= 0, "gt": order > 0, "gte": order >= 0}[operation]
+
+	switch operation {
+	case "defined":
+		return true
+	case "eq":
+		return order == 0
+	case "ne":
+		return order != 0
+	case "lt":
+		return order < 0
+	case "lte":
+		return order <= 0
+	case "gt":
+		return order > 0
+	case "gte":
+		return order >= 0
+	}
+	return false
 }
 
 // attribute returns a node attribute.
@@ -227,20 +244,25 @@ func (v *evaluation) attribute(name string) (value string, defined bool) {
 			return strconv.Itoa((len(s.subjects) - v.failed) * s.multiplier), true
 		}
 	}
-	if !slices.ContainsFunc(slices.Collect(maps.Values(v.attributes)), func(s settings) bool { return s.find(name) != nil }) {
-		v.obstacle = "the node attribute " + name
+
+	definedSomewhere := false
+	for _, s := range v.attributes { // no early exit: the attribute must be consumed on every node
+		if s.find(name) != nil {
+			definedSomewhere = true
+		}
 	}
-	for _, s := range v.attributes {
-		s.find(name)
+	if !definedSomewhere {
+		v.obstacle = "the node attribute " + name
 	}
 	pair := v.attributes[v.node].find(name)
 	return pair.get("value"), pair != nil
 }
 
-// place turns each line's scores into its nodes and auto_failback.
+// place turns each group's scores into its nodes and auto_failback. It drops groups that can run nowhere.
 func (c *converter) place() {
 	load := map[string]int{}
-	c.lines = slices.DeleteFunc(c.lines, func(l *line) bool {
+	var placed []*line
+	for _, l := range c.lines {
 		// A negative sum keeps Pacemaker from using a node, even the last one.
 		l.Nodes = slices.DeleteFunc(c.runners(), func(node string) bool { return l.scores[node] < 0 })
 		if len(l.Nodes) == 0 {
@@ -248,7 +270,7 @@ func (c *converter) place() {
 				c.leave(p, "its locations allow it on no node", "to keep it, take them out of the CIB's copy, and convert that")
 				p.line = nil
 			}
-			return true
+			continue
 		}
 		// Of equal nodes, Pacemaker takes the one with the fewest resources.
 		slices.SortStableFunc(l.Nodes, func(a, b string) int { return cmp.Or(l.scores[b]-l.scores[a], load[a]-load[b]) })
@@ -256,11 +278,12 @@ func (c *converter) place() {
 		c.prefer(l)
 		c.weigh(l)
 		l.Text = l.text()
-		return false
-	})
+		placed = append(placed, l)
+	}
+	c.lines = placed
 }
 
-// prefer decides how many of a line's nodes are named as preferred, and whether it goes back to them.
+// prefer decides how many of a group's nodes are preferred, and whether it fails back to them.
 func (c *converter) prefer(l *line) {
 	returns := func(to, from string) bool { return l.scores[to] > plus(l.scores[from], l.stickiness) }
 	last := l.Nodes[len(l.Nodes)-1]
@@ -269,6 +292,7 @@ func (c *converter) prefer(l *line) {
 	for l.Preferred < len(l.Nodes) && (!slices.IsSorted(l.Nodes[l.Preferred:]) || returns(l.Nodes[l.Preferred], last)) {
 		l.Preferred++
 	}
+
 	var needless []string
 	equal := false
 	for i, to := range l.Nodes {

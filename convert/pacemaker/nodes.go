@@ -16,11 +16,13 @@ import (
 
 var hostName = regexp.MustCompile(`^\w[\w.-]*$`)
 
-// nodes begins the cluster with its name, nodes and timing.
+// nodes initializes the cluster with its name, nodes and timeouts.
 func (c *converter) nodes() error {
 	totem := c.corosync.first("totem").pairs()
-	c.Cluster = changeover.Defaults(config.SanitizeName(cmp.Or(c.options.get("cluster-name"), totem.get("cluster_name"), "pacemaker")))
+	clusterName := cmp.Or(c.options.get("cluster-name"), totem.get("cluster_name"), "pacemaker")
+	c.Cluster = changeover.Defaults(config.SanitizeName(clusterName))
 	totem.find("cluster_name")
+
 	members := c.corosync.first("nodelist").peek("node")
 	for _, e := range c.cib.first("nodes").all("node") {
 		name := cmp.Or(e.get("uname"), e.get("id"))
@@ -42,6 +44,7 @@ func (c *converter) nodes() error {
 	if len(c.runners()) == 0 {
 		return config.Problems{{Place: c.cib.Place, What: "the CIB has no nodes", Fix: "on a node of the running cluster: cibadmin --query > cib.xml"}}
 	}
+
 	// Pacemaker decides between equal nodes by their names, and Haven by their order.
 	slices.SortStableFunc(c.Cluster.Nodes, func(a, b config.Node) int { return cmp.Compare(a.Name, b.Name) })
 	c.witness()
@@ -59,9 +62,13 @@ func (c *converter) nodes() error {
 // isMember reports whether a node of corosync.conf is this node of the CIB.
 func isMember(member, node *element) bool {
 	return slices.ContainsFunc(member.pairs(), func(pair *element) bool {
-		name := pair.attrs["name"]
-		value := pair.attrs["value"]
-		return (name == "name" || name == "ring0_addr") && value == node.attrs["uname"] || name == "nodeid" && value == node.attrs["id"]
+		switch pair.attrs["name"] {
+		case "name", "ring0_addr":
+			return pair.attrs["value"] == node.attrs["uname"]
+		case "nodeid":
+			return pair.attrs["value"] == node.attrs["id"]
+		}
+		return false
 	})
 }
 
@@ -94,7 +101,7 @@ func (c *converter) address(pair *element, node string) string {
 	return ""
 }
 
-// nodeState reads the orders that are in force for a node.
+// nodeState carries over a node's standby and maintenance modes.
 func (c *converter) nodeState(node string) {
 	for _, state := range []string{"standby", "maintenance"} {
 		if pair := c.attributes[node].find(state); yes(pair.get("value"), false) {
@@ -106,10 +113,10 @@ func (c *converter) nodeState(node string) {
 // order is a command that must be given once Haven runs.
 type order struct {
 	command string
-	freezes bool // it has Haven leave something alone
+	freezes bool // it stops Haven from managing a node or a group
 }
 
-// order announces an order.
+// order adds a command to the plan, and warns about it.
 func (c *converter) order(e *element, what string, o order) {
 	if !slices.Contains(c.orders, o) {
 		c.orders = append(c.orders, o)
@@ -141,7 +148,7 @@ func (c *converter) witness() {
 		"install Haven on that machine, and write its uname -n into [nodes] (/usr/share/doc/haven/how-to/witness.md)")
 }
 
-// timing makes the time after which Corosync misses its token the deadtime.
+// timing sets the deadtime to Corosync's token timeout.
 func (c *converter) timing(totem settings) {
 	if stack := c.options.find("cluster-infrastructure"); strings.EqualFold(stack.get("value"), "heartbeat") {
 		c.warn(stack, "this Pacemaker runs on Heartbeat: the nodes' addresses and deadtime of ha.cf are not read, and the plan is for Corosync",
@@ -160,16 +167,26 @@ func (c *converter) timing(totem settings) {
 	changeover.SetDeadtime(&c.Cluster, milliseconds("token", "3000")+more*milliseconds("token_coefficient", "650"))
 }
 
-// quorum sets what a node does without the others. The fence devices and the groups are known by now.
+// quorum sets what a node does without quorum. Fence devices and groups must be converted first.
 func (c *converter) quorum() {
 	k := &c.Cluster
 	votes := c.corosync.first("quorum").pairs()
 	pair := c.options.find("no-quorum-policy")
 	policy := cmp.Or(pair.get("value"), "stop")
-	k.TwoNode, k.NoQuorum, k.FenceDelay = config.DefaultTwoNode(k), config.DefaultNoQuorum(k, k.Groups), config.DefaultFenceDelay(k)
-	if len(k.Voters()) == 2 && c.goesOnAlone(votes, policy) || len(k.Voters()) < 2 {
+	k.TwoNode = config.DefaultTwoNode(k)
+	k.NoQuorum = config.DefaultNoQuorum(k, k.Groups)
+	k.FenceDelay = config.DefaultFenceDelay(k)
+
+	if len(k.Voters()) < 2 {
 		return
 	}
+	if len(k.Voters()) == 2 {
+		continuesWithoutPeer := c.goesOnAlone(votes, policy)
+		if continuesWithoutPeer {
+			return
+		}
+	}
+
 	if policy != "ignore" && !yes(votes.get("last_man_standing"), false) {
 		k.TwoNode = config.StopAlone // one of three has no quorum in Corosync, however the others were lost
 	}
@@ -187,7 +204,7 @@ func (c *converter) quorum() {
 	}
 }
 
-// goesOnAlone reports whether one of two nodes works without the other, and sets whether it does so after a boot.
+// goesOnAlone reports whether one of two nodes continues without its peer, and sets whether it does so at boot.
 func (c *converter) goesOnAlone(votes settings, policy string) bool {
 	twoNode := yes(votes.get("two_node"), c.corosync == nil)
 	waits := yes(votes.get("wait_for_all"), true)

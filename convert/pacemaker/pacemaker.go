@@ -23,7 +23,7 @@ type File struct {
 	Text []byte
 }
 
-// converter holds what is known so far. Convert has its steps.
+// converter holds the state of one call of Convert.
 type converter struct {
 	changeover.Conversion
 	agents   *agents.Registry
@@ -59,6 +59,7 @@ func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.C
 			return nil, err
 		}
 	}
+
 	c.options = c.cib.first("crm_config").settings("cluster_property_set")
 	if err := c.nodes(); err != nil {
 		return nil, err
@@ -74,9 +75,10 @@ func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.C
 	return &c.Conversion, nil
 }
 
-// warn announces a difference.
+// warn reports a difference in behaviour, once. A nil element stands for the whole CIB.
 func (c *converter) warn(e *element, what, fix string) {
-	if p := (config.Problem{Place: cmp.Or(e, c.cib).Place, What: what, Fix: fix}); !slices.Contains(c.Warnings, p) {
+	p := config.Problem{Place: cmp.Or(e, c.cib).Place, What: what, Fix: fix}
+	if !slices.Contains(c.Warnings, p) {
 		c.Warnings = append(c.Warnings, p)
 	}
 }
@@ -89,7 +91,8 @@ func (c *converter) lose(e *element, what, fix string) {
 
 // loseSome reports that a part of an element's meaning is left out.
 func (c *converter) loseSome(e *element, what, fix string) {
-	if p := (config.Problem{Place: e.Place, What: what, Fix: fix}); !slices.Contains(c.lost, p) {
+	p := config.Problem{Place: e.Place, What: what, Fix: fix}
+	if !slices.Contains(c.lost, p) {
 		c.lost = append(c.lost, p)
 	}
 }
@@ -153,6 +156,7 @@ func (c *converter) unread(e *element, attr string) {
 	name := e.kind
 	value := ""
 	what := e.String()
+	hasOnlyID := len(e.attrs) == 1 && e.attrs["id"] != ""
 	switch {
 	case attr != "":
 		name, value = attr, e.attrs[attr]
@@ -161,7 +165,7 @@ func (c *converter) unread(e *element, attr string) {
 		name = e.attrs["name"]
 		value = e.attrs["value"]
 		what = fmt.Sprintf("%s of %s", cmp.Or(name, e.attrs["id-ref"]), cmp.Or(e.parent.parent, e.parent)) // the value may be a password
-	case len(e.children) == 0 && (len(e.attrs) == 0 || len(e.attrs) == 1 && e.attrs["id"] != ""): // empty
+	case len(e.children) == 0 && (len(e.attrs) == 0 || hasOnlyID):
 		return
 	}
 	if name == "utilization" && !c.options.differs("placement-strategy", "default") {

@@ -7,7 +7,7 @@ import (
 	"haven/convert/changeover"
 )
 
-// plan returns the hand-over from Pacemaker, and the way back.
+// plan returns the handover from Pacemaker, and the rollback.
 //
 // In maintenance mode Pacemaker neither starts nor stops anything, also when it ends. Its unit has KillMode=process, so
 // services that its agents have started go on in its control group. The drop-ins that it has written for units are below
@@ -70,8 +70,8 @@ func (c *converter) replication(nodes []string) (there, back []changeover.Step) 
 	return there, back
 }
 
-// adopt returns changeover.Adopt with the orders that were in force. Those that keep something from running come
-// as early as they can. The others come last, because the status warns of them.
+// adopt returns changeover.AdoptionSteps with the follow-up commands. Those that keep something from
+// running come as early as possible. The others come last, because they make the status a warning.
 func (c *converter) adopt(databases []changeover.Step) []changeover.Step {
 	first := changeover.FirstNode(&c.Cluster)
 	early := changeover.Step{Description: "Repeat the orders that Pacemaker had. Do not pause before this step.", Nodes: first,
@@ -84,12 +84,20 @@ func (c *converter) adopt(databases []changeover.Step) []changeover.Step {
 			early.Commands = append(early.Commands, changeover.WaitCommand(o.command))
 		}
 	}
-	steps := append(slices.Insert(changeover.AdoptionSteps(&c.Cluster), 1, early), late)
-	steps = slices.DeleteFunc(steps, func(s changeover.Step) bool { return len(s.Commands) == 0 })
-	return slices.Insert(steps, 1+min(len(early.Commands), 1), databases...)
+
+	adoption := changeover.AdoptionSteps(&c.Cluster)
+	steps := []changeover.Step{adoption[0]} // starts Haven
+	if len(early.Commands) > 0 {
+		steps = append(steps, early)
+	}
+	steps = slices.Concat(steps, databases, adoption[1:])
+	if len(late.Commands) > 0 {
+		steps = append(steps, late)
+	}
+	return steps
 }
 
-// startPacemaker returns the way back. The CIB on the disks is still in maintenance mode, so Pacemaker only probes.
+// startPacemaker returns the rollback. The stored CIB is still in maintenance mode, so Pacemaker only probes.
 func (c *converter) startPacemaker(nodes []string) []changeover.Step {
 	corosync := changeover.Step{Description: "Start Corosync first: Pacemaker fences a node that Corosync does not see.", Nodes: nodes,
 		Commands: []string{"systemctl enable --now " + c.corosyncUnits()}}

@@ -50,10 +50,14 @@ func (p *primitive) isOCF() bool { return strings.HasPrefix(p.agent, "ocf:") }
 func (p *primitive) disabled() bool {
 	stopped := func(role string) bool {
 		role = strings.ToLower(role)
-		return role == "stopped" || p.promotable() && (role == "slave" || role == "unpromoted")
+		if role == "stopped" {
+			return true
+		}
+		return p.promotable() && (role == "slave" || role == "unpromoted")
 	}
 	return stopped(p.meta.get("target-role")) ||
-		stopped(p.group.settings("meta_attributes").get("target-role")) || stopped(p.clone.settings("meta_attributes").get("target-role"))
+		stopped(p.group.settings("meta_attributes").get("target-role")) ||
+		stopped(p.clone.settings("meta_attributes").get("target-role"))
 }
 
 // resources reads all primitives, and decides what becomes of each.
@@ -82,10 +86,11 @@ func (c *converter) resources() {
 	}
 }
 
-// walk reads the resources in an element. around has what they inherit.
+// walk reads the resources in an element. They inherit the settings of parent.
 func (c *converter) walk(in *element, around primitive) {
 	for _, e := range in.all("primitive", "group", "clone", "master") {
-		p, before := around, len(c.primitives)
+		p := around
+		before := len(c.primitives)
 		p.meta = slices.Concat(e.settings("meta_attributes"), around.meta)
 		p.params = slices.Concat(e.settings("instance_attributes"), around.params)
 		switch e.kind {
@@ -103,7 +108,8 @@ func (c *converter) walk(in *element, around primitive) {
 }
 
 func (c *converter) primitive(e *element, p *primitive) {
-	p.element, p.id = e, e.get("id")
+	p.element = e
+	p.id = e.get("id")
 	p.ops = e.first("operations").all("op")
 	kind := e
 	for _, t := range c.cib.first("resources").peek("template") {
@@ -117,12 +123,14 @@ func (c *converter) primitive(e *element, p *primitive) {
 			p.ops = append(p.ops, t.first("operations").all("op")...)
 		}
 	}
+
 	class := kind.get("class")
 	provider := kind.get("provider")
 	p.agent = class + ":" + kind.get("type")
 	if class == "ocf" {
 		p.agent = class + ":" + provider + ":" + kind.get("type")
 	}
+
 	// Old tools wrote these among the parameters, where Pacemaker also looks for them.
 	p.params = slices.DeleteFunc(p.params, func(pair *element) bool {
 		meta := slices.Contains([]string{"target-role", "is-managed", "resource-stickiness", "migration-threshold"}, pair.attrs["name"])
@@ -155,14 +163,14 @@ func (c *converter) classify(p *primitive) {
 	}
 }
 
-// leave leaves a primitive out.
+// leave excludes a primitive from the conversion, and reports that.
 func (c *converter) leave(p *primitive, why, fix string) {
 	p.use = leftOut
 	c.lose(p.element, fmt.Sprintf("resource %s (%s): %s", p.id, p.agent, why), fix)
 	p.settleAll()
 }
 
-// settleAll takes the primitive with its parameters, and the settings of its clone.
+// settleAll consumes the primitive with its parameters, and the settings of its clone.
 func (p *primitive) settleAll() {
 	for _, e := range slices.Concat([]*element{p.element}, p.params, p.clone.peek("meta_attributes")) {
 		e.settle()
@@ -170,7 +178,8 @@ func (p *primitive) settleAll() {
 	p.settleRunning()
 }
 
-// settleRunning takes the settings that say how Pacemaker places and runs a primitive, for one that Haven does not run in a group.
+// settleRunning consumes the settings for placing and running a primitive. They do not apply to
+// one that Haven does not run in a group.
 func (p *primitive) settleRunning() {
 	for _, e := range p.ops {
 		e.settle()
