@@ -42,6 +42,7 @@ func Root(ctx context.Context, packages []string) (dir string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
 	packages = list(packages)
+
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", fmt.Errorf("find the cache for root trees (set HOME or XDG_CACHE_HOME): %w", err)
@@ -50,6 +51,7 @@ func Root(ctx context.Context, packages []string) (dir string, err error) {
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		return "", fmt.Errorf("make the cache for root trees: %w", err)
 	}
+
 	dir = filepath.Join(cache, key(packages))
 	unlock, err := Lock(ctx, dir+".lock")
 	if err != nil {
@@ -70,28 +72,16 @@ func build(ctx context.Context, dir string, packages []string) error {
 	if _, err := exec.LookPath("mmdebstrap"); err != nil {
 		return errors.New("make a root tree: mmdebstrap is not installed (apt-get install mmdebstrap)")
 	}
+
 	partial := dir + ".partial"
-	if err := os.RemoveAll(partial); err != nil {
+	if err := removeTree(partial); err != nil {
 		return fmt.Errorf("remove an incomplete root tree: %w", err)
 	}
 	fmt.Fprintf(os.Stderr, "making a Debian tree with %d packages, once: about half a minute\n", len(packages))
-	args := []string{"--quiet", "--mode=root", "--variant=minbase", "--format=directory"}
-	if len(packages) > 0 {
-		args = append(args, "--include="+strings.Join(packages, ","))
+	if err := bootstrap(ctx, partial, packages); err != nil {
+		return errors.Join(err, removeTree(partial))
 	}
-	args = append(args,
-		// These files differ from host to host.
-		"--customize-hook=rm -f $1/etc/hostname $1/etc/machine-id $1/etc/resolv.conf",
-		suite, partial)
-	cmd := exec.CommandContext(ctx, "mmdebstrap", args...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C reaches it through the context
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.WaitDelay = 10 * time.Second
-	if out, err := cmd.CombinedOutput(); err != nil {
-		_ = os.RemoveAll(partial)
-		return fmt.Errorf("make a Debian tree with %s: mmdebstrap: %w (is Debian's mirror in reach, are the names right?)\n%s",
-			strings.Join(packages, " "), err, tail(out))
-	}
+
 	if err := os.Chmod(partial, 0o755); err != nil {
 		return err
 	}
@@ -105,14 +95,54 @@ func build(ctx context.Context, dir string, packages []string) error {
 	return nil
 }
 
-// list is the packages sorted, each once.
+// bootstrap runs mmdebstrap.
+func bootstrap(ctx context.Context, dir string, packages []string) error {
+	args := []string{"--quiet", "--mode=root", "--variant=minbase", "--format=directory"}
+	if len(packages) > 0 {
+		args = append(args, "--include="+strings.Join(packages, ","))
+	}
+	// These files differ from host to host.
+	args = append(args, "--customize-hook=rm -f $1/etc/hostname $1/etc/machine-id $1/etc/resolv.conf")
+	args = append(args, suite, dir)
+
+	cmd := exec.CommandContext(ctx, "mmdebstrap", args...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Setpgid: true, // Ctrl-C reaches it through the context
+		// mmdebstrap bind-mounts the machine's /dev/shm into the tree, and leaves it there if it
+		// is killed. Whoever then removes the tree must not see that mount.
+		Unshareflags: syscall.CLONE_NEWNS,
+	}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = 10 * time.Second
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		return nil
+	}
+	if cmd.Process != nil {
+		_ = unix.Kill(-cmd.Process.Pid, unix.SIGKILL) // or apt and dpkg would go on
+	}
+	return fmt.Errorf("make a Debian tree with %s: mmdebstrap: %w (is Debian's mirror in reach, are the names right?)\n%s",
+		strings.Join(packages, " "), err, tail(out))
+}
+
+// removeTree removes a directory. Unlike os.RemoveAll it does not descend into another file system,
+// but fails if one is mounted there.
+func removeTree(dir string) error {
+	out, err := exec.Command("rm", "-rf", "--one-file-system", "--", dir).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("remove %s: %w: %s", dir, err, tail(out))
+	}
+	return nil
+}
+
+// list returns the packages sorted, without duplicates.
 func list(packages []string) []string {
 	packages = slices.Clone(packages)
 	slices.Sort(packages)
 	return slices.Compact(packages)
 }
 
-// key is the same for the same list, whatever its order.
+// key names the directory of a tree. The packages must be sorted.
 func key(packages []string) string {
 	sum := sha256.Sum256([]byte(layout + " " + suite + " " + strings.Join(packages, " ")))
 	return suite + "-" + hex.EncodeToString(sum[:8])
