@@ -49,14 +49,16 @@ func both(t *testing.T, test func(*testing.T, databasetest.Fixture)) {
 func fixture(unit, base, program, more string) databasetest.Fixture {
 	install := func(t testing.TB, n *node) {
 		n.Instance.Unit = unit
-		if me, err := user.Current(); err == nil && unit == "mariadb" {
+		me, err := user.Current()
+		check(t, err)
+		if unit == "mariadb" {
 			n.WriteFile(loginFile, "[client]\nuser = "+me.Username+"\n")
 		}
 		file := n.Path("/etc/mysql/my.cnf")
 		n.WriteFile("/etc/mysql/my.cnf", fmt.Sprintf("[mysqld]\nbasedir = %s\ndatadir = %s\nsocket = %s/mysqld.sock\ntmpdir = %[3]s\n"+
 			"bind-address = %s\nport = %d\ninnodb_buffer_pool_size = 16M\nperformance_schema = OFF\nskip-name-resolve\n"+
-			"user = root\nmax_connections = 20\n%s!includedir %s\n",
-			base, n.Own("/var/lib/mysql"), n.Own("/run/mysqld"), n.Address.Addr(), n.Address.Port(), more, n.Own("/etc/mysql/conf.d")))
+			"user = %s\nmax_connections = 20\n%s!includedir %s\n",
+			base, n.Own("/var/lib/mysql"), n.Own("/run/mysqld"), n.Address.Addr(), n.Address.Port(), me.Username, more, n.Own("/etc/mysql/conf.d")))
 		n.Service.Command = []string{"sh", "-c", "exec " + program + " --defaults-file=" + file + " $MYSQLD_OPTS"}
 		s := &server{n.Instance}
 		prepare(t, s)

@@ -13,12 +13,17 @@ import (
 	"haven/agents/database/databasetest"
 	"haven/config"
 	"haven/internal/process"
+	"haven/test/machine"
 )
 
 type node = databasetest.Node
 
 // pair returns a primary with row 1, and its synchronous replica.
 func pair(t *testing.T, debian bool, change func(*node)) (n1, n2 *node) {
+	if !debian {
+		// A copy moves away all files that tell the owner, so the agent acts as the user postgres.
+		machine.Require(t, machine.SecondUser, machine.Chown)
+	}
 	t.Parallel()
 	f := fixture
 	f.Install = func(t testing.TB, n *node) { install(t, n, debian, n.Peer.Number == 1); change(n) }
