@@ -1,5 +1,9 @@
 # Haven needs Go 1.26 and make. `make demo` and `make test` need nothing
-# else, and no root where user namespaces are allowed. They leave nothing behind.
+# else, not even root. They leave nothing behind.
+
+ifneq ($(shell uname -s),Linux)
+$(error Haven builds and runs on Linux only. Try it in a container: docker run --rm -it --init -v "$$PWD":/haven -w /haven golang:1.26 make demo)
+endif
 
 VERSION := $(shell scripts/version)
 GOFLAGS_BUILD := -trimpath -buildvcs=false -ldflags "-s -w -X haven/internal/version.number=$(VERSION)"
@@ -71,12 +75,18 @@ demo: build ## two nodes, a witness and a client on this machine: watch a failov
 	@go build $(GOFLAGS_BUILD) -o bin/demo ./scripts/demo
 	@bin/demo -havend bin/havend -haven bin/haven $(if $(KEEP),-keep)
 
+.PHONY: demo-confined
+demo-confined: ## the demo as in a default Docker container, and as on Ubuntu 24.04: on loopback
+	@go build $(GOFLAGS_BUILD) -o bin/confine ./test/confine
+	bin/confine docker $(MAKE) --no-print-directory demo
+	bin/confine ubuntu $(MAKE) --no-print-directory demo
+
 .PHONY: check
 check: ## the answer within two minutes: gofmt, go vet, and the short tests of the packages that you have changed
 	@scripts/check
 
 .PHONY: test
-test: build ## units, a short simulation, and real daemons in network namespaces
+test: build ## units, a short simulation, and real daemons; lists what this machine cannot run
 	@$(GOTEST) -- $(PACKAGES_AT_ONCE) $(UNITS) -- $(E2E)
 
 .PHONY: test-deps
@@ -88,7 +98,7 @@ test-all: ## everything that CI runs, and the long runs: hours, as root on Debia
 	@.ci/run all
 
 .PHONY: test-fresh
-test-fresh: ## tries `make demo` and `make test` on a fresh Debian, as root and as an ordinary user; needs root
+test-fresh: ## tries `make demo` and `make test` on a fresh Debian, as root, as a user and confined; needs root
 	@scripts/test-fresh
 
 .PHONY: e2e
