@@ -43,8 +43,8 @@ linters:
         text: (io\.\w+|\.(Read|ReadByte|Write|WriteMsg|WriteToUDPAddrPort|CloseWrite|SetLinger|Wait|Kill|Unmount))` is not checked
       - path: _test\.go
         linters: [gocyclo]
-      # unused does not see calls through the generic interface config.row.
-      - path: ^config/
+      # unused does not see calls through the generic interface haventoml.row.
+      - path: ^config/haventoml/
         linters: [unused]
         text: func (field|custom)\[
 

@@ -10,6 +10,7 @@ import (
 
 	"haven/checks"
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 // docs/reference/checks.md lists every check type with its default port, and Prepare accepts every
@@ -49,7 +50,7 @@ func TestDocumentation(t *testing.T) {
 		t.Errorf("%d examples", len(files))
 	}
 	for _, f := range files {
-		l, err := config.Parse("haven.toml", []byte("cluster = \"c\"\n[nodes]\nn1 = [\"10.0.0.11\"]\n"+f))
+		l, err := haventoml.Parse("haven.toml", []byte("cluster = \"c\"\n[nodes]\nn1 = [\"10.0.0.11\"]\n"+f))
 		if err != nil || len(l.Warnings) > 0 {
 			t.Errorf("%s\n%v", f, err)
 			continue

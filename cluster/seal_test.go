@@ -6,12 +6,13 @@ import (
 
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/internal/clock"
 )
 
 // A node that catches up may learn that a witness's name is a node's now, while messages of that witness wait.
 func TestWitnessIsNotTakenForANode(t *testing.T) {
-	file, err := config.Parse("haven.toml", []byte(config.InitialFile("office", "n1", []string{"10.0.0.1"}, "")))
+	file, err := haventoml.Parse("haven.toml", []byte(haventoml.InitialFile("office", "n1", []string{"10.0.0.1"}, "")))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -139,127 +139,6 @@ type DirectorHooks struct {
 	Fallback []string `json:"fallback,omitempty"`
 }
 
-// HealthCheck describes how a server is probed. A server counts as down until it first passes.
-type HealthCheck struct {
-	Type CheckType `json:"type"`
-
-	Interval time.Duration `json:"interval"` // from the start of one probe to the next
-	Timeout  time.Duration `json:"timeout"`  // for a whole probe
-	Fall     int           `json:"fall"`     // failed probes in a row until it is down (1 by default)
-	Rise     int           `json:"rise"`     // good ones in a row until it is up (1 by default)
-	// Retry is how often a failed probe of a healthy server is repeated, RetryDelay apart, before it
-	// counts as one failure.
-	Retry      int           `json:"retry,omitempty"`
-	RetryDelay time.Duration `json:"retry_delay,omitempty"`
-	// Connects is the number of connect-only probes between two full probes.
-	Connects int `json:"connects,omitempty"`
-
-	Address netip.Addr `json:"address,omitzero"` // where the probe goes; empty: the server
-	Port    int        `json:"port,omitempty"`   // zero: the server's
-	Source  netip.Addr `json:"source,omitzero"`  // where it comes from; empty: the kernel's choice
-
-	// Addresses replaces Address in a ping check that passes if any of them answers. They are of one family.
-	Addresses []netip.Addr `json:"addresses,omitempty"`
-
-	// http and https.
-	Path       string   `json:"path,omitempty"`        // "/" by default
-	Host       string   `json:"host,omitempty"`        // the Host header; empty: the server's address
-	Method     string   `json:"method,omitempty"`      // GET by default
-	Status     []string `json:"status,omitempty"`      // "200", "200-299": accepted codes; empty: 200-299
-	Digest     string   `json:"digest,omitempty"`      // sha256:HEX or md5:HEX of the body
-	Redirects  bool     `json:"redirects,omitempty"`   // followed, up to 7
-	Proxy      string   `json:"proxy,omitempty"`       // host:port of an HTTP proxy; empty: none
-	Verify     bool     `json:"verify,omitempty"`      // the TLS certificate must be valid
-	ServerName string   `json:"server_name,omitempty"` // for TLS; empty: Host
-	CA         string   `json:"ca,omitempty"`          // file of CA certificates; empty: the system's
-	// Also are further pages of the same server. A probe asks for them in turn, and all must pass.
-	Also []Page `json:"also,omitempty"`
-
-	// Expect and Match apply to the body of http and https, the reply of simpletcp and udp, the rows
-	// of mysql and pgsql, the addresses of dns, and the DN of ldap.
-	Send   string `json:"send,omitempty"`   // also the query, the name to look up, the file to fetch
-	Expect string `json:"expect,omitempty"` // must occur literally
-	Match  string `json:"match,omitempty"`  // a regular expression (RE2) that has to match
-
-	Login        string `json:"login,omitempty"`
-	Password     string `json:"password,omitempty"`
-	PasswordFile string `json:"password_file,omitempty"` // read at every probe; a trailing newline is removed
-	Database     string `json:"database,omitempty"`
-	Secret       string `json:"secret,omitempty"` // of radius
-	SecretFile   string `json:"secret_file,omitempty"`
-	Record       string `json:"record,omitempty"` // of dns: A, AAAA, SOA, …
-
-	// Behind is the maximum replication lag of a mysql server, 1 s to a day. Replication must also be
-	// running. Zero: replication is not checked.
-	Behind time.Duration `json:"behind,omitempty"`
-
-	// exec.
-	Command []string `json:"command,omitempty"`
-	// Convention is one of Conventions; empty: ConventionPlain.
-	Convention string `json:"convention,omitempty"`
-	User       string `json:"user,omitempty"` // empty: the user nobody
-	// Daemonizes lets the processes stay that the program leaves behind, such as a service that it has restarted.
-	Daemonizes bool `json:"daemonizes,omitempty"`
-}
-
-// CheckType is a protocol that a server is probed with.
-type CheckType string
-
-// The types of checks; docs/reference/checks.md describes them.
-const (
-	CheckTCP       CheckType = "tcp"
-	CheckUDP       CheckType = "udp"
-	CheckPing      CheckType = "ping"
-	CheckHTTP      CheckType = "http"
-	CheckHTTPS     CheckType = "https"
-	CheckDNS       CheckType = "dns"
-	CheckSMTP      CheckType = "smtp"
-	CheckFTP       CheckType = "ftp"
-	CheckIMAP      CheckType = "imap"
-	CheckIMAPS     CheckType = "imaps"
-	CheckPOP       CheckType = "pop"
-	CheckPOPS      CheckType = "pops"
-	CheckNNTP      CheckType = "nntp"
-	CheckLDAP      CheckType = "ldap"
-	CheckLDAPS     CheckType = "ldaps"
-	CheckMySQL     CheckType = "mysql"
-	CheckPgSQL     CheckType = "pgsql"
-	CheckRedis     CheckType = "redis"
-	CheckRadius    CheckType = "radius"
-	CheckSIP       CheckType = "sip"
-	CheckSimpleTCP CheckType = "simpletcp"
-	CheckExec      CheckType = "exec"
-	CheckOn        CheckType = "on"  // always up
-	CheckOff       CheckType = "off" // always down
-)
-
-// Calling conventions of an exec check. In each, exit codes 126 and 127 mean that the program
-// could not run.
-const (
-	ConventionPlain      = "plain"      // HAVEN_… in its environment; 0: up
-	ConventionLdirectord = "ldirectord" // virtual address or mark, port, server, port as arguments; 0: up
-	ConventionKeepalived = "keepalived" // as plain; 0: up; 1: down; 2 to 255: up, with the code minus 2 as weight
-)
-
-// Conventions lists every calling convention.
-var Conventions = []string{ConventionPlain, ConventionLdirectord, ConventionKeepalived}
-
-// CheckTypes lists the types that a director's check may have.
-var CheckTypes = []CheckType{
-	CheckTCP, CheckUDP, CheckPing, CheckHTTP, CheckHTTPS, CheckDNS, CheckSMTP, CheckFTP, CheckIMAP, CheckIMAPS, CheckPOP, CheckPOPS, CheckNNTP,
-	CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis, CheckRadius, CheckSIP, CheckSimpleTCP, CheckExec, CheckOn, CheckOff,
-}
-
-// wellKnownPorts are the protocols' well-known ports.
-var wellKnownPorts = map[CheckType]uint16{
-	CheckHTTP: 80, CheckHTTPS: 443, CheckDNS: 53, CheckSMTP: 25, CheckFTP: 21, CheckIMAP: 143, CheckIMAPS: 993, CheckPOP: 110, CheckPOPS: 995,
-	CheckNNTP: 119, CheckLDAP: 389, CheckLDAPS: 636, CheckMySQL: 3306, CheckPgSQL: 5432, CheckRedis: 6379, CheckRadius: 1812, CheckSIP: 5060,
-}
-
-// Port returns the type's well-known port, or 0. It is probed if neither the server nor its check
-// has a port, as with a firewall mark.
-func (t CheckType) Port() uint16 { return wellKnownPorts[t] }
-
 // CheckOf returns the server's own check, or else the pool's.
 func (d *Director) CheckOf(s RealServer) HealthCheck {
 	if s.Check != nil {
@@ -277,8 +156,23 @@ func (c *Cluster) Director(name string) (Director, bool) {
 	return c.Directors[i], true
 }
 
-// Defaults of a check.
+// Defaults of a director.
 const (
-	DefaultCheckInterval = 2 * time.Second
-	DefaultCheckTimeout  = 3 * time.Second
+	// DefaultScheduler is the kernel's and ipvsadm's. Without weights it is lc.
+	DefaultScheduler = "wlc"
+	// DefaultForward is ipvsadm's.
+	DefaultForward = ForwardRoute
 )
+
+// Text formats the service as haven.toml does.
+func (v Virtual) Text() string {
+	switch {
+	case v.Mark != 0 && v.IPv6:
+		return fmt.Sprintf("fwmark:%d/ipv6", v.Mark)
+	case v.Mark != 0:
+		return fmt.Sprintf("fwmark:%d", v.Mark)
+	case v.Protocol != "tcp":
+		return v.Address.String() + "/" + v.Protocol
+	}
+	return v.Address.String()
+}

@@ -77,18 +77,3 @@ func (l *Listen) String() string {
 
 // Type names the value in the help of a flag.
 func (l *Listen) Type() string { return "address" }
-
-// validateNAT checks a node behind NAT. The others cannot reach it until it contacts them, which is
-// acceptable only for a witness.
-func (v *validator) validateNAT(n Node) {
-	if !n.NAT {
-		return
-	}
-	where := v.at("nodes", n.Name, "nat")
-	if !n.Witness {
-		v.fail(where, fmt.Sprintf("node %q is behind NAT, and only a witness may be", n.Name), "witness = true, or an address that the other nodes reach")
-	}
-	if len(n.Addresses) > 1 {
-		v.fail(where, fmt.Sprintf("node %q is behind NAT, and has more than one address", n.Name), "one address: that of its router")
-	}
-}

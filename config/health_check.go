@@ -1,248 +1,174 @@
 package config
 
 import (
-	"fmt"
+	"cmp"
 	"net/netip"
-	"path/filepath"
-	"slices"
-	"strings"
+	"time"
 )
 
-// MaxNeedWeight is the largest weight of a need or of apart, and the largest preference.
-const MaxNeedWeight = 1000
+// HealthCheck describes how a server is probed. A server counts as down until it first passes.
+type HealthCheck struct {
+	Type CheckType `json:"type"`
 
-// subjectExamples has an example Subject for each of NodeCheckTypes.
-var subjectExamples = map[CheckType]string{
-	CheckUnit:      "haproxy",
-	CheckProcess:   "haproxy",
-	CheckInterface: "eth1",
-	CheckRoute:     "default",
-	CheckFile:      "/run/haven/ready",
-	CheckReplica:   "db",
+	Interval time.Duration `json:"interval"` // from the start of one probe to the next
+	Timeout  time.Duration `json:"timeout"`  // for a whole probe
+	Fall     int           `json:"fall"`     // failed probes in a row until it is down (1 by default)
+	Rise     int           `json:"rise"`     // good ones in a row until it is up (1 by default)
+	// Retry is how often a failed probe of a healthy server is repeated, RetryDelay apart, before it
+	// counts as one failure.
+	Retry      int           `json:"retry,omitempty"`
+	RetryDelay time.Duration `json:"retry_delay,omitempty"`
+	// Connects is the number of connect-only probes between two full probes.
+	Connects int `json:"connects,omitempty"`
+
+	Address netip.Addr `json:"address,omitzero"` // where the probe goes; empty: the server
+	Port    int        `json:"port,omitempty"`   // zero: the server's
+	Source  netip.Addr `json:"source,omitzero"`  // where it comes from; empty: the kernel's choice
+
+	// Addresses replaces Address in a ping check that passes if any of them answers. They are of one family.
+	Addresses []netip.Addr `json:"addresses,omitempty"`
+
+	// http and https.
+	Path       string   `json:"path,omitempty"`        // "/" by default
+	Host       string   `json:"host,omitempty"`        // the Host header; empty: the server's address
+	Method     string   `json:"method,omitempty"`      // GET by default
+	Status     []string `json:"status,omitempty"`      // "200", "200-299": accepted codes; empty: 200-299
+	Digest     string   `json:"digest,omitempty"`      // sha256:HEX or md5:HEX of the body
+	Redirects  bool     `json:"redirects,omitempty"`   // followed, up to 7
+	Proxy      string   `json:"proxy,omitempty"`       // host:port of an HTTP proxy; empty: none
+	Verify     bool     `json:"verify,omitempty"`      // the TLS certificate must be valid
+	ServerName string   `json:"server_name,omitempty"` // for TLS; empty: Host
+	CA         string   `json:"ca,omitempty"`          // file of CA certificates; empty: the system's
+	// Also are further pages of the same server. A probe asks for them in turn, and all must pass.
+	Also []Page `json:"also,omitempty"`
+
+	// Expect and Match apply to the body of http and https, the reply of simpletcp and udp, the rows
+	// of mysql and pgsql, the addresses of dns, and the DN of ldap.
+	Send   string `json:"send,omitempty"`   // also the query, the name to look up, the file to fetch
+	Expect string `json:"expect,omitempty"` // must occur literally
+	Match  string `json:"match,omitempty"`  // a regular expression (RE2) that has to match
+
+	Login        string `json:"login,omitempty"`
+	Password     string `json:"password,omitempty"`
+	PasswordFile string `json:"password_file,omitempty"` // read at every probe; a trailing newline is removed
+	Database     string `json:"database,omitempty"`
+	Secret       string `json:"secret,omitempty"` // of radius
+	SecretFile   string `json:"secret_file,omitempty"`
+	Record       string `json:"record,omitempty"` // of dns: A, AAAA, SOA, …
+
+	// Behind is the maximum replication lag of a mysql server, 1 s to a day. Replication must also be
+	// running. Zero: replication is not checked.
+	Behind time.Duration `json:"behind,omitempty"`
+
+	// exec.
+	Command []string `json:"command,omitempty"`
+	// Convention is one of Conventions; empty: ConventionPlain.
+	Convention string `json:"convention,omitempty"`
+	User       string `json:"user,omitempty"` // empty: the user nobody
+	// Daemonizes lets the processes stay that the program leaves behind, such as a service that it has restarted.
+	Daemonizes bool `json:"daemonizes,omitempty"`
 }
 
-// subjectDescriptions says what a valid Subject is, for error messages.
-var subjectDescriptions = map[CheckType]string{
-	CheckUnit:      "the name of a systemd unit",
-	CheckProcess:   "the name of a program",
-	CheckInterface: "an interface",
-	CheckRoute:     "the destination of a route",
-	CheckFile:      "an absolute path",
+// CheckType is a protocol that a server is probed with.
+type CheckType string
+
+// The types of checks; docs/reference/checks.md describes them.
+const (
+	CheckTCP       CheckType = "tcp"
+	CheckUDP       CheckType = "udp"
+	CheckPing      CheckType = "ping"
+	CheckHTTP      CheckType = "http"
+	CheckHTTPS     CheckType = "https"
+	CheckDNS       CheckType = "dns"
+	CheckSMTP      CheckType = "smtp"
+	CheckFTP       CheckType = "ftp"
+	CheckIMAP      CheckType = "imap"
+	CheckIMAPS     CheckType = "imaps"
+	CheckPOP       CheckType = "pop"
+	CheckPOPS      CheckType = "pops"
+	CheckNNTP      CheckType = "nntp"
+	CheckLDAP      CheckType = "ldap"
+	CheckLDAPS     CheckType = "ldaps"
+	CheckMySQL     CheckType = "mysql"
+	CheckPgSQL     CheckType = "pgsql"
+	CheckRedis     CheckType = "redis"
+	CheckRadius    CheckType = "radius"
+	CheckSIP       CheckType = "sip"
+	CheckSimpleTCP CheckType = "simpletcp"
+	CheckExec      CheckType = "exec"
+	CheckOn        CheckType = "on"  // always up
+	CheckOff       CheckType = "off" // always down
+)
+
+// Calling conventions of an exec check. In each, exit codes 126 and 127 mean that the program
+// could not run.
+const (
+	ConventionPlain      = "plain"      // HAVEN_… in its environment; 0: up
+	ConventionLdirectord = "ldirectord" // virtual address or mark, port, server, port as arguments; 0: up
+	ConventionKeepalived = "keepalived" // as plain; 0: up; 1: down; 2 to 255: up, with the code minus 2 as weight
+)
+
+// Conventions lists every calling convention.
+var Conventions = []string{ConventionPlain, ConventionLdirectord, ConventionKeepalived}
+
+// CheckTypes lists the types that a director's check may have.
+var CheckTypes = []CheckType{
+	CheckTCP, CheckUDP, CheckPing, CheckHTTP, CheckHTTPS, CheckDNS, CheckSMTP, CheckFTP, CheckIMAP, CheckIMAPS, CheckPOP, CheckPOPS, CheckNNTP,
+	CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis, CheckRadius, CheckSIP, CheckSimpleTCP, CheckExec, CheckOn, CheckOff,
 }
 
-// validateServiceChecks validates all [checks.NAME].
-func (v *validator) validateServiceChecks() {
-	names := map[string]string{}
-	checkByUnit := map[string]string{}
-	for i := range v.cluster.Checks {
-		s := &v.cluster.Checks[i]
-		v.validateSectionName(v.at("checks", s.Name), "a check", s.Name, names)
-		v.validateServiceCheck(s, v.below("checks", s.Name))
-		if s.Type == CheckReplica && s.Subject != "" {
-			v.validateReplicaCheck(s)
-		}
-		for _, name := range s.Nodes {
-			if _, ok := v.cluster.Node(name); !ok {
-				v.fail(v.at("checks", s.Name, "nodes"), fmt.Sprintf("check %q is for node %q, which is not in [nodes]", s.Name, name),
-					"names of [nodes], or leave nodes out")
-			}
-		}
-		if s.Everywhere == "" {
-			continue
-		}
-		unit := unitWithSuffix(s.Everywhere)
-		if other, ok := checkByUnit[unit]; ok {
-			v.fail(v.at("checks", s.Name, "everywhere"),
-				fmt.Sprintf("checks %q and %q both have Haven keep unit %s running", other, s.Name, s.Everywhere),
-				"everywhere = true in one of them")
-		}
-		checkByUnit[unit] = s.Name
-		for _, g := range v.cluster.Groups {
-			if r := resourceForUnit(&g, unit); r != nil {
-				v.fail(v.at("checks", s.Name, "everywhere"),
-					fmt.Sprintf("check %q keeps unit %s running on every node, and group %q stops it where the group does not run",
-						s.Name, s.Everywhere, g.Name),
-					fmt.Sprintf("take %s out of the line of group %q, or remove everywhere here", wordOf(&g, r), g.Name))
-			}
-		}
-	}
+// wellKnownPorts are the protocols' well-known ports.
+var wellKnownPorts = map[CheckType]uint16{
+	CheckHTTP: 80, CheckHTTPS: 443, CheckDNS: 53, CheckSMTP: 25, CheckFTP: 21, CheckIMAP: 143, CheckIMAPS: 993, CheckPOP: 110, CheckPOPS: 995,
+	CheckNNTP: 119, CheckLDAP: 389, CheckLDAPS: 636, CheckMySQL: 3306, CheckPgSQL: 5432, CheckRedis: 6379, CheckRadius: 1812, CheckSIP: 5060,
 }
 
-func missingKeyMessage(s *ServiceCheck, key string) string {
-	return fmt.Sprintf("the %s check %q has no %s", s.Type, s.Name, key)
+// Port returns the type's well-known port, or 0. It is probed if neither the server nor its check
+// has a port, as with a firewall mark.
+func (t CheckType) Port() uint16 { return wellKnownPorts[t] }
+
+// Defaults of a check.
+const (
+	DefaultCheckInterval = 2 * time.Second
+	DefaultCheckTimeout  = 3 * time.Second
+)
+
+// Page is a further request of an http or https check. Its fields mean what those of HealthCheck mean.
+type Page struct {
+	Path   string   `json:"path"`
+	Host   string   `json:"host,omitempty"` // empty: the check's
+	Status []string `json:"status,omitempty"`
+	Digest string   `json:"digest,omitempty"`
+	Match  string   `json:"match,omitempty"`
 }
 
-func (v *validator) validateServiceCheck(s *ServiceCheck, place Locate) {
-	p := probeValidator{validator: v, description: fmt.Sprintf("the %s check %q", s.Type, s.Name), from: netip.IPv4Unspecified(), place: place}
-	p.validateCheck(&s.HealthCheck, slices.Concat(CheckTypes, NodeCheckTypes))
-	v.add(serviceCheckKeys.check(s, p.description, p.place))
-	needsPort := slices.Contains(portTypes, s.Type) && s.Type != CheckExec
-	switch {
-	case needsPort && s.Port == 0 && s.Type.Port() == 0:
-		v.fail(p.place("port"), missingKeyMessage(s, "port"), "port = 80")
-	case s.Type == CheckExec && s.Convention != ConventionPlain:
-		v.fail(p.place("convention"), fmt.Sprintf("convention = %q of %s is for the servers of a director", s.Convention, p.description),
-			"leave it out: exit code 0 passes, any other fails")
-	}
-	if example, ok := subjectExamples[s.Type]; ok {
-		key := string(s.Type)
-		fix := subjectFix(s.Type, s.Subject)
-		if s.Subject == "" {
-			v.fail(p.place(key), missingKeyMessage(s, key), fmt.Sprintf("%s = %q", key, example))
-		} else if fix != "" {
-			v.fail(p.place(key), fmt.Sprintf("%q is not %s", s.Subject, subjectDescriptions[s.Type]), fix)
-		}
-	} else if s.Subject != "" {
-		v.fail(p.place("type"), fmt.Sprintf("%s has the subject %q, which its type does not use", p.description, s.Subject), "leave it out")
-	}
-	switch {
-	case s.Everywhere == "":
-	case s.Type == CheckUnit && s.Everywhere != s.Subject:
-		v.fail(p.place("everywhere"), fmt.Sprintf("%s checks %s but keeps %s running", p.description, s.Subject, s.Everywhere), "the same unit")
-	case s.Type != CheckUnit:
-		if fix := subjectFix(CheckUnit, s.Everywhere); fix != "" {
-			v.fail(p.place("unit"), fmt.Sprintf("%q is not the name of a systemd unit", s.Everywhere), fix)
-		}
-	}
+// ForPage returns the check that asks for this page alone.
+func (c HealthCheck) ForPage(p Page) HealthCheck {
+	c.Path = p.Path
+	c.Host = cmp.Or(p.Host, c.Host)
+	c.Status = p.Status
+	c.Digest = p.Digest
+	c.Match = p.Match
+	c.Expect = ""
+	c.Also = nil
+	return c
 }
 
-// subjectFix returns a fix for an invalid subject, or "" if it is valid.
-func subjectFix(kind CheckType, subject string) string {
-	example := fmt.Sprintf("%s = %q", kind, subjectExamples[kind])
+// MaxCheckTimeout is the longest timeout of a check.
+const MaxCheckTimeout = 10 * time.Minute
+
+// DefaultCheck returns a check of the given type with all defaults.
+func DefaultCheck(kind CheckType) HealthCheck {
+	c := HealthCheck{Type: kind, Interval: DefaultCheckInterval, Timeout: DefaultCheckTimeout, Fall: 1, Rise: 1}
 	switch kind {
-	case CheckUnit:
-		base := strings.TrimSuffix(unitWithSuffix(subject), filepath.Ext(unitWithSuffix(subject)))
-		isInvalid := func(r rune) bool { return !strings.ContainsRune(alphanumerics+`:-_.\@`, r) }
-		switch {
-		case len(subject) > 255 || strings.ContainsFunc(subject, isInvalid) || strings.HasPrefix(base, "@"):
-			return example + ", or with its suffix: \"run-nfs.mount\""
-		case strings.HasSuffix(base, "@"):
-			return fmt.Sprintf("unit = %q: a template alone does not run", base+"INSTANCE")
-		}
-	case CheckProcess:
-		hasControl := strings.ContainsFunc(subject, func(r rune) bool { return r < ' ' || r == 0x7f })
-		relativePath := strings.Contains(subject, "/") && !filepath.IsAbs(subject)
-		if hasControl || relativePath {
-			return example + `, as ps -e shows it, or its path: "/usr/sbin/haproxy"`
-		}
-	case CheckInterface:
-		if !IsInterfaceName(subject) {
-			return example
-		}
-	case CheckRoute:
-		return routeFix(subject, example)
-	case CheckFile:
-		if !filepath.IsAbs(subject) || strings.ContainsRune(subject, 0) {
-			return example
-		}
+	case CheckHTTP, CheckHTTPS:
+		c.Path = "/"
+		c.Method = "GET"
+	case CheckExec:
+		c.Convention = ConventionPlain
+	case CheckReplica: // it only reads the status
+		c.Interval = time.Second
+		c.Timeout = time.Second
 	}
-	return ""
-}
-
-func routeFix(subject, example string) string {
-	if subject == "default" {
-		return ""
-	}
-	if a, err := netip.ParseAddr(subject); err == nil {
-		return fmt.Sprintf("%q for the route to this address alone, or \"default\"", netip.PrefixFrom(a, a.BitLen()))
-	}
-	p, err := netip.ParsePrefix(subject)
-	switch {
-	case err != nil:
-		return example + `, "::/0" or "10.1.0.0/16"`
-	case p != p.Masked():
-		return fmt.Sprintf("route = %q", p.Masked())
-	case p.Addr().Is4() && p.Bits() == 0:
-		return example
-	}
-	return ""
-}
-
-// IsInterfaceName reports whether name is a valid interface name. Unlike the kernel, it rejects
-// template placeholders such as <NIC> and ${NIC}.
-func IsInterfaceName(name string) bool {
-	isInvalid := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune("/<>{}$%", r) }
-	return name != "" && len(name) <= 15 && !strings.ContainsFunc(name, isInvalid)
-}
-
-// unitWithSuffix returns a unit's name with its suffix.
-func unitWithSuffix(name string) string {
-	switch filepath.Ext(name) {
-	case ".service", ".mount", ".target", ".timer", ".socket", ".path", ".device", ".automount", ".swap", ".slice", ".scope":
-		return name
-	}
-	return name + ".service"
-}
-
-// resourceForUnit returns the group's resource that runs a systemd unit, or nil. A bare word counts as
-// the unit of that name, which is right unless a script has the name.
-func resourceForUnit(g *Group, unit string) *Resource {
-	for i := range g.Resources {
-		if r := &g.Resources[i]; unitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == unit {
-			return r
-		}
-	}
-	return nil
-}
-
-// validateNeeds checks the groups' needs, and warns about unused checks.
-func (v *validator) validateNeeds() {
-	var names []string
-	for _, s := range v.cluster.Checks {
-		names = append(names, s.Name)
-	}
-	needed := map[string]bool{}
-	for i := range v.cluster.Groups {
-		g := &v.cluster.Groups[i]
-		seen := map[string]bool{}
-		for j, n := range g.Needs {
-			where := v.at("groups", g.Name, "needs", fmt.Sprintf("[%d]", j))
-			needed[n.Check] = true
-			s, ok := v.cluster.ServiceCheck(n.Check)
-			hasCheckName := func(other Group) bool { return other.Name == n.Check }
-			switch {
-			case !ok && n.Check != g.Name && slices.ContainsFunc(v.cluster.Groups, hasCheckName):
-				v.fail(where, fmt.Sprintf("group %q needs %q, which is a group and not a check", g.Name, n.Check),
-					fmt.Sprintf("after = [%q] to run only while that group runs, or a [checks.%s]", n.Check, quoteKey(n.Check)))
-			case !ok && len(names) == 0:
-				v.fail(where, fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check, quoteKey(n.Check)),
-					fmt.Sprintf(serviceCheckExample, quoteKey(n.Check)))
-			case !ok:
-				v.fail(where, fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check, quoteKey(n.Check)),
-					suggest(n.Check, names, nil, "the checks are"))
-			case seen[n.Check]:
-				v.fail(where, fmt.Sprintf("group %q needs check %q twice", g.Name, n.Check), "each check once")
-			default:
-				v.validateNeedTarget(where, g, &s)
-			}
-			seen[n.Check] = true
-			v.validateNeedWeight(where, g, n)
-		}
-		if len(g.Nodes) == 1 && slices.ContainsFunc(g.Needs, func(n Need) bool { return !n.Strict }) {
-			v.warn(v.at("groups", g.Name, "needs"),
-				fmt.Sprintf("group %q can run on %s only: it stays there when a check that it needs fails, and the failure is only reported",
-					g.Name, g.Nodes[0]), "another node for it, or leave needs out")
-		}
-	}
-	for _, s := range v.cluster.Checks {
-		if !needed[s.Name] {
-			v.warn(v.at("checks", s.Name), fmt.Sprintf("no group needs check %q: it runs nowhere", s.Name),
-				fmt.Sprintf("{ line = \"…\", needs = [%s] } for a group, or remove it", Quote(s.Name)))
-		}
-	}
-}
-
-func (v *validator) validateNeedWeight(where Place, g *Group, n Need) {
-	switch {
-	case n.Weight < 0 || n.Weight > MaxNeedWeight:
-		fix := fmt.Sprintf("a number from 1 to %d: the higher, the lower a node ranks where the check fails; "+
-			"without a weight it does not own the group while another node could", MaxNeedWeight)
-		if n.Weight < 0 && -n.Weight <= MaxNeedWeight {
-			fix = fmt.Sprintf("weight = %d: %s", -n.Weight, fix)
-		}
-		v.fail(where, fmt.Sprintf("weight %d of check %q in group %q is out of range", n.Weight, n.Check, g.Name), fix)
-	case n.Weight > 0 && n.Strict:
-		v.fail(where, fmt.Sprintf("group %q needs check %q both strictly and with a weight", g.Name, n.Check),
-			"strict = true, and the group never runs where the check fails; or the weight, and such a node only ranks lower")
-	}
+	return c
 }

@@ -2,9 +2,6 @@ package config
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 )
 
@@ -13,8 +10,6 @@ const DummyAgent = "Dummy"
 
 // DefaultHookTimeout is how long a hook may run.
 const DefaultHookTimeout = 30 * time.Second
-
-const maxHookTimeout = time.Hour
 
 // Hook names one of the hooks of a group, as its key does.
 type Hook string
@@ -68,41 +63,3 @@ func (h *GroupHooks) Any() bool {
 
 // EffectiveTimeout returns Timeout, or its default.
 func (h *GroupHooks) EffectiveTimeout() time.Duration { return cmp.Or(h.Timeout, DefaultHookTimeout) }
-
-const groupHooksExample = `hooks = { start = "/etc/haven/start.sh", stop = ["/etc/haven/stop.sh", "argument"] }`
-
-func (t table) groupHooks(key string) GroupHooks {
-	var h GroupHooks
-	sub, _ := t.subtable(key, groupHooksExample)
-	groupHookKeys.read(sub, &h)
-	return h
-}
-
-func formatGroupHooks(h GroupHooks) string { return groupHookKeys.write(&h).inline() }
-
-func diffGroupHooks(a, b GroupHooks) []string {
-	return addPrefix("hook ", groupHookKeys.diff(&a, &b, ""))
-}
-
-// hookKey is one hook of a group. Its diff never shows arguments, which may hold a password.
-func hookKey(hook Hook, at func(*GroupHooks) *[]string) row[GroupHooks] {
-	return listKey(string(hook), at, table.command).comparedBy(func(a, b []string) []string {
-		if !slices.Equal(a, b) && max(len(a), len(b)) > 1 {
-			return []string{string(hook) + " changed"}
-		}
-		return diffValue(string(hook), joinCommas(a), joinCommas(b))
-	})
-}
-
-func (v *validator) validateGroupHooks(g *Group) {
-	at := v.below("groups", g.Name, "hooks")
-	v.add(groupHookKeys.check(&g.Hooks, fmt.Sprintf("the hooks of group %q", g.Name), at))
-	for _, hook := range AllHooks {
-		if command := g.Hooks.Command(hook); command != nil {
-			v.validateProgram(at(string(hook)), fmt.Sprintf("hook %s of group %q", hook, g.Name), command)
-		}
-	}
-	if user := g.Hooks.User; user != "" && !isName(strings.TrimPrefix(user, "_"), 32) {
-		v.fail(at("user"), fmt.Sprintf("%q is not the name of a user", user), `user = "root", the default`)
-	}
-}

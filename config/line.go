@@ -6,13 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
-)
 
-// Defaults of a resource.
-const (
-	DefaultFailureLimit   = 3
-	DefaultFailureTimeout = 10 * time.Minute
+	"haven/config/internal/tomltext"
 )
 
 // AgentNameFix is the suggested fix for an invalid agent name.
@@ -65,12 +60,12 @@ func ParseWord(word string) (Resource, []WordProblem) {
 	}
 	if strings.HasPrefix(agent, "/") {
 		return invalid(fmt.Sprintf("%q is a path, not the name of an agent", agent), fmt.Sprintf(
-			"to run it when the group has started or stopped: hooks = { start = %s, stop = … } beside the line; otherwise %s", Quote(agent), AgentNameFix))
+			"to run it when the group has started or stopped: hooks = { start = %s, stop = … } beside the line; otherwise %s", tomltext.Quote(agent), AgentNameFix))
 	}
 	if strings.Contains(agent, "/") || strings.HasPrefix(agent, "-") || strings.HasPrefix(agent, ".") {
 		return invalid(fmt.Sprintf("%q is not the name of an agent", agent), AgentNameFix)
 	}
-	if !isAddressAgent(agent) {
+	if !IsAddressAgent(agent) {
 		return r, nil
 	}
 	if len(r.Args) == 0 {
@@ -85,13 +80,13 @@ func ParseWord(word string) (Resource, []WordProblem) {
 	return r, AddressProblems(word, r.Args[0])
 }
 
-// isAddressAgent reports whether the agent manages one IP address.
-func isAddressAgent(agent string) bool {
+// IsAddressAgent reports whether the agent manages one IP address.
+func IsAddressAgent(agent string) bool {
 	return agent == "IPaddr" || agent == "IPaddr2" || agent == "IPv6addr"
 }
 
 // takesAddress reports whether the agent's argument may be an IPv6 address with `::`.
-func takesAddress(agent string) bool { return isAddressAgent(agent) || agent == "IPsrcaddr" }
+func takesAddress(agent string) bool { return IsAddressAgent(agent) || agent == "IPsrcaddr" }
 
 func addressAgent(a netip.Addr) string {
 	if a.Is4() {
@@ -175,44 +170,6 @@ func isLabelledInterface(text string) bool {
 		return false
 	}
 	return len(text) <= 15 && IsInterfaceName(name)
-}
-
-// ServiceAddress returns the IP address that a resource brings up, if any: the argument of IPaddr,
-// IPaddr2 or IPv6addr, or the parameter ip or ipv6addr of the same agents, under any OCF provider.
-// An IPv6 link-local address has its interface as zone, if that is given: fe80::1%eth0.
-func (r *Resource) ServiceAddress() (netip.Addr, bool) {
-	agent := r.Agent
-	if strings.HasPrefix(agent, "ocf:") {
-		agent = agent[strings.LastIndexByte(agent, ':')+1:]
-	}
-	if !isAddressAgent(agent) {
-		return netip.Addr{}, false
-	}
-	word, ok := r.Param("ip")
-	if !ok {
-		word, ok = r.Param("ipv6addr")
-	}
-	if !ok && len(r.Args) > 0 {
-		word = r.Args[0]
-	}
-	a, ok := parseZonedAddress(word)
-	if nic, given := r.Param("nic"); ok && given && IsIPv6LinkLocal(a) {
-		a = a.WithZone(nic)
-	}
-	return a, ok
-}
-
-// Param returns a parameter, or the value of an argument key=value.
-func (r *Resource) Param(key string) (string, bool) {
-	if v, ok := r.Params[key]; ok {
-		return v, true
-	}
-	for _, arg := range r.Args {
-		if v, ok := strings.CutPrefix(arg, key+"="); ok {
-			return v, true
-		}
-	}
-	return "", false
 }
 
 // parseZonedAddress is like parseAddress, but gives an IPv6 link-local address the word's interface as zone.
@@ -323,12 +280,12 @@ func preferredNodes(name, word string, nodes []Node) ([]string, []WordProblem) {
 		case i < 0:
 			errs = append(errs, WordProblem{
 				Word: word, What: fmt.Sprintf("group %q names %q, which is not a node", name, n),
-				Fix: "the first word of a line is the preferred node; " + suggestNode(nodes, n),
+				Fix: "the first word of a line is the preferred node; " + SuggestNode(nodes, n),
 			})
 		case nodes[i].Witness:
 			errs = append(errs, WordProblem{
 				Word: word, What: fmt.Sprintf("group %q names the witness %q, which runs nothing", name, n),
-				Fix: suggestNode(nodes, n),
+				Fix: SuggestNode(nodes, n),
 			})
 		case slices.Contains(preferred, n):
 			errs = append(errs, WordProblem{Word: word, What: fmt.Sprintf("group %q names node %q twice", name, n), Fix: "each node once"})
@@ -339,66 +296,18 @@ func preferredNodes(name, word string, nodes []Node) ([]string, []WordProblem) {
 	return preferred, errs
 }
 
-// RestrictNodes restricts the group to the listed nodes.
-func (g *Group) RestrictNodes(nodes []string) {
-	g.Nodes = slices.DeleteFunc(g.Nodes, func(n string) bool { return !slices.Contains(nodes, n) })
+// IsInterfaceName reports whether name is a valid interface name. Unlike the kernel, it rejects
+// template placeholders such as <NIC> and ${NIC}.
+func IsInterfaceName(name string) bool {
+	isInvalid := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune("/<>{}$%", r) }
+	return name != "" && len(name) <= 15 && !strings.ContainsFunc(name, isInvalid)
 }
 
-// suggestNode lists the nodes that can run groups, after suggesting the closest name.
-func suggestNode(nodes []Node, name string) string {
-	var names []string
-	for _, n := range nodes {
-		if !n.Witness {
-			names = append(names, n.Name)
-		}
+// ResourceName returns the name of the resource that a word without arguments stands for. An address
+// has the same name with and without a table, or adding one would restart it.
+func ResourceName(word string) string {
+	if a, ok := parseZonedAddress(word); ok {
+		return a.String()
 	}
-	if len(names) == 0 {
-		return "list the nodes first"
-	}
-	if suggestion := Nearest(name, names); suggestion != "" {
-		return fmt.Sprintf("did you mean %q? the nodes are %s", suggestion, strings.Join(names, ", "))
-	}
-	return "the nodes are " + strings.Join(names, ", ")
-}
-
-// Nearest returns the candidate closest to a mistyped word, or "" if none is close.
-// It accepts a difference in case, or of up to two letters in a long enough word.
-func Nearest(word string, candidates []string) string {
-	best := ""
-	distance := 3
-	for _, c := range candidates {
-		d := 0
-		if !strings.EqualFold(c, word) {
-			d = editDistance(strings.ToLower(word), strings.ToLower(c))
-		}
-		if d < distance && 2*d < len(c) {
-			best = c
-			distance = d
-		}
-	}
-	return best
-}
-
-// editDistance returns the Levenshtein distance, or 100 for words too long to be names.
-func editDistance(a, b string) int {
-	if len(a) > 100 || len(b) > 100 {
-		return 100
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(cost, row[j+1]+1, row[j]+1)
-		}
-	}
-	return row[len(b)]
+	return word
 }

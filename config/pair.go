@@ -1,10 +1,10 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
+
+	"haven/internal/phrase"
 )
 
 // The rules in this file decide whether a running cluster may shrink its quorum to two voters, so changing
@@ -78,7 +78,7 @@ func VoterFencingConflict(c *Cluster) string {
 	if len(c.Fencing) > 0 {
 		what += ", and is the default with [fencing]"
 	}
-	return fmt.Sprintf("%s; there is no fence device for %s", what, QuotedAnd(unfenceable))
+	return fmt.Sprintf("%s; there is no fence device for %s", what, phrase.QuotedAnd(unfenceable))
 }
 
 // NonVoterFencingConflict returns a reason if two voters rely on fencing and g can run on a non-voter without
@@ -93,7 +93,7 @@ func NonVoterFencingConflict(c *Cluster, g *Group) string {
 		return ""
 	}
 	return fmt.Sprintf(`group %q can run on %s, which no fence device can fence: `+
-		`with two_node = "fence" nothing is taken over from a node before it has been fenced, whatever the group requires`, g.Name, QuotedAnd(unfenceable))
+		`with two_node = "fence" nothing is taken over from a node before it has been fenced, whatever the group requires`, g.Name, phrase.QuotedAnd(unfenceable))
 }
 
 // TakeoverConflict returns a reason if each of two voters may continue alone, although g requires
@@ -121,37 +121,17 @@ func WatchdogConflict(c *Cluster, d *FenceDevice) string {
 		"cut off from each other, neither node has the majority, so both watchdogs reset and neither can rely on it", d.Name)
 }
 
-// NonVoters returns those of nodes that have no vote.
-func (c *Cluster) NonVoters(nodes []string) []string {
-	voters := c.Voters()
-	return slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return slices.Contains(voters, n) })
-}
-
-// describeLastNode describes whether the last of three or more nodes continues alone.
-func describeLastNode(c *Cluster) string {
-	voters := c.Voters()
-	if len(voters) < 3 {
-		return ""
-	}
-	var eligible, ineligible []string
-	reason := ""
-	for i, one := range voters {
-		for _, other := range voters[i+1:] {
-			_, conflict := c.Pair(one, other)
-			if conflict == "" && c.TwoNode != StopAlone {
-				eligible = append(eligible, one+" and "+other)
-			} else {
-				ineligible = append(ineligible, one+" and "+other)
-				reason = cmp.Or(reason, conflict, `two_node = "stop"`)
-			}
-		}
-	}
-	const last = "when nodes are lost one after the other, with a minute between, the last one goes on alone"
+// TwoPrimaries says why a partition could leave a group's database with two primaries for as long as it lasts; or "".
+func TwoPrimaries(c *Cluster, g *Group) string {
+	r, ok := g.Database()
 	switch {
-	case len(ineligible) == 0:
-		return fmt.Sprintf("%s (two_node = %q)\n", last, c.TwoNode)
-	case len(eligible) == 0:
-		return fmt.Sprintf("two of the %d voting nodes must be online: %s\n", len(voters), reason)
+	case !ok || g.SplitBrain || g.Requires != RequiresNothing || len(g.Nodes) < 2:
+	case len(c.Voters()) == 2 && c.TwoNode == Takeover:
+		return fmt.Sprintf("the database of group %q needs a third vote: two nodes cannot tell a dead peer from a cut network, "+
+			"so both could become the primary and take different writes", g.Name)
+	case r.Replication == Asynchronous && c.NoQuorum == QuorumIgnore && len(c.Voters()) > 2:
+		return fmt.Sprintf(`the database of group %q is asynchronous, and no_quorum = "ignore" keeps a primary running that is cut off: `+
+			"it could take writes beside its successor", g.Name)
 	}
-	return fmt.Sprintf("%s (two_node = %q), but not of %s: %s\n", last, c.TwoNode, strings.Join(ineligible, ", nor of "), reason)
+	return ""
 }

@@ -159,3 +159,10 @@ type WordProblem struct {
 func (m WordProblem) At(p Place) Problem {
 	return Problem{Place: p.On(m.Word), What: m.What, Fix: m.Fix}
 }
+
+// Locate finds a part of a configuration in its file, by a path such as "deadtime" or "groups",
+// NAME, "line". It returns the nearest known place.
+type Locate func(path ...string) Place
+
+// Nowhere is the Locate of a configuration without a file.
+func Nowhere(...string) Place { return Place{} }

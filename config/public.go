@@ -26,22 +26,3 @@ func (c *Cluster) Public() *Cluster {
 	p.FenceDelay = DefaultFenceDelay(p)
 	return p
 }
-
-// WitnessFile returns the haven.toml of a witness.
-func WitnessFile(c *Cluster) string {
-	const header = "# The part of the cluster's configuration that a witness needs. " +
-		"To change it: haven configure apply, on a node.\n"
-	return header + Format(c.Public())
-}
-
-// IsWitness reports whether the named node is a witness.
-func (c *Cluster) IsWitness(name string) bool {
-	n, _ := c.Node(name)
-	return n.Witness
-}
-
-// isPublicPart reports whether c is a witness's configuration, as Cluster.Public returns it.
-func isPublicPart(c *Cluster) bool {
-	hasWitness := slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Witness })
-	return hasWitness && c.Digest() == c.Public().Digest()
-}

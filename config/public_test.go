@@ -36,33 +36,3 @@ func TestEveryFieldIsPublicOrNot(t *testing.T) {
 		}
 	}
 }
-
-func TestWitnessFile(t *testing.T) {
-	whole, err := Parse("haven.toml", []byte(`cluster = "office"
-deadtime = "3s"
-[nodes]
-n1 = ["10.0.0.1"]
-n2 = ["10.0.0.2"]
-w1 = { addresses = ["10.0.0.3"], witness = true }
-[fencing.ipmi]
-agent = "fence_ipmilan"
-targets = ["n1", "n2"]
-params = { password = "hunter2" }
-[groups]
-web = "n1 10.0.0.100 exec::/bin/serve::hunter2"
-`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := WitnessFile(&whole.Cluster)
-	read, err := Parse("witness.toml", []byte(text))
-	if err != nil {
-		t.Fatalf("%v\n%s", err, text)
-	}
-	if want := whole.Cluster.Public().Digest(); read.Digest != want || read.Cluster.Public().Digest() != want {
-		t.Errorf("the file is not the public part:\n%s", text)
-	}
-	if strings.Contains(text, "hunter2") || len(read.Warnings) > 0 {
-		t.Errorf("the file has a password, or warnings: %v\n%s", read.Warnings, text)
-	}
-}

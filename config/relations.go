@@ -9,27 +9,6 @@ type Apart struct {
 	Weight int `json:"weight,omitempty"`
 }
 
-func (t table) apart(key string) []Apart {
-	const example = `apart = ["db"], or apart = [{ group = "db", weight = 5 }]`
-	var all []Apart
-	for name, nested := range t.references(key, "group", "an entry of apart", example, "weight") {
-		all = append(all, Apart{Group: name, Weight: nested.weight()})
-	}
-	return all
-}
-
-func formatApart(all []Apart) string {
-	format := func(a Apart) string { return formatReference("group", a.Group, a.Weight, false) }
-	return "[" + joinCommas(mapSlice(all, format)) + "]"
-}
-
-func (t table) after(key string) []string {
-	if name, ok := t.values[key].(string); ok {
-		return []string{name}
-	}
-	return t.texts(key, t.values[key], `after = ["nfs"]`)
-}
-
 // GroupIndexes returns the index of each group in Groups, by its name.
 func (c *Cluster) GroupIndexes() map[string]int {
 	position := make(map[string]int, len(c.Groups))
@@ -39,9 +18,9 @@ func (c *Cluster) GroupIndexes() map[string]int {
 	return position
 }
 
-// prerequisites returns the groups that g runs after, directly or through others, the nearest first.
+// Prerequisites returns the groups that g runs after, directly or through others, the nearest first.
 // position is the result of GroupIndexes.
-func (c *Cluster) prerequisites(g *Group, position map[string]int) []*Group {
+func (c *Cluster) Prerequisites(g *Group, position map[string]int) []*Group {
 	return Reachable(func(g *Group) (direct []*Group) {
 		for _, name := range g.After {
 			if i, known := position[name]; known {

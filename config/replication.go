@@ -1,5 +1,11 @@
 package config
 
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
 // Replication says how a database's writes reach its replicas.
 type Replication string
 
@@ -22,3 +28,44 @@ func (g *Group) Database() (Resource, bool) {
 	}
 	return Resource{}, false
 }
+
+// DefaultBehind is the lag up to which a check of type replica passes.
+const DefaultBehind = 10 * time.Second
+
+// FollowReplicas makes g follow the read replicas of the database in another group: g needs a check of type replica,
+// and prefers to be apart from that group. It adds the check DATABASE-replica, unless there is one of that name.
+func (c *Cluster) FollowReplicas(g *Group, database string) {
+	check := database + "-replica"
+	if _, ok := c.ServiceCheck(check); !ok {
+		c.Checks = append(c.Checks, ServiceCheck{Name: check, HealthCheck: DefaultCheck(CheckReplica), Subject: database})
+	}
+	if !slices.ContainsFunc(g.Needs, func(n Need) bool { return n.Check == check }) {
+		g.Needs = append(g.Needs, Need{Check: check})
+	}
+	if !slices.ContainsFunc(g.Apart, func(a Apart) bool { return a.Group == database }) {
+		g.Apart = append(g.Apart, Apart{Group: database, Weight: 1})
+	}
+	g.MoveByWeight = true
+}
+
+// FollowedDatabases returns the database groups whose replicas g needs a check of.
+func (c *Cluster) FollowedDatabases(g *Group) (databases []string) {
+	for _, n := range g.Needs {
+		if s, _ := c.ServiceCheck(n.Check); s.Type == CheckReplica {
+			databases = append(databases, s.Subject)
+		}
+	}
+	return databases
+}
+
+// DatabaseUnit returns the systemd unit of a resource with Replication, without ".service".
+func (r Resource) DatabaseUnit() string {
+	unit := r.Params["unit"]
+	if unit == "" && len(r.Args) > 0 {
+		unit = r.Args[0]
+	}
+	return strings.TrimSuffix(unit, ".service")
+}
+
+// WaitsForReplica reports whether commits wait for a replica.
+func (r Replication) WaitsForReplica() bool { return r == Synchronous || r == Strict }

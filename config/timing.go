@@ -20,27 +20,6 @@ func (t Timing) String() string {
 	return fmt.Sprintf("keepalive %s and deadtime %s", FormatDuration(t.Keepalive), FormatDuration(t.Deadtime))
 }
 
-// defaultKeepalive returns the keepalive, or a quarter of deadtime if that is too short for it.
-func defaultKeepalive(t Timing) time.Duration {
-	if t.Deadtime >= 3*t.Keepalive {
-		return t.Keepalive
-	}
-	return max((t.Deadtime / 4).Truncate(time.Millisecond), MinKeepalive)
-}
-
-// WithTiming adds a profile and a deadtime to the result of InitialFile. An empty one is left out.
-// Parse checks them.
-func WithTiming(first, profile, deadtime string) string {
-	lines := ""
-	if profile != "" {
-		lines += "profile = " + Quote(profile) + "\n"
-	}
-	if deadtime != "" {
-		lines += "deadtime = " + Quote(deadtime) + "\n"
-	}
-	return strings.Replace(first, "\n[nodes]\n", lines+"\n[nodes]\n", 1)
-}
-
 // Slack is what Grace allows for disks of normal speed: four times a commit on the slowest
 // voter. The cluster measures commits when it forms, and uses a larger value if needed.
 const Slack = 100 * time.Millisecond
@@ -58,4 +37,81 @@ func (t Timing) Pace() time.Duration {
 func (t Timing) Grace(slack time.Duration) time.Duration {
 	g := t.Deadtime + 3*t.Pace() + slack
 	return g + g/100
+}
+
+// DefaultInitdead returns the default initdead, as in Heartbeat 3.0.6: deadtime above 10 s, twice
+// deadtime from 6 s, and 12 s below.
+func DefaultInitdead(deadtime time.Duration) time.Duration {
+	switch {
+	case deadtime > 10*time.Second:
+		return deadtime
+	case deadtime >= 6*time.Second:
+		return 2 * deadtime
+	default:
+		return 12 * time.Second
+	}
+}
+
+// FormatDuration formats a duration compactly: 2s, 500ms, 10m, 1h30m. time.ParseDuration can parse the
+// result.
+func FormatDuration(d time.Duration) string {
+	s := d.String()
+	if strings.HasSuffix(s, "m0s") {
+		s = strings.TrimSuffix(s, "0s")
+	}
+	if strings.HasSuffix(s, "h0m") {
+		s = strings.TrimSuffix(s, "0m")
+	}
+	return s
+}
+
+// Wait is the time from a failure until the group may start elsewhere.
+type Wait struct {
+	Min time.Duration `json:"least,omitempty"`
+	Max time.Duration `json:"most,omitempty"`
+	// Fencing is the longest additional time for one attempt to fence the owner. Most devices answer
+	// within seconds. Zero: no fencing.
+	Fencing time.Duration `json:"fencing,omitempty"`
+	// Watchdog is true if no watchdog timeout is configured, so the driver's default must be added.
+	Watchdog bool `json:"watchdog,omitempty"`
+	// Armed is true if the watchdog is optional and the wait ends only if the owner armed one.
+	Armed bool `json:"armed,omitempty"`
+	// Operator is true if the wait ends only with an operator's confirmation.
+	Operator bool   `json:"operator,omitempty"`
+	Never    string `json:"never,omitempty"` // why there is no failover; empty: there is one
+}
+
+// AddressExpiry is how long after the end of a node's lease its addresses are
+// certainly gone, whatever its daemon does and however many they are. A lifetime of one second may be
+// set until the lease ends, and the kernel checks lifetimes only once a second. The rest is for a busy machine.
+const AddressExpiry = 3 * time.Second
+
+// String formats the wait, such as "1.5s to 2.2s".
+func (w Wait) String() string {
+	switch {
+	case w.Never != "":
+		return "never: " + w.Never
+	case w.Operator:
+		return "when an operator confirms it"
+	}
+	s := RoundedDuration(w.Min) + " to " + RoundedDuration(w.Max)
+	if w.Fencing > 0 {
+		s += fmt.Sprintf(", plus fencing (at most %s per attempt)", RoundedDuration(w.Fencing))
+	}
+	if w.Watchdog {
+		s += ", and the watchdog's own timeout"
+	}
+	if w.Armed {
+		s += ", if the owner has armed a watchdog; else never"
+	}
+	return s
+}
+
+// RoundedDuration formats a duration for display, rounded up to 100 ms, or to 1 ms below a second.
+func RoundedDuration(d time.Duration) string {
+	unit := 100 * time.Millisecond
+	if d < time.Second {
+		unit = time.Millisecond
+	}
+	return FormatDuration((d + unit - 1).Truncate(unit))
 }

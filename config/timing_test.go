@@ -1,32 +1,21 @@
-package config_test
+package config
 
 import (
 	"testing"
 	"time"
-
-	"haven/config"
 )
 
-// A deadtime alone gives a keepalive that fits, also in the file of `haven init`.
-func TestTimingOfFirstFile(t *testing.T) {
-	const ms = time.Millisecond
-	for _, c := range []struct {
-		profile, deadtime string
-		want              config.Timing
-	}{
-		{"", "", config.Timing{Keepalive: 500 * ms, Deadtime: 2000 * ms}},
-		{"fast", "", config.Timing{Keepalive: 50 * ms, Deadtime: 200 * ms}},
-		{"", "1s", config.Timing{Keepalive: 250 * ms, Deadtime: 1000 * ms}},
-		{"", "30ms", config.Timing{Keepalive: 10 * ms, Deadtime: 30 * ms}},
-		{"", "10s", config.Timing{Keepalive: 500 * ms, Deadtime: 10000 * ms}},
-		{"classic", "4s", config.Timing{Keepalive: 1000 * ms, Deadtime: 4000 * ms}},
+func TestFormatDuration(t *testing.T) {
+	for d, want := range map[time.Duration]string{
+		0: "0s", 500 * time.Millisecond: "500ms", 2 * time.Second: "2s", 10 * time.Minute: "10m",
+		90 * time.Minute: "1h30m", time.Hour: "1h", 10 * time.Hour: "10h",
+		time.Hour + time.Second: "1h0m1s", 1500 * time.Millisecond: "1.5s", 20 * time.Second: "20s", 610 * time.Second: "10m10s",
 	} {
-		text := config.WithTiming(config.InitialFile("office", "n1", []string{"10.0.0.1"}, ""), c.profile, c.deadtime)
-		got, err := config.Parse("haven.toml", []byte(text))
-		if err != nil {
-			t.Errorf("profile %q, deadtime %q: %v", c.profile, c.deadtime, err)
-		} else if got.Cluster.Timing() != c.want {
-			t.Errorf("profile %q, deadtime %q: %s, want %s", c.profile, c.deadtime, got.Cluster.Timing(), c.want)
+		if got := FormatDuration(d); got != want {
+			t.Errorf("%v: %s, want %s", d, got, want)
+		}
+		if back, err := time.ParseDuration(FormatDuration(d)); err != nil || back != d {
+			t.Errorf("%v reads back as %v, %v", d, back, err)
 		}
 	}
 }

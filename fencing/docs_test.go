@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config"
+	"haven/config/haventoml"
 	"haven/resources"
 	"haven/test/machine"
 )
@@ -35,7 +35,7 @@ n2 = ["10.0.0.12"]
 [groups]
 web = { line = "n1 10.0.0.100/24", requires = "fencing" }
 `
-		l, err := config.Parse("fencing.md", []byte(whole))
+		l, err := haventoml.Parse("fencing.md", []byte(whole))
 		if err != nil {
 			t.Errorf("%s\n%v", b[1], err)
 			continue

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config"
+	"haven/config/haventoml"
 )
 
 func TestISCSIWarnings(t *testing.T) {
@@ -27,7 +27,7 @@ func TestISCSIWarnings(t *testing.T) {
 		{"the address behind a blocked port", block + address + good, ""},
 		{"writes in memory", disk + "tgt::scsi_id=a::scsi_sn=1", `tgt_bsoflags = "direct"`},
 	} {
-		loaded, err := config.Parse("haven.toml", []byte("cluster = 'c'\n[nodes]\nn1 = ['10.0.0.11']\n[groups]\nsan = 'n1"+c.line+"'\n"))
+		loaded, err := haventoml.Parse("haven.toml", []byte("cluster = 'c'\n[nodes]\nn1 = ['10.0.0.11']\n[groups]\nsan = 'n1"+c.line+"'\n"))
 		if err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}

@@ -8,6 +8,7 @@ import (
 	"haven/agents"
 	"haven/agents/standard"
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 // TestDocumentation: the example of docs/how-to/realserver.md can be used as it is, and
@@ -27,7 +28,7 @@ agent = "IPaddr2"
 params = { ip = "10.0.0.100", cidr_netmask = "24", lvs_support = "true" }
 `
 	for _, text := range []string{first, strings.Replace(first, "realserver::10.0.0.100 10.0.0.100/24", "vip", 1) + second} {
-		l, err := config.Parse("haven.toml", []byte(text))
+		l, err := haventoml.Parse("haven.toml", []byte(text))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +39,7 @@ params = { ip = "10.0.0.100", cidr_netmask = "24", lvs_support = "true" }
 			t.Errorf("%s: %v", text, p)
 		}
 		if !l.Cluster.Groups[0].AddressesOnly() {
-			_, _ = config.DefaultRequires(&l.Cluster, config.Nowhere)
+			_, _ = haventoml.DefaultRequires(&l.Cluster, config.Nowhere)
 			if !l.Cluster.Groups[0].AddressesOnly() {
 				t.Errorf("it is no group of addresses:\n%s", text)
 			}

@@ -8,11 +8,12 @@ import (
 	"slices"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/internal/process"
 )
 
 // hookWarnings returns a warning for each hook that a node could not run. An empty node stands for any.
-func hookWarnings(l *config.Loaded, node string) config.Problems {
+func hookWarnings(l *haventoml.Loaded, node string) config.Problems {
 	var warnings config.Problems
 	for _, g := range l.Cluster.Groups {
 		if !g.Hooks.Any() || node != "" && !slices.Contains(g.Nodes, node) {
@@ -36,7 +37,7 @@ func hookWarnings(l *config.Loaded, node string) config.Problems {
 }
 
 // checkWarnings returns a warning for each check whose program a node could not run. An empty node stands for any.
-func checkWarnings(l *config.Loaded, node string) config.Problems {
+func checkWarnings(l *haventoml.Loaded, node string) config.Problems {
 	var warnings config.Problems
 	for _, s := range l.Cluster.Checks {
 		if s.Type != config.CheckExec || len(s.Command) == 0 || node != "" && !l.Cluster.RunsCheck(node, s.Name) {

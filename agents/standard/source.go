@@ -9,6 +9,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/config/heartbeat"
 	"haven/internal/process"
 )
@@ -30,7 +31,7 @@ type Source struct {
 
 // Reading is a checked configuration, completed by this machine's agents.
 type Reading struct {
-	Loaded   *config.Loaded
+	Loaded   *haventoml.Loaded
 	Registry *agents.Registry
 	Node     string // this node; empty where the configuration does not name it
 	Warnings config.Problems
@@ -50,9 +51,9 @@ func (s Source) Read() (*Reading, error) {
 	if s.Heartbeat != "" {
 		r.Loaded, err = heartbeat.Load(s.Heartbeat, heartbeat.Options{Node: s.Node, SplitBrainAccepted: s.SplitBrain})
 	} else if s.Text != "" {
-		r.Loaded, err = config.Parse(s.File, []byte(s.Text))
+		r.Loaded, err = haventoml.Parse(s.File, []byte(s.Text))
 	} else {
-		r.Loaded, err = config.Load(s.File)
+		r.Loaded, err = haventoml.Load(s.File)
 	}
 	if err != nil {
 		return nil, err
@@ -69,7 +70,7 @@ func (s Source) Read() (*Reading, error) {
 			}
 			r.Lacks = append(r.Lacks, p)
 		}
-		problem := config.Problem{Place: config.ResourcePlace(&r.Loaded.Cluster, r.Loaded.At, p.Group, p.Resource), What: p.Error()}
+		problem := config.Problem{Place: haventoml.ResourcePlace(&r.Loaded.Cluster, r.Loaded.At, p.Group, p.Resource), What: p.Error()}
 		if p.Warning {
 			r.Warnings = append(r.Warnings, problem)
 		} else {
@@ -77,7 +78,7 @@ func (s Source) Read() (*Reading, error) {
 		}
 	}
 	r.Warnings = slices.Concat(r.Warnings, hookWarnings(r.Loaded, r.Node), checkWarnings(r.Loaded, r.Node))
-	wrong, doubtful := config.DefaultRequires(&r.Loaded.Cluster, r.Loaded.At)
+	wrong, doubtful := haventoml.DefaultRequires(&r.Loaded.Cluster, r.Loaded.At)
 	mistakes = append(mistakes, wrong...)
 	r.Warnings = append(r.Warnings, doubtful...)
 	if s.Check != nil {

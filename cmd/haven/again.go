@@ -13,6 +13,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/health"
 	"haven/membership/invitation"
@@ -77,7 +78,7 @@ func (inst *installer) resume(ctx context.Context) (isNode bool, err error) {
 	}
 	defer marker.Close()
 
-	if _, err := config.Load(inst.env.instance.Config()); err == nil && inst.env.RemovalMessage() == "" { // it is written last
+	if _, err := haventoml.Load(inst.env.instance.Config()); err == nil && inst.env.RemovalMessage() == "" { // it is written last
 		r, err := inst.startAndAwaitOnline(ctx)
 		switch {
 		case inst.env.RemovalMessage() != "": // the cluster has removed this node: clean up below

@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 func TestInitOnANode(t *testing.T) {
 	first := func(name, address, service string) *config.Cluster {
-		in, err := config.Parse("", []byte(config.InitialFile(name, "n1", []string{address}, service)))
+		in, err := haventoml.Parse("", []byte(haventoml.InitialFile(name, "n1", []string{address}, service)))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/phrase"
 )
@@ -113,7 +114,7 @@ func printDefinition(env *Env, group string, r config.Resource) {
 		env.Printf(", not monitored\n")
 	}
 	if r.Check != nil {
-		env.Printf("  check = %s\n", config.DescribeCheck(r.Check))
+		env.Printf("  check = %s\n", haventoml.DescribeCheck(r.Check))
 	}
 	env.Printf("  when it fails: %s; failure_limit %d, failure_timeout %v\n", r.OnFailure, r.FailureLimit, r.FailureTimeout)
 }

@@ -14,6 +14,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/process"
@@ -148,7 +149,7 @@ func risks(file string, a control.Applied) (texts []string) {
 	var stopped, stranded []string
 	for _, x := range a.Changes {
 		if x.What == api.TransitionStop {
-			if slices.ContainsFunc(a.Diff, func(d config.Change) bool { return d.Group == x.Group && d.Kind == config.Removed }) {
+			if slices.ContainsFunc(a.Diff, func(d haventoml.Change) bool { return d.Group == x.Group && d.Kind == haventoml.Removed }) {
 				stopped = append(stopped, x.Group)
 			} else {
 				stranded = append(stranded, x.Group)
@@ -174,7 +175,7 @@ func risks(file string, a control.Applied) (texts []string) {
 const prerequisitesTimeout = 5 * time.Second
 
 // awaitPrerequisites waits until every node has checked the changed groups, and returns what is missing where.
-func awaitPrerequisites(ctx context.Context, env *Env, client *control.Client, diff []config.Change) (missing []api.Lack) {
+func awaitPrerequisites(ctx context.Context, env *Env, client *control.Client, diff []haventoml.Change) (missing []api.Lack) {
 	ctx, cancel := context.WithTimeout(ctx, prerequisitesTimeout)
 	defer cancel()
 	printed := ""
@@ -185,7 +186,7 @@ func awaitPrerequisites(ctx context.Context, env *Env, client *control.Client, d
 		missing = nil
 		var pendingNodes []string
 		for _, g := range report.Groups {
-			if !slices.ContainsFunc(diff, func(d config.Change) bool { return d.Group == g.Name }) {
+			if !slices.ContainsFunc(diff, func(d haventoml.Change) bool { return d.Group == g.Name }) {
 				continue
 			}
 			for _, w := range g.Why {
@@ -246,7 +247,7 @@ func printApplyResult(env *Env, a control.Applied) error {
 	switch {
 	case env.JSON:
 		if a.Diff == nil {
-			a.Diff = []config.Change{}
+			a.Diff = []haventoml.Change{}
 		}
 		env.PrintJSON(a)
 	case a.Code != api.CodeOK:

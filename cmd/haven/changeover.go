@@ -14,6 +14,7 @@ import (
 	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/convert/changeover"
 	"haven/internal/network"
 )
@@ -109,7 +110,7 @@ func readExistingOutput(env *Env, site *changeover.Site) (string, error) {
 	if !strings.Contains(string(text), "[nodes") {
 		return "", nil
 	}
-	site.Existing, err = config.Parse(site.File, text)
+	site.Existing, err = haventoml.Parse(site.File, text)
 	if err != nil {
 		return "", Errorf(api.CodeBadConfig, "nothing is appended to %s, which has mistakes:\n%v", site.File, err)
 	}

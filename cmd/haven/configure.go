@@ -10,6 +10,8 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/config/failover"
+	"haven/config/haventoml"
 	"haven/internal/phrase"
 )
 
@@ -31,7 +33,7 @@ type VerifyResult struct {
 	Warnings config.Problems `json:"warnings,omitempty"`
 	Digest   string          `json:"digest,omitempty"`
 	// Takeover is how long the takeover of each group takes; durations in nanoseconds.
-	Takeover []config.Estimate `json:"takeover,omitempty"`
+	Takeover []failover.Estimate `json:"takeover,omitempty"`
 }
 
 func verifyCommand(env *Env) *cobra.Command {
@@ -58,7 +60,7 @@ Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mista
 			if v.Good {
 				v.Files = loaded.Source.Files
 				v.Digest = loaded.Digest
-				v.Takeover = config.Estimates(&loaded.Cluster)
+				v.Takeover = failover.Estimates(&loaded.Cluster)
 			}
 			if env.JSON {
 				env.PrintJSON(v)
@@ -74,7 +76,7 @@ Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mista
 	return s.addFlags(cmd)
 }
 
-func printVerification(env *Env, s *source, v VerifyResult, loaded *config.Loaded) {
+func printVerification(env *Env, s *source, v VerifyResult, loaded *haventoml.Loaded) {
 	for _, p := range v.Mistakes {
 		fmt.Fprintf(env.Err, "%s\n", p)
 	}
@@ -88,7 +90,7 @@ func printVerification(env *Env, s *source, v VerifyResult, loaded *config.Loade
 	if len(v.Warnings) > 0 {
 		text += ", " + phrase.Count(len(v.Warnings), "warning")
 	}
-	env.Printf("%s\n%s", text, config.Report(&loaded.Cluster))
+	env.Printf("%s\n%s", text, failover.Report(&loaded.Cluster))
 }
 
 // printWarnings prints a configuration's warnings to standard error.
@@ -116,7 +118,7 @@ func showConfigCommand(env *Env) *cobra.Command {
 				return nil
 			}
 			if configuration.Text == "" { // it came from heartbeat's files
-				configuration.Text = config.Format(&configuration.InForce)
+				configuration.Text = haventoml.Format(&configuration.InForce)
 			}
 			env.Printf("%s", configuration.Text)
 			return nil
@@ -188,8 +190,8 @@ func printAnswer(env *Env, r api.OrderResult, err error) error {
 
 // DiffResult is what diff prints as JSON.
 type DiffResult struct {
-	File    string          `json:"file"`
-	Changes []config.Change `json:"changes"`
+	File    string             `json:"file"`
+	Changes []haventoml.Change `json:"changes"`
 }
 
 func diffCommand(env *Env) *cobra.Command {
@@ -230,10 +232,10 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 			if file == nil {
 				return Errorf(api.CodeBadConfig, "%s cannot be compared: %s", d.File, configuration.FileError)
 			}
-			d.Changes = config.Diff(&configuration.InForce, file)
+			d.Changes = haventoml.Diff(&configuration.InForce, file)
 			if env.JSON {
 				if d.Changes == nil {
-					d.Changes = []config.Change{}
+					d.Changes = []haventoml.Change{}
 				}
 				env.PrintJSON(d)
 			} else {
@@ -257,8 +259,8 @@ func printChanges(env *Env, d DiffResult) {
 	printDiff(env, d.Changes)
 }
 
-func printDiff(env *Env, changes []config.Change) {
-	sign := map[config.ChangeKind]string{config.Added: "+", config.Removed: "-", config.Changed: "~", config.Settings: "~"}
+func printDiff(env *Env, changes []haventoml.Change) {
+	sign := map[haventoml.ChangeKind]string{haventoml.Added: "+", haventoml.Removed: "-", haventoml.Changed: "~", haventoml.Settings: "~"}
 	for _, change := range changes {
 		env.Printf("  %s %s\n", sign[change.Kind], change.What)
 	}

@@ -15,6 +15,7 @@ import (
 	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/config"
+	"haven/config/haventoml"
 	heartbeatconfig "haven/config/heartbeat"
 	ldirectordconfig "haven/config/ldirectord"
 	"haven/convert/changeover"
@@ -180,7 +181,7 @@ Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
 				return FileError(err)
 			default:
 				made := ldirectord.Convert(f)
-				v.Text = config.FormatFragment(&config.Cluster{Directors: made.Directors,
+				v.Text = haventoml.FormatFragment(&config.Cluster{Directors: made.Directors,
 					Alerts: made.Alerts})
 				v.Words = made.Resources
 				v.Warnings = f.Warnings

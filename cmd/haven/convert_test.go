@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config"
+	"haven/config/haventoml"
 )
 
 // The converted text matches the golden file and is valid as part of a haven.toml.
@@ -50,7 +50,7 @@ func TestConvertLdirectord(t *testing.T) {
 		comment, tables, _ := strings.Cut(out.String(), "\n")
 		_, words, _ := strings.Cut(comment, ": ")
 		whole := "cluster = \"office\"\n[nodes]\nn1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\n[groups]\nweb = \"n1 " + words + "\"\n" + tables
-		loaded, e := config.Parse("haven.toml", []byte(whole))
+		loaded, e := haventoml.Parse("haven.toml", []byte(whole))
 		if e != nil {
 			t.Fatalf("%s\n%v", whole, e)
 		}

@@ -16,6 +16,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/controltest"
 	"haven/control/health"
@@ -219,7 +220,7 @@ func setUnplaced(g *api.GroupStatus, why ...api.Reason) {
 }
 
 func officeConfig() config.Cluster {
-	loaded, err := config.Parse("haven.toml", []byte(`cluster = "office"
+	loaded, err := haventoml.Parse("haven.toml", []byte(`cluster = "office"
 [nodes]
 n1 = ["10.0.0.11", "192.168.9.11"]
 n2 = ["10.0.0.12", "192.168.9.12"]

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster/api"
-	"haven/config"
+	"haven/config/haventoml"
 	"haven/config/key"
 	"haven/control"
 	"haven/control/health"
@@ -80,8 +80,8 @@ func (inst *installer) initCluster(ctx context.Context, opts initOptions) error 
 		}
 	}
 
-	text := config.WithTiming(config.InitialFile(opts.name, host, addresses, opts.virtualIP), opts.profile, opts.deadtime)
-	first, err := config.Parse(inst.env.instance.Config(), []byte(text))
+	text := haventoml.WithTiming(haventoml.InitialFile(opts.name, host, addresses, opts.virtualIP), opts.profile, opts.deadtime)
+	first, err := haventoml.Parse(inst.env.instance.Config(), []byte(text))
 	if err != nil {
 		return Errorf(api.CodeUsage, "the resulting configuration is invalid:\n%v", err)
 	}

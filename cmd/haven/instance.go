@@ -13,7 +13,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/supervisor"
-	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/instance"
 	"haven/membership/invitation"
@@ -130,7 +130,7 @@ func (inst *installer) chooseInstanceAndPorts(g *invitation.Guest, port uint16) 
 // otherInstancePorts returns the ports in the files of the other instances. Their daemons may be stopped just now.
 func otherInstancePorts(env *Env) (ports []int) {
 	for _, other := range instance.Named() {
-		if file, err := config.Load(other.Config()); err == nil && other != env.instance {
+		if file, err := haventoml.Load(other.Config()); err == nil && other != env.instance {
 			for _, n := range file.Cluster.Nodes {
 				ports = append(ports, n.Port)
 			}

@@ -18,6 +18,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/version"
 	"haven/membership/invitation"
@@ -143,7 +144,7 @@ func printJoined(env *Env, r joinResult, file string) {
 		env.Printf("It has replaced the old %s. Keep that machine off: it stops its groups only when it hears another node.\n"+
 			"If %[1]s has a fence device, check that it switches this machine.\n", r.Node)
 	}
-	in, err := config.Parse(env.instance.Config(), []byte(file))
+	in, err := haventoml.Parse(env.instance.Config(), []byte(file))
 	if err != nil {
 		return
 	}
@@ -279,7 +280,7 @@ func awaitReport(ctx context.Context, env *Env, done func(control.Report) bool) 
 // hasJoined reports whether the local daemon joins within joinTimeout, with file in force. It checks
 // once even if ctx is done, because the other nodes then already count on this one.
 func hasJoined(ctx context.Context, env *Env, file string) bool {
-	given, err := config.Parse(env.instance.Config(), []byte(file))
+	given, err := haventoml.Parse(env.instance.Config(), []byte(file))
 	if err != nil {
 		return false
 	}

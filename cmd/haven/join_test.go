@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"haven/cluster/api"
-	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/controltest"
 )
@@ -74,8 +74,8 @@ func TestOnlyAPairIsAdvisedToAddAWitness(t *testing.T) {
 // If the last message of a join is lost, hasJoined asks the local daemon. The machine has
 // joined only if the file it received is in force and it does not run alone.
 func TestIsNode(t *testing.T) {
-	file := config.InitialFile("office", "n1", []string{"127.0.0.1"}, "")
-	given, err := config.Parse("", []byte(file))
+	file := haventoml.InitialFile("office", "n1", []string{"127.0.0.1"}, "")
+	given, err := haventoml.Parse("", []byte(file))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 )
 
@@ -110,12 +111,12 @@ func leaveAsWitness(ctx context.Context, env *Env, f *confirmFlags, s *api.Statu
 // checkCanLeave checks that the node can leave, before any group is moved. The other nodes repeat these checks.
 func checkCanLeave(env *Env, s *api.Status) error {
 	text, err := config.ReadLimited(env.instance.Config())
-	var file *config.Loaded
+	var file *haventoml.Loaded
 	if err == nil {
-		file, err = config.Parse(env.instance.Config(), text)
+		file, err = haventoml.Parse(env.instance.Config(), text)
 	}
 	if err == nil {
-		_, err = config.RemoveNode(string(text), s.Node)
+		_, err = haventoml.RemoveNode(string(text), s.Node)
 	}
 	if err != nil {
 		return Errorf(api.CodeBadConfig,

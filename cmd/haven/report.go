@@ -20,6 +20,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/config/redact"
 	"haven/internal/version"
 )
 
@@ -108,10 +109,10 @@ func collectFiles(ctx context.Context, env *Env, run RunFunc) ([]reportFile, err
 	if err != nil {
 		return nil, err
 	}
-	redact := redactor(ctx, env)
+	redactText := redactor(ctx, env)
 	var parts []reportFile
 	add := func(name, what, text string) {
-		text = redact(text)
+		text = redactText(text)
 		if strings.TrimSpace(text) != "" {
 			parts = append(parts, reportFile{Name: name, What: what, Size: len(text), text: text})
 		}
@@ -164,14 +165,14 @@ func redactor(ctx context.Context, env *Env) func(string) string {
 	} else if r, _ := (&source{file: env.instance.Config()}).read(); r != nil {
 		known = append(known, &r.Loaded.Cluster)
 	}
-	redact := config.Redactor(nil)
+	redactText := redact.Redactor(nil)
 	for _, k := range known {
 		if k != nil {
-			others, own := redact, config.Redactor(k)
-			redact = func(text string) string { return others(own(text)) }
+			others, own := redactText, redact.Redactor(k)
+			redactText = func(text string) string { return others(own(text)) }
 		}
 	}
-	return redact
+	return redactText
 }
 
 // writeArchive writes the parts below dir into a tar.gz file. It never overwrites a file, and removes

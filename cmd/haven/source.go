@@ -9,6 +9,7 @@ import (
 
 	"haven/agents/standard"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/fencing"
 	"haven/resources"
@@ -73,7 +74,7 @@ func (s *source) path() string {
 
 // load reads the source and adds the defaults of this machine's agents. It returns mistakes as an
 // error of type config.Problems, possibly together with warnings.
-func (s *source) load() (*config.Loaded, config.Problems, error) {
+func (s *source) load() (*haventoml.Loaded, config.Problems, error) {
 	r, err := s.read()
 	var warnings, mistakes config.Problems
 	if r != nil {

@@ -13,6 +13,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/config/key"
 	"haven/control"
 	"haven/control/health"
@@ -234,7 +235,7 @@ func TestConfigureShowAndDiff(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(x.show(t, "configure show", "configure diff"))
 	text, _ := x.haven(t, "configure", "show")
-	if again, err := config.Parse("shown", []byte(text)); err != nil || len(config.Diff(&again.Cluster, &answer.InForce)) > 0 {
+	if again, err := haventoml.Parse("shown", []byte(text)); err != nil || len(haventoml.Diff(&again.Cluster, &answer.InForce)) > 0 {
 		t.Errorf("what show prints differs from the configuration in force: %v", err)
 	}
 	file.FailbackDelay = time.Minute

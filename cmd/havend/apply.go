@@ -15,6 +15,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/membership/rpc"
 	"haven/resources"
@@ -156,7 +157,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	}
 	out.Digest = ownDigest(r.Loaded, r.Node)
 	if out.Digest != in.digest {
-		out.Diff = config.Diff(&in.config, &r.Loaded.Cluster)
+		out.Diff = haventoml.Diff(&in.config, &r.Loaded.Cluster)
 	}
 
 	o.ID = cf.orders.newID()

@@ -10,6 +10,7 @@ import (
 
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/config/redact"
 	"haven/director/status"
 	"haven/internal/process"
 )
@@ -23,7 +24,7 @@ type censor struct {
 
 // Configure sets the configuration whose passwords are hidden. It reads password files, and so may block.
 func (c *censor) Configure(cfg *config.Cluster) {
-	hide := config.Censor(cfg)
+	hide := redact.Censor(cfg)
 	c.known.Store(&hide)
 }
 
@@ -38,7 +39,7 @@ func (c *censor) clean(text string) string {
 	if text == "" {
 		return ""
 	}
-	hide := config.HidePasswords
+	hide := redact.HidePasswords
 	if known := c.known.Load(); known != nil {
 		hide = *known
 	}
@@ -61,7 +62,7 @@ func (d *daemon) followSecrets(ctx context.Context) {
 			seen = c
 			d.censor.Configure(c)
 			again.Stop()
-			if config.HasSecretFiles(c) {
+			if redact.HasSecretFiles(c) {
 				again.Reset(time.Minute)
 			}
 		}
@@ -124,7 +125,7 @@ type censoredLog struct {
 }
 
 func (h censoredLog) Handle(ctx context.Context, r slog.Record) error {
-	clean := slog.NewRecord(r.Time, r.Level, config.HidePasswords(process.Printable(r.Message)), r.PC)
+	clean := slog.NewRecord(r.Time, r.Level, redact.HidePasswords(process.Printable(r.Message)), r.PC)
 	r.Attrs(func(a slog.Attr) bool {
 		text := fmt.Sprint(a.Value)
 		_, isError := a.Value.Any().(error)

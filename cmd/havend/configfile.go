@@ -17,7 +17,9 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/config/heartbeat"
+	"haven/config/redact"
 	"haven/internal/atomicfile"
 	"haven/internal/process"
 )
@@ -81,7 +83,7 @@ func newConfigFile(o Options, node string, log *slog.Logger, report func(api.Fil
 // follow sets the configuration in force. It does not block.
 func (f *configFile) follow(c protocol.Configured) {
 	if c.Public {
-		c.Text = config.WitnessFile(c.PublicConfig)
+		c.Text = haventoml.WitnessFile(c.PublicConfig)
 	}
 	f.configured.Store(&c)
 	select {
@@ -290,9 +292,9 @@ func (f *configFile) read() error {
 		return nil
 	}
 
-	var l *config.Loaded
+	var l *haventoml.Loaded
 	if s.HeartbeatDir == "" {
-		l, err = config.Parse(s.Path, text)
+		l, err = haventoml.Parse(s.Path, text)
 	} else {
 		l, err = heartbeat.Load(s.HeartbeatDir, heartbeat.Options{Node: f.node, SplitBrainAccepted: s.SplitBrainAccepted})
 	}
@@ -303,7 +305,7 @@ func (f *configFile) read() error {
 }
 
 // ownDigest returns the digest of the part of a file that applies to a node. On a witness that is the public part.
-func ownDigest(l *config.Loaded, node string) string {
+func ownDigest(l *haventoml.Loaded, node string) string {
 	if l.Cluster.IsWitness(node) {
 		return l.Cluster.Public().Digest()
 	}
@@ -316,7 +318,7 @@ func (f *configFile) privateOnWitness() (found []config.Problem) {
 		return nil
 	}
 	for _, path := range []string{f.options.Path, f.options.Path + ".old"} {
-		if l, err := config.Load(path); err == nil && l.Digest != l.Cluster.Public().Digest() {
+		if l, err := haventoml.Load(path); err == nil && l.Digest != l.Cluster.Public().Digest() {
 			found = append(found, config.Problem{
 				What: fmt.Sprintf("%s has more than a witness needs: whoever takes %s can read the commands and passwords in it", path, f.node),
 				Fix:  fmt.Sprintf("on %s: haven configure restore && rm %s.old", f.node, f.options.Path),
@@ -373,7 +375,7 @@ func rootCause(err error) error {
 // passwords: an error may quote the file.
 func brief(text string) string {
 	const limit = 300
-	text, _, _ = strings.Cut(config.HidePasswords(text), "\n")
+	text, _, _ = strings.Cut(redact.HidePasswords(text), "\n")
 	if len(text) > limit {
 		return strings.ToValidUTF8(text[:limit], "") + "…"
 	}

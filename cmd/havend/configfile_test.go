@@ -11,7 +11,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/config"
+	"haven/config/haventoml"
 )
 
 const (
@@ -60,7 +60,7 @@ func (k *keptFile) start(texts ...string) {
 }
 
 func (k *keptFile) digestOf(text string) string {
-	l, err := config.Parse("haven.toml", []byte(text))
+	l, err := haventoml.Parse("haven.toml", []byte(text))
 	if err != nil {
 		k.t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/internal/process"
 	"haven/membership/rpc"
 )
@@ -35,7 +36,7 @@ const inspectLimit = 64 << 10
 // inspect has the nodes check a new configuration. missing names those that do not have their new address.
 // For a dry run, unmet lists the other nodes' missing prerequisites. A node that does not answer is no reason
 // to refuse a change: watchAddresses reports it later.
-func (cf *configurator) inspect(ctx context.Context, old, next *config.Cluster, diff []config.Change, dryRun bool) (missing string, lacks []api.Lack) {
+func (cf *configurator) inspect(ctx context.Context, old, next *config.Cluster, diff []haventoml.Change, dryRun bool) (missing string, lacks []api.Lack) {
 	ask := inspection{Addresses: map[string][]string{}}
 	for _, n := range next.Nodes {
 		was, member := old.Node(n.Name)
@@ -51,7 +52,7 @@ func (cf *configurator) inspect(ctx context.Context, old, next *config.Cluster, 
 		if !dryRun || size >= inspectLimit {
 			break
 		}
-		if slices.ContainsFunc(diff, func(c config.Change) bool { return c.Group == g.Name }) {
+		if slices.ContainsFunc(diff, func(c haventoml.Change) bool { return c.Group == g.Name }) {
 			ask.Groups = append(ask.Groups, g)
 			size += len(asJSON(g))
 		}

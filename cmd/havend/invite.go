@@ -10,6 +10,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/version"
@@ -92,7 +93,7 @@ func (ad *admission) configText() (text, digest string, err error) {
 	}
 
 	in := ad.file.inForce()
-	if file, err := config.Load(ad.settings.config); err == nil && file.Digest == in.Digest {
+	if file, err := haventoml.Load(ad.settings.config); err == nil && file.Digest == in.Digest {
 		in.Text = file.Source.Text // it may have newer comments
 	}
 	if in.Text == "" {
@@ -130,7 +131,7 @@ func (ad *admission) add(ctx context.Context, n config.Node, by string, hand fun
 	if old, known := ad.view.inForce.Load().config.Node(n.Name); known {
 		return ad.replace(ctx, replacement{old: old, next: n, by: by, text: before, base: base}, hand)
 	}
-	with, err := config.AddNode(before, n)
+	with, err := haventoml.AddNode(before, n)
 	if err != nil {
 		return err
 	}
@@ -169,11 +170,11 @@ func (ad *admission) forGuest(guest config.Node, err error) error {
 // publicOnly wraps sendFile, so that it sends only the part of the file that a witness may have.
 func publicOnly(hand func(file string) error) func(file string) error {
 	return func(text string) error {
-		whole, err := config.Parse("haven.toml", []byte(text))
+		whole, err := haventoml.Parse("haven.toml", []byte(text))
 		if err != nil {
 			return errors.New("the new configuration cannot be read") // the error quotes the file, and goes to the witness
 		}
-		return hand(config.WitnessFile(&whole.Cluster))
+		return hand(haventoml.WitnessFile(&whole.Cluster))
 	}
 }
 
@@ -245,7 +246,7 @@ func (ad *admission) remove(ctx context.Context, node, by string) error {
 	if err := control.CheckLeave(ad.view.status.Load(), ad.view.inForce.Load().config.Voters(), node); err != nil {
 		return err
 	}
-	without, err := config.RemoveNode(before, node)
+	without, err := haventoml.RemoveNode(before, node)
 	if err != nil {
 		return err
 	}

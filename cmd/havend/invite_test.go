@@ -11,18 +11,19 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/membership/rpc"
 )
 
 // A joining node gives up while the configuration that adds it is pending. The node is
 // removed again, unless that configuration is already in force.
 func TestGuestGivesUpEarly(t *testing.T) {
-	text := config.InitialFile("office", "n1", []string{"127.0.0.1"}, "")
+	text := haventoml.InitialFile("office", "n1", []string{"127.0.0.1"}, "")
 	file := filepath.Join(t.TempDir(), "haven.toml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	loaded, err := config.Parse(file, []byte(text))
+	loaded, err := haventoml.Parse(file, []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +37,7 @@ func TestGuestGivesUpEarly(t *testing.T) {
 		added := make(chan error, 1)
 		go func() {
 			added <- d.admission.add(ctx, config.Node{Name: "n2", Addresses: []string{"127.0.0.2"}, Votes: 1}, "alice", func(with string) error {
-				if in, err := config.Parse(file, []byte(with)); late && err == nil {
+				if in, err := haventoml.Parse(file, []byte(with)); late && err == nil {
 					d.view.inForce.Store(&inForce{in.Cluster, in.Digest})
 				}
 				return nil

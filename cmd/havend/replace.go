@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control/health"
 )
 
@@ -35,7 +36,7 @@ func (ad *admission) replace(ctx context.Context, r replacement, hand func(file 
 	if moves {
 		var err error
 		r.next.Votes = r.old.Votes
-		text, err = config.RewriteNode(text, r.next)
+		text, err = haventoml.RewriteNode(text, r.next)
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/membership"
 )
@@ -55,7 +56,7 @@ func TestWitnessDiagnosisIsOnlyShown(t *testing.T) {
 func TestJoiningWitnessIsQuotedNoLine(t *testing.T) {
 	d := testDaemon("n1", new(settings))
 	guest := config.Node{Name: "apache", Addresses: []string{"10.0.0.3"}, Witness: true, Votes: 1}
-	_, err := config.AddNode("name = \"office\"\n[nodes]\nn1 = [\"10.0.0.1\"]\n[groups]\nweb = \"apache exec::/bin/serve::hunter2\"\n", guest)
+	_, err := haventoml.AddNode("name = \"office\"\n[nodes]\nn1 = [\"10.0.0.1\"]\n[groups]\nweb = \"apache exec::/bin/serve::hunter2\"\n", guest)
 	if err == nil || !strings.Contains(err.Error(), "hunter2") {
 		t.Fatalf("the name causes no mistake that quotes the line: %v", err)
 	}

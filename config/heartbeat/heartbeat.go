@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 // Options holds the settings that the files cannot express.
@@ -37,13 +38,13 @@ type Options struct {
 // Load reads ha.cf, haresources and authkeys in dir. The error is of type
 // config.Problems if the files could be read but are wrong; it then holds
 // every mistake of all three.
-func Load(dir string, o Options) (*config.Loaded, error) {
+func Load(dir string, o Options) (*haventoml.Loaded, error) {
 	loaded, _, err := read(dir, o)
 	return loaded, err
 }
 
 // read implements Load and LoadPartial.
-func read(dir string, o Options) (*config.Loaded, *haCF, error) {
+func read(dir string, o Options) (*haventoml.Loaded, *haCF, error) {
 	if o.Network == nil {
 		o.Network = systemNetwork{}
 	}
@@ -86,7 +87,7 @@ func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 		return nil, nil, errs // Check would only add follow-up errors
 	}
 	at := func(path ...string) config.Place { return locate(cf, rs, path) }
-	m, w := config.Validate(&checked, at)
+	m, w := haventoml.Validate(&checked, at)
 	errs = append(errs, m...)
 	warnings = append(warnings, w...)
 	errs.Sort(paths...)
@@ -96,9 +97,9 @@ func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 	if len(errs) > 0 {
 		return nil, nil, errs
 	}
-	return &config.Loaded{
+	return &haventoml.Loaded{
 		Cluster: c, Warnings: warnings, Digest: c.Digest(),
-		Source: config.Source{Files: paths}, At: at, Node: node,
+		Source: haventoml.Source{Files: paths}, At: at, Node: node,
 	}, cf, nil
 }
 

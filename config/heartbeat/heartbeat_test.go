@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/test/golden"
 )
 
@@ -29,6 +30,7 @@ type fakeNetwork struct {
 func (f fakeNetwork) Resolve(ctx context.Context, name string) ([]netip.Addr, error) {
 	return f.resolve(ctx, name)
 }
+
 func (f fakeNetwork) Prefixes(iface string) ([]netip.Prefix, error) { return f.prefixes(iface) }
 
 // machine builds a fakeNetwork from lines like "host 10.0.0.1" and "eth0 10.0.0.1/24".
@@ -84,7 +86,7 @@ const goodKeys = "auth 1\n1 sha1 not-for-the-terminal\n"
 var pair = machine("n1 10.0.0.11\nn1 10.1.0.11\nn2 10.0.0.12\nn2 10.1.0.12\nn1 fd00::11\nn2 fd00::12\n",
 	"eth0 10.0.0.11/24 fe80::1/64 fd00::11/64\neth1 10.1.0.11/24")
 
-func load(t testing.TB, hacf, haresources string) *config.Loaded {
+func load(t testing.TB, hacf, haresources string) *haventoml.Loaded {
 	t.Helper()
 	l, err := Load(directory(t, hacf, haresources, goodKeys), Options{Node: "n1", Network: pair})
 	if err != nil {
@@ -108,7 +110,7 @@ func TestPublished(t *testing.T) {
 	}
 	dir := directory(t, files[0], files[1], files[2])
 	const hosts = "localhost 127.0.0.1\nlvsdr 172.16.3.75\nha01 10.1.1.3\nha02 10.1.1.2\nlvsdrbak 172.16.3.73\n"
-	var loaded []*config.Loaded
+	var loaded []*haventoml.Loaded
 	for _, node := range []struct{ name, addresses string }{
 		// The first director holds the service address and a second one of its own.
 		{"LVSDR", "eth0 172.16.3.75/24 172.16.3.76/24 10.1.1.3/24"},
@@ -155,8 +157,8 @@ func TestPublished(t *testing.T) {
 	if d := cmp.Diff([]string{"ha.cf:1", "ha.cf:2", "ha.cf:3", "ha.cf:13", "authkeys:2"}, warned); d != "" {
 		t.Errorf("warnings: %s\n%v", d, loaded[0].Warnings)
 	}
-	again := config.Format(&loaded[0].Cluster)
-	l, err := config.Parse("haven.toml", []byte(again))
+	again := haventoml.Format(&loaded[0].Cluster)
+	l, err := haventoml.Parse("haven.toml", []byte(again))
 	if err != nil {
 		t.Fatalf("printed as haven.toml:\n%s\n%v", again, err)
 	}
@@ -582,7 +584,7 @@ func FuzzHaCF(f *testing.F) {
 		// parseHaCF validates times and ports but leaves names to Check, so use valid names.
 		c := cf.baseCluster()
 		c.Name, c.Nodes = "fuzz", []config.Node{{Name: "n1", Addresses: []string{"100::1"}, Votes: 1}}
-		if mistakes, _ := config.Validate(&c, config.Nowhere); len(mistakes) > 0 {
+		if mistakes, _ := haventoml.Validate(&c, config.Nowhere); len(mistakes) > 0 {
 			t.Fatalf("%q: %v", text, mistakes)
 		}
 	})
@@ -601,7 +603,7 @@ func FuzzHaresources(f *testing.F) {
 		}
 		c := parseHaCF("ha.cf", base, false).baseCluster()
 		c.Nodes, c.Groups = nodes, rs.groups
-		mistakes, _ := config.Validate(&c, config.Nowhere)
+		mistakes, _ := haventoml.Validate(&c, config.Nowhere)
 		for _, m := range mistakes {
 			if !strings.Contains(m.What, "address") && !strings.Contains(m.What, "name for a group") && !strings.Contains(m.What, "differ only in case") {
 				t.Fatalf("%q: %s", text, m.What)
@@ -714,8 +716,8 @@ stonith_host n1 ipmilan n1 10.0.9.1 623 straight operator root secret
 	if got != fmt.Sprint(config.TwoNodeFence, config.BootFence, config.QuorumFreeze, 20*time.Second, config.RequiresFencing) {
 		t.Errorf("two_node, boot_alone, no_quorum, fence_delay, requires are %s", got)
 	}
-	again, err := config.Parse("haven.toml", []byte(config.Format(&c)))
-	if err != nil || len(config.Diff(&c, &again.Cluster)) > 0 {
+	again, err := haventoml.Parse("haven.toml", []byte(haventoml.Format(&c)))
+	if err != nil || len(haventoml.Diff(&c, &again.Cluster)) > 0 {
 		t.Errorf("as a haven.toml: %v %v", err, again)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/test/noneignored"
 )
 
@@ -26,7 +27,7 @@ func TestLinesOfANode(t *testing.T) {
 	for _, g := range l.Cluster.Groups {
 		for _, r := range g.Resources {
 			got = append(got, fmt.Sprintf("%s: %s of line %d", g.Name, r.Name, r.Line))
-			if p := config.ResourcePlace(&l.Cluster, l.At, g.Name, r.Name); r.Name != "httpd" && (p.Line != r.Line || p.Length >= len(p.Excerpt)) {
+			if p := haventoml.ResourcePlace(&l.Cluster, l.At, g.Name, r.Name); r.Name != "httpd" && (p.Line != r.Line || p.Length >= len(p.Excerpt)) {
 				t.Errorf("%s has the wrong position %+v", r.Name, p)
 			}
 		}
@@ -135,7 +136,7 @@ autojoin none
 		if err != nil {
 			return err.Error(), nil
 		}
-		return config.Format(&l.Cluster), l.Warnings
+		return haventoml.Format(&l.Cluster), l.Warnings
 	}
 	noneignored.Check(t, hacf, func(text string) (string, config.Problems) { return read(text, haresources) })
 	noneignored.Check(t, haresources, func(text string) (string, config.Problems) { return read(hacf, text) })

@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 // Partial is the part of a Heartbeat configuration that Haven supports, with a record of the rest.
 type Partial struct {
 	// Loaded is the configuration. A node address that could not be determined is empty.
-	Loaded *config.Loaded
+	Loaded *haventoml.Loaded
 	// Ignored names the settings that have no effect on where and when a service runs.
 	Ignored []string
 	// Unsupported lists the settings that were omitted because they have no equivalent.

@@ -21,6 +21,7 @@ import (
 
 	"haven/checks"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/internal/process"
 	"haven/test/golden"
 )
@@ -154,7 +155,7 @@ func checkDirectors(t *testing.T, f *File) {
 	for i := range c.Directors { // a name in haven.toml has no colons
 		c.Directors[i].Name = fmt.Sprintf("d%d", i)
 	}
-	mistakes, _ := config.Validate(&c, config.Nowhere)
+	mistakes, _ := haventoml.Validate(&c, config.Nowhere)
 	for _, m := range mistakes {
 		if strings.Contains(m.What, "is one of its virtual addresses") {
 			continue // the kernel treats this server as the local node, as ldirectord did

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/health"
 )
@@ -371,7 +372,7 @@ func (s *fixture) machine(t *testing.T) *Machine {
 			t.Fatal(err)
 		}
 	}
-	loaded, err := config.Parse("haven.toml", []byte(`cluster = "office"
+	loaded, err := haventoml.Parse("haven.toml", []byte(`cluster = "office"
 [nodes]
 n1 = ["10.0.0.11", "192.168.9.11"]
 n2 = ["10.0.0.12", "192.168.9.12"]

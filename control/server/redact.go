@@ -29,12 +29,12 @@ var (
 // Redact returns a deep copy of a response for unprivileged readers. It tells what has happened, but quotes no
 // configuration, command or output of a program or server, since no pattern can find every secret in those.
 func Redact[T any](answer T) T {
-	redact(reflect.ValueOf(&answer).Elem(), "")
+	redactValue(reflect.ValueOf(&answer).Elem(), "")
 	return answer
 }
 
-// redact redacts v in place. v is the named field or a part of it. Memory that v shares is copied first.
-func redact(v reflect.Value, field string) {
+// redactValue redacts v in place. v is the named field or a part of it. Memory that v shares is copied first.
+func redactValue(v reflect.Value, field string) {
 	switch v.Kind() {
 	case reflect.String:
 		if v.Len() > 0 && v.Type() == reflect.TypeFor[string]() {
@@ -47,7 +47,7 @@ func redact(v reflect.Value, field string) {
 			v.Set(reflect.AppendSlice(reflect.Zero(v.Type()), v))
 		}
 		for i := range v.Len() {
-			redact(v.Index(i), field)
+			redactValue(v.Index(i), field)
 		}
 	case reflect.Map:
 		if v.Len() > 0 {
@@ -71,7 +71,7 @@ func redact(v reflect.Value, field string) {
 func redactedCopy(v reflect.Value, field string) reflect.Value {
 	c := reflect.New(v.Type()).Elem()
 	c.Set(v)
-	redact(c, field)
+	redactValue(c, field)
 	return c
 }
 
@@ -106,7 +106,7 @@ func recordHeadline(r *control.Record) string {
 func redactFields(v reflect.Value) {
 	for i := range v.NumField() {
 		if f := v.Field(i); f.CanSet() && !f.IsZero() {
-			redact(f, v.Type().Field(i).Name)
+			redactValue(f, v.Type().Field(i).Name)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/config"
+	"haven/config/redact"
 	"haven/control"
 	"haven/control/health"
 	"haven/control/internal/wire"
@@ -171,7 +171,7 @@ func (s *Server) Report() control.Report {
 	status.Groups = slices.Clone(status.Groups)
 	for i, g := range status.Groups {
 		if strings.Contains(g.Line, "::") { // it has arguments
-			status.Groups[i].Line = config.HidePasswords(g.Line)
+			status.Groups[i].Line = redact.HidePasswords(g.Line)
 		}
 	}
 	return control.Report{Status: withDirectorDetails(status, directors), Timestamp: s.now().UnixMilli(), Links: links, Health: h}

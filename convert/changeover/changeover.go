@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 // Conversion is the result of a converter.
@@ -29,8 +30,8 @@ type Conversion struct {
 	// running yet. Complete prepends the steps that establish this.
 	Plan Plan
 
-	examples []string       // placeholder addresses of nodes
-	existing *config.Loaded // the haven.toml that Text is appended to; nil: Text is a whole file
+	examples []string          // placeholder addresses of nodes
+	existing *haventoml.Loaded // the haven.toml that Text is appended to; nil: Text is a whole file
 }
 
 // Defaults returns the cluster of a haven.toml that has only a name and these nodes. They have no addresses.
@@ -39,7 +40,7 @@ func Defaults(name string, nodes ...string) config.Cluster {
 	for i := range min(max(len(nodes), 1), 3) { // the defaults are the same from three nodes on
 		text += fmt.Sprintf("n%d = [\"192.0.2.%d\"]\n", i, i+1)
 	}
-	loaded, err := config.Parse("", []byte(text))
+	loaded, err := haventoml.Parse("", []byte(text))
 	if err != nil {
 		panic("changeover: a cluster of nothing but nodes is valid: " + err.Error())
 	}
@@ -73,7 +74,7 @@ type Site struct {
 	// File is the path that the output goes to; empty: not known.
 	File string
 	// Existing is what File has already, if that is a haven.toml. Its name and nodes stay.
-	Existing *config.Loaded
+	Existing *haventoml.Loaded
 }
 
 // Complete gives every node its addresses, and puts the preparations in front of the plan.
@@ -91,14 +92,14 @@ func (c *Conversion) Complete(ctx context.Context, site Site) {
 // Text returns the haven.toml, or the tables for the end of an existing one. Call Complete first.
 func (c *Conversion) Text() string {
 	if c.existing != nil {
-		return config.FormatAddition(&c.Cluster, c.existing)
+		return haventoml.FormatAddition(&c.Cluster, c.existing)
 	}
-	text := config.Format(&c.Cluster)
+	text := haventoml.Format(&c.Cluster)
 
 	// Omit the top-level settings if they all have their default values.
 	defaults := Defaults(c.Cluster.Name, NodeNames(&c.Cluster)...)
 	defaults.FailbackDelay = c.Cluster.FailbackDelay // no default depends on it
-	if top, _, _ := strings.Cut(config.Format(&defaults), "\n\n"); strings.HasPrefix(text, top+"\n\n") {
+	if top, _, _ := strings.Cut(haventoml.Format(&defaults), "\n\n"); strings.HasPrefix(text, top+"\n\n") {
 		short, _, _ := strings.Cut(top, "\n")
 		if defaults.FailbackDelay > 0 {
 			short += fmt.Sprintf("\nfailback_delay = %q", config.FormatDuration(defaults.FailbackDelay))
@@ -120,7 +121,7 @@ func (c *Conversion) Text() string {
 // adaptToExisting adapts the conversion to the existing file, whose settings are kept.
 func (c *Conversion) adaptToExisting() {
 	settings := func(c config.Cluster) []string {
-		top, _, _ := strings.Cut(config.Format(&c), "\n[nodes]")
+		top, _, _ := strings.Cut(haventoml.Format(&c), "\n[nodes]")
 		return strings.Split(top, "\n")[1:] // the first is the name
 	}
 	known := append(settings(c.existing.Cluster), settings(Defaults("c", NodeNames(&c.Cluster)...))...)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 // pair returns a conversion of two nodes with these addresses.
@@ -55,7 +56,7 @@ func TestAddressesOfNodes(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			c := pair(test.n1, test.n2)
 			c.Complete(t.Context(), test.site)
-			loaded, err := config.Parse("haven.toml", []byte(c.Text()))
+			loaded, err := haventoml.Parse("haven.toml", []byte(c.Text()))
 			if err != nil {
 				t.Fatalf("%v\n%s", err, c.Text())
 			}
@@ -85,14 +86,14 @@ func TestAddressesOfGroups(t *testing.T) {
 func TestAppend(t *testing.T) {
 	const head = "cluster = \"old\"\n[nodes]\nn1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\nw1 = { addresses = [\"10.0.0.13\"], witness = true }"
 	for _, before := range []string{head, head + "\n[groups]\n", head + "\n[groups]\nmail = \"n2 10.0.0.101\"\n"} {
-		existing, err := config.Parse("haven.toml", []byte(before))
+		existing, err := haventoml.Parse("haven.toml", []byte(before))
 		if err != nil {
 			t.Fatal(err)
 		}
 		c := pair(nil, nil)
 		c.Cluster.BootAlone = config.BootTakeover
 		c.Complete(t.Context(), Site{Existing: existing})
-		loaded, err := config.Parse("haven.toml", []byte(before+c.Text()))
+		loaded, err := haventoml.Parse("haven.toml", []byte(before+c.Text()))
 		if err != nil {
 			t.Fatalf("%v\n%s", err, before+c.Text())
 		}

@@ -1,11 +1,14 @@
 package changeover
 
-import "haven/config"
+import (
+	"haven/config"
+	"haven/config/redact"
+)
 
 // RedactPasswords removes passwords from the messages, which tend to be shared, and warns if the
 // output contains any. Call it last.
 func (c *Conversion) RedactPasswords() {
-	censor := config.Censor(&c.Cluster)
+	censor := redact.Censor(&c.Cluster)
 	for i := range c.Warnings {
 		p := &c.Warnings[i]
 		p.What, p.Excerpt = censor(p.What), censor(p.Excerpt)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/internal/phrase"
 	"haven/internal/process"
 )
@@ -77,7 +78,7 @@ func distributionStep(c *config.Cluster, from string) Step {
 			s.Commands = append(s.Commands,
 				fmt.Sprintf("haven key witness /run/witness.key && scp -p /run/witness.key %s:%s && rm /run/witness.key", sshTarget(n.Name), keyFile),
 				fmt.Sprintf("ssh %s %s", sshTarget(n.Name),
-					process.Quote("printf %b "+process.Quote(strings.ReplaceAll(config.Format(c.Public()), "\n", `\n`))+" >"+ConfigFile)))
+					process.Quote("printf %b "+process.Quote(strings.ReplaceAll(haventoml.Format(c.Public()), "\n", `\n`))+" >"+ConfigFile)))
 		case n.Name != from:
 			s.Commands = append(s.Commands, fmt.Sprintf("scp -p %s %s %s:/etc/haven/", keyFile, ConfigFile, sshTarget(n.Name)))
 		}

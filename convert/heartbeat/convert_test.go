@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config"
+	"haven/config/haventoml"
 	"haven/config/heartbeat"
 	"haven/convert/changeover"
 )
@@ -55,8 +55,8 @@ func TestConvert(t *testing.T) {
 				t.Fatal(err)
 			}
 			made.Complete(t.Context(), changeover.Site{})
-			text := config.Format(&made.Cluster)
-			if _, err := config.Parse("haven.toml", []byte(text)); err != nil || !strings.Contains(text, test.want) {
+			text := haventoml.Format(&made.Cluster)
+			if _, err := haventoml.Parse("haven.toml", []byte(text)); err != nil || !strings.Contains(text, test.want) {
 				t.Errorf("%v, or %s is missing in\n%s", err, test.want, text)
 			}
 			if said := made.Warnings.Error() + made.Plan.String(); !strings.Contains(said, test.said) {
@@ -91,7 +91,7 @@ func TestConvertElsewhere(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if text := config.Format(&made.Cluster); !strings.Contains(text, test.want) {
+		if text := haventoml.Format(&made.Cluster); !strings.Contains(text, test.want) {
 			t.Error(text)
 		}
 		if warning := made.Warnings.Error(); !strings.Contains(warning, test.warning) {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config"
+	"haven/config/haventoml"
 )
 
 func TestHooks(t *testing.T) {
@@ -59,7 +59,7 @@ func TestHooks(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := withScript(t, root+test.text, "role.sh", test.body)
-			got := config.FormatFragment(&c.Cluster)
+			got := haventoml.FormatFragment(&c.Cluster)
 			for _, want := range test.want {
 				if !strings.Contains(got, want) {
 					t.Errorf("%s is missing in:\n%s", want, got)

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/convert/changeover"
 )
 
@@ -41,7 +42,7 @@ func verify(c *changeover.Conversion) {
 	for i, n := range c.Cluster.Nodes {
 		text += fmt.Sprintf("%q = [\"198.18.255.%d\"]\n", n.Name, i+1)
 	}
-	_, err := config.Parse("", []byte(text+config.FormatFragment(&c.Cluster)))
+	_, err := haventoml.Parse("", []byte(text+haventoml.FormatFragment(&c.Cluster)))
 	mistakes, _ := errors.AsType[config.Problems](err)
 	for _, p := range mistakes {
 		c.Warnings = append(c.Warnings, config.Problem{What: "the output needs a fix: " + p.What, Fix: p.Fix})
@@ -58,10 +59,10 @@ func convert(t testing.TB, texts ...string) *changeover.Conversion {
 }
 
 // parse loads the converter's output as a haven.toml. nodes is the body of [nodes].
-func parse(t testing.TB, c *changeover.Conversion, nodes string) *config.Loaded {
+func parse(t testing.TB, c *changeover.Conversion, nodes string) *haventoml.Loaded {
 	t.Helper()
-	text := "cluster = \"web\"\n[nodes]\n" + nodes + config.FormatFragment(&c.Cluster)
-	loaded, err := config.Parse("haven.toml", []byte(text))
+	text := "cluster = \"web\"\n[nodes]\n" + nodes + haventoml.FormatFragment(&c.Cluster)
+	loaded, err := haventoml.Parse("haven.toml", []byte(text))
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
@@ -318,7 +319,7 @@ func TestGroups(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := convert(t, test.first, test.second)
-			got, _, _ := strings.Cut(strings.TrimSpace(strings.TrimPrefix(config.FormatFragment(&c.Cluster), "[groups]\n")), "\n\n[checks.")
+			got, _, _ := strings.Cut(strings.TrimSpace(strings.TrimPrefix(haventoml.FormatFragment(&c.Cluster), "[groups]\n")), "\n\n[checks.")
 			if d := cmp.Diff(test.want, got); d != "" {
 				t.Error(d)
 			}
@@ -376,7 +377,7 @@ func TestDirectors(t *testing.T) {
 			text := small + "virtual_server_group www {\n 10.0.0.100-101 80\n 10.0.0.100 443\n}\n" +
 				fmt.Sprintf("virtual_server %s {\n%s\nreal_server 10.0.0.21 80 {\n%s\n}\n}\n", test.head, test.options, test.server)
 			c := convert(t, text)
-			got := config.FormatFragment(&c.Cluster)
+			got := haventoml.FormatFragment(&c.Cluster)
 			for _, line := range test.want {
 				if !strings.Contains(got, line) {
 					t.Errorf("%s is missing in:\n%s", line, got)

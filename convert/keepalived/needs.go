@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 // tracks returns what the group's instances track on a node, each test once.
@@ -35,7 +36,7 @@ func (g *group) tracks(node string) []track {
 // definition returns a text that is equal for checks which differ only in their names.
 func definition(s config.ServiceCheck) string {
 	s.Name = "x"
-	return config.FormatFragment(&config.Cluster{Checks: []config.ServiceCheck{s}})
+	return haventoml.FormatFragment(&config.Cluster{Checks: []config.ServiceCheck{s}})
 }
 
 // needs converts what the nodes track to checks. What differs between nodes becomes a check for each.

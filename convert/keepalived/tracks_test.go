@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/convert/changeover"
 	"haven/internal/process"
 )
@@ -164,7 +165,7 @@ func TestTracks(t *testing.T) {
 			}
 			c := convert(t, scripts+test.top+vrrp("web", 1, 100, test.first+address), scripts+test.top+vrrp("web", 1, test.priority, test.second+address))
 			parse(t, c, pair)
-			got, warning := config.FormatFragment(&c.Cluster), c.Warnings.Error()
+			got, warning := haventoml.FormatFragment(&c.Cluster), c.Warnings.Error()
 			for _, key := range test.keys {
 				if !strings.Contains(got, key) {
 					t.Errorf("%s is missing in:\n%s", key, got)
@@ -181,7 +182,7 @@ func TestTracks(t *testing.T) {
 func TestScriptUser(t *testing.T) {
 	c := convert(t, "global_defs {\n script_user root\n}\nvrrp_script chk {\n script \"true && true\"\n}\n"+watched("track_script {\nchk\n}")+
 		"virtual_server 10.0.0.100 80 {\n protocol TCP\n real_server 10.0.0.21 80 {\n MISC_CHECK {\n misc_path \"/bin/true\"\n }\n }\n}\n")
-	if text := config.FormatFragment(&c.Cluster); strings.Count(text, `user = "root"`) != 2 {
+	if text := haventoml.FormatFragment(&c.Cluster); strings.Count(text, `user = "root"`) != 2 {
 		t.Error(text)
 	}
 	if warning := c.Warnings.Error(); strings.Contains(warning, "nobody") {

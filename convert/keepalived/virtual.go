@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 // director is a virtual_server in the file of one node.
@@ -440,7 +441,7 @@ func (g *group) owns(services []config.Virtual) bool {
 func (r *reader) compareDirectors(first, second *director, on, other string) {
 	fragment := func(d config.Director) string {
 		d.Name = first.Name
-		return config.FormatFragment(&config.Cluster{Directors: []config.Director{d}})
+		return haventoml.FormatFragment(&config.Cluster{Directors: []config.Director{d}})
 	}
 	if text := differences(on, fragment(first.Director), other, fragment(second.Director)); text != "" {
 		r.warn(second.place, fmt.Sprintf("virtual_server %s is not the same on %s and %s: %s", first.Virtual[0], on, other, text),

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/test/noneignored"
 )
 
@@ -277,7 +278,7 @@ func TestNoWordIsIgnored(t *testing.T) {
 		for i := range c.Warnings {
 			c.Warnings[i].Excerpt = "" // quoting the line does not count as reporting it
 		}
-		return config.Format(&c.Cluster) + strings.Join(c.Unsupported, "\n"), c.Warnings
+		return haventoml.Format(&c.Cluster) + strings.Join(c.Unsupported, "\n"), c.Warnings
 	}
 	file := func(n int) string { return fmt.Sprintf(everything, fmt.Sprint(n), fmt.Sprint(3-n)) }
 	second := file(2)
@@ -361,7 +362,7 @@ func TestAdvice(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			c := convert(t, test.files...)
 			parse(t, c, "n1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\n")
-			if text := config.Format(&c.Cluster); !strings.Contains(text, test.made) {
+			if text := haventoml.Format(&c.Cluster); !strings.Contains(text, test.made) {
 				t.Errorf("%s is missing in:\n%s", test.made, text)
 			}
 			if len(test.warning) > 0 && !slices.ContainsFunc(c.Warnings, func(w config.Problem) bool {
@@ -384,7 +385,7 @@ func TestOwnService(t *testing.T) {
 	c := convert(t, node(1, 100), node(2, 90))
 	want := "[groups]\ndb = { line = \"n1,n2 10.0.0.100/24/eth0\", auto_failback = true, needs = [{ check = \"tcp-3306\", strict = true }] }\n\n" +
 		"[checks.tcp-3306]\ntype = \"tcp\"\nretry = 2\nretry_delay = \"1s\"\nport = 3306\n"
-	if got := config.FormatFragment(&c.Cluster); got != want {
+	if got := haventoml.FormatFragment(&c.Cluster); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 	parse(t, c, "n1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\n")
@@ -397,13 +398,13 @@ func TestOwnService(t *testing.T) {
 	for program, own := range map[string]bool{"kill -9 $(cat /var/run/keepalived.pid)": true, "systemctl stop keepalived": true, "logger down": false} {
 		c := convert(t, strings.Replace(node(1, 100), "notify_down /opt/stop-keepalived.sh", `notify_down "`+program+`"`, 1))
 		if (len(c.Cluster.Directors) == 0) != own {
-			t.Errorf("%s: %s", program, config.FormatFragment(&c.Cluster))
+			t.Errorf("%s: %s", program, haventoml.FormatFragment(&c.Cluster))
 		}
 	}
 	// The same two servers in both files are a pool.
 	pool := strings.Replace(node(1, 100), "real_server 10.0.0.11 3306", "real_server 10.0.0.12 3306 {\nTCP_CHECK {\n}\n}\nreal_server 10.0.0.11 3306", 1)
-	if c := convert(t, pool, pool); len(c.Cluster.Directors) != 1 || strings.Contains(config.FormatFragment(&c.Cluster), "port = 3306") {
-		t.Error(config.FormatFragment(&c.Cluster))
+	if c := convert(t, pool, pool); len(c.Cluster.Directors) != 1 || strings.Contains(haventoml.FormatFragment(&c.Cluster), "port = 3306") {
+		t.Error(haventoml.FormatFragment(&c.Cluster))
 	}
 }
 
@@ -428,7 +429,7 @@ func TestBracesInCommands(t *testing.T) {
 		"/bin/sh -c 'test -e ${F:-/x}'":                       "${F:-/x}",
 	} {
 		c := convert(t, "vrrp_script a {\n script \""+command+"\"\n}\n"+watched("track_script {\na\n}"))
-		if got := config.FormatFragment(&c.Cluster); !strings.Contains(got, word) || !strings.Contains(c.Warnings.Error(), word+" stays in the command") {
+		if got := haventoml.FormatFragment(&c.Cluster); !strings.Contains(got, word) || !strings.Contains(c.Warnings.Error(), word+" stays in the command") {
 			t.Errorf("%s\n%v", got, c.Warnings)
 		}
 	}

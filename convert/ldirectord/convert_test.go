@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/config/ldirectord"
 	"haven/test/noneignored"
 )
@@ -73,7 +74,7 @@ virtual=10.0.0.102:5060
 			return err.Error(), nil
 		}
 		c := Convert(f)
-		return config.FormatFragment(&config.Cluster{Directors: c.Directors, Alerts: c.Alerts}) + strings.Join(append(c.Resources, c.Unsupported...), "\n"), f.Warnings
+		return haventoml.FormatFragment(&config.Cluster{Directors: c.Directors, Alerts: c.Alerts}) + strings.Join(append(c.Resources, c.Unsupported...), "\n"), f.Warnings
 	},
 		"/alive:,",    // the comma is optional
 		"service=sip", // implied by the port

@@ -13,6 +13,7 @@ import (
 	"haven/agents"
 	"haven/agents/standard"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/convert/changeover"
 	"haven/resources"
 	"haven/test/machine"
@@ -42,7 +43,7 @@ func convert(t *testing.T, cib, corosync File, registry *agents.Registry) *chang
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := config.Format(&made.Cluster)
+	text := haventoml.Format(&made.Cluster)
 	if _, err := (standard.Source{File: "haven.toml", Text: text}).Read(); err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
@@ -68,7 +69,8 @@ func set(kind string, pairs ...string) string {
 }
 
 func params(pairs ...string) string { return set("instance_attributes", pairs...) }
-func meta(pairs ...string) string   { return set("meta_attributes", pairs...) }
+
+func meta(pairs ...string) string { return set("meta_attributes", pairs...) }
 
 func resource(id, agent string, parts ...string) string {
 	class, kind, _ := strings.Cut(agent, ":")
@@ -263,7 +265,7 @@ func TestExamples(t *testing.T) {
 		t.Run(e.name, func(t *testing.T) {
 			cib, corosync := e.files(t)
 			made := convert(t, cib, corosync, registry)
-			text := config.Format(&made.Cluster)
+			text := haventoml.Format(&made.Cluster)
 			expect := func(text string, parts []string, wanted bool) {
 				for _, part := range parts {
 					if strings.Contains(text, part) != wanted {
@@ -315,7 +317,7 @@ func TestUnknownParameter(t *testing.T) {
 	cib, corosync := example{resources: resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100", "netmask=24"))}.files(t)
 	made := convert(t, cib, corosync, standard.New(standard.Options{Programs: resources.Programs{Purpose: "meta-data"}}))
 	if len(made.Unsupported) != 1 || !strings.Contains(made.Unsupported[0], "parameter netmask of vip") || made.Cluster.Groups[0].Resources[0].Agent != "IPaddr2" {
-		t.Errorf("left out: %q\n%s", made.Unsupported, config.Format(&made.Cluster))
+		t.Errorf("left out: %q\n%s", made.Unsupported, haventoml.Format(&made.Cluster))
 	}
 }
 
@@ -341,7 +343,7 @@ func fuzzed(t *testing.T, cib, corosync File) {
 	if _, mistakes := errors.AsType[config.Problems](err); err != nil && !mistakes {
 		t.Fatal(err)
 	} else if err == nil {
-		_ = config.Format(&made.Cluster) + made.Plan.String()
+		_ = haventoml.Format(&made.Cluster) + made.Plan.String()
 	}
 }
 

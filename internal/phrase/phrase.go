@@ -3,6 +3,7 @@ package phrase
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -51,7 +52,7 @@ func Count(n int, noun string) string {
 }
 
 // Duration formats a measured time, rounded for display: 120µs, 15ms, 1.2s, 12m34s. A configured
-// time is exact; see config.Span.
+// time is exact; see config.FormatDuration.
 func Duration(d time.Duration) string {
 	switch {
 	case d < time.Millisecond:
@@ -69,4 +70,13 @@ func Tenths(d time.Duration) string {
 		return d.Round(time.Millisecond).String()
 	}
 	return d.Round(100 * time.Millisecond).String()
+}
+
+// QuotedAnd formats names as "a", "b" and "c".
+func QuotedAnd(names []string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = strconv.Quote(name)
+	}
+	return And(quoted)
 }

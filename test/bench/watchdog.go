@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"haven/config"
+	"haven/config/failover"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
 )
@@ -79,7 +79,7 @@ func statedTakeover(t *table, p testcluster.Programs, _ int) error {
 		if err != nil {
 			return err
 		}
-		var stated struct{ Takeover []config.Estimate }
+		var stated struct{ Takeover []failover.Estimate }
 		if json.Unmarshal([]byte(out), &stated) != nil || len(stated.Takeover) != 1 || stated.Takeover[0].PowerCut.Max == 0 {
 			return fmt.Errorf("haven configure verify states no failover time: %s", out)
 		}

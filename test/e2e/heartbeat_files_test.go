@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/config"
+	"haven/config/haventoml"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
 	"haven/test/machine"
@@ -169,7 +169,7 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
-	converted, err := config.Parse("haven.toml", []byte(text))
+	converted, err := haventoml.Parse("haven.toml", []byte(text))
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}

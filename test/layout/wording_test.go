@@ -26,7 +26,7 @@ var readsWords = map[string]string{
 	"test/simulation/draw_faults.go":  "the lines of a script",
 	"cmd/haven/since.go":              "what an operator types",
 	"config/ldirectord/pattern.go":    "package regexp",
-	"config/load.go":                  "the TOML decoder",
+	"config/haventoml/load.go":        "the TOML decoder",
 	"control/doctor/addresses.go":     "networkctl",
 	"control/doctor/firewall.go":      "ufw",
 	"control/doctor/firewalld.go":     "firewall-cmd",

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config"
+	"haven/config/haventoml"
 )
 
 // Every block of TOML is a configuration without mistakes or warnings. It may omit the cluster's name, the nodes and the groups.
@@ -18,7 +18,7 @@ func TestConfigurationsAreRight(t *testing.T) {
 			if block.Language != "toml" {
 				continue
 			}
-			if loaded, err := config.Parse("haven.toml", []byte(whole(block.Text))); err != nil {
+			if loaded, err := haventoml.Parse("haven.toml", []byte(whole(block.Text))); err != nil {
 				t.Errorf("%s:%d:\n%v", page.Path, block.Line, err)
 			} else if len(loaded.Warnings) > 0 {
 				t.Errorf("%s:%d:\n%v", page.Path, block.Line, loaded.Warnings)

@@ -10,6 +10,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 // apply offers the newest file to the whole cluster, as `haven configure apply`
@@ -102,8 +103,8 @@ func (w *World) changed() {
 // newest file.
 func (w *World) refused() error {
 	file := w.file
-	mistakes, _ := config.Validate(&file, config.Nowhere)
-	more, _ := config.DefaultRequires(&file, config.Nowhere)
+	mistakes, _ := haventoml.Validate(&file, config.Nowhere)
+	more, _ := haventoml.DefaultRequires(&file, config.Nowhere)
 	mistakes = append(mistakes, more...)
 	if len(mistakes) > 0 {
 		return fmt.Errorf("the file is refused: %s", mistakes[0].What)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 var seeds = flag.Uint64("seeds", 40, "how many seeds TestSeeds runs")
@@ -60,8 +61,8 @@ func TestDrawnConfigurationsAreAccepted(t *testing.T) {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 		}
-		mistakes, _ := config.Validate(&w.file, config.Nowhere)
-		later, _ := config.DefaultRequires(&w.file, config.Nowhere)
+		mistakes, _ := haventoml.Validate(&w.file, config.Nowhere)
+		later, _ := haventoml.DefaultRequires(&w.file, config.Nowhere)
 		for _, p := range append(mistakes, later...) {
 			t.Errorf("seed %d: %v\n%s", seed, p, s)
 		}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/config/key"
 	"haven/membership"
 	"haven/membership/rpc"
@@ -68,7 +69,7 @@ func attack(name, victim string) error {
 
 // start joins the cluster under a name, from the witness's addresses. honest: that is the witness's own name.
 func start(name string) (m *membership.Membership, honest bool, err error) {
-	file, err := config.Load("/etc/haven/haven.toml")
+	file, err := haventoml.Load("/etc/haven/haven.toml")
 	if err != nil {
 		return nil, false, err
 	}

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"haven/config"
+	"haven/config/haventoml"
 	"haven/config/key"
 	"haven/internal/atomicfile"
 	"haven/test/lab"
@@ -166,7 +166,7 @@ func (c *Cluster) keyFile(n *lab.Node) (string, error) {
 func witnessKeyFile(n *lab.Node) string { return filepath.Join(n.Dir(), "witness-key") }
 
 func isWitness(n *lab.Node) bool {
-	file, err := config.Load(ConfigFile(n))
+	file, err := haventoml.Load(ConfigFile(n))
 	if err != nil {
 		// A test has broken the configuration: go by the key of an earlier start.
 		_, err := os.Stat(witnessKeyFile(n))

@@ -1,0 +1,197 @@
+package failover
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/internal/phrase"
+)
+
+// describeLastNode describes whether the last of three or more nodes continues alone.
+func describeLastNode(c *config.Cluster) string {
+	voters := c.Voters()
+	if len(voters) < 3 {
+		return ""
+	}
+	var eligible, ineligible []string
+	reason := ""
+	for i, one := range voters {
+		for _, other := range voters[i+1:] {
+			_, conflict := c.Pair(one, other)
+			if conflict == "" && c.TwoNode != config.StopAlone {
+				eligible = append(eligible, one+" and "+other)
+			} else {
+				ineligible = append(ineligible, one+" and "+other)
+				reason = cmp.Or(reason, conflict, `two_node = "stop"`)
+			}
+		}
+	}
+	const last = "when nodes are lost one after the other, with a minute between, the last one goes on alone"
+	switch {
+	case len(ineligible) == 0:
+		return fmt.Sprintf("%s (two_node = %q)\n", last, c.TwoNode)
+	case len(eligible) == 0:
+		return fmt.Sprintf("two of the %d voting nodes must be online: %s\n", len(voters), reason)
+	}
+	return fmt.Sprintf("%s (two_node = %q), but not of %s: %s\n", last, c.TwoNode, strings.Join(ineligible, ", nor of "), reason)
+}
+
+// describeDatabase says when the group's database fails over, and what that can lose.
+func (t Estimate) describeDatabase() []string {
+	switch {
+	case t.Replication == "" || t.CutOff.Never != "":
+		return nil
+	case t.Replication == config.Asynchronous:
+		lines := []string{"only to a replica within max_lag; the writes that it has not received are lost"}
+		if t.Overlap > 0 {
+			lines = append(lines, "Redis and Valkey wait about 4s more, until the old primary refuses writes")
+		}
+		return lines
+	case t.Endless:
+		return []string{"only to a replica that is in sync; after a cut network, the writes of one side are lost"}
+	case t.Replication == config.Strict:
+		return []string{"no acknowledged write is lost, and only one server acknowledges writes; without a replica, writes wait"}
+	}
+	return []string{
+		"no acknowledged write is lost, and only one server acknowledges writes",
+		"without a replica in sync the primary goes on alone, and does not fail over",
+	}
+}
+
+// describeOverlap describes how long both sides may run the group; empty: never.
+func (t Estimate) describeOverlap() string {
+	both := "both sides run it"
+	if t.Replication != "" {
+		both = "both sides can take writes"
+	}
+	switch {
+	case t.Endless:
+		return both + " until the network is fixed"
+	case t.Overlap > 0:
+		if t.Replication != "" {
+			both += " (not with Redis or Valkey)"
+		}
+		return fmt.Sprintf("%s for up to %s, and while the previous owner stops it", both, config.RoundedDuration(t.Overlap-t.Stop))
+	}
+	return ""
+}
+
+// slowDevices returns the fence devices whose timeout exceeds the head start in a fence race.
+func slowDevices(c *config.Cluster) []string {
+	var slow []string
+	for i := range c.Fencing {
+		if d := &c.Fencing[i]; d.Agent != config.FenceManual && c.Deadtime+d.Timeout > c.FenceDelay {
+			slow = append(slow, d.Name)
+		}
+	}
+	return slow
+}
+
+// Report describes the failover times of all groups and their assumptions. It is empty without
+// groups.
+func Report(c *config.Cluster) string {
+	times := Estimates(c)
+	if len(times) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	b.WriteString("when the owner dies or is cut off, its groups start elsewhere after:\n")
+	times = mergeEqual(times)
+	width := 0
+	for _, t := range times {
+		width = max(width, len([]rune(t.Group)))
+	}
+	for _, t := range times {
+		fmt.Fprintf(&b, "  %-*s  %s\n", width, t.Group, t.CutOff)
+		for _, line := range t.describeDatabase() {
+			fmt.Fprintf(&b, "  %-*s  %s\n", width, "", line)
+		}
+		if both := t.describeOverlap(); both != "" {
+			fmt.Fprintf(&b, "  %-*s  where the network is cut, %s\n", width, "", both)
+		}
+		if t.After != nil {
+			fmt.Fprintf(&b, "  %-*s  %s\n", width, "", t.After)
+		}
+	}
+	if c.UsesTwoNodeFencing() {
+		fmt.Fprintf(&b, "  fence_delay %s is included: twice if the surviving node runs fewer groups, and once more if it is not first in [nodes]\n",
+			config.FormatDuration(c.FenceDelay))
+		if slow := slowDevices(c); len(slow) > 0 {
+			limit := c.FenceDelay - c.Deadtime
+			fmt.Fprintf(&b, "  fencing must finish within %s (fence_delay minus deadtime), or both nodes may be switched off; "+
+				"the timeout of %s allows more: check the log for the real time\n", config.FormatDuration(limit), phrase.QuotedAnd(slow))
+		}
+	}
+	if c.Watchdog.Enabled() {
+		fmt.Fprintf(&b, "  a node that is cut off feeds its watchdog for %s more (stop_time); if its stop then outlasts the watchdog's timeout, it is reset\n",
+			config.FormatDuration(c.Watchdog.EffectiveStopTime()))
+	}
+	if last := describeLastNode(c); last != "" {
+		b.WriteString("  " + last)
+	}
+	fmt.Fprintf(&b, "  this holds with a delay of at most %s from node to node\n", config.FormatDuration(delayLimit(c).Truncate(time.Millisecond)))
+	if risks := twoOwnerRisks(c); len(risks) > 0 {
+		b.WriteString("a group can also run twice:\n  " + strings.Join(risks, "\n  ") + "\n")
+	}
+	return b.String()
+}
+
+// mergeEqual merges groups with identical descriptions into one entry, if there are more than five of them.
+func mergeEqual(times []Estimate) (folded []Estimate) {
+	key := func(t Estimate) string {
+		return t.CutOff.String() + "\n" + t.describeOverlap() + "\n" + t.After.String() + "\n" + string(t.Replication)
+	}
+	count := map[string]int{}
+	for _, t := range times {
+		count[key(t)]++
+	}
+	for _, t := range times {
+		n := count[key(t)]
+		if n > 5 {
+			count[key(t)] = 0 // skip the others
+			t.Group = fmt.Sprintf("%s and %d more", t.Group, n-1)
+		}
+		if n > 0 {
+			folded = append(folded, t)
+		}
+	}
+	return folded
+}
+
+// twoOwnerRisks returns the known limits that apply to a configuration and end with two owners, beyond
+// those of a cut network. docs/known-limits.md explains them.
+func twoOwnerRisks(c *config.Cluster) (risks []string) {
+	some := func(holds func(*config.Group) bool) bool {
+		return slices.ContainsFunc(c.Groups, func(g config.Group) bool { return len(g.Nodes) > 1 && holds(&g) })
+	}
+	if !c.UsesTwoNodeFencing() && some(func(g *config.Group) bool { return g.Requires == config.RequiresNothing && outlivesDaemon(g) }) {
+		risks = append(risks, `if it requires nothing, and its owner's havend stays down while the machine is up: services keep running there`)
+	}
+	if !c.UsesTwoNodeFencing() && some(func(g *config.Group) bool { return g.Requires == config.RequiresQuorum }) {
+		risks = append(risks, `if it requires quorum, and its owner is a virtual machine that resumes after a pause; only fencing prevents that`)
+	}
+	if len(c.Voters()) == 2 && c.BootAlone == config.BootTakeover {
+		risks = append(risks, `if a node boots and does not hear the other one (boot_alone = "takeover"), even after a failed stop there`)
+	}
+	if some(func(g *config.Group) bool { return g.Requires != config.RequiresNothing || c.UsesTwoNodeFencing() }) {
+		risks = append(risks, "if a restored, copied or removed node boots while the network is cut: empty its state directory first")
+	}
+	switchesPower := func(d config.FenceDevice) bool {
+		return d.Agent != config.FenceManual && d.Agent != config.FenceWatchdog
+	}
+	if slices.ContainsFunc(c.Fencing, switchesPower) {
+		risks = append(risks, "if a node moves to another machine, and its fence device still switches the previous one")
+	}
+	return risks
+}
+
+// outlivesDaemon reports whether part of the group keeps serving after a failover, on a node whose daemon is dead.
+func outlivesDaemon(g *config.Group) bool {
+	synchronous := func(r config.Resource) bool { return r.Replication.WaitsForReplica() }
+	rest := config.Group{Resources: slices.DeleteFunc(slices.Clone(g.Resources), synchronous)}
+	return len(rest.Resources) > 0 && !rest.AddressesOnly()
+}

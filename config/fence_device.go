@@ -1,0 +1,130 @@
+package config
+
+import (
+	"slices"
+	"time"
+)
+
+// FenceDevice is one [fencing.NAME]: a way to make sure that a node is off.
+type FenceDevice struct {
+	Name    string   `json:"name"`
+	Agent   string   `json:"agent"`   // a fence agent's program such as fence_ipmilan; manual; watchdog
+	Targets []string `json:"targets"` // the nodes it can fence
+	// Ports maps a target to the device's name for it, such as an outlet number or a virtual machine.
+	// The default is the node's name.
+	Ports  map[string]string `json:"ports,omitempty"`
+	Params map[string]string `json:"params,omitempty"` // sent to the agent as they are
+	// Level is 1 to 9. All devices of a target's lowest level must succeed; if one fails, the next
+	// level is tried.
+	Level int `json:"level"`
+	// Action is "reboot" (power off, confirm, power on; the default) or "off".
+	Action          string        `json:"action"`
+	Timeout         time.Duration `json:"timeout"`          // for one call of the agent; a timeout is a failure
+	Retries         int           `json:"retries"`          // further calls after a failed one, per fencing attempt
+	MonitorInterval time.Duration `json:"monitor_interval"` // between two checks of the device's health
+
+	Line int `json:"-"` // line number, for messages
+}
+
+// The native fence agents.
+const (
+	// FenceManual waits for an operator's confirmation (`haven node confirm-fenced`).
+	FenceManual = "manual"
+	// FenceWatchdog waits until the target's watchdog has certainly reset it.
+	FenceWatchdog = "watchdog"
+)
+
+// WatchdogMode sets whether a node must have a watchdog.
+type WatchdogMode string
+
+// The values of mode in [watchdog].
+const (
+	WatchdogOff       WatchdogMode = "off"
+	WatchdogAutomatic WatchdogMode = "automatic" // armed if the node has one
+	WatchdogRequired  WatchdogMode = "required"  // a node without one starts no exclusive resource
+)
+
+// Watchdog is the device that resets a node whose daemon no longer feeds it.
+// The zero value is off.
+type Watchdog struct {
+	Device  string        `json:"device,omitempty"` // /dev/watchdog
+	Mode    WatchdogMode  `json:"mode,omitempty"`
+	Timeout time.Duration `json:"timeout,omitempty"` // the driver may round it; zero: the driver's default
+	// StopTime is how long a node whose lease has expired keeps feeding the watchdog while it stops
+	// its groups. Zero: MinStopTime.
+	StopTime time.Duration `json:"stop_time,omitempty"`
+}
+
+// EffectiveStopTime is StopTime, or its default.
+func (w *Watchdog) EffectiveStopTime() time.Duration { return max(w.StopTime, MinStopTime) }
+
+// Enabled reports whether a watchdog is to be armed.
+func (w *Watchdog) Enabled() bool { return w.Mode == WatchdogAutomatic || w.Mode == WatchdogRequired }
+
+// Devices returns the fence devices of a target, by level and then in the order of the file.
+func (c *Cluster) Devices(target string) []FenceDevice {
+	var devices []FenceDevice
+	for _, d := range c.Fencing {
+		if slices.Contains(d.Targets, target) {
+			devices = append(devices, d)
+		}
+	}
+	slices.SortStableFunc(devices, func(a, b FenceDevice) int { return a.Level - b.Level })
+	return devices
+}
+
+// Defaults of fence devices. The timeout and the retries are Pacemaker's.
+const (
+	DefaultFenceTimeout  = 60 * time.Second
+	DefaultFenceRetries  = 2
+	DefaultFenceInterval = 60 * time.Second
+)
+
+// The values of a fence device's action.
+const (
+	FenceReboot = "reboot"
+	FenceOff    = "off"
+)
+
+// MinStopTime is the shortest stop_time of [watchdog], and its default. A stop can also use
+// most of the watchdog's timeout.
+const MinStopTime = time.Second
+
+// FenceDelayMargin is added to deadtime for the default fence_delay.
+const FenceDelayMargin = 10 * time.Second
+
+// DefaultWatchdog is the default device of [watchdog].
+const DefaultWatchdog = "/dev/watchdog"
+
+// DefaultFenceDelay returns the default fence_delay: long enough for one node to finish fencing
+// before the other begins. It is zero without fence devices.
+func DefaultFenceDelay(c *Cluster) time.Duration {
+	if len(c.Fencing) == 0 {
+		return 0
+	}
+	return c.Deadtime + FenceDelayMargin
+}
+
+// Unfenceable returns those of nodes that no device can fence.
+func (c *Cluster) Unfenceable(nodes []string) []string {
+	var unfenceable []string
+	for _, n := range nodes {
+		if len(c.Devices(n)) == 0 {
+			unfenceable = append(unfenceable, n)
+		}
+	}
+	return unfenceable
+}
+
+// FencingTime returns the longest time for one attempt to fence a node with its devices. It is zero
+// if none of them can switch the node off.
+func FencingTime(devices []FenceDevice) (total time.Duration) {
+	for _, d := range devices {
+		if d.Agent != FenceManual && d.Agent != FenceWatchdog {
+			// Every call but the last may fail just before its timeout, and confirming the power-off takes one
+			// more call.
+			total += time.Duration(d.Retries+2) * d.Timeout
+		}
+	}
+	return total
+}

@@ -1,0 +1,124 @@
+package haventoml
+
+import (
+	"fmt"
+	"slices"
+
+	"haven/config"
+)
+
+// reads expands reads = "DATABASE", the shorthand for a group that follows a database's read replicas.
+func (t table) reads(c *config.Cluster, g *config.Group) {
+	database := t.text("reads", "", "db")
+	if database == "" {
+		return
+	}
+	checks := len(c.Checks)
+	moveByWeight := g.MoveByWeight
+	c.FollowReplicas(g, database)
+	if len(c.Checks) > checks {
+		c.Checks[checks].Line = t.at("reads").Line
+	}
+	g.MoveByWeight = moveByWeight || !t.has("move_by_weight")
+}
+
+// validateReplicaCheck checks the subject of a check of type replica.
+func (v *validator) validateReplicaCheck(s *config.ServiceCheck) {
+	where := v.at("checks", s.Name, "replica")
+	if s.Line > 0 && where.Line == 0 { // it comes from reads
+		where.Line = s.Line
+	}
+	g, known := v.cluster.Group(s.Subject)
+	_, database := g.Database()
+	// agents.Complete may not have marked the database yet.
+	hasPrimary := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "primary" })
+	switch {
+	case !known:
+		v.fail(where, fmt.Sprintf("check %q looks at the replicas of %q, and there is no such group", s.Name, s.Subject), "the name of the database's group")
+	case !database && !hasPrimary:
+		v.fail(where, fmt.Sprintf("check %q looks at the replicas of group %q, which has no replicated database", s.Name, s.Subject),
+			"a group with primary::UNIT in its line")
+	case slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == s.Name }):
+		v.fail(where, fmt.Sprintf("group %q needs check %q, which looks at its own replicas", g.Name, s.Name),
+			"leave the need out: Haven promotes only a replica that is in sync")
+	}
+}
+
+// validateDatabase checks a group with a replicated database. It needs neither fencing nor a watchdog: a
+// partitioned primary acknowledges nothing, because it cannot continue without its replicas unless the log allows it.
+func (v *validator) validateDatabase(g *config.Group) {
+	for i := range g.Resources {
+		r := &g.Resources[i]
+		if r.Replication == "" {
+			continue
+		}
+		where := v.at("groups", g.Name, "line").On(wordOf(g, r))
+		if first, _ := g.Database(); first.Name != r.Name {
+			v.fail(where, fmt.Sprintf("group %q has two databases, %s and %s: after a failure their newest writes may be on different nodes",
+				g.Name, first.DatabaseUnit(), r.DatabaseUnit()), "a group with an address of its own for each")
+			return
+		}
+		v.validateDatabaseUnit(g, r, where)
+		if reason := config.TwoPrimaries(v.cluster, g); reason != "" {
+			v.fail(where, reason, v.twoPrimariesFix(g))
+		}
+		if r.OnFailure == config.FailIgnore {
+			v.fail(v.at("resources", r.Name, "on_failure"),
+				fmt.Sprintf(`on_failure = "ignore" would leave group %q without a primary: a server that has failed comes back read-only`, g.Name),
+				`leave it out; or "block", which leaves everything as it is until haven resource cleanup`)
+		}
+		if len(g.Nodes) == 1 {
+			v.warn(where, fmt.Sprintf("the database of group %q has one node only, so it has no replica", g.Name), "a second node for the group")
+		}
+		if j := slices.IndexFunc(g.Resources[:i], func(r config.Resource) bool { return r.Exclusive }); j >= 0 {
+			v.warn(where, fmt.Sprintf("group %q has storage (%s) before its database, but the replicas run on the nodes that do not have that storage",
+				g.Name, g.Resources[j].Name),
+				fmt.Sprintf("keep each server's data on its own node; or, if the data moves with the storage, only %s", r.DatabaseUnit()))
+		}
+	}
+}
+
+// twoPrimariesFix is the fix for TwoPrimaries.
+func (v *validator) twoPrimariesFix(g *config.Group) string {
+	accept := fmt.Sprintf(`if you accept two primaries, split_brain = "accepted" in group %q`, g.Name)
+	if len(v.cluster.Voters()) != 2 {
+		return `no_quorum = "stop"; or, ` + accept
+	}
+	return "add a witness, which is any small third machine and gets no data: haven invite --witness here, then haven join --witness ADDRESS there\n" +
+		"   or: a [fencing.NAME] for each node, so that one switches the other off first\n" +
+		"   or: " + accept
+}
+
+// validateDatabaseUnit rejects anything else that starts or stops the server's unit.
+func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, where config.Place) {
+	unit := unitWithSuffix(r.DatabaseUnit())
+	overlaps := func(nodes []string) bool {
+		return slices.ContainsFunc(nodes, func(n string) bool { return slices.Contains(g.Nodes, n) })
+	}
+	earlier := true
+	for i := range v.cluster.Groups {
+		other := &v.cluster.Groups[i]
+		earlier = earlier && other != g
+		if !overlaps(other.Nodes) {
+			continue
+		}
+		if same, ok := other.Database(); ok && earlier && unitWithSuffix(same.DatabaseUnit()) == unit {
+			v.fail(where, fmt.Sprintf("groups %q and %q both have the primary of %s", other.Name, g.Name, r.DatabaseUnit()),
+				"one group with all addresses of the primary")
+		}
+		if plain := resourceForUnit(other, unit); plain != nil && plain.Replication == "" {
+			v.fail(v.at("groups", other.Name, "line").On(wordOf(other, plain)),
+				fmt.Sprintf("group %q starts and stops %s, which is the database of group %q and runs on all its nodes", other.Name, r.DatabaseUnit(), g.Name),
+				fmt.Sprintf("take %s out of the line: Haven starts the server by itself", wordOf(other, plain)))
+		}
+	}
+	for _, s := range v.cluster.Checks {
+		sharesNode := len(s.Nodes) == 0 || overlaps(s.Nodes)
+		if s.Everywhere != "" && unitWithSuffix(s.Everywhere) == unit && sharesNode {
+			v.fail(v.at("checks", s.Name, "everywhere"),
+				fmt.Sprintf("check %q keeps %s running, which is the database of group %q: it would start a server that is being demoted or copied",
+					s.Name, s.Everywhere, g.Name),
+				"remove everywhere: Haven runs that server on all nodes of the group")
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package haventoml
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"haven/config"
+	"haven/config/internal/tomltext"
+)
+
+func formatVirtual(d *config.Director) string {
+	return quoteOneOrMore(mapSlice(d.Virtual, config.Virtual.Text))
+}
+
+func formatNetmask(d *config.Director) string {
+	if d.PersistenceBits == 0 {
+		return ""
+	}
+	return strconv.Itoa(d.PersistenceBits)
+}
+
+// poolForward returns the forwarding method to write for the whole director.
+func poolForward(d *config.Director) config.Forward {
+	switch {
+	case len(d.Servers) > 0:
+		return d.Servers[0].Forward
+	case d.Fallback != nil:
+		return d.Fallback.Forward
+	}
+	return config.DefaultForward
+}
+
+func formatServers(d *config.Director) string {
+	if len(d.Servers) == 0 {
+		return ""
+	}
+	servers := mapSlice(d.Servers, func(s config.RealServer) string { return formatServer(d, s) })
+	return "[\n  " + strings.Join(servers, ",\n  ") + ",\n]"
+}
+
+func formatFallback(d *config.Director) string {
+	if d.Fallback == nil {
+		return ""
+	}
+	return formatServer(d, *d.Fallback)
+}
+
+// formatServer uses the string form unless the server has its own check.
+func formatServer(d *config.Director, s config.RealServer) string {
+	if s.Check == nil {
+		return tomltext.Quote(serverText(s, poolForward(d)))
+	}
+	if s.Forward == poolForward(d) {
+		s.Forward = ""
+	}
+	return serverKeys.write(&s).inline()
+}
+
+func formatSync(d *config.Director) string {
+	switch {
+	case d.Sync == nil:
+		return ""
+	case d.Sync.Interface == "":
+		return fmt.Sprintf("{ id = %d }", d.Sync.ID)
+	}
+	return fmt.Sprintf("{ interface = %s, id = %d }", tomltext.Quote(d.Sync.Interface), d.Sync.ID)
+}
+
+func formatHooks(h config.DirectorHooks) string { return hookKeys.write(&h).inline() }
+
+func formatIdleTimeouts(t config.IdleTimeouts) string { return idleKeys.write(&t).inline() }
+
+func formatCheck(c *config.HealthCheck) string {
+	if c == nil {
+		return ""
+	}
+	return nonDefaultSettings(c).short()
+}
+
+// nonDefaultSettings returns the check's type and the settings that differ from that type's defaults.
+func nonDefaultSettings(c *config.HealthCheck) settings {
+	defaults := checkKeys.write(new(config.DefaultCheck(c.Type)))
+	return slices.DeleteFunc(checkKeys.write(c), func(s setting) bool { return s.key != "type" && slices.Contains(defaults, s) })
+}

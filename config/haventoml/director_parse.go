@@ -1,0 +1,222 @@
+package haventoml
+
+import (
+	"fmt"
+	"math/big"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"haven/config"
+)
+
+var (
+	protocols = []string{"tcp", "udp", "sctp"}
+	forwards  = []config.Forward{config.ForwardRoute, config.ForwardNAT, config.ForwardTunnel}
+)
+
+// parseVirtual reads a virtual service as haven.toml writes it: 10.0.0.100:80,
+// [2001:db8::100]:80/udp, fwmark:1, fwmark:1/ipv6. protocol is the default protocol. The error
+// is nil on success.
+func parseVirtual(text, protocol string) (config.Virtual, *config.WordProblem) {
+	const forms = `"10.0.0.100:80", "[2001:db8::100]:80", "10.0.0.100:53/udp", "fwmark:1" or "fwmark:1/ipv6"`
+	invalid := func(fix, format string, args ...any) (config.Virtual, *config.WordProblem) {
+		return config.Virtual{}, &config.WordProblem{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
+	}
+	head, tail, cut := strings.Cut(text, "/")
+	if mark, ok := strings.CutPrefix(head, "fwmark:"); ok {
+		n, err := strconv.ParseUint(mark, 0, 32)
+		if err != nil || n == 0 {
+			return invalid(forms, "%q is not a firewall mark from 1 to 4294967295", mark)
+		}
+		if cut && tail != "ipv6" && tail != "ipv4" {
+			return invalid(forms, "%q of a firewall mark is neither ipv4 nor ipv6: a mark has no protocol", tail)
+		}
+		return config.Virtual{Mark: uint32(n), IPv6: tail == "ipv6"}, nil
+	}
+	if cut {
+		if !slices.Contains(protocols, tail) {
+			if a, err := netip.ParseAddr(head); err == nil {
+				return invalid(fmt.Sprintf("%q, with the port", netip.AddrPortFrom(a, 80)), "%q is an address with a netmask, not a virtual service", text)
+			}
+			return invalid(forms, "%q is not a protocol", tail)
+		}
+		protocol = tail
+	}
+	at, err := netip.ParseAddrPort(head)
+	if err != nil {
+		if a, e := netip.ParseAddr(head); e == nil {
+			return invalid(fmt.Sprintf("%q, or port 0 for every port, which needs persistence", netip.AddrPortFrom(a, 80)),
+				"virtual service %q has no port", text)
+		}
+		if _, e := strconv.Atoi(head); e == nil {
+			return invalid(fmt.Sprintf(`"fwmark:%s" for a firewall mark, else `+`"10.0.0.100:%s"`, head, head), "%q is not a virtual service", text)
+		}
+		return invalid(forms+"; host names and names of ports are not accepted", "%q is not a virtual service", text)
+	}
+	return config.Virtual{Protocol: protocol, Address: at}, nil
+}
+
+const serverForms = `"10.0.0.21:80", "10.0.0.22:80 weight=2 forward=nat upper=100 lower=50", or a range "10.0.0.30-10.0.0.39:80"; ` +
+	`without a port it has the virtual service's`
+
+// parseServer parses the string form of a server into s. It returns the first and last address of
+// its range.
+func parseServer(text string, s *config.RealServer, is6 bool) (first, last netip.AddrPort, m *config.WordProblem) {
+	words := strings.Fields(text)
+	if len(words) == 0 {
+		return first, last, &config.WordProblem{What: "a server entry is empty", Fix: serverForms}
+	}
+	first, last, m = parseRange(words[0], is6)
+	if m != nil {
+		return first, last, m
+	}
+	seen := map[string]bool{}
+	for _, word := range words[1:] {
+		key, value, ok := strings.Cut(word, "=")
+		if !ok || seen[key] {
+			what := fmt.Sprintf("%q in server %q is not key=value", word, words[0])
+			if ok {
+				what = fmt.Sprintf("%s appears twice in server %q", key, words[0])
+			}
+			return first, last, &config.WordProblem{Word: word, What: what, Fix: foreignServerWord(word)}
+		}
+		seen[key] = true
+		number, err := strconv.ParseUint(value, 10, 31)
+		switch key {
+		case "weight":
+			s.Weight = int(number)
+		case "upper":
+			s.Upper = uint32(number)
+		case "lower":
+			s.Lower = uint32(number)
+		case "forward":
+			s.Forward = config.Forward(value)
+			err = nil
+			if !slices.Contains(forwards, s.Forward) {
+				return first, last, &config.WordProblem{
+					Word: word, What: fmt.Sprintf("forward=%s of server %q is not a valid choice", value, words[0]),
+					Fix: foreignServerWord(value),
+				}
+			}
+		default:
+			return first, last, &config.WordProblem{
+				Word: word, What: fmt.Sprintf("unknown key %q in server %q", key, words[0]),
+				Fix: "weight=, forward=, upper= and lower= are allowed in a string; " + `{ address = "…", check = { … } } for a check of its own`,
+			}
+		}
+		if err != nil {
+			return first, last, &config.WordProblem{
+				Word: word, What: fmt.Sprintf("%s=%s of server %q is not a whole number from 0", key, value, words[0]),
+				Fix: key + "=2, for example",
+			}
+		}
+	}
+	return first, last, nil
+}
+
+// forward reads how packets reach servers.
+func (t table) forward(key string, fallback config.Forward) config.Forward {
+	word, _ := t.values[key].(string)
+	if name, ok := strings.CutPrefix(foreignServerWord(word), "forward="); ok && name != word {
+		t.fail(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), word), fmt.Sprintf("forward = %q", name))
+		return config.Forward(name)
+	}
+	return choice(t, key, fallback, forwards)
+}
+
+// parseRange reads ADDRESS[:PORT] or FIRST-LAST[:PORT], with IPv6 in brackets
+// where a port follows. "local" is this node: the kernel hands such packets to
+// its own programs.
+func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.WordProblem) {
+	invalid := func(fix, format string, args ...any) (netip.AddrPort, netip.AddrPort, *config.WordProblem) {
+		return first, last, &config.WordProblem{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
+	}
+	if rest, ok := strings.CutPrefix(text, "local"); ok && (rest == "" || rest[0] == ':') {
+		local := "127.0.0.1"
+		if is6 {
+			local = "[::1]"
+		}
+		text = local + rest
+	}
+	if first, last, ok := strings.Cut(text, "->"); ok {
+		return invalid(fmt.Sprintf("%q", first+"-"+last), "%q is not a range of servers", text)
+	}
+	begin, end, ranged := strings.Cut(text, "-")
+	if !ranged {
+		end = begin
+	}
+	last, ok := parseAddressPort(end)
+	if !ok {
+		if ranged && !strings.ContainsAny(strings.SplitN(end, ":", 2)[0], ".") {
+			if i := strings.LastIndexByte(begin, '.'); i >= 0 {
+				return invalid(fmt.Sprintf("%q: write the last address in full", begin+"-"+begin[:i+1]+end), "%q is not a range of servers", text)
+			}
+		}
+		return invalid(serverForms, "%q is not the address of a server", text)
+	}
+	if !ranged {
+		return last, last, nil
+	}
+	a, ok := parseAddressPort(begin)
+	switch {
+	case !ok:
+		return invalid(serverForms, "%q is not the address of a server", begin)
+	case a.Port() != 0 && a.Port() != last.Port():
+		return invalid(fmt.Sprintf("%s-%s", a.Addr(), end), "range %q has a port in its first address", text)
+	}
+	first = netip.AddrPortFrom(a.Addr(), last.Port())
+	switch n := distance(first.Addr(), last.Addr()); {
+	case first.Addr().Is4() != last.Addr().Is4():
+		return invalid(serverForms, "range %q begins with %s and ends with %s", text, family(first.Addr()), family(last.Addr()))
+	case n < 0:
+		return invalid("the lower address first", "range %q ends before it begins", text)
+	case n >= maxServers:
+		return invalid("fewer, or several directors", "range %q has more than %d servers", text, maxServers)
+	}
+	return first, last, nil
+}
+
+// parseAddressPort parses an address with an optional port, which defaults to zero.
+func parseAddressPort(text string) (netip.AddrPort, bool) {
+	if at, err := netip.ParseAddrPort(text); err == nil {
+		return at, at.Port() != 0 && at.Addr().Zone() == ""
+	}
+	if inner, ok := strings.CutPrefix(text, "["); ok {
+		text = strings.TrimSuffix(inner, "]")
+	}
+	a, err := netip.ParseAddr(text)
+	return netip.AddrPortFrom(a, 0), err == nil && a.Zone() == ""
+}
+
+// distance returns b minus a, capped at maxServers, or -1 if b is lower.
+func distance(a, b netip.Addr) int {
+	if b.Less(a) {
+		return -1
+	}
+	n := new(big.Int).Sub(new(big.Int).SetBytes(b.AsSlice()), new(big.Int).SetBytes(a.AsSlice()))
+	if n.Cmp(big.NewInt(maxServers)) >= 0 {
+		return maxServers
+	}
+	return int(n.Int64())
+}
+
+// serverText returns the string form of a server. It omits the forwarding method if that equals pool.
+func serverText(s config.RealServer, pool config.Forward) string {
+	var b strings.Builder
+	b.WriteString(s.String())
+	if s.Weight != 1 {
+		fmt.Fprintf(&b, " weight=%d", s.Weight)
+	}
+	if s.Forward != pool {
+		fmt.Fprintf(&b, " forward=%s", s.Forward)
+	}
+	if s.Upper != 0 {
+		fmt.Fprintf(&b, " upper=%d", s.Upper)
+	}
+	if s.Lower != 0 {
+		fmt.Fprintf(&b, " lower=%d", s.Lower)
+	}
+	return b.String()
+}

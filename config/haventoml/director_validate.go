@@ -1,0 +1,405 @@
+package haventoml
+
+import (
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/config/internal/tomltext"
+)
+
+// Limits of a director.
+const (
+	maxPersistence = 31 * 24 * time.Hour
+	maxWeight      = 65535
+	maxQuorum      = maxWeight * maxServers
+	maxSlowStart   = time.Hour
+	maxIdleTimeout = 24 * 24 * time.Hour // the kernel counts milliseconds in 31 bits
+)
+
+// schedulers are the kernel's IPVS schedulers.
+var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh", "mh", "sed", "nq", "fo", "ovf", "twos"}
+
+// validateDirectors checks each director, and that no two share a service.
+func (v *validator) validateDirectors() {
+	names := map[string]string{}
+	owners := map[string]string{}
+	var synced *config.Director
+	for i := range v.cluster.Directors {
+		d := &v.cluster.Directors[i]
+		v.validateSectionName(v.at("ipvs", d.Name), "a director", d.Name, names)
+		v.add(directorKeys.check(d, fmt.Sprintf("director %q", d.Name), v.below("ipvs", d.Name)))
+		c := directorValidator{validator: v, director: d}
+		c.validateVirtual(owners)
+		c.validateScheduling()
+		c.validatePersistence()
+		c.validateServers()
+		c.validateQuorum()
+		c.validateCheck(&d.Check, "check")
+		c.validateHooks()
+		c.validateTimeouts()
+		if d.Sync == nil {
+			continue
+		}
+		c.validateSync(synced)
+		if synced == nil {
+			synced = d
+		}
+	}
+}
+
+// directorValidator checks one director.
+type directorValidator struct {
+	*validator
+	director *config.Director
+}
+
+func (v *directorValidator) place(path ...string) config.Place {
+	return v.at(slices.Concat([]string{"ipvs", v.director.Name}, path)...)
+}
+
+func noVirtualMessage(name string) string {
+	return fmt.Sprintf("director %q has no virtual service", name)
+}
+
+func noServersMessage(name string) string {
+	return fmt.Sprintf("director %q has neither servers nor a fallback", name)
+}
+
+func (v *directorValidator) validateVirtual(owners map[string]string) {
+	d := v.director
+	if len(d.Virtual) == 0 {
+		v.fail(v.place("virtual"), noVirtualMessage(d.Name), `virtual = "10.0.0.100:80"`)
+	}
+	for _, service := range d.Virtual {
+		where := v.place("virtual", service.Text())
+		a := service.Address.Addr()
+		switch {
+		case service.Mark != 0 && (service.Address != netip.AddrPort{} || service.Protocol != ""):
+			v.fail(where, fmt.Sprintf("a firewall mark of director %q has an address or a protocol", d.Name), `"fwmark:1"`)
+		case service.Mark != 0:
+		case !service.Address.IsValid() || !slices.Contains(protocols, service.Protocol) || service.IPv6:
+			v.fail(where, fmt.Sprintf("%q of director %q is not a virtual service", service.Text(), d.Name), `"10.0.0.100:80"`)
+			continue
+		case !isPlainAddress(a) || !isUnicast(a) || a.IsLoopback():
+			v.fail(where, fmt.Sprintf("%s cannot be an address of a service", a), `an address that clients reach, such as "10.0.0.100:80"`)
+		case service.Address.Port() == 0 && d.Persistence == 0:
+			v.fail(where, fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel allows port 0 only with persistence",
+				service.Text()), `persistence = "5m", or a port`)
+		}
+		if service.Is6() != d.Virtual[0].Is6() {
+			v.fail(where, fmt.Sprintf("director %q has virtual services of IPv4 and of IPv6: they cannot share servers", d.Name), "two directors, one for each")
+		}
+		v.claim(service, where, owners)
+		if d.OnePacket && service.Mark == 0 && service.Protocol != "udp" {
+			v.fail(v.place("one_packet"), fmt.Sprintf("one_packet is for UDP, and virtual service %s of director %q is %s",
+				service.Text(), d.Name, service.Protocol), fmt.Sprintf("%q, or leave it out", service.Address.String()+"/udp"))
+		}
+	}
+}
+
+// claim records which director has a virtual service, and reports a duplicate.
+func (v *directorValidator) claim(service config.Virtual, where config.Place, owners map[string]string) {
+	d := v.director
+	if other, ok := owners[service.String()]; ok {
+		what := fmt.Sprintf("virtual service %s is in director %q and in director %q", service.Text(), other, d.Name)
+		if other == d.Name {
+			what = fmt.Sprintf("virtual service %s is in director %q twice", service.Text(), d.Name)
+		}
+		v.fail(where, what, "each service once: the kernel has one table on a node")
+	}
+	owners[service.String()] = d.Name
+}
+
+func (v *directorValidator) validateScheduling() {
+	d := v.director
+	if !slices.Contains(schedulers, d.Scheduler) {
+		v.fail(v.place("scheduler"), fmt.Sprintf("%q is not a scheduler", d.Scheduler), suggest(d.Scheduler, schedulers,
+			map[string]string{"maglev": "mh", "roundrobin": "rr", "round-robin": "rr", "leastconn": "lc"}, "the kernel's are"))
+	}
+	hashes := d.Scheduler == "sh" || d.Scheduler == "mh"
+	for i, flag := range d.Flags {
+		where := v.place("flags")
+		switch flag {
+		case "fallback", "port":
+			if !hashes {
+				v.fail(where.On(flag),
+					fmt.Sprintf("the flag %q is for the schedulers sh and mh; director %q has %s", flag, d.Name, d.Scheduler), "leave it out")
+			}
+		case "flag-1", "flag-2":
+			if hashes {
+				v.fail(where.On(flag), fmt.Sprintf("%s has a name with the scheduler %s", flag, d.Scheduler),
+					fmt.Sprintf("flags = [%q]", map[string]string{"flag-1": "fallback", "flag-2": "port"}[flag]))
+			}
+		case "flag-3":
+		default:
+			fix := "the flags are fallback and port (of sh and mh), flag-1, flag-2 and flag-3"
+			if _, name, ok := strings.Cut(flag, "-"); ok && (name == "fallback" || name == "port") {
+				fix = fmt.Sprintf("did you mean %q? %s", name, fix)
+			}
+			v.fail(where.On(flag), fmt.Sprintf("%q is not a flag of a scheduler", flag), fix)
+		}
+		if i > 0 && d.Flags[i-1] == flag {
+			v.fail(where.On(flag), fmt.Sprintf("director %q has the flag %q twice", d.Name, flag), "each flag once")
+		}
+	}
+}
+
+func (v *directorValidator) validatePersistence() {
+	d := v.director
+	if p := d.Persistence; p > 0 && p < maxPersistence && p%time.Second != 0 {
+		v.fail(v.place("persistence"),
+			fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which the kernel requires", config.FormatDuration(p), d.Name),
+			fmt.Sprintf("persistence = %q", config.FormatDuration(roundUpToSeconds(p))))
+	}
+	addressBits := 32
+	if len(d.Virtual) > 0 && d.Virtual[0].Is6() {
+		addressBits = 128
+	}
+	if bits := d.PersistenceBits; bits < 0 || bits >= addressBits {
+		v.fail(v.place("persistence_netmask"), fmt.Sprintf("%d is not a netmask of 1 to %d bits", bits, addressBits),
+			"leave it out: each address is then a separate client")
+	} else if bits > 0 && d.Persistence == 0 {
+		v.fail(v.place("persistence_netmask"), fmt.Sprintf("director %q has a persistence_netmask without persistence", d.Name),
+			`persistence = "5m", or leave it out`)
+	}
+}
+
+func (v *directorValidator) validateServers() {
+	d := v.director
+	if len(d.Servers) == 0 && d.Fallback == nil {
+		v.fail(v.place("servers"), noServersMessage(d.Name), serversExample)
+	}
+	if len(d.Servers) > maxServers {
+		v.fail(v.place("servers"), fmt.Sprintf("director %q has more than %d servers", d.Name, maxServers), "fewer, or several directors")
+	}
+	seen := map[netip.AddrPort]bool{}
+	ports := map[uint16]bool{} // of the virtual services
+	for _, service := range d.Virtual {
+		ports[service.Address.Port()] = true
+	}
+	for i := range d.Servers {
+		s := &d.Servers[i]
+		path := []string{"servers", s.String()}
+		v.validateServer(s, path...)
+		if isDuplicateServer(s.Address, seen, ports) {
+			v.fail(v.place(path...), fmt.Sprintf("server %s is in director %q twice", s, d.Name), "each server once, with its weight")
+		}
+		seen[s.Address] = true
+		if s.Check != nil {
+			v.validateCheck(s.Check, slices.Concat(path, []string{"check"})...)
+		}
+		v.validateProbePort(s, path)
+	}
+	if f := d.Fallback; f != nil {
+		v.validateServer(f, "fallback")
+		if f.Check != nil {
+			v.fail(v.place("fallback", "check"),
+				fmt.Sprintf("the fallback of director %q has a check: it serves when nothing else does, and is not checked", d.Name), "leave it out")
+		}
+		if f.Weight == 0 {
+			v.fail(v.place("fallback"), fmt.Sprintf("the fallback of director %q has weight 0: it would get no connections", d.Name), "leave the weight out")
+		}
+	}
+}
+
+// isDuplicateServer reports whether server is among seen. A server without a port uses the port of each
+// virtual service.
+func isDuplicateServer(server netip.AddrPort, seen map[netip.AddrPort]bool, virtualPorts map[uint16]bool) bool {
+	if seen[server] {
+		return true
+	}
+	if server.Port() != 0 {
+		return virtualPorts[server.Port()] && seen[netip.AddrPortFrom(server.Addr(), 0)]
+	}
+	for port := range virtualPorts {
+		if seen[netip.AddrPortFrom(server.Addr(), port)] {
+			return true
+		}
+	}
+	return false
+}
+
+func (v *directorValidator) validateServer(s *config.RealServer, path ...string) {
+	d := v.director
+	where := v.place(path...)
+	a := s.Address.Addr()
+	switch {
+	case !a.IsValid() || !isPlainAddress(a) || !isUnicast(a):
+		v.fail(where, fmt.Sprintf("%s cannot be the address of a server", a), `an address that the director reaches, such as "10.0.0.21:80"`)
+		return
+	case len(d.Virtual) > 0 && a.Is6() != d.Virtual[0].Is6():
+		virtualFamily := "IPv4"
+		if d.Virtual[0].Is6() {
+			virtualFamily = "IPv6"
+		}
+		v.fail(where, fmt.Sprintf("server %s of director %q is %s, and its virtual services are %s",
+			s, d.Name, family(a), virtualFamily),
+			"servers of the same family, or a director of their own")
+	}
+	// NAT to another port of the virtual address reaches a program on the director.
+	local := func(service config.Virtual) bool {
+		bothHavePorts := s.Address.Port() != 0 && service.Address.Port() != 0
+		return s.Forward == config.ForwardNAT && bothHavePorts && service.Address.Port() != s.Address.Port()
+	}
+	if slices.ContainsFunc(d.Virtual, func(service config.Virtual) bool { return service.Address.Addr() == a && !local(service) }) {
+		v.fail(where, fmt.Sprintf("server %s of director %q is one of its virtual addresses: packets would loop", s, d.Name),
+			`the server's own address; "local" for a program on the director itself`)
+	}
+	v.add(serverKeys.check(s, "server "+s.String(), func(...string) config.Place { return where }))
+	if s.Lower != 0 && s.Upper == 0 {
+		v.fail(where, fmt.Sprintf("server %s has a lower limit of connections and no upper one", s), "upper=, or leave lower= out")
+	} else if s.Lower >= s.Upper && s.Lower != 0 {
+		v.fail(where, fmt.Sprintf("server %s has a lower limit of %d, which is not below its upper limit of %d", s, s.Lower, s.Upper),
+			"lower= less than upper=; three quarters of it by default")
+	}
+	v.validateServerPort(s, where)
+}
+
+// validateServerPort rejects a server's port if the forwarding method cannot deliver packets to it.
+func (v *directorValidator) validateServerPort(s *config.RealServer, where config.Place) {
+	d := v.director
+	a := s.Address.Addr()
+	for _, service := range d.Virtual {
+		own := s.Address.Port()
+		if own == 0 || own == service.Address.Port() {
+			continue
+		}
+		switch {
+		case service.Mark == 0 && service.Address.Port() == 0:
+			v.fail(where, fmt.Sprintf("server %s has a port of its own, and virtual service %s of director %q has every port", s, service.Text(), d.Name),
+				fmt.Sprintf("%q", a))
+		case s.Forward == config.ForwardNAT:
+			continue
+		case service.Mark != 0:
+			v.fail(where, fmt.Sprintf("server %s has a port of its own, and forward = %q does not change a packet's port", s, s.Forward),
+				fmt.Sprintf("%q (and check = { port = %d } for its check), or forward=nat", a, own))
+		default:
+			v.fail(where, fmt.Sprintf("server %s has a different port from virtual service %s, and forward = %q does not change a packet's port: "+
+				"clients would reach port %d there", s, service.Text(), s.Forward, service.Address.Port()),
+				fmt.Sprintf("%q, or forward=nat", a))
+		}
+		return
+	}
+}
+
+// validateProbePort checks that a server has a port to probe.
+func (v *directorValidator) validateProbePort(s *config.RealServer, path []string) {
+	c := v.director.CheckOf(*s)
+	hasPort := s.Address.Port() != 0 || c.Port != 0 || c.Type.Port() != 0
+	portless := slices.Contains([]config.CheckType{config.CheckPing, config.CheckExec, config.CheckOn, config.CheckOff}, c.Type)
+	if hasPort || portless {
+		return
+	}
+	for _, service := range v.director.Virtual {
+		if service.Address.Port() == 0 {
+			v.fail(v.place(path...), fmt.Sprintf("server %s has no port to be checked on with %s: %s has none either", s, c.Type, service.Text()),
+				`check = { type = "…", port = 80 }, or check = "ping" or "on"`)
+			return
+		}
+	}
+}
+
+func unreachableQuorumMessage(d *config.Director) string {
+	sum := 0
+	for i := range d.Servers {
+		sum += d.Servers[i].Weight
+	}
+	if d.Hysteresis > 0 && d.Quorum <= sum {
+		return fmt.Sprintf("director %q gains its quorum at %d (quorum plus hysteresis), but its weights add up to %d: once lost it would never come back",
+			d.Name, d.Quorum+d.Hysteresis, sum)
+	}
+	return fmt.Sprintf("the quorum of director %q is %d, and its weights add up to %d: it would never serve", d.Name, d.Quorum, sum)
+}
+
+func (v *directorValidator) validateTimeouts() {
+	d := v.director
+	if d.Timeouts == (config.IdleTimeouts{}) {
+		return
+	}
+	v.add(idleKeys.check(&d.Timeouts, fmt.Sprintf("the timeouts of director %q", d.Name), v.below("ipvs", d.Name, "timeouts")))
+	hasTimeouts := func(other config.Director) bool { return other.Timeouts != config.IdleTimeouts{} }
+	first := v.cluster.Directors[slices.IndexFunc(v.cluster.Directors, hasTimeouts)]
+	if first.Timeouts != d.Timeouts {
+		v.fail(v.place("timeouts"), fmt.Sprintf("directors %q and %q have different timeouts, and the kernel has one set", first.Name, d.Name),
+			"the same in both, or timeouts in only one")
+	}
+}
+
+func (v *directorValidator) validateQuorum() {
+	d := v.director
+	where := v.place("quorum")
+	sum := 0
+	dynamic := false
+	for i := range d.Servers {
+		sum += d.Servers[i].Weight
+		c := d.CheckOf(d.Servers[i])
+		if c.Type == config.CheckExec && c.Convention == config.ConventionKeepalived {
+			dynamic = true
+		}
+	}
+	switch {
+	case d.Quorum < 1 || d.Quorum > maxQuorum:
+		v.fail(where, fmt.Sprintf("quorum = %d of director %q is out of range", d.Quorum, d.Name), "a sum of weights, 1 or more; 1 by default")
+	case d.Hysteresis < 0 || d.Hysteresis >= d.Quorum:
+		v.fail(v.place("hysteresis"),
+			fmt.Sprintf("hysteresis = %d of director %q is not less than its quorum, %d: the quorum would be lost only with the last server, or never",
+				d.Hysteresis, d.Name, d.Quorum), fmt.Sprintf("hysteresis = %d or less", d.Quorum-1))
+	case dynamic || len(d.Servers) == 0: // a check's exit code sets the weight
+	case sum == 0 && d.Quorum == 1:
+		v.warn(v.place("servers"), fmt.Sprintf("all servers of director %q have weight 0: none gets a connection", d.Name), "a weight for one of them at least")
+	case d.Quorum+d.Hysteresis > sum:
+		fix := fmt.Sprintf("quorum = %d or less", max(sum, 1))
+		if d.Quorum <= sum {
+			fix = fmt.Sprintf("hysteresis = %d or less", sum-d.Quorum)
+		}
+		v.fail(where, unreachableQuorumMessage(d), fix)
+	}
+}
+
+func (v *directorValidator) validateHooks() {
+	for _, r := range hookKeys {
+		if hook, ok := r.(field[config.DirectorHooks, []string]); ok && *hook.at(&v.director.Hooks) != nil {
+			v.validateProgram(v.place("hooks", hook.name), fmt.Sprintf("%s of director %q", hook.name, v.director.Name), *hook.at(&v.director.Hooks))
+		}
+	}
+}
+
+// validateProgram checks that a command names a file: there is no search path and no shell.
+// what is the command's name for messages.
+func (v *validator) validateProgram(where config.Place, what string, command []string) {
+	const example = `["/etc/haven/script", "argument"]`
+	switch {
+	case len(command) == 0 || command[0] == "":
+		v.fail(where, what+" is empty", example)
+	case strings.ContainsRune(strings.Join(command, ""), 0):
+		v.fail(where, what+" has a NUL in it", example)
+	case !filepath.IsAbs(command[0]):
+		fix := example
+		if strings.ContainsAny(command[0], " |;&$<>") && len(command) == 1 {
+			fix = fmt.Sprintf(`["/bin/sh", "-c", %s]`, tomltext.Quote(command[0]))
+		}
+		v.fail(where, fmt.Sprintf("%s: %q is not the path of a program", what, command[0]), fix)
+	case len(command) == 1 && strings.ContainsRune(command[0], ' '):
+		v.fail(where, fmt.Sprintf("%s: %q has arguments in the program's path", what, command[0]), quoteList(strings.Fields(command[0])))
+	}
+}
+
+func (v *directorValidator) validateSync(synced *config.Director) {
+	s := v.director.Sync
+	if s.ID < 1 || s.ID > 255 {
+		v.fail(v.place("sync", "id"), fmt.Sprintf("sync id %d of director %q is out of range", s.ID, v.director.Name),
+			fmt.Sprintf("1 to 255; %d, from the cluster's name, by default", config.DefaultSyncID(v.cluster.Name)))
+	}
+	if s.Interface != "" && !config.IsInterfaceName(s.Interface) {
+		v.fail(v.place("sync"), fmt.Sprintf("%q is not an interface", s.Interface), `sync = "eth1", or sync = true for the one with the node's first address`)
+	}
+	if synced != nil && *synced.Sync != *s {
+		v.fail(v.place("sync"), fmt.Sprintf("directors %q and %q synchronise connections in different ways: the kernel has one daemon of each kind on a node",
+			synced.Name, v.director.Name), "the same interface and id in all directors that have sync")
+	}
+}

@@ -1,0 +1,197 @@
+package haventoml
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"haven/config"
+	"haven/config/internal/tomltext"
+)
+
+// A needed check must pass on a node before the group moves there. If it probes something that the group
+// itself provides, it fails on every standby, and no planned move or failback is possible.
+
+// wellKnownServices lists services by the names of their units and agents, with the names of their processes
+// and the ports that they open unless they are configured otherwise.
+var wellKnownServices = []struct {
+	names, processes string
+	ports            []int
+}{
+	{"nginx", "nginx", []int{80, 443}},
+	{"apache apache2 httpd", "apache2 httpd", []int{80, 443}},
+	{"lighttpd caddy", "", []int{80, 443}},
+	{"mariadb mysql mysqld", "mariadbd mysqld", []int{3306}},
+	{"postgresql pgsql", "postgres", []int{5432}},
+	{"redis redis-server", "redis-server", []int{6379}},
+	{"named bind9", "named", []int{53}},
+	{"unbound dnsmasq", "", []int{53}},
+	{"postfix exim4", "", []int{25}},
+	{"dovecot", "", []int{110, 143, 993, 995}},
+	{"slapd", "", []int{389, 636}},
+	{"vsftpd proftpd", "", []int{21}},
+	{"nfs-server nfs-kernel-server nfsserver", "nfsd", []int{2049}},
+	{"smbd smb", "smbd", []int{445}},
+}
+
+// validateNeedTarget reports a need that can only pass on the group's owner.
+func (v *validator) validateNeedTarget(where config.Place, g *config.Group, s *config.ServiceCheck) {
+	for i := range g.Resources {
+		r := &g.Resources[i]
+		what := providedTarget(g, r, s)
+		word := wordOf(g, r)
+		if what == "" {
+			continue
+		}
+		check := DescribeCheck(&config.ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject})
+		fix := fmt.Sprintf("to check the service where it runs, leave the need out and write check = %s in [resources.NAME] of that service", check)
+		if _, address := r.ServiceAddress(); address {
+			fix += "; to check a service that runs on every node, leave the group's address out of the check"
+		} else if !strings.Contains(word, "::") {
+			fix = fmt.Sprintf("to check %s where it runs, leave the need out and write [resources.%s] with check = %s; "+
+				"if it is to run on every node, take it out of the line", word, tomltext.QuoteKey(word), check)
+		}
+		port := localPort(&s.HealthCheck)
+		if port != 0 && r.Check == nil && slices.Contains(wellKnownPortsOf(r), port) {
+			fix += "; if another service has that port, give " + word + " a check with its own port"
+		}
+		v.fail(where, fmt.Sprintf("group %q needs check %q, which looks at %s, but the group brings that itself: the check cannot tell "+
+			"whether another node could run the group", g.Name, s.Name, what), fix)
+		return
+	}
+}
+
+// providedTarget describes the target of check s if only resource r provides it; otherwise it returns "".
+func providedTarget(g *config.Group, r *config.Resource, s *config.ServiceCheck) string {
+	if a, ok := r.ServiceAddress(); ok {
+		plain := a.WithZone("")
+		usesAddress := s.Address == plain || s.Source == plain || slices.Contains(s.Addresses, plain)
+		if !usesAddress || isOnEveryNode(g, r) {
+			return ""
+		}
+		return "address " + a.String()
+	}
+
+	port := localPort(&s.HealthCheck)
+	switch {
+	case s.Type == config.CheckUnit && unitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == unitWithSuffix(s.Subject):
+		return "unit " + s.Subject
+	case s.Type == config.CheckFile && mounts(r, s.Subject):
+		return "the file system of " + s.Subject
+	case s.Type == config.CheckExec && len(s.Command) > 0 && mounts(r, s.Command[0]):
+		return "the file system of " + s.Command[0]
+	case s.Everywhere != "": // it probes the unit that runs on every node
+	case s.Type == config.CheckProcess && slices.Contains(processesOf(r), filepath.Base(s.Subject)):
+		return "process " + s.Subject
+	case port != 0 && listensOn(g, r, port):
+		return fmt.Sprintf("port %d of %s", port, r.Name)
+	}
+	return ""
+}
+
+// localPort returns the port of this node that the check connects to, or 0.
+func localPort(c *config.HealthCheck) int {
+	if c.Type == config.CheckExec || c.Address.IsValid() && !c.Address.IsLoopback() {
+		return 0
+	}
+	return cmp.Or(c.Port, int(c.Type.Port()))
+}
+
+// isOnEveryNode reports whether the standbys may have the address on lo, as real servers.
+func isOnEveryNode(g *config.Group, address *config.Resource) bool {
+	return address.Params["lvs_support"] != "" || slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "realserver" })
+}
+
+// mounts reports whether path is on a file system that the resource mounts.
+func mounts(r *config.Resource, path string) bool {
+	dir := ""
+	if name, unit := strings.CutSuffix(serviceName(r.Agent), ".mount"); unit {
+		dir = "/" + strings.NewReplacer("-", "/", `\x2d`, "-").Replace(name)
+	} else if serviceName(r.Agent) == "Filesystem" {
+		dir = r.Params["directory"]
+		if len(r.Args) > 1 {
+			dir = r.Args[1]
+		}
+	}
+	return dir != "" && strings.HasPrefix(filepath.Clean(path), filepath.Clean(dir)+"/")
+}
+
+// commandOf returns the command line of an exec resource, or "".
+func commandOf(r *config.Resource) string {
+	if r.Agent != "exec" {
+		return ""
+	}
+	return cmp.Or(r.Params["command"], strings.Join(r.Args, " "))
+}
+
+// programOf returns the name of a resource's unit or agent, or of the program that an exec resource ends with.
+func programOf(r *config.Resource) string {
+	command := commandOf(r)
+	if i := strings.LastIndex(" "+command, " exec "); i >= 0 {
+		command = command[i+len("exec "):]
+	}
+	if words := strings.Fields(command); len(words) > 0 {
+		return filepath.Base(words[0])
+	}
+	return serviceName(r.Agent)
+}
+
+// knownService returns what wellKnownServices has about the resource.
+func knownService(r *config.Resource) (processes []string, ports []int) {
+	for _, w := range wellKnownServices {
+		if slices.Contains(strings.Fields(w.names+" "+w.processes), programOf(r)) {
+			return strings.Fields(w.processes), w.ports
+		}
+	}
+	return nil, nil
+}
+
+func processesOf(r *config.Resource) []string {
+	processes, _ := knownService(r)
+	if r.Check != nil && r.Check.Type == config.CheckProcess {
+		processes = append(processes, filepath.Base(r.Check.Subject))
+	}
+	return append(processes, programOf(r))
+}
+
+func wellKnownPortsOf(r *config.Resource) []int {
+	_, ports := knownService(r)
+	return ports
+}
+
+// listenPattern finds the ports that a command line tells a server to open. HOST:PORT alone may be a
+// server that it connects to, so the host is returned too.
+var listenPattern = regexp.MustCompile(`(?i)(?:listen[\w-]*[\s=:]+(?:\S*:)?|\s--port[\s=]|http\.server\s+|[\s=]([\d.*]*|\[[\da-f:]*\]):)(\d+)\b`)
+
+// listensOn reports whether the resource listens on a port. Configured ports override well-known ones.
+func listensOn(g *config.Group, r *config.Resource, port int) bool {
+	var configured []string
+	if r.Check != nil {
+		if probed := localPort(&r.Check.HealthCheck); probed != 0 {
+			configured = append(configured, strconv.Itoa(probed))
+		}
+	}
+	if r.Agent == "answer" {
+		configured = append(configured, r.Params["port"])
+		configured = append(configured, r.Args...)
+	}
+	for _, m := range listenPattern.FindAllStringSubmatch(commandOf(r), -1) {
+		host := strings.Trim(m[1], "[]")
+		hasHost := func(other config.Resource) bool {
+			a, ok := other.ServiceAddress()
+			return ok && a.String() == host
+		}
+		wildcard := slices.Contains([]string{"", "*", "0.0.0.0", "::"}, host)
+		if wildcard || slices.ContainsFunc(g.Resources, hasHost) {
+			configured = append(configured, m[2])
+		}
+	}
+	if len(configured) > 0 {
+		return slices.Contains(configured, strconv.Itoa(port))
+	}
+	return slices.Contains(wellKnownPortsOf(r), port)
+}

@@ -1,0 +1,37 @@
+package haventoml
+
+import (
+	"regexp"
+	"slices"
+	"testing"
+
+	"haven/test/pinned"
+)
+
+// A file means the same, with all its defaults, and has the same digest: nodes compare that.
+func TestPinned(t *testing.T) {
+	var today []string
+	var texts []byte
+	for _, path := range pinned.Files(t, "*.toml") {
+		text := pinned.Read(t, path)
+		l, err := Parse(path, text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		texts = append(texts, text...)
+		today = append(today, pinned.Flatten(t, pinned.Name(path), l.Cluster)...)
+		today = append(today, pinned.Name(path)+" has the digest "+l.Digest, pinned.Name(path)+" has for a witness the digest "+l.Cluster.Public().Digest())
+	}
+	pinned.Lines(t, "meaning.txt", today)
+
+	if !pinned.Writing() {
+		return // a new key needs its sample only for the release
+	}
+	for _, key := range slices.Concat(clusterKeys.names(), quorumKeys.names(), nodeKeys.names(), groupKeys.names(), groupHookKeys.names(),
+		resourceKeys.names(), deviceKeys.names(), watchdogKeys.names(), alertKeys.names(), directorKeys.names(), serverKeys.names(),
+		idleKeys.names(), hookKeys.names(), checkKeys.names(), serviceCheckKeys.names()) {
+		if !regexp.MustCompile(`\b` + key + ` = `).Match(texts) {
+			t.Errorf("no sample has the key %s: write a .toml file with it into this version's folder", key)
+		}
+	}
+}

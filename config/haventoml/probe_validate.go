@@ -1,0 +1,352 @@
+package haventoml
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/config/internal/tomltext"
+	"haven/internal/phrase"
+)
+
+// Limits of a check.
+const (
+	minCheckInterval = 100 * time.Millisecond
+	maxCheckInterval = 24 * time.Hour
+	minCheckTimeout  = 10 * time.Millisecond
+	maxCheckCount    = 1000
+)
+
+// typedKey is a key that only some types of check use.
+type typedKey struct {
+	row[config.HealthCheck]
+	types []config.CheckType
+}
+
+func onlyFor(r row[config.HealthCheck], types ...config.CheckType) typedKey {
+	return typedKey{r, types}
+}
+
+// Sets of check types that share keys.
+var (
+	tlsTypes   = []config.CheckType{config.CheckHTTPS, config.CheckIMAPS, config.CheckPOPS, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL}
+	queryTypes = []config.CheckType{config.CheckFTP, config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL, config.CheckRedis} // these need send for expect to work
+	replyTypes = slices.Concat(queryTypes, []config.CheckType{config.CheckHTTP, config.CheckHTTPS, config.CheckDNS, config.CheckRadius, config.CheckSIP, config.CheckSimpleTCP, config.CheckUDP})
+	loginTypes = []config.CheckType{
+		config.CheckFTP, config.CheckIMAP, config.CheckIMAPS, config.CheckPOP, config.CheckPOPS, config.CheckNNTP, config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
+		config.CheckRedis, config.CheckRadius,
+	}
+	sendTypes  = slices.Concat(queryTypes, []config.CheckType{config.CheckDNS, config.CheckSIP, config.CheckSimpleTCP, config.CheckUDP})
+	portTypes  = typesExcept(config.CheckPing, config.CheckOn, config.CheckOff)
+	tcpTypes   = typesExcept(config.CheckTCP, config.CheckUDP, config.CheckPing, config.CheckRadius, config.CheckExec, config.CheckOn, config.CheckOff)
+	retryTypes = slices.Concat(typesExcept(config.CheckOn, config.CheckOff), config.NodeCheckTypes)
+)
+
+var (
+	dnsRecordTypes = []string{"A", "AAAA", "ANY", "CAA", "CNAME", "DNSKEY", "DS", "MX", "NAPTR", "NS", "PTR", "SOA", "SRV", "TLSA", "TXT"}
+	httpMethods    = []string{"GET", "HEAD", "POST", "PUT", "OPTIONS"}
+)
+
+func typesExcept(types ...config.CheckType) []config.CheckType {
+	return slices.DeleteFunc(slices.Clone(config.CheckTypes), func(t config.CheckType) bool { return slices.Contains(types, t) })
+}
+
+// probeValidator validates the HealthCheck of a director or a [checks.NAME].
+type probeValidator struct {
+	*validator
+	description string // for messages: the http check of director "www"
+	place       config.Locate
+	from        netip.Addr // has the target's address family; invalid: unknown
+}
+
+// validateCheck validates a director's check; path is relative to the director.
+func (v *directorValidator) validateCheck(c *config.HealthCheck, path ...string) {
+	p := probeValidator{
+		validator: v.validator, description: fmt.Sprintf("the %s check of director %q", c.Type, v.director.Name),
+		place: v.below(slices.Concat([]string{"ipvs", v.director.Name}, path)...),
+	}
+	if len(v.director.Virtual) > 0 {
+		p.from = netip.IPv4Unspecified()
+		if v.director.Virtual[0].Is6() {
+			p.from = netip.IPv6Unspecified()
+		}
+	}
+	p.validateCheck(c, config.CheckTypes)
+}
+
+func (v *probeValidator) validateCheck(c *config.HealthCheck, types []config.CheckType) {
+	if !slices.Contains(types, c.Type) {
+		v.fail(v.place("type"), fmt.Sprintf("%q is not a type of check", c.Type), "tcp, http, …")
+		return
+	}
+	for _, r := range checkKeys {
+		if r, ok := r.(typedKey); ok && r.write(c) != "" && !slices.Contains(r.types, c.Type) {
+			v.fail(v.place(r.key()), fmt.Sprintf("%s does not belong to %s", r.key(), v.description), wrongTypeFix(r.key(), r.types, c.Type))
+		}
+	}
+	v.add(checkKeys.check(c, v.description, v.place))
+	v.validateTiming(c)
+	v.validateEndpoints(c)
+	v.validatePingAddresses(c)
+	v.validateRequest(c)
+	for i, p := range c.Also {
+		place := func(path ...string) config.Place {
+			return v.place(append([]string{"also", fmt.Sprintf("[%d]", i)}, path...)...)
+		}
+		pageValidator := probeValidator{validator: v.validator, description: v.description, place: place}
+		pageValidator.validateRequest(new(c.ForPage(p)))
+	}
+	v.validateSecrets(c)
+	v.validateLogin(c)
+	if c.Type == config.CheckExec {
+		v.validateExec(c)
+	}
+}
+
+func (v *probeValidator) validateExec(c *config.HealthCheck) {
+	if len(c.Command) == 0 {
+		v.fail(v.place("command"), v.description+" has no command", `command = ["/etc/haven/alive.sh"]`)
+	} else {
+		v.validateProgram(v.place("command"), "command of "+v.description, c.Command)
+	}
+	if !slices.Contains(config.Conventions, c.Convention) {
+		v.fail(v.place("convention"), fmt.Sprintf("convention = %q is not a valid choice", c.Convention),
+			`convention = "plain", "ldirectord" or "keepalived"`)
+	}
+	if c.User != "" && !isName(strings.TrimPrefix(c.User, "_"), 32) {
+		v.fail(v.place("user"), fmt.Sprintf("%q is not the name of a user", c.User), `user = "nobody", the default`)
+	}
+}
+
+// wrongTypeFix suggests a fix for a key that the check's type does not use.
+func wrongTypeFix(key string, types []config.CheckType, on config.CheckType) string {
+	switch {
+	case on == config.CheckTCP && slices.Contains(types, config.CheckSimpleTCP):
+		return fmt.Sprintf(`type = "simpletcp", which sends and expects, or leave %s out`, key)
+	case slices.Contains(types, on+"s"):
+		return fmt.Sprintf(`type = "%ss", or leave %s out`, on, key)
+	case len(types) <= 4:
+		names := make([]string, len(types))
+		for i, t := range types {
+			names[i] = fmt.Sprintf("%q", t)
+		}
+		return fmt.Sprintf("type = %s, or leave %s out", phrase.Or(names), key)
+	}
+	return fmt.Sprintf("leave %s out, or another type", key)
+}
+
+func (v *probeValidator) validateTiming(c *config.HealthCheck) {
+	if c.RetryDelay > 0 && c.Retry == 0 {
+		v.fail(v.place("retry_delay"), v.description+" has a retry_delay without retry", "retry = 1, or leave it out")
+	}
+	if c.Timeout > 5*c.Interval && c.Interval >= minCheckInterval {
+		v.warn(v.place("timeout"), fmt.Sprintf("%s has a timeout of %s and an interval of %s: a hang is detected only after the timeout, whatever the interval",
+			v.description, config.FormatDuration(c.Timeout), config.FormatDuration(c.Interval)), "a shorter timeout, or a longer interval")
+	}
+}
+
+func (v *probeValidator) validateEndpoints(c *config.HealthCheck) {
+	for key, a := range map[string]netip.Addr{"address": c.Address, "source": c.Source} {
+		if a.IsValid() && !isHostAddress(a) {
+			v.fail(v.place(key), fmt.Sprintf("%s of %s cannot be %s", key, v.description, a), `the address of a machine, such as "10.0.0.21"`)
+		}
+	}
+	if !c.Source.IsValid() {
+		return
+	}
+	if c.Address.IsValid() && c.Address.Is4() != c.Source.Is4() {
+		v.fail(v.place("source"), fmt.Sprintf("%s goes from %s to %s", v.description, family(c.Source), family(c.Address)), "two addresses of one family")
+	} else if !c.Address.IsValid() && v.from.IsValid() && c.Source.Is6() != v.from.Is6() {
+		v.fail(v.place("source"), fmt.Sprintf("%s goes from %s to %s", v.description, family(c.Source), family(v.from)), "an address of the same family")
+	}
+}
+
+// validatePingAddresses checks the addresses of a ping check that has several.
+func (v *probeValidator) validatePingAddresses(c *config.HealthCheck) {
+	if len(c.Addresses) > 0 && c.Address.IsValid() {
+		v.fail(v.place("addresses"), v.description+" has address and addresses", "one of them")
+	}
+	for _, a := range c.Addresses {
+		first := cmp.Or(c.Source, c.Addresses[0])
+		switch {
+		case !isHostAddress(a):
+			v.fail(v.place("addresses"), fmt.Sprintf("%s cannot ping %s", v.description, a), `the address of a machine, such as "10.0.0.21"`)
+		case a.Is4() != first.Is4():
+			v.fail(v.place("addresses"), fmt.Sprintf("%s has %s and %s", v.description, first, a), "addresses of one family")
+		}
+	}
+}
+
+func (v *probeValidator) validateRequest(c *config.HealthCheck) {
+	web := c.Type == config.CheckHTTP || c.Type == config.CheckHTTPS
+	printable := func(key, text string) {
+		if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
+			v.fail(v.place(key), fmt.Sprintf("%s = %q of %s has spaces or control characters in it", key, text, v.description),
+				"leave them out; in a path a space is %20")
+		}
+	}
+	if web {
+		if !strings.HasPrefix(c.Path, "/") {
+			v.fail(v.place("path"), fmt.Sprintf("path = %q of %s does not begin with /", c.Path, v.description), pathFix(c.Path))
+		} else {
+			printable("path", c.Path)
+		}
+		if !slices.Contains(httpMethods, c.Method) {
+			v.fail(v.place("method"), fmt.Sprintf("method = %q of %s is not a valid choice", c.Method, v.description), "method = "+strings.Join(httpMethods, ", "))
+		}
+		expectsBody := c.Expect != "" || c.Match != "" || c.Digest != ""
+		if c.Method == "HEAD" && expectsBody {
+			v.fail(v.place("method"), fmt.Sprintf("the answer to HEAD has no body, and %s expects something in it", v.description), `method = "GET"`)
+		}
+	}
+	v.validateSend(c)
+	printable("host", c.Host)
+	printable("server_name", c.ServerName)
+	printable("database", c.Database)
+	v.validateExpectations(c)
+	v.validateReferences(c)
+}
+
+func (v *probeValidator) validateSend(c *config.HealthCheck) {
+	if c.Type == config.CheckSIP && c.Send != "" && c.Send != "udp" && c.Send != "tcp" {
+		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not a valid choice", c.Send, v.description), `send = "udp" or "tcp": the transport for OPTIONS`)
+	}
+	isLDAP := c.Type == config.CheckLDAP || c.Type == config.CheckLDAPS
+	if isLDAP && c.Send != "" && !strings.Contains(c.Send, "=") {
+		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not the DN of an entry", c.Send, v.description), `send = "dc=example,dc=com"`)
+	}
+	expectsReply := c.Expect != "" || c.Match != ""
+	if expectsReply && c.Send == "" && slices.Contains(queryTypes, c.Type) {
+		var what string
+		switch c.Type {
+		case config.CheckFTP:
+			what = "the file to fetch"
+		case config.CheckRedis:
+			what = "the command"
+		case config.CheckMySQL, config.CheckPgSQL:
+			what = "the query"
+		default:
+			what = "the DN of an entry"
+		}
+		v.fail(v.place("expect"), v.description+" expects a reply but sends no request", fmt.Sprintf(`send = "…": %s`, what))
+	}
+}
+
+// validateExpectations checks what the probe expects.
+func (v *probeValidator) validateExpectations(c *config.HealthCheck) {
+	for _, s := range c.Status {
+		m := statusPattern.FindStringSubmatch(s)
+		if m == nil || m[2] != "" && m[1] > m[2] {
+			v.fail(v.place("status").On(s), fmt.Sprintf("%q is not an HTTP status or a range of them", s), `status = ["200-299", 301]`)
+		}
+	}
+	if c.Digest != "" && !digestPattern.MatchString(c.Digest) {
+		v.fail(v.place("digest"), fmt.Sprintf("%q is not the digest of a body", c.Digest),
+			`"sha256:" and 64, or "md5:" and 32 hexadecimal digits: curl -s URL | sha256sum`)
+	}
+	if c.Match != "" {
+		if _, err := regexp.Compile(c.Match); err != nil {
+			v.fail(v.place("match"), fmt.Sprintf("match = %q of %s is not a regular expression: %v", c.Match, v.description, err),
+				"an RE2 expression; '…' in single quotes needs no doubled backslashes")
+		}
+	}
+}
+
+// validateReferences checks the keys that name a proxy, a DNS record type or a file.
+func (v *probeValidator) validateReferences(c *config.HealthCheck) {
+	if c.Proxy != "" {
+		host, port, ok := cutPort(c.Proxy)
+		validHost := host != "" && !strings.ContainsAny(host, "/ @")
+		n, err := strconv.Atoi(port)
+		validPort := err == nil && n >= 1 && n <= 65535
+		if !ok || !validHost || !validPort {
+			v.fail(v.place("proxy"), fmt.Sprintf("%q is not host:port of a proxy", c.Proxy), `proxy = "10.0.0.8:3128"`)
+		}
+	}
+	if c.Record != "" && !slices.Contains(dnsRecordTypes, c.Record) {
+		v.fail(v.place("record"), fmt.Sprintf("record = %q is not a valid choice", c.Record), suggest(c.Record, dnsRecordTypes, nil, "the types of records are"))
+	}
+	files := []struct{ key, path string }{
+		{"ca", c.CA},
+		{"password_file", c.PasswordFile},
+		{"secret_file", c.SecretFile},
+	}
+	for _, f := range files {
+		if f.path != "" && !filepath.IsAbs(f.path) {
+			v.fail(v.place(f.key), fmt.Sprintf("%s = %q of %s is not an absolute path", f.key, f.path, v.description), fmt.Sprintf(`%s = "/etc/haven/…"`, f.key))
+		}
+	}
+	if c.CA != "" && !c.Verify && slices.Contains(tlsTypes, c.Type) {
+		v.fail(v.place("ca"), v.description+" has a ca and does not verify the certificate", "verify = true, or leave ca out")
+	}
+}
+
+// pathFix suggests a fix for a path without a leading /. It splits a URL into host and path.
+func pathFix(path string) string {
+	if u, err := url.Parse(path); err == nil && u.Host != "" {
+		return fmt.Sprintf("host = %s, path = %s", tomltext.Quote(u.Hostname()), tomltext.Quote("/"+strings.TrimPrefix(u.RequestURI(), "/")))
+	}
+	return "path = " + tomltext.Quote("/"+path)
+}
+
+// cutPort splits host:port or [host]:port.
+func cutPort(text string) (host, port string, ok bool) {
+	i := strings.LastIndexByte(text, ':')
+	if i < 0 {
+		return text, "", false
+	}
+	host, port = text[:i], text[i+1:]
+	if inner, bracket := strings.CutPrefix(host, "["); bracket {
+		return strings.TrimSuffix(inner, "]"), port, strings.HasSuffix(inner, "]")
+	}
+	return host, port, !strings.Contains(host, ":")
+}
+
+// validateSecrets checks that each secret has only one source. No message shows a password.
+func (v *probeValidator) validateSecrets(c *config.HealthCheck) {
+	if c.Password != "" && c.PasswordFile != "" {
+		v.fail(v.place("password_file"), v.description+" has a password and a password_file", "one of the two; a file with mode 0600 is safer")
+	}
+	if c.Secret != "" && c.SecretFile != "" {
+		v.fail(v.place("secret_file"), v.description+" has a secret and a secret_file", "one of the two; a file with mode 0600 is safer")
+	}
+}
+
+// validateLogin checks that the probe has the credentials its protocol needs.
+func (v *probeValidator) validateLogin(c *config.HealthCheck) {
+	password := c.Password != "" || c.PasswordFile != ""
+	secret := c.Secret != "" || c.SecretFile != ""
+	switch c.Type {
+	case config.CheckMySQL, config.CheckPgSQL:
+		needsLogin := c.Send != "" || c.Behind != 0 || password
+		if needsLogin && c.Login == "" {
+			v.fail(v.place("login"), v.description+" has a query or a password and no login",
+				`login = "haven", and password_file = "/etc/haven/check.pass" where it needs a password`)
+		}
+	case config.CheckRadius:
+		if !secret {
+			v.fail(v.place("secret"), v.description+" needs the secret that it shares with the server", `secret_file = "/etc/haven/radius.secret"`)
+		}
+		if (c.Login != "") != password {
+			v.fail(v.place("login"), v.description+" needs a login with a password, or neither",
+				`login = "haven", password_file = "/etc/haven/check.pass"; without them it asks for the server's status`)
+		}
+	case config.CheckRedis: // a password alone is enough
+	default:
+		if password && c.Login == "" && slices.Contains(loginTypes, c.Type) {
+			v.fail(v.place("login"), v.description+" has a password and no login", `login = "…", or leave the password out`)
+		}
+	}
+	isLDAP := c.Type == config.CheckLDAP || c.Type == config.CheckLDAPS
+	if isLDAP && c.Login != "" && !password {
+		v.fail(v.place("login"), v.description+" has a login and no password", `password_file = "/etc/haven/check.pass", or leave login out to bind anonymously`)
+	}
+}

@@ -1,0 +1,341 @@
+package haventoml
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/config"
+	"haven/internal/phrase"
+)
+
+// validateConsistency rejects settings that are valid alone but contradict each other. DefaultRequires has the rules that
+// depend on storage.
+func (v *validator) validateConsistency() {
+	c := v.cluster
+	if len(c.Voters()) == 2 {
+		v.validateTwoNode()
+	}
+	for i := range c.Groups {
+		g := &c.Groups[i]
+		v.validateRequirement(g)
+		for j := range g.Resources {
+			if r := &g.Resources[j]; r.OnFailure == config.FailFence {
+				if unfenceable := c.Unfenceable(g.Nodes); len(unfenceable) > 0 {
+					v.fail(v.at("resources", r.Name, "on_failure"),
+						fmt.Sprintf(`on_failure = "fence" of resource %q, and there is no fence device for %s, where group %q can run`,
+							r.Name, phrase.QuotedAnd(unfenceable), g.Name), suggestDevice(unfenceable[0]))
+				}
+			}
+		}
+	}
+	v.validateDevices()
+}
+
+// validateTwoNode checks the rules for exactly two voters.
+func (v *validator) validateTwoNode() {
+	c := v.cluster
+	device := []string{"fencing"}
+	if len(c.Fencing) > 0 {
+		device = append(device, c.Fencing[0].Name)
+	}
+	where := v.firstPlace([]string{"quorum", "two_node"}, device)
+	unfenceable := c.Unfenceable(c.Voters())
+	if conflict := config.VoterFencingConflict(c); conflict != "" {
+		v.fail(where, conflict, suggestDevice(unfenceable[0])+`, or two_node = "takeover" or "stop", or a witness as third vote`)
+	}
+	v.validateNonVoters()
+
+	where = v.at("quorum", "boot_alone")
+	switch {
+	case c.TwoNode == config.StopAlone && c.BootAlone == config.BootTakeover:
+		v.fail(where, `boot_alone = "takeover" and two_node = "stop" contradict each other: the first lets a node go on alone, the second forbids it`,
+			`boot_alone = "wait", or two_node = "takeover"`)
+	case c.TwoNode != config.TwoNodeFence && c.BootAlone == config.BootFence:
+		v.fail(where, fmt.Sprintf(`boot_alone = "fence" and two_node = %q contradict each other: that two_node never fences`, c.TwoNode),
+			`two_node = "fence", or boot_alone = "wait"`)
+	case c.TwoNode == config.TwoNodeFence && c.BootAlone == config.BootTakeover:
+		v.fail(where, `boot_alone = "takeover" and two_node = "fence" contradict each other: `+
+			`a node that boots and does not hear the other one would start that node's groups, without fencing it`,
+			`boot_alone = "wait" or "fence"`)
+	}
+	fenceEachOther := c.TwoNode == config.TwoNodeFence && len(unfenceable) == 0
+	if fenceEachOther && c.NoQuorum == config.QuorumStop && !hasWatchdogDevice(c) {
+		v.warn(v.firstPlace([]string{"quorum", "no_quorum"}, device),
+			`no_quorum = "stop" with two_node = "fence": when one of two nodes dies, the other one stops its groups too and starts them again after fencing`,
+			`no_quorum = "freeze", the default unless a group requires quorum: groups keep running, because a failover needs fencing first`)
+	}
+}
+
+// validateNonVoters checks that the non-voting nodes can be fenced under two_node = "fence".
+func (v *validator) validateNonVoters() {
+	c := v.cluster
+	for i := range c.Groups {
+		g := &c.Groups[i]
+		conflict := config.NonVoterFencingConflict(c, g)
+		if conflict == "" {
+			continue
+		}
+		unfenceable := c.Unfenceable(c.NonVoters(g.Nodes))
+		v.fail(v.at("groups", g.Name, "line"), conflict,
+			suggestDevice(unfenceable[0])+", or nodes = […] without that node, or a third vote")
+	}
+}
+
+// validateRequirement checks a group's requires against the quorum settings and fence devices.
+func (v *validator) validateRequirement(g *config.Group) {
+	c := v.cluster
+	conflict := config.TakeoverConflict(c, g)
+	where := v.at("groups", g.Name, "requires")
+	switch g.Requires {
+	case config.RequiresQuorum:
+		if conflict != "" {
+			v.fail(where, conflict,
+				`a witness as third vote, or [quorum] two_node = "stop", or requires = "nothing"`)
+		}
+		if c.NoQuorum == config.QuorumFreeze || c.NoQuorum == config.QuorumIgnore {
+			v.fail(where,
+				fmt.Sprintf("group %q requires quorum: another node starts it when the owner's lease has expired, but no_quorum = %q keeps it running",
+					g.Name, c.NoQuorum),
+				`no_quorum = "stop", or requires = "fencing"`)
+		}
+	case config.RequiresFencing:
+		if conflict != "" {
+			v.fail(where, conflict,
+				`[quorum] two_node = "fence", where one of the two fences first, or "stop", or a witness as third vote`)
+		}
+		if unfenceable := c.Unfenceable(g.Nodes); len(unfenceable) > 0 {
+			v.fail(where, fmt.Sprintf("group %q requires fencing, and there is no fence device for %s, where it can run: it could never fail over from there",
+				g.Name, phrase.QuotedAnd(unfenceable)),
+				suggestDevice(unfenceable[0])+", or nodes = […] without that node")
+		}
+	}
+}
+
+// validateDevices checks the fence devices against the other settings, and warns about weak setups.
+func (v *validator) validateDevices() {
+	c := v.cluster
+	if len(c.Fencing) == 0 {
+		return
+	}
+	manual := true
+	for i := range c.Fencing {
+		d := &c.Fencing[i]
+		manual = manual && d.Agent == config.FenceManual
+		if d.Agent != config.FenceWatchdog {
+			continue
+		}
+		where := v.at("fencing", d.Name, "agent")
+		if conflict := config.WatchdogConflict(c, d); conflict != "" {
+			v.fail(where, conflict,
+				"a witness as third vote, or a fence agent that switches the power, such as fence_ipmilan")
+		}
+		if c.Watchdog.Mode != config.WatchdogRequired {
+			v.fail(where, fmt.Sprintf("fence device %q relies on the watchdog of %s, but the watchdog is not required",
+				d.Name, phrase.QuotedAnd(d.Targets)), "[watchdog] (mode = \"required\", the default)")
+		}
+		if c.NoQuorum == config.QuorumFreeze || c.NoQuorum == config.QuorumIgnore {
+			v.fail(v.firstPlace([]string{"quorum", "no_quorum"}, []string{"fencing", d.Name}),
+				fmt.Sprintf("no_quorum = %q keeps groups running without a majority, "+
+					"and the watchdog (fence device %q) resets the node for it: they contradict each other", c.NoQuorum, d.Name),
+				`no_quorum = "stop", the default`)
+		}
+	}
+	if manual {
+		v.warn(v.at("fencing", c.Fencing[0].Name),
+			"all fencing is manual: after every failure of a node, groups that require fencing wait until an operator confirms that it is off",
+			"a device that switches the power, such as fence_ipmilan, at level 1, and the manual one at level 2")
+	}
+	v.validateLevels()
+	v.warnSharedPower()
+}
+
+// warnSharedPower warns about nodes whose only fence device loses power together with them.
+func (v *validator) warnSharedPower() {
+	c := v.cluster
+	for i := range c.Fencing {
+		d := &c.Fencing[i]
+		if !usesBMC(d.Agent) {
+			continue
+		}
+		var alone []string
+		for _, t := range d.Targets {
+			if len(c.Devices(t)) == 1 {
+				alone = append(alone, t)
+			}
+		}
+		if len(alone) > 0 {
+			v.warn(v.at("fencing", d.Name), fmt.Sprintf("fence device %q (%s) is the only one for %s and usually shares the node's power supply: "+
+				"in a power cut fencing fails too, and groups that require it wait for an operator", d.Name, d.Agent, phrase.QuotedAnd(alone)),
+				`a second device at level = 2: a switched power outlet (fence_apc, fence_eaton_snmp, …), or agent = "manual" to accept this`)
+		}
+	}
+}
+
+// validateLevels rejects a manual or watchdog device on the same level as another device. All devices of a
+// level must succeed, and these two never succeed through an agent call.
+func (v *validator) validateLevels() {
+	for i := range v.cluster.Fencing {
+		d := &v.cluster.Fencing[i]
+		if d.Agent != config.FenceManual && d.Agent != config.FenceWatchdog {
+			continue
+		}
+		for _, t := range d.Targets {
+			other := slices.IndexFunc(v.cluster.Fencing, func(o config.FenceDevice) bool {
+				return o.Name != d.Name && o.Level == d.Level && slices.Contains(o.Targets, t)
+			})
+			if other >= 0 {
+				v.fail(v.at("fencing", d.Name), fmt.Sprintf(
+					"fence device %q (%s) is at level %d of %q together with %q: all devices of a level must succeed, and a level with %s never does",
+					d.Name, d.Agent, d.Level, t, v.cluster.Fencing[other].Name, d.Agent),
+					fmt.Sprintf("level = %d for %s: it is tried if the others fail", min(d.Level+1, maxFenceLevel), d.Name))
+				break
+			}
+		}
+	}
+}
+
+// usesBMC reports whether a fence agent uses a management controller inside its target.
+func usesBMC(agent string) bool {
+	for _, prefix := range []string{
+		"fence_ipmilan", "fence_ilo", "fence_idrac", "fence_drac", "fence_imm", "fence_redfish", "fence_rsa",
+		"fence_rsb", "fence_amt", "fence_hpblade_ilo", "fence_cisco_ucs_cimc",
+	} {
+		if strings.HasPrefix(agent, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+func hasWatchdogDevice(c *config.Cluster) bool {
+	return slices.ContainsFunc(c.Fencing, func(d config.FenceDevice) bool { return d.Agent == config.FenceWatchdog })
+}
+
+func suggestDevice(node string) string {
+	return fmt.Sprintf("[fencing.NAME] with targets = [%q]", node)
+}
+
+// firstPlace returns the first place that has a line number.
+func (v *validator) firstPlace(paths ...[]string) config.Place {
+	var p config.Place
+	for _, path := range paths {
+		p = v.at(path...)
+		if p.Line > 0 {
+			break
+		}
+	}
+	return p
+}
+
+// DefaultRequires sets the default requires of groups with storage: fencing if there are fence devices,
+// else quorum if there are at least three voters and a required watchdog. It then rejects storage
+// that two nodes could write at once, unless the group has `split_brain = "accepted"`. A database
+// requires fencing if there are fence devices, and is refused if it could get two primaries. It also calls MarkAddressBound.
+//
+// Call it after agents.Complete, which sets the resources' traits. It is idempotent.
+func DefaultRequires(c *config.Cluster, at config.Locate) (errs, warnings config.Problems) {
+	c.MarkAddressBound()
+	v := validator{cluster: c, at: at}
+	used := c.UsesTwoNodeFencing()
+	for i := range c.Groups {
+		g := &c.Groups[i]
+		storage := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
+		if g.HoldsData() && !g.RequiresExplicit {
+			switch {
+			case len(c.Fencing) > 0:
+				g.Requires = config.RequiresFencing
+			case storage >= 0 && len(c.Voters()) >= 3 && c.Watchdog.Mode == config.WatchdogRequired:
+				g.Requires = config.RequiresQuorum
+			}
+			if g.Requires != config.RequiresNothing {
+				v.validateRequirement(g)
+			}
+		}
+		if storage >= 0 {
+			v.validateStorage(g, &g.Resources[storage])
+		}
+		v.validateDatabase(g)
+		v.warnWeakRequirement(g, storage >= 0)
+		fencesOnFailure := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.OnFailure == config.FailFence })
+		if g.Requires == config.RequiresFencing || fencesOnFailure {
+			used = true
+		}
+	}
+	if len(c.Fencing) > 0 && !used && len(c.Groups) > 0 {
+		v.warn(v.at("fencing", c.Fencing[0].Name), "nothing requires fencing: the devices are used only on an operator's order (haven node fence)",
+			`requires = "fencing" in the groups that must never run twice`)
+	}
+	return v.errs, v.warnings
+}
+
+// warnWeakRequirement warns if a group may never fail over, or may run twice without limit.
+func (v *validator) warnWeakRequirement(g *config.Group, storage bool) {
+	c := v.cluster
+	needsWatchdog := g.Requires == config.RequiresQuorum && !g.AddressesOnly()
+	alreadyRejected := storage && !g.SplitBrain
+	if needsWatchdog && c.Watchdog.Mode != config.WatchdogRequired && !alreadyRejected {
+		taken := "never taken over from one"
+		if c.Watchdog.Enabled() {
+			taken = "taken over only from one that has armed a watchdog"
+		}
+		v.warn(v.at("groups", g.Name, "requires"),
+			fmt.Sprintf("group %q requires quorum and there is no required watchdog: other nodes cannot know that a silent owner has stopped it, "+
+				"so it is %s (groups of only addresses and their directors need no watchdog)", g.Name, taken),
+			`[watchdog], or requires = "nothing" or "fencing"`)
+	}
+	canLoseQuorum := len(c.Voters()) != 2 || c.TwoNode == config.StopAlone
+	if g.Requires == config.RequiresNothing && c.NoQuorum == config.QuorumIgnore && canLoseQuorum {
+		v.warn(v.firstPlace([]string{"quorum", "no_quorum"}),
+			fmt.Sprintf(`no_quorum = "ignore" and group %q requires nothing: it runs on both sides for as long as the network is cut`, g.Name),
+			`no_quorum = "freeze" or "stop"`)
+	}
+}
+
+// ResourcePlace returns the place of a group's resource: its [resources.NAME], or its word in the group's
+// line.
+func ResourcePlace(c *config.Cluster, at config.Locate, group, resource string) config.Place {
+	g, _ := c.Group(group)
+	line := at("groups", group, "line")
+	for i := range g.Resources {
+		if r := &g.Resources[i]; r.Name == resource {
+			if p := at("resources", resource); p.Line > 0 && p.Line == r.Line {
+				return p
+			}
+			return line.On(wordOf(&g, r))
+		}
+	}
+	return line
+}
+
+// validateStorage rejects a group with a resource that two nodes could write at once.
+func (v *validator) validateStorage(g *config.Group, r *config.Resource) {
+	c := v.cluster
+	where := v.at("groups", g.Name, "line").On(wordOf(g, r))
+	name := r.Name
+	if r.Agent != r.Name {
+		name += ", " + r.Agent
+	}
+	const cutOff = "a node that is cut off could keep writing while another one takes over"
+	accept := fmt.Sprintf(
+		`if you accept that both nodes may write at once, split_brain = "accepted" in group %q (for Heartbeat's files: havend --split-brain accepted)`, g.Name)
+	switch {
+	case g.Requires == config.RequiresFencing && g.SplitBrain:
+		v.warn(v.at("groups", g.Name, "split_brain"),
+			fmt.Sprintf(`split_brain = "accepted" has no effect on group %q: it requires fencing`, g.Name),
+			`leave it out, or requires = "nothing"`)
+	case g.SplitBrain || g.Requires == config.RequiresFencing:
+	case g.Requires == config.RequiresQuorum && c.Watchdog.Mode != config.WatchdogRequired:
+		v.fail(where, fmt.Sprintf("group %q holds storage (%s) and requires quorum without a required watchdog: a stop could hang forever, and %s",
+			g.Name, name, cutOff), `[watchdog], or requires = "fencing" and a [fencing.NAME] for each of its nodes`)
+	case g.Requires == config.RequiresQuorum:
+	case g.RequiresExplicit && len(c.Fencing) > 0:
+		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff), `requires = "fencing"; or, `+accept)
+	case g.RequiresExplicit && c.Watchdog.Mode == config.WatchdogRequired && len(c.Voters()) >= 3:
+		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff), `requires = "quorum"; or, `+accept)
+	default:
+		v.fail(where, fmt.Sprintf("group %q holds storage (%s) and there is neither fencing nor, with three votes or more, a required watchdog: %s",
+			g.Name, name, cutOff),
+			"a [fencing.NAME] for each of its nodes, or a witness and [watchdog]; or, "+accept)
+	}
+}

@@ -1,0 +1,93 @@
+package haventoml
+
+import (
+	"fmt"
+	"slices"
+
+	"haven/config"
+	"haven/config/internal/tomltext"
+	"haven/config/redact"
+)
+
+func asServiceCheck(c *config.ResourceCheck, name string) *config.ServiceCheck {
+	return &config.ServiceCheck{Name: name, HealthCheck: c.HealthCheck, Subject: c.Subject}
+}
+
+// DescribeCheck formats a resource's check as in a haven.toml, without its secrets. c may be nil.
+func DescribeCheck(c *config.ResourceCheck) string { return redact.Text(formatResourceCheck(c)) }
+
+func formatResourceCheck(c *config.ResourceCheck) string {
+	if c == nil {
+		return ""
+	}
+	return append(nonDefaultSettings(&c.HealthCheck), serviceCheckKeys.write(asServiceCheck(c, ""))...).inline()
+}
+
+const resourceCheckExample = `check = { type = "http", path = "/" }`
+
+// resourceCheck reads the check of a resource: a table with the keys of [checks.NAME], or only a type.
+func (t table) resourceCheck(r *config.Resource) {
+	if !t.has("check") {
+		return
+	}
+	nested := table{reader: t.reader, path: slices.Concat(t.path, []string{"check"})}
+	switch v := t.values["check"].(type) {
+	case map[string]any:
+		nested.values = v
+	case string:
+		if kind := config.CheckType(v); !slices.Contains(config.CheckTypes, kind) && !slices.Contains(config.NodeCheckTypes, kind) {
+			t.fail(t.at("check"), fmt.Sprintf("the check of resource %q is not a type of check", r.Name), resourceCheckExample+", or "+shellCheckForm(""))
+			return
+		}
+		nested.values = map[string]any{"type": v}
+	default:
+		t.failType("check", v, "the name of a type or a table", resourceCheckExample)
+		return
+	}
+	for _, key := range []string{"everywhere", "nodes"} {
+		if nested.has(key) {
+			t.fail(nested.at(key), fmt.Sprintf("the check of resource %q has %s, but runs only where the resource runs", r.Name, key),
+				"leave it out; a service that runs on every node is not in the line, and has a [checks.NAME] that the group needs")
+			return
+		}
+	}
+	before := len(t.errs)
+	s := nested.serviceCheck(r.Name)
+	if len(t.errs) == before { // an invalid key must not also count as missing
+		r.Check = &config.ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject}
+	}
+}
+
+// shellCheckForm shows a check that runs a shell command as a user; "" is root.
+func shellCheckForm(user string) string {
+	if user == "" {
+		user = "root"
+	}
+	return fmt.Sprintf(`check = { type = "exec", command = ["/bin/sh", "-c", "COMMAND"], user = %s }`, tomltext.Quote(user))
+}
+
+// validateResourceCheck validates the check of a resource.
+func (v *validator) validateResourceCheck(r *config.Resource) {
+	if _, ok := r.Params["check"]; ok && r.Agent == "exec" {
+		v.fail(v.at("resources", r.Name, "params", "check"), fmt.Sprintf("check is not a parameter of exec, but a key of [resources.%s]", tomltext.QuoteKey(r.Name)),
+			"on a line of its own: "+shellCheckForm(r.Params["user"])+", or "+resourceCheckExample)
+	}
+	if r.Check != nil && r.Check.Type == config.CheckReplica {
+		v.fail(v.at("resources", r.Name, "check"), fmt.Sprintf("the check of resource %q has the type replica, which is for a group", r.Name),
+			fmt.Sprintf("reads = %q in the group", r.Check.Subject))
+	} else if r.Check != nil {
+		v.validateServiceCheck(asServiceCheck(r.Check, r.Name), v.below("resources", r.Name, "check"))
+	}
+}
+
+func diffResourceCheck(a, b *config.Resource) []string {
+	switch {
+	case a.Check != nil && b.Check != nil:
+		return addPrefix("check: ", diffServiceCheck(asServiceCheck(a.Check, ""), asServiceCheck(b.Check, "")))
+	case b.Check != nil:
+		return []string{"check added: " + string(b.Check.Type)}
+	case a.Check != nil:
+		return []string{"check removed"}
+	}
+	return nil
+}

@@ -1,0 +1,139 @@
+package haventoml
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/config"
+	"haven/config/internal/tomltext"
+)
+
+// subjectKey is the key that holds the Subject of a check of the given type. With other
+// types, unit names the unit that Haven keeps running.
+func subjectKey(kind config.CheckType) row[config.ServiceCheck] {
+	return custom[config.ServiceCheck]{name: string(kind), format: func(s *config.ServiceCheck) string {
+		switch {
+		case s.Type == kind && s.Subject != "":
+			return tomltext.Quote(s.Subject)
+		case kind == config.CheckUnit && s.Everywhere != "":
+			return tomltext.Quote(s.Everywhere)
+		}
+		return ""
+	}}
+}
+
+func formatEverywhere(s *config.ServiceCheck) string {
+	if s.Everywhere == "" {
+		return ""
+	}
+	return "true"
+}
+
+func formatNeeds(needs []config.Need) string {
+	texts := make([]string, len(needs))
+	for i, n := range needs {
+		texts[i] = formatReference("check", n.Check, n.Weight, n.Strict)
+	}
+	return "[" + strings.Join(texts, ", ") + "]"
+}
+
+// formatReference writes an entry that table.references reads.
+func formatReference(noun, name string, weight int, strict bool) string {
+	all := settings{{noun, tomltext.Quote(name)}}
+	if weight != 0 {
+		all = append(all, setting{"weight", fmt.Sprint(weight)})
+	}
+	if strict {
+		all = append(all, setting{"strict", "true"})
+	}
+	if len(all) == 1 {
+		return tomltext.Quote(name)
+	}
+	return all.inline()
+}
+
+const serviceCheckExample = `[checks.%s] with type = "http" and port = 80 below it`
+
+// readChecks reads all [checks.NAME].
+func (f *fileReader) readChecks() []config.ServiceCheck {
+	t, ok := f.subtable("checks", fmt.Sprintf(serviceCheckExample, "NAME"))
+	if !ok {
+		return nil
+	}
+	var all []config.ServiceCheck
+	for _, name := range t.keys() {
+		nested, ok := t.subtable(name, fmt.Sprintf(serviceCheckExample, tomltext.QuoteKey(name)))
+		if !ok {
+			// The error is already reported. Keep the check, so that groups may need it.
+			all = append(all, config.ServiceCheck{Name: name, HealthCheck: config.DefaultCheck(config.CheckOn)})
+			continue
+		}
+		before := len(f.errs)
+		s := nested.serviceCheck(name)
+		if len(f.errs) > before { // an invalid key must not also count as missing
+			f.suppressed[missingKeyMessage(&s, "port")] = true
+			f.suppressed[missingKeyMessage(&s, string(s.Type))] = true
+		}
+		all = append(all, s)
+	}
+	// The same goes for a name with unquoted dots.
+	for _, name := range f.intended["checks"] {
+		all = append(all, config.ServiceCheck{Name: name, HealthCheck: config.DefaultCheck(config.CheckOn)})
+	}
+	return all
+}
+
+// serviceCheck reads one [checks.NAME]. A subject implies the type: process = "haproxy" is a check
+// of type process.
+func (t table) serviceCheck(name string) config.ServiceCheck {
+	t.allowKeys(slices.Concat(checkKeys.names(), serviceCheckKeys.names())...)
+	kind := config.CheckTCP
+	for _, k := range slices.Backward(config.NodeCheckTypes) {
+		if t.has(string(k)) {
+			kind = k
+		}
+	}
+	check := t.check(config.DefaultCheck(kind), slices.Concat(config.CheckTypes, config.NodeCheckTypes))
+	s := config.ServiceCheck{Name: name, HealthCheck: check, Line: t.doc.keyAt(t.path...).Line}
+	serviceCheckKeys.fill(t, &s)
+	if text, ok := t.values["everywhere"].(string); ok {
+		t.fail(t.at("everywhere"), fmt.Sprintf("%s = %q is not true or false", t.name("everywhere"), text),
+			fmt.Sprintf("unit = %s and everywhere = true: Haven keeps that unit running", tomltext.Quote(text)))
+		return s
+	}
+	everywhere := t.boolean("everywhere", false)
+	unit := t.text("unit", "", "haproxy")
+	if everywhere {
+		s.Everywhere = unit
+		if unit == "" {
+			t.fail(t.at("everywhere"), fmt.Sprintf("check %q has everywhere = true and no unit", name),
+				`unit = "haproxy": the systemd unit that Haven keeps running`)
+		}
+	}
+	for _, k := range config.NodeCheckTypes {
+		key := string(k)
+		switch {
+		case !t.has(key):
+		case k == s.Type:
+			s.Subject = t.text(key, "", subjectExamples[k])
+		case k == config.CheckUnit && everywhere:
+		case k == config.CheckUnit:
+			t.fail(t.at(key), fmt.Sprintf("unit does not belong to the %s check %q", s.Type, name),
+				`everywhere = true, and Haven keeps that unit running; or type = "unit"`)
+		default:
+			t.fail(t.at(key), fmt.Sprintf("%s does not belong to the %s check %q", key, s.Type, name), fmt.Sprintf("type = %q, or leave %s out", key, key))
+		}
+	}
+	return s
+}
+
+// needs reads the checks that a group needs.
+func (t table) needs(key string) []config.Need {
+	const example = `needs = ["haproxy"], or needs = [{ check = "haproxy", weight = 5 }]`
+	var all []config.Need
+	for name, nested := range t.references(key, "check", "a need", example, "weight", "strict") {
+		all = append(all, config.Need{Check: name, Weight: nested.weight(), Strict: nested.boolean("strict", false)})
+	}
+	return all
+}

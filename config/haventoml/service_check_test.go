@@ -1,0 +1,135 @@
+package haventoml
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"haven/config"
+	"haven/config/internal/configtest"
+)
+
+// TestServiceChecks: every form of a check and of a need.
+func TestServiceChecks(t *testing.T) {
+	l := mustParse(t, configtest.CompleteFile(`
+[checks.haproxy]
+type = "http"
+port = 8080
+path = "/alive"
+interval = "1s"
+timeout = "1s"
+fall = 2
+rise = 3
+[checks.mysqld]
+type = "unit"
+unit = "mariadb"
+everywhere = true
+[checks.nginx]
+port = 80
+unit = "nginx.service"
+type = "tcp"
+everywhere = true
+[checks.worker]
+process = "/usr/bin/worker"
+[checks.uplink]
+interface = "eth1"
+[checks.out]
+route = "default"
+[checks.ready]
+file = "/run/ready"
+[checks]
+port = { port = 25 }
+[groups]
+web = { line = "n1 10.0.0.100/24", needs = ["haproxy", "nginx", "port"], auto_failback = true }
+db = { line = "n1 10.0.0.101/24", needs = ["mysqld", { check = "worker", weight = 5 }, { check = "out" }] }
+dns = { line = "n2 10.0.0.102/24", needs = "ready" }
+[groups.ftp]
+line = "n2 10.0.0.103/24"
+needs = ["uplink"]
+`))
+	check := func(kind config.CheckType) config.HealthCheck {
+		return config.HealthCheck{Type: kind, Interval: 2 * time.Second, Timeout: 3 * time.Second, Fall: 1, Rise: 1}
+	}
+	tcp := func(port int) config.HealthCheck { c := check("tcp"); c.Port = port; return c }
+	want := []config.ServiceCheck{
+		{Name: "haproxy", HealthCheck: config.HealthCheck{Type: "http", Interval: time.Second,
+			Timeout: time.Second, Fall: 2, Rise: 3, Port: 8080, Path: "/alive", Method: "GET"}},
+		{Name: "mysqld", HealthCheck: check("unit"), Subject: "mariadb", Everywhere: "mariadb"},
+		{Name: "nginx", HealthCheck: tcp(80), Everywhere: "nginx.service"},
+		{Name: "worker", HealthCheck: check("process"), Subject: "/usr/bin/worker"},
+		{Name: "uplink", HealthCheck: check("interface"), Subject: "eth1"},
+		{Name: "out", HealthCheck: check("route"), Subject: "default"},
+		{Name: "ready", HealthCheck: check("file"), Subject: "/run/ready"},
+		{Name: "port", HealthCheck: tcp(25)},
+	}
+	if d := cmp.Diff(want, l.Cluster.Checks, addresses, cmpopts.IgnoreFields(config.ServiceCheck{}, "Line")); d != "" {
+		t.Error(d)
+	}
+	var needs [][]config.Need
+	for _, g := range l.Cluster.Groups {
+		needs = append(needs, g.Needs)
+	}
+	if d := cmp.Diff([][]config.Need{{{Check: "haproxy", Weight: 0}, {Check: "nginx", Weight: 0}, {Check: "port", Weight: 0}},
+		{{Check: "mysqld", Weight: 0}, {Check: "worker", Weight: 5}, {Check: "out", Weight: 0}}, {{Check: "ready", Weight: 0}},
+		{{Check: "uplink", Weight: 0}}}, needs); d != "" {
+		t.Error(d)
+	}
+	if line := l.Cluster.Checks[1].Line; line != 11 {
+		t.Errorf("mysqld is reported at line %d", line)
+	}
+	if p := l.At("groups", "db", "needs", "[1]"); !strings.HasPrefix(p.Excerpt[p.Column-1:], `{ check = "worker"`) {
+		t.Errorf("%+v", p)
+	}
+}
+
+// TestServiceCheckMistakes covers the mistakes and warnings for [checks.NAME] and needs.
+func TestServiceCheckMistakes(t *testing.T) { testMistakes(t, "testdata/checks.txt") }
+
+// TestStoredWithoutChecks: unused check fields stay out of the JSON, so a configuration
+// stored by a version without checks keeps its digest.
+func TestStoredWithoutChecks(t *testing.T) {
+	text, err := json.Marshal(&mustParse(t, configtest.CompleteFile("")).Cluster)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(string(text), "checks") || strings.Contains(string(text), "needs") {
+		t.Errorf("%s", text)
+	}
+}
+
+func TestDiffServiceChecks(t *testing.T) {
+	const before = `
+[checks.haproxy]
+type = "http"
+password_file = "/x"
+[checks.db]
+type = "mysql"
+login = "haven"
+password = "a"
+[checks.gone]
+unit = "x"
+[groups]
+web = { line = "n1 10.0.0.100/24", needs = ["haproxy", "db", "gone"] }
+`
+	after := strings.NewReplacer("password_file = \"/x\"\n", "unit = \"haproxy\"\neverywhere = true\n", `"a"`, `"b"`,
+		"gone]\nunit", "new]\nprocess", `"db", "gone"]`, `{ check = "new", weight = 5 }, "db"]`).Replace(before)
+	old, new := mustParse(t, configtest.CompleteFile(strings.Replace(before, "password_file = \"/x\"\n", "", 1))).Cluster, mustParse(t, configtest.CompleteFile(after)).Cluster
+	var got []string
+	for _, c := range Diff(&old, &new) {
+		got = append(got, c.What)
+	}
+	want := []string{
+		`check haproxy: unit none → "haproxy"; everywhere none → true`,
+		"check db: password changed",
+		"check new added: process",
+		"check gone removed",
+		`group web changed: needs ["haproxy", "db", "gone"] → ["haproxy", { check = "new", weight = 5 }, "db"]`,
+	}
+	if d := cmp.Diff(want, got); d != "" {
+		t.Error(d)
+	}
+}

@@ -1,0 +1,62 @@
+package config
+
+import "slices"
+
+// TwoNode sets what one of two voters does when the other is lost.
+type TwoNode string
+
+const (
+	// Takeover continues alone after deadtime, as Heartbeat and keepalived do.
+	Takeover TwoNode = "takeover"
+	// TwoNodeFence continues alone after the other has been fenced.
+	TwoNodeFence TwoNode = "fence"
+	// StopAlone lets neither node continue alone.
+	StopAlone TwoNode = "stop"
+)
+
+// BootAlone sets what one of two voters does if it boots and never hears the other.
+type BootAlone string
+
+const (
+	// BootWait waits for the peer: the stored state may be older than the peer's.
+	BootWait BootAlone = "wait"
+	// BootTakeover takes over after initdead, as Heartbeat does; orders that
+	// only the peer has stored can be lost.
+	BootTakeover BootAlone = "takeover"
+	// BootFence fences the peer after initdead and continues; orders that only the peer has stored can
+	// be lost.
+	BootFence BootAlone = "fence"
+)
+
+// NoQuorum sets which groups keep running on a node that has lost quorum.
+type NoQuorum string
+
+const (
+	// QuorumStop stops every group when the node's lease expires.
+	QuorumStop NoQuorum = "stop"
+	// QuorumFreeze keeps running and monitoring the groups that require fencing, and stops the others.
+	// It starts nothing.
+	QuorumFreeze NoQuorum = "freeze"
+	// QuorumIgnore also keeps the groups that require nothing.
+	QuorumIgnore NoQuorum = "ignore"
+)
+
+// DefaultTwoNode returns the default two_node: fence if there are fence devices, else takeover.
+func DefaultTwoNode(c *Cluster) TwoNode {
+	if len(c.Fencing) > 0 {
+		return TwoNodeFence
+	}
+	return Takeover
+}
+
+// DefaultNoQuorum returns the default no_quorum. With fence devices it is freeze, because groups
+// that require fencing can safely keep running. It is stop without them, or if anything relies on
+// the stop: a group that requires quorum, or watchdog fencing.
+func DefaultNoQuorum(c *Cluster, groups []Group) NoQuorum {
+	usesWatchdog := slices.ContainsFunc(c.Fencing, func(d FenceDevice) bool { return d.Agent == FenceWatchdog })
+	requiresQuorum := slices.ContainsFunc(groups, func(g Group) bool { return g.Requires == RequiresQuorum })
+	if len(c.Fencing) == 0 || usesWatchdog || requiresQuorum {
+		return QuorumStop
+	}
+	return QuorumFreeze
+}

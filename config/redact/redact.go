@@ -1,0 +1,166 @@
+// Package redact removes passwords and other secrets from text that is logged, displayed or sent elsewhere.
+//
+// [HidePasswords] and the stricter [Text] recognise secrets by their context. [Censor] and the stricter [Redactor]
+// also remove the values that a configuration holds, wherever they occur. [MaskLine] is for excerpts of a file.
+// All of them use the words in words.go, and are safe for concurrent use.
+package redact
+
+import (
+	"cmp"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+
+	"haven/config"
+	"haven/config/internal/tomltext"
+)
+
+// publicParams matches fence agent parameters that are not secret. Any other may be.
+var publicParams = regexp.MustCompile(`(?i)^(action|cipher|delay|disable_timeout|filter|ip|ipaddr|ip_address|ipport|ipv[46]|lanplus|login|login_timeout|` +
+	`method|plug|port|power_timeout|power_wait|privlvl|project|quiet|region|shell_timeout|ssh|ssl\w*|stonith_status_sleep|timeout|username|verbose|zone)$`)
+
+// minSecretLength is the minimum length of a secret, in bytes. Shorter ones occur in ordinary words.
+const minSecretLength = 4
+
+// quotedString matches a quoted string in TOML or JSON.
+const quotedString = `"(?:[^"\\]|\\.)*"`
+
+// namedSecret matches password = "x", passwd=x, "token":"x", and login names.
+var namedSecret = regexp.MustCompile(`(?i)([\w-]*(?:` + secretWords +
+	`|login|username)[\w-]*)(["']?\s*[=:]\s*)(?:` + quotedString + `|'[^']*'|[^\s"',;}\]]+)`)
+
+// contextPatterns find other secrets by their context, and give the replacement.
+var contextPatterns = []struct {
+	find *regexp.Regexp
+	put  string
+}{
+	// Requests and expected replies of checks, and the mail login.
+	{regexp.MustCompile(`(\b(?:send|expect|match|user)\s*=\s*)` + quotedString), `${1}"REMOVED"`},
+	// Program arguments: command = ["/bin/x", "…"], command = "/bin/x …", exec::/bin/x::…
+	{regexp.MustCompile(`(\b(?:command|exec|server_up|server_down|quorum_up|quorum_down|fallback|start|stop|standby|failed|shutdown)\s*=\s*\[` +
+		quotedString + `,\s*)` + quotedString + `(?:,\s*` + quotedString + `)*`), `${1}"REMOVED"`},
+	{regexp.MustCompile(`(\bcommand\s*=\s*"[^\s"]+\s)(?:[^"\\]|\\.)+`), `${1}REMOVED`},
+	{regexp.MustCompile(`(\bexec::[^\s":]+::)[^\s"]+`), `${1}REMOVED`},
+}
+
+const removed = "REMOVED"
+
+// Redactor returns a function that redacts this configuration's secrets from a text, and anything
+// else that looks like a secret. Redacted output of Format is still a readable haven.toml. c may
+// be nil.
+func Redactor(c *config.Cluster) func(string) string {
+	known := newReplacer(c, true)
+	return func(text string) string { return Text(known.Replace(text)) }
+}
+
+// Censor returns a function that removes this configuration's passwords from a message, and any
+// others that HidePasswords finds. It leaves more than Redactor, because the message must still
+// be useful for troubleshooting. It reads the password files. c may be nil.
+func Censor(c *config.Cluster) func(string) string {
+	known := newReplacer(c, false)
+	return func(text string) string { return HidePasswords(known.Replace(text)) }
+}
+
+// newReplacer replaces the secrets of c, both as they are and as escaped in TOML.
+func newReplacer(c *config.Cluster, allFenceParams bool) *strings.Replacer {
+	var words []string
+	if c != nil {
+		for _, s := range collectSecrets(c, allFenceParams) {
+			quoted := tomltext.Quote(s)
+			words = append(words, quoted[1:len(quoted)-1], removed, s, removed)
+		}
+	}
+	return strings.NewReplacer(words...)
+}
+
+// Text removes anything that looks like a secret from a text.
+func Text(text string) string {
+	for _, p := range contextPatterns {
+		text = p.find.ReplaceAllString(text, p.put)
+	}
+	return namedSecret.ReplaceAllStringFunc(HidePasswords(text), func(found string) string {
+		m := namedSecret.FindStringSubmatch(found)
+		if isPathKey(m[1]) {
+			return found
+		}
+		if strings.HasSuffix(found, `"`) {
+			return m[1] + m[2] + `"` + removed + `"`
+		}
+		return m[1] + m[2] + removed
+	})
+}
+
+// collectSecrets returns the values that must not leave the cluster, longest first: passwords, also those in
+// commands, and the contents of the password files on this machine. allFenceParams adds the fence agent parameters
+// not known to be harmless. It omits values shorter than four bytes, which also occur in ordinary words.
+func collectSecrets(c *config.Cluster, allFenceParams bool) []string {
+	b, err := json.Marshal(c)
+	if err != nil {
+		panic("config: a Cluster is always marshallable: " + err.Error())
+	}
+	var all any
+	_ = json.Unmarshal(b, &all) // it has just been written
+	found := secretsInJSON("", all)
+
+	for _, d := range c.Fencing {
+		for k, v := range d.Params {
+			if allFenceParams && !publicParams.MatchString(k) && !isPathKey(k) {
+				found = append(found, v)
+			}
+		}
+	}
+	found = slices.DeleteFunc(found, func(s string) bool { return len(s) < minSecretLength })
+	slices.SortFunc(found, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
+	return slices.Compact(found)
+}
+
+// secretsInJSON returns the secrets anywhere in the decoded JSON value of a key.
+func secretsInJSON(key string, value any) []string {
+	var found []string
+	switch value := value.(type) {
+	case map[string]any:
+		for name, member := range value {
+			found = append(found, secretsInJSON(name, member)...)
+		}
+	case []any:
+		var words []string
+		for _, element := range value {
+			found = append(found, secretsInJSON(key, element)...)
+			if word, ok := element.(string); ok {
+				words = append(words, word)
+			}
+		}
+		found = append(found, findPasswords(strings.Join(words, " "))...)
+	case string:
+		found = secretsIn(key, value)
+	}
+	return found
+}
+
+// HasSecretFiles reports whether Censor reads files, so that its result may change without the configuration.
+func HasSecretFiles(c *config.Cluster) bool {
+	b, err := json.Marshal(c)
+	return err != nil || strings.Contains(string(b), `_file":`)
+}
+
+// secretsIn returns the secrets in the value of a key, or in the file that it names.
+func secretsIn(key, value string) []string {
+	switch {
+	case strings.HasSuffix(key, "_file"):
+		if text, err := config.ReadSecret(value); err == nil {
+			return []string{text}
+		}
+		return nil
+	case isPathKey(key):
+		return nil
+	case IsSecretKey(key):
+		return []string{value}
+	}
+	found := findPasswords(value)
+	// A parameter in a line: mysql::password=…
+	if k, v, ok := strings.Cut(value, "="); ok && IsSecretKey(k) && !strings.ContainsAny(k, " \t") {
+		found = append(found, v)
+	}
+	return found
+}

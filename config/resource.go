@@ -1,0 +1,115 @@
+package config
+
+import (
+	"net/netip"
+	"strings"
+	"time"
+)
+
+// OnFailure is the reaction to a failed resource.
+type OnFailure string
+
+// The values of on_failure.
+const (
+	FailRestart OnFailure = "restart" // restart it and the later ones; move at failure_limit
+	FailMove    OnFailure = "move"    // move the group at the first failure
+	FailStop    OnFailure = "stop"    // stop the group and leave it stopped
+	FailIgnore  OnFailure = "ignore"  // report it only
+	FailBlock   OnFailure = "block"   // touch nothing until cleanup
+	FailFence   OnFailure = "fence"   // fence the node it failed on
+)
+
+// Resource is a service, address or storage that an agent starts, stops and monitors.
+//
+// A zero timeout means the agent's default. agents.Complete fills in timeouts and traits before
+// the configuration is used.
+type Resource struct {
+	Name   string            `json:"name"`           // unique within its group
+	Agent  string            `json:"agent"`          // as written: IPaddr2, systemd:nfs-server, ocf:heartbeat:mysql
+	Args   []string          `json:"args,omitempty"` // the words after ::
+	Params map[string]string `json:"params,omitempty"`
+
+	StartTimeout    time.Duration `json:"start_timeout,omitempty"`
+	StopTimeout     time.Duration `json:"stop_timeout,omitempty"`
+	MonitorInterval time.Duration `json:"monitor_interval,omitempty"` // zero after Complete: monitored only on events
+	MonitorTimeout  time.Duration `json:"monitor_timeout,omitempty"`
+
+	// Check probes the running service; nil: only its agent monitors it.
+	Check *ResourceCheck `json:"check,omitempty"`
+
+	OnFailure      OnFailure     `json:"on_failure"`
+	FailureLimit   int           `json:"failure_limit"`   // failures on one node before the group moves
+	FailureTimeout time.Duration `json:"failure_timeout"` // failures older than this are forgotten; zero: never
+
+	// Traits of the agent, known once it has been looked up.
+	Address   bool `json:"address,omitempty"`   // an IP address with a kernel lifetime
+	Exclusive bool `json:"exclusive,omitempty"` // storage: never in two places
+	// Replicated is true for storage with a copy on each node (DRBD).
+	Replicated bool `json:"replicated,omitempty"`
+	// Replication is set for the primary role of a replicated database, which is Replicated too.
+	Replication Replication `json:"replication,omitempty"`
+	// Claims lists the storage that the resource uses exclusively, such as a file system's device and
+	// mount point. Two resources that share a claim are the same storage.
+	Claims []string `json:"claims,omitempty"`
+	// WithAddress is true if the resource has no effect without the group's addresses, like a director
+	// whose virtual addresses are all in the group, or a route that expires with them. DefaultRequires sets it.
+	WithAddress bool `json:"with_address,omitempty"`
+
+	Line int `json:"-"` // line number, for messages
+}
+
+// PlainAddress reports whether the resource is an address without a check. Neighbours of this kind in a line
+// start and stop together. An address with a check keeps its place, because the check may need earlier resources.
+func (r *Resource) PlainAddress() bool { return r.Address && r.Check == nil }
+
+// Defaults of a resource.
+const (
+	DefaultFailureLimit   = 3
+	DefaultFailureTimeout = 10 * time.Minute
+)
+
+// ServiceAddress returns the IP address that a resource brings up, if any: the argument of IPaddr,
+// IPaddr2 or IPv6addr, or the parameter ip or ipv6addr of the same agents, under any OCF provider.
+// An IPv6 link-local address has its interface as zone, if that is given: fe80::1%eth0.
+func (r *Resource) ServiceAddress() (netip.Addr, bool) {
+	agent := r.Agent
+	if strings.HasPrefix(agent, "ocf:") {
+		agent = agent[strings.LastIndexByte(agent, ':')+1:]
+	}
+	if !IsAddressAgent(agent) {
+		return netip.Addr{}, false
+	}
+	word, ok := r.Param("ip")
+	if !ok {
+		word, ok = r.Param("ipv6addr")
+	}
+	if !ok && len(r.Args) > 0 {
+		word = r.Args[0]
+	}
+	a, ok := parseZonedAddress(word)
+	if nic, given := r.Param("nic"); ok && given && IsIPv6LinkLocal(a) {
+		a = a.WithZone(nic)
+	}
+	return a, ok
+}
+
+// Param returns a parameter, or the value of an argument key=value.
+func (r *Resource) Param(key string) (string, bool) {
+	if v, ok := r.Params[key]; ok {
+		return v, true
+	}
+	for _, arg := range r.Args {
+		if v, ok := strings.CutPrefix(arg, key+"="); ok {
+			return v, true
+		}
+	}
+	return "", false
+}
+
+// ResourceCheck is the check of a resource: it tests that the resource serves, on the node where
+// it runs. It has the types and keys of a ServiceCheck.
+type ResourceCheck struct {
+	HealthCheck
+	// Subject is the unit, process and so on that one of NodeCheckTypes checks; otherwise empty.
+	Subject string `json:"subject,omitempty"`
+}

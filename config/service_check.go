@@ -1,0 +1,88 @@
+package config
+
+import "slices"
+
+// ServiceCheck is one [checks.NAME]: a periodic check that something works on a node. It runs on
+// every node that may own a group that needs it.
+//
+// Its HealthCheck probes the node itself (127.0.0.1) by default.
+type ServiceCheck struct {
+	Name string `json:"name"`
+	HealthCheck
+
+	// Subject is the unit, process and so on that one of NodeCheckTypes checks; otherwise empty.
+	Subject string `json:"subject,omitempty"`
+	// Everywhere is the systemd unit that Haven keeps running on all these nodes; empty: none.
+	Everywhere string `json:"everywhere,omitempty"`
+	// Nodes are the only nodes where it runs; on the others it counts as passed. Empty: all.
+	Nodes []string `json:"nodes,omitempty"`
+
+	Line int `json:"-"` // line number, for messages
+}
+
+// Types of checks that inspect the node itself. The key of the same name in [checks.NAME] sets the
+// Subject.
+const (
+	CheckUnit      CheckType = "unit"      // a systemd unit is active: mariadb, or with its suffix, run-nfs.mount
+	CheckProcess   CheckType = "process"   // a program runs: its name as in /proc/PID/comm, or its path
+	CheckInterface CheckType = "interface" // a network interface is up and has a carrier
+	CheckRoute     CheckType = "route"     // the node has this route: default, ::/0, or a prefix such as 10.1.0.0/16
+	CheckFile      CheckType = "file"      // this absolute path exists
+	CheckReplica   CheckType = "replica"   // its server of this group's database is the primary, or follows it closely
+)
+
+// NodeCheckTypes lists the types that inspect the node itself. A director cannot use them.
+var NodeCheckTypes = []CheckType{CheckUnit, CheckProcess, CheckInterface, CheckRoute, CheckFile, CheckReplica}
+
+// Need is a check that a group needs.
+type Need struct {
+	Check string `json:"check"`
+	// Weight 0 keeps the group off a node where the check fails, as long as another node can run it.
+	// Otherwise the node only ranks lower, by the total weight of its failing checks.
+	Weight int `json:"weight,omitempty"`
+	// Strict keeps the group off a node where the check fails even if it can then run nowhere. It excludes a Weight.
+	Strict bool `json:"strict,omitempty"`
+}
+
+// AppliesTo reports whether Nodes allows the check on that node.
+func (s *ServiceCheck) AppliesTo(node string) bool {
+	return len(s.Nodes) == 0 || slices.Contains(s.Nodes, node)
+}
+
+// BaseWeight is the weight that a node has by its place in the line, before any check fails.
+func (g *Group) BaseWeight(node string) int {
+	if g.Preference == 0 {
+		return 0
+	}
+	position := max(slices.Index(g.Nodes, node), 0)
+	return g.Preference * min(position, g.Preferred)
+}
+
+// ServiceCheck returns the check of that name.
+func (c *Cluster) ServiceCheck(name string) (ServiceCheck, bool) {
+	i := slices.IndexFunc(c.Checks, func(s ServiceCheck) bool { return s.Name == name })
+	if i < 0 {
+		return ServiceCheck{}, false
+	}
+	return c.Checks[i], true
+}
+
+// ChecksOn returns the checks needed by the groups that may run on a node.
+func (c *Cluster) ChecksOn(node string) []ServiceCheck {
+	return slices.DeleteFunc(slices.Clone(c.Checks), func(s ServiceCheck) bool { return !c.RunsCheck(node, s.Name) })
+}
+
+// RunsCheck reports whether the named check is one of ChecksOn(node).
+func (c *Cluster) RunsCheck(node, check string) bool {
+	s, _ := c.ServiceCheck(check)
+	if !s.AppliesTo(node) {
+		return false
+	}
+	isCheck := func(n Need) bool { return n.Check == check }
+	return slices.ContainsFunc(c.Groups, func(g Group) bool {
+		return slices.Contains(g.Nodes, node) && slices.ContainsFunc(g.Needs, isCheck)
+	})
+}
+
+// MaxNeedWeight is the largest weight of a need or of apart, and the largest preference.
+const MaxNeedWeight = 1000
