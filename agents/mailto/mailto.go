@@ -7,18 +7,18 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"mime"
-	"net"
-	"net/smtp"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/wneessen/go-mail"
+
 	"haven/agents"
 	"haven/agents/delay"
 	"haven/config"
+	"haven/internal/mailclient"
 	"haven/internal/process"
 )
 
@@ -81,6 +81,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return a.change(ctx, c, a.Dummy.Stop, agents.Stopped, "stops")
 }
 
+// change runs the start or stop of the Dummy, and sends a mail if that has changed the state.
 func (a *Agent) change(ctx context.Context, c *agents.Call, mark func(context.Context, *agents.Call) agents.Report,
 	goal agents.Outcome, verb string) agents.Report {
 	before := a.Monitor(ctx, c)
@@ -105,7 +106,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return a.Dummy.Monitor(ctx, &plain)
 }
 
-// send uses the program mail, as Heartbeat did, so that the node's mail settings go on working.
+// send prefers the program mail, as Heartbeat did, so that the node's mail settings keep working.
+// Without that program it uses SMTP.
 func (a *Agent) send(ctx context.Context, c *agents.Call, verb string) error {
 	to, subject, err := read(c.Resource)
 	if err != nil {
@@ -115,46 +117,50 @@ func (a *Agent) send(ctx context.Context, c *agents.Call, verb string) error {
 	subject = fmt.Sprintf("%s %s on %s", cmp.Or(subject, "Group "+c.Group), verb, host)
 	body := fmt.Sprintf("Group %s %s on %s, %s.\nSee haven status for the current state, and haven history for the reason.\n",
 		c.Group, verb, host, time.Now().Format(time.RFC1123Z))
+
 	program, err := exec.LookPath("mail")
 	if err != nil {
 		server := cmp.Or(a.SMTP, config.DefaultSMTP)
-		if err := submit(ctx, server, "haven@"+host, to, subject, body); err != nil {
+		if err := sendSMTP(ctx, server, "haven@"+cmp.Or(host, "localhost"), to, subject, body); err != nil {
 			return fmt.Errorf("there is no program mail, and the mail server %s failed: %w", server, err)
 		}
 		return nil
 	}
-	out, err := c.Runner.Run(ctx, process.Command{Path: program, Args: append([]string{"-s", subject}, to...), Stdin: body, Daemonizes: true})
+
+	args := append([]string{"-s", subject}, to...)
+	out, err := c.Runner.Run(ctx, process.Command{Path: program, Args: args, Stdin: body, Daemonizes: true})
 	if err == nil && out.Exit != 0 {
 		err = fmt.Errorf("%s: exit code %d: %s", program, out.Exit, out.Tail())
 	}
 	return err
 }
 
-// submit hands a mail to a server (RFC 5321). It is smtp.SendMail with a deadline.
-func submit(ctx context.Context, server, from string, to []string, subject, body string) error {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", server)
+// sendSMTP hands a mail for each recipient to a server. An invalid or refused address does not affect the others.
+func sendSMTP(ctx context.Context, address, from string, to []string, subject, body string) error {
+	server := mailclient.Server{Address: address, Timeout: mailTime}
+	client, err := mailclient.New(ctx, server, mail.WithTLSPolicy(mail.NoTLS), mail.WithHELO("localhost"))
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	client, err := smtp.NewClient(conn, server)
-	if err != nil {
-		return err
+
+	var messages []*mail.Msg
+	var errs []error
+	for _, recipient := range to {
+		if !strings.Contains(recipient, "@") {
+			recipient += "@localhost" // a local user; SMTP requires a domain
+		}
+		m, err := mailclient.NewMessage(from, recipient, subject, body)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		messages = append(messages, m)
 	}
-	if err := client.Mail(from); err != nil {
-		return err
+
+	err = client.DialAndSendWithContext(ctx, messages...)
+	// An error after the last delivery, as at QUIT, does not matter.
+	if slices.ContainsFunc(messages, func(m *mail.Msg) bool { return !m.IsDelivered() }) {
+		errs = append(errs, err)
 	}
-	var refused []error // the other recipients still get it
-	for _, address := range to {
-		refused = append(refused, client.Rcpt(address))
-	}
-	w, err := client.Data()
-	if err == nil {
-		fmt.Fprintf(w, "From: %s\nTo: %s\nSubject: %s\nDate: %s\nAuto-Submitted: auto-generated\n\n%s",
-			from, strings.Join(to, ", "), mime.QEncoding.Encode("utf-8", subject), time.Now().Format(time.RFC1123Z), body)
-		err = w.Close()
-		_ = client.Quit() // the server has the mail already
-	}
-	return errors.Join(append(refused, err)...)
+	return errors.Join(errs...)
 }

@@ -72,14 +72,13 @@ func TestAdoption(t *testing.T) {
 	}
 }
 
-// TestWithoutProgram: the node's mail server gets the mail.
-func TestWithoutProgram(t *testing.T) {
-	ctx, a, c, _ := begin(t, "MailTo::root", false)
+// serveSMTP gives the agent a mail server that sends these replies, and then takes one mail.
+func serveSMTP(t *testing.T, a *Agent, replies ...string) <-chan string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
+	t.Cleanup(func() { l.Close() })
 	a.SMTP = l.Addr().String()
 	mail := make(chan string, 1)
 	go func() {
@@ -90,7 +89,7 @@ func TestWithoutProgram(t *testing.T) {
 		}
 		defer conn.Close()
 		text := textproto.NewConn(conn)
-		for _, answer := range []string{"220 hello", "250 ok", "250 ok", "250 ok"} {
+		for _, answer := range replies {
 			_ = text.PrintfLine("%s", answer)
 			_, _ = text.ReadLine()
 		}
@@ -99,10 +98,30 @@ func TestWithoutProgram(t *testing.T) {
 		_ = text.PrintfLine("250 ok")
 		mail <- string(data)
 	}()
+	return mail
+}
+
+// TestWithoutProgram: the node's mail server gets the mail.
+func TestWithoutProgram(t *testing.T) {
+	ctx, a, c, _ := begin(t, "MailTo::root", false)
+	mail := serveSMTP(t, a, "220 hello", "250 ok", "250 ok", "250 ok")
 	if r := a.Start(ctx, c); r.Outcome != agents.Running || r.Reason != "" {
 		t.Fatalf("%+v", r)
 	}
-	if text := <-mail; !strings.Contains(text, "To: root\nSubject: Group web starts on ") {
+	text := <-mail
+	if !strings.Contains(text, "To: <root@localhost>\n") || !strings.Contains(text, "Subject: Group web starts on ") {
+		t.Error(text)
+	}
+}
+
+// TestRefusedRecipient: the refusal is reported, and the other recipients still get the mail.
+func TestRefusedRecipient(t *testing.T) {
+	ctx, a, c, _ := begin(t, "MailTo::nobody@example.org,ops@example.org", false)
+	mail := serveSMTP(t, a, "220 hello", "250 ok", "250 ok", "550 no such user", "250 reset", "250 ok", "250 ok")
+	if r := a.Start(ctx, c); r.Outcome != agents.Running || !strings.Contains(r.Reason, "no such user") {
+		t.Fatalf("%+v", r)
+	}
+	if text := <-mail; !strings.Contains(text, "To: <ops@example.org>\n") {
 		t.Error(text)
 	}
 }

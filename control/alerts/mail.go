@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/wneessen/go-mail"
 
 	"haven/config"
+	"haven/internal/mailclient"
 )
 
 // mailer hands mails to a mail server.
@@ -41,11 +41,13 @@ func (p *mailer) send(ctx context.Context, events []Event, arrived map[string]bo
 		mails = append(mails, m)
 		to = append(to, address)
 	}
+
 	c, err := p.client(ctx)
 	if err != nil {
 		return err
 	}
 	err = c.DialAndSendWithContext(ctx, mails...)
+
 	var refused, missed []string
 	for i, m := range mails {
 		var e *mail.SendError
@@ -78,47 +80,30 @@ func pastDeadline(ctx context.Context) bool {
 }
 
 func (p *mailer) client(ctx context.Context) (*mail.Client, error) {
-	host, port, err := net.SplitHostPort(p.alert.SMTP)
+	host, _, err := net.SplitHostPort(p.alert.SMTP)
 	if err != nil {
 		return nil, permanentError{err}
 	}
-	number, err := strconv.Atoi(port)
-	if err != nil {
-		return nil, permanentError{err}
+
+	security := &tls.Config{
+		ServerName: host,
+		MinVersion: tls.VersionTLS12,
+		RootCAs:    p.roots,
+		// Unverified TLS still stops passive eavesdropping. Mail servers do the same.
+		InsecureSkipVerify: p.alert.TLS == config.TLSOffered,
 	}
-	// Unverified TLS still stops passive eavesdropping. Mail servers do the same.
-	security := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: p.alert.TLS == config.TLSOffered, RootCAs: p.roots}
+	server := mailclient.Server{Address: p.alert.SMTP, Timeout: p.alert.Timeout}
 	policy := mail.TLSOpportunistic
 	switch p.alert.TLS {
 	case config.TLSRequired:
 		policy = mail.TLSMandatory
 	case config.TLSNone:
 		policy = mail.NoTLS
+	case config.TLSImplicit:
+		server.ImplicitTLS = security
 	}
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		deadline = time.Now().Add(p.alert.Timeout)
-	}
-	options := []mail.Option{
-		mail.WithPort(number), mail.WithTLSConfig(security), mail.WithTLSPolicy(policy), mail.WithHELO(helo(p.Node)),
-		mail.WithTimeout(max(time.Until(deadline), time.Millisecond)), mail.WithoutNoop(), mail.WithoutSMTPUTF8(),
-		mail.WithDialContextFunc(func(ctx context.Context, network, address string) (net.Conn, error) {
-			c, err := new(net.Dialer).DialContext(ctx, network, address)
-			if err != nil {
-				return nil, err
-			}
-			b := &bounded{Conn: c, until: deadline}
-			if p.alert.TLS != config.TLSImplicit {
-				return b, nil
-			}
-			t := tls.Client(b, security)
-			if err := t.HandshakeContext(ctx); err != nil {
-				c.Close()
-				return nil, err
-			}
-			return t, nil
-		}),
-	}
+
+	options := []mail.Option{mail.WithTLSConfig(security), mail.WithTLSPolicy(policy), mail.WithHELO(helo(p.Node))}
 	if p.alert.User != "" {
 		password, err := config.ReadSecret(p.alert.PasswordFile)
 		if err != nil {
@@ -126,7 +111,7 @@ func (p *mailer) client(ctx context.Context) (*mail.Client, error) {
 		}
 		options = append(options, mail.WithUsername(p.alert.User), mail.WithPassword(password), mail.WithSMTPAuth(p.login()))
 	}
-	c, err := mail.NewClient(host, options...)
+	c, err := mailclient.New(ctx, server, options...)
 	if err != nil {
 		return nil, permanentError{err}
 	}
@@ -148,24 +133,16 @@ func helo(node string) string {
 }
 
 func (p *mailer) message(to string, events []Event) (*mail.Msg, error) {
-	m := mail.NewMsg()
 	from := p.alert.From
 	if from == "" {
 		from = "haven@" + helo(p.Node)
 	}
-	if err := m.From(from); err != nil {
-		return nil, fmt.Errorf("from %q: %w", from, err)
+	m, err := mailclient.NewMessage(from, to, p.subject(events), p.body(events))
+	if err != nil {
+		return nil, err
 	}
-	if err := m.To(to); err != nil {
-		return nil, fmt.Errorf("email %q: %w", to, err)
-	}
-	m.Subject(p.subject(events))
-	m.SetDateWithValue(time.Now())
 	m.SetMessageIDWithValue(fmt.Sprintf("%d.%s@haven", time.Now().UnixNano(), helo(p.Node)))
-	// So that no vacation program answers it (RFC 3834).
-	m.SetGenHeader("Auto-Submitted", "auto-generated")
 	m.SetGenHeader("X-Haven-Cluster", p.Cluster)
-	m.SetBodyString(mail.TypeTextPlain, p.body(events))
 	return m, nil
 }
 
@@ -197,21 +174,3 @@ func (p *mailer) body(events []Event) string {
 		p.Node, p.Cluster, events[0].At.Format("2006-01-02 (MST)"), p.Alert)
 	return b.String()
 }
-
-// bounded is a connection whose deadline cannot be moved past until, so a
-// server that answers slowly gains no time.
-type bounded struct {
-	net.Conn
-	until time.Time
-}
-
-func (b *bounded) earlier(t time.Time) time.Time {
-	if t.IsZero() || t.After(b.until) {
-		return b.until
-	}
-	return t
-}
-
-func (b *bounded) SetDeadline(t time.Time) error      { return b.Conn.SetDeadline(b.earlier(t)) }
-func (b *bounded) SetReadDeadline(t time.Time) error  { return b.Conn.SetReadDeadline(b.earlier(t)) }
-func (b *bounded) SetWriteDeadline(t time.Time) error { return b.Conn.SetWriteDeadline(b.earlier(t)) }
