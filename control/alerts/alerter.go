@@ -37,10 +37,10 @@ type Alerter struct {
 	cluster   config.Cluster            // as configured last
 	byFile    map[string][]config.Alert // by the file they come from
 	active    map[string]Event          // by Condition
-	resolving map[string]*time.Timer    // states that seem to be over, until Event.Debounce has passed
+	resolving map[string]*time.Timer    // conditions that have ended, until Event.Debounce has passed
 	closed    bool
-	draining  sync.WaitGroup // dispatchers of an older configuration
-	gone      map[string]Count
+	draining  sync.WaitGroup   // dispatchers of an older configuration
+	gone      map[string]Count // counters of closed dispatchers, by alert and channel
 }
 
 // alert is one running [alerts.NAME].
@@ -53,7 +53,13 @@ type alert struct {
 
 // New returns an Alerter that delivers nothing until it is configured.
 func New(o Options) *Alerter {
-	return &Alerter{o: o, byFile: map[string][]config.Alert{}, active: map[string]Event{}, resolving: map[string]*time.Timer{}, gone: map[string]Count{}}
+	return &Alerter{
+		o:         o,
+		byFile:    map[string][]config.Alert{},
+		active:    map[string]Event{},
+		resolving: map[string]*time.Timer{},
+		gone:      map[string]Count{},
+	}
 }
 
 // Configure replaces the alerts. Removed alerts still deliver their queued
@@ -74,8 +80,7 @@ func (a *Alerter) SetFileAlerts(file string, alerts []config.Alert) {
 	a.configure()
 }
 
-// configure starts and ends alerts to match the configuration. Called with
-// mu.
+// configure starts and stops alerts to match the configuration. The caller holds mu.
 func (a *Alerter) configure() {
 	if a.closed {
 		return
@@ -85,6 +90,7 @@ func (a *Alerter) configure() {
 	for _, file := range slices.Sorted(maps.Keys(a.byFile)) {
 		wanted = append(wanted, a.byFile[file]...)
 	}
+
 	before := a.alerts
 	a.alerts = nil
 	for _, next := range wanted {
@@ -123,10 +129,12 @@ func (a *Alerter) begin(c config.Alert, cluster string) *alert {
 		add(&dispatcher{via: "exec", send: program(a.o.Runner, s, c.Exec), maxBatch: 1})
 	}
 	if len(c.Email) > 0 {
-		add(&dispatcher{via: "mail", send: (&mailer{sender: s, alert: c}).send, maxBatch: maxLines, batchWindow: mailBatchWindow, retries: retryPauses})
+		m := &mailer{sender: s, alert: c}
+		add(&dispatcher{via: "mail", send: m.send, maxBatch: maxLines, batchWindow: mailBatchWindow, retries: retryPauses})
 	}
 	if c.HasWebhook() {
-		add(&dispatcher{via: "webhook", send: (&webhook{sender: s, alert: c}).send, maxBatch: 1, retries: retryPauses})
+		h := &webhook{sender: s, alert: c}
+		add(&dispatcher{via: "webhook", send: h.send, maxBatch: 1, retries: retryPauses})
 	}
 	return x
 }
@@ -144,14 +152,16 @@ func (a *Alerter) end(x *alert) {
 			c.close(ctx)
 			a.mu.Lock()
 			defer a.mu.Unlock()
-			a.gone[x.config.Name+" "+c.via] = a.gone[x.config.Name+" "+c.via].plus(c.counts())
+			key := x.config.Name + " " + c.via
+			a.gone[key] = a.gone[key].plus(c.counts())
 		})
 	}
 }
 
 func (x *alert) wants(e Event) bool {
-	return e.Level.AtLeast(x.config.Level) && (x.config.Director == "" || x.config.Director == e.Fields["director"]) &&
-		(len(x.config.Events) == 0 || slices.Contains(x.config.Events, e.Kind))
+	directorMatches := x.config.Director == "" || x.config.Director == e.Fields["director"]
+	kindMatches := len(x.config.Events) == 0 || slices.Contains(x.config.Events, e.Kind)
+	return e.Level.AtLeast(x.config.Level) && directorMatches && kindMatches
 }
 
 func (x *alert) put(e Event) {
@@ -185,7 +195,7 @@ func (a *Alerter) send(e Event) {
 		case again && !e.Resolved && begun.Level.AtLeast(e.Level):
 			return
 		case e.Resolved:
-			// The end must reach every alert that got the beginning.
+			// The recovery must reach every alert that got the problem.
 			if known && !e.Level.AtLeast(begun.Level) {
 				e.Level = begun.Level
 			}
@@ -269,7 +279,7 @@ func (a *Alerter) remind(x *alert, e Event) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.closed || x.reminders[e.Condition] != timer {
-			return // the state is over, or has a newer event
+			return // the condition is resolved, or has a newer event
 		}
 		now := time.Now()
 		again := e
@@ -315,6 +325,7 @@ func (a *Alerter) Test(ctx context.Context, name, by string) ([]Tested, error) {
 	if name != "" && !slices.Contains(known, name) {
 		return nil, fmt.Errorf("%w as %q: there is %s", ErrNoAlert, name, strings.Join(known, ", "))
 	}
+
 	e := Event{Kind: config.AlertNode, What: "test", Level: config.AlertInfo, Node: a.o.Node, By: by,
 		Text: fmt.Sprintf("this is a test alert of node %s; nothing has happened", a.o.Node)}.cleaned(time.Now())
 	var results []*Tested
@@ -368,9 +379,9 @@ type Count struct {
 }
 
 func (c Count) plus(d Count) Count {
-	c.Sent = c.Sent + d.Sent
-	c.Failed = c.Failed + d.Failed
-	c.Dropped = c.Dropped + d.Dropped
+	c.Sent += d.Sent
+	c.Failed += d.Failed
+	c.Dropped += d.Dropped
 	return c
 }
 
@@ -409,6 +420,7 @@ func (a *Alerter) Close(ctx context.Context) {
 		}
 	}
 	a.mu.Unlock()
+
 	var all sync.WaitGroup
 	for _, x := range alerts {
 		for _, c := range x.dispatchers {
@@ -417,7 +429,10 @@ func (a *Alerter) Close(ctx context.Context) {
 	}
 	all.Wait()
 	left := make(chan struct{})
-	go func() { a.draining.Wait(); close(left) }()
+	go func() {
+		a.draining.Wait()
+		close(left)
+	}()
 	select {
 	case <-left:
 	case <-ctx.Done():

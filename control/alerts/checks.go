@@ -19,9 +19,19 @@ const recoveryDebounce = time.Minute
 func (s *Notices) checkEvents(st *api.Status) []Event {
 	var events []Event
 	tell := func(check, what string, level config.AlertLevel, text string) {
-		events = append(events, Event{Kind: config.AlertCheck, What: what, Level: level, Node: s.node, Text: fmt.Sprintf("check %s %s", check, text),
-			Fields: map[string]string{"check": check}, Condition: "check\n" + check, Resolved: level == "", Debounce: recoveryDebounce})
+		events = append(events, Event{
+			Kind:      config.AlertCheck,
+			What:      what,
+			Level:     level,
+			Node:      s.node,
+			Text:      fmt.Sprintf("check %s %s", check, text),
+			Fields:    map[string]string{"check": check},
+			Condition: "check\n" + check,
+			Resolved:  level == "",
+			Debounce:  recoveryDebounce,
+		})
 	}
+
 	over := maps.Clone(s.failing)
 	for _, c := range st.Checks {
 		if c.Node != s.node || c.State == api.CheckOK {
@@ -57,7 +67,8 @@ func severity(st *api.Status, c api.CheckStatus) (level config.AlertLevel, stuck
 	}
 	for _, g := range st.Groups {
 		needed := slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == c.Name && n.Weight == 0 })
-		if needed && st.Quorum && g.ShouldRun() && g.Owner == c.Node && !g.Movable() {
+		cannotLeave := g.ShouldRun() && g.Owner == c.Node && !g.Movable()
+		if needed && st.Quorum && cannotLeave {
 			return config.AlertError, g.Name
 		}
 	}

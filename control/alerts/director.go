@@ -30,7 +30,11 @@ func FromDirector(d director.Event, node string) Event {
 	}
 	switch d.Kind {
 	case director.EventServerUp, director.EventServerDown:
-		e.Kind, e.What = config.AlertServer, map[bool]string{true: "up", false: "down"}[d.Kind == director.EventServerUp]
+		e.Kind = config.AlertServer
+		e.What = "down"
+		if d.Kind == director.EventServerUp {
+			e.What = "up"
+		}
 		lasts("server "+d.Server.String(), d.Kind == director.EventServerUp)
 	case director.EventQuorumDown, director.EventQuorumUp:
 		lasts("quorum", d.Kind == director.EventQuorumUp)

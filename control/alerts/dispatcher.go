@@ -17,7 +17,7 @@ const (
 	maxLines        = 200         // events in one mail
 )
 
-// retryPauses are the pauses before a mail or a webhook is tried again: together they outlast
+// retryPauses are the delays between retries of a mail or a webhook. Together they outlast
 // the restart of a server, and of the network after a failover.
 var retryPauses = []time.Duration{5 * time.Second, 15 * time.Second, time.Minute, 3 * time.Minute}
 
@@ -26,7 +26,7 @@ type permanentError struct{ error }
 
 func (e permanentError) Unwrap() error { return e.error }
 
-// deferredError is an error after which the receiver wants no retry for a time.
+// deferredError is an error with which the receiver asks to delay the retry.
 type deferredError struct {
 	error
 	after time.Duration
@@ -42,7 +42,7 @@ type dispatcher struct {
 	name, node  string
 	via         string // exec, mail or webhook
 	send        deliverFunc
-	timeout     time.Duration // of one carry
+	timeout     time.Duration // of one attempt
 	batchWindow time.Duration // zero: each event by itself
 	maxBatch    int           // events in one send
 	retries     []time.Duration
@@ -67,7 +67,7 @@ func (d *dispatcher) start() {
 	go d.run(ctx)
 }
 
-// put never waits.
+// put queues an event and never blocks.
 func (d *dispatcher) put(e Event) {
 	d.mu.Lock()
 	if len(d.queue) == maxQueued {
@@ -132,7 +132,7 @@ func (d *dispatcher) run(ctx context.Context) {
 	}
 }
 
-// pause waits for d. It returns false early if the dispatcher is closing.
+// pause sleeps. It returns false early if the dispatcher is closing.
 func (d *dispatcher) pause(wait time.Duration) bool {
 	if wait == 0 {
 		return true
@@ -155,13 +155,13 @@ func (d *dispatcher) deliver(ctx context.Context, events []Event) {
 			d.count(&d.sent, len(events))
 			return
 		}
-		if process.IsShortage(err) && d.pause(time.Second) {
-			try-- // it could not begin
-			continue
+		if process.IsShortage(err) {
+			if d.pause(time.Second) {
+				try-- // an attempt that could not start does not count
+				continue
+			}
 		}
-		var f permanentError
-		later, _ := errors.AsType[deferredError](err)
-		if try == len(d.retries) || errors.As(err, &f) || ctx.Err() != nil || !d.pause(max(d.retries[try], later.after)) {
+		if !d.waitForRetry(ctx, try, err) {
 			d.count(&d.failed, len(events))
 			d.log.Error("alert not delivered: giving up", "alert", d.name, "via", d.via,
 				"events", len(events), "first", events[0].Text, "tries", try+1, "error", err)
@@ -169,6 +169,16 @@ func (d *dispatcher) deliver(ctx context.Context, events []Event) {
 		}
 		d.log.Warn("alert delivery failed: retrying", "alert", d.name, "via", d.via, "try", try+1, "error", err)
 	}
+}
+
+// waitForRetry backs off after a failed attempt, counted from 0. It returns false if there is to be no retry.
+func (d *dispatcher) waitForRetry(ctx context.Context, attempt int, err error) bool {
+	var permanent permanentError
+	if attempt == len(d.retries) || errors.As(err, &permanent) || ctx.Err() != nil {
+		return false
+	}
+	deferred, _ := errors.AsType[deferredError](err)
+	return d.pause(max(d.retries[attempt], deferred.after))
 }
 
 func (d *dispatcher) attempt(ctx context.Context, events []Event, arrived map[string]bool) error {

@@ -56,7 +56,8 @@ func plain(text string) string {
 		text = text[:maxText] + "…"
 	}
 	text = strings.Map(func(r rune) rune {
-		if r < ' ' && r != '\n' && r != '\t' || r == 0x7f {
+		isControl := r < ' ' || r == 0x7f
+		if isControl && r != '\n' && r != '\t' {
 			return -1
 		}
 		return r
@@ -85,9 +86,11 @@ func (e Event) cleaned(now time.Time) Event {
 	return e
 }
 
+// fieldName makes a name safe for an environment variable.
 func fieldName(name string) string {
 	return strings.Trim(strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
+		switch {
+		case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9':
 			return r
 		}
 		return '_'

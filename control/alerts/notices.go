@@ -42,8 +42,15 @@ const maxPending = 4096
 // group has gone from one node to another; to is empty if it was only
 // released.
 func NewNotices(node string, moved func(group, from, to string)) *Notices {
-	return &Notices{node: node, moved: moved, owner: map[string]string{}, lost: map[string]bool{},
-		failing: map[string]config.AlertLevel{}, reported: map[string]bool{}, shared: map[string]map[string]bool{}}
+	return &Notices{
+		node:     node,
+		moved:    moved,
+		owner:    map[string]string{},
+		lost:     map[string]bool{},
+		failing:  map[string]config.AlertLevel{},
+		reported: map[string]bool{},
+		shared:   map[string]map[string]bool{},
+	}
 }
 
 // FromStatus takes the newest status. It returns the events of this node's checks
@@ -116,10 +123,21 @@ func (s *Notices) FromNotice(n api.Notice) []Event {
 //
 //nolint:gocyclo // one case for each kind of notice
 func (s *Notices) event(n api.Notice) (e Event, ok bool) {
-	e = Event{Kind: config.AlertNode, What: string(n.Kind), Level: config.AlertLevel(n.Level), Group: n.Group, Resource: n.Resource, Node: n.Node, By: n.By,
-		Text: n.Text, At: time.UnixMilli(n.Timestamp), Fields: map[string]string{"notice": string(n.Kind)}}
+	e = Event{
+		Kind:     config.AlertNode,
+		What:     string(n.Kind),
+		Level:    config.AlertLevel(n.Level),
+		Group:    n.Group,
+		Resource: n.Resource,
+		Node:     n.Node,
+		By:       n.By,
+		Text:     n.Text,
+		At:       time.UnixMilli(n.Timestamp),
+		Fields:   map[string]string{"notice": string(n.Kind)},
+	}
 	if n.Others != "" {
-		e.Fields["others"], e.Fields["count"] = n.Others, strconv.Itoa(strings.Count(n.Others, " ")+2)
+		e.Fields["others"] = n.Others
+		e.Fields["count"] = strconv.Itoa(strings.Count(n.Others, " ") + 2)
 	}
 	if n.Index > 0 {
 		e.Fields["index"] = strconv.FormatUint(n.Index, 10)
@@ -187,8 +205,8 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 	return e, true
 }
 
-// fromHealth converts what the daemon has concluded from its status. Of the nodes that conclude the
-// same, the coordinator reports it.
+// fromHealth converts a notice that package health has derived from the status. If all nodes derive
+// the same one, only the coordinator reports it.
 func (s *Notices) fromHealth(n api.Notice, e Event) (Event, bool) {
 	mine := s.coordinator == s.node || s.coordinator == ""
 	switch n.Kind {
@@ -214,8 +232,10 @@ func (s *Notices) fromHealth(n api.Notice, e Event) (Event, bool) {
 		}
 		return e, true
 	}
+
+	local := n.Group == "" && n.Peer == ""
 	// The node that has reported a problem also reports its end, which stops its reminders.
-	mine = mine || n.Group == "" && n.Peer == "" || s.reported[e.Condition]
+	mine = mine || local || s.reported[e.Condition]
 	if mine && !e.Resolved {
 		s.reported[e.Condition] = true
 	} else {
@@ -227,7 +247,7 @@ func (s *Notices) fromHealth(n api.Notice, e Event) (Event, bool) {
 func problemOf(n api.Notice) string { return "problem\n" + n.Group + "\n" + n.Peer }
 
 // resolveShared handles the end of a group's problems if they were reported in a summary, and reports
-// whether they were. A summary is over with the last of its groups.
+// whether they were. A summary is resolved together with the last of its groups.
 func (s *Notices) resolveShared(n api.Notice) (events []Event, ok bool) {
 	for _, condition := range slices.Sorted(maps.Keys(s.shared)) {
 		groups := s.shared[condition]
@@ -235,8 +255,17 @@ func (s *Notices) resolveShared(n api.Notice) (events []Event, ok bool) {
 		delete(groups, n.Group)
 		if len(groups) == 0 {
 			delete(s.shared, condition)
-			events = append(events, Event{Kind: config.AlertGroup, What: string(n.Kind), Level: config.AlertLevel(n.Level), Group: n.Group, Node: n.Node,
-				Text: n.Text + ", nor have the groups that were reported with it", At: time.UnixMilli(n.Timestamp), Condition: condition, Resolved: true})
+			events = append(events, Event{
+				Kind:      config.AlertGroup,
+				What:      string(n.Kind),
+				Level:     config.AlertLevel(n.Level),
+				Group:     n.Group,
+				Node:      n.Node,
+				Text:      n.Text + ", nor have the groups that were reported with it",
+				At:        time.UnixMilli(n.Timestamp),
+				Condition: condition,
+				Resolved:  true,
+			})
 		}
 	}
 	if ok && s.reported[problemOf(n)] {

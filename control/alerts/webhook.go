@@ -31,10 +31,15 @@ type webhook struct {
 
 func (h *webhook) send(ctx context.Context, events []Event, _ map[string]bool) error {
 	u, err := h.alert.WebhookURL()
-	for i := 0; err == nil && i < len(events); i++ {
-		err = h.post(ctx, u, h.body(events[i]))
+	if err != nil {
+		return err
 	}
-	return err
+	for _, e := range events {
+		if err := h.post(ctx, u, h.body(e)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (h *webhook) post(ctx context.Context, u *url.URL, body []byte) error {
@@ -44,13 +49,19 @@ func (h *webhook) post(ctx context.Context, u *url.URL, body []byte) error {
 	}
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("User-Agent", "haven")
-	if password, _ := u.User.Password(); u.User != nil {
+	if u.User != nil {
+		password, _ := u.User.Password()
 		r.SetBasicAuth(u.User.Username(), password)
 	}
+
 	// An http.Client would follow redirects, and put the URL into its errors. Alerts are rare, so no connection is kept.
 	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, OnProxyConnectResponse: proxyAnswer, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
-		TLSClientConfig: &tls.Config{RootCAs: h.roots}, TLSHandshakeTimeout: h.alert.Timeout,
+		Proxy:                  http.ProxyFromEnvironment,
+		OnProxyConnectResponse: proxyAnswer,
+		DisableKeepAlives:      true,
+		MaxResponseHeaderBytes: 64 << 10,
+		TLSClientConfig:        &tls.Config{RootCAs: h.roots},
+		TLSHandshakeTimeout:    h.alert.Timeout,
 	}
 	defer transport.CloseIdleConnections() // it also ends a dial that has timed out
 	response, err := transport.RoundTrip(r)
@@ -82,7 +93,7 @@ func statusText(code int) string {
 	return strings.TrimSpace(fmt.Sprint(code, " ", http.StatusText(code)))
 }
 
-// refusal returns the error that an answer stands for, or nil.
+// refusal returns the error for a response's status, or nil on success.
 func refusal(host string, response *http.Response) error {
 	code := response.StatusCode
 	err := fmt.Errorf("the webhook at %s answers %s", host, statusText(code))
@@ -108,11 +119,11 @@ func retryAfter(text string) time.Duration {
 	return 0
 }
 
-// chatMarkup keeps a program's words from becoming a link or a mention in Slack.
+// chatMarkup keeps a program's output from becoming a link or a mention in Slack.
 var chatMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 
-// body is the event as a program gets it, but for two names that Slack and Mattermost read: they show
-// text, and fields is a list there.
+// body returns the JSON that a program gets, except for two keys that Slack and Mattermost interpret: they
+// display "text", and expect a list in "fields".
 func (h *webhook) body(e Event) []byte {
 	message, details := e.Text, e.Fields
 	e.Text = chatMarkup.Replace(fmt.Sprintf("[%s] %s: %s", h.Cluster, strings.ToUpper(string(e.Level)), e.sentence()))

@@ -20,7 +20,7 @@ import (
 	"haven/director/status"
 )
 
-// Daemon is a control.Daemon made of functions. If a function is nil, its method returns nothing or an error.
+// Daemon is a server.Daemon made of functions. If a function is nil, its method returns nothing or an error.
 type Daemon struct {
 	OrderFunc         func(ctx context.Context, o api.Order) (api.OrderResult, error)
 	ReloadFunc        func(ctx context.Context, by string, force bool) (control.Reloaded, error)
@@ -216,8 +216,8 @@ func ServeOn(t testing.TB, l net.Listener, d server.Daemon, j *server.Journal) (
 		o.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, d.MetricsText) })
 		o.Problems = func() []health.Problem { return d.Problems }
 	}
-	server := server.New(o)
-	go func() { done <- server.Serve(ctx, l) }()
+	s := server.New(o)
+	go func() { done <- s.Serve(ctx, l) }()
 	stop = sync.OnceFunc(func() {
 		cancel()
 		if err := <-done; err != nil {

@@ -15,7 +15,7 @@ const inactive = "while this node runs no group"
 // netplanSections maps the kernel's interface types to netplan's sections.
 var netplanSections = map[string]string{"": "ethernets", "bond": "bonds", "bridge": "bridges", "vlan": "vlans"}
 
-// networkd removes addresses that it did not set, unless it is told to keep them
+// networkd finds interfaces from which systemd-networkd removes the addresses that it did not set
 // (systemd.network(5), KeepConfiguration=).
 func networkd(ctx context.Context, m *Machine) (found []cause) {
 	for _, i := range m.interfacesFor(m.groupAddresses()) {
@@ -48,8 +48,8 @@ func networkd(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// networkManager takes all addresses down with the carrier (NetworkManager.conf(5),
-// ignore-carrier).
+// networkManager finds interfaces whose addresses NetworkManager removes when the carrier is lost
+// (NetworkManager.conf(5), ignore-carrier).
 func networkManager(ctx context.Context, m *Machine) []cause {
 	text, _ := m.Run(ctx, "nmcli", "-t", "-f", "DEVICE,STATE", "device")
 	var managed []string
@@ -70,7 +70,9 @@ func networkManager(ctx context.Context, m *Machine) []cause {
 // cloudSetup finds an nm-cloud-setup that removes addresses which it did not set. It keeps them
 // since NetworkManager 1.42.
 func cloudSetup(ctx context.Context, m *Machine) []cause {
-	if _, active := m.Run(ctx, "systemctl", "is-active", "nm-cloud-setup.timer"); !active || m.Cluster != nil && len(m.groupAddresses()) == 0 {
+	_, active := m.Run(ctx, "systemctl", "is-active", "nm-cloud-setup.timer")
+	noVirtualIPs := m.Cluster != nil && len(m.groupAddresses()) == 0
+	if !active || noVirtualIPs {
 		return nil
 	}
 	text, _ := m.Run(ctx, "nmcli", "--version")
@@ -99,7 +101,10 @@ func cloud(_ context.Context, m *Machine) []cause {
 			"this machine is in OpenStack, which drops an address that its port does not allow")
 	}
 	for _, c := range clouds {
-		if !strings.Contains(m.read("/sys/class/dmi/id/"+c.file), c.text) || c.name == "Hetzner" && m.read("/sys/class/dmi/id/product_name") != "vServer" {
+		if !strings.Contains(m.read("/sys/class/dmi/id/"+c.file), c.text) {
+			continue
+		}
+		if c.name == "Hetzner" && m.read("/sys/class/dmi/id/product_name") != "vServer" {
 			continue // a dedicated server is in a network like any other
 		}
 		fix := c.mover + " in the group's line: " + c.page
@@ -151,13 +156,18 @@ func filter(ctx context.Context, m *Machine) (found []cause) {
 			}
 			here := m.on(parse(own.Addresses[n : n+1]))
 			route, ok := m.Run(ctx, "ip", "route", "get", address.String())
-			if !ok || len(here) != 1 || reported[here[0].Name] ||
-				strings.Contains(route+" ", " dev "+here[0].Name+" ") || m.kernel("rp_filter", here[0].Name) != "1" {
+			if !ok || len(here) != 1 {
 				continue
 			}
-			reported[here[0].Name] = true
-			found = append(found, oneCause(sysctlCommand("net.ipv4.conf."+here[0].Name+".rp_filter = 2"),
-				"%s drops packets from %s (%s): the return route uses another interface, and rp_filter is 1", here[0].Name, peer.Name, address)...)
+			name := here[0].Name
+			symmetric := strings.Contains(route+" ", " dev "+name+" ")
+			if reported[name] || symmetric || m.kernel("rp_filter", name) != "1" {
+				continue
+			}
+			reported[name] = true
+			found = append(found, oneCause(sysctlCommand("net.ipv4.conf."+name+".rp_filter = 2"),
+				"%s drops packets from %s (%s): the return route uses another interface, and rp_filter is 1",
+				name, peer.Name, address)...)
 		}
 	}
 	return found
@@ -165,12 +175,17 @@ func filter(ctx context.Context, m *Machine) (found []cause) {
 
 // neighbours finds two interfaces in one network that answer for each other's addresses.
 func neighbours(_ context.Context, m *Machine) []cause {
+	answersForAll := func(name string) bool { return m.kernel("arp_ignore", name) == "0" }
 	seen := map[netip.Prefix]string{}
 	for _, i := range m.Interfaces {
 		for _, p := range i.Prefixes {
 			p = p.Masked()
-			if other := seen[p]; p.Addr().Is4() && p.Bits() < 32 && other != "" && other != i.Name &&
-				(m.kernel("arp_ignore", i.Name) == "0" || m.kernel("arp_ignore", other) == "0") {
+			if !p.Addr().Is4() || p.Bits() == 32 {
+				continue
+			}
+			other := seen[p]
+			shared := other != "" && other != i.Name
+			if shared && (answersForAll(i.Name) || answersForAll(other)) {
 				return oneCause(sysctlCommand("net.ipv4.conf.all.arp_ignore = 1", "net.ipv4.conf.all.arp_announce = 2"),
 					"%s and %s are both in %s, and each answers for the addresses of the other", other, i.Name, p)
 			}

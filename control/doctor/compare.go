@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/config"
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/phrase"
@@ -58,19 +59,19 @@ func facts(ctx context.Context, m *Machine) map[string]string {
 	return known
 }
 
-// services returns the units that may be resources of groups; if stored is set, only of groups with storage.
+// services returns the units that may be resources of groups, or only of groups with storage.
 func (m *Machine) services(stored bool) (names []string) {
 	if m.Cluster == nil {
 		return nil
 	}
 	for _, g := range m.Cluster.Groups {
-		has := false
-		for _, r := range g.Resources {
-			has = has || r.Exclusive
+		hasStorage := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
+		if stored && !hasStorage {
+			continue
 		}
 		for _, r := range g.Resources {
 			name := unitOf(r.Agent)
-			if (has || !stored) && !r.Address && !strings.ContainsAny(name, ":/ ") && !slices.Contains(names, name) {
+			if !r.Address && !strings.ContainsAny(name, ":/ ") && !slices.Contains(names, name) {
 				names = append(names, name)
 			}
 		}
@@ -84,7 +85,8 @@ func (m *Machine) owner(ctx context.Context, unit string) (name, version string)
 		return "", ""
 	}
 	// dpkg may list the file under /lib or /usr/lib.
-	if text, ok := m.Run(ctx, "dpkg-query", "--search", "*"+unit[max(strings.Index(unit, "/systemd/system/"), 0):]); ok {
+	pattern := "*" + unit[max(strings.Index(unit, "/systemd/system/"), 0):]
+	if text, ok := m.Run(ctx, "dpkg-query", "--search", pattern); ok {
 		name, _, _ = strings.Cut(text, ":")
 		version, _ = m.Run(ctx, "dpkg-query", "--show", "--showformat=${Version}", name)
 	} else if text, ok := m.Run(ctx, "rpm", "--query", "--file", "--queryformat=%{NAME} %{EVR}", unit); ok {
@@ -117,16 +119,18 @@ func (m *Machine) reboots() string {
 // maxClockSkew is the tolerated clock difference between nodes. It allows for the answer's latency.
 const maxClockSkew = 2 * time.Second
 
-// Compare adds the findings that result from comparing the nodes. came[i] is when all[i] arrived,
+// Compare adds the findings that result from comparing the nodes. received[i] is when all[i] arrived,
 // in Unix milliseconds.
 func Compare(all []control.Diagnosis, came []int64) {
 	found := func(check string, level health.Level, symptom, fix, format string, a ...any) {
-		all[0].Findings = append(all[0].Findings, control.Finding{Check: check, Level: level, Symptom: symptom, Cause: fmt.Sprintf(format, a...), Fix: fix})
+		finding := control.Finding{Check: check, Level: level, Symptom: symptom, Cause: fmt.Sprintf(format, a...), Fix: fix}
+		all[0].Findings = append(all[0].Findings, finding)
 	}
 	switches(all)
 	first := map[string]control.Diagnosis{} // the first node with each fact
 	for i, e := range all {
-		if off := time.Duration(came[i]-e.Timestamp) * time.Millisecond; e.Unknown == "" && off.Abs() > maxClockSkew {
+		off := time.Duration(came[i]-e.Timestamp) * time.Millisecond
+		if e.Unknown == "" && off.Abs() > maxClockSkew {
 			found("clocks", health.Warn, "logs cannot be compared, and certificates fail",
 				"timedatectl on both: which one is wrong? Haven's decisions do not depend on it",
 				"the clocks of %s and %s are %s apart", all[0].Node, e.Node, phrase.Duration(off.Abs()))

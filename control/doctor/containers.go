@@ -40,7 +40,7 @@ func (m *Machine) askEngine(ctx context.Context, engine string, args ...string) 
 	return m.Run(ctx, engine, args...)
 }
 
-// verb returns what the engine is told to do, or "". The same words further on belong to the container's own command.
+// verb returns the engine's subcommand, or "". The same words further on belong to the container's own command.
 func (u containerUnit) verb() string {
 	compose := strings.HasSuffix(u.command[0], "-compose")
 	for _, word := range u.command[1:] {
@@ -66,8 +66,9 @@ func (u containerUnit) option(name string) string {
 // shutdownOrder finds containers that systemd stops at a shutdown without waiting for havend.
 func shutdownOrder(ctx context.Context, m *Machine) (found []cause) {
 	for _, u := range m.containerUnits(ctx) {
+		afterDocker := slices.Contains(strings.Fields(u.unit["After"]), "docker.service")
 		switch {
-		case u.engine == "docker" && !slices.Contains(strings.Fields(u.unit["After"]), "docker.service") && m.units(ctx, "docker")["docker"].loaded():
+		case u.engine == "docker" && !afterDocker && m.units(ctx, "docker")["docker"].loaded():
 			found = append(found, oneCause("After=docker.service in its [Unit]", "at a shutdown Docker does not wait for unit %s", u.name)...)
 		case u.engine == "podman" && u.verb() == "run" && !slices.Contains([]string{"split", "disabled"}, u.option("--cgroups")):
 			found = append(found, oneCause("podman run --cgroups=split, and Delegate=yes in its [Service]",
@@ -77,7 +78,7 @@ func shutdownOrder(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// inspected is what restartPolicies asks of each container: its name, its policy, and the directory of its Compose file.
+// inspected prints a container's name, its restart policy, and the directory of its Compose file.
 const inspected = `{{.Name}} {{.HostConfig.RestartPolicy.Name}} {{index .Config.Labels "com.docker.compose.project.working_dir"}}`
 
 // restartPolicies finds containers of groups that their engine starts by itself.
@@ -141,11 +142,13 @@ func imageFacts(ctx context.Context, m *Machine, known map[string]string) {
 	}
 }
 
-// namedImages returns words among which are the unit's images. Only the engine knows which word of `run` is the image.
+// namedImages returns candidates for the unit's image names. Only the engine knows which argument of `run`
+// is the image.
 func (m *Machine) namedImages(ctx context.Context, u containerUnit) (words []string, ok bool) {
 	if u.verb() == "up" { // with any other verb, these words would start the container
 		up := slices.Index(u.command, "up")
-		text, ok := m.Run(ctx, u.command[0], slices.Concat(u.command[1:up], []string{"--project-directory", u.project(), "config", "--images"})...)
+		args := slices.Concat(u.command[1:up], []string{"--project-directory", u.project(), "config", "--images"})
+		text, ok := m.Run(ctx, u.command[0], args...)
 		return strings.Fields(text), ok
 	}
 	name := u.option("--name")
@@ -161,5 +164,8 @@ func isImage(word, image string) bool {
 	if !strings.Contains(path.Base(word), ":") {
 		word += ":latest"
 	}
-	return !path.IsAbs(word) && (word == image || strings.HasSuffix(image, "/"+word) || strings.HasSuffix(word, "/"+image))
+	if path.IsAbs(word) {
+		return false
+	}
+	return word == image || strings.HasSuffix(image, "/"+word) || strings.HasSuffix(word, "/"+image)
 }

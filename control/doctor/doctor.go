@@ -26,7 +26,7 @@ type check struct {
 
 type cause struct{ text, fix string }
 
-// oneCause returns a single cause with the remedy do.
+// oneCause returns a single cause with its fix.
 func oneCause(fix, format string, a ...any) []cause {
 	return []cause{{fmt.Sprintf(format, a...), fix}}
 }
@@ -103,7 +103,7 @@ func (m *Machine) AddProblem(err error) {
 	m.Problems = append(m.Problems, mistakes...)
 }
 
-// configuration reports the mistakes and warnings from reading the configuration.
+// configuration reports the errors and warnings from reading the configuration.
 func configuration(_ context.Context, m *Machine) (found []cause) {
 	for _, p := range m.Problems {
 		if p.Consequence {
@@ -134,7 +134,10 @@ func links(_ context.Context, m *Machine) (found []cause) {
 
 // noMonitoring finds a cluster without alerts and metrics.
 func noMonitoring(_ context.Context, m *Machine) []cause {
-	if m.Cluster == nil || len(m.Cluster.Alerts) > 0 || m.Cluster.Metrics != "" || m.Cluster.IsWitness(m.Node) { // a witness does not know the alerts
+	if m.Cluster == nil || m.Cluster.IsWitness(m.Node) { // a witness does not know the alerts
+		return nil
+	}
+	if len(m.Cluster.Alerts) > 0 || m.Cluster.Metrics != "" {
 		return nil
 	}
 	return oneCause(`email = ["YOU@example.org"] in [alerts.me] of haven.toml; then haven alerts test`,

@@ -105,7 +105,8 @@ func (m *Machine) blocked(passes func(packet) (ok bool, rule string)) (dropped [
 		if m.Cluster != nil && len(m.Cluster.Nodes) == 1 {
 			protocols = append(protocols, "tcp")
 		}
-		for _, p.protocol = range protocols {
+		for _, protocol := range protocols {
+			p.protocol = protocol
 			if ok, rule := passes(p); !ok {
 				p.rule = rule
 				dropped = append(dropped, p)
@@ -130,8 +131,8 @@ func commands(packets []packet, remedy func(packet) string) string {
 	return strings.Join(all, "; ")
 }
 
-// match says whether a condition holds for a packet; min is "and", max is "or". To raise no false
-// alarm, a rule accepts if it may match, and drops only if it surely does.
+// match is a three-valued result of testing a packet; min is "and", max is "or". To avoid false
+// alarms, a rule accepts if it may match, and drops only if it certainly does.
 type match int
 
 const (

@@ -49,7 +49,10 @@ func closedZones(m *Machine, text string, zoneOf map[string]string, format strin
 	if len(dropped) == 0 {
 		return nil
 	}
-	name := func(p packet) string { z := zones(p); return z[len(z)-1].name }
+	name := func(p packet) string {
+		z := zones(p)
+		return z[len(z)-1].name
+	}
 	fix := commands(dropped, func(p packet) string {
 		fix := "firewall-cmd --permanent --zone=" + name(p)
 		for _, protocol := range []string{"udp", "tcp"} {
@@ -98,8 +101,14 @@ func parseZones(text string) (zones []firewallZone) {
 			}
 		}
 		// At priority 0 the rules that deny come first (firewalld.richlanguage(5)).
+		rank := func(r richRule) int {
+			if r.accepts && r.priority == 0 {
+				return 1
+			}
+			return 0
+		}
 		slices.SortStableFunc(z.rules, func(a, b richRule) int {
-			return cmp.Or(cmp.Compare(a.priority, b.priority), cmp.Compare(sure(a.accepts && a.priority == 0), sure(b.accepts && b.priority == 0)))
+			return cmp.Or(cmp.Compare(a.priority, b.priority), cmp.Compare(rank(a), rank(b)))
 		})
 		zones = append(zones, z)
 	}
@@ -124,13 +133,20 @@ func (p packet) zones(all []firewallZone, ofInterface string, drifts bool) []fir
 }
 
 func (z firewallZone) passes(p packet) (ok bool, rule string) {
-	open := max(anyOf(z.fields["services"], p.toService), anyOf(z.fields["protocols"], p.hasProtocol), anyOf(z.fields["ports"], func(text string) match {
+	byService := anyOf(z.fields["services"], p.toService)
+	byProtocol := anyOf(z.fields["protocols"], p.hasProtocol)
+	byPort := anyOf(z.fields["ports"], func(text string) match {
 		ports, protocol, _ := strings.Cut(text, "/")
 		return min(p.toPort(ports), p.hasProtocol(protocol))
-	})) != no
+	})
+	open := max(byService, byProtocol, byPort) != no
+
 	for _, r := range z.rules {
+		if open && r.priority > 0 { // such rules apply after the zone's open ports
+			return true, ""
+		}
 		holds := p.matchesRich(r.conditions)
-		if open && r.priority > 0 || r.accepts && holds != no {
+		if r.accepts && holds != no {
 			return true, ""
 		}
 		if holds == yes {

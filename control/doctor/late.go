@@ -72,7 +72,8 @@ func quota(ctx context.Context, m *Machine) (found []cause) {
 			fix = "on its host: give it whole processors (a cpuset) in place of the quota"
 		}
 		limit, period, _ := strings.Cut(m.read("/sys/fs/cgroup"+group+"/cpu.max"), " ")
-		if v1 := "/sys/fs/cgroup/cpu" + group; limit == "" {
+		if limit == "" {
+			v1 := "/sys/fs/cgroup/cpu" + group
 			limit = m.read(v1 + "/cpu.cfs_quota_us")
 			period = m.read(v1 + "/cpu.cfs_period_us")
 		}

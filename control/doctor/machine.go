@@ -25,7 +25,8 @@ type Machine struct {
 	Run func(ctx context.Context, program string, args ...string) (text string, ok bool)
 	// TimeWrites returns the durations of some synced writes in dir, or none if it is not writable.
 	TimeWrites func(ctx context.Context, dir string) []time.Duration
-	// AskDNS asks a server on this machine one question over UDP. It returns where the answer came from; invalid: none came before ctx ended.
+	// AskDNS sends one query over UDP to a server on this machine. It returns the source address of the
+	// response, or the zero value if none came before ctx ended.
 	AskDNS     func(ctx context.Context, server netip.AddrPort) netip.Addr
 	StateDir   string // of the cluster's log
 	Interfaces []Interface
@@ -34,7 +35,7 @@ type Machine struct {
 
 	Cluster  *config.Cluster // nil: there is none yet
 	Node     string          // this machine in Cluster; empty: it is not in it
-	Problems config.Problems // mistakes and warnings in its configuration
+	Problems config.Problems // errors and warnings in its configuration
 	Links    []health.Link   // where a daemon runs
 	Daemon   *Daemon         // nil: this program is not the daemon
 }
@@ -177,8 +178,13 @@ func (m *Machine) interfacesFor(addresses []netip.Addr) []Interface {
 // bridges and tunnels, which usually belong to containers.
 func (m *Machine) where(is func(netip.Prefix) bool) (found []Interface) {
 	for _, i := range m.Interfaces {
-		usable := !m.has("/sys/class/net/"+i.Name+"/bridge") && !m.has("/sys/class/net/"+i.Name+"/tun_flags")
-		if m.Cluster == nil && usable || m.Cluster != nil && slices.ContainsFunc(i.Prefixes, is) {
+		var selected bool
+		if m.Cluster == nil {
+			selected = !m.has("/sys/class/net/"+i.Name+"/bridge") && !m.has("/sys/class/net/"+i.Name+"/tun_flags")
+		} else {
+			selected = slices.ContainsFunc(i.Prefixes, is)
+		}
+		if selected {
 			found = append(found, i)
 		}
 	}

@@ -45,7 +45,9 @@ func nft(m *Machine, rules string) (found []cause) {
 			}
 			dropped := m.blocked(func(p packet) (bool, string) {
 				accepts, returns, by := t.walk(b[2], p)
-				return accepts || returns && !strings.Contains(b[3], "policy drop;") || family == p.family("ip6", "ip"), by
+				acceptedByPolicy := returns && !strings.Contains(b[3], "policy drop;")
+				otherFamily := family == p.family("ip6", "ip")
+				return accepts || acceptedByPolicy || otherFamily, by
 			})
 			if len(dropped) == 0 {
 				continue
@@ -143,7 +145,8 @@ func (t table) walk(chain string, p packet) (accepts, returns bool, by string) {
 		case "drop", "reject":
 			by = r.conditions + " " + r.verdict
 		case "return":
-			back, by = true, ""
+			back = true
+			by = ""
 		case "jump", "goto":
 			accepts, back, by = t.walk(r.target, p)
 		default:

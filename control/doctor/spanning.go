@@ -81,7 +81,8 @@ func bootFacts(m *Machine, known map[string]string) {
 		return
 	}
 	known[factAge] = (d.Now - d.Started).Round(time.Second).String()
-	if deaf := d.FirstContact - d.Started; d.Started < booting && deaf >= m.Cluster.Initdead && deaf <= longest {
+	deaf := d.FirstContact - d.Started
+	if d.Started < booting && deaf >= m.Cluster.Initdead && deaf <= longest {
 		known[factDeaf] = deaf.Round(time.Second).String()
 	}
 }

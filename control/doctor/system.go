@@ -16,7 +16,7 @@ import (
 // conflictingPrograms are other programs that move addresses or services. Corosync alone does not, and Proxmox needs it.
 var conflictingPrograms = []string{"pacemaker", "heartbeat", "keepalived", "ldirectord", "sbd", "drbd-reactor", "ucarp", "vrrpd"}
 
-// managers finds rivals that are running or enabled.
+// managers finds other cluster managers that are running or enabled.
 func managers(ctx context.Context, m *Machine) (found []cause) {
 	units := m.units(ctx, conflictingPrograms...)
 	for _, name := range conflictingPrograms {
@@ -39,16 +39,20 @@ func (m *Machine) runs(unit string) bool {
 		return false
 	}
 	is := func(name string) bool { return unitOf(name) == unit }
-	return slices.ContainsFunc(m.Cluster.Checks, func(c config.ServiceCheck) bool { return is(c.Everywhere) || is(c.Subject) }) ||
-		slices.ContainsFunc(m.Cluster.Groups, func(g config.Group) bool {
-			return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return is(r.Agent) })
-		})
+	inCheck := slices.ContainsFunc(m.Cluster.Checks, func(c config.ServiceCheck) bool {
+		return is(c.Everywhere) || is(c.Subject)
+	})
+	inGroup := slices.ContainsFunc(m.Cluster.Groups, func(g config.Group) bool {
+		return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return is(r.Agent) })
+	})
+	return inCheck || inGroup
 }
 
 // daemon finds a havend that has failed, keeps restarting, or is not enabled at boot.
 func daemon(ctx context.Context, m *Machine) []cause {
 	unit := m.unit()
-	u, log := m.units(ctx, unit)[unit], "journalctl -u "+unit+" -n 20 says why"
+	u := m.units(ctx, unit)[unit]
+	log := "journalctl -u " + unit + " -n 20 says why"
 	switch {
 	case u["ActiveState"] == "failed":
 		return oneCause(log+"; then systemctl restart "+unit, "havend has ended with an error, and is not started again")
@@ -76,7 +80,10 @@ func hostname(_ context.Context, m *Machine) []cause {
 	if m.has("/etc/cloud/cloud.cfg") {
 		fix += ", and preserve_hostname: true in /etc/cloud/cloud.cfg"
 	}
-	short := func(name string) string { name, _, _ = strings.Cut(name, "."); return strings.ToLower(name) }
+	short := func(name string) string {
+		name, _, _ = strings.Cut(name, ".")
+		return strings.ToLower(name)
+	}
 	switch {
 	case m.Host == "":
 	case m.Cluster != nil && m.Node == "":
@@ -134,10 +141,12 @@ func watchdog(ctx context.Context, m *Machine) []cause {
 		return oneCause("modprobe softdog; echo softdog > /etc/modules-load.d/haven.conf; then haven node renew", "this machine has no watchdog")
 	}
 	text, _ := m.Run(ctx, "systemctl", "show", "--property=RuntimeWatchdogUSec")
-	if _, time, ok := strings.Cut(strings.TrimSpace(text), "="); ok && len(devices) == 1 && time != "0" && time != "infinity" {
+	_, timeout, ok := strings.Cut(strings.TrimSpace(text), "=")
+	usedBySystemd := ok && timeout != "0" && timeout != "infinity"
+	if usedBySystemd && len(devices) == 1 {
 		return oneCause(`mkdir -p /etc/systemd/system.conf.d; `+
 			`printf '[Manager]\nRuntimeWatchdogSec=0\n' > /etc/systemd/system.conf.d/haven.conf; systemctl daemon-reexec; then haven node renew`,
-			"systemd has the only watchdog (RuntimeWatchdogSec=%s)", time)
+			"systemd has the only watchdog (RuntimeWatchdogSec=%s)", timeout)
 	}
 	return nil
 }

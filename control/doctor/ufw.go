@@ -36,7 +36,10 @@ func (p packet) passesUfw(status string) (ok bool, rule string) {
 		for _, a := range parse(strings.Fields(r[0])) {
 			v6 = a.Is6()
 		}
-		holds := min(sure(v6 == p.to.Addr().Is6()), p.ufwColumn(r[1], p.toAddress, p.toPort), p.ufwColumn(r[3], p.fromAddress, unknown))
+		family := sure(v6 == p.to.Addr().Is6())
+		to := p.ufwColumn(r[1], p.toAddress, p.toPort)
+		from := p.ufwColumn(r[3], p.fromAddress, unknown)
+		holds := min(family, to, from)
 		if holds != no && (r[2] == "ALLOW" || r[2] == "LIMIT") {
 			return true, ""
 		}

@@ -8,9 +8,10 @@ import (
 	"haven/cluster/placement"
 )
 
-// unadopted reports a group that another manager has started, and that waits for its adoption. It returns whether g is one.
+// unadopted reports a group that another manager has started, and that waits for its adoption.
+// It returns whether g is such a group.
 func (a *assessment) unadopted(g api.GroupStatus) bool {
-	if !slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonFound }) {
+	if !hasReason(g, placement.ReasonFound) {
 		return false
 	}
 	level, fix := Warn, ""

@@ -10,7 +10,7 @@ import (
 	"haven/internal/phrase"
 )
 
-// linked returns the groups that one of the given ones leads to, directly or through others.
+// linked returns the groups that are transitively reachable from the given ones. leads defines the edges.
 func linked(s api.Status, from []api.GroupStatus, leads func(from, to *api.GroupStatus) bool) []api.GroupStatus {
 	all := slices.Clone(from)
 	seen := map[string]bool{}
@@ -38,7 +38,8 @@ func deadPrerequisite(s api.Status, x api.GroupStatus) *api.GroupStatus {
 	if len(x.After) == 0 {
 		return nil
 	}
-	for _, first := range linked(s, []api.GroupStatus{x}, func(from, to *api.GroupStatus) bool { return slices.Contains(from.After, to.Name) }) {
+	runsAfter := func(from, to *api.GroupStatus) bool { return slices.Contains(from.After, to.Name) }
+	for _, first := range linked(s, []api.GroupStatus{x}, runsAfter) {
 		if staysDown(first) {
 			return &first
 		}
@@ -48,14 +49,17 @@ func deadPrerequisite(s api.Status, x api.GroupStatus) *api.GroupStatus {
 
 // staysDown reports whether a group does not run, and needs an operator for a reason of its own.
 func staysDown(x api.GroupStatus) bool {
-	untouched := slices.ContainsFunc(x.Why, func(w api.Reason) bool {
-		return w.Code == placement.ReasonFrozen || w.Code == placement.ReasonHalted
-	})
-	return !x.Wanted || excludedEverywhere(x) || x.State == api.GroupBlocked && !beingFenced(x) ||
-		untouched && x.State != api.GroupRunning && x.State != api.GroupUnknown
+	if !x.Wanted || excludedEverywhere(x) {
+		return true
+	}
+	if x.State == api.GroupBlocked && !beingFenced(x) {
+		return true
+	}
+	unmanaged := hasReason(x, placement.ReasonFrozen) || hasReason(x, placement.ReasonHalted)
+	return unmanaged && x.State != api.GroupRunning && x.State != api.GroupUnknown
 }
 
-// heldUp returns why a group cannot be stopped before an operator has seen to one that runs after it, or nil.
+// heldUp returns why a group cannot be stopped until an operator fixes one of its dependents, or nil.
 func heldUp(x api.GroupStatus) *api.Reason {
 	if i := slices.IndexFunc(x.Why, func(w api.Reason) bool { return w.Code == placement.ReasonHeldUp }); i >= 0 {
 		return &x.Why[i]
@@ -73,8 +77,8 @@ func failedHeldUp(x api.GroupStatus) Progress {
 	return failed(api.CodeUnsatisfied, "group %s still runs%s: %s; the order stands", x.Name, phrase.On(x.Owner), heldUp(x).Text)
 }
 
-// inOrder corrects own, the progress of a group by itself, by the groups that it runs after and that run after it.
-// The order is done when those that it has interrupted run again.
+// inOrder adjusts a group's own progress for its prerequisites and dependents.
+// The order is done when the dependents that it has interrupted run again.
 func (g *Goal) inOrder(s api.Status, x api.GroupStatus, own Progress) Progress {
 	if !own.Final {
 		if heldUp(x) != nil {
@@ -110,19 +114,21 @@ func (g *Goal) inOrder(s api.Status, x api.GroupStatus, own Progress) Progress {
 	return own
 }
 
-// StopsToo returns a clause about the running groups that an order stops because they run after one that it stops or
-// moves, or about the stopped group that a started one waits for; or "". s is from before the order, and r is its result.
+// StopsToo returns a clause that names the running dependents that an order also stops, or the stopped prerequisite
+// that a start waits for; or "". s is the status before the order, and r is the order's result.
 func StopsToo(s api.Status, o api.Order, r api.OrderResult) string {
 	node := cmp.Or(o.Node, r.Node)
+	starts := o.Verb == api.OrderStart || o.Verb == api.OrderRestart
 	var stopped []api.GroupStatus
 	for _, g := range s.Groups {
-		if g.Name == o.Group && g.StoppedWith != "" && (o.Verb == api.OrderStart || o.Verb == api.OrderRestart) {
+		if starts && g.Name == o.Group && g.StoppedWith != "" {
 			return fmt.Sprintf("it runs after %s, which is stopped by order: haven resource start %[1]s", g.StoppedWith)
 		}
 		if g.Owner != "" && takesFromOwner(o.Verb, o.Group == g.Name, node == g.Owner) {
 			stopped = append(stopped, g)
 		}
 	}
+
 	var names []string
 	for _, d := range dependents(s, stopped...) {
 		if d.Owner != "" {
@@ -143,7 +149,8 @@ func StopsToo(s api.Status, o api.Order, r api.OrderResult) string {
 	return text
 }
 
-// takesFromOwner reports whether an order stops a group on purpose. named and onOwner say whether it names the group and its owner.
+// takesFromOwner reports whether an order stops a group on purpose.
+// named and onOwner say whether it names the group and its owner.
 func takesFromOwner(v api.Verb, named, onOwner bool) bool {
 	switch v {
 	case api.OrderStop, api.OrderRestart:

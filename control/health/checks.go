@@ -37,6 +37,7 @@ func (a *assessment) check(c api.CheckStatus) {
 	if level == OK || level == Warn && a.faultyServer(c.Group, c.Node) {
 		return
 	}
+
 	text := fmt.Sprintf("check %s fails on %s: %s", c.Name, c.Node, c.Reason)
 	for _, what := range follows {
 		text += fmt.Sprintf("; "+what+" %s", c.Node, strings.Join(groups[what], ", "))
@@ -59,7 +60,8 @@ func (a *assessment) passesOnlyWith(check string) string {
 		}
 	}
 	for _, g := range a.status.Groups {
-		if g.HasServices && slices.Equal(passes, []string{g.Owner}) && slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == check }) {
+		needed := slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == check })
+		if needed && g.HasServices && slices.Equal(passes, []string{g.Owner}) {
 			return g.Name
 		}
 	}
@@ -75,12 +77,13 @@ func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node strin
 	}
 	runs := g.Owner == node && (g.State == api.GroupRunning || g.State == api.GroupStarting)
 	untouched, _ := a.whyUnmanaged(g)
+	forced := g.Moved == node && g.Movable()
 	switch {
 	case need.Weight > 0 && here.Node != "" && !here.Excludes():
 		return Warn, "%s ranks lower for"
 	case need.Weight > 0:
 		return OK, ""
-	case runs && (untouched != "" || g.Moved == node && g.Movable()): // moved there by force
+	case runs && (untouched != "" || forced):
 		return Warn, "by order %s keeps"
 	case runs && !g.Movable():
 		return Crit, "%s is the only node left for"

@@ -25,7 +25,7 @@ type serverFault struct {
 }
 
 // database reports what keeps a running database from having a primary with all replicas in sync.
-// That the primary is alone is told with its first cause, so that one fault makes one problem.
+// A primary without a replica is reported together with the first cause, so that one fault makes one problem.
 func (a *assessment) database(g api.GroupStatus) {
 	d := g.Database
 	if d == nil || g.State != api.GroupRunning || !a.status.Quorum {
@@ -50,7 +50,8 @@ func (a *assessment) database(g api.GroupStatus) {
 	}
 }
 
-// changedByHand reports servers whose roles are not those of the log, while Haven must not mend that. What else is wrong follows from it.
+// changedByHand reports unmanaged servers whose roles differ from those in the cluster's log.
+// It returns whether there are any; the database's other faults are then only consequences.
 func (a *assessment) changedByHand(g api.GroupStatus) (found bool) {
 	for _, x := range g.Database.Servers {
 		on := g
@@ -75,12 +76,20 @@ func (a *assessment) changedByHand(g api.GroupStatus) (found bool) {
 	return found
 }
 
-// faultyServer reports whether a problem tells already what is wrong with a node's replica of a group's database.
+// faultyServer reports whether a node's replica of a group's database has a fault, which is reported separately.
 func (a *assessment) faultyServer(group, node string) bool {
-	return slices.ContainsFunc(a.status.Groups, func(g api.GroupStatus) bool {
-		return g.Name == group && g.Database != nil && g.State == api.GroupRunning && node != g.Owner &&
-			slices.ContainsFunc(g.Database.Servers, func(x api.DatabaseServer) bool { return x.Node == node && replicaFault(g, x).text != "" })
-	})
+	for _, g := range a.status.Groups {
+		runsElsewhere := g.State == api.GroupRunning && g.Owner != node
+		if g.Name != group || g.Database == nil || !runsElsewhere {
+			continue
+		}
+		for _, x := range g.Database.Servers {
+			if x.Node == node && replicaFault(g, x).text != "" {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // exposed rates the Exposure of a running database.
@@ -124,6 +133,10 @@ func serverFaults(s api.Status, g api.GroupStatus) []serverFault {
 func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 	is := "the replica on " + x.Node + " "
 	lag := lagOf(x)
+	// A replica knows that it has stopped replicating before its primary does.
+	inactive := x.Role == replication.RoleStopped || x.Role == replication.RoleStarting || x.Role == replication.RoleDetached
+	outOfSync := !x.InSync && !passedOver(g, x.Node)
+
 	switch {
 	case x.Role == replication.RoleCopying:
 		return serverFault{text: is + "is being copied" + detail(x.Progress)}
@@ -131,18 +144,18 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 		return serverFault{text: is + "is being rewound" + detail(x.Progress)}
 	case x.Trouble != "":
 		f := troubleOf(g, x, "replica")
-		// A replica that cannot follow a primary with unfit settings waits for the primary's remedy.
+		// If the primary's settings keep a replica from following, the fix is on the primary.
 		needsOperator := slices.ContainsFunc(g.Database.Servers, func(y api.DatabaseServer) bool {
 			return y.Remedy != "" && (y.Node == x.Node || y.Node == g.Owner)
 		})
 		f.passing = !needsOperator && (x.InSync || g.Database.Exposure == api.ExposureAlone)
 		return f
-	case !x.Connected, x.Role == replication.RoleStopped, x.Role == replication.RoleStarting, x.Role == replication.RoleDetached: // it knows before the primary
+	case !x.Connected, inactive:
 		return serverFault{text: is + unconnected(x.Role), fix: "if this persists, " + serverLog(g, x), passing: true}
-	case lag >= lagLimit && g.Database.Replication != config.Asynchronous, lag > 0 && !x.InSync && !passedOver(g, x.Node):
+	case lag >= lagLimit && g.Database.Replication != config.Asynchronous, lag > 0 && outOfSync:
 		return serverFault{text: is + "is " + phrase.Duration(lag) + " behind",
 			fix: "it catches up by itself; if it does not, look for load, locks and a slow disk on " + x.Node}
-	case !x.InSync && !passedOver(g, x.Node):
+	case outOfSync:
 		return serverFault{text: is + "is not in sync yet", passing: true}
 	}
 	return serverFault{}
@@ -156,11 +169,14 @@ func troubleOf(g api.GroupStatus, x api.DatabaseServer, role string) serverFault
 	return f
 }
 
-// leftAlone adds to a replica's fault that Haven does not mend it during maintenance.
+// leftAlone adds to a replica's fault that Haven does not fix it during maintenance.
 func leftAlone(s api.Status, g api.GroupStatus, n api.NodeStatus, x api.DatabaseServer, f serverFault) serverFault {
 	g.Owner = n.Name
-	if why, undo := (&assessment{status: s}).whyUnmanaged(g); why != "" && !x.Connected && x.Remedy == "" && x.Progress == "" {
-		f.text = f.text + ", and Haven leaves it alone: " + why
+	a := assessment{status: s}
+	reason, undo := a.whyUnmanaged(g)
+	recoverable := !x.Connected && x.Remedy == "" && x.Progress == ""
+	if reason != "" && recoverable {
+		f.text += ", and Haven leaves it alone: " + reason
 		f.fix = undo
 		f.passing = false
 	}
@@ -198,11 +214,13 @@ func aboutData(w api.Reason) bool {
 // passedOver reports whether a node could not take over whatever its data, as in standby. Commits then
 // wait for another replica, and this one is not in sync by design.
 func passedOver(g api.GroupStatus, node string) bool {
-	return slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Node == node && w.Excludes() && !aboutData(w) }) ||
-		slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Node == node && f.Excludes() })
+	excluded := slices.ContainsFunc(g.Why, func(w api.Reason) bool {
+		return w.Node == node && w.Excludes() && !aboutData(w)
+	})
+	return excluded || slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Node == node && f.Excludes() })
 }
 
-// electionFix is the remedy for a database that has no primary, or "" if its servers do not tell one.
+// electionFix returns the fix for a database that has no primary, or "" if the servers' states suggest none.
 // A remedy that keeps all writes comes before the one that gives some up.
 func electionFix(s api.Status, g api.GroupStatus) string {
 	if g.Database == nil || len(g.Database.Servers) == 0 || !slices.ContainsFunc(g.Why, aboutData) {
@@ -213,7 +231,7 @@ func electionFix(s api.Status, g api.GroupStatus) string {
 
 // candidateFix is the remedy that makes the last primary, or a replica that is in sync, fit for a promotion.
 func candidateFix(s api.Status, g api.GroupStatus) string {
-	primary := cmp.Or(g.Database.Primary, g.Database.Servers[0].Node) // the first node of the line has the first one
+	primary := cmp.Or(g.Database.Primary, g.Database.Servers[0].Node) // the initial primary is on the first node
 	var away []string
 	var fix string
 	for _, x := range g.Database.Servers {
@@ -232,33 +250,39 @@ func candidateFix(s api.Status, g api.GroupStatus) string {
 	if len(away) > 0 {
 		fix = "bring " + phrase.And(away) + " back"
 	}
-	if other := lastResort(g); fix != "" && other != "" && g.Database.Primary != "" { // before the first primary, the line says whose data counts
+	// Before the first promotion, the configuration decides whose data counts.
+	if other := lastResort(g); fix != "" && other != "" && g.Database.Primary != "" {
 		fix += orLoseWrites(g, other)
 	}
 	return fix
 }
 
-// lastResort returns the refused replica that is likely to lack least, or "": one that is in sync, and better a sound one.
+// lastResort returns the refused replica that probably misses the fewest writes, or "". It prefers those
+// in sync, and among them a healthy one.
 func lastResort(g api.GroupStatus) string {
 	var best api.DatabaseServer
 	for _, x := range g.Database.Servers {
-		better := best.Node == "" || x.InSync && (!best.InSync || x.Trouble == "")
-		if better && x.Node != g.Database.Primary && refusedForData(g, x.Node) {
+		if x.Node == g.Database.Primary || !refusedForData(g, x.Node) {
+			continue
+		}
+		better := x.InSync && (!best.InSync || x.Trouble == "")
+		if best.Node == "" || better {
 			best = x
 		}
 	}
 	return best.Node
 }
 
-// doubtFix is the remedy if the last primary's server is sound and yet refused, while all others are away. As after a
-// lost majority, they may have gone on without it. Otherwise it returns "".
+// doubtFix returns the fix if the last primary is healthy but refused, while all other nodes are offline: they may
+// have continued without it, as after a loss of quorum. Otherwise it returns "".
 func doubtFix(s api.Status, g api.GroupStatus) string {
 	if !refusedForData(g, g.Database.Primary) {
 		return ""
 	}
 	var away []string
 	for _, x := range g.Database.Servers {
-		switch n, _ := node(s, x.Node); {
+		n, _ := node(s, x.Node)
+		switch {
 		case x.Node == g.Database.Primary && x.Role == replication.RoleDetached && x.Trouble == "":
 		case x.Node != g.Database.Primary && !Present(n):
 			away = append(away, x.Node)
@@ -291,7 +315,8 @@ func afterPromotion(s api.Status, g api.GroupStatus, v Progress) Progress {
 	if i := slices.IndexFunc(faults, func(f serverFault) bool { return f.passing }); i >= 0 {
 		return pending("group %s runs on %s; %s", g.Name, g.Owner, faults[i].text)
 	}
-	switch level, text := exposed(g); {
+	level, text := exposed(g)
+	switch {
 	case level == OK:
 	case len(faults) == 0:
 		return pending("group %s: %s", g.Name, text)

@@ -7,7 +7,7 @@ import (
 	"haven/cluster/api"
 )
 
-// DatabaseEvents follows the status and tells what happens to databases: a promotion, a primary that
+// DatabaseEvents follows the status and reports what happens to databases: a promotion, a primary that
 // stays alone, the end of that, and data that is kept aside. The zero value is ready for use. It is not
 // safe for concurrent use.
 type DatabaseEvents struct {
@@ -17,9 +17,9 @@ type DatabaseEvents struct {
 // databaseSeen is what has been seen of one database.
 type databaseSeen struct {
 	primary string
-	alone   time.Time       // since when; zero: it is not
-	told    bool            // that it is alone
-	aside   map[string]bool // node and path, as told. A node that is away reports none, so they are never forgotten.
+	alone   time.Time // zero: the primary has a replica
+	told    bool
+	aside   map[string]bool // by node and path. An offline node lists none, so entries are never removed.
 }
 
 // Observe takes the newest status, and returns the notices that are due. Every node with quorum makes the same ones.
@@ -49,7 +49,7 @@ func (e *DatabaseEvents) Observe(s api.Status, now time.Time) (notices []api.Not
 	return notices
 }
 
-// Waits reports whether a primary is alone, and that is still too young to be told.
+// Waits reports whether a primary is alone, but not yet for long enough to be reported.
 func (e *DatabaseEvents) Waits() bool {
 	for _, x := range e.groups {
 		if !x.alone.IsZero() && !x.told {
@@ -66,7 +66,9 @@ func (x *databaseSeen) observe(s api.Status, g api.GroupStatus, now time.Time,
 		x.primary = d.Primary
 		tell(api.LevelInfo, api.NoticePromoted, d.Primary, "the server on %s is the primary of %s now", d.Primary, g.Name)
 	}
-	switch alone := d.Exposure == api.ExposureAlone && len(d.Servers) > 1; {
+
+	alone := d.Exposure == api.ExposureAlone && len(d.Servers) > 1
+	switch {
 	case !alone:
 		x.alone = time.Time{}
 	case x.alone.IsZero():
@@ -83,6 +85,7 @@ func (x *databaseSeen) observe(s api.Status, g api.GroupStatus, now time.Time,
 		x.told = false
 		tell(api.LevelWarn, api.NoticeInSync, d.Primary, "%s has a replica in sync again, and can fail over", g.Name)
 	}
+
 	for _, server := range d.Servers {
 		for _, path := range server.KeptAside {
 			if key := server.Node + " " + path; !x.aside[key] {

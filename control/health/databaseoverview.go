@@ -45,7 +45,8 @@ func DatabaseOf(s api.Status, g api.GroupStatus) Database {
 	d := Database{Group: g.Name, DatabaseStatus: *g.Database}
 	for _, x := range g.Database.Servers {
 		row := Server{DatabaseServer: x}
-		if x.Node != d.Primary && d.Primary != "" || x.Progress != "" {
+		isReplica := x.Node != d.Primary && d.Primary != ""
+		if isReplica || x.Progress != "" {
 			row.Sync = d.sync(x)
 		}
 		if x.Node != g.Owner {
@@ -95,9 +96,10 @@ func (d Database) sync(x api.DatabaseServer) string {
 	case x.InSync:
 		text = "in sync"
 	}
+	shouldBeConnected := d.Exposure != "" && (x.InSync || x.Role == replication.RoleReplica)
 	if x.Connected && x.Lag > 0 {
 		text += ", " + phrase.Duration(lagOf(x)) + " behind"
-	} else if !x.Connected && d.Exposure != "" && (x.InSync || x.Role == replication.RoleReplica) {
+	} else if !x.Connected && shouldBeConnected {
 		text += ", not connected"
 	}
 	return text
@@ -112,7 +114,8 @@ func (x Server) RoleText() string { return string(cmp.Or(x.Role, "unknown")) }
 func (x Server) Takeover() string {
 	if x.CanTakeOver {
 		return "yes"
-	} else if x.WhyNot != "" {
+	}
+	if x.WhyNot != "" {
 		return "no: " + x.WhyNot
 	}
 	return ""

@@ -2,7 +2,7 @@ package health
 
 import "fmt"
 
-// disks judges the disks on which the nodes keep the cluster's log.
+// disks reports faults of the disks on which the nodes keep the cluster's log.
 func (a *assessment) disks() {
 	const fix = "free disk space on that node, or check its disk (df -h, dmesg); Haven retries every second"
 	if why := a.status.LogUnwritable; why != "" {

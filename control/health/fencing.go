@@ -49,9 +49,13 @@ func (a *assessment) fencing(n api.NodeStatus) {
 func (a *assessment) waitingFor(name string) []string {
 	var names []string
 	for _, g := range a.status.Groups {
-		if g.ShouldRun() && g.State != api.GroupRunning && (g.Owner == name || slices.ContainsFunc(g.Why, func(w api.Reason) bool {
+		if !g.ShouldRun() || g.State == api.GroupRunning {
+			continue
+		}
+		waits := slices.ContainsFunc(g.Why, func(w api.Reason) bool {
 			return w.Node == name && w.Code == placement.ReasonWaitingFencing
-		})) {
+		})
+		if waits || g.Owner == name {
 			names = append(names, g.Name)
 		}
 	}

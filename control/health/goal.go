@@ -29,7 +29,7 @@ func NewGoal(o api.Order, accepted api.OrderResult) *Goal {
 type Progress struct {
 	Final bool     // the goal is reached, or cannot be
 	Fresh bool     // reached by a service that has just started, and may still exit
-	Code  api.Code // if Final: cluster.CodeOK, or why the goal cannot be reached
+	Code  api.Code // if Final: api.CodeOK, or why the goal cannot be reached
 	Text  string   // the new state, the failure, or what is pending
 }
 
@@ -72,6 +72,7 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 			return g.maintenance(s)
 		}
 	}
+
 	i := slices.IndexFunc(s.Groups, func(x api.GroupStatus) bool { return x.Name == g.order.Group })
 	if i < 0 {
 		return failed(api.CodeNoSuch, "there is no group %s any longer", g.order.Group)
@@ -85,12 +86,15 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 		return failed(api.CodeError, "group %s is blocked%s%s: fix the cause, then: haven resource cleanup %s",
 			group.Name, phrase.On(blockedOn(group)), whyNotAsWanted(group), group.Name)
 	}
-	return g.inOrder(s, group, g.promoted(s, group, g.placed(group)))
+	progress := g.placed(group)
+	progress = g.promoted(s, group, progress)
+	return g.inOrder(s, group, progress)
 }
 
-// promoted is v, unless that is reached by a new primary that is not ready yet.
+// promoted returns v, unless the group has a new primary that is not ready yet.
 func (g *Goal) promoted(s api.Status, x api.GroupStatus, v Progress) Progress {
-	if v.Final && v.Code == api.CodeOK && x.State == api.GroupRunning && x.Grant > g.accepted.Index {
+	reached := v.Final && v.Code == api.CodeOK
+	if reached && x.State == api.GroupRunning && x.Grant > g.accepted.Index {
 		return afterPromotion(s, x, v)
 	}
 	return v
@@ -115,10 +119,11 @@ func (g *Goal) placed(group api.GroupStatus) Progress {
 
 // running is the goal of start and restart. Only a newer grant proves a restart.
 func (g *Goal) running(x api.GroupStatus) Progress {
+	running := x.State == api.GroupRunning && x.Owner != ""
 	switch {
 	case !x.Wanted:
 		return pending("group %s is not ordered to run yet", x.Name)
-	case x.State == api.GroupRunning && x.Owner != "" && (g.order.Verb == api.OrderStart || x.Grant > g.accepted.Index):
+	case running && (g.order.Verb == api.OrderStart || x.Grant > g.accepted.Index):
 		return g.runs(x)
 	}
 	return g.notRunning(x)
@@ -152,7 +157,9 @@ func (g *Goal) moved(x api.GroupStatus) Progress {
 	if x.State == api.GroupRunning && x.Owner == to {
 		return g.runs(x)
 	}
-	if elsewhere := x.Owner != "" && x.Owner != to && x.Grant > g.accepted.Index; before && !g.inForce || elsewhere {
+	cancelled := before && !g.inForce
+	elsewhere := x.Owner != "" && x.Owner != to && x.Grant > g.accepted.Index
+	if cancelled || elsewhere {
 		return failed(api.CodeUnsatisfied, "group %s could not move to %s%s", x.Name, to, whyNotAsWanted(x))
 	}
 	if !g.inForce {
@@ -260,15 +267,21 @@ func (g *Goal) node(s api.Status) Progress {
 
 // activeOn reports whether a node may still run a part of the group.
 func activeOn(x api.GroupStatus, node string) bool {
-	return x.Owner == node && x.State != api.GroupStopped && x.State != api.GroupWaiting ||
-		slices.ContainsFunc(x.Resources, func(r api.ResourceStatus) bool { return r.Node == node && r.State != api.ResourceStopped })
+	if x.Owner == node && x.State != api.GroupStopped && x.State != api.GroupWaiting {
+		return true
+	}
+	return slices.ContainsFunc(x.Resources, func(r api.ResourceStatus) bool {
+		return r.Node == node && r.State != api.ResourceStopped
+	})
 }
 
 // vacated waits until every group has left a standby node and, if it can, runs elsewhere.
 func (g *Goal) vacated(s api.Status, n api.NodeStatus) Progress {
 	var stopping []string
 	for _, x := range s.Groups {
-		switch here := activeOn(x, n.Name); {
+		here := activeOn(x, n.Name)
+		down := x.ShouldRun() && x.State != api.GroupRunning
+		switch {
 		case here && x.State == api.GroupBlocked && !beingFenced(x):
 			return failed(api.CodeError, "group %s is blocked on %s%s: fix the cause, then: haven resource cleanup %s",
 				x.Name, n.Name, whyNotAsWanted(x), x.Name)
@@ -278,9 +291,9 @@ func (g *Goal) vacated(s api.Status, n api.NodeStatus) Progress {
 			return pending("group %s is %s on %s%s", x.Name, x.State, n.Name, whyNotAsWanted(x))
 		case x.AwaitHooks:
 			return pending("group %s still runs its hooks", x.Name)
-		case excludedEverywhere(x), x.ShouldRun() && x.State != api.GroupRunning && deadPrerequisite(s, x) != nil:
+		case excludedEverywhere(x), down && deadPrerequisite(s, x) != nil:
 			stopping = append(stopping, x.Name)
-		case x.ShouldRun() && x.State != api.GroupRunning && x.State != api.GroupFailed && x.State != api.GroupBlocked:
+		case down && x.State != api.GroupFailed && x.State != api.GroupBlocked:
 			return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), whyNotAsWanted(x))
 		}
 		if v := g.promoted(s, x, Progress{Final: true}); !v.Final {
@@ -356,7 +369,8 @@ func (g *Goal) maintenance(s api.Status) Progress {
 		return pending("%s: the order is not in force yet", what)
 	}
 	for _, x := range s.Groups {
-		switch concerned := x.Owner != "" && (g.order.Node == "" || x.Owner == g.order.Node); {
+		concerned := x.Owner != "" && (g.order.Node == "" || x.Owner == g.order.Node)
+		switch {
 		case concerned && on && !x.Permanent:
 			return pending("group %s: its addresses do not yet outlive the daemon of %s", x.Name, x.Owner)
 		case concerned && !on && x.State == api.GroupUnknown:
@@ -374,9 +388,11 @@ func (g *Goal) managed(x api.GroupStatus) Progress {
 	word := "in maintenance"
 	is := x.Maintenance
 	if g.order.Verb == api.OrderUnmanage || g.order.Verb == api.OrderManage {
-		word, is = "unmanaged", x.Unmanaged
+		word = "unmanaged"
+		is = x.Unmanaged
 	}
-	switch on := g.order.Verb == api.OrderMaintenance || g.order.Verb == api.OrderUnmanage; {
+	on := g.order.Verb == api.OrderMaintenance || g.order.Verb == api.OrderUnmanage
+	switch {
 	case is != on:
 		return pending("group %s: the order is not in force yet", x.Name)
 	case on && x.Owner != "" && !x.Permanent:
@@ -386,7 +402,11 @@ func (g *Goal) managed(x api.GroupStatus) Progress {
 	case x.State == api.GroupUnknown:
 		return pending("group %s is being probed", x.Name)
 	}
-	return done("group %s is no longer %s; it is %s%s", x.Name, word, x.State, map[bool]string{true: phrase.On(x.Owner)}[x.State == api.GroupRunning])
+	where := ""
+	if x.State == api.GroupRunning {
+		where = phrase.On(x.Owner)
+	}
+	return done("group %s is no longer %s; it is %s%s", x.Name, word, x.State, where)
 }
 
 func node(s api.Status, name string) (api.NodeStatus, bool) {
@@ -399,12 +419,13 @@ func node(s api.Status, name string) (api.NodeStatus, bool) {
 
 // excludedEverywhere reports whether a wanted group is excluded from every node, and so needs an operator.
 func excludedEverywhere(x api.GroupStatus) bool {
-	if !x.Wanted || x.State == api.GroupRunning || x.State == api.GroupStarting || x.State == api.GroupStopping {
+	active := x.State == api.GroupRunning || x.State == api.GroupStarting || x.State == api.GroupStopping
+	if !x.Wanted || active {
 		return false
 	}
 	starts := func(s api.DatabaseServer) bool { return s.Role == replication.RoleStarting && s.Trouble == "" }
 	if x.Database != nil && slices.ContainsFunc(x.Database.Servers, starts) {
-		return false // it has yet to tell its position
+		return false // it has not reported its replication position yet
 	}
 	excluded := 0
 	for _, w := range x.Why {
@@ -431,5 +452,5 @@ func blockedOn(x api.GroupStatus) string {
 
 // beingFenced reports whether a blocked group's node is being fenced, which will unblock it.
 func beingFenced(x api.GroupStatus) bool {
-	return slices.ContainsFunc(x.Why, func(r api.Reason) bool { return r.Code == placement.ReasonFencing })
+	return hasReason(x, placement.ReasonFencing)
 }

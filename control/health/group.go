@@ -63,8 +63,10 @@ func (a *assessment) degraded(g api.GroupStatus) {
 	for _, r := range g.Resources {
 		if r.State == api.ResourceFailed || r.Reason != "" {
 			fix := "fix the cause" + phrase.On(r.Node)
-			busy := g.Database != nil && g.Database.Resource == r.Name                          // a move would only move its load
-			if n, _ := node(a.status, r.Node); !busy && !r.Unchecked && n.Shortage.Text == "" { // otherwise a move would end half way
+			// A move would only shift a database's load, and would stall on a node that cannot run the agent.
+			isDatabase := g.Database != nil && g.Database.Resource == r.Name
+			n, _ := node(a.status, r.Node)
+			if !isDatabase && !r.Unchecked && n.Shortage.Text == "" {
 				fix += "; or: haven resource move " + g.Name
 			}
 			if r.Agent == "drbddisk" { // its other copy may be unusable
@@ -78,7 +80,9 @@ func (a *assessment) degraded(g api.GroupStatus) {
 // notRunning reports a wanted group that waits for a node.
 func (a *assessment) notRunning(g api.GroupStatus) {
 	fix := cmp.Or(electionFix(a.status, g), eligibilityFix(g))
-	g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w api.Reason) bool { return w.Code == placement.ReasonWaitingFencing }) // reported with the node
+	g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w api.Reason) bool {
+		return w.Code == placement.ReasonWaitingFencing // reported with the node
+	})
 	if a.fencingOf(g.Owner) != nil {
 		fix = fmt.Sprintf("it starts elsewhere as soon as %s is off", g.Owner)
 	}
@@ -109,7 +113,7 @@ func (a *assessment) lacking(g api.GroupStatus) {
 			"correct the file, then: haven configure apply FILE; or fix the cause on one of the nodes: Haven notices that automatically")
 		return
 	}
-	if slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOldLine }) {
+	if hasReason(g, placement.ReasonOldLine) {
 		say("still runs with its old line"+phrase.On(g.Owner), "if that lasts, haven status --why names the node that it waits for")
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonLacks) {
@@ -122,8 +126,8 @@ func (a *assessment) lacking(g api.GroupStatus) {
 	}
 }
 
-// stranded reports a running group that would not fail over because of a fault that is no problem
-// of its own. If an order or the configuration is the cause, only the summary says it.
+// stranded reports a running group that would not fail over because of a fault that is not reported
+// elsewhere. If an order or the configuration is the cause, only the summary mentions it.
 func (a *assessment) stranded(g api.GroupStatus) {
 	i := slices.IndexFunc(g.Why, func(w api.Reason) bool {
 		return w.Code == placement.ReasonNoWatchdog || aboutData(w)
@@ -193,7 +197,7 @@ func (a *assessment) whyUnmanaged(g api.GroupStatus) (why, undo string) {
 	return "", ""
 }
 
-// addUntouched is add for a text that includes the result of untouched.
+// addUntouched is add for a text that includes the result of unmanagedReason.
 func (a *assessment) addUntouched(l Level, text, undo string) {
 	a.add(l, text, undo)
 	a.problems[len(a.problems)-1].namesMaintenance = a.status.Maintenance
@@ -214,7 +218,8 @@ func (a *assessment) unmanagedFailures(g api.GroupStatus, why, undo string) {
 
 // failures reports past failures, unless the group itself is reported as down.
 func (a *assessment) failures(g api.GroupStatus) {
-	if g.State != api.GroupRunning && g.ShouldRun() || g.State == api.GroupBlocked || g.State == api.GroupFailed {
+	down := g.State != api.GroupRunning && g.ShouldRun()
+	if down || g.State == api.GroupBlocked || g.State == api.GroupFailed {
 		return
 	}
 	for _, f := range g.Failures {

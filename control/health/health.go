@@ -49,7 +49,7 @@ type Problem struct {
 	Fix   string `json:"fix,omitempty"`   // what to do about it: a command, or what to look at
 	Group string `json:"group,omitempty"` // the affected group, if any
 
-	subject          subject // see Lasting
+	subject          subject // see ProblemTracker
 	namesMaintenance bool    // Text says why Haven leaves the group alone
 }
 
@@ -65,6 +65,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.disks()
 	a.shortages()
 	a.lag()
+
 	for _, n := range s.Nodes {
 		a.about = subject{node: n.Name}
 		a.fencing(n) // before the groups that wait for it
@@ -81,6 +82,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 		a.node(n)
 		a.leftovers(n)
 	}
+
 	a.about = subject{}
 	a.alone()
 	for _, d := range s.Devices {
@@ -91,6 +93,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 		a.failures(g)
 		a.hooks(g)
 	}
+
 	a.about = subject{}
 	for _, d := range directors {
 		a.director(d)
@@ -104,6 +107,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 		}
 		a.add(Warn, fmt.Sprintf("link %d to %s is down (%s - %s)%s", l.Link, l.Peer, l.Local, l.Remote, what), fix)
 	}
+
 	a.reducedMTU()
 	a.timing(s)
 	if s.Pending != "" {
@@ -141,10 +145,11 @@ func (h Verdict) About(s api.Status, groups []string) Verdict {
 	}))
 }
 
+// assessment collects the problems of one status.
 type assessment struct {
 	status   api.Status
 	links    []Link
-	about    subject // what is being judged
+	about    subject // of the problems that are added next
 	problems []Problem
 }
 

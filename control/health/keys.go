@@ -7,11 +7,12 @@ import (
 	"haven/cluster/api"
 )
 
-// keys reports an unfinished rotation, and the key files of other nodes. A daemon knows more of its own, and adds that itself.
+// keys reports an unfinished rotation, and the key files of other nodes. The daemon reports its own
+// key file itself, in more detail.
 func (a *assessment) keys(s api.Status) {
 	var changing []string
 	for _, n := range s.Nodes {
-		a.about = (subject{node: n.Name})
+		a.about = subject{node: n.Name}
 		if n.Key.File != "" && n.Name != s.Node {
 			p := KeyFileProblem(n.Name, n.Key.File)
 			a.add(p.Level, p.Text, p.Fix)
@@ -20,13 +21,13 @@ func (a *assessment) keys(s api.Status) {
 			changing = append(changing, n.Name)
 		}
 	}
-	a.about = (subject{})
+	a.about = subject{}
 	if len(changing) > 0 {
 		a.add(Warn, "the change of the key is not finished: the old key still works on "+strings.Join(changing, ", "), onANode(s, "haven key rotate"))
 	}
 }
 
-// onANode says where a command can be typed that a witness refuses.
+// onANode prefixes a command that a witness refuses with a node on which to run it.
 func onANode(s api.Status, command string) string {
 	for _, n := range s.Nodes {
 		if !n.Witness && Present(n) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// lag reports a log that stands still, and the nodes that do not keep up with it.
+// lag reports a stalled log, and the nodes that lag behind it.
 func (a *assessment) lag() {
 	s := a.status
 	if s.Stalled && s.LogUnwritable == "" {

@@ -10,18 +10,18 @@ import (
 	"haven/cluster/api"
 )
 
-// How long a problem has to last before it is told. An ordinary failover is over within CritAfter,
+// How long a problem must persist before it is reported. An ordinary failover is over within CritAfter,
 // and a quick reboot within WarnAfter.
 const (
 	CritAfter = 10 * time.Second
 	WarnAfter = time.Minute
 )
 
-// Lasting follows the verdict and tells of every problem that lasts, and of its end. So whatever
+// Lasting follows the verdict and reports every persistent problem, and its resolution. So whatever
 // keeps the status from OK reaches the history and the alerts. The zero value is ready for use. It
 // is not safe for concurrent use.
 type Lasting struct {
-	seen map[slot]time.Time // since when; zero once it has been told
+	seen map[slot]time.Time // zero once the problem has been reported
 	told map[subject]bool
 }
 
@@ -29,8 +29,8 @@ type Lasting struct {
 // problem. The zero value stands for all other problems of this node's status.
 type subject struct{ group, node string }
 
-// slot identifies a problem over time, which its text cannot: it is the nth of a subject's
-// problems that are at least that bad.
+// slot identifies a problem over time, although its text changes: it is the nth of a subject's
+// problems of at least that level.
 type slot struct {
 	subject
 	level Level
@@ -46,7 +46,10 @@ func (l *Lasting) Observe(s api.Status, v Verdict, now time.Time) []api.Notice {
 	about, due := l.age(s, v, now)
 	var notices []api.Notice
 	tell := func(x subject, kind api.NoticeKind, level api.NoticeLevel, text string) {
-		notices = append(notices, api.Notice{Timestamp: now.UnixMilli(), Level: level, Kind: kind, Node: s.Node, Group: x.group, Peer: x.node, Text: text})
+		notices = append(notices, api.Notice{
+			Timestamp: now.UnixMilli(), Level: level, Kind: kind,
+			Node: s.Node, Group: x.group, Peer: x.node, Text: text,
+		})
 	}
 	for _, x := range due {
 		l.told[x] = true
@@ -56,9 +59,10 @@ func (l *Lasting) Observe(s api.Status, v Verdict, now time.Time) []api.Notice {
 		}
 		tell(x, api.NoticeProblem, level, describe(about[x]))
 	}
+
 	byName := func(a, b subject) int { return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.node, b.node)) }
 	for _, x := range slices.SortedFunc(maps.Keys(l.told), byName) {
-		if len(about[x]) > 0 || !s.Quorum { // without quorum a problem is only out of sight
+		if len(about[x]) > 0 || !s.Quorum { // without quorum a problem may persist unseen
 			continue
 		}
 		delete(l.told, x)
@@ -76,8 +80,8 @@ func (l *Lasting) Observe(s api.Status, v Verdict, now time.Time) []api.Notice {
 	return notices
 }
 
-// Waits reports whether the last verdict had a problem that is still too young to be told. If not,
-// Observe has nothing to tell until the verdict changes.
+// Waits reports whether the last verdict had a problem that is too recent to be reported. If not,
+// Observe returns nothing until the verdict changes.
 func (l *Lasting) Waits() bool {
 	for _, since := range l.seen {
 		if !since.IsZero() {
@@ -107,7 +111,8 @@ func (l *Lasting) age(s api.Status, v Verdict, now time.Time) (about map[subject
 			if since.IsZero() || now.Sub(since) < after {
 				continue
 			}
-			seen[at], seen[slot{p.subject, Warn, at.nth}] = time.Time{}, time.Time{}
+			seen[at] = time.Time{}
+			seen[slot{p.subject, Warn, at.nth}] = time.Time{}
 			if !slices.Contains(due, p.subject) {
 				due = append(due, p.subject)
 			}

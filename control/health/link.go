@@ -13,7 +13,7 @@ import (
 // Link is one path to one other node.
 type Link struct {
 	Peer      string        `json:"peer"`
-	Link      int           `json:"link"` // place of the address in [nodes], from 0
+	Link      int           `json:"link"` // index of the address in [nodes], from 0
 	Local     string        `json:"local"`
 	Remote    string        `json:"remote"`
 	Up        bool          `json:"up"`
@@ -83,7 +83,7 @@ func (l Link) rank() int {
 	return slices.IndexFunc(downReasons, func(t downReason) bool { return t.code == l.DownReason && !l.Up })
 }
 
-// explain is Explain for the link to a node that has the most specific trouble.
+// explain calls Explain on the link to a node that has the most specific DownReason.
 func explain(links []Link, node string) (what, fix string) {
 	best := len(downReasons)
 	for _, l := range links {
@@ -100,9 +100,8 @@ func explain(links []Link, node string) (what, fix string) {
 func DownLinks(s api.Status, links []Link) []Link {
 	var down []Link
 	for _, l := range links {
-		away := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool {
-			return n.Name == l.Peer && (n.State == api.NodeOffline || n.State == api.NodeLeft || n.State == api.NodeFenced)
-		})
+		peer, _ := node(s, l.Peer)
+		away := peer.State == api.NodeOffline || peer.State == api.NodeLeft || peer.State == api.NodeFenced
 		if !l.Up && !away {
 			down = append(down, l)
 		}
@@ -117,7 +116,8 @@ func (a *assessment) reducedMTU() {
 		alike := func(o Link) bool { return o.Link == l.Link && o.PathMTU == l.PathMTU && o.MTU == l.MTU }
 		if !l.LosesLargePackets() {
 			continue
-		} else if i := slices.IndexFunc(reported, alike); i >= 0 {
+		}
+		if i := slices.IndexFunc(reported, alike); i >= 0 {
 			reported[i].Peer += ", " + l.Peer
 		} else {
 			reported = append(reported, l)

@@ -139,7 +139,7 @@ func Present(n api.NodeStatus) bool {
 	return false
 }
 
-// leftovers reports resources that no group stands for any more, so that nothing keeps them from a second start.
+// leftovers reports resources that no longer belong to a group, so that nothing prevents a second start.
 func (a *assessment) leftovers(n api.NodeStatus) {
 	if len(n.Leftovers) > 0 {
 		a.add(Crit, fmt.Sprintf("%s could not be stopped on %s, and the configuration in force has no such group: do not start it elsewhere",
@@ -205,11 +205,13 @@ func (a *assessment) clock(n api.NodeStatus) {
 	}
 }
 
-// keptOut reports a node that counts as off, but whose daemon runs again and is not understood: it may have
+// keptOut reports a node that counts as off, but whose daemon sends packets that are rejected: it may have
 // missed a change of the key.
 func (a *assessment) keptOut(n api.NodeStatus) bool {
-	off := n.State == api.NodeLeft || (n.Fenced || n.Forgotten) && !Present(n)
-	if !off || !a.status.Quorum || !slices.ContainsFunc(a.links, func(l Link) bool { return l.Peer == n.Name && l.rejects() }) {
+	declaredOff := (n.Fenced || n.Forgotten) && !Present(n)
+	off := n.State == api.NodeLeft || declaredOff
+	rejected := slices.ContainsFunc(a.links, func(l Link) bool { return l.Peer == n.Name && l.rejects() })
+	if !off || !a.status.Quorum || !rejected {
 		return false
 	}
 	what, fix := explain(a.links, n.Name)
@@ -234,8 +236,8 @@ func (a *assessment) offline(n api.NodeStatus) {
 	a.addAbsent(n, text, "is it powered on? then run systemctl start havend on it, which also stops resources left by a dead daemon; on this node: haven link")
 }
 
-// addAbsent warns of a node whose daemon takes no part. The remedies name havend.service, and
-// nobody else knows whether a witness has that unit.
+// addAbsent warns of a node whose daemon is not in the cluster. The fixes name havend.service, which
+// a witness may not have.
 func (a *assessment) addAbsent(n api.NodeStatus, text, fix string) {
 	if n.Witness {
 		fix += "; a witness may run as havend@NAME or without systemd instead, and haven status there says which"

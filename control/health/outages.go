@@ -10,13 +10,13 @@ import (
 	"haven/internal/phrase"
 )
 
-// Outages follows the status and tells when groups start and stop to run, on whichever node. The
+// Outages follows the status and reports when groups go down and come up, on any node. The
 // cluster's log has only who owns a group. The zero value is ready for use. It is not safe for
 // concurrent use.
 type Outages struct {
 	groups   map[string]*service
 	round    uint64 // counts the statuses
-	deserted bool   // no node is left to run groups, and that has been told
+	deserted bool   // no node is left to run groups, and that has been reported
 }
 
 // service is what has been seen of one group.
@@ -26,7 +26,7 @@ type service struct {
 	// watched means that the last status had quorum, and the group did not run or its node has been silent since.
 	// A node that was cut off cannot tell how long an outage has lasted.
 	watched bool
-	blind   bool   // it was lost from sight without quorum, so it may have stopped long before since
+	blind   bool   // its state became unknown without quorum, so it may have stopped long before downSince
 	quorum  bool   // the last status had it
 	round   uint64 // of the last status that had the group
 	// cutOff is the grant under which it stopped while this node had no quorum, or 0. If the others have made
@@ -96,7 +96,9 @@ func (x *service) observe(s *api.Status, g *api.GroupStatus, now int64, tolerate
 		x.since = 0
 		x.cutOff = 0
 	}
-	x.blind = where == "" && (x.blind || !s.Quorum && !known && x.node != "" && x.since == 0)
+	becameUnknown := !s.Quorum && !known && x.node != ""
+	missedStop := becameUnknown && x.since == 0
+	x.blind = where == "" && (x.blind || missedStop)
 	x.quorum = s.Quorum
 	x.watched = s.Quorum && where == ""
 	return notices
@@ -111,8 +113,11 @@ func (x *service) mayHaveRunElsewhere(g *api.GroupStatus) bool {
 func (x *service) up(group, where string, now int64, tolerated time.Duration) api.Notice {
 	n := api.Notice{Timestamp: now, Level: api.LevelInfo, Kind: api.NoticeUp, Group: group, Node: where,
 		Text: fmt.Sprintf("%s runs on %s", group, where)}
-	if lasted := time.Duration(now-x.since) * time.Millisecond; x.watched && !x.blind && x.since > 0 && lasted > 0 {
-		n.Since, n.Text = x.since, n.Text+", after an outage of "+phrase.Duration(lasted)
+	measured := x.watched && !x.blind && x.since > 0
+	lasted := time.Duration(now-x.since) * time.Millisecond
+	if measured && lasted > 0 {
+		n.Since = x.since
+		n.Text += ", after an outage of " + phrase.Duration(lasted)
 		if lasted > tolerated {
 			n.Level = api.LevelWarn
 		}
@@ -140,12 +145,19 @@ func runsOn(g *api.GroupStatus) (node string, known bool) {
 	return node, node != ""
 }
 
-// deserted reports whether groups should run and all nodes that run groups are going or gone. It is
-// told at once, because soon no daemon may be left to tell it.
+// deserted reports whether groups should run, but every node that could run them is leaving or offline.
+// That is reported at once, because soon no daemon may be left to do it.
 func deserted(s *api.Status) bool {
-	return !s.Maintenance && slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.ShouldRun() && !g.Maintenance && !g.Unmanaged }) &&
-		!slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool {
-			gone := []api.NodeState{api.NodeLeaving, api.NodeLeft, api.NodeOffline, api.NodeFenced}
-			return !n.Witness && (n.Maintenance || !slices.Contains(gone, n.State))
-		})
+	if s.Maintenance {
+		return false
+	}
+	gone := []api.NodeState{api.NodeLeaving, api.NodeLeft, api.NodeOffline, api.NodeFenced}
+	for _, n := range s.Nodes {
+		if !n.Witness && (n.Maintenance || !slices.Contains(gone, n.State)) {
+			return false
+		}
+	}
+	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool {
+		return g.ShouldRun() && !g.Maintenance && !g.Unmanaged
+	})
 }

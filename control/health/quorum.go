@@ -42,10 +42,9 @@ func (a *assessment) runsHere() string {
 		}
 		return names
 	}
-	if runs := has(func(s api.ResourceState) bool {
-		return s != api.ResourceStopped && s != api.ResourceUnknown
-	}); len(runs) > 0 {
-		return ", still has " + phrase.And(runs)
+	active := has(func(s api.ResourceState) bool { return s != api.ResourceStopped && s != api.ResourceUnknown })
+	if len(active) > 0 {
+		return ", still has " + phrase.And(active)
 	}
 	if len(has(func(s api.ResourceState) bool { return s == api.ResourceStopped })) > 0 {
 		return ", runs nothing"
@@ -86,6 +85,7 @@ func (a *assessment) quorumFix() string {
 			missed = append(missed, n.Name)
 		}
 	}
+
 	need := votes/2 + 1 - here
 	lost := strings.Join(a.status.Lost, " ")
 	if need <= 0 && lost != "" && len(silent) == 0 {
@@ -94,6 +94,7 @@ func (a *assessment) quorumFix() string {
 	if need <= 0 && lost == "" || len(missed) == 0 {
 		return "wait a moment: an election needs about a second; then haven link, and haven status on the other nodes"
 	}
+
 	how := "check power and network (haven link), run systemctl start havend there"
 	if known := a.silenceCauses(missed); known != "" {
 		how = known

@@ -10,6 +10,11 @@ import (
 	"haven/internal/phrase"
 )
 
+// hasReason reports whether the group has a placement reason with that code on any node.
+func hasReason(g api.GroupStatus, code placement.ReasonCode) bool {
+	return slices.ContainsFunc(g.Why, func(r api.Reason) bool { return r.Code == code })
+}
+
 // whyNotAsWanted explains why a group is not in its wanted state: by a resource's error, or else by the
 // reasons against the nodes.
 func whyNotAsWanted(g api.GroupStatus) string {

@@ -20,12 +20,8 @@ func summary(s api.Status, problems []Problem) string {
 		}
 		return text
 	}
-	online := 0
-	standby := 0
-	witnesses := 0
-	running := 0
-	stopped := 0
-	alone := 0
+
+	var online, standby, witnesses, running, stopped, alone int
 	for _, n := range s.Nodes {
 		if n.Maintenance {
 			alone++
@@ -46,6 +42,7 @@ func summary(s api.Status, problems []Problem) string {
 			stopped++
 		}
 	}
+
 	text := phrase.Count(online, "node")
 	if witnesses > 0 {
 		text += " and " + phrase.Count(witnesses, "witness")

@@ -32,22 +32,30 @@ var emptying = []api.Verb{api.OrderStandby, api.OrderFence, api.OrderConfirm, ap
 func stranded(s api.Status, orders []api.Order, which int, usable func(api.Reason) bool) []string {
 	o := orders[which]
 	hits := func(o api.Order, g api.GroupStatus, node string) bool {
-		return cmp.Or(o.Node, g.Owner) == node && (slices.Contains(emptying, o.Verb) || o.Verb == api.OrderBan && o.Group == g.Name)
+		applies := slices.Contains(emptying, o.Verb) || o.Verb == api.OrderBan && o.Group == g.Name
+		return applies && cmp.Or(o.Node, g.Owner) == node
 	}
+
 	groups := make([]placement.Group, len(s.Groups))
 	concerned := map[string]bool{}
 	for i, g := range s.Groups {
 		groups[i] = planned(g, func(w api.Reason) bool {
-			return (w.Node == g.Owner || w.Code == placement.ReasonApart || usable(w)) &&
-				!slices.ContainsFunc(orders, func(x api.Order) bool { return hits(x, g, w.Node) })
+			eligible := w.Node == g.Owner || w.Code == placement.ReasonApart || usable(w)
+			return eligible && !slices.ContainsFunc(orders, func(x api.Order) bool { return hits(x, g, w.Node) })
 		})
 		concerned[g.Name] = hits(o, g, g.Owner)
 	}
+
 	var names []string
 	for i, d := range placement.Plan(groups) {
 		g := s.Groups[i]
 		known := slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Node != "" })
-		if g.ShouldRun() && g.Owner != "" && !groups[i].Fixed && known && d.Node == "" && (concerned[g.Name] || d.YieldsTo != "" && evicts(o)) {
+		managed := g.ShouldRun() && g.Owner != "" && !groups[i].Fixed
+		if !managed || !known || d.Node != "" {
+			continue
+		}
+		displaced := d.YieldsTo != "" && evicts(o)
+		if concerned[g.Name] || displaced {
 			names = append(names, g.Name)
 		}
 	}

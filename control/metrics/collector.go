@@ -151,6 +151,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		}
 		ch <- m
 	}
+
 	var links []health.Link
 	if c.source.Links != nil {
 		links = c.source.Links()
@@ -162,6 +163,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	if c.source.Status != nil {
 		c.cluster(put, links, directors)
 	}
+
 	for _, l := range links {
 		labels := []string{l.Peer, strconv.Itoa(l.Link)}
 		put(linkUp, boolValue(l.Up), labels...)
@@ -183,6 +185,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 			put(alertWaiting, float64(a.Waiting), a.Alert, a.Via)
 		}
 	}
+
 	for i := range directors {
 		collectDirector(put, &directors[i])
 	}
@@ -222,6 +225,7 @@ func (c *collector) cluster(put emitter, links []health.Link, directors []status
 	put(maintenance, boolValue(s.Maintenance))
 	put(pending, boolValue(s.Pending != ""))
 	put(differs, boolValue(s.FileDiffers()))
+
 	for _, n := range s.Nodes {
 		put(nodeState, 1, n.Name, string(n.State))
 		put(nodeUp, boolValue(health.Present(n)), n.Name)
@@ -242,6 +246,7 @@ func (c *collector) cluster(put emitter, links []health.Link, directors []status
 			put(checkOK, boolValue(x.State == api.CheckOK), x.Name, x.Node)
 		}
 	}
+
 	for _, g := range s.Groups {
 		// Export 0 too: Prometheus sees no increase in a counter that starts at
 		// 1.
@@ -297,6 +302,7 @@ func collectDirector(put emitter, d *status.Director) {
 	if d.Sync != nil {
 		put(directorSync, 1, d.Name, d.Sync.State)
 	}
+
 	for _, v := range d.Services {
 		service := v.Virtual.String()
 		put(serviceWeight, float64(v.Weight), d.Name, service)

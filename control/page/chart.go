@@ -20,10 +20,10 @@ const (
 	shortGap  = 60_000 // a shorter outage has no step for its end
 )
 
-// Widths, in percent of the timeline. They allow for a telephone.
+// Widths, in percent of the timeline. They suit a phone's screen.
 const (
-	markWidth   = 0.9 // the least of an outage
-	barWidth    = 0.2 // the least of any other period that is drawn
+	markWidth   = 0.9 // of an outage
+	barWidth    = 0.2 // of any other period that is drawn
 	letterWidth = 2.2
 	labelWidth  = 12.0 // of the length of an outage
 	bannerWidth = 40.0 // of the words for an outage of the whole cluster
@@ -33,7 +33,7 @@ const (
 type axis struct {
 	Ticks   []tick          // the first is at 0%, and the last is now
 	Outages []label         // of the whole cluster
-	Has     map[string]bool // the phases that are drawn, for the key
+	Has     map[string]bool // the phases that are drawn, for the legend
 }
 
 // tick is a labelled time on the axis.
@@ -98,7 +98,8 @@ func (v *view) ticksToScale(length time.Duration) (ticks []tick) {
 		parts = int(length / day)
 		format = "Mon 2"
 	case length < time.Hour:
-		parts, format = 5, "15:04:05"
+		parts = 5
+		format = "15:04:05"
 	}
 	for i := range parts {
 		t := v.Now.Add(-length * time.Duration(parts-i) / time.Duration(parts))
@@ -114,7 +115,8 @@ func (v *view) ticksAtChanges(timelines []timeline) []tick {
 	var times []int64
 	for _, t := range timelines {
 		for i, p := range t.periods {
-			if p.from < now && (i == 0 || p.phase != running || p.from-t.periods[i-1].from >= shortGap) {
+			endsShortOutage := i > 0 && p.phase == running && p.from-t.periods[i-1].from < shortGap
+			if p.from < now && !endsShortOutage {
 				times = append(times, p.from)
 			}
 		}
@@ -184,8 +186,11 @@ func (v *view) draw(periods []period) *lane {
 			g := v.Axis.gap(p.from, to)
 			gaps = append(gaps, g)
 			l.mark(b, g)
-		} else if !l.fill(b, v.Axis.x(to)) {
-			continue
+		} else {
+			drawn := l.fill(b, v.Axis.x(to))
+			if !drawn {
+				continue
+			}
 		}
 		v.Axis.Has[string(p.phase)] = true
 	}
@@ -211,11 +216,12 @@ func (l *lane) fill(b bar, right float64) bool {
 	return true
 }
 
-// mark adds an outage. One that would overlap the last widens that, so a lane is light however often a group fails.
+// mark adds an outage. It merges overlapping ones, so that a lane stays small however often a group fails.
 func (l *lane) mark(b bar, g gap) {
 	if n := len(l.Marks); n > 0 && g.left < l.Marks[n-1].X+l.Marks[n-1].Width {
 		last := &l.Marks[n-1]
-		last.Width, last.Title = max(last.Width, g.right-last.X), "several outages, the last: "+b.Title
+		last.Width = max(last.Width, g.right-last.X)
+		last.Title = "several outages, the last: " + b.Title
 		return
 	}
 	b.X = g.left
@@ -236,7 +242,7 @@ func (v *view) describe(p period, to int64) string {
 	return fmt.Sprintf("%s from %s for %s", what, v.Clock(p.from), lengthText(to-p.from))
 }
 
-// labelsOf writes the lengths of outages. Those that are closer than width get one label, with their number and their sum.
+// labelsOf labels outages with their lengths. Those closer than width share a label with their count and sum.
 func labelsOf(gaps []gap, prefix string, width float64) (labels []label) {
 	middle := func(g gap) float64 { return min(max((g.left+g.right)/2, width/2), 100-width/2) }
 	var merged []gap

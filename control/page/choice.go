@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// choice is how a reader wants the page. It stands in the address, so it outlasts a refresh.
+// choice holds a reader's display options. They are in the URL's query, so they survive a refresh.
 type choice struct {
 	Still bool // no refresh
 	All   bool // no list is cut short
@@ -36,7 +36,7 @@ func choiceOf(query url.Values) choice {
 	return c
 }
 
-// Link returns the address of the page, relative to any other choice.
+// Link returns the relative URL of the page with these options.
 func (c choice) Link() string {
 	var words []string
 	if c.Span.Key != "" {
@@ -51,21 +51,22 @@ func (c choice) Link() string {
 	return "?" + strings.Join(words, "&")
 }
 
-// Spans returns the same choice with each of the spans.
+// Spans returns the same options with each of the spans.
 func (c choice) Spans() (all []choice) {
-	for _, c.Span = range spans {
+	for _, s := range spans {
+		c.Span = s
 		all = append(all, c)
 	}
 	return all
 }
 
-// ToggleStill returns the address that pauses or resumes the refresh.
+// ToggleStill returns the URL that pauses or resumes the refresh.
 func (c choice) ToggleStill() string {
 	c.Still = !c.Still
 	return c.Link()
 }
 
-// ToggleAll returns the address that shows all, or less.
+// ToggleAll returns the URL that expands or shortens the lists.
 func (c choice) ToggleAll() string {
 	c.All = !c.All
 	return c.Link()

@@ -48,7 +48,7 @@ func eventsOf(records []control.Record) []event {
 		i := lastAbout(events, r.Group)
 		switch {
 		case i < 0 || events[i].Others != r.Others:
-		case r.Kind == api.NoticeUp && events[i].Kind == api.NoticeGrant && events[i].Node == r.Node && events[i].Timestamp > r.Since-clockSkew:
+		case r.Kind == api.NoticeUp && startedBy(r.Notice, events[i].Notice):
 			events[i].Outage = lengthText(r.Timestamp - r.Since)
 			continue
 		case r.Kind == api.NoticeGrant && events[i].Kind == api.NoticeRelease && r.Timestamp-events[i].Timestamp < sameMove:
@@ -60,9 +60,20 @@ func eventsOf(records []control.Record) []event {
 	return events[:min(len(events), maxEvents)]
 }
 
+// startedBy reports whether earlier is the grant that has ended the outage in up.
+func startedBy(up, earlier api.Notice) bool {
+	return earlier.Kind == api.NoticeGrant && earlier.Node == up.Node && earlier.Timestamp > up.Since-clockSkew
+}
+
+// matters reports whether the page lists a notice.
 func matters(n api.Notice) bool {
-	return !slices.Contains(mechanics, n.Kind) && (n.Level != api.LevelInfo || !slices.Contains(routine, n.Kind)) &&
-		(n.Kind != api.NoticeUp || n.Since > 0)
+	if slices.Contains(mechanics, n.Kind) {
+		return false
+	}
+	if n.Level == api.LevelInfo && slices.Contains(routine, n.Kind) {
+		return false
+	}
+	return n.Kind != api.NoticeUp || n.Since > 0
 }
 
 // lastAbout returns the index of the last event about a group, or -1.

@@ -46,12 +46,14 @@ type item struct {
 	Tone        tone
 }
 
-// fillMatrix makes the columns and the rows. Groups in trouble come first. If not all fit, those that have changed last follow.
+// fillMatrix makes the columns and the rows. Groups with problems come first. If not all fit, those that have
+// changed most recently follow.
 func (v *view) fillMatrix(records []control.Record) {
 	rows := make([]row, len(v.Groups))
 	byName := map[string]*row{}
 	for i := range v.Groups {
-		rows[i].GroupStatus, byName[v.Groups[i].Name] = &v.Groups[i], &rows[i]
+		rows[i].GroupStatus = &v.Groups[i]
+		byName[v.Groups[i].Name] = &rows[i]
 	}
 	for _, p := range v.Health.Problems {
 		if r := byName[p.Group]; r != nil {
@@ -61,8 +63,11 @@ func (v *view) fillMatrix(records []control.Record) {
 	if len(rows) > maxGroups {
 		noteChanges(byName, records)
 	}
-	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Or(cmp.Compare(b.level, a.level), cmp.Compare(b.changed, a.changed)) })
+	slices.SortStableFunc(rows, func(a, b row) int {
+		return cmp.Or(cmp.Compare(b.level, a.level), cmp.Compare(b.changed, a.changed))
+	})
 	v.Rows = excerptOf(rows, maxGroups, v.Choice)
+
 	for _, m := range v.Members {
 		if m.Witness {
 			continue
@@ -94,10 +99,11 @@ func noteChanges(rows map[string]*row, records []control.Record) {
 	}
 }
 
-// qualified returns a group without the claims that this node cannot make. Without quorum it knows only what it runs
-// itself. And in the maintenance of its owner or of the cluster, a group is not monitored either.
+// qualified returns a group as far as this node can vouch for it. Without quorum the node knows only what it runs
+// itself. A group is not monitored while its owner or the cluster is in maintenance.
 func (v *view) qualified(g api.GroupStatus) *api.GroupStatus {
-	if !v.Quorum && (g.State == api.GroupWaiting || g.State == api.GroupStopped && g.ShouldRun()) {
+	seemsDown := g.State == api.GroupWaiting || g.State == api.GroupStopped && g.ShouldRun()
+	if !v.Quorum && seemsDown {
 		g.State = api.GroupUnknown
 		g.Resources = nil
 	}
@@ -108,8 +114,10 @@ func (v *view) qualified(g api.GroupStatus) *api.GroupStatus {
 
 func (v *view) fillRow(r *row) {
 	r.GroupStatus = v.qualified(*r.GroupStatus)
-	r.Words, r.Tone = groupWords(r.GroupStatus), v.Tone(r.level)
-	if r.Tone == good && (r.State != api.GroupRunning || r.Maintenance || r.Unmanaged || !v.Quorum) {
+	r.Words = groupWords(r.GroupStatus)
+	r.Tone = v.Tone(r.level)
+	monitored := !r.Maintenance && !r.Unmanaged && v.Quorum
+	if r.Tone == good && (r.State != api.GroupRunning || !monitored) {
 		r.Tone = neutral
 	}
 	var db health.Database
@@ -117,6 +125,7 @@ func (v *view) fillRow(r *row) {
 		db = health.DatabaseOf(v.Status, *r.GroupStatus)
 		r.Kind = db.Kind()
 	}
+
 	on := map[string][]item{}
 	for _, x := range slices.Concat(r.Resources, r.Elsewhere) {
 		if !slices.ContainsFunc(v.Columns, func(c column) bool { return c.Name == x.Node }) {
@@ -142,7 +151,8 @@ func (v *view) fillRow(r *row) {
 
 func (v *view) cell(r *row, n column, db health.Database, items []item) cell {
 	c := cell{Node: n.Name, Owner: n.Name == r.Owner}
-	if i := slices.IndexFunc(db.Servers, func(s health.Server) bool { return s.Node == n.Name }); i >= 0 && v.Quorum && health.Present(n.NodeStatus) {
+	i := slices.IndexFunc(db.Servers, func(s health.Server) bool { return s.Node == n.Name })
+	if i >= 0 && v.Quorum && health.Present(n.NodeStatus) {
 		items = slices.Insert(items, 0, serverItem(db.Servers[i]))
 		c.Notes = serverNotes(db, db.Servers[i])
 	} else if len(items) == 0 {
@@ -188,7 +198,8 @@ func resourceItem(r api.ResourceStatus, owner string) item {
 	case api.ResourceRunning:
 		if r.Node != owner && owner != "" {
 			return item{r.Name, "runs here too", doubt}
-		} else if r.Reason != "" {
+		}
+		if r.Reason != "" {
 			return item{r.Name, "has a fault", doubt}
 		}
 		return item{r.Name, "", good}
@@ -213,7 +224,8 @@ func serverItem(s health.Server) item {
 	if s.Connected && s.Lag == 0 && s.Progress == "" {
 		it.State += ", lag\u00a0<\u00a01s" // not to be wrapped
 	}
-	if s.Trouble == "" && (s.Role == replication.RolePrimary || s.InSync && s.Connected) {
+	replicating := s.InSync && s.Connected
+	if s.Trouble == "" && (s.Role == replication.RolePrimary || replicating) {
 		it.Tone = good
 	}
 	return it

@@ -9,7 +9,7 @@ import (
 	"haven/director/status"
 )
 
-// Public returns the handler for readers without a login: the page of what control.Public leaves, and api below /v1.
+// Public returns the handler for unauthenticated readers: the page, filtered by server.Redact, and api below /v1.
 // To prevent DNS rebinding, it refuses host names other than localhost and names, which must be safe for concurrent use.
 func Public(all Source, api http.Handler, names func() []string) http.Handler {
 	s := all

@@ -27,26 +27,29 @@ type period struct {
 	from  int64  // Unix milliseconds
 }
 
-// timeline is the past of a group, as this node's journal tells it. The journal has what the node
-// has seen (up, down), and the cluster's decisions (grant, release), which alone tell of the times
-// when the node was away.
+// timeline is a group's history, reconstructed from this node's journal. The journal has the node's
+// observations (up, down) and the cluster's decisions (grant, release). Only the decisions cover the times
+// when the node was offline.
 type timeline struct {
 	periods []period
 	owner   string
-	// lost is since when this node has watched the group not run, or 0. A grant does not end that: the start may fail.
+	// lost is when this node saw the group go down, or 0. A grant does not reset it: the start may fail.
 	lost int64
 	// ordered means that an operator may have stopped the group since it last started.
 	ordered bool
 }
 
-// clockSkew is how far the times of what a node has seen and of what the cluster has decided may disagree, in milliseconds.
+// clockSkew is the tolerated difference between the timestamps of observations and decisions, in milliseconds.
 const clockSkew = 3000
 
 // mayStop reports whether an order can have been one to stop its group. The journal does not have the verb, but
 // the status has the time of the last stop, unless it is a witness's without quorum.
 func mayStop(s *api.Status, n *api.Notice) bool {
-	return n.Kind == api.NoticeOrder && n.Node == "" &&
-		(!s.Quorum || n.Timestamp <= s.OrderedBy[api.OrderKey(api.OrderStop, n.Group, "")].Timestamp)
+	if n.Kind != api.NoticeOrder || n.Node != "" {
+		return false
+	}
+	lastStop := s.OrderedBy[api.OrderKey(api.OrderStop, n.Group, "")]
+	return !s.Quorum || n.Timestamp <= lastStop.Timestamp
 }
 
 // prerequisitesOf returns for each group those that it runs after, directly or through others.
@@ -71,8 +74,9 @@ func timelinesOf(s *api.Status, groups []*api.GroupStatus, records []control.Rec
 	for _, g := range groups {
 		told[g.Name] = nil
 	}
-	var common []*api.Notice      // what concerns all groups
-	begin, known := now, int64(0) // the first record, and the last news of the majority
+	var common []*api.Notice // what concerns all groups
+	begin := now             // the time of the first record
+	var known int64          // the last contact with the majority
 	for i := range records {
 		n := &records[i].Notice
 		begin = min(begin, n.Timestamp)
@@ -97,6 +101,7 @@ func timelinesOf(s *api.Status, groups []*api.GroupStatus, records []control.Rec
 			}
 		}
 	}
+
 	all := make([]timeline, len(groups))
 	prerequisites := prerequisitesOf(s, groups)
 	for i, g := range groups {
@@ -135,17 +140,21 @@ func (t *timeline) last() period {
 	return t.periods[len(t.periods)-1]
 }
 
-// enter begins a period, unless the last one is the same. It replaces what was believed of the time after from.
+// enter begins a period, unless the last one is the same. It discards the periods that begin after from.
 func (t *timeline) enter(p phase, node string, from int64) {
 	for len(t.periods) > 0 && t.last().from > from {
 		t.periods = t.periods[:len(t.periods)-1]
 	}
-	if last := t.last(); last.phase != p || last.node != node {
-		if last.from == from && last.phase != outage && last.phase != clusterDown && len(t.periods) > 0 {
-			t.periods = t.periods[:len(t.periods)-1]
-		}
-		t.periods = append(t.periods, period{p, node, from})
+	last := t.last()
+	if last.phase == p && last.node == node {
+		return
 	}
+	// A period of zero length is kept only if it is an outage.
+	empty := len(t.periods) > 0 && last.from == from
+	if empty && last.phase != outage && last.phase != clusterDown {
+		t.periods = t.periods[:len(t.periods)-1]
+	}
+	t.periods = append(t.periods, period{p, node, from})
 }
 
 // interrupt ends the period in which the group runs, if it does.
@@ -193,7 +202,8 @@ func (t *timeline) follow(s *api.Status, n *api.Notice) {
 	}
 }
 
-// unwanted makes an outage of a stop that has lasted until at, and that nobody has ordered. This node may have been away.
+// unwanted turns a stop that nobody has ordered, and that has lasted until at, into an outage.
+// This node may have been offline and missed it.
 func (t *timeline) unwanted(at int64) {
 	if last := t.last(); last.phase == stopped && !t.ordered && at-last.from >= clockSkew {
 		t.enter(outage, "", last.from)
@@ -216,15 +226,19 @@ func (t *timeline) order(at int64, stops bool) {
 	}
 }
 
-// up trusts the outage that the node has measured more than the decisions.
+// up records that the group runs. An outage that the node has measured overrides the times of the decisions.
 func (t *timeline) up(n *api.Notice) {
 	switch last := len(t.periods) - 1; {
 	case t.lost > 0 && t.last().phase == clusterDown:
-		return // this node has not joined again, so it saw that before the outage, whose beginning is an estimate
+		return // seen before the outage, whose start is an estimate: this node has not rejoined yet
 	case n.Since > 0:
-		// It ran on between its release and its stop.
-		overlaps := t.last().phase != running || t.last().from > n.Since // else that outage was over, and this node was away
-		t.periods = slices.DeleteFunc(t.periods, func(p period) bool { return p.from == t.lost && (p.phase == stopped || p.phase == outage && overlaps) })
+		// The group kept running between its release and its stop. An outage that does not overlap
+		// this one had ended while this node was offline.
+		overlaps := t.last().phase != running || t.last().from > n.Since
+		t.periods = slices.DeleteFunc(t.periods, func(p period) bool {
+			superseded := p.phase == stopped || p.phase == outage && overlaps
+			return p.from == t.lost && superseded
+		})
 		t.enter(outage, "", n.Since)
 	case t.lost > 0 && last > 0 && t.periods[last-1].phase == clusterDown:
 		t.periods = t.periods[:last] // it is back later than the cluster
@@ -264,7 +278,8 @@ func (t *timeline) end(s *api.Status, g *api.GroupStatus, known, now int64) {
 	case g.State == api.GroupRunning:
 		t.enter(running, g.Owner, max(now, last.from))
 	case !g.ShouldRun():
-		t.enter(stopped, "", max(last.from, cmp.Or(s.OrderedBy[api.OrderKey(api.OrderStop, cmp.Or(g.StoppedWith, g.Name), "")].Timestamp, now)))
+		stop := s.OrderedBy[api.OrderKey(api.OrderStop, cmp.Or(g.StoppedWith, g.Name), "")]
+		t.enter(stopped, "", max(last.from, cmp.Or(stop.Timestamp, now)))
 	case t.lost == 0 && last.phase != running:
 		t.enter(outage, "", cmp.Or(last.from, now))
 	default:
