@@ -107,7 +107,7 @@ type Directors struct {
 	units      map[unitKey]*unit
 	configured chan struct{} // closed and replaced by each Configure
 	first      bool          // Configure has been called
-	tuned      bool          // Settle has been called
+	tuned      bool          // Options.Tune has been called
 	retarget   bool          // the check targets may have changed
 	orders     api.ServerOrders
 	frozen     func(group string) bool         // groups in maintenance; nil: none
@@ -137,9 +137,9 @@ type unit struct {
 	// retired is set if the unit was removed from the configuration. It stays
 	// unchanged until it is stopped, because its addresses are still here.
 	retired bool
-	// A start was announced at announced; the table is kept for it until ahead.
+	// A start was announced at announced; the table is kept for it until preinstalledUntil.
 	preinstalledUntil, announced time.Time
-	// The unit stopped at stopped; the table is kept until leaving for addresses
+	// The unit stopped at stoppedAt; the table is kept until lingerUntil for addresses
 	// that are still here.
 	leaving, stopped time.Time
 
@@ -176,14 +176,22 @@ func New(o Options) (*Directors, error) {
 		return nil, err
 	}
 	return &Directors{
-		o: o, record: rec, kick: make(chan struct{}, 1), reread: make(chan struct{}, 1), work: make(chan struct{}, 1), hooks: newHooks(o.Run, o.Log),
-		units: map[unitKey]*unit{}, configured: make(chan struct{}),
-		observed: map[config.Virtual]ipvs.Service{}, applied: map[config.Virtual]ipvs.Service{},
-		rates: map[rateKey]rate{}, drifts: map[config.Virtual]time.Time{},
+		o:          o,
+		record:     rec,
+		kick:       make(chan struct{}, 1),
+		reread:     make(chan struct{}, 1),
+		hooks:      newHooks(o.Run, o.Log),
+		work:       make(chan struct{}, 1),
+		units:      map[unitKey]*unit{},
+		configured: make(chan struct{}),
+		observed:   map[config.Virtual]ipvs.Service{},
+		applied:    map[config.Virtual]ipvs.Service{},
+		rates:      map[rateKey]rate{},
+		drifts:     map[config.Virtual]time.Time{},
 	}, nil
 }
 
-// lockWork acquires the work lock; give releases it.
+// lockWork acquires the work lock, unless ctx ends first.
 func (d *Directors) lockWork(ctx context.Context) error {
 	select {
 	case d.work <- struct{}{}:
@@ -222,12 +230,14 @@ func (d *Directors) Configure(units []Unit) {
 		x.follow(now)
 		d.units[u.key()] = x
 	}
+
 	var left []Event
 	for key, x := range before {
 		switch {
 		case d.units[key] != nil:
 		case x.inTable(now) || x.release != nil:
-			x.retired, d.units[key] = true, x
+			x.retired = true
+			d.units[key] = x
 		case x.addressHere:
 			left = append(left, x.leftEvent())
 		}
@@ -237,6 +247,7 @@ func (d *Directors) Configure(units []Unit) {
 	close(d.configured)
 	d.configured = make(chan struct{})
 	d.mu.Unlock()
+
 	d.emit(left)
 	signal(d.reread)
 	d.wake()

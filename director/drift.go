@@ -48,7 +48,7 @@ func (d *Directors) keepFrozen(before map[config.Virtual]ipvs.Service, p plan) (
 	return want, slices.DeleteFunc(slices.Clone(p.owned), func(v config.Virtual) bool { return absent[v] })
 }
 
-// applyDifference applies the difference between old and wish to found.
+// applyDifference is a three-way merge: it applies the difference between old and want to found.
 func applyDifference(found, old, wish ipvs.Service) ipvs.Service {
 	at := func(list []ipvs.Server, a netip.AddrPort) (ipvs.Server, bool) {
 		i := slices.IndexFunc(list, func(r ipvs.Server) bool { return r.Address == a })
@@ -74,7 +74,9 @@ func applyDifference(found, old, wish ipvs.Service) ipvs.Service {
 			servers = append(servers, r)
 		}
 	}
-	old.Servers, wish.Servers = nil, nil
+
+	old.Servers = nil
+	wish.Servers = nil
 	if len(ipvs.Diff([]ipvs.Service{old}, []ipvs.Service{wish})) > 0 {
 		found = wish
 	}
@@ -100,13 +102,15 @@ func (d *Directors) drifted(drift []ipvs.Change) {
 				if len(texts) == 0 {
 					continue
 				}
-				u.repaired, u.drift = now, strings.Join(texts, "; ")
+				u.repaired = now
+				u.drift = strings.Join(texts, "; ")
 				if now.Sub(d.drifts[v]) < driftEvery {
 					continue
 				}
 				d.drifts[v] = now
 				go d.emit([]Event{{
-					Kind: EventDrifted, Level: config.AlertWarn, Active: u.sendsAlerts(), Group: u.Group, Resource: u.Resource, Director: def.Name, Virtual: v,
+					Kind: EventDrifted, Level: config.AlertWarn, Active: u.sendsAlerts(),
+					Group: u.Group, Resource: u.Resource, Director: def.Name, Virtual: v,
 					Text: fmt.Sprintf("somebody else changed the IPVS table, and Haven has restored its services: "+
 						"%s. If a script calls ipvsadm, take it out of the group's line", u.drift),
 				}})

@@ -96,13 +96,16 @@ func (d *Directors) readFile(ctx context.Context, u *unit) error {
 	w = *from
 	from.again = false // a Reload during this read causes another one
 	d.mu.Unlock()
+
 	due := w.again || !w.read || w.file.Autoreload
 	var changed time.Time
 	if due {
 		if info, err := os.Stat(w.path); err == nil {
 			changed = info.ModTime()
 		}
-		due = w.again || !changed.Equal(w.changed) || w.tried.IsZero() || w.err != nil && time.Since(w.tried) >= retryEvery
+		retryDue := w.err != nil && time.Since(w.tried) >= retryEvery
+		modified := w.tried.IsZero() || !changed.Equal(w.changed)
+		due = w.again || modified || retryDue
 	}
 	if due {
 		d.open(u, from, &w, changed)
@@ -111,6 +114,7 @@ func (d *Directors) readFile(ctx context.Context, u *unit) error {
 	if w.file.MaintenanceDir != "" {
 		w.maintenance = names(w.file.MaintenanceDir)
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w.again = from.again
@@ -139,6 +143,7 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 			err = fmt.Errorf("%s has no virtual service any more", w.path) // probably half written or truncated
 		}
 	}
+
 	again := w.err != nil && !w.again && changed.Equal(w.changed) // the error was already reported
 	w.changed = changed
 	w.err = nil
@@ -160,6 +165,7 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 		d.emit([]Event{event})
 		return
 	}
+
 	w.text = text
 	w.file = f
 	w.read = true
@@ -177,6 +183,7 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 	u.follow(time.Now())
 	d.retarget = true
 	d.mu.Unlock()
+
 	if !first {
 		event.Kind = EventReread
 		event.Level = config.AlertInfo
@@ -189,7 +196,7 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 }
 
 // refusal explains in one line why the file cannot be used, for status, log
-// and alerts. `haven configure verify` lists all mistakes.
+// and alerts. `haven configure verify` lists all errors.
 func (w *watched) refusal(err error) string {
 	text := err.Error()
 	var mistakes config.Problems

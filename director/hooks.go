@@ -10,7 +10,7 @@ import (
 	"haven/config"
 )
 
-// hookTime is how long one hook may run, and hookQueue how many may wait.
+// hookTime is how long one hook may run, and maxQueuedHooks how many may wait.
 const (
 	hookTime  = 30 * time.Second
 	hookQueue = 1000
@@ -65,9 +65,17 @@ func (h *hooks) run(argv []string) {
 // put runs the director's hook for an event, if it has one.
 func (h *hooks) put(d config.Director, e Event) {
 	all := d.Hooks
-	argv := map[EventKind][]string{
-		EventServerUp: all.ServerUp, EventServerDown: all.ServerDown, EventQuorumUp: all.QuorumUp, EventQuorumDown: all.QuorumDown,
-	}[e.Kind]
+	var argv []string
+	switch e.Kind {
+	case EventServerUp:
+		argv = all.ServerUp
+	case EventServerDown:
+		argv = all.ServerDown
+	case EventQuorumUp:
+		argv = all.QuorumUp
+	case EventQuorumDown:
+		argv = all.QuorumDown
+	}
 	if len(argv) > 0 {
 		argv = append(slices.Clone(argv), e.Director, e.Virtual.String())
 		if e.Server.IsValid() {
@@ -75,6 +83,7 @@ func (h *hooks) put(d config.Director, e Event) {
 		}
 		h.run(argv)
 	}
+
 	// ldirectord's fallbackcommand also runs if there is no fallback server.
 	start := EventFallbackIn
 	stop := EventFallbackOut
@@ -82,9 +91,15 @@ func (h *hooks) put(d config.Director, e Event) {
 		start = EventQuorumDown
 		stop = EventQuorumUp
 	}
-	verb := map[EventKind]string{start: "start", stop: "stop"}[e.Kind]
+	var verb string
+	switch e.Kind {
+	case start:
+		verb = "start"
+	case stop:
+		verb = "stop"
+	}
 	if len(all.Fallback) > 0 && verb != "" {
-		h.run(append(slices.Clone(all.Fallback), append([]string{verb}, ldirectordName(e.Virtual)...)...))
+		h.run(slices.Concat(all.Fallback, []string{verb}, ldirectordName(e.Virtual)))
 	}
 }
 

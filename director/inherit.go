@@ -78,7 +78,8 @@ func (p *pool) adopt(s ipvs.Service) {
 			}
 		}
 		// A fallback that is also a member may be in the table as a member.
-		if p.def.Fallback != nil && !member && realAddress(*p.def.Fallback, p.virtual) == found.Address && !p.settled {
+		isFallback := p.def.Fallback != nil && realAddress(*p.def.Fallback, p.virtual) == found.Address
+		if isFallback && !member && !p.settled {
 			p.fallback = true
 			p.lost = true
 		}

@@ -37,7 +37,8 @@ func (d *Directors) Preinstall(ctx context.Context, group string) {
 		return
 	}
 	_, err := d.reconcile(ctx)
-	if err = d.errorOfUnits(err, units...); err != nil {
+	err = d.errorOfUnits(err, units...)
+	if err != nil {
 		d.o.Log.Warn("the table of a group that is about to start is not in place", "group", group, "error", err)
 	}
 }
@@ -95,19 +96,7 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 			return u, nil
 		}
 		if u != nil {
-			// Retry the file now: it may have been fixed.
-			d.mu.Lock()
-			if u.file != nil {
-				u.file.tried = time.Time{}
-			}
-			d.mu.Unlock()
-			err := d.readFile(ctx, u)
-			d.mu.Lock()
-			if err == nil && u.file != nil && !u.file.read {
-				err = u.file.err
-			}
-			d.mu.Unlock()
-			if err != nil {
+			if err := d.retryFile(ctx, u); err != nil {
 				return nil, err
 			}
 			if err := limit.Err(); err != nil {
@@ -123,6 +112,26 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 	}
 }
 
+// retryFile reads a file that has never been valid without waiting for the next retry: it may have been fixed.
+func (d *Directors) retryFile(ctx context.Context, u *unit) error {
+	d.mu.Lock()
+	if u.file != nil {
+		u.file.tried = time.Time{}
+	}
+	d.mu.Unlock()
+
+	if err := d.readFile(ctx, u); err != nil {
+		return err
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if u.file != nil && !u.file.read {
+		return u.file.err
+	}
+	return nil
+}
+
 // Start makes this node the active one: it returns when the table is in the
 // kernel. The string is a warning for the operator, or empty.
 func (d *Directors) Start(ctx context.Context, group, resource string) (string, error) {
@@ -130,6 +139,7 @@ func (d *Directors) Start(ctx context.Context, group, resource string) (string, 
 	if err != nil {
 		return "", err
 	}
+
 	d.mu.Lock()
 	u.arrived = u.arrived || !u.active
 	u.active = true
@@ -138,8 +148,10 @@ func (d *Directors) Start(ctx context.Context, group, resource string) (string, 
 	u.preinstalledUntil = time.Time{}
 	u.releaseConnections()
 	d.mu.Unlock()
+
 	_, err = d.reconcile(ctx)
 	err = d.errorOfUnits(err, u)
+
 	d.mu.Lock()
 	if err == nil && (u.retired || d.units[unitKey{group, resource}] != u) {
 		err = fmt.Errorf("%s/%s: the configuration has changed meanwhile: %w", group, resource, errUnknown)
@@ -209,6 +221,7 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 		u.keepTable(time.Now(), handoverTime)
 	}
 	d.mu.Unlock()
+
 	here, _ := d.hasAddress(u)
 	if stays && here {
 		var release func()
@@ -233,6 +246,7 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 		d.wake()
 		return nil
 	}
+
 	d.mu.Lock()
 	if !u.active {
 		u.leaving = time.Time{}
@@ -284,7 +298,8 @@ func (d *Directors) ownsAllServices(group string) bool {
 
 // keepTable keeps the table for a while, for the addresses that are still here.
 func (u *unit) keepTable(now time.Time, more time.Duration) {
-	u.stopped, u.leaving = now, now.Add(leaveTime+more)
+	u.stopped = now
+	u.leaving = now.Add(leaveTime + more)
 }
 
 // hasAddress reports whether one of the unit's virtual addresses is on this node,
@@ -397,6 +412,7 @@ func (d *Directors) Monitor(ctx context.Context, group, resource string, probe b
 			return false, "", nil
 		}
 	}
+
 	u, err := d.await(ctx, key)
 	if err != nil {
 		return false, "", err
@@ -414,8 +430,10 @@ func (d *Directors) Monitor(ctx context.Context, group, resource string, probe b
 		u.known = true
 		d.mu.Unlock()
 	}
+
 	_, err = d.reconcile(ctx)
-	if err = d.errorOfUnits(err, u); err != nil {
+	err = d.errorOfUnits(err, u)
+	if err != nil {
 		return false, "", err
 	}
 	return true, d.warning(u), nil

@@ -43,7 +43,9 @@ func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 	for _, key := range slices.SortedFunc(maps.Keys(d.units), unitKey.compare) {
 		d.planUnit(&p, d.units[key], now)
 	}
-	if slices.ContainsFunc(slices.Collect(maps.Values(d.units)), func(u *unit) bool { return !u.known && u.file != nil && !u.file.read }) {
+
+	unreadable := func(u *unit) bool { return !u.known && u.file != nil && !u.file.read }
+	if slices.ContainsFunc(slices.Collect(maps.Values(d.units)), unreadable) {
 		// The previous daemon ran a unit whose file cannot be read now. Any
 		// recorded service may belong to it.
 		p.keep = slices.DeleteFunc(slices.Clone(p.recorded), func(v config.Virtual) bool { return p.wantedBy[v] != "" })
@@ -59,6 +61,7 @@ func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 	if !d.first {
 		p.want = nil
 	}
+
 	// The previous daemon's units stay recorded until it is known whether they
 	// run.
 	for _, u := range d.units {
@@ -94,7 +97,8 @@ func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
 			// whether the group runs here. Without a group an address may be on
 			// several nodes, so all of them listen.
 			sends := u.sendsAlerts() || in || !u.known
-			if err := d.wantSync(p, *def.Sync, sends, !sends || u.Group == ""); err != nil {
+			listens := !sends || u.Group == ""
+			if err := d.wantSync(p, *def.Sync, sends, listens); err != nil {
 				d.syncError = err.Error()
 			}
 		}

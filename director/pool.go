@@ -21,7 +21,7 @@ type pool struct {
 	members []member
 
 	began       time.Time // when checking of its servers began
-	serving     bool      // the quorum is there
+	serving     bool      // the live weight has reached the quorum
 	fallback    bool      // the fallback server is in the table
 	settled     bool      // every server's health is known, or the wait has timed out
 	lost        bool      // a loss of quorum has been reported
@@ -40,8 +40,8 @@ type member struct {
 	// inMaintenance is set if a file in ldirectord's maintenance directory names it.
 	inMaintenance bool
 	// adopted is set if the server is in the table with unknown health: the
-	// previous daemon left it there, or its check has changed. It keeps the
-	// weight in left until its health is known.
+	// previous daemon left it there, or its check has changed. It keeps
+	// adoptedWeight until its health is known.
 	adopted bool
 	left    int
 
@@ -73,19 +73,7 @@ func newPools(d config.Director, before []*pool, now time.Time) []*pool {
 			for _, old := range before {
 				for _, o := range old.members {
 					if old.virtual == v && o.address == m.address {
-						m.wasUp = o.wasUp
-						m.known = o.known
-						m.slowStart = o.slowStart
-						m.adopted = o.adopted
-						m.left = o.left
-						if o.wasUp && !o.adopted {
-							// It keeps serving until the new check has a result.
-							m.adopted = true
-							m.left = m.def.Weight
-							if o.health.Weight >= 0 {
-								m.left = o.health.Weight
-							}
-						}
+						m.carryOver(o)
 					}
 				}
 			}
@@ -94,6 +82,23 @@ func newPools(d config.Director, before []*pool, now time.Time) []*pool {
 		pools[i] = p
 	}
 	return pools
+}
+
+// carryOver takes over the state of the same server from the previous configuration.
+func (m *member) carryOver(old member) {
+	m.wasUp = old.wasUp
+	m.known = old.known
+	m.slowStart = old.slowStart
+	m.adopted = old.adopted
+	m.left = old.left
+	if old.wasUp && !old.adopted {
+		// It keeps serving until the new check has a result.
+		m.adopted = true
+		m.left = m.def.Weight
+		if old.health.Weight >= 0 {
+			m.left = old.health.Weight
+		}
+	}
 }
 
 // realAddress returns a server's address with its effective port.
@@ -157,7 +162,7 @@ func (m *member) up() bool {
 	return m.health.Up
 }
 
-// maintenanceReason is why a closed server is down.
+// maintenanceReason is why a server in maintenance is down.
 const maintenanceReason = "a file in the maintenance directory names it"
 
 // slowSteps is the number of steps in a slow start.
@@ -209,12 +214,14 @@ func (p *pool) decide(now time.Time) decision {
 		}
 		pending = pending || !m.health.Known && !m.inMaintenance
 	}
-	if end := p.began.Add(p.firstResultTimeout()); !p.settled {
+	if !p.settled {
+		end := p.began.Add(p.firstResultTimeout())
 		p.settled = !pending || !now.Before(end)
 		if !p.settled {
 			d.again(end)
 		}
 	}
+
 	p.updateQuorum(live, &d)
 	p.updateFallback(&d)
 	p.reportAgain = false
@@ -253,7 +260,9 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 		default:
 			continue
 		}
-		s.Servers = append(s.Servers, ipvs.Server{Address: m.address, Forward: m.def.Forward, Weight: weight, Upper: m.def.Upper, Lower: m.def.Lower})
+		s.Servers = append(s.Servers, ipvs.Server{
+			Address: m.address, Forward: m.def.Forward, Weight: weight, Upper: m.def.Upper, Lower: m.def.Lower,
+		})
 	}
 	if p.fallback && !p.ordered(realAddress(*p.def.Fallback, p.virtual)) {
 		f := *p.def.Fallback
@@ -320,20 +329,23 @@ func (p *pool) updateQuorum(live int, d *decision) {
 	if p.lost {
 		gain = q + h
 	}
-	was, again := p.serving, p.lost
+	was := p.serving
 	switch {
 	case live <= 0 || live < q-h:
 		p.serving = false
 	case live >= gain:
 		p.serving = true
 	}
+
+	repeat := p.lost && p.reportAgain
+	neverReached := !p.lost && p.settled && len(p.members) > 0
 	switch {
-	case p.serving && !was && again:
+	case p.serving && !was && p.lost:
 		d.events = append(d.events, Event{
 			Kind: EventQuorumUp, Level: config.AlertInfo,
 			Text: fmt.Sprintf("%s has enough servers again: weight %d of a quorum of %d", p.virtual, live, q),
 		})
-	case !p.serving && (was || p.lost && p.reportAgain || !p.lost && p.settled && len(p.members) > 0):
+	case !p.serving && (was || repeat || neverReached):
 		p.lost = true
 		d.events = append(d.events, Event{
 			Kind: EventQuorumDown, Level: config.AlertError,
@@ -345,7 +357,8 @@ func (p *pool) updateQuorum(live int, d *decision) {
 // updateFallback switches the fallback server in or out.
 func (p *pool) updateFallback(d *decision) {
 	// Do not switch to the fallback before the servers' health is known.
-	fallback := p.def.Fallback != nil && !p.serving && (p.settled || p.fallback)
+	healthKnown := p.settled || p.fallback
+	fallback := p.def.Fallback != nil && !p.serving && healthKnown
 	if fallback != p.fallback || fallback && p.reportAgain {
 		p.fallback = fallback
 		e := Event{Kind: EventFallbackIn, Level: config.AlertWarn}

@@ -14,23 +14,26 @@ import (
 
 // reconcile updates the kernel's table and returns when to do so again. If
 // only some services fail, the error is an ipvs.ServiceErrors: see
-// concerning.
+// errorOfServices.
 func (d *Directors) reconcile(ctx context.Context) (next time.Time, err error) {
 	if err := d.lockWork(ctx); err != nil {
 		return time.Now().Add(checkEvery), err
 	}
 	defer d.unlockWork()
+
 	d.expireTables()
 	d.updateAddressHere()
 	now := time.Now()
 	var p plan
-	for planned := false; !planned; p, planned = d.plan(now) {
+	planned := false
+	for !planned { // Configure may add a pool between inherit and plan
 		if err := d.inherit(ctx); err != nil {
 			if ctx.Err() == nil {
 				d.reportTrouble(err)
 			}
 			return now.Add(checkEvery), err
 		}
+		p, planned = d.plan(now)
 	}
 	next = now.Add(checkEvery)
 	if !p.next.IsZero() && p.next.Before(next) {
@@ -41,6 +44,7 @@ func (d *Directors) reconcile(ctx context.Context) (next time.Time, err error) {
 		d.reportTrouble(nil) // nothing is wanted of the kernel any more
 		return next, nil
 	}
+
 	limited, cancel := context.WithTimeout(ctx, kernelTime)
 	defer cancel()
 	err = d.apply(limited, p)
@@ -81,7 +85,9 @@ func errorOfServices(err error, services []config.Virtual) error {
 func (d *Directors) needsKernel(p plan) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.first && (len(p.want) > 0 || len(p.owned) > 0 || p.sync != (ipvs.Sync{}) || len(d.record.daemons()) > 0)
+	hasServices := len(p.want) > 0 || len(p.owned) > 0
+	hasSync := p.sync != (ipvs.Sync{}) || len(d.record.daemons()) > 0
+	return d.first && (hasServices || hasSync)
 }
 
 // apply makes the table match the plan, and reports external changes.
@@ -98,15 +104,18 @@ func (d *Directors) apply(ctx context.Context, p plan) error {
 	if err != nil {
 		return err
 	}
+
 	drift := d.takeDrift(before, p)
 	want, mine := d.keepFrozen(before, p)
 	services := make([]config.Virtual, 0, len(p.owned)+len(p.keep))
-	services = append(append(services, p.owned...), p.keep...)
+	services = append(services, p.owned...)
+	services = append(services, p.keep...)
 	slices.SortFunc(services, func(a, b config.Virtual) int { return strings.Compare(a.String(), b.String()) })
 	services = slices.Compact(services)
 	if err := d.record.write(services, p.units); err != nil {
 		return err
 	}
+
 	changes, err := d.o.Table.Apply(ctx, want, mine)
 	var failed ipvs.ServiceErrors
 	if err != nil && !errors.As(err, &failed) {
@@ -132,12 +141,14 @@ func (d *Directors) apply(ctx context.Context, p plan) error {
 	if err := d.record.write(kept, p.units); err != nil {
 		return err
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	before = d.desired
-	d.applied, d.desired = applied, maps.Clone(applied)
+	previous := d.desired
+	d.applied = applied
+	d.desired = maps.Clone(applied)
 	for v := range failed {
-		if old, ok := before[v]; ok {
+		if old, ok := previous[v]; ok {
 			d.desired[v] = old
 		}
 	}
@@ -202,6 +213,7 @@ func (d *Directors) expireTables() {
 		}
 	}
 	d.mu.Unlock()
+
 	for _, u := range waiting {
 		here, awaited := d.hasAddress(u)
 		d.mu.Lock()
@@ -223,6 +235,7 @@ func (d *Directors) expireTables() {
 		}
 		d.mu.Unlock()
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for key, u := range d.units {

@@ -52,7 +52,13 @@ func (r rate) next(s ipvs.Stats, now time.Time) rate {
 	if r.at.IsZero() {
 		return rate{
 			at: now, stats: s,
-			passed: status.Traffic{Connections: s.Connections, PacketsIn: s.PacketsIn, PacketsOut: s.PacketsOut, BytesIn: s.BytesIn, BytesOut: s.BytesOut},
+			passed: status.Traffic{
+				Connections: s.Connections,
+				PacketsIn:   s.PacketsIn,
+				PacketsOut:  s.PacketsOut,
+				BytesIn:     s.BytesIn,
+				BytesOut:    s.BytesOut,
+			},
 		}
 	}
 	passed := now.Sub(r.at)
@@ -60,8 +66,7 @@ func (r rate) next(s ipvs.Stats, now time.Time) rate {
 		return r
 	}
 	t := r.passed
-	connections := counterIncrease(r.stats.Connections, s.Connections,
-		32)
+	connections := counterIncrease(r.stats.Connections, s.Connections, 32)
 	in := counterIncrease(r.stats.BytesIn, s.BytesIn, 64)
 	out := counterIncrease(r.stats.BytesOut, s.BytesOut, 64)
 	t.Connections += connections
@@ -70,7 +75,8 @@ func (r rate) next(s ipvs.Stats, now time.Time) rate {
 	t.BytesIn += in
 	t.BytesOut += out
 	t.PerSecond = float64(connections) / passed.Seconds()
-	t.BytesInPS, t.BytesOutPS = float64(in)/passed.Seconds(), float64(out)/passed.Seconds()
+	t.BytesInPS = float64(in) / passed.Seconds()
+	t.BytesOutPS = float64(out) / passed.Seconds()
 	return rate{at: now, stats: s, passed: t}
 }
 
@@ -147,8 +153,14 @@ func (d *Directors) syncStatus(def config.Director) *status.Sync {
 
 func (d *Directors) service(p *pool, in bool) status.Service {
 	s := status.Service{
-		Virtual: p.virtual, Scheduler: p.def.Scheduler, Flags: slices.Clone(p.def.Flags), Persistence: int64(p.def.Persistence / time.Second),
-		OnePacket: p.def.OnePacket, Quorum: max(p.def.Quorum, 1), QuorumLost: p.settled && !p.serving, FallbackInUse: p.fallback && in,
+		Virtual:       p.virtual,
+		Scheduler:     p.def.Scheduler,
+		Flags:         slices.Clone(p.def.Flags),
+		Persistence:   int64(p.def.Persistence / time.Second),
+		OnePacket:     p.def.OnePacket,
+		Quorum:        max(p.def.Quorum, 1),
+		QuorumLost:    p.settled && !p.serving,
+		FallbackInUse: p.fallback && in,
 	}
 	if p.def.Fallback != nil {
 		s.Fallback = realAddress(*p.def.Fallback, p.virtual).String()
@@ -162,8 +174,14 @@ func (d *Directors) service(p *pool, in bool) status.Service {
 	for i := range p.members {
 		m := &p.members[i]
 		x := status.Server{
-			Address: m.address, Forward: m.def.Forward, State: status.ServerUnproven, Configured: m.full(), Reason: m.health.Reason,
-			Ordered: string(m.order.Want), OrderedBy: m.order.By, OrderedAt: m.order.Timestamp,
+			Address:    m.address,
+			Forward:    m.def.Forward,
+			State:      status.ServerUnproven,
+			Configured: m.full(),
+			Reason:     m.health.Reason,
+			Ordered:    string(m.order.Want),
+			OrderedBy:  m.order.By,
+			OrderedAt:  m.order.Timestamp,
 		}
 		switch {
 		case m.inMaintenance:

@@ -104,7 +104,7 @@ func identify(v config.Virtual) *moby.Service {
 }
 
 // netmask encodes a prefix for the kernel: a mask in network order in IPv4, the
-// plain length in IPv6, where zero is refused. No bits: all.
+// plain length in IPv6, where zero is refused. A length of 0 stands for the whole address.
 func netmask(six bool, length int) uint32 {
 	switch {
 	case six && length <= 0:

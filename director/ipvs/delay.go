@@ -51,22 +51,29 @@ func (d *ConnectionDelay) Begin() (release func(), err error) {
 		}
 		was[name] = strings.TrimSpace(string(old))
 	}
-	text, err := json.Marshal(was)
-	if err == nil {
-		err = os.WriteFile(d.File, text, 0o600)
-	}
-	// The first takes effect with the second.
-	for _, change := range [][2]string{{"am_droprate", "1"}, {"drop_packet", "3"}} {
-		if err == nil {
-			err = os.WriteFile(d.path(change[0]), []byte(change[1]), 0o644)
-		}
-	}
+
 	release = func() { _ = d.restore(was) }
-	if err != nil {
+	if err := d.enable(was); err != nil {
 		release()
 		return nil, fmt.Errorf("delay new connections: %w", err)
 	}
 	return release, nil
+}
+
+// enable saves the previous settings, and makes the kernel drop every new connection's first packet.
+func (d *ConnectionDelay) enable(previous map[string]string) error {
+	text, err := json.Marshal(previous)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(d.File, text, 0o600); err != nil {
+		return err
+	}
+	// am_droprate takes effect when drop_packet is written.
+	if err := os.WriteFile(d.path("am_droprate"), []byte("1"), 0o644); err != nil {
+		return err
+	}
+	return os.WriteFile(d.path("drop_packet"), []byte("3"), 0o644)
 }
 
 func (d *ConnectionDelay) restore(was map[string]string) error {
@@ -111,7 +118,8 @@ func Expire() ([]string, error) {
 		path := filepath.Join(settings, name)
 		old, err := os.ReadFile(path)
 		if err == nil && strings.TrimSpace(string(old)) == "0" {
-			if err = os.WriteFile(path, []byte("1"), 0o644); err == nil {
+			err = os.WriteFile(path, []byte("1"), 0o644)
+			if err == nil {
 				changed = append(changed, "net.ipv4.vs."+name+" = 1")
 			}
 		}

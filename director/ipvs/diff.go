@@ -132,6 +132,7 @@ func Diff(have, want []Service, mine ...config.Virtual) []Change {
 		wanted[i] = s.Normalize()
 	}
 	slices.SortStableFunc(wanted, func(a, b Service) int { return order(a.Virtual, b.Virtual) })
+
 	stays := map[config.Virtual]bool{}
 	var list []Change
 	for _, s := range wanted {
@@ -147,12 +148,13 @@ func Diff(have, want []Service, mine ...config.Virtual) []Change {
 		}
 		list = append(list, diffServers(s, old)...)
 	}
+
 	var gone []config.Virtual
 	for _, v := range mine {
 		v = identity(v)
 		if _, there := found[v]; there && !stays[v] {
 			gone = append(gone, v)
-			stays[v] = true // named twice, it goes once
+			stays[v] = true // delete it only once, even if it is listed twice
 		}
 	}
 	slices.SortFunc(gone, order)

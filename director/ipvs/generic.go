@@ -228,8 +228,10 @@ func parseAttributes(b []byte) ([]attribute, error) {
 		if length < unix.NLA_HDRLEN || length > len(b) {
 			return nil, fmt.Errorf("a netlink attribute of %d bytes in a message with %d bytes left", length, len(b))
 		}
-		list = append(list, attribute{binary.NativeEndian.Uint16(b[2:]) & nl.NLA_TYPE_MASK, b[unix.NLA_HDRLEN:length]})
-		b = b[min(len(b), (length+unix.NLA_ALIGNTO-1)&^(unix.NLA_ALIGNTO-1)):]
+		kind := binary.NativeEndian.Uint16(b[2:]) & nl.NLA_TYPE_MASK
+		list = append(list, attribute{kind, b[unix.NLA_HDRLEN:length]})
+		aligned := (length + unix.NLA_ALIGNTO - 1) &^ (unix.NLA_ALIGNTO - 1)
+		b = b[min(len(b), aligned):]
 	}
 	return list, nil
 }

@@ -70,10 +70,15 @@ func order(a, b config.Virtual) int {
 		}
 		return 4
 	}
-	return cmp.Or(cmp.Compare(a.Mark, b.Mark), a.Address.Compare(b.Address), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(family(a), family(b)))
+	return cmp.Or(
+		cmp.Compare(a.Mark, b.Mark),
+		a.Address.Compare(b.Address),
+		cmp.Compare(a.Protocol, b.Protocol),
+		cmp.Compare(family(a), family(b)),
+	)
 }
 
-// check validates a service in normal form. The kernel would only answer
+// check checks a service in normal form. The kernel would only answer
 // "invalid argument".
 func (s Service) check() error {
 	if s.Mark == 0 && !s.Address.Addr().IsValid() {
@@ -124,5 +129,5 @@ func serverName(a netip.AddrPort) string {
 const (
 	maxWeight    = 65535 // moby/ipvs and ipvsadm have 16 bits
 	maxThreshold = 1<<31 - 1
-	maxScheduler = 15 // the kernel's names have 16 bytes with the zero
+	maxScheduler = 15 // the kernel's names have 16 bytes, including the NUL
 )

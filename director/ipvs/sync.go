@@ -26,10 +26,11 @@ func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 	}
 	defer t.unlock()
 	for _, r := range roles {
-		if d := want.Of(r); d != nil && (d.Interface == "" || len(d.Interface) > 15 || d.ID < 0 || d.ID > 255) {
+		if d := want.Of(r); d != nil && !d.valid() {
 			return fmt.Errorf("start the synchronisation %s of IPVS (%s): it needs the name of an interface and an id from 0 to 255", r, d)
 		}
 	}
+
 	have, err := t.kernel.Daemons(ctx)
 	if err != nil {
 		return err
@@ -39,6 +40,7 @@ func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 	if len(failed) > 0 {
 		return errors.Join(failed...)
 	}
+
 	have, err = t.kernel.Daemons(ctx)
 	if err != nil {
 		return err
@@ -54,6 +56,12 @@ func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 	return nil
 }
 
+// valid reports whether the interface name and the id are within the kernel's limits.
+func (d Daemon) valid() bool {
+	validName := d.Interface != "" && len(d.Interface) < unix.IFNAMSIZ
+	return validName && d.ID >= 0 && d.ID <= 255
+}
+
 // startDaemons starts the wanted daemons that are missing or out of date.
 func (t *Table) startDaemons(ctx context.Context, want, have Sync) (failed []error) {
 	for _, r := range roles {
@@ -62,7 +70,8 @@ func (t *Table) startDaemons(ctx context.Context, want, have Sync) (failed []err
 			continue
 		}
 		on := t.interfaceState(wanted.Interface)
-		if lost := on != "" && t.interfaces[r] != "" && on != t.interfaces[r]; found == nil || *found != *wanted || lost {
+		interfaceChanged := on != "" && t.interfaces[r] != "" && on != t.interfaces[r]
+		if found == nil || *found != *wanted || interfaceChanged {
 			if err := t.restart(ctx, r, *wanted, found != nil); err != nil {
 				failed = append(failed, err)
 				continue
@@ -83,7 +92,9 @@ func (t *Table) stopDaemons(ctx context.Context, want, have Sync, mine []Daemon)
 		if want.Of(r) != nil || found == nil {
 			continue
 		}
-		if own, ok := t.started[r]; (!ok || own != *found) && !slices.Contains(mine, *found) {
+		own, ok := t.started[r]
+		startedHere := ok && own == *found
+		if !startedHere && !slices.Contains(mine, *found) {
 			continue
 		}
 		if err := t.kernel.StopDaemon(ctx, r); err != nil && !errors.Is(err, ErrMissing) {

@@ -43,7 +43,7 @@ type System struct {
 	options Options
 	turn    chan struct{} // holds one token; guards the fields below
 	session *session
-	stuck   chan struct{} // a token for each call left behind
+	stuck   chan struct{} // a token for each call that has not returned
 }
 
 // session holds the sockets, and the netlink family id at the time they were
@@ -86,7 +86,7 @@ func (k *System) drop() {
 	}
 }
 
-// do runs f with the sockets, alone, until the deadline.
+// do runs f with exclusive use of the sockets, and waits for it until the deadline.
 func (k *System) do(ctx context.Context, what string, f func(*session) error) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -127,7 +127,7 @@ func query[T any](ctx context.Context, k *System, what string, f func(*session) 
 }
 
 // bounded runs a call to the kernel, which cannot be interrupted. One that does
-// not return in time is left behind, its sockets closed.
+// not return in time is abandoned, and its sockets are closed.
 func bounded[T any](ctx context.Context, k *System, f func() (T, error)) (T, error) {
 	type result struct {
 		value T
@@ -217,7 +217,8 @@ func openSession(namespace string, family uint16) (*session, error) {
 	if cachedFamily.family == 0 {
 		// If moby/ipvs missed the family id, every service seems present, even
 		// this invalid one.
-		if m.IsServicePresent(&moby.Service{AddressFamily: unix.AF_INET, Protocol: 255, Address: net.IPv4zero, Netmask: netmask(false, 0)}) {
+		invalid := &moby.Service{AddressFamily: unix.AF_INET, Protocol: 255, Address: net.IPv4zero, Netmask: netmask(false, 0)}
+		if m.IsServicePresent(invalid) {
 			m.Close()
 			return nil, fmt.Errorf("moby/ipvs did not find IPVS, which is there: restart havend (systemctl restart havend)")
 		}
@@ -308,7 +309,7 @@ func (k *System) UpdateService(ctx context.Context, s Service) error {
 }
 
 // schedule runs a change that names a scheduler. If the kernel cannot load
-// the scheduler's module itself, schedule loads it and retries.
+// the scheduler's module itself, it loads the module and retries.
 func (k *System) schedule(ctx context.Context, what string, s Service, f func(*session, *moby.Service) error) error {
 	s = s.Normalize()
 	if err := s.check(); err != nil {
@@ -364,7 +365,9 @@ func (k *System) SetTimeouts(ctx context.Context, t config.IdleTimeouts) error {
 
 // Daemons implements [Kernel].
 func (k *System) Daemons(ctx context.Context) (Sync, error) {
-	return query(ctx, k, "list the synchronisation daemons of IPVS", func(x *session) (Sync, error) { return x.generic.daemons(x.family) })
+	return query(ctx, k, "list the synchronisation daemons of IPVS", func(x *session) (Sync, error) {
+		return x.generic.daemons(x.family)
+	})
 }
 
 // StartDaemon implements [Kernel].
@@ -385,7 +388,7 @@ func (k *System) StopDaemon(ctx context.Context, r Role) error {
 	})
 }
 
-// existing and missing map errno values to ErrExists and ErrMissing.
+// existing maps EEXIST to ErrExists.
 func existing(err error) error {
 	if errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("%w: %w", ErrExists, err)
@@ -393,6 +396,7 @@ func existing(err error) error {
 	return err
 }
 
+// missing maps the given errno values to ErrMissing.
 func missing(err error, numbers ...unix.Errno) error {
 	for _, n := range numbers {
 		if errors.Is(err, n) {

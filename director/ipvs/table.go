@@ -25,7 +25,13 @@ type Table struct {
 
 // New returns a Table for a kernel. Nothing is read yet.
 func New(k Kernel) *Table {
-	t := &Table{kernel: k, turn: make(chan struct{}, 1), started: map[Role]Daemon{}, interfaces: map[Role]string{}, interfaceState: interfaceState}
+	t := &Table{
+		kernel:         k,
+		turn:           make(chan struct{}, 1),
+		started:        map[Role]Daemon{},
+		interfaces:     map[Role]string{},
+		interfaceState: interfaceState,
+	}
 	t.turn <- struct{}{}
 	return t
 }
@@ -69,10 +75,12 @@ func (t *Table) Apply(ctx context.Context, want []Service, mine []config.Virtual
 		seen[s.Virtual] = true
 		normal = append(normal, s)
 	}
+
 	if err := t.lock(ctx); err != nil {
 		return nil, err
 	}
 	defer t.unlock()
+
 	var done Changes
 	failed := ServiceErrors{}
 	for pass := 0; ; pass++ {
@@ -186,11 +194,13 @@ func (t *Table) change(ctx context.Context, have, want []Service, todo []Change)
 			serves.set(s.Virtual, r, true)
 		}
 	}
+
 	failed = ServiceErrors{}
 	absent := map[config.Virtual]bool{}
 	for _, c := range todo {
 		v := c.Service.Virtual
-		if absent[v] || failed[v] != nil && len(serves[v]) > 0 && removesLastServer(serving[v], c) {
+		mustKeepServer := failed[v] != nil && len(serves[v]) > 0
+		if absent[v] || mustKeepServer && removesLastServer(serving[v], c) {
 			continue
 		}
 		if err := t.applyChange(ctx, c); err != nil {
@@ -242,7 +252,7 @@ func (t *Table) applyChange(ctx context.Context, c Change) error {
 // List reads the kernel's table, including the services of other programs.
 func (t *Table) List(ctx context.Context) ([]Service, error) { return t.kernel.List(ctx) }
 
-// SetTimeouts is that of the [Kernel].
+// SetTimeouts sets the kernel's idle timeouts; see [Kernel].
 func (t *Table) SetTimeouts(ctx context.Context, idle config.IdleTimeouts) error {
 	return t.kernel.SetTimeouts(ctx, idle)
 }

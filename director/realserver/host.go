@@ -231,7 +231,7 @@ func (c *change) commit() error {
 	return c.host.save(c.state)
 }
 
-// prepare saves the state and then, if quiet is set, raises the ARP settings.
+// prepare saves the state and then, if suppressARP is set, raises the ARP settings.
 func (c *change) prepare(quiet bool) error {
 	var loud []setting
 	lacks := c.lacks
@@ -309,7 +309,7 @@ func ParseAddress(text string) (netip.Addr, error) {
 		if !p.IsSingleIP() {
 			return netip.Addr{}, fmt.Errorf("%q: on lo it is a host address, because any other mask would make the whole net local: write %s", text, p.Addr())
 		}
-		a, err = p.Addr(), nil
+		return p.Addr(), checkAddress(p.Addr())
 	}
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("%q is not an IP address", text)
@@ -319,6 +319,7 @@ func ParseAddress(text string) (netip.Addr, error) {
 
 // checkAddress returns an error if an address cannot be put on lo.
 func checkAddress(a netip.Addr) error {
+	broadcast := netip.AddrFrom4([4]byte{255, 255, 255, 255})
 	switch {
 	case !a.IsValid():
 		return errors.New("no address is given")
@@ -328,7 +329,7 @@ func checkAddress(a netip.Addr) error {
 		return fmt.Errorf("%s: write the IPv4 address, %s", a, a.Unmap())
 	case a.IsLoopback():
 		return fmt.Errorf("%s is the loopback interface's own", a)
-	case a.IsUnspecified() || a.IsMulticast() || a.IsLinkLocalUnicast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
+	case a.IsUnspecified(), a.IsMulticast(), a.IsLinkLocalUnicast(), a == broadcast:
 		return fmt.Errorf("%s cannot be the address of a director", a)
 	}
 	return nil

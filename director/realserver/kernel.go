@@ -48,7 +48,8 @@ func (k kernel) add(a netip.Addr) error {
 	if a.Is4() {
 		x.Scope = unix.RT_SCOPE_HOST
 	}
-	return permission(wrap(k.AddAddress(x, func() (time.Duration, error) { return network.Forever, nil }), "add %s", prefix(a)))
+	err := k.AddAddress(x, func() (time.Duration, error) { return network.Forever, nil })
+	return permission(wrap(err, "add %s", prefix(a)))
 }
 
 func (k kernel) remove(x network.Address) error {

@@ -70,7 +70,8 @@ func (h *Host) lock() (unlock func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("record the addresses on lo: %w", err)
 	}
-	for end := time.Now().Add(lockTimeout); ; {
+	deadline := time.Now().Add(lockTimeout)
+	for {
 		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		switch {
 		case err == nil:
@@ -78,7 +79,7 @@ func (h *Host) lock() (unlock func(), err error) {
 		case !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR):
 			f.Close()
 			return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
-		case time.Now().After(end):
+		case time.Now().After(deadline):
 			f.Close()
 			return nil, fmt.Errorf("lock %s: another process has held it for %s", f.Name(), lockTimeout)
 		}

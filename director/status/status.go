@@ -169,7 +169,18 @@ func (s *Director) Count() (c Count) {
 	}
 	c.Servers = len(worst)
 	for _, is := range worst {
-		*[]*int{&c.Up, &c.Unproven, &c.Down, &c.Drained, &c.Disabled}[is]++
+		switch is {
+		case up:
+			c.Up++
+		case unproven:
+			c.Unproven++
+		case down:
+			c.Down++
+		case drained:
+			c.Drained++
+		case disabled:
+			c.Disabled++
+		}
 	}
 	return c
 }

@@ -175,7 +175,11 @@ func (k *Kernel) checkService(s ipvs.Service) error {
 	if !slices.Contains(known, s.Scheduler) {
 		return &ipvs.MissingError{Module: "ip_vs_" + s.Scheduler}
 	}
-	if s.Bits < 1 || s.Bits > 128 || !s.Is6() && s.Bits > 32 {
+	maxBits := 32
+	if s.Is6() {
+		maxBits = 128
+	}
+	if s.Bits < 1 || s.Bits > maxBits {
 		return unix.EINVAL
 	}
 	return nil
@@ -226,7 +230,7 @@ func (k *Kernel) DeleteService(ctx context.Context, v config.Virtual) error {
 	})
 }
 
-// server finds a service and the place of a server in it; -1: it is not there.
+// server finds a service and the index of a server in it, which is -1 if the server is missing.
 func (k *Kernel) server(v config.Virtual, a netip.AddrPort) (*ipvs.Service, int, error) {
 	s := k.find(v)
 	if s == nil {
