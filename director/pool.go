@@ -339,13 +339,14 @@ func (p *pool) updateQuorum(live int, d *decision) {
 
 	repeat := p.lost && p.reportAgain
 	neverReached := !p.lost && p.settled && len(p.members) > 0
+	reportLoss := was || repeat || neverReached
 	switch {
 	case p.serving && !was && p.lost:
 		d.events = append(d.events, Event{
 			Kind: EventQuorumUp, Level: config.AlertInfo,
 			Text: fmt.Sprintf("%s has enough servers again: weight %d of a quorum of %d", p.virtual, live, q),
 		})
-	case !p.serving && (was || repeat || neverReached):
+	case !p.serving && reportLoss:
 		p.lost = true
 		d.events = append(d.events, Event{
 			Kind: EventQuorumDown, Level: config.AlertError,

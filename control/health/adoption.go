@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"slices"
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
