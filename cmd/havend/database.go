@@ -49,7 +49,7 @@ func (d *daemon) replicate(e protocol.Replicate) {
 	d.databases.Assign(e.Group, e.Resource, e.Task)
 }
 
-// Database implements control.DatabaseKeeper.
+// Database implements server.DatabaseManager.
 func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (control.DatabaseAnswer, error) {
 	switch r.Action {
 	case control.DatabaseRestart:

@@ -181,5 +181,5 @@ func (x *directorSet) firstInterface() (string, error) {
 	return director.FirstInterface(c, x.source.Node)
 }
 
-// Directors implements control.Daemon.
+// Directors implements server.Daemon.
 func (d *daemon) Directors() []status.Director { return d.censor.directors(d.directors.Status()) }

@@ -49,7 +49,7 @@ func (d *daemon) problemsWithoutGroups() []health.Problem {
 }
 
 // lastAlive returns when the previous daemon was last known to run, in Unix milliseconds, or 0.
-// control.Journal.Persist keeps the time of its file current.
+// server.Journal.Persist keeps the time of its file current.
 func (d *daemon) lastAlive() int64 {
 	info, err := os.Stat(d.historyFile())
 	if err != nil {
