@@ -14,8 +14,8 @@ import (
 // attempt records why one probe did not reach its server. It travels in the probe's context,
 // because the protocols and their libraries flatten errors to strings.
 type attempt struct {
-	absent atomic.Bool // nothing listens at the address, or the source address is not on this node
-	unable atomic.Bool // see process.IsShortage
+	noListener       atomic.Bool // nothing listens at the address, or the source address is not on this node
+	resourceShortage atomic.Bool // see process.IsShortage
 }
 
 type attemptKey struct{}
@@ -26,18 +26,18 @@ func noteError(ctx context.Context, err error) {
 	switch {
 	case !ok || err == nil:
 	case process.IsShortage(err):
-		a.unable.Store(true)
+		a.resourceShortage.Store(true)
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.EADDRNOTAVAIL), errors.Is(err, syscall.ENETUNREACH):
-		a.absent.Store(true)
+		a.noListener.Store(true)
 	}
 }
 
-// try runs one probe. absent is true if it failed because nothing listens at its address.
-func try(ctx context.Context, p Probe) (v Result, absent bool) {
+// runAttempt runs one probe. absent is true if it failed because nothing listens at its address.
+func runAttempt(ctx context.Context, p Probe) (v Result, absent bool) {
 	var a attempt
 	v = p.Probe(context.WithValue(ctx, attemptKey{}, &a))
-	v.Unable = !v.OK && (v.Unable || a.unable.Load())
-	return v, !v.OK && a.absent.Load()
+	v.Unable = !v.OK && (v.Unable || a.resourceShortage.Load())
+	return v, !v.OK && a.noListener.Load()
 }
 
 // firstListener probes the first of several addresses at which something listens.
@@ -72,7 +72,7 @@ func (f *firstListener) Probe(ctx context.Context) (v Result) {
 	var tried []string
 	for i, p := range f.probes {
 		var absent bool
-		v, absent = try(ctx, p)
+		v, absent = runAttempt(ctx, p)
 		if v.OK {
 			return v
 		}

@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// maxAnswer is how many bytes one probe reads at most.
-	maxAnswer = 1 << 20
+	// maxResponseBytes is how many bytes one probe reads at most.
+	maxResponseBytes = 1 << 20
 	// maxLine is the longest line a probe reads.
 	maxLine = 64 << 10
 )
 
-// errTooMuch aborts an answer that exceeds maxAnswer.
-var errTooMuch = errors.New("the server has sent more than 1 MiB and did not stop")
+// errResponseTooLarge aborts an answer that exceeds maxResponseBytes.
+var errResponseTooLarge = errors.New("the server has sent more than 1 MiB and did not stop")
 
 // dial connects to a target over TCP. The connection has the deadline of ctx, and
-// reading from it fails after maxAnswer bytes: a hostile server can only
+// reading from it fails after maxResponseBytes bytes: a hostile server can only
 // use up its own timeout. The caller closes it.
 func dial(ctx context.Context, t Target) (net.Conn, error) {
 	to, err := endpoint(t)
@@ -45,7 +45,7 @@ func dialTo(ctx context.Context, network string, to netip.AddrPort, source netip
 			return nil, err
 		}
 	}
-	return newLimited(ctx, conn), nil
+	return newLimitedConn(ctx, conn), nil
 }
 
 // connect opens a connection without limits.
@@ -63,48 +63,48 @@ func connect(ctx context.Context, network string, to netip.AddrPort, source neti
 	return conn, err
 }
 
-// limited is a connection with a read limit. Blocked calls return when its
+// limitedConn is a connection with a read limit. Blocked calls return when its
 // context ends.
-type limited struct {
+type limitedConn struct {
 	net.Conn
-	left  int
-	leave func() bool
-	note  func(error)
+	remaining    int
+	stopWatching func() bool
+	onError      func(error)
 }
 
-// newLimited limits what is read from conn to maxAnswer.
-func newLimited(ctx context.Context, conn net.Conn) net.Conn {
+// newLimitedConn limits what is read from conn to maxResponseBytes.
+func newLimitedConn(ctx context.Context, conn net.Conn) net.Conn {
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	return &limited{
-		Conn:  conn,
-		left:  maxAnswer,
-		leave: stop,
-		note:  func(err error) { noteError(ctx, err) },
+	return &limitedConn{
+		Conn:         conn,
+		remaining:    maxResponseBytes,
+		stopWatching: stop,
+		onError:      func(err error) { noteError(ctx, err) },
 	}
 }
 
-func (l *limited) Close() error {
-	l.leave()
+func (l *limitedConn) Close() error {
+	l.stopWatching()
 	return l.Conn.Close()
 }
 
-func (l *limited) Read(b []byte) (int, error) {
-	if l.left <= 0 {
-		return 0, errTooMuch
+func (l *limitedConn) Read(b []byte) (int, error) {
+	if l.remaining <= 0 {
+		return 0, errResponseTooLarge
 	}
-	if len(b) > l.left {
-		b = b[:l.left]
+	if len(b) > l.remaining {
+		b = b[:l.remaining]
 	}
 	n, err := l.Conn.Read(b)
-	l.note(err) // over UDP, this is where a refusal shows
-	l.left -= n
+	l.onError(err) // over UDP, this is where a refusal shows
+	l.remaining -= n
 	return n, err
 }
 
-// explain turns an error into the reason for a failed probe. It rewords
+// describeError turns an error into the reason for a failed probe. It rewords
 // common errors and omits addresses, which the status already shows.
-func explain(err error) string {
-	var unknown *net.OpError
+func describeError(err error) string {
+	var opErr *net.OpError
 	switch {
 	case err == nil:
 		return ""
@@ -124,8 +124,8 @@ func explain(err error) string {
 		return "this node has no file descriptors left for the check"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "the server has closed the connection"
-	case errors.As(err, &unknown) && unknown.Err != nil:
-		return fmt.Sprintf("%s: %s", unknown.Op, unknown.Err)
+	case errors.As(err, &opErr) && opErr.Err != nil:
+		return fmt.Sprintf("%s: %s", opErr.Op, opErr.Err)
 	}
 	return err.Error()
 }

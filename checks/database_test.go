@@ -228,7 +228,7 @@ func saying(text []byte) net.Conn {
 	return here
 }
 
-// FuzzDatabases feeds arbitrary server output to mysqlWire, pgStartup and both drivers.
+// FuzzDatabases feeds arbitrary server output to mysqlConn, pgStartup and both drivers.
 func FuzzDatabases(f *testing.F) {
 	f.Add(mysqlGreeting, 3)
 	f.Add(append(bytes.Clone(mysqlGreeting), mysqlPacket(2, "\xff\x15\x04#28000no")...), 7)
@@ -247,11 +247,11 @@ func FuzzDatabases(f *testing.F) {
 	f.Add([]byte("R\x00\x00\x00\x08\x00\x00\x00\x05"), 1)
 	f.Add([]byte("v\x00\x00\x00\x04R\x00\x00\x00\x08\x00\x00\x00\x00"), 1)
 	f.Fuzz(func(t *testing.T, stream []byte, size int) {
-		var w mysqlWire
+		var w mysqlConn
 		var err error
 		for rest := stream; len(rest) > 0 && err == nil; {
 			n := min(max(size, 1), len(rest))
-			err = w.follow(rest[:n])
+			err = w.scanPackets(rest[:n])
 			rest = rest[n:]
 		}
 		// For comparison, parse the stream in one piece.
@@ -280,9 +280,9 @@ func FuzzDatabases(f *testing.F) {
 		}
 		conf := my.(*mysqlProbe).conf.Clone()
 		conf.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return &mysqlWire{Conn: newLimited(ctx, saying(stream))}, nil
+			return &mysqlConn{Conn: newLimitedConn(ctx, saying(stream))}, nil
 		}
-		if err := my.(*mysqlProbe).talk(ctx, conf); err == nil && len(stream) < len(mysqlGreeting) {
+		if err := my.(*mysqlProbe).loginAndQuery(ctx, conf); err == nil && len(stream) < len(mysqlGreeting) {
 			t.Errorf("MySQL up after %q", stream)
 		}
 		here := saying(stream)
@@ -291,7 +291,7 @@ func FuzzDatabases(f *testing.F) {
 			t:  Target{Check: config.HealthCheck{Type: config.CheckPgSQL, Login: "x", Send: "select 1"}},
 			to: netip.MustParseAddrPort("127.0.0.1:5432"),
 		}
-		if err := p.talk(ctx, newLimited(ctx, here), ""); err == nil && !bytes.ContainsRune(stream, 'D') {
+		if err := p.loginAndQuery(ctx, newLimitedConn(ctx, here), ""); err == nil && !bytes.ContainsRune(stream, 'D') {
 			t.Errorf("a row in %q", stream)
 		}
 		if ctx.Err() != nil {

@@ -15,21 +15,21 @@ import (
 // datagrams are truncated.
 const maxDatagram = 8 << 10
 
-// datagramAsk sends a UDP packet and waits for an answer. In case of loss it
+// exchangeDatagram sends a UDP packet and waits for an answer. In case of loss it
 // resends after one and two thirds of the time that ctx has left; the first
 // answer decides. accept gets each datagram and returns answer = false for an
 // unrelated one, such as a late or forged reply. Its error is reported if no
 // real answer arrives.
-func datagramAsk(ctx context.Context, conn net.Conn, packet []byte, accept func([]byte) (answer bool, err error)) error {
+func exchangeDatagram(ctx context.Context, conn net.Conn, packet []byte, accept func([]byte) (answer bool, err error)) error {
 	start := time.Now()
-	whole := process.Remaining(ctx)
+	timeout := process.Remaining(ctx)
 	var stray error
 	buf := make([]byte, maxDatagram)
 	for try := 1; try <= 3; try++ {
 		if _, err := conn.Write(packet); err != nil {
 			return err
 		}
-		until := start.Add(whole * time.Duration(try) / 3)
+		until := start.Add(timeout * time.Duration(try) / 3)
 		for {
 			if err := conn.SetReadDeadline(until); err != nil {
 				return err
@@ -60,5 +60,5 @@ func noAnswerError(err, stray error) error {
 	if stray == nil {
 		return err
 	}
-	return fmt.Errorf("%s, only unrelated packets: %s", explain(err), stray.Error())
+	return fmt.Errorf("%s, only unrelated packets: %s", describeError(err), stray.Error())
 }

@@ -29,7 +29,7 @@ func (d *dialogue) writeLine(line string) error {
 		return errors.New("nothing was sent: there is a line end in the login, the password or what is to be sent")
 	}
 	if _, err := io.WriteString(d.w, line+"\r\n"); err != nil {
-		return step("sending a command", err)
+		return stepError("sending a command", err)
 	}
 	return nil
 }
@@ -38,7 +38,7 @@ func (d *dialogue) writeLine(line string) error {
 func (d *dialogue) readLine(what string) (string, error) {
 	line, err := readLine(d.r)
 	if err != nil {
-		return "", step("waiting for "+what, err)
+		return "", stepError("waiting for "+what, err)
 	}
 	return line, nil
 }
@@ -58,7 +58,7 @@ func (d *dialogue) readReply(what string) (reply, error) {
 		return reply{}, err
 	}
 	r := reply{text: line}
-	code, more, ok := replyLine(line)
+	code, more, ok := parseReplyLine(line)
 	if !ok {
 		return reply{}, fmt.Errorf("%s is %s, not a reply of this protocol", what, excerpt([]byte(line)))
 	}
@@ -68,15 +68,15 @@ func (d *dialogue) readReply(what string) (reply, error) {
 		if err != nil {
 			return reply{}, err
 		}
-		if next, still, ok := replyLine(line); ok && next == code {
+		if next, still, ok := parseReplyLine(line); ok && next == code {
 			more = still
 		}
 	}
 	return r, nil
 }
 
-// replyLine returns the code of one line, and whether more lines follow.
-func replyLine(line string) (code int, more, ok bool) {
+// parseReplyLine returns the code of one line, and whether more lines follow.
+func parseReplyLine(line string) (code int, more, ok bool) {
 	if len(line) < 3 {
 		return 0, false, false
 	}
@@ -111,8 +111,8 @@ func (d *dialogue) expect(what string, code int) error {
 	return nil
 }
 
-// step describes the error of one step of a probe.
-func step(what string, err error) error { return fmt.Errorf("%s: %s", what, explain(err)) }
+// stepError describes the error of one step of a probe.
+func stepError(what string, err error) error { return fmt.Errorf("%s: %s", what, describeError(err)) }
 
 // dialFunc connects to the server of a check; its result is limited as dial's.
 type dialFunc func(context.Context) (net.Conn, error)
@@ -130,9 +130,9 @@ func dialogueProbe(dial dialFunc, talk func(*dialogue, net.Conn) error) Probe {
 	})
 }
 
-// plain returns the dialer for a check without TLS. It rejects verify, which
+// plainDialer returns the dialer for a check without TLS. It rejects verify, which
 // would have no effect.
-func plain(t Target) (dialFunc, error) {
+func plainDialer(t Target) (dialFunc, error) {
 	if t.Check.Verify {
 		return nil, fmt.Errorf("verify: the %s check does not speak TLS, so there is no certificate", t.Check.Type)
 	}
@@ -142,8 +142,8 @@ func plain(t Target) (dialFunc, error) {
 	return func(ctx context.Context) (net.Conn, error) { return dial(ctx, t) }, nil
 }
 
-// secured returns the dialer for a check with implicit TLS.
-func secured(t Target) (dialFunc, error) {
+// tlsDialer returns the dialer for a check with implicit TLS.
+func tlsDialer(t Target) (dialFunc, error) {
 	if _, err := endpoint(t); err != nil {
 		return nil, err
 	}

@@ -470,10 +470,10 @@ func FuzzDialogues(f *testing.F) {
 				t.Errorf("%s: the reason has %d bytes", name, len(err.Error()))
 			}
 		}
-		talk("smtp", "250", func(d *dialogue) error { return smtpTalk(d, "x") })
-		talk("pop", "+OK", func(d *dialogue) error { return popTalk(d, "a", "b") })
-		talk("imap", "* ", func(d *dialogue) error { return imapTalk(d, "a", "b") })
-		talk("nntp", "2", func(d *dialogue) error { return nntpTalk(d, "a", "b") })
+		talk("smtp", "250", func(d *dialogue) error { return checkSMTP(d, "x") })
+		talk("pop", "+OK", func(d *dialogue) error { return checkPOP(d, "a", "b") })
+		talk("imap", "* ", func(d *dialogue) error { return checkIMAP(d, "a", "b") })
+		talk("nntp", "2", func(d *dialogue) error { return checkNNTP(d, "a", "b") })
 		talk("ftp", "230", func(d *dialogue) error { return ftpLogin(d, "a", "b") })
 		talk("ftp", "226", func(d *dialogue) error {
 			_, err := ftpFetch(d, "x", func(p uint16) (net.Conn, error) {
@@ -487,7 +487,7 @@ func FuzzDialogues(f *testing.F) {
 			return err
 		})
 		talk("redis", "PONG", func(d *dialogue) error {
-			return redisTalk(d, "", "", []string{"PING"}, none)
+			return checkRedis(d, "", "", []string{"PING"}, none)
 		})
 		if a, err := readSIP(bufio.NewReader(bytes.NewReader(text))); err == nil && (a.code < 100 || a.code > 699) {
 			t.Errorf("sip: the code %d", a.code)

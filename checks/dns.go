@@ -33,7 +33,7 @@ type dnsProbe struct {
 }
 
 func prepareDNS(t Target, _ Options) (Probe, error) {
-	if _, err := plain(t); err != nil {
+	if _, err := plainDialer(t); err != nil {
 		return nil, err
 	}
 	to, err := endpoint(t)
@@ -81,11 +81,11 @@ func (p *dnsProbe) Probe(ctx context.Context) Result {
 	if err == nil && answer.Truncated {
 		answer, err = p.exchange(ctx, "tcp", q)
 		if err != nil {
-			err = step("asked again over TCP, because the answer was truncated", err)
+			err = stepError("asked again over TCP, because the answer was truncated", err)
 		}
 	}
 	if err != nil {
-		return failed("%s: %s", p.question(), explain(err))
+		return failed("%s: %s", p.question(), describeError(err))
 	}
 	if err := p.validate(answer); err != nil {
 		return failed("%s: %s", p.question(), err)
@@ -107,18 +107,18 @@ func (p *dnsProbe) exchange(ctx context.Context, network string, q *dns.Msg) (*d
 	defer conn.Close()
 	var answer *dns.Msg
 	if network == "udp" {
-		err := datagramAsk(ctx, conn, packet, func(b []byte) (bool, error) {
-			a, err := dnsAnswer(q, b)
+		err := exchangeDatagram(ctx, conn, packet, func(b []byte) (bool, error) {
+			a, err := parseDNSResponse(q, b)
 			answer = a
 			return err == nil, err
 		})
 		return answer, err
 	}
-	return dnsStream(q, packet, conn)
+	return exchangeDNSOverTCP(q, packet, conn)
 }
 
-// dnsStream asks over TCP.
-func dnsStream(q *dns.Msg, packet []byte, conn net.Conn) (*dns.Msg, error) {
+// exchangeDNSOverTCP asks over TCP.
+func exchangeDNSOverTCP(q *dns.Msg, packet []byte, conn net.Conn) (*dns.Msg, error) {
 	// The library's framing allocates at most 64 KiB.
 	c := &dns.Conn{Conn: conn}
 	if _, err := c.Write(packet); err != nil {
@@ -128,11 +128,11 @@ func dnsStream(q *dns.Msg, packet []byte, conn net.Conn) (*dns.Msg, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dnsAnswer(q, b)
+	return parseDNSResponse(q, b)
 }
 
-// dnsAnswer unpacks an answer to a question; anything else is an error.
-func dnsAnswer(q *dns.Msg, b []byte) (*dns.Msg, error) {
+// parseDNSResponse unpacks an answer to a question; anything else is an error.
+func parseDNSResponse(q *dns.Msg, b []byte) (*dns.Msg, error) {
 	a := new(dns.Msg)
 	err := a.Unpack(b)
 	// A truncated packet may still have a complete header and question.

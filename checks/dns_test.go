@@ -128,7 +128,7 @@ func FuzzDNS(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		a, err := dnsAnswer(q, b)
+		a, err := parseDNSResponse(q, b)
 		if err != nil {
 			return
 		}

@@ -22,7 +22,7 @@ const (
 
 // Engine probes a set of targets. Its methods may be called from any goroutine.
 type Engine struct {
-	o       Options
+	options Options
 	prepare func(Target, Options) (Probe, error)
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -30,31 +30,31 @@ type Engine struct {
 	changed chan struct{} // there are changes to report
 	running sync.WaitGroup
 
-	mu         sync.Mutex
-	targets    map[string]*target
-	due        queue
-	network    limiter
-	program    limiter
-	unreported []*target             // targets with an unreported change, in order; each at most once
-	seats      map[time.Duration]int // how many offsets have been assigned, per interval
-	stats      Stats
+	mu           sync.Mutex
+	targets      map[string]*target
+	due          queue
+	network      limiter
+	program      limiter
+	unreported   []*target             // targets with an unreported change, in order; each at most once
+	offsetCounts map[time.Duration]int // how many offsets have been assigned, per interval
+	stats        Stats
 }
 
 // target is the state of one Target. The engine's lock guards it, except for
 // the probes, which belong to the probing goroutine.
 type target struct {
 	Target
-	key    string
-	state  state
-	full   Probe // nil: not prepared yet
-	simple Probe // only connects
+	key         string
+	state       state
+	full        Probe // nil: not prepared yet
+	connectOnly Probe // only connects
 
 	due      time.Time // when it is probed next
 	nextSlot time.Time // its next regular slot
 	index    int       // in the queue; -1: it is not there
-	end      context.CancelFunc
+	cancel   context.CancelFunc
 	busy     bool // it is being probed, or waits for a slot in its limiter
-	gone     bool
+	removed  bool
 	retry    bool // Retry was called while it was not queued
 }
 
@@ -72,22 +72,22 @@ func newEngine(o Options, prepare func(Target, Options) (Probe, error)) *Engine 
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	if o.AtOnce <= 0 {
-		o.AtOnce = defaultAtOnce()
+	if o.MaxConcurrent <= 0 {
+		o.MaxConcurrent = defaultMaxConcurrent()
 	}
-	if o.ProgramsAtOnce <= 0 {
-		o.ProgramsAtOnce = 32
+	if o.MaxConcurrentPrograms <= 0 {
+		o.MaxConcurrentPrograms = 32
 	}
 
 	e := &Engine{
-		o:       o,
-		prepare: prepare,
-		wake:    make(chan struct{}, 1),
-		changed: make(chan struct{}, 1),
-		targets: map[string]*target{},
-		network: limiter{slots: o.AtOnce},
-		program: limiter{slots: o.ProgramsAtOnce},
-		seats:   map[time.Duration]int{},
+		options:      o,
+		prepare:      prepare,
+		wake:         make(chan struct{}, 1),
+		changed:      make(chan struct{}, 1),
+		targets:      map[string]*target{},
+		network:      limiter{slots: o.MaxConcurrent},
+		program:      limiter{slots: o.MaxConcurrentPrograms},
+		offsetCounts: map[time.Duration]int{},
 	}
 	e.ctx, e.stop = context.WithCancel(context.Background())
 	e.running.Go(e.schedule)
@@ -132,11 +132,11 @@ func (e *Engine) Set(targets []Target) {
 	for _, k := range keys {
 		wanted[k] = true
 	}
-	left := map[string]Health{}
+	removed := map[string]Health{}
 	for k, t := range e.targets {
 		if !wanted[k] {
 			e.remove(t)
-			left[t.Target.keyWithoutTiming()] = t.state.health
+			removed[t.Target.keyWithoutTiming()] = t.state.health
 		}
 	}
 
@@ -148,13 +148,13 @@ func (e *Engine) Set(targets []Target) {
 		}
 		t := &target{Target: targets[i], key: k, index: -1}
 		t.state.health = Health{Since: now, Weight: NoWeight}
-		if e.o.AssumeUp {
+		if e.options.AssumeUp {
 			t.state.health.Known = true
 			t.state.health.Up = true
 			t.state.health.Passed = now
 		}
-		if len(left) > 0 {
-			if h, ok := left[t.Target.keyWithoutTiming()]; ok {
+		if len(removed) > 0 {
+			if h, ok := removed[t.Target.keyWithoutTiming()]; ok {
 				t.state.health = h
 			}
 		}
@@ -169,10 +169,10 @@ func (e *Engine) Set(targets []Target) {
 // spread the offsets evenly as targets come and go.
 func (e *Engine) pickOffset(t *target, now time.Time, within time.Duration) {
 	interval := t.interval()
-	n := e.seats[interval]
-	e.seats[interval] = n + 1
+	n := e.offsetCounts[interval]
+	e.offsetCounts[interval] = n + 1
 	_, part := math.Modf(float64(n) * (math.Phi - 1))
-	if e.o.Eager {
+	if e.options.Eager {
 		within = 0
 	}
 	t.nextSlot = now.Add(time.Duration(part * float64(interval)))
@@ -182,12 +182,12 @@ func (e *Engine) pickOffset(t *target, now time.Time, within time.Duration) {
 
 func (e *Engine) remove(t *target) {
 	delete(e.targets, t.key)
-	t.gone = true
+	t.removed = true
 	if t.index >= 0 {
 		heap.Remove(&e.due, t.index)
 	}
-	if t.end != nil {
-		t.end()
+	if t.cancel != nil {
+		t.cancel()
 	}
 	if !t.busy {
 		t.closeProbes()
@@ -285,55 +285,55 @@ func (e *Engine) admit(t *target) {
 		return
 	}
 	l.taken++
-	e.begin(t)
+	e.startProbe(t)
 }
 
-// begin starts a probe that has a slot. It does nothing once the engine is
+// startProbe starts a probe that has a slot. It does nothing once the engine is
 // closed, because Close is waiting for the goroutines.
-func (e *Engine) begin(t *target) {
+func (e *Engine) startProbe(t *target) {
 	if e.ctx.Err() != nil {
 		return
 	}
 	e.stats.Probes++
 	e.stats.Lateness.add(time.Since(t.due))
 	began := time.Now()
-	ctx, end := context.WithDeadline(e.ctx, began.Add(t.timeout()))
-	t.end = end
-	simple := t.state.simple(t.Check)
-	e.running.Go(func() { e.probe(ctx, t, simple, began) })
+	ctx, cancel := context.WithDeadline(e.ctx, began.Add(t.timeout()))
+	t.cancel = cancel
+	connectOnly := t.state.nextIsConnectOnly(t.Check)
+	e.running.Go(func() { e.probe(ctx, t, connectOnly, began) })
 }
 
 // probe runs one probe, records its result and schedules the next one.
-func (e *Engine) probe(ctx context.Context, t *target, simple bool, began time.Time) {
-	v := e.runProbe(ctx, t, simple)
+func (e *Engine) probe(ctx context.Context, t *target, connectOnly bool, began time.Time) {
+	result := e.runProbe(ctx, t, connectOnly)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	t.end()
-	t.end = nil
+	t.cancel()
+	t.cancel = nil
 	t.busy = false
 	e.releaseSlot(e.limiterOf(t))
-	if t.gone || e.ctx.Err() != nil {
+	if t.removed || e.ctx.Err() != nil {
 		t.closeProbes()
 		return
 	}
-	if !v.OK {
+	if !result.OK {
 		e.stats.Failed++
 	}
 
 	now := time.Now()
 	check := t.Check
-	undecided := e.o.Eager && !t.state.health.Known
+	undecided := e.options.Eager && !t.state.health.Known
 	if undecided {
 		check.Rise = 1
 	}
-	changed, again := t.state.take(v, simple, check, now, now.Sub(began))
+	changed, retry := t.state.record(result, connectOnly, check, now, now.Sub(began))
 
 	for !t.nextSlot.After(now) {
 		t.nextSlot = t.nextSlot.Add((now.Sub(t.nextSlot)/t.interval() + 1) * t.interval())
 	}
 	mayHang := t.state.health.Up && t.state.failures > 0 && now.Sub(began) >= t.interval()
 	switch {
-	case again:
+	case retry:
 		t.due = now.Add(max(t.Check.RetryDelay, 0))
 	case undecided && !changed:
 		t.due = now.Add(firstProbeWithin / time.Duration(max(check.Fall, 1)))
@@ -355,37 +355,37 @@ func (e *Engine) probe(ctx context.Context, t *target, simple bool, began time.T
 		}
 		return
 	}
-	e.await(t)
+	e.enqueue(t)
 }
 
 // runProbe runs one probe. A library may panic on a malformed answer; that fails
 // the probe instead of crashing the daemon.
-func (e *Engine) runProbe(ctx context.Context, t *target, simple bool) (v Result) {
+func (e *Engine) runProbe(ctx context.Context, t *target, connectOnly bool) (result Result) {
 	defer func() {
 		if r := recover(); r != nil {
-			e.o.Log.Error("a check panicked on the server's answer; the probe counts as failed",
+			e.options.Log.Error("a check panicked on the server's answer; the probe counts as failed",
 				"check", t.Check.Type, "server", t.Server, "panic", r, "stack", string(debug.Stack()))
-			v = failed("the check itself crashed: %v", r)
+			result = failed("the check itself crashed: %v", r)
 		}
 	}()
 	p := &t.full
 	prepare := e.prepare
-	if simple {
-		p, prepare = &t.simple, prepareSimple
+	if connectOnly {
+		p, prepare = &t.connectOnly, prepareConnectOnly
 	}
 	if *p == nil {
-		made, err := prepareTarget(t.Target, e.o, prepare)
+		prepared, err := prepareTarget(t.Target, e.options, prepare)
 		if err != nil {
 			return failed("the check cannot be set up: %v", err) // retried next time: a missing file may appear
 		}
-		*p = made
+		*p = prepared
 	}
-	v, _ = try(ctx, *p)
-	return v
+	result, _ = runAttempt(ctx, *p)
+	return result
 }
 
-// await puts a target back into the queue.
-func (e *Engine) await(t *target) {
+// enqueue puts a target back into the queue.
+func (e *Engine) enqueue(t *target) {
 	heap.Push(&e.due, t)
 	if t.index == 0 {
 		e.wakeUp()
@@ -398,12 +398,12 @@ func (e *Engine) releaseSlot(l *limiter) {
 		t := l.waiting[0]
 		l.waiting[0] = nil
 		l.waiting = l.waiting[1:]
-		if t.gone {
+		if t.removed {
 			t.busy = false
 			t.closeProbes()
 			continue
 		}
-		e.begin(t)
+		e.startProbe(t)
 		return
 	}
 	l.waiting = nil
@@ -429,21 +429,21 @@ func (e *Engine) report() {
 			e.unreported = e.unreported[1:]
 			key := t.key
 			health := t.state.health
-			gone := t.gone
+			gone := t.removed
 			e.mu.Unlock()
 			if gone {
 				continue
 			}
-			if e.o.Changed != nil {
-				e.o.Changed(key, health)
+			if e.options.Changed != nil {
+				e.options.Changed(key, health)
 			}
 			e.mu.Lock()
-			if !t.gone {
+			if !t.removed {
 				if t.retry {
 					t.due = time.Now()
 					t.retry = false
 				}
-				e.await(t)
+				e.enqueue(t)
 			}
 			e.mu.Unlock()
 		}
@@ -467,7 +467,7 @@ func (t *target) timeout() time.Duration {
 
 func (t *target) closeProbes() {
 	closeProbe(t.full)
-	closeProbe(t.simple)
+	closeProbe(t.connectOnly)
 }
 
 // keyWithoutTiming returns the target's key without its times and counts.

@@ -286,7 +286,7 @@ func TestConnects(t *testing.T) {
 		now := time.Now()
 		var word []byte
 		for _, ok := range "++++++---+++++" {
-			simple := st.simple(c)
+			simple := st.nextIsConnectOnly(c)
 			kind := byte('W')
 			if simple {
 				kind = 'c'
@@ -296,7 +296,7 @@ func TestConnects(t *testing.T) {
 			if ok == '-' {
 				v = failed("no")
 			}
-			st.take(v, simple, c, now, 0)
+			st.record(v, simple, c, now, 0)
 		}
 		// One full probe (W), then three connect-only probes (c). After a failure, all
 		// probes are full until one passes.
@@ -415,7 +415,7 @@ func TestAtOnce(t *testing.T) {
 			<-ctx.Done()
 			return failed("no answer in time")
 		})
-		e := s.engine(Options{AtOnce: 4})
+		e := s.engine(Options{MaxConcurrent: 4})
 		defer e.Close()
 		targets := targetsOf(20, aCheck(nil))
 		e.Set(targets)
@@ -446,7 +446,7 @@ func TestProgramsHaveTheirOwnLimit(t *testing.T) {
 			}
 			return passed()
 		})
-		e := s.engine(Options{AtOnce: 1, ProgramsAtOnce: 1})
+		e := s.engine(Options{MaxConcurrent: 1, MaxConcurrentPrograms: 1})
 		defer e.Close()
 		targets := targetsOf(20, aCheck(nil))
 		for i := range 10 {
@@ -633,7 +633,7 @@ func TestClose(t *testing.T) {
 			<-ctx.Done()
 			return failed("ended")
 		})
-		e := s.engine(Options{AtOnce: 3})
+		e := s.engine(Options{MaxConcurrent: 3})
 		e.Set(targetsOf(10, aCheck(nil)))
 		pass(time.Second)
 		e.Close()

@@ -25,7 +25,7 @@ type ftpProbe struct {
 }
 
 func prepareFTP(t Target, _ Options) (Probe, error) {
-	dial, err := plain(t)
+	dial, err := plainDialer(t)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func ftpFetch(d *dialogue, file string, open func(port uint16) (net.Conn, error)
 	}
 	data, err := open(port)
 	if err != nil {
-		return nil, step(fmt.Sprintf("the data connection to port %d", port), err)
+		return nil, stepError(fmt.Sprintf("the data connection to port %d", port), err)
 	}
 	defer data.Close()
 	if err := d.writeLine("RETR " + file); err != nil {
@@ -134,10 +134,10 @@ func ftpFetch(d *dialogue, file string, open func(port uint16) (net.Conn, error)
 	}
 	text, err := io.ReadAll(data)
 	switch {
-	case errors.Is(err, errTooMuch):
+	case errors.Is(err, errResponseTooLarge):
 		return nil, fmt.Errorf("the file %s has more than 1 MiB: a check needs a small one", file)
 	case err != nil:
-		return nil, step("reading the file "+file, err)
+		return nil, stepError("reading the file "+file, err)
 	}
 	data.Close()
 	return text, d.expect("the end of RETR "+file, 226)
@@ -188,7 +188,7 @@ func epsvPort(text string) (uint16, bool) {
 	if rest[1] != bar || rest[2] != bar || rest[len(rest)-1] != bar {
 		return 0, false
 	}
-	return port(rest[3 : len(rest)-1])
+	return parsePort(rest[3 : len(rest)-1])
 }
 
 // pasvPort is the port of "227 … (h1,h2,h3,h4,p1,p2)"; some servers leave out the brackets.
@@ -216,7 +216,7 @@ func pasvPort(text string) (uint16, bool) {
 	return uint16(high<<8 | low), high|low != 0
 }
 
-func port(s string) (uint16, bool) {
+func parsePort(s string) (uint16, bool) {
 	n, err := strconv.ParseUint(s, 10, 16)
 	return uint16(n), err == nil && n != 0
 }

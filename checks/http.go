@@ -66,7 +66,7 @@ type httpProbe struct {
 	first   page
 	request []byte
 	tls     *tls.Config // for pages of https of the server itself
-	status  []span
+	status  []statusRange
 	match   matcher
 	hash    func() hash.Hash
 	digest  []byte
@@ -81,8 +81,8 @@ type page struct {
 	path   string // with the query
 }
 
-// span is an inclusive range of status codes.
-type span struct{ from, to int }
+// statusRange is an inclusive range of status codes.
+type statusRange struct{ from, to int }
 
 func prepareHTTP(t Target, _ Options) (Probe, error) {
 	c := t.Check
@@ -112,10 +112,10 @@ func prepareHTTP(t Target, _ Options) (Probe, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !token(c.Method) {
+	if !isToken(c.Method) {
 		return nil, fmt.Errorf("method %q is not an HTTP method", c.Method)
 	}
-	p.request = p.write(p.first)
+	p.request = p.buildRequest(p.first)
 	return p, nil
 }
 
@@ -141,7 +141,7 @@ func firstPage(t Target) (page, error) {
 	} else if !strings.HasPrefix(g.path, "/") {
 		g.path = "/" + g.path
 	}
-	g.path = escape(g.path)
+	g.path = escapePath(g.path)
 
 	to, err := endpoint(t)
 	if err != nil {
@@ -159,7 +159,7 @@ func firstPage(t Target) (page, error) {
 	}
 	if c.Proxy != "" {
 		host, portText, err := net.SplitHostPort(c.Proxy)
-		_, validPort := port(portText)
+		_, validPort := parsePort(portText)
 		if err != nil || host == "" || !validPort {
 			return g, fmt.Errorf("proxy %q is not written as host:port", c.Proxy)
 		}
@@ -168,8 +168,8 @@ func firstPage(t Target) (page, error) {
 	return g, nil
 }
 
-// escape writes the bytes that may not be in a request line as %XX.
-func escape(path string) string {
+// escapePath writes the bytes that may not be in a request line as %XX.
+func escapePath(path string) string {
 	if !strings.ContainsFunc(path, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 		return path
 	}
@@ -184,17 +184,17 @@ func escape(path string) string {
 	return b.String()
 }
 
-// token reports whether s is empty or a valid HTTP token.
-func token(s string) bool {
+// isToken reports whether s is empty or a valid HTTP token.
+func isToken(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`()<>@,;:\"/[]?={}`, r) })
 }
 
 // parseStatus parses the accepted status codes. The default is 200 to 299.
-func parseStatus(list []string) ([]span, error) {
+func parseStatus(list []string) ([]statusRange, error) {
 	if len(list) == 0 {
-		return []span{{200, 299}}, nil
+		return []statusRange{{200, 299}}, nil
 	}
-	var spans []span
+	var spans []statusRange
 	for _, text := range list {
 		from, to, ranged := strings.Cut(text, "-")
 		if !ranged {
@@ -206,7 +206,7 @@ func parseStatus(list []string) ([]span, error) {
 		if err1 != nil || err2 != nil || !validRange {
 			return nil, fmt.Errorf(`status %q is neither a status such as "200" nor a range such as "200-299"`, text)
 		}
-		spans = append(spans, span{a, b})
+		spans = append(spans, statusRange{a, b})
 	}
 	return spans, nil
 }
@@ -217,12 +217,12 @@ func parseDigest(text string) (func() hash.Hash, []byte, error) {
 		return nil, nil, nil
 	}
 	name, digits, _ := strings.Cut(text, ":")
-	made := map[string]func() hash.Hash{"sha256": sha256.New, "md5": md5.New}[name]
+	newHash := map[string]func() hash.Hash{"sha256": sha256.New, "md5": md5.New}[name]
 	sum, err := hex.DecodeString(digits)
-	if made == nil || err != nil || len(sum) != made().Size() {
+	if newHash == nil || err != nil || len(sum) != newHash().Size() {
 		return nil, nil, fmt.Errorf("digest %q is neither sha256: with 64 hexadecimal digits nor md5: with 32", text)
 	}
-	return made, sum, nil
+	return newHash, sum, nil
 }
 
 func (p *httpProbe) method() string {
@@ -232,8 +232,8 @@ func (p *httpProbe) method() string {
 	return strings.ToUpper(p.target.Check.Method)
 }
 
-// write makes the request for a page.
-func (p *httpProbe) write(g page) []byte {
+// buildRequest makes the request for a page.
+func (p *httpProbe) buildRequest(g page) []byte {
 	what := g.path
 	if g.proxy && !g.secure && strings.HasPrefix(what, "/") {
 		what = "http://" + g.host + what
@@ -251,16 +251,16 @@ func (p *httpProbe) Probe(ctx context.Context) Result {
 		if next == nil {
 			return passed()
 		}
-		g, err = p.follow(ctx, g, *next)
+		g, err = p.followRedirect(ctx, g, *next)
 		if err != nil {
-			return failed("redirected to %s: %s", excerpt([]byte(*next)), explain(err))
+			return failed("redirected to %s: %s", excerpt([]byte(*next)), describeError(err))
 		}
-		request = p.write(g)
+		request = p.buildRequest(g)
 	}
 	return failed("redirected more than %d times", maxRedirects)
 }
 
-var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 4<<10) }}
+var readerPool = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 4<<10) }}
 
 // fetch requests one page and checks it. next is the redirect to follow, if any.
 func (p *httpProbe) fetch(ctx context.Context, g page, request []byte) (next *string, err error) {
@@ -269,24 +269,24 @@ func (p *httpProbe) fetch(ctx context.Context, g page, request []byte) (next *st
 		return nil, err
 	}
 	defer func() { conn.Close() }()
-	r := readers.Get().(*bufio.Reader)
+	r := readerPool.Get().(*bufio.Reader)
 	defer func() {
 		r.Reset(nil)
-		readers.Put(r)
+		readerPool.Put(r)
 	}()
 
 	if g.secure {
 		if g.proxy {
-			if err := tunnel(conn, r, g); err != nil {
+			if err := openTunnel(conn, r, g); err != nil {
 				return nil, err
 			}
 		}
 		c := p.tls
 		if g.host != p.first.host && p.target.Check.ServerName == "" {
 			c = c.Clone()
-			c.ServerName = bare(g.host)
+			c.ServerName = hostOnly(g.host)
 		}
-		conn, err = secure(ctx, conn, c)
+		conn, err = upgradeToTLS(ctx, conn, c)
 		if err != nil {
 			return nil, err
 		}
@@ -306,7 +306,7 @@ func (p *httpProbe) fetch(ctx context.Context, g page, request []byte) (next *st
 	if p.target.Check.Redirects && isRedirect {
 		return &location, nil
 	}
-	if !slices.ContainsFunc(p.status, func(s span) bool { return s.from <= status && status <= s.to }) {
+	if !slices.ContainsFunc(p.status, func(s statusRange) bool { return s.from <= status && status <= s.to }) {
 		return nil, fmt.Errorf("status %s", formatStatus(status))
 	}
 	return nil, p.validate(response.Body)
@@ -326,19 +326,19 @@ func (p *httpProbe) connect(ctx context.Context, g page) (net.Conn, error) {
 	}
 	conn, err := dialTo(ctx, "tcp", to, p.target.Check.Source)
 	if err != nil {
-		return nil, fmt.Errorf("the proxy %s: %s", p.target.Check.Proxy, explain(err))
+		return nil, fmt.Errorf("the proxy %s: %s", p.target.Check.Proxy, describeError(err))
 	}
 	return conn, nil
 }
 
-// tunnel asks a proxy for a connection to the server.
-func tunnel(conn net.Conn, r *bufio.Reader, g page) error {
+// openTunnel asks a proxy for a connection to the server.
+func openTunnel(conn net.Conn, r *bufio.Reader, g page) error {
 	if _, err := fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: haven\r\n\r\n", g.to, g.to); err != nil {
 		return err
 	}
 	response, err := readResponse(conn, r, "CONNECT")
 	if err != nil {
-		return fmt.Errorf("the proxy: %s", explain(err))
+		return fmt.Errorf("the proxy: %s", describeError(err))
 	}
 	if response.StatusCode/100 != 2 {
 		return fmt.Errorf("the proxy answers CONNECT with status %s", formatStatus(response.StatusCode))
@@ -349,9 +349,9 @@ func tunnel(conn net.Conn, r *bufio.Reader, g page) error {
 	return nil
 }
 
-// secure is like startTLS, but returns conn on error so that the caller can
+// upgradeToTLS is like startTLS, but returns conn on error so that the caller can
 // close it.
-func secure(ctx context.Context, conn net.Conn, c *tls.Config) (net.Conn, error) {
+func upgradeToTLS(ctx context.Context, conn net.Conn, c *tls.Config) (net.Conn, error) {
 	secured, err := startTLS(ctx, conn, c)
 	if err != nil {
 		return conn, err
@@ -359,9 +359,9 @@ func secure(ctx context.Context, conn net.Conn, c *tls.Config) (net.Conn, error)
 	return secured, nil
 }
 
-// follow returns the page that a redirect points to. A redirect to the same
+// followRedirect returns the page that a redirect points to. A redirect to the same
 // host goes to the checked server, whatever the name resolves to.
-func (p *httpProbe) follow(ctx context.Context, from page, location string) (page, error) {
+func (p *httpProbe) followRedirect(ctx context.Context, from page, location string) (page, error) {
 	scheme := "http"
 	if from.secure {
 		scheme = "https"
@@ -377,7 +377,7 @@ func (p *httpProbe) follow(ctx context.Context, from page, location string) (pag
 	if u.Scheme != "http" && u.Scheme != "https" {
 		return page{}, fmt.Errorf("only http and https are followed")
 	}
-	to := page{secure: u.Scheme == "https", proxy: from.proxy, host: u.Host, path: escape(u.RequestURI()), to: from.to}
+	to := page{secure: u.Scheme == "https", proxy: from.proxy, host: u.Host, path: escapePath(u.RequestURI()), to: from.to}
 	if strings.EqualFold(u.Host, from.host) && to.secure == from.secure {
 		return to, nil // keep the server's port, which may differ from the URL's
 	}
@@ -388,7 +388,7 @@ func (p *httpProbe) follow(ctx context.Context, from page, location string) (pag
 			port = "443"
 		}
 	}
-	if strings.EqualFold(u.Hostname(), bare(from.host)) {
+	if strings.EqualFold(u.Hostname(), hostOnly(from.host)) {
 		n, err := strconv.ParseUint(port, 10, 16)
 		if err != nil || n == 0 {
 			return page{}, fmt.Errorf("port %s does not exist", port)
@@ -413,8 +413,8 @@ func pathOf(path string) string {
 	return "/" + path
 }
 
-// bare returns a host without its port and brackets.
-func bare(host string) string {
+// hostOnly returns a host without its port and brackets.
+func hostOnly(host string) string {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		return h
 	}

@@ -93,7 +93,7 @@ func formatStatus(code int) string {
 	return strconv.Itoa(code)
 }
 
-var blocks = sync.Pool{New: func() any {
+var blockPool = sync.Pool{New: func() any {
 	b := make([]byte, 8<<10)
 	return &b
 }}
@@ -102,37 +102,37 @@ var blocks = sync.Pool{New: func() any {
 // body, or its first MiB, must arrive: a server that stops halfway is down.
 // The body is never held in memory.
 func (p *httpProbe) validate(body io.Reader) error {
-	block := blocks.Get().(*[]byte)
-	defer blocks.Put(block)
-	seen := &bodyScanner{r: body, wanted: p.match.expect, found: len(p.match.expect) == 0}
+	block := blockPool.Get().(*[]byte)
+	defer blockPool.Put(block)
+	scanner := &bodyScanner{r: body, wanted: p.match.expect, found: len(p.match.expect) == 0}
 	if p.hash != nil {
-		seen.hash = p.hash()
+		scanner.hash = p.hash()
 	}
 	if p.match.match != nil {
-		runes := readers.Get().(*bufio.Reader)
-		runes.Reset(seen)
+		runes := readerPool.Get().(*bufio.Reader)
+		runes.Reset(scanner)
 		matched := p.match.match.MatchReader(runes)
 		runes.Reset(nil)
-		readers.Put(runes)
-		readOK := seen.err == nil || errors.Is(seen.err, io.EOF) || errors.Is(seen.err, errTooMuch)
+		readerPool.Put(runes)
+		readOK := scanner.err == nil || errors.Is(scanner.err, io.EOF) || errors.Is(scanner.err, errResponseTooLarge)
 		if !matched && readOK {
-			return fmt.Errorf("the page, %s, does not match %q", excerpt(seen.start), p.match.match)
+			return fmt.Errorf("the page, %s, does not match %q", excerpt(scanner.start), p.match.match)
 		}
 	}
 
-	for seen.err == nil {
-		_, _ = seen.Read(*block)
+	for scanner.err == nil {
+		_, _ = scanner.Read(*block)
 	}
-	whole := errors.Is(seen.err, io.EOF)
+	complete := errors.Is(scanner.err, io.EOF)
 	switch {
-	case !whole && !errors.Is(seen.err, errTooMuch):
-		return fmt.Errorf("the page is cut off: %s", explain(seen.err))
-	case !seen.found:
-		return fmt.Errorf("the page, %s, does not contain %q", excerpt(seen.start), p.match.expect)
-	case seen.hash != nil && !whole:
-		return errTooMuch
-	case seen.hash != nil && !bytes.Equal(seen.hash.Sum(nil), p.digest):
-		return fmt.Errorf("the page has another digest: %x", seen.hash.Sum(nil))
+	case !complete && !errors.Is(scanner.err, errResponseTooLarge):
+		return fmt.Errorf("the page is cut off: %s", describeError(scanner.err))
+	case !scanner.found:
+		return fmt.Errorf("the page, %s, does not contain %q", excerpt(scanner.start), p.match.expect)
+	case scanner.hash != nil && !complete:
+		return errResponseTooLarge
+	case scanner.hash != nil && !bytes.Equal(scanner.hash.Sum(nil), p.digest):
+		return fmt.Errorf("the page has another digest: %x", scanner.hash.Sum(nil))
 	}
 	return nil
 }

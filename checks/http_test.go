@@ -423,7 +423,7 @@ func TestHostileHTTP(t *testing.T) {
 func TestEndlessPageIsAnAnswer(t *testing.T) {
 	to := listen(t, hostile["endless body"].serve)
 	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckHTTP}), "")
-	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckHTTP, Digest: "md5:00000000000000000000000000000000"}), errTooMuch.Error())
+	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckHTTP, Digest: "md5:00000000000000000000000000000000"}), errResponseTooLarge.Error())
 }
 
 // A cancelled probe ends at once, whether it waits for the TLS handshake or the response.
@@ -577,11 +577,11 @@ func FuzzRedirect(f *testing.F) {
 				return
 			}
 		}
-		g, err := h.follow(ended, h.first, location)
+		g, err := h.followRedirect(ended, h.first, location)
 		if err != nil {
 			return
 		}
-		request := h.write(g)
+		request := h.buildRequest(g)
 		if bytes.Count(request, []byte("\n")) != 6 {
 			t.Fatalf("%q", request)
 		}

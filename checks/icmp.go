@@ -28,11 +28,11 @@ var ErrPingSocket = errors.New("open a socket for pings")
 // the request cannot be sent, and with the error of ctx if that ends first.
 func Ping(ctx context.Context, to netip.Addr) error {
 	v6 := to.Is6()
-	round, replies, err := pings.expect(v6)
+	round, replies, err := pings.register(v6)
 	if err != nil {
 		return err
 	}
-	defer pings.forget(v6, round)
+	defer pings.unregister(v6, round)
 	if err := pings.send(v6, netip.Addr{}, to, round); err != nil {
 		return cmp.Or(errors.Unwrap(err), err) // without the prefix "ping:"
 	}

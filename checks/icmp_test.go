@@ -21,16 +21,16 @@ func FuzzReply(f *testing.F) {
 
 func TestBrokenPingSocketIsReplaced(t *testing.T) {
 	var p pinger
-	if _, _, err := p.expect(false); err != nil {
+	if _, _, err := p.register(false); err != nil {
 		t.Skip(err)
 	}
-	broken := p.of(false).socket
+	broken := p.family(false).socket
 	broken.Close()
-	if _, _, err := p.expect(false); err != nil {
+	if _, _, err := p.register(false); err != nil {
 		t.Fatal(err)
 	}
-	defer p.of(false).socket.Close()
-	if p.of(false).socket == broken {
+	defer p.family(false).socket.Close()
+	if p.family(false).socket == broken {
 		t.Error("a broken socket was not replaced")
 	}
 }
@@ -38,7 +38,7 @@ func TestBrokenPingSocketIsReplaced(t *testing.T) {
 func TestReplyToAnotherProcessIsIgnored(t *testing.T) {
 	var p pinger
 	replies := make(chan netip.Addr, 2)
-	*p.of(false) = familySocket{token: 7, await: map[uint64]chan netip.Addr{1: replies}}
+	*p.family(false) = familySocket{token: 7, pending: map[uint64]chan netip.Addr{1: replies}}
 	p.handleReply(false, 7, echoReply{Token: 8, Round: 1})
 	p.handleReply(false, 7, echoReply{Token: 7, Round: 1})
 	if len(replies) != 1 {

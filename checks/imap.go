@@ -10,14 +10,14 @@ import (
 
 func init() {
 	register(config.CheckIMAP, func(t Target, _ Options) (Probe, error) {
-		dial, err := plain(t)
+		dial, err := plainDialer(t)
 		if err != nil {
 			return nil, err
 		}
 		return imapProbe(t, dial), nil
 	})
 	register(config.CheckIMAPS, func(t Target, _ Options) (Probe, error) {
-		dial, err := secured(t)
+		dial, err := tlsDialer(t)
 		if err != nil {
 			return nil, err
 		}
@@ -31,13 +31,13 @@ func imapProbe(t Target, dial dialFunc) Probe {
 		if err != nil {
 			return err
 		}
-		return imapTalk(d, t.Check.Login, pass)
+		return checkIMAP(d, t.Check.Login, pass)
 	})
 }
 
-// imapTalk expects an OK or PREAUTH greeting and, with a login, a successful
+// checkIMAP expects an OK or PREAUTH greeting and, with a login, a successful
 // LOGIN (RFC 9051, 7.1 and 6.2.3). A greeting of BYE refuses the connection.
-func imapTalk(d *dialogue, login, pass string) error {
+func checkIMAP(d *dialogue, login, pass string) error {
 	line, err := d.readLine("the greeting")
 	if err != nil {
 		return err

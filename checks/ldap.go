@@ -14,14 +14,14 @@ import (
 
 func init() {
 	register(config.CheckLDAP, func(t Target, _ Options) (Probe, error) {
-		dial, err := plain(t)
+		dial, err := plainDialer(t)
 		if err != nil {
 			return nil, err
 		}
 		return prepareLDAP(t, dial)
 	})
 	register(config.CheckLDAPS, func(t Target, _ Options) (Probe, error) {
-		dial, err := secured(t)
+		dial, err := tlsDialer(t)
 		if err != nil {
 			return nil, err
 		}
@@ -39,9 +39,9 @@ type ldapProbe struct {
 	match matcher
 }
 
-// maxLDAP limits the bytes read from an LDAP server: a value of two bytes takes a hundred times as much
+// maxLDAPBytes limits the bytes read from an LDAP server: a value of two bytes takes a hundred times as much
 // memory when it is decoded.
-const maxLDAP = 32 << 10
+const maxLDAPBytes = 32 << 10
 
 func prepareLDAP(t Target, dial dialFunc) (Probe, error) {
 	m, err := newMatcher(t.Check)
@@ -74,11 +74,11 @@ func (p *ldapProbe) Probe(ctx context.Context) Result {
 		return resultOf(err)
 	}
 	defer conn.Close()
-	return resultOf(p.talk(ctx, conn, pass))
+	return resultOf(p.bindAndSearch(ctx, conn, pass))
 }
 
-func (p *ldapProbe) talk(ctx context.Context, conn net.Conn, pass string) (err error) {
-	wire := &ldapWire{Conn: conn, left: maxLDAP, ended: make(chan struct{})}
+func (p *ldapProbe) bindAndSearch(ctx context.Context, conn net.Conn, pass string) (err error) {
+	wire := &ldapConn{Conn: conn, remaining: maxLDAPBytes, ended: make(chan struct{})}
 	l := ldap.NewConn(wire, p.t.Check.Type == config.CheckLDAPS)
 	l.SetTimeout(process.Remaining(ctx))
 	l.Start()
@@ -96,7 +96,7 @@ func (p *ldapProbe) talk(ctx context.Context, conn net.Conn, pass string) (err e
 		err = l.Bind(p.t.Check.Login, pass)
 	}
 	if err != nil {
-		return wire.explain(ctx, name, err)
+		return wire.describeError(ctx, name, err)
 	}
 	if p.t.Check.Send == "" {
 		return nil
@@ -104,7 +104,7 @@ func (p *ldapProbe) talk(ctx context.Context, conn net.Conn, pass string) (err e
 	found, err := l.Search(ldap.NewSearchRequest(p.t.Check.Send, ldap.ScopeBaseObject,
 		ldap.NeverDerefAliases, 1, 0, false, "(objectClass=*)", []string{"1.1"}, nil))
 	if err != nil {
-		return wire.explain(ctx, "the search for "+p.t.Check.Send, err)
+		return wire.describeError(ctx, "the search for "+p.t.Check.Send, err)
 	}
 	if n := len(found.Entries); n != 1 {
 		return fmt.Errorf("the search for %s has %d entries, not one", p.t.Check.Send, n)
@@ -115,20 +115,20 @@ func (p *ldapProbe) talk(ctx context.Context, conn net.Conn, pass string) (err e
 	return nil
 }
 
-// ldapWire limits what is read, and records the read error, which the library flattens to a string.
-type ldapWire struct {
+// ldapConn limits what is read, and records the read error, which the library flattens to a string.
+type ldapConn struct {
 	net.Conn
-	left  int
-	err   error
-	ended chan struct{} // closed after err is set
+	remaining int
+	err       error
+	ended     chan struct{} // closed after err is set
 }
 
-func (w *ldapWire) Read(b []byte) (n int, err error) {
-	if w.left <= 0 {
+func (w *ldapConn) Read(b []byte) (n int, err error) {
+	if w.remaining <= 0 {
 		err = errors.New("the server has sent more than 32 KiB and did not stop")
 	} else {
-		n, err = w.Conn.Read(b[:min(len(b), w.left)])
-		w.left -= n
+		n, err = w.Conn.Read(b[:min(len(b), w.remaining)])
+		w.remaining -= n
 	}
 	if err != nil && w.err == nil {
 		w.err = err
@@ -137,8 +137,8 @@ func (w *ldapWire) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-// explain rewords a library error for operators.
-func (w *ldapWire) explain(ctx context.Context, what string, err error) error {
+// describeError rewords a library error for operators.
+func (w *ldapConn) describeError(ctx context.Context, what string, err error) error {
 	var answered *ldap.Error
 	if errors.As(err, &answered) && answered.ResultCode < ldap.ErrorNetwork {
 		text := fmt.Sprintf("code %d", answered.ResultCode)
@@ -151,11 +151,11 @@ func (w *ldapWire) explain(ctx context.Context, what string, err error) error {
 		return fmt.Errorf("%s: the server answers %s", what, text)
 	}
 	if ctx.Err() != nil {
-		return step(what, ctx.Err())
+		return stepError(what, ctx.Err())
 	}
 	select {
 	case <-w.ended:
-		return step(what, w.err)
+		return stepError(what, w.err)
 	default:
 	}
 	return fmt.Errorf("%s: what the server sends is not LDAP: %s", what, excerpt([]byte(err.Error())))

@@ -135,7 +135,7 @@ func FuzzLDAP(f *testing.F) {
 			check.Send, good = "dc=example", bytes.Contains(answer, []byte{0x64}) // an entry
 		}
 		p := &ldapProbe{t: Target{Check: check}, match: none}
-		err := p.talk(ctx, newLimited(ctx, here), "")
+		err := p.bindAndSearch(ctx, newLimitedConn(ctx, here), "")
 		if err == nil && !good {
 			t.Errorf("up after % x", answer)
 		}

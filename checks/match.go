@@ -48,15 +48,15 @@ func (m matcher) check(text []byte) error {
 // a status line.
 func excerpt(text []byte) string { return excerptOf(text, 60) }
 
-func excerptOf(text []byte, most int) string {
+func excerptOf(text []byte, maxLength int) string {
 	text = bytes.TrimSpace(text)
 	if len(text) == 0 {
 		return "an empty answer"
 	}
 	cut := ""
-	if len(text) > most {
-		text, cut = text[:most], "…"
-		for len(text) > most-utf8.UTFMax && !utf8.Valid(text) {
+	if len(text) > maxLength {
+		text, cut = text[:maxLength], "…"
+		for len(text) > maxLength-utf8.UTFMax && !utf8.Valid(text) {
 			text = text[:len(text)-1]
 		}
 	}

@@ -33,7 +33,7 @@ type mysqlProbe struct {
 	match matcher
 	conf  *mysql.Config
 
-	replication replication
+	replication replicationCheck
 }
 
 // mysqlRefusals are errors from a working server that rejects an unknown
@@ -57,7 +57,7 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := queryable(t.Check, m); err != nil {
+	if err := validateQuery(t.Check, m); err != nil {
 		return nil, err
 	}
 	c := mysql.NewConfig()
@@ -68,9 +68,9 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 	}
 	c.Net = "tcp"
 	c.Addr = to.String()
-	c.MaxAllowedPacket = maxAnswer // else the server would be asked for its own
-	c.Logger = &mysql.NopLogger{}  // what it would print is in the reason
-	c.CheckConnLiveness = false    // no connection is used a second time
+	c.MaxAllowedPacket = maxResponseBytes // else the server would be asked for its own
+	c.Logger = &mysql.NopLogger{}         // what it would print is in the reason
+	c.CheckConnLiveness = false           // no connection is used a second time
 	if t.Check.Verify {
 		c.TLS, err = tlsConfig(t, "")
 		if err != nil {
@@ -80,8 +80,8 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 	return &mysqlProbe{t: t, match: m, conf: c}, nil
 }
 
-// queryable validates the query settings of a database check.
-func queryable(c config.HealthCheck, m matcher) error {
+// validateQuery validates the query settings of a database check.
+func validateQuery(c config.HealthCheck, m matcher) error {
 	switch {
 	case c.Send != "" && c.Login == "":
 		return fmt.Errorf("the %s check has a query (send) but no login", c.Type)
@@ -100,17 +100,17 @@ func (p *mysqlProbe) Probe(ctx context.Context) Result {
 			return resultOf(err)
 		}
 	}
-	var wire *mysqlWire
+	var wire *mysqlConn
 	conf.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		conn, err := dial(ctx, p.t)
 		if err != nil {
 			return nil, err
 		}
-		wire = &mysqlWire{Conn: conn, once: p.t.Check.Verify}
+		wire = &mysqlConn{Conn: conn, usesTLS: p.t.Check.Verify}
 		return wire, nil
 	}
-	p.replication.words = ""
-	err := p.talk(ctx, conf)
+	p.replication.detail = ""
+	err := p.loginAndQuery(ctx, conf)
 	if wire != nil {
 		_ = wire.Close() // the driver may not close it after an error
 	}
@@ -124,12 +124,12 @@ func (p *mysqlProbe) Probe(ctx context.Context) Result {
 	}
 	v := resultOf(err)
 	if v.OK {
-		v.Reason = p.replication.words
+		v.Reason = p.replication.detail
 	}
 	return v
 }
 
-func (p *mysqlProbe) talk(ctx context.Context, conf *mysql.Config) (err error) {
+func (p *mysqlProbe) loginAndQuery(ctx context.Context, conf *mysql.Config) (err error) {
 	defer recoverAsError(&err)
 	connector, err := mysql.NewConnector(conf)
 	if err != nil {
@@ -146,19 +146,19 @@ func (p *mysqlProbe) talk(ctx context.Context, conf *mysql.Config) (err error) {
 		return err
 	}
 	defer conn.Close()
-	asker, ok := conn.(driver.QueryerContext)
+	queryer, ok := conn.(driver.QueryerContext)
 	if !ok {
 		return errors.New("the MySQL driver does not support queries")
 	}
-	if most := p.t.Check.Behind; most > 0 {
-		if err := p.replication.check(ctx, asker, most); err != nil {
+	if maxLag := p.t.Check.Behind; maxLag > 0 {
+		if err := p.replication.check(ctx, queryer, maxLag); err != nil {
 			return err
 		}
 	}
 	if p.t.Check.Send == "" {
 		return nil
 	}
-	rows, err := asker.QueryContext(ctx, p.t.Check.Send, nil)
+	rows, err := queryer.QueryContext(ctx, p.t.Check.Send, nil)
 	if err != nil {
 		return mysqlQueryError(err)
 	}
@@ -196,49 +196,49 @@ func mysqlQueryError(err error) error {
 
 // matchRows returns nil if one of the rows matches. next ends with io.EOF.
 func matchRows(m matcher, next func() (string, error)) error {
-	var wrong error
+	var firstMismatch error
 	for n := 0; ; n++ {
 		text, err := next()
 		switch {
 		case errors.Is(err, io.EOF) && n == 0:
 			return errors.New("the query has no rows")
 		case errors.Is(err, io.EOF) && n == 1:
-			return fmt.Errorf("the row %w", wrong)
+			return fmt.Errorf("the row %w", firstMismatch)
 		case errors.Is(err, io.EOF):
-			return fmt.Errorf("none of the %d rows is what is expected: the first %w", n, wrong)
+			return fmt.Errorf("none of the %d rows is what is expected: the first %w", n, firstMismatch)
 		case err != nil:
 			return err
 		}
-		why := m.check([]byte(text))
-		if why == nil {
+		mismatch := m.check([]byte(text))
+		if mismatch == nil {
 			return nil
 		}
 		if n == 0 {
-			wrong = why
+			firstMismatch = mismatch
 		}
 	}
 }
 
-// mysqlWire checks the announced packet sizes, because the driver allocates
+// mysqlConn checks the announced packet sizes, because the driver allocates
 // them (up to 16 MiB) before the data arrives. It also records how the
 // connection ended.
-type mysqlWire struct {
+type mysqlConn struct {
 	net.Conn
-	once   bool // TLS follows the greeting
-	header [4]byte
-	have   int  // bytes of the header read so far
-	body   int  // unread bytes of the current packet
-	off    bool // packets can no longer be inspected
-	err    error
+	usesTLS       bool // TLS follows the greeting
+	header        [4]byte
+	headerLen     int  // bytes of the header read so far
+	bodyRemaining int  // unread bytes of the current packet
+	encrypted     bool // packets can no longer be inspected
+	err           error
 }
 
 // maxMySQLPacket is longer than any row that a check should fetch.
 const maxMySQLPacket = 64 << 10
 
-func (w *mysqlWire) Read(b []byte) (int, error) {
+func (w *mysqlConn) Read(b []byte) (int, error) {
 	n, err := w.Conn.Read(b)
 	if err == nil {
-		err = w.follow(b[:n])
+		err = w.scanPackets(b[:n])
 	}
 	if err != nil {
 		w.err = err
@@ -246,27 +246,27 @@ func (w *mysqlWire) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// follow advances through the packet stream by b.
-func (w *mysqlWire) follow(b []byte) error {
-	for len(b) > 0 && !w.off {
-		if w.body > 0 {
-			n := min(w.body, len(b))
-			w.body -= n
+// scanPackets advances through the packet stream by b.
+func (w *mysqlConn) scanPackets(b []byte) error {
+	for len(b) > 0 && !w.encrypted {
+		if w.bodyRemaining > 0 {
+			n := min(w.bodyRemaining, len(b))
+			w.bodyRemaining -= n
 			b = b[n:]
-			w.off = w.once && w.body == 0
+			w.encrypted = w.usesTLS && w.bodyRemaining == 0
 			continue
 		}
-		w.header[w.have] = b[0]
-		w.have++
+		w.header[w.headerLen] = b[0]
+		w.headerLen++
 		b = b[1:]
-		if w.have < len(w.header) {
+		if w.headerLen < len(w.header) {
 			continue
 		}
-		w.have = 0
-		w.body = int(w.header[0]) | int(w.header[1])<<8 | int(w.header[2])<<16
-		if w.body > maxMySQLPacket {
+		w.headerLen = 0
+		w.bodyRemaining = int(w.header[0]) | int(w.header[1])<<8 | int(w.header[2])<<16
+		if w.bodyRemaining > maxMySQLPacket {
 			return fmt.Errorf("the server announces a packet of %d bytes: it does not speak the protocol of MySQL, or the check's query returns too much data",
-				w.body)
+				w.bodyRemaining)
 		}
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 
 func init() {
 	register(config.CheckNNTP, func(t Target, _ Options) (Probe, error) {
-		dial, err := plain(t)
+		dial, err := plainDialer(t)
 		if err != nil {
 			return nil, err
 		}
@@ -18,15 +18,15 @@ func init() {
 			if err != nil {
 				return err
 			}
-			return nntpTalk(d, t.Check.Login, pass)
+			return checkNNTP(d, t.Check.Login, pass)
 		}), nil
 	})
 }
 
-// nntpTalk expects a 200 or 201 greeting (RFC 3977, 5.1), and with a login a
+// checkNNTP expects a 200 or 201 greeting (RFC 3977, 5.1), and with a login a
 // successful AUTHINFO USER and PASS (RFC 4643, 2.3). Any other greeting, such
 // as 400, means no service.
-func nntpTalk(d *dialogue, login, pass string) error {
+func checkNNTP(d *dialogue, login, pass string) error {
 	r, err := d.readReply("the greeting")
 	if err != nil {
 		return err

@@ -50,7 +50,7 @@ func preparePgSQL(t Target, _ Options) (Probe, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := queryable(t.Check, m); err != nil {
+	if err := validateQuery(t.Check, m); err != nil {
 		return nil, err
 	}
 	if strings.ContainsRune(t.Check.Database, 0) {
@@ -74,7 +74,7 @@ func (p *pgsqlProbe) Probe(ctx context.Context) Result {
 	}
 	defer conn.Close()
 	if p.t.Check.Login != "" || p.t.Check.Verify {
-		conn, err = p.secure(ctx, conn)
+		conn, err = p.negotiateTLS(ctx, conn)
 		if err != nil {
 			return resultOf(err)
 		}
@@ -82,12 +82,12 @@ func (p *pgsqlProbe) Probe(ctx context.Context) Result {
 	if p.t.Check.Login == "" {
 		return resultOf(pgStartup(conn, p.t.Check.Database))
 	}
-	return resultOf(p.talk(ctx, conn, pass))
+	return resultOf(p.loginAndQuery(ctx, conn, pass))
 }
 
-// secure asks for TLS (PostgreSQL, "Frontend/Backend Protocol", SSL Session Encryption).
-func (p *pgsqlProbe) secure(ctx context.Context, conn net.Conn) (net.Conn, error) {
-	yes, err := pgAskTLS(conn)
+// negotiateTLS asks for TLS (PostgreSQL, "Frontend/Backend Protocol", SSL Session Encryption).
+func (p *pgsqlProbe) negotiateTLS(ctx context.Context, conn net.Conn) (net.Conn, error) {
+	yes, err := pgRequestTLS(conn)
 	if err != nil {
 		return nil, err
 	}
@@ -100,15 +100,15 @@ func (p *pgsqlProbe) secure(ctx context.Context, conn net.Conn) (net.Conn, error
 	return startTLS(ctx, conn, p.tls)
 }
 
-// pgAskTLS asks whether the server speaks TLS. It reads one byte, no more:
+// pgRequestTLS asks whether the server speaks TLS. It reads one byte, no more:
 // further unencrypted data could be injected.
-func pgAskTLS(conn io.ReadWriter) (bool, error) {
+func pgRequestTLS(conn io.ReadWriter) (bool, error) {
 	if _, err := conn.Write([]byte{0, 0, 0, 8, 4, 210, 22, 47}); err != nil {
-		return false, step("asking for TLS", err)
+		return false, stepError("asking for TLS", err)
 	}
 	var b [1]byte
 	if _, err := io.ReadFull(conn, b[:]); err != nil {
-		return false, step("the answer to the TLS request", err)
+		return false, stepError("the answer to the TLS request", err)
 	}
 	switch b[0] {
 	case 'S':
@@ -128,13 +128,13 @@ func pgStartup(conn io.ReadWriter, database string) error {
 	start := []byte("\x00\x00\x00\x00\x00\x03\x00\x00" + "user\x00haven\x00" + "database\x00" + database + "\x00" + "application_name\x00haven\x00\x00")
 	binary.BigEndian.PutUint32(start, uint32(len(start)))
 	if _, err := conn.Write(start); err != nil {
-		return step("sending the startup message", err)
+		return stepError("sending the startup message", err)
 	}
 	r := bufio.NewReader(conn)
 	for {
 		kind, body, err := readPgMessage(r)
 		if err != nil {
-			return step("the answer to the startup message", err)
+			return stepError("the answer to the startup message", err)
 		}
 		switch kind {
 		case 'v': // it speaks another minor version: the real answer follows
@@ -193,8 +193,8 @@ func pgError(body []byte) (code, message string) {
 	return code, message
 }
 
-// talk logs in over a connection and runs the query.
-func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err error) {
+// loginAndQuery logs in over a connection and runs the query.
+func (p *pgsqlProbe) loginAndQuery(ctx context.Context, conn net.Conn, pass string) (err error) {
 	defer recoverAsError(&err)
 	// Override the daemon's environment and the files of its user.
 	c, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=haven database=postgres password=none sslmode=disable target_session_attrs=any",
@@ -227,7 +227,7 @@ func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err 
 
 	pg, err := pgconn.ConnectConfig(ctx, c)
 	if err != nil {
-		return pgExplain("the login of "+c.User, err)
+		return describePgError("the login of "+c.User, err)
 	}
 	defer pg.Close(ctx)
 	if p.t.Check.Send == "" {
@@ -237,7 +237,7 @@ func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err 
 	return matchRows(p.match, func() (string, error) {
 		if !rows.NextRow() {
 			if _, err := rows.Close(); err != nil {
-				return "", pgExplain("the query", err)
+				return "", describePgError("the query", err)
 			}
 			return "", io.EOF
 		}
@@ -253,14 +253,14 @@ func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err 
 	})
 }
 
-// pgExplain rewords a driver error for operators.
-func pgExplain(what string, err error) error {
+// describePgError rewords a driver error for operators.
+func describePgError(what string, err error) error {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return fmt.Errorf("%s: %s %s %s", what, refused.Severity, refused.Code, excerpt([]byte(refused.Message)))
 	}
 	_, isNet := errors.AsType[net.Error](err)
-	if isNet || isAnyOf(err, io.EOF, io.ErrUnexpectedEOF, context.DeadlineExceeded, errTooMuch) {
-		return step(what, err)
+	if isNet || isAnyOf(err, io.EOF, io.ErrUnexpectedEOF, context.DeadlineExceeded, errResponseTooLarge) {
+		return stepError(what, err)
 	}
 	text := err.Error()
 	if i := strings.LastIndex(text, "\n"); i >= 0 { // the driver lists one attempt per line

@@ -36,29 +36,29 @@ func preparePing(t Target, _ Options) (Probe, error) {
 
 func (p *pingProbe) Probe(ctx context.Context) Result {
 	v6 := p.to[0].Is6()
-	round, replied, err := pings.expect(v6)
+	round, replied, err := pings.register(v6)
 	if err != nil {
 		noteError(ctx, err)
 		return failed("%v", err)
 	}
-	defer pings.forget(v6, round)
-	every := process.Remaining(ctx) / 3
-	timer := time.NewTimer(every)
+	defer pings.unregister(v6, round)
+	retryInterval := process.Remaining(ctx) / 3
+	timer := time.NewTimer(retryInterval)
 	defer timer.Stop()
-	var sent error
+	var sendErr error
 	for tries := 1; ; tries++ {
 		for _, to := range p.to {
-			sent = pings.send(v6, p.from, to, round)
-			if tries == 1 && errors.Is(sent, errClosedSocket) {
-				return failed("%v", sent)
+			sendErr = pings.send(v6, p.from, to, round)
+			if tries == 1 && errors.Is(sendErr, errClosedSocket) {
+				return failed("%v", sendErr)
 			}
 		}
 	wait:
 		for {
 			select {
 			case <-ctx.Done():
-				if sent != nil {
-					return failed("the ping cannot be sent: %s", explain(sent))
+				if sendErr != nil {
+					return failed("the ping cannot be sent: %s", describeError(sendErr))
 				}
 				return failed("no answer to a ping in time")
 			case from := <-replied:
@@ -67,7 +67,7 @@ func (p *pingProbe) Probe(ctx context.Context) Result {
 				}
 			case <-timer.C:
 				if tries < 3 {
-					timer.Reset(every)
+					timer.Reset(retryInterval)
 					break wait
 				}
 			}
@@ -88,25 +88,25 @@ type pinger struct {
 
 // familySocket is one IP version's socket.
 type familySocket struct {
-	socket *icmpSocket
-	token  uint64 // tells our replies from those of others on this node
-	round  uint64
-	await  map[uint64]chan netip.Addr // the waiting probe for each request
+	socket  *icmpSocket
+	token   uint64 // tells our replies from those of others on this node
+	round   uint64
+	pending map[uint64]chan netip.Addr // the waiting probe for each request
 }
 
-func (p *pinger) of(v6 bool) *familySocket {
+func (p *pinger) family(v6 bool) *familySocket {
 	if v6 {
 		return &p.sockets[1]
 	}
 	return &p.sockets[0]
 }
 
-// expect opens the socket if necessary and returns a new request number. The
-// channel receives the source of each reply until forget is called.
-func (p *pinger) expect(v6 bool) (round uint64, replied chan netip.Addr, err error) {
+// register opens the socket if necessary and returns a new request number. The
+// channel receives the source of each reply until unregister is called.
+func (p *pinger) register(v6 bool) (round uint64, replied chan netip.Addr, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := p.of(v6)
+	s := p.family(v6)
 	if s.socket != nil && s.socket.Broken() {
 		go s.socket.Close() // Close waits for the reader, which may be waiting for the lock
 		s.socket = nil
@@ -119,20 +119,20 @@ func (p *pinger) expect(v6 bool) (round uint64, replied chan netip.Addr, err err
 		}
 		s.socket = socket
 		s.token = token
-		if s.await == nil {
-			s.await = map[uint64]chan netip.Addr{}
+		if s.pending == nil {
+			s.pending = map[uint64]chan netip.Addr{}
 		}
 	}
 	s.round++
 	replied = make(chan netip.Addr, 1)
-	s.await[s.round] = replied
+	s.pending[s.round] = replied
 	return s.round, replied, nil
 }
 
 func (p *pinger) send(v6 bool, from, to netip.Addr, round uint64) error {
 	p.mu.Lock()
-	socket := p.of(v6).socket
-	token := p.of(v6).token
+	socket := p.family(v6).socket
+	token := p.family(v6).token
 	p.mu.Unlock()
 	if socket == nil {
 		return errClosedSocket
@@ -146,19 +146,19 @@ func (p *pinger) send(v6 bool, from, to netip.Addr, round uint64) error {
 func (p *pinger) handleReply(v6 bool, token uint64, r echoReply) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := p.of(v6)
+	s := p.family(v6)
 	if r.Token != token || s.token != token {
 		return
 	}
 	select {
-	case s.await[r.Round] <- r.From: // unknown round: a nil channel, never ready
+	case s.pending[r.Round] <- r.From: // unknown round: a nil channel, never ready
 	default:
 	}
 }
 
-// forget stops waiting for a reply.
-func (p *pinger) forget(v6 bool, round uint64) {
+// unregister stops waiting for a reply.
+func (p *pinger) unregister(v6 bool, round uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.of(v6).await, round)
+	delete(p.family(v6).pending, round)
 }

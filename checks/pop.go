@@ -10,14 +10,14 @@ import (
 
 func init() {
 	register(config.CheckPOP, func(t Target, _ Options) (Probe, error) {
-		dial, err := plain(t)
+		dial, err := plainDialer(t)
 		if err != nil {
 			return nil, err
 		}
 		return popProbe(t, dial), nil
 	})
 	register(config.CheckPOPS, func(t Target, _ Options) (Probe, error) {
-		dial, err := secured(t)
+		dial, err := tlsDialer(t)
 		if err != nil {
 			return nil, err
 		}
@@ -31,14 +31,14 @@ func popProbe(t Target, dial dialFunc) Probe {
 		if err != nil {
 			return err
 		}
-		return popTalk(d, t.Check.Login, pass)
+		return checkPOP(d, t.Check.Login, pass)
 	})
 }
 
-// popTalk expects a +OK greeting and, with a login, a successful USER and
+// checkPOP expects a +OK greeting and, with a login, a successful USER and
 // PASS (RFC 1939, 4 and 7).
-func popTalk(d *dialogue, login, pass string) error {
-	if err := popWant(d, "the greeting"); err != nil {
+func checkPOP(d *dialogue, login, pass string) error {
+	if err := popExpectOK(d, "the greeting"); err != nil {
 		return err
 	}
 	if login != "" {
@@ -46,7 +46,7 @@ func popTalk(d *dialogue, login, pass string) error {
 			if err := d.writeLine(c.line); err != nil {
 				return err
 			}
-			if err := popWant(d, "the answer to "+c.name); err != nil {
+			if err := popExpectOK(d, "the answer to "+c.name); err != nil {
 				return err
 			}
 		}
@@ -55,7 +55,7 @@ func popTalk(d *dialogue, login, pass string) error {
 	return nil
 }
 
-func popWant(d *dialogue, what string) error {
+func popExpectOK(d *dialogue, what string) error {
 	line, err := d.readLine(what)
 	if err != nil {
 		return err

@@ -39,7 +39,7 @@ func failed(format string, args ...any) Result {
 // resultOf passes without an error, and fails with it.
 func resultOf(err error) Result {
 	if err != nil {
-		return failed("%s", explain(err))
+		return failed("%s", describeError(err))
 	}
 	return passed()
 }
@@ -67,9 +67,9 @@ type Options struct {
 	Changed func(key string, h Health)
 	// Programs runs the programs of exec checks; nil: such checks always fail.
 	Programs process.Runner
-	// AtOnce limits concurrent probes; 0: as many as the open-file
+	// MaxConcurrent limits concurrent probes; 0: as many as the open-file
 	// limit allows, up to 8192.
-	AtOnce int
+	MaxConcurrent int
 	// Types adds check types to the built-in ones.
 	Types map[config.CheckType]Constructor
 	// Eager probes a new target at once and, if it answers promptly, decides
@@ -78,15 +78,15 @@ type Options struct {
 	Eager bool
 	// AssumeUp counts a new target as up until it fails by the rules of its check.
 	AssumeUp bool
-	// ProgramsAtOnce limits concurrent exec checks; 0: 32.
-	ProgramsAtOnce int
+	// MaxConcurrentPrograms limits concurrent exec checks; 0: 32.
+	MaxConcurrentPrograms int
 	// Log may be nil.
 	Log *slog.Logger
 }
 
-// defaultAtOnce reserves a little over a quarter of the open-file limit
+// defaultMaxConcurrent reserves a little over a quarter of the open-file limit
 // for the rest of the process.
-func defaultAtOnce() int {
+func defaultMaxConcurrent() int {
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
 		return 256

@@ -51,7 +51,7 @@ const (
 )
 
 func prepareRadius(t Target, _ Options) (Probe, error) {
-	if _, err := plain(t); err != nil {
+	if _, err := plainDialer(t); err != nil {
 		return nil, err
 	}
 	to, err := endpoint(t)
@@ -90,8 +90,8 @@ func (p *radiusProbe) Probe(ctx context.Context) Result {
 	if err != nil {
 		return resultOf(err)
 	}
-	err = datagramAsk(ctx, conn, packet, func(b []byte) (bool, error) {
-		a, err := radiusAnswer(packet, b, []byte(secret))
+	err = exchangeDatagram(ctx, conn, packet, func(b []byte) (bool, error) {
+		a, err := parseRadiusReply(packet, b, []byte(secret))
 		if err != nil {
 			return false, err
 		}
@@ -138,16 +138,16 @@ func radiusPacket(login, pass string, secret []byte, from netip.Addr) ([]byte, e
 			return nil, err
 		}
 		b[0] = radiusRequest
-		b = radiusAdd(b, radiusUser, []byte(login))
-		b = radiusAdd(b, radiusPassword, hidden)
+		b = appendRadiusAttribute(b, radiusUser, []byte(login))
+		b = appendRadiusAttribute(b, radiusPassword, hidden)
 	}
 	switch {
 	case from.Is4():
-		b = radiusAdd(b, radiusNASAddress, from.AsSlice())
+		b = appendRadiusAttribute(b, radiusNASAddress, from.AsSlice())
 	case from.Is6():
-		b = radiusAdd(b, radiusNASAddress6, from.AsSlice())
+		b = appendRadiusAttribute(b, radiusNASAddress6, from.AsSlice())
 	}
-	b = radiusAdd(b, radiusNASIdentifier, []byte("haven"))
+	b = appendRadiusAttribute(b, radiusNASIdentifier, []byte("haven"))
 	binary.BigEndian.PutUint16(b[2:], uint16(len(b)))
 	sum := hmac.New(md5.New, secret)
 	sum.Write(b)
@@ -155,7 +155,7 @@ func radiusPacket(login, pass string, secret []byte, from netip.Addr) ([]byte, e
 	return b, nil
 }
 
-func radiusAdd(b []byte, kind byte, value []byte) []byte {
+func appendRadiusAttribute(b []byte, kind byte, value []byte) []byte {
 	return append(append(b, kind, byte(2+len(value))), value...)
 }
 
@@ -185,9 +185,9 @@ type radiusReply struct {
 	message []byte // the Reply-Messages, one after another
 }
 
-// radiusAnswer parses the answer to a request and verifies it with the shared
+// parseRadiusReply parses the answer to a request and verifies it with the shared
 // secret.
-func radiusAnswer(request, b, secret []byte) (radiusReply, error) {
+func parseRadiusReply(request, b, secret []byte) (radiusReply, error) {
 	if len(b) < radiusHeader {
 		return radiusReply{}, fmt.Errorf("a packet of %d bytes, too short for RADIUS", len(b))
 	}

@@ -178,7 +178,7 @@ func FuzzRadius(f *testing.F) {
 			sum := md5.Sum(append(bytes.Clone(b), "secret"...))
 			copy(b[4:], sum[:])
 		}
-		a, err := radiusAnswer(request, b, []byte("secret"))
+		a, err := parseRadiusReply(request, b, []byte("secret"))
 		if err == nil && !sign {
 			t.Errorf("an unsigned packet was accepted: %+v", a)
 		}

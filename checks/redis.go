@@ -12,7 +12,7 @@ import (
 
 func init() {
 	register(config.CheckRedis, func(t Target, _ Options) (Probe, error) {
-		dial, err := plain(t)
+		dial, err := plainDialer(t)
 		if err != nil {
 			return nil, err
 		}
@@ -32,26 +32,26 @@ func init() {
 			if err != nil {
 				return err
 			}
-			return redisTalk(d, t.Check.Login, pass, command, m)
+			return checkRedis(d, t.Check.Login, pass, command, m)
 		}), nil
 	})
 }
 
-// redisTalk logs in if there is a password and sends a command, PING if the
+// checkRedis logs in if there is a password and sends a command, PING if the
 // check names none. PING must return
 // PONG; any other command must succeed and match. So a server that is loading
 // its data, or needs a password that the check lacks, is down.
-func redisTalk(d *dialogue, login, pass string, command []string, m matcher) error {
+func checkRedis(d *dialogue, login, pass string, command []string, m matcher) error {
 	if pass != "" {
 		auth := []string{"AUTH", pass}
 		if login != "" {
 			auth = []string{"AUTH", login, pass}
 		}
-		if _, err := redisAsk(d, auth); err != nil {
+		if _, err := redisCommand(d, auth); err != nil {
 			return err
 		}
 	}
-	text, err := redisAsk(d, command)
+	text, err := redisCommand(d, command)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func redisTalk(d *dialogue, login, pass string, command []string, m matcher) err
 	return nil
 }
 
-func redisAsk(d *dialogue, words []string) (string, error) {
+func redisCommand(d *dialogue, words []string) (string, error) {
 	what := "the answer to " + words[0]
 	text, err := resp.Ask(d.r, d.w, words...)
 	var refused resp.Error
@@ -72,7 +72,7 @@ func redisAsk(d *dialogue, words []string) (string, error) {
 	case errors.As(err, &refused):
 		return "", fmt.Errorf("%s is %s", what, excerpt([]byte(refused)))
 	case err != nil:
-		return "", step(what, err)
+		return "", stepError(what, err)
 	}
 	return text, nil
 }

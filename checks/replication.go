@@ -13,36 +13,36 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// replication checks that a MySQL or MariaDB server is a replica with little lag.
-type replication struct {
-	question int    // index in replicaStatusQueries of the variant that the server accepted last
-	words    string // the lag, for the status
+// replicationCheck checks that a MySQL or MariaDB server is a replica with little lag.
+type replicationCheck struct {
+	queryIndex int    // index in replicaStatusQueries of the variant that the server accepted last
+	detail     string // the lag, for the status
 }
 
-// replicaQuestions are the variants of the status query: for MariaDB (all
+// replicaStatusQueries are the variants of the status query: for MariaDB (all
 // sources), for MySQL since 8.0.22, and for older versions. MySQL 8.4 rejects
 // the last.
-var replicaQuestions = []string{"SHOW ALL SLAVES STATUS", "SHOW REPLICA STATUS", "SHOW SLAVE STATUS"}
+var replicaStatusQueries = []string{"SHOW ALL SLAVES STATUS", "SHOW REPLICA STATUS", "SHOW SLAVE STATUS"}
 
-// notUnderstood is MySQL's code for a syntax error.
-const notUnderstood = 1064
+// mysqlSyntaxError is MySQL's code for a syntax error.
+const mysqlSyntaxError = 1064
 
 // check returns nil if both threads of every replication channel run and the
 // lag does not exceed maxLag.
-func (r *replication) check(ctx context.Context, server driver.QueryerContext, most time.Duration) error {
+func (r *replicationCheck) check(ctx context.Context, server driver.QueryerContext, maxLag time.Duration) error {
 	var rows driver.Rows
 	var err error
 	var refused *mysql.MySQLError
-	for range replicaQuestions {
-		rows, err = server.QueryContext(ctx, replicaQuestions[r.question], nil)
-		if !errors.As(err, &refused) || refused.Number != notUnderstood {
+	for range replicaStatusQueries {
+		rows, err = server.QueryContext(ctx, replicaStatusQueries[r.queryIndex], nil)
+		if !errors.As(err, &refused) || refused.Number != mysqlSyntaxError {
 			break
 		}
-		r.question = (r.question + 1) % len(replicaQuestions)
+		r.queryIndex = (r.queryIndex + 1) % len(replicaStatusQueries)
 	}
 	if errors.As(err, &refused) {
 		// long enough to name the missing privileges
-		return fmt.Errorf("%s: error %d: %s", replicaQuestions[r.question], refused.Number, excerptOf([]byte(refused.Message), 200))
+		return fmt.Errorf("%s: error %d: %s", replicaStatusQueries[r.queryIndex], refused.Number, excerptOf([]byte(refused.Message), 200))
 	}
 	if err != nil {
 		return err
@@ -68,10 +68,10 @@ func (r *replication) check(ctx context.Context, server driver.QueryerContext, m
 	switch {
 	case longest < 0:
 		return errors.New("the server is not a replica")
-	case longest > most:
+	case longest > maxLag:
 		return fmt.Errorf("the replica is %d s behind", longest/time.Second)
 	}
-	r.words = fmt.Sprintf("%d s behind", longest/time.Second)
+	r.detail = fmt.Sprintf("%d s behind", longest/time.Second)
 	return nil
 }
 
@@ -91,11 +91,11 @@ func replicaLag(columns []string, row []driver.Value) (time.Duration, error) {
 		if state == "Yes" {
 			continue
 		}
-		why := ""
+		reason := ""
 		if text := field(strings.HasPrefix, "Last_"+thread+"_Error"); text != "" {
-			why = ": " + excerptOf([]byte(text), 200)
+			reason = ": " + excerptOf([]byte(text), 200)
 		}
-		return 0, fmt.Errorf("the replication does not run (%s thread: %s)%s", thread, state, why)
+		return 0, fmt.Errorf("the replication does not run (%s thread: %s)%s", thread, state, reason)
 	}
 	seconds, err := strconv.Atoi(field(strings.HasPrefix, "Seconds_Behind_"))
 	if err != nil {

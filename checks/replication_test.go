@@ -14,7 +14,7 @@ import (
 	"haven/config"
 )
 
-// replicaServer answers one of replicaQuestions with rows, and understands no other.
+// replicaServer answers one of replicaStatusQueries with rows, and understands no other.
 type replicaServer struct {
 	understands string
 	columns     []string
@@ -78,12 +78,12 @@ func TestReplication(t *testing.T) {
 		{replicaServer{understands: "SHOW SLAVE STATUS", columns: maria[1:4], rows: [][]driver.Value{{text("Yes"), text("Yes"), text("0")}}}, "0 s behind"},
 		{replicaServer{understands: "something else"}, `error 1064: "You have an error in your SQL syntax"`},
 	} {
-		var r replication
+		var r replicationCheck
 		for range 2 {
 			c.server.asked = 0
 			got := fmt.Sprint(r.check(t.Context(), &c.server, 10*time.Second))
 			if got == "<nil>" {
-				got = r.words
+				got = r.detail
 			}
 			if !strings.HasSuffix(got, c.want) {
 				t.Errorf("%s: %q, want %q", c.server.understands, got, c.want)

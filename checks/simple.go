@@ -2,9 +2,9 @@ package checks
 
 import "haven/config"
 
-// prepareSimple returns the connect-only probe that runs between
+// prepareConnectOnly returns the connect-only probe that runs between
 // full probes. For UDP it is a ping.
-func prepareSimple(t Target, o Options) (Probe, error) {
+func prepareConnectOnly(t Target, o Options) (Probe, error) {
 	switch t.Check.Type {
 	case config.CheckUDP, config.CheckDNS, config.CheckRadius, config.CheckSIP:
 		return preparePing(t, o)

@@ -32,7 +32,7 @@ type sipProbe struct {
 }
 
 func prepareSIP(t Target, _ Options) (Probe, error) {
-	if _, err := plain(t); err != nil {
+	if _, err := plainDialer(t); err != nil {
 		return nil, err
 	}
 	to, err := endpoint(t)
@@ -62,29 +62,29 @@ func (p *sipProbe) Probe(ctx context.Context) Result {
 	}
 	defer conn.Close()
 	id := rand.Text()
-	ask := p.options(conn.LocalAddr().String(), id)
+	request := p.buildRequest(conn.LocalAddr().String(), id)
 	if p.network == "tcp" {
-		return resultOf(p.stream(conn, ask, id))
+		return resultOf(p.exchangeOverTCP(conn, request, id))
 	}
-	return resultOf(datagramAsk(ctx, conn, ask, func(b []byte) (bool, error) {
+	return resultOf(exchangeDatagram(ctx, conn, request, func(b []byte) (bool, error) {
 		a, err := readSIP(bufio.NewReader(bytes.NewReader(b)))
 		if err != nil {
-			return false, step("a packet that is not a SIP response", err)
+			return false, stepError("a packet that is not a SIP response", err)
 		}
 		return p.validate(a, id)
 	}))
 }
 
-// stream asks over TCP.
-func (p *sipProbe) stream(conn net.Conn, ask []byte, id string) error {
-	if _, err := conn.Write(ask); err != nil {
-		return step("sending OPTIONS", err)
+// exchangeOverTCP asks over TCP.
+func (p *sipProbe) exchangeOverTCP(conn net.Conn, request []byte, id string) error {
+	if _, err := conn.Write(request); err != nil {
+		return stepError("sending OPTIONS", err)
 	}
 	r := bufio.NewReader(conn)
 	for {
 		a, err := readSIP(r)
 		if err != nil {
-			return step("the answer to OPTIONS", err)
+			return stepError("the answer to OPTIONS", err)
 		}
 		if answer, err := p.validate(a, id); answer {
 			return err
@@ -92,8 +92,8 @@ func (p *sipProbe) stream(conn net.Conn, ask []byte, id string) error {
 	}
 }
 
-// options builds the OPTIONS request.
-func (p *sipProbe) options(local, id string) []byte {
+// buildRequest builds the OPTIONS request.
+func (p *sipProbe) buildRequest(local, id string) []byte {
 	host := p.t.Check.Host
 	if host == "" {
 		host = p.to.String()
@@ -122,9 +122,9 @@ func (p *sipProbe) options(local, id string) []byte {
 
 // validate reports whether an answer is the final one to our request, and if so
 // what is wrong with it.
-func (p *sipProbe) validate(a sipAnswer, id string) (answer bool, err error) {
+func (p *sipProbe) validate(a sipResponse, id string) (answer bool, err error) {
 	switch {
-	case a.call != id:
+	case a.callID != id:
 		return false, errors.New("an answer to another call")
 	case a.code < 200:
 		return false, fmt.Errorf("%s, which is not final", excerpt([]byte(a.status)))
@@ -137,35 +137,35 @@ func (p *sipProbe) validate(a sipAnswer, id string) (answer bool, err error) {
 	return true, nil
 }
 
-// sipAnswer is the head of an answer.
-type sipAnswer struct {
+// sipResponse is the head of an answer.
+type sipResponse struct {
 	code   int
 	status string // the first line
-	call   string // its Call-ID
+	callID string // its Call-ID
 	text   string // all lines of the head
 }
 
 // readSIP reads the head of an answer and skips its body.
-func readSIP(r *bufio.Reader) (sipAnswer, error) {
+func readSIP(r *bufio.Reader) (sipResponse, error) {
 	line, err := readLine(r)
 	for err == nil && line == "" { // blank lines may precede a message (RFC 3261, 7.5)
 		line, err = readLine(r)
 	}
 	if err != nil {
-		return sipAnswer{}, err
+		return sipResponse{}, err
 	}
 	code, ok := sipStatus(line)
 	if !ok {
-		return sipAnswer{}, fmt.Errorf("%s is not a SIP response", excerpt([]byte(line)))
+		return sipResponse{}, fmt.Errorf("%s is not a SIP response", excerpt([]byte(line)))
 	}
-	a := sipAnswer{code: code, status: line}
+	a := sipResponse{code: code, status: line}
 	var text strings.Builder
 	text.WriteString(line)
 	length := uint16(0)
 	for {
 		line, err = readLine(r)
 		if err != nil {
-			return sipAnswer{}, err
+			return sipResponse{}, err
 		}
 		if line == "" {
 			break
@@ -175,14 +175,14 @@ func readSIP(r *bufio.Reader) (sipAnswer, error) {
 		value = strings.TrimSpace(value)
 		switch strings.ToLower(strings.TrimSpace(name)) {
 		case "call-id", "i":
-			a.call = value
+			a.callID = value
 		case "content-length", "l":
-			length, _ = port(value)
+			length, _ = parsePort(value)
 		}
 	}
 	a.text = text.String()
 	if _, err := r.Discard(int(length)); err != nil && !errors.Is(err, io.EOF) {
-		return sipAnswer{}, err
+		return sipResponse{}, err
 	}
 	return a, nil
 }

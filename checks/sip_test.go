@@ -91,7 +91,7 @@ func FuzzSIP(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if a.code < 100 || a.code > 699 || !strings.Contains(packet, a.status) || !strings.Contains(packet, a.call) {
+		if a.code < 100 || a.code > 699 || !strings.Contains(packet, a.status) || !strings.Contains(packet, a.callID) {
 			t.Errorf("%q is %+v", packet, a)
 		}
 		p := sipProbe{}

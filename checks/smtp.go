@@ -8,18 +8,18 @@ import (
 
 func init() {
 	register(config.CheckSMTP, func(t Target, _ Options) (Probe, error) {
-		dial, err := plain(t)
+		dial, err := plainDialer(t)
 		if err != nil {
 			return nil, err
 		}
-		return dialogueProbe(dial, func(d *dialogue, conn net.Conn) error { return smtpTalk(d, heloName(t, conn)) }), nil
+		return dialogueProbe(dial, func(d *dialogue, conn net.Conn) error { return checkSMTP(d, heloName(t, conn)) }), nil
 	})
 }
 
-// smtpTalk expects a greeting (220) and a successful HELO (250); it sends no
+// checkSMTP expects a greeting (220) and a successful HELO (250); it sends no
 // mail (RFC 5321, 3.1 and 4.1.1.1). Unlike EHLO, HELO works with every
 // server.
-func smtpTalk(d *dialogue, name string) error {
+func checkSMTP(d *dialogue, name string) error {
 	if err := d.expect("the greeting", 220); err != nil {
 		return err
 	}

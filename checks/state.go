@@ -15,34 +15,34 @@ type state struct {
 	connects  int // connect-only probes since the last full one
 }
 
-// simple reports whether the next probe only connects. That requires a server
+// nextIsConnectOnly reports whether the next probe only connects. That requires a server
 // that is up and passed its last probe: a connection alone must not bring a
 // server back or clear a failure.
-func (s *state) simple(c config.HealthCheck) bool {
+func (s *state) nextIsConnectOnly(c config.HealthCheck) bool {
 	lastProbePassed := s.failures == 0 && s.retries == 0 && s.successes > 0
 	return s.health.Up && lastProbePassed && s.connects < c.Connects
 }
 
-// take records a result. It reports whether the health has changed, and whether a
+// record records a result. It reports whether the health has changed, and whether a
 // failed probe must be retried before it counts.
-func (s *state) take(v Result, simple bool, c config.HealthCheck, now time.Time, took time.Duration) (changed, again bool) {
+func (s *state) record(result Result, connectOnly bool, c config.HealthCheck, now time.Time, took time.Duration) (changed, retry bool) {
 	h := &s.health
-	if v.Unable {
-		h.Unable = v.Reason
+	if result.Unable {
+		h.Unable = result.Reason
 		return false, false
 	}
 	h.Unable = ""
 	h.Probes++
 	h.Took = took
-	if simple {
+	if connectOnly {
 		s.connects++
 	} else {
 		s.connects = 0
 	}
 
-	if !v.OK {
+	if !result.OK {
 		h.Failed++
-		h.Reason = v.Reason
+		h.Reason = result.Reason
 		s.successes = 0
 		if h.Up && s.retries < c.Retry {
 			s.retries++
@@ -65,9 +65,9 @@ func (s *state) take(v Result, simple bool, c config.HealthCheck, now time.Time,
 	s.successes++
 	h.Passed = now.Add(-took)
 	weight := h.Weight
-	if !simple {
-		h.Weight = v.Weight
-		h.Detail = v.Reason
+	if !connectOnly {
+		h.Weight = result.Weight
+		h.Detail = result.Reason
 	}
 	if h.Up {
 		h.Reason = ""

@@ -28,9 +28,9 @@ func (s Stats) Since(earlier Stats) Stats {
 }
 
 const (
-	perDoubling = 8 // buckets: each is 9 % wider than the one before
-	finest      = 100 * time.Microsecond
-	buckets     = 20*perDoubling + 1 // the last one begins at about 100 s
+	bucketsPerDoubling = 8 // buckets: each is 9 % wider than the one before
+	firstBucketBound   = 100 * time.Microsecond
+	buckets            = 20*bucketsPerDoubling + 1 // the last one begins at about 100 s
 )
 
 // Histogram counts durations from 100 µs to 100 s, with a resolution of 9 %.
@@ -47,15 +47,15 @@ func (h *Histogram) add(d time.Duration) {
 
 // bucket is the first whose bound is not below d.
 func bucket(d time.Duration) int {
-	if d <= finest {
+	if d <= firstBucketBound {
 		return 0
 	}
-	return min(int(math.Ceil(math.Log2(float64(d)/float64(finest))*perDoubling)), buckets-1)
+	return min(int(math.Ceil(math.Log2(float64(d)/float64(firstBucketBound))*bucketsPerDoubling)), buckets-1)
 }
 
 // bound is the longest time that counts in bucket i.
 func bound(i int) time.Duration {
-	return time.Duration(float64(finest) * math.Exp2(float64(i)/perDoubling))
+	return time.Duration(float64(firstBucketBound) * math.Exp2(float64(i)/bucketsPerDoubling))
 }
 
 // Count returns the number of samples.

@@ -99,11 +99,11 @@ func TestPing(t *testing.T) {
 		t.Errorf("ping of an unreachable address: %+v", v)
 	}
 	// A reply counts only for its own request, even from the same server.
-	round, replied, err := pings.expect(false)
+	round, replied, err := pings.register(false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer pings.forget(false, round)
+	defer pings.unregister(false, round)
 	if err := pings.send(false, netip.Addr{}, loopback, round+1000); err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestPing(t *testing.T) {
 	}
 	pings.mu.Lock()
 	defer pings.mu.Unlock()
-	if n := len(pings.sockets[0].await); n != 1 {
+	if n := len(pings.sockets[0].pending); n != 1 {
 		t.Errorf("%d pings are pending, want only this test's", n)
 	}
 }
@@ -124,7 +124,7 @@ func TestSimpleProbes(t *testing.T) {
 	to := listen(t, func(net.Conn) {})
 	for _, kind := range config.CheckTypes {
 		c := config.HealthCheck{Type: kind, Command: []string{"/bin/true"}, Timeout: 5 * time.Second}
-		p, err := prepareSimple(Target{Server: to, Check: c}, Options{Programs: programs(nil)})
+		p, err := prepareConnectOnly(Target{Server: to, Check: c}, Options{Programs: programs(nil)})
 		if err != nil {
 			t.Errorf("%s: %v", kind, err)
 			continue
@@ -138,7 +138,7 @@ func TestSimpleProbes(t *testing.T) {
 		}
 	}
 	// A server without a port is probed on the protocol's default port.
-	p, err := prepareSimple(Target{Server: netip.MustParseAddrPort("10.0.0.1:0"), Check: config.HealthCheck{Type: config.CheckPgSQL}}, Options{})
+	p, err := prepareConnectOnly(Target{Server: netip.MustParseAddrPort("10.0.0.1:0"), Check: config.HealthCheck{Type: config.CheckPgSQL}}, Options{})
 	if err != nil || p.(*tcpProbe).to.Port() != 5432 {
 		t.Errorf("%+v, %v", p, err)
 	}
@@ -153,7 +153,7 @@ func TestExplain(t *testing.T) {
 		"dial: no such thing":                  &net.OpError{Op: "dial", Err: errors.New("no such thing"), Addr: &net.TCPAddr{Port: 1}},
 		"whatever":                             errors.New("whatever"),
 	} {
-		if got := explain(err); got != want {
+		if got := describeError(err); got != want {
 			t.Errorf("%v is explained as %q, want %q", err, got, want)
 		}
 	}

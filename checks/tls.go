@@ -26,7 +26,7 @@ func tlsConfig(t Target, name string) (*tls.Config, error) {
 		c.ServerName = t.Server.Addr().String()
 	}
 	if t.Check.CA != "" {
-		pem, err := safefile.Read(t.Check.CA, maxAuthorities)
+		pem, err := safefile.Read(t.Check.CA, maxCAFileBytes)
 		if err != nil {
 			return nil, fmt.Errorf("the authorities (ca) cannot be read: %w", err)
 		}
@@ -38,8 +38,8 @@ func tlsConfig(t Target, name string) (*tls.Config, error) {
 	return c, nil
 }
 
-// maxAuthorities is the size in bytes of the largest file of certificates. Debian's whole bundle has 0.2 MiB.
-const maxAuthorities = 8 << 20
+// maxCAFileBytes is the size in bytes of the largest file of certificates. Debian's whole bundle has 0.2 MiB.
+const maxCAFileBytes = 8 << 20
 
 // startTLS runs the TLS handshake on a connection from dial, directly
 // or after STARTTLS. The result shares conn's read limit, and closing it

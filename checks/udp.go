@@ -13,9 +13,9 @@ import (
 
 func init() { register(config.CheckUDP, prepareUDP) }
 
-// refusal is how long to wait for an ICMP error if no answer is expected.
+// icmpErrorTimeout is how long to wait for an ICMP error if no answer is expected.
 // That error comes at once or never.
-const refusal = time.Second
+const icmpErrorTimeout = time.Second
 
 // udpProbe sends a packet. A server that refuses it is down. An answer is
 // required only with expect or match.
@@ -45,7 +45,7 @@ func (p *udpProbe) Probe(ctx context.Context) Result {
 	}
 	defer conn.Close()
 	if !p.match.empty() {
-		return resultOf(datagramAsk(ctx, conn, p.payload, func(reply []byte) (bool, error) {
+		return resultOf(exchangeDatagram(ctx, conn, p.payload, func(reply []byte) (bool, error) {
 			if err := p.match.check(reply); err != nil {
 				return false, err
 			}
@@ -55,7 +55,7 @@ func (p *udpProbe) Probe(ctx context.Context) Result {
 	if _, err := conn.Write(p.payload); err != nil {
 		return resultOf(err)
 	}
-	if err := conn.SetReadDeadline(time.Now().Add(min(refusal, process.Remaining(ctx)/2))); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(min(icmpErrorTimeout, process.Remaining(ctx)/2))); err != nil {
 		return resultOf(err)
 	}
 	var b [1]byte

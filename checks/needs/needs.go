@@ -46,13 +46,13 @@ type View interface {
 	Changed() <-chan struct{}
 }
 
-// reasonsEvery rate-limits reports in which only the reason changed. Some reasons, such as
+// reasonReportInterval rate-limits reports in which only the reason changed. Some reasons, such as
 // replication lag, change with every probe.
-const reasonsEvery = 3 * time.Second
+const reasonReportInterval = 3 * time.Second
 
 // Run runs the checks and keeps the units running until the context ends.
 func Run(ctx context.Context, o Options, v View) {
-	news := make(chan struct{}, 1)
+	healthChanged := make(chan struct{}, 1)
 	s := &runner{o: o, running: map[string]context.CancelFunc{}}
 	types := NodeTypes(o.Active)
 	types[config.CheckReplica] = replicaType(o)
@@ -60,7 +60,7 @@ func Run(ctx context.Context, o Options, v View) {
 		Programs: o.Programs, Types: types, Eager: true, Log: o.Log,
 		Changed: func(string, checks.Health) {
 			select {
-			case news <- struct{}{}:
+			case healthChanged <- struct{}{}:
 			default:
 			}
 		},
@@ -73,18 +73,18 @@ func Run(ctx context.Context, o Options, v View) {
 	for {
 		changed := v.Changed()
 		if c, _ := v.Config(); c != nil {
-			s.follow(c)
+			s.applyConfig(c)
 			s.syncTasks(ctx, v.Attended())
 		}
 		s.report(false)
 		if reasons == nil && len(s.checks) > 0 {
-			reasons = time.After(process.UntilTick(reasonsEvery))
+			reasons = time.After(process.UntilTick(reasonReportInterval))
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
-		case <-news:
+		case <-healthChanged:
 		case <-reasons:
 			reasons = nil
 			s.report(true)
@@ -109,8 +109,8 @@ type check struct {
 	target string // its key in the engine
 }
 
-// follow applies a new configuration.
-func (r *runner) follow(c *config.Cluster) {
+// applyConfig applies a new configuration.
+func (r *runner) applyConfig(c *config.Cluster) {
 	if c == r.config {
 		return
 	}
@@ -140,16 +140,16 @@ func (r *runner) syncTasks(ctx context.Context, attended bool) {
 			}
 		}
 	}
-	for what, end := range r.running {
+	for what, cancel := range r.running {
 		if wanted[what] == nil {
-			end()
+			cancel()
 			delete(r.running, what)
 		}
 	}
 	for what, run := range wanted {
 		if r.running[what] == nil {
-			ctx, end := context.WithCancel(ctx)
-			r.running[what] = end
+			ctx, cancel := context.WithCancel(ctx)
+			r.running[what] = cancel
 			r.tasks.Go(func() { run(ctx) })
 		}
 	}

@@ -25,13 +25,13 @@ func NodeTypes(active func(ctx context.Context, unit string) error) map[config.C
 	types := map[config.CheckType]checks.Constructor{}
 	for kind, test := range map[config.CheckType]func(ctx context.Context, subject string) error{
 		config.CheckUnit:      active,
-		config.CheckProcess:   func(_ context.Context, name string) error { return processRuns(name) },
-		config.CheckInterface: func(_ context.Context, name string) error { return interfaceCarries(name) },
+		config.CheckProcess:   func(_ context.Context, name string) error { return checkProcess(name) },
+		config.CheckInterface: func(_ context.Context, name string) error { return checkCarrier(name) },
 		config.CheckRoute:     func(_ context.Context, to string) error { return routeExists(to) },
 		config.CheckFile:      func(_ context.Context, path string) error { return fileExists(path) },
 	} {
 		types[kind] = func(t checks.Target, _ checks.Options) (checks.Probe, error) {
-			return &nodeProbe{of: string(kind) + " " + t.Subject, ask: func(ctx context.Context) error { return test(ctx, t.Subject) }}, nil
+			return &nodeProbe{description: string(kind) + " " + t.Subject, query: func(ctx context.Context) error { return test(ctx, t.Subject) }}, nil
 		}
 	}
 	return types
@@ -40,35 +40,35 @@ func NodeTypes(active func(ctx context.Context, unit string) error) map[config.C
 // nodeProbe queries the kernel or systemd. A query can hang, for example on a dead file
 // server. The probe then times out, and starts no new query until the old one returns.
 type nodeProbe struct {
-	of     string
-	ask    func(context.Context) error
-	answer chan error // of the running query; nil if there is none
+	description string
+	query       func(context.Context) error
+	pending     chan error // of the running query; nil if there is none
 }
 
 func (p *nodeProbe) Probe(ctx context.Context) checks.Result {
 	select {
-	case <-p.answer: // discard a stale result
-		p.answer = nil
+	case <-p.pending: // discard a stale result
+		p.pending = nil
 	default:
 	}
-	if p.answer == nil {
+	if p.pending == nil {
 		answer := make(chan error, 1)
-		p.answer = answer
+		p.pending = answer
 		go func() {
 			defer func() {
 				if r := recover(); r != nil {
 					answer <- fmt.Errorf("the check panicked: %v", r)
 				}
 			}()
-			answer <- p.ask(ctx)
+			answer <- p.query(ctx)
 		}()
 	}
 	var err error
 	select {
-	case err = <-p.answer:
-		p.answer = nil
+	case err = <-p.pending:
+		p.pending = nil
 	case <-ctx.Done():
-		err = fmt.Errorf("%s: no answer in time", p.of)
+		err = fmt.Errorf("%s: no answer in time", p.description)
 	}
 	if err != nil {
 		return checks.Result{Reason: err.Error(), Weight: checks.NoWeight, Unable: process.IsShortage(err)}
@@ -79,9 +79,9 @@ func (p *nodeProbe) Probe(ctx context.Context) checks.Result {
 // commandLength is how much of a program's name the kernel keeps.
 const commandLength = 15
 
-// processRuns returns nil if a process with this name or executable path is running. Zombies
+// checkProcess returns nil if a process with this name or executable path is running. Zombies
 // do not count.
-func processRuns(name string) error {
+func checkProcess(name string) error {
 	list, err := process.List()
 	if err != nil {
 		return err
@@ -99,8 +99,8 @@ func processRuns(name string) error {
 	return fmt.Errorf("no process %s runs", name)
 }
 
-// interfaceCarries returns nil if an interface is up and has a carrier.
-func interfaceCarries(name string) error {
+// checkCarrier returns nil if an interface is up and has a carrier.
+func checkCarrier(name string) error {
 	v, err := network.Current()
 	if err != nil {
 		return fmt.Errorf("ask for interface %s: %w", name, err)
@@ -109,8 +109,8 @@ func interfaceCarries(name string) error {
 	if i == nil {
 		return fmt.Errorf("there is no interface %s", name)
 	}
-	if why := v.Settled(i.Index).Problem(); why != "" {
-		return errors.New(why)
+	if reason := v.Settled(i.Index).Problem(); reason != "" {
+		return errors.New(reason)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func interfaceCarries(name string) error {
 func watchInterface(ctx context.Context, name string, changed func()) {
 	v, err := network.Shared()
 	for err != nil {
-		if process.Pause(ctx, reasonsEvery) != nil { // the probes report the error
+		if process.Pause(ctx, reasonReportInterval) != nil { // the probes report the error
 			return
 		}
 		v, err = network.Shared()

@@ -168,7 +168,7 @@ func TestQuestionHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked := 0
 		hangs := make(chan error)
-		q := &nodeProbe{of: "file /srv/ok", ask: func(context.Context) error { asked++; return <-hangs }}
+		q := &nodeProbe{description: "file /srv/ok", query: func(context.Context) error { asked++; return <-hangs }}
 		probe := func() string {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()

@@ -14,52 +14,52 @@ import (
 	"haven/internal/phrase"
 )
 
-// startTime is how long a server may take to become a replica, after a boot or a demotion, before its check fails.
-const startTime = 10 * time.Second
+// startGracePeriod is how long a server may take to become a replica, after a boot or a demotion, before its check fails.
+const startGracePeriod = 10 * time.Second
 
 // replicaProbe tells from the cluster's status whether this node's server of a database is fit for readers.
 type replicaProbe struct {
 	node, group string
-	behind      time.Duration
+	maxLag      time.Duration
 	status      func() *api.Status
 
-	began   time.Time // when the check began; zero once it has passed
-	current time.Time // its data were current at that time; zero: never, or it has failed since
-	primary string    // the node that had the primary then
+	began      time.Time // when the check began; zero once it has passed
+	lastInSync time.Time // its data were current at that time; zero: never, or it has failed since
+	primary    string    // the node that had the primary then
 }
 
 func replicaType(o Options) checks.Constructor {
 	return func(t checks.Target, _ checks.Options) (checks.Probe, error) {
-		return &replicaProbe{node: o.Node, group: t.Subject, behind: cmp.Or(t.Check.Behind, config.DefaultBehind), status: o.Status, began: time.Now()}, nil
+		return &replicaProbe{node: o.Node, group: t.Subject, maxLag: cmp.Or(t.Check.Behind, config.DefaultBehind), status: o.Status, began: time.Now()}, nil
 	}
 }
 
 func (p *replicaProbe) Probe(context.Context) checks.Result {
-	ok, why := p.judge(time.Now())
+	ok, reason := p.evaluate(time.Now())
 	if ok {
 		p.began = time.Time{}
 	} else {
-		p.current = time.Time{}
+		p.lastInSync = time.Time{}
 	}
 	// A daemon that has just started has no result yet: a failure would raise an alert at every boot.
-	return checks.Result{OK: ok, Reason: why, Weight: checks.NoWeight, Unable: time.Since(p.began) < startTime}
+	return checks.Result{OK: ok, Reason: reason, Weight: checks.NoWeight, Unable: time.Since(p.began) < startGracePeriod}
 }
 
-// judge passes a server for a while after it was last known to be current. So a move or a failover, which
+// evaluate passes a server for a while after it was last known to be current. So a move or a failover, which
 // detaches every replica and restarts the old primary, changes no result.
-func (p *replicaProbe) judge(now time.Time) (ok bool, why string) {
+func (p *replicaProbe) evaluate(now time.Time) (ok bool, reason string) {
 	d, x := p.server()
 	lag := time.Duration(x.Lag) * time.Millisecond
-	since := now.Sub(p.current)
+	since := now.Sub(p.lastInSync)
 	switch x.Role {
 	case replication.RolePrimary:
-		p.current = now
+		p.lastInSync = now
 		p.primary = p.node
 		return true, "it is the primary"
 	case replication.RoleCopying, replication.RoleRewind:
 		return false, fmt.Sprintf("its server of %s is %s", p.group, x.Role)
 	case replication.RoleStopped, replication.RoleStarting:
-		if p.primary == p.node && since <= startTime {
+		if p.primary == p.node && since <= startGracePeriod {
 			return true, "it is becoming a replica"
 		}
 		return false, fmt.Sprintf("its server of %s is %s", p.group, x.Role)
@@ -67,13 +67,13 @@ func (p *replicaProbe) judge(now time.Time) (ok bool, why string) {
 
 	primaryChanging := d.Exposure == "" || d.Primary != p.primary
 	switch {
-	case x.Role == replication.RoleReplica && x.Connected && lag > p.behind:
-		return false, fmt.Sprintf("its replica of %s is more than %s behind", p.group, phrase.Duration(p.behind))
+	case x.Role == replication.RoleReplica && x.Connected && lag > p.maxLag:
+		return false, fmt.Sprintf("its replica of %s is more than %s behind", p.group, phrase.Duration(p.maxLag))
 	case x.Role == replication.RoleReplica && x.Connected:
-		p.current = now.Add(-lag)
+		p.lastInSync = now.Add(-lag)
 		p.primary = d.Primary
 		return true, "it follows the primary"
-	case since <= p.behind, since <= startTime && primaryChanging:
+	case since <= p.maxLag, since <= startGracePeriod && primaryChanging:
 		return true, "it has followed the primary until a moment ago"
 	}
 	return false, fmt.Sprintf("its server of %s is not known to follow the primary", p.group)

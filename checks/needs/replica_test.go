@@ -60,7 +60,7 @@ func TestReplicaPassesDuringAMove(t *testing.T) {
 		d := &api.DatabaseStatus{Primary: "n2", Exposure: api.ExposureNone,
 			Servers: []api.DatabaseServer{{Node: "n1", Role: "replica", Connected: true}}}
 		s := &api.Status{Quorum: true, Groups: []api.GroupStatus{{Name: "db", Database: d}}}
-		p := &replicaProbe{node: "n1", group: "db", behind: time.Second, status: func() *api.Status { return s }}
+		p := &replicaProbe{node: "n1", group: "db", maxLag: time.Second, status: func() *api.Status { return s }}
 		for i, step := range []func(){
 			func() {},
 			func() { d.Exposure, d.Servers[0].Connected = "", false },

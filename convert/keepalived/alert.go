@@ -11,12 +11,12 @@ import (
 	"haven/config"
 )
 
-// alert reads the mail settings. It returns nil if keepalived sends no mail.
-func (r *reader) alert(global, top *statement) *config.Alert {
+// readAlert reads the mail settings. It returns nil if keepalived sends no mail.
+func (r *reader) readAlert(global, top *statement) *config.Alert {
 	a := &config.Alert{Name: "keepalived", Level: config.AlertWarn, Timeout: config.DefaultAlertTimeout}
 	for _, line := range global.values("notification_email") {
 		for _, word := range line.words {
-			if to := r.mailbox(line.place, word); to != "" && !slices.Contains(a.Email, to) {
+			if to := r.normalizeMailAddress(line.place, word); to != "" && !slices.Contains(a.Email, to) {
 				a.Email = append(a.Email, to)
 			}
 		}
@@ -30,18 +30,18 @@ func (r *reader) alert(global, top *statement) *config.Alert {
 		a.SMTP = net.JoinHostPort(strings.Trim(smtp.word(1), "[]"), port)
 	}
 	a.TLS = a.DefaultTLS()
-	a.Timeout = min(max(r.span(global.last("smtp_connect_timeout"), a.Timeout), time.Second), 5*time.Minute)
+	a.Timeout = min(max(r.readDuration(global.last("smtp_connect_timeout"), a.Timeout), time.Second), 5*time.Minute)
 
-	instances, servers := mails(global, top)
+	instances, servers := mailEnabled(global, top)
 	if len(a.Email) == 0 {
 		return nil
 	}
 	if a.SMTP == "" || !instances && !servers {
-		r.lost["notification_email "+strings.Join(a.Email, " ")] = true
+		r.unsupported["notification_email "+strings.Join(a.Email, " ")] = true
 		return nil
 	}
 	if from != nil {
-		a.From = r.mailbox(from.place, from.word(1))
+		a.From = r.normalizeMailAddress(from.place, from.word(1))
 	}
 	if !instances {
 		a.Events = []config.AlertKind{config.AlertServer, config.AlertDirector}
@@ -51,9 +51,9 @@ func (r *reader) alert(global, top *statement) *config.Alert {
 	return a
 }
 
-// mails reports whether keepalived sends mails about any instance, and about any virtual or real server. Only real
+// mailEnabled reports whether keepalived sends mails about any instance, and about any virtual or real server. Only real
 // servers have them by default.
-func mails(global, top *statement) (instances, servers bool) {
+func mailEnabled(global, top *statement) (instances, servers bool) {
 	// The most specific setting wins.
 	enabled := func(s *statement, globalKeyword string, byDefault bool) bool {
 		on := global.flagOr("smtp_alert", byDefault)
@@ -78,8 +78,8 @@ func mails(global, top *statement) (instances, servers bool) {
 	return instances, !global.flag("no_checker_emails") && servers
 }
 
-// mailbox returns an address that is valid in haven.toml, or "".
-func (r *reader) mailbox(place config.Place, word string) string {
+// normalizeMailAddress returns an address that is valid in haven.toml, or "".
+func (r *reader) normalizeMailAddress(place config.Place, word string) string {
 	if a, err := mail.ParseAddress(word); err == nil && a.Address == word {
 		return word
 	}
@@ -93,8 +93,8 @@ func (r *reader) mailbox(place config.Place, word string) string {
 	return ""
 }
 
-// joinAlerts merges the mail settings of all nodes into one alert for the cluster.
-func (r *reader) joinAlerts(nodes []*node) []config.Alert {
+// mergeAlerts merges the mail settings of all nodes into one alert for the cluster.
+func (r *reader) mergeAlerts(nodes []*node) []config.Alert {
 	var all *config.Alert
 	for _, n := range nodes {
 		switch {

@@ -33,10 +33,10 @@ func newCheck(kind config.CheckType) config.HealthCheck {
 	return config.HealthCheck{Type: kind, Interval: config.DefaultCheckInterval, Timeout: config.DefaultCheckTimeout, Fall: 1, Rise: 1}
 }
 
-// check converts a real server's first supported check. Haven allows one per server.
-func (r *reader) check(in scope, server netip.AddrPort) config.HealthCheck {
+// convertServerCheck converts a real server's first supported check. Haven allows one per server.
+func (r *reader) convertServerCheck(in scope, server netip.AddrPort) config.HealthCheck {
 	var found *statement
-	program := exampleExecCheck(r.span(in.last("delay_loop"), time.Minute), r.span(in.last("connect_timeout"), 5*time.Second))
+	program := exampleExecCheck(r.readDuration(in.last("delay_loop"), time.Minute), r.readDuration(in.last("connect_timeout"), 5*time.Second))
 	for _, s := range in[0].block {
 		_, known := checkers[s.words[0]]
 		switch text := s.text(); {
@@ -65,8 +65,8 @@ func (r *reader) check(in scope, server netip.AddrPort) config.HealthCheck {
 		r.warn(in[0].place, "the server is not checked: it always counts as up", fix)
 		return newCheck(config.CheckOn)
 	}
-	found.read = true
-	return r.checker(append(scope{found}, in...), server)
+	found.used = true
+	return r.convertChecker(append(scope{found}, in...), server)
 }
 
 // implies reports whether a server that passes one check also passes another: a TCP_CHECK of the same port.
@@ -84,32 +84,32 @@ func exampleExecCheck(interval, timeout time.Duration) string {
 	return fmt.Sprintf(`check = { type = "exec", interval = %q, timeout = %q, command = ["/etc/haven/alive.sh"] }`, config.FormatDuration(interval), config.FormatDuration(timeout))
 }
 
-// checker converts the check whose block is in[0].
-func (r *reader) checker(in scope, server netip.AddrPort) config.HealthCheck {
+// convertChecker converts the check whose block is in[0].
+func (r *reader) convertChecker(in scope, server netip.AddrPort) config.HealthCheck {
 	s := in[0]
-	usual := checkers[in[0].words[0]]
-	c := newCheck(usual.kind)
-	c.Interval = r.span(in.last("delay_loop"), time.Minute)
-	c.Timeout = r.span(in.last("connect_timeout"), 5*time.Second)
+	defaults := checkers[in[0].words[0]]
+	c := newCheck(defaults.kind)
+	c.Interval = r.readDuration(in.last("delay_loop"), time.Minute)
+	c.Timeout = r.readDuration(in.last("connect_timeout"), 5*time.Second)
 	retry := in.last("retry", "nb_get_retry")
 	isHTTP := c.Type == config.CheckHTTP || c.Type == config.CheckHTTPS
 	if retry != nil && retry.words[0] == "nb_get_retry" && !isHTTP {
 		r.warn(retry.place, fmt.Sprintf("keepalived ignores nb_get_retry in %s, and repeats a failed check once: Haven repeats it as written", s.words[0]), "")
 	}
-	c.Retry = r.number(retry, usual.retry, 0, 1000)
-	delay := r.span(in.last("delay_before_retry"), usual.delay)
+	c.Retry = r.readInt(retry, defaults.retry, 0, 1000)
+	delay := r.readDuration(in.last("delay_before_retry"), defaults.delay)
 	if c.Retry > 0 {
 		c.RetryDelay = delay
 	}
 
-	r.target(s, &c, server)
+	r.readCheckTarget(s, &c, server)
 	switch c.Type {
 	case config.CheckHTTP, config.CheckHTTPS:
-		r.web(in, &c)
+		r.readHTTPCheck(in, &c)
 	case config.CheckSMTP:
 		c.Host = s.last("helo_name").word(1)
 		for _, host := range s.all("host") {
-			r.target(host, &c, server)
+			r.readCheckTarget(host, &c, server)
 		}
 	case config.CheckDNS:
 		c.Record = "SOA"
@@ -118,14 +118,14 @@ func (r *reader) checker(in scope, server netip.AddrPort) config.HealthCheck {
 			c.Record = strings.ToUpper(t.word(1))
 		}
 	case config.CheckExec:
-		r.misc(s, &c)
+		r.readMiscCheck(s, &c)
 	}
 	return c
 }
 
-// target reads a probe's destination and source address.
-func (r *reader) target(s *statement, c *config.HealthCheck, server netip.AddrPort) {
-	if port := r.number(s.last("connect_port"), 0, 1, 65535); port != int(server.Port()) && c.Type != config.CheckPing {
+// readCheckTarget reads a probe's destination and source address.
+func (r *reader) readCheckTarget(s *statement, c *config.HealthCheck, server netip.AddrPort) {
+	if port := r.readInt(s.last("connect_port"), 0, 1, 65535); port != int(server.Port()) && c.Type != config.CheckPing {
 		c.Port = port
 	}
 	for _, each := range []struct {
@@ -144,13 +144,13 @@ func (r *reader) target(s *statement, c *config.HealthCheck, server netip.AddrPo
 	}
 }
 
-func (r *reader) web(in scope, c *config.HealthCheck) {
+func (r *reader) readHTTPCheck(in scope, c *config.HealthCheck) {
 	c.Path = "/"
 	c.Method = "GET"
 	c.Host = in.last("virtualhost").word(1)
 	host := c.Host
 	for i, url := range in[0].all("url") {
-		p := r.page(url, host)
+		p := r.readURL(url, host)
 		if i == 0 {
 			*c = c.ForPage(p)
 			continue
@@ -166,7 +166,7 @@ func (r *reader) web(in scope, c *config.HealthCheck) {
 	}
 }
 
-func (r *reader) page(url *statement, host string) config.Page {
+func (r *reader) readURL(url *statement, host string) config.Page {
 	p := config.Page{Path: "/" + strings.TrimPrefix(url.last("path").word(1), "/"), Host: cmp.Or(url.last("virtualhost").word(1), host)}
 	if status := url.last("status_code"); status != nil {
 		p.Status = status.words[1:]
@@ -185,21 +185,21 @@ func (r *reader) page(url *statement, host string) config.Page {
 	return p
 }
 
-func (r *reader) misc(s *statement, c *config.HealthCheck) {
-	c.Timeout = r.span(s.last("misc_timeout"), c.Interval)
+func (r *reader) readMiscCheck(s *statement, c *config.HealthCheck) {
+	c.Timeout = r.readDuration(s.last("misc_timeout"), c.Interval)
 	c.Convention = config.ConventionPlain
 	if s.flag("misc_dynamic") {
 		c.Convention = config.ConventionKeepalived
 	}
-	p := r.program(s.last("misc_path"))
+	p := r.readProgram(s.last("misc_path"))
 	if p == nil {
 		r.fail(s.place, "MISC_CHECK has no misc_path", `misc_path "/etc/haven/alive.sh"`)
 		return
 	}
 	if u := s.last("user"); u != nil {
-		r.runAs(p, u.words[1:])
+		r.setUser(p, u.words[1:])
 	}
-	stopsKeepalived := r.execute(p, c)
+	stopsKeepalived := r.setExecCheck(p, c)
 	if stopsKeepalived {
 		r.warn(p.place, "the program of MISC_CHECK stops keepalived. In Haven that is a failure of its server, and the addresses stay",
 			"the same check in needs of the group, if they should move")

@@ -14,26 +14,26 @@ type router []*instance
 
 // group is a set of routers that move together: a vrrp_sync_group, or one router.
 type group struct {
-	name    string
-	routers []router
-	words   []string // directors that belong to its addresses
+	name      string
+	routers   []router
+	directors []string // directors that belong to its addresses
 
-	services []string   // services that notify scripts used to start, and that are now resources
-	inLine   []*tracker // the trackers that became the checks of those resources
+	services         []string   // services that notify scripts used to start, and that are now resources
+	resourceTrackers []*tracker // the trackers that became the checks of those resources
 }
 
-// on returns the group's instances on a node.
-func (g *group) on(node string) []*instance {
+// instancesOn returns the group's instances on a node.
+func (g *group) instancesOn(node string) []*instance {
 	return slices.DeleteFunc(slices.Concat(g.routers...), func(i *instance) bool { return i.node != node })
 }
 
-// groups matches the nodes' instances with each other and groups those that move together.
-func (r *reader) groups(nodes []*node) []*group {
+// buildGroups matches the nodes' instances with each other and groups those that move together.
+func (r *reader) buildGroups(nodes []*node) []*group {
 	var routers []router
 	for _, n := range nodes {
 		fresh := len(routers) // this file's new routers start at this index
 		for _, i := range n.instances {
-			if at := r.counterpart(routers[:fresh], i); at >= 0 {
+			if at := r.findRouter(routers[:fresh], i); at >= 0 {
 				routers[at] = append(routers[at], i)
 			} else {
 				routers = append(routers, router{i})
@@ -43,7 +43,7 @@ func (r *reader) groups(nodes []*node) []*group {
 
 	var groups []*group
 	for _, each := range routers {
-		r.compare(each, len(nodes))
+		r.compareInstances(each, len(nodes))
 		first := each[0]
 		if first.sync != "" {
 			if at := slices.IndexFunc(groups, func(g *group) bool { return g.routers[0][0].sync == first.sync }); at >= 0 {
@@ -63,12 +63,12 @@ func (r *reader) groups(nodes []*node) []*group {
 	return groups
 }
 
-// counterpart returns the index of the router that an instance belongs to, or -1. It matches by
+// findRouter returns the index of the router that an instance belongs to, or -1. It matches by
 // virtual_router_id, then by name.
-func (r *reader) counterpart(routers []router, i *instance) int {
+func (r *reader) findRouter(routers []router, i *instance) int {
 	free := func(each router) bool { return each[len(each)-1].node != i.node }
 	same := func(each router) bool {
-		return free(each) && i.router != 0 && each[0].router == i.router && each[0].is6() == i.is6()
+		return free(each) && i.routerID != 0 && each[0].routerID == i.routerID && each[0].is6() == i.is6()
 	}
 	if at := slices.IndexFunc(routers, func(each router) bool { return same(each) && each[0].name == i.name }); at >= 0 {
 		return at
@@ -84,8 +84,8 @@ func (r *reader) counterpart(routers []router, i *instance) int {
 	return at
 }
 
-// compare warns about differences between the nodes.
-func (r *reader) compare(all router, nodes int) {
+// compareInstances warns about differences between the nodes.
+func (r *reader) compareInstances(all router, nodes int) {
 	first := all[0]
 	if len(all) < nodes {
 		r.warn(first.place, fmt.Sprintf("vrrp_instance %s is not in the file of every node", first.name), "")
@@ -100,7 +100,7 @@ func (r *reader) compare(all router, nodes int) {
 		}
 		for _, pair := range [][2]*instance{{first, i}, {i, first}} {
 			for _, a := range pair[0].addresses {
-				if counterpart(a, pair[0], pair[1].addresses) < 0 {
+				if findAddress(a, pair[0], pair[1].addresses) < 0 {
 					r.warn(a.place, fmt.Sprintf("%s has the address %s on %s and not on %s: the group has it on both",
 						i.name, a.id(), pair[0].node, pair[1].node), "")
 				}
@@ -134,9 +134,9 @@ func (all router) nodes() []string {
 	return names
 }
 
-// counterpart returns the index of an instance's address among those of other nodes, or -1. A link-local
+// findAddress returns the index of an instance's address among those of other nodes, or -1. A link-local
 // address on an interface of another name is the same one, unless the instance has it on both.
-func counterpart(a address, i *instance, others []address) int {
+func findAddress(a address, i *instance, others []address) int {
 	is := func(a address) func(address) bool { return func(b address) bool { return a.id() == b.id() } }
 	if at := slices.IndexFunc(others, is(a)); at >= 0 {
 		return at
@@ -144,13 +144,13 @@ func counterpart(a address, i *instance, others []address) int {
 	return slices.IndexFunc(others, func(b address) bool { return a.ip == b.ip && !slices.ContainsFunc(i.addresses, is(b)) })
 }
 
-// addresses merges the addresses of all nodes. If an interface's name differs between nodes, the
+// mergeAddresses merges the addresses of all nodes. If an interface's name differs between nodes, the
 // route selects the interface.
-func (r *reader) addresses(all router) []address {
+func (r *reader) mergeAddresses(all router) []address {
 	var addresses []address
 	for _, i := range all {
 		for _, a := range i.addresses {
-			at := counterpart(a, i, addresses)
+			at := findAddress(a, i, addresses)
 			if at < 0 {
 				addresses = append(addresses, a)
 			} else if b := &addresses[at]; a.nic != b.nic && config.IsIPv6LinkLocal(a.ip) {
@@ -167,57 +167,57 @@ func (r *reader) addresses(all router) []address {
 	return addresses
 }
 
-// group converts a group. It returns false if its instances do nothing.
-func (r *reader) group(g *group) (config.Group, bool) {
-	resources := r.ownersServices(g)
-	words := slices.Concat(r.groupAddresses(g), r.routes(g), g.services, g.words)
-	nodes := g.contenders()
+// convertGroup converts a group. It returns false if its instances do nothing.
+func (r *reader) convertGroup(g *group) (config.Group, bool) {
+	resources := r.convertNotifyServices(g)
+	words := slices.Concat(r.groupAddresses(g), r.convertRoutes(g), g.services, g.directors)
+	nodes := g.candidates()
 	best := nodes[0]
-	made := config.Group{Name: g.name, Preferred: len(nodes), Requires: config.RequiresNothing, Hooks: r.hooks(g, nodes)}
+	result := config.Group{Name: g.name, Preferred: len(nodes), Requires: config.RequiresNothing, Hooks: r.convertHooks(g, nodes)}
 	if len(words) == 0 {
 		words = []string{config.DummyAgent}
-		if !made.Hooks.Any() {
+		if !result.Hooks.Any() {
 			r.warn(best.place, fmt.Sprintf("%s has neither an address nor a notify script: it is left out", g.name), "")
-			return made, false
+			return result, false
 		}
 	}
 
 	delayed := false
 	for _, c := range nodes {
-		made.Nodes = append(made.Nodes, c.node)
+		result.Nodes = append(result.Nodes, c.node)
 		delayed = delayed || c.delay > 0
-		if c.master && !best.master && c.top < best.top {
+		if c.master && !best.master && c.maxPriority < best.maxPriority {
 			r.warn(c.place, fmt.Sprintf("%s is MASTER on %s, and %s has the higher priority: priority decides", g.name, c.node, best.node),
 				"the preferred node first in the group's line")
 		}
 	}
 
-	k := r.ranking(g.name, nodes, !delayed && made.Hooks.Failed == nil)
-	watched := slices.ContainsFunc(nodes, func(c contender) bool { return len(c.tracks) > 0 })
-	cutOffIsHarmless := k.failback && !delayed && !made.Hooks.Any() && len(g.services) == 0
-	r.needLinks(g, nodes, cutOffIsHarmless)
-	made.AutoFailback = k.failback
-	made.MoveByWeight = k.byWeight
-	made.Preference = k.preference
-	made.Needs = r.needs(nodes, k.plain)
-	if k.failback || (k.byWeight && k.preference > 0) {
-		r.delays = append(r.delays, best.instance)
+	policy := r.choosePolicy(g.name, nodes, !delayed && result.Hooks.Failed == nil)
+	watched := slices.ContainsFunc(nodes, func(c candidate) bool { return len(c.tracks) > 0 })
+	cutOffIsHarmless := policy.failback && !delayed && !result.Hooks.Any() && len(g.services) == 0
+	r.trackCarriers(g, nodes, cutOffIsHarmless)
+	result.AutoFailback = policy.failback
+	result.MoveByWeight = policy.byWeight
+	result.Preference = policy.preference
+	result.Needs = r.convertTracks(nodes, policy.plain)
+	if policy.failback || (policy.byWeight && policy.preference > 0) {
+		r.failbackInstances = append(r.failbackInstances, best.instance)
 	}
-	if len(g.words)+len(g.services) == 0 && !watched {
+	if len(g.directors)+len(g.services) == 0 && !watched {
 		r.warn(best.place, fmt.Sprintf("nothing watches the service behind the addresses of %s: they stay where it has failed", g.name),
 			`needs = ["haproxy"] of the group, and [checks.haproxy] with type = "http" and port = 80: `+
 				`the service runs on every node, and the addresses are where it is healthy`)
 	}
 
-	made.Text = strings.Join(append([]string{strings.Join(made.Nodes, ",")}, words...), " ")
+	result.Text = strings.Join(append([]string{strings.Join(result.Nodes, ",")}, words...), " ")
 	for _, word := range words {
 		resource, ok := resources[word]
 		if !ok {
 			resource, _ = config.ParseWord(word)
 		}
-		made.Resources = append(made.Resources, resource)
+		result.Resources = append(result.Resources, resource)
 	}
-	return made, true
+	return result, true
 }
 
 // groupAddresses returns the addresses of all routers as words of a line. It warns about routers that disagree with the first.
@@ -232,28 +232,28 @@ func (r *reader) groupAddresses(g *group) (words []string) {
 			r.warn(each[0].place,
 				fmt.Sprintf("%s prefers other nodes than %s, and both are in %s: the latter's are taken", each[0].name, first[0].name, g.name), "")
 		}
-		for _, a := range r.addresses(each) {
-			if other := r.taken[a.id()]; other != "" {
+		for _, a := range r.mergeAddresses(each) {
+			if other := r.addressGroups[a.id()]; other != "" {
 				r.warn(a.place, fmt.Sprintf("%s is an address of %s already: it is left out of %s", a.id(), other, g.name), "")
 				continue
 			}
-			r.taken[a.id()] = g.name
+			r.addressGroups[a.id()] = g.name
 			words = append(words, a.text())
 		}
 	}
 	return words
 }
 
-// atOnce is the failback_delay of groups without a preempt_delay. With none at all, Haven would hold a group back for
+// minFailbackDelay is the failback_delay of groups without a preempt_delay. With none at all, Haven would hold a group back for
 // minutes once it has moved a few times. This one stays below a second, however often it doubles.
-const atOnce = 10 * time.Millisecond
+const minFailbackDelay = 10 * time.Millisecond
 
 // failbackDelay returns the longest preempt_delay of the preferred nodes. Haven has one for all groups.
 func (r *reader) failbackDelay() (longest time.Duration) {
-	for _, i := range r.delays {
+	for _, i := range r.failbackInstances {
 		longest = max(longest, i.delay)
 	}
-	for _, i := range r.delays {
+	for _, i := range r.failbackInstances {
 		if i.delay != longest {
 			r.warn(i.place, fmt.Sprintf("%s comes back to %s after %s, not after %s: failback_delay applies to all groups",
 				i.name, i.node, config.FormatDuration(longest), config.FormatDuration(i.delay)), "")
@@ -261,8 +261,8 @@ func (r *reader) failbackDelay() (longest time.Duration) {
 			r.warn(i.place, "preempt_delay is failback_delay now, which doubles with each further move of a group within an hour", "")
 		}
 	}
-	if len(r.delays) > 0 {
-		return max(longest, atOnce)
+	if len(r.failbackInstances) > 0 {
+		return max(longest, minFailbackDelay)
 	}
 	return longest
 }

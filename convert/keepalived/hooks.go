@@ -35,15 +35,15 @@ type notifier struct {
 // readsPriority matches a script that may look beyond its first three arguments.
 var readsPriority = regexp.MustCompile(`\$\{?[4-9@*#!]|\bshift\b|\bgetopts\b|\bfor +\w+ *(;|\n|do)`)
 
-// notifiers reads the notify scripts of a vrrp_instance, or of a vrrp_sync_group, whose priority is 0.
-func (r *reader) notifiers(s *statement, priority int) (all []notifier) {
+// readNotifiers reads the notify scripts of a vrrp_instance, or of a vrrp_sync_group, whose priority is 0.
+func (r *reader) readNotifiers(s *statement, priority int) (all []notifier) {
 	kind := "INSTANCE"
 	if priority == 0 {
 		kind = "GROUP"
 	}
-	general := r.program(r.first(s, "notify"))
+	general := r.readProgram(r.firstOnly(s, "notify"))
 	for _, to := range []state{master, backup, faulty, stopping} {
-		if p := r.program(r.first(s, "notify_"+strings.ToLower(string(to)))); p != nil {
+		if p := r.readProgram(r.firstOnly(s, "notify_"+strings.ToLower(string(to)))); p != nil {
 			all = append(all, notifier{program: p, state: to})
 		}
 		if general == nil || to == stopping && kind == "GROUP" {
@@ -64,8 +64,8 @@ func (r *reader) notifiers(s *statement, priority int) (all []notifier) {
 	return all
 }
 
-// first returns the first statement with the keyword, and warns about the others, which keepalived ignores.
-func (r *reader) first(s *statement, keyword string) *statement {
+// firstOnly returns the first statement with the keyword, and warns about the others, which keepalived ignores.
+func (r *reader) firstOnly(s *statement, keyword string) *statement {
 	all := s.all(keyword)
 	if len(all) == 0 {
 		return nil
@@ -79,20 +79,20 @@ func (r *reader) first(s *statement, keyword string) *statement {
 // notifiers returns what the group's instances run on a node when they come into these states.
 func (g *group) notifiers(node string, states ...state) (all []notifier) {
 	for _, to := range states {
-		for _, i := range g.on(node) {
+		for _, i := range g.instancesOn(node) {
 			all = append(all, slices.DeleteFunc(slices.Clone(i.notifiers), func(n notifier) bool { return n.state != to })...)
 		}
 	}
 	return all
 }
 
-// hooks converts what the group's instances run when their state changes.
-func (r *reader) hooks(g *group, nodes []contender) config.GroupHooks {
+// convertHooks converts what the group's instances run when their state changes.
+func (r *reader) convertHooks(g *group, nodes []candidate) config.GroupHooks {
 	var h config.GroupHooks
 	var sleeps time.Duration
 	for _, c := range nodes {
 		for _, n := range g.notifiers(c.node, master, backup, faulty, stopping, leaving) {
-			sleeps = max(sleeps, n.sleeps())
+			sleeps = max(sleeps, n.totalSleep())
 			if h.User != "" && h.User != n.user {
 				h.User = "root"
 			} else {
@@ -102,16 +102,16 @@ func (r *reader) hooks(g *group, nodes []contender) config.GroupHooks {
 	}
 
 	// Where a check stopped keepalived, notify_stop ran.
-	stops := slices.ContainsFunc(nodes, func(c contender) bool { return slices.ContainsFunc(c.tracks, func(t track) bool { return t.stops }) })
+	stops := slices.ContainsFunc(nodes, func(c candidate) bool { return slices.ContainsFunc(c.tracks, func(t track) bool { return t.stops }) })
 	failed := []state{faulty}
 	if stops {
 		failed = append(failed, stopping)
 	}
-	h.Start = r.hook(g, nodes, h.User, master)
-	h.Stop = r.hook(g, nodes, h.User, leaving)
-	h.Standby = r.hook(g, nodes, h.User, backup)
-	h.Failed = r.hook(g, nodes, h.User, failed...)
-	h.Shutdown = r.hook(g, nodes, h.User, stopping)
+	h.Start = r.buildHook(g, nodes, h.User, master)
+	h.Stop = r.buildHook(g, nodes, h.User, leaving)
+	h.Standby = r.buildHook(g, nodes, h.User, backup)
+	h.Failed = r.buildHook(g, nodes, h.User, failed...)
+	h.Shutdown = r.buildHook(g, nodes, h.User, stopping)
 	if !h.Any() {
 		return config.GroupHooks{}
 	}
@@ -126,8 +126,8 @@ func (r *reader) hooks(g *group, nodes []contender) config.GroupHooks {
 	return h
 }
 
-// hook returns the command that runs each node's programs for these states, in turn.
-func (r *reader) hook(g *group, nodes []contender, user string, states ...state) []string {
+// buildHook returns the command that runs each node's programs for these states, in turn.
+func (r *reader) buildHook(g *group, nodes []candidate, user string, states ...state) []string {
 	var cases, lines []string
 	var first [][]string
 	for _, c := range nodes {
@@ -142,9 +142,9 @@ func (r *reader) hook(g *group, nodes []contender, user string, states ...state)
 		if lines == nil {
 			first = own
 		}
-		lines = append(lines, inTurn(own))
+		lines = append(lines, joinCommands(own))
 		if len(own) > 0 {
-			cases = append(cases, fmt.Sprintf("%s) %s;;", process.Quote(c.node), inTurn(own)))
+			cases = append(cases, fmt.Sprintf("%s) %s;;", process.Quote(c.node), joinCommands(own)))
 		}
 	}
 	switch {
@@ -155,7 +155,7 @@ func (r *reader) hook(g *group, nodes []contender, user string, states ...state)
 	case len(first) == 1:
 		return first[0]
 	}
-	return inShell(inTurn(first))
+	return inShell(joinCommands(first))
 }
 
 // equalExceptLast reports whether two commands differ at most in their last argument.
@@ -166,7 +166,7 @@ func equalExceptLast(a, b []string) bool {
 
 // hookCommand returns the command for a program in a hook that runs as user.
 func (r *reader) hookCommand(p *program, user string) []string {
-	argv, stops := r.rewritten(p, inHook)
+	argv, stops := r.rewriteProgram(p, hookReplacements)
 	if stops {
 		r.warn(p.place, "the script stops keepalived. In Haven it runs haven node standby there instead; haven node online takes that back", "")
 	}
@@ -176,8 +176,8 @@ func (r *reader) hookCommand(p *program, user string) []string {
 	return argv
 }
 
-// inTurn returns a line that runs all commands, whether they succeed or not.
-func inTurn(commands [][]string) string {
+// joinCommands returns a line that runs all commands, whether they succeed or not.
+func joinCommands(commands [][]string) string {
 	var lines []string
 	for _, argv := range commands {
 		if argv[0] == "/usr/bin/env" {

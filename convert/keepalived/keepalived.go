@@ -36,7 +36,7 @@ func Load(sources []Source) (*changeover.Conversion, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read keepalived's configuration: %w", err)
 		}
-		nodes = append(nodes, r.node(s, string(text)))
+		nodes = append(nodes, r.readNode(s, string(text)))
 	}
 	return r.convert(nodes)
 }
@@ -51,36 +51,36 @@ type node struct {
 	alert     *config.Alert
 }
 
-func (r *reader) node(s Source, text string) *node {
+func (r *reader) readNode(s Source, text string) *node {
 	n := &node{name: s.Node, file: s.Path}
-	before := len(r.mistakes)
+	before := len(r.errors)
 	top := r.parse(s, text)
 	n.top = top
-	if len(top.block) == 0 && len(r.mistakes) == before {
+	if len(top.block) == 0 && len(r.errors) == before {
 		r.fail(config.Place{File: s.Path}, "the file has only comments", "each keyword on a line of its own: what follows a ! or # in a line is a comment")
 	}
 
 	global := top.merged("global_defs")
-	n.alert = r.alert(global, top)
-	r.strict(global)
+	n.alert = r.readAlert(global, top)
+	r.readStrict(global)
 	r.scriptUser = nil
 	r.nic = global.last("default_interface").word(1)
 	if s := global.last("script_user"); s != nil {
 		r.scriptUser = s.words[1:]
 	}
 
-	known := r.trackers(top)
-	n.instances = r.instances(n.name, top, known)
+	known := r.readTrackers(top)
+	n.instances = r.readInstances(n.name, top, known)
 	r.warnUntracked(known)
-	n.directors = r.directors(top)
-	r.kernelSettings(global, top, n)
+	n.directors = r.readDirectors(top)
+	r.readIPVSSettings(global, top, n)
 	r.reportUnused(top)
 	return n
 }
 
 // convert joins the nodes' files.
 func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
-	c := cluster(nodes)
+	c := newCluster(nodes)
 	if len(nodes) == 1 {
 		r.warn(config.Place{File: nodes[0].file},
 			fmt.Sprintf("this is the file of one node, which is called %s here: the other nodes are missing in the groups", nodes[0].name),
@@ -93,39 +93,39 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 		}
 	}
 
-	r.ownServices(nodes)
+	r.convertLocalServices(nodes)
 	for _, n := range nodes {
-		shareStops(n.instances)
+		shareStoppingTracks(n.instances)
 	}
 	if len(nodes) > 2 {
 		r.warn(config.Place{}, "with three or more nodes, the last one keeps the addresses only if the others were lost at least a minute apart. "+
 			"If two are lost at once it has no quorum and stops. keepalived would continue", "")
 	}
 
-	groups := r.groups(nodes)
-	c.Directors = r.joinDirectors(nodes, groups)
+	groups := r.buildGroups(nodes)
+	c.Directors = r.mergeDirectors(nodes, groups)
 	for _, g := range groups {
-		if made, ok := r.group(g); ok {
-			c.Groups = append(c.Groups, made)
+		if converted, ok := r.convertGroup(g); ok {
+			c.Groups = append(c.Groups, converted)
 		}
 	}
 	c.Checks = r.checks
 	c.FailbackDelay = r.failbackDelay()
-	c.Alerts = r.joinAlerts(nodes)
-	r.timing(&c, nodes)
-	if len(r.mistakes) > 0 {
-		return nil, r.mistakes
+	c.Alerts = r.mergeAlerts(nodes)
+	r.setDeadtime(&c, nodes)
+	if len(r.errors) > 0 {
+		return nil, r.errors
 	}
 
 	names := changeover.NodeNames(&c)
-	day := plan(&c, nodes)
-	day.Steps = slices.Concat(r.inspection(names), day.Steps, r.removal(names, "keepalived's", keepalivedProtocols...))
-	day.Rollback = append(day.Rollback, r.removal(names, "Haven's", network.Protocol)...)
-	return &changeover.Conversion{Cluster: c, Warnings: r.finish(), Unsupported: r.describeLost(), Plan: day}, nil
+	handover := buildPlan(&c, nodes)
+	handover.Steps = slices.Concat(r.scriptInspectionSteps(names), handover.Steps, r.routeCleanupSteps(names, "keepalived's", keepalivedProtocols...))
+	handover.Rollback = append(handover.Rollback, r.routeCleanupSteps(names, "Haven's", network.Protocol)...)
+	return &changeover.Conversion{Cluster: c, Warnings: r.finish(), Unsupported: r.describeUnsupported(), Plan: handover}, nil
 }
 
-// timing sets the deadtime to the longest master down interval of all instances.
-func (r *reader) timing(c *config.Cluster, nodes []*node) {
+// setDeadtime sets the deadtime to the longest master down interval of all instances.
+func (r *reader) setDeadtime(c *config.Cluster, nodes []*node) {
 	var all []time.Duration
 	for _, n := range nodes {
 		for _, i := range n.instances {
@@ -146,16 +146,16 @@ func (r *reader) timing(c *config.Cluster, nodes []*node) {
 
 // reader collects the problems of all files.
 type reader struct {
-	mistakes config.Problems
-	warnings config.Problems
-	warned   map[string]map[config.Place]bool // the places of each warning, by its text
-	lost     map[string]bool                  // statements without an equivalent, as written
-	ids      map[string]config.Place          // nodes named in @ conditions
-	taken    map[netip.Addr]string            // the group of each virtual IP
-	unseen   map[string]bool                  // scripts that cannot be read here
-	hooked   []route                          // routes and rules that hooks add
-	checks   []config.ServiceCheck
-	delays   []*instance // the preferred instance of each group that fails back
+	errors            config.Problems
+	warnings          config.Problems
+	warned            map[string]map[config.Place]bool // the places of each warning, by its text
+	unsupported       map[string]bool                  // statements without an equivalent, as written
+	ids               map[string]config.Place          // nodes named in @ conditions
+	addressGroups     map[netip.Addr]string            // the group of each virtual IP
+	unreadableScripts map[string]bool                  // scripts that cannot be read here
+	hookRoutes        []route                          // routes and rules that hooks add
+	checks            []config.ServiceCheck
+	failbackInstances []*instance // the preferred instance of each group that fails back
 
 	defaultUser string   // of scripts
 	scriptUser  []string // script_user of the current file: a user and perhaps a group
@@ -165,12 +165,12 @@ type reader struct {
 
 func newReader() *reader {
 	return &reader{
-		warned:      map[string]map[config.Place]bool{},
-		lost:        map[string]bool{},
-		ids:         map[string]config.Place{},
-		taken:       map[netip.Addr]string{},
-		unseen:      map[string]bool{},
-		defaultUser: defaultUser(),
+		warned:            map[string]map[config.Place]bool{},
+		unsupported:       map[string]bool{},
+		ids:               map[string]config.Place{},
+		addressGroups:     map[netip.Addr]string{},
+		unreadableScripts: map[string]bool{},
+		defaultUser:       defaultUser(),
 	}
 }
 
@@ -178,8 +178,8 @@ func newReader() *reader {
 const maxProblems = 200
 
 func (r *reader) fail(p config.Place, what, fix string) {
-	if len(r.mistakes) < maxProblems {
-		r.mistakes = append(r.mistakes, config.Problem{Place: p, What: what, Fix: fix})
+	if len(r.errors) < maxProblems {
+		r.errors = append(r.errors, config.Problem{Place: p, What: what, Fix: fix})
 	}
 }
 

@@ -398,7 +398,7 @@ func TestDirectors(t *testing.T) {
 // reported once.
 func TestLeftOut(t *testing.T) {
 	seen := map[string]bool{}
-	for _, each := range leftOut {
+	for _, each := range unsupportedKeywords {
 		for keyword := range strings.FieldsSeq(each.keywords) {
 			if seen[keyword] {
 				t.Errorf("%s appears twice", keyword)
@@ -406,8 +406,8 @@ func TestLeftOut(t *testing.T) {
 			seen[keyword] = true
 		}
 	}
-	for _, keyword := range translated {
-		if advice(keyword) >= 0 {
+	for _, keyword := range supportedKeywords {
+		if adviceIndex(keyword) >= 0 {
 			t.Errorf("%s is translated and left out", keyword)
 		}
 	}
@@ -451,9 +451,9 @@ func FuzzLoad(f *testing.F) {
 			t.Skip("include would read other files")
 		}
 		r := newReader()
-		c, err := r.convert([]*node{r.node(Source{"n1", "n1.conf"}, text)})
+		c, err := r.convert([]*node{r.readNode(Source{"n1", "n1.conf"}, text)})
 		if two := newReader(); err == nil { // the same file must also work on two nodes
-			if _, err := two.convert([]*node{two.node(Source{"n1", "n1.conf"}, text), two.node(Source{"n2", "n2.conf"}, text)}); err != nil &&
+			if _, err := two.convert([]*node{two.readNode(Source{"n1", "n1.conf"}, text), two.readNode(Source{"n2", "n2.conf"}, text)}); err != nil &&
 				!strings.Contains(text, "@") {
 				t.Fatal(err)
 			}

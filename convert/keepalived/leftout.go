@@ -8,9 +8,9 @@ import (
 	"haven/config"
 )
 
-// leftOut lists the keywords without an equivalent in haven.toml, grouped by advice. A * is a
+// unsupportedKeywords lists the keywords without an equivalent in haven.toml, grouped by advice. A * is a
 // wildcard.
-var leftOut = []struct{ keywords, instead string }{
+var unsupportedKeywords = []struct{ keywords, instead string }{
 	{"router_id lvs_id", "a node is called by its name in [nodes]"},
 	{"authentication", "haven key generate makes /etc/haven/key, which has to be the same on every node"},
 	{"advert_int vrrp_startup_delay vrrp_delay_after_boot down_timer_adverts timer_expired_backup thread_timer_expired",
@@ -50,8 +50,8 @@ var leftOut = []struct{ keywords, instead string }{
 		"see check and fallback of [ipvs.NAME] in man haven.toml for the available keys"},
 }
 
-// translated are the keywords that have an equivalent.
-var translated = strings.Fields(`global_defs notification_email_from smtp_server smtp_connect_timeout
+// supportedKeywords are the keywords that have an equivalent.
+var supportedKeywords = strings.Fields(`global_defs notification_email_from smtp_server smtp_connect_timeout
 	vrrp_sync_group group vrrp_instance state interface virtual_router_id priority nopreempt preempt preempt_delay auth_type auth_pass
 	virtual_ipaddress virtual_ipaddress_excluded vrrp_script track_script script interval weight fall rise timeout user
 	default_interface notify notify_master notify_backup notify_fault notify_stop notify_up notify_down quorum_up quorum_down virtual_routes virtual_rules
@@ -63,9 +63,9 @@ var translated = strings.Fields(`global_defs notification_email_from smtp_server
 	misc_path misc_timeout misc_dynamic helo_name enable_sni sni_name regex
 	script_user smtp_alert lvs_sync_daemon lvs_sync_daemon_interface lvs_timeouts quorum_max terminate_delay fork_delay sync_group_tracking_weight`)
 
-// advice returns a keyword's index in unsupportedKeywords, or -1.
-func advice(keyword string) int {
-	for i, each := range leftOut {
+// adviceIndex returns a keyword's index in unsupportedKeywords, or -1.
+func adviceIndex(keyword string) int {
+	for i, each := range unsupportedKeywords {
 		for name := range strings.FieldsSeq(each.keywords) {
 			prefix, suffix, isPattern := strings.Cut(name, "*")
 			matchesPattern := isPattern && strings.HasPrefix(keyword, prefix) && strings.HasSuffix(keyword, suffix)
@@ -82,21 +82,21 @@ func (r *reader) reportUnused(s *statement) {
 	for _, each := range s.block {
 		keyword := each.words[0]
 		switch {
-		case each.read:
+		case each.used:
 			r.reportUnused(each)
-		case advice(keyword) >= 0:
-			r.lost[each.text()] = true
-		case slices.Contains(translated, keyword):
+		case adviceIndex(keyword) >= 0:
+			r.unsupported[each.text()] = true
+		case slices.Contains(supportedKeywords, keyword):
 			r.warn(each.place, fmt.Sprintf("%s has no effect in this place: it is left out", keyword), "")
 		default:
 			fix := ""
-			if near := config.Nearest(keyword, translated); near != "" {
+			if near := config.Nearest(keyword, supportedKeywords); near != "" {
 				fix = fmt.Sprintf("did you mean %s?", near)
 			}
 			r.warn(each.place, fmt.Sprintf("%q is not a known keyword: it is left out, including any block", keyword), fix)
 		}
 		for _, word := range each.words[1:] {
-			if strings.Contains(word, "_") && slices.Contains(translated, word) {
+			if strings.Contains(word, "_") && slices.Contains(supportedKeywords, word) {
 				r.warn(each.place.On(word), fmt.Sprintf("%s follows %s: keepalived reads one keyword per line", word, keyword), "a line for each")
 				break
 			}
@@ -104,13 +104,13 @@ func (r *reader) reportUnused(s *statement) {
 	}
 }
 
-// describeLost describes the statements without an equivalent, one line per piece of advice.
-func (r *reader) describeLost() []string {
+// describeUnsupported describes the statements without an equivalent, one line per piece of advice.
+func (r *reader) describeUnsupported() []string {
 	var lines []string
-	for i, each := range leftOut {
+	for i, each := range unsupportedKeywords {
 		var names []string
-		for text := range r.lost {
-			if keyword, _, _ := strings.Cut(text, " "); advice(keyword) == i {
+		for text := range r.unsupported {
+			if keyword, _, _ := strings.Cut(text, " "); adviceIndex(keyword) == i {
 				names = append(names, text)
 			}
 		}

@@ -20,12 +20,12 @@ const (
 // parser turns lines into statements.
 type parser struct {
 	*reader
-	node      string
-	stack     []*statement // the blocks that are open; the first is the file
-	variables map[string]string
-	expanded  int
-	included  int  // how deep the current file is
-	template  bool // the file is an unrendered template
+	node         string
+	stack        []*statement // the blocks that are open; the first is the file
+	variables    map[string]string
+	expanded     int
+	includeDepth int  // how deep the current file is
+	template     bool // the file is an unrendered template
 }
 
 var (
@@ -44,7 +44,7 @@ var (
 func (r *reader) parse(s Source, text string) *statement {
 	top := &statement{place: config.Place{File: s.Path}}
 	p := &parser{reader: r, node: s.Node, stack: []*statement{top}, variables: map[string]string{}}
-	p.file(s.Path, text)
+	p.parseFile(s.Path, text)
 	if p.template {
 		return &statement{place: top.place}
 	}
@@ -54,20 +54,20 @@ func (r *reader) parse(s Source, text string) *statement {
 	return top
 }
 
-func (p *parser) file(name, text string) {
+func (p *parser) parseFile(name, text string) {
 	lines := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
 	for i := 0; i < len(lines); i++ {
-		place := whole(name, i+1, strings.TrimSuffix(lines[i], "\r"))
-		line := strings.TrimSpace(uncommented(lines[i]))
-		if p.unrendered(place, line) {
+		place := linePlace(name, i+1, strings.TrimSuffix(lines[i], "\r"))
+		line := strings.TrimSpace(stripComment(lines[i]))
+		if p.detectTemplate(place, line) {
 			p.template = true
 			return
 		}
 
 		// A line with @ID applies only to that node, and one with @^ID to all others.
-		holds := true
+		applies := true
 		if m := condition.FindStringSubmatch(line); m != nil {
-			holds = (m[2] == p.node) != (m[1] == "^")
+			applies = (m[2] == p.node) != (m[1] == "^")
 			line = m[3]
 			if _, known := p.ids[m[2]]; !known && m[1] == "" {
 				p.ids[m[2]] = place
@@ -78,15 +78,15 @@ func (p *parser) file(name, text string) {
 			for more && i+1 < len(lines) {
 				i++
 				var next string
-				next, more = strings.CutSuffix(strings.TrimSpace(uncommented(lines[i])), `\`)
+				next, more = strings.CutSuffix(strings.TrimSpace(stripComment(lines[i])), `\`)
 				value += "\n" + next
 			}
-			if holds {
+			if applies {
 				p.variables[m[1]] = strings.TrimPrefix(value, "\n")
 			}
 			continue
 		}
-		if !holds {
+		if !applies {
 			continue
 		}
 		if m := include.FindStringSubmatch(line); m != nil {
@@ -94,13 +94,13 @@ func (p *parser) file(name, text string) {
 			continue
 		}
 		for l := range strings.SplitSeq(p.expand(place, line), "\n") {
-			p.line(place, strings.TrimSpace(l))
+			p.parseLine(place, strings.TrimSpace(l))
 		}
 	}
 }
 
-// unrendered reports a placeholder in a line, and returns whether it proves the file a template.
-func (p *parser) unrendered(place config.Place, line string) bool {
+// detectTemplate reports a placeholder in a line, and returns whether it proves the file a template.
+func (p *parser) detectTemplate(place config.Place, line string) bool {
 	const fix = "the rendered file, as each node has it in /etc/keepalived"
 	word := config.Placeholder(line)
 	switch {
@@ -114,8 +114,8 @@ func (p *parser) unrendered(place config.Place, line string) bool {
 	return true
 }
 
-// uncommented cuts the line at the first ! or # that is neither quoted nor escaped.
-func uncommented(line string) string {
+// stripComment cuts the line at the first ! or # that is neither quoted nor escaped.
+func stripComment(line string) string {
 	quoted := false
 	for i := 0; i < len(line); i++ {
 		switch c := line[i]; {
@@ -163,21 +163,21 @@ func (p *parser) include(place config.Place, pattern string, required bool) {
 	if len(files) == 0 && filepath.IsAbs(pattern) { // the files may have been copied from a node
 		files, _ = filepath.Glob(filepath.Join(filepath.Dir(p.stack[0].place.File), strings.TrimPrefix(pattern, "/etc/keepalived/")))
 	}
-	_, noDirectory := os.Stat(filepath.Dir(path))
+	_, dirErr := os.Stat(filepath.Dir(path))
 	switch {
 	case err != nil || strings.Contains(pattern, "{"):
 		p.fail(place, fmt.Sprintf("%q is not a supported pattern", pattern), "an include for each file; * and ? are understood")
 	case len(files) == 0 && required:
 		p.fail(place, fmt.Sprintf("there is no file %s", path), "copy the files that are included, too")
-	case len(files) == 0 && noDirectory == nil && strings.Contains(pattern, "*"):
+	case len(files) == 0 && dirErr == nil && strings.Contains(pattern, "*"):
 		// A wildcard may match nothing in a directory that exists.
 	case len(files) == 0:
 		p.warn(place, fmt.Sprintf("there is no file %s: its settings are missing", path), "copy the files that are included, too")
-	case p.included == maxDepth:
+	case p.includeDepth == maxDepth:
 		p.fail(place, "files include each other without end", "each file once")
 		return
 	}
-	p.included++
+	p.includeDepth++
 	for _, file := range files {
 		text, err := config.ReadLimited(file)
 		p.expanded += len(text)
@@ -187,14 +187,14 @@ func (p *parser) include(place config.Place, pattern string, required bool) {
 			p.fail(place, "the files that are included are too long", "")
 			break
 		} else {
-			p.file(file, string(text))
+			p.parseFile(file, string(text))
 		}
 	}
-	p.included--
+	p.includeDepth--
 }
 
-// line splits a line at unquoted braces.
-func (p *parser) line(place config.Place, line string) {
+// parseLine splits a line at unquoted braces.
+func (p *parser) parseLine(place config.Place, line string) {
 	quoted := false
 	from := 0
 	for i := 0; i < len(line); i++ {
@@ -210,12 +210,12 @@ func (p *parser) line(place config.Place, line string) {
 				fmt.Sprintf("%s=VALUE on a line above; of a template, the rendered file", strings.Replace(name, "{", "", 1)))
 			return
 		default:
-			p.statement(place, line[from:i])
+			p.addStatement(place, line[from:i])
 			from = i + 1
 			if c == '{' {
-				p.open(place)
+				p.openBlock(place)
 			} else {
-				p.close(place)
+				p.closeBlock(place)
 			}
 		}
 	}
@@ -223,26 +223,26 @@ func (p *parser) line(place config.Place, line string) {
 		p.fail(place, "there is no closing quotation mark", `"…" on one line`)
 		return
 	}
-	p.statement(place, line[from:])
+	p.addStatement(place, line[from:])
 }
 
-func (p *parser) statement(place config.Place, text string) {
-	if words := split(text); len(words) > 0 {
+func (p *parser) addStatement(place config.Place, text string) {
+	if words := splitWords(text); len(words) > 0 {
 		block := p.stack[len(p.stack)-1]
 		block.block = append(block.block, &statement{place: place.On(words[0]), words: words})
 	}
 }
 
-func (p *parser) open(place config.Place) {
+func (p *parser) openBlock(place config.Place) {
 	block := p.stack[len(p.stack)-1]
 	if len(block.block) == 0 || block.block[len(block.block)-1].opened {
 		p.fail(place, "there is a { without a keyword", "KEYWORD {")
 		// Parse it anyway, so that its } does not end another block.
-		block.block = append(block.block, &statement{place: place, words: []string{"{"}, read: true})
+		block.block = append(block.block, &statement{place: place, words: []string{"{"}, used: true})
 	}
 	last := block.block[len(block.block)-1]
 	last.opened = true
-	if len(p.stack) > 1 && slices.Contains(outermost, last.words[0]) {
+	if len(p.stack) > 1 && slices.Contains(topLevelBlocks, last.words[0]) {
 		p.fail(last.place, fmt.Sprintf("%s is inside the block of %s in line %d", last.words[0], block.words[0], block.place.Line), "a } above it")
 	}
 	if len(p.stack) > maxDepth {
@@ -252,7 +252,7 @@ func (p *parser) open(place config.Place) {
 	p.stack = append(p.stack, last)
 }
 
-func (p *parser) close(place config.Place) {
+func (p *parser) closeBlock(place config.Place) {
 	if len(p.stack) == 1 {
 		p.fail(place, "there is a } and no block that it could end", "take it out, or put the { that is missing above it")
 		return
@@ -260,14 +260,14 @@ func (p *parser) close(place config.Place) {
 	p.stack = p.stack[:len(p.stack)-1]
 }
 
-// outermost lists the blocks that cannot be nested in another.
-var outermost = []string{
+// topLevelBlocks lists the blocks that cannot be nested in another.
+var topLevelBlocks = []string{
 	"global_defs", "vrrp_instance", "vrrp_sync_group", "vrrp_script", "vrrp_track_process", "vrrp_track_file",
 	"virtual_server", "virtual_server_group",
 }
 
-// split cuts a text into words at spaces that are not between quotes.
-func split(text string) []string {
+// splitWords cuts a text into words at spaces that are not between quotes.
+func splitWords(text string) []string {
 	var words []string
 	var word strings.Builder
 	quoted, begun := false, false
@@ -297,12 +297,12 @@ func split(text string) []string {
 	return words
 }
 
-// whole returns the place of a line. It hides passwords and truncates a long line.
-func whole(file string, number int, line string) config.Place {
-	const most = 200
+// linePlace returns the place of a line. It hides passwords and truncates a long line.
+func linePlace(file string, number int, line string) config.Place {
+	const maxLength = 200
 	line = password.ReplaceAllString(line, "$1…")
-	if len(line) > most {
-		line = strings.ToValidUTF8(line[:most], "") + "…"
+	if len(line) > maxLength {
+		line = strings.ToValidUTF8(line[:maxLength], "") + "…"
 	}
 	trimmed := strings.TrimLeft(line, " \t")
 	return config.Place{File: file, Line: number, Excerpt: line, Column: len(line) - len(trimmed) + 1, Length: max(len(trimmed), 1)}

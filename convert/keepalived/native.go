@@ -12,9 +12,9 @@ import (
 	"haven/config"
 )
 
-// natives are the commands that mean exactly what a native check means. Each pattern matches a whole command,
+// nativeCommands are the commands that mean exactly what a native check means. Each pattern matches a whole command,
 // and captures a process, a unit, or a host and perhaps a port.
-var natives = []struct {
+var nativeCommands = []struct {
 	kind    config.CheckType
 	pattern *regexp.Regexp
 }{
@@ -40,7 +40,7 @@ func (p *program) native() (config.ServiceCheck, bool) {
 		return config.ServiceCheck{}, false
 	}
 	text := systemDirectory.ReplaceAllString(strings.Join(words, " "), "")
-	for _, n := range natives {
+	for _, n := range nativeCommands {
 		if m := n.pattern.FindStringSubmatch(text); m != nil {
 			return nativeCheck(n.kind, m[1:])
 		}
@@ -51,7 +51,7 @@ func (p *program) native() (config.ServiceCheck, bool) {
 var systemDirectory = regexp.MustCompile(`^(?:/usr)?/s?bin/`)
 
 func nativeCheck(kind config.CheckType, found []string) (config.ServiceCheck, bool) {
-	c := local(kind)
+	c := newLocalCheck(kind)
 	if kind == config.CheckProcess || kind == config.CheckUnit {
 		c.Subject = found[0]
 		return c, true
@@ -73,15 +73,15 @@ func nativeCheck(kind config.CheckType, found []string) (config.ServiceCheck, bo
 // onlyCommand returns the command of a script that does nothing but run it and end with its result, or nil.
 func (s *shell) onlyCommand() []string {
 	stmts := s.tree.Stmts
-	if len(stmts) == 2 && s.is(stmts[1], "exit", "$?") {
+	if len(stmts) == 2 && s.isCommand(stmts[1], "exit", "$?") {
 		stmts = stmts[:1]
 	}
 	if len(stmts) != 1 {
 		return nil
 	}
 
-	stmt := s.without(stmts[0], syntax.OrStmt, "1")
-	stmt = s.without(stmt, syntax.AndStmt, "0")
+	stmt := s.trimExit(stmts[0], syntax.OrStmt, "1")
+	stmt = s.trimExit(stmt, syntax.AndStmt, "0")
 	words, known := s.words(stmt)
 	onlyRedirects := stmt.Cmd == nil
 	if !known && !onlyRedirects {
@@ -101,15 +101,15 @@ func (s *shell) onlyCommand() []string {
 	return words
 }
 
-// without removes "|| exit 1" or "&& exit 0" from the end of a statement.
-func (s *shell) without(stmt *syntax.Stmt, operator syntax.BinCmdOperator, code string) *syntax.Stmt {
-	if b, ok := stmt.Cmd.(*syntax.BinaryCmd); ok && b.Op == operator && s.is(b.Y, "exit", code) {
+// trimExit removes "|| exit 1" or "&& exit 0" from the end of a statement.
+func (s *shell) trimExit(stmt *syntax.Stmt, operator syntax.BinCmdOperator, code string) *syntax.Stmt {
+	if b, ok := stmt.Cmd.(*syntax.BinaryCmd); ok && b.Op == operator && s.isCommand(b.Y, "exit", code) {
 		return b.X
 	}
 	return stmt
 }
 
-func (s *shell) is(stmt *syntax.Stmt, words ...string) bool {
+func (s *shell) isCommand(stmt *syntax.Stmt, words ...string) bool {
 	own, _ := s.words(stmt)
 	return slices.Equal(own, words)
 }

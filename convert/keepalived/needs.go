@@ -12,13 +12,13 @@ import (
 func (g *group) tracks(node string) []track {
 	var all []track
 	var seen []*tracker
-	for _, i := range g.on(node) {
+	for _, i := range g.instancesOn(node) {
 		for _, t := range i.tracks {
-			if slices.Contains(seen, t.tracker) || slices.Contains(g.inLine, t.tracker) {
+			if slices.Contains(seen, t.tracker) || slices.Contains(g.resourceTrackers, t.tracker) {
 				continue
 			}
 			seen = append(seen, t.tracker)
-			at := slices.IndexFunc(all, func(other track) bool { return definition(other.check) == definition(t.check) })
+			at := slices.IndexFunc(all, func(other track) bool { return checkKey(other.check) == checkKey(t.check) })
 			switch {
 			case at < 0:
 				all = append(all, t)
@@ -33,21 +33,21 @@ func (g *group) tracks(node string) []track {
 	return all
 }
 
-// definition returns a text that is equal for checks which differ only in their names.
-func definition(s config.ServiceCheck) string {
+// checkKey returns a text that is equal for checks which differ only in their names.
+func checkKey(s config.ServiceCheck) string {
 	s.Name = "x"
 	return haventoml.FormatFragment(&config.Cluster{Checks: []config.ServiceCheck{s}})
 }
 
-// needs converts what the nodes track to checks. What differs between nodes becomes a check for each.
+// convertTracks converts what the nodes track to checks. What differs between nodes becomes a check for each.
 // Without a weight, keepalived has the addresses nowhere if a check fails everywhere: such a need is strict.
-func (r *reader) needs(nodes []contender, plain bool) []config.Need {
+func (r *reader) convertTracks(nodes []candidate, plain bool) []config.Need {
 	var found []track
 	for _, n := range nodes {
 		for _, t := range n.tracks {
 			at := slices.IndexFunc(found, func(other track) bool {
 				other.check.Nodes = nil
-				return other.weight == t.weight && definition(other.check) == definition(t.check)
+				return other.weight == t.weight && checkKey(other.check) == checkKey(t.check)
 			})
 			if at < 0 {
 				at = len(found)
@@ -61,7 +61,7 @@ func (r *reader) needs(nodes []contender, plain bool) []config.Need {
 		if len(t.check.Nodes) == len(nodes) {
 			t.check.Nodes = nil
 		}
-		need := config.Need{Check: r.shared(t.check), Strict: t.weight == 0}
+		need := config.Need{Check: r.addCheck(t.check), Strict: t.weight == 0}
 		if !plain {
 			need.Weight = min(t.weight, config.MaxNeedWeight)
 		}
@@ -70,10 +70,10 @@ func (r *reader) needs(nodes []contender, plain bool) []config.Need {
 	return needs
 }
 
-// shared adds a check to the cluster, unless an equal one is there, and returns its name.
-func (r *reader) shared(s config.ServiceCheck) string {
+// addCheck adds a check to the cluster, unless an equal one is there, and returns its name.
+func (r *reader) addCheck(s config.ServiceCheck) string {
 	for _, other := range r.checks {
-		if definition(other) == definition(s) {
+		if checkKey(other) == checkKey(s) {
 			return other.Name
 		}
 	}
@@ -86,17 +86,17 @@ func (r *reader) shared(s config.ServiceCheck) string {
 	return s.Name
 }
 
-// needLinks makes a group depend on the carrier of its interfaces. Without a carrier keepalived
+// trackCarriers makes a group depend on the carrier of its interfaces. Without a carrier keepalived
 // releases everything, whereas an isolated Haven node continues without its peer. It would keep its
 // services and its addresses on other links, and get the group back when the link returns. harmless
 // means that the group has no services and would fail back anyway.
-func (r *reader) needLinks(g *group, nodes []contender, harmless bool) {
+func (r *reader) trackCarriers(g *group, nodes []candidate, harmless bool) {
 	for n, c := range nodes {
 		var all, tracked []string
-		for _, i := range g.on(c.node) {
+		for _, i := range g.instancesOn(c.node) {
 			all = append(all, i.interfaces()...)
 			for _, nic := range i.interfaces() {
-				exempt := i.spared && nic == i.nic
+				exempt := i.dontTrackPrimary && nic == i.nic
 				if nic != "" && !exempt {
 					tracked = append(tracked, nic)
 				}
@@ -106,8 +106,8 @@ func (r *reader) needLinks(g *group, nodes []contender, harmless bool) {
 			continue
 		}
 		for _, nic := range tracked {
-			t := r.track(carrier(nic), c.instance, c.place, 0, false)
-			equivalent := func(other track) bool { return other.weight == 0 && definition(other.check) == definition(t.check) }
+			t := r.newTrack(carrierTracker(nic), c.instance, c.place, 0, false)
+			equivalent := func(other track) bool { return other.weight == 0 && checkKey(other.check) == checkKey(t.check) }
 			if !slices.ContainsFunc(nodes[n].tracks, equivalent) {
 				nodes[n].tracks = append(nodes[n].tracks, t)
 			}

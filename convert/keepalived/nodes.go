@@ -8,8 +8,8 @@ import (
 	"haven/convert/changeover"
 )
 
-// cluster returns a cluster that has only the nodes, with the addresses found in their files.
-func cluster(nodes []*node) config.Cluster {
+// newCluster returns a cluster that has only the nodes, with the addresses found in their files.
+func newCluster(nodes []*node) config.Cluster {
 	var names []string
 	for _, n := range nodes {
 		names = append(names, n.name)
@@ -38,20 +38,20 @@ func ownAddress(n *node, nodes []*node, family func(netip.Addr) bool) netip.Addr
 	if own.IsValid() {
 		return own
 	}
-	var left []netip.Addr
+	var candidates []netip.Addr
 	for _, other := range nodes {
 		source, theirs := other.endpoints(family)
 		for _, a := range theirs {
 			mayBeOwn := !slices.Contains(peers, a) || (len(nodes) == 2 && source.IsValid())
-			if mayBeOwn && a != source && !slices.Contains(left, a) {
-				left = append(left, a)
+			if mayBeOwn && a != source && !slices.Contains(candidates, a) {
+				candidates = append(candidates, a)
 			}
 		}
 	}
-	if len(left) != 1 {
+	if len(candidates) != 1 {
 		return netip.Addr{}
 	}
-	return left[0]
+	return candidates[0]
 }
 
 // endpoints returns the source and the peers of the first instance that names either.
@@ -60,13 +60,13 @@ func (n *node) endpoints(family func(netip.Addr) bool) (own netip.Addr, peers []
 		a, err := netip.ParseAddr(word)
 		return a, err == nil && a.IsGlobalUnicast() && family(a)
 	}
-	for _, instance := range within(n.top, "vrrp_instance") {
-		for _, s := range within(instance, "unicast_src_ip", "mcast_src_ip") {
+	for _, instance := range findNested(n.top, "vrrp_instance") {
+		for _, s := range findNested(instance, "unicast_src_ip", "mcast_src_ip") {
 			if a, ok := usable(s.word(1)); ok {
 				own = a
 			}
 		}
-		for _, s := range within(instance, "unicast_peer") {
+		for _, s := range findNested(instance, "unicast_peer") {
 			for _, line := range s.block {
 				if a, ok := usable(line.word(0)); ok {
 					peers = append(peers, a)

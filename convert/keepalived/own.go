@@ -8,10 +8,10 @@ import (
 	"haven/config"
 )
 
-// ownServices finds each virtual_server that only monitors a local service, as in a database pair:
+// convertLocalServices finds each virtual_server that only monitors a local service, as in a database pair:
 // every node has a single, different real server, or the server's failure stops keepalived. It
 // becomes a check that moves the address.
-func (r *reader) ownServices(nodes []*node) {
+func (r *reader) convertLocalServices(nodes []*node) {
 	for _, d := range slices.Clone(nodes[0].directors) {
 		var all []director
 		var owners []*instance
@@ -31,17 +31,17 @@ func (r *reader) ownServices(nodes []*node) {
 			all = append(all, n.directors[at])
 			owners = append(owners, n.instances[owner])
 		}
-		if len(all) < len(nodes) || len(nodes) == 1 && !all[0].endsKeepalived() {
+		if len(all) < len(nodes) || len(nodes) == 1 && !all[0].stopsKeepalived() {
 			continue
 		}
 
 		var servers []string
 		for i, own := range all {
 			p := &tracker{ServiceCheck: own.localCheck(), keyword: "virtual_server", place: own.place}
-			owners[i].tracks = append(owners[i].tracks, track{tracker: p, check: p.ServiceCheck, place: own.place, stops: own.endsKeepalived()})
+			owners[i].tracks = append(owners[i].tracks, track{tracker: p, check: p.ServiceCheck, place: own.place, stops: own.stopsKeepalived()})
 			servers = append(servers, own.Servers[0].String())
 			for _, h := range slices.DeleteFunc(slices.Clone(own.hooks), serverHook.onlySwitchesKeepalived) {
-				r.warn(h.place, fmt.Sprintf("%s %s is left out: a check moves the address by itself", h.keyword, printable(inTurn([][]string{h.argv}))),
+				r.warn(h.place, fmt.Sprintf("%s %s is left out: a check moves the address by itself", h.keyword, printable(joinCommands([][]string{h.argv}))),
 					"nothing, if the program only stops or starts keepalived; otherwise an [alerts.NAME] that runs it")
 			}
 			nodes[i].directors = slices.DeleteFunc(nodes[i].directors, func(other director) bool { return other.Name == own.Name })
@@ -52,10 +52,10 @@ func (r *reader) ownServices(nodes []*node) {
 	}
 }
 
-// endsKeepalived reports whether a hook stops keepalived when a server is down.
-func (d *director) endsKeepalived() bool {
+// stopsKeepalived reports whether a hook stops keepalived when a server is down.
+func (d *director) stopsKeepalived() bool {
 	return slices.ContainsFunc(d.hooks, func(h serverHook) bool {
-		_, stops := newReader().rewritten(h.program, inCheck) // its warnings do not matter: the program is left out
+		_, stops := newReader().rewriteProgram(h.program, checkReplacements) // its warnings do not matter: the program is left out
 		return stops
 	})
 }
@@ -67,9 +67,9 @@ func (h serverHook) onlySwitchesKeepalived() bool {
 		return false
 	}
 	for _, words := range all {
-		w := &rewriting{standIn: inCheck}
-		replacement := w.command(words)
-		switches := replacement == inCheck.stop || replacement == inCheck.start
+		w := &rewriter{replacements: checkReplacements}
+		replacement := w.rewriteCommand(words)
+		switches := replacement == checkReplacements.stop || replacement == checkReplacements.start
 		if !switches && !slices.Contains([]string{"sleep", "exit"}, programName(words)) {
 			return false
 		}
@@ -83,7 +83,7 @@ func (d *director) localCheck() config.ServiceCheck {
 	port := int(d.Servers[0].Address.Port())
 	switch c.Type {
 	case config.CheckOn:
-		c = local(config.CheckTCP)
+		c = newLocalCheck(config.CheckTCP)
 		c.Port = port
 	case config.CheckExec:
 		c.Convention = config.ConventionPlain

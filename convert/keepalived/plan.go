@@ -10,16 +10,16 @@ import (
 	"haven/internal/network"
 )
 
-// handOver plans the change-over from keepalived.
-type handOver struct {
+// planner plans the change-over from keepalived.
+type planner struct {
 	*config.Cluster
 	files     statement // the files of all nodes, concatenated
 	addresses []string  // of all groups
 	markers   []string  // one address of each group that has any
 }
 
-func plan(c *config.Cluster, nodes []*node) changeover.Plan {
-	h := handOver{Cluster: c}
+func buildPlan(c *config.Cluster, nodes []*node) changeover.Plan {
+	h := planner{Cluster: c}
 	for _, n := range nodes {
 		h.files.block = append(h.files.block, n.top.block...)
 	}
@@ -32,40 +32,40 @@ func plan(c *config.Cluster, nodes []*node) changeover.Plan {
 		}
 	}
 	return changeover.Plan{
-		Steps:    slices.Concat(h.endKeepalived(), changeover.AdoptionSteps(c), h.removeLeftovers()),
+		Steps:    slices.Concat(h.stopKeepalived(), changeover.AdoptionSteps(c), h.removeLeftovers()),
 		Rollback: append(changeover.StopHaven(c), h.startKeepalived()...),
 	}
 }
 
-func (h *handOver) has(keywords ...string) bool { return len(within(&h.files, keywords...)) > 0 }
+func (h *planner) has(keywords ...string) bool { return len(findNested(&h.files, keywords...)) > 0 }
 
-// oneMaster reports whether at most one node is a master, and can tell so by an address.
-func (h *handOver) oneMaster() bool { return len(h.Groups) == 1 && len(h.markers) == 1 }
+// hasSingleMaster reports whether at most one node is a master, and can tell so by an address.
+func (h *planner) hasSingleMaster() bool { return len(h.Groups) == 1 && len(h.markers) == 1 }
 
 const dropIn = "/etc/systemd/system/keepalived.service.d/haven.conf"
 
-// abrupt is the content of dropIn. On SIGTERM keepalived removes addresses, routes and virtual servers,
+// dropInContent is the content of dropIn. On SIGTERM keepalived removes addresses, routes and virtual servers,
 // and runs its scripts, so it gets SIGKILL instead. Its children are killed first, because they would get
 // SIGTERM when the parent dies; the parent is frozen meanwhile, so that it cannot respawn them.
 //
 // Services that a script has started are in keepalived's cgroup and have become its children, but survive
 // because they have other process groups. RefuseManualStart keeps old scripts from restarting keepalived.
-const abrupt = `[Unit]\nRefuseManualStart=yes\n[Service]\nExecStop=\nExecStop=-/bin/kill -STOP $MAINPID\n` +
+const dropInContent = `[Unit]\nRefuseManualStart=yes\n[Service]\nExecStop=\nExecStop=-/bin/kill -STOP $MAINPID\n` +
 	`ExecStop=-/usr/bin/pkill -KILL -P $MAINPID -g $MAINPID\nKillMode=process\nKillSignal=SIGKILL\nSuccessExitStatus=SIGKILL\n`
 
-// endKeepalived returns the steps that end keepalived. A backup must not outlive its master: it would add the addresses too.
-func (h *handOver) endKeepalived() []changeover.Step {
+// stopKeepalived returns the steps that end keepalived. A backup must not outlive its master: it would add the addresses too.
+func (h *planner) stopKeepalived() []changeover.Step {
 	all := changeover.NodeNames(h.Cluster)
 	stop := "systemctl stop keepalived"
 	first := changeover.Step{
 		Description: "Keep keepalived from starting again, and from removing anything or running its scripts when it stops.",
 		Nodes:       all,
 		Commands: []string{"systemctl disable keepalived",
-			"mkdir -p /etc/systemd/system/keepalived.service.d && printf '" + abrupt + "' >" + dropIn},
+			"mkdir -p /etc/systemd/system/keepalived.service.d && printf '" + dropInContent + "' >" + dropIn},
 		Impact: "From here until Haven has adopted the groups, nothing fails over.",
 	}
 	last := changeover.OnAllNodes(h.Cluster, "Stop keepalived on all nodes at once: each may be the master of a group. The addresses stay.", stop)
-	if h.oneMaster() {
+	if h.hasSingleMaster() {
 		// Until the reload, a script that stops the master's keepalived still hands the addresses over.
 		stop = "{ systemctl daemon-reload && " + stop + "; }"
 		last = changeover.Step{Description: "Now stop keepalived on the master too. The addresses stay.", Nodes: all, Commands: []string{strings.Trim(stop, "{; }")}}
@@ -81,7 +81,7 @@ func (h *handOver) endKeepalived() []changeover.Step {
 }
 
 // removeLeftovers returns the step that removes what keepalived would have removed, and Haven has not adopted.
-func (h *handOver) removeLeftovers() []changeover.Step {
+func (h *planner) removeLeftovers() []changeover.Step {
 	s := changeover.Step{Description: "Remove what is left of keepalived. Haven has its own.", Nodes: changeover.NodeNames(h.Cluster)}
 	if h.has("use_vmac", "use_vmac_addr") { // Haven has added the addresses to the real interfaces
 		s.Commands = append(s.Commands, `grep -l '^00:00:5e:00:0[12]:' /sys/class/net/*/address | cut -d / -f 5 | xargs -r -n 1 ip link delete`)
@@ -101,7 +101,7 @@ func (h *handOver) removeLeftovers() []changeover.Step {
 }
 
 // routes returns the routes of all groups.
-func (h *handOver) routes() []config.Route {
+func (h *planner) routes() []config.Route {
 	var all []config.Route
 	for i := range h.Groups {
 		for _, r := range h.Groups[i].Resources {
@@ -113,15 +113,15 @@ func (h *handOver) routes() []config.Route {
 	return all
 }
 
-// parked exists on a node that had addresses when Haven stopped, and lists those that are now on lo.
-const parked = "/run/keepalived.parked"
+// parkedAddressesFile exists on a node that had addresses when Haven stopped, and lists those that are now on lo.
+const parkedAddressesFile = "/run/keepalived.parked"
 
 // startKeepalived returns the rollback. keepalived removes its addresses when it starts, and adds them when it has
 // won the election. Meanwhile lo receives their packets. The owners start first, so that they win.
-func (h *handOver) startKeepalived() []changeover.Step {
+func (h *planner) startKeepalived() []changeover.Step {
 	all := changeover.NodeNames(h.Cluster)
 	steps := []changeover.Step{{Description: "Let keepalived start and stop as it did.", Nodes: all,
-		Commands: []string{"rm -f " + dropIn + " " + parked, "systemctl daemon-reload"}}}
+		Commands: []string{"rm -f " + dropIn + " " + parkedAddressesFile, "systemctl daemon-reload"}}}
 	last := changeover.Step{Description: "Start keepalived everywhere, also at boot.", Nodes: all, Commands: []string{"systemctl enable --now keepalived"}}
 	if len(h.routes()) > 0 {
 		last.Description += " Remove Haven's routes."
@@ -135,27 +135,27 @@ func (h *handOver) startKeepalived() []changeover.Step {
 	}
 
 	start := fmt.Sprintf("for ip in %s; do %s; done; [ ! -e %s ] || systemctl start keepalived", strings.Join(h.addresses, " "),
-		changeover.ForAddress("$ip", "{ ip address add $ip dev lo && echo $ip; ip address del $a dev $dev; } >>"+parked), parked)
-	const why = "Start keepalived where the addresses are, and keep them on lo until it has them."
-	owners := changeover.Step{Description: why, Nodes: all, Commands: []string{start}}
-	if !h.oneMaster() {
-		owners = changeover.OnAllNodes(h.Cluster, why, start)
+		changeover.ForAddress("$ip", "{ ip address add $ip dev lo && echo $ip; ip address del $a dev $dev; } >>"+parkedAddressesFile), parkedAddressesFile)
+	const description = "Start keepalived where the addresses are, and keep them on lo until it has them."
+	owners := changeover.Step{Description: description, Nodes: all, Commands: []string{start}}
+	if !h.hasSingleMaster() {
+		owners = changeover.OnAllNodes(h.Cluster, description, start)
 	}
-	owners.Impact = h.electionCost()
+	owners.Impact = h.electionImpact()
 	return append(steps, owners, changeover.Step{Description: "Wait until keepalived has the addresses, and take them off lo.", Nodes: all, Commands: []string{
 		fmt.Sprintf(`[ ! -e %[1]s ] || for ip in $(cat %[1]s); do timeout 60 sh -c "until ip -o address show to $ip | grep -v ': lo '; do sleep 0.5; done"; `+
-			"ip address flush dev lo to $ip; done", parked),
+			"ip address flush dev lo to $ip; done", parkedAddressesFile),
 	}}, last)
 }
 
-// electionCost says what clients may notice while keepalived starts.
-func (h *handOver) electionCost() string {
+// electionImpact says what clients may notice while keepalived starts.
+func (h *planner) electionImpact() string {
 	cost := "The election takes 3 to 4 times advert_int. " +
 		"Meanwhile a client that has yet to learn the MAC address waits: with IPv6, use_vmac or arp_ignore."
 	if h.has("notify", "notify_backup", "notify_master") {
 		cost += " keepalived runs its scripts for backup, then for master: if they stop or restart the service, its connections end."
 	}
-	if !h.oneMaster() {
+	if !h.hasSingleMaster() {
 		cost += " If several nodes have addresses, the priorities decide, and one that moves is on two nodes until the next step."
 	}
 	return cost

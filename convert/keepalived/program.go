@@ -22,8 +22,8 @@ type program struct {
 	user  string
 }
 
-// program reads a statement's command, and the user that follows it. It returns nil if there is no command.
-func (r *reader) program(s *statement) *program {
+// readProgram reads a statement's command, and the user that follows it. It returns nil if there is no command.
+func (r *reader) readProgram(s *statement) *program {
 	if s.word(1) == "" {
 		return nil
 	}
@@ -37,17 +37,17 @@ func (r *reader) program(s *statement) *program {
 		text = strings.Join(append([]string{text}, rest...), " ")
 		rest = nil
 	}
-	text = unquoted(text)
+	text = unquote(text)
 	if strings.TrimSpace(text) == "" {
 		return nil
 	}
-	p := &program{place: s.place, argv: r.command(s.place, text)}
-	r.runAs(p, rest)
+	p := &program{place: s.place, argv: r.splitCommand(s.place, text)}
+	r.setUser(p, rest)
 	return p
 }
 
-// runAs sets the user of a program from the words USER [GROUP], or else as keepalived chooses it.
-func (r *reader) runAs(p *program, words []string) {
+// setUser sets the user of a program from the words USER [GROUP], or else as keepalived chooses it.
+func (r *reader) setUser(p *program, words []string) {
 	if len(words) == 0 {
 		words = r.scriptUser
 	}
@@ -76,8 +76,8 @@ var (
 	expands = regexp.MustCompile(`\s(?:~|/[\w./-]*\*)`)
 )
 
-// command splits a command line, or gives it to a shell if it needs one.
-func (r *reader) command(place config.Place, text string) []string {
+// splitCommand splits a command line, or gives it to a shell if it needs one.
+func (r *reader) splitCommand(place config.Place, text string) []string {
 	if s := parseShell(text, nil); s != nil && len(s.tree.Stmts) == 1 {
 		stmt := s.tree.Stmts[0]
 		words, known := s.words(stmt)
@@ -99,8 +99,8 @@ func (r *reader) command(place config.Place, text string) []string {
 	return inShell(text)
 }
 
-// unquoted takes off the single quotes around a whole text.
-func unquoted(text string) string {
+// unquote takes off the single quotes around a whole text.
+func unquote(text string) string {
 	if inner := strings.Trim(text, "'"); len(inner) == len(text)-2 && !strings.Contains(inner, "'") {
 		return inner
 	}
@@ -111,7 +111,7 @@ func unquoted(text string) string {
 type script struct {
 	path        string // empty: the text is in the command
 	text        string
-	unseen      bool     // the file cannot be read here
+	unreadable  bool     // the file cannot be read here
 	interpreter []string // of a file
 	words       int      // how many words of the command name it; the rest are its arguments
 	shell       *shell   // nil: another language
@@ -126,7 +126,7 @@ var (
 
 // scriptOf returns the script that a command runs, or nil. from is the file that has the command.
 func scriptOf(argv []string, from string) *script {
-	words := bare(argv)
+	words := stripWrappers(argv)
 	name := programName(argv)
 	at := 0
 	if shells.MatchString(name) || interpreters.MatchString(name) {
@@ -172,7 +172,7 @@ func (s *script) read(from string, args []string) *script {
 		}
 		return s
 	}
-	s.unseen = true
+	s.unreadable = true
 	if systemProgram.MatchString(s.path) && !strings.ContainsAny(filepath.Base(s.path), "_") {
 		return nil
 	}
@@ -185,13 +185,13 @@ func (p *program) commands() (all [][]string, sure bool) {
 	case s == nil:
 		return [][]string{p.argv}, true
 	case s.shell != nil:
-		return s.shell.run(s.shell.tree.Stmts)
+		return s.shell.possibleCommands(s.shell.tree.Stmts)
 	}
 	return nil, false
 }
 
-// sleeps adds up the program's sleep commands, each once.
-func (p *program) sleeps() (sum time.Duration) {
+// totalSleep adds up the program's sleep commands, each once.
+func (p *program) totalSleep() (sum time.Duration) {
 	all, _ := p.commands()
 	for _, words := range all {
 		if args := operands(words); programName(words) == "sleep" && len(args) == 1 {

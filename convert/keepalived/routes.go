@@ -78,7 +78,7 @@ func routeLines(s *statement, i *instance) (all []route) {
 			x := route{place: line.place, kind: kind}
 			for _, word := range line.words {
 				if word != "no_track" {
-					x.words = append(x.words, i.below(word))
+					x.words = append(x.words, i.realInterface(word))
 				}
 			}
 			all = append(all, x)
@@ -87,25 +87,25 @@ func routeLines(s *statement, i *instance) (all []route) {
 	return all
 }
 
-// routes returns the resources for the routes that all nodes of a group have, as far as the agent can express
+// convertRoutes returns the resources for the routes that all nodes of a group have, as far as the agent can express
 // them. Hooks add and remove the other routes, and the rules.
-func (r *reader) routes(g *group) (words []string) {
+func (r *reader) convertRoutes(g *group) (words []string) {
 	for _, each := range g.routers {
 		for _, i := range each.ranked() {
 			var add, remove []notifier
 			for _, x := range i.routes {
 				word := routeWord(x.words)
-				lacks := func(other *instance) bool {
+				isMissingOn := func(other *instance) bool {
 					return !slices.ContainsFunc(other.routes, func(y route) bool { return y.kind == x.kind && routeWord(y.words) == word })
 				}
-				if x.kind == "rule" || word == "" || slices.ContainsFunc(each, lacks) {
+				if x.kind == "rule" || word == "" || slices.ContainsFunc(each, isMissingOn) {
 					verb := "prepend"
 					if x.kind == "rule" {
 						verb = "add"
 					}
 					add = append(add, x.notifier(master, verb))
 					remove = slices.Insert(remove, 0, x.notifier(leaving, "del"))
-					r.hooked = append(r.hooked, x)
+					r.hookRoutes = append(r.hookRoutes, x)
 				} else if !slices.Contains(words, word) {
 					words = append(words, word)
 				}
@@ -149,10 +149,10 @@ func (x route) command(verb string, protocol int) []string {
 	return append(argv, words...)
 }
 
-// removal returns the step that removes one program's copies of the routes and rules that hooks add.
-func (r *reader) removal(nodes []string, whose string, protocols ...int) []changeover.Step {
+// routeCleanupSteps returns the step that removes one program's copies of the routes and rules that hooks add.
+func (r *reader) routeCleanupSteps(nodes []string, whose string, protocols ...int) []changeover.Step {
 	s := changeover.Step{Description: "Remove " + whose + " copies of the routes and rules that hooks add.", Nodes: nodes}
-	for _, x := range r.hooked {
+	for _, x := range r.hookRoutes {
 		for _, protocol := range protocols {
 			line := process.Quote(x.command("del", protocol)...) + " 2>/dev/null || true"
 			if !slices.Contains(s.Commands, line) && !x.hasProtocol() {

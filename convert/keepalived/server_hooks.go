@@ -21,7 +21,7 @@ type serverHook struct {
 func (r *reader) serverHooks(virtual *statement) (all []serverHook) {
 	add := func(s *statement, server netip.AddrPort, keywords ...string) {
 		for _, keyword := range keywords {
-			if p := r.program(r.first(s, keyword)); p != nil {
+			if p := r.readProgram(r.firstOnly(s, keyword)); p != nil {
 				all = append(all, serverHook{p, keyword, server})
 			}
 		}
@@ -29,7 +29,7 @@ func (r *reader) serverHooks(virtual *statement) (all []serverHook) {
 	add(virtual, netip.AddrPort{}, "quorum_up", "quorum_down")
 	for _, s := range virtual.all("real_server") {
 		server, _ := netip.ParseAddr(s.word(1))
-		port := r.number(&statement{place: s.place, words: []string{"port", cmp.Or(s.word(2), "0")}}, 0, 0, 65535)
+		port := r.readInt(&statement{place: s.place, words: []string{"port", cmp.Or(s.word(2), "0")}}, 0, 0, 65535)
 		add(s, netip.AddrPortFrom(server, uint16(port)), "notify_up", "notify_down")
 	}
 	return all
@@ -44,7 +44,7 @@ func (r *reader) directorHooks(d *director) config.DirectorHooks {
 			if h.keyword != keyword {
 				continue
 			}
-			line := inTurn([][]string{r.hookCommand(h.program, "root")})
+			line := joinCommands([][]string{r.hookCommand(h.program, "root")})
 			if !h.server.IsValid() {
 				return append(inShell(line), "sh")
 			}

@@ -8,10 +8,10 @@ import (
 	"haven/config"
 )
 
-// ownersServices deals with services that notify scripts start on the owner and stop on the standby, and that a check
+// convertNotifyServices deals with services that notify scripts start on the owner and stop on the standby, and that a check
 // watches. Such a check tells nothing about a standby. So the service goes into the group's line, with that check,
 // if the scripts do nothing that it may depend on. It returns the resources of such services, by their words.
-func (r *reader) ownersServices(g *group) map[string]config.Resource {
+func (r *reader) convertNotifyServices(g *group) map[string]config.Resource {
 	first := g.routers[0].ranked()[0].node
 	stopped, _ := g.unitsIn(first, backup, "stop")
 	resources := map[string]config.Resource{}
@@ -63,7 +63,7 @@ func (g *group) unitsIn(node string, to state, verbs ...string) (units []unit, o
 			verb, names := unitCommand(words)
 			program := programName(words)
 			if !slices.Contains(verbs, verb) || slices.Contains([]string{"docker", "podman", "supervisorctl", "monit"}, program) {
-				only = only && (program == "exit" || slices.Contains(talking, program))
+				only = only && (program == "exit" || slices.Contains(outputCommands, program))
 				continue
 			}
 			for _, name := range names {
@@ -85,7 +85,7 @@ func (g *group) onlyStarts(u unit, t track) bool {
 	if isKeepalived(u.name) {
 		return false
 	}
-	sameCheck := func(other track) bool { return definition(other.check) == definition(t.check) }
+	sameCheck := func(other track) bool { return checkKey(other.check) == checkKey(t.check) }
 	for _, node := range g.routers[0].nodes() {
 		started, only := g.unitsIn(node, master, "start", "restart")
 		if !only || !slices.Equal(started, []unit{u}) || !slices.ContainsFunc(g.tracks(node), sameCheck) {
@@ -98,11 +98,11 @@ func (g *group) onlyStarts(u unit, t track) bool {
 // dropScripts removes a node's check of a service that is now in the line, and the scripts that only start or stop it.
 func (g *group) dropScripts(node, unit string, t track) {
 	for _, other := range g.tracks(node) {
-		if definition(other.check) == definition(t.check) {
-			g.inLine = append(g.inLine, other.tracker)
+		if checkKey(other.check) == checkKey(t.check) {
+			g.resourceTrackers = append(g.resourceTrackers, other.tracker)
 		}
 	}
-	for _, i := range g.on(node) {
+	for _, i := range g.instancesOn(node) {
 		i.notifiers = slices.DeleteFunc(i.notifiers, func(n notifier) bool {
 			commands, sure := n.commands()
 			return sure && !slices.ContainsFunc(commands, func(words []string) bool {
@@ -131,7 +131,7 @@ func (t track) watches(unit string) bool {
 	return slices.ContainsFunc(t.commands(), func(words []string) bool {
 		_, units := unitCommand(words)
 		name := programName(words)
-		return slices.ContainsFunc(slices.Concat(words, units), names) && (name == "grep" || !slices.Contains(talking, name))
+		return slices.ContainsFunc(slices.Concat(words, units), names) && (name == "grep" || !slices.Contains(outputCommands, name))
 	})
 }
 

@@ -124,20 +124,20 @@ func (s *shell) words(stmt *syntax.Stmt) (words []string, known bool) {
 	return words, known
 }
 
-// stages returns the commands of a pipeline, or the statement itself.
-func stages(stmt *syntax.Stmt) []*syntax.Stmt {
+// pipelineStages returns the commands of a pipeline, or the statement itself.
+func pipelineStages(stmt *syntax.Stmt) []*syntax.Stmt {
 	if b, ok := stmt.Cmd.(*syntax.BinaryCmd); ok && (b.Op == syntax.Pipe || b.Op == syntax.PipeAll) {
-		return append(stages(b.X), stages(b.Y)...)
+		return append(pipelineStages(b.X), pipelineStages(b.Y)...)
 	}
 	return []*syntax.Stmt{stmt}
 }
 
-// run returns the commands that these statements may run. sure is true if they run all of them, whatever happens.
-func (s *shell) run(stmts []*syntax.Stmt) (commands [][]string, sure bool) {
+// possibleCommands returns the commands that these statements may run. sure is true if they run all of them, whatever happens.
+func (s *shell) possibleCommands(stmts []*syntax.Stmt) (commands [][]string, sure bool) {
 	sure = true
 	for _, stmt := range stmts {
 		if branch, known := s.branch(stmt.Cmd); known {
-			more, ok := s.run(branch)
+			more, ok := s.possibleCommands(branch)
 			commands = append(commands, more...)
 			sure = sure && ok
 			continue
@@ -159,7 +159,7 @@ func (s *shell) run(stmts []*syntax.Stmt) (commands [][]string, sure bool) {
 func (s *shell) branch(c syntax.Command) ([]*syntax.Stmt, bool) {
 	switch c := c.(type) {
 	case *syntax.IfClause:
-		holds, known := s.holds(c.Cond)
+		holds, known := s.evalCondition(c.Cond)
 		switch {
 		case !known || holds:
 			return c.Then, known
@@ -183,8 +183,8 @@ func (s *shell) branch(c syntax.Command) ([]*syntax.Stmt, bool) {
 	return nil, false
 }
 
-// holds evaluates a condition that is empty, as that of an else, or that compares two known words.
-func (s *shell) holds(condition []*syntax.Stmt) (holds, known bool) {
+// evalCondition evaluates a condition that is empty, as that of an else, or that compares two known words.
+func (s *shell) evalCondition(condition []*syntax.Stmt) (holds, known bool) {
 	if len(condition) != 1 || condition[0].Negated {
 		return true, len(condition) == 0
 	}
@@ -213,8 +213,8 @@ func (s *shell) holds(condition []*syntax.Stmt) (holds, known bool) {
 // wrappers are programs that only run another command.
 var wrappers = []string{"sudo", "env", "exec", "command", "nohup", "setsid", "timeout"}
 
-// bare removes wrappers such as sudo, and their arguments, from the start of a command.
-func bare(words []string) []string {
+// stripWrappers removes wrappers such as sudo, and their arguments, from the start of a command.
+func stripWrappers(words []string) []string {
 	isWrapperArgument := func(word string) bool {
 		return strings.IndexAny(word, "-0123456789") == 0 || strings.Contains(word, "=")
 	}
@@ -229,7 +229,7 @@ func bare(words []string) []string {
 
 // programName returns the name of the program that a command runs.
 func programName(words []string) string {
-	words = bare(words)
+	words = stripWrappers(words)
 	if len(words) == 0 {
 		return ""
 	}
@@ -238,7 +238,7 @@ func programName(words []string) string {
 
 // operands returns the arguments that are not options.
 func operands(words []string) []string {
-	words = bare(words)
+	words = stripWrappers(words)
 	return slices.DeleteFunc(slices.Clone(words[min(1, len(words)):]), func(w string) bool { return strings.HasPrefix(w, "-") })
 }
 
@@ -250,7 +250,7 @@ func unitCommand(words []string) (verb string, units []string) {
 		verb, units = args[0], args[1:]
 	case len(args) > 1 && slices.Contains([]string{"service", "rc-service", "invoke-rc.d"}, name):
 		verb, units = args[1], args[:1]
-	case len(args) > 0 && strings.Contains(bare(words)[0], "/init.d/"):
+	case len(args) > 0 && strings.Contains(stripWrappers(words)[0], "/init.d/"):
 		verb, units = args[0], []string{name}
 	}
 	if slices.Contains(words, "--now") {

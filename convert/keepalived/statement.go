@@ -17,7 +17,7 @@ type statement struct {
 	words  []string
 	block  []*statement
 	opened bool // it has a block
-	read   bool // the conversion has used it
+	used   bool // the conversion has used it
 }
 
 // word returns the nth value, counting from 1, or "".
@@ -33,7 +33,7 @@ func (s *statement) all(keywords ...string) []*statement {
 	var found []*statement
 	for _, each := range s.block {
 		if slices.Contains(keywords, each.words[0]) {
-			each.read = true
+			each.used = true
 			found = append(found, each)
 		}
 	}
@@ -64,7 +64,7 @@ func (s *statement) values(keywords ...string) []*statement {
 	var lines []*statement
 	for _, each := range s.all(keywords...) {
 		for _, line := range each.block {
-			line.read = true
+			line.used = true
 			lines = append(lines, line)
 		}
 	}
@@ -87,7 +87,7 @@ func (s *statement) flagOr(keyword string, fallback bool) bool {
 
 // discard keeps the statement and its block from being reported as unused.
 func (s *statement) discard() {
-	s.read = true
+	s.used = true
 	s.block = nil
 }
 
@@ -104,21 +104,21 @@ func (s scope) last(keywords ...string) *statement {
 	return found
 }
 
-// number reads a keyword's value; fallback is keepalived's default.
-func (r *reader) number(s *statement, fallback, least, most int) int {
+// readInt reads a keyword's value; fallback is keepalived's default.
+func (r *reader) readInt(s *statement, fallback, low, high int) int {
 	if s == nil {
 		return fallback
 	}
 	n, err := strconv.Atoi(s.word(1))
-	if err != nil || n < least || n > most {
-		r.warn(s.place, fmt.Sprintf("%s %q is not a number from %d to %d: %d is taken", s.words[0], s.word(1), least, most, fallback), "")
+	if err != nil || n < low || n > high {
+		r.warn(s.place, fmt.Sprintf("%s %q is not a number from %d to %d: %d is taken", s.words[0], s.word(1), low, high, fallback), "")
 		return fallback
 	}
 	return n
 }
 
-// span reads seconds, which may have a fraction.
-func (r *reader) span(s *statement, fallback time.Duration) time.Duration {
+// readDuration reads seconds, which may have a fraction.
+func (r *reader) readDuration(s *statement, fallback time.Duration) time.Duration {
 	if s == nil {
 		return fallback
 	}
@@ -144,15 +144,15 @@ func (s *statement) text() string {
 
 // printable truncates a text for a message and replaces control characters.
 func printable(text string) string {
-	const most = 200
+	const maxLength = 200
 	text = strings.Map(func(c rune) rune {
 		if c < ' ' || c == 0x7f {
 			return '?'
 		}
 		return c
 	}, text)
-	if len(text) > most {
-		text = strings.ToValidUTF8(text[:most], "") + "…"
+	if len(text) > maxLength {
+		text = strings.ToValidUTF8(text[:maxLength], "") + "…"
 	}
 	return text
 }
@@ -165,14 +165,14 @@ func (s *statement) script() string {
 	return strings.Join(s.words[1:], " ")
 }
 
-// within returns the statements with one of the keywords, at any depth. It does not mark them as read.
-func within(s *statement, keywords ...string) []*statement {
+// findNested returns the statements with one of the keywords, at any depth. It does not mark them as read.
+func findNested(s *statement, keywords ...string) []*statement {
 	var found []*statement
 	for _, each := range s.block {
 		if slices.Contains(keywords, each.word(0)) {
 			found = append(found, each)
 		}
-		found = append(found, within(each, keywords...)...)
+		found = append(found, findNested(each, keywords...)...)
 	}
 	return found
 }

@@ -21,90 +21,90 @@ import (
 // commands which concern keepalived. Its text stays out of the command line, where it would show its passwords,
 // and where its own ps | grep would find it.
 
-// standIn has the shell commands that take the place of those which stop, start and restart keepalived.
-type standIn struct {
+// replacements has the shell commands that take the place of those which stop, start and restart keepalived.
+type replacements struct {
 	stop, start, restart string
 	prelude              string // defines what they need
 }
 
 var (
 	// The kill ends the script also from within a subshell or a pipeline. top is set by a script that calls another.
-	inCheck = standIn{stop: "stop_keepalived", start: "true", restart: "stop_keepalived",
+	checkReplacements = replacements{stop: "stop_keepalived", start: "true", restart: "stop_keepalived",
 		prelude: `stop_keepalived() { echo would stop keepalived >&2; kill -9 ${top:-$$}; exit 1; }; `}
-	inHook = standIn{stop: "haven node standby", start: "haven node online", restart: "true"}
+	hookReplacements = replacements{stop: "haven node standby", start: "haven node online", restart: "true"}
 )
 
-// rewriting finds and replaces the commands by which a program controls keepalived.
-type rewriting struct {
-	standIn
-	from   string // the file that has the program
-	stops  bool
-	unseen []string // scripts that cannot be read here
-	doubts []string // commands that concern keepalived and stay as they are
-	opened int      // scripts so far
+// rewriter finds and replaces the commands by which a program controls keepalived.
+type rewriter struct {
+	replacements
+	from       string // the file that has the program
+	stops      bool
+	unreadable []string // scripts that cannot be read here
+	unhandled  []string // commands that concern keepalived and stay as they are
+	opened     int      // scripts so far
 }
 
 // maxScripts limits the search through scripts that call each other.
 const maxScripts = 20
 
-// rewritten returns the command that runs a program without keepalived, and whether it stops keepalived.
+// rewriteProgram returns the command that runs a program without keepalived, and whether it stops keepalived.
 // It warns about what it cannot tell.
-func (r *reader) rewritten(p *program, in standIn) (argv []string, stops bool) {
-	w := &rewriting{standIn: in, from: p.place.File}
+func (r *reader) rewriteProgram(p *program, in replacements) (argv []string, stops bool) {
+	w := &rewriter{replacements: in, from: p.place.File}
 	argv = p.argv
-	if head, words := w.script(argv); head != nil {
+	if head, words := w.rewriteScript(argv); head != nil {
 		argv = slices.Concat(head, argv[words:])
-	} else if instead := w.command(argv); instead != "" {
+	} else if instead := w.rewriteCommand(argv); instead != "" {
 		argv = inShell(w.prelude + instead)
 	}
 	if !strings.HasPrefix(argv[0], "/") {
 		argv = append([]string{"/usr/bin/env"}, argv...)
 	}
-	for _, path := range w.unseen {
-		r.unseen[path] = true
+	for _, path := range w.unreadable {
+		r.unreadableScripts[path] = true
 	}
-	for _, text := range w.doubts {
+	for _, text := range w.unhandled {
 		r.warn(p.place, fmt.Sprintf("%s stays as it is, but keepalived no longer runs", printable(text)),
 			"change the script: to give the addresses away, a check ends with exit 1, and a hook runs haven node standby")
 	}
 	return argv, w.stops
 }
 
-// inspection returns the step that searches the scripts which could not be read here, if there are any.
-func (r *reader) inspection(nodes []string) []changeover.Step {
-	if len(r.unseen) == 0 {
+// scriptInspectionSteps returns the step that searches the scripts which could not be read here, if there are any.
+func (r *reader) scriptInspectionSteps(nodes []string) []changeover.Step {
+	if len(r.unreadableScripts) == 0 {
 		return nil
 	}
-	r.warn(config.Place{}, phrase.And(slices.Sorted(maps.Keys(r.unseen)))+" cannot be read here: Haven runs such a script as it is. "+
+	r.warn(config.Place{}, phrase.And(slices.Sorted(maps.Keys(r.unreadableScripts)))+" cannot be read here: Haven runs such a script as it is. "+
 		"The plan makes sure on the nodes that it does not stop keepalived",
 		"if it does, convert on a node, or with a copy of the script beside keepalived.conf")
 	const stop = `^[^#]*((stop|kill|pidof|grep).*[ /]keepalived([^/]|$)|keepalived +stop|keepalived\.pid)`
 	return []changeover.Step{{
 		Description: "Make sure that these scripts do not stop keepalived, which would no longer move anything. If one does, convert again with a copy of it.",
 		Nodes:       nodes,
-		Commands:    []string{"! " + process.Quote(append([]string{"grep", "-sHIE", stop}, slices.Sorted(maps.Keys(r.unseen))...)...) + " | grep ."},
+		Commands:    []string{"! " + process.Quote(append([]string{"grep", "-sHIE", stop}, slices.Sorted(maps.Keys(r.unreadableScripts))...)...) + " | grep ."},
 	}}
 }
 
 var mayStop = regexp.MustCompile(`(?m)^[^#\n]*(?:(?:stop|kill)\b.*\bkeepalived\b|\bkeepalived\b.*\b(?:stop|kill)|keepalived\.pid).*$`)
 
-// script returns the words that replace the first ones of a command, or nil if it runs no script that needs a change.
-func (w *rewriting) script(argv []string) (head []string, words int) {
+// rewriteScript returns the words that replace the first ones of a command, or nil if it runs no script that needs a change.
+func (w *rewriter) rewriteScript(argv []string) (head []string, words int) {
 	s := scriptOf(argv, w.from)
 	if s == nil || w.opened == maxScripts {
 		return nil, 0
 	}
 	w.opened++
 	if s.shell == nil {
-		if s.unseen {
-			w.unseen = append(w.unseen, s.path)
+		if s.unreadable {
+			w.unreadable = append(w.unreadable, s.path)
 		} else if line := mayStop.FindString(s.text); line != "" {
-			w.doubts = append(w.doubts, strings.TrimSpace(line)+" in "+cmp.Or(s.path, "the command"))
+			w.unhandled = append(w.unhandled, strings.TrimSpace(line)+" in "+cmp.Or(s.path, "the command"))
 		}
 		return nil, 0
 	}
 
-	e := &editor{rewriting: w, shell: s.shell, name: cmp.Or(s.path, "the command"), edits: map[string]string{}}
+	e := &editor{rewriter: w, shell: s.shell, name: cmp.Or(s.path, "the command"), edits: map[string]string{}}
 	syntax.Walk(s.shell.tree, e.visit)
 	pairs := e.finish()
 	if len(pairs) == 0 {
@@ -122,7 +122,7 @@ func (w *rewriting) script(argv []string) (head []string, words int) {
 		pairs = append(pairs, "${BASH_SOURCE[0]}", "$0", "${BASH_SOURCE}", "$0", "$BASH_SOURCE", "$0")
 	}
 	text += fmt.Sprintf(`script=$(sed %s "$0") && eval "$script"`, process.Quote(sedScript(pairs)))
-	return slices.Concat(argv[:len(argv)-len(bare(argv))], s.interpreter, []string{"-c", text, s.path}), s.words
+	return slices.Concat(argv[:len(argv)-len(stripWrappers(argv))], s.interpreter, []string{"-c", text, s.path}), s.words
 }
 
 // The characters that must be escaped on each side of sed's s command.
@@ -142,26 +142,26 @@ func sedScript(pairs []string) string {
 
 var (
 	keepalivedWord = regexp.MustCompile(`^\^?(?:/.*bin/)?keepalived?\$?$|keepalived\S*\.pid$|/keepalived/\w+\.pid$`)
-	gentleSignal   = regexp.MustCompile(`^-?(?:SIG)?(?:0|1|10|12|HUP|USR[12]|CONT)$`)
+	nonFatalSignal = regexp.MustCompile(`^-?(?:SIG)?(?:0|1|10|12|HUP|USR[12]|CONT)$`)
 )
 
 func isKeepalived(word string) bool {
 	return keepalivedWord.MatchString(strings.NewReplacer("[", "", "]", "").Replace(word))
 }
 
-// command returns what replaces a command that acts on keepalived by its name, or "".
-func (w *rewriting) command(words []string) string {
+// rewriteCommand returns what replaces a command that acts on keepalived by its name, or "".
+func (w *rewriter) rewriteCommand(words []string) string {
 	verb, units := unitCommand(words)
 	if name := programName(words); name == "killall" || name == "pkill" {
 		verb, units = "kill", operands(words)
-		if slices.ContainsFunc(bare(words), gentleSignal.MatchString) {
+		if slices.ContainsFunc(stripWrappers(words), nonFatalSignal.MatchString) {
 			verb = "reload"
 		}
 	}
 	if !slices.ContainsFunc(units, isKeepalived) {
 		return ""
 	}
-	instead := map[string]string{
+	replacement := map[string]string{
 		"stop":      w.stop,
 		"kill":      w.stop,
 		"start":     w.start,
@@ -170,20 +170,20 @@ func (w *rewriting) command(words []string) string {
 		"is-active": "echo active",
 		"status":    "echo running",
 	}[verb]
-	w.stops = w.stops || instead == w.stop
+	w.stops = w.stops || replacement == w.stop
 	others := slices.DeleteFunc(units, func(u string) bool {
 		return isKeepalived(u) || strings.Trim(u, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == ""
 	})
-	if instead != "" && len(others) > 0 {
+	if replacement != "" && len(others) > 0 {
 		rest := slices.DeleteFunc(slices.Clone(words), func(word string) bool { return isKeepalived(strings.TrimSuffix(word, ".service")) })
-		return "{ " + process.Quote(rest...) + "; " + instead + "; }"
+		return "{ " + process.Quote(rest...) + "; " + replacement + "; }"
 	}
-	return instead
+	return replacement
 }
 
 // editor collects the changes of one script.
 type editor struct {
-	*rewriting
+	*rewriter
 	*shell
 	name   string
 	edits  map[string]string // by the text that they replace
@@ -197,10 +197,10 @@ func (e *editor) visit(n syntax.Node) bool {
 	if !ok {
 		return true
 	}
-	all := stages(stmt)
-	if found := e.finds(all); found > 0 {
+	all := pipelineStages(stmt)
+	if found := e.pidLookupStages(all); found > 0 {
 		if words, _ := e.words(all[len(all)-1]); isKill(words) {
-			e.replace(stmt, e.source(all[0], all[len(all)-1].Cmd), e.signal(words))
+			e.replace(stmt, e.source(all[0], all[len(all)-1].Cmd), e.rewriteKill(words))
 		} else { // the script itself takes the place of keepalived
 			e.lookup = strings.TrimRight(e.source(all[0], all[found-1]), ";& ")
 			e.edits[e.lookup] = "echo $$"
@@ -212,36 +212,36 @@ func (e *editor) visit(n syntax.Node) bool {
 	if len(words) == 0 {
 		return true
 	}
-	if instead := e.command(words); instead != "" {
+	if instead := e.rewriteCommand(words); instead != "" {
 		e.replace(stmt, e.source(stmt.Cmd, stmt.Cmd), instead)
 		return false
 	}
 	if isKill(words) {
 		for inner := range syntax.Preorder(stmt.Cmd) {
-			if sub, ok := inner.(*syntax.CmdSubst); ok && len(sub.Stmts) == 1 && e.finds(stages(sub.Stmts[0])) > 0 {
-				e.replace(stmt, e.source(stmt.Cmd, stmt.Cmd), e.signal(words))
+			if sub, ok := inner.(*syntax.CmdSubst); ok && len(sub.Stmts) == 1 && e.pidLookupStages(pipelineStages(sub.Stmts[0])) > 0 {
+				e.replace(stmt, e.source(stmt.Cmd, stmt.Cmd), e.rewriteKill(words))
 				return false
 			}
 		}
 		e.kills = append(e.kills, words)
 	}
-	e.other(stmt, words)
+	e.visitOtherCommand(stmt, words)
 	return true
 }
 
-// other deals with a command that neither acts on keepalived nor finds it. It may run a script that does.
-func (e *editor) other(stmt *syntax.Stmt, words []string) {
+// visitOtherCommand deals with a command that neither acts on keepalived nor finds it. It may run a script that does.
+func (e *editor) visitOtherCommand(stmt *syntax.Stmt, words []string) {
 	args := stmt.Cmd.(*syntax.CallExpr).Args
 	name := programName(words)
 	included := name == "." || name == "source"
 	if included {
 		words = words[1:]
 	}
-	unseen := e.unseen
-	head, n := e.script(words)
+	unseen := e.unreadable
+	head, n := e.rewriteScript(words)
 	// The programs that a script calls are rarely available here, so only shell scripts are worth a warning.
-	scripts := slices.DeleteFunc(e.unseen[len(unseen):], func(path string) bool { return !strings.HasSuffix(path, ".sh") })
-	e.unseen = append(unseen, scripts...)
+	scripts := slices.DeleteFunc(e.unreadable[len(unseen):], func(path string) bool { return !strings.HasSuffix(path, ".sh") })
+	e.unreadable = append(unseen, scripts...)
 
 	if head != nil && !included && len(args) == len(words) {
 		call := e.source(args[0], args[n-1])
@@ -256,8 +256,8 @@ func (e *editor) other(stmt *syntax.Stmt, words []string) {
 	switch {
 	case isFileTest && isKeepalived(words[2]):
 		e.edits[e.source(stmt.Cmd, stmt.Cmd)] = "true"
-	case head != nil, namesKeepalived(words) && !slices.Contains(talking, name):
-		e.doubts = append(e.doubts, e.source(stmt.Cmd, stmt.Cmd)+" in "+e.name)
+	case head != nil, namesKeepalived(words) && !slices.Contains(outputCommands, name):
+		e.unhandled = append(e.unhandled, e.source(stmt.Cmd, stmt.Cmd)+" in "+e.name)
 	}
 }
 
@@ -271,11 +271,11 @@ func namesKeepalived(words []string) bool {
 	return false
 }
 
-// talking only print, log or send a message.
-var talking = []string{"echo", "printf", "logger", "mail", "mailx", "date", "hostname", "grep", "tee"}
+// outputCommands only print, log or send a message.
+var outputCommands = []string{"echo", "printf", "logger", "mail", "mailx", "date", "hostname", "grep", "tee"}
 
-// finds returns how many of a pipeline's first stages find keepalived's process, or 0.
-func (e *editor) finds(all []*syntax.Stmt) int {
+// pidLookupStages returns how many of a pipeline's first stages find keepalived's process, or 0.
+func (e *editor) pidLookupStages(all []*syntax.Stmt) int {
 	first, _ := e.words(all[0])
 	name := programName(first)
 	if all[0].Cmd == nil && len(all[0].Redirs) == 1 { // $(<FILE)
@@ -310,9 +310,9 @@ func isKill(words []string) bool {
 	return name == "kill" || name == "xargs" && slices.ContainsFunc(words, func(w string) bool { return w == "kill" || strings.HasSuffix(w, "/kill") })
 }
 
-// signal returns what replaces a kill command for keepalived.
-func (e *editor) signal(kill []string) string {
-	if slices.ContainsFunc(kill, gentleSignal.MatchString) {
+// rewriteKill returns what replaces a kill command for keepalived.
+func (e *editor) rewriteKill(kill []string) string {
+	if slices.ContainsFunc(kill, nonFatalSignal.MatchString) {
 		return "true"
 	}
 	e.stops = true
@@ -334,9 +334,9 @@ func (e *editor) finish() (pairs []string) {
 		if e.lookup == "" || slices.Contains(kill, "-0") {
 			continue
 		}
-		replacement := e.signal(kill)
+		replacement := e.rewriteKill(kill)
 		if replacement != e.stop || e.prelude == "" {
-			e.doubts = append(e.doubts, strings.Join(kill, " ")+" in "+e.name)
+			e.unhandled = append(e.unhandled, strings.Join(kill, " ")+" in "+e.name)
 			delete(e.edits, e.lookup)
 		}
 	}
@@ -344,7 +344,7 @@ func (e *editor) finish() (pairs []string) {
 	longestFirst := func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) }
 	for _, text := range slices.SortedFunc(maps.Keys(e.edits), longestFirst) {
 		if strings.Contains(text, "\n") {
-			e.doubts = append(e.doubts, text+" in "+e.name)
+			e.unhandled = append(e.unhandled, text+" in "+e.name)
 		} else if text != "" {
 			pairs = append(pairs, text, e.edits[text])
 		}

@@ -35,8 +35,8 @@ type track struct {
 	stops  bool // a failure stops keepalived
 }
 
-// tracking pairs each block that refers to trackers with the block that defines them.
-var tracking = []struct {
+// trackKinds pairs each block that refers to trackers with the block that defines them.
+var trackKinds = []struct {
 	keyword string
 	blocks  []string
 }{
@@ -46,27 +46,27 @@ var tracking = []struct {
 	{"track_interface", nil},
 }
 
-// trackers reads the definitions of all trackers, by tracking keyword.
-func (r *reader) trackers(top *statement) map[string][]*tracker {
+// readTrackers reads the definitions of all trackers, by tracking keyword.
+func (r *reader) readTrackers(top *statement) map[string][]*tracker {
 	all := map[string][]*tracker{}
-	for _, t := range tracking {
+	for _, t := range trackKinds {
 		for _, s := range top.all(t.blocks...) {
-			p := &tracker{ServiceCheck: local(config.CheckExec), place: s.place, keyword: s.words[0]}
+			p := &tracker{ServiceCheck: newLocalCheck(config.CheckExec), place: s.place, keyword: s.words[0]}
 			p.Name = s.word(1)
 			if p.Name == "" {
 				r.warn(s.place, fmt.Sprintf("%s has no name, so that nothing can track it: it is left out", s.words[0]), s.words[0]+" haproxy {")
 				s.block = nil
 				continue
 			}
-			p.weight = r.weight(s.last("weight"), 0)
+			p.weight = r.readWeight(s.last("weight"), 0)
 			p.reverse = s.last("weight").word(2) == "reverse"
 			switch t.keyword {
 			case "track_script":
-				p.unusable = !r.script(s, p)
+				p.unusable = !r.readScript(s, p)
 			case "track_process":
-				p.unusable = !r.process(s, p)
+				p.unusable = !r.readTrackProcess(s, p)
 			case "track_file":
-				p.unusable = !r.flagFile(s, p)
+				p.unusable = !r.readTrackFile(s, p)
 			}
 			if p.unusable {
 				s.block = nil
@@ -77,9 +77,9 @@ func (r *reader) trackers(top *statement) map[string][]*tracker {
 	return all
 }
 
-// weight reads a priority adjustment. It accepts a typographic dash, copied from a web page, as a
+// readWeight reads a priority adjustment. It accepts a typographic dash, copied from a web page, as a
 // minus.
-func (r *reader) weight(s *statement, fallback int) int {
+func (r *reader) readWeight(s *statement, fallback int) int {
 	if s == nil {
 		return fallback
 	}
@@ -95,10 +95,10 @@ func (r *reader) weight(s *statement, fallback int) int {
 	return n
 }
 
-// process reads a vrrp_track_process.
-func (r *reader) process(s *statement, t *tracker) bool {
+// readTrackProcess reads a vrrp_track_process.
+func (r *reader) readTrackProcess(s *statement, t *tracker) bool {
 	command := s.last("process")
-	words := strings.Fields(unquoted(command.script()))
+	words := strings.Fields(unquote(command.script()))
 	if len(words) == 0 {
 		r.warn(s.place, fmt.Sprintf("%s %s names no process: it is left out", s.words[0], s.word(1)), "process haproxy")
 		return false
@@ -108,25 +108,25 @@ func (r *reader) process(s *statement, t *tracker) bool {
 			`[checks.NAME] with type = "exec" and command = ["/usr/bin/pgrep", "-f", "…"], if they matter`)
 	}
 
-	least := r.number(s.last("quorum"), 1, 0, 65535)
-	most := r.number(s.last("quorum_max"), math.MaxInt32, 0, 65535)
-	test := fmt.Sprintf("n=$(pidof %s | wc -w); [ $n -ge %d ]", process.Quote(words[0]), min(least, most))
-	if most != math.MaxInt32 {
-		test += fmt.Sprintf(" && [ $n -le %d ]", most)
-	} else if least == 1 {
-		t.native = local(config.CheckProcess)
+	minCount := r.readInt(s.last("quorum"), 1, 0, 65535)
+	maxCount := r.readInt(s.last("quorum_max"), math.MaxInt32, 0, 65535)
+	test := fmt.Sprintf("n=$(pidof %s | wc -w); [ $n -ge %d ]", process.Quote(words[0]), min(minCount, maxCount))
+	if maxCount != math.MaxInt32 {
+		test += fmt.Sprintf(" && [ $n -le %d ]", maxCount)
+	} else if minCount == 1 {
+		t.native = newLocalCheck(config.CheckProcess)
 		t.native.Subject = words[0]
 	}
 	t.Command = inShell(test)
-	probes := func(delay *statement) int { return 1 + min(int(math.Ceil(r.span(delay, 0).Seconds())), 999) }
+	probes := func(delay *statement) int { return 1 + min(int(math.Ceil(r.readDuration(delay, 0).Seconds())), 999) }
 	t.Fall = probes(s.last("delay", "terminate_delay"))
 	t.Rise = probes(s.last("delay", "fork_delay"))
 	return true
 }
 
-// flagFile reads a vrrp_track_file. Its test depends on the weight: see setFileTest.
-func (r *reader) flagFile(s *statement, t *tracker) bool {
-	t.Subject = unquoted(s.last("file").script())
+// readTrackFile reads a vrrp_track_file. Its test depends on the weight: see setFileTest.
+func (r *reader) readTrackFile(s *statement, t *tracker) bool {
+	t.Subject = unquote(s.last("file").script())
 	if !strings.HasPrefix(t.Subject, "/") {
 		r.warn(s.place, fmt.Sprintf("%s %s names no file: it is left out", s.words[0], s.word(1)), "file /run/keepalived.switch")
 		return false
@@ -137,9 +137,9 @@ func (r *reader) flagFile(s *statement, t *tracker) bool {
 	return true
 }
 
-// fileTest completes the track of a file. keepalived adds the file's number times the weight to the
+// setFileTest completes the track of a file. keepalived adds the file's number times the weight to the
 // priority. With weight 0, any number but 0 is a fault. A missing file counts as 0.
-func (r *reader) fileTest(t *track, weight int, reverse bool) {
+func (r *reader) setFileTest(t *track, weight int, reverse bool) {
 	path := t.Subject
 	test := func(pattern string, mustMatch bool) []string {
 		command := process.Quote("grep", "-qs", pattern, path)
@@ -175,8 +175,8 @@ func (r *reader) fileTest(t *track, weight int, reverse bool) {
 	r.warn(t.place, fmt.Sprintf("keepalived multiplies the weight with the number in %s; in Haven %s", path, what), "")
 }
 
-// local returns a check of the node itself, with keepalived's default timing.
-func local(kind config.CheckType) config.ServiceCheck {
+// newLocalCheck returns a check of the node itself, with keepalived's default timing.
+func newLocalCheck(kind config.CheckType) config.ServiceCheck {
 	c := config.ServiceCheck{HealthCheck: newCheck(kind)}
 	c.Interval = time.Second
 	c.Timeout = time.Second
@@ -187,19 +187,19 @@ func local(kind config.CheckType) config.ServiceCheck {
 	return c
 }
 
-// tracks reads the track blocks of a vrrp_instance or vrrp_sync_group for an instance. unweighted is
+// readTracks reads the track blocks of a vrrp_instance or vrrp_sync_group for an instance. unweighted is
 // why keepalived takes no weights from this block, or "".
-func (r *reader) tracks(s *statement, known map[string][]*tracker, i *instance, unweighted string) []track {
+func (r *reader) readTracks(s *statement, known map[string][]*tracker, i *instance, unweighted string) []track {
 	var all []track
-	for _, by := range tracking {
+	for _, by := range trackKinds {
 		for _, line := range s.values(by.keyword) {
-			p := r.tracked(line, by.keyword, known, i)
+			p := r.lookupTracker(line, by.keyword, known, i)
 			if p == nil {
 				continue
 			}
 			weight, reverse := p.weight, p.reverse
 			if at := slices.Index(line.words, "weight"); at > 0 {
-				weight = r.weight(&statement{place: line.place, words: line.words[at:]}, p.weight)
+				weight = r.readWeight(&statement{place: line.place, words: line.words[at:]}, p.weight)
 				reverse = slices.Contains(line.words[at:], "reverse")
 			}
 			switch {
@@ -211,20 +211,20 @@ func (r *reader) tracks(s *statement, known map[string][]*tracker, i *instance, 
 					"remove its weight and convert again, if it should move the addresses")
 				continue
 			}
-			all = append(all, r.track(p, i, line.place, weight, reverse))
+			all = append(all, r.newTrack(p, i, line.place, weight, reverse))
 		}
 	}
 	return all
 }
 
-// tracked returns the tracker that a line names, or nil if it needs no check.
-func (r *reader) tracked(line *statement, keyword string, known map[string][]*tracker, i *instance) *tracker {
+// lookupTracker returns the tracker that a line names, or nil if it needs no check.
+func (r *reader) lookupTracker(line *statement, keyword string, known map[string][]*tracker, i *instance) *tracker {
 	name := line.words[0]
 	if keyword == "track_interface" {
-		if slices.Contains(i.interfaces(), i.below(name)) {
+		if slices.Contains(i.interfaces(), i.realInterface(name)) {
 			return nil // see trackCarriers
 		}
-		return carrier(i.below(name))
+		return carrierTracker(i.realInterface(name))
 	}
 	at := slices.IndexFunc(known[keyword], func(p *tracker) bool { return p.Name == name })
 	if at < 0 {
@@ -240,14 +240,14 @@ func (r *reader) tracked(line *statement, keyword string, known map[string][]*tr
 	return p
 }
 
-// track returns the check for a tracker. In reverse, the priority is lowered or raised while the tracker fails.
-func (r *reader) track(p *tracker, i *instance, place config.Place, weight int, reverse bool) track {
+// newTrack returns the check for a tracker. In reverse, the priority is lowered or raised while the tracker fails.
+func (r *reader) newTrack(p *tracker, i *instance, place config.Place, weight int, reverse bool) track {
 	t := track{tracker: p, check: p.ServiceCheck, place: place, weight: max(weight, -weight), bonus: max(weight, 0)}
 	// Haven refuses a native check of the group's own address.
 	own := slices.ContainsFunc(i.addresses, func(a address) bool { return a.ip == p.native.Address })
 	switch {
 	case strings.HasSuffix(p.keyword, "track_file"):
-		r.fileTest(&t, weight, reverse)
+		r.setFileTest(&t, weight, reverse)
 		return t
 	case p.native.Type != "" && !reverse && !own:
 		t.check = p.native
@@ -257,7 +257,7 @@ func (r *reader) track(p *tracker, i *instance, place config.Place, weight int, 
 		t.check.Fall = p.Fall
 		t.check.Rise = p.Rise
 	case p.program != nil:
-		t.stops = r.execute(p.program, &t.check.HealthCheck)
+		t.stops = r.setExecCheck(p.program, &t.check.HealthCheck)
 	}
 
 	switch {
@@ -274,11 +274,11 @@ func (r *reader) track(p *tracker, i *instance, place config.Place, weight int, 
 	return t
 }
 
-// carrier returns the tracker for an interface. When the carrier returns, keepalived waits three advert
+// carrierTracker returns the tracker for an interface. When the carrier returns, keepalived waits three advert
 // intervals before it takes over. Haven needs such a delay too: otherwise a node that was isolated
 // would start the group before it receives the owner's heartbeat.
-func carrier(name string) *tracker {
-	p := &tracker{ServiceCheck: local(config.CheckExec), native: local(config.CheckInterface), keyword: "track_interface"}
+func carrierTracker(name string) *tracker {
+	p := &tracker{ServiceCheck: newLocalCheck(config.CheckExec), native: newLocalCheck(config.CheckInterface), keyword: "track_interface"}
 	p.Name = name
 	p.native.Subject = name
 	p.Rise = 4
@@ -288,7 +288,7 @@ func carrier(name string) *tracker {
 
 // warnUntracked warns about trackers that no instance tracks.
 func (r *reader) warnUntracked(known map[string][]*tracker) {
-	for _, t := range tracking {
+	for _, t := range trackKinds {
 		for _, p := range known[t.keyword] {
 			if !p.tracked {
 				r.warn(p.place, fmt.Sprintf("no vrrp_instance tracks %s %s, so keepalived never uses it: it is left out", p.keyword, p.Name),
@@ -298,8 +298,8 @@ func (r *reader) warnUntracked(known map[string][]*tracker) {
 	}
 }
 
-// shareStops gives a check that stops keepalived to all instances of its node, because the stop ends them all.
-func shareStops(all []*instance) {
+// shareStoppingTracks gives a check that stops keepalived to all instances of its node, because the stop ends them all.
+func shareStoppingTracks(all []*instance) {
 	var stops []track
 	for _, i := range all {
 		stops = append(stops, slices.DeleteFunc(slices.Clone(i.tracks), func(t track) bool { return !t.stops })...)

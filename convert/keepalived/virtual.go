@@ -31,17 +31,17 @@ var (
 	}
 )
 
-func (r *reader) directors(top *statement) []director {
+func (r *reader) readDirectors(top *statement) []director {
 	named := map[string]*statement{}
 	for _, s := range top.all("virtual_server_group") {
 		named[s.word(1)] = s
 		for _, line := range s.block {
-			line.read = true // a group that no virtual_server names has no effect
+			line.used = true // a group that no virtual_server names has no effect
 		}
 	}
 	var all []director
 	for _, s := range top.all("virtual_server") {
-		d, ok := r.director(s, named)
+		d, ok := r.readDirector(s, named)
 		if !ok {
 			continue
 		}
@@ -58,7 +58,7 @@ func (r *reader) directors(top *statement) []director {
 	return all
 }
 
-func (r *reader) director(s *statement, named map[string]*statement) (director, bool) {
+func (r *reader) readDirector(s *statement, named map[string]*statement) (director, bool) {
 	d := director{place: s.place, Director: config.Director{Quorum: 1, Scheduler: "wlc"}}
 	lines := [][]string{s.words[1:]}
 	if s.word(1) == "group" {
@@ -74,40 +74,40 @@ func (r *reader) director(s *statement, named map[string]*statement) (director, 
 		}
 	}
 
-	forward := r.forward(s, config.ForwardNAT)
+	forward := r.readForward(s, config.ForwardNAT)
 	for _, each := range s.all("real_server") {
-		if server, ok := r.server(scope{each, s}, forward); ok {
+		if server, ok := r.readRealServer(scope{each, s}, forward); ok {
 			d.Servers = append(d.Servers, server)
 		}
 	}
-	protocol := r.protocol(s, d.Servers)
+	protocol := r.readProtocol(s, d.Servers)
 	for _, words := range lines {
-		d.Virtual = append(d.Virtual, r.virtual(s.place, words, protocol, s.last("ip_family").word(1) == "inet6")...)
+		d.Virtual = append(d.Virtual, r.parseVirtual(s.place, words, protocol, s.last("ip_family").word(1) == "inet6")...)
 	}
 	if len(d.Virtual) == 0 {
 		r.fail(s.place, "virtual_server has no address", "virtual_server 10.0.0.100 80 {")
 		return d, false
 	}
 	if d.Name == "" {
-		d.Name = name(d.Virtual[0])
+		d.Name = directorName(d.Virtual[0])
 	}
 
-	r.scheduling(s, &d.Director)
+	r.readScheduling(s, &d.Director)
 	if sorry := s.last("sorry_server"); sorry != nil {
-		if at, ok := r.addressPort(sorry.place, sorry.words[1:]); ok {
+		if at, ok := r.parseAddressPort(sorry.place, sorry.words[1:]); ok {
 			d.Fallback = &config.RealServer{Address: at, Forward: forward, Weight: 1}
 		}
 	}
 	d.hooks = r.serverHooks(s)
-	r.ports(&d)
-	r.quorum(s, &d.Director)
-	d.Quiescent = r.quiescent(s)
-	pool(&d.Director)
+	r.fixPorts(&d)
+	r.readQuorum(s, &d.Director)
+	d.Quiescent = r.readQuiescent(s)
+	hoistPoolCheck(&d.Director)
 	return d, true
 }
 
-// name derives a valid director name from a virtual service.
-func name(v config.Virtual) string {
+// directorName derives a valid director name from a virtual service.
+func directorName(v config.Virtual) string {
 	if v.Mark != 0 {
 		return fmt.Sprintf("fwmark-%d", v.Mark)
 	}
@@ -118,8 +118,8 @@ func name(v config.Virtual) string {
 	return strings.TrimLeft(name, "-")
 }
 
-// virtual reads ADDRESS PORT, FIRST-LAST PORT, as in 10.0.0.1-5 80, or fwmark N.
-func (r *reader) virtual(place config.Place, words []string, protocol string, is6 bool) []config.Virtual {
+// parseVirtual reads ADDRESS PORT, FIRST-LAST PORT, as in 10.0.0.1-5 80, or fwmark N.
+func (r *reader) parseVirtual(place config.Place, words []string, protocol string, is6 bool) []config.Virtual {
 	if len(words) > 0 && words[0] == "fwmark" {
 		mark, err := strconv.ParseUint(strings.Join(words[1:], " "), 0, 32)
 		if err != nil || mark == 0 {
@@ -136,7 +136,7 @@ func (r *reader) virtual(place config.Place, words []string, protocol string, is
 		first, last, ranged = strings.Cut(words[0], "-")
 		words = append([]string{first}, words[1:]...)
 	}
-	at, ok := r.addressPort(place, words)
+	at, ok := r.parseAddressPort(place, words)
 	if !ok {
 		return nil
 	}
@@ -161,8 +161,8 @@ func (r *reader) virtual(place config.Place, words []string, protocol string, is
 	return all
 }
 
-// addressPort reads ADDRESS [PORT]; without a port it is every port.
-func (r *reader) addressPort(place config.Place, words []string) (netip.AddrPort, bool) {
+// parseAddressPort reads ADDRESS [PORT]; without a port it is every port.
+func (r *reader) parseAddressPort(place config.Place, words []string) (netip.AddrPort, bool) {
 	port := "0"
 	if len(words) > 1 {
 		port = words[1]
@@ -176,8 +176,8 @@ func (r *reader) addressPort(place config.Place, words []string) (netip.AddrPort
 	return netip.AddrPort{}, false
 }
 
-// forward reads lb_kind.
-func (r *reader) forward(s *statement, fallback config.Forward) config.Forward {
+// readForward reads lb_kind.
+func (r *reader) readForward(s *statement, fallback config.Forward) config.Forward {
 	kind := s.last("lb_kind", "lvs_method")
 	if kind == nil {
 		return fallback
@@ -195,8 +195,8 @@ func (r *reader) forward(s *statement, fallback config.Forward) config.Forward {
 	}
 }
 
-// protocol reads the service's protocol. keepalived defaults to UDP, which is rarely intended.
-func (r *reader) protocol(s *statement, servers []config.RealServer) string {
+// readProtocol reads the service's protocol. keepalived defaults to UDP, which is rarely intended.
+func (r *reader) readProtocol(s *statement, servers []config.RealServer) string {
 	p := s.last("protocol")
 	if word := strings.ToLower(p.word(1)); slices.Contains([]string{"tcp", "udp", "sctp"}, word) {
 		return word
@@ -219,7 +219,7 @@ func (r *reader) protocol(s *statement, servers []config.RealServer) string {
 	return "udp"
 }
 
-func (r *reader) scheduling(s *statement, d *config.Director) {
+func (r *reader) readScheduling(s *statement, d *config.Director) {
 	if a := s.last("lb_algo", "lvs_sched"); a != nil {
 		if slices.Contains(schedulers, a.word(1)) {
 			d.Scheduler = a.word(1)
@@ -239,7 +239,7 @@ func (r *reader) scheduling(s *statement, d *config.Director) {
 	} else if p.word(1) == "0" {
 		r.warn(p.place, "persistence_timeout 0 is out of range to keepalived: the service is not persistent", "")
 	} else {
-		d.Persistence = r.span(p, 0)
+		d.Persistence = r.readDuration(p, 0)
 	}
 	if g := s.last("persistence_granularity"); g != nil && d.Persistence > 0 {
 		bits, err := strconv.Atoi(g.word(1))
@@ -254,20 +254,20 @@ func (r *reader) scheduling(s *statement, d *config.Director) {
 	}
 }
 
-func (r *reader) server(in scope, forward config.Forward) (config.RealServer, bool) {
+func (r *reader) readRealServer(in scope, forward config.Forward) (config.RealServer, bool) {
 	s := in[0]
-	at, ok := r.addressPort(s.place, s.words[1:])
-	server := config.RealServer{Address: at, Forward: r.forward(s, forward), Weight: r.number(s.last("weight"), 1, 0, 65535)}
-	server.Upper = uint32(r.number(s.last("uthreshold"), 0, 0, 1<<30))
-	server.Lower = uint32(r.number(s.last("lthreshold"), 0, 0, 1<<30))
-	c := r.check(in, at)
+	at, ok := r.parseAddressPort(s.place, s.words[1:])
+	server := config.RealServer{Address: at, Forward: r.readForward(s, forward), Weight: r.readInt(s.last("weight"), 1, 0, 65535)}
+	server.Upper = uint32(r.readInt(s.last("uthreshold"), 0, 0, 1<<30))
+	server.Lower = uint32(r.readInt(s.last("lthreshold"), 0, 0, 1<<30))
+	c := r.convertServerCheck(in, at)
 	server.Check = &c
 	return server, ok
 }
 
-// ports corrects the servers' ports, because only NAT can change a packet's port. It also drops
+// fixPorts corrects the servers' ports, because only NAT can change a packet's port. It also drops
 // duplicate servers.
-func (r *reader) ports(d *director) {
+func (r *reader) fixPorts(d *director) {
 	port := d.Virtual[0].Address.Port()
 	fix := func(s *config.RealServer) {
 		if own := s.Address.Port(); s.Forward != config.ForwardNAT && own != port && d.Virtual[0].Mark == 0 {
@@ -283,19 +283,19 @@ func (r *reader) ports(d *director) {
 	}
 	seen := map[netip.AddrPort]bool{}
 	d.Servers = slices.DeleteFunc(d.Servers, func(s config.RealServer) bool {
-		twice := seen[s.Address]
+		duplicate := seen[s.Address]
 		seen[s.Address] = true
-		if twice {
+		if duplicate {
 			r.warn(d.place, fmt.Sprintf("server %s appears twice: the first is taken", s), "")
 		}
-		return twice
+		return duplicate
 	})
 }
 
-// quorum caps the quorum at the total weight, as keepalived does.
-func (r *reader) quorum(s *statement, d *config.Director) {
-	d.Quorum = r.number(s.last("quorum"), 1, 1, 1<<30)
-	d.Hysteresis = r.number(s.last("hysteresis"), 0, 0, 1<<30)
+// readQuorum caps the quorum at the total weight, as keepalived does.
+func (r *reader) readQuorum(s *statement, d *config.Director) {
+	d.Quorum = r.readInt(s.last("quorum"), 1, 1, 1<<30)
+	d.Hysteresis = r.readInt(s.last("hysteresis"), 0, 0, 1<<30)
 	sum := 0
 	for _, server := range d.Servers {
 		sum += server.Weight
@@ -310,8 +310,8 @@ func (r *reader) quorum(s *statement, d *config.Director) {
 	}
 }
 
-// quiescent reads inhibit_on_failure. In Haven it applies to all servers of a director.
-func (r *reader) quiescent(s *statement) bool {
+// readQuiescent reads inhibit_on_failure. In Haven it applies to all servers of a director.
+func (r *reader) readQuiescent(s *statement) bool {
 	all, some := true, false
 	inherited := s.flag("inhibit_on_failure")
 	for _, each := range s.all("real_server") {
@@ -326,8 +326,8 @@ func (r *reader) quiescent(s *statement) bool {
 	return some
 }
 
-// pool makes the first server's check the pool's, and removes it from the servers that share it.
-func pool(d *config.Director) {
+// hoistPoolCheck makes the first server's check the pool's, and removes it from the servers that share it.
+func hoistPoolCheck(d *config.Director) {
 	d.Check = newCheck(config.CheckOn)
 	if len(d.Servers) > 0 {
 		d.Check = *d.Servers[0].Check
@@ -339,9 +339,9 @@ func pool(d *config.Director) {
 	}
 }
 
-// joinDirectors merges the nodes' virtual servers, and adds each to the group that has its
+// mergeDirectors merges the nodes' virtual servers, and adds each to the group that has its
 // address.
-func (r *reader) joinDirectors(nodes []*node, groups []*group) []config.Director {
+func (r *reader) mergeDirectors(nodes []*node, groups []*group) []config.Director {
 	var all []director
 	on := map[string][]string{} // the nodes that have it
 	for _, n := range nodes {
@@ -374,7 +374,7 @@ func (r *reader) joinDirectors(nodes []*node, groups []*group) []config.Director
 		// Like keepalived, Haven then keeps the table on all nodes, whoever brings the address.
 		d.Everywhere = at < 0
 		if !d.Everywhere {
-			groups[at].words = append(groups[at].words, "ipvs::"+d.Name)
+			groups[at].directors = append(groups[at].directors, "ipvs::"+d.Name)
 			d.Everywhere = slices.ContainsFunc(groups[at+1:], func(g *group) bool { return g.owns(d.Virtual) })
 		}
 		directors = append(directors, d.Director)
@@ -382,8 +382,8 @@ func (r *reader) joinDirectors(nodes []*node, groups []*group) []config.Director
 	return directors
 }
 
-// kernelSettings gives a node's directors what keepalived sets for all of IPVS.
-func (r *reader) kernelSettings(global, top *statement, n *node) {
+// readIPVSSettings gives a node's directors what keepalived sets for all of IPVS.
+func (r *reader) readIPVSSettings(global, top *statement, n *node) {
 	if len(n.directors) == 0 {
 		return
 	}
@@ -392,15 +392,15 @@ func (r *reader) kernelSettings(global, top *statement, n *node) {
 	if s := global.last("lvs_timeouts"); s != nil {
 		for pair := range slices.Chunk(s.words[1:], 2) {
 			if to := timeouts[pair[0]]; to != nil {
-				*to = time.Duration(r.number(&statement{place: s.place, words: pair}, 0, 0, 2_000_000)) * time.Second
+				*to = time.Duration(r.readInt(&statement{place: s.place, words: pair}, 0, 0, 2_000_000)) * time.Second
 			} else {
 				r.warn(s.place, fmt.Sprintf("%s of lvs_timeouts is none of tcp, tcpfin and udp: it is left out", printable(pair[0])), "")
 			}
 		}
 	}
-	sync := r.connectionSync(global.last("lvs_sync_daemon"))
+	sync := r.readConnectionSync(global.last("lvs_sync_daemon"))
 	for _, s := range top.all("vrrp_instance") {
-		sync = cmp.Or(sync, r.connectionSync(s.last("lvs_sync_daemon_interface")))
+		sync = cmp.Or(sync, r.readConnectionSync(s.last("lvs_sync_daemon_interface")))
 	}
 	for i := range n.directors {
 		n.directors[i].Timeouts = idle
@@ -408,15 +408,15 @@ func (r *reader) kernelSettings(global, top *statement, n *node) {
 	}
 }
 
-// connectionSync reads INTERFACE [[inst] INSTANCE] [id N]. Any id works if the nodes agree on it.
-func (r *reader) connectionSync(s *statement) *config.ConnectionSync {
+// readConnectionSync reads INTERFACE [[inst] INSTANCE] [id N]. Any id works if the nodes agree on it.
+func (r *reader) readConnectionSync(s *statement) *config.ConnectionSync {
 	if s.word(1) == "" {
 		return nil
 	}
 	sync := &config.ConnectionSync{Interface: s.word(1), ID: 1}
 	for i, word := range s.words {
 		if word == "id" && s.word(i+1) != "0" {
-			sync.ID = r.number(&statement{place: s.place, words: s.words[i:]}, 1, 1, 255)
+			sync.ID = r.readInt(&statement{place: s.place, words: s.words[i:]}, 1, 1, 255)
 		} else if slices.Contains([]string{"maxlen", "port", "ttl", "group"}, word) {
 			r.warn(s.place, fmt.Sprintf("%s %s of lvs_sync_daemon is left out: Haven takes the kernel's default", word, printable(s.word(i+1))), "")
 		}

@@ -15,23 +15,23 @@ import (
 
 // instance is a vrrp_instance in the file of one node.
 type instance struct {
-	node, name string
-	place      config.Place
-	sync       string // the vrrp_sync_group that it is in; empty: none
-	router     int    // virtual_router_id
-	priority   int
-	master     bool
-	nopreempt  bool
-	secret     string // how its messages are signed; only compared
-	nic        string
-	spared     bool // dont_track_primary: nic may lose its carrier
-	addresses  []address
-	tracks     []track
-	notifiers  []notifier
-	routes     []route
-	delay      time.Duration // preempt_delay
-	deadtime   time.Duration // see reader.masterDownInterval
-	virtualMAC string        // the interface that use_vmac creates; empty: none
+	node, name       string
+	place            config.Place
+	sync             string // the vrrp_sync_group that it is in; empty: none
+	routerID         int    // virtual_router_id
+	priority         int
+	master           bool
+	nopreempt        bool
+	secret           string // how its messages are signed; only compared
+	nic              string
+	dontTrackPrimary bool // dont_track_primary: nic may lose its carrier
+	addresses        []address
+	tracks           []track
+	notifiers        []notifier
+	routes           []route
+	delay            time.Duration // preempt_delay
+	deadtime         time.Duration // see reader.masterDownInterval
+	virtualMAC       string        // the interface that use_vmac creates; empty: none
 }
 
 // address is a line of virtual_ipaddress.
@@ -64,16 +64,16 @@ func (i *instance) interfaces() []string {
 	return all
 }
 
-// below maps the interface that use_vmac creates to its parent. Other names are returned unchanged.
-func (i *instance) below(nic string) string {
+// realInterface maps the interface that use_vmac creates to its parent. Other names are returned unchanged.
+func (i *instance) realInterface(nic string) string {
 	if nic == i.virtualMAC && nic != "" {
 		return i.nic
 	}
 	return nic
 }
 
-// unweighted returns why keepalived takes no weights from the instance's own tracks, or "". sync is its vrrp_sync_group, or nil.
-func (i *instance) unweighted(sync *statement) string {
+// unweightedReason returns why keepalived takes no weights from the instance's own tracks, or "". sync is its vrrp_sync_group, or nil.
+func (i *instance) unweightedReason(sync *statement) string {
 	switch {
 	case i.priority == addressOwner:
 		return "the priority is 255"
@@ -83,7 +83,7 @@ func (i *instance) unweighted(sync *statement) string {
 	return ""
 }
 
-func (r *reader) instances(node string, top *statement, known map[string][]*tracker) []*instance {
+func (r *reader) readInstances(node string, top *statement, known map[string][]*tracker) []*instance {
 	sync := map[string]*statement{} // by the names of their instances
 	for _, s := range top.all("vrrp_sync_group") {
 		for _, line := range s.values("group") {
@@ -95,22 +95,22 @@ func (r *reader) instances(node string, top *statement, known map[string][]*trac
 
 	var all []*instance
 	for _, s := range top.all("vrrp_instance") {
-		i := r.instance(s)
+		i := r.readInstance(s)
 		i.node = node
 		g := sync[i.name]
-		i.tracks = r.tracks(s, known, i, i.unweighted(g))
-		i.spared = slices.ContainsFunc(s.block, func(b *statement) bool { return b.words[0] == "dont_track_primary" })
+		i.tracks = r.readTracks(s, known, i, i.unweightedReason(g))
+		i.dontTrackPrimary = slices.ContainsFunc(s.block, func(b *statement) bool { return b.words[0] == "dont_track_primary" })
 		covered := slices.Contains(i.interfaces(), i.nic) ||
 			slices.ContainsFunc(i.tracks, func(t track) bool { return t.Name == i.nic })
-		if i.nic != "" && !i.spared && !covered {
-			i.tracks = append(i.tracks, r.track(carrier(i.nic), i, s.place, 0, false)) // keepalived tracks it implicitly
+		if i.nic != "" && !i.dontTrackPrimary && !covered {
+			i.tracks = append(i.tracks, r.newTrack(carrierTracker(i.nic), i, s.place, 0, false)) // keepalived tracks it implicitly
 		}
 		if g != nil {
 			if !slices.ContainsFunc(all, func(other *instance) bool { return other.sync == g.word(1) }) {
-				i.notifiers = append(i.notifiers, r.notifiers(g, 0)...)
+				i.notifiers = append(i.notifiers, r.readNotifiers(g, 0)...)
 			}
 			i.sync = g.word(1)
-			i.tracks = append(i.tracks, r.tracks(g, known, i, i.unweighted(nil))...)
+			i.tracks = append(i.tracks, r.readTracks(g, known, i, i.unweightedReason(nil))...)
 		}
 		delete(sync, i.name)
 		if slices.ContainsFunc(all, func(other *instance) bool { return other.name == i.name }) {
@@ -124,7 +124,7 @@ func (r *reader) instances(node string, top *statement, known map[string][]*trac
 	return all
 }
 
-func (r *reader) instance(s *statement) *instance {
+func (r *reader) readInstance(s *statement) *instance {
 	i := &instance{name: s.word(1), place: s.place}
 	if i.name == "" {
 		r.fail(s.place, "vrrp_instance has no name", "vrrp_instance web {")
@@ -134,30 +134,30 @@ func (r *reader) instance(s *statement) *instance {
 	if word := state.word(1); state != nil && !i.master && word != "BACKUP" {
 		r.warn(state.place, fmt.Sprintf("state %s is neither MASTER nor BACKUP: keepalived takes it for BACKUP", word), "")
 	}
-	i.priority = r.number(s.last("priority"), 100, 1, 255)
+	i.priority = r.readInt(s.last("priority"), 100, 1, 255)
 	if i.master && s.last("priority") == nil {
 		i.priority = addressOwner
 	}
 	strict := r.isStrict(s)
 	i.master = i.master && (!strict || i.priority == addressOwner)
-	i.router = r.number(s.last("virtual_router_id"), 0, 1, 255)
-	r.preemption(s, i, strict)
+	i.routerID = r.readInt(s.last("virtual_router_id"), 0, 1, 255)
+	r.readPreemption(s, i, strict)
 	for _, line := range s.values("authentication") {
 		i.secret += strings.Join(line.words, " ") + "\n"
-		r.lost["authentication"] = true
+		r.unsupported["authentication"] = true
 	}
-	i.notifiers = r.notifiers(s, i.priority)
+	i.notifiers = r.readNotifiers(s, i.priority)
 	i.nic = s.last("interface").word(1)
 	if i.nic == "" {
 		i.nic = r.nic
 	}
-	i.deadtime = r.deadtime(s)
-	r.holdings(s, i)
+	i.deadtime = r.masterDownInterval(s)
+	r.readAddressesAndRoutes(s, i)
 	return i
 }
 
-// preemption reads whether and when an instance preempts one of lower priority.
-func (r *reader) preemption(s *statement, i *instance, strict bool) {
+// readPreemption reads whether and when an instance preempts one of lower priority.
+func (r *reader) readPreemption(s *statement, i *instance, strict bool) {
 	if last := s.last("nopreempt", "preempt"); last != nil {
 		i.nopreempt = s.flag("nopreempt", "preempt") == (last.words[0] == "nopreempt")
 	}
@@ -166,7 +166,7 @@ func (r *reader) preemption(s *statement, i *instance, strict bool) {
 		r.warn(n.place, "nopreempt has no effect with state MASTER", "leave auto_failback out if the addresses are to stay where they are")
 	}
 	if d := s.last("preempt_delay"); d != nil && d.word(1) != "0" {
-		i.delay = r.span(d, 0)
+		i.delay = r.readDuration(d, 0)
 		if i.master || i.nopreempt || strict {
 			i.delay = 0
 			r.warn(d.place, "keepalived ignores preempt_delay with state MASTER, with nopreempt and with vrrp_strict: it is left out", "")
@@ -174,14 +174,14 @@ func (r *reader) preemption(s *statement, i *instance, strict bool) {
 	}
 }
 
-// holdings reads the addresses and routes that the instance holds while it is the master.
-func (r *reader) holdings(s *statement, i *instance) {
+// readAddressesAndRoutes reads the addresses and routes that the instance holds while it is the master.
+func (r *reader) readAddressesAndRoutes(s *statement, i *instance) {
 	if at := slices.IndexFunc(s.block, func(b *statement) bool { return b.words[0] == "use_vmac" }); at >= 0 {
-		i.virtualMAC = cmp.Or(s.block[at].word(1), fmt.Sprintf("vrrp.%d", i.router))
+		i.virtualMAC = cmp.Or(s.block[at].word(1), fmt.Sprintf("vrrp.%d", i.routerID))
 	}
 	for _, line := range s.values("virtual_ipaddress", "virtual_ipaddress_excluded") {
-		a, ok := r.address(line, i.nic)
-		a.nic = i.below(a.nic)
+		a, ok := r.parseAddress(line, i.nic)
+		a.nic = i.realInterface(a.nic)
 		if ok && !slices.ContainsFunc(i.addresses, func(b address) bool { return a.id() == b.id() }) {
 			i.addresses = append(i.addresses, a)
 		}
@@ -189,8 +189,8 @@ func (r *reader) holdings(s *statement, i *instance) {
 	i.routes = routeLines(s, i)
 }
 
-// address reads ADDRESS[/BITS] and the options of `ip address add`.
-func (r *reader) address(s *statement, nic string) (address, bool) {
+// parseAddress reads ADDRESS[/BITS] and the options of `ip address add`.
+func (r *reader) parseAddress(s *statement, nic string) (address, bool) {
 	words := s.words
 	ip, bits, masked := strings.Cut(words[0], "/")
 	a := address{place: s.place, nic: nic}
@@ -209,12 +209,12 @@ func (r *reader) address(s *statement, nic string) (address, bool) {
 			return a, false
 		}
 	}
-	r.addressOptions(s, &a)
+	r.parseAddressOptions(s, &a)
 	return a, true
 }
 
-// addressOptions parses the words after the address.
-func (r *reader) addressOptions(s *statement, a *address) {
+// parseAddressOptions parses the words after the address.
+func (r *reader) parseAddressOptions(s *statement, a *address) {
 	words := s.words
 	label := ""
 	for i := 1; i < len(words); i++ {
@@ -267,8 +267,8 @@ func (a address) text() string {
 	return word
 }
 
-// strict warns that clients can reach the addresses without vrrp_strict.
-func (r *reader) strict(global *statement) {
+// readStrict warns that clients can reach the addresses without vrrp_strict.
+func (r *reader) readStrict(global *statement) {
 	r.strictFile = global.flag("vrrp_strict")
 	if r.strictFile {
 		r.warn(global.last("vrrp_strict").place, "with vrrp_strict keepalived drops packets to the virtual addresses; with Haven clients reach them",
@@ -279,20 +279,20 @@ func (r *reader) strict(global *statement) {
 // isStrict reports whether an instance follows RFC 5798 strictly. Then only the owner of the addresses
 // begins as MASTER, and there is no preempt_delay.
 func (r *reader) isStrict(instance *statement) bool {
-	if len(within(instance, "strict_mode")) > 0 {
-		r.lost["strict_mode"] = true
+	if len(findNested(instance, "strict_mode")) > 0 {
+		r.unsupported["strict_mode"] = true
 		return instance.flag("strict_mode")
 	}
 	return r.strictFile
 }
 
-// deadtime returns how long an instance waits for its master. It returns 0 for the default advert_int,
+// masterDownInterval returns how long an instance waits for its master. It returns 0 for the default advert_int,
 // so that Haven's default applies. Any other value was presumably tuned to the network, and is kept.
-func (r *reader) deadtime(s *statement) time.Duration {
-	if all := within(s, "advert_int"); len(all) == 0 || all[len(all)-1].word(1) == "1" {
+func (r *reader) masterDownInterval(s *statement) time.Duration {
+	if all := findNested(s, "advert_int"); len(all) == 0 || all[len(all)-1].word(1) == "1" {
 		return 0
 	}
-	interval := min(r.span(s.last("advert_int"), time.Second), 255*time.Second)
-	adverts := r.number(s.last("down_timer_adverts"), 3, 1, 100)
+	interval := min(r.readDuration(s.last("advert_int"), time.Second), 255*time.Second)
+	adverts := r.readInt(s.last("down_timer_adverts"), 3, 1, 100)
 	return interval * time.Duration(adverts)
 }

@@ -269,7 +269,7 @@ func TestNoWordIsIgnored(t *testing.T) {
 		var nodes []*node
 		for i, text := range texts {
 			name := fmt.Sprintf("n%d", i+1)
-			nodes = append(nodes, r.node(Source{name, name + ".conf"}, text))
+			nodes = append(nodes, r.readNode(Source{name, name + ".conf"}, text))
 		}
 		c, err := r.convert(nodes)
 		if err != nil {

@@ -24,9 +24,9 @@ func sensorOf(p *primitive) sensorAttribute {
 	g := sensorAttribute{
 		attribute:  cmp.Or(p.params.get("name"), "pingd"),
 		subjects:   strings.Fields(p.params.get("host_list")),
-		multiplier: max(score(p.params.get("multiplier")), 1),
+		multiplier: max(parseScore(p.params.get("multiplier")), 1),
 	}
-	if p.name() == "ethmonitor" {
+	if p.agentType() == "ethmonitor" {
 		g.subjects = []string{p.params.get("interface")}
 		g.attribute = cmp.Or(p.params.get("name"), "ethmonitor-"+g.subjects[0])
 	}
@@ -41,8 +41,8 @@ type scoredCheck struct {
 	ranks       bool // it is one of several that count hosts
 }
 
-// needSensor converts a rule about a sensor, by evaluating it for each number of failed hosts.
-func (c *converter) needSensor(rule *element, v evaluation, subjects []side) {
+// convertSensorRule converts a rule about a sensor, by evaluating it for each number of failed hosts.
+func (c *converter) convertSensorRule(rule *element, v evaluation, subjects []side) {
 	p := v.sensor
 	hosts := sensorOf(v.sensor).subjects
 	var scores []int // by the number of hosts that fail
@@ -54,34 +54,34 @@ func (c *converter) needSensor(rule *element, v evaluation, subjects []side) {
 	var needs []scoredCheck
 	switch best, worst := scores[0], scores[len(hosts)]; {
 	case best <= worst:
-		c.lose(rule, fmt.Sprintf("%s, which does not prefer the nodes where %s passes", rule, p.id), "let the group need a [checks.NAME]")
+		c.dropElement(rule, fmt.Sprintf("%s, which does not prefer the nodes where %s passes", rule, p.id), "let the group need a [checks.NAME]")
 	case slices.ContainsFunc(scores, func(s int) bool { return s != best && s != worst }):
 		for _, host := range hosts {
-			needs = append(needs, scoredCheck{rule, c.sensorCheck(p, "-"+host, []string{host}, 1), (best - worst) / len(hosts), 0, true})
+			needs = append(needs, scoredCheck{rule, c.addSensorCheck(p, "-"+host, []string{host}, 1), (best - worst) / len(hosts), 0, true})
 		}
 	default:
-		enough := len(hosts) - slices.Index(scores, worst) + 1
+		minHealthy := len(hosts) - slices.Index(scores, worst) + 1
 		suffix := ""
-		if enough > 1 {
-			suffix = "-" + strconv.Itoa(enough)
+		if minHealthy > 1 {
+			suffix = "-" + strconv.Itoa(minHealthy)
 		}
-		needs = []scoredCheck{{rule, c.sensorCheck(p, suffix, hosts, enough), best, worst, false}}
+		needs = []scoredCheck{{rule, c.addSensorCheck(p, suffix, hosts, minHealthy), best, worst, false}}
 	}
 	for _, s := range subjects {
-		for _, l := range s.lines() {
+		for _, l := range s.groups() {
 			l.scoredChecks = append(l.scoredChecks, needs...)
 		}
 	}
 }
 
-// weigh turns the scores of a group's checks into needs. Its location scores must be complete.
-func (c *converter) weigh(l *line) {
+// convertScoredChecks turns the scores of a group's checks into needs. Its location scores must be complete.
+func (c *converter) convertScoredChecks(l *havenGroup) {
 	best := l.scores[l.Nodes[0]]
 	worst := l.scores[l.Nodes[len(l.Nodes)-1]]
 	for _, s := range l.scoredChecks {
 		need := config.Need{Check: s.check}
 		loss := s.pass - s.fails
-		sumTurnsNegative := plus(best, l.stickiness) < loss && s.pass < infinity
+		sumTurnsNegative := addScores(best, l.stickiness) < loss && s.pass < infinity
 		switch {
 		case s.fails == -infinity, !s.ranks && sumTurnsNegative:
 			need.Strict = true
@@ -93,12 +93,12 @@ func (c *converter) weigh(l *line) {
 			need.Weight = min(loss, config.MaxNeedWeight)
 			l.MoveByWeight = true
 		}
-		l.need(need)
+		l.addNeed(need)
 	}
 }
 
-// need adds a need, or makes it stronger.
-func (l *line) need(n config.Need) {
+// addNeed adds a need, or makes it stronger.
+func (l *havenGroup) addNeed(n config.Need) {
 	if i := slices.IndexFunc(l.Needs, func(o config.Need) bool { return o.Check == n.Check }); i >= 0 {
 		l.Needs[i].Strict = l.Needs[i].Strict || n.Strict
 		l.Needs[i].Weight = min(l.Needs[i].Weight, n.Weight)
@@ -107,28 +107,28 @@ func (l *line) need(n config.Need) {
 	}
 }
 
-// pingSome succeeds if at least $1 of the hosts after $3 answer one of $2 requests, each within $3 seconds.
-const pingSome = `left=$1 tries=$2 wait=$3; shift 3; for host; do ping -nq -c1 -w$((tries*wait)) "$host" && left=$((left-1)); ` +
+// pingScript succeeds if at least $1 of the hosts after $3 answer one of $2 requests, each within $3 seconds.
+const pingScript = `left=$1 tries=$2 wait=$3; shift 3; for host; do ping -nq -c1 -w$((tries*wait)) "$host" && left=$((left-1)); ` +
 	`[ $left -gt 0 ] || exit 0; done; exit 1`
 
-// sensorCheck adds a check that passes if at least minHealthy of the subjects are healthy, and returns its name.
-func (c *converter) sensorCheck(p *primitive, suffix string, subjects []string, enough int) string {
-	s := config.ServiceCheck{Name: config.SanitizeName(p.id + suffix), HealthCheck: c.probing(p)}
-	if p.name() == "ethmonitor" {
+// addSensorCheck adds a check that passes if at least minHealthy of the subjects are healthy, and returns its name.
+func (c *converter) addSensorCheck(p *primitive, suffix string, subjects []string, minHealthy int) string {
+	s := config.ServiceCheck{Name: config.SanitizeName(p.id + suffix), HealthCheck: c.baseCheck(p)}
+	if p.agentType() == "ethmonitor" {
 		s.Type = config.CheckInterface
 		s.Subject = subjects[0]
 		c.warn(p.element, fmt.Sprintf("%s becomes a check of the carrier of %s, which does not look for traffic", p.id, s.Subject), "add a ping check for that")
-		p.settleAll()
-		return c.add(p, s)
+		p.consumeAll()
+		return c.addCheck(p, s)
 	}
 
 	// A change counts when it has lasted for dampen.
-	dampen := cmp.Or(c.span(p.params.find("dampen"), "value"), 5*time.Second)
+	dampen := cmp.Or(c.readDuration(p.params.find("dampen"), "value"), 5*time.Second)
 	s.Interval = min(s.Interval, max(dampen, time.Second))
 	s.Fall = min(1+int(dampen/s.Interval), 100)
 	s.Rise = s.Fall
-	tries := cmp.Or(max(score(p.params.get("attempts")), 0), 3)
-	wait := cmp.Or(max(score(p.params.get("timeout")), 0), 2)
+	tries := cmp.Or(max(parseScore(p.params.get("attempts")), 0), 3)
+	wait := cmp.Or(max(parseScore(p.params.get("timeout")), 0), 2)
 	s.Type = config.CheckPing
 	s.Timeout = time.Duration(min(tries*wait, int(config.MaxCheckTimeout.Seconds()))) * time.Second
 	p.params.find("debug", "pidfile", "use_fping")
@@ -139,29 +139,29 @@ func (c *converter) sensorCheck(p *primitive, suffix string, subjects []string, 
 	}
 
 	// The native check takes only addresses of one family, and passes on a single reply.
-	if enough > 1 || len(s.Addresses) < len(subjects) {
+	if minHealthy > 1 || len(s.Addresses) < len(subjects) {
 		s.Type = config.CheckExec
 		s.Addresses = nil
 		s.Convention = config.ConventionPlain
 		s.User = "root"
 		s.Timeout = min(s.Timeout*time.Duration(len(subjects))+time.Second, config.MaxCheckTimeout)
-		s.Command = append([]string{"/bin/sh", "-c", pingSome, "ping", strconv.Itoa(enough), strconv.Itoa(tries), strconv.Itoa(wait)}, subjects...)
+		s.Command = append([]string{"/bin/sh", "-c", pingScript, "ping", strconv.Itoa(minHealthy), strconv.Itoa(tries), strconv.Itoa(wait)}, subjects...)
 	}
-	return c.add(p, s)
+	return c.addCheck(p, s)
 }
 
-// probing returns a check that is as frequent as the primitive's monitor.
-func (c *converter) probing(p *primitive) config.HealthCheck {
-	every := cmp.Or(c.span(c.operation(p, "monitor").element, "interval"), config.DefaultCheckInterval)
-	return config.HealthCheck{Interval: min(max(every, time.Second), time.Hour), Timeout: config.DefaultCheckTimeout, Fall: 1, Rise: 1}
+// baseCheck returns a check that is as frequent as the primitive's monitor.
+func (c *converter) baseCheck(p *primitive) config.HealthCheck {
+	interval := cmp.Or(c.readDuration(c.findOperation(p, "monitor").element, "interval"), config.DefaultCheckInterval)
+	return config.HealthCheck{Interval: min(max(interval, time.Second), time.Hour), Timeout: config.DefaultCheckTimeout, Fall: 1, Rise: 1}
 }
 
-// add adds the check that stands for a primitive, and returns its name. A check has no operations, and is not placed.
-func (c *converter) add(p *primitive, s config.ServiceCheck) string {
-	if _, there := c.Cluster.ServiceCheck(s.Name); !there {
+// addCheck adds the check that stands for a primitive, and returns its name. A check has no operations, and is not placed.
+func (c *converter) addCheck(p *primitive, s config.ServiceCheck) string {
+	if _, exists := c.Cluster.ServiceCheck(s.Name); !exists {
 		c.Cluster.Checks = append(c.Cluster.Checks, s)
 	}
 	p.checked = true
-	p.settleRunning()
+	p.consumeRuntimeSettings()
 	return s.Name
 }

@@ -9,12 +9,12 @@ import (
 // relation is a colocation or an order between two primitives.
 type relation struct {
 	*element
-	order     bool
-	base, top *primitive // dependent is placed relative to base, or starts after it
-	score     int        // of an order: infinity if it is mandatory
+	isOrder         bool
+	base, dependent *primitive // dependent is placed relative to base, or starts after it
+	score           int        // of an order: infinity if it is mandatory
 }
 
-func (r relation) isMandatoryColocation() bool { return !r.order && r.score == infinity }
+func (r relation) isMandatoryColocation() bool { return !r.isOrder && r.score == infinity }
 
 // side is what a constraint names on one of its sides.
 type side struct {
@@ -22,46 +22,46 @@ type side struct {
 	mode       string // a role, or an action
 }
 
-// constraints reads groups, colocations and orders as relations.
-func (c *converter) constraints() {
+// readConstraints reads groups, colocations and orders as relations.
+func (c *converter) readConstraints() {
 	for i, p := range c.primitives {
 		if i > 0 && p.group != nil && p.group == c.primitives[i-1].group {
 			// Relate it to all earlier members, since some may be omitted.
 			first := slices.IndexFunc(c.primitives, func(q *primitive) bool { return q.group == p.group })
 			for _, base := range c.primitives[first:i] {
-				colocation := relation{element: p.group, base: base, top: p, score: infinity}
+				colocation := relation{element: p.group, base: base, dependent: p, score: infinity}
 				order := colocation
-				order.order = true
+				order.isOrder = true
 				c.relations = append(c.relations, colocation, order)
 			}
 		}
 	}
 	all := c.cib.first("constraints")
 	for _, e := range all.all("rsc_colocation") {
-		c.colocation(e)
+		c.readColocation(e)
 	}
 	for _, e := range all.all("rsc_order") {
-		c.ordering(e)
+		c.readOrder(e)
 	}
 }
 
-// side looks up an id in a constraint.
-func (c *converter) side(e *element, id, mode string) side {
-	if len(c.named[id]) == 0 {
-		c.lose(e, fmt.Sprintf("%s, for %s, which is not a resource that can be converted", e, id), "")
+// lookupSide looks up an id in a constraint.
+func (c *converter) lookupSide(e *element, id, mode string) side {
+	if len(c.byID[id]) == 0 {
+		c.dropElement(e, fmt.Sprintf("%s, for %s, which is not a resource that can be converted", e, id), "")
 	}
-	return side{c.named[id], mode}
+	return side{c.byID[id], mode}
 }
 
-// sets calls within for each member of a sequential resource set and each later one, and between for each member of a set
+// walkSets calls within for each member of a sequential resource set and each later one, and between for each member of a set
 // and each of the next set.
-func (c *converter) sets(e *element, mode string, within, between func(earlier, later side)) {
+func (c *converter) walkSets(e *element, mode string, within, between func(earlier, later side)) {
 	var previous []side
 	for _, set := range e.all("resource_set") {
 		var members []side
-		sequential := yes(set.get("sequential"), true)
+		sequential := parseBool(set.get("sequential"), true)
 		for _, ref := range set.all("resource_ref") {
-			member := c.side(e, ref.get("id"), set.get(mode))
+			member := c.lookupSide(e, ref.get("id"), set.get(mode))
 			for _, earlier := range previous {
 				between(earlier, member)
 			}
@@ -76,47 +76,47 @@ func (c *converter) sets(e *element, mode string, within, between func(earlier, 
 	}
 }
 
-func (c *converter) colocation(e *element) {
+func (c *converter) readColocation(e *element) {
 	if attr := e.get("node-attribute"); attr != "" && attr != "#uname" {
-		c.lose(e, fmt.Sprintf("%s, by the node attribute %s", e, attr), "give the groups the same nodes")
+		c.dropElement(e, fmt.Sprintf("%s, by the node attribute %s", e, attr), "give the groups the same nodes")
 		return
 	}
-	join := func(base, top side) {
+	join := func(base, dependent side) {
 		withReplica := base.mode == "Slave" || base.mode == "Unpromoted"
-		if withReplica && score(e.get("score")) > 0 && len(base.primitives) == 1 {
-			handled := c.reader(e, base.primitives[0], top.primitives)
+		if withReplica && parseScore(e.get("score")) > 0 && len(base.primitives) == 1 {
+			handled := c.markReaders(e, base.primitives[0], dependent.primitives)
 			if handled {
 				return
 			}
 		}
-		for _, s := range []side{base, top} {
+		for _, s := range []side{base, dependent} {
 			if !slices.Contains([]string{"", "Started", "Master", "Promoted"}, s.mode) {
-				c.lose(e, fmt.Sprintf("%s, with the role %s", e, s.mode), "to keep a group off the primary's node, use apart")
+				c.dropElement(e, fmt.Sprintf("%s, with the role %s", e, s.mode), "to keep a group off the primary's node, use apart")
 				return
 			}
-			if i := slices.IndexFunc(s.primitives, (*primitive).promotable); i >= 0 && !isPromoted(s.mode) && s.primitives[i].use == inLine {
+			if i := slices.IndexFunc(s.primitives, (*primitive).isPromotable); i >= 0 && !isPromoted(s.mode) && s.primitives[i].use == asGroupMember {
 				c.warn(e, fmt.Sprintf("%s names no role of %s; Haven takes it to mean the Primary", e, s.primitives[i].id), "")
 			}
 		}
-		c.addRelations(relation{element: e, score: score(e.get("score"))}, base, top)
+		c.addRelations(relation{element: e, score: parseScore(e.get("score"))}, base, dependent)
 	}
 	if len(e.peek("resource_set")) == 0 {
-		join(c.side(e, e.get("with-rsc"), e.get("with-rsc-role")), c.side(e, e.get("rsc"), e.get("rsc-role")))
+		join(c.lookupSide(e, e.get("with-rsc"), e.get("with-rsc-role")), c.lookupSide(e, e.get("rsc"), e.get("rsc-role")))
 	}
 	// In a set the later member follows the earlier one, but an earlier set follows the later one.
-	c.sets(e, "role", join, func(earlier, later side) { join(later, earlier) })
+	c.walkSets(e, "role", join, func(earlier, later side) { join(later, earlier) })
 	e.get("score") // mark it as read, even if no pair has used it
 }
 
-func (c *converter) ordering(e *element) {
-	t := relation{element: e, order: true}
+func (c *converter) readOrder(e *element) {
+	t := relation{element: e, isOrder: true}
 	kind := e.get("kind")
 	points := e.get("score")
-	mandatoryByScore := points == "" || score(points) > 0
+	mandatoryByScore := points == "" || parseScore(points) > 0
 	if kind == "Mandatory" || (kind == "" && mandatoryByScore) {
 		t.score = infinity
 	}
-	symmetrical := yes(e.get("symmetrical"), true)
+	symmetrical := parseBool(e.get("symmetrical"), true)
 	join := func(first, then side) {
 		down := func(action string) bool { return action == "stop" || action == "demote" }
 		database := slices.ContainsFunc(first.primitives, (*primitive).isDatabase)
@@ -124,7 +124,7 @@ func (c *converter) ordering(e *element) {
 		case database && first.mode == "demote" && then.mode == "stop":
 			return // it keeps the address for the replicas until the end; in Haven they follow the node's own address
 		case down(first.mode) != down(cmp.Or(then.mode, first.mode)):
-			c.lose(e, fmt.Sprintf("%s, between a start and a stop", e), "use apart, or a group's hooks")
+			c.dropElement(e, fmt.Sprintf("%s, between a start and a stop", e), "use apart, or a group's hooks")
 			return
 		case down(first.mode):
 			first, then = then, first
@@ -135,9 +135,9 @@ func (c *converter) ordering(e *element) {
 		c.addRelations(t, first, then)
 	}
 	if len(e.peek("resource_set")) == 0 {
-		join(c.side(e, e.get("first"), e.get("first-action")), c.side(e, e.get("then"), e.get("then-action")))
+		join(c.lookupSide(e, e.get("first"), e.get("first-action")), c.lookupSide(e, e.get("then"), e.get("then-action")))
 	}
-	c.sets(e, "action", join, join)
+	c.walkSets(e, "action", join, join)
 }
 
 // addRelations adds a copy of t for each pair of primitives from the two sides.
@@ -145,17 +145,17 @@ func (c *converter) addRelations(t relation, bases, dependents side) {
 	for _, base := range bases.primitives {
 		for _, dependent := range dependents.primitives {
 			t.base = base
-			t.top = dependent
-			if t.base != t.top && (t.order || t.score != 0) {
+			t.dependent = dependent
+			if t.base != t.dependent && (t.isOrder || t.score != 0) {
 				c.relations = append(c.relations, t)
 			}
 		}
 	}
 }
 
-// sorted returns the items in their given order, except that each comes after its dependencies. If
+// topologicalSort returns the items in their given order, except that each comes after its dependencies. If
 // the dependency graphs contradict each other, the earlier graph wins.
-func sorted[T comparable](items []T, graphs ...map[T][]T) (result []T) {
+func topologicalSort[T comparable](items []T, graphs ...map[T][]T) (result []T) {
 	pending := slices.Clone(items)
 	isReady := func(item T, graphs []map[T][]T) bool {
 		for _, graph := range graphs {

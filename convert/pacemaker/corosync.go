@@ -9,8 +9,8 @@ import (
 
 // readCorosync reads corosync.conf. A section becomes an element, and each "name: value" an nvpair in it.
 func readCorosync(file File) (*element, error) {
-	root := &element{Place: config.Place{File: file.Name}, kind: "corosync.conf", taken: true}
-	mistake := func(at config.Place, what string) error {
+	root := &element{Place: config.Place{File: file.Name}, kind: "corosync.conf", consumed: true}
+	newError := func(at config.Place, what string) error {
 		return config.Problems{{Place: at, What: what, Fix: "give /etc/corosync/corosync.conf of a node, after the CIB"}}
 	}
 
@@ -32,11 +32,11 @@ func readCorosync(file File) (*element, error) {
 		case pair:
 			at.add("nvpair", place).attrs = map[string]string{"name": strings.TrimSpace(name), "value": strings.TrimSpace(value)}
 		default:
-			return nil, mistake(place, `this line is neither "name: value" nor the beginning or end of a section`)
+			return nil, newError(place, `this line is neither "name: value" nor the beginning or end of a section`)
 		}
 	}
 	if depth > 0 {
-		return nil, mistake(at.Place, fmt.Sprintf("section %s does not end", at))
+		return nil, newError(at.Place, fmt.Sprintf("section %s does not end", at))
 	}
 	return root, nil
 }

@@ -16,21 +16,21 @@ import (
 
 // isDatabase reports whether a primitive is a replicated database that the agent "primary" can run.
 func (p *primitive) isDatabase() bool {
-	return p.promotable() && p.isOCF() && slices.Contains([]string{"pgsqlms", "pgsql", "mysql", "mariadb", "redis", "valkey"}, p.name())
+	return p.isPromotable() && p.isOCF() && slices.Contains([]string{"pgsqlms", "pgsql", "mysql", "mariadb", "redis", "valkey"}, p.agentType())
 }
 
-// replicating lists the parameters that only say how the OCF agents replicate and keep their own state.
-var replicating = strings.Fields(`
+// replicationParams lists the parameters that only say how the OCF agents replicate and keep their own state.
+var replicationParams = strings.Fields(`
 	rep_mode node_list master_ip repuser primary_conninfo_opt restart_on_promote tmpdir xlog_check_count crm_attr_timeout stop_escalate
 	stop_escalate_in_slave check_wal_receiver replication_slot_name monitor_user monitor_password monitor_sql pgdb psql recovery_template
 	replication_user replication_passwd replication_port test_user test_passwd test_table max_slave_lag evict_outdated_slaves reader_attribute
 	enable_creation client_binary wait_last_known_master maxlag`)
 
-// database converts a promotable database. Its unit starts the server, so the agent's parameters only hint at the unit's name.
-func (c *converter) database(p *primitive, r *config.Resource) {
+// convertDatabase converts a promotable database. Its unit starts the server, so the agent's parameters only hint at the unit's name.
+func (c *converter) convertDatabase(p *primitive, r *config.Resource) {
 	params := r.Params
 	r.Agent = "primary"
-	r.Args = []string{databaseUnit(p.name(), params)}
+	r.Args = []string{databaseUnit(p.agentType(), params)}
 	r.Params = map[string]string{}
 	// The OCF agent's timeouts and interval are meant for polling a script. Haven's defaults are better.
 	r.StartTimeout = 0
@@ -42,7 +42,7 @@ func (c *converter) database(p *primitive, r *config.Resource) {
 	}
 
 	fix := "see that " + r.Args[0] + " is that server's unit on all nodes (/usr/share/doc/haven/reference/databases.md)"
-	own := slices.DeleteFunc(slices.Sorted(maps.Keys(params)), func(name string) bool { return slices.Contains(replicating, name) })
+	own := slices.DeleteFunc(slices.Sorted(maps.Keys(params)), func(name string) bool { return slices.Contains(replicationParams, name) })
 	if len(own) > 0 {
 		fix += ", and that its own files say what " + phrase.And(own) + " have said"
 	}
@@ -52,7 +52,7 @@ func (c *converter) database(p *primitive, r *config.Resource) {
 		c.warn(p.element, p.id+" seems to be older than PostgreSQL 13, which Haven needs", "upgrade it first, and convert again")
 	}
 
-	switch name := p.name(); {
+	switch name := p.agentType(); {
 	case name == "redis" || name == "valkey":
 		if params["config"] == "/etc/redis.conf" {
 			r.Params["config"] = params["config"]
@@ -64,7 +64,7 @@ func (c *converter) database(p *primitive, r *config.Resource) {
 		c.warn(p.element, fmt.Sprintf("the CIB does not tell whether commits of %s wait for a replica; in Haven they do, so that a failover loses none", p.id),
 			`if they must not wait: replication = "asynchronous" in its params`)
 	}
-	c.forgetState(p)
+	c.consumeAgentState(p)
 }
 
 var (
@@ -108,37 +108,37 @@ func databaseUnit(agent string, params map[string]string) string {
 	return "postgresql"
 }
 
-// forgetState consumes the attributes in which a database's agent keeps its state.
-func (c *converter) forgetState(p *primitive) {
+// consumeAgentState consumes the attributes in which a database's agent keeps its state.
+func (c *converter) consumeAgentState(p *primitive) {
 	c.options.find(p.id + "_REPL_INFO")
 	for _, s := range c.attributes {
 		s.find("master-"+p.id, p.id+"-data-status", p.id+"_mysql_master_IP")
 	}
 }
 
-// reader notes that primitives run beside a replica of a database. It reports false if base is no database.
-func (c *converter) reader(e *element, base *primitive, readers []*primitive) bool {
-	if !base.isDatabase() || base.use != inLine {
+// markReaders notes that primitives run beside a replica of a database. It reports false if base is no database.
+func (c *converter) markReaders(e *element, base *primitive, readers []*primitive) bool {
+	if !base.isDatabase() || base.use != asGroupMember {
 		return false
 	}
 	for _, p := range readers {
-		p.reads = base
+		p.readsFrom = base
 	}
-	e.settle()
+	e.consume()
 	return true
 }
 
-// databaseRule handles a location that depends on an attribute set by a database's agent, and reports
+// convertDatabaseRule handles a location that depends on an attribute set by a database's agent, and reports
 // whether e is one. Subjects that are not colocated with the primary serve the database's readers.
-func (c *converter) databaseRule(e *element, subjects []side) bool {
-	for _, db := range c.with(inLine) {
+func (c *converter) convertDatabaseRule(e *element, subjects []side) bool {
+	for _, db := range c.primitivesUsedAs(asGroupMember) {
 		names := []string{db.id + "-status", cmp.Or(db.params.get("reader_attribute"), "readable")}
 		asks := func(rule *element) bool {
 			return slices.ContainsFunc(rule.peek("expression"), func(x *element) bool { return slices.Contains(names, x.attrs["attribute"]) })
 		}
 		if db.isDatabase() && slices.ContainsFunc(e.peek("rule"), asks) {
 			for _, s := range subjects {
-				c.reader(e, db, s.primitives)
+				c.markReaders(e, db, s.primitives)
 			}
 			return true
 		}
@@ -146,20 +146,20 @@ func (c *converter) databaseRule(e *element, subjects []side) bool {
 	return false
 }
 
-// read returns the group of the database whose readers this group serves, or nil.
-func (l *line) read() *line {
+// databaseGroup returns the group of the database whose readers this group serves, or nil.
+func (l *havenGroup) databaseGroup() *havenGroup {
 	for _, p := range l.members {
-		if p.reads != nil && p.reads.line != l {
-			return p.reads.line
+		if p.readsFrom != nil && p.readsFrom.havenGroup != l {
+			return p.readsFrom.havenGroup
 		}
 	}
 	return nil
 }
 
-// readers ties the groups that serve readers to the replicas.
-func (c *converter) readers() {
-	for _, l := range c.lines {
-		if db := l.read(); db != nil {
+// convertReaders ties the groups that serve readers to the replicas.
+func (c *converter) convertReaders() {
+	for _, l := range c.groups {
+		if db := l.databaseGroup(); db != nil {
 			c.Cluster.FollowReplicas(&l.Group, db.Name)
 			c.warn(l.members[0].element, fmt.Sprintf("group %s is for the readers of %s: it runs on a replica at most %s behind, or else on the primary",
 				l.Name, db.Name, config.FormatDuration(config.DefaultBehind)), "")
@@ -169,35 +169,35 @@ func (c *converter) readers() {
 
 // databaseSteps are the parts of the plan for databases. An OCF agent starts its server outside the unit, so that cannot be adopted.
 type databaseSteps struct {
-	stop, prepare, check []changeover.Step
-	home, undo, start    []changeover.Step // the rollback
+	stop, prepare, check  []changeover.Step
+	failback, undo, start []changeover.Step // the rollback
 }
 
 func (c *converter) databaseSteps() (s databaseSteps) {
 	first := changeover.FirstNode(&c.Cluster)
-	step := func(to *[]changeover.Step, nodes []string, why, cost string, commands ...string) {
-		*to = append(*to, changeover.Step{Description: why, Nodes: nodes, Commands: commands, Impact: cost})
+	step := func(to *[]changeover.Step, nodes []string, description, impact string, commands ...string) {
+		*to = append(*to, changeover.Step{Description: description, Nodes: nodes, Commands: commands, Impact: impact})
 	}
-	for _, p := range slices.DeleteFunc(c.with(inLine), func(p *primitive) bool { return !p.isDatabase() }) {
-		r, _ := p.line.Database()
-		group := process.Quote(p.line.Name)
-		home := p.line.Nodes[0]
+	for _, p := range slices.DeleteFunc(c.primitivesUsedAs(asGroupMember), func(p *primitive) bool { return !p.isDatabase() }) {
+		r, _ := p.havenGroup.Database()
+		group := process.Quote(p.havenGroup.Name)
+		home := p.havenGroup.Nodes[0]
 		clone := process.Quote(p.clone.get("id"))
 		role := "crm_resource --resource " + clone + " --meta --set-parameter target-role --parameter-value "
 		step(&s.stop, first, fmt.Sprintf("Back up %s. Haven makes %s its primary, so go on only if that is the primary now; if not, move it there.",
 			p.id, home), "", "crm_resource --resource "+clone+" --locate | grep -E "+process.Quote(": "+regexp.QuoteMeta(home)+" +(Master|Promoted)"))
 		step(&s.stop, first, fmt.Sprintf("Let Pacemaker stop %s. Its server does not run in its unit, so Haven cannot adopt it.", p.id),
-			fmt.Sprintf("From here until Haven has started, %s is down, with all that depends on it.", p.id), role+"Stopped", settle)
-		step(&s.prepare, p.line.Nodes, "Write the settings that a failover needs. Note what it prints, for the way back.", "", "haven database prepare "+group)
+			fmt.Sprintf("From here until Haven has started, %s is down, with all that depends on it.", p.id), role+"Stopped", waitForIdle)
+		step(&s.prepare, p.havenGroup.Nodes, "Write the settings that a failover needs. Note what it prints, for the way back.", "", "haven database prepare "+group)
 		step(&s.check, first, fmt.Sprintf("Wait until haven database %s shows all in sync. If it names haven database copy for a node, run it there.",
 			group), "")
 
-		step(&s.home, first, fmt.Sprintf("Put the primary back where Pacemaker's scores expect it. Skip this if Haven has not started %s.", group), "",
-			process.Quote("haven", "resource", "move", p.line.Name, home, "--wait"))
-		step(&s.undo, p.line.Nodes, "Stop the server, which Pacemaker starts in its own way.", p.id+" is down until the last step.",
+		step(&s.failback, first, fmt.Sprintf("Put the primary back where Pacemaker's scores expect it. Skip this if Haven has not started %s.", group), "",
+			process.Quote("haven", "resource", "move", p.havenGroup.Name, home, "--wait"))
+		step(&s.undo, p.havenGroup.Nodes, "Stop the server, which Pacemaker starts in its own way.", p.id+" is down until the last step.",
 			process.Quote("systemctl", "stop", r.DatabaseUnit()))
-		step(&s.undo, p.line.Nodes, "Take out what haven database prepare has written, and restore the replication settings that the OCF agent needs.", "")
-		step(&s.start, first, fmt.Sprintf("Let Pacemaker start %s again.", p.id), "", role+"Started", settle)
+		step(&s.undo, p.havenGroup.Nodes, "Take out what haven database prepare has written, and restore the replication settings that the OCF agent needs.", "")
+		step(&s.start, first, fmt.Sprintf("Let Pacemaker start %s again.", p.id), "", role+"Started", waitForIdle)
 	}
 	return s
 }

@@ -27,8 +27,8 @@ type element struct {
 	children []*element
 	target   *element // what id-ref refers to
 
-	taken bool
-	read  map[string]bool // attributes
+	consumed bool
+	read     map[string]bool // attributes
 }
 
 // maxDepth limits nesting. A real CIB has about ten levels.
@@ -66,7 +66,7 @@ func (e *element) peek(kinds ...string) (found []*element) {
 func (e *element) all(kinds ...string) []*element {
 	found := e.peek(kinds...)
 	for _, child := range found {
-		child.taken = true
+		child.consumed = true
 	}
 	return found
 }
@@ -77,21 +77,21 @@ func (e *element) first(kind string) *element {
 	if len(children) == 0 {
 		return nil
 	}
-	children[0].taken = true
+	children[0].consumed = true
 	return children[0]
 }
 
-// settle consumes an element recursively, because it has been reported or means nothing outside Pacemaker.
-func (e *element) settle() {
+// consume consumes an element recursively, because it has been reported or means nothing outside Pacemaker.
+func (e *element) consume() {
 	if e == nil {
 		return
 	}
-	e.taken = true
+	e.consumed = true
 	for attr := range e.attrs {
 		e.read[attr] = true
 	}
 	for _, child := range e.children {
-		child.settle()
+		child.consume()
 	}
 }
 
@@ -100,9 +100,9 @@ func (e *element) String() string {
 	return strings.TrimSpace(e.kind + " " + cmp.Or(e.attrs["uname"], e.attrs["id"]))
 }
 
-// unread calls report for each element that was not consumed, and each attribute that was not read.
-func (e *element) unread(report func(e *element, attr string)) {
-	if !e.taken {
+// walkUnread calls report for each element that was not consumed, and each attribute that was not read.
+func (e *element) walkUnread(report func(e *element, attr string)) {
+	if !e.consumed {
 		report(e, "")
 		return
 	}
@@ -112,47 +112,47 @@ func (e *element) unread(report func(e *element, attr string)) {
 		}
 	}
 	for _, child := range e.children {
-		if child.target == nil || !child.target.taken {
-			child.unread(report)
+		if child.target == nil || !child.target.consumed {
+			child.walkUnread(report)
 		}
 	}
 }
 
 // readCIB returns the <configuration> of a CIB. The rest of it is Pacemaker's state.
 func readCIB(file File) (*element, error) {
-	mistake := func(line int, what string) error {
+	newError := func(line int, what string) error {
 		return config.Problems{{Place: config.Place{File: file.Name, Line: line}, What: what,
 			Fix: "on a node of the cluster: cibadmin --query > cib.xml"}}
 	}
 	text := bytes.TrimPrefix(file.Text, []byte("\ufeff"))
 	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")) {
-		return nil, mistake(0, "this is not XML; what crm configure show and pcs config print cannot be converted")
+		return nil, newError(0, "this is not XML; what crm configure show and pcs config print cannot be converted")
 	}
 	root, line, err := readXML(file.Name, text)
 	if err != nil {
-		return nil, mistake(line, err.Error())
+		return nil, newError(line, err.Error())
 	}
 	configuration := cmp.Or(root.first("cib"), root).first("configuration")
 	if configuration == nil {
-		return nil, mistake(0, "this is not a whole CIB: it has no <configuration>")
+		return nil, newError(0, "this is not a whole CIB: it has no <configuration>")
 	}
-	if e := withControls(configuration); e != nil {
-		return nil, mistake(e.Line, fmt.Sprintf("a name in this <%s> has a control character", e.kind))
+	if e := findControlCharacter(configuration); e != nil {
+		return nil, newError(e.Line, fmt.Sprintf("a name in this <%s> has a control character", e.kind))
 	}
-	resolve(configuration)
+	resolveReferences(configuration)
 	return configuration, nil
 }
 
-// withControls returns an element with a control character in a name, or nil. Such a name
+// findControlCharacter returns an element with a control character in a name, or nil. Such a name
 // could inject a line into a message or the plan.
-func withControls(e *element) *element {
+func findControlCharacter(e *element) *element {
 	for attr, value := range e.attrs {
 		if attr != "value" && attr != "description" && strings.ContainsFunc(value, unicode.IsControl) {
 			return e
 		}
 	}
 	for _, child := range e.children {
-		if found := withControls(child); found != nil {
+		if found := findControlCharacter(child); found != nil {
 			return found
 		}
 	}
@@ -192,8 +192,8 @@ func readXML(name string, text []byte) (root *element, line int, err error) {
 	}
 }
 
-// resolve finds the target of each id-ref. A reference without one is reported as unread.
-func resolve(root *element) {
+// resolveReferences finds the target of each id-ref. A reference without one is reported as unread.
+func resolveReferences(root *element) {
 	byID := map[string]*element{}
 	var references []*element
 	var walk func(*element)
@@ -223,9 +223,9 @@ type settings []*element
 // settings returns the pairs in the sets of a kind. It skips sets that depend on a rule.
 func (e *element) settings(kind string) (s settings) {
 	sets := slices.DeleteFunc(e.peek(kind), func(set *element) bool { return len(set.peek("rule")) > 0 })
-	slices.SortStableFunc(sets, func(a, b *element) int { return score(b.attrs["score"]) - score(a.attrs["score"]) })
+	slices.SortStableFunc(sets, func(a, b *element) int { return parseScore(b.attrs["score"]) - parseScore(a.attrs["score"]) })
 	for _, set := range sets {
-		set.taken = true
+		set.consumed = true
 		set.read["score"] = true
 		s = append(s, set.peek("nvpair")...)
 	}
@@ -236,7 +236,7 @@ func (e *element) settings(kind string) (s settings) {
 func (s settings) find(names ...string) (first *element) {
 	for _, pair := range s {
 		if slices.Contains(names, pair.attrs["name"]) {
-			pair.settle()
+			pair.consume()
 			first = cmp.Or(first, pair)
 		}
 	}
@@ -250,11 +250,11 @@ func (s settings) differs(name, value string) bool {
 	return slices.ContainsFunc(s, func(pair *element) bool { return pair.attrs["name"] == name && pair.attrs["value"] != value })
 }
 
-// rest consumes all pairs, and returns the non-empty values by name.
-func (s settings) rest() map[string]string {
+// toMap consumes all pairs, and returns the non-empty values by name.
+func (s settings) toMap() map[string]string {
 	values := map[string]string{}
 	for _, pair := range slices.Backward(s) {
-		pair.settle()
+		pair.consume()
 		values[pair.attrs["name"]] = pair.attrs["value"]
 	}
 	maps.DeleteFunc(values, func(_, value string) bool { return value == "" })
@@ -264,8 +264,8 @@ func (s settings) rest() map[string]string {
 // infinity is Pacemaker's INFINITY.
 const infinity = 1000000
 
-// score reads a score. As in Pacemaker, anything else is zero.
-func score(text string) int {
+// parseScore reads a score. As in Pacemaker, anything else is zero.
+func parseScore(text string) int {
 	switch strings.ToUpper(strings.TrimPrefix(text, "+")) {
 	case "INFINITY":
 		return infinity
@@ -276,8 +276,8 @@ func score(text string) int {
 	return max(-infinity, min(n, infinity))
 }
 
-// plus adds scores. -INFINITY wins against everything, and INFINITY against all numbers.
-func plus(a, b int) int {
+// addScores adds scores. -INFINITY wins against everything, and INFINITY against all numbers.
+func addScores(a, b int) int {
 	if min(a, b) == -infinity {
 		return -infinity
 	}
@@ -287,19 +287,19 @@ func plus(a, b int) int {
 	return max(-infinity, min(a+b, infinity))
 }
 
-// yes reads a boolean.
-func yes(text string, otherwise bool) bool {
+// parseBool reads a boolean.
+func parseBool(text string, fallback bool) bool {
 	switch strings.ToLower(text) {
 	case "true", "yes", "on", "y", "1":
 		return true
 	case "false", "no", "off", "n", "0":
 		return false
 	}
-	return otherwise
+	return fallback
 }
 
-// duration reads 90, 90s, 500ms, 2min, 1h or PT1M30S.
-func duration(text string) (time.Duration, bool) {
+// parseDuration reads 90, 90s, 500ms, 2min, 1h or PT1M30S.
+func parseDuration(text string) (time.Duration, bool) {
 	text = strings.ReplaceAll(cmp.Or(text, "0"), " ", "")
 	text = strings.TrimPrefix(strings.ToLower(text), "pt")
 	if strings.Trim(text, "0123456789") == "" {

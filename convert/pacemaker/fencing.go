@@ -15,50 +15,50 @@ import (
 	"haven/internal/phrase"
 )
 
-// powerless lists the fence agents that do not switch a node off, or cannot tell whether it is.
-var powerless = strings.Fields(`fence_scsi fence_mpath fence_brocade fence_cisco_mds fence_sanbox2 fence_ifmib fence_kdump fence_heuristics_ping
+// nonPowerAgents lists the fence agents that do not switch a node off, or cannot tell whether it is.
+var nonPowerAgents = strings.Fields(`fence_scsi fence_mpath fence_brocade fence_cisco_mds fence_sanbox2 fence_ifmib fence_kdump fence_heuristics_ping
 	fence_compute fence_evacuate fence_legacy`)
 
-// successors maps plugins of cluster-glue to the fence agents for the same devices. Their parameters differ.
-var successors = map[string]string{
+// pluginReplacements maps plugins of cluster-glue to the fence agents for the same devices. Their parameters differ.
+var pluginReplacements = map[string]string{
 	"external/libvirt": "fence_virsh", "external/ec2": "fence_aws", "external/vcenter": "fence_vmware_rest", "external/riloe": "fence_ilo",
 	"apcmaster": "fence_apc", "apcmastersnmp": "fence_apc_snmp", "external/rackpdu": "fence_apc_snmp",
 }
 
-func (c *converter) fences() bool {
-	return yes(c.options.get("stonith-enabled", "fencing-enabled"), true)
+func (c *converter) fencingEnabled() bool {
+	return parseBool(c.options.get("stonith-enabled", "fencing-enabled"), true)
 }
 
-// fencing converts the fence devices, and sets what each group requires.
-func (c *converter) fencing() {
+// convertFencing converts the fence devices, and sets what each group requires.
+func (c *converter) convertFencing() {
 	action := c.options.get("stonith-action", "fencing-action")
 	timeout := c.options.find("stonith-timeout", "fencing-timeout")
 	watchdog := c.options.find("stonith-watchdog-timeout", "fencing-watchdog-timeout")
-	c.sbd = yes(c.options.get("have-watchdog"), false) || strings.Trim(watchdog.get("value"), "0s") != ""
+	c.sbd = parseBool(c.options.get("have-watchdog"), false) || strings.Trim(watchdog.get("value"), "0s") != ""
 
 	var devices []config.FenceDevice
-	for _, p := range c.with(device) {
-		d := config.FenceDevice{Name: p.id, Action: action, Timeout: c.span(timeout, "value"), Line: p.Line}
-		if c.device(p, &d) {
+	for _, p := range c.primitivesUsedAs(asFenceDevice) {
+		d := config.FenceDevice{Name: p.id, Action: action, Timeout: c.readDuration(timeout, "value"), Line: p.Line}
+		if c.convertDevice(p, &d) {
 			devices = append(devices, d)
 		}
 	}
-	if c.fences() {
-		c.levels(devices)
-		c.lastResort(watchdog)
+	if c.fencingEnabled() {
+		c.convertTopology(devices)
+		c.addFallbackFencing(watchdog)
 	} else {
-		c.cib.first("fencing-topology").settle()
+		c.cib.first("fencing-topology").consume()
 	}
-	for i, l := range c.lines {
-		c.require(l, &c.Cluster.Groups[i])
+	for i, l := range c.groups {
+		c.setRequires(l, &c.Cluster.Groups[i])
 	}
 }
 
-// device converts a fence device, except for its level. It reports false if there is none to add.
-func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
+// convertDevice converts a fence device, except for its level. It reports false if there is none to add.
+func (c *converter) convertDevice(p *primitive, d *config.FenceDevice) bool {
 	d.Agent = p.unit()
-	d.Params = p.params.rest()
-	p.settleRunning()
+	d.Params = p.params.toMap()
+	p.consumeRuntimeSettings()
 	take := func(names ...string) (value string) {
 		for _, name := range names {
 			value = cmp.Or(value, d.Params[name])
@@ -68,17 +68,17 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 	}
 
 	switch {
-	case !c.fences():
-		c.leave(p, "stonith-enabled is false", "to use it, write a [fencing.NAME] (/usr/share/doc/haven/how-to/fencing.md)")
+	case !c.fencingEnabled():
+		c.omit(p, "stonith-enabled is false", "to use it, write a [fencing.NAME] (/usr/share/doc/haven/how-to/fencing.md)")
 		return false
 	case slices.Contains([]string{"fence_sbd", "external/sbd", "fence_watchdog"}, d.Agent):
 		c.sbd = true
-		p.settleAll()
+		p.consumeAll()
 		return false
 	case d.Agent == "external/ipmi":
 		ipmi, err := heartbeat.IPMI(d.Params)
 		if err != nil {
-			c.leave(p, err.Error(), "write a [fencing.NAME] with fence_ipmilan (/usr/share/doc/haven/how-to/fencing.md)")
+			c.omit(p, err.Error(), "write a [fencing.NAME] with fence_ipmilan (/usr/share/doc/haven/how-to/fencing.md)")
 			return false
 		}
 		take("ipaddr", "userid", "passwd", "passwd_method", "priv", "interface")
@@ -86,15 +86,15 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 		ipmi.Params["pcmk_host_list"] = take("pcmk_host_list", "hostname")
 		maps.Copy(d.Params, ipmi.Params)
 		maps.DeleteFunc(d.Params, func(_, value string) bool { return value == "" })
-	case !strings.HasPrefix(d.Agent, "fence_") || slices.Contains(powerless, d.Agent):
-		c.leave(p, "Haven fences only by agents of the package fence-agents that switch the power",
-			"write a [fencing.NAME] with "+cmp.Or(successors[d.Agent], "one of them")+" (/usr/share/doc/haven/how-to/fencing.md)")
+	case !strings.HasPrefix(d.Agent, "fence_") || slices.Contains(nonPowerAgents, d.Agent):
+		c.omit(p, "Haven fences only by agents of the package fence-agents that switch the power",
+			"write a [fencing.NAME] with "+cmp.Or(pluginReplacements[d.Agent], "one of them")+" (/usr/share/doc/haven/how-to/fencing.md)")
 		return false
 	}
 
-	c.targets(p, d, take("pcmk_host_map"), take("pcmk_host_list"), take("plug", "port"))
+	c.setFenceTargets(p, d, take("pcmk_host_map"), take("pcmk_host_list"), take("plug", "port"))
 	if len(d.Targets) == 0 {
-		c.leave(p, "it does not say which nodes it can fence", "give it a pcmk_host_list in the CIB's copy, and convert that")
+		c.omit(p, "it does not say which nodes it can fence", "give it a pcmk_host_list in the CIB's copy, and convert that")
 		return false
 	}
 
@@ -104,11 +104,11 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 	} else {
 		d.Action = config.FenceReboot
 	}
-	own, _ := duration(take("pcmk_reboot_timeout", "pcmk_off_timeout"))
+	own, _ := parseDuration(take("pcmk_reboot_timeout", "pcmk_off_timeout"))
 	d.Timeout = min(max(cmp.Or(own, d.Timeout, config.DefaultFenceTimeout), time.Second), time.Hour)
 	retries := cmp.Or(take("pcmk_reboot_retries", "pcmk_off_retries"), strconv.Itoa(config.DefaultFenceRetries))
-	d.Retries = min(max(score(retries), 0), 10)
-	interval := c.span(c.operation(p, "monitor").element, "interval")
+	d.Retries = min(max(parseScore(retries), 0), 10)
+	interval := c.readDuration(c.findOperation(p, "monitor").element, "interval")
 	d.MonitorInterval = max(cmp.Or(interval, config.DefaultFenceInterval), time.Second)
 
 	delay := take("pcmk_delay_base", "pcmk_delay_max", "delay")
@@ -120,15 +120,15 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 	for _, name := range slices.Sorted(maps.Keys(d.Params)) {
 		if strings.HasPrefix(name, "pcmk_") || name == "nodename" || name == "option" {
 			take(name)
-			c.lose(p.params.find(name), fmt.Sprintf("parameter %s of %s has no counterpart", name, p.id),
+			c.dropElement(p.params.find(name), fmt.Sprintf("parameter %s of %s has no counterpart", name, p.id),
 				"see [fencing.NAME] in /usr/share/doc/haven/reference/configuration.md")
 		}
 	}
 	return true
 }
 
-// targets finds the nodes that a device can fence, and its names for them.
-func (c *converter) targets(p *primitive, d *config.FenceDevice, hostMap, hostList, port string) {
+// setFenceTargets finds the nodes that a device can fence, and its names for them.
+func (c *converter) setFenceTargets(p *primitive, d *config.FenceDevice, hostMap, hostList, port string) {
 	d.Ports = map[string]string{}
 	listed := strings.FieldsFunc(hostList, func(r rune) bool { return strings.ContainsRune(" \t,;", r) })
 	for _, entry := range strings.FieldsFunc(hostMap, func(r rune) bool { return strings.ContainsRune(" \t;", r) }) {
@@ -138,15 +138,15 @@ func (c *converter) targets(p *primitive, d *config.FenceDevice, hostMap, hostLi
 			listed = append(listed, node)
 		}
 	}
-	d.Targets = slices.DeleteFunc(c.runners(), func(node string) bool {
+	d.Targets = slices.DeleteFunc(c.resourceNodes(), func(node string) bool {
 		return !slices.ContainsFunc(listed, func(name string) bool { return strings.EqualFold(name, node) })
 	})
 	if len(listed) == 0 {
 		// Pacemaker asks the device. One port, or one of several like devices, cannot be meant for all nodes.
-		if slices.Contains(c.runners(), port) {
+		if slices.Contains(c.resourceNodes(), port) {
 			d.Targets = []string{port}
-		} else if port == "" && !slices.ContainsFunc(c.with(device), func(q *primitive) bool { return q != p && q.agent == p.agent }) {
-			d.Targets = c.runners()
+		} else if port == "" && !slices.ContainsFunc(c.primitivesUsedAs(asFenceDevice), func(q *primitive) bool { return q != p && q.agent == p.agent }) {
+			d.Targets = c.resourceNodes()
 			c.warn(p.element, fmt.Sprintf("%s has no list of hosts, so it is taken to fence all nodes by their names", p.id),
 				"see that targets and ports are right")
 		}
@@ -157,15 +157,15 @@ func (c *converter) targets(p *primitive, d *config.FenceDevice, hostMap, hostLi
 	maps.DeleteFunc(d.Ports, func(node, name string) bool { return name == "" || !slices.Contains(d.Targets, node) })
 }
 
-// levels adds the devices at their levels. Without a topology Pacemaker tries one device after the other.
-func (c *converter) levels(devices []config.FenceDevice) {
+// convertTopology adds the devices at their levels. Without a topology Pacemaker tries one device after the other.
+func (c *converter) convertTopology(devices []config.FenceDevice) {
 	topology := c.cib.first("fencing-topology").peek("fencing-level")
-	slices.SortStableFunc(topology, func(a, b *element) int { return score(a.get("index")) - score(b.get("index")) })
-	for _, node := range c.runners() {
+	slices.SortStableFunc(topology, func(a, b *element) int { return parseScore(a.get("index")) - parseScore(b.get("index")) })
+	for _, node := range c.resourceNodes() {
 		var levels [][]string
 		for _, e := range topology {
-			if c.isFor(e, node) {
-				e.settle()
+			if c.levelAppliesTo(e, node) {
+				e.consume()
 				levels = append(levels, strings.Split(e.get("devices"), ","))
 			}
 		}
@@ -192,8 +192,8 @@ func (c *converter) levels(devices []config.FenceDevice) {
 	}
 }
 
-// isFor reports whether a <fencing-level> is for a node.
-func (c *converter) isFor(e *element, node string) bool {
+// levelAppliesTo reports whether a <fencing-level> is for a node.
+func (c *converter) levelAppliesTo(e *element, node string) bool {
 	if pattern := e.get("target-pattern"); pattern != "" {
 		re, err := regexp.CompilePOSIX(pattern)
 		return err == nil && re.MatchString(node)
@@ -226,13 +226,13 @@ func (c *converter) addDevice(d config.FenceDevice, node string, level int) {
 	}
 }
 
-// lastResort replaces SBD by the watchdog, and adds manual fencing for nodes without a device.
-func (c *converter) lastResort(wait *element) {
+// addFallbackFencing replaces SBD by the watchdog, and adds manual fencing for nodes without a device.
+func (c *converter) addFallbackFencing(wait *element) {
 	k := &c.Cluster
 	d := config.FenceDevice{
 		Name:            config.FenceWatchdog,
 		Agent:           config.FenceWatchdog,
-		Targets:         c.runners(),
+		Targets:         c.resourceNodes(),
 		Level:           9,
 		Action:          config.FenceReboot,
 		Timeout:         config.DefaultFenceTimeout,
@@ -240,7 +240,7 @@ func (c *converter) lastResort(wait *element) {
 		MonitorInterval: config.DefaultFenceInterval,
 	}
 	if c.sbd && len(k.Voters()) >= 3 {
-		half, _ := duration(wait.get("value")) // Pacemaker waits twice as long as the watchdog takes
+		half, _ := parseDuration(wait.get("value")) // Pacemaker waits twice as long as the watchdog takes
 		k.Watchdog = config.Watchdog{Device: config.DefaultWatchdog, Mode: config.WatchdogRequired,
 			Timeout: min(max((half/2).Truncate(time.Second), 5*time.Second), time.Hour)}
 		k.Fencing = append(k.Fencing, d)
@@ -258,18 +258,18 @@ func (c *converter) lastResort(wait *element) {
 			phrase.And(d.Targets)), "write a [fencing.NAME] that switches the power, or add a witness and [watchdog] (/usr/share/doc/haven/how-to/fencing.md)")
 	}
 	if c.sbd {
-		c.loseSome(cmp.Or(wait, c.options.find("have-watchdog"), c.cib), "SBD: Haven uses no disk, and its watchdog needs a third vote",
+		c.reportUnsupported(cmp.Or(wait, c.options.find("have-watchdog"), c.cib), "SBD: Haven uses no disk, and its watchdog needs a third vote",
 			`add a witness to [nodes], [watchdog], and a [fencing.NAME] with agent = "watchdog" (/usr/share/doc/haven/how-to/watchdog.md)`)
 	}
 }
 
-// require sets what a group waits for before it fails over.
-func (c *converter) require(l *line, g *config.Group) {
+// setRequires sets what a group waits for before it fails over.
+func (c *converter) setRequires(l *havenGroup, g *config.Group) {
 	g.Requires = config.RequiresNothing
 	for _, p := range l.members {
 		requires := p.meta.get("requires")
 		waivesFencing := requires == "nothing" || requires == "quorum"
-		if c.fences() && (g.HoldsData() || !waivesFencing) {
+		if c.fencingEnabled() && (g.HoldsData() || !waivesFencing) {
 			g.Requires = config.RequiresFencing
 		}
 	}

@@ -12,34 +12,34 @@ import (
 	"haven/internal/process"
 )
 
-// locations adds up each group's score for each node.
-func (c *converter) locations() {
+// readLocations adds up each group's score for each node.
+func (c *converter) readLocations() {
 	allowed := map[*primitive][]string{}
 	for _, e := range c.cib.first("constraints").all("rsc_location") {
-		subjects := c.subjects(e)
+		subjects := c.locationSubjects(e)
 		id := e.get("id")
 		if strings.HasPrefix(id, "drbd-fence-by-handler") {
-			c.lose(e, fmt.Sprintf("%s, which DRBD has set because its peer is outdated", e), "let DRBD finish its resync before you change over")
+			c.dropElement(e, fmt.Sprintf("%s, which DRBD has set because its peer is outdated", e), "let DRBD finish its resync before you change over")
 			continue
 		}
-		if c.databaseRule(e, subjects) {
+		if c.convertDatabaseRule(e, subjects) {
 			continue
 		}
-		subjects = slices.DeleteFunc(subjects, func(s side) bool { return !c.locatable(e, s) })
+		subjects = slices.DeleteFunc(subjects, func(s side) bool { return !c.affectsGroup(e, s) })
 		if len(subjects) == 0 {
-			e.settle()
+			e.consume()
 			continue
 		}
 
-		scores := c.scores(e, subjects)
+		scores := c.locationScores(e, subjects)
 		if len(scores) > 0 && strings.HasPrefix(id, "cli-") {
 			c.warn(e, fmt.Sprintf("%s is left over from a move or ban by hand; it is converted like any other", e),
 				"if it was not meant to stay: crm_resource --clear --resource "+process.Quote(e.get("rsc"))+", and convert again")
 		}
 		for _, s := range subjects {
 			for node, points := range scores {
-				for _, l := range s.lines() {
-					l.scores[node] = plus(l.scores[node], points)
+				for _, l := range s.groups() {
+					l.scores[node] = addScores(l.scores[node], points)
 				}
 				for _, p := range s.primitives {
 					allowed[p] = append(allowed[p], node)
@@ -47,107 +47,107 @@ func (c *converter) locations() {
 			}
 		}
 	}
-	if !yes(c.options.get("symmetric-cluster"), true) {
-		c.optIn(allowed)
+	if !parseBool(c.options.get("symmetric-cluster"), true) {
+		c.applyOptIn(allowed)
 	}
 }
 
-// optIn bans each group from the nodes that no location names for one of its members.
-func (c *converter) optIn(allowed map[*primitive][]string) {
-	for _, p := range c.with(inLine) {
-		for _, node := range c.runners() {
-			if !slices.ContainsFunc(c.named[p.top()], func(q *primitive) bool { return slices.Contains(allowed[q], node) }) {
-				p.line.scores[node] = -infinity
+// applyOptIn bans each group from the nodes that no location names for one of its members.
+func (c *converter) applyOptIn(allowed map[*primitive][]string) {
+	for _, p := range c.primitivesUsedAs(asGroupMember) {
+		for _, node := range c.resourceNodes() {
+			if !slices.ContainsFunc(c.byID[p.displayID()], func(q *primitive) bool { return slices.Contains(allowed[q], node) }) {
+				p.havenGroup.scores[node] = -infinity
 			}
 		}
 	}
 }
 
-// lines returns the groups of the side's primitives, each once.
-func (s side) lines() (lines []*line) {
+// groups returns the groups of the side's primitives, each once.
+func (s side) groups() (groups []*havenGroup) {
 	for _, p := range s.primitives {
-		if p.line != nil && !slices.Contains(lines, p.line) {
-			lines = append(lines, p.line)
+		if p.havenGroup != nil && !slices.Contains(groups, p.havenGroup) {
+			groups = append(groups, p.havenGroup)
 		}
 	}
-	return lines
+	return groups
 }
 
-// subjects returns the resources to which a location applies.
-func (c *converter) subjects(e *element) (subjects []side) {
+// locationSubjects returns the resources to which a location applies.
+func (c *converter) locationSubjects(e *element) (subjects []side) {
 	role := e.get("role")
 	for _, set := range e.all("resource_set") {
 		set.get("sequential")
 		for _, ref := range set.all("resource_ref") {
-			subjects = append(subjects, c.side(e, ref.get("id"), cmp.Or(set.get("role"), role)))
+			subjects = append(subjects, c.lookupSide(e, ref.get("id"), cmp.Or(set.get("role"), role)))
 		}
 	}
 	if id := e.get("rsc"); id != "" {
-		subjects = append(subjects, c.side(e, id, role))
+		subjects = append(subjects, c.lookupSide(e, id, role))
 	}
 	if pattern, negated := strings.CutPrefix(e.get("rsc-pattern"), "!"); pattern != "" {
 		re, err := regexp.CompilePOSIX(pattern)
 		if err != nil {
-			c.lose(e, fmt.Sprintf("%s: %v", e, err), "write the nodes into the groups' lines")
+			c.dropElement(e, fmt.Sprintf("%s: %v", e, err), "write the nodes into the groups' lines")
 			return nil
 		}
 		for _, top := range c.cib.first("resources").peek("primitive", "group", "clone", "master") {
 			if id := top.get("id"); re.MatchString(id) != negated {
-				subjects = append(subjects, side{c.named[id], role})
+				subjects = append(subjects, side{c.byID[id], role})
 			}
 		}
 	}
 	return subjects
 }
 
-// locatable reports whether a location affects a group. It warns about any other effect, which is lost.
-func (c *converter) locatable(e *element, s side) bool {
+// affectsGroup reports whether a location affects a group. It warns about any other effect, which is lost.
+func (c *converter) affectsGroup(e *element, s side) bool {
 	roles := []string{s.mode}
 	for _, rule := range e.peek("rule") {
 		roles = append(roles, rule.get("role"))
 	}
 	if slices.Contains(roles, "Slave") || slices.Contains(roles, "Unpromoted") {
-		c.lose(e, fmt.Sprintf("%s, for the unpromoted role", e), "Haven places only the primary: name its nodes in the group's line")
+		c.dropElement(e, fmt.Sprintf("%s, for the unpromoted role", e), "Haven places only the primary: name its nodes in the group's line")
 		return false
 	}
-	if slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use == everywhere || p.use == sensor && p.clone != nil }) {
-		c.loseSome(e, fmt.Sprintf("%s, for a clone", e),
+	if slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use == asClone || p.use == asSensor && p.clone != nil }) {
+		c.reportUnsupported(e, fmt.Sprintf("%s, for a clone", e),
 			"a check runs on the nodes of the groups that need it, so limit these with nodes = […]; of groups for each node, remove the needless ones")
 	}
-	if slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use == device }) {
+	if slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use == asFenceDevice }) {
 		c.warn(c.cib.first("constraints"), "the locations of fence devices have no effect: any node may have to fence another",
 			"see that all nodes reach the devices")
 	}
-	return len(s.lines()) > 0
+	return len(s.groups()) > 0
 }
 
-// scores returns what a location adds for the nodes to which it applies. A rule about a sensor becomes a need; the scores are
+// locationScores returns what a location adds for the nodes to which it applies. A rule about a sensor becomes a need; the scores are
 // those of healthy nodes.
-func (c *converter) scores(e *element, subjects []side) map[string]int {
+func (c *converter) locationScores(e *element, subjects []side) map[string]int {
 	scores := map[string]int{}
 	if e.get("node") != "" {
-		scores[e.get("node")] = score(e.get("score"))
+		scores[e.get("node")] = parseScore(e.get("score"))
 	}
 	for _, rule := range e.all("rule") {
 		v := evaluation{converter: c}
 		of := map[string]int{}
-		for _, node := range c.runners() {
+		for _, node := range c.resourceNodes() {
 			v.node = node
 			if points, applies := v.score(rule); applies {
 				of[v.node] = points
 			}
 		}
-		if v.obstacle != "" {
-			c.lose(rule, fmt.Sprintf("a rule of %s, which depends on %s", e, v.obstacle), "let the group need a [checks.NAME] that tests the same")
+		if v.unsupportedInput != "" {
+			c.dropElement(rule, fmt.Sprintf("a rule of %s, which depends on %s", e, v.unsupportedInput), "let the group need a [checks.NAME] that tests the same")
 			continue
 		}
 		if v.sensor != nil {
-			c.needSensor(rule, v, subjects)
+			c.convertSensorRule(rule, v, subjects)
 		}
 		for node, points := range of {
-			scores[node] = plus(scores[node], points)
+			scores[node] = addScores(scores[node], points)
 		}
-		rule.settle()
+		rule.consume()
 	}
 	return scores
 }
@@ -158,9 +158,9 @@ type evaluation struct {
 	node   string
 	failed int // how many of the sensor's hosts do not answer
 
-	sensor   *primitive // the sensor whose attribute the rule has read
-	obstacle string     // why the rule cannot be evaluated now
-	steps    int        // guards against cyclic references
+	sensor           *primitive // the sensor whose attribute the rule has read
+	unsupportedInput string     // why the rule cannot be evaluated now
+	steps            int        // guards against cyclic references
 }
 
 // score returns the rule's score, and whether it applies.
@@ -170,16 +170,16 @@ func (v *evaluation) score(rule *element) (points int, applies bool) {
 	if attr := rule.get("score-attribute"); attr != "" {
 		text, _ = v.attribute(attr)
 	}
-	if !v.holds(rule) {
+	if !v.matches(rule) {
 		return 0, false
 	}
-	return score(text), true
+	return parseScore(text), true
 }
 
-func (v *evaluation) holds(e *element) bool {
+func (v *evaluation) matches(e *element) bool {
 	v.steps++
 	if v.steps > 1000 || e.kind == "date_expression" {
-		v.obstacle = "the time"
+		v.unsupportedInput = "the time"
 		return false
 	}
 	if e.kind == "expression" {
@@ -188,7 +188,7 @@ func (v *evaluation) holds(e *element) bool {
 	parts := e.peek("rule", "expression", "date_expression")
 	holding := 0
 	for _, part := range parts {
-		if v.holds(part) {
+		if v.matches(part) {
 			holding++
 		}
 	}
@@ -200,7 +200,7 @@ func (v *evaluation) compare(e *element) bool {
 	operation := e.get("operation")
 	want := e.get("value")
 	if source := e.get("value-source"); source != "" && source != "literal" || e.get("type") == "version" {
-		v.obstacle = "a version or a resource's parameter"
+		v.unsupportedInput = "a version or a resource's parameter"
 	}
 	order := cmp.Compare(strings.ToLower(have), strings.ToLower(want))
 	a, errA := strconv.ParseFloat(have, 64)
@@ -238,7 +238,7 @@ func (v *evaluation) attribute(name string) (value string, defined bool) {
 	case "#kind":
 		return "cluster", true
 	}
-	for _, p := range v.with(sensor) {
+	for _, p := range v.primitivesUsedAs(asSensor) {
 		if s := sensorOf(p); s.attribute == name && (v.sensor == nil || v.sensor == p) {
 			v.sensor = p
 			return strconv.Itoa((len(s.subjects) - v.failed) * s.multiplier), true
@@ -252,44 +252,44 @@ func (v *evaluation) attribute(name string) (value string, defined bool) {
 		}
 	}
 	if !definedSomewhere {
-		v.obstacle = "the node attribute " + name
+		v.unsupportedInput = "the node attribute " + name
 	}
 	pair := v.attributes[v.node].find(name)
 	return pair.get("value"), pair != nil
 }
 
-// place turns each group's scores into its nodes and auto_failback. It drops groups that can run nowhere.
-func (c *converter) place() {
+// placeGroups turns each group's scores into its nodes and auto_failback. It drops groups that can run nowhere.
+func (c *converter) placeGroups() {
 	load := map[string]int{}
-	var placed []*line
-	for _, l := range c.lines {
+	var placed []*havenGroup
+	for _, l := range c.groups {
 		// A negative sum keeps Pacemaker from using a node, even the last one.
-		l.Nodes = slices.DeleteFunc(c.runners(), func(node string) bool { return l.scores[node] < 0 })
+		l.Nodes = slices.DeleteFunc(c.resourceNodes(), func(node string) bool { return l.scores[node] < 0 })
 		if len(l.Nodes) == 0 {
 			for _, p := range l.members {
-				c.leave(p, "its locations allow it on no node", "to keep it, take them out of the CIB's copy, and convert that")
-				p.line = nil
+				c.omit(p, "its locations allow it on no node", "to keep it, take them out of the CIB's copy, and convert that")
+				p.havenGroup = nil
 			}
 			continue
 		}
 		// Of equal nodes, Pacemaker takes the one with the fewest resources.
 		slices.SortStableFunc(l.Nodes, func(a, b string) int { return cmp.Or(l.scores[b]-l.scores[a], load[a]-load[b]) })
 		load[l.Nodes[0]] += len(l.members)
-		c.prefer(l)
-		c.weigh(l)
+		c.setPreferredNodes(l)
+		c.convertScoredChecks(l)
 		l.Text = l.text()
 		placed = append(placed, l)
 	}
-	c.lines = placed
+	c.groups = placed
 }
 
-// prefer decides how many of a group's nodes are preferred, and whether it fails back to them.
-func (c *converter) prefer(l *line) {
-	returns := func(to, from string) bool { return l.scores[to] > plus(l.scores[from], l.stickiness) }
+// setPreferredNodes decides how many of a group's nodes are preferred, and whether it fails back to them.
+func (c *converter) setPreferredNodes(l *havenGroup) {
+	failsBack := func(to, from string) bool { return l.scores[to] > addScores(l.scores[from], l.stickiness) }
 	last := l.Nodes[len(l.Nodes)-1]
-	l.AutoFailback = returns(l.Nodes[0], last)
+	l.AutoFailback = failsBack(l.Nodes[0], last)
 	l.Preferred = 1
-	for l.Preferred < len(l.Nodes) && (!slices.IsSorted(l.Nodes[l.Preferred:]) || returns(l.Nodes[l.Preferred], last)) {
+	for l.Preferred < len(l.Nodes) && (!slices.IsSorted(l.Nodes[l.Preferred:]) || failsBack(l.Nodes[l.Preferred], last)) {
 		l.Preferred++
 	}
 
@@ -298,7 +298,7 @@ func (c *converter) prefer(l *line) {
 	for i, to := range l.Nodes {
 		for _, from := range l.Nodes[i+1:] {
 			equal = equal || l.scores[to] == l.scores[from]
-			if l.AutoFailback && i < l.Preferred && !returns(to, from) {
+			if l.AutoFailback && i < l.Preferred && !failsBack(to, from) {
 				needless = append(needless, fmt.Sprintf("from %s to %s", from, to))
 			}
 		}
@@ -308,7 +308,7 @@ func (c *converter) prefer(l *line) {
 		c.warn(at, fmt.Sprintf("group %s also fails back %s, where its stickiness held it in Pacemaker", l.Name, phrase.And(needless)),
 			"if it is better left where it runs: auto_failback = false")
 	}
-	if equal && len(c.lines) > 1 {
+	if equal && len(c.groups) > 1 {
 		c.warn(at, fmt.Sprintf("Pacemaker chooses among equal nodes for group %s by their load; Haven tries %s", l.Name, strings.Join(l.Nodes, ", then ")), "")
 	}
 }

@@ -16,8 +16,8 @@ import (
 
 var hostName = regexp.MustCompile(`^\w[\w.-]*$`)
 
-// nodes initializes the cluster with its name, nodes and timeouts.
-func (c *converter) nodes() error {
+// convertNodes initializes the cluster with its name, nodes and timeouts.
+func (c *converter) convertNodes() error {
 	totem := c.corosync.first("totem").pairs()
 	clusterName := cmp.Or(c.options.get("cluster-name"), totem.get("cluster_name"), "pacemaker")
 	c.Cluster = changeover.Defaults(config.SanitizeName(clusterName))
@@ -26,8 +26,8 @@ func (c *converter) nodes() error {
 	members := c.corosync.first("nodelist").peek("node")
 	for _, e := range c.cib.first("nodes").all("node") {
 		name := cmp.Or(e.get("uname"), e.get("id"))
-		if _, twice := c.attributes[name]; twice || e.get("type") == "remote" {
-			c.lose(e, fmt.Sprintf("node %s is a remote node, or listed twice", name), "if it is to run groups, install Haven there and add it to [nodes]")
+		if _, duplicate := c.attributes[name]; duplicate || e.get("type") == "remote" {
+			c.dropElement(e, fmt.Sprintf("node %s is a remote node, or listed twice", name), "if it is to run groups, install Haven there and add it to [nodes]")
 			continue
 		}
 		if !hostName.MatchString(name) { // it goes into the commands of the plan
@@ -35,25 +35,25 @@ func (c *converter) nodes() error {
 		}
 		n := config.Node{Name: name, Votes: 1, Witness: e.get("type") == "ping"}
 		if i := slices.IndexFunc(members, func(m *element) bool { return isMember(m, e) }); i >= 0 {
-			c.member(&n, members[i])
+			c.readCorosyncNode(&n, members[i])
 		}
 		c.Cluster.Nodes = append(c.Cluster.Nodes, n)
 		c.attributes[name] = e.settings("instance_attributes")
-		c.nodeState(name)
+		c.convertNodeState(name)
 	}
-	if len(c.runners()) == 0 {
+	if len(c.resourceNodes()) == 0 {
 		return config.Problems{{Place: c.cib.Place, What: "the CIB has no nodes", Fix: "on a node of the running cluster: cibadmin --query > cib.xml"}}
 	}
 
 	// Pacemaker decides between equal nodes by their names, and Haven by their order.
 	slices.SortStableFunc(c.Cluster.Nodes, func(a, b config.Node) int { return cmp.Compare(a.Name, b.Name) })
-	c.witness()
+	c.convertQuorumDevice()
 	for i := config.MaxVoters; i < len(c.Cluster.Nodes); i++ {
 		c.Cluster.Nodes[i].Votes = 0
 		c.warn(nil, "only the first seven nodes vote", "choose others with votes = 0 in [nodes]")
 	}
-	c.timing(totem)
-	if pair := c.options.find("maintenance-mode"); yes(pair.get("value"), false) {
+	c.setDeadtime(totem)
+	if pair := c.options.find("maintenance-mode"); parseBool(pair.get("value"), false) {
 		c.warn(pair, "Pacemaker is in maintenance mode; Haven will manage the groups", "if it must not: haven node maintenance --all")
 	}
 	return nil
@@ -72,9 +72,9 @@ func isMember(member, node *element) bool {
 	})
 }
 
-// member reads a node's entry in corosync.conf.
-func (c *converter) member(n *config.Node, e *element) {
-	e.taken = true
+// readCorosyncNode reads a node's entry in corosync.conf.
+func (c *converter) readCorosyncNode(n *config.Node, e *element) {
+	e.consumed = true
 	s := e.pairs()
 	s.find("name")
 	for ring := range config.MaxLinks {
@@ -84,7 +84,7 @@ func (c *converter) member(n *config.Node, e *element) {
 	}
 	if pair := s.find("quorum_votes"); pair.get("value") == "0" {
 		n.Votes = 0
-	} else if score(pair.get("value")) > 1 {
+	} else if parseScore(pair.get("value")) > 1 {
 		c.warn(pair, fmt.Sprintf("node %s has one vote, not %s", n.Name, pair.get("value")), "add a witness if the votes are even")
 	}
 }
@@ -101,43 +101,43 @@ func (c *converter) address(pair *element, node string) string {
 	return ""
 }
 
-// nodeState carries over a node's standby and maintenance modes.
-func (c *converter) nodeState(node string) {
+// convertNodeState carries over a node's standby and maintenance modes.
+func (c *converter) convertNodeState(node string) {
 	for _, state := range []string{"standby", "maintenance"} {
-		if pair := c.attributes[node].find(state); yes(pair.get("value"), false) {
-			c.order(pair, fmt.Sprintf("node %s is in %s", node, state), order{process.Quote("haven", "node", state, node), state == "maintenance"})
+		if pair := c.attributes[node].find(state); parseBool(pair.get("value"), false) {
+			c.addFollowUp(pair, fmt.Sprintf("node %s is in %s", node, state), followUp{process.Quote("haven", "node", state, node), state == "maintenance"})
 		}
 	}
 }
 
-// order is a command that must be given once Haven runs.
-type order struct {
-	command string
-	freezes bool // it stops Haven from managing a node or a group
+// followUp is a command that must be given once Haven runs.
+type followUp struct {
+	command   string
+	unmanages bool // it stops Haven from managing a node or a group
 }
 
-// order adds a command to the plan, and warns about it.
-func (c *converter) order(e *element, what string, o order) {
-	if !slices.Contains(c.orders, o) {
-		c.orders = append(c.orders, o)
+// addFollowUp adds a command to the plan, and warns about it.
+func (c *converter) addFollowUp(e *element, what string, o followUp) {
+	if !slices.Contains(c.followUps, o) {
+		c.followUps = append(c.followUps, o)
 		c.warn(e, what+", which in Haven is an order and not a part of the file", "once Haven runs: "+o.command)
 	}
 }
 
-// runners returns the nodes that can run groups.
-func (c *converter) runners() []string {
+// resourceNodes returns the nodes that can run groups.
+func (c *converter) resourceNodes() []string {
 	return slices.DeleteFunc(changeover.NodeNames(&c.Cluster), c.Cluster.IsWitness)
 }
 
-// witness turns the quorum device into a witness.
-func (c *converter) witness() {
+// convertQuorumDevice turns the quorum device into a witness.
+func (c *converter) convertQuorumDevice() {
 	device := c.corosync.first("quorum").first("device")
 	host := device.first("net").pairs().find("host")
 	if host == nil {
 		return
 	}
 	device.pairs().find("model", "votes", "timeout", "sync_timeout")
-	device.first("net").settle()
+	device.first("net").consume()
 	n := config.Node{Name: host.get("value"), Witness: true, Votes: 1}
 	n.Addresses = []string{c.address(host, n.Name)}
 	if n.Addresses[0] != "" {
@@ -148,8 +148,8 @@ func (c *converter) witness() {
 		"install Haven on that machine, and write its uname -n into [nodes] (/usr/share/doc/haven/how-to/witness.md)")
 }
 
-// timing sets the deadtime to Corosync's token timeout.
-func (c *converter) timing(totem settings) {
+// setDeadtime sets the deadtime to Corosync's token timeout.
+func (c *converter) setDeadtime(totem settings) {
 	if stack := c.options.find("cluster-infrastructure"); strings.EqualFold(stack.get("value"), "heartbeat") {
 		c.warn(stack, "this Pacemaker runs on Heartbeat: the nodes' addresses and deadtime of ha.cf are not read, and the plan is for Corosync",
 			"copy deadtime; in the plan, stop and start heartbeat on all nodes at once in place of pacemaker and corosync")
@@ -161,14 +161,14 @@ func (c *converter) timing(totem settings) {
 		return
 	}
 	milliseconds := func(name, otherwise string) time.Duration {
-		return time.Duration(max(score(cmp.Or(totem.get(name), otherwise)), 0)) * time.Millisecond
+		return time.Duration(max(parseScore(cmp.Or(totem.get(name), otherwise)), 0)) * time.Millisecond
 	}
-	more := time.Duration(max(len(c.runners())-2, 0))
+	more := time.Duration(max(len(c.resourceNodes())-2, 0))
 	changeover.SetDeadtime(&c.Cluster, milliseconds("token", "3000")+more*milliseconds("token_coefficient", "650"))
 }
 
-// quorum sets what a node does without quorum. Fence devices and groups must be converted first.
-func (c *converter) quorum() {
+// convertQuorum sets what a node does without quorum. Fence devices and groups must be converted first.
+func (c *converter) convertQuorum() {
 	k := &c.Cluster
 	votes := c.corosync.first("quorum").pairs()
 	pair := c.options.find("no-quorum-policy")
@@ -181,13 +181,13 @@ func (c *converter) quorum() {
 		return
 	}
 	if len(k.Voters()) == 2 {
-		continuesWithoutPeer := c.goesOnAlone(votes, policy)
+		continuesWithoutPeer := c.convertTwoNode(votes, policy)
 		if continuesWithoutPeer {
 			return
 		}
 	}
 
-	if policy != "ignore" && !yes(votes.get("last_man_standing"), false) {
+	if policy != "ignore" && !parseBool(votes.get("last_man_standing"), false) {
 		k.TwoNode = config.StopAlone // one of three has no quorum in Corosync, however the others were lost
 	}
 	switch {
@@ -204,10 +204,10 @@ func (c *converter) quorum() {
 	}
 }
 
-// goesOnAlone reports whether one of two nodes continues without its peer, and sets whether it does so at boot.
-func (c *converter) goesOnAlone(votes settings, policy string) bool {
-	twoNode := yes(votes.get("two_node"), c.corosync == nil)
-	waits := yes(votes.get("wait_for_all"), true)
+// convertTwoNode reports whether one of two nodes continues without its peer, and sets whether it does so at boot.
+func (c *converter) convertTwoNode(votes settings, policy string) bool {
+	twoNode := parseBool(votes.get("two_node"), c.corosync == nil)
+	waits := parseBool(votes.get("wait_for_all"), true)
 	if !twoNode && policy != "ignore" {
 		return false
 	}

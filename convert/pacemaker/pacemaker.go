@@ -33,21 +33,21 @@ type converter struct {
 
 	attributes map[string]settings     // by node
 	primitives []*primitive            // in the order of the CIB
-	named      map[string][]*primitive // what an id in a constraint stands for
+	byID       map[string][]*primitive // what an id in a constraint stands for
 	relations  []relation
-	lines      []*line
+	groups     []*havenGroup
 
-	orders []order // commands that restore what Haven keeps in its state, and not in its file
-	sbd    bool    // the nodes run sbd, which holds their watchdog
+	followUps []followUp // commands that restore what Haven keeps in its state, and not in its file
+	sbd       bool       // the nodes run sbd, which holds their watchdog
 
-	lost        config.Problems
+	unsupported config.Problems
 	unmonitored []string // ids of primitives
 }
 
 // Convert converts a CIB. corosync may be nil. The registry tells which agents and parameters Haven accepts; no
 // resource is touched. An error is of type config.Problems.
 func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.Conversion, error) {
-	c := &converter{agents: registry, attributes: map[string]settings{}, named: map[string][]*primitive{}}
+	c := &converter{agents: registry, attributes: map[string]settings{}, byID: map[string][]*primitive{}}
 	var err error
 	c.cib, err = readCIB(cib)
 	if err != nil {
@@ -61,17 +61,17 @@ func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.C
 	}
 
 	c.options = c.cib.first("crm_config").settings("cluster_property_set")
-	if err := c.nodes(); err != nil {
+	if err := c.convertNodes(); err != nil {
 		return nil, err
 	}
-	c.resources()
-	c.constraints()
-	c.groups()
-	c.fencing()
-	c.quorum()
+	c.readResources()
+	c.readConstraints()
+	c.convertGroups()
+	c.convertFencing()
+	c.convertQuorum()
 	c.AcceptSplitBrain(&c.Cluster)
-	c.report()
-	c.Plan = c.plan()
+	c.finishReport()
+	c.Plan = c.buildPlan()
 	return &c.Conversion, nil
 }
 
@@ -83,32 +83,32 @@ func (c *converter) warn(e *element, what, fix string) {
 	}
 }
 
-// lose reports that an element is left out, with all that is in it.
-func (c *converter) lose(e *element, what, fix string) {
-	e.settle()
-	c.loseSome(e, what, fix)
+// dropElement reports that an element is left out, with all that is in it.
+func (c *converter) dropElement(e *element, what, fix string) {
+	e.consume()
+	c.reportUnsupported(e, what, fix)
 }
 
-// loseSome reports that a part of an element's meaning is left out.
-func (c *converter) loseSome(e *element, what, fix string) {
+// reportUnsupported reports that a part of an element's meaning is left out.
+func (c *converter) reportUnsupported(e *element, what, fix string) {
 	p := config.Problem{Place: e.Place, What: what, Fix: fix}
-	if !slices.Contains(c.lost, p) {
-		c.lost = append(c.lost, p)
+	if !slices.Contains(c.unsupported, p) {
+		c.unsupported = append(c.unsupported, p)
 	}
 }
 
-// span reads a duration of an element. Zero stands for none.
-func (c *converter) span(e *element, attr string) time.Duration {
-	d, ok := duration(e.get(attr))
+// readDuration reads a duration of an element. Zero stands for none.
+func (c *converter) readDuration(e *element, attr string) time.Duration {
+	d, ok := parseDuration(e.get(attr))
 	if !ok {
 		c.warn(e, fmt.Sprintf("%s: %q is not a duration, and Haven's default applies", e, e.get(attr)), "write the duration into haven.toml")
 	}
 	return d
 }
 
-// needless lists the settings that say what Haven does anyway, as name=value, and by their name alone those that concern
+// ignoredSettings lists the settings that say what Haven does anyway, as name=value, and by their name alone those that concern
 // only the inner workings of Pacemaker and Corosync.
-var needless = strings.Fields(`
+var ignoredSettings = strings.Fields(`
 	dc-version cluster-infrastructure last-lrm-refresh expected-quorum-votes cluster-recheck-interval dc-deadtime cluster-delay
 	election-timeout shutdown-escalation join-integration-timeout join-finalization-timeout crmd-integration-timeout crmd-finalization-timeout
 	transition-delay crmd-transition-delay batch-limit migration-limit node-action-limit load-threshold cluster-ipc-limit record-pending
@@ -140,19 +140,19 @@ var advice = map[string]string{
 	"meta_attributes":        "Haven has no rules for settings: write the values that are to count into haven.toml",
 }
 
-// report names all that has not been read, and puts the messages into the order of the files.
-func (c *converter) report() {
+// finishReport names all that has not been read, and puts the messages into the order of the files.
+func (c *converter) finishReport() {
 	for _, root := range []*element{c.cib, c.corosync} {
 		if root != nil {
-			root.unread(c.unread)
+			root.walkUnread(c.reportUnread)
 		}
 	}
 	c.Warnings.Sort(c.cib.File)
-	c.lost.Sort(c.cib.File)
-	c.Unsupported = c.lost.Strings()
+	c.unsupported.Sort(c.cib.File)
+	c.Unsupported = c.unsupported.Strings()
 }
 
-func (c *converter) unread(e *element, attr string) {
+func (c *converter) reportUnread(e *element, attr string) {
 	name := e.kind
 	value := ""
 	what := e.String()
@@ -171,7 +171,7 @@ func (c *converter) unread(e *element, attr string) {
 	if name == "utilization" && !c.options.differs("placement-strategy", "default") {
 		return // Pacemaker ignores it too
 	}
-	if !slices.Contains(needless, name) && !slices.Contains(needless, name+"="+strings.ToLower(value)) {
-		c.loseSome(e, what+" has no counterpart", cmp.Or(advice[name], "if you rely on it, see what /usr/share/doc/haven/reference/configuration.md offers"))
+	if !slices.Contains(ignoredSettings, name) && !slices.Contains(ignoredSettings, name+"="+strings.ToLower(value)) {
+		c.reportUnsupported(e, what+" has no counterpart", cmp.Or(advice[name], "if you rely on it, see what /usr/share/doc/haven/reference/configuration.md offers"))
 	}
 }

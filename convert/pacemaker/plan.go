@@ -7,31 +7,31 @@ import (
 	"haven/convert/changeover"
 )
 
-// plan returns the handover from Pacemaker, and the rollback.
+// buildPlan returns the handover from Pacemaker, and the rollback.
 //
 // In maintenance mode Pacemaker neither starts nor stops anything, also when it ends. Its unit has KillMode=process, so
 // services that its agents have started go on in its control group. The drop-ins that it has written for units are below
 // /run. They set Restart=no, as Haven's do, and the way back needs them. So they stay until the next boot.
-func (c *converter) plan() changeover.Plan {
-	nodes := c.runners()
-	there, back := c.replication(nodes)
+func (c *converter) buildPlan() changeover.Plan {
+	nodes := c.resourceNodes()
+	drbdHandover, drbdRollback := c.drbdSteps(nodes)
 	db := c.databaseSteps()
 	return changeover.Plan{
-		Steps:    slices.Concat(db.stop, c.endPacemaker(nodes), there, db.prepare, c.adopt(db.check)),
-		Rollback: slices.Concat(db.home, changeover.ReleaseSteps(&c.Cluster), back, db.undo, c.startPacemaker(nodes), db.start),
+		Steps:    slices.Concat(db.stop, c.stopPacemaker(nodes), drbdHandover, db.prepare, c.adoptionSteps(db.check)),
+		Rollback: slices.Concat(db.failback, changeover.ReleaseSteps(&c.Cluster), drbdRollback, db.undo, c.startPacemaker(nodes), db.start),
 	}
 }
 
 const (
-	maintenance = "crm_attribute --type crm_config --name maintenance-mode --update "
-	settle      = "crm_resource --wait --timeout 10min"
+	setMaintenanceMode = "crm_attribute --type crm_config --name maintenance-mode --update "
+	waitForIdle        = "crm_resource --wait --timeout 10min"
 )
 
-// endPacemaker returns the steps that end the cluster. Corosync ends last: no Pacemaker may see a loss of quorum,
+// stopPacemaker returns the steps that end the cluster. Corosync ends last: no Pacemaker may see a loss of quorum,
 // which makes it fence, and makes sbd reset the node.
-func (c *converter) endPacemaker(nodes []string) []changeover.Step {
+func (c *converter) stopPacemaker(nodes []string) []changeover.Step {
 	release := changeover.Step{Description: "Let Pacemaker finish what it does, and then let go of the resources. They go on running.",
-		Nodes: changeover.FirstNode(&c.Cluster), Commands: []string{settle, maintenance + "true", settle},
+		Nodes: changeover.FirstNode(&c.Cluster), Commands: []string{waitForIdle, setMaintenanceMode + "true", waitForIdle},
 		Impact: "From here until Haven has adopted the groups, nothing fails over."}
 	if len(c.Unsupported) > 0 {
 		release.Impact += " A resource that is left out goes on running, and nothing watches or moves it."
@@ -54,9 +54,9 @@ func (c *converter) corosyncUnits() string {
 	return "corosync"
 }
 
-// replication returns the steps that give DRBD to Haven, and back. Pacemaker's agent brought DRBD up. drbdadm reads
+// drbdSteps returns the steps that give DRBD to Haven, and back. Pacemaker's agent brought DRBD up. drbdadm reads
 // the handlers each time that it calls one.
-func (c *converter) replication(nodes []string) (there, back []changeover.Step) {
+func (c *converter) drbdSteps(nodes []string) (steps, rollback []changeover.Step) {
 	if !changeover.UsesAgent(&c.Cluster, "drbddisk") {
 		return nil, nil
 	}
@@ -64,21 +64,21 @@ func (c *converter) replication(nodes []string) (there, back []changeover.Step) 
 		`-e "s,[^\"[:space:]]*crm-unfence-peer[^\";]*,$(command -v haven) drbd unfence-peer," ` +
 		`-e "s,[^\"[:space:]]*(crm|stonith_admin)-fence-peer[^\";]*,$(command -v haven) drbd fence-peer,"`
 	const restore = `for f in /etc/drbd.conf.pacemaker /etc/drbd.d/*.pacemaker; do [ ! -e "$f" ] || mv "$f" "${f%.pacemaker}"; done`
-	there = []changeover.Step{{Description: "Let DRBD call Haven instead of Pacemaker, and come up at boot.", Nodes: nodes,
+	steps = []changeover.Step{{Description: "Let DRBD call Haven instead of Pacemaker, and come up at boot.", Nodes: nodes,
 		Commands: []string{replace, "drbdadm dump >/dev/null", "systemctl enable drbd"}}}
-	back = []changeover.Step{{Description: "Give DRBD back to Pacemaker.", Nodes: nodes, Commands: []string{restore, "systemctl disable drbd"}}}
-	return there, back
+	rollback = []changeover.Step{{Description: "Give DRBD back to Pacemaker.", Nodes: nodes, Commands: []string{restore, "systemctl disable drbd"}}}
+	return steps, rollback
 }
 
-// adopt returns changeover.AdoptionSteps with the follow-up commands. Those that keep something from
+// adoptionSteps returns changeover.AdoptionSteps with the follow-up commands. Those that keep something from
 // running come as early as possible. The others come last, because they make the status a warning.
-func (c *converter) adopt(databases []changeover.Step) []changeover.Step {
+func (c *converter) adoptionSteps(databases []changeover.Step) []changeover.Step {
 	first := changeover.FirstNode(&c.Cluster)
 	early := changeover.Step{Description: "Repeat the orders that Pacemaker had. Do not pause before this step.", Nodes: first,
 		Impact: "A group may go to a node that was in standby, and then leaves it again."}
 	late := changeover.Step{Description: "Leave alone what Pacemaker left alone.", Nodes: first}
-	for _, o := range c.orders {
-		if o.freezes {
+	for _, o := range c.followUps {
+		if o.unmanages {
 			late.Commands = append(late.Commands, o.command)
 		} else {
 			early.Commands = append(early.Commands, changeover.WaitCommand(o.command))
@@ -110,7 +110,7 @@ func (c *converter) startPacemaker(nodes []string) []changeover.Step {
 		joined := fmt.Sprintf(`cibadmin --query | grep " uname=.%s. " | grep -q " join=.member"`, n)
 		manage.Commands = append(manage.Commands, changeover.WaitCommand(joined))
 	}
-	manage.Commands = append(manage.Commands, settle, maintenance+"false", settle, "crm_mon --one-shot")
+	manage.Commands = append(manage.Commands, waitForIdle, setMaintenanceMode+"false", waitForIdle, "crm_mon --one-shot")
 	return []changeover.Step{corosync,
 		{Description: "Start Pacemaker. It is still in maintenance mode.", Nodes: nodes, Commands: []string{"systemctl enable --now pacemaker"}}, manage}
 }
