@@ -16,7 +16,7 @@ import (
 
 // agentService lists, describes and tests resource agents, for haven agent.
 type agentService struct {
-	source  *source
+	self    *identity
 	view    *view
 	manager *resources.Manager
 }
@@ -24,8 +24,8 @@ type agentService struct {
 // Agents lists the agents that are installed on this node.
 func (s *agentService) Agents(context.Context) ([]control.AgentSummary, error) {
 	var out []control.AgentSummary
-	for _, name := range s.source.Registry.Names() {
-		found, err := s.source.Registry.Find(name)
+	for _, name := range s.self.registry.Names() {
+		found, err := s.self.registry.Find(name)
 		if err != nil {
 			continue // it was removed meanwhile
 		}
@@ -40,7 +40,7 @@ func (s *agentService) Agents(context.Context) ([]control.AgentSummary, error) {
 
 // Agent returns the metadata of an agent.
 func (s *agentService) Agent(_ context.Context, name string) (control.AgentInfo, error) {
-	info, err := s.source.Registry.Info(name)
+	info, err := s.self.registry.Info(name)
 	if err != nil {
 		if errors.Is(err, agents.ErrNotFound) {
 			err = control.NotFound("%v", err)
@@ -71,16 +71,16 @@ func (s *agentService) Agent(_ context.Context, name string) (control.AgentInfo,
 
 // TestAgent runs one action of an agent outside the cluster's control, and then the resource's health check.
 func (s *agentService) TestAgent(ctx context.Context, name string, call control.AgentCall) (control.AgentRun, error) {
-	group, r := resourceToTest(&s.view.inForce.Load().config, name, call)
+	group, r := resourceToTest(&s.view.active.Load().config, name, call)
 	if _, err := s.Agent(ctx, r.Agent); err != nil {
 		return control.AgentRun{}, err
 	}
 
 	began := time.Now()
-	out, output, err := resources.TestAgent(ctx, s.source.Registry, group, r, call.Action)
+	out, output, err := resources.TestAgent(ctx, s.self.registry, group, r, call.Action)
 	running := out == api.Running || out == api.Unmonitored
 	if running && r.Check != nil && call.Action != api.Probe {
-		g, _ := s.view.inForce.Load().config.Group(group)
+		g, _ := s.view.active.Load().config.Group(group)
 		i := slices.IndexFunc(g.Resources, func(x config.Resource) bool { return x.Name == r.Name })
 		op := protocol.Operation{Action: call.Action, Group: group, Resource: r, Earlier: g.Resources[:max(i, 0)]}
 		if err = s.manager.TestCheck(ctx, op); err != nil {

@@ -17,9 +17,9 @@ import (
 
 // reporter distributes notices to the history, the alerts, the metrics and the log.
 type reporter struct {
-	source *source
+	self   *identity
 	log    *slog.Logger
-	censor *censor
+	censor *Censor
 
 	journal *server.Journal
 	alerts  *alerts.Alerter
@@ -33,11 +33,11 @@ const alertCloseTimeout = 2 * time.Second
 func (d *daemon) makeAlerts(node string) {
 	d.reporter.alerts = alerts.New(alerts.Options{Node: node, Log: d.log,
 		Runner: resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "alert"}})
-	d.reporter.notices = alerts.NewNotices(node, d.reporter.moved)
+	d.reporter.notices = alerts.NewNotices(node, d.reporter.onGroupMoved)
 }
 
-// keepAlerts only registers the shutdown: no alert is sent before startOperations.
-func (rep *reporter) keepAlerts(context.Context) (func(), error) {
+// startAlerts only registers the shutdown: no alert is sent before startOperations.
+func (rep *reporter) startAlerts(context.Context) (func(), error) {
 	return func() {
 		ctx, cancel := context.WithTimeout(context.Background(), alertCloseTimeout)
 		defer cancel()
@@ -68,23 +68,23 @@ func (rep *reporter) alertDirector(e director.Event) {
 		rep.alerts.Forget(alerts.DirectorsOf("") + e.Resource + "\n")
 	}
 	if e.Active {
-		rep.alerts.Send(alerts.FromDirector(e, rep.source.Node))
+		rep.alerts.Send(alerts.FromDirector(e, rep.self.node))
 	}
 }
 
-// moved is called when a group has migrated or was released. From then on another node sends the
+// onGroupMoved is called when a group has migrated or was released. From then on another node sends the
 // alerts of its directors.
-func (rep *reporter) moved(group, from, to string) {
+func (rep *reporter) onGroupMoved(group, from, to string) {
 	if to != "" {
 		rep.metrics.Moved(group)
 	}
-	if from == rep.source.Node {
+	if from == rep.self.node {
 		rep.alerts.Forget(alerts.DirectorsOf(group))
 	}
 }
 
 func (rep *reporter) testAlerts(ctx context.Context, name, by string) ([]control.AlertTested, error) {
-	if rep.source.witness {
+	if rep.self.witness {
 		return nil, control.Errorf(api.CodeNoPermission, "a witness sends no alerts: run this on a node")
 	}
 	results, err := rep.alerts.Test(ctx, name, by)
@@ -140,7 +140,7 @@ func (rep *reporter) record(notices []api.Notice) {
 func (rep *reporter) onDirectorEvent(e director.Event) {
 	e.Text = rep.censor.clean(e.Text)
 	n := api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.NoticeLevel(e.Level), Kind: api.NoticeKind(e.Kind),
-		Node: rep.source.Node, Group: e.Group, Resource: e.Resource, Text: e.Text}
+		Node: rep.self.node, Group: e.Group, Resource: e.Resource, Text: e.Text}
 	rep.alertDirector(e)
 	if !e.Active {
 		rep.log.Debug("on standby: "+e.Text, "group", e.Group, "resource", e.Resource)

@@ -44,12 +44,12 @@ func (d *daemon) newControlAPI() controlAPI {
 		configurator: d.configurator,
 		admission:    d.admission,
 		keyManager:   d.keys,
-		agentService: &agentService{source: d.source, view: d.view, manager: d.manager},
+		agentService: &agentService{self: d.self, view: d.view, manager: d.manager},
 	}
 }
 
-// inForce is the configuration that is in force on this node.
-type inForce struct {
+// activeConfig is the configuration that is in force on this node.
+type activeConfig struct {
 	config config.Cluster
 	digest string
 }
@@ -59,21 +59,21 @@ func (d *daemon) configure() {
 	d.view.newAddresses.Store(new(d.core.NewAddresses())) // first: a new configuration is inspected at once
 	c := d.core.Config()
 	digest := d.core.Digest()
-	previous := d.view.inForce.Load()
+	previous := d.view.active.Load()
 	if previous != nil && previous.digest == digest && reflect.DeepEqual(previous.config, c) {
 		return
 	}
 
-	d.view.inForce.Store(&inForce{config: c, digest: digest})
+	d.view.active.Store(&activeConfig{config: c, digest: digest})
 	d.databases.Configure(&c)
-	if !d.source.witness { // its connectivity decides nothing, and it may lack the privilege
+	if !d.self.witness { // its connectivity decides nothing, and it may lack the privilege
 		d.pinger.Configure(c.Ping)
 	}
 	if d.fencer != nil {
 		d.fencer.Configure(c)
 		d.reporter.alerts.Configure(&c)
-		d.scrapes.Configure(d.settings.served(c.Metrics))
-		d.page.Configure(d.settings.served(c.Page))
+		d.metricsPort.Configure(d.settings.ServeAddress(c.Metrics))
+		d.pagePort.Configure(d.settings.ServeAddress(c.Page))
 	}
 }
 
@@ -106,7 +106,7 @@ func (d *daemon) Status() api.Status {
 	s.Unit = d.unit
 
 	// The loop runs at least once per keepalive.
-	lastStep := time.Duration(d.loopHistory.stepped.Load())
+	lastStep := time.Duration(d.loopStats.lastStep.Load())
 	idle := sysclock.Now().Boot - lastStep
 	if lastStep > 0 && idle > max(d.view.deadtime(), 2*time.Second) {
 		s.Stuck = idle.Milliseconds()
@@ -115,14 +115,14 @@ func (d *daemon) Status() api.Status {
 	s.Nodes = slices.Clone(s.Nodes)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if n.Name == d.source.Node {
+		if n.Name == d.self.node {
 			n.File = d.file.status() // the coordinator's view may be older, or missing
 		}
 		if n.SilentSince > 0 {
 			n.Silent = max(time.Now().UnixMilli()-n.SilentSince, 0)
 		}
 		if !health.Present(*n) {
-			n.Ended = d.exits.exitReason(n.Name)
+			n.Ended = d.exits.reason(n.Name)
 		}
 	}
 	return s

@@ -58,7 +58,7 @@ func TestStuckLoop(t *testing.T) {
 	d.view.deadtimeInUse.Store(int64(10 * time.Second))
 	d.view.status.Store(&api.Status{Node: "n1", Quorum: true})
 	for idle, want := range map[time.Duration]health.Level{0: health.OK, 11 * time.Second: health.Crit} {
-		d.loopHistory.stepped.Store(int64(max(sysclock.Now().Boot-idle, 1)))
+		d.loopStats.lastStep.Store(int64(max(sysclock.Now().Boot-idle, 1)))
 		if v := health.Assess(d.Status(), nil); v.Level != want {
 			t.Errorf("after %v: %v: %s", idle, v.Level, v.Summary)
 		}

@@ -23,43 +23,43 @@ import (
 
 // configurator validates new configurations and proposes them to the cluster.
 type configurator struct {
-	settings    *settings
-	source      *source
+	settings    *Settings
+	self        *identity
 	startConfig config.Cluster
 	log         *slog.Logger
 	view        *view
 	orders      *orderQueue
 	peers       *peerClient
 	keys        *keyManager
-	file        *configFile
+	file        *File
 	directors   *directorSet
 	manager     *resources.Manager
 }
 
-// askTime is how long a change of the configuration waits for a node's file, or for another node's
+// peerTimeout is how long a change of the configuration waits for a node's file, or for another node's
 // answer. A node that is slower does not hold the change up.
-const askTime = 3 * time.Second
+const peerTimeout = 3 * time.Second
 
 // Apply offers an operator's file to the cluster.
 func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 	switch {
-	case cf.source.witness:
+	case cf.self.witness:
 		r, err := cf.orders.Order(ctx, api.Order{Verb: api.OrderConfig}) // the core refuses it, and says where to go
 		return control.Applied{OrderResult: r}, err
-	case cf.settings.heartbeat != "":
+	case cf.settings.HeartbeatDir != "":
 		return control.Applied{}, &control.Error{Code: api.CodeError, Text: fmt.Sprintf(
 			"this cluster runs from heartbeat's files in %s: change them there on every node and reload, "+
-				"or start havend with the haven.toml that haven configure show prints", cf.settings.heartbeat)}
+				"or start havend with the haven.toml that haven configure show prints", cf.settings.HeartbeatDir)}
 	case strings.TrimSpace(a.Text) == "":
 		return refusal(api.CodeBadConfig, "%s is empty", a.File), nil
 	case len(a.Text) > config.MaxFileSize:
 		return refusal(api.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d", a.File, len(a.Text), config.MaxFileSize), nil
 	}
 	// The operator has seen what the file changes, so it may be an earlier one.
-	o := api.Order{By: by, Base: cmp.Or(a.Base, cf.view.inForce.Load().digest), Force: true, DryRun: a.DryRun}
+	o := api.Order{By: by, Base: cmp.Or(a.Base, cf.view.active.Load().digest), Force: true, DryRun: a.DryRun}
 	out, err := cf.propose(ctx, standard.Source{File: a.File, Text: a.Text}, o)
 	if out.Unchanged && !a.DryRun {
-		cf.peers.askEach(ctx, methodRestore, func(api.NodeStatus) (string, bool) { return onlyStale, true }, cf.handleRestore)
+		cf.peers.callAll(ctx, methodRestore, func(api.NodeStatus) (string, bool) { return onlyStale, true }, cf.handleRestore)
 	}
 	return out, err
 }
@@ -81,7 +81,7 @@ func (cf *configurator) Reload(ctx context.Context, by string, force bool) (cont
 }
 
 func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool) (control.Reloaded, error) {
-	o := api.Order{By: by, Base: cf.view.inForce.Load().digest, Force: force}
+	o := api.Order{By: by, Base: cf.view.active.Load().digest, Force: force}
 	base, err := cf.file.base(ctx)
 	if err != nil {
 		return control.Reloaded{}, err
@@ -92,23 +92,23 @@ func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool)
 	cf.directors.Reload()
 
 	s := cf.settings
-	out, err := cf.propose(ctx, standard.Source{File: s.config, Heartbeat: s.heartbeat, SplitBrain: s.splitBrain != ""}, o)
+	out, err := cf.propose(ctx, standard.Source{File: s.ConfigFile, Heartbeat: s.HeartbeatDir, SplitBrain: s.splitBrain != ""}, o)
 	logWarnings(cf.log, out.Warnings)
 
 	r := out.OrderResult
 	switch {
 	case err != nil:
-		cf.file.refused(ctx, err.Error())
+		cf.file.MarkRefused(ctx, err.Error())
 	case len(out.Mistakes) > 0:
 		r.Text += "\n" + out.Mistakes.Error()
-		if base != "" && base != cf.view.inForce.Load().digest {
+		if base != "" && base != cf.view.active.Load().digest {
 			r.Text += "\nthe file also lacks what has changed since it was edited, such as a node that has joined: haven configure restore, and edit it again"
 		}
-		cf.file.refused(ctx, firstMistake(out.Mistakes))
+		cf.file.MarkRefused(ctx, FirstError(out.Mistakes))
 	case r.Code != api.CodeOK:
-		cf.file.refused(ctx, r.Text)
+		cf.file.MarkRefused(ctx, r.Text)
 	default:
-		cf.file.accepted(ctx, out.Digest)
+		cf.file.MarkAccepted(ctx, out.Digest)
 		r = cf.describeReload(r, out.Digest)
 	}
 	return control.Reloaded{OrderResult: r, Warnings: out.Warnings}, err
@@ -124,7 +124,7 @@ func (cf *configurator) describeReload(r api.OrderResult, digest string) api.Ord
 	}
 	if src, err := cf.settings.load(); err != nil {
 		r.Text += "; but: " + err.Error()
-	} else if changed := src.atStart(&cf.startConfig); len(changed) > 0 {
+	} else if changed := src.SettingsNeedingRestart(&cf.startConfig); len(changed) > 0 {
 		r.Text += "; restart havend on this node to apply these settings: " + strings.Join(changed, ", ")
 	}
 	return r
@@ -134,7 +134,7 @@ func (cf *configurator) describeReload(r api.OrderResult, digest string) api.Ord
 // so that an invalid one never leaves this node, and completes o with them. Files without a Text
 // are this node's own.
 func (cf *configurator) propose(ctx context.Context, files standard.Source, o api.Order) (control.Applied, error) {
-	in := cf.view.inForce.Load()
+	in := cf.view.active.Load()
 	out := control.Applied{DryRun: o.DryRun, Base: o.Base}
 	r, err := cf.read(ctx, files)
 	if r != nil {
@@ -150,12 +150,12 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	case r.Node == "":
 		return refusal(api.CodeError, "this node, %s, is not among the nodes in %s: to remove a node, apply the file on a node that stays; "+
 			"to rename it: haven leave, then haven join under the new name",
-			cf.source.Node, r.Loaded.Source.Files[0]), nil
+			cf.self.node, r.Loaded.Source.Files[0]), nil
 	}
 	for _, p := range r.Lacks {
 		out.Lacks = append(out.Lacks, api.Lack{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
 	}
-	out.Digest = ownDigest(r.Loaded, r.Node)
+	out.Digest = DigestFor(r.Loaded, r.Node)
 	if out.Digest != in.digest {
 		out.Diff = haventoml.Diff(&in.config, &r.Loaded.Cluster)
 	}
@@ -165,7 +165,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	o.Config = &r.Loaded.Cluster
 	o.Digest = r.Loaded.Digest
 	o.Source = r.Loaded.Source.Text
-	missing, lacks := cf.inspect(ctx, &in.config, o.Config, out.Diff, o.DryRun)
+	missing, unmet := cf.inspect(ctx, &in.config, o.Config, out.Diff, o.DryRun)
 	if missing != "" {
 		out.Code = api.CodeBadConfig
 		out.Text = missing + ", and would be cut off at its next start: nothing has been changed; " +
@@ -173,7 +173,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 		return out, nil
 	}
 	if o.DryRun {
-		o.Lacks = append(lacks, out.Lacks...)
+		o.Lacks = append(unmet, out.Lacks...)
 		// The order does not get these: the core would treat them as a problem of this node only.
 		for _, x := range cf.manager.Duplicates(ctx, &in.config, o.Config) {
 			if _, known := in.config.Group(x.Group); !known {
@@ -195,17 +195,17 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	out.OrderResult, err = cf.orders.submit(ctx, o.ID, ev)
 	out.Changed = err == nil && out.Code == api.CodeOK && !out.Unchanged
 	if out.InForce {
-		cf.file.await(ctx) // a script may read the file next
+		cf.file.Sync(ctx) // a script may read the file next
 	}
 	return out, err
 }
 
 // read loads a configuration with all checks that this machine can make.
 func (cf *configurator) read(ctx context.Context, files standard.Source) (*standard.Reading, error) {
-	files.Node = cf.source.Node
+	files.Node = cf.self.node
 	files.RunDir = cf.settings.runDir
 	files.Programs = resources.Programs{Purpose: "meta-data"}
-	files.Check = withFencing(ctx)
+	files.Check = fencingValidator(ctx)
 	return files.Read()
 }
 
@@ -214,13 +214,13 @@ const onlyStale = "stale"
 
 // Restore puts the configuration in force back into a node's file.
 func (cf *configurator) Restore(ctx context.Context, node string) (api.OrderResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, replyTime)
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
 	var r rpc.Reply
 	var err error
-	if node == "" || node == cf.source.Node {
+	if node == "" || node == cf.self.node {
 		r = cf.handleRestore(ctx, rpc.Request{})
-	} else if _, ok := cf.view.inForce.Load().config.Node(node); ok {
+	} else if _, ok := cf.view.active.Load().config.Node(node); ok {
 		r, err = cf.peers.call(ctx, node, methodRestore, "")
 	} else {
 		err = control.NotFound("there is no node %q", node)
@@ -236,9 +236,9 @@ func (cf *configurator) handleRestore(ctx context.Context, r rpc.Request) rpc.Re
 	}
 	old, err := cf.file.restore(ctx)
 	if err != nil {
-		return rpc.Reply{Code: int(api.CodeError), Text: fmt.Sprintf("the file on %s is not restored: %v", cf.source.Node, err)}
+		return rpc.Reply{Code: int(api.CodeError), Text: fmt.Sprintf("the file on %s is not restored: %v", cf.self.node, err)}
 	}
-	text := "the file on " + cf.source.Node + " is the configuration in force"
+	text := "the file on " + cf.self.node + " is the configuration in force"
 	if old != "" {
 		text += "; what it had is kept as " + old
 	}
@@ -247,17 +247,17 @@ func (cf *configurator) handleRestore(ctx context.Context, r rpc.Request) rpc.Re
 
 // Configuration returns the configuration in force, and the one in this node's file.
 func (cf *configurator) Configuration(context.Context) (control.Configuration, error) {
-	f := cf.view.inForce.Load()
-	c := control.Configuration{InForce: f.config, Digest: f.digest, Source: cf.settings.config}
-	in := cf.file.inForce()
+	f := cf.view.active.Load()
+	c := control.Configuration{InForce: f.config, Digest: f.digest, Source: cf.settings.ConfigFile}
+	in := cf.file.Active()
 	if in.Public {
 		c.Digest = in.Digest
 	}
 	if in.Digest == c.Digest {
 		c.Text = in.Text
 	}
-	if cf.settings.heartbeat != "" {
-		c.Source = cf.settings.heartbeat
+	if cf.settings.HeartbeatDir != "" {
+		c.Source = cf.settings.HeartbeatDir
 		c.Heartbeat = true
 	}
 
@@ -267,7 +267,7 @@ func (cf *configurator) Configuration(context.Context) (control.Configuration, e
 		return c, nil //nolint:nilerr // a broken file is part of the answer
 	}
 	c.File = &src.Loaded.Cluster
-	if ownDigest(src.Loaded, cf.source.Node) == c.Digest {
+	if DigestFor(src.Loaded, cf.self.node) == c.Digest {
 		c.File = &f.config // includes the defaults filled in when it was applied
 	}
 	return c, nil
@@ -277,7 +277,7 @@ func (cf *configurator) reloadOnSignal() {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 
-	notify(sd.SdNotifyReloading)
+	Send(sd.SdNotifyReloading)
 	r, err := cf.Reload(ctx, "SIGHUP", false)
 	switch {
 	case err != nil:
@@ -287,5 +287,5 @@ func (cf *configurator) reloadOnSignal() {
 	default:
 		cf.log.Info("reload: " + r.Text)
 	}
-	notify(sd.SdNotifyReady)
+	Send(sd.SdNotifyReady)
 }

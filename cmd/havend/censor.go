@@ -15,32 +15,32 @@ import (
 	"haven/internal/process"
 )
 
-// censor sanitizes the output of programs and servers where it enters the daemon's state or its log.
+// Censor sanitizes the output of programs and servers where it enters the daemon's state or its log.
 // So the status, the history, the alerts and the other nodes never get a password or a terminal escape
 // sequence. The zero value is ready to use, and it is safe for concurrent use.
-type censor struct {
-	known atomic.Pointer[func(string) string] // hides the passwords of the configuration in force
+type Censor struct {
+	hide atomic.Pointer[func(string) string] // hides the passwords of the configuration in force
 }
 
 // Configure sets the configuration whose passwords are hidden. It reads password files, and so may block.
-func (c *censor) Configure(cfg *config.Cluster) {
+func (c *Censor) Configure(cfg *config.Cluster) {
 	hide := redact.Censor(cfg)
-	c.known.Store(&hide)
+	c.hide.Store(&hide)
 }
 
 // Wrap returns a log handler that sanitizes records before it passes them to h.
-func (c *censor) Wrap(h slog.Handler) slog.Handler { return censoredLog{h, c} }
+func (c *Censor) Wrap(h slog.Handler) slog.Handler { return censoredLog{h, c} }
 
 // maxReason is the length in bytes of the longest text that is kept. Reasons go into heartbeats and the log.
 const maxReason = 2000
 
 // clean returns a text without passwords, in one printable line of limited length. It never blocks.
-func (c *censor) clean(text string) string {
+func (c *Censor) clean(text string) string {
 	if text == "" {
 		return ""
 	}
 	hide := redact.HidePasswords
-	if known := c.known.Load(); known != nil {
+	if known := c.hide.Load(); known != nil {
 		hide = *known
 	}
 	text = hide(process.Printable(text))
@@ -50,33 +50,33 @@ func (c *censor) clean(text string) string {
 	return text
 }
 
-// followSecrets tells the censor the passwords of the configuration in force. It reads their files again
+// watchSecrets tells the censor the passwords of the configuration in force. It reads their files again
 // every minute, because they may change without a reload.
-func (d *daemon) followSecrets(ctx context.Context) {
-	again := time.NewTicker(time.Minute)
-	defer again.Stop()
+func (d *daemon) watchSecrets(ctx context.Context) {
+	refresh := time.NewTicker(time.Minute)
+	defer refresh.Stop()
 	var seen *config.Cluster
 	for ctx.Err() == nil {
 		changed := d.view.Changed()
 		if c, _ := d.view.Config(); c != seen {
 			seen = c
 			d.censor.Configure(c)
-			again.Stop()
+			refresh.Stop()
 			if redact.HasSecretFiles(c) {
-				again.Reset(time.Minute)
+				refresh.Reset(time.Minute)
 			}
 		}
 		select {
 		case <-changed:
-		case <-again.C:
+		case <-refresh.C:
 			seen = nil
 		case <-ctx.Done():
 		}
 	}
 }
 
-// event cleans the events that quote a program or a server.
-func (c *censor) event(ev protocol.Event) protocol.Event {
+// CleanEvent cleans the events that quote a program or a server.
+func (c *Censor) CleanEvent(ev protocol.Event) protocol.Event {
 	switch e := ev.(type) {
 	case protocol.Result:
 		e.Reason = c.clean(e.Reason)
@@ -104,8 +104,8 @@ func (c *censor) event(ev protocol.Event) protocol.Event {
 	return ev
 }
 
-// directors cleans the answers of real servers, in place.
-func (c *censor) directors(all []status.Director) []status.Director {
+// CleanDirectors cleans the answers of real servers, in place.
+func (c *Censor) CleanDirectors(all []status.Director) []status.Director {
 	for i := range all {
 		all[i].Trouble = c.clean(all[i].Trouble)
 		for _, v := range all[i].Services {
@@ -121,7 +121,7 @@ func (c *censor) directors(all []status.Director) []status.Director {
 // traces are left unchanged.
 type censoredLog struct {
 	slog.Handler
-	censor *censor
+	censor *Censor
 }
 
 func (h censoredLog) Handle(ctx context.Context, r slog.Record) error {

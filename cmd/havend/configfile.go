@@ -24,9 +24,9 @@ import (
 	"haven/internal/process"
 )
 
-// fileInterval is how often the file is compared with the configuration in force, and a failed
+// pollInterval is how often the file is compared with the configuration in force, and a failed
 // write is retried.
-const fileInterval = time.Second
+const pollInterval = time.Second
 
 // diskTimeout is how long a caller waits for the goroutine that accesses the disk.
 const diskTimeout = 3 * time.Second
@@ -39,22 +39,22 @@ type Options struct {
 	StateDir           string
 }
 
-// configFile keeps this node's file in sync with the configuration in force, and reports what is really on
+// File keeps this node's file in sync with the configuration in force, and reports what is really on
 // the disk. Only Run accesses the disk, so a disk that hangs blocks nothing else. It is safe for concurrent use.
-type configFile struct {
+type File struct {
 	options Options
 	node    string
 	log     *slog.Logger
 	report  func(api.FileStatus) // called after each change of status; must not block
 
 	configured atomic.Pointer[protocol.Configured]
-	found      atomic.Pointer[api.FileStatus]
+	lastStatus atomic.Pointer[api.FileStatus]
 	wake       chan struct{}
 	calls      chan func()
 
 	// Only Run uses the remaining fields.
-	followed string // the digest that was in force at the last check
-	due      bool   // a missing or outdated file is to be replaced, whatever the cause
+	lastActive string // the digest that was in force at the last check
+	replaceDue bool   // a missing or outdated file is to be replaced, whatever the cause
 	// origin is the digest that the file had when it was last in force: the base of an edit. It
 	// is kept in the state directory, because the edit may be reloaded after a reboot.
 	origin  string
@@ -65,9 +65,9 @@ type configFile struct {
 	refusal string // why a reload of that content was refused
 }
 
-// newConfigFile returns the file of a node. report is called after each change of status, and must not block.
-func newConfigFile(o Options, node string, log *slog.Logger, report func(api.FileStatus)) *configFile {
-	f := &configFile{
+// New returns the file of a node. report is called after each change of status, and must not block.
+func New(o Options, node string, log *slog.Logger, report func(api.FileStatus)) *File {
+	f := &File{
 		options: o,
 		node:    node,
 		log:     log,
@@ -76,12 +76,12 @@ func newConfigFile(o Options, node string, log *slog.Logger, report func(api.Fil
 		calls:   make(chan func()),
 	}
 	f.configured.Store(new(protocol.Configured))
-	f.found.Store(new(api.FileStatus))
+	f.lastStatus.Store(new(api.FileStatus))
 	return f
 }
 
-// follow sets the configuration in force. It does not block.
-func (f *configFile) follow(c protocol.Configured) {
+// SetActive sets the configuration in force. It does not block.
+func (f *File) SetActive(c protocol.Configured) {
 	if c.Public {
 		c.Text = haventoml.WitnessFile(c.PublicConfig)
 	}
@@ -92,21 +92,21 @@ func (f *configFile) follow(c protocol.Configured) {
 	}
 }
 
-// inForce returns the configuration in force. It is zero while there is no cluster.
-func (f *configFile) inForce() protocol.Configured { return *f.configured.Load() }
+// Active returns the configuration in force. It is zero while there is no cluster.
+func (f *File) Active() protocol.Configured { return *f.configured.Load() }
 
 // status returns the result of the last check.
-func (f *configFile) status() api.FileStatus { return *f.found.Load() }
+func (f *File) status() api.FileStatus { return *f.lastStatus.Load() }
 
 // run checks the file until ctx ends.
-func (f *configFile) run(ctx context.Context) {
+func (f *File) run(ctx context.Context) {
 	b, _ := os.ReadFile(f.originFile()) // if it is lost, the file counts as unedited
 	f.origin = string(b)
 	f.check()
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-		case <-time.After(process.UntilTick(fileInterval)):
+		case <-time.After(process.UntilTick(pollInterval)):
 		case <-f.wake:
 		case call := <-f.calls:
 			call()
@@ -116,7 +116,7 @@ func (f *configFile) run(ctx context.Context) {
 }
 
 // do calls step on the goroutine of Run, between two checks. It waits at most diskTimeout.
-func (f *configFile) do(ctx context.Context, step func()) error {
+func (f *File) do(ctx context.Context, step func()) error {
 	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
 	defer cancel()
 
@@ -139,14 +139,14 @@ func (f *configFile) do(ctx context.Context, step func()) error {
 	}
 }
 
-// await waits for a check. Like the next three methods it ignores a timeout: the status shows the outcome.
-func (f *configFile) await(ctx context.Context) { _ = f.do(ctx, func() {}) }
+// Sync waits for a check. Like the next three methods it ignores a timeout: the status shows the outcome.
+func (f *File) Sync(ctx context.Context) { _ = f.do(ctx, func() {}) }
 
 // repair replaces the file if it is missing or an earlier configuration.
-func (f *configFile) repair(ctx context.Context) { _ = f.do(ctx, func() { f.due = true }) }
+func (f *File) repair(ctx context.Context) { _ = f.do(ctx, func() { f.replaceDue = true }) }
 
-// accepted records that the cluster has accepted the file with this digest.
-func (f *configFile) accepted(ctx context.Context, digest string) {
+// MarkAccepted records that the cluster has accepted the file with this digest.
+func (f *File) MarkAccepted(ctx context.Context, digest string) {
 	_ = f.do(ctx, func() {
 		f.setOrigin(digest)
 		f.refusal = ""
@@ -154,13 +154,13 @@ func (f *configFile) accepted(ctx context.Context, digest string) {
 	})
 }
 
-// refused records why a reload has failed. The status shows that until the file changes.
-func (f *configFile) refused(ctx context.Context, why string) {
-	_ = f.do(ctx, func() { f.refusal = why })
+// MarkRefused records why a reload has failed. The status shows that until the file changes.
+func (f *File) MarkRefused(ctx context.Context, reason string) {
+	_ = f.do(ctx, func() { f.refusal = reason })
 }
 
 // base returns the digest of the configuration that the file is, or is an edit of.
-func (f *configFile) base(ctx context.Context) (string, error) {
+func (f *File) base(ctx context.Context) (string, error) {
 	var origin string
 	if err := f.do(ctx, func() { origin = f.origin }); err != nil {
 		return "", err
@@ -169,16 +169,16 @@ func (f *configFile) base(ctx context.Context) (string, error) {
 }
 
 // restore replaces the file unconditionally. It returns the path of the backup, if it has made one.
-func (f *configFile) restore(ctx context.Context) (string, error) {
+func (f *File) restore(ctx context.Context) (string, error) {
 	var old string
 	var failed error
 	err := f.do(ctx, func() {
-		switch in := f.inForce(); {
+		switch in := f.Active(); {
 		case in.Digest == "":
 			failed = errors.New("there is no cluster yet, and so no configuration in force")
 		case f.digest == in.Digest && (!in.Public || f.content == in.Text):
 			// The file is up to date.
-		case f.byHand(in):
+		case f.isManual(in):
 			failed = errors.New("heartbeat's files are not stored in the cluster: copy them from another node")
 		default:
 			old, failed = f.write(in)
@@ -192,30 +192,30 @@ func (f *configFile) restore(ctx context.Context) (string, error) {
 }
 
 // check reads the file, replaces it if it is stale, and reports its state.
-func (f *configFile) check() {
-	in := f.inForce()
-	if f.followed != "" && f.followed != in.Digest {
-		f.due = true
+func (f *File) check() {
+	in := f.Active()
+	if f.lastActive != "" && f.lastActive != in.Digest {
+		f.replaceDue = true
 	}
-	f.followed = in.Digest
+	f.lastActive = in.Digest
 	s := f.compare(in)
 
 	discard := f.discard && s.State != ""
-	f.due = (f.isStale(s.State) || discard) && !f.byHand(in)
-	if f.due {
+	f.replaceDue = (f.isStale(s.State) || discard) && !f.isManual(in)
+	if f.replaceDue {
 		if _, err := f.write(in); err != nil {
 			s = api.FileStatus{State: api.FileUnwritten, Reason: rootCause(err).Error()}
 		} else {
 			s = f.compare(in)
-			f.due = false
+			f.replaceDue = false
 		}
 	}
 
 	if s.State != "" {
 		s.Path = f.path()
-		s.ByHand = f.byHand(in)
-		s.Reason = brief(s.Reason)
-		s.Refused = brief(f.refusal)
+		s.ByHand = f.isManual(in)
+		s.Reason = shorten(s.Reason)
+		s.Refused = shorten(f.refusal)
 	}
 	if s == f.status() {
 		return
@@ -223,24 +223,24 @@ func (f *configFile) check() {
 	if s.State == api.FileUnwritten {
 		f.log.Error("the configuration in force cannot be written to this node's file; trying again every second", "file", s.Path, "error", s.Reason)
 	}
-	f.found.Store(&s)
+	f.lastStatus.Store(&s)
 	f.report(s)
 }
 
 // isStale reports whether a file in this state may be replaced. An operator's work is never overwritten:
 // neither an edit, nor an earlier file that has just been put back in order to be reloaded.
-func (f *configFile) isStale(state api.FileState) bool {
+func (f *File) isStale(state api.FileState) bool {
 	switch state {
 	case api.FileEarlier:
-		return f.due || f.digest == f.origin
+		return f.replaceDue || f.digest == f.origin
 	case api.FileMissing:
-		return f.due
+		return f.replaceDue
 	}
 	return false
 }
 
 // compare reads the file, and returns its State and Reason.
-func (f *configFile) compare(in protocol.Configured) api.FileStatus {
+func (f *File) compare(in protocol.Configured) api.FileStatus {
 	err := f.read()
 	if err == nil && (f.digest == in.Digest || f.origin == "") {
 		f.setOrigin(f.digest)
@@ -249,7 +249,7 @@ func (f *configFile) compare(in protocol.Configured) api.FileStatus {
 	case errors.Is(err, fs.ErrNotExist) && f.options.HeartbeatDir == "":
 		return api.FileStatus{State: api.FileMissing}
 	case err != nil:
-		return api.FileStatus{State: api.FileBroken, Reason: firstMistake(err)}
+		return api.FileStatus{State: api.FileBroken, Reason: FirstError(err)}
 	case f.digest == in.Digest, f.digest == in.Pending, in.Digest == "" && f.digest == f.origin:
 		return api.FileStatus{}
 	case slices.Contains(in.Earlier, f.digest), in.Public && f.digest == f.origin:
@@ -259,7 +259,7 @@ func (f *configFile) compare(in protocol.Configured) api.FileStatus {
 }
 
 // read sets content and digest. It reads and parses a valid file only once.
-func (f *configFile) read() error {
+func (f *File) read() error {
 	s := f.options
 	if s.HeartbeatDir == "" {
 		unchanged := f.stamp.unchanged(s.Path)
@@ -299,22 +299,22 @@ func (f *configFile) read() error {
 		l, err = heartbeat.Load(s.HeartbeatDir, heartbeat.Options{Node: f.node, SplitBrainAccepted: s.SplitBrainAccepted})
 	}
 	if err == nil {
-		f.digest = ownDigest(l, f.node)
+		f.digest = DigestFor(l, f.node)
 	}
 	return err
 }
 
-// ownDigest returns the digest of the part of a file that applies to a node. On a witness that is the public part.
-func ownDigest(l *haventoml.Loaded, node string) string {
+// DigestFor returns the digest of the part of a file that applies to a node. On a witness that is the public part.
+func DigestFor(l *haventoml.Loaded, node string) string {
 	if l.Cluster.IsWitness(node) {
 		return l.Cluster.Public().Digest()
 	}
 	return l.Digest
 }
 
-// privateOnWitness warns of a witness that has been given more than the public part of the configuration.
-func (f *configFile) privateOnWitness() (found []config.Problem) {
-	if !f.inForce().Public {
+// CheckWitnessSecrets warns of a witness that has been given more than the public part of the configuration.
+func (f *File) CheckWitnessSecrets() (found []config.Problem) {
+	if !f.Active().Public {
 		return nil
 	}
 	for _, path := range []string{f.options.Path, f.options.Path + ".old"} {
@@ -328,7 +328,7 @@ func (f *configFile) privateOnWitness() (found []config.Problem) {
 	return found
 }
 
-func (f *configFile) write(in protocol.Configured) (old string, err error) {
+func (f *File) write(in protocol.Configured) (old string, err error) {
 	old, err = replaceConfig(f.options.Path, in.Text)
 	if err == nil {
 		f.setOrigin(in.Digest)
@@ -337,7 +337,7 @@ func (f *configFile) write(in protocol.Configured) (old string, err error) {
 	return old, err
 }
 
-func (f *configFile) setOrigin(digest string) {
+func (f *File) setOrigin(digest string) {
 	if f.origin != digest {
 		f.origin = digest
 		// If an older digest stays on the disk, a reload after the next start is refused at worst.
@@ -345,20 +345,20 @@ func (f *configFile) setOrigin(digest string) {
 	}
 }
 
-func (f *configFile) originFile() string { return filepath.Join(f.options.StateDir, "file-origin") }
+func (f *File) originFile() string { return filepath.Join(f.options.StateDir, "file-origin") }
 
-func (f *configFile) path() string { return cmp.Or(f.options.HeartbeatDir, f.options.Path) }
+func (f *File) path() string { return cmp.Or(f.options.HeartbeatDir, f.options.Path) }
 
-// byHand reports whether only an operator can update the file, because the cluster does not store its text.
-func (f *configFile) byHand(in protocol.Configured) bool {
+// isManual reports whether only an operator can update the file, because the cluster does not store its text.
+func (f *File) isManual(in protocol.Configured) bool {
 	return f.options.HeartbeatDir != "" || in.Text == ""
 }
 
-// firstMistake describes a load error in one line, without an excerpt: that may hold a password.
-func firstMistake(err error) string {
-	var mistakes config.Problems
-	if errors.As(err, &mistakes) && len(mistakes) > 0 {
-		return fmt.Sprintf("%s:%d: %s", mistakes[0].File, mistakes[0].Line, mistakes[0].What)
+// FirstError describes a load error in one line, without an excerpt: that may hold a password.
+func FirstError(err error) string {
+	var problems config.Problems
+	if errors.As(err, &problems) && len(problems) > 0 {
+		return fmt.Sprintf("%s:%d: %s", problems[0].File, problems[0].Line, problems[0].What)
 	}
 	return err.Error()
 }
@@ -371,9 +371,9 @@ func rootCause(err error) error {
 	return err
 }
 
-// brief shortens a text to one short line, because it is sent with every heartbeat. It also hides
+// shorten shortens a text to one short line, because it is sent with every heartbeat. It also hides
 // passwords: an error may quote the file.
-func brief(text string) string {
+func shorten(text string) string {
 	const limit = 300
 	text, _, _ = strings.Cut(redact.HidePasswords(text), "\n")
 	if len(text) > limit {

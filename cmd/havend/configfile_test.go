@@ -24,21 +24,21 @@ const (
 func TestFileStatusHasNoPassword(t *testing.T) {
 	k := newKeptFile(t)
 	k.put(fileOther)
-	k.refused(t.Context(), "cannot use mysql::password=CANARY")
+	k.MarkRefused(t.Context(), "cannot use mysql::password=CANARY")
 	if got, want := k.status().Refused, "cannot use mysql::password=REMOVED"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// keptFile is a configFile that runs, with fileOne in force and on the disk.
+// keptFile is a File that runs, with fileOne in force and on the disk.
 type keptFile struct {
-	*configFile
+	*File
 	t    *testing.T
 	stop func()
 }
 
 func newKeptFile(t *testing.T) *keptFile {
-	k := &keptFile{t: t, configFile: &configFile{options: Options{Path: filepath.Join(t.TempDir(), "haven.toml"), StateDir: t.TempDir()}}}
+	k := &keptFile{t: t, File: &File{options: Options{Path: filepath.Join(t.TempDir(), "haven.toml"), StateDir: t.TempDir()}}}
 	k.put(fileOne)
 	k.start(fileOne)
 	return k
@@ -49,10 +49,10 @@ func (k *keptFile) start(texts ...string) {
 	if k.stop != nil {
 		k.stop()
 	}
-	k.configFile = newConfigFile(k.options, "n1", slog.New(slog.DiscardHandler), func(api.FileStatus) {})
+	k.File = New(k.options, "n1", slog.New(slog.DiscardHandler), func(api.FileStatus) {})
 	ctx, cancel := context.WithCancel(k.t.Context())
 	var running sync.WaitGroup
-	file := k.configFile
+	file := k.File
 	running.Go(func() { file.run(ctx) })
 	k.stop = func() { cancel(); running.Wait() }
 	k.t.Cleanup(k.stop)
@@ -72,8 +72,8 @@ func (k *keptFile) apply(texts ...string) {
 	for _, text := range texts[1:] {
 		c.Earlier = append(c.Earlier, k.digestOf(text))
 	}
-	k.follow(c)
-	k.await(k.t.Context())
+	k.SetActive(c)
+	k.Sync(k.t.Context())
 }
 
 // put changes the file as an operator does; an empty text removes it.
@@ -82,7 +82,7 @@ func (k *keptFile) put(text string) {
 	if text == "" {
 		err = os.Remove(k.options.Path)
 	} else {
-		err = writeWhole(k.options.Path, text, nil)
+		err = writeAtomic(k.options.Path, text, nil)
 	}
 	if err != nil {
 		k.t.Fatal(err)
@@ -91,7 +91,7 @@ func (k *keptFile) put(text string) {
 
 func (k *keptFile) want(text string, state api.FileState) {
 	k.t.Helper()
-	k.await(k.t.Context())
+	k.Sync(k.t.Context())
 	if b, _ := os.ReadFile(k.options.Path); string(b) != text || k.status().State != state {
 		k.t.Fatalf("the file has %q and is %+v, want %q and %q", b, k.status(), text, state)
 	}
@@ -149,7 +149,7 @@ func TestBaseOfAnEdit(t *testing.T) {
 	if base, err := k.base(t.Context()); err != nil || base != k.digestOf(fileOne) {
 		t.Errorf("the base is %q, %v", base, err)
 	}
-	k.refused(t.Context(), "no")
+	k.MarkRefused(t.Context(), "no")
 	if k.status().Refused != "no" {
 		t.Errorf("a refusal is not shown: %+v", k.status())
 	}

@@ -37,40 +37,40 @@ import (
 // daemon holds the core and the parts around it. One goroutine steps the core; slow work runs
 // elsewhere and returns its result as an event.
 type daemon struct {
-	settings    *settings
-	source      *source
+	settings    *Settings
+	self        *identity
 	unit        string         // see Status.Unit
 	boot        string         // the kernel's boot ID
 	start       string         // see startID
 	startConfig config.Cluster // the configuration that the parts were started with
 	fromStore   bool           // it has started without reading its file
 	log         *slog.Logger
-	censor      *censor
+	censor      *Censor
 
 	// The core, and its input and output.
-	core        *cluster.Core
-	eventLoop   *eventLoop
-	loopHistory loopHistory
-	inbox       *queue[protocol.Event]
-	receiver    *receiver
-	orders      *orderQueue
-	view        *view
-	stores      *queue[protocol.Store]
-	hooks       *queue[protocol.Effect]
-	leases      chan clock.Instant
-	failed      chan error // fatal errors of the parts
+	core      *cluster.Core
+	eventLoop *eventLoop
+	loopStats loopStats
+	inbox     *queue[protocol.Event]
+	receiver  *receiver
+	orders    *orderQueue
+	view      *view
+	stores    *queue[protocol.Store]
+	hooks     *queue[protocol.Effect]
+	leases    chan clock.Instant
+	failed    chan error // fatal errors of the parts
 
 	// These execute the core's effects, or observe for it.
-	members   *membership.Membership
-	manager   *resources.Manager
-	store     *store.Store
-	guard     *watchdog.Guard
-	pinger    *uplink.Monitor
-	fencer    *fencing.Fencer          // nil until the parts may run programs
-	orphans   func(group string) error // waits for the end of the previous daemon's operations
-	file      *configFile
-	directors *directorSet
-	databases *database.Agent
+	members      *membership.Membership
+	manager      *resources.Manager
+	store        *store.Store
+	guard        *watchdog.Guard
+	pinger       *uplink.Monitor
+	fencer       *fencing.Fencer          // nil until the parts may run programs
+	awaitOrphans func(group string) error // waits for the end of the previous daemon's operations
+	file         *File
+	directors    *directorSet
+	databases    *database.Agent
 
 	// These serve operators and other daemons.
 	peers        *peerClient
@@ -81,13 +81,13 @@ type daemon struct {
 	reporter     *reporter
 	machine      machineWatch
 	report       func() control.Report // what `haven status` gets
-	scrapes      *server.Port
-	page         *server.Port
+	metricsPort  *server.Port
+	pagePort     *server.Port
 }
 
 // Run runs the daemon until it has left the cluster after SIGTERM or SIGINT, ctx ends, or a fatal error occurs.
 // SIGHUP reloads the configuration. A restart is useless after a startup.PermanentError or config.Problems.
-func Run(ctx context.Context, s *settings, log *slog.Logger) error {
+func Run(ctx context.Context, s *Settings, log *slog.Logger) error {
 	d, err := newDaemon(s, log)
 	if err != nil {
 		return err
@@ -100,11 +100,11 @@ func Run(ctx context.Context, s *settings, log *slog.Logger) error {
 }
 
 // newDaemon opens the store and creates the core, so that errors show before anything starts.
-func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
+func newDaemon(s *Settings, log *slog.Logger) (d *daemon, err error) {
 	d = &daemon{
 		settings: s,
-		unit:     s.instance.OwnUnit(),
-		censor:   new(censor),
+		unit:     s.Instance.OwnUnit(),
+		censor:   new(Censor),
 		inbox:    newQueue[protocol.Event](),
 		stores:   newQueue[protocol.Store](),
 		hooks:    newQueue[protocol.Effect](),
@@ -114,7 +114,7 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	log = slog.New(d.censor.Wrap(log.Handler()))
 	d.log = log
 
-	if err := s.wasRemoved(); err != nil {
+	if err := s.CheckRemoved(); err != nil {
 		return nil, err
 	}
 	d.boot, err = sysclock.BootID()
@@ -128,11 +128,11 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 		Mark: filepath.Join(s.runDir, "watchdog"), Boot: d.boot, Deliver: d.inbox.put, Now: sysclock.Now, Log: log,
 	})
 	lease := store.ReadLease(d.leaseFile(), d.boot)
-	if err := s.await(d.log, func() error { return d.begin(lease) }); err != nil {
+	if err := s.Retry(d.log, func() error { return d.initCore(lease) }); err != nil {
 		return nil, err
 	}
 
-	src := d.source
+	src := d.self
 	d.makeLoop()
 	d.makeConfigFile()
 	d.directors, err = d.newDirectorSet()
@@ -140,11 +140,11 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 		_ = d.store.Close()
 		return nil, err
 	}
-	d.makeAlerts(src.Node)
+	d.makeAlerts(src.node)
 	d.makeMetrics()
 
 	options := resources.Options{
-		Node: src.Node, Boot: d.boot, Registry: src.Registry, Dir: s.runDir,
+		Node: src.node, Boot: d.boot, Registry: src.registry, Dir: s.runDir,
 		Deliver: d.deliver, Now: sysclock.Now, Log: log, Grace: d.core.Timing().Grace, BeforeAddress: d.directors.Preinstall,
 	}
 	if systemd.Supervised("havend.service") {
@@ -172,30 +172,30 @@ func (d *daemon) historyFile() string { return filepath.Join(d.settings.stateDir
 func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 	if d.startConfig.Realtime {
 		err := realtime.Enable(d.log)
-		if err != nil && !d.source.witness { // a late witness costs nothing while both nodes run
+		if err != nil && !d.self.witness { // a late witness costs nothing while both nodes run
 			d.log.Warn("cannot raise havend's priority: heartbeats may be late on a busy machine", "denied", err.Error())
 		}
 	}
-	end, err := startParts(ctx, d.parts())
+	stop, err := startParts(ctx, d.parts())
 	if err != nil {
 		return err
 	}
-	defer end()
+	defer stop()
 
-	d.keys.keepKeys(d.source.keys.Keys())
+	d.keys.saveForRestart(d.self.keys.Keys())
 	if d.fromStore {
 		go d.readFile(d.core.Digest())
 	}
 	go d.logMachineProblems()
-	d.log.Info("havend is up", "version", version.Number(), "node", d.source.Node, "cluster", d.startConfig.Name, "boot", d.boot)
-	notify(sd.SdNotifyReady + "\nSTATUS=")
-	err = d.eventLoop.loop(ctx, signals)
-	if errors.As(err, new(finalError)) {
-		d.keys.keepKeys(nil) // it was removed
+	d.log.Info("havend is up", "version", version.Number(), "node", d.self.node, "cluster", d.startConfig.Name, "boot", d.boot)
+	Send(sd.SdNotifyReady + "\nSTATUS=")
+	err = d.eventLoop.run(ctx, signals)
+	if errors.As(err, new(PermanentError)) {
+		d.keys.saveForRestart(nil) // it was removed
 	} else if err != nil {
-		d.exits.announceExit(err)
+		d.exits.announce(err)
 	} else if _, unusable := d.settings.readKeys(); unusable == nil {
-		d.keys.keepKeys(nil)
+		d.keys.saveForRestart(nil)
 	}
 	return err
 }

@@ -7,12 +7,12 @@ import (
 )
 
 // testDaemon returns a daemon whose components are connected. It has no core, and none of its parts runs.
-func testDaemon(node string, s *settings) *daemon {
+func testDaemon(node string, s *Settings) *daemon {
 	d := &daemon{
 		settings: s,
-		source:   &source{Node: node},
+		self:     &identity{node: node},
 		log:      slog.New(slog.DiscardHandler),
-		censor:   new(censor),
+		censor:   new(Censor),
 		inbox:    newQueue[protocol.Event](),
 	}
 	d.makeLoop()

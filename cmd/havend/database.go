@@ -16,18 +16,18 @@ import (
 	"haven/resources"
 )
 
-// jobCommand makes havend run one copy or rewind of a database. Only havend itself uses it.
-const jobCommand = "database-job"
+// DatabaseJobCommand makes havend run one copy or rewind of a database. Only havend itself uses it.
+const DatabaseJobCommand = "database-job"
 
 // attachDatabases connects the agent "primary" to this daemon. It starts nothing.
 func (d *daemon) attachDatabases() {
 	program, _ := os.Executable() // without it the start of a job fails, and says so
-	d.databases = standard.Databases(d.source.Registry)
+	d.databases = standard.Databases(d.self.registry)
 	d.databases.Attach(database.Host{
-		StateDir: d.settings.stateDir, Job: []string{program, jobCommand}, Log: d.log,
+		StateDir: d.settings.stateDir, Job: []string{program, DatabaseJobCommand}, Log: d.log,
 		Runner: resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "database"},
 		// A witness, whose key would derive a different secret, has no databases.
-		Secret: func(purpose string) []byte { return d.source.keys.Keys()[0].Derive(purpose) },
+		Secret: func(purpose string) []byte { return d.self.keys.Keys()[0].Derive(purpose) },
 		Reaches: func(address string) bool {
 			return slices.ContainsFunc(d.members.Links(), func(l membership.LinkStatus) bool {
 				return l.Up && l.Remote == address
@@ -69,13 +69,13 @@ func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (contr
 		return control.DatabaseAnswer{}, control.NotFound("%v", err)
 	}
 	return control.DatabaseAnswer{Failure: failure, Server: api.DatabaseServer{
-		Node: d.source.Node, Role: now.Role, Trouble: now.Trouble, Remedy: now.Remedy, Progress: now.Progress, KeptAside: now.KeptAside,
+		Node: d.self.node, Role: now.Role, Trouble: now.Trouble, Remedy: now.Remedy, Progress: now.Progress, KeptAside: now.KeptAside,
 	}}, nil
 }
 
 // runDatabaseJob returns the exit code. SIGTERM ends the job as a power cut would.
 func runDatabaseJob(file string) int {
-	log := slog.New(logHandler(os.Stderr, false))
+	log := slog.New(NewHandler(os.Stderr, false))
 	registry := standard.New(standard.Options{Programs: resources.Programs{Purpose: "database"}})
 	if err := standard.Databases(registry).RunJob(context.Background(), file, log); err != nil {
 		log.Error("the database server has not got the primary's data", "error", err)

@@ -26,43 +26,43 @@ import (
 )
 
 const (
-	diagnoseTime = 15 * time.Second // for the local checks
-	replyTime    = 18 * time.Second // for another node's answer
+	diagnoseTimeout = 15 * time.Second // for the local checks
+	replyTimeout    = 18 * time.Second // for another node's answer
 )
 
-// loopHistory holds the loop's timing, for the status and the doctor.
-type loopHistory struct {
-	stepped atomic.Int64                 // when the loop last stepped the core, on CLOCK_BOOTTIME
-	started time.Duration                // on CLOCK_BOOTTIME
-	heard   atomic.Int64                 // when the first message arrived, on CLOCK_BOOTTIME
-	pause   atomic.Pointer[doctor.Pause] // the last long stall
+// loopStats holds the loop's timing, for the status and the doctor.
+type loopStats struct {
+	lastStep     atomic.Int64                 // when the loop last stepped the core, on CLOCK_BOOTTIME
+	started      time.Duration                // on CLOCK_BOOTTIME
+	firstContact atomic.Int64                 // when the first message arrived, on CLOCK_BOOTTIME
+	pause        atomic.Pointer[doctor.Pause] // the last long stall
 }
 
-// noteLate records a pause that came close to deadtime.
-func (d *daemon) noteLate(late time.Duration) {
+// recordStall records a pause that came close to deadtime.
+func (d *daemon) recordStall(late time.Duration) {
 	if limit := d.view.deadtime() / 2; limit > 0 && late >= limit {
-		d.loopHistory.pause.Store(&doctor.Pause{Length: late, End: time.Now()})
+		d.loopStats.pause.Store(&doctor.Pause{Length: late, End: time.Now()})
 	}
 }
 
 // Diagnose runs the doctor's checks on all nodes, or on a witness only locally. This node's result comes first.
 func (d *daemon) Diagnose(ctx context.Context, files bool) []control.Diagnosis {
 	others := slices.DeleteFunc(d.Status().Nodes, func(n api.NodeStatus) bool {
-		return n.Name == d.source.Node || d.source.witness
+		return n.Name == d.self.node || d.self.witness
 	})
 	all := make([]control.Diagnosis, 1+len(others))
-	came := make([]int64, len(all))
+	receivedAt := make([]int64, len(all))
 	var wg sync.WaitGroup
 	for i, n := range others {
 		wg.Go(func() {
 			all[i+1] = d.callDiagnose(ctx, n, files)
-			came[i+1] = time.Now().UnixMilli()
+			receivedAt[i+1] = time.Now().UnixMilli()
 		})
 	}
 	all[0] = d.diagnose(ctx, files)
-	came[0] = all[0].Timestamp
+	receivedAt[0] = all[0].Timestamp
 	wg.Wait()
-	doctor.Compare(all, came)
+	doctor.Compare(all, receivedAt)
 	return all
 }
 
@@ -77,7 +77,7 @@ func (d *daemon) callDiagnose(ctx context.Context, n api.NodeStatus, files bool)
 		return unknown("it is %s", n.State)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, replyTime)
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
 	what := ""
 	if files {
@@ -87,7 +87,7 @@ func (d *daemon) callDiagnose(ctx context.Context, n api.NodeStatus, files bool)
 	var e control.Diagnosis
 	switch {
 	case err != nil:
-		return unknown("it has not answered within %v", replyTime)
+		return unknown("it has not answered within %v", replyTimeout)
 	case got.Code != int(api.CodeOK):
 		return unknown("%s", got.Text)
 	}
@@ -95,7 +95,7 @@ func (d *daemon) callDiagnose(ctx context.Context, n api.NodeStatus, files bool)
 		return unknown("its answer cannot be decoded: %v", err)
 	}
 	if n.Witness {
-		return forDisplay(n.Name, e)
+		return sanitizeDiagnosis(n.Name, e)
 	}
 	return e
 }
@@ -111,22 +111,22 @@ func (d *daemon) handleDiagnose(ctx context.Context, r rpc.Request) rpc.Reply {
 
 // diagnose runs the doctor's checks on this machine.
 func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
-	ctx, cancel := context.WithTimeout(ctx, diagnoseTime)
+	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
 	m := doctor.Local(resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "doctor"}, d.settings.stateDir)
 	m.Unit = d.unit
 	m.Daemon = &doctor.Daemon{
-		Started: d.loopHistory.started, FirstContact: time.Duration(d.loopHistory.heard.Load()),
-		Now: sysclock.Now().Boot, Pause: d.loopHistory.pause.Load(),
+		Started: d.loopStats.started, FirstContact: time.Duration(d.loopStats.firstContact.Load()),
+		Now: sysclock.Now().Boot, Pause: d.loopStats.pause.Load(),
 	}
-	m.Cluster = &d.view.inForce.Load().config
-	m.Node = d.source.Node
-	m.Links = slices.DeleteFunc(d.Links(), func(l health.Link) bool { return d.isAwayOnPurpose(l.Peer) })
+	m.Cluster = &d.view.active.Load().config
+	m.Node = d.self.node
+	m.Links = slices.DeleteFunc(d.Links(), func(l health.Link) bool { return d.isExpectedOffline(l.Peer) })
 
 	// What counts is the configuration in force, whatever the file has. Only heartbeat's files are not stored.
-	source := standard.Source{File: d.settings.config, Text: d.file.inForce().Text}
+	source := standard.Source{File: d.settings.ConfigFile, Text: d.file.Active().Text}
 	if source.Text == "" {
-		source.Heartbeat = d.settings.heartbeat
+		source.Heartbeat = d.settings.HeartbeatDir
 		source.SplitBrain = d.settings.splitBrain != ""
 	}
 	r, err := d.configurator.read(ctx, source)
@@ -136,17 +136,17 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	if err != nil {
 		m.AddProblem(err)
 	}
-	m.Problems = append(m.Problems, d.file.privateOnWitness()...)
-	if text, fix := health.ExplainFile(d.source.Node, d.file.status()); text != "" {
+	m.Problems = append(m.Problems, d.file.CheckWitnessSecrets()...)
+	if text, fix := health.ExplainFile(d.self.node, d.file.status()); text != "" {
 		m.Problems = append(m.Problems, config.Problem{What: text, Fix: fix})
 	}
-	m.Problems = append(m.Problems, d.keys.nodeKeyOnWitness()...)
+	m.Problems = append(m.Problems, d.keys.checkWitnessKey()...)
 
-	file := d.settings.config
-	if d.settings.heartbeat != "" {
-		file = filepath.Join(d.settings.heartbeat, "haresources")
+	file := d.settings.ConfigFile
+	if d.settings.HeartbeatDir != "" {
+		file = filepath.Join(d.settings.HeartbeatDir, "haresources")
 	}
-	if err := safefile.Protected(file); errors.Is(err, safefile.ErrUnsafe) && !d.source.witness {
+	if err := safefile.Protected(file); errors.Is(err, safefile.ErrUnsafe) && !d.self.witness {
 		m.Problems = append(m.Problems, config.Problem{What: "whoever can change the configuration is root on every node", Fix: err.Error()})
 	}
 	hasWebhook := slices.ContainsFunc(m.Cluster.Alerts, func(a config.Alert) bool { return a.Webhook != "" })
@@ -158,8 +158,8 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	return doctor.Diagnose(ctx, m, version.Number(), files)
 }
 
-// isAwayOnPurpose reports whether a node was shut down or fenced, so that its links are expected to be down.
-func (d *daemon) isAwayOnPurpose(node string) bool {
+// isExpectedOffline reports whether a node was shut down or fenced, so that its links are expected to be down.
+func (d *daemon) isExpectedOffline(node string) bool {
 	return slices.ContainsFunc(d.Status().Nodes, func(n api.NodeStatus) bool {
 		return n.Name == node && (n.State == api.NodeLeft || n.State == api.NodeFenced)
 	})

@@ -23,7 +23,7 @@ import (
 type directorSet struct {
 	*director.Directors
 	engine      *checks.Engine
-	source      *source
+	self        *identity
 	view        *view
 	reporter    *reporter
 	startConfig *config.Cluster
@@ -36,7 +36,7 @@ type directorSet struct {
 // are configured.
 func (d *daemon) newDirectorSet() (*directorSet, error) {
 	x := &directorSet{
-		source:      d.source,
+		self:        d.self,
 		view:        d.view,
 		reporter:    d.reporter,
 		startConfig: &d.startConfig,
@@ -48,7 +48,7 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 		Log:      d.log,
 		Changed: func(string, checks.Health) {
 			x.Changed()
-			d.view.announceChange()
+			d.view.notifyChange()
 		},
 	})
 
@@ -79,7 +79,7 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 	}
 
 	for _, name := range []string{"ipvs", "ldirectord", config.SyncAgent} {
-		found, err := d.source.Registry.Find(name)
+		found, err := d.self.registry.Find(name)
 		if err != nil {
 			continue
 		}
@@ -104,13 +104,13 @@ func (x *directorSet) run(ctx context.Context) {
 // configureDirectors gives the directors the configuration in force and the operators' orders, until
 // ctx ends. This could block the loop: it searches for files, and needs a lock that is held during writes.
 func (x *directorSet) configureDirectors(ctx context.Context) {
-	var seen *inForce
+	var seen *activeConfig
 	for ctx.Err() == nil {
 		changed := x.view.Changed()
 		s := x.view.status.Load()
-		x.SetFrozen(frozenGroups(s, x.source.Node))
+		x.SetFrozen(frozenGroups(s, x.self.node))
 		x.SetOrders(s.ServerOrders)
-		if f := x.view.inForce.Load(); f != seen {
+		if f := x.view.active.Load(); f != seen {
 			seen = f
 			x.Configure(x.units(&f.config))
 		}
@@ -145,7 +145,7 @@ func runHook(ctx context.Context, dir, boot string, argv []string) error {
 
 // units are the directors that this node may run.
 func (x *directorSet) units(c *config.Cluster) []director.Unit {
-	return director.Units(c, x.source.Node, x.ldirectordFile)
+	return director.Units(c, x.self.node, x.ldirectordFile)
 }
 
 // ldirectordFile returns the path of a resource's ldirectord.cf, or "" if it has none.
@@ -153,7 +153,7 @@ func (x *directorSet) ldirectordFile(group string, r config.Resource) string {
 	if r.Agent != "ldirectord" {
 		return "" // without a search for scripts, which could hang
 	}
-	found, err := x.source.Registry.Find(r.Agent)
+	found, err := x.self.registry.Find(r.Agent)
 	if err != nil {
 		return "" // the start will report the error
 	}
@@ -175,11 +175,11 @@ func (x *directorSet) ldirectordFile(group string, r config.Resource) string {
 // firstInterface returns the interface that has this node's first address.
 func (x *directorSet) firstInterface() (string, error) {
 	c := x.startConfig
-	if f := x.view.inForce.Load(); f != nil {
+	if f := x.view.active.Load(); f != nil {
 		c = &f.config
 	}
-	return director.FirstInterface(c, x.source.Node)
+	return director.FirstInterface(c, x.self.node)
 }
 
 // Directors implements server.Daemon.
-func (d *daemon) Directors() []status.Director { return d.censor.directors(d.directors.Status()) }
+func (d *daemon) Directors() []status.Director { return d.censor.CleanDirectors(d.directors.Status()) }

@@ -37,7 +37,7 @@ func TestUnitOfAFileThatHasGone(t *testing.T) {
 			t.Fatal(err)
 		}
 		return &directorSet{
-			source:    &source{Node: "n1", Registry: standard.New(standard.Options{HeartbeatDir: ha})},
+			self:      &identity{node: "n1", registry: standard.New(standard.Options{HeartbeatDir: ha})},
 			Directors: dirs,
 			files:     map[string]string{},
 		}
@@ -100,7 +100,7 @@ func TestOneMachineWithItsLdirectordFile(t *testing.T) {
 		}
 	}}
 	d := &directorSet{
-		source:   &source{Node: reading.Node, Registry: reading.Registry},
+		self:     &identity{node: reading.Node, registry: reading.Registry},
 		reporter: &reporter{alerts: alerts.New(alerts.Options{})},
 		files:    map[string]string{},
 	}

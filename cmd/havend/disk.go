@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// diskRetry is the retry interval after a failed write.
-	diskRetry = time.Second
-	// diskCheck is the interval between checks of the free disk space.
-	diskCheck = 10 * time.Second
+	// diskRetryInterval is the retry interval after a failed write.
+	diskRetryInterval = time.Second
+	// diskCheckInterval is the interval between checks of the free disk space.
+	diskCheckInterval = 10 * time.Second
 	// diskCloseTimeout is how long shutdown waits for a hung disk.
 	diskCloseTimeout = 3 * time.Second
 )
@@ -27,22 +27,22 @@ const (
 // openStore opens the store. delay is the duration of a commit, measured only if the store belongs
 // to no cluster yet.
 func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err error) {
-	copied := filepath.Join(d.settings.runDir, "store")
+	copyPath := filepath.Join(d.settings.runDir, "store")
 	d.store, _, err = store.Open(d.settings.stateDir)
 	if errors.Is(err, store.ErrInUse) || errors.Is(err, store.ErrNewerFormat) {
 		return stored, 0, err
 	}
 	if err != nil {
 		// The previous daemon's services still run, so this one must not wait for the disk.
-		d.store = store.FromCopy(d.settings.stateDir, copied, d.boot)
+		d.store = store.FromCopy(d.settings.stateDir, copyPath, d.boot)
 		if d.store == nil {
 			return stored, 0, err
 		}
 		d.log.Error("the cluster's log on disk cannot be read: using the copy in memory, and writing it again; check the disk", "error", err)
 	}
 
-	stored, returned, err := d.store.RecoverRollback(copied, d.boot)
-	if returned {
+	stored, rolledBack, err := d.store.RecoverRollback(copyPath, d.boot)
+	if rolledBack {
 		d.log.Warn("the cluster's log on disk was put back to an earlier state, or replaced by another node's, while this machine was running: "+
 			"using the copy in memory", "directory", d.settings.stateDir)
 	}
@@ -62,8 +62,8 @@ func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err e
 	return stored, delay, err
 }
 
-// logDisk executes Store effects and reports the state of the disk to the core.
-type logDisk struct {
+// logWriter executes Store effects and reports the state of the disk to the core.
+type logWriter struct {
 	store interface {
 		Save(protocol.Store) error
 		CheckDisk() (store.DiskSpace, error)
@@ -71,12 +71,12 @@ type logDisk struct {
 	dir      string
 	deliver  func(protocol.Event)
 	reported protocol.DiskState
-	waiting  []uint64 // Stores that are not on the disk yet
+	pending  []uint64 // Stores that are not on the disk yet
 }
 
 // write executes Store effects in order until ctx ends. It retries a failing disk indefinitely,
 // while the core copes without it. It returns only errors that a retry cannot fix.
-func (l *logDisk) write(ctx context.Context, stores *queue[protocol.Store]) error {
+func (l *logWriter) write(ctx context.Context, stores *queue[protocol.Store]) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -84,33 +84,33 @@ func (l *logDisk) write(ctx context.Context, stores *queue[protocol.Store]) erro
 		case <-ctx.Done():
 			return nil
 		case <-timer.C:
-			room, err := l.store.CheckDisk()
-			l.report(err, room)
-			timer.Reset(process.UntilTick(diskCheck))
+			space, err := l.store.CheckDisk()
+			l.report(err, space)
+			timer.Reset(process.UntilTick(diskCheckInterval))
 		case <-stores.ready:
 			for _, s := range stores.take(nil, math.MaxInt) {
 				err := l.store.Save(s)
 				if errors.Is(err, store.ErrNotContiguous) {
 					return fmt.Errorf("write the cluster's log: %w", err)
 				}
-				l.waiting = append(l.waiting, s.Seq)
+				l.pending = append(l.pending, s.Seq)
 				l.report(err, store.DiskSpace{})
 			}
 		}
 		if l.reported.Fault != "" {
-			timer.Reset(diskRetry)
+			timer.Reset(diskRetryInterval)
 		}
 	}
 }
 
 // report delivers the disk's state and the completed Stores to the core.
-func (l *logDisk) report(err error, room store.DiskSpace) {
+func (l *logWriter) report(err error, space store.DiskSpace) {
 	now := protocol.DiskState{Low: l.reported.Low}
 	if err != nil {
 		now.Fault = shortError(l.dir, err)
 	}
-	if room.Size > 0 {
-		now.Low = lowSpace(l.dir, room)
+	if space.Size > 0 {
+		now.Low = lowSpace(l.dir, space)
 	}
 	if now != l.reported {
 		l.reported = now
@@ -119,10 +119,10 @@ func (l *logDisk) report(err error, room store.DiskSpace) {
 	if err != nil {
 		return
 	}
-	for _, seq := range l.waiting {
+	for _, seq := range l.pending {
 		l.deliver(protocol.Saved{Seq: seq})
 	}
-	l.waiting = l.waiting[:0]
+	l.pending = l.pending[:0]
 }
 
 // shortError shortens a write error.
@@ -143,10 +143,10 @@ func lowSpace(dir string, r store.DiskSpace) string {
 	return fmt.Sprintf("%d %% of the file system of %s", 100*r.Free/r.Size, dir)
 }
 
-// startStoring starts the writer of the cluster's log, which closes the store when it ends.
-func (d *daemon) startStoring(ctx context.Context) (func(), error) {
+// startLogWriter starts the writer of the cluster's log, which closes the store when it ends.
+func (d *daemon) startLogWriter(ctx context.Context) (func(), error) {
 	return backgroundWithin(diskCloseTimeout, func(ctx context.Context) {
-		l := &logDisk{store: d.store, dir: d.settings.stateDir, deliver: d.inbox.put}
+		l := &logWriter{store: d.store, dir: d.settings.stateDir, deliver: d.inbox.put}
 		if err := l.write(ctx, d.stores); err != nil {
 			d.fail(err)
 		}
@@ -174,7 +174,7 @@ func (d *daemon) writeLeases(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case until := <-d.leases:
-			if d.source.witness {
+			if d.self.witness {
 				continue // it has no groups to keep, and its run directory may be on a memory card
 			}
 			err := file.Write(until)

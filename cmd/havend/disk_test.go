@@ -39,7 +39,7 @@ func TestUnwritableDisk(t *testing.T) {
 	disk := &failing{broken: fmt.Errorf("write store: %w", syscall.ENOSPC), room: store.DiskSpace{Size: 1 << 40, Free: 1 << 39}}
 	events := make(chan protocol.Event, 20)
 	stores := newQueue[protocol.Store]()
-	l := &logDisk{store: disk, dir: "/var/lib/haven", deliver: func(ev protocol.Event) { events <- ev }}
+	l := &logWriter{store: disk, dir: "/var/lib/haven", deliver: func(ev protocol.Event) { events <- ev }}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- l.write(ctx, stores) }()
@@ -108,9 +108,9 @@ func TestLowSpace(t *testing.T) {
 // can open the store.
 func TestStoreThatCannotBeOpened(t *testing.T) {
 	dir := t.TempDir()
-	s := settings{config: filepath.Join(dir, "haven.toml"), key: filepath.Join(dir, "key"), node: "first", runDir: dir}
+	s := Settings{ConfigFile: filepath.Join(dir, "haven.toml"), key: filepath.Join(dir, "key"), node: "first", runDir: dir}
 	const text = "cluster = \"stored\"\n[nodes]\nfirst = [\"127.0.0.1\"]\n"
-	if err := errors.Join(key.Generate(s.key), os.WriteFile(s.config, []byte(text), 0o600)); err != nil {
+	if err := errors.Join(key.Generate(s.key), os.WriteFile(s.ConfigFile, []byte(text), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	s.stateDir, s.socket = filepath.Join(s.runDir, "new"), filepath.Join(s.runDir, "socket")
@@ -119,7 +119,7 @@ func TestStoreThatCannotBeOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	opened := make(chan error)
-	go func() { opened <- s.await(d.log, func() error { return d.begin(clock.Instant{}) }) }()
+	go func() { opened <- s.Retry(d.log, func() error { return d.initCore(clock.Instant{}) }) }()
 	client := control.Dial(d.settings.socket)
 	defer client.Close()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {

@@ -15,12 +15,12 @@ import (
 // Outdate asks another node's daemon to mark its copy of a DRBD resource as
 // outdated: a fence-peer handler asks for it.
 func (d *daemon) Outdate(ctx context.Context, o control.OutdateRequest) (control.Outdated, error) {
-	cfg := d.view.inForce.Load().config
+	cfg := d.view.active.Load().config
 	n, ok := cfg.Node(o.Node)
 	switch {
 	case !ok || n.Witness: // DRBD would trust the answer of a witness
 		return control.Outdated{}, control.NotFound("there is no node %s", o.Node)
-	case o.Node == d.source.Node:
+	case o.Node == d.self.node:
 		return control.Outdated{}, &control.Error{Code: api.CodeUsage, Text: "a node cannot outdate its own copy through the cluster"}
 	}
 	got, err := d.peers.rpc.Call(ctx, o.Node, methodOutdate, o.Resource)
@@ -35,7 +35,7 @@ func (d *daemon) Outdate(ctx context.Context, o control.OutdateRequest) (control
 
 // handleOutdate handles methodOutdate.
 func (d *daemon) handleOutdate(ctx context.Context, r rpc.Request) rpc.Reply {
-	if _, _, ok := drbd.GroupOf(&d.view.inForce.Load().config, r.Arg); !ok {
+	if _, _, ok := drbd.GroupOf(&d.view.active.Load().config, r.Arg); !ok {
 		return rpc.Reply{Code: drbd.PeerUnknown, Text: fmt.Sprintf("no group of the cluster has the DRBD resource %s", r.Arg)}
 	}
 	k := drbd.Kernel{Runner: resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "drbd"}}

@@ -10,7 +10,7 @@ import (
 // TestFatalErrorIsAnnounced: the exit reason of a peer's daemon is logged once. The status shows it
 // until that node is online again.
 func TestFatalErrorIsAnnounced(t *testing.T) {
-	d := testDaemon("n3", new(settings))
+	d := testDaemon("n3", new(Settings))
 	status := func(state string) *api.Status {
 		s := &api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: api.NodeState(state)}}}
 		d.view.status.Store(s)
@@ -23,7 +23,7 @@ func TestFatalErrorIsAnnounced(t *testing.T) {
 	if got := d.Status().Nodes; got[1].Ended != "no space left" || got[0].Ended != "" || len(d.reporter.journal.Records()) != 1 {
 		t.Errorf("%+v, %v", got, d.reporter.journal.Records())
 	}
-	d.exits.forgetExits(status("online"))
+	d.exits.clearOnline(status("online"))
 	status("offline")
 	if got := d.Status().Nodes[1].Ended; got != "" {
 		t.Errorf("n2 has been online since, but its exit reason is still %q", got)

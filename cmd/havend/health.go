@@ -16,30 +16,30 @@ import (
 func (d *daemon) watchProblems(ctx context.Context) {
 	var lasting health.Lasting
 	var databases health.DatabaseEvents
-	var rated *api.Status
+	var assessed *api.Status
 	var own []health.Problem
 	for process.Tick(ctx, time.Second) == nil {
 		changed := d.view.Changed()
 		published := d.view.status.Load()
-		was := own
+		previous := own
 		own = d.problemsWithoutGroups()
-		if published != rated || lasting.Waits() || databases.Waits() || !slices.Equal(own, was) {
+		if published != assessed || lasting.Waits() || databases.Waits() || !slices.Equal(own, previous) {
 			r := d.report()
 			d.reporter.record(databases.Observe(r.Status, time.Now()))
 			d.reporter.record(lasting.Observe(r.Status, r.Health, time.Now()))
-			rated = published
+			assessed = published
 			continue
 		}
 		select {
 		case <-changed:
-		case <-time.After(process.UntilTick(problemsEvery)):
+		case <-time.After(process.UntilTick(problemPollInterval)):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// problemsEvery is the interval at which an idle daemon polls for problems that cause no event.
-const problemsEvery = 5 * time.Second
+// problemPollInterval is the interval at which an idle daemon polls for problems that cause no event.
+const problemPollInterval = 5 * time.Second
 
 // problemsWithoutGroups includes the problems that come without a new status: of the machine, its links and its loop.
 func (d *daemon) problemsWithoutGroups() []health.Problem {

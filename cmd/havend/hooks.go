@@ -32,7 +32,7 @@ func (d *daemon) runHooks(ctx context.Context) {
 }
 
 func (d *daemon) runGroupHook(ctx context.Context, h protocol.RunHook) {
-	_ = d.orphans(h.Group) // the previous daemon's hook must not overlap this one; startOperations logs the error
+	_ = d.awaitOrphans(h.Group) // the previous daemon's hook must not overlap this one; startOperations logs the error
 	ended := protocol.HookEnded{Group: h.Group}
 	if err := d.manager.RunHook(ctx, h); err != nil {
 		ended.Failure = err.Error()

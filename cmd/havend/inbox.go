@@ -27,11 +27,11 @@ func (q *queue[T]) put(item T) {
 }
 
 // take appends up to limit items to dst, oldest first. It signals ready again if items remain.
-func (q *queue[T]) take(to []T, most int) []T {
+func (q *queue[T]) take(dst []T, limit int) []T {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	n := min(most, len(q.items))
-	to = append(to, q.items[:n]...)
+	n := min(limit, len(q.items))
+	dst = append(dst, q.items[:n]...)
 	q.items = slices.Delete(q.items, 0, n)
 	if len(q.items) > 0 {
 		select {
@@ -39,7 +39,7 @@ func (q *queue[T]) take(to []T, most int) []T {
 		default:
 		}
 	}
-	return to
+	return dst
 }
 
 // withoutMessages drops received messages, which are stale after a pause.

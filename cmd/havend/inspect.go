@@ -26,7 +26,7 @@ type inspection struct {
 // findings is a node's answer to an inspection.
 type findings struct {
 	NoAddress string     `json:"no_address,omitempty"`
-	Lacks     []api.Lack `json:"lacks,omitempty"`
+	Unmet     []api.Lack `json:"lacks,omitempty"`
 }
 
 // inspectLimit bounds the groups of an inspection, in bytes of JSON, because a request is retransmitted until
@@ -36,13 +36,13 @@ const inspectLimit = 64 << 10
 // inspect has the nodes check a new configuration. missing names those that do not have their new address.
 // For a dry run, unmet lists the other nodes' missing prerequisites. A node that does not answer is no reason
 // to refuse a change: watchAddresses reports it later.
-func (cf *configurator) inspect(ctx context.Context, old, next *config.Cluster, diff []haventoml.Change, dryRun bool) (missing string, lacks []api.Lack) {
-	ask := inspection{Addresses: map[string][]string{}}
+func (cf *configurator) inspect(ctx context.Context, old, next *config.Cluster, diff []haventoml.Change, dryRun bool) (missing string, unmet []api.Lack) {
+	request := inspection{Addresses: map[string][]string{}}
 	for _, n := range next.Nodes {
 		was, member := old.Node(n.Name)
 		for _, a := range n.Addresses {
 			if member && !n.NAT && !slices.Contains(was.Addresses, a) {
-				ask.Addresses[n.Name] = append(ask.Addresses[n.Name], a)
+				request.Addresses[n.Name] = append(request.Addresses[n.Name], a)
 			}
 		}
 	}
@@ -53,63 +53,63 @@ func (cf *configurator) inspect(ctx context.Context, old, next *config.Cluster, 
 			break
 		}
 		if slices.ContainsFunc(diff, func(c haventoml.Change) bool { return c.Group == g.Name }) {
-			ask.Groups = append(ask.Groups, g)
+			request.Groups = append(request.Groups, g)
 			size += len(asJSON(g))
 		}
 	}
-	if len(ask.Addresses)+len(ask.Groups) == 0 {
+	if len(request.Addresses)+len(request.Groups) == 0 {
 		return "", nil
 	}
 
-	replies := cf.peers.askEach(ctx, methodInspect, ask.of, cf.handleInspect)
+	replies := cf.peers.callAll(ctx, methodInspect, request.requestFor, cf.handleInspect)
 	var texts []string
 	for _, node := range slices.Sorted(maps.Keys(replies)) {
 		var f findings
 		_ = json.Unmarshal([]byte(replies[node].Text), &f) // a refusal is like no answer
-		if cf.view.namesWitness(node) {
-			f = ask.fromWitness(node, f)
+		if cf.view.isUntrusted(node) {
+			f = request.fromWitness(node, f)
 		}
-		lacks = append(lacks, f.Lacks...)
+		unmet = append(unmet, f.Unmet...)
 		if f.NoAddress != "" {
 			texts = append(texts, fmt.Sprintf("%s does not have the address %s", node, f.NoAddress))
 		}
 	}
-	return strings.Join(texts, "; "), lacks
+	return strings.Join(texts, "; "), unmet
 }
 
-// of returns the request for one node. A witness is asked only about its own addresses: groups have passwords.
-func (ask inspection) of(n api.NodeStatus) (arg string, asked bool) {
+// requestFor returns the request for one node. A witness is asked only about its own addresses: groups have passwords.
+func (in inspection) requestFor(n api.NodeStatus) (arg string, asked bool) {
 	if !n.Witness {
-		return asJSON(ask), true
+		return asJSON(in), true
 	}
-	own := ask.Addresses[n.Name]
+	own := in.Addresses[n.Name]
 	return asJSON(inspection{Addresses: map[string][]string{n.Name: own}}), len(own) > 0
 }
 
 // fromWitness filters a witness's answer. It may object only to its own new addresses.
-func (ask inspection) fromWitness(name string, f findings) findings {
-	said := strings.Split(f.NoAddress, ", ")
-	missing := slices.DeleteFunc(slices.Clone(ask.Addresses[name]), func(a string) bool { return !slices.Contains(said, a) })
+func (in inspection) fromWitness(name string, f findings) findings {
+	reported := strings.Split(f.NoAddress, ", ")
+	missing := slices.DeleteFunc(slices.Clone(in.Addresses[name]), func(a string) bool { return !slices.Contains(reported, a) })
 	return findings{NoAddress: strings.Join(missing, ", ")}
 }
 
 // handleInspect handles methodInspect.
 func (cf *configurator) handleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
-	var ask inspection
-	if err := json.Unmarshal([]byte(r.Arg), &ask); err != nil {
+	var request inspection
+	if err := json.Unmarshal([]byte(r.Arg), &request); err != nil {
 		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
 	}
-	node := cf.source.Node
+	node := cf.self.node
 	var f findings
 	if !cf.settings.listen.Address.IsValid() { // otherwise its address in [nodes] is not meant to be its own
-		f.NoAddress = missingAddresses(ask.Addresses[node])
+		f.NoAddress = missingAddresses(request.Addresses[node])
 	}
-	for _, g := range ask.Groups {
+	for _, g := range request.Groups {
 		if r.From == node || !slices.Contains(g.Nodes, node) { // the caller has checked itself when it read the file
 			continue
 		}
 		if text := cf.manager.Lacks(ctx, g); text != "" {
-			f.Lacks = append(f.Lacks, api.Lack{Group: g.Name, Node: node, Text: text})
+			f.Unmet = append(f.Unmet, api.Lack{Group: g.Name, Node: node, Text: text})
 		}
 	}
 	return rpc.Reply{Text: asJSON(f)}
@@ -128,7 +128,7 @@ func asJSON(v any) string {
 func (d *daemon) watchAddresses(ctx context.Context) {
 	reported := ""
 	for process.Tick(ctx, time.Second) == nil {
-		own, _ := d.view.inForce.Load().config.Node(d.source.Node)
+		own, _ := d.view.active.Load().config.Node(d.self.node)
 		var needed []string
 		for _, at := range d.settings.listen.BindAddresses(&own, 0) {
 			if !at.Addr().IsUnspecified() {

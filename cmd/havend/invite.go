@@ -20,23 +20,23 @@ import (
 
 // admission adds, replaces and removes nodes, for haven invite, join and leave.
 type admission struct {
-	settings     *settings
-	source       *source
+	settings     *Settings
+	self         *identity
 	log          *slog.Logger
 	view         *view
 	orders       *orderQueue
 	peers        *peerClient
-	file         *configFile
+	file         *File
 	configurator *configurator
 
-	host *invitation.Host                        // admits machines that present a token
-	left atomic.Pointer[context.CancelCauseFunc] // ends the wait of Leave
+	host        *invitation.Host                        // admits machines that present a token
+	cancelLeave atomic.Pointer[context.CancelCauseFunc] // ends the wait of Leave
 }
 
 func (d *daemon) newHost() *invitation.Host {
 	return invitation.NewHost(invitation.Options{
-		Version: version.Number(), Node: d.source.Node, Keys: d.source.keys, Log: d.log, Listen: d.settings.listen,
-		Configuration: func() *config.Cluster { return &d.view.inForce.Load().config },
+		Version: version.Number(), Node: d.self.node, Keys: d.self.keys, Log: d.log, Listen: d.settings.listen,
+		Configuration: func() *config.Cluster { return &d.view.active.Load().config },
 		Admit: func(open bool) {
 			if open {
 				d.members.Admit(d.admission.host)
@@ -44,22 +44,22 @@ func (d *daemon) newHost() *invitation.Host {
 				d.members.Admit(nil)
 			}
 		},
-		Add: func(ctx context.Context, n config.Node, by string, hand func(file string) error) error {
-			return d.admission.forGuest(n, d.admission.add(ctx, n, by, hand))
+		Add: func(ctx context.Context, n config.Node, by string, sendFile func(file string) error) error {
+			return d.admission.redactError(n, d.admission.add(ctx, n, by, sendFile))
 		},
 	})
 }
 
 // Invite creates a token that lets one machine join.
 func (ad *admission) Invite(_ context.Context, by string, witness bool) (control.Invitation, error) {
-	if ad.source.witness {
+	if ad.self.witness {
 		return control.Invitation{}, control.Errorf(api.CodeNoPermission, "a witness cannot invite: run haven invite on a node")
 	}
 	if _, _, err := ad.configText(); err != nil {
 		return control.Invitation{}, err
 	}
-	in := ad.view.inForce.Load()
-	own, ok := in.config.Node(ad.source.Node)
+	in := ad.view.active.Load()
+	own, ok := in.config.Node(ad.self.node)
 	if !ok {
 		return control.Invitation{}, errors.New("this node is being removed from the cluster: invite on another one")
 	}
@@ -79,7 +79,7 @@ func (ad *admission) Invite(_ context.Context, by string, witness bool) (control
 // configText returns the text of the configuration in force, and its digest. It fails unless the cluster
 // can change it.
 func (ad *admission) configText() (text, digest string, err error) {
-	if ad.settings.heartbeat != "" {
+	if ad.settings.HeartbeatDir != "" {
 		return "", "",
 			errors.New("this cluster runs from heartbeat's files: nodes are added to them by hand, or to the haven.toml that haven configure show prints")
 	}
@@ -92,22 +92,22 @@ func (ad *admission) configText() (text, digest string, err error) {
 		}
 	}
 
-	in := ad.file.inForce()
-	if file, err := haventoml.Load(ad.settings.config); err == nil && file.Digest == in.Digest {
+	in := ad.file.Active()
+	if file, err := haventoml.Load(ad.settings.ConfigFile); err == nil && file.Digest == in.Digest {
 		in.Text = file.Source.Text // it may have newer comments
 	}
 	if in.Text == "" {
-		return "", "", fmt.Errorf("%s is not the configuration in force (haven configure diff): apply the right one first", ad.settings.config)
+		return "", "", fmt.Errorf("%s is not the configuration in force (haven configure diff): apply the right one first", ad.settings.ConfigFile)
 	}
 	return in.Text, in.Digest, nil
 }
 
-// change applies text, which was derived from the configuration with digest base. It ignores
+// applyText applies text, which was derived from the configuration with digest base. It ignores
 // cancellation: a sent order is executed anyway, and the caller needs the result to undo it.
-func (ad *admission) change(ctx context.Context, by, text, base string) (control.Applied, error) {
+func (ad *admission) applyText(ctx context.Context, by, text, base string) (control.Applied, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
-	a, err := ad.configurator.Apply(ctx, by, control.ApplyRequest{File: ad.settings.config, Text: text, Base: base})
+	a, err := ad.configurator.Apply(ctx, by, control.ApplyRequest{File: ad.settings.ConfigFile, Text: text, Base: base})
 	if err == nil && a.Code != api.CodeOK {
 		err = &control.Error{Code: a.Code, Text: a.Text}
 		if len(a.Mistakes) > 0 {
@@ -120,46 +120,46 @@ func (ad *admission) change(ctx context.Context, by, text, base string) (control
 // add applies a configuration with one more node. Once that is stored, sendFile gives the node its
 // file. The configuration comes into force when the new node has stored it too; until then add can
 // undo it.
-func (ad *admission) add(ctx context.Context, n config.Node, by string, hand func(file string) error) error {
+func (ad *admission) add(ctx context.Context, n config.Node, by string, sendFile func(file string) error) error {
 	before, base, err := ad.configText()
 	if err != nil {
 		return err
 	}
 	if n.Witness {
-		hand = publicOnly(hand)
+		sendFile = publicOnly(sendFile)
 	}
-	if old, known := ad.view.inForce.Load().config.Node(n.Name); known {
-		return ad.replace(ctx, replacement{old: old, next: n, by: by, text: before, base: base}, hand)
+	if old, known := ad.view.active.Load().config.Node(n.Name); known {
+		return ad.replace(ctx, replacement{old: old, next: n, by: by, text: before, base: base}, sendFile)
 	}
 	with, err := haventoml.AddNode(before, n)
 	if err != nil {
 		return err
 	}
-	applied, err := ad.change(ctx, by, with, base)
+	applied, err := ad.applyText(ctx, by, with, base)
 	if err != nil {
 		return err
 	}
-	err = hand(with)
+	err = sendFile(with)
 	if err == nil {
-		err = ad.awaitGuest(ctx, func(st *api.Status) bool { return st.Digest == applied.Digest && st.Pending == "" })
+		err = ad.awaitJoin(ctx, func(st *api.Status) bool { return st.Digest == applied.Digest && st.Pending == "" })
 	}
 	if err == nil {
 		return nil
 	}
 
-	_, undone := ad.change(ctx, by, before, base)
+	_, rollbackErr := ad.applyText(ctx, by, before, base)
 	switch {
-	case undone == nil:
+	case rollbackErr == nil:
 		return err
-	case ad.view.inForce.Load().digest == applied.Digest:
+	case ad.view.active.Load().digest == applied.Digest:
 		return nil // the node has joined after all
 	}
-	return fmt.Errorf("%w; and %s is still in a configuration that is pending: apply one without it (%w)", err, n.Name, undone)
+	return fmt.Errorf("%w; and %s is still in a configuration that is pending: apply one without it (%w)", err, n.Name, rollbackErr)
 }
 
-// forGuest redacts an error for a joining witness. Validation errors quote the file, and the witness can
+// redactError redacts an error for a joining witness. Validation errors quote the file, and the witness can
 // provoke one with its name.
-func (ad *admission) forGuest(guest config.Node, err error) error {
+func (ad *admission) redactError(guest config.Node, err error) error {
 	if !guest.Witness || !errors.As(err, new(config.Problems)) {
 		return err
 	}
@@ -168,18 +168,18 @@ func (ad *admission) forGuest(guest config.Node, err error) error {
 }
 
 // publicOnly wraps sendFile, so that it sends only the part of the file that a witness may have.
-func publicOnly(hand func(file string) error) func(file string) error {
+func publicOnly(sendFile func(file string) error) func(file string) error {
 	return func(text string) error {
 		whole, err := haventoml.Parse("haven.toml", []byte(text))
 		if err != nil {
 			return errors.New("the new configuration cannot be read") // the error quotes the file, and goes to the witness
 		}
-		return hand(haventoml.WitnessFile(&whole.Cluster))
+		return sendFile(haventoml.WitnessFile(&whole.Cluster))
 	}
 }
 
-// awaitGuest waits until the status shows that a joining machine is a member.
-func (ad *admission) awaitGuest(ctx context.Context, joined func(*api.Status) bool) error {
+// awaitJoin waits until the status shows that a joining machine is a member.
+func (ad *admission) awaitJoin(ctx context.Context, joined func(*api.Status) bool) error {
 	if err := ad.view.awaitStatus(ctx, joined); err != nil {
 		return fmt.Errorf("it has not become a node: %w", err)
 	}
@@ -192,10 +192,10 @@ func (ad *admission) Leave(ctx context.Context, by string) (api.OrderResult, err
 	ad.log.Info("asking another node to remove this node from the configuration", "by", by)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	ad.left.Store(&cancel)
+	ad.cancelLeave.Store(&cancel)
 
 	for _, n := range ad.view.status.Load().Nodes {
-		if n.Name == ad.source.Node || n.Witness || !health.Present(n) {
+		if n.Name == ad.self.node || n.Witness || !health.Present(n) {
 			continue
 		}
 		a, err := ad.peers.rpc.Call(ctx, n.Name, methodLeave, by)
@@ -218,7 +218,7 @@ var errLeft = errors.New("this node is out of the configuration")
 
 // wakeLeave is called when this node has been removed. The reply that Leave waits for may never come.
 func (ad *admission) wakeLeave() {
-	if end := ad.left.Load(); end != nil {
+	if end := ad.cancelLeave.Load(); end != nil {
 		(*end)(errLeft)
 	}
 }
@@ -243,13 +243,13 @@ func (ad *admission) remove(ctx context.Context, node, by string) error {
 	if err != nil {
 		return err
 	}
-	if err := control.CheckLeave(ad.view.status.Load(), ad.view.inForce.Load().config.Voters(), node); err != nil {
+	if err := control.CheckLeave(ad.view.status.Load(), ad.view.active.Load().config.Voters(), node); err != nil {
 		return err
 	}
 	without, err := haventoml.RemoveNode(before, node)
 	if err != nil {
 		return err
 	}
-	_, err = ad.change(ctx, by+" on "+node, without, base)
+	_, err = ad.applyText(ctx, by+" on "+node, without, base)
 	return err
 }

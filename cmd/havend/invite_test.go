@@ -27,10 +27,10 @@ func TestGuestGivesUpEarly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := testDaemon("n1", &settings{config: file, node: "n1", runDir: t.TempDir()})
+	d := testDaemon("n1", &Settings{ConfigFile: file, node: "n1", runDir: t.TempDir()})
 	d.view.status.Store(&api.Status{Quorum: true, Digest: loaded.Digest})
-	d.view.inForce.Store(&inForce{loaded.Cluster, loaded.Digest})
-	d.file.follow(protocol.Configured{Digest: loaded.Digest})
+	d.view.active.Store(&activeConfig{loaded.Cluster, loaded.Digest})
+	d.file.SetActive(protocol.Configured{Digest: loaded.Digest})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, late := range []bool{false, true} { // late: n2 is already a member
@@ -38,7 +38,7 @@ func TestGuestGivesUpEarly(t *testing.T) {
 		go func() {
 			added <- d.admission.add(ctx, config.Node{Name: "n2", Addresses: []string{"127.0.0.2"}, Votes: 1}, "alice", func(with string) error {
 				if in, err := haventoml.Parse(file, []byte(with)); late && err == nil {
-					d.view.inForce.Store(&inForce{in.Cluster, in.Digest})
+					d.view.active.Store(&activeConfig{in.Cluster, in.Digest})
 				}
 				return nil
 			})
@@ -56,7 +56,7 @@ func TestGuestGivesUpEarly(t *testing.T) {
 // If a request to leave gets no answer, it succeeds only if the node has been told of its removal.
 func TestLeaveWithoutAnswer(t *testing.T) {
 	for _, left := range []bool{true, false} {
-		d := testDaemon("n2", new(settings))
+		d := testDaemon("n2", new(Settings))
 		d.view.status.Store(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
 		ctx, giveUp := context.WithCancel(t.Context())
 		d.peers.rpc = rpc.New(rpc.Options{Node: "n2", Send: func(string, []byte) {
@@ -73,7 +73,7 @@ func TestLeaveWithoutAnswer(t *testing.T) {
 
 // A node whose request to leave was granted still has its vote. It must go on until it has been removed.
 func TestLeaveWaitsForTheRemoval(t *testing.T) {
-	d := testDaemon("n2", new(settings))
+	d := testDaemon("n2", new(Settings))
 	d.view.status.Store(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
 	other := rpc.New(rpc.Options{
 		Node:     "n1",
@@ -96,7 +96,7 @@ func ordered(d *daemon, end <-chan error) (nodes []int, err error) {
 		case <-d.inbox.ready:
 			for _, ev := range d.inbox.take(nil, 1) {
 				o := ev.(protocol.Ordered).Order
-				if o.Base != d.view.inForce.Load().digest { // as the core does
+				if o.Base != d.view.active.Load().digest { // as the core does
 					d.orders.reply(o.ID, api.OrderResult{Code: api.CodeAgain})
 					continue
 				}

@@ -23,8 +23,8 @@ import (
 
 // keyManager checks and reloads the key file, and rotates the cluster's key.
 type keyManager struct {
-	settings *settings
-	source   *source
+	settings *Settings
+	self     *identity
 	boot     string
 	log      *slog.Logger
 	inbox    *queue[protocol.Event]
@@ -41,9 +41,9 @@ var errHeartbeatKeys = errors.New("this node runs from heartbeat's files: change
 
 func (k *keyManager) newKeeper() *rotation.Keeper {
 	return &rotation.Keeper{
-		Ring: k.source.keys, Witness: k.source.witness, Ready: k.readyToRotate, Read: k.settings.readKeys, Changed: k.keysChanged,
+		Ring: k.self.keys, Witness: k.self.witness, Ready: k.readyToRotate, Read: k.settings.readKeys, Changed: k.keysChanged,
 		Write: func(keys key.Keys) error {
-			if k.settings.heartbeat != "" {
+			if k.settings.HeartbeatDir != "" {
 				return errHeartbeatKeys
 			}
 			return keys.Replace(k.settings.key)
@@ -52,11 +52,11 @@ func (k *keyManager) newKeeper() *rotation.Keeper {
 }
 
 func (k *keyManager) keysChanged(before key.Keys) {
-	keys := k.source.keys.Keys()
+	keys := k.self.keys.Keys()
 	if slices.Equal(keys, before) {
 		return
 	}
-	k.keepKeys(keys)
+	k.saveForRestart(keys)
 	k.log.Info("the keys in use have changed; the first is used for sending", "ids", keys.IDs())
 	if keys.IsWitness() && !before.IsWitness() { // nodes encrypt with the node key until a packet comes without its proof
 		for _, n := range k.view.status.Load().Nodes {
@@ -68,9 +68,9 @@ func (k *keyManager) keysChanged(before key.Keys) {
 // inspectKeys compares the key file with the keys in use, tells the core, and returns the file's problem, if any.
 func (k *keyManager) inspectKeys() (found []health.Problem) {
 	k.keeper.Inspect(func(file, inUse key.Keys, err error) {
-		status := api.KeyStatus{Changing: len(inUse) > 1 && k.settings.heartbeat == ""} // authkeys often keeps spare keys
-		if err == nil && file.IsWitness() && !k.source.witness {
-			err = k.settings.onlyWitnessKey()
+		status := api.KeyStatus{Changing: len(inUse) > 1 && k.settings.HeartbeatDir == ""} // authkeys often keeps spare keys
+		if err == nil && file.IsWitness() && !k.self.witness {
+			err = k.settings.WitnessKeyError()
 		}
 		switch {
 		case err != nil:
@@ -94,10 +94,10 @@ func (k *keyManager) inspectKeys() (found []health.Problem) {
 
 // keyFileProblem describes a problem of the key file, with the details that only this node knows.
 func (k *keyManager) keyFileProblem(state api.KeyFileState, err error) health.Problem {
-	p := health.KeyFileProblem(k.source.Node, state)
+	p := health.KeyFileProblem(k.self.node, state)
 	path := k.settings.keyFile()
 	if state == api.KeyFileOther && k.isLockedOut() { // somebody has copied the cluster's key here
-		return health.KeyFileProblem(k.source.Node, api.KeyFileChanged)
+		return health.KeyFileProblem(k.self.node, api.KeyFileChanged)
 	}
 	if err != nil {
 		p.Text += ": " + strings.Join(strings.Fields(err.Error()), " ")
@@ -107,61 +107,61 @@ func (k *keyManager) keyFileProblem(state api.KeyFileState, err error) health.Pr
 	unsafeMode := statErr == nil && info.Mode().Perm()&0o077 != 0
 	if err != nil && unsafeMode {
 		p.Fix = "chmod 600 " + path
-	} else if k.settings.heartbeat != "" && state != api.KeyFileChanged {
+	} else if k.settings.HeartbeatDir != "" && state != api.KeyFileChanged {
 		p.Fix = fmt.Sprintf("copy %s from another node (scp -p)", path)
 	}
 	return p
 }
 
-// nodeKeyOnWitness warns of a witness that is as dangerous to lose as a node.
-func (k *keyManager) nodeKeyOnWitness() []config.Problem {
-	if !k.source.witness || k.source.keys.IsWitness() {
+// checkWitnessKey warns of a witness that is as dangerous to lose as a node.
+func (k *keyManager) checkWitnessKey() []config.Problem {
+	if !k.self.witness || k.self.keys.IsWitness() {
 		return nil
 	}
 	return []config.Problem{{
-		What: "the witness " + k.source.Node + " has the nodes' key: whoever takes it is root on every node",
+		What: "the witness " + k.self.node + " has the nodes' key: whoever takes it is root on every node",
 		Fix:  "on a node: haven key rotate, which leaves a witness only the witness key; to copy a key to a witness, make it with haven key witness",
 	}}
 }
 
 // reloadKeys puts a changed key file in use, unless that would lock a machine out. It returns what to tell the operator.
 func (k *keyManager) reloadKeys(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*askTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*peerTimeout)
 	defer cancel()
-	said := make(chan string, 1)
+	result := make(chan string, 1)
 	go func() { // the file may hang
 		changed, err := k.keeper.Reload(func(file, inUse key.Keys) error {
-			return k.mayUseKeys(ctx, file.IDs(), inUse.IDs())
+			return k.checkCompatible(ctx, file.IDs(), inUse.IDs())
 		})
 		switch {
 		case err != nil:
-			said <- fmt.Sprintf("the key file is not put in use: %v", err)
+			result <- fmt.Sprintf("the key file is not put in use: %v", err)
 		case changed:
 			k.inspectKeys()
-			said <- "the key file is in use now"
+			result <- "the key file is in use now"
 		default:
-			said <- ""
+			result <- ""
 		}
 	}()
 	select {
-	case text := <-said:
+	case text := <-result:
 		return text
 	case <-ctx.Done():
 		return "the key file could not be read in time"
 	}
 }
 
-// mayUseKeys returns an error unless this node and each peer would still accept each other's packets. A node
+// checkCompatible returns an error unless this node and each peer would still accept each other's packets. A node
 // that is locked out already has nothing to lose.
-func (k *keyManager) mayUseKeys(ctx context.Context, file, inUse []key.ID) error {
+func (k *keyManager) checkCompatible(ctx context.Context, file, inUse []key.ID) error {
 	dropsKey := slices.ContainsFunc(inUse, func(id key.ID) bool { return !slices.Contains(file, id) })
 	onlyAdded := file[0] == inUse[0] && !dropsKey
 	if onlyAdded || k.isLockedOut() {
 		return nil
 	}
-	replies := k.peers.askEach(ctx, methodKeyIDs, func(api.NodeStatus) (string, bool) { return "", true }, k.handleKeyIDs)
+	replies := k.peers.callAll(ctx, methodKeyIDs, func(api.NodeStatus) (string, bool) { return "", true }, k.handleKeyIDs)
 	for _, n := range k.view.status.Load().Nodes {
-		if n.Name == k.source.Node {
+		if n.Name == k.self.node {
 			continue
 		}
 		var theirs []key.ID
@@ -185,12 +185,12 @@ func (k *keyManager) isLockedOut() bool {
 
 // handleKeyIDs handles methodKeyIDs.
 func (k *keyManager) handleKeyIDs(context.Context, rpc.Request) rpc.Reply {
-	return rpc.Reply{Text: asJSON(k.source.keys.Keys().IDs())}
+	return rpc.Reply{Text: asJSON(k.self.keys.Keys().IDs())}
 }
 
-// keepKeys sets the keys that the next daemon of this boot takes instead of the key file's.
-func (k *keyManager) keepKeys(keys key.Keys) {
-	if err := k.settings.SaveKeys(k.boot, k.source.Node, keys); err != nil {
+// saveForRestart sets the keys that the next daemon of this boot takes instead of the key file's.
+func (k *keyManager) saveForRestart(keys key.Keys) {
+	if err := k.settings.SaveKeys(k.boot, k.self.node, keys); err != nil {
 		k.log.Warn("cannot keep the key for the next daemon, which will need the key file", "error", err)
 	}
 }

@@ -12,19 +12,19 @@ import (
 )
 
 // keyFile returns the path of the key file, which may be Heartbeat's authkeys.
-func (s *settings) keyFile() string {
-	if s.heartbeat != "" {
-		return filepath.Join(s.heartbeat, "authkeys")
+func (s *Settings) keyFile() string {
+	if s.HeartbeatDir != "" {
+		return filepath.Join(s.HeartbeatDir, "authkeys")
 	}
 	return s.key
 }
 
 // readKeys reads the key file. The first key is for sending.
-func (s *settings) readKeys() (keys key.Keys, err error) {
-	if s.heartbeat == "" {
+func (s *Settings) readKeys() (keys key.Keys, err error) {
+	if s.HeartbeatDir == "" {
 		return key.Read(s.key)
 	}
-	secrets, err := heartbeat.Keys(s.heartbeat)
+	secrets, err := heartbeat.Keys(s.HeartbeatDir)
 	for _, secret := range secrets {
 		keys = append(keys, key.FromSecret([key.Size]byte(secret)))
 	}
@@ -39,10 +39,10 @@ type predecessor struct {
 	Keys key.Keys `json:"keys"` // empty after a clean shutdown with a usable key file
 }
 
-func (s *settings) predecessorFile() string { return filepath.Join(s.runDir, "predecessor") }
+func (s *Settings) predecessorFile() string { return filepath.Join(s.runDir, "predecessor") }
 
-// predecessor returns nil if no daemon has run as this node in this boot.
-func (s *settings) predecessor(boot, node string) *predecessor {
+// readPredecessor returns nil if no daemon has run as this node in this boot.
+func (s *Settings) readPredecessor(boot, node string) *predecessor {
 	b, err := os.ReadFile(s.predecessorFile())
 	if err != nil {
 		return nil
@@ -59,7 +59,7 @@ func (s *settings) predecessor(boot, node string) *predecessor {
 
 // SaveKeys leaves keys in the run directory for the next daemon of this boot. Without any, or after an error,
 // that daemon reads the key file.
-func (s *settings) SaveKeys(boot, node string, keys key.Keys) error {
+func (s *Settings) SaveKeys(boot, node string, keys key.Keys) error {
 	b, err := json.Marshal(predecessor{Boot: boot, Node: node, Keys: keys})
 	if err == nil {
 		err = atomicfile.Write(s.predecessorFile(), b, 0o600)
@@ -71,26 +71,26 @@ func (s *settings) SaveKeys(boot, node string, keys key.Keys) error {
 }
 
 // startKeys returns the keys that a daemon with a store starts with. before may be nil.
-func (s *settings) startKeys(before *predecessor) (*key.Ring, error) {
-	if before != nil && len(before.Keys) > 0 {
-		return key.NewRing(before.Keys), nil
+func (s *Settings) startKeys(previous *predecessor) (*key.Ring, error) {
+	if previous != nil && len(previous.Keys) > 0 {
+		return key.NewRing(previous.Keys), nil
 	}
 	keys, err := s.readKeys()
 	if err != nil {
-		return nil, waitError{"waits for the cluster's key, which every other node has", err}
+		return nil, TemporaryError{"waits for the cluster's key, which every other node has", err}
 	}
 	return key.NewRing(keys), nil
 }
 
 // checkKeyKind keeps a node from starting with a witness key: its peers would reject its packets.
-func (s *settings) checkKeyKind(b startState) error {
-	if b.keys.IsWitness() && !b.isWitness() {
-		return waitError{"waits for the nodes' key", s.onlyWitnessKey()}
+func (s *Settings) checkKeyKind(state State) error {
+	if state.keys.IsWitness() && !state.isWitness() {
+		return TemporaryError{"waits for the nodes' key", s.WitnessKeyError()}
 	}
 	return nil
 }
 
-// onlyWitnessKey returns the error for a node whose key file has only a witness key.
-func (s *settings) onlyWitnessKey() error {
+// WitnessKeyError returns the error for a node whose key file has only a witness key.
+func (s *Settings) WitnessKeyError() error {
 	return fmt.Errorf("%s has only a witness key, and this machine is no witness: copy the file from a node (scp -p)", s.keyFile())
 }

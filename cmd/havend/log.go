@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// logHandler returns a handler that writes to the journal if standard error goes there. Otherwise it writes
+// NewHandler returns a handler that writes to the journal if standard error goes there. Otherwise it writes
 // one line of text for each record to w, which must never block.
-func logHandler(w io.Writer, verbose bool) slog.Handler {
+func NewHandler(w io.Writer, verbose bool) slog.Handler {
 	level := slog.LevelInfo
 	if verbose {
 		level = slog.LevelDebug

@@ -23,24 +23,24 @@ type eventLoop struct {
 	outbox  *outbox
 	outages health.Outages
 
-	answers     []answer
-	notes       []api.Notice  // not logged yet
-	noted       time.Duration // when notices were last logged
-	journaled   uint64        // log index up to which the journal is complete
-	unpublished bool          // the status has changed since publish
-	published   time.Duration
-	due         time.Duration // when the core wants its next step
+	pendingReplies  []pendingReply
+	notices         []api.Notice  // not logged yet
+	noticesLoggedAt time.Duration // when notices were last logged
+	journaled       uint64        // log index up to which the journal is complete
+	unpublished     bool          // the status has changed since publish
+	publishedAt     time.Duration
+	nextStep        time.Duration // when the core wants its next step
 }
 
 // longPacket is the size in bytes from which decoding would hold up the loop, by about 10 ms.
 const longPacket = 400 << 10
 
-// roundEvents limits the local events handled in one round. Thousands of groups produce thousands of
+// maxEventsPerRound limits the local events handled in one round. Thousands of groups produce thousands of
 // events at once, and heartbeats must not wait for them all.
-const roundEvents = 1000
+const maxEventsPerRound = 1000
 
-// loop steps the core until an error occurs or the core emits Exit.
-func (l *eventLoop) loop(ctx context.Context, signals <-chan os.Signal) error {
+// run steps the core until an error occurs or the core emits Exit.
+func (l *eventLoop) run(ctx context.Context, signals <-chan os.Signal) error {
 	d := l.daemon
 	alive := NewWatchdog()
 	timer := time.NewTimer(0)
@@ -55,7 +55,7 @@ func (l *eventLoop) loop(ctx context.Context, signals <-chan os.Signal) error {
 		case err := <-d.failed:
 			return err
 		case sig := <-signals:
-			d.signal(sig)
+			d.handleSignal(sig)
 		case <-timer.C:
 			events = append(events, protocol.Tick{})
 		case <-d.inbox.ready:
@@ -63,8 +63,8 @@ func (l *eventLoop) loop(ctx context.Context, signals <-chan os.Signal) error {
 			events = d.receiver.unpack(packet, events)
 		}
 
-		events = d.receiver.received(events)
-		events = d.inbox.take(events, roundEvents)
+		events = d.receiver.drain(events)
+		events = d.inbox.take(events, maxEventsPerRound)
 		events = protocol.Combine(events)
 
 		var after time.Duration
@@ -77,10 +77,10 @@ func (l *eventLoop) loop(ctx context.Context, signals <-chan os.Signal) error {
 				return errors.New(o.reason)
 			}
 			if o.removed {
-				return d.endRemoved(o.reason)
+				return d.shutDownRemoved(o.reason)
 			}
 			if o.exit {
-				return d.end(o.reason)
+				return d.shutDown(o.reason)
 			}
 			if o.drop {
 				d.members.DropQueued()
@@ -96,17 +96,17 @@ func (l *eventLoop) loop(ctx context.Context, signals <-chan os.Signal) error {
 	}
 }
 
-// answer is a Reply that waits until the status shows the effect of its order.
-type answer struct {
+// pendingReply is a Reply that waits until the status shows the effect of its order.
+type pendingReply struct {
 	protocol.Reply
-	latest time.Duration // on CLOCK_BOOTTIME
+	deadline time.Duration // on CLOCK_BOOTTIME
 }
 
-// showTimeout is how long a reply waits for the status.
-const showTimeout = 2 * time.Second
+// statusTimeout is how long a reply waits for the status.
+const statusTimeout = 2 * time.Second
 
-// publishPause is the minimum interval between two statuses, per group. It limits their share of the loop's time.
-const publishPause = 25 * time.Microsecond
+// publishIntervalPerGroup is the minimum interval between two statuses, per group. It limits their share of the loop's time.
+const publishIntervalPerGroup = 25 * time.Microsecond
 
 // flush ends a round: it sends messages, logs, publishes the status, and only then answers orders,
 // because their clients read the status next. It returns when to call it again. If last is set, it defers nothing.
@@ -114,25 +114,25 @@ func (l *eventLoop) flush(last bool) (again time.Duration) {
 	d := l.daemon
 	l.outbox.flush()
 	now := sysclock.Now().Boot
-	pause := time.Duration(len(d.view.status.Load().Groups)) * publishPause
-	again = l.flushNotes(now, 4*pause, last)
-	var due, waiting []answer
-	for _, a := range l.answers {
-		if last || now >= a.latest || d.core.Shows(a.Result.Index) {
+	pause := time.Duration(len(d.view.status.Load().Groups)) * publishIntervalPerGroup
+	again = l.flushNotices(now, 4*pause, last)
+	var due, waiting []pendingReply
+	for _, a := range l.pendingReplies {
+		if last || now >= a.deadline || d.core.Shows(a.Result.Index) {
 			due = append(due, a)
 			continue
 		}
 		waiting = append(waiting, a)
-		again = min(again, a.latest-now)
+		again = min(again, a.deadline-now)
 	}
-	l.answers = waiting
+	l.pendingReplies = waiting
 
 	if l.unpublished {
-		wait := l.published + pause - now
-		urgent := last || len(due) > 0 || d.core.Digest() != d.view.inForce.Load().digest
+		wait := l.publishedAt + pause - now
+		urgent := last || len(due) > 0 || d.core.Digest() != d.view.active.Load().digest
 		if urgent || wait < time.Millisecond {
 			l.unpublished = false
-			l.published = now
+			l.publishedAt = now
 			l.publish()
 		} else {
 			again = min(again, wait)
@@ -145,23 +145,23 @@ func (l *eventLoop) flush(last bool) (again time.Duration) {
 	return again
 }
 
-// flushNotes logs the notices of the core, and returns when to call it again. This node's observations
+// flushNotices logs the notices of the core, and returns when to call it again. This node's observations
 // of its groups are batched for pause, so that they can be summarized. Any other notice flushes the batch.
-func (l *eventLoop) flushNotes(now, pause time.Duration, last bool) (again time.Duration) {
+func (l *eventLoop) flushNotices(now, pause time.Duration, last bool) (again time.Duration) {
 	d := l.daemon
-	if len(l.notes) == 0 {
+	if len(l.notices) == 0 {
 		return time.Hour
 	}
 	urgent := func(n api.Notice) bool { return n.Group == "" || n.Index > 0 }
-	wait := l.noted + pause - now
-	if wait > 4*time.Millisecond && !last && !slices.ContainsFunc(l.notes, urgent) {
+	wait := l.noticesLoggedAt + pause - now
+	if wait > 4*time.Millisecond && !last && !slices.ContainsFunc(l.notices, urgent) {
 		return wait
 	}
-	for _, n := range api.Summarize(l.notes) {
+	for _, n := range api.Summarize(l.notices) {
 		d.reporter.note(n)
 	}
-	l.notes = nil
-	l.noted = now
+	l.notices = nil
+	l.noticesLoggedAt = now
 	return time.Hour
 }
 
@@ -181,13 +181,13 @@ type outcome struct {
 func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 	d := l.daemon
 	now := sysclock.Now()
-	d.loopHistory.stepped.Store(int64(now.Boot))
-	if late := now.Boot - l.due; l.due > 0 && late >= 0 {
+	d.loopStats.lastStep.Store(int64(now.Boot))
+	if late := now.Boot - l.nextStep; l.nextStep > 0 && late >= 0 {
 		d.reporter.metrics.Late(late)
-		d.noteLate(late)
+		d.recordStall(late)
 	}
 	if _, ok := ev.(protocol.Received); ok {
-		d.loopHistory.heard.CompareAndSwap(0, int64(now.Boot))
+		d.loopStats.firstContact.CompareAndSwap(0, int64(now.Boot))
 	}
 
 	for _, e := range d.core.Step(ev, now) {
@@ -225,20 +225,20 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 		case protocol.Timing:
 			d.setTiming(e)
 		case protocol.Configured:
-			d.file.follow(e)
+			d.file.SetActive(e)
 		case protocol.SampleCopies:
 			d.manager.SampleCopies(e.Number)
 		case protocol.Announce:
 			d.manager.Announce(e.Group)
 		case protocol.Reply:
-			l.answers = append(l.answers, answer{e, now.Boot + showTimeout})
+			l.pendingReplies = append(l.pendingReplies, pendingReply{e, now.Boot + statusTimeout})
 		case protocol.Note:
-			l.notes = append(l.notes, e.Note)
+			l.notices = append(l.notices, e.Note)
 		case protocol.Changed:
 			l.unpublished = true
 		case protocol.Wake:
 			o.wake = e.After
-			l.due = now.Boot + e.After
+			l.nextStep = now.Boot + e.After
 		case protocol.DropInput:
 			o.drop = true
 		case protocol.Exit:
@@ -259,10 +259,10 @@ func (d *daemon) fail(err error) {
 	}
 }
 
-// end announces an orderly shutdown to systemd and the other nodes.
-func (d *daemon) end(reason string) error {
+// shutDown announces an orderly shutdown to systemd and the other nodes.
+func (d *daemon) shutDown(reason string) error {
 	d.log.Info("havend is stopping", "reason", reason)
-	notify(sd.SdNotifyStopping)
+	Send(sd.SdNotifyStopping)
 	// The departure that counts is in the log. This message only keeps memberlist from suspecting this node.
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
@@ -272,7 +272,7 @@ func (d *daemon) end(reason string) error {
 	return nil
 }
 
-func (d *daemon) signal(sig os.Signal) {
+func (d *daemon) handleSignal(sig os.Signal) {
 	if sig == syscall.SIGHUP {
 		go d.configurator.reloadOnSignal()
 		return
@@ -288,12 +288,12 @@ func (l *eventLoop) publish() {
 	d.view.status.Store(s)
 	d.configure()
 	l.backfillJournal(s.Index)
-	d.exits.forgetExits(s)
+	d.exits.clearOnline(s)
 	d.reporter.alertStatus(s)
 	if !s.Quorum || s.Version > 0 { // the first view may be older than what this node knows by itself
 		d.reporter.record(l.outages.Observe(s, time.Now(), d.view.deadtime()))
 	}
-	d.view.announceChange()
+	d.view.notifyChange()
 }
 
 // backfillJournal adds the decisions made while this node was offline to the journal. Such decisions arrive

@@ -15,12 +15,12 @@ import (
 	"haven/internal/network"
 )
 
-// otherHostName returns this machine's name if that does not stand for the node, and "" if it does
+// MismatchedHostName returns this machine's name if that does not stand for the node, and "" if it does
 // or --node has replaced it.
-func (s *settings) otherHostName(node string) string {
+func (s *Settings) MismatchedHostName(node string) string {
 	host, err := os.Hostname()
-	if s.heartbeat != "" {
-		host, err = heartbeat.LocalName(s.heartbeat, "")
+	if s.HeartbeatDir != "" {
+		host, err = heartbeat.LocalName(s.HeartbeatDir, "")
 	}
 	if s.node != "" || err != nil || standard.Names(host, node) {
 		return ""
@@ -91,7 +91,7 @@ func (w *machineWatch) start(inspect func() []health.Problem) <-chan struct{} {
 }
 
 func (d *daemon) logMachineProblems() {
-	for _, p := range d.keys.nodeKeyOnWitness() {
+	for _, p := range d.keys.checkWitnessKey() {
 		d.log.Warn(oneLine(p))
 	}
 	for _, p := range d.inspectMachine() {
@@ -101,12 +101,12 @@ func (d *daemon) logMachineProblems() {
 
 // inspectMachine returns where the key file and the host name differ from what the daemon runs with.
 func (d *daemon) inspectMachine() (found []health.Problem) {
-	s, node := d.settings, d.source.Node
+	s, node := d.settings, d.self.node
 	found = d.keys.inspectKeys()
-	if host := s.otherHostName(node); host != "" {
+	if host := s.MismatchedHostName(node); host != "" {
 		// Haven does not need the host name any more, so this alone leaves the status OK.
 		p := health.Problem{Level: health.OK, Fix: "hostname " + node, Text: fmt.Sprintf("the host name of node %s has changed to %s", node, host)}
-		if usesDRBD(&d.view.inForce.Load().config, node) {
+		if usesDRBD(&d.view.active.Load().config, node) {
 			p.Level = health.Warn
 			p.Text = p.Text + ": DRBD finds its resources by that name"
 		}

@@ -31,7 +31,7 @@ func main() {
 }
 
 func run(args []string) int {
-	if len(args) == 2 && args[0] == jobCommand {
+	if len(args) == 2 && args[0] == DatabaseJobCommand {
 		return runDatabaseJob(args[1])
 	}
 	s, code := parse(args)
@@ -44,61 +44,61 @@ func run(args []string) int {
 	stderr := newSpool(os.Stderr, "havend: %d lines of this log are lost: it was not read in time\n")
 	defer stderr.flush()
 	if s.check {
-		if err := s.wouldStart(); err != nil {
-			return refuse(stderr, err)
+		if err := s.DryRun(); err != nil {
+			return reportFatal(stderr, err)
 		}
 		return exitOK
 	}
 	realtime.ReserveThreads() // early: their stacks then get pages that have never been used, and stay out of memory
-	log := slog.New(logHandler(stderr, s.verbose))
+	log := slog.New(NewHandler(stderr, s.verbose))
 	if err := Run(context.Background(), s, log); err != nil {
-		return refuse(stderr, err)
+		return reportFatal(stderr, err)
 	}
 	return exitOK
 }
 
-// refuse prints a fatal error and returns its exit code.
-func refuse(stderr io.Writer, err error) int {
+// reportFatal prints a fatal error and returns its exit code.
+func reportFatal(stderr io.Writer, err error) int {
 	var problems config.Problems
 	if errors.As(err, &problems) {
 		fmt.Fprintf(stderr, "havend: the configuration cannot be used:\n%v\n", problems)
 		return exitConfig
 	}
 	fmt.Fprintf(stderr, "havend: %v\n", err)
-	if errors.As(err, new(finalError)) {
+	if errors.As(err, new(PermanentError)) {
 		return exitConfig
 	}
 	return exitError
 }
 
-// finalError is a fatal error that a restart does not fix.
-type finalError struct{ Err error }
+// PermanentError is a fatal error that a restart does not fix.
+type PermanentError struct{ Err error }
 
-func (e finalError) Error() string { return e.Err.Error() }
+func (e PermanentError) Error() string { return e.Err.Error() }
 
-// settings are the daemon's flags, which havend --help describes.
-type settings struct {
-	instance   instance.Instance
-	config     string
-	heartbeat  string
-	splitBrain string
-	node       string
-	stored     string // this node's name, once the daemon has read it from its store or its file
-	check      bool
-	stateDir   string
-	runDir     string
-	socket     string
-	key        string
-	listen     config.Listen
-	verbose    bool
+// Settings are the daemon's flags, which havend --help describes.
+type Settings struct {
+	Instance     instance.Instance
+	ConfigFile   string
+	HeartbeatDir string
+	splitBrain   string
+	node         string
+	KnownNode    string // this node's name, once the daemon has read it from its store or its file
+	check        bool
+	stateDir     string
+	runDir       string
+	socket       string
+	key          string
+	listen       config.Listen
+	verbose      bool
 }
 
 // parse returns nil and an exit code if the daemon is not to run.
-func parse(args []string) (*settings, int) {
-	s := new(settings)
+func parse(args []string) (*Settings, int) {
+	s := new(Settings)
 	f := flag.NewFlagSet("havend", flag.ContinueOnError)
-	f.StringVar(&s.config, "config", "/etc/haven/haven.toml", "the configuration `file`")
-	f.StringVar(&s.heartbeat, "heartbeat", "", "read ha.cf, haresources and authkeys in this `directory` instead of --config and --key")
+	f.StringVar(&s.ConfigFile, "config", "/etc/haven/haven.toml", "the configuration `file`")
+	f.StringVar(&s.HeartbeatDir, "heartbeat", "", "read ha.cf, haresources and authkeys in this `directory` instead of --config and --key")
 	f.StringVar(&s.splitBrain, "split-brain", "", "`accepted`: heartbeat's groups with storage may run without fencing")
 	f.StringVar(&s.node, "node", "", "this node's `name` (default: the one in its store; at first the host's, or heartbeat's nodeinfo)")
 	f.StringVar(&s.stateDir, "state-dir", "/var/lib/haven", "`directory` of the cluster's log")
@@ -135,11 +135,11 @@ func parse(args []string) (*settings, int) {
 		fmt.Fprintf(os.Stderr, "havend: --split-brain %q: the only valid value is accepted\n", s.splitBrain)
 		return nil, exitUsage
 	}
-	if s.splitBrain != "" && s.heartbeat == "" {
+	if s.splitBrain != "" && s.HeartbeatDir == "" {
 		fmt.Fprintln(os.Stderr, `havend: --split-brain needs --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
 		return nil, exitUsage
 	}
-	if err := locate(s, f, *name, *dir); err != nil {
+	if err := applyInstanceDefaults(s, f, *name, *dir); err != nil {
 		fmt.Fprintf(os.Stderr, "havend: %v\n", err)
 		return nil, exitUsage
 	}

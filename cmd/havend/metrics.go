@@ -16,17 +16,17 @@ func (d *daemon) makeMetrics() {
 		Version: version.Number(), Status: d.Status, Links: d.Links, Directors: d.Directors, Alerts: d.reporter.alerts.Counts,
 		Checks: func() checks.Stats { return d.directors.engine.Stats() },
 	})
-	d.scrapes = server.NewPort("metrics", "GET /metrics", server.Throttle(d.reporter.metrics.Handler()), d.log)
+	d.metricsPort = server.NewPort("metrics", "GET /metrics", server.Throttle(d.reporter.metrics.Handler()), d.log)
 }
 
 func (d *daemon) startMetrics(context.Context) (func(), error) {
-	d.scrapes.Configure(d.settings.served(d.startConfig.Metrics))
-	return d.scrapes.Close, nil
+	d.metricsPort.Configure(d.settings.ServeAddress(d.startConfig.Metrics))
+	return d.metricsPort.Close, nil
 }
 
 func (d *daemon) startPage(context.Context) (func(), error) {
-	d.page.Configure(d.settings.served(d.startConfig.Page))
-	return d.page.Close, nil
+	d.pagePort.Configure(d.settings.ServeAddress(d.startConfig.Page))
+	return d.pagePort.Close, nil
 }
 
 // deliver passes an event to the loop, without secrets, and counts finished operations.
@@ -34,13 +34,13 @@ func (d *daemon) deliver(ev protocol.Event) {
 	if r, ok := ev.(protocol.Result); ok {
 		d.reporter.metrics.Ended(r)
 	}
-	d.inbox.put(d.censor.event(ev))
+	d.inbox.put(d.censor.CleanEvent(ev))
 }
 
 // problems returns this daemon's local problems, which the core does not know.
 func (d *daemon) problems() []health.Problem {
 	all := d.machine.check(d.inspectMachine)
-	for _, p := range []*server.Port{d.scrapes, d.page} {
+	for _, p := range []*server.Port{d.metricsPort, d.pagePort} {
 		if text := p.Problem(); text != "" {
 			all = append(all, health.Problem{
 				Level: health.Warn, Text: text,

@@ -13,8 +13,8 @@ import (
 // and needs a free descriptor for each message: without one, systemd would abort this daemon.
 var notifications = openNotifications(os.Getenv("NOTIFY_SOCKET"))
 
-// notify sends a state to systemd, if that has started the daemon. It never blocks.
-func notify(state string) { _, _ = io.WriteString(notifications, state) }
+// Send sends a state to systemd, if that has started the daemon. It never blocks.
+func Send(state string) { _, _ = io.WriteString(notifications, state) }
 
 func openNotifications(path string) io.Writer {
 	if path == "" {
@@ -34,28 +34,28 @@ func (d datagrams) Write(b []byte) (int, error) {
 	return len(b), unix.Sendto(d.fd, b, unix.MSG_NOSIGNAL, &unix.SockaddrUnix{Name: d.path})
 }
 
-// watchdogNotifier notifies systemd's watchdog from the loop, so that a stuck core does not look alive.
-type watchdogNotifier struct {
-	limit  time.Duration // systemd's WatchdogSec; 0: disabled
-	last   time.Time
-	notify func()
+// Watchdog notifies systemd's watchdog from the loop, so that a stuck core does not look alive.
+type Watchdog struct {
+	timeout time.Duration // systemd's WatchdogSec; 0: disabled
+	last    time.Time
+	notify  func()
 }
 
 // NewWatchdog returns the notifier for this process. It does nothing if the unit has no WatchdogSec.
-func NewWatchdog() *watchdogNotifier {
+func NewWatchdog() *Watchdog {
 	limit, _ := sd.SdWatchdogEnabled(false)
-	return &watchdogNotifier{limit: limit, notify: func() { notify(sd.SdNotifyWatchdog) }}
+	return &Watchdog{timeout: limit, notify: func() { Send(sd.SdNotifyWatchdog) }}
 }
 
 // tick is called in each round with the time the core may sleep. It returns the time the loop
 // may sleep, which is shorter if systemd needs a notification first.
-func (n *watchdogNotifier) tick(rest time.Duration) time.Duration {
-	if n.limit == 0 {
-		return rest
+func (n *Watchdog) tick(sleep time.Duration) time.Duration {
+	if n.timeout == 0 {
+		return sleep
 	}
-	if time.Since(n.last) >= n.limit/3 {
+	if time.Since(n.last) >= n.timeout/3 {
 		n.last = time.Now()
 		n.notify()
 	}
-	return min(rest, time.Until(n.last.Add(n.limit/3)))
+	return min(sleep, time.Until(n.last.Add(n.timeout/3)))
 }

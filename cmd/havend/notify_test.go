@@ -13,7 +13,7 @@ func TestWatchdogNotifier(t *testing.T) {
 	for _, rest := range []time.Duration{time.Millisecond, 3 * time.Second, 10 * time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			var given []time.Time
-			p := watchdogNotifier{limit: limit, notify: func() { given = append(given, time.Now()) }}
+			p := Watchdog{timeout: limit, notify: func() { given = append(given, time.Now()) }}
 			for began := time.Now(); time.Since(began) < 3*time.Minute; {
 				time.Sleep(p.tick(rest))
 			}
@@ -27,7 +27,7 @@ func TestWatchdogNotifier(t *testing.T) {
 			}
 		})
 	}
-	if got := (&watchdogNotifier{}).tick(time.Minute); got != time.Minute {
+	if got := (&Watchdog{}).tick(time.Minute); got != time.Minute {
 		t.Errorf("without a watchdog the loop sleeps for %v", got)
 	}
 }

@@ -13,9 +13,9 @@ import (
 // orderQueue passes orders to the core as events, and routes each reply to its caller.
 // It is safe for concurrent use.
 type orderQueue struct {
-	source *source
-	start  string
-	inbox  *queue[protocol.Event]
+	self  *identity
+	start string
+	inbox *queue[protocol.Event]
 
 	lastID  atomic.Uint64
 	mu      sync.Mutex
@@ -23,7 +23,7 @@ type orderQueue struct {
 }
 
 func (q *orderQueue) newID() string {
-	return fmt.Sprintf("%s-%s-%d", q.source.Node, q.start, q.lastID.Add(1))
+	return fmt.Sprintf("%s-%s-%d", q.self.node, q.start, q.lastID.Add(1))
 }
 
 // Order submits an operator's order to the core, and waits for the result.

@@ -25,24 +25,24 @@ type part struct {
 
 // startParts starts the parts in order. end cancels their context and stops them in reverse order.
 // If a part fails to start, the earlier ones are stopped.
-func startParts(ctx context.Context, parts []part) (end func(), err error) {
+func startParts(ctx context.Context, parts []part) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
-	var ends []func()
-	end = func() {
+	var stops []func()
+	stop = func() {
 		cancel()
-		for _, f := range slices.Backward(ends) {
+		for _, f := range slices.Backward(stops) {
 			f()
 		}
 	}
 	for _, p := range parts {
 		f, err := p.start(ctx)
 		if err != nil {
-			end()
+			stop()
 			return nil, err
 		}
-		ends = append(ends, f)
+		stops = append(stops, f)
 	}
-	return end, nil
+	return stop, nil
 }
 
 // background makes a start function for a goroutine that runs until its context ends.
@@ -79,10 +79,10 @@ func backgroundWithin(limit time.Duration, run func(context.Context)) func(conte
 func (d *daemon) parts() []part {
 	return []part{
 		// Stops last, so that the reason for the shutdown is still sent.
-		{"alerts", d.reporter.keepAlerts},
+		{"alerts", d.reporter.startAlerts},
 		// A watchdog armed by the previous daemon resets this machine unless it is fed soon. During
 		// shutdown it is fed for as long as the core allows.
-		{"watchdog", d.startGuard},
+		{"watchdog", d.startWatchdog},
 		// Before the control socket, whose first status configures the ping hosts.
 		{"pings", d.startPings},
 		// The control socket needs it to show links and to ask other nodes.
@@ -90,14 +90,14 @@ func (d *daemon) parts() []part {
 		{"long packets", background(d.receiver.decodeLongPackets)},
 		// Before operations: a second daemon ends here, and must not stop those of the first.
 		{"control socket", d.startControl},
-		{"hardware", d.startIdentifying},
+		{"hardware", d.identifyHardware},
 		// The later parts run programs or probe resources.
 		{"operations", d.startOperations},
 		{"databases", backgroundWithin(diskCloseTimeout, func(ctx context.Context) {
 			<-ctx.Done()
 			d.databases.Close()
 		})},
-		{"secrets", backgroundWithin(0, d.followSecrets)}, // a password file may hang
+		{"secrets", backgroundWithin(0, d.watchSecrets)}, // a password file may hang
 		{"directors", background(d.directors.run)},
 		{"configuration of directors", backgroundWithin(time.Second, d.directors.configureDirectors)},
 		{"shortages", backgroundWithin(time.Second, func(ctx context.Context) { d.manager.WatchShortages(ctx) })},
@@ -112,11 +112,11 @@ func (d *daemon) parts() []part {
 		// Stops before resources: after the loop has ended, fencing must not continue for those 20 seconds.
 		{"fencing", d.startFencing},
 		// These write for the loop, which starts after them and ends before them.
-		{"log", d.startStoring},
+		{"log", d.startLogWriter},
 		{"deadline", backgroundWithin(diskCloseTimeout, d.writeLeases)},
 		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.run)},
 		{"own addresses", background(d.watchAddresses)},
-		{"history", backgroundWithin(time.Second, d.keepHistory)},
+		{"history", backgroundWithin(time.Second, d.persistHistory)},
 		{"memory", backgroundWithin(0, d.releaseMemory)},
 	}
 }
@@ -124,7 +124,7 @@ func (d *daemon) parts() []part {
 // guardCloseTimeout is how long shutdown waits for the watchdog to close.
 const guardCloseTimeout = 3 * time.Second
 
-func (d *daemon) startGuard(context.Context) (func(), error) {
+func (d *daemon) startWatchdog(context.Context) (func(), error) {
 	d.guard.Start()
 	return func() {
 		ctx, cancel := context.WithTimeout(context.Background(), guardCloseTimeout)
@@ -133,9 +133,9 @@ func (d *daemon) startGuard(context.Context) (func(), error) {
 	}, nil
 }
 
-// startIdentifying tells the core which machine this is. Heartbeats do not wait for that.
-func (d *daemon) startIdentifying(ctx context.Context) (func(), error) {
-	own, _ := (&config.Cluster{Nodes: d.core.Members()}).Node(d.source.Node)
+// identifyHardware tells the core which machine this is. Heartbeats do not wait for that.
+func (d *daemon) identifyHardware(ctx context.Context) (func(), error) {
+	own, _ := (&config.Cluster{Nodes: d.core.Members()}).Node(d.self.node)
 	identify := func(context.Context) {
 		d.inbox.put(protocol.Identified{Hardware: membership.Hardware(own)})
 	}
@@ -149,11 +149,11 @@ func (d *daemon) startPings(context.Context) (func(), error) {
 
 func (d *daemon) startMembership(context.Context) (end func(), err error) {
 	d.members, err = membership.Start(membership.Options{
-		Node: d.source.Node, Nodes: d.core.Members(), Port: d.startConfig.Port, Cluster: d.startConfig.Name, Keys: d.source.keys,
+		Node: d.self.node, Nodes: d.core.Members(), Port: d.startConfig.Port, Cluster: d.startConfig.Name, Keys: d.self.keys,
 		Boot: d.boot, Start: d.start, Keepalive: d.core.Timing().Keepalive, Logger: d.log,
 		Listen:     d.settings.listen,
 		OnStranger: func(node string) { d.inbox.put(protocol.Stranger{Node: node}) },
-		OnLink:     func(membership.LinkStatus) { d.view.announceChange() },
+		OnLink:     func(membership.LinkStatus) { d.view.notifyChange() },
 	})
 	if err != nil {
 		return nil, err
@@ -183,7 +183,7 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 	})
 	facts := page.Source{Report: apiServer.Report, History: apiServer.History, Directors: d.Directors, Now: time.Now, Log: d.log}
 	apiServer.HandlePage(page.New(facts))
-	d.page = server.NewPort("the page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.view.pageNames), d.log)
+	d.pagePort = server.NewPort("the page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.view.pageNames), d.log)
 	d.report = apiServer.Report
 
 	return background(func(ctx context.Context) {
@@ -191,7 +191,7 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 			d.log.Error("cannot open the control socket: haven commands fail on this node until that is fixed; havend keeps running", "error", err)
 		}
 		for err != nil {
-			if process.Pause(ctx, diskRetry) != nil {
+			if process.Pause(ctx, diskRetryInterval) != nil {
 				return
 			}
 			listener, err = server.Listen(d.settings.socket)
@@ -202,8 +202,8 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 	})(ctx)
 }
 
-// keepHistory reads the history file, and then appends to it.
-func (d *daemon) keepHistory(ctx context.Context) {
+// persistHistory reads the history file, and then appends to it.
+func (d *daemon) persistHistory(ctx context.Context) {
 	if err := d.reporter.journal.Restore(d.historyFile()); err != nil {
 		d.log.Warn("cannot read the history file; showing only the history in the cluster's log", "error", err)
 	}
@@ -213,9 +213,9 @@ func (d *daemon) keepHistory(ctx context.Context) {
 // startOperations begins to stop the operations left by the previous daemon. After that this daemon may
 // run programs, including those of alerts: earlier, they would be taken for the previous one's.
 func (d *daemon) startOperations(context.Context) (func(), error) {
-	d.orphans = d.manager.EndPredecessor()
+	d.awaitOrphans = d.manager.EndPredecessor()
 	go func() {
-		if err := d.orphans(""); err != nil {
+		if err := d.awaitOrphans(""); err != nil {
 			d.log.Error("operations that the previous havend left could not be stopped; their resources are not started or stopped until they have ended",
 				"error", err)
 		}

@@ -14,8 +14,8 @@ import (
 
 // peerClient makes remote procedure calls to the other daemons. These calls bypass the core.
 type peerClient struct {
-	source *source
-	view   *view
+	self *identity
+	view *view
 
 	rpc *rpc.Endpoint
 }
@@ -23,7 +23,7 @@ type peerClient struct {
 // call is rpc.Endpoint.Call for a reply that may be displayed. It strips escape sequences from that of a witness.
 func (p *peerClient) call(ctx context.Context, to, method, arg string) (rpc.Reply, error) {
 	r, err := p.rpc.Call(ctx, to, method, arg)
-	if p.view.namesWitness(to) {
+	if p.view.isUntrusted(to) {
 		if strings.Count(r.Text, ",") > maxWitnessValues {
 			return rpc.Reply{}, fmt.Errorf("the answer of %s is too long", to)
 		}
@@ -32,10 +32,10 @@ func (p *peerClient) call(ctx context.Context, to, method, arg string) (rpc.Repl
 	return r, err
 }
 
-// askEach calls a method on each online node for which question returns an argument; a witness must get nothing
-// secret. local handles the call on this node. It returns the replies that arrive within askTime, by node.
-func (p *peerClient) askEach(ctx context.Context, method string, question func(api.NodeStatus) (arg string, ask bool), local rpc.Handler) map[string]rpc.Reply {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+// callAll calls a method on each online node for which question returns an argument; a witness must get nothing
+// secret. local handles the call on this node. It returns the replies that arrive within peerTimeout, by node.
+func (p *peerClient) callAll(ctx context.Context, method string, request func(api.NodeStatus) (arg string, ask bool), local rpc.Handler) map[string]rpc.Reply {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
 	replies := map[string]rpc.Reply{}
@@ -45,11 +45,11 @@ func (p *peerClient) askEach(ctx context.Context, method string, question func(a
 		wg.Go(func() {
 			var r rpc.Reply
 			var err error
-			arg, ask := question(n)
+			arg, ask := request(n)
 			switch {
 			case !ask:
 				return
-			case n.Name == p.source.Node:
+			case n.Name == p.self.node:
 				r = local(ctx, rpc.Request{From: n.Name, Arg: arg})
 			case health.Present(n):
 				r, err = p.rpc.Call(ctx, n.Name, method, arg)

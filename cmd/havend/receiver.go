@@ -23,8 +23,8 @@ type receiver struct {
 	witnessGarbled atomic.Bool // a message from a witness could not be decoded
 }
 
-// received appends the queued messages to events.
-func (r *receiver) received(events []protocol.Event) []protocol.Event {
+// drain appends the queued messages to events.
+func (r *receiver) drain(events []protocol.Event) []protocol.Event {
 	for range len(r.members.Messages()) {
 		events = r.unpack(<-r.members.Messages(), events)
 	}
@@ -34,7 +34,7 @@ func (r *receiver) received(events []protocol.Event) []protocol.Event {
 // unpack passes a packet to the RPC endpoint or to the decoder of long packets, or appends its messages to events.
 func (r *receiver) unpack(packet membership.Message, events []protocol.Event) []protocol.Event {
 	if rpc.IsPacket(packet.Payload) {
-		if r.view.inForce.Load() != nil { // before that the daemon is not up, and the sender retries
+		if r.view.active.Load() != nil { // before that the daemon is not up, and the sender retries
 			r.peers.rpc.Receive(packet.From, packet.Trusted, packet.Payload)
 		}
 		return events

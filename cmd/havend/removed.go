@@ -13,22 +13,22 @@ import (
 )
 
 // removedFile returns the path of the file that marks this node as removed from its cluster.
-func (s *settings) removedFile() string { return filepath.Join(s.stateDir, control.RemovedFile) }
+func (s *Settings) removedFile() string { return filepath.Join(s.stateDir, control.RemovedFile) }
 
-// endRemoved stops the daemon of a removed node permanently. A restarted daemon might reach no other node,
+// shutDownRemoved stops the daemon of a removed node permanently. A restarted daemon might reach no other node,
 // and would then start the groups that its store assigns to it.
-func (d *daemon) endRemoved(reason string) error {
+func (d *daemon) shutDownRemoved(reason string) error {
 	text := reason + ". To join a cluster again: haven leave, then haven join; or empty " + d.settings.stateDir
 	if err := atomicfile.WriteSynced(d.settings.removedFile(), []byte(text+"\n"), 0o600, os.Geteuid(), os.Getegid()); err != nil {
 		d.log.Error("cannot note that this node has been removed: systemctl disable "+cmp.Or(d.unit, "havend"), "error", err)
 	}
 	d.admission.wakeLeave()
-	_ = d.end(reason)
-	return finalError{Err: errors.New(text)}
+	_ = d.shutDown(reason)
+	return PermanentError{Err: errors.New(text)}
 }
 
-// wasRemoved returns the error with which the daemon of a removed node has ended, if its store is still there.
-func (s *settings) wasRemoved() error {
+// CheckRemoved returns the error with which the daemon of a removed node has ended, if its store is still there.
+func (s *Settings) CheckRemoved() error {
 	text, err := os.ReadFile(s.removedFile())
 	if err != nil {
 		return nil
@@ -36,5 +36,5 @@ func (s *settings) wasRemoved() error {
 	if !store.Exists(s.stateDir) {
 		return os.Remove(s.removedFile())
 	}
-	return finalError{Err: errors.New(strings.TrimSpace(string(text)))}
+	return PermanentError{Err: errors.New(strings.TrimSpace(string(text)))}
 }

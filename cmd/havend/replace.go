@@ -22,7 +22,7 @@ type replacement struct {
 // replace gives a dead node's name to a joining machine: it retires the old machine, changes the addresses if
 // they differ, and sends the new one its file. Nothing is rolled back after an error: the node stays offline,
 // and each step can be repeated.
-func (ad *admission) replace(ctx context.Context, r replacement, hand func(file string) error) error {
+func (ad *admission) replace(ctx context.Context, r replacement, sendFile func(file string) error) error {
 	name := r.old.Name
 	switch {
 	case r.old.Witness && !r.next.Witness:
@@ -32,8 +32,8 @@ func (ad *admission) replace(ctx context.Context, r replacement, hand func(file 
 	}
 
 	text := r.text
-	moves := !slices.Equal(r.old.Addresses, r.next.Addresses) || r.old.Port != r.next.Port || r.old.NAT != r.next.NAT
-	if moves {
+	addressesChanged := !slices.Equal(r.old.Addresses, r.next.Addresses) || r.old.Port != r.next.Port || r.old.NAT != r.next.NAT
+	if addressesChanged {
 		var err error
 		r.next.Votes = r.old.Votes
 		text, err = haventoml.RewriteNode(text, r.next)
@@ -49,16 +49,16 @@ func (ad *admission) replace(ctx context.Context, r replacement, hand func(file 
 	if result.Code != api.CodeOK {
 		return errors.New(result.Text)
 	}
-	if moves {
-		if _, err := ad.change(ctx, r.by, text, r.base); err != nil {
+	if addressesChanged {
+		if _, err := ad.applyText(ctx, r.by, text, r.base); err != nil {
 			return err
 		}
 	}
-	if err := hand(text); err != nil {
+	if err := sendFile(text); err != nil {
 		return err
 	}
 
-	return ad.awaitGuest(ctx, func(st *api.Status) bool {
+	return ad.awaitJoin(ctx, func(st *api.Status) bool {
 		online := slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == name && health.Present(n) })
 		return online && st.Index > result.Index
 	})

@@ -32,7 +32,7 @@ func replaceConfig(file, text string) (old string, err error) {
 	missing := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case missing:
-		if err := writeWhole(path, text, nil); err != nil {
+		if err := writeAtomic(path, text, nil); err != nil {
 			return "", fmt.Errorf("replace %s: %w", file, err)
 		}
 		return "", nil
@@ -45,10 +45,10 @@ func replaceConfig(file, text string) (old string, err error) {
 	old = path + ".old"
 	backup, _ := config.ReadLimited(old)
 	if backup == nil || !bytes.Equal(backup, before) { // a retry need not write it again
-		err = writeWhole(old, string(before), st)
+		err = writeAtomic(old, string(before), st)
 	}
 	if err == nil {
-		err = writeWhole(path, text, st)
+		err = writeAtomic(path, text, st)
 	}
 	if err != nil {
 		return "", fmt.Errorf("replace %s: %w", file, err)
@@ -56,9 +56,9 @@ func replaceConfig(file, text string) (old string, err error) {
 	return old, nil
 }
 
-// writeWhole replaces a file atomically, even across a power cut. The file gets the mode and owner
+// writeAtomic replaces a file atomically, even across a power cut. The file gets the mode and owner
 // of like, or 0600 because it may hold passwords.
-func writeWhole(path, text string, like fs.FileInfo) error {
+func writeAtomic(path, text string, like fs.FileInfo) error {
 	mode := fs.FileMode(0o600)
 	uid := os.Geteuid()
 	gid := os.Getegid()

@@ -18,8 +18,8 @@ import (
 	"haven/membership/rpc"
 )
 
-// drainTime lets the packets arrive that were sent with the old key.
-const drainTime = time.Second
+// drainDelay lets the packets arrive that were sent with the old key.
+const drainDelay = time.Second
 
 // RotateKey replaces the cluster's key; see package rotation.
 func (k *keyManager) RotateKey(ctx context.Context, by string, force bool, progress func(string)) (control.Rotated, error) {
@@ -44,12 +44,12 @@ func (k *keyManager) RotateKey(ctx context.Context, by string, force bool, progr
 			progress("1/3 the new key is accepted on " + all)
 		case rotation.Send:
 			progress("2/3 the new key is in use on " + all)
-			if err := process.Pause(ctx, drainTime); err != nil {
+			if err := process.Pause(ctx, drainDelay); err != nil {
 				return err
 			}
-			ctx, cancel := context.WithTimeoutCause(ctx, replyTime, errors.New("a witness still keeps a log that is sealed with the old key"))
+			ctx, cancel := context.WithTimeoutCause(ctx, replyTimeout, errors.New("a witness still keeps a log that is sealed with the old key"))
 			defer cancel()
-			return k.view.awaitStatus(ctx, k.resealed)
+			return k.view.awaitStatus(ctx, k.witnessesUseNewKey)
 		case rotation.Drop:
 			progress("3/3 the old key is dropped on " + all)
 		}
@@ -62,7 +62,7 @@ func (k *keyManager) RotateKey(ctx context.Context, by string, force bool, progr
 	}
 
 	// A script may read the status next. The key is replaced even if that lags.
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	_ = k.view.awaitStatus(ctx, func(s *api.Status) bool {
 		return !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Key != api.KeyStatus{} })
@@ -73,10 +73,10 @@ func (k *keyManager) RotateKey(ctx context.Context, by string, force bool, progr
 
 // planRotation decides which nodes take part.
 func (k *keyManager) planRotation(force bool) (r rotation.Rotation, out control.Rotated, err error) {
-	if k.settings.heartbeat != "" {
+	if k.settings.HeartbeatDir != "" {
 		return r, out, errHeartbeatKeys
 	}
-	if k.source.witness {
+	if k.self.witness {
 		return r, out, control.Errorf(api.CodeNoPermission, "a witness cannot replace the key: run this on a node")
 	}
 	s := k.view.status.Load()
@@ -85,8 +85,8 @@ func (k *keyManager) planRotation(force bool) (r rotation.Rotation, out control.
 		return r, out, control.Errorf(api.CodeNoQuorum, "%v\nthe key has not been changed", err)
 	}
 	for _, n := range s.Nodes {
-		if n.Name == k.source.Node || health.Present(n) {
-			r.Machines = append(r.Machines, rotation.Machine{Name: n.Name, Witness: k.view.namesWitness(n.Name)})
+		if n.Name == k.self.node || health.Present(n) {
+			r.Machines = append(r.Machines, rotation.Machine{Name: n.Name, Witness: k.view.isUntrusted(n.Name)})
 			out.Machines = append(out.Machines, n.Name)
 		} else {
 			out.LeftOut = append(out.LeftOut, n.Name)
@@ -112,7 +112,7 @@ func memberNames(s *api.Status) (names []string) {
 // lists it or a pending configuration. The quorum keeps two partitions from getting different keys.
 func (k *keyManager) readyToRotate(members []string) error {
 	switch s := k.view.status.Load(); {
-	case k.source.witness:
+	case k.self.witness:
 		return nil // it invites nobody, and its status lags
 	case !s.Quorum:
 		return errors.New("the key is replaced only while the cluster can decide: haven status")
@@ -122,20 +122,20 @@ func (k *keyManager) readyToRotate(members []string) error {
 	return nil
 }
 
-// resealed reports whether no witness needs the old key any more.
-func (k *keyManager) resealed(st *api.Status) bool {
-	mark := protocol.KeyMark(k.source.keys)
+// witnessesUseNewKey reports whether no witness needs the old key any more.
+func (k *keyManager) witnessesUseNewKey(st *api.Status) bool {
+	mark := protocol.KeyMark(k.self.keys)
 	return !slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.SealedWith != "" && n.SealedWith != mark })
 }
 
 // callKeeper is rotation.Rotation.Call.
 func (k *keyManager) callKeeper(ctx context.Context, machine string, r rotation.Request) (answer rotation.Answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, replyTime)
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
 	reply, err := k.peers.call(ctx, machine, methodRotate, asJSON(r)) // also to itself: its disk may hang too
 	switch {
 	case err != nil:
-		return answer, fmt.Errorf("no answer within %s", replyTime)
+		return answer, fmt.Errorf("no answer within %s", replyTimeout)
 	case reply.Code != int(api.CodeOK):
 		return answer, errors.New(reply.Text)
 	}

@@ -13,73 +13,73 @@ import (
 	"haven/resources"
 )
 
-// source holds what is fixed when the daemon starts: the node's name and role, its agents and its key ring.
-type source struct {
-	Node     string
-	Registry *agents.Registry
+// identity holds what is fixed when the daemon starts: the node's name and role, its agents and its key ring.
+type identity struct {
+	node     string
+	registry *agents.Registry
 	keys     *key.Ring // the keys in use
 	witness  bool      // a member cannot change between node and witness
 }
 
-// reading holds the configuration and the keys from this node's files.
-type reading struct {
+// Files holds the configuration and the keys from this node's files.
+type Files struct {
 	*standard.Reading
 	keys key.Keys
 }
 
-// files describes this node's files. Reading is lenient: the daemon must start even if an OCF agent's
+// ConfigSource describes this node's files. Reading is lenient: the daemon must start even if an OCF agent's
 // version differs from other nodes'.
-func (s *settings) files() standard.Source {
+func (s *Settings) ConfigSource() standard.Source {
 	return standard.Source{
-		File: s.config, Heartbeat: s.heartbeat, SplitBrain: s.splitBrain != "", Node: cmp.Or(s.stored, s.node), RunDir: s.runDir,
+		File: s.ConfigFile, Heartbeat: s.HeartbeatDir, SplitBrain: s.splitBrain != "", Node: cmp.Or(s.KnownNode, s.node), RunDir: s.runDir,
 		Programs: resources.Programs{Purpose: "meta-data"}, Lenient: true,
 	}
 }
 
 // load reads and validates the configuration and the keys.
-func (s *settings) load() (*reading, error) {
-	r, err := s.files().Read()
+func (s *Settings) load() (*Files, error) {
+	r, err := s.ConfigSource().Read()
 	if err != nil {
 		return nil, err
 	}
 	if err := r.CheckNode(); err != nil {
-		return nil, finalError{Err: err}
+		return nil, PermanentError{Err: err}
 	}
 	keys, err := s.readKeys()
-	return &reading{Reading: r, keys: keys}, err
+	return &Files{Reading: r, keys: keys}, err
 }
 
 // readFile logs what is wrong with this node's file, and gives it to the core. digest is in force.
 // The file's agents may hang, so a daemon that has started from its store does this in the background.
 func (d *daemon) readFile(digest string) {
-	r, err := d.settings.files().Read()
+	r, err := d.settings.ConfigSource().Read()
 	if err != nil {
 		d.log.Error("this node runs with the configuration in its store, and its file cannot be used: haven configure diff",
-			"error", firstMistake(err))
+			"error", FirstError(err))
 	}
 	if r == nil {
 		return
 	}
 	logWarnings(d.log, r.Warnings)
-	if r.Loaded.Digest != digest && !r.Loaded.Cluster.IsWitness(d.source.Node) { // the status compares a witness's file
+	if r.Loaded.Digest != digest && !r.Loaded.Cluster.IsWitness(d.self.node) { // the status compares a witness's file
 		d.log.Warn("this node runs with the configuration in its store, and its file has another one: haven configure diff",
 			"store", digest, "file", r.Loaded.Digest)
 	}
 	d.inbox.put(protocol.FileRead{Config: r.Loaded.Cluster, Digest: r.Loaded.Digest})
 }
 
-// atStart lists the settings that are read only at startup and now differ from initial.
+// SettingsNeedingRestart lists the settings that are read only at startup and now differ from initial.
 // Most of them cannot change at all in a running cluster.
-func (s *reading) atStart(began *config.Cluster) []string {
+func (s *Files) SettingsNeedingRestart(initial *config.Cluster) []string {
 	now := &s.Loaded.Cluster
 	var changed []string
-	if now.Name != began.Name {
+	if now.Name != initial.Name {
 		changed = append(changed, "cluster")
 	}
-	if now.Port != began.Port {
+	if now.Port != initial.Port {
 		changed = append(changed, "port")
 	}
-	if now.Realtime != began.Realtime {
+	if now.Realtime != initial.Realtime {
 		changed = append(changed, "realtime")
 	}
 	return changed

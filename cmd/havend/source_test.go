@@ -27,10 +27,10 @@ func TestOneLine(t *testing.T) {
 // TestAtStart: a reload lists the changed settings that need a restart of the daemon.
 func TestAtStart(t *testing.T) {
 	dir := t.TempDir()
-	s := settings{config: filepath.Join(dir, "haven.toml"), key: filepath.Join(dir, "key"), node: "n1", runDir: dir}
-	load := func(text string) *reading {
+	s := Settings{ConfigFile: filepath.Join(dir, "haven.toml"), key: filepath.Join(dir, "key"), node: "n1", runDir: dir}
+	load := func(text string) *Files {
 		t.Helper()
-		if err := os.WriteFile(s.config, []byte(text), 0o644); err != nil {
+		if err := os.WriteFile(s.ConfigFile, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		src, err := s.load()
@@ -53,7 +53,7 @@ func TestAtStart(t *testing.T) {
 		{`"9s"`, `"8s"`, ""},
 		{"true", "false", "realtime"},
 	} {
-		if got := strings.Join(load(strings.Replace(text, c.old, c.new, 1)).atStart(&first.Loaded.Cluster), " "); got != c.want {
+		if got := strings.Join(load(strings.Replace(text, c.old, c.new, 1)).SettingsNeedingRestart(&first.Loaded.Cluster), " "); got != c.want {
 			t.Errorf("%s instead of %s: restart for %q, want %q", c.new, c.old, got, c.want)
 		}
 	}

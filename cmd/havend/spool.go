@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	spoolLength = 4096        // writes that may wait
-	flushTime   = time.Second // how long the daemon's exit waits for them
+	spoolLength  = 4096        // writes that may wait
+	flushTimeout = time.Second // how long the daemon's exit waits for them
 )
 
 // spool is a writer that never blocks. A goroutine passes the writes on, in order. If the reader
@@ -58,11 +58,11 @@ func (s *spool) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// flush waits until everything is passed on, at most for flushTime. Call it once.
+// flush waits until everything is passed on, at most for flushTimeout. Call it once.
 func (s *spool) flush() {
 	go func() { s.writes <- nil }()
 	select {
 	case <-s.flushed:
-	case <-time.After(flushTime):
+	case <-time.After(flushTimeout):
 	}
 }

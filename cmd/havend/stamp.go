@@ -6,15 +6,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stampGrain is the coarsest timestamp resolution of a file system. Two changes within it may have the same time.
-const stampGrain = 2 * time.Second
+// timestampResolution is the coarsest timestamp resolution of a file system. Two changes within it may have the same time.
+const timestampResolution = 2 * time.Second
 
 // stamp tells by one stat(2) that a file need not be read again. Unlike inotify(7) that also covers a
 // symbolic link, a directory that is replaced, and a mount. The zero value knows no file.
 type stamp struct {
-	seen  unix.Stat_t
-	since time.Time // when seen was first seen
-	sure  bool      // the file was read when its last change was older than stampGrain
+	seen    unix.Stat_t
+	since   time.Time // when seen was first seen
+	settled bool      // the file was read when its last change was older than timestampResolution
 }
 
 // unchanged reports whether the file is certain to be unchanged since the previous call. If not, the caller reads it.
@@ -26,7 +26,7 @@ func (s *stamp) unchanged(path string) bool {
 		*s = stamp{seen: now, since: time.Now()}
 		return false
 	}
-	sure := s.sure
-	s.sure = time.Since(s.since) > stampGrain
+	sure := s.settled
+	s.settled = time.Since(s.since) > timestampResolution
 	return sure
 }

@@ -24,40 +24,40 @@ import (
 	"haven/resources"
 )
 
-// waitError is a startup error that may be temporary, so the daemon retries.
-type waitError struct {
+// TemporaryError is a startup error that may be temporary, so the daemon retries.
+type TemporaryError struct {
 	what  string // what the daemon waits for
 	cause error
 }
 
-func (e waitError) Error() string { return fmt.Sprintf("%s: %v", e.what, e.cause) }
+func (e TemporaryError) Error() string { return fmt.Sprintf("%s: %v", e.what, e.cause) }
 
-// await calls try until it returns anything but a waitError. Exiting would only cause a restart
+// Retry calls try until it returns anything but a TemporaryError. Exiting would only cause a restart
 // loop in which haven status could not show the reason.
-func (s *settings) await(log *slog.Logger, try func() error) error {
-	var refusal *server.ErrorServer
+func (s *Settings) Retry(log *slog.Logger, try func() error) error {
+	var errorServer *server.ErrorServer
 	logged := ""
 	for {
 		err := try()
-		if !errors.As(err, new(waitError)) {
-			if refusal != nil {
-				_ = refusal.Close()
+		if !errors.As(err, new(TemporaryError)) {
+			if errorServer != nil {
+				_ = errorServer.Close()
 			}
 			return err
 		}
 
-		why := control.Error{Code: api.CodeUnavailable, Text: "havend " + err.Error()}
-		if why.Text != logged {
-			logged = why.Text
+		reason := control.Error{Code: api.CodeUnavailable, Text: "havend " + err.Error()}
+		if reason.Text != logged {
+			logged = reason.Text
 			log.Error(logged)
 			// Report readiness, since startup can get no further.
-			notify(sd.SdNotifyReady + "\nSTATUS=" + strings.ReplaceAll(logged, "\n", " "))
+			Send(sd.SdNotifyReady + "\nSTATUS=" + strings.ReplaceAll(logged, "\n", " "))
 		}
-		notify(sd.SdNotifyWatchdog)
-		if refusal != nil {
-			refusal.Set(why)
+		Send(sd.SdNotifyWatchdog)
+		if errorServer != nil {
+			errorServer.Set(reason)
 		} else {
-			refusal, err = server.ServeError(s.socket, why)
+			errorServer, err = server.ServeError(s.socket, reason)
 			if err != nil {
 				return err
 			}
@@ -66,10 +66,10 @@ func (s *settings) await(log *slog.Logger, try func() error) error {
 	}
 }
 
-// begin opens the store and makes the core. After an error the store is closed.
-func (d *daemon) begin(lease clock.Instant) error {
+// initCore opens the store and makes the core. After an error the store is closed.
+func (d *daemon) initCore(lease clock.Instant) error {
 	s := d.settings
-	var file *reading
+	var file *Files
 	var err error
 	if !store.Exists(s.stateDir) { // a machine that cannot become a node gets no store
 		file, err = s.load()
@@ -84,56 +84,56 @@ func (d *daemon) begin(lease clock.Instant) error {
 		return err
 	case errors.Is(err, store.ErrDamaged):
 		err = fmt.Errorf("%w; if another node has the cluster's log, move that file away: this node then fetches it", err)
-		return waitError{what: "waits for its store", cause: err}
+		return TemporaryError{what: "waits for its store", cause: err}
 	case err != nil:
-		return waitError{what: "waits for its disk, and cannot join the cluster until it works", cause: err}
+		return TemporaryError{what: "waits for its disk, and cannot join the cluster until it works", cause: err}
 	}
 
-	d.loopHistory.started = sysclock.Now().Boot
-	d.start = startID(d.loopHistory.started)
-	b, err := s.resume(file, protocol.Options{
+	d.loopStats.started = sysclock.Now().Boot
+	d.start = startID(d.loopStats.started)
+	state, err := s.resume(file, protocol.Options{
 		Boot: d.boot, Start: d.start, Stored: stored, NodeLease: lease, WatchdogOpen: d.guard.Inherited(), StoreDelay: int64(delay),
 		AwaitHardware: true, LastAlive: d.lastAlive(), Roles: resources.KeptRoles(s.runDir, d.boot),
 	})
 	if err == nil {
-		err = s.checkKeyKind(b)
+		err = s.checkKeyKind(state)
 	}
 	if err != nil {
 		_ = d.store.Close()
 		return err
 	}
 
-	s.stored = b.node
-	d.core = b.core
-	d.startConfig = b.core.Config()
-	d.fromStore = b.file == nil
-	d.source = &source{
-		Node:     b.node,
-		Registry: s.files().Registry(b.node, b.isWitness()),
-		keys:     b.keys,
-		witness:  b.isWitness(),
+	s.KnownNode = state.node
+	d.core = state.core
+	d.startConfig = state.core.Config()
+	d.fromStore = state.file == nil
+	d.self = &identity{
+		node:     state.node,
+		registry: s.ConfigSource().Registry(state.node, state.isWitness()),
+		keys:     state.keys,
+		witness:  state.isWitness(),
 	}
-	if b.file != nil {
-		logWarnings(d.log, b.file.Warnings)
+	if state.file != nil {
+		logWarnings(d.log, state.file.Warnings)
 	}
 	return nil
 }
 
-// startState is what a daemon starts with.
-type startState struct {
+// State is what a daemon starts with.
+type State struct {
 	node string
 	core *cluster.Core
 	keys *key.Ring
-	file *reading // nil: it was not needed
+	file *Files // nil: it was not needed
 }
 
 // isWitness reports whether the node is a witness.
-func (b startState) isWitness() bool {
+func (b State) isWitness() bool {
 	return (&config.Cluster{Nodes: b.core.Members()}).IsWitness(b.node)
 }
 
 // resume makes the core from the store in o or, if that has no cluster, from the file. file may be nil.
-func (s *settings) resume(file *reading, o protocol.Options) (startState, error) {
+func (s *Settings) resume(file *Files, o protocol.Options) (State, error) {
 	o.Random = func(n int) []byte {
 		b := make([]byte, n)
 		_, _ = rand.Read(b) // never fails
@@ -142,30 +142,30 @@ func (s *settings) resume(file *reading, o protocol.Options) (startState, error)
 	id := o.Stored.Identity
 	if id.Lineage != "" {
 		o.Node = id.Node
-		before := s.predecessor(o.Boot, id.Node)
-		keys, err := s.startKeys(before)
+		previous := s.readPredecessor(o.Boot, id.Node)
+		keys, err := s.startKeys(previous)
 		if err != nil {
-			return startState{}, err
+			return State{}, err
 		}
 		o.Sealer = keys
 		core, err := cluster.New(o, sysclock.Now())
 		if err == nil {
-			return s.recognise(startState{node: id.Node, core: core, keys: keys}, before)
+			return s.verifyIdentity(State{node: id.Node, core: core, keys: keys}, previous)
 		}
 		if !errors.Is(err, cluster.ErrNeedsFile) {
-			return startState{}, err
+			return State{}, err
 		}
 	}
 
 	var err error
 	if file == nil {
-		file, err = s.loadBetweenLogs(id.Node)
+		file, err = s.loadWithoutLog(id.Node)
 		if err != nil {
-			return startState{}, err
+			return State{}, err
 		}
 	}
 	if id.Lineage != "" && id.Node != file.Node {
-		return startState{}, finalError{Err: s.otherNode(id.Node, "this node is "+file.Node)}
+		return State{}, PermanentError{Err: s.wrongNodeError(id.Node, "this node is "+file.Node)}
 	}
 
 	o.Node = file.Node
@@ -175,24 +175,24 @@ func (s *settings) resume(file *reading, o protocol.Options) (startState, error)
 	keys := key.NewRing(file.keys)
 	o.Sealer = keys
 	core, err := cluster.New(o, sysclock.Now())
-	return startState{node: o.Node, core: core, keys: keys, file: file}, err
+	return State{node: o.Node, core: core, keys: keys, file: file}, err
 }
 
-// loadBetweenLogs reads the files of a node whose store has no log, but may have its name. The host name may differ,
+// loadWithoutLog reads the files of a node whose store has no log, but may have its name. The host name may differ,
 // by mistake. Either name then counts only if the machine has an address of that node.
-func (s *settings) loadBetweenLogs(node string) (*reading, error) {
+func (s *Settings) loadWithoutLog(node string) (*Files, error) {
 	file, err := s.load()
-	hostNameDiffers := node != "" && s.otherHostName(node) != ""
+	hostNameDiffers := node != "" && s.MismatchedHostName(node) != ""
 	if err == nil && hostNameDiffers && !hasAddressOf(file.Node, file.Loaded.Cluster.Nodes) {
-		err = waitError{"waits, because its host name may be wrong",
-			s.otherNode(node, "this machine is called "+file.Node+", and has no address of "+file.Node)}
+		err = TemporaryError{"waits, because its host name may be wrong",
+			s.wrongNodeError(node, "this machine is called "+file.Node+", and has no address of "+file.Node)}
 	}
 	if err == nil || node == "" {
 		return file, err
 	}
 
 	named := *s
-	named.stored = node
+	named.KnownNode = node
 	file, namedErr := named.load()
 	if namedErr == nil && hasAddressOf(node, file.Loaded.Cluster.Nodes) {
 		return file, nil
@@ -200,27 +200,27 @@ func (s *settings) loadBetweenLogs(node string) (*reading, error) {
 	return nil, err
 }
 
-// recognise verifies that the store belongs to this machine. A host name can get lost, and addresses can
+// verifyIdentity verifies that the store belongs to this machine. A host name can get lost, and addresses can
 // come up late. So the store is taken for a copy of another node's only if nothing matches.
-func (s *settings) recognise(b startState, before *predecessor) (startState, error) {
-	if s.node != "" && !standard.Names(s.node, b.node) {
-		return b, finalError{Err: s.otherNode(b.node, "--node says "+s.node)}
+func (s *Settings) verifyIdentity(state State, previous *predecessor) (State, error) {
+	if s.node != "" && !standard.Names(s.node, state.node) {
+		return state, PermanentError{Err: s.wrongNodeError(state.node, "--node says "+s.node)}
 	}
-	if host := s.otherHostName(b.node); host != "" && before == nil && !hasAddressOf(b.node, b.core.Members()) {
-		return b, waitError{"waits, because its store may be another machine's",
-			s.otherNode(b.node, "this machine is called "+host+", and has none of that node's addresses")}
+	if host := s.MismatchedHostName(state.node); host != "" && previous == nil && !hasAddressOf(state.node, state.core.Members()) {
+		return state, TemporaryError{"waits, because its store may be another machine's",
+			s.wrongNodeError(state.node, "this machine is called "+host+", and has none of that node's addresses")}
 	}
-	return b, nil
+	return state, nil
 }
 
-func (s *settings) otherNode(node, but string) error {
+func (s *Settings) wrongNodeError(node, mismatch string) error {
 	return fmt.Errorf("the store in %s belongs to node %s, but %s: if this is %[2]s, give it its name back; otherwise empty that directory",
-		s.stateDir, node, but)
+		s.stateDir, node, mismatch)
 }
 
-// wouldStart returns what would keep a daemon with these settings from taking over from the
+// DryRun returns what would keep a daemon with these settings from taking over from the
 // running one. It changes nothing.
-func (s *settings) wouldStart() error {
+func (s *Settings) DryRun() error {
 	boot, err := sysclock.BootID()
 	if err != nil {
 		return err
@@ -229,7 +229,7 @@ func (s *settings) wouldStart() error {
 	if err != nil {
 		return err
 	}
-	b, err := s.resume(nil, protocol.Options{Boot: boot, Stored: stored})
+	state, err := s.resume(nil, protocol.Options{Boot: boot, Stored: stored})
 	if err != nil {
 		return fmt.Errorf("a new daemon would not start: %w", err)
 	}
@@ -237,10 +237,10 @@ func (s *settings) wouldStart() error {
 	// After a clean shutdown the next daemon takes the key file, if that is usable.
 	next, err := s.readKeys()
 	usable := err == nil
-	if usable && next.IsWitness() && !b.isWitness() {
-		return fmt.Errorf("a new daemon would not start: %w", s.onlyWitnessKey())
+	if usable && next.IsWitness() && !state.isWitness() {
+		return fmt.Errorf("a new daemon would not start: %w", s.WitnessKeyError())
 	}
-	if usable && !key.Compatible(b.keys.Keys().IDs(), next.IDs()) {
+	if usable && !key.Compatible(state.keys.Keys().IDs(), next.IDs()) {
 		return fmt.Errorf("a new daemon would be cut off from the other nodes: %s and the running daemon do not accept each other's key; %s",
 			s.keyFile(), "put the previous file back, or write new ones everywhere with haven key rotate")
 	}

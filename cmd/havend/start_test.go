@@ -17,14 +17,14 @@ import (
 
 // formed returns the settings of a machine whose store has a cluster of the one node "first", with
 // that address.
-func formed(t *testing.T, address string) settings {
+func formed(t *testing.T, address string) Settings {
 	t.Helper()
 	dir := t.TempDir()
-	s := settings{
-		config: filepath.Join(dir, "haven.toml"), key: filepath.Join(dir, "key"), node: "first", runDir: dir, stateDir: filepath.Join(dir, "state"),
+	s := Settings{
+		ConfigFile: filepath.Join(dir, "haven.toml"), key: filepath.Join(dir, "key"), node: "first", runDir: dir, stateDir: filepath.Join(dir, "state"),
 	}
 	text := "cluster = \"stored\"\n[nodes]\nfirst = [\"" + address + "\"]\n"
-	if err := errors.Join(key.Generate(s.key), os.WriteFile(s.config, []byte(text), 0o600)); err != nil {
+	if err := errors.Join(key.Generate(s.key), os.WriteFile(s.ConfigFile, []byte(text), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	b, err := s.resume(nil, protocol.Options{Boot: "earlier", Start: "1"})
@@ -55,31 +55,31 @@ func formed(t *testing.T, address string) settings {
 
 func TestStartsFromTheStore(t *testing.T) {
 	const here, elsewhere = "127.0.0.1", "192.0.2.1"
-	file := func(text string) func(*settings) error {
-		return func(s *settings) error { return os.WriteFile(s.config, []byte(text), 0o600) }
+	file := func(text string) func(*Settings) error {
+		return func(s *Settings) error { return os.WriteFile(s.ConfigFile, []byte(text), 0o600) }
 	}
-	byHost := func(s *settings) error { s.node = ""; return nil }
-	noKey := func(s *settings) error { return os.Remove(s.key) }
+	byHost := func(s *Settings) error { s.node = ""; return nil }
+	noKey := func(s *Settings) error { return os.Remove(s.key) }
 	for _, c := range []struct {
 		name, address string
 		crashed       bool // a daemon has run in this boot
-		change        func(*settings) error
+		change        func(*Settings) error
 		want          string // starts, waits or ends
 	}{
 		{"a broken file", here, false, file("half a line"), "starts"},
-		{"no file", here, false, func(s *settings) error { return os.Remove(s.config) }, "starts"},
+		{"no file", here, false, func(s *Settings) error { return os.Remove(s.ConfigFile) }, "starts"},
 		{"another cluster's file", here, false, file("cluster = \"other\"\n[nodes]\nx = [\"10.0.0.1\"]\n"), "starts"},
-		{"of heartbeat's files only authkeys", here, false, func(s *settings) error {
-			s.heartbeat = s.runDir
+		{"of heartbeat's files only authkeys", here, false, func(s *Settings) error {
+			s.HeartbeatDir = s.runDir
 			return os.WriteFile(s.keyFile(), []byte("auth 1\n1 sha1 a-secret-that-is-long-enough\n"), 0o600)
 		}, "starts"},
 		{"another host name", here, false, byHost, "starts"},
 		{"another host name and address", elsewhere, false, byHost, "waits"},
 		{"another host name and address, after a crash", elsewhere, true, byHost, "starts"},
-		{"--node of another node", here, true, func(s *settings) error { s.node = "second"; return nil }, "ends"},
+		{"--node of another node", here, true, func(s *Settings) error { s.node = "second"; return nil }, "ends"},
 		{"no key", here, false, noKey, "waits"},
 		{"no key, after a crash", here, true, noKey, "starts"},
-		{"a key for all to read, after a crash", here, true, func(s *settings) error { return os.Chmod(s.key, 0o644) }, "starts"},
+		{"a key for all to read, after a crash", here, true, func(s *Settings) error { return os.Chmod(s.key, 0o644) }, "starts"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := formed(t, c.address)
@@ -99,9 +99,9 @@ func TestStartsFromTheStore(t *testing.T) {
 			b, err := s.resume(nil, protocol.Options{Boot: "this", Stored: stored})
 			got := "starts"
 			switch {
-			case errors.As(err, new(waitError)):
+			case errors.As(err, new(TemporaryError)):
 				got = "waits"
-			case errors.As(err, new(finalError)):
+			case errors.As(err, new(PermanentError)):
 				got = "ends"
 			case err != nil || b.node != "first" || b.core.Config().Name != "stored" || b.keys == nil:
 				t.Fatalf("%+v, %v", b, err)
@@ -134,7 +134,7 @@ func TestDoesNotBecomeAnotherNodeBetweenLogs(t *testing.T) {
 	for address, starts := range map[string]bool{"127.0.0.1": true, "192.0.2.1": false} {
 		s := formed(t, address)
 		s.node = ""
-		if err := os.WriteFile(s.config, fmt.Appendf(nil, "cluster = \"stored\"\n[nodes]\n%q = [%q]\n", host, address), 0o600); err != nil {
+		if err := os.WriteFile(s.ConfigFile, fmt.Appendf(nil, "cluster = \"stored\"\n[nodes]\n%q = [%q]\n", host, address), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		stored := protocol.Stored{Identity: protocol.Identity{Format: protocol.StoreFormat, Node: "first"}}
@@ -147,13 +147,13 @@ func TestDoesNotBecomeAnotherNodeBetweenLogs(t *testing.T) {
 // A store that is damaged under a running daemon shows before that daemon is stopped.
 func TestWouldStart(t *testing.T) {
 	s := formed(t, "127.0.0.1")
-	if err := s.wouldStart(); err != nil {
+	if err := s.DryRun(); err != nil {
 		t.Error(err)
 	}
 	if err := os.WriteFile(filepath.Join(s.stateDir, store.FileName), []byte(strings.Repeat("x", 1<<16)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.wouldStart(); !errors.Is(err, store.ErrDamaged) {
+	if err := s.DryRun(); !errors.Is(err, store.ErrDamaged) {
 		t.Error(err)
 	}
 }

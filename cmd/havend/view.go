@@ -14,11 +14,11 @@ import (
 // view is what the loop publishes for all other goroutines: the status and the configuration in force.
 // It implements resources.View and needs.View, and is safe for concurrent use.
 type view struct {
-	source *source
+	self *identity
 
 	status        atomic.Pointer[api.Status]
-	inForce       atomic.Pointer[inForce]
-	newAddresses  atomic.Pointer[map[string][]config.Resource] // by group; set before inForce
+	active        atomic.Pointer[activeConfig]
+	newAddresses  atomic.Pointer[map[string][]config.Resource] // by group; set before active
 	deadtimeInUse atomic.Int64
 
 	mu      sync.Mutex
@@ -30,7 +30,7 @@ func (v *view) deadtime() time.Duration { return time.Duration(v.deadtimeInUse.L
 
 // Config returns the configuration in force and its digest, or nil before the first status.
 func (v *view) Config() (*config.Cluster, string) {
-	if f := v.inForce.Load(); f != nil {
+	if f := v.active.Load(); f != nil {
 		return &f.config, f.digest
 	}
 	return nil, ""
@@ -41,14 +41,14 @@ func (v *view) NewAddresses(group string) []config.Resource { return (*v.newAddr
 
 // Frozen reports whether a group must not be touched on this node.
 func (v *view) Frozen(group string) bool {
-	return frozenGroups(v.status.Load(), v.source.Node)(group)
+	return frozenGroups(v.status.Load(), v.self.node)(group)
 }
 
 // Attended reports whether an operator may be working on this node (needs.View).
 func (v *view) Attended() bool {
 	s := v.status.Load()
 	return s.Maintenance || slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool {
-		return n.Name == v.source.Node && (n.Maintenance || n.Standby)
+		return n.Name == v.self.node && (n.Maintenance || n.Standby)
 	})
 }
 
@@ -56,13 +56,13 @@ func (v *view) Attended() bool {
 func (v *view) InMaintenance(group string) bool {
 	s := v.status.Load()
 	return s.Maintenance ||
-		slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == v.source.Node && n.Maintenance }) ||
+		slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == v.self.node && n.Maintenance }) ||
 		slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == group && g.Maintenance })
 }
 
-// namesWitness reports whether a node is a witness or unknown. A witness may be stolen, so its answers are
+// isUntrusted reports whether a node is a witness or unknown. A witness may be stolen, so its answers are
 // only displayed, and decide nothing.
-func (v *view) namesWitness(name string) bool {
+func (v *view) isUntrusted(name string) bool {
 	for _, n := range v.status.Load().Nodes {
 		if n.Name == name {
 			return n.Witness
@@ -87,7 +87,7 @@ func (v *view) Changed() <-chan struct{} {
 	return v.changed
 }
 
-func (v *view) announceChange() {
+func (v *view) notifyChange() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	close(v.changed)

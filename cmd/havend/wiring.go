@@ -14,18 +14,18 @@ const journalLength = 5000
 func (d *daemon) makeLoop() {
 	d.eventLoop = &eventLoop{daemon: d}
 	d.view = &view{
-		source:  d.source,
+		self:    d.self,
 		changed: make(chan struct{}),
 	}
 	d.orders = &orderQueue{
-		source:  d.source,
+		self:    d.self,
 		start:   d.start,
 		inbox:   d.inbox,
 		replies: map[string]chan api.OrderResult{},
 	}
 	d.peers = &peerClient{
-		source: d.source,
-		view:   d.view,
+		self: d.self,
+		view: d.view,
 	}
 	d.receiver = &receiver{
 		log:         d.log,
@@ -35,7 +35,7 @@ func (d *daemon) makeLoop() {
 		longPackets: make(chan membership.Message, 8),
 	}
 	d.reporter = &reporter{
-		source:  d.source,
+		self:    d.self,
 		log:     d.log,
 		censor:  d.censor,
 		journal: server.NewJournal(journalLength),
@@ -44,12 +44,12 @@ func (d *daemon) makeLoop() {
 
 func (d *daemon) makeConfigFile() {
 	options := Options{
-		Path:               d.settings.config,
-		HeartbeatDir:       d.settings.heartbeat,
+		Path:               d.settings.ConfigFile,
+		HeartbeatDir:       d.settings.HeartbeatDir,
 		SplitBrainAccepted: d.settings.splitBrain != "",
 		StateDir:           d.settings.stateDir,
 	}
-	d.file = newConfigFile(options, d.source.Node, d.log, func(f api.FileStatus) {
+	d.file = New(options, d.self.node, d.log, func(f api.FileStatus) {
 		d.deliver(protocol.FileChecked{File: f})
 	})
 }
@@ -57,16 +57,16 @@ func (d *daemon) makeConfigFile() {
 // makeServices creates what answers operators and other daemons. It needs the resource manager and the directors.
 func (d *daemon) makeServices() {
 	d.exits = &peerExits{
-		source:   d.source,
+		self:     d.self,
 		censor:   d.censor,
 		view:     d.view,
 		peers:    d.peers,
 		reporter: d.reporter,
-		ended:    map[string]string{},
+		reasons:  map[string]string{},
 	}
 	d.keys = &keyManager{
 		settings: d.settings,
-		source:   d.source,
+		self:     d.self,
 		boot:     d.boot,
 		log:      d.log,
 		inbox:    d.inbox,
@@ -76,7 +76,7 @@ func (d *daemon) makeServices() {
 	}
 	d.configurator = &configurator{
 		settings:    d.settings,
-		source:      d.source,
+		self:        d.self,
 		startConfig: d.startConfig,
 		log:         d.log,
 		view:        d.view,
@@ -89,7 +89,7 @@ func (d *daemon) makeServices() {
 	}
 	d.admission = &admission{
 		settings:     d.settings,
-		source:       d.source,
+		self:         d.self,
 		log:          d.log,
 		view:         d.view,
 		orders:       d.orders,
@@ -100,5 +100,5 @@ func (d *daemon) makeServices() {
 
 	d.keys.keeper = d.keys.newKeeper()
 	d.admission.host = d.newHost()
-	d.peers.rpc = d.newEndpoint(d.source.Node)
+	d.peers.rpc = d.newEndpoint(d.self.node)
 }

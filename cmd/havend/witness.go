@@ -10,8 +10,8 @@ import (
 // maxWitnessValues limits the lists in a witness's reply. Decoded, they take thirty times their size.
 const maxWitnessValues = 1 << 17
 
-// forDisplay returns a witness's diagnosis under its own name, and without anything that a terminal or tar would act on.
-func forDisplay(witness string, e control.Diagnosis) control.Diagnosis {
+// sanitizeDiagnosis returns a witness's diagnosis under its own name, and without anything that a terminal or tar would act on.
+func sanitizeDiagnosis(witness string, e control.Diagnosis) control.Diagnosis {
 	plain := process.Printable
 	out := control.Diagnosis{
 		Node: witness, Unknown: plain(e.Unknown), Timestamp: e.Timestamp, Version: plain(e.Version),

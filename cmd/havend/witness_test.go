@@ -13,7 +13,7 @@ import (
 )
 
 func TestWitnessSpeaksOnlyForItself(t *testing.T) {
-	d := testDaemon("n1", new(settings))
+	d := testDaemon("n1", new(Settings))
 	for from, want := range map[string]int{"w1": 1, "n2": 0} {
 		payload, err := (&protocol.Message{From: from, Boot: "b", Start: "s", Hello: &protocol.Hello{}}).Encode()
 		if err != nil {
@@ -30,20 +30,20 @@ func TestWitnessIsAskedOnlyAboutItsAddresses(t *testing.T) {
 		Addresses: map[string][]string{"n1": {"10.0.0.1"}, "w1": {"10.0.0.3"}},
 		Groups:    []config.Group{{Name: "db", Resources: []config.Resource{{Args: []string{"secret"}}}}},
 	}
-	if arg, asked := ask.of(api.NodeStatus{Name: "w1", Witness: true}); !asked || arg != `{"addresses":{"w1":["10.0.0.3"]}}` {
+	if arg, asked := ask.requestFor(api.NodeStatus{Name: "w1", Witness: true}); !asked || arg != `{"addresses":{"w1":["10.0.0.3"]}}` {
 		t.Errorf("asked %t: %s", asked, arg)
 	}
-	if _, asked := ask.of(api.NodeStatus{Name: "w2", Witness: true}); asked {
+	if _, asked := ask.requestFor(api.NodeStatus{Name: "w2", Witness: true}); asked {
 		t.Error("a witness without a new address is asked")
 	}
-	lie := findings{NoAddress: "10.0.0.1, 10.0.0.3, run this", Lacks: []api.Lack{{Group: "db", Node: "n1"}}}
-	if f := ask.fromWitness("w1", lie); f.NoAddress != "10.0.0.3" || len(f.Lacks) != 0 {
+	lie := findings{NoAddress: "10.0.0.1, 10.0.0.3, run this", Unmet: []api.Lack{{Group: "db", Node: "n1"}}}
+	if f := ask.fromWitness("w1", lie); f.NoAddress != "10.0.0.3" || len(f.Unmet) != 0 {
 		t.Errorf("%+v", f)
 	}
 }
 
 func TestWitnessDiagnosisIsOnlyShown(t *testing.T) {
-	e := forDisplay("w1", control.Diagnosis{
+	e := sanitizeDiagnosis("w1", control.Diagnosis{
 		Node:     "../n1",
 		Findings: []control.Finding{{Fix: "\x1b[2Jreboot"}},
 		Files:    map[string]string{"journal.txt": "", "../../.profile": "", "/etc/passwd": "", ".\x00./.profile": ""},
@@ -54,13 +54,13 @@ func TestWitnessDiagnosisIsOnlyShown(t *testing.T) {
 }
 
 func TestJoiningWitnessIsQuotedNoLine(t *testing.T) {
-	d := testDaemon("n1", new(settings))
+	d := testDaemon("n1", new(Settings))
 	guest := config.Node{Name: "apache", Addresses: []string{"10.0.0.3"}, Witness: true, Votes: 1}
 	_, err := haventoml.AddNode("name = \"office\"\n[nodes]\nn1 = [\"10.0.0.1\"]\n[groups]\nweb = \"apache exec::/bin/serve::hunter2\"\n", guest)
 	if err == nil || !strings.Contains(err.Error(), "hunter2") {
 		t.Fatalf("the name causes no mistake that quotes the line: %v", err)
 	}
-	if told := d.admission.forGuest(guest, err); told == nil || strings.Contains(told.Error(), "hunter2") {
+	if told := d.admission.redactError(guest, err); told == nil || strings.Contains(told.Error(), "hunter2") {
 		t.Errorf("the witness is told: %v", told)
 	}
 }
