@@ -1,0 +1,119 @@
+// Package censor removes passwords and terminal escape sequences from text that the daemon stores or logs.
+package censor
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/config/redact"
+	"haven/director/status"
+	"haven/internal/process"
+)
+
+// Censor sanitizes the output of programs and servers where it enters the daemon's state or its log.
+// So the status, the history, the alerts and the other nodes never get a password or a terminal escape
+// sequence. The zero value is ready to use, and it is safe for concurrent use.
+type Censor struct {
+	hide atomic.Pointer[func(string) string] // hides the passwords of the configuration in force
+}
+
+// Configure sets the configuration whose passwords are hidden. It reads password files, and so may block.
+func (c *Censor) Configure(cfg *config.Cluster) {
+	hide := redact.Censor(cfg)
+	c.hide.Store(&hide)
+}
+
+// Wrap returns a log handler that sanitizes records before it passes them to h.
+func (c *Censor) Wrap(h slog.Handler) slog.Handler { return censoredLog{h, c} }
+
+// maxReason is the length in bytes of the longest text that is kept. Reasons go into heartbeats and the log.
+const maxReason = 2000
+
+// Clean returns a text without passwords, in one printable line of limited length. It never blocks.
+func (c *Censor) Clean(text string) string {
+	if text == "" {
+		return ""
+	}
+	hide := redact.HidePasswords
+	if known := c.hide.Load(); known != nil {
+		hide = *known
+	}
+	text = hide(process.Printable(text))
+	if len(text) > maxReason {
+		text = strings.ToValidUTF8(text[:maxReason], "") + "…"
+	}
+	return text
+}
+
+// CleanEvent cleans the events that quote a program or a server.
+func (c *Censor) CleanEvent(ev protocol.Event) protocol.Event {
+	switch e := ev.(type) {
+	case protocol.Result:
+		e.Reason = c.Clean(e.Reason)
+		return e
+	case protocol.HookEnded:
+		e.Failure = c.Clean(e.Failure)
+		return e
+	case protocol.Checked:
+		e.Reason = c.Clean(e.Reason)
+		return e
+	case protocol.Inspected:
+		e.Lacks = c.Clean(e.Lacks)
+		return e
+	case protocol.DatabaseReported:
+		e.Report.Trouble = c.Clean(e.Report.Trouble)
+		e.Report.Progress = c.Clean(e.Report.Progress)
+		return e
+	case protocol.FenceResult:
+		e.Reason = c.Clean(e.Reason)
+		return e
+	case protocol.FenceHealth:
+		e.Reason = c.Clean(e.Reason)
+		return e
+	}
+	return ev
+}
+
+// CleanDirectors cleans the answers of real servers, in place.
+func (c *Censor) CleanDirectors(all []status.Director) []status.Director {
+	for i := range all {
+		all[i].Trouble = c.Clean(all[i].Trouble)
+		for _, v := range all[i].Services {
+			for j := range v.Servers {
+				v.Servers[j].Reason = c.Clean(v.Servers[j].Reason)
+			}
+		}
+	}
+	return all
+}
+
+// censoredLog is a log handler that sanitizes errors and free text. Names, which are one word, and stack
+// traces are left unchanged.
+type censoredLog struct {
+	slog.Handler
+	censor *Censor
+}
+
+func (h censoredLog) Handle(ctx context.Context, r slog.Record) error {
+	clean := slog.NewRecord(r.Time, r.Level, redact.HidePasswords(process.Printable(r.Message)), r.PC)
+	r.Attrs(func(a slog.Attr) bool {
+		text := fmt.Sprint(a.Value)
+		_, isError := a.Value.Any().(error)
+		isFreeText := isError || a.Key == "reason" || strings.Contains(text, " ")
+		if isFreeText && a.Key != "stack" {
+			a.Value = slog.StringValue(h.censor.Clean(text))
+		}
+		clean.AddAttrs(a)
+		return true
+	})
+	return h.Handler.Handle(ctx, clean)
+}
+
+func (h censoredLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return censoredLog{h.Handler.WithAttrs(attrs), h.censor}
+}

@@ -1,0 +1,385 @@
+// Package configfile keeps a node's haven.toml in sync with the cluster's configuration, without overwriting
+// an operator's edits.
+package configfile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/config/heartbeat"
+	"haven/config/redact"
+	"haven/internal/atomicfile"
+	"haven/internal/process"
+)
+
+// pollInterval is how often the file is compared with the configuration in force, and a failed
+// write is retried.
+const pollInterval = time.Second
+
+// diskTimeout is how long a caller waits for the goroutine that accesses the disk.
+const diskTimeout = 3 * time.Second
+
+// Options says where this node's configuration is.
+type Options struct {
+	Path               string // of haven.toml
+	HeartbeatDir       string // if set, ha.cf and haresources in it are used instead, and never written
+	SplitBrainAccepted bool   // for Heartbeat's files
+	StateDir           string
+}
+
+// File keeps this node's file in sync with the configuration in force, and reports what is really on
+// the disk. Only Run accesses the disk, so a disk that hangs blocks nothing else. It is safe for concurrent use.
+type File struct {
+	options Options
+	node    string
+	log     *slog.Logger
+	report  func(api.FileStatus) // called after each change of status; must not block
+
+	configured atomic.Pointer[protocol.Configured]
+	lastStatus atomic.Pointer[api.FileStatus]
+	wake       chan struct{}
+	calls      chan func()
+
+	// Only Run uses the remaining fields.
+	lastActive string // the digest that was in force at the last check
+	replaceDue bool   // a missing or outdated file is to be replaced, whatever the cause
+	// origin is the digest that the file had when it was last in force: the base of an edit. It
+	// is kept in the state directory, because the edit may be reloaded after a reboot.
+	origin  string
+	content string // of the file at the last check
+	digest  string // of that content; empty if it is invalid
+	discard bool   // an operator has asked to replace that content
+	stamp   stamp  // of the file with that content
+	refusal string // why a reload of that content was refused
+}
+
+// New returns the file of a node. report is called after each change of status, and must not block.
+func New(o Options, node string, log *slog.Logger, report func(api.FileStatus)) *File {
+	f := &File{
+		options: o,
+		node:    node,
+		log:     log,
+		report:  report,
+		wake:    make(chan struct{}, 1),
+		calls:   make(chan func()),
+	}
+	f.configured.Store(new(protocol.Configured))
+	f.lastStatus.Store(new(api.FileStatus))
+	return f
+}
+
+// SetActive sets the configuration in force. It does not block.
+func (f *File) SetActive(c protocol.Configured) {
+	if c.Public {
+		c.Text = haventoml.WitnessFile(c.PublicConfig)
+	}
+	f.configured.Store(&c)
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Active returns the configuration in force. It is zero while there is no cluster.
+func (f *File) Active() protocol.Configured { return *f.configured.Load() }
+
+// Status returns the result of the last check.
+func (f *File) Status() api.FileStatus { return *f.lastStatus.Load() }
+
+// Run checks the file until ctx ends.
+func (f *File) Run(ctx context.Context) {
+	b, _ := os.ReadFile(f.originFile()) // if it is lost, the file counts as unedited
+	f.origin = string(b)
+	f.check()
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-time.After(process.UntilTick(pollInterval)):
+		case <-f.wake:
+		case call := <-f.calls:
+			call()
+		}
+		f.check() // also when ctx has ended: the file of a removed node changes just before
+	}
+}
+
+// do calls step on the goroutine of Run, between two checks. It waits at most diskTimeout.
+func (f *File) do(ctx context.Context, step func()) error {
+	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
+	defer cancel()
+
+	done := make(chan struct{})
+	call := func() {
+		f.check()
+		step()
+		f.check()
+		close(done)
+	}
+	select {
+	case f.calls <- call:
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("the disk with %s or %s has not answered within %v: try again", f.path(), f.options.StateDir, diskTimeout)
+	}
+}
+
+// Sync waits for a check. Like the next three methods it ignores a timeout: the status shows the outcome.
+func (f *File) Sync(ctx context.Context) { _ = f.do(ctx, func() {}) }
+
+// Repair replaces the file if it is missing or an earlier configuration.
+func (f *File) Repair(ctx context.Context) { _ = f.do(ctx, func() { f.replaceDue = true }) }
+
+// MarkAccepted records that the cluster has accepted the file with this digest.
+func (f *File) MarkAccepted(ctx context.Context, digest string) {
+	_ = f.do(ctx, func() {
+		f.setOrigin(digest)
+		f.refusal = ""
+		f.discard = false
+	})
+}
+
+// MarkRefused records why a reload has failed. The status shows that until the file changes.
+func (f *File) MarkRefused(ctx context.Context, reason string) {
+	_ = f.do(ctx, func() { f.refusal = reason })
+}
+
+// Base returns the digest of the configuration that the file is, or is an edit of.
+func (f *File) Base(ctx context.Context) (string, error) {
+	var origin string
+	if err := f.do(ctx, func() { origin = f.origin }); err != nil {
+		return "", err
+	}
+	return origin, nil
+}
+
+// Restore replaces the file unconditionally. It returns the path of the backup, if it has made one.
+func (f *File) Restore(ctx context.Context) (string, error) {
+	var old string
+	var failed error
+	err := f.do(ctx, func() {
+		switch in := f.Active(); {
+		case in.Digest == "":
+			failed = errors.New("there is no cluster yet, and so no configuration in force")
+		case f.digest == in.Digest && (!in.Public || f.content == in.Text):
+			// The file is up to date.
+		case f.isManual(in):
+			failed = errors.New("heartbeat's files are not stored in the cluster: copy them from another node")
+		default:
+			old, failed = f.write(in)
+			f.discard = failed != nil
+		}
+	})
+	if err != nil {
+		return "", err
+	}
+	return old, failed
+}
+
+// check reads the file, replaces it if it is stale, and reports its state.
+func (f *File) check() {
+	in := f.Active()
+	if f.lastActive != "" && f.lastActive != in.Digest {
+		f.replaceDue = true
+	}
+	f.lastActive = in.Digest
+	s := f.compare(in)
+
+	discard := f.discard && s.State != ""
+	f.replaceDue = (f.isStale(s.State) || discard) && !f.isManual(in)
+	if f.replaceDue {
+		if _, err := f.write(in); err != nil {
+			s = api.FileStatus{State: api.FileUnwritten, Reason: rootCause(err).Error()}
+		} else {
+			s = f.compare(in)
+			f.replaceDue = false
+		}
+	}
+
+	if s.State != "" {
+		s.Path = f.path()
+		s.ByHand = f.isManual(in)
+		s.Reason = shorten(s.Reason)
+		s.Refused = shorten(f.refusal)
+	}
+	if s == f.Status() {
+		return
+	}
+	if s.State == api.FileUnwritten {
+		f.log.Error("the configuration in force cannot be written to this node's file; trying again every second", "file", s.Path, "error", s.Reason)
+	}
+	f.lastStatus.Store(&s)
+	f.report(s)
+}
+
+// isStale reports whether a file in this state may be replaced. An operator's work is never overwritten:
+// neither an edit, nor an earlier file that has just been put back in order to be reloaded.
+func (f *File) isStale(state api.FileState) bool {
+	switch state {
+	case api.FileEarlier:
+		return f.replaceDue || f.digest == f.origin
+	case api.FileMissing:
+		return f.replaceDue
+	}
+	return false
+}
+
+// compare reads the file, and returns its State and Reason.
+func (f *File) compare(in protocol.Configured) api.FileStatus {
+	err := f.read()
+	if err == nil && (f.digest == in.Digest || f.origin == "") {
+		f.setOrigin(f.digest)
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && f.options.HeartbeatDir == "":
+		return api.FileStatus{State: api.FileMissing}
+	case err != nil:
+		return api.FileStatus{State: api.FileBroken, Reason: FirstError(err)}
+	case f.digest == in.Digest, f.digest == in.Pending, in.Digest == "" && f.digest == f.origin:
+		return api.FileStatus{}
+	case slices.Contains(in.Earlier, f.digest), in.Public && f.digest == f.origin:
+		return api.FileStatus{State: api.FileEarlier}
+	}
+	return api.FileStatus{State: api.FileEdited}
+}
+
+// read sets content and digest. It reads and parses a valid file only once.
+func (f *File) read() error {
+	s := f.options
+	if s.HeartbeatDir == "" {
+		unchanged := f.stamp.unchanged(s.Path)
+		if unchanged && f.digest != "" {
+			return nil
+		}
+	}
+
+	var text []byte
+	var err error
+	if s.HeartbeatDir == "" {
+		text, err = config.ReadLimited(s.Path)
+	} else {
+		for _, name := range []string{"ha.cf", "haresources"} {
+			b, _ := config.ReadLimited(filepath.Join(s.HeartbeatDir, name)) // Load reports the error
+			text = append(text, b...)
+		}
+	}
+	if string(text) != f.content {
+		f.content = string(text)
+		f.digest = ""
+		f.refusal = ""
+		f.discard = false
+	}
+	if err != nil {
+		f.stamp = stamp{}
+		return err
+	}
+	if f.digest != "" {
+		return nil
+	}
+
+	var l *haventoml.Loaded
+	if s.HeartbeatDir == "" {
+		l, err = haventoml.Parse(s.Path, text)
+	} else {
+		l, err = heartbeat.Load(s.HeartbeatDir, heartbeat.Options{Node: f.node, SplitBrainAccepted: s.SplitBrainAccepted})
+	}
+	if err == nil {
+		f.digest = DigestFor(l, f.node)
+	}
+	return err
+}
+
+// DigestFor returns the digest of the part of a file that applies to a node. On a witness that is the public part.
+func DigestFor(l *haventoml.Loaded, node string) string {
+	if l.Cluster.IsWitness(node) {
+		return l.Cluster.Public().Digest()
+	}
+	return l.Digest
+}
+
+// CheckWitnessSecrets warns of a witness that has been given more than the public part of the configuration.
+func (f *File) CheckWitnessSecrets() (found []config.Problem) {
+	if !f.Active().Public {
+		return nil
+	}
+	for _, path := range []string{f.options.Path, f.options.Path + ".old"} {
+		if l, err := haventoml.Load(path); err == nil && l.Digest != l.Cluster.Public().Digest() {
+			found = append(found, config.Problem{
+				What: fmt.Sprintf("%s has more than a witness needs: whoever takes %s can read the commands and passwords in it", path, f.node),
+				Fix:  fmt.Sprintf("on %s: haven configure restore && rm %s.old", f.node, f.options.Path),
+			})
+		}
+	}
+	return found
+}
+
+func (f *File) write(in protocol.Configured) (old string, err error) {
+	old, err = replaceConfig(f.options.Path, in.Text)
+	if err == nil {
+		f.setOrigin(in.Digest)
+		f.log.Info("this node's file has been replaced by the configuration in force", "file", f.options.Path, "digest", in.Digest, "old", old)
+	}
+	return old, err
+}
+
+func (f *File) setOrigin(digest string) {
+	if f.origin != digest {
+		f.origin = digest
+		// If an older digest stays on the disk, a reload after the next start is refused at worst.
+		_ = atomicfile.Write(f.originFile(), []byte(digest), 0o600)
+	}
+}
+
+func (f *File) originFile() string { return filepath.Join(f.options.StateDir, "file-origin") }
+
+func (f *File) path() string { return cmp.Or(f.options.HeartbeatDir, f.options.Path) }
+
+// isManual reports whether only an operator can update the file, because the cluster does not store its text.
+func (f *File) isManual(in protocol.Configured) bool {
+	return f.options.HeartbeatDir != "" || in.Text == ""
+}
+
+// FirstError describes a load error in one line, without an excerpt: that may hold a password.
+func FirstError(err error) string {
+	var problems config.Problems
+	if errors.As(err, &problems) && len(problems) > 0 {
+		return fmt.Sprintf("%s:%d: %s", problems[0].File, problems[0].Line, problems[0].What)
+	}
+	return err.Error()
+}
+
+// rootCause returns the innermost error. The outer ones name temporary files, which differ at each try.
+func rootCause(err error) error {
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	return err
+}
+
+// shorten shortens a text to one short line, because it is sent with every heartbeat. It also hides
+// passwords: an error may quote the file.
+func shorten(text string) string {
+	const limit = 300
+	text, _, _ = strings.Cut(redact.HidePasswords(text), "\n")
+	if len(text) > limit {
+		return strings.ToValidUTF8(text[:limit], "") + "…"
+	}
+	return text
+}

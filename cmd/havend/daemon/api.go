@@ -1,0 +1,92 @@
+package daemon
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/control/health"
+	"haven/control/server"
+	"haven/internal/clock/sysclock"
+)
+
+// controlAPI combines the components that answer requests on the control socket. Requests never touch the
+// core: orders go in as events, and readers get copies.
+type controlAPI struct {
+	*daemon
+	*view
+	*orderQueue
+	*configurator
+	*admission
+	*keyManager
+	*agentService
+}
+
+// The server finds its optional interfaces by type assertion.
+var _ interface {
+	server.DatabaseManager
+	server.Diagnoser
+	server.Inviter
+	server.KeyRotator
+	server.Outdater
+} = controlAPI{}
+
+func (d *daemon) newControlAPI() controlAPI {
+	return controlAPI{
+		daemon:       d,
+		view:         d.view,
+		orderQueue:   d.orders,
+		configurator: d.configurator,
+		admission:    d.admission,
+		keyManager:   d.keys,
+		agentService: &agentService{self: d.self, view: d.view, manager: d.manager},
+	}
+}
+
+// Status returns a copy of the published status, completed with what only this daemon knows.
+func (d *daemon) Status() api.Status {
+	s := *d.view.status.Load()
+	s.Unit = d.unit
+
+	// The loop runs at least once per keepalive.
+	lastStep := time.Duration(d.loopStats.lastStep.Load())
+	idle := sysclock.Now().Boot - lastStep
+	if lastStep > 0 && idle > max(d.view.deadtime(), 2*time.Second) {
+		s.Stuck = idle.Milliseconds()
+	}
+
+	s.Nodes = slices.Clone(s.Nodes)
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		if n.Name == d.self.node {
+			n.File = d.file.Status() // the coordinator's view may be older, or missing
+		}
+		if n.SilentSince > 0 {
+			n.Silent = max(time.Now().UnixMilli()-n.SilentSince, 0)
+		}
+		if !health.Present(*n) {
+			n.Ended = d.exits.reason(n.Name)
+		}
+	}
+	return s
+}
+
+// Links returns the state of the heartbeat links to the other nodes.
+func (d *daemon) Links() []health.Link {
+	var out []health.Link
+	nodes := d.view.status.Load().Nodes
+	for _, l := range d.members.Links() {
+		if !slices.ContainsFunc(nodes, func(n api.NodeStatus) bool { return n.Name == l.Peer }) {
+			continue // a removed node that is being told so
+		}
+		link := health.Link{
+			Peer: l.Peer, Link: l.Link, Local: l.Local, Remote: l.Remote, Up: l.Up, RTT: l.RTT, Sent: l.Sent,
+			Lost: l.Lost, Port: l.Port, PathMTU: l.PathMTU, MTU: l.MTU, DownReason: string(l.DownReason),
+		}
+		if !l.LastHeard.IsZero() {
+			link.LastHeard = l.LastHeard.UnixMilli()
+		}
+		out = append(out, link)
+	}
+	return out
+}

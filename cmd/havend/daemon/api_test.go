@@ -1,0 +1,66 @@
+package daemon
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+	"haven/control"
+	"haven/control/health"
+	"haven/internal/clock/sysclock"
+)
+
+// TestResourceToTest: a manual agent test uses the resource defined under that name.
+// Any other name is taken as the name of an agent.
+func TestResourceToTest(t *testing.T) {
+	c := &config.Cluster{Groups: []config.Group{{Name: "web", Resources: []config.Resource{
+		{Name: "nginx", Agent: "nginx"}, {Name: "www", Agent: "exec", Params: map[string]string{"command": "sleep 1", "user": "www"}}}}}}
+	group, r := resourceToTest(c, "www", control.AgentCall{Params: map[string]string{"user": "root"}})
+	if group != "web" || r.Agent != "exec" || !maps.Equal(r.Params, map[string]string{"command": "sleep 1", "user": "root"}) {
+		t.Errorf("www: %s %+v", group, r)
+	}
+	if c.Groups[0].Resources[1].Params["user"] != "www" {
+		t.Error("the configuration has been changed")
+	}
+	if group, r := resourceToTest(c, "nginx", control.AgentCall{Args: []string{"a"}}); group != "test" || r.Agent != "nginx" || len(r.Args) != 1 {
+		t.Errorf("nginx: %s %+v", group, r)
+	}
+}
+
+// TestFrozenGroups: a group is frozen if it is unmanaged, or if the cluster, this node or
+// the group is in maintenance.
+func TestFrozenGroups(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		status   *api.Status
+		web, sql bool
+	}{
+		{"no status yet", nil, false, false},
+		{"nothing", &api.Status{}, false, false},
+		{"the cluster", &api.Status{Maintenance: true}, true, true},
+		{"this node", &api.Status{Nodes: []api.NodeStatus{{Name: "n1", Maintenance: true}}}, true, true},
+		{"another node", &api.Status{Nodes: []api.NodeStatus{{Name: "n2", Maintenance: true}}}, false, false},
+		{"the group", &api.Status{Groups: []api.GroupStatus{{Name: "web", Maintenance: true}, {Name: "sql"}}}, true, false},
+		{"not managed", &api.Status{Groups: []api.GroupStatus{{Name: "web", Unmanaged: true}, {Name: "sql"}}}, true, false},
+	} {
+		frozen := frozenGroups(c.status, "n1")
+		if frozen("web") != c.web || frozen("sql") != c.sql {
+			t.Errorf("%s: web %v, sql %v", c.name, frozen("web"), frozen("sql"))
+		}
+	}
+}
+
+// TestStuckLoop: a status that the loop no longer renews is not OK.
+func TestStuckLoop(t *testing.T) {
+	d := &daemon{view: new(view)}
+	d.view.deadtimeInUse.Store(int64(10 * time.Second))
+	d.view.status.Store(&api.Status{Node: "n1", Quorum: true})
+	for idle, want := range map[time.Duration]health.Level{0: health.OK, 11 * time.Second: health.Crit} {
+		d.loopStats.lastStep.Store(int64(max(sysclock.Now().Boot-idle, 1)))
+		if v := health.Assess(d.Status(), nil); v.Level != want {
+			t.Errorf("after %v: %v: %s", idle, v.Level, v.Summary)
+		}
+	}
+}

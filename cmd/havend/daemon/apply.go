@@ -1,0 +1,290 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	sd "github.com/coreos/go-systemd/v22/daemon"
+
+	"haven/agents/standard"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/cmd/havend/configfile"
+	"haven/cmd/havend/sdnotify"
+	"haven/cmd/havend/startup"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/control"
+	"haven/membership/rpc"
+	"haven/resources"
+)
+
+// configurator validates new configurations and proposes them to the cluster.
+type configurator struct {
+	settings    *startup.Settings
+	self        *identity
+	startConfig config.Cluster
+	log         *slog.Logger
+	view        *view
+	orders      *orderQueue
+	peers       *peerClient
+	keys        *keyManager
+	file        *configfile.File
+	directors   *directorSet
+	manager     *resources.Manager
+}
+
+// Apply offers an operator's file to the cluster.
+func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
+	switch {
+	case cf.self.witness:
+		r, err := cf.orders.Order(ctx, api.Order{Verb: api.OrderConfig}) // the core refuses it, and says where to go
+		return control.Applied{OrderResult: r}, err
+	case cf.settings.HeartbeatDir != "":
+		return control.Applied{}, &control.Error{Code: api.CodeError, Text: fmt.Sprintf(
+			"this cluster runs from heartbeat's files in %s: change them there on every node and reload, "+
+				"or start havend with the haven.toml that haven configure show prints", cf.settings.HeartbeatDir)}
+	case strings.TrimSpace(a.Text) == "":
+		return refusal(api.CodeBadConfig, "%s is empty", a.File), nil
+	case len(a.Text) > config.MaxFileSize:
+		return refusal(api.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d", a.File, len(a.Text), config.MaxFileSize), nil
+	}
+	// The operator has seen what the file changes, so it may be an earlier one.
+	o := api.Order{By: by, Base: cmp.Or(a.Base, cf.view.active.Load().digest), Force: true, DryRun: a.DryRun}
+	out, err := cf.propose(ctx, standard.Source{File: a.File, Text: a.Text}, o)
+	if out.Unchanged && !a.DryRun {
+		cf.peers.callAll(ctx, methodRestore, func(api.NodeStatus) (string, bool) { return onlyStale, true }, cf.handleRestore)
+	}
+	return out, err
+}
+
+func refusal(code api.Code, format string, args ...any) control.Applied {
+	return control.Applied{OrderResult: api.OrderResult{Code: code, Text: fmt.Sprintf(format, args...)}}
+}
+
+// Reload offers this node's own file to the cluster. Its base is the configuration that the file
+// was before it was edited. It reads the key file too.
+func (cf *configurator) Reload(ctx context.Context, by string, force bool) (control.Reloaded, error) {
+	keys := cf.keys.reloadKeys(ctx)
+	r, err := cf.reloadConfig(ctx, by, force)
+	if keys != "" {
+		r.Text += "; " + keys
+		cf.log.Info("reload: " + keys)
+	}
+	return r, err
+}
+
+func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool) (control.Reloaded, error) {
+	o := api.Order{By: by, Base: cf.view.active.Load().digest, Force: force}
+	base, err := cf.file.Base(ctx)
+	if err != nil {
+		return control.Reloaded{}, err
+	}
+	if !force {
+		o.Base = base
+	}
+	cf.directors.Reload()
+
+	s := cf.settings
+	out, err := cf.propose(ctx, standard.Source{File: s.ConfigFile, Heartbeat: s.HeartbeatDir, SplitBrain: s.SplitBrain != ""}, o)
+	logWarnings(cf.log, out.Warnings)
+
+	r := out.OrderResult
+	switch {
+	case err != nil:
+		cf.file.MarkRefused(ctx, err.Error())
+	case len(out.Mistakes) > 0:
+		r.Text += "\n" + out.Mistakes.Error()
+		if base != "" && base != cf.view.active.Load().digest {
+			r.Text += "\nthe file also lacks what has changed since it was edited, such as a node that has joined: haven configure restore, and edit it again"
+		}
+		cf.file.MarkRefused(ctx, configfile.FirstError(out.Mistakes))
+	case r.Code != api.CodeOK:
+		cf.file.MarkRefused(ctx, r.Text)
+	default:
+		cf.file.MarkAccepted(ctx, out.Digest)
+		r = cf.describeReload(r, out.Digest)
+	}
+	return control.Reloaded{OrderResult: r, Warnings: out.Warnings}, err
+}
+
+// describeReload says what a successful reload has done, and what it could not do.
+func (cf *configurator) describeReload(r api.OrderResult, digest string) api.OrderResult {
+	switch {
+	case r.InForce:
+		r = r.Then(r.Code, "configuration "+digest+" is in force"+r.Caveat)
+	case r.Bare:
+		r = r.Then(r.Code, "configuration "+digest+" is pending until its new voters have stored it: see haven status"+r.Caveat)
+	}
+	if src, err := cf.settings.Load(); err != nil {
+		r.Text += "; but: " + err.Error()
+	} else if changed := src.SettingsNeedingRestart(&cf.startConfig); len(changed) > 0 {
+		r.Text += "; restart havend on this node to apply these settings: " + strings.Join(changed, ", ")
+	}
+	return r
+}
+
+// propose is the only path by which a configuration reaches the cluster. It reads and validates the files,
+// so that an invalid one never leaves this node, and completes o with them. Files without a Text
+// are this node's own.
+func (cf *configurator) propose(ctx context.Context, files standard.Source, o api.Order) (control.Applied, error) {
+	in := cf.view.active.Load()
+	out := control.Applied{DryRun: o.DryRun, Base: o.Base}
+	r, err := cf.read(ctx, files)
+	if r != nil {
+		out.Warnings = r.Warnings
+	}
+	switch {
+	case errors.As(err, &out.Mistakes):
+		out.Code = api.CodeBadConfig
+		out.Text = cmp.Or(files.Heartbeat, files.File) + " has mistakes: nothing has been changed"
+		return out, nil
+	case err != nil:
+		return out, err
+	case r.Node == "":
+		return refusal(api.CodeError, "this node, %s, is not among the nodes in %s: to remove a node, apply the file on a node that stays; "+
+			"to rename it: haven leave, then haven join under the new name",
+			cf.self.node, r.Loaded.Source.Files[0]), nil
+	}
+	for _, p := range r.Lacks {
+		out.Lacks = append(out.Lacks, api.Lack{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
+	}
+	out.Digest = configfile.DigestFor(r.Loaded, r.Node)
+	if out.Digest != in.digest {
+		out.Diff = haventoml.Diff(&in.config, &r.Loaded.Cluster)
+	}
+
+	o.ID = cf.orders.newID()
+	o.Verb = api.OrderConfig
+	o.Config = &r.Loaded.Cluster
+	o.Digest = r.Loaded.Digest
+	o.Source = r.Loaded.Source.Text
+	missing, unmet := cf.inspect(ctx, &in.config, o.Config, out.Diff, o.DryRun)
+	if missing != "" {
+		out.Code = api.CodeBadConfig
+		out.Text = missing + ", and would be cut off at its next start: nothing has been changed; " +
+			"correct [nodes], or give the machine its new address first"
+		return out, nil
+	}
+	if o.DryRun {
+		o.Lacks = append(unmet, out.Lacks...)
+		// The order does not get these: the core would treat them as a problem of this node only.
+		for _, x := range cf.manager.Duplicates(ctx, &in.config, o.Config) {
+			if _, known := in.config.Group(x.Group); !known {
+				out.Warnings = append(out.Warnings, config.Problem{What: "group " + x.Group + " has an address that is in use: " + x.Text,
+					Fix: "if that is one of its nodes, and all of the group runs there, it is adopted; " +
+						"otherwise choose another address, or remove it there first"})
+				continue
+			}
+			out.Lacks = append(out.Lacks, x)
+			out.Warnings = append(out.Warnings, config.Problem{What: "group " + x.Group + " cannot start with this line on any node: " + x.Text,
+				Fix: "choose another address, or remove it from that machine first"})
+		}
+	}
+
+	var ev protocol.Event = protocol.Ordered{Order: o}
+	if files.Text == "" {
+		ev = protocol.Reload{Order: o}
+	}
+	out.OrderResult, err = cf.orders.submit(ctx, o.ID, ev)
+	out.Changed = err == nil && out.Code == api.CodeOK && !out.Unchanged
+	if out.InForce {
+		cf.file.Sync(ctx) // a script may read the file next
+	}
+	return out, err
+}
+
+// read loads a configuration with all checks that this machine can make.
+func (cf *configurator) read(ctx context.Context, files standard.Source) (*standard.Reading, error) {
+	files.Node = cf.self.node
+	files.RunDir = cf.settings.RunDir
+	files.Programs = resources.Programs{Purpose: "meta-data"}
+	files.Check = fencingValidator(ctx)
+	return files.Read()
+}
+
+// onlyStale is the argument of methodRestore that leaves an operator's edits alone.
+const onlyStale = "stale"
+
+// Restore puts the configuration in force back into a node's file.
+func (cf *configurator) Restore(ctx context.Context, node string) (api.OrderResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+	defer cancel()
+	var r rpc.Reply
+	var err error
+	if node == "" || node == cf.self.node {
+		r = cf.handleRestore(ctx, rpc.Request{})
+	} else if _, ok := cf.view.active.Load().config.Node(node); ok {
+		r, err = cf.peers.call(ctx, node, methodRestore, "")
+	} else {
+		err = control.NotFound("there is no node %q", node)
+	}
+	return api.OrderResult{Code: api.Code(r.Code), Text: r.Text}, err
+}
+
+// handleRestore handles methodRestore.
+func (cf *configurator) handleRestore(ctx context.Context, r rpc.Request) rpc.Reply {
+	if r.Arg == onlyStale {
+		cf.file.Repair(ctx)
+		return rpc.Reply{}
+	}
+	old, err := cf.file.Restore(ctx)
+	if err != nil {
+		return rpc.Reply{Code: int(api.CodeError), Text: fmt.Sprintf("the file on %s is not restored: %v", cf.self.node, err)}
+	}
+	text := "the file on " + cf.self.node + " is the configuration in force"
+	if old != "" {
+		text += "; what it had is kept as " + old
+	}
+	return rpc.Reply{Text: text}
+}
+
+// Configuration returns the configuration in force, and the one in this node's file.
+func (cf *configurator) Configuration(context.Context) (control.Configuration, error) {
+	f := cf.view.active.Load()
+	c := control.Configuration{InForce: f.config, Digest: f.digest, Source: cf.settings.ConfigFile}
+	in := cf.file.Active()
+	if in.Public {
+		c.Digest = in.Digest
+	}
+	if in.Digest == c.Digest {
+		c.Text = in.Text
+	}
+	if cf.settings.HeartbeatDir != "" {
+		c.Source = cf.settings.HeartbeatDir
+		c.Heartbeat = true
+	}
+
+	src, err := cf.settings.Load()
+	if err != nil {
+		c.FileError = err.Error()
+		return c, nil //nolint:nilerr // a broken file is part of the answer
+	}
+	c.File = &src.Loaded.Cluster
+	if configfile.DigestFor(src.Loaded, cf.self.node) == c.Digest {
+		c.File = &f.config // includes the defaults filled in when it was applied
+	}
+	return c, nil
+}
+
+func (cf *configurator) reloadOnSignal() {
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+
+	sdnotify.Send(sd.SdNotifyReloading)
+	r, err := cf.Reload(ctx, "SIGHUP", false)
+	switch {
+	case err != nil:
+		cf.log.Error("reload: nothing has been changed", "error", err)
+	case r.Code != api.CodeOK:
+		cf.log.Error("reload: nothing has been changed", "reason", r.Text)
+	default:
+		cf.log.Info("reload: " + r.Text)
+	}
+	sdnotify.Send(sd.SdNotifyReady)
+}

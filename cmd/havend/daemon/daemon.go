@@ -1,0 +1,227 @@
+// Package daemon connects the cluster core to the network, the disk, the resources and the control socket.
+//
+// The core is a state machine without I/O. The event loop (loop.go) feeds it events, and hands its effects to
+// parts that run concurrently (parts.go). The loop never blocks, because it also sends the heartbeats. Other
+// goroutines read what it publishes (view.go), and reach the core only through its inbox.
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	sd "github.com/coreos/go-systemd/v22/daemon"
+
+	"haven/agents"
+	"haven/agents/database"
+	"haven/agents/systemd"
+	"haven/checks/uplink"
+	"haven/cluster"
+	"haven/cluster/protocol"
+	"haven/cmd/havend/censor"
+	"haven/cmd/havend/configfile"
+	"haven/cmd/havend/realtime"
+	"haven/cmd/havend/sdnotify"
+	"haven/cmd/havend/startup"
+	"haven/config"
+	"haven/config/key"
+	"haven/control"
+	"haven/control/server"
+	"haven/fencing"
+	"haven/fencing/watchdog"
+	"haven/internal/clock"
+	"haven/internal/clock/sysclock"
+	"haven/internal/version"
+	"haven/membership"
+	"haven/membership/store"
+	"haven/resources"
+)
+
+// daemon holds the core and the parts around it. One goroutine steps the core; slow work runs
+// elsewhere and returns its result as an event.
+type daemon struct {
+	settings    *startup.Settings
+	self        *identity
+	unit        string         // see Status.Unit
+	boot        string         // the kernel's boot ID
+	start       string         // see startID
+	startConfig config.Cluster // the configuration that the parts were started with
+	fromStore   bool           // it has started without reading its file
+	log         *slog.Logger
+	censor      *censor.Censor
+
+	// The core, and its input and output.
+	core      *cluster.Core
+	eventLoop *eventLoop
+	loopStats loopStats
+	inbox     *queue[protocol.Event]
+	receiver  *receiver
+	orders    *orderQueue
+	view      *view
+	stores    *queue[protocol.Store]
+	hooks     *queue[protocol.Effect]
+	leases    chan clock.Instant
+	failed    chan error // fatal errors of the parts
+
+	// These execute the core's effects, or observe for it.
+	members      *membership.Membership
+	manager      *resources.Manager
+	store        *store.Store
+	guard        *watchdog.Guard
+	pinger       *uplink.Monitor
+	fencer       *fencing.Fencer          // nil until the parts may run programs
+	awaitOrphans func(group string) error // waits for the end of the previous daemon's operations
+	file         *configfile.File
+	directors    *directorSet
+	databases    *database.Agent
+
+	// These serve operators and other daemons.
+	peers        *peerClient
+	exits        *peerExits
+	keys         *keyManager
+	configurator *configurator
+	admission    *admission
+	reporter     *reporter
+	machine      machineWatch
+	report       func() control.Report // what `haven status` gets
+	metricsPort  *server.Port
+	pagePort     *server.Port
+}
+
+// Run runs the daemon until it has left the cluster after SIGTERM or SIGINT, ctx ends, or a fatal error occurs.
+// SIGHUP reloads the configuration. A restart is useless after a startup.PermanentError or config.Problems.
+func Run(ctx context.Context, s *startup.Settings, log *slog.Logger) error {
+	d, err := newDaemon(s, log)
+	if err != nil {
+		return err
+	}
+
+	// Not earlier: a signal must terminate a daemon that still waits for its store or key.
+	signals := make(chan os.Signal, 4)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
+	return d.run(ctx, signals)
+}
+
+// newDaemon opens the store and creates the core, so that errors show before anything starts.
+func newDaemon(s *startup.Settings, log *slog.Logger) (d *daemon, err error) {
+	d = &daemon{
+		settings: s,
+		unit:     s.Instance.OwnUnit(),
+		censor:   new(censor.Censor),
+		inbox:    newQueue[protocol.Event](),
+		stores:   newQueue[protocol.Store](),
+		hooks:    newQueue[protocol.Effect](),
+		leases:   make(chan clock.Instant, 1),
+		failed:   make(chan error, 4),
+	}
+	log = slog.New(d.censor.Wrap(log.Handler()))
+	d.log = log
+
+	if err := s.CheckRemoved(); err != nil {
+		return nil, err
+	}
+	d.boot, err = sysclock.BootID()
+	if err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(s.RunDir, 0o755); err != nil {
+		return nil, fmt.Errorf("make the run directory: %w", err)
+	}
+	d.guard = watchdog.NewGuard(watchdog.GuardOptions{
+		Mark: filepath.Join(s.RunDir, "watchdog"), Boot: d.boot, Deliver: d.inbox.put, Now: sysclock.Now, Log: log,
+	})
+	lease := store.ReadLease(d.leaseFile(), d.boot)
+	if err := s.Retry(d.log, func() error { return d.initCore(lease) }); err != nil {
+		return nil, err
+	}
+
+	src := d.self
+	d.makeLoop()
+	d.makeConfigFile()
+	d.directors, err = d.newDirectorSet()
+	if err != nil {
+		_ = d.store.Close()
+		return nil, err
+	}
+	d.makeAlerts(src.node)
+	d.makeMetrics()
+
+	options := resources.Options{
+		Node: src.node, Boot: d.boot, Registry: src.registry, Dir: s.RunDir,
+		Deliver: d.deliver, Now: sysclock.Now, Log: log, Grace: d.core.Timing().Grace, BeforeAddress: d.directors.Preinstall,
+	}
+	if systemd.Supervised("havend.service") {
+		units := new(systemd.Units)
+		options.Detach = units.Scope
+		options.Script = units.Script
+	}
+	options.CheckTypes = nodeChecks()
+	d.manager = resources.New(options)
+	d.attachDatabases()
+	d.makeServices()
+
+	if !lease.IsZero() {
+		// Keep the previous daemon's addresses alive until its lease expires.
+		d.manager.SetNodeLease(lease)
+	}
+	return d, nil
+}
+
+func (d *daemon) leaseFile() string { return filepath.Join(d.settings.RunDir, "lease") }
+
+func (d *daemon) historyFile() string { return filepath.Join(d.settings.StateDir, "history") }
+
+// run starts the parts, runs the loop until it ends, and stops them.
+func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
+	if d.startConfig.Realtime {
+		err := realtime.Enable(d.log)
+		if err != nil && !d.self.witness { // a late witness costs nothing while both nodes run
+			d.log.Warn("cannot raise havend's priority: heartbeats may be late on a busy machine", "denied", err.Error())
+		}
+	}
+	stop, err := startParts(ctx, d.parts())
+	if err != nil {
+		return err
+	}
+	defer stop()
+
+	d.keys.saveForRestart(d.self.keys.Keys())
+	if d.fromStore {
+		go d.readFile(d.core.Digest())
+	}
+	go d.logMachineProblems()
+	d.log.Info("havend is up", "version", version.Number(), "node", d.self.node, "cluster", d.startConfig.Name, "boot", d.boot)
+	sdnotify.Send(sd.SdNotifyReady + "\nSTATUS=")
+	err = d.eventLoop.run(ctx, signals)
+	if errors.As(err, new(startup.PermanentError)) {
+		d.keys.saveForRestart(nil) // it was removed
+	} else if err != nil {
+		d.exits.announce(err)
+	} else if _, unusable := d.settings.ReadKeys(); unusable == nil {
+		d.keys.saveForRestart(nil)
+	}
+	return err
+}
+
+// startID is unique to this start of the daemon, and later starts of the same
+// boot compare greater.
+func startID(boot time.Duration) string {
+	s := strconv.FormatInt(int64(boot), 16)
+	return strings.Repeat("0", 16-len(s)) + s
+}
+
+// identity holds what is fixed when the daemon starts: the node's name and role, its agents and its key ring.
+type identity struct {
+	node     string
+	registry *agents.Registry
+	keys     *key.Ring // the keys in use
+	witness  bool      // a member cannot change between node and witness
+}

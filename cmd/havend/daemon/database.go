@@ -1,0 +1,73 @@
+package daemon
+
+import (
+	"context"
+	"os"
+	"slices"
+
+	"haven/agents/database"
+	"haven/agents/standard"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/cluster/replication"
+	"haven/control"
+	"haven/membership"
+	"haven/resources"
+)
+
+// DatabaseJobCommand makes havend run one copy or rewind of a database. Only havend itself uses it.
+const DatabaseJobCommand = "database-job"
+
+// attachDatabases connects the agent "primary" to this daemon. It starts nothing.
+func (d *daemon) attachDatabases() {
+	program, _ := os.Executable() // without it the start of a job fails, and says so
+	d.databases = standard.Databases(d.self.registry)
+	d.databases.Attach(database.Host{
+		StateDir: d.settings.StateDir, Job: []string{program, DatabaseJobCommand}, Log: d.log,
+		Runner: resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "database"},
+		// A witness, whose key would derive a different secret, has no databases.
+		Secret: func(purpose string) []byte { return d.self.keys.Keys()[0].Derive(purpose) },
+		Reaches: func(address string) bool {
+			return slices.ContainsFunc(d.members.Links(), func(l membership.LinkStatus) bool {
+				return l.Up && l.Remote == address
+			})
+		},
+		Report: func(group string, r replication.Report) {
+			d.deliver(protocol.DatabaseReported{Group: group, Report: r})
+		},
+	})
+}
+
+// replicate hands a task to the agent. It does not wait.
+func (d *daemon) replicate(e protocol.Replicate) {
+	if e.Gone {
+		d.databases.Dismiss(e.Group)
+		return
+	}
+	d.databases.Configure(new(d.core.Config())) // the group may be newer than the last status
+	d.databases.Assign(e.Group, e.Resource, e.Task)
+}
+
+// Database implements server.DatabaseManager.
+func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (control.DatabaseAnswer, error) {
+	switch r.Action {
+	case control.DatabaseRestart:
+		duty := d.databases.Restart(ctx, r.Group)
+		return control.DatabaseAnswer{Primary: duty == replication.Lead, Unmanaged: duty == replication.Watch}, nil
+	case control.DatabaseCopy:
+		if err := d.databases.Copy(ctx, r.Group); err != nil {
+			return control.DatabaseAnswer{}, control.Errorf(api.CodeError, "%v; nothing has been copied", err)
+		}
+	case control.DatabaseProgress:
+	default:
+		return control.DatabaseAnswer{}, control.Errorf(api.CodeUsage, "a database has no action %q", r.Action)
+	}
+
+	now, failure, err := d.databases.Progress(r.Group)
+	if err != nil {
+		return control.DatabaseAnswer{}, control.NotFound("%v", err)
+	}
+	return control.DatabaseAnswer{Failure: failure, Server: api.DatabaseServer{
+		Node: d.self.node, Role: now.Role, Trouble: now.Trouble, Remedy: now.Remedy, Progress: now.Progress, KeptAside: now.KeptAside,
+	}}, nil
+}

@@ -1,0 +1,190 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"haven/agents/standard"
+	"haven/cluster/api"
+	"haven/config"
+	"haven/control"
+	"haven/control/doctor"
+	"haven/control/health"
+	"haven/internal/clock/sysclock"
+	"haven/internal/process"
+	"haven/internal/safefile"
+	"haven/internal/version"
+	"haven/membership/rpc"
+	"haven/resources"
+)
+
+const (
+	diagnoseTimeout = 15 * time.Second // for the local checks
+	replyTimeout    = 18 * time.Second // for another node's answer
+)
+
+// loopStats holds the loop's timing, for the status and the doctor.
+type loopStats struct {
+	lastStep     atomic.Int64                 // when the loop last stepped the core, on CLOCK_BOOTTIME
+	started      time.Duration                // on CLOCK_BOOTTIME
+	firstContact atomic.Int64                 // when the first message arrived, on CLOCK_BOOTTIME
+	pause        atomic.Pointer[doctor.Pause] // the last long stall
+}
+
+// recordStall records a pause that came close to deadtime.
+func (d *daemon) recordStall(late time.Duration) {
+	if limit := d.view.deadtime() / 2; limit > 0 && late >= limit {
+		d.loopStats.pause.Store(&doctor.Pause{Length: late, End: time.Now()})
+	}
+}
+
+// Diagnose runs the doctor's checks on all nodes, or on a witness only locally. This node's result comes first.
+func (d *daemon) Diagnose(ctx context.Context, files bool) []control.Diagnosis {
+	others := slices.DeleteFunc(d.Status().Nodes, func(n api.NodeStatus) bool {
+		return n.Name == d.self.node || d.self.witness
+	})
+	all := make([]control.Diagnosis, 1+len(others))
+	receivedAt := make([]int64, len(all))
+	var wg sync.WaitGroup
+	for i, n := range others {
+		wg.Go(func() {
+			all[i+1] = d.callDiagnose(ctx, n, files)
+			receivedAt[i+1] = time.Now().UnixMilli()
+		})
+	}
+	all[0] = d.diagnose(ctx, files)
+	receivedAt[0] = all[0].Timestamp
+	wg.Wait()
+	doctor.Compare(all, receivedAt)
+	return all
+}
+
+func (d *daemon) callDiagnose(ctx context.Context, n api.NodeStatus, files bool) control.Diagnosis {
+	unknown := func(format string, a ...any) control.Diagnosis {
+		return control.Diagnosis{Node: n.Name, Unknown: fmt.Sprintf(format, a...)}
+	}
+	if n.State == api.NodeLeft {
+		return unknown("its daemon has been stopped")
+	}
+	if !health.Present(n) {
+		return unknown("it is %s", n.State)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+	defer cancel()
+	what := ""
+	if files {
+		what = "files"
+	}
+	got, err := d.peers.call(ctx, n.Name, methodDiagnose, what)
+	var e control.Diagnosis
+	switch {
+	case err != nil:
+		return unknown("it has not answered within %v", replyTimeout)
+	case got.Code != int(api.CodeOK):
+		return unknown("%s", got.Text)
+	}
+	if err := json.Unmarshal([]byte(got.Text), &e); err != nil {
+		return unknown("its answer cannot be decoded: %v", err)
+	}
+	if n.Witness {
+		return sanitizeDiagnosis(n.Name, e)
+	}
+	return e
+}
+
+// handleDiagnose handles methodDiagnose.
+func (d *daemon) handleDiagnose(ctx context.Context, r rpc.Request) rpc.Reply {
+	b, err := json.Marshal(d.diagnose(ctx, r.Arg == "files"))
+	if err != nil {
+		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
+	}
+	return rpc.Reply{Code: int(api.CodeOK), Text: string(b)}
+}
+
+// diagnose runs the doctor's checks on this machine.
+func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
+	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
+	defer cancel()
+	m := doctor.Local(resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "doctor"}, d.settings.StateDir)
+	m.Unit = d.unit
+	m.Daemon = &doctor.Daemon{
+		Started: d.loopStats.started, FirstContact: time.Duration(d.loopStats.firstContact.Load()),
+		Now: sysclock.Now().Boot, Pause: d.loopStats.pause.Load(),
+	}
+	m.Cluster = &d.view.active.Load().config
+	m.Node = d.self.node
+	m.Links = slices.DeleteFunc(d.Links(), func(l health.Link) bool { return d.isExpectedOffline(l.Peer) })
+
+	// What counts is the configuration in force, whatever the file has. Only heartbeat's files are not stored.
+	source := standard.Source{File: d.settings.ConfigFile, Text: d.file.Active().Text}
+	if source.Text == "" {
+		source.Heartbeat = d.settings.HeartbeatDir
+		source.SplitBrain = d.settings.SplitBrain != ""
+	}
+	r, err := d.configurator.read(ctx, source)
+	if r != nil {
+		m.Problems = r.Warnings
+	}
+	if err != nil {
+		m.AddProblem(err)
+	}
+	m.Problems = append(m.Problems, d.file.CheckWitnessSecrets()...)
+	if text, fix := health.ExplainFile(d.self.node, d.file.Status()); text != "" {
+		m.Problems = append(m.Problems, config.Problem{What: text, Fix: fix})
+	}
+	m.Problems = append(m.Problems, d.keys.checkWitnessKey()...)
+
+	file := d.settings.ConfigFile
+	if d.settings.HeartbeatDir != "" {
+		file = filepath.Join(d.settings.HeartbeatDir, "haresources")
+	}
+	if err := safefile.Protected(file); errors.Is(err, safefile.ErrUnsafe) && !d.self.witness {
+		m.Problems = append(m.Problems, config.Problem{What: "whoever can change the configuration is root on every node", Fix: err.Error()})
+	}
+	hasWebhook := slices.ContainsFunc(m.Cluster.Alerts, func(a config.Alert) bool { return a.Webhook != "" })
+	info, err := os.Stat(file)
+	worldReadable := err == nil && info.Mode()&0o004 != 0
+	if hasWebhook && worldReadable {
+		m.Problems = append(m.Problems, config.Problem{What: "every user can read the URL of a webhook in " + file, Fix: "chmod 600 " + file + "*"})
+	}
+	return doctor.Diagnose(ctx, m, version.Number(), files)
+}
+
+// isExpectedOffline reports whether a node was shut down or fenced, so that its links are expected to be down.
+func (d *daemon) isExpectedOffline(node string) bool {
+	return slices.ContainsFunc(d.Status().Nodes, func(n api.NodeStatus) bool {
+		return n.Name == node && (n.State == api.NodeLeft || n.State == api.NodeFenced)
+	})
+}
+
+// sanitizeDiagnosis returns a witness's diagnosis under its own name, and without anything that a terminal or tar would act on.
+func sanitizeDiagnosis(witness string, e control.Diagnosis) control.Diagnosis {
+	plain := process.Printable
+	out := control.Diagnosis{
+		Node: witness, Unknown: plain(e.Unknown), Timestamp: e.Timestamp, Version: plain(e.Version),
+		Facts: map[string]string{}, Files: map[string]string{},
+	}
+	for _, f := range e.Findings {
+		out.Findings = append(out.Findings,
+			control.Finding{Check: plain(f.Check), Level: f.Level, Symptom: plain(f.Symptom), Cause: plain(f.Cause), Fix: plain(f.Fix)})
+	}
+	for name, value := range e.Facts {
+		out.Facts[plain(name)] = plain(value)
+	}
+	for name, text := range e.Files {
+		name = plain(name)
+		if filepath.IsLocal(name) {
+			out.Files[name] = text
+		}
+	}
+	return out
+}

@@ -1,0 +1,185 @@
+package daemon
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+
+	"haven/agents"
+	ipvsagent "haven/agents/ipvs"
+	ldirectordagent "haven/agents/ldirectord"
+	"haven/checks"
+	"haven/config"
+	"haven/config/ldirectord"
+	"haven/director"
+	"haven/director/ipvs"
+	"haven/director/status"
+	"haven/internal/process"
+	"haven/internal/safefile"
+	"haven/resources"
+)
+
+// directorSet holds the daemon's directors and their health check engine.
+type directorSet struct {
+	*director.Directors
+	engine      *checks.Engine
+	self        *identity
+	view        *view
+	reporter    *reporter
+	startConfig *config.Cluster
+	// files remembers the path of each resource's ldirectord.cf, so that its virtual services survive
+	// if the file is moved away.
+	files map[string]string
+}
+
+// newDirectorSet makes the directors of this node. Nothing is checked before they
+// are configured.
+func (d *daemon) newDirectorSet() (*directorSet, error) {
+	x := &directorSet{
+		self:        d.self,
+		view:        d.view,
+		reporter:    d.reporter,
+		startConfig: &d.startConfig,
+		files:       map[string]string{},
+	}
+	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "check"}
+	x.engine = checks.New(checks.Options{
+		Programs: programs,
+		Log:      d.log,
+		Changed: func(string, checks.Health) {
+			x.Changed()
+			d.view.notifyChange()
+		},
+	})
+
+	delay := &ipvs.ConnectionDelay{File: filepath.Join(d.settings.RunDir, "ipvs-delay.json")}
+	err := delay.ReleaseStale()
+	if err != nil {
+		d.log.Error("new connections to this node's directors fail", "error", err)
+	}
+	x.Directors, err = director.New(director.Options{
+		Table: ipvs.New(ipvs.NewSystem(ipvs.Options{})), Checker: x.engine, Dir: d.settings.RunDir, Log: d.log,
+		Notify: d.reporter.onDirectorEvent, Present: director.Present, DelayConnections: delay.Begin,
+		Run:       func(ctx context.Context, argv []string) error { return runHook(ctx, d.settings.RunDir, d.boot, argv) },
+		Interface: x.firstInterface,
+		Open:      x.openLdirectord,
+		Tune: func() {
+			changed, err := ipvs.Expire()
+			if err != nil {
+				d.log.Warn("connections to servers that are gone hang until they time out", "error", err)
+			}
+			if len(changed) > 0 {
+				d.log.Info("enabled IPVS sysctls that were 0", "set", strings.Join(changed, ", "))
+			}
+		},
+	})
+	if err != nil {
+		x.engine.Close()
+		return nil, err
+	}
+
+	for _, name := range []string{"ipvs", "ldirectord", config.SyncAgent} {
+		found, err := d.self.registry.Find(name)
+		if err != nil {
+			continue
+		}
+		switch a := found.Agent.(type) {
+		case *ipvsagent.Agent:
+			a.Directors = x.Directors
+		case *ipvsagent.Sync:
+			a.Directors = x.Directors
+		case *ldirectordagent.Agent:
+			a.Directors = x.Directors
+		}
+	}
+	return x, nil
+}
+
+// run runs the directors until ctx ends. It leaves the IPVS tables in place.
+func (x *directorSet) run(ctx context.Context) {
+	x.Run(ctx)
+	x.engine.Close()
+}
+
+// configureDirectors gives the directors the configuration in force and the operators' orders, until
+// ctx ends. This could block the loop: it searches for files, and needs a lock that is held during writes.
+func (x *directorSet) configureDirectors(ctx context.Context) {
+	var seen *activeConfig
+	for ctx.Err() == nil {
+		changed := x.view.Changed()
+		s := x.view.status.Load()
+		x.SetFrozen(frozenGroups(s, x.self.node))
+		x.SetOrders(s.ServerOrders)
+		if f := x.view.active.Load(); f != seen {
+			seen = f
+			x.Configure(x.units(&f.config))
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// openLdirectord reads an ldirectord.cf for the directors, and registers its mail alerts.
+func (x *directorSet) openLdirectord(path string) (director.File, error) {
+	if err := safefile.Protected(path); err != nil { // it names programs that run as root
+		return director.File{}, err
+	}
+	f, err := ldirectord.Load(path, nil)
+	if err != nil {
+		return director.File{}, err
+	}
+	x.reporter.alerts.SetFileAlerts(path, f.Alerts(director.FileName(path, "")))
+	return director.File{
+		Directors: f.Directors, Autoreload: f.Autoreload, Callback: f.Callback, MaintenanceDir: f.MaintenanceDir,
+		InMaintenance: f.InMaintenance,
+	}, nil
+}
+
+// runHook runs a director's hook.
+func runHook(ctx context.Context, dir, boot string, argv []string) error {
+	programs := resources.Programs{Dir: dir, Boot: boot, Purpose: "hook"}
+	return resources.HookError(programs.Run(ctx, process.Command{Path: argv[0], Args: argv[1:]}))
+}
+
+// units are the directors that this node may run.
+func (x *directorSet) units(c *config.Cluster) []director.Unit {
+	return director.Units(c, x.self.node, x.ldirectordFile)
+}
+
+// ldirectordFile returns the path of a resource's ldirectord.cf, or "" if it has none.
+func (x *directorSet) ldirectordFile(group string, r config.Resource) string {
+	if r.Agent != "ldirectord" {
+		return "" // without a search for scripts, which could hang
+	}
+	found, err := x.self.registry.Find(r.Agent)
+	if err != nil {
+		return "" // the start will report the error
+	}
+	a, ok := found.Agent.(*ldirectordagent.Agent)
+	if !ok {
+		return ""
+	}
+	key := agents.Key(group, r.Name)
+	if path, err := a.Path(r); err == nil {
+		x.files[key] = path
+	}
+	path := x.files[key]
+	if path == "" && x.Recorded(group, r.Name) {
+		path = a.ExpectedPath(r) // the previous daemon ran it: keep its table until the probe
+	}
+	return path
+}
+
+// firstInterface returns the interface that has this node's first address.
+func (x *directorSet) firstInterface() (string, error) {
+	c := x.startConfig
+	if f := x.view.active.Load(); f != nil {
+		c = &f.config
+	}
+	return director.FirstInterface(c, x.self.node)
+}
+
+// Directors implements server.Daemon.
+func (d *daemon) Directors() []status.Director { return d.censor.CleanDirectors(d.directors.Status()) }

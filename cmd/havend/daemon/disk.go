@@ -1,0 +1,187 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+	"haven/internal/process"
+	"haven/membership/store"
+)
+
+const (
+	// diskRetryInterval is the retry interval after a failed write.
+	diskRetryInterval = time.Second
+	// diskCheckInterval is the interval between checks of the free disk space.
+	diskCheckInterval = 10 * time.Second
+	// diskCloseTimeout is how long shutdown waits for a hung disk.
+	diskCloseTimeout = 3 * time.Second
+)
+
+// openStore opens the store. delay is the duration of a commit, measured only if the store belongs
+// to no cluster yet.
+func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err error) {
+	copyPath := filepath.Join(d.settings.RunDir, "store")
+	d.store, _, err = store.Open(d.settings.StateDir)
+	if errors.Is(err, store.ErrInUse) || errors.Is(err, store.ErrNewerFormat) {
+		return stored, 0, err
+	}
+	if err != nil {
+		// The previous daemon's services still run, so this one must not wait for the disk.
+		d.store = store.FromCopy(d.settings.StateDir, copyPath, d.boot)
+		if d.store == nil {
+			return stored, 0, err
+		}
+		d.log.Error("the cluster's log on disk cannot be read: using the copy in memory, and writing it again; check the disk", "error", err)
+	}
+
+	stored, rolledBack, err := d.store.RecoverRollback(copyPath, d.boot)
+	if rolledBack {
+		d.log.Warn("the cluster's log on disk was put back to an earlier state, or replaced by another node's, while this machine was running: "+
+			"using the copy in memory", "directory", d.settings.StateDir)
+	}
+	if err != nil {
+		_ = d.store.Close()
+		return stored, 0, err
+	}
+	if stored.Identity.Lineage != "" {
+		return stored, 0, nil
+	}
+
+	// A new cluster includes the disk's latency in its agreed timing.
+	delay, err = d.store.MeasureCommit(20)
+	if err != nil {
+		_ = d.store.Close()
+	}
+	return stored, delay, err
+}
+
+// logWriter executes Store effects and reports the state of the disk to the core.
+type logWriter struct {
+	store interface {
+		Save(protocol.Store) error
+		CheckDisk() (store.DiskSpace, error)
+	}
+	dir      string
+	deliver  func(protocol.Event)
+	reported protocol.DiskState
+	pending  []uint64 // Stores that are not on the disk yet
+}
+
+// write executes Store effects in order until ctx ends. It retries a failing disk indefinitely,
+// while the core copes without it. It returns only errors that a retry cannot fix.
+func (l *logWriter) write(ctx context.Context, stores *queue[protocol.Store]) error {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-timer.C:
+			space, err := l.store.CheckDisk()
+			l.report(err, space)
+			timer.Reset(process.UntilTick(diskCheckInterval))
+		case <-stores.ready:
+			for _, s := range stores.take(nil, math.MaxInt) {
+				err := l.store.Save(s)
+				if errors.Is(err, store.ErrNotContiguous) {
+					return fmt.Errorf("write the cluster's log: %w", err)
+				}
+				l.pending = append(l.pending, s.Seq)
+				l.report(err, store.DiskSpace{})
+			}
+		}
+		if l.reported.Fault != "" {
+			timer.Reset(diskRetryInterval)
+		}
+	}
+}
+
+// report delivers the disk's state and the completed Stores to the core.
+func (l *logWriter) report(err error, space store.DiskSpace) {
+	now := protocol.DiskState{Low: l.reported.Low}
+	if err != nil {
+		now.Fault = shortError(l.dir, err)
+	}
+	if space.Size > 0 {
+		now.Low = lowSpace(l.dir, space)
+	}
+	if now != l.reported {
+		l.reported = now
+		l.deliver(now)
+	}
+	if err != nil {
+		return
+	}
+	for _, seq := range l.pending {
+		l.deliver(protocol.Saved{Seq: seq})
+	}
+	l.pending = l.pending[:0]
+}
+
+// shortError shortens a write error.
+func shortError(dir string, err error) string {
+	var errno syscall.Errno
+	if errors.As(err, &errno) {
+		return fmt.Sprintf("%s: %v", dir, errno)
+	}
+	return err.Error()
+}
+
+// lowSpace describes the free disk space if it is below both 5% and 1 GiB, and returns "" otherwise.
+// Whole percentages keep the text stable.
+func lowSpace(dir string, r store.DiskSpace) string {
+	if r.Free >= r.Size/20 || r.Free >= 1<<30 {
+		return ""
+	}
+	return fmt.Sprintf("%d %% of the file system of %s", 100*r.Free/r.Size, dir)
+}
+
+// startLogWriter starts the writer of the cluster's log, which closes the store when it ends.
+func (d *daemon) startLogWriter(ctx context.Context) (func(), error) {
+	return backgroundWithin(diskCloseTimeout, func(ctx context.Context) {
+		l := &logWriter{store: d.store, dir: d.settings.StateDir, deliver: d.inbox.put}
+		if err := l.write(ctx, d.stores); err != nil {
+			d.fail(err)
+		}
+		_ = d.store.Close()
+	})(ctx)
+}
+
+// setNodeLease passes a new lease to the resource manager and to writeLeases, replacing an unwritten one.
+func (d *daemon) setNodeLease(until clock.Instant) {
+	d.manager.SetNodeLease(until)
+	select {
+	case <-d.leases:
+	default:
+	}
+	d.leases <- until
+}
+
+// writeLeases saves the lease for a daemon that restarts within this boot.
+func (d *daemon) writeLeases(ctx context.Context) {
+	file := store.NewLeaseFile(d.leaseFile(), d.boot)
+	defer file.Close()
+	warned := false // warn once: a lease arrives with every heartbeat
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case until := <-d.leases:
+			if d.self.witness {
+				continue // it has no groups to keep, and its run directory may be on a memory card
+			}
+			err := file.Write(until)
+			if err != nil && !warned {
+				d.log.Warn("cannot save this node's lease: if havend restarts, it will stop its groups", "error", err)
+			}
+			warned = err != nil
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/cmd/havend/startup"
+	"haven/config/key"
+	"haven/control"
+	"haven/control/server"
+	"haven/fencing/watchdog"
+	"haven/internal/clock"
+	"haven/membership/store"
+)
+
+// failing is a store whose writes fail while broken is set.
+type failing struct {
+	broken error
+	room   store.DiskSpace
+}
+
+func (f *failing) Save(protocol.Store) error { return f.broken }
+
+func (f *failing) CheckDisk() (store.DiskSpace, error) { return f.room, f.broken }
+
+// TestUnwritableDisk: the core gets the fault once, and no write is confirmed. When the
+// disk works again, all writes are confirmed in order.
+func TestUnwritableDisk(t *testing.T) {
+	disk := &failing{broken: fmt.Errorf("write store: %w", syscall.ENOSPC), room: store.DiskSpace{Size: 1 << 40, Free: 1 << 39}}
+	events := make(chan protocol.Event, 20)
+	stores := newQueue[protocol.Store]()
+	l := &logWriter{store: disk, dir: "/var/lib/haven", deliver: func(ev protocol.Event) { events <- ev }}
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- l.write(ctx, stores) }()
+	expect := func(want ...protocol.Event) {
+		t.Helper()
+		var got []protocol.Event
+		for range want {
+			got = append(got, <-events)
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("got  %+v\nwant %+v", got, want)
+		}
+	}
+	expect(protocol.DiskState{Fault: "/var/lib/haven: no space left on device"})
+	stores.put(protocol.Store{Seq: 1})
+	stores.put(protocol.Store{Seq: 2})
+	cancel()
+	if err := <-ended; err != nil || len(events) > 0 {
+		t.Fatalf("%v, %d more events", err, len(events))
+	}
+	disk.broken, disk.room.Free = nil, 1<<25 // the disk works again, with little space
+	ctx, cancel = context.WithCancel(t.Context())
+	defer cancel()
+	go func() { ended <- l.write(ctx, stores) }()
+	stores.put(protocol.Store{Seq: 3})
+	var saved []uint64
+	for low := false; !low || len(saved) < 3; { // the disk check and the writes start in any order
+		switch ev := (<-events).(type) {
+		case protocol.Saved:
+			saved = append(saved, ev.Seq)
+		case protocol.DiskState:
+			if low = ev.Low != ""; ev.Fault != "" {
+				t.Fatal(ev)
+			}
+		default:
+			t.Fatal(ev)
+		}
+	}
+	if want := []uint64{1, 2, 3}; !slices.Equal(saved, want) {
+		t.Errorf("got  %v\nwant %v", saved, want)
+	}
+	disk.broken = store.ErrNotContiguous
+	stores.put(protocol.Store{Seq: 4})
+	if err := <-ended; !errors.Is(err, store.ErrNotContiguous) {
+		t.Errorf("got %v, want ErrNotContiguous, which a retry cannot fix", err)
+	}
+}
+
+func TestLowSpace(t *testing.T) {
+	for _, c := range []struct {
+		room store.DiskSpace
+		want string
+	}{
+		{store.DiskSpace{Size: 100 << 30, Free: 3 << 30}, ""}, // only 3 %, but 3 GiB is enough
+		{store.DiskSpace{Size: 10 << 30, Free: 600 << 20}, ""},
+		{store.DiskSpace{Size: 10 << 30, Free: 400 << 20}, "3 % of the file system of /s"},
+		{store.DiskSpace{Size: 10 << 30}, "0 % of the file system of /s"},
+	} {
+		if got := lowSpace("/s", c.room); got != c.want {
+			t.Errorf("%+v: %q, want %q", c.room, got, c.want)
+		}
+	}
+}
+
+// TestStoreThatCannotBeOpened: the daemon waits, reports why, and continues as soon as it
+// can open the store.
+func TestStoreThatCannotBeOpened(t *testing.T) {
+	dir := t.TempDir()
+	s := startup.Settings{ConfigFile: filepath.Join(dir, "haven.toml"), Key: filepath.Join(dir, "key"), Node: "first", RunDir: dir}
+	const text = "cluster = \"stored\"\n[nodes]\nfirst = [\"127.0.0.1\"]\n"
+	if err := errors.Join(key.Generate(s.Key), os.WriteFile(s.ConfigFile, []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	s.StateDir, s.Socket = filepath.Join(s.RunDir, "new"), filepath.Join(s.RunDir, "socket")
+	d := &daemon{settings: &s, guard: watchdog.NewGuard(watchdog.GuardOptions{}), log: slog.New(slog.DiscardHandler)}
+	if err := os.WriteFile(d.settings.StateDir, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	opened := make(chan error)
+	go func() { opened <- s.Retry(d.log, func() error { return d.initCore(clock.Instant{}) }) }()
+	client := control.Dial(d.settings.Socket)
+	defer client.Close()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		_, err := client.Status(t.Context())
+		var e *control.Error
+		if errors.As(err, &e) && e.Code == api.CodeUnavailable {
+			if !strings.Contains(e.Text, "havend waits for its disk") || !strings.Contains(e.Text, "is not a directory") {
+				t.Errorf("unexpected error text: %s", e.Text)
+			}
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the daemon does not say why it waits: %v", err)
+		}
+	}
+	if err := os.Remove(d.settings.StateDir); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-opened; err != nil {
+		t.Fatal(err)
+	}
+	d.store.Close()
+	if l, err := server.Listen(d.settings.Socket); err != nil {
+		t.Errorf("the socket is not free again: %v", err)
+	} else {
+		l.Close()
+	}
+}

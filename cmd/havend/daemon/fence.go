@@ -1,0 +1,61 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+	"haven/fencing"
+	"haven/internal/clock/sysclock"
+	"haven/internal/process"
+	"haven/resources"
+)
+
+// startFencing starts the fencer, which also monitors the fence devices.
+func (d *daemon) startFencing(ctx context.Context) (func(), error) {
+	d.fencer = fencing.New(fencing.Options{
+		Node:    d.self.node,
+		Runner:  fencePrograms{resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "fencing"}, d.awaitOrphans},
+		Deliver: d.deliver, Now: sysclock.Now, Log: d.log,
+		Notify: func(node, text string) {
+			text = d.censor.Clean(text)
+			d.reporter.note(api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeFencing, Node: node, Text: text})
+		},
+	})
+	d.fencer.Configure(d.startConfig)
+	go func() {
+		// At startup, errors in fence devices are only warnings: a missing node would be worse. Reload
+		// and apply reject the same errors.
+		errs, warnings := checkFencing(ctx, &d.view.active.Load().config, config.Nowhere)
+		for _, p := range append(errs, warnings...) {
+			d.log.Warn(oneLine(p))
+		}
+	}()
+	return d.fencer.Close, nil
+}
+
+// fencePrograms runs fence agents once those of the previous daemon are gone: one of them could switch
+// a node on again.
+type fencePrograms struct {
+	resources.Programs
+	awaitOrphans func(group string) error
+}
+
+func (p fencePrograms) Run(ctx context.Context, c process.Command) (process.Output, error) {
+	_ = p.awaitOrphans(p.Purpose) // one that survives has SIGKILL pending, and does nothing more
+	return p.Programs.Run(ctx, c)
+}
+
+// checkFencing validates the fence devices against this machine's fence agents.
+func checkFencing(ctx context.Context, c *config.Cluster, at config.Locate) (errs, warnings config.Problems) {
+	p := fencing.Programs{Runner: resources.Programs{Purpose: "fencing"}}
+	return p.Check(ctx, c, at)
+}
+
+// fencingValidator returns checkFencing as an additional validation for a new configuration.
+func fencingValidator(ctx context.Context) func(*config.Cluster, config.Locate) (errs, warnings config.Problems) {
+	return func(c *config.Cluster, at config.Locate) (config.Problems, config.Problems) {
+		return checkFencing(ctx, c, at)
+	}
+}

@@ -1,0 +1,74 @@
+package daemon
+
+import (
+	"context"
+	"os"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/control/health"
+	"haven/control/server"
+	"haven/internal/process"
+)
+
+// watchProblems records persistent problems and database events. It reads the same report as `haven status`, so it
+// misses none. That report assesses every group, so it is read only after a change, or while a problem is pending.
+func (d *daemon) watchProblems(ctx context.Context) {
+	var lasting health.Lasting
+	var databases health.DatabaseEvents
+	var assessed *api.Status
+	var own []health.Problem
+	for process.Tick(ctx, time.Second) == nil {
+		changed := d.view.Changed()
+		published := d.view.status.Load()
+		previous := own
+		own = d.problemsWithoutGroups()
+		if published != assessed || lasting.Waits() || databases.Waits() || !slices.Equal(own, previous) {
+			r := d.report()
+			d.reporter.record(databases.Observe(r.Status, time.Now()))
+			d.reporter.record(lasting.Observe(r.Status, r.Health, time.Now()))
+			assessed = published
+			continue
+		}
+		select {
+		case <-changed:
+		case <-time.After(process.UntilTick(problemPollInterval)):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// problemPollInterval is the interval at which an idle daemon polls for problems that cause no event.
+const problemPollInterval = 5 * time.Second
+
+// problemsWithoutGroups includes the problems that come without a new status: of the machine, its links and its loop.
+func (d *daemon) problemsWithoutGroups() []health.Problem {
+	s := d.Status()
+	s.Groups = nil
+	return append(health.Assess(s, d.Links(), d.Directors()...).Problems, d.problems()...)
+}
+
+// lastAlive returns when the previous daemon was last known to run, in Unix milliseconds, or 0.
+// server.Journal.Persist keeps the time of its file current.
+func (d *daemon) lastAlive() int64 {
+	info, err := os.Stat(d.historyFile())
+	if err != nil {
+		return 0
+	}
+	return info.ModTime().UnixMilli()
+}
+
+// problems returns this daemon's local problems, which the core does not know.
+func (d *daemon) problems() []health.Problem {
+	all := d.machine.check(d.inspectMachine)
+	for _, p := range []*server.Port{d.metricsPort, d.pagePort} {
+		if text := p.Problem(); text != "" {
+			all = append(all, health.Problem{
+				Level: health.Warn, Text: text,
+				Fix: "configure another address or port; ss -ltnp shows which process uses this one",
+			})
+		}
+	}
+	return all
+}

@@ -1,0 +1,41 @@
+package daemon
+
+import (
+	"context"
+	"math"
+	"sync"
+
+	"haven/cluster/protocol"
+)
+
+// runHooks carries out the effects RunHook and KeepRole in their order, until ctx ends.
+func (d *daemon) runHooks(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for ended := false; !ended; {
+		select {
+		case <-ctx.Done():
+			ended = true // the last roles must still be written
+		case <-d.hooks.ready:
+		}
+		for _, e := range d.hooks.take(nil, math.MaxInt) {
+			switch e := e.(type) {
+			case protocol.KeepRole:
+				if err := d.manager.KeepRole(e.Role); err != nil {
+					d.log.Warn("cannot save which hooks have run: if havend restarts, it may run one again", "group", e.Role.Group, "error", err)
+				}
+			case protocol.RunHook:
+				running.Go(func() { d.runGroupHook(ctx, e) })
+			}
+		}
+	}
+}
+
+func (d *daemon) runGroupHook(ctx context.Context, h protocol.RunHook) {
+	_ = d.awaitOrphans(h.Group) // the previous daemon's hook must not overlap this one; startOperations logs the error
+	ended := protocol.HookEnded{Group: h.Group}
+	if err := d.manager.RunHook(ctx, h); err != nil {
+		ended.Failure = err.Error()
+	}
+	d.deliver(ended)
+}

@@ -1,0 +1,257 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cmd/havend/configfile"
+	"haven/cmd/havend/startup"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/control"
+	"haven/control/health"
+	"haven/internal/version"
+	"haven/membership/invitation"
+	"haven/membership/rpc"
+)
+
+// admission adds, replaces and removes nodes, for haven invite, join and leave.
+type admission struct {
+	settings     *startup.Settings
+	self         *identity
+	log          *slog.Logger
+	view         *view
+	orders       *orderQueue
+	peers        *peerClient
+	file         *configfile.File
+	configurator *configurator
+
+	host        *invitation.Host                        // admits machines that present a token
+	cancelLeave atomic.Pointer[context.CancelCauseFunc] // ends the wait of Leave
+}
+
+func (d *daemon) newHost() *invitation.Host {
+	return invitation.NewHost(invitation.Options{
+		Version: version.Number(), Node: d.self.node, Keys: d.self.keys, Log: d.log, Listen: d.settings.Listen,
+		Configuration: func() *config.Cluster { return &d.view.active.Load().config },
+		Admit: func(open bool) {
+			if open {
+				d.members.Admit(d.admission.host)
+			} else {
+				d.members.Admit(nil)
+			}
+		},
+		Add: func(ctx context.Context, n config.Node, by string, sendFile func(file string) error) error {
+			return d.admission.redactError(n, d.admission.add(ctx, n, by, sendFile))
+		},
+	})
+}
+
+// Invite creates a token that lets one machine join.
+func (ad *admission) Invite(_ context.Context, by string, witness bool) (control.Invitation, error) {
+	if ad.self.witness {
+		return control.Invitation{}, control.Errorf(api.CodeNoPermission, "a witness cannot invite: run haven invite on a node")
+	}
+	if _, _, err := ad.configText(); err != nil {
+		return control.Invitation{}, err
+	}
+	in := ad.view.active.Load()
+	own, ok := in.config.Node(ad.self.node)
+	if !ok {
+		return control.Invitation{}, errors.New("this node is being removed from the cluster: invite on another one")
+	}
+
+	token, until, err := ad.host.Invite(invitation.Terms{By: by, OnlyWitness: witness})
+	if err != nil {
+		return control.Invitation{}, err
+	}
+	ad.log.Info("a machine can join with a token", "by", by, "until", until.Format(time.TimeOnly))
+	address := own.Addresses[0]
+	if at := own.Endpoints(in.config.Port)[0]; at.Port() != config.DefaultPort {
+		address = at.String()
+	}
+	return control.Invitation{Token: token, Address: address, Until: until.UnixMilli()}, nil
+}
+
+// configText returns the text of the configuration in force, and its digest. It fails unless the cluster
+// can change it.
+func (ad *admission) configText() (text, digest string, err error) {
+	if ad.settings.HeartbeatDir != "" {
+		return "", "",
+			errors.New("this cluster runs from heartbeat's files: nodes are added to them by hand, or to the haven.toml that haven configure show prints")
+	}
+	st := ad.view.status.Load()
+	if !st.Quorum || st.Pending != "" || st.LogUnwritable != "" {
+		return "", "", &control.Error{
+			Code: api.CodeNoQuorum,
+			Text: "nodes can join or leave only while the cluster can decide and no other configuration is pending: haven status; " +
+				"if one of two nodes is dead, first: haven node confirm-fenced NODE",
+		}
+	}
+
+	in := ad.file.Active()
+	if file, err := haventoml.Load(ad.settings.ConfigFile); err == nil && file.Digest == in.Digest {
+		in.Text = file.Source.Text // it may have newer comments
+	}
+	if in.Text == "" {
+		return "", "", fmt.Errorf("%s is not the configuration in force (haven configure diff): apply the right one first", ad.settings.ConfigFile)
+	}
+	return in.Text, in.Digest, nil
+}
+
+// applyText applies text, which was derived from the configuration with digest base. It ignores
+// cancellation: a sent order is executed anyway, and the caller needs the result to undo it.
+func (ad *admission) applyText(ctx context.Context, by, text, base string) (control.Applied, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	defer cancel()
+	a, err := ad.configurator.Apply(ctx, by, control.ApplyRequest{File: ad.settings.ConfigFile, Text: text, Base: base})
+	if err == nil && a.Code != api.CodeOK {
+		err = &control.Error{Code: a.Code, Text: a.Text}
+		if len(a.Mistakes) > 0 {
+			err = fmt.Errorf("%w: %w", err, a.Mistakes)
+		}
+	}
+	return a, err
+}
+
+// add applies a configuration with one more node. Once that is stored, sendFile gives the node its
+// file. The configuration comes into force when the new node has stored it too; until then add can
+// undo it.
+func (ad *admission) add(ctx context.Context, n config.Node, by string, sendFile func(file string) error) error {
+	before, base, err := ad.configText()
+	if err != nil {
+		return err
+	}
+	if n.Witness {
+		sendFile = publicOnly(sendFile)
+	}
+	if old, known := ad.view.active.Load().config.Node(n.Name); known {
+		return ad.replace(ctx, replacement{old: old, next: n, by: by, text: before, base: base}, sendFile)
+	}
+	with, err := haventoml.AddNode(before, n)
+	if err != nil {
+		return err
+	}
+	applied, err := ad.applyText(ctx, by, with, base)
+	if err != nil {
+		return err
+	}
+	err = sendFile(with)
+	if err == nil {
+		err = ad.awaitJoin(ctx, func(st *api.Status) bool { return st.Digest == applied.Digest && st.Pending == "" })
+	}
+	if err == nil {
+		return nil
+	}
+
+	_, rollbackErr := ad.applyText(ctx, by, before, base)
+	switch {
+	case rollbackErr == nil:
+		return err
+	case ad.view.active.Load().digest == applied.Digest:
+		return nil // the node has joined after all
+	}
+	return fmt.Errorf("%w; and %s is still in a configuration that is pending: apply one without it (%w)", err, n.Name, rollbackErr)
+}
+
+// redactError redacts an error for a joining witness. Validation errors quote the file, and the witness can
+// provoke one with its name.
+func (ad *admission) redactError(guest config.Node, err error) error {
+	if !guest.Witness || !errors.As(err, new(config.Problems)) {
+		return err
+	}
+	ad.log.Warn("the configuration would not be valid with this witness", "witness", guest.Name, "error", err)
+	return errors.New("the configuration would not be valid with this name and these addresses: the journal of havend there says why")
+}
+
+// publicOnly wraps sendFile, so that it sends only the part of the file that a witness may have.
+func publicOnly(sendFile func(file string) error) func(file string) error {
+	return func(text string) error {
+		whole, err := haventoml.Parse("haven.toml", []byte(text))
+		if err != nil {
+			return errors.New("the new configuration cannot be read") // the error quotes the file, and goes to the witness
+		}
+		return sendFile(haventoml.WitnessFile(&whole.Cluster))
+	}
+}
+
+// awaitJoin waits until the status shows that a joining machine is a member.
+func (ad *admission) awaitJoin(ctx context.Context, joined func(*api.Status) bool) error {
+	if err := ad.view.awaitStatus(ctx, joined); err != nil {
+		return fmt.Errorf("it has not become a node: %w", err)
+	}
+	return nil
+}
+
+// Leave asks another node to remove this one from the configuration. It succeeds only when this node has
+// been told of its removal. Until then it may have a vote, without which the other nodes lose their quorum.
+func (ad *admission) Leave(ctx context.Context, by string) (api.OrderResult, error) {
+	ad.log.Info("asking another node to remove this node from the configuration", "by", by)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	ad.cancelLeave.Store(&cancel)
+
+	for _, n := range ad.view.status.Load().Nodes {
+		if n.Name == ad.self.node || n.Witness || !health.Present(n) {
+			continue
+		}
+		a, err := ad.peers.rpc.Call(ctx, n.Name, methodLeave, by)
+		if err == nil && api.Code(a.Code) == api.CodeOK {
+			<-ctx.Done()
+			err = context.Cause(ctx)
+		}
+		if errors.Is(err, errLeft) {
+			return api.OrderResult{Text: errLeft.Error()}, nil
+		}
+		if err != nil {
+			return api.OrderResult{}, err
+		}
+		return api.OrderResult{Code: api.Code(a.Code), Text: n.Name + " says: " + a.Text}, nil
+	}
+	return api.OrderResult{Code: api.CodeAgain, Text: "no other node is in contact to remove this one"}, nil
+}
+
+var errLeft = errors.New("this node is out of the configuration")
+
+// wakeLeave is called when this node has been removed. The reply that Leave waits for may never come.
+func (ad *admission) wakeLeave() {
+	if end := ad.cancelLeave.Load(); end != nil {
+		(*end)(errLeft)
+	}
+}
+
+// handleLeave handles methodLeave: it removes a leaving node from the configuration.
+func (ad *admission) handleLeave(ctx context.Context, r rpc.Request) rpc.Reply {
+	node := r.From
+	err := ad.remove(ctx, node, r.Arg)
+	var e *control.Error
+	switch {
+	case err == nil:
+		return rpc.Reply{Code: int(api.CodeOK), Text: node + " is out of the configuration"}
+	case errors.As(err, &e):
+		return rpc.Reply{Code: int(e.Code), Text: err.Error()}
+	}
+	return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
+}
+
+// remove applies a configuration without a node, for the operator by on that node.
+func (ad *admission) remove(ctx context.Context, node, by string) error {
+	before, base, err := ad.configText()
+	if err != nil {
+		return err
+	}
+	if err := control.CheckLeave(ad.view.status.Load(), ad.view.active.Load().config.Voters(), node); err != nil {
+		return err
+	}
+	without, err := haventoml.RemoveNode(before, node)
+	if err != nil {
+		return err
+	}
+	_, err = ad.applyText(ctx, by+" on "+node, without, base)
+	return err
+}

@@ -1,0 +1,88 @@
+package daemon
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"haven/config"
+	"haven/control/health"
+)
+
+// machineTimeout is how long a status waits for the key file.
+const machineTimeout = 200 * time.Millisecond
+
+// machineWatch caches the result of inspectMachine, which may hang on a file.
+type machineWatch struct {
+	mu       sync.Mutex
+	problems []health.Problem
+	running  chan struct{} // closed when the inspection under way ends; nil: there is none
+}
+
+// check starts inspect unless it is still running, and returns its result. After machineTimeout it returns
+// the previous result.
+func (w *machineWatch) check(inspect func() []health.Problem) []health.Problem {
+	done := w.start(inspect)
+	select {
+	case <-done:
+	case <-time.After(machineTimeout):
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.problems)
+}
+
+func (w *machineWatch) start(inspect func() []health.Problem) <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.running != nil {
+		return w.running
+	}
+
+	done := make(chan struct{})
+	w.running = done
+	go func() {
+		found := inspect()
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.problems = found
+		w.running = nil
+		close(done)
+	}()
+	return done
+}
+
+func (d *daemon) logMachineProblems() {
+	for _, p := range d.keys.checkWitnessKey() {
+		d.log.Warn(oneLine(p))
+	}
+	for _, p := range d.inspectMachine() {
+		d.log.Warn(p.Text + "; " + p.Fix)
+	}
+}
+
+// inspectMachine returns where the key file and the host name differ from what the daemon runs with.
+func (d *daemon) inspectMachine() (found []health.Problem) {
+	s, node := d.settings, d.self.node
+	found = d.keys.inspectKeys()
+	if host := s.MismatchedHostName(node); host != "" {
+		// Haven does not need the host name any more, so this alone leaves the status OK.
+		p := health.Problem{Level: health.OK, Fix: "hostname " + node, Text: fmt.Sprintf("the host name of node %s has changed to %s", node, host)}
+		if usesDRBD(&d.view.active.Load().config, node) {
+			p.Level = health.Warn
+			p.Text = p.Text + ": DRBD finds its resources by that name"
+		}
+		found = append(found, p)
+	}
+	return found
+}
+
+// usesDRBD reports whether a group with a DRBD resource may run on a node.
+func usesDRBD(c *config.Cluster, node string) bool {
+	return slices.ContainsFunc(c.Groups, func(g config.Group) bool {
+		hasDRBD := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "drbddisk" })
+		return hasDRBD && slices.Contains(g.Nodes, node)
+	})
+}

@@ -1,0 +1,28 @@
+package daemon
+
+import (
+	"context"
+
+	"haven/agents/systemd"
+	"haven/checks"
+	"haven/checks/needs"
+	"haven/config"
+	"haven/resources"
+)
+
+// runNeeds runs the checks needed by groups that this node may run, and keeps the `everywhere`
+// units running.
+func (d *daemon) runNeeds(ctx context.Context) {
+	var units systemd.Units
+	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "check"}
+	needs.Run(ctx, needs.Options{
+		Node: d.self.node, Deliver: d.deliver, Programs: resources.CheckPrograms{Programs: programs}, Log: d.log, Active: units.Active,
+		Status:      d.view.status.Load,
+		KeepRunning: func(ctx context.Context, unit string) { units.KeepRunning(ctx, unit, programs, d.log) },
+	}, d.view)
+}
+
+// nodeChecks returns the types of checks that inspect this node.
+func nodeChecks() map[config.CheckType]checks.Constructor {
+	return needs.NodeTypes(new(systemd.Units).Active)
+}

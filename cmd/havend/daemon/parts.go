@@ -1,0 +1,225 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/checks/uplink"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/control/page"
+	"haven/control/server"
+	"haven/internal/process"
+	"haven/membership"
+)
+
+// part is a component of the daemon that runs concurrently with the loop.
+type part struct {
+	name string
+	// start starts the part. end is called after ctx is cancelled; it stops the part and waits for it.
+	start func(ctx context.Context) (end func(), err error)
+}
+
+// startParts starts the parts in order. end cancels their context and stops them in reverse order.
+// If a part fails to start, the earlier ones are stopped.
+func startParts(ctx context.Context, parts []part) (stop func(), err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var stops []func()
+	stop = func() {
+		cancel()
+		for _, f := range slices.Backward(stops) {
+			f()
+		}
+	}
+	for _, p := range parts {
+		f, err := p.start(ctx)
+		if err != nil {
+			stop()
+			return nil, err
+		}
+		stops = append(stops, f)
+	}
+	return stop, nil
+}
+
+// background makes a start function for a goroutine that runs until its context ends.
+func background(run func(context.Context)) func(context.Context) (func(), error) {
+	return func(ctx context.Context) (func(), error) {
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			run(ctx)
+		}()
+		return func() { <-ended }, nil
+	}
+}
+
+// backgroundWithin is like background, but shutdown waits at most limit: run may hang on a disk.
+func backgroundWithin(limit time.Duration, run func(context.Context)) func(context.Context) (func(), error) {
+	return func(ctx context.Context) (func(), error) {
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			run(ctx)
+		}()
+		return func() {
+			select {
+			case <-ended:
+			case <-time.After(limit):
+			}
+		}, nil
+	}
+}
+
+// parts returns the parts in the order in which they start; they stop in reverse. The first heartbeat
+// waits for every start, so no start may wait for anything (docs/internals/daemon.md).
+func (d *daemon) parts() []part {
+	return []part{
+		// Stops last, so that the reason for the shutdown is still sent.
+		{"alerts", d.reporter.startAlerts},
+		// A watchdog armed by the previous daemon resets this machine unless it is fed soon. During
+		// shutdown it is fed for as long as the core allows.
+		{"watchdog", d.startWatchdog},
+		// Before the control socket, whose first status configures the ping hosts.
+		{"pings", d.startPings},
+		// The control socket needs it to show links and to ask other nodes.
+		{"membership", d.startMembership},
+		{"long packets", background(d.receiver.decodeLongPackets)},
+		// Before operations: a second daemon ends here, and must not stop those of the first.
+		{"control socket", d.startControl},
+		{"hardware", d.identifyHardware},
+		// The later parts run programs or probe resources.
+		{"operations", d.startOperations},
+		{"databases", backgroundWithin(diskCloseTimeout, func(ctx context.Context) {
+			<-ctx.Done()
+			d.databases.Close()
+		})},
+		{"secrets", backgroundWithin(0, d.watchSecrets)}, // a password file may hang
+		{"directors", background(d.directors.run)},
+		{"configuration of directors", backgroundWithin(time.Second, d.directors.configureDirectors)},
+		{"shortages", backgroundWithin(time.Second, func(ctx context.Context) { d.manager.WatchShortages(ctx) })},
+		{"needs", background(d.runNeeds)},
+		{"hooks", backgroundWithin(diskCloseTimeout, d.runHooks)},
+		// Stops after resources, so that Prometheus sees their shutdown.
+		{"metrics", d.startMetrics},
+		{"page", d.startPage},
+		{"problems", backgroundWithin(time.Second, d.watchProblems)},
+		// Its shutdown may take 20 seconds to undo preparations.
+		{"resources", background(func(ctx context.Context) { d.manager.Follow(ctx, d.view) })},
+		// Stops before resources: after the loop has ended, fencing must not continue for those 20 seconds.
+		{"fencing", d.startFencing},
+		// These write for the loop, which starts after them and ends before them.
+		{"log", d.startLogWriter},
+		{"deadline", backgroundWithin(diskCloseTimeout, d.writeLeases)},
+		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.Run)},
+		{"own addresses", background(d.watchAddresses)},
+		{"history", backgroundWithin(time.Second, d.persistHistory)},
+		{"memory", backgroundWithin(0, d.releaseMemory)},
+	}
+}
+
+// guardCloseTimeout is how long shutdown waits for the watchdog to close.
+const guardCloseTimeout = 3 * time.Second
+
+func (d *daemon) startWatchdog(context.Context) (func(), error) {
+	d.guard.Start()
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), guardCloseTimeout)
+		defer cancel()
+		d.guard.Close(ctx)
+	}, nil
+}
+
+// identifyHardware tells the core which machine this is. Heartbeats do not wait for that.
+func (d *daemon) identifyHardware(ctx context.Context) (func(), error) {
+	own, _ := (&config.Cluster{Nodes: d.core.Members()}).Node(d.self.node)
+	identify := func(context.Context) {
+		d.inbox.put(protocol.Identified{Hardware: membership.Hardware(own)})
+	}
+	return backgroundWithin(0, identify)(ctx)
+}
+
+func (d *daemon) startPings(context.Context) (func(), error) {
+	d.pinger = uplink.New(uplink.Options{Deliver: func(p protocol.Pinged) { d.inbox.put(p) }, Log: d.log})
+	return d.pinger.Close, nil
+}
+
+func (d *daemon) startMembership(context.Context) (end func(), err error) {
+	d.members, err = membership.Start(membership.Options{
+		Node: d.self.node, Nodes: d.core.Members(), Port: d.startConfig.Port, Cluster: d.startConfig.Name, Keys: d.self.keys,
+		Boot: d.boot, Start: d.start, Keepalive: d.core.Timing().Keepalive, Logger: d.log,
+		Listen:     d.settings.Listen,
+		OnStranger: func(node string) { d.inbox.put(protocol.Stranger{Node: node}) },
+		OnLink:     func(membership.LinkStatus) { d.view.notifyChange() },
+	})
+	if err != nil {
+		return nil, err
+	}
+	d.eventLoop.outbox = newOutbox(d.members.SendLatest, d.log)
+	d.receiver.members = d.members
+	return d.members.Close, nil
+}
+
+// startControl publishes the first status and serves the control socket.
+func (d *daemon) startControl(ctx context.Context) (func(), error) {
+	listener, err := server.Listen(d.settings.Socket)
+	if errors.Is(err, server.ErrInUse) {
+		return nil, err
+	}
+
+	d.eventLoop.publish()
+	for _, n := range d.core.History() {
+		d.reporter.journal.Append(n)
+		n.Replayed = true
+		d.reporter.notices.FromNotice(n)
+	}
+
+	apiServer := server.New(server.Options{
+		Daemon: d.newControlAPI(), Journal: d.reporter.journal, Log: d.log, TestAlerts: d.reporter.testAlerts, Metrics: d.reporter.metrics.Handler(),
+		Problems: d.problems,
+	})
+	facts := page.Source{Report: apiServer.Report, History: apiServer.History, Directors: d.Directors, Now: time.Now, Log: d.log}
+	apiServer.HandlePage(page.New(facts))
+	d.pagePort = server.NewPort("the page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.view.pageNames), d.log)
+	d.report = apiServer.Report
+
+	return background(func(ctx context.Context) {
+		if err != nil {
+			d.log.Error("cannot open the control socket: haven commands fail on this node until that is fixed; havend keeps running", "error", err)
+		}
+		for err != nil {
+			if process.Pause(ctx, diskRetryInterval) != nil {
+				return
+			}
+			listener, err = server.Listen(d.settings.Socket)
+		}
+		if err := apiServer.Serve(ctx, listener); err != nil {
+			d.failed <- fmt.Errorf("serve the control socket: %w", err)
+		}
+	})(ctx)
+}
+
+// persistHistory reads the history file, and then appends to it.
+func (d *daemon) persistHistory(ctx context.Context) {
+	if err := d.reporter.journal.Restore(d.historyFile()); err != nil {
+		d.log.Warn("cannot read the history file; showing only the history in the cluster's log", "error", err)
+	}
+	d.reporter.journal.Persist(ctx, d.historyFile())
+}
+
+// startOperations begins to stop the operations left by the previous daemon. After that this daemon may
+// run programs, including those of alerts: earlier, they would be taken for the previous one's.
+func (d *daemon) startOperations(context.Context) (func(), error) {
+	d.awaitOrphans = d.manager.EndPredecessor()
+	go func() {
+		if err := d.awaitOrphans(""); err != nil {
+			d.log.Error("operations that the previous havend left could not be stopped; their resources are not started or stopped until they have ended",
+				"error", err)
+		}
+	}()
+	d.reporter.alerts.Configure(&d.startConfig)
+	return d.manager.Close, nil
+}

@@ -1,0 +1,78 @@
+package daemon
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cmd/havend/censor"
+	"haven/control/health"
+	"haven/membership/rpc"
+)
+
+// peerExits exchanges fatal errors with the other daemons. It is safe for concurrent use.
+type peerExits struct {
+	self     *identity
+	censor   *censor.Censor
+	view     *view
+	peers    *peerClient
+	reporter *reporter
+
+	mu      sync.Mutex
+	reasons map[string]string // by node
+}
+
+// announce sends a fatal error to the other nodes. Their status would otherwise show only that
+// this node is offline or restarting.
+func (e *peerExits) announce(err error) {
+	for _, n := range e.view.active.Load().config.Nodes {
+		switch {
+		case n.Name == e.self.node:
+		case n.Witness: // the error may quote the configuration
+			e.peers.rpc.Notify(n.Name, methodEnded, "the details are in its journal")
+		default:
+			e.peers.rpc.Notify(n.Name, methodEnded, err.Error())
+		}
+	}
+}
+
+// maxExitText limits another daemon's error, in bytes. A witness could send megabytes.
+const maxExitText = 8 << 10
+
+// handleEnded records another daemon's fatal error. A repeated error is recorded once.
+func (e *peerExits) handleEnded(_ context.Context, r rpc.Request) rpc.Reply {
+	node := r.From
+	reason := e.censor.Clean(r.Arg[:min(len(r.Arg), maxExitText)])
+	e.mu.Lock()
+	isNew := e.reasons[node] != reason
+	e.reasons[node] = reason
+	e.mu.Unlock()
+	if !isNew || r.Untrusted { // a witness could fill the history
+		return rpc.Reply{}
+	}
+	e.reporter.journal.Append(api.Notice{
+		Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeEnded, Node: node,
+		Text: "the daemon of " + node + " has ended: " + reason,
+	})
+	e.view.notifyChange()
+	return rpc.Reply{}
+}
+
+// reason returns the fatal error of a node's daemon, or "".
+func (e *peerExits) reason(node string) string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.reasons[node]
+}
+
+// clearOnline drops the fatal errors of daemons that are online again.
+func (e *peerExits) clearOnline(s *api.Status) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, n := range s.Nodes {
+		if health.Present(n) {
+			delete(e.reasons, n.Name)
+		}
+	}
+}

@@ -1,0 +1,15 @@
+package daemon
+
+import (
+	"testing"
+
+	"haven/membership/rotation"
+	"haven/test/pinned"
+)
+
+// The calls between daemons.
+func TestPinned(t *testing.T) {
+	pinned.JSON(t, map[string]any{"inspection": inspection{}, "findings": findings{},
+		"rotate": rotation.Request{}, "rotated": rotation.Answer{}})
+	pinned.Kinds(t, "methods.txt", append(pinned.Constants(t, "method"), "restore "+onlyStale))
+}

@@ -1,0 +1,151 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cmd/havend/censor"
+	"haven/control"
+	"haven/control/alerts"
+	"haven/control/metrics"
+	"haven/control/server"
+	"haven/director"
+	"haven/resources"
+)
+
+// reporter distributes notices to the history, the alerts, the metrics and the log.
+type reporter struct {
+	self   *identity
+	log    *slog.Logger
+	censor *censor.Censor
+
+	journal *server.Journal
+	alerts  *alerts.Alerter
+	notices *alerts.Notices
+	metrics *metrics.Metrics
+}
+
+// alertCloseTimeout is how long shutdown waits for the last alerts to be sent.
+const alertCloseTimeout = 2 * time.Second
+
+func (d *daemon) makeAlerts(node string) {
+	d.reporter.alerts = alerts.New(alerts.Options{Node: node, Log: d.log,
+		Runner: resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "alert"}})
+	d.reporter.notices = alerts.NewNotices(node, d.reporter.onGroupMoved)
+}
+
+// startAlerts only registers the shutdown: no alert is sent before startOperations.
+func (rep *reporter) startAlerts(context.Context) (func(), error) {
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), alertCloseTimeout)
+		defer cancel()
+		rep.alerts.Close(ctx)
+	}, nil
+}
+
+// alertNotice sends the alerts for a local notice. Those for log entries follow in alertStatus.
+func (rep *reporter) alertNotice(n api.Notice) {
+	for _, e := range rep.notices.FromNotice(n) {
+		rep.alerts.Send(e)
+	}
+}
+
+// alertStatus sends the alerts for log entries, if this node is responsible for them.
+func (rep *reporter) alertStatus(s *api.Status) {
+	for _, e := range rep.notices.FromStatus(s) {
+		rep.alerts.Send(e)
+	}
+}
+
+// alertDirector handles a director's event. Only the active director sends alerts.
+func (rep *reporter) alertDirector(e director.Event) {
+	if e.Kind == director.EventDrifted {
+		rep.metrics.Repaired(e.Director)
+	}
+	if e.Kind == director.EventLeft {
+		rep.alerts.Forget(alerts.DirectorsOf("") + e.Resource + "\n")
+	}
+	if e.Active {
+		rep.alerts.Send(alerts.FromDirector(e, rep.self.node))
+	}
+}
+
+// onGroupMoved is called when a group has migrated or was released. From then on another node sends the
+// alerts of its directors.
+func (rep *reporter) onGroupMoved(group, from, to string) {
+	if to != "" {
+		rep.metrics.Moved(group)
+	}
+	if from == rep.self.node {
+		rep.alerts.Forget(alerts.DirectorsOf(group))
+	}
+}
+
+func (rep *reporter) testAlerts(ctx context.Context, name, by string) ([]control.AlertTested, error) {
+	if rep.self.witness {
+		return nil, control.Errorf(api.CodeNoPermission, "a witness sends no alerts: run this on a node")
+	}
+	results, err := rep.alerts.Test(ctx, name, by)
+	if errors.Is(err, alerts.ErrNoAlert) {
+		return nil, control.NotFound("%v", err)
+	}
+	var tested []control.AlertTested
+	for _, r := range results {
+		r.Error = rep.censor.Clean(r.Error)
+		tested = append(tested, control.AlertTested(r))
+	}
+	return tested, err
+}
+
+// note adds a notice to the history, the alerts and the log.
+func (rep *reporter) note(n api.Notice) {
+	rep.journal.Append(n)
+	rep.alertNotice(n)
+
+	level := slog.LevelInfo
+	switch n.Level {
+	case api.LevelWarn:
+		level = slog.LevelWarn
+	case api.LevelError:
+		level = slog.LevelError
+	}
+	var attrs []any
+	for _, a := range [][2]string{{"kind", string(n.Kind)}, {"group", n.Group}, {"resource", n.Resource}, {"by", n.By}} {
+		if a[1] != "" {
+			attrs = append(attrs, a[0], a[1])
+		}
+	}
+	rep.log.Log(context.Background(), level, n.Text, attrs...)
+}
+
+// record adds notices that were derived from the status to the history and the alerts. Their causes are logged already.
+func (rep *reporter) record(notices []api.Notice) {
+	for _, n := range api.Summarize(notices) {
+		rep.journal.Append(n)
+		if n.Kind != api.NoticeResolved {
+			rep.alertNotice(n)
+		}
+	}
+	for _, n := range notices {
+		if n.Kind == api.NoticeResolved { // not summarized: the problems may have been reported separately
+			rep.alertNotice(n)
+		}
+	}
+}
+
+// onDirectorEvent reports a director's event. Every node checks the servers, but only the active one adds
+// to the history.
+func (rep *reporter) onDirectorEvent(e director.Event) {
+	e.Text = rep.censor.Clean(e.Text)
+	n := api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.NoticeLevel(e.Level), Kind: api.NoticeKind(e.Kind),
+		Node: rep.self.node, Group: e.Group, Resource: e.Resource, Text: e.Text}
+	rep.alertDirector(e)
+	if !e.Active {
+		rep.log.Debug("on standby: "+e.Text, "group", e.Group, "resource", e.Resource)
+		return
+	}
+	rep.note(n)
+}

@@ -1,0 +1,158 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/control"
+	"haven/control/health"
+	"haven/internal/process"
+	"haven/membership/rotation"
+	"haven/membership/rpc"
+)
+
+// drainDelay lets the packets arrive that were sent with the old key.
+const drainDelay = time.Second
+
+// RotateKey replaces the cluster's key; see package rotation.
+func (k *keyManager) RotateKey(ctx context.Context, by string, force bool, progress func(string)) (control.Rotated, error) {
+	if !k.rotating.TryLock() {
+		return control.Rotated{}, control.Errorf(api.CodeAgain, "this node is replacing the key already: haven status")
+	}
+	defer k.rotating.Unlock()
+	r, out, err := k.planRotation(force)
+	if err != nil {
+		return out, err
+	}
+
+	k.log.Info("replacing the cluster's key", "by", by, "without", strings.Join(out.LeftOut, ","))
+	all := strings.Join(out.Machines, ", ")
+	state := "the key has not been changed"
+	r.Call = k.callKeeper
+	r.Done = func(ctx context.Context, s rotation.Step) error {
+		switch s {
+		case rotation.Confirm:
+			state = "the change of the key is not finished, and no machine is locked out"
+		case rotation.Accept:
+			progress("1/3 the new key is accepted on " + all)
+		case rotation.Send:
+			progress("2/3 the new key is in use on " + all)
+			if err := process.Pause(ctx, drainDelay); err != nil {
+				return err
+			}
+			ctx, cancel := context.WithTimeoutCause(ctx, replyTimeout, errors.New("a witness still keeps a log that is sealed with the old key"))
+			defer cancel()
+			return k.view.awaitStatus(ctx, k.witnessesUseNewKey)
+		case rotation.Drop:
+			progress("3/3 the old key is dropped on " + all)
+		}
+		return nil
+	}
+	id, err := r.Run(ctx)
+	if err != nil {
+		k.log.Warn(state, "error", err)
+		return out, control.Errorf(api.CodeAgain, "%v\n%s; when that is mended, run haven key rotate again", err, state)
+	}
+
+	// A script may read the status next. The key is replaced even if that lags.
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	_ = k.view.awaitStatus(ctx, func(s *api.Status) bool {
+		return !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Key != api.KeyStatus{} })
+	})
+	out.Key = string(id)
+	return out, nil
+}
+
+// planRotation decides which nodes take part.
+func (k *keyManager) planRotation(force bool) (r rotation.Rotation, out control.Rotated, err error) {
+	if k.settings.HeartbeatDir != "" {
+		return r, out, errHeartbeatKeys
+	}
+	if k.self.witness {
+		return r, out, control.Errorf(api.CodeNoPermission, "a witness cannot replace the key: run this on a node")
+	}
+	s := k.view.status.Load()
+	r.Members = memberNames(s)
+	if err := k.readyToRotate(r.Members); err != nil {
+		return r, out, control.Errorf(api.CodeNoQuorum, "%v\nthe key has not been changed", err)
+	}
+	for _, n := range s.Nodes {
+		if n.Name == k.self.node || health.Present(n) {
+			r.Machines = append(r.Machines, rotation.Machine{Name: n.Name, Witness: k.view.isUntrusted(n.Name)})
+			out.Machines = append(out.Machines, n.Name)
+		} else {
+			out.LeftOut = append(out.LeftOut, n.Name)
+		}
+	}
+	if len(out.LeftOut) > 0 && !force {
+		return r, out, control.Errorf(api.CodeUnsafe, "away: %s. A machine that misses the new key is locked out, so the key has not been changed\n"+
+			"bring it back first; or go on without it, and copy the key to it before its daemon starts: haven key rotate --force",
+			strings.Join(out.LeftOut, ", "))
+	}
+	return r, out, nil
+}
+
+func memberNames(s *api.Status) (names []string) {
+	for _, n := range s.Nodes {
+		names = append(names, n.Name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// readyToRotate implements rotation.Keeper.Ready. A joining machine gets its keys only when the inviting node's status
+// lists it or a pending configuration. The quorum keeps two partitions from getting different keys.
+func (k *keyManager) readyToRotate(members []string) error {
+	switch s := k.view.status.Load(); {
+	case k.self.witness:
+		return nil // it invites nobody, and its status lags
+	case !s.Quorum:
+		return errors.New("the key is replaced only while the cluster can decide: haven status")
+	case s.Pending != "" || !slices.Equal(members, memberNames(s)):
+		return errors.New("the key is not replaced while a configuration is pending, or machines join or leave: haven status")
+	}
+	return nil
+}
+
+// witnessesUseNewKey reports whether no witness needs the old key any more.
+func (k *keyManager) witnessesUseNewKey(st *api.Status) bool {
+	mark := protocol.KeyMark(k.self.keys)
+	return !slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.SealedWith != "" && n.SealedWith != mark })
+}
+
+// callKeeper is rotation.Rotation.Call.
+func (k *keyManager) callKeeper(ctx context.Context, machine string, r rotation.Request) (answer rotation.Answer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+	defer cancel()
+	reply, err := k.peers.call(ctx, machine, methodRotate, asJSON(r)) // also to itself: its disk may hang too
+	switch {
+	case err != nil:
+		return answer, fmt.Errorf("no answer within %s", replyTimeout)
+	case reply.Code != int(api.CodeOK):
+		return answer, errors.New(reply.Text)
+	}
+	err = json.Unmarshal([]byte(reply.Text), &answer)
+	return answer, err
+}
+
+// handleRotate handles methodRotate.
+func (k *keyManager) handleRotate(_ context.Context, r rpc.Request) rpc.Reply {
+	var request rotation.Request
+	if err := json.Unmarshal([]byte(r.Arg), &request); err != nil {
+		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
+	}
+	answer, err := k.keeper.Handle(request)
+	k.inspectKeys()
+	if err != nil {
+		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
+	}
+	return rpc.Reply{Text: asJSON(answer)}
+}

@@ -1,0 +1,52 @@
+package daemon
+
+import (
+	"haven/internal/version"
+	"haven/membership/rpc"
+)
+
+// The methods that daemons call on each other. Unless noted, a reply has an api.Code and a message.
+const (
+	// methodOutdate has the node outdate its copy of the DRBD resource in the argument. The reply's
+	// code is an exit code of the fence-peer handler.
+	methodOutdate = "outdate"
+	// methodLeave has the node remove the caller from the configuration. The argument is the operator.
+	methodLeave = "leave"
+	// methodDiagnose has the node diagnose its machine, with the files for a report if the argument is
+	// "files". On success the reply's text is a control.Diagnosis as JSON.
+	methodDiagnose = "diagnose"
+	// methodInspect asks what the node lacks for a new configuration. The argument is an inspection as
+	// JSON, and the reply's text its findings.
+	methodInspect = "inspect"
+	// methodRestore has the node put the configuration in force into its file. With the argument
+	// onlyStale it does so only if the file is missing or an earlier configuration.
+	methodRestore = "restore"
+	// methodEnded reports the caller's fatal error, which is the argument. Unlike after a goodbye, its
+	// resources keep running.
+	methodEnded = "ended"
+	// methodRotate has the machine take a step of a key rotation. The argument is a rotation.Request as JSON,
+	// and on success the reply's text a rotation.Answer.
+	methodRotate = "rotate"
+	// methodKeyIDs asks for the IDs of the keys in use, as JSON. Every member can compute them.
+	methodKeyIDs = "key-ids"
+)
+
+func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
+	return rpc.New(rpc.Options{
+		Node:    node,
+		Version: version.Number(),
+		Send:    func(to string, packet []byte) { d.members.Send(to, packet) },
+		// No other method may be added here that runs, reads or writes anything on a node.
+		Open: []string{methodEnded, methodKeyIDs},
+		Handlers: map[string]rpc.Handler{
+			methodOutdate:  d.handleOutdate,
+			methodLeave:    d.admission.handleLeave,
+			methodDiagnose: d.handleDiagnose,
+			methodInspect:  d.configurator.handleInspect,
+			methodRestore:  d.configurator.handleRestore,
+			methodRotate:   d.keys.handleRotate,
+			methodKeyIDs:   d.keys.handleKeyIDs,
+			methodEnded:    d.exits.handleEnded,
+		},
+	})
+}

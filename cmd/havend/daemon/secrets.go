@@ -1,0 +1,34 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"haven/config"
+	"haven/config/redact"
+)
+
+// watchSecrets tells the censor the passwords of the configuration in force. It reads their files again
+// every minute, because they may change without a reload.
+func (d *daemon) watchSecrets(ctx context.Context) {
+	refresh := time.NewTicker(time.Minute)
+	defer refresh.Stop()
+	var seen *config.Cluster
+	for ctx.Err() == nil {
+		changed := d.view.Changed()
+		if c, _ := d.view.Config(); c != seen {
+			seen = c
+			d.censor.Configure(c)
+			refresh.Stop()
+			if redact.HasSecretFiles(c) {
+				refresh.Reset(time.Minute)
+			}
+		}
+		select {
+		case <-changed:
+		case <-refresh.C:
+			seen = nil
+		case <-ctx.Done():
+		}
+	}
+}

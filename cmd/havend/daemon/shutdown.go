@@ -1,0 +1,59 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"syscall"
+	"time"
+
+	sd "github.com/coreos/go-systemd/v22/daemon"
+
+	"haven/cluster/protocol"
+	"haven/cmd/havend/sdnotify"
+	"haven/cmd/havend/startup"
+	"haven/internal/atomicfile"
+)
+
+// fail ends the loop with a fatal error. It does not block.
+func (d *daemon) fail(err error) {
+	select {
+	case d.failed <- err:
+	default:
+	}
+}
+
+// shutDown announces an orderly shutdown to systemd and the other nodes.
+func (d *daemon) shutDown(reason string) error {
+	d.log.Info("havend is stopping", "reason", reason)
+	sdnotify.Send(sd.SdNotifyStopping)
+	// The departure that counts is in the log. This message only keeps memberlist from suspecting this node.
+	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
+	defer cancel()
+	if err := d.members.Goodbye(ctx); err != nil {
+		d.log.Debug("goodbye", "error", err)
+	}
+	return nil
+}
+
+func (d *daemon) handleSignal(sig os.Signal) {
+	if sig == syscall.SIGHUP {
+		go d.configurator.reloadOnSignal()
+		return
+	}
+	d.log.Info("asked to leave", "signal", sig.String())
+	d.inbox.put(protocol.Leave{})
+}
+
+// shutDownRemoved stops the daemon of a removed node permanently. A restarted daemon might reach no other node,
+// and would then start the groups that its store assigns to it.
+func (d *daemon) shutDownRemoved(reason string) error {
+	text := reason + ". To join a cluster again: haven leave, then haven join; or empty " + d.settings.StateDir
+	if err := atomicfile.WriteSynced(d.settings.RemovedFile(), []byte(text+"\n"), 0o600, os.Geteuid(), os.Getegid()); err != nil {
+		d.log.Error("cannot note that this node has been removed: systemctl disable "+cmp.Or(d.unit, "havend"), "error", err)
+	}
+	d.admission.wakeLeave()
+	_ = d.shutDown(reason)
+	return startup.PermanentError{Err: errors.New(text)}
+}

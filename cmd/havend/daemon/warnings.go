@@ -1,0 +1,45 @@
+package daemon
+
+import (
+	"log/slog"
+	"strings"
+
+	"haven/cluster/protocol"
+	"haven/cmd/havend/configfile"
+	"haven/config"
+)
+
+// readFile logs what is wrong with this node's file, and gives it to the core. digest is in force.
+// The file's agents may hang, so a daemon that has started from its store does this in the background.
+func (d *daemon) readFile(digest string) {
+	r, err := d.settings.ConfigSource().Read()
+	if err != nil {
+		d.log.Error("this node runs with the configuration in its store, and its file cannot be used: haven configure diff",
+			"error", configfile.FirstError(err))
+	}
+	if r == nil {
+		return
+	}
+	logWarnings(d.log, r.Warnings)
+	if r.Loaded.Digest != digest && !r.Loaded.Cluster.IsWitness(d.self.node) { // the status compares a witness's file
+		d.log.Warn("this node runs with the configuration in its store, and its file has another one: haven configure diff",
+			"store", digest, "file", r.Loaded.Digest)
+	}
+	d.inbox.put(protocol.FileRead{Config: r.Loaded.Cluster, Digest: r.Loaded.Digest})
+}
+
+// oneLine formats a problem and its fix, if any, for the log.
+func oneLine(p config.Problem) string {
+	text := p.What
+	if p.Fix != "" {
+		text += "; " + p.Fix
+	}
+	return strings.Join(strings.Fields(text), " ")
+}
+
+// logWarnings logs each warning about a file on one line.
+func logWarnings(log *slog.Logger, warnings config.Problems) {
+	for _, w := range warnings {
+		log.Warn(oneLine(w), "file", w.File, "line", w.Line)
+	}
+}

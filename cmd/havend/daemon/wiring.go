@@ -1,0 +1,166 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/cmd/havend/configfile"
+	"haven/cmd/havend/startup"
+	"haven/control/server"
+	"haven/internal/clock"
+	"haven/internal/clock/sysclock"
+	"haven/membership"
+	"haven/membership/store"
+	"haven/resources"
+)
+
+// initCore opens the store and makes the core. After an error the store is closed.
+func (d *daemon) initCore(lease clock.Instant) error {
+	s := d.settings
+	var file *startup.Files
+	var err error
+	if !store.Exists(s.StateDir) { // a machine that cannot become a node gets no store
+		file, err = s.Load()
+		if err != nil {
+			return err
+		}
+	}
+
+	stored, delay, err := d.openStore()
+	switch {
+	case errors.Is(err, store.ErrInUse):
+		return err
+	case errors.Is(err, store.ErrDamaged):
+		err = fmt.Errorf("%w; if another node has the cluster's log, move that file away: this node then fetches it", err)
+		return startup.TemporaryError{What: "waits for its store", Cause: err}
+	case err != nil:
+		return startup.TemporaryError{What: "waits for its disk, and cannot join the cluster until it works", Cause: err}
+	}
+
+	d.loopStats.started = sysclock.Now().Boot
+	d.start = startID(d.loopStats.started)
+	state, err := s.Resume(file, protocol.Options{
+		Boot: d.boot, Start: d.start, Stored: stored, NodeLease: lease, WatchdogOpen: d.guard.Inherited(), StoreDelay: int64(delay),
+		AwaitHardware: true, LastAlive: d.lastAlive(), Roles: resources.KeptRoles(s.RunDir, d.boot),
+	})
+	if err == nil {
+		err = s.CheckKeyKind(state)
+	}
+	if err != nil {
+		_ = d.store.Close()
+		return err
+	}
+
+	s.KnownNode = state.Node
+	d.core = state.Core
+	d.startConfig = state.Core.Config()
+	d.fromStore = state.File == nil
+	d.self = &identity{
+		node:     state.Node,
+		registry: s.ConfigSource().Registry(state.Node, state.IsWitness()),
+		keys:     state.Keys,
+		witness:  state.IsWitness(),
+	}
+	if state.File != nil {
+		logWarnings(d.log, state.File.Warnings)
+	}
+	return nil
+}
+
+// journalLength is the number of notices in the history.
+const journalLength = 5000
+
+// makeLoop creates the event loop with its inputs and outputs.
+func (d *daemon) makeLoop() {
+	d.eventLoop = &eventLoop{daemon: d}
+	d.view = &view{
+		self:    d.self,
+		changed: make(chan struct{}),
+	}
+	d.orders = &orderQueue{
+		self:    d.self,
+		start:   d.start,
+		inbox:   d.inbox,
+		replies: map[string]chan api.OrderResult{},
+	}
+	d.peers = &peerClient{
+		self: d.self,
+		view: d.view,
+	}
+	d.receiver = &receiver{
+		log:         d.log,
+		inbox:       d.inbox,
+		view:        d.view,
+		peers:       d.peers,
+		longPackets: make(chan membership.Message, 8),
+	}
+	d.reporter = &reporter{
+		self:    d.self,
+		log:     d.log,
+		censor:  d.censor,
+		journal: server.NewJournal(journalLength),
+	}
+}
+
+func (d *daemon) makeConfigFile() {
+	options := configfile.Options{
+		Path:               d.settings.ConfigFile,
+		HeartbeatDir:       d.settings.HeartbeatDir,
+		SplitBrainAccepted: d.settings.SplitBrain != "",
+		StateDir:           d.settings.StateDir,
+	}
+	d.file = configfile.New(options, d.self.node, d.log, func(f api.FileStatus) {
+		d.deliver(protocol.FileChecked{File: f})
+	})
+}
+
+// makeServices creates what answers operators and other daemons. It needs the resource manager and the directors.
+func (d *daemon) makeServices() {
+	d.exits = &peerExits{
+		self:     d.self,
+		censor:   d.censor,
+		view:     d.view,
+		peers:    d.peers,
+		reporter: d.reporter,
+		reasons:  map[string]string{},
+	}
+	d.keys = &keyManager{
+		settings: d.settings,
+		self:     d.self,
+		boot:     d.boot,
+		log:      d.log,
+		inbox:    d.inbox,
+		view:     d.view,
+		peers:    d.peers,
+		links:    func() []membership.LinkStatus { return d.members.Links() },
+	}
+	d.configurator = &configurator{
+		settings:    d.settings,
+		self:        d.self,
+		startConfig: d.startConfig,
+		log:         d.log,
+		view:        d.view,
+		orders:      d.orders,
+		peers:       d.peers,
+		keys:        d.keys,
+		file:        d.file,
+		directors:   d.directors,
+		manager:     d.manager,
+	}
+	d.admission = &admission{
+		settings:     d.settings,
+		self:         d.self,
+		log:          d.log,
+		view:         d.view,
+		orders:       d.orders,
+		peers:        d.peers,
+		file:         d.file,
+		configurator: d.configurator,
+	}
+
+	d.keys.keeper = d.keys.newKeeper()
+	d.admission.host = d.newHost()
+	d.peers.rpc = d.newEndpoint(d.self.node)
+}

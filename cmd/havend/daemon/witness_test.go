@@ -1,0 +1,67 @@
+package daemon
+
+import (
+	"strings"
+	"testing"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/cmd/havend/startup"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/control"
+	"haven/membership"
+)
+
+func TestWitnessSpeaksOnlyForItself(t *testing.T) {
+	d := testDaemon("n1", new(startup.Settings))
+	for from, want := range map[string]int{"w1": 1, "n2": 0} {
+		payload, err := (&protocol.Message{From: from, Boot: "b", Start: "s", Hello: &protocol.Hello{}}).Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := d.receiver.decode(membership.Message{From: "w1", Payload: payload}, nil); len(got) != want {
+			t.Errorf("from w1 in the name of %s: %d events, want %d", from, len(got), want)
+		}
+	}
+}
+
+func TestWitnessIsAskedOnlyAboutItsAddresses(t *testing.T) {
+	ask := inspection{
+		Addresses: map[string][]string{"n1": {"10.0.0.1"}, "w1": {"10.0.0.3"}},
+		Groups:    []config.Group{{Name: "db", Resources: []config.Resource{{Args: []string{"secret"}}}}},
+	}
+	if arg, asked := ask.requestFor(api.NodeStatus{Name: "w1", Witness: true}); !asked || arg != `{"addresses":{"w1":["10.0.0.3"]}}` {
+		t.Errorf("asked %t: %s", asked, arg)
+	}
+	if _, asked := ask.requestFor(api.NodeStatus{Name: "w2", Witness: true}); asked {
+		t.Error("a witness without a new address is asked")
+	}
+	lie := findings{NoAddress: "10.0.0.1, 10.0.0.3, run this", Unmet: []api.Lack{{Group: "db", Node: "n1"}}}
+	if f := ask.fromWitness("w1", lie); f.NoAddress != "10.0.0.3" || len(f.Unmet) != 0 {
+		t.Errorf("%+v", f)
+	}
+}
+
+func TestWitnessDiagnosisIsOnlyShown(t *testing.T) {
+	e := sanitizeDiagnosis("w1", control.Diagnosis{
+		Node:     "../n1",
+		Findings: []control.Finding{{Fix: "\x1b[2Jreboot"}},
+		Files:    map[string]string{"journal.txt": "", "../../.profile": "", "/etc/passwd": "", ".\x00./.profile": ""},
+	})
+	if _, kept := e.Files["journal.txt"]; e.Node != "w1" || !kept || len(e.Files) != 1 || strings.Contains(e.Findings[0].Fix, "\x1b") {
+		t.Errorf("%+v", e)
+	}
+}
+
+func TestJoiningWitnessIsQuotedNoLine(t *testing.T) {
+	d := testDaemon("n1", new(startup.Settings))
+	guest := config.Node{Name: "apache", Addresses: []string{"10.0.0.3"}, Witness: true, Votes: 1}
+	_, err := haventoml.AddNode("name = \"office\"\n[nodes]\nn1 = [\"10.0.0.1\"]\n[groups]\nweb = \"apache exec::/bin/serve::hunter2\"\n", guest)
+	if err == nil || !strings.Contains(err.Error(), "hunter2") {
+		t.Fatalf("the name causes no mistake that quotes the line: %v", err)
+	}
+	if told := d.admission.redactError(guest, err); told == nil || strings.Contains(told.Error(), "hunter2") {
+		t.Errorf("the witness is told: %v", told)
+	}
+}

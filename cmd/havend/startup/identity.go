@@ -1,0 +1,82 @@
+package startup
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"haven/agents/standard"
+	"haven/config"
+	"haven/config/heartbeat"
+	"haven/control"
+	"haven/internal/network"
+	"haven/membership/store"
+)
+
+// MismatchedHostName returns this machine's name if that does not stand for the node, and "" if it does
+// or --node has replaced it.
+func (s *Settings) MismatchedHostName(node string) string {
+	host, err := os.Hostname()
+	if s.HeartbeatDir != "" {
+		host, err = heartbeat.LocalName(s.HeartbeatDir, "")
+	}
+	if s.Node != "" || err != nil || standard.Names(host, node) {
+		return ""
+	}
+	return host
+}
+
+// HasAddress reports whether an IP address is configured on this machine. After an error that is unknown.
+func HasAddress(text string) (bool, error) {
+	a, err := netip.ParseAddr(text)
+	if err != nil {
+		return false, err
+	}
+	return network.IsLocal(a)
+}
+
+// hasAddressOf reports whether this machine is known to have one of a node's addresses.
+func hasAddressOf(node string, nodes []config.Node) bool {
+	n, _ := (&config.Cluster{Nodes: nodes}).Node(node)
+	return slices.ContainsFunc(n.Addresses, func(text string) bool {
+		has, _ := HasAddress(text)
+		return has
+	})
+}
+
+// RemovedFile returns the path of the file that marks this node as removed from its cluster.
+func (s *Settings) RemovedFile() string { return filepath.Join(s.StateDir, control.RemovedFile) }
+
+// CheckRemoved returns the error with which the daemon of a removed node has ended, if its store is still there.
+func (s *Settings) CheckRemoved() error {
+	text, err := os.ReadFile(s.RemovedFile())
+	if err != nil {
+		return nil
+	}
+	if !store.Exists(s.StateDir) {
+		return os.Remove(s.RemovedFile())
+	}
+	return PermanentError{Err: errors.New(strings.TrimSpace(string(text)))}
+}
+
+// verifyIdentity verifies that the store belongs to this machine. A host name can get lost, and addresses can
+// come up late. So the store is taken for a copy of another node's only if nothing matches.
+func (s *Settings) verifyIdentity(state State, previous *predecessor) (State, error) {
+	if s.Node != "" && !standard.Names(s.Node, state.Node) {
+		return state, PermanentError{Err: s.wrongNodeError(state.Node, "--node says "+s.Node)}
+	}
+	if host := s.MismatchedHostName(state.Node); host != "" && previous == nil && !hasAddressOf(state.Node, state.Core.Members()) {
+		return state, TemporaryError{"waits, because its store may be another machine's",
+			s.wrongNodeError(state.Node, "this machine is called "+host+", and has none of that node's addresses")}
+	}
+	return state, nil
+}
+
+func (s *Settings) wrongNodeError(node, mismatch string) error {
+	return fmt.Errorf("the store in %s belongs to node %s, but %s: if this is %[2]s, give it its name back; otherwise empty that directory",
+		s.StateDir, node, mismatch)
+}

@@ -1,0 +1,96 @@
+package startup
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"haven/config/heartbeat"
+	"haven/config/key"
+	"haven/internal/atomicfile"
+)
+
+// KeyFile returns the path of the key file, which may be Heartbeat's authkeys.
+func (s *Settings) KeyFile() string {
+	if s.HeartbeatDir != "" {
+		return filepath.Join(s.HeartbeatDir, "authkeys")
+	}
+	return s.Key
+}
+
+// ReadKeys reads the key file. The first key is for sending.
+func (s *Settings) ReadKeys() (keys key.Keys, err error) {
+	if s.HeartbeatDir == "" {
+		return key.Read(s.Key)
+	}
+	secrets, err := heartbeat.Keys(s.HeartbeatDir)
+	for _, secret := range secrets {
+		keys = append(keys, key.FromSecret([key.Size]byte(secret)))
+	}
+	return keys, err
+}
+
+// predecessor is what a daemon leaves in the run directory for the next one of this boot. So a
+// crash changes nothing, whatever has happened to the key file meanwhile.
+type predecessor struct {
+	Boot string   `json:"boot"`
+	Node string   `json:"node"`
+	Keys key.Keys `json:"keys"` // empty after a clean shutdown with a usable key file
+}
+
+func (s *Settings) predecessorFile() string { return filepath.Join(s.RunDir, "predecessor") }
+
+// readPredecessor returns nil if no daemon has run as this node in this boot.
+func (s *Settings) readPredecessor(boot, node string) *predecessor {
+	b, err := os.ReadFile(s.predecessorFile())
+	if err != nil {
+		return nil
+	}
+	p := new(predecessor)
+	if err := json.Unmarshal(b, p); err != nil {
+		return nil
+	}
+	if p.Boot != boot || p.Node != node {
+		return nil
+	}
+	return p
+}
+
+// SaveKeys leaves keys in the run directory for the next daemon of this boot. Without any, or after an error,
+// that daemon reads the key file.
+func (s *Settings) SaveKeys(boot, node string, keys key.Keys) error {
+	b, err := json.Marshal(predecessor{Boot: boot, Node: node, Keys: keys})
+	if err == nil {
+		err = atomicfile.Write(s.predecessorFile(), b, 0o600)
+	}
+	if err != nil {
+		_ = os.Remove(s.predecessorFile()) // it may have older keys
+	}
+	return err
+}
+
+// startKeys returns the keys that a daemon with a store starts with. before may be nil.
+func (s *Settings) startKeys(previous *predecessor) (*key.Ring, error) {
+	if previous != nil && len(previous.Keys) > 0 {
+		return key.NewRing(previous.Keys), nil
+	}
+	keys, err := s.ReadKeys()
+	if err != nil {
+		return nil, TemporaryError{"waits for the cluster's key, which every other node has", err}
+	}
+	return key.NewRing(keys), nil
+}
+
+// CheckKeyKind keeps a node from starting with a witness key: its peers would reject its packets.
+func (s *Settings) CheckKeyKind(state State) error {
+	if state.Keys.IsWitness() && !state.IsWitness() {
+		return TemporaryError{"waits for the nodes' key", s.WitnessKeyError()}
+	}
+	return nil
+}
+
+// WitnessKeyError returns the error for a node whose key file has only a witness key.
+func (s *Settings) WitnessKeyError() error {
+	return fmt.Errorf("%s has only a witness key, and this machine is no witness: copy the file from a node (scp -p)", s.KeyFile())
+}

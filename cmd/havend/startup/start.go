@@ -1,0 +1,128 @@
+// Package startup decides what a daemon starts from: which node it is, with which configuration and keys.
+//
+// A node that has a store starts from it, whatever its file says. A daemon that refused to start would leave
+// its services running while the other nodes start them too. Only a node without a cluster needs its file.
+package startup
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"haven/cluster"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/config/key"
+	"haven/internal/clock/sysclock"
+	"haven/membership/store"
+)
+
+// State is what a daemon starts with.
+type State struct {
+	Node string
+	Core *cluster.Core
+	Keys *key.Ring
+	File *Files // nil: it was not needed
+}
+
+// IsWitness reports whether the node is a witness.
+func (b State) IsWitness() bool {
+	return (&config.Cluster{Nodes: b.Core.Members()}).IsWitness(b.Node)
+}
+
+// Resume makes the core from the store in o or, if that has no cluster, from the file. file may be nil.
+func (s *Settings) Resume(file *Files, o protocol.Options) (State, error) {
+	o.Random = func(n int) []byte {
+		b := make([]byte, n)
+		_, _ = rand.Read(b) // never fails
+		return b
+	}
+	id := o.Stored.Identity
+	if id.Lineage != "" {
+		o.Node = id.Node
+		previous := s.readPredecessor(o.Boot, id.Node)
+		keys, err := s.startKeys(previous)
+		if err != nil {
+			return State{}, err
+		}
+		o.Sealer = keys
+		core, err := cluster.New(o, sysclock.Now())
+		if err == nil {
+			return s.verifyIdentity(State{Node: id.Node, Core: core, Keys: keys}, previous)
+		}
+		if !errors.Is(err, cluster.ErrNeedsFile) {
+			return State{}, err
+		}
+	}
+
+	var err error
+	if file == nil {
+		file, err = s.loadWithoutLog(id.Node)
+		if err != nil {
+			return State{}, err
+		}
+	}
+	if id.Lineage != "" && id.Node != file.Node {
+		return State{}, PermanentError{Err: s.wrongNodeError(id.Node, "this node is "+file.Node)}
+	}
+
+	o.Node = file.Node
+	o.Config = file.Loaded.Cluster
+	o.Digest = file.Loaded.Digest
+	o.Source = file.Loaded.Source.Text
+	keys := key.NewRing(file.keys)
+	o.Sealer = keys
+	core, err := cluster.New(o, sysclock.Now())
+	return State{Node: o.Node, Core: core, Keys: keys, File: file}, err
+}
+
+// loadWithoutLog reads the files of a node whose store has no log, but may have its name. The host name may differ,
+// by mistake. Either name then counts only if the machine has an address of that node.
+func (s *Settings) loadWithoutLog(node string) (*Files, error) {
+	file, err := s.Load()
+	hostNameDiffers := node != "" && s.MismatchedHostName(node) != ""
+	if err == nil && hostNameDiffers && !hasAddressOf(file.Node, file.Loaded.Cluster.Nodes) {
+		err = TemporaryError{"waits, because its host name may be wrong",
+			s.wrongNodeError(node, "this machine is called "+file.Node+", and has no address of "+file.Node)}
+	}
+	if err == nil || node == "" {
+		return file, err
+	}
+
+	named := *s
+	named.KnownNode = node
+	file, namedErr := named.Load()
+	if namedErr == nil && hasAddressOf(node, file.Loaded.Cluster.Nodes) {
+		return file, nil
+	}
+	return nil, err
+}
+
+// DryRun returns what would keep a daemon with these settings from taking over from the
+// running one. It changes nothing.
+func (s *Settings) DryRun() error {
+	boot, err := sysclock.BootID()
+	if err != nil {
+		return err
+	}
+	stored, err := store.Peek(s.StateDir, s.RunDir)
+	if err != nil {
+		return err
+	}
+	state, err := s.Resume(nil, protocol.Options{Boot: boot, Stored: stored})
+	if err != nil {
+		return fmt.Errorf("a new daemon would not start: %w", err)
+	}
+
+	// After a clean shutdown the next daemon takes the key file, if that is usable.
+	next, err := s.ReadKeys()
+	usable := err == nil
+	if usable && next.IsWitness() && !state.IsWitness() {
+		return fmt.Errorf("a new daemon would not start: %w", s.WitnessKeyError())
+	}
+	if usable && !key.Compatible(state.Keys.Keys().IDs(), next.IDs()) {
+		return fmt.Errorf("a new daemon would be cut off from the other nodes: %s and the running daemon do not accept each other's key; %s",
+			s.KeyFile(), "put the previous file back, or write new ones everywhere with haven key rotate")
+	}
+	return nil
+}
