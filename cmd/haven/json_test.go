@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/clitest"
+	"haven/cmd/haven/root"
 	"haven/control"
 	"haven/control/controltest"
 )
@@ -35,71 +38,66 @@ func TestJSON(t *testing.T) {
 		}
 		return path
 	}
-	x := drillable(t)
-	night(x.journal)
-	x.obey(func(_ *api.Status, o api.Order) api.OrderResult {
+	x := clitest.Drillable(t)
+	clitest.Night(x.Journal)
+	x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
 		done := o.Verb == api.OrderMaintenance || o.Verb == api.OrderReady // renew waits for them
 		return api.OrderResult{Text: string(o.Verb) + ": ordered", Index: 215, Unchanged: done}
 	})
-	x.restart = func(context.Context) error { return nil }
-	x.daemon.RestoreFunc = func(_ context.Context, node string) (api.OrderResult, error) {
+	x.Restart = func(context.Context) error { return nil }
+	x.Daemon.RestoreFunc = func(_ context.Context, node string) (api.OrderResult, error) {
 		return api.OrderResult{Text: "the file on " + node + " is the configuration in force"}, nil
 	}
-	x.daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
+	x.Daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
 		return control.Reloaded{OrderResult: api.OrderResult{Text: "nothing has changed", Unchanged: true}}, nil
 	}
-	x.daemon.TestAlertsFunc = func(context.Context, string, string) ([]control.AlertTested, error) {
+	x.Daemon.TestAlertsFunc = func(context.Context, string, string) ([]control.AlertTested, error) {
 		return []control.AlertTested{{Alert: "ops", Via: "mail", To: "ops@example.org"}}, nil
 	}
-	x.daemon.AgentsFunc = func(context.Context) ([]control.AgentSummary, error) {
+	x.Daemon.AgentsFunc = func(context.Context) ([]control.AgentSummary, error) {
 		return []control.AgentSummary{{Name: "IPaddr2", Kind: "native", Text: "an IP address"}}, nil
 	}
-	x.daemon.AgentFunc = func(_ context.Context, name string) (control.AgentInfo, error) {
+	x.Daemon.AgentFunc = func(_ context.Context, name string) (control.AgentInfo, error) {
 		return control.AgentInfo{Name: name, Kind: "native", Text: "an IP address", Timeouts: map[string]int64{"start": 20_000}, Interval: 5_000}, nil
 	}
 	write("ha.cf", "keepalive 2\ndeadtime 30\nucast eth99 10.0.0.12\nnode n1 n2\n")
 	write("haresources", "n1 10.0.0.100/24\n")
-	at := served(t, "127.0.0.1:0").Addr().String()
+	at := clitest.Served(t, "127.0.0.1:0").Addr().String()
 	text := ""
 	t.Run("printed", func(t *testing.T) {
 		t.Chdir(dir)
-		text = x.show(t, "--json status", "--json history web", "--json events", "--json link", "--json report", "--json profile goroutine",
+		text = x.Show(t, "--json status", "--json history web", "--json events", "--json link", "--json report", "--json profile goroutine",
 			"--json resource start web", "--json resource stop web", "--json resource restart web",
 			"--json resource move web n1", "--json resource clear web", "--json resource cleanup web",
 			"--json resource maintenance web", "--json resource unmanage web", "--json resource manage web",
 			"--json node list", "--json node standby n1", "--json node online n1", "--json node maintenance n1", "--json node ready n1", "--json node renew",
 			"--json drill web --dry-run --at "+at,
-			"--json configure show", "--json configure reload", "--json configure restore n2", "--json configure verify "+write("haven.toml", smallConfig),
+			"--json configure show", "--json configure reload", "--json configure restore n2", "--json configure verify "+write("haven.toml", clitest.SmallConfig),
 			"--json agent list", "--json agent info IPaddr2", "--json alerts test",
 			"--json key generate "+filepath.Join(dir, "key"), "--json convert heartbeat --node n1 "+dir)
 	})
-	dead := office()
+	dead := clitest.Office()
 	dead.Nodes[1].State = "offline"
-	lost := newFixture(t, dead)
-	lost.daemon.OrderFunc = x.daemon.OrderFunc
-	text += lost.show(t, "--json node confirm-fenced n2 --force", "--json node forget n2 --force")
-	x.daemon.MetricsText = `# TYPE haven_cluster_quorum gauge
+	lost := clitest.NewFixture(t, dead)
+	lost.Daemon.OrderFunc = x.Daemon.OrderFunc
+	text += lost.Show(t, "--json node confirm-fenced n2 --force", "--json node forget n2 --force")
+	x.Daemon.MetricsText = `# TYPE haven_cluster_quorum gauge
 haven_cluster_quorum 1
 haven_group_state{group="web",state="running"} 1
 escaped{text="a \"b\"} 2,\n\\n",le="+Inf"} 1.5e+09
 undefined NaN
 `
-	text += x.show(t, "--json metrics")
-	x.socket = controltest.Serve(t, inviting{x.daemon}, x.journal)
-	text += x.show(t, "--json invite")
-	balancer := directorFixture(t, balanced(), pool())
-	balancer.daemon.OrderFunc = x.daemon.OrderFunc
-	text += balancer.show(t, "--json ipvs disable 10.0.0.21:80", "--json ipvs enable 10.0.0.21:80", "--json ipvs realserver-setup 10.0.0.100 --print sysctl")
+	text += x.Show(t, "--json metrics")
+	x.Socket = controltest.Serve(t, clitest.Inviting{x.Daemon}, x.Journal)
+	text += x.Show(t, "--json invite")
+	balancer := clitest.DirectorFixture(t, clitest.Balanced(), clitest.Pool())
+	balancer.Daemon.OrderFunc = x.Daemon.OrderFunc
+	text += balancer.Show(t, "--json ipvs disable 10.0.0.21:80", "--json ipvs enable 10.0.0.21:80", "--json ipvs realserver-setup 10.0.0.100 --print sysctl")
 	text = strings.NewReplacer(dir+"/", "", dir, "/etc/ha.d", at, "10.0.0.100:80").Replace(text)
-	golden(t, "json", regexp.MustCompile(`"size":\d+`).ReplaceAllString(text, `"size":1000`))
+	clitest.Golden(t, "json", regexp.MustCompile(`"size":\d+`).ReplaceAllString(text, `"size":1000`))
 
-	files, err := filepath.Glob("testdata/*.txt")
-	more, err2 := filepath.Glob("testdata/*/*.txt")
-	if err != nil || err2 != nil {
-		t.Fatal(err, err2)
-	}
 	kept := ""
-	for _, file := range append(files, more...) {
+	for _, file := range append(goldenFiles("*"), goldenFiles("*/*")...) {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -122,5 +120,5 @@ undefined NaN
 			t.Errorf("the help of haven %s has no example", path)
 		}
 	}
-	walk(newRoot(&Env{}))
+	walk(root.Command(&cli.Env{}))
 }

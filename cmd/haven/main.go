@@ -10,34 +10,41 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/convert"
+	"haven/cmd/haven/doctor"
+	"haven/cmd/haven/root"
+	"haven/cmd/haven/setup"
 	"haven/control"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	env := &Env{
+	env := &cli.Env{
 		In:           os.Stdin,
 		Out:          os.Stdout,
 		Err:          os.Stderr,
-		now:          time.Now,
-		zone:         time.Local,
-		interactive:  isTerminal(os.Stdin),
-		terminal:     isTerminal(os.Stdout),
+		Now:          time.Now,
+		Zone:         time.Local,
+		Interactive:  isTerminal(os.Stdin),
+		Terminal:     isTerminal(os.Stdout),
 		TerminalSize: func() (int, int) { return terminalSize(os.Stdout) },
 	}
-	env.color = env.terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
-	env.Host = Host{
+	env.Color = env.Terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+	env.Host = cli.Host{
 		Syslog:           writeSyslog,
-		RestartDaemon:    func(ctx context.Context) error { return restartDaemon(ctx, env) },
-		CheckDaemonStart: func(ctx context.Context) error { return checkStart(ctx, env) },
+		RestartDaemon:    func(ctx context.Context) error { return setup.RestartDaemon(ctx, env) },
+		CheckDaemonStart: func(ctx context.Context) error { return setup.CheckStart(ctx, env) },
 		Diagnose: func(ctx context.Context, files bool) (control.Diagnosis, error) {
-			return diagnoseLocally(ctx, env, files)
+			return doctor.DiagnoseLocally(ctx, env, files)
 		},
-		Site: localSite,
+		Site: convert.LocalSite,
 	}
 
-	os.Exit(Run(ctx, env, os.Args[1:]))
+	os.Exit(root.Run(ctx, env, os.Args[1:]))
 }
 
 // writeSyslog writes a line to syslog, if it is available.
@@ -46,4 +53,18 @@ func writeSyslog(text string) {
 		_ = w.Notice(text)
 		_ = w.Close()
 	}
+}
+
+// terminalSize returns 0, 0 if the size is unknown.
+func terminalSize(f *os.File) (rows, columns int) {
+	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	if err != nil {
+		return 0, 0
+	}
+	return int(size.Row), int(size.Col)
+}
+
+func isTerminal(f *os.File) bool {
+	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+	return err == nil
 }

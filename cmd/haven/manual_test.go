@@ -10,6 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/clitest"
+	"haven/cmd/haven/root"
 )
 
 const manual = "../../docs/reference/commands.md"
@@ -33,7 +37,7 @@ func TestManualShowsWhatIsPrinted(t *testing.T) {
 			t.Error(err)
 			return block
 		}
-		if m[5] != printed && !*update {
+		if m[5] != printed && !*clitest.Update {
 			t.Errorf("the manual's example %q (%s) is not what is printed:\n%s--- printed\n%s", m[3], m[2], m[5], printed)
 		}
 		return m[1] + printed + m[6]
@@ -41,7 +45,7 @@ func TestManualShowsWhatIsPrinted(t *testing.T) {
 	if want := strings.Count(string(text), "<!-- example"); found != want || found == 0 {
 		t.Errorf("%d of %d examples have a block below them", found, want)
 	}
-	if *update {
+	if *clitest.Update {
 		if err := os.WriteFile(manual, []byte(fresh), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +54,11 @@ func TestManualShowsWhatIsPrinted(t *testing.T) {
 
 // printedBy returns the n-th transcript of a command in a golden file.
 func printedBy(file, command, n string) (string, error) {
-	text, err := os.ReadFile(filepath.Join("testdata", file+".txt"))
+	paths := goldenFiles(file)
+	if len(paths) != 1 {
+		return "", fmt.Errorf("want one golden file %s, found %q", file, paths)
+	}
+	text, err := os.ReadFile(paths[0])
 	if err != nil {
 		return "", err
 	}
@@ -95,5 +103,12 @@ func TestManualIsComplete(t *testing.T) {
 			}
 		}
 	}
-	walk(newRoot(&Env{}))
+	walk(root.Command(&cli.Env{}))
+}
+
+// goldenFiles returns the golden files of this package and of the commands' packages whose names match a pattern.
+func goldenFiles(pattern string) []string {
+	own, _ := filepath.Glob("testdata/" + pattern + ".txt") // a bad pattern matches nothing
+	others, _ := filepath.Glob("*/testdata/" + pattern + ".txt")
+	return append(own, others...)
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/root"
 	"haven/test/pages"
 )
 
@@ -34,7 +36,7 @@ func TestPagesNameRealCommands(t *testing.T) {
 
 func realCommand(t *testing.T, page string, line int, words []string) {
 	t.Helper()
-	root := newRoot(&Env{})
+	root := root.Command(&cli.Env{})
 	root.InitDefaultHelpCmd()
 	root.InitDefaultVersionFlag()
 	cmd, rest, _ := root.Find(words)

@@ -7,15 +7,22 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/configure"
+	"haven/cmd/haven/convert"
 	"haven/cmd/haven/drill"
+	"haven/cmd/haven/monitoring"
+	"haven/cmd/haven/resource"
+	"haven/cmd/haven/root"
+	"haven/cmd/haven/setup"
 	"haven/control/health"
 	"haven/test/pinned"
 )
 
 // What the commands print beside the answers of the API, which package control pins. The exit codes are there too.
 func TestPinnedJSON(t *testing.T) {
-	pinned.JSON(t, map[string]any{"database": health.Database{}, "link": health.Link{}, "metrics": sample{}, "drill": drill.Result{},
-		"join": joinResult{}, "leave": leaveResult{}, "verify": VerifyResult{}, "diff": DiffResult{}, "convert": conversion{}, "locate": location{}})
+	pinned.JSON(t, map[string]any{"database": health.Database{}, "link": health.Link{}, "metrics": monitoring.Sample{}, "drill": drill.Result{},
+		"join": setup.JoinResult{}, "leave": setup.LeaveResult{}, "verify": configure.VerifyResult{}, "diff": configure.DiffResult{}, "convert": convert.Conversion{}, "locate": resource.Location{}})
 }
 
 func TestPinnedCommands(t *testing.T) {
@@ -41,6 +48,6 @@ func TestPinnedCommands(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk(newRoot(&Env{}))
+	walk(root.Command(&cli.Env{}))
 	pinned.Lines(t, "commands.txt", today)
 }

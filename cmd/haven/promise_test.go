@@ -10,6 +10,8 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/drill"
+	"haven/cmd/haven/monitoring"
+	"haven/cmd/haven/setup"
 	"haven/control"
 	"haven/control/health"
 )
@@ -23,8 +25,8 @@ func TestPromisedJSON(t *testing.T) {
 	printed := map[string]any{"haven status": control.Report{}, "haven history, haven events": control.Record{},
 		"haven database": health.Database{}, "haven check": api.CheckStatus{}, "haven link": health.Link{}, "Errors": control.Error{},
 		"haven doctor": control.Diagnosis{}, "haven what-if": api.OrderResult{},
-		"haven metrics": sample{}, "haven drill": drill.Result{}, "haven init, haven invite": control.Invitation{},
-		"haven join": joinResult{}, "haven leave": leaveResult{}}
+		"haven metrics": monitoring.Sample{}, "haven drill": drill.Result{}, "haven init, haven invite": control.Invitation{},
+		"haven join": setup.JoinResult{}, "haven leave": setup.LeaveResult{}}
 	for _, part := range strings.Split(string(text), "\n## ")[1:] {
 		heading, rows, _ := strings.Cut(part, "\n")
 		of, ok := printed[heading]

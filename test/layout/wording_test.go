@@ -24,7 +24,7 @@ var readsWords = map[string]string{
 	"agents/filesystem/start.go":      "mount",
 	"agents/script/script.go":         "a script's status",
 	"test/simulation/draw_faults.go":  "the lines of a script",
-	"cmd/haven/since.go":              "what an operator types",
+	"cmd/haven/history/since.go":      "what an operator types",
 	"config/ldirectord/pattern.go":    "package regexp",
 	"config/haventoml/load.go":        "the TOML decoder",
 	"control/doctor/addresses.go":     "networkctl",

@@ -1,0 +1,266 @@
+// Package agent implements haven agent, which lists, describes and tests resource agents.
+package agent
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/control"
+	"haven/internal/phrase"
+)
+
+// Command returns the command "haven agent".
+func Command(env *cli.Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
+		Use:   "agent",
+		Short: "List, describe and test this node's resource agents",
+	}, agentListCommand(env), agentInfoCommand(env), agentTestCommand(env))
+}
+
+func agentListCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "List the agents found on this node",
+		Example: "  haven agent list",
+		Args:    cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			client := env.Dial()
+			defer client.Close()
+			list, err := client.Agents(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if env.JSON {
+				env.PrintJSON(list)
+				return nil
+			}
+			var rows [][]string
+			for _, a := range list {
+				rows = append(rows, []string{a.Name, a.Kind, a.Text})
+			}
+			env.PrintTable(rows...)
+			return nil
+		},
+	}
+}
+
+func agentInfoCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:               "info NAME",
+		Short:             "Describe the agent behind a name in a group's line",
+		Example:           "  haven agent info IPaddr2",
+		Args:              cli.RangeArgs(1, 1, "which agent?"),
+		ValidArgsFunction: completeAgents(env),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			client := env.Dial()
+			defer client.Close()
+			configuration, err := client.Configuration(cmd.Context())
+			if err != nil {
+				return err
+			}
+			name := args[0]
+			group, resource, defined := configuration.InForce.FindResource(name)
+			if defined {
+				name = resource.Agent
+			}
+			info, err := client.Agent(cmd.Context(), name)
+			if err != nil {
+				return err
+			}
+			switch {
+			case env.JSON && defined:
+				env.PrintJSON(definedAgent{info, group, &resource})
+			case env.JSON:
+				env.PrintJSON(info)
+			default:
+				if defined {
+					printDefinition(env, group, resource)
+				}
+				printAgent(env, info)
+			}
+			return nil
+		},
+	}
+}
+
+// definedAgent is an agent with the resource that was asked for, as JSON.
+type definedAgent struct {
+	control.AgentInfo
+	Group    string           `json:"group"`
+	Resource *config.Resource `json:"resource"`
+}
+
+func printDefinition(env *cli.Env, group string, r config.Resource) {
+	env.Printf("%s: a resource of group %s, with the agent %s\n", r.Name, group, r.Agent)
+	if len(r.Args) > 0 {
+		env.Printf("  arguments: %s\n", strings.Join(r.Args, " "))
+	}
+	for _, k := range slices.Sorted(maps.Keys(r.Params)) {
+		env.Printf("  %s = %q\n", k, r.Params[k])
+	}
+	env.Printf("  start %v, stop %v", r.StartTimeout, r.StopTimeout)
+	switch {
+	case r.MonitorInterval > 0:
+		env.Printf(", monitor %v every %v\n", r.MonitorTimeout, r.MonitorInterval)
+	case r.Address:
+		env.Printf(", monitor %v when the network changes\n", r.MonitorTimeout)
+	default:
+		env.Printf(", not monitored\n")
+	}
+	if r.Check != nil {
+		env.Printf("  check = %s\n", haventoml.DescribeCheck(r.Check))
+	}
+	env.Printf("  when it fails: %s; failure_limit %d, failure_timeout %v\n", r.OnFailure, r.FailureLimit, r.FailureTimeout)
+}
+
+func printAgent(env *cli.Env, a control.AgentInfo) {
+	env.Printf("%s: %s", a.Name, a.Kind)
+	if a.Path != "" {
+		env.Printf(", %s", a.Path)
+	}
+	env.Printf("\n")
+	if a.Text != "" {
+		env.Printf("  %s\n", a.Text)
+	}
+	if a.Usage != "" {
+		env.Printf("  in a group's line: %s\n", a.Usage)
+	}
+	if a.Address {
+		env.Printf("  an address: it expires in the kernel if havend dies\n")
+	}
+	if a.Exclusive {
+		env.Printf("  exclusive: it must never run on two nodes\n")
+	}
+	var timing []string
+	for _, action := range slices.Sorted(maps.Keys(a.Timeouts)) {
+		timing = append(timing, fmt.Sprintf("%s %v", action, time.Duration(a.Timeouts[action])*time.Millisecond))
+	}
+	if len(timing) > 0 {
+		env.Printf("  timeouts: %s\n", strings.Join(timing, ", "))
+	}
+	switch {
+	case a.Address:
+		env.Printf("  monitored when the network changes\n")
+	case a.Interval > 0:
+		env.Printf("  monitored every %v\n", time.Duration(a.Interval)*time.Millisecond)
+	default:
+		env.Printf("  not monitored\n")
+	}
+	if len(a.Params) > 0 {
+		env.Printf("  parameters:\n")
+		var rows [][]string
+		for _, p := range a.Params {
+			note := ""
+			if p.Required {
+				note = "required"
+			} else if p.Default != "" {
+				note = "default " + p.Default
+			}
+			rows = append(rows, []string{"    " + p.Name, note, p.Text})
+		}
+		env.PrintTable(rows...)
+	}
+	if a.Warning != "" {
+		env.Printf("  warning: %s\n", a.Warning)
+	}
+}
+
+func agentTestCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "test NAME ACTION [ARGUMENT…] [KEY=VALUE…]",
+		Short:   "Run one operation of an agent by hand and show what it prints",
+		Example: "  haven agent test web/nginx monitor",
+		Long: `Runs probe, start, stop or monitor of an agent on this node, as the daemon would.
+NAME is an agent, a resource as [resources.NAME] defines it, or GROUP/RESOURCE. Words with = are parameters,
+the others are the arguments after ::. This bypasses the cluster: do not start a resource that runs elsewhere.
+Exit codes: 0 success, 7 not running, 1 failed.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) < 2 {
+				return cli.Usagef("%s: which agent, and probe, start, stop or monitor?", cmd.CommandPath())
+			}
+			return nil
+		},
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 1 {
+				return []string{"probe", "start", "stop", "monitor"}, cobra.ShellCompDirectiveNoFileComp
+			}
+			return completeAgents(env)(cmd, args, word)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			call := control.AgentCall{Action: api.Action(args[1])}
+			switch call.Action {
+			case api.Probe, api.Start, api.Stop, api.Monitor:
+			default:
+				return cli.Usagef("an agent has no action %q: probe, start, stop or monitor", args[1])
+			}
+			for _, word := range args[2:] {
+				if k, v, ok := strings.Cut(word, "="); ok {
+					if call.Params == nil {
+						call.Params = map[string]string{}
+					}
+					call.Params[k] = v
+				} else {
+					call.Args = append(call.Args, word)
+				}
+			}
+			client := env.Dial()
+			defer client.Close()
+			run, err := client.TestAgent(cmd.Context(), args[0], call)
+			if err != nil {
+				return err
+			}
+			if env.JSON {
+				env.PrintJSON(run)
+			} else {
+				printRun(env, args[0], call.Action, run)
+			}
+			return outcomeCode(call.Action, run.Outcome)
+		},
+	}
+}
+
+func printRun(env *cli.Env, name string, action api.Action, run control.AgentRun) {
+	if run.Output != "" {
+		env.Printf("%s\n", strings.TrimRight(run.Output, "\n"))
+	}
+	text := fmt.Sprintf("%s %s: %s after %s", name, action, run.Outcome, phrase.Duration(run.Took))
+	if run.Reason != "" {
+		text += ": " + run.Reason
+	}
+	env.Printf("%s\n", text)
+}
+
+// outcomeCode maps the outcome of an action to the exit code of haven agent test.
+func outcomeCode(action api.Action, o api.Outcome) error {
+	switch {
+	case o == api.Running && action != api.Stop, o == api.Unmonitored, o == api.Soft:
+		return nil
+	case o == api.Stopped && action == api.Stop:
+		return nil
+	case o == api.Stopped:
+		return cli.ExitCode(api.CodeNotRunning)
+	}
+	return cli.ExitCode(api.CodeError)
+}
+
+func completeAgents(env *cli.Env) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, cli.NoFiles
+		}
+		var names []string
+		for _, a := range cli.QueryForCompletion(env, cmd, (*control.Client).Agents) {
+			names = append(names, a.Name)
+		}
+		return cli.Completions(names, nil, word)
+	}
+}

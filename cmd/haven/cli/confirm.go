@@ -1,0 +1,53 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+)
+
+// ConfirmFlags is the --force option of commands that ask before an irreversible action.
+type ConfirmFlags struct{ force bool }
+
+// AddTo adds --force to cmd, and returns cmd.
+func (f *ConfirmFlags) AddTo(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVarP(&f.force, "force", "F", false, "do not ask for confirmation")
+	return cmd
+}
+
+// Confirm prints text and has the operator type word. Without a terminal it returns an error that
+// suggests --force.
+func (env *Env) Confirm(ctx context.Context, f *ConfirmFlags, word, text string) error {
+	return env.confirmUnless(ctx, f.force, "--force", word, text)
+}
+
+// confirmUnless asks for confirmation unless the command line has the named option, as given reports.
+func (env *Env) confirmUnless(ctx context.Context, given bool, option, word, text string) error {
+	switch {
+	case given:
+		return nil
+	case !env.Interactive:
+		return Errorf(api.CodeUnsafe, "%s\nnothing has been done: standard input is not a terminal; use %s to skip the confirmation", text, option)
+	}
+	fmt.Fprintf(env.Err, "%s\nType %s to continue: ", text, word)
+	typed := make(chan string, 1)
+	go func() { // a read from a terminal cannot be cancelled
+		line, _ := bufio.NewReader(env.In).ReadString('\n')
+		typed <- strings.TrimSpace(line)
+	}()
+	select {
+	case line := <-typed:
+		if line != word {
+			return Errorf(api.CodeError, "%q is not %q: nothing has been done", line, word)
+		}
+		return nil
+	case <-ctx.Done():
+		fmt.Fprintln(env.Err)
+		return Errorf(api.CodeError, "interrupted: nothing has been done")
+	}
+}

@@ -1,0 +1,59 @@
+// Package cli is what all commands of haven share: the environment of an invocation, output, errors with exit
+// codes, flags, prompts, shell completion, and sending orders to the daemon. The commands are in the packages
+// beside it, and package root assembles them.
+package cli
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"haven/agents/drbd"
+	"haven/config"
+	"haven/control"
+	"haven/convert/changeover"
+	"haven/internal/instance"
+)
+
+// Env is the environment of one invocation of the program: its input, output and global options.
+// It is not safe for concurrent use.
+type Env struct {
+	In           io.Reader
+	Out, Err     io.Writer
+	Now          func() time.Time
+	Zone         *time.Location // for timestamps in the output
+	Interactive  bool           // the input is a terminal
+	Terminal     bool           // the output is a terminal
+	Color        bool
+	TerminalSize func() (rows, columns int) // of the terminal
+
+	// The global options.
+	Instance instance.Instance // selected by --instance or --dir
+	Socket   string
+	JSON     bool
+
+	Host Host
+
+	HelpError error // set if help was requested for an unknown command
+}
+
+// Host is what commands use on this machine without going through the daemon. Tests replace it.
+type Host struct {
+	// DRBD is the kernel's DRBD. If it is nil, the real one is used.
+	DRBD *drbd.Kernel
+	// Syslog logs a line for the DRBD handlers. It may be nil.
+	Syslog func(text string)
+	// RestartDaemon restarts this node's daemon, and returns when it is ready.
+	RestartDaemon func(context.Context) error
+	// CheckDaemonStart returns an error if the daemon would not come up after a restart.
+	CheckDaemonStart func(context.Context) error
+	// Diagnose examines this machine when no daemon answers. With files it also collects those for a report.
+	Diagnose func(ctx context.Context, files bool) (control.Diagnosis, error)
+	// Site returns what this machine knows about the nodes of a converted cluster. It may be nil.
+	Site func(*config.Cluster) changeover.Site
+	// PollInterval is how often haven ipvs --wait polls the IPVS table. Zero means once a second.
+	PollInterval time.Duration
+}
+
+// Dial returns a new client, which the caller must close.
+func (env *Env) Dial() *control.Client { return control.Dial(env.Socket) }

@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"haven/cluster/api"
+	"haven/control"
+)
+
+// GroupsOn returns the groups that a node runs, or ran when it was last heard.
+func GroupsOn(s api.Status, node string) []string {
+	var names []string
+	for _, g := range s.Groups {
+		if g.Owner == node && g.State != api.GroupStopped && g.State != api.GroupWaiting {
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
+// FindGroup resolves GROUP or GROUP/RESOURCE. Groups from a haresources file are named after
+// addresses, so their names may contain slashes.
+func FindGroup(s api.Status, word string) (group api.GroupStatus, resource string, err error) {
+	byName := func(name string) (api.GroupStatus, bool) {
+		i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == name })
+		if i < 0 {
+			return api.GroupStatus{}, false
+		}
+		return s.Groups[i], true
+	}
+	if g, ok := byName(word); ok {
+		return g, "", nil
+	}
+	for i := range word {
+		if word[i] != '/' {
+			continue
+		}
+		g, ok := byName(word[:i])
+		if !ok {
+			continue
+		}
+		for _, r := range g.Resources {
+			if r.Name == word[i+1:] {
+				return g, r.Name, nil
+			}
+		}
+	}
+	return group, "", unknownGroupError(s, word)
+}
+
+func unknownGroupError(s api.Status, word string) error {
+	var names, holders []string
+	for _, g := range s.Groups {
+		names = append(names, g.Name)
+		for _, r := range g.Resources {
+			if r.Name == word {
+				holders = append(holders, g.Name+"/"+r.Name)
+			}
+		}
+		if strings.HasPrefix(word, g.Name+"/") {
+			members := make([]string, len(g.Resources))
+			for i, r := range g.Resources {
+				members[i] = r.Name
+			}
+			return Errorf(api.CodeNoSuch, "group %s has no resource %s: it has %s", g.Name, word[len(g.Name)+1:], strings.Join(members, ", "))
+		}
+	}
+	isNode := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == word })
+	switch {
+	case isNode:
+		return Errorf(api.CodeNoSuch, "there is no group %s: it is a node (haven node list %[1]s)", word)
+	case len(holders) > 0:
+		return Errorf(api.CodeNoSuch, "there is no group %s: it is a resource, %s", word, strings.Join(holders, " and "))
+	case len(names) == 0:
+		return Errorf(api.CodeNoSuch, "there is no group %s: the cluster has none", word)
+	}
+	return Errorf(api.CodeNoSuch, "there is no group %s: choose from %s", word, strings.Join(names, ", "))
+}
+
+// CheckNode returns an error that lists the nodes if none has that name.
+func CheckNode(s api.Status, name string) error {
+	var names []string
+	for _, n := range s.Nodes {
+		if n.Name == name {
+			return nil
+		}
+		names = append(names, n.Name)
+	}
+	return Errorf(api.CodeNoSuch, "there is no node %s: choose from %s", name, strings.Join(names, ", "))
+}
+
+// FilterGroups restricts the report to the named groups, if any.
+func FilterGroups(r control.Report, words []string) (control.Report, error) {
+	var groups []string
+	for _, word := range words {
+		g, _, err := FindGroup(r.Status, word)
+		if err != nil {
+			return r, err
+		}
+		groups = append(groups, g.Name)
+	}
+	if len(groups) == 0 {
+		return r, nil
+	}
+	return r.About(groups), nil
+}

@@ -1,0 +1,302 @@
+package cli_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/clitest"
+	"haven/control"
+)
+
+// Every verb sends the matching order and prints the cluster's answer.
+func TestOrders(t *testing.T) {
+	for _, c := range []struct {
+		args string
+		want []api.Order
+	}{
+		{"resource start web", []api.Order{{Verb: api.OrderStart, Group: "web"}}},
+		{"resource stop web db", []api.Order{{Verb: api.OrderStop, Group: "web"}, {Verb: api.OrderStop, Group: "db"}}},
+		{"resource restart db", []api.Order{{Verb: api.OrderRestart, Group: "db"}}},
+		{"resource move web", []api.Order{{Verb: api.OrderMove, Group: "web"}}},
+		{"resource move web n1", []api.Order{{Verb: api.OrderMove, Group: "web", Node: "n1"}}},
+		{"resource migrate web n1", []api.Order{{Verb: api.OrderMove, Group: "web", Node: "n1"}}},
+		{"resource ban web", []api.Order{{Verb: api.OrderBan, Group: "web"}}},
+		{"resource ban web n2", []api.Order{{Verb: api.OrderBan, Group: "web", Node: "n2"}}},
+		{"resource clear web", []api.Order{{Verb: api.OrderClear, Group: "web"}}},
+		{"resource unmove web n2", []api.Order{{Verb: api.OrderClear, Group: "web", Node: "n2"}}},
+		{"resource unmigrate web", []api.Order{{Verb: api.OrderClear, Group: "web"}}},
+		{"resource unban web", []api.Order{{Verb: api.OrderClear, Group: "web"}}},
+		{"resource cleanup db", []api.Order{{Verb: api.OrderCleanup, Group: "db"}}},
+		{"resource cleanup db/mysql", []api.Order{{Verb: api.OrderCleanup, Group: "db", Resource: "mysql"}}},
+		{"node standby", []api.Order{{Verb: api.OrderStandby, Node: "n1"}}},
+		{"node standby n2", []api.Order{{Verb: api.OrderStandby, Node: "n2"}}},
+		{"node online n1 n2", []api.Order{{Verb: api.OrderOnline, Node: "n1"}, {Verb: api.OrderOnline, Node: "n2"}}},
+		{"resource maintenance web", []api.Order{{Verb: api.OrderMaintenance, Group: "web"}}},
+		{"resource maintenance web on", []api.Order{{Verb: api.OrderMaintenance, Group: "web"}}},
+		{"resource maintenance web off", []api.Order{{Verb: api.OrderReady, Group: "web"}}},
+		{"resource unmanage web db", []api.Order{{Verb: api.OrderUnmanage, Group: "web"}, {Verb: api.OrderUnmanage, Group: "db"}}},
+		{"resource manage web", []api.Order{{Verb: api.OrderManage, Group: "web"}}},
+		{"node maintenance", []api.Order{{Verb: api.OrderMaintenance, Node: "n1"}}},
+		{"node maintenance n2 w1", []api.Order{{Verb: api.OrderMaintenance, Node: "n2"}, {Verb: api.OrderMaintenance, Node: "w1"}}},
+		{"node maintenance --all", []api.Order{{Verb: api.OrderMaintenance}}},
+		{"node ready n2", []api.Order{{Verb: api.OrderReady, Node: "n2"}}},
+		{"node ready --all", []api.Order{{Verb: api.OrderReady}}},
+		{"node fence n2 --force", []api.Order{{Verb: api.OrderFence, Node: "n2"}}},
+		{"node confirm-fenced w1 --force", []api.Order{{Verb: api.OrderConfirm, Node: "w1"}}},
+		{"node clearstate w1 -F", []api.Order{{Verb: api.OrderConfirm, Node: "w1"}}},
+		{"node forget w1 --force", []api.Order{{Verb: api.OrderForget, Node: "w1"}}},
+		{"node delete w1 --force", []api.Order{{Verb: api.OrderForget, Node: "w1"}}},
+		{"ipvs drain 10.0.0.21", []api.Order{{Verb: api.OrderDrain, Server: "10.0.0.21"}}},
+		{"ipvs disable [fd00:0::21]:80 10.0.0.22:80 --director www",
+			[]api.Order{{Verb: api.OrderDisable, Server: "[fd00::21]:80", Director: "www"},
+				{Verb: api.OrderDisable, Server: "10.0.0.22:80", Director: "www"}}},
+		{"ipvs enable 10.0.0.21:80", []api.Order{{Verb: api.OrderEnable, Server: "10.0.0.21:80"}}},
+	} {
+		t.Run(c.args, func(t *testing.T) {
+			s := clitest.Office()
+			s.Nodes[2].State = "offline"
+			clitest.Group(&s, "web").Moved, clitest.Group(&s, "web").Bans = "n2", []api.Ban{{Node: "n2"}}
+			x := clitest.NewFixture(t, s)
+			x.Devices()
+			got := x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
+				return api.OrderResult{Text: fmt.Sprintf("%s it is", o.Verb)}
+			})
+			text, code := x.Haven(t, strings.Fields(c.args)...)
+			if want := strings.Repeat(fmt.Sprintf("%s it is\n", c.want[0].Verb), len(c.want)); code != 0 || text != want {
+				t.Errorf("exit code %d, text %q, want %q", code, text, want)
+			}
+			for i := range *got {
+				if o := &(*got)[i]; o.ID == "" || o.By == "" {
+					t.Errorf("order %+v has no ID or no user", o)
+				} else {
+					o.ID, o.By = "", ""
+				}
+			}
+			if fmt.Sprint(*got) != fmt.Sprint(c.want) {
+				t.Errorf("orders %+v, want %+v", *got, c.want)
+			}
+		})
+	}
+}
+
+// The exit code of an order is the cluster's answer.
+func TestExitCodes(t *testing.T) {
+	for _, code := range []int{1, 64, 105, 106, 113, 114, 124} {
+		for _, wait := range []string{"", " --wait"} {
+			x := clitest.NewFixture(t, clitest.Office())
+			x.Obey(func(*api.Status, api.Order) api.OrderResult {
+				return api.OrderResult{Code: api.Code(code), Text: "it is refused"}
+			})
+			var out, err bytes.Buffer
+			got := x.Run(t, &out, &err, strings.Fields("resource stop web"+wait)...)
+			if got != code || out.Len() > 0 || err.String() != "haven: it is refused\n" {
+				t.Errorf("%d%s: exit code %d, %q on stdout, %q on stderr", code, wait, got, &out, &err)
+			}
+			text, got := x.Haven(t, strings.Fields("--json resource stop web"+wait)...)
+			if want := fmt.Sprintf("{\"code\":%d,\"text\":\"it is refused\"}\n", code); got != code || text != want {
+				t.Errorf("--json: exit code %d, %q, want %q", got, text, want)
+			}
+		}
+	}
+}
+
+func TestTheFirstFailureIsTheExitCode(t *testing.T) {
+	x := clitest.NewFixture(t, clitest.Office())
+	x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
+		return map[string]api.OrderResult{"web": {Code: 106, Text: "no quorum"}, "db": {Code: 114, Text: "no coordinator"}}[o.Group]
+	})
+	if text, code := x.Haven(t, "resource", "stop", "web", "db"); code != 106 || text != "haven: no quorum\nhaven: no coordinator\n" {
+		t.Errorf("%d %q", code, text)
+	}
+}
+
+func TestWait(t *testing.T) {
+	move := func(s *api.Status, o api.Order) api.OrderResult {
+		clitest.SetGroupState(clitest.Group(s, "web"), "stopping", "n2")
+		clitest.Group(s, "web").Moved = "n1"
+		return api.OrderResult{Text: "group web is to run on n1", Index: 300, Node: "n1"}
+	}
+	starting := func(s *api.Status) {
+		clitest.SetGroupState(clitest.Group(s, "web"), "starting", "n1")
+		clitest.Group(s, "web").Moved = "n1"
+	}
+	running := func(s *api.Status) {
+		clitest.SetGroupState(clitest.Group(s, "web"), "running", "n1")
+		clitest.Group(s, "web").Moved = "n1"
+	}
+	broken := func(s *api.Status) {
+		starting(s)
+		clitest.Group(s, "web").Why = []api.Reason{clitest.ReasonOn("n1", "failed", "start of nginx failed", "exit code 1")}
+	}
+	var b strings.Builder
+	show := func(x *clitest.Fixture, command string) { b.WriteString(x.Show(t, command)) }
+
+	x := clitest.NewFixture(t, clitest.Office())
+	x.Obey(move, starting, running)
+	show(x, "resource move web n1 --wait")
+
+	x = clitest.NewFixture(t, clitest.Office())
+	x.Obey(move, starting, broken)
+	show(x, "resource move web n1 --wait")
+
+	x = clitest.NewFixture(t, clitest.Office())
+	x.Obey(move)
+	show(x, "resource move web n1 --wait --timeout 100ms")
+
+	x = clitest.NewFixture(t, clitest.Office())
+	x.Obey(move, starting, running)
+	show(x, "--json resource move web n1 --wait")
+
+	x = clitest.NewFixture(t, clitest.Office())
+	x.Obey(func(*api.Status, api.Order) api.OrderResult {
+		return api.OrderResult{Text: "done" + clitest.StoredHere, Bare: true, Caveat: clitest.StoredHere, Index: 300, Alone: true}
+	})
+	show(x, "resource stop web")
+
+	x = clitest.NewFixture(t, clitest.Office())
+	x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
+		return api.OrderResult{Text: "done", Bare: true, Index: 300, Node: o.Node + map[bool]string{true: "n2"}[o.Verb == api.OrderBan]}
+	})
+	for _, command := range []string{"resource ban web", "resource clear web n2", "node standby", "resource restart db", "node maintenance --all"} {
+		show(x, command)
+	}
+
+	// An order that takes a service down prints a warning.
+	s := clitest.Office()
+	s.Nodes[1].State = "offline"
+	clitest.Group(&s, "db").Why[1] = api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"}
+	x = clitest.NewFixture(t, s)
+	x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
+		return api.OrderResult{Text: "done", Bare: true, Index: 214, Node: map[api.Verb]string{api.OrderBan: "n1"}[o.Verb]}, nil
+	}
+	for _, command := range []string{
+		"node standby n1", "node standby n1 --yes", "resource ban db", "--json resource ban db --force", "resource ban db n2", "resource clear web",
+	} {
+		show(x, command)
+	}
+
+	// So does an order that leaves the group only nodes where a check fails.
+	clitest.Group(&s, "db").Why[1] = api.Reason{Node: "n2", Code: "needs", Text: "check mysqld fails on n2"}
+	x.Daemon.Set(s)
+	show(x, "node standby n1")
+
+	clitest.Golden(t, "wait", b.String())
+}
+
+// A planned move takes 15 ms; the command may add little to that. The bound is
+// wide: it catches a polling interval, not a busy machine.
+func TestWaitIsPrompt(t *testing.T) {
+	fastest := time.Hour
+	for range 5 {
+		x := clitest.NewFixture(t, clitest.Office())
+		x.Obey(func(s *api.Status, _ api.Order) api.OrderResult {
+			clitest.SetGroupState(clitest.Group(s, "web"), "stopping", "n2")
+			return api.OrderResult{Index: 300, Node: "n1"}
+		}, func(s *api.Status) { clitest.SetGroupState(clitest.Group(s, "web"), "running", "n1") })
+		began := time.Now()
+		if text, code := x.Haven(t, "resource", "move", "web", "n1", "--wait"); code != 0 {
+			t.Fatal(code, text)
+		}
+		fastest = min(fastest, time.Since(began))
+	}
+	t.Logf("fastest of five: %v", fastest)
+	if fastest > 250*time.Millisecond {
+		t.Errorf("a move that takes no time took %v", fastest)
+	}
+}
+
+// --wait succeeds only if the service stays up for a moment after its start.
+func TestWaitUntilItHolds(t *testing.T) {
+	order := func(s *api.Status, _ api.Order) api.OrderResult {
+		clitest.SetGroupState(clitest.Group(s, "web"), "stopping", "n2")
+		clitest.Group(s, "web").Moved = "n1"
+		return api.OrderResult{Index: 300, Node: "n1"}
+	}
+	running := func(s *api.Status) {
+		clitest.SetGroupState(clitest.Group(s, "web"), "running", "n1")
+		clitest.Group(s, "web").Grant, clitest.Group(s, "web").HasServices = 302, true
+	}
+	x := clitest.NewFixture(t, clitest.Office())
+	x.Obey(order, running)
+	if text, code := x.Haven(t, "resource", "move", "web", "n1", "--wait"); code != 0 || text != "group web runs on n1\n" {
+		t.Errorf("%d %s", code, text)
+	}
+	x = clitest.NewFixture(t, clitest.Office())
+	x.Obey(order, running, func(s *api.Status) {
+		g := clitest.Group(s, "web")
+		clitest.SetGroupState(g, "running", "n2")
+		g.Moved, g.Grant = "", 306
+		g.Why = []api.Reason{
+			{Node: "n2", Code: "owner", Text: "it runs here"},
+			clitest.WithCommand(api.Reason{Node: "n1", Code: "failed", Text: "nginx failed 3 times on n1, limit 3: its process has ended"}, "haven resource cleanup web"),
+		}
+	})
+	if text, code := x.Haven(t, "resource", "move", "web", "n1", "--wait"); code != 113 ||
+		text != "haven: group web could not move to n1: nginx failed 3 times on n1, limit 3: its process has ended\n" {
+		t.Errorf("%d %s", code, text)
+	}
+}
+
+func TestErrorsOfTheDaemon(t *testing.T) {
+	x := clitest.NewFixture(t, clitest.Office())
+	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
+		return api.OrderResult{}, errors.New("give the order: the daemon is leaving")
+	}
+	if text, code := x.Haven(t, "node", "standby"); code != 1 || text != "haven: give the order: the daemon is leaving\n" {
+		t.Errorf("%d %q", code, text)
+	}
+	x.Daemon.OrderFunc = func(ctx context.Context, _ api.Order) (api.OrderResult, error) {
+		<-ctx.Done()
+		return api.OrderResult{}, ctx.Err()
+	}
+	if text, code := x.Haven(t, "resource", "stop", "web", "--timeout", "50ms"); code != 124 ||
+		text != "haven: stop web was not answered within 50ms: it may still be carried out; see haven history\n" {
+		t.Errorf("%d %q", code, text)
+	}
+	none := &clitest.Fixture{}
+	for _, args := range []string{
+		"status", "resource stop web", "node list", "link", "history", "events", "events -f", "status -w",
+		"configure show", "configure diff", "agent list", "agent info x", "agent test x stop", "ipvs status",
+		"ipvs drain 10.0.0.21",
+	} {
+		if text, code := none.Haven(t, strings.Fields(args)...); code != 102 ||
+			text != "haven: havend does not answer at /run/haven/haven.sock: is it running? systemctl status havend; journalctl -u havend -n 20\n" {
+			t.Errorf("haven %s without a daemon: %d %q", args, code, text)
+		}
+	}
+}
+
+// Groups read from haresources are named by addresses, slashes and all.
+func TestGroupNames(t *testing.T) {
+	s := clitest.Office()
+	s.Groups[0].Name = "192.168.0.3/24/eth0"
+	s.Groups[0].Resources[1].Name = "a/b"
+	for _, c := range []struct {
+		word, group, resource string
+		code                  int
+	}{
+		{"192.168.0.3/24/eth0", "192.168.0.3/24/eth0", "", 0},
+		{"192.168.0.3/24/eth0/a/b", "192.168.0.3/24/eth0", "a/b", 0},
+		{"db/mysql", "db", "mysql", 0},
+		{"192.168.0.3", "", "", 105},
+		{"db/", "", "", 105},
+		{"a/b", "", "", 105},
+	} {
+		g, resource, err := cli.FindGroup(s, c.word)
+		code := 0
+		var e *control.Error
+		if errors.As(err, &e) {
+			code = int(e.Code)
+		}
+		if g.Name != c.group || resource != c.resource || code != c.code {
+			t.Errorf("findGroup(%q) = %q, %q, %v", c.word, g.Name, resource, err)
+		}
+	}
+}

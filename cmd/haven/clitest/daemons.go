@@ -1,0 +1,114 @@
+package clitest
+
+import (
+	"context"
+	"net"
+	"testing"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+	"haven/control"
+	"haven/control/controltest"
+	"haven/director/status"
+)
+
+// Service is a TCP listener that stands in for the group's service.
+type Service struct {
+	net.Listener
+	Asked chan struct{} // one token for each connection
+}
+
+// Served starts a Service at an address.
+func Served(t *testing.T, at string) Service {
+	t.Helper()
+	l, err := net.Listen("tcp", at)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	s := Service{l, make(chan struct{}, 1000)}
+	go func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			c.Close()
+			s.Asked <- struct{}{}
+		}
+	}()
+	return s
+}
+
+// Drillable returns a fixture whose cluster allows a drill.
+func Drillable(t *testing.T) *Fixture {
+	x := NewFixture(t, Office())
+	x.Daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) {
+		c := OfficeConfig()
+		r := &c.Groups[0].Resources[1]
+		r.OnFailure, r.MonitorInterval, r.MonitorTimeout, r.StartTimeout, r.StopTimeout = config.FailRestart,
+			10*time.Second, 5*time.Second, 20*time.Second, 20*time.Second
+		return control.Configuration{InForce: c}, nil
+	}
+	return x
+}
+
+// Devices gives the nodes fence devices.
+func (x *Fixture) Devices() {
+	x.Daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) {
+		c := OfficeConfig()
+		c.Fencing = []config.FenceDevice{
+			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, Level: 1, Action: "reboot"},
+			{Name: "pdu-a", Agent: "fence_apc", Targets: []string{"n1", "n2"}, Level: 2, Action: "off"},
+			{Name: "pdu-b", Agent: "fence_apc", Targets: []string{"n1", "n2"}, Level: 2, Action: "off"},
+		}
+		return control.Configuration{InForce: c}, nil
+	}
+}
+
+// DirectorFixture returns a fixture whose daemon has these directors.
+func DirectorFixture(t *testing.T, s api.Status, list ...status.Director) *Fixture {
+	x := NewFixture(t, s)
+	x.Daemon.DirectorsFunc = func() []status.Director { return list }
+	return x
+}
+
+// Inviting is a daemon that issues invitations. It panics if asked to leave the cluster.
+type Inviting struct{ *controltest.Daemon }
+
+// Invite returns a fixed invitation.
+func (Inviting) Invite(context.Context, string, bool) (control.Invitation, error) {
+	return control.Invitation{Token: "K7", Address: "10.0.0.11", Until: Now3am + 60*Minute}, nil
+}
+
+// Leave panics.
+func (Inviting) Leave(context.Context, string) (api.OrderResult, error) {
+	panic("leave was not confirmed")
+}
+
+// Obey lets the daemon carry out orders as a cluster would.
+func (x *Fixture) Obey(effect func(s *api.Status, o api.Order) api.OrderResult, later ...func(s *api.Status)) *[]api.Order {
+	var got []api.Order
+	x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
+		got = append(got, o)
+		s := Office()
+		s.Index = 300
+		r := effect(&s, o)
+		x.Daemon.Set(s)
+		go func() {
+			for _, f := range later {
+				<-x.Daemon.Asked()
+				s := Office()
+				s.Index = 301
+				f(&s)
+				x.Daemon.Set(s)
+			}
+		}()
+		return r, nil
+	}
+	for len(x.Daemon.Asked()) > 0 {
+		<-x.Daemon.Asked()
+	}
+	return &got
+}

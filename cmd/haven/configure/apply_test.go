@@ -1,0 +1,218 @@
+package configure_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/clitest"
+	"haven/cmd/haven/configure"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/control"
+)
+
+const newDigest = "55aa0c1d22e3f401"
+
+// applying makes the daemon answer apply requests as if it had checked the file, and
+// records them. After a request that is no dry run, each read of the status advances to the
+// next step of after.
+func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api.Status)) *[]control.ApplyRequest {
+	var got []control.ApplyRequest
+	x.Daemon.ApplyFunc = func(_ context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
+		got = append(got, a)
+		out := control.Applied{DryRun: a.DryRun, Base: clitest.Office().Digest, Digest: newDigest}
+		switch {
+		case by == "":
+			return out, fmt.Errorf("nobody gave the order")
+		case strings.Contains(a.Text, "deadtme"):
+			out.Code, out.Text = api.CodeBadConfig, a.File+" has mistakes: nothing has been changed"
+			out.Mistakes = config.Problems{
+				{Place: config.Place{File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7}, What: `unknown key "deadtme"`, Fix: "deadtime"},
+			}
+			return out, nil
+		case a.Text == "same":
+			out.Digest = out.Base
+			out.OrderResult = api.OrderResult{Text: "nothing has changed", Unchanged: true}
+			return out, nil
+		}
+		if strings.Contains(a.Text, "ngnix") {
+			out.Lacks = []api.Lack{{Group: "web", Node: "n1", Text: `ngnix: agent "ngnix": no such agent; did you mean nginx?`}}
+		}
+		out.Changed = true
+		out.Diff = []haventoml.Change{
+			{Kind: haventoml.Settings, What: "failback_delay: 0s → 1m"},
+			{Kind: haventoml.Added, Group: "mail", What: "group mail added: n1 10.0.0.102"},
+		}
+		if len(changes) > 0 && changes[0].What == api.TransitionStop {
+			out.Diff = append(out.Diff, haventoml.Change{Kind: haventoml.Removed, Group: "web", What: "group web removed: it is stopped"})
+		}
+		for _, l := range out.Lacks {
+			out.Diff = append(out.Diff, haventoml.Change{Kind: haventoml.Changed, Group: l.Group, What: "group " + l.Group + " changed"})
+		}
+		out.OrderResult = api.OrderResult{Text: "done", Index: 300, Changes: changes}
+		if !a.DryRun {
+			go func() {
+				for _, f := range after {
+					<-x.Daemon.Read()
+					s := clitest.Office()
+					s.Index = 300
+					f(&s)
+					x.Daemon.Set(s)
+				}
+			}()
+		}
+		return out, nil
+	}
+	for len(x.Daemon.Read()) > 0 {
+		<-x.Daemon.Read()
+	}
+	return &got
+}
+
+func TestApply(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name, text string) {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("haven.toml", "deadtime")
+	write("same.toml", "same")
+	write("bad.toml", "deadtme")
+	pending := func(s *api.Status) { s.Pending, s.Nodes[1].State = newDigest, "offline" }
+	inForce := func(s *api.Status) { s.Digest = newDigest }
+	overtaken := func(s *api.Status) { s.Digest = "00000000" }
+	start := []api.Transition{{Group: "mail", What: "start", To: "n1", Text: "mail starts on n1, or is adopted where it runs already"}}
+	stop := append([]api.Transition{{Group: "web", What: "stop", From: "n2", Text: "web is stopped on n2 and removed"}}, start...)
+
+	var b strings.Builder
+	for _, c := range []struct {
+		command, typed string
+		changes        []api.Transition
+		after          []func(*api.Status)
+		code, asked    int
+	}{
+		{"configure apply --dry-run haven.toml", "", start, nil, 0, 1},
+		{"configure apply haven.toml", "", start, []func(*api.Status){inForce}, 0, 2},
+		{"configure apply --from 1af8c87507d39a49 --to 55aa0c1d22e3f401 haven.toml", "", start, []func(*api.Status){inForce}, 0, 2},
+		{"configure apply --from 1af8c87507d39a49 --to 00000000 haven.toml", "", start, nil, 75, 1},
+		{"configure apply haven.toml", "", start, []func(*api.Status){pending, inForce}, 0, 2},
+		{"configure apply haven.toml --timeout 100ms", "", start, []func(*api.Status){pending}, 124, 2},
+		{"configure apply haven.toml", "", start, []func(*api.Status){pending, overtaken}, 1, 2},
+		{"configure apply haven.toml", "", stop, nil, 107, 1},
+		{"configure apply haven.toml", "no\n", stop, nil, 1, 1},
+		{"configure apply haven.toml", "yes\n", stop, []func(*api.Status){inForce}, 0, 2},
+		{"configure apply haven.toml --force", "", stop, []func(*api.Status){inForce}, 0, 2},
+		{"configure apply same.toml", "", nil, nil, 0, 2},
+		{"configure apply --exit-code same.toml", "", nil, nil, 0, 2},
+		{"configure apply --exit-code haven.toml", "", start, []func(*api.Status){inForce}, 2, 2},
+		{"configure apply --exit-code --dry-run haven.toml", "", start, nil, 2, 1},
+		{"configure apply --exit-code haven.toml --timeout 100ms", "", start, []func(*api.Status){pending}, 124, 2},
+		{"configure apply bad.toml", "", nil, nil, 78, 1},
+		{"configure apply none.toml", "", nil, nil, 66, 0},
+		{"--json configure apply same.toml", "", nil, nil, 0, 2},
+		{"--json configure apply haven.toml", "", start, []func(*api.Status){inForce}, 0, 2},
+		{"--json configure apply bad.toml", "", nil, nil, 78, 1},
+	} {
+		x := clitest.NewFixture(t, clitest.Office())
+		x.Typed = c.typed
+		got := applying(x, c.changes, c.after...)
+		words := strings.Fields(c.command)
+		for i, w := range words {
+			if strings.HasSuffix(w, ".toml") {
+				words[i] = filepath.Join(dir, w)
+			}
+		}
+		text, code := x.Haven(t, words...)
+		if code != c.code || len(*got) != c.asked {
+			t.Errorf("%s: exit code %d and %d requests, want %d and %d:\n%s", c.command, code, len(*got), c.code, c.asked, text)
+		}
+		for i, a := range *got {
+			if a.DryRun != (i == 0) || a.Text == "" || i == 1 && a.Base != clitest.Office().Digest {
+				t.Errorf("%s: request %d is %+v", c.command, i, a)
+			}
+		}
+		if strings.HasPrefix(c.command, "--json") {
+			var v map[string]any
+			if err := json.Unmarshal([]byte(text), &v); err != nil || v["changed"] != strings.Contains(c.command, "haven.toml") {
+				t.Errorf("%s: %v:\n%s", c.command, err, text)
+			}
+		}
+		if c.typed != "" {
+			b.WriteString("(on a terminal, " + strings.TrimSpace(c.typed) + " is typed)\n")
+		}
+		fmt.Fprintf(&b, "$ haven %s\n%s", c.command, strings.ReplaceAll(text, dir+"/", ""))
+		if code != 0 {
+			fmt.Fprintf(&b, "[exit code %d]\n", code)
+		}
+	}
+	clitest.Golden(t, "apply", b.String())
+}
+
+// TestApplyATypingError: changing a running group so that it cannot run on this node needs
+// --force. The command then warns about each node that lacks something.
+func TestApplyATypingError(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "haven.toml")
+	if err := os.WriteFile(file, []byte("ngnix"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	restart := []api.Transition{{Group: "web", What: "restart", From: "n2", To: "n2", Text: "web is stopped on n2 and started again: its resources change"}}
+	x := clitest.NewFixture(t, clitest.Office())
+	got := applying(x, restart)
+	text, code := x.Haven(t, "configure", "apply", file)
+	if code != int(api.CodeUnsafe) || len(*got) != 1 ||
+		!strings.Contains(text, "Group web is running, but as defined in "+file+" it could not run on n1: ngnix: agent") {
+		t.Errorf("exit code %d after %d requests:\n%s", code, len(*got), text)
+	}
+
+	x = clitest.NewFixture(t, clitest.Office())
+	applying(x, restart, func(s *api.Status) {
+		s.Digest = newDigest
+		clitest.Group(s, "web").Why = []api.Reason{{Node: "n2", Code: "owner", Text: "it runs here"}, clitest.ReasonOn("n1", "lacks", "it cannot run", "ngnix is missing")}
+	})
+	text, code = x.Haven(t, "configure", "apply", "--force", file)
+	if code != 0 || !strings.Contains(text, "warning: web: it cannot run on n1: ngnix is missing\n") {
+		t.Errorf("exit code %d:\n%s", code, text)
+	}
+}
+
+// TestLacks: lacks waits until every node has checked the groups' requirements.
+func TestLacks(t *testing.T) {
+	s := clitest.Office()
+	clitest.Group(&s, "web").Uninspected = []string{"n2", "n1"}
+	x := clitest.NewFixture(t, s)
+	go func() {
+		<-x.Daemon.Read()
+		s := clitest.Office()
+		clitest.Group(&s, "web").Why = []api.Reason{{Code: "old-definition", Text: "it runs on as it was"}}
+		x.Daemon.Set(s)
+	}()
+	var out bytes.Buffer
+	client := control.Dial(x.Socket)
+	defer client.Close()
+	got := configure.AwaitPrerequisites(t.Context(), &cli.Env{Out: &out}, client, []haventoml.Change{{Group: "web"}})
+	if len(got) != 1 || got[0].Text != "it runs on as it was" || out.String() != "waiting for n1, n2 to check the groups' requirements\n" {
+		t.Errorf("%+v\n%s", got, out.String())
+	}
+}
+
+func TestApplyFromStandardInput(t *testing.T) {
+	x := clitest.NewFixture(t, clitest.Office())
+	got := applying(x, nil)
+	x.Typed = "same"
+	if text, code := x.Haven(t, "configure", "apply", "-"); code != 0 || len(*got) != 2 || (*got)[0].File != "standard input" || (*got)[0].Text != "same" {
+		t.Errorf("%d %q: %+v", code, text, *got)
+	}
+	x.Typed = strings.Repeat("#", config.MaxFileSize+1)
+	if text, code := x.Haven(t, "configure", "apply", "-"); code != 1 || !strings.Contains(text, "more than") || len(*got) != 2 {
+		t.Errorf("a file that is too large: %d %q", code, text)
+	}
+}

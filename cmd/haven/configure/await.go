@@ -1,0 +1,132 @@
+package configure
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/placement"
+	"haven/cmd/haven/cli"
+	"haven/config/haventoml"
+	"haven/control"
+	"haven/control/health"
+)
+
+// prerequisitesTimeout bounds the wait for the nodes to report missing prerequisites of a new configuration.
+const prerequisitesTimeout = 5 * time.Second
+
+// awaitPrerequisites waits until every node has checked the changed groups, and returns what is missing where.
+func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Client, diff []haventoml.Change) (missing []api.Lack) {
+	ctx, cancel := context.WithTimeout(ctx, prerequisitesTimeout)
+	defer cancel()
+	printed := ""
+	for report, err := range client.Watch(ctx) {
+		if err != nil {
+			break // return the results so far
+		}
+		missing = nil
+		var pendingNodes []string
+		for _, g := range report.Groups {
+			if !slices.ContainsFunc(diff, func(d haventoml.Change) bool { return d.Group == g.Name }) {
+				continue
+			}
+			for _, w := range g.Why {
+				if w.Code == placement.ReasonLacks || w.Code == placement.ReasonOldDefinition {
+					missing = append(missing, api.Lack{Group: g.Name, Node: w.Node, Text: w.Text})
+				}
+			}
+			pendingNodes = append(pendingNodes, g.Uninspected...)
+		}
+		if len(pendingNodes) == 0 {
+			break
+		}
+		slices.Sort(pendingNodes)
+		if text := strings.Join(slices.Compact(pendingNodes), ", "); text != printed && !env.JSON {
+			printed = text
+			env.Printf("waiting for %s to check the groups' requirements\n", text)
+		}
+	}
+	return missing
+}
+
+// awaitInForce waits until the configuration is in force, and prints what it is waiting for.
+func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a control.Applied, timeout time.Duration) api.OrderResult {
+	r := a.OrderResult
+	end := func(code api.Code, format string, args ...any) api.OrderResult {
+		return r.Then(code, fmt.Sprintf(format, args...))
+	}
+	printed := ""
+	waitingFor := "no status received yet"
+	for report, err := range client.Watch(ctx) {
+		switch {
+		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+			return end(api.CodeTimeout,
+				"configuration %s is not in force after %v: %s; it stays pending and comes into force automatically; see haven status",
+				a.Digest, timeout, waitingFor)
+		case err != nil:
+			return end(cli.AsError(err).Code, "%s (configuration %s is stored: %s)", cli.AsError(err).Text, a.Digest, r.Text)
+		case report.Index < a.Index:
+			continue
+		case report.Pending == "" && report.Digest == a.Digest,
+			a.InForce && report.Digest != a.Base: // a later change, based on this one, has superseded it
+			return end(api.CodeOK, "configuration %s is in force%s", a.Digest, singleCopySuffix(r))
+		case report.Pending == "" && printed != "":
+			return end(api.CodeError, "configuration %s has not come into force: %s is", a.Digest, report.Digest)
+		case report.Pending != "" && report.Pending != a.Digest:
+			return end(api.CodeError, "configuration %s has been replaced by %s, which is pending", a.Digest, report.Pending)
+		}
+		waitingFor = "it must be stored by every new voter, a majority of the old voters and a majority of all"
+		if missing := health.Missing(report.Status); len(missing) > 0 {
+			waitingFor += "; missing: " + strings.Join(missing, ", ")
+		}
+		if report.Pending != "" && printed != waitingFor {
+			printed = waitingFor
+			if !env.JSON {
+				env.Printf("pending: %s\n", waitingFor)
+			}
+		}
+	}
+	return end(api.CodeDisconnected, "the daemon's stream ended; configuration %s is stored", a.Digest)
+}
+
+func singleCopySuffix(r api.OrderResult) string {
+	if r.Alone {
+		return "; stored on this node only, because the other one is away"
+	}
+	return ""
+}
+
+// changesTiming reports whether a dry run has found a change of keepalive or deadtime.
+func changesTiming(a control.Applied) bool {
+	return slices.ContainsFunc(a.Changes, func(x api.Transition) bool { return x.What == api.TransitionTiming })
+}
+
+// awaitTimingChange waits until the timing of a configuration in force is effective on all nodes, and prints
+// what it is waiting for. r is the result so far.
+func awaitTimingChange(ctx context.Context, env *cli.Env, client *control.Client, r api.OrderResult) api.OrderResult {
+	waitingFor := "its timing is not known to be"
+	printed := ""
+	for report, err := range client.Watch(ctx) {
+		switch {
+		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+			return r.Then(api.CodeTimeout, fmt.Sprintf("%s, but %s; the change goes on by itself: see haven status", r.Text, waitingFor))
+		case err != nil:
+			return r.Then(cli.AsError(err).Code, fmt.Sprintf("%s: %s, but %s; the change goes on by itself: see haven status", cli.AsError(err).Text, r.Text, waitingFor))
+		case !report.Quorum || report.Version == 0:
+			continue // only a coordinator's view knows of the change
+		case report.Timing == nil:
+			return r
+		}
+		var offline []string
+		waitingFor, offline = health.TimingChange(report.Status)
+		if len(offline) > 0 && waitingFor != printed && !env.JSON {
+			printed = waitingFor
+			env.Printf("pending: %s\n", waitingFor)
+		}
+	}
+	return r.Then(api.CodeDisconnected, "the daemon's stream ended; "+r.Text)
+}

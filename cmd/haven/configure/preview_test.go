@@ -1,0 +1,29 @@
+package configure
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/control"
+)
+
+func TestApplySaysHowLong(t *testing.T) {
+	var out strings.Builder
+	var a control.Applied
+	a.Changes = []api.Transition{{What: "move", Text: "web goes from n2 to n1", Within: 40 * time.Second}}
+	printPreview(&cli.Env{Out: &out}, "haven.toml", a, true)
+	if want := "  web goes from n2 to n1; the stop and the start take at most 40s by their timeouts\n"; !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got:\n%s", &out)
+	}
+}
+
+func TestRiskEndsWithQuestion(t *testing.T) {
+	a := control.Applied{Lacks: []api.Lack{{Group: "web", Node: "n1", Text: "did you mean nginx?"}}}
+	a.Changes = []api.Transition{{Group: "web", What: "restart", From: "n2"}}
+	if got := risks("haven.toml", a); len(got) != 1 || !strings.HasSuffix(got[0], "nginx?") {
+		t.Errorf("got %q", got)
+	}
+}

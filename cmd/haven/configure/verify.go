@@ -1,0 +1,83 @@
+package configure
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/config"
+	"haven/config/failover"
+	"haven/config/haventoml"
+	"haven/internal/phrase"
+)
+
+// VerifyResult is what verify prints as JSON.
+type VerifyResult struct {
+	Files    []string        `json:"files"`
+	Good     bool            `json:"good"`
+	Mistakes config.Problems `json:"mistakes,omitempty"`
+	Warnings config.Problems `json:"warnings,omitempty"`
+	Digest   string          `json:"digest,omitempty"`
+	// Takeover is how long the takeover of each group takes; durations in nanoseconds.
+	Takeover []failover.Estimate `json:"takeover,omitempty"`
+}
+
+func verifyCommand(env *cli.Env) *cobra.Command {
+	s := Source{CheckAgents: true}
+	cmd := &cobra.Command{
+		Use:     "verify [FILE]",
+		Short:   "Check a configuration (" + defaultConfig + ") without a daemon",
+		Example: "  haven configure verify\n  haven configure verify --node n2 new.toml",
+		Long: `Checks everything that needs no running cluster, including the agents on this machine,
+and prints the resulting failover times.
+
+Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mistakes.`,
+		Args: cli.RangeArgs(0, 1, "which file?"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			if err := s.SelectFile(args, env.Instance.Config()); err != nil {
+				return err
+			}
+			loaded, warnings, err := s.Load()
+			v := VerifyResult{Files: []string{s.path()}, Warnings: warnings}
+			if err != nil && !errors.As(err, &v.Mistakes) {
+				return err
+			}
+			v.Good = err == nil
+			if v.Good {
+				v.Files = loaded.Source.Files
+				v.Digest = loaded.Digest
+				v.Takeover = failover.Estimates(&loaded.Cluster)
+			}
+			if env.JSON {
+				env.PrintJSON(v)
+			} else {
+				printVerification(env, &s, v, loaded)
+			}
+			if !v.Good {
+				return cli.ExitCode(api.CodeBadConfig)
+			}
+			return nil
+		},
+	}
+	return s.addFlags(cmd)
+}
+
+func printVerification(env *cli.Env, s *Source, v VerifyResult, loaded *haventoml.Loaded) {
+	for _, p := range v.Mistakes {
+		fmt.Fprintf(env.Err, "%s\n", p)
+	}
+	printWarnings(env, v.Warnings)
+	if !v.Good {
+		fmt.Fprintf(env.Err, "haven: %s has %s: it cannot be used\n", s.path(), phrase.Count(len(v.Mistakes), "mistake"))
+		return
+	}
+	text := fmt.Sprintf("%s is valid: cluster %s, %s, %s", s.path(), loaded.Cluster.Name,
+		phrase.Count(len(loaded.Cluster.Nodes), "node"), phrase.Count(len(loaded.Cluster.Groups), "group"))
+	if len(v.Warnings) > 0 {
+		text += ", " + phrase.Count(len(v.Warnings), "warning")
+	}
+	env.Printf("%s\n%s", text, failover.Report(&loaded.Cluster))
+}

@@ -1,0 +1,141 @@
+package convert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"haven/agents/standard"
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/configure"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/convert/changeover"
+	"haven/internal/network"
+)
+
+// addSiteFlags adds the --address flag to a converter's command, and the changeover plan to its help text.
+func addSiteFlags(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringArray("address", nil, "a node's own address as `NODE=ADDRESS`, if the files do not tell it; once for each node and link")
+	last := strings.LastIndexByte(cmd.Long, '\n') // the exit codes
+	cmd.Long = cmd.Long[:last] + `
+The plan for the day follows on standard error: the commands for each node that hand the running
+services over to Haven, and the way back. If the output is appended (>>) to a haven.toml that
+has a name and nodes already, only the tables are printed.
+` + cmd.Long[last:]
+	return cmd
+}
+
+// finishConversion completes, verifies and prints a converter's result. err is the converter's error.
+func finishConversion(env *cli.Env, cmd *cobra.Command, files string, converted *changeover.Conversion, err error) error {
+	v := Conversion{File: files}
+	if errors.As(err, &v.Mistakes) {
+		return showConversion(env, v)
+	}
+	if err != nil {
+		return cli.FileError(err)
+	}
+	var site changeover.Site
+	if env.Host.Site != nil {
+		site = env.Host.Site(&converted.Cluster)
+	}
+	site.Addresses, err = parseAddressFlags(cmd, &converted.Cluster)
+	if err != nil {
+		return err
+	}
+	before, err := readExistingOutput(env, &site)
+	if err != nil {
+		return err
+	}
+	converted.Complete(cmd.Context(), site)
+	verifyConversion(converted, before, site.Node != "")
+	converted.RedactPasswords()
+	v.Text = converted.Text()
+	v.Warnings = converted.Warnings
+	v.Lost = converted.Unsupported
+	v.Plan = converted.Plan
+	return showConversion(env, v)
+}
+
+// verifyConversion validates the output as haven configure verify would, appended to the file's existing text.
+// Warnings are left to a verify on the nodes, which have the agents and interfaces. Fence agents are required
+// only if this machine is a node.
+func verifyConversion(converted *changeover.Conversion, before string, onNode bool) {
+	s := configure.Source{File: "haven.toml", Text: before + converted.Text(), CheckAgents: onNode}
+	r, err := s.Read()
+	if r != nil && converted.AcceptSplitBrain(&r.Loaded.Cluster) {
+		s.Text = before + converted.Text()
+		_, err = s.Read()
+	}
+	mistakes, _ := errors.AsType[config.Problems](err) // a text cannot be unreadable
+	for _, p := range mistakes {
+		p.What = "the output needs a fix: " + p.What
+		converted.Warnings = append(converted.Warnings, p)
+	}
+}
+
+// parseAddressFlags reads --address.
+func parseAddressFlags(cmd *cobra.Command, c *config.Cluster) (map[string][]string, error) {
+	addresses := map[string][]string{}
+	given, _ := cmd.Flags().GetStringArray("address") // see addSiteFlags
+	for _, text := range given {
+		node, address, _ := strings.Cut(text, "=")
+		a, err := netip.ParseAddr(address)
+		if _, known := c.Node(node); err != nil || !known {
+			return nil, cli.Usagef("--address %s: expected NODE=ADDRESS, where NODE is one of %s", text, strings.Join(changeover.NodeNames(c), ", "))
+		}
+		addresses[node] = append(addresses[node], a.String())
+	}
+	return addresses, nil
+}
+
+// readExistingOutput records in site which file standard output is redirected to, if any. If that file already holds
+// a haven.toml, it returns the text.
+func readExistingOutput(env *cli.Env, site *changeover.Site) (string, error) {
+	out, ok := env.Out.(*os.File)
+	if !ok || env.JSON {
+		return "", nil
+	}
+	link := fmt.Sprintf("/proc/self/fd/%d", out.Fd())
+	text, err := config.ReadLimited(link)
+	if err != nil {
+		return "", nil // a terminal or a pipe
+	}
+	site.File, _ = os.Readlink(link) // without it the plan asks to save the output
+	if !strings.Contains(string(text), "[nodes") {
+		return "", nil
+	}
+	site.Existing, err = haventoml.Parse(site.File, text)
+	if err != nil {
+		return "", cli.Errorf(api.CodeBadConfig, "nothing is appended to %s, which has mistakes:\n%v", site.File, err)
+	}
+	return string(text), nil
+}
+
+// LocalSite returns what this machine knows about the nodes of a cluster.
+func LocalSite(c *config.Cluster) changeover.Site {
+	site := changeover.Site{Resolve: func(ctx context.Context, name string) ([]netip.Addr, error) {
+		return net.DefaultResolver.LookupNetIP(ctx, "ip", name)
+	}}
+	host, _ := os.Hostname() // empty on error, which is no node's name
+	for _, n := range c.Nodes {
+		if standard.Names(host, n.Name) && !n.Witness {
+			site.Node = n.Name
+		}
+	}
+	if v, err := network.Current(); err == nil {
+		for _, a := range v.Addresses() {
+			if l := v.Interface(a.Index); l != nil && !l.Loopback() {
+				site.LocalAddresses = append(site.LocalAddresses, netip.PrefixFrom(a.IP, a.Bits))
+			}
+		}
+	}
+	return site
+}

@@ -1,0 +1,241 @@
+// Package convert implements haven convert. The converters themselves are in the top folder convert.
+package convert
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"haven/agents/standard"
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/configure"
+	"haven/config"
+	"haven/config/haventoml"
+	heartbeatconfig "haven/config/heartbeat"
+	ldirectordconfig "haven/config/ldirectord"
+	"haven/convert/changeover"
+	"haven/convert/heartbeat"
+	"haven/convert/keepalived"
+	"haven/convert/ldirectord"
+	"haven/convert/pacemaker"
+	"haven/internal/phrase"
+	"haven/resources"
+)
+
+// Command returns the command "haven convert".
+func Command(env *cli.Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
+		Use:   "convert",
+		Short: "Come over from keepalived, Heartbeat or Pacemaker: a haven.toml and a plan",
+	}, addSiteFlags(convertHeartbeatCommand(env)), addSiteFlags(convertKeepalivedCommand(env)), addSiteFlags(convertPacemakerCommand(env)),
+		convertLdirectordCommand(env))
+}
+
+// Conversion is what convert prints as JSON.
+type Conversion struct {
+	File     string          `json:"file"`
+	Text     string          `json:"text,omitempty"` // a haven.toml, or tables of one
+	Words    []string        `json:"words,omitempty"`
+	Mistakes config.Problems `json:"mistakes,omitempty"`
+	Warnings config.Problems `json:"warnings,omitempty"`
+	Lost     []string        `json:"lost,omitempty"` // settings that haven.toml cannot express
+	Plan     changeover.Plan `json:"plan,omitzero"`
+}
+
+func convertHeartbeatCommand(env *cli.Env) *cobra.Command {
+	var s configure.Source
+	cmd := &cobra.Command{
+		Use:     "heartbeat [DIR]",
+		Short:   "Print ha.cf and haresources (" + cli.HeartbeatDirectory + ") as a haven.toml",
+		Example: "  haven convert heartbeat > haven.toml",
+		Long: `Prints ha.cf and haresources as a haven.toml, including their defaults.
+Differences and unsupported settings are reported on standard error.
+
+They need not be converted to be used: havend --heartbeat DIR reads them in place.
+
+Exit codes: 0 done, 66 files not found, 78 they have mistakes.`,
+		Args: cli.RangeArgs(0, 1, "which directory?"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s.Heartbeat = cli.HeartbeatDirectory
+			if len(args) == 1 {
+				s.Heartbeat = args[0]
+			}
+			if err := s.SelectFile(nil, env.Instance.Config()); err != nil {
+				return err
+			}
+			made, err := heartbeat.Convert(s.Heartbeat, heartbeatconfig.Options{Node: s.Node, SplitBrainAccepted: s.SplitBrain != ""})
+			return finishConversion(env, cmd, s.Heartbeat, made, err)
+		},
+	}
+	s.AddHeartbeatFlags(cmd)
+	return cmd
+}
+
+func convertKeepalivedCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "keepalived [NODE=]FILE...",
+		Short:   "Print the keepalived.conf of each node as a haven.toml",
+		Example: "  haven convert keepalived n1.conf n2.conf > haven.toml",
+		Long: `Prints the keepalived.conf files of a cluster's nodes as a haven.toml. Give one file per node.
+Conflicts between the files, differences and unsupported settings are reported on standard error.
+Scripts are read from their path, or from the file's directory. They go on running, as checks
+and hooks. Where a check stops keepalived, it fails instead.
+The node's name comes from NODE= or the file name: n1=keepalived.conf and n1.conf both mean n1;
+keepalived.conf alone is this machine's.
+
+Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
+		Args: cli.RangeArgs(1, math.MaxInt, "which files?"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var sources []keepalived.Source
+			var paths []string
+			for _, arg := range args {
+				node, path, named := strings.Cut(arg, "=")
+				if !named {
+					node = strings.TrimSuffix(filepath.Base(arg), ".conf")
+					path = arg
+				}
+				if host, err := os.Hostname(); err == nil && !named && node == "keepalived" {
+					node, _, _ = strings.Cut(host, ".")
+				}
+				sources = append(sources, keepalived.Source{Node: node, Path: path})
+				paths = append(paths, path)
+			}
+			made, err := keepalived.Load(sources)
+			return finishConversion(env, cmd, strings.Join(paths, ", "), made, err)
+		},
+	}
+}
+
+func convertPacemakerCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "pacemaker CIB [COROSYNC.CONF]",
+		Short:   "Print a Pacemaker cluster as a haven.toml",
+		Example: "  cibadmin --query | haven convert pacemaker - /etc/corosync/corosync.conf > haven.toml",
+		Long: `Prints a Pacemaker cluster as a haven.toml. CIB is the output of cibadmin --query, or - for
+standard input. corosync.conf tells the nodes' addresses, the quorum device and the timing.
+Differences, unsupported settings and the plan for the change-over go to standard error.
+
+Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
+		Args: cli.RangeArgs(1, 2, "which CIB?"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var files [2]*pacemaker.File
+			for i, path := range args {
+				f, err := readPacemakerFile(env, path)
+				if err != nil {
+					return cli.FileError(err)
+				}
+				files[i] = &f
+			}
+			registry := standard.New(standard.Options{Programs: resources.Programs{Purpose: "meta-data"}})
+			made, err := pacemaker.Convert(*files[0], files[1], registry)
+			return finishConversion(env, cmd, strings.Join(args, ", "), made, err)
+		},
+	}
+}
+
+// readPacemakerFile reads a file, which may be a pipe. With its status, a CIB can be much larger than a haven.toml.
+func readPacemakerFile(env *cli.Env, path string) (pacemaker.File, error) {
+	const limit = 64 << 20
+	name, in := "standard input", env.In
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return pacemaker.File{}, err
+		}
+		defer f.Close()
+		name, in = path, f
+	}
+	text, err := io.ReadAll(io.LimitReader(in, limit+1))
+	if len(text) > limit {
+		err = fmt.Errorf("%s has more than %d bytes", name, limit)
+	}
+	return pacemaker.File{Name: name, Text: text}, err
+}
+
+func convertLdirectordCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "ldirectord FILE",
+		Short:   "Print an ldirectord.cf as [ipvs.NAME] tables",
+		Example: "  haven convert ldirectord /etc/ha.d/ldirectord.cf",
+		Long: `Prints the virtual services of an ldirectord.cf as [ipvs.NAME] tables for a haven.toml,
+with the words that a group's line needs for them. Differences and unsupported
+settings are reported on standard error.
+
+It need not be converted to be used: ldirectord::FILE in a group's line reads it in place.
+
+Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
+		Args: cli.RangeArgs(1, 1, "which file?"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			v := Conversion{File: args[0]}
+			f, err := ldirectordconfig.Load(args[0], nil)
+			switch {
+			case errors.As(err, &v.Mistakes):
+			case err != nil:
+				return cli.FileError(err)
+			default:
+				made := ldirectord.Convert(f)
+				v.Text = haventoml.FormatFragment(&config.Cluster{Directors: made.Directors,
+					Alerts: made.Alerts})
+				v.Words = made.Resources
+				v.Warnings = f.Warnings
+				v.Lost = made.Unsupported
+				if slices.ContainsFunc(made.Directors, hasPassword) {
+					v.Warnings = append(v.Warnings, config.Problem{
+						Place: config.Place{File: args[0]},
+						What:  "the output contains this file's passwords in clear text",
+						Fix: `password_file = "/etc/haven/check.pass" in place of password, secret_file in place of secret: ` +
+							`files with mode 0600 on every node that may run the director`,
+					})
+				}
+			}
+			return showConversion(env, v)
+		},
+	}
+}
+
+func showConversion(env *cli.Env, v Conversion) error {
+	if env.JSON {
+		env.PrintJSON(v)
+	} else {
+		printConversion(env, v)
+	}
+	if len(v.Mistakes) > 0 {
+		return cli.ExitCode(api.CodeBadConfig)
+	}
+	return nil
+}
+
+// hasPassword reports whether a check of the director has a password in clear text.
+func hasPassword(d config.Director) bool {
+	has := func(h *config.HealthCheck) bool { return h != nil && (h.Password != "" || h.Secret != "") }
+	return has(&d.Check) || slices.ContainsFunc(d.Servers, func(s config.RealServer) bool { return has(s.Check) })
+}
+
+func printConversion(env *cli.Env, v Conversion) {
+	for _, p := range v.Mistakes {
+		fmt.Fprintf(env.Err, "%s\n", p)
+	}
+	if n := len(v.Mistakes); n > 0 {
+		fmt.Fprintf(env.Err, "haven: %s in %s: nothing is converted\n", phrase.Count(n, "mistake"), v.File)
+		return
+	}
+	for _, p := range v.Warnings {
+		fmt.Fprintf(env.Err, "warning: %s\n", p)
+	}
+	for _, text := range v.Lost {
+		fmt.Fprintf(env.Err, "left out: %s\n", text)
+	}
+	fmt.Fprint(env.Err, v.Plan)
+	if len(v.Words) > 0 {
+		env.Printf("# In the line of the group that has the addresses: %s\n\n", strings.Join(v.Words, " "))
+	}
+	env.Printf("%s", v.Text)
+}

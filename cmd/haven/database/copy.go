@@ -1,0 +1,139 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cluster/replication"
+	"haven/cmd/haven/cli"
+	"haven/control"
+	"haven/internal/process"
+)
+
+func databaseCopyCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "copy [GROUP]",
+		Short:   "Make this node's database server a replica, with a new copy of the primary's data",
+		Example: "  haven database copy",
+		Long: `Prepares this node's server, stops it, moves its data aside, and copies the primary's. Nothing is
+deleted. It is refused on the node that has the primary.
+
+The copy goes on if this command or havend ends, and begins again after a reboot. Run the command
+again to see its progress.`,
+		Args: cli.RangeArgs(0, 1, "which group?"), ValidArgsFunction: env.CompleteGroups(false),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := cmd.Context()
+			client := env.Dial()
+			defer client.Close()
+			db, err := localDatabase(ctx, env, client, args)
+			if err != nil {
+				return err
+			}
+			if !db.inForce {
+				return cli.Errorf(api.CodeError, "group %s is not in force, or havend does not run: haven configure apply", db.group.Name)
+			}
+			answer, err := client.Database(ctx, db.group.Name, control.DatabaseProgress)
+			if err == nil && answer.Server.Role != replication.RoleCopying {
+				err = beginCopy(ctx, env, client, db)
+			}
+			if err != nil {
+				return err
+			}
+			return followCopy(ctx, env, client, db.group.Name)
+		},
+	}
+}
+
+// primaryTimeout is how long a copy waits for a primary to copy from, and then for the new replica to follow.
+const primaryTimeout = 30 * time.Second
+
+// beginCopy asks the daemon to start a copy. It waits for a running primary first: without one, this node
+// may have the last copy of the data.
+func beginCopy(ctx context.Context, env *cli.Env, client *control.Client, db localServer) error {
+	waiting, cancel := context.WithTimeout(ctx, primaryTimeout)
+	defer cancel()
+	for {
+		report, err := client.Status(ctx)
+		if err != nil {
+			return err
+		}
+		primary := runningPrimary(report.Status, db.group.Name)
+		if primary == db.agent.Node {
+			return cli.Errorf(api.CodeUnsafe, "%s has the primary, whose data the others copy: run this on another node", primary)
+		}
+		if primary != "" {
+			break
+		}
+		if process.Pause(waiting, copyPollInterval) != nil {
+			return cli.Errorf(api.CodeUnsafe, "group %s has no running primary to copy from: haven status %[1]s", db.group.Name)
+		}
+	}
+	if _, err := prepareServer(ctx, env, db); err != nil {
+		return err
+	}
+	_, err := client.Database(ctx, db.group.Name, control.DatabaseCopy)
+	return err
+}
+
+// runningPrimary returns the node whose server is the primary of a group, or "".
+func runningPrimary(s api.Status, group string) string {
+	for _, g := range s.Groups {
+		leads := func(x api.DatabaseServer) bool {
+			return x.Node == g.Database.Primary && x.Role == replication.RolePrimary
+		}
+		if g.Name == group && g.Database != nil && slices.ContainsFunc(g.Database.Servers, leads) {
+			return g.Database.Primary
+		}
+	}
+	return ""
+}
+
+// isReplicaConnected reports whether the primary of a group sees a node's server as its replica.
+func isReplicaConnected(ctx context.Context, client *control.Client, group, node string) bool {
+	report, _ := client.Status(ctx) // after an error the report is empty, and the caller retries
+	return slices.ContainsFunc(report.Status.Groups, func(g api.GroupStatus) bool {
+		return g.Name == group && g.Database != nil &&
+			slices.ContainsFunc(g.Database.Servers, func(s api.DatabaseServer) bool { return s.Node == node && s.Connected })
+	})
+}
+
+const copyPollInterval = 250 * time.Millisecond
+
+// followCopy prints the progress of a copy, until the server is a replica.
+func followCopy(ctx context.Context, env *cli.Env, client *control.Client, group string) error {
+	var shown string
+	lastActive := time.Now()
+	for process.Pause(ctx, copyPollInterval) == nil {
+		answer, err := client.Database(ctx, group, control.DatabaseProgress)
+		s := answer.Server
+		switch {
+		case err != nil && time.Since(lastActive) < primaryTimeout: // havend may be restarting
+			continue
+		case err != nil:
+			return err
+		case answer.Failure != "":
+			return cli.Errorf(api.CodeError, "the copy has failed: %s", answer.Failure)
+		case s.Role == replication.RoleReplica && s.Trouble == "" && isReplicaConnected(ctx, client, group, s.Node):
+			for _, path := range s.KeptAside {
+				env.Printf("kept aside: %s; remove it when you no longer need it\n", path)
+			}
+			env.Printf("%s is a replica of %s now\n", s.Node, group)
+			return nil
+		case s.Role == replication.RoleCopying, s.Role == replication.RoleRewind, s.Role == replication.RoleStarting,
+			s.Role == replication.RoleReplica && s.Trouble == "": // Redis gets its data only now
+			lastActive = time.Now()
+		case s.Remedy != "" || time.Since(lastActive) > primaryTimeout:
+			return cli.Errorf(api.CodeError, "the data is copied, but the server is no replica yet: %s", cmp.Or(s.Trouble, "see haven status "+group))
+		}
+		if s.Progress != "" && s.Progress != shown {
+			shown = s.Progress
+			env.Printf("%s\n", shown)
+		}
+	}
+	return cli.Errorf(api.CodeError, "interrupted: the copy goes on; haven database copy %s shows it again", group)
+}

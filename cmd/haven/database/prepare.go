@@ -1,0 +1,107 @@
+package database
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/agents/database"
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/control"
+)
+
+func databasePrepareCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "prepare [GROUP]",
+		Short:   "Make this node's database server fit for a failover",
+		Example: "  haven database prepare",
+		Long: `Writes the settings that haven configure verify names, keeps the server from starting at boot,
+and restarts it if a setting needs that. The group may be in force, or only in this node's file so far.
+Run it on the node that has the data. On the others haven database copy includes it.
+
+Exit codes: 0 the server is fit, 1 a person must mend a setting.`,
+		Args: cli.RangeArgs(0, 1, "which group?"), ValidArgsFunction: env.CompleteGroups(false),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			client := env.Dial()
+			defer client.Close()
+			db, err := localDatabase(cmd.Context(), env, client, args)
+			if err != nil {
+				return err
+			}
+			p, err := prepareServer(cmd.Context(), env, db)
+			if err == nil && p.Restart {
+				err = restartServer(cmd.Context(), env, client, db, p.Unit)
+			}
+			if err != nil {
+				return err
+			}
+			if len(p.Left) > 0 {
+				return cli.ExitCode(api.CodeError)
+			}
+			env.Printf("%s is prepared\n", p.Unit)
+			return nil
+		},
+	}
+}
+
+const (
+	prepareTimeout = time.Minute      // for changing a server's settings
+	restartTimeout = 10 * time.Minute // for restarting it
+)
+
+// prepareServer writes the settings, and prints what it has changed and what the operator still has to fix.
+func prepareServer(ctx context.Context, env *cli.Env, db localServer) (database.Prepared, error) {
+	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
+	defer cancel()
+	p, err := db.agent.Fit(ctx, db.cluster, db.group)
+	file := ""
+	for _, s := range p.Written {
+		if s.File != file {
+			file = s.File
+			env.Printf("written to %s:\n", file)
+		}
+		env.Printf("    %s\n", strings.ReplaceAll(strings.TrimSpace(s.Line), "\n", "\n    "))
+	}
+	if err != nil {
+		return p, cli.Errorf(api.CodeError, "%v", err)
+	}
+	if p.Disabled {
+		env.Printf("%s no longer starts at boot: Haven starts it\n", p.Unit)
+	}
+	for _, s := range p.Left {
+		env.Printf("left to you: %s\n", s)
+	}
+	return p, nil
+}
+
+// restartServer restarts the server. If the cluster manages it, the restart goes through the cluster, which
+// would otherwise count it as a failure.
+func restartServer(ctx context.Context, env *cli.Env, client *control.Client, db localServer, unit string) (err error) {
+	env.Printf("restarting %s\n", unit)
+	answer := control.DatabaseAnswer{Unmanaged: true}
+	if db.inForce {
+		answer, err = client.Database(ctx, db.group.Name, control.DatabaseRestart)
+		if err != nil {
+			return err
+		}
+	}
+	switch {
+	case answer.Primary:
+		report, err := client.Status(ctx)
+		if err != nil {
+			return err
+		}
+		restart := api.Order{Verb: api.OrderRestart, Group: db.group.Name}
+		return env.SendOrders(ctx, client, &cli.WaitFlags{Wait: true, Timeout: restartTimeout}, report.Status, restart)
+	case answer.Unmanaged:
+		ctx, cancel := context.WithTimeout(ctx, restartTimeout)
+		defer cancel()
+		if err := db.agent.RestartUnit(ctx, unit); err != nil {
+			return cli.Errorf(api.CodeError, "%v", err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,170 @@
+// Package doctor implements the troubleshooting commands: haven doctor, report and profile.
+package doctor
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/configure"
+	"haven/control"
+	"haven/control/doctor"
+	"haven/control/health"
+	"haven/internal/phrase"
+	"haven/internal/version"
+	"haven/resources"
+)
+
+// Command returns the command "haven doctor".
+func Command(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "doctor",
+		Short: "Check every node for common causes of outages",
+		Long: `Checks for common causes of outages: a firewall, a program that removes addresses, a second
+cluster manager, a service that is enabled at boot. It prints each finding with its consequence
+and a remedy for that machine. It changes nothing.
+
+Every node checks itself. On a witness, or if no daemon runs yet, only this machine is checked.
+
+Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause an outage.`,
+		Example: "  haven doctor",
+		Args:    cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all, alone, err := diagnose(cmd.Context(), env, false)
+			if err != nil {
+				return err
+			}
+			if env.JSON {
+				env.PrintJSON(all)
+			} else {
+				printDiagnoses(env, all, alone)
+			}
+			if level := worstLevel(all); level != health.OK {
+				return cli.ExitCode(int(level))
+			}
+			return nil
+		},
+	}
+}
+
+// diagnose asks the daemon to diagnose all nodes. Without a daemon it diagnoses only this machine.
+func diagnose(ctx context.Context, env *cli.Env, files bool) (all []control.Diagnosis, localOnly bool, err error) {
+	client := env.Dial()
+	defer client.Close()
+	all, err = client.Diagnose(ctx, files)
+	var e *control.Error
+	if !errors.As(err, &e) || e.Code != api.CodeDisconnected {
+		return all, false, err
+	}
+	own, err := env.Host.Diagnose(ctx, files)
+	return []control.Diagnosis{own}, true, err
+}
+
+// localTimeout is the timeout of DiagnoseLocally.
+const localTimeout = 20 * time.Second
+
+// DiagnoseLocally diagnoses this machine without a daemon, using its configuration if there is one.
+func DiagnoseLocally(ctx context.Context, env *cli.Env, files bool) (control.Diagnosis, error) {
+	if os.Geteuid() != 0 {
+		return control.Diagnosis{}, cli.Errorf(api.CodeNoPermission, "no daemon answers, and only root can run the checks without it: run this as root")
+	}
+	ctx, cancel := context.WithTimeout(ctx, localTimeout)
+	defer cancel()
+	m := doctor.Local(resources.Programs{Purpose: "doctor"}, env.Instance.State())
+	m.Unit = env.Instance.OwnUnit()
+	s := configure.Source{File: env.Instance.Config(), CheckAgents: true}
+	r, err := s.Read()
+	if r != nil {
+		m.Cluster = &r.Loaded.Cluster
+		m.Node = r.Node
+		m.Problems = r.Warnings
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		m.AddProblem(err)
+	}
+	return doctor.Diagnose(ctx, m, version.Number(), files), nil
+}
+
+// WarnAboutHost prints the doctor's findings on a machine that is about to become a node. They are only
+// warnings: during a migration, keepalived runs until Haven is ready.
+func WarnAboutHost(ctx context.Context, env *cli.Env) {
+	if env.JSON || !env.Instance.Usual() { // the checks are about port 694 and havend.service
+		return
+	}
+	own, _ := env.Host.Diagnose(ctx, false) // a failed diagnosis has no findings
+	for _, f := range own.Findings {
+		PrintFinding(env, f, "")
+	}
+}
+
+// PrintFinding prints a finding with its consequence and its fix. where is a prefix such as "n1: ", or empty.
+func PrintFinding(env *cli.Env, f control.Finding, where string) {
+	env.Printf("%s: %s%s\n    leads to: %s\n", f.Level, where, f.Cause, f.Symptom)
+	if f.Fix != "" {
+		env.Printf("    do: %s\n", f.Fix)
+	}
+}
+
+func worstLevel(all []control.Diagnosis) health.Level {
+	level := health.OK
+	for _, e := range all {
+		if e.Unknown != "" {
+			level = max(level, health.Warn)
+		}
+		for _, f := range e.Findings {
+			level = max(level, f.Level)
+		}
+	}
+	return level
+}
+
+// printDiagnoses shows each finding once, the worst first, with the nodes that have it.
+func printDiagnoses(env *cli.Env, all []control.Diagnosis, localOnly bool) {
+	var found []control.Finding
+	nodes := map[control.Finding][]string{}
+	var diagnosed []string
+	for _, e := range all {
+		if e.Unknown == "" {
+			diagnosed = append(diagnosed, e.Node)
+		}
+		for _, f := range e.Findings {
+			if nodes[f] == nil {
+				found = append(found, f)
+			}
+			nodes[f] = append(nodes[f], e.Node)
+		}
+	}
+	for _, level := range []health.Level{health.Crit, health.Warn} {
+		for _, f := range found {
+			if f.Level != level {
+				continue
+			}
+			where := strings.Join(nodes[f], ", ")
+			if where != "" {
+				where += ": "
+			}
+			PrintFinding(env, f, where)
+		}
+	}
+	for _, e := range all {
+		if e.Unknown != "" {
+			env.Printf("WARN: %s could not be asked: %s\n    do: run haven doctor on that node\n", e.Node, e.Unknown)
+		}
+	}
+	where := "on " + strings.Join(diagnosed, ", ")
+	if localOnly {
+		where = "on this machine; no daemon answers here, so no other node was asked"
+	}
+	if len(found) == 0 {
+		env.Printf("nothing was found %s\n", where)
+	} else {
+		env.Printf("%s found %s\n", phrase.Count(len(found), "problem"), where)
+	}
+}

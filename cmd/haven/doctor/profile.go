@@ -1,0 +1,64 @@
+package doctor
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/control"
+)
+
+// ProfileCommand returns the command "haven profile".
+func ProfileCommand(env *cli.Env) *cobra.Command {
+	var length time.Duration
+	cmd := &cobra.Command{
+		Use:   "profile KIND [FILE]",
+		Short: "Record what this node's daemon spends its time or memory on",
+		Long: `Writes a profile of the running daemon to FILE, or to havend.KIND in this directory. KIND is one of:
+
+  cpu        where it uses the processor
+  trace      every wake-up, system call and garbage collection
+  heap       what it has allocated, and what of that it still uses
+  goroutine  what each of its goroutines waits for
+
+go tool trace reads a trace, and go tool pprof the others, on any machine.
+A profile has names of functions and figures, and no keys or passwords.`,
+		Example:   "  haven profile cpu --for 1m",
+		Args:      cli.RangeArgs(1, 2, "which kind: "+strings.Join(control.ProfileKinds, ", ")+"?"),
+		ValidArgs: control.ProfileKinds,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			kind := args[0]
+			path := "havend." + args[0]
+			if !slices.Contains(control.ProfileKinds, kind) {
+				return cli.Usagef("there is no profile %q: expected one of %s", kind, strings.Join(control.ProfileKinds, ", "))
+			}
+			if len(args) == 2 {
+				path = args[1]
+			}
+			client := env.Dial()
+			defer client.Close()
+			profile, err := client.Profile(cmd.Context(), kind, length)
+			if err != nil {
+				return err
+			}
+			if err := os.WriteFile(path, profile, 0o600); err != nil {
+				return cli.Errorf(api.CodeError, "the profile could not be written: %v", err)
+			}
+			if env.JSON {
+				env.PrintJSON(struct {
+					File string `json:"file"`
+				}{path})
+			} else {
+				env.Printf("%s written\n", path)
+			}
+			return nil
+		},
+	}
+	cmd.Flags().DurationVar(&length, "for", 30*time.Second, "how long to record cpu or trace")
+	return cmd
+}

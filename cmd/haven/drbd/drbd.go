@@ -1,0 +1,188 @@
+// Package drbd implements haven drbd: status, and the commands that DRBD calls as handlers.
+package drbd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/agents/drbd"
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/drbd/handler"
+	"haven/resources"
+)
+
+// statusTimeout is the timeout of a DRBD status query.
+const statusTimeout = 10 * time.Second
+
+// Command returns the command "haven drbd".
+func Command(env *cli.Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
+		Use:   "drbd",
+		Short: "Show this node's DRBD status; handlers for drbd.conf",
+	}, drbdStatusCommand(env), fencePeerCommand(env), unfencePeerCommand(env))
+}
+
+func kernel(env *cli.Env) *drbd.Kernel {
+	if env.Host.DRBD != nil {
+		return env.Host.DRBD
+	}
+	return &drbd.Kernel{Runner: resources.Programs{Purpose: "drbd"}}
+}
+
+func drbdStatusCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "status [RESOURCE]",
+		Short:   "Show this node's DRBD resources: roles, disks, connections, resynchronisation",
+		Example: "  haven drbd status",
+		Long: `Shows the kernel's state of this node's DRBD resources (DRBD 8.4 or 9), with any problems
+and their remedies. It needs root, but no daemon.
+
+Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
+		Args: cli.RangeArgs(0, 1, "which resource?"), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			ctx, cancel := context.WithTimeout(cmd.Context(), statusTimeout)
+			defer cancel()
+			k := kernel(env)
+			all, err := k.Status(ctx, names...)
+			if err != nil {
+				return cli.Errorf(api.CodeError, "%v", err)
+			}
+			faulty := false
+			if env.JSON {
+				env.PrintJSON(all)
+			}
+			for i := range all {
+				trouble := k.Problems(&all[i])
+				faulty = faulty || len(trouble) > 0
+				if !env.JSON {
+					printDRBD(env, &all[i], trouble)
+				}
+			}
+			if len(all) == 0 && !env.JSON {
+				env.Printf("drbd.conf has no resource for this node\n")
+			}
+			if faulty {
+				return cli.ExitCode(api.CodeError)
+			}
+			return nil
+		},
+	}
+}
+
+func printDRBD(env *cli.Env, s *drbd.Status, trouble []string) {
+	head := s.Resource + ": "
+	switch {
+	case s.Version == "":
+		head += "down: DRBD's kernel module is not loaded"
+	case !s.Configured:
+		head += "down (DRBD " + s.Version + ")"
+	default:
+		head += s.Role + " (DRBD " + s.Version + ")"
+	}
+	env.Printf("%s\n", head)
+	var rows [][]string
+	for _, d := range s.Volumes {
+		disk := d.State
+		if d.Client {
+			disk += " (on purpose)"
+		}
+		rows = append(rows, []string{"  this node", fmt.Sprintf("/dev/drbd%d", d.Minor), disk})
+	}
+	for _, p := range s.Peers {
+		name := p.Name
+		if name == "" {
+			name = "the peer"
+		}
+		for _, v := range p.Volumes {
+			text := []string{v.Disk}
+			if v.Sync != nil {
+				text = append(text, fmt.Sprintf("%s %s", v.Replication, v.Sync))
+			} else if v.Replication != "Established" && v.Replication != "Off" {
+				text = append(text, v.Replication)
+			}
+			rows = append(rows, []string{"  " + name, p.Connection + ", " + p.Role, strings.Join(text, ", ")})
+		}
+	}
+	env.PrintTable(rows...)
+	for _, t := range trouble {
+		env.Printf("  ! %s\n", t)
+	}
+}
+
+func fencePeerCommand(env *cli.Env) *cobra.Command {
+	limit := handler.DefaultTimeout
+	cmd := &cobra.Command{
+		Use:     "fence-peer",
+		Short:   "DRBD's handler fence-peer: may this node go on without its peer?",
+		Example: `  in drbd.conf: handlers { fence-peer "` + executablePath() + ` drbd fence-peer"; }`,
+		Long: `DRBD calls it when a Primary has lost its peer, and before a node becomes Primary without
+it. The cluster answers: it asks the peer's daemon to outdate its copy, or waits until the
+peer is fenced. Where drbd.conf says resource-and-stonith and the group requires fencing,
+a peer that has fallen silent is ordered to be fenced. No file is ever changed; where the
+peer is off, the cluster remembers that this node alone has the newest data.
+
+While a Primary's writes are frozen and its peer is away, the handler waits without a time
+limit. Writes resume after "haven node confirm-fenced PEER".
+
+Exit codes, for DRBD: 3 the peer's copy is inconsistent, 4 the peer is outdated, 5 it is
+down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not go on.`,
+		Args: cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			call, err := handler.CallFromEnvironment()
+			if err != nil {
+				return err
+			}
+			client := env.Dial()
+			defer client.Close()
+			h := handler.Handler{Client: client, Kernel: kernel(env), Log: handlerLogger(env)}
+			return cli.ExitCode(h.FencePeer(cmd.Context(), call, limit).Code)
+		},
+	}
+	cmd.Flags().DurationVar(&limit, "timeout", handler.DefaultTimeout, "how long to wait for an answer; unlimited while a Primary's writes are frozen")
+	return cmd
+}
+
+func unfencePeerCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "unfence-peer",
+		Short:   "DRBD's handler after-resync-target: this node's copy is good again",
+		Example: `  in drbd.conf: handlers { after-resync-target "` + executablePath() + ` drbd unfence-peer"; }`,
+		Long: `DRBD calls it on the node that has been brought up to date. Haven records no ban when
+a copy is outdated, so there is none to remove: the node can take over as soon as its disk
+is UpToDate. Like fence-peer, this handler logs to syslog.`,
+		Args: cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(*cobra.Command, []string) error {
+			call, err := handler.CallFromEnvironment()
+			if err != nil {
+				return err
+			}
+			handler.Handler{Log: handlerLogger(env)}.UnfencePeer(call)
+			return nil
+		},
+	}
+}
+
+// handlerLogger returns a function that logs to standard error, and to syslog because DRBD hides handlers' output.
+func handlerLogger(env *cli.Env) func(text string) {
+	return func(text string) {
+		fmt.Fprintf(env.Err, "haven drbd: %s\n", text)
+		if env.Host.Syslog != nil {
+			env.Host.Syslog(text)
+		}
+	}
+}
+
+// executablePath returns the path of this executable.
+func executablePath() string {
+	path, err := os.Executable()
+	if err != nil {
+		return "haven"
+	}
+	return path
+}

@@ -1,0 +1,289 @@
+package handler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/agents/drbd"
+	"haven/cluster/api"
+	"haven/config"
+	"haven/control"
+	"haven/control/health"
+	"haven/internal/process"
+)
+
+// DefaultTimeout is the usual limit for FencePeer. It is shorter than the timeout of the start that
+// makes DRBD call the handler.
+const DefaultTimeout = 25 * time.Second
+
+const (
+	pollInterval       = 300 * time.Millisecond
+	frozenPollInterval = time.Second      // while writes stay frozen
+	statusTimeout      = 10 * time.Second // of a query to DRBD
+)
+
+// FencePeer decides whether this node may continue without its peer. The answer's Code is the exit
+// code for DRBD. If nothing is known within limit, it is drbd.PeerUnknown; but while a Primary's
+// writes are frozen, FencePeer waits until ctx ends.
+func (h Handler) FencePeer(ctx context.Context, call Call, limit time.Duration) drbd.Answer {
+	conf, _ := h.Kernel.Conf()
+	r, ok := conf.Resource(call.Resource)
+	f := fencePeer{Handler: h, Call: call, stonith: ok && r.Fencing() == "resource-and-stonith"}
+	a := f.run(ctx, limit)
+	h.Log(fmt.Sprintf("%s: fence-peer %s answers %d: %s", call.Resource, call.Peer, a.Code, a.Text))
+	return a
+}
+
+// fencePeer handles one call of DRBD's fence-peer handler.
+type fencePeer struct {
+	Handler
+	Call
+	stonith bool // drbd.conf wants the peer fenced, not just outdated
+	ordered bool // fencing has been ordered
+}
+
+// run polls until there is an answer. Any doubt gives exit code 1: DRBD then keeps writes frozen
+// until it reconnects, or does not promote. DRBD never calls the handler again, so run gives up
+// only if no writes are frozen. If the peer has reconnected meanwhile, DRBD ignores the answer.
+func (f *fencePeer) run(ctx context.Context, limit time.Duration) drbd.Answer {
+	a := f.wait(ctx, limit)
+	frozen := false
+	for a.Code == drbd.PeerUnknown && ctx.Err() == nil && f.writesFrozen(ctx, frozen) {
+		if !frozen {
+			f.Log(fmt.Sprintf("%s: writes stay frozen until the state of %s is known: %s", f.Resource, f.Peer, a.Text))
+		}
+		// A peer that is silent long after it was lost is booting: do not fence it now.
+		frozen = true
+		f.stonith = false
+		if process.Pause(ctx, frozenPollInterval) != nil {
+			break
+		}
+		if _, known, ok := f.poll(ctx); ok {
+			a = known
+		}
+	}
+	return a
+}
+
+// writesFrozen reports whether writes on this node wait for the answer. If DRBD cannot be queried, it
+// returns before.
+func (f *fencePeer) writesFrozen(ctx context.Context, before bool) bool {
+	for range 3 {
+		limited, cancel := context.WithTimeout(ctx, statusTimeout)
+		all, err := f.Kernel.Status(limited, f.Resource)
+		cancel()
+		if err == nil {
+			return all[0].Primary() && all[0].Suspended != ""
+		}
+	}
+	return before
+}
+
+// isSecondary reports whether DRBD asks because this node is to become Primary.
+func (f *fencePeer) isSecondary(ctx context.Context) bool {
+	all, err := f.Kernel.Status(ctx, f.Resource)
+	return err == nil && !all[0].Primary()
+}
+
+// wait polls until there is an answer or the limit has passed.
+func (f *fencePeer) wait(ctx context.Context, limit time.Duration) drbd.Answer {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	last := "the cluster has not been asked"
+	for {
+		text, a, ok := f.poll(ctx)
+		if ok {
+			return a
+		}
+		if text != "" && ctx.Err() == nil {
+			last = text
+		}
+		if process.Pause(ctx, pollInterval) != nil {
+			return drbd.Answer{Code: drbd.PeerUnknown, Text: "not known in time: " + last}
+		}
+	}
+}
+
+// poll asks once. If there is no answer yet, text explains why.
+func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
+	defer cancel()
+	report, err := f.Client.Status(ctx)
+	if err != nil {
+		return "this node's havend: " + err.Error(), a, false
+	}
+	configuration, err := f.Client.Configuration(ctx)
+	if err != nil {
+		return "this node's havend: " + err.Error(), a, false
+	}
+	d := decide(report, &configuration.InForce, f.Call, f.stonith && !f.ordered)
+	switch d.next {
+	case stepAnswer:
+		if d.answer.Code == drbd.PeerDown || d.answer.Code == drbd.PeerFenced {
+			return f.recordNewest(ctx, report.Node, &configuration.InForce, d.answer)
+		}
+		return "", d.answer, true
+	case stepOutdate:
+		g, _, found := drbd.GroupOf(&configuration.InForce, f.Resource)
+		notOwner := found && owner(report, g.Name) != report.Node
+		if notOwner && f.isSecondary(ctx) {
+			return fmt.Sprintf("this node does not own group %s, and the copy on %s may be newer", g.Name, f.Peer), a, false
+		}
+		got, err := f.outdatePeer(ctx)
+		if err != nil {
+			return err.Error(), a, false
+		}
+		switch got.Code {
+		case drbd.PeerInconsistent, drbd.PeerOutdated, drbd.PeerPrimary:
+			return "", drbd.Answer{Code: got.Code, Text: f.Peer + ": " + got.Text}, true
+		case drbd.PeerDown:
+			return f.recordNewest(ctx, report.Node, &configuration.InForce, drbd.Answer{Code: got.Code, Text: f.Peer + ": " + got.Text})
+		}
+		return f.Peer + ": " + got.Text, a, false
+	case stepFence:
+		f.ordered = true
+		f.Log(fmt.Sprintf("%s: %s is silent and drbd.conf says resource-and-stonith: fencing it", f.Resource, f.Peer))
+		result, err := f.Client.Order(ctx, api.Order{Verb: api.OrderFence, Node: f.Peer})
+		var e *control.Error
+		switch {
+		case errors.As(err, &e):
+			return "fence " + f.Peer + ": " + e.Text, a, false
+		case result.Code != api.CodeOK:
+			return "fence " + f.Peer + ": " + result.Text, a, false
+		}
+	}
+	return d.text, a, false
+}
+
+// recordNewest records in the cluster that only this node has the newest data, before the peer misses
+// any write. The peer cannot outdate its own copy, and must not start with it if it returns while
+// this node is off.
+func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cluster, known drbd.Answer) (text string, a drbd.Answer, ok bool) {
+	g, r, found := drbd.GroupOf(in, f.Resource)
+	if !found {
+		return "", known, true
+	}
+	result, err := f.Client.Order(ctx, api.Order{Verb: api.OrderNewest, Group: g.Name, Resource: r.Name, Node: node})
+	switch {
+	case err != nil:
+		return "this node's havend: " + err.Error(), a, false
+	case result.Code == api.CodeOK:
+		if known.Code == drbd.PeerDown {
+			// The log entry outdates the peer's copy. After exit code 5 DRBD promotes only an UpToDate disk,
+			// not a Consistent one, which came up without its peer.
+			known.Code = drbd.PeerOutdated
+		}
+		return "", known, true
+	case result.Code == api.CodeNoQuorum || result.Code == api.CodeNoCoordinator:
+		return result.Text, a, false
+	}
+	return "", drbd.Answer{Code: drbd.PeerUnknown, Text: result.Text}, true
+}
+
+// outdatePeer has the peer outdate its copy. It gives up if the peer falls silent, so that the cluster can
+// answer instead.
+func (f *fencePeer) outdatePeer(ctx context.Context) (control.Outdated, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		tick := time.NewTicker(pollInterval)
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+			case <-ctx.Done():
+				return
+			}
+			report, err := f.Client.Status(ctx)
+			gone := func(n api.NodeStatus) bool { return n.Name == f.Peer && !health.Present(n) }
+			if err == nil && slices.ContainsFunc(report.Nodes, gone) {
+				cancel()
+				return
+			}
+		}
+	}()
+	return f.Client.Outdate(ctx, control.OutdateRequest{Node: f.Peer, Resource: f.Resource})
+}
+
+// step is the handler's next step.
+type step int
+
+const (
+	stepWait    step = iota // the cluster does not know yet
+	stepAnswer              // there is an answer
+	stepOutdate             // the peer is in contact and can outdate its own copy
+	stepFence               // the peer is silent and not being fenced yet
+)
+
+type decision struct {
+	next   step
+	answer drbd.Answer
+	text   string // why the handler waits
+}
+
+// decide derives the next step from the cluster's view of the peer.
+func decide(r control.Report, in *config.Cluster, p Call, mayFence bool) decision {
+	known := func(code int, format string, args ...any) decision {
+		return decision{next: stepAnswer, answer: drbd.Answer{Code: code, Text: fmt.Sprintf(format, args...)}}
+	}
+	wait := func(format string, args ...any) decision {
+		return decision{text: fmt.Sprintf(format, args...)}
+	}
+	i := slices.IndexFunc(r.Nodes, func(n api.NodeStatus) bool { return n.Name == p.Peer })
+	if i < 0 {
+		return known(drbd.PeerUnknown, "%s is not a node of the cluster: \"on %s\" in drbd.conf has to be a node's name", p.Peer, p.Peer)
+	}
+	n := r.Nodes[i]
+	g, _, found := drbd.GroupOf(in, p.Resource)
+	switch {
+	case health.Present(n):
+		// This needs no coordinator: the peer answers for itself.
+		return decision{next: stepOutdate}
+	case !r.Quorum:
+		return wait("there is no coordinator, so the state of %s is unknown; see haven status", p.Peer)
+	case n.Fenced:
+		return known(drbd.PeerFenced, "%s has been fenced, or confirmed to be off, and is not back", p.Peer)
+	case n.State == api.NodeLeft:
+		return known(drbd.PeerDown, "%s has shut down with everything stopped, and starts nothing before it is back in the cluster", p.Peer)
+	case n.Fencing != nil:
+		return wait("%s is to be fenced (%s): %s", p.Peer, n.Fencing.State, n.Fencing.Why+failureSuffix(n.Fencing))
+	case n.State != api.NodeOffline:
+		return wait("%s is %s", p.Peer, n.State)
+	case !found:
+		return known(drbd.PeerUnknown, "%s is silent, and no group of the cluster has the DRBD resource %s: it may be Primary there", p.Peer, p.Resource)
+	case g.Requires == config.RequiresNothing:
+		return known(drbd.PeerDown, "%s is silent, and group %s requires nothing more: it counts as down", p.Peer, g.Name)
+	case g.Requires == config.RequiresQuorum:
+		if owner(r, g.Name) == r.Node {
+			return known(drbd.PeerDown, "%s is silent, and this node has group %s by the majority's decision: %s may run it no longer", p.Peer, g.Name, p.Peer)
+		}
+		return wait("%s is silent, and this node does not own group %s", p.Peer, g.Name)
+	case !mayFence:
+		return wait("%s is silent and has not been fenced; group %s requires fencing. When you have made sure that it is off: haven node confirm-fenced %s",
+			p.Peer, g.Name, p.Peer)
+	case len(in.Devices(p.Peer)) == 0:
+		return wait("%s is silent, and there is no fence device for it. When you have made sure that it is off: haven node confirm-fenced %s", p.Peer, p.Peer)
+	}
+	return decision{next: stepFence, text: fmt.Sprintf("%s is being fenced", p.Peer)}
+}
+
+// failureSuffix returns the reason why fencing failed, as a suffix for a message.
+func failureSuffix(s *api.FencingStatus) string {
+	if s.Reason == "" {
+		return ""
+	}
+	return "; " + s.Reason
+}
+
+// owner is the node that runs a group, or is to run it.
+func owner(r control.Report, group string) string {
+	for _, g := range r.Groups {
+		if g.Name == group {
+			return g.Owner
+		}
+	}
+	return ""
+}

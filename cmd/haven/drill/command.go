@@ -1,0 +1,145 @@
+package drill
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/control"
+)
+
+type drillFlags struct {
+	Options
+	cli.ConfirmFlags
+	dryRun bool
+}
+
+// Command returns the command "haven drill".
+func Command(env *cli.Env) *cobra.Command {
+	d := &drillFlags{}
+	cmd := d.AddTo(&cobra.Command{
+		Use:   "drill GROUP",
+		Short: "Fail a group over on purpose, measure the outage, and fail back",
+		Long: `Fails a group over on purpose, and probes it every 100 ms to measure the outage:
+
+  --how move       stop it cleanly and start it on another node (the default)
+  --how service    stop its last monitored service outside the cluster's control; run this on the owner
+  --how power      fence and reboot its owner; run this on another node
+
+The probes come from this node. To measure from outside, use
+--command 'ssh CLIENT ...'. --how service needs --at with a port, or --command.
+
+The failback is stored in the cluster first, so it happens even if this command is killed.
+The group returns after --stay, or later as soon as its node is back. A stopped service is started
+again too, also if its monitor does not notice.
+
+The drill is refused (107) unless the status is OK, another node can run the group, no operator's
+order affects it, and the service answers now. --dry-run only prints the plan.
+Exit code 1: the outage was longer than the configuration allows.`,
+		Example:           "  haven drill web --at 10.0.0.100:80\n  haven drill db --how power --command 'mysqladmin -h 10.0.0.101 ping'",
+		Args:              cli.RangeArgs(1, 1, "which group?"),
+		ValidArgsFunction: env.CompleteGroup,
+		RunE: func(cmd *cobra.Command, words []string) error {
+			client := env.Dial()
+			defer client.Close()
+			return runDrill(cmd.Context(), env, client, d, words[0])
+		},
+	})
+	cmd.Flags().StringVar(&d.How, "how", ByMove, "the kind of failure: move, service or power")
+	cmd.Flags().StringVar(&d.Address, "at", "", "where clients connect, ADDRESS[:PORT]; the group's address unless given")
+	cmd.Flags().StringVar(&d.Command, "command", "", "probe with this shell command instead; it must exit with 0 within a second")
+	cmd.Flags().DurationVar(&d.Stay, "stay", 30*time.Second, "time until the failback")
+	cmd.Flags().DurationVar(&d.Timeout, "timeout", 10*time.Minute, "time limit for the whole drill; then exit code 124")
+	cmd.Flags().BoolVarP(&d.dryRun, "dry-run", "n", false, "only show what would happen")
+	return cmd
+}
+
+func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *drillFlags, word string) error {
+	if err := f.Check(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+	defer cancel()
+	report, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	g, resource, err := cli.FindGroup(report.Status, word)
+	if err != nil {
+		return err
+	}
+	if resource != "" {
+		return cli.Usagef("a drill is about a whole group: haven drill %s", g.Name)
+	}
+	d, err := Prepare(ctx, client, report, g, f.Options)
+	if err != nil {
+		return err
+	}
+	printPlan(env, d, f.dryRun)
+	if f.dryRun {
+		return nil
+	}
+	if f.How != ByMove {
+		text := "This is a real failure: clients of " + g.Name + " will notice."
+		if f.How == ByPower {
+			text = fmt.Sprintf("This is a real failure: %s will be powered off, and it runs %s.",
+				g.Owner, strings.Join(cli.GroupsOn(report.Status, g.Owner), ", "))
+		}
+		if err := env.Confirm(ctx, &f.ConfirmFlags, g.Name, text); err != nil {
+			return err
+		}
+	}
+	result, err := d.Run(ctx, func(s Stage) { printStage(env, s) })
+	if err != nil {
+		return err
+	}
+	printOutages(env, d, result)
+	if result.ExceedsLimit() {
+		return cli.ExitCode(api.CodeError)
+	}
+	return nil
+}
+
+func printPlan(env *cli.Env, d *Drill, dryRun bool) {
+	p := d.InitialResult()
+	if env.JSON {
+		if dryRun {
+			env.PrintJSON(p)
+		}
+		return
+	}
+	_, limit := d.Limit()
+	env.Printf("%s\npromised: %s\nmeasured: %s, from %s\n", d.Plan(), limit, p.Target, p.From)
+	if p.Note != "" {
+		env.Printf("note: %s\n", p.Note)
+	}
+	if dryRun {
+		env.Printf("nothing has been done: --dry-run\n")
+	}
+}
+
+func printStage(env *cli.Env, s Stage) {
+	if !env.JSON {
+		env.Printf("  +%-6s %s\n", fmt.Sprintf("%.1fs", s.After.Seconds()), s.Text)
+	}
+}
+
+func printOutages(env *cli.Env, d *Drill, r Result) {
+	if env.JSON {
+		env.PrintJSON(r)
+		return
+	}
+	env.Printf("there: %s\n", r.Failover)
+	if r.Failback != nil {
+		env.Printf("back:  %s\n", *r.Failback)
+	}
+	if r.ExceedsLimit() {
+		_, limit := d.Limit()
+		fmt.Fprintf(env.Err, "haven: %s was away for longer than promised: %s\n", r.Group, limit)
+	}
+}

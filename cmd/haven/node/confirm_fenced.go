@@ -1,0 +1,145 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/config"
+	"haven/control"
+	"haven/control/health"
+	"haven/internal/phrase"
+)
+
+func confirmFencedCommand(env *cli.Env) *cobra.Command {
+	var w cli.WaitFlags
+	var f cli.ConfirmFlags
+	return f.AddTo(w.AddTo(&cobra.Command{
+		Use: "confirm-fenced NODE…", Short: "Confirm that nodes are powered off", Aliases: []string{"clearstate"},
+		Long: `Use this if a node cannot be fenced. First verify, in person or on its management board,
+that it is powered off, or has been reset since it was last heard. The cluster trusts you,
+and starts the node's groups elsewhere.
+
+If a majority is lost for good, name every voter that is off or has come back with an empty
+disk: haven status lists them. The cluster then goes on with what the survivors know.`,
+		Example: nodeExamples[api.OrderConfirm], Args: cli.RangeArgs(1, 1000, "which node?"), ValidArgsFunction: env.CompleteNodes,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return confirmFenced(cmd.Context(), env, &w, &f, names)
+		},
+	}))
+}
+
+func confirmFenced(ctx context.Context, env *cli.Env, w *cli.WaitFlags, f *cli.ConfirmFlags, names []string) error {
+	client := env.Dial()
+	defer client.Close()
+	report, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if report.OnWitness() { // do not prompt for an order that would be refused
+		return cli.Errorf(api.CodeNoPermission, "a witness gives no orders, and cannot go on without the nodes: run this on a node that is left")
+	}
+	orders, err := nodeOrders(report, api.OrderConfirm, names)
+	if err != nil {
+		return err
+	}
+	text, err := explainConfirmation(report, names)
+	if err != nil {
+		return err
+	}
+	if len(report.Lost) > 0 {
+		configuration, err := client.Configuration(ctx)
+		if err != nil {
+			return err
+		}
+		text += "\n\n" + lostMajorityWarning(report, &configuration.InForce)
+	}
+	if err := env.Confirm(ctx, f, strings.Join(names, " "), text); err != nil {
+		return err
+	}
+	// While the majority is lost, print only the result of the confirmation that completes the list.
+	for len(report.Lost) > 0 && len(orders) > 1 {
+		r, err := client.Order(ctx, orders[0])
+		if err != nil {
+			return err
+		}
+		if len(r.Missing) == 0 {
+			env.PrintOrderResult(orders[0], r)
+			if r.Code != api.CodeOK {
+				return cli.ExitCode(r.Code)
+			}
+			report.Lost = nil
+		}
+		orders = orders[1:]
+	}
+	return env.SendOrders(ctx, client, w, report.Status, orders...)
+}
+
+// explainConfirmation explains what the operator is about to confirm. It fails for a node that is in contact.
+func explainConfirmation(r control.Report, names []string) (string, error) {
+	text := ""
+	for _, n := range r.Nodes {
+		heard := !r.Quorum && r.Index > 0 && n.State == api.NodePending
+		switch {
+		case !slices.Contains(names, n.Name):
+		case heard && slices.Contains(r.Lost, n.Name):
+			text += fmt.Sprintf("node %s is up with an empty store: for it, you confirm that its old store is gone.\n", n.Name)
+		case heard || health.Present(n):
+			return "", cli.Errorf(api.CodeUnsafe, "node %s is not off: it is in contact (%s); haven node fence %s switches it off", n.Name, n.State, n.Name)
+		default:
+			text += fmt.Sprintf("node %s %s.\n%s", n.Name, describeLastContact(n), describeGroupsOn(r, n))
+		}
+	}
+	text += databaseWarnings(r.Status, names)
+	if len(names) > 1 {
+		return text + fmt.Sprintf(`You are about to confirm that %s are powered off, or have been reset since then.
+The cluster will trust this and start their groups elsewhere at once.
+If one of them still runs, two nodes then use the same addresses and write to the same storage:
+the data will be destroyed without warning. Not hearing from them is no proof.`, phrase.And(names)), nil
+	}
+	return text + fmt.Sprintf(`You are about to confirm that %s is powered off, or has been reset since then.
+The cluster will trust this and start that node's groups elsewhere at once.
+If %[1]s still runs, two nodes then use the same addresses and write to the same storage:
+the data will be destroyed without warning. Not hearing from %[1]s is no proof.`, names[0]), nil
+}
+
+// databaseWarnings returns warnings about the databases whose newest writes are on the named nodes.
+func databaseWarnings(s api.Status, names []string) (text string) {
+	for _, d := range health.Databases(s) {
+		survives := func(x health.Server) bool { return x.InSync && !slices.Contains(names, x.Node) }
+		switch {
+		case !slices.Contains(names, d.Primary):
+		case !slices.ContainsFunc(d.Servers, survives):
+			text += fmt.Sprintf("Database %s stays down all the same: no other node is known to have its newest writes (haven database %[1]s).\n", d.Group)
+		case d.Replication == config.Asynchronous:
+			text += fmt.Sprintf("Database %s loses the writes that its replica has not received.\n", d.Group)
+		}
+	}
+	return text
+}
+
+// lostMajorityWarning explains what may be lost by continuing without the majority.
+func lostMajorityWarning(r control.Report, inForce *config.Cluster) string {
+	text := fmt.Sprintf(`The majority is gone. Once you have confirmed %s, the cluster goes on with what is known here.
+Orders and configurations that the others stored without this node are lost: the newest
+configuration here is %s, and haven history ends with what else it knows.
+`, phrase.And(r.Lost), r.Digest)
+	var copied []string
+	for _, g := range inForce.Groups {
+		if slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Replicated }) {
+			copied = append(copied, g.Name)
+		}
+	}
+	if len(copied) > 0 {
+		text += fmt.Sprintf(`The data of %s may be newer on a lost node. Unless such a group has kept running, it waits
+until you accept the copy that is left: haven resource move GROUP NODE --force
+`, phrase.And(copied))
+	}
+	return text + `A lost machine that returns gives way as soon as it hears a survivor. Lost machines that hear
+only each other start the groups a second time, and may fence the survivors.`
+}

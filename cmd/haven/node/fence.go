@@ -1,0 +1,153 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/config"
+	"haven/control"
+	"haven/control/health"
+	"haven/internal/phrase"
+)
+
+// explainFunc describes the consequences of an order for a node, or returns an error if it must be refused.
+type explainFunc func(context.Context, *control.Client, control.Report, api.NodeStatus) (string, error)
+
+// irreversibleOrderCommand returns the command for a node order that cannot be undone. It explains the
+// consequences and has the operator type the node's name.
+func irreversibleOrderCommand(env *cli.Env, verb api.Verb, use, short, long string, explain explainFunc, aliases ...string) *cobra.Command {
+	var w cli.WaitFlags
+	var f cli.ConfirmFlags
+	return f.AddTo(w.AddTo(&cobra.Command{
+		Use: use, Short: short, Long: long, Example: nodeExamples[verb], Aliases: aliases,
+		Args:              cli.RangeArgs(1, 1, "which node?"),
+		ValidArgsFunction: env.CompleteNode,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			client := env.Dial()
+			defer client.Close()
+			report, err := client.Status(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if err := cli.CheckNode(report.Status, names[0]); err != nil {
+				return err
+			}
+			var node api.NodeStatus
+			for _, n := range report.Nodes {
+				if n.Name == names[0] {
+					node = n
+				}
+			}
+			text, err := explain(cmd.Context(), client, report, node)
+			if err != nil {
+				return err
+			}
+			o := api.Order{Verb: verb, Node: node.Name}
+			if err := env.Confirm(cmd.Context(), &f, node.Name, cli.OutageWarning(report.Status, o)+text); err != nil {
+				return err
+			}
+			return env.SendOrders(cmd.Context(), client, &w, report.Status, o)
+		},
+	}))
+}
+
+func fenceCommand(env *cli.Env) *cobra.Command {
+	return irreversibleOrderCommand(env, api.OrderFence, "fence NODE", "Power a node off with its fence devices",
+		`Powers the node off at once and without warning, and verifies that it is off. A device with
+action "reboot" then powers it on again. The node's groups fail over.
+With --wait the command returns when the node is off.`,
+		func(ctx context.Context, client *control.Client, r control.Report, n api.NodeStatus) (string, error) {
+			configuration, err := client.Configuration(ctx)
+			if err != nil {
+				return "", err
+			}
+			devices := configuration.InForce.Devices(n.Name)
+			if len(devices) == 0 {
+				return "", cli.Errorf(api.CodeUnsatisfied,
+					"there is no fence device for %s: no [fencing.NAME] has it among its targets; switch it off yourself, then: haven node confirm-fenced %s",
+					n.Name, n.Name)
+			}
+			text := fmt.Sprintf("node %s is %s%s.\n", n.Name, n.State, localNodeSuffix(r, n)) + describeGroupsOn(r, n)
+			if n.Voter && health.Present(n) && r.FailureTolerance == 0 {
+				text += "Without it the cluster loses quorum: haven what-if " + n.Name + " down shows which groups stop.\n"
+			}
+			return text + fmt.Sprintf("Fencing switches it off at once and without warning, %s.\nIts groups fail over to other nodes that can run them.",
+				describeDevices(devices)), nil
+		})
+}
+
+// describeDevices lists a node's fence devices, level by level.
+func describeDevices(devices []config.FenceDevice) string {
+	var levels []string
+	last := 0
+	for _, d := range devices {
+		name := fmt.Sprintf("%s (%s, %s)", d.Name, d.Agent, d.Action)
+		if d.Level == last {
+			levels[len(levels)-1] += " and " + name
+			continue
+		}
+		levels = append(levels, "by "+name)
+		last = d.Level
+	}
+	return strings.Join(levels, ", or if that fails ")
+}
+
+func localNodeSuffix(r control.Report, n api.NodeStatus) string {
+	if n.Name == r.Node {
+		return ", and the node you are on"
+	}
+	return ""
+}
+
+// describeGroupsOn returns a sentence about a node's groups, or "".
+func describeGroupsOn(r control.Report, n api.NodeStatus) string {
+	names := cli.GroupsOn(r.Status, n.Name)
+	if len(names) == 0 {
+		return ""
+	}
+	if health.Present(n) {
+		return fmt.Sprintf("It runs %s.\n", strings.Join(names, ", "))
+	}
+	return fmt.Sprintf("It was last known to run %s.\n", strings.Join(names, ", "))
+}
+
+func forgetCommand(env *cli.Env) *cobra.Command {
+	return irreversibleOrderCommand(env, api.OrderForget, "forget NODE", "Give up a lost node: it loses its vote and its stored state",
+		`Use this if a node's disk or machine is lost. The node counts as off and loses its vote, and
+its stored state no longer counts. If it returns, it joins as a new node. To remove it for good,
+delete it from the file and run haven configure apply. A new machine replaces it with haven join.`,
+		func(_ context.Context, _ *control.Client, r control.Report, n api.NodeStatus) (string, error) {
+			if health.Present(n) {
+				return "", cli.Errorf(api.CodeUnsafe,
+					"node %s is in contact (%s): it is not lost; to take it out: systemctl stop havend there first", n.Name, n.State)
+			}
+			return fmt.Sprintf(`node %s %s.
+%sYou are about to confirm that %s is off, and will never come back as it was.
+It loses its vote: fewer nodes then decide. Orders that only it has stored are lost.
+Its groups start elsewhere at once. If %s still runs, two nodes then use the
+same addresses and write to the same storage: the data will be destroyed.
+If it is only off for a while, use this instead: haven node confirm-fenced %s`,
+				n.Name, describeLastContact(n), describeGroupsOn(r, n), n.Name, n.Name, n.Name), nil
+		}, "delete")
+}
+
+// describeLastContact completes the sentence "node NAME ..." for a node that is not in contact.
+func describeLastContact(n api.NodeStatus) string {
+	switch {
+	case n.Forgotten:
+		return "was declared lost"
+	case n.Fenced:
+		return "has been fenced: it is known to be off"
+	case n.State == api.NodeLeft:
+		return "has shut down (said goodbye): it runs nothing"
+	case n.Silent > 0:
+		return "was last heard " + phrase.Duration(time.Duration(n.Silent)*time.Millisecond) + " ago"
+	}
+	return "is " + string(n.State)
+}

@@ -1,0 +1,38 @@
+package node
+
+import (
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+)
+
+func nodeMaintenanceCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
+	var w cli.WaitFlags
+	var all bool
+	cmd := w.AddTo(&cobra.Command{
+		Use: use, Short: short, Example: nodeExamples[verb], Long: short + ".\n" + cli.MaintenanceText,
+		ValidArgsFunction: env.CompleteNodes,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			if all && len(names) > 0 {
+				return cli.Usagef("%s: --all means the whole cluster: leave out %s", cmd.CommandPath(), names[0])
+			}
+			client := env.Dial()
+			defer client.Close()
+			report, err := client.Status(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if all {
+				return env.SendOrders(cmd.Context(), client, &w, report.Status, api.Order{Verb: verb})
+			}
+			orders, err := nodeOrders(report, verb, names)
+			if err != nil {
+				return err
+			}
+			return env.SendOrders(cmd.Context(), client, &w, report.Status, orders...)
+		},
+	})
+	cmd.Flags().BoolVar(&all, "all", false, "the whole cluster")
+	return cmd
+}

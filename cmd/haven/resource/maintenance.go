@@ -1,0 +1,50 @@
+package resource
+
+import (
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+)
+
+func groupMaintenanceCommand(env *cli.Env) *cobra.Command {
+	var w cli.WaitFlags
+	return w.AddTo(&cobra.Command{
+		Use:   "maintenance GROUP [on|off]",
+		Short: "Do not start, stop or monitor a group, until off",
+		Long: "Puts a group in maintenance (on, the default), or takes it out again.\n" + cli.MaintenanceText + `
+
+  haven resource maintenance web
+  haven resource maintenance web off --wait`,
+		Args: cli.RangeArgs(1, 2, "which group, and on or off?"),
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 1 {
+				return cli.Completions([]string{"on", "off"}, nil, word)
+			}
+			return env.CompleteGroup(cmd, args, word)
+		},
+		RunE: func(cmd *cobra.Command, words []string) error {
+			verb := api.OrderMaintenance
+			if len(words) == 2 {
+				switch words[1] {
+				case "on", "true", "yes":
+				case "off", "false", "no":
+					verb = api.OrderReady
+				default:
+					return cli.Usagef("%s: %q is neither on nor off (%s)", cmd.CommandPath(), words[1], cmd.UseLine())
+				}
+			}
+			client := env.Dial()
+			defer client.Close()
+			report, err := client.Status(cmd.Context())
+			if err != nil {
+				return err
+			}
+			g, err := findWholeGroup(report.Status, api.OrderMaintenance, words[0])
+			if err != nil {
+				return err
+			}
+			return env.SendOrders(cmd.Context(), client, &w, report.Status, api.Order{Verb: verb, Group: g.Name})
+		},
+	})
+}

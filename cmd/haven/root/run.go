@@ -1,0 +1,103 @@
+package root
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/status"
+	"haven/control"
+	"haven/internal/instance"
+)
+
+// Run executes a command line, without the program's name, and returns the exit code.
+func Run(ctx context.Context, env *cli.Env, args []string) int {
+	root := Command(env)
+	root.SetArgs(args)
+	root.SetIn(env.In)
+	root.SetOut(env.Out)
+	root.SetErr(env.Err)
+
+	err := root.ExecuteContext(ctx)
+	if err == nil {
+		err = env.HelpError
+	}
+	return reportError(env, err, status.IsPluginCall(args))
+}
+
+// reportError prints an error and returns its exit code. With asPlugin it follows the conventions of status -s.
+func reportError(env *cli.Env, err error, asPlugin bool) int {
+	if err == nil {
+		return int(api.CodeOK)
+	}
+	var code cli.ExitCode
+	if errors.As(err, &code) {
+		return int(code)
+	}
+	var e *control.Error
+	if !errors.As(err, &e) {
+		e = &control.Error{Code: api.CodeUsage, Text: err.Error()} // cobra's own complaints are about usage
+	}
+	if !env.Instance.Usual() { // the client knows only havend.service
+		e.Text = strings.ReplaceAll(e.Text, control.LogCommand, env.LogCommand())
+	}
+	if e.Code == api.CodeDisconnected {
+		e.Text = cmp.Or(explainNoDaemon(env), e.Text)
+	}
+	if reason := env.RemovalMessage(); e.Code == api.CodeDisconnected && reason != "" {
+		e.Text = "havend has ended: " + reason
+	}
+
+	if asPlugin {
+		return status.ReportPluginError(env, e)
+	}
+	if env.JSON {
+		env.PrintJSON(e)
+	} else {
+		fmt.Fprintf(env.Err, "haven: %s\n", e.Text)
+	}
+	return int(e.Code)
+}
+
+// isUnconfigured reports whether the selected instance has neither a configuration nor a store.
+func isUnconfigured(env *cli.Env) bool {
+	for _, path := range []string{env.Instance.Config(), filepath.Join(cli.HeartbeatDirectory, "ha.cf")} {
+		_, err := os.Stat(path)
+		mayExist := errors.Is(err, os.ErrPermission) && path == env.Instance.Config()
+		if err == nil || mayExist {
+			return false
+		}
+	}
+	return !env.Instance.HasStore()
+}
+
+// explainNoDaemon explains why no daemon answers. It returns "" if the client's own advice for havend.service fits.
+func explainNoDaemon(env *cli.Env) string {
+	if env.Socket != env.Instance.Socket() {
+		return ""
+	}
+	none := isUnconfigured(env)
+	if others := instance.Named(); none && len(others) > 0 {
+		var names []string
+		for _, i := range others {
+			names = append(names, i.Name)
+		}
+		return fmt.Sprintf("this machine is a witness of other clusters: choose one with --instance %s", strings.Join(names, ", --instance "))
+	}
+	switch {
+	case none:
+		return fmt.Sprintf("havend does not answer, and there is no %s: create a cluster with haven init, or join one with haven join ADDRESS",
+			env.Instance.Config())
+	case env.Instance.Usual():
+		return ""
+	case env.Instance.Name != "":
+		return fmt.Sprintf("havend does not answer at %s: systemctl status havend@%s; %s", env.Socket, env.Instance.Name, env.LogCommand())
+	}
+	return fmt.Sprintf("havend does not answer at %s: %s starts it; %s", env.Socket, env.CommandLine("run"), env.LogCommand())
+}

@@ -1,0 +1,234 @@
+package setup
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/doctor"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/control"
+	"haven/internal/instance"
+	"haven/internal/version"
+	"haven/membership/invitation"
+)
+
+// The range of ports for witnesses that cannot use the cluster's port, which may need root or be taken by
+// another cluster.
+const (
+	firstWitnessPort = 6940
+	witnessPorts     = 100
+)
+
+// chooseInstanceAndPorts chooses the instance and the ports of a machine that joins. port is the value of --port.
+func (inst *installer) chooseInstanceAndPorts(g *invitation.Guest, port uint16) error {
+	if !g.Witness && (inst.env.Instance.Name != "" || os.Geteuid() != 0) {
+		if inst.env.Instance.Name != "" {
+			return cli.Usagef("an instance of havend@.service has no privileges, so it can only be a witness: add --witness")
+		}
+		return cli.Errorf(api.CodeNoPermission, "only root can make this machine a node: run this as root, or add --witness")
+	}
+	if inst.env.Instance.Usual() && os.Geteuid() != 0 {
+		own, err := instance.OfUser()
+		if err != nil {
+			return cli.Usagef("%v: choose a directory with --dir", err)
+		}
+		inst.env.SelectInstance(own)
+	}
+	inst.listen = g.Listen
+	switch {
+	case port != 0:
+		g.Ports = []int{int(port)}
+	case g.Listen.Port != 0:
+		g.Ports = []int{int(g.Listen.Port)}
+	case g.Witness && !inst.env.Instance.Usual():
+		taken := otherInstancePorts(inst.env)
+		for p := firstWitnessPort; p < firstWitnessPort+witnessPorts; p++ {
+			if !slices.Contains(taken, p) {
+				g.Ports = append(g.Ports, p)
+			}
+		}
+	}
+	return nil
+}
+
+// otherInstancePorts returns the ports in the files of the other instances. Their daemons may be stopped just now.
+func otherInstancePorts(env *cli.Env) (ports []int) {
+	for _, other := range instance.Named() {
+		if file, err := haventoml.Load(other.Config()); err == nil && other != env.Instance {
+			for _, n := range file.Cluster.Nodes {
+				ports = append(ports, n.Port)
+			}
+		}
+	}
+	return ports
+}
+
+// JoinCommand returns the command "haven join".
+func JoinCommand(env *cli.Env) *cobra.Command {
+	g := invitation.Guest{Version: version.Number()}
+	var port uint16
+	cmd := &cobra.Command{
+		Use: "join ADDRESS", Short: "Join the cluster of the node at ADDRESS",
+		Long: `Makes this machine a node. It reads the token printed by haven init or haven invite from standard
+input. Before either side writes anything, both check that they reach each other over UDP
+on every link. On failure nothing is left behind, and the token stays valid. If it is cut off, run it again.
+
+A machine with the name of a dead node replaces that node, also at another address. The old
+machine is then no longer part of the cluster. That is refused while it is heard, and while it
+may still run a group.
+
+If this machine is what it would make it, it succeeds without a change, and needs no token.`,
+		Example: "  haven join 10.0.0.11\n  haven join --witness 10.0.0.11 < token",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 {
+				return cli.Usagef("haven join %s asks for the token: as an argument others would see it in the list of processes", args[0])
+			}
+			return cli.RangeArgs(1, 1, "the address of which node?")(cmd, args)
+		},
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			installer := &installer{env: env}
+			if err := installer.chooseInstanceAndPorts(&g, port); err != nil {
+				return err
+			}
+			return installer.join(cmd.Context(), &g, args[0])
+		},
+	}
+	cmd.Flags().StringArrayVar(&g.Addresses, "address", nil,
+		"this machine's address on a link of the cluster, once for each link (default: those in the networks of the other node)")
+	cmd.Flags().BoolVar(&g.Witness, "witness", false, "it only votes, and runs nothing; this needs no root, and works behind NAT")
+	cmd.Flags().Uint16Var(&port, "port", 0, "the port at which the others reach this machine (default: the cluster's; "+
+		"for a witness without root, with --dir or with --instance, the first free one from 6940)")
+	cmd.Flags().Var(&g.Listen, "listen", "the daemon's ADDRESS:PORT behind a published port; --address and --port are then those outside")
+	return cmd
+}
+
+// join reads a token from standard input, and joins the cluster of the node at address.
+func (inst *installer) join(ctx context.Context, g *invitation.Guest, address string) error {
+	existing, err := inst.findMember(ctx)
+	if err != nil {
+		return err
+	}
+	if existing != nil {
+		return printMember(inst.env, existing, existing.differsFromJoin(ctx, g, address))
+	}
+
+	g.Name, err = os.Hostname()
+	if err != nil {
+		return cli.Errorf(api.CodeError, "%v", err)
+	}
+	g.Progress = func(format string, a ...any) {
+		if !inst.env.JSON {
+			inst.env.Printf(format+"\n", a...)
+		}
+	}
+	doctor.WarnAboutHost(ctx, inst.env)
+	if inst.env.Interactive {
+		fmt.Fprint(inst.env.Err, "token: ")
+	}
+	token, err := bufio.NewReader(inst.env.In).ReadString('\n')
+	if strings.TrimSpace(token) == "" {
+		if err != nil && !errors.Is(err, io.EOF) {
+			return cli.Errorf(api.CodeError, "the token cannot be read: %v", err)
+		}
+		return cli.Usagef("no token was given: haven invite makes one on a node")
+	}
+	granted, err := g.Ask(ctx, address, token)
+	if err != nil {
+		return cli.Errorf(api.CodeError, "%v\nnothing has been changed", err)
+	}
+	defer granted.Close()
+	writeKey := func() error { return granted.Keys.Write(inst.env.Instance.Key()) }
+	joined := func() error {
+		if err := granted.Wait(); err != nil && !hasJoined(ctx, inst.env, granted.File) { // the final message may have been lost
+			return err
+		}
+		return nil
+	}
+	if err := inst.becomeNode(ctx, granted.File, writeKey, joined); err != nil {
+		return err
+	}
+
+	// The node has joined either way, but a status right after this command should not show it as pending.
+	awaitReport(ctx, inst.env, isOnline)
+	printJoined(inst.env, JoinResult{Cluster: granted.Cluster, Node: g.Name, Changed: true, Replaced: granted.Replaces}, granted.File)
+	inst.printBootHint()
+	return nil
+}
+
+// JoinResult is what init and join print as JSON.
+type JoinResult struct {
+	Cluster  string `json:"cluster"`
+	Node     string `json:"node"`
+	Changed  bool   `json:"changed"`
+	Replaced bool   `json:"replaced,omitempty"`
+}
+
+func printJoined(env *cli.Env, r JoinResult, file string) {
+	if env.JSON {
+		env.PrintJSON(r)
+		return
+	}
+	env.Printf("%s is a node of %s: %s\n", r.Node, r.Cluster, env.CommandLine("status"))
+	if r.Replaced {
+		env.Printf("It has replaced the old %s. Keep that machine off: it stops its groups only when it hears another node.\n"+
+			"If %[1]s has a fence device, check that it switches this machine.\n", r.Node)
+	}
+	in, err := haventoml.Parse(env.Instance.Config(), []byte(file))
+	if err != nil {
+		return
+	}
+	hasWitness := slices.ContainsFunc(in.Cluster.Nodes, func(n config.Node) bool { return n.Witness })
+	if len(in.Cluster.Voters()) == 2 && !hasWitness {
+		env.Printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\n" +
+			"small, solves that: run haven invite --witness here, and on a third machine haven join --witness ADDRESS\n")
+	}
+}
+
+// joinTimeout is how long a join may still succeed after the inviting daemon has gone: that daemon
+// restarts, or another node takes over from it.
+const joinTimeout = 15 * time.Second
+
+// awaitReport returns when the status fulfils a condition, when the daemon does not answer, or after joinTimeout.
+func awaitReport(ctx context.Context, env *cli.Env, done func(control.Report) bool) {
+	client := env.Dial()
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	for r, err := range client.Watch(ctx) {
+		if err != nil || done(r) {
+			return
+		}
+	}
+}
+
+// hasJoined reports whether the local daemon joins within joinTimeout, with file in force. It checks
+// once even if ctx is done, because the other nodes then already count on this one.
+func hasJoined(ctx context.Context, env *cli.Env, file string) bool {
+	given, err := haventoml.Parse(env.Instance.Config(), []byte(file))
+	if err != nil {
+		return false
+	}
+	joined := func(r control.Report) bool {
+		inCluster := r.Quorum && !r.Alone && r.Waiting == ""
+		hasConfig := r.Digest == given.Digest || given.Cluster.IsWitness(r.Node)
+		return inCluster && hasConfig && r.Pending == ""
+	}
+	client := env.Dial()
+	defer client.Close()
+	awaitReport(ctx, env, joined)
+	r, err := client.Status(context.WithoutCancel(ctx))
+	return err == nil && joined(r)
+}

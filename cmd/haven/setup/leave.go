@@ -1,0 +1,141 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/control"
+)
+
+// LeaveCommand returns the command "haven leave".
+func LeaveCommand(env *cli.Env) *cobra.Command {
+	var f cli.ConfirmFlags
+	w := cli.WaitFlags{Wait: true}
+	cmd := f.AddTo(&cobra.Command{
+		Use: "leave", Short: "Take this machine out of its cluster for good",
+		Long: `Moves this node's groups away, removes the node from the cluster's configuration, stops its
+daemon and removes its key and its copy of the cluster's log. Its haven.toml is kept as
+haven.toml.left. On a node that has been removed already it only cleans up. For a while only:
+haven node standby. A witness cannot remove itself: take it out of [nodes] on a node first.
+One that has no contact with its cluster only cleans up.`,
+		Example: "  haven leave",
+		Args:    cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, &f, &w) },
+	})
+	cmd.Flags().DurationVar(&w.Timeout, "timeout", time.Minute, "how long the groups may take to move; then exit code 124, and the node stays")
+	return cmd
+}
+
+func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFlags) error {
+	client := env.Dial()
+	defer client.Close()
+	report, err := client.Status(ctx)
+	if env.RemovalMessage() != "" {
+		return cleanUp(ctx, env, "its cluster", "this machine")
+	}
+	if err != nil {
+		return err
+	}
+	if report.OnWitness() {
+		return leaveAsWitness(ctx, env, f, &report.Status)
+	}
+	text := fmt.Sprintf("%s leaves the cluster %s for good.", report.Node, report.Cluster)
+	if len(report.Nodes) == 1 {
+		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is deleted.", report.Node, report.Cluster)
+	}
+	standby := api.Order{Verb: api.OrderStandby, Node: report.Node}
+	if err := env.Confirm(ctx, f, "yes", cli.OutageWarning(report.Status, standby)+text); err != nil {
+		return err
+	}
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // finish even if the terminal goes away
+	if len(report.Nodes) > 1 {
+		if err := checkCanLeave(env, &report.Status); err != nil {
+			return err
+		}
+		if err := env.SendOrders(ctx, client, w, report.Status, standby); err != nil {
+			return err
+		}
+		ctx = context.WithoutCancel(ctx) // once the node is removed, the cleanup must run
+		r, err := client.Leave(ctx)
+		switch {
+		case env.RemovalMessage() != "": // the daemon may have ended before its answer
+		case err != nil:
+			return cli.Errorf(api.CodeAgain, "%v\nthe cluster may still need the vote of %s: keep havend running, and repeat haven leave", err, report.Node)
+		case r.Code != api.CodeOK:
+			return cli.Errorf(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)
+		}
+	}
+	return cleanUp(ctx, env, report.Cluster, report.Node)
+}
+
+// cleanUp stops the daemon of a node that is out of its cluster, and removes its files.
+func cleanUp(ctx context.Context, env *cli.Env, name, node string) error {
+	if err := disableDaemon(ctx, env); err != nil {
+		return cli.Errorf(api.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, env.Instance.Key())
+	}
+	renameErr := os.Rename(env.Instance.Config(), env.Instance.Config()+".left")
+	if errors.Is(renameErr, os.ErrNotExist) {
+		renameErr = nil
+	}
+	if err := errors.Join(renameErr, removeNodeFiles(env)); err != nil {
+		return cli.Errorf(api.CodeError, "the cluster goes on without this node, but the local cleanup failed: %v", err)
+	}
+	printLeft(env, name, node)
+	return nil
+}
+
+// leaveAsWitness only cleans up, and only if the witness has no cluster: its nodes may be gone for good,
+// or may have taken it out while it was away. To a cluster that still counts on it, that is a lost disk.
+func leaveAsWitness(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, s *api.Status) error {
+	if s.Quorum {
+		return cli.Errorf(api.CodeNoPermission, "a witness cannot change the configuration: on a node, take %s out of [nodes] and run haven configure apply; "+
+			"then haven leave cleans up here", s.Node)
+	}
+	text := fmt.Sprintf("%s has no contact with the cluster %s, and cannot tell it. This deletes the witness's key and log.\n"+
+		"A node that is left may need them to get a majority: look at haven status there first.", s.Node, s.Cluster)
+	if err := env.Confirm(ctx, f, "yes", text); err != nil {
+		return err
+	}
+	return cleanUp(ctx, env, s.Cluster, s.Node)
+}
+
+// checkCanLeave checks that the node can leave, before any group is moved. The other nodes repeat these checks.
+func checkCanLeave(env *cli.Env, s *api.Status) error {
+	text, err := config.ReadLimited(env.Instance.Config())
+	var file *haventoml.Loaded
+	if err == nil {
+		file, err = haventoml.Parse(env.Instance.Config(), text)
+	}
+	if err == nil {
+		_, err = haventoml.RemoveNode(string(text), s.Node)
+	}
+	if err != nil {
+		return cli.Errorf(api.CodeBadConfig,
+			"%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v", env.Instance.Config(), s.Node, err)
+	}
+	return control.CheckLeave(s, file.Cluster.Voters(), s.Node)
+}
+
+// LeaveResult is what leave prints as JSON.
+type LeaveResult struct {
+	Left string `json:"left"`
+}
+
+func printLeft(env *cli.Env, name, node string) {
+	if env.JSON {
+		env.PrintJSON(LeaveResult{name})
+		return
+	}
+	env.Printf("%s has left %s; its configuration is kept as %s.left\n", node, name, env.Instance.Config())
+}

@@ -1,0 +1,139 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/control/health"
+	"haven/internal/phrase"
+)
+
+// CheckCommand returns the command "haven check".
+func CheckCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "check [NAME]",
+		Short: "Show the results of the checks",
+		Long: `Shows the checks that groups need, on every node that may run such a group: the state,
+the time of the last change, and the last message. With NAME it also shows which groups
+need the check, and where they run. The check of a resource is called GROUP/RESOURCE,
+and is shown for the node where it runs.
+
+Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
+		Example: "  haven check\n  haven check haproxy",
+		Args:    cli.RangeArgs(0, 1, "which check?"), ValidArgsFunction: completeCheck(env),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			client := env.Dial()
+			defer client.Close()
+			report, err := client.Status(cmd.Context())
+			if err != nil {
+				return err
+			}
+			checks := report.AllChecks()
+			if len(names) == 1 {
+				checks = slices.DeleteFunc(slices.Clone(checks), func(x api.CheckStatus) bool { return x.Name != names[0] })
+				if len(checks) == 0 {
+					return unknownCheckError(report.Status, names[0])
+				}
+			}
+			switch {
+			case env.JSON:
+				env.PrintJSON(append([]api.CheckStatus{}, checks...))
+			case len(checks) == 0:
+				env.Printf("there is no check: no resource has one, and no group needs one\n")
+			default:
+				if len(names) == 1 {
+					printNeeds(env, report.Status, names[0])
+				}
+				printChecks(env, report.Status, checks)
+			}
+			if slices.ContainsFunc(checks, func(x api.CheckStatus) bool { return x.State == api.CheckFailed }) {
+				return cli.ExitCode(api.CodeError)
+			}
+			return nil
+		},
+	}
+}
+
+// printNeeds prints the groups that need a check, and where they run.
+func printNeeds(env *cli.Env, s api.Status, check string) {
+	for _, g := range s.Groups {
+		for _, n := range g.Needs {
+			if n.Check != check {
+				continue
+			}
+			how := ""
+			if n.Weight > 0 {
+				how = fmt.Sprintf(" with weight %d", n.Weight)
+			}
+			env.Printf("group %s needs it%s, and is %s%s\n", g.Name, how, g.State, phrase.On(g.Owner))
+		}
+	}
+}
+
+func printChecks(env *cli.Env, s api.Status, checks []api.CheckStatus) {
+	rows := [][]string{{"CHECK", "NODE", "STATE", "SINCE", "MESSAGE"}}
+	for _, x := range checks {
+		state := string(x.State)
+		since := "-"
+		words := x.Reason
+		switch x.State {
+		case api.CheckFailed:
+			state = "FAILED"
+		case api.CheckUnknown:
+			if words == "" && strings.Contains(x.Name, "/") {
+				words = "the resource does not run, or is in maintenance"
+			} else if words == "" {
+				words = explainUnknownCheck(s, x.Node)
+			}
+		}
+		if x.Since > 0 {
+			since = env.FormatTime(x.Since)
+		}
+		rows = append(rows, []string{x.Name, x.Node, state, since, words})
+	}
+	env.PrintTable(rows...)
+}
+
+// explainUnknownCheck explains why a node's check has no result.
+func explainUnknownCheck(s api.Status, node string) string {
+	for _, n := range s.Nodes {
+		if n.Name == node && !health.Present(n) {
+			return node + " is " + string(n.State)
+		}
+	}
+	return "no result yet"
+}
+
+// checkNames are the names of the checks, each once.
+func checkNames(s api.Status) []string {
+	var names []string
+	for _, x := range s.AllChecks() {
+		if !slices.Contains(names, x.Name) {
+			names = append(names, x.Name)
+		}
+	}
+	return names
+}
+
+func unknownCheckError(s api.Status, name string) error {
+	names := checkNames(s)
+	if len(names) == 0 {
+		return cli.Errorf(api.CodeNoSuch, "there is no check %s: no resource has one, and no group needs one", name)
+	}
+	return cli.Errorf(api.CodeNoSuch, "there is no check %s: choose from %s", name, strings.Join(names, ", "))
+}
+
+// completeCheck offers a check as the only argument.
+func completeCheck(env *cli.Env) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, cli.NoFiles
+		}
+		return cli.Completions(checkNames(env.CompletionStatus(cmd).Status), nil, word)
+	}
+}
