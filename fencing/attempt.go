@@ -21,7 +21,7 @@ type attempt struct {
 	down []config.FenceDevice
 }
 
-// levels are the devices by level, lowest first; within one in the order given.
+// levels groups the devices by level, lowest first. Within a level they keep their order.
 func levels(devices []config.FenceDevice) [][]config.FenceDevice {
 	devices = slices.Clone(devices)
 	slices.SortStableFunc(devices, func(a, b config.FenceDevice) int { return a.Level - b.Level })
@@ -46,6 +46,12 @@ func native(d config.FenceDevice, target string) (reason string, ok bool) {
 		return "is decided by the cluster", true
 	}
 	return "", false
+}
+
+// hasAgent reports whether a device is operated by a fence agent.
+func hasAgent(d config.FenceDevice) bool {
+	_, builtin := native(d, "")
+	return !builtin
 }
 
 // off turns the target off and names the devices that did it, or the failure
@@ -101,7 +107,8 @@ func names(devices []config.FenceDevice) string {
 
 // device switches the target off at one device and verifies that.
 func (a *attempt) device(ctx context.Context, d config.FenceDevice) error {
-	defer a.f.claim(d.Name)()
+	release := a.f.claim(d.Name)
+	defer release()
 	if err := a.try(ctx, d, "off"); err != nil {
 		return err
 	}
@@ -127,7 +134,7 @@ func (a *attempt) try(ctx context.Context, d config.FenceDevice, action string) 
 		case err == nil && exit == exitOK:
 			return nil
 		case err == nil:
-			last = fmt.Errorf("%s failed with exit code %d%s", action, exit, because(reason))
+			last = exitError(action, exit, reason)
 		default:
 			last = fmt.Errorf("%s: %w", action, err)
 		}
@@ -155,9 +162,10 @@ func (a *attempt) verify(ctx context.Context, d config.FenceDevice) error {
 			failed = 0
 			last = errors.New("it says that the target is still on")
 		case err == nil:
-			failed, last = failed+1, fmt.Errorf("status failed with exit code %d%s", exit, because(reason))
+			failed++
+			last = exitError("status", exit, reason)
 		case ctx.Err() == nil || last == nil: // otherwise the previous error is more useful
-			failed = failed + 1
+			failed++
 			last = fmt.Errorf("status: %w", err)
 		}
 		if err := process.Pause(ctx, a.f.o.Pause); err != nil {
@@ -178,19 +186,20 @@ func (a *attempt) on(ctx context.Context) error {
 		if d.Action == "off" {
 			continue
 		}
-		func() {
-			defer a.f.claim(d.Name)()
-			if err := a.try(ctx, d, "on"); err != nil {
-				errs = append(errs, fmt.Errorf("%s (%s): %w", d.Name, d.Agent, err))
-			}
-		}()
+		release := a.f.claim(d.Name)
+		err := a.try(ctx, d, "on")
+		release()
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s (%s): %w", d.Name, d.Agent, err))
+		}
 	}
 	return errors.Join(errs...)
 }
 
-func because(reason string) string {
-	if reason == "" {
-		return ""
+// exitError describes an action that has failed. output is the agent's, and may be empty.
+func exitError(action string, exit int, output string) error {
+	if output == "" {
+		return fmt.Errorf("%s failed with exit code %d", action, exit)
 	}
-	return ": " + reason
+	return fmt.Errorf("%s failed with exit code %d: %s", action, exit, output)
 }

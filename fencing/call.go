@@ -46,7 +46,8 @@ func newRequest(d config.FenceDevice, m *Metadata, action, target string) (reque
 			if err != nil {
 				return r, fmt.Errorf("parameter %s: %w", name, err)
 			}
-			name, value = base, secret
+			name = base
+			value = secret
 			r.secrets = append(r.secrets, secret)
 		} else if secretName(name) {
 			r.secrets = append(r.secrets, value)
@@ -107,7 +108,7 @@ func (r request) hide(text string) string {
 	return text
 }
 
-// timeout of one call of a device's agent.
+// timeout returns the time limit for one call of a device's agent.
 func timeout(d config.FenceDevice) time.Duration {
 	if d.Timeout > 0 {
 		return d.Timeout

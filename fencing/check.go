@@ -28,10 +28,7 @@ func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locat
 	var mu sync.Mutex
 	var asked sync.WaitGroup
 	for _, d := range c.Fencing {
-		if _, is := native(d, ""); is {
-			continue
-		}
-		if asking[d.Agent] {
+		if !hasAgent(d) || asking[d.Agent] {
 			continue
 		}
 		asking[d.Agent] = true
@@ -43,8 +40,9 @@ func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locat
 		})
 	}
 	asked.Wait()
+
 	for _, d := range c.Fencing {
-		if _, is := native(d, ""); is {
+		if !hasAgent(d) {
 			continue
 		}
 		k := &checker{device: d, at: at}
@@ -60,7 +58,7 @@ func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locat
 	return mistakes, warnings
 }
 
-// checker is the check of one device.
+// checker collects the problems of one device.
 type checker struct {
 	device             config.FenceDevice
 	at                 config.Locate
@@ -68,7 +66,7 @@ type checker struct {
 	mistakes, warnings config.Problems
 }
 
-// problem is about a key of the device: params.NAME, agent, …; or "" for all of it.
+// problem returns a problem at a key of the device, such as params.NAME or agent; with "", at the device itself.
 func (k *checker) problem(key, what, fix string) config.Problem {
 	path := []string{"fencing", k.device.Name}
 	if key != "" {
@@ -163,7 +161,9 @@ func (k *checker) params() {
 // required reports the required parameters that are not given.
 func (k *checker) required(given map[string]bool) {
 	for _, p := range k.metadata.Params {
-		if !p.Required || p.Deprecated || p.Default != "" || slices.Contains([]string{"action", "plug", "port", "nodename"}, p.Name) {
+		mandatory := p.Required && !p.Deprecated && p.Default == ""
+		setByHaven := slices.Contains([]string{"action", "plug", "port", "nodename"}, p.Name)
+		if !mandatory || setByHaven {
 			continue
 		}
 		names := []string{p.Name, p.Obsoletes, p.Name + "_script", p.Obsoletes + "_script"}

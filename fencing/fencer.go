@@ -55,9 +55,9 @@ type Fencer struct {
 
 // targetQueue serialises the fencing attempts for one target.
 type targetQueue struct {
-	turn    chan struct{} // holds a token while no attempt runs
-	waiting int           // attempts waiting for their turn
-	restore context.CancelFunc
+	turn    chan struct{}      // holds a token while no attempt runs
+	waiting int                // attempts waiting for their turn
+	restore context.CancelFunc // nil unless the target is being switched on again
 }
 
 // New makes a Fencer. It does nothing before Configure or Fence.
@@ -129,9 +129,14 @@ func (f *Fencer) fence(e protocol.Fence) {
 	f.o.Log.Log(context.Background(), level, "fencing ended", "target", e.Target, "why",
 		e.Why, "off", off, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
 	f.o.Deliver(protocol.FenceResult{ID: e.ID, Off: off, Reason: reason})
-	if !off {
-		return
+	if off {
+		f.restorePower(s, l)
 	}
+}
+
+// restorePower switches a fenced target on again, unless another attempt wants it off.
+func (f *Fencer) restorePower(s *attempt, l *targetQueue) {
+	e := s.fence
 	ctx, cancel := context.WithCancel(f.base)
 	defer cancel()
 	f.mu.Lock()

@@ -32,7 +32,7 @@ func (f *Fencer) Configure(c config.Cluster) {
 	}
 	wanted := map[string]config.FenceDevice{}
 	for _, d := range c.Fencing {
-		if _, is := native(d, ""); !is && !f.onlyTarget(d) {
+		if hasAgent(d) && !f.onlyTarget(d) {
 			d.Line = 0
 			wanted[d.Name] = d
 		}
@@ -81,7 +81,7 @@ func (f *Fencer) watch(ctx context.Context, m *monitor) {
 }
 
 // check tests a device, with up to Retries retries. It returns false if
-// fencing needs the device, ctx has ended, or a shortage keeps its agent from starting.
+// fencing needs the device, ctx has ended, or its agent cannot start for lack of system resources.
 func (f *Fencer) check(ctx context.Context, m *monitor) (protocol.FenceHealth, bool) {
 	d := m.device
 	health := protocol.FenceHealth{Device: d.Name}
@@ -128,7 +128,8 @@ func (f *Fencer) check(ctx context.Context, m *monitor) (protocol.FenceHealth, b
 // monitorDevice calls the agent's monitor action. If there is none, it calls status for
 // the first target other than this node.
 func (f *Fencer) monitorDevice(ctx context.Context, d config.FenceDevice) error {
-	action, target := "monitor", ""
+	action := "monitor"
+	target := ""
 	if m, err := f.programs.Metadata(ctx, d.Agent); err == nil {
 		action = m.monitorAction()
 	}
@@ -146,5 +147,5 @@ func (f *Fencer) monitorDevice(ctx context.Context, d config.FenceDevice) error 
 	case exit == exitOK || exit == exitOff:
 		return nil
 	}
-	return fmt.Errorf("%s failed with exit code %d%s", action, exit, because(reason))
+	return exitError(action, exit, reason)
 }

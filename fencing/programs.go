@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -42,10 +43,10 @@ var ErrNotFound = errors.New("there is no fence agent")
 // configuration from running other programs.
 const prefix = "fence_"
 
+var agentNamePattern = regexp.MustCompile(`^` + prefix + `[a-zA-Z0-9_.+-]+$`)
+
 func validName(name string) error {
-	if !strings.HasPrefix(name, prefix) || len(name) == len(prefix) || strings.ContainsFunc(name, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_.+-", r))
-	}) {
+	if !agentNamePattern.MatchString(name) {
 		return fmt.Errorf("%q is not the name of a fence agent: manual, watchdog, or a program called %s…", name, prefix)
 	}
 	return nil
@@ -114,8 +115,10 @@ func (p *Programs) Metadata(ctx context.Context, name string) (*Metadata, error)
 	// option.
 	m, err := p.describe(ctx, process.Command{Path: path, Stdin: "action=metadata\n", SeparateStdout: true})
 	if err != nil && ctx.Err() == nil {
-		if again, err2 := p.describe(ctx, process.Command{Path: path, Args: []string{"-o", "metadata"}, SeparateStdout: true}); err2 == nil {
-			m, err = again, nil
+		withOption := process.Command{Path: path, Args: []string{"-o", "metadata"}, SeparateStdout: true}
+		if fallback, fallbackErr := p.describe(ctx, withOption); fallbackErr == nil {
+			m = fallback
+			err = nil
 		}
 	}
 	if err != nil {

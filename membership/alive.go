@@ -41,7 +41,8 @@ func (t *transport) challenge(f *frame, datagram []byte, link int, source netip.
 	default:
 		t.waiting.add(waitingFrame{f.instance, link, source, t.now(), slices.Clone(datagram)})
 	}
-	if question, ok := p.links[link].reprobe(t.now()); ok {
+	question, due := p.links[link].reprobe(t.now())
+	if due {
 		t.sendProbe(kindProbe, link, question, p)
 	}
 }
@@ -51,12 +52,13 @@ func (t *transport) challengeThroughRelays(f *frame, datagram []byte, source net
 	if f.kind == kindResponse {
 		return
 	}
-	t.waiting.add(waitingFrame{f.instance, -1, netip.AddrPortFrom(source, 0), t.now(), slices.Clone(datagram)})
+	t.waiting.add(waitingFrame{f.instance, relayedLink, netip.AddrPortFrom(source, 0), t.now(), slices.Clone(datagram)})
 	t.sendThroughRelays(kindChallenge, p.links[0].newestProbe(t.now()).append(nil), p)
 }
 
 func (t *transport) sendThroughRelays(kind frameKind, body []byte, p *peer) {
-	t.relay(t.sealer.seal(append(t.sealer.begin(nil, kind), body...), p.name), p)
+	unsealed := append(t.sealer.begin(nil, kind), body...)
+	t.relay(t.sealer.seal(unsealed, p.name), p)
 }
 
 // responds reports whether the frame answers a challenge that this daemon sent recently.
@@ -69,7 +71,7 @@ func (t *transport) responds(f *frame, p *peer) bool {
 // alive.
 func (t *transport) releaseWaiting(id instance) {
 	for _, w := range t.waiting.take(id, t.now()) {
-		if w.link < 0 {
+		if w.link == relayedLink {
 			t.receiveForwarded(w.datagram, nil, w.source.Addr())
 		} else {
 			t.receive(w.link, w.datagram, w.source)
@@ -79,7 +81,7 @@ func (t *transport) releaseWaiting(id instance) {
 
 type waitingFrame struct {
 	instance instance
-	link     int // -1: it was relayed
+	link     int // or relayedLink
 	source   netip.AddrPort
 	at       int64
 	datagram []byte
@@ -111,11 +113,12 @@ func (w *waiting) take(id instance, now int64) (taken []waitingFrame) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.frames = slices.DeleteFunc(w.frames, func(f waitingFrame) bool {
-		old := now-f.at > int64(proofLifetime)
-		if f.instance == id && !old {
-			taken = append(taken, f)
-		} else if !old {
+		expired := now-f.at > int64(proofLifetime)
+		if !expired && f.instance != id {
 			return false
+		}
+		if !expired {
+			taken = append(taken, f)
 		}
 		w.size -= len(f.datagram)
 		return true

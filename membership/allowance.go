@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// What a witness may send. Its messages share the inbox and the daemon's loop with those of the nodes. If it
-// could crowd those out, the nodes would lose each other, and it could give both a majority.
+// The rate limit of a witness. Its messages share the inbox and the daemon's loop with those of the nodes.
+// If it could crowd those out, the nodes would lose contact, and it could give each of them a majority.
 const (
 	witnessMessageCost = time.Millisecond        // 1,000 messages a second
 	witnessByteCost    = time.Second / (8 << 20) // or 8 MiB
 	witnessBurst       = time.Second
 )
 
-// allowance limits the messages of a sender without the node key.
+// allowance is a leaky bucket for the messages of a sender without the node key.
 type allowance struct {
 	mu   sync.Mutex
-	paid int64 // when its messages so far are paid for, in nanoseconds since the transport's epoch
+	paid int64 // when the bucket is empty again, in nanoseconds since the transport's epoch
 }
 
 // admits reports whether a message of size bytes may pass now, and then charges for it.

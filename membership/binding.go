@@ -48,12 +48,17 @@ func (t *transport) bindLinks() (errs [maxLinks]error) {
 		before[i] = t.sockets[i].Load()
 	}
 	for i, at := range r.locals {
-		if j := slices.IndexFunc(before[:], func(s *socket) bool { return s != nil && s.at == at }); j >= 0 {
+		j := slices.IndexFunc(before[:], func(s *socket) bool { return s != nil && s.at == at })
+		if j >= 0 {
 			after[i] = before[j]
-		} else if after[i], errs[i] = t.bind(i, at); errs[i] != nil && before[i] != nil && !r.uses(before[i].at) {
+			continue
+		}
+		after[i], errs[i] = t.bind(i, at)
+		if errs[i] != nil && before[i] != nil && !r.uses(before[i].at) {
 			after[i] = before[i]
 		}
 	}
+
 	for i, s := range after {
 		t.sockets[i].Store(s)
 		if s != nil {
@@ -89,8 +94,8 @@ func (t *transport) retryBinding(errs [maxLinks]error) {
 	for i, at := range t.roster.Load().locals {
 		if errs[i] != nil && t.unbound[i] != at {
 			t.unbound[i] = at
-			t.asyncLog.log(slog.LevelError, fmt.Sprintf("link %d cannot be opened at %s: %s; trying again every second", i, at, bindAdvice(errs[i], at)),
-				slog.Int("link", i))
+			text := fmt.Sprintf("link %d cannot be opened at %s: %s; trying again every second", i, at, bindAdvice(errs[i], at))
+			t.asyncLog.log(slog.LevelError, text, slog.Int("link", i))
 		}
 	}
 	if err := errors.Join(errs[:]...); err != nil && !t.retrying {

@@ -17,11 +17,13 @@ func (t *transport) watchCarrier() {
 		return // this is only an optimisation
 	}
 	regained := make(chan struct{}, 1)
-	defer v.Subscribe(func(c network.Change) {
+	unsubscribe := v.Subscribe(func(c network.Change) {
 		if c.Kind == network.Anything || c.Kind == network.InterfaceChanged && t.hasLinkOn(v, c.Index) {
 			signal(regained)
 		}
-	})()
+	})
+	defer unsubscribe()
+
 	for {
 		select {
 		case <-t.ctx.Done():
@@ -35,9 +37,17 @@ func (t *transport) watchCarrier() {
 // hasLinkOn reports whether an interface has a carrier, and the local address of a link.
 func (t *transport) hasLinkOn(v *network.View, index int) bool {
 	i := v.Interface(index)
-	return i != nil && i.Running() && slices.ContainsFunc(t.roster.Load().order, func(p *peer) bool {
-		return slices.ContainsFunc(p.links, func(l *peerLink) bool { return slices.Contains(v.InterfacesWith(l.local), i) })
-	})
+	if i == nil || !i.Running() {
+		return false
+	}
+	for _, p := range t.roster.Load().order {
+		for _, l := range p.links {
+			if slices.Contains(v.InterfacesWith(l.local), i) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // A switch does not forward at once on a port that has just come up. So a
@@ -107,7 +117,11 @@ func (t *transport) silentFor(silence int64) map[*peerLink]*peer {
 	links := map[*peerLink]*peer{}
 	for _, p := range t.roster.Load().order {
 		for _, l := range p.links {
-			if t.sockets[l.index].Load() != nil && (l.back.Swap(false) || t.now()-l.heard.Load() > silence) {
+			if t.sockets[l.index].Load() == nil {
+				continue
+			}
+			recovered := l.back.Swap(false)
+			if recovered || t.now()-l.heard.Load() > silence {
 				links[l] = p
 			}
 		}

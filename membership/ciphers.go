@@ -8,12 +8,12 @@ import (
 	"haven/config/key"
 )
 
-// ciphers are what one cluster key gives for the frames and messages from one daemon to one node.
+// ciphers are derived from one cluster key, for the frames and messages from one daemon to one node.
 type ciphers struct {
 	// common comes from the witness key. It makes tags, and encrypts what goes to or comes from a witness.
 	common cipher.AEAD
-	// private comes from the node key; nil without one. It makes proofs, and encrypts what two holders of
-	// that key tell each other. It depends on the receiver, so a relay cannot pass a frame to another node.
+	// private comes from the node key; nil without one. It makes proofs, and encrypts messages between two
+	// holders of that key. It depends on the receiver, so a relay cannot pass a frame to another node.
 	private cipher.AEAD
 }
 

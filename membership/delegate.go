@@ -15,8 +15,8 @@ import (
 // one causes a warning in the log.
 const ProtocolVersion = 1
 
-// member is memberlist's view of another configured node. It only says when to
-// join again: the core decides by its own beats.
+// member is memberlist's view of another configured node. It only triggers a
+// rejoin: the core detects failures with its own heartbeats.
 type member struct {
 	Name    string
 	Alive   bool
@@ -68,6 +68,7 @@ func (d *delegate) MergeRemoteState(_ []byte, _ bool) {}
 func (d *delegate) NotifyJoin(n *memberlist.Node)     { d.note(n, true) }
 func (d *delegate) NotifyUpdate(n *memberlist.Node)   { d.note(n, true) }
 func (d *delegate) NotifyLeave(n *memberlist.Node)    { d.note(n, false) }
+
 func (d *delegate) alive(name string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -25,11 +25,11 @@ const (
 	DownRefused  DownReason = "refused"     // the machine is up, but the port is closed
 	DownUDP      DownReason = "udp"         // TCP connects, but no datagram arrives
 	DownNoHost   DownReason = "unreachable" // nothing has the address, or no route leads there
-	DownNAT      DownReason = "nat"         // the peer is behind NAT, and does not call
+	DownNAT      DownReason = "nat"         // the peer is behind NAT, and has not made contact
 	DownSilence  DownReason = "silence"     // the port does not answer
 )
 
-// An observation stays valid long enough to be repeated.
+// An observation stays valid until the next one of its kind can be expected.
 const (
 	rejectionLifetime  = 5 * time.Second
 	dialResultLifetime = 10 * time.Second
@@ -45,7 +45,7 @@ func (o observation) current(now int64, d time.Duration) bool {
 	return o.reason != "" && time.Duration(now-o.at) < d
 }
 
-// noteRejected notes that packets from a peer's address were rejected.
+// noteRejected records that a packet from a peer's address was rejected.
 func (t *transport) noteRejected(source netip.Addr, why DownReason) {
 	t.counts.keptOut.Add(1)
 	for _, p := range t.roster.Load().order {

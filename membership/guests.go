@@ -52,7 +52,8 @@ func (t *transport) listen(s *socket) {
 	if s.listener != nil {
 		return
 	}
-	config := net.ListenConfig{Control: clampMSS(safePacket)} // sets SO_REUSEADDR too: connections of a killed daemon may linger
+	// This sets SO_REUSEADDR too: connections of a killed daemon may linger.
+	config := net.ListenConfig{Control: clampMSS(safePacket)}
 	listener, err := config.Listen(t.ctx, "tcp", s.at.String())
 	if err == nil {
 		s.listener = listener
@@ -72,7 +73,9 @@ func (t *transport) accept(listener net.Listener) {
 			}
 			continue
 		}
-		if g := t.guests.Load(); t.guestConns.Add(1) <= maxGuests && g != nil {
+		g := t.guests.Load()
+		open := t.guestConns.Add(1)
+		if g != nil && open <= maxGuests {
 			go t.serveGuest(conn, *g) // it may outlive the transport by a moment
 		} else {
 			t.guestConns.Add(-1)
@@ -85,16 +88,20 @@ func (t *transport) accept(listener net.Listener) {
 const clientHello = 22
 
 // serveGuest passes a connection to the guest handler if it speaks TLS. Others, such as
-// those of knock, must not look like attempts to join.
+// those of diagnoseLinks, must not look like attempts to join.
 func (t *transport) serveGuest(conn net.Conn, g Guests) {
 	defer t.guestConns.Add(-1)
 	defer conn.Close()
-	defer context.AfterFunc(t.ctx, func() { conn.Close() })()
+	stop := context.AfterFunc(t.ctx, func() { conn.Close() })
+	defer stop()
+
 	conn.SetDeadline(time.Now().Add(guestTimeout))
 	first := make([]byte, 1)
-	if _, err := io.ReadFull(conn, first); err == nil && first[0] == clientHello {
-		g.HandleConn(guestConn{conn, io.LimitReader(io.MultiReader(bytes.NewReader(first), conn), maxFromGuest)})
+	if _, err := io.ReadFull(conn, first); err != nil || first[0] != clientHello {
+		return
 	}
+	input := io.MultiReader(bytes.NewReader(first), conn)
+	g.HandleConn(guestConn{conn, io.LimitReader(input, maxFromGuest)})
 }
 
 type guestConn struct {

@@ -50,7 +50,11 @@ func interfaceWith(address string) string {
 // one that is random or taken from another interface (addr_assign_type in sysfs-class-net).
 func stableMAC(dir string) string {
 	const permanent, configured = "0", "3"
-	if kind := readAttribute(filepath.Join(dir, "addr_assign_type")); dir == "" || kind != permanent && kind != configured {
+	if dir == "" {
+		return ""
+	}
+	kind := readAttribute(filepath.Join(dir, "addr_assign_type"))
+	if kind != permanent && kind != configured {
 		return ""
 	}
 	return readAttribute(filepath.Join(dir, "address"))

@@ -47,14 +47,14 @@ type peerLink struct {
 	nat       *translation // nil: the peer is not behind NAT
 	anySource bool         // one end is behind NAT, so the source of a packet says nothing
 	// former is the peer's previous address, until the peer is heard from remote. Packets go to
-	// both: the peer learns of its new address only from them.
+	// both: the peer learns of its new address only from these packets.
 	former  atomic.Pointer[netip.AddrPort]
 	first   uint64       // number of the first probe; random, so that no recorded answer matches
 	created int64        // nanoseconds since the transport's epoch
 	heard   atomic.Int64 // nanoseconds since the transport's epoch; 0: never
-	carried atomic.Int64 // like heard, for messages alone
+	carried atomic.Int64 // like lastHeard, but only for messages
 	up      atomic.Bool  // written by the monitor only
-	back    atomic.Bool  // heard again after a silence; cleared by silentFor
+	back    atomic.Bool  // heard again after a silence; cleared by silentLinks
 	packet  atomic.Int64 // how large a packet with messages may be; 0: not known
 
 	mu         sync.Mutex
@@ -72,23 +72,26 @@ type peerLink struct {
 	dialed     observation
 }
 
-// noteReceived records a received frame. down: the link is marked down, so the
-// monitor should be woken. back: it was quiet for longer than silence.
+// noteReceived records a received frame. It reports whether the link is marked down, so that the
+// monitor should be woken, and whether it had been quiet for longer than silence.
 func (l *peerLink) noteReceived(now, silence int64) (down, back bool) {
-	back = now-l.heard.Swap(now) > silence
+	previous := l.heard.Swap(now)
+	back = now-previous > silence
 	if back {
 		l.back.Store(true)
 	}
 	return !l.up.Load(), back
 }
 
-// skipsRound reports whether the link needs no probe in this round: its last probes were answered, and
-// it has carried a message since the given time.
+// skipsRound counts a round, and reports whether the link needs no probe in it: its last probes were
+// answered, and it has carried a message since the given time.
 func (l *peerLink) skipsRound(since int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.skipped++
-	if l.skipped >= busyRounds || l.waiting || !l.answers || l.carried.Load() <= max(since, 0) {
+	healthy := l.answers && !l.waiting
+	busy := l.carried.Load() > max(since, 0)
+	if l.skipped >= busyRounds || !healthy || !busy {
 		l.skipped = 0
 	}
 	return l.skipped > 0
@@ -171,10 +174,19 @@ func (l *peerLink) status(peer string, epoch time.Time) LinkStatus {
 	heard := l.heard.Load()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	target := l.target()
 	s := LinkStatus{
-		Peer: peer, Link: l.index, Local: l.local.String(), Remote: l.target().Addr().String(), Port: int(l.target().Port()),
-		Up: l.up.Load(), RTT: l.rtt, Sent: l.sent, Lost: l.lost,
-		PathMTU: l.mtuSearch.measured(), MTU: l.mtuSearch.mtu,
+		Peer:    peer,
+		Link:    l.index,
+		Local:   l.local.String(),
+		Remote:  target.Addr().String(),
+		Port:    int(target.Port()),
+		Up:      l.up.Load(),
+		RTT:     l.rtt,
+		Sent:    l.sent,
+		Lost:    l.lost,
+		PathMTU: l.mtuSearch.measured(),
+		MTU:     l.mtuSearch.mtu,
 	}
 	if heard != 0 {
 		s.LastHeard = epoch.Add(time.Duration(heard))
@@ -200,27 +212,32 @@ func (t *transport) monitorLinks(every time.Duration, report func(LinkStatus)) {
 			t.probeLinks(every)
 		case <-t.woken:
 		}
-		now := t.now()
-		for _, p := range t.roster.Load().order {
-			for _, l := range p.links {
-				upChanged := l.updateUp(now, time.Duration(now-l.created) > silence, silence)
-				mtuChanged := l.reducedMTUChanged()
-				if !l.up.Load() {
-					signal(p.down)
-				}
-				if !upChanged && !mtuChanged {
-					continue
-				}
-				status := l.status(p.name, t.epoch)
-				if upChanged {
-					t.logLink(status, silence)
-				}
-				if mtuChanged {
-					t.logSize(status)
-				}
-				if report != nil {
-					report(status)
-				}
+		t.updateLinks(silence, report)
+	}
+}
+
+// updateLinks marks each link up or down, and logs and reports the changes. report may be nil.
+func (t *transport) updateLinks(silence time.Duration, report func(LinkStatus)) {
+	now := t.now()
+	for _, p := range t.roster.Load().order {
+		for _, l := range p.links {
+			upChanged := l.updateUp(now, time.Duration(now-l.created) > silence, silence)
+			mtuChanged := l.reducedMTUChanged()
+			if !l.up.Load() {
+				signal(p.down)
+			}
+			if !upChanged && !mtuChanged {
+				continue
+			}
+			status := l.status(p.name, t.epoch)
+			if upChanged {
+				t.logLink(status, silence)
+			}
+			if mtuChanged {
+				t.logSize(status)
+			}
+			if report != nil {
+				report(status)
 			}
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // asyncLog writes log lines from a goroutine of its own: memberlist logs with
-// its node lock held, and a slow log would then delay the beats.
+// its node lock held, and a slow log would then delay the heartbeats.
 type asyncLog struct {
 	logger  *slog.Logger
 	lines   chan asyncLine
@@ -67,8 +67,11 @@ func (a *asyncLog) run(ctx context.Context) {
 // Write logs one line from memberlist: "[LEVEL] memberlist: text".
 func (a *asyncLog) Write(line []byte) (int, error) {
 	level, text := memberlistLine(string(line))
-	if strings.HasPrefix(text, "Refuting an alive message") && a.refuted.Add(1) <= ordinaryRefutations {
-		level = slog.LevelDebug
+	if strings.HasPrefix(text, "Refuting an alive message") {
+		refuted := a.refuted.Add(1)
+		if refuted <= ordinaryRefutations {
+			level = slog.LevelDebug
+		}
 	}
 	if !strings.HasPrefix(text, "ignoring alive message for") { // NotifyAlive has logged why, or the message was broken
 		a.log(level, text, slog.String("from", "memberlist"))
@@ -179,7 +182,8 @@ func (r *rejections) unproved(address netip.Addr, name string, hasProof bool) {
 
 func (r *rejections) wrongCluster(address netip.Addr, theirs, ours string) {
 	r.report(address, reasonCluster, slog.LevelError,
-		"node at %s belongs to another cluster, %q and not %q, kept out: compare /etc/haven/haven.toml and /etc/haven/key on both nodes", address, theirs, ours)
+		"node at %s belongs to another cluster, %q and not %q, kept out: "+
+			"compare /etc/haven/haven.toml and /etc/haven/key on both nodes", address, theirs, ours)
 }
 
 func (r *rejections) unknownNode(address netip.Addr, name string) {

@@ -8,11 +8,11 @@
 // tracks members and probes indirectly, but decides nothing: Send tries every
 // node, whether memberlist considers it alive or dead.
 //
-// Everything goes over UDP: short messages in one frame (message.go), long messages in acknowledged chunks (transfer.go),
-// and memberlist's streams as long messages (streams.go).
+// Everything goes over UDP: short messages in one frame (message.go), long messages in
+// acknowledged chunks (transfer.go), and memberlist's streams as long messages (streams.go).
 //
-// A witness has only the witness key. It can take part and relay, but can neither read what two nodes
-// tell each other nor pose as one (frame.go, ciphers.go).
+// A witness has only the witness key. It can take part and relay, but can neither read the
+// messages between two nodes nor impersonate one (frame.go, ciphers.go).
 //
 // The daemon passes every Send effect to Send, turns Messages into events,
 // and calls Goodbye (or Close) at the end.
@@ -48,7 +48,7 @@ type Options struct {
 	Keys      *key.Ring     // the first sends, all receive; a change takes effect with the next packet
 	Boot      string        // boot id of this machine
 	Start     string        // unique to this start of the daemon
-	Keepalive time.Duration // interval between beats; determines when messages are relayed
+	Keepalive time.Duration // interval between heartbeats; determines when messages are relayed
 
 	// Listen overrides where the first link is opened.
 	Listen config.Listen
@@ -56,7 +56,7 @@ type Options struct {
 	// which probes the links too: it must not block. May be nil.
 	OnLink func(LinkStatus)
 	// OnStranger is called for packets with the cluster's key from a node that is not in Nodes, at
-	// most 20 times a second. They may be recordings. It must not block. May be nil.
+	// most 20 times a second. They may be replays. It must not block. May be nil.
 	OnStranger func(node string)
 	// Logger may be nil: nothing is logged then.
 	Logger *slog.Logger
@@ -112,10 +112,7 @@ func Start(o Options) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	version := o.version
-	if version == 0 {
-		version = ProtocolVersion
-	}
+	version := cmp.Or(o.version, ProtocolVersion)
 	m := &Membership{
 		node: o.Node, transport: t,
 		inbox: make(chan Message, inboxSize),
@@ -127,6 +124,7 @@ func Start(o Options) (*Membership, error) {
 	}
 	t.deliver = m.receive
 	m.delegate.changed = o.onMember
+
 	m.wg.Go(func() { t.asyncLog.run(t.ctx) })
 	if err := t.open(); err != nil {
 		_ = t.Shutdown()
@@ -139,6 +137,7 @@ func Start(o Options) (*Membership, error) {
 		m.wg.Wait()
 		return nil, fmt.Errorf("start membership: %w", err)
 	}
+
 	for _, p := range t.roster.Load().order {
 		m.startPeer(p)
 	}
@@ -157,18 +156,24 @@ func newTransport(o *Options) (*transport, error) {
 		logger = slog.New(slog.DiscardHandler)
 	}
 	t := &transport{
-		node: o.Node, cluster: o.Cluster, port: o.Port, listenAt: o.Listen, cut: o.cut, onStranger: o.OnStranger,
-		asyncLog: newAsyncLog(logger.With("component", "membership")),
-		epoch:    time.Now().Add(-1), // so that no reading is 0, which means never
-		packets:  make(chan *memberlist.Packet, packetQueue),
-		streams:  make(chan net.Conn, 64),
-		woken:    make(chan struct{}, 1),
-		doubted:  make(chan struct{}, 1),
+		node:       o.Node,
+		cluster:    o.Cluster,
+		port:       o.Port,
+		listenAt:   o.Listen,
+		cut:        o.cut,
+		onStranger: o.OnStranger,
+		asyncLog:   newAsyncLog(logger.With("component", "membership")),
+		epoch:      time.Now().Add(-1), // so that no reading is 0, which means never
+		packets:    make(chan *memberlist.Packet, packetQueue),
+		streams:    make(chan net.Conn, 64),
+		woken:      make(chan struct{}, 1),
+		doubted:    make(chan struct{}, 1),
 	}
 	t.keepalive.Store(int64(o.Keepalive))
 	t.rejections = &rejections{asyncLog: t.asyncLog}
-	t.buffers.New = func() any { b := make([]byte, 0, 2048); return &b }
-	t.senders, t.sealer = newSenders(o.Keys, o.Node), newSealer(o.Keys, o.Cluster, o.Node)
+	t.buffers.New = func() any { return new(make([]byte, 0, 2048)) }
+	t.senders = newSenders(o.Keys, o.Node)
+	t.sealer = newSealer(o.Keys, o.Cluster, o.Node)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.roster.Store(t.newRoster(o.Nodes, nil))
 	return t, nil
@@ -226,8 +231,8 @@ func (m *Membership) memberlistConfig(o *Options) *memberlist.Config {
 // 32 of these wait for a node; a copy of one that waits is not sent again.
 func (m *Membership) Send(to string, payload []byte) { m.SendLatest(to, "", payload) }
 
-// SendLatest is like Send, for a message that makes earlier ones of its topic needless.
-// Of the long messages of a topic, one is under way and only the newest waits.
+// SendLatest is like Send, for a message that supersedes earlier ones of its topic.
+// Of the long messages of a topic, one is in flight and only the newest is queued.
 func (m *Membership) SendLatest(to, topic string, payload []byte) {
 	t := m.transport
 	switch p := t.roster.Load().peers[to]; {

@@ -32,7 +32,7 @@ func (t *transport) sendShort(kind frameKind, p *peer, payload []byte) {
 	t.post(kind, *buffer, p, kind == kindMessage)
 }
 
-// Message is what Send has been given on another node, or on this one.
+// Message is a payload that another node, or this one, has passed to Send.
 type Message struct {
 	// From is the sender's name. A witness can use the name of another witness, but not that of a node.
 	From string

@@ -50,7 +50,7 @@ func (s *mtuSearch) due(answers bool) bool {
 // known reports whether the search is over.
 func (s *mtuSearch) known() bool { return s.mtu > 0 && (s.largest == s.mtu || s.lost == s.largest+1) }
 
-// next is the size to be tried now.
+// next returns the size to probe now.
 func (s *mtuSearch) next(mtu int) int {
 	if mtu != s.mtu {
 		*s = mtuSearch{mtu: mtu, largest: min(minPacket, mtu)}
@@ -108,7 +108,9 @@ func (s *mtuSearch) measured() int {
 
 // safe returns the size limit for packets that carry messages.
 func (s *mtuSearch) safe() int {
-	if s.lost != 0 && s.lost <= safePacket || s.mtu != 0 && s.mtu < safePacket {
+	pathIsSmaller := s.lost != 0 && s.lost <= safePacket
+	mtuIsSmaller := s.mtu != 0 && s.mtu < safePacket
+	if pathIsSmaller || mtuIsSmaller {
 		return s.largest
 	}
 	return safePacket
@@ -137,7 +139,7 @@ func (t *transport) measure(l *peerLink, p *peer) {
 
 	body := size - headers
 	if l.remote.Addr().Is4() {
-		body += 20
+		body += 20 // its header is that much shorter
 	}
 	sealed := t.sealer.begin(make([]byte, 0, size), kindProbe)
 	sealed = probe{link: uint8(l.index), seq: mtuProbeFlag | uint64(size), sent: t.now()}.append(sealed)
@@ -148,8 +150,8 @@ func (t *transport) measure(l *peerLink, p *peer) {
 	}
 }
 
-// reducedMTUChanged reports whether the link has started or stopped carrying less than
-// the MTU.
+// reducedMTUChanged records whether the link carries less than the MTU, and reports
+// whether that has changed.
 func (l *peerLink) reducedMTUChanged() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 )
 
-// A node behind NAT calls out, and its peers answer to the address and port that its router has
-// chosen. A frame from a new source proves nothing: anybody can send a recorded one from anywhere.
+// A node behind NAT initiates contact, and its peers reply to the address and port that its router has
+// chosen. A frame from a new source proves nothing: anybody can replay one from anywhere.
 // So the source only gets a probe, whose number is a hash of that source. The link moves there when
 // the node's echo of this probe comes from it (path validation, as in RFC 9000, section 8.2).
-// Nothing is stored before that, so recordings cannot crowd the real node out.
+// Nothing is stored before that, so replays cannot crowd the real node out.
 
 // translation is what a link knows about a peer behind NAT.
 type translation struct {
@@ -42,7 +42,7 @@ func (l *peerLink) target() netip.AddrPort {
 	return l.remote
 }
 
-// follow looks at the source of an authentic frame. It reports whether the link has moved there, which
+// follow validates the source of an authentic frame. It reports whether the link has moved there, which
 // also proves that the sender is alive. Only the reader of the link's socket calls it.
 func (t *transport) follow(f *frame, source netip.AddrPort, l *peerLink, p *peer) (moved bool) {
 	if l.nat == nil || source == l.target() {
@@ -51,7 +51,10 @@ func (t *transport) follow(f *frame, source netip.AddrPort, l *peerLink, p *peer
 	now := t.now()
 	number := l.nat.number(source)
 	if echoed, err := parseProbe(f.body); f.kind == kindEcho && err == nil && echoed.seq == number {
-		if before := l.nat.path.Load(); now-echoed.sent >= int64(proofLifetime) || before != nil && echoed.sent <= before.asked {
+		current := l.nat.path.Load()
+		expired := now-echoed.sent >= int64(proofLifetime)
+		superseded := current != nil && echoed.sent <= current.asked
+		if expired || superseded {
 			return false
 		}
 		l.nat.path.Store(&validatedPath{source, echoed.sent})
@@ -61,7 +64,8 @@ func (t *transport) follow(f *frame, source netip.AddrPort, l *peerLink, p *peer
 	// An echo gets no probe: if a router changed the port of every packet, the two would never stop.
 	if s := t.sockets[l.index].Load(); s != nil && f.kind != kindEcho {
 		question := probe{link: uint8(l.index), seq: number, sent: now}
-		_ = s.send(t.sealer.seal(question.append(t.sealer.begin(nil, kindProbe)), p.name), source) // the next frame repeats it
+		unsealed := question.append(t.sealer.begin(nil, kindProbe))
+		_ = s.send(t.sealer.seal(unsealed, p.name), source) // the next frame repeats it
 	}
 	return false
 }

@@ -7,14 +7,14 @@ import (
 	"sync"
 )
 
-// A frame too large for a link, such as a tunnel, is sent in parts. Each part is a frame
-// with the sequence of the whole, its own number, the number of parts, and
+// A frame too large for a link, such as a tunnel, is sent in fragments. Each fragment is a frame
+// with the sequence of the whole, its own number, the number of fragments, and
 // its data. The kernel would fragment by the interface's MTU, which the
 // network may not carry.
 
 const (
 	partHead   = 8 + 1 + 1
-	minPart    = 128 // minimum bytes of data in a part, however long the names are
+	minPart    = 128 // minimum bytes of data in a fragment, however long the names are
 	maxPartial = 16  // incomplete frames kept for each peer
 )
 
@@ -57,13 +57,13 @@ func (p *peer) packet() int {
 	return size
 }
 
-// assembly reassembles the frames that a peer sends in parts.
+// assembly reassembles the frames that a peer sends in fragments.
 type assembly struct {
 	mu      sync.Mutex
 	partial []*partial // the newest last
 }
 
-// partial is a frame with parts still missing.
+// partial is a frame with fragments still missing.
 type partial struct {
 	instance instance
 	seq      uint64
@@ -71,7 +71,7 @@ type partial struct {
 	missing  int
 }
 
-// add stores a part. It returns the whole frame once that is complete.
+// add stores a fragment. It returns the whole frame once that is complete.
 func (a *assembly) add(f *frame) []byte {
 	if len(f.body) < partHead || len(f.body) > safePacket {
 		return nil
@@ -101,7 +101,7 @@ func (a *assembly) add(f *frame) []byte {
 	a.partial = slices.Delete(a.partial, i, i+1)
 	whole := bytes.Join(t.parts, nil)
 	if inner, _ := parseFrame(whole); inner.kind == kindPart {
-		return nil // each level of parts within parts would take the memory again
+		return nil // each level of nested fragments would take the memory again
 	}
 	return whole
 }

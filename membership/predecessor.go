@@ -6,7 +6,7 @@ import (
 )
 
 // SetFormerAddresses names, by node, the addresses of the machines that had its name before. While
-// one of them sends, it gets a copy of what is sent to that name, so that it can be told to end. The
+// one of them sends, it gets a copy of what is sent to that name, so that it can be told to exit. The
 // caller must not modify the map afterwards.
 func (m *Membership) SetFormerAddresses(byNode map[string][]string) {
 	m.transport.replaced.Store(&byNode)
@@ -16,10 +16,11 @@ func (m *Membership) SetFormerAddresses(byNode map[string][]string) {
 // replaced. The link then sends there too, until the peer itself is heard.
 func (t *transport) followPredecessor(p *peer, l *peerLink, source netip.Addr) bool {
 	all := t.replaced.Load()
-	if all == nil || !slices.ContainsFunc((*all)[p.name], func(text string) bool {
+	isSource := func(text string) bool {
 		a, err := netip.ParseAddr(text)
 		return err == nil && a.Unmap() == source
-	}) {
+	}
+	if all == nil || !slices.ContainsFunc((*all)[p.name], isSource) {
 		return false
 	}
 	at := netip.AddrPortFrom(source, l.remote.Port())

@@ -11,7 +11,7 @@ import (
 	"sync"
 )
 
-// content says who gets a long message.
+// content selects the consumer of a long message.
 type content byte
 
 const (
@@ -84,7 +84,7 @@ type incoming struct {
 	complete  []func() // deliveries, in order; one goroutine runs them
 }
 
-// reassembly is a transfer on its way in. It is remembered when it is complete, because its
+// reassembly is an incoming transfer. It is remembered when it is complete, because its
 // last acknowledgement may be lost.
 type reassembly struct {
 	from    origin
@@ -107,17 +107,23 @@ func (in *incoming) add(from origin, h chunkHead, data []byte, now int64) (missi
 	} else {
 		r.chunks = map[uint32][]byte{}
 	}
-	r.heard, in.transfers = now, append(in.transfers, r)
-	if _, has := r.chunks[h.number]; !has && r.missing > 0 && h.number < r.count {
+	r.heard = now
+	in.transfers = append(in.transfers, r)
+
+	_, duplicate := r.chunks[h.number]
+	if !duplicate && r.missing > 0 && h.number < r.count {
 		r.chunks[h.number] = bytes.Clone(data)
-		r.size, in.size = r.size+len(data)+chunkCost, in.size+len(data)+chunkCost
+		r.size += len(data) + chunkCost
+		in.size += len(data) + chunkCost
 		r.missing--
 		if r.missing == 0 {
 			packed = make([]byte, 0, r.size)
 			for i := range r.count {
 				packed = append(packed, r.chunks[i]...)
 			}
-			in.size, r.size, r.chunks = in.size-r.size, 0, nil
+			in.size -= r.size
+			r.size = 0
+			r.chunks = nil
 		}
 	}
 	for len(in.transfers) > maxIncoming || in.size > maxIncomingBytes {
@@ -146,9 +152,10 @@ func (t *transport) takeChunk(f *frame, from *sender, p *peer) {
 	if !ok || h.number >= h.count {
 		return
 	}
-	var packed []byte
-	h.count, packed = p.incoming.add(from.origin, h, data, t.now())
-	t.post(kindAck, h.append(nil), p, true)
+	missing, packed := p.incoming.add(from.origin, h, data, t.now())
+	ack := h
+	ack.count = missing
+	t.post(kindAck, ack.append(nil), p, true)
 	if packed != nil {
 		t.inOrder(p.incoming, func() { t.deliverLong(from, h.id, packed, p) })
 	}

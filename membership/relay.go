@@ -12,12 +12,19 @@ import (
 // unchanged, and a message passes at most one relay. The receiver drops
 // duplicates by the original sender's sequence.
 
+// relayedLink is the link number of a frame that came through a relay.
+const relayedLink = -1
+
 // relayable reports whether frames of this kind may be relayed.
 func (k frameKind) relayable() bool {
-	return k == kindMessage || k == kindPacket || k == kindChunk || k == kindAck || k == kindChallenge || k == kindResponse
+	switch k {
+	case kindMessage, kindPacket, kindChunk, kindAck, kindChallenge, kindResponse:
+		return true
+	}
+	return false
 }
 
-// silent reports whether nothing came from the peer for the time.
+// silent reports whether nothing has come from the peer for the given time.
 func (t *transport) silent(p *peer, nanoseconds int64) bool {
 	heard := p.heard.Load()
 	return heard == 0 || t.now()-heard > nanoseconds
@@ -52,7 +59,7 @@ func (t *transport) isDeaf(p *peer) bool {
 
 // heardWithin is how recently a node must have been heard to relay through
 // it: three keepalives, but no less than three link probes, because not all
-// pairs of nodes exchange beats.
+// pairs of nodes exchange heartbeats.
 func (t *transport) heardWithin() int64 {
 	return 3 * max(t.keepalive.Load(), int64(probeInterval))
 }
@@ -87,7 +94,10 @@ func (t *transport) forward(f *frame, from *peer) {
 		return
 	}
 	inner, err := parseFrame(r.inner)
-	if err != nil || !inner.kind.relayable() || inner.instance != f.instance || string(inner.from) != from.name {
+	if err != nil || !inner.kind.relayable() {
+		return
+	}
+	if inner.instance != f.instance || string(inner.from) != from.name {
 		return // only a node's own packets are passed on, so nothing goes further than one hop
 	}
 	buffer := t.buffers.Get().(*[]byte)
@@ -101,7 +111,7 @@ func (t *transport) forward(f *frame, from *peer) {
 }
 
 // receiveForwarded handles a relayed packet. That does not show that a link
-// to its sender works. relay is nil for a frame that has waited.
+// to its sender works. relay is nil for a frame from the pending queue.
 func (t *transport) receiveForwarded(b []byte, relay *sender, source netip.Addr) {
 	f, sender, ok := t.authenticate(b, source)
 	if !ok || !f.kind.relayable() {
@@ -115,11 +125,14 @@ func (t *transport) receiveForwarded(b []byte, relay *sender, source netip.Addr)
 		t.sendThroughRelays(kindResponse, f.body, p)
 		return
 	}
-	if vouched := relay != nil && (relay.trusted || !sender.trusted); !vouched && !t.senders.live(sender, t.now()) && !t.responds(&f, p) {
+
+	vouched := relay != nil && (relay.trusted || !sender.trusted)
+	if !vouched && !t.senders.live(sender, t.now()) && !t.responds(&f, p) {
 		t.challengeThroughRelays(&f, b, source, p)
 		return
 	}
-	if first, _ := t.senders.fresh(sender, &f, -1, t.now()); !first {
+	first, _ := t.senders.fresh(sender, &f, relayedLink, t.now())
+	if !first {
 		t.counts.duplicates.Add(1)
 		return
 	}

@@ -22,7 +22,7 @@ type roster struct {
 	peers  map[string]*peer
 	order  []*peer // as configured
 
-	witness bool // this machine is one
+	witness bool // this machine is a witness
 }
 
 // peer is the state of another configured node. Its context ends when the
@@ -30,20 +30,20 @@ type roster struct {
 type peer struct {
 	name  string
 	links []*peerLink
-	deaf  atomic.Int64 // when it last set the deaf flag, in nanoseconds since epoch; 0: it hears this node
+	deaf  atomic.Int64 // when it last set flagNeedsRelay, in nanoseconds since epoch; 0: it hears this node
 	heard atomic.Int64 // when it was last heard directly, in nanoseconds since epoch; 0: never
 	addr  net.Addr     // on the first link, for memberlist's packets
 	parts assembly
 	left  chan struct{} // signalled when memberlist declares it gone
 	down  chan struct{} // signalled in each round in which a link is down
 
-	witness atomic.Bool // it is configured as one
+	witness atomic.Bool // it is configured as a witness
 	proved  atomic.Bool // its newest frame had a proof of the node key
 
 	unheard   unheard
 	allowance allowance
 
-	// Long messages. They go on when the addresses change.
+	// Transfers of long messages survive a change of the addresses.
 	outgoing *outgoing
 	incoming *incoming
 
@@ -58,13 +58,22 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 	i := slices.IndexFunc(nodes, func(n config.Node) bool { return n.Name == t.node })
 	own := &nodes[i]
 	self := t.listenAt.BindAddresses(own, t.port)
-	r.locals, r.first, r.witness = self, own.Endpoints(t.port)[0], own.Witness
+	r.locals = self
+	r.first = own.Endpoints(t.port)[0]
+	r.witness = own.Witness
+
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Name == t.node {
 			continue
 		}
-		p := &peer{name: n.Name, outgoing: newOutgoing(), incoming: &incoming{}, left: make(chan struct{}, 1), down: make(chan struct{}, 1)}
+		p := &peer{
+			name:     n.Name,
+			outgoing: newOutgoing(),
+			incoming: &incoming{},
+			left:     make(chan struct{}, 1),
+			down:     make(chan struct{}, 1),
+		}
 		var old *peer
 		if before != nil {
 			old = before.peers[n.Name]
@@ -73,8 +82,14 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 			if i >= len(self) {
 				break
 			}
-			l := &peerLink{index: i, local: self[i].Addr(), remote: remote, first: rand.Uint64N(mtuProbeFlag / 2), created: t.now()}
-			l.anySource = own.NAT || n.NAT
+			l := &peerLink{
+				index:     i,
+				local:     self[i].Addr(),
+				remote:    remote,
+				anySource: own.NAT || n.NAT,
+				first:     rand.Uint64N(pathProbeFlag),
+				created:   t.now(),
+			}
 			if n.NAT {
 				l.nat = &translation{seed: maphash.MakeSeed()}
 			}
@@ -121,8 +136,11 @@ func (l *peerLink) successor(next *peerLink) *peerLink {
 
 // expects reports whether the peer may send from an address.
 func (l *peerLink) expects(source netip.Addr) bool {
+	if l.anySource || source == l.remote.Addr() {
+		return true
+	}
 	former := l.former.Load()
-	return l.anySource || source == l.remote.Addr() || former != nil && source == former.Addr()
+	return former != nil && source == former.Addr()
 }
 
 // hasArrived reports whether a frame from source shows that the peer has left its former address.
@@ -236,7 +254,8 @@ func linkAddress(node, text string) (netip.Addr, error) {
 		return a, fmt.Errorf("node %s: %w", node, err)
 	}
 	a = a.Unmap()
-	if a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a.IsLinkLocalUnicast() && a.Is6() {
+	needsZone := a.Zone() != "" || a.IsLinkLocalUnicast() && a.Is6()
+	if needsZone || a.IsUnspecified() || a.IsMulticast() {
 		return a, fmt.Errorf("node %s: %s cannot be a link's address: give a global or private one", node, text)
 	}
 	return a, nil

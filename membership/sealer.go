@@ -22,7 +22,7 @@ type sealer struct {
 	nonces  sync.Pool
 	sending atomic.Pointer[sendingKey]
 	// transfers is the id of the newest message, long or short. It begins at random, so that an
-	// acknowledgement for another daemon fits none.
+	// acknowledgement for another daemon matches none.
 	transfers atomic.Uint64
 }
 
@@ -90,7 +90,8 @@ func (s *sealer) seal(b []byte, to string) []byte {
 func (s *sealer) encrypt(b []byte, id uint64, plain []byte, p *peer) []byte {
 	c := s.ciphers(p.name)
 	aead := c.private
-	if aead == nil || p.witness.Load() && !p.proved.Load() {
+	hasOnlyWitnessKey := p.witness.Load() && !p.proved.Load()
+	if aead == nil || hasOnlyWitnessKey {
 		aead = c.common
 	}
 	return aead.Seal(b, transferNonce(id), plain, nil)

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,7 @@ var errWrongKey = errors.New("packet is authenticated with another key")
 const instancesPerNode = 4
 
 // maxLag is by how many seconds a frame may be older than the newest of its sender. A daemon that has
-// just started has seen no frame yet, and would otherwise accept all recordings of a live peer.
+// just started has seen no frame yet, and would otherwise accept all replayed frames of a live peer.
 const maxLag = 10
 
 // senders authenticates frames, with all keys of its ring, and detects duplicates.
@@ -30,7 +31,7 @@ type senders struct {
 	nonces sync.Pool
 }
 
-// origin is who has made a frame. Anybody with the witness key can copy a name and an instance, so
+// origin identifies the sender of a frame. Anybody with the witness key can copy a name and an instance, so
 // frames without a proof never count for the sender of those that have one.
 type origin struct {
 	name     string
@@ -80,7 +81,8 @@ func (s *senders) authenticate(f *frame) (*sender, error) {
 		if _, err := c.common.Open(nil, nonce[:], f.tag, f.signed); err != nil {
 			continue
 		}
-		if at := len(f.signed) - tagSize; c.private != nil {
+		if c.private != nil {
+			at := len(f.signed) - tagSize
 			_, err := c.private.Open(nil, nonce[:], f.signed[at:], f.signed[:at])
 			f.proved = err == nil
 		}
@@ -139,8 +141,8 @@ func (s *senders) live(from *sender, now int64) bool {
 	return known != nil && now-known.heard < int64(proofLifetime)
 }
 
-// fresh records a frame from a live sender. first: it is not a duplicate.
-// alive: it is the newest on this link. link is -1 for a relayed frame.
+// fresh records a frame from a live sender. It reports whether this is its first copy, and whether it is
+// the newest frame on the link, which counts as a heartbeat. link may be relayedLink.
 func (s *senders) fresh(from *sender, f *frame, link int, now int64) (first, alive bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,12 +158,12 @@ func (s *senders) fresh(from *sender, f *frame, link int, now int64) (first, ali
 	}
 	s.clock++
 	known.used = s.clock
-	if link >= 0 && f.seq > known.top[link] {
+	if link != relayedLink && f.seq > known.top[link] {
 		known.top[link] = f.seq
 		alive = true
 	}
 	first = known.seen.accept(f.seq)
-	if alive || link < 0 && first {
+	if alive || link == relayedLink && first {
 		known.heard = now
 	}
 	return first, alive
@@ -170,12 +172,14 @@ func (s *senders) fresh(from *sender, f *frame, link int, now int64) (first, ali
 // evict makes room for another instance of a node: it forgets the least recently used if the limit is reached.
 func (s *senders) evict(next origin) {
 	var oldest origin
-	n, used := 0, ^uint64(0)
+	n := 0
+	used := uint64(math.MaxUint64)
 	for id, k := range s.known {
 		if k.name == next.name && k.trusted == next.trusted {
 			n++
 			if k.used < used {
-				oldest, used = id, k.used
+				oldest = id
+				used = k.used
 			}
 		}
 	}
@@ -204,6 +208,7 @@ type window struct {
 
 const windowSize = 8192
 
+// accept marks a sequence as seen, and reports whether it was new.
 func (w *window) accept(seq uint64) bool {
 	switch {
 	case seq > w.top:

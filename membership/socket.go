@@ -87,7 +87,8 @@ type sendOperation struct {
 
 func (op *sendOperation) send(fd uintptr) bool {
 	if op.whole {
-		defer dontFragment(int(fd), op.is4)()
+		undo := dontFragment(int(fd), op.is4)
+		defer undo()
 	}
 	if op.is4 {
 		op.err = unix.Sendto(int(fd), op.data, unix.MSG_DONTWAIT, &op.v4)
@@ -112,9 +113,11 @@ func (s *socket) sendAs(data []byte, to netip.AddrPort, whole bool) error {
 	op.err = nil
 	op.is4 = to.Addr().Is4()
 	if op.is4 {
-		op.v4.Addr, op.v4.Port = to.Addr().As4(), int(to.Port())
+		op.v4.Addr = to.Addr().As4()
+		op.v4.Port = int(to.Port())
 	} else {
-		op.v6.Addr, op.v6.Port = to.Addr().As16(), int(to.Port())
+		op.v6.Addr = to.Addr().As16()
+		op.v6.Port = int(to.Port())
 	}
 	err := s.raw.Write(op.attempt)
 	op.data = nil

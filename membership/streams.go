@@ -82,7 +82,8 @@ func (s *stream) Write(b []byte) (int, error) {
 
 // Read on a dialed stream first sends the request, and waits for the reply for streamTimeout.
 func (s *stream) Read(b []byte) (int, error) {
-	if t := s.transport; s.received == nil {
+	if s.received == nil {
+		t := s.transport
 		s.received = bytes.NewReader(nil)
 		reply := make(chan []byte, 1)
 		t.replies.Store(s.number, reply)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A message that does not fit into one packet is a transfer: it is cut into
-// chunks, and each chunk is repeated until the receiver acknowledges it. Chunks
+// A message that does not fit into one packet is a transfer: it is split into
+// chunks, and each chunk is retransmitted until the receiver acknowledges it. Chunks
 // are frames like any other, so they use every link and the relays.
 //
 // Heartbeats share the path, and must not queue behind chunks. So only a window
@@ -50,11 +50,16 @@ func parseChunk(body []byte) (h chunkHead, data []byte, ok bool) {
 	if len(body) < chunkHeadSize {
 		return h, nil, false
 	}
-	be := binary.BigEndian
-	return chunkHead{be.Uint64(body), be.Uint32(body[8:]), be.Uint32(body[12:]), int64(be.Uint64(body[16:]))}, body[chunkHeadSize:], true
+	h = chunkHead{
+		id:     binary.BigEndian.Uint64(body),
+		number: binary.BigEndian.Uint32(body[8:]),
+		count:  binary.BigEndian.Uint32(body[12:]),
+		sent:   int64(binary.BigEndian.Uint64(body[16:])),
+	}
+	return h, body[chunkHeadSize:], true
 }
 
-// transfer is a long message on its way out.
+// transfer is an outgoing long message.
 type transfer struct {
 	content content
 	topic   string // see Membership.SendLatest; may be empty
@@ -86,7 +91,7 @@ type outgoing struct {
 	flights   []flight // oldest first
 
 	window    float64
-	threshold float64 // above it the window grows by one for each round trip, below it doubles
+	threshold float64 // of slow start: below it the window doubles in each round trip, above it grows by one
 	reduced   int64   // when the window was last reduced
 	rtt       int64   // smoothed
 	minRTT    int64   // since the queue was last empty; 0: not measured
@@ -97,29 +102,23 @@ func newOutgoing() *outgoing {
 	return &outgoing{wake: make(chan struct{}, 1), rtt: int64(maxQueueDelay)}
 }
 
-func (o *outgoing) signal() {
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
-}
-
 // sendLong queues a transfer. It takes ownership of the payload, and never waits.
 func (t *transport) sendLong(p *peer, c content, topic string, payload []byte) {
 	o := p.outgoing
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.put(&transfer{content: c, topic: topic, payload: payload, queued: t.now()}) {
+	queued := o.put(&transfer{content: c, topic: topic, payload: payload, queued: t.now()})
+	if !queued {
 		t.counts.dropped.Add(1)
 	}
 	if !o.running {
 		o.begin(t.now())
 		o.running = t.start(func() { t.sendTransfers(p.name, o) })
 	}
-	o.signal()
+	signal(o.wake)
 }
 
-// begin forgets what was learnt of the path: it may have changed while nothing was sent.
+// begin resets congestion control: the path may have changed while nothing was sent.
 func (o *outgoing) begin(now int64) {
 	o.window = initialWindow
 	o.threshold = maxWindow
@@ -127,8 +126,8 @@ func (o *outgoing) begin(now int64) {
 	o.progress = now
 }
 
-// put queues a transfer, unless the queue is full. Senders repeat themselves until they
-// are answered, faster than a slow link carries it. So repetitions must not pile up.
+// put queues a transfer, unless the queue is full. Senders retry until they get a reply,
+// faster than a slow link carries the messages. So duplicates must not pile up.
 func (o *outgoing) put(n *transfer) bool {
 	for i, old := range o.transfers {
 		switch {
@@ -197,15 +196,16 @@ func (o *outgoing) startNext() *transfer {
 	return nil
 }
 
-// cut cuts a packed message into chunks.
+// cut splits a packed message into chunks.
 func (o *outgoing) cut(n *transfer, id uint64, packed []byte, size int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	n.id, n.chunks = id, slices.Collect(slices.Chunk(packed, size))
+	n.id = id
+	n.chunks = slices.Collect(slices.Chunk(packed, size))
 	n.rewind()
 }
 
-// rewind has every chunk sent.
+// rewind queues all chunks for sending.
 func (n *transfer) rewind() {
 	n.acked = make([]bool, len(n.chunks))
 	n.todo = make([]uint32, len(n.chunks))
@@ -214,7 +214,7 @@ func (n *transfer) rewind() {
 	}
 }
 
-// due returns the chunks to send now, and when to ask again at the latest. done: the queue is empty.
+// due returns the chunks to send now, the longest wait until the next call, and whether the queue is empty.
 func (o *outgoing) due(now int64) (bodies [][]byte, wait time.Duration, done bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -223,18 +223,24 @@ func (o *outgoing) due(now int64) (bodies [][]byte, wait time.Duration, done boo
 		o.running = false
 		return nil, 0, true
 	}
-	timeout := min(2*o.rtt+int64(minTimeout)+min((now-o.progress)/2, int64(maxBackoff)), int64(maxTimeout))
+
+	backoff := min((now-o.progress)/2, int64(maxBackoff))
+	timeout := min(2*o.rtt+int64(minTimeout)+backoff, int64(maxTimeout))
 	o.lose(now-timeout, now)
+
+	// Fill the window round-robin, until no transfer has a chunk to send.
 	for idle := 0; len(o.flights) < int(o.window) && idle < len(o.transfers); {
 		o.turn++
 		n := o.transfers[o.turn%len(o.transfers)]
 		number, ok := n.next()
-		idle++
-		if ok {
-			idle = 0
-			o.flights = append(o.flights, flight{n, number, now})
-			bodies = append(bodies, append(chunkHead{n.id, number, uint32(len(n.chunks)), now}.append(nil), n.chunks[number]...))
+		if !ok {
+			idle++
+			continue
 		}
+		idle = 0
+		o.flights = append(o.flights, flight{n, number, now})
+		header := chunkHead{id: n.id, number: number, count: uint32(len(n.chunks)), sent: now}
+		bodies = append(bodies, append(header.append(nil), n.chunks[number]...))
 	}
 	if len(o.flights) > 0 {
 		timeout -= now - o.flights[0].sent
@@ -259,7 +265,7 @@ func (o *outgoing) remove(gone func(*transfer) bool) {
 	o.flights = slices.DeleteFunc(o.flights, func(f flight) bool { return gone(f.transfer) })
 }
 
-// lose has the chunks repeated that were sent before a time.
+// lose queues the chunks for retransmission that were sent before the given time.
 func (o *outgoing) lose(before, now int64) {
 	for len(o.flights) > 0 && o.flights[0].sent < before {
 		f := o.flights[0]
@@ -278,11 +284,11 @@ func (o *outgoing) reduce(sent, now int64) {
 	}
 }
 
-// acknowledged takes an acknowledgement.
+// acknowledged records that a chunk has arrived, and ends its transfer if that is complete.
 func (o *outgoing) acknowledged(h chunkHead, now int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	defer o.signal()
+	defer signal(o.wake)
 	i := slices.IndexFunc(o.transfers, func(n *transfer) bool { return n.id == h.id && int(h.number) < len(n.chunks) })
 	if i < 0 || h.sent > now {
 		return
@@ -319,10 +325,10 @@ func (o *outgoing) measure(sent, now int64) {
 	}
 }
 
-// resume repeats the chunks in flight at once: the node is back, and need not wait for a timeout.
+// resume retransmits the chunks in flight at once: the node is back, and need not wait for a timeout.
 func (o *outgoing) resume(now int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.lose(now, now)
-	o.signal()
+	signal(o.wake)
 }

@@ -20,6 +20,8 @@ const (
 	maxLinks    = 3
 	maxRelays   = 8   // how many nodes one message is relayed through
 	packetQueue = 256 // packets waiting for memberlist
+
+	unknownNodeInterval = 50 * time.Millisecond // between two calls of Options.OnStranger
 )
 
 // transport is memberlist's transport over up to three links: every packet
@@ -94,7 +96,7 @@ func (t *transport) now() int64 { return int64(time.Since(t.epoch)) }
 
 func (t *transport) wake() { signal(t.woken) }
 
-// signal leaves a token in a channel that holds one.
+// signal wakes the receiver of a channel with capacity one. It never blocks.
 func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -147,8 +149,10 @@ func (t *transport) receive(link int, b []byte, from netip.AddrPort) {
 			"node %s sends from %s on link %d, but %s is configured for it: two machines have the same name, or their haven.toml differ",
 			p.name, source, link, l.remote.Addr())
 	}
+
 	live := t.senders.live(sender, t.now())
-	if moved := t.follow(&f, from, p.links[link], p); !moved && !live && !t.answersRecentProbe(&f, link, p) {
+	moved := t.follow(&f, from, p.links[link], p)
+	if !moved && !live && !t.answersRecentProbe(&f, link, p) {
 		t.challenge(&f, b, link, from, p)
 		return
 	}
@@ -189,7 +193,7 @@ func (t *transport) handle(f *frame, from *sender, link int, source netip.AddrPo
 	}
 }
 
-// take takes a frame that may have come through a relay.
+// take handles the kinds of frame that may also come through a relay.
 func (t *transport) take(f *frame, from *sender, p *peer) {
 	switch f.kind {
 	case kindMessage:
@@ -209,7 +213,8 @@ func (t *transport) take(f *frame, from *sender, p *peer) {
 	}
 }
 
-// noteHeard records that a new frame came from the peer over the link. met: its daemon is new, or was away.
+// noteHeard records that a new frame came from the peer over the link. reconnected means that its daemon
+// is new, or was unreachable.
 func (t *transport) noteHeard(p *peer, link int, source netip.AddrPort, met bool) {
 	if l := p.links[link]; l.hasArrived(source) {
 		l.former.Store(nil)
@@ -269,7 +274,10 @@ func (t *transport) configured(f *frame, from *sender, source netip.Addr) (*peer
 	if string(f.from) != t.node {
 		t.noteRejected(source, DownName)
 		t.rejections.unknownNode(source, string(f.from))
-		if last, now := t.lastStranger.Load(), t.now(); t.onStranger != nil && (last == 0 || now-last > int64(50*time.Millisecond)) {
+		last := t.lastStranger.Load()
+		now := t.now()
+		due := last == 0 || now-last > int64(unknownNodeInterval)
+		if due && t.onStranger != nil {
 			t.lastStranger.Store(now)
 			t.onStranger(string(f.from))
 		}

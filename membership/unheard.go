@@ -17,10 +17,10 @@ import (
 // from a daemon that is not known to be alive (alive.go).
 const (
 	searchesPerKeepalive = 5
-	// searchBackoff is the silence divided by the least pause. Each probe may cost an ARP broadcast, and the
+	// searchBackoff is the ratio of the silence to the minimum pause. Each probe may cost an ARP broadcast, and the
 	// peer may be off for weeks. The search ends when resolveSilent is as fast, after eight minutes.
 	searchBackoff = 2000
-	// searchRest is the least pause divided by the work before it. That work may wait for the kernel's network lock.
+	// searchRest is the ratio of the minimum pause to the work before it, which may wait for the kernel's network lock.
 	searchRest = 20
 	maxUnheard = 8 // frames kept for each peer
 )
@@ -41,7 +41,10 @@ type unheardFrame struct {
 func (u *unheard) add(sealed []byte, now int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.frames = append(u.frames[max(len(u.frames)+1-maxUnheard, 0):], unheardFrame{now, slices.Clone(sealed)})
+	if len(u.frames) == maxUnheard {
+		u.frames = u.frames[1:]
+	}
+	u.frames = append(u.frames, unheardFrame{now, slices.Clone(sealed)})
 }
 
 // addedSince reports whether a frame from after that time is kept.
@@ -66,13 +69,18 @@ func (t *transport) sentUnheard(sealed []byte, p *peer) {
 		return // no partition: they have never met
 	}
 	p.unheard.add(sealed, t.now())
-	if t.pauseFor(p) < resolveEvery && p.unheard.searching.CompareAndSwap(false, true) {
+	if t.pauseFor(p) >= resolveEvery {
+		return
+	}
+	if p.unheard.searching.CompareAndSwap(false, true) {
 		t.start(func() { t.search(p) })
 	}
 }
 
 func (t *transport) pauseFor(p *peer) time.Duration {
-	return max(time.Duration(t.keepalive.Load())/searchesPerKeepalive, time.Duration(t.now()-p.heard.Load())/searchBackoff)
+	keepalive := time.Duration(t.keepalive.Load())
+	silence := time.Duration(t.now() - p.heard.Load())
+	return max(keepalive/searchesPerKeepalive, silence/searchBackoff)
 }
 
 // search probes a peer until it is heard, or no more messages go to it.
@@ -82,7 +90,11 @@ func (t *transport) search(p *peer) {
 	for _, l := range p.links {
 		links[l] = p
 	}
-	for pause := t.pauseFor(p); pause < resolveEvery && process.Pause(p.ctx, pause) == nil; {
+	pause := t.pauseFor(p)
+	for pause < resolveEvery {
+		if process.Pause(p.ctx, pause) != nil {
+			return
+		}
 		began := t.now()
 		if !p.unheard.addedSince(began - 2*t.keepalive.Load()) {
 			return

@@ -24,11 +24,11 @@
 //
 // The protocol is packets of text on a socket of the type SOCK_SEQPACKET:
 //
-//	daemon: timeout 10000    ten seconds, please; 0: your own. It starts to count
-//	socket: timeout 10000    milliseconds it really has
+//	daemon: timeout 10000    requested milliseconds; 0: the socket's default. Starts the countdown
+//	socket: timeout 10000    effective milliseconds
 //	socket: busy             (instead) another daemon is connected
 //	daemon: feed
-//	daemon: disarm           then the daemon closes; it counts no longer
+//	daemon: disarm           stops the countdown; then the daemon closes
 //
 // A connection that ends without disarm leaves it counting. "timeout" may
 // come again and feeds as well.

@@ -28,7 +28,7 @@ type GuardOptions struct {
 type Guard struct {
 	o GuardOptions
 
-	work  chan func() // nil: the end
+	work  chan func() // a nil function ends the goroutine
 	ended chan struct{}
 
 	// Used only by the goroutine.
@@ -64,7 +64,7 @@ func (g *Guard) Start() {
 	}()
 }
 
-// open is the watchdog, if it is armed.
+// open returns the armed watchdog, or nil.
 func (g *Guard) open() *Watchdog {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -82,7 +82,7 @@ func (g *Guard) set(w *Watchdog) {
 
 // Arm opens the watchdog and delivers WatchdogArmed. An open watchdog is left
 // unchanged: other nodes rely on its timeout.
-// After a failure for a shortage it keeps trying, and delivers its success too.
+// If it fails for lack of system resources it retries every second, and delivers a later success too.
 func (g *Guard) Arm(c config.Watchdog) { g.arm(c, false) }
 
 func (g *Guard) arm(c config.Watchdog, again bool) {
@@ -145,7 +145,8 @@ func (g *Guard) openDevice(c config.Watchdog) (*Watchdog, error) {
 		return nil, err
 	}
 	g.o.Log.Info("the watchdog is armed", "watchdog", w.String(), "timeout", w.Timeout(), "asked", c.Timeout, "inherited", g.armed != nil)
-	g.armed, m.Timeout = m, w.Timeout()
+	g.armed = m
+	m.Timeout = w.Timeout()
 	g.recordDeadline(m.Until)
 	g.set(w)
 	return w, nil
@@ -193,12 +194,15 @@ const recordTime = 100 * time.Millisecond
 // up to recordTime until the mark has it: the other nodes are about to rely on it, and the next daemon
 // begins with the mark's deadline. Otherwise it never blocks.
 func (g *Guard) Feed(until clock.Instant) {
-	if recorded := g.setDeadline(until); recorded != nil {
-		select {
-		case <-recorded:
-		case <-time.After(recordTime):
-			g.o.Log.Warn("a restarted daemon may feed the watchdog for too long: the mark is not written yet; check its file system", "mark", g.o.Mark)
-		}
+	recorded := g.setDeadline(until)
+	if recorded == nil {
+		return
+	}
+	select {
+	case <-recorded:
+	case <-time.After(recordTime):
+		g.o.Log.Warn("a restarted daemon may feed the watchdog for too long: the mark is not written yet; check its file system",
+			"mark", g.o.Mark)
 	}
 }
 
@@ -219,7 +223,10 @@ func (g *Guard) setDeadline(until clock.Instant) <-chan struct{} {
 		return nil // the goroutine is busy, and the next Feed writes it. In a full queue, Disarm would block.
 	}
 	recorded := make(chan struct{})
-	g.work <- func() { g.recordDeadline(until); close(recorded) }
+	g.work <- func() {
+		g.recordDeadline(until)
+		close(recorded)
+	}
 	g.recorded = until
 	if !earlier {
 		return nil
@@ -259,7 +266,8 @@ func (g *Guard) Close(ctx context.Context) {
 		return
 	}
 	if w := g.open(); w != nil {
-		g.o.Log.Warn("the watchdog stays armed: it resets this machine unless havend is started again in time", "watchdog", w.String(), "timeout", w.Timeout())
+		g.o.Log.Warn("the watchdog stays armed: it resets this machine unless havend is started again in time",
+			"watchdog", w.String(), "timeout", w.Timeout())
 		_ = w.Abandon()
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// open opens whatever is at the path.
+// open opens the kernel device or the socket at the configured path.
 func open(o *Options) (device, error) {
 	st, err := os.Stat(o.Device)
 	switch {
@@ -50,7 +50,8 @@ func openHardware(o *Options) (device, error) {
 		unix.Close(fd)
 		return nil, fmt.Errorf("%s is not a watchdog: %w", o.Device, err)
 	}
-	h := &hardware{fd: fd, path: o.Device, identity: strings.TrimSpace(unix.ByteSliceToString(info.Identity[:])), noWayOut: noWayOut(fd)}
+	identity := strings.TrimSpace(unix.ByteSliceToString(info.Identity[:]))
+	h := &hardware{fd: fd, path: o.Device, identity: identity, noWayOut: noWayOut(fd)}
 	if why := unfit(info.Options, h.noWayOut); why != "" {
 		return nil, errors.Join(fmt.Errorf("%s cannot be used: %s", h, why), h.close(o.Inherited == nil))
 	}

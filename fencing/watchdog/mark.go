@@ -45,8 +45,14 @@ func (m *Mark) Write(path string) error {
 // readMark returns the mark left by the previous daemon of this boot, or nil.
 func readMark(path, boot string) *Mark {
 	b, err := os.ReadFile(path)
+	if err != nil {
+		return nil
+	}
 	m := new(Mark)
-	if err != nil || json.Unmarshal(b, m) != nil || m.Boot != boot || boot == "" || m.Device == "" {
+	if err := json.Unmarshal(b, m); err != nil {
+		return nil
+	}
+	if m.Boot != boot || boot == "" || m.Device == "" {
 		return nil
 	}
 	return m

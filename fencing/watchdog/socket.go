@@ -21,7 +21,7 @@ var (
 	commandDisarm = []byte("disarm")
 )
 
-// socket is a watchdog that is another program; see the package's description.
+// socket is a watchdog that another program implements; see the package's description.
 type socket struct {
 	conn *net.UnixConn
 	path string
@@ -55,7 +55,7 @@ func dialSocket(o *Options) (device, error) {
 	return s, nil
 }
 
-// owner is the user that listens (unix(7), SO_PEERCRED).
+// owner returns the user of the listening program (unix(7), SO_PEERCRED).
 func (s *socket) owner() (uid uint32, err error) {
 	raw, err := s.conn.SyscallConn()
 	if err != nil {

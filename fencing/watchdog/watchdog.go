@@ -99,7 +99,14 @@ func start(o Options, d device) (*Watchdog, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	w := &Watchdog{o: o, device: d, wake: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}), unfed: true}
+	w := &Watchdog{
+		o:      o,
+		device: d,
+		wake:   make(chan struct{}, 1),
+		quit:   make(chan struct{}),
+		ended:  make(chan struct{}),
+		unfed:  true,
+	}
 	if o.Timeout > 0 {
 		if err := d.setTimeout(o.Timeout); err != nil {
 			// It still has a timeout, which is read back and announced.
@@ -197,7 +204,7 @@ func inheritPriority() {
 	}
 }
 
-// feedIfAllowed feeds if that is still allowed. False: there is nothing to feed any more.
+// feedIfAllowed feeds unless the deadline has passed. It returns false if the device has vanished.
 func (w *Watchdog) feedIfAllowed() bool {
 	w.mu.Lock()
 	until := w.until
@@ -205,7 +212,8 @@ func (w *Watchdog) feedIfAllowed() bool {
 	if w.o.Now().Reached(until) {
 		if !w.unfed {
 			w.unfed = true
-			w.o.Log.Warn("the watchdog is not fed any more: it resets this machine unless feeding resumes", "watchdog", w.device.String(), "timeout", w.timeout)
+			w.o.Log.Warn("the watchdog is not fed any more: it resets this machine unless feeding resumes",
+				"watchdog", w.device.String(), "timeout", w.timeout)
 		}
 		return true
 	}
@@ -227,13 +235,11 @@ func (w *Watchdog) feedIfAllowed() bool {
 		}
 		return false
 	}
-	if failed := err != nil; failed != w.failed {
-		w.failed = failed
-		if failed {
-			w.o.Log.Error("cannot feed the watchdog: it resets this machine unless feeding resumes",
-				"watchdog", w.device.String(), "timeout", w.timeout, "error", err)
-		}
+	if err != nil && !w.failed {
+		w.o.Log.Error("cannot feed the watchdog: it resets this machine unless feeding resumes",
+			"watchdog", w.device.String(), "timeout", w.timeout, "error", err)
 	}
+	w.failed = err != nil
 	if err == nil {
 		w.correctLateFeed(until)
 	}
@@ -252,7 +258,7 @@ func (w *Watchdog) correctLateFeed(until clock.Instant) {
 	moved := w.until != until
 	w.mu.Unlock()
 	if moved {
-		return // the pending turn handles the new deadline
+		return // the pending wake-up handles the new deadline
 	}
 	w.shortenTimeout(late)
 }

@@ -12,13 +12,15 @@ import (
 	"haven/internal/phrase"
 )
 
-// noticeNAT marks a witness whose address, the given one or else the one that the host sees, is not its machine's.
+// noticeNAT marks a witness as behind NAT if its address is not local. That address is the configured one,
+// or else the one that the host sees.
 func (g *Guest) noticeNAT(own *config.Node, seen string) {
 	if len(g.Addresses) > 0 {
 		seen = g.Addresses[0]
 	}
 	if outside, err := netip.ParseAddr(seen); g.Witness && err == nil && isForeign(outside) {
-		own.NAT, own.Addresses = true, []string{outside.Unmap().String()}
+		own.NAT = true
+		own.Addresses = []string{outside.Unmap().String()}
 	}
 }
 
@@ -40,7 +42,8 @@ func (g *Guest) listenAtFreePort(own *config.Node, usual int, probe []byte, h *h
 	if len(choice) == 0 {
 		choice = []int{cmp.Or(own.Port, usual)}
 	}
-	for _, own.Port = range choice {
+	for _, port := range choice {
+		own.Port = port
 		end, err = listen(g.Listen.BindAddresses(own, usual), probe, h)
 		if !errors.Is(err, syscall.EADDRINUSE) {
 			break
@@ -62,7 +65,7 @@ func ports(own, host config.Node, usual int) string {
 	return fmt.Sprintf("port %d of %s and port %d of %s", here, own.Name, there, host.Name)
 }
 
-// linksWork says what the test of the links has shown.
+// linksWork describes the result of a successful link test.
 func linksWork(own, host config.Node, usual int) string {
 	switch links := phrase.Count(len(own.Addresses), "link"); {
 	case own.NAT:

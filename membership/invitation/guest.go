@@ -100,8 +100,8 @@ func (g *Guest) prove(ctx context.Context, address, token string) (*session, *tl
 	} else if !errors.Is(last, ErrRefused) {
 		last = fmt.Errorf("%w (%w)", ErrRefused, last)
 	}
-	return nil, nil, fmt.Errorf("%s: %w: it is mistyped, used, older than an hour, or that is not the node that made it; haven invite there makes another",
-		address, last)
+	return nil, nil, fmt.Errorf("%s: %w: it is mistyped, used, older than an hour, "+
+		"or that is not the node that made it; haven invite there makes another", address, last)
 }
 
 // unreachable explains an error of Dial.
@@ -127,24 +127,30 @@ func proveOnce(ctx context.Context, address, token string) (*session, *tls.Conn,
 	// The certificate is not verified. The proofs authenticate, and are bound to
 	// this TLS session.
 	secure := tls.Client(conn, &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true})
-	err = secure.HandshakeContext(ctx)
-	var s *session
-	if err == nil {
-		s, err = bind(token, secure)
-	}
-	if err == nil {
-		_, err = secure.Write(s.secret(guestProof))
-	}
-	if err == nil {
-		if err = s.expect(secure, hostProof); err != nil {
-			err = fmt.Errorf("%w (%w)", ErrRefused, err)
-		}
-	}
+	s, err := exchangeProofs(ctx, secure, token)
 	if err != nil {
 		conn.Close()
 		return nil, nil, err
 	}
 	return s, secure, nil
+}
+
+// exchangeProofs runs the TLS handshake, sends the guest's proof and verifies the host's.
+func exchangeProofs(ctx context.Context, conn *tls.Conn, token string) (*session, error) {
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return nil, err
+	}
+	s, err := bind(token, conn)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := conn.Write(s.secret(guestProof)); err != nil {
+		return nil, err
+	}
+	if err := s.expect(conn, hostProof); err != nil {
+		return nil, fmt.Errorf("%w (%w)", ErrRefused, err)
+	}
+	return s, nil
 }
 
 // introduce describes the guest to the host, checks the links, and receives
@@ -161,6 +167,7 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 	if hello.OnlyWitness && !g.Witness {
 		return nil, fmt.Errorf("the token is for a witness: join with --witness, or make one for a node with haven invite on %s", hello.Host)
 	}
+
 	host := hello.Nodes[i]
 	own, problems := g.node(&hello, host)
 	if len(problems) > 0 {
@@ -168,6 +175,7 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 	}
 	g.noticeNAT(&own, hello.Seen)
 	g.Progress("this is %s (%s), and %s answers for the cluster %s", own.Name, strings.Join(own.Addresses, ", "), hello.Host, hello.Cluster)
+
 	var from heard
 	end, err := g.listenAtFreePort(&own, hello.Port, s.secret(hostProbe), &from)
 	if err != nil {
@@ -190,6 +198,7 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 	}
 	g.Progress("%s", linksWork(own, host, hello.Port))
 	end() // the daemon needs the port
+
 	if err := w.send(consent{true}, proofTime); err != nil {
 		return nil, err
 	}

@@ -42,9 +42,9 @@ type Options struct {
 	// Admit starts or stops accepting guests. It is called with the Host locked.
 	Admit func(open bool)
 	// Add applies a configuration with the new node. Once that is stored, it
-	// calls hand to send the node its file. Any error, including one from hand,
+	// calls sendFile to send the node its file. Any error, including one from sendFile,
 	// undoes the change. A guest with the name of a node replaces it, if that is dead.
-	Add func(ctx context.Context, n config.Node, by string, hand func(file string) error) error
+	Add func(ctx context.Context, n config.Node, by string, sendFile func(file string) error) error
 	Log *slog.Logger
 }
 
@@ -92,7 +92,9 @@ func (h *Host) Invite(terms Terms) (token string, until time.Time, err error) {
 		return "", until, errors.New("a machine is joining with the last token: wait until it has joined")
 	}
 	h.forget()
-	h.token, h.terms, until = newToken(), terms, time.Now().Add(TokenLifetime)
+	h.token = newToken()
+	h.terms = terms
+	until = time.Now().Add(TokenLifetime)
 	h.server = &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{certificate}, SessionTicketsDisabled: true}
 	token = h.token
 	h.expiry = time.AfterFunc(TokenLifetime, func() { h.expire(token) })
@@ -255,7 +257,14 @@ func (h *Host) receive(ctx context.Context, s *session, w *wire, terms Terms) (n
 	h.linkProbe.Store(k)
 	seen, _, _ := net.SplitHostPort(w.RemoteAddr().String())
 	hello := welcome{
-		Format: format, Version: h.o.Version, Cluster: c.Name, Host: h.o.Node, Port: c.Port, Nodes: c.Nodes, Seen: seen, OnlyWitness: terms.OnlyWitness,
+		Format:      format,
+		Version:     h.o.Version,
+		Cluster:     c.Name,
+		Host:        h.o.Node,
+		Port:        c.Port,
+		Nodes:       c.Nodes,
+		Seen:        seen,
+		OnlyWitness: terms.OnlyWitness,
 	}
 	if err := w.send(hello, proofTime); err != nil {
 		return "", err
@@ -268,20 +277,24 @@ func (h *Host) receive(ctx context.Context, s *session, w *wire, terms Terms) (n
 	if terms.OnlyWitness && !is.Node.Witness {
 		return name, errors.New("it wants to be a node, and the token is for a witness")
 	}
+
 	problems := testLinks(ctx, own, h.o.Listen, is.Node, c.Port, s.secret(hostProbe), &k.heard)
 	if err := w.send(validation{problems}, proofTime); err != nil {
 		return name, err
 	}
 	var agreed consent
-	if err := w.recv(&agreed, linkTestTime+proofTime); err != nil || !agreed.Yes || len(problems) > 0 {
+	err = w.recv(&agreed, linkTestTime+proofTime)
+	if err != nil || !agreed.Yes || len(problems) > 0 {
 		return name, errors.Join(append(texts(problems), err, errors.New("it has not agreed"))...)
 	}
+
 	// The guest has nothing more to send. Any input, or EOF, cancels the attempt.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
 		var more struct{}
-		cancel(fmt.Errorf("it has given up: %w", w.recv(&more, joinTime)))
+		err := w.recv(&more, joinTime)
+		cancel(fmt.Errorf("it has given up: %w", err))
 	}()
 	err = h.o.Add(ctx, is.Node, terms.By, func(file string) error {
 		keys := h.o.Keys.Keys()
@@ -289,10 +302,10 @@ func (h *Host) receive(ctx context.Context, s *session, w *wire, terms Terms) (n
 			keys = keys.Witness()
 		}
 		sealed, err := s.seal(grant{keys, file})
-		if err == nil {
-			err = w.send(admission{Sealed: sealed}, proofTime)
+		if err != nil {
+			return err
 		}
-		return err
+		return w.send(admission{Sealed: sealed}, proofTime)
 	})
 	last := admission{}
 	if err != nil {

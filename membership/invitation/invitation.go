@@ -47,7 +47,7 @@ func normalizeToken(token string) string {
 // have the token.
 type session struct {
 	token string
-	bound []byte // to this connection
+	bound []byte // keying material exported from this TLS connection (RFC 8446, section 7.5)
 }
 
 func bind(token string, conn *tls.Conn) (*session, error) {
@@ -115,7 +115,8 @@ func (s *session) open(sealed []byte) (g grant, err error) {
 	if err != nil {
 		return g, err
 	}
-	return g, json.Unmarshal(b, &g)
+	err = json.Unmarshal(b, &g)
+	return g, err
 }
 
 // format is raised when an older program would misunderstand the messages

@@ -23,14 +23,14 @@ type Keeper struct {
 	Changed func(before key.Keys)
 
 	mu    sync.Mutex
-	claim hpke.PrivateKey // nil: it obeys no rotation
-	fresh key.Keys        // the new key of that rotation, once it has come
+	claim hpke.PrivateKey // nil: no rotation has claimed this machine
+	fresh key.Keys        // the new key of that rotation, once it has arrived
 }
 
-// ErrClaimLost is the answer to a rotation that another has overtaken, or whose machine has restarted.
+// ErrClaimLost is returned to a rotation that another has superseded, or after a restart of the daemon.
 var ErrClaimLost = errors.New("another haven key rotate has begun, or its daemon has been restarted or has read a new key file")
 
-// Handle takes a step.
+// Handle carries out one step of a rotation. New keys are on the disk before they are used.
 func (k *Keeper) Handle(r Request) (Answer, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -50,16 +50,17 @@ func (k *Keeper) Handle(r Request) (Answer, error) {
 		return Answer{}, ErrClaimLost
 	}
 	next, err := k.after(r)
-	if err == nil {
-		err = k.Write(next)
+	if err != nil {
+		return Answer{}, err
 	}
-	if err == nil {
-		k.use(next)
+	if err := k.Write(next); err != nil {
+		return Answer{}, err
 	}
-	return Answer{}, err
+	k.use(next)
+	return Answer{}, nil
 }
 
-// after returns the keys after a step.
+// after advances the rotation by a step, and returns the keys to use from then on.
 func (k *Keeper) after(r Request) (key.Keys, error) {
 	keys := slices.Clone(k.Ring.Keys())
 	if k.Witness {
@@ -73,14 +74,16 @@ func (k *Keeper) after(r Request) (key.Keys, error) {
 		if err != nil {
 			return nil, fmt.Errorf("the new key cannot be used: %w", err)
 		}
-		// Failed rotations must not pile up keys. The second may be the previous one, which is still needed to open what it has sealed.
-		own := min(2, len(keys))
 		k.fresh = fresh
-		return slices.Concat(keys[:own], slices.DeleteFunc(keys[own:], func(old key.Key) bool { return !slices.Contains(r.Keep, old.ID()) }), fresh), nil
+		// Failed rotations must not pile up keys. The first two always stay: the second may be the previous key,
+		// which is still needed to decrypt what it has encrypted.
+		own := min(2, len(keys))
+		inUse := slices.DeleteFunc(keys[own:], func(old key.Key) bool { return !slices.Contains(r.Keep, old.ID()) })
+		return slices.Concat(keys[:own], inUse, fresh), nil
 	case r.Step == Send && k.fresh != nil && keys[len(keys)-1] == k.fresh[0]:
 		return slices.Concat(k.fresh, keys[:len(keys)-1]), nil
 	case r.Step == Drop && k.fresh != nil && keys[0] == k.fresh[0]:
-		k.claim = nil // and with it what could decrypt a recording
+		k.claim = nil // for forward secrecy
 		return k.fresh, nil
 	}
 	return nil, fmt.Errorf("step %q is not the next", r.Step)
@@ -104,7 +107,7 @@ func (k *Keeper) use(keys key.Keys) {
 	k.Changed(before)
 }
 
-// Inspect calls look with the key file's keys and those in use, while neither is being changed.
+// Inspect calls visit with the key file's keys and those in use, while neither is being changed.
 func (k *Keeper) Inspect(look func(file, inUse key.Keys, err error)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -1,12 +1,12 @@
 // Package rotation replaces the cluster's key while every daemon runs.
 //
-// One rule keeps the cluster together: every machine accepts the key that any other sends with. So
+// The invariant is that every machine accepts the key that any other sends with. So
 // there are three steps, and each is on every machine's disk before the next begins anywhere: all accept
 // the new key, all send with it, all drop the others. A rotation may end at any point. The next one
 // starts from whatever it finds, with a new key of its own.
 //
 // A rotation first claims every machine, and a machine obeys only its newest claim. Nothing changes before
-// all have confirmed the claim. So of two rotations at a time, the earlier cannot go on once the later has begun.
+// all have confirmed the claim. So of two concurrent rotations, the earlier fails once the later has begun.
 //
 // The new key travels under a key pair that each machine makes for the claim, and keeps only in memory (HPKE
 // with X25519, RFC 9180). The old key and a recording of the traffic do not reveal it.

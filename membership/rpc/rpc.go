@@ -2,9 +2,9 @@
 // and need no quorum.
 //
 // The transport is the caller's. It may lose, repeat and reorder packets, but it must have
-// authenticated their sender. A sender that it does not trust, a witness, is refused all methods but the open ones.
-// A request is repeated until its reply arrives; the receiver remembers
-// it for a minute, and runs its handler only once in that time.
+// authenticated their sender. An untrusted sender, a witness, may call only the methods in Options.Open.
+// A request is retransmitted until its reply arrives; the receiver remembers it for a minute, and runs
+// its handler only once in that time.
 package rpc
 
 import (
@@ -150,7 +150,8 @@ func (e *Endpoint) Receive(from string, trusted bool, packet []byte) {
 	switch {
 	case m.ID == "" || len(m.ID) > maxID:
 	case m.Reply == nil && !trusted && !slices.Contains(e.opts.Open, m.Method):
-		e.send(from, message{ID: m.ID, Reply: &Reply{Code: CodeRefused, Text: "a witness has no power over the nodes: run this on a node"}})
+		refusal := Reply{Code: CodeRefused, Text: "a witness has no power over the nodes: run this on a node"}
+		e.send(from, message{ID: m.ID, Reply: &refusal})
 	case m.Reply == nil && (known || m.Format > format):
 		e.receiveRequest(m, Request{From: from, Arg: m.Arg, Untrusted: !trusted})
 	case m.Reply != nil && known:

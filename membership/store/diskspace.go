@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A full disk must not keep a node from deciding. So the store's file is
+// A full disk must not keep a node from writing its log. So the store's file is
 // preallocated beyond its size, and a reserve file next to it can be deleted
 // to free the disk space for a rewrite.
 
@@ -66,8 +66,11 @@ func (s *Store) reserveSpace(free uint64) error {
 	} else if err := unix.Access(s.path, unix.W_OK); err != nil {
 		return &fs.PathError{Op: "access", Path: s.path, Err: err}
 	}
+
 	reserve := filepath.Join(s.dir, reserveName)
-	if st, err := os.Stat(reserve); (errors.Is(err, fs.ErrNotExist) || err == nil && st.Size() < want) && free > 2*uint64(want) {
+	st, err = os.Stat(reserve)
+	tooSmall := errors.Is(err, fs.ErrNotExist) || err == nil && st.Size() < want
+	if tooSmall && free > 2*uint64(want) {
 		if err := allocate(reserve, os.O_WRONLY|os.O_CREATE, want, 0); err != nil {
 			s.freeReserve()
 			return err

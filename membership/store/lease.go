@@ -18,7 +18,7 @@ type lease struct {
 	Until clock.Instant `json:"until"`
 }
 
-// leaseSize is the size to which the content is padded with blanks. Every beat
+// leaseSize is the size to which the content is padded with blanks. Every heartbeat
 // overwrites the file in a single write, which a crash of the daemon cannot
 // tear.
 const leaseSize = 256
@@ -37,23 +37,29 @@ func NewLeaseFile(path, bootID string) *LeaseFile { return &LeaseFile{path: path
 // Write replaces the file's content. It creates the directory and the file if
 // they are missing.
 func (l *LeaseFile) Write(until clock.Instant) error {
-	b, err := json.Marshal(lease{Boot: l.boot, Until: until})
-	if err == nil && len(b) > leaseSize {
-		err = fmt.Errorf("%d bytes, room for %d", len(b), leaseSize)
-	}
-	if err == nil {
-		err = l.open()
-	}
-	if err == nil {
-		b = append(b, bytes.Repeat([]byte(" "), leaseSize-len(b))...)
-		_, err = l.file.WriteAt(b, 0)
-	}
-	if err != nil {
+	if err := l.write(until); err != nil {
 		return fmt.Errorf("write lease %s: %w", l.path, err)
 	}
 	return nil
 }
 
+func (l *LeaseFile) write(until clock.Instant) error {
+	b, err := json.Marshal(lease{Boot: l.boot, Until: until})
+	if err != nil {
+		return err
+	}
+	if len(b) > leaseSize {
+		return fmt.Errorf("%d bytes, room for %d", len(b), leaseSize)
+	}
+	if err := l.open(); err != nil {
+		return err
+	}
+	b = append(b, bytes.Repeat([]byte(" "), leaseSize-len(b))...)
+	_, err = l.file.WriteAt(b, 0)
+	return err
+}
+
+// open opens the file, unless it is open and has not been deleted.
 func (l *LeaseFile) open() error {
 	if l.file != nil {
 		if st, err := l.file.Stat(); err == nil && st.Sys().(*syscall.Stat_t).Nlink > 0 {
@@ -61,20 +67,18 @@ func (l *LeaseFile) open() error {
 		}
 		_ = l.Close()
 	}
-	open := func() (err error) {
-		l.file, err = os.OpenFile(l.path, os.O_WRONLY|os.O_CREATE, 0o600)
-		return err
-	}
-	err := open()
+	file, err := os.OpenFile(l.path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if os.IsNotExist(err) {
-		if err = os.MkdirAll(filepath.Dir(l.path), 0o755); err == nil {
-			err = open()
+		if err := os.MkdirAll(filepath.Dir(l.path), 0o755); err != nil {
+			return err
 		}
+		file, err = os.OpenFile(l.path, os.O_WRONLY|os.O_CREATE, 0o600)
 	}
 	if err != nil {
-		l.file = nil
+		return err
 	}
-	return err
+	l.file = file
+	return nil
 }
 
 // Close closes the file and leaves it in place.
@@ -94,9 +98,13 @@ func ReadLease(path, bootID string) clock.Instant {
 	if err != nil {
 		return clock.Instant{}
 	}
-	var h lease
-	if json.Unmarshal(b[:min(len(b), leaseSize)], &h) != nil || h.Boot != bootID || bootID == "" || h.Until.Boot < 0 || h.Until.Raw < 0 {
+	var stored lease
+	if err := json.Unmarshal(b[:min(len(b), leaseSize)], &stored); err != nil {
 		return clock.Instant{}
 	}
-	return h.Until
+	sameBoot := bootID != "" && stored.Boot == bootID
+	if !sameBoot || stored.Until.Boot < 0 || stored.Until.Raw < 0 {
+		return clock.Instant{}
+	}
+	return stored.Until
 }

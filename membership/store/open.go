@@ -51,20 +51,25 @@ func Peek(dir, scratch string) (stored protocol.Stored, err error) {
 	}
 	defer os.RemoveAll(scratch)
 	for range 5 { // a copy that is made during a write may look damaged
-		var content []byte
-		content, err = os.ReadFile(filepath.Join(dir, FileName))
-		if err == nil {
-			err = os.WriteFile(filepath.Join(scratch, FileName), content, 0o600)
-		}
 		var s *Store
-		if err == nil {
-			s, stored, err = Open(scratch)
-		}
+		s, stored, err = openCopy(dir, scratch)
 		if err == nil {
 			return stored, s.Close()
 		}
 	}
 	return stored, fmt.Errorf("read a copy of the store in %s: %w", dir, err)
+}
+
+// openCopy copies the store in dir to scratch, and opens it there.
+func openCopy(dir, scratch string) (*Store, protocol.Stored, error) {
+	content, err := os.ReadFile(filepath.Join(dir, FileName))
+	if err != nil {
+		return nil, protocol.Stored{}, err
+	}
+	if err := os.WriteFile(filepath.Join(scratch, FileName), content, 0o600); err != nil {
+		return nil, protocol.Stored{}, err
+	}
+	return Open(scratch)
 }
 
 func (s *Store) open() (err error) {

@@ -28,16 +28,18 @@ type transaction struct {
 
 // RecoverRollback compares the store with the copy that a daemon of the same boot left
 // at path, and returns the store's content. If the store was rolled back, or
-// replaced by another node's, the copy replaces it and returned is true; the
-// other node's is kept aside. An empty store is left alone: an operator moved
+// replaced by another node's, the copy replaces it and restored is true; the
+// other node's is archived. An empty store is left alone: an operator moved
 // the old one away. From then on the copy is kept up to date.
 //
 // It returns the file system's error if the store cannot be written.
 func (s *Store) RecoverRollback(path, boot string) (stored protocol.Stored, returned bool, err error) {
 	s.copy = bootCopy{path: path, boot: boot}
 	copied, count := s.copy.read()
-	foreign := copied.Identity.Lineage != "" && copied.Identity.Node != s.state.Identity.Node
-	if s.state.Identity.Lineage != "" && (foreign || count > s.count && copied.Identity.Node == s.state.Identity.Node) {
+	sameNode := copied.Identity.Node == s.state.Identity.Node
+	foreign := !sameNode && copied.Identity.Lineage != ""
+	rolledBack := sameNode && count > s.count
+	if s.state.Identity.Lineage != "" && (foreign || rolledBack) {
 		if foreign {
 			s.unarchived = append(s.unarchived, s.state)
 		}
@@ -76,7 +78,8 @@ func (c *bootCopy) read() (held protocol.Stored, count uint64) {
 		return held, 0
 	}
 	defer f.Close()
-	for d := json.NewDecoder(f); ; {
+	d := json.NewDecoder(f)
+	for {
 		var t transaction
 		if err := d.Decode(&t); err != nil || t.Boot != c.boot {
 			return held, count
@@ -109,7 +112,10 @@ func (s *Store) renewCopy() {
 		return
 	}
 	c.add(s.count, fullWrite(&s.state))
-	if c.file != nil && os.Rename(fresh, c.path) != nil {
+	if c.file == nil {
+		return // add has failed
+	}
+	if err := os.Rename(fresh, c.path); err != nil {
 		c.drop()
 	}
 }

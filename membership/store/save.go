@@ -157,7 +157,7 @@ const maxArchives = 16
 
 // writeArchives writes each store that is to be archived into a file under its lineage's name.
 func (s *Store) writeArchives() error {
-	for ; len(s.unarchived) > 0; s.unarchived = s.unarchived[1:] {
+	for len(s.unarchived) > 0 {
 		lineage := s.unarchived[0].Identity.Lineage
 		if lineage == "" {
 			lineage = "none"
@@ -167,6 +167,7 @@ func (s *Store) writeArchives() error {
 			return fmt.Errorf("set the store aside: %w", err)
 		}
 		s.pruneArchives()
+		s.unarchived = s.unarchived[1:]
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ type Store struct {
 	home fs.FileInfo // the directory as it was found
 
 	lock *os.File
-	db   *bbolt.DB // nil: the file is behind held
+	db   *bbolt.DB // nil: the file is behind state
 
 	state      protocol.Stored   // everything passed to Save, written or not
 	unarchived []protocol.Stored // old stores not yet written to their own files
@@ -75,7 +75,7 @@ type Store struct {
 	copy       bootCopy
 }
 
-// read checks everything and returns copies.
+// read validates all records and returns copies of them.
 func (s *Store) read(tx *bbolt.Tx) (protocol.Stored, error) {
 	if err := s.checkLayout(tx); err != nil {
 		return protocol.Stored{}, err
@@ -104,7 +104,8 @@ func (s *Store) read(tx *bbolt.Tx) (protocol.Stored, error) {
 	if err != nil {
 		return protocol.Stored{}, err
 	}
-	if want, ok, err := get(tx.Bucket(bucketAbout), keyShape); err != nil || !ok || !bytes.Equal(want, shape(tx, spanOf(stored.Entries))) {
+	want, ok, err := get(tx.Bucket(bucketAbout), keyShape)
+	if err != nil || !ok || !bytes.Equal(want, shape(tx, spanOf(stored.Entries))) {
 		return protocol.Stored{}, s.damaged("list of records", errors.Join(err, errors.New("something is missing or was added")))
 	}
 	return stored, nil
@@ -115,10 +116,15 @@ func (s *Store) read(tx *bbolt.Tx) (protocol.Stored, error) {
 func (s *Store) checkLayout(tx *bbolt.Tx) error {
 	if header := tx.Bucket(bucketAbout); header != nil {
 		var what about
-		if ok, err := getJSON(header, keyAbout, &what); what.Format > protocol.StoreFormat {
+		found, err := getJSON(header, keyAbout, &what)
+		if what.Format > protocol.StoreFormat {
 			return s.newer(what.Format)
-		} else if err != nil || !ok {
-			return s.damaged("file header", errors.Join(err, missing(ok)))
+		}
+		if !found {
+			err = errors.Join(err, errors.New("missing"))
+		}
+		if err != nil {
+			return s.damaged("file header", err)
 		}
 	}
 	for _, name := range [][]byte{bucketAbout, bucketState, bucketLog, bucketScratch} {
@@ -158,15 +164,9 @@ func (s *Store) readLog(tx *bbolt.Tx) (entries []protocol.Entry, err error) {
 }
 
 func (s *Store) damaged(what string, err error) error {
-	return fmt.Errorf("%s: %w: %s: %w; move the directory away to come back as a new node, or restore it from a copy taken while the daemon was stopped",
+	return fmt.Errorf("%s: %w: %s: %w; move the directory away to come back as a new node, "+
+		"or restore it from a copy taken while the daemon was stopped",
 		s.path, ErrDamaged, what, err)
-}
-
-func missing(ok bool) error {
-	if ok {
-		return nil
-	}
-	return errors.New("missing")
 }
 
 // MeasureCommit does n tiny commits and returns the 99th percentile

@@ -18,7 +18,7 @@ func seal(data []byte) []byte {
 	return append(b, data...)
 }
 
-// unseal returns a copy of the data.
+// unseal verifies the checksum, and returns a copy of the data.
 func unseal(b []byte) ([]byte, error) {
 	if len(b) < 4 || binary.BigEndian.Uint32(b) != crc32.Checksum(b[4:], castagnoli) {
 		return nil, errors.New("checksum is wrong")
