@@ -14,15 +14,15 @@ import (
 
 // attempt is one Fence in progress.
 type attempt struct {
-	f     *Fencer
-	fence protocol.Fence
-	// down lists the devices that switched the target off, in order, for
+	fencer *Fencer
+	fence  protocol.Fence
+	// poweredOff lists the devices that switched the target off, in order, for
 	// switching it on again.
-	down []config.FenceDevice
+	poweredOff []config.FenceDevice
 }
 
-// levels groups the devices by level, lowest first. Within a level they keep their order.
-func levels(devices []config.FenceDevice) [][]config.FenceDevice {
+// groupByLevel groups the devices by level, lowest first. Within a level they keep their order.
+func groupByLevel(devices []config.FenceDevice) [][]config.FenceDevice {
 	devices = slices.Clone(devices)
 	slices.SortStableFunc(devices, func(a, b config.FenceDevice) int { return a.Level - b.Level })
 	var out [][]config.FenceDevice
@@ -36,9 +36,9 @@ func levels(devices []config.FenceDevice) [][]config.FenceDevice {
 	return out
 }
 
-// native reports whether a device has no fence agent, and if so why it cannot
+// builtinReason reports whether a device has no fence agent, and if so why it cannot
 // switch a node off.
-func native(d config.FenceDevice, target string) (reason string, ok bool) {
+func builtinReason(d config.FenceDevice, target string) (reason string, ok bool) {
 	switch d.Agent {
 	case config.FenceManual:
 		return fmt.Sprintf("waits for an operator: make sure that %s is off, then `haven node confirm-fenced %s`", target, target), true
@@ -50,54 +50,54 @@ func native(d config.FenceDevice, target string) (reason string, ok bool) {
 
 // hasAgent reports whether a device is operated by a fence agent.
 func hasAgent(d config.FenceDevice) bool {
-	_, builtin := native(d, "")
+	_, builtin := builtinReason(d, "")
 	return !builtin
 }
 
-// off turns the target off and names the devices that did it, or the failure
+// powerOff turns the target off and names the devices that did it, or the failure
 // at each level.
-func (a *attempt) off(ctx context.Context) (bool, string) {
+func (a *attempt) powerOff(ctx context.Context) (bool, string) {
 	if len(a.fence.Devices) == 0 {
 		return false, "there is no fence device for " + a.fence.Target
 	}
-	if a.fence.Target == a.f.o.Node {
+	if a.fence.Target == a.fencer.options.Node {
 		return false, "a node does not fence itself"
 	}
-	if !a.fence.Before.IsZero() && a.f.o.Now().Reached(a.fence.Before) {
+	if !a.fence.Before.IsZero() && a.fencer.options.Now().Reached(a.fence.Before) {
 		return false, "not begun in time: this node's permission to fence has expired"
 	}
 	var failures []string
-	for _, level := range levels(a.fence.Devices) {
-		if failure := a.level(ctx, level); failure != "" {
+	for _, level := range groupByLevel(a.fence.Devices) {
+		if failure := a.powerOffLevel(ctx, level); failure != "" {
 			failures = append(failures, failure)
 			continue
 		}
-		return true, "switched off by " + names(level)
+		return true, "switched off by " + joinNames(level)
 	}
-	if len(a.down) > 0 {
-		failures = append(failures, a.fence.Target+" was switched off at "+names(a.down)+", and stays off there")
+	if len(a.poweredOff) > 0 {
+		failures = append(failures, a.fence.Target+" was switched off at "+joinNames(a.poweredOff)+", and stays off there")
 	}
 	return false, strings.Join(failures, "; ")
 }
 
-// level switches the target off at all devices of a level, in sequence.
+// powerOffLevel switches the target off at all devices of a level, in sequence.
 // Nothing is switched on in between: redundant power supplies must all be off
 // at once. It returns "" on success.
-func (a *attempt) level(ctx context.Context, devices []config.FenceDevice) (failure string) {
+func (a *attempt) powerOffLevel(ctx context.Context, devices []config.FenceDevice) (failure string) {
 	for _, d := range devices { // fail early if the level cannot succeed
-		if reason, ok := native(d, a.fence.Target); ok {
+		if reason, ok := builtinReason(d, a.fence.Target); ok {
 			return d.Name + " " + reason
 		}
 	}
 	for _, d := range devices {
-		if err := a.device(ctx, d); err != nil {
+		if err := a.powerOffDevice(ctx, d); err != nil {
 			return fmt.Sprintf("%s (%s): %v", d.Name, d.Agent, err)
 		}
 	}
 	return ""
 }
 
-func names(devices []config.FenceDevice) string {
+func joinNames(devices []config.FenceDevice) string {
 	var list []string
 	for _, d := range devices {
 		list = append(list, d.Name)
@@ -105,31 +105,31 @@ func names(devices []config.FenceDevice) string {
 	return strings.Join(list, " and ")
 }
 
-// device switches the target off at one device and verifies that.
-func (a *attempt) device(ctx context.Context, d config.FenceDevice) error {
-	release := a.f.claim(d.Name)
+// powerOffDevice switches the target off at one device and verifies that.
+func (a *attempt) powerOffDevice(ctx context.Context, d config.FenceDevice) error {
+	release := a.fencer.reserveDevice(d.Name)
 	defer release()
-	if err := a.try(ctx, d, "off"); err != nil {
+	if err := a.callWithRetries(ctx, d, "off"); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(a.down, func(o config.FenceDevice) bool { return o.Name == d.Name }) {
-		a.down = append(a.down, d)
+	if !slices.ContainsFunc(a.poweredOff, func(o config.FenceDevice) bool { return o.Name == d.Name }) {
+		a.poweredOff = append(a.poweredOff, d)
 	}
-	return a.verify(ctx, d)
+	return a.verifyOff(ctx, d)
 }
 
-// try calls an action until it succeeds: at most 1 + Retries times. A call
+// callWithRetries calls an action until it succeeds: at most 1 + Retries times. A call
 // that timed out is not repeated: the next level gets its turn, and the
 // cluster repeats the whole attempt.
-func (a *attempt) try(ctx context.Context, d config.FenceDevice, action string) error {
+func (a *attempt) callWithRetries(ctx context.Context, d config.FenceDevice, action string) error {
 	var last error
 	for n := 0; n <= max(d.Retries, 0); n++ {
 		if n > 0 {
-			if err := process.Pause(ctx, a.f.o.Pause); err != nil {
+			if err := process.Pause(ctx, a.fencer.options.RetryInterval); err != nil {
 				return err
 			}
 		}
-		exit, reason, err := a.f.programs.call(ctx, d, action, a.fence.Target)
+		exit, reason, err := a.fencer.programs.call(ctx, d, action, a.fence.Target)
 		switch {
 		case err == nil && exit == exitOK:
 			return nil
@@ -138,23 +138,23 @@ func (a *attempt) try(ctx context.Context, d config.FenceDevice, action string) 
 		default:
 			last = fmt.Errorf("%s: %w", action, err)
 		}
-		a.f.o.Log.Warn("a fence device failed", "device", d.Name, "target", a.fence.Target, "action", action, "try", n+1, "error", last)
-		if ctx.Err() != nil || errors.Is(err, errTimeout) || errors.Is(err, ErrNotFound) {
+		a.fencer.options.Log.Warn("a fence device failed", "device", d.Name, "target", a.fence.Target, "action", action, "try", n+1, "error", last)
+		if ctx.Err() != nil || errors.Is(err, errTimeout) || errors.Is(err, errNotFound) {
 			break
 		}
 	}
 	return last
 }
 
-// verify polls the device until it reports the target off, within the
+// verifyOff polls the device until it reports the target off, within the
 // device's timeout. An unknown state is a failure.
-func (a *attempt) verify(ctx context.Context, d config.FenceDevice) error {
-	limit := timeout(d)
+func (a *attempt) verifyOff(ctx context.Context, d config.FenceDevice) error {
+	limit := agentTimeout(d)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after %s", errTimeout, limit))
 	defer cancel()
 	var last error
 	for failed := 0; failed <= max(d.Retries, 0); {
-		exit, reason, err := a.f.programs.call(ctx, d, "status", a.fence.Target)
+		exit, reason, err := a.fencer.programs.call(ctx, d, "status", a.fence.Target)
 		switch {
 		case err == nil && exit == exitOff:
 			return nil
@@ -168,7 +168,7 @@ func (a *attempt) verify(ctx context.Context, d config.FenceDevice) error {
 			failed++
 			last = fmt.Errorf("status: %w", err)
 		}
-		if err := process.Pause(ctx, a.f.o.Pause); err != nil {
+		if err := process.Pause(ctx, a.fencer.options.RetryInterval); err != nil {
 			if !errors.Is(last, errTimeout) {
 				last = fmt.Errorf("%w; %w", last, err)
 			}
@@ -178,16 +178,16 @@ func (a *attempt) verify(ctx context.Context, d config.FenceDevice) error {
 	return fmt.Errorf("off succeeded but status did not confirm it: %w", last)
 }
 
-// on switches the target back on at the devices whose action is reboot. An
+// powerOn switches the target back on at the devices whose action is reboot. An
 // error is only for the operator: the fencing has succeeded.
-func (a *attempt) on(ctx context.Context) error {
+func (a *attempt) powerOn(ctx context.Context) error {
 	var errs []error
-	for _, d := range a.down {
+	for _, d := range a.poweredOff {
 		if d.Action == "off" {
 			continue
 		}
-		release := a.f.claim(d.Name)
-		err := a.try(ctx, d, "on")
+		release := a.fencer.reserveDevice(d.Name)
+		err := a.callWithRetries(ctx, d, "on")
 		release()
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s (%s): %w", d.Name, d.Agent, err))

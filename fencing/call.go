@@ -33,7 +33,7 @@ type request struct {
 // newRequest builds a request. Agents use the last of two lines with the same
 // name, and reboot by default. So the action comes last, and no parameter can
 // override it or the target.
-func newRequest(d config.FenceDevice, m *Metadata, action, target string) (request, error) {
+func newRequest(d config.FenceDevice, m *agentMetadata, action, target string) (request, error) {
 	var r request
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(d.Params)) {
@@ -52,7 +52,7 @@ func newRequest(d config.FenceDevice, m *Metadata, action, target string) (reque
 		} else if secretName(name) {
 			r.secrets = append(r.secrets, value)
 		}
-		if !oneLine(name) || !oneLine(value) || name == "" || strings.Contains(name, "=") {
+		if !isOneLine(name) || !isOneLine(value) || name == "" || strings.Contains(name, "=") {
 			return r, fmt.Errorf("parameter %q cannot be sent: name and value are one line each", name)
 		}
 		fmt.Fprintf(&b, "%s=%s\n", name, value)
@@ -62,7 +62,7 @@ func newRequest(d config.FenceDevice, m *Metadata, action, target string) (reque
 			fmt.Fprintf(&b, "nodename=%s\n", target)
 		}
 		for _, name := range plugNames(d, m) {
-			fmt.Fprintf(&b, "%s=%s\n", name, port(d, target))
+			fmt.Fprintf(&b, "%s=%s\n", name, targetPort(d, target))
 		}
 	}
 	fmt.Fprintf(&b, "action=%s\n", action)
@@ -72,7 +72,7 @@ func newRequest(d config.FenceDevice, m *Metadata, action, target string) (reque
 
 // plugNames returns the parameters that name the target at the device.
 // Without metadata both are sent; agents ignore unknown parameters.
-func plugNames(d config.FenceDevice, m *Metadata) []string {
+func plugNames(d config.FenceDevice, m *agentMetadata) []string {
 	if staticPlug(d) != "" {
 		return nil
 	}
@@ -95,11 +95,11 @@ func staticPlug(d config.FenceDevice) string {
 	return ""
 }
 
-// port returns the device's name for a target.
-func port(d config.FenceDevice, target string) string { return cmp.Or(d.Ports[target], target) }
+// targetPort returns the device's name for a target.
+func targetPort(d config.FenceDevice, target string) string { return cmp.Or(d.Ports[target], target) }
 
-// hide masks secrets in text.
-func (r request) hide(text string) string {
+// maskSecrets masks secrets in text.
+func (r request) maskSecrets(text string) string {
 	for _, s := range r.secrets {
 		if len(s) >= 3 {
 			text = strings.ReplaceAll(text, s, "***")
@@ -108,8 +108,8 @@ func (r request) hide(text string) string {
 	return text
 }
 
-// timeout returns the time limit for one call of a device's agent.
-func timeout(d config.FenceDevice) time.Duration {
+// agentTimeout returns the time limit for one call of a device's agent.
+func agentTimeout(d config.FenceDevice) time.Duration {
 	if d.Timeout > 0 {
 		return d.Timeout
 	}
@@ -120,16 +120,16 @@ func timeout(d config.FenceDevice) time.Duration {
 // no exit code, and wraps errTimeout after a timeout. reason is the agent's
 // error output.
 func (p *Programs) call(ctx context.Context, d config.FenceDevice, action, target string) (exit int, reason string, err error) {
-	limit := timeout(d)
+	limit := agentTimeout(d)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after %s", errTimeout, limit))
 	defer cancel()
-	path, err := p.Find(d.Agent)
+	path, err := p.find(d.Agent)
 	if err != nil {
 		return 0, "", err
 	}
 	// Call the agent even without metadata. Programs.Check reports why there is
 	// none.
-	m, err := p.Metadata(ctx, d.Agent)
+	m, err := p.metadata(ctx, d.Agent)
 	if err != nil && ctx.Err() != nil {
 		return 0, "", context.Cause(ctx)
 	}
@@ -141,7 +141,7 @@ func (p *Programs) call(ctx context.Context, d config.FenceDevice, action, targe
 	if err != nil {
 		return 0, "", err
 	}
-	return out.Exit, r.hide(errorText(out)), nil
+	return out.Exit, r.maskSecrets(errorText(out)), nil
 }
 
 // logPrefix matches the log prefix that many agents use.

@@ -18,28 +18,28 @@ import (
 // the actions for fencing, get its parameters, and distinguish its targets.
 // All agents run once, in parallel, for their metadata. Package config checks
 // everything that needs no agent. at locates the devices in the files.
-func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locate) (mistakes, warnings config.Problems) {
+func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locate) (errs, warnings config.Problems) {
 	type answer struct {
-		metadata *Metadata
+		metadata *agentMetadata
 		err      error
 	}
 	answers := map[string]answer{}
-	asking := map[string]bool{}
+	requested := map[string]bool{}
 	var mu sync.Mutex
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, d := range c.Fencing {
-		if !hasAgent(d) || asking[d.Agent] {
+		if !hasAgent(d) || requested[d.Agent] {
 			continue
 		}
-		asking[d.Agent] = true
-		asked.Go(func() {
-			m, err := p.Metadata(ctx, d.Agent)
+		requested[d.Agent] = true
+		wg.Go(func() {
+			m, err := p.metadata(ctx, d.Agent)
 			mu.Lock()
 			defer mu.Unlock()
 			answers[d.Agent] = answer{m, err}
 		})
 	}
-	asked.Wait()
+	wg.Wait()
 
 	for _, d := range c.Fencing {
 		if !hasAgent(d) {
@@ -47,23 +47,23 @@ func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locat
 		}
 		k := &checker{device: d, at: at}
 		if a := answers[d.Agent]; a.err != nil {
-			k.unknown(p, a.err)
+			k.reportNoMetadata(p, a.err)
 		} else {
 			k.metadata = a.metadata
-			k.all()
+			k.checkDevice()
 		}
-		mistakes = append(mistakes, k.mistakes...)
+		errs = append(errs, k.errs...)
 		warnings = append(warnings, k.warnings...)
 	}
-	return mistakes, warnings
+	return errs, warnings
 }
 
 // checker collects the problems of one device.
 type checker struct {
-	device             config.FenceDevice
-	at                 config.Locate
-	metadata           *Metadata
-	mistakes, warnings config.Problems
+	device         config.FenceDevice
+	at             config.Locate
+	metadata       *agentMetadata
+	errs, warnings config.Problems
 }
 
 // problem returns a problem at a key of the device, such as params.NAME or agent; with "", at the device itself.
@@ -76,66 +76,66 @@ func (k *checker) problem(key, what, fix string) config.Problem {
 }
 
 func (k *checker) fail(key, what, fix string) {
-	k.mistakes = append(k.mistakes, k.problem(key, what, fix))
+	k.errs = append(k.errs, k.problem(key, what, fix))
 }
 
 func (k *checker) warn(key, what, fix string) {
 	k.warnings = append(k.warnings, k.problem(key, what, fix))
 }
 
-// unknown reports an agent that gave no metadata.
-func (k *checker) unknown(p *Programs, err error) {
+// reportNoMetadata reports an agent that gave no metadata.
+func (k *checker) reportNoMetadata(p *Programs, err error) {
 	name := k.device.Agent
-	switch _, found := p.Find(name); {
-	case validName(name) != nil:
+	switch _, findErr := p.find(name); {
+	case validateAgentName(name) != nil:
 		k.fail("agent", err.Error(), "the name of a program of the package fence-agents, such as fence_ipmilan")
-	case errors.Is(found, ErrNotFound):
-		k.fail("agent", found.Error(), "install it on every node, or correct the name")
-	case found != nil:
-		k.fail("agent", found.Error(), "")
+	case errors.Is(findErr, errNotFound):
+		k.fail("agent", findErr.Error(), "install it on every node, or correct the name")
+	case findErr != nil:
+		k.fail("agent", findErr.Error(), "")
 	default:
 		k.warn("agent", "its parameters cannot be checked: "+err.Error(), "")
 	}
 }
 
-func (k *checker) all() {
-	k.abilities()
-	if len(k.mistakes) > 0 {
+func (k *checker) checkDevice() {
+	k.checkActions()
+	if len(k.errs) > 0 {
 		return
 	}
-	k.params()
-	k.targets()
+	k.checkParams()
+	k.checkTargets()
 }
 
-// abilities checks that the agent has the actions for fencing.
-func (k *checker) abilities() {
+// checkActions checks that the agent has the actions for fencing.
+func (k *checker) checkActions() {
 	d, m := k.device, k.metadata
 	switch {
 	case m.isFabric():
 		k.fail("agent", d.Agent+" cuts a node off from its storage or network and leaves it running: its groups would keep running",
 			"a device that switches the power")
-	case !m.Can("off"):
+	case !m.hasAction("off"):
 		k.fail("agent", d.Agent+" has no action off", "another agent")
-	case !m.Can("status"):
+	case !m.hasAction("status"):
 		k.fail("agent", d.Agent+" has no action status: it cannot say whether a node is off", "another agent")
-	case d.Action != "off" && !m.Can("on"):
+	case d.Action != "off" && !m.hasAction("on"):
 		k.warn("agent", d.Agent+" has no action on: a fenced node stays off", `action = "off"`)
 	}
 }
 
-func (k *checker) params() {
+func (k *checker) checkParams() {
 	d, m := k.device, k.metadata
 	given := map[string]bool{} // by the names that are sent, with "_"
 	for _, name := range slices.Sorted(maps.Keys(d.Params)) {
 		value := d.Params[name]
 		sent := name
-		if !oneLine(value) {
+		if !isOneLine(value) {
 			given[strings.ReplaceAll(name, "-", "_")] = true
 			k.fail("params."+name, name+": the value has more than one line", "")
 			continue
 		}
 		if base, ok := fileParam(m, name); ok {
-			if _, known := m.Param(base); known {
+			if _, known := m.param(base); known {
 				sent = base
 				if _, err := config.ReadSecret(value); errors.Is(err, os.ErrPermission) && os.Geteuid() != 0 {
 					k.warn("params."+name, name+" cannot be checked: "+err.Error(), "check as root")
@@ -145,21 +145,21 @@ func (k *checker) params() {
 			}
 		}
 		given[strings.ReplaceAll(sent, "-", "_")] = true
-		if same(name, "missing_as_off") && parseBool(value) {
+		if sameParamName(name, "missing_as_off") && parseBool(value) {
 			k.warn("params."+name, "with "+name+" a mistyped port, or a machine that runs somewhere else by now, counts as switched off", "leave it out")
 		}
-		if param, known := m.Param(sent); !known {
+		if param, known := m.param(sent); !known {
 			k.warn("params."+name, fmt.Sprintf("%s has no parameter %s and ignores it", d.Agent, name), k.suggest(sent))
 		} else if secretName(sent) && sent == name && !param.Deprecated && value != "" {
 			k.warn("params."+name, name+" is visible to anyone who can read the configuration",
 				fmt.Sprintf(`%s_file = "/etc/haven/%s.pass" with the value in a file of mode 0600`, name, d.Name))
 		}
 	}
-	k.required(given)
+	k.checkRequired(given)
 }
 
-// required reports the required parameters that are not given.
-func (k *checker) required(given map[string]bool) {
+// checkRequired reports the required parameters that are not given.
+func (k *checker) checkRequired(given map[string]bool) {
 	for _, p := range k.metadata.Params {
 		mandatory := p.Required && !p.Deprecated && p.Default == ""
 		setByHaven := slices.Contains([]string{"action", "plug", "port", "nodename"}, p.Name)
@@ -187,33 +187,33 @@ func (k *checker) suggest(name string) string {
 	return "similar parameters: " + strings.Join(near, ", ")
 }
 
-// targets checks that a device for several nodes can distinguish them.
+// checkTargets checks that a device for several nodes can distinguish them.
 // Otherwise it could switch off the wrong node and report success.
-func (k *checker) targets() {
+func (k *checker) checkTargets() {
 	d, m := k.device, k.metadata
-	plug, has := m.plug()
-	var without []string
+	plug, hasPlug := m.plug()
+	var unmapped []string
 	for _, t := range d.Targets {
 		if d.Ports[t] == "" {
-			without = append(without, t)
+			unmapped = append(unmapped, t)
 		}
 	}
 	switch {
-	case !has && len(d.Ports) > 0:
+	case !hasPlug && len(d.Ports) > 0:
 		k.warn("ports", d.Agent+" has no plugs: ports is not used", "")
-	case !has && len(d.Targets) > 1:
+	case !hasPlug && len(d.Targets) > 1:
 		k.warn("targets", fmt.Sprintf("%s cannot tell %s apart: each of them would be fenced by the same switch",
 			d.Agent, strings.Join(d.Targets, ", ")), "a device for each node")
-	case has && plug.Required && len(without) > 0:
-		k.warn("targets", fmt.Sprintf("%s will get the plug %q, because ports does not name another one", d.Agent, without[0]), k.ports(without))
-	case has && !plug.Required && len(d.Targets) > 1 && len(without) > 0:
+	case hasPlug && plug.Required && len(unmapped) > 0:
+		k.warn("targets", fmt.Sprintf("%s will get the plug %q, because ports does not name another one", d.Agent, unmapped[0]), k.portsTemplate(unmapped))
+	case hasPlug && !plug.Required && len(d.Targets) > 1 && len(unmapped) > 0:
 		k.warn("targets", fmt.Sprintf("one %s usually serves one node, and this one has %s as targets", d.Agent, strings.Join(d.Targets, ", ")),
-			"a device for each node, or "+k.ports(without))
+			"a device for each node, or "+k.portsTemplate(unmapped))
 	}
 }
 
-// ports returns a template for the ports key.
-func (k *checker) ports(targets []string) string {
+// portsTemplate returns a template for the ports key.
+func (k *checker) portsTemplate(targets []string) string {
 	var list []string
 	for _, t := range targets {
 		list = append(list, fmt.Sprintf("%s = %q", t, "…"))

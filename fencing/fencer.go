@@ -32,17 +32,17 @@ type Options struct {
 	Notify func(node, text string)
 	Log    *slog.Logger
 
-	Dirs       []string      // where agents are; see Programs.Dirs
-	Pause      time.Duration // between retries of an action; default 1 s
-	FirstCheck time.Duration // the first check of a device is within this time of Configure; default 5 s
+	Dirs          []string      // where agents are; see Programs.Dirs
+	RetryInterval time.Duration // between retries of an action; default 1 s
+	FirstCheck    time.Duration // the first check of a device is within this time of Configure; default 5 s
 }
 
 // Fencer fences nodes and monitors the fence devices. It is safe for
 // concurrent use. Only Close blocks.
 type Fencer struct {
-	o        Options
+	options  Options
 	programs *Programs
-	base     context.Context
+	ctx      context.Context
 	stop     context.CancelFunc
 	work     sync.WaitGroup
 
@@ -55,9 +55,9 @@ type Fencer struct {
 
 // targetQueue serialises the fencing attempts for one target.
 type targetQueue struct {
-	turn    chan struct{}      // holds a token while no attempt runs
-	waiting int                // attempts waiting for their turn
-	restore context.CancelFunc // nil unless the target is being switched on again
+	turn          chan struct{}      // holds a token while no attempt runs
+	waiting       int                // attempts waiting for their turn
+	cancelPowerOn context.CancelFunc // nil unless the target is being switched on again
 }
 
 // New makes a Fencer. It does nothing before Configure or Fence.
@@ -68,17 +68,17 @@ func New(o Options) *Fencer {
 	if o.Notify == nil {
 		o.Notify = func(string, string) {}
 	}
-	if o.Pause <= 0 {
-		o.Pause = time.Second
+	if o.RetryInterval <= 0 {
+		o.RetryInterval = time.Second
 	}
 	if o.FirstCheck <= 0 {
 		o.FirstCheck = 5 * time.Second
 	}
 	f := &Fencer{
-		o: o, programs: &Programs{Runner: o.Runner, Dirs: o.Dirs},
+		options: o, programs: &Programs{Runner: o.Runner, Dirs: o.Dirs},
 		queues: map[string]*targetQueue{}, monitors: map[string]*monitor{}, inUse: map[string]int{},
 	}
-	f.base, f.stop = context.WithCancel(context.Background())
+	f.ctx, f.stop = context.WithCancel(context.Background())
 	return f
 }
 
@@ -111,83 +111,83 @@ func (f *Fencer) start(work func()) {
 func (f *Fencer) Fence(e protocol.Fence) { f.start(func() { f.fence(e) }) }
 
 func (f *Fencer) fence(e protocol.Fence) {
-	l := f.enter(e.Target)
-	if l == nil {
+	queue := f.lockTarget(e.Target)
+	if queue == nil {
 		return // closing
 	}
-	defer func() { l.turn <- struct{}{} }()
-	s := &attempt{f: f, fence: e}
+	defer func() { queue.turn <- struct{}{} }()
+	a := &attempt{fencer: f, fence: e}
 	began := time.Now()
-	off, reason := s.off(f.base)
-	if f.base.Err() != nil {
+	off, reason := a.powerOff(f.ctx)
+	if f.ctx.Err() != nil {
 		return // closing
 	}
 	level := slog.LevelWarn
 	if !off {
 		level = slog.LevelError
 	}
-	f.o.Log.Log(context.Background(), level, "fencing ended", "target", e.Target, "why",
+	f.options.Log.Log(context.Background(), level, "fencing ended", "target", e.Target, "why",
 		e.Why, "off", off, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
-	f.o.Deliver(protocol.FenceResult{ID: e.ID, Off: off, Reason: reason})
+	f.options.Deliver(protocol.FenceResult{ID: e.ID, Off: off, Reason: reason})
 	if off {
-		f.restorePower(s, l)
+		f.restorePower(a, queue)
 	}
 }
 
 // restorePower switches a fenced target on again, unless another attempt wants it off.
-func (f *Fencer) restorePower(s *attempt, l *targetQueue) {
-	e := s.fence
-	ctx, cancel := context.WithCancel(f.base)
+func (f *Fencer) restorePower(a *attempt, queue *targetQueue) {
+	e := a.fence
+	ctx, cancel := context.WithCancel(f.ctx)
 	defer cancel()
 	f.mu.Lock()
-	l.restore = cancel
-	if l.waiting > 0 {
+	queue.cancelPowerOn = cancel
+	if queue.waiting > 0 {
 		cancel()
 	}
 	f.mu.Unlock()
-	err := s.on(ctx)
+	err := a.powerOn(ctx)
 	f.mu.Lock()
-	l.restore = nil
+	queue.cancelPowerOn = nil
 	f.mu.Unlock()
 	if err != nil && ctx.Err() == nil {
 		text := strings.ReplaceAll(err.Error(), "\n", "; ")
-		f.o.Log.Error("a fenced node could not be switched on again", "target", e.Target, "error", text)
-		f.o.Notify(e.Target, e.Target+" has been fenced and could not be switched on again: "+text+"; switch it on by hand")
+		f.options.Log.Error("a fenced node could not be switched on again", "target", e.Target, "error", text)
+		f.options.Notify(e.Target, e.Target+" has been fenced and could not be switched on again: "+text+"; switch it on by hand")
 	}
 }
 
-// enter waits until no other attempt runs for the target. It returns nil if
+// lockTarget waits until no other attempt runs for the target. It returns nil if
 // the Fencer closes.
-func (f *Fencer) enter(target string) *targetQueue {
+func (f *Fencer) lockTarget(target string) *targetQueue {
 	f.mu.Lock()
-	l := f.queues[target]
-	if l == nil {
-		l = &targetQueue{turn: make(chan struct{}, 1)}
-		l.turn <- struct{}{}
-		f.queues[target] = l
+	queue := f.queues[target]
+	if queue == nil {
+		queue = &targetQueue{turn: make(chan struct{}, 1)}
+		queue.turn <- struct{}{}
+		f.queues[target] = queue
 	}
-	l.waiting++
-	if l.restore != nil {
-		l.restore()
+	queue.waiting++
+	if queue.cancelPowerOn != nil {
+		queue.cancelPowerOn()
 	}
 	f.mu.Unlock()
 	defer func() {
 		f.mu.Lock()
-		l.waiting--
+		queue.waiting--
 		f.mu.Unlock()
 	}()
 	select {
-	case <-l.turn:
-		return l
-	case <-f.base.Done():
+	case <-queue.turn:
+		return queue
+	case <-f.ctx.Done():
 		return nil
 	}
 }
 
-// claim reserves a device for fencing until release is called, because some
+// reserveDevice reserves a device for fencing until release is called, because some
 // devices serve one caller at a time. It cancels a running health check and
 // blocks new ones.
-func (f *Fencer) claim(device string) (release func()) {
+func (f *Fencer) reserveDevice(device string) (release func()) {
 	f.mu.Lock()
 	f.inUse[device]++
 	var ended <-chan struct{}
@@ -197,11 +197,11 @@ func (f *Fencer) claim(device string) (release func()) {
 	}
 	f.mu.Unlock()
 	if ended != nil {
-		late := time.NewTimer(interruptTime)
-		defer late.Stop()
+		timer := time.NewTimer(interruptTimeout)
+		defer timer.Stop()
 		select {
 		case <-ended:
-		case <-late.C:
+		case <-timer.C:
 		}
 	}
 	return func() {
@@ -214,10 +214,10 @@ func (f *Fencer) claim(device string) (release func()) {
 	}
 }
 
-// interruptTime is how long claim waits for a cancelled check to end.
-const interruptTime = 3 * time.Second
+// interruptTimeout is how long claim waits for a cancelled check to end.
+const interruptTimeout = 3 * time.Second
 
-// onlyTarget reports whether a device can fence only this node.
-func (f *Fencer) onlyTarget(d config.FenceDevice) bool {
-	return len(d.Targets) == 1 && d.Targets[0] == f.o.Node
+// targetsOnlySelf reports whether a device can fence only this node.
+func (f *Fencer) targetsOnlySelf(d config.FenceDevice) bool {
+	return len(d.Targets) == 1 && d.Targets[0] == f.options.Node
 }

@@ -32,7 +32,7 @@ func (f *Fencer) Configure(c config.Cluster) {
 	}
 	wanted := map[string]config.FenceDevice{}
 	for _, d := range c.Fencing {
-		if hasAgent(d) && !f.onlyTarget(d) {
+		if hasAgent(d) && !f.targetsOnlySelf(d) {
 			d.Line = 0
 			wanted[d.Name] = d
 		}
@@ -45,7 +45,7 @@ func (f *Fencer) Configure(c config.Cluster) {
 	}
 	for name, d := range wanted {
 		if f.monitors[name] == nil {
-			ctx, stop := context.WithCancel(f.base)
+			ctx, stop := context.WithCancel(f.ctx)
 			m := &monitor{device: d, stop: stop}
 			f.monitors[name] = m
 			f.work.Go(func() { f.watch(ctx, m) })
@@ -61,8 +61,8 @@ func (f *Fencer) watch(ctx context.Context, m *monitor) {
 	}
 	// Jitter keeps nodes that start together from querying a device at the same time.
 	h := fnv.New32a()
-	h.Write([]byte(f.o.Node + "\x00" + m.device.Name))
-	next := time.NewTimer(time.Duration(h.Sum32()%1000) * min(f.o.FirstCheck, interval) / 1000)
+	h.Write([]byte(f.options.Node + "\x00" + m.device.Name))
+	next := time.NewTimer(time.Duration(h.Sum32()%1000) * min(f.options.FirstCheck, interval) / 1000)
 	defer next.Stop()
 	for {
 		select {
@@ -72,10 +72,10 @@ func (f *Fencer) watch(ctx context.Context, m *monitor) {
 		}
 		next.Reset(interval)
 		if health, ok := f.check(ctx, m); ok {
-			f.o.Log.Debug("fence device checked", "device", health.Device, "ok", health.OK, "reason", health.Reason, "took", health.Took)
-			f.o.Deliver(health)
+			f.options.Log.Debug("fence device checked", "device", health.Device, "ok", health.OK, "reason", health.Reason, "took", health.Took)
+			f.options.Deliver(health)
 		} else {
-			next.Reset(min(f.o.FirstCheck, interval))
+			next.Reset(min(f.options.FirstCheck, interval))
 		}
 	}
 }
@@ -103,7 +103,7 @@ func (f *Fencer) check(ctx context.Context, m *monitor) (protocol.FenceHealth, b
 		close(ended)
 	}()
 	for n := 0; n <= max(d.Retries, 0); n++ {
-		if n > 0 && process.Pause(ctx, f.o.Pause) != nil {
+		if n > 0 && process.Pause(ctx, f.options.RetryInterval) != nil {
 			return health, false
 		}
 		began := time.Now()
@@ -118,7 +118,7 @@ func (f *Fencer) check(ctx context.Context, m *monitor) (protocol.FenceHealth, b
 			return health, true
 		}
 		health.Reason = err.Error()
-		if errors.Is(err, errTimeout) || errors.Is(err, ErrNotFound) {
+		if errors.Is(err, errTimeout) || errors.Is(err, errNotFound) {
 			break
 		}
 	}
@@ -130,12 +130,12 @@ func (f *Fencer) check(ctx context.Context, m *monitor) (protocol.FenceHealth, b
 func (f *Fencer) monitorDevice(ctx context.Context, d config.FenceDevice) error {
 	action := "monitor"
 	target := ""
-	if m, err := f.programs.Metadata(ctx, d.Agent); err == nil {
+	if m, err := f.programs.metadata(ctx, d.Agent); err == nil {
 		action = m.monitorAction()
 	}
 	if action == "status" {
 		for _, target = range d.Targets {
-			if target != f.o.Node {
+			if target != f.options.Node {
 				break
 			}
 		}

@@ -9,16 +9,16 @@ import (
 	"strings"
 )
 
-// Metadata describes a fence agent: the XML that its action metadata prints
+// agentMetadata describes a fence agent: the XML that its action metadata prints
 // (FenceAgentAPI.md of ClusterLabs/fence-agents).
-type Metadata struct {
+type agentMetadata struct {
 	Name    string
-	Params  []Param
-	Actions []Action
+	Params  []agentParam
+	Actions []agentAction
 }
 
-// Param is one parameter of a fence agent.
-type Param struct {
+// agentParam is one parameter of a fence agent.
+type agentParam struct {
 	Name       string
 	Required   bool
 	Deprecated bool   // an older name of another one
@@ -26,8 +26,8 @@ type Param struct {
 	Default    string
 }
 
-// Action is something a fence agent can do.
-type Action struct {
+// agentAction is something a fence agent can do.
+type agentAction struct {
 	Name     string
 	OnTarget bool // it has to run on the target itself
 	// Automatic marks an "on" that every node needs when it joins: the agent cuts
@@ -37,7 +37,7 @@ type Action struct {
 
 // parseMetadata reads the output of an agent's action metadata. Text before
 // the first "<" is ignored.
-func parseMetadata(text []byte) (*Metadata, error) {
+func parseMetadata(text []byte) (*agentMetadata, error) {
 	if i := bytes.IndexByte(text, '<'); i >= 0 {
 		text = text[i:]
 	}
@@ -62,10 +62,10 @@ func parseMetadata(text []byte) (*Metadata, error) {
 	if err := xml.Unmarshal(text, &doc); err != nil {
 		return nil, fmt.Errorf("read metadata: %w", err)
 	}
-	m := &Metadata{Name: doc.Name}
+	m := &agentMetadata{Name: doc.Name}
 	for _, p := range doc.Params {
 		if p.Name != "" {
-			m.Params = append(m.Params, Param{
+			m.Params = append(m.Params, agentParam{
 				Name: p.Name, Required: parseBool(p.Required), Deprecated: parseBool(p.Deprecated),
 				Obsoletes: p.Obsoletes, Default: p.Content.Default,
 			})
@@ -73,7 +73,7 @@ func parseMetadata(text []byte) (*Metadata, error) {
 	}
 	for _, a := range doc.Actions {
 		if a.Name != "" {
-			m.Actions = append(m.Actions, Action{Name: a.Name, OnTarget: parseBool(a.OnTarget), Automatic: parseBool(a.Automatic)})
+			m.Actions = append(m.Actions, agentAction{Name: a.Name, OnTarget: parseBool(a.OnTarget), Automatic: parseBool(a.Automatic)})
 		}
 	}
 	if len(m.Actions) == 0 {
@@ -90,44 +90,44 @@ func parseBool(s string) bool {
 	return false
 }
 
-// Param returns the named parameter. Agents treat "-" and "_" in names as
+// param returns the named parameter. Agents treat "-" and "_" in names as
 // equal.
-func (m *Metadata) Param(name string) (Param, bool) {
-	i := slices.IndexFunc(m.Params, func(p Param) bool { return same(p.Name, name) })
+func (m *agentMetadata) param(name string) (agentParam, bool) {
+	i := slices.IndexFunc(m.Params, func(p agentParam) bool { return sameParamName(p.Name, name) })
 	if i < 0 {
-		return Param{}, false
+		return agentParam{}, false
 	}
 	return m.Params[i], true
 }
 
-func same(a, b string) bool {
+func sameParamName(a, b string) bool {
 	return strings.ReplaceAll(a, "-", "_") == strings.ReplaceAll(b, "-", "_")
 }
 
-// Can reports whether the agent has an action.
-func (m *Metadata) Can(action string) bool {
-	return slices.ContainsFunc(m.Actions, func(a Action) bool { return a.Name == action })
+// hasAction reports whether the agent has an action.
+func (m *agentMetadata) hasAction(action string) bool {
+	return slices.ContainsFunc(m.Actions, func(a agentAction) bool { return a.Name == action })
 }
 
 // plug is the parameter that names the target at the device: plug, which
 // older agents call port. If ok is false, the device has one target only.
-func (m *Metadata) plug() (p Param, ok bool) {
-	p, ok = m.Param("plug")
+func (m *agentMetadata) plug() (p agentParam, ok bool) {
+	p, ok = m.param("plug")
 	if ok {
 		return p, true
 	}
-	return m.Param("port")
+	return m.param("port")
 }
 
 // isFabric reports whether the agent cuts a node off and leaves it running.
-func (m *Metadata) isFabric() bool {
-	return slices.ContainsFunc(m.Actions, func(a Action) bool { return a.Name == "on" && (a.OnTarget || a.Automatic) })
+func (m *agentMetadata) isFabric() bool {
+	return slices.ContainsFunc(m.Actions, func(a agentAction) bool { return a.Name == "on" && (a.OnTarget || a.Automatic) })
 }
 
 // monitorAction returns the action that tests the device: monitor, which
 // needs no target, or status.
-func (m *Metadata) monitorAction() string {
-	if m.Can("monitor") {
+func (m *agentMetadata) monitorAction() string {
+	if m.hasAction("monitor") {
 		return "monitor"
 	}
 	return "status"

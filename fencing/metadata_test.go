@@ -10,9 +10,9 @@ func TestParseMetadata(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := &Metadata{
+	want := &agentMetadata{
 		Name: "fence_a",
-		Params: []Param{
+		Params: []agentParam{
 			{Name: "action", Required: true, Default: "reboot"},
 			{Name: "ip", Required: true, Obsoletes: "ipaddr"},
 			{Name: "ipaddr", Required: true, Deprecated: true},
@@ -21,12 +21,12 @@ func TestParseMetadata(t *testing.T) {
 			{Name: "plug", Required: true, Obsoletes: "port"},
 			{Name: "port", Required: true, Deprecated: true},
 		},
-		Actions: []Action{{Name: "on"}, {Name: "off"}, {Name: "status"}, {Name: "monitor"}},
+		Actions: []agentAction{{Name: "on"}, {Name: "off"}, {Name: "status"}, {Name: "monitor"}},
 	}
 	if !reflect.DeepEqual(m, want) {
 		t.Errorf("got %+v, want %+v", m, want)
 	}
-	if p, ok := m.Param("identity-file"); !ok || p.Name != "identity_file" {
+	if p, ok := m.param("identity-file"); !ok || p.Name != "identity_file" {
 		t.Errorf("got %+v, %v", p, ok)
 	}
 	for _, text := range []string{
@@ -52,12 +52,12 @@ func FuzzParseMetadata(f *testing.F) {
 			t.Error("metadata without an action")
 		}
 		for _, a := range m.Actions {
-			if !m.Can(a.Name) {
+			if !m.hasAction(a.Name) {
 				t.Errorf("cannot do its action %q", a.Name)
 			}
 		}
 		for _, p := range m.Params {
-			if _, ok := m.Param(p.Name); !ok || p.Name == "" {
+			if _, ok := m.param(p.Name); !ok || p.Name == "" {
 				t.Errorf("parameter %q is not found", p.Name)
 			}
 		}

@@ -30,32 +30,32 @@ type Programs struct {
 type cachedMetadata struct {
 	modified time.Time
 	size     int64
-	metadata *Metadata
+	metadata *agentMetadata
 }
 
-// metadataTime is how long an agent may take to describe itself.
-const metadataTime = 10 * time.Second
+// metadataTimeout is how long an agent may take to describe itself.
+const metadataTimeout = 10 * time.Second
 
-// ErrNotFound means that no fence agent of that name is on this machine.
-var ErrNotFound = errors.New("there is no fence agent")
+// errNotFound means that no fence agent of that name is on this machine.
+var errNotFound = errors.New("there is no fence agent")
 
-// prefix starts the name of every fence agent. Requiring it keeps a
+// agentPrefix starts the name of every fence agent. Requiring it keeps a
 // configuration from running other programs.
-const prefix = "fence_"
+const agentPrefix = "fence_"
 
-var agentNamePattern = regexp.MustCompile(`^` + prefix + `[a-zA-Z0-9_.+-]+$`)
+var agentNamePattern = regexp.MustCompile(`^` + agentPrefix + `[a-zA-Z0-9_.+-]+$`)
 
-func validName(name string) error {
+func validateAgentName(name string) error {
 	if !agentNamePattern.MatchString(name) {
-		return fmt.Errorf("%q is not the name of a fence agent: manual, watchdog, or a program called %s…", name, prefix)
+		return fmt.Errorf("%q is not the name of a fence agent: manual, watchdog, or a program called %s…", name, agentPrefix)
 	}
 	return nil
 }
 
-// Find returns the path of a fence agent. The error wraps ErrNotFound when it
+// find returns the path of a fence agent. The error wraps errNotFound when it
 // is not here.
-func (p *Programs) Find(name string) (string, error) {
-	if err := validName(name); err != nil {
+func (p *Programs) find(name string) (string, error) {
+	if err := validateAgentName(name); err != nil {
 		return "", err
 	}
 	for _, dir := range p.dirs() {
@@ -76,7 +76,7 @@ func (p *Programs) Find(name string) (string, error) {
 	if where == "" {
 		where = "PATH, /usr/local/sbin or /usr/sbin"
 	}
-	return "", fmt.Errorf("%w %s in %s (Debian: apt install fence-agents)", ErrNotFound, name, where)
+	return "", fmt.Errorf("%w %s in %s (Debian: apt install fence-agents)", errNotFound, name, where)
 }
 
 func (p *Programs) dirs() []string {
@@ -92,10 +92,10 @@ func (p *Programs) dirs() []string {
 	return dirs
 }
 
-// Metadata asks an agent to describe itself, for at most 10 s, and caches the
+// metadata asks an agent to describe itself, for at most 10 s, and caches the
 // answer until the program on disk changes.
-func (p *Programs) Metadata(ctx context.Context, name string) (*Metadata, error) {
-	path, err := p.Find(name)
+func (p *Programs) metadata(ctx context.Context, name string) (*agentMetadata, error) {
+	path, err := p.find(name)
 	if err != nil {
 		return nil, err
 	}
@@ -109,14 +109,14 @@ func (p *Programs) Metadata(ctx context.Context, name string) (*Metadata, error)
 	if d != nil && d.modified.Equal(info.ModTime()) && d.size == info.Size() {
 		return d.metadata, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, metadataTime, fmt.Errorf("no answer within %s", metadataTime))
+	ctx, cancel := context.WithTimeoutCause(ctx, metadataTimeout, fmt.Errorf("no answer within %s", metadataTimeout))
 	defer cancel()
 	// Try standard input first, like every other call. Some agents only know the
 	// option.
-	m, err := p.describe(ctx, process.Command{Path: path, Stdin: "action=metadata\n", SeparateStdout: true})
+	m, err := p.readMetadata(ctx, process.Command{Path: path, Stdin: "action=metadata\n", SeparateStdout: true})
 	if err != nil && ctx.Err() == nil {
 		withOption := process.Command{Path: path, Args: []string{"-o", "metadata"}, SeparateStdout: true}
-		if fallback, fallbackErr := p.describe(ctx, withOption); fallbackErr == nil {
+		if fallback, fallbackErr := p.readMetadata(ctx, withOption); fallbackErr == nil {
 			m = fallback
 			err = nil
 		}
@@ -133,7 +133,7 @@ func (p *Programs) Metadata(ctx context.Context, name string) (*Metadata, error)
 	return m, nil
 }
 
-func (p *Programs) describe(ctx context.Context, c process.Command) (*Metadata, error) {
+func (p *Programs) readMetadata(ctx context.Context, c process.Command) (*agentMetadata, error) {
 	out, err := p.Runner.Run(ctx, c)
 	if err != nil {
 		return nil, err

@@ -33,7 +33,7 @@ type realAgents struct {
 func newRealAgents(t testing.TB) *realAgents {
 	s := &realAgents{dir: t.TempDir(), results: make(chan protocol.FenceResult, 100), health: make(chan protocol.FenceHealth, 100)}
 	s.Fencer = New(Options{
-		Node: "n0", Dirs: []string{s.dir, "/usr/sbin"}, Pause: 10 * time.Millisecond, FirstCheck: time.Millisecond,
+		Node: "n0", Dirs: []string{s.dir, "/usr/sbin"}, RetryInterval: 10 * time.Millisecond, FirstCheck: time.Millisecond,
 		Runner: resources.Programs{Dir: filepath.Join(s.dir, "run"), Boot: "boot", Purpose: "fencing"},
 		Now: func() clock.Instant {
 			var b, r unix.Timespec
@@ -318,7 +318,7 @@ func TestAllMetadata(t *testing.T) {
 	}
 	p := &Programs{Runner: resources.Programs{}, Dirs: []string{"/usr/sbin"}}
 	var mu sync.Mutex
-	known := map[string]*Metadata{}
+	known := map[string]*agentMetadata{}
 	var work sync.WaitGroup
 	slots := make(chan struct{}, 4)
 	for _, path := range paths {
@@ -326,7 +326,7 @@ func TestAllMetadata(t *testing.T) {
 		work.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			m, err := p.Metadata(t.Context(), name)
+			m, err := p.metadata(t.Context(), name)
 			if name == "fence_ack_manual" { // prompts at a terminal
 				if err == nil {
 					t.Errorf("%s: got %+v", name, m)
@@ -345,7 +345,7 @@ func TestAllMetadata(t *testing.T) {
 	work.Wait()
 	var fabric, mute []string
 	for name, m := range known {
-		if len(m.Params) < 3 || !m.Can("metadata") {
+		if len(m.Params) < 3 || !m.hasAction("metadata") {
 			t.Errorf("%s: %+v", name, m)
 		}
 		if plug, ok := m.plug(); ok && plug.Deprecated {
@@ -354,7 +354,7 @@ func TestAllMetadata(t *testing.T) {
 		if m.isFabric() {
 			fabric = append(fabric, name)
 		}
-		if !m.Can("status") {
+		if !m.hasAction("status") {
 			mute = append(mute, name)
 		}
 	}
@@ -380,7 +380,7 @@ func TestDescriptionHangs(t *testing.T) {
 	p := &Programs{Runner: resources.Programs{}, Dirs: []string{dir}}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	m, err := p.Metadata(ctx, "fence_x")
+	m, err := p.metadata(ctx, "fence_x")
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %+v, %v", m, err)
 	}

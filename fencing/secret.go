@@ -2,15 +2,15 @@ package fencing
 
 import "strings"
 
-// oneLine reports whether a text is a valid parameter value: a newline
+// isOneLine reports whether a text is a valid parameter value: a newline
 // would start another parameter.
-func oneLine(s string) bool { return !strings.ContainsAny(s, "\n\r\x00") }
+func isOneLine(s string) bool { return !strings.ContainsAny(s, "\n\r\x00") }
 
 // fileParam reports whether a parameter names a file whose content is sent
 // instead, and under which name: password for password_file. The agent's own
 // parameters are sent unchanged. Without metadata only password files are
 // recognised.
-func fileParam(m *Metadata, name string) (string, bool) {
+func fileParam(m *agentMetadata, name string) (string, bool) {
 	base, ok := strings.CutSuffix(name, "_file")
 	if !ok || base == "" {
 		return "", false
@@ -18,7 +18,7 @@ func fileParam(m *Metadata, name string) (string, bool) {
 	if m == nil {
 		return base, base == "password" || base == "passwd"
 	}
-	_, own := m.Param(name)
+	_, own := m.param(name)
 	return base, !own
 }
 

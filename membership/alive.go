@@ -17,9 +17,9 @@ import (
 // also meet. But a witness could pass on recordings, so it cannot vouch for a node. That
 // node gets a challenge through the relays, which only it can answer.
 const (
-	proofLifetime = 3 * probeInterval
-	reprobePause  = 5 * time.Millisecond // a probe may have been sent before the peer could hear it
-	maxWaiting    = 1 << 20              // bytes of queued packets, for all senders together
+	proofLifetime      = 3 * probeInterval
+	minReprobeInterval = 5 * time.Millisecond // a probe may have been sent before the peer could hear it
+	maxPendingBytes    = 1 << 20              // bytes of queued packets, for all senders together
 )
 
 // answersRecentProbe reports whether the frame answers a probe that this daemon sent
@@ -39,11 +39,11 @@ func (t *transport) challenge(f *frame, datagram []byte, link int, source netip.
 	case kindProbe:
 		t.answerProbe(link, f.body, p) // the peer is verifying this node too
 	default:
-		t.waiting.add(waitingFrame{f.instance, link, source, t.now(), slices.Clone(datagram)})
+		t.pending.add(pendingFrame{f.instance, link, source, t.now(), slices.Clone(datagram)})
 	}
-	question, due := p.links[link].reprobe(t.now())
+	request, due := p.links[link].reprobe(t.now())
 	if due {
-		t.sendProbe(kindProbe, link, question, p)
+		t.sendProbe(kindProbe, link, request, p)
 	}
 }
 
@@ -52,7 +52,7 @@ func (t *transport) challengeThroughRelays(f *frame, datagram []byte, source net
 	if f.kind == kindResponse {
 		return
 	}
-	t.waiting.add(waitingFrame{f.instance, relayedLink, netip.AddrPortFrom(source, 0), t.now(), slices.Clone(datagram)})
+	t.pending.add(pendingFrame{f.instance, relayedLink, netip.AddrPortFrom(source, 0), t.now(), slices.Clone(datagram)})
 	t.sendThroughRelays(kindChallenge, p.links[0].newestProbe(t.now()).append(nil), p)
 }
 
@@ -61,16 +61,16 @@ func (t *transport) sendThroughRelays(kind frameKind, body []byte, p *peer) {
 	t.relay(t.sealer.seal(unsealed, p.name), p)
 }
 
-// responds reports whether the frame answers a challenge that this daemon sent recently.
-func (t *transport) responds(f *frame, p *peer) bool {
+// answersChallenge reports whether the frame answers a challenge that this daemon sent recently.
+func (t *transport) answersChallenge(f *frame, p *peer) bool {
 	echoed, err := parseProbe(f.body)
 	return f.kind == kindResponse && err == nil && p.links[0].hasSent(echoed, t.now())
 }
 
-// releaseWaiting processes the queued frames of a daemon that is now known to be
+// releasePending processes the queued frames of a daemon that is now known to be
 // alive.
-func (t *transport) releaseWaiting(id instance) {
-	for _, w := range t.waiting.take(id, t.now()) {
+func (t *transport) releasePending(id instance) {
+	for _, w := range t.pending.take(id, t.now()) {
 		if w.link == relayedLink {
 			t.receiveForwarded(w.datagram, nil, w.source.Addr())
 		} else {
@@ -79,7 +79,7 @@ func (t *transport) releaseWaiting(id instance) {
 	}
 }
 
-type waitingFrame struct {
+type pendingFrame struct {
 	instance instance
 	link     int // or relayedLink
 	source   netip.AddrPort
@@ -87,32 +87,32 @@ type waitingFrame struct {
 	datagram []byte
 }
 
-// waiting queues the packets of daemons not yet known to be alive, oldest
+// pendingQueue queues the packets of daemons not yet known to be alive, oldest
 // first.
-type waiting struct {
+type pendingQueue struct {
 	mu     sync.Mutex
-	frames []waitingFrame
+	frames []pendingFrame
 	size   int
 }
 
-func (w *waiting) add(f waitingFrame) {
+func (w *pendingQueue) add(f pendingFrame) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.frames = append(w.frames, f)
 	w.size += len(f.datagram)
-	for w.size > maxWaiting {
+	for w.size > maxPendingBytes {
 		w.size -= len(w.frames[0].datagram)
-		w.frames[0] = waitingFrame{}
+		w.frames[0] = pendingFrame{}
 		w.frames = w.frames[1:] // moving thousands for each packet would keep a processor busy
 	}
 }
 
 // take removes and returns the packets of one daemon. It also drops expired
 // packets.
-func (w *waiting) take(id instance, now int64) (taken []waitingFrame) {
+func (w *pendingQueue) take(id instance, now int64) (taken []pendingFrame) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.frames = slices.DeleteFunc(w.frames, func(f waitingFrame) bool {
+	w.frames = slices.DeleteFunc(w.frames, func(f pendingFrame) bool {
 		expired := now-f.at > int64(proofLifetime)
 		if !expired && f.instance != id {
 			return false

@@ -61,12 +61,12 @@ func TestRecordingsReviveNothing(t *testing.T) {
 			}
 		}
 	}
-	if heard := n2.heard.Load(); heard != 0 || len(tr.packets) != 0 || tr.counts.relayed.Load() != 0 || len(tr.senders.known) != 0 {
+	if heard := n2.lastHeard.Load(); heard != 0 || len(tr.packets) != 0 || tr.counts.relayed.Load() != 0 || len(tr.senders.known) != 0 {
 		t.Fatalf("heard %d, %d packets accepted, %d relayed, %d instances known", heard, len(tr.packets), tr.counts.relayed.Load(), len(tr.senders.known))
 	}
 	// One daemon proves to be alive: its queued packets are accepted, each once.
 	meet(tr, lives[0], "n2")
-	if got := len(tr.packets); got != 3 || n2.heard.Load() == 0 {
+	if got := len(tr.packets); got != 3 || n2.lastHeard.Load() == 0 {
 		t.Errorf("%d packets of a node that has answered were accepted, want 3", got)
 	}
 }
@@ -79,10 +79,10 @@ func TestSilentPeerMustAnswerAgain(t *testing.T) {
 	answer := seal(s, kindEcho, tr.roster.Load().peers["n2"].links[0].nextProbe(tr.now()).append(nil))
 	unheard := sealPacket(s)
 	tr.epoch = tr.epoch.Add(-proofLifetime)
-	heard := tr.roster.Load().peers["n2"].heard.Load()
+	heard := tr.roster.Load().peers["n2"].lastHeard.Load()
 	tr.receive(0, answer, netip.AddrPortFrom(from, 694))
 	tr.receive(0, unheard, netip.AddrPortFrom(from, 694))
-	if now := tr.roster.Load().peers["n2"].heard.Load(); now != heard || len(tr.packets) != 0 {
+	if now := tr.roster.Load().peers["n2"].lastHeard.Load(); now != heard || len(tr.packets) != 0 {
 		t.Error("a late packet of a silent node was accepted")
 	}
 	meet(tr, s, "n2")
@@ -93,11 +93,11 @@ func TestSilentPeerMustAnswerAgain(t *testing.T) {
 
 // The queue needs a limit, because an attacker can replay packets without end.
 func TestWaitingPacketsAreBounded(t *testing.T) {
-	var w waiting
+	var w pendingQueue
 	for i := range 100 {
-		w.add(waitingFrame{instance: instance{byte(i)}, at: int64(i), datagram: make([]byte, 1<<16)})
+		w.add(pendingFrame{instance: instance{byte(i)}, at: int64(i), datagram: make([]byte, 1<<16)})
 	}
-	if w.size > maxWaiting || len(w.frames) != maxWaiting>>16 {
+	if w.size > maxPendingBytes || len(w.frames) != maxPendingBytes>>16 {
 		t.Errorf("%d bytes in %d packets are queued", w.size, len(w.frames))
 	}
 	if got := w.take(instance{99}, 99); len(got) != 1 {

@@ -13,19 +13,19 @@ const (
 	witnessBurst       = time.Second
 )
 
-// allowance is a leaky bucket for the messages of a sender without the node key.
-type allowance struct {
-	mu   sync.Mutex
-	paid int64 // when the bucket is empty again, in nanoseconds since the transport's epoch
+// rateLimiter is a leaky bucket for the messages of a sender without the node key.
+type rateLimiter struct {
+	mu      sync.Mutex
+	emptyAt int64 // when the bucket is empty again, in nanoseconds since the transport's epoch
 }
 
-// admits reports whether a message of size bytes may pass now, and then charges for it.
-func (a *allowance) admits(size int, now int64) bool {
+// allow reports whether a message of size bytes may pass now, and then charges for it.
+func (a *rateLimiter) allow(size int, now int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.paid-now > int64(witnessBurst) {
+	if a.emptyAt-now > int64(witnessBurst) {
 		return false
 	}
-	a.paid = max(a.paid, now) + int64(witnessMessageCost+time.Duration(size)*witnessByteCost)
+	a.emptyAt = max(a.emptyAt, now) + int64(witnessMessageCost+time.Duration(size)*witnessByteCost)
 	return true
 }

@@ -9,8 +9,8 @@ func benchmarkRoundTrip(b *testing.B, links, size int) {
 	l := newLab(b, 2, links)
 	start := func(name string) *Membership {
 		o, _ := l.options(name, func(o *Options) {
-			o.OnLink, o.onMember, o.Logger, o.cut = nil, nil, nil, nil
-			o.Keepalive, o.probeEvery = 500*time.Millisecond, time.Second
+			o.OnLink, o.onMember, o.Logger, o.dropPacket = nil, nil, nil, nil
+			o.Keepalive, o.probeInterval = 500*time.Millisecond, time.Second
 		})
 		m, err := Start(o)
 		if err != nil {
@@ -49,7 +49,7 @@ func BenchmarkRoundTrip8K(b *testing.B)       { benchmarkRoundTrip(b, 1, 8192) }
 
 func BenchmarkSend(b *testing.B) {
 	l := newLab(b, 2, 2)
-	n1 := l.start("n1", func(o *Options) { o.cut, o.Logger = nil, nil })
+	n1 := l.start("n1", func(o *Options) { o.dropPacket, o.Logger = nil, nil })
 	payload := make([]byte, 300)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -71,6 +71,6 @@ func BenchmarkFrame(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		tr.senders.fresh(from, &f, 0, 1)
+		tr.senders.recordFrame(from, &f, 0, 1)
 	}
 }

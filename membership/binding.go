@@ -21,7 +21,7 @@ func (t *transport) open() error {
 	defer t.bindMu.Unlock()
 	errs := t.bindLinks()
 	for i, at := range t.roster.Load().locals {
-		if err := errs[i]; err != nil && !bindLater(err) {
+		if err := errs[i]; err != nil && !isTransientBindError(err) {
 			return fmt.Errorf("open link %d at %s: %s: %w", i, at, bindAdvice(err, at), err)
 		}
 	}
@@ -48,13 +48,13 @@ func (t *transport) bindLinks() (errs [maxLinks]error) {
 		before[i] = t.sockets[i].Load()
 	}
 	for i, at := range r.locals {
-		j := slices.IndexFunc(before[:], func(s *socket) bool { return s != nil && s.at == at })
+		j := slices.IndexFunc(before[:], func(s *socket) bool { return s != nil && s.addr == at })
 		if j >= 0 {
 			after[i] = before[j]
 			continue
 		}
 		after[i], errs[i] = t.bind(i, at)
-		if errs[i] != nil && before[i] != nil && !r.uses(before[i].at) {
+		if errs[i] != nil && before[i] != nil && !r.uses(before[i].addr) {
 			after[i] = before[i]
 		}
 	}
@@ -83,7 +83,7 @@ func (t *transport) bind(link int, at netip.AddrPort) (*socket, error) {
 	if err == nil && t.unbound[link] == at {
 		t.unbound[link] = netip.AddrPort{}
 		t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("link %d is open at %s", link, at), slog.Int("link", link))
-		t.wake()
+		t.wakeMonitor()
 	}
 	return s, err
 }

@@ -53,14 +53,14 @@ func (t *transport) hasLinkOn(v *network.View, index int) bool {
 // A switch does not forward at once on a port that has just come up. So a
 // silent peer is probed this many times, at this interval.
 const (
-	carrierProbes     = 20
-	carrierProbePause = 50 * time.Millisecond
+	carrierProbes        = 20
+	carrierProbeInterval = 50 * time.Millisecond
 )
 
 // probeAfterCarrier probes the silent peers until they answer.
 func (t *transport) probeAfterCarrier() {
 	for range carrierProbes {
-		links := t.silentFor(t.silenceLimit())
+		links := t.silentLinks(t.silenceLimit())
 		if len(links) == 0 {
 			return
 		}
@@ -68,32 +68,32 @@ func (t *transport) probeAfterCarrier() {
 		for l, p := range links {
 			t.sendProbe(kindProbe, l.index, l.nextProbe(t.now()), p)
 		}
-		if process.Pause(t.ctx, carrierProbePause) != nil {
+		if process.Pause(t.ctx, carrierProbeInterval) != nil {
 			return
 		}
 	}
 }
 
-// resolveEvery is the interval for resolving silent peers again. A network that
+// resolveInterval is the interval for resolving silent peers again. A network that
 // recovers behind a switch causes no carrier event.
-const resolveEvery = 250 * time.Millisecond
+const resolveInterval = 250 * time.Millisecond
 
 // resolveSilent keeps resolving and probing silent peers, and peers that have just
 // come back. Such a peer may reach this node from its neighbour cache while
 // it receives nothing itself.
 func (t *transport) resolveSilent() {
-	again := time.After(resolveEvery)
+	retry := time.After(resolveInterval)
 	for {
 		select {
 		case <-t.ctx.Done():
 			return
-		case <-again:
-		case <-t.doubted:
+		case <-retry:
+		case <-t.resolveNeeded:
 		}
-		links := t.silentFor(t.idleLimit())
-		again = nil
+		links := t.silentLinks(t.idleLimit())
+		retry = nil
 		if len(links) > 0 {
-			again = time.After(resolveEvery)
+			retry = time.After(resolveInterval)
 		}
 		for _, l := range flushNeighbours(links) {
 			t.sendProbe(kindProbe, l.index, l.nextProbe(t.now()), links[l])
@@ -103,25 +103,25 @@ func (t *transport) resolveSilent() {
 
 // flushNeighbours deletes the peers' incomplete and failed neighbour entries, so that
 // the next packet triggers address resolution. It returns the affected links.
-func flushNeighbours(links map[*peerLink]*peer) (asked []*peerLink) {
+func flushNeighbours(links map[*peerLink]*peer) (flushed []*peerLink) {
 	for l := range links {
 		if v, err := network.Shared(); err == nil && v.ResolveAgain(network.Flow{To: l.remote.Addr().Unmap(), From: l.local.Unmap()}) {
-			asked = append(asked, l)
+			flushed = append(flushed, l)
 		}
 	}
-	return asked
+	return flushed
 }
 
-// silentFor returns the links that have been silent for the given nanoseconds, or have come back since the last call.
-func (t *transport) silentFor(silence int64) map[*peerLink]*peer {
+// silentLinks returns the links that have been silent for the given nanoseconds, or have come back since the last call.
+func (t *transport) silentLinks(silence int64) map[*peerLink]*peer {
 	links := map[*peerLink]*peer{}
 	for _, p := range t.roster.Load().order {
 		for _, l := range p.links {
 			if t.sockets[l.index].Load() == nil {
 				continue
 			}
-			recovered := l.back.Swap(false)
-			if recovered || t.now()-l.heard.Load() > silence {
+			recovered := l.recovered.Swap(false)
+			if recovered || t.now()-l.lastHeard.Load() > silence {
 				links[l] = p
 			}
 		}

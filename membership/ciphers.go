@@ -41,7 +41,7 @@ func newGCM(secret []byte) cipher.AEAD {
 // frameNonce sets nonce to the frame's sequence number.
 func frameNonce(nonce *[12]byte, signed []byte) {
 	clear(nonce[:4])
-	copy(nonce[4:], signed[4+instanceSize:frameFixed])
+	copy(nonce[4:], signed[4+instanceSize:fixedHeaderSize])
 }
 
 // transferNonce differs from the nonce of every frame, which begins with 0.

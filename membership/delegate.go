@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// ProtocolVersion is the version this program announces. A peer with a higher
+// protocolVersion is the version this program announces. A peer with a higher
 // one causes a warning in the log.
-const ProtocolVersion = 1
+const protocolVersion = 1
 
 // member is memberlist's view of another configured node. It only triggers a
 // rejoin: the core detects failures with its own heartbeats.
@@ -65,18 +65,18 @@ func (d *delegate) NotifyMsg([]byte)                  {}
 func (d *delegate) GetBroadcasts(int, int) [][]byte   { return nil }
 func (d *delegate) LocalState(bool) []byte            { return nil }
 func (d *delegate) MergeRemoteState(_ []byte, _ bool) {}
-func (d *delegate) NotifyJoin(n *memberlist.Node)     { d.note(n, true) }
-func (d *delegate) NotifyUpdate(n *memberlist.Node)   { d.note(n, true) }
-func (d *delegate) NotifyLeave(n *memberlist.Node)    { d.note(n, false) }
+func (d *delegate) NotifyJoin(n *memberlist.Node)     { d.updateMember(n, true) }
+func (d *delegate) NotifyUpdate(n *memberlist.Node)   { d.updateMember(n, true) }
+func (d *delegate) NotifyLeave(n *memberlist.Node)    { d.updateMember(n, false) }
 
-func (d *delegate) alive(name string) bool {
+func (d *delegate) isAlive(name string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	p := d.peers[name]
 	return p != nil && p.Alive
 }
 
-func (d *delegate) note(n *memberlist.Node, alive bool) {
+func (d *delegate) updateMember(n *memberlist.Node, alive bool) {
 	var m meta
 	known := json.Unmarshal(n.Meta, &m) == nil
 	d.mu.Lock()
@@ -113,7 +113,7 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if n.Name == d.transport.node || d.transport.roster.Load().peers[n.Name] != nil {
 		return nil
 	}
-	d.transport.counts.keptOut.Add(1)
+	d.transport.counts.rejected.Add(1)
 	address, _ := netip.AddrFromSlice(n.Addr)
 	d.transport.rejections.unknownNode(address.Unmap(), n.Name)
 	return errors.New("not configured")

@@ -41,27 +41,27 @@ type observation struct {
 	at     int64
 }
 
-func (o observation) current(now int64, d time.Duration) bool {
+func (o observation) isCurrent(now int64, d time.Duration) bool {
 	return o.reason != "" && time.Duration(now-o.at) < d
 }
 
-// noteRejected records that a packet from a peer's address was rejected.
-func (t *transport) noteRejected(source netip.Addr, why DownReason) {
-	t.counts.keptOut.Add(1)
+// recordRejection records that a packet from a peer's address was rejected.
+func (t *transport) recordRejection(source netip.Addr, reason DownReason) {
+	t.counts.rejected.Add(1)
 	for _, p := range t.roster.Load().order {
 		for _, l := range p.links {
 			if l.target().Addr() == source {
 				l.mu.Lock()
-				l.rejected = observation{why, t.now()}
+				l.rejected = observation{reason, t.now()}
 				l.mu.Unlock()
 			}
 		}
 	}
 }
 
-// knock connects to the TCP port of a peer over each link that is down, to find out why it is.
+// diagnoseLinks connects to the TCP port of a peer over each link that is down, to find out why it is.
 // Nothing is sent, and nothing but the advice to the operator depends on it.
-func (t *transport) knock(p *peer) {
+func (t *transport) diagnoseLinks(p *peer) {
 	for process.Pause(p.ctx, probeInterval/2) == nil {
 		if !slices.ContainsFunc(p.links, func(l *peerLink) bool { return !l.up.Load() }) {
 			select {
@@ -74,9 +74,9 @@ func (t *transport) knock(p *peer) {
 			if l.up.Load() || l.nat != nil || t.sockets[l.index].Load() == nil {
 				continue
 			}
-			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: l.local.AsSlice()}, Timeout: knockTimeout}
+			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: l.local.AsSlice()}, Timeout: dialTimeout}
 			conn, err := dialer.DialContext(p.ctx, "tcp", l.remote.String())
-			l.noteDial(err, t.now())
+			l.recordDial(err, t.now())
 			if err == nil {
 				conn.Close()
 			}
@@ -84,32 +84,32 @@ func (t *transport) knock(p *peer) {
 	}
 }
 
-const knockTimeout = 1500 * time.Millisecond
+const dialTimeout = 1500 * time.Millisecond
 
-// noteDial records the result of a connection attempt over the link.
-func (l *peerLink) noteDial(err error, now int64) {
-	why := DownSilence
+// recordDial records the result of a connection attempt over the link.
+func (l *peerLink) recordDial(err error, now int64) {
+	reason := DownSilence
 	switch {
 	case err == nil:
-		why = DownUDP
+		reason = DownUDP
 	case errors.Is(err, syscall.ECONNREFUSED):
-		why = DownRefused
+		reason = DownRefused
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		why = DownNoHost
+		reason = DownNoHost
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.dialed = observation{why, now}
+	l.dialed = observation{reason, now}
 }
 
 // downReason is called with l.mu held.
 func (l *peerLink) downReason(now int64) DownReason {
 	switch {
-	case l.rejected.current(now, rejectionLifetime):
+	case l.rejected.isCurrent(now, rejectionLifetime):
 		return l.rejected.reason
 	case l.nat != nil:
 		return DownNAT
-	case l.dialed.current(now, dialResultLifetime) && l.dialed.at > l.heard.Load(): // an earlier dial does not explain this silence
+	case l.dialed.isCurrent(now, dialResultLifetime) && l.dialed.at > l.lastHeard.Load(): // an earlier dial does not explain this silence
 		return l.dialed.reason
 	}
 	return ""

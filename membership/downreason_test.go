@@ -10,12 +10,12 @@ import (
 func TestEarlierDialExplainsNothing(t *testing.T) {
 	const second = int64(time.Second)
 	var l peerLink
-	l.noteDial(nil, 1*second)
-	l.noteReceived(2*second, second)
+	l.recordDial(nil, 1*second)
+	l.recordFrame(2*second, second)
 	if why := l.downReason(5 * second); why != "" {
 		t.Errorf("dialed before the silence: %q", why)
 	}
-	l.noteDial(nil, 6*second)
+	l.recordDial(nil, 6*second)
 	if why := l.downReason(7 * second); why != DownUDP {
 		t.Errorf("dialed during the silence: %q", why)
 	}

@@ -23,13 +23,13 @@ import (
 // Without any key, an attacker cannot forge a heartbeat, have a frame relayed, or make the real frame look
 // like a duplicate. A witness can make tags but no proofs, so it cannot do any of that in the name of a node.
 const (
-	frameVersion  = 1
-	instanceSize  = 16
-	ageSize       = 4
-	tagSize       = 16
-	trailerSize   = 2 * tagSize
-	frameFixed    = 4 + instanceSize + 8
-	maxNameLength = 255
+	frameVersion    = 1
+	instanceSize    = 16
+	ageSize         = 4
+	tagSize         = 16
+	trailerSize     = 2 * tagSize
+	fixedHeaderSize = 4 + instanceSize + 8
+	maxNameLength   = 255
 )
 
 type frameKind byte
@@ -40,7 +40,7 @@ const (
 	kindForwarded frameKind = 3 // body: a sealed packet frame of a third node, for the receiver
 	kindProbe     frameKind = 4 // body: probe
 	kindEcho      frameKind = 5 // body: the probe that is answered
-	kindPart      frameKind = 6 // body: see parts.go
+	kindFragment  frameKind = 6 // body: see parts.go
 	kindChunk     frameKind = 7 // body: see transfer.go
 	kindAck       frameKind = 8 // body: the head of the chunk that has arrived
 	kindMessage   frameKind = 9 // body: see message.go
@@ -55,26 +55,26 @@ var (
 	errTruncated = errors.New("truncated packet")
 )
 
-// deaf is a flag in the frame kind: the sender does not hear the receiver
+// flagNeedsRelay is a flag in the frame kind: the sender does not hear the receiver
 // directly. Messages to the sender need a relay even though its own arrive.
-const deaf frameKind = 0x80
+const flagNeedsRelay frameKind = 0x80
 
 type instance [instanceSize]byte
 
 // frame is a parsed, not yet authenticated frame. Its slices point into the
 // datagram.
 type frame struct {
-	kind     frameKind
-	deaf     bool // the sender does not hear the receiver directly
-	instance instance
-	seq      uint64
-	cluster  []byte
-	from     []byte
-	age      uint32
-	body     []byte
-	signed   []byte // everything under the tag; it ends with the proof
-	tag      []byte
-	proved   bool // the sender has the node key, and has made the frame for this node; set by authenticate
+	kind       frameKind
+	needsRelay bool // the sender does not hear the receiver directly
+	instance   instance
+	seq        uint64
+	cluster    []byte
+	from       []byte
+	age        uint32
+	body       []byte
+	signed     []byte // everything under the tag; it ends with the proof
+	tag        []byte
+	proved     bool // the sender has the node key, and has made the frame for this node; set by authenticate
 }
 
 func parseFrame(b []byte) (frame, error) {
@@ -84,18 +84,18 @@ func parseFrame(b []byte) (frame, error) {
 	if b[2] != frameVersion {
 		return frame{}, errNewer
 	}
-	if len(b) < frameFixed+2+ageSize+trailerSize {
+	if len(b) < fixedHeaderSize+2+ageSize+trailerSize {
 		return frame{}, errTruncated
 	}
 	f := frame{
-		kind:   frameKind(b[3]) &^ deaf,
-		deaf:   frameKind(b[3])&deaf != 0,
-		seq:    binary.BigEndian.Uint64(b[4+instanceSize:]),
-		signed: b[:len(b)-tagSize],
-		tag:    b[len(b)-tagSize:],
+		kind:       frameKind(b[3]) &^ flagNeedsRelay,
+		needsRelay: frameKind(b[3])&flagNeedsRelay != 0,
+		seq:        binary.BigEndian.Uint64(b[4+instanceSize:]),
+		signed:     b[:len(b)-tagSize],
+		tag:        b[len(b)-tagSize:],
 	}
 	copy(f.instance[:], b[4:])
-	rest := b[frameFixed : len(b)-trailerSize]
+	rest := b[fixedHeaderSize : len(b)-trailerSize]
 	var ok bool
 	f.cluster, rest, ok = cutName(rest)
 	if !ok {

@@ -55,7 +55,7 @@ func FuzzReceive(f *testing.F) {
 	packet := sealPacket(s)
 	f.Add(packet)
 	f.Add(packet[:len(packet)-1])
-	f.Add(packet[:frameFixed])
+	f.Add(packet[:fixedHeaderSize])
 	f.Add([]byte("Hv"))
 	f.Add([]byte("Hv\x02\x01"))
 	f.Add([]byte{})
@@ -66,7 +66,7 @@ func FuzzReceive(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		tr := alone
 		if len(b)%2 == 0 {
-			if tr = near; tr.silent(sender, int64(proofLifetime/2)) {
+			if tr = near; tr.isSilent(sender, int64(proofLifetime/2)) {
 				meet(tr, s, "n2")
 			}
 		}
@@ -79,8 +79,8 @@ func FuzzReceive(f *testing.F) {
 		default:
 		}
 		drain(tr.packets)
-		if n := len(tr.senders.known); n > 2*instancesPerNode || tr.waiting.size > maxWaiting || len(tr.rejections.last) > maxRejections {
-			t.Fatalf("%d instances, %d queued bytes and %d rejected senders are remembered", n, tr.waiting.size, len(tr.rejections.last))
+		if n := len(tr.senders.known); n > 2*instancesPerNode || tr.pending.size > maxPendingBytes || len(tr.rejections.last) > maxRejections {
+			t.Fatalf("%d instances, %d queued bytes and %d rejected senders are remembered", n, tr.pending.size, len(tr.rejections.last))
 		}
 	})
 }
@@ -111,8 +111,8 @@ func FuzzBody(f *testing.F) {
 	f.Add(byte(kindForwarded), seal(s, kindForwarded, packet))
 	f.Add(byte(kindProbe), probe{link: 9, seq: 1, sent: 2}.append(nil))
 	f.Add(byte(kindEcho), probe{link: 0, seq: 1, sent: -1}.append(nil))
-	f.Add(byte(kindChunk), append(chunkHead{id: 1, count: 1}.append(nil), "no ciphertext"...))
-	f.Add(byte(kindAck), chunkHead{id: 1, number: 9}.append(nil))
+	f.Add(byte(kindChunk), append(chunkHeader{id: 1, count: 1}.append(nil), "no ciphertext"...))
+	f.Add(byte(kindAck), chunkHeader{id: 1, number: 9}.append(nil))
 	f.Add(byte(99), []byte("a kind of tomorrow"))
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
 		tr, s := fuzzPair(t)
@@ -140,8 +140,8 @@ func FuzzFrame(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if string(fr.cluster) != cluster || string(fr.from) != node || fr.kind != frameKind(kind)&^deaf ||
-			fr.deaf != (frameKind(kind)&deaf != 0) || !bytes.Equal(fr.body, body) || fr.seq != 1 {
+		if string(fr.cluster) != cluster || string(fr.from) != node || fr.kind != frameKind(kind)&^flagNeedsRelay ||
+			fr.needsRelay != (frameKind(kind)&flagNeedsRelay != 0) || !bytes.Equal(fr.body, body) || fr.seq != 1 {
 			t.Fatalf("parsed %+v", fr)
 		}
 		if _, err := newSenders(ring(testKey), "n1").authenticate(&fr); err != nil {

@@ -16,9 +16,9 @@ import (
 // Nodes send each other nothing over TCP. The port is open for the guests of an invitation.
 // Without one, connections are closed unread.
 const (
-	maxGuests    = 16 // connections at a time
-	guestTimeout = 1500 * time.Millisecond
-	maxFromGuest = 8 << 10 // bytes
+	maxGuests      = 16 // connections at a time
+	guestTimeout   = 1500 * time.Millisecond
+	guestReadLimit = 8 << 10 // bytes
 )
 
 // Guests handles machines that have a token instead of the key; see package
@@ -54,12 +54,12 @@ func (t *transport) listen(s *socket) {
 	}
 	// This sets SO_REUSEADDR too: connections of a killed daemon may linger.
 	config := net.ListenConfig{Control: clampMSS(safePacket)}
-	listener, err := config.Listen(t.ctx, "tcp", s.at.String())
+	listener, err := config.Listen(t.ctx, "tcp", s.addr.String())
 	if err == nil {
 		s.listener = listener
 		t.start(func() { t.accept(listener) })
 	} else if t.guests.Load() != nil {
-		t.asyncLog.log(slog.LevelWarn, fmt.Sprintf("no machine can join at %s over TCP: %s", s.at, bindAdvice(err, s.at)))
+		t.asyncLog.log(slog.LevelWarn, fmt.Sprintf("no machine can join at %s over TCP: %s", s.addr, bindAdvice(err, s.addr)))
 	}
 }
 
@@ -101,7 +101,7 @@ func (t *transport) serveGuest(conn net.Conn, g Guests) {
 		return
 	}
 	input := io.MultiReader(bytes.NewReader(first), conn)
-	g.HandleConn(guestConn{conn, io.LimitReader(input, maxFromGuest)})
+	g.HandleConn(guestConn{conn, io.LimitReader(input, guestReadLimit)})
 }
 
 type guestConn struct {

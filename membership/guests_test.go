@@ -100,10 +100,10 @@ func TestGuestConnectionsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		conn.Write(bytes.Repeat([]byte{clientHello}, 2*maxFromGuest))
+		conn.Write(bytes.Repeat([]byte{clientHello}, 2*guestReadLimit))
 		if i >= maxGuests {
 			conn.Read(make([]byte, 1)) // until n1 closes it
-		} else if n := <-v.read; n != maxFromGuest {
+		} else if n := <-v.read; n != guestReadLimit {
 			t.Errorf("%d bytes were read", n)
 		}
 	}

@@ -126,13 +126,13 @@ func (l *lab) options(name string, change func(*Options)) (Options, *labNode) {
 			}
 		},
 		Logger: slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
-		cut: func(d direction, link int, peer string, size int) bool {
+		dropPacket: func(d direction, link int, peer string, size int) bool {
 			// Drop at the sender only, so that each entry of l.cut affects one direction.
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			return d == outbound && (l.cut[way{name, peer, link}] || l.most[link] > 0 && size+20+8 > l.most[link])
 		},
-		probeEvery: 100 * time.Millisecond,
+		probeInterval: 100 * time.Millisecond,
 	}
 	if change != nil {
 		change(&o)
@@ -145,7 +145,7 @@ func (l *lab) options(name string, change func(*Options)) (Options, *labNode) {
 // nothing goes down needs them: a busy machine may pause it for some tenths of a second.
 func (l *lab) patient(name string, nodes []config.Node) *labNode {
 	l.t.Helper()
-	return l.start(name, func(o *Options) { o.Nodes, o.Keepalive, o.probeEvery = nodes, 500*time.Millisecond, probeInterval })
+	return l.start(name, func(o *Options) { o.Nodes, o.Keepalive, o.probeInterval = nodes, 500*time.Millisecond, probeInterval })
 }
 
 func (l *lab) start(name string, change func(*Options)) *labNode {
@@ -317,7 +317,7 @@ func (m *Membership) members() (all []member) {
 func (m *Membership) counts() string {
 	c := &m.transport.counts
 	return fmt.Sprintf("%d conflicts, %d kept out, %d duplicates, %d relayed, %d dropped, %d unsent",
-		c.conflicts.Load(), c.keptOut.Load(), c.duplicates.Load(), c.relayed.Load(), c.dropped.Load(), c.unsent.Load())
+		c.conflicts.Load(), c.rejected.Load(), c.duplicates.Load(), c.relayed.Load(), c.dropped.Load(), c.unsent.Load())
 }
 
 // waitPeer waits until memberlist's view of a peer satisfies want.

@@ -16,7 +16,7 @@ const probeInterval = time.Second
 
 // busyRounds is the number of rounds between two probes of a link that carries heartbeats. They show
 // that it is up, so the probes only measure it.
-const busyRounds = searchPause
+const busyRounds = mtuProbeRounds
 
 // LinkStatus is a snapshot of this node's view of one link to one peer.
 type LinkStatus struct {
@@ -44,53 +44,53 @@ type peerLink struct {
 	index     int
 	local     netip.Addr
 	remote    netip.AddrPort
-	nat       *translation // nil: the peer is not behind NAT
-	anySource bool         // one end is behind NAT, so the source of a packet says nothing
-	// former is the peer's previous address, until the peer is heard from remote. Packets go to
+	nat       *natState // nil: the peer is not behind NAT
+	anySource bool      // one end is behind NAT, so the source of a packet says nothing
+	// previousRemote is the peer's previous address, until the peer is heard from remote. Packets go to
 	// both: the peer learns of its new address only from these packets.
-	former  atomic.Pointer[netip.AddrPort]
-	first   uint64       // number of the first probe; random, so that no recorded answer matches
-	created int64        // nanoseconds since the transport's epoch
-	heard   atomic.Int64 // nanoseconds since the transport's epoch; 0: never
-	carried atomic.Int64 // like lastHeard, but only for messages
-	up      atomic.Bool  // written by the monitor only
-	back    atomic.Bool  // heard again after a silence; cleared by silentLinks
-	packet  atomic.Int64 // how large a packet with messages may be; 0: not known
+	previousRemote atomic.Pointer[netip.AddrPort]
+	firstSeq       uint64       // number of the first probe; random, so that no recorded answer matches
+	created        int64        // nanoseconds since the transport's epoch
+	lastHeard      atomic.Int64 // nanoseconds since the transport's epoch; 0: never
+	lastMessage    atomic.Int64 // like lastHeard, but only for messages
+	up             atomic.Bool  // written by the monitor only
+	recovered      atomic.Bool  // heard again after a silence; cleared by silentLinks
+	packetLimit    atomic.Int64 // how large a packet with messages may be; 0: not known
 
-	mu         sync.Mutex
-	decided    bool // up or down has been reported at least once
-	rtt        time.Duration
-	sent       uint64
-	lost       uint64
-	skipped    int   // rounds since the newest probe
-	waiting    bool  // the newest probe is not answered yet
-	asked      int64 // when it was sent last
-	answers    bool  // the previous probe was answered
-	mtuSearch  mtuSearch
-	reducedMTU bool // the link was reported to carry less than the MTU
-	rejected   observation
-	dialed     observation
+	mu           sync.Mutex
+	reported     bool // up or down has been reported at least once
+	rtt          time.Duration
+	sent         uint64
+	lost         uint64
+	skipped      int   // rounds since the newest probe
+	probePending bool  // the newest probe is not answered yet
+	probeSentAt  int64 // when it was sent last
+	responsive   bool  // the previous probe was answered
+	mtuSearch    mtuSearch
+	reducedMTU   bool // the link was reported to carry less than the MTU
+	rejected     observation
+	dialed       observation
 }
 
-// noteReceived records a received frame. It reports whether the link is marked down, so that the
+// recordFrame records a received frame. It reports whether the link is marked down, so that the
 // monitor should be woken, and whether it had been quiet for longer than silence.
-func (l *peerLink) noteReceived(now, silence int64) (down, back bool) {
-	previous := l.heard.Swap(now)
-	back = now-previous > silence
-	if back {
-		l.back.Store(true)
+func (l *peerLink) recordFrame(now, silence int64) (down, recovered bool) {
+	previous := l.lastHeard.Swap(now)
+	recovered = now-previous > silence
+	if recovered {
+		l.recovered.Store(true)
 	}
-	return !l.up.Load(), back
+	return !l.up.Load(), recovered
 }
 
-// skipsRound counts a round, and reports whether the link needs no probe in it: its last probes were
+// skipRound counts a round, and reports whether the link needs no probe in it: its last probes were
 // answered, and it has carried a message since the given time.
-func (l *peerLink) skipsRound(since int64) bool {
+func (l *peerLink) skipRound(since int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.skipped++
-	healthy := l.answers && !l.waiting
-	busy := l.carried.Load() > max(since, 0)
+	healthy := l.responsive && !l.probePending
+	busy := l.lastMessage.Load() > max(since, 0)
 	if l.skipped >= busyRounds || !healthy || !busy {
 		l.skipped = 0
 	}
@@ -102,12 +102,12 @@ func (l *peerLink) skipsRound(since int64) bool {
 func (l *peerLink) nextProbe(now int64) probe {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.answers = l.sent > 0 && !l.waiting
-	if l.waiting {
+	l.responsive = l.sent > 0 && !l.probePending
+	if l.probePending {
 		l.lost++
 	}
 	l.sent++
-	l.waiting = true
+	l.probePending = true
 	return l.probe(now)
 }
 
@@ -115,7 +115,7 @@ func (l *peerLink) nextProbe(now int64) probe {
 func (l *peerLink) reprobe(now int64) (probe, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.asked != 0 && now-l.asked < int64(reprobePause) {
+	if l.probeSentAt != 0 && now-l.probeSentAt < int64(minReprobeInterval) {
 		return probe{}, false
 	}
 	return l.probe(now), true
@@ -125,53 +125,53 @@ func (l *peerLink) reprobe(now int64) (probe, bool) {
 func (l *peerLink) newestProbe(now int64) probe {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return probe{link: uint8(l.index), seq: l.first + l.sent, sent: now}
+	return probe{link: uint8(l.index), seq: l.firstSeq + l.sent, sent: now}
 }
 
 // probe is called with l.mu held.
 func (l *peerLink) probe(now int64) probe {
-	l.asked = now
-	return probe{link: uint8(l.index), seq: l.first + l.sent, sent: now}
+	l.probeSentAt = now
+	return probe{link: uint8(l.index), seq: l.firstSeq + l.sent, sent: now}
 }
 
 // hasSent reports whether this daemon sent the probe recently.
 func (l *peerLink) hasSent(p probe, now int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return p.seq-l.first <= l.sent && p.sent <= now && now-p.sent < int64(proofLifetime)
+	return p.seq-l.firstSeq <= l.sent && p.sent <= now && now-p.sent < int64(proofLifetime)
 }
 
-// answered records the echo of the newest probe.
-func (l *peerLink) answered(p probe, rtt time.Duration) {
+// recordEcho records the echo of the newest probe.
+func (l *peerLink) recordEcho(p probe, rtt time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p.seq&mtuProbeFlag != 0 {
-		l.mtuSearch.arrived(int(p.seq &^ mtuProbeFlag))
+		l.mtuSearch.recordAck(int(p.seq &^ mtuProbeFlag))
 		return
 	}
-	if p.seq != l.first+l.sent || !l.waiting || rtt < 0 {
+	if p.seq != l.firstSeq+l.sent || !l.probePending || rtt < 0 {
 		return
 	}
-	l.waiting = false
+	l.probePending = false
 	l.rtt = rtt
 }
 
 // updateUp marks the link up or down and reports whether that changed.
 func (l *peerLink) updateUp(now int64, started bool, silence time.Duration) bool {
-	heard := l.heard.Load()
+	heard := l.lastHeard.Load()
 	up := heard != 0 && time.Duration(now-heard) < silence
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.up.Load() == up && (l.decided || !started) {
+	if l.up.Load() == up && (l.reported || !started) {
 		return false
 	}
-	l.decided = true
+	l.reported = true
 	l.up.Store(up)
 	return true
 }
 
 func (l *peerLink) status(peer string, epoch time.Time) LinkStatus {
-	heard := l.heard.Load()
+	heard := l.lastHeard.Load()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	target := l.target()
@@ -185,7 +185,7 @@ func (l *peerLink) status(peer string, epoch time.Time) LinkStatus {
 		RTT:     l.rtt,
 		Sent:    l.sent,
 		Lost:    l.lost,
-		PathMTU: l.mtuSearch.measured(),
+		PathMTU: l.mtuSearch.pathMTU(),
 		MTU:     l.mtuSearch.mtu,
 	}
 	if heard != 0 {
@@ -198,19 +198,19 @@ func (l *peerLink) status(peer string, epoch time.Time) LinkStatus {
 }
 
 // monitorLinks probes every link and reports when one comes up or goes down.
-func (t *transport) monitorLinks(every time.Duration, report func(LinkStatus)) {
-	probes := time.NewTimer(process.UntilTick(every))
+func (t *transport) monitorLinks(interval time.Duration, report func(LinkStatus)) {
+	probes := time.NewTimer(process.UntilTick(interval))
 	defer probes.Stop()
-	silence := 3 * every
-	t.probeLinks(every)
+	silence := 3 * interval
+	t.probeLinks(interval)
 	for {
 		select {
 		case <-t.ctx.Done():
 			return
 		case <-probes.C:
-			probes.Reset(process.UntilTick(every))
-			t.probeLinks(every)
-		case <-t.woken:
+			probes.Reset(process.UntilTick(interval))
+			t.probeLinks(interval)
+		case <-t.linksChanged:
 		}
 		t.updateLinks(silence, report)
 	}
@@ -222,7 +222,7 @@ func (t *transport) updateLinks(silence time.Duration, report func(LinkStatus)) 
 	for _, p := range t.roster.Load().order {
 		for _, l := range p.links {
 			upChanged := l.updateUp(now, time.Duration(now-l.created) > silence, silence)
-			mtuChanged := l.reducedMTUChanged()
+			mtuChanged := l.updateReducedMTU()
 			if !l.up.Load() {
 				signal(p.down)
 			}
@@ -234,7 +234,7 @@ func (t *transport) updateLinks(silence time.Duration, report func(LinkStatus)) 
 				t.logLink(status, silence)
 			}
 			if mtuChanged {
-				t.logSize(status)
+				t.logPathMTU(status)
 			}
 			if report != nil {
 				report(status)
@@ -243,19 +243,19 @@ func (t *transport) updateLinks(silence time.Duration, report func(LinkStatus)) 
 	}
 }
 
-func (t *transport) probeLinks(every time.Duration) {
+func (t *transport) probeLinks(interval time.Duration) {
 	for _, p := range t.roster.Load().order {
 		p.incoming.expire(t.now())
 		for i, l := range p.links {
 			if t.sockets[i].Load() == nil {
 				continue
 			}
-			if !l.skipsRound(t.now() - int64(every)*3/4) {
+			if !l.skipRound(t.now() - int64(interval)*3/4) {
 				t.sendProbe(kindProbe, i, l.nextProbe(t.now()), p)
 			}
-			t.measure(l, p)
-			if t.now()-l.heard.Load() > t.idleLimit() {
-				signal(t.doubted)
+			t.probeMTU(l, p)
+			if t.now()-l.lastHeard.Load() > t.idleLimit() {
+				signal(t.resolveNeeded)
 			}
 		}
 	}

@@ -7,13 +7,13 @@ func TestHeartbeatsReplaceProbes(t *testing.T) {
 		l := new(peerLink)
 		for round := int64(1); round <= 2+4*busyRounds; round++ {
 			if messages {
-				l.carried.Store(round)
+				l.lastMessage.Store(round)
 			}
-			if l.skipsRound(round - 1) {
+			if l.skipRound(round - 1) {
 				continue
 			}
 			if p := l.nextProbe(round); answers {
-				l.answered(p, 1)
+				l.recordEcho(p, 1)
 			}
 		}
 		return l.sent

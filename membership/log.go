@@ -19,10 +19,10 @@ type asyncLog struct {
 	refuted atomic.Int64 // alive messages about this node that were not its own
 }
 
-// ordinaryRefutations is how many refuted alive messages a restart explains: the peers
+// expectedRefutations is how many refuted alive messages a restart explains: the peers
 // still gossip about earlier daemons. More keep their warning, as the only sign of a
 // second machine with this node's name and address.
-const ordinaryRefutations = 3
+const expectedRefutations = 3
 
 type asyncLine struct {
 	level slog.Level
@@ -66,10 +66,10 @@ func (a *asyncLog) run(ctx context.Context) {
 
 // Write logs one line from memberlist: "[LEVEL] memberlist: text".
 func (a *asyncLog) Write(line []byte) (int, error) {
-	level, text := memberlistLine(string(line))
+	level, text := parseMemberlistLine(string(line))
 	if strings.HasPrefix(text, "Refuting an alive message") {
 		refuted := a.refuted.Add(1)
-		if refuted <= ordinaryRefutations {
+		if refuted <= expectedRefutations {
 			level = slog.LevelDebug
 		}
 	}
@@ -79,7 +79,7 @@ func (a *asyncLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func memberlistLine(line string) (slog.Level, string) {
+func parseMemberlistLine(line string) (slog.Level, string) {
 	level := slog.LevelInfo
 	text := strings.TrimSpace(line)
 	if tag, rest, ok := strings.Cut(text, "] "); ok && strings.HasPrefix(tag, "[") {
@@ -98,8 +98,8 @@ func memberlistLine(line string) (slog.Level, string) {
 	return level, strings.TrimPrefix(text, "memberlist: ")
 }
 
-// rejections logs rejected senders, once a minute for each address and reason.
-type rejections struct {
+// rejectionLog logs rejected senders, once a minute for each address and reason.
+type rejectionLog struct {
 	asyncLog *asyncLog
 
 	mu   sync.Mutex
@@ -112,8 +112,8 @@ type rejection struct {
 }
 
 const (
-	rejectionPause = time.Minute
-	maxRejections  = 1024 // addresses can be forged: no more than this many are remembered
+	rejectionLogInterval = time.Minute
+	maxRejections        = 1024 // addresses can be forged: no more than this many are remembered
 )
 
 const (
@@ -130,18 +130,18 @@ const (
 	reasonCabling   = "cabling"
 )
 
-// due reports whether the rate limit allows a line now.
-func (r *rejections) due(address netip.Addr, reason string) bool {
+// allow reports whether the rate limit allows a line now.
+func (r *rejectionLog) allow(address netip.Addr, reason string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	key := rejection{address, reason}
 	now := time.Now()
-	if t, ok := r.last[key]; ok && now.Sub(t) < rejectionPause {
+	if t, ok := r.last[key]; ok && now.Sub(t) < rejectionLogInterval {
 		return false
 	}
 	if len(r.last) >= maxRejections {
 		for k, t := range r.last {
-			if now.Sub(t) >= rejectionPause {
+			if now.Sub(t) >= rejectionLogInterval {
 				delete(r.last, k)
 			}
 		}
@@ -156,20 +156,20 @@ func (r *rejections) due(address netip.Addr, reason string) bool {
 	return true
 }
 
-func (r *rejections) report(address netip.Addr, reason string, level slog.Level, format string, args ...any) {
-	if r.due(address, reason) {
+func (r *rejectionLog) report(address netip.Addr, reason string, level slog.Level, format string, args ...any) {
+	if r.allow(address, reason) {
 		r.asyncLog.log(level, fmt.Sprintf(format, args...), slog.String("address", address.String()))
 	}
 }
 
-func (r *rejections) wrongKey(address netip.Addr) {
+func (r *rejectionLog) wrongKey(address netip.Addr) {
 	r.report(address, reasonKey, slog.LevelError,
 		"node at %s uses another key, kept out: compare /etc/haven/key on both nodes", address)
 }
 
-// unproved reports a frame without a valid proof. One that has a proof was made for another name of this
+// invalidProof reports a frame without a valid proof. One that has a proof was made for another name of this
 // node, for example the one that it had before it left and joined again.
-func (r *rejections) unproved(address netip.Addr, name string, hasProof bool) {
+func (r *rejectionLog) invalidProof(address netip.Addr, name string, hasProof bool) {
 	if hasProof {
 		r.report(address, reasonOtherName, slog.LevelInfo,
 			"a packet from %s in the name of node %s is not meant for this node's name, dropped: compare [nodes] on both", address, name)
@@ -180,13 +180,13 @@ func (r *rejections) unproved(address netip.Addr, name string, hasProof bool) {
 			"or a witness poses as it", address, name)
 }
 
-func (r *rejections) wrongCluster(address netip.Addr, theirs, ours string) {
+func (r *rejectionLog) wrongCluster(address netip.Addr, theirs, ours string) {
 	r.report(address, reasonCluster, slog.LevelError,
 		"node at %s belongs to another cluster, %q and not %q, kept out: "+
 			"compare /etc/haven/haven.toml and /etc/haven/key on both nodes", address, theirs, ours)
 }
 
-func (r *rejections) unknownNode(address netip.Addr, name string) {
+func (r *rejectionLog) unknownNode(address netip.Addr, name string) {
 	r.report(address, reasonUnknown, slog.LevelWarn,
 		"node %q at %s is not in this node's [nodes], kept out: it has been removed or renamed, or has not been added yet", name, address)
 }

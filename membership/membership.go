@@ -55,17 +55,17 @@ type Options struct {
 	// OnLink is called when a link comes up or goes down, from one goroutine,
 	// which probes the links too: it must not block. May be nil.
 	OnLink func(LinkStatus)
-	// OnStranger is called for packets with the cluster's key from a node that is not in Nodes, at
+	// OnUnknownNode is called for packets with the cluster's key from a node that is not in Nodes, at
 	// most 20 times a second. They may be replays. It must not block. May be nil.
-	OnStranger func(node string)
+	OnUnknownNode func(node string)
 	// Logger may be nil: nothing is logged then.
 	Logger *slog.Logger
 
 	// For tests.
-	cut        func(direction direction, link int, peer string, size int) bool // true: drop
-	onMember   func(member)                                                    // memberlist's view has changed; must not block
-	probeEvery time.Duration                                                   // 0: probeInterval
-	version    int                                                             // 0: ProtocolVersion
+	dropPacket    func(direction direction, link int, peer string, size int) bool // true: drop
+	onMember      func(member)                                                    // memberlist's view has changed; must not block
+	probeInterval time.Duration                                                   // 0: probeInterval
+	version       int                                                             // 0: protocolVersion
 }
 
 // Membership is this node's part in the cluster. Its methods may be called from
@@ -77,19 +77,19 @@ type Membership struct {
 	delegate  *delegate
 	inbox     chan Message
 
-	wg      sync.WaitGroup
-	closing sync.Once
-	left    sync.Once
+	wg        sync.WaitGroup
+	closeOnce sync.Once
+	leaveOnce sync.Once
 
 	mu     sync.Mutex // held while the nodes change
 	closed bool
 }
 
 const (
-	maxShort    = 1100 // bytes of a message that fit into a safe packet; a longer one is a transfer
-	maxMessage  = 20<<20 - 1
-	inboxSize   = 8192
-	rejoinEvery = time.Second
+	maxShortMessage = 1100 // bytes of a message that fit into a safe packet; a longer one is a transfer
+	maxMessage      = 20<<20 - 1
+	inboxSize       = 8192
+	rejoinInterval  = time.Second
 
 	memberProbeInterval = 30 * time.Second
 )
@@ -97,7 +97,7 @@ const (
 // counters count packets since Start. Tests read them to see what has become of a packet.
 type counters struct {
 	conflicts  atomic.Uint64 // signs of two machines with one name
-	keptOut    atomic.Uint64 // datagrams not of this cluster: garbage, wrong key, wrong cluster, unknown node
+	rejected   atomic.Uint64 // datagrams not of this cluster: garbage, wrong key, wrong cluster, unknown node
 	duplicates atomic.Uint64 // later copies and replays dropped
 	relayed    atomic.Uint64 // messages passed on for others
 	dropped    atomic.Uint64 // received or to be sent, lost because a queue was full
@@ -112,7 +112,7 @@ func Start(o Options) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	version := cmp.Or(o.version, ProtocolVersion)
+	version := cmp.Or(o.version, protocolVersion)
 	m := &Membership{
 		node: o.Node, transport: t,
 		inbox: make(chan Message, inboxSize),
@@ -141,14 +141,14 @@ func Start(o Options) (*Membership, error) {
 	for _, p := range t.roster.Load().order {
 		m.startPeer(p)
 	}
-	m.wg.Go(func() { t.monitorLinks(cmp.Or(o.probeEvery, probeInterval), o.OnLink) })
+	m.wg.Go(func() { t.monitorLinks(cmp.Or(o.probeInterval, probeInterval), o.OnLink) })
 	m.wg.Go(t.watchCarrier)
 	m.wg.Go(t.resolveSilent)
 	return m, nil
 }
 
 func newTransport(o *Options) (*transport, error) {
-	if err := checkOptions(o); err != nil {
+	if err := validateOptions(o); err != nil {
 		return nil, fmt.Errorf("start membership: %w", err)
 	}
 	logger := o.Logger
@@ -156,21 +156,21 @@ func newTransport(o *Options) (*transport, error) {
 		logger = slog.New(slog.DiscardHandler)
 	}
 	t := &transport{
-		node:       o.Node,
-		cluster:    o.Cluster,
-		port:       o.Port,
-		listenAt:   o.Listen,
-		cut:        o.cut,
-		onStranger: o.OnStranger,
-		asyncLog:   newAsyncLog(logger.With("component", "membership")),
-		epoch:      time.Now().Add(-1), // so that no reading is 0, which means never
-		packets:    make(chan *memberlist.Packet, packetQueue),
-		streams:    make(chan net.Conn, 64),
-		woken:      make(chan struct{}, 1),
-		doubted:    make(chan struct{}, 1),
+		node:          o.Node,
+		cluster:       o.Cluster,
+		port:          o.Port,
+		listenAt:      o.Listen,
+		dropPacket:    o.dropPacket,
+		onUnknownNode: o.OnUnknownNode,
+		asyncLog:      newAsyncLog(logger.With("component", "membership")),
+		epoch:         time.Now().Add(-1), // so that no reading is 0, which means never
+		packets:       make(chan *memberlist.Packet, packetQueue),
+		streams:       make(chan net.Conn, 64),
+		linksChanged:  make(chan struct{}, 1),
+		resolveNeeded: make(chan struct{}, 1),
 	}
 	t.keepalive.Store(int64(o.Keepalive))
-	t.rejections = &rejections{asyncLog: t.asyncLog}
+	t.rejections = &rejectionLog{asyncLog: t.asyncLog}
 	t.buffers.New = func() any { return new(make([]byte, 0, 2048)) }
 	t.senders = newSenders(o.Keys, o.Node)
 	t.sealer = newSealer(o.Keys, o.Cluster, o.Node)
@@ -179,7 +179,7 @@ func newTransport(o *Options) (*transport, error) {
 	return t, nil
 }
 
-func checkOptions(o *Options) error {
+func validateOptions(o *Options) error {
 	switch {
 	case o.Cluster == "" || len(o.Cluster) > maxNameLength:
 		return fmt.Errorf("name of the cluster has %d bytes, 1 to %d are allowed", len(o.Cluster), maxNameLength)
@@ -190,7 +190,7 @@ func checkOptions(o *Options) error {
 	case o.Keepalive <= 0:
 		return fmt.Errorf("keepalive %s is not positive", o.Keepalive)
 	}
-	return checkChange(o.Node, o.Nodes)
+	return validateNodes(o.Node, o.Nodes)
 }
 
 func (m *Membership) memberlistConfig(o *Options) *memberlist.Config {
@@ -205,7 +205,7 @@ func (m *Membership) memberlistConfig(o *Options) *memberlist.Config {
 	c.EnableCompression = false // and it gets no keyring: the transport encrypts
 	c.DisableTcpPings = true    // a stream takes the same path as a ping
 	// memberlist's probes and gossip decide nothing, and each wakes two nodes. So they are rare.
-	c.ProbeInterval = cmp.Or(2*o.probeEvery, memberProbeInterval)
+	c.ProbeInterval = cmp.Or(2*o.probeInterval, memberProbeInterval)
 	c.ProbeTimeout = c.ProbeInterval / 2
 	c.PushPullInterval = 0 // rejoin exchanges the lists when they differ
 	c.SuspicionMult = 3
@@ -213,7 +213,7 @@ func (m *Membership) memberlistConfig(o *Options) *memberlist.Config {
 	c.AwarenessMaxMultiplier = 2
 	c.GossipInterval = c.ProbeInterval
 	c.GossipToTheDeadTime = 5 * time.Second
-	c.UDPBufferSize = safePacket - headers - t.sealer.overhead() - messageID - tagSize
+	c.UDPBufferSize = safePacket - ipUDPHeaderSize - t.sealer.overhead() - messageIDSize - tagSize
 	c.Delegate = m.delegate
 	c.Events = m.delegate
 	c.Conflict = m.delegate
@@ -239,7 +239,7 @@ func (m *Membership) SendLatest(to, topic string, payload []byte) {
 	case to == m.node:
 		m.receive(Message{From: to, Trusted: true, Payload: bytes.Clone(payload)})
 	case p == nil:
-	case len(payload) <= maxShort:
+	case len(payload) <= maxShortMessage:
 		t.sendShort(kindMessage, p, payload)
 	case len(payload) <= maxMessage:
 		t.sendLong(p, contentMessage, topic, bytes.Clone(payload))
@@ -283,7 +283,7 @@ func (m *Membership) DropQueued() {
 func (m *Membership) rejoin(p *peer) {
 	address := p.name + "/" + p.links[0].remote.String()
 	for {
-		if m.delegate.alive(p.name) {
+		if m.delegate.isAlive(p.name) {
 			select {
 			case <-p.ctx.Done():
 				return
@@ -293,7 +293,7 @@ func (m *Membership) rejoin(p *peer) {
 			_, _ = m.list.Join([]string{address}) // memberlist logs why it failed
 		}
 		// Jitter, or two nodes that started together would collide every time.
-		pause := rejoinEvery*3/4 + rand.N(rejoinEvery/2)
+		pause := rejoinInterval*3/4 + rand.N(rejoinInterval/2)
 		if process.Pause(p.ctx, pause) != nil {
 			return
 		}
@@ -334,7 +334,7 @@ func (m *Membership) Goodbye(ctx context.Context) error {
 	}
 	done := make(chan error, 1)
 	started := false
-	m.left.Do(func() {
+	m.leaveOnce.Do(func() {
 		started = true
 		go func() { // ends after timeout at the latest
 			defer func() {
@@ -362,8 +362,8 @@ func (m *Membership) Goodbye(ctx context.Context) error {
 // Close stops at once without notifying the other nodes, which see a crash.
 // When it returns, all sockets are closed and nothing more is delivered.
 func (m *Membership) Close() {
-	m.closing.Do(func() {
-		m.left.Do(func() {}) // no Leave after Shutdown: memberlist would panic
+	m.closeOnce.Do(func() {
+		m.leaveOnce.Do(func() {}) // no Leave after Shutdown: memberlist would panic
 		m.mu.Lock()
 		m.closed = true // SetNodes starts no more goroutines
 		m.mu.Unlock()

@@ -76,7 +76,7 @@ func TestOneLinkCutLosesNothing(t *testing.T) {
 func TestLongMessages(t *testing.T) {
 	l := newLab(t, 2, 2)
 	all := l.startAll()
-	for _, size := range []int{maxShort, maxShort + 1, compressAbove, compressAbove + 1, 1 << 20} {
+	for _, size := range []int{maxShortMessage, maxShortMessage + 1, compressAbove, compressAbove + 1, 1 << 20} {
 		text := noise(size)
 		all[0].Send("n2", []byte(text))
 		all[1].expect(t, text)
@@ -160,7 +160,7 @@ func TestOneWayCutIsRelayed(t *testing.T) {
 	n2.waitLink(t, "n1", 0, false)
 	n2.Send("n1", []byte("this way works"))
 	n1.expect(t, "this way works")
-	until(t, "n1 to learn of the cut", func() bool { return n1.transport.isDeaf(n1.transport.roster.Load().peers["n2"]) })
+	until(t, "n1 to learn of the cut", func() bool { return n1.transport.needsRelay(n1.transport.roster.Load().peers["n2"]) })
 	n1.Send("n2", []byte("by n3"))
 	n2.expect(t, "by n3")
 }
@@ -227,7 +227,7 @@ func TestPeersJoinLeaveAndReturn(t *testing.T) {
 	n1, n2, n3 := all[0], all[1], all[2]
 	for _, n := range []string{"n2", "n3"} {
 		p := n1.waitPeer(t, alive(n))
-		if p.Boot != "boot-of-"+n || p.Start == "" || p.Version != ProtocolVersion {
+		if p.Boot != "boot-of-"+n || p.Start == "" || p.Version != protocolVersion {
 			t.Errorf("%+v", p)
 		}
 	}
@@ -302,7 +302,7 @@ func TestWrongKeyIsNamedAndKeptOut(t *testing.T) {
 	n2.waitDownReason(t, DownKey)
 	n2.Send("n1", []byte("let me in"))
 	n2.Send("n1", []byte(strings.Repeat("large ", 10000)))
-	until(t, "second rejected packet", func() bool { return n1.transport.counts.keptOut.Load() >= 2 })
+	until(t, "second rejected packet", func() bool { return n1.transport.counts.rejected.Load() >= 2 })
 	expectSilence(t, n1)
 	if n := strings.Count(n1.log.String(), "uses another key"); n != 1 {
 		t.Errorf("logged %d times within a minute", n)
@@ -415,9 +415,9 @@ func TestConflictingNamesAreLoggedAndCounted(t *testing.T) {
 func TestNewerProtocolIsNamed(t *testing.T) {
 	l := newLab(t, 2, 1)
 	n1 := l.start("n1", nil)
-	l.start("n2", func(o *Options) { o.version = ProtocolVersion + 1 })
+	l.start("n2", func(o *Options) { o.version = protocolVersion + 1 })
 	n1.log.waitFor(t, "node n2 speaks protocol version 2, this program knows 1")
-	if p := n1.waitPeer(t, alive("n2")); p.Version != ProtocolVersion+1 {
+	if p := n1.waitPeer(t, alive("n2")); p.Version != protocolVersion+1 {
 		t.Errorf("%+v", p)
 	}
 }
@@ -468,13 +468,13 @@ func TestGarbageReplayTruncationAndHugePackets(t *testing.T) {
 		attempts = append(attempts, flipped)
 	}
 	attempts = append(attempts, append(slices.Clone(good), 0))
-	kept := n2.transport.counts.keptOut.Load()
+	kept := n2.transport.counts.rejected.Load()
 	for _, a := range attempts {
 		if _, err := outside.Write(a); err != nil {
 			t.Fatal(err)
 		}
 	}
-	until(t, "the attempts to be counted", func() bool { return n2.transport.counts.keptOut.Load() >= kept+uint64(len(attempts)) })
+	until(t, "the attempts to be counted", func() bool { return n2.transport.counts.rejected.Load() >= kept+uint64(len(attempts)) })
 
 	// Authentic frames with invalid bodies do no harm.
 	for _, body := range [][]byte{nil, {0}, {255}, []byte("\x02n1x"), []byte("\x02n2Hv\x01\x01"), make(kindRelay, nil)} {

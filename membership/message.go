@@ -8,28 +8,28 @@ import "encoding/binary"
 //	payload and its tag            AES-256-GCM (ciphers.go), with the id in the nonce
 //
 // It bypasses memberlist, which would pass it through two more goroutines.
-const messageID = 8
+const messageIDSize = 8
 
 // appendMessage encrypts a short message, and appends it to b.
 func (s *sealer) appendMessage(b, payload []byte, p *peer) []byte {
-	id := s.transfers.Add(1)
+	id := s.lastMessageID.Add(1)
 	return s.encrypt(binary.BigEndian.AppendUint64(b, id), id, payload, p)
 }
 
 // openMessage undoes appendMessage. The payload is a new slice.
 func (s *sender) openMessage(body []byte) (payload []byte, ok bool) {
-	if len(body) < messageID {
+	if len(body) < messageIDSize {
 		return nil, false
 	}
-	return s.decrypt(binary.BigEndian.Uint64(body), body[messageID:])
+	return s.decrypt(binary.BigEndian.Uint64(body), body[messageIDSize:])
 }
 
-// sendShort sends a message of at most maxShort bytes, or a packet of memberlist, which finds its own relays.
+// sendShort sends a message of at most maxShortMessage bytes, or a packet of memberlist, which finds its own relays.
 func (t *transport) sendShort(kind frameKind, p *peer, payload []byte) {
 	buffer := t.buffers.Get().(*[]byte)
 	defer t.buffers.Put(buffer)
 	*buffer = t.sealer.appendMessage((*buffer)[:0], payload, p)
-	t.post(kind, *buffer, p, kind == kindMessage)
+	t.sendFrame(kind, *buffer, p, kind == kindMessage)
 }
 
 // Message is a payload that another node, or this one, has passed to Send.
@@ -42,7 +42,7 @@ type Message struct {
 }
 
 func (t *transport) deliverMessage(from *sender, payload []byte, p *peer) {
-	if !from.trusted && !p.allowance.admits(len(payload), t.now()) {
+	if !from.trusted && !p.rateLimit.allow(len(payload), t.now()) {
 		t.counts.dropped.Add(1)
 		return
 	}

@@ -12,103 +12,105 @@ import (
 
 // Sizes are those of whole IP packets, as the MTU of an interface is.
 const (
-	minPacket      = 576  // every network carries this
-	safePacket     = 1280 // the minimum for IPv6; nearly every network and tunnel carries it
-	ethernetPacket = 1500
-	headers        = 40 + 8 // of IPv6 and UDP; those of IPv4 are shorter
+	minPacket       = 576  // every network carries this
+	safePacket      = 1280 // the minimum for IPv6; nearly every network and tunnel carries it
+	ethernetPacket  = 1500
+	ipUDPHeaderSize = 40 + 8 // of IPv6 and UDP; those of IPv4 are shorter
 )
 
 // mtuSearch searches for the largest packet that a link carries to the peer. A
 // network with a smaller MTU than the interfaces drops packets silently, so
 // only probing can find out.
 type mtuSearch struct {
-	mtu     int // the kernel's path MTU; 0: not known yet
-	largest int // the largest that has arrived
-	lost    int // the smallest that has not; 0: none
-	tried   int // the newest that was sent; 0: it has arrived
-	misses  int // how often that size went unanswered
-	rounds  int
+	mtu          int // the kernel's path MTU; 0: not known yet
+	largest      int // the largest that has arrived
+	smallestLost int // the smallest that has not; 0: none
+	pending      int // the newest that was sent; 0: it has arrived
+	misses       int // how often that size went unanswered
+	rounds       int
 }
 
 const (
-	searchPause    = 5 // rounds between probes once the search is over
-	searchAttempts = 3 // attempts for a size that arrived before, to allow for random loss
+	mtuProbeRounds   = 5 // rounds between probes once the search is over
+	mtuProbeAttempts = 3 // attempts for a size that arrived before, to allow for random loss
 )
 
 // due reports whether to probe in this round. That is pointless while even
 // small probes go unanswered.
-func (s *mtuSearch) due(answers bool) bool {
-	if !answers {
-		s.tried = 0
+func (s *mtuSearch) due(responsive bool) bool {
+	if !responsive {
+		s.pending = 0
 		s.misses = 0
 		return false
 	}
 	s.rounds++
-	return !s.known() || s.tried != 0 || s.rounds%searchPause == 0
+	return !s.done() || s.pending != 0 || s.rounds%mtuProbeRounds == 0
 }
 
-// known reports whether the search is over.
-func (s *mtuSearch) known() bool { return s.mtu > 0 && (s.largest == s.mtu || s.lost == s.largest+1) }
+// done reports whether the search is over.
+func (s *mtuSearch) done() bool {
+	return s.mtu > 0 && (s.largest == s.mtu || s.smallestLost == s.largest+1)
+}
 
 // next returns the size to probe now.
 func (s *mtuSearch) next(mtu int) int {
 	if mtu != s.mtu {
 		*s = mtuSearch{mtu: mtu, largest: min(minPacket, mtu)}
 	}
-	if s.tried != 0 {
+	if s.pending != 0 {
 		s.misses++
-		if s.misses < searchAttempts && (s.lost == 0 || s.tried <= s.largest) {
-			return s.tried
+		if s.misses < mtuProbeAttempts && (s.smallestLost == 0 || s.pending <= s.largest) {
+			return s.pending
 		}
-		s.lost = s.tried
-		if s.lost <= s.largest {
-			s.largest = min(minPacket, s.lost-1)
+		s.smallestLost = s.pending
+		if s.smallestLost <= s.largest {
+			s.largest = min(minPacket, s.smallestLost-1)
 		}
 	}
 	s.misses = 0
-	s.tried = s.candidate()
-	return s.tried
+	s.pending = s.candidate()
+	return s.pending
 }
 
 func (s *mtuSearch) candidate() int {
-	if s.lost == 0 {
+	if s.smallestLost == 0 {
 		return s.mtu
 	}
 	for _, usual := range []int{ethernetPacket, safePacket} {
-		if s.largest < usual && usual < s.lost {
+		if s.largest < usual && usual < s.smallestLost {
 			return usual
 		}
 	}
-	if s.known() && s.rounds%(2*searchPause) == 0 {
-		return s.lost // the network may have been fixed
+	if s.done() && s.rounds%(2*mtuProbeRounds) == 0 {
+		return s.smallestLost // the network may have been fixed
 	}
-	return (s.largest + s.lost) / 2
+	return (s.largest + s.smallestLost) / 2
 }
 
-// arrived records that the peer acknowledged a packet of this size.
-func (s *mtuSearch) arrived(size int) {
-	if size != s.tried || size == 0 {
+// recordAck records that the peer acknowledged a packet of this size.
+func (s *mtuSearch) recordAck(size int) {
+	if size != s.pending || size == 0 {
 		return
 	}
-	s.tried = 0
+	s.pending = 0
 	s.misses = 0
 	s.largest = max(s.largest, size)
-	if s.largest >= s.lost {
-		s.lost = 0
+	if s.largest >= s.smallestLost {
+		s.smallestLost = 0
 	}
 }
 
-// measured is the largest packet known to arrive; 0: not measured yet.
-func (s *mtuSearch) measured() int {
-	if s.known() || s.lost != 0 && s.largest > minPacket {
+// pathMTU is the largest packet known to arrive; 0: not measured yet.
+func (s *mtuSearch) pathMTU() int {
+	if s.done() || s.smallestLost != 0 && s.largest > minPacket {
 		return s.largest
 	}
 	return 0
 }
 
-// safe returns the size limit for packets that carry messages.
-func (s *mtuSearch) safe() int {
-	pathIsSmaller := s.lost != 0 && s.lost <= safePacket
+// safeSize returns the size limit for packets that carry messages.
+func (s *mtuSearch) safeSize() int {
+	pathIsSmaller := s.smallestLost != 0 && s.smallestLost <= safePacket
 	mtuIsSmaller := s.mtu != 0 && s.mtu < safePacket
 	if pathIsSmaller || mtuIsSmaller {
 		return s.largest
@@ -119,11 +121,11 @@ func (s *mtuSearch) safe() int {
 // mtuProbeFlag marks an MTU probe. The other bits of its sequence hold its size.
 const mtuProbeFlag = 1 << 63
 
-// measure sends the next MTU probe if one is due.
-func (t *transport) measure(l *peerLink, p *peer) {
+// probeMTU sends the next MTU probe if one is due.
+func (t *transport) probeMTU(l *peerLink, p *peer) {
 	s := t.sockets[l.index].Load()
 	l.mu.Lock()
-	due := l.mtuSearch.due(l.answers)
+	due := l.mtuSearch.due(l.responsive)
 	l.mu.Unlock()
 	if !due || s == nil {
 		return
@@ -134,10 +136,10 @@ func (t *transport) measure(l *peerLink, p *peer) {
 	}
 	l.mu.Lock()
 	size := l.mtuSearch.next(mtu)
-	l.packet.Store(int64(l.mtuSearch.safe()))
+	l.packetLimit.Store(int64(l.mtuSearch.safeSize()))
 	l.mu.Unlock()
 
-	body := size - headers
+	body := size - ipUDPHeaderSize
 	if l.remote.Addr().Is4() {
 		body += 20 // its header is that much shorter
 	}
@@ -145,24 +147,24 @@ func (t *transport) measure(l *peerLink, p *peer) {
 	sealed = probe{link: uint8(l.index), seq: mtuProbeFlag | uint64(size), sent: t.now()}.append(sealed)
 	sealed = append(sealed, make([]byte, max(0, body-trailerSize-len(sealed)))...)
 	sealed = t.sealer.seal(sealed, p.name)
-	if t.cut == nil || !t.cut(outbound, l.index, p.name, len(sealed)) {
-		_ = s.sendWhole(sealed, l.target())
+	if t.dropPacket == nil || !t.dropPacket(outbound, l.index, p.name, len(sealed)) {
+		_ = s.sendUnfragmented(sealed, l.target())
 	}
 }
 
-// reducedMTUChanged records whether the link carries less than the MTU, and reports
+// updateReducedMTU records whether the link carries less than the MTU, and reports
 // whether that has changed.
-func (l *peerLink) reducedMTUChanged() bool {
+func (l *peerLink) updateReducedMTU() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if reduced := l.mtuSearch.largest < l.mtuSearch.mtu; !l.mtuSearch.known() || reduced == l.reducedMTU {
+	if reduced := l.mtuSearch.largest < l.mtuSearch.mtu; !l.mtuSearch.done() || reduced == l.reducedMTU {
 		return false
 	}
 	l.reducedMTU = !l.reducedMTU
 	return true
 }
 
-func (t *transport) logSize(s LinkStatus) {
+func (t *transport) logPathMTU(s LinkStatus) {
 	level := slog.LevelInfo
 	text := fmt.Sprintf("link %d to %s carries packets of %d bytes", s.Link, s.Peer, s.PathMTU)
 	if s.PathMTU < s.MTU {

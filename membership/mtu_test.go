@@ -21,14 +21,14 @@ func TestMTUSearch(t *testing.T) {
 						t.Fatalf("probes with %d bytes, mtu is %d", size, mtu)
 					}
 					if size <= most && round%17 != 0 {
-						s.arrived(size)
+						s.recordAck(size)
 					}
 				}
-				safe = s.safe()
+				safe = s.safeSize()
 			}
 			for _, most := range []int{most, 700, most} {
 				play(most, 200)
-				if got, want := s.measured(), min(mtu, most); !s.known() || got != want {
+				if got, want := s.pathMTU(), min(mtu, most); !s.done() || got != want {
 					t.Errorf("mtu %d, path MTU %d: found %d: %+v", mtu, want, got, s)
 				}
 				if safe > max(most, minPacket) {
@@ -45,13 +45,13 @@ func TestMTUSearchWithSilentPeer(t *testing.T) {
 	if s.due(true); s.next(1500) != 1500 {
 		t.Fatalf("%+v", s)
 	}
-	s.arrived(1500)
+	s.recordAck(1500)
 	for range 100 {
 		if s.due(false) {
 			t.Fatal("a silent peer is probed")
 		}
 	}
-	if s.measured() != 1500 {
+	if s.pathMTU() != 1500 {
 		t.Errorf("%+v", s)
 	}
 }
@@ -119,7 +119,7 @@ func TestLargeFramesAreSplit(t *testing.T) {
 	defer socket.conn.Close()
 	tr.sockets[0].Store(socket)
 	var sizes []int
-	tr.cut = func(d direction, _ int, _ string, size int) bool {
+	tr.dropPacket = func(d direction, _ int, _ string, size int) bool {
 		if d == outbound {
 			sizes = append(sizes, size)
 		}
@@ -130,7 +130,7 @@ func TestLargeFramesAreSplit(t *testing.T) {
 		t.Errorf("sent %v, want 3 parts", sizes)
 	}
 	for _, size := range sizes {
-		if size+headers > safePacket {
+		if size+ipUDPHeaderSize > safePacket {
 			t.Errorf("a part has %d bytes", size)
 		}
 	}
@@ -138,7 +138,7 @@ func TestLargeFramesAreSplit(t *testing.T) {
 
 // Parts may be reordered, interleaved with those of other frames, or lost.
 func TestAssembly(t *testing.T) {
-	var a assembly
+	var a defragmenter
 	part := func(seq, number, count byte, text string) string {
 		return string(a.add(&frame{body: append([]byte{0, 0, 0, 0, 0, 0, 0, seq, number, count}, text...)}))
 	}

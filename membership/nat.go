@@ -14,21 +14,21 @@ import (
 // the node's echo of this probe comes from it (path validation, as in RFC 9000, section 8.2).
 // Nothing is stored before that, so replays cannot crowd the real node out.
 
-// translation is what a link knows about a peer behind NAT.
-type translation struct {
+// natState is what a link knows about a peer behind NAT.
+type natState struct {
 	seed maphash.Seed // new for each daemon, so that no recorded echo matches
 	path atomic.Pointer[validatedPath]
 }
 
 type validatedPath struct {
-	to    netip.AddrPort
-	asked int64 // when its probe was sent
+	to       netip.AddrPort
+	probedAt int64 // when its probe was sent
 }
 
 // pathProbeFlag keeps the numbers of these probes apart from the others.
 const pathProbeFlag = mtuProbeFlag / 2
 
-func (n *translation) number(source netip.AddrPort) uint64 {
+func (n *natState) probeSeq(source netip.AddrPort) uint64 {
 	return maphash.Comparable(n.seed, source)%pathProbeFlag | pathProbeFlag
 }
 
@@ -42,18 +42,18 @@ func (l *peerLink) target() netip.AddrPort {
 	return l.remote
 }
 
-// follow validates the source of an authentic frame. It reports whether the link has moved there, which
+// validatePath validates the source of an authentic frame. It reports whether the link has moved there, which
 // also proves that the sender is alive. Only the reader of the link's socket calls it.
-func (t *transport) follow(f *frame, source netip.AddrPort, l *peerLink, p *peer) (moved bool) {
+func (t *transport) validatePath(f *frame, source netip.AddrPort, l *peerLink, p *peer) (moved bool) {
 	if l.nat == nil || source == l.target() {
 		return false
 	}
 	now := t.now()
-	number := l.nat.number(source)
+	number := l.nat.probeSeq(source)
 	if echoed, err := parseProbe(f.body); f.kind == kindEcho && err == nil && echoed.seq == number {
 		current := l.nat.path.Load()
 		expired := now-echoed.sent >= int64(proofLifetime)
-		superseded := current != nil && echoed.sent <= current.asked
+		superseded := current != nil && echoed.sent <= current.probedAt
 		if expired || superseded {
 			return false
 		}
@@ -63,8 +63,8 @@ func (t *transport) follow(f *frame, source netip.AddrPort, l *peerLink, p *peer
 	}
 	// An echo gets no probe: if a router changed the port of every packet, the two would never stop.
 	if s := t.sockets[l.index].Load(); s != nil && f.kind != kindEcho {
-		question := probe{link: uint8(l.index), seq: number, sent: now}
-		unsealed := question.append(t.sealer.begin(nil, kindProbe))
+		request := probe{link: uint8(l.index), seq: number, sent: now}
+		unsealed := request.append(t.sealer.begin(nil, kindProbe))
 		_ = s.send(t.sealer.seal(unsealed, p.name), source) // the next frame repeats it
 	}
 	return false

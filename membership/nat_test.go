@@ -34,7 +34,7 @@ func TestRecordingsDoNotRedirect(t *testing.T) {
 	l := tr.roster.Load().peers["n2"].links[0]
 	first, second, thief := netip.MustParseAddrPort("192.0.2.1:1"), netip.MustParseAddrPort("192.0.2.1:2"), netip.MustParseAddrPort("192.0.2.66:1")
 	echo := func(to netip.AddrPort, sent int64) []byte {
-		return seal(s, kindEcho, probe{seq: l.nat.number(to), sent: sent}.append(nil))
+		return seal(s, kindEcho, probe{seq: l.nat.probeSeq(to), sent: sent}.append(nil))
 	}
 	recorded := echo(first, tr.now())
 	for _, step := range []struct {

@@ -17,8 +17,8 @@ import (
 var (
 	pinnedKeys = key.Keys{key.FromSecret([key.Size]byte{1})}
 	frameNames = map[frameKind]string{kindPacket: "packet", kindRelay: "relay", kindForwarded: "forwarded", kindProbe: "probe", kindEcho: "echo",
-		kindPart: "part", kindChunk: "chunk", kindAck: "ack", kindMessage: "message", kindChallenge: "challenge", kindResponse: "response"}
-	contentNames = map[content]string{contentMessage: "message", contentRequest: "request", contentReply: "reply"}
+		kindFragment: "part", kindChunk: "chunk", kindAck: "ack", kindMessage: "message", kindChallenge: "challenge", kindResponse: "response"}
+	contentNames = map[contentType]string{contentMessage: "message", contentRequest: "request", contentReply: "reply"}
 )
 
 func TestPinnedMemberlist(t *testing.T) {
@@ -64,8 +64,8 @@ func TestPinnedFrames(t *testing.T) {
 func todaysFrames() map[string][][]byte {
 	from := func(node string, keys key.Keys) *sealer {
 		s := newSealer(key.NewRing(keys), "office", node)
-		s.id, s.began = instance{7}, s.began.Add(-90e9)
-		s.transfers.Store(100)
+		s.id, s.started = instance{7}, s.started.Add(-90e9)
+		s.lastMessageID.Store(100)
 		return s
 	}
 	n1, w1, toNode, toWitness := from("n1", pinnedKeys), from("w1", pinnedKeys.Witness()), &peer{name: "n2"}, &peer{name: "w1"}
@@ -73,21 +73,21 @@ func todaysFrames() map[string][][]byte {
 	frame := func(s *sealer, to string, kind frameKind, body []byte) []byte {
 		return s.seal(append(s.begin(nil, kind), body...), to)
 	}
-	chunk := func(c content, payload []byte) []byte {
+	chunk := func(c contentType, payload []byte) []byte {
 		id, packed := n1.pack(c, payload, toNode)
-		return frame(n1, "n2", kindChunk, append(chunkHead{id: id, count: 1, sent: 5}.append(nil), packed...))
+		return frame(n1, "n2", kindChunk, append(chunkHeader{id: id, count: 1, sent: 5}.append(nil), packed...))
 	}
 	hello, p := []byte("hello"), probe{link: 1, seq: 2, sent: 3}.append(nil)
 	return map[string][][]byte{
 		"w1": {frame(n1, "w1", kindMessage, n1.appendMessage(nil, hello, toWitness))},
 		"n2": {
 			frame(w1, "n2", kindMessage, w1.appendMessage(nil, hello, toNode)),
-			frame(n1, "n2", kindMessage|deaf, n1.appendMessage(nil, hello, toNode)),
+			frame(n1, "n2", kindMessage|flagNeedsRelay, n1.appendMessage(nil, hello, toNode)),
 			frame(n1, "n2", kindPacket, n1.appendMessage(nil, hello, toNode)),
 			frame(n1, "n2", kindRelay, append(appendName(nil, "n3"), "frame"...)), frame(n1, "n2", kindForwarded, []byte("frame")),
 			frame(n1, "n2", kindProbe, p), frame(n1, "n2", kindEcho, p), frame(n1, "n2", kindChallenge, p), frame(n1, "n2", kindResponse, p),
-			frame(n1, "n2", kindPart, []byte("\x00\x00\x00\x00\x00\x00\x00\x09\x01\x02me")),
-			frame(n1, "n2", kindAck, chunkHead{id: 2, number: 3, count: 4, sent: 5}.append(nil)),
+			frame(n1, "n2", kindFragment, []byte("\x00\x00\x00\x00\x00\x00\x00\x09\x01\x02me")),
+			frame(n1, "n2", kindAck, chunkHeader{id: 2, number: 3, count: 4, sent: 5}.append(nil)),
 			chunk(contentMessage, bytes.Repeat(hello, 10_000)), chunk(contentRequest, hello), chunk(contentReply, hello),
 		},
 	}
@@ -121,8 +121,8 @@ func meaning(t *testing.T, to string, b []byte) string {
 	case kindProbe, kindEcho, kindChallenge, kindResponse:
 		p, _ := parseProbe(f.body)
 		body = []any{"link", p.link, "number", p.seq, "sent", p.sent}
-	case kindPart: // the sample is the second of two
-		var parts assembly
+	case kindFragment: // the sample is the second of two
+		var parts defragmenter
 		first := f
 		first.body = []byte("\x00\x00\x00\x00\x00\x00\x00\x09\x00\x02fra")
 		parts.add(&first)
@@ -135,5 +135,5 @@ func meaning(t *testing.T, to string, b []byte) string {
 		}
 	}
 	return fmt.Sprintf("%s from %s of %s, frame %d at %d s, trusted %t, deaf %t: %v",
-		frameNames[f.kind], f.from, f.cluster, f.seq, f.age, from.trusted, f.deaf, body)
+		frameNames[f.kind], f.from, f.cluster, f.seq, f.age, from.trusted, f.needsRelay, body)
 }

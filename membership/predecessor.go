@@ -9,13 +9,13 @@ import (
 // one of them sends, it gets a copy of what is sent to that name, so that it can be told to exit. The
 // caller must not modify the map afterwards.
 func (m *Membership) SetFormerAddresses(byNode map[string][]string) {
-	m.transport.replaced.Store(&byNode)
+	m.transport.predecessors.Store(&byNode)
 }
 
 // followPredecessor reports whether an authentic frame comes from a machine that the peer has
 // replaced. The link then sends there too, until the peer itself is heard.
 func (t *transport) followPredecessor(p *peer, l *peerLink, source netip.Addr) bool {
-	all := t.replaced.Load()
+	all := t.predecessors.Load()
 	isSource := func(text string) bool {
 		a, err := netip.ParseAddr(text)
 		return err == nil && a.Unmap() == source
@@ -24,6 +24,6 @@ func (t *transport) followPredecessor(p *peer, l *peerLink, source netip.Addr) b
 		return false
 	}
 	at := netip.AddrPortFrom(source, l.remote.Port())
-	l.former.Store(&at)
+	l.previousRemote.Store(&at)
 	return true
 }

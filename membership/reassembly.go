@@ -11,15 +11,15 @@ import (
 	"sync"
 )
 
-// content selects the consumer of a long message.
-type content byte
+// contentType selects the consumer of a long message.
+type contentType byte
 
 const (
-	contentMessage content = 1 // the reader of Messages
-	contentRequest content = 2 // memberlist: see streams.go
-	contentReply   content = 3
+	contentMessage contentType = 1 // the reader of Messages
+	contentRequest contentType = 2 // memberlist: see streams.go
+	contentReply   contentType = 3
 
-	compressed content = 0x80 // a flag
+	flagCompressed contentType = 0x80 // a flag
 )
 
 // compressAbove is the length from which messages are compressed. Those of a large cluster
@@ -32,32 +32,32 @@ var compressors = sync.Pool{New: func() any {
 }}
 
 // pack compresses and encrypts a long message, and gives it an id.
-func (s *sealer) pack(c content, payload []byte, p *peer) (id uint64, packed []byte) {
+func (s *sealer) pack(c contentType, payload []byte, p *peer) (id uint64, packed []byte) {
 	var plain bytes.Buffer // writing to it never fails
 	if len(payload) <= compressAbove || s.ring.IsWitness() {
 		plain.WriteByte(byte(c))
 		plain.Write(payload)
 	} else {
-		plain.WriteByte(byte(c | compressed))
+		plain.WriteByte(byte(c | flagCompressed))
 		w := compressors.Get().(*flate.Writer)
 		defer compressors.Put(w)
 		w.Reset(&plain)
 		_, _ = w.Write(payload)
 		_ = w.Close()
 	}
-	id = s.transfers.Add(1)
+	id = s.lastMessageID.Add(1)
 	return id, s.encrypt(nil, id, plain.Bytes(), p)
 }
 
 // unpack undoes pack.
-func (s *sender) unpack(id uint64, packed []byte) (c content, payload []byte, err error) {
+func (s *sender) unpack(id uint64, packed []byte) (c contentType, payload []byte, err error) {
 	plain, ok := s.decrypt(id, packed)
 	if !ok || len(plain) == 0 {
 		return 0, nil, errors.New("it cannot be decrypted")
 	}
-	c = content(plain[0])
+	c = contentType(plain[0])
 	payload = plain[1:]
-	if c&compressed != 0 {
+	if c&flagCompressed != 0 {
 		if !s.trusted { // a few packets would cost as much as the longest message
 			return 0, nil, errors.New("it is compressed, which that of a witness never is")
 		}
@@ -66,38 +66,38 @@ func (s *sender) unpack(id uint64, packed []byte) (c content, payload []byte, er
 	if len(payload) > maxMessage {
 		return 0, nil, fmt.Errorf("it has more than %d bytes", maxMessage)
 	}
-	return c &^ compressed, payload, err
+	return c &^ flagCompressed, payload, err
 }
 
 // Only chunks of a live daemon that has the key get here. Even so the memory for one node is bounded.
 const (
 	maxIncoming      = 2 * maxTransfers // transfers that are remembered, complete or not
 	maxIncomingBytes = 2 * maxMessage
-	chunkCost        = 64 // bytes that a chunk takes beside its data
+	chunkOverhead    = 64 // bytes that a chunk takes beside its data
 )
 
 // incoming reassembles the transfers from one node.
 type incoming struct {
-	mu        sync.Mutex
-	transfers []*reassembly // the one with the newest chunk last
-	size      int
-	complete  []func() // deliveries, in order; one goroutine runs them
+	mu         sync.Mutex
+	transfers  []*reassembly // the one with the newest chunk last
+	size       int
+	deliveries []func() // deliveries, in order; one goroutine runs them
 }
 
 // reassembly is an incoming transfer. It is remembered when it is complete, because its
 // last acknowledgement may be lost.
 type reassembly struct {
-	from    origin
-	id      uint64
-	count   uint32
-	missing uint32
-	chunks  map[uint32][]byte
-	size    int
-	heard   int64
+	from      origin
+	id        uint64
+	count     uint32
+	missing   uint32
+	chunks    map[uint32][]byte
+	size      int
+	lastChunk int64
 }
 
 // add stores a chunk. It returns how many are missing, and the packed message if this chunk has completed it.
-func (in *incoming) add(from origin, h chunkHead, data []byte, now int64) (missing uint32, packed []byte) {
+func (in *incoming) add(from origin, h chunkHeader, data []byte, now int64) (missing uint32, packed []byte) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	r := &reassembly{from: from, id: h.id, count: h.count, missing: h.count}
@@ -107,14 +107,14 @@ func (in *incoming) add(from origin, h chunkHead, data []byte, now int64) (missi
 	} else {
 		r.chunks = map[uint32][]byte{}
 	}
-	r.heard = now
+	r.lastChunk = now
 	in.transfers = append(in.transfers, r)
 
 	_, duplicate := r.chunks[h.number]
 	if !duplicate && r.missing > 0 && h.number < r.count {
 		r.chunks[h.number] = bytes.Clone(data)
-		r.size += len(data) + chunkCost
-		in.size += len(data) + chunkCost
+		r.size += len(data) + chunkOverhead
+		in.size += len(data) + chunkOverhead
 		r.missing--
 		if r.missing == 0 {
 			packed = make([]byte, 0, r.size)
@@ -141,13 +141,13 @@ func (in *incoming) dropOldest() {
 func (in *incoming) expire(now int64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for len(in.transfers) > 0 && now-in.transfers[0].heard > int64(2*giveUpAfter) {
+	for len(in.transfers) > 0 && now-in.transfers[0].lastChunk > int64(2*transferTimeout) {
 		in.dropOldest()
 	}
 }
 
-// takeChunk stores and acknowledges a chunk.
-func (t *transport) takeChunk(f *frame, from *sender, p *peer) {
+// handleChunk stores and acknowledges a chunk.
+func (t *transport) handleChunk(f *frame, from *sender, p *peer) {
 	h, data, ok := parseChunk(f.body)
 	if !ok || h.number >= h.count {
 		return
@@ -155,33 +155,33 @@ func (t *transport) takeChunk(f *frame, from *sender, p *peer) {
 	missing, packed := p.incoming.add(from.origin, h, data, t.now())
 	ack := h
 	ack.count = missing
-	t.post(kindAck, ack.append(nil), p, true)
+	t.sendFrame(kindAck, ack.append(nil), p, true)
 	if packed != nil {
-		t.inOrder(p.incoming, func() { t.deliverLong(from, h.id, packed, p) })
+		t.deliverInOrder(p.incoming, func() { t.deliverLong(from, h.id, packed, p) })
 	}
 }
 
-// inOrder runs a delivery after the earlier ones of the node, in another goroutine:
+// deliverInOrder runs a delivery after the earlier ones of the node, in another goroutine:
 // the reader of a socket must not spend its time on decompression.
-func (t *transport) inOrder(in *incoming, deliver func()) {
+func (t *transport) deliverInOrder(in *incoming, deliver func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if len(in.complete) == maxTransfers {
+	if len(in.deliveries) == maxTransfers {
 		t.counts.dropped.Add(1)
 		return
 	}
-	in.complete = append(in.complete, deliver)
-	if len(in.complete) > 1 {
+	in.deliveries = append(in.deliveries, deliver)
+	if len(in.deliveries) > 1 {
 		return
 	}
 	t.start(func() {
 		for deliver != nil {
 			deliver()
 			in.mu.Lock()
-			in.complete = slices.Delete(in.complete, 0, 1)
+			in.deliveries = slices.Delete(in.deliveries, 0, 1)
 			deliver = nil
-			if len(in.complete) > 0 {
-				deliver = in.complete[0]
+			if len(in.deliveries) > 0 {
+				deliver = in.deliveries[0]
 			}
 			in.mu.Unlock()
 		}
@@ -197,8 +197,8 @@ func (t *transport) deliverLong(from *sender, id uint64, packed []byte, p *peer)
 		t.deliverMessage(from, payload, p)
 	case !from.trusted: // see startPeer
 	case c == contentRequest:
-		t.takeRequest(payload, p)
+		t.handleStreamRequest(payload, p)
 	case c == contentReply:
-		t.takeReply(payload)
+		t.handleStreamReply(payload)
 	}
 }

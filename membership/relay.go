@@ -24,9 +24,9 @@ func (k frameKind) relayable() bool {
 	return false
 }
 
-// silent reports whether nothing has come from the peer for the given time.
-func (t *transport) silent(p *peer, nanoseconds int64) bool {
-	heard := p.heard.Load()
+// isSilent reports whether nothing has come from the peer for the given time.
+func (t *transport) isSilent(p *peer, nanoseconds int64) bool {
+	heard := p.lastHeard.Load()
 	return heard == 0 || t.now()-heard > nanoseconds
 }
 
@@ -41,26 +41,26 @@ func (t *transport) silenceLimit() int64 { return t.keepalive.Load() * 5 / 4 }
 // only probes.
 func (t *transport) idleLimit() int64 { return max(t.keepalive.Load(), int64(probeInterval)) * 5 / 4 }
 
-// noteDeaf remembers whether the sender hears this node directly.
-func (t *transport) noteDeaf(f *frame, p *peer) {
-	if f.deaf {
-		p.deaf.Store(t.now())
+// recordRelayFlag remembers whether the sender hears this node directly.
+func (t *transport) recordRelayFlag(f *frame, p *peer) {
+	if f.needsRelay {
+		p.relayRequested.Store(t.now())
 	} else {
-		p.deaf.Store(0)
+		p.relayRequested.Store(0)
 	}
 }
 
-// isDeaf reports whether the peer recently signalled that it does not hear
+// needsRelay reports whether the peer recently signalled that it does not hear
 // this node directly: the path to it is cut one way.
-func (t *transport) isDeaf(p *peer) bool {
-	since := p.deaf.Load()
+func (t *transport) needsRelay(p *peer) bool {
+	since := p.relayRequested.Load()
 	return since != 0 && t.now()-since < 3*t.keepalive.Load()
 }
 
-// heardWithin is how recently a node must have been heard to relay through
+// relaySilenceLimit is how recently a node must have been heard to relay through
 // it: three keepalives, but no less than three link probes, because not all
 // pairs of nodes exchange heartbeats.
-func (t *transport) heardWithin() int64 {
+func (t *transport) relaySilenceLimit() int64 {
 	return 3 * max(t.keepalive.Load(), int64(probeInterval))
 }
 
@@ -68,9 +68,9 @@ func (t *transport) relay(sealed []byte, target *peer) {
 	buffer := t.buffers.Get().(*[]byte)
 	defer t.buffers.Put(buffer)
 	relays := 0
-	within := t.heardWithin()
+	within := t.relaySilenceLimit()
 	for _, p := range t.roster.Load().order {
-		if p == target || t.silent(p, within) {
+		if p == target || t.isSilent(p, within) {
 			continue
 		}
 		request := appendName(t.sealer.begin((*buffer)[:0], kindRelay), target.name)
@@ -117,7 +117,7 @@ func (t *transport) receiveForwarded(b []byte, relay *sender, source netip.Addr)
 	if !ok || !f.kind.relayable() {
 		return
 	}
-	p, ok := t.configured(&f, sender, source)
+	p, ok := t.lookupPeer(&f, sender, source)
 	if !ok {
 		return
 	}
@@ -127,47 +127,47 @@ func (t *transport) receiveForwarded(b []byte, relay *sender, source netip.Addr)
 	}
 
 	vouched := relay != nil && (relay.trusted || !sender.trusted)
-	if !vouched && !t.senders.live(sender, t.now()) && !t.responds(&f, p) {
+	if !vouched && !t.senders.isLive(sender, t.now()) && !t.answersChallenge(&f, p) {
 		t.challengeThroughRelays(&f, b, source, p)
 		return
 	}
-	first, _ := t.senders.fresh(sender, &f, relayedLink, t.now())
+	first, _ := t.senders.recordFrame(sender, &f, relayedLink, t.now())
 	if !first {
 		t.counts.duplicates.Add(1)
 		return
 	}
 	p.proved.Store(f.proved)
-	t.take(&f, sender, p)
+	t.handleData(&f, sender, p)
 	if f.kind == kindResponse {
-		t.releaseWaiting(f.instance)
+		t.releasePending(f.instance)
 	}
 }
 
 // answerProbe sends a probe back over the link it came by.
 func (t *transport) answerProbe(link int, body []byte, p *peer) {
-	asked, err := parseProbe(body)
+	request, err := parseProbe(body)
 	if err != nil {
 		return
 	}
-	if int(asked.link) != link {
+	if int(request.link) != link {
 		t.rejections.report(p.links[link].remote.Addr(), reasonCabling, slog.LevelError,
-			"link %d of %s arrives here on link %d: the order of its addresses differs between the nodes' haven.toml", asked.link, p.name, link)
+			"link %d of %s arrives here on link %d: the order of its addresses differs between the nodes' haven.toml", request.link, p.name, link)
 		return
 	}
-	t.sendProbe(kindEcho, link, asked, p)
+	t.sendProbe(kindEcho, link, request, p)
 }
 
-func (t *transport) takeEcho(link int, body []byte, p *peer) {
+func (t *transport) handleEcho(link int, body []byte, p *peer) {
 	if echoed, err := parseProbe(body); err == nil && int(echoed.link) == link {
-		p.links[link].answered(echoed, time.Duration(t.now()-echoed.sent))
+		p.links[link].recordEcho(echoed, time.Duration(t.now()-echoed.sent))
 	}
 }
 
-func (t *transport) sendProbe(kind frameKind, link int, what probe, p *peer) {
+func (t *transport) sendProbe(kind frameKind, link int, body probe, p *peer) {
 	buffer := t.buffers.Get().(*[]byte)
 	defer t.buffers.Put(buffer)
 	sealed := t.sealer.begin((*buffer)[:0], kind)
-	sealed = what.append(sealed)
+	sealed = body.append(sealed)
 	sealed = t.sealer.seal(sealed, p.name)
 	*buffer = sealed
 	t.sendOver(link, sealed, p)

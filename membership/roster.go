@@ -17,10 +17,10 @@ import (
 // roster lists the peers and their links. It is immutable: SetNodes replaces
 // it.
 type roster struct {
-	locals []netip.AddrPort // this node's addresses, one per link
-	first  netip.AddrPort   // where the others send to on the first link
-	peers  map[string]*peer
-	order  []*peer // as configured
+	locals     []netip.AddrPort // this node's addresses, one per link
+	advertised netip.AddrPort   // where the others send to on the first link
+	peers      map[string]*peer
+	order      []*peer // as configured
 
 	witness bool // this machine is a witness
 }
@@ -28,27 +28,27 @@ type roster struct {
 // peer is the state of another configured node. Its context ends when the
 // node is removed or its addresses change.
 type peer struct {
-	name  string
-	links []*peerLink
-	deaf  atomic.Int64 // when it last set flagNeedsRelay, in nanoseconds since epoch; 0: it hears this node
-	heard atomic.Int64 // when it was last heard directly, in nanoseconds since epoch; 0: never
-	addr  net.Addr     // on the first link, for memberlist's packets
-	parts assembly
-	left  chan struct{} // signalled when memberlist declares it gone
-	down  chan struct{} // signalled in each round in which a link is down
+	name           string
+	links          []*peerLink
+	relayRequested atomic.Int64 // when it last set flagNeedsRelay, in nanoseconds since epoch; 0: it hears this node
+	lastHeard      atomic.Int64 // when it was last heard directly, in nanoseconds since epoch; 0: never
+	addr           net.Addr     // on the first link, for memberlist's packets
+	fragments      defragmenter
+	left           chan struct{} // signalled when memberlist declares it gone
+	down           chan struct{} // signalled in each round in which a link is down
 
 	witness atomic.Bool // it is configured as a witness
 	proved  atomic.Bool // its newest frame had a proof of the node key
 
-	unheard   unheard
-	allowance allowance
+	backlog   backlog
+	rateLimit rateLimiter
 
 	// Transfers of long messages survive a change of the addresses.
 	outgoing *outgoing
 	incoming *incoming
 
-	ctx context.Context
-	end context.CancelFunc
+	ctx    context.Context
+	cancel context.CancelFunc
 }
 
 // newRoster builds the roster for these nodes. Unchanged nodes and links keep
@@ -59,7 +59,7 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 	own := &nodes[i]
 	self := t.listenAt.BindAddresses(own, t.port)
 	r.locals = self
-	r.first = own.Endpoints(t.port)[0]
+	r.advertised = own.Endpoints(t.port)[0]
 	r.witness = own.Witness
 
 	for i := range nodes {
@@ -87,11 +87,11 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 				local:     self[i].Addr(),
 				remote:    remote,
 				anySource: own.NAT || n.NAT,
-				first:     rand.Uint64N(pathProbeFlag),
+				firstSeq:  rand.Uint64N(pathProbeFlag),
 				created:   t.now(),
 			}
 			if n.NAT {
-				l.nat = &translation{seed: maphash.MakeSeed()}
+				l.nat = &natState{seed: maphash.MakeSeed()}
 			}
 			if old != nil && i < len(old.links) {
 				l = old.links[i].successor(l)
@@ -106,14 +106,14 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 			if slices.Equal(old.links, p.links) {
 				p = old
 			} else {
-				p.heard.Store(old.heard.Load())
+				p.lastHeard.Store(old.lastHeard.Load())
 				p.outgoing = old.outgoing
 				p.incoming = old.incoming
 			}
 		}
 		p.witness.Store(n.Witness)
 		if p.ctx == nil {
-			p.ctx, p.end = context.WithCancel(t.ctx)
+			p.ctx, p.cancel = context.WithCancel(t.ctx)
 		}
 		r.peers[p.name] = p
 		r.order = append(r.order, p)
@@ -126,10 +126,10 @@ func (l *peerLink) successor(next *peerLink) *peerLink {
 	if l.local == next.local && l.remote == next.remote && l.anySource == next.anySource {
 		return l
 	}
-	if former := l.former.Load(); former != nil && *former != next.remote {
-		next.former.Store(former)
+	if former := l.previousRemote.Load(); former != nil && *former != next.remote {
+		next.previousRemote.Store(former)
 	} else if l.remote != next.remote {
-		next.former.Store(&l.remote)
+		next.previousRemote.Store(&l.remote)
 	}
 	return next
 }
@@ -139,13 +139,13 @@ func (l *peerLink) expects(source netip.Addr) bool {
 	if l.anySource || source == l.remote.Addr() {
 		return true
 	}
-	former := l.former.Load()
+	former := l.previousRemote.Load()
 	return former != nil && source == former.Addr()
 }
 
-// hasArrived reports whether a frame from source shows that the peer has left its former address.
-func (l *peerLink) hasArrived(source netip.AddrPort) bool {
-	former := l.former.Load()
+// confirmsNewAddress reports whether a frame from source shows that the peer has left its former address.
+func (l *peerLink) confirmsNewAddress(source netip.AddrPort) bool {
+	former := l.previousRemote.Load()
 	return former != nil && source != *former && source.Addr() == l.target().Addr()
 }
 
@@ -170,7 +170,7 @@ func (r *roster) uses(a netip.AddrPort) bool {
 // configuration changes: a link is used where both ends have an address. A
 // list without this node is an error, and changes nothing.
 func (m *Membership) SetNodes(nodes []config.Node) error {
-	if err := checkChange(m.node, nodes); err != nil {
+	if err := validateNodes(m.node, nodes); err != nil {
 		return fmt.Errorf("change the nodes: %w", err)
 	}
 	// memberlist may know a node already that was configured before.
@@ -194,12 +194,12 @@ func (m *Membership) SetNodes(nodes []config.Node) error {
 		}
 	}
 	for _, p := range before.order {
-		now := after.peers[p.name]
-		if now == p {
+		current := after.peers[p.name]
+		if current == p {
 			continue
 		}
-		p.end()
-		if now == nil {
+		p.cancel()
+		if current == nil {
 			m.delegate.remove(p.name)
 			t.senders.forget(p.name)
 			t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("node %s is no peer any more: forgotten", p.name), slog.String("node", p.name))
@@ -210,7 +210,7 @@ func (m *Membership) SetNodes(nodes []config.Node) error {
 			t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("node %s is a peer now", p.name), slog.String("node", p.name))
 		}
 	}
-	t.wake()
+	t.wakeMonitor()
 	return nil
 }
 
@@ -220,12 +220,12 @@ func (m *Membership) startPeer(p *peer) {
 	if !p.witness.Load() && !m.transport.roster.Load().witness {
 		m.wg.Go(func() { m.rejoin(p) })
 	}
-	m.wg.Go(func() { m.transport.knock(p) })
+	m.wg.Go(func() { m.transport.diagnoseLinks(p) })
 }
 
-// checkChange validates the nodes given to Start and SetNodes. It is no stricter for Start: a daemon
+// validateNodes validates the nodes given to Start and SetNodes. It is no stricter for Start: a daemon
 // may restart in the middle of any change.
-func checkChange(self string, nodes []config.Node) error {
+func validateNodes(self string, nodes []config.Node) error {
 	names := map[string]bool{}
 	for _, n := range nodes {
 		if n.Name == "" || len(n.Name) > maxNameLength || names[n.Name] {
@@ -236,7 +236,7 @@ func checkChange(self string, nodes []config.Node) error {
 			return fmt.Errorf("node %s has %d addresses, 1 to %d are possible", n.Name, len(n.Addresses), maxLinks)
 		}
 		for _, text := range n.Addresses {
-			if _, err := linkAddress(n.Name, text); err != nil {
+			if _, err := parseLinkAddress(n.Name, text); err != nil {
 				return err
 			}
 		}
@@ -247,8 +247,8 @@ func checkChange(self string, nodes []config.Node) error {
 	return nil
 }
 
-// linkAddress parses and validates an address from [nodes].
-func linkAddress(node, text string) (netip.Addr, error) {
+// parseLinkAddress parses and validates an address from [nodes].
+func parseLinkAddress(node, text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(text)
 	if err != nil {
 		return a, fmt.Errorf("node %s: %w", node, err)

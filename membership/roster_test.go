@@ -64,11 +64,11 @@ func TestNodesComeAndGo(t *testing.T) {
 	n2.waitPeer(t, alive("n1"))
 	n1.waitLink(t, "n2", 1, true)
 	n1.log.waitFor(t, `is not in this node's [nodes], kept out`)
-	kept := n1.transport.counts.keptOut.Load()
+	kept := n1.transport.counts.rejected.Load()
 	for range 50 {
 		n3.Send("n1", []byte("too early"))
 	}
-	until(t, "the packets of an unknown node", func() bool { return n1.transport.counts.keptOut.Load() >= kept+110 }) // two links, and a few probes after them
+	until(t, "the packets of an unknown node", func() bool { return n1.transport.counts.rejected.Load() >= kept+110 }) // two links, and a few probes after them
 
 	setNodes(t, l.nodes, n1, n2)
 	for _, n := range []*labNode{n1, n2} {
@@ -97,13 +97,13 @@ func TestNodesComeAndGo(t *testing.T) {
 	if slices.ContainsFunc(n1.Links(), func(s LinkStatus) bool { return s.Peer == "n3" }) || len(n1.members()) != 1 {
 		t.Errorf("still known: %+v, %+v", n1.Links(), n1.members())
 	}
-	kept = n1.transport.counts.keptOut.Load()
+	kept = n1.transport.counts.rejected.Load()
 	for i := range 50 {
 		n3.Send("n1", []byte(fmt.Sprint("hello ", i)))
 		n1.Send("n3", []byte(fmt.Sprint("hello ", i)))
 	}
 	n3.Send("n1", []byte(large))
-	until(t, "the packets of the removed node", func() bool { return n1.transport.counts.keptOut.Load() >= kept+110 })
+	until(t, "the packets of the removed node", func() bool { return n1.transport.counts.rejected.Load() >= kept+110 })
 	n3.waitLink(t, "n1", 0, false)
 	n3.waitPeer(t, gone("n1"))
 	n1.silent(t)
@@ -254,7 +254,7 @@ func TestOnlyAddressChanges(t *testing.T) {
 	}
 	setNodes(t, next, n2)
 	until(t, "n1 stops sending to the old address", func() bool {
-		return n1.transport.roster.Load().peers["n2"].links[0].former.Load() == nil
+		return n1.transport.roster.Load().peers["n2"].links[0].previousRemote.Load() == nil
 	})
 	converse(t, n1, n2, "both know")
 

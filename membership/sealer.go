@@ -16,14 +16,14 @@ type sealer struct {
 	id      instance
 	node    string
 	ring    *key.Ring
-	began   time.Time
+	started time.Time
 	names   []byte
 	seq     atomic.Uint64
 	nonces  sync.Pool
 	sending atomic.Pointer[sendingKey]
-	// transfers is the id of the newest message, long or short. It begins at random, so that an
+	// lastMessageID is the id of the newest message, long or short. It begins at random, so that an
 	// acknowledgement for another daemon matches none.
-	transfers atomic.Uint64
+	lastMessageID atomic.Uint64
 }
 
 // sendingKey keeps the ciphers that were made from a key.
@@ -35,10 +35,10 @@ type sendingKey struct {
 }
 
 func newSealer(ring *key.Ring, cluster, node string) *sealer {
-	s := &sealer{node: node, ring: ring, began: time.Now(), names: appendName(appendName(nil, cluster), node)}
+	s := &sealer{node: node, ring: ring, started: time.Now(), names: appendName(appendName(nil, cluster), node)}
 	s.nonces.New = func() any { return new([12]byte) }
 	rand.Read(s.id[:])
-	s.transfers.Store(binary.BigEndian.Uint64(s.id[:]))
+	s.lastMessageID.Store(binary.BigEndian.Uint64(s.id[:]))
 	return s
 }
 
@@ -59,7 +59,7 @@ func (s *sealer) ciphers(to string) ciphers {
 }
 
 // overhead is what a frame adds to its body.
-func (s *sealer) overhead() int { return frameFixed + len(s.names) + ageSize + trailerSize }
+func (s *sealer) overhead() int { return fixedHeaderSize + len(s.names) + ageSize + trailerSize }
 
 // begin appends the head of a new frame to b, which must be empty; the caller
 // appends the body and calls seal.
@@ -68,7 +68,7 @@ func (s *sealer) begin(b []byte, kind frameKind) []byte {
 	b = append(b, s.id[:]...)
 	b = binary.BigEndian.AppendUint64(b, s.seq.Add(1))
 	b = append(b, s.names...)
-	return binary.BigEndian.AppendUint32(b, uint32(time.Since(s.began)/time.Second))
+	return binary.BigEndian.AppendUint32(b, uint32(time.Since(s.started)/time.Second))
 }
 
 // seal ends a frame for the named node.

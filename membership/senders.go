@@ -16,9 +16,9 @@ var errWrongKey = errors.New("packet is authenticated with another key")
 // the current one, and older ones whose packets may be in flight or replayed.
 const instancesPerNode = 4
 
-// maxLag is by how many seconds a frame may be older than the newest of its sender. A daemon that has
+// maxFrameAge is by how many seconds a frame may be older than the newest of its sender. A daemon that has
 // just started has seen no frame yet, and would otherwise accept all replayed frames of a live peer.
-const maxLag = 10
+const maxFrameAge = 10
 
 // senders authenticates frames, with all keys of its ring, and detects duplicates.
 type senders struct {
@@ -42,14 +42,14 @@ type origin struct {
 // sender is one instance of a node's daemon.
 type sender struct {
 	origin
-	keys atomic.Pointer[acceptedKeys]
-	used uint64
-	seen window
-	age  uint32 // of its newest frame
+	keys     atomic.Pointer[acceptedKeys]
+	lastUsed uint64
+	seen     replayWindow
+	age      uint32 // of its newest frame
 	// Highest sequence received on each link. Only higher ones count as
 	// heartbeats, so a replayed frame does not.
-	top   [maxLinks]uint64
-	heard int64 // when it was last heard, in nanoseconds since the transport's epoch
+	highestSeq [maxLinks]uint64
+	lastHeard  int64 // when it was last heard, in nanoseconds since the transport's epoch
 }
 
 // acceptedKeys has a sender's ciphers for each key. It never changes.
@@ -133,17 +133,17 @@ func (s *sender) decrypt(id uint64, ciphertext []byte) (plain []byte, ok bool) {
 	return nil, false
 }
 
-// live reports whether a sender is known to be alive (see alive.go).
-func (s *senders) live(from *sender, now int64) bool {
+// isLive reports whether a sender is known to be alive (see alive.go).
+func (s *senders) isLive(from *sender, now int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.known[from.origin]
-	return known != nil && now-known.heard < int64(proofLifetime)
+	return known != nil && now-known.lastHeard < int64(proofLifetime)
 }
 
-// fresh records a frame from a live sender. It reports whether this is its first copy, and whether it is
+// recordFrame records a frame from a live sender. It reports whether this is its first copy, and whether it is
 // the newest frame on the link, which counts as a heartbeat. link may be relayedLink.
-func (s *senders) fresh(from *sender, f *frame, link int, now int64) (first, alive bool) {
+func (s *senders) recordFrame(from *sender, f *frame, link int, now int64) (first, alive bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.known[from.origin]
@@ -153,18 +153,18 @@ func (s *senders) fresh(from *sender, f *frame, link int, now int64) (first, ali
 		s.known[from.origin] = known
 	}
 	known.age = max(known.age, f.age)
-	if known.age-f.age > maxLag {
+	if known.age-f.age > maxFrameAge {
 		return false, false
 	}
 	s.clock++
-	known.used = s.clock
-	if link != relayedLink && f.seq > known.top[link] {
-		known.top[link] = f.seq
+	known.lastUsed = s.clock
+	if link != relayedLink && f.seq > known.highestSeq[link] {
+		known.highestSeq[link] = f.seq
 		alive = true
 	}
 	first = known.seen.accept(f.seq)
 	if alive || link == relayedLink && first {
-		known.heard = now
+		known.lastHeard = now
 	}
 	return first, alive
 }
@@ -177,9 +177,9 @@ func (s *senders) evict(next origin) {
 	for id, k := range s.known {
 		if k.name == next.name && k.trusted == next.trusted {
 			n++
-			if k.used < used {
+			if k.lastUsed < used {
 				oldest = id
-				used = k.used
+				used = k.lastUsed
 			}
 		}
 	}
@@ -199,28 +199,28 @@ func (s *senders) forget(name string) {
 	}
 }
 
-// window remembers which of the newest sequences were seen. Anything older
+// replayWindow remembers which of the newest sequences were seen. Anything older
 // than the window counts as seen.
-type window struct {
-	top  uint64
-	bits [windowSize / 64]uint64
+type replayWindow struct {
+	highest uint64
+	bits    [windowSize / 64]uint64
 }
 
 const windowSize = 8192
 
 // accept marks a sequence as seen, and reports whether it was new.
-func (w *window) accept(seq uint64) bool {
+func (w *replayWindow) accept(seq uint64) bool {
 	switch {
-	case seq > w.top:
-		if seq-w.top >= windowSize {
+	case seq > w.highest:
+		if seq-w.highest >= windowSize {
 			clear(w.bits[:])
 		} else {
-			for i := w.top + 1; i < seq; i++ {
+			for i := w.highest + 1; i < seq; i++ {
 				w.bits[i%windowSize/64] &^= 1 << (i % 64)
 			}
 		}
-		w.top = seq
-	case w.top-seq >= windowSize:
+		w.highest = seq
+	case w.highest-seq >= windowSize:
 		return false
 	case w.bits[seq%windowSize/64]&(1<<(seq%64)) != 0:
 		return false

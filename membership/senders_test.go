@@ -11,7 +11,7 @@ import (
 // TestWindow compares the bitmap with a set that forgets nothing.
 func TestWindow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var w window
+		var w replayWindow
 		seen := make(map[uint64]bool)
 		top, base := uint64(0), uint64(rapid.Uint32().Draw(t, "base"))
 		for range rapid.IntRange(1, 200).Draw(t, "frames") {
@@ -42,7 +42,7 @@ func TestOldInstancesAreForgottenFirst(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		first, _ := s.fresh(from, &f, 0, 1)
+		first, _ := s.recordFrame(from, &f, 0, 1)
 		return first
 	}
 	for range instancesPerNode {
@@ -75,10 +75,10 @@ func TestOldInstancesAreForgottenFirst(t *testing.T) {
 }
 
 func TestRejectedSendersAreBounded(t *testing.T) {
-	s := &rejections{asyncLog: newAsyncLog(slog.New(slog.DiscardHandler))}
+	s := &rejectionLog{asyncLog: newAsyncLog(slog.New(slog.DiscardHandler))}
 	due := 0
 	for i := range 3 * maxRejections {
-		if s.due(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), reasonKey) {
+		if s.allow(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), reasonKey) {
 			due++
 		}
 	}
@@ -100,7 +100,7 @@ func TestMemberlistLines(t *testing.T) {
 		"Err: Could not set the deadline":                        {slog.LevelError, "Err: Could not set the deadline"},
 		"":                                                       {slog.LevelInfo, ""},
 	} {
-		if level, text := memberlistLine(line); level != want.level || text != want.text {
+		if level, text := parseMemberlistLine(line); level != want.level || text != want.text {
 			t.Errorf("%q is %s %q, want %s %q", line, level, text, want.level, want.text)
 		}
 	}

@@ -19,7 +19,7 @@ type socket struct {
 	raw  syscall.RawConn
 	ops  sync.Pool
 
-	at       netip.AddrPort
+	addr     netip.AddrPort
 	link     atomic.Int32 // its number may change
 	reading  sync.Once
 	listener net.Listener // for guests; may be nil
@@ -65,7 +65,7 @@ func listenUDP(ctx context.Context, at netip.AddrPort) (*socket, error) {
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_SNDBUF, socketBuffer)
 		}
 	})
-	s := &socket{conn: conn, raw: raw, at: at}
+	s := &socket{conn: conn, raw: raw, addr: at}
 	s.ops.New = func() any {
 		op := new(sendOperation)
 		op.attempt = op.send
@@ -76,17 +76,17 @@ func listenUDP(ctx context.Context, at netip.AddrPort) (*socket, error) {
 
 // sendOperation holds what one sendto(2) needs, so that sending allocates nothing.
 type sendOperation struct {
-	data    []byte
-	v4      unix.SockaddrInet4
-	v6      unix.SockaddrInet6
-	is4     bool
-	whole   bool // do not fragment
-	err     error
-	attempt func(fd uintptr) bool
+	data         []byte
+	v4           unix.SockaddrInet4
+	v6           unix.SockaddrInet6
+	is4          bool
+	unfragmented bool // do not fragment
+	err          error
+	attempt      func(fd uintptr) bool
 }
 
 func (op *sendOperation) send(fd uintptr) bool {
-	if op.whole {
+	if op.unfragmented {
 		undo := dontFragment(int(fd), op.is4)
 		defer undo()
 	}
@@ -100,16 +100,18 @@ func (op *sendOperation) send(fd uintptr) bool {
 
 // send tries once and never waits. An error means only that this copy did not
 // leave: the link may be down, its queue full, the address gone.
-func (s *socket) send(data []byte, to netip.AddrPort) error { return s.sendAs(data, to, false) }
+func (s *socket) send(data []byte, to netip.AddrPort) error { return s.sendTo(data, to, false) }
 
-// sendWhole is like send, but forbids fragmentation.
-func (s *socket) sendWhole(data []byte, to netip.AddrPort) error { return s.sendAs(data, to, true) }
+// sendUnfragmented is like send, but forbids fragmentation.
+func (s *socket) sendUnfragmented(data []byte, to netip.AddrPort) error {
+	return s.sendTo(data, to, true)
+}
 
-func (s *socket) sendAs(data []byte, to netip.AddrPort, whole bool) error {
+func (s *socket) sendTo(data []byte, to netip.AddrPort, unfragmented bool) error {
 	op := s.ops.Get().(*sendOperation)
 	defer s.ops.Put(op)
 	op.data = data
-	op.whole = whole
+	op.unfragmented = unfragmented
 	op.err = nil
 	op.is4 = to.Addr().Is4()
 	if op.is4 {
@@ -138,11 +140,11 @@ func dontFragment(fd int, is4 bool) (undo func()) {
 		option = unix.IP_MTU_DISCOVER
 		value = unix.IP_PMTUDISC_PROBE
 	}
-	usual, err := unix.GetsockoptInt(fd, level, option)
+	previous, err := unix.GetsockoptInt(fd, level, option)
 	if err != nil || unix.SetsockoptInt(fd, level, option, value) != nil {
 		return func() {}
 	}
-	return func() { _ = unix.SetsockoptInt(fd, level, option, usual) }
+	return func() { _ = unix.SetsockoptInt(fd, level, option, previous) }
 }
 
 // drain discards the datagrams queued in the kernel.
@@ -160,10 +162,10 @@ func (s *socket) drain() (dropped int) {
 	return dropped
 }
 
-// bindLater reports whether a failed bind may succeed without anybody changing
+// isTransientBindError reports whether a failed bind may succeed without anybody changing
 // the configuration: the address does not exist yet, or is tentative, or
 // another process is about to give it up.
-func bindLater(err error) bool {
+func isTransientBindError(err error) bool {
 	for _, e := range []error{unix.EADDRNOTAVAIL, unix.EADDRINUSE, unix.ENODEV, unix.ENETDOWN, unix.ENETUNREACH} {
 		if errors.Is(err, e) {
 			return true

@@ -17,8 +17,8 @@ import (
 // begins with the number of the stream.
 
 const (
-	streamTimeout = 3 * time.Second
-	streamHead    = 8
+	streamTimeout    = 3 * time.Second
+	streamHeaderSize = 8
 )
 
 // stream is a connection for memberlist, which uses it from one goroutine.
@@ -51,13 +51,13 @@ func (t *transport) DialAddressTimeout(to memberlist.Address, _ time.Duration) (
 	return s, nil
 }
 
-// takeRequest hands memberlist a stream that another node has dialed.
-func (t *transport) takeRequest(b []byte, p *peer) {
-	if len(b) < streamHead {
+// handleStreamRequest hands memberlist a stream that another node has dialed.
+func (t *transport) handleStreamRequest(b []byte, p *peer) {
+	if len(b) < streamHeaderSize {
 		return
 	}
 	s := t.newStream(p, binary.BigEndian.Uint64(b))
-	s.received = bytes.NewReader(b[streamHead:])
+	s.received = bytes.NewReader(b[streamHeaderSize:])
 	select {
 	case t.streams <- s:
 	default:
@@ -65,13 +65,13 @@ func (t *transport) takeRequest(b []byte, p *peer) {
 	}
 }
 
-// takeReply wakes the stream that waits for this reply, if it still does.
-func (t *transport) takeReply(b []byte) {
-	if len(b) < streamHead {
+// handleStreamReply wakes the stream that waits for this reply, if it still does.
+func (t *transport) handleStreamReply(b []byte) {
+	if len(b) < streamHeaderSize {
 		return
 	}
 	if reply, ok := t.replies.LoadAndDelete(binary.BigEndian.Uint64(b)); ok {
-		reply.(chan []byte) <- b[streamHead:]
+		reply.(chan []byte) <- b[streamHeaderSize:]
 	}
 }
 

@@ -16,8 +16,8 @@ import (
 // of chunks is in flight, and the window is halved when a chunk is lost or the
 // round trip grows. The transfers to one node take turns, chunk by chunk.
 const (
-	maxTransfers = 32              // to one node, under way or waiting
-	giveUpAfter  = 5 * time.Second // without any acknowledgement from the node
+	maxTransfers    = 32              // to one node, under way or waiting
+	transferTimeout = 5 * time.Second // without any acknowledgement from the node
 
 	minWindow     = 2 // chunks
 	initialWindow = 4
@@ -29,39 +29,39 @@ const (
 	maxBackoff    = 250 * time.Millisecond
 )
 
-// chunkHead begins the body of a kindChunk frame, and is the body of a kindAck frame.
-type chunkHead struct {
+// chunkHeader begins the body of a kindChunk frame, and is the body of a kindAck frame.
+type chunkHeader struct {
 	id     uint64 // of the transfer
 	number uint32
 	count  uint32 // in a chunk: of all chunks; in an acknowledgement: of those still missing
 	sent   int64  // nanoseconds on the sender's clock
 }
 
-const chunkHeadSize = 8 + 4 + 4 + 8
+const chunkHeaderSize = 8 + 4 + 4 + 8
 
-func (h chunkHead) append(b []byte) []byte {
+func (h chunkHeader) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, h.id)
 	b = binary.BigEndian.AppendUint32(b, h.number)
 	b = binary.BigEndian.AppendUint32(b, h.count)
 	return binary.BigEndian.AppendUint64(b, uint64(h.sent))
 }
 
-func parseChunk(body []byte) (h chunkHead, data []byte, ok bool) {
-	if len(body) < chunkHeadSize {
+func parseChunk(body []byte) (h chunkHeader, data []byte, ok bool) {
+	if len(body) < chunkHeaderSize {
 		return h, nil, false
 	}
-	h = chunkHead{
+	h = chunkHeader{
 		id:     binary.BigEndian.Uint64(body),
 		number: binary.BigEndian.Uint32(body[8:]),
 		count:  binary.BigEndian.Uint32(body[12:]),
 		sent:   int64(binary.BigEndian.Uint64(body[16:])),
 	}
-	return h, body[chunkHeadSize:], true
+	return h, body[chunkHeaderSize:], true
 }
 
 // transfer is an outgoing long message.
 type transfer struct {
-	content content
+	content contentType
 	topic   string // see Membership.SendLatest; may be empty
 	payload []byte
 	queued  int64
@@ -70,11 +70,11 @@ type transfer struct {
 	id     uint64
 	chunks [][]byte // nil until it is packed
 	acked  []bool
-	todo   []uint32 // the chunks to send
+	unsent []uint32 // the chunks to send
 }
 
-// flight is a chunk that was sent, and is neither acknowledged nor lost.
-type flight struct {
+// sentChunk is a chunk that was sent, and is neither acknowledged nor lost.
+type sentChunk struct {
 	transfer *transfer
 	number   uint32
 	sent     int64
@@ -88,14 +88,14 @@ type outgoing struct {
 	running   bool // a goroutine is in sendTransfers
 	transfers []*transfer
 	turn      int
-	flights   []flight // oldest first
+	inFlight  []sentChunk // oldest first
 
-	window    float64
-	threshold float64 // of slow start: below it the window doubles in each round trip, above it grows by one
-	reduced   int64   // when the window was last reduced
-	rtt       int64   // smoothed
-	minRTT    int64   // since the queue was last empty; 0: not measured
-	progress  int64   // the newest acknowledgement, or when the queue was last empty
+	window       float64
+	threshold    float64 // of slow start: below it the window doubles in each round trip, above it grows by one
+	reducedAt    int64   // when the window was last reduced
+	rtt          int64   // smoothed
+	minRTT       int64   // since the queue was last empty; 0: not measured
+	lastProgress int64   // the newest acknowledgement, or when the queue was last empty
 }
 
 func newOutgoing() *outgoing {
@@ -103,32 +103,32 @@ func newOutgoing() *outgoing {
 }
 
 // sendLong queues a transfer. It takes ownership of the payload, and never waits.
-func (t *transport) sendLong(p *peer, c content, topic string, payload []byte) {
+func (t *transport) sendLong(p *peer, c contentType, topic string, payload []byte) {
 	o := p.outgoing
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	queued := o.put(&transfer{content: c, topic: topic, payload: payload, queued: t.now()})
+	queued := o.enqueue(&transfer{content: c, topic: topic, payload: payload, queued: t.now()})
 	if !queued {
 		t.counts.dropped.Add(1)
 	}
 	if !o.running {
-		o.begin(t.now())
+		o.resetWindow(t.now())
 		o.running = t.start(func() { t.sendTransfers(p.name, o) })
 	}
 	signal(o.wake)
 }
 
-// begin resets congestion control: the path may have changed while nothing was sent.
-func (o *outgoing) begin(now int64) {
+// resetWindow resets congestion control: the path may have changed while nothing was sent.
+func (o *outgoing) resetWindow(now int64) {
 	o.window = initialWindow
 	o.threshold = maxWindow
 	o.minRTT = 0
-	o.progress = now
+	o.lastProgress = now
 }
 
-// put queues a transfer, unless the queue is full. Senders retry until they get a reply,
+// enqueue queues a transfer, unless the queue is full. Senders retry until they get a reply,
 // faster than a slow link carries the messages. So duplicates must not pile up.
-func (o *outgoing) put(n *transfer) bool {
+func (o *outgoing) enqueue(n *transfer) bool {
 	for i, old := range o.transfers {
 		switch {
 		case old.content != n.content || old.topic != n.topic:
@@ -158,14 +158,14 @@ func (t *transport) sendTransfers(name string, o *outgoing) {
 		}
 		for n := o.startNext(); n != nil; n = o.startNext() {
 			id, packed := t.sealer.pack(n.content, n.payload, p) // without the lock: it takes milliseconds
-			o.cut(n, id, packed, t.chunkSize(p))
+			o.split(n, id, packed, t.chunkSize(p))
 		}
-		bodies, wait, done := o.due(t.now())
+		bodies, wait, done := o.nextChunks(t.now())
 		if done {
 			return
 		}
 		for _, body := range bodies {
-			t.post(kindChunk, body, p, true)
+			t.sendFrame(kindChunk, body, p, true)
 		}
 		timer.Reset(wait)
 		select {
@@ -179,7 +179,7 @@ func (t *transport) sendTransfers(name string, o *outgoing) {
 
 // chunkSize leaves room in a packet for the frame of a relay request.
 func (t *transport) chunkSize(p *peer) int {
-	return max(p.packet()-headers-2*t.sealer.overhead()-1-len(p.name)-chunkHeadSize, minPart)
+	return max(p.packetLimit()-ipUDPHeaderSize-2*t.sealer.overhead()-1-len(p.name)-chunkHeaderSize, minFragment)
 }
 
 // startNext starts a waiting transfer, if none of its topic is under way. It returns nil if there is none.
@@ -196,8 +196,8 @@ func (o *outgoing) startNext() *transfer {
 	return nil
 }
 
-// cut splits a packed message into chunks.
-func (o *outgoing) cut(n *transfer, id uint64, packed []byte, size int) {
+// split splits a packed message into chunks.
+func (o *outgoing) split(n *transfer, id uint64, packed []byte, size int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	n.id = id
@@ -208,28 +208,28 @@ func (o *outgoing) cut(n *transfer, id uint64, packed []byte, size int) {
 // rewind queues all chunks for sending.
 func (n *transfer) rewind() {
 	n.acked = make([]bool, len(n.chunks))
-	n.todo = make([]uint32, len(n.chunks))
-	for i := range n.todo {
-		n.todo[i] = uint32(i)
+	n.unsent = make([]uint32, len(n.chunks))
+	for i := range n.unsent {
+		n.unsent[i] = uint32(i)
 	}
 }
 
-// due returns the chunks to send now, the longest wait until the next call, and whether the queue is empty.
-func (o *outgoing) due(now int64) (bodies [][]byte, wait time.Duration, done bool) {
+// nextChunks returns the chunks to send now, the longest wait until the next call, and whether the queue is empty.
+func (o *outgoing) nextChunks(now int64) (bodies [][]byte, wait time.Duration, done bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.remove(func(n *transfer) bool { return now-max(n.queued, o.progress) > int64(giveUpAfter) })
+	o.remove(func(n *transfer) bool { return now-max(n.queued, o.lastProgress) > int64(transferTimeout) })
 	if len(o.transfers) == 0 {
 		o.running = false
 		return nil, 0, true
 	}
 
-	backoff := min((now-o.progress)/2, int64(maxBackoff))
+	backoff := min((now-o.lastProgress)/2, int64(maxBackoff))
 	timeout := min(2*o.rtt+int64(minTimeout)+backoff, int64(maxTimeout))
-	o.lose(now-timeout, now)
+	o.markLost(now-timeout, now)
 
 	// Fill the window round-robin, until no transfer has a chunk to send.
-	for idle := 0; len(o.flights) < int(o.window) && idle < len(o.transfers); {
+	for idle := 0; len(o.inFlight) < int(o.window) && idle < len(o.transfers); {
 		o.turn++
 		n := o.transfers[o.turn%len(o.transfers)]
 		number, ok := n.next()
@@ -238,21 +238,21 @@ func (o *outgoing) due(now int64) (bodies [][]byte, wait time.Duration, done boo
 			continue
 		}
 		idle = 0
-		o.flights = append(o.flights, flight{n, number, now})
-		header := chunkHead{id: n.id, number: number, count: uint32(len(n.chunks)), sent: now}
+		o.inFlight = append(o.inFlight, sentChunk{n, number, now})
+		header := chunkHeader{id: n.id, number: number, count: uint32(len(n.chunks)), sent: now}
 		bodies = append(bodies, append(header.append(nil), n.chunks[number]...))
 	}
-	if len(o.flights) > 0 {
-		timeout -= now - o.flights[0].sent
+	if len(o.inFlight) > 0 {
+		timeout -= now - o.inFlight[0].sent
 	}
 	return bodies, max(time.Duration(timeout), time.Millisecond), false
 }
 
 // next takes the number of a chunk to send.
 func (n *transfer) next() (number uint32, ok bool) {
-	for len(n.todo) > 0 {
-		number = n.todo[0]
-		n.todo = n.todo[1:]
+	for len(n.unsent) > 0 {
+		number = n.unsent[0]
+		n.unsent = n.unsent[1:]
 		if !n.acked[number] {
 			return number, true
 		}
@@ -262,30 +262,30 @@ func (n *transfer) next() (number uint32, ok bool) {
 
 func (o *outgoing) remove(gone func(*transfer) bool) {
 	o.transfers = slices.DeleteFunc(o.transfers, gone)
-	o.flights = slices.DeleteFunc(o.flights, func(f flight) bool { return gone(f.transfer) })
+	o.inFlight = slices.DeleteFunc(o.inFlight, func(f sentChunk) bool { return gone(f.transfer) })
 }
 
-// lose queues the chunks for retransmission that were sent before the given time.
-func (o *outgoing) lose(before, now int64) {
-	for len(o.flights) > 0 && o.flights[0].sent < before {
-		f := o.flights[0]
-		o.flights = o.flights[1:]
-		f.transfer.todo = append(f.transfer.todo, f.number)
-		o.reduce(f.sent, now)
+// markLost queues the chunks for retransmission that were sent before the given time.
+func (o *outgoing) markLost(before, now int64) {
+	for len(o.inFlight) > 0 && o.inFlight[0].sent < before {
+		f := o.inFlight[0]
+		o.inFlight = o.inFlight[1:]
+		f.transfer.unsent = append(f.transfer.unsent, f.number)
+		o.reduceWindow(f.sent, now)
 	}
 }
 
-// reduce halves the window because of a chunk that was lost or slow, once for each round trip.
-func (o *outgoing) reduce(sent, now int64) {
-	if sent >= o.reduced {
+// reduceWindow halves the window because of a chunk that was lost or slow, once for each round trip.
+func (o *outgoing) reduceWindow(sent, now int64) {
+	if sent >= o.reducedAt {
 		o.window = max(o.window/2, minWindow)
 		o.threshold = o.window
-		o.reduced = now
+		o.reducedAt = now
 	}
 }
 
-// acknowledged records that a chunk has arrived, and ends its transfer if that is complete.
-func (o *outgoing) acknowledged(h chunkHead, now int64) {
+// handleAck records that a chunk has arrived, and ends its transfer if that is complete.
+func (o *outgoing) handleAck(h chunkHeader, now int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	defer signal(o.wake)
@@ -294,10 +294,10 @@ func (o *outgoing) acknowledged(h chunkHead, now int64) {
 		return
 	}
 	n := o.transfers[i]
-	o.measure(h.sent, now)
+	o.sampleRTT(h.sent, now)
 	n.acked[h.number] = true
-	o.flights = slices.DeleteFunc(o.flights, func(f flight) bool { return f.transfer == n && f.number == h.number })
-	o.lose(h.sent, now) // a later chunk has overtaken them
+	o.inFlight = slices.DeleteFunc(o.inFlight, func(f sentChunk) bool { return f.transfer == n && f.number == h.number })
+	o.markLost(h.sent, now) // a later chunk has overtaken them
 	if h.count == 0 {
 		o.remove(func(m *transfer) bool { return m == n })
 	} else if !slices.Contains(n.acked, false) {
@@ -305,19 +305,19 @@ func (o *outgoing) acknowledged(h chunkHead, now int64) {
 	}
 }
 
-// measure adapts the window to the round trip of a chunk.
-func (o *outgoing) measure(sent, now int64) {
+// sampleRTT adapts the window to the round trip of a chunk.
+func (o *outgoing) sampleRTT(sent, now int64) {
 	rtt := max(now-sent, 1)
 	if o.minRTT == 0 {
 		o.minRTT = rtt
 		o.rtt = rtt
 	}
-	o.progress = now
+	o.lastProgress = now
 	o.minRTT = min(o.minRTT, rtt)
 	o.rtt = max(rtt, (7*o.rtt+rtt)/8)
 	switch {
 	case rtt-o.minRTT > int64(maxQueueDelay):
-		o.reduce(sent, now)
+		o.reduceWindow(sent, now)
 	case o.window < o.threshold:
 		o.window++
 	default:
@@ -329,6 +329,6 @@ func (o *outgoing) measure(sent, now int64) {
 func (o *outgoing) resume(now int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.lose(now, now)
+	o.markLost(now, now)
 	signal(o.wake)
 }

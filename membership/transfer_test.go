@@ -35,19 +35,19 @@ type path struct {
 // carry plays one transfer. It returns how long that took, and the longest wait of a heartbeat in the queue.
 func (p path) carry(t *testing.T, seed uint64) (took, queued time.Duration) {
 	type ack struct {
-		head chunkHead
+		head chunkHeader
 		at   int64
 	}
 	random, message := rand.New(rand.NewPCG(seed, 0)), []byte(noise(300_000))
 	o, in := newOutgoing(), &incoming{}
-	o.begin(1)
-	o.put(&transfer{queued: 1})
-	o.cut(o.startNext(), 7, message, 1100)
+	o.resetWindow(1)
+	o.enqueue(&transfer{queued: 1})
+	o.split(o.startNext(), 7, message, 1100)
 	var acks []ack
 	var free int64 // when the link has sent its queue
 	var got []byte
 	for now := int64(1); ; {
-		bodies, wait, done := o.due(now)
+		bodies, wait, done := o.nextChunks(now)
 		if done {
 			if !bytes.Equal(got, message) {
 				t.Fatalf("%s, seed %d: %d bytes have arrived", p.name, seed, len(got))
@@ -68,7 +68,7 @@ func (p path) carry(t *testing.T, seed uint64) (took, queued time.Duration) {
 		}
 		if now += int64(wait); len(acks) > 0 && acks[0].at <= now {
 			now = acks[0].at
-			o.acknowledged(acks[0].head, now)
+			o.handleAck(acks[0].head, now)
 			acks = acks[1:]
 		}
 	}
@@ -95,8 +95,8 @@ func TestTransferKeepsTheQueueShort(t *testing.T) {
 func TestRepetitionsDoNotPileUp(t *testing.T) {
 	o := newOutgoing()
 	for i := range 100 {
-		o.put(&transfer{topic: "view", payload: fmt.Append(nil, "view ", i)})
-		o.put(&transfer{payload: []byte("reply")})
+		o.enqueue(&transfer{topic: "view", payload: fmt.Append(nil, "view ", i)})
+		o.enqueue(&transfer{payload: []byte("reply")})
 		o.startNext()
 	}
 	var got []string
@@ -107,12 +107,12 @@ func TestRepetitionsDoNotPileUp(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 	for i := range 100 {
-		o.put(&transfer{payload: fmt.Append(nil, i)})
+		o.enqueue(&transfer{payload: fmt.Append(nil, i)})
 	}
 	if len(o.transfers) != maxTransfers {
 		t.Errorf("%d transfers wait", len(o.transfers))
 	}
-	if _, _, done := o.due(int64(giveUpAfter) + 1); !done {
+	if _, _, done := o.nextChunks(int64(transferTimeout) + 1); !done {
 		t.Error("transfers to a dead node are kept")
 	}
 }
@@ -120,12 +120,12 @@ func TestRepetitionsDoNotPileUp(t *testing.T) {
 // A node's report is its heartbeat. It must not wait until a snapshot has gone through.
 func TestTransfersTakeTurns(t *testing.T) {
 	o := newOutgoing()
-	o.begin(0)
+	o.resetWindow(0)
 	for id, size := range []int{1000, 1} {
-		o.put(&transfer{payload: make([]byte, size)})
-		o.cut(o.startNext(), uint64(id), make([]byte, size), 1)
+		o.enqueue(&transfer{payload: make([]byte, size)})
+		o.split(o.startNext(), uint64(id), make([]byte, size), 1)
 	}
-	bodies, _, _ := o.due(1)
+	bodies, _, _ := o.nextChunks(1)
 	if !slices.ContainsFunc(bodies, func(b []byte) bool { h, _, _ := parseChunk(b); return h.id == 1 }) {
 		t.Error("the short transfer waits for the long one")
 	}
@@ -133,21 +133,21 @@ func TestTransfersTakeTurns(t *testing.T) {
 
 func TestTransferSurvivesARestartOfTheReceiver(t *testing.T) {
 	o, in := newOutgoing(), &incoming{}
-	o.begin(0)
-	o.put(&transfer{})
-	o.cut(o.startNext(), 1, []byte("a long message"), 1)
+	o.resetWindow(0)
+	o.enqueue(&transfer{})
+	o.split(o.startNext(), 1, []byte("a long message"), 1)
 	var got []byte
 	for now := int64(1); now < 100; now++ {
 		if now == 2 {
 			in = &incoming{}
 		}
-		bodies, _, _ := o.due(now)
+		bodies, _, _ := o.nextChunks(now)
 		for _, b := range bodies {
 			h, data, _ := parseChunk(b)
 			var packed []byte
 			h.count, packed = in.add(origin{}, h, data, now)
 			got = append(got, packed...)
-			o.acknowledged(h, now)
+			o.handleAck(h, now)
 		}
 	}
 	if string(got) != "a long message" {
@@ -159,8 +159,8 @@ func TestReassemblyIsBounded(t *testing.T) {
 	var in incoming
 	data := make([]byte, 60_000)
 	for i := range 2000 {
-		in.add(origin{}, chunkHead{id: uint64(i / 1000), number: uint32(i), count: 1 << 31}, data, 1)
-		in.add(origin{}, chunkHead{id: uint64(100 + i), count: 2}, nil, 1)
+		in.add(origin{}, chunkHeader{id: uint64(i / 1000), number: uint32(i), count: 1 << 31}, data, 1)
+		in.add(origin{}, chunkHeader{id: uint64(100 + i), count: 2}, nil, 1)
 		if in.size > maxIncomingBytes || len(in.transfers) > maxIncoming {
 			t.Fatalf("%d bytes in %d transfers", in.size, len(in.transfers))
 		}
@@ -187,12 +187,12 @@ func TestChunksNeedTheKeyAndALiveSender(t *testing.T) {
 	}
 	stranger := newSealer(ring(key.New()), "lab", "n2")
 	for _, from := range []*sealer{stranger, s} {
-		tr.receive(0, seal(from, kindChunk, chunkHead{id: id, count: 2}.append(nil), packed), n2.links[0].remote)
+		tr.receive(0, seal(from, kindChunk, chunkHeader{id: id, count: 2}.append(nil), packed), n2.links[0].remote)
 	}
 	if n2.incoming.size != 0 {
 		t.Errorf("%d bytes are kept", n2.incoming.size)
 	}
-	if meet(tr, s, "n2"); n2.incoming.size != len(packed)+chunkCost {
+	if meet(tr, s, "n2"); n2.incoming.size != len(packed)+chunkOverhead {
 		t.Errorf("%d bytes are kept of a live daemon", n2.incoming.size)
 	}
 }
@@ -208,12 +208,12 @@ func TestNothingNeedsTCP(t *testing.T) {
 		defer taken.Close()
 	}
 	lossy := func(o *Options) {
-		o.cut = func(d direction, _ int, _ string, _ int) bool { return d == outbound && rand.N(100) < 5 }
+		o.dropPacket = func(d direction, _ int, _ string, _ int) bool { return d == outbound && rand.N(100) < 5 }
 	}
 	n1, n2 := l.start("n1", lossy), l.start("n2", lossy)
 	n1.waitPeer(t, alive("n2"))
 	n2.waitPeer(t, alive("n1"))
-	for _, text := range []string{noise(maxShort + 1), noise(300_000), strings.Repeat("shrinks", 500_000)} {
+	for _, text := range []string{noise(maxShortMessage + 1), noise(300_000), strings.Repeat("shrinks", 500_000)} {
 		n1.Send("n2", []byte(text))
 		n2.expect(t, text)
 	}

@@ -21,34 +21,34 @@ const (
 	maxRelays   = 8   // how many nodes one message is relayed through
 	packetQueue = 256 // packets waiting for memberlist
 
-	unknownNodeInterval = 50 * time.Millisecond // between two calls of Options.OnStranger
+	unknownNodeInterval = 50 * time.Millisecond // between two calls of Options.OnUnknownNode
 )
 
 // transport is memberlist's transport over up to three links: every packet
 // goes over every link, and the receiver drops later copies. It implements
 // memberlist.NodeAwareTransport.
 type transport struct {
-	node      string
-	cluster   string
-	port      int
-	listenAt  config.Listen
-	keepalive atomic.Int64 // in nanoseconds
-	roster    atomic.Pointer[roster]
-	replaced  atomic.Pointer[map[string][]string] // see SetFormerAddresses
+	node         string
+	cluster      string
+	port         int
+	listenAt     config.Listen
+	keepalive    atomic.Int64 // in nanoseconds
+	roster       atomic.Pointer[roster]
+	predecessors atomic.Pointer[map[string][]string] // see SetFormerAddresses
 
-	onStranger   func(node string)
-	lastStranger atomic.Int64 // when it was called last
+	onUnknownNode   func(node string)
+	lastUnknownNode atomic.Int64 // when it was called last
 
 	asyncLog   *asyncLog
-	rejections *rejections
+	rejections *rejectionLog
 	sealer     *sealer
 	senders    *senders
-	waiting    waiting
+	pending    pendingQueue
 	counts     counters
 	guests     atomic.Pointer[Guests] // nil: no invitation is open
 	guestConns atomic.Int32
 	epoch      time.Time // link times are counted from here
-	cut        func(direction direction, link int, peer string, size int) bool
+	dropPacket func(direction direction, link int, peer string, size int) bool
 
 	sockets [maxLinks]atomic.Pointer[socket]
 	buffers sync.Pool
@@ -57,13 +57,13 @@ type transport struct {
 	unbound  [maxLinks]netip.AddrPort // the address that was logged as not open
 	retrying bool                     // bindUntilDone runs
 
-	packets chan *memberlist.Packet
-	streams chan net.Conn
-	replies sync.Map      // by the number of a dialed stream: the channel for its reply
-	deliver func(Message) // takes a message
-	woken   chan struct{} // a link has come up, or was bound
+	packets      chan *memberlist.Packet
+	streams      chan net.Conn
+	replies      sync.Map      // by the number of a dialed stream: the channel for its reply
+	deliver      func(Message) // takes a message
+	linksChanged chan struct{} // a link has come up, or was bound
 
-	doubted chan struct{} // a link is silent, or a peer is heard again over it
+	resolveNeeded chan struct{} // a link is silent, or a peer is heard again over it
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -94,7 +94,7 @@ func (t *transport) start(f func()) bool {
 
 func (t *transport) now() int64 { return int64(time.Since(t.epoch)) }
 
-func (t *transport) wake() { signal(t.woken) }
+func (t *transport) wakeMonitor() { signal(t.linksChanged) }
 
 // signal wakes the receiver of a channel with capacity one. It never blocks.
 func signal(c chan<- struct{}) {
@@ -133,11 +133,11 @@ func (t *transport) receive(link int, b []byte, from netip.AddrPort) {
 	if !ok {
 		return
 	}
-	p, ok := t.configured(&f, sender, source)
+	p, ok := t.lookupPeer(&f, sender, source)
 	if !ok {
 		return
 	}
-	if t.cut != nil && t.cut(inbound, link, p.name, len(b)) {
+	if t.dropPacket != nil && t.dropPacket(inbound, link, p.name, len(b)) {
 		return
 	}
 	if link >= len(p.links) {
@@ -150,17 +150,17 @@ func (t *transport) receive(link int, b []byte, from netip.AddrPort) {
 			p.name, source, link, l.remote.Addr())
 	}
 
-	live := t.senders.live(sender, t.now())
-	moved := t.follow(&f, from, p.links[link], p)
+	live := t.senders.isLive(sender, t.now())
+	moved := t.validatePath(&f, from, p.links[link], p)
 	if !moved && !live && !t.answersRecentProbe(&f, link, p) {
 		t.challenge(&f, b, link, from, p)
 		return
 	}
-	first, alive := t.senders.fresh(sender, &f, link, t.now())
+	first, alive := t.senders.recordFrame(sender, &f, link, t.now())
 	if alive {
-		t.noteHeard(p, link, from, !live)
+		t.recordHeartbeat(p, link, from, !live)
 		if f.kind == kindMessage {
-			p.links[link].carried.Store(t.now())
+			p.links[link].lastMessage.Store(t.now())
 		}
 	}
 	if !first {
@@ -175,26 +175,26 @@ func (t *transport) receive(link int, b []byte, from netip.AddrPort) {
 func (t *transport) handle(f *frame, from *sender, link int, source netip.AddrPort, p *peer) {
 	switch f.kind {
 	case kindMessage, kindPacket, kindChunk, kindAck:
-		t.noteDeaf(f, p)
-		t.take(f, from, p)
+		t.recordRelayFlag(f, p)
+		t.handleData(f, from, p)
 	case kindRelay:
 		t.forward(f, p)
 	case kindForwarded:
 		t.receiveForwarded(f.body, from, source.Addr())
-	case kindPart:
-		if whole := p.parts.add(f); whole != nil {
+	case kindFragment:
+		if whole := p.fragments.add(f); whole != nil {
 			t.receive(link, whole, source)
 		}
 	case kindProbe:
 		t.answerProbe(link, f.body, p)
 	case kindEcho:
-		t.takeEcho(link, f.body, p)
-		t.releaseWaiting(f.instance)
+		t.handleEcho(link, f.body, p)
+		t.releasePending(f.instance)
 	}
 }
 
-// take handles the kinds of frame that may also come through a relay.
-func (t *transport) take(f *frame, from *sender, p *peer) {
+// handleData handles the kinds of frame that may also come through a relay.
+func (t *transport) handleData(f *frame, from *sender, p *peer) {
 	switch f.kind {
 	case kindMessage:
 		if payload, ok := from.openMessage(f.body); ok {
@@ -205,32 +205,32 @@ func (t *transport) take(f *frame, from *sender, p *peer) {
 			t.deliverPacket(packet, p)
 		}
 	case kindChunk:
-		t.takeChunk(f, from, p)
+		t.handleChunk(f, from, p)
 	case kindAck:
 		if h, _, ok := parseChunk(f.body); ok {
-			p.outgoing.acknowledged(h, t.now())
+			p.outgoing.handleAck(h, t.now())
 		}
 	}
 }
 
-// noteHeard records that a new frame came from the peer over the link. reconnected means that its daemon
+// recordHeartbeat records that a new frame came from the peer over the link. reconnected means that its daemon
 // is new, or was unreachable.
-func (t *transport) noteHeard(p *peer, link int, source netip.AddrPort, met bool) {
-	if l := p.links[link]; l.hasArrived(source) {
-		l.former.Store(nil)
+func (t *transport) recordHeartbeat(p *peer, link int, source netip.AddrPort, reconnected bool) {
+	if l := p.links[link]; l.confirmsNewAddress(source) {
+		l.previousRemote.Store(nil)
 	}
 	now := t.now()
-	p.heard.Store(now)
-	t.repeatUnheard(p)
-	down, back := p.links[link].noteReceived(now, t.idleLimit())
+	p.lastHeard.Store(now)
+	t.resendBacklog(p)
+	down, recovered := p.links[link].recordFrame(now, t.idleLimit())
 	if down {
-		t.wake()
+		t.wakeMonitor()
 	}
-	if met {
+	if reconnected {
 		p.outgoing.resume(now)
 	}
-	if back {
-		signal(t.doubted)
+	if recovered {
+		signal(t.resolveNeeded)
 	}
 }
 
@@ -239,47 +239,47 @@ func (t *transport) authenticate(b []byte, source netip.Addr) (frame, *sender, b
 	f, err := parseFrame(b)
 	switch {
 	case errors.Is(err, errNewer):
-		t.noteRejected(source, DownNewer)
+		t.recordRejection(source, DownNewer)
 		t.rejections.report(source, reasonNewer, slog.LevelError,
 			"node at %s speaks packet version %d, this program knows %d: it runs a newer Haven, update this node", source, b[2], frameVersion)
 		return frame{}, nil, false
 	case err != nil:
-		t.counts.keptOut.Add(1)
+		t.counts.rejected.Add(1)
 		t.rejections.report(source, reasonForeign, slog.LevelWarn, "dropped a datagram of %d bytes from %s: %v", len(b), source, err)
 		return frame{}, nil, false
 	case string(f.cluster) != t.cluster:
-		t.noteRejected(source, DownCluster)
+		t.recordRejection(source, DownCluster)
 		t.rejections.wrongCluster(source, string(f.cluster), t.cluster)
 		return frame{}, nil, false
 	}
 	sender, err := t.senders.authenticate(&f)
 	if err != nil {
-		t.noteRejected(source, DownKey)
+		t.recordRejection(source, DownKey)
 		t.rejections.wrongKey(source)
 		return frame{}, nil, false
 	}
 	return f, sender, true
 }
 
-// configured finds the sender in the configuration. Only a witness may come without a proof of the node key.
-func (t *transport) configured(f *frame, from *sender, source netip.Addr) (*peer, bool) {
+// lookupPeer finds the sender in the configuration. Only a witness may come without a proof of the node key.
+func (t *transport) lookupPeer(f *frame, from *sender, source netip.Addr) (*peer, bool) {
 	if p := t.roster.Load().peers[from.name]; p != nil {
 		if !from.trusted && !p.witness.Load() {
-			t.noteRejected(source, DownUnproved)
-			t.rejections.unproved(source, p.name, f.hasProof())
+			t.recordRejection(source, DownUnproved)
+			t.rejections.invalidProof(source, p.name, f.hasProof())
 			return nil, false
 		}
 		return p, true
 	}
 	if string(f.from) != t.node {
-		t.noteRejected(source, DownName)
+		t.recordRejection(source, DownName)
 		t.rejections.unknownNode(source, string(f.from))
-		last := t.lastStranger.Load()
+		last := t.lastUnknownNode.Load()
 		now := t.now()
 		due := last == 0 || now-last > int64(unknownNodeInterval)
-		if due && t.onStranger != nil {
-			t.lastStranger.Store(now)
-			t.onStranger(string(f.from))
+		if due && t.onUnknownNode != nil {
+			t.lastUnknownNode.Store(now)
+			t.onUnknownNode(string(f.from))
 		}
 	} else if f.instance != t.sealer.id {
 		t.counts.conflicts.Add(1)
@@ -312,30 +312,30 @@ func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, 
 	return now, nil
 }
 
-// post sends a frame over every link. With relay it also goes through other nodes, if the direct path is in doubt.
-func (t *transport) post(kind frameKind, body []byte, p *peer, relay bool) {
+// sendFrame sends a frame over every link. With relay it also goes through other nodes, if the direct path is in doubt.
+func (t *transport) sendFrame(kind frameKind, body []byte, p *peer, relay bool) {
 	buffer := t.buffers.Get().(*[]byte)
 	defer t.buffers.Put(buffer)
-	silent := t.silent(p, t.silenceLimit())
+	silent := t.isSilent(p, t.silenceLimit())
 	if silent {
-		kind |= deaf
+		kind |= flagNeedsRelay
 	}
 	sealed := t.sealer.begin((*buffer)[:0], kind)
 	sealed = append(sealed, body...)
 	sealed = t.sealer.seal(sealed, p.name)
 	*buffer = sealed
 	t.sendAll(sealed, p)
-	if relay && (silent || t.isDeaf(p)) {
+	if relay && (silent || t.needsRelay(p)) {
 		t.relay(sealed, p)
 	}
 	if relay && silent {
-		t.sentUnheard(sealed, p)
+		t.addToBacklog(sealed, p)
 	}
 }
 
 func (t *transport) sendOver(link int, sealed []byte, p *peer) {
 	s := t.sockets[link].Load()
-	if s == nil || t.cut != nil && t.cut(outbound, link, p.name, len(sealed)) {
+	if s == nil || t.dropPacket != nil && t.dropPacket(outbound, link, p.name, len(sealed)) {
 		return
 	}
 	l := p.links[link]
@@ -343,7 +343,7 @@ func (t *transport) sendOver(link int, sealed []byte, p *peer) {
 		t.counts.unsent.Add(1)
 	}
 	// A witness cannot tell whom a frame is meant for, so it must not reach the address's next owner.
-	if former := l.former.Load(); former != nil && !t.roster.Load().uses(*former) {
+	if former := l.previousRemote.Load(); former != nil && !t.roster.Load().uses(*former) {
 		_ = s.send(sealed, *former) // the address may be gone
 	}
 }
@@ -357,7 +357,7 @@ func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 // FinalAdvertiseAddr is this node's address on the first link; memberlist
 // stores only one address per node, so the others are looked up by name.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
-	local := t.roster.Load().first
+	local := t.roster.Load().advertised
 	return local.Addr().AsSlice(), int(local.Port()), nil
 }
 

@@ -20,96 +20,96 @@ const (
 	// searchBackoff is the ratio of the silence to the minimum pause. Each probe may cost an ARP broadcast, and the
 	// peer may be off for weeks. The search ends when resolveSilent is as fast, after eight minutes.
 	searchBackoff = 2000
-	// searchRest is the ratio of the minimum pause to the work before it, which may wait for the kernel's network lock.
-	searchRest = 20
-	maxUnheard = 8 // frames kept for each peer
+	// searchIdleRatio is the ratio of the minimum pause to the work before it, which may wait for the kernel's network lock.
+	searchIdleRatio = 20
+	maxBacklog      = 8 // frames kept for each peer
 )
 
-// unheard keeps the newest messages that went to a peer while it was silent.
-type unheard struct {
+// backlog keeps the newest messages that went to a peer while it was silent.
+type backlog struct {
 	searching atomic.Bool
 
 	mu     sync.Mutex
-	frames []unheardFrame // oldest first
+	frames []backlogFrame // oldest first
 }
 
-type unheardFrame struct {
+type backlogFrame struct {
 	at     int64
 	sealed []byte
 }
 
-func (u *unheard) add(sealed []byte, now int64) {
+func (u *backlog) add(sealed []byte, now int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if len(u.frames) == maxUnheard {
+	if len(u.frames) == maxBacklog {
 		u.frames = u.frames[1:]
 	}
-	u.frames = append(u.frames, unheardFrame{now, slices.Clone(sealed)})
+	u.frames = append(u.frames, backlogFrame{now, slices.Clone(sealed)})
 }
 
 // addedSince reports whether a frame from after that time is kept.
-func (u *unheard) addedSince(since int64) bool {
+func (u *backlog) addedSince(since int64) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return len(u.frames) > 0 && u.frames[len(u.frames)-1].at > since
 }
 
 // take drops all frames, and returns those from after that time.
-func (u *unheard) take(since int64) []unheardFrame {
+func (u *backlog) take(since int64) []backlogFrame {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	frames := u.frames
 	u.frames = nil
-	return slices.DeleteFunc(frames, func(f unheardFrame) bool { return f.at <= since })
+	return slices.DeleteFunc(frames, func(f backlogFrame) bool { return f.at <= since })
 }
 
-// sentUnheard keeps a message that went to a silent peer, and starts to search for that peer.
-func (t *transport) sentUnheard(sealed []byte, p *peer) {
-	if p.heard.Load() == 0 {
+// addToBacklog keeps a message that went to a silent peer, and starts to search for that peer.
+func (t *transport) addToBacklog(sealed []byte, p *peer) {
+	if p.lastHeard.Load() == 0 {
 		return // no partition: they have never met
 	}
-	p.unheard.add(sealed, t.now())
-	if t.pauseFor(p) >= resolveEvery {
+	p.backlog.add(sealed, t.now())
+	if t.searchInterval(p) >= resolveInterval {
 		return
 	}
-	if p.unheard.searching.CompareAndSwap(false, true) {
-		t.start(func() { t.search(p) })
+	if p.backlog.searching.CompareAndSwap(false, true) {
+		t.start(func() { t.searchPeer(p) })
 	}
 }
 
-func (t *transport) pauseFor(p *peer) time.Duration {
+func (t *transport) searchInterval(p *peer) time.Duration {
 	keepalive := time.Duration(t.keepalive.Load())
-	silence := time.Duration(t.now() - p.heard.Load())
+	silence := time.Duration(t.now() - p.lastHeard.Load())
 	return max(keepalive/searchesPerKeepalive, silence/searchBackoff)
 }
 
-// search probes a peer until it is heard, or no more messages go to it.
-func (t *transport) search(p *peer) {
-	defer p.unheard.searching.Store(false)
+// searchPeer probes a peer until it is heard, or no more messages go to it.
+func (t *transport) searchPeer(p *peer) {
+	defer p.backlog.searching.Store(false)
 	links := map[*peerLink]*peer{}
 	for _, l := range p.links {
 		links[l] = p
 	}
-	pause := t.pauseFor(p)
-	for pause < resolveEvery {
+	pause := t.searchInterval(p)
+	for pause < resolveInterval {
 		if process.Pause(p.ctx, pause) != nil {
 			return
 		}
 		began := t.now()
-		if !p.unheard.addedSince(began - 2*t.keepalive.Load()) {
+		if !p.backlog.addedSince(began - 2*t.keepalive.Load()) {
 			return
 		}
 		flushNeighbours(links)
 		for _, l := range p.links {
 			t.sendProbe(kindProbe, l.index, l.newestProbe(t.now()), p)
 		}
-		pause = max(t.pauseFor(p), searchRest*time.Duration(t.now()-began))
+		pause = max(t.searchInterval(p), searchIdleRatio*time.Duration(t.now()-began))
 	}
 }
 
-// repeatUnheard sends the messages of the last keepalive again, to a peer that has just been heard.
-func (t *transport) repeatUnheard(p *peer) {
-	for _, f := range p.unheard.take(t.now() - t.silenceLimit()) {
+// resendBacklog sends the messages of the last keepalive again, to a peer that has just been heard.
+func (t *transport) resendBacklog(p *peer) {
+	for _, f := range p.backlog.take(t.now() - t.silenceLimit()) {
 		t.sendAll(f.sealed, p)
 	}
 }

@@ -9,20 +9,20 @@ import (
 // With these times no other probe is sent after the start, so only the search can end the silence.
 func TestSearchFindsSilentPeer(t *testing.T) {
 	l := newLab(t, 2, 1)
-	rare := func(o *Options) { o.probeEvery = 24 * time.Hour }
+	rare := func(o *Options) { o.probeInterval = 24 * time.Hour }
 	n1, n2 := l.start("n1", rare), l.start("n2", rare)
 	peer := n1.transport.roster.Load().peers["n2"]
-	until(t, "n1 hears n2", func() bool { return peer.heard.Load() != 0 })
+	until(t, "n1 hears n2", func() bool { return peer.lastHeard.Load() != 0 })
 	l.both("n1", "n2", true, 0)
-	until(t, "n1 searches", func() bool { n1.Send("n2", []byte("beat")); return peer.unheard.searching.Load() })
+	until(t, "n1 searches", func() bool { n1.Send("n2", []byte("beat")); return peer.backlog.searching.Load() })
 	l.both("n1", "n2", false, 0)
 	healed := n1.transport.now()
 	until(t, "n1 hears n2 again", func() bool {
 		n1.Send("n2", []byte("beat")) // n2 does not answer these
-		return peer.heard.Load() > healed
+		return peer.lastHeard.Load() > healed
 	})
 	n2.expect(t, "beat")
-	until(t, "the search ends", func() bool { return !peer.unheard.searching.Load() })
+	until(t, "the search ends", func() bool { return !peer.backlog.searching.Load() })
 }
 
 func TestUnheardMessageIsRepeated(t *testing.T) {
@@ -32,9 +32,9 @@ func TestUnheardMessageIsRepeated(t *testing.T) {
 	n1.waitLink(t, "n2", 0, true)
 	peer := n1.transport.roster.Load().peers["n2"]
 	until(t, "a lost message arrives", func() bool {
-		if !peer.unheard.addedSince(0) { // n2 may have been heard too early, and the repetition lost as well
+		if !peer.backlog.addedSince(0) { // n2 may have been heard too early, and the repetition lost as well
 			l.set("n1", "n2", true, 0)
-			peer.heard.Store(-int64(2 * time.Hour))
+			peer.lastHeard.Store(-int64(2 * time.Hour))
 			n1.Send("n2", []byte("beat"))
 			l.set("n1", "n2", false, 0)
 		}
@@ -44,9 +44,9 @@ func TestUnheardMessageIsRepeated(t *testing.T) {
 }
 
 func TestOnlyNewestMessagesAreKept(t *testing.T) {
-	var u unheard
+	var u backlog
 	kept := func(since int64) (numbers []byte) {
-		for i := range 2 * maxUnheard {
+		for i := range 2 * maxBacklog {
 			u.add([]byte{byte(i)}, int64(i))
 		}
 		for _, f := range u.take(since) {
@@ -54,10 +54,10 @@ func TestOnlyNewestMessagesAreKept(t *testing.T) {
 		}
 		return numbers
 	}
-	if got := kept(0); len(got) != maxUnheard || got[0] != maxUnheard {
-		t.Errorf("kept %v, want the newest %d", got, maxUnheard)
+	if got := kept(0); len(got) != maxBacklog || got[0] != maxBacklog {
+		t.Errorf("kept %v, want the newest %d", got, maxBacklog)
 	}
-	if got, want := kept(2*maxUnheard-3), []byte{2*maxUnheard - 2, 2*maxUnheard - 1}; !slices.Equal(got, want) {
+	if got, want := kept(2*maxBacklog-3), []byte{2*maxBacklog - 2, 2*maxBacklog - 1}; !slices.Equal(got, want) {
 		t.Errorf("kept %v, want %v", got, want)
 	}
 	if again := u.take(0); len(again) != 0 {

@@ -56,7 +56,7 @@ func TestWitnessCannotPoseAsANode(t *testing.T) {
 			t.Errorf("delivered %+v", m)
 		}
 	}
-	if n2.heard.Load() != 0 {
+	if n2.lastHeard.Load() != 0 {
 		t.Error("the witness has made n2 look alive")
 	}
 	x.got = nil
@@ -84,7 +84,7 @@ func TestWitnessCannotReplay(t *testing.T) {
 	x := newThief(t)
 	x.send(sealMessage(newSealer(ring(testKey), "lab", "n2"), "n1", "of an earlier daemon"))
 	x.send(sealMessage(x.n2, "n1", "to an earlier daemon"))
-	x.n2.began = x.n2.began.Add(-2 * maxLag * time.Second)
+	x.n2.started = x.n2.started.Add(-2 * maxFrameAge * time.Second)
 	x.send(sealMessage(x.n2, "n1", "new"))
 	if len(x.got) != 0 {
 		t.Fatalf("delivered before n2 has answered: %+v", x.got)
@@ -158,7 +158,7 @@ func TestKeysChangeWithoutLoss(t *testing.T) {
 				changed.options.Keys.Set(keys.Witness())
 			}
 			for _, way := range [][2]int{{2, 0}, {2, 1}, {0, 1}, {1, 0}, {0, 2}, {1, 2}} {
-				text := noise(maxShort + 1)
+				text := noise(maxShortMessage + 1)
 				all[way[0]].Send(all[way[1]].name, []byte(text))
 				all[way[1]].expect(t, text)
 			}
@@ -174,7 +174,7 @@ func TestKeysChangeWithoutLoss(t *testing.T) {
 // Each level would keep a copy of all that is inside it: some megabytes would fill the memory.
 func TestWitnessCannotNestParts(t *testing.T) {
 	x := newThief(t)
-	onlyPart := func(whole []byte) []byte { return seal(x.n3, kindPart, make([]byte, 8), []byte{0, 1}, whole) }
+	onlyPart := func(whole []byte) []byte { return seal(x.n3, kindFragment, make([]byte, 8), []byte{0, 1}, whole) }
 	x.send(onlyPart(sealMessage(x.n3, "n1", "once")))
 	x.send(onlyPart(onlyPart(sealMessage(x.n3, "n1", "twice"))))
 	x.send(onlyPart(sealMessage(x.n3, "n1", noise(safePacket))))
@@ -210,7 +210,7 @@ func TestWitnessCannotCompress(t *testing.T) {
 	if _, got, err := x.sender(t).unpack(id, packed); err != nil || len(got) != len(zeros) {
 		t.Errorf("from an honest witness: %d bytes, %v", len(got), err)
 	}
-	bomb := bytes.NewBuffer([]byte{byte(contentMessage | compressed)})
+	bomb := bytes.NewBuffer([]byte{byte(contentMessage | flagCompressed)})
 	w, _ := flate.NewWriter(bomb, flate.BestSpeed)
 	w.Write(zeros)
 	w.Close()

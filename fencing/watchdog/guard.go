@@ -26,7 +26,7 @@ type GuardOptions struct {
 // can be slow, so they run in sequence in a goroutine. The device is fed
 // meanwhile.
 type Guard struct {
-	o GuardOptions
+	options GuardOptions
 
 	work  chan func() // a nil function ends the goroutine
 	ended chan struct{}
@@ -42,7 +42,7 @@ type Guard struct {
 
 // NewGuard makes a Guard. It touches no device before Start.
 func NewGuard(o GuardOptions) *Guard {
-	return &Guard{o: o, work: make(chan func(), 64), ended: make(chan struct{}), armed: readMark(o.Mark, o.Boot)}
+	return &Guard{options: o, work: make(chan func(), 64), ended: make(chan struct{}), armed: readMark(o.Mark, o.Boot)}
 }
 
 // Inherited reports whether the previous daemon of this boot has left a
@@ -64,14 +64,14 @@ func (g *Guard) Start() {
 	}()
 }
 
-// open returns the armed watchdog, or nil.
-func (g *Guard) open() *Watchdog {
+// current returns the armed watchdog, or nil.
+func (g *Guard) current() *Watchdog {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.watchdog
 }
 
-func (g *Guard) set(w *Watchdog) {
+func (g *Guard) setCurrent(w *Watchdog) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.watchdog = w
@@ -85,10 +85,10 @@ func (g *Guard) set(w *Watchdog) {
 // If it fails for lack of system resources it retries every second, and delivers a later success too.
 func (g *Guard) Arm(c config.Watchdog) { g.arm(c, false) }
 
-func (g *Guard) arm(c config.Watchdog, again bool) {
+func (g *Guard) arm(c config.Watchdog, isRetry bool) {
 	g.work <- func() {
-		if w := g.open(); w != nil {
-			g.o.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout()})
+		if w := g.current(); w != nil {
+			g.options.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout()})
 			return
 		}
 		w, err := g.openDevice(c)
@@ -96,12 +96,12 @@ func (g *Guard) arm(c config.Watchdog, again bool) {
 			time.AfterFunc(time.Second, func() { g.arm(c, true) })
 		}
 		if err != nil {
-			if !again {
-				g.o.Deliver(protocol.WatchdogArmed{Reason: err.Error()})
+			if !isRetry {
+				g.options.Deliver(protocol.WatchdogArmed{Reason: err.Error()})
 			}
 			return
 		}
-		g.o.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout()})
+		g.options.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout()})
 	}
 }
 
@@ -115,7 +115,7 @@ func (g *Guard) takeOver() {
 	until := m.Until
 	w, err := g.openDevice(config.Watchdog{})
 	if err != nil {
-		g.o.Log.Error("cannot take over the watchdog that the previous daemon left armed", "error", err)
+		g.options.Log.Error("cannot take over the watchdog that the previous daemon left armed", "error", err)
 		return // the core calls Arm again
 	}
 	g.mu.Lock()
@@ -126,29 +126,29 @@ func (g *Guard) takeOver() {
 }
 
 func (g *Guard) openDevice(c config.Watchdog) (*Watchdog, error) {
-	o := Options{Device: c.Device, Timeout: c.Timeout, Inherited: g.armed, Now: g.o.Now, Log: g.o.Log, Lost: g.deviceLost}
+	o := Options{Device: c.Device, Timeout: c.Timeout, Inherited: g.armed, Now: g.options.Now, Log: g.options.Log, Lost: g.deviceLost}
 	m := g.armed
 	if m == nil {
 		if c.Device == "" {
 			return nil, errors.New("no device is configured")
 		}
-		m = &Mark{Boot: g.o.Boot, Device: c.Device}
-		if err := m.Write(g.o.Mark); err != nil {
+		m = &Mark{Boot: g.options.Boot, Device: c.Device}
+		if err := m.Write(g.options.Mark); err != nil {
 			return nil, err
 		}
 	}
 	w, err := Open(o)
 	if err != nil {
 		if g.armed == nil {
-			err = errors.Join(err, removeMark(g.o.Mark))
+			err = errors.Join(err, removeMark(g.options.Mark))
 		}
 		return nil, err
 	}
-	g.o.Log.Info("the watchdog is armed", "watchdog", w.String(), "timeout", w.Timeout(), "asked", c.Timeout, "inherited", g.armed != nil)
+	g.options.Log.Info("the watchdog is armed", "watchdog", w.String(), "timeout", w.Timeout(), "asked", c.Timeout, "inherited", g.armed != nil)
 	g.armed = m
 	m.Timeout = w.Timeout()
 	g.recordDeadline(m.Until)
-	g.set(w)
+	g.setCurrent(w)
 	return w, nil
 }
 
@@ -158,8 +158,8 @@ func (g *Guard) recordDeadline(until clock.Instant) {
 		return
 	}
 	g.armed.Until = until
-	if err := g.armed.Write(g.o.Mark); err != nil {
-		g.o.Log.Warn("a restarted daemon may let the watchdog reset this machine", "error", err)
+	if err := g.armed.Write(g.options.Mark); err != nil {
+		g.options.Log.Warn("a restarted daemon may let the watchdog reset this machine", "error", err)
 	}
 }
 
@@ -167,12 +167,12 @@ func (g *Guard) recordDeadline(until clock.Instant) {
 // vanished.
 func (g *Guard) deviceLost(err error) {
 	f := func() {
-		if w := g.open(); w != nil {
-			g.set(nil)
+		if w := g.current(); w != nil {
+			g.setCurrent(nil)
 			_ = w.Abandon()
-			g.forget()
+			g.clearMark()
 		}
-		g.o.Deliver(protocol.WatchdogArmed{Reason: err.Error()})
+		g.options.Deliver(protocol.WatchdogArmed{Reason: err.Error()})
 	}
 	select {
 	case g.work <- f:
@@ -180,18 +180,18 @@ func (g *Guard) deviceLost(err error) {
 	}
 }
 
-func (g *Guard) forget() {
+func (g *Guard) clearMark() {
 	g.armed = nil
-	if err := removeMark(g.o.Mark); err != nil {
-		g.o.Log.Warn("the next daemon will assume that the watchdog is armed", "error", err)
+	if err := removeMark(g.options.Mark); err != nil {
+		g.options.Log.Warn("the next daemon will assume that the watchdog is armed", "error", err)
 	}
 }
 
-// recordTime is how long Feed waits for the mark. The run directory is in memory, so a write takes far less.
-const recordTime = 100 * time.Millisecond
+// markWriteTimeout is how long Feed waits for the mark. The run directory is in memory, so a write takes far less.
+const markWriteTimeout = 100 * time.Millisecond
 
 // Feed sets the deadline until which the watchdog may be fed. If that is earlier than before, it waits
-// up to recordTime until the mark has it: the other nodes are about to rely on it, and the next daemon
+// up to markWriteTimeout until the mark has it: the other nodes are about to rely on it, and the next daemon
 // begins with the mark's deadline. Otherwise it never blocks.
 func (g *Guard) Feed(until clock.Instant) {
 	recorded := g.setDeadline(until)
@@ -200,9 +200,9 @@ func (g *Guard) Feed(until clock.Instant) {
 	}
 	select {
 	case <-recorded:
-	case <-time.After(recordTime):
-		g.o.Log.Warn("a restarted daemon may feed the watchdog for too long: the mark is not written yet; check its file system",
-			"mark", g.o.Mark)
+	case <-time.After(markWriteTimeout):
+		g.options.Log.Warn("a restarted daemon may feed the watchdog for too long: the mark is not written yet; check its file system",
+			"mark", g.options.Mark)
 	}
 }
 
@@ -238,17 +238,17 @@ func (g *Guard) setDeadline(until clock.Instant) <-chan struct{} {
 // the next daemon takes it over.
 func (g *Guard) Disarm() {
 	g.work <- func() {
-		w := g.open()
+		w := g.current()
 		if w == nil {
 			return
 		}
-		g.set(nil)
+		g.setCurrent(nil)
 		if err := w.Disarm(); err != nil {
-			g.o.Log.Error("the watchdog resets this machine unless havend is started again in time", "timeout", w.Timeout(), "error", err)
+			g.options.Log.Error("the watchdog resets this machine unless havend is started again in time", "timeout", w.Timeout(), "error", err)
 			return // still armed: keep the mark for the next daemon
 		}
-		g.forget()
-		g.o.Log.Info("the watchdog is disarmed", "watchdog", w.String())
+		g.clearMark()
+		g.options.Log.Info("the watchdog is disarmed", "watchdog", w.String())
 	}
 }
 
@@ -265,8 +265,8 @@ func (g *Guard) Close(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	if w := g.open(); w != nil {
-		g.o.Log.Warn("the watchdog stays armed: it resets this machine unless havend is started again in time",
+	if w := g.current(); w != nil {
+		g.options.Log.Warn("the watchdog stays armed: it resets this machine unless havend is started again in time",
 			"watchdog", w.String(), "timeout", w.Timeout())
 		_ = w.Abandon()
 	}

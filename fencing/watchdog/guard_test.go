@@ -22,10 +22,10 @@ func TestEarlierDeadlineIsRecordedAtOnce(t *testing.T) {
 		defer g.Close(t.Context())
 		synctest.Wait()
 		g.work <- func() { g.armed = &Mark{Boot: "b1", Device: "fake"} }
-		g.set(w)
+		g.setCurrent(w)
 		g.Feed(now().Add(time.Hour))
 
-		g.work <- func() { time.Sleep(recordTime / 2) }
+		g.work <- func() { time.Sleep(markWriteTimeout / 2) }
 		earlier := now().Add(5 * time.Second)
 		g.Feed(earlier)
 		if m := readMark(mark, "b1"); m == nil || m.Until != earlier {
@@ -34,7 +34,7 @@ func TestEarlierDeadlineIsRecordedAtOnce(t *testing.T) {
 
 		g.work <- func() { time.Sleep(time.Minute) }
 		began := time.Now()
-		if g.Feed(now()); time.Since(began) > recordTime {
+		if g.Feed(now()); time.Since(began) > markWriteTimeout {
 			t.Errorf("a write that hangs holds up Feed for %s", time.Since(began))
 		}
 	})

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// open opens the kernel device or the socket at the configured path.
-func open(o *Options) (device, error) {
+// openPath opens the kernel device or the socket at the configured path.
+func openPath(o *Options) (device, error) {
 	st, err := os.Stat(o.Device)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -52,8 +52,8 @@ func openHardware(o *Options) (device, error) {
 	}
 	identity := strings.TrimSpace(unix.ByteSliceToString(info.Identity[:]))
 	h := &hardware{fd: fd, path: o.Device, identity: identity, noWayOut: noWayOut(fd)}
-	if why := unfit(info.Options, h.noWayOut); why != "" {
-		return nil, errors.Join(fmt.Errorf("%s cannot be used: %s", h, why), h.close(o.Inherited == nil))
+	if reason := unsupportedReason(info.Options, h.noWayOut); reason != "" {
+		return nil, errors.Join(fmt.Errorf("%s cannot be used: %s", h, reason), h.close(o.Inherited == nil))
 	}
 	if o.Log != nil {
 		if h.noWayOut {
@@ -67,8 +67,8 @@ func openHardware(o *Options) (device, error) {
 	return h, nil
 }
 
-// unfit returns why a driver with these options cannot guard a node, or "".
-func unfit(options uint32, noWayOut bool) string {
+// unsupportedReason returns why a driver with these options cannot guard a node, or "".
+func unsupportedReason(options uint32, noWayOut bool) string {
 	switch {
 	case options&unix.WDIOF_ALARMONLY != 0:
 		return "its driver only raises an alarm and resets nothing"

@@ -23,9 +23,9 @@ var (
 
 // socket is a watchdog that another program implements; see the package's description.
 type socket struct {
-	conn *net.UnixConn
-	path string
-	has  time.Duration
+	conn             *net.UnixConn
+	path             string
+	effectiveTimeout time.Duration
 }
 
 func dialSocket(o *Options) (device, error) {
@@ -37,7 +37,7 @@ func dialSocket(o *Options) (device, error) {
 		return nil, fmt.Errorf("reach the program behind the socket %s: %w", o.Device, err)
 	}
 	s := &socket{conn: c.(*net.UnixConn), path: o.Device}
-	uid, err := s.owner()
+	uid, err := s.peerUID()
 	if err == nil && uid != 0 && uid != uint32(os.Geteuid()) {
 		err = fmt.Errorf("user %d listens there; the watchdog program has to run as root", uid)
 	}
@@ -55,21 +55,21 @@ func dialSocket(o *Options) (device, error) {
 	return s, nil
 }
 
-// owner returns the user of the listening program (unix(7), SO_PEERCRED).
-func (s *socket) owner() (uid uint32, err error) {
+// peerUID returns the user of the listening program (unix(7), SO_PEERCRED).
+func (s *socket) peerUID() (uid uint32, err error) {
 	raw, err := s.conn.SyscallConn()
 	if err != nil {
 		return 0, err
 	}
-	var failed error
+	var sockoptErr error
 	err = raw.Control(func(fd uintptr) {
 		var cred *unix.Ucred
-		cred, failed = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-		if failed == nil {
+		cred, sockoptErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+		if sockoptErr == nil {
 			uid = cred.Uid
 		}
 	})
-	return uid, errors.Join(err, failed)
+	return uid, errors.Join(err, sockoptErr)
 }
 
 func (s *socket) String() string { return "program behind the socket " + s.path }
@@ -84,7 +84,7 @@ func (s *socket) setTimeout(d time.Duration) error {
 	b := make([]byte, 64)
 	n, err := s.conn.Read(b)
 	if err != nil {
-		return fmt.Errorf("read its timeout: %w", gone(err))
+		return fmt.Errorf("read its timeout: %w", wrapDisconnect(err))
 	}
 	answer := string(b[:n])
 	if answer == "busy" {
@@ -95,26 +95,26 @@ func (s *socket) setTimeout(d time.Duration) error {
 	if !ok || err != nil || ms <= 0 {
 		return fmt.Errorf("it answered %q; expected: timeout MILLISECONDS", answer)
 	}
-	s.has = time.Duration(ms) * time.Millisecond
+	s.effectiveTimeout = time.Duration(ms) * time.Millisecond
 	return nil
 }
 
-func (s *socket) timeout() (time.Duration, error) { return s.has, nil }
+func (s *socket) timeout() (time.Duration, error) { return s.effectiveTimeout, nil }
 func (s *socket) feed() error                     { return s.send(commandFeed) }
 
-func (s *socket) send(word []byte) error {
+func (s *socket) send(command []byte) error {
 	if err := s.conn.SetWriteDeadline(time.Now().Add(socketTimeout)); err != nil {
 		return err
 	}
-	_, err := s.conn.Write(word)
+	_, err := s.conn.Write(command)
 	if err != nil {
-		err = gone(err)
+		err = wrapDisconnect(err)
 	}
 	return err
 }
 
-// gone wraps errors that mean the listener has exited in errGone.
-func gone(err error) error {
+// wrapDisconnect wraps errors that mean the listener has exited in errGone.
+func wrapDisconnect(err error) error {
 	for _, e := range []error{unix.EPIPE, unix.ECONNRESET, unix.ENOTCONN} {
 		if errors.Is(err, e) {
 			return fmt.Errorf("%w: %w", errGone, err)

@@ -49,7 +49,7 @@ type Options struct {
 
 // Watchdog is an armed watchdog. Its methods may be called from any goroutine.
 type Watchdog struct {
-	o       Options
+	options Options
 	device  device
 	timeout time.Duration
 
@@ -62,7 +62,7 @@ type Watchdog struct {
 	ended chan struct{}
 
 	// Used only by the feeder.
-	unfed     bool // it is not fed any more
+	expired   bool // it is not fed any more
 	shortened bool // its timeout was made shorter after a feed that came too late
 	failed    bool // the newest feed failed
 }
@@ -78,12 +78,12 @@ func Open(o Options) (*Watchdog, error) {
 	if m := o.Inherited; m != nil {
 		o.Device = m.Device
 		o.Timeout = 0
-		if over := m.overdue(o.Now()); over > 0 && m.Timeout-over < shortest {
+		if over := m.overdue(o.Now()); over > 0 && m.Timeout-over < minTimeout {
 			return nil, fmt.Errorf("open the watchdog %s: it was not fed for too long and is about to reset this machine", m.Device)
 		}
 	}
 	for tries := 0; ; tries++ {
-		d, err = open(&o)
+		d, err = openPath(&o)
 		if !errors.Is(err, unix.EBUSY) || tries == 50 {
 			break
 		}
@@ -100,12 +100,12 @@ func start(o Options, d device) (*Watchdog, error) {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	w := &Watchdog{
-		o:      o,
-		device: d,
-		wake:   make(chan struct{}, 1),
-		quit:   make(chan struct{}),
-		ended:  make(chan struct{}),
-		unfed:  true,
+		options: o,
+		device:  d,
+		wake:    make(chan struct{}, 1),
+		quit:    make(chan struct{}),
+		ended:   make(chan struct{}),
+		expired: true,
 	}
 	if o.Timeout > 0 {
 		if err := d.setTimeout(o.Timeout); err != nil {
@@ -209,17 +209,17 @@ func (w *Watchdog) feedIfAllowed() bool {
 	w.mu.Lock()
 	until := w.until
 	w.mu.Unlock()
-	if w.o.Now().Reached(until) {
-		if !w.unfed {
-			w.unfed = true
-			w.o.Log.Warn("the watchdog is not fed any more: it resets this machine unless feeding resumes",
+	if w.options.Now().Reached(until) {
+		if !w.expired {
+			w.expired = true
+			w.options.Log.Warn("the watchdog is not fed any more: it resets this machine unless feeding resumes",
 				"watchdog", w.device.String(), "timeout", w.timeout)
 		}
 		return true
 	}
-	if w.unfed {
-		w.unfed = false
-		w.o.Log.Info("the watchdog is fed", "watchdog", w.device.String(), "timeout", w.timeout)
+	if w.expired {
+		w.expired = false
+		w.options.Log.Info("the watchdog is fed", "watchdog", w.device.String(), "timeout", w.timeout)
 	}
 	var err error
 	if w.shortened {
@@ -229,14 +229,14 @@ func (w *Watchdog) feedIfAllowed() bool {
 		err = w.device.feed()
 	}
 	if errors.Is(err, errGone) {
-		w.o.Log.Error("the watchdog has vanished: nothing resets this machine any more if Haven hangs", "watchdog", w.device.String(), "error", err)
-		if w.o.Lost != nil {
-			w.o.Lost(err)
+		w.options.Log.Error("the watchdog has vanished: nothing resets this machine any more if Haven hangs", "watchdog", w.device.String(), "error", err)
+		if w.options.Lost != nil {
+			w.options.Lost(err)
 		}
 		return false
 	}
 	if err != nil && !w.failed {
-		w.o.Log.Error("cannot feed the watchdog: it resets this machine unless feeding resumes",
+		w.options.Log.Error("cannot feed the watchdog: it resets this machine unless feeding resumes",
 			"watchdog", w.device.String(), "timeout", w.timeout, "error", err)
 	}
 	w.failed = err != nil
@@ -250,7 +250,7 @@ func (w *Watchdog) feedIfAllowed() bool {
 // the feed too late. It keeps the reset at the time that it would have had without
 // that feed.
 func (w *Watchdog) correctLateFeed(until clock.Instant) {
-	late := w.o.Now().Longest(until)
+	late := w.options.Now().Longest(until)
 	if late < 0 {
 		return
 	}
@@ -267,11 +267,11 @@ func (w *Watchdog) correctLateFeed(until clock.Instant) {
 // allowed feed restores it.
 func (w *Watchdog) shortenTimeout(late time.Duration) {
 	w.shortened = true
-	rest := max((w.timeout - late).Truncate(shortest), shortest)
-	if err := w.device.setTimeout(rest); err != nil {
-		w.o.Log.Error("the watchdog was fed too late and its timeout cannot be shortened", "watchdog", w.device.String(), "late", late, "error", err)
+	remaining := max((w.timeout - late).Truncate(minTimeout), minTimeout)
+	if err := w.device.setTimeout(remaining); err != nil {
+		w.options.Log.Error("the watchdog was fed too late and its timeout cannot be shortened", "watchdog", w.device.String(), "late", late, "error", err)
 	}
 }
 
-// shortest is the least timeout that the kernel's interface can express, and its unit.
-const shortest = time.Second
+// minTimeout is the least timeout that the kernel's interface can express, and its unit.
+const minTimeout = time.Second

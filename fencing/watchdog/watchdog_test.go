@@ -312,8 +312,8 @@ func TestVanishedDevice(t *testing.T) {
 func TestNothingIsAllocated(t *testing.T) {
 	f := newFake()
 	f.feeds = make([]time.Duration, 0, 10000)
-	w := &Watchdog{o: Options{Now: fakeClock(f.began), Log: slog.New(slog.DiscardHandler)}, device: f, timeout: time.Second, wake: make(chan struct{}, 1)}
-	until := w.o.Now().Add(time.Hour)
+	w := &Watchdog{options: Options{Now: fakeClock(f.began), Log: slog.New(slog.DiscardHandler)}, device: f, timeout: time.Second, wake: make(chan struct{}, 1)}
+	until := w.options.Now().Add(time.Hour)
 	if n := testing.AllocsPerRun(1000, func() { w.Feed(until); w.feedIfAllowed() }); n != 0 {
 		t.Errorf("%v allocations per feed", n)
 	}
@@ -330,7 +330,7 @@ func TestUnfitDrivers(t *testing.T) {
 		{good &^ unix.WDIOF_MAGICCLOSE, false, "no magic close"}, {good &^ unix.WDIOF_MAGICCLOSE, true, ""},
 		{good | unix.WDIOF_ALARMONLY, false, "only raises an alarm"}, {unix.WDIOF_MAGICCLOSE, false, "cannot be fed"},
 	} {
-		if got := unfit(c.options, c.noWayOut); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		if got := unsupportedReason(c.options, c.noWayOut); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("options %#x, nowayout %t: %q, want %q", c.options, c.noWayOut, got, c.want)
 		}
 	}
@@ -404,7 +404,7 @@ func TestFeederIsAsUrgentAsTheProcess(t *testing.T) {
 		}
 	}
 	f.mu.Unlock()
-	w.Feed(w.o.Now().Add(time.Hour))
+	w.Feed(w.options.Now().Add(time.Hour))
 	if a := <-seen; a == nil || a.Nice != -7 {
 		t.Errorf("the feeder runs with %+v", a)
 	}

@@ -23,13 +23,13 @@ func FuzzProof(f *testing.F) {
 		h, k := &Host{token: s.token}, &linkProbe{secret: probe}
 		h.linkProbe.Store(k)
 		in, out := bytes.NewReader(b), new(bytes.Buffer)
-		err := h.exchange(s, struct {
+		err := h.exchangeProofs(s, struct {
 			io.Reader
 			io.Writer
 		}{in, out})
 		right := bytes.HasPrefix(b, proof)
-		if (err == nil) != right || (h.guest != nil) != right || (out.Len() > 0) != right || h.token != s.token {
-			t.Fatalf("%x: error %v, answer %x, token %q, reserved: %t", b, err, out.Bytes(), h.token, h.guest != nil)
+		if (err == nil) != right || (h.joining != nil) != right || (out.Len() > 0) != right || h.token != s.token {
+			t.Fatalf("%x: error %v, answer %x, token %q, reserved: %t", b, err, out.Bytes(), h.token, h.joining != nil)
 		}
 		if n := len(b) - in.Len(); n > len(proof) {
 			t.Fatalf("%d bytes were read for a proof", n)

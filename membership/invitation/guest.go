@@ -40,7 +40,7 @@ type Grant struct {
 	File    string // the text of haven.toml
 	// Replaces means that the cluster had a node with the guest's name, whose place the guest takes.
 	Replaces bool
-	wire     *wire
+	conn     *jsonConn
 }
 
 // Problems lists the reasons why a machine cannot join, as sentences.
@@ -60,13 +60,13 @@ func (g *Guest) Ask(ctx context.Context, address, token string) (*Grant, error) 
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(address, strconv.Itoa(config.DefaultPort))
 	}
-	s, conn, err := g.prove(ctx, address, normalizeToken(token))
+	s, conn, err := g.authenticate(ctx, address, normalizeToken(token))
 	if err != nil {
 		return nil, err
 	}
-	w := newWire(conn, 4*config.MaxFileSize)
+	w := newJSONConn(conn, 4*config.MaxFileSize)
 	context.AfterFunc(ctx, func() { w.Close() })
-	granted, err := g.introduce(ctx, s, w)
+	granted, err := g.requestGrant(ctx, s, w)
 	if err != nil {
 		w.Close()
 		return nil, err
@@ -74,24 +74,24 @@ func (g *Guest) Ask(ctx context.Context, address, token string) (*Grant, error) 
 	return granted, nil
 }
 
-// prove opens a connection on which both sides have proved the token. It
+// authenticate opens a connection on which both sides have proved the token. It
 // retries while the host is busy.
-func (g *Guest) prove(ctx context.Context, address, token string) (*session, *tls.Conn, error) {
+func (g *Guest) authenticate(ctx context.Context, address, token string) (*session, *tls.Conn, error) {
 	var last error
 	for range 5 {
-		s, conn, err := proveOnce(ctx, address, token)
+		s, conn, err := authenticateOnce(ctx, address, token)
 		var network *net.OpError
 		switch {
 		case err == nil:
 			return s, conn, nil
 		case errors.As(err, &network) && network.Op == "dial":
-			return nil, nil, unreachable(address, err)
+			return nil, nil, explainDialError(address, err)
 		}
 		last = err
 		if errors.Is(err, ErrRefused) {
 			break
 		}
-		if process.Pause(ctx, 2*pause) != nil {
+		if process.Pause(ctx, 2*failureDelay) != nil {
 			return nil, nil, ctx.Err()
 		}
 	}
@@ -104,8 +104,8 @@ func (g *Guest) prove(ctx context.Context, address, token string) (*session, *tl
 		"or that is not the node that made it; haven invite there makes another", address, last)
 }
 
-// unreachable explains an error of Dial.
-func unreachable(address string, err error) error {
+// explainDialError explains an error of Dial.
+func explainDialError(address string, err error) error {
 	var lookup *net.DNSError
 	advice := "if a firewall is in the way, let TCP through to this port of that node, until this machine has joined"
 	switch {
@@ -117,13 +117,13 @@ func unreachable(address string, err error) error {
 	return fmt.Errorf("%s cannot be reached over TCP: %w; %s", address, err, advice)
 }
 
-func proveOnce(ctx context.Context, address, token string) (*session, *tls.Conn, error) {
-	dialer := net.Dialer{Timeout: 2 * proofTime}
+func authenticateOnce(ctx context.Context, address, token string) (*session, *tls.Conn, error) {
+	dialer := net.Dialer{Timeout: 2 * proofTimeout}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, nil, err
 	}
-	conn.SetDeadline(time.Now().Add(proofTime))
+	conn.SetDeadline(time.Now().Add(proofTimeout))
 	// The certificate is not verified. The proofs authenticate, and are bound to
 	// this TLS session.
 	secure := tls.Client(conn, &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true})
@@ -140,24 +140,24 @@ func exchangeProofs(ctx context.Context, conn *tls.Conn, token string) (*session
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, err
 	}
-	s, err := bind(token, conn)
+	s, err := newSession(token, conn)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := conn.Write(s.secret(guestProof)); err != nil {
 		return nil, err
 	}
-	if err := s.expect(conn, hostProof); err != nil {
+	if err := s.verifyProof(conn, hostProof); err != nil {
 		return nil, fmt.Errorf("%w (%w)", ErrRefused, err)
 	}
 	return s, nil
 }
 
-// introduce describes the guest to the host, checks the links, and receives
+// requestGrant describes the guest to the host, checks the links, and receives
 // the grant.
-func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, error) {
+func (g *Guest) requestGrant(ctx context.Context, s *session, w *jsonConn) (*Grant, error) {
 	var hello welcome
-	if err := w.recv(&hello, 2*proofTime); err != nil {
+	if err := w.recv(&hello, 2*proofTimeout); err != nil {
 		return nil, err
 	}
 	i := slices.IndexFunc(hello.Nodes, func(n config.Node) bool { return n.Name == hello.Host })
@@ -169,11 +169,11 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 	}
 
 	host := hello.Nodes[i]
-	own, problems := g.node(&hello, host)
+	own, problems := g.nodeConfig(&hello, host)
 	if len(problems) > 0 {
 		return nil, problems
 	}
-	g.noticeNAT(&own, hello.Seen)
+	g.detectNAT(&own, hello.Seen)
 	g.Progress("this is %s (%s), and %s answers for the cluster %s", own.Name, strings.Join(own.Addresses, ", "), hello.Host, hello.Cluster)
 
 	var from heard
@@ -182,28 +182,28 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 		return nil, err
 	}
 	defer end()
-	if err := w.send(candidate{g.Version, own}, proofTime); err != nil {
+	if err := w.send(candidate{g.Version, own}, proofTimeout); err != nil {
 		return nil, err
 	}
 	problems = testLinks(ctx, own, g.Listen, host, hello.Port, s.secret(guestProbe), &from)
 	var validated validation
-	if err := w.recv(&validated, linkTestTime+proofTime); err != nil {
+	if err := w.recv(&validated, linkTestDuration+proofTimeout); err != nil {
 		return nil, err
 	}
 	problems = append(problems, validated.Problems...)
 	if len(problems) > 0 {
 		return nil, append(problems,
 			fmt.Sprintf("let UDP %s through between the two, in both directions: haven doctor on each shows the firewall command",
-				ports(own, host, hello.Port)))
+				describePorts(own, host, hello.Port)))
 	}
-	g.Progress("%s", linksWork(own, host, hello.Port))
+	g.Progress("%s", describeLinks(own, host, hello.Port))
 	end() // the daemon needs the port
 
-	if err := w.send(consent{true}, proofTime); err != nil {
+	if err := w.send(consent{true}, proofTimeout); err != nil {
 		return nil, err
 	}
 	var admitted admission
-	if err := w.recv(&admitted, joinTime); err != nil {
+	if err := w.recv(&admitted, joinTimeout); err != nil {
 		return nil, err
 	}
 	if admitted.Error != "" {
@@ -214,11 +214,11 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 		return nil, fmt.Errorf("read the answer of %s: %w", hello.Host, err)
 	}
 	replaces := slices.ContainsFunc(hello.Nodes, func(n config.Node) bool { return n.Name == own.Name })
-	return &Grant{Cluster: hello.Cluster, Host: hello.Host, Keys: got.Keys, File: got.File, Replaces: replaces, wire: w}, nil
+	return &Grant{Cluster: hello.Cluster, Host: hello.Host, Keys: got.Keys, File: got.File, Replaces: replaces, conn: w}, nil
 }
 
-// node returns the guest's entry for [nodes].
-func (g *Guest) node(hello *welcome, host config.Node) (config.Node, Problems) {
+// nodeConfig returns the guest's entry for [nodes].
+func (g *Guest) nodeConfig(hello *welcome, host config.Node) (config.Node, Problems) {
 	n := config.Node{Name: g.Name, Addresses: g.Addresses, Witness: g.Witness, Votes: 1}
 	var problems Problems
 	if len(n.Addresses) > 0 {
@@ -255,7 +255,7 @@ func SourceAddress(address string) (string, error) {
 // error.
 func (g *Grant) Wait() error {
 	var last admission
-	if err := g.wire.recv(&last, joinTime); err != nil {
+	if err := g.conn.recv(&last, joinTimeout); err != nil {
 		return err
 	}
 	if last.Error != "" {
@@ -266,4 +266,4 @@ func (g *Grant) Wait() error {
 
 // Close closes the connection. Unless Wait has returned nil, this cancels the
 // join: the host removes the guest from the configuration.
-func (g *Grant) Close() { g.wire.Close() }
+func (g *Grant) Close() { g.conn.Close() }

@@ -22,14 +22,14 @@ import (
 
 // Limits for machines that connect to a host.
 const (
-	proofTime          = 1500 * time.Millisecond // from the first byte to the proof
+	proofTimeout       = 1500 * time.Millisecond // from the first byte to the proof
 	maxUnauthenticated = 4                       // unauthenticated peers at a time
-	pause              = 200 * time.Millisecond  // before a slot is reused after a failed proof
-	maxFromGuest       = 4 << 10                 // bytes that a guest may send after its proof
+	failureDelay       = 200 * time.Millisecond  // before a slot is reused after a failed proof
+	guestReadLimit     = 4 << 10                 // bytes that a guest may send after its proof
 )
 
-// joinTime is how long a guest may take from its consent until it is a node.
-const joinTime = time.Minute
+// joinTimeout is how long a guest may take from its consent until it is a node.
+const joinTimeout = time.Minute
 
 // Options connects a Host to its daemon.
 type Options struct {
@@ -51,17 +51,17 @@ type Options struct {
 // Host is the cluster's side of an invitation. Its methods may be called from
 // any goroutine.
 type Host struct {
-	o         Options
+	options   Options
 	slots     chan struct{}
 	linkProbe atomic.Pointer[linkProbe] // of the last guest; nil: there was none
 
-	mu     sync.Mutex
-	token  string // empty: no invitation is open
-	terms  Terms
-	guest  chan struct{} // not nil while a guest that has proved the token is joining; closed when it has ended
-	server *tls.Config
-	expiry *time.Timer
-	named  time.Time // when an unauthenticated peer was last logged
+	mu         sync.Mutex
+	token      string // empty: no invitation is open
+	terms      Terms
+	joining    chan struct{} // not nil while a guest that has proved the token is joining; closed when it has ended
+	server     *tls.Config
+	expiry     *time.Timer
+	lastLogged time.Time // when an unauthenticated peer was last logged
 }
 
 // Terms say who has issued a token, and for what.
@@ -77,7 +77,9 @@ type linkProbe struct {
 }
 
 // NewHost returns a host with no open invitation.
-func NewHost(o Options) *Host { return &Host{o: o, slots: make(chan struct{}, maxUnauthenticated)} }
+func NewHost(o Options) *Host {
+	return &Host{options: o, slots: make(chan struct{}, maxUnauthenticated)}
+}
 
 // Invite issues a token for one guest, replacing any earlier token. It fails
 // while a guest is joining.
@@ -88,17 +90,17 @@ func (h *Host) Invite(terms Terms) (token string, until time.Time, err error) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.guest != nil {
+	if h.joining != nil {
 		return "", until, errors.New("a machine is joining with the last token: wait until it has joined")
 	}
-	h.forget()
+	h.revokeToken()
 	h.token = newToken()
 	h.terms = terms
 	until = time.Now().Add(TokenLifetime)
 	h.server = &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{certificate}, SessionTicketsDisabled: true}
 	token = h.token
 	h.expiry = time.AfterFunc(TokenLifetime, func() { h.expire(token) })
-	h.o.Admit(true)
+	h.options.Admit(true)
 	return token, until, nil
 }
 
@@ -109,22 +111,22 @@ func (h *Host) expire(token string) {
 	defer h.mu.Unlock()
 	switch {
 	case h.token != token: // already replaced
-	case h.guest != nil:
-		h.expiry.Reset(joinTime)
+	case h.joining != nil:
+		h.expiry.Reset(joinTimeout)
 	default:
-		h.forget()
+		h.revokeToken()
 	}
 }
 
-// forget invalidates the token. It is called with h.mu held.
-func (h *Host) forget() {
+// revokeToken invalidates the token. It is called with h.mu held.
+func (h *Host) revokeToken() {
 	if h.token == "" {
 		return
 	}
 	h.expiry.Stop()
 	h.token = ""
 	h.server = nil
-	h.o.Admit(false)
+	h.options.Admit(false)
 }
 
 // selfSignedCertificate returns an anonymous self-signed certificate.
@@ -140,8 +142,8 @@ func selfSignedCertificate() (tls.Certificate, error) {
 
 // HandleDatagram is part of membership.Guests.
 func (h *Host) HandleDatagram(link int, datagram []byte) bool {
-	k := h.linkProbe.Load()
-	return k != nil && k.take(link, datagram, k.secret)
+	probe := h.linkProbe.Load()
+	return probe != nil && probe.record(link, datagram, probe.secret)
 }
 
 // HandleConn is part of membership.Guests.
@@ -152,40 +154,40 @@ func (h *Host) HandleConn(conn net.Conn) {
 	default:
 		return // busy; a real guest retries
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), joinTime+linkTestTime+4*proofTime)
+	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout+linkTestDuration+4*proofTimeout)
 	defer cancel()
-	s, secure, terms, err := h.prove(conn)
+	s, secure, terms, err := h.authenticate(conn)
 	if err != nil {
 		h.logRejected(conn.RemoteAddr(), err)
-		time.AfterFunc(pause, func() { <-h.slots })
+		time.AfterFunc(failureDelay, func() { <-h.slots })
 		return
 	}
 	<-h.slots
-	name, err := h.receive(ctx, s, newWire(secure, maxFromGuest), terms)
+	name, err := h.admitGuest(ctx, s, newJSONConn(secure, guestReadLimit), terms)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.release()
 	if err != nil {
-		h.o.Log.Warn("a machine failed to join; the token is still valid", "node", name, "from", conn.RemoteAddr(), "error", err)
+		h.options.Log.Warn("a machine failed to join; the token is still valid", "node", name, "from", conn.RemoteAddr(), "error", err)
 		return
 	}
-	h.forget()
-	h.o.Log.Info("a machine has joined", "node", name, "from", conn.RemoteAddr())
+	h.revokeToken()
+	h.options.Log.Info("a machine has joined", "node", name, "from", conn.RemoteAddr())
 }
 
 // logRejected logs at most one unauthenticated peer a minute.
 func (h *Host) logRejected(from net.Addr, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if time.Since(h.named) > time.Minute {
-		h.named = time.Now()
-		h.o.Log.Warn("a machine tried to join without a valid token; further attempts are not logged for a minute", "from", from, "error", err)
+	if time.Since(h.lastLogged) > time.Minute {
+		h.lastLogged = time.Now()
+		h.options.Log.Warn("a machine tried to join without a valid token; further attempts are not logged for a minute", "from", from, "error", err)
 	}
 }
 
-// prove starts TLS and exchanges the proofs of the token.
-func (h *Host) prove(conn net.Conn) (s *session, secure *tls.Conn, terms Terms, err error) {
-	conn.SetDeadline(time.Now().Add(proofTime))
+// authenticate starts TLS and exchanges the proofs of the token.
+func (h *Host) authenticate(conn net.Conn) (s *session, secure *tls.Conn, terms Terms, err error) {
+	conn.SetDeadline(time.Now().Add(proofTimeout))
 	h.mu.Lock()
 	token := h.token
 	server := h.server
@@ -198,17 +200,17 @@ func (h *Host) prove(conn net.Conn) (s *session, secure *tls.Conn, terms Terms, 
 	if err := secure.Handshake(); err != nil {
 		return nil, nil, terms, err
 	}
-	s, err = bind(token, secure)
+	s, err = newSession(token, secure)
 	if err == nil {
-		err = h.exchange(s, secure)
+		err = h.exchangeProofs(s, secure)
 	}
 	return s, secure, terms, err
 }
 
-// exchange checks the guest's proof, reserves the token for it, and answers
+// exchangeProofs checks the guest's proof, reserves the token for it, and answers
 // with the host's proof.
-func (h *Host) exchange(s *session, guest io.ReadWriter) error {
-	if err := s.expect(guest, guestProof); err != nil {
+func (h *Host) exchangeProofs(s *session, guest io.ReadWriter) error {
+	if err := s.verifyProof(guest, guestProof); err != nil {
 		return err
 	}
 	if !h.reserve(s.token) {
@@ -228,64 +230,64 @@ func (h *Host) exchange(s *session, guest io.ReadWriter) error {
 func (h *Host) reserve(token string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if earlier := h.guest; earlier != nil {
+	if earlier := h.joining; earlier != nil {
 		h.mu.Unlock()
 		select {
 		case <-earlier:
-		case <-time.After(proofTime / 2):
+		case <-time.After(proofTimeout / 2):
 		}
 		h.mu.Lock()
 	}
-	if h.guest != nil || h.token != token {
+	if h.joining != nil || h.token != token {
 		return false
 	}
-	h.guest = make(chan struct{})
+	h.joining = make(chan struct{})
 	return true
 }
 
 // release ends a reservation. It is called with h.mu held.
 func (h *Host) release() {
-	close(h.guest)
-	h.guest = nil
+	close(h.joining)
+	h.joining = nil
 }
 
-// receive checks the links to a guest and adds it to the cluster.
-func (h *Host) receive(ctx context.Context, s *session, w *wire, terms Terms) (name string, err error) {
-	c := h.o.Configuration()
-	own, _ := c.Node(h.o.Node)
-	k := &linkProbe{secret: s.secret(guestProbe)}
-	h.linkProbe.Store(k)
+// admitGuest checks the links to a guest and adds it to the cluster.
+func (h *Host) admitGuest(ctx context.Context, s *session, w *jsonConn, terms Terms) (name string, err error) {
+	c := h.options.Configuration()
+	own, _ := c.Node(h.options.Node)
+	probe := &linkProbe{secret: s.secret(guestProbe)}
+	h.linkProbe.Store(probe)
 	seen, _, _ := net.SplitHostPort(w.RemoteAddr().String())
 	hello := welcome{
 		Format:      format,
-		Version:     h.o.Version,
+		Version:     h.options.Version,
 		Cluster:     c.Name,
-		Host:        h.o.Node,
+		Host:        h.options.Node,
 		Port:        c.Port,
 		Nodes:       c.Nodes,
 		Seen:        seen,
 		OnlyWitness: terms.OnlyWitness,
 	}
-	if err := w.send(hello, proofTime); err != nil {
+	if err := w.send(hello, proofTimeout); err != nil {
 		return "", err
 	}
-	var is candidate
-	if err := w.recv(&is, proofTime); err != nil {
+	var guest candidate
+	if err := w.recv(&guest, proofTimeout); err != nil {
 		return "", err
 	}
-	name = is.Node.Name
-	if terms.OnlyWitness && !is.Node.Witness {
+	name = guest.Node.Name
+	if terms.OnlyWitness && !guest.Node.Witness {
 		return name, errors.New("it wants to be a node, and the token is for a witness")
 	}
 
-	problems := testLinks(ctx, own, h.o.Listen, is.Node, c.Port, s.secret(hostProbe), &k.heard)
-	if err := w.send(validation{problems}, proofTime); err != nil {
+	problems := testLinks(ctx, own, h.options.Listen, guest.Node, c.Port, s.secret(hostProbe), &probe.heard)
+	if err := w.send(validation{problems}, proofTimeout); err != nil {
 		return name, err
 	}
 	var agreed consent
-	err = w.recv(&agreed, linkTestTime+proofTime)
+	err = w.recv(&agreed, linkTestDuration+proofTimeout)
 	if err != nil || !agreed.Yes || len(problems) > 0 {
-		return name, errors.Join(append(texts(problems), err, errors.New("it has not agreed"))...)
+		return name, errors.Join(append(toErrors(problems), err, errors.New("it has not agreed"))...)
 	}
 
 	// The guest has nothing more to send. Any input, or EOF, cancels the attempt.
@@ -293,29 +295,29 @@ func (h *Host) receive(ctx context.Context, s *session, w *wire, terms Terms) (n
 	defer cancel(nil)
 	go func() {
 		var more struct{}
-		err := w.recv(&more, joinTime)
+		err := w.recv(&more, joinTimeout)
 		cancel(fmt.Errorf("it has given up: %w", err))
 	}()
-	err = h.o.Add(ctx, is.Node, terms.By, func(file string) error {
-		keys := h.o.Keys.Keys()
-		if is.Node.Witness {
+	err = h.options.Add(ctx, guest.Node, terms.By, func(file string) error {
+		keys := h.options.Keys.Keys()
+		if guest.Node.Witness {
 			keys = keys.Witness()
 		}
 		sealed, err := s.seal(grant{keys, file})
 		if err != nil {
 			return err
 		}
-		return w.send(admission{Sealed: sealed}, proofTime)
+		return w.send(admission{Sealed: sealed}, proofTimeout)
 	})
 	last := admission{}
 	if err != nil {
 		last.Error = err.Error()
 	}
-	_ = w.send(last, proofTime) // the guest asks its own daemon too
+	_ = w.send(last, proofTimeout) // the guest asks its own daemon too
 	return name, err
 }
 
-func texts(problems []string) (errs []error) {
+func toErrors(problems []string) (errs []error) {
 	for _, p := range problems {
 		errs = append(errs, errors.New(p))
 	}

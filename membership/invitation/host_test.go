@@ -48,7 +48,7 @@ func (h *pipeHost) answers(proof func(*session) []byte) bool {
 	if secure.Handshake() != nil {
 		return false
 	}
-	s, err := bind(h.issued, secure)
+	s, err := newSession(h.issued, secure)
 	if err != nil {
 		return false
 	}
@@ -108,7 +108,7 @@ func TestFourUnauthenticatedPeersAtATime(t *testing.T) {
 		if n := connected.Load(); n != 0 {
 			t.Errorf("%d peers are still connected after 1.5 s", n)
 		}
-		time.Sleep(pause)
+		time.Sleep(failureDelay)
 		if !h.answers(rightProof) {
 			t.Error("a guest is refused after the peers have gone")
 		}

@@ -46,11 +46,11 @@ func normalizeToken(token string) string {
 // session holds the secrets shared by the two ends of a connection that both
 // have the token.
 type session struct {
-	token string
-	bound []byte // keying material exported from this TLS connection (RFC 8446, section 7.5)
+	token          string
+	channelBinding []byte // keying material exported from this TLS connection (RFC 8446, section 7.5)
 }
 
-func bind(token string, conn *tls.Conn) (*session, error) {
+func newSession(token string, conn *tls.Conn) (*session, error) {
 	state := conn.ConnectionState()
 	bound, err := state.ExportKeyingMaterial("EXPORTER-haven-invitation", nil, sha256.Size)
 	return &session{token, bound}, err
@@ -60,7 +60,7 @@ func bind(token string, conn *tls.Conn) (*session, error) {
 // reflected.
 func (s *session) secret(purpose string) []byte {
 	m := hmac.New(sha256.New, []byte(s.token))
-	m.Write(s.bound)
+	m.Write(s.channelBinding)
 	m.Write([]byte(purpose))
 	return m.Sum(nil)
 }
@@ -71,11 +71,11 @@ const (
 	hostProof  = "host"
 	guestProbe = "link probe of the guest"
 	hostProbe  = "link probe of the host"
-	ofGrant    = "grant"
+	grantKey   = "grant"
 )
 
-// expect reads the other side's proof.
-func (s *session) expect(r io.Reader, purpose string) error {
+// verifyProof reads the other side's proof.
+func (s *session) verifyProof(r io.Reader, purpose string) error {
 	got := make([]byte, sha256.Size)
 	if _, err := io.ReadFull(r, got); err != nil {
 		return err
@@ -93,7 +93,7 @@ type grant struct {
 }
 
 func (s *session) cipher() cipher.AEAD {
-	block, err := aes.NewCipher(s.secret(ofGrant))
+	block, err := aes.NewCipher(s.secret(grantKey))
 	if err != nil {
 		panic("invitation: a secret is an AES-256 key: " + err.Error())
 	}
@@ -158,25 +158,25 @@ type admission struct {
 	Error  string `json:"error,omitempty"`
 }
 
-// wire speaks JSON over a connection.
-type wire struct {
+// jsonConn speaks JSON over a connection.
+type jsonConn struct {
 	net.Conn
 	decoder *json.Decoder
 }
 
-// newWire returns a wire that reads at most limit bytes in total.
-func newWire(conn net.Conn, limit int64) *wire {
-	return &wire{conn, json.NewDecoder(io.LimitReader(conn, limit))}
+// newJSONConn returns a wire that reads at most limit bytes in total.
+func newJSONConn(conn net.Conn, limit int64) *jsonConn {
+	return &jsonConn{conn, json.NewDecoder(io.LimitReader(conn, limit))}
 }
 
 // send sends v within the time limit.
-func (w *wire) send(v any, limit time.Duration) error {
+func (w *jsonConn) send(v any, limit time.Duration) error {
 	w.SetWriteDeadline(time.Now().Add(limit))
 	return json.NewEncoder(w).Encode(v)
 }
 
 // recv receives v within the time limit.
-func (w *wire) recv(v any, limit time.Duration) error {
+func (w *jsonConn) recv(v any, limit time.Duration) error {
 	w.SetReadDeadline(time.Now().Add(limit))
 	if err := w.decoder.Decode(v); err != nil {
 		return fmt.Errorf("the other side has not answered: %w", err)

@@ -249,7 +249,7 @@ func TestUnreachableHost(t *testing.T) {
 		"havend runs":      os.NewSyscallError("connect", syscall.ECONNREFUSED),
 		"firewall":         os.ErrDeadlineExceeded,
 	} {
-		if err := unreachable("n1:694", &net.OpError{Op: "dial", Err: cause}); !strings.Contains(err.Error(), want) || !errors.Is(err, cause) {
+		if err := explainDialError("n1:694", &net.OpError{Op: "dial", Err: cause}); !strings.Contains(err.Error(), want) || !errors.Is(err, cause) {
 			t.Errorf("%v: %v", cause, err)
 		}
 	}
@@ -279,7 +279,7 @@ func TestSealedGrantNeedsTheToken(t *testing.T) {
 	if got, err := s.open(sealed); err != nil || got.Keys[0] != theKey {
 		t.Errorf("%v %+v", err, got)
 	}
-	for _, other := range []*session{{"TOKEM", s.bound}, {s.token, []byte("another")}} {
+	for _, other := range []*session{{"TOKEM", s.channelBinding}, {s.token, []byte("another")}} {
 		if _, err := other.open(sealed); err == nil {
 			t.Errorf("%+v opens the grant", other)
 		}
@@ -293,7 +293,7 @@ func TestWitnessGetsOnlyTheWitnessKey(t *testing.T) {
 	t.Parallel()
 	x := newTestHost(t)
 	token, keys := x.invite(), key.Keys{key.New(), theKey}
-	x.o.Keys.Set(keys)
+	x.options.Keys.Set(keys)
 	g := Guest{Name: "w1", Witness: true, Addresses: []string{"127.0.31.2"}, Version: "1", Progress: func(string, ...any) {}}
 	got, err := g.Ask(t.Context(), x.address, token)
 	if err != nil {
@@ -314,13 +314,13 @@ func TestWitnessTokenMakesNoNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := Guest{Progress: func(string, ...any) {}}
-	s, conn, err := g.prove(t.Context(), x.address, token)
+	s, conn, err := g.authenticate(t.Context(), x.address, token)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	// A changed program does not heed the welcome.
-	w, node := newWire(conn, 1<<20), config.Node{Name: "n2", Addresses: []string{"127.0.31.2"}, Votes: 1}
+	w, node := newJSONConn(conn, 1<<20), config.Node{Name: "n2", Addresses: []string{"127.0.31.2"}, Votes: 1}
 	go sendProbe(t.Context(), "127.0.31.2", x.address, s.secret(guestProbe))
 	if err := errors.Join(w.recv(new(welcome), time.Minute), w.send(candidate{"1", node}, time.Minute)); err != nil {
 		t.Fatal(err)

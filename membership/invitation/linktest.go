@@ -15,15 +15,15 @@ import (
 // Both sides check at the same time. Each sends from a new port to the
 // cluster's port, so a stateful firewall cannot pass the packets as replies.
 const (
-	linkTestTime = 2 * time.Second
-	probeEvery   = 100 * time.Millisecond
+	linkTestDuration = 2 * time.Second
+	probeInterval    = 100 * time.Millisecond
 )
 
 // heard records on which links the other side's datagrams have arrived.
 type heard [config.MaxLinks]atomic.Bool
 
-// take reports whether a datagram is the other side's probe, and records it.
-func (h *heard) take(link int, datagram, probe []byte) bool {
+// record reports whether a datagram is the other side's probe, and records it.
+func (h *heard) record(link int, datagram, probe []byte) bool {
 	if !bytes.Equal(datagram, probe) {
 		return false
 	}
@@ -31,10 +31,10 @@ func (h *heard) take(link int, datagram, probe []byte) bool {
 	return true
 }
 
-// testLinks tests every link in both directions for linkTestTime. It returns a
+// testLinks tests every link in both directions for linkTestDuration. It returns a
 // sentence for each problem.
 func testLinks(ctx context.Context, own config.Node, at config.Listen, other config.Node, port int, probe []byte, h *heard) (problems []string) {
-	ctx, cancel := context.WithTimeout(ctx, linkTestTime)
+	ctx, cancel := context.WithTimeout(ctx, linkTestDuration)
 	defer cancel()
 	locals := at.BindAddresses(&own, port)
 	remotes := other.Endpoints(port)
@@ -60,12 +60,12 @@ func sendProbe(ctx context.Context, from, to string, probe []byte) {
 		return
 	}
 	defer conn.Close()
-	every := time.NewTicker(probeEvery)
-	defer every.Stop()
+	ticker := time.NewTicker(probeInterval)
+	defer ticker.Stop()
 	for {
 		_, _ = conn.Write(probe)
 		select {
-		case <-every.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return
 		}
@@ -95,7 +95,7 @@ func listen(locals []netip.AddrPort, probe []byte, h *heard) (end func(), err er
 				if err != nil {
 					return
 				}
-				h.take(link, b[:n], probe)
+				h.record(link, b[:n], probe)
 			}
 		}()
 	}

@@ -15,7 +15,7 @@ func TestPinned(t *testing.T) {
 	pinned.JSON(t, map[string]any{"welcome": welcome{}, "candidate": candidate{}, "validation": validation{}, "consent": consent{},
 		"admission": admission{}, "grant": g})
 
-	s := &session{token: normalizeToken("abcd-efgh"), bound: []byte("connection")}
+	s := &session{token: normalizeToken("abcd-efgh"), channelBinding: []byte("connection")}
 	pinned.Lines(t, "secrets.txt", []string{fmt.Sprint("format ", format),
 		fmt.Sprintf("guest %x, probe %x", s.secret(guestProof), s.secret(guestProbe)),
 		fmt.Sprintf("host %x, probe %x", s.secret(hostProof), s.secret(hostProbe))})

@@ -22,9 +22,9 @@ type Keeper struct {
 	// Changed is called after each change of the ring, before anybody is told of it.
 	Changed func(before key.Keys)
 
-	mu    sync.Mutex
-	claim hpke.PrivateKey // nil: no rotation has claimed this machine
-	fresh key.Keys        // the new key of that rotation, once it has arrived
+	mu     sync.Mutex
+	claim  hpke.PrivateKey // nil: no rotation has claimed this machine
+	newKey key.Keys        // the new key of that rotation, once it has arrived
 }
 
 // ErrClaimLost is returned to a rotation that another has superseded, or after a restart of the daemon.
@@ -43,25 +43,25 @@ func (k *Keeper) Handle(r Request) (Answer, error) {
 			return Answer{}, err
 		}
 		k.claim = claim
-		k.fresh = nil
+		k.newKey = nil
 		return Answer{Public: claim.PublicKey().Bytes(), Sending: k.Ring.Keys()[0].ID()}, nil
 	}
 	if k.claim == nil || !bytes.Equal(r.Public, k.claim.PublicKey().Bytes()) {
 		return Answer{}, ErrClaimLost
 	}
-	next, err := k.after(r)
+	next, err := k.advance(r)
 	if err != nil {
 		return Answer{}, err
 	}
 	if err := k.Write(next); err != nil {
 		return Answer{}, err
 	}
-	k.use(next)
+	k.setKeys(next)
 	return Answer{}, nil
 }
 
-// after advances the rotation by a step, and returns the keys to use from then on.
-func (k *Keeper) after(r Request) (key.Keys, error) {
+// advance advances the rotation by a step, and returns the keys to use from then on.
+func (k *Keeper) advance(r Request) (key.Keys, error) {
 	keys := slices.Clone(k.Ring.Keys())
 	if k.Witness {
 		keys = keys.Witness()
@@ -69,50 +69,50 @@ func (k *Keeper) after(r Request) (key.Keys, error) {
 	switch {
 	case r.Step == Confirm:
 		return keys, nil
-	case r.Step == Accept && k.fresh == nil:
-		fresh, err := k.open(r.Sealed)
+	case r.Step == Accept && k.newKey == nil:
+		newKey, err := k.decryptKey(r.Sealed)
 		if err != nil {
 			return nil, fmt.Errorf("the new key cannot be used: %w", err)
 		}
-		k.fresh = fresh
+		k.newKey = newKey
 		// Failed rotations must not pile up keys. The first two always stay: the second may be the previous key,
 		// which is still needed to decrypt what it has encrypted.
 		own := min(2, len(keys))
 		inUse := slices.DeleteFunc(keys[own:], func(old key.Key) bool { return !slices.Contains(r.Keep, old.ID()) })
-		return slices.Concat(keys[:own], inUse, fresh), nil
-	case r.Step == Send && k.fresh != nil && keys[len(keys)-1] == k.fresh[0]:
-		return slices.Concat(k.fresh, keys[:len(keys)-1]), nil
-	case r.Step == Drop && k.fresh != nil && keys[0] == k.fresh[0]:
+		return slices.Concat(keys[:own], inUse, newKey), nil
+	case r.Step == Send && k.newKey != nil && keys[len(keys)-1] == k.newKey[0]:
+		return slices.Concat(k.newKey, keys[:len(keys)-1]), nil
+	case r.Step == Drop && k.newKey != nil && keys[0] == k.newKey[0]:
 		k.claim = nil // for forward secrecy
-		return k.fresh, nil
+		return k.newKey, nil
 	}
 	return nil, fmt.Errorf("step %q is not the next", r.Step)
 }
 
-func (k *Keeper) open(sealed []byte) (key.Keys, error) {
+func (k *Keeper) decryptKey(sealed []byte) (key.Keys, error) {
 	text, err := hpke.Open(k.claim, kdf, aead, info, sealed)
 	if err != nil {
 		return nil, err
 	}
-	fresh, err := key.Parse(text)
-	if err == nil && (len(fresh) != 1 || fresh.IsWitness() != k.Witness) {
+	newKey, err := key.Parse(text)
+	if err == nil && (len(newKey) != 1 || newKey.IsWitness() != k.Witness) {
 		err = errors.New("the machines disagree on whether this is a witness")
 	}
-	return fresh, err
+	return newKey, err
 }
 
-func (k *Keeper) use(keys key.Keys) {
+func (k *Keeper) setKeys(keys key.Keys) {
 	before := k.Ring.Keys()
 	k.Ring.Set(keys)
 	k.Changed(before)
 }
 
 // Inspect calls visit with the key file's keys and those in use, while neither is being changed.
-func (k *Keeper) Inspect(look func(file, inUse key.Keys, err error)) {
+func (k *Keeper) Inspect(visit func(file, inUse key.Keys, err error)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	file, err := k.Read()
-	look(file, k.Ring.Keys(), err)
+	visit(file, k.Ring.Keys(), err)
 }
 
 // Reload puts the key file in use if it has changed, unless allowed returns an error. That ends a rotation.
@@ -130,6 +130,6 @@ func (k *Keeper) Reload(allowed func(file, inUse key.Keys) error) (changed bool,
 		return false, err
 	}
 	k.claim = nil
-	k.use(file)
+	k.setKeys(file)
 	return true, nil
 }

@@ -78,11 +78,11 @@ var (
 
 // Run makes a new key, and takes all machines through the steps. An error names the machines that have failed.
 func (r Rotation) Run(ctx context.Context) (key.ID, error) {
-	fresh := key.New()
+	newKey := key.New()
 	claims := make([]Answer, len(r.Machines))
 	var sending []key.ID
 	for _, step := range []Step{Claim, Confirm, Accept, Send, Drop} {
-		err := r.each(func(i int, m Machine) (err error) {
+		err := r.forEachMachine(func(i int, m Machine) (err error) {
 			request := Request{Step: step, Members: r.Members, Public: claims[i].Public}
 			switch step {
 			case Claim:
@@ -90,7 +90,7 @@ func (r Rotation) Run(ctx context.Context) (key.ID, error) {
 				return err
 			case Accept:
 				request.Keep = sending
-				request.Sealed, err = sealFor(m, fresh, request.Public)
+				request.Sealed, err = sealFor(m, newKey, request.Public)
 				if err != nil {
 					return err
 				}
@@ -110,10 +110,10 @@ func (r Rotation) Run(ctx context.Context) (key.ID, error) {
 			}
 		}
 	}
-	return fresh.ID(), nil
+	return newKey.ID(), nil
 }
 
-func (r Rotation) each(do func(int, Machine) error) error {
+func (r Rotation) forEachMachine(do func(int, Machine) error) error {
 	failures := make([]error, len(r.Machines))
 	var all sync.WaitGroup
 	for i, m := range r.Machines {

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// mark is the first byte of a packet, and JSON follows. No packet of the core starts with it.
-const mark = 0x01
+// packetPrefix is the first byte of a packet, and JSON follows. No packet of the core starts with it.
+const packetPrefix = 0x01
 
 // format is the format of messages that this version knows. It refuses a request in a newer
 // format, and ignores a reply in one.
@@ -27,8 +27,8 @@ const format = 1
 const (
 	retryInterval  = 300 * time.Millisecond
 	handlerTimeout = 20 * time.Second
-	maxID          = 64          // bytes
-	cacheTime      = time.Minute // how long a request is remembered
+	maxIDLength    = 64          // bytes
+	cacheTTL       = time.Minute // how long a request is remembered
 	cacheSize      = 256         // requests remembered for each sender; more are dropped, and it retries
 )
 
@@ -76,22 +76,22 @@ type Endpoint struct {
 	opts Options
 
 	mu      sync.Mutex
-	pending map[call]chan Reply // this node's calls
-	cache   map[call]*cached    // the requests of others
+	pending map[callKey]chan Reply     // this node's calls
+	cache   map[callKey]*cachedRequest // the requests of others
 }
 
-// call names a request by the other node and its ID. So nobody can answer for another node.
-type call struct{ node, id string }
+// callKey names a request by the other node and its ID. So nobody can answer for another node.
+type callKey struct{ node, id string }
 
-// cached is a request that has been received. reply is nil while its handler runs.
-type cached struct {
+// cachedRequest is a request that has been received. reply is nil while its handler runs.
+type cachedRequest struct {
 	reply *Reply
 	at    time.Time
 }
 
 // New returns an Endpoint. It needs no closing.
 func New(o Options) *Endpoint {
-	return &Endpoint{opts: o, pending: map[call]chan Reply{}, cache: map[call]*cached{}}
+	return &Endpoint{opts: o, pending: map[callKey]chan Reply{}, cache: map[callKey]*cachedRequest{}}
 }
 
 // Call sends a request to a node until it replies or ctx ends. The error then wraps the cause of
@@ -100,11 +100,11 @@ func (e *Endpoint) Call(ctx context.Context, to, method, arg string) (Reply, err
 	m := message{ID: rand.Text(), Method: method, Arg: arg}
 	replied := make(chan Reply, 1)
 	e.mu.Lock()
-	e.pending[call{to, m.ID}] = replied
+	e.pending[callKey{to, m.ID}] = replied
 	e.mu.Unlock()
 	defer func() {
 		e.mu.Lock()
-		delete(e.pending, call{to, m.ID})
+		delete(e.pending, callKey{to, m.ID})
 		e.mu.Unlock()
 	}()
 	retry := time.NewTicker(retryInterval)
@@ -132,11 +132,11 @@ func (e *Endpoint) send(to string, m message) {
 	if err != nil {
 		panic("rpc: a message is always marshallable: " + err.Error())
 	}
-	e.opts.Send(to, append([]byte{mark}, b...))
+	e.opts.Send(to, append([]byte{packetPrefix}, b...))
 }
 
 // IsPacket reports whether a packet belongs to this protocol, and not to the core.
-func IsPacket(packet []byte) bool { return len(packet) > 0 && packet[0] == mark }
+func IsPacket(packet []byte) bool { return len(packet) > 0 && packet[0] == packetPrefix }
 
 // Receive takes a request or a reply, and drops anything else. It does not wait for a handler. from is the
 // sender that the transport has authenticated, and trusted says whether it has the node key.
@@ -148,7 +148,7 @@ func (e *Endpoint) Receive(from string, trusted bool, packet []byte) {
 	err := json.Unmarshal(packet[1:], &m) // even on error, the known fields of a newer format are filled in
 	known := err == nil && m.Format == format
 	switch {
-	case m.ID == "" || len(m.ID) > maxID:
+	case m.ID == "" || len(m.ID) > maxIDLength:
 	case m.Reply == nil && !trusted && !slices.Contains(e.opts.Open, m.Method):
 		refusal := Reply{Code: CodeRefused, Text: "a witness has no power over the nodes: run this on a node"}
 		e.send(from, message{ID: m.ID, Reply: &refusal})
@@ -163,7 +163,7 @@ func (e *Endpoint) receiveReply(from string, m message) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	select {
-	case e.pending[call{from, m.ID}] <- *m.Reply:
+	case e.pending[callKey{from, m.ID}] <- *m.Reply:
 	default: // a duplicate, or the call has ended
 	}
 }
@@ -171,7 +171,7 @@ func (e *Endpoint) receiveReply(from string, m message) {
 func (e *Endpoint) receiveRequest(m message, r Request) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	key := call{r.From, m.ID}
+	key := callKey{r.From, m.ID}
 	if c := e.cache[key]; c != nil {
 		if c.reply != nil {
 			e.send(r.From, message{ID: m.ID, Reply: c.reply})
@@ -180,7 +180,7 @@ func (e *Endpoint) receiveRequest(m message, r Request) {
 	}
 	remembered := 0
 	for k, c := range e.cache {
-		if time.Since(c.at) > cacheTime {
+		if time.Since(c.at) > cacheTTL {
 			delete(e.cache, k)
 		} else if k.node == r.From {
 			remembered++
@@ -189,7 +189,7 @@ func (e *Endpoint) receiveRequest(m message, r Request) {
 	if remembered >= cacheSize {
 		return
 	}
-	c := &cached{at: time.Now()}
+	c := &cachedRequest{at: time.Now()}
 	e.cache[key] = c
 	go func() {
 		reply := e.handle(m, r)

@@ -65,7 +65,7 @@ func TestCall(t *testing.T) {
 	}
 }
 
-func packet(text string) []byte { return append([]byte{mark}, text...) }
+func packet(text string) []byte { return append([]byte{packetPrefix}, text...) }
 
 // TestRefusal: a request in a newer format is refused, even if only its sender and ID can be
 // parsed. So is an unknown method.
@@ -96,10 +96,10 @@ func TestRefusal(t *testing.T) {
 func TestNewerReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := New(Options{Node: "n2", Send: func(_ string, packet []byte) { t.Errorf("sent %s", packet) }})
-		e.pending[call{"n1", "y"}] = make(chan Reply, 1)
+		e.pending[callKey{"n1", "y"}] = make(chan Reply, 1)
 		e.Receive("n1", true, packet(`{"format":7,"id":"y","reply":{"code":4}}`))
 		synctest.Wait()
-		if len(e.pending[call{"n1", "y"}]) != 0 {
+		if len(e.pending[callKey{"n1", "y"}]) != 0 {
 			t.Error("the reply was taken")
 		}
 	})
@@ -135,7 +135,7 @@ func TestCallWithoutReply(t *testing.T) {
 	})
 }
 
-// TestManyRequests: a node accepts at most cacheSize requests, and forgets them after cacheTime.
+// TestManyRequests: a node accepts at most cacheSize requests, and forgets them after cacheTTL.
 func TestManyRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32
@@ -149,7 +149,7 @@ func TestManyRequests(t *testing.T) {
 			for _, rubbish := range []string{"", "{", `{"id":""}`, `{"format":1,"id":"x","reply":{}}`, `[]`} {
 				n2.Receive("n1", true, packet(rubbish))
 			}
-			time.Sleep(2 * cacheTime)
+			time.Sleep(2 * cacheTTL)
 		}
 		synctest.Wait()
 		if calls.Load() != 2*cacheSize {
@@ -171,7 +171,7 @@ func TestWitnessIsRefused(t *testing.T) {
 				return Reply{}
 			},
 		}})
-		e.pending[call{"n1", "y"}] = make(chan Reply, 1)
+		e.pending[callKey{"n1", "y"}] = make(chan Reply, 1)
 		e.Receive("w1", false, packet(`{"format":1,"id":"y","from":"n1","reply":{"code":4}}`))
 		for i := range 2 * cacheSize {
 			for _, method := range []string{"outdate", "ended"} {
@@ -180,7 +180,7 @@ func TestWitnessIsRefused(t *testing.T) {
 		}
 		e.Receive("n1", true, packet(`{"format":1,"id":"x","method":"outdate"}`))
 		synctest.Wait()
-		if replies := len(e.pending[call{"n1", "y"}]); outdated.Load() != 1 || ended.Load() != cacheSize || replies != 0 {
+		if replies := len(e.pending[callKey{"n1", "y"}]); outdated.Load() != 1 || ended.Load() != cacheSize || replies != 0 {
 			t.Errorf("outdated %d times, ended %d times, %d replies taken", outdated.Load(), ended.Load(), replies)
 		}
 	})

@@ -33,23 +33,23 @@ func (s *Store) CheckDisk() (DiskSpace, error) {
 	}
 	var fsys unix.Statfs_t
 	if err := unix.Statfs(s.dir, &fsys); err != nil {
-		return DiskSpace{}, s.failed(err)
+		return DiskSpace{}, s.closeAfterError(err)
 	}
 	size := uint64(fsys.Bsize)
-	room := DiskSpace{Size: fsys.Blocks * size, Free: fsys.Bavail * size}
-	if err := s.reserveSpace(room.Free); err != nil && !full(err) {
-		return room, s.failed(err)
+	space := DiskSpace{Size: fsys.Blocks * size, Free: fsys.Bavail * size}
+	if err := s.reserveSpace(space.Free); err != nil && !isDiskFull(err) {
+		return space, s.closeAfterError(err)
 	}
-	return room, nil
+	return space, nil
 }
 
-func (s *Store) failed(err error) error {
+func (s *Store) closeAfterError(err error) error {
 	_ = s.closeFiles()
 	return err
 }
 
-// full reports whether err means that disk space or quota is exhausted.
-func full(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
+// isDiskFull reports whether err means that disk space or quota is exhausted.
+func isDiskFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
 // reserveSpace preallocates twice the store's size, and as much for the reserve.
 // The reserve is taken only if the same amount stays free for other programs.

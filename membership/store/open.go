@@ -76,7 +76,7 @@ func (s *Store) open() (err error) {
 	if err := makeDir(s.dir); err != nil {
 		return err
 	}
-	s.home, err = os.Stat(s.dir)
+	s.dirInfo, err = os.Stat(s.dir)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (s *Store) open() (err error) {
 	err = catchPanics(s.path, func() error {
 		return s.db.View(func(tx *bbolt.Tx) (err error) {
 			s.state, err = s.read(tx)
-			s.count = countOf(tx)
+			s.count = transactionCount(tx)
 			return err
 		})
 	})
@@ -112,30 +112,30 @@ func (s *Store) open() (err error) {
 // create writes a complete file and renames it into place, so a power cut
 // leaves no partial store.
 func create(path string, content protocol.Stored, count uint64) error {
-	fresh := filepath.Join(filepath.Dir(path), FileName+".new")
-	if err := os.Remove(fresh); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	tempPath := filepath.Join(filepath.Dir(path), FileName+".new")
+	if err := os.Remove(tempPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	db, err := bbolt.Open(fresh, 0o600, &bbolt.Options{Timeout: lockTimeout})
+	db, err := bbolt.Open(tempPath, 0o600, &bbolt.Options{Timeout: lockTimeout})
 	if err != nil {
 		return err
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range [][]byte{bucketAbout, bucketState, bucketLog, bucketScratch} {
+		for _, name := range [][]byte{bucketMeta, bucketState, bucketLog, bucketScratch} {
 			if _, err := tx.CreateBucket(name); err != nil {
 				return err
 			}
 		}
-		if err := putJSON(tx.Bucket(bucketAbout), keyAbout, about{Format: protocol.StoreFormat}); err != nil {
+		if err := putJSON(tx.Bucket(bucketMeta), keyHeader, fileHeader{Format: protocol.StoreFormat}); err != nil {
 			return err
 		}
 		return errors.Join(write(tx, fullWrite(&content), span{}), putCount(tx, count))
 	})
 	if err := errors.Join(err, db.Close()); err != nil {
-		os.Remove(fresh)
+		os.Remove(tempPath)
 		return err
 	}
-	if err := os.Rename(fresh, path); err != nil {
+	if err := os.Rename(tempPath, path); err != nil {
 		return err
 	}
 	return syncDir(filepath.Dir(path))
@@ -154,8 +154,8 @@ func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 				return f, err
 			},
 		})
-		var refused unix.Errno
-		if err != nil && !errors.As(err, &refused) {
+		var errno unix.Errno
+		if err != nil && !errors.As(err, &errno) {
 			return fmt.Errorf("%s: %w: %w", path, ErrDamaged, err)
 		}
 		return err

@@ -50,7 +50,7 @@ func TestPinned(t *testing.T) {
 		describe(path, copied.state)
 	}
 	pinned.Lines(t, "meaning.txt", today)
-	pinned.JSON(t, map[string]any{"lease": lease{}, "about": about{}, "transaction": transaction{}})
+	pinned.JSON(t, map[string]any{"lease": lease{}, "about": fileHeader{}, "transaction": transaction{}})
 }
 
 // unpack returns the path of a file with the sample's content, named as a store's file.

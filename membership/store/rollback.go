@@ -33,7 +33,7 @@ type transaction struct {
 // the old one away. From then on the copy is kept up to date.
 //
 // It returns the file system's error if the store cannot be written.
-func (s *Store) RecoverRollback(path, boot string) (stored protocol.Stored, returned bool, err error) {
+func (s *Store) RecoverRollback(path, boot string) (stored protocol.Stored, restored bool, err error) {
 	s.copy = bootCopy{path: path, boot: boot}
 	copied, count := s.copy.read()
 	sameNode := copied.Identity.Node == s.state.Identity.Node
@@ -45,17 +45,17 @@ func (s *Store) RecoverRollback(path, boot string) (stored protocol.Stored, retu
 		}
 		s.state = copied
 		s.count = count
-		returned = true
+		restored = true
 		if err := s.closeFiles(); err != nil {
-			return stored, returned, fmt.Errorf("replace store %s, which is older than what this node has confirmed: %w", s.path, err)
+			return stored, restored, fmt.Errorf("replace store %s, which is older than what this node has confirmed: %w", s.path, err)
 		}
 		err = s.Flush()
 	} else if s.db != nil {
-		s.renewCopy()
+		s.rewriteCopy()
 	}
 	stored = s.state
 	stored.Entries = append([]protocol.Entry(nil), s.state.Entries...)
-	return stored, returned, err
+	return stored, restored, err
 }
 
 // FromCopy returns the store in dir as the copy at path has it, or nil if no daemon of this boot has
@@ -72,41 +72,41 @@ func FromCopy(dir, path, boot string) *Store {
 
 // read returns the content of the copy; count is 0 if there is none from this
 // boot. A transaction torn by a crash is skipped: it was never acknowledged.
-func (c *bootCopy) read() (held protocol.Stored, count uint64) {
+func (c *bootCopy) read() (stored protocol.Stored, count uint64) {
 	f, err := os.Open(c.path)
 	if err != nil {
-		return held, 0
+		return stored, 0
 	}
 	defer f.Close()
 	d := json.NewDecoder(f)
 	for {
 		var t transaction
 		if err := d.Decode(&t); err != nil || t.Boot != c.boot {
-			return held, count
+			return stored, count
 		}
-		applyInMemory(&held, t.Store)
+		applyInMemory(&stored, t.Store)
 		count = t.Count
 	}
 }
 
-// keepCopy appends a committed transaction. A snapshot starts a new copy.
-func (s *Store) keepCopy(w protocol.Store) {
+// appendToCopy appends a committed transaction. A snapshot starts a new copy.
+func (s *Store) appendToCopy(w protocol.Store) {
 	if s.copy.file == nil || w.Snapshot != nil || w.Reset {
-		s.renewCopy()
+		s.rewriteCopy()
 		return
 	}
 	s.copy.add(s.count, w)
 }
 
-func (s *Store) renewCopy() {
+func (s *Store) rewriteCopy() {
 	c := &s.copy
 	if c.path == "" {
 		return
 	}
 	c.close()
-	fresh := c.path + ".new"
+	tempPath := c.path + ".new"
 	var err error
-	c.file, err = os.OpenFile(fresh, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	c.file, err = os.OpenFile(tempPath, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		c.drop()
 		return
@@ -115,7 +115,7 @@ func (s *Store) renewCopy() {
 	if c.file == nil {
 		return // add has failed
 	}
-	if err := os.Rename(fresh, c.path); err != nil {
+	if err := os.Rename(tempPath, c.path); err != nil {
 		c.drop()
 	}
 }

@@ -50,7 +50,7 @@ func (s *Store) Save(w protocol.Store) error {
 		_ = s.closeFiles()
 		return s.Flush()
 	}
-	s.keepCopy(w)
+	s.appendToCopy(w)
 	return nil
 }
 
@@ -61,20 +61,20 @@ func (s *Store) Flush() error {
 		return nil
 	}
 	s.freeReserve()
-	if err := s.renew(); err != nil {
+	if err := s.rewrite(); err != nil {
 		_ = s.closeFiles()
 		return fmt.Errorf("write store %s: %w", s.path, err)
 	}
-	s.renewCopy()
+	s.rewriteCopy()
 	return nil
 }
 
-func (s *Store) renew() (err error) {
-	now, err := os.Stat(s.dir)
+func (s *Store) rewrite() (err error) {
+	dirInfo, err := os.Stat(s.dir)
 	if err != nil {
 		return err
 	}
-	if _, err := os.Lstat(s.path); errors.Is(err, fs.ErrNotExist) && !os.SameFile(now, s.home) {
+	if _, err := os.Lstat(s.path); errors.Is(err, fs.ErrNotExist) && !os.SameFile(dirInfo, s.dirInfo) {
 		return fmt.Errorf("%s is another directory than before, without a store: is its file system mounted?", s.dir)
 	}
 	s.lock, err = lockDir(s.dir)
@@ -87,7 +87,7 @@ func (s *Store) renew() (err error) {
 	if err := create(s.path, s.state, s.count); err != nil {
 		return err
 	}
-	s.home = now
+	s.dirInfo = dirInfo
 	s.db, err = openFile(s.path, false)
 	return err
 }
@@ -111,36 +111,36 @@ func checkContiguous(w protocol.Store, log span) error {
 }
 
 // applyInMemory applies w in memory, as write does in the file.
-func applyInMemory(held *protocol.Stored, w protocol.Store) {
+func applyInMemory(stored *protocol.Stored, w protocol.Store) {
 	if w.Reset {
-		held.Snapshot = nil
-		held.HardState = nil
-		held.Entries = nil
+		stored.Snapshot = nil
+		stored.HardState = nil
+		stored.Entries = nil
 	}
 	if w.Identity != nil {
-		held.Identity = *w.Identity
+		stored.Identity = *w.Identity
 	}
 	if w.Intent != nil {
-		held.Intent = *w.Intent
+		stored.Intent = *w.Intent
 	}
 	if w.Snapshot != nil {
-		held.Snapshot = w.Snapshot
+		stored.Snapshot = w.Snapshot
 	}
 	if w.HardState != nil {
-		held.HardState = w.HardState
+		stored.HardState = w.HardState
 	}
-	upTo := func(index uint64) int { // how many entries there are before it
-		if log := spanOf(held.Entries); !log.empty() && index > log.first {
-			return int(min(index-log.first, uint64(len(held.Entries))))
+	countBefore := func(index uint64) int { // how many entries there are before it
+		if log := spanOf(stored.Entries); !log.empty() && index > log.first {
+			return int(min(index-log.first, uint64(len(stored.Entries))))
 		}
 		return 0
 	}
 	if len(w.Entries) > 0 {
-		held.Entries = append(held.Entries[:upTo(w.Entries[0].Index)], w.Entries...)
+		stored.Entries = append(stored.Entries[:countBefore(w.Entries[0].Index)], w.Entries...)
 	}
-	gone := upTo(w.Compact + 1)
-	clear(held.Entries[:gone])
-	held.Entries = held.Entries[gone:]
+	compacted := countBefore(w.Compact + 1)
+	clear(stored.Entries[:compacted])
+	stored.Entries = stored.Entries[compacted:]
 }
 
 // fullWrite returns the effect that fills an empty store with st.
@@ -175,8 +175,8 @@ func (s *Store) writeArchives() error {
 // pruneArchives keeps a lineage that forks again and again from filling the disk.
 func (s *Store) pruneArchives() {
 	copies, _ := filepath.Glob(filepath.Join(s.dir, "aside-*.db"))
-	taken := func(name string) string { return name[strings.LastIndexByte(name, '-')+1:] }
-	slices.SortFunc(copies, func(a, b string) int { return strings.Compare(taken(a), taken(b)) })
+	timestamp := func(name string) string { return name[strings.LastIndexByte(name, '-')+1:] }
+	slices.SortFunc(copies, func(a, b string) int { return strings.Compare(timestamp(a), timestamp(b)) })
 	for _, name := range copies[:max(0, len(copies)-maxArchives)] {
 		os.Remove(name)
 	}

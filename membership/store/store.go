@@ -37,34 +37,34 @@ var (
 )
 
 var (
-	bucketAbout   = []byte("about")   // what the file is: key "about"
+	bucketMeta    = []byte("about")   // what the file is: key "about"
 	bucketState   = []byte("state")   // identity, snapshot, hard state
 	bucketLog     = []byte("log")     // index, big-endian → entry
 	bucketScratch = []byte("scratch") // for MeasureCommit
 
-	keyAbout     = []byte("about")
+	keyHeader    = []byte("about")
 	keyIdentity  = []byte("identity")
 	keySnapshot  = []byte("snapshot")
 	keyHardState = []byte("hard-state")
 	keyIntent    = []byte("intent") // absent: none
-	keyShape     = []byte("shape")
+	keyManifest  = []byte("shape")
 	keyCount     = []byte("count") // number of transactions; survives rewrites of the file
 )
 
 // stateKeys are the records of raft and the core. Any of them may be absent.
 var stateKeys = [][]byte{keyIdentity, keySnapshot, keyHardState}
 
-// about is the file's header. It is written when the file is created,
+// fileHeader is the file's header. It is written when the file is created,
 // and when its format changes.
-type about struct {
+type fileHeader struct {
 	Format int `json:"format"`
 }
 
 // Store is an open store. Its methods may be called from one goroutine at a time.
 type Store struct {
-	dir  string
-	path string
-	home fs.FileInfo // the directory as it was found
+	dir     string
+	path    string
+	dirInfo fs.FileInfo // the directory as it was found
 
 	lock *os.File
 	db   *bbolt.DB // nil: the file is behind state
@@ -83,30 +83,30 @@ func (s *Store) read(tx *bbolt.Tx) (protocol.Stored, error) {
 	var stored protocol.Stored
 	state := tx.Bucket(bucketState)
 	if _, err := getJSON(state, keyIdentity, &stored.Identity); err != nil {
-		return protocol.Stored{}, s.damaged("identity", err)
+		return protocol.Stored{}, s.damagedError("identity", err)
 	}
 	if stored.Identity.Format > protocol.StoreFormat {
-		return protocol.Stored{}, s.newer(stored.Identity.Format)
+		return protocol.Stored{}, s.newerFormatError(stored.Identity.Format)
 	}
 	if _, err := getJSON(state, keyIntent, &stored.Intent); err != nil {
-		return protocol.Stored{}, s.damaged("intent", err)
+		return protocol.Stored{}, s.damagedError("intent", err)
 	}
 	var err error
 	stored.Snapshot, _, err = get(state, keySnapshot)
 	if err != nil {
-		return protocol.Stored{}, s.damaged("snapshot", err)
+		return protocol.Stored{}, s.damagedError("snapshot", err)
 	}
 	stored.HardState, _, err = get(state, keyHardState)
 	if err != nil {
-		return protocol.Stored{}, s.damaged("hard state", err)
+		return protocol.Stored{}, s.damagedError("hard state", err)
 	}
 	stored.Entries, err = s.readLog(tx)
 	if err != nil {
 		return protocol.Stored{}, err
 	}
-	want, ok, err := get(tx.Bucket(bucketAbout), keyShape)
-	if err != nil || !ok || !bytes.Equal(want, shape(tx, spanOf(stored.Entries))) {
-		return protocol.Stored{}, s.damaged("list of records", errors.Join(err, errors.New("something is missing or was added")))
+	want, ok, err := get(tx.Bucket(bucketMeta), keyManifest)
+	if err != nil || !ok || !bytes.Equal(want, manifest(tx, spanOf(stored.Entries))) {
+		return protocol.Stored{}, s.damagedError("list of records", errors.Join(err, errors.New("something is missing or was added")))
 	}
 	return stored, nil
 }
@@ -114,28 +114,28 @@ func (s *Store) read(tx *bbolt.Tx) (protocol.Stored, error) {
 // checkLayout reads the format before all else. A newer one may have other buckets, and must not
 // count as damaged: the daemon would replace the file.
 func (s *Store) checkLayout(tx *bbolt.Tx) error {
-	if header := tx.Bucket(bucketAbout); header != nil {
-		var what about
-		found, err := getJSON(header, keyAbout, &what)
-		if what.Format > protocol.StoreFormat {
-			return s.newer(what.Format)
+	if header := tx.Bucket(bucketMeta); header != nil {
+		var decoded fileHeader
+		found, err := getJSON(header, keyHeader, &decoded)
+		if decoded.Format > protocol.StoreFormat {
+			return s.newerFormatError(decoded.Format)
 		}
 		if !found {
 			err = errors.Join(err, errors.New("missing"))
 		}
 		if err != nil {
-			return s.damaged("file header", err)
+			return s.damagedError("file header", err)
 		}
 	}
-	for _, name := range [][]byte{bucketAbout, bucketState, bucketLog, bucketScratch} {
+	for _, name := range [][]byte{bucketMeta, bucketState, bucketLog, bucketScratch} {
 		if tx.Bucket(name) == nil {
-			return s.damaged("file", fmt.Errorf("bucket %s is missing", name))
+			return s.damagedError("file", fmt.Errorf("bucket %s is missing", name))
 		}
 	}
 	return nil
 }
 
-func (s *Store) newer(format int) error {
+func (s *Store) newerFormatError(format int) error {
 	return fmt.Errorf("%s: %w: its format is %d, this program knows up to %d; "+
 		"start the Haven that wrote it (or a newer one), or move the directory away to come back as a new node",
 		s.path, ErrNewerFormat, format, protocol.StoreFormat)
@@ -147,15 +147,15 @@ func (s *Store) readLog(tx *bbolt.Tx) (entries []protocol.Entry, err error) {
 	c := tx.Bucket(bucketLog).Cursor()
 	for k, v := c.First(); k != nil; k, v = c.Next() {
 		if len(k) != 8 {
-			return nil, s.damaged("log", fmt.Errorf("key of %d bytes", len(k)))
+			return nil, s.damagedError("log", fmt.Errorf("key of %d bytes", len(k)))
 		}
 		index := binary.BigEndian.Uint64(k)
-		data, err := unseal(v)
+		data, err := verifyChecksum(v)
 		if err != nil {
-			return nil, s.damaged(fmt.Sprintf("log entry %d", index), err)
+			return nil, s.damagedError(fmt.Sprintf("log entry %d", index), err)
 		}
 		if last != 0 && index != last+1 {
-			return nil, s.damaged("log", fmt.Errorf("entry %d is followed by %d", last, index))
+			return nil, s.damagedError("log", fmt.Errorf("entry %d is followed by %d", last, index))
 		}
 		last = index
 		entries = append(entries, protocol.Entry{Index: index, Data: data})
@@ -163,7 +163,7 @@ func (s *Store) readLog(tx *bbolt.Tx) (entries []protocol.Entry, err error) {
 	return entries, nil
 }
 
-func (s *Store) damaged(what string, err error) error {
+func (s *Store) damagedError(what string, err error) error {
 	return fmt.Errorf("%s: %w: %s: %w; move the directory away to come back as a new node, "+
 		"or restore it from a copy taken while the daemon was stopped",
 		s.path, ErrDamaged, what, err)

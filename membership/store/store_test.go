@@ -408,7 +408,7 @@ func TestRefusals(t *testing.T) {
 		dir := t.TempDir()
 		s, _ := mustOpen(t, dir)
 		err := s.db.Update(func(tx *bbolt.Tx) error {
-			return errors.Join(tx.DeleteBucket(bucketLog), putJSON(tx.Bucket(bucketAbout), keyAbout, about{Format: protocol.StoreFormat + 1}))
+			return errors.Join(tx.DeleteBucket(bucketLog), putJSON(tx.Bucket(bucketMeta), keyHeader, fileHeader{Format: protocol.StoreFormat + 1}))
 		})
 		if err != nil {
 			t.Fatal(err)

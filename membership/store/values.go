@@ -12,14 +12,14 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// seal puts a checksum before the data.
-func seal(data []byte) []byte {
+// addChecksum puts a checksum before the data.
+func addChecksum(data []byte) []byte {
 	b := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(data)), crc32.Checksum(data, castagnoli))
 	return append(b, data...)
 }
 
-// unseal verifies the checksum, and returns a copy of the data.
-func unseal(b []byte) ([]byte, error) {
+// verifyChecksum verifies the checksum, and returns a copy of the data.
+func verifyChecksum(b []byte) ([]byte, error) {
 	if len(b) < 4 || binary.BigEndian.Uint32(b) != crc32.Checksum(b[4:], castagnoli) {
 		return nil, errors.New("checksum is wrong")
 	}
@@ -31,7 +31,7 @@ func get(b *bbolt.Bucket, key []byte) (data []byte, ok bool, err error) {
 	if v == nil {
 		return nil, false, nil
 	}
-	data, err = unseal(v)
+	data, err = verifyChecksum(v)
 	return data, err == nil, err
 }
 
@@ -44,12 +44,12 @@ func getJSON(b *bbolt.Bucket, key []byte, into any) (bool, error) {
 }
 
 func putCount(tx *bbolt.Tx, count uint64) error {
-	return tx.Bucket(bucketAbout).Put(keyCount, seal(indexKey(count)))
+	return tx.Bucket(bucketMeta).Put(keyCount, addChecksum(indexKey(count)))
 }
 
-// countOf returns the number of transactions, or 0 if that record is damaged.
-func countOf(tx *bbolt.Tx) uint64 {
-	if about := tx.Bucket(bucketAbout); about != nil {
+// transactionCount returns the number of transactions, or 0 if that record is damaged.
+func transactionCount(tx *bbolt.Tx) uint64 {
+	if about := tx.Bucket(bucketMeta); about != nil {
 		if b, _, _ := get(about, keyCount); len(b) == 8 {
 			return binary.BigEndian.Uint64(b)
 		}
@@ -62,5 +62,5 @@ func putJSON(b *bbolt.Bucket, key []byte, from any) error {
 	if err != nil {
 		return err
 	}
-	return b.Put(key, seal(data))
+	return b.Put(key, addChecksum(data))
 }

@@ -58,12 +58,12 @@ func write(tx *bbolt.Tx, w protocol.Store, stored span) error {
 		}
 	}
 	if w.Snapshot != nil {
-		if err := state.Put(keySnapshot, seal(w.Snapshot)); err != nil {
+		if err := state.Put(keySnapshot, addChecksum(w.Snapshot)); err != nil {
 			return err
 		}
 	}
 	if w.HardState != nil {
-		if err := state.Put(keyHardState, seal(w.HardState)); err != nil {
+		if err := state.Put(keyHardState, addChecksum(w.HardState)); err != nil {
 			return err
 		}
 	}
@@ -71,7 +71,7 @@ func write(tx *bbolt.Tx, w protocol.Store, stored span) error {
 	if err != nil {
 		return err
 	}
-	return tx.Bucket(bucketAbout).Put(keyShape, seal(shape(tx, stored)))
+	return tx.Bucket(bucketMeta).Put(keyManifest, addChecksum(manifest(tx, stored)))
 }
 
 // writeLog replaces the log from the first new entry on, then compacts it.
@@ -80,12 +80,12 @@ func writeLog(log *bbolt.Bucket, w protocol.Store, stored span) (span, error) {
 		first := w.Entries[0].Index
 		last := w.Entries[len(w.Entries)-1].Index
 		if !stored.empty() {
-			if err := remove(log, max(first, stored.first), stored.last); err != nil {
+			if err := deleteEntries(log, max(first, stored.first), stored.last); err != nil {
 				return span{}, err
 			}
 		}
 		for _, e := range w.Entries {
-			if err := log.Put(indexKey(e.Index), seal(e.Data)); err != nil {
+			if err := log.Put(indexKey(e.Index), addChecksum(e.Data)); err != nil {
 				return span{}, err
 			}
 		}
@@ -97,7 +97,7 @@ func writeLog(log *bbolt.Bucket, w protocol.Store, stored span) (span, error) {
 	if stored.empty() || w.Compact < stored.first {
 		return stored, nil
 	}
-	if err := remove(log, stored.first, min(w.Compact, stored.last)); err != nil {
+	if err := deleteEntries(log, stored.first, min(w.Compact, stored.last)); err != nil {
 		return span{}, err
 	}
 	if w.Compact >= stored.last {
@@ -107,8 +107,8 @@ func writeLog(log *bbolt.Bucket, w protocol.Store, stored span) (span, error) {
 	return stored, nil
 }
 
-// remove deletes the entries from one index to another, both included.
-func remove(log *bbolt.Bucket, from, to uint64) error {
+// deleteEntries deletes the entries from one index to another, both included.
+func deleteEntries(log *bbolt.Bucket, from, to uint64) error {
 	for i := from; i <= to; i++ {
 		if err := log.Delete(indexKey(i)); err != nil {
 			return err
@@ -117,10 +117,10 @@ func remove(log *bbolt.Bucket, from, to uint64) error {
 	return nil
 }
 
-// shape summarises the records: the checksum of each record of the state and
+// manifest summarises the records: the checksum of each record of the state and
 // what the log spans. It is stored with each transaction, so that a record
 // lost with a damaged page is detected.
-func shape(tx *bbolt.Tx, log span) []byte {
+func manifest(tx *bbolt.Tx, log span) []byte {
 	var b []byte
 	state := tx.Bucket(bucketState)
 	for _, key := range stateKeys {

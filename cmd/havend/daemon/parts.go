@@ -151,9 +151,9 @@ func (d *daemon) startMembership(context.Context) (end func(), err error) {
 	d.members, err = membership.Start(membership.Options{
 		Node: d.self.node, Nodes: d.core.Members(), Port: d.startConfig.Port, Cluster: d.startConfig.Name, Keys: d.self.keys,
 		Boot: d.boot, Start: d.start, Keepalive: d.core.Timing().Keepalive, Logger: d.log,
-		Listen:     d.settings.Listen,
-		OnStranger: func(node string) { d.inbox.put(protocol.Stranger{Node: node}) },
-		OnLink:     func(membership.LinkStatus) { d.view.notifyChange() },
+		Listen:        d.settings.Listen,
+		OnUnknownNode: func(node string) { d.inbox.put(protocol.Stranger{Node: node}) },
+		OnLink:        func(membership.LinkStatus) { d.view.notifyChange() },
 	})
 	if err != nil {
 		return nil, err
