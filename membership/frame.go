@@ -40,12 +40,12 @@ const (
 	kindForwarded frameKind = 3 // body: a sealed packet frame of a third node, for the receiver
 	kindProbe     frameKind = 4 // body: probe
 	kindEcho      frameKind = 5 // body: the probe that is answered
-	kindFragment  frameKind = 6 // body: see parts.go
+	kindFragment  frameKind = 6 // body: see fragment.go
 	kindChunk     frameKind = 7 // body: see transfer.go
 	kindAck       frameKind = 8 // body: the head of the chunk that has arrived
 	kindMessage   frameKind = 9 // body: see message.go
 
-	kindChallenge frameKind = 10 // body: probe; goes only through relays, see alive.go
+	kindChallenge frameKind = 10 // body: probe; goes only through relays, see replay.go
 	kindResponse  frameKind = 11 // body: the challenge that is answered
 )
 

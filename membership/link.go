@@ -270,3 +270,33 @@ func (t *transport) logLink(s LinkStatus, silence time.Duration) {
 	}
 	t.asyncLog.log(level, text, slog.String("local", s.Local), slog.String("remote", s.Remote))
 }
+
+// answerProbe sends a probe back over the link it came by.
+func (t *transport) answerProbe(link int, body []byte, p *peer) {
+	request, err := parseProbe(body)
+	if err != nil {
+		return
+	}
+	if int(request.link) != link {
+		t.rejections.report(p.links[link].remote.Addr(), reasonCabling, slog.LevelError,
+			"link %d of %s arrives here on link %d: the order of its addresses differs between the nodes' haven.toml", request.link, p.name, link)
+		return
+	}
+	t.sendProbe(kindEcho, link, request, p)
+}
+
+func (t *transport) handleEcho(link int, body []byte, p *peer) {
+	if echoed, err := parseProbe(body); err == nil && int(echoed.link) == link {
+		p.links[link].recordEcho(echoed, time.Duration(t.now()-echoed.sent))
+	}
+}
+
+func (t *transport) sendProbe(kind frameKind, link int, body probe, p *peer) {
+	buffer := t.buffers.Get().(*[]byte)
+	defer t.buffers.Put(buffer)
+	sealed := t.sealer.begin((*buffer)[:0], kind)
+	sealed = body.append(sealed)
+	sealed = t.sealer.seal(sealed, p.name)
+	*buffer = sealed
+	t.sendOver(link, sealed, p)
+}

@@ -34,7 +34,7 @@ func TestPinnedMemberlist(t *testing.T) {
 
 // Each sample is a receiver, a sealed frame for it, and what that means.
 func TestPinnedFrames(t *testing.T) {
-	if kinds := pinned.Constants(t, "frameKind"); len(kinds) != len(frameNames)+1 { // and the flag deaf
+	if kinds := pinned.Constants(t, "frameKind"); len(kinds) != len(frameNames)+1 { // and flagNeedsRelay
 		t.Errorf("the kinds of frames are %v: add the new one to frameNames, todaysFrames and meaning", kinds)
 	}
 	var today []string

@@ -133,7 +133,7 @@ func (s *sender) decrypt(id uint64, ciphertext []byte) (plain []byte, ok bool) {
 	return nil, false
 }
 
-// isLive reports whether a sender is known to be alive (see alive.go).
+// isLive reports whether a sender is known to be alive (see replay.go).
 func (s *senders) isLive(from *sender, now int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

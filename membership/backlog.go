@@ -14,7 +14,7 @@ import (
 // probed more often, and it gets the newest messages again as soon as it is heard.
 //
 // To the receiver those are delayed packets like any other: it drops duplicates, and takes nothing
-// from a daemon that is not known to be alive (alive.go).
+// from a daemon that is not known to be alive (replay.go).
 const (
 	searchesPerKeepalive = 5
 	// searchBackoff is the ratio of the silence to the minimum pause. Each probe may cost an ARP broadcast, and the
