@@ -3,12 +3,8 @@ package checks
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"net"
 	"net/netip"
-	"os"
-	"syscall"
 	"time"
 )
 
@@ -99,33 +95,4 @@ func (l *limitedConn) Read(b []byte) (int, error) {
 	l.onError(err) // over UDP, this is where a refusal shows
 	l.remaining -= n
 	return n, err
-}
-
-// describeError turns an error into the reason for a failed probe. It rewords
-// common errors and omits addresses, which the status already shows.
-func describeError(err error) string {
-	var opErr *net.OpError
-	switch {
-	case err == nil:
-		return ""
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "no answer in time"
-	case errors.Is(err, context.Canceled):
-		return "the check was ended"
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return "connection refused"
-	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		return "the server has reset the connection"
-	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		return "no route to the server"
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return "the address the check comes from is not on this node, or its ports are used up"
-	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
-		return "this node has no file descriptors left for the check"
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return "the server has closed the connection"
-	case errors.As(err, &opErr) && opErr.Err != nil:
-		return fmt.Sprintf("%s: %s", opErr.Op, opErr.Err)
-	}
-	return err.Error()
 }

@@ -2,6 +2,7 @@ package checks
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -111,9 +112,6 @@ func (d *dialogue) expect(what string, code int) error {
 	return nil
 }
 
-// stepError describes the error of one step of a probe.
-func stepError(what string, err error) error { return fmt.Errorf("%s: %s", what, describeError(err)) }
-
 // dialFunc connects to the server of a check; its result is limited as dial's.
 type dialFunc func(context.Context) (net.Conn, error)
 
@@ -152,4 +150,31 @@ func tlsDialer(t Target) (dialFunc, error) {
 		return nil, err
 	}
 	return func(ctx context.Context) (net.Conn, error) { return dialTLS(ctx, t, c) }, nil
+}
+
+// errLongLine aborts a line that exceeds maxLine.
+var errLongLine = errors.New("the server has sent a line of more than 64 KiB")
+
+// readLine reads one line of a text protocol without its line end. A line of
+// more than maxLine bytes is an error; so is one that is cut off.
+func readLine(r *bufio.Reader) (string, error) {
+	var line []byte
+	for {
+		part, err := r.ReadSlice('\n')
+		if len(line)+len(part) > maxLine {
+			return "", errLongLine
+		}
+		switch {
+		case err == nil && line == nil:
+			return string(bytes.TrimRight(part, "\r\n")), nil
+		case err == nil:
+			return string(bytes.TrimRight(append(line, part...), "\r\n")), nil
+		case !errors.Is(err, bufio.ErrBufferFull):
+			if len(part)+len(line) > 0 && errors.Is(err, io.EOF) {
+				err = io.ErrUnexpectedEOF
+			}
+			return "", err
+		}
+		line = append(line, part...)
+	}
 }

@@ -36,7 +36,9 @@ type replicaRows struct {
 }
 
 func (r *replicaRows) Columns() []string { return r.columns }
-func (r *replicaRows) Close() error      { return nil }
+
+func (r *replicaRows) Close() error { return nil }
+
 func (r *replicaRows) Next(row []driver.Value) error {
 	if r.next == len(r.rows) {
 		return io.EOF
