@@ -17,7 +17,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -79,7 +78,10 @@ func (a *Agent) Check(r config.Resource) error {
 // ignores an interface that is only down, or that an earlier resource may create.
 func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	x, err := a.definitions.parse(&c.Resource)
-	if err != nil || x.Interface == "" || !a.missing(x.Interface) || a.toBeCreated(c, x.Spec) {
+	if err != nil || x.Interface == "" {
+		return ""
+	}
+	if !a.missing(x.Interface) || a.toBeCreated(c, x.Spec) {
 		return ""
 	}
 	return "there is no interface " + x.Interface
@@ -107,16 +109,17 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("start address %s: %w", s, err)
 	}
+
 	ours, others := k.find(x)
 	switch {
 	case len(others) > 0:
 		return agents.Fail("start address %s: this node already has %s; remove it there or correct the definition", s, k.describe(others))
 	case len(ours) == 0 && !c.Uncontested:
 		p, err := k.place(x)
-		var other net.HardwareAddr
-		if err == nil {
-			other, err = a.neighbours.duplicate(ctx, p.link, s.Addr)
+		if err != nil {
+			return k.startFailed(x, err)
 		}
+		other, err := a.neighbours.duplicate(ctx, p.link, s.Addr)
 		if err != nil {
 			return k.startFailed(x, err)
 		}
@@ -130,15 +133,18 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if ctx.Err() != nil {
 		return agents.Fail("start address %s: %w", s, context.Cause(ctx))
 	}
+
 	if len(ours) > 0 {
-		k.Renew(ours, c.Lifetime, func(_ int, failure error) { err = fmt.Errorf("renew the lifetime: %w", failure) })
+		var renewErr error
+		k.Renew(ours, c.Lifetime, func(_ int, err error) { renewErr = err })
+		if renewErr != nil {
+			return k.startFailed(x, fmt.Errorf("renew the lifetime: %w", renewErr))
+		}
 	}
-	if err == nil {
-		_, err = k.ensure(x, c.Lifetime)
-	}
-	if err != nil {
+	if _, err := k.ensure(x, c.Lifetime); err != nil {
 		return k.startFailed(x, err)
 	}
+
 	r := agents.Report{Outcome: agents.Running}
 	// An error does not fail the start: the address works, and neighbours find it when their cache entries expire.
 	if err := a.announce(k, x); err != nil {
@@ -147,7 +153,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return a.removeFromLoopback(c, s, r)
 }
 
-// Duplicate asks the link for the address, as a start would.
+// Duplicate runs the same duplicate address detection as a start.
 func (a *Agent) Duplicate(ctx context.Context, r config.Resource) string {
 	x, err := a.definitions.parse(&r)
 	if err != nil {
@@ -161,29 +167,35 @@ func (a *Agent) Duplicate(ctx context.Context, r config.Resource) string {
 	if err != nil {
 		return ""
 	}
-	if other, _ := a.neighbours.duplicate(ctx, p.link, x.Addr); other != nil {
-		return fmt.Sprintf("%s answers for it on %s", other, p.link.Name)
+	other, _ := a.neighbours.duplicate(ctx, p.link, x.Addr)
+	if other == nil {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("%s answers for it on %s", other, p.link.Name)
 }
 
 // startFailed reports an unsuccessful start. It checks the node again, because an interface
 // that vanished during the start means Unable, not Failed.
 func (k kernel) startFailed(x *address, err error) agents.Report {
-	var l interfaceError
-	if !errors.As(err, &l) && k.Sync() == nil {
-		_, again := k.place(x)
-		errors.As(again, &l)
+	var linkErr interfaceError
+	if errors.As(err, &linkErr) {
+		return agents.Report{Outcome: agents.Unable, Reason: linkErr.Error()}
 	}
-	if l != "" {
-		return agents.Report{Outcome: agents.Unable, Reason: string(l)}
+	if syncErr := k.Sync(); syncErr == nil {
+		_, placeErr := k.place(x)
+		if errors.As(placeErr, &linkErr) {
+			return agents.Report{Outcome: agents.Unable, Reason: linkErr.Error()}
+		}
 	}
 	return agents.Fail("start address %s: %w", x.Spec, err)
 }
 
 // alsoElsewhere reports whether the node has the address on another interface too, such as lo.
 func (k kernel) alsoElsewhere(x network.Address) bool {
-	return !config.IsIPv6LinkLocal(x.IP) && slices.ContainsFunc(k.Find(x.IP), func(y network.Address) bool { return y.Index != x.Index })
+	if config.IsIPv6LinkLocal(x.IP) {
+		return false
+	}
+	return slices.ContainsFunc(k.Find(x.IP), func(y network.Address) bool { return y.Index != x.Index })
 }
 
 // Stop resets the connections to the address, and removes exactly that address.
@@ -197,6 +209,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("stop address %s: %w", s, err)
 	}
+
 	ours, others := k.find(x)
 	if len(ours) == 1 && !k.alsoElsewhere(ours[0]) {
 		x.remember(func(m *memory) { m.receives = false })
@@ -225,33 +238,42 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	if c.Foreign {
 		k.noteParked(x)
 	}
+
 	ours, others := k.find(x)
 	switch {
 	case len(others) > 0 && c.Idle: // it answers for the address, and no start can succeed here
 		return agents.Report{Outcome: agents.Unable, Reason: fmt.Sprintf("this node has %s; remove it there or correct the definition", k.describe(others))}
 	case len(others) > 0:
 		return agents.Fail("monitor address %s: this node has %s instead", s, k.describe(others))
-	case len(ours) == 0 && (c.Probe || c.Idle) && a.toBeCreated(c, s):
-		return agents.Report{Outcome: agents.Stopped}
 	case len(ours) == 0:
-		// Report whether the address could work here: an owner whose link is down gives it up only then.
-		p, err := k.place(x)
-		var l interfaceError
-		switch {
-		case errors.As(err, &l):
-			return agents.Report{Outcome: agents.Unable, Reason: string(l)}
-		case err != nil:
-			return agents.Report{Outcome: agents.Stopped, Reason: err.Error()}
-		}
-		return agents.Report{Outcome: agents.Stopped, Reason: p.link.Problem()}
+		return a.monitorAbsent(k, c, x)
 	}
-	if why := k.Settled(ours[0].Index).Problem(); why != "" {
-		return agents.Report{Outcome: agents.Soft, Reason: why}
+
+	if reason := k.Settled(ours[0].Index).Problem(); reason != "" {
+		return agents.Report{Outcome: agents.Soft, Reason: reason}
 	}
-	if lacks, _ := k.lacksLocalRoute(x, ours); lacks { // the first Arm after a probe repairs that, unless it fails
+	if missing, _ := k.lacksLocalRoute(x, ours); missing { // the first Arm after a probe normally fixes that
 		return agents.Report{Outcome: agents.Soft, Reason: noLocalRoute}
 	}
 	return agents.Report{Outcome: agents.Running}
+}
+
+// monitorAbsent reports whether an address that this node does not have could work here. An owner
+// whose link is down gives the address up only if it could.
+func (a *Agent) monitorAbsent(k kernel, c *agents.Call, x *address) agents.Report {
+	expectStopped := c.Probe || c.Idle
+	if expectStopped && a.toBeCreated(c, x.Spec) {
+		return agents.Report{Outcome: agents.Stopped}
+	}
+	p, err := k.place(x)
+	var linkErr interfaceError
+	switch {
+	case errors.As(err, &linkErr):
+		return agents.Report{Outcome: agents.Unable, Reason: linkErr.Error()}
+	case err != nil:
+		return agents.Report{Outcome: agents.Stopped, Reason: err.Error()}
+	}
+	return agents.Report{Outcome: agents.Stopped, Reason: p.link.Problem()}
 }
 
 // Announce announces the addresses to the neighbours.
@@ -273,7 +295,7 @@ func (a *Agent) Announce(_ context.Context, resources ...config.Resource) error 
 	return errors.Join(errs...)
 }
 
-// announce announces the address wherever the node has it, except for copies.
+// announce announces each instance of the address, except for foreign copies (see foreign.go).
 func (a *Agent) announce(k kernel, x *address) error {
 	ours, _ := k.find(x)
 	for _, found := range k.inPlace(x, ours) {

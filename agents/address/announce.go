@@ -17,9 +17,9 @@ func hasNeighbours(l *network.Interface) bool {
 	return len(l.MAC) == 6 && l.Flags&(unix.IFF_UP|unix.IFF_NOARP|unix.IFF_LOOPBACK) == unix.IFF_UP
 }
 
-// forwards reports whether the interface is an IPv6 router's. In doubt it is: hosts delete their
-// routes through a neighbour that says it is no router (RFC 4861, 7.2.5), while the opposite
-// mistake gives them no route.
+// forwards reports whether IPv6 forwarding is on for the interface, and assumes so if that is unknown.
+// Hosts delete their routes through a neighbour that clears the router flag (RFC 4861, 7.2.5), whereas a
+// flag that is set by mistake does not create a route.
 func forwards(l *network.Interface) bool {
 	b, err := os.ReadFile("/proc/sys/net/ipv6/conf/" + l.Name + "/forwarding")
 	return err != nil || string(b) != "0\n"
@@ -38,12 +38,15 @@ type neighbours struct {
 // only one of them), or an unsolicited neighbour advertisement (RFC 4861, 7.2.6). Repetitions are
 // the caller's job.
 func (ns *neighbours) announce(l *network.Interface, ip netip.Addr) error {
+	if !hasNeighbours(l) {
+		return nil
+	}
 	var err error
-	switch {
-	case !hasNeighbours(l):
-	case ip.Is4():
-		err = ns.send(l, unix.ETH_P_ARP, broadcast, arp(arpRequest, l.MAC, ip, unknownMAC, ip), arp(arpReply, l.MAC, ip, l.MAC, ip))
-	default:
+	if ip.Is4() {
+		request := arp(arpRequest, l.MAC, ip, unknownMAC, ip)
+		reply := arp(arpReply, l.MAC, ip, l.MAC, ip)
+		err = ns.send(l, unix.ETH_P_ARP, broadcast, request, reply)
+	} else {
 		err = ns.send(l, unix.ETH_P_IPV6, multicastMAC(allNodes), advertisement(ip, l.MAC, forwards(l)))
 	}
 	if err != nil {

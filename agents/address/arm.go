@@ -13,7 +13,7 @@ import (
 	"haven/internal/network"
 )
 
-// renewal holds the lists of one Arm, so that the next allocates nothing.
+// renewal holds the slices that Arm reuses, so that it does not allocate.
 type renewal struct {
 	sync.Mutex
 	results   []agents.Armed
@@ -32,7 +32,8 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 	n.addresses = n.addresses[:0]
 	n.owners = n.owners[:0]
 	n.doubtful = n.doubtful[:0]
-	k, stale := openKernel() // an old view is good enough to renew by, but not to repair by
+
+	k, stale := openKernel() // a stale view is good enough for renewals, but not for repairs
 	for i := range resources {
 		x, err := a.definitions.parse(&resources[i])
 		if err != nil || k.View == nil {
@@ -48,21 +49,27 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 			n.doubtful = append(n.doubtful, i)
 		}
 	}
+
 	fail := func(i int, err error) {
 		x, _ := a.definitions.parse(&resources[i])
 		n.results[i].Err = fmt.Errorf("hold address %s: %w", x.Spec, err)
 	}
 	if len(n.addresses) > 0 {
-		k.Renew(n.addresses, lifetime, func(i int, err error) { fail(n.owners[i], fmt.Errorf("renew the lifetime: %w", err)) })
+		k.Renew(n.addresses, lifetime, func(i int, err error) {
+			fail(n.owners[i], fmt.Errorf("renew the lifetime: %w", err))
+		})
 	}
+
 	for _, i := range n.doubtful {
-		x, _ := a.definitions.parse(&resources[i])
-		err := stale
-		if err == nil {
-			before, _ := k.find(x)
-			n.results[i].Fixed, err = k.ensure(x, lifetime)
-			n.results[i].Restored = len(before) == 0
+		if stale != nil {
+			fail(i, stale)
+			continue
 		}
+		x, _ := a.definitions.parse(&resources[i])
+		before, _ := k.find(x)
+		fixed, err := k.ensure(x, lifetime)
+		n.results[i].Fixed = fixed
+		n.results[i].Restored = len(before) == 0
 		if err != nil {
 			fail(i, err)
 		}
@@ -83,10 +90,11 @@ func (k kernel) ensure(x *address, lifetime agents.Lifetime) (fixed string, err 
 	if onlyCopies && x.recall().on == 0 && forever(lifetime) {
 		return "", nil
 	}
+
 	fixed, err = k.putInPlace(x, ours, lifetime)
 	switch {
 	case onlyCopies && errors.As(err, new(interfaceError)):
-		return "", nil // the copy has to do
+		return "", nil // keep using the foreign copy
 	case onlyCopies && fixed != "":
 		fixed = "it was only on " + k.name(all[0].Index)
 	case gone && fixed == "":
@@ -95,7 +103,7 @@ func (k kernel) ensure(x *address, lifetime agents.Lifetime) (fixed string, err 
 	return fixed, err
 }
 
-// putInPlace is ensure for the instances of the address that are no copies.
+// putInPlace does the work of ensure for the instances of the address that are not foreign copies.
 func (k kernel) putInPlace(x *address, ours []network.Address, lifetime agents.Lifetime) (fixed string, err error) {
 	k.adopt(x, ours)
 	before := x.recall().at
@@ -106,13 +114,18 @@ func (k kernel) putInPlace(x *address, ours []network.Address, lifetime agents.L
 	if err != nil {
 		return "", err
 	}
+
 	lacks, err := k.lacksLocalRoute(x, ours)
-	if lacks { // only a new address gets a local route that goes with it
-		err, ours = k.remove(ours...), nil
-	}
 	if err != nil {
 		return "", err
 	}
+	if lacks { // the kernel creates the local route only when the address is added
+		if err := k.remove(ours...); err != nil {
+			return "", err
+		}
+		ours = nil
+	}
+
 	if !slices.ContainsFunc(ours, func(y network.Address) bool { return y.Index == p.link.Index }) {
 		if err := k.AddAddress(x.host(p.link), lifetime); err != nil {
 			return "", fmt.Errorf("add to %s: %w", p.link.Name, err)
@@ -131,6 +144,7 @@ func (k kernel) putInPlace(x *address, ours []network.Address, lifetime agents.L
 		fixed = fmt.Sprintf("interface %s has another hardware address", p.link.Name)
 	}
 	x.remember(func(m *memory) { m.on = p.link.Index })
+
 	added, err := k.syncRoute(x, p)
 	if err != nil && len(ours) == 0 {
 		return "", errors.Join(err, k.remove(x.host(p.link))) // the address is useless without its route

@@ -23,28 +23,32 @@ import (
 const (
 	// maxResets limits the resets of one pass, and so the delay of a move, to about 0.1 s.
 	maxResets = 10_000
-	// nfsPort is left alone. NFS clients repeat their requests by themselves, whereas after a reset
-	// they wait for seconds between their attempts to connect.
+	// nfsPort is exempt from resets. NFS clients retransmit their requests anyway, whereas after a reset
+	// they back off for seconds before they reconnect.
 	nfsPort = 2049
-	// openStates are the states in which the other end may still wait for something.
-	openStates = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_SYN_SENT | 1<<unix.BPF_TCP_SYN_RECV | 1<<unix.BPF_TCP_FIN_WAIT1 | 1<<unix.BPF_TCP_CLOSE_WAIT
+	// openStates are the TCP states in which the peer may still wait for data.
+	openStates = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_SYN_SENT | 1<<unix.BPF_TCP_SYN_RECV |
+		1<<unix.BPF_TCP_FIN_WAIT1 | 1<<unix.BPF_TCP_CLOSE_WAIT
 )
 
-// endConnections resets the connections of an address that is on the interface with that index, unless
-// they can go on. The caller must remove the address next: it may no longer receive anything. If the
-// node has the address in another place too, the caller must not call it.
+// endConnections resets the connections of an address on the interface with that index, unless they
+// can survive the stop. The caller must remove the address next, because it may no longer receive
+// packets. It must not be called if the node also has the address on another interface.
 func (a *Agent) endConnections(c *agents.Call, s Spec, index int) {
 	if c.Restart || s.RealServer || slices.ContainsFunc(c.Earlier, isRealServer) {
 		return // the address returns at once, or moves to lo and gets its packets from the new director
 	}
 	x := a.resets.do(s.Addr, index)
+	if c.Log == nil {
+		return
+	}
 	switch {
-	case c.Log == nil:
 	case x.err != nil:
 		c.Log.Warn("cannot reset the connections to an address; clients that wait for an answer notice the move only by their own timeout",
 			"group", c.Group, "resource", c.Resource.Name, "error", x.err)
 	case x.count > 0:
-		c.Log.Info("reset the connections to an address that leaves", "group", c.Group, "resource", c.Resource.Name, "connections", x.count)
+		c.Log.Info("reset the connections to an address that leaves",
+			"group", c.Group, "resource", c.Resource.Name, "connections", x.count)
 	}
 }
 
@@ -53,8 +57,8 @@ func isRealServer(r config.Resource) bool { return r.Agent == "realserver" }
 // noLocalRoute describes an address that an unfinished stop has left behind.
 const noLocalRoute = "it receives nothing, because a stop that did not finish has removed its local route"
 
-// lacksLocalRoute reports whether an unfinished stop has taken the address's local route. It asks the kernel only
-// until the answer is known: policy rules can hide that route, and a new IPv6 address gets it a moment late.
+// lacksLocalRoute reports whether an unfinished stop has removed the address's local route. Once the route
+// has been seen, it is not queried again: policy rules can hide it, and a new IPv6 address gets it with a delay.
 func (k kernel) lacksLocalRoute(x *address, ours []network.Address) (bool, error) {
 	if len(ours) != 1 || x.recall().receives {
 		return false, nil
@@ -64,20 +68,23 @@ func (k kernel) lacksLocalRoute(x *address, ours []network.Address) (bool, error
 		return false, nil
 	}
 	r, _, err := k.RouteTo(network.Flow{To: x.Addr, Index: l.Index})
-	if err != nil || r.Type != unix.RTN_LOCAL {
-		return err == nil && k.Unchanged(l), err // an interface that has just gone down has no routes at all
+	if err != nil {
+		return false, err
+	}
+	if r.Type != unix.RTN_LOCAL {
+		return k.Unchanged(l), nil // an interface that has just gone down has no routes at all
 	}
 	x.remember(func(m *memory) { m.receives = true })
 	return false, nil
 }
 
-// resets resets connections. Addresses that leave during one pass through the kernel's
-// connections share the next. The zero value is ready, and safe for concurrent use.
+// resets resets connections in batches. Requests that arrive during one pass over the kernel's
+// connections share the next pass. The zero value is ready, and safe for concurrent use.
 type resets struct {
 	mu      sync.Mutex
 	waiting []*leaving
 	running bool
-	unable  bool // the kernel lacks the means, which has been reported; only the running pass uses it
+	unable  bool // the kernel cannot reset connections, which has been reported; only run uses it
 }
 
 // leaving is an address whose connections are to be reset.
@@ -105,6 +112,7 @@ func (r *resets) do(ip netip.Addr, index int) *leaving {
 	return x
 }
 
+// run processes batches until no request is waiting.
 func (r *resets) run() {
 	for {
 		r.mu.Lock()
@@ -129,7 +137,7 @@ func (r *resets) run() {
 	}
 }
 
-// resetAll is one pass.
+// resetAll resets the connections of a batch of addresses.
 //
 // The kernel sends a reset only from an address that it still has. But a client that connects again
 // at once must not reach this node, or it would wait as before. So an address that has connections
@@ -147,15 +155,20 @@ func resetAll(batch []*leaving) error {
 			_ = k.deleteLocalRoute(c.of) // in a VRF it is in another table; the resets are still of use
 		}
 	}
-	found, err = k.connections(batch)
-	if err != nil { // with those that came meanwhile
+	found, err = k.connections(batch) // includes connections that were accepted meanwhile
+	if err != nil {
 		return err
 	}
+
 	for _, c := range found[:min(len(found), maxResets)] {
-		switch err := k.execute(unix.NETLINK_INET_DIAG, diagRequest(nl.SOCK_DESTROY, unix.NLM_F_ACK, c.family, c.id), nil); {
+		req := diagRequest(nl.SOCK_DESTROY, unix.NLM_F_ACK, c.family, c.id)
+		err := k.execute(unix.NETLINK_INET_DIAG, req, nil)
+		switch {
 		case err == nil:
 			c.of.count++
-		case !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ESTALE): // it has ended by itself
+		case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ESTALE):
+		// The connection is already closed.
+		default:
 			return fmt.Errorf("reset a connection to %s: %w", c.of.ip, err)
 		}
 	}
@@ -234,14 +247,20 @@ func commonPrefix(addresses []netip.Addr) netip.Prefix {
 // diagRequest is a request with a struct inet_diag_req_v2.
 func diagRequest(kind, flags int, family uint8, id socketID) *nl.NetlinkRequest {
 	req := nl.NewNetlinkRequest(kind, flags)
-	req.AddRawData(append(binary.NativeEndian.AppendUint32([]byte{family, unix.IPPROTO_TCP, 0, 0}, openStates), id[:]...))
+	body := []byte{family, unix.IPPROTO_TCP, 0, 0}
+	body = binary.NativeEndian.AppendUint32(body, openStates)
+	body = append(body, id[:]...)
+	req.AddRawData(body)
 	return req
 }
 
 // localAddressFilter is the attribute that makes the kernel list only sockets with a local address in p:
 // a struct inet_diag_bc_op with its inet_diag_hostcond. A jump beyond the end rejects a socket.
 func localAddressFilter(family uint8, p netip.Prefix) []byte {
-	const requestBytecode, sourceCondition = 1, 7 // INET_DIAG_REQ_BYTECODE, INET_DIAG_BC_S_COND
+	const (
+		requestBytecode = 1 // INET_DIAG_REQ_BYTECODE
+		sourceCondition = 7 // INET_DIAG_BC_S_COND
+	)
 	address := p.Addr().AsSlice()
 	size := 12 + len(address)
 	b := binary.NativeEndian.AppendUint16([]byte{sourceCondition, byte(size)}, uint16(size+4))
@@ -250,7 +269,13 @@ func localAddressFilter(family uint8, p netip.Prefix) []byte {
 }
 
 func (k sockets) deleteLocalRoute(x *leaving) error {
-	m := unix.RtMsg{Family: unix.AF_INET6, Dst_len: uint8(x.ip.BitLen()), Table: unix.RT_TABLE_LOCAL, Scope: unix.RT_SCOPE_NOWHERE, Type: unix.RTN_LOCAL}
+	m := unix.RtMsg{
+		Family:  unix.AF_INET6,
+		Dst_len: uint8(x.ip.BitLen()),
+		Table:   unix.RT_TABLE_LOCAL,
+		Scope:   unix.RT_SCOPE_NOWHERE,
+		Type:    unix.RTN_LOCAL,
+	}
 	if x.ip.Is4() {
 		m.Family = unix.AF_INET
 	}

@@ -9,16 +9,19 @@ import (
 	"haven/internal/network"
 )
 
-// Another manager may have left the address beside the place where it belongs: on the macvlan of a virtual MAC,
-// or parked on lo. Such a copy counts as the address, so it expires and is stopped with it. It is never moved,
-// because clients may still use it. Haven adds its own, which stays when the copy goes.
+// A foreign copy is an instance of the address that another manager has left on a different interface: on the
+// macvlan of a VRRP virtual MAC, or on lo. It counts as the address, so it expires and is stopped with it. It is
+// never moved, because clients may still use it. Haven adds its own instance, which outlives the copy.
 
 // hasVirtualMAC reports whether the interface has the MAC address of a virtual router (RFC 9568, 7.3).
 func hasVirtualMAC(l *network.Interface) bool {
-	return len(l.MAC) == 6 && bytes.HasPrefix(l.MAC, []byte{0, 0, 0x5e, 0}) && (l.MAC[4] == 1 || l.MAC[4] == 2)
+	if len(l.MAC) != 6 || !bytes.HasPrefix(l.MAC, []byte{0, 0, 0x5e, 0}) {
+		return false
+	}
+	return l.MAC[4] == 1 || l.MAC[4] == 2 // IPv4 or IPv6
 }
 
-// beside reports whether an instance of the address on this interface is such a copy.
+// beside reports whether an instance of the address on this interface is a foreign copy.
 func (x *address) beside(l *network.Interface) bool {
 	if l == nil || x.Interface != "" && l.HasName(x.Interface) {
 		return false
@@ -26,7 +29,7 @@ func (x *address) beside(l *network.Interface) bool {
 	return hasVirtualMAC(l) || l.Loopback() && x.recall().parked
 }
 
-// inPlace returns the instances that are no such copies.
+// inPlace returns the instances that are not foreign copies.
 func (k kernel) inPlace(x *address, ours []network.Address) []network.Address {
 	isCopy := func(y network.Address) bool { return x.beside(k.Interface(y.Index)) }
 	if !slices.ContainsFunc(ours, isCopy) {
@@ -35,8 +38,8 @@ func (k kernel) inPlace(x *address, ours []network.Address) []network.Address {
 	return slices.DeleteFunc(slices.Clone(ours), isCopy)
 }
 
-// noteParked remembers whether the node answers for the address from lo. A real server has it there too, but
-// does not answer ARP for it.
+// noteParked records whether the node answers ARP for the address while it is on lo. A real server
+// has the address there too, but does not answer.
 func (k kernel) noteParked(x *address) {
 	onLoopback := slices.ContainsFunc(k.Find(x.Addr), func(y network.Address) bool {
 		l := k.Interface(y.Index)
@@ -51,6 +54,7 @@ func (k kernel) noteParked(x *address) {
 	x.remember(func(m *memory) { m.parked = parked })
 }
 
+// answersForAll reports whether the interface answers ARP for every local address (arp_ignore = 0).
 func answersForAll(name string) bool {
 	b, _ := os.ReadFile("/proc/sys/net/ipv4/conf/" + name + "/arp_ignore")
 	return string(b) == "0\n"
@@ -66,7 +70,7 @@ func (x *address) followCopies(there bool) (gone bool) {
 	return gone
 }
 
-// forever reports whether the address is left alone, as it is until its adoption.
+// forever reports whether the address does not expire, which is the case until it is adopted.
 func forever(lifetime agents.Lifetime) bool {
 	life, _ := lifetime()
 	return life == network.Forever

@@ -14,7 +14,8 @@ import (
 // kernel is the node's network, as one operation uses it.
 type kernel struct{ *network.View }
 
-// openKernel returns the shared view, at least as new as the call. If only that fails, it returns the old view with the error.
+// openKernel returns the shared view, refreshed. If only the refresh fails, it returns the stale view
+// together with the error.
 func openKernel() (kernel, error) {
 	v, err := network.Current()
 	return kernel{v}, err
@@ -31,15 +32,19 @@ func (k kernel) find(x *address) (ours, others []network.Address) {
 		}
 		// An address stays ours if its interface is renamed.
 		named := x.Interface != "" && (l.HasName(x.Interface) || l.Index == x.recall().on)
+		wrongInterface := x.Interface != "" && !named
+		wrongMask := x.Bits >= 0 && found.Bits != x.Bits && found.Bits != x.Addr.BitLen()
 		switch {
 		case x.beside(l):
 			ours = append(ours, found)
-		case l.Loopback() && !named: // a real server has its director's address there
-		case x.Interface != "" && !named && config.IsIPv6LinkLocal(x.Addr): // another address
-		case x.Interface != "" && !named, x.Bits >= 0 && found.Bits != x.Bits && found.Bits != x.Addr.BitLen():
+		case l.Loopback() && !named:
+		// A real server has its director's address there.
+		case wrongInterface && config.IsIPv6LinkLocal(x.Addr):
+		// The same link-local address on another link is unrelated.
+		case wrongInterface || wrongMask:
 			others = append(others, found)
 		case ours == nil:
-			ours = all[i : i+1 : i+1] // a renewal allocates nothing
+			ours = all[i : i+1 : i+1] // avoids an allocation on each renewal
 		default:
 			ours = append(ours, found)
 		}

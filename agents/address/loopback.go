@@ -87,7 +87,8 @@ func (a *Agent) Retire(_ context.Context, c *agents.Call) error {
 // LogLoopbackChanges logs what an operation has changed on lo, if anything.
 func LogLoopbackChanges(c *agents.Call, changed []string) {
 	if len(changed) > 0 && c.Log != nil {
-		c.Log.Info("updated the loopback interface", "group", c.Group, "resource", c.Resource.Name, "changed", strings.Join(changed, "; "))
+		c.Log.Info("updated the loopback interface",
+			"group", c.Group, "resource", c.Resource.Name, "changed", strings.Join(changed, "; "))
 	}
 }
 
@@ -97,8 +98,9 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 	if err != nil {
 		return nil
 	}
-	warnings := a.unknownInterface(&agents.Call{Earlier: g.Resources[:i]}, s)
-	warnings = append(warnings, guessedInterface(c, &agents.Call{Earlier: g.Resources[:i]}, g, s)...)
+	call := &agents.Call{Earlier: g.Resources[:i]}
+	warnings := a.unknownInterface(call, s)
+	warnings = append(warnings, guessedInterface(c, call, g, s)...)
 	if s.RealServer {
 		warnings = append(warnings, ForwardingLoops(c, s.Addr)...)
 	}

@@ -8,40 +8,41 @@ import (
 	"haven/internal/network"
 )
 
-// address is a parsed definition, and what the agent remembers of it.
+// address is a parsed definition with its run-time state.
 type address struct {
 	Spec
 
-	mu sync.Mutex
-	memory
+	mu    sync.Mutex
+	state memory
 }
 
+// memory is what the agent keeps about an address between operations.
 type memory struct {
-	// at is where the address last belonged, running or not, because the node may temporarily have no
-	// other address in that subnet.
+	// at is where the address last belonged, running or not. It is kept because the node may
+	// temporarily have no other address in that subnet.
 	at    placement
-	on    int           // the index of its interface from start to stop; else 0
+	on    int           // the index of its interface while it runs; otherwise 0
 	route network.Route // Haven's route to its subnet, if it may exist
-	// receives says that the address is known to have its local route. A stop that did not finish, maybe
-	// of the previous daemon, leaves it without one; see resetAll.
+	// receives is true if the address is known to have its local route. An unfinished stop, possibly
+	// by the previous daemon, leaves it without one; see resetAll.
 	receives bool
-	parked   bool // its instance on lo is a copy (foreign.go)
-	copied   bool // it had a copy at the last look
+	parked   bool // its instance on lo is a foreign copy (see foreign.go)
+	copied   bool // it had a foreign copy at the last check
 }
 
 func (x *address) recall() memory {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.memory
+	return x.state
 }
 
 func (x *address) remember(change func(*memory)) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	change(&x.memory)
+	change(&x.state)
 }
 
-// definitions holds the addresses that the agent has been asked about. The zero value is ready, and safe for concurrent use.
+// definitions caches the parsed addresses. The zero value is ready, and safe for concurrent use.
 type definitions struct {
 	mu     sync.Mutex
 	byText map[string]*address
@@ -52,14 +53,17 @@ type definitions struct {
 func (d *definitions) parse(r *config.Resource) (*address, error) {
 	text := append(make([]byte, 0, 128), r.Agent...)
 	for _, word := range r.Args {
-		text = append(append(text, 0), word...)
+		text = append(text, 0)
+		text = append(text, word...)
 	}
 	if len(r.Params) > 0 {
-		text = append(text, 1, byte(len(r.Params))) // with an unknown parameter it is another text
+		text = append(text, 1, byte(len(r.Params))) // so that an unknown parameter changes the key
 		for _, name := range [...]string{"ip", "ipv6addr", "cidr_netmask", "nic", "broadcast", "label", "iflabel", "lvs_support"} {
-			text = append(append(text, 1), r.Params[name]...)
+			text = append(text, 1)
+			text = append(text, r.Params[name]...)
 		}
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if x := d.byText[string(text)]; x != nil {

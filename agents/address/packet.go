@@ -9,12 +9,17 @@ import (
 )
 
 const (
-	arpRequest, arpReply = 1, 2
+	// ARP operations.
+	arpRequest = 1
+	arpReply   = 2
 
+	// ICMPv6 message types.
 	neighbourSolicitation  = 135
 	neighbourAdvertisement = 136
 
-	routerFlag, overrideFlag = 0x80, 0x20 // of an advertisement
+	// Flags of a neighbour advertisement.
+	routerFlag   = 0x80
+	overrideFlag = 0x20
 )
 
 var (
@@ -65,9 +70,10 @@ func advertisement(target netip.Addr, mac net.HardwareAddr, router bool) []byte 
 // icmpv6 fills in the checksum of a message, and returns it with its IPv6 header.
 func icmpv6(source, destination netip.Addr, icmp []byte) []byte {
 	packet := make([]byte, 40, 40+len(icmp))
-	packet[0] = 0x60
+	packet[0] = 0x60 // version
 	binary.BigEndian.PutUint16(packet[4:], uint16(len(icmp)))
-	packet[6], packet[7] = unix.IPPROTO_ICMPV6, 255
+	packet[6] = unix.IPPROTO_ICMPV6 // next header
+	packet[7] = 255                 // hop limit
 	copy(packet[8:], source.AsSlice())
 	copy(packet[24:], destination.AsSlice())
 
@@ -92,7 +98,11 @@ func checksum(b []byte) uint16 {
 
 // advertised returns the target address of a neighbour advertisement.
 func advertised(b []byte) (netip.Addr, bool) {
-	if len(b) < 64 || b[0]>>4 != 6 || b[6] != unix.IPPROTO_ICMPV6 || b[40] != neighbourAdvertisement {
+	if len(b) < 64 {
+		return netip.Addr{}, false
+	}
+	isICMPv6 := b[0]>>4 == 6 && b[6] == unix.IPPROTO_ICMPV6
+	if !isICMPv6 || b[40] != neighbourAdvertisement {
 		return netip.Addr{}, false
 	}
 	return netip.AddrFrom16([16]byte(b[48:64])), true

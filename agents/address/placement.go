@@ -27,14 +27,15 @@ func (e interfaceError) Error() string { return string(e) }
 // place determines where the address belongs now, and remembers it.
 func (k kernel) place(x *address) (placement, error) {
 	p, err := k.choosePlacement(x.Spec, x.recall().at)
-	if err == nil {
-		p.link = cmp.Or(k.Settled(p.link.Index), p.link) // probes and announcements need the carrier
-		x.remember(func(m *memory) { m.at = p })
+	if err != nil {
+		return p, err
 	}
-	return p, err
+	p.link = cmp.Or(k.Settled(p.link.Index), p.link) // probes and announcements need the carrier
+	x.remember(func(m *memory) { m.at = p })
+	return p, nil
 }
 
-// adopt remembers where an address is that the previous daemon has added. ours lists its instances.
+// adopt records the placement of an address that the previous daemon has added. ours lists its instances.
 func (k kernel) adopt(x *address, ours []network.Address) {
 	if len(ours) == 0 || x.recall().on != 0 {
 		return
@@ -43,17 +44,23 @@ func (k kernel) adopt(x *address, ours []network.Address) {
 	if p.link == nil {
 		return
 	}
-	// If that fails, the mask of the definition has to do.
-	if r, _, _ := k.routeAround(network.Flow{To: x.Addr, Index: p.link.Index}, 0); isSubnetRoute(r) && r.Index == p.link.Index {
+	// If the lookup fails, the configured mask is used.
+	r, _, _ := k.routeAround(network.Flow{To: x.Addr, Index: p.link.Index}, 0)
+	if isSubnetRoute(r) && r.Index == p.link.Index {
 		p.bits = r.To.Bits()
 	}
-	x.remember(func(m *memory) { m.at, m.on, m.route, m.receives = p, p.link.Index, x.subnetRoute(p), false })
+	x.remember(func(m *memory) {
+		m.at = p
+		m.on = p.link.Index
+		m.route = x.subnetRoute(p)
+		m.receives = false
+	})
 }
 
 // choosePlacement chooses the interface: the configured one, or the one with the most specific subnet
-// that contains the address. at is the previous place, if any. An address with a previous place follows
-// only its own subnet, not a larger network. A route through a gateway is used only for an address with
-// a configured mask and no previous place.
+// that contains the address. An address with a previous placement follows only its own subnet, not a
+// larger network. A route through a gateway is used only for an address with a configured mask and no
+// previous placement.
 func (k kernel) choosePlacement(s Spec, at placement) (placement, error) {
 	name := s.Interface
 	flow := network.Flow{To: s.Addr}
@@ -63,7 +70,7 @@ func (k kernel) choosePlacement(s Spec, at placement) (placement, error) {
 		current = k.Interface(at.link.Index)
 	}
 	if current == nil {
-		current = k.Named(name) // it may have been made again
+		current = k.Named(name) // it may have been recreated
 	}
 	missing := interfaceError("there is no interface " + name)
 	if s.Interface != "" {
@@ -72,6 +79,7 @@ func (k kernel) choosePlacement(s Spec, at placement) (placement, error) {
 		}
 		flow.Index = current.Index
 	}
+
 	route, _, err := k.routeAround(flow, 0)
 	if err != nil {
 		return placement{}, err
@@ -98,8 +106,15 @@ func (k kernel) choosePlacement(s Spec, at placement) (placement, error) {
 func (k kernel) subnets(s Spec, route network.Route, current *network.Interface) (best placement, down *network.Interface) {
 	consider := func(index, bits int) {
 		here := current != nil && index == current.Index
-		switch l := k.Interface(index); {
-		case l == nil, !here && (l.Loopback() || hasVirtualMAC(l) || s.Interface != ""):
+		l := k.Interface(index)
+		if l == nil {
+			return
+		}
+		selectable := s.Interface == "" && !l.Loopback() && !hasVirtualMAC(l)
+		if !here && !selectable {
+			return
+		}
+		switch {
 		case !l.Up():
 			down = l
 		case bits > best.bits, bits == best.bits && here:
@@ -115,14 +130,15 @@ func (k kernel) subnets(s Spec, route network.Route, current *network.Interface)
 	return best, down
 }
 
-// maxQuestions limits how often routeAround asks the kernel.
+// maxQuestions limits the kernel lookups of one lookupRoute.
 const maxQuestions = 4
 
 // routeAround returns the route that the flow would take if f.To were not the node's own address, or a
 // zero Route. For an own address the kernel only answers that it is local. So routeAround asks for a nearby
 // one that has the same first bits. known is false if none of them gives an answer.
 func (k kernel) routeAround(f network.Flow, bits int) (r network.Route, known bool, err error) {
-	ip, questions := f.To, 0
+	ip := f.To
+	questions := 0
 	for bit := ip.BitLen(); bit >= bits && questions < maxQuestions; bit-- {
 		f.To = flip(ip, bit)
 		if len(k.Find(f.To)) > 0 {
@@ -152,7 +168,7 @@ func isConnected(r network.Route) bool {
 	return r.To.Bits() > 0 && !r.Via.IsValid() && !isSubnetRoute(r)
 }
 
-// net returns the prefix length: the configured one, else that of the place, else that of a
+// net returns the prefix length: the configured one, else that of the placement, else that of a
 // host address.
 func (s Spec) net(p placement) int {
 	switch {
@@ -164,6 +180,7 @@ func (s Spec) net(p placement) int {
 	return s.Addr.BitLen()
 }
 
+// suggestion returns the address with a mask and an example interface, for use in a message.
 func suggestion(s Spec) string {
 	if s.Bits < 0 {
 		s.Bits = 24
@@ -184,10 +201,14 @@ func guessedInterface(cluster *config.Cluster, c *agents.Call, g *config.Group, 
 		return []string{"every interface has the link-local subnet, so Haven takes any one; write the interface: " + suggestion(s)}
 	}
 	k, err := openKernel()
-	if err != nil || cluster == nil || len(k.Covering(s.Addr)) > 0 || len(c.InterfaceCreators()) > 0 || !k.isNodeOf(cluster, g) {
+	if err != nil || cluster == nil || !k.isNodeOf(cluster, g) {
 		return nil
 	}
-	switch p, err := k.choosePlacement(s, placement{}); {
+	if len(k.Covering(s.Addr)) > 0 || len(c.InterfaceCreators()) > 0 {
+		return nil
+	}
+	p, err := k.choosePlacement(s, placement{})
+	switch {
 	case err != nil:
 		return []string{err.Error()}
 	case p.bits == 0:
@@ -197,13 +218,14 @@ func guessedInterface(cluster *config.Cluster, c *agents.Call, g *config.Group, 
 	return nil
 }
 
-// isNodeOf reports whether this machine is one of the group's nodes. The subnets of any other say nothing.
+// isNodeOf reports whether this machine is one of the group's nodes. Otherwise its subnets are irrelevant.
 func (k kernel) isNodeOf(c *config.Cluster, g *config.Group) bool {
+	isLocal := func(text string) bool {
+		a, _ := netip.ParseAddr(text)
+		return !a.IsLoopback() && len(k.Find(a)) > 0
+	}
 	return slices.ContainsFunc(c.Nodes, func(n config.Node) bool {
-		return slices.Contains(g.Nodes, n.Name) && slices.ContainsFunc(n.Addresses, func(text string) bool {
-			a, _ := netip.ParseAddr(text)
-			return !a.IsLoopback() && len(k.Find(a)) > 0
-		})
+		return slices.Contains(g.Nodes, n.Name) && slices.ContainsFunc(n.Addresses, isLocal)
 	})
 }
 

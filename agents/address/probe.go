@@ -65,7 +65,7 @@ func (ns *neighbours) ask(ctx context.Context, p *probe) error {
 	return process.Pause(ctx, probeWait)
 }
 
-// probe is one question for an address. Its results are valid after probes.end.
+// probe is one duplicate address probe. Its results are valid after probes.end.
 type probe struct {
 	link     *network.Interface
 	ip       netip.Addr
@@ -73,8 +73,8 @@ type probe struct {
 	doubtful bool             // packets were lost while it waited
 }
 
-// probes are the waiting probes of one protocol. They share a socket, which exists only while one of
-// them waits. Each reads it for all, when it begins and when it ends. So a reply that came in time
+// probes are the pending probes of one protocol. They share a socket, which is open only while one is
+// pending. Each probe drains it on behalf of all, when it begins and when it ends. So a timely reply
 // counts even if this process is scheduled late, and a packet from before a probe does not count for it.
 type probes struct {
 	mu      sync.Mutex
@@ -90,7 +90,8 @@ func (ps *probes) begin(p *probe, protocol uint16) error {
 		if err != nil {
 			return err
 		}
-		ps.socket, ps.waiting = s, map[netip.Addr][]*probe{}
+		ps.socket = s
+		ps.waiting = map[netip.Addr][]*probe{}
 	}
 	ps.read()
 	ps.waiting[p.ip] = append(ps.waiting[p.ip], p)

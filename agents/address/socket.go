@@ -29,12 +29,17 @@ func openPacketSocket() (*packetSocket, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open packet socket (needs CAP_NET_RAW): %w", err)
 	}
-	for _, o := range [][2]int{{unix.SO_SNDBUFFORCE, unix.SO_SNDBUF}, {unix.SO_RCVBUFFORCE, unix.SO_RCVBUF}} {
-		if unix.SetsockoptInt(fd, unix.SOL_SOCKET, o[0], socketBuffer) != nil {
-			_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, o[1], socketBuffer) // in a container: as much as the host allows
-		}
-	}
+	setBufferSize(fd, unix.SO_SNDBUFFORCE, unix.SO_SNDBUF)
+	setBufferSize(fd, unix.SO_RCVBUFFORCE, unix.SO_RCVBUF)
 	return &packetSocket{fd: fd}, nil
+}
+
+// setBufferSize tries the privileged socket option first. In a container that fails, and the
+// unprivileged one gets as much as the host allows.
+func setBufferSize(fd, privileged, unprivileged int) {
+	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, privileged, socketBuffer); err != nil {
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unprivileged, socketBuffer)
+	}
 }
 
 // onlyAdvertisements is a socket filter that keeps a router's other IPv6 traffic out of the buffer.
@@ -79,19 +84,20 @@ func (s *packetSocket) send(index int, protocol uint16, to net.HardwareAddr, b [
 	copy(a.Addr[:], to)
 	err := unix.Sendto(s.fd, b, 0, a)
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.ENOBUFS) {
-		return nil // the interface does not take it, which is like a loss on the cable
+		return nil // a full transmit queue is treated like packet loss
 	}
 	return err
 }
 
-// drain calls got for each packet that has arrived, with its interface and its sender's hardware
+// drain calls handle for each packet that has arrived, with its interface and its sender's hardware
 // address. It does not wait. It returns false if packets may have been lost since the last call.
 func (s *packetSocket) drain(got func(index int, from net.HardwareAddr, b []byte)) (complete bool) {
 	for i := range drainLimit {
 		n, from, err := unix.Recvfrom(s.fd, s.buffer[:], 0)
 		if errors.Is(err, unix.EAGAIN) {
-			return i == 0 || !s.dropped() // the kernel drops only what finds the buffer full
-		} else if err != nil {
+			return i == 0 || !s.dropped() // an empty buffer cannot have overflowed
+		}
+		if err != nil {
 			return false
 		}
 		// A frame of a VLAN that this node lacks arrives on the trunk, marked as another host's.

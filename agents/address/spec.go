@@ -50,6 +50,7 @@ func Parse(text string) (Spec, error) {
 			return Spec{}, fmt.Errorf("address %q: %w", text, err)
 		}
 	}
+
 	rest := fields[min(2, len(fields)):]
 	if len(rest) > 0 && rest[0] != "" && !startsWithDigit(rest[0]) {
 		if err := s.setInterface(rest[0]); err != nil {
@@ -266,7 +267,10 @@ func (s *Spec) setBroadcast(text string) error {
 
 // validName accepts what the kernel does (dev_valid_name): no blanks, slashes or colons.
 func validName(s string) bool {
-	return s != "" && s != "." && s != ".." && len(s) <= maxName && validLabel(s) && !strings.Contains(s, ":")
+	if s == "" || s == "." || s == ".." {
+		return false
+	}
+	return len(s) <= maxName && validLabel(s) && !strings.Contains(s, ":")
 }
 
 func validLabel(s string) bool {

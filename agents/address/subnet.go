@@ -10,7 +10,7 @@ import (
 	"haven/internal/network"
 )
 
-// subnetMetric is the metric of the agent's routes, which lose against any other.
+// subnetMetric is the metric of the agent's routes. It is so high that any other route takes precedence.
 const subnetMetric = 1 << 20
 
 func isSubnetRoute(r network.Route) bool {
@@ -32,8 +32,8 @@ func (s Spec) subnetRoute(p placement) network.Route {
 	return r
 }
 
-// needsRoute reports whether packets from the address, which must be there, would miss the subnet
-// without that route. A redundant route could make the address the source of the node's own connections.
+// needsRoute reports whether packets from the address, which must be configured, need r to reach the
+// subnet. A redundant route could make the address the source of the node's own connections.
 func (k kernel) needsRoute(s Spec, r network.Route) (bool, error) {
 	own := k.Covering(s.Addr)
 	own = slices.DeleteFunc(own, func(x network.Address) bool { return x.Index != r.Index })
@@ -66,7 +66,7 @@ func (k kernel) syncRoute(x *address, p placement) (added bool, err error) {
 		x.remember(func(m *memory) { m.route = r })
 		added, err = k.AddRoute(r)
 	} else if x.Addr.Is6() {
-		x.remember(func(m *memory) { m.route = r }) // a neighbour may add it, and stop first
+		x.remember(func(m *memory) { m.route = r }) // another address in the subnet may add it and then stop first
 	}
 	if err != nil {
 		return false, fmt.Errorf("add the route to its subnet: %w", err)
@@ -75,21 +75,28 @@ func (k kernel) syncRoute(x *address, p placement) (added bool, err error) {
 }
 
 // releaseRoute removes the address's route, unless an IPv6 address is left that may need it.
-func (k kernel) releaseRoute(x *address) (err error) {
+func (k kernel) releaseRoute(x *address) error {
 	r := x.recall().route
-	shared := func() bool {
-		return x.Addr.Is6() && k.HasAddress(func(y network.Address) bool {
-			return y.Index == r.Index && y.Bits == 128 && y.Flags&unix.IFA_F_NOPREFIXROUTE != 0 && r.To.Contains(y.IP)
-		})
-	}
-	if r.To.IsValid() && !shared() {
-		if err = k.RemoveRoute(r); err == nil && shared() {
+	if r.To.IsValid() && !k.isRouteShared(r) {
+		err := k.RemoveRoute(r)
+		if err == nil && k.isRouteShared(r) {
 			_, err = k.AddRoute(r) // an address has started meanwhile
 		}
-	}
-	if err != nil {
-		return fmt.Errorf("remove a route that is not needed any more: %w", err)
+		if err != nil {
+			return fmt.Errorf("remove a route that is not needed any more: %w", err)
+		}
 	}
 	x.remember(func(m *memory) { m.route = network.Route{} })
 	return nil
+}
+
+// isRouteShared reports whether the node has an IPv6 virtual IP that may depend on the subnet route r.
+func (k kernel) isRouteShared(r network.Route) bool {
+	if !r.To.Addr().Is6() {
+		return false
+	}
+	return k.HasAddress(func(y network.Address) bool {
+		isVirtualIP := y.Bits == 128 && y.Flags&unix.IFA_F_NOPREFIXROUTE != 0
+		return isVirtualIP && y.Index == r.Index && r.To.Contains(y.IP)
+	})
 }

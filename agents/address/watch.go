@@ -14,7 +14,7 @@ func (a *Agent) Watch(ctx context.Context, changed func()) error {
 	if err != nil {
 		return fmt.Errorf("watch the network: %w", err)
 	}
-	defer v.Subscribe(func(c network.Change) {
+	unsubscribe := v.Subscribe(func(c network.Change) {
 		if c.Kind == network.AddressChanged && c.Prefix.IsSingleIP() && !a.definitions.has(c.Prefix.Addr()) {
 			if l := v.Interface(c.Index); l == nil || !l.Loopback() {
 				return
@@ -23,7 +23,9 @@ func (a *Agent) Watch(ctx context.Context, changed func()) error {
 		if !c.Own {
 			changed()
 		}
-	})()
+	})
+	defer unsubscribe()
+
 	changed() // covers changes before the subscription
 	<-ctx.Done()
 	return ctx.Err()

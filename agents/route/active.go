@@ -15,12 +15,12 @@ import (
 	"haven/internal/network"
 )
 
-// activeRoutes are the resources that run on this node. The methods need mu.
+// activeRoutes are the resources that run on this node. The caller of its methods must hold mu.
 type activeRoutes struct {
 	mu           sync.Mutex
 	byDefinition map[string]map[string]*activeRoute // then by agents.Call.Key; Arm knows only the definition
 	users        map[network.Route]int              // two groups may want the same route
-	problems     atomic.Int32                       // the number of resources that have one
+	problems     atomic.Int32                       // the number of resources with a problem
 }
 
 // activeRoute is a running resource.
@@ -33,21 +33,26 @@ type activeRoute struct {
 
 func definition(r *config.Resource) string { return fmt.Sprint(r.Agent, r.Args, r.Params) }
 
+// held returns the call's resource, or nil if it is not running.
 func (s *activeRoutes) held(c *agents.Call) *activeRoute {
 	return s.byDefinition[definition(&c.Resource)][c.Key()]
 }
 
+// hold records the call's resource as running, unless it already is, and returns it.
 func (s *activeRoutes) hold(c *agents.Call, x config.Route) *activeRoute {
-	if text := definition(&c.Resource); s.held(c) == nil {
-		if s.byDefinition[text] == nil {
-			s.byDefinition[text] = map[string]*activeRoute{}
-		}
-		s.byDefinition[text][c.Key()] = &activeRoute{Route: x, log: c.Log.With("group", c.Group, "resource", c.Resource.Name)}
+	if h := s.held(c); h != nil {
+		return h
 	}
-	return s.held(c)
+	key := definition(&c.Resource)
+	if s.byDefinition[key] == nil {
+		s.byDefinition[key] = map[string]*activeRoute{}
+	}
+	h := &activeRoute{Route: x, log: c.Log.With("group", c.Group, "resource", c.Resource.Name)}
+	s.byDefinition[key][c.Key()] = h
+	return h
 }
 
-// adopt is like hold, and takes over the routes that an earlier daemon may have added.
+// adopt is like register, and takes over the routes that an earlier daemon may have added.
 func (s *activeRoutes) adopt(v *network.View, c *agents.Call, x config.Route) *activeRoute {
 	h := s.hold(c, x)
 	if h.routes == nil {
@@ -59,6 +64,7 @@ func (s *activeRoutes) adopt(v *network.View, c *agents.Call, x config.Route) *a
 	return h
 }
 
+// release removes the routes of a resource and unregisters it.
 func (s *activeRoutes) release(v *network.View, c *agents.Call, h *activeRoute) error {
 	if err := s.keepOnly(v, h, nil); err != nil {
 		return err
@@ -103,7 +109,7 @@ func (s *activeRoutes) ensure(v *network.View, h *activeRoute, lifetime agents.L
 	return added, s.keepOnly(v, h, wanted)
 }
 
-// explain says what the kernel's refusal of a route probably means.
+// explain translates the kernel's error for a new route into its probable cause.
 func explain(v *network.View, x config.Route, err error) error {
 	switch {
 	case x.Source.IsValid() && len(v.Find(x.Source)) == 0:
@@ -137,12 +143,13 @@ func (s *activeRoutes) keepOnly(v *network.View, h *activeRoute, keep []network.
 	return nil
 }
 
-// remove removes a route. To the kernel a missing source or metric means any, so it may take a similar
-// route of another resource instead. Then that one is put back.
+// remove removes a route. The kernel treats a missing source or metric as a wildcard, so it may remove a
+// similar route of another resource instead, which is then restored.
 func (s *activeRoutes) remove(v *network.View, r network.Route) error {
 	var similar []network.Route
 	for o := range s.users {
-		if o != r && o.To == r.To && o.Table == r.Table && r.To.Addr().Is4() && v.HasRoute(o) {
+		sameDestination := o.To == r.To && o.Table == r.Table
+		if o != r && sameDestination && r.To.Addr().Is4() && v.HasRoute(o) {
 			similar = append(similar, o)
 		}
 	}

@@ -3,7 +3,7 @@
 // They never change a route of the node. They add their own, marked with network.Protocol, which take
 // precedence. So whatever happens to the daemon, the node keeps the routes that it had.
 //
-// The kernel removes IPv4 routes without a message when their interface goes down or their source goes.
+// The kernel silently removes IPv4 routes when their interface goes down or their source address is removed.
 // The agents restore them after each change of the network, and report no failure meanwhile.
 package route
 
@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -101,18 +102,20 @@ func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
 // Stop removes the routes that no other resource holds.
 func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	x, v, err := open(c)
-	if err == nil {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		err = a.release(v, c, a.adopt(v, c, x))
-	}
 	if err != nil {
+		return agents.Fail("%w", err)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	h := a.adopt(v, c, x)
+	if err := a.release(v, c, h); err != nil {
 		return agents.Fail("%w", err)
 	}
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// Monitor reports a missing route as Soft: Arm restores it as soon as the kernel allows that, and a restart would not help.
+// Monitor reports a missing route as Soft: Arm restores it as soon as the kernel allows that, and a
+// restart would not help.
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	x, v, err := open(c)
 	if err != nil {
@@ -135,31 +138,41 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-// probe deals with the routes of an earlier daemon. A route does not tell which group has added it, and the
-// kernel cannot be asked for one IPv6 route. So routes belong where the addresses before them are: there Arm
-// completes them, and elsewhere they are leftovers.
+// probe handles the routes of an earlier daemon. A route does not show which group has added it, and the
+// kernel cannot be queried for a single IPv6 route. So a route counts as running if this node has an
+// earlier address of its group, and Arm adds what is missing. Otherwise it is removed as a leftover.
 func (a *Agent) probe(v *network.View, c *agents.Call, x config.Route) agents.Report {
-	addresses, here := false, false
+	var followsAddress, running bool
 	for i := range c.Earlier {
 		if ip, ok := c.Earlier[i].ServiceAddress(); ok && c.Earlier[i].Address {
-			addresses = true
-			here = here || slices.ContainsFunc(v.Find(ip.WithZone("")), func(own network.Address) bool {
-				l := v.Interface(own.Index)
-				return l != nil && !l.Loopback() && (ip.Zone() == "" || l.HasName(ip.Zone()))
-			})
+			followsAddress = true
+			running = running || hasAddress(v, ip)
 		}
 	}
+
 	h := a.adopt(v, c, x)
-	if !addresses {
-		here = x.To.Addr().Is4() && h.verify(v) == nil && slices.ContainsFunc(h.routes, func(r network.Route) bool { return a.users[r] == 1 })
+	if !followsAddress {
+		unshared := func(r network.Route) bool { return a.users[r] == 1 }
+		running = x.To.Addr().Is4() && h.verify(v) == nil && slices.ContainsFunc(h.routes, unshared)
 	}
-	if here {
+	if running {
 		return agents.Report{Outcome: agents.Running}
 	}
 	if err := a.release(v, c, h); err != nil {
 		return agents.Fail("%w", err)
 	}
 	return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
+}
+
+// hasAddress reports whether the node has ip on an interface other than lo. A zone selects the interface.
+func hasAddress(v *network.View, ip netip.Addr) bool {
+	return slices.ContainsFunc(v.Find(ip.WithZone("")), func(own network.Address) bool {
+		l := v.Interface(own.Index)
+		if l == nil || l.Loopback() {
+			return false
+		}
+		return ip.Zone() == "" || l.HasName(ip.Zone())
+	})
 }
 
 // Arm renews the lifetime of IPv6 routes, and restores missing routes. Only the lack of a lifetime is an
@@ -179,7 +192,8 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 			if !recheck && h.problem == nil && h.To.Addr().Is4() {
 				continue
 			}
-			if added, _ := a.ensure(v, h, lifetime); added {
+			added, _ := a.ensure(v, h, lifetime)
+			if added {
 				h.log.Warn("restored a route after an outside change", "to", h.To)
 			}
 		}
@@ -187,7 +201,7 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 	return results
 }
 
-// Announce does nothing: a route concerns no neighbour.
+// Announce does nothing, because neighbours need not know about a route.
 func (*Agent) Announce(context.Context, ...config.Resource) error { return nil }
 
 // Watch reports the changes of the network. Haven's own addresses count only while a route may be waiting for one.
@@ -196,11 +210,13 @@ func (a *Agent) Watch(ctx context.Context, changed func()) error {
 	if err != nil {
 		return fmt.Errorf("watch the network: %w", err)
 	}
-	defer v.Subscribe(func(c network.Change) {
+	unsubscribe := v.Subscribe(func(c network.Change) {
 		if !c.Own || a.problems.Load() > 0 {
 			changed()
 		}
-	})()
+	})
+	defer unsubscribe()
+
 	changed() // covers changes before the subscription
 	<-ctx.Done()
 	return ctx.Err()

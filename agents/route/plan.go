@@ -10,16 +10,19 @@ import (
 	"haven/internal/network"
 )
 
-// lastMetric loses against the node's own routes.
+// lastMetric is so high that the node's own routes take precedence.
 const lastMetric = 1_000_000
 
-// A default route is added as several shorter networks, which win whatever the metric of the node's own. With
+// A default route is added as several more specific routes, which win whatever the metric of the node's own. With
 // equal metrics the kernel would alternate between the two in IPv4, and the node's ip route add would fail.
 var (
-	halves = prefixes("0.0.0.0/1", "128.0.0.0/1")
-	// These leave out a reserved address, by which the kernel can still be asked for the node's default route.
-	unicast4, reserved4 = prefixes("0.0.0.0/1", "128.0.0.0/2", "192.0.0.0/3"), netip.MustParseAddr("240.0.0.1")
-	unicast6, reserved6 = prefixes("2000::/3", "fc00::/7"), netip.MustParseAddr("4000::1")
+	halves   = prefixes("0.0.0.0/1", "128.0.0.0/1")
+	unicast4 = prefixes("0.0.0.0/1", "128.0.0.0/2", "192.0.0.0/3")
+	unicast6 = prefixes("2000::/3", "fc00::/7")
+
+	// These addresses are outside unicast4 and unicast6, so a lookup still finds the node's default route.
+	reserved4 = netip.MustParseAddr("240.0.0.1")
+	reserved6 = netip.MustParseAddr("4000::1")
 )
 
 func prefixes(texts ...string) (all []netip.Prefix) {
@@ -51,8 +54,8 @@ func plan(v *network.View, x config.Route) ([]network.Route, error) {
 	return []network.Route{r}, nil
 }
 
-// spread returns a default route as routes to its parts. The route itself remains with lastMetric, for
-// programs that look for a default route.
+// spread splits a default route into routes to its parts. The route itself remains with
+// fallbackMetric, for programs that look for a default route.
 func spread(r network.Route, parts []netip.Prefix) (all []network.Route) {
 	for _, to := range parts {
 		part := r
@@ -67,15 +70,18 @@ func spread(r network.Route, parts []netip.Prefix) (all []network.Route) {
 // also of the one to the source's subnet.
 func inherit(v *network.View, r network.Route) (all []network.Route, err error) {
 	ask := r.To.Addr()
-	parts := []netip.Prefix(nil)
+	var parts []netip.Prefix // only for a default route
 	switch {
 	case r.To.Bits() == 0 && ask.Is4():
-		ask, parts = reserved4, unicast4
+		ask = reserved4
+		parts = unicast4
 	case r.To.Bits() == 0:
-		ask, parts = reserved6, unicast6
+		ask = reserved6
+		parts = unicast6
 	case !r.To.IsSingleIP():
 		ask = ask.Next()
 	}
+
 	if own := v.Covering(r.Source); len(own) > 0 && (parts != nil || own[0].Subnet() == r.To) {
 		subnet := r
 		subnet.To = own[0].Subnet()
@@ -85,17 +91,20 @@ func inherit(v *network.View, r network.Route) (all []network.Route, err error) 
 			return all, nil
 		}
 	}
+
 	own, found, err := v.RouteTo(network.Flow{To: ask})
+	if err != nil {
+		return nil, err
+	}
 	r.Via = own.Via
 	r.Index = own.Index
+	usable := found && own.Type == unix.RTN_UNICAST
 	switch {
-	case err != nil:
-		return nil, err
-	case found && own.Type == unix.RTN_UNICAST && parts == nil:
+	case usable && parts == nil:
 		return append(all, r), nil
 	case parts == nil:
 		return nil, errors.New("this node has no route to " + r.To.String())
-	case found && own.Type == unix.RTN_UNICAST && own.To.Bits() == 0 && own.Table == unix.RT_TABLE_MAIN:
+	case usable && own.To.Bits() == 0 && own.Table == unix.RT_TABLE_MAIN:
 		return append(all, spread(r, parts)...), nil
 	}
 	return all, nil // a node need not have a default route

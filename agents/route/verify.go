@@ -11,8 +11,8 @@ import (
 	"haven/internal/network"
 )
 
-// MissingPrerequisite reports what would make a start fail: a missing interface or source, or a gateway in no subnet. So a typo
-// is found before the group is stopped for it. An earlier script may provide any of these.
+// MissingPrerequisite reports what would make a start fail: a missing interface or source, or a gateway in no
+// subnet. So a typo is found before the group is stopped for it. An earlier script may provide any of these.
 func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	x, v, err := open(c)
 	if err != nil || len(c.InterfaceCreators()) > 0 {
@@ -24,8 +24,11 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	a.mu.Lock()
 	running := a.held(c) != nil
 	a.mu.Unlock()
+	if running || x.Inherited {
+		return "" // a lost route must not cause a failover
+	}
+
 	switch {
-	case running, x.Inherited: // a route that is lost moves no group
 	case x.Source.IsValid() && len(v.Find(x.Source)) == 0 && !slices.ContainsFunc(c.Earlier, isAddress(x.Source)):
 		return fmt.Sprintf("its source %s is no address of this node, and none before it in the line: correct src, or the order", x.Source)
 	case x.Via.IsValid() && !x.Via.IsLinkLocalUnicast() && !mayReach(v, x, c.Earlier):
@@ -45,20 +48,23 @@ func isAddress(want netip.Addr) func(config.Resource) bool {
 	}
 }
 
-// mayReach reports whether the gateway may be on a link of this node once the earlier resources run. It is true in doubt.
+// mayReach reports whether the gateway may be on-link once the earlier resources run. It returns true
+// if that cannot be determined.
 func mayReach(v *network.View, x config.Route, earlier []config.Resource) bool {
 	flow := network.Flow{To: x.Via}
 	link := v.Named(x.Interface)
 	if link != nil {
 		flow.Index = link.Index
 	}
-	if slices.ContainsFunc(v.Covering(x.Via), func(own network.Address) bool { return link == nil || own.Index == link.Index }) {
+	onLink := func(own network.Address) bool { return link == nil || own.Index == link.Index }
+	if slices.ContainsFunc(v.Covering(x.Via), onLink) {
 		return true
 	}
 	if r, found, err := v.RouteTo(flow); err != nil || found && !r.Via.IsValid() {
 		return true
 	}
-	return leadsToGateway(v, x, link, earlier) || x.Table != 0 // the kernel cannot be asked for the connected routes of one table
+	// The kernel cannot be queried for the connected routes of a specific table.
+	return leadsToGateway(v, x, link, earlier) || x.Table != 0
 }
 
 // leadsToGateway reports whether an earlier address or route may put the gateway on link, or on any if that is nil.
@@ -66,20 +72,31 @@ func leadsToGateway(v *network.View, x config.Route, link *network.Interface, ea
 	for i := range earlier {
 		r := &earlier[i]
 		if r.IsRoute() {
-			if y, err := r.Route(nil); err == nil && !y.Inherited && !y.Via.IsValid() && y.To.Contains(x.Via) {
+			y, err := r.Route(nil)
+			connected := err == nil && !y.Inherited && !y.Via.IsValid()
+			if connected && y.To.Contains(x.Via) {
 				return true
 			}
-		} else if a, ok := r.ServiceAddress(); ok && a.Is4() == x.Via.Is4() {
-			subnet, nic := r.SubnetAndInterface()
-			if (link == nil || nic == "" || link.HasName(nic)) && (subnet.Contains(x.Via) || !subnet.IsValid() && len(v.Covering(a)) == 0) {
-				return true
-			}
+			continue
+		}
+
+		a, ok := r.ServiceAddress()
+		if !ok || a.Is4() != x.Via.Is4() {
+			continue
+		}
+		subnet, nic := r.SubnetAndInterface()
+		if link != nil && nic != "" && !link.HasName(nic) {
+			continue
+		}
+		subnetUnknown := !subnet.IsValid() && len(v.Covering(a)) == 0
+		if subnet.Contains(x.Via) || subnetUnknown {
+			return true
 		}
 	}
 	return false
 }
 
-// Verify warns of a route that starts, but not as its author expects.
+// Verify warns of a route that can start, but probably does not behave as intended.
 func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	r := &g.Resources[i]
 	x, _ := r.Route(g.Resources[:i])
@@ -90,9 +107,11 @@ func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	if late, _ := r.Route(g.Resources); first > i || late.Source != x.Source {
 		return []string{r.Name + " belongs after the address that it uses: it may need that address to start, and to go with it if havend dies"}
 	}
+
 	v, err := network.Shared()
-	chosen := r.Params["src"] != "" || slices.Contains(r.Args, "src=none")
-	if err != nil || chosen || x.Source.IsValid() || !x.To.Addr().Is4() || x.Table != 0 {
+	sourceChosen := r.Params["src"] != "" || slices.Contains(r.Args, "src=none") || x.Source.IsValid()
+	inMainIPv4Table := x.To.Addr().Is4() && x.Table == 0
+	if err != nil || sourceChosen || !inMainIPv4Table {
 		return nil
 	}
 	for _, own := range v.Covering(x.Via) {

@@ -28,7 +28,7 @@ type Agent struct {
 	units       *Units
 	unit        string
 	keptRunning bool // managed by KeepRunning, not as a resource
-	environment bool // of a Service: a start may add to its environment
+	environment bool // the unit belongs to a Service, whose starts may add environment variables
 }
 
 var (
@@ -58,7 +58,7 @@ func (a *Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// queryTimeout limits the queries of Lacks and Verify.
+// queryTimeout limits the queries of MissingPrerequisite and Verify.
 const queryTimeout = 2 * time.Second
 
 // MissingPrerequisite reports a unit that is missing, masked or invalid. It returns "" if systemd is unreachable.
@@ -84,6 +84,7 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []st
 	if err != nil || a.unusable(s) != "" {
 		return nil
 	}
+
 	if s.enabled() {
 		warnings = append(warnings,
 			fmt.Sprintf("systemd unit %s is enabled: it is started at boot, even if this node is not the owner; systemctl disable %[1]s", a.unit))
@@ -99,11 +100,14 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []st
 					a.unit, trigger))
 		}
 	}
-	if members, err := t.members(ctx, s, nil); err == nil && len(members) == 0 && strings.HasSuffix(a.unit, ".target") {
+
+	members, err := t.members(ctx, s, nil)
+	if err == nil && len(members) == 0 && strings.HasSuffix(a.unit, ".target") {
 		warnings = append(warnings, fmt.Sprintf("no unit stops with systemd unit %s, so Haven neither stops nor watches what it starts; "+
 			"give its units PartOf=%[1]s", a.unit))
 	}
-	if limit := cmp.Or(g.Resources[i].StopTimeout, agents.ScriptTiming.Stop); strings.HasSuffix(a.unit, ".service") && !s.Kills && s.StopTimeout > limit {
+	limit := cmp.Or(g.Resources[i].StopTimeout, agents.ScriptTiming.Stop)
+	if strings.HasSuffix(a.unit, ".service") && !s.Kills && s.StopTimeout > limit {
 		warnings = append(warnings, fmt.Sprintf("systemd unit %s must not be killed (SendSIGKILL=no) and may take %s to stop, "+
 			"but its stop timeout here is %s: give it more, or a slow stop counts as failed", a.unit, span(s.StopTimeout), span(limit)))
 	}
@@ -128,11 +132,14 @@ func (a *Agent) installOrdering(ctx context.Context, t *session, units []state) 
 	stale := false
 	for _, s := range units {
 		written, err := a.write(s.ID)
-		if err == nil && written {
-			s, err = t.query(ctx, s.ID) // systemd may load the drop-in with the unit
-		}
 		if err != nil {
 			return err
+		}
+		if written {
+			s, err = t.query(ctx, s.ID) // systemd may load the drop-in with the unit
+			if err != nil {
+				return err
+			}
 		}
 		stale = stale || s.Stale || !a.ordered(s)
 	}
@@ -158,13 +165,13 @@ func (a *Agent) Prepare(ctx context.Context) error {
 		return nil // Start reports it
 	}
 	members, err := t.members(ctx, s, nil)
-	if err == nil {
-		err = a.installOrdering(ctx, t, managed(s, members))
-	}
-	if err == nil {
-		err = a.units.activateTarget(ctx, t)
-	}
 	if err != nil {
+		return fmt.Errorf("prepare %s: %w", a.unit, err)
+	}
+	if err := a.installOrdering(ctx, t, managed(s, members)); err != nil {
+		return fmt.Errorf("prepare %s: %w", a.unit, err)
+	}
+	if err := a.units.activateTarget(ctx, t); err != nil {
 		return fmt.Errorf("prepare %s: %w", a.unit, err)
 	}
 	return nil
@@ -185,6 +192,7 @@ func (a *Agent) Release(ctx context.Context) (released bool, err error) {
 	if t.shutdown(ctx) {
 		return true, nil
 	}
+
 	stale := false
 	for _, u := range managed(s, members) {
 		if err := a.units.remove(u.ID); err != nil {
@@ -194,10 +202,10 @@ func (a *Agent) Release(ctx context.Context) (released bool, err error) {
 		u, err := t.query(ctx, u.ID)
 		stale = stale || err != nil || a.ordered(u)
 	}
-	if stale {
-		err = a.units.reload(ctx, t)
+	if !stale {
+		return true, nil
 	}
-	if err != nil {
+	if err := a.units.reload(ctx, t); err != nil {
 		return false, fmt.Errorf("remove the drop-in of %s (systemctl daemon-reload does the rest): %w", a.unit, err)
 	}
 	return true, nil

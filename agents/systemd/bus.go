@@ -20,7 +20,7 @@ type bus interface {
 	// Peek reads only ID, Load, Active, Sub and Job. It is much faster than Query, for which
 	// systemd searches its directories.
 	Peek(ctx context.Context, unit string) (state, error)
-	// PeekMain also reads a service's Type and Main.
+	// PeekMain also reads a service's Type and MainPID.
 	PeekMain(ctx context.Context, unit string) (state, error)
 	// Query reads the properties common to all unit types, loading the unit if needed. Inspect
 	// reads all properties, which takes twice as long.
@@ -93,10 +93,10 @@ type state struct {
 	Kills   bool   // its processes may be killed with SIGKILL
 	Group   string // its control group, kept while it has processes
 
-	StartTimeout, StopTimeout time.Duration // the unit's own; forever: none
+	StartTimeout, StopTimeout time.Duration // the unit's own, or noTimeout
 }
 
-// forever means no timeout.
+// forever is systemd's "infinity".
 const forever = time.Duration(math.MaxInt64)
 
 // down reports whether the unit is stopped and has no job.
@@ -158,7 +158,8 @@ func connect(ctx context.Context, open func(context.Context) (*sd.Conn, error)) 
 	// Check that systemd is on the bus. Do not subscribe: a job's result goes to its sender
 	// anyway, and the events of all units would cost both sides as much as the job itself.
 	_, err = conn.SystemStateContext(limited)
-	if !stop() && err == nil {
+	expired := !stop()
+	if expired && err == nil {
 		err = limited.Err()
 	}
 	if err != nil {
@@ -260,8 +261,14 @@ func (c *connection) Reload(ctx context.Context) error { return c.ReloadContext(
 
 // read extracts a state from a unit's properties. Those of other unit types are absent.
 func read(p map[string]any) state {
-	text := func(name string) string { s, _ := p[name].(string); return s }
-	flag := func(name string) bool { b, _ := p[name].(bool); return b }
+	text := func(name string) string {
+		s, _ := p[name].(string)
+		return s
+	}
+	flag := func(name string) bool {
+		b, _ := p[name].(bool)
+		return b
+	}
 	number := func(name string) int {
 		switch n := p[name].(type) {
 		case int32:
@@ -279,20 +286,39 @@ func read(p map[string]any) state {
 		}
 		return forever
 	}
+
 	s := state{
-		ID: text("Id"), Load: text("LoadState"), File: text("UnitFileState"), Source: text("SourcePath"),
-		Active: text("ActiveState"), Sub: text("SubState"), Stale: flag("NeedDaemonReload"),
-		Type: text("Type"), Remains: flag("RemainAfterExit"), Main: number("MainPID"),
-		Result: text("Result"), Code: number("ExecMainCode"), Status: number("ExecMainStatus"), Kills: flag("SendSIGKILL"), Group: text("ControlGroup"),
-		StartTimeout: timeout("TimeoutStartUSec", "TimeoutUSec"), StopTimeout: timeout("TimeoutStopUSec", "TimeoutUSec"),
+		ID:       text("Id"),
+		Load:     text("LoadState"),
+		File:     text("UnitFileState"),
+		Source:   text("SourcePath"),
+		Active:   text("ActiveState"),
+		Sub:      text("SubState"),
+		Triggers: names(p, "TriggeredBy"),
+		Stale:    flag("NeedDaemonReload"),
+
+		Pulls:     names(p, "Wants", "Requires", "BindsTo", "Upholds"),
+		StartedBy: names(p, "WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy"),
+		Activates: names(p, "Triggers"),
+		Parts:     names(p, "ConsistsOf"),
+		Ends:      names(p, "BoundBy", "RequiredBy", "PropagatesStopTo"),
+		After:     names(p, "After"),
+		Unneeded:  flag("StopWhenUnneeded"),
+
+		Type:         text("Type"),
+		Remains:      flag("RemainAfterExit"),
+		Main:         number("MainPID"),
+		Result:       text("Result"),
+		Code:         number("ExecMainCode"),
+		Status:       number("ExecMainStatus"),
+		Kills:        flag("SendSIGKILL"),
+		Group:        text("ControlGroup"),
+		StartTimeout: timeout("TimeoutStartUSec", "TimeoutUSec"),
+		StopTimeout:  timeout("TimeoutStopUSec", "TimeoutUSec"),
 	}
 	changed, _ := p["StateChangeTimestampMonotonic"].(uint64)
 	s.Changed = time.Duration(changed) * time.Microsecond
 	s.DropIns, _ = p["DropInPaths"].([]string)
-	s.Triggers, s.Activates, s.Parts, s.After = names(p, "TriggeredBy"), names(p, "Triggers"), names(p, "ConsistsOf"), names(p, "After")
-	s.Pulls = names(p, "Wants", "Requires", "BindsTo", "Upholds")
-	s.StartedBy = names(p, "WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy")
-	s.Ends, s.Unneeded = names(p, "BoundBy", "RequiredBy", "PropagatesStopTo"), flag("StopWhenUnneeded")
 	if job, ok := p["Job"].([]any); ok && len(job) > 0 {
 		s.Job, _ = job[0].(uint32)
 	}
@@ -313,7 +339,8 @@ func read(p map[string]any) state {
 		}
 	}
 	if at, _ := p["ConditionTimestampMonotonic"].(uint64); at > 0 {
-		s.Tried, s.Unmet = true, !flag("ConditionResult")
+		s.Tried = true
+		s.Unmet = !flag("ConditionResult")
 	}
 	return s
 }
@@ -343,9 +370,15 @@ func isDisconnect(err error) bool {
 		return true // a transport error: closed, reset or missing
 	}
 	name, ok := strings.CutPrefix(e.Name, "org.freedesktop.DBus.Error.")
-	return ok && (strings.HasPrefix(name, "Spawn.") || slices.Contains([]string{
-		"NoReply", "Disconnected", "ServiceUnknown", "NameHasNoOwner", "NoServer", "NoNetwork", "Timeout", "TimedOut", "LimitsExceeded",
-	}, name))
+	if !ok {
+		return false
+	}
+	switch name {
+	case "NoReply", "Disconnected", "ServiceUnknown", "NameHasNoOwner", "NoServer", "NoNetwork",
+		"Timeout", "TimedOut", "LimitsExceeded":
+		return true
+	}
+	return strings.HasPrefix(name, "Spawn.")
 }
 
 // isErrorNamed reports whether err is the systemd error with this name.

@@ -15,7 +15,7 @@ var _ agents.Restartable = (*Agent)(nil)
 // restart or a reload.
 func (a *Agent) ChangedWithin(ctx context.Context, d time.Duration) bool {
 	var now unix.Timespec
-	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) != nil {
+	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now); err != nil {
 		return false
 	}
 	t := a.units.session()

@@ -65,9 +65,10 @@ func (a *Agent) journal(ctx context.Context, runner process.Runner, since time.T
 		matches = matches[:1]
 	}
 	for _, match := range matches {
+		args := []string{"--quiet", "--no-pager", "--output=cat", "--lines=3", "--since=@" + strconv.FormatInt(since.Unix(), 10)}
 		out, err := runner.Run(ctx, process.Command{
 			Path:           "/bin/journalctl",
-			Args:           append([]string{"--quiet", "--no-pager", "--output=cat", "--lines=3", "--since=@" + strconv.FormatInt(since.Unix(), 10)}, match...),
+			Args:           append(args, match...),
 			SeparateStdout: true,
 		})
 		if err != nil || out.Exit != 0 {
@@ -80,7 +81,7 @@ func (a *Agent) journal(ctx context.Context, runner process.Runner, since time.T
 	return ""
 }
 
-// span formats a rounded duration; forever is "infinity".
+// span formats a rounded duration; noTimeout is "infinity".
 func span(d time.Duration) string {
 	if d >= forever {
 		return "infinity"

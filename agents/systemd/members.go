@@ -24,6 +24,7 @@ type member struct {
 	role role
 }
 
+// role is how a member relates to its unit. A higher value is a looser relation.
 type role int
 
 const (
@@ -33,14 +34,14 @@ const (
 	follower             // somebody else starts it, and systemd stops it with the unit
 )
 
-// watched reports whether a member's state says something about the resource.
+// watched reports whether a member's state counts for the health of the resource.
 func (m member) watched() bool { return m.role <= onDemand }
 
 // maxMembers bounds the work for a socket with many connections.
 const maxMembers = 256
 
-// members returns the members of a unit, and theirs in turn. s must come from query or inspect. A unit
-// that is an earlier resource of the group looks after itself; c may be nil.
+// members returns the members of a unit, recursively. s must come from query or inspect. Units that
+// are earlier resources of the group are left out, because they are managed separately. c may be nil.
 func (t *session) members(ctx context.Context, s state, c *agents.Call) ([]member, error) {
 	all := []member{{s, needed}}
 	seen := append(earlierUnits(c), s.ID)
@@ -50,17 +51,23 @@ func (t *session) members(ctx context.Context, s state, c *agents.Call) ([]membe
 			continue
 		}
 		for _, name := range slices.Concat(of.Pulls, of.Activates, of.Parts) {
-			r, sure := of.roleOf(name)
-			// Only a target's units are worth a question about StopWhenUnneeded=.
-			if !sure && !strings.HasSuffix(of.ID, ".target") || slices.Contains(seen, name) || !slices.Contains(types, filepath.Ext(name)) {
+			if slices.Contains(seen, name) || !slices.Contains(types, filepath.Ext(name)) {
+				continue
+			}
+			r, isMember := of.roleOf(name)
+			// StopWhenUnneeded= also makes a member, but only a target's units are worth that query.
+			if !isMember && !strings.HasSuffix(of.ID, ".target") {
 				continue
 			}
 			m, err := t.inspect(ctx, name)
 			if err != nil {
 				return nil, err
 			}
-			others := slices.ContainsFunc(m.StartedBy, func(by string) bool { return !slices.Contains(seen, by) })
-			if (sure || m.Unneeded && !others) && (m.Load == "loaded" || !m.down()) { // masking is how one leaves a member out
+
+			startedByOthers := slices.ContainsFunc(m.StartedBy, func(by string) bool { return !slices.Contains(seen, by) })
+			stopsWithTarget := m.Unneeded && !startedByOthers
+			excluded := m.Load != "loaded" && m.down() // an administrator excludes a member by masking it
+			if (isMember || stopsWithTarget) && !excluded {
 				all = append(all, member{m, max(r, of.role)})
 				seen = append(seen, name)
 			}
@@ -72,15 +79,18 @@ func (t *session) members(ctx context.Context, s state, c *agents.Call) ([]membe
 // family returns the state of a unit, as query does, and its members.
 func (t *session) family(ctx context.Context, unit string, c *agents.Call) (s state, members []member, err error) {
 	s, err = t.query(ctx, unit)
-	if err == nil {
-		members, err = t.members(ctx, s, c)
+	if err != nil {
+		return s, nil, err
 	}
+	members, err = t.members(ctx, s, c)
 	return s, members, err
 }
 
-// serving reports whether a member is at work. A socket only waits for work.
+// serving reports whether a monitored member is active. Sockets do not count, because they only listen.
 func serving(members []member) bool {
-	return slices.ContainsFunc(members, func(m member) bool { return m.watched() && m.up() && !strings.HasSuffix(m.ID, ".socket") })
+	return slices.ContainsFunc(members, func(m member) bool {
+		return m.watched() && m.up() && !strings.HasSuffix(m.ID, ".socket")
+	})
 }
 
 // roleOf returns the role of a unit that s names, and whether that makes it a member.
@@ -113,7 +123,8 @@ func earlierUnits(c *agents.Call) (names []string) {
 func managed(s state, members []member) []state {
 	all := []state{s}
 	for _, m := range members {
-		if m.role != follower && (m.role != task || !strings.Contains(m.ID, "@")) { // a connection's unit has a new name each time
+		perConnection := m.role == task && strings.Contains(m.ID, "@") // it has a new name each time
+		if m.role != follower && !perConnection {
 			all = append(all, m.state)
 		}
 	}
@@ -123,16 +134,13 @@ func managed(s state, members []member) []state {
 // agentOf returns the agent for a member, for the steps that concern one unit alone.
 func (a *Agent) agentOf(m member) *Agent { return &Agent{units: a.units, unit: m.ID} }
 
-// settle waits until no watched member is starting or stopping, and updates their states.
+// settle waits until no monitored member is starting or stopping, and updates their states.
 func (t *session) settle(ctx context.Context, members []member) error {
 	for i, m := range members {
-		if !m.watched() {
+		if !m.watched() || m.up() || m.down() {
 			continue
 		}
-		s, err := m.state, error(nil)
-		if !s.up() && !s.down() {
-			s, err = t.until(ctx, t.inspect, m.ID, func(s state) bool { return s.up() || s.down() })
-		}
+		s, err := t.until(ctx, t.inspect, m.ID, func(s state) bool { return s.up() || s.down() })
 		if err != nil {
 			return fmt.Errorf("its member %s is %s: %w", m.ID, m.describe(), err)
 		}
@@ -144,12 +152,16 @@ func (t *session) settle(ctx context.Context, members []member) error {
 // dead returns a member that should run and does not.
 func dead(members []member) (member, bool) {
 	for _, m := range members {
+		if !m.watched() || !m.down() {
+			continue
+		}
 		switch {
-		case !m.watched() || !m.down():
 		case m.Active == "failed":
 			return m, true
-		case m.role != needed, m.Unmet, m.Tried && m.oneshot(): // it need not run, or has done its work
-		case !m.Tried && serving(members): // it was installed after the start, which is no reason to restart the others
+		case m.role != needed, m.Unmet, m.Tried && m.oneshot():
+		// It need not run, or has done its work.
+		case !m.Tried && serving(members):
+			// It was installed after the start, which is no reason to restart the others.
 		default:
 			return m, true
 		}
@@ -163,21 +175,27 @@ func (a *Agent) whyDead(ctx context.Context, runner process.Runner, members []me
 	if !found {
 		return ""
 	}
-	return fmt.Sprintf("its member %s is %s%s", m.ID, m.describe(), a.agentOf(m).failureDetail(ctx, runner, m.state, since))
+	detail := a.agentOf(m).failureDetail(ctx, runner, m.state, since)
+	return fmt.Sprintf("its member %s is %s%s", m.ID, m.describe(), detail)
 }
 
 // awaitMembers completes a start: it returns the members' states once they have started or failed.
 func (a *Agent) awaitMembers(ctx context.Context, t *session, s state, c *agents.Call) ([]member, error) {
 	members, err := t.members(ctx, s, c)
-	if err == nil {
-		err = t.settle(ctx, members)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil && slices.ContainsFunc(members, func(m member) bool { return m.role == needed && lacksReadiness(m.state) }) {
-		if err = process.Pause(ctx, minUptime); err == nil {
-			members, err = t.members(ctx, s, c)
-		}
+	if err := t.settle(ctx, members); err != nil {
+		return nil, err
 	}
-	return members, err
+	mayExitEarly := func(m member) bool { return m.role == needed && lacksReadiness(m.state) }
+	if !slices.ContainsFunc(members, mayExitEarly) {
+		return members, nil
+	}
+	if err := process.Pause(ctx, minUptime); err != nil {
+		return nil, err
+	}
+	return t.members(ctx, s, c)
 }
 
 // stopAll stops a unit and its members, and returns the worst of their reports. Each waits for those
@@ -195,6 +213,7 @@ func (a *Agent) stopAll(ctx context.Context, c *agents.Call, s state, members []
 	for i := range done {
 		done[i] = make(chan struct{})
 	}
+
 	var wait sync.WaitGroup
 	for i, m := range all {
 		wait.Go(func() {
@@ -213,6 +232,7 @@ func (a *Agent) stopAll(ctx context.Context, c *agents.Call, s state, members []
 		})
 	}
 	wait.Wait()
+
 	rank := map[agents.Outcome]int{agents.Failed: 1, agents.Unable: 2, agents.Unfinished: 3}
 	return slices.MaxFunc(reports, func(x, y agents.Report) int {
 		if x.Outcome == y.Outcome {
@@ -225,7 +245,10 @@ func (a *Agent) stopAll(ctx context.Context, c *agents.Call, s state, members []
 // stopsBefore reports whether a unit has to stop before another. A socket goes first, whatever its
 // order: it would start its service again.
 func (s state) stopsBefore(other state) bool {
-	return slices.Contains(s.Activates, other.ID) || slices.Contains(s.After, other.ID) && !slices.Contains(other.Activates, s.ID)
+	if slices.Contains(s.Activates, other.ID) {
+		return true
+	}
+	return slices.Contains(s.After, other.ID) && !slices.Contains(other.Activates, s.ID)
 }
 
 // trouble returns an error if a member of an active unit does not run.

@@ -27,6 +27,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if err := t.settle(ctx, members); err != nil {
 		return agents.Fail("%s: %w", a.unit, err)
 	}
+
 	switch {
 	case s.up() || serving(members):
 		return a.monitorRunning(ctx, t, c, s, members)
@@ -45,8 +46,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// monitorRunning judges a resource of which something runs. Whoever expects it to be stopped only
-// learns that it is here, so that it starts nowhere else before it has been stopped.
+// monitorRunning checks a resource that is at least partly active. If it is expected to be stopped, it is
+// reported as Running whatever its health, so that it is stopped here before it starts elsewhere.
 func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, s state, members []member) agents.Report {
 	if c.Probe {
 		return agents.Report{Outcome: agents.Running}
@@ -60,10 +61,14 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 			return agents.Missing("%w", err)
 		}
 		if !whole.oneshot() || whole.Active == "failed" {
-			return agents.Fail("%s is %s%s, and members of it still run", a.unit, s.describe(), a.failureDetail(ctx, c.Runner, whole, time.Time{}))
+			detail := a.failureDetail(ctx, c.Runner, whole, time.Time{})
+			return agents.Fail("%s is %s%s, and members of it still run", a.unit, s.describe(), detail)
 		}
 	}
-	if units := managed(s, members); slices.ContainsFunc(units, func(u state) bool { return !a.ordered(u) }) { // it was started by hand, or at boot
+
+	// A unit that was started by hand or at boot has no drop-in yet.
+	units := managed(s, members)
+	if slices.ContainsFunc(units, func(u state) bool { return !a.ordered(u) }) {
 		if err := a.adopt(ctx, t, units, c); err != nil {
 			c.Log.Warn("cannot set the shutdown order of a running unit; it may be stopped before havend", "unit", a.unit, "error", err)
 		}

@@ -67,8 +67,8 @@ func (u *Units) KeepRunning(ctx context.Context, name string, runner process.Run
 	rs := restarter{Agent: found.(*Agent), runner: runner, log: log}
 	rs.keptRunning = true
 	for ctx.Err() == nil {
-		// The loop condition handles the end of the context.
-		_ = process.Pause(ctx, rs.check(ctx))
+		delay := rs.check(ctx)
+		_ = process.Pause(ctx, delay) // the loop condition handles the end of the context
 	}
 }
 
@@ -101,12 +101,15 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 		return checkStopped
 	}
 	rs.lack = ""
+
 	members, err := t.members(ctx, s, nil)
 	if err != nil {
 		return checkStopped
 	}
 	if m, found := dead(members); found && s.up() {
-		s.Active, s.Sub = "inactive", m.ID+" is "+m.describe() // a start of the unit starts its members again
+		// Treat the unit as stopped: starting it again also starts its members.
+		s.Active = "inactive"
+		s.Sub = m.ID + " is " + m.describe()
 	}
 	if !rs.ordered {
 		rs.ordered = true
@@ -114,6 +117,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 			rs.log.Warn("a shutdown of this machine may stop the unit before havend", "error", err)
 		}
 	}
+
 	now := time.Now()
 	switch {
 	case s.up():
@@ -134,8 +138,10 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 		rs.due = time.Time{}
 		return checkStopped
 	case rs.due.IsZero():
-		rs.up, rs.due = time.Time{}, now.Add(rs.pause)
+		rs.up = time.Time{}
+		rs.due = now.Add(rs.pause)
 	}
+
 	if wait := rs.due.Sub(now); wait > 0 {
 		return min(wait, checkStopped)
 	}
@@ -152,7 +158,7 @@ func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	rs.pause = min(max(2*rs.pause, firstPause), longestPause)
 	rs.due = time.Time{}
 	// It may have failed too often for systemd to start it.
-	_ = t.retry(ctx, func(ctx context.Context, b bus) error { return b.Reset(ctx, s.ID) })
+	t.resetFailed(ctx, s.ID)
 	began := time.Now()
 	s, result, err := rs.launch(ctx, t, s.ID)
 	switch {
@@ -160,7 +166,8 @@ func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	case err != nil:
 		rs.log.Warn("this unit does not start: retrying", "after", rs.pause, "reason", err)
 	case !s.up():
-		rs.log.Warn("this unit does not start: retrying", "after", rs.pause, "reason", rs.whyNotRunning(s, result)+rs.failureDetail(ctx, rs.runner, s, began))
+		reason := rs.whyNotRunning(s, result) + rs.failureDetail(ctx, rs.runner, s, began)
+		rs.log.Warn("this unit does not start: retrying", "after", rs.pause, "reason", reason)
 	default:
 		rs.log.Info("this unit is active")
 	}

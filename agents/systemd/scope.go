@@ -56,7 +56,9 @@ func scopeName(group, resource string) string {
 	escape := func(s string) string {
 		var b strings.Builder
 		for _, c := range []byte(s) {
-			if c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z' || strings.IndexByte("-_.", c) >= 0 {
+			isDigit := c >= '0' && c <= '9'
+			isLetter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
+			if isDigit || isLetter || strings.IndexByte("-_.", c) >= 0 {
 				b.WriteByte(c)
 			} else {
 				fmt.Fprintf(&b, `\x%02x`, c)
@@ -78,7 +80,8 @@ func (c *connection) Scope(ctx context.Context, name, description string, pid in
 	}
 	id, err := c.StartTransientUnitContext(ctx, name, "fail", properties, done)
 	var e dbus.Error
-	if errors.As(err, &e) && e.Name == "org.freedesktop.DBus.Error.PropertyReadOnly" { // before systemd 253 scopes have no OOMPolicy, and act like "continue"
+	if errors.As(err, &e) && e.Name == "org.freedesktop.DBus.Error.PropertyReadOnly" {
+		// Before systemd 253 scopes have no OOMPolicy, and behave as with "continue".
 		id, err = c.StartTransientUnitContext(ctx, name, "fail", properties[:len(properties)-1], done)
 	}
 	return uint32(id), err

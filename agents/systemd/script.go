@@ -18,12 +18,12 @@ import (
 	"haven/internal/process"
 )
 
-// Script returns an agent that is a, the agent of the script at path, and that keeps the group's order
-// at a shutdown if the script hands over to systemctl, as Debian's init scripts and some OCF agents do.
+// Script wraps a, the agent of the script at path. The wrapper preserves the group's stop order at
+// shutdown if the script delegates to systemctl, as Debian's init scripts and some OCF agents do.
 //
 // systemd would stop such units at once. So each resource that has started any gets a holder: an idle
 // transient service that is ordered after them and before havend. Unlike a drop-in it needs no
-// daemon-reload, and it can be taken away during the shutdown, when the script's turn has come.
+// daemon-reload, and it can be removed during the shutdown, when the script is due to stop.
 func (u *Units) Script(a agents.Agent, path string) agents.Agent {
 	return &script{Agent: a, units: u, unit: strings.TrimSuffix(filepath.Base(path), ".sh") + ".service"}
 }
@@ -34,7 +34,7 @@ type script struct {
 	unit  string // the one with the script's name
 }
 
-// holdTime limits each of the steps around a script. If systemd does not answer, the script runs without them.
+// holdTime limits each systemd request around a script. If systemd does not answer, the script runs anyway.
 const holdTime = 2 * time.Second
 
 func holderName(c *agents.Call) string {
@@ -61,7 +61,7 @@ func (s *script) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return r
 }
 
-// Monitor holds the unit of a service that a probe finds, which somebody else has started.
+// Monitor starts a holder if a probe finds a service that was started outside Haven.
 func (s *script) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	r := s.Agent.Monitor(ctx, c)
 	if c.Probe && r.Outcome == agents.Running {
@@ -70,7 +70,7 @@ func (s *script) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return r
 }
 
-// spare returns a context for a step around a script, which leaves the operation half of its remaining time.
+// spare returns a context for requests around a script. It leaves the operation half of its remaining time.
 func spare(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, min(holdTime, process.Remaining(ctx)/2))
 }
@@ -80,7 +80,10 @@ func (s *script) active(ctx context.Context) (names []string, err error) {
 	defer cancel()
 	t := s.units.session()
 	defer t.close()
-	err = t.retry(ctx, func(ctx context.Context, b bus) error { names, err = b.Running(ctx); return err })
+	err = t.retry(ctx, func(ctx context.Context, b bus) error {
+		names, err = b.Running(ctx)
+		return err
+	})
 	return names, err
 }
 
@@ -93,17 +96,18 @@ func (s *script) hold(ctx context.Context, c *agents.Call, started []string) {
 	units, err := s.own(ctx, t, started)
 	if err == nil && len(units) > 0 {
 		if len(started) > 0 {
-			s.release(ctx, t, c) // that of an earlier start, whose service has died
+			s.release(ctx, t, c) // the holder of an earlier start, whose service has died
 		}
 		err = s.units.startHolder(ctx, t, c, units)
 	}
 	if err != nil {
-		c.Log.Warn("a shutdown of this machine may stop the units of a script before havend", "group", c.Group, "resource", c.Resource.Name, "error", err)
+		c.Log.Warn("a shutdown of this machine may stop the units of a script before havend",
+			"group", c.Group, "resource", c.Resource.Name, "error", err)
 	}
 }
 
-// own picks the script's units: the one with its name, and those just started that no other unit has
-// asked for; each with its members. To hold one too many does no harm: it only stops later.
+// own returns the script's units with their members: the one with its name, and those just started
+// that no other unit has pulled in. A false positive is harmless: that unit only stops later.
 func (s *script) own(ctx context.Context, t *session, started []string) (units []string, err error) {
 	if named, err := t.peek(ctx, s.unit); err == nil && !named.down() {
 		started = append(started, s.unit)
@@ -116,8 +120,10 @@ func (s *script) own(ctx context.Context, t *session, started []string) (units [
 		if err != nil {
 			return nil, err
 		}
-		ofTheMachine := slices.ContainsFunc(u.StartedBy, func(by string) bool { return !slices.Contains(started, by) })
-		if name != s.unit && (ofTheMachine || slices.Contains(u.DropIns, s.units.dropIn(u.ID))) || slices.Contains(u.After, "havend.service") {
+		startedByOthers := slices.ContainsFunc(u.StartedBy, func(by string) bool { return !slices.Contains(started, by) })
+		hasDropIn := slices.Contains(u.DropIns, s.units.dropIn(u.ID))
+		unrelated := name != s.unit && (startedByOthers || hasDropIn)
+		if unrelated || slices.Contains(u.After, "havend.service") {
 			continue
 		}
 		members, err := t.members(ctx, u, nil)
@@ -164,6 +170,7 @@ func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil || holder.down() {
 		return s.Agent.Stop(ctx, c)
 	}
+
 	running, end := context.WithCancel(ctx)
 	released := make(chan struct{})
 	go func() {
@@ -176,13 +183,21 @@ func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if r.Outcome != agents.Stopped {
 		return r
 	}
+
 	limited, cancel = spare(ctx)
 	defer cancel()
 	s.release(limited, t, c)
 	// systemctl stop returns before the members of the unit have stopped.
-	for _, name := range slices.DeleteFunc(holder.After, func(name string) bool { return !strings.HasSuffix(name, ".service") }) {
-		if u, err := t.until(ctx, t.peek, name, func(u state) bool { return u.Active != "deactivating" }); err != nil && u.Active != "" {
-			return agents.Report{Outcome: agents.Unfinished, Reason: fmt.Sprintf("stop: the script has ended, but its unit %s is still %s", name, u.describe())}
+	for _, name := range holder.After {
+		if !strings.HasSuffix(name, ".service") {
+			continue
+		}
+		u, err := t.until(ctx, t.peek, name, func(u state) bool { return u.Active != "deactivating" })
+		if err != nil && u.Active != "" {
+			return agents.Report{
+				Outcome: agents.Unfinished,
+				Reason:  fmt.Sprintf("stop: the script has ended, but its unit %s is still %s", name, u.describe()),
+			}
 		}
 	}
 	return r
@@ -196,7 +211,11 @@ func (s *script) releaseWhenAsked(ctx context.Context, c *agents.Call) {
 	defer t.close()
 	late := time.Now().Add(process.Remaining(ctx) / 2)
 	for process.Pause(ctx, 100*time.Millisecond) == nil {
-		if holder, err := t.peek(ctx, holderName(c)); err == nil && holder.Job != 0 && (time.Now().After(late) || asksToStop(c.Runner)) {
+		holder, err := t.peek(ctx, holderName(c))
+		if err != nil || holder.Job == 0 {
+			continue
+		}
+		if time.Now().After(late) || asksToStop(c.Runner) {
 			s.release(ctx, t, c)
 			return
 		}

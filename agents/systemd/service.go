@@ -21,7 +21,7 @@ import (
 // does not restart it, and stops it after havend. It is safe for concurrent use.
 type Service struct {
 	agent Agent
-	main  atomic.Pointer[process.ID] // while it lives, systemd need not be asked
+	main  atomic.Pointer[process.ID] // cached main process; saves a query while it is alive
 }
 
 // Service returns the service of that name. It does not ask systemd.
@@ -30,14 +30,14 @@ func (u *Units) Service(name string) (*Service, error) {
 	return &Service{agent: Agent{units: u, unit: unit, environment: true}}, err
 }
 
-// Processes is what runs of a Service.
+// Processes describes the running processes of a Service.
 type Processes struct {
 	Main     int  // 0: there is none
 	Any      int  // Main, or else another one; 0: no process is left
 	Starting bool // systemd does not count it as started yet
 }
 
-// ErrLingers means that processes have got SIGKILL and are still there. They wait in the kernel, and will never run again.
+// ErrLingers means that processes remain after SIGKILL. They are blocked in the kernel and will never run again.
 var ErrLingers = errors.New("its processes have been killed, and hang in the kernel")
 
 // Lacks says why this node cannot run the service; empty if it can.
@@ -66,7 +66,7 @@ func (s *Service) Release(ctx context.Context) error {
 	})
 }
 
-// with runs f in a session. Without systemd a request would be repeated until its deadline.
+// with runs f in a session. It fails early without systemd, where requests would be retried until they time out.
 func (s *Service) with(f func(*session) error) error {
 	if err := s.agent.units.checkRunning(); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (s *Service) with(f func(*session) error) error {
 }
 
 // Start returns when systemd counts the service as started. env has NAME=value for this start only.
-// If the context ends first, the start goes on.
+// If the context ends first, the start continues in the background.
 func (s *Service) Start(ctx context.Context, env ...string) error {
 	a := &s.agent
 	return s.with(func(t *session) error {
@@ -88,11 +88,13 @@ func (s *Service) Start(ctx context.Context, env ...string) error {
 		if why := a.unusable(now); why != "" {
 			return errors.New(why)
 		}
-		_ = t.retry(ctx, func(ctx context.Context, b bus) error { return b.Reset(ctx, now.ID) }) // its limit of starts
+
+		t.resetFailed(ctx, now.ID)
 		if err := errors.Join(a.installOrdering(ctx, t, []state{now}), s.setEnvironment(env)); err != nil {
 			return err
 		}
-		_ = a.units.activateTarget(ctx, t) // Prepare reports that
+		_ = a.units.activateTarget(ctx, t) // Prepare reports this error
+
 		result, err := t.job(ctx, now.ID, bus.Start)
 		if err != nil && !errors.Is(err, errGone) {
 			return fmt.Errorf("start %s: %w", a.unit, err)
@@ -101,10 +103,14 @@ func (s *Service) Start(ctx context.Context, env ...string) error {
 			return err
 		}
 		now, err = t.inspect(ctx, a.unit)
-		if err == nil && !now.up() {
-			err = fmt.Errorf("start %s: %s%s; see journalctl -u %[1]s", a.unit, a.whyNotRunning(now, result), a.failureDetail(ctx, nil, now, time.Time{}))
+		if err != nil {
+			return err
 		}
-		return err
+		if !now.up() {
+			return fmt.Errorf("start %s: %s%s; see journalctl -u %[1]s",
+				a.unit, a.whyNotRunning(now, result), a.failureDetail(ctx, nil, now, time.Time{}))
+		}
+		return nil
 	})
 }
 
@@ -128,13 +134,17 @@ func (s *Service) setEnvironment(env []string) error {
 // startGrace is how long a stop waits for a start to end.
 const startGrace = 15 * time.Second
 
-// Stop stops the service as its unit says, and returns when no process is left. If the context ends first, the stop goes on.
+// Stop stops the service as its unit specifies, and returns when no process is left. If the context ends
+// first, the stop continues in the background.
 func (s *Service) Stop(ctx context.Context) error {
 	return s.with(func(t *session) error {
-		// For a service that is starting, systemd skips ExecStop= and sends SIGTERM. PostgreSQL then waits for all its clients to leave.
+		// For a service that is starting, systemd skips ExecStop= and sends SIGTERM. PostgreSQL then waits
+		// for all its clients to disconnect.
 		starting, cancel := context.WithTimeout(ctx, startGrace)
 		defer cancel()
-		_, _ = t.until(starting, t.peek, s.agent.unit, func(now state) bool { return !strings.HasPrefix(now.Sub, "start") }) // the stop has the same errors
+		notStarting := func(now state) bool { return !strings.HasPrefix(now.Sub, "start") }
+		_, _ = t.until(starting, t.peek, s.agent.unit, notStarting) // the stop would hit the same error
+
 		_, err := t.job(ctx, s.agent.unit, t.stopper(ctx))
 		if err == nil || errors.Is(err, errGone) || isErrorNamed(err, "NoSuchUnit") {
 			_, err = t.until(ctx, t.inspect, s.agent.unit, s.gone)
@@ -155,21 +165,28 @@ func (s *Service) Kill(ctx context.Context) error {
 	return s.with(func(t *session) error {
 		kill := func(ctx context.Context, b bus) error { return b.Kill(ctx, unit) }
 		// First the signal: an orderly stop must not get a chance to answer clients. The job then replaces a start.
-		killed := t.retry(ctx, kill) == nil
+		err := t.retry(ctx, kill)
+		killed := err == nil
 		stop := t.stopper(ctx)
-		err := t.retry(ctx, func(ctx context.Context, b bus) error { _, err := stop(b, ctx, unit, nil); return err })
+		err = t.retry(ctx, func(ctx context.Context, b bus) error {
+			_, err := stop(b, ctx, unit, nil)
+			return err
+		})
 		if err == nil || isErrorNamed(err, "NoSuchUnit") {
 			_, err = t.until(ctx, t.inspect, unit, func(now state) bool {
 				if s.gone(now) {
 					return true
 				}
-				killed = t.retry(ctx, kill) == nil || killed // systemd runs a further stop command after each kill
+				// systemd runs a further stop command after each kill.
+				if err := t.retry(ctx, kill); err == nil {
+					killed = true
+				}
 				return false
 			})
 		}
 		switch {
 		case err == nil:
-			_ = t.retry(ctx, func(ctx context.Context, b bus) error { return b.Reset(ctx, unit) }) // it may be unloaded
+			t.resetFailed(ctx, unit)
 			return s.setEnvironment(nil)
 		case killed && ctx.Err() != nil:
 			err = ErrLingers
@@ -178,7 +195,7 @@ func (s *Service) Kill(ctx context.Context) error {
 	})
 }
 
-// Processes returns what runs now.
+// Processes returns the current processes of the service. There are none if systemd is not running.
 func (s *Service) Processes(ctx context.Context) (p Processes, err error) {
 	if main := s.main.Load(); main != nil && !main.Ended() {
 		return Processes{Main: main.PID, Any: main.PID}, nil
@@ -186,13 +203,16 @@ func (s *Service) Processes(ctx context.Context) (p Processes, err error) {
 	err = s.with(func(t *session) error {
 		now, err := t.inspect(ctx, s.agent.unit)
 		p.Starting = now.Active == "activating" || now.Active == "inactive" && now.Job != 0
-		if main, err := process.Read(now.Main); now.Main != 0 && (process.IsShortage(err) || err == nil && !main.Ended()) {
-			p.Main, p.Any = now.Main, now.Main
-			if now.up() && err == nil {
-				s.main.Store(&main.ID)
-			}
-		} else {
+		main, readErr := process.Read(now.Main)
+		mayBeAlive := process.IsShortage(readErr) || readErr == nil && !main.Ended()
+		if now.Main == 0 || !mayBeAlive {
 			p.Any = s.agent.units.anyProcess(now)
+			return err
+		}
+		p.Main = now.Main
+		p.Any = now.Main
+		if now.up() && readErr == nil {
+			s.main.Store(&main.ID)
 		}
 		return err
 	})
@@ -233,7 +253,7 @@ func (s *Service) Enabled(ctx context.Context) (enabled bool, err error) {
 // Launch runs a command as a transient service of this name, and returns when it has begun. It outlives havend.
 func (s *Service) Launch(ctx context.Context, description string, command ...string) error {
 	return s.with(func(t *session) error {
-		// The last one may not be unloaded yet.
+		// The previous instance may not be unloaded yet.
 		if _, err := t.until(ctx, t.peek, s.agent.unit, state.down); err != nil {
 			return err
 		}

@@ -53,8 +53,9 @@ type idleConnection struct {
 func (c *idleConnection) swap(b bus) bus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	b, c.bus = c.bus, b
-	return b
+	previous := c.bus
+	c.bus = b
+	return previous
 }
 
 // callTime limits one request. systemd does not respond during a daemon-reload.
@@ -72,7 +73,7 @@ func (t *session) retry(ctx context.Context, question func(context.Context, bus)
 			return err
 		}
 		t.dropConnection()
-		if process.Pause(ctx, wait) != nil {
+		if pauseErr := process.Pause(ctx, wait); pauseErr != nil {
 			return fmt.Errorf("%w; systemd does not answer: %w", context.Cause(ctx), err)
 		}
 	}
@@ -97,6 +98,12 @@ func (t *session) once(ctx context.Context, question func(context.Context, bus) 
 	return question(limited, t.bus)
 }
 
+// resetFailed clears a unit's failed state and start rate limit. It ignores errors, because the unit
+// may not be loaded.
+func (t *session) resetFailed(ctx context.Context, unit string) {
+	_ = t.retry(ctx, func(ctx context.Context, b bus) error { return b.Reset(ctx, unit) })
+}
+
 func (t *session) peek(ctx context.Context, unit string) (state, error) {
 	return t.read(ctx, unit, bus.Peek)
 }
@@ -114,7 +121,10 @@ func (t *session) inspect(ctx context.Context, unit string) (state, error) {
 }
 
 func (t *session) read(ctx context.Context, unit string, how func(bus, context.Context, string) (state, error)) (s state, err error) {
-	err = t.retry(ctx, func(ctx context.Context, b bus) error { s, err = how(b, ctx, unit); return err })
+	err = t.retry(ctx, func(ctx context.Context, b bus) error {
+		s, err = how(b, ctx, unit)
+		return err
+	})
 	if err != nil {
 		return s, fmt.Errorf("ask for the state of %s: %w", unit, err)
 	}
@@ -127,8 +137,11 @@ func (t *session) shutdown(ctx context.Context) bool {
 	return err == nil && s.Job != 0
 }
 
-// stopper returns how to queue a stop. During shutdown a normal stop job would wait for havend to exit.
-func (t *session) stopper(ctx context.Context) func(bus, context.Context, string, chan<- string) (uint32, error) {
+// jobFunc queues a job for a unit, as bus.Start does.
+type jobFunc func(b bus, ctx context.Context, unit string, done chan<- string) (job uint32, err error)
+
+// stopper returns the method that queues a stop. During shutdown a normal stop job would wait for havend to exit.
+func (t *session) stopper(ctx context.Context) jobFunc {
 	if order, err := t.peek(ctx, target); err == nil && order.Job != 0 {
 		return bus.StopNow
 	}
@@ -147,7 +160,7 @@ const jobTime = 500 * time.Millisecond
 // job queues a job and waits for the end of exactly that one. The result is one
 // of done, canceled, timeout, failed, dependency, skipped (JobRemoved of
 // org.freedesktop.systemd1(5)).
-func (t *session) job(ctx context.Context, unit string, queue func(bus, context.Context, string, chan<- string) (uint32, error)) (result string, err error) {
+func (t *session) job(ctx context.Context, unit string, queue jobFunc) (result string, err error) {
 	var id uint32
 	var done chan string
 	err = t.retry(ctx, func(ctx context.Context, b bus) error {
@@ -158,6 +171,7 @@ func (t *session) job(ctx context.Context, unit string, queue func(bus, context.
 	if err != nil {
 		return "", err
 	}
+
 	for {
 		select {
 		case result := <-done:
@@ -183,8 +197,11 @@ func (t *session) job(ctx context.Context, unit string, queue func(bus, context.
 	}
 }
 
+// queryFunc reads the state of a unit, as session.query does.
+type queryFunc func(ctx context.Context, unit string) (state, error)
+
 // until polls a unit until wanted returns true or the context ends. It returns the last state seen.
-func (t *session) until(ctx context.Context, query func(context.Context, string) (state, error), unit string, wanted func(state) bool) (s state, err error) {
+func (t *session) until(ctx context.Context, query queryFunc, unit string, wanted func(state) bool) (s state, err error) {
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		next, err := query(ctx, unit)
 		if err != nil {
@@ -194,7 +211,7 @@ func (t *session) until(ctx context.Context, query func(context.Context, string)
 		if wanted(s) {
 			return s, nil
 		}
-		if process.Pause(ctx, wait) != nil {
+		if err := process.Pause(ctx, wait); err != nil {
 			return s, context.Cause(ctx)
 		}
 	}

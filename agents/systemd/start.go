@@ -37,24 +37,28 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	units := managed(s, members)
 	for _, u := range units {
 		// Clear the start rate limit and the failed state, which keeps the unit loaded.
-		_ = t.retry(ctx, func(ctx context.Context, b bus) error { return b.Reset(ctx, u.ID) })
+		t.resetFailed(ctx, u.ID)
 	}
 	if err := a.adopt(ctx, t, units, c); err != nil {
 		return agents.Fail("start %s: %w", a.unit, err)
 	}
+
 	began := time.Now()
 	undo := func(why any) agents.Report {
 		return a.undoStart(ctx, t, c, members, began, fmt.Sprintf("start %s: %v", a.unit, why))
 	}
 	s, result, err := a.launch(ctx, t, s.ID)
+	exitedCleanly := s.down() && s.Active == "inactive" && result == "done"
+	oneshotSucceeded := exitedCleanly && s.oneshot() && !s.Unmet
 	switch {
 	case err != nil:
 		return undo(err)
 	case s.down() && s.Unmet && len(members) == 0:
 		return agents.Fail("start %s: %s", a.unit, a.whyNotRunning(s, result))
-	case !s.up() && !(s.down() && s.Active == "inactive" && result == "done" && s.oneshot() && !s.Unmet):
+	case !s.up() && !oneshotSucceeded:
 		return undo(a.whyNotRunning(s, result))
 	}
+
 	started, err := a.awaitMembers(ctx, t, units[0], c)
 	if err != nil {
 		return undo(err)
@@ -122,15 +126,21 @@ func (a *Agent) adopt(ctx context.Context, t *session, units []state, c *agents.
 
 // lacksReadiness reports whether "active" only means that its process was started.
 func lacksReadiness(s state) bool {
-	return s.Main != 0 && (s.Type == "simple" || s.Type == "exec" || s.Type == "idle")
+	switch s.Type {
+	case "simple", "exec", "idle":
+		return s.Main != 0
+	}
+	return false
 }
 
 // awaitEarlyExit waits briefly to see whether the main process exits at once.
 func (a *Agent) awaitEarlyExit(ctx context.Context, t *session, s state) (state, error) {
 	limited, cancel := context.WithTimeout(ctx, minUptime)
 	defer cancel()
-	if p, err := process.Read(s.Main); err == nil && p.Wait(limited) != nil {
-		return s, nil // it is still alive
+	if p, err := process.Read(s.Main); err == nil {
+		if err := p.Wait(limited); err != nil {
+			return s, nil // it is still alive
+		}
 	}
 	if ctx.Err() != nil {
 		return s, context.Cause(ctx)
@@ -148,26 +158,32 @@ func (a *Agent) undoStart(ctx context.Context, t *session, c *agents.Call, membe
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gentle+endTime/2)
 	defer cancel()
+	unfinished := func(detail string) agents.Report {
+		return agents.Report{Outcome: agents.Unfinished, Reason: reason + "; " + detail}
+	}
+
 	s, err := t.inspect(ctx, a.unit)
-	if err == nil {
-		if len(members) == 0 || !s.up() { // otherwise the reason is about a member
-			reason += a.failureDetail(ctx, c.Runner, s, began)
+	if err != nil {
+		return unfinished("it could not be stopped: " + err.Error())
+	}
+	if len(members) == 0 || !s.up() { // otherwise the reason is about a member
+		reason += a.failureDetail(ctx, c.Runner, s, began)
+	}
+
+	switch {
+	case len(members) > 0:
+		r := a.stopAll(ctx, c, s, members, gentle)
+		if r.Outcome != agents.Stopped {
+			return unfinished(r.Reason)
 		}
-		if len(members) > 0 {
-			if r := a.stopAll(ctx, c, s, members, gentle); r.Outcome != agents.Stopped {
-				return agents.Report{Outcome: agents.Unfinished, Reason: reason + "; " + r.Reason}
-			}
-			return agents.Report{Outcome: agents.Failed, Reason: reason}
+	case !s.down():
+		s, _, _, err = a.halt(ctx, t, s.ID, gentle)
+		if err != nil {
+			return unfinished("it could not be stopped: " + err.Error())
 		}
 		if !s.down() {
-			s, _, _, err = a.halt(ctx, t, s.ID, gentle)
+			return unfinished("and it does not stop: it is still " + s.describe())
 		}
-	}
-	switch {
-	case err != nil:
-		return agents.Report{Outcome: agents.Unfinished, Reason: fmt.Sprintf("%s; it could not be stopped: %v", reason, err)}
-	case !s.down():
-		return agents.Report{Outcome: agents.Unfinished, Reason: reason + "; and it does not stop: it is still " + s.describe()}
 	}
 	return agents.Report{Outcome: agents.Failed, Reason: reason}
 }

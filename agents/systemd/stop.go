@@ -33,13 +33,17 @@ func (a *Agent) halt(ctx context.Context, t *session, unit string, gentle time.D
 			return s, result, false, err
 		}
 	}
+
 	s, err = t.inspect(ctx, unit)
-	if err != nil || s.down() || !s.Kills || !strings.HasSuffix(unit, ".service") {
-		if err == nil {
-			s, _ = t.until(ctx, t.inspect, unit, over)
-		}
+	if err != nil {
 		return s, result, false, err
 	}
+	mayKill := s.Kills && strings.HasSuffix(unit, ".service")
+	if s.down() || !mayKill {
+		s, _ = t.until(ctx, t.inspect, unit, over)
+		return s, result, false, nil
+	}
+
 	// Kill repeatedly: systemd may run a further stop command after each kill.
 	s, err = t.until(ctx, t.inspect, unit, func(s state) bool {
 		if over(s) {
@@ -92,7 +96,9 @@ func (a *Agent) stop(ctx context.Context, t *session, c *agents.Call, gentle tim
 	case err != nil:
 		return a.stopFailed(ctx, c, s, began, fmt.Sprintf("stop %s: %v", a.unit, err))
 	case s.down() && killed:
-		return a.ended(ctx, t, s, fmt.Sprintf("%s did not stop in %s and was killed (its own TimeoutStopSec is %s)", a.unit, span(gentle), span(s.StopTimeout)))
+		reason := fmt.Sprintf("%s did not stop in %s and was killed (its own TimeoutStopSec is %s)",
+			a.unit, span(gentle), span(s.StopTimeout))
+		return a.ended(ctx, t, s, reason)
 	case s.down():
 		return a.ended(ctx, t, s, "")
 	case result != "":
@@ -106,13 +112,15 @@ func (a *Agent) stop(ctx context.Context, t *session, c *agents.Call, gentle tim
 // for the remaining processes.
 func (a *Agent) ended(ctx context.Context, t *session, s state, reason string) agents.Report {
 	if s.Active == "failed" {
-		if s, err := t.until(ctx, t.inspect, a.unit, func(s state) bool { return !a.units.runsOn(s) }); err != nil {
+		s, err := t.until(ctx, t.inspect, a.unit, func(s state) bool { return !a.units.runsOn(s) })
+		if err != nil {
 			return agents.Report{Outcome: agents.Unfinished, Reason: cmp.Or(a.givenUp(s), err.Error())}
 		}
 	}
 	return agents.Report{Outcome: agents.Stopped, Reason: reason}
 }
 
+// givenUp describes a failed unit that still has processes. It returns "" for any other unit.
 func (a *Agent) givenUp(s state) string {
 	if !a.units.runsOn(s) {
 		return ""

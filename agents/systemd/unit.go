@@ -107,8 +107,9 @@ func unitName(name string) (string, error) {
 		name += ".service"
 	}
 	base := strings.TrimSuffix(name, filepath.Ext(name))
+	malformed := base == "" || strings.HasPrefix(base, "@") || strings.Trim(name, letters) != ""
 	switch {
-	case base == "" || len(name) > 255 || strings.Trim(name, letters) != "" || strings.HasPrefix(base, "@"):
+	case malformed || len(name) > 255:
 		return "", fmt.Errorf("unit %q: not a valid unit name (systemd-escape(1) converts a path)", name)
 	case strings.HasSuffix(base, "@"):
 		return "", fmt.Errorf("unit %q is a template: write %sINSTANCE%s", name, base, filepath.Ext(name))
@@ -152,9 +153,9 @@ Restart=no
 // reloads lets concurrent callers share one daemon-reload.
 type reloads struct {
 	once   sync.Once
-	turn   chan struct{}
-	asked  atomic.Uint64
-	served uint64 // the last request served; guarded by turn
+	turn   chan struct{} // a mutex that can be waited for with a context
+	asked  atomic.Uint64 // the number of the latest request
+	served uint64        // the last request served; guarded by lock
 }
 
 // reload runs a daemon-reload that covers all files written before this call.
@@ -209,7 +210,8 @@ func (u *Units) environmentFile(unit string) string {
 // write writes the target and a unit's drop-in, and reports whether either changed. A kept
 // unit retains its Restart= setting.
 func (a *Agent) write(unit string) (written bool, err error) {
-	u, text := a.units, unitText
+	u := a.units
+	text := unitText
 	switch {
 	case a.keptRunning:
 		text = keptText
