@@ -72,7 +72,8 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 		Timing:    agents.Timing{Start: 60 * time.Second, Stop: 60 * time.Second, Monitor: 40 * time.Second, Interval: 20 * time.Second},
 		Exclusive: true,
 	}
-	switch d, err := read(r); {
+	d, err := read(r)
+	switch {
 	case err != nil: // assume storage, to be safe
 	case d.exclusive():
 		m.Claims = []string{d.device, d.directory}
@@ -111,6 +112,16 @@ func (a *Agent) recordMountID(c *agents.Call, made int) {
 	}
 }
 
+// mountHelpers maps file system types to the helper that mount(8) needs for them.
+var mountHelpers = map[string]struct{ program, debianPackage string }{
+	"nfs":       {"mount.nfs", "nfs-common"},
+	"nfs4":      {"mount.nfs", "nfs-common"},
+	"cifs":      {"mount.cifs", "cifs-utils"},
+	"smb3":      {"mount.cifs", "cifs-utils"},
+	"glusterfs": {"mount.glusterfs", "glusterfs-client"},
+	"ceph":      {"mount.ceph", "ceph-common"},
+}
+
 // MissingPrerequisite reports a missing program, kernel driver or device, or the server or path that the
 // last start found missing. It accesses no other directories, because their file system may
 // hang.
@@ -122,14 +133,10 @@ func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string 
 	if _, err := a.program("mount"); err != nil {
 		return "Filesystem: " + err.Error()
 	}
-	for _, helper := range []struct{ fstype, program, from string }{
-		{"nfs", "mount.nfs", "nfs-common"}, {"nfs4", "mount.nfs", "nfs-common"}, {"cifs", "mount.cifs", "cifs-utils"}, {"smb3", "mount.cifs", "cifs-utils"},
-		{"glusterfs", "mount.glusterfs", "glusterfs-client"}, {"ceph", "mount.ceph", "ceph-common"},
-	} {
-		if d.fstype == helper.fstype {
-			if _, err := a.program(helper.program); err != nil {
-				return fmt.Sprintf("Filesystem: %s cannot be mounted here: %v (Debian's package %s)", d.fstype, err, helper.from)
-			}
+	if helper, ok := mountHelpers[d.fstype]; ok {
+		if _, err := a.program(helper.program); err != nil {
+			return fmt.Sprintf("Filesystem: %s cannot be mounted here: %v (Debian's package %s)",
+				d.fstype, err, helper.debianPackage)
 		}
 	}
 	if !a.supportsType(d.fstype) {
@@ -141,12 +148,22 @@ func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string 
 	if why := a.awaits(ctx, d); why != "" {
 		return why
 	}
-	device := d.device
-	named := filepath.IsAbs(d.device)
-	if !named {
-		device = "/dev/" + device // such as LABEL=…, which takes a program to resolve
+	return a.missingDevice(ctx, c, d)
+}
+
+// missingDevice reports a device in /dev that is missing and that no earlier resource may provide.
+func (a *Agent) missingDevice(ctx context.Context, c *agents.Call, d definition) string {
+	if d.kind != storage && d.kind != shared {
+		return ""
 	}
-	if d.kind != storage && d.kind != shared || !strings.HasPrefix(device, "/dev/") || !named && c.Runner == nil || c.MayProvide(device) {
+	device := d.device
+	if !filepath.IsAbs(device) { // such as LABEL=…, which takes a program to resolve
+		if c.Runner == nil {
+			return ""
+		}
+		device = "/dev/" + device
+	}
+	if !strings.HasPrefix(device, "/dev/") || c.MayProvide(device) {
 		return ""
 	}
 	if x, err := a.locate(ctx, c, d, nil); err == nil && x.missing != nil {
@@ -158,7 +175,10 @@ func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string 
 // supportsType reports whether the kernel, a loadable module or a mount helper supports fstype.
 func (a *Agent) supportsType(fstype string) bool {
 	b, err := os.ReadFile(filepath.Join(a.Proc, "filesystems"))
-	if fstype == "" || err != nil || slices.Contains(strings.Fields(string(b)), fstype) || agents.KernelModuleAvailable("/", "fs-"+fstype) || agents.KernelModuleAvailable("/", fstype) {
+	if fstype == "" || err != nil || slices.Contains(strings.Fields(string(b)), fstype) {
+		return true
+	}
+	if agents.KernelModuleAvailable("/", "fs-"+fstype) || agents.KernelModuleAvailable("/", fstype) {
 		return true
 	}
 	_, err = a.program("mount."+fstype, "mount."+strings.SplitN(fstype, ".", 2)[0])
@@ -193,7 +213,8 @@ func (a *Agent) fstabLine(d definition) string {
 	}
 	for line := range strings.Lines(string(b)) {
 		f := strings.Fields(line)
-		if len(f) < 3 || strings.HasPrefix(f[0], "#") || len(f) > 3 && has(f[3], "noauto") {
+		noauto := len(f) > 3 && has(f[3], "noauto")
+		if len(f) < 3 || strings.HasPrefix(f[0], "#") || noauto {
 			continue
 		}
 		device := strings.ReplaceAll(unescape(f[0]), `"`, "")

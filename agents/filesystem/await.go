@@ -17,16 +17,17 @@ import (
 	"haven/config"
 )
 
-// A start whose server or path is missing returns Unable, and Lacks reports it until it is
-// back. Lacks checks only after such a start, because the check may hang, and a brief server
+// A start whose server or path is missing returns Unable, and MissingPrerequisite reports it until
+// it is back. That check runs only after such a start, because it may hang, and a brief server
 // outage must not disturb an existing mount.
 
 const (
-	// awaitTime is how long Lacks reports it before a start is retried anyway. The server may
-	// answer only to the group's address, which is stopped meanwhile.
+	// awaitTime is how long a missing dependency is reported before the start is retried
+	// anyway. The server may answer only to the group's address, which is stopped meanwhile.
 	awaitTime = time.Minute
-	// Connect timeouts. A start allows for a lost packet; a check is repeated anyway.
-	startDial, checkDial = 3 * time.Second, 500 * time.Millisecond
+
+	startDial = 3 * time.Second        // allows for a lost packet
+	checkDial = 500 * time.Millisecond // a check is repeated anyway
 )
 
 // awaited is a server or path that a start found missing.
@@ -53,8 +54,13 @@ func (a *Agent) awaits(ctx context.Context, d definition) string {
 	if !ok {
 		return ""
 	}
-	if time.Since(x.since) < awaitTime && (absent(x.path) || dialServer(ctx, x.server, checkDial) != nil) {
-		return x.why
+	if time.Since(x.since) < awaitTime {
+		if absent(x.path) {
+			return x.why
+		}
+		if err := dialServer(ctx, x.server, checkDial); err != nil {
+			return x.why
+		}
 	}
 	a.awaited.CompareAndDelete(d.key(), x)
 	return ""
@@ -86,17 +92,20 @@ func absent(path string) bool {
 // server returns the host:port of the NFS or CIFS server. It is empty if that is unknown, or
 // if an earlier resource may be the server or a tunnel to it.
 func (d *definition) server(c *agents.Call) string {
-	if d.kind != network || slices.ContainsFunc(c.Earlier, func(r config.Resource) bool { return !r.Address && r.Agent != c.Resource.Agent }) {
+	mayBeServer := func(r config.Resource) bool { return !r.Address && r.Agent != c.Resource.Agent }
+	if d.kind != network || slices.ContainsFunc(c.Earlier, mayBeServer) {
 		return ""
 	}
 	options := map[string]string{}
 	for _, o := range d.options {
 		name, value, _ := strings.Cut(o, "=")
 		options[name] = value
-		if o == "udp" || o == "rdma" || o == "port=0" || name == "proto" && !strings.HasPrefix(value, "tcp") {
+		notTCP := o == "udp" || o == "rdma" || name == "proto" && !strings.HasPrefix(value, "tcp")
+		if notTCP || o == "port=0" {
 			return ""
 		}
 	}
+
 	var host, port string
 	switch {
 	case d.nfs():
@@ -121,14 +130,15 @@ func dialServer(ctx context.Context, server string, limit time.Duration) error {
 	if server == "" {
 		return nil
 	}
-	conn, err := (&net.Dialer{Timeout: limit}).DialContext(ctx, "tcp", server)
+	dialer := net.Dialer{Timeout: limit}
+	conn, err := dialer.DialContext(ctx, "tcp", server)
 	if err == nil {
 		conn.Close()
 	}
 	return err
 }
 
-// mountMayReach reports whether mount(8) may succeed although reach failed. It knows more
+// mountMayReach reports whether mount(8) may succeed although dialServer failed. It knows more
 // ports, and more ways to resolve a name.
 func mountMayReach(err error) bool {
 	var name *net.DNSError

@@ -2,7 +2,6 @@ package filesystem
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"os"
@@ -77,8 +76,11 @@ func TestAwaits(t *testing.T) {
 			if why := a.MissingPrerequisite(t.Context(), c); !strings.Contains(why, x.missed) {
 				t.Errorf("without it: lacks %q", why)
 			}
-			if err := errors.Join(x.bring(t, x.missed), asError(a.MissingPrerequisite(t.Context(), c))); err != nil {
+			if err := x.bring(t, x.missed); err != nil {
 				t.Fatal(err)
+			}
+			if reason := a.MissingPrerequisite(t.Context(), c); reason != "" {
+				t.Fatal(reason)
 			}
 			want("with it", agents.Failed)
 		})

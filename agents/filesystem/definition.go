@@ -32,7 +32,7 @@ const (
 	writable
 )
 
-// definition is a checked resource.
+// definition is a parsed and validated resource.
 type definition struct {
 	device, directory string
 	fstype            string // empty: mount(8) finds out
@@ -66,21 +66,24 @@ const stopWait = 5 * time.Second
 
 const known = "device, directory, fstype, options, fsck, check, kill, stop_wait"
 
-// read reads the words after :: and the parameters.
+// read parses the arguments and parameters of a resource.
 func read(r config.Resource) (definition, error) {
 	d := definition{fsck: "auto", kill: true, stopWait: stopWait}
 	if r.StopTimeout > 0 {
 		d.stopWait = min(d.stopWait, r.StopTimeout/2)
 	}
+
 	values := map[string]string{}
-	if len(r.Args) > 4 {
+	argNames := []string{"device", "directory", "fstype", "options"}
+	if len(r.Args) > len(argNames) {
 		return d, fmt.Errorf("takes device::directory::fstype::options, got %d words: %q", len(r.Args), r.Args)
 	}
 	for i, word := range r.Args {
-		values[[]string{"device", "directory", "fstype", "options"}[i]] = word
+		values[argNames[i]] = word
 	}
 	for _, written := range slices.Sorted(maps.Keys(r.Params)) { // sorted, so that the first error is always the same
-		name, v := written, r.Params[written]
+		name := written
+		v := r.Params[written]
 		if other, ok := spellings[written]; ok {
 			name = other
 		}
@@ -135,7 +138,7 @@ func (d *definition) set(name, v string) (err error) {
 	return err
 }
 
-// validate validates device, directory, fstype and options.
+// validate sets and checks device, directory, fstype and options.
 func (d *definition) validate(values map[string]string) error {
 	d.device = values["device"]
 	d.directory = values["directory"]
@@ -149,6 +152,7 @@ func (d *definition) validate(values map[string]string) error {
 	if d.directory == "/" {
 		return errors.New("directory /: the root cannot be a resource")
 	}
+
 	d.fstype = values["fstype"]
 	if d.fstype == "auto" || d.fstype == "none" { // the OCF agent takes none for the same
 		d.fstype = ""
@@ -157,6 +161,7 @@ func (d *definition) validate(values map[string]string) error {
 		slices.Contains([]string{"ro", "rw", "defaults", "noatime", "sync", "acl", "discard", "nobarrier"}, d.fstype) {
 		return fmt.Errorf("fstype %q looks like options; an empty word between :: is dropped: write auto::%s", d.fstype, d.fstype)
 	}
+
 	for o := range strings.SplitSeq(values["options"], ",") {
 		o = strings.TrimSpace(o)
 		if o != "" {
@@ -191,12 +196,9 @@ func (d *definition) classify() error {
 		}
 		return nil
 	}
-	base := strings.TrimPrefix(d.fstype, "fuse.")
-	server, path, colon := strings.Cut(d.device, ":")
+
 	switch {
-	case slices.Contains(networkTypes, base),
-		d.fstype == "" && strings.HasPrefix(d.device, "//"),
-		d.fstype == "" && colon && server != "" && !strings.Contains(server, "/") && strings.HasPrefix(path, "/"):
+	case slices.Contains(networkTypes, strings.TrimPrefix(d.fstype, "fuse.")), d.fstype == "" && isRemote(d.device):
 		d.kind = network
 		return nil
 	case slices.Contains(memoryTypes, d.fstype):
@@ -212,6 +214,15 @@ func (d *definition) classify() error {
 		return fmt.Errorf("fsck = %q: only ext2, ext3 and ext4 are checked, not %s", d.fsck, d.fstype)
 	}
 	return nil
+}
+
+// isRemote reports whether a device has the form //server/share or server:/path.
+func isRemote(device string) bool {
+	if strings.HasPrefix(device, "//") {
+		return true
+	}
+	server, path, _ := strings.Cut(device, ":")
+	return server != "" && !strings.Contains(server, "/") && strings.HasPrefix(path, "/")
 }
 
 // normalizeDevice checks a device's name and rewrites it as a clean path or TAG=value.

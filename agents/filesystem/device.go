@@ -55,6 +55,7 @@ func (a *Agent) find(ctx context.Context, c *agents.Call, d definition, here tab
 	return x, nil
 }
 
+// locate resolves a definition's device without regard to the group's other resources.
 func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, here table) (device, error) {
 	switch d.kind {
 	case network, memory:
@@ -67,13 +68,15 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, here t
 		}
 		return device{path: d.device, devs: []string{dev}, names: []string{part}}, nil
 	}
+
 	path := d.device
 	if tag, value, ok := strings.Cut(path, "="); ok && slices.Contains(tags, tag) {
 		var err error
 		path, err = a.byTag(ctx, c, tag, value)
 		if errors.Is(err, errNoDevice) {
 			return device{missing: err}, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return device{}, err
 		}
 	}
@@ -81,7 +84,7 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, here t
 		return device{path: path}, nil // such as a ZFS dataset
 	}
 	path, _, err := safefile.Resolve(path)
-	if err != nil { // a stop must not take the link's target for its own
+	if err != nil { // a stop must not unmount the target of an unsafe link
 		return device{missing: err}, nil
 	}
 	info, err := os.Stat(path)
@@ -97,6 +100,7 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, here t
 	case info.Mode()&os.ModeDevice == 0 || info.Mode()&os.ModeCharDevice != 0:
 		return device{missing: fmt.Errorf("%s is not a block device", d.device)}, nil
 	}
+
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
 		return device{}, fmt.Errorf("find device %s: %w", d.device, err)
@@ -175,7 +179,9 @@ func (a *Agent) byTag(ctx context.Context, c *agents.Call, tag, value string) (s
 func encode(s string) string {
 	var b strings.Builder
 	for _, r := range s {
-		if r >= 0x80 || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("#+-.:=@_", r) {
+		isLetter := r >= 0x80 || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
+		isDigit := r >= '0' && r <= '9'
+		if isLetter || isDigit || strings.ContainsRune("#+-.:=@_", r) {
 			b.WriteRune(r)
 		} else {
 			fmt.Fprintf(&b, `\x%02x`, r)
@@ -192,10 +198,13 @@ func (x *device) is(d definition, m mount) bool {
 		}
 		return s
 	}
+	containsMount := func(subvolume string) bool { return within(m.root, subvolume) }
+	isSMB := m.fstype == "cifs" || m.fstype == "smb3"
+
 	switch {
-	case m.fstype == "btrfs" && m.point != d.directory && slices.ContainsFunc(x.others, func(other string) bool { return within(m.root, other) }):
+	case m.fstype == "btrfs" && m.point != d.directory && slices.ContainsFunc(x.others, containsMount):
 		return false
-	case d.kind == network && (m.fstype == "cifs" || m.fstype == "smb3") && trim(m.share()+m.root) == trim(d.device):
+	case d.kind == network && isSMB && trim(m.share()+m.root) == trim(d.device):
 		return true
 	case d.kind == network:
 		return trim(m.source) == trim(d.device) && m.root == "/"
@@ -217,7 +226,10 @@ func (x *device) isDevice(d definition, m mount) bool {
 		return true
 	case x.block && strings.HasPrefix(m.dev, "0:") && strings.HasPrefix(m.source, "/dev/"):
 		var st unix.Stat_t
-		return unix.Stat(m.source, &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFBLK &&
+		if err := unix.Stat(m.source, &st); err != nil {
+			return false
+		}
+		return st.Mode&unix.S_IFMT == unix.S_IFBLK &&
 			slices.Contains(x.devs, fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)))
 	case !x.block && len(x.devs) == 0 && !filepath.IsAbs(x.path):
 		return m.source == d.device && (d.fstype == "" || m.fstype == d.fstype)
@@ -229,7 +241,8 @@ func (x *device) isDevice(d definition, m mount) bool {
 // last start. Device names can change, for example after a lost path, so a different name
 // does not prove that the resource is stopped.
 func (d *definition) occupied(m mount) bool {
-	return m.point == d.directory && (m.id == d.mountID || d.kind == storage && strings.HasPrefix(m.source, "/dev/"))
+	anyDevice := d.kind == storage && strings.HasPrefix(m.source, "/dev/")
+	return m.point == d.directory && (m.id == d.mountID || anyDevice)
 }
 
 // inUseByKernel reports whether the kernel still uses a file system on the device, even without a

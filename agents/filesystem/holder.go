@@ -44,7 +44,7 @@ type search struct {
 	known  map[int]bool    // all visible mounts
 	points []string        // their mount points, in any namespace
 	devs   map[string]bool // devices to free: any open file on them counts, through any mount
-	near   map[string]bool // devices of ids: files mapped from them need a closer check
+	near   map[string]bool // devices of the mounts to remove: files mapped from them need a closer check
 	// detached matches files by device alone, for a file system without a visible mount. It
 	// stats every open file, which may hang.
 	detached bool
@@ -121,7 +121,8 @@ func (s *search) leadsIntoMounts(link, text string) bool {
 	if s.detached {
 		return strings.HasPrefix(text, "/") && s.on(link)
 	}
-	if !slices.ContainsFunc(s.points, func(point string) bool { return within(strings.TrimSuffix(text, " (deleted)"), point) }) {
+	path := strings.TrimSuffix(text, " (deleted)")
+	if !slices.ContainsFunc(s.points, func(point string) bool { return within(path, point) }) {
 		return false
 	}
 	fd, err := unix.Open(link, unix.O_PATH|unix.O_CLOEXEC, 0)
@@ -153,16 +154,23 @@ func mountOf(fdinfo string) int {
 // on reports whether a file is on the device to free.
 func (s *search) on(link string) bool {
 	var st unix.Stat_t
-	if unix.Stat(link, &st) == nil && s.devs[number(st.Dev)] {
+	if err := unix.Stat(link, &st); err == nil && s.devs[number(st.Dev)] {
 		return true
 	}
+	if s.btrfs == "" {
+		return false
+	}
+
 	var sf unix.Statfs_t
-	if s.btrfs == "" || unix.Statfs(link, &sf) != nil || uint32(sf.Type) != unix.BTRFS_SUPER_MAGIC {
+	if err := unix.Statfs(link, &sf); err != nil || uint32(sf.Type) != unix.BTRFS_SUPER_MAGIC {
 		return false
 	}
 	// The fsid is the XOR of the UUID's halves, with the subvolume in the lower word.
 	id, err := hex.DecodeString(strings.ReplaceAll(s.btrfs, "-", ""))
-	return err == nil && len(id) == 16 && uint32(sf.Fsid.Val[0]) == binary.BigEndian.Uint32(id)^binary.BigEndian.Uint32(id[8:])
+	if err != nil || len(id) != 16 {
+		return false
+	}
+	return uint32(sf.Fsid.Val[0]) == binary.BigEndian.Uint32(id)^binary.BigEndian.Uint32(id[8:])
 }
 
 func number(dev uint64) string { return fmt.Sprintf("%d:%d", unix.Major(dev), unix.Minor(dev)) }
@@ -190,14 +198,14 @@ func (s *search) files(dir string) string {
 		if !strings.HasPrefix(text, "/") {
 			continue
 		}
-		switch id := mountOf(filepath.Join(dir, "fdinfo", fd)); {
-		case s.ids[id]:
+
+		id := mountOf(filepath.Join(dir, "fdinfo", fd))
+		if s.ids[id] {
 			return "has open " + text
-		case len(s.devs) > 0 && (s.detached || id != 0 && !s.known[id]):
-			// Opened through a detached mount.
-			if s.on(link) {
-				return "has open " + text + ", whose mount is detached"
-			}
+		}
+		viaDetachedMount := s.detached || id != 0 && !s.known[id]
+		if len(s.devs) > 0 && viaDetachedMount && s.on(link) {
+			return "has open " + text + ", whose mount is detached"
 		}
 	}
 	return ""
@@ -248,16 +256,18 @@ func (s *search) maps(dir string) string {
 		if len(f) < 6 || !strings.HasPrefix(f[5], "/") {
 			continue
 		}
-		major, minor, _ := strings.Cut(f[3], ":")
-		x, err := strconv.ParseUint(major, 16, 32)
-		y, err2 := strconv.ParseUint(minor, 16, 32)
-		if err != nil || err2 != nil {
+		majorHex, minorHex, _ := strings.Cut(f[3], ":")
+		major, majorErr := strconv.ParseUint(majorHex, 16, 32)
+		minor, minorErr := strconv.ParseUint(minorHex, 16, 32)
+		if majorErr != nil || minorErr != nil {
 			continue
 		}
-		dev := fmt.Sprintf("%d:%d", x, y)
+
+		dev := fmt.Sprintf("%d:%d", major, minor)
 		path := strings.Join(f[5:], " ")
-		near := s.near[dev] || s.detached && s.btrfs != "" && x == 0
-		if s.devs[dev] || near && s.leadsIntoMounts(filepath.Join(dir, "map_files", trimZeros(f[0])), path) {
+		mayBeDetachedBtrfs := s.detached && s.btrfs != "" && major == 0
+		candidate := s.near[dev] || mayBeDetachedBtrfs
+		if s.devs[dev] || candidate && s.leadsIntoMounts(filepath.Join(dir, "map_files", trimZeros(f[0])), path) {
 			return "has mapped " + path
 		}
 	}
@@ -286,6 +296,7 @@ func (a *Agent) kernel(points []string, views []view) []string {
 			found = append(found, s)
 		}
 	}
+
 	for _, file := range []string{"fs/nfsd/exports", "fs/nfs/exports", "net/rpc/nfsd.export/content"} {
 		for _, path := range firstWords(filepath.Join(a.Proc, file)) {
 			if inside(path) {

@@ -28,19 +28,25 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("monitor: %w", err)
 	}
+
 	on := here.mounts.at(d.directory)
 	if slices.ContainsFunc(on, func(m mount) bool { return x.is(d, m) }) {
 		r := a.checkMount(d, x, here.mounts)
-		if r.Outcome == agents.Running && d.check >= readable && !c.Probe {
+		if r.Outcome != agents.Running {
+			return r
+		}
+		if d.check >= readable && !c.Probe {
 			if err := a.checkIO(ctx, c, d, x); err != nil {
 				return agents.Fail("%w", err)
 			}
 		}
-		if r.Outcome == agents.Running && x.missing != nil {
-			return agents.Report{Outcome: agents.Soft, Reason: fmt.Sprintf("it is mounted, but its device cannot be found any more: %v", x.missing)}
+		if x.missing != nil {
+			reason := fmt.Sprintf("it is mounted, but its device cannot be found any more: %v", x.missing)
+			return agents.Report{Outcome: agents.Soft, Reason: reason}
 		}
 		return r
 	}
+
 	if i := slices.IndexFunc(on, d.occupied); i >= 0 {
 		return agents.Fail("something else is mounted instead of %s: %s", d.device, on[i])
 	}
@@ -64,7 +70,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 func (a *Agent) checkMount(d definition, x device, t table) agents.Report {
 	on := t.at(d.directory)
 	i := len(on) - 1
-	for ; i >= 0 && !x.is(d, on[i]); i-- {
+	for i >= 0 && !x.is(d, on[i]) {
+		i--
 	}
 	if i < 0 {
 		return agents.Fail("%s is not what is mounted on %s", d.device, d.directory)
@@ -74,13 +81,16 @@ func (a *Agent) checkMount(d definition, x device, t table) agents.Report {
 		return agents.Fail("%s is mounted on %s, but hidden by %s", d.device, d.directory, top)
 	}
 	// A subvolume that was renamed since the start is still the right one.
-	if sub := d.subvolume(); m.fstype == "btrfs" && sub != "" && sub != m.root && m.id != d.mountID {
-		return agents.Fail("%s has its %s mounted on %s, not %s", d.device, m.root, d.directory, sub)
+	subvolume := d.subvolume()
+	otherSubvolume := m.fstype == "btrfs" && subvolume != "" && subvolume != m.root
+	if otherSubvolume && m.id != d.mountID {
+		return agents.Fail("%s has its %s mounted on %s, not %s", d.device, m.root, d.directory, subvolume)
 	}
 	switch {
 	case has(m.super, "shutdown"):
 		return agents.Fail("the kernel has shut down the file system on %s after errors (see dmesg)", d.directory)
 	case d.readOnly() || slices.Contains(readOnlyTypes, m.fstype):
+		// It is meant to be read-only.
 	case has(m.super, "ro") || has(m.super, "emergency_ro"):
 		return agents.Fail("the file system on %s is read-only: the kernel has found errors (see dmesg), or the device cannot be written", d.directory)
 	case has(m.options, "ro"):
@@ -117,6 +127,7 @@ func (a *Agent) checkIO(ctx context.Context, c *agents.Call, d definition, x dev
 			step{"write " + file, "dd", []string{"if=/dev/zero", "of=" + file, "bs=4096", "count=1", "conv=fsync", "status=none"}},
 			step{"remove " + file, "rm", []string{"-f", file}})
 	}
+
 	for _, s := range steps {
 		path, err := a.program(s.program)
 		if err != nil {
@@ -145,6 +156,7 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	defer changes.close()
+
 	first := 0
 	for {
 		here, err := a.ownView()

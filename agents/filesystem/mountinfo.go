@@ -80,8 +80,15 @@ func parseMount(line string) (mount, error) {
 		return mount{}, fmt.Errorf("read mounts: unexpected line %q", line)
 	}
 	return mount{
-		id: id, parent: parent, dev: f[2], root: unescape(f[3]), point: unescape(f[4]), options: f[5],
-		fstype: unescape(f[dash+1]), source: unescape(f[dash+2]), super: strings.Join(f[dash+3:], " "),
+		id:      id,
+		parent:  parent,
+		dev:     f[2],
+		root:    unescape(f[3]),
+		point:   unescape(f[4]),
+		options: f[5],
+		fstype:  unescape(f[dash+1]),
+		source:  unescape(f[dash+2]),
+		super:   strings.Join(f[dash+3:], " "),
 	}, nil
 }
 
@@ -120,12 +127,15 @@ func (t table) covering(path string) (mount, bool) {
 	found := false
 	for _, m := range t {
 		if m.point == "/" && !slices.ContainsFunc(t, func(p mount) bool { return p.id == m.parent && p.id != m.id }) {
-			at, found = m, true
+			at = m
+			found = true
 		}
 	}
 	if !found {
 		return mount{}, false
 	}
+
+	// Walk down from the root as the kernel does, crossing the mounts on each path component.
 	follow := func(point string) {
 		for range t { // bounded, in case the table has a cycle
 			i := slices.IndexFunc(t, func(m mount) bool { return m.parent == at.id && m.id != at.id && m.point == point })

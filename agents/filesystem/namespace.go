@@ -67,7 +67,7 @@ func (a *Agent) views() ([]view, error) {
 		dir := filepath.Join(a.Proc, strconv.Itoa(pid))
 		name, err := os.Readlink(filepath.Join(dir, "ns/mnt"))
 		if err != nil || name == own.name {
-			continue // ended, a kernel thread, or here
+			continue // exited, a kernel thread, or in this namespace
 		}
 		root, err := os.Readlink(filepath.Join(dir, "root"))
 		if err != nil || seen[name+root] {
@@ -125,7 +125,7 @@ func onThread(f func() error) error {
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == os.Getpid() {
-			err := onThread(f) // this thread is taken, so it runs on another
+			err := onThread(f) // the main thread is locked, so the new goroutine runs on another
 			runtime.UnlockOSThread()
 			done <- err
 			return

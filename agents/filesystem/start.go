@@ -33,6 +33,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
+
 	if on := here.mounts.at(d.directory); len(on) > 0 {
 		if slices.ContainsFunc(on, func(m mount) bool { return x.is(d, m) }) {
 			return a.checkMount(d, x, here.mounts)
@@ -49,10 +50,15 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("start: %w", x.missing)
 	}
 	if d.kind == storage {
-		if in, err := a.inUse(d, x); err != nil || in != "" {
-			return agents.Fail("start: not mounted on %s: %w", d.directory, errors.Join(err, asError(in)))
+		usage, err := a.inUse(d, x)
+		if err != nil {
+			return agents.Fail("start: not mounted on %s: %w", d.directory, err)
+		}
+		if usage != "" {
+			return agents.Fail("start: not mounted on %s: %s", d.directory, usage)
 		}
 	}
+
 	if err := a.directory(d); err != nil {
 		return agents.Fail("start: %w", err)
 	}
@@ -62,12 +68,13 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return a.mount(ctx, c, d, x, key)
 }
 
-// mount runs mount(8), records the new mount and checks it. key is passed to await.
+// mount runs mount(8), records the new mount and checks it. key is passed to recordMissing.
 func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x device, key string) agents.Report {
 	mountProgram, err := a.program("mount")
 	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
+
 	server := d.server(c)
 	away := dialServer(ctx, server, startDial)
 	missed := awaited{
@@ -80,6 +87,7 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 	if away != nil && d.nfs() {
 		d.options = append(d.options, "retry=0") // else mount.nfs tries for two minutes, with long pauses
 	}
+
 	var args []string
 	if d.fstype != "" && d.kind != bind {
 		args = append(args, "-t", d.fstype)
@@ -103,6 +111,7 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 	case out.Exit != 0:
 		return agents.Fail("start: mount %s on %s: exit code %d: %s%s", x.path, d.directory, out.Exit, out.Tail(), hint(out.All))
 	}
+
 	here, err := a.ownView()
 	if err != nil {
 		return agents.Fail("start: %w", err)
@@ -112,8 +121,8 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 		a.recordMountID(c, d.mountID)
 	}
 	if !x.block && filepath.IsAbs(x.path) && d.kind == storage {
-		x, err = a.image(x.path)
-		if err != nil { // it has a loop device now
+		x, err = a.image(x.path) // it has a loop device now
+		if err != nil {
 			return agents.Fail("start: %w", err)
 		}
 	}
@@ -126,14 +135,6 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 func (a *Agent) mayLeaveProcess(fstype string) bool {
 	_, err := a.program("mount." + fstype)
 	return err == nil || fstype == "" || !slices.Contains(diskTypes, fstype)
-}
-
-// asError converts text to an error; nil if it is empty.
-func asError(s string) error {
-	if s == "" {
-		return nil
-	}
-	return errors.New(s)
 }
 
 // canonical resolves symbolic links in dir, to match the mount table. It does not access a
@@ -173,7 +174,8 @@ func (d definition) target() (args []string, done func(), err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return []string{"--no-canonicalize", fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd())}, func() { f.Close() }, nil
+	descriptor := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd())
+	return []string{"--no-canonicalize", descriptor}, func() { f.Close() }, nil
 }
 
 // directory creates the mount point, but not its parent: a missing parent usually means a
@@ -181,9 +183,12 @@ func (d definition) target() (args []string, done func(), err error) {
 func (a *Agent) directory(d definition) error {
 	info, err := os.Stat(d.directory)
 	if errors.Is(err, os.ErrNotExist) {
-		if err = os.Mkdir(d.directory, 0o755); errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("directory %s: %s is missing: create it, or mount its file system first", d.directory, filepath.Dir(d.directory))
-		} else if err != nil {
+		err := os.Mkdir(d.directory, 0o755)
+		if errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("directory %s: %s is missing: create it, or mount its file system first",
+				d.directory, filepath.Dir(d.directory))
+		}
+		if err != nil {
 			return fmt.Errorf("make the directory: %w", err)
 		}
 		return nil
@@ -228,11 +233,11 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 	if err != nil {
 		return err
 	}
-	ext := slices.Contains(extTypes, found)
-	if d.fstype != "" && found != "" && d.fstype != found && !(ext && slices.Contains(extTypes, d.fstype)) &&
-		slices.Contains(diskTypes, d.fstype) && slices.Contains(diskTypes, found) {
+	if typesConflict(d.fstype, found) {
 		return fmt.Errorf("%s holds %s, and fstype says %s", d.device, found, d.fstype)
 	}
+
+	ext := slices.Contains(extTypes, found)
 	if found == "" {
 		ext = slices.Contains(extTypes, d.fstype)
 	}
@@ -243,6 +248,17 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 		return fmt.Errorf("fsck = force: %s holds %q, and only ext2, ext3 and ext4 are checked", d.device, found)
 	}
 	return a.e2fsck(ctx, c, d, x)
+}
+
+// typesConflict reports whether a device of the detected type cannot be mounted as the configured one.
+func typesConflict(configured, detected string) bool {
+	if configured == "" || detected == "" || configured == detected {
+		return false
+	}
+	if slices.Contains(extTypes, configured) && slices.Contains(extTypes, detected) {
+		return false
+	}
+	return slices.Contains(diskTypes, configured) && slices.Contains(diskTypes, detected)
 }
 
 // e2fsck runs e2fsck -p. A missing e2fsck is an error only with fsck = force.
@@ -267,7 +283,8 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 		return fmt.Errorf("check %s: e2fsck -p could not fix it (exit code %d): run e2fsck -f %s by hand, then cleanup: %s",
 			x.path, out.Exit, x.path, out.Tail())
 	case out.Exit != 0:
-		c.Log.Warn("file system had errors, which e2fsck has fixed", "group", c.Group, "resource", c.Resource.Name, "device", x.path, "output", out.Tail())
+		c.Log.Warn("file system had errors, which e2fsck has fixed",
+			"group", c.Group, "resource", c.Resource.Name, "device", x.path, "output", out.Tail())
 	}
 	return nil
 }
@@ -278,7 +295,8 @@ func (a *Agent) fstype(ctx context.Context, c *agents.Call, x device) (string, e
 	if err != nil {
 		return "", nil // mount will find out
 	}
-	out, err := c.Runner.Run(ctx, process.Command{Path: blkid, Args: []string{"-p", "-s", "TYPE", "-o", "value", x.path}, SeparateStdout: true})
+	args := []string{"-p", "-s", "TYPE", "-o", "value", x.path}
+	out, err := c.Runner.Run(ctx, process.Command{Path: blkid, Args: args, SeparateStdout: true})
 	if err != nil {
 		return "", fmt.Errorf("detect the file system on %s: %w", x.path, err)
 	}

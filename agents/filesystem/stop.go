@@ -32,6 +32,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("stop: %w", err)
 	}
+
 	s := stopper{agent: a, call: c, def: d, device: x, since: time.Now(), signalled: map[process.ID]syscall.Signal{}}
 	for wait := 10 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		done, err := s.unmount(ctx)
@@ -85,7 +86,10 @@ func (s *stopper) findMounts() (jobs []job, err error) {
 	for _, v := range s.views {
 		var roots []mount
 		for _, m := range v.mounts {
-			if (s.def.kind == storage || m.point == s.def.directory) && s.device.is(s.def, m) || v.pid == 0 && s.def.occupied(m) {
+			inScope := s.def.kind == storage || m.point == s.def.directory // a device is unmounted everywhere
+			isOurs := inScope && s.device.is(s.def, m)
+			occupiesDirectory := v.pid == 0 && s.def.occupied(m)
+			if isOurs || occupiesDirectory {
 				roots = append(roots, m)
 			}
 		}
@@ -98,9 +102,23 @@ func (s *stopper) findMounts() (jobs []job, err error) {
 	return jobs, nil
 }
 
+// job is a mount to remove, with the namespace that has it.
 type job struct {
 	view view
 	mount
+}
+
+// markParents adds the IDs of the mount's ancestors to tried.
+func (j job) markParents(tried map[int]bool) {
+	id := j.parent
+	for !tried[id] {
+		i := slices.IndexFunc(j.view.mounts, func(m mount) bool { return m.id == id && m.id != m.parent })
+		if i < 0 {
+			return
+		}
+		tried[id] = true
+		id = j.view.mounts[i].parent
+	}
 }
 
 // unmount tries each mount once. done is true when none is left and the kernel has released
@@ -124,18 +142,7 @@ func (s *stopper) unmount(ctx context.Context) (done bool, err error) {
 		tried[j.id] = true
 		if err := s.unmountOne(ctx, j); err != nil {
 			s.last = err
-			// Its parent mounts cannot be unmounted either.
-			for up := j.parent; ; {
-				k := slices.IndexFunc(j.view.mounts, func(m mount) bool { return m.id == up && m.id != m.parent })
-				if k < 0 {
-					break
-				}
-				if tried[up] {
-					break
-				}
-				tried[up] = true
-				up = j.view.mounts[k].parent
-			}
+			j.markParents(tried) // they cannot be unmounted either
 			if ctx.Err() != nil {
 				return false, err
 			}
@@ -160,6 +167,7 @@ func (s *stopper) unmountOne(ctx context.Context, j job) error {
 		}
 		return nil
 	}
+
 	umount, err := s.agent.program("umount")
 	if err != nil {
 		return err
@@ -193,10 +201,18 @@ func (s *stopper) released() (bool, error) {
 	return true, nil
 }
 
-// signalHolders signals the processes that hold a mount, and waits a limited time for them to exit.
-func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
-	find := search{proc: s.agent.Proc, ids: map[int]bool{}, known: map[int]bool{}, devs: map[string]bool{}, near: map[string]bool{},
-		locked: s.locked, detached: len(s.left) == 0, btrfs: s.device.btrfs}
+// findHolders returns the processes that hold one of the remaining mounts, or the device.
+func (s *stopper) findHolders() ([]holder, error) {
+	find := search{
+		proc:     s.agent.Proc,
+		ids:      map[int]bool{},
+		known:    map[int]bool{},
+		devs:     map[string]bool{},
+		near:     map[string]bool{},
+		locked:   s.locked,
+		detached: len(s.left) == 0,
+		btrfs:    s.device.btrfs,
+	}
 	for _, v := range s.views {
 		for _, m := range v.mounts {
 			find.known[m.id] = true
@@ -212,11 +228,17 @@ func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
 			find.devs[dev] = true
 		}
 	}
+	return find.holders()
+}
+
+// signalHolders signals the processes that hold a mount, and waits a limited time for them to exit.
+func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
 	var err error
-	s.holders, err = find.holders()
+	s.holders, err = s.findHolders()
 	if err != nil {
 		return err
 	}
+
 	until := s.since.Add(s.def.stopWait)
 	sig := syscall.SIGTERM
 	if !time.Now().Before(until) {
@@ -238,6 +260,7 @@ func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
 		}
 		pressed = append(pressed, h.ID)
 	}
+
 	if len(pressed) == 0 {
 		_ = process.Pause(ctx, wait) // the caller checks the context
 		return nil
@@ -264,6 +287,7 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 	if len(s.places) > 0 {
 		text = fmt.Sprintf("stop: %s is still mounted on %s (%v)", s.def.device, joinFirst(s.places), context.Cause(ctx))
 	}
+
 	var held []string
 	for _, h := range s.holders {
 		if !h.Ended() {
@@ -278,6 +302,7 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 		points = []string{s.def.directory}
 	}
 	kernel := s.agent.kernel(points, s.views)
+
 	if len(held) > 0 {
 		text += "; held by " + joinFirst(held)
 	}

@@ -54,7 +54,12 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 		}
 		for _, p := range known.Params {
 			if !p.Deprecated {
-				m.Params = append(m.Params, agents.Param{Name: p.Name, Default: p.Default, Required: p.Required && p.Default == "", Doc: p.Summary})
+				m.Params = append(m.Params, agents.Param{
+					Name:     p.Name,
+					Default:  p.Default,
+					Required: p.Required && p.Default == "",
+					Doc:      p.Summary,
+				})
 			}
 		}
 	}
@@ -88,7 +93,12 @@ func (a *Agent) timing() agents.Timing {
 // hint's, but at least one second.
 func withHints(hints agents.Timing) agents.Timing {
 	d := agents.ScriptTiming
-	t := agents.Timing{Start: max(d.Start, hints.Start), Stop: max(d.Stop, hints.Stop), Monitor: max(d.Monitor, hints.Monitor), Interval: d.Interval}
+	t := agents.Timing{
+		Start:    max(d.Start, hints.Start),
+		Stop:     max(d.Stop, hints.Stop),
+		Monitor:  max(d.Monitor, hints.Monitor),
+		Interval: d.Interval,
+	}
 	if hints.Interval > 0 {
 		t.Interval = max(hints.Interval, time.Second)
 	}
@@ -99,6 +109,7 @@ func withHints(hints agents.Timing) agents.Timing {
 // to the OCF shell library and appears in no meta-data.
 const checkLevel = "OCF_CHECK_LEVEL"
 
+// common lists the parameters that every agent accepts.
 var common = []string{checkLevel, agents.InstanceParameter, "trace_ra", "trace_file", "trace_dir"}
 
 // params merges a definition's arguments after "::" and its params.
@@ -125,6 +136,7 @@ func (a *Agent) params(r config.Resource) (map[string]string, error) {
 		}
 		all[k] = v
 	}
+
 	for _, k := range slices.Sorted(maps.Keys(all)) {
 		if !validParam(k) {
 			return nil, fmt.Errorf("%s: %q is not the name of a parameter", a.name(), k)
@@ -179,6 +191,7 @@ func (a *Agent) Validate(r config.Resource) error {
 	if err != nil {
 		return nil // Lacks or Verify reports it
 	}
+
 	names := make([]string, len(m.Params))
 	for i, p := range m.Params {
 		names[i] = p.Name
@@ -193,11 +206,15 @@ func (a *Agent) Validate(r config.Resource) error {
 		}
 		return &agents.UnknownParameterError{Name: k, Text: fmt.Sprintf("%s has no parameter %s%s", a.name(), k, hint)}
 	}
+
 	for _, p := range m.Params {
 		if !p.Required || p.Deprecated || p.Default != "" || given[p.Name] != "" {
 			continue
 		}
-		if slices.ContainsFunc(m.Params, func(old Param) bool { return slices.Contains(old.ReplacedBy, p.Name) && given[old.Name] != "" }) {
+		givenAsAlias := slices.ContainsFunc(m.Params, func(old Param) bool {
+			return slices.Contains(old.ReplacedBy, p.Name) && given[old.Name] != ""
+		})
+		if givenAsAlias {
 			continue
 		}
 		text := fmt.Sprintf("%s needs the parameter %s", a.name(), p.Name)
@@ -211,10 +228,11 @@ func (a *Agent) Validate(r config.Resource) error {
 
 // limits rejects parameters that need Pacemaker.
 func (a *Agent) limits(given map[string]string) error {
+	isDatabase := a.key() == "heartbeat:mysql" || a.key() == "heartbeat:pgsql"
 	switch {
 	case a.key() == "heartbeat:SAPInstance" && parseBool(given["IS_ERS"]):
 		return fmt.Errorf("%s: IS_ERS = true needs Pacemaker's node attributes; leave it out for an instance that runs on one node at a time", a.name())
-	case (a.key() == "heartbeat:mysql" || a.key() == "heartbeat:pgsql") && given["rep_mode"] != "" && given["rep_mode"] != "none":
+	case isDatabase && given["rep_mode"] != "" && given["rep_mode"] != "none":
 		return fmt.Errorf(
 			"%s: rep_mode = %q needs Pacemaker's promotion; use primary::UNIT, which is native, or leave it out for a database on shared storage",
 			a.name(), given["rep_mode"])
@@ -232,7 +250,7 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 	return append(a.warnings(g.Resources[i]), iscsiWarnings(c, g, i)...)
 }
 
-// warnings returns those that any agent can earn.
+// warnings returns the warnings that are not specific to iSCSI.
 func (a *Agent) warnings(r config.Resource) []string {
 	if instead := addresses[a.key()]; instead != "" && a.wrapped == nil {
 		return []string{
@@ -252,19 +270,22 @@ func (a *Agent) warnings(r config.Resource) []string {
 	case a.wrapped != nil:
 		return nil
 	}
-	now := a.timing()
+
+	defaults := a.timing()
 	suggested := withHints(m.hints())
-	for _, t := range []struct {
-		name                 string
-		written, use, wanted time.Duration
+	timeouts := []struct {
+		name                             string
+		configured, effective, suggested time.Duration
 	}{
-		{"start", r.StartTimeout, now.Start, suggested.Start}, {"stop", r.StopTimeout, now.Stop, suggested.Stop},
-		{"monitor", r.MonitorTimeout, now.Monitor, suggested.Monitor},
-	} {
-		if t.written == 0 && t.use < t.wanted {
-			return []string{fmt.Sprintf(
-				"%s: this node's version suggests a timeout of %s for %s, and %s is what every node uses: write %s = { timeout = %q } in [resources.NAME]",
-				a.name(), config.FormatDuration(t.wanted), t.name, config.FormatDuration(t.use), t.name, config.FormatDuration(t.wanted))}
+		{"start", r.StartTimeout, defaults.Start, suggested.Start},
+		{"stop", r.StopTimeout, defaults.Stop, suggested.Stop},
+		{"monitor", r.MonitorTimeout, defaults.Monitor, suggested.Monitor},
+	}
+	for _, t := range timeouts {
+		if t.configured == 0 && t.effective < t.suggested {
+			return []string{fmt.Sprintf("%s: this node's version suggests a timeout of %s for %s, "+
+				"and %s is what every node uses: write %s = { timeout = %q } in [resources.NAME]",
+				a.name(), config.FormatDuration(t.suggested), t.name, config.FormatDuration(t.effective), t.name, config.FormatDuration(t.suggested))}
 		}
 	}
 	return nil
@@ -275,7 +296,7 @@ func (a *Agent) warnings(r config.Resource) []string {
 func instance(c *agents.Call) string {
 	clean := func(s string) string {
 		return strings.Map(func(r rune) rune {
-			if wordRune(r) && r != '_' || r == '.' || r == '-' {
+			if isAlphanumeric(r) || r == '.' || r == '-' {
 				return r
 			}
 			return '-'
@@ -309,6 +330,7 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 	if err := makeState(state); err != nil {
 		return process.Command{}, err
 	}
+
 	host, _ := os.Hostname() // empty on error, as without Pacemaker
 	env := []string{
 		"OCF_ROOT=" + a.tree.root(),
@@ -331,6 +353,7 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 		}
 		env = append(env, "OCF_RESKEY_CRM_meta_interval="+interval)
 	}
+
 	level := given[checkLevel]
 	delete(given, checkLevel)
 	delete(given, agents.InstanceParameter)
@@ -338,6 +361,7 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 		level = "0"
 	}
 	env = append(env, "OCF_CHECK_LEVEL="+level)
+
 	for k, v := range presets[a.key()] {
 		if _, ok := given[k]; !ok {
 			given[k] = v
@@ -395,8 +419,9 @@ func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (code, s
 		}
 		return generic, exitReason, err
 	}
-	result, what := code(out.Exit), ""
-	what = result.String()
+
+	result := code(out.Exit)
+	what := result.String()
 	if what == "" {
 		result = generic
 		what = "not an OCF exit code, treated as failed"
@@ -438,7 +463,8 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if result.lacks() {
 		idle := *c
 		idle.Idle = true
-		if r := a.Monitor(ctx, &idle); r.Outcome == agents.Unable {
+		r := a.Monitor(ctx, &idle)
+		if r.Outcome == agents.Unable {
 			return agents.Report{Outcome: agents.Unable, Reason: text}
 		}
 	}
@@ -460,7 +486,8 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	case result == notRunning:
 		probe := *c
 		probe.Probe = true
-		if r := a.Monitor(ctx, &probe); r.Outcome != agents.Stopped && r.Outcome != agents.Unable {
+		r := a.Monitor(ctx, &probe)
+		if r.Outcome != agents.Stopped && r.Outcome != agents.Unable {
 			return agents.Fail("%s; and after that: %s, %s", text, r.Outcome, r.Reason)
 		}
 		return agents.Report{Outcome: agents.Stopped}
@@ -473,6 +500,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 // Monitor runs the monitor action.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	result, text, err := a.run(ctx, c, "monitor")
+	expectStopped := c.Probe || c.Idle
 	switch {
 	case err != nil:
 		return agents.Fail("%w", err)
@@ -488,9 +516,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Report{Outcome: agents.Soft, Reason: text + ": it reports that it has been promoted, which Haven does not do with OCF agents"}
 	case result == unimplemented && !c.Probe:
 		return agents.Report{Outcome: agents.Soft, Reason: text + ": it cannot be monitored"}
-	case result.lacks() && (c.Probe || c.Idle) && c.MayProvide(""):
+	case result.lacks() && expectStopped && c.MayProvide(""):
 		return agents.Report{Outcome: agents.Stopped, Reason: text} // an earlier resource may provide the missing part
-	case result.lacks() && (c.Probe || c.Idle), result == notInstalled:
+	case result.lacks() && expectStopped, result == notInstalled:
 		return agents.Report{Outcome: agents.Unable, Reason: text}
 	}
 	return agents.Report{Outcome: agents.Failed, Reason: text}

@@ -515,9 +515,9 @@ func TestTablesAgree(t *testing.T) {
 		if _, ok := catalog()[name]; ok {
 			t.Errorf("%s is in the catalog and is refused", name)
 		}
-		for _, word := range strings.FieldsFunc(u[1], func(r rune) bool { return r == ' ' || r == ',' || r == ';' }) {
+		for _, word := range strings.FieldsFunc(u.alternative, func(r rune) bool { return r == ' ' || r == ',' || r == ';' }) {
 			if rest, ok := strings.CutPrefix(word, "ocf:"); ok {
-				if _, known := catalog()[rest]; !known || unusable[rest] != [2]string{} {
+				if _, known := catalog()[rest]; !known || unusable[rest].reason != "" {
 					t.Errorf("%s: %s is recommended instead", name, word)
 				}
 			}

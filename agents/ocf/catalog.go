@@ -51,7 +51,7 @@ func Timing(name string) (t agents.Timing, ok bool) {
 	return withHints(hints), true
 }
 
-// Timing implements agents.Framework using the catalog.
+// Timing implements agents.OCFFinder using the catalog.
 func (t *Tree) Timing(name string) (agents.Timing, bool) { return Timing(name) }
 
 // addresses maps the OCF address agents to their native replacements.
@@ -70,7 +70,7 @@ const (
 )
 
 // unusable maps the agents that need Pacemaker to the reason and an alternative.
-var unusable = map[string][2]string{
+var unusable = map[string]struct{ reason, alternative string }{
 	"linbit:drbd":       {promotes, "drbddisk::RESOURCE, which is native"},
 	"linbit:drbd-attr":  {attributes, "drbddisk::RESOURCE, which checks the disks itself"},
 	"heartbeat:drbd":    {promotes, "drbddisk::RESOURCE, which is native"},
@@ -125,7 +125,7 @@ func refused(provider, kind string) string {
 	if !ok {
 		return ""
 	}
-	return "it cannot work without Pacemaker: " + u[0] + "; use " + u[1]
+	return "it cannot work without Pacemaker: " + u.reason + "; use " + u.alternative
 }
 
 // Refused returns the unusable agents as PROVIDER:TYPE, sorted.

@@ -2,7 +2,6 @@ package ocf
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"haven/agents"
@@ -13,7 +12,7 @@ import (
 // logicalUnit is the agent that exports one disk over iSCSI.
 const logicalUnit = scheme + "heartbeat:iSCSILogicalUnit"
 
-// iscsiWarnings finds what lets initiators lose the disk that is a group's i-th resource, or writes to it.
+// iscsiWarnings warns about settings of a group's i-th resource that can make initiators lose the disk or writes.
 func iscsiWarnings(c *config.Cluster, g *config.Group, i int) (warnings []string) {
 	r := &g.Resources[i]
 	if r.Agent != logicalUnit {
@@ -30,7 +29,7 @@ func iscsiWarnings(c *config.Cluster, g *config.Group, i int) (warnings []string
 		warnings = append(warnings, "an address starts before this disk and stops after it: initiators that find the target without it get I/O errors; "+
 			"put the address last in the line")
 	}
-	if usesTgt(r) && slices.Contains([]string{"", "rdwr"}, value(r, "tgt_bstype")) && value(r, "tgt_bsoflags")+value(r, "additional_parameters") == "" {
+	if usesTgt(r) && tgtCachesWrites(r) {
 		warnings = append(warnings, `tgt acknowledges writes that are only in memory, and a failover loses them unnoticed: set tgt_bsoflags = "direct"`)
 	}
 	return warnings
@@ -41,7 +40,15 @@ func value(r *config.Resource, key string) string {
 	return v
 }
 
-// usesTgt reports whether tgt serves the disk. Unless it is told, the agent prefers tgt to LIO.
+// tgtCachesWrites reports whether the disk has tgt's default backing store, which writes to the page cache.
+func tgtCachesWrites(r *config.Resource) bool {
+	if store := value(r, "tgt_bstype"); store != "" && store != "rdwr" {
+		return false
+	}
+	return value(r, "tgt_bsoflags") == "" && value(r, "additional_parameters") == ""
+}
+
+// usesTgt reports whether tgt serves the disk. By default the agent prefers tgt to LIO.
 func usesTgt(r *config.Resource) bool {
 	told := value(r, "implementation")
 	return told == "tgt" || told == "" && process.Find("tgtadm") != ""
@@ -61,7 +68,7 @@ func missingIdentity(r *config.Resource) (missing []string) {
 	return missing
 }
 
-// sameIdentity returns an earlier disk that has a part of r's identity, as GROUP/RESOURCE, or "".
+// sameIdentity returns an earlier disk with r's SCSI ID or serial number, as GROUP/RESOURCE, or "".
 func sameIdentity(c *config.Cluster, r *config.Resource) string {
 	for _, g := range c.Groups {
 		for k := range g.Resources {
@@ -70,7 +77,8 @@ func sameIdentity(c *config.Cluster, r *config.Resource) string {
 				return ""
 			}
 			same := func(key string) bool { return value(r, key) != "" && value(r, key) == value(other, key) }
-			if other.Agent == logicalUnit && !same("path") && (same("scsi_id") || same("scsi_sn")) {
+			duplicate := same("scsi_id") || same("scsi_sn")
+			if other.Agent == logicalUnit && !same("path") && duplicate {
 				return g.Name + "/" + other.Name
 			}
 		}
@@ -78,7 +86,7 @@ func sameIdentity(c *config.Cluster, r *config.Resource) string {
 	return ""
 }
 
-// reachableEarly reports whether these resources bring an address, and no portblock that keeps initiators away from it.
+// reachableEarly reports whether the resources include an address, and no portblock that keeps initiators out.
 func reachableEarly(earlier []config.Resource) (reachable bool) {
 	for k := range earlier {
 		r := &earlier[k]

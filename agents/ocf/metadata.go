@@ -59,6 +59,7 @@ func parseMetadata(text []byte) (*Metadata, error) {
 	if len(text) > maxMetadata {
 		return nil, fmt.Errorf("read meta-data: %d bytes are more than the %d that are read", len(text), maxMetadata)
 	}
+
 	var doc struct {
 		XMLName xml.Name `xml:"resource-agent"`
 		Name    string   `xml:"name,attr"`
@@ -89,14 +90,22 @@ func parseMetadata(text []byte) (*Metadata, error) {
 		return nil, fmt.Errorf("read meta-data: %w", err)
 	}
 	if len(doc.Params) > maxParams || len(doc.Actions) > maxParams {
-		return nil, fmt.Errorf("read meta-data: %d parameters and %d actions are more than the %d that are read", len(doc.Params), len(doc.Actions), maxParams)
+		return nil, fmt.Errorf("read meta-data: %d parameters and %d actions are more than the %d that are read",
+			len(doc.Params), len(doc.Actions), maxParams)
 	}
+
 	m := &Metadata{Name: doc.Name, Summary: oneLine(doc.Summary)}
 	for _, p := range doc.Params {
 		if !validParam(p.Name) {
 			return nil, fmt.Errorf("read meta-data: %.40q is not a valid parameter name", p.Name)
 		}
-		param := Param{Name: p.Name, Summary: oneLine(p.Summary), Default: p.Content.Default, Required: parseBool(p.Required), Deprecated: p.Deprecated != nil}
+		param := Param{
+			Name:       p.Name,
+			Summary:    oneLine(p.Summary),
+			Default:    p.Content.Default,
+			Required:   parseBool(p.Required),
+			Deprecated: p.Deprecated != nil,
+		}
 		if p.Deprecated != nil {
 			for _, r := range p.Deprecated.ReplacedBy {
 				param.ReplacedBy = append(param.ReplacedBy, r.Name)
@@ -140,11 +149,23 @@ func oneLine(texts []string) string {
 
 // validParam reports whether an environment variable can carry the name.
 func validParam(name string) bool {
-	return name != "" && len(name) <= maxName && !strings.ContainsFunc(name, func(r rune) bool { return !wordRune(r) && r != '.' && r != '-' })
+	return name != "" && len(name) <= maxName && isAlphanumericOr(name, "_.-")
 }
 
-func wordRune(r rune) bool {
-	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '_'
+// isAlphanumericOr reports whether s has only ASCII letters, digits and the characters in extra.
+func isAlphanumericOr(s, extra string) bool {
+	for _, r := range s {
+		if !isAlphanumeric(r) && !strings.ContainsRune(extra, r) {
+			return false
+		}
+	}
+	return true
+}
+
+func isAlphanumeric(r rune) bool {
+	isLetter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
+	isDigit := r >= '0' && r <= '9'
+	return isLetter || isDigit
 }
 
 func parseBool(s string) bool {
@@ -155,17 +176,29 @@ func parseBool(s string) bool {
 	return false
 }
 
+// hintUnits are the units of the times in meta-data.
+var hintUnits = map[string]time.Duration{
+	"us": time.Microsecond, "usec": time.Microsecond,
+	"ms": time.Millisecond, "msec": time.Millisecond,
+	"": time.Second, "s": time.Second, "sec": time.Second,
+	"m": time.Minute, "min": time.Minute,
+	"h": time.Hour, "hr": time.Hour,
+	"d": 24 * time.Hour,
+}
+
 // hint parses seconds, or a number with a unit. It returns 0 for invalid input.
 func hint(s string) time.Duration {
 	s = strings.TrimSpace(s)
 	number := strings.TrimRight(s, "abcdefghijklmnopqrstuvwxyz")
-	unit, ok := map[string]time.Duration{
-		"": time.Second, "s": time.Second, "sec": time.Second, "ms": time.Millisecond,
-		"msec": time.Millisecond, "us": time.Microsecond, "usec": time.Microsecond,
-		"m": time.Minute, "min": time.Minute, "h": time.Hour, "hr": time.Hour, "d": 24 * time.Hour,
-	}[s[len(number):]]
+	unit, ok := hintUnits[s[len(number):]]
+	if !ok {
+		return 0
+	}
 	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if !ok || err != nil || math.IsNaN(n) || n <= 0 || n > float64(maxHint)/float64(unit) {
+	if err != nil || math.IsNaN(n) {
+		return 0
+	}
+	if n <= 0 || n > float64(maxHint)/float64(unit) {
 		return 0
 	}
 	return time.Duration(n * float64(unit))

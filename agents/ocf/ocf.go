@@ -44,6 +44,12 @@ type cachedMetadata struct {
 	err      error
 }
 
+// isValid reports whether the entry still applies to the agent's file.
+func (c *cachedMetadata) isValid(file os.FileInfo) bool {
+	unchanged := c.modified.Equal(file.ModTime()) && c.size == file.Size()
+	return unchanged && (c.until.IsZero() || time.Now().Before(c.until))
+}
+
 const (
 	defaultRoot       = "/usr/lib/ocf"
 	defaultState      = "/run/resource-agents"
@@ -102,28 +108,24 @@ func (t *Tree) split(name string) (provider, kind string, err error) {
 }
 
 func validPart(s string) bool {
-	return s != "" && s[0] != '.' && !strings.ContainsFunc(s, func(r rune) bool { return !wordRune(r) && !strings.ContainsRune(".+-", r) })
+	return s != "" && s[0] != '.' && isAlphanumericOr(s, "_.+-")
 }
 
 // providers lists the installed providers of an agent type, heartbeat first.
 func (t *Tree) providers(kind string) []string {
 	var list []string
 	for _, n := range t.Names() {
-		if p, k, ok := strings.Cut(strings.TrimPrefix(n, scheme), ":"); ok && k == kind {
-			list = append(list, p)
+		provider, k, ok := strings.Cut(strings.TrimPrefix(n, scheme), ":")
+		if !ok || k != kind {
+			continue
+		}
+		if provider == heartbeatProvider {
+			list = slices.Insert(list, 0, provider)
+		} else {
+			list = append(list, provider)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b string) int {
-		return boolRank(b == heartbeatProvider) - boolRank(a == heartbeatProvider)
-	})
 	return list
-}
-
-func boolRank(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // Names returns the full names of the installed agents, except the refused ones.
@@ -136,8 +138,8 @@ func (t *Tree) Names() []string {
 			if !validPart(dir.Name()) || !validPart(f.Name()) || refused(dir.Name(), f.Name()) != "" {
 				continue
 			}
-			if info, err := os.Stat(filepath.Join(t.root(), "resource.d", dir.Name(), f.Name())); err == nil &&
-				info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 {
+			info, err := os.Stat(filepath.Join(t.root(), "resource.d", dir.Name(), f.Name()))
+			if err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 {
 				names = append(names, scheme+dir.Name()+":"+f.Name())
 			}
 		}
@@ -158,9 +160,10 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock() // one at a time, so that listing agents does not overload the machine
-	if d := t.cache[path]; d != nil && d.modified.Equal(info.ModTime()) && d.size == info.Size() && (d.until.IsZero() || time.Now().Before(d.until)) {
+	if d := t.cache[path]; d != nil && d.isValid(info) {
 		return d.metadata, d.err
 	}
+
 	limited, cancel := context.WithTimeoutCause(ctx, metadataTime, fmt.Errorf("no answer within %s", metadataTime))
 	defer cancel()
 	d := &cachedMetadata{modified: info.ModTime(), size: info.Size()}
@@ -182,7 +185,12 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 }
 
 func (t *Tree) describe(ctx context.Context, path string) (*Metadata, error) {
-	out, err := t.Runner.Run(ctx, process.Command{Path: path, Args: []string{"meta-data"}, Env: []string{"OCF_ROOT=" + t.root()}, SeparateStdout: true})
+	out, err := t.Runner.Run(ctx, process.Command{
+		Path:           path,
+		Args:           []string{"meta-data"},
+		Env:            []string{"OCF_ROOT=" + t.root()},
+		SeparateStdout: true,
+	})
 	if err != nil {
 		return nil, err
 	}

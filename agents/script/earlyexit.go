@@ -20,7 +20,7 @@ import (
 // tests with a certain result: tests of files and of variables with known values, outside
 // functions, branches and loops.
 
-// earlyExit explains why a script exits on this node regardless of its action. why is empty
+// earlyExit explains why a script exits on this node regardless of its action. reason is empty
 // if no such exit is found. missing is the absent file that causes it, if any.
 func earlyExit(path string) (missing, why string) {
 	b, err := safefile.Read(path, maxScript)
@@ -44,6 +44,7 @@ func earlyExit(path string) (missing, why string) {
 		case len(r.open) == 0 && strings.HasPrefix(text, "case ") && strings.Contains(text, "$1"):
 			return "", ""
 		}
+
 		if missing, ends := r.ends(text, lines[i+1:]); ends && len(r.open) == 0 {
 			remedy := "check where its variables are set"
 			if missing != "" {
@@ -147,9 +148,8 @@ func (r *reader) include(word string, within []string) {
 
 // ends reports whether a line ends the script: TEST || exit, TEST && exit, if TEST; then exit.
 func (r *reader) ends(text string, next []string) (missing string, ends bool) {
-	wanted := true
-	test := ""
-	then := ""
+	wanted := true // the result of the test that leads to the exit
+	var test, then string
 	if branch, ok := strings.CutPrefix(text, "if "); ok {
 		test, then, _ = strings.Cut(branch, ";")
 		then = strings.TrimPrefix(strings.TrimSpace(then), "then")
@@ -158,7 +158,8 @@ func (r *reader) ends(text string, next []string) (missing string, ends bool) {
 		test = before
 		then = after
 	} else if i := strings.LastIndex(text, "&&"); i > 0 {
-		test, then = text[:i], text[i+2:]
+		test = text[:i]
+		then = text[i+2:]
 	}
 	if test == "" || !exits(then, next) {
 		return "", false
@@ -192,7 +193,8 @@ func (r *reader) test(text string) (missing string, holds, known bool) {
 		words, ok := r.words(m[2] + m[3])
 		no := m[1] != ""
 		if len(words) > 1 && words[0] == "!" {
-			words, no = words[1:], !no
+			words = words[1:]
+			no = !no
 		}
 		if !ok {
 			known = false
@@ -211,23 +213,23 @@ func (r *reader) test(text string) (missing string, holds, known bool) {
 // evaluate evaluates the arguments of test(1). ok is false if the result is unknown.
 // missing is the tested file, if it was not found.
 func evaluate(words []string) (missing string, yes, ok bool) {
-	ok = true
 	switch {
-	case len(words) == 2 && len(words[0]) == 2 && strings.Contains("-d-e-f-r-s-x", words[0]) && strings.HasPrefix(words[1], "/"):
-		_, err := os.Stat(words[1])
-		yes = err == nil
-		if !yes {
-			missing = words[1]
+	case len(words) == 2 && isFileTest(words[0]) && strings.HasPrefix(words[1], "/"):
+		if _, err := os.Stat(words[1]); err != nil {
+			return words[1], false, os.IsNotExist(err)
 		}
-		ok = yes || os.IsNotExist(err)
+		return "", true, true
 	case len(words) == 3 && (words[1] == "=" || words[1] == "=="):
-		yes = words[0] == words[2]
+		return "", words[0] == words[2], true
 	case len(words) == 3 && words[1] == "!=":
-		yes = words[0] != words[2]
-	default:
-		ok = false
+		return "", words[0] != words[2], true
 	}
-	return missing, yes, ok
+	return "", false, false
+}
+
+// isFileTest reports whether an operator of test(1) is false for a missing file.
+func isFileTest(operator string) bool {
+	return slices.Contains([]string{"-d", "-e", "-f", "-r", "-s", "-x"}, operator)
 }
 
 // words splits and expands a shell command. ok is false if the result is unknown.
@@ -245,7 +247,8 @@ func (r *reader) words(text string) (words []string, ok bool) {
 		case quote == '\'':
 			word += string(c)
 		case quote == 0 && (c == '\'' || c == '"'):
-			quote, begun = c, true
+			quote = c
+			begun = true
 		case c == '$':
 			m := variable.FindStringSubmatch(text[i:])
 			if m == nil {
@@ -255,21 +258,24 @@ func (r *reader) words(text string) (words []string, ok bool) {
 			if !known || quote == 0 && strings.ContainsAny(value, " \t*?[") {
 				return nil, false
 			}
-			word = word + value
+			word += value
 			begun = begun || value != ""
-			i = i + len(m[0]) - 1
-		case c == '`' || c == '\\' || quote == 0 && strings.IndexByte("*?[~;&|<>()", c) >= 0:
+			i += len(m[0]) - 1
+		case c == '`' || c == '\\':
 			return nil, false
-		case quote == 0 && (c == ' ' || c == '\t' || c == '#' && !begun):
+		case quote == 0 && strings.IndexByte("*?[~;&|<>()", c) >= 0:
+			return nil, false
+		case quote == 0 && c == '#' && !begun:
+			return words, true
+		case quote == 0 && (c == ' ' || c == '\t'):
 			if begun {
 				words = append(words, word)
 			}
-			word, begun = "", false
-			if c == '#' {
-				return words, true
-			}
+			word = ""
+			begun = false
 		default:
-			word, begun = word+string(c), true
+			word += string(c)
+			begun = true
 		}
 	}
 	if begun {

@@ -74,10 +74,11 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	if why := c.CheckProgram(a.Path); why != "" {
 		return why
 	}
-	if missing, why := earlyExit(a.Path); missing == "" || !c.MayProvide(missing) {
-		return why
+	missing, why := earlyExit(a.Path)
+	if missing != "" && c.MayProvide(missing) {
+		return ""
 	}
-	return ""
+	return why
 }
 
 // unusable explains why the script's results cannot be trusted now; empty if they can.
@@ -109,7 +110,8 @@ func (a *Agent) command(c *agents.Call, action string) process.Command {
 // is in its standard output alone, that of an LSB script in its exit code.
 func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, process.Output) {
 	if why := a.unusable(); why != "" {
-		if a.MissingPrerequisite(ctx, c) == "" { // an earlier resource provides it, and this one cannot run without that
+		if a.MissingPrerequisite(ctx, c) == "" {
+			// An earlier resource provides what is missing, so the service cannot be running now.
 			return agents.Report{Outcome: agents.Stopped, Reason: why}, process.Output{}
 		}
 		return agents.Missing("%s", why), process.Output{}
@@ -117,6 +119,7 @@ func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, proc
 	if alwaysActs(a.Path) {
 		return noStatus, process.Output{}
 	}
+
 	cmd := a.command(c, "status")
 	cmd.SeparateStdout = a.Kind == agents.Heartbeat
 	out, err := c.Runner.Run(ctx, cmd)
@@ -129,18 +132,25 @@ func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, proc
 	if a.Kind == agents.LSB {
 		return a.verdict(out), out
 	}
-	switch {
-	case strings.Contains(strings.ToLower(out.Stdout), "not running"):
-	case strings.Contains(out.Stdout, "running"), strings.Contains(out.Stdout, "Running"), strings.Contains(out.Stdout, "OK"):
+	if reportsRunning(out.Stdout) {
 		return agents.Report{Outcome: agents.Running}, out
 	}
 	return agents.Report{Outcome: agents.Stopped}, out
 }
 
-// noStatus is the status of a script that cannot tell.
+// reportsRunning interprets the output of a resource.d script's status action.
+func reportsRunning(stdout string) bool {
+	if strings.Contains(strings.ToLower(stdout), "not running") {
+		return false
+	}
+	return strings.Contains(stdout, "running") || strings.Contains(stdout, "Running") || strings.Contains(stdout, "OK")
+}
+
+// noStatus is the report for a script without a status action.
 var noStatus = agents.Report{Outcome: agents.Stopped, Reason: "the script has no status action", Inconclusive: true}
 
-// verdict reads the status of an init script. Many end with 0 or 3 after their usage, and some with 0 whatever they have found.
+// verdict interprets the status of an init script. Many exit with 0 or 3 after printing their usage,
+// and some exit with 0 whatever they have found.
 func (a *Agent) verdict(out process.Output) agents.Report {
 	switch {
 	case (out.Exit == 0 || out.Exit == 3) && usageFirst.MatchString(out.All):
@@ -155,8 +165,11 @@ func (a *Agent) verdict(out process.Output) agents.Report {
 	return agents.Fail("%s status: exit code %d (%s): %s", a.Path, out.Exit, describeStatus(out.Exit), out.Tail())
 }
 
-// notInstalled is the LSB exit code for a missing program.
-const notInstalled = 5
+// LSB exit codes.
+const (
+	notInstalled   = 5 // the program is not installed
+	exitNotRunning = 7 // the program is not running; not used by the status action
+)
 
 // describeStatus describes an LSB status code other than 0 and 3.
 func describeStatus(code int) string {
@@ -174,14 +187,20 @@ func describeStatus(code int) string {
 // Monitor asks the script for its status.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	r, out := a.status(ctx, c)
-	// A stale pid or lock file indicates a crash. For a monitor that means stopped.
-	if a.Kind == agents.LSB && r.Outcome == agents.Failed && (out.Exit == 1 || out.Exit == 2) && !isUsage(out) {
-		r = agents.Report{Outcome: agents.Stopped, Reason: describeStatus(out.Exit)}
+	switch {
+	case a.Kind == agents.LSB && r.Outcome == agents.Failed:
+		if isUsage(out) {
+			return noStatus
+		}
+		// A stale pid or lock file indicates a crash. For a monitor that means stopped.
+		if out.Exit == 1 || out.Exit == 2 {
+			return agents.Report{Outcome: agents.Stopped, Reason: describeStatus(out.Exit)}
+		}
+	case a.Kind == agents.Heartbeat && r.Outcome == agents.Stopped:
+		if r.Reason == "" && isUsage(out) {
+			r.Inconclusive = true
+		}
 	}
-	if a.Kind == agents.LSB && r.Outcome == agents.Failed && isUsage(out) {
-		r = noStatus
-	}
-	r.Inconclusive = r.Inconclusive || a.Kind == agents.Heartbeat && r.Outcome == agents.Stopped && r.Reason == "" && isUsage(out)
 	return r
 }
 
@@ -195,13 +214,18 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if before.Outcome == agents.Running || before.Outcome == agents.Unable {
 		return before
 	}
-	if c.Adopt && (before.Inconclusive || strings.TrimSpace(said.All) != "" && isUsage(said)) {
-		// A second start may do harm. A script that says nothing gets one all the same: that may mean "stopped".
-		return agents.Report{Outcome: agents.Unmonitored, Reason: a.Path + " has no status action, and counts as running like the rest of its group"}
+	printedUsage := strings.TrimSpace(said.All) != "" && isUsage(said)
+	if c.Adopt && (before.Inconclusive || printedUsage) {
+		// A second start may do harm. A silent script is started anyway, because silence may mean "stopped".
+		return agents.Report{
+			Outcome: agents.Unmonitored,
+			Reason:  a.Path + " has no status action, and counts as running like the rest of its group",
+		}
 	}
 	if why := a.unusable(); why != "" { // though the earlier resources run
 		return agents.Fail("%s start: %s", a.Path, why)
 	}
+
 	out, err := c.Runner.Run(ctx, a.command(c, "start"))
 	if err != nil {
 		return agents.Fail("%s start: %w", a.Path, err)
@@ -209,6 +233,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if out.Exit != 0 {
 		return agents.Fail("%s start: exit code %d: %s", a.Path, out.Exit, out.Tail())
 	}
+
 	deadline := time.Now().Add(statusLag)
 	for wait := 50 * time.Millisecond; ; wait *= 2 {
 		r, out := a.status(ctx, c)
@@ -223,9 +248,12 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		}
 		_ = process.Pause(ctx, wait) // the loop checks the context
 	}
+
 	reason := fmt.Sprintf("%s status does not report running after a successful start, so it is not monitored", a.Path)
-	if a.memo.first(c.Key()) {
-		c.Log.Warn("script has no usable status: it is not monitored", "script", a.Path, "group", c.Group, "resource", c.Resource.Name)
+	firstTime := a.memo.first(c.Key())
+	if firstTime {
+		c.Log.Warn("script has no usable status: it is not monitored",
+			"script", a.Path, "group", c.Group, "resource", c.Resource.Name)
 	}
 	return agents.Report{Outcome: agents.Unmonitored, Reason: reason}
 }
@@ -244,11 +272,13 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("%s stop: %w", a.Path, err)
 	}
-	// LSB codes 5 (not installed) and 7 (not running) both mean stopped.
-	if out.Exit != 0 && (a.Kind != agents.LSB || out.Exit != notInstalled && out.Exit != 7) {
+	alreadyStopped := a.Kind == agents.LSB && (out.Exit == notInstalled || out.Exit == exitNotRunning)
+	if out.Exit != 0 && !alreadyStopped {
 		return agents.Fail("%s stop: exit code %d: %s", a.Path, out.Exit, out.Tail())
 	}
-	switch r, _ := a.status(ctx, c); r.Outcome {
+
+	r, _ := a.status(ctx, c)
+	switch r.Outcome {
 	case agents.Running:
 		return agents.Fail("%s stop: exit code %d, but according to its status it still runs", a.Path, out.Exit)
 	case agents.Unable:
@@ -257,6 +287,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
+// first records a warning for key, and reports whether it is the first.
 func (o *warnOnce) first(key string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
