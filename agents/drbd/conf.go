@@ -75,6 +75,9 @@ const (
 	maxConf  = 4 << 20
 )
 
+// maxProblems limits the syntax errors that are recorded.
+const maxProblems = 50
+
 // Conf reads /etc/drbd.conf and its includes. The error concerns the main file only, and
 // wraps os.ErrNotExist if that is missing.
 func (k *Kernel) Conf() (*Conf, error) {
@@ -97,6 +100,7 @@ func parseConf(name, text string) *Conf {
 	return c
 }
 
+// confReader reads configuration files into a Conf.
 type confReader struct {
 	conf  *Conf
 	root  string
@@ -182,7 +186,7 @@ func tokens(text string) []token {
 }
 
 func (r *confReader) problem(file string, line int, format string, args ...any) {
-	if len(r.conf.Problems) < 50 {
+	if len(r.conf.Problems) < maxProblems {
 		r.conf.Problems = append(r.conf.Problems, ConfProblem{file, line, fmt.Sprintf(format, args...)})
 	}
 }
@@ -199,6 +203,7 @@ func (r *confReader) parse(file, text string, depth int) []statement {
 	return top
 }
 
+// parser parses the tokens of one file.
 type parser struct {
 	r      *confReader
 	file   string
@@ -356,6 +361,7 @@ func (r *ConfResource) collect() {
 			r.Hosts = append(r.Hosts, h)
 		}
 	}
+
 	for _, s := range r.body {
 		if s.word(0) != "connection" {
 			continue
@@ -394,7 +400,8 @@ func devices(block []statement) (names []string, minors []int) {
 			minors = append(minors, m...)
 		case "device":
 			// device /dev/drbd0; device /dev/drbd0 minor 0; device minor 0;
-			name, number := s.word(1), ""
+			name := s.word(1)
+			var number string
 			switch {
 			case name == "minor":
 				number = s.word(2)
@@ -488,6 +495,7 @@ func (r *ConfResource) option(section, key string) (value string, at statement, 
 	return "", statement{}, false
 }
 
+// find returns the last setting of key in a section of body; see ConfResource.option.
 func find(body []statement, section, key string) (value string, at statement, ok bool) {
 	for _, s := range body {
 		if section != "" {

@@ -11,7 +11,7 @@ type peerContacts struct {
 	connected map[string]bool
 }
 
-// observe records a status and reports whether the copy has met its peer.
+// observe records a status and reports whether the resource has been connected or Primary since it came up.
 func (c *peerContacts) observe(s *Status) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -26,11 +26,13 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 		// An unknown status does not make the node unfit. A start would report the same error.
 		return agents.CopyState{Rank: agents.RankUnknown, Detail: err.Error()}
 	}
+
 	var out agents.CopyState
 	var unfit, sole, detail []string
 	out.PeerUpToDate = len(all) > 0
 	for i := range all {
-		s := all[i].copyState(a.contacts.observe(&all[i]))
+		contacted := a.contacts.observe(&all[i])
+		s := all[i].copyState(contacted)
 		out.Rank = max(out.Rank, s.Rank)
 		out.PeerUpToDate = out.PeerUpToDate && s.PeerUpToDate
 		name := all[i].Resource + ": "
@@ -42,11 +44,13 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 		}
 		detail = append(detail, name+s.Detail+diverged(k, &all[i]))
 	}
-	out.Unfit, out.Sole, out.Detail = strings.Join(unfit, "; "), strings.Join(sole, "; "), strings.Join(detail, "; ")
+	out.Unfit = strings.Join(unfit, "; ")
+	out.Sole = strings.Join(sole, "; ")
+	out.Detail = strings.Join(detail, "; ")
 	return out
 }
 
-// copyState rates one resource. A copy that has not met its peer since it came up may be
+// copyState rates one resource. A copy that has not contacted its peer since it came up may be
 // older than its disk state suggests.
 func (s *Status) copyState(met bool) agents.CopyState {
 	out := agents.CopyState{Detail: s.String()}
@@ -58,15 +62,17 @@ func (s *Status) copyState(met bool) agents.CopyState {
 	out.PeerUpToDate = good && s.disk() == upToDate
 	if s.Primary() {
 		out.Sole = s.whyNoFailover()
-	} else {
-		// Decide as a start would after all its waits.
-		v, why := s.promotable(settleTime, 0, true, 0)
-		if v == never {
-			out.Unfit = why
-		}
-		if s.disk() != upToDate || !met && len(s.Peers) > 0 {
-			out.Rank = 1
-		}
+		return out
+	}
+
+	// Decide as a start would after all its waits.
+	decision, why := s.promotable(settleTime, 0, true, 0)
+	if decision == never {
+		out.Unfit = why
+	}
+	mayBeStale := !met && len(s.Peers) > 0
+	if s.disk() != upToDate || mayBeStale {
+		out.Rank = 1
 	}
 	return out
 }

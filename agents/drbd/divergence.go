@@ -18,7 +18,8 @@ import (
 func (k *Kernel) divergence(s *Status) string {
 	for i := range s.Peers {
 		p := &s.Peers[i]
-		if p.Connection != standAlone && !(p.Connection == "WFConnection" || p.Connection == "Connecting") {
+		disconnected := p.Connection == standAlone || p.Connection == "WFConnection" || p.Connection == "Connecting"
+		if !disconnected {
 			continue
 		}
 		if k.disconnectCause(s) == splitBrain {
@@ -33,7 +34,7 @@ func (k *Kernel) divergence(s *Status) string {
 	return ""
 }
 
-// diverged formats divergence as a suffix for a reason.
+// diverged formats splitBrainAdvice as a suffix for a reason.
 func diverged(k *Kernel, s *Status) string {
 	if text := k.divergence(s); text != "" {
 		return "; " + text
@@ -44,18 +45,17 @@ func diverged(k *Kernel, s *Status) string {
 // splitBrainRecovery lists the commands that resolve a split brain, and the node for each. They
 // discard the changes of the node that is not Primary.
 func (k *Kernel) splitBrainRecovery(s *Status, p *Peer) string {
-	keep := "the node whose data is to be kept"
-	discard := "the node whose changes are to be discarded"
-	if s.Primary() {
-		keep = "this node"
-		discard = "on " + p.name()
-		if p.Name == "" {
-			discard = "on the other node"
-		}
-		return fmt.Sprintf("To keep this node's data and discard the changes of %s, %s: %s; then on %s: drbdadm connect %s%s",
-			p.name(), discard, strings.Join(k.discard(s), "; "), keep, s.Resource, harmlessErrors)
+	discard := strings.Join(k.discard(s), "; ")
+	if !s.Primary() {
+		return fmt.Sprintf("On the node whose changes are to be discarded: %s; "+
+			"then on the node whose data is to be kept: drbdadm connect %s%s", discard, s.Resource, harmlessErrors)
 	}
-	return fmt.Sprintf("On %s: %s; then on %s: drbdadm connect %s%s", discard, strings.Join(k.discard(s), "; "), keep, s.Resource, harmlessErrors)
+	victim := p.Name
+	if victim == "" {
+		victim = "the other node"
+	}
+	return fmt.Sprintf("To keep this node's data and discard the changes of %s, on %s: %s; "+
+		"then on this node: drbdadm connect %s%s", p.name(), victim, discard, s.Resource, harmlessErrors)
 }
 
 // harmlessErrors explains the harmless errors of two commands, which depend on which node is StandAlone.
@@ -80,7 +80,7 @@ const (
 	noAddress // this node's address was missing
 )
 
-// disconnectCause returns the latest cause in the kernel log. It is unexplained if the resource
+// disconnectCause returns the latest cause in the kernel log. It is causeUnknown if the resource
 // is connected, was disconnected normally, or the cause is unknown.
 func (k *Kernel) disconnectCause(s *Status) (by disconnect) {
 	log, err := k.kernelLog()
@@ -97,7 +97,9 @@ func (k *Kernel) disconnectCause(s *Status) (by disconnect) {
 			by = splitBrain
 		case strings.Contains(text, "bind before ") && strings.Contains(text, "failed, err = -99"): // EADDRNOTAVAIL
 			by = noAddress
-		case strings.Contains(text, "-> Connected )"), strings.Contains(text, "-> Connected)"), strings.Contains(text, "Starting worker thread"),
+		case strings.Contains(text, "-> Connected )"),
+			strings.Contains(text, "-> Connected)"),
+			strings.Contains(text, "Starting worker thread"),
 			by == noAddress && strings.Contains(text, "-> WFConnection )"):
 			by = unexplained
 		}
@@ -108,8 +110,10 @@ func (k *Kernel) disconnectCause(s *Status) (by disconnect) {
 // isSubjectOf reports whether a line of the kernel's log is about the resource:
 // "block drbd0: …" and "drbd r0: …" of 8.4, "drbd r0/0 drbd0 n2: …" of 9.
 func (s *Status) isSubjectOf(line string) bool {
-	if strings.Contains(line, "drbd "+s.Resource+":") || strings.Contains(line, "drbd "+s.Resource+" ") || strings.Contains(line, "drbd "+s.Resource+"/") {
-		return true
+	for _, separator := range []string{":", " ", "/"} {
+		if strings.Contains(line, "drbd "+s.Resource+separator) {
+			return true
+		}
 	}
 	for _, d := range s.Volumes {
 		if strings.Contains(line, fmt.Sprintf("block drbd%d:", d.Minor)) {
@@ -131,6 +135,7 @@ func (k *Kernel) kernelLog() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the kernel's log: %w", err)
 	}
+
 	var all []byte
 	record := make([]byte, 8192)
 	var failed error

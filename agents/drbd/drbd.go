@@ -50,7 +50,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// definition is a checked resource.
+// definition is a parsed and validated resource.
 type definition struct {
 	names   []string // empty: all
 	connect time.Duration
@@ -68,27 +68,22 @@ func read(r config.Resource) (definition, error) {
 			return d, errors.New(`drbddisk: the name of the resource after "::" is empty`)
 		}
 	}
-	for _, key := range []string{"resource", "connect_wait"} {
-		v, ok := r.Params[key]
-		if !ok {
-			continue
+
+	if v, ok := r.Params["resource"]; ok {
+		if name != "" {
+			return d, fmt.Errorf("drbddisk: given both the argument %q and resource = %q", name, v)
 		}
-		switch key {
-		case "resource":
-			if name != "" {
-				return d, fmt.Errorf("drbddisk: given both the argument %q and resource = %q", name, v)
-			}
-			name = v
-			if name == "" {
-				return d, errors.New(`drbddisk: resource = "" is empty`)
-			}
-		case "connect_wait":
-			wait, err := time.ParseDuration(v)
-			if err != nil || wait < 0 {
-				return d, fmt.Errorf("drbddisk: connect_wait = %q: want a time such as 5s", v)
-			}
-			d.connect = wait
+		if v == "" {
+			return d, errors.New(`drbddisk: resource = "" is empty`)
 		}
+		name = v
+	}
+	if v, ok := r.Params["connect_wait"]; ok {
+		wait, err := time.ParseDuration(v)
+		if err != nil || wait < 0 {
+			return d, fmt.Errorf("drbddisk: connect_wait = %q: want a time such as 5s", v)
+		}
+		d.connect = wait
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.Params)) {
 		v := r.Params[key]
@@ -96,6 +91,7 @@ func read(r config.Resource) (definition, error) {
 			return d, fmt.Errorf("drbddisk: %s = %q: unknown parameter; known: resource, connect_wait", key, v)
 		}
 	}
+
 	if name != "" && !isName(name) {
 		return d, fmt.Errorf("drbddisk: %q is not a valid DRBD resource name", name)
 	}
@@ -134,22 +130,29 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	if version, _, err := k.version(); err == nil && version == "" && !agents.KernelModuleAvailable(k.path("/"), "drbd") {
 		return "drbddisk: this kernel has no module drbd: install the matching module (drbd-dkms rebuilds it for each kernel)"
 	}
+
 	conf, err := k.Conf()
-	switch name := Resource(c.Resource); {
-	case errors.Is(err, os.ErrNotExist):
+	if errors.Is(err, os.ErrNotExist) {
 		return "drbddisk: there is no /etc/drbd.conf on this node"
-	case err != nil, name == "" && len(conf.Resources) > 0:
-		return ""
-	default:
-		if _, ok := conf.Resource(name); ok || len(conf.Problems) > 0 {
-			return "" // leave unknown syntax to drbdadm
-		}
-		known := []string{"none"}
-		for i, r := range conf.Resources {
-			known = append(known[:min(i, len(known))], r.Name)
-		}
-		return fmt.Sprintf("drbddisk: %s; it has: %s", strings.TrimSpace("drbd.conf has no resource "+name), strings.Join(known, ", "))
 	}
+	if err != nil || len(conf.Problems) > 0 {
+		return "" // leave unknown syntax to drbdadm
+	}
+	name := Resource(c.Resource)
+	_, defined := conf.Resource(name)
+	if defined || name == "" && len(conf.Resources) > 0 {
+		return ""
+	}
+
+	var known []string
+	for _, r := range conf.Resources {
+		known = append(known, r.Name)
+	}
+	if len(known) == 0 {
+		known = []string{"none"}
+	}
+	problem := strings.TrimSpace("drbd.conf has no resource " + name)
+	return fmt.Sprintf("drbddisk: %s; it has: %s", problem, strings.Join(known, ", "))
 }
 
 func (a *Agent) kernel(c *agents.Call) *Kernel { return &Kernel{Runner: c.Runner, Root: a.Root} }
@@ -217,6 +220,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("monitor: %w", err)
 	}
+
 	report := agents.Report{Outcome: agents.Stopped}
 	var primaries, others, reasons []string
 	for _, s := range all {
@@ -227,8 +231,6 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		state, text := s.health()
 		if s.Primary() {
 			text += diverged(k, &s)
-		}
-		if s.Primary() {
 			primaries = append(primaries, s.Resource)
 		} else {
 			others = append(others, s.Resource)
@@ -242,7 +244,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	report.Reason = strings.Join(reasons, "; ")
 	if len(primaries) > 0 && len(others) > 0 {
-		return agents.Fail("this node is Primary of %s but not of %s; %s", strings.Join(primaries, ", "), strings.Join(others, ", "), report.Reason)
+		return agents.Fail("this node is Primary of %s but not of %s; %s",
+			strings.Join(primaries, ", "), strings.Join(others, ", "), report.Reason)
 	}
 	return report
 }

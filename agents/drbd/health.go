@@ -23,9 +23,10 @@ func (s *Status) health() (agents.Outcome, string) {
 			return agents.Failed, "DRBD has no quorum: this node may not write"
 		}
 	}
+
 	good, reachable := s.upToDatePeer()
 	state := agents.Running
-	complaints := []string(nil)
+	var complaints []string
 	complain := func(format string, args ...any) {
 		state = agents.Soft
 		complaints = append(complaints, fmt.Sprintf(format, args...))
@@ -48,7 +49,7 @@ func (s *Status) health() (agents.Outcome, string) {
 	return state, strings.Join(complaints, "; ")
 }
 
-// checkPeers calls complain for each problem with a Primary's peers.
+// checkPeers calls warn for each problem with a Primary's peers.
 func (s *Status) checkPeers(complain func(format string, args ...any)) {
 	for i := range s.Peers {
 		p := &s.Peers[i]

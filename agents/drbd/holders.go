@@ -41,6 +41,7 @@ func (k *Kernel) Holders(minors []int) []string {
 			}
 		}
 	}
+
 	entries, _ := os.ReadDir(k.path("/proc"))
 	seen := map[string]bool{} // mount namespaces
 	for _, e := range entries {
@@ -96,7 +97,8 @@ func openDevices(dir string, device map[string]string) (open []string) {
 		}
 		number := to
 		var st unix.Stat_t
-		if unix.Stat(dir+"/fd/"+fd.Name(), &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFBLK {
+		err = unix.Stat(dir+"/fd/"+fd.Name(), &st)
+		if err == nil && st.Mode&unix.S_IFMT == unix.S_IFBLK {
 			number = fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
 		}
 		for n, d := range device {

@@ -43,7 +43,7 @@ func (k *Kernel) path(p string) string {
 	return filepath.Join(k.Root, p)
 }
 
-// run runs a DRBD program. A non-zero exit code yields a *refusal with the kernel's or the
+// run runs a DRBD program. A non-zero exit code yields a *commandError with the kernel's or the
 // program's reason.
 func (k *Kernel) run(ctx context.Context, apart bool, name string, args ...string) (process.Output, error) {
 	path, err := k.program(name)
@@ -125,7 +125,8 @@ func (k *Kernel) idle() (idle bool, why string) {
 	case !strings.HasPrefix(version, "8."):
 		return false, ""
 	}
-	return !slices.ContainsFunc(devices, func(d device) bool { return d.role[0] == primary }), "this node is Primary of no DRBD resource"
+	anyPrimary := slices.ContainsFunc(devices, func(d device) bool { return d.role[0] == primary })
+	return !anyPrimary, "this node is Primary of no DRBD resource"
 }
 
 // Resources returns the resource names in drbd.conf for this node.

@@ -25,6 +25,12 @@ const (
 	PeerUnknown      = 1 // like any other code: state unknown; DRBD does not proceed
 )
 
+// Exit codes of drbdadm outdate.
+const (
+	exitInconsistent = 5  // from drbdmeta and drbdsetup: the disk is inconsistent
+	exitConfigError  = 10 // an error in drbd.conf
+)
+
 // Outdate marks this node's copy as outdated on behalf of a disconnected Primary. The kernel
 // refuses if this node is Primary or the two are connected.
 func (k *Kernel) Outdate(ctx context.Context, resource string) Answer {
@@ -40,20 +46,26 @@ func (k *Kernel) Outdate(ctx context.Context, resource string) Answer {
 			return Answer{PeerPrimary, fmt.Sprintf("%s is Primary here: %s", resource, before[0].String())}
 		}
 	}
+
 	_, err := k.run(ctx, false, "drbdadm", "outdate", resource)
-	var no *commandError
-	if errors.As(err, &no) && no.exit == 5 { // drbdmeta and drbdsetup: the disk is inconsistent
-		return Answer{PeerInconsistent, fmt.Sprintf("the copy of %s here is inconsistent", resource)}
+	if err == nil {
+		return k.confirmOutdated(ctx, resource, nil)
 	}
-	if no != nil && no.exit == 10 { // an error in drbd.conf; drbdsetup still works
-		if up, _ := k.Status(ctx, resource); len(up) > 0 && up[0].Configured {
-			for _, d := range up[0].Volumes {
+	var rejected *commandError
+	if !errors.As(err, &rejected) {
+		return Answer{PeerUnknown, err.Error()}
+	}
+
+	switch rejected.exit {
+	case exitInconsistent:
+		return Answer{PeerInconsistent, fmt.Sprintf("the copy of %s here is inconsistent", resource)}
+	case exitConfigError: // drbdsetup still works
+		current, _ := k.Status(ctx, resource)
+		if len(current) > 0 && current[0].Configured {
+			for _, d := range current[0].Volumes {
 				_, err = k.run(ctx, false, "drbdsetup", "outdate", strconv.Itoa(d.Minor))
 			}
 		}
-	}
-	if err != nil && no == nil {
-		return Answer{PeerUnknown, err.Error()}
 	}
 	return k.confirmOutdated(ctx, resource, err)
 }

@@ -12,9 +12,9 @@ import (
 // device is one minor in DRBD 8's /proc/drbd. It has a single, unnamed peer.
 type device struct {
 	minor      int
-	connection string // the word after cs:
-	role       [2]string
-	disk       [2]string
+	connection string    // the word after cs:
+	role       [2]string // of this node and the peer
+	disk       [2]string // of this node and the peer
 	frozen     bool
 	sync       *Sync
 }
@@ -53,11 +53,17 @@ func parseProc(b []byte) (version string, devices []device, err error) {
 
 // parseDevice reads "cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----".
 func parseDevice(minor int, fields []string) device {
-	d := device{minor: minor, connection: "Unconfigured", role: [2]string{"Unknown", "Unknown"}, disk: [2]string{"DUnknown", "DUnknown"}}
+	d := device{
+		minor:      minor,
+		connection: "Unconfigured",
+		role:       [2]string{"Unknown", "Unknown"},
+		disk:       [2]string{"DUnknown", "DUnknown"},
+	}
 	for i, f := range fields {
 		key, value, ok := strings.Cut(f, ":")
 		if !ok && key == "st" && i+1 < len(fields) { // sometimes printed without its colon
-			value, ok = fields[i+1], true
+			value = fields[i+1]
+			ok = true
 		}
 		if !ok {
 			// I/O flags such as r-----; a leading s means suspended.
@@ -78,6 +84,7 @@ func parseDevice(minor int, fields []string) device {
 	return d
 }
 
+// pair parses "LOCAL/PEER". It returns old if s has another form.
 func pair(s string, old [2]string) [2]string {
 	own, peer, ok := strings.Cut(s, "/")
 	if !ok || own == "" || peer == "" {

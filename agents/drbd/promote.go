@@ -34,9 +34,9 @@ const (
 	never                          // only by hand
 )
 
-// promotable decides whether to promote now, given the time spent and the time left. If the
-// copy has not met its peer since it came up, the peer may have newer data, so it waits up
-// to connect for a connection.
+// promotable decides whether to promote now, given the elapsed and the remaining time. If the
+// copy has not contacted its peer since it came up, the peer may have newer data, so it waits up
+// to connectWait for a connection.
 func (s *Status) promotable(spent, left time.Duration, met bool, connect time.Duration) (promoteDecision, string) {
 	disk := s.disk()
 	for i := range s.Peers {
@@ -49,16 +49,26 @@ func (s *Status) promotable(spent, left time.Duration, met bool, connect time.Du
 			continue
 		}
 		text := fmt.Sprintf("this node's copy is %s, and is being brought up to date from %s: %s", disk, p.name(), progress(&v))
-		if v.Sync != nil && v.Sync.Left > 0 && v.Sync.Left < left && !v.Sync.Stalled && !strings.HasPrefix(v.Replication, "Paused") {
+		if v.syncEndsWithin(left) {
 			return waiting, text
 		}
 		return never, text + "; it can become Primary afterwards"
 	}
-	coming := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != standAlone && !p.client() })
-	if !met && !s.connectedToDiskPeer() && coming && spent < connect {
+
+	mayConnect := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != standAlone && !p.client() })
+	mayBeStale := !met && !s.connectedToDiskPeer()
+	if mayBeStale && mayConnect && spent < connect {
 		return waiting, fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())
 	}
 	return s.diskDecision(spent)
+}
+
+// syncEndsWithin reports whether the volume's resync is expected to finish in less than d.
+func (v *PeerVolume) syncEndsWithin(d time.Duration) bool {
+	if v.Sync == nil || v.Sync.Stalled || strings.HasPrefix(v.Replication, "Paused") {
+		return false
+	}
+	return v.Sync.Left > 0 && v.Sync.Left < d
 }
 
 // diskDecision decides by the state of this node's disk, once there is no peer to wait for.
@@ -114,7 +124,9 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.D
 		}
 		a.contacts.observe(&s)
 	}
-	tries, last := 0, ""
+
+	tries := 0
+	last := ""
 	for pause := firstPause; ; pause = min(2*pause, longPause) {
 		now, err := k.Status(ctx, s.Resource)
 		switch {
@@ -125,29 +137,33 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.D
 		case !now[0].Configured:
 			return fmt.Errorf("%s is not up although drbdadm up succeeded: journalctl -k", s.Resource)
 		}
-		v, why := now[0].promotable(time.Since(began), process.Remaining(ctx)-margin, a.contacts.observe(&now[0]), connect)
-		switch v {
+
+		contacted := a.contacts.observe(&now[0])
+		decision, why := now[0].promotable(time.Since(began), process.Remaining(ctx)-margin, contacted, connect)
+		switch decision {
 		case never:
 			return fmt.Errorf("%s is not made Primary: %s%s", s.Resource, why, diverged(k, &now[0]))
 		case waiting:
 			last = why
 		case ready:
 			tries++
-			if err := k.Promote(ctx, s.Resource); err != nil {
-				if ctx.Err() != nil && last == "" {
-					return err
-				} else if ctx.Err() == nil {
-					last = err.Error() + hint(err.Error(), &now[0])
-				}
-			} else {
-				last = "drbdadm primary succeeded, but it is not Primary"
+			err := k.Promote(ctx, s.Resource)
+			switch {
+			case err == nil:
 				now, err = k.Status(ctx, s.Resource)
 				if err == nil && now[0].Primary() {
 					return nil
 				}
+				last = "drbdadm primary succeeded, but it is not Primary"
+			case ctx.Err() == nil:
+				last = err.Error() + hint(err.Error(), &now[0])
+			case last == "": // timed out, and there is no better reason to report
+				return err
 			}
 		}
-		if !sleep(ctx, pause) {
+
+		retry := sleep(ctx, pause)
+		if !retry {
 			return fmt.Errorf("%s has not become Primary within %v (%s): %s",
 				s.Resource, time.Since(began).Round(time.Second/10), phrase.Count(tries, "try"), last)
 		}
@@ -167,23 +183,30 @@ func hint(text string, s *Status) string {
 
 // demote makes the node Secondary.
 func demote(ctx context.Context, k *Kernel, s Status) error {
+	if !s.Primary() {
+		return nil
+	}
 	began := time.Now()
-	tries, last := 0, ""
+	tries := 0
+	last := ""
 	for pause := firstPause; ; pause = min(2*pause, longPause) {
-		if !s.Primary() {
-			return nil
-		}
 		tries++
 		err := k.Demote(ctx, &s)
 		if err != nil && (ctx.Err() == nil || last == "") {
 			last = err.Error()
 		}
-		if now, err := k.Status(ctx, s.Resource); err == nil {
+		now, err := k.Status(ctx, s.Resource)
+		if err == nil {
 			s = now[0]
 		} else if ctx.Err() == nil {
 			return err
 		}
-		if s.Primary() && !sleep(ctx, pause) {
+		if !s.Primary() {
+			return nil
+		}
+
+		retry := sleep(ctx, pause)
+		if !retry {
 			var minors []int
 			for _, d := range s.Volumes {
 				minors = append(minors, d.Minor)
@@ -200,5 +223,9 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 
 // sleep waits, and reports whether there is time for another try.
 func sleep(ctx context.Context, d time.Duration) bool {
-	return process.Remaining(ctx) >= d+margin && process.Pause(ctx, d) == nil
+	if process.Remaining(ctx) < d+margin {
+		return false
+	}
+	err := process.Pause(ctx, d)
+	return err == nil
 }

@@ -49,13 +49,15 @@ func (*Agent) Retire(context.Context, *agents.Call) error { return nil }
 // reconnect connects a resource that went StandAlone because its address was missing, once
 // the address is back. It leaves manual disconnects and split brains alone.
 func (k *Kernel) reconnect(ctx context.Context, c *agents.Call, s *Status) error {
-	if !slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection == standAlone }) || k.disconnectCause(s) != noAddress || !k.hasAddress(s) {
+	isStandAlone := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection == standAlone })
+	if !isStandAlone || k.disconnectCause(s) != noAddress || !k.hasAddress(s) {
 		return nil
 	}
 	if _, err := k.run(ctx, false, "drbdadm", "connect", s.Resource); err != nil {
 		return fmt.Errorf("connect %s again: %w", s.Resource, err)
 	}
-	c.Log.Warn("DRBD had disconnected because this node's address was missing: connected again", "group", c.Group, "resource", s.Resource)
+	c.Log.Warn("DRBD had disconnected because this node's address was missing: connected again",
+		"group", c.Group, "resource", s.Resource)
 	return nil
 }
 
@@ -67,6 +69,11 @@ func (k *Kernel) hasAddress(s *Status) bool {
 	}
 	host, _ := os.Hostname()
 	r, _ := conf.Resource(s.Resource)
-	own := func(a netip.Addr) bool { has, _ := network.IsLocal(a); return has }
-	return slices.ContainsFunc(r.Hosts, func(h ConfHost) bool { return slices.Contains(h.Names, host) && slices.ContainsFunc(h.Addresses, own) })
+	isLocal := func(a netip.Addr) bool {
+		local, _ := network.IsLocal(a)
+		return local
+	}
+	return slices.ContainsFunc(r.Hosts, func(h ConfHost) bool {
+		return slices.Contains(h.Names, host) && slices.ContainsFunc(h.Addresses, isLocal)
+	})
 }

@@ -106,9 +106,14 @@ func (s *Status) disk() string {
 	return worst
 }
 
-// diskStateRank ranks disk states in DRBD's own order.
+// diskStates lists the disk states in DRBD's own order, the best first.
+var diskStates = []string{
+	upToDate, consistent, outdated, inconsistent, "Negotiating", "Detaching", "Failed", "Attaching", diskless,
+}
+
+// diskStateRank ranks a disk state. A higher rank is worse.
 func diskStateRank(state string) int {
-	i := slices.Index([]string{upToDate, consistent, outdated, inconsistent, "Negotiating", "Detaching", "Failed", "Attaching", diskless}, state)
+	i := slices.Index(diskStates, state)
 	if i < 0 {
 		return len(state) + 100 // DUnknown, or a state of a later version: assume the worst
 	}
@@ -131,8 +136,9 @@ func (p *Peer) inTransition() bool {
 	case "Disconnecting", "Unconnected", "Timeout", "BrokenPipe", "NetworkFailure", "ProtocolError", "TearDown", "WFReportParams":
 		return true
 	}
-	return slices.ContainsFunc(p.Volumes, func(v PeerVolume) bool {
-		return p.Connected() && slices.Contains([]string{"WFBitMapS", "WFBitMapT", "WFSyncUUID", "StartingSyncS", "StartingSyncT"}, v.Replication)
+	preparingSync := []string{"WFBitMapS", "WFBitMapT", "WFSyncUUID", "StartingSyncS", "StartingSyncT"}
+	return p.Connected() && slices.ContainsFunc(p.Volumes, func(v PeerVolume) bool {
+		return slices.Contains(preparingSync, v.Replication)
 	})
 }
 
@@ -168,8 +174,10 @@ func (p *Peer) syncing() (v PeerVolume, ok bool) {
 		if !strings.HasPrefix(w.Replication, "Sync") && !strings.HasPrefix(w.Replication, "PausedSync") {
 			continue
 		}
-		if !ok || w.Sync != nil && (v.Sync == nil || w.Sync.Left > v.Sync.Left) {
-			v, ok = w, true
+		takesLonger := w.Sync != nil && (v.Sync == nil || w.Sync.Left > v.Sync.Left)
+		if !ok || takesLonger {
+			v = w
+			ok = true
 		}
 	}
 	return v, ok
@@ -185,10 +193,13 @@ func (p *Peer) verification() string {
 	return ""
 }
 
-// target reports whether this node is being brought up to date by the peer.
+// target reports whether this node is the target of a resync from the peer.
 func (v *PeerVolume) target() bool {
-	return strings.HasSuffix(v.Replication, "SyncTarget") || v.Replication == "PausedSyncT" ||
-		v.Replication == "WFBitMapT" || v.Replication == "WFSyncUUID" || v.Replication == "StartingSyncT"
+	switch v.Replication {
+	case "PausedSyncT", "WFBitMapT", "WFSyncUUID", "StartingSyncT":
+		return true
+	}
+	return strings.HasSuffix(v.Replication, "SyncTarget")
 }
 
 // upToDatePeer returns a connected peer whose disks are all UpToDate.

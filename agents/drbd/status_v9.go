@@ -53,6 +53,7 @@ func parseV9(b []byte, version string) ([]Status, error) {
 	if err := json.Unmarshal(b, &reports); err != nil {
 		return nil, fmt.Errorf("read the output of drbdsetup status --json: %w: %.80q", err, b)
 	}
+
 	var all []Status
 	for _, r := range reports {
 		s := Status{Resource: r.Name, Version: version, Configured: true, Role: r.Role, Suspended: r.suspended()}
@@ -90,20 +91,20 @@ func parseV9(b []byte, version string) ([]Status, error) {
 	return all, nil
 }
 
+// suspended explains why I/O is suspended; empty if it is not.
 func (r *report) suspended() string {
 	var why []string
-	for _, c := range []struct {
-		is   bool
-		text string
-	}{
-		{r.Quorum, "DRBD has no quorum"},
-		{r.Fencing, "the peer is not known to be fenced or outdated"},
-		{r.NoData, "no copy of the data can be reached"},
-		{r.User, "drbdadm suspend-io was run"},
-	} {
-		if c.is {
-			why = append(why, c.text)
-		}
+	if r.Quorum {
+		why = append(why, "DRBD has no quorum")
+	}
+	if r.Fencing {
+		why = append(why, "the peer is not known to be fenced or outdated")
+	}
+	if r.NoData {
+		why = append(why, "no copy of the data can be reached")
+	}
+	if r.User {
+		why = append(why, "drbdadm suspend-io was run")
 	}
 	if len(why) == 0 && r.Suspended {
 		return "DRBD gives no reason"

@@ -25,12 +25,8 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 	case err != nil:
 		return []string{"drbddisk: " + err.Error()}
 	}
-	var v verifier
-	v.kernel = &k
-	v.conf = conf
-	v.cluster = c
-	v.group = g
-	v.resource = g.Resources[i]
+
+	v := verifier{kernel: &k, conf: conf, cluster: c, group: g, resource: g.Resources[i]}
 	v.version, _, _ = k.version()
 	first := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "drbddisk" }) == i
 	v.resources()
@@ -163,6 +159,7 @@ func (v *verifier) hosts(r *ConfResource) {
 			v.address(r, &h, &node)
 		}
 	}
+
 	if len(r.Hosts) == 0 {
 		v.warn(`%s: resource %s has no "on HOST" section`, at(r.File, r.Line), r.Name)
 	} else if !floating {
@@ -236,6 +233,7 @@ func (v *verifier) filesystems(first int) {
 			}
 		}
 	}
+
 	for i, r := range v.group.Resources {
 		if r.Agent != "Filesystem" {
 			continue
@@ -290,9 +288,11 @@ func (v *verifier) policies(r *ConfResource) {
 		v.warn(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, and a failover with this peer away is refused: `+
 			`handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`, where.at(), policy)
 	}
+
 	// If fencing or quorum lets the peer take over, an isolated owner must stop acknowledging
 	// writes until the outcome is known.
-	switch known := len(v.cluster.Fencing) > 0 || v.group.Requires == config.RequiresQuorum; {
+	known := len(v.cluster.Fencing) > 0 || v.group.Requires == config.RequiresQuorum
+	switch {
 	case policy == "resource-and-stonith" && !known:
 		v.warn("%s: fencing resource-and-stonith, but the cluster has no [fencing]: "+
 			"when the peer dies writes stay frozen until its death is known; write resource-only, or add fencing", where.at())
@@ -300,8 +300,10 @@ func (v *verifier) policies(r *ConfResource) {
 		v.warn("%s: fencing resource-only: a node that is cut off keeps acknowledging writes until it stops, "+
 			"and the new owner does not have them: write resource-and-stonith", where.at())
 	}
+
 	v.handlers(r, handler, hs)
-	if quorum, s, ok := r.option("options", "quorum"); ok && quorum != "off" && (has || policy != "dont-care") {
+	usesFencing := has || policy != "dont-care"
+	if quorum, s, ok := r.option("options", "quorum"); ok && quorum != "off" && usesFencing {
 		v.warn("%s: quorum %s together with a fencing policy or handler: use only one of them; with two copies, use fencing", s.at(), quorum)
 	}
 }
@@ -335,13 +337,17 @@ func (v *verifier) options(r *ConfResource) {
 // handlers warns about handlers that are missing or belong to another cluster manager.
 // handler is the fence-peer command, if any, and hs is its statement.
 func (v *verifier) handlers(r *ConfResource, handler string, hs statement) {
-	for _, other := range []struct{ word, of string }{
-		{"crm-fence-peer", "Pacemaker"}, {"drbd-peer-outdater", "Heartbeat's dopd"},
-		{"rhcs_fence", "the Red Hat cluster"}, {"obliterate-peer", "the Red Hat cluster"},
+	foreignHandlers := []struct{ program, manager string }{
+		{"crm-fence-peer", "Pacemaker"},
+		{"drbd-peer-outdater", "Heartbeat's dopd"},
+		{"rhcs_fence", "the Red Hat cluster"},
+		{"obliterate-peer", "the Red Hat cluster"},
 		{"stonith_admin", "Pacemaker"},
-	} {
-		if strings.Contains(handler, other.word) {
-			v.warn(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/bin/haven drbd fence-peer"`, hs.at(), handler, other.of)
+	}
+	for _, other := range foreignHandlers {
+		if strings.Contains(handler, other.program) {
+			v.warn(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/bin/haven drbd fence-peer"`,
+				hs.at(), handler, other.manager)
 		}
 	}
 	if after, s, ok := r.option("handlers", "after-resync-target"); ok && strings.Contains(after, "crm-unfence-peer") {
@@ -414,13 +420,25 @@ func (v *verifier) boot(r *ConfResource) {
 // movedOptions maps the "syncer" options to their places since 8.4 (drbd.conf(5)). DRBD 8.4 still
 // accepts the old form, DRBD 9 does not.
 var movedOptions = map[string]string{
-	"rate": "disk { resync-rate", "after": "disk { resync-after", "al-extents": "disk { al-extents",
-	"verify-alg": "net { verify-alg", "csums-alg": "net { csums-alg",
-	"use-rle": "net { use-rle", "cpu-mask": "options { cpu-mask", "delay-probe-volume": "",
-	"delay-probe-interval": "", "throttle-threshold": "", "hold-off-threshold": "",
-	"c-plan-ahead": "disk { c-plan-ahead", "c-delay-target": "disk { c-delay-target",
-	"c-fill-target": "disk { c-fill-target", "c-max-rate": "disk { c-max-rate", "c-min-rate": "disk { c-min-rate",
+	"after":                 "disk { resync-after",
+	"al-extents":            "disk { al-extents",
+	"c-delay-target":        "disk { c-delay-target",
+	"c-fill-target":         "disk { c-fill-target",
+	"c-max-rate":            "disk { c-max-rate",
+	"c-min-rate":            "disk { c-min-rate",
+	"c-plan-ahead":          "disk { c-plan-ahead",
+	"rate":                  "disk { resync-rate",
+	"csums-alg":             "net { csums-alg",
+	"use-rle":               "net { use-rle",
+	"verify-alg":            "net { verify-alg",
+	"cpu-mask":              "options { cpu-mask",
 	"on-no-data-accessible": "options { on-no-data-accessible",
+
+	// These have been removed.
+	"delay-probe-interval": "",
+	"delay-probe-volume":   "",
+	"hold-off-threshold":   "",
+	"throttle-threshold":   "",
 }
 
 // obsoleteKeywords warns about obsolete keywords and names their replacements.

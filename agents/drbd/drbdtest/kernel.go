@@ -13,7 +13,7 @@ import (
 	"haven/internal/process"
 )
 
-// recorded fakes drbdadm and drbdsetup. nine is a recorded status of DRBD 9.
+// recorded fakes drbdadm and drbdsetup. statusV9 is a recorded status of DRBD 9.
 type recorded struct{ nine string }
 
 func (r recorded) Run(_ context.Context, c process.Command) (process.Output, error) {
