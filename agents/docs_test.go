@@ -87,7 +87,7 @@ func TestOCFDocumentation(t *testing.T) {
 	}
 	_, refused, _ := strings.Cut(text, "**Refused**")
 	refused, _, _ = strings.Cut(refused, "### ")
-	for _, name := range ocf.Refused() {
+	for _, name := range ocf.Unsupported() {
 		_, short, _ := strings.Cut(name, ":")
 		if !strings.Contains(refused, "`"+short+"`") && !strings.Contains(refused, "`"+name+"`") && name != "heartbeat:drbd" {
 			t.Errorf("%s is refused, which is not documented", name)

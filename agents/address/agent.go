@@ -33,9 +33,9 @@ type Agent struct {
 	Loopback *realserver.Host
 
 	definitions definitions
-	renewal     renewal
+	armBuffers  armBuffers
 	neighbours  neighbours
-	resets      resets
+	resetter    resetter
 }
 
 // New returns an address agent.
@@ -81,14 +81,14 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	if err != nil || x.Interface == "" {
 		return ""
 	}
-	if !a.missing(x.Interface) || a.toBeCreated(c, x.Spec) {
+	if !a.isInterfaceMissing(x.Interface) || a.isInterfacePending(c, x.Spec) {
 		return ""
 	}
 	return "there is no interface " + x.Interface
 }
 
-// missing reports whether the node is known to have no interface of that name.
-func (*Agent) missing(name string) bool {
+// isInterfaceMissing reports whether the node is known to have no interface of that name.
+func (*Agent) isInterfaceMissing(name string) bool {
 	k, err := openKernel()
 	return err == nil && k.Named(name) == nil
 }
@@ -119,7 +119,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		if err != nil {
 			return k.startFailed(x, err)
 		}
-		other, err := a.neighbours.duplicate(ctx, p.link, s.Addr)
+		other, err := a.neighbours.findDuplicate(ctx, p.link, s.Addr)
 		if err != nil {
 			return k.startFailed(x, err)
 		}
@@ -167,7 +167,7 @@ func (a *Agent) Duplicate(ctx context.Context, r config.Resource) string {
 	if err != nil {
 		return ""
 	}
-	other, _ := a.neighbours.duplicate(ctx, p.link, x.Addr)
+	other, _ := a.neighbours.findDuplicate(ctx, p.link, x.Addr)
 	if other == nil {
 		return ""
 	}
@@ -190,8 +190,8 @@ func (k kernel) startFailed(x *address, err error) agents.Report {
 	return agents.Fail("start address %s: %w", x.Spec, err)
 }
 
-// alsoElsewhere reports whether the node has the address on another interface too, such as lo.
-func (k kernel) alsoElsewhere(x network.Address) bool {
+// isOnOtherInterface reports whether the node has the address on another interface too, such as lo.
+func (k kernel) isOnOtherInterface(x network.Address) bool {
 	if config.IsIPv6LinkLocal(x.IP) {
 		return false
 	}
@@ -211,9 +211,9 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	}
 
 	ours, others := k.find(x)
-	if len(ours) == 1 && !k.alsoElsewhere(ours[0]) {
-		x.remember(func(m *memory) { m.receives = false })
-		a.endConnections(c, s, ours[0].Index)
+	if len(ours) == 1 && !k.isOnOtherInterface(ours[0]) {
+		x.update(func(m *addressState) { m.hasLocalRoute = false })
+		a.resetConnections(c, s, ours[0].Index)
 	}
 	if err := k.withdraw(x, ours); err != nil {
 		return agents.Fail("stop address %s: %w", s, err)
@@ -236,7 +236,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("monitor address %s: %w", s, err)
 	}
 	if c.Foreign {
-		k.noteParked(x)
+		k.detectLoopbackCopy(x)
 	}
 
 	ours, others := k.find(x)
@@ -252,7 +252,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	if reason := k.Settled(ours[0].Index).Problem(); reason != "" {
 		return agents.Report{Outcome: agents.Soft, Reason: reason}
 	}
-	if missing, _ := k.lacksLocalRoute(x, ours); missing { // the first Arm after a probe normally fixes that
+	if missing, _ := k.isLocalRouteMissing(x, ours); missing { // the first Arm after a probe normally fixes that
 		return agents.Report{Outcome: agents.Soft, Reason: noLocalRoute}
 	}
 	return agents.Report{Outcome: agents.Running}
@@ -262,7 +262,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 // whose link is down gives the address up only if it could.
 func (a *Agent) monitorAbsent(k kernel, c *agents.Call, x *address) agents.Report {
 	expectStopped := c.Probe || c.Idle
-	if expectStopped && a.toBeCreated(c, x.Spec) {
+	if expectStopped && a.isInterfacePending(c, x.Spec) {
 		return agents.Report{Outcome: agents.Stopped}
 	}
 	p, err := k.place(x)
@@ -298,7 +298,7 @@ func (a *Agent) Announce(_ context.Context, resources ...config.Resource) error 
 // announce announces each instance of the address, except for foreign copies (see foreign.go).
 func (a *Agent) announce(k kernel, x *address) error {
 	ours, _ := k.find(x)
-	for _, found := range k.inPlace(x, ours) {
+	for _, found := range k.withoutForeignCopies(x, ours) {
 		if l := k.Interface(found.Index); l != nil {
 			if err := a.neighbours.announce(l, x.Addr); err != nil {
 				return err

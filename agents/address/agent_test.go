@@ -353,7 +353,7 @@ func capture(t *testing.T, h *namespace.Host, protocol uint16, ok func(b []byte)
 	t.Helper()
 	var w *packetSocket
 	var err error
-	h.Do(func() { w, err = listenForClaims(protocol) })
+	h.Do(func() { w, err = listenForReplies(protocol) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -382,7 +382,7 @@ func TestAnnounce(t *testing.T) {
 	requests := capture(t, h, unix.ETH_P_ARP, gratuitous(arpRequest))
 	replies := capture(t, h, unix.ETH_P_ARP, gratuitous(arpReply))
 	advertisements := capture(t, h, unix.ETH_P_IPV6, func(b []byte) bool {
-		a, ok := advertised(b)
+		a, ok := parseAdvertisement(b)
 		return ok && a == netip.MustParseAddr("2001:db8::100") && b[7] == 255 && b[44] == 0x20 &&
 			slices.Equal(b[64:72], append([]byte{2, 1}, mac...)) && net.IP(b[24:40]).String() == "ff02::1"
 	})

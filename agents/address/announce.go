@@ -17,10 +17,10 @@ func hasNeighbours(l *network.Interface) bool {
 	return len(l.MAC) == 6 && l.Flags&(unix.IFF_UP|unix.IFF_NOARP|unix.IFF_LOOPBACK) == unix.IFF_UP
 }
 
-// forwards reports whether IPv6 forwarding is on for the interface, and assumes so if that is unknown.
+// isIPv6Router reports whether IPv6 forwarding is on for the interface, and assumes so if that is unknown.
 // Hosts delete their routes through a neighbour that clears the router flag (RFC 4861, 7.2.5), whereas a
 // flag that is set by mistake does not create a route.
-func forwards(l *network.Interface) bool {
+func isIPv6Router(l *network.Interface) bool {
 	b, err := os.ReadFile("/proc/sys/net/ipv6/conf/" + l.Name + "/forwarding")
 	return err != nil || string(b) != "0\n"
 }
@@ -47,7 +47,7 @@ func (ns *neighbours) announce(l *network.Interface, ip netip.Addr) error {
 		reply := arp(arpReply, l.MAC, ip, l.MAC, ip)
 		err = ns.send(l, unix.ETH_P_ARP, broadcast, request, reply)
 	} else {
-		err = ns.send(l, unix.ETH_P_IPV6, multicastMAC(allNodes), advertisement(ip, l.MAC, forwards(l)))
+		err = ns.send(l, unix.ETH_P_IPV6, multicastMAC(allNodes), advertisement(ip, l.MAC, isIPv6Router(l)))
 	}
 	if err != nil {
 		return fmt.Errorf("announce %s on %s: %w", ip, l.Name, err)

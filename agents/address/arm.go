@@ -13,68 +13,68 @@ import (
 	"haven/internal/network"
 )
 
-// renewal holds the slices that Arm reuses, so that it does not allocate.
-type renewal struct {
+// armBuffers holds the slices that Arm reuses, so that it does not allocate.
+type armBuffers struct {
 	sync.Mutex
 	results   []agents.Armed
 	addresses []network.Address
 	owners    []int // for each of addresses, the position of its resource
-	doubtful  []int // positions of the resources that may need a repair
+	toRepair  []int // positions of the resources that may need a repair
 }
 
 // Arm renews the lifetimes of the addresses. That is time-critical, so it comes first and for all
 // of them together; repairs follow.
 func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime agents.Lifetime, recheck bool) []agents.Armed {
-	n := &a.renewal
-	n.Lock()
-	defer n.Unlock()
-	n.results = append(n.results[:0], make([]agents.Armed, len(resources))...)
-	n.addresses = n.addresses[:0]
-	n.owners = n.owners[:0]
-	n.doubtful = n.doubtful[:0]
+	buf := &a.armBuffers
+	buf.Lock()
+	defer buf.Unlock()
+	buf.results = append(buf.results[:0], make([]agents.Armed, len(resources))...)
+	buf.addresses = buf.addresses[:0]
+	buf.owners = buf.owners[:0]
+	buf.toRepair = buf.toRepair[:0]
 
-	k, stale := openKernel() // a stale view is good enough for renewals, but not for repairs
+	k, viewErr := openKernel() // a stale view is good enough for renewals, but not for repairs
 	for i := range resources {
 		x, err := a.definitions.parse(&resources[i])
 		if err != nil || k.View == nil {
-			n.results[i].Err = errors.Join(err, stale)
+			buf.results[i].Err = errors.Join(err, viewErr)
 			continue
 		}
 		ours, _ := k.find(x)
 		for _, found := range ours {
-			n.addresses = append(n.addresses, found)
-			n.owners = append(n.owners, i)
+			buf.addresses = append(buf.addresses, found)
+			buf.owners = append(buf.owners, i)
 		}
 		if len(ours) == 0 || recheck {
-			n.doubtful = append(n.doubtful, i)
+			buf.toRepair = append(buf.toRepair, i)
 		}
 	}
 
 	fail := func(i int, err error) {
 		x, _ := a.definitions.parse(&resources[i])
-		n.results[i].Err = fmt.Errorf("hold address %s: %w", x.Spec, err)
+		buf.results[i].Err = fmt.Errorf("hold address %s: %w", x.Spec, err)
 	}
-	if len(n.addresses) > 0 {
-		k.Renew(n.addresses, lifetime, func(i int, err error) {
-			fail(n.owners[i], fmt.Errorf("renew the lifetime: %w", err))
+	if len(buf.addresses) > 0 {
+		k.Renew(buf.addresses, lifetime, func(i int, err error) {
+			fail(buf.owners[i], fmt.Errorf("renew the lifetime: %w", err))
 		})
 	}
 
-	for _, i := range n.doubtful {
-		if stale != nil {
-			fail(i, stale)
+	for _, i := range buf.toRepair {
+		if viewErr != nil {
+			fail(i, viewErr)
 			continue
 		}
 		x, _ := a.definitions.parse(&resources[i])
 		before, _ := k.find(x)
 		fixed, err := k.ensure(x, lifetime)
-		n.results[i].Fixed = fixed
-		n.results[i].Restored = len(before) == 0
+		buf.results[i].Fixed = fixed
+		buf.results[i].Restored = len(before) == 0
 		if err != nil {
 			fail(i, err)
 		}
 	}
-	return n.results
+	return buf.results
 }
 
 // ensure ensures that the address is on the right interface, with a route to its subnet. If it has to
@@ -84,29 +84,29 @@ func (k kernel) ensure(x *address, lifetime agents.Lifetime) (fixed string, err 
 	if len(all) == 0 && len(others) > 0 {
 		return "", fmt.Errorf("this node has %s instead", k.describe(others))
 	}
-	ours := k.inPlace(x, all)
+	ours := k.withoutForeignCopies(x, all)
 	onlyCopies := len(ours) == 0 && len(all) > 0
-	gone := x.followCopies(len(ours) < len(all))
-	if onlyCopies && x.recall().on == 0 && forever(lifetime) {
+	copyRemoved := x.trackForeignCopies(len(ours) < len(all))
+	if onlyCopies && x.snapshot().ifIndex == 0 && isPermanent(lifetime) {
 		return "", nil
 	}
 
-	fixed, err = k.putInPlace(x, ours, lifetime)
+	fixed, err = k.ensurePlacement(x, ours, lifetime)
 	switch {
 	case onlyCopies && errors.As(err, new(interfaceError)):
 		return "", nil // keep using the foreign copy
 	case onlyCopies && fixed != "":
-		fixed = "it was only on " + k.name(all[0].Index)
-	case gone && fixed == "":
+		fixed = "it was only on " + k.interfaceName(all[0].Index)
+	case copyRemoved && fixed == "":
 		fixed = "its copy on another interface has gone"
 	}
 	return fixed, err
 }
 
-// putInPlace does the work of ensure for the instances of the address that are not foreign copies.
-func (k kernel) putInPlace(x *address, ours []network.Address, lifetime agents.Lifetime) (fixed string, err error) {
+// ensurePlacement does the work of ensure for the instances of the address that are not foreign copies.
+func (k kernel) ensurePlacement(x *address, ours []network.Address, lifetime agents.Lifetime) (fixed string, err error) {
 	k.adopt(x, ours)
-	before := x.recall().at
+	before := x.snapshot().placement
 	p, err := k.place(x)
 	if len(ours) > 0 && errors.As(err, new(interfaceError)) {
 		return "", nil // the interface is down or renamed, and keeps its addresses
@@ -115,11 +115,11 @@ func (k kernel) putInPlace(x *address, ours []network.Address, lifetime agents.L
 		return "", err
 	}
 
-	lacks, err := k.lacksLocalRoute(x, ours)
+	localRouteMissing, err := k.isLocalRouteMissing(x, ours)
 	if err != nil {
 		return "", err
 	}
-	if lacks { // the kernel creates the local route only when the address is added
+	if localRouteMissing { // the kernel creates the local route only when the address is added
 		if err := k.remove(ours...); err != nil {
 			return "", err
 		}
@@ -127,12 +127,12 @@ func (k kernel) putInPlace(x *address, ours []network.Address, lifetime agents.L
 	}
 
 	if !slices.ContainsFunc(ours, func(y network.Address) bool { return y.Index == p.link.Index }) {
-		if err := k.AddAddress(x.host(p.link), lifetime); err != nil {
+		if err := k.AddAddress(x.hostAddress(p.link), lifetime); err != nil {
 			return "", fmt.Errorf("add to %s: %w", p.link.Name, err)
 		}
-		x.remember(func(m *memory) { m.receives = true })
+		x.update(func(m *addressState) { m.hasLocalRoute = true })
 		fixed = "it had been removed"
-		if lacks {
+		if localRouteMissing {
 			fixed = noLocalRoute
 		} else if len(ours) > 0 {
 			fixed = "its subnet has moved to interface " + p.link.Name
@@ -143,11 +143,11 @@ func (k kernel) putInPlace(x *address, ours []network.Address, lifetime agents.L
 	} else if before.link != nil && !bytes.Equal(before.link.MAC, p.link.MAC) {
 		fixed = fmt.Sprintf("interface %s has another hardware address", p.link.Name)
 	}
-	x.remember(func(m *memory) { m.on = p.link.Index })
+	x.update(func(m *addressState) { m.ifIndex = p.link.Index })
 
 	added, err := k.syncRoute(x, p)
 	if err != nil && len(ours) == 0 {
-		return "", errors.Join(err, k.remove(x.host(p.link))) // the address is useless without its route
+		return "", errors.Join(err, k.remove(x.hostAddress(p.link))) // the address is useless without its route
 	}
 	if added && fixed == "" {
 		fixed = "the route to its subnet was missing"
@@ -157,10 +157,10 @@ func (k kernel) putInPlace(x *address, ours []network.Address, lifetime agents.L
 
 // withdraw removes the address and its route. ours lists its instances.
 func (k kernel) withdraw(x *address, ours []network.Address) (err error) {
-	k.adopt(x, k.inPlace(x, ours))
-	if l := k.Interface(x.recall().on); l != nil && len(ours) == 0 {
+	k.adopt(x, k.withoutForeignCopies(x, ours))
+	if l := k.Interface(x.snapshot().ifIndex); l != nil && len(ours) == 0 {
 		// If a renewal has just brought an IPv6 address back, the kernel has not reported that yet.
-		ours = []network.Address{x.host(l)}
+		ours = []network.Address{x.hostAddress(l)}
 	}
 	if x.Addr.Is4() {
 		err = k.releaseRoute(x) // first, or the kernel searches all its routes for this one
@@ -168,10 +168,10 @@ func (k kernel) withdraw(x *address, ours []network.Address) (err error) {
 	if err := k.remove(ours...); err != nil {
 		return err
 	}
-	x.remember(func(m *memory) {
-		m.on = 0
-		m.parked = false
-		m.copied = false
+	x.update(func(m *addressState) {
+		m.ifIndex = 0
+		m.loopbackCopy = false
+		m.hadForeignCopy = false
 	})
 	if err != nil {
 		return err

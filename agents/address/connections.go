@@ -31,14 +31,14 @@ const (
 		1<<unix.BPF_TCP_FIN_WAIT1 | 1<<unix.BPF_TCP_CLOSE_WAIT
 )
 
-// endConnections resets the connections of an address on the interface with that index, unless they
+// resetConnections resets the connections of an address on the interface with that index, unless they
 // can survive the stop. The caller must remove the address next, because it may no longer receive
 // packets. It must not be called if the node also has the address on another interface.
-func (a *Agent) endConnections(c *agents.Call, s Spec, index int) {
+func (a *Agent) resetConnections(c *agents.Call, s Spec, index int) {
 	if c.Restart || s.RealServer || slices.ContainsFunc(c.Earlier, isRealServer) {
 		return // the address returns at once, or moves to lo and gets its packets from the new director
 	}
-	x := a.resets.do(s.Addr, index)
+	x := a.resetter.reset(s.Addr, index)
 	if c.Log == nil {
 		return
 	}
@@ -57,10 +57,10 @@ func isRealServer(r config.Resource) bool { return r.Agent == "realserver" }
 // noLocalRoute describes an address that an unfinished stop has left behind.
 const noLocalRoute = "it receives nothing, because a stop that did not finish has removed its local route"
 
-// lacksLocalRoute reports whether an unfinished stop has removed the address's local route. Once the route
+// isLocalRouteMissing reports whether an unfinished stop has removed the address's local route. Once the route
 // has been seen, it is not queried again: policy rules can hide it, and a new IPv6 address gets it with a delay.
-func (k kernel) lacksLocalRoute(x *address, ours []network.Address) (bool, error) {
-	if len(ours) != 1 || x.recall().receives {
+func (k kernel) isLocalRouteMissing(x *address, ours []network.Address) (bool, error) {
+	if len(ours) != 1 || x.snapshot().hasLocalRoute {
 		return false, nil
 	}
 	l := k.Interface(ours[0].Index)
@@ -74,21 +74,21 @@ func (k kernel) lacksLocalRoute(x *address, ours []network.Address) (bool, error
 	if r.Type != unix.RTN_LOCAL {
 		return k.Unchanged(l), nil // an interface that has just gone down has no routes at all
 	}
-	x.remember(func(m *memory) { m.receives = true })
+	x.update(func(m *addressState) { m.hasLocalRoute = true })
 	return false, nil
 }
 
-// resets resets connections in batches. Requests that arrive during one pass over the kernel's
+// resetter resets connections in batches. Requests that arrive during one pass over the kernel's
 // connections share the next pass. The zero value is ready, and safe for concurrent use.
-type resets struct {
-	mu      sync.Mutex
-	waiting []*leaving
-	running bool
-	unable  bool // the kernel cannot reset connections, which has been reported; only run uses it
+type resetter struct {
+	mu          sync.Mutex
+	waiting     []*resetRequest
+	running     bool
+	unsupported bool // the kernel cannot reset connections, which has been reported; only run uses it
 }
 
-// leaving is an address whose connections are to be reset.
-type leaving struct {
+// resetRequest is an address whose connections are to be reset.
+type resetRequest struct {
 	ip    netip.Addr
 	index int
 	done  chan struct{}
@@ -98,9 +98,9 @@ type leaving struct {
 	err    error
 }
 
-// do returns when the address's connections are reset.
-func (r *resets) do(ip netip.Addr, index int) *leaving {
-	x := &leaving{ip: ip, index: index, done: make(chan struct{})}
+// reset returns when the address's connections are reset.
+func (r *resetter) reset(ip netip.Addr, index int) *resetRequest {
+	x := &resetRequest{ip: ip, index: index, done: make(chan struct{})}
 	r.mu.Lock()
 	r.waiting = append(r.waiting, x)
 	if !r.running {
@@ -113,7 +113,7 @@ func (r *resets) do(ip netip.Addr, index int) *leaving {
 }
 
 // run processes batches until no request is waiting.
-func (r *resets) run() {
+func (r *resetter) run() {
 	for {
 		r.mu.Lock()
 		batch := r.waiting
@@ -123,10 +123,10 @@ func (r *resets) run() {
 		if len(batch) == 0 {
 			return
 		}
-		if !r.unable {
+		if !r.unsupported {
 			err := resetAll(batch)
-			r.unable = errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EPROTONOSUPPORT) || errors.Is(err, unix.ENOENT)
-			if r.unable {
+			r.unsupported = errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EPROTONOSUPPORT) || errors.Is(err, unix.ENOENT)
+			if r.unsupported {
 				err = fmt.Errorf("%w: it needs a kernel with CONFIG_INET_DIAG_DESTROY", err)
 			}
 			batch[0].err = err // reported once
@@ -142,7 +142,7 @@ func (r *resets) run() {
 // The kernel sends a reset only from an address that it still has. But a client that connects again
 // at once must not reach this node, or it would wait as before. So an address that has connections
 // first loses its local route, without which it can send but not receive.
-func resetAll(batch []*leaving) error {
+func resetAll(batch []*resetRequest) error {
 	k := sockets{}
 	defer k.close()
 	found, err := k.connections(batch)
@@ -150,9 +150,9 @@ func resetAll(batch []*leaving) error {
 		return err
 	}
 	for _, c := range found {
-		if !c.of.closed {
-			c.of.closed = true
-			_ = k.deleteLocalRoute(c.of) // in a VRF it is in another table; the resets are still of use
+		if !c.request.closed {
+			c.request.closed = true
+			_ = k.deleteLocalRoute(c.request) // in a VRF it is in another table; the resets are still of use
 		}
 	}
 	found, err = k.connections(batch) // includes connections that were accepted meanwhile
@@ -165,11 +165,11 @@ func resetAll(batch []*leaving) error {
 		err := k.execute(unix.NETLINK_INET_DIAG, req, nil)
 		switch {
 		case err == nil:
-			c.of.count++
+			c.request.count++
 		case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ESTALE):
 		// The connection is already closed.
 		default:
-			return fmt.Errorf("reset a connection to %s: %w", c.of.ip, err)
+			return fmt.Errorf("reset a connection to %s: %w", c.request.ip, err)
 		}
 	}
 	if len(found) > maxResets {
@@ -192,23 +192,23 @@ func (id *socketID) local(family uint8) netip.Addr {
 }
 
 type connection struct {
-	family uint8
-	id     socketID
-	of     *leaving
+	family  uint8
+	id      socketID
+	request *resetRequest
 }
 
 // connections lists the open TCP connections of the addresses. It ends soon after maxResets.
-func (k sockets) connections(batch []*leaving) (found []connection, err error) {
-	byAddress := map[netip.Addr][]*leaving{}
-	var four, all []netip.Addr
+func (k sockets) connections(batch []*resetRequest) (found []connection, err error) {
+	byAddress := map[netip.Addr][]*resetRequest{}
+	var ipv4, all []netip.Addr
 	for _, x := range batch {
 		byAddress[x.ip] = append(byAddress[x.ip], x)
 		all = append(all, netip.AddrFrom16(x.ip.As16()))
 		if x.ip.Is4() {
-			four = append(four, x.ip)
+			ipv4 = append(ipv4, x.ip)
 		}
 	}
-	for family, addresses := range map[uint8][]netip.Addr{unix.AF_INET: four, unix.AF_INET6: all} {
+	for family, addresses := range map[uint8][]netip.Addr{unix.AF_INET: ipv4, unix.AF_INET6: all} {
 		if len(addresses) == 0 {
 			continue
 		}
@@ -268,7 +268,7 @@ func localAddressFilter(family uint8, p netip.Prefix) []byte {
 	return nl.NewRtAttr(requestBytecode, append(b, address...)).Serialize()
 }
 
-func (k sockets) deleteLocalRoute(x *leaving) error {
+func (k sockets) deleteLocalRoute(x *resetRequest) error {
 	m := unix.RtMsg{
 		Family:  unix.AF_INET6,
 		Dst_len: uint8(x.ip.BitLen()),

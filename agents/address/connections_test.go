@@ -88,7 +88,7 @@ func TestConnectionsAreReset(t *testing.T) {
 			}
 		})
 	}
-	if all.Wait(); a.resets.unable {
+	if all.Wait(); a.resetter.unsupported {
 		machine.Skip(t, machine.Kernel, "the kernel lacks CONFIG_INET_DIAG_DESTROY")
 	}
 	for _, c := range clients {
@@ -110,7 +110,7 @@ func TestNoConnectionAfterTheReset(t *testing.T) {
 	for _, ip := range []string{"10.9.0.100", "2001:db8::100"} {
 		start(t, a, ip)
 		connect(t, h, l, ip)
-		if a.resets.do(netip.MustParseAddr(ip), nicNamed(t, "v0").Index); a.resets.unable {
+		if a.resetter.reset(netip.MustParseAddr(ip), nicNamed(t, "v0").Index); a.resetter.unsupported {
 			machine.Skip(t, machine.Kernel, "the kernel lacks CONFIG_INET_DIAG_DESTROY")
 		}
 		if c, err := dial(h, l, ip, 100*time.Millisecond); err == nil {
@@ -133,7 +133,7 @@ func TestUnfinishedStop(t *testing.T) {
 		if r := New().Arm(t.Context(), []config.Resource{c.Resource}, c.Lifetime, true)[0]; r.Err != nil || r.Fixed != "" {
 			t.Errorf("%s is adopted intact: %+v", ip, r)
 		}
-		if killed.resets.do(netip.MustParseAddr(ip), nicNamed(t, "v0").Index); killed.resets.unable {
+		if killed.resetter.reset(netip.MustParseAddr(ip), nicNamed(t, "v0").Index); killed.resetter.unsupported {
 			machine.Skip(t, machine.Kernel, "the kernel lacks CONFIG_INET_DIAG_DESTROY")
 		}
 		next := New()

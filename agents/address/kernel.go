@@ -31,11 +31,11 @@ func (k kernel) find(x *address) (ours, others []network.Address) {
 			continue
 		}
 		// An address stays ours if its interface is renamed.
-		named := x.Interface != "" && (l.HasName(x.Interface) || l.Index == x.recall().on)
+		named := x.Interface != "" && (l.HasName(x.Interface) || l.Index == x.snapshot().ifIndex)
 		wrongInterface := x.Interface != "" && !named
 		wrongMask := x.Bits >= 0 && found.Bits != x.Bits && found.Bits != x.Addr.BitLen()
 		switch {
-		case x.beside(l):
+		case x.isForeignCopy(l):
 			ours = append(ours, found)
 		case l.Loopback() && !named:
 		// A real server has its director's address there.
@@ -56,20 +56,20 @@ func (k kernel) find(x *address) (ours, others []network.Address) {
 func (k kernel) describe(addresses []network.Address) string {
 	var parts []string
 	for _, x := range addresses {
-		parts = append(parts, fmt.Sprintf("%s on %s", netip.PrefixFrom(x.IP, x.Bits), k.name(x.Index)))
+		parts = append(parts, fmt.Sprintf("%s on %s", netip.PrefixFrom(x.IP, x.Bits), k.interfaceName(x.Index)))
 	}
 	return strings.Join(parts, " and ")
 }
 
-func (k kernel) name(index int) string {
+func (k kernel) interfaceName(index int) string {
 	if l := k.Interface(index); l != nil {
 		return l.Name
 	}
 	return fmt.Sprintf("interface %d", index)
 }
 
-// host returns the address as Haven adds it to an interface.
-func (s Spec) host(l *network.Interface) network.Address {
+// hostAddress returns the address as Haven adds it to an interface.
+func (s Spec) hostAddress(l *network.Interface) network.Address {
 	x := network.Address{IP: s.Addr, Bits: s.Addr.BitLen(), Index: l.Index, Broadcast: s.Broadcast}
 	if s.Addr.Is6() {
 		x.Flags = unix.IFA_F_NOPREFIXROUTE
@@ -83,7 +83,7 @@ func (s Spec) host(l *network.Interface) network.Address {
 func (k kernel) remove(addresses ...network.Address) error {
 	for _, x := range addresses {
 		if err := k.RemoveAddress(x); err != nil {
-			return fmt.Errorf("remove from %s: %w", k.name(x.Index), err)
+			return fmt.Errorf("remove from %s: %w", k.interfaceName(x.Index), err)
 		}
 	}
 	return nil

@@ -47,13 +47,13 @@ func (a *Agent) addToLoopback(c *agents.Call, s Spec) agents.Report {
 	if !s.RealServer {
 		return r
 	}
-	if err := a.lower(c, s); err != nil {
+	if err := a.setOnLoopback(c, s); err != nil {
 		r.Reason = "this node is not a real server: " + err.Error()
 	}
 	return r
 }
 
-func (a *Agent) lower(c *agents.Call, s Spec) error {
+func (a *Agent) setOnLoopback(c *agents.Call, s Spec) error {
 	if a.Loopback == nil {
 		return errNoLoopback
 	}
@@ -63,7 +63,7 @@ func (a *Agent) lower(c *agents.Call, s Spec) error {
 }
 
 // HasStandby reports whether the address has lvs_support.
-func (*Agent) HasStandby(r config.Resource) bool { return Supports(r) }
+func (*Agent) HasStandby(r config.Resource) bool { return HasLVSSupport(r) }
 
 // Standby keeps the address on lo.
 func (a *Agent) Standby(_ context.Context, c *agents.Call) error {
@@ -71,7 +71,7 @@ func (a *Agent) Standby(_ context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	return a.lower(c, s)
+	return a.setOnLoopback(c, s)
 }
 
 // Retire removes the address from lo, unless another resource needs it there.
@@ -99,8 +99,8 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 		return nil
 	}
 	call := &agents.Call{Earlier: g.Resources[:i]}
-	warnings := a.unknownInterface(call, s)
-	warnings = append(warnings, guessedInterface(c, call, g, s)...)
+	warnings := a.unknownInterfaceWarnings(call, s)
+	warnings = append(warnings, guessedInterfaceWarnings(c, call, g, s)...)
 	if s.RealServer {
 		warnings = append(warnings, ForwardingLoops(c, s.Addr)...)
 	}

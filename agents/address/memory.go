@@ -13,30 +13,30 @@ type address struct {
 	Spec
 
 	mu    sync.Mutex
-	state memory
+	state addressState
 }
 
-// memory is what the agent keeps about an address between operations.
-type memory struct {
-	// at is where the address last belonged, running or not. It is kept because the node may
+// addressState is what the agent keeps about an address between operations.
+type addressState struct {
+	// placement is where the address last belonged, running or not. It is kept because the node may
 	// temporarily have no other address in that subnet.
-	at    placement
-	on    int           // the index of its interface while it runs; otherwise 0
-	route network.Route // Haven's route to its subnet, if it may exist
-	// receives is true if the address is known to have its local route. An unfinished stop, possibly
+	placement placement
+	ifIndex   int           // the index of its interface while it runs; otherwise 0
+	route     network.Route // Haven's route to its subnet, if it may exist
+	// hasLocalRoute is true if the address is known to have its local route. An unfinished stop, possibly
 	// by the previous daemon, leaves it without one; see resetAll.
-	receives bool
-	parked   bool // its instance on lo is a foreign copy (see foreign.go)
-	copied   bool // it had a foreign copy at the last check
+	hasLocalRoute  bool
+	loopbackCopy   bool // its instance on lo is a foreign copy (see foreign.go)
+	hadForeignCopy bool // it had a foreign copy at the last check
 }
 
-func (x *address) recall() memory {
+func (x *address) snapshot() addressState {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.state
 }
 
-func (x *address) remember(change func(*memory)) {
+func (x *address) update(change func(*addressState)) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	change(&x.state)
@@ -44,41 +44,41 @@ func (x *address) remember(change func(*memory)) {
 
 // definitions caches the parsed addresses. The zero value is ready, and safe for concurrent use.
 type definitions struct {
-	mu     sync.Mutex
-	byText map[string]*address
-	ips    map[netip.Addr]bool
+	mu    sync.Mutex
+	byKey map[string]*address
+	ips   map[netip.Addr]bool
 }
 
 // parse returns the address of a resource. It parses each definition once; later calls allocate nothing.
 func (d *definitions) parse(r *config.Resource) (*address, error) {
-	text := append(make([]byte, 0, 128), r.Agent...)
+	key := append(make([]byte, 0, 128), r.Agent...)
 	for _, word := range r.Args {
-		text = append(text, 0)
-		text = append(text, word...)
+		key = append(key, 0)
+		key = append(key, word...)
 	}
 	if len(r.Params) > 0 {
-		text = append(text, 1, byte(len(r.Params))) // so that an unknown parameter changes the key
+		key = append(key, 1, byte(len(r.Params))) // so that an unknown parameter changes the key
 		for _, name := range [...]string{"ip", "ipv6addr", "cidr_netmask", "nic", "broadcast", "label", "iflabel", "lvs_support"} {
-			text = append(text, 1)
-			text = append(text, r.Params[name]...)
+			key = append(key, 1)
+			key = append(key, r.Params[name]...)
 		}
 	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if x := d.byText[string(text)]; x != nil {
+	if x := d.byKey[string(key)]; x != nil {
 		return x, nil
 	}
 	s, err := FromResource(*r)
 	if err != nil {
 		return nil, err
 	}
-	if d.byText == nil {
-		d.byText = map[string]*address{}
+	if d.byKey == nil {
+		d.byKey = map[string]*address{}
 		d.ips = map[netip.Addr]bool{}
 	}
 	x := &address{Spec: s}
-	d.byText[string(text)] = x
+	d.byKey[string(key)] = x
 	d.ips[s.Addr] = true
 	return x, nil
 }

@@ -42,8 +42,8 @@ func arp(operation uint16, senderMAC net.HardwareAddr, sender netip.Addr, target
 	return b
 }
 
-// arpSender returns the sender's hardware and IP address from an ARP packet.
-func arpSender(b []byte) (net.HardwareAddr, netip.Addr, bool) {
+// parseARPSender returns the sender's hardware and IP address from an ARP packet.
+func parseARPSender(b []byte) (net.HardwareAddr, netip.Addr, bool) {
 	if len(b) < 28 || b[4] != 6 || b[5] != 4 || binary.BigEndian.Uint16(b[2:]) != unix.ETH_P_IP {
 		return nil, netip.Addr{}, false
 	}
@@ -96,8 +96,8 @@ func checksum(b []byte) uint16 {
 	return ^uint16(sum)
 }
 
-// advertised returns the target address of a neighbour advertisement.
-func advertised(b []byte) (netip.Addr, bool) {
+// parseAdvertisement returns the target address of a neighbour advertisement.
+func parseAdvertisement(b []byte) (netip.Addr, bool) {
 	if len(b) < 64 {
 		return netip.Addr{}, false
 	}

@@ -16,10 +16,10 @@ func FuzzNeighbours(f *testing.F) {
 	f.Add(solicitation(six))
 	f.Add([]byte{0, 1, 8, 0, 6, 4})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if from, a, ok := arpSender(b); ok && (!a.Is4() || !bytes.Equal(from, b[8:14])) {
+		if from, a, ok := parseARPSender(b); ok && (!a.Is4() || !bytes.Equal(from, b[8:14])) {
 			t.Errorf("%s has %s in %x", from, a, b)
 		}
-		if a, ok := advertised(b); ok && !a.Is6() {
+		if a, ok := parseAdvertisement(b); ok && !a.Is6() {
 			t.Errorf("%s in %x", a, b)
 		}
 	})

@@ -26,18 +26,18 @@ func (e interfaceError) Error() string { return string(e) }
 
 // place determines where the address belongs now, and remembers it.
 func (k kernel) place(x *address) (placement, error) {
-	p, err := k.choosePlacement(x.Spec, x.recall().at)
+	p, err := k.choosePlacement(x.Spec, x.snapshot().placement)
 	if err != nil {
 		return p, err
 	}
 	p.link = cmp.Or(k.Settled(p.link.Index), p.link) // probes and announcements need the carrier
-	x.remember(func(m *memory) { m.at = p })
+	x.update(func(m *addressState) { m.placement = p })
 	return p, nil
 }
 
 // adopt records the placement of an address that the previous daemon has added. ours lists its instances.
 func (k kernel) adopt(x *address, ours []network.Address) {
-	if len(ours) == 0 || x.recall().on != 0 {
+	if len(ours) == 0 || x.snapshot().ifIndex != 0 {
 		return
 	}
 	p := placement{k.Interface(ours[0].Index), max(x.Bits, 0)}
@@ -45,15 +45,15 @@ func (k kernel) adopt(x *address, ours []network.Address) {
 		return
 	}
 	// If the lookup fails, the configured mask is used.
-	r, _, _ := k.routeAround(network.Flow{To: x.Addr, Index: p.link.Index}, 0)
+	r, _, _ := k.lookupRoute(network.Flow{To: x.Addr, Index: p.link.Index}, 0)
 	if isSubnetRoute(r) && r.Index == p.link.Index {
 		p.bits = r.To.Bits()
 	}
-	x.remember(func(m *memory) {
-		m.at = p
-		m.on = p.link.Index
+	x.update(func(m *addressState) {
+		m.placement = p
+		m.ifIndex = p.link.Index
 		m.route = x.subnetRoute(p)
-		m.receives = false
+		m.hasLocalRoute = false
 	})
 }
 
@@ -61,13 +61,13 @@ func (k kernel) adopt(x *address, ours []network.Address) {
 // that contains the address. An address with a previous placement follows only its own subnet, not a
 // larger network. A route through a gateway is used only for an address with a configured mask and no
 // previous placement.
-func (k kernel) choosePlacement(s Spec, at placement) (placement, error) {
+func (k kernel) choosePlacement(s Spec, previous placement) (placement, error) {
 	name := s.Interface
 	flow := network.Flow{To: s.Addr}
 	var current *network.Interface
-	if name == "" && at.link != nil {
-		name = at.link.Name
-		current = k.Interface(at.link.Index)
+	if name == "" && previous.link != nil {
+		name = previous.link.Name
+		current = k.Interface(previous.link.Index)
 	}
 	if current == nil {
 		current = k.Named(name) // it may have been recreated
@@ -80,44 +80,44 @@ func (k kernel) choosePlacement(s Spec, at placement) (placement, error) {
 		flow.Index = current.Index
 	}
 
-	route, _, err := k.routeAround(flow, 0)
+	route, _, err := k.lookupRoute(flow, 0)
 	if err != nil {
 		return placement{}, err
 	}
-	best, down := k.subnets(s, route, current)
+	best, down := k.bestSubnet(s, route, current)
 	switch gateway := k.Interface(route.Index); {
-	case best.link != nil && best.bits >= at.bits:
+	case best.link != nil && best.bits >= previous.bits:
 		return best, nil
 	case current != nil:
-		return placement{current, at.bits}, up(current)
+		return placement{current, previous.bits}, checkUp(current)
 	case name != "":
 		return placement{}, missing
 	case down != nil:
-		return placement{}, up(down)
+		return placement{}, checkUp(down)
 	case gateway != nil && !gateway.Loopback() && s.Bits >= 0:
 		return placement{link: gateway}, nil
 	}
-	return placement{}, interfaceError("no interface of this node has a connected route to it; write the interface: " + suggestion(s))
+	return placement{}, interfaceError("no interface of this node has a connected route to it; write the interface: " + exampleSpec(s))
 }
 
-// subnets returns the most specific subnet with the address, and an interface that would have one if it were up.
+// bestSubnet returns the most specific subnet with the address, and an interface that would have one if it were up.
 // Subnets are those of the node's own addresses, whichever table has their routes, and route if it is
 // connected. Among equals the current interface wins, and then the kernel's choice.
-func (k kernel) subnets(s Spec, route network.Route, current *network.Interface) (best placement, down *network.Interface) {
+func (k kernel) bestSubnet(s Spec, route network.Route, current *network.Interface) (best placement, down *network.Interface) {
 	consider := func(index, bits int) {
-		here := current != nil && index == current.Index
+		isCurrent := current != nil && index == current.Index
 		l := k.Interface(index)
 		if l == nil {
 			return
 		}
 		selectable := s.Interface == "" && !l.Loopback() && !hasVirtualMAC(l)
-		if !here && !selectable {
+		if !isCurrent && !selectable {
 			return
 		}
 		switch {
 		case !l.Up():
 			down = l
-		case bits > best.bits, bits == best.bits && here:
+		case bits > best.bits, bits == best.bits && isCurrent:
 			best = placement{l, bits}
 		}
 	}
@@ -130,21 +130,21 @@ func (k kernel) subnets(s Spec, route network.Route, current *network.Interface)
 	return best, down
 }
 
-// maxQuestions limits the kernel lookups of one lookupRoute.
-const maxQuestions = 4
+// maxRouteLookups limits the kernel lookups of one lookupRoute.
+const maxRouteLookups = 4
 
-// routeAround returns the route that the flow would take if f.To were not the node's own address, or a
-// zero Route. For an own address the kernel only answers that it is local. So routeAround asks for a nearby
+// lookupRoute returns the route that the flow would take if f.To were not the node's own address, or a
+// zero Route. For an own address the kernel only answers that it is local. So lookupRoute asks for a nearby
 // one that has the same first bits. known is false if none of them gives an answer.
-func (k kernel) routeAround(f network.Flow, bits int) (r network.Route, known bool, err error) {
+func (k kernel) lookupRoute(f network.Flow, bits int) (r network.Route, known bool, err error) {
 	ip := f.To
-	questions := 0
-	for bit := ip.BitLen(); bit >= bits && questions < maxQuestions; bit-- {
-		f.To = flip(ip, bit)
+	lookups := 0
+	for bit := ip.BitLen(); bit >= bits && lookups < maxRouteLookups; bit-- {
+		f.To = flipBit(ip, bit)
 		if len(k.Find(f.To)) > 0 {
 			continue
 		}
-		questions++
+		lookups++
 		r, found, err := k.RouteTo(f)
 		if !found || r.Type == unix.RTN_UNICAST && r.To.Contains(ip) {
 			return r, err == nil, err
@@ -153,8 +153,8 @@ func (k kernel) routeAround(f network.Flow, bits int) (r network.Route, known bo
 	return network.Route{}, false, nil
 }
 
-// flip inverts one bit, counted from the left. Beyond the last it changes nothing.
-func flip(ip netip.Addr, bit int) netip.Addr {
+// flipBit inverts one bit, counted from the left. Beyond the last it changes nothing.
+func flipBit(ip netip.Addr, bit int) netip.Addr {
 	b := ip.AsSlice()
 	if bit < ip.BitLen() {
 		b[bit/8] ^= 0x80 >> (bit % 8)
@@ -168,9 +168,9 @@ func isConnected(r network.Route) bool {
 	return r.To.Bits() > 0 && !r.Via.IsValid() && !isSubnetRoute(r)
 }
 
-// net returns the prefix length: the configured one, else that of the placement, else that of a
+// prefixLen returns the prefix length: the configured one, else that of the placement, else that of a
 // host address.
-func (s Spec) net(p placement) int {
+func (s Spec) prefixLen(p placement) int {
 	switch {
 	case s.Bits >= 0:
 		return s.Bits
@@ -180,8 +180,8 @@ func (s Spec) net(p placement) int {
 	return s.Addr.BitLen()
 }
 
-// suggestion returns the address with a mask and an example interface, for use in a message.
-func suggestion(s Spec) string {
+// exampleSpec returns the address with a mask and an example interface, for use in a message.
+func exampleSpec(s Spec) string {
 	if s.Bits < 0 {
 		s.Bits = 24
 		if s.Addr.Is6() {
@@ -192,13 +192,13 @@ func suggestion(s Spec) string {
 	return s.String()
 }
 
-// guessedInterface warns of an address without an interface, if no subnet of this node tells which one is meant.
-func guessedInterface(cluster *config.Cluster, c *agents.Call, g *config.Group, s Spec) []string {
+// guessedInterfaceWarnings warns of an address without an interface, if no subnet of this node tells which one is meant.
+func guessedInterfaceWarnings(cluster *config.Cluster, c *agents.Call, g *config.Group, s Spec) []string {
 	if s.Interface != "" {
 		return nil
 	}
 	if config.IsIPv6LinkLocal(s.Addr) {
-		return []string{"every interface has the link-local subnet, so Haven takes any one; write the interface: " + suggestion(s)}
+		return []string{"every interface has the link-local subnet, so Haven takes any one; write the interface: " + exampleSpec(s)}
 	}
 	k, err := openKernel()
 	if err != nil || cluster == nil || !k.isNodeOf(cluster, g) {
@@ -213,7 +213,7 @@ func guessedInterface(cluster *config.Cluster, c *agents.Call, g *config.Group, 
 		return []string{err.Error()}
 	case p.bits == 0:
 		return []string{fmt.Sprintf("it is in no subnet of this node, so it goes on %s, which has a gateway for it; write the interface that you mean: %s",
-			p.link.Name, suggestion(s))}
+			p.link.Name, exampleSpec(s))}
 	}
 	return nil
 }
@@ -229,7 +229,7 @@ func (k kernel) isNodeOf(c *config.Cluster, g *config.Group) bool {
 	})
 }
 
-func up(l *network.Interface) error {
+func checkUp(l *network.Interface) error {
 	if !l.Up() {
 		return interfaceError(fmt.Sprintf("interface %s is down: ip link set %s up", l.Name, l.Name))
 	}

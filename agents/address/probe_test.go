@@ -46,7 +46,7 @@ func TestProbesTogether(t *testing.T) {
 		var missed atomic.Bool
 		for ip, want := range taken {
 			all.Go(func() {
-				other, err := ns.duplicate(t.Context(), v0, ip)
+				other, err := ns.findDuplicate(t.Context(), v0, ip)
 				if err != nil || other != nil && !want {
 					t.Errorf("%s: found at %v, %v; taken: %t", ip, other, err, want)
 				} else if other == nil && want {
@@ -84,7 +84,7 @@ func TestProbeOfAnotherLink(t *testing.T) {
 	eventually(t, func() bool { n, _ := unix.IoctlGetInt(ns.ndp.socket.fd, unix.SIOCINQ); return n > 0 })
 	begin(later)
 	for _, p := range []*probe{here, there, later} {
-		if ns.ndp.end(p); p.other != nil != (p == here) {
+		if ns.ndp.end(p); p.responder != nil != (p == here) {
 			t.Errorf("%+v", p)
 		}
 	}
@@ -109,7 +109,7 @@ func TestProbeInAFlood(t *testing.T) {
 			}
 		})
 		ns.arp.read()
-		return p.doubtful
+		return p.packetsLost
 	})
 }
 
@@ -118,7 +118,7 @@ func TestRouterFlag(t *testing.T) {
 	ip := netip.MustParseAddr("fe80::1")
 	var flags byte
 	count := capture(t, h, unix.ETH_P_IPV6, func(b []byte) bool {
-		a, _ := advertised(b)
+		a, _ := parseAdvertisement(b)
 		return a == ip && b[44] == flags
 	})
 	var ns neighbours
@@ -145,7 +145,7 @@ func BenchmarkProbeAndAnnounce(b *testing.B) {
 		for i := range 1000 {
 			all.Go(func() {
 				ip := netip.AddrFrom4([4]byte{10, 9, byte(i >> 8), byte(i)})
-				if other, err := ns.duplicate(b.Context(), v0, ip); other != nil || err != nil || ns.announce(v0, ip) != nil {
+				if other, err := ns.findDuplicate(b.Context(), v0, ip); other != nil || err != nil || ns.announce(v0, ip) != nil {
 					b.Error(ip, other, err)
 				}
 			})

@@ -52,9 +52,9 @@ var onlyAdvertisements = []unix.SockFilter{
 	{Code: unix.BPF_RET | unix.BPF_K, K: 0},
 }
 
-// listenForClaims returns a socket that receives ARP (ETH_P_ARP) or neighbour advertisements
+// listenForReplies returns a socket that receives ARP (ETH_P_ARP) or neighbour advertisements
 // (ETH_P_IPV6) from all interfaces.
-func listenForClaims(protocol uint16) (*packetSocket, error) {
+func listenForReplies(protocol uint16) (*packetSocket, error) {
 	s, err := openPacketSocket()
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (s *packetSocket) send(index int, protocol uint16, to net.HardwareAddr, b [
 
 // drain calls handle for each packet that has arrived, with its interface and its sender's hardware
 // address. It does not wait. It returns false if packets may have been lost since the last call.
-func (s *packetSocket) drain(got func(index int, from net.HardwareAddr, b []byte)) (complete bool) {
+func (s *packetSocket) drain(handle func(index int, from net.HardwareAddr, b []byte)) (complete bool) {
 	for i := range drainLimit {
 		n, from, err := unix.Recvfrom(s.fd, s.buffer[:], 0)
 		if errors.Is(err, unix.EAGAIN) {
@@ -102,7 +102,7 @@ func (s *packetSocket) drain(got func(index int, from net.HardwareAddr, b []byte
 		}
 		// A frame of a VLAN that this node lacks arrives on the trunk, marked as another host's.
 		if l, ok := from.(*unix.SockaddrLinklayer); ok && l.Pkttype != unix.PACKET_OTHERHOST {
-			got(l.Ifindex, l.Addr[:min(l.Halen, 8)], s.buffer[:n])
+			handle(l.Ifindex, l.Addr[:min(l.Halen, 8)], s.buffer[:n])
 		}
 	}
 	return false

@@ -29,8 +29,8 @@ type Spec struct {
 	RealServer bool
 }
 
-// maxName is the maximum length of an interface name or full label (IFNAMSIZ - 1).
-const maxName = 15
+// maxNameLen is the maximum length of an interface name or full label (IFNAMSIZ - 1).
+const maxNameLen = 15
 
 // Parse parses an address in haresources syntax.
 func Parse(text string) (Spec, error) {
@@ -151,8 +151,8 @@ func (s *Spec) setParams(params map[string]string) error {
 	return nil
 }
 
-// Supports reports whether a resource is an address with lvs_support.
-func Supports(r config.Resource) bool {
+// HasLVSSupport reports whether a resource is an address with lvs_support.
+func HasLVSSupport(r config.Resource) bool {
 	s, err := FromResource(r)
 	return err == nil && s.RealServer
 }
@@ -249,8 +249,8 @@ func (s *Spec) setLabel(label string) error {
 		return fmt.Errorf("label %q: needs an interface", label)
 	case label == "" || !validLabel(label):
 		return fmt.Errorf("label %q: want letters, digits or punctuation", label)
-	case len(s.Interface)+1+len(label) > maxName:
-		return fmt.Errorf("label \"%s:%s\" is longer than %d characters", s.Interface, label, maxName)
+	case len(s.Interface)+1+len(label) > maxNameLen:
+		return fmt.Errorf("label \"%s:%s\" is longer than %d characters", s.Interface, label, maxNameLen)
 	}
 	s.Label = label
 	return nil
@@ -270,7 +270,7 @@ func validName(s string) bool {
 	if s == "" || s == "." || s == ".." {
 		return false
 	}
-	return len(s) <= maxName && validLabel(s) && !strings.Contains(s, ":")
+	return len(s) <= maxNameLen && validLabel(s) && !strings.Contains(s, ":")
 }
 
 func validLabel(s string) bool {

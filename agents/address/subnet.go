@@ -21,7 +21,7 @@ func isSubnetRoute(r network.Route) bool {
 // is its source, so each address has its own route and the kernel removes both together. In IPv6 the
 // addresses of an interface share one.
 func (s Spec) subnetRoute(p placement) network.Route {
-	subnet := netip.PrefixFrom(s.Addr, s.net(p)).Masked()
+	subnet := netip.PrefixFrom(s.Addr, s.prefixLen(p)).Masked()
 	if subnet.IsSingleIP() {
 		return network.Route{}
 	}
@@ -40,7 +40,7 @@ func (k kernel) needsRoute(s Spec, r network.Route) (bool, error) {
 	if len(own) > 0 && own[len(own)-1].Bits < r.To.Bits() {
 		return false, nil // the route would take precedence over the node's own, wider one
 	}
-	taken, known, err := k.routeAround(network.Flow{To: s.Addr, From: s.Addr, Index: r.Index}, r.To.Bits())
+	taken, known, err := k.lookupRoute(network.Flow{To: s.Addr, From: s.Addr, Index: r.Index}, r.To.Bits())
 	if !known {
 		return len(own) == 0, err
 	}
@@ -57,16 +57,16 @@ func (k kernel) syncRoute(x *address, p placement) (added bool, err error) {
 			return false, err
 		}
 	}
-	if old := x.recall().route; old != r || !needed && x.Addr.Is4() {
+	if old := x.snapshot().route; old != r || !needed && x.Addr.Is4() {
 		if err := k.releaseRoute(x); err != nil {
 			return false, err
 		}
 	}
 	if needed {
-		x.remember(func(m *memory) { m.route = r })
+		x.update(func(m *addressState) { m.route = r })
 		added, err = k.AddRoute(r)
 	} else if x.Addr.Is6() {
-		x.remember(func(m *memory) { m.route = r }) // another address in the subnet may add it and then stop first
+		x.update(func(m *addressState) { m.route = r }) // another address in the subnet may add it and then stop first
 	}
 	if err != nil {
 		return false, fmt.Errorf("add the route to its subnet: %w", err)
@@ -76,7 +76,7 @@ func (k kernel) syncRoute(x *address, p placement) (added bool, err error) {
 
 // releaseRoute removes the address's route, unless an IPv6 address is left that may need it.
 func (k kernel) releaseRoute(x *address) error {
-	r := x.recall().route
+	r := x.snapshot().route
 	if r.To.IsValid() && !k.isRouteShared(r) {
 		err := k.RemoveRoute(r)
 		if err == nil && k.isRouteShared(r) {
@@ -86,7 +86,7 @@ func (k kernel) releaseRoute(x *address) error {
 			return fmt.Errorf("remove a route that is not needed any more: %w", err)
 		}
 	}
-	x.remember(func(m *memory) { m.route = network.Route{} })
+	x.update(func(m *addressState) { m.route = network.Route{} })
 	return nil
 }
 

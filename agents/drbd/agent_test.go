@@ -424,13 +424,13 @@ func TestSplitBrain(t *testing.T) {
 		Peers: []Peer{{Name: "n2", Connection: "StandAlone"}},
 	}
 	h.put("/dev/kmsg", "1,9,88,-;drbd r0/0 drbd0 n2: Split-Brain detected but unresolved, dropping connection!\n", 0o644)
-	if got := h.kernel().divergence(&s); !strings.Contains(got,
+	if got := h.kernel().splitBrainAdvice(&s); !strings.Contains(got,
 		"On the node whose changes are to be discarded: drbdadm secondary r0; drbdadm disconnect r0; "+
 			"drbdadm connect --discard-my-data r0; then on the node whose data is to be kept: drbdadm connect r0") {
 		t.Errorf("got %s", got)
 	}
 	s.Version = "8.3.11"
-	if got := h.kernel().divergence(&s); !strings.Contains(got, "drbdadm -- --discard-my-data connect r0") {
+	if got := h.kernel().splitBrainAdvice(&s); !strings.Contains(got, "drbdadm -- --discard-my-data connect r0") {
 		t.Errorf("8.3: got %s", got)
 	}
 }

@@ -70,9 +70,9 @@ func (s *statement) word(i int) string {
 
 // These limits also end include loops.
 const (
-	maxDepth = 16
-	maxFiles = 1000
-	maxConf  = 4 << 20
+	maxDepth    = 16
+	maxFiles    = 1000
+	maxFileSize = 4 << 20
 )
 
 // maxProblems limits the syntax errors that are recorded.
@@ -83,7 +83,7 @@ const maxProblems = 50
 func (k *Kernel) Conf() (*Conf, error) {
 	c := new(Conf)
 	r := confReader{conf: c, root: k.Root}
-	top, err := r.file("/etc/drbd.conf", 0)
+	top, err := r.readFile("/etc/drbd.conf", 0)
 	if err != nil {
 		return c, fmt.Errorf("read drbd.conf: %w", err)
 	}
@@ -94,7 +94,7 @@ func (k *Kernel) Conf() (*Conf, error) {
 // parseConf reads the text of one file; includes in it are not followed.
 func parseConf(name, text string) *Conf {
 	c := new(Conf)
-	r := confReader{conf: c, alone: true}
+	r := confReader{conf: c, skipIncludes: true}
 	c.Files = []string{name}
 	c.collect(r.parse(name, text, 0))
 	return c
@@ -102,27 +102,27 @@ func parseConf(name, text string) *Conf {
 
 // confReader reads configuration files into a Conf.
 type confReader struct {
-	conf  *Conf
-	root  string
-	alone bool
+	conf         *Conf
+	root         string
+	skipIncludes bool
 }
 
-func (r *confReader) file(path string, depth int) ([]statement, error) {
+func (r *confReader) readFile(path string, depth int) ([]statement, error) {
 	if depth > maxDepth || len(r.conf.Files) >= maxFiles {
 		return nil, fmt.Errorf("%s: too many files include each other", path)
 	}
-	at := path
+	fullPath := path
 	if r.root != "" {
-		at = filepath.Join(r.root, path)
+		fullPath = filepath.Join(r.root, path)
 	}
-	info, err := os.Stat(at)
+	info, err := os.Stat(fullPath)
 	if err != nil {
 		return nil, err
 	}
-	if !info.Mode().IsRegular() || info.Size() > maxConf {
-		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB", path, maxConf>>20)
+	if !info.Mode().IsRegular() || info.Size() > maxFileSize {
+		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB", path, maxFileSize>>20)
 	}
-	b, err := os.ReadFile(at)
+	b, err := os.ReadFile(fullPath)
 	if err != nil {
 		return nil, err
 	}
@@ -139,10 +139,10 @@ type token struct {
 
 func (t token) is(mark string) bool { return !t.quoted && t.text == mark }
 
-// tokens splits a file into tokens. An unclosed quote runs to the end of the file.
+// tokenize splits a file into tokens. An unclosed quote runs to the end of the file.
 //
 //nolint:gocyclo // one case for each kind of token
-func tokens(text string) []token {
+func tokenize(text string) []token {
 	var all []token
 	line := 1
 	for i := 0; i < len(text); {
@@ -185,7 +185,7 @@ func tokens(text string) []token {
 	return all
 }
 
-func (r *confReader) problem(file string, line int, format string, args ...any) {
+func (r *confReader) addProblem(file string, line int, format string, args ...any) {
 	if len(r.conf.Problems) < maxProblems {
 		r.conf.Problems = append(r.conf.Problems, ConfProblem{file, line, fmt.Sprintf(format, args...)})
 	}
@@ -193,12 +193,12 @@ func (r *confReader) problem(file string, line int, format string, args ...any) 
 
 // parse reads the statements of a file.
 func (r *confReader) parse(file, text string, depth int) []statement {
-	p := parser{r: r, file: file, tokens: tokens(text), depth: depth}
-	top := p.block(0)
+	p := parser{r: r, file: file, tokens: tokenize(text), depth: depth}
+	top := p.parseBlock(0)
 	for p.next < len(p.tokens) { // an unmatched closing brace
-		r.problem(file, p.tokens[p.next].line, "this } closes nothing")
+		r.addProblem(file, p.tokens[p.next].line, "this } closes nothing")
 		p.next++
-		top = append(top, p.block(0)...)
+		top = append(top, p.parseBlock(0)...)
 	}
 	return top
 }
@@ -212,61 +212,61 @@ type parser struct {
 	depth  int
 }
 
-// block reads statements up to the end or a closing brace, which it does not consume.
-func (p *parser) block(nested int) []statement {
+// parseBlock reads statements up to the end or a closing brace, which it does not consume.
+func (p *parser) parseBlock(nested int) []statement {
 	var all []statement
-	var now statement
+	var current statement
 	begin := func(t token) {
-		if len(now.words) == 0 {
-			now.file = p.file
-			now.line = t.line
+		if len(current.words) == 0 {
+			current.file = p.file
+			current.line = t.line
 		}
 	}
 	for p.next < len(p.tokens) {
 		t := p.tokens[p.next]
 		switch {
 		case t.is("}"):
-			if len(now.words) > 0 {
-				p.r.problem(p.file, now.line, "%q is not ended by a semicolon", strings.Join(now.words, " "))
-				all = append(all, now)
+			if len(current.words) > 0 {
+				p.r.addProblem(p.file, current.line, "%q is not ended by a semicolon", strings.Join(current.words, " "))
+				all = append(all, current)
 			}
 			return all
 		case t.is(";"):
 			p.next++
-			if len(now.words) > 0 {
-				all = append(all, p.included(now)...)
+			if len(current.words) > 0 {
+				all = append(all, p.expandInclude(current)...)
 			}
-			now = statement{}
+			current = statement{}
 		case t.is("{"):
 			begin(t)
 			p.next++
 			if nested >= maxDepth {
-				p.r.problem(p.file, t.line, "blocks are nested too deep")
+				p.r.addProblem(p.file, t.line, "blocks are nested too deep")
 				p.next = len(p.tokens)
 				return all
 			}
-			now.block = p.block(nested + 1)
-			if now.block == nil {
-				now.block = []statement{}
+			current.block = p.parseBlock(nested + 1)
+			if current.block == nil {
+				current.block = []statement{}
 			}
 			if p.next < len(p.tokens) {
 				p.next++ // the closing brace
 			} else {
-				p.r.problem(p.file, now.line, "%q is not closed by a }", strings.Join(now.words, " "))
+				p.r.addProblem(p.file, current.line, "%q is not closed by a }", strings.Join(current.words, " "))
 			}
-			all = append(all, now)
-			now = statement{}
-		case len(now.words) == 0 && !t.quoted && strings.HasPrefix(t.text, "("):
+			all = append(all, current)
+			current = statement{}
+		case len(current.words) == 0 && !t.quoted && strings.HasPrefix(t.text, "("):
 			p.skipRemark(t)
 		default:
 			begin(t)
 			p.next++
-			now.words = append(now.words, t.text)
+			current.words = append(current.words, t.text)
 		}
 	}
-	if len(now.words) > 0 {
-		p.r.problem(p.file, now.line, "%q is not ended by a semicolon", strings.Join(now.words, " "))
-		all = append(all, now)
+	if len(current.words) > 0 {
+		p.r.addProblem(p.file, current.line, "%q is not ended by a semicolon", strings.Join(current.words, " "))
+		all = append(all, current)
 	}
 	return all
 }
@@ -282,12 +282,12 @@ func (p *parser) skipRemark(t token) {
 		}
 		text = strings.TrimSpace(text + " " + w.text)
 	}
-	p.r.problem(p.file, t.line, "%q is not a comment: write # before it", text)
+	p.r.addProblem(p.file, t.line, "%q is not a comment: write # before it", text)
 }
 
-// included expands an include statement, and returns any other unchanged.
-func (p *parser) included(s statement) []statement {
-	if s.words[0] != "include" || len(s.words) != 2 || p.r.alone {
+// expandInclude expands an include statement, and returns any other unchanged.
+func (p *parser) expandInclude(s statement) []statement {
+	if s.words[0] != "include" || len(s.words) != 2 || p.r.skipIncludes {
 		return []statement{s}
 	}
 	pattern := s.words[1]
@@ -296,19 +296,19 @@ func (p *parser) included(s statement) []statement {
 	}
 	paths, err := filepath.Glob(filepath.Join(p.r.root, pattern))
 	if err != nil {
-		p.r.problem(p.file, s.line, "include %q: %v", s.words[1], err)
+		p.r.addProblem(p.file, s.line, "include %q: %v", s.words[1], err)
 	}
 	if len(paths) == 0 && !strings.ContainsAny(pattern, "*?[") {
-		p.r.problem(p.file, s.line, "include %q: there is no such file", s.words[1])
+		p.r.addProblem(p.file, s.line, "include %q: there is no such file", s.words[1])
 	}
 	var all []statement
 	for _, path := range paths {
 		if p.r.root != "" {
 			path = strings.TrimPrefix(path, filepath.Clean(p.r.root))
 		}
-		found, err := p.r.file(path, p.depth+1)
+		found, err := p.r.readFile(path, p.depth+1)
 		if err != nil {
-			p.r.problem(p.file, s.line, "include %q: %v", s.words[1], err)
+			p.r.addProblem(p.file, s.line, "include %q: %v", s.words[1], err)
 		}
 		all = append(all, found...)
 	}
@@ -330,28 +330,28 @@ func (c *Conf) collect(top []statement) {
 			continue
 		}
 		r := ConfResource{Name: s.word(1), File: s.file, Line: s.line, body: s.block, common: c.common}
-		r.collect()
+		r.collectHosts()
 		c.Resources = append(c.Resources, r)
 	}
 }
 
-// collect finds the hosts: "on n1 { … }", floating, stacked, and the connections of DRBD 9.
-func (r *ConfResource) collect() {
-	shared, sharedMinors := devices(r.body)
+// collectHosts finds the hosts: "on n1 { … }", floating, stacked, and the connections of DRBD 9.
+func (r *ConfResource) collectHosts() {
+	shared, sharedMinors := parseDevices(r.body)
 	for _, s := range r.body {
 		switch s.word(0) {
 		case "on", "floating", "stacked-on-top-of":
 			h := ConfHost{File: s.file, Line: s.line}
-			h.Devices, h.Minors = devices(s.block)
+			h.Devices, h.Minors = parseDevices(s.block)
 			switch {
 			case s.word(0) == "on":
 				h.Names = s.words[1:]
 			case s.word(0) == "floating":
-				h.Addresses = address(s.words[1:])
+				h.Addresses = parseAddress(s.words[1:])
 			}
 			for _, inner := range s.block {
 				if inner.word(0) == "address" {
-					h.Addresses = append(h.Addresses, address(inner.words[1:])...)
+					h.Addresses = append(h.Addresses, parseAddress(inner.words[1:])...)
 				}
 			}
 			if len(h.Devices) == 0 {
@@ -366,21 +366,21 @@ func (r *ConfResource) collect() {
 		if s.word(0) != "connection" {
 			continue
 		}
-		for _, inner := range slices.Concat(s.block, paths(s.block)) {
+		for _, inner := range slices.Concat(s.block, pathStatements(s.block)) {
 			if inner.word(0) != "host" {
 				continue
 			}
 			for i := range r.Hosts {
 				if h := &r.Hosts[i]; slices.Contains(h.Names, inner.word(1)) {
-					h.Addresses = append(h.Addresses, address(inner.words[2:])...)
+					h.Addresses = append(h.Addresses, parseAddress(inner.words[2:])...)
 				}
 			}
 		}
 	}
 }
 
-// paths returns the statements in a connection's path sections.
-func paths(block []statement) []statement {
+// pathStatements returns the statements in a connection's path sections.
+func pathStatements(block []statement) []statement {
 	var all []statement
 	for _, s := range block {
 		if s.word(0) == "path" {
@@ -390,12 +390,12 @@ func paths(block []statement) []statement {
 	return all
 }
 
-// devices returns the devices and minors declared in a block or its volumes.
-func devices(block []statement) (names []string, minors []int) {
+// parseDevices returns the devices and minors declared in a block or its volumes.
+func parseDevices(block []statement) (names []string, minors []int) {
 	for _, s := range block {
 		switch s.word(0) {
 		case "volume":
-			n, m := devices(s.block)
+			n, m := parseDevices(s.block)
 			names = append(names, n...)
 			minors = append(minors, m...)
 		case "device":
@@ -422,8 +422,8 @@ func devices(block []statement) (names []string, minors []int) {
 	return names, minors
 }
 
-// address reads "ipv4 10.0.0.1:7788", "[fd00::1]:7788" or "address 10.0.0.1 port 7788".
-func address(words []string) []netip.Addr {
+// parseAddress reads "ipv4 10.0.0.1:7788", "[fd00::1]:7788" or "address 10.0.0.1 port 7788".
+func parseAddress(words []string) []netip.Addr {
 	for _, w := range words {
 		if ap, err := netip.ParseAddrPort(w); err == nil {
 			return []netip.Addr{ap.Addr()}
@@ -487,7 +487,7 @@ func (c *Conf) minors(resource, host string) (minors []int, ok bool) {
 // "yes". section is disk, net, handlers, startup, options, or empty for the top level.
 func (r *ConfResource) option(section, key string) (value string, at statement, ok bool) {
 	for _, body := range [][]statement{r.body, r.common} {
-		value, at, ok = find(body, section, key)
+		value, at, ok = findOption(body, section, key)
 		if ok {
 			return value, at, true
 		}
@@ -495,12 +495,12 @@ func (r *ConfResource) option(section, key string) (value string, at statement, 
 	return "", statement{}, false
 }
 
-// find returns the last setting of key in a section of body; see ConfResource.option.
-func find(body []statement, section, key string) (value string, at statement, ok bool) {
+// findOption returns the last setting of key in a section of body; see ConfResource.option.
+func findOption(body []statement, section, key string) (value string, at statement, ok bool) {
 	for _, s := range body {
 		if section != "" {
 			if s.word(0) == section && s.block != nil && len(s.words) == 1 {
-				if v, inner, found := find(s.block, "", key); found {
+				if v, inner, found := findOption(s.block, "", key); found {
 					value = v
 					at = inner
 					ok = true
@@ -521,8 +521,8 @@ func find(body []statement, section, key string) (value string, at statement, ok
 	return value, at, ok
 }
 
-// on reports whether a flag is set: "allow-two-primaries;" or "… yes;".
-func (r *ConfResource) on(section, key string) (statement, bool) {
+// flag reports whether a flag is set: "allow-two-primaries;" or "… yes;".
+func (r *ConfResource) flag(section, key string) (statement, bool) {
 	v, at, ok := r.option(section, key)
 	return at, ok && v != "no"
 }
@@ -537,8 +537,8 @@ func (r *ConfResource) fencing() (policy string, at statement) {
 	return "dont-care", statement{}
 }
 
-// seconds reads a number; ok is false for anything else.
-func seconds(v string) (int, bool) {
+// parseSeconds reads a number; ok is false for anything else.
+func parseSeconds(v string) (int, bool) {
 	n, err := strconv.Atoi(strings.TrimSuffix(v, "s"))
 	return n, err == nil && n >= 0
 }

@@ -13,12 +13,12 @@ var _ agents.Replicated = (*Agent)(nil)
 // CopyState reports whether the group could start on this node's copy, and whether another
 // node could take over.
 func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState {
-	d, err := read(c.Resource)
+	d, err := parseDefinition(c.Resource)
 	if err != nil {
 		return agents.CopyState{Rank: agents.RankUnknown, Detail: err.Error()}
 	}
 	k := a.kernel(c)
-	if _, err := k.program("drbdadm"); err != nil {
+	if _, err := k.findProgram("drbdadm"); err != nil {
 		return agents.CopyState{Unfit: err.Error()}
 	}
 	all, err := k.Status(ctx, d.names...)
@@ -42,7 +42,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 		if s.Sole != "" {
 			sole = append(sole, name+s.Sole)
 		}
-		detail = append(detail, name+s.Detail+diverged(k, &all[i]))
+		detail = append(detail, name+s.Detail+splitBrainSuffix(k, &all[i]))
 	}
 	out.Unfit = strings.Join(unfit, "; ")
 	out.Sole = strings.Join(sole, "; ")
@@ -52,57 +52,57 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 
 // copyState rates one resource. A copy that has not contacted its peer since it came up may be
 // older than its disk state suggests.
-func (s *Status) copyState(met bool) agents.CopyState {
+func (s *Status) copyState(contacted bool) agents.CopyState {
 	out := agents.CopyState{Detail: s.String()}
 	if !s.Configured {
 		out.Rank = 1 // the disk state is unknown until a start brings it up
 		return out
 	}
 	_, good := s.upToDatePeer()
-	out.PeerUpToDate = good && s.disk() == upToDate
+	out.PeerUpToDate = good && s.diskState() == upToDate
 	if s.Primary() {
-		out.Sole = s.whyNoFailover()
+		out.Sole = s.noFailoverReason()
 		return out
 	}
 
 	// Decide as a start would after all its waits.
-	decision, why := s.promotable(settleTime, 0, true, 0)
-	if decision == never {
-		out.Unfit = why
+	decision, reason := s.decidePromotion(settleTimeout, 0, true, 0)
+	if decision == promoteNever {
+		out.Unfit = reason
 	}
-	mayBeStale := !met && len(s.Peers) > 0
-	if s.disk() != upToDate || mayBeStale {
+	mayBeStale := !contacted && len(s.Peers) > 0
+	if s.diskState() != upToDate || mayBeStale {
 		out.Rank = 1
 	}
 	return out
 }
 
-// whyNoFailover explains why no other node could take over; empty if one could.
-func (s *Status) whyNoFailover() string {
+// noFailoverReason explains why no other node could take over; empty if one could.
+func (s *Status) noFailoverReason() string {
 	if _, ok := s.upToDatePeer(); ok {
 		return ""
 	}
-	var why []string
+	var reasons []string
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		v, syncing := p.syncing()
 		switch {
 		case !p.Connected():
 			text := "its copy gets older"
-			if w := p.worst(); w == outdated || w == inconsistent {
+			if w := p.diskState(); w == outdated || w == inconsistent {
 				text = "its copy is " + w
 			}
-			why = append(why, fmt.Sprintf("%s is not connected (%s), %s", p.name(), p.Connection, text))
-		case syncing && !v.target():
-			why = append(why, fmt.Sprintf("%s is still being brought up to date: %s", p.name(), progress(&v)))
-		case !p.client():
-			why = append(why, fmt.Sprintf("the copy on %s is %s", p.name(), p.worst()))
+			reasons = append(reasons, fmt.Sprintf("%s is not connected (%s), %s", p.name(), p.Connection, text))
+		case syncing && !v.isSyncTarget():
+			reasons = append(reasons, fmt.Sprintf("%s is still being brought up to date: %s", p.name(), progress(&v)))
+		case !p.isClient():
+			reasons = append(reasons, fmt.Sprintf("the copy on %s is %s", p.name(), p.diskState()))
 		}
 	}
-	if len(why) == 0 {
-		why = append(why, "there is no other copy")
+	if len(reasons) == 0 {
+		reasons = append(reasons, "there is no other copy")
 	}
-	return "this node has the only good copy: " + strings.Join(why, ", ")
+	return "this node has the only good copy: " + strings.Join(reasons, ", ")
 }
 
 // String summarises the resource in one line.
@@ -114,21 +114,21 @@ func (s *Status) String() string {
 		return "down"
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s, %s", s.Role, s.disk())
+	fmt.Fprintf(&b, "%s, %s", s.Role, s.diskState())
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		switch v, syncing := p.syncing(); {
 		case !p.Connected():
 			fmt.Fprintf(&b, "; %s: %s", p.name(), p.Connection)
-			if w := p.worst(); w != "DUnknown" { // its last known disk state
+			if w := p.diskState(); w != "DUnknown" { // its last known disk state
 				fmt.Fprintf(&b, ", %s", w)
 			}
-		case syncing && v.target():
-			fmt.Fprintf(&b, "; %s: %s, %s, this node is brought up to date: %s", p.name(), p.Role, p.worst(), progress(&v))
+		case syncing && v.isSyncTarget():
+			fmt.Fprintf(&b, "; %s: %s, %s, this node is brought up to date: %s", p.name(), p.Role, p.diskState(), progress(&v))
 		case syncing:
-			fmt.Fprintf(&b, "; %s: %s, %s, it is brought up to date: %s", p.name(), p.Role, p.worst(), progress(&v))
+			fmt.Fprintf(&b, "; %s: %s, %s, it is brought up to date: %s", p.name(), p.Role, p.diskState(), progress(&v))
 		default:
-			fmt.Fprintf(&b, "; %s: %s, %s%s", p.name(), p.Role, p.worst(), p.verification())
+			fmt.Fprintf(&b, "; %s: %s, %s%s", p.name(), p.Role, p.diskState(), p.verification())
 		}
 	}
 	if s.Suspended != "" {

@@ -11,18 +11,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// divergence detects a split brain, in which both nodes were Primary while disconnected and
+// splitBrainAdvice detects a split brain, in which both nodes were Primary while disconnected and
 // DRBD refuses to reconnect them. It returns recovery instructions, or "" if none is visible
 // here. Only the kernel log records a split brain; once that is overwritten, StandAlone is
 // the only sign.
-func (k *Kernel) divergence(s *Status) string {
+func (k *Kernel) splitBrainAdvice(s *Status) string {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		disconnected := p.Connection == standAlone || p.Connection == "WFConnection" || p.Connection == "Connecting"
 		if !disconnected {
 			continue
 		}
-		if k.disconnectCause(s) == splitBrain {
+		if k.disconnectCause(s) == causeSplitBrain {
 			return fmt.Sprintf("SPLIT BRAIN: this node and %s have both written while disconnected, and DRBD refuses to reconnect them. %s",
 				p.name(), k.splitBrainRecovery(s, p))
 		}
@@ -34,9 +34,9 @@ func (k *Kernel) divergence(s *Status) string {
 	return ""
 }
 
-// diverged formats splitBrainAdvice as a suffix for a reason.
-func diverged(k *Kernel, s *Status) string {
-	if text := k.divergence(s); text != "" {
+// splitBrainSuffix formats splitBrainAdvice as a suffix for a reason.
+func splitBrainSuffix(k *Kernel, s *Status) string {
+	if text := k.splitBrainAdvice(s); text != "" {
 		return "; " + text
 	}
 	return ""
@@ -45,7 +45,7 @@ func diverged(k *Kernel, s *Status) string {
 // splitBrainRecovery lists the commands that resolve a split brain, and the node for each. They
 // discard the changes of the node that is not Primary.
 func (k *Kernel) splitBrainRecovery(s *Status, p *Peer) string {
-	discard := strings.Join(k.discard(s), "; ")
+	discard := strings.Join(k.discardCommands(s), "; ")
 	if !s.Primary() {
 		return fmt.Sprintf("On the node whose changes are to be discarded: %s; "+
 			"then on the node whose data is to be kept: drbdadm connect %s%s", discard, s.Resource, harmlessErrors)
@@ -61,9 +61,9 @@ func (k *Kernel) splitBrainRecovery(s *Status, p *Peer) string {
 // harmlessErrors explains the harmless errors of two commands, which depend on which node is StandAlone.
 const harmlessErrors = ` ("unknown connection" from disconnect: it was not connected; an error of connect: it is connecting already)`
 
-// discard returns the commands for the node that discards its changes. Sources: drbd.conf(5)
+// discardCommands returns the commands for the node that discards its changes. Sources: drbd.conf(5)
 // of 8.4 and 9, and drbdadm(8) of 8.3 for the older syntax.
-func (k *Kernel) discard(s *Status) []string {
+func (k *Kernel) discardCommands(s *Status) []string {
 	connect := "drbdadm connect --discard-my-data " + s.Resource
 	if strings.HasPrefix(s.Version, "8.") && !strings.HasPrefix(s.Version, "8.4") {
 		connect = "drbdadm -- --discard-my-data connect " + s.Resource
@@ -71,21 +71,21 @@ func (k *Kernel) discard(s *Status) []string {
 	return []string{"drbdadm secondary " + s.Resource, "drbdadm disconnect " + s.Resource, connect}
 }
 
-// disconnect is why a resource is disconnected, according to the kernel log.
-type disconnect int
+// disconnectCause is why a resource is disconnected, according to the kernel log.
+type disconnectCause int
 
 const (
-	unexplained disconnect = iota
-	splitBrain
-	noAddress // this node's address was missing
+	causeUnknown disconnectCause = iota
+	causeSplitBrain
+	causeNoAddress // this node's address was missing
 )
 
 // disconnectCause returns the latest cause in the kernel log. It is causeUnknown if the resource
 // is connected, was disconnected normally, or the cause is unknown.
-func (k *Kernel) disconnectCause(s *Status) (by disconnect) {
+func (k *Kernel) disconnectCause(s *Status) (cause disconnectCause) {
 	log, err := k.kernelLog()
 	if err != nil {
-		return unexplained // no kernel log, as in a container
+		return causeUnknown // no kernel log, as in a container
 	}
 	for line := range bytes.Lines(log) {
 		text := string(line)
@@ -94,17 +94,17 @@ func (k *Kernel) disconnectCause(s *Status) (by disconnect) {
 		}
 		switch {
 		case strings.Contains(text, "Split-Brain detected but unresolved"):
-			by = splitBrain
+			cause = causeSplitBrain
 		case strings.Contains(text, "bind before ") && strings.Contains(text, "failed, err = -99"): // EADDRNOTAVAIL
-			by = noAddress
+			cause = causeNoAddress
 		case strings.Contains(text, "-> Connected )"),
 			strings.Contains(text, "-> Connected)"),
 			strings.Contains(text, "Starting worker thread"),
-			by == noAddress && strings.Contains(text, "-> WFConnection )"):
-			by = unexplained
+			cause == causeNoAddress && strings.Contains(text, "-> WFConnection )"):
+			cause = causeUnknown
 		}
 	}
-	return by
+	return cause
 }
 
 // isSubjectOf reports whether a line of the kernel's log is about the resource:
@@ -138,7 +138,7 @@ func (k *Kernel) kernelLog() ([]byte, error) {
 
 	var all []byte
 	record := make([]byte, 8192)
-	var failed error
+	var readErr error
 	err = raw.Read(func(fd uintptr) bool {
 		for len(all) < 4<<20 {
 			n, err := unix.Read(int(fd), record)
@@ -150,10 +150,10 @@ func (k *Kernel) kernelLog() ([]byte, error) {
 			case errors.Is(err, unix.EAGAIN):
 				return true
 			case err != nil:
-				failed = err
+				readErr = err
 				return true
 			case n == 0:
-				failed = io.EOF
+				readErr = io.EOF
 				return true
 			}
 			all = append(all, record[:n]...)
@@ -163,8 +163,8 @@ func (k *Kernel) kernelLog() ([]byte, error) {
 		}
 		return true
 	})
-	if err == nil && failed != nil && !errors.Is(failed, io.EOF) {
-		err = failed
+	if err == nil && readErr != nil && !errors.Is(readErr, io.EOF) {
+		err = readErr
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the kernel's log: %w", err)

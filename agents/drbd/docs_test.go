@@ -75,7 +75,7 @@ func TestDocumentation(t *testing.T) {
 	}
 	s := Status{Resource: "r0", Version: "8.4.11"}
 	k := Kernel{}
-	for _, command := range k.discard(&s) {
+	for _, command := range k.discardCommands(&s) {
 		if !strings.Contains(text, "\n"+command+"\n") {
 			t.Errorf("%s is not in it", command)
 		}

@@ -52,12 +52,12 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 
 // definition is a parsed and validated resource.
 type definition struct {
-	names   []string // empty: all
-	connect time.Duration
+	names       []string // empty: all
+	connectWait time.Duration
 }
 
-func read(r config.Resource) (definition, error) {
-	d := definition{connect: 5 * time.Second}
+func parseDefinition(r config.Resource) (definition, error) {
+	d := definition{connectWait: 5 * time.Second}
 	if len(r.Args) > 1 {
 		return d, fmt.Errorf("drbddisk: takes the name of one resource, got %q; write drbddisk::%s for each", r.Args, r.Args[0])
 	}
@@ -83,7 +83,7 @@ func read(r config.Resource) (definition, error) {
 		if err != nil || wait < 0 {
 			return d, fmt.Errorf("drbddisk: connect_wait = %q: want a time such as 5s", v)
 		}
-		d.connect = wait
+		d.connectWait = wait
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.Params)) {
 		v := r.Params[key]
@@ -92,7 +92,7 @@ func read(r config.Resource) (definition, error) {
 		}
 	}
 
-	if name != "" && !isName(name) {
+	if name != "" && !isValidName(name) {
 		return d, fmt.Errorf("drbddisk: %q is not a valid DRBD resource name", name)
 	}
 	if name != "" && name != "all" {
@@ -101,14 +101,14 @@ func read(r config.Resource) (definition, error) {
 	return d, nil
 }
 
-// isName reports whether s is a valid resource name for drbd.conf and drbdadm.
-func isName(s string) bool {
+// isValidName reports whether s is a valid resource name for drbd.conf and drbdadm.
+func isValidName(s string) bool {
 	return s != "" && s[0] != '-' && !strings.ContainsAny(s, " \t\n/\\;{}\"'")
 }
 
 // Resource returns the DRBD resource that a drbddisk definition names; empty means all.
 func Resource(r config.Resource) string {
-	d, err := read(r)
+	d, err := parseDefinition(r)
 	if err != nil || len(d.names) == 0 {
 		return ""
 	}
@@ -117,14 +117,14 @@ func Resource(r config.Resource) string {
 
 // Check validates the definition.
 func (a *Agent) Check(r config.Resource) error {
-	_, err := read(r)
+	_, err := parseDefinition(r)
 	return err
 }
 
 // MissingPrerequisite reports that DRBD is not installed, or that drbd.conf does not define the resource.
 func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	k := Kernel{Root: a.Root}
-	if _, err := k.program("drbdadm"); err != nil {
+	if _, err := k.findProgram("drbdadm"); err != nil {
 		return "drbddisk: " + err.Error()
 	}
 	if version, _, err := k.version(); err == nil && version == "" && !agents.KernelModuleAvailable(k.path("/"), "drbd") {
@@ -159,7 +159,7 @@ func (a *Agent) kernel(c *agents.Call) *Kernel { return &Kernel{Runner: c.Runner
 
 // Start makes this node Primary, bringing the resource up first if necessary.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
-	d, err := read(c.Resource)
+	d, err := parseDefinition(c.Resource)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
@@ -172,7 +172,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("start: drbd.conf has no resource for this node: drbdadm dump")
 	}
 	for _, s := range all {
-		if err := a.promote(ctx, k, s, d.connect); err != nil {
+		if err := a.promote(ctx, k, s, d.connectWait); err != nil {
 			return agents.Fail("start: %w", err)
 		}
 	}
@@ -185,12 +185,12 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 
 // Stop makes this node Secondary. The resource stays up to receive the peer's writes.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
-	d, err := read(c.Resource)
+	d, err := parseDefinition(c.Resource)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
 	k := a.kernel(c)
-	if idle, _ := k.idle(); idle {
+	if idle, _ := k.isIdle(); idle {
 		return agents.Report{Outcome: agents.Stopped}
 	}
 	all, err := statuses(ctx, k, d)
@@ -208,13 +208,13 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 // Monitor returns Running if this node is Primary and both copies are current, and Soft if
 // it is Primary but replication is degraded.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
-	d, err := read(c.Resource)
+	d, err := parseDefinition(c.Resource)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
 	k := a.kernel(c)
-	if idle, why := k.idle(); idle {
-		return agents.Report{Outcome: agents.Stopped, Reason: why}
+	if idle, reason := k.isIdle(); idle {
+		return agents.Report{Outcome: agents.Stopped, Reason: reason}
 	}
 	all, err := statuses(ctx, k, d)
 	if err != nil {
@@ -230,7 +230,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		}
 		state, text := s.health()
 		if s.Primary() {
-			text += diverged(k, &s)
+			text += splitBrainSuffix(k, &s)
 			primaries = append(primaries, s.Resource)
 		} else {
 			others = append(others, s.Resource)
@@ -238,7 +238,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		if text != "" {
 			reasons = append(reasons, s.Resource+": "+text)
 		}
-		if rank(state) > rank(report.Outcome) {
+		if severity(state) > severity(report.Outcome) {
 			report.Outcome = state
 		}
 	}
@@ -273,8 +273,8 @@ func statuses(ctx context.Context, k *Kernel, d definition) ([]Status, error) {
 	return k.Status(ctx, names...)
 }
 
-// rank orders outcomes by severity. The worst of several resources is reported.
-func rank(s agents.Outcome) int {
+// severity orders outcomes by severity. The worst of several resources is reported.
+func severity(s agents.Outcome) int {
 	return slices.Index([]agents.Outcome{agents.Stopped, agents.Running, agents.Soft, agents.Failed}, s)
 }
 

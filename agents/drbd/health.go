@@ -26,55 +26,55 @@ func (s *Status) health() (agents.Outcome, string) {
 
 	good, reachable := s.upToDatePeer()
 	state := agents.Running
-	var complaints []string
-	complain := func(format string, args ...any) {
+	var warnings []string
+	warn := func(format string, args ...any) {
 		state = agents.Soft
-		complaints = append(complaints, fmt.Sprintf(format, args...))
+		warnings = append(warnings, fmt.Sprintf(format, args...))
 	}
-	switch disk := s.disk(); {
+	switch disk := s.diskState(); {
 	case disk == upToDate:
 	case !reachable:
 		return agents.Failed, fmt.Sprintf("this node's disk is %s and no peer with good data is connected: nothing can be read or written", disk)
-	case diskStateRank(disk) > diskStateRank(inconsistent) && !s.client():
-		complain("THIS NODE'S DISK IS GONE (%s): everything is read from and written to %s alone. "+
+	case diskStateRank(disk) > diskStateRank(inconsistent) && !s.isClient():
+		warn("THIS NODE'S DISK IS GONE (%s): everything is read from and written to %s alone. "+
 			"Check journalctl -k, fix the disk, then drbdadm attach %s; or move the group to %s",
 			disk, good.name(), s.Resource, good.name())
 	case diskStateRank(disk) <= diskStateRank(inconsistent):
-		complain("this node's disk is %s; missing blocks are read from %s", disk, good.name())
+		warn("this node's disk is %s; missing blocks are read from %s", disk, good.name())
 	}
 	if s.Suspended != "" {
-		complain("writes are frozen: %s", s.Suspended)
+		warn("writes are frozen: %s", s.Suspended)
 	}
-	s.checkPeers(complain)
-	return state, strings.Join(complaints, "; ")
+	s.checkPeers(warn)
+	return state, strings.Join(warnings, "; ")
 }
 
 // checkPeers calls warn for each problem with a Primary's peers.
-func (s *Status) checkPeers(complain func(format string, args ...any)) {
+func (s *Status) checkPeers(warn func(format string, args ...any)) {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		v, syncing := p.syncing()
 		switch {
-		case !p.Connected() && s.Suspended != "" && !p.client():
-			complain("not connected to %s (%s). When you have made sure that it is off: "+
+		case !p.Connected() && s.Suspended != "" && !p.isClient():
+			warn("not connected to %s (%s). When you have made sure that it is off: "+
 				"haven node confirm-fenced %[1]s, and if writes stay frozen: drbdadm resume-io %[3]s", p.name(), p.Connection, s.Resource)
 		case !p.Connected():
-			complain("not connected to %s (%s): new data is on this node only", p.name(), p.Connection)
-		case syncing && v.target():
-			complain("being brought up to date from %s, %s", p.name(), coarseProgress(&v))
+			warn("not connected to %s (%s): new data is on this node only", p.name(), p.Connection)
+		case syncing && v.isSyncTarget():
+			warn("being brought up to date from %s, %s", p.name(), coarseProgress(&v))
 		case syncing:
-			complain("%s is being brought up to date, %s; until then its copy cannot take over", p.name(), coarseProgress(&v))
-		case p.worst() != upToDate && !p.client():
-			complain("the copy on %s is %s: it cannot take over", p.name(), p.worst())
+			warn("%s is being brought up to date, %s; until then its copy cannot take over", p.name(), coarseProgress(&v))
+		case p.diskState() != upToDate && !p.isClient():
+			warn("the copy on %s is %s: it cannot take over", p.name(), p.diskState())
 		}
 		if p.Role == primary {
-			complain("%s IS PRIMARY TOO: two nodes may write, which destroys a file system", p.name())
+			warn("%s IS PRIMARY TOO: two nodes may write, which destroys a file system", p.name())
 		}
 	}
 }
 
-// client reports whether the node is intentionally diskless.
-func (s *Status) client() bool {
+// isClient reports whether the node is intentionally diskless.
+func (s *Status) isClient() bool {
 	for _, d := range s.Volumes {
 		if !d.Client {
 			return false
@@ -83,7 +83,7 @@ func (s *Status) client() bool {
 	return len(s.Volumes) > 0
 }
 
-func (p *Peer) client() bool {
+func (p *Peer) isClient() bool {
 	for _, v := range p.Volumes {
 		if !v.Client {
 			return false
@@ -144,7 +144,7 @@ func (k *Kernel) Problems(s *Status) []string {
 			}
 		}
 	}
-	if d := k.divergence(s); d != "" {
+	if d := k.splitBrainAdvice(s); d != "" {
 		all = append(all, d)
 	}
 	return all

@@ -30,7 +30,7 @@ func (k *Kernel) Holders(minors []int) []string {
 	device := map[string]string{} // 147:0 → /dev/drbd0
 	for _, m := range minors {
 		device[fmt.Sprintf("%d:%d", major, m)] = fmt.Sprintf("/dev/drbd%d", m)
-		for _, upper := range k.stacked(m) {
+		for _, upper := range k.stackedDevices(m) {
 			add("%s", upper)
 		}
 	}
@@ -70,8 +70,8 @@ func (k *Kernel) Holders(minors []int) []string {
 	return found
 }
 
-// stacked describes the block devices on top of the DRBD device with minor m.
-func (k *Kernel) stacked(m int) (found []string) {
+// stackedDevices describes the block devices on top of the DRBD device with minor m.
+func (k *Kernel) stackedDevices(m int) (found []string) {
 	upper, _ := os.ReadDir(k.path(fmt.Sprintf("/sys/block/drbd%d/holders", m)))
 	for _, u := range upper {
 		found = append(found, fmt.Sprintf("the block device %s on /dev/drbd%d", u.Name(), m))

@@ -22,8 +22,8 @@ type Kernel struct {
 
 var errNoPrograms = errors.New("drbdadm is not on this node: install drbd-utils")
 
-// program finds one of DRBD's programs. Distributions have them in different places.
-func (k *Kernel) program(name string) (string, error) {
+// findProgram finds one of DRBD's programs. Distributions have them in different places.
+func (k *Kernel) findProgram(name string) (string, error) {
 	for _, dir := range []string{"/usr/sbin", "/sbin", "/usr/local/sbin"} {
 		path := filepath.Join(dir, name)
 		if info, err := os.Stat(k.path(path)); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 {
@@ -45,17 +45,17 @@ func (k *Kernel) path(p string) string {
 
 // run runs a DRBD program. A non-zero exit code yields a *commandError with the kernel's or the
 // program's reason.
-func (k *Kernel) run(ctx context.Context, apart bool, name string, args ...string) (process.Output, error) {
-	path, err := k.program(name)
+func (k *Kernel) run(ctx context.Context, separateStdout bool, name string, args ...string) (process.Output, error) {
+	path, err := k.findProgram(name)
 	if err != nil {
 		return process.Output{}, err
 	}
-	out, err := k.Runner.Run(ctx, process.Command{Path: path, Args: args, SeparateStdout: apart})
+	out, err := k.Runner.Run(ctx, process.Command{Path: path, Args: args, SeparateStdout: separateStdout})
 	if err != nil {
 		return out, fmt.Errorf("%s %s: %w", name, strings.Join(args, " "), err)
 	}
 	if out.Exit != 0 {
-		return out, &commandError{command: name + " " + strings.Join(args, " "), exit: out.Exit, text: reason(out)}
+		return out, &commandError{command: name + " " + strings.Join(args, " "), exit: out.Exit, text: failureReason(out)}
 	}
 	return out, nil
 }
@@ -71,9 +71,9 @@ func (e *commandError) Error() string {
 	return fmt.Sprintf("%s: exit code %d: %s", e.command, e.exit, e.text)
 }
 
-// reason extracts the kernel's failure message and its details from drbdadm's output. It
+// failureReason extracts the kernel's failure message and its details from drbdadm's output. It
 // falls back to the end of the output.
-func reason(out process.Output) string {
+func failureReason(out process.Output) string {
 	var kept []string
 	adding := false
 	for line := range strings.Lines(out.All) {
@@ -113,9 +113,9 @@ func (k *Kernel) version() (string, []device, error) {
 	return parseProc(b)
 }
 
-// idle reports whether /proc/drbd alone proves that no resource is Primary here. That also
+// isIdle reports whether /proc/drbd alone proves that no resource is Primary here. That also
 // works without DRBD's programs or a matching drbd.conf.
-func (k *Kernel) idle() (idle bool, why string) {
+func (k *Kernel) isIdle() (idle bool, reason string) {
 	version, devices, err := k.version()
 	switch {
 	case err != nil:
@@ -180,7 +180,7 @@ func (k *Kernel) statusV8(ctx context.Context, version string, devices []device,
 				return nil, err
 			}
 		}
-		all = append(all, assemble(name, version, conf.peer(name, host), minors, devices))
+		all = append(all, assembleStatus(name, version, conf.peer(name, host), minors, devices))
 	}
 	return all, nil
 }
@@ -195,7 +195,7 @@ func (k *Kernel) minors(ctx context.Context, name string) ([]int, error) {
 	var minors []int
 	for _, s := range r.body {
 		if s.word(0) == "_this_host" {
-			_, found := devices(s.block)
+			_, found := parseDevices(s.block)
 			minors = append(minors, found...)
 		}
 	}
@@ -239,7 +239,7 @@ func (k *Kernel) Up(ctx context.Context, name string) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	if _, again := k.run(ctx, false, "drbdadm", "adjust", name); again != nil {
+	if _, adjustErr := k.run(ctx, false, "drbdadm", "adjust", name); adjustErr != nil {
 		return err
 	}
 	return nil

@@ -34,10 +34,10 @@ const (
 // Outdate marks this node's copy as outdated on behalf of a disconnected Primary. The kernel
 // refuses if this node is Primary or the two are connected.
 func (k *Kernel) Outdate(ctx context.Context, resource string) Answer {
-	if !isName(resource) {
+	if !isValidName(resource) {
 		return Answer{PeerUnknown, fmt.Sprintf("%q is not a valid DRBD resource name", resource)}
 	}
-	if idle, _ := k.idle(); !idle { // skip the slow query if possible: the peer's writes are blocked
+	if idle, _ := k.isIdle(); !idle { // skip the slow query if possible: the peer's writes are blocked
 		before, err := k.Status(ctx, resource)
 		if err != nil {
 			return Answer{PeerUnknown, err.Error()}
@@ -80,23 +80,23 @@ func (k *Kernel) confirmOutdated(ctx context.Context, resource string, err error
 	switch s := &after[0]; {
 	case s.Primary():
 		return Answer{PeerPrimary, fmt.Sprintf("%s has become Primary here", resource)}
-	case s.Configured && s.disk() == outdated, !s.Configured && err == nil:
+	case s.Configured && s.diskState() == outdated, !s.Configured && err == nil:
 		return Answer{PeerOutdated, fmt.Sprintf("the copy of %s here is outdated now", resource)}
-	case s.Configured && diskStateRank(s.disk()) >= diskStateRank(inconsistent):
-		return Answer{PeerInconsistent, fmt.Sprintf("the copy of %s here is %s", resource, s.disk())}
-	case !s.Configured && k.nothingPrimary(s):
+	case s.Configured && diskStateRank(s.diskState()) >= diskStateRank(inconsistent):
+		return Answer{PeerInconsistent, fmt.Sprintf("the copy of %s here is %s", resource, s.diskState())}
+	case !s.Configured && k.isCertainlyNotPrimary(s):
 		// The disk is missing or has no metadata yet, so the cluster log must record that it is outdated.
 		return Answer{PeerDown, fmt.Sprintf("%s is down here, and its disk cannot be marked: %v", resource, err)}
 	case err != nil:
 		return Answer{PeerUnknown, fmt.Sprintf("it could not be outdated here: %v", err)}
 	default:
-		return Answer{PeerUnknown, fmt.Sprintf("drbdadm outdate succeeded, but the copy of %s is %s", resource, s.disk())}
+		return Answer{PeerUnknown, fmt.Sprintf("drbdadm outdate succeeded, but the copy of %s is %s", resource, s.diskState())}
 	}
 }
 
-// nothingPrimary reports whether a resource that appears down is certainly not Primary. With
+// isCertainlyNotPrimary reports whether a resource that appears down is certainly not Primary. With
 // DRBD 8 the minors come from drbd.conf, which may have changed since the resource came up.
-func (k *Kernel) nothingPrimary(s *Status) bool {
-	idle, _ := k.idle()
+func (k *Kernel) isCertainlyNotPrimary(s *Status) bool {
+	idle, _ := k.isIdle()
 	return idle || s.Version != "" && !strings.HasPrefix(s.Version, "8.")
 }

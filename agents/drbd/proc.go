@@ -15,7 +15,7 @@ type device struct {
 	connection string    // the word after cs:
 	role       [2]string // of this node and the peer
 	disk       [2]string // of this node and the peer
-	frozen     bool
+	suspended  bool
 	sync       *Sync
 }
 
@@ -39,7 +39,7 @@ func parseProc(b []byte) (version string, devices []device, err error) {
 			}
 		}
 		if len(devices) > 0 {
-			devices[len(devices)-1].progress(fields)
+			devices[len(devices)-1].parseProgress(fields)
 		}
 	}
 	if err := lines.Err(); err != nil {
@@ -68,7 +68,7 @@ func parseDevice(minor int, fields []string) device {
 		if !ok {
 			// I/O flags such as r-----; a leading s means suspended.
 			if len(f) >= 4 && f[0] == 's' && strings.Trim(f[1:], "-rsaputodbnAB") == "" {
-				d.frozen = true
+				d.suspended = true
 			}
 			continue
 		}
@@ -76,16 +76,16 @@ func parseDevice(minor int, fields []string) device {
 		case "cs":
 			d.connection = value
 		case "st", "ro":
-			d.role = pair(value, d.role)
+			d.role = parsePair(value, d.role)
 		case "ds", "ld":
-			d.disk = pair(value, d.disk)
+			d.disk = parsePair(value, d.disk)
 		}
 	}
 	return d
 }
 
-// pair parses "LOCAL/PEER". It returns old if s has another form.
-func pair(s string, old [2]string) [2]string {
+// parsePair parses "LOCAL/PEER". It returns old if s has another form.
+func parsePair(s string, old [2]string) [2]string {
 	own, peer, ok := strings.Cut(s, "/")
 	if !ok || own == "" || peer == "" {
 		return old
@@ -93,44 +93,44 @@ func pair(s string, old [2]string) [2]string {
 	return [2]string{own, peer}
 }
 
-// progress reads the lines of a resynchronisation or verification:
+// parseProgress reads the lines of a resynchronisation or verification:
 //
 //	[=====>..............] sync'ed: 32.1% (44544/65536)K
 //	finish: 0:00:42 speed: 1,044 (1,044) want: 250 K/sec
-func (d *device) progress(fields []string) {
+func (d *device) parseProgress(fields []string) {
 	for i, f := range fields {
 		switch f {
 		case "sync'ed:", "verified:":
 			if i+1 < len(fields) {
 				if p, err := strconv.ParseFloat(strings.TrimSuffix(fields[i+1], "%"), 64); err == nil && p >= 0 && p <= 100 {
-					d.syncing().Percent = p
+					d.ensureSync().Percent = p
 				}
 			}
 		case "finish:":
 			if i+1 < len(fields) {
-				d.syncing().Left = parseLeft(fields[i+1])
+				d.ensureSync().Left = parseTimeLeft(fields[i+1])
 			}
 		case "speed:":
 			if i+1 < len(fields) {
 				if n, err := strconv.ParseInt(strings.ReplaceAll(fields[i+1], ",", ""), 10, 64); err == nil && n >= 0 {
-					d.syncing().Speed = n
+					d.ensureSync().Speed = n
 				}
 			}
 		case "stalled", "(stalled)":
-			d.syncing().Stalled = true
+			d.ensureSync().Stalled = true
 		}
 	}
 }
 
-func (d *device) syncing() *Sync {
+func (d *device) ensureSync() *Sync {
 	if d.sync == nil {
 		d.sync = new(Sync)
 	}
 	return d.sync
 }
 
-// parseLeft reads hours:minutes:seconds.
-func parseLeft(s string) time.Duration {
+// parseTimeLeft reads hours:minutes:seconds.
+func parseTimeLeft(s string) time.Duration {
 	var total int64
 	parts := strings.Split(s, ":")
 	if len(parts) != 3 {
@@ -146,8 +146,8 @@ func parseLeft(s string) time.Duration {
 	return time.Duration(total) * time.Second
 }
 
-// assemble converts a DRBD 8 resource's minors into a DRBD 9 style status.
-func assemble(resource, version, peer string, minors []int, devices []device) Status {
+// assembleStatus converts a DRBD 8 resource's minors into a DRBD 9 style status.
+func assembleStatus(resource, version, peer string, minors []int, devices []device) Status {
 	s := Status{Resource: resource, Version: version}
 	p := Peer{Name: peer}
 	for i, minor := range minors {
@@ -160,7 +160,7 @@ func assemble(resource, version, peer string, minors []int, devices []device) St
 			if s.Role == "" || d.role[0] == primary {
 				s.Role = d.role[0]
 			}
-			if d.frozen {
+			if d.suspended {
 				s.Suspended = "the peer is not known to be fenced or outdated, or no copy of the data can be reached"
 			}
 			v := PeerVolume{Volume: i, Replication: "Off", Disk: d.disk[1], Sync: d.sync}

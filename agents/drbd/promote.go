@@ -13,11 +13,11 @@ import (
 
 // Waits for transient states.
 const (
-	settleTime = 3 * time.Second // for a connection that is just being made or lost
-	firstPause = 250 * time.Millisecond
-	longPause  = time.Second
-	// margin is reserved before the deadline to report the reason.
-	margin = time.Second
+	settleTimeout = 3 * time.Second // for a connection that is just being made or lost
+	minBackoff    = 250 * time.Millisecond
+	maxBackoff    = time.Second
+	// deadlineMargin is reserved before the deadline to report the reason.
+	deadlineMargin = time.Second
 )
 
 // staleCopyDelay delays the promotion of a possibly worse copy while the peer is unreachable, so that
@@ -29,38 +29,38 @@ var staleCopyDelay = map[string]time.Duration{consistent: time.Second}
 type promoteDecision int
 
 const (
-	ready   promoteDecision = iota // ask the kernel
-	waiting                        // waiting may help
-	never                          // only by hand
+	promoteNow   promoteDecision = iota // ask the kernel
+	promoteLater                        // waiting may help
+	promoteNever                        // only by hand
 )
 
-// promotable decides whether to promote now, given the elapsed and the remaining time. If the
+// decidePromotion decides whether to promote now, given the elapsed and the remaining time. If the
 // copy has not contacted its peer since it came up, the peer may have newer data, so it waits up
 // to connectWait for a connection.
-func (s *Status) promotable(spent, left time.Duration, met bool, connect time.Duration) (promoteDecision, string) {
-	disk := s.disk()
+func (s *Status) decidePromotion(elapsed, remaining time.Duration, contacted bool, connectWait time.Duration) (promoteDecision, string) {
+	disk := s.diskState()
 	for i := range s.Peers {
 		p := &s.Peers[i]
-		if p.inTransition() && spent < settleTime {
-			return waiting, fmt.Sprintf("the connection to %s is %s", p.name(), p.Connection)
+		if p.inTransition() && elapsed < settleTimeout {
+			return promoteLater, fmt.Sprintf("the connection to %s is %s", p.name(), p.Connection)
 		}
 		v, syncing := p.syncing()
-		if !syncing || !v.target() || disk == upToDate {
+		if !syncing || !v.isSyncTarget() || disk == upToDate {
 			continue
 		}
 		text := fmt.Sprintf("this node's copy is %s, and is being brought up to date from %s: %s", disk, p.name(), progress(&v))
-		if v.syncEndsWithin(left) {
-			return waiting, text
+		if v.syncEndsWithin(remaining) {
+			return promoteLater, text
 		}
-		return never, text + "; it can become Primary afterwards"
+		return promoteNever, text + "; it can become Primary afterwards"
 	}
 
-	mayConnect := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != standAlone && !p.client() })
-	mayBeStale := !met && !s.connectedToDiskPeer()
-	if mayBeStale && mayConnect && spent < connect {
-		return waiting, fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())
+	mayConnect := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != standAlone && !p.isClient() })
+	mayBeStale := !contacted && !s.connectedToDiskPeer()
+	if mayBeStale && mayConnect && elapsed < connectWait {
+		return promoteLater, fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())
 	}
-	return s.diskDecision(spent)
+	return s.diskDecision(elapsed)
 }
 
 // syncEndsWithin reports whether the volume's resync is expected to finish in less than d.
@@ -72,38 +72,38 @@ func (v *PeerVolume) syncEndsWithin(d time.Duration) bool {
 }
 
 // diskDecision decides by the state of this node's disk, once there is no peer to wait for.
-func (s *Status) diskDecision(spent time.Duration) (promoteDecision, string) {
-	disk := s.disk()
+func (s *Status) diskDecision(elapsed time.Duration) (promoteDecision, string) {
+	disk := s.diskState()
 	switch {
 	case disk == "Attaching" || disk == "Negotiating":
-		if spent < settleTime {
-			return waiting, "its disk is " + disk
+		if elapsed < settleTimeout {
+			return promoteLater, "its disk is " + disk
 		}
-		return never, fmt.Sprintf("its disk stays %s: check journalctl -k", disk)
+		return promoteNever, fmt.Sprintf("its disk stays %s: check journalctl -k", disk)
 	case disk == upToDate, disk == consistent:
-		if !s.anyConnected() && spent < staleCopyDelay[disk] {
-			return waiting, fmt.Sprintf("its disk is %s and %s is unreachable: a better copy is preferred", disk, s.peerNames())
+		if !s.anyConnected() && elapsed < staleCopyDelay[disk] {
+			return promoteLater, fmt.Sprintf("its disk is %s and %s is unreachable: a better copy is preferred", disk, s.peerNames())
 		}
-		return ready, ""
+		return promoteNow, ""
 	case disk == outdated:
-		return never, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back; "+
+		return promoteNever, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back; "+
 			"only if it and its newer data are lost for good: drbdadm primary --force %s",
 			s.peerNames(), s.Resource)
 	case disk == inconsistent && s.bothInconsistent():
-		return never, fmt.Sprintf("neither copy is known to be the good one (Inconsistent on both nodes): "+
+		return promoteNever, fmt.Sprintf("neither copy is known to be the good one (Inconsistent on both nodes): "+
 			"a new resource, or one that lost its metadata. On the node whose data is to be kept, once: drbdadm primary --force %s",
 			s.Resource)
 	case disk == inconsistent:
-		return never, fmt.Sprintf("its data is Inconsistent, a mixture of old and new: a resynchronisation was interrupted. "+
+		return promoteNever, fmt.Sprintf("its data is Inconsistent, a mixture of old and new: a resynchronisation was interrupted. "+
 			"Bring %s back and let it finish; only if that node is lost for good: drbdadm primary --force %s, then check the filesystem",
 			s.peerNames(), s.Resource)
 	}
-	return never, fmt.Sprintf("this node has no disk for it (%s): see journalctl -k; when the disk is fixed: drbdadm attach %s", disk, s.Resource)
+	return promoteNever, fmt.Sprintf("this node has no disk for it (%s): see journalctl -k; when the disk is fixed: drbdadm attach %s", disk, s.Resource)
 }
 
 func (s *Status) bothInconsistent() bool {
 	for i := range s.Peers {
-		if p := &s.Peers[i]; p.Connected() && p.worst() == inconsistent {
+		if p := &s.Peers[i]; p.Connected() && p.diskState() == inconsistent {
 			return true
 		}
 	}
@@ -112,12 +112,12 @@ func (s *Status) bothInconsistent() bool {
 
 // promote makes the node Primary of one resource. It retries, because DRBD detects a dead
 // peer only by an unanswered ping, which each attempt sends (drbdsetup(8), ping-timeout).
-func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.Duration) error {
+func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connectWait time.Duration) error {
 	if s.Primary() {
 		return nil
 	}
 	began := time.Now()
-	connect = min(connect, process.Remaining(ctx)/2) // leave half of a short timeout for the promotion
+	connectWait = min(connectWait, process.Remaining(ctx)/2) // leave half of a short timeout for the promotion
 	if !s.Configured {
 		if err := k.Up(ctx, s.Resource); err != nil {
 			return fmt.Errorf("%s was not up, and could not be brought up: %w", s.Resource, err)
@@ -126,52 +126,52 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.D
 	}
 
 	tries := 0
-	last := ""
-	for pause := firstPause; ; pause = min(2*pause, longPause) {
-		now, err := k.Status(ctx, s.Resource)
+	lastReason := ""
+	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		current, err := k.Status(ctx, s.Resource)
 		switch {
 		case err != nil:
 			return err
-		case now[0].Primary():
+		case current[0].Primary():
 			return nil
-		case !now[0].Configured:
+		case !current[0].Configured:
 			return fmt.Errorf("%s is not up although drbdadm up succeeded: journalctl -k", s.Resource)
 		}
 
-		contacted := a.contacts.observe(&now[0])
-		decision, why := now[0].promotable(time.Since(began), process.Remaining(ctx)-margin, contacted, connect)
+		contacted := a.contacts.observe(&current[0])
+		decision, reason := current[0].decidePromotion(time.Since(began), process.Remaining(ctx)-deadlineMargin, contacted, connectWait)
 		switch decision {
-		case never:
-			return fmt.Errorf("%s is not made Primary: %s%s", s.Resource, why, diverged(k, &now[0]))
-		case waiting:
-			last = why
-		case ready:
+		case promoteNever:
+			return fmt.Errorf("%s is not made Primary: %s%s", s.Resource, reason, splitBrainSuffix(k, &current[0]))
+		case promoteLater:
+			lastReason = reason
+		case promoteNow:
 			tries++
 			err := k.Promote(ctx, s.Resource)
 			switch {
 			case err == nil:
-				now, err = k.Status(ctx, s.Resource)
-				if err == nil && now[0].Primary() {
+				current, err = k.Status(ctx, s.Resource)
+				if err == nil && current[0].Primary() {
 					return nil
 				}
-				last = "drbdadm primary succeeded, but it is not Primary"
+				lastReason = "drbdadm primary succeeded, but it is not Primary"
 			case ctx.Err() == nil:
-				last = err.Error() + hint(err.Error(), &now[0])
-			case last == "": // timed out, and there is no better reason to report
+				lastReason = err.Error() + promoteHint(err.Error(), &current[0])
+			case lastReason == "": // timed out, and there is no better reason to report
 				return err
 			}
 		}
 
-		retry := sleep(ctx, pause)
+		retry := waitForRetry(ctx, backoff)
 		if !retry {
 			return fmt.Errorf("%s has not become Primary within %v (%s): %s",
-				s.Resource, time.Since(began).Round(time.Second/10), phrase.Count(tries, "try"), last)
+				s.Resource, time.Since(began).Round(time.Second/10), phrase.Count(tries, "try"), lastReason)
 		}
 	}
 }
 
-// hint explains a refusal by the kernel. The numbers are drbd_state_rv in linux/drbd.h.
-func hint(text string, s *Status) string {
+// promoteHint explains a refusal by the kernel. The numbers are drbd_state_rv in linux/drbd.h.
+func promoteHint(text string, s *Status) string {
 	switch {
 	case strings.Contains(text, "(-1)"):
 		return fmt.Sprintf(" (%s is Primary, or is not yet known to be dead)", s.peerNames())
@@ -188,16 +188,16 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 	}
 	began := time.Now()
 	tries := 0
-	last := ""
-	for pause := firstPause; ; pause = min(2*pause, longPause) {
+	lastReason := ""
+	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		tries++
 		err := k.Demote(ctx, &s)
-		if err != nil && (ctx.Err() == nil || last == "") {
-			last = err.Error()
+		if err != nil && (ctx.Err() == nil || lastReason == "") {
+			lastReason = err.Error()
 		}
-		now, err := k.Status(ctx, s.Resource)
+		current, err := k.Status(ctx, s.Resource)
 		if err == nil {
-			s = now[0]
+			s = current[0]
 		} else if ctx.Err() == nil {
 			return err
 		}
@@ -205,25 +205,25 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 			return nil
 		}
 
-		retry := sleep(ctx, pause)
+		retry := waitForRetry(ctx, backoff)
 		if !retry {
 			var minors []int
 			for _, d := range s.Volumes {
 				minors = append(minors, d.Minor)
 			}
 			text := "found no process or device that holds it open"
-			if who := k.Holders(minors); len(who) > 0 {
-				text = "it is held open by " + strings.Join(who, ", ")
+			if holders := k.Holders(minors); len(holders) > 0 {
+				text = "it is held open by " + strings.Join(holders, ", ")
 			}
 			return fmt.Errorf("%s has not become Secondary within %v (%s): %s; %s",
-				s.Resource, time.Since(began).Round(time.Second/10), phrase.Count(tries, "try"), last, text)
+				s.Resource, time.Since(began).Round(time.Second/10), phrase.Count(tries, "try"), lastReason, text)
 		}
 	}
 }
 
-// sleep waits, and reports whether there is time for another try.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if process.Remaining(ctx) < d+margin {
+// waitForRetry waits, and reports whether there is time for another try.
+func waitForRetry(ctx context.Context, d time.Duration) bool {
+	if process.Remaining(ctx) < d+deadlineMargin {
 		return false
 	}
 	err := process.Pause(ctx, d)

@@ -23,7 +23,7 @@ func (*Agent) HasStandby(config.Resource) bool { return true }
 
 // Standby reconnects a Secondary that had lost its address.
 func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
-	d, err := read(c.Resource)
+	d, err := parseDefinition(c.Resource)
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (*Agent) Retire(context.Context, *agents.Call) error { return nil }
 // the address is back. It leaves manual disconnects and split brains alone.
 func (k *Kernel) reconnect(ctx context.Context, c *agents.Call, s *Status) error {
 	isStandAlone := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection == standAlone })
-	if !isStandAlone || k.disconnectCause(s) != noAddress || !k.hasAddress(s) {
+	if !isStandAlone || k.disconnectCause(s) != causeNoAddress || !k.hasAddress(s) {
 		return nil
 	}
 	if _, err := k.run(ctx, false, "drbdadm", "connect", s.Resource); err != nil {

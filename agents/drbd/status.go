@@ -89,8 +89,8 @@ const (
 // Primary reports whether any volume is Primary.
 func (s *Status) Primary() bool { return s.Role == primary }
 
-// disk returns the worst state among this node's disks.
-func (s *Status) disk() string {
+// diskState returns the worst state among this node's disks.
+func (s *Status) diskState() string {
 	worst := ""
 	for _, d := range s.Volumes {
 		if d.Client {
@@ -150,8 +150,8 @@ func (p *Peer) name() string {
 	return p.Name
 }
 
-// worst returns the worst state among the peer's disks.
-func (p *Peer) worst() string {
+// diskState returns the worst state among the peer's disks.
+func (p *Peer) diskState() string {
 	worst := ""
 	for _, v := range p.Volumes {
 		if v.Client {
@@ -193,8 +193,8 @@ func (p *Peer) verification() string {
 	return ""
 }
 
-// target reports whether this node is the target of a resync from the peer.
-func (v *PeerVolume) target() bool {
+// isSyncTarget reports whether this node is the target of a resync from the peer.
+func (v *PeerVolume) isSyncTarget() bool {
 	switch v.Replication {
 	case "PausedSyncT", "WFBitMapT", "WFSyncUUID", "StartingSyncT":
 		return true
@@ -205,7 +205,7 @@ func (v *PeerVolume) target() bool {
 // upToDatePeer returns a connected peer whose disks are all UpToDate.
 func (s *Status) upToDatePeer() (Peer, bool) {
 	for _, p := range s.Peers {
-		if p.Connected() && p.worst() == upToDate {
+		if p.Connected() && p.diskState() == upToDate {
 			return p, true
 		}
 	}
@@ -226,7 +226,7 @@ func (s *Status) peerNames() string {
 
 // connectedToDiskPeer reports whether a peer with a disk is connected.
 func (s *Status) connectedToDiskPeer() bool {
-	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connected() && !p.client() })
+	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connected() && !p.isClient() })
 }
 
 func (s *Status) anyConnected() bool {

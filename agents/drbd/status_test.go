@@ -36,7 +36,7 @@ func TestProc(t *testing.T) {
 			t.Errorf("%s: version %q, %v", name, version, err)
 			continue
 		}
-		s := assemble("r0", version, "n2", []int{0}, devices)
+		s := assembleStatus("r0", version, "n2", []int{0}, devices)
 		if got := s.String(); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, want)
 		}
@@ -50,7 +50,7 @@ func TestPublished(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := assemble("r0", "8.2.1", "", []int{0}, devices)
+	s := assembleStatus("r0", "8.2.1", "", []int{0}, devices)
 	if got, want := s.String(), "Primary, UpToDate; the peer: Secondary, UpToDate"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -63,7 +63,7 @@ func TestVolumes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := assemble("r0", version, "n2", []int{0, 1}, devices)
+	got := assembleStatus("r0", version, "n2", []int{0, 1}, devices)
 	want := Status{Resource: "r0", Version: "8.4.11", Configured: true, Role: "Primary",
 		Volumes: []Disk{{Volume: 0, Minor: 0, Role: "Primary", State: "UpToDate"}, {Volume: 1, Minor: 1, Role: "Primary", State: "UpToDate"}},
 		Peers: []Peer{{Name: "n2", Connection: "Connected", Role: "Secondary", Volumes: []PeerVolume{
@@ -80,7 +80,7 @@ func TestVolumes(t *testing.T) {
 		st.Detail != "Primary, UpToDate; n2: Secondary, UpToDate, the two copies are compared: 41.9 %, 26 MiB/s, 1s left" {
 		t.Errorf("while it is verified its copy state is %+v", st)
 	}
-	other := assemble("r4", version, "n2", []int{4}, devices)
+	other := assembleStatus("r4", version, "n2", []int{4}, devices)
 	if s := other.Peers[0].Volumes[0].Sync; s == nil || !s.Stalled ||
 		s.Left != 2*time.Hour+11*time.Minute+5*time.Second || s.String() != "0.1 %, 8 KiB/s, stalled" {
 		t.Errorf("a stalled resynchronisation is read as %v", s)
@@ -145,7 +145,7 @@ func FuzzProc(f *testing.F) {
 		if version == "" {
 			t.Error("no version and no error")
 		}
-		s := assemble("r0", version, "n2", []int{0, 1}, devices)
+		s := assembleStatus("r0", version, "n2", []int{0, 1}, devices)
 		check(t, &s)
 	})
 }
@@ -181,16 +181,16 @@ func check(t *testing.T, s *Status) {
 	if (state == "stopped") != !s.Primary() && s.Configured {
 		t.Errorf("health %s of %+v", state, s)
 	}
-	if v, why := s.promotable(time.Hour, 0, true, time.Second); v == ready {
-		if d := s.disk(); d != upToDate && d != consistent {
+	if v, why := s.decidePromotion(time.Hour, 0, true, time.Second); v == promoteNow {
+		if d := s.diskState(); d != upToDate && d != consistent {
 			t.Errorf("ready with disk %s", d)
 		}
 	} else if why == "" {
 		t.Errorf("no reason for not promoting %+v", s)
-	} else if v == waiting {
+	} else if v == promoteLater {
 		t.Errorf("waits for ever: %s", why)
 	}
-	if st := s.copyState(true); s.Configured && st.Unfit == "" && !s.Primary() && s.disk() != upToDate && st.Rank == 0 {
+	if st := s.copyState(true); s.Configured && st.Unfit == "" && !s.Primary() && s.diskState() != upToDate && st.Rank == 0 {
 		t.Errorf("copy state %+v of %+v", st, s)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// report is one resource in the output of DRBD 9's `drbdsetup status --json`; see drbdsetup(8).
-type report struct {
+// resourceV9 is one resource in the output of DRBD 9's `drbdsetup status --json`; see drbdsetup(8).
+type resourceV9 struct {
 	Name      string `json:"name"`
 	Role      string `json:"role"`
 	Suspended bool   `json:"suspended"`
@@ -49,14 +49,14 @@ func parseV9(b []byte, version string) ([]Status, error) {
 	if text := strings.TrimSpace(string(b)); text == "" || strings.HasPrefix(text, "# No currently configured") {
 		return nil, nil
 	}
-	var reports []report
+	var reports []resourceV9
 	if err := json.Unmarshal(b, &reports); err != nil {
 		return nil, fmt.Errorf("read the output of drbdsetup status --json: %w: %.80q", err, b)
 	}
 
 	var all []Status
 	for _, r := range reports {
-		s := Status{Resource: r.Name, Version: version, Configured: true, Role: r.Role, Suspended: r.suspended()}
+		s := Status{Resource: r.Name, Version: version, Configured: true, Role: r.Role, Suspended: r.suspendReason()}
 		for _, d := range r.Devices {
 			s.Volumes = append(s.Volumes, Disk{
 				Volume: d.Volume, Minor: d.Minor, Role: r.Role, State: d.Disk, Client: d.Client,
@@ -91,23 +91,23 @@ func parseV9(b []byte, version string) ([]Status, error) {
 	return all, nil
 }
 
-// suspended explains why I/O is suspended; empty if it is not.
-func (r *report) suspended() string {
-	var why []string
+// suspendReason explains why I/O is suspended; empty if it is not.
+func (r *resourceV9) suspendReason() string {
+	var reasons []string
 	if r.Quorum {
-		why = append(why, "DRBD has no quorum")
+		reasons = append(reasons, "DRBD has no quorum")
 	}
 	if r.Fencing {
-		why = append(why, "the peer is not known to be fenced or outdated")
+		reasons = append(reasons, "the peer is not known to be fenced or outdated")
 	}
 	if r.NoData {
-		why = append(why, "no copy of the data can be reached")
+		reasons = append(reasons, "no copy of the data can be reached")
 	}
 	if r.User {
-		why = append(why, "drbdadm suspend-io was run")
+		reasons = append(reasons, "drbdadm suspend-io was run")
 	}
-	if len(why) == 0 && r.Suspended {
+	if len(reasons) == 0 && r.Suspended {
 		return "DRBD gives no reason"
 	}
-	return strings.Join(why, " and ")
+	return strings.Join(reasons, " and ")
 }

@@ -21,7 +21,7 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 	conf, err := k.Conf()
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil // Lacks reports it
+		return nil // MissingPrerequisite reports it
 	case err != nil:
 		return []string{"drbddisk: " + err.Error()}
 	}
@@ -29,10 +29,10 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 	v := verifier{kernel: &k, conf: conf, cluster: c, group: g, resource: g.Resources[i]}
 	v.version, _, _ = k.version()
 	first := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "drbddisk" }) == i
-	v.resources()
+	v.checkResources()
 	if first {
-		v.filesystems(i)
-		v.files()
+		v.checkFilesystems(i)
+		v.checkFiles()
 		if !k.startsAtBoot() {
 			v.warn("nothing on this node brings DRBD up at boot, so the standby receives no data: " +
 				"systemctl enable drbd (with wfc-timeout, see /usr/share/doc/haven/how-to/drbd.md)")
@@ -54,18 +54,18 @@ type verifier struct {
 
 // Paths of the haven command. The suggested handlers name the first, unless this node has only the second.
 const (
-	packaged    = "/usr/bin/haven"
-	builtByHand = "/usr/local/bin/haven"
+	packagedPath = "/usr/bin/haven"
+	localPath    = "/usr/local/bin/haven"
 )
 
-func (v *verifier) has(path string) bool {
+func (v *verifier) fileExists(path string) bool {
 	_, err := os.Stat(v.kernel.path(path))
 	return err == nil
 }
 
 func (v *verifier) warn(format string, args ...any) {
-	if !v.has(packaged) && v.has(builtByHand) {
-		format = strings.ReplaceAll(format, packaged, builtByHand)
+	if !v.fileExists(packagedPath) && v.fileExists(localPath) {
+		format = strings.ReplaceAll(format, packagedPath, localPath)
 	}
 	text := "drbddisk: " + fmt.Sprintf(format, args...)
 	if !slices.Contains(v.warnings, text) {
@@ -73,10 +73,10 @@ func (v *verifier) warn(format string, args ...any) {
 	}
 }
 
-// at formats a position in drbd.conf.
-func at(file string, line int) string { return fmt.Sprintf("%s:%d", file, line) }
+// position formats a position in drbd.conf.
+func position(file string, line int) string { return fmt.Sprintf("%s:%d", file, line) }
 
-func (s *statement) at() string { return at(s.file, s.line) }
+func (s *statement) position() string { return position(s.file, s.line) }
 
 // names returns the DRBD resources that a drbddisk definition covers.
 func (v *verifier) names(r config.Resource) []string {
@@ -90,8 +90,8 @@ func (v *verifier) names(r config.Resource) []string {
 	return all
 }
 
-// files reports syntax errors and checks the global section.
-func (v *verifier) files() {
+// checkFiles reports syntax errors and checks the global section.
+func (v *verifier) checkFiles() {
 	for n, p := range v.conf.Problems {
 		if n == 5 {
 			v.warn("%d more such places in drbd.conf", len(v.conf.Problems)-n)
@@ -99,32 +99,32 @@ func (v *verifier) files() {
 		}
 		v.warn("%s", p)
 	}
-	if value, s, ok := find(v.conf.global, "", "usage-count"); ok && value != "no" {
-		v.warn(`%s: usage-count %s: drbdadm reports to a server on the internet, and may wait for it: write usage-count no`, s.at(), value)
+	if value, s, ok := findOption(v.conf.global, "", "usage-count"); ok && value != "no" {
+		v.warn(`%s: usage-count %s: drbdadm reports to a server on the internet, and may wait for it: write usage-count no`, s.position(), value)
 	}
 }
 
-// resources checks the section of each DRBD resource.
-func (v *verifier) resources() {
+// checkResources checks the section of each DRBD resource.
+func (v *verifier) checkResources() {
 	names := v.names(v.resource)
-	if Resource(v.resource) == "" && v.shared() {
+	if Resource(v.resource) == "" && v.hasOtherUsers() {
 		v.warn("without a name it manages every resource of drbd.conf (%s), and other groups have some of them: write drbddisk::NAME",
 			strings.Join(names, ", "))
 	}
 	for _, name := range names {
 		r, ok := v.conf.Resource(name)
 		if !ok {
-			continue // Lacks reports it
+			continue // MissingPrerequisite reports it
 		}
-		v.hosts(&r)
-		v.policies(&r)
-		v.options(&r)
-		v.obsoleteKeywords(&r)
+		v.checkHosts(&r)
+		v.checkFencing(&r)
+		v.checkOptions(&r)
+		v.checkObsoleteKeywords(&r)
 	}
 }
 
-// shared reports whether another group, or another resource of this one, uses DRBD as well.
-func (v *verifier) shared() bool {
+// hasOtherUsers reports whether another group, or another resource of this one, uses DRBD as well.
+func (v *verifier) hasOtherUsers() bool {
 	n := 0
 	for _, g := range v.cluster.Groups {
 		for _, r := range g.Resources {
@@ -136,8 +136,8 @@ func (v *verifier) shared() bool {
 	return n > 1
 }
 
-// hosts checks the "on HOST" sections against the cluster's nodes.
-func (v *verifier) hosts(r *ConfResource) {
+// checkHosts checks the "on HOST" sections against the cluster's nodes.
+func (v *verifier) checkHosts(r *ConfResource) {
 	var nodes, named []string
 	for _, n := range v.cluster.Nodes {
 		nodes = append(nodes, n.Name)
@@ -153,36 +153,36 @@ func (v *verifier) hosts(r *ConfResource) {
 			node, ok := v.cluster.Node(name)
 			if !ok {
 				v.warn(`%s: resource %s has "on %s", which is not a node of the cluster (%s); DRBD looks for a node's own uname -n`,
-					at(h.File, h.Line), r.Name, name, strings.Join(nodes, ", "))
+					position(h.File, h.Line), r.Name, name, strings.Join(nodes, ", "))
 				continue
 			}
-			v.address(r, &h, &node)
+			v.checkAddresses(r, &h, &node)
 		}
 	}
 
 	if len(r.Hosts) == 0 {
-		v.warn(`%s: resource %s has no "on HOST" section`, at(r.File, r.Line), r.Name)
+		v.warn(`%s: resource %s has no "on HOST" section`, position(r.File, r.Line), r.Name)
 	} else if !floating {
 		for _, n := range v.group.Nodes {
 			if !slices.Contains(named, n) {
 				v.warn(`%s: group %s may run on %s, but resource %s has no "on %s": limit the group with nodes = […], or add the node to drbd.conf`,
-					at(r.File, r.Line), v.group.Name, n, r.Name, n)
+					position(r.File, r.Line), v.group.Name, n, r.Name, n)
 			}
 		}
 	}
 	for _, other := range v.conf.Resources {
-		if other.Name == r.Name && at(other.File, other.Line) != at(r.File, r.Line) {
-			v.warn("resource %s is there twice: %s and %s", r.Name, at(r.File, r.Line), at(other.File, other.Line))
+		if other.Name == r.Name && position(other.File, other.Line) != position(r.File, r.Line) {
+			v.warn("resource %s is there twice: %s and %s", r.Name, position(r.File, r.Line), position(other.File, other.Line))
 		}
 	}
 }
 
-// address checks a host's address against those of its node. The cluster configuration has
+// checkAddresses checks a host's address against those of its node. The cluster configuration has
 // no masks, so it assumes /24 or /64.
-func (v *verifier) address(r *ConfResource, h *ConfHost, node *config.Node) {
+func (v *verifier) checkAddresses(r *ConfResource, h *ConfHost, node *config.Node) {
 	for _, a := range h.Addresses {
 		a = a.Unmap()
-		near := false
+		onClusterLink := false
 		for _, n := range v.cluster.Nodes {
 			for _, text := range n.Addresses {
 				own, err := netip.ParseAddr(text)
@@ -191,44 +191,44 @@ func (v *verifier) address(r *ConfResource, h *ConfHost, node *config.Node) {
 				}
 				own = own.Unmap()
 				if own == a && n.Name != node.Name {
-					v.warn("%s: resource %s has address %s for %s, but that is an address of node %s", at(h.File, h.Line), r.Name, a, node.Name, n.Name)
+					v.warn("%s: resource %s has address %s for %s, but that is an address of node %s", position(h.File, h.Line), r.Name, a, node.Name, n.Name)
 				}
 				bits := 24
 				if own.Is6() {
 					bits = 64
 				}
 				if net, err := own.Prefix(bits); err == nil && n.Name == node.Name && net.Contains(a) {
-					near = true
+					onClusterLink = true
 				}
 			}
 		}
-		if !near && !a.IsLoopback() {
+		if !onClusterLink && !a.IsLoopback() {
 			v.warn("%s: resource %s replicates over %s on %s, a network that is not a cluster link: "+
-				"add an address on it to [nodes], so that Haven detects its failure", at(h.File, h.Line), r.Name, a, node.Name)
+				"add an address on it to [nodes], so that Haven detects its failure", position(h.File, h.Line), r.Name, a, node.Name)
 		}
 	}
 }
 
-// filesystems checks that the group promotes the DRBD devices it mounts.
-func (v *verifier) filesystems(first int) {
-	own := map[string]bool{}
-	all := map[string]string{}
+// checkFilesystems checks that the group promotes the DRBD devices it mounts.
+func (v *verifier) checkFilesystems(first int) {
+	promoted := map[string]bool{}
+	resourceOf := map[string]string{}
 	for _, r := range v.conf.Resources {
 		for _, h := range r.Hosts {
 			for _, d := range h.Devices {
-				all[d] = r.Name
+				resourceOf[d] = r.Name
 			}
 		}
-		all["/dev/drbd/by-res/"+r.Name] = r.Name
+		resourceOf["/dev/drbd/by-res/"+r.Name] = r.Name
 	}
 	for _, r := range v.group.Resources {
 		if r.Agent != "drbddisk" {
 			continue
 		}
 		for _, name := range v.names(r) {
-			for d, of := range all {
-				if of == name {
-					own[d] = true
+			for d, resource := range resourceOf {
+				if resource == name {
+					promoted[d] = true
 				}
 			}
 		}
@@ -251,92 +251,92 @@ func (v *verifier) filesystems(first int) {
 			base = "/dev/drbd/by-res/" + name
 		}
 		switch {
-		case own[base] && i < first:
+		case promoted[base] && i < first:
 			v.warn("%s mounts %s before drbddisk makes this node Primary: put drbddisk first", r.Name, device)
-		case own[base] || strings.HasPrefix(device, "/dev/drbd/by-disk/"):
-		case all[base] != "":
+		case promoted[base] || strings.HasPrefix(device, "/dev/drbd/by-disk/"):
+		case resourceOf[base] != "":
 			v.warn("%s mounts %s, which is resource %s of drbd.conf; the group makes this node Primary of another: write drbddisk::%s",
-				r.Name, device, all[base], all[base])
+				r.Name, device, resourceOf[base], resourceOf[base])
 		default:
 			v.warn("%s mounts %s, which is not a device in drbd.conf", r.Name, device)
 		}
 	}
 }
 
-// policies checks the fencing policy and its handlers.
-func (v *verifier) policies(r *ConfResource) {
+// checkFencing checks the fencing policy and its handlers.
+func (v *verifier) checkFencing(r *ConfResource) {
 	policy, where := r.fencing()
-	handler, hs, has := r.option("handlers", "fence-peer")
+	handler, hs, hasHandler := r.option("handlers", "fence-peer")
 	if old, s, ok := r.option("handlers", "outdate-peer"); ok {
-		v.warn(`%s: handler outdate-peer is called fence-peer since DRBD 8.3: write fence-peer "/usr/bin/haven drbd fence-peer"`, s.at())
-		if !has {
+		v.warn(`%s: handler outdate-peer is called fence-peer since DRBD 8.3: write fence-peer "/usr/bin/haven drbd fence-peer"`, s.position())
+		if !hasHandler {
 			handler = old
 			hs = s
-			has = true
+			hasHandler = true
 		}
 	}
 	switch {
-	case policy == "dont-care" && has:
+	case policy == "dont-care" && hasHandler:
 		v.warn("%s: resource %s has a fence-peer handler, but no fencing policy, so that it is never called: write fencing resource-and-stonith in %s",
-			hs.at(), r.Name, v.section())
+			hs.position(), r.Name, v.fencingSection())
 	case policy == "dont-care" && !v.group.SplitBrain:
 		v.warn(`%s: resource %s has no fencing policy: when only the replication fails, the standby does not know that its copy is out of date, `+
 			`and becomes Primary with old data when this node dies: fencing resource-and-stonith in %s, `+
 			`and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; after-resync-target "/usr/bin/haven drbd unfence-peer"; }`,
-			at(r.File, r.Line), r.Name, v.section())
-	case policy != "dont-care" && !has:
+			position(r.File, r.Line), r.Name, v.fencingSection())
+	case policy != "dont-care" && !hasHandler:
 		v.warn(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, and a failover with this peer away is refused: `+
-			`handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`, where.at(), policy)
+			`handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`, where.position(), policy)
 	}
 
 	// If fencing or quorum lets the peer take over, an isolated owner must stop acknowledging
 	// writes until the outcome is known.
-	known := len(v.cluster.Fencing) > 0 || v.group.Requires == config.RequiresQuorum
+	peerMayTakeOver := len(v.cluster.Fencing) > 0 || v.group.Requires == config.RequiresQuorum
 	switch {
-	case policy == "resource-and-stonith" && !known:
+	case policy == "resource-and-stonith" && !peerMayTakeOver:
 		v.warn("%s: fencing resource-and-stonith, but the cluster has no [fencing]: "+
-			"when the peer dies writes stay frozen until its death is known; write resource-only, or add fencing", where.at())
-	case policy == "resource-only" && known && !v.group.SplitBrain:
+			"when the peer dies writes stay frozen until its death is known; write resource-only, or add fencing", where.position())
+	case policy == "resource-only" && peerMayTakeOver && !v.group.SplitBrain:
 		v.warn("%s: fencing resource-only: a node that is cut off keeps acknowledging writes until it stops, "+
-			"and the new owner does not have them: write resource-and-stonith", where.at())
+			"and the new owner does not have them: write resource-and-stonith", where.position())
 	}
 
-	v.handlers(r, handler, hs)
-	usesFencing := has || policy != "dont-care"
+	v.checkHandlers(r, handler, hs)
+	usesFencing := hasHandler || policy != "dont-care"
 	if quorum, s, ok := r.option("options", "quorum"); ok && quorum != "off" && usesFencing {
-		v.warn("%s: quorum %s together with a fencing policy or handler: use only one of them; with two copies, use fencing", s.at(), quorum)
+		v.warn("%s: quorum %s together with a fencing policy or handler: use only one of them; with two copies, use fencing", s.position(), quorum)
 	}
 }
 
-// options warns about options that can lose data or block a boot.
-func (v *verifier) options(r *ConfResource) {
-	if s, ok := r.on("net", "allow-two-primaries"); ok {
+// checkOptions warns about options that can lose data or block a boot.
+func (v *verifier) checkOptions(r *ConfResource) {
+	if s, ok := r.flag("net", "allow-two-primaries"); ok {
 		v.warn("%s: allow-two-primaries: DRBD then lets both nodes write, which destroys a file system such as ext4 or xfs: "+
-			"remove it; a group has only one owner", s.at())
+			"remove it; a group has only one owner", s.position())
 	}
-	if s, ok := r.on("startup", "become-primary-on"); ok {
-		v.warn("%s: become-primary-on makes a node Primary at boot, whatever the cluster has decided: remove it", s.at())
+	if s, ok := r.flag("startup", "become-primary-on"); ok {
+		v.warn("%s: become-primary-on makes a node Primary at boot, whatever the cluster has decided: remove it", s.position())
 	}
 	if protocol, s, ok := r.protocol(); ok && (protocol == "A" || protocol == "B") {
-		v.warn("%s: protocol %s: a write is acknowledged before the other copy has it on disk, and is lost in a failover: protocol C", s.at(), protocol)
+		v.warn("%s: protocol %s: a write is acknowledged before the other copy has it on disk, and is lost in a failover: protocol C", s.position(), protocol)
 	}
 	if value, s, ok := r.option("disk", "on-io-error"); ok && value == "pass_on" {
-		v.warn("%s: on-io-error pass_on: a disk error reaches the file system although the other copy is good: on-io-error detach", s.at())
+		v.warn("%s: on-io-error pass_on: a disk error reaches the file system although the other copy is good: on-io-error detach", s.position())
 	}
 	if value, s, ok := r.option("options", "auto-promote"); strings.HasPrefix(v.version, "9") && (!ok || value != "no") {
-		place := at(r.File, r.Line)
+		place := position(r.File, r.Line)
 		if ok {
-			place = s.at()
+			place = s.position()
 		}
 		v.warn("%s: resource %s: DRBD 9 makes a node Primary by itself when its device is opened: options { auto-promote no; }", place, r.Name)
 	}
-	v.afterSplitBrain(r)
-	v.boot(r)
+	v.checkSplitBrainPolicies(r)
+	v.checkBootTimeout(r)
 }
 
-// handlers warns about handlers that are missing or belong to another cluster manager.
+// checkHandlers warns about handlers that are missing or belong to another cluster manager.
 // handler is the fence-peer command, if any, and hs is its statement.
-func (v *verifier) handlers(r *ConfResource, handler string, hs statement) {
+func (v *verifier) checkHandlers(r *ConfResource, handler string, hs statement) {
 	foreignHandlers := []struct{ program, manager string }{
 		{"crm-fence-peer", "Pacemaker"},
 		{"drbd-peer-outdater", "Heartbeat's dopd"},
@@ -347,20 +347,20 @@ func (v *verifier) handlers(r *ConfResource, handler string, hs statement) {
 	for _, other := range foreignHandlers {
 		if strings.Contains(handler, other.program) {
 			v.warn(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/bin/haven drbd fence-peer"`,
-				hs.at(), handler, other.manager)
+				hs.position(), handler, other.manager)
 		}
 	}
 	if after, s, ok := r.option("handlers", "after-resync-target"); ok && strings.Contains(after, "crm-unfence-peer") {
-		v.warn(`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/bin/haven drbd unfence-peer"`, s.at(), after)
+		v.warn(`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/bin/haven drbd unfence-peer"`, s.position(), after)
 	}
-	if program, _, _ := strings.Cut(handler, " "); strings.HasPrefix(program, "/") && !v.has(program) {
+	if program, _, _ := strings.Cut(handler, " "); strings.HasPrefix(program, "/") && !v.fileExists(program) {
 		v.warn("%s: fence-peer: %s is not on this node: DRBD gets no answer, and writes stay frozen when the peer dies (command -v haven)",
-			hs.at(), program)
+			hs.position(), program)
 	}
 }
 
-// section names the section for the fencing policy.
-func (v *verifier) section() string {
+// fencingSection names the section for the fencing policy.
+func (v *verifier) fencingSection() string {
 	if strings.HasPrefix(v.version, "9") {
 		return "net { }"
 	}
@@ -375,8 +375,8 @@ func (r *ConfResource) protocol() (string, statement, bool) {
 	return r.option("", "protocol")
 }
 
-// afterSplitBrain warns about policies that resolve a split brain by discarding data.
-func (v *verifier) afterSplitBrain(r *ConfResource) {
+// checkSplitBrainPolicies warns about policies that resolve a split brain by discarding data.
+func (v *verifier) checkSplitBrainPolicies(r *ConfResource) {
 	for _, p := range []struct {
 		key     string
 		discard []string
@@ -397,21 +397,21 @@ func (v *verifier) afterSplitBrain(r *ConfResource) {
 					good = "discard-zero-changes"
 				}
 				v.warn("%s: %s %s discards one node's writes without asking: %s %s; haven status then shows the split brain and how to resolve it",
-					s.at(), p.key, value, p.key, good)
+					s.position(), p.key, value, p.key, good)
 			}
 		}
 	}
 }
 
-// boot warns if a booting node would wait for its peer forever.
-func (v *verifier) boot(r *ConfResource) {
+// checkBootTimeout warns if a booting node would wait for its peer forever.
+func (v *verifier) checkBootTimeout(r *ConfResource) {
 	value, s, ok := r.option("startup", "wfc-timeout")
-	if n, number := seconds(value); ok && number && n > 0 {
+	if n, number := parseSeconds(value); ok && number && n > 0 {
 		return
 	}
-	place := at(r.File, r.Line)
+	place := position(r.File, r.Line)
 	if ok {
-		place = s.at()
+		place = s.position()
 	}
 	v.warn("%s: resource %s has no wfc-timeout: where DRBD is brought up by its init script, a node that boots alone waits for its peer for ever: "+
 		"startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }", place, r.Name)
@@ -441,8 +441,8 @@ var movedOptions = map[string]string{
 	"throttle-threshold":   "",
 }
 
-// obsoleteKeywords warns about obsolete keywords and names their replacements.
-func (v *verifier) obsoleteKeywords(r *ConfResource) {
+// checkObsoleteKeywords warns about obsolete keywords and names their replacements.
+func (v *verifier) checkObsoleteKeywords(r *ConfResource) {
 	verdict := "DRBD 8.4 still accepts it, DRBD 9 does not"
 	if strings.HasPrefix(v.version, "9") {
 		verdict = "DRBD 9, which runs here, refuses it"
@@ -451,29 +451,29 @@ func (v *verifier) obsoleteKeywords(r *ConfResource) {
 		for _, s := range body {
 			switch {
 			case s.word(0) == "syncer" && s.block != nil:
-				var new []string
+				var replacements []string
 				for _, o := range s.block {
 					to, known := movedOptions[o.word(0)]
 					switch {
 					case known && to == "":
-						new = append(new, "leave "+o.word(0)+" out")
+						replacements = append(replacements, "leave "+o.word(0)+" out")
 					case known:
-						new = append(new, strings.TrimSpace(to+" "+strings.Join(o.words[1:], " "))+"; }")
+						replacements = append(replacements, strings.TrimSpace(to+" "+strings.Join(o.words[1:], " "))+"; }")
 					}
 				}
-				v.warn("%s: syncer { } is from DRBD 8.3 and before; %s: write %s", s.at(), verdict, strings.Join(new, " "))
+				v.warn("%s: syncer { } is from DRBD 8.3 and before; %s: write %s", s.position(), verdict, strings.Join(replacements, " "))
 			case s.word(0) == "incon-degr-cmd":
-				v.warn(`%s: incon-degr-cmd is from DRBD 0.7: write handlers { pri-on-incon-degr "…"; }`, s.at())
+				v.warn(`%s: incon-degr-cmd is from DRBD 0.7: write handlers { pri-on-incon-degr "…"; }`, s.position())
 			case s.word(0) == "disk" && s.block != nil:
 				for _, o := range s.block {
 					if rest, ok := strings.CutPrefix(o.word(0), "no-"); ok && (strings.HasPrefix(rest, "disk-") || strings.HasPrefix(rest, "md-")) {
-						v.warn("%s: %s is from DRBD 8.3 and before: write %s no", o.at(), o.word(0), rest)
+						v.warn("%s: %s is from DRBD 8.3 and before: write %s no", o.position(), o.word(0), rest)
 					}
 				}
 			case s.word(0) == "on":
 				for _, o := range s.block {
 					if o.word(0) == "flexible-meta-disk" {
-						v.warn("%s: flexible-meta-disk is from DRBD 8.3 and before: write meta-disk", o.at())
+						v.warn("%s: flexible-meta-disk is from DRBD 8.3 and before: write meta-disk", o.position())
 					}
 				}
 			}

@@ -279,9 +279,9 @@ func FuzzConf(f *testing.F) {
 			Resources: []config.Resource{{Name: "d", Agent: "drbddisk"}, {Name: "f", Agent: "Filesystem", Args: []string{"/dev/drbd0"}}},
 		}
 		v := verifier{kernel: &Kernel{Root: t.TempDir()}, conf: c, cluster: cluster, group: &g, resource: g.Resources[0]}
-		v.resources()
-		v.filesystems(0)
-		v.files()
+		v.checkResources()
+		v.checkFilesystems(0)
+		v.checkFiles()
 	})
 }
 
@@ -289,12 +289,12 @@ func FuzzConf(f *testing.F) {
 func TestVerifyNamesAProgramBuiltByHand(t *testing.T) {
 	h := newHost(t, "")
 	h.put("/etc/drbd.conf", recorded(t, "conf/published.conf"), 0o644)
-	h.put(builtByHand, "", 0o755)
-	if err := os.Remove(h.root + packaged); err != nil {
+	h.put(localPath, "", 0o755)
+	if err := os.Remove(h.root + packagedPath); err != nil {
 		t.Fatal(err)
 	}
 	got := strings.Join(verified(t, h, pairOf("manager", "manager_bak"), "drbddisk::r0"), "\n")
-	if !strings.Contains(got, `fence-peer "/usr/local/bin/haven drbd fence-peer"`) || strings.Contains(got, packaged) {
+	if !strings.Contains(got, `fence-peer "/usr/local/bin/haven drbd fence-peer"`) || strings.Contains(got, packagedPath) {
 		t.Error(got)
 	}
 }

@@ -34,7 +34,7 @@ type Agent struct {
 	Dir  string   // holds the records of started mounts
 	Path []string // search path for mount and other programs
 
-	awaited sync.Map // servers and paths that starts found missing, by definition.key
+	missing sync.Map // servers and paths that starts found missing, by definition.key
 }
 
 var (
@@ -72,7 +72,7 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 		Timing:    agents.Timing{Start: 60 * time.Second, Stop: 60 * time.Second, Monitor: 40 * time.Second, Interval: 20 * time.Second},
 		Exclusive: true,
 	}
-	d, err := read(r)
+	d, err := parseDefinition(r)
 	switch {
 	case err != nil: // assume storage, to be safe
 	case d.exclusive():
@@ -86,26 +86,26 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 
 // Check validates the definition.
 func (*Agent) Check(r config.Resource) error {
-	_, err := read(r)
+	_, err := parseDefinition(r)
 	return err
 }
 
-func (a *Agent) file(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()) }
+func (a *Agent) stateFile(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()) }
 
-// definition parses the call's definition and adds the mount ID of its last start.
-func (a *Agent) definition(c *agents.Call) (definition, error) {
-	d, err := read(c.Resource)
-	if b, err := os.ReadFile(a.file(c)); err == nil {
+// loadDefinition parses the call's definition and adds the mount ID of its last start.
+func (a *Agent) loadDefinition(c *agents.Call) (definition, error) {
+	d, err := parseDefinition(c.Resource)
+	if b, err := os.ReadFile(a.stateFile(c)); err == nil {
 		d.mountID, _ = strconv.Atoi(string(b))
 	}
 	return d, err
 }
 
 // recordMountID records the mount ID of a start. A stop can usually do without it.
-func (a *Agent) recordMountID(c *agents.Call, made int) {
+func (a *Agent) recordMountID(c *agents.Call, id int) {
 	err := os.MkdirAll(a.Dir, 0o755)
 	if err == nil {
-		err = os.WriteFile(a.file(c), []byte(strconv.Itoa(made)), 0o644)
+		err = os.WriteFile(a.stateFile(c), []byte(strconv.Itoa(id)), 0o644)
 	}
 	if err != nil {
 		c.Log.Warn("cannot record the mount", "group", c.Group, "resource", c.Resource.Name, "error", err)
@@ -126,15 +126,15 @@ var mountHelpers = map[string]struct{ program, debianPackage string }{
 // last start found missing. It accesses no other directories, because their file system may
 // hang.
 func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
-	d, err := read(c.Resource)
+	d, err := parseDefinition(c.Resource)
 	if err != nil {
 		return ""
 	}
-	if _, err := a.program("mount"); err != nil {
+	if _, err := a.findProgram("mount"); err != nil {
 		return "Filesystem: " + err.Error()
 	}
 	if helper, ok := mountHelpers[d.fstype]; ok {
-		if _, err := a.program(helper.program); err != nil {
+		if _, err := a.findProgram(helper.program); err != nil {
 			return fmt.Sprintf("Filesystem: %s cannot be mounted here: %v (Debian's package %s)",
 				d.fstype, err, helper.debianPackage)
 		}
@@ -142,18 +142,18 @@ func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string 
 	if !a.supportsType(d.fstype) {
 		return fmt.Sprintf("Filesystem: %s cannot be mounted here: this kernel has no such file system, and there is no module for it", d.fstype)
 	}
-	if _, err := a.program("e2fsck", "fsck.ext4"); err != nil && d.fsck == "force" {
+	if _, err := a.findProgram("e2fsck", "fsck.ext4"); err != nil && d.fsck == "force" {
 		return "Filesystem: fsck = force: " + err.Error()
 	}
-	if why := a.awaits(ctx, d); why != "" {
-		return why
+	if reason := a.recheckMissing(ctx, d); reason != "" {
+		return reason
 	}
 	return a.missingDevice(ctx, c, d)
 }
 
 // missingDevice reports a device in /dev that is missing and that no earlier resource may provide.
 func (a *Agent) missingDevice(ctx context.Context, c *agents.Call, d definition) string {
-	if d.kind != storage && d.kind != shared {
+	if d.kind != kindStorage && d.kind != kindCluster {
 		return ""
 	}
 	device := d.device
@@ -181,14 +181,14 @@ func (a *Agent) supportsType(fstype string) bool {
 	if agents.KernelModuleAvailable("/", "fs-"+fstype) || agents.KernelModuleAvailable("/", fstype) {
 		return true
 	}
-	_, err = a.program("mount."+fstype, "mount."+strings.SplitN(fstype, ".", 2)[0])
+	_, err = a.findProgram("mount."+fstype, "mount."+strings.SplitN(fstype, ".", 2)[0])
 	return err == nil
 }
 
 // Verify warns if fstab(5) mounts the same at boot, or if this process has a private mount
 // namespace.
 func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []string) {
-	d, err := read(g.Resources[i])
+	d, err := parseDefinition(g.Resources[i])
 	if err != nil {
 		return nil
 	}
@@ -213,13 +213,13 @@ func (a *Agent) fstabLine(d definition) string {
 	}
 	for line := range strings.Lines(string(b)) {
 		f := strings.Fields(line)
-		noauto := len(f) > 3 && has(f[3], "noauto")
+		noauto := len(f) > 3 && hasOption(f[3], "noauto")
 		if len(f) < 3 || strings.HasPrefix(f[0], "#") || noauto {
 			continue
 		}
 		device := strings.ReplaceAll(unescape(f[0]), `"`, "")
 		directory := filepath.Clean(unescape(f[1]))
-		if directory == d.directory || d.kind == storage && device == d.device {
+		if directory == d.directory || d.kind == kindStorage && device == d.device {
 			return strings.TrimSpace(line)
 		}
 	}

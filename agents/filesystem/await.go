@@ -22,47 +22,47 @@ import (
 // outage must not disturb an existing mount.
 
 const (
-	// awaitTime is how long a missing dependency is reported before the start is retried
+	// startRetryInterval is how long a missing dependency is reported before the start is retried
 	// anyway. The server may answer only to the group's address, which is stopped meanwhile.
-	awaitTime = time.Minute
+	startRetryInterval = time.Minute
 
-	startDial = 3 * time.Second        // allows for a lost packet
-	checkDial = 500 * time.Millisecond // a check is repeated anyway
+	startDialTimeout = 3 * time.Second        // allows for a lost packet
+	checkDialTimeout = 500 * time.Millisecond // a check is repeated anyway
 )
 
-// awaited is a server or path that a start found missing.
-type awaited struct {
+// missingDependency is a server or path that a start found missing.
+type missingDependency struct {
 	server, path string
-	why          string
+	reason       string
 	since        time.Time
 }
 
 // key changes with the definition, so that a corrected one does not wait.
 func (d *definition) key() string { return fmt.Sprint(d.device, d.options, d.directory) }
 
-// await records the missing server or path and returns the start's report.
-func (a *Agent) await(key string, x awaited) agents.Report {
+// recordMissing records the missing server or path and returns the start's report.
+func (a *Agent) recordMissing(key string, x missingDependency) agents.Report {
 	x.since = time.Now()
-	a.awaited.Store(key, x)
-	return agents.Missing("%s", x.why)
+	a.missing.Store(key, x)
+	return agents.Missing("%s", x.reason)
 }
 
-// awaits describes the server or path that is still missing since the last start, if any.
-func (a *Agent) awaits(ctx context.Context, d definition) string {
-	v, _ := a.awaited.Load(d.key())
-	x, ok := v.(awaited)
+// recheckMissing describes the server or path that is still missing since the last start, if any.
+func (a *Agent) recheckMissing(ctx context.Context, d definition) string {
+	v, _ := a.missing.Load(d.key())
+	x, ok := v.(missingDependency)
 	if !ok {
 		return ""
 	}
-	if time.Since(x.since) < awaitTime {
-		if absent(x.path) {
-			return x.why
+	if time.Since(x.since) < startRetryInterval {
+		if isMissing(x.path) {
+			return x.reason
 		}
-		if err := dialServer(ctx, x.server, checkDial); err != nil {
-			return x.why
+		if err := dialServer(ctx, x.server, checkDialTimeout); err != nil {
+			return x.reason
 		}
 	}
-	a.awaited.CompareAndDelete(d.key(), x)
+	a.missing.CompareAndDelete(d.key(), x)
 	return ""
 }
 
@@ -70,18 +70,18 @@ func (a *Agent) awaits(ctx context.Context, d definition) string {
 // provide; empty if there is none.
 func (d *definition) missingPath(c *agents.Call) string {
 	paths := []string{filepath.Dir(d.directory)}
-	if d.kind == bind || d.kind == storage {
+	if d.kind == kindBind || d.kind == kindStorage {
 		paths = append(paths, d.device)
 	}
 	for _, path := range paths {
-		if absent(path) && !c.MayProvide(path) {
+		if isMissing(path) && !c.MayProvide(path) {
 			return path
 		}
 	}
 	return ""
 }
 
-func absent(path string) bool {
+func isMissing(path string) bool {
 	if !filepath.IsAbs(path) {
 		return false
 	}
@@ -93,7 +93,7 @@ func absent(path string) bool {
 // if an earlier resource may be the server or a tunnel to it.
 func (d *definition) server(c *agents.Call) string {
 	mayBeServer := func(r config.Resource) bool { return !r.Address && r.Agent != c.Resource.Agent }
-	if d.kind != network || slices.ContainsFunc(c.Earlier, mayBeServer) {
+	if d.kind != kindNetwork || slices.ContainsFunc(c.Earlier, mayBeServer) {
 		return ""
 	}
 	options := map[string]string{}
@@ -108,7 +108,7 @@ func (d *definition) server(c *agents.Call) string {
 
 	var host, port string
 	switch {
-	case d.nfs():
+	case d.isNFS():
 		host, _, _ = strings.Cut(d.device, ":/")
 		port = "2049"
 	case strings.HasPrefix(d.device, "//") && slices.Contains([]string{"", "cifs", "smb3"}, d.fstype):
@@ -121,7 +121,7 @@ func (d *definition) server(c *agents.Call) string {
 	return net.JoinHostPort(strings.Trim(host, "[]"), cmp.Or(options["port"], port))
 }
 
-func (d *definition) nfs() bool {
+func (d *definition) isNFS() bool {
 	return strings.Contains(d.device, ":/") && slices.Contains([]string{"", "nfs", "nfs4"}, d.fstype)
 }
 

@@ -109,7 +109,7 @@ func TestServer(t *testing.T) {
 		"//filer/x /y cifs ip=192.0.2.1": "192.0.2.1:445",
 		"/dev/sda /y":                    "",
 	} {
-		d, err := read(config.Resource{Args: strings.Fields(words)})
+		d, err := parseDefinition(config.Resource{Args: strings.Fields(words)})
 		if got := d.server(&agents.Call{}); err != nil || got != want {
 			t.Errorf("%s: %q, %v; want %q", words, got, err, want)
 		}

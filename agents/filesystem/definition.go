@@ -16,20 +16,20 @@ import (
 type kind int
 
 const (
-	storage kind = iota // a device or an image file: never on two nodes
-	network             // a server's or a host's directory
-	bind                // a local directory
-	memory              // tmpfs
-	shared              // a device that many nodes may mount: a cluster file system
+	kindStorage kind = iota // a device or an image file: never on two nodes
+	kindNetwork             // a server's or a host's directory
+	kindBind                // a local directory
+	kindMemory              // tmpfs
+	kindCluster             // a device that many nodes may mount: a cluster file system
 )
 
-// level is the depth of a monitor.
-type level int
+// checkLevel is the depth of a monitor.
+type checkLevel int
 
 const (
-	mounted level = iota
-	readable
-	writable
+	checkMounted checkLevel = iota
+	checkReadable
+	checkWritable
 )
 
 // definition is a parsed and validated resource.
@@ -39,7 +39,7 @@ type definition struct {
 	options           []string
 	kind              kind
 	fsck              string // auto, force or no
-	check             level
+	check             checkLevel
 	kill              bool
 	stopWait          time.Duration
 	mountID           int // mount ID of the last start; 0: unknown
@@ -48,27 +48,27 @@ type definition struct {
 var (
 	networkTypes = []string{"nfs", "nfs4", "cifs", "smb3", "smbfs", "ceph", "glusterfs", "lustre", "9p", "virtiofs", "afs", "davfs", "sshfs", "beegfs"}
 	memoryTypes  = []string{"tmpfs", "ramfs"}
-	sharedTypes  = []string{"gfs2", "ocfs2"}
+	clusterTypes = []string{"gfs2", "ocfs2"}
 	extTypes     = []string{"ext2", "ext3", "ext4"}
 	diskTypes    = append([]string{"", "xfs", "btrfs", "f2fs", "jfs", "reiserfs", "vfat", "exfat", "ntfs", "ntfs3", "iso9660", "squashfs"}, extTypes...)
 	// readOnlyTypes are always read-only.
 	readOnlyTypes = []string{"iso9660", "squashfs", "erofs", "cramfs", "romfs", "udf"}
 
-	tags = []string{"LABEL", "UUID", "PARTLABEL", "PARTUUID"}
+	deviceTags = []string{"LABEL", "UUID", "PARTLABEL", "PARTUUID"}
 )
 
-// spellings maps the OCF agent's parameter names to the native ones.
-var spellings = map[string]string{"run_fsck": "fsck", "force_unmount": "kill", "OCF_CHECK_LEVEL": "check"}
+// paramAliases maps the OCF agent's parameter names to the native ones.
+var paramAliases = map[string]string{"run_fsck": "fsck", "force_unmount": "kill", "OCF_CHECK_LEVEL": "check"}
 
-// stopWait is the default time between SIGTERM and SIGKILL. Services are already stopped by
+// defaultStopWait is the default time between SIGTERM and SIGKILL. Services are already stopped by
 // then; the remaining holders are mostly shells, which ignore SIGTERM.
-const stopWait = 5 * time.Second
+const defaultStopWait = 5 * time.Second
 
-const known = "device, directory, fstype, options, fsck, check, kill, stop_wait"
+const knownParams = "device, directory, fstype, options, fsck, check, kill, stop_wait"
 
-// read parses the arguments and parameters of a resource.
-func read(r config.Resource) (definition, error) {
-	d := definition{fsck: "auto", kill: true, stopWait: stopWait}
+// parseDefinition parses the arguments and parameters of a resource.
+func parseDefinition(r config.Resource) (definition, error) {
+	d := definition{fsck: "auto", kill: true, stopWait: defaultStopWait}
 	if r.StopTimeout > 0 {
 		d.stopWait = min(d.stopWait, r.StopTimeout/2)
 	}
@@ -81,10 +81,10 @@ func read(r config.Resource) (definition, error) {
 	for i, word := range r.Args {
 		values[argNames[i]] = word
 	}
-	for _, written := range slices.Sorted(maps.Keys(r.Params)) { // sorted, so that the first error is always the same
-		name := written
-		v := r.Params[written]
-		if other, ok := spellings[written]; ok {
+	for _, key := range slices.Sorted(maps.Keys(r.Params)) { // sorted, so that the first error is always the same
+		name := key
+		v := r.Params[key]
+		if other, ok := paramAliases[key]; ok {
 			name = other
 		}
 		if old, ok := values[name]; ok && old != v {
@@ -92,7 +92,7 @@ func read(r config.Resource) (definition, error) {
 		}
 		values[name] = v
 		if err := d.set(name, v); err != nil {
-			return d, fmt.Errorf("%s = %q: %w", written, v, err)
+			return d, fmt.Errorf("%s = %q: %w", key, v, err)
 		}
 	}
 	return d, d.validate(values)
@@ -110,11 +110,11 @@ func (d *definition) set(name, v string) (err error) {
 	case "check":
 		switch v {
 		case "mounted", "0":
-			d.check = mounted
+			d.check = checkMounted
 		case "readable", "10":
-			d.check = readable
+			d.check = checkReadable
 		case "writable", "20":
-			d.check = writable
+			d.check = checkWritable
 		default:
 			err = errors.New("want mounted, readable or writable")
 		}
@@ -133,7 +133,7 @@ func (d *definition) set(name, v string) (err error) {
 			err = errors.New("must not be negative")
 		}
 	default:
-		err = errors.New("unknown parameter; known: " + known)
+		err = errors.New("unknown parameter; known: " + knownParams)
 	}
 	return err
 }
@@ -182,7 +182,7 @@ func (d *definition) validate(values map[string]string) error {
 // classify determines the kind of mount.
 func (d *definition) classify() error {
 	if slices.Contains(d.options, "bind") || slices.Contains(d.options, "rbind") || d.fstype == "bind" {
-		d.kind = bind
+		d.kind = kindBind
 		d.fstype = ""
 		if !filepath.IsAbs(d.device) {
 			return fmt.Errorf("device %q: want the absolute path of the directory to bind", d.device)
@@ -199,13 +199,13 @@ func (d *definition) classify() error {
 
 	switch {
 	case slices.Contains(networkTypes, strings.TrimPrefix(d.fstype, "fuse.")), d.fstype == "" && isRemote(d.device):
-		d.kind = network
+		d.kind = kindNetwork
 		return nil
 	case slices.Contains(memoryTypes, d.fstype):
-		d.kind = memory
+		d.kind = kindMemory
 		return nil
-	case slices.Contains(sharedTypes, d.fstype):
-		d.kind = shared
+	case slices.Contains(clusterTypes, d.fstype):
+		d.kind = kindCluster
 	}
 	if err := d.normalizeDevice(); err != nil {
 		return err
@@ -234,7 +234,7 @@ func (d *definition) normalizeDevice() error {
 	}
 	tag, value, tagged := strings.Cut(d.device, "=")
 	switch {
-	case slices.Contains(tags, tag) && tagged:
+	case slices.Contains(deviceTags, tag) && tagged:
 		value = strings.Trim(value, `"`)
 		if value == "" {
 			return fmt.Errorf("device %q: no value after %s=", d.device, tag)
@@ -244,14 +244,14 @@ func (d *definition) normalizeDevice() error {
 		d.device = filepath.Clean(d.device)
 	case strings.HasPrefix(d.device, "-"):
 		return fmt.Errorf("device %q: want -Llabel, -Uuuid, or no option of mount", d.device)
-	case slices.Contains(diskTypes, d.fstype) || d.kind == shared:
+	case slices.Contains(diskTypes, d.fstype) || d.kind == kindCluster:
 		return fmt.Errorf("device %q: want a path, LABEL=…, UUID=…, server:/path or //server/share", d.device)
 	}
 	return nil
 }
 
 // exclusive reports whether the mount must never exist on two nodes.
-func (d *definition) exclusive() bool { return d.kind == storage }
+func (d *definition) exclusive() bool { return d.kind == kindStorage }
 
 // subvolume returns the btrfs subvol= option as mountinfo shows it; empty if there is none.
 func (d *definition) subvolume() string {

@@ -75,7 +75,7 @@ func TestDefinition(t *testing.T) {
 		if c.args != "" {
 			r.Args = strings.Split(c.args, "::")
 		}
-		d, err := read(r)
+		d, err := parseDefinition(r)
 		if c.wrong != "" {
 			if err == nil || !strings.Contains(err.Error(), c.wrong) {
 				t.Errorf("%s %v: %v, want an error with %q", c.args, c.params, err, c.wrong)
@@ -95,7 +95,7 @@ func TestDefinition(t *testing.T) {
 			t.Errorf("%s: the agent says otherwise", c.args)
 		}
 	}
-	if d, err := read(config.Resource{Args: []string{"/dev/x", "/a"}, StopTimeout: 6 * time.Second}); err != nil || d.stopWait != 3*time.Second {
+	if d, err := parseDefinition(config.Resource{Args: []string{"/dev/x", "/a"}, StopTimeout: 6 * time.Second}); err != nil || d.stopWait != 3*time.Second {
 		t.Errorf("stop_wait is %v (%v), want half of the stop timeout", d.stopWait, err)
 	}
 }
@@ -112,12 +112,12 @@ func FuzzDefinition(f *testing.F) {
 	f.Add("-Lx::/srv", "check", "20")
 	f.Add("host:/x::/srv::none::bind", "device", "/x")
 	f.Fuzz(func(t *testing.T, args, name, value string) {
-		d, err := read(config.Resource{Args: strings.Split(args, "::"), Params: map[string]string{name: value}})
+		d, err := parseDefinition(config.Resource{Args: strings.Split(args, "::"), Params: map[string]string{name: value}})
 		if err != nil {
 			return
 		}
 		if d.device == "" || !strings.HasPrefix(d.directory, "/") || d.directory == "/" ||
-			strings.HasPrefix(d.device, "-") && d.kind != network && d.kind != memory {
+			strings.HasPrefix(d.device, "-") && d.kind != kindNetwork && d.kind != kindMemory {
 			t.Errorf("took %q %q=%q: %+v", args, name, value, d)
 		}
 	})
@@ -145,7 +145,7 @@ func TestTable(t *testing.T) {
 	if x := m[5]; x.point != "/mnt/a b\tc\\d" || x.source != "filer:/ex port" || x.fstype != "nfs4" {
 		t.Errorf("got %+v", x)
 	}
-	if x := m[7]; x.source != "" || x.super != "rw" {
+	if x := m[7]; x.source != "" || x.superOptions != "rw" {
 		t.Errorf("empty source: %+v", x)
 	}
 	for _, c := range []struct {
@@ -165,13 +165,13 @@ func TestTable(t *testing.T) {
 		}
 	}
 	var order []int
-	for _, x := range m.trees([]mount{m[2], m[4]}) {
+	for _, x := range m.unmountOrder([]mount{m[2], m[4]}) {
 		order = append(order, x.id)
 	}
 	if want := []int{42, 44, 41, 40}; len(order) != 4 || order[0] != want[0] || order[1] != want[1] || order[2] != want[2] || order[3] != want[3] {
 		t.Errorf("order %v, want %v", order, want)
 	}
-	if _, ok := (table{}).covering("/x"); ok {
+	if _, ok := (mountTable{}).covering("/x"); ok {
 		t.Error("an empty table has a root")
 	}
 }
@@ -197,7 +197,7 @@ func TestNetworkMount(t *testing.T) {
 		{"filer:/export/sub", "/ /mnt rw - nfs4 filer:/export/sub rw", true},
 		{"filer:/export", "/sub /mnt rw - nfs4 filer:/export rw", false}, // a part of it, bound
 	} {
-		d, err := read(config.Resource{Args: []string{c.device, "/mnt"}})
+		d, err := parseDefinition(config.Resource{Args: []string{c.device, "/mnt"}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -205,7 +205,7 @@ func TestNetworkMount(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if x := (device{path: c.device}); x.is(d, m) != c.want {
+		if x := (device{path: c.device}); x.matches(d, m) != c.want {
 			t.Errorf("%s is mounted by %q: %t, want %t", c.device, c.line, !c.want, c.want)
 		}
 	}
@@ -297,14 +297,14 @@ func FuzzTable(f *testing.F) {
 		}
 		m.covering(path)
 		m.location(path)
-		if n := len(m.trees(m)); n > len(m) {
+		if n := len(m.unmountOrder(m)); n > len(m) {
 			t.Errorf("%d of %d mounts", n, len(m))
 		}
 	})
 }
 
 func TestEncode(t *testing.T) {
-	if got := encode("my data/ü-1_x"); got != `my\x20data\x2fü-1_x` {
+	if got := udevEncode("my data/ü-1_x"); got != `my\x20data\x2fü-1_x` {
 		t.Errorf("got %s", got)
 	}
 }
@@ -394,8 +394,8 @@ func TestKernelHolders(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	v := view{mounts: table{{point: "/over", fstype: "overlay", super: `rw,lowerdir=/usr:/srv/l\040w,upperdir=/up`}}}
-	got := strings.Join(a.kernel([]string{"/srv"}, []view{v}), "; ")
+	v := view{mounts: mountTable{{point: "/over", fstype: "overlay", superOptions: `rw,lowerdir=/usr:/srv/l\040w,upperdir=/up`}}}
+	got := strings.Join(a.kernelHolders([]string{"/srv"}, []view{v}), "; ")
 	want := "the NFS server exports /srv/a b (stop it first: in the group it comes after the file system); " +
 		"the kernel swaps to /srv/swap; the loop device /dev/loop3 is the file /srv/image; the overlay on /over is made of /srv/l w"
 	if got != want {

@@ -26,43 +26,43 @@ type device struct {
 	names []string // block device names in /sys; for a bind mount, the path within its file system
 	block bool
 	btrfs string // UUID of its btrfs, while that is active
-	// others lists the btrfs subvolumes mounted by earlier resources of the group. They stop
+	// otherSubvolumes lists the btrfs subvolumes mounted by earlier resources of the group. They stop
 	// later, and the last one checks that the device is free.
-	others []string
+	otherSubvolumes []string
 	// missing explains why there is no device. Mounts are then matched by their source alone.
 	missing error
 }
 
-// find resolves a definition's device. A missing device is not an error.
-func (a *Agent) find(ctx context.Context, c *agents.Call, d definition, here table) (device, error) {
-	x, err := a.locate(ctx, c, d, here)
-	if err != nil || d.kind != storage {
+// resolveDevice resolves a definition's device. A missing device is not an error.
+func (a *Agent) resolveDevice(ctx context.Context, c *agents.Call, d definition, mounts mountTable) (device, error) {
+	x, err := a.locate(ctx, c, d, mounts)
+	if err != nil || d.kind != kindStorage {
 		return x, err
 	}
 	var others []string
 	for _, r := range c.Earlier {
-		other, err := read(r)
+		other, err := parseDefinition(r)
 		if err != nil || r.Agent != c.Resource.Agent {
 			continue
 		}
-		for _, m := range here.at(canonical(other.directory, here)) {
-			if m.fstype == "btrfs" && m.point != d.directory && x.is(d, m) {
+		for _, m := range mounts.at(canonical(other.directory, mounts)) {
+			if m.fstype == "btrfs" && m.point != d.directory && x.matches(d, m) {
 				others = append(others, m.root)
 			}
 		}
 	}
-	x.others = others
+	x.otherSubvolumes = others
 	return x, nil
 }
 
 // locate resolves a definition's device without regard to the group's other resources.
-func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, here table) (device, error) {
+func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, mounts mountTable) (device, error) {
 	switch d.kind {
-	case network, memory:
+	case kindNetwork, kindMemory:
 		return device{path: d.device}, nil
-	case bind:
+	case kindBind:
 		source, _, _ := safefile.Resolve(d.device) // Start refuses an unsafe link
-		dev, part, ok := here.location(source)
+		dev, part, ok := mounts.location(source)
 		if !ok {
 			return device{}, fmt.Errorf("find %s: this process sees no root", source)
 		}
@@ -70,9 +70,9 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, here t
 	}
 
 	path := d.device
-	if tag, value, ok := strings.Cut(path, "="); ok && slices.Contains(tags, tag) {
+	if tag, value, ok := strings.Cut(path, "="); ok && slices.Contains(deviceTags, tag) {
 		var err error
-		path, err = a.byTag(ctx, c, tag, value)
+		path, err = a.findByTag(ctx, c, tag, value)
 		if errors.Is(err, errNoDevice) {
 			return device{missing: err}, nil
 		}
@@ -94,7 +94,7 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, here t
 	case err != nil:
 		return device{}, fmt.Errorf("find device %s: %w", d.device, err)
 	case info.Mode().IsRegular():
-		return a.image(path)
+		return a.resolveImage(path)
 	case info.IsDir():
 		return device{missing: fmt.Errorf("%s is a directory, not a device; to mount a local directory, set options = bind", d.device)}, nil
 	case info.Mode()&os.ModeDevice == 0 || info.Mode()&os.ModeCharDevice != 0:
@@ -110,13 +110,13 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, here t
 	x.devs = []string{number}
 	if link, err := os.Readlink(filepath.Join(a.Sys, "dev/block", number)); err == nil {
 		x.names = []string{filepath.Base(link)}
-		x.members(a.Sys)
+		x.addBtrfsMembers(a.Sys)
 	}
 	return x, nil
 }
 
-// members adds the other devices of the same btrfs, since a mount may name any of them.
-func (x *device) members(sys string) {
+// addBtrfsMembers adds the other devices of the same btrfs, since a mount may name any of them.
+func (x *device) addBtrfsMembers(sys string) {
 	member, _ := filepath.Glob(filepath.Join(sys, "fs/btrfs/*/devices", x.names[0]))
 	for _, path := range member {
 		x.btrfs = filepath.Base(filepath.Dir(filepath.Dir(path)))
@@ -134,8 +134,8 @@ func (x *device) members(sys string) {
 	}
 }
 
-// image finds the loop devices of a file.
-func (a *Agent) image(path string) (device, error) {
+// resolveImage finds the loop devices of a file.
+func (a *Agent) resolveImage(path string) (device, error) {
 	x := device{path: path}
 	backing, _ := filepath.Glob(filepath.Join(a.Sys, "block/loop*/loop/backing_file"))
 	for _, file := range backing {
@@ -151,16 +151,16 @@ func (a *Agent) image(path string) (device, error) {
 	return x, nil
 }
 
-// byTag finds a device by label or UUID, through udev's links or else findfs(8).
-func (a *Agent) byTag(ctx context.Context, c *agents.Call, tag, value string) (string, error) {
-	link := filepath.Join("/dev/disk/by-"+strings.ToLower(tag), encode(value))
+// findByTag finds a device by label or UUID, through udev's links or else findfs(8).
+func (a *Agent) findByTag(ctx context.Context, c *agents.Call, tag, value string) (string, error) {
+	link := filepath.Join("/dev/disk/by-"+strings.ToLower(tag), udevEncode(value))
 	if _, err := os.Stat(link); err == nil {
 		return link, nil
 	}
 	if c.Runner == nil { // nothing may be run
 		return "", fmt.Errorf("%s=%s: %w", tag, value, errNoDevice)
 	}
-	findfs, err := a.program("findfs")
+	findfs, err := a.findProgram("findfs")
 	if err != nil {
 		return "", err
 	}
@@ -174,9 +174,9 @@ func (a *Agent) byTag(ctx context.Context, c *agents.Call, tag, value string) (s
 	return "", fmt.Errorf("%s=%s: %w", tag, value, errNoDevice)
 }
 
-// encode escapes a label as udev does in its links: all but letters, digits and #+-.:=@_
+// udevEncode escapes a label as udev does in its links: all but letters, digits and #+-.:=@_
 // become \xHH. See udev_util_encode_string(3).
-func encode(s string) string {
+func udevEncode(s string) string {
 	var b strings.Builder
 	for _, r := range s {
 		isLetter := r >= 0x80 || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
@@ -190,8 +190,8 @@ func encode(s string) string {
 	return b.String()
 }
 
-// is reports whether a mount belongs to this device and not to another resource.
-func (x *device) is(d definition, m mount) bool {
+// matches reports whether a mount belongs to this device and not to another resource.
+func (x *device) matches(d definition, m mount) bool {
 	trim := func(s string) string {
 		if t := strings.TrimRight(s, "/"); t != "" && !strings.HasSuffix(t, ":") {
 			return t
@@ -202,26 +202,26 @@ func (x *device) is(d definition, m mount) bool {
 	isSMB := m.fstype == "cifs" || m.fstype == "smb3"
 
 	switch {
-	case m.fstype == "btrfs" && m.point != d.directory && slices.ContainsFunc(x.others, containsMount):
+	case m.fstype == "btrfs" && m.point != d.directory && slices.ContainsFunc(x.otherSubvolumes, containsMount):
 		return false
-	case d.kind == network && isSMB && trim(m.share()+m.root) == trim(d.device):
+	case d.kind == kindNetwork && isSMB && trim(m.share()+m.root) == trim(d.device):
 		return true
-	case d.kind == network:
+	case d.kind == kindNetwork:
 		return trim(m.source) == trim(d.device) && m.root == "/"
-	case d.kind == memory:
+	case d.kind == kindMemory:
 		return m.fstype == d.fstype && m.point == d.directory
-	case d.kind == bind:
+	case d.kind == kindBind:
 		// An NFS directory may get its own device number on first use.
-		return slices.Contains(x.names, m.part()) && (m.nfs() || slices.Contains(x.devs, m.dev))
+		return slices.Contains(x.names, m.fsPath()) && (m.isNFS() || slices.Contains(x.devs, m.dev))
 	}
-	return x.isDevice(d, m)
+	return x.matchesDevice(d, m)
 }
 
-// isDevice handles the definitions that mount a device or an image.
-func (x *device) isDevice(d definition, m mount) bool {
+// matchesDevice handles the definitions that mount a device or an image.
+func (x *device) matchesDevice(d definition, m mount) bool {
 	switch {
 	case x.missing != nil:
-		return m.source == d.device || d.occupied(m)
+		return m.source == d.device || d.isOccupiedBy(m)
 	case slices.Contains(x.devs, m.dev):
 		return true
 	case x.block && strings.HasPrefix(m.dev, "0:") && strings.HasPrefix(m.source, "/dev/"):
@@ -237,11 +237,11 @@ func (x *device) isDevice(d definition, m mount) bool {
 	return false
 }
 
-// occupied reports whether the directory has any device mounted on it, or the mount of the
+// isOccupiedBy reports whether the directory has any device mounted on it, or the mount of the
 // last start. Device names can change, for example after a lost path, so a different name
 // does not prove that the resource is stopped.
-func (d *definition) occupied(m mount) bool {
-	anyDevice := d.kind == storage && strings.HasPrefix(m.source, "/dev/")
+func (d *definition) isOccupiedBy(m mount) bool {
+	anyDevice := d.kind == kindStorage && strings.HasPrefix(m.source, "/dev/")
 	return m.point == d.directory && (m.id == d.mountID || anyDevice)
 }
 
@@ -259,9 +259,9 @@ func (x *device) inUseByKernel(sys string) bool {
 	return false
 }
 
-// claimed reports whether the device is held exclusively. It opens the device, so monitors
+// isBusy reports whether the device is held exclusively. It opens the device, so monitors
 // and probes must not call it.
-func (x *device) claimed() bool {
+func (x *device) isBusy() bool {
 	if !x.block {
 		return false
 	}
@@ -272,8 +272,8 @@ func (x *device) claimed() bool {
 	return errors.Is(err, unix.EBUSY)
 }
 
-// program returns the path of the first of the named programs that is installed.
-func (a *Agent) program(names ...string) (string, error) {
+// findProgram returns the path of the first of the named programs that is installed.
+func (a *Agent) findProgram(names ...string) (string, error) {
 	for _, name := range names {
 		for _, dir := range a.Path {
 			path := filepath.Join(dir, name)

@@ -21,7 +21,7 @@ import (
 // holder is a process that keeps a mount busy.
 type holder struct {
 	process.Process
-	by        string // how it holds the mount, for messages
+	usage     string // how it holds the mount, for messages
 	protected bool   // never to be killed
 }
 
@@ -30,21 +30,21 @@ func (h holder) String() string {
 	if h.State == 'D' {
 		s += ", in uninterruptible sleep"
 	}
-	s += ": " + h.by + ")"
+	s += ": " + h.usage + ")"
 	if h.protected {
 		s += ", which is not killed"
 	}
 	return s
 }
 
-// search finds the processes that hold a set of mounts.
-type search struct {
-	proc   string
-	ids    map[int]bool    // the mounts to remove
-	known  map[int]bool    // all visible mounts
-	points []string        // their mount points, in any namespace
-	devs   map[string]bool // devices to free: any open file on them counts, through any mount
-	near   map[string]bool // devices of the mounts to remove: files mapped from them need a closer check
+// holderSearch finds the processes that hold a set of mounts.
+type holderSearch struct {
+	proc      string
+	mountIDs  map[int]bool    // the mounts to remove
+	known     map[int]bool    // all visible mounts
+	points    []string        // their mount points, in any namespace
+	devs      map[string]bool // devices to free: any open file on them counts, through any mount
+	mountDevs map[string]bool // devices of the mounts to remove: files mapped from them need a closer check
 	// detached matches files by device alone, for a file system without a visible mount. It
 	// stats every open file, which may hang.
 	detached bool
@@ -56,28 +56,28 @@ type search struct {
 }
 
 // holders scans the process table.
-func (s *search) holders() ([]holder, error) {
+func (s *holderSearch) holders() ([]holder, error) {
 	list, err := process.List()
 	if err != nil {
 		return nil, err
 	}
-	keep := protected(list)
+	keep := protectedPIDs(list)
 	s.sockets = map[string]map[string]string{}
 	var found []holder
 	for _, p := range list {
 		if p.State == 'Z' || p.State == 'X' {
 			continue
 		}
-		if by := s.held(p.PID); by != "" {
-			found = append(found, holder{Process: p, by: by, protected: keep[p.PID]})
+		if usage := s.inspectProcess(p.PID); usage != "" {
+			found = append(found, holder{Process: p, usage: usage, protected: keep[p.PID]})
 		}
 	}
 	return found, nil
 }
 
-// protected returns the processes that a stop never kills: this one, its ancestors, PID 1,
+// protectedPIDs returns the processes that a stop never kills: this one, its ancestors, PID 1,
 // and any havend (in case another program is testing the agent).
-func protected(list []process.Process) map[int]bool {
+func protectedPIDs(list []process.Process) map[int]bool {
 	parents := map[int]int{}
 	for _, p := range list {
 		parents[p.PID] = p.Parent
@@ -94,9 +94,9 @@ func protected(list []process.Process) map[int]bool {
 	return keep
 }
 
-// held describes how a process holds a mount; empty if it does not, has exited or is a
+// inspectProcess describes how a process holds a mount; empty if it does not, has exited or is a
 // kernel thread.
-func (s *search) held(pid int) string {
+func (s *holderSearch) inspectProcess(pid int) string {
 	dir := filepath.Join(s.proc, strconv.Itoa(pid))
 	if len(s.locked) > 0 {
 		if ns, err := os.Readlink(filepath.Join(dir, "ns/mnt")); err == nil && s.locked[ns] {
@@ -109,17 +109,17 @@ func (s *search) held(pid int) string {
 			return what.text + text
 		}
 	}
-	if by := s.files(dir); by != "" {
-		return by
+	if usage := s.inspectFiles(dir); usage != "" {
+		return usage
 	}
-	return s.maps(dir)
+	return s.inspectMappings(dir)
 }
 
 // leadsIntoMounts reports whether a /proc link leads into one of the mounts. It filters by path
 // first, to avoid other file systems that may hang; the mount ID then decides.
-func (s *search) leadsIntoMounts(link, text string) bool {
+func (s *holderSearch) leadsIntoMounts(link, text string) bool {
 	if s.detached {
-		return strings.HasPrefix(text, "/") && s.on(link)
+		return strings.HasPrefix(text, "/") && s.isOnDevice(link)
 	}
 	path := strings.TrimSuffix(text, " (deleted)")
 	if !slices.ContainsFunc(s.points, func(point string) bool { return within(path, point) }) {
@@ -130,11 +130,11 @@ func (s *search) leadsIntoMounts(link, text string) bool {
 		return errors.Is(err, unix.EPERM) // map_files needs root: rely on the path
 	}
 	defer unix.Close(fd)
-	return s.ids[mountOf(fmt.Sprintf("%s/thread-self/fdinfo/%d", s.proc, fd))]
+	return s.mountIDs[mountIDOf(fmt.Sprintf("%s/thread-self/fdinfo/%d", s.proc, fd))]
 }
 
-// mountOf returns the mount ID of an open file; 0 if unknown.
-func mountOf(fdinfo string) int {
+// mountIDOf returns the mount ID of an open file; 0 if unknown.
+func mountIDOf(fdinfo string) int {
 	b, err := os.ReadFile(fdinfo)
 	if err != nil {
 		return 0
@@ -151,10 +151,10 @@ func mountOf(fdinfo string) int {
 	return id
 }
 
-// on reports whether a file is on the device to free.
-func (s *search) on(link string) bool {
+// isOnDevice reports whether a file is on the device to free.
+func (s *holderSearch) isOnDevice(link string) bool {
 	var st unix.Stat_t
-	if err := unix.Stat(link, &st); err == nil && s.devs[number(st.Dev)] {
+	if err := unix.Stat(link, &st); err == nil && s.devs[deviceNumber(st.Dev)] {
 		return true
 	}
 	if s.btrfs == "" {
@@ -173,10 +173,10 @@ func (s *search) on(link string) bool {
 	return uint32(sf.Fsid.Val[0]) == binary.BigEndian.Uint32(id)^binary.BigEndian.Uint32(id[8:])
 }
 
-func number(dev uint64) string { return fmt.Sprintf("%d:%d", unix.Major(dev), unix.Minor(dev)) }
+func deviceNumber(dev uint64) string { return fmt.Sprintf("%d:%d", unix.Major(dev), unix.Minor(dev)) }
 
-// files checks the open files of a process.
-func (s *search) files(dir string) string {
+// inspectFiles checks the open files of a process.
+func (s *holderSearch) inspectFiles(dir string) string {
 	d, err := os.Open(filepath.Join(dir, "fd"))
 	if err != nil {
 		return ""
@@ -190,7 +190,7 @@ func (s *search) files(dir string) string {
 			continue
 		}
 		if inode, ok := strings.CutPrefix(text, "socket:["); ok {
-			if path, ok := s.bound(dir)[strings.TrimSuffix(inode, "]")]; ok {
+			if path, ok := s.boundSockets(dir)[strings.TrimSuffix(inode, "]")]; ok {
 				return "has the socket " + path
 			}
 			continue
@@ -199,21 +199,21 @@ func (s *search) files(dir string) string {
 			continue
 		}
 
-		id := mountOf(filepath.Join(dir, "fdinfo", fd))
-		if s.ids[id] {
+		id := mountIDOf(filepath.Join(dir, "fdinfo", fd))
+		if s.mountIDs[id] {
 			return "has open " + text
 		}
 		viaDetachedMount := s.detached || id != 0 && !s.known[id]
-		if len(s.devs) > 0 && viaDetachedMount && s.on(link) {
+		if len(s.devs) > 0 && viaDetachedMount && s.isOnDevice(link) {
 			return "has open " + text + ", whose mount is detached"
 		}
 	}
 	return ""
 }
 
-// bound returns a network namespace's unix sockets with a path in one of the mounts. They
+// boundSockets returns a network namespace's unix sockets with a path in one of the mounts. They
 // keep it busy without an open file.
-func (s *search) bound(dir string) map[string]string {
+func (s *holderSearch) boundSockets(dir string) map[string]string {
 	ns, err := os.Readlink(filepath.Join(dir, "ns/net"))
 	if err != nil {
 		return nil
@@ -241,8 +241,8 @@ func (s *search) bound(dir string) map[string]string {
 	return m
 }
 
-// maps checks a process's memory mappings, which hold files even after they are closed.
-func (s *search) maps(dir string) string {
+// inspectMappings checks a process's memory mappings, which hold files even after they are closed.
+func (s *holderSearch) inspectMappings(dir string) string {
 	f, err := os.Open(filepath.Join(dir, "maps"))
 	if err != nil {
 		return ""
@@ -266,7 +266,7 @@ func (s *search) maps(dir string) string {
 		dev := fmt.Sprintf("%d:%d", major, minor)
 		path := strings.Join(f[5:], " ")
 		mayBeDetachedBtrfs := s.detached && s.btrfs != "" && major == 0
-		candidate := s.near[dev] || mayBeDetachedBtrfs
+		candidate := s.mountDevs[dev] || mayBeDetachedBtrfs
 		if s.devs[dev] || candidate && s.leadsIntoMounts(filepath.Join(dir, "map_files", trimZeros(f[0])), path) {
 			return "has mapped " + path
 		}
@@ -285,8 +285,8 @@ func trimZeros(r string) string {
 	return fmt.Sprintf("%x-%x", a, b)
 }
 
-// kernel lists the kernel's own uses of files below the mount points. No signal frees those.
-func (a *Agent) kernel(points []string, views []view) []string {
+// kernelHolders lists the kernel's own uses of files below the mount points. No signal frees those.
+func (a *Agent) kernelHolders(points []string, views []view) []string {
 	inside := func(path string) bool {
 		return slices.ContainsFunc(points, func(point string) bool { return within(path, point) })
 	}
@@ -298,13 +298,13 @@ func (a *Agent) kernel(points []string, views []view) []string {
 	}
 
 	for _, file := range []string{"fs/nfsd/exports", "fs/nfs/exports", "net/rpc/nfsd.export/content"} {
-		for _, path := range firstWords(filepath.Join(a.Proc, file)) {
+		for _, path := range leadingPaths(filepath.Join(a.Proc, file)) {
 			if inside(path) {
 				add("the NFS server exports %s (stop it first: in the group it comes after the file system)", path)
 			}
 		}
 	}
-	for _, path := range firstWords(filepath.Join(a.Proc, "swaps")) {
+	for _, path := range leadingPaths(filepath.Join(a.Proc, "swaps")) {
 		if inside(path) {
 			add("the kernel swaps to %s", path)
 		}
@@ -320,9 +320,9 @@ func (a *Agent) kernel(points []string, views []view) []string {
 			if m.fstype != "overlay" {
 				continue
 			}
-			for _, o := range strings.FieldsFunc(m.super, func(r rune) bool { return r == ',' || r == ':' || r == '=' }) {
+			for _, o := range strings.FieldsFunc(m.superOptions, func(r rune) bool { return r == ',' || r == ':' || r == '=' }) {
 				if inside(unescape(o)) {
-					add("the overlay on %s is made of %s", v.where(m), unescape(o))
+					add("the overlay on %s is made of %s", v.describe(m), unescape(o))
 				}
 			}
 		}
@@ -330,8 +330,8 @@ func (a *Agent) kernel(points []string, views []view) []string {
 	return found
 }
 
-// firstWords returns the unescaped paths that begin the lines of a /proc file.
-func firstWords(path string) []string {
+// leadingPaths returns the unescaped paths that begin the lines of a /proc file.
+func leadingPaths(path string) []string {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return nil // not in this kernel

@@ -15,7 +15,7 @@ import (
 // Monitor checks that the mount matches the definition and, depending on the check
 // parameter, that it is readable and writable.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
-	d, err := a.definition(c)
+	d, err := a.loadDefinition(c)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
@@ -24,18 +24,18 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("monitor: %w", err)
 	}
 	d.directory = canonical(d.directory, here.mounts)
-	x, err := a.find(ctx, c, d, here.mounts)
+	x, err := a.resolveDevice(ctx, c, d, here.mounts)
 	if err != nil {
 		return agents.Fail("monitor: %w", err)
 	}
 
-	on := here.mounts.at(d.directory)
-	if slices.ContainsFunc(on, func(m mount) bool { return x.is(d, m) }) {
+	mounts := here.mounts.at(d.directory)
+	if slices.ContainsFunc(mounts, func(m mount) bool { return x.matches(d, m) }) {
 		r := a.checkMount(d, x, here.mounts)
 		if r.Outcome != agents.Running {
 			return r
 		}
-		if d.check >= readable && !c.Probe {
+		if d.check >= checkReadable && !c.Probe {
 			if err := a.checkIO(ctx, c, d, x); err != nil {
 				return agents.Fail("%w", err)
 			}
@@ -47,36 +47,36 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return r
 	}
 
-	if i := slices.IndexFunc(on, d.occupied); i >= 0 {
-		return agents.Fail("something else is mounted instead of %s: %s", d.device, on[i])
+	if i := slices.IndexFunc(mounts, d.isOccupiedBy); i >= 0 {
+		return agents.Fail("something else is mounted instead of %s: %s", d.device, mounts[i])
 	}
-	if d.kind == storage {
+	if d.kind == kindStorage {
 		// The device must be unused everywhere on this node: after Stopped, another node may mount it.
-		in, err := a.inUse(d, x)
+		usage, err := a.describeUsage(d, x)
 		if err != nil {
 			return agents.Fail("monitor: %w", err)
 		}
-		if in != "" {
-			return agents.Fail("not mounted on %s, but %s", d.directory, in)
+		if usage != "" {
+			return agents.Fail("not mounted on %s, but %s", d.directory, usage)
 		}
 	}
-	if len(on) > 0 {
-		return agents.Report{Outcome: agents.Stopped, Reason: fmt.Sprintf("something else is mounted on %s: %s", d.directory, on[len(on)-1])}
+	if len(mounts) > 0 {
+		return agents.Report{Outcome: agents.Stopped, Reason: fmt.Sprintf("something else is mounted on %s: %s", d.directory, mounts[len(mounts)-1])}
 	}
 	return agents.Report{Outcome: agents.Stopped}
 }
 
 // checkMount checks the mount's entry in the mount table.
-func (a *Agent) checkMount(d definition, x device, t table) agents.Report {
-	on := t.at(d.directory)
-	i := len(on) - 1
-	for i >= 0 && !x.is(d, on[i]) {
+func (a *Agent) checkMount(d definition, x device, t mountTable) agents.Report {
+	mounts := t.at(d.directory)
+	i := len(mounts) - 1
+	for i >= 0 && !x.matches(d, mounts[i]) {
 		i--
 	}
 	if i < 0 {
 		return agents.Fail("%s is not what is mounted on %s", d.device, d.directory)
 	}
-	m := on[i]
+	m := mounts[i]
 	if top, ok := t.covering(d.directory); ok && top.id != m.id {
 		return agents.Fail("%s is mounted on %s, but hidden by %s", d.device, d.directory, top)
 	}
@@ -87,13 +87,13 @@ func (a *Agent) checkMount(d definition, x device, t table) agents.Report {
 		return agents.Fail("%s has its %s mounted on %s, not %s", d.device, m.root, d.directory, subvolume)
 	}
 	switch {
-	case has(m.super, "shutdown"):
+	case hasOption(m.superOptions, "shutdown"):
 		return agents.Fail("the kernel has shut down the file system on %s after errors (see dmesg)", d.directory)
 	case d.readOnly() || slices.Contains(readOnlyTypes, m.fstype):
 		// It is meant to be read-only.
-	case has(m.super, "ro") || has(m.super, "emergency_ro"):
+	case hasOption(m.superOptions, "ro") || hasOption(m.superOptions, "emergency_ro"):
 		return agents.Fail("the file system on %s is read-only: the kernel has found errors (see dmesg), or the device cannot be written", d.directory)
-	case has(m.options, "ro"):
+	case hasOption(m.options, "ro"):
 		return agents.Fail("%s has been remounted read-only", d.directory)
 	}
 	return agents.Report{Outcome: agents.Running}
@@ -117,11 +117,11 @@ func (a *Agent) checkIO(ctx context.Context, c *agents.Call, d definition, x dev
 			[]string{"if=" + x.path, "of=/dev/null", "bs=4096", "count=1", "iflag=direct", "status=none"},
 		})
 	}
-	if d.kind == network {
+	if d.kind == kindNetwork {
 		steps = append(steps, step{"ask the server of " + d.directory, "stat", []string{"-f", d.directory}})
 	}
 	steps = append(steps, step{"read " + d.directory, "find", []string{d.directory, "-maxdepth", "0", "-empty"}})
-	if d.check >= writable {
+	if d.check >= checkWritable {
 		file := d.directory + "/" + statusFile
 		steps = append(steps,
 			step{"write " + file, "dd", []string{"if=/dev/zero", "of=" + file, "bs=4096", "count=1", "conv=fsync", "status=none"}},
@@ -129,7 +129,7 @@ func (a *Agent) checkIO(ctx context.Context, c *agents.Call, d definition, x dev
 	}
 
 	for _, s := range steps {
-		path, err := a.program(s.program)
+		path, err := a.findProgram(s.program)
 		if err != nil {
 			return err
 		}
@@ -147,7 +147,7 @@ func (a *Agent) checkIO(ctx context.Context, c *agents.Call, d definition, x dev
 // Wait returns when the current mount is unmounted or hidden. See proc_pid_mounts(5) for the
 // notification.
 func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
-	d, err := a.definition(c)
+	d, err := a.loadDefinition(c)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	}
 	defer changes.close()
 
-	first := 0
+	watchedID := 0
 	for {
 		here, err := a.ownView()
 		if err != nil {
@@ -168,18 +168,18 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 		switch {
 		case !ok || top.point != dir:
 			return nil // unmounted
-		case first == 0:
+		case watchedID == 0:
 			// It may have been hidden or replaced since the last monitor.
-			x, err := a.find(ctx, c, d, here.mounts)
+			x, err := a.resolveDevice(ctx, c, d, here.mounts)
 			if err != nil {
 				return err
 			}
 			d.directory = dir
-			if !x.is(d, top) && !d.occupied(top) {
+			if !x.matches(d, top) && !d.isOccupiedBy(top) {
 				return nil
 			}
-			first = top.id
-		case top.id != first:
+			watchedID = top.id
+		case top.id != watchedID:
 			return nil // hidden
 		}
 		if err := changes.wait(ctx); err != nil {

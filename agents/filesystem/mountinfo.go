@@ -10,14 +10,14 @@ import (
 
 // mount is one line of /proc/PID/mountinfo, see proc_pid_mountinfo(5).
 type mount struct {
-	id, parent int
-	dev        string // major:minor; 0:n for btrfs and mounts without a device
-	root       string // the mounted path within the file system
-	point      string
-	options    string // of this mount
-	fstype     string
-	source     string
-	super      string // options of the filesystem, which all its mounts share
+	id, parent   int
+	dev          string // major:minor; 0:n for btrfs and mounts without a device
+	root         string // the mounted path within the file system
+	point        string
+	options      string // of this mount
+	fstype       string
+	source       string
+	superOptions string // options of the filesystem, which all its mounts share
 }
 
 func (m mount) String() string {
@@ -35,24 +35,24 @@ func (m mount) share() string {
 	return strings.Join(words[:min(len(words), 4)], "/")
 }
 
-// nfs reports whether this is an NFS mount. Its root is always /, and the source identifies
+// isNFS reports whether this is an NFS mount. Its root is always /, and the source identifies
 // the mounted part.
-func (m mount) nfs() bool { return m.fstype == "nfs" || m.fstype == "nfs4" }
+func (m mount) isNFS() bool { return m.fstype == "nfs" || m.fstype == "nfs4" }
 
-// part returns the mounted path within the file system; for NFS it includes the server.
-func (m mount) part() string {
-	if m.nfs() {
+// fsPath returns the mounted path within the file system; for NFS it includes the server.
+func (m mount) fsPath() string {
+	if m.isNFS() {
 		return strings.TrimRight(m.source, "/")
 	}
 	return m.root
 }
 
-// table lists the mounts that one process sees, oldest first.
-type table []mount
+// mountTable lists the mounts that one process sees, oldest first.
+type mountTable []mount
 
 // parseTable reads a mountinfo file.
-func parseTable(b []byte) (table, error) {
-	var t table
+func parseTable(b []byte) (mountTable, error) {
+	var t mountTable
 	for line := range bytes.Lines(b) {
 		s := strings.TrimSuffix(string(line), "\n")
 		if s == "" {
@@ -80,15 +80,15 @@ func parseMount(line string) (mount, error) {
 		return mount{}, fmt.Errorf("read mounts: unexpected line %q", line)
 	}
 	return mount{
-		id:      id,
-		parent:  parent,
-		dev:     f[2],
-		root:    unescape(f[3]),
-		point:   unescape(f[4]),
-		options: f[5],
-		fstype:  unescape(f[dash+1]),
-		source:  unescape(f[dash+2]),
-		super:   strings.Join(f[dash+3:], " "),
+		id:           id,
+		parent:       parent,
+		dev:          f[2],
+		root:         unescape(f[3]),
+		point:        unescape(f[4]),
+		options:      f[5],
+		fstype:       unescape(f[dash+1]),
+		source:       unescape(f[dash+2]),
+		superOptions: strings.Join(f[dash+3:], " "),
 	}, nil
 }
 
@@ -111,8 +111,8 @@ func unescape(s string) string {
 	return string(b)
 }
 
-// has reports whether a comma-separated list contains an option.
-func has(options, one string) bool {
+// hasOption reports whether a comma-separated list contains an option.
+func hasOption(options, one string) bool {
 	return slices.Contains(strings.Split(options, ","), one)
 }
 
@@ -122,7 +122,7 @@ func within(path, dir string) bool {
 }
 
 // covering returns the topmost mount that contains a path. The path must have no symbolic links.
-func (t table) covering(path string) (mount, bool) {
+func (t mountTable) covering(path string) (mount, bool) {
 	var at mount
 	found := false
 	for _, m := range t {
@@ -156,7 +156,7 @@ func (t table) covering(path string) (mount, bool) {
 
 // location returns the device and the path within its file system, for a path without
 // symbolic links.
-func (t table) location(path string) (dev, part string, ok bool) {
+func (t mountTable) location(path string) (dev, part string, ok bool) {
 	m, ok := t.covering(path)
 	if !ok {
 		return "", "", false
@@ -165,7 +165,7 @@ func (t table) location(path string) (dev, part string, ok bool) {
 	if m.point == "/" {
 		below = path
 	}
-	part = strings.TrimSuffix(m.part(), "/") + strings.TrimSuffix(below, "/")
+	part = strings.TrimSuffix(m.fsPath(), "/") + strings.TrimSuffix(below, "/")
 	if part == "" {
 		part = "/"
 	}
@@ -173,8 +173,8 @@ func (t table) location(path string) (dev, part string, ok bool) {
 }
 
 // at returns the mounts on a directory, newest last.
-func (t table) at(dir string) table {
-	var list table
+func (t mountTable) at(dir string) mountTable {
+	var list mountTable
 	for _, m := range t {
 		if m.point == dir {
 			list = append(list, m)
@@ -183,13 +183,13 @@ func (t table) at(dir string) table {
 	return list
 }
 
-// trees returns the given mounts and all mounts on or below them, in unmount order.
-func (t table) trees(roots []mount) table {
+// unmountOrder returns the given mounts and all mounts on or below them, in unmount order.
+func (t mountTable) unmountOrder(roots []mount) mountTable {
 	children := map[int][]mount{}
 	for _, m := range t {
 		children[m.parent] = append(children[m.parent], m)
 	}
-	var order table
+	var order mountTable
 	seen := map[int]bool{}
 	var visit func(m mount)
 	visit = func(m mount) {

@@ -18,11 +18,11 @@ import (
 type view struct {
 	name   string // such as mnt:[4026531841]
 	pid    int    // a process in it; 0 for this process's namespace
-	mounts table
+	mounts mountTable
 }
 
-// where describes a mount's location for messages.
-func (v view) where(m mount) string {
+// describe describes a mount's location for messages.
+func (v view) describe(m mount) string {
 	if v.pid == 0 {
 		return m.point
 	}

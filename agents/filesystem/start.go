@@ -19,7 +19,7 @@ import (
 // Start mounts the file system, unless it is already mounted as defined. It refuses a device
 // that is in use elsewhere on this node.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
-	d, err := read(c.Resource)
+	d, err := parseDefinition(c.Resource)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
@@ -29,28 +29,28 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	key := d.key() // before the directory is resolved
 	d.directory = canonical(d.directory, here.mounts)
-	x, err := a.find(ctx, c, d, here.mounts)
+	x, err := a.resolveDevice(ctx, c, d, here.mounts)
 	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
 
-	if on := here.mounts.at(d.directory); len(on) > 0 {
-		if slices.ContainsFunc(on, func(m mount) bool { return x.is(d, m) }) {
+	if mounts := here.mounts.at(d.directory); len(mounts) > 0 {
+		if slices.ContainsFunc(mounts, func(m mount) bool { return x.matches(d, m) }) {
 			return a.checkMount(d, x, here.mounts)
 		}
-		return agents.Fail("start: something else is mounted on %s: %s; unmount it, or choose another directory", d.directory, on[len(on)-1])
+		return agents.Fail("start: something else is mounted on %s: %s; unmount it, or choose another directory", d.directory, mounts[len(mounts)-1])
 	}
 	if err := d.checkLinks(); err != nil {
 		return agents.Fail("start: %w", err)
 	}
 	if path := d.missingPath(c); path != "" {
-		return a.await(key, awaited{path: path, why: path + " is missing: create it, or mount its file system first"})
+		return a.recordMissing(key, missingDependency{path: path, reason: path + " is missing: create it, or mount its file system first"})
 	}
 	if x.missing != nil {
 		return agents.Fail("start: %w", x.missing)
 	}
-	if d.kind == storage {
-		usage, err := a.inUse(d, x)
+	if d.kind == kindStorage {
+		usage, err := a.describeUsage(d, x)
 		if err != nil {
 			return agents.Fail("start: not mounted on %s: %w", d.directory, err)
 		}
@@ -59,7 +59,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		}
 	}
 
-	if err := a.directory(d); err != nil {
+	if err := a.createMountPoint(d); err != nil {
 		return agents.Fail("start: %w", err)
 	}
 	if err := a.fsck(ctx, c, &d, x); err != nil {
@@ -70,32 +70,32 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 
 // mount runs mount(8), records the new mount and checks it. key is passed to recordMissing.
 func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x device, key string) agents.Report {
-	mountProgram, err := a.program("mount")
+	mountProgram, err := a.findProgram("mount")
 	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
 
 	server := d.server(c)
-	away := dialServer(ctx, server, startDial)
-	missed := awaited{
+	dialErr := dialServer(ctx, server, startDialTimeout)
+	unreachable := missingDependency{
 		server: server,
-		why:    fmt.Sprintf("the server does not answer (%v): check it and the network, or set another port with the option port=", away),
+		reason: fmt.Sprintf("the server does not answer (%v): check it and the network, or set another port with the option port=", dialErr),
 	}
-	if away != nil && !mountMayReach(away) {
-		return a.await(key, missed)
+	if dialErr != nil && !mountMayReach(dialErr) {
+		return a.recordMissing(key, unreachable)
 	}
-	if away != nil && d.nfs() {
+	if dialErr != nil && d.isNFS() {
 		d.options = append(d.options, "retry=0") // else mount.nfs tries for two minutes, with long pauses
 	}
 
 	var args []string
-	if d.fstype != "" && d.kind != bind {
+	if d.fstype != "" && d.kind != kindBind {
 		args = append(args, "-t", d.fstype)
 	}
 	if len(d.options) > 0 {
 		args = append(args, "-o", strings.Join(d.options, ","))
 	}
-	target, done, err := d.target()
+	target, done, err := d.targetArgs()
 	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
@@ -105,23 +105,23 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 	switch {
 	case err != nil:
 		return agents.Fail("start: mount %s on %s: %w", x.path, d.directory, err)
-	case out.Exit != 0 && away != nil:
-		missed.why += fmt.Sprintf("; mount: exit code %d: %s%s", out.Exit, out.Tail(), hint(out.All))
-		return a.await(key, missed)
+	case out.Exit != 0 && dialErr != nil:
+		unreachable.reason += fmt.Sprintf("; mount: exit code %d: %s%s", out.Exit, out.Tail(), mountHint(out.All))
+		return a.recordMissing(key, unreachable)
 	case out.Exit != 0:
-		return agents.Fail("start: mount %s on %s: exit code %d: %s%s", x.path, d.directory, out.Exit, out.Tail(), hint(out.All))
+		return agents.Fail("start: mount %s on %s: exit code %d: %s%s", x.path, d.directory, out.Exit, out.Tail(), mountHint(out.All))
 	}
 
 	here, err := a.ownView()
 	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
-	if on := here.mounts.at(d.directory); len(on) > 0 {
-		d.mountID = on[len(on)-1].id
+	if mounts := here.mounts.at(d.directory); len(mounts) > 0 {
+		d.mountID = mounts[len(mounts)-1].id
 		a.recordMountID(c, d.mountID)
 	}
-	if !x.block && filepath.IsAbs(x.path) && d.kind == storage {
-		x, err = a.image(x.path) // it has a loop device now
+	if !x.block && filepath.IsAbs(x.path) && d.kind == kindStorage {
+		x, err = a.resolveImage(x.path) // it has a loop device now
 		if err != nil {
 			return agents.Fail("start: %w", err)
 		}
@@ -133,13 +133,13 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 // Only mount(8)'s external helpers do. Other mounts need no systemd scope, which takes longer
 // to create than the mount itself.
 func (a *Agent) mayLeaveProcess(fstype string) bool {
-	_, err := a.program("mount." + fstype)
+	_, err := a.findProgram("mount." + fstype)
 	return err == nil || fstype == "" || !slices.Contains(diskTypes, fstype)
 }
 
 // canonical resolves symbolic links in dir, to match the mount table. It does not access a
 // directory that the table lists, because that mount may hang.
-func canonical(dir string, t table) string {
+func canonical(dir string, t mountTable) string {
 	if len(t.at(dir)) > 0 {
 		return dir
 	}
@@ -151,7 +151,7 @@ func canonical(dir string, t table) string {
 // would choose what root mounts, and where.
 func (d definition) checkLinks() error {
 	paths := []string{d.directory}
-	if (d.kind == storage || d.kind == bind) && filepath.IsAbs(d.device) {
+	if (d.kind == kindStorage || d.kind == kindBind) && filepath.IsAbs(d.device) {
 		paths = append(paths, d.device)
 	}
 	for _, path := range paths {
@@ -162,12 +162,12 @@ func (d definition) checkLinks() error {
 	return nil
 }
 
-// target returns the arguments of mount(8) that name the directory. If another user could still exchange
+// targetArgs returns the arguments of mount(8) that name the directory. If another user could still exchange
 // it for a link, they name a descriptor instead, which the caller must close with done. The helpers for
 // network file systems, and the second step of a bind mount with options, need the path.
-func (d definition) target() (args []string, done func(), err error) {
+func (d definition) targetArgs() (args []string, done func(), err error) {
 	_, exposed, _ := safefile.Resolve(d.directory)
-	if !exposed || d.kind == network || d.kind == bind {
+	if !exposed || d.kind == kindNetwork || d.kind == kindBind {
 		return []string{d.directory}, func() {}, d.checkLinks()
 	}
 	f, err := safefile.Open(d.directory, unix.O_PATH, 0)
@@ -178,9 +178,9 @@ func (d definition) target() (args []string, done func(), err error) {
 	return []string{"--no-canonicalize", descriptor}, func() { f.Close() }, nil
 }
 
-// directory creates the mount point, but not its parent: a missing parent usually means a
+// createMountPoint creates the mount point, but not its parent: a missing parent usually means a
 // missing earlier mount.
-func (a *Agent) directory(d definition) error {
+func (a *Agent) createMountPoint(d definition) error {
 	info, err := os.Stat(d.directory)
 	if errors.Is(err, os.ErrNotExist) {
 		err := os.Mkdir(d.directory, 0o755)
@@ -196,26 +196,26 @@ func (a *Agent) directory(d definition) error {
 	if err != nil {
 		return fmt.Errorf("check the directory: %w", err)
 	}
-	if !info.IsDir() && d.kind != bind { // a file can be bound to a file
+	if !info.IsDir() && d.kind != kindBind { // a file can be bound to a file
 		return fmt.Errorf("%s is not a directory", d.directory)
 	}
 	return nil
 }
 
-// inUse describes where a device is in use on this node; empty if it is not.
-func (a *Agent) inUse(d definition, x device) (string, error) {
+// describeUsage describes where a device is in use on this node; empty if it is not.
+func (a *Agent) describeUsage(d definition, x device) (string, error) {
 	views, err := a.views()
 	if err != nil {
 		return "", err
 	}
 	for _, v := range views {
 		for _, m := range v.mounts {
-			if x.is(d, m) {
-				return fmt.Sprintf("%s is mounted on %s already", d.device, v.where(m)), nil
+			if x.matches(d, m) {
+				return fmt.Sprintf("%s is mounted on %s already", d.device, v.describe(m)), nil
 			}
 		}
 	}
-	if len(x.others) == 0 && x.inUseByKernel(a.Sys) {
+	if len(x.otherSubvolumes) == 0 && x.inUseByKernel(a.Sys) {
 		return fmt.Sprintf("%s has no visible mount, but the kernel still uses its file system: "+
 			"it was unmounted lazily (umount -l) and has open files, or is part of an overlay, or is mounted in a namespace without a process", d.device), nil
 	}
@@ -226,10 +226,10 @@ func (a *Agent) inUse(d definition, x device) (string, error) {
 // if the kernel found errors or a periodic check is due. xfs and btrfs recover when mounted,
 // and network file systems on their server.
 func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x device) error {
-	if d.kind != storage || !filepath.IsAbs(x.path) {
+	if d.kind != kindStorage || !filepath.IsAbs(x.path) {
 		return nil
 	}
-	found, err := a.fstype(ctx, c, x)
+	found, err := a.detectType(ctx, c, x)
 	if err != nil {
 		return err
 	}
@@ -263,7 +263,7 @@ func typesConflict(configured, detected string) bool {
 
 // e2fsck runs e2fsck -p. A missing e2fsck is an error only with fsck = force.
 func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x device) error {
-	e2fsck, err := a.program("e2fsck", "fsck.ext4")
+	e2fsck, err := a.findProgram("e2fsck", "fsck.ext4")
 	if err != nil {
 		if d.fsck == "force" {
 			return err
@@ -289,9 +289,9 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 	return nil
 }
 
-// fstype asks blkid(8) what is on a device; empty: unknown.
-func (a *Agent) fstype(ctx context.Context, c *agents.Call, x device) (string, error) {
-	blkid, err := a.program("blkid")
+// detectType asks blkid(8) what is on a device; empty: unknown.
+func (a *Agent) detectType(ctx context.Context, c *agents.Call, x device) (string, error) {
+	blkid, err := a.findProgram("blkid")
 	if err != nil {
 		return "", nil // mount will find out
 	}
@@ -303,8 +303,8 @@ func (a *Agent) fstype(ctx context.Context, c *agents.Call, x device) (string, e
 	return strings.TrimSpace(out.Stdout), nil
 }
 
-// hint explains terse errors of mount(8).
-func hint(output string) string {
+// mountHint explains terse errors of mount(8).
+func mountHint(output string) string {
 	output = strings.ToLower(output)
 	switch {
 	case strings.Contains(output, "wrong medium type"):

@@ -19,7 +19,7 @@ import (
 // Stop unmounts the file system and all mounts on or below it. Processes that keep it busy
 // get SIGTERM, and SIGKILL after stop_wait, until the unmount succeeds or the context ends.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
-	d, err := a.definition(c)
+	d, err := a.loadDefinition(c)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
@@ -28,22 +28,22 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("stop: %w", err)
 	}
 	d.directory = canonical(d.directory, here.mounts)
-	x, err := a.find(ctx, c, d, here.mounts)
+	x, err := a.resolveDevice(ctx, c, d, here.mounts)
 	if err != nil {
 		return agents.Fail("stop: %w", err)
 	}
 
-	s := stopper{agent: a, call: c, def: d, device: x, since: time.Now(), signalled: map[process.ID]syscall.Signal{}}
+	s := stopper{agent: a, call: c, def: d, device: x, started: time.Now(), signalled: map[process.ID]syscall.Signal{}}
 	for wait := 10 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		done, err := s.unmount(ctx)
 		switch {
 		case done:
-			_ = os.Remove(a.file(c))
+			_ = os.Remove(a.stateFile(c))
 			return agents.Report{Outcome: agents.Stopped}
 		case ctx.Err() != nil:
 			return s.failure(ctx, err)
 		case err != nil:
-			s.last = err
+			s.lastErr = err
 		}
 		if err := s.signalHolders(ctx, wait); err != nil {
 			return agents.Fail("stop: %w", err)
@@ -57,21 +57,21 @@ type stopper struct {
 	call      *agents.Call
 	def       definition
 	device    device
-	since     time.Time
+	started   time.Time
 	signalled map[process.ID]syscall.Signal // the last signal sent to each process
 
 	progressed bool // something has been unmounted
 	views      []view
-	left       table           // remaining mounts, in all namespaces
-	places     []string        // their locations, for messages
+	remaining  mountTable      // remaining mounts, in all namespaces
+	locations  []string        // their locations, for messages
 	locked     map[string]bool // namespaces that do not allow unmounting
 	holders    []holder        // as last seen
-	last       error           // the last unmount error
+	lastErr    error           // the last unmount error
 }
 
 // findMounts returns the mounts to remove, in unmount order: this namespace first, then the others.
-func (s *stopper) findMounts() (jobs []job, err error) {
-	if s.def.kind == storage {
+func (s *stopper) findMounts() (jobs []unmountJob, err error) {
+	if s.def.kind == kindStorage {
 		s.views, err = s.agent.views()
 	} else {
 		var own view
@@ -81,35 +81,35 @@ func (s *stopper) findMounts() (jobs []job, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s.left = nil
-	s.places = nil
+	s.remaining = nil
+	s.locations = nil
 	for _, v := range s.views {
 		var roots []mount
 		for _, m := range v.mounts {
-			inScope := s.def.kind == storage || m.point == s.def.directory // a device is unmounted everywhere
-			isOurs := inScope && s.device.is(s.def, m)
-			occupiesDirectory := v.pid == 0 && s.def.occupied(m)
+			inScope := s.def.kind == kindStorage || m.point == s.def.directory // a device is unmounted everywhere
+			isOurs := inScope && s.device.matches(s.def, m)
+			occupiesDirectory := v.pid == 0 && s.def.isOccupiedBy(m)
 			if isOurs || occupiesDirectory {
 				roots = append(roots, m)
 			}
 		}
-		for _, m := range v.mounts.trees(roots) {
-			jobs = append(jobs, job{v, m})
-			s.left = append(s.left, m)
-			s.places = append(s.places, v.where(m))
+		for _, m := range v.mounts.unmountOrder(roots) {
+			jobs = append(jobs, unmountJob{v, m})
+			s.remaining = append(s.remaining, m)
+			s.locations = append(s.locations, v.describe(m))
 		}
 	}
 	return jobs, nil
 }
 
-// job is a mount to remove, with the namespace that has it.
-type job struct {
+// unmountJob is a mount to remove, with the namespace that has it.
+type unmountJob struct {
 	view view
 	mount
 }
 
 // markParents adds the IDs of the mount's ancestors to tried.
-func (j job) markParents(tried map[int]bool) {
+func (j unmountJob) markParents(tried map[int]bool) {
 	id := j.parent
 	for !tried[id] {
 		i := slices.IndexFunc(j.view.mounts, func(m mount) bool { return m.id == id && m.id != m.parent })
@@ -132,16 +132,16 @@ func (s *stopper) unmount(ctx context.Context) (done bool, err error) {
 			return false, err
 		}
 		if len(jobs) == 0 {
-			return s.released()
+			return s.checkReleased()
 		}
-		i := slices.IndexFunc(jobs, func(j job) bool { return !tried[j.id] })
+		i := slices.IndexFunc(jobs, func(j unmountJob) bool { return !tried[j.id] })
 		if i < 0 {
 			return false, nil
 		}
 		j := jobs[i]
 		tried[j.id] = true
 		if err := s.unmountOne(ctx, j); err != nil {
-			s.last = err
+			s.lastErr = err
 			j.markParents(tried) // they cannot be unmounted either
 			if ctx.Err() != nil {
 				return false, err
@@ -153,9 +153,9 @@ func (s *stopper) unmount(ctx context.Context) (done bool, err error) {
 }
 
 // unmountOne unmounts one mount.
-func (s *stopper) unmountOne(ctx context.Context, j job) error {
+func (s *stopper) unmountOne(ctx context.Context, j unmountJob) error {
 	if top, ok := j.view.mounts.covering(j.point); ok && top.id != j.id {
-		return fmt.Errorf("%s is hidden by %s, which has to be unmounted first", j.view.where(j.mount), top)
+		return fmt.Errorf("%s is hidden by %s, which has to be unmounted first", j.view.describe(j.mount), top)
 	}
 	if j.view.pid != 0 {
 		err := s.agent.unmountIn(j.view, j.mount)
@@ -163,20 +163,20 @@ func (s *stopper) unmountOne(ctx context.Context, j job) error {
 			s.locked[j.view.name] = true // locked by a user namespace, whose processes must exit
 		}
 		if err != nil {
-			return fmt.Errorf("unmount %s: %w", j.view.where(j.mount), err)
+			return fmt.Errorf("unmount %s: %w", j.view.describe(j.mount), err)
 		}
 		return nil
 	}
 
-	umount, err := s.agent.program("umount")
+	umount, err := s.agent.findProgram("umount")
 	if err != nil {
 		return err
 	}
 	var args []string
-	if s.def.kind == network || j.nfs() {
+	if s.def.kind == kindNetwork || j.isNFS() {
 		args = append(args, "-c") // do not access the path: the server may be down
 	}
-	if s.def.kind == network && time.Since(s.since) >= s.def.stopWait {
+	if s.def.kind == kindNetwork && time.Since(s.started) >= s.def.stopWait {
 		args = append(args, "-f") // abort pending requests
 	}
 	out, err := s.call.Runner.Run(ctx, process.Command{Path: umount, Args: append(args, j.point)})
@@ -189,13 +189,13 @@ func (s *stopper) unmountOne(ctx context.Context, j job) error {
 	return nil
 }
 
-// released reports whether the kernel has released the unmounted file system.
-func (s *stopper) released() (bool, error) {
-	if s.def.kind != storage || len(s.device.others) > 0 {
+// checkReleased reports whether the kernel has released the unmounted file system.
+func (s *stopper) checkReleased() (bool, error) {
+	if s.def.kind != kindStorage || len(s.device.otherSubvolumes) > 0 {
 		return true, nil
 	}
-	if s.device.inUseByKernel(s.agent.Sys) || s.progressed && s.device.claimed() {
-		s.last = fmt.Errorf("%s has no visible mount any more, but the kernel still uses its file system", s.def.device)
+	if s.device.inUseByKernel(s.agent.Sys) || s.progressed && s.device.isBusy() {
+		s.lastErr = fmt.Errorf("%s has no visible mount any more, but the kernel still uses its file system", s.def.device)
 		return false, nil
 	}
 	return true, nil
@@ -203,32 +203,32 @@ func (s *stopper) released() (bool, error) {
 
 // findHolders returns the processes that hold one of the remaining mounts, or the device.
 func (s *stopper) findHolders() ([]holder, error) {
-	find := search{
-		proc:     s.agent.Proc,
-		ids:      map[int]bool{},
-		known:    map[int]bool{},
-		devs:     map[string]bool{},
-		near:     map[string]bool{},
-		locked:   s.locked,
-		detached: len(s.left) == 0,
-		btrfs:    s.device.btrfs,
+	scan := holderSearch{
+		proc:      s.agent.Proc,
+		mountIDs:  map[int]bool{},
+		known:     map[int]bool{},
+		devs:      map[string]bool{},
+		mountDevs: map[string]bool{},
+		locked:    s.locked,
+		detached:  len(s.remaining) == 0,
+		btrfs:     s.device.btrfs,
 	}
 	for _, v := range s.views {
 		for _, m := range v.mounts {
-			find.known[m.id] = true
+			scan.known[m.id] = true
 		}
 	}
-	for _, m := range s.left {
-		find.ids[m.id] = true
-		find.near[m.dev] = true
-		find.points = append(find.points, m.point)
+	for _, m := range s.remaining {
+		scan.mountIDs[m.id] = true
+		scan.mountDevs[m.dev] = true
+		scan.points = append(scan.points, m.point)
 	}
-	if s.def.kind == storage {
+	if s.def.kind == kindStorage {
 		for _, dev := range s.device.devs {
-			find.devs[dev] = true
+			scan.devs[dev] = true
 		}
 	}
-	return find.holders()
+	return scan.holders()
 }
 
 // signalHolders signals the processes that hold a mount, and waits a limited time for them to exit.
@@ -239,13 +239,13 @@ func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
 		return err
 	}
 
-	until := s.since.Add(s.def.stopWait)
+	deadline := s.started.Add(s.def.stopWait)
 	sig := syscall.SIGTERM
-	if !time.Now().Before(until) {
-		until = time.Now().Add(max(wait, 200*time.Millisecond))
+	if !time.Now().Before(deadline) {
+		deadline = time.Now().Add(max(wait, 200*time.Millisecond))
 		sig = syscall.SIGKILL
 	}
-	var pressed []process.ID
+	var pending []process.ID
 	for _, h := range s.holders {
 		if h.protected || !s.def.kill {
 			continue
@@ -258,17 +258,17 @@ func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
 			}
 			s.signalled[h.ID] = sig
 		}
-		pressed = append(pressed, h.ID)
+		pending = append(pending, h.ID)
 	}
 
-	if len(pressed) == 0 {
+	if len(pending) == 0 {
 		_ = process.Pause(ctx, wait) // the caller checks the context
 		return nil
 	}
-	ended, cancel := context.WithDeadline(ctx, until)
+	waitCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	for _, id := range pressed {
-		if err := id.Wait(ended); err != nil && ended.Err() == nil {
+	for _, id := range pending {
+		if err := id.Wait(waitCtx); err != nil && waitCtx.Err() == nil {
 			return err
 		}
 	}
@@ -281,11 +281,11 @@ const maxHoldersShown = 5
 // failure reports the remaining mounts and their holders.
 func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 	if err == nil {
-		err = s.last
+		err = s.lastErr
 	}
 	text := fmt.Sprintf("stop: %s is still in use (%v)", s.def.device, context.Cause(ctx))
-	if len(s.places) > 0 {
-		text = fmt.Sprintf("stop: %s is still mounted on %s (%v)", s.def.device, joinFirst(s.places), context.Cause(ctx))
+	if len(s.locations) > 0 {
+		text = fmt.Sprintf("stop: %s is still mounted on %s (%v)", s.def.device, joinFirst(s.locations), context.Cause(ctx))
 	}
 
 	var held []string
@@ -294,14 +294,14 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 			held = append(held, h.String())
 		}
 	}
-	points := make([]string, len(s.left))
-	for i, m := range s.left {
+	points := make([]string, len(s.remaining))
+	for i, m := range s.remaining {
 		points[i] = m.point
 	}
 	if len(points) == 0 {
 		points = []string{s.def.directory}
 	}
-	kernel := s.agent.kernel(points, s.views)
+	kernel := s.agent.kernelHolders(points, s.views)
 
 	if len(held) > 0 {
 		text += "; held by " + joinFirst(held)

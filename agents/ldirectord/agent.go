@@ -105,7 +105,7 @@ func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string 
 func (a *Agent) Validate(r config.Resource) error {
 	path, err := a.Path(r)
 	if err != nil {
-		return nil // Lacks reports it
+		return nil // MissingPrerequisite reports it
 	}
 	_, err = ldirectord.Load(path, nil)
 	return err

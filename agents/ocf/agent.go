@@ -109,8 +109,8 @@ func withHints(hints agents.Timing) agents.Timing {
 // to the OCF shell library and appears in no meta-data.
 const checkLevel = "OCF_CHECK_LEVEL"
 
-// common lists the parameters that every agent accepts.
-var common = []string{checkLevel, agents.InstanceParameter, "trace_ra", "trace_file", "trace_dir"}
+// commonParams lists the parameters that every agent accepts.
+var commonParams = []string{checkLevel, agents.InstanceParameter, "trace_ra", "trace_file", "trace_dir"}
 
 // params merges a definition's arguments after "::" and its params.
 func (a *Agent) params(r config.Resource) (map[string]string, error) {
@@ -129,7 +129,7 @@ func (a *Agent) params(r config.Resource) (map[string]string, error) {
 				a.name(), word)
 		}
 		if !ok {
-			return nil, fmt.Errorf("%s: argument %q is not parameter=value, as in %s::%s=%s", a.name(), word, a.name(), a.firstParam(), word)
+			return nil, fmt.Errorf("%s: argument %q is not parameter=value, as in %s::%s=%s", a.name(), word, a.name(), a.exampleParam(), word)
 		}
 		if _, twice := all[k]; twice {
 			return nil, fmt.Errorf("%s: parameter %s is given twice", a.name(), k)
@@ -153,8 +153,8 @@ func (a *Agent) params(r config.Resource) (map[string]string, error) {
 	return all, nil
 }
 
-// firstParam picks a parameter for the example in an error message.
-func (a *Agent) firstParam() string {
+// exampleParam picks a parameter for the example in an error message.
+func (a *Agent) exampleParam() string {
 	m, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
 	if err != nil {
 		return "parameter"
@@ -178,7 +178,7 @@ func (a *Agent) Check(r config.Resource) error {
 	if err != nil {
 		return err
 	}
-	return a.limits(given)
+	return a.checkSupported(given)
 }
 
 // Validate checks the parameters against the agent's meta-data, if available.
@@ -189,7 +189,7 @@ func (a *Agent) Validate(r config.Resource) error {
 	}
 	m, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
 	if err != nil {
-		return nil // Lacks or Verify reports it
+		return nil // MissingPrerequisite or Verify reports it
 	}
 
 	names := make([]string, len(m.Params))
@@ -197,7 +197,7 @@ func (a *Agent) Validate(r config.Resource) error {
 		names[i] = p.Name
 	}
 	for _, k := range slices.Sorted(maps.Keys(given)) {
-		if slices.Contains(common, k) || slices.Contains(names, k) {
+		if slices.Contains(commonParams, k) || slices.Contains(names, k) {
 			continue
 		}
 		hint := ": it has " + cmp.Or(strings.Join(names, ", "), "none")
@@ -226,8 +226,8 @@ func (a *Agent) Validate(r config.Resource) error {
 	return nil
 }
 
-// limits rejects parameters that need Pacemaker.
-func (a *Agent) limits(given map[string]string) error {
+// checkSupported rejects parameters that need Pacemaker.
+func (a *Agent) checkSupported(given map[string]string) error {
 	isDatabase := a.key() == "heartbeat:mysql" || a.key() == "heartbeat:pgsql"
 	switch {
 	case a.key() == "heartbeat:SAPInstance" && parseBool(given["IS_ERS"]):
@@ -252,18 +252,18 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 
 // warnings returns the warnings that are not specific to iSCSI.
 func (a *Agent) warnings(r config.Resource) []string {
-	if instead := addresses[a.key()]; instead != "" && a.wrapped == nil {
+	if instead := nativeReplacements[a.key()]; instead != "" && a.wrapped == nil {
 		return []string{
 			fmt.Sprintf("%s: an address that an OCF agent has set stays on a node whose daemon has died or hangs, "+
 				"and another node sets it too; a native address expires with its kernel lifetime: %s", a.name(), instead),
 		}
 	}
-	if _, why := process.WhyNotRunnable(a.path()); why != "" {
-		return nil // Lacks reports it
+	if _, reason := process.WhyNotRunnable(a.path()); reason != "" {
+		return nil // MissingPrerequisite reports it
 	}
 	m, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
 	switch {
-	case errors.Is(err, errNotAsked):
+	case errors.Is(err, errMetadataDisabled):
 		return nil
 	case err != nil:
 		return []string{fmt.Sprintf("%s: its parameters cannot be checked: %v", a.name(), err)}
@@ -291,9 +291,9 @@ func (a *Agent) warnings(r config.Resource) []string {
 	return nil
 }
 
-// instance returns OCF_RESOURCE_INSTANCE. Agents use it to name files, processes and
+// instanceName returns OCF_RESOURCE_INSTANCE. Agents use it to name files, processes and
 // devices, so it must be stable, and unique on this node.
-func instance(c *agents.Call) string {
+func instanceName(c *agents.Call) string {
 	clean := func(s string) string {
 		return strings.Map(func(r rune) rune {
 			if isAlphanumeric(r) || r == '.' || r == '-' {
@@ -327,7 +327,7 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 		return process.Command{}, err
 	}
 	state := cmp.Or(a.tree.State, defaultState)
-	if err := makeState(state); err != nil {
+	if err := makeStateDir(state); err != nil {
 		return process.Command{}, err
 	}
 
@@ -335,7 +335,7 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 	env := []string{
 		"OCF_ROOT=" + a.tree.root(),
 		"OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=1",
-		"OCF_RESOURCE_INSTANCE=" + cmp.Or(given[agents.InstanceParameter], instance(c)),
+		"OCF_RESOURCE_INSTANCE=" + cmp.Or(given[agents.InstanceParameter], instanceName(c)),
 		"OCF_RESOURCE_TYPE=" + a.Type, "OCF_RESOURCE_PROVIDER=" + a.Provider,
 		"OCF_EXIT_REASON_PREFIX=" + reasonPrefix,
 		"OCF_RESKEY_CRM_meta_name=" + action,
@@ -386,8 +386,8 @@ func milliseconds(d time.Duration) string {
 	return strconv.FormatInt(max(d.Round(100*time.Millisecond), 100*time.Millisecond).Milliseconds(), 10)
 }
 
-// makeState creates the agents' state directory. Normally systemd has done so at boot.
-func makeState(dir string) error {
+// makeStateDir creates the agents' state directory. Normally systemd has done so at boot.
+func makeStateDir(dir string) error {
 	err := os.Mkdir(dir, 0o755)
 	if errors.Is(err, os.ErrExist) {
 		return nil
@@ -402,28 +402,28 @@ func makeState(dir string) error {
 }
 
 // run calls the agent. An exit code that the API does not define counts as 1.
-func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (code, string, error) {
-	if _, why := process.WhyNotRunnable(a.path()); why != "" {
-		return notInstalled, why, nil
+func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (exitCode, string, error) {
+	if _, reason := process.WhyNotRunnable(a.path()); reason != "" {
+		return exitNotInstalled, reason, nil
 	}
 	cmd, err := a.command(ctx, c, action)
 	if err != nil {
-		return generic, "", fmt.Errorf("%s %s: %w", a.name(), action, err)
+		return exitGeneric, "", fmt.Errorf("%s %s: %w", a.name(), action, err)
 	}
 	out, err := c.Runner.Run(ctx, cmd)
-	exitReason := reason(out)
+	exitReason := parseExitReason(out)
 	if err != nil {
 		err = fmt.Errorf("%s %s: %w", a.name(), action, err)
 		if exitReason != "" {
 			err = fmt.Errorf("%w; last output: %s", err, exitReason)
 		}
-		return generic, exitReason, err
+		return exitGeneric, exitReason, err
 	}
 
-	result := code(out.Exit)
+	result := exitCode(out.Exit)
 	what := result.String()
 	if what == "" {
-		result = generic
+		result = exitGeneric
 		what = "not an OCF exit code, treated as failed"
 	}
 	text := fmt.Sprintf("%s %s: exit code %d (%s)", a.name(), action, out.Exit, what)
@@ -433,8 +433,8 @@ func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (code, s
 	return result, text, nil
 }
 
-// reason returns the agent's last exit reason, or else the end of its output.
-func reason(out process.Output) string {
+// parseExitReason returns the agent's last exit reason, or else the end of its output.
+func parseExitReason(out process.Output) string {
 	lines := strings.Split(out.All, "\n")
 	for _, line := range slices.Backward(lines) {
 		if _, text, ok := strings.Cut(line, reasonPrefix); ok && strings.TrimSpace(text) != "" {
@@ -452,15 +452,15 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	switch {
 	case err != nil:
 		return agents.Fail("%w", err)
-	case result == success:
+	case result == exitSuccess:
 		return agents.Report{Outcome: agents.Running}
-	case result == degraded:
+	case result == exitDegraded:
 		return agents.Report{Outcome: agents.Running, Reason: text}
 	}
-	if result == misconfigured {
+	if result == exitNotConfigured {
 		text += "; it would fail like this on every node: correct its definition"
 	}
-	if result.lacks() {
+	if result.isMissingPrerequisite() {
 		idle := *c
 		idle.Idle = true
 		r := a.Monitor(ctx, &idle)
@@ -468,7 +468,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			return agents.Report{Outcome: agents.Unable, Reason: text}
 		}
 	}
-	if result.hard() && result != misconfigured {
+	if result.isHardError() && result != exitNotConfigured {
 		text += "; a retry on this node would not help"
 	}
 	return agents.Report{Outcome: agents.Failed, Reason: text}
@@ -481,9 +481,9 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	switch {
 	case err != nil:
 		return agents.Fail("%w", err)
-	case result == success:
+	case result == exitSuccess:
 		return agents.Report{Outcome: agents.Stopped}
-	case result == notRunning:
+	case result == exitNotRunning:
 		probe := *c
 		probe.Probe = true
 		r := a.Monitor(ctx, &probe)
@@ -491,7 +491,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 			return agents.Fail("%s; and after that: %s, %s", text, r.Outcome, r.Reason)
 		}
 		return agents.Report{Outcome: agents.Stopped}
-	case result.lacks():
+	case result.isMissingPrerequisite():
 		return agents.Report{Outcome: agents.Unable, Reason: text}
 	}
 	return agents.Report{Outcome: agents.Failed, Reason: text}
@@ -504,21 +504,21 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	switch {
 	case err != nil:
 		return agents.Fail("%w", err)
-	case result == success:
+	case result == exitSuccess:
 		return agents.Report{Outcome: agents.Running}
-	case result == notRunning && c.Probe:
+	case result == exitNotRunning && c.Probe:
 		return agents.Report{Outcome: agents.Stopped}
-	case result == notRunning:
+	case result == exitNotRunning:
 		return agents.Report{Outcome: agents.Stopped, Reason: text}
-	case result == degraded, result == degradedPromoted:
+	case result == exitDegraded, result == exitDegradedPromoted:
 		return agents.Report{Outcome: agents.Soft, Reason: text}
-	case result == promoted:
+	case result == exitPromoted:
 		return agents.Report{Outcome: agents.Soft, Reason: text + ": it reports that it has been promoted, which Haven does not do with OCF agents"}
-	case result == unimplemented && !c.Probe:
+	case result == exitUnimplemented && !c.Probe:
 		return agents.Report{Outcome: agents.Soft, Reason: text + ": it cannot be monitored"}
-	case result.lacks() && expectStopped && c.MayProvide(""):
+	case result.isMissingPrerequisite() && expectStopped && c.MayProvide(""):
 		return agents.Report{Outcome: agents.Stopped, Reason: text} // an earlier resource may provide the missing part
-	case result.lacks() && expectStopped, result == notInstalled:
+	case result.isMissingPrerequisite() && expectStopped, result == exitNotInstalled:
 		return agents.Report{Outcome: agents.Unable, Reason: text}
 	}
 	return agents.Report{Outcome: agents.Failed, Reason: text}

@@ -216,7 +216,7 @@ func TestInstance(t *testing.T) {
 		{"web", "db"}, {"we", "b_db"}, {"db", "web"}, {"web_db", "x"}, {"web", "db_x"}, {"web", "ocf:heartbeat:Dummy"},
 		{"web", "ocf-heartbeat-Dummy"}, {"10.0.0.3", "10.0.0.3"}, {"ä", "b"}, {"ö", "b"}, {"-", "b"},
 	} {
-		id := instance(&agents.Call{Group: c[0], Resource: config.Resource{Name: c[1]}})
+		id := instanceName(&agents.Call{Group: c[0], Resource: config.Resource{Name: c[1]}})
 		if other, twice := seen[id]; twice || strings.Trim(id, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") != "" {
 			t.Errorf("%v: %q, as %s", c, id, other)
 		}
@@ -511,13 +511,13 @@ func TestTablesAgree(t *testing.T) {
 	if len(catalog()) < 100 {
 		t.Errorf("%d agents in the catalog", len(catalog()))
 	}
-	for name, u := range unusable {
+	for name, u := range unsupportedAgents {
 		if _, ok := catalog()[name]; ok {
 			t.Errorf("%s is in the catalog and is refused", name)
 		}
 		for _, word := range strings.FieldsFunc(u.alternative, func(r rune) bool { return r == ' ' || r == ',' || r == ';' }) {
 			if rest, ok := strings.CutPrefix(word, "ocf:"); ok {
-				if _, known := catalog()[rest]; !known || unusable[rest].reason != "" {
+				if _, known := catalog()[rest]; !known || unsupportedAgents[rest].reason != "" {
 					t.Errorf("%s: %s is recommended instead", name, word)
 				}
 			}

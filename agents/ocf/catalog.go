@@ -54,8 +54,8 @@ func Timing(name string) (t agents.Timing, ok bool) {
 // Timing implements agents.OCFFinder using the catalog.
 func (t *Tree) Timing(name string) (agents.Timing, bool) { return Timing(name) }
 
-// addresses maps the OCF address agents to their native replacements.
-var addresses = map[string]string{
+// nativeReplacements maps the OCF address agents to their native replacements.
+var nativeReplacements = map[string]string{
 	"heartbeat:IPaddr":   "IPaddr2::ADDRESS/BITS, or just the address",
 	"heartbeat:IPaddr2":  "IPaddr2::ADDRESS/BITS, or just the address",
 	"heartbeat:IPv6addr": "IPv6addr::ADDRESS/BITS, or just the address",
@@ -63,70 +63,70 @@ var addresses = map[string]string{
 
 // Why agents cannot be used.
 const (
-	promotes   = "it starts and promotes copies by Pacemaker's promotion scores and node attributes, which Haven does not have"
-	attributes = "it only sets node attributes in Pacemaker, which Haven does not read"
-	reads      = "it reads a node attribute that another agent sets in Pacemaker, which Haven does not have"
-	monitors   = "it shows Pacemaker's status"
+	needsPromotion  = "it starts and promotes copies by Pacemaker's promotion scores and node attributes, which Haven does not have"
+	setsAttributes  = "it only sets node attributes in Pacemaker, which Haven does not read"
+	readsAttributes = "it reads a node attribute that another agent sets in Pacemaker, which Haven does not have"
+	showsStatus     = "it shows Pacemaker's status"
 )
 
-// unusable maps the agents that need Pacemaker to the reason and an alternative.
-var unusable = map[string]struct{ reason, alternative string }{
-	"linbit:drbd":       {promotes, "drbddisk::RESOURCE, which is native"},
-	"linbit:drbd-attr":  {attributes, "drbddisk::RESOURCE, which checks the disks itself"},
-	"heartbeat:drbd":    {promotes, "drbddisk::RESOURCE, which is native"},
-	"heartbeat:mariadb": {promotes, "primary::mariadb, which is native"},
-	"heartbeat:galera": {promotes,
+// unsupportedAgents maps the agents that need Pacemaker to the reason and an alternative.
+var unsupportedAgents = map[string]struct{ reason, alternative string }{
+	"linbit:drbd":       {needsPromotion, "drbddisk::RESOURCE, which is native"},
+	"linbit:drbd-attr":  {setsAttributes, "drbddisk::RESOURCE, which checks the disks itself"},
+	"heartbeat:drbd":    {needsPromotion, "drbddisk::RESOURCE, which is native"},
+	"heartbeat:mariadb": {needsPromotion, "primary::mariadb, which is native"},
+	"heartbeat:galera": {needsPromotion,
 		"ocf:heartbeat:mysql or systemd:mariadb, with its data on drbddisk and Filesystem; Galera itself needs no cluster manager"},
-	"heartbeat:redis":   {promotes, "primary::redis-server, which is native"},
-	"heartbeat:pgsqlms": {promotes, "primary::postgresql@VERSION-main, which is native"},
-	"heartbeat:rabbitmq-cluster": {promotes,
+	"heartbeat:redis":   {needsPromotion, "primary::redis-server, which is native"},
+	"heartbeat:pgsqlms": {needsPromotion, "primary::postgresql@VERSION-main, which is native"},
+	"heartbeat:rabbitmq-cluster": {needsPromotion,
 		"systemd:rabbitmq-server, with its data on drbddisk and Filesystem; RabbitMQ's own clusters need no cluster manager"},
-	"heartbeat:rabbitmq-server-ha": {promotes,
+	"heartbeat:rabbitmq-server-ha": {needsPromotion,
 		"systemd:rabbitmq-server, with its data on drbddisk and Filesystem; RabbitMQ's own clusters need no cluster manager"},
-	"heartbeat:podman-etcd":  {promotes, "ocf:heartbeat:podman for a container that runs on one node"},
-	"heartbeat:sg_persist":   {promotes, "[fencing.NAME] with agent = \"fence_scsi\""},
-	"heartbeat:mpathpersist": {promotes, "[fencing.NAME] with agent = \"fence_mpath\""},
-	"heartbeat:Stateful":     {promotes, "ocf:heartbeat:Dummy, to try things out"},
-	"pacemaker:Stateful":     {promotes, "ocf:heartbeat:Dummy, to try things out"},
-	"heartbeat:ClusterMon":   {monitors, "[alerts.NAME], haven events --follow, or haven status -s"},
-	"pacemaker:ClusterMon":   {monitors, "[alerts.NAME], haven events --follow, or haven status -s"},
+	"heartbeat:podman-etcd":  {needsPromotion, "ocf:heartbeat:podman for a container that runs on one node"},
+	"heartbeat:sg_persist":   {needsPromotion, "[fencing.NAME] with agent = \"fence_scsi\""},
+	"heartbeat:mpathpersist": {needsPromotion, "[fencing.NAME] with agent = \"fence_mpath\""},
+	"heartbeat:Stateful":     {needsPromotion, "ocf:heartbeat:Dummy, to try things out"},
+	"pacemaker:Stateful":     {needsPromotion, "ocf:heartbeat:Dummy, to try things out"},
+	"heartbeat:ClusterMon":   {showsStatus, "[alerts.NAME], haven events --follow, or haven status -s"},
+	"pacemaker:ClusterMon":   {showsStatus, "[alerts.NAME], haven events --follow, or haven status -s"},
 	"pacemaker:remote":       {"it is a part of Pacemaker", "a node of its own in [nodes]"},
 	"pacemaker:controld":     {"it needs Corosync", "storage that one node uses at a time"},
 	"heartbeat:clvm": {"it needs Corosync and its lock manager",
 		"ocf:heartbeat:LVM-activate, for volume groups that one node uses at a time"},
-	"heartbeat:pingd":                   {attributes, "ping = [\"ADDRESS\"] in haven.toml"},
-	"pacemaker:ping":                    {attributes, "ping = [\"ADDRESS\"] in haven.toml"},
-	"pacemaker:pingd":                   {attributes, "ping = [\"ADDRESS\"] in haven.toml"},
-	"heartbeat:ethmonitor":              {attributes, "the native IPaddr2, which checks its interface, and ping = [\"ADDRESS\"] in haven.toml"},
-	"heartbeat:ovsmonitor":              {attributes, "the native IPaddr2, which checks its interface, and ping = [\"ADDRESS\"] in haven.toml"},
-	"pacemaker:ifspeed":                 {attributes, "the native IPaddr2, which checks its interface"},
-	"pacemaker:attribute":               {attributes, "nothing: Haven has no equivalent"},
-	"heartbeat:SysInfo":                 {attributes, "a monitoring system"},
-	"pacemaker:SysInfo":                 {attributes, "a monitoring system"},
-	"pacemaker:HealthCPU":               {attributes, "a monitoring system, and haven node standby NODE"},
-	"pacemaker:HealthIOWait":            {attributes, "a monitoring system, and haven node standby NODE"},
-	"pacemaker:HealthSMART":             {attributes, "a monitoring system, and haven node standby NODE"},
-	"heartbeat:NodeUtilization":         {attributes, "a monitoring system"},
-	"pacemaker:NodeUtilization":         {attributes, "a monitoring system"},
-	"heartbeat:machine-info":            {attributes, "a monitoring system"},
-	"heartbeat:lxd-info":                {attributes, "a monitoring system"},
-	"heartbeat:openstack-info":          {attributes, "a monitoring system"},
-	"heartbeat:storage-mon":             {attributes, "the monitor of Filesystem with OCF_CHECK_LEVEL 10 or 20"},
-	"heartbeat:azure-events":            {attributes, "a program that calls haven node standby NODE"},
-	"heartbeat:azure-events-az":         {attributes, "a program that calls haven node standby NODE"},
-	"heartbeat:openstack-cinder-volume": {reads, "exec with the provider's own program"},
-	"heartbeat:openstack-floating-ip":   {reads, "exec with the provider's own program"},
-	"heartbeat:openstack-virtual-ip":    {reads, "exec with the provider's own program"},
+	"heartbeat:pingd":                   {setsAttributes, "ping = [\"ADDRESS\"] in haven.toml"},
+	"pacemaker:ping":                    {setsAttributes, "ping = [\"ADDRESS\"] in haven.toml"},
+	"pacemaker:pingd":                   {setsAttributes, "ping = [\"ADDRESS\"] in haven.toml"},
+	"heartbeat:ethmonitor":              {setsAttributes, "the native IPaddr2, which checks its interface, and ping = [\"ADDRESS\"] in haven.toml"},
+	"heartbeat:ovsmonitor":              {setsAttributes, "the native IPaddr2, which checks its interface, and ping = [\"ADDRESS\"] in haven.toml"},
+	"pacemaker:ifspeed":                 {setsAttributes, "the native IPaddr2, which checks its interface"},
+	"pacemaker:attribute":               {setsAttributes, "nothing: Haven has no equivalent"},
+	"heartbeat:SysInfo":                 {setsAttributes, "a monitoring system"},
+	"pacemaker:SysInfo":                 {setsAttributes, "a monitoring system"},
+	"pacemaker:HealthCPU":               {setsAttributes, "a monitoring system, and haven node standby NODE"},
+	"pacemaker:HealthIOWait":            {setsAttributes, "a monitoring system, and haven node standby NODE"},
+	"pacemaker:HealthSMART":             {setsAttributes, "a monitoring system, and haven node standby NODE"},
+	"heartbeat:NodeUtilization":         {setsAttributes, "a monitoring system"},
+	"pacemaker:NodeUtilization":         {setsAttributes, "a monitoring system"},
+	"heartbeat:machine-info":            {setsAttributes, "a monitoring system"},
+	"heartbeat:lxd-info":                {setsAttributes, "a monitoring system"},
+	"heartbeat:openstack-info":          {setsAttributes, "a monitoring system"},
+	"heartbeat:storage-mon":             {setsAttributes, "the monitor of Filesystem with OCF_CHECK_LEVEL 10 or 20"},
+	"heartbeat:azure-events":            {setsAttributes, "a program that calls haven node standby NODE"},
+	"heartbeat:azure-events-az":         {setsAttributes, "a program that calls haven node standby NODE"},
+	"heartbeat:openstack-cinder-volume": {readsAttributes, "exec with the provider's own program"},
+	"heartbeat:openstack-floating-ip":   {readsAttributes, "exec with the provider's own program"},
+	"heartbeat:openstack-virtual-ip":    {readsAttributes, "exec with the provider's own program"},
 }
 
-// refused explains why an agent is unusable and names an alternative; empty if it is usable.
-func refused(provider, kind string) string {
-	u, ok := unusable[provider+":"+kind]
+// unsupportedReason explains why an agent is unusable and names an alternative; empty if it is usable.
+func unsupportedReason(provider, kind string) string {
+	u, ok := unsupportedAgents[provider+":"+kind]
 	if !ok {
 		return ""
 	}
 	return "it cannot work without Pacemaker: " + u.reason + "; use " + u.alternative
 }
 
-// Refused returns the unusable agents as PROVIDER:TYPE, sorted.
-func Refused() []string { return slices.Sorted(maps.Keys(unusable)) }
+// Unsupported returns the unusable agents as PROVIDER:TYPE, sorted.
+func Unsupported() []string { return slices.Sorted(maps.Keys(unsupportedAgents)) }

@@ -1,56 +1,56 @@
 package ocf
 
-// code is an exit code of the resource agent API.
-type code int
+// exitCode is an exit code of the resource agent API.
+type exitCode int
 
 const (
-	success          code = 0
-	generic          code = 1
-	arguments        code = 2
-	unimplemented    code = 3
-	permission       code = 4
-	notInstalled     code = 5
-	misconfigured    code = 6
-	notRunning       code = 7
-	promoted         code = 8
-	failedPromoted   code = 9
-	degraded         code = 190
-	degradedPromoted code = 191
+	exitSuccess          exitCode = 0
+	exitGeneric          exitCode = 1
+	exitArgs             exitCode = 2
+	exitUnimplemented    exitCode = 3
+	exitPermission       exitCode = 4
+	exitNotInstalled     exitCode = 5
+	exitNotConfigured    exitCode = 6
+	exitNotRunning       exitCode = 7
+	exitPromoted         exitCode = 8
+	exitFailedPromoted   exitCode = 9
+	exitDegraded         exitCode = 190
+	exitDegradedPromoted exitCode = 191
 )
 
 // String describes the code; empty if the API does not define it.
-func (c code) String() string {
+func (c exitCode) String() string {
 	switch c {
-	case success:
+	case exitSuccess:
 		return "success"
-	case generic:
+	case exitGeneric:
 		return "failed"
-	case arguments:
+	case exitArgs:
 		return "a parameter does not fit this node"
-	case unimplemented:
+	case exitUnimplemented:
 		return "the agent cannot do this"
-	case permission:
+	case exitPermission:
 		return "not permitted"
-	case notInstalled:
+	case exitNotInstalled:
 		return "something it needs is not installed"
-	case misconfigured:
+	case exitNotConfigured:
 		return "not configured correctly"
-	case notRunning:
+	case exitNotRunning:
 		return "not running"
-	case promoted:
+	case exitPromoted:
 		return "running promoted"
-	case failedPromoted:
+	case exitFailedPromoted:
 		return "failed while promoted"
-	case degraded:
+	case exitDegraded:
 		return "running, but degraded"
-	case degradedPromoted:
+	case exitDegradedPromoted:
 		return "running promoted, but degraded"
 	}
 	return ""
 }
 
-// hard reports whether the same call on the same node must fail again.
-func (c code) hard() bool { return c >= arguments && c <= misconfigured }
+// isHardError reports whether the same call on the same node must fail again.
+func (c exitCode) isHardError() bool { return c >= exitArgs && c <= exitNotConfigured }
 
-// lacks reports whether the code indicates a missing program, file or permission.
-func (c code) lacks() bool { return c.hard() && c != unimplemented }
+// isMissingPrerequisite reports whether the code indicates a missing program, file or permission.
+func (c exitCode) isMissingPrerequisite() bool { return c.isHardError() && c != exitUnimplemented }

@@ -22,10 +22,10 @@ func iscsiWarnings(c *config.Cluster, g *config.Group, i int) (warnings []string
 		warnings = append(warnings, fmt.Sprintf("it has no %s: initiators know the disk by a default that changes with the names of resource and group, "+
 			"and that two disks may share; set it in params, for a disk in use to what its initiators see now", strings.Join(missing, " and no ")))
 	}
-	if other := sameIdentity(c, r); other != "" {
+	if other := findDuplicateIdentity(c, r); other != "" {
 		warnings = append(warnings, fmt.Sprintf("it has the scsi_id or scsi_sn of %s: initiators may take the two for one disk; give each its own", other))
 	}
-	if reachableEarly(g.Resources[:i]) {
+	if hasUnblockedAddress(g.Resources[:i]) {
 		warnings = append(warnings, "an address starts before this disk and stops after it: initiators that find the target without it get I/O errors; "+
 			"put the address last in the line")
 	}
@@ -35,48 +35,48 @@ func iscsiWarnings(c *config.Cluster, g *config.Group, i int) (warnings []string
 	return warnings
 }
 
-func value(r *config.Resource, key string) string {
+func paramValue(r *config.Resource, key string) string {
 	v, _ := r.Param(key)
 	return v
 }
 
 // tgtCachesWrites reports whether the disk has tgt's default backing store, which writes to the page cache.
 func tgtCachesWrites(r *config.Resource) bool {
-	if store := value(r, "tgt_bstype"); store != "" && store != "rdwr" {
+	if store := paramValue(r, "tgt_bstype"); store != "" && store != "rdwr" {
 		return false
 	}
-	return value(r, "tgt_bsoflags") == "" && value(r, "additional_parameters") == ""
+	return paramValue(r, "tgt_bsoflags") == "" && paramValue(r, "additional_parameters") == ""
 }
 
 // usesTgt reports whether tgt serves the disk. By default the agent prefers tgt to LIO.
 func usesTgt(r *config.Resource) bool {
-	told := value(r, "implementation")
-	return told == "tgt" || told == "" && process.Find("tgtadm") != ""
+	implementation := paramValue(r, "implementation")
+	return implementation == "tgt" || implementation == "" && process.Find("tgtadm") != ""
 }
 
 // missingIdentity returns the parameters that the agent would derive from a name that may change. LIO has no scsi_id.
 func missingIdentity(r *config.Resource) (missing []string) {
-	if value(r, agents.InstanceParameter) != "" {
+	if paramValue(r, agents.InstanceParameter) != "" {
 		return nil
 	}
-	if value(r, "scsi_id") == "" && usesTgt(r) {
+	if paramValue(r, "scsi_id") == "" && usesTgt(r) {
 		missing = append(missing, "scsi_id")
 	}
-	if value(r, "scsi_sn") == "" {
+	if paramValue(r, "scsi_sn") == "" {
 		missing = append(missing, "scsi_sn")
 	}
 	return missing
 }
 
-// sameIdentity returns an earlier disk with r's SCSI ID or serial number, as GROUP/RESOURCE, or "".
-func sameIdentity(c *config.Cluster, r *config.Resource) string {
+// findDuplicateIdentity returns an earlier disk with r's SCSI ID or serial number, as GROUP/RESOURCE, or "".
+func findDuplicateIdentity(c *config.Cluster, r *config.Resource) string {
 	for _, g := range c.Groups {
 		for k := range g.Resources {
 			other := &g.Resources[k]
 			if other == r {
 				return ""
 			}
-			same := func(key string) bool { return value(r, key) != "" && value(r, key) == value(other, key) }
+			same := func(key string) bool { return paramValue(r, key) != "" && paramValue(r, key) == paramValue(other, key) }
 			duplicate := same("scsi_id") || same("scsi_sn")
 			if other.Agent == logicalUnit && !same("path") && duplicate {
 				return g.Name + "/" + other.Name
@@ -86,8 +86,8 @@ func sameIdentity(c *config.Cluster, r *config.Resource) string {
 	return ""
 }
 
-// reachableEarly reports whether the resources include an address, and no portblock that keeps initiators out.
-func reachableEarly(earlier []config.Resource) (reachable bool) {
+// hasUnblockedAddress reports whether the resources include an address, and no portblock that keeps initiators out.
+func hasUnblockedAddress(earlier []config.Resource) (reachable bool) {
 	for k := range earlier {
 		r := &earlier[k]
 		if strings.HasSuffix(r.Agent, "portblock") {

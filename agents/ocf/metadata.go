@@ -85,7 +85,7 @@ func parseMetadata(text []byte) (*Metadata, error) {
 		} `xml:"actions>action"`
 	}
 	decoder := xml.NewDecoder(bytes.NewReader(text))
-	decoder.CharsetReader = charset
+	decoder.CharsetReader = decodeLatin1
 	if err := decoder.Decode(&doc); err != nil {
 		return nil, fmt.Errorf("read meta-data: %w", err)
 	}
@@ -114,7 +114,7 @@ func parseMetadata(text []byte) (*Metadata, error) {
 		m.Params = append(m.Params, param)
 	}
 	for _, a := range doc.Actions {
-		action := Action{Name: a.Name, Timeout: hint(a.Timeout), Interval: hint(a.Interval)}
+		action := Action{Name: a.Name, Timeout: parseHint(a.Timeout), Interval: parseHint(a.Interval)}
 		action.Depth, _ = strconv.Atoi(a.Depth) // anything but a number means depth 0
 		if a.Name != "" {
 			m.Actions = append(m.Actions, action)
@@ -126,8 +126,8 @@ func parseMetadata(text []byte) (*Metadata, error) {
 	return m, nil
 }
 
-// charset decodes every encoding other than UTF-8 as ISO 8859-1, in which all bytes are valid.
-func charset(_ string, in io.Reader) (io.Reader, error) {
+// decodeLatin1 decodes every encoding other than UTF-8 as ISO 8859-1, in which all bytes are valid.
+func decodeLatin1(_ string, in io.Reader) (io.Reader, error) {
 	b, err := io.ReadAll(io.LimitReader(in, maxMetadata))
 	if err != nil {
 		return nil, err
@@ -186,8 +186,8 @@ var hintUnits = map[string]time.Duration{
 	"d": 24 * time.Hour,
 }
 
-// hint parses seconds, or a number with a unit. It returns 0 for invalid input.
-func hint(s string) time.Duration {
+// parseHint parses seconds, or a number with a unit. It returns 0 for invalid input.
+func parseHint(s string) time.Duration {
 	s = strings.TrimSpace(s)
 	number := strings.TrimRight(s, "abcdefghijklmnopqrstuvwxyz")
 	unit, ok := hintUnits[s[len(number):]]

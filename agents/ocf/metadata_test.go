@@ -96,7 +96,7 @@ func TestHint(t *testing.T) {
 		"1.5": 1500 * time.Millisecond, "1h": time.Hour, "1d": 24 * time.Hour,
 		"": 0, "0": 0, "-5": 0, "soon": 0, "10 parsecs": 0, "2d": 0, "1e300": 0, "NaN": 0, "Inf": 0, "0x10": 0, "s": 0,
 	} {
-		if got := hint(s); got != want {
+		if got := parseHint(s); got != want {
 			t.Errorf("%q: %v, want %v", s, got, want)
 		}
 	}

@@ -39,7 +39,7 @@ type Tree struct {
 type cachedMetadata struct {
 	modified time.Time
 	size     int64
-	until    time.Time // when a cached timeout expires; zero for other results
+	expires  time.Time // when a cached timeout expires; zero for other results
 	metadata *Metadata
 	err      error
 }
@@ -47,30 +47,30 @@ type cachedMetadata struct {
 // isValid reports whether the entry still applies to the agent's file.
 func (c *cachedMetadata) isValid(file os.FileInfo) bool {
 	unchanged := c.modified.Equal(file.ModTime()) && c.size == file.Size()
-	return unchanged && (c.until.IsZero() || time.Now().Before(c.until))
+	return unchanged && (c.expires.IsZero() || time.Now().Before(c.expires))
 }
 
 const (
 	defaultRoot       = "/usr/lib/ocf"
 	defaultState      = "/run/resource-agents"
-	metadataTime      = 10 * time.Second // for an agent to describe itself
+	metadataTimeout   = 10 * time.Second // for an agent to describe itself
 	retryAfterTimeout = time.Minute      // before a retry after a timeout
 	scheme            = "ocf:"
 )
 
-var errNotAsked = errors.New("agents are not asked for their meta-data here")
+var errMetadataDisabled = errors.New("agents are not asked for their meta-data here")
 
 func (t *Tree) root() string { return cmp.Or(t.Root, defaultRoot) }
 
 // Find returns the agent "ocf:PROVIDER:TYPE" and its path. The error wraps
 // agents.ErrNotFound if the only problem is that the agent is not installed.
 func (t *Tree) Find(name string) (agents.Agent, string, error) {
-	provider, kind, err := t.split(name)
+	provider, kind, err := t.parseName(name)
 	if err != nil {
 		return nil, "", err
 	}
-	if why := refused(provider, kind); why != "" {
-		return nil, "", fmt.Errorf("agent %q: %s", name, why)
+	if reason := unsupportedReason(provider, kind); reason != "" {
+		return nil, "", fmt.Errorf("agent %q: %s", name, reason)
 	}
 	path := filepath.Join(t.root(), "resource.d", provider, kind)
 	info, err := os.Stat(path)
@@ -91,16 +91,16 @@ func (t *Tree) Find(name string) (agents.Agent, string, error) {
 	return &Agent{Provider: provider, Type: kind, tree: t}, path, nil
 }
 
-// split reads a name that begins with "ocf:".
-func (t *Tree) split(name string) (provider, kind string, err error) {
+// parseName reads a name that begins with "ocf:".
+func (t *Tree) parseName(name string) (provider, kind string, err error) {
 	provider, kind, full := strings.Cut(strings.TrimPrefix(name, scheme), ":")
 	switch {
 	case !full && validPart(provider):
-		whole := t.Suggest(provider)
-		if len(whole) == 0 {
-			whole = []string{scheme + heartbeatProvider + ":" + provider}
+		suggestions := t.Suggest(provider)
+		if len(suggestions) == 0 {
+			suggestions = []string{scheme + heartbeatProvider + ":" + provider}
 		}
-		return "", "", fmt.Errorf("agent %q: an OCF agent is named with its provider: %s", name, strings.Join(whole, " or "))
+		return "", "", fmt.Errorf("agent %q: an OCF agent is named with its provider: %s", name, strings.Join(suggestions, " or "))
 	case !full || !validPart(provider) || !validPart(kind):
 		return "", "", fmt.Errorf("agent %q: an OCF agent is named ocf:PROVIDER:TYPE, such as ocf:heartbeat:apache", name)
 	}
@@ -135,7 +135,7 @@ func (t *Tree) Names() []string {
 	for _, dir := range dirs {
 		files, _ := os.ReadDir(filepath.Join(t.root(), "resource.d", dir.Name()))
 		for _, f := range files {
-			if !validPart(dir.Name()) || !validPart(f.Name()) || refused(dir.Name(), f.Name()) != "" {
+			if !validPart(dir.Name()) || !validPart(f.Name()) || unsupportedReason(dir.Name(), f.Name()) != "" {
 				continue
 			}
 			info, err := os.Stat(filepath.Join(t.root(), "resource.d", dir.Name(), f.Name()))
@@ -152,7 +152,7 @@ func (t *Tree) Names() []string {
 func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, error) {
 	path := filepath.Join(t.root(), "resource.d", provider, kind)
 	if t.Runner == nil {
-		return nil, errNotAsked
+		return nil, errMetadataDisabled
 	}
 	info, err := os.Stat(path)
 	if err != nil {
@@ -164,17 +164,17 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 		return d.metadata, d.err
 	}
 
-	limited, cancel := context.WithTimeoutCause(ctx, metadataTime, fmt.Errorf("no answer within %s", metadataTime))
+	limited, cancel := context.WithTimeoutCause(ctx, metadataTimeout, fmt.Errorf("no answer within %s", metadataTimeout))
 	defer cancel()
 	d := &cachedMetadata{modified: info.ModTime(), size: info.Size()}
-	d.metadata, d.err = t.describe(limited, path)
+	d.metadata, d.err = t.runMetadata(limited, path)
 	if d.err != nil {
 		d.err = fmt.Errorf("ask %s for its meta-data: %w", path, d.err)
 		switch {
 		case ctx.Err() != nil:
 			return nil, d.err // the caller gave up: do not cache
 		case limited.Err() != nil:
-			d.until = time.Now().Add(retryAfterTimeout)
+			d.expires = time.Now().Add(retryAfterTimeout)
 		}
 	}
 	if t.cache == nil {
@@ -184,7 +184,7 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 	return d.metadata, d.err
 }
 
-func (t *Tree) describe(ctx context.Context, path string) (*Metadata, error) {
+func (t *Tree) runMetadata(ctx context.Context, path string) (*Metadata, error) {
 	out, err := t.Runner.Run(ctx, process.Command{
 		Path:           path,
 		Args:           []string{"meta-data"},

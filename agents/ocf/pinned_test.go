@@ -13,7 +13,7 @@ func TestPinned(t *testing.T) {
 	var today []string
 	for _, name := range []string{"app", "ocf:heartbeat:Dummy::fake=1"} {
 		c := &agents.Call{Group: "web", Resource: config.Resource{Name: name}}
-		today = append(today, name+" is the instance "+instance(c)+", and has the key "+c.Key())
+		today = append(today, name+" is the instance "+instanceName(c)+", and has the key "+c.Key())
 	}
 	pinned.Lines(t, "instances.txt", today)
 }

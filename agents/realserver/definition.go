@@ -80,7 +80,7 @@ func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []stri
 			warnings = append(warnings,
 				fmt.Sprintf("%s comes after %s in the line: for a moment the node has %s in both places; write realserver::%s before it",
 					g.Resources[i].Name, g.Resources[at].Name, a, a))
-		case address.Supports(g.Resources[at]):
+		case address.HasLVSSupport(g.Resources[at]):
 			warnings = append(warnings, fmt.Sprintf("%s has lvs_support for %s already: the two conflict; use only one", g.Resources[at].Name, a))
 		}
 	}

@@ -31,19 +31,19 @@ type activeRoute struct {
 	problem error           // why one of them is missing
 }
 
-func definition(r *config.Resource) string { return fmt.Sprint(r.Agent, r.Args, r.Params) }
+func definitionKey(r *config.Resource) string { return fmt.Sprint(r.Agent, r.Args, r.Params) }
 
-// held returns the call's resource, or nil if it is not running.
-func (s *activeRoutes) held(c *agents.Call) *activeRoute {
-	return s.byDefinition[definition(&c.Resource)][c.Key()]
+// lookup returns the call's resource, or nil if it is not running.
+func (s *activeRoutes) lookup(c *agents.Call) *activeRoute {
+	return s.byDefinition[definitionKey(&c.Resource)][c.Key()]
 }
 
-// hold records the call's resource as running, unless it already is, and returns it.
-func (s *activeRoutes) hold(c *agents.Call, x config.Route) *activeRoute {
-	if h := s.held(c); h != nil {
+// register records the call's resource as running, unless it already is, and returns it.
+func (s *activeRoutes) register(c *agents.Call, x config.Route) *activeRoute {
+	if h := s.lookup(c); h != nil {
 		return h
 	}
-	key := definition(&c.Resource)
+	key := definitionKey(&c.Resource)
 	if s.byDefinition[key] == nil {
 		s.byDefinition[key] = map[string]*activeRoute{}
 	}
@@ -54,9 +54,9 @@ func (s *activeRoutes) hold(c *agents.Call, x config.Route) *activeRoute {
 
 // adopt is like register, and takes over the routes that an earlier daemon may have added.
 func (s *activeRoutes) adopt(v *network.View, c *agents.Call, x config.Route) *activeRoute {
-	h := s.hold(c, x)
+	h := s.register(c, x)
 	if h.routes == nil {
-		h.routes, _ = plan(v, x) // without their interface there are none
+		h.routes, _ = planRoutes(v, x) // without their interface there are none
 		for _, r := range h.routes {
 			s.users[r]++
 		}
@@ -70,7 +70,7 @@ func (s *activeRoutes) release(v *network.View, c *agents.Call, h *activeRoute) 
 		return err
 	}
 	s.setProblem(h, nil)
-	text := definition(&c.Resource)
+	text := definitionKey(&c.Resource)
 	delete(s.byDefinition[text], c.Key())
 	if len(s.byDefinition[text]) == 0 {
 		delete(s.byDefinition, text)
@@ -91,7 +91,7 @@ func (s *activeRoutes) setProblem(h *activeRoute, err error) {
 // ensure adds the routes that the resource needs now, and then removes those that it no longer needs.
 func (s *activeRoutes) ensure(v *network.View, h *activeRoute, lifetime agents.Lifetime) (added bool, err error) {
 	defer func() { s.setProblem(h, err) }()
-	wanted, err := plan(v, h.Route)
+	wanted, err := planRoutes(v, h.Route)
 	if err != nil {
 		return false, err
 	}
@@ -102,15 +102,15 @@ func (s *activeRoutes) ensure(v *network.View, h *activeRoute, lifetime agents.L
 		}
 		fresh, err := v.PreferRoute(r, lifetime)
 		if err != nil {
-			return added, explain(v, h.Route, err)
+			return added, explainAddError(v, h.Route, err)
 		}
 		added = added || fresh
 	}
 	return added, s.keepOnly(v, h, wanted)
 }
 
-// explain translates the kernel's error for a new route into its probable cause.
-func explain(v *network.View, x config.Route, err error) error {
+// explainAddError translates the kernel's error for a new route into its probable cause.
+func explainAddError(v *network.View, x config.Route, err error) error {
 	switch {
 	case x.Source.IsValid() && len(v.Find(x.Source)) == 0:
 		err = fmt.Errorf("this node does not have its source %s", x.Source)
@@ -165,7 +165,7 @@ func (s *activeRoutes) remove(v *network.View, r network.Route) error {
 
 // verify returns an error if an IPv4 route is missing. Each Arm has just added the IPv6 routes.
 func (h *activeRoute) verify(v *network.View) error {
-	wanted, err := plan(v, h.Route)
+	wanted, err := planRoutes(v, h.Route)
 	for _, r := range wanted {
 		if r.To.Addr().Is4() && !v.HasRoute(r) {
 			return fmt.Errorf("the route to %s is missing", h.To)

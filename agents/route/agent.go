@@ -74,8 +74,8 @@ func (*Agent) Check(r config.Resource) error {
 	return err
 }
 
-// open returns the call's definition, and a view that is at least as new as the call.
-func open(c *agents.Call) (config.Route, *network.View, error) {
+// parseCall returns the call's definition, and a view that is at least as new as the call.
+func parseCall(c *agents.Call) (config.Route, *network.View, error) {
 	x, err := c.Resource.Route(c.Earlier)
 	if err != nil {
 		return x, nil, err
@@ -86,13 +86,13 @@ func open(c *agents.Call) (config.Route, *network.View, error) {
 
 // Start adds the routes.
 func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
-	x, v, err := open(c)
+	x, v, err := parseCall(c)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	h := a.hold(c, x)
+	h := a.register(c, x)
 	if _, err := a.ensure(v, h, c.Lifetime); err != nil {
 		return agents.Fail("%w", errors.Join(err, a.release(v, c, h)))
 	}
@@ -101,7 +101,7 @@ func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
 
 // Stop removes the routes that no other resource holds.
 func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
-	x, v, err := open(c)
+	x, v, err := parseCall(c)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
@@ -117,13 +117,13 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 // Monitor reports a missing route as Soft: Arm restores it as soon as the kernel allows that, and a
 // restart would not help.
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
-	x, v, err := open(c)
+	x, v, err := parseCall(c)
 	if err != nil {
 		return agents.Missing("%w", err)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	h := a.held(c)
+	h := a.lookup(c)
 	switch {
 	case h == nil && c.Probe:
 		return a.probe(v, c, x)
@@ -180,15 +180,15 @@ func hasAddress(v *network.View, ip netip.Addr) bool {
 func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime agents.Lifetime, recheck bool) []agents.Armed {
 	results := make([]agents.Armed, len(resources))
 	_, err := lifetime()
-	v, old := network.Current()
+	v, viewErr := network.Current()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for i := range resources {
-		results[i].Err = errors.Join(err, old)
+		results[i].Err = errors.Join(err, viewErr)
 		if results[i].Err != nil {
 			continue
 		}
-		for _, h := range a.byDefinition[definition(&resources[i])] {
+		for _, h := range a.byDefinition[definitionKey(&resources[i])] {
 			if !recheck && h.problem == nil && h.To.Addr().Is4() {
 				continue
 			}

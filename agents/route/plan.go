@@ -10,8 +10,8 @@ import (
 	"haven/internal/network"
 )
 
-// lastMetric is so high that the node's own routes take precedence.
-const lastMetric = 1_000_000
+// fallbackMetric is so high that the node's own routes take precedence.
+const fallbackMetric = 1_000_000
 
 // A default route is added as several more specific routes, which win whatever the metric of the node's own. With
 // equal metrics the kernel would alternate between the two in IPv4, and the node's ip route add would fail.
@@ -32,14 +32,14 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 	return all
 }
 
-// plan returns the routes that a definition needs on this node now.
-func plan(v *network.View, x config.Route) ([]network.Route, error) {
+// planRoutes returns the routes that a definition needs on this node now.
+func planRoutes(v *network.View, x config.Route) ([]network.Route, error) {
 	r := network.Route{To: x.To, Via: x.Via, Source: x.Source, Table: x.Table, Metric: x.Metric}
 	if x.To.Addr().Is6() {
 		r.Metric = max(r.Metric, 1) // 0 would mean 1024
 	}
 	if x.Inherited {
-		return inherit(v, r)
+		return inheritRoutes(v, r)
 	}
 	if x.Interface != "" {
 		l := v.Named(x.Interface)
@@ -49,37 +49,37 @@ func plan(v *network.View, x config.Route) ([]network.Route, error) {
 		r.Index = l.Index
 	}
 	if x.To.Bits() == 0 && r.Metric == 0 && r.Table == 0 {
-		return spread(r, halves), nil
+		return splitDefault(r, halves), nil
 	}
 	return []network.Route{r}, nil
 }
 
-// spread splits a default route into routes to its parts. The route itself remains with
+// splitDefault splits a default route into routes to its parts. The route itself remains with
 // fallbackMetric, for programs that look for a default route.
-func spread(r network.Route, parts []netip.Prefix) (all []network.Route) {
+func splitDefault(r network.Route, parts []netip.Prefix) (all []network.Route) {
 	for _, to := range parts {
 		part := r
 		part.To = to
 		all = append(all, part)
 	}
-	r.Metric = lastMetric
+	r.Metric = fallbackMetric
 	return append(all, r)
 }
 
-// inherit returns copies of the node's routes with r's source: of the one to r.To, and for a default route
+// inheritRoutes returns copies of the node's routes with r's source: of the one to r.To, and for a default route
 // also of the one to the source's subnet.
-func inherit(v *network.View, r network.Route) (all []network.Route, err error) {
-	ask := r.To.Addr()
+func inheritRoutes(v *network.View, r network.Route) (all []network.Route, err error) {
+	destination := r.To.Addr()
 	var parts []netip.Prefix // only for a default route
 	switch {
-	case r.To.Bits() == 0 && ask.Is4():
-		ask = reserved4
+	case r.To.Bits() == 0 && destination.Is4():
+		destination = reserved4
 		parts = unicast4
 	case r.To.Bits() == 0:
-		ask = reserved6
+		destination = reserved6
 		parts = unicast6
 	case !r.To.IsSingleIP():
-		ask = ask.Next()
+		destination = destination.Next()
 	}
 
 	if own := v.Covering(r.Source); len(own) > 0 && (parts != nil || own[0].Subnet() == r.To) {
@@ -92,7 +92,7 @@ func inherit(v *network.View, r network.Route) (all []network.Route, err error) 
 		}
 	}
 
-	own, found, err := v.RouteTo(network.Flow{To: ask})
+	own, found, err := v.RouteTo(network.Flow{To: destination})
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func inherit(v *network.View, r network.Route) (all []network.Route, err error) 
 	case parts == nil:
 		return nil, errors.New("this node has no route to " + r.To.String())
 	case usable && own.To.Bits() == 0 && own.Table == unix.RT_TABLE_MAIN:
-		return append(all, spread(r, parts)...), nil
+		return append(all, splitDefault(r, parts)...), nil
 	}
 	return all, nil // a node need not have a default route
 }

@@ -14,7 +14,7 @@ import (
 // MissingPrerequisite reports what would make a start fail: a missing interface or source, or a gateway in no
 // subnet. So a typo is found before the group is stopped for it. An earlier script may provide any of these.
 func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
-	x, v, err := open(c)
+	x, v, err := parseCall(c)
 	if err != nil || len(c.InterfaceCreators()) > 0 {
 		return ""
 	}
@@ -22,7 +22,7 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 		return "there is no interface " + x.Interface
 	}
 	a.mu.Lock()
-	running := a.held(c) != nil
+	running := a.lookup(c) != nil
 	a.mu.Unlock()
 	if running || x.Inherited {
 		return "" // a lost route must not cause a failover
@@ -31,7 +31,7 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	switch {
 	case x.Source.IsValid() && len(v.Find(x.Source)) == 0 && !slices.ContainsFunc(c.Earlier, isAddress(x.Source)):
 		return fmt.Sprintf("its source %s is no address of this node, and none before it in the line: correct src, or the order", x.Source)
-	case x.Via.IsValid() && !x.Via.IsLinkLocalUnicast() && !mayReach(v, x, c.Earlier):
+	case x.Via.IsValid() && !x.Via.IsLinkLocalUnicast() && !mayReachGateway(v, x, c.Earlier):
 		where := "this node"
 		if x.Interface != "" {
 			where = x.Interface
@@ -48,9 +48,9 @@ func isAddress(want netip.Addr) func(config.Resource) bool {
 	}
 }
 
-// mayReach reports whether the gateway may be on-link once the earlier resources run. It returns true
+// mayReachGateway reports whether the gateway may be on-link once the earlier resources run. It returns true
 // if that cannot be determined.
-func mayReach(v *network.View, x config.Route, earlier []config.Resource) bool {
+func mayReachGateway(v *network.View, x config.Route, earlier []config.Resource) bool {
 	flow := network.Flow{To: x.Via}
 	link := v.Named(x.Interface)
 	if link != nil {

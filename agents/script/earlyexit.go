@@ -20,78 +20,78 @@ import (
 // tests with a certain result: tests of files and of variables with known values, outside
 // functions, branches and loops.
 
-// earlyExit explains why a script exits on this node regardless of its action. reason is empty
+// findEarlyExit explains why a script exits on this node regardless of its action. reason is empty
 // if no such exit is found. missing is the absent file that causes it, if any.
-func earlyExit(path string) (missing, why string) {
-	b, err := safefile.Read(path, maxScript)
-	if err != nil || !shell.Match(b) {
+func findEarlyExit(path string) (missing, reason string) {
+	b, err := safefile.Read(path, maxScriptSize)
+	if err != nil || !shebangPattern.Match(b) {
 		return "", ""
 	}
-	r := reader{values: map[string]string{}}
+	r := analyzer{values: map[string]string{}}
 	lines := strings.Split(string(b), "\n")
 	for i, line := range lines {
 		text := strings.TrimSpace(line)
 		switch {
 		case text == "" || text[0] == '#':
 			continue
-		case r.function:
-			r.function = line[0] != '}'
+		case r.inFunction:
+			r.inFunction = line[0] != '}'
 			r.forget(text)
 			continue
-		case function.MatchString(text):
-			r.function = !strings.HasSuffix(text, "}")
+		case functionPattern.MatchString(text):
+			r.inFunction = !strings.HasSuffix(text, "}")
 			continue
-		case len(r.open) == 0 && strings.HasPrefix(text, "case ") && strings.Contains(text, "$1"):
+		case len(r.blocks) == 0 && strings.HasPrefix(text, "case ") && strings.Contains(text, "$1"):
 			return "", ""
 		}
 
-		if missing, ends := r.ends(text, lines[i+1:]); ends && len(r.open) == 0 {
+		if missing, ends := r.exitsAt(text, lines[i+1:]); ends && len(r.blocks) == 0 {
 			remedy := "check where its variables are set"
 			if missing != "" {
 				remedy = missing + " is missing: install the package that provides it"
 			}
 			return missing, fmt.Sprintf("%s does nothing on this node, for any action, because of its line %d, %s: %s", path, i+1, text, remedy)
 		}
-		r.read(text)
+		r.scanLine(text)
 	}
 	return "", ""
 }
 
-// maxScript is the size in bytes of the largest script that is analysed.
-const maxScript = 1 << 20
+// maxScriptSize is the size in bytes of the largest script that is analysed.
+const maxScriptSize = 1 << 20
 
 var (
-	shell    = regexp.MustCompile(`^#!\s*\S*sh\b`)
-	function = regexp.MustCompile(`^(?:function\s+[\w-]+|[\w-]+\s*\(\s*\))`)
-	begins   = regexp.MustCompile(`(?:^|[;&|]|\b(?:then|else|do))\s*(?:if|case|while|until|for)\b`)
-	ended    = regexp.MustCompile(`(?:^|;\s*)(?:fi|esac|done)\b`)
-	included = regexp.MustCompile(`(?:^|[\s;&|{])(?:\.|source)\s+([^\s;&|]+)`)
-	sets     = regexp.MustCompile(`^(?:export\s+|readonly\s+)?([A-Za-z_]\w*)=(.*)$`)
-	touches  = regexp.MustCompile(`\b([A-Za-z_]\w*)(?::?=|\+=)|\b(?:for|read|unset)\s+([A-Za-z_]\w*)`)
-	variable = regexp.MustCompile(`^\$(?:\{([A-Za-z_]\w*)\}|([A-Za-z_]\w*))`)
-	tests    = regexp.MustCompile(`^(!\s+)?(?:test\s+(.*)|\[\[?\s+(.*?)\s+\]\]?)$`)
-	says     = regexp.MustCompile(`^(?:echo|printf|log\w*)\s`)
+	shebangPattern      = regexp.MustCompile(`^#!\s*\S*sh\b`)
+	functionPattern     = regexp.MustCompile(`^(?:function\s+[\w-]+|[\w-]+\s*\(\s*\))`)
+	blockStartPattern   = regexp.MustCompile(`(?:^|[;&|]|\b(?:then|else|do))\s*(?:if|case|while|until|for)\b`)
+	blockEndPattern     = regexp.MustCompile(`(?:^|;\s*)(?:fi|esac|done)\b`)
+	sourcePattern       = regexp.MustCompile(`(?:^|[\s;&|{])(?:\.|source)\s+([^\s;&|]+)`)
+	assignmentPattern   = regexp.MustCompile(`^(?:export\s+|readonly\s+)?([A-Za-z_]\w*)=(.*)$`)
+	modificationPattern = regexp.MustCompile(`\b([A-Za-z_]\w*)(?::?=|\+=)|\b(?:for|read|unset)\s+([A-Za-z_]\w*)`)
+	variablePattern     = regexp.MustCompile(`^\$(?:\{([A-Za-z_]\w*)\}|([A-Za-z_]\w*))`)
+	testPattern         = regexp.MustCompile(`^(!\s+)?(?:test\s+(.*)|\[\[?\s+(.*?)\s+\]\]?)$`)
+	messagePattern      = regexp.MustCompile(`^(?:echo|printf|log\w*)\s`)
 )
 
-// reader tracks a script's variables line by line.
-type reader struct {
-	values   map[string]string
-	function bool     // inside a function
-	open     []string // first lines of the enclosing branches and loops
+// analyzer tracks a script's variables line by line.
+type analyzer struct {
+	values     map[string]string
+	inFunction bool     // inside a function
+	blocks     []string // first lines of the enclosing branches and loops
 }
 
-// read processes one line.
-func (r *reader) read(text string) {
-	begun := len(begins.FindAllString(text, -1))
-	over := len(ended.FindAllString(text, -1))
-	for _, m := range included.FindAllStringSubmatch(text, -1) {
-		r.include(m[1], append(slices.Clone(r.open), text))
+// scanLine processes one line.
+func (r *analyzer) scanLine(text string) {
+	opened := len(blockStartPattern.FindAllString(text, -1))
+	closed := len(blockEndPattern.FindAllString(text, -1))
+	for _, m := range sourcePattern.FindAllStringSubmatch(text, -1) {
+		r.include(m[1], append(slices.Clone(r.blocks), text))
 	}
-	for range begun {
-		r.open = append(r.open, text)
+	for range opened {
+		r.blocks = append(r.blocks, text)
 	}
-	r.open = r.open[:max(0, len(r.open)-over)]
-	if len(r.open) == 0 && begun == 0 {
+	r.blocks = r.blocks[:max(0, len(r.blocks)-closed)]
+	if len(r.blocks) == 0 && opened == 0 {
 		r.set(text)
 	} else {
 		r.forget(text)
@@ -99,22 +99,22 @@ func (r *reader) read(text string) {
 }
 
 // set records a variable's value if the line is a plain assignment.
-func (r *reader) set(text string) {
+func (r *analyzer) set(text string) {
 	r.forget(text)
-	if m := sets.FindStringSubmatch(text); m != nil {
-		if words, ok := r.words(m[2]); ok && len(words) <= 1 {
+	if m := assignmentPattern.FindStringSubmatch(text); m != nil {
+		if words, ok := r.splitWords(m[2]); ok && len(words) <= 1 {
 			r.values[m[1]] = strings.Join(words, "")
 		}
 	}
 }
 
 // forget drops the variables that a line may have changed.
-func (r *reader) forget(text string) {
+func (r *analyzer) forget(text string) {
 	for name := range r.values {
 		if !strings.Contains(text, name) {
 			continue // skip the slow regexp for most lines
 		}
-		for _, m := range touches.FindAllStringSubmatch(text, -1) {
+		for _, m := range modificationPattern.FindAllStringSubmatch(text, -1) {
 			delete(r.values, m[1]+m[2])
 		}
 		return
@@ -123,18 +123,18 @@ func (r *reader) forget(text string) {
 
 // include processes a sourced file. Its values count if the script sources it
 // unconditionally, or whenever it exists. within holds the enclosing conditions.
-func (r *reader) include(word string, within []string) {
-	words, ok := r.words(word)
+func (r *analyzer) include(word string, within []string) {
+	words, ok := r.splitWords(word)
 	if !ok || len(words) != 1 {
 		clear(r.values) // an unknown file may set anything
 		return
 	}
-	b, err := safefile.Read(words[0], maxScript)
+	b, err := safefile.Read(words[0], maxScriptSize)
 	if err != nil {
 		return
 	}
 	certain := !slices.ContainsFunc(within, func(text string) bool {
-		conditional := begins.MatchString(text) || strings.ContainsAny(text, "&|")
+		conditional := blockStartPattern.MatchString(text) || strings.ContainsAny(text, "&|")
 		return conditional && !regexp.MustCompile(`-[efrs]\s+`+regexp.QuoteMeta(word)+`(\s|;|$)`).MatchString(text)
 	})
 	for line := range strings.Lines(string(b)) {
@@ -146,8 +146,8 @@ func (r *reader) include(word string, within []string) {
 	}
 }
 
-// ends reports whether a line ends the script: TEST || exit, TEST && exit, if TEST; then exit.
-func (r *reader) ends(text string, next []string) (missing string, ends bool) {
+// exitsAt reports whether a line ends the script: TEST || exit, TEST && exit, if TEST; then exit.
+func (r *analyzer) exitsAt(text string, next []string) (missing string, ends bool) {
 	wanted := true // the result of the test that leads to the exit
 	var test, then string
 	if branch, ok := strings.CutPrefix(text, "if "); ok {
@@ -161,19 +161,19 @@ func (r *reader) ends(text string, next []string) (missing string, ends bool) {
 		test = text[:i]
 		then = text[i+2:]
 	}
-	if test == "" || !exits(then, next) {
+	if test == "" || !isExitCommand(then, next) {
 		return "", false
 	}
-	missing, holds, known := r.test(test)
+	missing, holds, known := r.evaluateTests(test)
 	return missing, known && holds == wanted
 }
 
-// exits reports whether the command after a test is exit, possibly after a message.
-func exits(then string, next []string) bool {
+// isExitCommand reports whether the command after a test is exit, possibly after a message.
+func isExitCommand(then string, next []string) bool {
 	for _, line := range append([]string{then}, next[:min(5, len(next))]...) {
 		for text := range strings.SplitSeq(line, ";") {
 			text = strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(text), "{"))
-			if text == "" || text == "then" || text[0] == '#' || says.MatchString(text) {
+			if text == "" || text == "then" || text[0] == '#' || messagePattern.MatchString(text) {
 				continue
 			}
 			return text == "exit" || strings.HasPrefix(text, "exit ")
@@ -182,27 +182,27 @@ func exits(then string, next []string) bool {
 	return false
 }
 
-// test evaluates tests joined by &&. missing is a file that was not found.
-func (r *reader) test(text string) (missing string, holds, known bool) {
+// evaluateTests evaluates tests joined by &&. missing is a file that was not found.
+func (r *analyzer) evaluateTests(text string) (missing string, holds, known bool) {
 	known = true
 	for part := range strings.SplitSeq(text, "&&") {
-		m := tests.FindStringSubmatch(strings.TrimSpace(part))
+		m := testPattern.FindStringSubmatch(strings.TrimSpace(part))
 		if m == nil {
 			return "", false, false
 		}
-		words, ok := r.words(m[2] + m[3])
-		no := m[1] != ""
+		words, ok := r.splitWords(m[2] + m[3])
+		negated := m[1] != ""
 		if len(words) > 1 && words[0] == "!" {
 			words = words[1:]
-			no = !no
+			negated = !negated
 		}
 		if !ok {
 			known = false
 			continue
 		}
-		file, yes, ok := evaluate(words)
+		file, result, ok := evaluate(words)
 		missing = cmp.Or(file, missing)
-		if ok && yes == no {
+		if ok && result == negated {
 			return missing, false, true // one false test decides
 		}
 		known = known && ok
@@ -212,7 +212,7 @@ func (r *reader) test(text string) (missing string, holds, known bool) {
 
 // evaluate evaluates the arguments of test(1). ok is false if the result is unknown.
 // missing is the tested file, if it was not found.
-func evaluate(words []string) (missing string, yes, ok bool) {
+func evaluate(words []string) (missing string, result, ok bool) {
 	switch {
 	case len(words) == 2 && isFileTest(words[0]) && strings.HasPrefix(words[1], "/"):
 		if _, err := os.Stat(words[1]); err != nil {
@@ -232,12 +232,12 @@ func isFileTest(operator string) bool {
 	return slices.Contains([]string{"-d", "-e", "-f", "-r", "-s", "-x"}, operator)
 }
 
-// words splits and expands a shell command. ok is false if the result is unknown.
+// splitWords splits and expands a shell command. ok is false if the result is unknown.
 //
 //nolint:gocyclo // one case for each kind of character
-func (r *reader) words(text string) (words []string, ok bool) {
+func (r *analyzer) splitWords(text string) (words []string, ok bool) {
 	word := ""
-	begun := false
+	inWord := false
 	quote := byte(0)
 	for i := 0; i < len(text); i++ {
 		c := text[i]
@@ -248,9 +248,9 @@ func (r *reader) words(text string) (words []string, ok bool) {
 			word += string(c)
 		case quote == 0 && (c == '\'' || c == '"'):
 			quote = c
-			begun = true
+			inWord = true
 		case c == '$':
-			m := variable.FindStringSubmatch(text[i:])
+			m := variablePattern.FindStringSubmatch(text[i:])
 			if m == nil {
 				return nil, false
 			}
@@ -259,26 +259,26 @@ func (r *reader) words(text string) (words []string, ok bool) {
 				return nil, false
 			}
 			word += value
-			begun = begun || value != ""
+			inWord = inWord || value != ""
 			i += len(m[0]) - 1
 		case c == '`' || c == '\\':
 			return nil, false
 		case quote == 0 && strings.IndexByte("*?[~;&|<>()", c) >= 0:
 			return nil, false
-		case quote == 0 && c == '#' && !begun:
+		case quote == 0 && c == '#' && !inWord:
 			return words, true
 		case quote == 0 && (c == ' ' || c == '\t'):
-			if begun {
+			if inWord {
 				words = append(words, word)
 			}
 			word = ""
-			begun = false
+			inWord = false
 		default:
 			word += string(c)
-			begun = true
+			inWord = true
 		}
 	}
-	if begun {
+	if inWord {
 		words = append(words, word)
 	}
 	return words, quote == 0

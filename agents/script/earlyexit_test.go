@@ -56,7 +56,7 @@ func TestQuits(t *testing.T) {
 		if err := os.WriteFile(path, []byte(strings.ReplaceAll(first+c.text, "DIR", dir)), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		missing, why := earlyExit(path)
+		missing, why := findEarlyExit(path)
 		if missing != strings.ReplaceAll(c.missing, "DIR", dir) || (why == "") != (c.line == "") || !strings.Contains(why, c.line) {
 			t.Errorf("%s: %q, %q", c.name, missing, why)
 		}

@@ -2,8 +2,8 @@ package script
 
 import "os"
 
-// host is the node's name as Heartbeat gives it to scripts.
-func host() string {
+// hostname is the node's name as Heartbeat gives it to scripts.
+func hostname() string {
 	name, err := os.Hostname()
 	if err != nil {
 		return "localhost"

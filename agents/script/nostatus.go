@@ -11,35 +11,35 @@ import (
 // written for it have bugs that were harmless there.
 
 var (
-	comment = regexp.MustCompile(`(?m)^\s*#.*`)
-	// plainShell matches a shebang line that runs a shell with nothing but options.
-	plainShell = regexp.MustCompile(`^#!\s*(?:\S*/env\s+)?\S*sh(?:[ \t]+-\w+)*[ \t]*\n`)
-	// readsArguments also matches sourcing a file, because that file sees the script's arguments.
-	readsArguments = regexp.MustCompile(`\$\{?[1-9@*#!]|BASH_ARG|\bgetopts\b|\bfor\s+\w+\s*(?:;|\n|do\b)|(?:^|[\s;&|{(])(?:\.|source)[ \t]`)
-	acts           = regexp.MustCompile(`\b(?:killall|pkill|start|stop|restart|reload)\b`)
+	commentPattern = regexp.MustCompile(`(?m)^\s*#.*`)
+	// plainShellPattern matches a shebang line that runs a shell with nothing but options.
+	plainShellPattern = regexp.MustCompile(`^#!\s*(?:\S*/env\s+)?\S*sh(?:[ \t]+-\w+)*[ \t]*\n`)
+	// argumentUsePattern also matches sourcing a file, because that file sees the script's arguments.
+	argumentUsePattern = regexp.MustCompile(`\$\{?[1-9@*#!]|BASH_ARG|\bgetopts\b|\bfor\s+\w+\s*(?:;|\n|do\b)|(?:^|[\s;&|{(])(?:\.|source)[ \t]`)
+	actionPattern      = regexp.MustCompile(`\b(?:killall|pkill|start|stop|restart|reload)\b`)
 
-	usageFirst = regexp.MustCompile(`(?i)^\s*usage\b`)
-	stoppedNow = regexp.MustCompile(`(?i)^\s*[\w .:-]*\b(?:not running|is stopped)[.!]*\s*$`)
-	partRuns   = regexp.MustCompile(`(?i)running.*(?:running|stopped)`)
+	usagePattern         = regexp.MustCompile(`(?i)^\s*usage\b`)
+	stoppedPattern       = regexp.MustCompile(`(?i)^\s*[\w .:-]*\b(?:not running|is stopped)[.!]*\s*$`)
+	partlyRunningPattern = regexp.MustCompile(`(?i)running.*(?:running|stopped)`)
 )
 
-// alwaysActs reports whether a shell script starts or stops something regardless of its action, as
+// ignoresAction reports whether a shell script starts or stops something regardless of its action, as
 // the common killnfsd does. Running its status action would restart the service.
-func alwaysActs(path string) bool {
-	b, err := safefile.Read(path, maxScript)
+func ignoresAction(path string) bool {
+	b, err := safefile.Read(path, maxScriptSize)
 	if err != nil {
 		return false
 	}
 	isBinary := bytes.IndexByte(b, 0) >= 0
-	otherInterpreter := bytes.HasPrefix(b, []byte("#!")) && !plainShell.Match(b)
+	otherInterpreter := bytes.HasPrefix(b, []byte("#!")) && !plainShellPattern.Match(b)
 	if isBinary || otherInterpreter {
 		return false
 	}
-	b = comment.ReplaceAll(b, nil)
-	return acts.Match(b) && !readsArguments.Match(b)
+	b = commentPattern.ReplaceAll(b, nil)
+	return actionPattern.Match(b) && !argumentUsePattern.Match(b)
 }
 
-// saysStopped reports whether the output is a single line that says that the service is not running.
-func saysStopped(output string) bool {
-	return stoppedNow.MatchString(output) && !partRuns.MatchString(output)
+// reportsStopped reports whether the output is a single line that says that the service is not running.
+func reportsStopped(output string) bool {
+	return stoppedPattern.MatchString(output) && !partlyRunningPattern.MatchString(output)
 }

@@ -18,16 +18,16 @@ import (
 
 // Agent runs one script.
 type Agent struct {
-	Path string
-	Kind agents.Kind // Heartbeat or LSB
-	memo *warnOnce
+	Path   string
+	Kind   agents.Kind // Heartbeat or LSB
+	warned *warnOnce
 }
 
 var _ agents.PrerequisiteChecker = (*Agent)(nil)
 
 // Scripts creates agents for scripts, and ensures that each resource is warned about only
 // once. The zero value is ready to use.
-type Scripts struct{ memo warnOnce }
+type Scripts struct{ warned warnOnce }
 
 type warnOnce struct {
 	mu     sync.Mutex
@@ -36,7 +36,7 @@ type warnOnce struct {
 
 // New returns the agent for a script.
 func (s *Scripts) New(path string, kind agents.Kind) agents.Agent {
-	return &Agent{Path: path, Kind: kind, memo: &s.memo}
+	return &Agent{Path: path, Kind: kind, warned: &s.warned}
 }
 
 // Metadata describes the script without running it.
@@ -71,23 +71,23 @@ func (a *Agent) Check(r config.Resource) error {
 
 // MissingPrerequisite reports a script that cannot run on this node, or that exits early.
 func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
-	if why := c.CheckProgram(a.Path); why != "" {
-		return why
+	if reason := c.CheckProgram(a.Path); reason != "" {
+		return reason
 	}
-	missing, why := earlyExit(a.Path)
+	missing, reason := findEarlyExit(a.Path)
 	if missing != "" && c.MayProvide(missing) {
 		return ""
 	}
-	return why
+	return reason
 }
 
-// unusable explains why the script's results cannot be trusted now; empty if they can.
-func (a *Agent) unusable() string {
-	if _, why := process.WhyNotRunnable(a.Path); why != "" {
-		return why
+// unusableReason explains why the script's results cannot be trusted now; empty if they can.
+func (a *Agent) unusableReason() string {
+	if _, reason := process.WhyNotRunnable(a.Path); reason != "" {
+		return reason
 	}
-	_, why := earlyExit(a.Path)
-	return why
+	_, reason := findEarlyExit(a.Path)
+	return reason
 }
 
 func (a *Agent) command(c *agents.Call, action string) process.Command {
@@ -95,7 +95,7 @@ func (a *Agent) command(c *agents.Call, action string) process.Command {
 		Path: a.Path,
 		Args: []string{action},
 		Env: []string{
-			"HA_DIR=/etc/ha.d", "HA_CURHOST=" + host(), "OCF_ROOT=/usr/lib/ocf", "HAVEN_GROUP=" + c.Group,
+			"HA_DIR=/etc/ha.d", "HA_CURHOST=" + hostname(), "OCF_ROOT=/usr/lib/ocf", "HAVEN_GROUP=" + c.Group,
 			"HAVEN_RESOURCE=" + c.Resource.Name,
 		},
 		Daemonizes: action == "start",
@@ -109,14 +109,14 @@ func (a *Agent) command(c *agents.Call, action string) process.Command {
 // status runs the script's status action. The verdict of a resource.d script
 // is in its standard output alone, that of an LSB script in its exit code.
 func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, process.Output) {
-	if why := a.unusable(); why != "" {
+	if reason := a.unusableReason(); reason != "" {
 		if a.MissingPrerequisite(ctx, c) == "" {
 			// An earlier resource provides what is missing, so the service cannot be running now.
-			return agents.Report{Outcome: agents.Stopped, Reason: why}, process.Output{}
+			return agents.Report{Outcome: agents.Stopped, Reason: reason}, process.Output{}
 		}
-		return agents.Missing("%s", why), process.Output{}
+		return agents.Missing("%s", reason), process.Output{}
 	}
-	if alwaysActs(a.Path) {
+	if ignoresAction(a.Path) {
 		return noStatus, process.Output{}
 	}
 
@@ -130,7 +130,7 @@ func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, proc
 		return agents.Fail("%s status: exit code %d: %s", a.Path, out.Exit, out.Tail()), out
 	}
 	if a.Kind == agents.LSB {
-		return a.verdict(out), out
+		return a.parseLSBStatus(out), out
 	}
 	if reportsRunning(out.Stdout) {
 		return agents.Report{Outcome: agents.Running}, out
@@ -149,17 +149,17 @@ func reportsRunning(stdout string) bool {
 // noStatus is the report for a script without a status action.
 var noStatus = agents.Report{Outcome: agents.Stopped, Reason: "the script has no status action", Inconclusive: true}
 
-// verdict interprets the status of an init script. Many exit with 0 or 3 after printing their usage,
+// parseLSBStatus interprets the status of an init script. Many exit with 0 or 3 after printing their usage,
 // and some exit with 0 whatever they have found.
-func (a *Agent) verdict(out process.Output) agents.Report {
+func (a *Agent) parseLSBStatus(out process.Output) agents.Report {
 	switch {
-	case (out.Exit == 0 || out.Exit == 3) && usageFirst.MatchString(out.All):
+	case (out.Exit == 0 || out.Exit == 3) && usagePattern.MatchString(out.All):
 		return noStatus
-	case out.Exit == 3, out.Exit == 0 && saysStopped(out.All):
+	case out.Exit == 3, out.Exit == 0 && reportsStopped(out.All):
 		return agents.Report{Outcome: agents.Stopped}
 	case out.Exit == 0:
 		return agents.Report{Outcome: agents.Running}
-	case out.Exit == notInstalled:
+	case out.Exit == exitNotInstalled:
 		return agents.Missing("%s status: exit code %d, its program is not installed: %s", a.Path, out.Exit, out.Tail())
 	}
 	return agents.Fail("%s status: exit code %d (%s): %s", a.Path, out.Exit, describeStatus(out.Exit), out.Tail())
@@ -167,8 +167,8 @@ func (a *Agent) verdict(out process.Output) agents.Report {
 
 // LSB exit codes.
 const (
-	notInstalled   = 5 // the program is not installed
-	exitNotRunning = 7 // the program is not running; not used by the status action
+	exitNotInstalled = 5 // the program is not installed
+	exitNotRunning   = 7 // the program is not running; not used by the status action
 )
 
 // describeStatus describes an LSB status code other than 0 and 3.
@@ -210,11 +210,11 @@ const statusLag = time.Second
 // Start runs the start action unless the service is running. If the status is still
 // "stopped" after a successful start, it returns Unmonitored.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
-	before, said := a.status(ctx, c)
+	before, statusOutput := a.status(ctx, c)
 	if before.Outcome == agents.Running || before.Outcome == agents.Unable {
 		return before
 	}
-	printedUsage := strings.TrimSpace(said.All) != "" && isUsage(said)
+	printedUsage := strings.TrimSpace(statusOutput.All) != "" && isUsage(statusOutput)
 	if c.Adopt && (before.Inconclusive || printedUsage) {
 		// A second start may do harm. A silent script is started anyway, because silence may mean "stopped".
 		return agents.Report{
@@ -222,8 +222,8 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			Reason:  a.Path + " has no status action, and counts as running like the rest of its group",
 		}
 	}
-	if why := a.unusable(); why != "" { // though the earlier resources run
-		return agents.Fail("%s start: %s", a.Path, why)
+	if reason := a.unusableReason(); reason != "" { // though the earlier resources run
+		return agents.Fail("%s start: %s", a.Path, reason)
 	}
 
 	out, err := c.Runner.Run(ctx, a.command(c, "start"))
@@ -250,7 +250,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	}
 
 	reason := fmt.Sprintf("%s status does not report running after a successful start, so it is not monitored", a.Path)
-	firstTime := a.memo.first(c.Key())
+	firstTime := a.warned.mark(c.Key())
 	if firstTime {
 		c.Log.Warn("script has no usable status: it is not monitored",
 			"script", a.Path, "group", c.Group, "resource", c.Resource.Name)
@@ -265,14 +265,14 @@ func isUsage(out process.Output) bool {
 
 // Stop runs the stop action. It fails if the status is still "running", whatever the exit code.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
-	if why := a.unusable(); why != "" {
-		return agents.Missing("%s", why)
+	if reason := a.unusableReason(); reason != "" {
+		return agents.Missing("%s", reason)
 	}
 	out, err := c.Runner.Run(ctx, a.command(c, "stop"))
 	if err != nil {
 		return agents.Fail("%s stop: %w", a.Path, err)
 	}
-	alreadyStopped := a.Kind == agents.LSB && (out.Exit == notInstalled || out.Exit == exitNotRunning)
+	alreadyStopped := a.Kind == agents.LSB && (out.Exit == exitNotInstalled || out.Exit == exitNotRunning)
 	if out.Exit != 0 && !alreadyStopped {
 		return agents.Fail("%s stop: exit code %d: %s", a.Path, out.Exit, out.Tail())
 	}
@@ -287,8 +287,8 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// first records a warning for key, and reports whether it is the first.
-func (o *warnOnce) first(key string) bool {
+// mark records a warning for key, and reports whether it is the first.
+func (o *warnOnce) mark(key string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.warned == nil {

@@ -25,10 +25,10 @@ import (
 
 // Agent runs one unit.
 type Agent struct {
-	units       *Units
-	unit        string
-	keptRunning bool // managed by KeepRunning, not as a resource
-	environment bool // the unit belongs to a Service, whose starts may add environment variables
+	units              *Units
+	unit               string
+	keptRunning        bool // managed by KeepRunning, not as a resource
+	hasEnvironmentFile bool // the unit belongs to a Service, whose starts may add environment variables
 }
 
 var (
@@ -71,7 +71,7 @@ func (a *Agent) MissingPrerequisite(ctx context.Context, _ *agents.Call) string 
 	if err != nil {
 		return ""
 	}
-	return a.unusable(s)
+	return a.unusableReason(s)
 }
 
 // Verify warns if something other than Haven starts the unit, or if it may stop too slowly.
@@ -81,7 +81,7 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []st
 	t := a.units.session()
 	defer t.close()
 	s, err := t.inspect(ctx, a.unit)
-	if err != nil || a.unusable(s) != "" {
+	if err != nil || a.unusableReason(s) != "" {
 		return nil
 	}
 
@@ -93,7 +93,7 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []st
 		warnings = append(warnings, fmt.Sprintf("systemd unit %s is started at boot, even if this node is not the owner; "+
 			"remove [Install] from %s, and systemctl daemon-reload", a.unit, s.Source))
 	}
-	for _, trigger := range s.Triggers {
+	for _, trigger := range s.TriggeredBy {
 		if other, err := t.query(ctx, trigger); err == nil && other.enabled() {
 			warnings = append(warnings,
 				fmt.Sprintf("systemd unit %s is also started by %s, which is enabled; systemctl disable --now %[2]s, or run that one as the resource",
@@ -107,15 +107,15 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []st
 			"give its units PartOf=%[1]s", a.unit))
 	}
 	limit := cmp.Or(g.Resources[i].StopTimeout, agents.ScriptTiming.Stop)
-	if strings.HasSuffix(a.unit, ".service") && !s.Kills && s.StopTimeout > limit {
+	if strings.HasSuffix(a.unit, ".service") && !s.SendSIGKILL && s.StopTimeout > limit {
 		warnings = append(warnings, fmt.Sprintf("systemd unit %s must not be killed (SendSIGKILL=no) and may take %s to stop, "+
-			"but its stop timeout here is %s: give it more, or a slow stop counts as failed", a.unit, span(s.StopTimeout), span(limit)))
+			"but its stop timeout here is %s: give it more, or a slow stop counts as failed", a.unit, formatDuration(s.StopTimeout), formatDuration(limit)))
 	}
 	return warnings
 }
 
-// unusable explains why a unit cannot be started; empty if it can.
-func (a *Agent) unusable(s state) string {
+// unusableReason explains why a unit cannot be started; empty if it can.
+func (a *Agent) unusableReason(s state) string {
 	switch s.Load {
 	case "loaded":
 		return ""
@@ -131,7 +131,7 @@ func (a *Agent) unusable(s state) string {
 func (a *Agent) installOrdering(ctx context.Context, t *session, units []state) error {
 	stale := false
 	for _, s := range units {
-		written, err := a.write(s.ID)
+		written, err := a.writeDropIn(s.ID)
 		if err != nil {
 			return err
 		}
@@ -141,7 +141,7 @@ func (a *Agent) installOrdering(ctx context.Context, t *session, units []state) 
 				return err
 			}
 		}
-		stale = stale || s.Stale || !a.ordered(s)
+		stale = stale || s.NeedDaemonReload || !a.hasDropIn(s)
 	}
 	if stale {
 		return a.units.reload(ctx, t)
@@ -149,8 +149,8 @@ func (a *Agent) installOrdering(ctx context.Context, t *session, units []state) 
 	return nil
 }
 
-// ordered reports whether systemd has read a unit's drop-in.
-func (a *Agent) ordered(s state) bool { return slices.Contains(s.DropIns, a.units.dropIn(s.ID)) }
+// hasDropIn reports whether systemd has read a unit's drop-in.
+func (a *Agent) hasDropIn(s state) bool { return slices.Contains(s.DropIns, a.units.dropIn(s.ID)) }
 
 // Prepare installs the drop-in ahead of a start. A daemon-reload takes up to a second, or
 // several on a slow machine, and a failover should not wait for that.
@@ -161,14 +161,14 @@ func (a *Agent) Prepare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("prepare %s: %w", a.unit, err)
 	}
-	if a.unusable(s) != "" {
+	if a.unusableReason(s) != "" {
 		return nil // Start reports it
 	}
 	members, err := t.members(ctx, s, nil)
 	if err != nil {
 		return fmt.Errorf("prepare %s: %w", a.unit, err)
 	}
-	if err := a.installOrdering(ctx, t, managed(s, members)); err != nil {
+	if err := a.installOrdering(ctx, t, managedUnits(s, members)); err != nil {
 		return fmt.Errorf("prepare %s: %w", a.unit, err)
 	}
 	if err := a.units.activateTarget(ctx, t); err != nil {
@@ -182,25 +182,25 @@ func (a *Agent) Prepare(ctx context.Context) error {
 func (a *Agent) Release(ctx context.Context) (released bool, err error) {
 	t := a.units.session()
 	defer t.close()
-	s, members, err := t.family(ctx, a.unit, nil)
+	s, members, err := t.queryWithMembers(ctx, a.unit, nil)
 	if err != nil {
 		return false, fmt.Errorf("remove the drop-in of %s: %w", a.unit, err)
 	}
-	if !s.down() || serving(members) {
+	if !s.isDown() || anyMemberActive(members) {
 		return false, nil
 	}
-	if t.shutdown(ctx) {
+	if t.isShuttingDown(ctx) {
 		return true, nil
 	}
 
 	stale := false
-	for _, u := range managed(s, members) {
-		if err := a.units.remove(u.ID); err != nil {
+	for _, u := range managedUnits(s, members) {
+		if err := a.units.removeDropIn(u.ID); err != nil {
 			return false, err
 		}
 		// systemd unloads most stopped units, so a reload is rarely needed.
 		u, err := t.query(ctx, u.ID)
-		stale = stale || err != nil || a.ordered(u)
+		stale = stale || err != nil || a.hasDropIn(u)
 	}
 	if !stale {
 		return true, nil

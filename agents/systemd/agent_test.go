@@ -198,14 +198,14 @@ func TestVerify(t *testing.T) {
 			s    state
 			text string
 		}{
-			{state{File: "disabled", Kills: true}, ""},
-			{state{File: "static", Kills: true, StopTimeout: forever}, ""},
-			{state{File: "enabled", Kills: true},
+			{state{UnitFileState: "disabled", SendSIGKILL: true}, ""},
+			{state{UnitFileState: "static", SendSIGKILL: true, StopTimeout: noTimeout}, ""},
+			{state{UnitFileState: "enabled", SendSIGKILL: true},
 				"web.service is enabled: it is started at boot, even if this node is not the owner; systemctl disable web.service"},
-			{state{File: "generated", Kills: true, Source: "/etc/containers/systemd/web.container", StartedBy: []string{"shop.target"}}, ""},
-			{state{File: "generated", Kills: true, Source: "/etc/containers/systemd/web.container", StartedBy: []string{"multi-user.target"}},
+			{state{UnitFileState: "generated", SendSIGKILL: true, Source: "/etc/containers/systemd/web.container", StartedBy: []string{"shop.target"}}, ""},
+			{state{UnitFileState: "generated", SendSIGKILL: true, Source: "/etc/containers/systemd/web.container", StartedBy: []string{"multi-user.target"}},
 				"remove [Install] from /etc/containers/systemd/web.container"},
-			{state{File: "disabled", StopTimeout: 15 * time.Minute}, "may take 15m0s to stop, but its stop timeout here is 1m0s"},
+			{state{UnitFileState: "disabled", StopTimeout: 15 * time.Minute}, "may take 15m0s to stop, but its stop timeout here is 1m0s"},
 		} {
 			c.s.ID = web
 			w.put(&unit{state: c.s})
@@ -213,9 +213,9 @@ func TestVerify(t *testing.T) {
 				t.Errorf("%+v: says %q, want %q", c.s, got, c.text)
 			}
 		}
-		w.put(&unit{state: state{ID: web, File: "static", Kills: true, Triggers: []string{"web.socket", "web.timer"}}})
-		w.put(&unit{state: state{ID: "web.socket", File: "enabled"}})
-		w.put(&unit{state: state{ID: "web.timer", File: "disabled"}})
+		w.put(&unit{state: state{ID: web, UnitFileState: "static", SendSIGKILL: true, TriggeredBy: []string{"web.socket", "web.timer"}}})
+		w.put(&unit{state: state{ID: "web.socket", UnitFileState: "enabled"}})
+		w.put(&unit{state: state{ID: "web.timer", UnitFileState: "disabled"}})
 		if got := verify(w.agent(t, "web")); got != "systemd unit web.service is also started by web.socket, which is enabled; "+
 			"systemctl disable --now web.socket, or run that one as the resource" {
 			t.Errorf("says %q", got)
@@ -240,20 +240,20 @@ func TestResults(t *testing.T) {
 			parts          []string
 		}{
 			{"done", "active", state{Type: "notify"}, agents.Running, nil},
-			{"failed", "failed", state{Type: "notify", Result: "exit-code", Code: 1, Status: 3}, agents.Failed,
+			{"failed", "failed", state{Type: "notify", Result: "exit-code", ExecMainCode: 1, ExecMainStatus: 3}, agents.Failed,
 				[]string{`its job ended with "failed"; Result=exit-code, main process exit code 3; journal: it says | why`}},
-			{"failed", "failed", state{Type: "notify", Result: "signal", Code: 2, Status: 11},
+			{"failed", "failed", state{Type: "notify", Result: "signal", ExecMainCode: 2, ExecMainStatus: 11},
 				agents.Failed, []string{"main process ended by signal 11 (segmentation fault)"}},
 			{"timeout", "failed", state{Type: "notify", Result: "timeout", StartTimeout: 90 * time.Second}, agents.Failed,
 				[]string{`ended with "timeout"; Result=timeout (its own TimeoutStartSec is 1m30s)`}},
 			{"dependency", "inactive", state{Type: "notify"}, agents.Failed, []string{`"dependency": something it requires could not be started`}},
 			{"canceled", "inactive", state{Type: "notify"}, agents.Failed, []string{"another job has replaced it"}},
 			{"skipped", "inactive", state{Type: "notify"}, agents.Failed, []string{`"skipped"`}},
-			{"done", "inactive", state{Type: "notify", Unmet: true}, agents.Failed, []string{"a condition of the unit is not met"}},
-			{"done", "inactive", state{Type: "simple", Code: 1}, agents.Failed, []string{"it is inactive afterwards", "main process exit code 0"}},
+			{"done", "inactive", state{Type: "notify", ConditionFailed: true}, agents.Failed, []string{"a condition of the unit is not met"}},
+			{"done", "inactive", state{Type: "simple", ExecMainCode: 1}, agents.Failed, []string{"it is inactive afterwards", "main process exit code 0"}},
 			{"done", "inactive", state{Type: "oneshot"}, agents.Unmonitored, []string{"RemainAfterExit=yes"}},
-			{"done", "active", state{Type: "oneshot", Remains: true}, agents.Running, nil},
-			{"failed", "failed", state{Type: "oneshot", Result: "exit-code", Code: 1, Status: 1}, agents.Failed, []string{"main process exit code 1"}},
+			{"done", "active", state{Type: "oneshot", RemainAfterExit: true}, agents.Running, nil},
+			{"failed", "failed", state{Type: "oneshot", Result: "exit-code", ExecMainCode: 1, ExecMainStatus: 1}, agents.Failed, []string{"main process exit code 1"}},
 		} {
 			c.s.ID = web
 			w.put(&unit{state: c.s, start: func(w *fakeSystemd, u *unit, job uint32) {
@@ -274,10 +274,12 @@ func TestResults(t *testing.T) {
 func TestEndsAtOnce(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		w.put(&unit{state: state{ID: web, Type: "simple"}, start: func(w *fakeSystemd, u *unit, job uint32) {
-			w.set(u, func(u *unit) { u.Main = 1 << 30 }) // no process has that number
+			w.set(u, func(u *unit) { u.MainPID = 1 << 30 }) // no process has that number
 			w.end(u, job, "done", "active")
 			time.Sleep(150 * time.Millisecond)
-			w.set(u, func(u *unit) { u.Active, u.Main, u.Result, u.Code, u.Status = "failed", 0, "exit-code", 1, 7 })
+			w.set(u, func(u *unit) {
+				u.Active, u.MainPID, u.Result, u.ExecMainCode, u.ExecMainStatus = "failed", 0, "exit-code", 1, 7
+			})
 		}})
 		r, _ := try(w.agent(t, "web").Start)
 		expect(t, r, agents.Failed, "it is failed afterwards; Result=exit-code, main process exit code 7; journal: it says | why")
@@ -289,10 +291,10 @@ func never(*fakeSystemd, *unit, uint32) {}
 
 func TestStartBeyondItsDeadline(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: web, Type: "notify", Sub: "start", StartTimeout: 90 * time.Second, Kills: true}, start: never})
+		w.put(&unit{state: state{ID: web, Type: "notify", Sub: "start", StartTimeout: 90 * time.Second, SendSIGKILL: true}, start: never})
 		r, took := try(w.agent(t, "web").Start)
 		expect(t, r, agents.Failed, "timed out after 10s; it was activating (start), job 2 then, its own TimeoutStartSec is 1m30s; journal: it says | why")
-		if took > 10*time.Second+endTime {
+		if took > 10*time.Second+cleanupTimeout {
 			t.Errorf("it took %s", took)
 		}
 		if !strings.HasSuffix(w.called(), "start web.service, stop web.service") {
@@ -300,18 +302,18 @@ func TestStartBeyondItsDeadline(t *testing.T) {
 		}
 
 		// One that does not stop either is killed,
-		w.put(&unit{state: state{ID: web, Type: "notify", Kills: true}, start: never, stop: never})
+		w.put(&unit{state: state{ID: web, Type: "notify", SendSIGKILL: true}, start: never, stop: never})
 		r, took = try(w.agent(t, "web").Start)
 		expect(t, r, agents.Failed, "timed out after 10s")
-		if !strings.Contains(w.called(), "kill web.service") || took > 10*time.Second+endTime {
+		if !strings.Contains(w.called(), "kill web.service") || took > 10*time.Second+cleanupTimeout {
 			t.Errorf("it was not killed, or too late: %s", took)
 		}
 
 		// unless that is forbidden: then the outcome is unknown.
-		w.put(&unit{state: state{ID: web, Type: "notify", Kills: false}, start: never, stop: never})
+		w.put(&unit{state: state{ID: web, Type: "notify", SendSIGKILL: false}, start: never, stop: never})
 		r, took = try(w.agent(t, "web").Start)
 		expect(t, r, agents.Unfinished, "it does not stop: it is still deactivating")
-		if strings.Contains(w.called(), "kill") || took > 10*time.Second+endTime {
+		if strings.Contains(w.called(), "kill") || took > 10*time.Second+cleanupTimeout {
 			t.Errorf("it was killed, or too late: %s", took)
 		}
 		r, _ = try(w.agent(t, "web").Monitor) // and it does not count as stopped
@@ -379,7 +381,7 @@ func TestAway(t *testing.T) {
 		for _, operation := range []func(context.Context, *agents.Call) agents.Report{a.Start, a.Stop, a.Monitor} {
 			r, took := try(operation)
 			expect(t, r, agents.Unable, "timed out after 10s", "systemd does not answer: connection refused")
-			if took > 10*time.Second+endTime {
+			if took > 10*time.Second+cleanupTimeout {
 				t.Errorf("after %s", took)
 			}
 		}
@@ -389,7 +391,7 @@ func TestAway(t *testing.T) {
 
 func TestStopKills(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: web, Active: "active", Kills: true, StopTimeout: 90 * time.Second}, stop: never})
+		w.put(&unit{state: state{ID: web, Active: "active", SendSIGKILL: true, StopTimeout: 90 * time.Second}, stop: never})
 		r, took := try(w.agent(t, "web").Stop)
 		expect(t, r, agents.Stopped, "did not stop in 7.5s and was killed (its own TimeoutStopSec is 1m30s)")
 		if took > 9*time.Second {
@@ -398,7 +400,7 @@ func TestStopKills(t *testing.T) {
 		w.put(&unit{state: state{ID: web, Active: "active", StopTimeout: 90 * time.Second}, stop: never})
 		r, took = try(w.agent(t, "web").Stop)
 		expect(t, r, agents.Unfinished, "still deactivating", "its own TimeoutStopSec is 1m30s")
-		if took > 10*time.Second+endTime {
+		if took > 10*time.Second+cleanupTimeout {
 			t.Errorf("it took %s", took)
 		}
 	})
@@ -407,7 +409,7 @@ func TestStopKills(t *testing.T) {
 // TestBusyMount: a mount that cannot be unmounted is active again.
 func TestBusyMount(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: "export.mount", Active: "active", Sub: "mounted", Kills: true}, stop: func(w *fakeSystemd, u *unit, job uint32) {
+		w.put(&unit{state: state{ID: "export.mount", Active: "active", Sub: "mounted", SendSIGKILL: true}, stop: func(w *fakeSystemd, u *unit, job uint32) {
 			w.end(u, job, "failed", "active")
 		}})
 		r, _ := try(w.agent(t, "export.mount").Stop)
@@ -427,7 +429,7 @@ func TestShutdown(t *testing.T) {
 		r, _ := try(a.Start)
 		expect(t, r, agents.Running)
 		w.set(u, func(u *unit) {
-			w.units[target].Job = 99
+			w.units[orderingTarget].Job = 99
 			w.jobs++
 			u.Job, u.queued, u.Active = w.jobs, "stop", "active"
 		})
@@ -463,7 +465,7 @@ func TestMonitor(t *testing.T) {
 			{state{Active: "active"}, agents.Running, ""},
 			{state{Active: "reloading", Job: 7}, agents.Running, ""},
 			{state{Active: "inactive"}, agents.Stopped, ""},
-			{state{Active: "failed", Result: "signal", Code: 2, Status: 9}, agents.Stopped,
+			{state{Active: "failed", Result: "signal", ExecMainCode: 2, ExecMainStatus: 9}, agents.Stopped,
 				"web.service has failed; Result=signal, main process ended by signal 9 (killed); journal: it says | why"},
 			{state{Active: "inactive", Job: 9}, agents.Failed, "inactive, job 9: timed out after 10s"}, // it is going to be started
 			{state{Active: "activating", Sub: "start-pre"}, agents.Failed, "activating (start-pre): timed out after 10s"},
@@ -549,17 +551,17 @@ func TestWait(t *testing.T) {
 		defer c.Wait()
 		defer c.Process.Kill()
 	}
-	u := w.put(&unit{state: state{ID: web, Active: "active", Main: first.Process.Pid}})
+	u := w.put(&unit{state: state{ID: web, Active: "active", MainPID: first.Process.Pid}})
 	ended := make(chan error, 1)
 	go func() { ended <- w.agent(t, "web").Wait(context.Background(), nil) }()
-	w.set(u, func(u *unit) { u.Main = second.Process.Pid })
+	w.set(u, func(u *unit) { u.MainPID = second.Process.Pid })
 	_ = first.Process.Kill()
 	select {
 	case err := <-ended:
 		t.Fatalf("it has ended with its first process: %v", err)
 	case <-time.After(300 * time.Millisecond):
 	}
-	w.set(u, func(u *unit) { u.Active, u.Main = "failed", 0 })
+	w.set(u, func(u *unit) { u.Active, u.MainPID = "failed", 0 })
 	_ = second.Process.Kill()
 	select {
 	case err := <-ended:

@@ -57,62 +57,64 @@ type bus interface {
 
 // state holds a unit's properties, in systemd's terms.
 type state struct {
-	ID        string // canonical name, even if queried by an alias
-	Load      string // loaded, masked, not-found, bad-setting, error
-	LoadError string
-	File      string // enabled, disabled, static, …; empty: there is no file
-	Source    string // the file from which a generator has made it
-	Active    string // active, reloading, inactive, failed, activating, deactivating
-	Sub       string // finer, and different for each type
-	Job       uint32 // the queued or running job; 0: none
-	DropIns   []string
-	Triggers  []string // units whose events start it
-	Stale     bool     // its files have changed since systemd has read them
-	Unmet     bool     // a condition of its last start was not met, so it was not started
-	Tried     bool     // systemd has tried to start it since it was loaded
+	ID               string // canonical name, even if queried by an alias
+	Load             string // loaded, masked, not-found, bad-setting, error
+	LoadError        string
+	UnitFileState    string // enabled, disabled, static, …; empty: there is no file
+	Source           string // the file from which a generator has made it
+	Active           string // active, reloading, inactive, failed, activating, deactivating
+	Sub              string // finer, and different for each type
+	Job              uint32 // the queued or running job; 0: none
+	DropIns          []string
+	TriggeredBy      []string // units whose events start it
+	NeedDaemonReload bool     // its files have changed since systemd has read them
+	ConditionFailed  bool     // a condition of its last start was not met, so it was not started
+	StartAttempted   bool     // systemd has tried to start it since it was loaded
 
-	Pulls     []string // units that start with it
-	StartedBy []string // units that pull it in or trigger it
-	Activates []string // units that its events start
-	Parts     []string // units that are PartOf= it
-	Ends      []string // other units that stop with it
-	After     []string // units that it is ordered after
-	Unneeded  bool     // it stops when no active unit pulls it in
+	Dependencies     []string // units that start with it
+	StartedBy        []string // units that pull it in or trigger it
+	Activates        []string // units that its events start
+	ConsistsOf       []string // units that are PartOf= it
+	PropagatesStopTo []string // other units that stop with it
+	After            []string // units that it is ordered after
+	StopWhenUnneeded bool     // it stops when no active unit pulls it in
 
 	Changed time.Duration // when Active or Sub last changed, on CLOCK_MONOTONIC
 
 	// Query does not set the following fields.
 
-	Type    string // of a service: simple, notify, oneshot, …
-	Remains bool   // a service without processes counts as active
-	Main    int    // the main process; 0: there is none
-	Result  string // success, exit-code, signal, timeout, …
-	Code    int    // how the main process ended: CLD_EXITED 1, CLD_KILLED 2, CLD_DUMPED 3
-	Status  int    // with which exit code or signal
-	Command string // the command that failed before there was a main process, and how
-	Kills   bool   // its processes may be killed with SIGKILL
-	Group   string // its control group, kept while it has processes
+	Type            string // of a service: simple, notify, oneshot, …
+	RemainAfterExit bool   // a service without processes counts as active
+	MainPID         int    // the main process; 0: there is none
+	Result          string // success, exit-code, signal, timeout, …
+	ExecMainCode    int    // how the main process ended: CLD_EXITED 1, CLD_KILLED 2, CLD_DUMPED 3
+	ExecMainStatus  int    // with which exit code or signal
+	FailedCommand   string // the command that failed before there was a main process, and how
+	SendSIGKILL     bool   // its processes may be killed with SIGKILL
+	ControlGroup    string // its control group, kept while it has processes
 
 	StartTimeout, StopTimeout time.Duration // the unit's own, or noTimeout
 }
 
-// forever is systemd's "infinity".
-const forever = time.Duration(math.MaxInt64)
+// noTimeout is systemd's "infinity".
+const noTimeout = time.Duration(math.MaxInt64)
 
-// down reports whether the unit is stopped and has no job.
-func (s state) down() bool { return s.Job == 0 && (s.Active == "inactive" || s.Active == "failed") }
+// isDown reports whether the unit is stopped and has no job.
+func (s state) isDown() bool { return s.Job == 0 && (s.Active == "inactive" || s.Active == "failed") }
 
-func (s state) up() bool {
+func (s state) isUp() bool {
 	return s.Active == "active" || s.Active == "reloading" || s.Active == "refreshing"
 }
 
 // oneshot reports whether the unit is a service that is inactive once it has done its work. It needs Inspect.
 func (s state) oneshot() bool {
-	return s.Type == "oneshot" && !s.Remains && strings.HasSuffix(s.ID, ".service")
+	return s.Type == "oneshot" && !s.RemainAfterExit && strings.HasSuffix(s.ID, ".service")
 }
 
 // enabled reports whether the unit starts at boot.
-func (s state) enabled() bool { return s.File == "enabled" || s.File == "enabled-runtime" }
+func (s state) enabled() bool {
+	return s.UnitFileState == "enabled" || s.UnitFileState == "enabled-runtime"
+}
 
 // installedQuadlet reports whether Podman has made the unit from a file whose [Install] starts it at boot
 // (podman-systemd.unit(5)). Such a unit never counts as enabled, and systemctl cannot disable it.
@@ -123,8 +125,8 @@ func (s state) installedQuadlet() bool {
 	return strings.Contains(s.Source, "/containers/systemd/") && slices.ContainsFunc(s.StartedBy, atBoot)
 }
 
-// dialTime is the connect timeout.
-const dialTime = 3 * time.Second
+// dialTimeout is the connect timeout.
+const dialTimeout = 3 * time.Second
 
 // dial connects to systemd over the system bus. It falls back to the private socket, which
 // is needed at shutdown and while D-Bus restarts.
@@ -133,28 +135,28 @@ func dial(ctx context.Context) (bus, error) {
 	if err == nil {
 		return conn, nil
 	}
-	conn, private := connect(ctx, sd.NewSystemdConnectionContext)
-	if private == nil {
+	conn, privateErr := connect(ctx, sd.NewSystemdConnectionContext)
+	if privateErr == nil {
 		conn.private = true
 		return conn, nil
 	}
-	return nil, fmt.Errorf("reach systemd over the system bus: %w; over its private socket: %w", err, private)
+	return nil, fmt.Errorf("reach systemd over the system bus: %w; over its private socket: %w", err, privateErr)
 }
 
 // connect opens a connection. The context passed to open governs the connection's whole
 // life, so the connect timeout is applied separately.
 func connect(ctx context.Context, open func(context.Context) (*sd.Conn, error)) (*connection, error) {
-	life, end := context.WithCancel(context.Background())
-	limited, cancel := context.WithTimeout(ctx, dialTime)
+	connCtx, cancelConn := context.WithCancel(context.Background())
+	limited, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	stop := context.AfterFunc(limited, end)
-	conn, err := open(life)
+	stop := context.AfterFunc(limited, cancelConn)
+	conn, err := open(connCtx)
 	if err != nil {
 		stop()
-		end()
+		cancelConn()
 		return nil, err
 	}
-	c := &connection{Conn: conn, end: end}
+	c := &connection{Conn: conn, cancel: cancelConn}
 	// Check that systemd is on the bus. Do not subscribe: a job's result goes to its sender
 	// anyway, and the events of all units would cost both sides as much as the job itself.
 	_, err = conn.SystemStateContext(limited)
@@ -172,7 +174,7 @@ func connect(ctx context.Context, open func(context.Context) (*sd.Conn, error)) 
 // connection is the real bus.
 type connection struct {
 	*sd.Conn
-	end     context.CancelFunc
+	cancel  context.CancelFunc
 	private bool // systemd's private socket, which delivers all events
 }
 
@@ -180,7 +182,7 @@ func (c *connection) Quiet() bool { return !c.private }
 
 func (c *connection) Close() {
 	c.Conn.Close()
-	c.end()
+	c.cancel()
 }
 
 func (c *connection) Peek(ctx context.Context, unit string) (state, error) {
@@ -209,10 +211,10 @@ func (c *connection) PeekMain(ctx context.Context, unit string) (state, error) {
 	}
 	// The state comes last: a service that has just died must not look active without a process.
 	s, err := c.Peek(ctx, unit)
-	service := read(properties)
+	service := parseState(properties)
 	s.Type = service.Type
-	s.Main = service.Main
-	if s.up() && s.Main == 0 && s.Type != "oneshot" { // it may have started between the reads
+	s.MainPID = service.MainPID
+	if s.isUp() && s.MainPID == 0 && s.Type != "oneshot" { // it may have started between the reads
 		return c.Inspect(ctx, unit)
 	}
 	return s, err
@@ -223,7 +225,7 @@ func (c *connection) Query(ctx context.Context, unit string) (state, error) {
 	if err != nil {
 		return state{}, err
 	}
-	return read(p), nil
+	return parseState(p), nil
 }
 
 func (c *connection) Inspect(ctx context.Context, unit string) (state, error) {
@@ -231,7 +233,7 @@ func (c *connection) Inspect(ctx context.Context, unit string) (state, error) {
 	if err != nil {
 		return state{}, err
 	}
-	return read(p), nil
+	return parseState(p), nil
 }
 
 func (c *connection) Start(ctx context.Context, unit string, done chan<- string) (uint32, error) {
@@ -259,8 +261,8 @@ func (c *connection) Reset(ctx context.Context, unit string) error {
 
 func (c *connection) Reload(ctx context.Context) error { return c.ReloadContext(ctx) }
 
-// read extracts a state from a unit's properties. Those of other unit types are absent.
-func read(p map[string]any) state {
+// parseState extracts a state from a unit's properties. Those of other unit types are absent.
+func parseState(p map[string]any) state {
 	text := func(name string) string {
 		s, _ := p[name].(string)
 		return s
@@ -280,41 +282,41 @@ func read(p map[string]any) state {
 	}
 	timeout := func(names ...string) time.Duration {
 		for _, name := range names {
-			if us, ok := p[name].(uint64); ok && us <= uint64(forever/time.Microsecond) {
+			if us, ok := p[name].(uint64); ok && us <= uint64(noTimeout/time.Microsecond) {
 				return time.Duration(us) * time.Microsecond
 			}
 		}
-		return forever
+		return noTimeout
 	}
 
 	s := state{
-		ID:       text("Id"),
-		Load:     text("LoadState"),
-		File:     text("UnitFileState"),
-		Source:   text("SourcePath"),
-		Active:   text("ActiveState"),
-		Sub:      text("SubState"),
-		Triggers: names(p, "TriggeredBy"),
-		Stale:    flag("NeedDaemonReload"),
+		ID:               text("Id"),
+		Load:             text("LoadState"),
+		UnitFileState:    text("UnitFileState"),
+		Source:           text("SourcePath"),
+		Active:           text("ActiveState"),
+		Sub:              text("SubState"),
+		TriggeredBy:      unitNames(p, "TriggeredBy"),
+		NeedDaemonReload: flag("NeedDaemonReload"),
 
-		Pulls:     names(p, "Wants", "Requires", "BindsTo", "Upholds"),
-		StartedBy: names(p, "WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy"),
-		Activates: names(p, "Triggers"),
-		Parts:     names(p, "ConsistsOf"),
-		Ends:      names(p, "BoundBy", "RequiredBy", "PropagatesStopTo"),
-		After:     names(p, "After"),
-		Unneeded:  flag("StopWhenUnneeded"),
+		Dependencies:     unitNames(p, "Wants", "Requires", "BindsTo", "Upholds"),
+		StartedBy:        unitNames(p, "WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy"),
+		Activates:        unitNames(p, "Triggers"),
+		ConsistsOf:       unitNames(p, "ConsistsOf"),
+		PropagatesStopTo: unitNames(p, "BoundBy", "RequiredBy", "PropagatesStopTo"),
+		After:            unitNames(p, "After"),
+		StopWhenUnneeded: flag("StopWhenUnneeded"),
 
-		Type:         text("Type"),
-		Remains:      flag("RemainAfterExit"),
-		Main:         number("MainPID"),
-		Result:       text("Result"),
-		Code:         number("ExecMainCode"),
-		Status:       number("ExecMainStatus"),
-		Kills:        flag("SendSIGKILL"),
-		Group:        text("ControlGroup"),
-		StartTimeout: timeout("TimeoutStartUSec", "TimeoutUSec"),
-		StopTimeout:  timeout("TimeoutStopUSec", "TimeoutUSec"),
+		Type:            text("Type"),
+		RemainAfterExit: flag("RemainAfterExit"),
+		MainPID:         number("MainPID"),
+		Result:          text("Result"),
+		ExecMainCode:    number("ExecMainCode"),
+		ExecMainStatus:  number("ExecMainStatus"),
+		SendSIGKILL:     flag("SendSIGKILL"),
+		ControlGroup:    text("ControlGroup"),
+		StartTimeout:    timeout("TimeoutStartUSec", "TimeoutUSec"),
+		StopTimeout:     timeout("TimeoutStopUSec", "TimeoutUSec"),
 	}
 	changed, _ := p["StateChangeTimestampMonotonic"].(uint64)
 	s.Changed = time.Duration(changed) * time.Microsecond
@@ -334,19 +336,19 @@ func read(p map[string]any) state {
 			path, _ := c[0].(string)
 			code, _ := c[8].(int32)
 			if status, _ := c[9].(int32); status != 0 {
-				s.Command = name + "=" + path + " " + ended(int(code), int(status))
+				s.FailedCommand = name + "=" + path + " " + describeExit(int(code), int(status))
 			}
 		}
 	}
 	if at, _ := p["ConditionTimestampMonotonic"].(uint64); at > 0 {
-		s.Tried = true
-		s.Unmet = !flag("ConditionResult")
+		s.StartAttempted = true
+		s.ConditionFailed = !flag("ConditionResult")
 	}
 	return s
 }
 
-// names joins properties that list units.
-func names(p map[string]any, properties ...string) (units []string) {
+// unitNames joins properties that list units.
+func unitNames(p map[string]any, properties ...string) (units []string) {
 	for _, name := range properties {
 		list, _ := p[name].([]string)
 		units = append(units, list...)
@@ -354,8 +356,8 @@ func names(p map[string]any, properties ...string) (units []string) {
 	return units
 }
 
-// ended describes how a process ended (CLD_EXITED and others of waitid(2)).
-func ended(code, status int) string {
+// describeExit describes how a process ended (CLD_EXITED and others of waitid(2)).
+func describeExit(code, status int) string {
 	if code == 1 {
 		return "exit code " + strconv.Itoa(status)
 	}

@@ -27,36 +27,36 @@ func (s state) describe() string {
 func (a *Agent) failureDetail(ctx context.Context, runner process.Runner, s state, since time.Time) string {
 	var b strings.Builder
 	switch {
-	case !s.down():
+	case !s.isDown():
 		fmt.Fprintf(&b, "; it was %s then", s.describe())
-		if s.StartTimeout < forever {
-			fmt.Fprintf(&b, ", its own TimeoutStartSec is %s", span(s.StartTimeout))
+		if s.StartTimeout < noTimeout {
+			fmt.Fprintf(&b, ", its own TimeoutStartSec is %s", formatDuration(s.StartTimeout))
 		}
 	case s.Result != "" && s.Result != "success":
 		fmt.Fprintf(&b, "; Result=%s", s.Result)
-		if s.Result == "timeout" && s.StartTimeout < forever {
-			fmt.Fprintf(&b, " (its own TimeoutStartSec is %s)", span(s.StartTimeout))
+		if s.Result == "timeout" && s.StartTimeout < noTimeout {
+			fmt.Fprintf(&b, " (its own TimeoutStartSec is %s)", formatDuration(s.StartTimeout))
 		}
 	}
 	switch {
-	case s.Code != 0:
-		b.WriteString(", main process " + ended(s.Code, s.Status))
-	case s.Command != "":
-		b.WriteString(", " + s.Command)
+	case s.ExecMainCode != 0:
+		b.WriteString(", main process " + describeExit(s.ExecMainCode, s.ExecMainStatus))
+	case s.FailedCommand != "":
+		b.WriteString(", " + s.FailedCommand)
 	}
-	return b.String() + a.journal(ctx, runner, since)
+	return b.String() + a.journalTail(ctx, runner, since)
 }
 
-// journalTime limits the journal query.
-const journalTime = time.Second
+// journalTimeout limits the journal query.
+const journalTimeout = time.Second
 
-// journal returns the unit's last journal lines as a suffix for a reason. A zero since
+// journalTail returns the unit's last journal lines as a suffix for a reason. A zero since
 // selects the unit's own output of the last minute.
-func (a *Agent) journal(ctx context.Context, runner process.Runner, since time.Time) string {
+func (a *Agent) journalTail(ctx context.Context, runner process.Runner, since time.Time) string {
 	if runner == nil {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, journalTime)
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	// Prefer the unit's own output to systemd's messages about it.
 	matches := [][]string{{"_SYSTEMD_UNIT=" + a.unit}, {"_PID=1", "UNIT=" + a.unit}}
@@ -81,9 +81,9 @@ func (a *Agent) journal(ctx context.Context, runner process.Runner, since time.T
 	return ""
 }
 
-// span formats a rounded duration; noTimeout is "infinity".
-func span(d time.Duration) string {
-	if d >= forever {
+// formatDuration formats a rounded duration; noTimeout is "infinity".
+func formatDuration(d time.Duration) string {
+	if d >= noTimeout {
 		return "infinity"
 	}
 	return phrase.Tenths(d)

@@ -60,7 +60,7 @@ func newFakeSystemd(t *testing.T) *fakeSystemd {
 	if err := os.MkdirAll(filepath.Join(w.root, "run/systemd/system"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	w.put(&unit{state: state{ID: target, Active: "inactive"}})
+	w.put(&unit{state: state{ID: orderingTarget, Active: "inactive"}})
 	return w
 }
 
@@ -179,15 +179,15 @@ func (c *fakeBus) Peek(ctx context.Context, name string) (state, error) {
 
 func (c *fakeBus) PeekMain(ctx context.Context, name string) (state, error) {
 	s, err := c.Inspect(ctx, name)
-	return state{ID: s.ID, Load: s.Load, Active: s.Active, Sub: s.Sub, Job: s.Job, Type: s.Type, Main: s.Main}, err
+	return state{ID: s.ID, Load: s.Load, Active: s.Active, Sub: s.Sub, Job: s.Job, Type: s.Type, MainPID: s.MainPID}, err
 }
 
 func (c *fakeBus) Query(ctx context.Context, name string) (state, error) {
 	s, err := c.Inspect(ctx, name)
 	return state{
-		ID: s.ID, Load: s.Load, LoadError: s.LoadError, File: s.File, Active: s.Active, Sub: s.Sub,
-		Job: s.Job, DropIns: s.DropIns, Triggers: s.Triggers, Stale: s.Stale, Unmet: s.Unmet, Tried: s.Tried,
-		Pulls: s.Pulls, StartedBy: s.StartedBy, Activates: s.Activates, Parts: s.Parts, Ends: s.Ends, After: s.After, Unneeded: s.Unneeded,
+		ID: s.ID, Load: s.Load, LoadError: s.LoadError, UnitFileState: s.UnitFileState, Active: s.Active, Sub: s.Sub,
+		Job: s.Job, DropIns: s.DropIns, TriggeredBy: s.TriggeredBy, NeedDaemonReload: s.NeedDaemonReload, ConditionFailed: s.ConditionFailed, StartAttempted: s.StartAttempted,
+		Dependencies: s.Dependencies, StartedBy: s.StartedBy, Activates: s.Activates, ConsistsOf: s.ConsistsOf, PropagatesStopTo: s.PropagatesStopTo, After: s.After, StopWhenUnneeded: s.StopWhenUnneeded,
 	}, err
 }
 
@@ -198,7 +198,7 @@ func (c *fakeBus) Inspect(_ context.Context, name string) (state, error) {
 	if err != nil {
 		return state{}, err
 	}
-	if u.down() && !u.pinned { // it is reloaded
+	if u.isDown() && !u.pinned { // it is reloaded
 		c.w.read(u)
 	}
 	s := u.state
@@ -259,7 +259,7 @@ func (c *fakeBus) StopNow(_ context.Context, name string, done chan<- string) (u
 // Scope is refused where the scope runs already.
 func (c *fakeBus) Scope(_ context.Context, name, _ string, pid int, done chan<- string) (uint32, error) {
 	c.w.mu.Lock()
-	if u := c.w.units[name]; u != nil && !u.down() {
+	if u := c.w.units[name]; u != nil && !u.isDown() {
 		c.w.mu.Unlock()
 		return 0, dbus.Error{Name: "org.freedesktop.systemd1.UnitExists"}
 	}
@@ -289,7 +289,7 @@ func (c *fakeBus) Running(context.Context) (names []string, err error) {
 	c.w.mu.Lock()
 	defer c.w.mu.Unlock()
 	for name, u := range c.w.units {
-		if u.up() {
+		if u.isUp() {
 			names = append(names, name)
 		}
 	}

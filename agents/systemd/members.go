@@ -28,14 +28,14 @@ type member struct {
 type role int
 
 const (
-	needed   role = iota // it starts and stops with the unit, and must run
-	onDemand             // the unit is a socket that starts it: it need not run, but must not fail
-	task                 // a timer, a path or a single connection starts it: it only has to end with the unit
-	follower             // somebody else starts it, and systemd stops it with the unit
+	roleRequired role = iota // it starts and stops with the unit, and must run
+	roleOnDemand             // the unit is a socket that starts it: it need not run, but must not fail
+	roleTask                 // a timer, a path or a single connection starts it: it only has to end with the unit
+	rolePartOf               // somebody else starts it, and systemd stops it with the unit
 )
 
-// watched reports whether a member's state counts for the health of the resource.
-func (m member) watched() bool { return m.role <= onDemand }
+// isMonitored reports whether a member's state counts for the health of the resource.
+func (m member) isMonitored() bool { return m.role <= roleOnDemand }
 
 // maxMembers bounds the work for a socket with many connections.
 const maxMembers = 256
@@ -43,20 +43,20 @@ const maxMembers = 256
 // members returns the members of a unit, recursively. s must come from query or inspect. Units that
 // are earlier resources of the group are left out, because they are managed separately. c may be nil.
 func (t *session) members(ctx context.Context, s state, c *agents.Call) ([]member, error) {
-	all := []member{{s, needed}}
+	all := []member{{s, roleRequired}}
 	seen := append(earlierUnits(c), s.ID)
 	for i := 0; i < len(all) && len(all) <= maxMembers; i++ {
-		of := all[i]
-		if of.role == follower {
+		parent := all[i]
+		if parent.role == rolePartOf {
 			continue
 		}
-		for _, name := range slices.Concat(of.Pulls, of.Activates, of.Parts) {
-			if slices.Contains(seen, name) || !slices.Contains(types, filepath.Ext(name)) {
+		for _, name := range slices.Concat(parent.Dependencies, parent.Activates, parent.ConsistsOf) {
+			if slices.Contains(seen, name) || !slices.Contains(resourceTypes, filepath.Ext(name)) {
 				continue
 			}
-			r, isMember := of.roleOf(name)
+			r, isMember := parent.roleOf(name)
 			// StopWhenUnneeded= also makes a member, but only a target's units are worth that query.
-			if !isMember && !strings.HasSuffix(of.ID, ".target") {
+			if !isMember && !strings.HasSuffix(parent.ID, ".target") {
 				continue
 			}
 			m, err := t.inspect(ctx, name)
@@ -65,10 +65,10 @@ func (t *session) members(ctx context.Context, s state, c *agents.Call) ([]membe
 			}
 
 			startedByOthers := slices.ContainsFunc(m.StartedBy, func(by string) bool { return !slices.Contains(seen, by) })
-			stopsWithTarget := m.Unneeded && !startedByOthers
-			excluded := m.Load != "loaded" && m.down() // an administrator excludes a member by masking it
+			stopsWithTarget := m.StopWhenUnneeded && !startedByOthers
+			excluded := m.Load != "loaded" && m.isDown() // an administrator excludes a member by masking it
 			if (isMember || stopsWithTarget) && !excluded {
-				all = append(all, member{m, max(r, of.role)})
+				all = append(all, member{m, max(r, parent.role)})
 				seen = append(seen, name)
 			}
 		}
@@ -76,8 +76,8 @@ func (t *session) members(ctx context.Context, s state, c *agents.Call) ([]membe
 	return all[1:], nil
 }
 
-// family returns the state of a unit, as query does, and its members.
-func (t *session) family(ctx context.Context, unit string, c *agents.Call) (s state, members []member, err error) {
+// queryWithMembers returns the state of a unit, as query does, and its members.
+func (t *session) queryWithMembers(ctx context.Context, unit string, c *agents.Call) (s state, members []member, err error) {
 	s, err = t.query(ctx, unit)
 	if err != nil {
 		return s, nil, err
@@ -86,10 +86,10 @@ func (t *session) family(ctx context.Context, unit string, c *agents.Call) (s st
 	return s, members, err
 }
 
-// serving reports whether a monitored member is active. Sockets do not count, because they only listen.
-func serving(members []member) bool {
+// anyMemberActive reports whether a monitored member is active. Sockets do not count, because they only listen.
+func anyMemberActive(members []member) bool {
 	return slices.ContainsFunc(members, func(m member) bool {
-		return m.watched() && m.up() && !strings.HasSuffix(m.ID, ".socket")
+		return m.isMonitored() && m.isUp() && !strings.HasSuffix(m.ID, ".socket")
 	})
 }
 
@@ -97,13 +97,13 @@ func serving(members []member) bool {
 func (s state) roleOf(name string) (r role, member bool) {
 	switch {
 	case slices.Contains(s.Activates, name) && strings.HasSuffix(s.ID, ".socket") && !strings.Contains(name, "@"):
-		return onDemand, true
+		return roleOnDemand, true
 	case slices.Contains(s.Activates, name):
-		return task, true
-	case !slices.Contains(s.Pulls, name):
-		return follower, true
+		return roleTask, true
+	case !slices.Contains(s.Dependencies, name):
+		return rolePartOf, true
 	}
-	return needed, slices.Contains(s.Parts, name) || slices.Contains(s.Ends, name) || slices.Contains(s.Triggers, name)
+	return roleRequired, slices.Contains(s.ConsistsOf, name) || slices.Contains(s.PropagatesStopTo, name) || slices.Contains(s.TriggeredBy, name)
 }
 
 // earlierUnits returns the names that the earlier resources of a group have if they are units.
@@ -119,12 +119,12 @@ func earlierUnits(c *agents.Call) (names []string) {
 	return names
 }
 
-// managed returns a unit and those of its members that get Haven's drop-in.
-func managed(s state, members []member) []state {
+// managedUnits returns a unit and those of its members that get Haven's drop-in.
+func managedUnits(s state, members []member) []state {
 	all := []state{s}
 	for _, m := range members {
-		perConnection := m.role == task && strings.Contains(m.ID, "@") // it has a new name each time
-		if m.role != follower && !perConnection {
+		perConnection := m.role == roleTask && strings.Contains(m.ID, "@") // it has a new name each time
+		if m.role != rolePartOf && !perConnection {
 			all = append(all, m.state)
 		}
 	}
@@ -137,10 +137,10 @@ func (a *Agent) agentOf(m member) *Agent { return &Agent{units: a.units, unit: m
 // settle waits until no monitored member is starting or stopping, and updates their states.
 func (t *session) settle(ctx context.Context, members []member) error {
 	for i, m := range members {
-		if !m.watched() || m.up() || m.down() {
+		if !m.isMonitored() || m.isUp() || m.isDown() {
 			continue
 		}
-		s, err := t.until(ctx, t.inspect, m.ID, func(s state) bool { return s.up() || s.down() })
+		s, err := t.pollUntil(ctx, t.inspect, m.ID, func(s state) bool { return s.isUp() || s.isDown() })
 		if err != nil {
 			return fmt.Errorf("its member %s is %s: %w", m.ID, m.describe(), err)
 		}
@@ -149,18 +149,18 @@ func (t *session) settle(ctx context.Context, members []member) error {
 	return nil
 }
 
-// dead returns a member that should run and does not.
-func dead(members []member) (member, bool) {
+// findDeadMember returns a member that should run and does not.
+func findDeadMember(members []member) (member, bool) {
 	for _, m := range members {
-		if !m.watched() || !m.down() {
+		if !m.isMonitored() || !m.isDown() {
 			continue
 		}
 		switch {
 		case m.Active == "failed":
 			return m, true
-		case m.role != needed, m.Unmet, m.Tried && m.oneshot():
+		case m.role != roleRequired, m.ConditionFailed, m.StartAttempted && m.oneshot():
 		// It need not run, or has done its work.
-		case !m.Tried && serving(members):
+		case !m.StartAttempted && anyMemberActive(members):
 			// It was installed after the start, which is no reason to restart the others.
 		default:
 			return m, true
@@ -169,9 +169,9 @@ func dead(members []member) (member, bool) {
 	return member{}, false
 }
 
-// whyDead says which member should run and does not; empty if there is none.
-func (a *Agent) whyDead(ctx context.Context, runner process.Runner, members []member, since time.Time) string {
-	m, found := dead(members)
+// deadMemberReason says which member should run and does not; empty if there is none.
+func (a *Agent) deadMemberReason(ctx context.Context, runner process.Runner, members []member, since time.Time) string {
+	m, found := findDeadMember(members)
 	if !found {
 		return ""
 	}
@@ -188,7 +188,7 @@ func (a *Agent) awaitMembers(ctx context.Context, t *session, s state, c *agents
 	if err := t.settle(ctx, members); err != nil {
 		return nil, err
 	}
-	mayExitEarly := func(m member) bool { return m.role == needed && lacksReadiness(m.state) }
+	mayExitEarly := func(m member) bool { return m.role == roleRequired && hasNoReadinessSignal(m.state) }
 	if !slices.ContainsFunc(members, mayExitEarly) {
 		return members, nil
 	}
@@ -201,37 +201,37 @@ func (a *Agent) awaitMembers(ctx context.Context, t *session, s state, c *agents
 // stopAll stops a unit and its members, and returns the worst of their reports. Each waits for those
 // that systemd would stop before it, because at a shutdown Haven has to ask for stops that ignore the order.
 // Each is killed on its own, so that one that hangs does not use up the time of the others.
-func (a *Agent) stopAll(ctx context.Context, c *agents.Call, s state, members []member, gentle time.Duration) agents.Report {
-	all := slices.DeleteFunc(append([]member{{s, needed}}, members...), func(m member) bool {
-		return m.role == follower && s.down() // systemd would not stop it now either
+func (a *Agent) stopAll(ctx context.Context, c *agents.Call, s state, members []member, grace time.Duration) agents.Report {
+	all := slices.DeleteFunc(append([]member{{s, roleRequired}}, members...), func(m member) bool {
+		return m.role == rolePartOf && s.isDown() // systemd would not stop it now either
 	})
-	patient, cancel := context.WithTimeout(ctx, gentle)
+	graceCtx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
-	until, _ := patient.Deadline()
+	deadline, _ := graceCtx.Deadline()
 	reports := make([]agents.Report, len(all))
 	done := make([]chan struct{}, len(all))
 	for i := range done {
 		done[i] = make(chan struct{})
 	}
 
-	var wait sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, m := range all {
-		wait.Go(func() {
+		wg.Go(func() {
 			defer close(done[i])
 			for j, other := range all {
 				if j != i && other.stopsBefore(m.state) {
 					select {
 					case <-done[j]:
-					case <-patient.Done():
+					case <-graceCtx.Done():
 					}
 				}
 			}
 			t := a.units.session()
 			defer t.close()
-			reports[i] = a.agentOf(m).stop(ctx, t, c, max(time.Until(until), minUptime)) // enough to queue its job
+			reports[i] = a.agentOf(m).stop(ctx, t, c, max(time.Until(deadline), minUptime)) // enough to queue its job
 		})
 	}
-	wait.Wait()
+	wg.Wait()
 
 	rank := map[agents.Outcome]int{agents.Failed: 1, agents.Unable: 2, agents.Unfinished: 3}
 	return slices.MaxFunc(reports, func(x, y agents.Report) int {
@@ -251,11 +251,11 @@ func (s state) stopsBefore(other state) bool {
 	return slices.Contains(s.After, other.ID) && !slices.Contains(other.Activates, s.ID)
 }
 
-// trouble returns an error if a member of an active unit does not run.
-func (a *Agent) trouble(ctx context.Context, t *session, s state) error {
+// checkMembers returns an error if a member of an active unit does not run.
+func (a *Agent) checkMembers(ctx context.Context, t *session, s state) error {
 	members, err := t.members(ctx, s, nil)
-	if why := a.whyDead(ctx, nil, members, time.Time{}); why != "" {
-		return errors.New(a.unit + ": " + why)
+	if reason := a.deadMemberReason(ctx, nil, members, time.Time{}); reason != "" {
+		return errors.New(a.unit + ": " + reason)
 	}
 	return err
 }

@@ -13,15 +13,15 @@ import (
 // umbrella adds db.service. Its server is db@main.service; it also wants a unit of the machine, and
 // two members that do not apply here.
 func umbrella(w *fakeSystemd) (db, server, machine *unit) {
-	server = w.put(&unit{state: state{ID: "db@main.service", Kills: true}})
+	server = w.put(&unit{state: state{ID: "db@main.service", SendSIGKILL: true}})
 	machine = w.put(&unit{state: state{ID: "network.service", Active: "failed"}})
 	w.put(&unit{state: state{ID: "masked.service", Load: "masked"}})
-	w.put(&unit{state: state{ID: "kerberos.service", Tried: true, Unmet: true}})
+	w.put(&unit{state: state{ID: "kerberos.service", StartAttempted: true, ConditionFailed: true}})
 	parts := []string{server.ID, "masked.service", "kerberos.service"}
 	db = w.put(&unit{
-		state: state{ID: "db.service", Pulls: append([]string{machine.ID}, parts...), Parts: parts, After: []string{server.ID}},
+		state: state{ID: "db.service", Dependencies: append([]string{machine.ID}, parts...), ConsistsOf: parts, After: []string{server.ID}},
 		start: func(w *fakeSystemd, u *unit, job uint32) {
-			w.set(server, func(s *unit) { s.Active, s.Tried = "activating", true })
+			w.set(server, func(s *unit) { s.Active, s.StartAttempted = "activating", true })
 			w.end(u, job, "done", "active")
 			time.Sleep(2 * time.Second)
 			w.set(server, func(s *unit) { s.Active = "active" })
@@ -99,7 +99,7 @@ func TestMemberDoesNotStart(t *testing.T) {
 // TestSocket: its service need not run, but stops after it, and is found without it.
 func TestSocket(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		service := w.put(&unit{state: state{ID: "a.service", Triggers: []string{"a.socket"}, After: []string{"a.socket"}}})
+		service := w.put(&unit{state: state{ID: "a.service", TriggeredBy: []string{"a.socket"}, After: []string{"a.socket"}}})
 		w.put(&unit{state: state{ID: "a.socket", Activates: []string{service.ID}}})
 		a := w.agent(t, "a.socket")
 		takes(t, a.Start, agents.Running, 0)

@@ -13,7 +13,7 @@ import (
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	t := a.units.session()
 	defer t.close()
-	s, err := t.until(ctx, t.query, a.unit, func(s state) bool { return s.up() || s.down() })
+	s, err := t.pollUntil(ctx, t.query, a.unit, func(s state) bool { return s.isUp() || s.isDown() })
 	switch {
 	case err != nil && s.Active != "":
 		return agents.Fail("%s is %s: %w", a.unit, s.describe(), err)
@@ -29,19 +29,19 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	}
 
 	switch {
-	case s.up() || serving(members):
+	case s.isUp() || anyMemberActive(members):
 		return a.monitorRunning(ctx, t, c, s, members)
 	case s.Active == "failed":
-		if whole, err := t.inspect(ctx, a.unit); err == nil {
-			s = whole
+		if detailed, err := t.inspect(ctx, a.unit); err == nil {
+			s = detailed
 		}
-		if why := a.givenUp(s); why != "" {
-			return agents.Fail("%s", why)
+		if reason := a.abandonedReason(s); reason != "" {
+			return agents.Fail("%s", reason)
 		}
 		return agents.Report{Outcome: agents.Stopped, Reason: a.unit + " has failed" + a.failureDetail(ctx, c.Runner, s, time.Time{})}
 	}
-	if why := a.unusable(s); why != "" {
-		return agents.Report{Outcome: agents.Stopped, Reason: why}
+	if reason := a.unusableReason(s); reason != "" {
+		return agents.Report{Outcome: agents.Stopped, Reason: reason}
 	}
 	return agents.Report{Outcome: agents.Stopped}
 }
@@ -52,23 +52,23 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 	if c.Probe {
 		return agents.Report{Outcome: agents.Running}
 	}
-	if why := a.whyDead(ctx, c.Runner, members, time.Time{}); why != "" && !c.Idle {
-		return agents.Fail("%s: %s", a.unit, why)
+	if reason := a.deadMemberReason(ctx, c.Runner, members, time.Time{}); reason != "" && !c.Idle {
+		return agents.Fail("%s: %s", a.unit, reason)
 	}
-	if !s.up() && !c.Idle {
-		whole, err := t.inspect(ctx, a.unit)
+	if !s.isUp() && !c.Idle {
+		detailed, err := t.inspect(ctx, a.unit)
 		if err != nil {
 			return agents.Missing("%w", err)
 		}
-		if !whole.oneshot() || whole.Active == "failed" {
-			detail := a.failureDetail(ctx, c.Runner, whole, time.Time{})
+		if !detailed.oneshot() || detailed.Active == "failed" {
+			detail := a.failureDetail(ctx, c.Runner, detailed, time.Time{})
 			return agents.Fail("%s is %s%s, and members of it still run", a.unit, s.describe(), detail)
 		}
 	}
 
 	// A unit that was started by hand or at boot has no drop-in yet.
-	units := managed(s, members)
-	if slices.ContainsFunc(units, func(u state) bool { return !a.ordered(u) }) {
+	units := managedUnits(s, members)
+	if slices.ContainsFunc(units, func(u state) bool { return !a.hasDropIn(u) }) {
 		if err := a.adopt(ctx, t, units, c); err != nil {
 			c.Log.Warn("cannot set the shutdown order of a running unit; it may be stopped before havend", "unit", a.unit, "error", err)
 		}
@@ -79,7 +79,7 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 // Wait returns when the main process of the unit has ended, or that of a member that must run.
 func (a *Agent) Wait(ctx context.Context, _ *agents.Call) error {
 	t := a.units.session()
-	s, members, err := t.family(ctx, a.unit, nil)
+	s, members, err := t.queryWithMembers(ctx, a.unit, nil)
 	t.close()
 	if err != nil {
 		return err
@@ -88,11 +88,11 @@ func (a *Agent) Wait(ctx context.Context, _ *agents.Call) error {
 	defer cancel()
 	first := make(chan error, len(members)+1)
 	for _, m := range members {
-		if m.role == needed && m.up() && m.Main != 0 {
+		if m.role == roleRequired && m.isUp() && m.MainPID != 0 {
 			go func() { first <- a.agentOf(m).wait(ctx) }()
 		}
 	}
-	if !s.down() || !serving(members) { // a one-shot unit leaves the work to its members
+	if !s.isDown() || !anyMemberActive(members) { // a one-shot unit leaves the work to its members
 		go func() { first <- a.wait(ctx) }()
 	}
 	select {
@@ -108,22 +108,22 @@ func (a *Agent) Wait(ctx context.Context, _ *agents.Call) error {
 func (a *Agent) wait(ctx context.Context) error {
 	for {
 		s, err := a.poll(ctx, func(state) bool { return true })
-		if err != nil || s.down() {
+		if err != nil || s.isDown() {
 			return err
 		}
-		if s.Main == 0 {
+		if s.MainPID == 0 {
 			<-ctx.Done()
 			return context.Cause(ctx)
 		}
-		if p, err := process.Read(s.Main); err == nil {
+		if p, err := process.Read(s.MainPID); err == nil {
 			if err := p.Wait(ctx); err != nil {
 				return err
 			}
 		}
 		// systemd notices the exit a moment later, and may have a new main process.
-		main := s.Main
-		s, err = a.poll(ctx, func(s state) bool { return s.Main != main || !s.up() })
-		if err != nil || !s.up() {
+		main := s.MainPID
+		s, err = a.poll(ctx, func(s state) bool { return s.MainPID != main || !s.isUp() })
+		if err != nil || !s.isUp() {
 			return err
 		}
 	}
@@ -133,5 +133,5 @@ func (a *Agent) wait(ctx context.Context) error {
 func (a *Agent) poll(ctx context.Context, wanted func(state) bool) (state, error) {
 	t := a.units.session()
 	defer t.close()
-	return t.until(ctx, t.peekMain, a.unit, wanted)
+	return t.pollUntil(ctx, t.peekMain, a.unit, wanted)
 }

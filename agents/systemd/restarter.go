@@ -19,7 +19,7 @@ func (u *Units) Active(ctx context.Context, name string) error {
 	if err := u.checkRunning(); err != nil {
 		return err
 	}
-	if ext := filepath.Ext(name); !slices.Contains(types, ext) && !slices.Contains(otherTypes, ext) {
+	if ext := filepath.Ext(name); !slices.Contains(resourceTypes, ext) && !slices.Contains(otherTypes, ext) {
 		name += ".service"
 	}
 	a := &Agent{units: u, unit: name}
@@ -29,15 +29,15 @@ func (u *Units) Active(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if s.up() {
-		return a.trouble(ctx, t, s)
+	if s.isUp() {
+		return a.checkMembers(ctx, t, s)
 	}
-	if why := a.unusable(s); why != "" {
-		return errors.New(why)
+	if reason := a.unusableReason(s); reason != "" {
+		return errors.New(reason)
 	}
 	if s.Active == "failed" {
-		if whole, err := t.inspect(ctx, a.unit); err == nil && whole.Active == "failed" {
-			return fmt.Errorf("%s is %s%s", a.unit, whole.describe(), a.failureDetail(ctx, nil, whole, time.Time{}))
+		if detailed, err := t.inspect(ctx, a.unit); err == nil && detailed.Active == "failed" {
+			return fmt.Errorf("%s is %s%s", a.unit, detailed.describe(), a.failureDetail(ctx, nil, detailed, time.Time{}))
 		}
 	}
 	return fmt.Errorf("%s is %s", a.unit, s.describe())
@@ -45,11 +45,11 @@ func (u *Units) Active(ctx context.Context, name string) error {
 
 // Timing of KeepRunning.
 const (
-	firstPause   = time.Second // before a unit is started again; doubled each time
-	longestPause = time.Minute
-	stableUptime = time.Minute // uptime that resets the backoff
-	checkStopped = time.Second
-	checkRunning = 5 * time.Second
+	minBackoff          = time.Second // before a unit is started again; doubled each time
+	maxBackoff          = time.Minute
+	stableUptime        = time.Minute // uptime that resets the backoff
+	stoppedPollInterval = time.Second
+	runningPollInterval = 5 * time.Second
 )
 
 // KeepRunning keeps a unit running until the context ends, and never stops it. The first start is
@@ -78,11 +78,11 @@ type restarter struct {
 	runner process.Runner
 	log    *slog.Logger
 
-	ordered bool          // the shutdown ordering is installed
-	lack    string        // the last logged reason why it cannot start
-	pause   time.Duration // before the next start; 0: it has neither run nor been started yet
-	up      time.Time     // first seen running; zero: not running
-	due     time.Time     // next start; zero: not scheduled
+	ordered    bool          // the shutdown ordering is installed
+	lastReason string        // the last logged reason why it cannot start
+	backoff    time.Duration // before the next start; 0: it has neither run nor been started yet
+	upSince    time.Time     // first seen running; zero: not running
+	nextStart  time.Time     // next start; zero: not scheduled
 }
 
 // check starts the unit if that is due, and returns the time until the next check.
@@ -91,62 +91,62 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 	defer t.close()
 	s, err := t.inspect(ctx, rs.unit)
 	if err != nil {
-		return checkStopped
+		return stoppedPollInterval
 	}
-	if why := rs.unusable(s); why != "" && !s.up() {
-		if why != rs.lack {
-			rs.log.Error("this unit cannot be kept running", "reason", why)
+	if reason := rs.unusableReason(s); reason != "" && !s.isUp() {
+		if reason != rs.lastReason {
+			rs.log.Error("this unit cannot be kept running", "reason", reason)
 		}
-		rs.lack = why
-		return checkStopped
+		rs.lastReason = reason
+		return stoppedPollInterval
 	}
-	rs.lack = ""
+	rs.lastReason = ""
 
 	members, err := t.members(ctx, s, nil)
 	if err != nil {
-		return checkStopped
+		return stoppedPollInterval
 	}
-	if m, found := dead(members); found && s.up() {
+	if m, found := findDeadMember(members); found && s.isUp() {
 		// Treat the unit as stopped: starting it again also starts its members.
 		s.Active = "inactive"
 		s.Sub = m.ID + " is " + m.describe()
 	}
 	if !rs.ordered {
 		rs.ordered = true
-		if err := rs.adopt(ctx, t, managed(s, members), &agents.Call{Log: rs.log}); err != nil {
+		if err := rs.adopt(ctx, t, managedUnits(s, members), &agents.Call{Log: rs.log}); err != nil {
 			rs.log.Warn("a shutdown of this machine may stop the unit before havend", "error", err)
 		}
 	}
 
 	now := time.Now()
 	switch {
-	case s.up():
-		if rs.up.IsZero() {
-			rs.up = now
+	case s.isUp():
+		if rs.upSince.IsZero() {
+			rs.upSince = now
 		}
-		if rs.pause == 0 || now.Sub(rs.up) >= stableUptime {
-			rs.pause = firstPause
+		if rs.backoff == 0 || now.Sub(rs.upSince) >= stableUptime {
+			rs.backoff = minBackoff
 		}
-		rs.due = time.Time{}
+		rs.nextStart = time.Time{}
 		t.close() // free the connection while waiting
-		limited, cancel := context.WithTimeout(ctx, checkRunning)
+		limited, cancel := context.WithTimeout(ctx, runningPollInterval)
 		defer cancel()
 		_ = rs.Wait(limited, nil)
 		return 0
-	case !s.down(): // systemd is starting or stopping it
-		rs.up = time.Time{}
-		rs.due = time.Time{}
-		return checkStopped
-	case rs.due.IsZero():
-		rs.up = time.Time{}
-		rs.due = now.Add(rs.pause)
+	case !s.isDown(): // systemd is starting or stopping it
+		rs.upSince = time.Time{}
+		rs.nextStart = time.Time{}
+		return stoppedPollInterval
+	case rs.nextStart.IsZero():
+		rs.upSince = time.Time{}
+		rs.nextStart = now.Add(rs.backoff)
 	}
 
-	if wait := rs.due.Sub(now); wait > 0 {
-		return min(wait, checkStopped)
+	if wait := rs.nextStart.Sub(now); wait > 0 {
+		return min(wait, stoppedPollInterval)
 	}
-	if t.shutdown(ctx) {
-		return checkStopped
+	if t.isShuttingDown(ctx) {
+		return stoppedPollInterval
 	}
 	rs.start(ctx, t, s)
 	return 0
@@ -155,8 +155,8 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 // start starts the stopped unit. Only the unit's own timeout applies.
 func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	rs.log.Info("this unit is not active: starting it", "was", s.describe()+rs.failureDetail(ctx, rs.runner, s, time.Time{}))
-	rs.pause = min(max(2*rs.pause, firstPause), longestPause)
-	rs.due = time.Time{}
+	rs.backoff = min(max(2*rs.backoff, minBackoff), maxBackoff)
+	rs.nextStart = time.Time{}
 	// It may have failed too often for systemd to start it.
 	t.resetFailed(ctx, s.ID)
 	began := time.Now()
@@ -164,10 +164,10 @@ func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	switch {
 	case ctx.Err() != nil: // cancelled: nothing to log
 	case err != nil:
-		rs.log.Warn("this unit does not start: retrying", "after", rs.pause, "reason", err)
-	case !s.up():
-		reason := rs.whyNotRunning(s, result) + rs.failureDetail(ctx, rs.runner, s, began)
-		rs.log.Warn("this unit does not start: retrying", "after", rs.pause, "reason", reason)
+		rs.log.Warn("this unit does not start: retrying", "after", rs.backoff, "reason", err)
+	case !s.isUp():
+		reason := rs.notRunningReason(s, result) + rs.failureDetail(ctx, rs.runner, s, began)
+		rs.log.Warn("this unit does not start: retrying", "after", rs.backoff, "reason", reason)
 	default:
 		rs.log.Info("this unit is active")
 	}

@@ -57,7 +57,7 @@ func (s *starts) take() string {
 func TestKeep(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		s := starts{began: time.Now()}
-		u := w.put(&unit{state: state{ID: web, Type: "notify", Result: "exit-code", Code: 1, Status: 3}, start: func(w *fakeSystemd, u *unit, job uint32) {
+		u := w.put(&unit{state: state{ID: web, Type: "notify", Result: "exit-code", ExecMainCode: 1, ExecMainStatus: 3}, start: func(w *fakeSystemd, u *unit, job uint32) {
 			s.add()
 			w.end(u, job, "failed", "failed")
 		}})
@@ -106,10 +106,10 @@ func TestKeepNotices(t *testing.T) {
 		s := starts{began: time.Now()}
 		w.put(&unit{state: state{ID: web, Type: "notify"}, start: func(w *fakeSystemd, u *unit, job uint32) {
 			s.add()
-			w.set(u, func(u *unit) { u.Main = 1 << 30 }) // no process has that number
+			w.set(u, func(u *unit) { u.MainPID = 1 << 30 }) // no process has that number
 			w.end(u, job, "done", "active")
 			time.Sleep(100 * time.Millisecond)
-			w.set(u, func(u *unit) { u.Active, u.Main = "failed", 0 })
+			w.set(u, func(u *unit) { u.Active, u.MainPID = "failed", 0 })
 		}})
 		release := w.keep(t)
 		time.Sleep(10 * time.Second)
@@ -126,7 +126,7 @@ func TestKeepLeavesToOthers(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		u := w.put(&unit{state: state{ID: web, Type: "notify", Active: "activating", Sub: "auto-restart"}})
 		release := w.keep(t)
-		time.Sleep(time.Minute + checkStopped/2) // never at the same time as a check
+		time.Sleep(time.Minute + stoppedPollInterval/2) // never at the same time as a check
 		down := w.put(&unit{state: state{ID: "shutdown.target", Active: "inactive", Job: 7}})
 		w.set(u, func(u *unit) { u.Active, u.Sub = "inactive", "dead" })
 		time.Sleep(time.Minute)
@@ -157,7 +157,7 @@ func TestActive(t *testing.T) {
 			{state{Active: "reloading"}, ""},
 			{state{Active: "activating", Sub: "start"}, "web.service is activating (start)"},
 			{state{Active: "inactive", Sub: "dead"}, "web.service is inactive (dead)"},
-			{state{Active: "failed", Sub: "failed", Result: "signal", Code: 2, Status: 9},
+			{state{Active: "failed", Sub: "failed", Result: "signal", ExecMainCode: 2, ExecMainStatus: 9},
 				"web.service is failed; Result=signal, main process ended by signal 9 (killed)"},
 			{state{Load: "masked"}, "systemd unit web.service is masked and cannot be started: systemctl unmask web.service"},
 		} {

@@ -34,7 +34,7 @@ func (u *Units) Scope(ctx context.Context, group, resource string, pid int) erro
 		return err
 	}
 	name := scopeName(group, resource)
-	result, err := t.job(ctx, name, func(b bus, ctx context.Context, name string, done chan<- string) (uint32, error) {
+	result, err := t.runJob(ctx, name, func(b bus, ctx context.Context, name string, done chan<- string) (uint32, error) {
 		return b.Scope(ctx, name, "Haven: "+resource+" of group "+group, pid, done)
 	})
 	switch {
@@ -42,7 +42,7 @@ func (u *Units) Scope(ctx context.Context, group, resource string, pid int) erro
 		err = t.retry(ctx, func(ctx context.Context, b bus) error { return b.Attach(ctx, name, pid) })
 	case err == nil && result != "done":
 		err = errors.New(result)
-	case errors.Is(err, errGone):
+	case errors.Is(err, errResultLost):
 		err = nil
 	}
 	if err != nil {
@@ -73,7 +73,7 @@ func scopeName(group, resource string) string {
 // kill does not stop the other processes.
 func (c *connection) Scope(ctx context.Context, name, description string, pid int, done chan<- string) (uint32, error) {
 	properties := []sd.Property{
-		sd.PropDescription(description), sd.PropBefore(target), sd.PropPids(uint32(pid)),
+		sd.PropDescription(description), sd.PropBefore(orderingTarget), sd.PropPids(uint32(pid)),
 		{Name: "TasksMax", Value: dbus.MakeVariant(uint64(math.MaxUint64))},
 		{Name: "CollectMode", Value: dbus.MakeVariant("inactive-or-failed")},
 		{Name: "OOMPolicy", Value: dbus.MakeVariant("continue")},

@@ -34,8 +34,8 @@ type script struct {
 	unit  string // the one with the script's name
 }
 
-// holdTime limits each systemd request around a script. If systemd does not answer, the script runs anyway.
-const holdTime = 2 * time.Second
+// holderTimeout limits each systemd request around a script. If systemd does not answer, the script runs anyway.
+const holderTimeout = 2 * time.Second
 
 func holderName(c *agents.Call) string {
 	return strings.TrimSuffix(scopeName(c.Group, c.Resource.Name), ".scope") + ":order.service"
@@ -47,14 +47,14 @@ func (s *script) MissingPrerequisite(ctx context.Context, c *agents.Call) string
 
 // Start holds the units that have become active during the script's start.
 func (s *script) Start(ctx context.Context, c *agents.Call) agents.Report {
-	before, err := s.active(ctx)
+	before, err := s.activeUnits(ctx)
 	r := s.Agent.Start(ctx, c)
 	if r.Outcome != agents.Running && r.Outcome != agents.Unmonitored {
 		return r
 	}
 	var started []string
 	if err == nil {
-		started, _ = s.active(ctx) // without an answer, hold fails too
+		started, _ = s.activeUnits(ctx) // without an answer, hold fails too
 		started = slices.DeleteFunc(started, func(name string) bool { return slices.Contains(before, name) })
 	}
 	s.hold(ctx, c, started)
@@ -70,13 +70,13 @@ func (s *script) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return r
 }
 
-// spare returns a context for requests around a script. It leaves the operation half of its remaining time.
-func spare(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, min(holdTime, process.Remaining(ctx)/2))
+// holderContext returns a context for requests around a script. It leaves the operation half of its remaining time.
+func holderContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, min(holderTimeout, process.Remaining(ctx)/2))
 }
 
-func (s *script) active(ctx context.Context) (names []string, err error) {
-	ctx, cancel := spare(ctx)
+func (s *script) activeUnits(ctx context.Context) (names []string, err error) {
+	ctx, cancel := holderContext(ctx)
 	defer cancel()
 	t := s.units.session()
 	defer t.close()
@@ -89,11 +89,11 @@ func (s *script) active(ctx context.Context) (names []string, err error) {
 
 // hold starts the holder, unless it runs or the script has no units.
 func (s *script) hold(ctx context.Context, c *agents.Call, started []string) {
-	ctx, cancel := spare(ctx)
+	ctx, cancel := holderContext(ctx)
 	defer cancel()
 	t := s.units.session()
 	defer t.close()
-	units, err := s.own(ctx, t, started)
+	units, err := s.ownUnits(ctx, t, started)
 	if err == nil && len(units) > 0 {
 		if len(started) > 0 {
 			s.release(ctx, t, c) // the holder of an earlier start, whose service has died
@@ -106,10 +106,10 @@ func (s *script) hold(ctx context.Context, c *agents.Call, started []string) {
 	}
 }
 
-// own returns the script's units with their members: the one with its name, and those just started
+// ownUnits returns the script's units with their members: the one with its name, and those just started
 // that no other unit has pulled in. A false positive is harmless: that unit only stops later.
-func (s *script) own(ctx context.Context, t *session, started []string) (units []string, err error) {
-	if named, err := t.peek(ctx, s.unit); err == nil && !named.down() {
+func (s *script) ownUnits(ctx context.Context, t *session, started []string) (units []string, err error) {
+	if named, err := t.peek(ctx, s.unit); err == nil && !named.isDown() {
 		started = append(started, s.unit)
 	}
 	for _, name := range started {
@@ -130,7 +130,7 @@ func (s *script) own(ctx context.Context, t *session, started []string) (units [
 		if err != nil {
 			return nil, err
 		}
-		for _, m := range managed(u, members) {
+		for _, m := range managedUnits(u, members) {
 			units = append(units, m.ID)
 		}
 	}
@@ -157,17 +157,17 @@ func (u *Units) startHolder(ctx context.Context, t *session, c *agents.Call, uni
 
 // release stops the holder. If that fails it stays, which only delays its units at a shutdown.
 func (s *script) release(ctx context.Context, t *session, c *agents.Call) {
-	_, _ = t.job(ctx, holderName(c), bus.StopNow)
+	_, _ = t.runJob(ctx, holderName(c), bus.StopNow)
 }
 
 // Stop runs the script's stop, removes the holder, and waits for units that are still stopping.
 func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	t := s.units.session()
 	defer t.close()
-	limited, cancel := spare(ctx)
+	limited, cancel := holderContext(ctx)
 	defer cancel()
 	holder, err := t.query(limited, holderName(c))
-	if err != nil || holder.down() {
+	if err != nil || holder.isDown() {
 		return s.Agent.Stop(ctx, c)
 	}
 
@@ -175,7 +175,7 @@ func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	released := make(chan struct{})
 	go func() {
 		defer close(released)
-		s.releaseWhenAsked(running, c)
+		s.releaseDuringShutdown(running, c)
 	}()
 	r := s.Agent.Stop(ctx, c)
 	end()
@@ -184,7 +184,7 @@ func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		return r
 	}
 
-	limited, cancel = spare(ctx)
+	limited, cancel = holderContext(ctx)
 	defer cancel()
 	s.release(limited, t, c)
 	// systemctl stop returns before the members of the unit have stopped.
@@ -192,7 +192,7 @@ func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		if !strings.HasSuffix(name, ".service") {
 			continue
 		}
-		u, err := t.until(ctx, t.peek, name, func(u state) bool { return u.Active != "deactivating" })
+		u, err := t.pollUntil(ctx, t.peek, name, func(u state) bool { return u.Active != "deactivating" })
 		if err != nil && u.Active != "" {
 			return agents.Report{
 				Outcome: agents.Unfinished,
@@ -203,27 +203,27 @@ func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return r
 }
 
-// releaseWhenAsked stops the holder during a shutdown, where the script's systemctl would wait for havend
+// releaseDuringShutdown stops the holder during a shutdown, where the script's systemctl would wait for havend
 // to exit. It does so when that systemctl runs, because the script may have work to do before; or
 // after half of the time, for a script that asks systemd in another way.
-func (s *script) releaseWhenAsked(ctx context.Context, c *agents.Call) {
+func (s *script) releaseDuringShutdown(ctx context.Context, c *agents.Call) {
 	t := s.units.session()
 	defer t.close()
-	late := time.Now().Add(process.Remaining(ctx) / 2)
+	deadline := time.Now().Add(process.Remaining(ctx) / 2)
 	for process.Pause(ctx, 100*time.Millisecond) == nil {
 		holder, err := t.peek(ctx, holderName(c))
 		if err != nil || holder.Job == 0 {
 			continue
 		}
-		if time.Now().After(late) || asksToStop(c.Runner) {
+		if time.Now().After(deadline) || runsSystemctlStop(c.Runner) {
 			s.release(ctx, t, c)
 			return
 		}
 	}
 }
 
-// asksToStop reports whether one of an operation's processes is a systemctl that stops something.
-func asksToStop(r process.Runner) bool {
+// runsSystemctlStop reports whether one of an operation's processes is a systemctl that stops something.
+func runsSystemctlStop(r process.Runner) bool {
 	scope, ok := r.(interface{ Processes() process.Scope })
 	if !ok {
 		return true
@@ -239,7 +239,7 @@ func asksToStop(r process.Runner) bool {
 func (c *connection) Running(ctx context.Context) (names []string, err error) {
 	list, err := c.ListUnitsByPatternsContext(ctx, []string{"active", "activating", "reloading"}, nil)
 	for _, u := range list {
-		if slices.Contains(types, filepath.Ext(u.Name)) {
+		if slices.Contains(resourceTypes, filepath.Ext(u.Name)) {
 			names = append(names, u.Name)
 		}
 	}
@@ -252,7 +252,7 @@ func (c *connection) Hold(ctx context.Context, name, description string, units [
 		return errors.New("there is no program true")
 	}
 	_, err := c.StartTransientUnitContext(ctx, name, "fail", []sd.Property{
-		sd.PropDescription(description), sd.PropBefore(target), sd.PropAfter(units...),
+		sd.PropDescription(description), sd.PropBefore(orderingTarget), sd.PropAfter(units...),
 		sd.PropType("oneshot"), sd.PropRemainAfterExit(true), sd.PropExecStart([]string{idle}, false),
 		{Name: "CollectMode", Value: dbus.MakeVariant("inactive-or-failed")},
 	}, nil)

@@ -27,7 +27,7 @@ type Service struct {
 // Service returns the service of that name. It does not ask systemd.
 func (u *Units) Service(name string) (*Service, error) {
 	unit, err := unitName(name + ".service")
-	return &Service{agent: Agent{units: u, unit: unit, environment: true}}, err
+	return &Service{agent: Agent{units: u, unit: unit, hasEnvironmentFile: true}}, err
 }
 
 // Processes describes the running processes of a Service.
@@ -58,16 +58,16 @@ func (s *Service) Prepare(ctx context.Context) error {
 
 // Release removes the drop-in, even while the service runs.
 func (s *Service) Release(ctx context.Context) error {
-	return s.with(func(t *session) error {
-		if err := errors.Join(s.setEnvironment(nil), s.agent.units.remove(s.agent.unit)); err != nil {
+	return s.withSession(func(t *session) error {
+		if err := errors.Join(s.setEnvironment(nil), s.agent.units.removeDropIn(s.agent.unit)); err != nil {
 			return err
 		}
 		return s.agent.units.reload(ctx, t)
 	})
 }
 
-// with runs f in a session. It fails early without systemd, where requests would be retried until they time out.
-func (s *Service) with(f func(*session) error) error {
+// withSession runs f in a session. It fails early without systemd, where requests would be retried until they time out.
+func (s *Service) withSession(f func(*session) error) error {
 	if err := s.agent.units.checkRunning(); err != nil {
 		return err
 	}
@@ -80,35 +80,35 @@ func (s *Service) with(f func(*session) error) error {
 // If the context ends first, the start continues in the background.
 func (s *Service) Start(ctx context.Context, env ...string) error {
 	a := &s.agent
-	return s.with(func(t *session) error {
-		now, err := t.query(ctx, a.unit)
+	return s.withSession(func(t *session) error {
+		current, err := t.query(ctx, a.unit)
 		if err != nil {
 			return err
 		}
-		if why := a.unusable(now); why != "" {
-			return errors.New(why)
+		if reason := a.unusableReason(current); reason != "" {
+			return errors.New(reason)
 		}
 
-		t.resetFailed(ctx, now.ID)
-		if err := errors.Join(a.installOrdering(ctx, t, []state{now}), s.setEnvironment(env)); err != nil {
+		t.resetFailed(ctx, current.ID)
+		if err := errors.Join(a.installOrdering(ctx, t, []state{current}), s.setEnvironment(env)); err != nil {
 			return err
 		}
 		_ = a.units.activateTarget(ctx, t) // Prepare reports this error
 
-		result, err := t.job(ctx, now.ID, bus.Start)
-		if err != nil && !errors.Is(err, errGone) {
+		result, err := t.runJob(ctx, current.ID, bus.Start)
+		if err != nil && !errors.Is(err, errResultLost) {
 			return fmt.Errorf("start %s: %w", a.unit, err)
 		}
 		if err := s.setEnvironment(nil); err != nil {
 			return err
 		}
-		now, err = t.inspect(ctx, a.unit)
+		current, err = t.inspect(ctx, a.unit)
 		if err != nil {
 			return err
 		}
-		if !now.up() {
+		if !current.isUp() {
 			return fmt.Errorf("start %s: %s%s; see journalctl -u %[1]s",
-				a.unit, a.whyNotRunning(now, result), a.failureDetail(ctx, nil, now, time.Time{}))
+				a.unit, a.notRunningReason(current, result), a.failureDetail(ctx, nil, current, time.Time{}))
 		}
 		return nil
 	})
@@ -137,17 +137,17 @@ const startGrace = 15 * time.Second
 // Stop stops the service as its unit specifies, and returns when no process is left. If the context ends
 // first, the stop continues in the background.
 func (s *Service) Stop(ctx context.Context) error {
-	return s.with(func(t *session) error {
+	return s.withSession(func(t *session) error {
 		// For a service that is starting, systemd skips ExecStop= and sends SIGTERM. PostgreSQL then waits
 		// for all its clients to disconnect.
 		starting, cancel := context.WithTimeout(ctx, startGrace)
 		defer cancel()
 		notStarting := func(now state) bool { return !strings.HasPrefix(now.Sub, "start") }
-		_, _ = t.until(starting, t.peek, s.agent.unit, notStarting) // the stop would hit the same error
+		_, _ = t.pollUntil(starting, t.peek, s.agent.unit, notStarting) // the stop would hit the same error
 
-		_, err := t.job(ctx, s.agent.unit, t.stopper(ctx))
-		if err == nil || errors.Is(err, errGone) || isErrorNamed(err, "NoSuchUnit") {
-			_, err = t.until(ctx, t.inspect, s.agent.unit, s.gone)
+		_, err := t.runJob(ctx, s.agent.unit, t.stopMethod(ctx))
+		if err == nil || errors.Is(err, errResultLost) || isErrorNamed(err, "NoSuchUnit") {
+			_, err = t.pollUntil(ctx, t.inspect, s.agent.unit, s.isFullyStopped)
 		}
 		if err != nil {
 			return fmt.Errorf("stop %s: %w", s.agent.unit, err)
@@ -156,25 +156,27 @@ func (s *Service) Stop(ctx context.Context) error {
 	})
 }
 
-func (s *Service) gone(now state) bool { return now.down() && s.agent.units.anyProcess(now) == 0 }
+func (s *Service) isFullyStopped(now state) bool {
+	return now.isDown() && s.agent.units.anyProcess(now) == 0
+}
 
 // Kill ends all processes with SIGKILL, whatever SendSIGKILL= says, and returns when none is left. If the context
 // ends while the killed ones are still there, the error wraps ErrLingers.
 func (s *Service) Kill(ctx context.Context) error {
 	unit := s.agent.unit
-	return s.with(func(t *session) error {
+	return s.withSession(func(t *session) error {
 		kill := func(ctx context.Context, b bus) error { return b.Kill(ctx, unit) }
 		// First the signal: an orderly stop must not get a chance to answer clients. The job then replaces a start.
 		err := t.retry(ctx, kill)
 		killed := err == nil
-		stop := t.stopper(ctx)
+		stop := t.stopMethod(ctx)
 		err = t.retry(ctx, func(ctx context.Context, b bus) error {
 			_, err := stop(b, ctx, unit, nil)
 			return err
 		})
 		if err == nil || isErrorNamed(err, "NoSuchUnit") {
-			_, err = t.until(ctx, t.inspect, unit, func(now state) bool {
-				if s.gone(now) {
+			_, err = t.pollUntil(ctx, t.inspect, unit, func(now state) bool {
+				if s.isFullyStopped(now) {
 					return true
 				}
 				// systemd runs a further stop command after each kill.
@@ -200,18 +202,18 @@ func (s *Service) Processes(ctx context.Context) (p Processes, err error) {
 	if main := s.main.Load(); main != nil && !main.Ended() {
 		return Processes{Main: main.PID, Any: main.PID}, nil
 	}
-	err = s.with(func(t *session) error {
-		now, err := t.inspect(ctx, s.agent.unit)
-		p.Starting = now.Active == "activating" || now.Active == "inactive" && now.Job != 0
-		main, readErr := process.Read(now.Main)
+	err = s.withSession(func(t *session) error {
+		current, err := t.inspect(ctx, s.agent.unit)
+		p.Starting = current.Active == "activating" || current.Active == "inactive" && current.Job != 0
+		main, readErr := process.Read(current.MainPID)
 		mayBeAlive := process.IsShortage(readErr) || readErr == nil && !main.Ended()
-		if now.Main == 0 || !mayBeAlive {
-			p.Any = s.agent.units.anyProcess(now)
+		if current.MainPID == 0 || !mayBeAlive {
+			p.Any = s.agent.units.anyProcess(current)
 			return err
 		}
-		p.Main = now.Main
-		p.Any = now.Main
-		if now.up() && readErr == nil {
+		p.Main = current.MainPID
+		p.Any = current.MainPID
+		if current.isUp() && readErr == nil {
 			s.main.Store(&main.ID)
 		}
 		return err
@@ -231,7 +233,7 @@ func (s *Service) PID(ctx context.Context) (int, error) {
 // anyProcess returns a process in the control group of a unit, or 0 (cgroups(7)).
 func (u *Units) anyProcess(s state) int {
 	for _, root := range []string{"sys/fs/cgroup", "sys/fs/cgroup/unified", "sys/fs/cgroup/systemd"} {
-		if b, err := os.ReadFile(u.path(root, s.Group, "cgroup.procs")); err == nil && s.Group != "" {
+		if b, err := os.ReadFile(u.path(root, s.ControlGroup, "cgroup.procs")); err == nil && s.ControlGroup != "" {
 			first, _, _ := strings.Cut(string(b), "\n")
 			pid, _ := strconv.Atoi(first) // an empty file has none
 			return pid
@@ -242,9 +244,9 @@ func (u *Units) anyProcess(s state) int {
 
 // Enabled reports whether systemd starts the service at boot.
 func (s *Service) Enabled(ctx context.Context) (enabled bool, err error) {
-	err = s.with(func(t *session) error {
-		now, err := t.query(ctx, s.agent.unit)
-		enabled = now.enabled()
+	err = s.withSession(func(t *session) error {
+		current, err := t.query(ctx, s.agent.unit)
+		enabled = current.enabled()
 		return err
 	})
 	return enabled, err
@@ -252,18 +254,18 @@ func (s *Service) Enabled(ctx context.Context) (enabled bool, err error) {
 
 // Launch runs a command as a transient service of this name, and returns when it has begun. It outlives havend.
 func (s *Service) Launch(ctx context.Context, description string, command ...string) error {
-	return s.with(func(t *session) error {
+	return s.withSession(func(t *session) error {
 		// The previous instance may not be unloaded yet.
-		if _, err := t.until(ctx, t.peek, s.agent.unit, state.down); err != nil {
+		if _, err := t.pollUntil(ctx, t.peek, s.agent.unit, state.isDown); err != nil {
 			return err
 		}
-		result, err := t.job(ctx, s.agent.unit, func(b bus, ctx context.Context, name string, done chan<- string) (uint32, error) {
+		result, err := t.runJob(ctx, s.agent.unit, func(b bus, ctx context.Context, name string, done chan<- string) (uint32, error) {
 			return b.Launch(ctx, name, description, command, done)
 		})
 		if err == nil && result != "done" {
 			err = errors.New(result)
 		}
-		if err != nil && !errors.Is(err, errGone) {
+		if err != nil && !errors.Is(err, errResultLost) {
 			return fmt.Errorf("start %s: %w", s.agent.unit, err)
 		}
 		return nil

@@ -58,17 +58,17 @@ func (c *idleConnection) swap(b bus) bus {
 	return previous
 }
 
-// callTime limits one request. systemd does not respond during a daemon-reload.
-const callTime = 25 * time.Second
+// requestTimeout limits one request. systemd does not respond during a daemon-reload.
+const requestTimeout = 25 * time.Second
 
 // retry retries a request until systemd responds, reconnecting as needed. The request may
 // therefore run twice.
-func (t *session) retry(ctx context.Context, question func(context.Context, bus) error) error {
+func (t *session) retry(ctx context.Context, request func(context.Context, bus) error) error {
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		if err := ctx.Err(); err != nil {
 			return context.Cause(ctx)
 		}
-		err := t.once(ctx, question)
+		err := t.attempt(ctx, request)
 		if err == nil || !isDisconnect(err) {
 			return err
 		}
@@ -79,7 +79,7 @@ func (t *session) retry(ctx context.Context, question func(context.Context, bus)
 	}
 }
 
-func (t *session) once(ctx context.Context, question func(context.Context, bus) error) error {
+func (t *session) attempt(ctx context.Context, request func(context.Context, bus) error) error {
 	if t.bus == nil {
 		t.bus = t.units.idle.swap(nil)
 	}
@@ -93,9 +93,9 @@ func (t *session) once(ctx context.Context, question func(context.Context, bus) 
 		}
 		t.bus = b
 	}
-	limited, cancel := context.WithTimeout(ctx, callTime)
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return question(limited, t.bus)
+	return request(limited, t.bus)
 }
 
 // resetFailed clears a unit's failed state and start rate limit. It ignores errors, because the unit
@@ -120,9 +120,9 @@ func (t *session) inspect(ctx context.Context, unit string) (state, error) {
 	return t.read(ctx, unit, bus.Inspect)
 }
 
-func (t *session) read(ctx context.Context, unit string, how func(bus, context.Context, string) (state, error)) (s state, err error) {
+func (t *session) read(ctx context.Context, unit string, method func(bus, context.Context, string) (state, error)) (s state, err error) {
 	err = t.retry(ctx, func(ctx context.Context, b bus) error {
-		s, err = how(b, ctx, unit)
+		s, err = method(b, ctx, unit)
 		return err
 	})
 	if err != nil {
@@ -131,8 +131,8 @@ func (t *session) read(ctx context.Context, unit string, how func(bus, context.C
 	return s, nil
 }
 
-// shutdown reports whether this machine is going down.
-func (t *session) shutdown(ctx context.Context) bool {
+// isShuttingDown reports whether this machine is going down.
+func (t *session) isShuttingDown(ctx context.Context) bool {
 	s, err := t.peek(ctx, "shutdown.target")
 	return err == nil && s.Job != 0
 }
@@ -140,27 +140,27 @@ func (t *session) shutdown(ctx context.Context) bool {
 // jobFunc queues a job for a unit, as bus.Start does.
 type jobFunc func(b bus, ctx context.Context, unit string, done chan<- string) (job uint32, err error)
 
-// stopper returns the method that queues a stop. During shutdown a normal stop job would wait for havend to exit.
-func (t *session) stopper(ctx context.Context) jobFunc {
-	if order, err := t.peek(ctx, target); err == nil && order.Job != 0 {
+// stopMethod returns the method that queues a stop. During shutdown a normal stop job would wait for havend to exit.
+func (t *session) stopMethod(ctx context.Context) jobFunc {
+	if order, err := t.peek(ctx, orderingTarget); err == nil && order.Job != 0 {
 		return bus.StopNow
 	}
 	return bus.Stop
 }
 
-// errGone means that a job's result was lost. Use the unit's state instead.
-var errGone = errors.New("the job has ended, but its result was lost")
+// errResultLost means that a job's result was lost. Use the unit's state instead.
+var errResultLost = errors.New("the job has ended, but its result was lost")
 
-// signalTime is how long to wait for the result of a job that has disappeared.
-const signalTime = 200 * time.Millisecond
+// jobResultTimeout is how long to wait for the result of a job that has disappeared.
+const jobResultTimeout = 200 * time.Millisecond
 
-// jobTime is the polling interval for a job without a result.
-const jobTime = 500 * time.Millisecond
+// jobPollInterval is the polling interval for a job without a result.
+const jobPollInterval = 500 * time.Millisecond
 
-// job queues a job and waits for the end of exactly that one. The result is one
+// runJob queues a job and waits for the end of exactly that one. The result is one
 // of done, canceled, timeout, failed, dependency, skipped (JobRemoved of
 // org.freedesktop.systemd1(5)).
-func (t *session) job(ctx context.Context, unit string, queue jobFunc) (result string, err error) {
+func (t *session) runJob(ctx context.Context, unit string, queue jobFunc) (result string, err error) {
 	var id uint32
 	var done chan string
 	err = t.retry(ctx, func(ctx context.Context, b bus) error {
@@ -178,7 +178,7 @@ func (t *session) job(ctx context.Context, unit string, queue jobFunc) (result s
 			return result, nil
 		case <-ctx.Done():
 			return "", context.Cause(ctx)
-		case <-time.After(jobTime):
+		case <-time.After(jobPollInterval):
 		}
 		// The result never arrives if the connection was lost.
 		s, err := t.peek(ctx, unit)
@@ -191,8 +191,8 @@ func (t *session) job(ctx context.Context, unit string, queue jobFunc) (result s
 		select {
 		case result := <-done:
 			return result, nil
-		case <-time.After(signalTime):
-			return "", errGone
+		case <-time.After(jobResultTimeout):
+			return "", errResultLost
 		}
 	}
 }
@@ -200,8 +200,8 @@ func (t *session) job(ctx context.Context, unit string, queue jobFunc) (result s
 // queryFunc reads the state of a unit, as session.query does.
 type queryFunc func(ctx context.Context, unit string) (state, error)
 
-// until polls a unit until wanted returns true or the context ends. It returns the last state seen.
-func (t *session) until(ctx context.Context, query queryFunc, unit string, wanted func(state) bool) (s state, err error) {
+// pollUntil polls a unit until wanted returns true or the context ends. It returns the last state seen.
+func (t *session) pollUntil(ctx context.Context, query queryFunc, unit string, wanted func(state) bool) (s state, err error) {
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		next, err := query(ctx, unit)
 		if err != nil {

@@ -14,9 +14,9 @@ import (
 // exec and idle.
 const minUptime = 300 * time.Millisecond
 
-// endTime limits the cleanup after a timeout. It must end before package resources gives up
+// cleanupTimeout limits the cleanup after a timeout. It must end before package resources gives up
 // on the agent.
-const endTime = 4 * time.Second
+const cleanupTimeout = 4 * time.Second
 
 // Start installs the unit's drop-in, starts the unit and waits for the job and for its members. A successful
 // Type=oneshot service without RemainAfterExit=yes is Unmonitored, unless it leaves members running.
@@ -27,14 +27,14 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Missing("start: %w", err)
 	}
-	if why := a.unusable(s); why != "" {
-		return agents.Missing("%s", why)
+	if reason := a.unusableReason(s); reason != "" {
+		return agents.Missing("%s", reason)
 	}
 	members, err := t.members(ctx, s, c)
 	if err != nil {
 		return agents.Missing("start: %w", err)
 	}
-	units := managed(s, members)
+	units := managedUnits(s, members)
 	for _, u := range units {
 		// Clear the start rate limit and the failed state, which keeps the unit loaded.
 		t.resetFailed(ctx, u.ID)
@@ -44,29 +44,29 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	}
 
 	began := time.Now()
-	undo := func(why any) agents.Report {
-		return a.undoStart(ctx, t, c, members, began, fmt.Sprintf("start %s: %v", a.unit, why))
+	undo := func(reason any) agents.Report {
+		return a.undoStart(ctx, t, c, members, began, fmt.Sprintf("start %s: %v", a.unit, reason))
 	}
 	s, result, err := a.launch(ctx, t, s.ID)
-	exitedCleanly := s.down() && s.Active == "inactive" && result == "done"
-	oneshotSucceeded := exitedCleanly && s.oneshot() && !s.Unmet
+	exitedCleanly := s.isDown() && s.Active == "inactive" && result == "done"
+	oneshotSucceeded := exitedCleanly && s.oneshot() && !s.ConditionFailed
 	switch {
 	case err != nil:
 		return undo(err)
-	case s.down() && s.Unmet && len(members) == 0:
-		return agents.Fail("start %s: %s", a.unit, a.whyNotRunning(s, result))
-	case !s.up() && !oneshotSucceeded:
-		return undo(a.whyNotRunning(s, result))
+	case s.isDown() && s.ConditionFailed && len(members) == 0:
+		return agents.Fail("start %s: %s", a.unit, a.notRunningReason(s, result))
+	case !s.isUp() && !oneshotSucceeded:
+		return undo(a.notRunningReason(s, result))
 	}
 
 	started, err := a.awaitMembers(ctx, t, units[0], c)
 	if err != nil {
 		return undo(err)
 	}
-	if why := a.whyDead(ctx, c.Runner, started, began); why != "" {
-		return undo(why)
+	if reason := a.deadMemberReason(ctx, c.Runner, started, began); reason != "" {
+		return undo(reason)
 	}
-	if s.up() || serving(started) {
+	if s.isUp() || anyMemberActive(started) {
 		return agents.Report{Outcome: agents.Running}
 	}
 	return agents.Report{Outcome: agents.Unmonitored, Reason: a.unit + " has done its work and left nothing running (Type=oneshot), " +
@@ -76,15 +76,15 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 // launch starts a unit and returns its state and the job's result. The unit may be down even
 // if err is nil.
 func (a *Agent) launch(ctx context.Context, t *session, unit string) (s state, result string, err error) {
-	result, err = t.job(ctx, unit, bus.Start)
-	if err != nil && !errors.Is(err, errGone) {
+	result, err = t.runJob(ctx, unit, bus.Start)
+	if err != nil && !errors.Is(err, errResultLost) {
 		return s, result, err
 	}
 	s, err = t.peekMain(ctx, unit)
-	if err == nil && !s.up() {
+	if err == nil && !s.isUp() {
 		s, err = t.inspect(ctx, unit) // for the reason
 	}
-	if err == nil && s.up() && lacksReadiness(s) {
+	if err == nil && s.isUp() && hasNoReadinessSignal(s) {
 		s, err = a.awaitEarlyExit(ctx, t, s)
 	}
 	if err == nil && ctx.Err() != nil {
@@ -93,10 +93,10 @@ func (a *Agent) launch(ctx context.Context, t *session, unit string) (s state, r
 	return s, result, err
 }
 
-// whyNotRunning explains why a unit is not running after its start.
-func (a *Agent) whyNotRunning(s state, result string) string {
+// notRunningReason explains why a unit is not running after its start.
+func (a *Agent) notRunningReason(s state, result string) string {
 	switch {
-	case s.down() && s.Unmet:
+	case s.isDown() && s.ConditionFailed:
 		return "a condition of the unit is not met, so systemd has not started it: systemctl status " + a.unit
 	case result == "":
 		return "its job is gone"
@@ -124,11 +124,11 @@ func (a *Agent) adopt(ctx context.Context, t *session, units []state, c *agents.
 	return nil
 }
 
-// lacksReadiness reports whether "active" only means that its process was started.
-func lacksReadiness(s state) bool {
+// hasNoReadinessSignal reports whether "active" only means that its process was started.
+func hasNoReadinessSignal(s state) bool {
 	switch s.Type {
 	case "simple", "exec", "idle":
-		return s.Main != 0
+		return s.MainPID != 0
 	}
 	return false
 }
@@ -137,7 +137,7 @@ func lacksReadiness(s state) bool {
 func (a *Agent) awaitEarlyExit(ctx context.Context, t *session, s state) (state, error) {
 	limited, cancel := context.WithTimeout(ctx, minUptime)
 	defer cancel()
-	if p, err := process.Read(s.Main); err == nil {
+	if p, err := process.Read(s.MainPID); err == nil {
 		if err := p.Wait(limited); err != nil {
 			return s, nil // it is still alive
 		}
@@ -146,17 +146,17 @@ func (a *Agent) awaitEarlyExit(ctx context.Context, t *session, s state) (state,
 		return s, context.Cause(ctx)
 	}
 	// It has ended, and systemd will know in a moment.
-	main := s.Main
-	return t.until(ctx, t.inspect, s.ID, func(s state) bool { return s.Main != main || !s.up() })
+	main := s.MainPID
+	return t.pollUntil(ctx, t.inspect, s.ID, func(s state) bool { return s.MainPID != main || !s.isUp() })
 }
 
 // undoStart undoes a start that failed or timed out.
 func (a *Agent) undoStart(ctx context.Context, t *session, c *agents.Call, members []member, began time.Time, reason string) agents.Report {
-	gentle := 10 * time.Second
+	grace := 10 * time.Second
 	if ctx.Err() != nil {
-		gentle = endTime / 3
+		grace = cleanupTimeout / 3
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gentle+endTime/2)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace+cleanupTimeout/2)
 	defer cancel()
 	unfinished := func(detail string) agents.Report {
 		return agents.Report{Outcome: agents.Unfinished, Reason: reason + "; " + detail}
@@ -166,22 +166,22 @@ func (a *Agent) undoStart(ctx context.Context, t *session, c *agents.Call, membe
 	if err != nil {
 		return unfinished("it could not be stopped: " + err.Error())
 	}
-	if len(members) == 0 || !s.up() { // otherwise the reason is about a member
+	if len(members) == 0 || !s.isUp() { // otherwise the reason is about a member
 		reason += a.failureDetail(ctx, c.Runner, s, began)
 	}
 
 	switch {
 	case len(members) > 0:
-		r := a.stopAll(ctx, c, s, members, gentle)
+		r := a.stopAll(ctx, c, s, members, grace)
 		if r.Outcome != agents.Stopped {
 			return unfinished(r.Reason)
 		}
-	case !s.down():
-		s, _, _, err = a.halt(ctx, t, s.ID, gentle)
+	case !s.isDown():
+		s, _, _, err = a.stopOrKill(ctx, t, s.ID, grace)
 		if err != nil {
 			return unfinished("it could not be stopped: " + err.Error())
 		}
-		if !s.down() {
+		if !s.isDown() {
 			return unfinished("and it does not stop: it is still " + s.describe())
 		}
 	}

@@ -11,23 +11,23 @@ import (
 	"haven/agents"
 )
 
-// halt stops a unit. After the gentle period it kills the unit, unless that is forbidden,
+// stopOrKill stops a unit. After the grace period it kills the unit, unless that is forbidden,
 // and waits until the context ends. It returns the last state seen.
-func (a *Agent) halt(ctx context.Context, t *session, unit string, gentle time.Duration) (s state, result string, killed bool, err error) {
-	limited, cancel := context.WithTimeout(ctx, gentle)
+func (a *Agent) stopOrKill(ctx context.Context, t *session, unit string, grace time.Duration) (s state, result string, killed bool, err error) {
+	limited, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
-	result, err = t.job(limited, unit, t.stopper(limited))
+	result, err = t.runJob(limited, unit, t.stopMethod(limited))
 	if isErrorNamed(err, "NoSuchUnit") {
 		err = nil // not even loaded
 	}
-	if err != nil && !errors.Is(err, errGone) && limited.Err() == nil {
+	if err != nil && !errors.Is(err, errResultLost) && limited.Err() == nil {
 		return s, result, false, err
 	}
-	over := func(s state) bool { return s.down() || s.up() && s.Job == 0 }
-	if err == nil || errors.Is(err, errGone) {
-		s, err = t.until(limited, t.peek, unit, over)
+	settled := func(s state) bool { return s.isDown() || s.isUp() && s.Job == 0 }
+	if err == nil || errors.Is(err, errResultLost) {
+		s, err = t.pollUntil(limited, t.peek, unit, settled)
 		if err == nil {
-			if !s.down() {
+			if !s.isDown() {
 				s, err = t.inspect(ctx, unit)
 			}
 			return s, result, false, err
@@ -38,15 +38,15 @@ func (a *Agent) halt(ctx context.Context, t *session, unit string, gentle time.D
 	if err != nil {
 		return s, result, false, err
 	}
-	mayKill := s.Kills && strings.HasSuffix(unit, ".service")
-	if s.down() || !mayKill {
-		s, _ = t.until(ctx, t.inspect, unit, over)
+	mayKill := s.SendSIGKILL && strings.HasSuffix(unit, ".service")
+	if s.isDown() || !mayKill {
+		s, _ = t.pollUntil(ctx, t.inspect, unit, settled)
 		return s, result, false, nil
 	}
 
 	// Kill repeatedly: systemd may run a further stop command after each kill.
-	s, err = t.until(ctx, t.inspect, unit, func(s state) bool {
-		if over(s) {
+	s, err = t.pollUntil(ctx, t.inspect, unit, func(s state) bool {
+		if settled(s) {
 			return true
 		}
 		// Kill fails if the unit has just ended.
@@ -65,64 +65,64 @@ func (a *Agent) halt(ctx context.Context, t *session, unit string, gentle time.D
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	t := a.units.session()
 	defer t.close()
-	s, members, err := t.family(ctx, a.unit, c)
+	s, members, err := t.queryWithMembers(ctx, a.unit, c)
 	if err != nil {
 		return agents.Missing("stop: %w", err)
 	}
-	gentle := agents.ScriptTiming.Stop
+	grace := agents.ScriptTiming.Stop
 	if deadline, ok := ctx.Deadline(); ok {
 		left := time.Until(deadline)
-		gentle = left - min(left/4, 5*time.Second)
+		grace = left - min(left/4, 5*time.Second)
 	}
 	if len(members) > 0 {
-		return a.stopAll(ctx, c, s, members, gentle)
+		return a.stopAll(ctx, c, s, members, grace)
 	}
-	return a.stop(ctx, t, c, gentle)
+	return a.stop(ctx, t, c, grace)
 }
 
-// stop stops this unit alone, and kills it after the gentle period.
-func (a *Agent) stop(ctx context.Context, t *session, c *agents.Call, gentle time.Duration) agents.Report {
+// stop stops this unit alone, and kills it after the grace period.
+func (a *Agent) stop(ctx context.Context, t *session, c *agents.Call, grace time.Duration) agents.Report {
 	s, err := t.peek(ctx, a.unit)
 	if err != nil {
 		return agents.Missing("stop: %w", err)
 	}
 	unit := s.ID
-	if s.down() {
-		return a.ended(ctx, t, s, "")
+	if s.isDown() {
+		return a.finishStop(ctx, t, s, "")
 	}
 	began := time.Now()
-	s, result, killed, err := a.halt(ctx, t, unit, gentle)
+	s, result, killed, err := a.stopOrKill(ctx, t, unit, grace)
 	switch {
 	case err != nil:
 		return a.stopFailed(ctx, c, s, began, fmt.Sprintf("stop %s: %v", a.unit, err))
-	case s.down() && killed:
+	case s.isDown() && killed:
 		reason := fmt.Sprintf("%s did not stop in %s and was killed (its own TimeoutStopSec is %s)",
-			a.unit, span(gentle), span(s.StopTimeout))
-		return a.ended(ctx, t, s, reason)
-	case s.down():
-		return a.ended(ctx, t, s, "")
+			a.unit, formatDuration(grace), formatDuration(s.StopTimeout))
+		return a.finishStop(ctx, t, s, reason)
+	case s.isDown():
+		return a.finishStop(ctx, t, s, "")
 	case result != "":
 		return a.stopFailed(ctx, c, s, began, fmt.Sprintf("stop %s: its job ended with %q, and it is %s", a.unit, result, s.describe()))
 	}
 	return a.stopFailed(ctx, c, s, began, fmt.Sprintf("stop %s: it is still %s after %s (its own TimeoutStopSec is %s)",
-		a.unit, s.describe(), span(time.Since(began)), span(s.StopTimeout)))
+		a.unit, s.describe(), formatDuration(time.Since(began)), formatDuration(s.StopTimeout)))
 }
 
-// ended completes the stop of a unit that is down. If systemd gave up on the unit, it waits
+// finishStop completes the stop of a unit that is down. If systemd gave up on the unit, it waits
 // for the remaining processes.
-func (a *Agent) ended(ctx context.Context, t *session, s state, reason string) agents.Report {
+func (a *Agent) finishStop(ctx context.Context, t *session, s state, reason string) agents.Report {
 	if s.Active == "failed" {
-		s, err := t.until(ctx, t.inspect, a.unit, func(s state) bool { return !a.units.runsOn(s) })
+		s, err := t.pollUntil(ctx, t.inspect, a.unit, func(s state) bool { return !a.units.hasAbandonedProcesses(s) })
 		if err != nil {
-			return agents.Report{Outcome: agents.Unfinished, Reason: cmp.Or(a.givenUp(s), err.Error())}
+			return agents.Report{Outcome: agents.Unfinished, Reason: cmp.Or(a.abandonedReason(s), err.Error())}
 		}
 	}
 	return agents.Report{Outcome: agents.Stopped, Reason: reason}
 }
 
-// givenUp describes a failed unit that still has processes. It returns "" for any other unit.
-func (a *Agent) givenUp(s state) string {
-	if !a.units.runsOn(s) {
+// abandonedReason describes a failed unit that still has processes. It returns "" for any other unit.
+func (a *Agent) abandonedReason(s state) string {
+	if !a.units.hasAbandonedProcesses(s) {
 		return ""
 	}
 	return fmt.Sprintf("systemd has given up on %s (%s) and must not kill its remaining processes (SendSIGKILL=no): systemctl status %[1]s",
@@ -131,10 +131,10 @@ func (a *Agent) givenUp(s state) string {
 
 // stopFailed reports an unsuccessful stop: Unfinished if it may still complete, else Failed.
 func (a *Agent) stopFailed(ctx context.Context, c *agents.Call, s state, began time.Time, reason string) agents.Report {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTime/2)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout/2)
 	defer cancel()
-	reason += a.journal(ctx, c.Runner, began)
-	if s.up() && s.Job == 0 {
+	reason += a.journalTail(ctx, c.Runner, began)
+	if s.isUp() && s.Job == 0 {
 		return agents.Report{Outcome: agents.Failed, Reason: reason}
 	}
 	return agents.Report{Outcome: agents.Unfinished, Reason: reason}

@@ -41,7 +41,7 @@ func (u *Units) Unit(name string) (agent agents.Agent, path string, err error) {
 	if err := u.checkRunning(); err != nil {
 		return nil, "", err
 	}
-	return &Agent{units: u, unit: unit}, u.file(unit), nil
+	return &Agent{units: u, unit: unit}, u.findUnitFile(unit), nil
 }
 
 // checkRunning returns ErrAbsent if systemd is not running.
@@ -67,21 +67,21 @@ func (u *Units) path(elements ...string) string {
 	return filepath.Join(append([]string{root}, elements...)...)
 }
 
-// directories is the unit file load path of systemd.unit(5). It omits generator.late, whose
+// unitDirs is the unit file load path of systemd.unit(5). It omits generator.late, whose
 // units wrap init scripts that Haven runs directly.
-var directories = []string{
+var unitDirs = []string{
 	"etc/systemd/system", "run/systemd/system", "run/systemd/generator",
 	"usr/local/lib/systemd/system", "usr/lib/systemd/system", "lib/systemd/system",
 }
 
-// file returns the path of a unit's file, or of its template.
-func (u *Units) file(unit string) string {
+// findUnitFile returns the path of a unit's file, or of its template.
+func (u *Units) findUnitFile(unit string) string {
 	names := []string{unit}
 	if at := strings.IndexByte(unit, '@'); at >= 0 {
 		names = append(names, unit[:at+1]+filepath.Ext(unit))
 	}
 	for _, name := range names {
-		for _, dir := range directories {
+		for _, dir := range unitDirs {
 			// Do not follow links: a masked unit is a link to /dev/null.
 			if info, err := os.Lstat(u.path(dir, name)); err == nil && !info.IsDir() {
 				return u.path(dir, name)
@@ -91,8 +91,8 @@ func (u *Units) file(unit string) string {
 	return ""
 }
 
-// types lists the unit types that can be resources.
-var types = []string{".service", ".mount", ".target", ".timer", ".socket", ".path"}
+// resourceTypes lists the unit types that can be resources.
+var resourceTypes = []string{".service", ".mount", ".target", ".timer", ".socket", ".path"}
 
 // otherTypes are the remaining types of systemd.unit(5).
 var otherTypes = []string{".device", ".automount", ".swap", ".slice", ".scope"}
@@ -102,8 +102,8 @@ func unitName(name string) (string, error) {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.\\@"
 	switch ext := filepath.Ext(name); {
 	case slices.Contains(otherTypes, ext):
-		return "", fmt.Errorf("unit %q: a %s unit cannot be run as a resource; these can: %s", name, ext, strings.Join(types, ", "))
-	case !slices.Contains(types, ext):
+		return "", fmt.Errorf("unit %q: a %s unit cannot be run as a resource; these can: %s", name, ext, strings.Join(resourceTypes, ", "))
+	case !slices.Contains(resourceTypes, ext):
 		name += ".service"
 	}
 	base := strings.TrimSuffix(name, filepath.Ext(name))
@@ -117,8 +117,8 @@ func unitName(name string) (string, error) {
 	return name, nil
 }
 
-// target is ordered between the units and havend; see below.
-const target = "haven-units.target"
+// orderingTarget is ordered between the units and havend; see below.
+const orderingTarget = "haven-units.target"
 
 // The files that Haven writes to /run for the shutdown ordering.
 //
@@ -138,11 +138,11 @@ Before=havend.service
 	unitText = `# Written by havend, which starts, stops and watches this unit. It goes when havend
 # ends in order while the unit does not run, and with the next boot.
 [Unit]
-Before=` + target + `
+Before=` + orderingTarget + `
 `
 	keptText = `# Written by havend, which keeps this unit running. It goes with the next boot.
 [Unit]
-Before=` + target + `
+Before=` + orderingTarget + `
 `
 	serviceText = `
 [Service]
@@ -152,27 +152,27 @@ Restart=no
 
 // reloads lets concurrent callers share one daemon-reload.
 type reloads struct {
-	once   sync.Once
-	turn   chan struct{} // a mutex that can be waited for with a context
-	asked  atomic.Uint64 // the number of the latest request
-	served uint64        // the last request served; guarded by lock
+	once      sync.Once
+	lock      chan struct{} // a mutex that can be waited for with a context
+	requested atomic.Uint64 // the number of the latest request
+	served    uint64        // the last request served; guarded by lock
 }
 
 // reload runs a daemon-reload that covers all files written before this call.
 func (u *Units) reload(ctx context.Context, t *session) error {
 	r := &u.reloads
-	r.once.Do(func() { r.turn = make(chan struct{}, 1) })
-	number := r.asked.Add(1)
+	r.once.Do(func() { r.lock = make(chan struct{}, 1) })
+	number := r.requested.Add(1)
 	select {
-	case r.turn <- struct{}{}:
-		defer func() { <-r.turn }()
+	case r.lock <- struct{}{}:
+		defer func() { <-r.lock }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	if r.served >= number {
 		return nil // another caller's reload started after this call
 	}
-	serves := r.asked.Load()
+	serves := r.requested.Load()
 	err := t.retry(ctx, func(ctx context.Context, b bus) error { return b.Reload(ctx) })
 	if err != nil {
 		return fmt.Errorf("daemon-reload: %w", err)
@@ -186,12 +186,12 @@ func (u *Units) activateTarget(ctx context.Context, t *session) error {
 	if u.targetActive.Load() {
 		return nil
 	}
-	s, err := t.query(ctx, target)
-	if err == nil && !s.up() {
-		_, err = t.job(ctx, target, bus.Start)
+	s, err := t.query(ctx, orderingTarget)
+	if err == nil && !s.isUp() {
+		_, err = t.runJob(ctx, orderingTarget, bus.Start)
 	}
-	if err != nil && !errors.Is(err, errGone) {
-		return fmt.Errorf("reach %s: %w", target, err)
+	if err != nil && !errors.Is(err, errResultLost) {
+		return fmt.Errorf("reach %s: %w", orderingTarget, err)
 	}
 	u.targetActive.Store(true)
 	return nil
@@ -207,29 +207,29 @@ func (u *Units) environmentFile(unit string) string {
 	return u.path("run/systemd/system", "haven-"+unit+".env")
 }
 
-// write writes the target and a unit's drop-in, and reports whether either changed. A kept
+// writeDropIn writes the target and a unit's drop-in, and reports whether either changed. A kept
 // unit retains its Restart= setting.
-func (a *Agent) write(unit string) (written bool, err error) {
+func (a *Agent) writeDropIn(unit string) (written bool, err error) {
 	u := a.units
 	text := unitText
 	switch {
 	case a.keptRunning:
 		text = keptText
-	case a.environment:
+	case a.hasEnvironmentFile:
 		text += serviceText + "EnvironmentFile=-" + strings.ReplaceAll(u.environmentFile(a.unit), "%", "%%") + "\n"
 	case strings.HasSuffix(unit, ".service"):
 		text += serviceText
 	}
-	first, err := u.writeTarget()
+	targetChanged, err := u.writeTarget()
 	if err != nil {
-		return first, err
+		return targetChanged, err
 	}
-	second, err := writeOrdering(u.dropIn(unit), text)
-	return first || second, err
+	dropInChanged, err := writeOrdering(u.dropIn(unit), text)
+	return targetChanged || dropInChanged, err
 }
 
 func (u *Units) writeTarget() (written bool, err error) {
-	return writeOrdering(u.path("run/systemd/system", target), targetText)
+	return writeOrdering(u.path("run/systemd/system", orderingTarget), targetText)
 }
 
 // writeOrdering writes an ordering file and reports whether it changed.
@@ -237,36 +237,36 @@ func writeOrdering(path, text string) (written bool, err error) {
 	if old, err := os.ReadFile(path); err == nil && string(old) == text {
 		return false, nil
 	}
-	if err := replace(path, text); err != nil {
+	if err := replaceFile(path, text); err != nil {
 		return false, fmt.Errorf("order it before havend: %w", err)
 	}
 	return true, nil
 }
 
-// runsOn reports whether a failed unit that must not be killed still has processes
+// hasAbandonedProcesses reports whether a failed unit that must not be killed still has processes
 // (cgroups(7)). systemd gives up on such a unit and treats it as ended.
-func (u *Units) runsOn(s state) bool {
-	if s.Active != "failed" || s.Kills || s.Group == "" {
+func (u *Units) hasAbandonedProcesses(s state) bool {
+	if s.Active != "failed" || s.SendSIGKILL || s.ControlGroup == "" {
 		return false
 	}
 	for _, root := range []string{"sys/fs/cgroup", "sys/fs/cgroup/unified"} {
-		if b, err := os.ReadFile(u.path(root, s.Group, "cgroup.events")); err == nil {
+		if b, err := os.ReadFile(u.path(root, s.ControlGroup, "cgroup.events")); err == nil {
 			return strings.Contains(string(b), "populated 1")
 		}
 	}
 	return false
 }
 
-// replace writes a file atomically, and creates its directory.
-func replace(path, text string) error {
+// replaceFile writes a file atomically, and creates its directory.
+func replaceFile(path, text string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
 	return atomicfile.Write(path, []byte(text), 0o644)
 }
 
-// remove deletes a unit's drop-in, if there is one.
-func (u *Units) remove(unit string) error {
+// removeDropIn deletes a unit's drop-in, if there is one.
+func (u *Units) removeDropIn(unit string) error {
 	path := u.dropIn(unit)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove its drop-in: %w", err)

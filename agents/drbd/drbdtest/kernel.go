@@ -13,17 +13,17 @@ import (
 	"haven/internal/process"
 )
 
-// recorded fakes drbdadm and drbdsetup. statusV9 is a recorded status of DRBD 9.
-type recorded struct{ nine string }
+// fakeRunner fakes drbdadm and drbdsetup. statusV9 is a recorded status of DRBD 9.
+type fakeRunner struct{ statusV9 string }
 
-func (r recorded) Run(_ context.Context, c process.Command) (process.Output, error) {
+func (r fakeRunner) Run(_ context.Context, c process.Command) (process.Output, error) {
 	switch command := filepath.Base(c.Path) + " " + strings.Join(c.Args, " "); command {
 	case "drbdadm sh-resources":
 		return process.Output{Stdout: "r0\n"}, nil
 	case "drbdsetup show all":
 		return process.Output{Stdout: "resource r0 { _this_host { volume 0 { device minor 0; } } }\n"}, nil
 	case "drbdsetup status --json":
-		return process.Output{Stdout: r.nine}, nil
+		return process.Output{Stdout: r.statusV9}, nil
 	default:
 		return process.Output{Exit: 1, All: fmt.Sprintf("'%s' not defined in your config (for this host).", c.Args[len(c.Args)-1])}, nil
 	}
@@ -55,13 +55,13 @@ func Kernel(t testing.TB, recording string) *drbd.Kernel {
 	k := &drbd.Kernel{Root: root}
 	if strings.HasPrefix(recording, "nine/") {
 		put("/proc/drbd", Recording(t, "nine/version"), 0o644)
-		k.Runner = recorded{Recording(t, recording)}
+		k.Runner = fakeRunner{Recording(t, recording)}
 		return k
 	}
 	if recording != "" {
 		put("/proc/drbd", Recording(t, recording), 0o644)
 	}
-	k.Runner = recorded{}
+	k.Runner = fakeRunner{}
 	return k
 }
 
