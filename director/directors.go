@@ -94,37 +94,37 @@ type unitKey struct{ group, resource string }
 // are added until they are removed, so clients never reach an address without
 // it.
 type Directors struct {
-	o      Options
-	record *record
-	kick   chan struct{} // requests a reconcile
-	reread chan struct{} // requests a check of the files
-	hooks  *hooks
+	options Options
+	record  *record
+	kick    chan struct{} // requests a reconcile
+	reread  chan struct{} // requests a check of the files
+	hooks   *hooks
 
 	// work is the lock for changing the kernel. It is taken before mu.
 	work chan struct{}
 
-	mu         sync.Mutex
-	units      map[unitKey]*unit
-	configured chan struct{} // closed and replaced by each Configure
-	first      bool          // Configure has been called
-	tuned      bool          // Options.Tune has been called
-	retarget   bool          // the check targets may have changed
-	orders     api.ServerOrders
-	frozen     func(group string) bool         // groups in maintenance; nil: none
-	observed   map[config.Virtual]ipvs.Service // as last seen in the kernel
-	applied    map[config.Virtual]ipvs.Service // last applied to the kernel
-	desired    map[config.Virtual]ipvs.Service // like applied, but a failed service keeps its previous value
-	rates      map[rateKey]rate
-	synced     ipvs.Sync
-	syncError  string
-	trouble    error                        // of the newest reconcile
-	drifts     map[config.Virtual]time.Time // of the newest report
+	mu            sync.Mutex
+	units         map[unitKey]*unit
+	configured    chan struct{} // closed and replaced by each Configure
+	hasConfig     bool          // Configure has been called
+	tuned         bool          // Options.Tune has been called
+	targetsStale  bool          // the check targets may have changed
+	orders        api.ServerOrders
+	frozen        func(group string) bool         // groups in maintenance; nil: none
+	observed      map[config.Virtual]ipvs.Service // as last seen in the kernel
+	applied       map[config.Virtual]ipvs.Service // last applied to the kernel
+	desired       map[config.Virtual]ipvs.Service // like applied, but a failed service keeps its previous value
+	rates         map[rateKey]rate
+	synced        ipvs.Sync
+	syncError     string
+	lastErr       error                        // of the newest reconcile
+	driftReported map[config.Virtual]time.Time // of the newest report
 }
 
 type unit struct {
 	Unit
 	pools map[string][]*pool // by director's name
-	file  *watched
+	file  *watchedFile
 
 	// known is set once a probe or an operation has shown whether the unit runs
 	// here. Until then its services stay: the previous daemon may have added
@@ -139,13 +139,13 @@ type unit struct {
 	retired bool
 	// A start was announced at announced; the table is kept for it until preinstalledUntil.
 	preinstalledUntil, announced time.Time
-	// The unit stopped at stoppedAt; the table is kept until lingerUntil for addresses
+	// The unit stoppedAt at stoppedAt; the table is kept until lingerUntil for addresses
 	// that are still here.
-	leaving, stopped time.Time
+	lingerUntil, stoppedAt time.Time
 
-	// arrived is set when the unit becomes active here. This node must then
+	// becameActive is set when the unit becomes active here. This node must then
 	// report the existing problems, which another node reported so far.
-	arrived bool
+	becameActive bool
 
 	repaired time.Time
 	drift    string
@@ -154,15 +154,15 @@ type unit struct {
 
 // Intervals and timeouts.
 const (
-	checkEvery         = time.Second      // between two checks of the table
-	kernelTime         = 5 * time.Second  // of one change of the table
-	preinstallTime     = 30 * time.Second // how long a table waits for its announced start
-	leaveTime          = 3 * time.Second  // how long it waits for addresses to go
-	slowLimit          = 10 * time.Minute // limit for both while a slow group has an address here
-	leavePoll          = 20 * time.Millisecond
-	maxConnectionDelay = time.Second            // how long new connections wait at the most
-	handoverTime       = 150 * time.Millisecond // for handshakes in progress
-	driftEvery         = time.Minute            // between two reports of changes by others
+	reconcileInterval   = time.Second      // between two checks of the table
+	kernelTimeout       = 5 * time.Second  // of one change of the table
+	preinstallTimeout   = 30 * time.Second // how long a table waits for its announced start
+	lingerTimeout       = 3 * time.Second  // how long it waits for addresses to go
+	slowGroupTimeout    = 10 * time.Minute // limit for both while a slow group has an address here
+	lingerPollInterval  = 20 * time.Millisecond
+	maxConnectionDelay  = time.Second            // how long new connections wait at the most
+	handshakeGrace      = 150 * time.Millisecond // for handshakes in progress
+	driftReportInterval = time.Minute            // between two reports of changes by others
 )
 
 // New makes the directors of a node.
@@ -176,18 +176,18 @@ func New(o Options) (*Directors, error) {
 		return nil, err
 	}
 	return &Directors{
-		o:          o,
-		record:     rec,
-		kick:       make(chan struct{}, 1),
-		reread:     make(chan struct{}, 1),
-		hooks:      newHooks(o.Run, o.Log),
-		work:       make(chan struct{}, 1),
-		units:      map[unitKey]*unit{},
-		configured: make(chan struct{}),
-		observed:   map[config.Virtual]ipvs.Service{},
-		applied:    map[config.Virtual]ipvs.Service{},
-		rates:      map[rateKey]rate{},
-		drifts:     map[config.Virtual]time.Time{},
+		options:       o,
+		record:        rec,
+		kick:          make(chan struct{}, 1),
+		reread:        make(chan struct{}, 1),
+		hooks:         newHooks(o.Run, o.Log),
+		work:          make(chan struct{}, 1),
+		units:         map[unitKey]*unit{},
+		configured:    make(chan struct{}),
+		observed:      map[config.Virtual]ipvs.Service{},
+		applied:       map[config.Virtual]ipvs.Service{},
+		rates:         map[rateKey]rate{},
+		driftReported: map[config.Virtual]time.Time{},
 	}, nil
 }
 
@@ -220,14 +220,14 @@ func (d *Directors) Configure(units []Unit) {
 			x.file = nil
 		}
 		if u.File != "" && x.file == nil {
-			x.file = &watched{path: u.File, turn: make(chan struct{}, 1)}
+			x.file = &watchedFile{path: u.File, lock: make(chan struct{}, 1)}
 		}
 		if u.File != "" {
 			u.Directors = x.Directors // set when the file is read
 		}
 		x.Unit = u
 		x.retired = false
-		x.follow(now)
+		x.rebuildPools(now)
 		d.units[u.key()] = x
 	}
 
@@ -242,8 +242,8 @@ func (d *Directors) Configure(units []Unit) {
 			left = append(left, x.leftEvent())
 		}
 	}
-	d.first = true
-	d.retarget = true
+	d.hasConfig = true
+	d.targetsStale = true
 	close(d.configured)
 	d.configured = make(chan struct{})
 	d.mu.Unlock()
@@ -253,8 +253,8 @@ func (d *Directors) Configure(units []Unit) {
 	d.wake()
 }
 
-// follow rebuilds the unit's pools from its directors.
-func (u *unit) follow(now time.Time) {
+// rebuildPools rebuilds the unit's pools from its directors.
+func (u *unit) rebuildPools(now time.Time) {
 	pools := make(map[string][]*pool, len(u.Directors))
 	for _, def := range u.Directors {
 		pools[def.Name] = newPools(def, u.pools[def.Name], now)
@@ -290,7 +290,7 @@ func (d *Directors) Reload() {
 	d.mu.Lock()
 	for _, u := range d.units {
 		if u.file != nil {
-			u.file.again = true
+			u.file.forceReload = true
 		}
 	}
 	d.mu.Unlock()
@@ -318,11 +318,11 @@ func (d *Directors) Run(ctx context.Context) {
 			u.releaseConnections()
 		}
 	}()
-	go d.followFiles(ctx)
+	go d.watchFiles(ctx)
 	for ctx.Err() == nil {
 		next, err := d.reconcile(ctx)
 		if err != nil && ctx.Err() == nil {
-			d.o.Log.Debug("directors", "error", err)
+			d.options.Log.Debug("directors", "error", err)
 		}
 		timer := time.NewTimer(max(time.Until(next), 5*time.Millisecond))
 		if err == nil && d.unused() {
@@ -352,15 +352,15 @@ func (d *Directors) finalReconcile(ctx context.Context) {
 	d.mu.Lock()
 	leaving := false
 	for _, u := range d.units {
-		leaving = leaving || !u.active && time.Now().Before(u.leaving)
+		leaving = leaving || !u.active && time.Now().Before(u.lingerUntil)
 	}
 	d.mu.Unlock()
 	if !leaving {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kernelTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kernelTimeout)
 	defer cancel()
 	if _, err := d.reconcile(ctx); err != nil {
-		d.o.Log.Warn("the table of a group that has stopped may still be in the kernel", "error", err)
+		d.options.Log.Warn("the table of a group that has stopped may still be in the kernel", "error", err)
 	}
 }

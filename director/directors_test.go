@@ -298,7 +298,7 @@ func TestTableIsThereBeforeTheAddress(t *testing.T) {
 		s.Preinstall(t.Context(), "web")
 		s.want("tcp 10.0.0.100:80 21:1")
 		s.Preinstall(t.Context(), "other")
-		time.Sleep(preinstallTime + time.Second)
+		time.Sleep(preinstallTimeout + time.Second)
 		synctest.Wait()
 		s.want("") // the start never came
 	})
@@ -319,7 +319,7 @@ func TestTableStaysUntilTheAddressHasGone(t *testing.T) {
 			t.Fatal("new connections do not wait")
 		}
 		s.has()
-		time.Sleep(2 * leavePoll)
+		time.Sleep(2 * lingerPollInterval)
 		synctest.Wait()
 		s.want("")
 		if s.delays != 0 {
@@ -347,7 +347,7 @@ func TestTwoDirectorsOfAGroupWaitOnce(t *testing.T) {
 			}
 		}
 		s.has()
-		time.Sleep(2 * leavePoll)
+		time.Sleep(2 * lingerPollInterval)
 		synctest.Wait()
 		s.want("")
 		if s.delays != 0 {
@@ -381,7 +381,7 @@ func TestTheSameServiceTwice(t *testing.T) {
 		if err := s.Stop(t.Context(), "web", "ipvs"); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(leaveTime + time.Second)
+		time.Sleep(lingerTimeout + time.Second)
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80 22:1")
 		if st := s.Status(); st[1].Trouble != "" {
@@ -399,7 +399,7 @@ func TestTableLeavesThoughTheAddressStays(t *testing.T) {
 		if err := s.Stop(t.Context(), "web", "ipvs"); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(leaveTime + time.Second)
+		time.Sleep(lingerTimeout + time.Second)
 		synctest.Wait()
 		s.want("")
 		if s.delays != 0 {
@@ -522,7 +522,7 @@ func TestOutsideChangesAreUndoneAndReported(t *testing.T) {
 		s.kinds()
 		foreign := ipvs.Service{Virtual: config.Virtual{Protocol: "udp", Address: netip.MustParseAddrPort("10.0.0.9:53")}, Scheduler: "rr"}
 		s.kernel.Set(foreign) // ipvsadm --clear, then a foreign service is added
-		time.Sleep(checkEvery + time.Second)
+		time.Sleep(reconcileInterval + time.Second)
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80 21:1 22:1\nudp 10.0.0.9:53")
 		if got := s.kinds(); got != "drift" {
@@ -702,7 +702,7 @@ func TestFileIsFollowed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		sample := func() { time.Sleep(checkEvery + time.Second); synctest.Wait() }
+		sample := func() { time.Sleep(reconcileInterval + time.Second); synctest.Wait() }
 		write("10.0.0.21", 0)
 		s.Configure([]Unit{{Group: "web", Resource: "ipvs", File: path}})
 		s.start()

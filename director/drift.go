@@ -15,16 +15,16 @@ import (
 // services, and clears d.applied.
 func (d *Directors) takeDrift(before map[config.Virtual]ipvs.Service, p plan) []ipvs.Change {
 	d.mu.Lock()
-	var had, wished []ipvs.Service
+	var had, wanted []ipvs.Service
 	for v, s := range d.applied {
-		wished = append(wished, s)
+		wanted = append(wanted, s)
 		if k, ok := before[v]; ok {
 			had = append(had, k)
 		}
 	}
 	d.applied = map[config.Virtual]ipvs.Service{} // a partial update must not look like drift
 	d.mu.Unlock()
-	return slices.DeleteFunc(ipvs.Diff(had, wished), func(c ipvs.Change) bool { return p.frozen[c.Service.Virtual] })
+	return slices.DeleteFunc(ipvs.Diff(had, wanted), func(c ipvs.Change) bool { return p.frozen[c.Service.Virtual] })
 }
 
 // keepFrozen adjusts the plan for frozen groups. External changes to their
@@ -49,8 +49,8 @@ func (d *Directors) keepFrozen(before map[config.Virtual]ipvs.Service, p plan) (
 }
 
 // applyDifference is a three-way merge: it applies the difference between old and want to found.
-func applyDifference(found, old, wish ipvs.Service) ipvs.Service {
-	at := func(list []ipvs.Server, a netip.AddrPort) (ipvs.Server, bool) {
+func applyDifference(found, old, want ipvs.Service) ipvs.Service {
+	find := func(list []ipvs.Server, a netip.AddrPort) (ipvs.Server, bool) {
 		i := slices.IndexFunc(list, func(r ipvs.Server) bool { return r.Address == a })
 		if i < 0 {
 			return ipvs.Server{}, false
@@ -59,8 +59,8 @@ func applyDifference(found, old, wish ipvs.Service) ipvs.Service {
 	}
 	var servers []ipvs.Server
 	for _, r := range found.Servers {
-		was, had := at(old.Servers, r.Address)
-		now, has := at(wish.Servers, r.Address)
+		was, had := find(old.Servers, r.Address)
+		now, has := find(want.Servers, r.Address)
 		switch {
 		case had == has && was == now:
 			servers = append(servers, r)
@@ -68,24 +68,24 @@ func applyDifference(found, old, wish ipvs.Service) ipvs.Service {
 			servers = append(servers, now)
 		}
 	}
-	for _, r := range wish.Servers {
-		_, there := at(found.Servers, r.Address)
-		if was, had := at(old.Servers, r.Address); !there && (!had || was != r) {
+	for _, r := range want.Servers {
+		_, there := find(found.Servers, r.Address)
+		if was, had := find(old.Servers, r.Address); !there && (!had || was != r) {
 			servers = append(servers, r)
 		}
 	}
 
 	old.Servers = nil
-	wish.Servers = nil
-	if len(ipvs.Diff([]ipvs.Service{old}, []ipvs.Service{wish})) > 0 {
-		found = wish
+	want.Servers = nil
+	if len(ipvs.Diff([]ipvs.Service{old}, []ipvs.Service{want})) > 0 {
+		found = want
 	}
 	found.Servers = servers
 	return found
 }
 
-// drifted reports external changes. Called with mu.
-func (d *Directors) drifted(drift []ipvs.Change) {
+// reportDrift reports external changes. Called with mu.
+func (d *Directors) reportDrift(drift []ipvs.Change) {
 	if len(drift) == 0 {
 		return
 	}
@@ -104,10 +104,10 @@ func (d *Directors) drifted(drift []ipvs.Change) {
 				}
 				u.repaired = now
 				u.drift = strings.Join(texts, "; ")
-				if now.Sub(d.drifts[v]) < driftEvery {
+				if now.Sub(d.driftReported[v]) < driftReportInterval {
 					continue
 				}
-				d.drifts[v] = now
+				d.driftReported[v] = now
 				go d.emit([]Event{{
 					Kind: EventDrifted, Level: config.AlertWarn, Active: u.sendsAlerts(),
 					Group: u.Group, Resource: u.Resource, Director: def.Name, Virtual: v,

@@ -291,7 +291,7 @@ func TestConfigurationIsFollowedInMaintenance(t *testing.T) {
 }
 
 // pass waits long enough for the directors to check the table a few times.
-func pass() { time.Sleep(3 * checkEvery); synctest.Wait() }
+func pass() { time.Sleep(3 * reconcileInterval); synctest.Wait() }
 
 func TestTableStaysWhileAStopMakesNewConnectionsWait(t *testing.T) {
 	play(t, func(t *testing.T, s *fixture) {
@@ -301,7 +301,7 @@ func TestTableStaysWhileAStopMakesNewConnectionsWait(t *testing.T) {
 		s.has("10.0.0.100")
 		ended := make(chan error, 1)
 		go func() { ended <- s.Stop(t.Context(), "web", "ipvs") }()
-		time.Sleep(handoverTime / 2)
+		time.Sleep(handshakeGrace / 2)
 		s.is(false, b) // triggers a table update
 		s.want("tcp 10.0.0.100:80 21:1")
 		if err := <-ended; err != nil {
@@ -325,7 +325,7 @@ func TestTableWaitsForAGroupThatIsSlowToStop(t *testing.T) {
 		if !s.delaying() {
 			t.Fatal("new connections do not wait")
 		}
-		time.Sleep(maxConnectionDelay + checkEvery)
+		time.Sleep(maxConnectionDelay + reconcileInterval)
 		synctest.Wait()
 		if s.delaying() {
 			t.Fatal("new connections wait for a slow group")
@@ -444,7 +444,7 @@ func TestNewConnectionsDoNotWaitForAKernelThatHasStopped(t *testing.T) {
 			t.Fatal(err)
 		}
 		refuse(func(string, netip.AddrPort) error { return errors.New("no") })
-		time.Sleep(leaveTime + 2*time.Second)
+		time.Sleep(lingerTimeout + 2*time.Second)
 		synctest.Wait()
 		if s.delays != 0 {
 			t.Fatal("new connections wait for ever")
@@ -488,7 +488,7 @@ func TestTableWaitsForASlowStartWhoseAddressIsThere(t *testing.T) {
 		s.is(true, a)
 		s.Preinstall(t.Context(), "web")
 		s.has("10.0.0.100")
-		time.Sleep(3 * preinstallTime) // a file system is checked between the address and the director
+		time.Sleep(3 * preinstallTimeout) // a file system is checked between the address and the director
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80 21:1")
 		s.has() // the start has failed
@@ -502,12 +502,12 @@ func TestAddressesThatCannotBeListedCountAsHere(t *testing.T) {
 		s.Configure(web(pair("10.0.0.100:80", "10.0.0.21")))
 		s.is(true, a)
 		s.start()
-		s.Directors.o.Present = func() (func(netip.Addr) bool, error) { return nil, errors.New("busy") }
+		s.Directors.options.Present = func() (func(netip.Addr) bool, error) { return nil, errors.New("busy") }
 		if err := s.Stop(t.Context(), "web", "ipvs"); err != nil {
 			t.Fatal(err)
 		}
 		s.want("tcp 10.0.0.100:80 21:1")
-		time.Sleep(leaveTime + 2*time.Second)
+		time.Sleep(lingerTimeout + 2*time.Second)
 		synctest.Wait()
 		s.want("")
 	})
@@ -714,9 +714,9 @@ func TestFileIsReplacedWhileItIsRead(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		open := s.Directors.o.Open
+		open := s.Directors.options.Open
 		for _, next := range [][]Unit{{{Group: "web", Resource: "ipvs", File: two}}, web(pair("10.0.0.100:80", "10.0.0.22"))} {
-			s.Directors.o.Open = func(path string) (File, error) {
+			s.Directors.options.Open = func(path string) (File, error) {
 				if path == one {
 					s.Configure(next)
 				}
@@ -740,9 +740,9 @@ func TestReloadIsNotLostWhileTheFileIsRead(t *testing.T) {
 			}
 		}
 		write("10.0.0.21")
-		open := s.Directors.o.Open
+		open := s.Directors.options.Open
 		first := true
-		s.Directors.o.Open = func(path string) (File, error) {
+		s.Directors.options.Open = func(path string) (File, error) {
 			f, err := open(path)
 			f.Autoreload = false
 			if first {
@@ -908,8 +908,8 @@ func (s *fixture) named(open func() error) (units []Unit) {
 	if err := os.WriteFile(path, []byte("10.0.0.21 10.0.0.22"), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	parse := s.Directors.o.Open
-	s.Directors.o.Open = func(path string) (File, error) {
+	parse := s.Directors.options.Open
+	s.Directors.options.Open = func(path string) (File, error) {
 		if err := open(); err != nil {
 			return File{}, config.Problems{{Place: config.Place{File: path, Line: 2}, What: err.Error()}}
 		}
@@ -932,14 +932,14 @@ func TestFileIsReadAgainOnceItsNamesAreKnown(t *testing.T) {
 			if _, err := s.Start(t.Context(), "web", "ipvs"); err == nil {
 				t.Fatal("started without addresses")
 			}
-			time.Sleep(5 * retryEvery)
+			time.Sleep(5 * fileRetryInterval)
 			synctest.Wait()
 			if n := len(s.events); n != 1 {
 				t.Fatalf("reported %d times: %v", n, s.events)
 			}
 			dns.Store(true)
 			if !started { // the read is retried without a Start
-				time.Sleep(retryEvery + checkEvery)
+				time.Sleep(fileRetryInterval + reconcileInterval)
 				synctest.Wait()
 				if st := s.Status(); len(st) != 1 || st[0].Trouble != "" {
 					t.Fatalf("%+v", st)
@@ -999,7 +999,7 @@ func TestRestartedDaemonKeepsAServiceConfiguredDuringList(t *testing.T) {
 		s.health = map[string]checks.Health{}
 		s.kernel.Calls()
 		s.boot()
-		s.Directors.o.Table = &listing{s.Directors.o.Table, func() { s.Configure(units) }}
+		s.Directors.options.Table = &listing{s.Directors.options.Table, func() { s.Configure(units) }}
 		s.Configure(units[:1])
 		pass()
 		s.want("tcp 10.0.0.100:443 21:1\ntcp 10.0.0.100:80 21:1")

@@ -30,30 +30,30 @@ type File struct {
 	InMaintenance  func(d config.Director, s config.RealServer, files []string) bool
 }
 
-// watched is the state of a unit's file.
-type watched struct {
-	path  string
-	again bool // read it, whether it has changed or not
-	read  bool // it could be read at least once
-	err   error
-	file  File
-	// turn is the lock for reading the file.
-	turn chan struct{}
+// watchedFile is the state of a unit's file.
+type watchedFile struct {
+	path        string
+	forceReload bool // read it, whether it has changed or not
+	loaded      bool // it could be read at least once
+	err         error
+	file        File
+	// lock is the lock for reading the file.
+	lock chan struct{}
 
-	changed time.Time // its modification time when it was last read
-	tried   time.Time // when that was
-	text    []byte
+	modTime     time.Time // its modification time when it was last read
+	lastAttempt time.Time // when that was
+	text        []byte
 	// maintenance are the names in the maintenance directory.
 	maintenance []string
 }
 
-// retryEvery is the interval for retrying an invalid file that has not
+// fileRetryInterval is the interval for retrying an invalid file that has not
 // changed: a host name may resolve by then.
-const retryEvery = 10 * time.Second
+const fileRetryInterval = 10 * time.Second
 
-// followFiles reads the files of the units until the context ends. It has its
+// watchFiles reads the files of the units until the context ends. It has its
 // own goroutine, so slow DNS cannot delay the removal of a dead server.
-func (d *Directors) followFiles(ctx context.Context) {
+func (d *Directors) watchFiles(ctx context.Context) {
 	for ctx.Err() == nil {
 		d.mu.Lock()
 		units := slices.Collect(maps.Values(d.units))
@@ -61,7 +61,7 @@ func (d *Directors) followFiles(ctx context.Context) {
 		for _, u := range units {
 			_ = d.readFile(ctx, u) // fails only when the context ends
 		}
-		timer := time.NewTimer(checkEvery)
+		timer := time.NewTimer(reconcileInterval)
 		if len(units) == 0 {
 			timer.Stop() // Configure signals
 		}
@@ -87,37 +87,37 @@ func (d *Directors) readFile(ctx context.Context, u *unit) error {
 	w := *from
 	d.mu.Unlock()
 	select {
-	case w.turn <- struct{}{}:
-		defer func() { <-w.turn }()
+	case w.lock <- struct{}{}:
+		defer func() { <-w.lock }()
 	case <-ctx.Done():
 		return fmt.Errorf("wait for %s to be read (its host names may be slow to resolve): %w", w.path, context.Cause(ctx))
 	}
 	d.mu.Lock()
 	w = *from
-	from.again = false // a Reload during this read causes another one
+	from.forceReload = false // a Reload during this read causes another one
 	d.mu.Unlock()
 
-	due := w.again || !w.read || w.file.Autoreload
+	due := w.forceReload || !w.loaded || w.file.Autoreload
 	var changed time.Time
 	if due {
 		if info, err := os.Stat(w.path); err == nil {
 			changed = info.ModTime()
 		}
-		retryDue := w.err != nil && time.Since(w.tried) >= retryEvery
-		modified := w.tried.IsZero() || !changed.Equal(w.changed)
-		due = w.again || modified || retryDue
+		retryDue := w.err != nil && time.Since(w.lastAttempt) >= fileRetryInterval
+		modified := w.lastAttempt.IsZero() || !changed.Equal(w.modTime)
+		due = w.forceReload || modified || retryDue
 	}
 	if due {
-		d.open(u, from, &w, changed)
-		w.tried = time.Now()
+		d.loadFile(u, from, &w, changed)
+		w.lastAttempt = time.Now()
 	}
 	if w.file.MaintenanceDir != "" {
-		w.maintenance = names(w.file.MaintenanceDir)
+		w.maintenance = listDir(w.file.MaintenanceDir)
 	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	w.again = from.again
+	w.forceReload = from.forceReload
 	if u.file == from {
 		if due || !slices.Equal(w.maintenance, from.maintenance) {
 			d.wake()
@@ -127,25 +127,25 @@ func (d *Directors) readFile(ctx context.Context, u *unit) error {
 	return nil
 }
 
-// open reads and applies the file, unless its text is unchanged or it no
+// loadFile reads and applies the file, unless its text is unchanged or it no
 // longer belongs to the unit.
-func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
-	first := !w.read && w.err == nil
+func (d *Directors) loadFile(u *unit, from, w *watchedFile, changed time.Time) {
+	first := !w.loaded && w.err == nil
 	text, err := config.ReadLimited(w.path)
-	if err == nil && w.read && w.err == nil && bytes.Equal(text, w.text) {
-		w.changed = changed
+	if err == nil && w.loaded && w.err == nil && bytes.Equal(text, w.text) {
+		w.modTime = changed
 		return
 	}
 	var f File
 	if err == nil {
-		f, err = d.o.Open(w.path)
+		f, err = d.options.Open(w.path)
 		if err == nil && len(f.Directors) == 0 && len(w.file.Directors) > 0 {
 			err = fmt.Errorf("%s has no virtual service any more", w.path) // probably half written or truncated
 		}
 	}
 
-	again := w.err != nil && !w.again && changed.Equal(w.changed) // the error was already reported
-	w.changed = changed
+	repeated := w.err != nil && !w.forceReload && changed.Equal(w.modTime) // the error was already reported
+	w.modTime = changed
 	w.err = nil
 	d.mu.Lock()
 	event := Event{Group: u.Group, Resource: u.Resource, Active: u.active}
@@ -155,8 +155,8 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 		return
 	}
 	if err != nil {
-		w.err = errors.New(w.refusal(err))
-		if again {
+		w.err = errors.New(w.describeError(err))
+		if repeated {
 			return
 		}
 		event.Kind = EventRefused
@@ -168,7 +168,7 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 
 	w.text = text
 	w.file = f
-	w.read = true
+	w.loaded = true
 	directors := make([]config.Director, len(f.Directors))
 	for i, def := range f.Directors {
 		def.Name = FileName(w.path, def.Name)
@@ -180,8 +180,8 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 		return
 	}
 	u.Directors = directors
-	u.follow(time.Now())
-	d.retarget = true
+	u.rebuildPools(time.Now())
+	d.targetsStale = true
 	d.mu.Unlock()
 
 	if !first {
@@ -190,26 +190,26 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 		event.Text = fmt.Sprintf("%s was reloaded and is in force", w.path)
 		d.emit([]Event{event})
 		if len(f.Callback) > 0 {
-			d.hooks.run(append(slices.Clone(f.Callback), w.path))
+			d.hooks.enqueue(append(slices.Clone(f.Callback), w.path))
 		}
 	}
 }
 
-// refusal explains in one line why the file cannot be used, for status, log
+// describeError explains in one line why the file cannot be used, for status, log
 // and alerts. `haven configure verify` lists all errors.
-func (w *watched) refusal(err error) string {
+func (w *watchedFile) describeError(err error) string {
 	text := err.Error()
-	var mistakes config.Problems
+	var problems config.Problems
 	var file *fs.PathError
 	switch {
-	case errors.As(err, &mistakes) && len(mistakes) > 0:
+	case errors.As(err, &problems) && len(problems) > 0:
 		place := w.path
-		if line := mistakes[0].Line; line > 0 {
+		if line := problems[0].Line; line > 0 {
 			place += fmt.Sprintf(":%d", line)
 		}
-		text = place + ": " + mistakes[0].What
+		text = place + ": " + problems[0].What
 		more := ""
-		switch n := len(mistakes) - 1; {
+		switch n := len(problems) - 1; {
 		case n == 1:
 			more = "and 1 more mistake; "
 		case n > 1:
@@ -219,7 +219,7 @@ func (w *watched) refusal(err error) string {
 	case errors.As(err, &file):
 		text = fmt.Sprintf("%s: %v", w.path, file.Err)
 	}
-	if w.read {
+	if w.loaded {
 		text += "; the previous version stays in force"
 	}
 	return text
@@ -229,8 +229,8 @@ func (w *watched) refusal(err error) string {
 // www.cf/10.0.0.100:80.
 func FileName(path, name string) string { return filepath.Base(path) + "/" + name }
 
-// names lists a directory. It returns nil if that fails.
-func names(dir string) []string {
+// listDir lists a directory. It returns nil if that fails.
+func listDir(dir string) []string {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil
@@ -243,6 +243,6 @@ func names(dir string) []string {
 }
 
 // inMaintenance reports whether a file in the maintenance directory names the server.
-func (w *watched) inMaintenance(d config.Director, s config.RealServer) bool {
+func (w *watchedFile) inMaintenance(d config.Director, s config.RealServer) bool {
 	return len(w.maintenance) > 0 && w.file.InMaintenance != nil && w.file.InMaintenance(d, s, w.maintenance)
 }

@@ -10,10 +10,10 @@ import (
 	"haven/config"
 )
 
-// hookTime is how long one hook may run, and maxQueuedHooks how many may wait.
+// hookTimeout is how long one hook may run, and maxQueuedHooks how many may wait.
 const (
-	hookTime  = 30 * time.Second
-	hookQueue = 1000
+	hookTimeout    = 30 * time.Second
+	maxQueuedHooks = 1000
 )
 
 // hooks runs programs one after the other, so that an "up" never overtakes the
@@ -27,7 +27,7 @@ type hooks struct {
 }
 
 func newHooks(run func(context.Context, []string) error, log *slog.Logger) *hooks {
-	h := &hooks{start: run, log: log, queue: make(chan []string, hookQueue)}
+	h := &hooks{start: run, log: log, queue: make(chan []string, maxQueuedHooks)}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	go h.work()
 	return h
@@ -41,7 +41,7 @@ func (h *hooks) work() {
 		case <-h.ctx.Done():
 			return
 		case argv := <-h.queue:
-			ctx, cancel := context.WithTimeout(h.ctx, hookTime)
+			ctx, cancel := context.WithTimeout(h.ctx, hookTimeout)
 			if err := h.start(ctx, argv); err != nil && h.ctx.Err() == nil {
 				h.log.Warn("a director's hook has failed", "command", strings.Join(argv, " "), "error", err)
 			}
@@ -50,8 +50,8 @@ func (h *hooks) work() {
 	}
 }
 
-// run puts a program into the queue.
-func (h *hooks) run(argv []string) {
+// enqueue puts a program into the queue.
+func (h *hooks) enqueue(argv []string) {
 	if h.start == nil || len(argv) == 0 {
 		return
 	}
@@ -62,8 +62,8 @@ func (h *hooks) run(argv []string) {
 	}
 }
 
-// put runs the director's hook for an event, if it has one.
-func (h *hooks) put(d config.Director, e Event) {
+// handleEvent runs the director's hook for an event, if it has one.
+func (h *hooks) handleEvent(d config.Director, e Event) {
 	all := d.Hooks
 	var argv []string
 	switch e.Kind {
@@ -81,7 +81,7 @@ func (h *hooks) put(d config.Director, e Event) {
 		if e.Server.IsValid() {
 			argv = append(argv, e.Server.String())
 		}
-		h.run(argv)
+		h.enqueue(argv)
 	}
 
 	// ldirectord's fallbackcommand also runs if there is no fallback server.
@@ -99,7 +99,7 @@ func (h *hooks) put(d config.Director, e Event) {
 		verb = "stop"
 	}
 	if len(all.Fallback) > 0 && verb != "" {
-		h.run(slices.Concat(all.Fallback, []string{verb}, ldirectordName(e.Virtual)))
+		h.enqueue(slices.Concat(all.Fallback, []string{verb}, ldirectordName(e.Virtual)))
 	}
 }
 

@@ -20,12 +20,12 @@ func (d *Directors) Recorded(group, resource string) bool {
 func (d *Directors) inherit(ctx context.Context) error {
 	recorded := d.record.services()
 	d.mu.Lock()
-	fresh := d.newPools()
+	fresh := d.poolsToInherit()
 	d.mu.Unlock()
 	ours := slices.ContainsFunc(fresh, func(p *pool) bool { return slices.Contains(recorded, p.virtual) })
 	var list map[config.Virtual]ipvs.Service
 	if len(fresh) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, kernelTime)
+		ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
 		defer cancel()
 		var err error
 		list, err = d.list(ctx)
@@ -42,8 +42,8 @@ func (d *Directors) inherit(ctx context.Context) error {
 	return nil
 }
 
-// newPools returns the pools that inherit has not seen yet. Called with mu.
-func (d *Directors) newPools() []*pool {
+// poolsToInherit returns the pools that inherit has not seen yet. Called with mu.
+func (d *Directors) poolsToInherit() []*pool {
 	var fresh []*pool
 	for _, u := range d.units {
 		for _, def := range u.Directors {
@@ -71,7 +71,7 @@ func (p *pool) adopt(s ipvs.Service) {
 				continue
 			}
 			m.adopted = true
-			m.left = found.Weight
+			m.adoptedWeight = found.Weight
 			if found.Weight > 0 {
 				m.wasUp = true
 				m.known = true // it was already reported as up
@@ -81,7 +81,7 @@ func (p *pool) adopt(s ipvs.Service) {
 		isFallback := p.def.Fallback != nil && realAddress(*p.def.Fallback, p.virtual) == found.Address
 		if isFallback && !member && !p.settled {
 			p.fallback = true
-			p.lost = true
+			p.lossReported = true
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 // Preinstall installs the tables of a group that is about to start here, before
 // its addresses are added. It takes at most five seconds, and ends with ctx.
 func (d *Directors) Preinstall(ctx context.Context, group string) {
-	ctx, cancel := context.WithTimeout(ctx, kernelTime)
+	ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
 	defer cancel()
 	now := time.Now()
 	d.mu.Lock()
@@ -25,8 +25,8 @@ func (d *Directors) Preinstall(ctx context.Context, group string) {
 			if u.preinstalledUntil.IsZero() {
 				u.announced = now
 			}
-			u.preinstalledUntil = now.Add(preinstallTime)
-			u.leaving = time.Time{}
+			u.preinstalledUntil = now.Add(preinstallTimeout)
+			u.lingerUntil = time.Time{}
 			u.known = true
 			u.releaseConnections()
 			units = append(units, u)
@@ -39,7 +39,7 @@ func (d *Directors) Preinstall(ctx context.Context, group string) {
 	_, err := d.reconcile(ctx)
 	err = d.errorOfUnits(err, units...)
 	if err != nil {
-		d.o.Log.Warn("the table of a group that is about to start is not in place", "group", group, "error", err)
+		d.options.Log.Warn("the table of a group that is about to start is not in place", "group", group, "error", err)
 	}
 }
 
@@ -83,16 +83,16 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 		d.mu.Lock()
 		u := d.units[key]
 		changed := d.configured
-		late := limit.Done()
-		if !d.first {
-			late = ctx.Done() // nothing is known yet, not even that there is no such unit
+		timeout := limit.Done()
+		if !d.hasConfig {
+			timeout = ctx.Done() // nothing is known yet, not even that there is no such unit
 		}
 		if u != nil && u.retired && !u.active {
 			u = nil // it only waits for its addresses to go
 		}
-		read := u != nil && (u.file == nil || u.file.read)
+		ready := u != nil && (u.file == nil || u.file.loaded)
 		d.mu.Unlock()
-		if read {
+		if ready {
 			return u, nil
 		}
 		if u != nil {
@@ -106,7 +106,7 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 		}
 		select {
 		case <-changed:
-		case <-late:
+		case <-timeout:
 			return nil, fmt.Errorf("%s/%s: %w", key.group, key.resource, errUnknown)
 		}
 	}
@@ -116,7 +116,7 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 func (d *Directors) retryFile(ctx context.Context, u *unit) error {
 	d.mu.Lock()
 	if u.file != nil {
-		u.file.tried = time.Time{}
+		u.file.lastAttempt = time.Time{}
 	}
 	d.mu.Unlock()
 
@@ -126,7 +126,7 @@ func (d *Directors) retryFile(ctx context.Context, u *unit) error {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if u.file != nil && !u.file.read {
+	if u.file != nil && !u.file.loaded {
 		return u.file.err
 	}
 	return nil
@@ -141,10 +141,10 @@ func (d *Directors) Start(ctx context.Context, group, resource string) (string, 
 	}
 
 	d.mu.Lock()
-	u.arrived = u.arrived || !u.active
+	u.becameActive = u.becameActive || !u.active
 	u.active = true
 	u.known = true
-	u.leaving = time.Time{}
+	u.lingerUntil = time.Time{}
 	u.preinstalledUntil = time.Time{}
 	u.releaseConnections()
 	d.mu.Unlock()
@@ -180,7 +180,7 @@ func (d *Directors) warning(u *unit) string {
 				return p.shadowWarning()
 			case p.fallback:
 				return fmt.Sprintf("%s: no server is up, the fallback serves", p.virtual)
-			case p.settled && !p.serving:
+			case p.settled && !p.hasQuorum:
 				return fmt.Sprintf("%s: too few servers are up", p.virtual)
 			}
 		}
@@ -210,28 +210,28 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 		_, err := d.reconcile(ctx)
 		return errorOfServices(err, d.foreignServices())
 	}
-	was := u.active
-	alone := d.ownsAllServices(group)
-	stays := u.inTable(time.Now())
+	wasActive := u.active
+	exclusive := d.ownsAllServices(group)
+	installed := u.inTable(time.Now())
 	u.active = false
 	u.known = true
 	u.preinstalledUntil = time.Time{}
-	if stays {
+	if installed {
 		// Set this before the pause below: a reconcile may run during it.
-		u.keepTable(time.Now(), handoverTime)
+		u.keepTable(time.Now(), handshakeGrace)
 	}
 	d.mu.Unlock()
 
 	here, _ := d.hasAddress(u)
-	if stays && here {
+	if installed && here {
 		var release func()
-		if was && alone && d.o.DelayConnections != nil {
+		if wasActive && exclusive && d.options.DelayConnections != nil {
 			var err error
-			release, err = d.o.DelayConnections()
+			release, err = d.options.DelayConnections()
 			if err != nil {
-				d.o.Log.Debug("cannot delay new connections", "error", err)
+				d.options.Log.Debug("cannot delay new connections", "error", err)
 			} else {
-				_ = process.Pause(ctx, handoverTime) // an ended context only shortens it
+				_ = process.Pause(ctx, handshakeGrace) // an ended context only shortens it
 			}
 		}
 		d.mu.Lock()
@@ -249,7 +249,7 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 
 	d.mu.Lock()
 	if !u.active {
-		u.leaving = time.Time{}
+		u.lingerUntil = time.Time{}
 	}
 	d.mu.Unlock()
 	_, err := d.reconcile(ctx)
@@ -298,8 +298,8 @@ func (d *Directors) ownsAllServices(group string) bool {
 
 // keepTable keeps the table for a while, for the addresses that are still here.
 func (u *unit) keepTable(now time.Time, more time.Duration) {
-	u.stopped = now
-	u.leaving = now.Add(leaveTime + more)
+	u.stoppedAt = now
+	u.lingerUntil = now.Add(lingerTimeout + more)
 }
 
 // hasAddress reports whether one of the unit's virtual addresses is on this node,
@@ -320,12 +320,12 @@ func (d *Directors) hasAddress(u *unit) (here, awaited bool) {
 
 // present returns a test for the addresses of this node.
 func (d *Directors) present() (func(netip.Addr) bool, error) {
-	if d.o.Present == nil {
+	if d.options.Present == nil {
 		return func(netip.Addr) bool { return false }, nil
 	}
-	present, err := d.o.Present()
+	present, err := d.options.Present()
 	if err != nil {
-		d.o.Log.Debug("the addresses of this node cannot be listed", "error", err)
+		d.options.Log.Debug("the addresses of this node cannot be listed", "error", err)
 	}
 	return present, err
 }
@@ -358,14 +358,14 @@ func (u *unit) leftEvent() Event {
 // with only firewall marks counts as here on every node.
 func (d *Directors) updateAddressHere() {
 	d.mu.Lock()
-	var free []*unit
+	var groupless []*unit
 	for _, u := range d.units {
 		if u.Group == "" {
-			free = append(free, u)
+			groupless = append(groupless, u)
 		}
 	}
 	d.mu.Unlock()
-	if len(free) == 0 {
+	if len(groupless) == 0 {
 		return
 	}
 	present, err := d.present()
@@ -374,14 +374,14 @@ func (d *Directors) updateAddressHere() {
 	}
 	var left []Event
 	d.mu.Lock()
-	for _, u := range free {
+	for _, u := range groupless {
 		addresses := u.addresses()
-		host := len(addresses) == 0 || slices.ContainsFunc(addresses, present)
-		if u.addressHere && !host {
+		here := len(addresses) == 0 || slices.ContainsFunc(addresses, present)
+		if u.addressHere && !here {
 			left = append(left, u.leftEvent())
 		}
-		u.arrived = u.arrived || host && !u.addressHere
-		u.addressHere = host
+		u.becameActive = u.becameActive || here && !u.addressHere
+		u.addressHere = here
 	}
 	d.mu.Unlock()
 	d.emit(left)
@@ -390,12 +390,12 @@ func (d *Directors) updateAddressHere() {
 // inTable reports whether the unit's services belong in the kernel, ignoring
 // the everywhere setting.
 func (u *unit) inTable(now time.Time) bool {
-	return u.active || now.Before(u.preinstalledUntil) || now.Before(u.leaving)
+	return u.active || now.Before(u.preinstalledUntil) || now.Before(u.lingerUntil)
 }
 
 // Monitor reports whether the unit runs here. A probe also finds a unit that
 // the previous daemon left running, and takes it over.
-func (d *Directors) Monitor(ctx context.Context, group, resource string, probe bool) (running bool, complaint string, err error) {
+func (d *Directors) Monitor(ctx context.Context, group, resource string, probe bool) (running bool, warning string, err error) {
 	key := unitKey{group, resource}
 	d.mu.Lock()
 	configured := d.units[key] != nil && !d.units[key].retired

@@ -35,7 +35,7 @@ type plan struct {
 func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.newPools()) > 0 {
+	if len(d.poolsToInherit()) > 0 {
 		return plan{}, false
 	}
 	d.updateTargets()
@@ -44,21 +44,21 @@ func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 		d.planUnit(&p, d.units[key], now)
 	}
 
-	unreadable := func(u *unit) bool { return !u.known && u.file != nil && !u.file.read }
+	unreadable := func(u *unit) bool { return !u.known && u.file != nil && !u.file.loaded }
 	if slices.ContainsFunc(slices.Collect(maps.Values(d.units)), unreadable) {
 		// The previous daemon ran a unit whose file cannot be read now. Any
 		// recorded service may belong to it.
 		p.keep = slices.DeleteFunc(slices.Clone(p.recorded), func(v config.Virtual) bool { return p.wantedBy[v] != "" })
 	}
 	for _, v := range p.recorded {
-		if p.wantedBy[v] == "" && !slices.Contains(p.keep, v) && d.first {
+		if p.wantedBy[v] == "" && !slices.Contains(p.keep, v) && d.hasConfig {
 			p.owned = append(p.owned, v)
 		}
 	}
 	for v := range p.wantedBy {
 		p.owned = append(p.owned, v)
 	}
-	if !d.first {
+	if !d.hasConfig {
 		p.want = nil
 	}
 
@@ -77,11 +77,11 @@ func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 
 // planUnit adds one unit to the plan. Called with mu.
 func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
-	in := u.inTable(now)
-	if in && !u.active {
-		p.again(u.preinstalledUntil)
-		if now.Before(u.leaving) {
-			p.again(now.Add(max(leavePoll, now.Sub(u.stopped)/20))) // poll less often the longer it takes
+	installed := u.inTable(now)
+	if installed && !u.active {
+		p.wakeBy(u.preinstalledUntil)
+		if now.Before(u.lingerUntil) {
+			p.wakeBy(now.Add(max(lingerPollInterval, now.Sub(u.stoppedAt)/20))) // poll less often the longer it takes
 		}
 	}
 	if u.active {
@@ -96,24 +96,24 @@ func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
 			// The previous daemon's master keeps running until it is known
 			// whether the group runs here. Without a group an address may be on
 			// several nodes, so all of them listen.
-			sends := u.sendsAlerts() || in || !u.known
+			sends := u.sendsAlerts() || installed || !u.known
 			listens := !sends || u.Group == ""
 			if err := d.wantSync(p, *def.Sync, sends, listens); err != nil {
 				d.syncError = err.Error()
 			}
 		}
 	}
-	u.arrived = false
+	u.becameActive = false
 }
 
 // planPool adds one virtual service to the plan. Called with mu.
 func (d *Directors) planPool(p *plan, u *unit, def config.Director, pool *pool, now time.Time) {
 	d.updateServers(u, def, pool)
-	if u.arrived {
+	if u.becameActive {
 		pool.repeatProblems()
 	}
 	decided := pool.decide(now)
-	p.again(decided.next)
+	p.wakeBy(decided.next)
 	for _, e := range decided.events {
 		e.Active = u.sendsAlerts()
 		e.Group = u.Group
@@ -139,25 +139,25 @@ func (d *Directors) planPool(p *plan, u *unit, def config.Director, pool *pool, 
 // updateTargets updates the checker's targets if they may have changed. Services that
 // have the same server with the same check share a target.
 func (d *Directors) updateTargets() {
-	if !d.retarget {
+	if !d.targetsStale {
 		return
 	}
-	d.retarget = false
+	d.targetsStale = false
 	var targets []checks.Target
-	asked := map[string]bool{}
+	seen := map[string]bool{}
 	for _, u := range d.units {
 		for _, pools := range u.pools {
 			for _, pool := range pools {
 				for i, t := range pool.targets() {
-					if k := pool.members[i].target; !asked[k] {
-						asked[k] = true
+					if k := pool.members[i].target; !seen[k] {
+						seen[k] = true
 						targets = append(targets, t)
 					}
 				}
 			}
 		}
 	}
-	d.o.Checker.Set(targets)
+	d.options.Checker.Set(targets)
 }
 
 func (k unitKey) compare(o unitKey) int {
@@ -171,7 +171,7 @@ func (k unitKey) compare(o unitKey) int {
 func (d *Directors) updateServers(u *unit, def config.Director, p *pool) {
 	for i := range p.members {
 		m := &p.members[i]
-		m.health, _ = d.o.Checker.Health(m.target)
+		m.health, _ = d.options.Checker.Health(m.target)
 		m.inMaintenance = u.file != nil && u.file.inMaintenance(def, m.def)
 		m.order = api.ServerOrder{}
 		if o, ok := d.orders.Of(def.Name, m.address); ok {

@@ -20,14 +20,14 @@ type pool struct {
 	virtual config.Virtual
 	members []member
 
-	began       time.Time // when checking of its servers began
-	serving     bool      // the live weight has reached the quorum
-	fallback    bool      // the fallback server is in the table
-	settled     bool      // every server's health is known, or the wait has timed out
-	lost        bool      // a loss of quorum has been reported
-	reportAgain bool      // report the current problems again
-	inherited   bool      // inherit has seen it
-	shadowedBy  string    // another director that has installed the same service; empty: none
+	began        time.Time // when checking of its servers began
+	hasQuorum    bool      // the live weight has reached the quorum
+	fallback     bool      // the fallback server is in the table
+	settled      bool      // every server's health is known, or the wait has timed out
+	lossReported bool      // a loss of quorum has been reported
+	reportAgain  bool      // report the current problems again
+	inherited    bool      // inherit has seen it
+	shadowedBy   string    // another director that has installed the same service; empty: none
 }
 
 // member is one server of a pool.
@@ -42,8 +42,8 @@ type member struct {
 	// adopted is set if the server is in the table with unknown health: the
 	// previous daemon left it there, or its check has changed. It keeps
 	// adoptedWeight until its health is known.
-	adopted bool
-	left    int
+	adopted       bool
+	adoptedWeight int
 
 	wasUp bool // it was up when the pool last decided
 	known bool // it has been decided before
@@ -60,10 +60,10 @@ func newPools(d config.Director, before []*pool, now time.Time) []*pool {
 		for _, old := range before {
 			if old.virtual == v {
 				p.began = old.began
-				p.serving = old.serving
+				p.hasQuorum = old.hasQuorum
 				p.fallback = old.fallback
 				p.settled = old.settled
-				p.lost = old.lost
+				p.lossReported = old.lossReported
 				p.inherited = old.inherited
 			}
 		}
@@ -90,13 +90,13 @@ func (m *member) carryOver(old member) {
 	m.known = old.known
 	m.slowStart = old.slowStart
 	m.adopted = old.adopted
-	m.left = old.left
+	m.adoptedWeight = old.adoptedWeight
 	if old.wasUp && !old.adopted {
 		// It keeps serving until the new check has a result.
 		m.adopted = true
-		m.left = m.def.Weight
+		m.adoptedWeight = m.def.Weight
 		if old.health.Weight >= 0 {
-			m.left = old.health.Weight
+			m.adoptedWeight = old.health.Weight
 		}
 	}
 }
@@ -139,14 +139,14 @@ func (p *pool) firstResultTimeout() time.Duration {
 	return min(longest+time.Second, time.Minute)
 }
 
-// full returns the server's weight when it is up. Its check may override the
+// fullWeight returns the server's weight when it is up. Its check may override the
 // configured weight.
-func (m *member) full() int {
+func (m *member) fullWeight() int {
 	switch {
 	case m.health.Known && m.health.Weight >= 0:
 		return m.health.Weight
-	case !m.health.Known && m.adopted && m.left > 0:
-		return m.left
+	case !m.health.Known && m.adopted && m.adoptedWeight > 0:
+		return m.adoptedWeight
 	}
 	return m.def.Weight
 }
@@ -157,7 +157,7 @@ func (m *member) up() bool {
 	case m.inMaintenance:
 		return false
 	case !m.health.Known:
-		return m.adopted && m.left > 0
+		return m.adopted && m.adoptedWeight > 0
 	}
 	return m.health.Up
 }
@@ -165,24 +165,24 @@ func (m *member) up() bool {
 // maintenanceReason is why a server in maintenance is down.
 const maintenanceReason = "a file in the maintenance directory names it"
 
-// slowSteps is the number of steps in a slow start.
-const slowSteps = 10
+// slowStartSteps is the number of steps in a slow start.
+const slowStartSteps = 10
 
 // weight returns the server's current weight, and the time of the next slow
 // start step.
 func (m *member) weight(slow time.Duration, now time.Time) (int, time.Time) {
-	w := m.full()
+	w := m.fullWeight()
 	if m.slowStart.IsZero() || slow <= 0 || w <= 1 {
 		return w, time.Time{}
 	}
-	passed := now.Sub(m.slowStart)
-	step := slow / slowSteps
-	if passed >= slow || step <= 0 {
+	elapsed := now.Sub(m.slowStart)
+	step := slow / slowStartSteps
+	if elapsed >= slow || step <= 0 {
 		m.slowStart = time.Time{}
 		return w, time.Time{}
 	}
-	at := passed / step
-	return max(1, w*int(at+1)/slowSteps), m.slowStart.Add((at + 1) * step)
+	at := elapsed / step
+	return max(1, w*int(at+1)/slowStartSteps), m.slowStart.Add((at + 1) * step)
 }
 
 // decision is a pool's wanted state at one moment.
@@ -195,8 +195,8 @@ type decision struct {
 // wakeup is the time to decide again even if nothing happens; zero: never.
 type wakeup struct{ next time.Time }
 
-// again moves the wakeup forward to t, unless t is zero or later.
-func (w *wakeup) again(t time.Time) {
+// wakeBy moves the wakeup forward to t, unless t is zero or later.
+func (w *wakeup) wakeBy(t time.Time) {
 	if !t.IsZero() && (w.next.IsZero() || t.Before(w.next)) {
 		w.next = t
 	}
@@ -210,7 +210,7 @@ func (p *pool) decide(now time.Time) decision {
 		m := &p.members[i]
 		p.recordHealth(m, now, &d)
 		if m.up() && m.order.Want == "" {
-			live += m.full()
+			live += m.fullWeight()
 		}
 		pending = pending || !m.health.Known && !m.inMaintenance
 	}
@@ -218,7 +218,7 @@ func (p *pool) decide(now time.Time) decision {
 		end := p.began.Add(p.firstResultTimeout())
 		p.settled = !pending || !now.Before(end)
 		if !p.settled {
-			d.again(end)
+			d.wakeBy(end)
 		}
 	}
 
@@ -246,14 +246,14 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 	for i := range p.members {
 		m := &p.members[i]
 		weight, next := m.weight(p.def.SlowStart, now)
-		w.again(next)
+		w.wakeBy(next)
 		switch {
 		case m.order.Want == api.OrderDisable:
 			continue
 		case m.order.Want == api.OrderDrain:
 			weight = 0
 		case m.up() && !yield:
-		case m.adopted && m.left == 0 && !m.health.Known && !m.inMaintenance:
+		case m.adopted && m.adoptedWeight == 0 && !m.health.Known && !m.inMaintenance:
 			weight = 0 // it may be draining, or still have connections
 		case p.def.Quiescent:
 			weight = 0
@@ -264,7 +264,7 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 			Address: m.address, Forward: m.def.Forward, Weight: weight, Upper: m.def.Upper, Lower: m.def.Lower,
 		})
 	}
-	if p.fallback && !p.ordered(realAddress(*p.def.Fallback, p.virtual)) {
+	if p.fallback && !p.drainedOrDisabled(realAddress(*p.def.Fallback, p.virtual)) {
 		f := *p.def.Fallback
 		entry := ipvs.Server{Address: realAddress(f, p.virtual), Forward: f.Forward, Weight: max(f.Weight, 1)}
 		s.Servers = slices.DeleteFunc(s.Servers, func(r ipvs.Server) bool { return r.Address == entry.Address })
@@ -273,8 +273,8 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 	return s
 }
 
-// ordered reports whether the server at an address is drained or disabled.
-func (p *pool) ordered(address netip.AddrPort) bool {
+// drainedOrDisabled reports whether the server at an address is drained or disabled.
+func (p *pool) drainedOrDisabled(address netip.AddrPort) bool {
 	return slices.ContainsFunc(p.members, func(m member) bool { return m.address == address && m.order.Want != "" })
 }
 
@@ -299,14 +299,14 @@ func (p *pool) recordHealth(m *member, now time.Time, d *decision) {
 			m.slowStart = now // slow start only after the server was down
 		}
 	} else {
-		why := m.health.Reason
+		reason := m.health.Reason
 		if m.inMaintenance {
-			why = maintenanceReason
+			reason = maintenanceReason
 		}
 		m.slowStart = time.Time{}
 		e.Kind = EventServerDown
 		e.Level = config.AlertWarn
-		e.Text = fmt.Sprintf("real server %s of %s is down: %s", m.address, p.virtual, why)
+		e.Text = fmt.Sprintf("real server %s of %s is down: %s", m.address, p.virtual, reason)
 	}
 	d.events = append(d.events, e)
 }
@@ -326,28 +326,28 @@ func (p *pool) updateQuorum(live int, d *decision) {
 	q := max(p.def.Quorum, 1)
 	h := p.def.Hysteresis
 	gain := q
-	if p.lost {
+	if p.lossReported {
 		gain = q + h
 	}
-	was := p.serving
+	hadQuorum := p.hasQuorum
 	switch {
 	case live <= 0 || live < q-h:
-		p.serving = false
+		p.hasQuorum = false
 	case live >= gain:
-		p.serving = true
+		p.hasQuorum = true
 	}
 
-	repeat := p.lost && p.reportAgain
-	neverReached := !p.lost && p.settled && len(p.members) > 0
-	reportLoss := was || repeat || neverReached
+	repeat := p.lossReported && p.reportAgain
+	neverReached := !p.lossReported && p.settled && len(p.members) > 0
+	reportLoss := hadQuorum || repeat || neverReached
 	switch {
-	case p.serving && !was && p.lost:
+	case p.hasQuorum && !hadQuorum && p.lossReported:
 		d.events = append(d.events, Event{
 			Kind: EventQuorumUp, Level: config.AlertInfo,
 			Text: fmt.Sprintf("%s has enough servers again: weight %d of a quorum of %d", p.virtual, live, q),
 		})
-	case !p.serving && reportLoss:
-		p.lost = true
+	case !p.hasQuorum && reportLoss:
+		p.lossReported = true
 		d.events = append(d.events, Event{
 			Kind: EventQuorumDown, Level: config.AlertError,
 			Text: fmt.Sprintf("%s has too few servers: weight %d of a quorum of %d%s", p.virtual, live, q, p.consequence()),
@@ -359,7 +359,7 @@ func (p *pool) updateQuorum(live int, d *decision) {
 func (p *pool) updateFallback(d *decision) {
 	// Do not switch to the fallback before the servers' health is known.
 	healthKnown := p.settled || p.fallback
-	fallback := p.def.Fallback != nil && !p.serving && healthKnown
+	fallback := p.def.Fallback != nil && !p.hasQuorum && healthKnown
 	if fallback != p.fallback || fallback && p.reportAgain {
 		p.fallback = fallback
 		e := Event{Kind: EventFallbackIn, Level: config.AlertWarn}

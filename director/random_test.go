@@ -116,7 +116,7 @@ func TestRandomSequences(t *testing.T) {
 						t.Fatal(story, ": the address is present but the table is empty")
 					}
 					if !here && !active {
-						time.Sleep(leaveTime + time.Second)
+						time.Sleep(lingerTimeout + time.Second)
 						synctest.Wait()
 						if s.table() != "" || s.delays != 0 {
 							t.Fatal(story, ": left over: ", s.table(), s.delays)

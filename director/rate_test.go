@@ -24,11 +24,11 @@ func TestCountersThatGoBack(t *testing.T) {
 		now := time.Unix(1e9, 0)
 		before := rate{}.next(c.was, now)
 		after := before.next(c.is, now.Add(2*time.Second))
-		if got := after.passed.Connections - before.passed.Connections; got != c.connections {
+		if got := after.traffic.Connections - before.traffic.Connections; got != c.connections {
 			t.Errorf("%s: %d more connections, want %d", name, got, c.connections)
 		}
-		if got := after.passed.BytesIn - before.passed.BytesIn; got != c.bytes || after.passed.BytesInPS != float64(c.bytes)/2 {
-			t.Errorf("%s: %d more bytes, %v a second, want %d", name, got, after.passed.BytesInPS, c.bytes)
+		if got := after.traffic.BytesIn - before.traffic.BytesIn; got != c.bytes || after.traffic.BytesInPS != float64(c.bytes)/2 {
+			t.Errorf("%s: %d more bytes, %v a second, want %d", name, got, after.traffic.BytesInPS, c.bytes)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 // errorOfServices.
 func (d *Directors) reconcile(ctx context.Context) (next time.Time, err error) {
 	if err := d.lockWork(ctx); err != nil {
-		return time.Now().Add(checkEvery), err
+		return time.Now().Add(reconcileInterval), err
 	}
 	defer d.unlockWork()
 
@@ -29,34 +29,34 @@ func (d *Directors) reconcile(ctx context.Context) (next time.Time, err error) {
 	for !planned { // Configure may add a pool between inherit and plan
 		if err := d.inherit(ctx); err != nil {
 			if ctx.Err() == nil {
-				d.reportTrouble(err)
+				d.reportError(err)
 			}
-			return now.Add(checkEvery), err
+			return now.Add(reconcileInterval), err
 		}
 		p, planned = d.plan(now)
 	}
-	next = now.Add(checkEvery)
+	next = now.Add(reconcileInterval)
 	if !p.next.IsZero() && p.next.Before(next) {
 		next = p.next
 	}
 	defer func() { d.emit(p.events) }()
 	if !d.needsKernel(p) {
-		d.reportTrouble(nil) // nothing is wanted of the kernel any more
+		d.reportError(nil) // nothing is wanted of the kernel any more
 		return next, nil
 	}
 
-	limited, cancel := context.WithTimeout(ctx, kernelTime)
+	limited, cancel := context.WithTimeout(ctx, kernelTimeout)
 	defer cancel()
 	err = d.apply(limited, p)
-	var some ipvs.ServiceErrors
-	if err == nil || errors.As(err, &some) {
-		d.synchronise(limited, p)
+	var partial ipvs.ServiceErrors
+	if err == nil || errors.As(err, &partial) {
+		d.applySync(limited, p)
 	}
 	if err == nil && p.idle != (config.IdleTimeouts{}) {
-		err = d.o.Table.SetTimeouts(limited, p.idle)
+		err = d.options.Table.SetTimeouts(limited, p.idle)
 	}
 	if ctx.Err() == nil {
-		d.reportTrouble(err)
+		d.reportError(err)
 	}
 	return next, err
 }
@@ -64,14 +64,14 @@ func (d *Directors) reconcile(ctx context.Context) (next time.Time, err error) {
 // errorOfServices returns the part of a reconcile error that concerns the
 // services, or nil. So no group fails because of another group's director.
 func errorOfServices(err error, services []config.Virtual) error {
-	var some ipvs.ServiceErrors
-	if !errors.As(err, &some) {
+	var partial ipvs.ServiceErrors
+	if !errors.As(err, &partial) {
 		return err
 	}
 	own := ipvs.ServiceErrors{}
 	for _, v := range services {
-		if some[v] != nil {
-			own[v] = some[v]
+		if partial[v] != nil {
+			own[v] = partial[v]
 		}
 	}
 	if len(own) == 0 {
@@ -87,7 +87,7 @@ func (d *Directors) needsKernel(p plan) bool {
 	defer d.mu.Unlock()
 	hasServices := len(p.want) > 0 || len(p.owned) > 0
 	hasSync := p.sync != (ipvs.Sync{}) || len(d.record.daemons()) > 0
-	return d.first && (hasServices || hasSync)
+	return d.hasConfig && (hasServices || hasSync)
 }
 
 // apply makes the table match the plan, and reports external changes.
@@ -116,7 +116,7 @@ func (d *Directors) apply(ctx context.Context, p plan) error {
 		return err
 	}
 
-	changes, err := d.o.Table.Apply(ctx, want, mine)
+	changes, err := d.options.Table.Apply(ctx, want, mine)
 	var failed ipvs.ServiceErrors
 	if err != nil && !errors.As(err, &failed) {
 		return err
@@ -152,12 +152,12 @@ func (d *Directors) apply(ctx context.Context, p plan) error {
 			d.desired[v] = old
 		}
 	}
-	if len(applied) > 0 && !d.tuned && d.o.Tune != nil {
+	if len(applied) > 0 && !d.tuned && d.options.Tune != nil {
 		d.tuned = true
-		d.o.Tune()
+		d.options.Tune()
 	}
 	d.sample(after)
-	d.drifted(drift)
+	d.reportDrift(drift)
 	if len(failed) > 0 {
 		return failed
 	}
@@ -166,8 +166,8 @@ func (d *Directors) apply(ctx context.Context, p plan) error {
 
 // isIPVSMissing reports that the kernel has no IPVS, and so no table either.
 func isIPVSMissing(err error) bool {
-	var none *ipvs.MissingError
-	return errors.As(err, &none) && none.Module == ipvs.Module
+	var missing *ipvs.MissingError
+	return errors.As(err, &missing) && missing.Module == ipvs.Module
 }
 
 // forget clears the record after the kernel has lost IPVS, and with it the
@@ -177,7 +177,7 @@ func (d *Directors) forget(p plan) error {
 		return err
 	}
 	if p.sync == (ipvs.Sync{}) {
-		if err := d.record.sync(nil); err != nil {
+		if err := d.record.writeDaemons(nil); err != nil {
 			return err
 		}
 	}
@@ -190,7 +190,7 @@ func (d *Directors) forget(p plan) error {
 
 // list returns the kernel's table, by service.
 func (d *Directors) list(ctx context.Context) (map[config.Virtual]ipvs.Service, error) {
-	all, err := d.o.Table.List(ctx)
+	all, err := d.options.Table.List(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +208,7 @@ func (d *Directors) expireTables() {
 	d.mu.Lock()
 	var waiting []*unit
 	for _, u := range d.units {
-		if !u.leaving.IsZero() || !u.preinstalledUntil.IsZero() && !now.Before(u.preinstalledUntil) {
+		if !u.lingerUntil.IsZero() || !u.preinstalledUntil.IsZero() && !now.Before(u.preinstalledUntil) {
 			waiting = append(waiting, u)
 		}
 	}
@@ -217,19 +217,19 @@ func (d *Directors) expireTables() {
 	for _, u := range waiting {
 		here, awaited := d.hasAddress(u)
 		d.mu.Lock()
-		if !u.leaving.IsZero() && (!here || !now.Before(u.leaving)) {
+		if !u.lingerUntil.IsZero() && (!here || !now.Before(u.lingerUntil)) {
 			// Keep waiting for an address that the group will remove. Another
 			// resource may be slow to stop, and clients arrive here until then.
-			u.leaving = now.Add(checkEvery)
-			if !awaited || now.Sub(u.stopped) > slowLimit {
-				u.leaving = time.Time{}
+			u.lingerUntil = now.Add(reconcileInterval)
+			if !awaited || now.Sub(u.stoppedAt) > slowGroupTimeout {
+				u.lingerUntil = time.Time{}
 			}
 		}
 		if !u.preinstalledUntil.IsZero() && !now.Before(u.preinstalledUntil) {
 			// Likewise if a start has added an address but not yet reached the
 			// director.
-			u.preinstalledUntil = now.Add(checkEvery)
-			if !here || now.Sub(u.announced) > slowLimit {
+			u.preinstalledUntil = now.Add(reconcileInterval)
+			if !here || now.Sub(u.announced) > slowGroupTimeout {
 				u.preinstalledUntil = time.Time{}
 			}
 		}
@@ -240,23 +240,23 @@ func (d *Directors) expireTables() {
 	defer d.mu.Unlock()
 	for key, u := range d.units {
 		in := u.inTable(now)
-		if !in || !now.Before(u.stopped.Add(handoverTime+maxConnectionDelay)) {
+		if !in || !now.Before(u.stoppedAt.Add(handshakeGrace+maxConnectionDelay)) {
 			u.releaseConnections() // even if the table could not be updated
 		}
 		if !in && u.retired {
 			delete(d.units, key)
-			d.retarget = true
+			d.targetsStale = true
 		}
 	}
 }
 
-// reportTrouble reports a new or changed failure to update the table, or the
+// reportError reports a new or changed failure to update the table, or the
 // recovery.
-func (d *Directors) reportTrouble(err error) {
+func (d *Directors) reportError(err error) {
 	d.mu.Lock()
-	was := errorLine(d.trouble)
+	was := errorLine(d.lastErr)
 	text := errorLine(err)
-	d.trouble = err
+	d.lastErr = err
 	d.mu.Unlock()
 	switch {
 	case text == was:
@@ -278,7 +278,7 @@ func errorLine(err error) string {
 // emit passes events on, and runs the hooks of those that have one.
 func (d *Directors) emit(events []Event) {
 	for _, e := range events {
-		d.o.Notify(e)
+		d.options.Notify(e)
 		if !e.Active {
 			continue
 		}
@@ -292,6 +292,6 @@ func (d *Directors) emit(events []Event) {
 			}
 		}
 		d.mu.Unlock()
-		d.hooks.put(of, e)
+		d.hooks.handleEvent(of, e)
 	}
 }

@@ -94,8 +94,8 @@ func (r *record) daemons() []ipvs.Daemon {
 	return slices.Clone(r.Daemons)
 }
 
-// sync records the daemons that run, or are about to be started or stopped.
-func (r *record) sync(d []ipvs.Daemon) error {
+// writeDaemons records the daemons that run, or are about to be started or stopped.
+func (r *record) writeDaemons(d []ipvs.Daemon) error {
 	slices.SortFunc(d, func(a, b ipvs.Daemon) int { return strings.Compare(a.String(), b.String()) })
 	d = slices.Compact(d)
 	r.mu.Lock()

@@ -14,7 +14,7 @@ func (d *Directors) wantSync(p *plan, s config.ConnectionSync, sends, listens bo
 	name := s.Interface
 	if name == "" {
 		var err error
-		name, err = d.o.Interface()
+		name, err = d.options.Interface()
 		if err != nil {
 			return fmt.Errorf("synchronise connections: %w; name the interface: sync = \"eth0\"", err)
 		}
@@ -30,20 +30,20 @@ func (d *Directors) wantSync(p *plan, s config.ConnectionSync, sends, listens bo
 	return nil
 }
 
-// synchronise starts and stops the synchronisation of connections. A failure
+// applySync starts and stops the synchronisation of connections. A failure
 // only loses connections in a failover, so it is shown in the status and does
 // not stop the director.
-func (d *Directors) synchronise(ctx context.Context, p plan) {
+func (d *Directors) applySync(ctx context.Context, p plan) {
 	mine := d.record.daemons()
 	if p.sync == (ipvs.Sync{}) && len(mine) == 0 {
 		return
 	}
-	err := d.record.sync(append(mine, daemons(p.sync)...))
+	err := d.record.writeDaemons(append(mine, daemons(p.sync)...))
 	if err == nil {
-		err = d.o.Table.SetSync(ctx, p.sync, mine...)
+		err = d.options.Table.SetSync(ctx, p.sync, mine...)
 	}
 	if err == nil {
-		err = d.record.sync(daemons(p.sync))
+		err = d.record.writeDaemons(daemons(p.sync))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

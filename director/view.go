@@ -20,13 +20,13 @@ type rateKey struct {
 
 // rate holds the last sample of some counters, and their totals and rates.
 type rate struct {
-	at     time.Time
-	stats  ipvs.Stats
-	passed status.Traffic
+	at      time.Time
+	stats   ipvs.Stats
+	traffic status.Traffic
 }
 
-// rateEvery is the minimum time between two samples.
-const rateEvery = time.Second
+// sampleInterval is the minimum time between two samples.
+const sampleInterval = time.Second
 
 // sample stores the kernel's table for Status. Called with mu.
 func (d *Directors) sample(found map[config.Virtual]ipvs.Service) {
@@ -52,7 +52,7 @@ func (r rate) next(s ipvs.Stats, now time.Time) rate {
 	if r.at.IsZero() {
 		return rate{
 			at: now, stats: s,
-			passed: status.Traffic{
+			traffic: status.Traffic{
 				Connections: s.Connections,
 				PacketsIn:   s.PacketsIn,
 				PacketsOut:  s.PacketsOut,
@@ -61,11 +61,11 @@ func (r rate) next(s ipvs.Stats, now time.Time) rate {
 			},
 		}
 	}
-	passed := now.Sub(r.at)
-	if passed < rateEvery {
+	elapsed := now.Sub(r.at)
+	if elapsed < sampleInterval {
 		return r
 	}
-	t := r.passed
+	t := r.traffic
 	connections := counterIncrease(r.stats.Connections, s.Connections, 32)
 	in := counterIncrease(r.stats.BytesIn, s.BytesIn, 64)
 	out := counterIncrease(r.stats.BytesOut, s.BytesOut, 64)
@@ -74,10 +74,10 @@ func (r rate) next(s ipvs.Stats, now time.Time) rate {
 	t.PacketsOut += counterIncrease(r.stats.PacketsOut, s.PacketsOut, 32)
 	t.BytesIn += in
 	t.BytesOut += out
-	t.PerSecond = float64(connections) / passed.Seconds()
-	t.BytesInPS = float64(in) / passed.Seconds()
-	t.BytesOutPS = float64(out) / passed.Seconds()
-	return rate{at: now, stats: s, passed: t}
+	t.PerSecond = float64(connections) / elapsed.Seconds()
+	t.BytesInPS = float64(in) / elapsed.Seconds()
+	t.BytesOutPS = float64(out) / elapsed.Seconds()
+	return rate{at: now, stats: s, traffic: t}
 }
 
 // counterIncrease returns the increase of a counter. A lower value means that it
@@ -111,7 +111,7 @@ func (d *Directors) Status() []status.Director {
 				s.Role = status.RoleEverywhere
 			}
 			if s.Role.InTable() {
-				s.Trouble = errorLine(errorOfServices(d.trouble, def.Virtual))
+				s.Trouble = errorLine(errorOfServices(d.lastErr, def.Virtual))
 			}
 			if !u.repaired.IsZero() {
 				s.Repaired = u.repaired.UnixMilli()
@@ -120,7 +120,7 @@ func (d *Directors) Status() []status.Director {
 				if p.shadowedBy != "" {
 					s.Trouble = cmp.Or(s.Trouble, p.shadowWarning())
 				}
-				s.Services = append(s.Services, d.service(p, s.Role.InTable()))
+				s.Services = append(s.Services, d.serviceStatus(p, s.Role.InTable()))
 			}
 			s.Sync = d.syncStatus(def)
 			all = append(all, s)
@@ -151,7 +151,7 @@ func (d *Directors) syncStatus(def config.Director) *status.Sync {
 	return s
 }
 
-func (d *Directors) service(p *pool, in bool) status.Service {
+func (d *Directors) serviceStatus(p *pool, installed bool) status.Service {
 	s := status.Service{
 		Virtual:       p.virtual,
 		Scheduler:     p.def.Scheduler,
@@ -159,16 +159,16 @@ func (d *Directors) service(p *pool, in bool) status.Service {
 		Persistence:   int64(p.def.Persistence / time.Second),
 		OnePacket:     p.def.OnePacket,
 		Quorum:        max(p.def.Quorum, 1),
-		QuorumLost:    p.settled && !p.serving,
-		FallbackInUse: p.fallback && in,
+		QuorumLost:    p.settled && !p.hasQuorum,
+		FallbackInUse: p.fallback && installed,
 	}
 	if p.def.Fallback != nil {
 		s.Fallback = realAddress(*p.def.Fallback, p.virtual).String()
 	}
 	kernel, listed := d.observed[p.virtual]
-	listed = listed && in
+	listed = listed && installed
 	if listed {
-		t := d.rates[rateKey{virtual: p.virtual}].passed
+		t := d.rates[rateKey{virtual: p.virtual}].traffic
 		s.Traffic = &t
 	}
 	for i := range p.members {
@@ -177,7 +177,7 @@ func (d *Directors) service(p *pool, in bool) status.Service {
 			Address:    m.address,
 			Forward:    m.def.Forward,
 			State:      status.ServerUnproven,
-			Configured: m.full(),
+			Configured: m.fullWeight(),
 			Reason:     m.health.Reason,
 			Ordered:    string(m.order.Want),
 			OrderedBy:  m.order.By,
@@ -196,7 +196,7 @@ func (d *Directors) service(p *pool, in bool) status.Service {
 			x.Since = m.health.Since.UnixMilli()
 		}
 		if m.up() && m.order.Want == "" {
-			s.Weight += m.full()
+			s.Weight += m.fullWeight()
 		}
 		if listed {
 			for _, k := range kernel.Servers {
@@ -205,7 +205,7 @@ func (d *Directors) service(p *pool, in bool) status.Service {
 					x.Weight = k.Weight
 					x.Active = k.Active
 					x.Inactive = k.Inactive
-					t := d.rates[rateKey{p.virtual, m.address}].passed
+					t := d.rates[rateKey{p.virtual, m.address}].traffic
 					x.Traffic = &t
 				}
 			}

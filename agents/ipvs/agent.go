@@ -51,7 +51,7 @@ func (*Agent) Check(r config.Resource) error {
 }
 
 // MissingPrerequisite reports a kernel without IPVS.
-func (*Agent) MissingPrerequisite(context.Context, *agents.Call) string { return ipvs.Lacks() }
+func (*Agent) MissingPrerequisite(context.Context, *agents.Call) string { return ipvs.MissingSupport() }
 
 // Verify warns about missing programs and files, and about scripts that also change the IPVS table.
 func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {

@@ -98,7 +98,7 @@ func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string 
 	if err != nil && !c.MayProvide(a.ExpectedPath(c.Resource)) {
 		return err.Error()
 	}
-	return table.Lacks()
+	return table.MissingSupport()
 }
 
 // Validate returns the errors in this node's file.

@@ -22,8 +22,8 @@ import (
 	"haven/internal/process"
 )
 
-// mailTime is how long a mail may delay its group.
-const mailTime = 5 * time.Second
+// mailTimeout is how long a mail may delay its group.
+const mailTimeout = 5 * time.Second
 
 // Agent is the MailTo agent. A mail that cannot be sent is reported and fails nothing.
 type Agent struct {
@@ -43,12 +43,12 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 			{Name: "email", Required: true, Doc: "the recipients, joined by commas"},
 			{Name: "subject", Doc: "the beginning of the subject; by default the group's name"},
 		},
-		Timing: agents.Timing{Start: 2 * mailTime, Stop: 2 * mailTime, Monitor: mailTime, Interval: time.Minute},
+		Timing: agents.Timing{Start: 2 * mailTimeout, Stop: 2 * mailTimeout, Monitor: mailTimeout, Interval: time.Minute},
 	}
 }
 
-// read returns a definition's recipients and subject.
-func read(r config.Resource) (to []string, subject string, err error) {
+// parseResource returns a definition's recipients and subject.
+func parseResource(r config.Resource) (to []string, subject string, err error) {
 	if len(r.Args) > 2 {
 		return nil, "", fmt.Errorf("the agent MailTo takes addresses and a subject, not %d arguments", len(r.Args))
 	}
@@ -67,29 +67,29 @@ func read(r config.Resource) (to []string, subject string, err error) {
 
 // Check requires a recipient.
 func (*Agent) Check(r config.Resource) error {
-	_, _, err := read(r)
+	_, _, err := parseResource(r)
 	return err
 }
 
 // Start sends the mail about a start, unless the resource runs or its group is adopted.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
-	return a.change(ctx, c, a.Dummy.Start, agents.Running, "starts")
+	return a.transition(ctx, c, a.Dummy.Start, agents.Running, "starts")
 }
 
 // Stop sends the mail about a stop, unless the resource is stopped.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
-	return a.change(ctx, c, a.Dummy.Stop, agents.Stopped, "stops")
+	return a.transition(ctx, c, a.Dummy.Stop, agents.Stopped, "stops")
 }
 
-// change runs the start or stop of the Dummy, and sends a mail if that has changed the state.
-func (a *Agent) change(ctx context.Context, c *agents.Call, mark func(context.Context, *agents.Call) agents.Report,
+// transition runs the start or stop of the Dummy, and sends a mail if that has changed the state.
+func (a *Agent) transition(ctx context.Context, c *agents.Call, mark func(context.Context, *agents.Call) agents.Report,
 	goal agents.Outcome, verb string) agents.Report {
 	before := a.Monitor(ctx, c)
 	report := mark(ctx, c)
 	if before.Outcome == goal || report.Outcome != goal || c.Adopt {
 		return report
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(mailTime, process.Remaining(ctx)/2))
+	ctx, cancel := context.WithTimeout(ctx, min(mailTimeout, process.Remaining(ctx)/2))
 	defer cancel()
 	if err := a.send(ctx, c, verb); err != nil {
 		c.Log.Warn("MailTo could not send its mail", "group", c.Group, "error", err)
@@ -109,7 +109,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 // send prefers the program mail, as Heartbeat did, so that the node's mail settings keep working.
 // Without that program it uses SMTP.
 func (a *Agent) send(ctx context.Context, c *agents.Call, verb string) error {
-	to, subject, err := read(c.Resource)
+	to, subject, err := parseResource(c.Resource)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (a *Agent) send(ctx context.Context, c *agents.Call, verb string) error {
 
 // sendSMTP hands a mail for each recipient to a server. An invalid or refused address does not affect the others.
 func sendSMTP(ctx context.Context, address, from string, to []string, subject, body string) error {
-	server := mailclient.Server{Address: address, Timeout: mailTime}
+	server := mailclient.Server{Address: address, Timeout: mailTimeout}
 	client, err := mailclient.New(ctx, server, mail.WithTLSPolicy(mail.NoTLS), mail.WithHELO("localhost"))
 	if err != nil {
 		return err

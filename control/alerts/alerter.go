@@ -30,17 +30,17 @@ type Options struct {
 // Alerter delivers events to the configured alerts. It is safe for concurrent
 // use. Only Test and Close block.
 type Alerter struct {
-	o Options
+	options Options
 
-	mu        sync.Mutex
-	alerts    []*alert
-	cluster   config.Cluster            // as configured last
-	byFile    map[string][]config.Alert // by the file they come from
-	active    map[string]Event          // by Condition
-	resolving map[string]*time.Timer    // conditions that have ended, until Event.Debounce has passed
-	closed    bool
-	draining  sync.WaitGroup   // dispatchers of an older configuration
-	gone      map[string]Count // counters of closed dispatchers, by alert and channel
+	mu            sync.Mutex
+	alerts        []*alert
+	cluster       config.Cluster            // as configured last
+	byFile        map[string][]config.Alert // by the file they come from
+	active        map[string]Event          // by Condition
+	resolving     map[string]*time.Timer    // conditions that have ended, until Event.Debounce has passed
+	closed        bool
+	draining      sync.WaitGroup   // dispatchers of an older configuration
+	retiredCounts map[string]Count // counters of closed dispatchers, by alert and channel
 }
 
 // alert is one running [alerts.NAME].
@@ -54,11 +54,11 @@ type alert struct {
 // New returns an Alerter that delivers nothing until it is configured.
 func New(o Options) *Alerter {
 	return &Alerter{
-		o:         o,
-		byFile:    map[string][]config.Alert{},
-		active:    map[string]Event{},
-		resolving: map[string]*time.Timer{},
-		gone:      map[string]Count{},
+		options:       o,
+		byFile:        map[string][]config.Alert{},
+		active:        map[string]Event{},
+		resolving:     map[string]*time.Timer{},
+		retiredCounts: map[string]Count{},
 	}
 }
 
@@ -101,7 +101,7 @@ func (a *Alerter) configure() {
 			before = slices.Delete(slices.Clone(before), i, i+1)
 			continue
 		}
-		x := a.begin(next, c.Name)
+		x := a.startAlert(next, c.Name)
 		a.alerts = append(a.alerts, x)
 		for _, e := range a.active {
 			if x.wants(e) {
@@ -110,37 +110,37 @@ func (a *Alerter) configure() {
 		}
 	}
 	for _, b := range before {
-		a.end(b)
+		a.stopAlert(b)
 	}
 }
 
-func (a *Alerter) begin(c config.Alert, cluster string) *alert {
+func (a *Alerter) startAlert(c config.Alert, cluster string) *alert {
 	x := &alert{config: c, cluster: cluster, reminders: map[string]*time.Timer{}}
-	s := sender{Cluster: cluster, Node: a.o.Node, Alert: c.Name}
+	s := sender{Cluster: cluster, Node: a.options.Node, Alert: c.Name}
 	add := func(w *dispatcher) {
 		w.name = c.Name
-		w.node = a.o.Node
+		w.node = a.options.Node
 		w.timeout = c.Timeout
-		w.log = a.o.Log
+		w.log = a.options.Log
 		w.start()
 		x.dispatchers = append(x.dispatchers, w)
 	}
 	if len(c.Exec) > 0 {
-		add(&dispatcher{via: "exec", send: program(a.o.Runner, s, c.Exec), maxBatch: 1})
+		add(&dispatcher{via: "exec", send: execSender(a.options.Runner, s, c.Exec), maxBatch: 1})
 	}
 	if len(c.Email) > 0 {
 		m := &mailer{sender: s, alert: c}
-		add(&dispatcher{via: "mail", send: m.send, maxBatch: maxLines, batchWindow: mailBatchWindow, retries: retryPauses})
+		add(&dispatcher{via: "mail", send: m.send, maxBatch: maxMailBatch, batchWindow: mailBatchWindow, retries: retryDelays})
 	}
 	if c.HasWebhook() {
 		h := &webhook{sender: s, alert: c}
-		add(&dispatcher{via: "webhook", send: h.send, maxBatch: 1, retries: retryPauses})
+		add(&dispatcher{via: "webhook", send: h.send, maxBatch: 1, retries: retryDelays})
 	}
 	return x
 }
 
-// end removes an alert. Its dispatchers finish in the background.
-func (a *Alerter) end(x *alert) {
+// stopAlert removes an alert. Its dispatchers finish in the background.
+func (a *Alerter) stopAlert(x *alert) {
 	for _, t := range x.reminders {
 		t.Stop()
 	}
@@ -153,7 +153,7 @@ func (a *Alerter) end(x *alert) {
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			key := x.config.Name + " " + c.via
-			a.gone[key] = a.gone[key].plus(c.counts())
+			a.retiredCounts[key] = a.retiredCounts[key].plus(c.counts())
 		})
 	}
 }
@@ -164,16 +164,16 @@ func (x *alert) wants(e Event) bool {
 	return e.Level.AtLeast(x.config.Level) && directorMatches && kindMatches
 }
 
-func (x *alert) put(e Event) {
+func (x *alert) enqueue(e Event) {
 	for _, c := range x.dispatchers {
-		c.put(e)
+		c.enqueue(e)
 	}
 }
 
 // Send queues an event and never blocks. If a queue overflows, its oldest
 // events are dropped, counted and logged.
 func (a *Alerter) Send(e Event) {
-	e = e.cleaned(time.Now())
+	e = e.sanitized(time.Now())
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if e.Resolved && e.Debounce > 0 {
@@ -189,18 +189,18 @@ func (a *Alerter) send(e Event) {
 		return
 	}
 	if e.Condition != "" {
-		begun, known := a.active[e.Condition]
-		again := a.cancelResolve(e.Condition)
+		previous, known := a.active[e.Condition]
+		recurred := a.cancelResolve(e.Condition)
 		switch {
-		case again && !e.Resolved && begun.Level.AtLeast(e.Level):
+		case recurred && !e.Resolved && previous.Level.AtLeast(e.Level):
 			return
 		case e.Resolved:
 			// The recovery must reach every alert that got the problem.
-			if known && !e.Level.AtLeast(begun.Level) {
-				e.Level = begun.Level
+			if known && !e.Level.AtLeast(previous.Level) {
+				e.Level = previous.Level
 			}
 			a.forget(e.Condition)
-		case known && begun.What == e.What && begun.Text == e.Text:
+		case known && previous.What == e.What && previous.Text == e.Text:
 			return
 		case known || len(a.active) < maxActive:
 			a.active[e.Condition] = e
@@ -208,7 +208,7 @@ func (a *Alerter) send(e Event) {
 	}
 	for _, x := range a.alerts {
 		if x.wants(e) {
-			x.put(e)
+			x.enqueue(e)
 			if e.Condition != "" && !e.Resolved {
 				a.remind(x, e)
 			}
@@ -282,21 +282,21 @@ func (a *Alerter) remind(x *alert, e Event) {
 			return // the condition is resolved, or has a newer event
 		}
 		now := time.Now()
-		again := e
-		again.At = now
-		again.Text = fmt.Sprintf("still, for %s: %s", config.FormatDuration(now.Sub(e.At).Round(time.Second)), e.Text)
-		again.Fields = maps.Clone(e.Fields)
-		again.Fields["since"] = e.At.Format(time.RFC3339)
+		reminder := e
+		reminder.At = now
+		reminder.Text = fmt.Sprintf("still, for %s: %s", config.FormatDuration(now.Sub(e.At).Round(time.Second)), e.Text)
+		reminder.Fields = maps.Clone(e.Fields)
+		reminder.Fields["since"] = e.At.Format(time.RFC3339)
 		if a.resolving[e.Condition] == nil {
-			x.put(again)
+			x.enqueue(reminder)
 		}
 		timer.Reset(x.config.Repeat)
 	})
 	x.reminders[e.Condition] = timer
 }
 
-// Tested is the result of a test alert.
-type Tested struct {
+// TestResult is the result of a test alert.
+type TestResult struct {
 	Alert string        `json:"alert"`
 	Via   string        `json:"via"` // exec, mail or webhook
 	To    string        `json:"to"`  // the program, the addresses, or the host
@@ -311,7 +311,7 @@ var ErrNoAlert = errors.New("there is no such alert")
 // Test sends a test event to the named alert, or to all if name is empty. It
 // bypasses the queue and does not retry. It returns when all attempts or ctx
 // have ended.
-func (a *Alerter) Test(ctx context.Context, name, by string) ([]Tested, error) {
+func (a *Alerter) Test(ctx context.Context, name, by string) ([]TestResult, error) {
 	a.mu.Lock()
 	alerts := slices.Clone(a.alerts)
 	a.mu.Unlock()
@@ -326,16 +326,16 @@ func (a *Alerter) Test(ctx context.Context, name, by string) ([]Tested, error) {
 		return nil, fmt.Errorf("%w as %q: there is %s", ErrNoAlert, name, strings.Join(known, ", "))
 	}
 
-	e := Event{Kind: config.AlertNode, What: "test", Level: config.AlertInfo, Node: a.o.Node, By: by,
-		Text: fmt.Sprintf("this is a test alert of node %s; nothing has happened", a.o.Node)}.cleaned(time.Now())
-	var results []*Tested
+	e := Event{Kind: config.AlertNode, What: "test", Level: config.AlertInfo, Node: a.options.Node, By: by,
+		Text: fmt.Sprintf("this is a test alert of node %s; nothing has happened", a.options.Node)}.sanitized(time.Now())
+	var results []*TestResult
 	var all sync.WaitGroup
 	for _, x := range alerts {
 		if name != "" && x.config.Name != name {
 			continue
 		}
 		for _, c := range x.dispatchers {
-			r := &Tested{Alert: x.config.Name, Via: c.via, To: x.recipient(c.via)}
+			r := &TestResult{Alert: x.config.Name, Via: c.via, To: x.recipient(c.via)}
 			results = append(results, r)
 			all.Go(func() {
 				began := time.Now()
@@ -347,7 +347,7 @@ func (a *Alerter) Test(ctx context.Context, name, by string) ([]Tested, error) {
 		}
 	}
 	all.Wait()
-	out := make([]Tested, len(results))
+	out := make([]TestResult, len(results))
 	for i, r := range results {
 		out[i] = *r
 	}
@@ -398,7 +398,7 @@ func (a *Alerter) Counts() []Count {
 	var counts []Count
 	for _, x := range a.alerts {
 		for _, c := range x.dispatchers {
-			counts = append(counts, c.counts().plus(a.gone[c.name+" "+c.via]))
+			counts = append(counts, c.counts().plus(a.retiredCounts[c.name+" "+c.via]))
 		}
 	}
 	return counts
@@ -428,13 +428,13 @@ func (a *Alerter) Close(ctx context.Context) {
 		}
 	}
 	all.Wait()
-	left := make(chan struct{})
+	drained := make(chan struct{})
 	go func() {
 		a.draining.Wait()
-		close(left)
+		close(drained)
 	}()
 	select {
-	case <-left:
+	case <-drained:
 	case <-ctx.Done():
 	}
 }

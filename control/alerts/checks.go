@@ -18,7 +18,7 @@ const recoveryDebounce = time.Minute
 // severity, or a recovery.
 func (s *Notices) checkEvents(st *api.Status) []Event {
 	var events []Event
-	tell := func(check, what string, level config.AlertLevel, text string) {
+	report := func(check, what string, level config.AlertLevel, text string) {
 		events = append(events, Event{
 			Kind:      config.AlertCheck,
 			What:      what,
@@ -32,12 +32,12 @@ func (s *Notices) checkEvents(st *api.Status) []Event {
 		})
 	}
 
-	over := maps.Clone(s.failing)
+	recovered := maps.Clone(s.failing)
 	for _, c := range st.Checks {
 		if c.Node != s.node || c.State == api.CheckOK {
 			continue
 		}
-		delete(over, c.Name)
+		delete(recovered, c.Name)
 		if c.State != api.CheckFailed {
 			continue
 		}
@@ -50,11 +50,11 @@ func (s *Notices) checkEvents(st *api.Status) []Event {
 		if stuck != "" {
 			text += "; no other node can have " + stuck
 		}
-		tell(c.Name, "failed", level, text)
+		report(c.Name, "failed", level, text)
 	}
-	for _, check := range slices.Sorted(maps.Keys(over)) {
+	for _, check := range slices.Sorted(maps.Keys(recovered)) {
 		delete(s.failing, check)
-		tell(check, "recovered", "", "passes again on "+s.node)
+		report(check, "recovered", "", "passes again on "+s.node)
 	}
 	return events
 }

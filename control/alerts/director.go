@@ -11,20 +11,20 @@ import (
 func FromDirector(d director.Event, node string) Event {
 	e := Event{Kind: config.AlertDirector, What: string(d.Kind), Level: d.Level, Group: d.Group, Resource: d.Resource, Node: node,
 		Text: d.Text, Fields: map[string]string{"director": d.Director}}
-	about := d.Virtual != (config.Virtual{})
-	if about {
+	hasVirtual := d.Virtual != (config.Virtual{})
+	if hasVirtual {
 		e.Fields["virtual"] = d.Virtual.String()
 	}
 	if d.Server.Addr().IsValid() {
 		e.Fields["server"] = d.Server.String()
 	}
-	lasts := func(what string, over bool) {
-		e.Condition = DirectorsOf(d.Group) + d.Resource + "\n" + d.Director + "\n" + what
-		e.Resolved = over
-		if about {
+	setCondition := func(what string, resolved bool) {
+		e.Condition = DirectorPrefix(d.Group) + d.Resource + "\n" + d.Director + "\n" + what
+		e.Resolved = resolved
+		if hasVirtual {
 			e.Condition += "\n" + d.Virtual.String()
 		}
-		if over && e.Level == config.AlertInfo {
+		if resolved && e.Level == config.AlertInfo {
 			e.Level = config.AlertWarn // a recovery gets the level of the problem
 		}
 	}
@@ -35,24 +35,24 @@ func FromDirector(d director.Event, node string) Event {
 		if d.Kind == director.EventServerUp {
 			e.What = "up"
 		}
-		lasts("server "+d.Server.String(), d.Kind == director.EventServerUp)
+		setCondition("server "+d.Server.String(), d.Kind == director.EventServerUp)
 	case director.EventQuorumDown, director.EventQuorumUp:
-		lasts("quorum", d.Kind == director.EventQuorumUp)
+		setCondition("quorum", d.Kind == director.EventQuorumUp)
 	case director.EventFallbackIn, director.EventFallbackOut:
-		lasts("fallback", d.Kind == director.EventFallbackOut)
+		setCondition("fallback", d.Kind == director.EventFallbackOut)
 	case director.EventTrouble, director.EventRecovered:
-		lasts("trouble", d.Kind == director.EventRecovered)
+		setCondition("trouble", d.Kind == director.EventRecovered)
 	}
 	return e
 }
 
-// DirectorsOf returns the prefix, for Forget, of the conditions of a
+// DirectorPrefix returns the prefix, for Forget, of the conditions of a
 // group's directors.
-func DirectorsOf(group string) string { return "director\n" + group + "\n" }
+func DirectorPrefix(group string) string { return "director\n" + group + "\n" }
 
-// ofDirector reports whether a notice has come from a director, which sends a
+// isDirectorNotice reports whether a notice has come from a director, which sends a
 // more detailed event itself.
-func ofDirector(kind api.NoticeKind) bool {
+func isDirectorNotice(kind api.NoticeKind) bool {
 	switch director.EventKind(kind) {
 	case director.EventServerUp, director.EventServerDown, director.EventQuorumUp,
 		director.EventQuorumDown, director.EventFallbackIn, director.EventFallbackOut,

@@ -14,12 +14,12 @@ import (
 const (
 	maxQueued       = 256         // events that wait
 	mailBatchWindow = time.Second // how long a mail waits for further events
-	maxLines        = 200         // events in one mail
+	maxMailBatch    = 200         // events in one mail
 )
 
-// retryPauses are the delays between retries of a mail or a webhook. Together they outlast
+// retryDelays are the delays between retries of a mail or a webhook. Together they outlast
 // the restart of a server, and of the network after a failover.
-var retryPauses = []time.Duration{5 * time.Second, 15 * time.Second, time.Minute, 3 * time.Minute}
+var retryDelays = []time.Duration{5 * time.Second, 15 * time.Second, time.Minute, 3 * time.Minute}
 
 // permanentError marks an error that a retry will not fix.
 type permanentError struct{ error }
@@ -67,8 +67,8 @@ func (d *dispatcher) start() {
 	go d.run(ctx)
 }
 
-// put queues an event and never blocks.
-func (d *dispatcher) put(e Event) {
+// enqueue queues an event and never blocks.
+func (d *dispatcher) enqueue(e Event) {
 	d.mu.Lock()
 	if len(d.queue) == maxQueued {
 		d.queue = append(d.queue[:0], d.queue[1:]...)
@@ -86,13 +86,13 @@ func (d *dispatcher) put(e Event) {
 	}
 }
 
-// take returns the next batch, or nil if the queue is empty.
-func (d *dispatcher) take() []Event {
+// nextBatch returns the next batch, or nil if the queue is empty.
+func (d *dispatcher) nextBatch() []Event {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var events []Event
 	if d.lost > 0 {
-		events = append(events, lostEvent(d.lost, d.node, time.Now()).cleaned(time.Now()))
+		events = append(events, lostEvent(d.lost, d.node, time.Now()).sanitized(time.Now()))
 		d.lost = 0
 	}
 	n := min(len(d.queue), max(d.maxBatch-len(events), 0))
@@ -126,7 +126,7 @@ func (d *dispatcher) run(ctx context.Context) {
 			return
 		}
 		d.pause(d.batchWindow)
-		if events := d.take(); len(events) > 0 {
+		if events := d.nextBatch(); len(events) > 0 {
 			d.deliver(ctx, events)
 		}
 	}
@@ -187,10 +187,10 @@ func (d *dispatcher) attempt(ctx context.Context, events []Event, arrived map[st
 	return d.send(ctx, events, arrived)
 }
 
-func (d *dispatcher) count(which *uint64, n int) {
+func (d *dispatcher) count(counter *uint64, n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	*which += uint64(n)
+	*counter += uint64(n)
 }
 
 // discard discards the queue and logs its length.

@@ -61,14 +61,14 @@ func numbered(from, to int) []string {
 
 func putAll(c *dispatcher, from, to int) {
 	for _, text := range numbered(from, to) {
-		c.put(Event{Text: text})
+		c.enqueue(Event{Text: text})
 	}
 }
 
 func (c *recordedBatches) mail() *dispatcher {
 	return &dispatcher{
 		name: "ops", via: "mail", send: c.send, timeout: 30 * time.Second, batchWindow: mailBatchWindow,
-		maxBatch: maxLines, retries: retryPauses, log: silent,
+		maxBatch: maxMailBatch, retries: retryDelays, log: silent,
 	}
 }
 
@@ -121,7 +121,7 @@ func TestOverflowDropsOldestAndIsReported(t *testing.T) {
 			return got.send(ctx, events, a)
 		}
 		c.start()
-		c.put(Event{Text: "first"})
+		c.enqueue(Event{Text: "first"})
 		synctest.Wait()
 		putAll(c, 0, maxQueued+10)
 		close(putting)
@@ -145,8 +145,8 @@ func TestAMailIsTriedAgainAndThenGivenUp(t *testing.T) {
 		pauses       []time.Duration
 		sent, failed uint64
 	}{
-		{"put off twice", errors.New("450 later"), 3, retryPauses[:2], 2, 0},
-		{"never taken", errors.New("450 later"), 0, retryPauses, 0, 2},
+		{"put off twice", errors.New("450 later"), 3, retryDelays[:2], 2, 0},
+		{"never taken", errors.New("450 later"), 0, retryDelays, 0, 2},
 		{"refused for good", permanentError{errors.New("550 no")}, 0, nil, 0, 2},
 	} {
 		t.Run(x.name, func(t *testing.T) {

@@ -46,7 +46,7 @@ func TestDocumentation(t *testing.T) {
 		return strings.NewReplacer("m", " min", "s", " s").Replace(config.FormatDuration(d))
 	}
 	var pauses []string
-	for _, d := range retryPauses {
+	for _, d := range retryDelays {
 		pauses = append(pauses, words(d))
 	}
 	last := len(pauses) - 1

@@ -49,9 +49,9 @@ type sender struct {
 // maxText is how many bytes of a text are passed on: a program's environment is limited.
 const maxText = 4096
 
-// plain makes text safe for an environment variable and for one line of a
+// sanitize makes text safe for an environment variable and for one line of a
 // mail.
-func plain(text string) string {
+func sanitize(text string) string {
 	if len(text) > maxText {
 		text = text[:maxText] + "…"
 	}
@@ -65,10 +65,10 @@ func plain(text string) string {
 	return strings.ReplaceAll(strings.TrimSpace(text), "\n", " ")
 }
 
-// cleaned returns the event with sanitised texts and with defaults filled in.
-func (e Event) cleaned(now time.Time) Event {
+// sanitized returns the event with sanitised texts and with defaults filled in.
+func (e Event) sanitized(now time.Time) Event {
 	for _, s := range []*string{&e.What, &e.Group, &e.Resource, &e.Node, &e.By, &e.Text} {
-		*s = plain(*s)
+		*s = sanitize(*s)
 	}
 	if e.Level == "" {
 		e.Level = config.AlertInfo
@@ -79,7 +79,7 @@ func (e Event) cleaned(now time.Time) Event {
 	fields := make(map[string]string, len(e.Fields))
 	for k, v := range e.Fields {
 		if name := fieldName(k); name != "" {
-			fields[name] = plain(v)
+			fields[name] = sanitize(v)
 		}
 	}
 	e.Fields = fields
@@ -111,8 +111,8 @@ func (e Event) environment(s sender) []string {
 	return env
 }
 
-// document returns the event as one line of JSON, for a program's standard input.
-func (e Event) document(s sender) string {
+// jsonLine returns the event as one line of JSON, for a program's standard input.
+func (e Event) jsonLine(s sender) string {
 	b, err := json.Marshal(struct {
 		sender
 		Event
@@ -123,8 +123,8 @@ func (e Event) document(s sender) string {
 	return string(b) + "\n"
 }
 
-// line formats the event for a mail.
-func (e Event) line() string {
+// mailLine formats the event for a mail.
+func (e Event) mailLine() string {
 	return e.At.Format("15:04:05") + "  " + strings.ToUpper(string(e.Level)) + "  " + e.sentence()
 }
 

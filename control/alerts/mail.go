@@ -109,7 +109,7 @@ func (p *mailer) client(ctx context.Context) (*mail.Client, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the password of %s at the mail server: %w", p.alert.User, err)
 		}
-		options = append(options, mail.WithUsername(p.alert.User), mail.WithPassword(password), mail.WithSMTPAuth(p.login()))
+		options = append(options, mail.WithUsername(p.alert.User), mail.WithPassword(password), mail.WithSMTPAuth(p.authType()))
 	}
 	c, err := mailclient.New(ctx, server, options...)
 	if err != nil {
@@ -118,9 +118,9 @@ func (p *mailer) client(ctx context.Context) (*mail.Client, error) {
 	return c, nil
 }
 
-// login lets the library choose a mechanism, which never sends a password in
+// authType lets the library choose a mechanism, which never sends a password in
 // clear. The configuration allows a login without TLS only to localhost.
-func (p *mailer) login() mail.SMTPAuthType {
+func (p *mailer) authType() mail.SMTPAuthType {
 	if p.alert.TLS == config.TLSNone {
 		return mail.SMTPAuthPlainNoEnc
 	}
@@ -168,7 +168,7 @@ func (p *mailer) subject(events []Event) string {
 func (p *mailer) body(events []Event) string {
 	var b strings.Builder
 	for _, e := range events {
-		b.WriteString(e.line() + "\n")
+		b.WriteString(e.mailLine() + "\n")
 	}
 	fmt.Fprintf(&b, "\nSent by node %s of cluster %s on %s, alert %s.\nSee haven status for the current state and haven history for other events.\n",
 		p.Node, p.Cluster, events[0].At.Format("2006-01-02 (MST)"), p.Alert)

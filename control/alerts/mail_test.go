@@ -438,7 +438,7 @@ func FuzzEvent(f *testing.F) {
 	f.Add("x\r\nBcc: all@example.org\r\n\r\n.\r\n", "a\x00b", "=?utf-8?q?x?=")
 	f.Add(strings.Repeat("ü", 5000), "", "\xff\xfe")
 	f.Fuzz(func(t *testing.T, text, group, field string) {
-		e := Event{Kind: config.AlertGroup, Level: config.AlertWarn, Text: text, Group: group, Fields: map[string]string{field: text}}.cleaned(at)
+		e := Event{Kind: config.AlertGroup, Level: config.AlertWarn, Text: text, Group: group, Fields: map[string]string{field: text}}.sanitized(at)
 		seen := map[string]bool{}
 		for _, v := range e.environment(office) {
 			name, value, ok := strings.Cut(v, "=")
@@ -448,7 +448,7 @@ func FuzzEvent(f *testing.F) {
 			}
 			seen[name] = true
 		}
-		if d := e.document(office); strings.Count(d, "\n") != 1 {
+		if d := e.jsonLine(office); strings.Count(d, "\n") != 1 {
 			t.Fatalf("document %q", d)
 		}
 		p := &mailer{sender: office, alert: config.Alert{Name: "ops", Email: []string{"ops@example.org"}}}

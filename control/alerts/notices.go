@@ -146,7 +146,7 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 	if n.Group != "" {
 		e.Kind = config.AlertGroup
 	}
-	if ofDirector(n.Kind) {
+	if isDirectorNotice(n.Kind) {
 		return e, false
 	}
 	switch n.Kind {
@@ -166,7 +166,7 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 		s.lost[e.Node] = true
 	case api.NoticeReturned:
 		e.Node = n.Peer
-		s.raiseReturn(&e)
+		s.escalateReturn(&e)
 	case api.NoticeTwin, api.NoticeShortage, api.NoticeBehind, api.NoticeCaughtUp:
 		e.Node = n.Peer
 	case api.NoticeLate:
@@ -208,7 +208,7 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 // fromHealth converts a notice that package health has derived from the status. If all nodes derive
 // the same one, only the coordinator reports it.
 func (s *Notices) fromHealth(n api.Notice, e Event) (Event, bool) {
-	mine := s.coordinator == s.node || s.coordinator == ""
+	responsible := s.coordinator == s.node || s.coordinator == ""
 	switch n.Kind {
 	case api.NoticeUp, api.NoticeDown:
 		if n.Level != api.LevelInfo {
@@ -217,12 +217,12 @@ func (s *Notices) fromHealth(n api.Notice, e Event) (Event, bool) {
 		return e, s.coordinator == s.node
 	case api.NoticeDeserted:
 		e.Kind = config.AlertGroup
-		return e, mine
+		return e, responsible
 	}
 	e.Node = cmp.Or(n.Peer, n.Node)
-	e.Condition = problemOf(n)
+	e.Condition = problemCondition(n)
 	e.Resolved = n.Kind == api.NoticeResolved
-	if n.Others != "" && mine {
+	if n.Others != "" && responsible {
 		e.Condition += "\nand others"
 		if s.shared[e.Condition] == nil {
 			s.shared[e.Condition] = map[string]bool{}
@@ -235,16 +235,16 @@ func (s *Notices) fromHealth(n api.Notice, e Event) (Event, bool) {
 
 	local := n.Group == "" && n.Peer == ""
 	// The node that has reported a problem also reports its end, which stops its reminders.
-	mine = mine || local || s.reported[e.Condition]
-	if mine && !e.Resolved {
+	responsible = responsible || local || s.reported[e.Condition]
+	if responsible && !e.Resolved {
 		s.reported[e.Condition] = true
 	} else {
 		delete(s.reported, e.Condition)
 	}
-	return e, mine
+	return e, responsible
 }
 
-func problemOf(n api.Notice) string { return "problem\n" + n.Group + "\n" + n.Peer }
+func problemCondition(n api.Notice) string { return "problem\n" + n.Group + "\n" + n.Peer }
 
 // resolveShared handles the end of a group's problems if they were reported in a summary, and reports
 // whether they were. A summary is resolved together with the last of its groups.
@@ -268,7 +268,7 @@ func (s *Notices) resolveShared(n api.Notice) (events []Event, ok bool) {
 			})
 		}
 	}
-	if ok && s.reported[problemOf(n)] {
+	if ok && s.reported[problemCondition(n)] {
 		e, _ := s.event(n)
 		events = append(events, e)
 	}
@@ -312,7 +312,7 @@ func (s *Notices) fromLogEntry(n api.Notice, e Event) (Event, bool) {
 			delete(s.owner, group)
 		}
 	case api.NoticeIn:
-		s.raiseReturn(&e)
+		s.escalateReturn(&e)
 		if e.What != "back" {
 			e.What = "joined"
 		}
@@ -342,8 +342,8 @@ func (s *Notices) fromLogEntry(n api.Notice, e Event) (Event, bool) {
 	return e, true
 }
 
-// raiseReturn raises the return of a lost node to a warning.
-func (s *Notices) raiseReturn(e *Event) {
+// escalateReturn raises the return of a lost node to a warning.
+func (s *Notices) escalateReturn(e *Event) {
 	if s.lost[e.Node] {
 		delete(s.lost, e.Node)
 		e.What = "back"

@@ -215,7 +215,7 @@ func TestDirectors(t *testing.T) {
 	if got := short([]Event{down, up}); got != "server/down/error n1, server/up/warn n1" {
 		t.Errorf("got %q", got)
 	}
-	if down.Condition != up.Condition || down.Resolved || !up.Resolved || !strings.HasPrefix(down.Condition, DirectorsOf("web")) {
+	if down.Condition != up.Condition || down.Resolved || !up.Resolved || !strings.HasPrefix(down.Condition, DirectorPrefix("web")) {
 		t.Errorf("%q %v, %q %v", down.Condition, down.Resolved, up.Condition, up.Resolved)
 	}
 	if down.Fields["server"] != "10.0.0.21:80" || down.Fields["virtual"] != "tcp 10.0.0.100:80" || down.Fields["director"] != "www" {
@@ -244,11 +244,11 @@ func TestAGroupGoesAway(t *testing.T) {
 		x := newRecordingAlerter(t, config.Alert{Name: "ops", Level: config.AlertWarn, Repeat: time.Minute})
 		s := NewNotices("n2", func(group, from, to string) {
 			if from == "n2" {
-				x.Forget(DirectorsOf(group))
+				x.Forget(DirectorPrefix(group))
 			}
 		})
 		s.FromNotice(log("grant", "web", "n2", ""))
-		x.Send(Event{Kind: config.AlertServer, What: "down", Level: config.AlertError, Text: "down", Condition: DirectorsOf("web") + "s"})
+		x.Send(Event{Kind: config.AlertServer, What: "down", Level: config.AlertError, Text: "down", Condition: DirectorPrefix("web") + "s"})
 		s.FromNotice(log("release", "web", "n2", ""))
 		time.Sleep(10 * time.Minute)
 		if got := x.texts("ops"); !slices.Equal(got, []string{"down"}) {

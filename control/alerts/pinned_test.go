@@ -17,5 +17,5 @@ func TestPinned(t *testing.T) {
 	e := Event{Kind: config.AlertNode, What: "lost", Level: config.AlertWarn, Group: "web", Resource: "nginx", Node: "n1", By: "alice",
 		Text: "web/nginx, alice", At: time.Date(2026, 12, 27, 10, 0, 0, 0, time.UTC), Fields: map[string]string{"from": "n1"}}
 	pinned.Lines(t, "delivered.txt", slices.Concat(e.environment(s),
-		pinned.Flatten(t, "stdin", json.RawMessage(e.document(s))), pinned.Flatten(t, "webhook", json.RawMessage((&webhook{sender: s}).body(e)))))
+		pinned.Flatten(t, "stdin", json.RawMessage(e.jsonLine(s))), pinned.Flatten(t, "webhook", json.RawMessage((&webhook{sender: s}).body(e)))))
 }

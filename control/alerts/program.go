@@ -7,18 +7,18 @@ import (
 	"haven/internal/process"
 )
 
-// program runs the program of an alert once for each event.
-func program(r process.Runner, s sender, words []string) deliverFunc {
+// execSender runs the program of an alert once for each event.
+func execSender(r process.Runner, s sender, argv []string) deliverFunc {
 	return func(ctx context.Context, events []Event, _ map[string]bool) error {
 		for _, e := range events {
-			out, err := r.Run(ctx, process.Command{Path: words[0], Args: words[1:], Env: e.environment(s), Stdin: e.document(s)})
+			out, err := r.Run(ctx, process.Command{Path: argv[0], Args: argv[1:], Env: e.environment(s), Stdin: e.jsonLine(s)})
 			switch {
 			case ctx.Err() == context.DeadlineExceeded:
-				return fmt.Errorf("%s was still running at its timeout and has been killed: make it faster, or give the alert a longer timeout", words[0])
+				return fmt.Errorf("%s was still running at its timeout and has been killed: make it faster, or give the alert a longer timeout", argv[0])
 			case err != nil:
-				return fmt.Errorf("run %s: %w", words[0], err)
+				return fmt.Errorf("run %s: %w", argv[0], err)
 			case out.Exit != 0:
-				return fmt.Errorf("%s ended with exit code %d%s", words[0], out.Exit, outputSuffix(out))
+				return fmt.Errorf("%s ended with exit code %d%s", argv[0], out.Exit, outputSuffix(out))
 			}
 		}
 		return nil

@@ -60,8 +60,8 @@ func TestAProgramGetsTheEvent(t *testing.T) {
 	path := script(t, fmt.Sprintf(`{ echo "$1"; env | grep ^HAVEN_ | grep -v ^HAVEN_OPERATION= | sort; } >%s.env; cat >%s.json`, out, out))
 	e := Event{Kind: config.AlertServer, What: "down", Level: config.AlertError,
 		Group: "web", Resource: "www", Node: "n2", Text: "10.0.0.21:80 is down:\nrefused\x00",
-		At: time.Date(2026, 3, 14, 3, 0, 0, 0, time.UTC), Fields: map[string]string{"server": "10.0.0.21:80", "a-b": "c"}}.cleaned(time.Now())
-	run := program(resources.Programs{Purpose: "alert"}, office, []string{path, "first argument"})
+		At: time.Date(2026, 3, 14, 3, 0, 0, 0, time.UTC), Fields: map[string]string{"server": "10.0.0.21:80", "a-b": "c"}}.sanitized(time.Now())
+	run := execSender(resources.Programs{Purpose: "alert"}, office, []string{path, "first argument"})
 	if err := run(t.Context(), []Event{e}, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestAProgramThatHangsIsKilled(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	began := time.Now()
-	err := program(resources.Programs{Purpose: "alert"}, office, []string{path})(ctx, []Event{{Text: "x"}}, nil)
+	err := execSender(resources.Programs{Purpose: "alert"}, office, []string{path})(ctx, []Event{{Text: "x"}}, nil)
 	if err == nil || !strings.Contains(err.Error(), "still running at its timeout") || !strings.Contains(err.Error(), path) {
 		t.Errorf("the error is %v", err)
 	}
@@ -143,12 +143,12 @@ func TestProgramOutputIsInTheError(t *testing.T) {
 		{"fails in silence", "exit 1", "ended with exit code 1 and printed nothing"},
 	} {
 		path := script(t, x.text)
-		err := program(resources.Programs{Purpose: "alert"}, office, []string{path})(t.Context(), []Event{{Text: "x"}}, nil)
+		err := execSender(resources.Programs{Purpose: "alert"}, office, []string{path})(t.Context(), []Event{{Text: "x"}}, nil)
 		if err == nil || !strings.Contains(err.Error(), x.want) {
 			t.Errorf("%s: %v", x.name, err)
 		}
 	}
-	err := program(resources.Programs{Purpose: "alert"}, office, []string{"/nowhere/alert.sh"})(t.Context(), []Event{{Text: "x"}}, nil)
+	err := execSender(resources.Programs{Purpose: "alert"}, office, []string{"/nowhere/alert.sh"})(t.Context(), []Event{{Text: "x"}}, nil)
 	if err == nil || !strings.Contains(err.Error(), "/nowhere/alert.sh") {
 		t.Errorf("missing program: %v", err)
 	}

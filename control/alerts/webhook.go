@@ -57,7 +57,7 @@ func (h *webhook) post(ctx context.Context, u *url.URL, body []byte) error {
 	// An http.Client would follow redirects, and put the URL into its errors. Alerts are rare, so no connection is kept.
 	transport := &http.Transport{
 		Proxy:                  http.ProxyFromEnvironment,
-		OnProxyConnectResponse: proxyAnswer,
+		OnProxyConnectResponse: checkProxyResponse,
 		DisableKeepAlives:      true,
 		MaxResponseHeaderBytes: 64 << 10,
 		TLSClientConfig:        &tls.Config{RootCAs: h.roots},
@@ -68,7 +68,7 @@ func (h *webhook) post(ctx context.Context, u *url.URL, body []byte) error {
 	switch {
 	case err == nil:
 		response.Body.Close()
-		return refusal(u.Host, response)
+		return responseError(u.Host, response)
 	case ctx.Err() != nil:
 		return fmt.Errorf("the webhook at %s did not answer in time (timeout %s)", u.Host, config.FormatDuration(h.alert.Timeout))
 	case errors.As(err, new(*net.OpError)), errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(proxyError)):
@@ -82,7 +82,7 @@ type proxyError int
 
 func (e proxyError) Error() string { return "the proxy answers " + statusText(int(e)) }
 
-func proxyAnswer(_ context.Context, _ *url.URL, _ *http.Request, response *http.Response) error {
+func checkProxyResponse(_ context.Context, _ *url.URL, _ *http.Request, response *http.Response) error {
 	if response.StatusCode != http.StatusOK {
 		return proxyError(response.StatusCode)
 	}
@@ -93,8 +93,8 @@ func statusText(code int) string {
 	return strings.TrimSpace(fmt.Sprint(code, " ", http.StatusText(code)))
 }
 
-// refusal returns the error for a response's status, or nil on success.
-func refusal(host string, response *http.Response) error {
+// responseError returns the error for a response's status, or nil on success.
+func responseError(host string, response *http.Response) error {
 	code := response.StatusCode
 	err := fmt.Errorf("the webhook at %s answers %s", host, statusText(code))
 	switch {
@@ -103,13 +103,13 @@ func refusal(host string, response *http.Response) error {
 	case code/100 == 3:
 		return permanentError{fmt.Errorf("%w: Haven follows no redirect; configure the final URL", err)}
 	case code/100 == 5, code == http.StatusRequestTimeout, code == http.StatusTooManyRequests:
-		return deferredError{err, retryAfter(response.Header.Get("Retry-After"))}
+		return deferredError{err, parseRetryAfter(response.Header.Get("Retry-After"))}
 	}
 	return permanentError{fmt.Errorf("%w: check the URL", err)}
 }
 
-// retryAfter reads seconds or a date (RFC 9110, 10.2.3). Anything else is 0.
-func retryAfter(text string) time.Duration {
+// parseRetryAfter reads seconds or a date (RFC 9110, 10.2.3). Anything else is 0.
+func parseRetryAfter(text string) time.Duration {
 	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
 		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
 	}

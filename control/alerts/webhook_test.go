@@ -99,7 +99,7 @@ func TestRetryWaitsAsAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var tries []time.Duration
 		began := time.Now()
-		d := &dispatcher{retries: retryPauses, timeout: time.Second, log: slog.New(slog.DiscardHandler)}
+		d := &dispatcher{retries: retryDelays, timeout: time.Second, log: slog.New(slog.DiscardHandler)}
 		d.send = func(context.Context, []Event, map[string]bool) error {
 			tries = append(tries, time.Since(began)/time.Second)
 			return deferredError{errors.New("later"), 20 * time.Second}

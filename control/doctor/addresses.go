@@ -9,16 +9,16 @@ import (
 	"strings"
 )
 
-// inactive is the safe time to reload a network manager.
-const inactive = "while this node runs no group"
+// whileIdle is the safe time to reload a network manager.
+const whileIdle = "while this node runs no group"
 
 // netplanSections maps the kernel's interface types to netplan's sections.
 var netplanSections = map[string]string{"": "ethernets", "bond": "bonds", "bridge": "bridges", "vlan": "vlans"}
 
-// networkd finds interfaces from which systemd-networkd removes the addresses that it did not set
+// checkNetworkd finds interfaces from which systemd-networkd removes the addresses that it did not set
 // (systemd.network(5), KeepConfiguration=).
-func networkd(ctx context.Context, m *Machine) (found []cause) {
-	for _, i := range m.interfacesFor(m.groupAddresses()) {
+func checkNetworkd(ctx context.Context, m *Machine) (found []cause) {
+	for _, i := range m.interfacesFor(m.virtualIPs()) {
 		text, _ := m.Run(ctx, "networkctl", "--no-pager", "status", i.Name)
 		_, file, ok := strings.Cut(text, "Network File: ")
 		file, _, _ = strings.Cut(file, "\n")
@@ -36,24 +36,24 @@ func networkd(ctx context.Context, m *Machine) (found []cause) {
 			continue
 		}
 		dir := "/etc/systemd/network/" + path.Base(file) + ".d"
-		fix := fmt.Sprintf(`mkdir -p %s; printf '[Network]\nKeepConfiguration=yes\n' > %[1]s/haven.conf; then, %s: networkctl reload`, dir, inactive)
+		fix := fmt.Sprintf(`mkdir -p %s; printf '[Network]\nKeepConfiguration=yes\n' > %[1]s/haven.conf; then, %s: networkctl reload`, dir, whileIdle)
 		section := netplanSections[m.setting("DEVTYPE", "/sys/class/net/"+i.Name+"/uevent")]
 		if id, ok := strings.CutPrefix(strings.TrimSuffix(path.Base(file), ".network"), "10-netplan-"); ok && section != "" {
 			// Use a separate file, because cloud-init overwrites the one it made.
 			fix = fmt.Sprintf(`(umask 077; echo 'network: {%s: {%s: {critical: true}}}' > /etc/netplan/zz-haven-%[2]s.yaml); then, %s: netplan apply`,
-				section, id, inactive)
+				section, id, whileIdle)
 		}
 		found = append(found, cause{"systemd-networkd removes addresses from " + i.Name + " that it has not set itself", fix})
 	}
 	return found
 }
 
-// networkManager finds interfaces whose addresses NetworkManager removes when the carrier is lost
+// checkNetworkManager finds interfaces whose addresses NetworkManager removes when the carrier is lost
 // (NetworkManager.conf(5), ignore-carrier).
-func networkManager(ctx context.Context, m *Machine) []cause {
+func checkNetworkManager(ctx context.Context, m *Machine) []cause {
 	text, _ := m.Run(ctx, "nmcli", "-t", "-f", "DEVICE,STATE", "device")
 	var managed []string
-	for _, i := range m.interfacesFor(m.groupAddresses()) {
+	for _, i := range m.interfacesFor(m.virtualIPs()) {
 		if slices.Contains(strings.Split(text, "\n"), i.Name+":connected") {
 			managed = append(managed, i.Name)
 		}
@@ -67,11 +67,11 @@ func networkManager(ctx context.Context, m *Machine) []cause {
 		"NetworkManager takes the addresses of %s away when the carrier is lost", strings.Join(managed, ", "))
 }
 
-// cloudSetup finds an nm-cloud-setup that removes addresses which it did not set. It keeps them
+// checkCloudSetup finds an nm-cloud-setup that removes addresses which it did not set. It keeps them
 // since NetworkManager 1.42.
-func cloudSetup(ctx context.Context, m *Machine) []cause {
+func checkCloudSetup(ctx context.Context, m *Machine) []cause {
 	_, active := m.Run(ctx, "systemctl", "is-active", "nm-cloud-setup.timer")
-	noVirtualIPs := m.Cluster != nil && len(m.groupAddresses()) == 0
+	noVirtualIPs := m.Cluster != nil && len(m.virtualIPs()) == 0
 	if !active || noVirtualIPs {
 		return nil
 	}
@@ -93,8 +93,8 @@ var clouds = []struct{ file, text, name, page, mover string }{
 	{"sys_vendor", "Hetzner", "Hetzner", "/usr/share/doc/haven/how-to/hetzner.md", "the script floating-ip"},
 }
 
-// cloud finds groups that do not move their address in the cloud's network.
-func cloud(_ context.Context, m *Machine) []cause {
+// checkCloud finds groups that do not move their address in the cloud's network.
+func checkCloud(_ context.Context, m *Machine) []cause {
 	// A guest cannot see what its port allows, so warn only before there is a cluster.
 	if m.Cluster == nil && strings.HasPrefix(m.read("/sys/class/dmi/id/product_name"), "OpenStack") {
 		return oneCause("for each node: openstack port set --allowed-address ip-address=ADDRESS PORT; /usr/share/doc/haven/how-to/openstack.md",
@@ -131,10 +131,10 @@ func cloud(_ context.Context, m *Machine) []cause {
 	return nil
 }
 
-// kernel returns an IPv4 sysctl of an interface: the larger of its own value and that of "all".
-func (m *Machine) kernel(name, of string) string {
+// ipv4Sysctl returns an IPv4 sysctl of an interface: the larger of its own value and that of "all".
+func (m *Machine) ipv4Sysctl(name, device string) string {
 	dir := "/proc/sys/net/ipv4/conf/"
-	return max(m.read(dir+of+"/"+name), m.read(dir+"all/"+name)) // one digit each
+	return max(m.read(dir+device+"/"+name), m.read(dir+"all/"+name)) // one digit each
 }
 
 // sysctlCommand returns a command that applies settings now and at each boot.
@@ -142,26 +142,26 @@ func sysctlCommand(settings ...string) string {
 	return fmt.Sprintf(`printf '%s\n' >> /etc/sysctl.d/90-haven.conf; sysctl --system`, strings.Join(settings, `\n`))
 }
 
-// filter finds links with asymmetric routes, whose packets rp_filter = 1 drops.
-func filter(ctx context.Context, m *Machine) (found []cause) {
+// checkRPFilter finds links with asymmetric routes, whose packets rp_filter = 1 drops.
+func checkRPFilter(ctx context.Context, m *Machine) (found []cause) {
 	if m.Cluster == nil {
 		return nil
 	}
 	own, _ := m.Cluster.Node(m.Node)
 	reported := map[string]bool{}
 	for _, peer := range m.Cluster.Nodes {
-		for n, address := range parse(peer.Addresses) {
+		for n, address := range parseAddresses(peer.Addresses) {
 			if peer.Name == m.Node || n >= len(own.Addresses) || !address.Is4() {
 				continue
 			}
-			here := m.on(parse(own.Addresses[n : n+1]))
+			here := m.interfacesWith(parseAddresses(own.Addresses[n : n+1]))
 			route, ok := m.Run(ctx, "ip", "route", "get", address.String())
 			if !ok || len(here) != 1 {
 				continue
 			}
 			name := here[0].Name
 			symmetric := strings.Contains(route+" ", " dev "+name+" ")
-			if reported[name] || symmetric || m.kernel("rp_filter", name) != "1" {
+			if reported[name] || symmetric || m.ipv4Sysctl("rp_filter", name) != "1" {
 				continue
 			}
 			reported[name] = true
@@ -173,9 +173,9 @@ func filter(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// neighbours finds two interfaces in one network that answer for each other's addresses.
-func neighbours(_ context.Context, m *Machine) []cause {
-	answersForAll := func(name string) bool { return m.kernel("arp_ignore", name) == "0" }
+// checkARPFlux finds two interfaces in one network that answer for each other's addresses.
+func checkARPFlux(_ context.Context, m *Machine) []cause {
+	answersForAll := func(name string) bool { return m.ipv4Sysctl("arp_ignore", name) == "0" }
 	seen := map[netip.Prefix]string{}
 	for _, i := range m.Interfaces {
 		for _, p := range i.Prefixes {
@@ -195,15 +195,15 @@ func neighbours(_ context.Context, m *Machine) []cause {
 	return nil
 }
 
-// sharedCard finds links that share a network card.
-func sharedCard(_ context.Context, m *Machine) []cause {
+// checkSharedNIC finds links that share a network card.
+func checkSharedNIC(_ context.Context, m *Machine) []cause {
 	if m.Cluster == nil {
 		return nil
 	}
 	card := map[string]int{}
-	for n, a := range m.own() {
-		for _, i := range m.on([]netip.Addr{a}) {
-			stack := m.stack(i.Name)
+	for n, a := range m.linkAddresses() {
+		for _, i := range m.interfacesWith([]netip.Addr{a}) {
+			stack := m.deviceStack(i.Name)
 			name := stack[len(stack)-1]
 			if first, ok := card[name]; ok {
 				return oneCause("give one of them its own network card and switch", "links %d and %d both leave this machine by %s", first, n, name)

@@ -36,12 +36,12 @@ var comparisons = []comparison{
 		`set another time on one of them: Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d`},
 }
 
-// facts collects the values to compare with other nodes.
-func facts(ctx context.Context, m *Machine) map[string]string {
+// collectFacts collects the values to compare with other nodes.
+func collectFacts(ctx context.Context, m *Machine) map[string]string {
 	known := map[string]string{}
 	bootFacts(m, known)
 	imageFacts(ctx, m, known)
-	if at := m.reboots(); at != "" {
+	if at := m.automaticRebootTime(); at != "" {
 		known["automatic reboot"] = at
 	}
 	units := m.units(ctx, m.services(false)...)
@@ -52,7 +52,7 @@ func facts(ctx context.Context, m *Machine) map[string]string {
 				known["user "+f[0]] = f[2] + ":" + f[3]
 			}
 		}
-		if name, version := m.owner(ctx, u["FragmentPath"]); version != "" {
+		if name, version := m.packageOf(ctx, u["FragmentPath"]); version != "" {
 			known["package "+name] = version
 		}
 	}
@@ -60,13 +60,13 @@ func facts(ctx context.Context, m *Machine) map[string]string {
 }
 
 // services returns the units that may be resources of groups, or only of groups with storage.
-func (m *Machine) services(stored bool) (names []string) {
+func (m *Machine) services(withStorage bool) (names []string) {
 	if m.Cluster == nil {
 		return nil
 	}
 	for _, g := range m.Cluster.Groups {
 		hasStorage := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
-		if stored && !hasStorage {
+		if withStorage && !hasStorage {
 			continue
 		}
 		for _, r := range g.Resources {
@@ -79,8 +79,8 @@ func (m *Machine) services(stored bool) (names []string) {
 	return names
 }
 
-// owner is the package that a unit's file belongs to.
-func (m *Machine) owner(ctx context.Context, unit string) (name, version string) {
+// packageOf is the package that a unit's file belongs to.
+func (m *Machine) packageOf(ctx context.Context, unit string) (name, version string) {
 	if unit == "" {
 		return "", ""
 	}
@@ -95,13 +95,13 @@ func (m *Machine) owner(ctx context.Context, unit string) (name, version string)
 	return name, strings.TrimSpace(version)
 }
 
-var rebooting = regexp.MustCompile(`(?m)^\s*Unattended-Upgrade::Automatic-Reboot(-Time)?\s+"([^"]*)"`)
+var rebootSetting = regexp.MustCompile(`(?m)^\s*Unattended-Upgrade::Automatic-Reboot(-Time)?\s+"([^"]*)"`)
 
-// reboots returns when unattended-upgrades reboots this machine, or "" if it does not.
-func (m *Machine) reboots() string {
+// automaticRebootTime returns when unattended-upgrades reboots this machine, or "" if it does not.
+func (m *Machine) automaticRebootTime() string {
 	on, at := false, "right after upgrades"
 	for _, path := range m.glob("/etc/apt/apt.conf.d/*") {
-		for _, found := range rebooting.FindAllStringSubmatch(m.read(path), -1) {
+		for _, found := range rebootSetting.FindAllStringSubmatch(m.read(path), -1) {
 			switch {
 			case found[1] == "":
 				on = found[2] == "true"
@@ -121,19 +121,19 @@ const maxClockSkew = 2 * time.Second
 
 // Compare adds the findings that result from comparing the nodes. received[i] is when all[i] arrived,
 // in Unix milliseconds.
-func Compare(all []control.Diagnosis, came []int64) {
+func Compare(all []control.Diagnosis, received []int64) {
 	found := func(check string, level health.Level, symptom, fix, format string, a ...any) {
 		finding := control.Finding{Check: check, Level: level, Symptom: symptom, Cause: fmt.Sprintf(format, a...), Fix: fix}
 		all[0].Findings = append(all[0].Findings, finding)
 	}
-	switches(all)
+	checkSwitchSTP(all)
 	first := map[string]control.Diagnosis{} // the first node with each fact
 	for i, e := range all {
-		off := time.Duration(came[i]-e.Timestamp) * time.Millisecond
-		if e.Unknown == "" && off.Abs() > maxClockSkew {
+		skew := time.Duration(received[i]-e.Timestamp) * time.Millisecond
+		if e.Unknown == "" && skew.Abs() > maxClockSkew {
 			found("clocks", health.Warn, "logs cannot be compared, and certificates fail",
 				"timedatectl on both: which one is wrong? Haven's decisions do not depend on it",
-				"the clocks of %s and %s are %s apart", all[0].Node, e.Node, phrase.Duration(off.Abs()))
+				"the clocks of %s and %s are %s apart", all[0].Node, e.Node, phrase.Duration(skew.Abs()))
 		}
 		for _, fact := range slices.Sorted(maps.Keys(e.Facts)) {
 			other, known := first[fact]

@@ -32,16 +32,16 @@ func (m *Machine) containerUnits(ctx context.Context) (found []containerUnit) {
 	return found
 }
 
-// askEngine runs a query. It leaves a stopped Docker alone, whose socket would start it.
-func (m *Machine) askEngine(ctx context.Context, engine string, args ...string) (string, bool) {
+// queryEngine runs a query. It leaves a stopped Docker alone, whose socket would start it.
+func (m *Machine) queryEngine(ctx context.Context, engine string, args ...string) (string, bool) {
 	if engine == "docker" && !m.units(ctx, engine)[engine].active() {
 		return "", false
 	}
 	return m.Run(ctx, engine, args...)
 }
 
-// verb returns the engine's subcommand, or "". The same words further on belong to the container's own command.
-func (u containerUnit) verb() string {
+// subcommand returns the engine's subcommand, or "". The same words further on belong to the container's own command.
+func (u containerUnit) subcommand() string {
 	compose := strings.HasSuffix(u.command[0], "-compose")
 	for _, word := range u.command[1:] {
 		switch {
@@ -63,14 +63,14 @@ func (u containerUnit) option(name string) string {
 	return ""
 }
 
-// shutdownOrder finds containers that systemd stops at a shutdown without waiting for havend.
-func shutdownOrder(ctx context.Context, m *Machine) (found []cause) {
+// checkShutdownOrder finds containers that systemd stops at a shutdown without waiting for havend.
+func checkShutdownOrder(ctx context.Context, m *Machine) (found []cause) {
 	for _, u := range m.containerUnits(ctx) {
 		afterDocker := slices.Contains(strings.Fields(u.unit["After"]), "docker.service")
 		switch {
 		case u.engine == "docker" && !afterDocker && m.units(ctx, "docker")["docker"].loaded():
 			found = append(found, oneCause("After=docker.service in its [Unit]", "at a shutdown Docker does not wait for unit %s", u.name)...)
-		case u.engine == "podman" && u.verb() == "run" && !slices.Contains([]string{"split", "disabled"}, u.option("--cgroups")):
+		case u.engine == "podman" && u.subcommand() == "run" && !slices.Contains([]string{"split", "disabled"}, u.option("--cgroups")):
 			found = append(found, oneCause("podman run --cgroups=split, and Delegate=yes in its [Service]",
 				"the container of unit %s is in a scope of its own, which systemd stops as soon as a shutdown begins", u.name)...)
 		}
@@ -78,17 +78,17 @@ func shutdownOrder(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// inspected prints a container's name, its restart policy, and the directory of its Compose file.
-const inspected = `{{.Name}} {{.HostConfig.RestartPolicy.Name}} {{index .Config.Labels "com.docker.compose.project.working_dir"}}`
+// inspectFormat prints a container's name, its restart policy, and the directory of its Compose file.
+const inspectFormat = `{{.Name}} {{.HostConfig.RestartPolicy.Name}} {{index .Config.Labels "com.docker.compose.project.working_dir"}}`
 
-// restartPolicies finds containers of groups that their engine starts by itself.
-func restartPolicies(ctx context.Context, m *Machine) (found []cause) {
+// checkRestartPolicies finds containers of groups that their engine starts by itself.
+func checkRestartPolicies(ctx context.Context, m *Machine) (found []cause) {
 	for _, u := range m.containerUnits(ctx) {
-		ids, _ := m.askEngine(ctx, u.engine, "ps", "--all", "--quiet")
+		ids, _ := m.queryEngine(ctx, u.engine, "ps", "--all", "--quiet")
 		if strings.TrimSpace(ids) == "" {
 			continue
 		}
-		text, _ := m.Run(ctx, u.engine, append([]string{"inspect", "--format", inspected}, strings.Fields(ids)...)...)
+		text, _ := m.Run(ctx, u.engine, append([]string{"inspect", "--format", inspectFormat}, strings.Fields(ids)...)...)
 		for line := range strings.Lines(text) {
 			f := append(strings.Fields(line), "", "", "")
 			name := strings.TrimPrefix(f[0], "/")
@@ -105,7 +105,7 @@ func restartPolicies(ctx context.Context, m *Machine) (found []cause) {
 
 // starts reports whether the unit starts the container of that name, or the Compose project in that directory.
 func (u containerUnit) starts(name, project string) bool {
-	switch u.verb() {
+	switch u.subcommand() {
 	case "up":
 		return project == u.project()
 	case "start":
@@ -130,7 +130,7 @@ func imageFacts(ctx context.Context, m *Machine, known map[string]string) {
 		if !ok {
 			continue
 		}
-		local, ok := m.askEngine(ctx, u.engine, "images", "--format", "{{.Repository}}:{{.Tag}}")
+		local, ok := m.queryEngine(ctx, u.engine, "images", "--format", "{{.Repository}}:{{.Tag}}")
 		if !ok {
 			continue
 		}
@@ -145,7 +145,7 @@ func imageFacts(ctx context.Context, m *Machine, known map[string]string) {
 // namedImages returns candidates for the unit's image names. Only the engine knows which argument of `run`
 // is the image.
 func (m *Machine) namedImages(ctx context.Context, u containerUnit) (words []string, ok bool) {
-	if u.verb() == "up" { // with any other verb, these words would start the container
+	if u.subcommand() == "up" { // with any other verb, these words would start the container
 		up := slices.Index(u.command, "up")
 		args := slices.Concat(u.command[1:up], []string{"--project-directory", u.project(), "config", "--images"})
 		text, ok := m.Run(ctx, u.command[0], args...)
@@ -156,7 +156,7 @@ func (m *Machine) namedImages(ctx context.Context, u containerUnit) (words []str
 	if i := slices.Index(words, name); i > 0 && words[i-1] == "--name" {
 		words = slices.Delete(words, i, i+1)
 	}
-	return words, u.verb() == "run"
+	return words, u.subcommand() == "run"
 }
 
 // isImage reports whether a word names an image, which is given as REPOSITORY:TAG. Either may omit the registry.

@@ -16,7 +16,7 @@ func engine(command, after, container string) map[string]string {
 	}
 	for _, name := range []string{"docker", "podman"} {
 		programs[name+" ps --all --quiet"] = "4711\n"
-		programs[name+" inspect --format "+inspected+" 4711"] = container + "\n"
+		programs[name+" inspect --format "+inspectFormat+" 4711"] = container + "\n"
 	}
 	return programs
 }
@@ -51,7 +51,7 @@ func TestDoctorStartsNoContainer(t *testing.T) {
 			}
 			return run(ctx, program, args...)
 		}
-		facts(t.Context(), m)
+		collectFacts(t.Context(), m)
 	}
 }
 
@@ -72,14 +72,14 @@ func TestImageFacts(t *testing.T) {
 	} {
 		f := fixture{programs: engine(command, "", "")}
 		maps.Copy(f.programs, images)
-		if got := facts(t.Context(), f.machine(t))["image of mariadb"]; got != want {
+		if got := collectFacts(t.Context(), f.machine(t))["image of mariadb"]; got != want {
 			t.Errorf("%s: the image is %q, want %q", command, got, want)
 		}
 	}
 	stopped := fixture{programs: engine("docker run mariadb:11", "", "")}
 	maps.Copy(stopped.programs, images)
 	stopped.programs[show("docker")] = unitText("docker", "inactive", "disabled")
-	if got := facts(t.Context(), stopped.machine(t))["image of mariadb"]; got != "" {
+	if got := collectFacts(t.Context(), stopped.machine(t))["image of mariadb"]; got != "" {
 		t.Errorf("a stopped Docker was asked: %q", got)
 	}
 }

@@ -35,46 +35,46 @@ const falseFailure = "heartbeats are late: a healthy node is declared dead and l
 
 // checks are ordered by how many outages they would have prevented.
 var checks = []check{
-	{"links", health.Warn, "nodes do not hear each other: two owners, or no quorum", links},
-	{"firewall", health.Crit, "nodes do not hear each other, perhaps only after the next boot", firewall},
-	{"networkd", health.Warn, "a group's address disappears briefly at each update or restart of systemd-networkd", networkd},
-	{"networkmanager", health.Warn, "a group's address is gone after its cable was out for some seconds", networkManager},
-	{"nm-cloud-setup", health.Warn, "a group's address disappears from time to time", cloudSetup},
-	{"configuration", health.Warn, "a group may not start here, or not run as intended", configuration},
-	{"managers", health.Crit, "two cluster managers take the same address, or stop each other's services", managers},
-	{"cloud", health.Warn, "clients do not find an address that has moved", cloud},
-	{"daemon", health.Crit, "this node is not in the cluster, and takes nothing over", daemon},
-	{"confinement", health.Warn, "a service does not start here, although it does on the other node", confinement},
-	{"hostname", health.Crit, "a new node does not find itself in [nodes], and DRBD does not find its resources", hostname},
-	{"names", health.Warn, "a fence device or mail server is unreachable when it is needed", names},
-	{"filter", health.Crit, "the second link receives nothing, so there is no redundancy", filter},
-	{"neighbours", health.Warn, "some clients reach an address, some do not", neighbours},
-	{"source", health.Crit, "when a group leaves, the node loses routes and may be unreachable", sourceRoutes},
-	{"masquerade", health.Warn, "connections through this firewall break when its address moves", masquerade},
-	{"iscsi", health.Crit, "initiators find the target on the wrong node, or without its disks, and get I/O errors", iscsi},
-	{"containers", health.Crit, "the engine starts the container by itself, after a boot on both nodes", restartPolicies},
-	{"shutdown", health.Warn, "the container ends before its group is stopped, and clients get errors", shutdownOrder},
-	{"dns", health.Warn, "clients that ask a group's address discard the answers", resolver},
-	{"kubelet", health.Warn, "pods on this node are cut off when the address moves", kubelet},
-	{"cable", health.Warn, "both links are lost at once", sharedCard},
-	{"bridges", health.Warn, deafAtBoot, bridges},
-	{"pauses", health.Warn, falseFailure, pauses},
-	{"steal", health.Warn, falseFailure, steal},
-	{"quota", health.Warn, falseFailure, quota},
-	{"swap", health.Warn, falseFailure, swap},
-	{"disk", health.Warn, "orders and takeovers are slow, and groups may stop during an election", disk},
-	{"upgrade", health.Warn, "the new version first starts unattended", upgrade},
-	{"watchdog", health.Warn, "havend cannot arm the watchdog: a node that hangs is not reset", watchdog},
-	{"clock", health.Warn, "logs cannot be compared, and certificates fail", clock},
-	{"silence", health.Warn, "a failure goes unnoticed until a second one takes the service down", noMonitoring},
+	{"links", health.Warn, "nodes do not hear each other: two owners, or no quorum", checkLinks},
+	{"firewall", health.Crit, "nodes do not hear each other, perhaps only after the next boot", checkFirewall},
+	{"networkd", health.Warn, "a group's address disappears briefly at each update or restart of systemd-networkd", checkNetworkd},
+	{"networkmanager", health.Warn, "a group's address is gone after its cable was out for some seconds", checkNetworkManager},
+	{"nm-cloud-setup", health.Warn, "a group's address disappears from time to time", checkCloudSetup},
+	{"configuration", health.Warn, "a group may not start here, or not run as intended", checkConfiguration},
+	{"managers", health.Crit, "two cluster managers take the same address, or stop each other's services", checkOtherManagers},
+	{"cloud", health.Warn, "clients do not find an address that has moved", checkCloud},
+	{"daemon", health.Crit, "this node is not in the cluster, and takes nothing over", checkDaemon},
+	{"confinement", health.Warn, "a service does not start here, although it does on the other node", checkConfinement},
+	{"hostname", health.Crit, "a new node does not find itself in [nodes], and DRBD does not find its resources", checkHostname},
+	{"names", health.Warn, "a fence device or mail server is unreachable when it is needed", checkNameResolution},
+	{"filter", health.Crit, "the second link receives nothing, so there is no redundancy", checkRPFilter},
+	{"neighbours", health.Warn, "some clients reach an address, some do not", checkARPFlux},
+	{"source", health.Crit, "when a group leaves, the node loses routes and may be unreachable", checkSourceRoutes},
+	{"masquerade", health.Warn, "connections through this firewall break when its address moves", checkMasquerade},
+	{"iscsi", health.Crit, "initiators find the target on the wrong node, or without its disks, and get I/O errors", checkISCSI},
+	{"containers", health.Crit, "the engine starts the container by itself, after a boot on both nodes", checkRestartPolicies},
+	{"shutdown", health.Warn, "the container ends before its group is stopped, and clients get errors", checkShutdownOrder},
+	{"dns", health.Warn, "clients that ask a group's address discard the answers", checkDNSSource},
+	{"kubelet", health.Warn, "pods on this node are cut off when the address moves", checkKubelet},
+	{"cable", health.Warn, "both links are lost at once", checkSharedNIC},
+	{"bridges", health.Warn, isolatedAtBoot, checkBridgeSTP},
+	{"pauses", health.Warn, falseFailure, checkPauses},
+	{"steal", health.Warn, falseFailure, checkStealTime},
+	{"quota", health.Warn, falseFailure, checkCPUQuota},
+	{"swap", health.Warn, falseFailure, checkSwap},
+	{"disk", health.Warn, "orders and takeovers are slow, and groups may stop during an election", checkDiskLatency},
+	{"upgrade", health.Warn, "the new version first starts unattended", checkUpgrade},
+	{"watchdog", health.Warn, "havend cannot arm the watchdog: a node that hangs is not reset", checkWatchdog},
+	{"clock", health.Warn, "logs cannot be compared, and certificates fail", checkClock},
+	{"silence", health.Warn, "a failure goes unnoticed until a second one takes the service down", checkMonitoring},
 }
 
 // runChecks carries out every check.
 func runChecks(ctx context.Context, m *Machine) []control.Finding {
 	found := []control.Finding{}
 	for _, c := range checks {
-		for _, why := range c.find(ctx, m) {
-			found = append(found, control.Finding{Check: c.name, Level: c.level, Symptom: c.symptom, Cause: why.text, Fix: why.fix})
+		for _, cause := range c.find(ctx, m) {
+			found = append(found, control.Finding{Check: c.name, Level: c.level, Symptom: c.symptom, Cause: cause.text, Fix: cause.fix})
 		}
 	}
 	if ctx.Err() != nil {
@@ -86,9 +86,9 @@ func runChecks(ctx context.Context, m *Machine) []control.Finding {
 
 // Diagnose runs all checks on a machine. If files is set, it also collects the files for a bug report.
 func Diagnose(ctx context.Context, m *Machine, version string, files bool) control.Diagnosis {
-	e := control.Diagnosis{Node: m.Node, Version: version, Findings: runChecks(ctx, m), Facts: facts(ctx, m)}
+	e := control.Diagnosis{Node: m.Node, Version: version, Findings: runChecks(ctx, m), Facts: collectFacts(ctx, m)}
 	if files {
-		e.Files = texts(ctx, m)
+		e.Files = collectFiles(ctx, m)
 	}
 	e.Timestamp = time.Now().UnixMilli() // last, because clocks are compared by it
 	return e
@@ -96,15 +96,15 @@ func Diagnose(ctx context.Context, m *Machine, version string, files bool) contr
 
 // AddProblem records why the configuration cannot be used.
 func (m *Machine) AddProblem(err error) {
-	var mistakes config.Problems
-	if !errors.As(err, &mistakes) {
-		mistakes = config.Problems{{What: err.Error()}}
+	var problems config.Problems
+	if !errors.As(err, &problems) {
+		problems = config.Problems{{What: err.Error()}}
 	}
-	m.Problems = append(m.Problems, mistakes...)
+	m.Problems = append(m.Problems, problems...)
 }
 
-// configuration reports the errors and warnings from reading the configuration.
-func configuration(_ context.Context, m *Machine) (found []cause) {
+// checkConfiguration reports the errors and warnings from reading the configuration.
+func checkConfiguration(_ context.Context, m *Machine) (found []cause) {
 	for _, p := range m.Problems {
 		if p.Consequence {
 			continue
@@ -122,8 +122,8 @@ func configuration(_ context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// links finds links that lose some or all packets.
-func links(_ context.Context, m *Machine) (found []cause) {
+// checkLinks finds links that lose some or all packets.
+func checkLinks(_ context.Context, m *Machine) (found []cause) {
 	for _, l := range m.Links {
 		if what, fix := l.Explain(); what != "" {
 			found = append(found, cause{fmt.Sprintf("link %d to %s (%s - %s): %s", l.Link, l.Peer, l.Local, l.Remote, what), fix})
@@ -132,8 +132,8 @@ func links(_ context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// noMonitoring finds a cluster without alerts and metrics.
-func noMonitoring(_ context.Context, m *Machine) []cause {
+// checkMonitoring finds a cluster without alerts and metrics.
+func checkMonitoring(_ context.Context, m *Machine) []cause {
 	if m.Cluster == nil || m.Cluster.IsWitness(m.Node) { // a witness does not know the alerts
 		return nil
 	}

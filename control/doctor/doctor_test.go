@@ -40,7 +40,7 @@ func good() (files, programs map[string]string) {
 	}
 	programs = map[string]string{
 		show("havend"):               "Id=havend.service\nNames=havend.service\nLoadState=loaded\nActiveState=active\nUnitFileState=enabled\n",
-		show(clocks...):              "Id=chrony.service\nNames=chrony.service chronyd.service\nLoadState=loaded\nActiveState=active\nUnitFileState=enabled\n",
+		show(timeServices...):        "Id=chrony.service\nNames=chrony.service chronyd.service\nLoadState=loaded\nActiveState=active\nUnitFileState=enabled\n",
 		show(conflictingPrograms...): "Id=keepalived.service\nNames=keepalived.service\nLoadState=not-found\nActiveState=inactive\nUnitFileState=\n",
 		"nft list ruleset":           "",
 		"getent ahosts localhost":    "127.0.0.1 STREAM localhost\n",
@@ -281,10 +281,10 @@ var fixtures = []fixture{
 		programs: map[string]string{"systemctl show --property=RuntimeWatchdogUSec": "RuntimeWatchdogUSec=0\n"}, change: guarded},
 
 	{name: "no clock service", check: "clock", cause: "no time service runs", fix: "systemctl enable --now systemd-timesyncd",
-		programs: map[string]string{show(clocks...): unitText("systemd-timesyncd", "inactive", "disabled")}},
+		programs: map[string]string{show(timeServices...): unitText("systemd-timesyncd", "inactive", "disabled")}},
 	{name: "a clock service without a server", check: "clock", cause: "has not synchronised", fix: "UDP port 123",
 		programs: map[string]string{"timedatectl show --property=NTPSynchronized": "NTPSynchronized=no\n"}},
-	{name: "no clock service in a container", files: map[string]string{"/run/systemd/container": "lxc"}, programs: map[string]string{show(clocks...): ""}},
+	{name: "no clock service in a container", files: map[string]string{"/run/systemd/container": "lxc"}, programs: map[string]string{show(timeServices...): ""}},
 
 	{name: "no alerts", check: "silence", cause: "failures are not reported", fix: "haven alerts test", change: func(m *Machine) { m.Cluster.Alerts = nil }},
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// files are collected for a bug report. None lists processes: a command line may hold a password.
-var files = []struct {
+// reportFiles are collected for a bug report. None lists processes: a command line may hold a password.
+var reportFiles = []struct {
 	name    string
 	command string // a program with its arguments, or the path of a file
 }{
@@ -25,11 +25,11 @@ var files = []struct {
 	{"disks.txt", "df -h"},
 }
 
-// texts returns the collected files by name. They may still hold secrets that a program has
+// collectFiles returns the collected files by name. They may still hold secrets that a program has
 // printed.
-func texts(ctx context.Context, m *Machine) map[string]string {
+func collectFiles(ctx context.Context, m *Machine) map[string]string {
 	all := map[string]string{}
-	for _, f := range files {
+	for _, f := range reportFiles {
 		text := ""
 		if strings.HasPrefix(f.command, "/") {
 			text = m.read(f.command)

@@ -9,17 +9,17 @@ import (
 	"strings"
 )
 
-// firewall reads the rules and sends nothing: an outgoing packet would create a conntrack
+// checkFirewall reads the rules and sends nothing: an outgoing packet would create a conntrack
 // entry that lets replies in, and hide the problem until the next boot.
-func firewall(ctx context.Context, m *Machine) []cause {
+func checkFirewall(ctx context.Context, m *Machine) []cause {
 	if state, _ := m.Run(ctx, "firewall-cmd", "--state"); strings.TrimSpace(state) == "running" {
-		return firewalld(ctx, m)
+		return checkFirewalld(ctx, m)
 	}
 	if status, _ := m.Run(ctx, "ufw", "status", "verbose"); strings.HasPrefix(status, "Status: active") {
-		return ufw(m, status)
+		return checkUfw(m, status)
 	}
 	rules, _ := m.Run(ctx, "nft", "list", "ruleset")
-	return nft(m, rules)
+	return checkNftables(m, rules)
 }
 
 // packet is the first packet that a peer sends on a link.
@@ -66,12 +66,12 @@ func (p packet) family(v4, v6 string) string {
 // senders returns the peers' addresses on the link of a local address, or a zero address if the
 // link has no peer.
 func (m *Machine) senders(local netip.Addr) (from []netip.Addr) {
-	link := slices.Index(m.own(), local)
+	link := slices.Index(m.linkAddresses(), local)
 	if link < 0 {
 		return nil
 	}
 	for _, peer := range m.Cluster.Nodes {
-		if a := parse(peer.Addresses); peer.Name != m.Node && link < len(a) && a[link].Is4() == local.Is4() {
+		if a := parseAddresses(peer.Addresses); peer.Name != m.Node && link < len(a) && a[link].Is4() == local.Is4() {
 			from = append(from, a[link])
 		}
 	}
@@ -83,7 +83,7 @@ func (m *Machine) senders(local netip.Addr) (from []netip.Addr) {
 
 // packets returns a packet, without a protocol, for each link and peer.
 func (m *Machine) packets() (all []packet) {
-	for _, i := range m.on(m.own()) {
+	for _, i := range m.interfacesWith(m.linkAddresses()) {
 		if m.Cluster == nil {
 			all = append(all, packet{in: i.Name, to: i.Prefixes[0], port: m.port()})
 		}
@@ -120,8 +120,8 @@ func (m *Machine) blocked(passes func(packet) (ok bool, rule string)) (dropped [
 	return dropped
 }
 
-// commands joins the remedies for packets, each once.
-func commands(packets []packet, remedy func(packet) string) string {
+// joinFixes joins the remedies for packets, each once.
+func joinFixes(packets []packet, remedy func(packet) string) string {
 	var all []string
 	for _, p := range packets {
 		if fix := remedy(p); !slices.Contains(all, fix) {
@@ -141,7 +141,7 @@ const (
 	yes
 )
 
-func sure(holds bool) match {
+func matchIf(holds bool) match {
 	if holds {
 		return yes
 	}
@@ -168,18 +168,18 @@ func (p packet) toPort(ports string) match {
 	if err != nil || err2 != nil {
 		return maybe
 	}
-	return sure(low <= p.port && p.port <= high)
+	return matchIf(low <= p.port && p.port <= high)
 }
 
 // hasProtocol matches a protocol's name or number.
 func (p packet) hasProtocol(name string) match {
-	return sure(name == p.protocol || name == map[string]string{"tcp": "6", "udp": "17"}[p.protocol])
+	return matchIf(name == p.protocol || name == map[string]string{"tcp": "6", "udp": "17"}[p.protocol])
 }
 
 // onInterface matches a name, which may end with a wildcard.
 func (p packet) onInterface(name string) match {
 	start := strings.TrimRight(name, "*+")
-	return sure(name == p.in || start != name && strings.HasPrefix(p.in, start))
+	return matchIf(name == p.in || start != name && strings.HasPrefix(p.in, start))
 }
 
 func (p packet) fromAddress(text string) match { return p.within(p.from, text) }
@@ -187,7 +187,7 @@ func (p packet) toAddress(text string) match   { return p.within(p.to.Addr(), te
 
 // within matches one of the packet's addresses with an address, a network or a range.
 func (p packet) within(a netip.Addr, text string) match {
-	ends := parse(strings.Split(text, "-"))
+	ends := parseAddresses(strings.Split(text, "-"))
 	network, err := netip.ParsePrefix(text)
 	switch {
 	case len(ends) == 0 || err != nil && strings.ContainsAny(text, "/ "):
@@ -197,7 +197,7 @@ func (p packet) within(a netip.Addr, text string) match {
 	case !a.IsValid():
 		return maybe
 	case err == nil:
-		return sure(network.Contains(a))
+		return matchIf(network.Contains(a))
 	}
-	return sure(!a.Less(ends[0]) && !ends[len(ends)-1].Less(a))
+	return matchIf(!a.Less(ends[0]) && !ends[len(ends)-1].Less(a))
 }

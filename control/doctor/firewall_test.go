@@ -10,7 +10,7 @@ import (
 func expectFirewall(t *testing.T, s fixture, want string) {
 	t.Helper()
 	got := ""
-	for _, c := range firewall(t.Context(), s.machine(t)) {
+	for _, c := range checkFirewall(t.Context(), s.machine(t)) {
 		got += c.text + "; do: " + c.fix + "\n"
 	}
 	if (got == "") != (want == "") || !strings.Contains(got, want) {

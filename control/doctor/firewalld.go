@@ -11,25 +11,25 @@ import (
 	"haven/config"
 )
 
-// firewalld checks both the runtime and the permanent configuration.
-func firewalld(ctx context.Context, m *Machine) []cause {
-	now, ok := m.Run(ctx, "firewall-cmd", "--list-all-zones")
-	later, also := m.Run(ctx, "firewall-cmd", "--permanent", "--list-all-zones")
-	if !ok || !also {
+// checkFirewalld checks both the runtime and the permanent configuration.
+func checkFirewalld(ctx context.Context, m *Machine) []cause {
+	runtime, ok := m.Run(ctx, "firewall-cmd", "--list-all-zones")
+	permanent, permanentOK := m.Run(ctx, "firewall-cmd", "--permanent", "--list-all-zones")
+	if !ok || !permanentOK {
 		return nil
 	}
 	zoneOf := map[string]string{}
-	for _, i := range m.on(m.own()) {
+	for _, i := range m.interfacesWith(m.linkAddresses()) {
 		name, ok := m.Run(ctx, "firewall-cmd", "--get-zone-of-interface="+i.Name)
 		if !ok {
 			name, _ = m.Run(ctx, "firewall-cmd", "--get-default-zone")
 		}
 		zoneOf[i.Name] = strings.TrimSpace(name)
 	}
-	if found := closedZones(m, now, zoneOf, "firewalld blocks %s (zone %s)%s"); found != nil {
+	if found := closedZones(m, runtime, zoneOf, "firewalld blocks %s (zone %s)%s"); found != nil {
 		return found
 	}
-	return closedZones(m, later, zoneOf, "firewalld lets %s (zone %s) through only until the next boot or reload, then blocks it%s")
+	return closedZones(m, permanent, zoneOf, "firewalld lets %s (zone %s) through only until the next boot or reload, then blocks it%s")
 }
 
 func closedZones(m *Machine, text string, zoneOf map[string]string, format string) []cause {
@@ -53,7 +53,7 @@ func closedZones(m *Machine, text string, zoneOf map[string]string, format strin
 		z := zones(p)
 		return z[len(z)-1].name
 	}
-	fix := commands(dropped, func(p packet) string {
+	fix := joinFixes(dropped, func(p packet) string {
 		fix := "firewall-cmd --permanent --zone=" + name(p)
 		for _, protocol := range []string{"udp", "tcp"} {
 			if p.rule == "" {
@@ -95,7 +95,7 @@ func parseZones(text string) (zones []firewallZone) {
 		for line := range strings.Lines(block) {
 			line = strings.TrimSpace(line)
 			if r := richLine.FindStringSubmatch(line); r != nil {
-				z.rules = append(z.rules, richRule{line, r[2] + r[4], number(r[1]), r[3] == "accept"})
+				z.rules = append(z.rules, richRule{line, r[2] + r[4], parseInt(r[1]), r[3] == "accept"})
 			} else if key, value, ok := strings.Cut(line, ":"); ok {
 				z.fields[key] = strings.Fields(value)
 			}
@@ -157,7 +157,7 @@ func (z firewallZone) passes(p packet) (ok bool, rule string) {
 }
 
 func (p packet) toService(name string) match {
-	return sure(name == "haven" && p.port == config.DefaultPort)
+	return matchIf(name == "haven" && p.port == config.DefaultPort)
 }
 
 func (p packet) matchesRich(conditions string) match {
@@ -167,7 +167,7 @@ func (p packet) matchesRich(conditions string) match {
 		key := strings.ToLower(c[1])
 		switch strings.Replace(key, " not ", " ", 1) {
 		case "family":
-			holds = sure(c[2] == p.family("ipv4", "ipv6"))
+			holds = matchIf(c[2] == p.family("ipv4", "ipv6"))
 		case "source address":
 			holds = p.fromAddress(c[2])
 		case "destination address":

@@ -22,8 +22,8 @@ type Pause struct {
 	End    time.Time
 }
 
-// pauses finds a stall of the daemon in the last day.
-func pauses(ctx context.Context, m *Machine) []cause {
+// checkPauses finds a stall of the daemon in the last day.
+func checkPauses(ctx context.Context, m *Machine) []cause {
 	if m.Daemon == nil || m.Daemon.Pause == nil || time.Since(m.Daemon.Pause.End) > 24*time.Hour {
 		return nil
 	}
@@ -38,17 +38,17 @@ func pauses(ctx context.Context, m *Machine) []cause {
 		phrase.Duration(p.Length), phrase.Duration(time.Since(p.End)), phrase.Duration(m.Cluster.Deadtime))
 }
 
-// steal finds a virtual machine with 10% steal time or more (proc_stat(5)).
-func steal(_ context.Context, m *Machine) []cause {
+// checkStealTime finds a virtual machine with 10% steal time or more (proc_stat(5)).
+func checkStealTime(_ context.Context, m *Machine) []cause {
 	fields := strings.Fields(m.read("/proc/stat"))
 	if len(fields) < 9 {
 		return nil
 	}
 	var all int64
 	for _, f := range fields[1:9] {
-		all += number(f)
+		all += parseInt(f)
 	}
-	percent := 100 * number(fields[8]) / max(all, 1)
+	percent := 100 * parseInt(fields[8]) / max(all, 1)
 	if percent < 10 {
 		return nil
 	}
@@ -56,9 +56,9 @@ func steal(_ context.Context, m *Machine) []cause {
 		"since its boot this guest has waited %d%% of the time for its host's processors", percent)
 }
 
-// quota finds CPU quotas on the daemon's control group and its parents. An exhausted quota
+// checkCPUQuota finds CPU quotas on the daemon's control group and its parents. An exhausted quota
 // throttles the daemon whatever its priority.
-func quota(ctx context.Context, m *Machine) (found []cause) {
+func checkCPUQuota(ctx context.Context, m *Machine) (found []cause) {
 	group, _ := m.Run(ctx, "systemctl", "show", "--property=ControlGroup", "--value", "havend.service")
 	group = strings.TrimSpace(group)
 	if !path.IsAbs(group) {
@@ -77,8 +77,8 @@ func quota(ctx context.Context, m *Machine) (found []cause) {
 			limit = m.read(v1 + "/cpu.cfs_quota_us")
 			period = m.read(v1 + "/cpu.cfs_period_us")
 		}
-		if number(limit) > 0 && number(period) > 0 {
-			found = append(found, oneCause(fix, "%s has a CPU quota of %d%%: when that is used up, havend waits", who, 100*number(limit)/number(period))...)
+		if parseInt(limit) > 0 && parseInt(period) > 0 {
+			found = append(found, oneCause(fix, "%s has a CPU quota of %d%%: when that is used up, havend waits", who, 100*parseInt(limit)/parseInt(period))...)
 		}
 		if group == "/" {
 			return found
@@ -86,55 +86,55 @@ func quota(ctx context.Context, m *Machine) (found []cause) {
 	}
 }
 
-// swap finds a daemon whose memory is partly swapped out.
-func swap(_ context.Context, m *Machine) []cause {
+// checkSwap finds a daemon whose memory is partly swapped out.
+func checkSwap(_ context.Context, m *Machine) []cause {
 	_, rest, _ := strings.Cut(m.read("/proc/self/status"), "VmSwap:")
 	size, _, _ := strings.Cut(rest, "kB")
-	if m.Daemon == nil || number(size) == 0 {
+	if m.Daemon == nil || parseInt(size) == 0 {
 		return nil
 	}
-	return oneCause("systemctl set-property "+m.unit()+".service MemorySwapMax=0; then haven node renew", "%d kB of havend's memory are in swap", number(size))
+	return oneCause("systemctl set-property "+m.unit()+".service MemorySwapMax=0; then haven node renew", "%d kB of havend's memory are in swap", parseInt(size))
 }
 
-// number parses an integer, or returns 0.
-func number(text string) int64 {
+// parseInt parses an integer, or returns 0.
+func parseInt(text string) int64 {
 	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	return n
 }
 
 const (
-	writes    = 50
-	writeTime = 2 * time.Second  // for all of them
-	slowWrite = config.Slack / 4 // an election's allowance for one write
-	longWrite = time.Second      // even once is too often
+	writeSamples     = 50
+	writeTestTimeout = 2 * time.Second  // for all of them
+	slowWrite        = config.Slack / 4 // an election's allowance for one write
+	longWrite        = time.Second      // even once is too often
 )
 
-// disk finds a slow disk under the cluster's log.
-func disk(ctx context.Context, m *Machine) []cause {
+// checkDiskLatency finds a slow disk under the cluster's log.
+func checkDiskLatency(ctx context.Context, m *Machine) []cause {
 	dir := m.StateDir
-	if !m.has(dir) {
+	if !m.exists(dir) {
 		dir = path.Dir(dir) // where the first start will make it
 	}
 	times := slices.Sorted(slices.Values(m.TimeWrites(ctx, dir)))
 	if len(times) == 0 {
 		return nil
 	}
-	usual := times[len(times)/2]
+	median := times[len(times)/2]
 	worst := times[len(times)-1]
-	if usual <= slowWrite && worst < longWrite {
+	if median <= slowWrite && worst < longWrite {
 		return nil
 	}
 	return oneCause(fmt.Sprintf("systemctl stop %[2]s, which hands its groups over; "+
 		"move %[1]s to a disk that neither DRBD nor a database uses, and mount that there; systemctl start %[2]s", m.StateDir, m.unit()),
 		"a write to the disk of %s takes %s, at worst %s; up to %s is good",
-		m.StateDir, phrase.Duration(usual), phrase.Duration(worst), phrase.Duration(slowWrite))
+		m.StateDir, phrase.Duration(median), phrase.Duration(worst), phrase.Duration(slowWrite))
 }
 
 // timeWrites measures synced writes to an unnamed file, which leaves nothing behind.
 func timeWrites(ctx context.Context, dir string) (times []time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, writeTime)
+	ctx, cancel := context.WithTimeout(ctx, writeTestTimeout)
 	defer cancel()
-	written := make(chan time.Time, writes)
+	written := make(chan time.Time, writeSamples)
 	last := time.Now()
 	go func() { // nothing interrupts a write to a disk that hangs
 		defer close(written)
@@ -144,7 +144,7 @@ func timeWrites(ctx context.Context, dir string) (times []time.Duration) {
 		}
 		defer f.Close()
 		block := make([]byte, 4096)
-		for i := 0; i < writes && ctx.Err() == nil; i++ {
+		for i := 0; i < writeSamples && ctx.Err() == nil; i++ {
 			if _, err := f.WriteAt(block, 0); err != nil {
 				return
 			}

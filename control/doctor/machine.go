@@ -95,7 +95,7 @@ func (m *Machine) read(path string) string {
 	return strings.TrimSpace(string(b))
 }
 
-func (m *Machine) has(path string) bool {
+func (m *Machine) exists(path string) bool {
 	_, err := os.Stat(filepath.Join("/", m.Root, path))
 	return err == nil
 }
@@ -164,23 +164,23 @@ func (m *Machine) port() int {
 	return cmp.Or(n.Port, m.Cluster.Port)
 }
 
-// on returns the interfaces that have one of the addresses.
-func (m *Machine) on(addresses []netip.Addr) []Interface {
-	return m.where(func(p netip.Prefix) bool { return slices.Contains(addresses, p.Addr()) })
+// interfacesWith returns the interfaces that have one of the addresses.
+func (m *Machine) interfacesWith(addresses []netip.Addr) []Interface {
+	return m.selectInterfaces(func(p netip.Prefix) bool { return slices.Contains(addresses, p.Addr()) })
 }
 
 // interfacesFor returns the interfaces whose networks contain one of the addresses.
 func (m *Machine) interfacesFor(addresses []netip.Addr) []Interface {
-	return m.where(func(p netip.Prefix) bool { return slices.ContainsFunc(addresses, p.Contains) })
+	return m.selectInterfaces(func(p netip.Prefix) bool { return slices.ContainsFunc(addresses, p.Contains) })
 }
 
-// where returns the interfaces with a matching prefix. Without a cluster it returns all except
+// selectInterfaces returns the interfaces with a matching prefix. Without a cluster it returns all except
 // bridges and tunnels, which usually belong to containers.
-func (m *Machine) where(is func(netip.Prefix) bool) (found []Interface) {
+func (m *Machine) selectInterfaces(is func(netip.Prefix) bool) (found []Interface) {
 	for _, i := range m.Interfaces {
 		var selected bool
 		if m.Cluster == nil {
-			selected = !m.has("/sys/class/net/"+i.Name+"/bridge") && !m.has("/sys/class/net/"+i.Name+"/tun_flags")
+			selected = !m.exists("/sys/class/net/"+i.Name+"/bridge") && !m.exists("/sys/class/net/"+i.Name+"/tun_flags")
 		} else {
 			selected = slices.ContainsFunc(i.Prefixes, is)
 		}
@@ -191,11 +191,11 @@ func (m *Machine) where(is func(netip.Prefix) bool) (found []Interface) {
 	return found
 }
 
-// own returns this node's link addresses.
-func (m *Machine) own() (own []netip.Addr) {
+// linkAddresses returns this node's link addresses.
+func (m *Machine) linkAddresses() (own []netip.Addr) {
 	if m.Cluster != nil {
 		n, _ := m.Cluster.Node(m.Node)
-		own = parse(n.Addresses)
+		own = parseAddresses(n.Addresses)
 	}
 	return own
 }
@@ -223,18 +223,18 @@ func unitOf(name string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(name, "systemd:"), ".service")
 }
 
-// groupAddresses returns the addresses of the groups that this node may run.
-func (m *Machine) groupAddresses() (moving []netip.Addr) {
+// virtualIPs returns the addresses of the groups that this node may run.
+func (m *Machine) virtualIPs() (vips []netip.Addr) {
 	for _, r := range m.resources() {
 		if r.Address {
-			moving = append(moving, parse(append([]string{r.Params["ip"], r.Agent}, r.Args...))...)
+			vips = append(vips, parseAddresses(append([]string{r.Params["ip"], r.Agent}, r.Args...))...)
 		}
 	}
-	return moving
+	return vips
 }
 
-// parse reads words such as 10.0.0.100/24/eth0, and skips those that are not addresses.
-func parse(words []string) (addresses []netip.Addr) {
+// parseAddresses reads words such as 10.0.0.100/24/eth0, and skips those that are not addresses.
+func parseAddresses(words []string) (addresses []netip.Addr) {
 	for _, w := range words {
 		w, _, _ = strings.Cut(w, "/")
 		if a, err := netip.ParseAddr(w); err == nil {

@@ -28,8 +28,8 @@ type table struct {
 
 type rule struct{ conditions, verdict, target string }
 
-// nft reads the rules of the kernel, also those of iptables. A packet must pass every input chain.
-func nft(m *Machine, rules string) (found []cause) {
+// checkNftables reads the rules of the kernel, also those of iptables. A packet must pass every input chain.
+func checkNftables(m *Machine, rules string) (found []cause) {
 	for _, text := range nftTable.FindAllStringSubmatch(rules, -1) {
 		family := text[1]
 		name := text[2]
@@ -56,14 +56,14 @@ func nft(m *Machine, rules string) (found []cause) {
 			if dropped[0].rule != "" {
 				what = "blocks"
 			}
-			found = append(found, oneCause(nftRemedy(m, family, name, b[2], dropped),
+			found = append(found, oneCause(nftFix(m, family, name, b[2], dropped),
 				"the firewall (nft, table %s %s, chain %s) %s %s%s", family, name, b[2], what, dropped[0], dropped[0].droppingRule())...)
 		}
 	}
 	return found
 }
 
-func nftRemedy(m *Machine, family, name, chain string, dropped []packet) string {
+func nftFix(m *Machine, family, name, chain string, dropped []packet) string {
 	// The files that Red Hat, Alpine or Arch, and Debian read at boot.
 	boot := []string{"/etc/sysconfig/nftables.conf", "/etc/nftables.nft", "/etc/nftables.conf"}
 	remedy := func(p packet) string {
@@ -81,10 +81,10 @@ func nftRemedy(m *Machine, family, name, chain string, dropped []packet) string 
 		}
 	}
 	file := boot[len(boot)-1] + ", or whatever loads these rules at boot"
-	if i := slices.IndexFunc(boot, m.has); i >= 0 {
+	if i := slices.IndexFunc(boot, m.exists); i >= 0 {
 		file = boot[i] + ", for the next boot"
 	}
-	return commands(dropped, remedy) + "; and the same in " + file
+	return joinFixes(dropped, remedy) + "; and the same in " + file
 }
 
 func parseTable(blocks [][]string) table {
@@ -209,14 +209,14 @@ func (p packet) hasValue(key, value string) match {
 	case "meta l4proto", "ip protocol", "ip6 nexthdr":
 		return p.hasProtocol(value)
 	case "meta nfproto":
-		return sure(value == p.family("ipv4", "ipv6"))
+		return matchIf(value == p.family("ipv4", "ipv6"))
 	case "meta pkttype":
-		return sure(value == "host" || value == "unicast")
+		return matchIf(value == "host" || value == "unicast")
 	case "fib daddr type":
-		return sure(value == "local")
+		return matchIf(value == "local")
 	case "ct state":
 		if value != "untracked" {
-			return sure(value == "new")
+			return matchIf(value == "new")
 		}
 	}
 	return maybe

@@ -10,17 +10,17 @@ import (
 
 var routeSource = regexp.MustCompile(`(?m)^.* src (\S+)`)
 
-// sourceRoutes finds routes of the node that the kernel deletes together with a group's address. It leaves out
+// checkSourceRoutes finds routes of the node that the kernel deletes together with a group's address. It leaves out
 // those of routing daemons, which are many and are added again.
-func sourceRoutes(ctx context.Context, m *Machine) (found []cause) {
-	moving := m.groupAddresses()
-	if len(moving) == 0 {
+func checkSourceRoutes(ctx context.Context, m *Machine) (found []cause) {
+	vips := m.virtualIPs()
+	if len(vips) == 0 {
 		return nil
 	}
 	for _, protocol := range []string{"kernel", "boot", "static"} {
 		text, _ := m.Run(ctx, "ip", "-4", "route", "show", "proto", protocol)
 		for _, r := range routeSource.FindAllStringSubmatch(text, -1) {
-			if a, _ := netip.ParseAddr(r[1]); slices.Contains(moving, a) {
+			if a, _ := netip.ParseAddr(r[1]); slices.Contains(vips, a) {
 				found = append(found, oneCause("take src out of that route; write IPsrcaddr::"+r[1]+" or route::TO::VIA in the group's line instead",
 					"the kernel deletes this route when the group's address leaves: %s", r[0])...)
 			}
@@ -29,15 +29,15 @@ func sourceRoutes(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// masquerade finds a firewall that copies its connections to its peer, but gives them an address that does not move.
-func masquerade(ctx context.Context, m *Machine) (found []cause) {
-	moving := m.groupAddresses()
-	if len(moving) == 0 || !strings.Contains(m.read("/etc/conntrackd/conntrackd.conf"), "Sync") {
+// checkMasquerade finds a firewall that copies its connections to its peer, but gives them an address that does not move.
+func checkMasquerade(ctx context.Context, m *Machine) (found []cause) {
+	vips := m.virtualIPs()
+	if len(vips) == 0 || !strings.Contains(m.read("/etc/conntrackd/conntrackd.conf"), "Sync") {
 		return nil
 	}
 	rules, _ := m.Run(ctx, "nft", "list", "ruleset")
-	for _, i := range m.interfacesFor(moving) {
-		own := slices.ContainsFunc(i.Prefixes, func(p netip.Prefix) bool { return p.Addr().Is4() && !slices.Contains(moving, p.Addr()) })
+	for _, i := range m.interfacesFor(vips) {
+		own := slices.ContainsFunc(i.Prefixes, func(p netip.Prefix) bool { return p.Addr().Is4() && !slices.Contains(vips, p.Addr()) })
 		if own && regexp.MustCompile(`oif(name)? "`+regexp.QuoteMeta(i.Name)+`".*(?i:masquerade)`).MatchString(rules) {
 			found = append(found, oneCause("snat to the group's address instead: /usr/share/doc/haven/how-to/firewall.md",
 				"masquerade on %s gives connections this node's own address, which the other node cannot take over", i.Name)...)

@@ -15,10 +15,10 @@ import (
 // listedAddress matches interface and address in a line of `ip -oneline address`.
 var listedAddress = regexp.MustCompile(`(?m)^\d+: (\S+)\s+inet ([\d.]+)`)
 
-// kubelet finds a group's address that the kernel lists before the node's own, as it does after the network was restarted.
-func kubelet(ctx context.Context, m *Machine) (found []cause) {
-	moving := m.groupAddresses()
-	if len(moving) == 0 || !m.has("/var/lib/kubelet") {
+// checkKubelet finds a group's address that the kernel lists before the node's own, as it does after the network was restarted.
+func checkKubelet(ctx context.Context, m *Machine) (found []cause) {
+	vips := m.virtualIPs()
+	if len(vips) == 0 || !m.exists("/var/lib/kubelet") {
 		return nil
 	}
 	text, _ := m.Run(ctx, "ip", "-4", "-oneline", "address", "show", "scope", "global")
@@ -28,7 +28,7 @@ func kubelet(ctx context.Context, m *Machine) (found []cause) {
 		a, _ := netip.ParseAddr(line[2])
 		if !first[name].IsValid() {
 			first[name] = a
-		} else if slices.Contains(moving, first[name]) && !slices.Contains(moving, a) {
+		} else if slices.Contains(vips, first[name]) && !slices.Contains(vips, a) {
 			found = append(found, oneCause("haven resource move its group to another node; the address comes last when it returns",
 				"%s comes before this node's own %s on %s, and kubelet, flannel and Calico take the first address for the node's", first[name], a, name)...)
 			first[name] = a // once is enough
@@ -40,10 +40,10 @@ func kubelet(ctx context.Context, m *Machine) (found []cause) {
 // secondLoopback stands in for a group's address: every node has it, and it is not the one that the kernel prefers as a source.
 var secondLoopback = netip.AddrFrom4([4]byte{127, 0, 0, 2})
 
-// resolver finds a DNS server that listens on all addresses, but lets the kernel choose the source of its answers (RFC 2181, 4.1).
-func resolver(ctx context.Context, m *Machine) []cause {
-	moving := m.groupAddresses()
-	if len(moving) == 0 {
+// checkDNSSource finds a DNS server that listens on all addresses, but lets the kernel choose the source of its answers (RFC 2181, 4.1).
+func checkDNSSource(ctx context.Context, m *Machine) []cause {
+	vips := m.virtualIPs()
+	if len(vips) == 0 {
 		return nil
 	}
 	text, _ := m.Run(ctx, "ss", "--no-header", "--listening", "--udp", "--numeric", "--processes", "sport", "=", ":53")
@@ -51,8 +51,8 @@ func resolver(ctx context.Context, m *Machine) []cause {
 	listens := func(host string) bool { return slices.Contains(sockets, host+":53") }
 	switch {
 	case !listens("0.0.0.0") && !listens("*"),
-		slices.ContainsFunc(moving, func(a netip.Addr) bool { return listens(a.String()) }), // that socket answers
-		strings.Contains(text, "docker-proxy"):                                              // only local clients go through it
+		slices.ContainsFunc(vips, func(a netip.Addr) bool { return listens(a.String()) }), // that socket answers
+		strings.Contains(text, "docker-proxy"):                                            // only local clients go through it
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
@@ -90,8 +90,8 @@ var savedByLIO = []struct{ file, unit string }{
 	{"/etc/target/saveconfig.json", "target"},
 }
 
-// iscsi finds a group's target in the files from which tgt or LIO set up targets by themselves.
-func iscsi(ctx context.Context, m *Machine) (found []cause) {
+// checkISCSI finds a group's target in the files from which tgt or LIO set up targets by themselves.
+func checkISCSI(ctx context.Context, m *Machine) (found []cause) {
 	for _, r := range m.resources() {
 		iqn, _ := r.Param("iqn")
 		if r.Agent != "ocf:heartbeat:iSCSITarget" || iqn == "" {

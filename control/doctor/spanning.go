@@ -13,31 +13,31 @@ import (
 	"haven/internal/phrase"
 )
 
-const deafAtBoot = "a booting node hears no other node at first, and declares them dead"
+const isolatedAtBoot = "a booting node hears no other node at first, and declares them dead"
 
-// bridges finds links over a bridge whose spanning tree blocks a port for initdead or longer.
+// checkBridgeSTP finds links over a bridge whose spanning tree blocks a port for initdead or longer.
 // A port listens for one forward delay, and learns for another.
-func bridges(ctx context.Context, m *Machine) (found []cause) {
+func checkBridgeSTP(ctx context.Context, m *Machine) (found []cause) {
 	if m.Cluster == nil {
 		return nil
 	}
-	for _, i := range m.on(m.own()) {
-		for _, name := range m.stack(i.Name) {
+	for _, i := range m.interfacesWith(m.linkAddresses()) {
+		for _, name := range m.deviceStack(i.Name) {
 			dir := "/sys/class/net/" + name + "/bridge/"
-			shut := 2 * time.Duration(number(m.read(dir+"forward_delay"))) * time.Second / 100
-			if m.read(dir+"stp_state") == "1" && shut >= m.Cluster.Initdead { // 2 is rapid STP, run by a daemon
+			blocked := 2 * time.Duration(parseInt(m.read(dir+"forward_delay"))) * time.Second / 100
+			if m.read(dir+"stp_state") == "1" && blocked >= m.Cluster.Initdead { // 2 is rapid STP, run by a daemon
 				found = append(found, oneCause(fmt.Sprintf("if it closes no loop: ip link set %s type bridge stp_state 0, and %s; else %s",
-					name, m.noSpanningTree(ctx, name), outwait(shut)),
+					name, m.disableSTPFix(ctx, name), initdeadFix(blocked)),
 					"the spanning tree of %s forwards nothing for %s after a port comes up; initdead is %s",
-					name, phrase.Duration(shut), phrase.Duration(m.Cluster.Initdead))...)
+					name, phrase.Duration(blocked), phrase.Duration(m.Cluster.Initdead))...)
 			}
 		}
 	}
 	return found
 }
 
-// noSpanningTree says how to turn STP off in the network configuration that creates the bridge.
-func (m *Machine) noSpanningTree(ctx context.Context, bridge string) string {
+// disableSTPFix says how to turn STP off in the network configuration that creates the bridge.
+func (m *Machine) disableSTPFix(ctx context.Context, bridge string) string {
 	connection, _ := m.Run(ctx, "nmcli", "-g", "GENERAL.CONNECTION", "device", "show", bridge)
 	connection = strings.TrimSpace(connection)
 	switch {
@@ -51,23 +51,23 @@ func (m *Machine) noSpanningTree(ctx context.Context, bridge string) string {
 	return "bridge_stp off in /etc/network/interfaces"
 }
 
-func outwait(shut time.Duration) string {
-	return fmt.Sprintf(`initdead = "%.0fs" in haven.toml`, 2*shut.Seconds())
+func initdeadFix(blocked time.Duration) string {
+	return fmt.Sprintf(`initdead = "%.0fs" in haven.toml`, 2*blocked.Seconds())
 }
 
-// stack returns an interface and those below it, such as a VLAN, its bridge and its card. It
+// deviceStack returns an interface and those below it, such as a VLAN, its bridge and its card. It
 // stops at an interface with several lower ones.
-func (m *Machine) stack(name string) []string {
+func (m *Machine) deviceStack(name string) []string {
 	if lower := m.glob("/sys/class/net/" + name + "/lower_*"); len(lower) == 1 {
-		return append([]string{name}, m.stack(strings.TrimPrefix(path.Base(lower[0]), "lower_"))...)
+		return append([]string{name}, m.deviceStack(strings.TrimPrefix(path.Base(lower[0]), "lower_"))...)
 	}
 	return []string{name}
 }
 
 // A switch's spanning tree shows only in its effect. These facts are durations.
 const (
-	factAge  = "age of the daemon"
-	factDeaf = "deaf at boot"
+	factAge      = "age of the daemon"
+	factIsolated = "deaf at boot"
 )
 
 // bootFacts adds the facts that the switches check compares.
@@ -81,25 +81,25 @@ func bootFacts(m *Machine, known map[string]string) {
 		return
 	}
 	known[factAge] = (d.Now - d.Started).Round(time.Second).String()
-	deaf := d.FirstContact - d.Started
-	if d.Started < booting && deaf >= m.Cluster.Initdead && deaf <= longest {
-		known[factDeaf] = deaf.Round(time.Second).String()
+	isolated := d.FirstContact - d.Started
+	if d.Started < booting && isolated >= m.Cluster.Initdead && isolated <= longest {
+		known[factIsolated] = isolated.Round(time.Second).String()
 	}
 }
 
-// switches finds nodes that heard no other node after boot, although one was up.
-func switches(all []control.Diagnosis) {
+// checkSwitchSTP finds nodes that heard no other node after boot, although one was up.
+func checkSwitchSTP(all []control.Diagnosis) {
 	fact := func(e control.Diagnosis, name string) time.Duration {
 		d, _ := time.ParseDuration(e.Facts[name]) // 0 where it is not known
 		return d
 	}
 	for i, e := range all {
 		older := slices.IndexFunc(all, func(o control.Diagnosis) bool { return fact(o, factAge) > fact(e, factAge) })
-		if deaf := fact(e, factDeaf); deaf > 0 && older >= 0 {
-			all[i].Findings = append(all[i].Findings, control.Finding{Check: "switches", Level: health.Warn, Symptom: deafAtBoot,
+		if isolated := fact(e, factIsolated); isolated > 0 && older >= 0 {
+			all[i].Findings = append(all[i].Findings, control.Finding{Check: "switches", Level: health.Warn, Symptom: isolatedAtBoot,
 				Cause: fmt.Sprintf("after its boot %s heard no other node for %s, although %s was up: that looks like the spanning tree of a switch",
-					e.Node, phrase.Duration(deaf), all[older].Node),
-				Fix: "make its port on the switch an edge port (portfast); else " + outwait(deaf)})
+					e.Node, phrase.Duration(isolated), all[older].Node),
+				Fix: "make its port on the switch an edge port (portfast); else " + initdeadFix(isolated)})
 		}
 	}
 }

@@ -16,12 +16,12 @@ import (
 // conflictingPrograms are other programs that move addresses or services. Corosync alone does not, and Proxmox needs it.
 var conflictingPrograms = []string{"pacemaker", "heartbeat", "keepalived", "ldirectord", "sbd", "drbd-reactor", "ucarp", "vrrpd"}
 
-// managers finds other cluster managers that are running or enabled.
-func managers(ctx context.Context, m *Machine) (found []cause) {
+// checkOtherManagers finds other cluster managers that are running or enabled.
+func checkOtherManagers(ctx context.Context, m *Machine) (found []cause) {
 	units := m.units(ctx, conflictingPrograms...)
 	for _, name := range conflictingPrograms {
 		u := units[name]
-		if m.runs(name) || !u.active() && !u.enabled() {
+		if m.managesUnit(name) || !u.active() && !u.enabled() {
 			continue
 		}
 		how := "runs"
@@ -33,8 +33,8 @@ func managers(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// runs reports whether a unit belongs to a group or a check of the cluster.
-func (m *Machine) runs(unit string) bool {
+// managesUnit reports whether a unit belongs to a group or a check of the cluster.
+func (m *Machine) managesUnit(unit string) bool {
 	if m.Cluster == nil {
 		return false
 	}
@@ -48,8 +48,8 @@ func (m *Machine) runs(unit string) bool {
 	return inCheck || inGroup
 }
 
-// daemon finds a havend that has failed, keeps restarting, or is not enabled at boot.
-func daemon(ctx context.Context, m *Machine) []cause {
+// checkDaemon finds a havend that has failed, keeps restarting, or is not enabled at boot.
+func checkDaemon(ctx context.Context, m *Machine) []cause {
 	unit := m.unit()
 	u := m.units(ctx, unit)[unit]
 	log := "journalctl -u " + unit + " -n 20 says why"
@@ -64,8 +64,8 @@ func daemon(ctx context.Context, m *Machine) []cause {
 	return nil
 }
 
-// upgrade finds a daemon whose program has been replaced (proc_pid_exe(5)).
-func upgrade(_ context.Context, m *Machine) []cause {
+// checkUpgrade finds a daemon whose program has been replaced (proc_pid_exe(5)).
+func checkUpgrade(_ context.Context, m *Machine) []cause {
 	link, _ := os.Readlink(m.Root + "/proc/self/exe")
 	if file, replaced := strings.CutSuffix(link, " (deleted)"); replaced && m.Daemon != nil {
 		return oneCause("haven node renew, which leaves the services running", "%s has been replaced, and the old daemon still runs", file)
@@ -73,11 +73,11 @@ func upgrade(_ context.Context, m *Machine) []cause {
 	return nil
 }
 
-// hostname compares the machine's name with [nodes], now and after the next boot.
-func hostname(_ context.Context, m *Machine) []cause {
-	later, _, _ := strings.Cut(m.read("/etc/hostname"), "\n")
+// checkHostname compares the machine's name with [nodes], now and after the next boot.
+func checkHostname(_ context.Context, m *Machine) []cause {
+	afterBoot, _, _ := strings.Cut(m.read("/etc/hostname"), "\n")
 	fix := "hostnamectl set-hostname NAME"
-	if m.has("/etc/cloud/cloud.cfg") {
+	if m.exists("/etc/cloud/cloud.cfg") {
 		fix += ", and preserve_hostname: true in /etc/cloud/cloud.cfg"
 	}
 	short := func(name string) string {
@@ -92,14 +92,14 @@ func hostname(_ context.Context, m *Machine) []cause {
 			names = append(names, n.Name)
 		}
 		return oneCause(fix, "this machine is called %s, and [nodes] has %s", m.Host, strings.Join(names, ", "))
-	case later != "" && later != "localhost" && short(later) != short(m.Host):
-		return oneCause(strings.Replace(fix, "NAME", m.Host, 1), "this machine is called %s now, and %s after the next boot (/etc/hostname)", m.Host, later)
+	case afterBoot != "" && afterBoot != "localhost" && short(afterBoot) != short(m.Host):
+		return oneCause(strings.Replace(fix, "NAME", m.Host, 1), "this machine is called %s now, and %s after the next boot (/etc/hostname)", m.Host, afterBoot)
 	}
 	return nil
 }
 
-// names finds fence devices and mail servers whose host names do not resolve.
-func names(ctx context.Context, m *Machine) (found []cause) {
+// checkNameResolution finds fence devices and mail servers whose host names do not resolve.
+func checkNameResolution(ctx context.Context, m *Machine) (found []cause) {
 	if m.Cluster == nil {
 		return nil
 	}
@@ -118,7 +118,7 @@ func names(ctx context.Context, m *Machine) (found []cause) {
 		return nil // getent does not work here
 	}
 	for _, n := range all {
-		if n.name == "" || n.name == "localhost" || len(parse([]string{n.name})) > 0 {
+		if n.name == "" || n.name == "localhost" || len(parseAddresses([]string{n.name})) > 0 {
 			continue
 		}
 		if _, ok := m.Run(ctx, "getent", "ahosts", n.name); !ok {
@@ -131,8 +131,8 @@ func names(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// watchdog finds a watchdog device that is missing or held by systemd.
-func watchdog(ctx context.Context, m *Machine) []cause {
+// checkWatchdog finds a watchdog device that is missing or held by systemd.
+func checkWatchdog(ctx context.Context, m *Machine) []cause {
 	if m.Cluster == nil || !m.Cluster.Watchdog.Enabled() {
 		return nil
 	}
@@ -151,14 +151,14 @@ func watchdog(ctx context.Context, m *Machine) []cause {
 	return nil
 }
 
-// clocks are the time services. The last one installed is the simplest to start.
-var clocks = []string{"chrony", "chronyd", "ntp", "ntpd", "ntpsec", "openntpd", "systemd-timesyncd"}
+// timeServices are the time services. The last one installed is the simplest to start.
+var timeServices = []string{"chrony", "chronyd", "ntp", "ntpd", "ntpsec", "openntpd", "systemd-timesyncd"}
 
-// clock finds an unsynchronised clock. It skips containers, which use their host's.
-func clock(ctx context.Context, m *Machine) []cause {
-	units := m.units(ctx, clocks...)
+// checkClock finds an unsynchronised clock. It skips containers, which use their host's.
+func checkClock(ctx context.Context, m *Machine) []cause {
+	units := m.units(ctx, timeServices...)
 	active := false
-	known := m.has("/run/systemd/system") && !m.has("/run/systemd/container")
+	known := m.exists("/run/systemd/system") && !m.exists("/run/systemd/container")
 	for _, u := range units {
 		active = active || u.active()
 	}
@@ -173,7 +173,7 @@ func clock(ctx context.Context, m *Machine) []cause {
 		return nil
 	}
 	fix := "install chrony"
-	for _, s := range clocks {
+	for _, s := range timeServices {
 		if units[s] != nil {
 			fix = "systemctl enable --now " + s
 		}
@@ -182,16 +182,16 @@ func clock(ctx context.Context, m *Machine) []cause {
 }
 
 var (
-	program = regexp.MustCompile(`\bpath=(\S+)`)
-	refused = regexp.MustCompile(`(?:apparmor="DENIED"|avc: +denied).*`)
-	quoted  = regexp.MustCompile(`\b(comm|name|path)="([^"]*)"`)
+	execPath   = regexp.MustCompile(`\bpath=(\S+)`)
+	denialLine = regexp.MustCompile(`(?:apparmor="DENIED"|avc: +denied).*`)
+	auditField = regexp.MustCompile(`\b(comm|name|path)="([^"]*)"`)
 )
 
-// confinement finds SELinux and AppArmor denials for the services of groups.
-func confinement(ctx context.Context, m *Machine) (found []cause) {
+// checkConfinement finds SELinux and AppArmor denials for the services of groups.
+func checkConfinement(ctx context.Context, m *Machine) (found []cause) {
 	names := map[string]string{} // unit names by comm, which the kernel truncates
 	for name, u := range m.units(ctx, m.services(false)...) {
-		if path := program.FindStringSubmatch(u["ExecStart"]); path != nil {
+		if path := execPath.FindStringSubmatch(u["ExecStart"]); path != nil {
 			base := path[1][strings.LastIndexByte(path[1], '/')+1:]
 			names[base[:min(len(base), 15)]] = name
 		}
@@ -201,9 +201,9 @@ func confinement(ctx context.Context, m *Machine) (found []cause) {
 	}
 	kernel, _ := m.Run(ctx, "journalctl", "--dmesg", "--since=-24h", "--output=cat", "--no-pager", "--grep=DENIED|denied")
 	audit, _ := m.Run(ctx, "ausearch", "--input-logs", "--message", "AVC", "--start", "yesterday")
-	for _, line := range refused.FindAllString(kernel+"\n"+audit, -1) {
+	for _, line := range denialLine.FindAllString(kernel+"\n"+audit, -1) {
 		words := map[string]string{}
-		for _, q := range quoted.FindAllStringSubmatch(line, -1) {
+		for _, q := range auditField.FindAllStringSubmatch(line, -1) {
 			words[q[1]] = q[2]
 		}
 		who := "AppArmor"

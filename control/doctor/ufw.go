@@ -13,13 +13,13 @@ var (
 	ufwProtocol = regexp.MustCompile(`^(.*)/([a-z]\w*)$`)
 )
 
-// ufw reads what `ufw status verbose` prints.
-func ufw(m *Machine, status string) []cause {
+// checkUfw reads what `ufw status verbose` prints.
+func checkUfw(m *Machine, status string) []cause {
 	dropped := m.blocked(func(p packet) (bool, string) { return p.passesUfw(status) })
 	if len(dropped) == 0 {
 		return nil
 	}
-	fix := commands(dropped, func(p packet) string {
+	fix := joinFixes(dropped, func(p packet) string {
 		allow := fmt.Sprintf("allow from %s to any port %d", p.source(), p.port)
 		if strings.Contains(status, " DENY IN ") || strings.Contains(status, " REJECT IN ") {
 			// The first rule that matches decides, and ufw does not move a rule that it has already.
@@ -33,10 +33,10 @@ func ufw(m *Machine, status string) []cause {
 func (p packet) passesUfw(status string) (ok bool, rule string) {
 	for _, r := range ufwRule.FindAllStringSubmatch(status, -1) {
 		v6 := strings.Contains(r[0], "(v6)")
-		for _, a := range parse(strings.Fields(r[0])) {
+		for _, a := range parseAddresses(strings.Fields(r[0])) {
 			v6 = a.Is6()
 		}
-		family := sure(v6 == p.to.Addr().Is6())
+		family := matchIf(v6 == p.to.Addr().Is6())
 		to := p.ufwColumn(r[1], p.toAddress, p.toPort)
 		from := p.ufwColumn(r[3], p.fromAddress, unknown)
 		holds := min(family, to, from)
@@ -64,7 +64,7 @@ func (p packet) ufwColumn(text string, address, port func(string) match) match {
 			word = parts[1]
 			holds = min(holds, p.hasProtocol(parts[2]))
 		}
-		if len(parse([]string{word})) > 0 {
+		if len(parseAddresses([]string{word})) > 0 {
 			holds = min(holds, address(word))
 		} else if word != "Anywhere" {
 			holds = min(holds, anyOf(strings.Split(word, ","), port))

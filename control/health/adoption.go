@@ -15,7 +15,7 @@ func (a *assessment) unadopted(g api.GroupStatus) bool {
 	}
 	level, fix := Warn, ""
 	for _, w := range g.Why {
-		if n, ok := node(a.status, w.Node); ok && !Present(n) {
+		if n, ok := findNode(a.status, w.Node); ok && !Present(n) {
 			fix = fmt.Sprintf("start havend on %s; if that machine is off: haven node confirm-fenced %[1]s", n.Name)
 			if w.Code == placement.ReasonFound {
 				level = Crit // nobody knows whether it still runs
@@ -23,7 +23,7 @@ func (a *assessment) unadopted(g api.GroupStatus) bool {
 			}
 		}
 	}
-	a.add(level, fmt.Sprintf("group %s is not adopted yet, and would not fail over%s", g.Name, whyNotAsWanted(api.GroupStatus{Why: g.Why})), fix)
+	a.add(level, fmt.Sprintf("group %s is not adopted yet, and would not fail over%s", g.Name, reasonSuffix(api.GroupStatus{Why: g.Why})), fix)
 	return true
 }
 

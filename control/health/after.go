@@ -10,8 +10,8 @@ import (
 	"haven/internal/phrase"
 )
 
-// linked returns the groups that are transitively reachable from the given ones. leads defines the edges.
-func linked(s api.Status, from []api.GroupStatus, leads func(from, to *api.GroupStatus) bool) []api.GroupStatus {
+// reachable returns the groups that are transitively reachable from the given ones. leads defines the edges.
+func reachable(s api.Status, from []api.GroupStatus, leads func(from, to *api.GroupStatus) bool) []api.GroupStatus {
 	all := slices.Clone(from)
 	seen := map[string]bool{}
 	for _, g := range from {
@@ -30,7 +30,7 @@ func linked(s api.Status, from []api.GroupStatus, leads func(from, to *api.Group
 
 // dependents returns the groups that run after one of these.
 func dependents(s api.Status, of ...api.GroupStatus) []api.GroupStatus {
-	return linked(s, of, func(from, to *api.GroupStatus) bool { return slices.Contains(to.After, from.Name) })
+	return reachable(s, of, func(from, to *api.GroupStatus) bool { return slices.Contains(to.After, from.Name) })
 }
 
 // deadPrerequisite returns a group that x runs after, and that does not start without an operator; or nil.
@@ -39,7 +39,7 @@ func deadPrerequisite(s api.Status, x api.GroupStatus) *api.GroupStatus {
 		return nil
 	}
 	runsAfter := func(from, to *api.GroupStatus) bool { return slices.Contains(from.After, to.Name) }
-	for _, first := range linked(s, []api.GroupStatus{x}, runsAfter) {
+	for _, first := range reachable(s, []api.GroupStatus{x}, runsAfter) {
 		if staysDown(first) {
 			return &first
 		}
@@ -59,34 +59,34 @@ func staysDown(x api.GroupStatus) bool {
 	return unmanaged && x.State != api.GroupRunning && x.State != api.GroupUnknown
 }
 
-// heldUp returns why a group cannot be stopped until an operator fixes one of its dependents, or nil.
-func heldUp(x api.GroupStatus) *api.Reason {
+// stopBlocker returns why a group cannot be stopped until an operator fixes one of its dependents, or nil.
+func stopBlocker(x api.GroupStatus) *api.Reason {
 	if i := slices.IndexFunc(x.Why, func(w api.Reason) bool { return w.Code == placement.ReasonHeldUp }); i >= 0 {
 		return &x.Why[i]
 	}
 	return nil
 }
 
-func (a *assessment) heldUp(g api.GroupStatus) {
-	if w := heldUp(g); w != nil {
+func (a *assessment) blockedByDependent(g api.GroupStatus) {
+	if w := stopBlocker(g); w != nil {
 		a.add(Warn, fmt.Sprintf("group %s waits to be stopped%s: %s", g.Name, phrase.On(g.Owner), w.Brief()), cmp.Or(w.Command, "haven status --why"))
 	}
 }
 
-func failedHeldUp(x api.GroupStatus) Progress {
-	return failed(api.CodeUnsatisfied, "group %s still runs%s: %s; the order stands", x.Name, phrase.On(x.Owner), heldUp(x).Text)
+func failedByDependent(x api.GroupStatus) Progress {
+	return failed(api.CodeUnsatisfied, "group %s still runs%s: %s; the order stands", x.Name, phrase.On(x.Owner), stopBlocker(x).Text)
 }
 
-// inOrder adjusts a group's own progress for its prerequisites and dependents.
+// withDependencies adjusts a group's own progress for its prerequisites and dependents.
 // The order is done when the dependents that it has interrupted run again.
-func (g *Goal) inOrder(s api.Status, x api.GroupStatus, own Progress) Progress {
+func (g *Goal) withDependencies(s api.Status, x api.GroupStatus, own Progress) Progress {
 	if !own.Final {
-		if heldUp(x) != nil {
-			return failedHeldUp(x)
+		if stopBlocker(x) != nil {
+			return failedByDependent(x)
 		}
 		if first := deadPrerequisite(s, x); first != nil && x.Wanted && x.Owner == "" {
 			return failed(api.CodeUnsatisfied, "group %s does not run: it runs after %s, which is %s%s",
-				x.Name, first.Name, first.State, whyNotAsWanted(*first))
+				x.Name, first.Name, first.State, reasonSuffix(*first))
 		}
 		return own
 	}
@@ -97,7 +97,7 @@ func (g *Goal) inOrder(s api.Status, x api.GroupStatus, own Progress) Progress {
 		switch {
 		case !d.Wanted:
 		case d.State == api.GroupRunning:
-			v := g.runs(d)
+			v := g.runningProgress(d)
 			if !v.Final {
 				return pending("%s; %s", own.Text, v.Text)
 			}
@@ -106,17 +106,17 @@ func (g *Goal) inOrder(s api.Status, x api.GroupStatus, own Progress) Progress {
 		case x.State != api.GroupRunning:
 			own.Text += fmt.Sprintf("; group %s is stopped with it", d.Name)
 		case staysDown(d) || deadPrerequisite(s, d) != nil:
-			own.Text += fmt.Sprintf("; group %s does not run%s", d.Name, whyNotAsWanted(d))
+			own.Text += fmt.Sprintf("; group %s does not run%s", d.Name, reasonSuffix(d))
 		default:
-			return pending("%s, but group %s is %s%s", own.Text, d.Name, d.State, whyNotAsWanted(d))
+			return pending("%s, but group %s is %s%s", own.Text, d.Name, d.State, reasonSuffix(d))
 		}
 	}
 	return own
 }
 
-// StopsToo returns a clause that names the running dependents that an order also stops, or the stopped prerequisite
+// DependencyNote returns a clause that names the running dependents that an order also stops, or the stopped prerequisite
 // that a start waits for; or "". s is the status before the order, and r is the order's result.
-func StopsToo(s api.Status, o api.Order, r api.OrderResult) string {
+func DependencyNote(s api.Status, o api.Order, r api.OrderResult) string {
 	node := cmp.Or(o.Node, r.Node)
 	starts := o.Verb == api.OrderStart || o.Verb == api.OrderRestart
 	var stopped []api.GroupStatus

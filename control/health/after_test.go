@@ -68,7 +68,7 @@ func TestStopsToo(t *testing.T) {
 		{api.Order{Verb: api.OrderBan, Group: "db", Node: "n2"}, ""},
 		{api.Order{Verb: api.OrderStop, Group: "web"}, ""},
 	} {
-		if got := StopsToo(s, c.order, api.OrderResult{}); got != c.want {
+		if got := DependencyNote(s, c.order, api.OrderResult{}); got != c.want {
 			t.Errorf("%+v: got %q, want %q", c.order, got, c.want)
 		}
 	}

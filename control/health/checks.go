@@ -17,7 +17,7 @@ func (a *assessment) check(c api.CheckStatus) {
 		return
 	}
 	level := OK
-	var follows []string
+	var effects []string
 	groups := map[string][]string{}
 	for _, g := range a.status.Groups {
 		i := slices.IndexFunc(g.Needs, func(n config.Need) bool { return n.Check == c.Name })
@@ -30,7 +30,7 @@ func (a *assessment) check(c api.CheckStatus) {
 		}
 		level = max(level, l)
 		if groups[what] == nil {
-			follows = append(follows, what)
+			effects = append(effects, what)
 		}
 		groups[what] = append(groups[what], g.Name)
 	}
@@ -39,7 +39,7 @@ func (a *assessment) check(c api.CheckStatus) {
 	}
 
 	text := fmt.Sprintf("check %s fails on %s: %s", c.Name, c.Node, c.Reason)
-	for _, what := range follows {
+	for _, what := range effects {
 		text += fmt.Sprintf("; "+what+" %s", c.Node, strings.Join(groups[what], ", "))
 	}
 	fix := fmt.Sprintf("fix the cause on %s, and Haven recovers automatically; haven check %s shows every node", c.Node, c.Name)
@@ -76,14 +76,14 @@ func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node strin
 		here = g.Why[i]
 	}
 	runs := g.Owner == node && (g.State == api.GroupRunning || g.State == api.GroupStarting)
-	untouched, _ := a.whyUnmanaged(g)
+	unmanaged, _ := a.unmanagedReason(g)
 	forced := g.Moved == node && g.Movable()
 	switch {
 	case need.Weight > 0 && here.Node != "" && !here.Excludes():
 		return Warn, "%s ranks lower for"
 	case need.Weight > 0:
 		return OK, ""
-	case runs && (untouched != "" || forced):
+	case runs && (unmanaged != "" || forced):
 		return Warn, "by order %s keeps"
 	case runs && !g.Movable():
 		return Crit, "%s is the only node left for"

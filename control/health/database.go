@@ -20,8 +20,8 @@ const lagLimit = 10 * time.Second
 // serverFault is what is wrong with one server of a database.
 type serverFault struct {
 	text, fix string
-	away      bool // its node is absent, which is a problem of that node
-	passing   bool // it should end by itself within seconds, as after a move
+	offline   bool // its node is absent, which is a problem of that node
+	transient bool // it should end by itself within seconds, as after a move
 }
 
 // database reports what keeps a running database from having a primary with all replicas in sync.
@@ -31,11 +31,11 @@ func (a *assessment) database(g api.GroupStatus) {
 	if d == nil || g.State != api.GroupRunning || !a.status.Quorum {
 		return
 	}
-	if a.changedByHand(g) {
+	if a.manualRoleChanges(g) {
 		return
 	}
 	faults := serverFaults(a.status, g)
-	if level, text := exposed(g); level != OK {
+	if level, text := rateExposure(g); level != OK {
 		first := serverFault{fix: "haven database " + g.Name}
 		if len(faults) > 0 {
 			first, faults = faults[0], faults[1:]
@@ -44,22 +44,22 @@ func (a *assessment) database(g api.GroupStatus) {
 		a.add(level, "group "+g.Name+": "+text, first.fix)
 	}
 	for _, f := range faults {
-		if !f.away {
+		if !f.offline {
 			a.add(Warn, "group "+g.Name+": "+f.text, f.fix)
 		}
 	}
 }
 
-// changedByHand reports unmanaged servers whose roles differ from those in the cluster's log.
+// manualRoleChanges reports unmanaged servers whose roles differ from those in the cluster's log.
 // It returns whether there are any; the database's other faults are then only consequences.
-func (a *assessment) changedByHand(g api.GroupStatus) (found bool) {
+func (a *assessment) manualRoleChanges(g api.GroupStatus) (found bool) {
 	for _, x := range g.Database.Servers {
 		on := g
 		on.Owner = x.Node
-		why, undo := a.whyUnmanaged(on)
+		reason, undo := a.unmanagedReason(on)
 		var text string
 		switch {
-		case why == "":
+		case reason == "":
 			continue
 		case x.Node != g.Owner && x.Role == replication.RolePrimary:
 			text = fmt.Sprintf("the server on %s has been promoted by hand; the cluster's primary is on %s, and will not get its writes", x.Node, g.Owner)
@@ -70,7 +70,7 @@ func (a *assessment) changedByHand(g api.GroupStatus) (found bool) {
 		default:
 			continue
 		}
-		a.addUntouched(Crit, fmt.Sprintf("group %s: %s. Haven leaves it alone: %s", g.Name, text, why), undo)
+		a.addUnmanaged(Crit, fmt.Sprintf("group %s: %s. Haven leaves it alone: %s", g.Name, text, reason), undo)
 		found = true
 	}
 	return found
@@ -92,8 +92,8 @@ func (a *assessment) faultyServer(group, node string) bool {
 	return false
 }
 
-// exposed rates the Exposure of a running database.
-func exposed(g api.GroupStatus) (Level, string) {
+// rateExposure rates the Exposure of a running database.
+func rateExposure(g api.GroupStatus) (Level, string) {
 	switch d := g.Database; {
 	case d.Exposure == api.ExposureWaiting:
 		return Crit, fmt.Sprintf("commits on %s wait for a replica", g.Owner)
@@ -108,25 +108,25 @@ func exposed(g api.GroupStatus) (Level, string) {
 // serverFaults returns the faults of a running database: the primary's first, since the replicas' may
 // follow from it, and those of absent nodes last.
 func serverFaults(s api.Status, g api.GroupStatus) []serverFault {
-	var primary, replicas, away []serverFault
+	var primary, replicas, offline []serverFault
 	for _, x := range g.Database.Servers {
-		n, _ := node(s, x.Node)
+		n, _ := findNode(s, x.Node)
 		switch {
 		case x.Node == g.Owner && x.Trouble != "":
-			primary = append(primary, troubleOf(g, x, "primary"))
+			primary = append(primary, reportedFault(g, x, "primary"))
 		case x.Node == g.Owner && x.Role != replication.RolePrimary:
-			primary = append(primary, serverFault{text: "the primary on " + x.Node + " does not answer", fix: serverLog(g, x), passing: true})
+			primary = append(primary, serverFault{text: "the primary on " + x.Node + " does not answer", fix: serverLogHint(g, x), transient: true})
 		case x.Node == g.Owner:
 		case !Present(n):
-			away = append(away, serverFault{text: "the replica on " + x.Node + " is away", away: true,
+			offline = append(offline, serverFault{text: "the replica on " + x.Node + " is away", offline: true,
 				fix: "bring " + x.Node + " back: its replica then follows by itself"})
 		default:
 			if f := replicaFault(g, x); f.text != "" {
-				replicas = append(replicas, leftAlone(s, g, n, x, f))
+				replicas = append(replicas, noteUnmanaged(s, g, n, x, f))
 			}
 		}
 	}
-	return slices.Concat(primary, replicas, away)
+	return slices.Concat(primary, replicas, offline)
 }
 
 // replicaFault returns what is wrong with the replica of a node that is present. The text is empty if nothing is.
@@ -135,7 +135,7 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 	lag := lagOf(x)
 	// A replica knows that it has stopped replicating before its primary does.
 	inactive := x.Role == replication.RoleStopped || x.Role == replication.RoleStarting || x.Role == replication.RoleDetached
-	outOfSync := !x.InSync && !passedOver(g, x.Node)
+	outOfSync := !x.InSync && !ineligibleAnyway(g, x.Node)
 
 	switch {
 	case x.Role == replication.RoleCopying:
@@ -143,53 +143,53 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 	case x.Role == replication.RoleRewind:
 		return serverFault{text: is + "is being rewound" + detail(x.Progress)}
 	case x.Trouble != "":
-		f := troubleOf(g, x, "replica")
+		f := reportedFault(g, x, "replica")
 		// If the primary's settings keep a replica from following, the fix is on the primary.
 		needsOperator := slices.ContainsFunc(g.Database.Servers, func(y api.DatabaseServer) bool {
 			return y.Remedy != "" && (y.Node == x.Node || y.Node == g.Owner)
 		})
-		f.passing = !needsOperator && (x.InSync || g.Database.Exposure == api.ExposureAlone)
+		f.transient = !needsOperator && (x.InSync || g.Database.Exposure == api.ExposureAlone)
 		return f
 	case !x.Connected, inactive:
-		return serverFault{text: is + unconnected(x.Role), fix: "if this persists, " + serverLog(g, x), passing: true}
+		return serverFault{text: is + describeDisconnected(x.Role), fix: "if this persists, " + serverLogHint(g, x), transient: true}
 	case lag >= lagLimit && g.Database.Replication != config.Asynchronous, lag > 0 && outOfSync:
 		return serverFault{text: is + "is " + phrase.Duration(lag) + " behind",
 			fix: "it catches up by itself; if it does not, look for load, locks and a slow disk on " + x.Node}
 	case outOfSync:
-		return serverFault{text: is + "is not in sync yet", passing: true}
+		return serverFault{text: is + "is not in sync yet", transient: true}
 	}
 	return serverFault{}
 }
 
-func troubleOf(g api.GroupStatus, x api.DatabaseServer, role string) serverFault {
-	f := serverFault{text: fmt.Sprintf("the %s on %s has a problem: %s", role, x.Node, x.Trouble), fix: "if this persists, " + serverLog(g, x)}
+func reportedFault(g api.GroupStatus, x api.DatabaseServer, role string) serverFault {
+	f := serverFault{text: fmt.Sprintf("the %s on %s has a problem: %s", role, x.Node, x.Trouble), fix: "if this persists, " + serverLogHint(g, x)}
 	if x.Remedy != "" {
 		f.fix = "on " + x.Node + ": " + x.Remedy
 	}
 	return f
 }
 
-// leftAlone adds to a replica's fault that Haven does not fix it during maintenance.
-func leftAlone(s api.Status, g api.GroupStatus, n api.NodeStatus, x api.DatabaseServer, f serverFault) serverFault {
+// noteUnmanaged adds to a replica's fault that Haven does not fix it during maintenance.
+func noteUnmanaged(s api.Status, g api.GroupStatus, n api.NodeStatus, x api.DatabaseServer, f serverFault) serverFault {
 	g.Owner = n.Name
 	a := assessment{status: s}
-	reason, undo := a.whyUnmanaged(g)
+	reason, undo := a.unmanagedReason(g)
 	recoverable := !x.Connected && x.Remedy == "" && x.Progress == ""
 	if reason != "" && recoverable {
 		f.text += ", and Haven leaves it alone: " + reason
 		f.fix = undo
-		f.passing = false
+		f.transient = false
 	}
 	return f
 }
 
-// serverLog is where to look when a server has a fault without a known remedy.
-func serverLog(g api.GroupStatus, x api.DatabaseServer) string {
+// serverLogHint is where to look when a server has a fault without a known remedy.
+func serverLogHint(g api.GroupStatus, x api.DatabaseServer) string {
 	return fmt.Sprintf("on %s: haven doctor; then read the log of %s there", x.Node, cmp.Or(g.Database.Engine, "the server"))
 }
 
-// unconnected describes a replica that its primary does not see.
-func unconnected(r replication.Role) string {
+// describeDisconnected describes a replica that its primary does not see.
+func describeDisconnected(r replication.Role) string {
 	switch r {
 	case replication.RoleUnknown:
 		return "does not answer"
@@ -206,16 +206,16 @@ func detail(text string) string {
 	return ": " + text
 }
 
-// aboutData reports whether a reason is against a node because of its copy of the data.
-func aboutData(w api.Reason) bool {
+// isDataReason reports whether a reason is against a node because of its copy of the data.
+func isDataReason(w api.Reason) bool {
 	return w.Code == placement.ReasonOlder || w.Code == placement.ReasonUnfit
 }
 
-// passedOver reports whether a node could not take over whatever its data, as in standby. Commits then
+// ineligibleAnyway reports whether a node could not take over whatever its data, as in standby. Commits then
 // wait for another replica, and this one is not in sync by design.
-func passedOver(g api.GroupStatus, node string) bool {
+func ineligibleAnyway(g api.GroupStatus, node string) bool {
 	excluded := slices.ContainsFunc(g.Why, func(w api.Reason) bool {
-		return w.Node == node && w.Excludes() && !aboutData(w)
+		return w.Node == node && w.Excludes() && !isDataReason(w)
 	})
 	return excluded || slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Node == node && f.Excludes() })
 }
@@ -223,36 +223,36 @@ func passedOver(g api.GroupStatus, node string) bool {
 // electionFix returns the fix for a database that has no primary, or "" if the servers' states suggest none.
 // A remedy that keeps all writes comes before the one that gives some up.
 func electionFix(s api.Status, g api.GroupStatus) string {
-	if g.Database == nil || len(g.Database.Servers) == 0 || !slices.ContainsFunc(g.Why, aboutData) {
+	if g.Database == nil || len(g.Database.Servers) == 0 || !slices.ContainsFunc(g.Why, isDataReason) {
 		return ""
 	}
-	return cmp.Or(doubtFix(s, g), candidateFix(s, g))
+	return cmp.Or(stalePrimaryFix(s, g), candidateFix(s, g))
 }
 
 // candidateFix is the remedy that makes the last primary, or a replica that is in sync, fit for a promotion.
 func candidateFix(s api.Status, g api.GroupStatus) string {
 	primary := cmp.Or(g.Database.Primary, g.Database.Servers[0].Node) // the initial primary is on the first node
-	var away []string
+	var offline []string
 	var fix string
 	for _, x := range g.Database.Servers {
-		n, _ := node(s, x.Node)
+		n, _ := findNode(s, x.Node)
 		refused := refusedForData(g, x.Node)
 		switch {
 		case x.Node != primary && !x.InSync:
 		case !Present(n):
-			away = append(away, x.Node)
+			offline = append(offline, x.Node)
 		case x.Node == primary && x.Remedy != "":
 			return "on " + x.Node + ": " + x.Remedy
 		case x.Node == primary && refused:
-			fix = serverLog(g, x)
+			fix = serverLogHint(g, x)
 		}
 	}
-	if len(away) > 0 {
-		fix = "bring " + phrase.And(away) + " back"
+	if len(offline) > 0 {
+		fix = "bring " + phrase.And(offline) + " back"
 	}
 	// Before the first promotion, the configuration decides whose data counts.
 	if other := lastResort(g); fix != "" && other != "" && g.Database.Primary != "" {
-		fix += orLoseWrites(g, other)
+		fix += forceMoveHint(g, other)
 	}
 	return fix
 }
@@ -273,36 +273,36 @@ func lastResort(g api.GroupStatus) string {
 	return best.Node
 }
 
-// doubtFix returns the fix if the last primary is healthy but refused, while all other nodes are offline: they may
+// stalePrimaryFix returns the fix if the last primary is healthy but refused, while all other nodes are offline: they may
 // have continued without it, as after a loss of quorum. Otherwise it returns "".
-func doubtFix(s api.Status, g api.GroupStatus) string {
+func stalePrimaryFix(s api.Status, g api.GroupStatus) string {
 	if !refusedForData(g, g.Database.Primary) {
 		return ""
 	}
-	var away []string
+	var offline []string
 	for _, x := range g.Database.Servers {
-		n, _ := node(s, x.Node)
+		n, _ := findNode(s, x.Node)
 		switch {
 		case x.Node == g.Database.Primary && x.Role == replication.RoleDetached && x.Trouble == "":
 		case x.Node != g.Database.Primary && !Present(n):
-			away = append(away, x.Node)
+			offline = append(offline, x.Node)
 		default:
 			return ""
 		}
 	}
-	if len(away) == 0 {
+	if len(offline) == 0 {
 		return ""
 	}
-	return "bring " + phrase.And(away) + " back" + orLoseWrites(g, g.Database.Primary)
+	return "bring " + phrase.And(offline) + " back" + forceMoveHint(g, g.Database.Primary)
 }
 
-// orLoseWrites is the last resort after a remedy: to accept the data of node.
-func orLoseWrites(g api.GroupStatus, node string) string {
+// forceMoveHint is the last resort after a remedy: to accept the data of node.
+func forceMoveHint(g api.GroupStatus, node string) string {
 	return fmt.Sprintf("; only if the newest writes are lost for good: haven resource move %s %s --force", g.Name, node)
 }
 
 func refusedForData(g api.GroupStatus, node string) bool {
-	return slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Node == node && aboutData(w) })
+	return slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Node == node && isDataReason(w) })
 }
 
 // afterPromotion holds back v, the progress of a group that has just started, until its database takes
@@ -312,10 +312,10 @@ func afterPromotion(s api.Status, g api.GroupStatus, v Progress) Progress {
 		return v
 	}
 	faults := serverFaults(s, g)
-	if i := slices.IndexFunc(faults, func(f serverFault) bool { return f.passing }); i >= 0 {
+	if i := slices.IndexFunc(faults, func(f serverFault) bool { return f.transient }); i >= 0 {
 		return pending("group %s runs on %s; %s", g.Name, g.Owner, faults[i].text)
 	}
-	level, text := exposed(g)
+	level, text := rateExposure(g)
 	switch {
 	case level == OK:
 	case len(faults) == 0:
@@ -328,8 +328,8 @@ func afterPromotion(s api.Status, g api.GroupStatus, v Progress) Progress {
 	return v
 }
 
-// mayLose names the running databases whose failover can lose writes although nothing is wrong.
-func mayLose(s api.Status) (names []string) {
+// lossyDatabases names the running databases whose failover can lose writes although nothing is wrong.
+func lossyDatabases(s api.Status) (names []string) {
 	for _, g := range s.Groups {
 		if g.Database != nil && g.Database.Exposure == api.ExposureLag {
 			names = append(names, g.Name)

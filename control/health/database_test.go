@@ -197,8 +197,8 @@ func TestDatabaseEvents(t *testing.T) {
 		for _, n := range events.Observe(c.status.Status, time.Unix(c.second, 0)) {
 			got = append(got, string(n.Kind), n.Node)
 		}
-		if strings.Join(got, " ") != c.want || events.Waits() != c.waits {
-			t.Errorf("at %d s: got %q, waits %v; want %q, %v", c.second, got, events.Waits(), c.want, c.waits)
+		if strings.Join(got, " ") != c.want || events.Pending() != c.waits {
+			t.Errorf("at %d s: got %q, waits %v; want %q, %v", c.second, got, events.Pending(), c.want, c.waits)
 		}
 	}
 }

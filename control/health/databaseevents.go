@@ -11,34 +11,34 @@ import (
 // stays alone, the end of that, and data that is kept aside. The zero value is ready for use. It is not
 // safe for concurrent use.
 type DatabaseEvents struct {
-	groups map[string]*databaseSeen
+	groups map[string]*databaseHistory
 }
 
-// databaseSeen is what has been seen of one database.
-type databaseSeen struct {
-	primary string
-	alone   time.Time // zero: the primary has a replica
-	told    bool
-	aside   map[string]bool // by node and path. An offline node lists none, so entries are never removed.
+// databaseHistory is what has been seen of one database.
+type databaseHistory struct {
+	primary       string
+	aloneSince    time.Time // zero: the primary has a replica
+	aloneReported bool
+	asideReported map[string]bool // by node and path. An offline node lists none, so entries are never removed.
 }
 
 // Observe takes the newest status, and returns the notices that are due. Every node with quorum makes the same ones.
 func (e *DatabaseEvents) Observe(s api.Status, now time.Time) (notices []api.Notice) {
 	if !s.Quorum {
 		for _, x := range e.groups {
-			x.alone = time.Time{}
+			x.aloneSince = time.Time{}
 		}
 		return nil
 	}
 	known := e.groups
-	e.groups = map[string]*databaseSeen{}
+	e.groups = map[string]*databaseHistory{}
 	for _, g := range s.Groups {
 		if g.Database == nil {
 			continue
 		}
 		x := known[g.Name]
 		if x == nil {
-			x = &databaseSeen{primary: g.Database.Primary, aside: map[string]bool{}}
+			x = &databaseHistory{primary: g.Database.Primary, asideReported: map[string]bool{}}
 		}
 		e.groups[g.Name] = x
 		x.observe(s, g, now, func(level api.NoticeLevel, kind api.NoticeKind, node, format string, a ...any) {
@@ -49,48 +49,48 @@ func (e *DatabaseEvents) Observe(s api.Status, now time.Time) (notices []api.Not
 	return notices
 }
 
-// Waits reports whether a primary is alone, but not yet for long enough to be reported.
-func (e *DatabaseEvents) Waits() bool {
+// Pending reports whether a primary is alone, but not yet for long enough to be reported.
+func (e *DatabaseEvents) Pending() bool {
 	for _, x := range e.groups {
-		if !x.alone.IsZero() && !x.told {
+		if !x.aloneSince.IsZero() && !x.aloneReported {
 			return true
 		}
 	}
 	return false
 }
 
-func (x *databaseSeen) observe(s api.Status, g api.GroupStatus, now time.Time,
-	tell func(level api.NoticeLevel, kind api.NoticeKind, node, format string, a ...any)) {
+func (x *databaseHistory) observe(s api.Status, g api.GroupStatus, now time.Time,
+	report func(level api.NoticeLevel, kind api.NoticeKind, node, format string, a ...any)) {
 	d := g.Database
 	if g.State == api.GroupRunning && d.Primary != x.primary {
 		x.primary = d.Primary
-		tell(api.LevelInfo, api.NoticePromoted, d.Primary, "the server on %s is the primary of %s now", d.Primary, g.Name)
+		report(api.LevelInfo, api.NoticePromoted, d.Primary, "the server on %s is the primary of %s now", d.Primary, g.Name)
 	}
 
 	alone := d.Exposure == api.ExposureAlone && len(d.Servers) > 1
 	switch {
 	case !alone:
-		x.alone = time.Time{}
-	case x.alone.IsZero():
-		x.alone = now
-	case !x.told && now.Sub(x.alone) >= CritAfter: // after a move it is alone for a moment
-		x.told = true
+		x.aloneSince = time.Time{}
+	case x.aloneSince.IsZero():
+		x.aloneSince = now
+	case !x.aloneReported && now.Sub(x.aloneSince) >= CritAfter: // after a move it is alone for a moment
+		x.aloneReported = true
 		cause := ""
 		if faults := serverFaults(s, g); len(faults) > 0 {
 			cause = ": " + faults[0].text
 		}
-		tell(api.LevelWarn, api.NoticePrimaryAlone, d.Primary, "the primary of %s on %s is alone, so there is no failover%s", g.Name, d.Primary, cause)
+		report(api.LevelWarn, api.NoticePrimaryAlone, d.Primary, "the primary of %s on %s is alone, so there is no failover%s", g.Name, d.Primary, cause)
 	}
-	if x.told && (d.Exposure == api.ExposureNone || d.Exposure == api.ExposureLag) {
-		x.told = false
-		tell(api.LevelWarn, api.NoticeInSync, d.Primary, "%s has a replica in sync again, and can fail over", g.Name)
+	if x.aloneReported && (d.Exposure == api.ExposureNone || d.Exposure == api.ExposureLag) {
+		x.aloneReported = false
+		report(api.LevelWarn, api.NoticeInSync, d.Primary, "%s has a replica in sync again, and can fail over", g.Name)
 	}
 
 	for _, server := range d.Servers {
 		for _, path := range server.KeptAside {
-			if key := server.Node + " " + path; !x.aside[key] {
-				x.aside[key] = true
-				tell(api.LevelWarn, api.NoticeKeptAside, server.Node,
+			if key := server.Node + " " + path; !x.asideReported[key] {
+				x.asideReported[key] = true
+				report(api.LevelWarn, api.NoticeKeptAside, server.Node,
 					"%s keeps data of %s aside that the primary may lack, in %s; remove it when you no longer need it", server.Node, g.Name, path)
 			}
 		}

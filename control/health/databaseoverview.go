@@ -50,7 +50,7 @@ func DatabaseOf(s api.Status, g api.GroupStatus) Database {
 			row.Sync = d.sync(x)
 		}
 		if x.Node != g.Owner {
-			row.WhyNot = whyNoTakeover(s, g, x)
+			row.WhyNot = promotionObstacle(s, g, x)
 			row.CanTakeOver = row.WhyNot == ""
 		}
 		d.Servers = append(d.Servers, row)
@@ -121,18 +121,18 @@ func (x Server) Takeover() string {
 	return ""
 }
 
-// whyNoTakeover returns why a server could not become the primary now, or "" if it could.
-func whyNoTakeover(s api.Status, g api.GroupStatus, x api.DatabaseServer) string {
+// promotionObstacle returns why a server could not become the primary now, or "" if it could.
+func promotionObstacle(s api.Status, g api.GroupStatus, x api.DatabaseServer) string {
 	i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Node == x.Node && w.Excludes() })
 	switch primary := g.Database.Primary; {
 	case !s.Quorum:
 		return s.Node + " is without quorum"
-	case i >= 0 && !aboutData(g.Why[i]):
-		return DescribeReason(g.Why[i])
+	case i >= 0 && !isDataReason(g.Why[i]):
+		return describeReason(g.Why[i])
 	case !x.InSync && primary != x.Node && primary != "":
 		return "it may lack acknowledged writes"
 	case i >= 0:
-		return cmp.Or(g.Why[i].Cause, DescribeReason(g.Why[i]))
+		return cmp.Or(g.Why[i].Cause, describeReason(g.Why[i]))
 	}
 	return ""
 }

@@ -8,8 +8,8 @@ import (
 	"haven/director/status"
 )
 
-// serversNamed is how many servers a problem names.
-const serversNamed = 3
+// maxServersListed is how many servers a problem names.
+const maxServersListed = 3
 
 // director reports the problems of a director. It ignores drained, disabled and unchecked servers.
 func (a *assessment) director(d status.Director) {
@@ -29,19 +29,19 @@ func (a *assessment) director(d status.Director) {
 		switch {
 		case !d.Role.InTable() || !v.QuorumLost && !v.FallbackInUse:
 		case v.FallbackInUse:
-			a.add(Warn, fmt.Sprintf("director %s: the fallback server %s serves %s: %s", d.Name, v.Fallback, v.Virtual, whyBelowQuorum(v)), fix)
+			a.add(Warn, fmt.Sprintf("director %s: the fallback server %s serves %s: %s", d.Name, v.Fallback, v.Virtual, belowQuorumReason(v)), fix)
 		default:
-			a.add(Crit, fmt.Sprintf("director %s: no server is available for %s: %s", d.Name, v.Virtual, whyBelowQuorum(v)), fix)
+			a.add(Crit, fmt.Sprintf("director %s: no server is available for %s: %s", d.Name, v.Virtual, belowQuorumReason(v)), fix)
 		}
 	}
 	if len(down) > 0 {
 		a.add(Warn, fmt.Sprintf("director %s: %d of %d servers down%s: %s",
-			d.Name, len(down), d.Count().Servers, where, strings.Join(firstFew(down), ", ")), fix)
+			d.Name, len(down), d.Count().Servers, where, strings.Join(truncateList(down), ", ")), fix)
 	}
 }
 
-// whyBelowQuorum explains why a service is below its quorum.
-func whyBelowQuorum(v status.Service) string {
+// belowQuorumReason explains why a service is below its quorum.
+func belowQuorumReason(v status.Service) string {
 	own := status.Director{Services: []status.Service{{Servers: v.Servers}}}
 	text := own.Count().String()
 	if v.Weight > 0 {
@@ -76,9 +76,9 @@ func serverText(r status.Server) string {
 	return r.Address.String()
 }
 
-func firstFew(list []string) []string {
-	if more := len(list) - serversNamed; more > 0 {
-		return append(slices.Clone(list[:serversNamed]), fmt.Sprintf("%d more", more))
+func truncateList(list []string) []string {
+	if more := len(list) - maxServersListed; more > 0 {
+		return append(slices.Clone(list[:maxServersListed]), fmt.Sprintf("%d more", more))
 	}
 	return list
 }

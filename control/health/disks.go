@@ -5,11 +5,11 @@ import "fmt"
 // disks reports faults of the disks on which the nodes keep the cluster's log.
 func (a *assessment) disks() {
 	const fix = "free disk space on that node, or check its disk (df -h, dmesg); Haven retries every second"
-	if why := a.status.LogUnwritable; why != "" {
-		a.add(Crit, "nothing can be decided, but running groups keep running: "+why, fix)
+	if reason := a.status.LogUnwritable; reason != "" {
+		a.add(Crit, "nothing can be decided, but running groups keep running: "+reason, fix)
 	}
 	for _, n := range a.status.Nodes {
-		a.about = subject{node: n.Name}
+		a.subject = subject{node: n.Name}
 		switch {
 		case n.DiskFault != "" && a.status.LogUnwritable == "":
 			a.add(Warn, fmt.Sprintf("node %s cannot write the cluster's log, and has no vote until it can: %s", n.Name, n.DiskFault), fix)
@@ -17,5 +17,5 @@ func (a *assessment) disks() {
 			a.add(Warn, fmt.Sprintf("node %s is low on disk space for the cluster's log: %s", n.Name, n.DiskLow), "free disk space on that node: df -h")
 		}
 	}
-	a.about = subject{}
+	a.subject = subject{}
 }

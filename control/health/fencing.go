@@ -10,7 +10,7 @@ import (
 )
 
 func (a *assessment) fencingOf(name string) *api.FencingStatus {
-	n, _ := node(a.status, name)
+	n, _ := findNode(a.status, name)
 	return n.Fencing
 }
 

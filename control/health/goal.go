@@ -41,8 +41,8 @@ func failed(code api.Code, format string, a ...any) Progress {
 	return Progress{Final: true, Code: code, Text: fmt.Sprintf(format, a...)}
 }
 
-// runs is the progress of a running group. The grant shows whether it started after the order.
-func (g *Goal) runs(x api.GroupStatus) Progress {
+// runningProgress is the progress of a running group. The grant shows whether it started after the order.
+func (g *Goal) runningProgress(x api.GroupStatus) Progress {
 	v := afterHooks(x, done("group %s runs%s", x.Name, phrase.On(x.Owner)))
 	v.Fresh = x.HasServices && x.Grant > g.accepted.Index
 	return v
@@ -59,17 +59,17 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 	}
 	switch g.order.Verb {
 	case api.OrderStandby, api.OrderOnline:
-		return g.node(s)
+		return g.checkNode(s)
 	case api.OrderFence, api.OrderConfirm:
-		return g.off(s)
+		return g.checkFenced(s)
 	case api.OrderForget:
-		return g.forgotten(s)
+		return g.checkForgotten(s)
 	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
 		// The cluster does not track connections; Client.Directors shows them.
 		return done("%s", g.accepted.Text)
 	case api.OrderMaintenance, api.OrderReady:
 		if g.order.Group == "" {
-			return g.maintenance(s)
+			return g.checkMaintenance(s)
 		}
 	}
 
@@ -80,19 +80,19 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 	group := s.Groups[i]
 	switch g.order.Verb {
 	case api.OrderMaintenance, api.OrderReady, api.OrderUnmanage, api.OrderManage:
-		return g.managed(group)
+		return g.checkManaged(group)
 	}
 	if group.State == api.GroupBlocked && g.order.Verb != api.OrderCleanup && !beingFenced(group) {
 		return failed(api.CodeError, "group %s is blocked%s%s: fix the cause, then: haven resource cleanup %s",
-			group.Name, phrase.On(blockedOn(group)), whyNotAsWanted(group), group.Name)
+			group.Name, phrase.On(blockedOn(group)), reasonSuffix(group), group.Name)
 	}
-	progress := g.placed(group)
-	progress = g.promoted(s, group, progress)
-	return g.inOrder(s, group, progress)
+	progress := g.checkPlacement(group)
+	progress = g.checkPromotion(s, group, progress)
+	return g.withDependencies(s, group, progress)
 }
 
-// promoted returns v, unless the group has a new primary that is not ready yet.
-func (g *Goal) promoted(s api.Status, x api.GroupStatus, v Progress) Progress {
+// checkPromotion returns v, unless the group has a new primary that is not ready yet.
+func (g *Goal) checkPromotion(s api.Status, x api.GroupStatus, v Progress) Progress {
 	reached := v.Final && v.Code == api.CodeOK
 	if reached && x.State == api.GroupRunning && x.Grant > g.accepted.Index {
 		return afterPromotion(s, x, v)
@@ -100,67 +100,67 @@ func (g *Goal) promoted(s api.Status, x api.GroupStatus, v Progress) Progress {
 	return v
 }
 
-// placed is the goal of the orders that start, stop or move a group.
-func (g *Goal) placed(group api.GroupStatus) Progress {
+// checkPlacement is the goal of the orders that start, stop or move a group.
+func (g *Goal) checkPlacement(group api.GroupStatus) Progress {
 	switch g.order.Verb {
 	case api.OrderStop:
-		return g.stopped(group)
+		return g.checkStopped(group)
 	case api.OrderMove:
-		return g.moved(group)
+		return g.checkMoved(group)
 	case api.OrderBan:
-		return g.banned(group)
+		return g.checkBanned(group)
 	case api.OrderClear:
-		return g.cleared(group)
+		return g.checkCleared(group)
 	case api.OrderCleanup:
-		return g.cleaned(group)
+		return g.checkCleanup(group)
 	}
-	return g.running(group)
+	return g.checkRunning(group)
 }
 
-// running is the goal of start and restart. Only a newer grant proves a restart.
-func (g *Goal) running(x api.GroupStatus) Progress {
+// checkRunning is the goal of start and restart. Only a newer grant proves a restart.
+func (g *Goal) checkRunning(x api.GroupStatus) Progress {
 	running := x.State == api.GroupRunning && x.Owner != ""
 	switch {
 	case !x.Wanted:
 		return pending("group %s is not ordered to run yet", x.Name)
 	case running && (g.order.Verb == api.OrderStart || x.Grant > g.accepted.Index):
-		return g.runs(x)
+		return g.runningProgress(x)
 	}
-	return g.notRunning(x)
+	return g.notRunningProgress(x)
 }
 
-// notRunning is the progress of a group that does not run yet. It is final if no node is eligible.
-func (g *Goal) notRunning(x api.GroupStatus) Progress {
+// notRunningProgress is the progress of a group that does not run yet. It is final if no node is eligible.
+func (g *Goal) notRunningProgress(x api.GroupStatus) Progress {
 	if excludedEverywhere(x) {
-		return failed(api.CodeUnsatisfied, "group %s does not run: no node can run it%s", x.Name, whyNotAsWanted(x))
+		return failed(api.CodeUnsatisfied, "group %s does not run: no node can run it%s", x.Name, reasonSuffix(x))
 	}
-	return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), whyNotAsWanted(x))
+	return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), reasonSuffix(x))
 }
 
-func (g *Goal) stopped(x api.GroupStatus) Progress {
+func (g *Goal) checkStopped(x api.GroupStatus) Progress {
 	if !x.Wanted && x.State == api.GroupStopped {
 		return afterHooks(x, done("group %s is stopped", x.Name))
 	}
-	return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), whyNotAsWanted(x))
+	return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), reasonSuffix(x))
 }
 
-func (g *Goal) moved(x api.GroupStatus) Progress {
+func (g *Goal) checkMoved(x api.GroupStatus) Progress {
 	to := g.accepted.Node
 	if to == "" {
 		to = g.order.Node
 	}
 	if to == "" { // anywhere else: only a newer grant shows it
-		return g.running(x)
+		return g.checkRunning(x)
 	}
 	before := g.inForce
 	g.inForce = x.Moved == to
 	if x.State == api.GroupRunning && x.Owner == to {
-		return g.runs(x)
+		return g.runningProgress(x)
 	}
 	cancelled := before && !g.inForce
 	elsewhere := x.Owner != "" && x.Owner != to && x.Grant > g.accepted.Index
 	if cancelled || elsewhere {
-		return failed(api.CodeUnsatisfied, "group %s could not move to %s%s", x.Name, to, whyNotAsWanted(x))
+		return failed(api.CodeUnsatisfied, "group %s could not move to %s%s", x.Name, to, reasonSuffix(x))
 	}
 	if !g.inForce {
 		return pending("the move of group %s to %s is not in force yet", x.Name, to)
@@ -170,10 +170,10 @@ func (g *Goal) moved(x api.GroupStatus) Progress {
 			return failed(api.CodeUnsatisfied, "group %s cannot run on %s: %s", x.Name, to, w.Text)
 		}
 	}
-	return g.notRunning(x)
+	return g.notRunningProgress(x)
 }
 
-func (g *Goal) banned(x api.GroupStatus) Progress {
+func (g *Goal) checkBanned(x api.GroupStatus) Progress {
 	from := g.accepted.Node
 	if from == "" {
 		from = g.order.Node
@@ -186,16 +186,16 @@ func (g *Goal) banned(x api.GroupStatus) Progress {
 	case !x.ShouldRun() && x.State == api.GroupStopped:
 		return done("group %s is banned%s, and stopped by order", x.Name, phrase.On(from))
 	case x.State == api.GroupRunning:
-		return g.runs(x)
+		return g.runningProgress(x)
 	}
 	if excludedEverywhere(x) {
 		return done("group %s is banned%s and does not run: no other node can run it%s; undo: %s",
-			x.Name, phrase.On(from), whyNotAsWanted(x), Undo(g.order, g.accepted))
+			x.Name, phrase.On(from), reasonSuffix(x), Undo(g.order, g.accepted))
 	}
-	return g.notRunning(x)
+	return g.notRunningProgress(x)
 }
 
-func (g *Goal) cleared(x api.GroupStatus) Progress {
+func (g *Goal) checkCleared(x api.GroupStatus) Progress {
 	node := g.order.Node
 	if x.Moved != "" && (node == "" || x.Moved == node) {
 		return pending("the move of group %s to %s is still in force", x.Name, x.Moved)
@@ -205,10 +205,10 @@ func (g *Goal) cleared(x api.GroupStatus) Progress {
 			return pending("the ban of group %s on %s is still in force", x.Name, b.Node)
 		}
 	}
-	return g.settled(x)
+	return g.checkSettled(x)
 }
 
-func (g *Goal) cleaned(x api.GroupStatus) Progress {
+func (g *Goal) checkCleanup(x api.GroupStatus) Progress {
 	again := ""
 	for _, f := range x.Failures {
 		switch {
@@ -223,30 +223,30 @@ func (g *Goal) cleaned(x api.GroupStatus) Progress {
 		return failed(api.CodeError, "group %s does not run%s", x.Name, again)
 	}
 	if again != "" && x.State == api.GroupRunning {
-		v := g.runs(x)
+		v := g.runningProgress(x)
 		v.Text += again
 		return v
 	}
 	if x.State == api.GroupBlocked || x.State == api.GroupFailed || x.State == api.GroupUnknown {
-		return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), whyNotAsWanted(x))
+		return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), reasonSuffix(x))
 	}
-	return g.settled(x)
+	return g.checkSettled(x)
 }
 
-// settled is the goal of clear and cleanup: the group has reached a stable state.
-func (g *Goal) settled(x api.GroupStatus) Progress {
+// checkSettled is the goal of clear and cleanup: the group has reached a stable state.
+func (g *Goal) checkSettled(x api.GroupStatus) Progress {
 	switch {
 	case x.State == api.GroupRunning:
-		return g.runs(x)
+		return g.runningProgress(x)
 	case !x.ShouldRun() && x.State == api.GroupStopped:
 		return done("group %s is stopped by order", x.Name)
 	}
-	return g.notRunning(x)
+	return g.notRunningProgress(x)
 }
 
-// node is the goal of standby and online.
-func (g *Goal) node(s api.Status) Progress {
-	n, ok := node(s, g.order.Node)
+// checkNode is the goal of standby and online.
+func (g *Goal) checkNode(s api.Status) Progress {
+	n, ok := findNode(s, g.order.Node)
 	if !ok {
 		return failed(api.CodeNoSuch, "there is no node %s any longer", g.order.Node)
 	}
@@ -262,7 +262,7 @@ func (g *Goal) node(s api.Status) Progress {
 	if n.State == api.NodeOnline || n.State == api.NodePending {
 		return pending("node %s is %s", n.Name, n.State)
 	}
-	return g.vacated(s, n)
+	return g.checkEvacuated(s, n)
 }
 
 // activeOn reports whether a node may still run a part of the group.
@@ -275,8 +275,8 @@ func activeOn(x api.GroupStatus, node string) bool {
 	})
 }
 
-// vacated waits until every group has left a standby node and, if it can, runs elsewhere.
-func (g *Goal) vacated(s api.Status, n api.NodeStatus) Progress {
+// checkEvacuated waits until every group has left a standby node and, if it can, runs elsewhere.
+func (g *Goal) checkEvacuated(s api.Status, n api.NodeStatus) Progress {
 	var stopping []string
 	for _, x := range s.Groups {
 		here := activeOn(x, n.Name)
@@ -284,19 +284,19 @@ func (g *Goal) vacated(s api.Status, n api.NodeStatus) Progress {
 		switch {
 		case here && x.State == api.GroupBlocked && !beingFenced(x):
 			return failed(api.CodeError, "group %s is blocked on %s%s: fix the cause, then: haven resource cleanup %s",
-				x.Name, n.Name, whyNotAsWanted(x), x.Name)
-		case here && heldUp(x) != nil:
-			return failedHeldUp(x)
+				x.Name, n.Name, reasonSuffix(x), x.Name)
+		case here && stopBlocker(x) != nil:
+			return failedByDependent(x)
 		case here:
-			return pending("group %s is %s on %s%s", x.Name, x.State, n.Name, whyNotAsWanted(x))
+			return pending("group %s is %s on %s%s", x.Name, x.State, n.Name, reasonSuffix(x))
 		case x.AwaitHooks:
 			return pending("group %s still runs its hooks", x.Name)
 		case excludedEverywhere(x), down && deadPrerequisite(s, x) != nil:
 			stopping = append(stopping, x.Name)
 		case down && x.State != api.GroupFailed && x.State != api.GroupBlocked:
-			return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), whyNotAsWanted(x))
+			return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), reasonSuffix(x))
 		}
-		if v := g.promoted(s, x, Progress{Final: true}); !v.Final {
+		if v := g.checkPromotion(s, x, Progress{Final: true}); !v.Final {
 			return v
 		}
 	}
@@ -310,9 +310,9 @@ func (g *Goal) vacated(s api.Status, n api.NodeStatus) Progress {
 	return done("node %s runs nothing", n.Name)
 }
 
-// off is the goal of fence and confirm-fenced.
-func (g *Goal) off(s api.Status) Progress {
-	n, ok := node(s, g.order.Node)
+// checkFenced is the goal of fence and confirm-fenced.
+func (g *Goal) checkFenced(s api.Status) Progress {
+	n, ok := findNode(s, g.order.Node)
 	if !ok {
 		return failed(api.CodeNoSuch, "there is no node %s any longer", g.order.Node)
 	}
@@ -330,7 +330,7 @@ func (g *Goal) off(s api.Status) Progress {
 		return failed(api.CodeError, "node %s was not fenced: it is %s, and no fencing is in progress", n.Name, n.State)
 	case x == nil:
 		return pending("node %s is not being fenced yet", n.Name)
-	case x.Tries >= fencingTries:
+	case x.Tries >= maxFencingAttempts:
 		return failed(api.CodeError,
 			"node %s could not be fenced in %d tries: %s; Haven keeps retrying; if you have made sure that it is off: haven node confirm-fenced %s",
 			n.Name, x.Tries, x.Reason, n.Name)
@@ -340,25 +340,25 @@ func (g *Goal) off(s api.Status) Progress {
 	}
 }
 
-// fencingTries is the number of failed fencing attempts after which Wait gives up. Each attempt is
+// maxFencingAttempts is the number of failed fencing attempts after which Wait gives up. Each attempt is
 // made by a different node.
-const fencingTries = 2
+const maxFencingAttempts = 2
 
-func (g *Goal) forgotten(s api.Status) Progress {
-	n, ok := node(s, g.order.Node)
+func (g *Goal) checkForgotten(s api.Status) Progress {
+	n, ok := findNode(s, g.order.Node)
 	if ok && n.Voter {
 		return pending("node %s has not given up its vote yet", n.Name)
 	}
 	return done("node %s is forgotten: it has no vote, and joins as a new node if it returns", g.order.Node)
 }
 
-// maintenance is the goal for a node or the whole cluster.
-func (g *Goal) maintenance(s api.Status) Progress {
+// checkMaintenance is the goal for a node or the whole cluster.
+func (g *Goal) checkMaintenance(s api.Status) Progress {
 	what := "the whole cluster"
 	is := s.Maintenance
 	on := g.order.Verb == api.OrderMaintenance
 	if g.order.Node != "" {
-		n, ok := node(s, g.order.Node)
+		n, ok := findNode(s, g.order.Node)
 		if !ok {
 			return failed(api.CodeNoSuch, "there is no node %s any longer", g.order.Node)
 		}
@@ -383,8 +383,8 @@ func (g *Goal) maintenance(s api.Status) Progress {
 	return done("%s is out of maintenance", what)
 }
 
-// managed is the goal of maintenance, ready, unmanage and manage for one group.
-func (g *Goal) managed(x api.GroupStatus) Progress {
+// checkManaged is the goal of maintenance, ready, unmanage and manage for one group.
+func (g *Goal) checkManaged(x api.GroupStatus) Progress {
 	word := "in maintenance"
 	is := x.Maintenance
 	if g.order.Verb == api.OrderUnmanage || g.order.Verb == api.OrderManage {
@@ -409,7 +409,7 @@ func (g *Goal) managed(x api.GroupStatus) Progress {
 	return done("group %s is no longer %s; it is %s%s", x.Name, word, x.State, where)
 }
 
-func node(s api.Status, name string) (api.NodeStatus, bool) {
+func findNode(s api.Status, name string) (api.NodeStatus, bool) {
 	i := slices.IndexFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == name })
 	if i < 0 {
 		return api.NodeStatus{}, false

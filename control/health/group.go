@@ -15,22 +15,22 @@ import (
 func (a *assessment) group(g api.GroupStatus) {
 	a.diverged(g)
 	a.interference(g)
-	untouched, undo := a.whyUnmanaged(g)
-	if untouched == "" && a.unadopted(g) {
+	unmanaged, undo := a.unmanagedReason(g)
+	if unmanaged == "" && a.unadopted(g) {
 		return
 	}
-	a.elsewhere(g, untouched, undo)
+	a.strayResources(g, unmanaged, undo)
 	a.database(g)
-	if untouched != "" {
-		a.unmanagedFailures(g, untouched, undo)
+	if unmanaged != "" {
+		a.unmanagedFailures(g, unmanaged, undo)
 		return
 	}
-	a.heldUp(g)
+	a.blockedByDependent(g)
 	switch {
 	case g.State == api.GroupBlocked && a.fencingOf(blockedOn(g)) != nil:
 		// Reported with the node: fencing it ends the block.
 	case g.State == api.GroupBlocked:
-		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, phrase.On(blockedOn(g)), whyNotAsWanted(g))
+		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, phrase.On(blockedOn(g)), reasonSuffix(g))
 		for _, w := range g.Why {
 			if w.Code == placement.ReasonNotFenced {
 				text += "; " + w.Text
@@ -42,12 +42,12 @@ func (a *assessment) group(g api.GroupStatus) {
 		if g.NextTry > 0 {
 			fix = "fix the cause; Haven retries automatically, or at once after: haven resource cleanup " + g.Name
 		}
-		a.add(Crit, fmt.Sprintf("group %s has failed%s%s", g.Name, phrase.On(g.Owner), whyNotAsWanted(g)), fix)
+		a.add(Crit, fmt.Sprintf("group %s has failed%s%s", g.Name, phrase.On(g.Owner), reasonSuffix(g)), fix)
 		a.problems[len(a.problems)-1].Retry = g.NextTry
 	case !g.ShouldRun():
 	case g.State == api.GroupRunning:
-		a.lacking(g)
-		a.stranded(g)
+		a.missingRequirements(g)
+		a.noFailover(g)
 		a.degraded(g)
 	case g.State == api.GroupStarting || g.State == api.GroupStopping:
 		a.add(Warn, fmt.Sprintf("group %s is %s%s", g.Name, g.State, phrase.On(g.Owner)), "")
@@ -65,14 +65,14 @@ func (a *assessment) degraded(g api.GroupStatus) {
 			fix := "fix the cause" + phrase.On(r.Node)
 			// A move would only shift a database's load, and would stall on a node that cannot run the agent.
 			isDatabase := g.Database != nil && g.Database.Resource == r.Name
-			n, _ := node(a.status, r.Node)
+			n, _ := findNode(a.status, r.Node)
 			if !isDatabase && !r.Unchecked && n.Shortage.Text == "" {
 				fix += "; or: haven resource move " + g.Name
 			}
 			if r.Agent == "drbddisk" { // its other copy may be unusable
 				fix = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", phrase.On(r.Node))
 			}
-			a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, phrase.On(r.Node), colon(r.Reason)), fix)
+			a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, phrase.On(r.Node), failureSuffix(r.Reason)), fix)
 		}
 	}
 }
@@ -86,9 +86,9 @@ func (a *assessment) notRunning(g api.GroupStatus) {
 	if a.fencingOf(g.Owner) != nil {
 		fix = fmt.Sprintf("it starts elsewhere as soon as %s is off", g.Owner)
 	}
-	text := fmt.Sprintf("group %s does not run%s", g.Name, whyNotAsWanted(g))
-	if owner, ok := node(a.status, g.Owner); ok && g.State == api.GroupUnknown && !Present(owner) {
-		text = fmt.Sprintf("group %s may still run on %s, and runs nowhere else%s", g.Name, g.Owner, whyNotAsWanted(g))
+	text := fmt.Sprintf("group %s does not run%s", g.Name, reasonSuffix(g))
+	if owner, ok := findNode(a.status, g.Owner); ok && g.State == api.GroupUnknown && !Present(owner) {
+		text = fmt.Sprintf("group %s may still run on %s, and runs nowhere else%s", g.Name, g.Owner, reasonSuffix(g))
 	}
 	a.add(Crit, text, fix)
 }
@@ -105,39 +105,39 @@ func (a *assessment) diverged(g api.GroupStatus) {
 	}
 }
 
-// lacking reports nodes that lack something that a running group needs.
-func (a *assessment) lacking(g api.GroupStatus) {
-	say := func(text, fix string) { a.add(Warn, "group "+g.Name+" "+text, fix) }
+// missingRequirements reports nodes that lack something that a running group needs.
+func (a *assessment) missingRequirements(g api.GroupStatus) {
+	warn := func(text, fix string) { a.add(Warn, "group "+g.Name+" "+text, fix) }
 	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOldDefinition }); i >= 0 {
-		say("keeps its old definition, because no node can run the new one: "+g.Why[i].Cause,
+		warn("keeps its old definition, because no node can run the new one: "+g.Why[i].Cause,
 			"correct the file, then: haven configure apply FILE; or fix the cause on one of the nodes: Haven notices that automatically")
 		return
 	}
 	if hasReason(g, placement.ReasonOldLine) {
-		say("still runs with its old line"+phrase.On(g.Owner), "if that lasts, haven status --why names the node that it waits for")
+		warn("still runs with its old line"+phrase.On(g.Owner), "if that lasts, haven status --why names the node that it waits for")
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonLacks) {
 		p.what = "cannot run" // the group is the subject here
-		say(p.String(), "fix the cause: Haven notices that automatically")
+		warn(p.String(), "fix the cause: Haven notices that automatically")
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonNoLink) {
 		p.what = "would not work"
-		say(p.String(), "check the cable and the switch port: ip link on "+phrase.And(p.nodes))
+		warn(p.String(), "check the cable and the switch port: ip link on "+phrase.And(p.nodes))
 	}
 }
 
-// stranded reports a running group that would not fail over because of a fault that is not reported
+// noFailover reports a running group that would not fail over because of a fault that is not reported
 // elsewhere. If an order or the configuration is the cause, only the summary mentions it.
-func (a *assessment) stranded(g api.GroupStatus) {
+func (a *assessment) noFailover(g api.GroupStatus) {
 	i := slices.IndexFunc(g.Why, func(w api.Reason) bool {
-		return w.Code == placement.ReasonNoWatchdog || aboutData(w)
+		return w.Code == placement.ReasonNoWatchdog || isDataReason(w)
 	})
 	switch {
 	case g.Stranded == "" || i < 0:
 	case g.Why[i].Code == placement.ReasonNoWatchdog:
 		a.add(Warn, g.Stranded, "on "+g.Why[i].Node+": haven doctor")
 	case g.Database != nil:
-		if level, _ := exposed(g); level == OK && len(serverFaults(a.status, g)) == 0 { // else it is reported already
+		if level, _ := rateExposure(g); level == OK && len(serverFaults(a.status, g)) == 0 { // else it is reported already
 			a.add(Warn, g.Stranded, "haven database "+g.Name)
 		}
 	default:
@@ -145,8 +145,8 @@ func (a *assessment) stranded(g api.GroupStatus) {
 	}
 }
 
-// Stranded names the running groups that would not survive the loss of some node, or returns "".
-func Stranded(s api.Status) string {
+// GroupsWithoutFailover names the running groups that would not survive the loss of some node, or returns "".
+func GroupsWithoutFailover(s api.Status) string {
 	var names []string
 	for _, g := range s.Groups {
 		if g.Stranded != "" {
@@ -159,9 +159,9 @@ func Stranded(s api.Status) string {
 	return strings.Join(names, ", ")
 }
 
-// elsewhere reports resources found on nodes other than the owner. Those nodes stop them
+// strayResources reports resources found on nodes other than the owner. Those nodes stop them
 // automatically, unless an order forbids it.
-func (a *assessment) elsewhere(g api.GroupStatus, untouched, undo string) {
+func (a *assessment) strayResources(g api.GroupStatus, unmanaged, undo string) {
 	if len(g.Elsewhere) == 0 || g.State == api.GroupBlocked { // a blocked group reports its failed stop
 		return
 	}
@@ -174,16 +174,16 @@ func (a *assessment) elsewhere(g api.GroupStatus, untouched, undo string) {
 		}
 	}
 	text := fmt.Sprintf("group %s: %s", g.Name, strings.Join(parts, "; "))
-	if untouched != "" {
-		a.addUntouched(Crit, fmt.Sprintf("%s, and it is not stopped there: %s", text, untouched), undo)
+	if unmanaged != "" {
+		a.addUnmanaged(Crit, fmt.Sprintf("%s, and it is not stopped there: %s", text, unmanaged), undo)
 		return
 	}
 	a.add(Warn, text+" and will stop it", "")
 }
 
-// whyUnmanaged returns why Haven leaves a group alone and the command that ends this, or empty strings.
-func (a *assessment) whyUnmanaged(g api.GroupStatus) (why, undo string) {
-	owner, _ := node(a.status, g.Owner)
+// unmanagedReason returns why Haven leaves a group alone and the command that ends this, or empty strings.
+func (a *assessment) unmanagedReason(g api.GroupStatus) (reason, undo string) {
+	owner, _ := findNode(a.status, g.Owner)
 	switch {
 	case a.status.Maintenance:
 		return "the whole cluster is in maintenance", "haven node ready --all"
@@ -197,23 +197,23 @@ func (a *assessment) whyUnmanaged(g api.GroupStatus) (why, undo string) {
 	return "", ""
 }
 
-// addUntouched is add for a text that includes the result of unmanagedReason.
-func (a *assessment) addUntouched(l Level, text, undo string) {
+// addUnmanaged is add for a text that includes the result of unmanagedReason.
+func (a *assessment) addUnmanaged(l Level, text, undo string) {
 	a.add(l, text, undo)
 	a.problems[len(a.problems)-1].namesMaintenance = a.status.Maintenance
 }
 
 // unmanagedFailures reports failures that Haven does not recover from because of maintenance or unmanage.
-func (a *assessment) unmanagedFailures(g api.GroupStatus, why, undo string) {
-	if owner, ok := node(a.status, g.Owner); ok && !Present(owner) && a.status.Quorum {
-		a.addUntouched(Warn, fmt.Sprintf("group %s is not taken over from %s, which is %s: %s", g.Name, g.Owner, owner.State, why), undo)
+func (a *assessment) unmanagedFailures(g api.GroupStatus, reason, undo string) {
+	if owner, ok := findNode(a.status, g.Owner); ok && !Present(owner) && a.status.Quorum {
+		a.addUnmanaged(Warn, fmt.Sprintf("group %s is not taken over from %s, which is %s: %s", g.Name, g.Owner, owner.State, reason), undo)
 		return
 	}
 	if g.State == api.GroupRunning || g.State == api.GroupUnknown || !g.ShouldRun() {
 		return
 	}
-	a.addUntouched(Warn,
-		fmt.Sprintf("group %s is %s%s%s, and Haven does not recover it: %s", g.Name, g.State, phrase.On(g.Owner), whyNotAsWanted(g), why), undo)
+	a.addUnmanaged(Warn,
+		fmt.Sprintf("group %s is %s%s%s, and Haven does not recover it: %s", g.Name, g.State, phrase.On(g.Owner), reasonSuffix(g), reason), undo)
 }
 
 // failures reports past failures, unless the group itself is reported as down.

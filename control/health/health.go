@@ -58,7 +58,7 @@ type Problem struct {
 // not problems. The worst problems come first.
 func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a := &assessment{status: s, links: links}
-	a.twins()
+	a.duplicateNodes()
 	a.stuck()
 	a.removed()
 	a.quorum()
@@ -67,34 +67,34 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.lag()
 
 	for _, n := range s.Nodes {
-		a.about = subject{node: n.Name}
+		a.subject = subject{node: n.Name}
 		a.fencing(n) // before the groups that wait for it
 	}
 	for _, g := range s.Groups {
-		a.about = subject{group: g.Name}
+		a.subject = subject{group: g.Name}
 		a.group(g)
 	}
 	for _, c := range s.Checks {
 		a.check(c)
 	}
 	for _, n := range s.Nodes {
-		a.about = subject{node: n.Name}
+		a.subject = subject{node: n.Name}
 		a.node(n)
-		a.leftovers(n)
+		a.orphans(n)
 	}
 
-	a.about = subject{}
+	a.subject = subject{}
 	a.alone()
 	for _, d := range s.Devices {
 		a.device(d)
 	}
 	for _, g := range s.Groups {
-		a.about = subject{group: g.Name}
+		a.subject = subject{group: g.Name}
 		a.failures(g)
 		a.hooks(g)
 	}
 
-	a.about = subject{}
+	a.subject = subject{}
 	for _, d := range directors {
 		a.director(d)
 	}
@@ -112,13 +112,13 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.timing(s)
 	if s.Pending != "" {
 		text := "configuration " + s.Pending + " is stored and not in force yet: it waits for every new voter, and for a majority of all"
-		if missing := Missing(s); len(missing) > 0 {
+		if missing := MissingVoters(s); len(missing) > 0 {
 			text += "; missing: " + strings.Join(missing, ", ")
 		}
 		a.add(Warn, text, "bring them back; or cancel it: haven configure show | haven configure apply -")
 	}
 	for _, n := range s.Nodes {
-		a.about = subject{node: n.Name}
+		a.subject = subject{node: n.Name}
 		a.file(n)
 		a.addresses(n)
 	}
@@ -149,12 +149,12 @@ func (h Verdict) About(s api.Status, groups []string) Verdict {
 type assessment struct {
 	status   api.Status
 	links    []Link
-	about    subject // of the problems that are added next
+	subject  subject // of the problems that are added next
 	problems []Problem
 }
 
 func (a *assessment) add(l Level, text, fix string) {
-	a.problems = append(a.problems, Problem{Level: l, Text: text, Fix: fix, Group: a.about.group, subject: a.about})
+	a.problems = append(a.problems, Problem{Level: l, Text: text, Fix: fix, Group: a.subject.group, subject: a.subject})
 }
 
 // unit returns the systemd unit of the daemon that has made the status.
@@ -173,8 +173,8 @@ func (a *assessment) removed() {
 	}
 }
 
-// twins reports names that two machines use. It comes first: other problems may follow from it.
-func (a *assessment) twins() {
+// duplicateNodes reports names that two machines use. It comes first: other problems may follow from it.
+func (a *assessment) duplicateNodes() {
 	for _, name := range a.status.Twins {
 		a.add(Crit, fmt.Sprintf("two machines are called %s, and only one of them is part of the cluster", name),
 			"switch the copy off; haven status on the machine that is ignored says so")
@@ -188,7 +188,7 @@ func (a *assessment) stuck() {
 	}
 }
 
-func colon(reason string) string {
+func failureSuffix(reason string) string {
 	if reason == "" {
 		return " has failed"
 	}

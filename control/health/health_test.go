@@ -17,7 +17,7 @@ func TestDescribeReason(t *testing.T) {
 		{api.Reason{Text: "it waits"}, "it waits"},
 		{api.Reason{Node: "n1", Text: "exit code 1 (no such file)"}, "n1: exit code 1 (no such file)"},
 	} {
-		if got := DescribeReason(c.reason); got != c.want {
+		if got := describeReason(c.reason); got != c.want {
 			t.Errorf("DescribeReason(%+v) = %q, want %q", c.reason, got, c.want)
 		}
 	}

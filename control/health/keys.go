@@ -12,7 +12,7 @@ import (
 func (a *assessment) keys(s api.Status) {
 	var changing []string
 	for _, n := range s.Nodes {
-		a.about = subject{node: n.Name}
+		a.subject = subject{node: n.Name}
 		if n.Key.File != "" && n.Name != s.Node {
 			p := KeyFileProblem(n.Name, n.Key.File)
 			a.add(p.Level, p.Text, p.Fix)
@@ -21,7 +21,7 @@ func (a *assessment) keys(s api.Status) {
 			changing = append(changing, n.Name)
 		}
 	}
-	a.about = subject{}
+	a.subject = subject{}
 	if len(changing) > 0 {
 		a.add(Warn, "the change of the key is not finished: the old key still works on "+strings.Join(changing, ", "), onANode(s, "haven key rotate"))
 	}

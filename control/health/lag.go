@@ -16,10 +16,10 @@ func (a *assessment) lag() {
 		a.add(Crit, "nothing can be decided, and no group can fail over: no majority stores the cluster's log; running groups keep running", fix)
 	}
 	for _, n := range s.Behind {
-		a.about = subject{node: n}
+		a.subject = subject{node: n}
 		a.add(Warn, fmt.Sprintf("node %s answers heartbeats, but does not keep up with the cluster's log: no failover counts on it", n), a.lagFix(n))
 	}
-	a.about = subject{}
+	a.subject = subject{}
 }
 
 // lagFix names a cause only if this node has measured it.

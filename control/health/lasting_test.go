@@ -74,7 +74,7 @@ func TestLasting(t *testing.T) {
 			[]string{"60 warn problem web", "80 error problem web"}},
 		"lost quorum resolves nothing": {[]phase{{70, pair(left)}, {5, pair(left, noQuorum)}}, []string{"60 warn problem n2"}},
 	} {
-		var l Lasting
+		var l ProblemTracker
 		got := play(c.phases, func(s api.Status, now time.Time) []api.Notice { return l.Observe(s, Assess(s, nil), now) })
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
@@ -84,7 +84,7 @@ func TestLasting(t *testing.T) {
 
 // A problem needs no code of its own to be told, and its text may change while it lasts.
 func TestAnyProblemIsTold(t *testing.T) {
-	var l Lasting
+	var l ProblemTracker
 	got := play([]phase{{200, pair()}}, func(s api.Status, now time.Time) []api.Notice {
 		more := []Problem{{Level: Warn, Text: now.String()}}
 		if now.Sub(dawn) >= 100*time.Second {

@@ -68,8 +68,8 @@ func (l Link) Explain() (what, fix string) {
 				"or set MTU %d on the whole path, including the switches and the interface of %s", l.PathMTU, l.MTU, l.Peer)
 	}
 	if i := l.rank(); i >= 0 {
-		say := strings.NewReplacer("PEER", l.Peer, "REMOTE", l.Remote, "LOCAL", l.Local, "PORT", strconv.Itoa(l.Port))
-		return say.Replace(downReasons[i].what), say.Replace(downReasons[i].fix)
+		replacer := strings.NewReplacer("PEER", l.Peer, "REMOTE", l.Remote, "LOCAL", l.Local, "PORT", strconv.Itoa(l.Port))
+		return replacer.Replace(downReasons[i].what), replacer.Replace(downReasons[i].fix)
 	}
 	return "", ""
 }
@@ -83,8 +83,8 @@ func (l Link) rank() int {
 	return slices.IndexFunc(downReasons, func(t downReason) bool { return t.code == l.DownReason && !l.Up })
 }
 
-// explain calls Explain on the link to a node that has the most specific DownReason.
-func explain(links []Link, node string) (what, fix string) {
+// explainLinks calls Explain on the link to a node that has the most specific DownReason.
+func explainLinks(links []Link, node string) (what, fix string) {
 	best := len(downReasons)
 	for _, l := range links {
 		if r := l.rank(); l.Peer == node && r >= 0 && r < best {
@@ -100,9 +100,9 @@ func explain(links []Link, node string) (what, fix string) {
 func DownLinks(s api.Status, links []Link) []Link {
 	var down []Link
 	for _, l := range links {
-		peer, _ := node(s, l.Peer)
-		away := peer.State == api.NodeOffline || peer.State == api.NodeLeft || peer.State == api.NodeFenced
-		if !l.Up && !away {
+		peer, _ := findNode(s, l.Peer)
+		offline := peer.State == api.NodeOffline || peer.State == api.NodeLeft || peer.State == api.NodeFenced
+		if !l.Up && !offline {
 			down = append(down, l)
 		}
 	}

@@ -118,9 +118,9 @@ func fencingText(n api.NodeStatus) string {
 	return text
 }
 
-// Missing returns the voters that are not in contact, each with its state. A pending configuration
+// MissingVoters returns the voters that are not in contact, each with its state. A pending configuration
 // waits for them.
-func Missing(s api.Status) []string {
+func MissingVoters(s api.Status) []string {
 	var names []string
 	for _, n := range s.Nodes {
 		if n.Voter && !Present(n) {
@@ -139,8 +139,8 @@ func Present(n api.NodeStatus) bool {
 	return false
 }
 
-// leftovers reports resources that no longer belong to a group, so that nothing prevents a second start.
-func (a *assessment) leftovers(n api.NodeStatus) {
+// orphans reports resources that no longer belong to a group, so that nothing prevents a second start.
+func (a *assessment) orphans(n api.NodeStatus) {
 	if len(n.Leftovers) > 0 {
 		a.add(Crit, fmt.Sprintf("%s could not be stopped on %s, and the configuration in force has no such group: do not start it elsewhere",
 			phrase.And(n.Leftovers), n.Name), fmt.Sprintf("on %s: stop it by hand, then: haven node renew", n.Name))
@@ -156,7 +156,7 @@ func (a *assessment) node(n api.NodeStatus) {
 	switch {
 	case n.Fencing != nil:
 		return // reported already
-	case a.keptOut(n):
+	case a.rejectedNode(n):
 		return
 	case n.Forgotten && !Present(n):
 		a.addAbsent(n, fmt.Sprintf("node %s was declared lost, and has not come back", n.Name),
@@ -205,16 +205,16 @@ func (a *assessment) clock(n api.NodeStatus) {
 	}
 }
 
-// keptOut reports a node that counts as off, but whose daemon sends packets that are rejected: it may have
+// rejectedNode reports a node that counts as off, but whose daemon sends packets that are rejected: it may have
 // missed a change of the key.
-func (a *assessment) keptOut(n api.NodeStatus) bool {
+func (a *assessment) rejectedNode(n api.NodeStatus) bool {
 	declaredOff := (n.Fenced || n.Forgotten) && !Present(n)
 	off := n.State == api.NodeLeft || declaredOff
 	rejected := slices.ContainsFunc(a.links, func(l Link) bool { return l.Peer == n.Name && l.rejects() })
 	if !off || !a.status.Quorum || !rejected {
 		return false
 	}
-	what, fix := explain(a.links, n.Name)
+	what, fix := explainLinks(a.links, n.Name)
 	a.add(Warn, fmt.Sprintf("node %s is back, but is kept out: %s", n.Name, what), fix)
 	return true
 }
@@ -229,7 +229,7 @@ func (a *assessment) offline(n api.NodeStatus) {
 		a.addAbsent(n, text+"; its daemon has ended: "+n.Ended, "on that node: fix the cause, then: systemctl start havend")
 		return
 	}
-	if what, fix := explain(a.links, n.Name); what != "" {
+	if what, fix := explainLinks(a.links, n.Name); what != "" {
 		a.addAbsent(n, text+": "+what, fix)
 		return
 	}

@@ -17,34 +17,34 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 	add := func(h api.OrderOrigin, undo, text string) {
 		all = append(all, ActiveOrder{Text: text, By: h.By, Timestamp: h.Timestamp, Undo: undo})
 	}
-	signed := func(v api.Verb, group, node, text string) {
+	addOrder := func(v api.Verb, group, node, text string) {
 		add(s.OrderedBy[api.OrderKey(v, group, node)], api.Order{Verb: v, Group: group, Node: node}.Undo(), text)
 	}
 	for _, n := range s.Nodes {
 		if n.State == api.NodeStandby || n.Standby {
-			signed(api.OrderStandby, "", n.Name, "node "+n.Name+" was put in standby")
+			addOrder(api.OrderStandby, "", n.Name, "node "+n.Name+" was put in standby")
 		}
 	}
 	if s.Maintenance {
-		signed(api.OrderMaintenance, "", "", "the whole cluster was put in maintenance")
+		addOrder(api.OrderMaintenance, "", "", "the whole cluster was put in maintenance")
 	}
 	for _, n := range s.Nodes {
 		if n.Maintenance {
-			signed(api.OrderMaintenance, "", n.Name, "node "+n.Name+" was put in maintenance")
+			addOrder(api.OrderMaintenance, "", n.Name, "node "+n.Name+" was put in maintenance")
 		}
 	}
 	for _, g := range s.Groups {
 		if g.Maintenance {
-			signed(api.OrderMaintenance, g.Name, "", "group "+g.Name+" was put in maintenance")
+			addOrder(api.OrderMaintenance, g.Name, "", "group "+g.Name+" was put in maintenance")
 		}
 		if g.Unmanaged {
-			signed(api.OrderUnmanage, g.Name, "", "group "+g.Name+" was made unmanaged")
+			addOrder(api.OrderUnmanage, g.Name, "", "group "+g.Name+" was made unmanaged")
 		}
 		if !g.Wanted {
-			signed(api.OrderStop, g.Name, "", "group "+g.Name+" was stopped")
+			addOrder(api.OrderStop, g.Name, "", "group "+g.Name+" was stopped")
 		}
 		if g.Moved != "" {
-			signed(api.OrderMove, g.Name, "", "group "+g.Name+" was moved to "+g.Moved)
+			addOrder(api.OrderMove, g.Name, "", "group "+g.Name+" was moved to "+g.Moved)
 			all[len(all)-1].Expiry = returnsTo(g)
 		}
 		for _, b := range g.Bans {

@@ -14,24 +14,24 @@ import (
 // cluster's log has only who owns a group. The zero value is ready for use. It is not safe for
 // concurrent use.
 type Outages struct {
-	groups   map[string]*service
-	round    uint64 // counts the statuses
-	deserted bool   // no node is left to run groups, and that has been reported
+	groups      map[string]*availability
+	round       uint64 // counts the statuses
+	noNodesLeft bool   // no node is left to run groups, and that has been reported
 }
 
-// service is what has been seen of one group.
-type service struct {
-	node  string // where it runs; empty: nowhere, or not seen yet
-	since int64  // when it stopped although it is wanted, in Unix milliseconds; 0: not known
+// availability is what has been seen of one group.
+type availability struct {
+	node      string // where it runs; empty: nowhere, or not seen yet
+	downSince int64  // when it stopped although it is wanted, in Unix milliseconds; 0: not known
 	// watched means that the last status had quorum, and the group did not run or its node has been silent since.
 	// A node that was cut off cannot tell how long an outage has lasted.
-	watched bool
-	blind   bool   // its state became unknown without quorum, so it may have stopped long before downSince
-	quorum  bool   // the last status had it
-	round   uint64 // of the last status that had the group
-	// cutOff is the grant under which it stopped while this node had no quorum, or 0. If the others have made
+	watched      bool
+	startUnknown bool   // its state became unknown without quorum, so it may have stopped long before downSince
+	quorum       bool   // the last status had it
+	round        uint64 // of the last status that had the group
+	// partitionGrant is the grant under which it stopped while this node had no quorum, or 0. If the others have made
 	// another since, it may have run there meanwhile.
-	cutOff uint64
+	partitionGrant uint64
 }
 
 // Observe takes the newest status and returns what has changed. An outage that has lasted longer
@@ -39,84 +39,84 @@ type service struct {
 func (o *Outages) Observe(s *api.Status, now time.Time, tolerated time.Duration) []api.Notice {
 	var notices []api.Notice
 	if o.groups == nil {
-		o.groups = map[string]*service{}
+		o.groups = map[string]*availability{}
 	}
 	o.round++
-	self, _ := node(*s, s.Node)
+	self, _ := findNode(*s, s.Node)
 	for i := range s.Groups {
 		g := &s.Groups[i]
 		x := o.groups[g.Name]
 		if x == nil {
-			x = new(service)
+			x = new(availability)
 			o.groups[g.Name] = x
 		}
 		x.round = o.round
-		x.blind = x.blind || self.SilentSince > 0 // this node is just back
+		x.startUnknown = x.startUnknown || self.SilentSince > 0 // this node is just back
 		notices = append(notices, x.observe(s, g, now.UnixMilli(), tolerated)...)
 	}
 	if len(o.groups) > len(s.Groups) {
-		maps.DeleteFunc(o.groups, func(_ string, x *service) bool { return x.round != o.round })
+		maps.DeleteFunc(o.groups, func(_ string, x *availability) bool { return x.round != o.round })
 	}
 	if !s.Quorum {
 		return notices
 	}
-	was := o.deserted
-	o.deserted = deserted(s)
-	if o.deserted && !was {
+	was := o.noNodesLeft
+	o.noNodesLeft = noNodesLeft(s)
+	if o.noNodesLeft && !was {
 		notices = append(notices, api.Notice{Timestamp: now.UnixMilli(), Level: api.LevelError, Kind: api.NoticeDeserted,
 			Text: "no node is left to run the groups: each one is shutting down or away"})
 	}
 	return notices
 }
 
-func (x *service) observe(s *api.Status, g *api.GroupStatus, now int64, tolerated time.Duration) (notices []api.Notice) {
+func (x *availability) observe(s *api.Status, g *api.GroupStatus, now int64, tolerated time.Duration) (notices []api.Notice) {
 	where, known := runsOn(g)
-	if n, _ := node(*s, x.node); n.SilentSince > 0 && x.since == 0 {
-		x.since = min(n.SilentSince, now) // counts only if the group turns out to have stopped
-		x.watched = x.quorum              // with many groups no status may fall into the takeover
+	if n, _ := findNode(*s, x.node); n.SilentSince > 0 && x.downSince == 0 {
+		x.downSince = min(n.SilentSince, now) // counts only if the group turns out to have stopped
+		x.watched = x.quorum                  // with many groups no status may fall into the takeover
 	}
 	if known && x.node != "" && x.node != where {
-		if x.since == 0 {
-			x.since = now
+		if x.downSince == 0 {
+			x.downSince = now
 		}
 		if !s.Quorum {
-			x.cutOff = g.Grant
+			x.partitionGrant = g.Grant
 		}
-		notices = append(notices, api.Notice{Timestamp: x.since, Level: api.LevelInfo, Kind: api.NoticeDown,
+		notices = append(notices, api.Notice{Timestamp: x.downSince, Level: api.LevelInfo, Kind: api.NoticeDown,
 			Group: g.Name, Node: x.node, Text: fmt.Sprintf("%s no longer runs on %s", g.Name, x.node)})
 	}
-	x.blind = x.blind || x.mayHaveRunElsewhere(g)
+	x.startUnknown = x.startUnknown || x.mayHaveRunElsewhere(g)
 	if where != "" && where != x.node {
-		notices = append(notices, x.up(g.Name, where, now, tolerated))
+		notices = append(notices, x.upNotice(g.Name, where, now, tolerated))
 	}
 	if known {
 		x.node = where
 	}
 	if where != "" || !g.ShouldRun() {
-		x.since = 0
-		x.cutOff = 0
+		x.downSince = 0
+		x.partitionGrant = 0
 	}
 	becameUnknown := !s.Quorum && !known && x.node != ""
-	missedStop := becameUnknown && x.since == 0
-	x.blind = where == "" && (x.blind || missedStop)
+	missedStop := becameUnknown && x.downSince == 0
+	x.startUnknown = where == "" && (x.startUnknown || missedStop)
 	x.quorum = s.Quorum
 	x.watched = s.Quorum && where == ""
 	return notices
 }
 
 // mayHaveRunElsewhere reports whether the others have granted the group anew while this node was cut off.
-func (x *service) mayHaveRunElsewhere(g *api.GroupStatus) bool {
-	return x.cutOff != 0 && x.cutOff != g.Grant
+func (x *availability) mayHaveRunElsewhere(g *api.GroupStatus) bool {
+	return x.partitionGrant != 0 && x.partitionGrant != g.Grant
 }
 
-// up returns the notice that a group runs, with the length of its outage if that is known.
-func (x *service) up(group, where string, now int64, tolerated time.Duration) api.Notice {
+// upNotice returns the notice that a group runs, with the length of its outage if that is known.
+func (x *availability) upNotice(group, where string, now int64, tolerated time.Duration) api.Notice {
 	n := api.Notice{Timestamp: now, Level: api.LevelInfo, Kind: api.NoticeUp, Group: group, Node: where,
 		Text: fmt.Sprintf("%s runs on %s", group, where)}
-	measured := x.watched && !x.blind && x.since > 0
-	lasted := time.Duration(now-x.since) * time.Millisecond
+	measured := x.watched && !x.startUnknown && x.downSince > 0
+	lasted := time.Duration(now-x.downSince) * time.Millisecond
 	if measured && lasted > 0 {
-		n.Since = x.since
+		n.Since = x.downSince
 		n.Text += ", after an outage of " + phrase.Duration(lasted)
 		if lasted > tolerated {
 			n.Level = api.LevelWarn
@@ -145,9 +145,9 @@ func runsOn(g *api.GroupStatus) (node string, known bool) {
 	return node, node != ""
 }
 
-// deserted reports whether groups should run, but every node that could run them is leaving or offline.
+// noNodesLeft reports whether groups should run, but every node that could run them is leaving or offline.
 // That is reported at once, because soon no daemon may be left to do it.
-func deserted(s *api.Status) bool {
+func noNodesLeft(s *api.Status) bool {
 	if s.Maintenance {
 		return false
 	}

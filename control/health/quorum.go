@@ -52,8 +52,8 @@ func (a *assessment) runsHere() string {
 	return ""
 }
 
-// enough says how many of the missing voters are needed.
-func enough(need, missing int) string {
+// describeNeededVotes says how many of the missing voters are needed.
+func describeNeededVotes(need, missing int) string {
 	switch {
 	case need < missing && need == 1:
 		return "one of them is enough"
@@ -67,8 +67,8 @@ func enough(need, missing int) string {
 
 // quorumFix is the remedy for lost quorum: which voters must return, and how many.
 func (a *assessment) quorumFix() string {
-	here, votes := 0, 0
-	var missed []string
+	reachable, votes := 0, 0
+	var missing []string
 	silent := a.status.Unheard // the core knows sooner than a link
 	for _, n := range a.status.Nodes {
 		if !n.Voter {
@@ -80,49 +80,49 @@ func (a *assessment) quorumFix() string {
 			heard = !slices.Contains(silent, n.Name)
 		}
 		if heard || n.Name == a.status.Node {
-			here++
+			reachable++
 		} else {
-			missed = append(missed, n.Name)
+			missing = append(missing, n.Name)
 		}
 	}
 
-	need := votes/2 + 1 - here
+	need := votes/2 + 1 - reachable
 	lost := strings.Join(a.status.Lost, " ")
 	if need <= 0 && lost != "" && len(silent) == 0 {
 		return "if a state directory is only not mounted, mend that. If the old stores are gone for good: haven node confirm-fenced " + lost
 	}
-	if need <= 0 && lost == "" || len(missed) == 0 {
+	if need <= 0 && lost == "" || len(missing) == 0 {
 		return "wait a moment: an election needs about a second; then haven link, and haven status on the other nodes"
 	}
 
 	how := "check power and network (haven link), run systemctl start havend there"
-	if known := a.silenceCauses(missed); known != "" {
+	if known := a.silenceCauses(missing); known != "" {
 		how = known
 	}
-	way := fmt.Sprintf("bring %s back: %s; %s, and the groups then start automatically", strings.Join(missed, " or "), how, enough(need, len(missed)))
+	fix := fmt.Sprintf("bring %s back: %s; %s, and the groups then start automatically", strings.Join(missing, " or "), how, describeNeededVotes(need, len(missing)))
 	if a.status.OnWitness() {
-		way += ". A witness cannot go on without them: see haven status on a node that is left"
+		fix += ". A witness cannot go on without them: see haven status on a node that is left"
 	} else if votes == 2 {
-		way += fmt.Sprintf(". Only if it is off and cannot come back: haven node confirm-fenced %s, and this node continues with its own state", missed[0])
+		fix += fmt.Sprintf(". Only if it is off and cannot come back: haven node confirm-fenced %s, and this node continues with its own state", missing[0])
 	} else if lost != "" {
-		way += ". Only if they are off and cannot come back: haven node confirm-fenced " + lost + ", and the cluster goes on with what is known here"
+		fix += ". Only if they are off and cannot come back: haven node confirm-fenced " + lost + ", and the cluster goes on with what is known here"
 	}
-	return way
+	return fix
 }
 
 // silenceCauses returns the known reasons why nodes are not heard, with remedies, or "".
 func (a *assessment) silenceCauses(nodes []string) string {
-	var known, ways []string
+	var known, fixes []string
 	for _, n := range nodes {
-		what, fix := explain(a.links, n)
-		if i := slices.Index(ways, fix); i >= 0 {
+		what, fix := explainLinks(a.links, n)
+		if i := slices.Index(fixes, fix); i >= 0 {
 			known[i] += ", " + what
 		} else if what != "" {
 			known = append(known, what)
-			ways = append(ways, fix)
+			fixes = append(fixes, fix)
 		}
 	}
-	for i, fix := range ways {
+	for i, fix := range fixes {
 		known[i] += " (" + fix + ")"
 	}
 	return strings.Join(known, "; ")

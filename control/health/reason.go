@@ -15,9 +15,9 @@ func hasReason(g api.GroupStatus, code placement.ReasonCode) bool {
 	return slices.ContainsFunc(g.Why, func(r api.Reason) bool { return r.Code == code })
 }
 
-// whyNotAsWanted explains why a group is not in its wanted state: by a resource's error, or else by the
+// reasonSuffix explains why a group is not in its wanted state: by a resource's error, or else by the
 // reasons against the nodes.
-func whyNotAsWanted(g api.GroupStatus) string {
+func reasonSuffix(g api.GroupStatus) string {
 	for _, r := range g.Resources {
 		if r.Reason != "" && r.State != api.ResourceRunning {
 			return fmt.Sprintf(": %s: %s", r.Name, r.Reason)
@@ -48,9 +48,9 @@ func (p clause) String() string {
 
 // mergeReasons returns the reasons against nodes, restricted to codes if any are given. It merges
 // reasons that are equal on several nodes.
-func mergeReasons(why []api.Reason, codes ...placement.ReasonCode) []clause {
+func mergeReasons(reasons []api.Reason, codes ...placement.ReasonCode) []clause {
 	var clauses []clause
-	for _, w := range why {
+	for _, w := range reasons {
 		switch w.Code {
 		// reasons for a node
 		case placement.ReasonReady, placement.ReasonFirst, placement.ReasonBest, placement.ReasonChecksPass,
@@ -62,7 +62,7 @@ func mergeReasons(why []api.Reason, codes ...placement.ReasonCode) []clause {
 		if len(codes) > 0 && !slices.Contains(codes, w.Code) {
 			continue
 		}
-		p := clause{what: DescribeReason(w)}
+		p := clause{what: describeReason(w)}
 		if w.What != "" {
 			p = clause{w.What, w.Cause, []string{w.Node}}
 		}
@@ -75,9 +75,9 @@ func mergeReasons(why []api.Reason, codes ...placement.ReasonCode) []clause {
 	return clauses
 }
 
-// DescribeReason formats a reason as a phrase that names its node once. It
+// describeReason formats a reason as a phrase that names its node once. It
 // omits the command in brackets.
-func DescribeReason(w api.Reason) string {
+func describeReason(w api.Reason) string {
 	text := w.Brief()
 	if w.Node == "" || strings.Contains(text, w.Node) {
 		return text

@@ -30,8 +30,8 @@ func (a *assessment) shortages() {
 			level = Crit
 			text = text + "; that holds up " + phrase.And(waiting)
 		}
-		a.about = subject{node: n.Name}
+		a.subject = subject{node: n.Name}
 		a.add(level, text, "on "+n.Name+": "+n.Shortage.Fix)
 	}
-	a.about = subject{}
+	a.subject = subject{}
 }

@@ -16,15 +16,15 @@ func summary(s api.Status, problems []Problem) string {
 			text += fmt.Sprintf(" (and %d more)", more)
 		}
 		if s.Maintenance && !problems[0].namesMaintenance {
-			text += allUnmanaged(s, 0)
+			text += maintenanceSummary(s, 0)
 		}
 		return text
 	}
 
-	var online, standby, witnesses, running, stopped, alone int
+	var online, standby, witnesses, running, stopped, inMaintenance int
 	for _, n := range s.Nodes {
 		if n.Maintenance {
-			alone++
+			inMaintenance++
 		}
 		switch {
 		case n.Witness:
@@ -55,22 +55,22 @@ func summary(s api.Status, problems []Problem) string {
 	if stopped > 0 {
 		text += fmt.Sprintf(", %d stopped by order", stopped)
 	}
-	return text + cmp.Or(allUnmanaged(s, alone), limits(s))
+	return text + cmp.Or(maintenanceSummary(s, inMaintenance), failoverLimits(s))
 }
 
-// limits summarises the failovers that would not happen, or would lose writes, by order or by configuration.
-func limits(s api.Status) (text string) {
-	if names := Stranded(s); names != "" {
+// failoverLimits summarises the failovers that would not happen, or would lose writes, by order or by configuration.
+func failoverLimits(s api.Status) (text string) {
+	if names := GroupsWithoutFailover(s); names != "" {
 		text = "; no failover for " + names
 	}
-	if names := mayLose(s); len(names) > 0 {
+	if names := lossyDatabases(s); len(names) > 0 {
 		text += "; a failover of " + phrase.And(names) + " can lose the newest writes"
 	}
 	return text
 }
 
-// allUnmanaged summarises maintenance and unmanaged groups.
-func allUnmanaged(s api.Status, nodes int) string {
+// maintenanceSummary summarises maintenance and unmanaged groups.
+func maintenanceSummary(s api.Status, nodes int) string {
 	if s.Maintenance {
 		return "; MAINTENANCE of the whole cluster: nothing is started, stopped or monitored"
 	}

@@ -14,32 +14,32 @@ import (
 // and uses only the status.
 func WouldStop(s api.Status, orders []api.Order, which int) []string {
 	// A node with a failing check is still used as a last resort.
-	return stranded(s, orders, which, func(w api.Reason) bool { return w.Code == placement.ReasonNeeds || !w.Excludes() })
+	return unplaceable(s, orders, which, func(w api.Reason) bool { return w.Code == placement.ReasonNeeds || !w.Excludes() })
 }
 
 // WouldFailCheck returns the groups for which orders[which] leaves only nodes where a needed check fails.
 func WouldFailCheck(s api.Status, orders []api.Order, which int) []string {
 	stopping := WouldStop(s, orders, which)
-	return slices.DeleteFunc(stranded(s, orders, which, func(w api.Reason) bool { return !w.Excludes() }),
+	return slices.DeleteFunc(unplaceable(s, orders, which, func(w api.Reason) bool { return !w.Excludes() }),
 		func(group string) bool { return slices.Contains(stopping, group) })
 }
 
-// emptying lists the orders that take all groups from a node.
-var emptying = []api.Verb{api.OrderStandby, api.OrderFence, api.OrderConfirm, api.OrderForget}
+// evacuatingVerbs lists the orders that take all groups from a node.
+var evacuatingVerbs = []api.Verb{api.OrderStandby, api.OrderFence, api.OrderConfirm, api.OrderForget}
 
-// stranded returns the groups that have a node before orders[which], and none after it. It plans them as
+// unplaceable returns the groups that have a node before orders[which], and none after it. It plans them as
 // the cluster would, so it also finds a group that has to make room for another one.
-func stranded(s api.Status, orders []api.Order, which int, usable func(api.Reason) bool) []string {
+func unplaceable(s api.Status, orders []api.Order, which int, usable func(api.Reason) bool) []string {
 	o := orders[which]
 	hits := func(o api.Order, g api.GroupStatus, node string) bool {
-		applies := slices.Contains(emptying, o.Verb) || o.Verb == api.OrderBan && o.Group == g.Name
+		applies := slices.Contains(evacuatingVerbs, o.Verb) || o.Verb == api.OrderBan && o.Group == g.Name
 		return applies && cmp.Or(o.Node, g.Owner) == node
 	}
 
 	groups := make([]placement.Group, len(s.Groups))
 	concerned := map[string]bool{}
 	for i, g := range s.Groups {
-		groups[i] = planned(g, func(w api.Reason) bool {
+		groups[i] = toPlacementGroup(g, func(w api.Reason) bool {
 			eligible := w.Node == g.Owner || w.Code == placement.ReasonApart || usable(w)
 			return eligible && !slices.ContainsFunc(orders, func(x api.Order) bool { return hits(x, g, w.Node) })
 		})
@@ -63,11 +63,11 @@ func stranded(s api.Status, orders []api.Order, which int, usable func(api.Reaso
 }
 
 func evicts(o api.Order) bool {
-	return o.Verb == api.OrderBan || slices.Contains(emptying, o.Verb)
+	return o.Verb == api.OrderBan || slices.Contains(evacuatingVerbs, o.Verb)
 }
 
-// planned describes a group for placement, with the usable nodes of its status as its candidates.
-func planned(g api.GroupStatus, usable func(api.Reason) bool) placement.Group {
+// toPlacementGroup describes a group for placement, with the usable nodes of its status as its candidates.
+func toPlacementGroup(g api.GroupStatus, usable func(api.Reason) bool) placement.Group {
 	out := placement.Group{Name: g.Name, Owner: g.Owner, Moved: g.Moved, Running: true,
 		Fixed: g.Maintenance || g.Unmanaged || g.State == api.GroupBlocked, Occupies: []string{g.Owner}}
 	for _, other := range g.Apart {

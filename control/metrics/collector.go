@@ -40,33 +40,33 @@ var (
 	buildInfo = gauge("build_info", "Always 1; the version of this daemon.", "version", "cluster", "node")
 	verdict   = gauge("health", "The verdict of haven status: 0 all is well, 1 warning, 2 a group does not run or there is no coordinator.")
 
-	quorum      = gauge("cluster_quorum", "1 while a coordinator with a majority is in contact with this node.")
-	alone       = gauge("cluster_alone", "1 while one of two nodes decides alone.")
-	coordinator = gauge("cluster_coordinator", "1 for the coordinator, as seen by this node.", "node")
-	here        = gauge("coordinator", "1 on the coordinator.")
-	term        = gauge("cluster_term", "The coordinator's term: it rises with every election.")
-	index       = gauge("cluster_log_index", "The newest entry of the log that this node has applied.")
-	maintenance = gauge("cluster_maintenance", "1 while the whole cluster is in maintenance.")
-	pending     = gauge("configuration_pending", "1 while a configuration is stored but not in force yet.")
-	differs     = gauge("configuration_file_differs", "1 while this node's file is not the configuration in force.")
+	quorum        = gauge("cluster_quorum", "1 while a coordinator with a majority is in contact with this node.")
+	alone         = gauge("cluster_alone", "1 while one of two nodes decides alone.")
+	coordinator   = gauge("cluster_coordinator", "1 for the coordinator, as seen by this node.", "node")
+	isCoordinator = gauge("coordinator", "1 on the coordinator.")
+	term          = gauge("cluster_term", "The coordinator's term: it rises with every election.")
+	index         = gauge("cluster_log_index", "The newest entry of the log that this node has applied.")
+	maintenance   = gauge("cluster_maintenance", "1 while the whole cluster is in maintenance.")
+	pending       = gauge("configuration_pending", "1 while a configuration is stored but not in force yet.")
+	fileDiffers   = gauge("configuration_file_differs", "1 while this node's file is not the configuration in force.")
 
 	nodeState   = gauge("node_state", "1 for the state that a node is in.", "node", "state")
 	nodeUp      = gauge("node_in_contact", "1 while a node is in contact.", "node")
 	nodeLate    = gauge("node_late_silences", "Silences of a node longer than warntime since the coordinator was elected.", "node")
 	nodeFencing = gauge("node_fencing_pending", "1 while a node is to be fenced and has not been.", "node")
 	nodeDisk    = gauge("node_disk_ok", "1 while a node can write its part of the cluster's log, 0 while it cannot.", "node")
-	nodeLow     = gauge("node_disk_low", "1 while disk space is low where a node writes the cluster's log.", "node")
+	nodeDiskLow = gauge("node_disk_low", "1 while disk space is low where a node writes the cluster's log.", "node")
 	deviceUp    = gauge("fence_device_ok",
 		"1 when this node's last check of a fence device passed, 0 when it failed; absent before the first one.", "device", "agent")
 	checkOK = gauge("check_ok",
 		"1 while a check (NAME, or GROUP/RESOURCE) passes on a node, 0 while it fails; absent while that is not known.", "check", "node")
-	groupState  = gauge("group_state", "1 for the state that a group is in.", "group", "state")
-	groupOwner  = gauge("group_owner", "1 for the node that owns a group.", "group", "node")
-	groupHere   = gauge("group_here", "1 while this node owns a group.", "group")
-	groupWanted = gauge("group_wanted", "1 while a group should run.", "group")
-	groupLeft   = gauge("group_maintenance", "1 while a group is in maintenance or unmanaged.", "group")
-	resource    = gauge("resource_state", "1 for the state that a resource is in on its owner.", "group", "resource", "state")
-	failures    = gauge("resource_failures", "Failures of a resource on a node that have not expired or been cleared.", "group", "resource", "node")
+	groupState       = gauge("group_state", "1 for the state that a group is in.", "group", "state")
+	groupOwner       = gauge("group_owner", "1 for the node that owns a group.", "group", "node")
+	groupHere        = gauge("group_here", "1 while this node owns a group.", "group")
+	groupWanted      = gauge("group_wanted", "1 while a group should run.", "group")
+	groupMaintenance = gauge("group_maintenance", "1 while a group is in maintenance or unmanaged.", "group")
+	resource         = gauge("resource_state", "1 for the state that a resource is in on its owner.", "group", "resource", "state")
+	failures         = gauge("resource_failures", "Failures of a resource on a node that have not expired or been cleared.", "group", "resource", "node")
 
 	databaseExposure = gauge("database_exposure",
 		"1 for what the loss of a database's primary would cost now: none, lag, alone, waiting; absent while no primary runs.", "group", "exposure")
@@ -120,11 +120,11 @@ var (
 	serverBytes = counter("director_server_bytes_total",
 		"Bytes to and from a real server since it came into this node's table.", "director", "service", "server", "direction")
 
-	checkTargets = gauge("check_targets", "Real servers that this node checks, one for each way to check them.")
-	checkRunning = gauge("checks_running", "Probes under way.")
-	checkWaiting = gauge("checks_waiting", "Probes that are due and wait for a free slot.")
-	checksBegun  = counter("checks_total", "Probes started, including retries.")
-	checksFailed = counter("checks_failed_total", "Probes that have failed.")
+	checkTargets  = gauge("check_targets", "Real servers that this node checks, one for each way to check them.")
+	checkRunning  = gauge("checks_running", "Probes under way.")
+	checkWaiting  = gauge("checks_waiting", "Probes that are due and wait for a free slot.")
+	checksStarted = counter("checks_total", "Probes started, including retries.")
+	checksFailed  = counter("checks_failed_total", "Probes that have failed.")
 
 	// lateness is a histogram that the engine keeps itself.
 	lateness = define(prometheus.UntypedValue, "check_lateness_seconds", "How long after they were due the probes began.")
@@ -161,7 +161,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		directors = c.source.Directors()
 	}
 	if c.source.Status != nil {
-		c.cluster(put, links, directors)
+		c.collectCluster(put, links, directors)
 	}
 
 	for _, l := range links {
@@ -194,7 +194,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		put(checkTargets, float64(s.Targets))
 		put(checkRunning, float64(s.Running))
 		put(checkWaiting, float64(s.Waiting))
-		put(checksBegun, float64(s.Probes))
+		put(checksStarted, float64(s.Probes))
 		put(checksFailed, float64(s.Failed))
 		within := map[float64]uint64{}
 		for _, b := range latenessBuckets {
@@ -210,7 +210,7 @@ var latenessBuckets = []time.Duration{time.Millisecond, 5 * time.Millisecond, 10
 
 type emitter func(f *family, value float64, labels ...string)
 
-func (c *collector) cluster(put emitter, links []health.Link, directors []status.Director) {
+func (c *collector) collectCluster(put emitter, links []health.Link, directors []status.Director) {
 	s := c.source.Status()
 	put(buildInfo, 1, c.source.Version, s.Cluster, s.Node)
 	put(verdict, float64(health.Assess(s, links, directors...).Level))
@@ -219,12 +219,12 @@ func (c *collector) cluster(put emitter, links []health.Link, directors []status
 	if s.Coordinator != "" {
 		put(coordinator, 1, s.Coordinator)
 	}
-	put(here, boolValue(s.Coordinator == s.Node && s.Node != ""))
+	put(isCoordinator, boolValue(s.Coordinator == s.Node && s.Node != ""))
 	put(term, float64(s.Term))
 	put(index, float64(s.Index))
 	put(maintenance, boolValue(s.Maintenance))
 	put(pending, boolValue(s.Pending != ""))
-	put(differs, boolValue(s.FileDiffers()))
+	put(fileDiffers, boolValue(s.FileDiffers()))
 
 	for _, n := range s.Nodes {
 		put(nodeState, 1, n.Name, string(n.State))
@@ -233,7 +233,7 @@ func (c *collector) cluster(put emitter, links []health.Link, directors []status
 		put(nodeFencing, boolValue(n.Fencing != nil), n.Name)
 		if health.Present(n) {
 			put(nodeDisk, boolValue(n.DiskFault == ""), n.Name)
-			put(nodeLow, boolValue(n.DiskLow != ""), n.Name)
+			put(nodeDiskLow, boolValue(n.DiskLow != ""), n.Name)
 		}
 	}
 	for _, d := range s.Devices {
@@ -257,7 +257,7 @@ func (c *collector) cluster(put emitter, links []health.Link, directors []status
 		}
 		put(groupHere, boolValue(g.Owner == s.Node), g.Name)
 		put(groupWanted, boolValue(g.ShouldRun()), g.Name)
-		put(groupLeft, boolValue(g.Maintenance || g.Unmanaged), g.Name)
+		put(groupMaintenance, boolValue(g.Maintenance || g.Unmanaged), g.Name)
 		for _, r := range g.Resources {
 			put(resource, 1, g.Name, r.Name, string(r.State))
 		}

@@ -38,24 +38,24 @@ type Metrics struct {
 	moves      *prometheus.CounterVec
 	repairs    *prometheus.CounterVec
 
-	mu    sync.Mutex
-	begun map[uint64]begun
+	mu      sync.Mutex
+	running map[uint64]runningOperation
 }
 
-type begun struct {
+type runningOperation struct {
 	agent string
 	at    time.Time
 }
 
-// maxBegun bounds the operations being timed; a node has one or two for
+// maxRunning bounds the operations being timed; a node has one or two for
 // every resource.
-const maxBegun = 4096
+const maxRunning = 4096
 
 // New makes the metrics of a daemon.
 func New(s Source) *Metrics {
 	m := &Metrics{
 		registry: prometheus.NewRegistry(),
-		begun:    map[uint64]begun{},
+		running:  map[uint64]runningOperation{},
 		late: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "haven_loop_lateness_seconds",
 			Help:    "How late the daemon woke up for its next decision or heartbeat.",
@@ -80,34 +80,34 @@ func New(s Source) *Metrics {
 	return m
 }
 
-// Late records how late the daemon's loop woke up.
-func (m *Metrics) Late(by time.Duration) { m.late.Observe(by.Seconds()) }
+// ObserveLateness records how late the daemon's loop woke up.
+func (m *Metrics) ObserveLateness(by time.Duration) { m.late.Observe(by.Seconds()) }
 
-// Began notes that an operation has been given to its agent.
-func (m *Metrics) Began(o protocol.Operation) {
+// OperationStarted notes that an operation has been given to its agent.
+func (m *Metrics) OperationStarted(o protocol.Operation) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.begun) < maxBegun {
-		m.begun[o.ID] = begun{o.Resource.Agent, time.Now()}
+	if len(m.running) < maxRunning {
+		m.running[o.ID] = runningOperation{o.Resource.Agent, time.Now()}
 	}
 }
 
-// Ended notes the result of an operation.
-func (m *Metrics) Ended(r protocol.Result) {
+// OperationFinished notes the result of an operation.
+func (m *Metrics) OperationFinished(r protocol.Result) {
 	m.mu.Lock()
-	b, ok := m.begun[r.ID]
-	delete(m.begun, r.ID)
+	b, ok := m.running[r.ID]
+	delete(m.running, r.ID)
 	m.mu.Unlock()
 	if ok {
 		m.operations.WithLabelValues(b.agent, string(r.Action), string(r.Outcome)).Observe(time.Since(b.at).Seconds())
 	}
 }
 
-// Moved counts a group that has gone from one node to another.
-func (m *Metrics) Moved(group string) { m.moves.WithLabelValues(group).Inc() }
+// CountMove counts a group that has gone from one node to another.
+func (m *Metrics) CountMove(group string) { m.moves.WithLabelValues(group).Inc() }
 
-// Repaired counts one repair of a director's table after an external change.
-func (m *Metrics) Repaired(director string) { m.repairs.WithLabelValues(director).Inc() }
+// CountRepair counts one repair of a director's table after an external change.
+func (m *Metrics) CountRepair(director string) { m.repairs.WithLabelValues(director).Inc() }
 
 // Handler serves all metrics. It skips invalid ones, so that one bad value
 // does not hide the rest.

@@ -84,11 +84,11 @@ func scrape(t *testing.T, m *Metrics) string {
 
 func filled() *Metrics {
 	m := New(full())
-	m.Late(3 * time.Millisecond)
-	m.Moved("web")
-	m.Repaired("www")
-	m.Began(protocol.Operation{ID: 1, Resource: config.Resource{Agent: "IPaddr2"}})
-	m.Ended(protocol.Result{ID: 1, Action: api.Start, Outcome: api.Running})
+	m.ObserveLateness(3 * time.Millisecond)
+	m.CountMove("web")
+	m.CountRepair("www")
+	m.OperationStarted(protocol.Operation{ID: 1, Resource: config.Resource{Agent: "IPaddr2"}})
+	m.OperationFinished(protocol.Result{ID: 1, Action: api.Start, Outcome: api.Running})
 	return m
 }
 
@@ -167,17 +167,17 @@ func TestNotMovedYet(t *testing.T) {
 func TestOperationsAreTimed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := New(Source{})
-		m.Began(protocol.Operation{ID: 7, Resource: config.Resource{Agent: "db"}})
+		m.OperationStarted(protocol.Operation{ID: 7, Resource: config.Resource{Agent: "db"}})
 		time.Sleep(3 * time.Second)
 		r := protocol.Result{ID: 7, Action: api.Stop, Outcome: api.Failed}
-		m.Ended(r)
-		m.Ended(r)                            // counted only once
-		m.Ended(protocol.Result{ID: 8})       // never begun
-		for i := range uint64(maxBegun + 5) { // never ended
-			m.Began(protocol.Operation{ID: 100 + i})
+		m.OperationFinished(r)
+		m.OperationFinished(r)                      // counted only once
+		m.OperationFinished(protocol.Result{ID: 8}) // never begun
+		for i := range uint64(maxRunning + 5) {     // never ended
+			m.OperationStarted(protocol.Operation{ID: 100 + i})
 		}
-		if len(m.begun) != maxBegun {
-			t.Errorf("%d operations are pending", len(m.begun))
+		if len(m.running) != maxRunning {
+			t.Errorf("%d operations are pending", len(m.running))
 		}
 		text := scrape(t, m)
 		for _, want := range []string{

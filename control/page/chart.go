@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	maxLanes  = 100    // even if the reader asks for all groups
-	maxSteps  = 7      // of the axis that zooms to the last changes
-	maxSpoken = 12     // periods of a lane that a screen reader gets
-	sameStep  = 3000   // changes within so many milliseconds share a step
-	shortGap  = 60_000 // a shorter outage has no step for its end
+	maxLanes   = 100    // even if the reader asks for all groups
+	maxSteps   = 7      // of the axis that zooms to the last changes
+	maxSpoken  = 12     // periods of a lane that a screen reader gets
+	stepWindow = 3000   // changes within so many milliseconds share a step
+	shortGap   = 60_000 // a shorter outage has no step for its end
 )
 
 // Widths, in percent of the timeline. They suit a phone's screen.
 const (
-	markWidth   = 0.9 // of an outage
-	barWidth    = 0.2 // of any other period that is drawn
-	letterWidth = 2.2
-	labelWidth  = 12.0 // of the length of an outage
-	bannerWidth = 40.0 // of the words for an outage of the whole cluster
+	minMarkWidth = 0.9 // of an outage
+	minBarWidth  = 0.2 // of any other period that is drawn
+	letterWidth  = 2.2
+	labelWidth   = 12.0 // of the length of an outage
+	bannerWidth  = 40.0 // of the words for an outage of the whole cluster
 )
 
 // axis places times on the timeline. It is linear between its ticks.
@@ -126,7 +126,7 @@ func (v *view) ticksAtChanges(timelines []timeline) []tick {
 	for i, at := range times {
 		if i == 0 {
 			steps[0] = at
-		} else if at-steps[len(steps)-1] >= sameStep {
+		} else if at-steps[len(steps)-1] >= stepWindow {
 			steps = append(steps, at)
 		}
 	}
@@ -163,8 +163,8 @@ type gap struct {
 }
 
 func (a *axis) gap(from, to int64) gap {
-	left := min(a.x(from), 100-markWidth)
-	return gap{left, max(a.x(to), left+markWidth), to - from, 1}
+	left := min(a.x(from), 100-minMarkWidth)
+	return gap{left, max(a.x(to), left+minMarkWidth), to - from, 1}
 }
 
 // draw places the periods of one group on the axis.
@@ -206,7 +206,7 @@ func (l *lane) fill(b bar, right float64) bool {
 		b.X = max(b.X, l.Marks[n-1].X+l.Marks[n-1].Width)
 	}
 	b.Width = right - b.X
-	if b.Width < barWidth {
+	if b.Width < minBarWidth {
 		return false
 	}
 	if text := cmp.Or(b.Node, string(b.Phase)); b.Width > letterWidth*float64(min(len(text), 5)) {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// choice holds a reader's display options. They are in the URL's query, so they survive a refresh.
-type choice struct {
+// options holds a reader's display options. They are in the URL's query, so they survive a refresh.
+type options struct {
 	Still bool // no refresh
 	All   bool // no list is cut short
 	Span  span
@@ -26,8 +26,8 @@ var spans = []span{
 
 const day = 24 * time.Hour
 
-func choiceOf(query url.Values) choice {
-	c := choice{Still: query.Has("still"), All: query.Has("all"), Span: spans[0]}
+func parseOptions(query url.Values) options {
+	c := options{Still: query.Has("still"), All: query.Has("all"), Span: spans[0]}
 	for _, s := range spans {
 		if s.Key == query.Get("span") {
 			c.Span = s
@@ -37,7 +37,7 @@ func choiceOf(query url.Values) choice {
 }
 
 // Link returns the relative URL of the page with these options.
-func (c choice) Link() string {
+func (c options) Link() string {
 	var words []string
 	if c.Span.Key != "" {
 		words = append(words, "span="+c.Span.Key)
@@ -52,7 +52,7 @@ func (c choice) Link() string {
 }
 
 // Spans returns the same options with each of the spans.
-func (c choice) Spans() (all []choice) {
+func (c options) Spans() (all []options) {
 	for _, s := range spans {
 		c.Span = s
 		all = append(all, c)
@@ -61,13 +61,13 @@ func (c choice) Spans() (all []choice) {
 }
 
 // ToggleStill returns the URL that pauses or resumes the refresh.
-func (c choice) ToggleStill() string {
+func (c options) ToggleStill() string {
 	c.Still = !c.Still
 	return c.Link()
 }
 
 // ToggleAll returns the URL that expands or shortens the lists.
-func (c choice) ToggleAll() string {
+func (c options) ToggleAll() string {
 	c.All = !c.All
 	return c.Link()
 }

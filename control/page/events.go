@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	maxEvents = 30
-	sameMove  = 60_000 // a grant within so many milliseconds of a release belongs to it
+	maxEvents  = 30
+	moveWindow = 60_000 // a grant within so many milliseconds of a release belongs to it
 )
 
 // event is a record in an operator's words. haven history has all records as they are.
@@ -19,15 +19,15 @@ type event struct {
 	Outage string // the length of the outage that the event has ended, if any
 }
 
-// mechanics are the kinds of records that tell how Haven works inside, or repeat what another record says.
-var mechanics = []api.NoticeKind{
+// internalKinds are the kinds of records that tell how Haven works inside, or repeat what another record says.
+var internalKinds = []api.NoticeKind{
 	api.NoticeContact, api.NoticeCoordinator, api.NoticeWaiting, api.NoticeHeal, api.NoticeAlone, api.NoticeThawed,
 	api.NoticeStarted, api.NoticeStopped, api.NoticeDown, api.NoticeLeft, api.NoticeLate, api.NoticeDetach,
 	api.NoticeSynchronous, api.NoticeArmed, api.NoticeTrim, control.KindMissed,
 }
 
-// routine are the kinds that matter only as a warning.
-var routine = []api.NoticeKind{api.NoticeHook, api.NoticeWatchdog, api.NoticeNewest, api.NoticeLeaving, api.NoticeFound}
+// routineKinds are the kinds that matter only as a warning.
+var routineKinds = []api.NoticeKind{api.NoticeHook, api.NoticeWatchdog, api.NoticeNewest, api.NoticeLeaving, api.NoticeFound}
 
 // advice matches a command in brackets. It is of no use once the event is past.
 var advice = regexp.MustCompile(" \\(`[^`]*`\\)")
@@ -36,7 +36,7 @@ var advice = regexp.MustCompile(" \\(`[^`]*`\\)")
 func eventsOf(records []control.Record) []event {
 	var recent []control.Record
 	for i := len(records) - 1; i >= 0 && len(recent) < 4*maxEvents; i-- {
-		if r := records[i]; matters(r.Notice) {
+		if r := records[i]; isRelevant(r.Notice) {
 			recent = append(recent, r)
 		}
 	}
@@ -44,14 +44,14 @@ func eventsOf(records []control.Record) []event {
 	var events []event
 	for _, r := range control.Deduplicate(recent) {
 		e := event{Notice: r.Notice}
-		e.Text = wording(r)
+		e.Text = eventText(r)
 		i := lastAbout(events, r.Group)
 		switch {
 		case i < 0 || events[i].Others != r.Others:
 		case r.Kind == api.NoticeUp && startedBy(r.Notice, events[i].Notice):
 			events[i].Outage = lengthText(r.Timestamp - r.Since)
 			continue
-		case r.Kind == api.NoticeGrant && events[i].Kind == api.NoticeRelease && r.Timestamp-events[i].Timestamp < sameMove:
+		case r.Kind == api.NoticeGrant && events[i].Kind == api.NoticeRelease && r.Timestamp-events[i].Timestamp < moveWindow:
 			events = slices.Delete(events, i, i+1)
 		}
 		events = append(events, e)
@@ -65,12 +65,12 @@ func startedBy(up, earlier api.Notice) bool {
 	return earlier.Kind == api.NoticeGrant && earlier.Node == up.Node && earlier.Timestamp > up.Since-clockSkew
 }
 
-// matters reports whether the page lists a notice.
-func matters(n api.Notice) bool {
-	if slices.Contains(mechanics, n.Kind) {
+// isRelevant reports whether the page lists a notice.
+func isRelevant(n api.Notice) bool {
+	if slices.Contains(internalKinds, n.Kind) {
 		return false
 	}
-	if n.Level == api.LevelInfo && slices.Contains(routine, n.Kind) {
+	if n.Level == api.LevelInfo && slices.Contains(routineKinds, n.Kind) {
 		return false
 	}
 	return n.Kind != api.NoticeUp || n.Since > 0
@@ -86,8 +86,8 @@ func lastAbout(events []event, group string) int {
 	return -1
 }
 
-// wording is the record's own text, unless that explains how Haven works inside.
-func wording(r control.Record) string {
+// eventText is the record's own text, unless that explains how Haven works inside.
+func eventText(r control.Record) string {
 	switch r.Kind {
 	case api.NoticeLapse:
 		return r.Node + " has lost contact with the majority"

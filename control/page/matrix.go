@@ -114,7 +114,7 @@ func (v *view) qualified(g api.GroupStatus) *api.GroupStatus {
 
 func (v *view) fillRow(r *row) {
 	r.GroupStatus = v.qualified(*r.GroupStatus)
-	r.Words = groupWords(r.GroupStatus)
+	r.Words = describeGroup(r.GroupStatus)
 	r.Tone = v.Tone(r.level)
 	monitored := !r.Maintenance && !r.Unmanaged && v.Quorum
 	if r.Tone == good && (r.State != api.GroupRunning || !monitored) {
@@ -156,11 +156,11 @@ func (v *view) cell(r *row, n column, db health.Database, items []item) cell {
 		items = slices.Insert(items, 0, serverItem(db.Servers[i]))
 		c.Notes = serverNotes(db, db.Servers[i])
 	} else if len(items) == 0 {
-		c.Notes = []string{standing(r.GroupStatus, n.Name)}
+		c.Notes = []string{eligibility(r.GroupStatus, n.Name)}
 	}
 	for _, f := range r.Failures {
 		if f.Node == n.Name {
-			items = append(items, item{f.Resource, "failed " + phrase.Times(f.Count), doubt})
+			items = append(items, item{f.Resource, "failed " + phrase.Times(f.Count), warning})
 		}
 	}
 	c.Resources = v.worstOf(items)
@@ -170,13 +170,13 @@ func (v *view) cell(r *row, n column, db health.Database, items []item) cell {
 // worstOf keeps the order of the resources, unless that would hide one in trouble.
 func (v *view) worstOf(items []item) excerpt[item] {
 	if len(items) > maxResources {
-		rank := map[tone]int{bad: -3, doubt: -2, neutral: -1}
+		rank := map[tone]int{bad: -3, warning: -2, neutral: -1}
 		slices.SortStableFunc(items, func(a, b item) int { return rank[a.Tone] - rank[b.Tone] })
 	}
 	return excerptOf(items, maxResources, v.Choice)
 }
 
-func groupWords(g *api.GroupStatus) string {
+func describeGroup(g *api.GroupStatus) string {
 	words := string(g.State) + phrase.On(g.Owner)
 	switch {
 	case g.State == api.GroupStopped && !g.ShouldRun():
@@ -197,10 +197,10 @@ func resourceItem(r api.ResourceStatus, owner string) item {
 	switch r.State {
 	case api.ResourceRunning:
 		if r.Node != owner && owner != "" {
-			return item{r.Name, "runs here too", doubt}
+			return item{r.Name, "runs here too", warning}
 		}
 		if r.Reason != "" {
-			return item{r.Name, "has a fault", doubt}
+			return item{r.Name, "has a fault", warning}
 		}
 		return item{r.Name, "", good}
 	case api.ResourceStopped:
@@ -210,11 +210,11 @@ func resourceItem(r api.ResourceStatus, owner string) item {
 	case api.ResourceStopFailed:
 		return item{r.Name, "failed to stop", bad}
 	}
-	return item{r.Name, string(r.State), doubt}
+	return item{r.Name, string(r.State), warning}
 }
 
 func serverItem(s health.Server) item {
-	it := item{s.RoleText(), s.Sync, doubt}
+	it := item{s.RoleText(), s.Sync, warning}
 	if s.Role == replication.RoleUnknown {
 		it.Name = "role unknown"
 	}
@@ -253,8 +253,8 @@ var obstacles = map[placement.ReasonCode]string{
 	placement.ReasonReady: "ready",
 }
 
-// standing says whether a node that runs nothing of a group could run it.
-func standing(g *api.GroupStatus, node string) string {
+// eligibility says whether a node that runs nothing of a group could run it.
+func eligibility(g *api.GroupStatus, node string) string {
 	for _, w := range g.Why {
 		switch {
 		case w.Node != node:

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	writeTime = 5 * time.Second // for a client to take the page
-	maxAge    = time.Second     // how long a rendered page is cached
+	writeTimeout = 5 * time.Second // for a client to take the page
+	maxAge       = time.Second     // how long a rendered page is cached
 )
 
 //go:embed page.css
@@ -58,23 +58,23 @@ type Source struct {
 }
 
 // New returns the handler of the whole page, for the control socket. See also Public.
-func New(s Source) http.Handler { return &handler{Source: s, cache: map[choice]rendered{}} }
+func New(s Source) http.Handler { return &handler{Source: s, cache: map[options]rendered{}} }
 
 type handler struct {
 	Source
 
 	mu    sync.Mutex
-	cache map[choice]rendered
+	cache map[options]rendered
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	html, err := h.render(choiceOf(r.URL.Query()))
+	html, err := h.render(parseOptions(r.URL.Query()))
 	if err != nil {
 		h.Log.Error("api: the page cannot be rendered", "error", err)
 		http.Error(w, "The page cannot be rendered: haven status shows the same.", http.StatusInternalServerError)
 		return
 	}
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime))
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	header := w.Header()
 	header.Set("Content-Type", "text/html; charset=utf-8")
 	header.Set("Cache-Control", "no-store")
@@ -91,11 +91,11 @@ type rendered struct {
 	html []byte
 }
 
-func (h *handler) render(c choice) ([]byte, error) {
+func (h *handler) render(c options) ([]byte, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := h.Now()
-	maps.DeleteFunc(h.cache, func(_ choice, p rendered) bool { return now.Sub(p.made) >= maxAge })
+	maps.DeleteFunc(h.cache, func(_ options, p rendered) bool { return now.Sub(p.made) >= maxAge })
 	if p, ok := h.cache[c]; ok {
 		return p.html, nil
 	}

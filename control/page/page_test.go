@@ -101,7 +101,7 @@ func TestWhatThePageSays(t *testing.T) {
 func TestPageClaimsNoMoreThanItKnows(t *testing.T) {
 	s := cutOff()
 	s.place("web", "")
-	if r := newView(s.source(), choiceOf(nil)).Rows.Shown[0]; r.Words != "unknown" || len(r.Lane.Marks) > 0 || len(r.Nowhere.Shown) > 0 {
+	if r := newView(s.source(), parseOptions(nil)).Rows.Shown[0]; r.Words != "unknown" || len(r.Lane.Marks) > 0 || len(r.Nowhere.Shown) > 0 {
 		t.Errorf("without quorum: %q, %v, %v", r.Words, r.Nowhere.Shown, r.Lane.Marks)
 	}
 	for name, maintain := range map[string]func(*story){
@@ -111,7 +111,7 @@ func TestPageClaimsNoMoreThanItKnows(t *testing.T) {
 	} {
 		s := office()
 		maintain(s)
-		r := newView(s.source(), choiceOf(nil)).Rows.Shown[0]
+		r := newView(s.source(), parseOptions(nil)).Rows.Shown[0]
 		if r.Words != "running on n1, in maintenance" || r.Tone == good || r.Cells[0].Resources.Shown[0].Tone == good {
 			t.Errorf("maintenance of the %s: %q is %s, with %v", name, r.Words, r.Tone, r.Cells[0].Resources.Shown)
 		}
@@ -134,7 +134,7 @@ func TestManyGroups(t *testing.T) {
 		s.place(s.Groups[900+2*i].Name, "")
 	}
 	var names []string
-	for _, r := range newView(s.source(), choice{}).Rows.Shown {
+	for _, r := range newView(s.source(), options{}).Rows.Shown {
 		names = append(names, r.Name)
 	}
 	if got := strings.Join(names, " "); got != "site1000 site901 site903 site905 site907 site909 site1 site3" {
@@ -181,7 +181,7 @@ func TestPageIsCached(t *testing.T) {
 func BenchmarkThousandGroups(b *testing.B) {
 	source := crowd(1000).source()
 	for b.Loop() {
-		if _, err := New(source).(*handler).render(choice{}); err != nil {
+		if _, err := New(source).(*handler).render(options{}); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -33,8 +33,8 @@ type period struct {
 type timeline struct {
 	periods []period
 	owner   string
-	// lost is when this node saw the group go down, or 0. A grant does not reset it: the start may fail.
-	lost int64
+	// downSince is when this node saw the group go down, or 0. A grant does not reset it: the start may fail.
+	downSince int64
 	// ordered means that an operator may have stopped the group since it last started.
 	ordered bool
 }
@@ -69,10 +69,10 @@ func prerequisitesOf(s *api.Status, groups []*api.GroupStatus) map[string][]stri
 
 // timelinesOf returns the timelines of groups, up to now.
 func timelinesOf(s *api.Status, groups []*api.GroupStatus, records []control.Record, now int64) []timeline {
-	told := map[string][]*api.Notice{}
+	byGroup := map[string][]*api.Notice{}
 	stops := map[string][]*api.Notice{} // by group
 	for _, g := range groups {
-		told[g.Name] = nil
+		byGroup[g.Name] = nil
 	}
 	var common []*api.Notice // what concerns all groups
 	begin := now             // the time of the first record
@@ -95,8 +95,8 @@ func timelinesOf(s *api.Status, groups []*api.GroupStatus, records []control.Rec
 			}
 		case api.NoticeGrant, api.NoticeRelease, api.NoticeUp, api.NoticeDown, api.NoticeOrder, api.NoticeForget:
 			for name := range n.Groups() {
-				if list, ok := told[name]; ok {
-					told[name] = append(list, n)
+				if list, ok := byGroup[name]; ok {
+					byGroup[name] = append(list, n)
 				}
 			}
 		}
@@ -105,14 +105,14 @@ func timelinesOf(s *api.Status, groups []*api.GroupStatus, records []control.Rec
 	all := make([]timeline, len(groups))
 	prerequisites := prerequisitesOf(s, groups)
 	for i, g := range groups {
-		notices := slices.Concat(told[g.Name], common)
+		notices := slices.Concat(byGroup[g.Name], common)
 		for _, first := range prerequisites[g.Name] { // it stops with them
 			notices = append(notices, stops[first]...)
 		}
 		slices.SortStableFunc(notices, func(a, b *api.Notice) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
-		all[i].begin(g, told[g.Name], begin)
+		all[i].begin(g, byGroup[g.Name], begin)
 		for _, n := range notices {
-			all[i].follow(s, n)
+			all[i].apply(s, n)
 		}
 		all[i].end(s, g, known, now)
 	}
@@ -161,12 +161,12 @@ func (t *timeline) enter(p phase, node string, from int64) {
 func (t *timeline) interrupt(p phase, at int64) {
 	if t.last().phase == running {
 		t.enter(p, "", at)
-		t.lost = cmp.Or(t.lost, at)
+		t.downSince = cmp.Or(t.downSince, at)
 	}
 }
 
-// follow continues the timeline with the next notice.
-func (t *timeline) follow(s *api.Status, n *api.Notice) {
+// apply continues the timeline with the next notice.
+func (t *timeline) apply(s *api.Status, n *api.Notice) {
 	switch last := t.last(); n.Kind {
 	case api.NoticeRelease:
 		if n.Node == last.node { // else the next owner was seen first, by a clock that is behind
@@ -183,12 +183,12 @@ func (t *timeline) follow(s *api.Status, n *api.Notice) {
 		if last.node != n.Node {
 			t.interrupt(outage, n.Timestamp)
 		}
-		t.unwanted(n.Timestamp)
+		t.markUnplannedStop(n.Timestamp)
 		t.owner = n.Node
 		t.ordered = false
 		t.enter(running, n.Node, n.Timestamp)
 	case api.NoticeUp:
-		t.unwanted(n.Timestamp)
+		t.markUnplannedStop(n.Timestamp)
 		t.up(n)
 	case api.NoticeOutage:
 		t.resume(n)
@@ -198,13 +198,13 @@ func (t *timeline) follow(s *api.Status, n *api.Notice) {
 		t.ordered = true
 		t.order(n.Timestamp, true)
 	case api.NoticeIn:
-		t.lost = 0
+		t.downSince = 0
 	}
 }
 
-// unwanted turns a stop that nobody has ordered, and that has lasted until at, into an outage.
+// markUnplannedStop turns a stop that nobody has ordered, and that has lasted until at, into an outage.
 // This node may have been offline and missed it.
-func (t *timeline) unwanted(at int64) {
+func (t *timeline) markUnplannedStop(at int64) {
 	if last := t.last(); last.phase == stopped && !t.ordered && at-last.from >= clockSkew {
 		t.enter(outage, "", last.from)
 	}
@@ -212,7 +212,7 @@ func (t *timeline) unwanted(at int64) {
 
 // order follows an operator's order. One that stops the group ends its outage.
 func (t *timeline) order(at int64, stops bool) {
-	t.unwanted(at)
+	t.markUnplannedStop(at)
 	if last := t.last(); stops && last.phase == outage {
 		if at-last.from < clockSkew { // that was the stop itself
 			t.periods = t.periods[:len(t.periods)-1]
@@ -222,14 +222,14 @@ func (t *timeline) order(at int64, stops bool) {
 	}
 	t.ordered = t.ordered || stops
 	if t.last().phase == stopped { // this order may be the one that wants it again
-		t.lost = at
+		t.downSince = at
 	}
 }
 
 // up records that the group runs. An outage that the node has measured overrides the times of the decisions.
 func (t *timeline) up(n *api.Notice) {
 	switch last := len(t.periods) - 1; {
-	case t.lost > 0 && t.last().phase == clusterDown:
+	case t.downSince > 0 && t.last().phase == clusterDown:
 		return // seen before the outage, whose start is an estimate: this node has not rejoined yet
 	case n.Since > 0:
 		// The group kept running between its release and its stop. An outage that does not overlap
@@ -237,14 +237,14 @@ func (t *timeline) up(n *api.Notice) {
 		overlaps := t.last().phase != running || t.last().from > n.Since
 		t.periods = slices.DeleteFunc(t.periods, func(p period) bool {
 			superseded := p.phase == stopped || p.phase == outage && overlaps
-			return p.from == t.lost && superseded
+			return p.from == t.downSince && superseded
 		})
 		t.enter(outage, "", n.Since)
-	case t.lost > 0 && last > 0 && t.periods[last-1].phase == clusterDown:
+	case t.downSince > 0 && last > 0 && t.periods[last-1].phase == clusterDown:
 		t.periods = t.periods[:last] // it is back later than the cluster
 	}
 	t.owner = n.Node
-	t.lost = 0
+	t.downSince = 0
 	t.enter(running, n.Node, n.Timestamp)
 }
 
@@ -258,7 +258,7 @@ func (t *timeline) resume(n *api.Notice) {
 		t.enter(outage, "", last.from)
 	}
 	t.enter(clusterDown, "", since)
-	t.lost = n.Timestamp
+	t.downSince = n.Timestamp
 	if t.owner != "" {
 		t.enter(running, t.owner, n.Timestamp)
 	}
@@ -280,9 +280,9 @@ func (t *timeline) end(s *api.Status, g *api.GroupStatus, known, now int64) {
 	case !g.ShouldRun():
 		stop := s.OrderedBy[api.OrderKey(api.OrderStop, cmp.Or(g.StoppedWith, g.Name), "")]
 		t.enter(stopped, "", max(last.from, cmp.Or(stop.Timestamp, now)))
-	case t.lost == 0 && last.phase != running:
+	case t.downSince == 0 && last.phase != running:
 		t.enter(outage, "", cmp.Or(last.from, now))
 	default:
-		t.enter(outage, "", cmp.Or(t.lost, now))
+		t.enter(outage, "", cmp.Or(t.downSince, now))
 	}
 }

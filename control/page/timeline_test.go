@@ -80,7 +80,7 @@ func TestTimeline(t *testing.T) {
 }
 
 func (s *story) lane(group, span string) *lane {
-	rows := newView(s.source(), choiceOf(url.Values{"span": {span}})).Rows.Shown
+	rows := newView(s.source(), parseOptions(url.Values{"span": {span}})).Rows.Shown
 	return rows[slices.IndexFunc(rows, func(r row) bool { return r.Name == group })].Lane
 }
 
@@ -110,7 +110,7 @@ func TestTimelineZooms(t *testing.T) {
 func TestShortOutageIsSeenInAnySpan(t *testing.T) {
 	for _, span := range spans {
 		l := crowd(4).lane("site2", span.Key)
-		if len(l.Marks) != 1 || l.Marks[0].Width < markWidth-0.01 || l.Marks[0].X+l.Marks[0].Width > 100.01 || fmt.Sprint(l.lengths()) != "[2.1s]" {
+		if len(l.Marks) != 1 || l.Marks[0].Width < minMarkWidth-0.01 || l.Marks[0].X+l.Marks[0].Width > 100.01 || fmt.Sprint(l.lengths()) != "[2.1s]" {
 			t.Errorf("%s: %+v", span.Name, l)
 		}
 	}

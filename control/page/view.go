@@ -25,7 +25,7 @@ const colours = 6 // of nodes, in page.css
 // view is the data for the page's template. Times are Unix milliseconds.
 type view struct {
 	control.Report
-	Choice    choice
+	Choice    options
 	Now       time.Time
 	Problems  excerpt[problem]
 	Members   []member
@@ -43,14 +43,14 @@ type excerpt[T any] struct {
 	More  int
 }
 
-func excerptOf[T any](list []T, limit int, c choice) excerpt[T] {
+func excerptOf[T any](list []T, limit int, c options) excerpt[T] {
 	if c.All || len(list) <= limit {
 		return excerpt[T]{Shown: list}
 	}
 	return excerpt[T]{list[:limit], len(list) - limit}
 }
 
-func newView(s Source, c choice) *view {
+func newView(s Source, c options) *view {
 	v := &view{Report: s.Report(), Choice: c, Directors: s.Directors()}
 	records := s.History()
 	v.Now = s.Now() // after the records, so that none is in the future
@@ -98,17 +98,17 @@ type tone string
 
 const (
 	good    tone = "ok"
-	doubt   tone = "warn"
+	warning tone = "warn"
 	bad     tone = "crit"
 	neutral tone = "off"
 )
 
 // Tone returns the tone of a level.
-func (*view) Tone(l health.Level) tone { return [...]tone{good, doubt, bad}[l] }
+func (*view) Tone(l health.Level) tone { return [...]tone{good, warning, bad}[l] }
 
 func (v *view) member(n api.NodeStatus) member {
 	n.Silent = 0 // its problem says for how long
-	m := member{NodeStatus: n, Words: cmp.Or(health.NodeState(n), "online"), Tone: doubt}
+	m := member{NodeStatus: n, Words: cmp.Or(health.NodeState(n), "online"), Tone: warning}
 	switch {
 	case !v.Quorum && n.Name != v.Node && health.Present(n):
 		m.Words = "last seen " + m.Words

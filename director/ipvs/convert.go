@@ -105,11 +105,11 @@ func identify(v config.Virtual) *moby.Service {
 
 // netmask encodes a prefix for the kernel: a mask in network order in IPv4, the
 // plain length in IPv6, where zero is refused. A length of 0 stands for the whole address.
-func netmask(six bool, length int) uint32 {
+func netmask(ipv6 bool, length int) uint32 {
 	switch {
-	case six && length <= 0:
+	case ipv6 && length <= 0:
 		return 128
-	case six:
+	case ipv6:
 		return uint32(length)
 	case length <= 0:
 		length = 32
@@ -119,9 +119,9 @@ func netmask(six bool, length int) uint32 {
 	return binary.NativeEndian.Uint32(b[:])
 }
 
-// prefix is the inverse of netmask.
-func prefix(six bool, mask uint32) int {
-	if six {
+// prefixLength is the inverse of netmask.
+func prefixLength(ipv6 bool, mask uint32) int {
+	if ipv6 {
 		return int(mask)
 	}
 	var b [4]byte
@@ -131,10 +131,10 @@ func prefix(six bool, mask uint32) int {
 
 // fromMoby reads a service without its servers.
 func fromMoby(m *moby.Service) (Service, error) {
-	six := m.AddressFamily == nl.FAMILY_V6
+	ipv6 := m.AddressFamily == nl.FAMILY_V6
 	s := Service{Scheduler: m.SchedName, Flags: flagNames(m.SchedName, m.Flags), OnePacket: m.Flags&flagOnePacket != 0}
 	if m.FWMark != 0 {
-		s.Virtual = config.Virtual{Mark: m.FWMark, IPv6: six}
+		s.Virtual = config.Virtual{Mark: m.FWMark, IPv6: ipv6}
 	} else {
 		a, ok := netip.AddrFromSlice(m.Address)
 		if !ok {
@@ -145,7 +145,7 @@ func fromMoby(m *moby.Service) (Service, error) {
 	if m.Flags&flagPersistent != 0 {
 		s.Persistence = m.Timeout
 	}
-	s.Bits = prefix(six, m.Netmask)
+	s.Bits = prefixLength(ipv6, m.Netmask)
 	s.Stats = Stats{Connections: uint64(m.Stats.Connections), PacketsIn: uint64(m.Stats.PacketsIn), PacketsOut: uint64(m.Stats.PacketsOut),
 		BytesIn: m.Stats.BytesIn, BytesOut: m.Stats.BytesOut}
 	return s, nil

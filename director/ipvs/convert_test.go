@@ -37,7 +37,7 @@ func TestNetmask(t *testing.T) {
 		}
 	}
 	for bits := 1; bits <= 32; bits++ {
-		if got := prefix(false, netmask(false, bits)); got != bits {
+		if got := prefixLength(false, netmask(false, bits)); got != bits {
 			t.Errorf("%d bits come back as %d", bits, got)
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// settings is the directory of the IPVS sysctls
+// sysctlDir is the directory of the IPVS sysctls
 // (Documentation/networking/ipvs-sysctl.rst).
-const settings = "/proc/sys/net/ipv4/vs"
+const sysctlDir = "/proc/sys/net/ipv4/vs"
 
 // ConnectionDelay delays new connections just before the virtual addresses move. The
 // kernel drops their first packet, so clients retry a second later and reach
@@ -32,7 +32,7 @@ var delaySettings = []string{"drop_packet", "am_droprate"}
 
 func (d *ConnectionDelay) path(name string) string {
 	if d.settings == "" {
-		return filepath.Join(settings, name)
+		return filepath.Join(sysctlDir, name)
 	}
 	return filepath.Join(d.settings, name)
 }
@@ -108,14 +108,14 @@ func (d *ConnectionDelay) ReleaseStale() error {
 	return nil
 }
 
-// Expire makes the kernel drop state that points to a removed server. Its
+// EnableExpiry makes the kernel drop state that points to a removed server. Its
 // connections end instead of hanging, and persistent clients of a server with
 // weight 0 are rescheduled. It returns the sysctls that it changed.
-func Expire() ([]string, error) {
+func EnableExpiry() ([]string, error) {
 	var changed []string
 	var failed error
 	for _, name := range []string{"expire_nodest_conn", "expire_quiescent_template"} {
-		path := filepath.Join(settings, name)
+		path := filepath.Join(sysctlDir, name)
 		old, err := os.ReadFile(path)
 		if err == nil && strings.TrimSpace(string(old)) == "0" {
 			err = os.WriteFile(path, []byte("1"), 0o644)

@@ -131,7 +131,7 @@ func Diff(have, want []Service, mine ...config.Virtual) []Change {
 	for i, s := range want {
 		wanted[i] = s.Normalize()
 	}
-	slices.SortStableFunc(wanted, func(a, b Service) int { return order(a.Virtual, b.Virtual) })
+	slices.SortStableFunc(wanted, func(a, b Service) int { return compareVirtual(a.Virtual, b.Virtual) })
 
 	stays := map[config.Virtual]bool{}
 	var list []Change
@@ -157,7 +157,7 @@ func Diff(have, want []Service, mine ...config.Virtual) []Change {
 			stays[v] = true // delete it only once, even if it is listed twice
 		}
 	}
-	slices.SortFunc(gone, order)
+	slices.SortFunc(gone, compareVirtual)
 	for _, v := range gone {
 		list = append(list, Change{Kind: DeleteService, Service: found[v]})
 	}
@@ -168,7 +168,7 @@ func diffServers(s, old Service) []Change {
 	byAddress := func(list []Server, r Server) int {
 		return slices.IndexFunc(list, func(x Server) bool { return x.Address == r.Address })
 	}
-	var add, raise, other, quiet, remove []Change
+	var add, raise, other, quiesce, remove []Change
 	for _, r := range s.Servers {
 		c := Change{Service: s, Server: r}
 		i := byAddress(old.Servers, r)
@@ -184,7 +184,7 @@ func diffServers(s, old Service) []Change {
 		case r.Weight > found.Weight:
 			raise = append(raise, c)
 		case r.Weight == 0:
-			quiet = append(quiet, c)
+			quiesce = append(quiesce, c)
 		default:
 			other = append(other, c)
 		}
@@ -194,5 +194,5 @@ func diffServers(s, old Service) []Change {
 			remove = append(remove, Change{Kind: DeleteServer, Service: old, Server: r})
 		}
 	}
-	return slices.Concat(add, raise, other, quiet, remove)
+	return slices.Concat(add, raise, other, quiesce, remove)
 }

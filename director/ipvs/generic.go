@@ -31,13 +31,13 @@ const (
 	stopTimeout = 200 * time.Millisecond
 )
 
-// generic is a generic netlink socket. One goroutine at a time uses it.
-type generic struct {
+// genlSocket is a generic netlink socket. One goroutine at a time uses it.
+type genlSocket struct {
 	handle *nl.SocketHandle
 }
 
 // openGeneric opens one in a network namespace; empty: in the thread's.
-func openGeneric(namespace string) (*generic, error) {
+func openGeneric(namespace string) (*genlSocket, error) {
 	ns := netns.None()
 	if namespace != "" {
 		var err error
@@ -51,7 +51,7 @@ func openGeneric(namespace string) (*generic, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open a generic netlink socket: %w", err)
 	}
-	g := &generic{&nl.SocketHandle{Socket: s}}
+	g := &genlSocket{&nl.SocketHandle{Socket: s}}
 	if err := g.setTimeout(callTimeout); err != nil {
 		s.Close()
 		return nil, err
@@ -59,7 +59,7 @@ func openGeneric(namespace string) (*generic, error) {
 	return g, nil
 }
 
-func (g *generic) setTimeout(d time.Duration) error {
+func (g *genlSocket) setTimeout(d time.Duration) error {
 	tv := unix.NsecToTimeval(d.Nanoseconds())
 	if err := errors.Join(g.handle.Socket.SetSendTimeout(&tv), g.handle.Socket.SetReceiveTimeout(&tv)); err != nil {
 		return fmt.Errorf("set the netlink timeout: %w", err)
@@ -67,9 +67,9 @@ func (g *generic) setTimeout(d time.Duration) error {
 	return nil
 }
 
-func (g *generic) close() { g.handle.Socket.Close() }
+func (g *genlSocket) close() { g.handle.Socket.Close() }
 
-func (g *generic) request(family uint16, command, version uint8, flags int, attrs ...*nl.RtAttr) ([][]byte, error) {
+func (g *genlSocket) request(family uint16, command, version uint8, flags int, attrs ...*nl.RtAttr) ([][]byte, error) {
 	req := nl.NewNetlinkRequest(int(family), flags)
 	req.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_GENERIC: g.handle}
 	req.AddData(&nl.Genlmsg{Command: command, Version: version})
@@ -81,7 +81,7 @@ func (g *generic) request(family uint16, command, version uint8, flags int, attr
 
 // family returns the generic netlink family id of IPVS, or 0 if IPVS is not
 // loaded.
-func (g *generic) family() (uint16, error) {
+func (g *genlSocket) family() (uint16, error) {
 	answers, err := g.request(nl.GENL_ID_CTRL, nl.GENL_CTRL_CMD_GETFAMILY, nl.GENL_CTRL_VERSION, unix.NLM_F_ACK,
 		nl.NewRtAttr(nl.GENL_CTRL_ATTR_FAMILY_NAME, nl.ZeroTerminated("IPVS")))
 	if errors.Is(err, unix.ENOENT) {
@@ -113,7 +113,7 @@ func parseFamily(message []byte) (uint16, error) {
 }
 
 // daemons lists the synchronisation daemons.
-func (g *generic) daemons(family uint16) (Sync, error) {
+func (g *genlSocket) daemons(family uint16) (Sync, error) {
 	answers, err := g.request(family, cmdGetDaemon, genlVersion, unix.NLM_F_DUMP)
 	if err != nil {
 		return Sync{}, err
@@ -165,7 +165,7 @@ func parseDaemon(message []byte, s *Sync) error {
 	return nil
 }
 
-func (g *generic) startDaemon(family uint16, r Role, d Daemon) error {
+func (g *genlSocket) startDaemon(family uint16, r Role, d Daemon) error {
 	a := daemonAttr(r)
 	a.AddRtAttr(attrDaemonInterface, nl.ZeroTerminated(d.Interface))
 	a.AddRtAttr(attrDaemonID, nl.Uint32Attr(uint32(d.ID)))
@@ -177,7 +177,7 @@ func (g *generic) startDaemon(family uint16, r Role, d Daemon) error {
 // synchronously, so the answer comes at once or never. There is none if the
 // daemon's thread has not run yet: the result is EINTR, which netlink does
 // not acknowledge. The list of daemons then shows whether it stopped.
-func (g *generic) stopDaemon(family uint16, r Role) error {
+func (g *genlSocket) stopDaemon(family uint16, r Role) error {
 	if err := g.setTimeout(stopTimeout); err != nil {
 		return err
 	}

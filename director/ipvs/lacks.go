@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lacks returns a message if IPVS is neither loaded nor installed as a
+// MissingSupport returns a message if IPVS is neither loaded nor installed as a
 // module, and "" otherwise. It loads nothing.
-func Lacks() string { return lacks("/") }
+func MissingSupport() string { return missingSupport("/") }
 
-func lacks(root string) string {
+func missingSupport(root string) string {
 	if _, err := os.Stat(filepath.Join(root, "proc/net/ip_vs")); err == nil {
 		return ""
 	}

@@ -26,22 +26,22 @@ func TestLacks(t *testing.T) {
 		}
 	}
 	dep := "lib/modules/" + unix.ByteSliceToString(u.Release[:]) + "/modules.dep"
-	if got := lacks(root); !strings.Contains(got, "has no IPVS") {
+	if got := missingSupport(root); !strings.Contains(got, "has no IPVS") {
 		t.Fatal(got)
 	}
 	put(dep, "kernel/net/netfilter/ipvs/ip_vs_rr.ko.xz: kernel/net/netfilter/nfnetlink.ko\n")
-	if got := lacks(root); got == "" {
+	if got := missingSupport(root); got == "" {
 		t.Fatal("a scheduler module was taken for ip_vs")
 	}
 	put(dep, "kernel/net/netfilter/ipvs/ip_vs.ko.xz: kernel/net/netfilter/nf_conntrack.ko\n")
-	if got := lacks(root); got != "" {
+	if got := missingSupport(root); got != "" {
 		t.Fatal(got)
 	}
 	if err := os.Remove(filepath.Join(root, dep)); err != nil {
 		t.Fatal(err)
 	}
 	put("proc/net/ip_vs", "")
-	if got := lacks(root); got != "" {
+	if got := missingSupport(root); got != "" {
 		t.Fatal(got)
 	}
 }

@@ -62,8 +62,8 @@ func identity(v config.Virtual) config.Virtual {
 	return config.Virtual{Protocol: v.Protocol, Address: netip.AddrPortFrom(v.Address.Addr().Unmap().WithZone(""), v.Address.Port())}
 }
 
-// order sorts services: addresses first, then marks.
-func order(a, b config.Virtual) int {
+// compareVirtual sorts services: addresses first, then marks.
+func compareVirtual(a, b config.Virtual) int {
 	family := func(v config.Virtual) int {
 		if v.IPv6 {
 			return 6
@@ -78,9 +78,9 @@ func order(a, b config.Virtual) int {
 	)
 }
 
-// check checks a service in normal form. The kernel would only answer
+// validate checks a service in normal form. The kernel would only answer
 // "invalid argument".
-func (s Service) check() error {
+func (s Service) validate() error {
 	if s.Mark == 0 && !s.Address.Addr().IsValid() {
 		return fmt.Errorf("a virtual service without an address and without a mark")
 	}

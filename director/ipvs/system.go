@@ -41,7 +41,7 @@ type Options struct {
 // next call opens a new one.
 type System struct {
 	options Options
-	turn    chan struct{} // holds one token; guards the fields below
+	token   chan struct{} // holds one token; guards the fields below
 	session *session
 	stuck   chan struct{} // a token for each call that has not returned
 }
@@ -50,7 +50,7 @@ type System struct {
 // opened.
 type session struct {
 	moby    *moby.Handle
-	generic *generic
+	generic *genlSocket
 	family  uint16
 }
 
@@ -67,19 +67,19 @@ func NewSystem(o Options) *System {
 	if o.Load == nil {
 		o.Load = modprobe
 	}
-	k := &System{options: o, turn: make(chan struct{}, 1), stuck: make(chan struct{}, maxStuck)}
-	k.turn <- struct{}{}
+	k := &System{options: o, token: make(chan struct{}, 1), stuck: make(chan struct{}, maxStuck)}
+	k.token <- struct{}{}
 	return k
 }
 
 // Close closes the sockets. The table stays as it is, and a later call opens them again.
 func (k *System) Close() {
-	<-k.turn
-	k.drop()
-	k.turn <- struct{}{}
+	<-k.token
+	k.closeSession()
+	k.token <- struct{}{}
 }
 
-func (k *System) drop() {
+func (k *System) closeSession() {
 	if k.session != nil {
 		k.session.close()
 		k.session = nil
@@ -91,14 +91,14 @@ func (k *System) do(ctx context.Context, what string, f func(*session) error) er
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	select {
-	case <-k.turn:
-		defer func() { k.turn <- struct{}{} }()
+	case <-k.token:
+		defer func() { k.token <- struct{}{} }()
 	case <-ctx.Done():
 		return fmt.Errorf("%s: wait for an earlier call to the kernel: %w", what, ctx.Err())
 	}
-	s, err := k.ready(ctx)
+	s, err := k.ensureSession(ctx)
 	if err == nil {
-		_, err = bounded(ctx, k, func() (struct{}, error) { return struct{}{}, f(s) })
+		_, err = callWithDeadline(ctx, k, func() (struct{}, error) { return struct{}{}, f(s) })
 	}
 	var missing *MissingError
 	if errors.As(err, &missing) {
@@ -126,9 +126,9 @@ func query[T any](ctx context.Context, k *System, what string, f func(*session) 
 	return <-result, nil
 }
 
-// bounded runs a call to the kernel, which cannot be interrupted. One that does
+// callWithDeadline runs a call to the kernel, which cannot be interrupted. One that does
 // not return in time is abandoned, and its sockets are closed.
-func bounded[T any](ctx context.Context, k *System, f func() (T, error)) (T, error) {
+func callWithDeadline[T any](ctx context.Context, k *System, f func() (T, error)) (T, error) {
 	type result struct {
 		value T
 		err   error
@@ -153,13 +153,13 @@ func bounded[T any](ctx context.Context, k *System, f func() (T, error)) (T, err
 	case r := <-done:
 		return r.value, r.err
 	case <-ctx.Done():
-		k.drop()
+		k.closeSession()
 		return none, fmt.Errorf("the kernel has not answered in time: %w", ctx.Err())
 	}
 }
 
-// ready returns the open session or opens one, loading IPVS if necessary.
-func (k *System) ready(ctx context.Context) (*session, error) {
+// ensureSession returns the open session or opens one, loading IPVS if necessary.
+func (k *System) ensureSession(ctx context.Context) (*session, error) {
 	if k.session != nil {
 		return k.session, nil
 	}
@@ -171,13 +171,13 @@ func (k *System) ready(ctx context.Context) (*session, error) {
 		defer g.close()
 		return g.family()
 	}
-	family, err := bounded(ctx, k, lookup)
+	family, err := callWithDeadline(ctx, k, lookup)
 	if err != nil {
 		return nil, err
 	}
 	if family == 0 {
 		reason := k.options.Load(ctx, Module)
-		family, err = bounded(ctx, k, lookup)
+		family, err = callWithDeadline(ctx, k, lookup)
 		if err != nil {
 			return nil, err
 		}
@@ -186,7 +186,7 @@ func (k *System) ready(ctx context.Context) (*session, error) {
 		}
 	}
 	// A session that opens after the deadline is left to the garbage collector.
-	s, err := bounded(ctx, k, func() (*session, error) { return openSession(k.options.Namespace, family) })
+	s, err := callWithDeadline(ctx, k, func() (*session, error) { return openSession(k.options.Namespace, family) })
 	if err != nil {
 		return nil, err
 	}
@@ -290,29 +290,29 @@ func (s *session) list() ([]Service, error) {
 		service.Servers = slices.CompactFunc(service.Servers, func(a, b Server) bool { return a.Address == b.Address })
 		list = append(list, service)
 	}
-	slices.SortFunc(list, func(a, b Service) int { return order(a.Virtual, b.Virtual) })
+	slices.SortFunc(list, func(a, b Service) int { return compareVirtual(a.Virtual, b.Virtual) })
 	return list, nil
 }
 
 // AddService implements [Kernel].
 func (k *System) AddService(ctx context.Context, s Service) error {
-	return k.schedule(ctx, fmt.Sprintf("add %s", s.Virtual), s, func(x *session, m *moby.Service) error {
-		return existing(x.moby.NewService(m))
+	return k.withScheduler(ctx, fmt.Sprintf("add %s", s.Virtual), s, func(x *session, m *moby.Service) error {
+		return wrapExists(x.moby.NewService(m))
 	})
 }
 
 // UpdateService implements [Kernel].
 func (k *System) UpdateService(ctx context.Context, s Service) error {
-	return k.schedule(ctx, fmt.Sprintf("change %s", s.Virtual), s, func(x *session, m *moby.Service) error {
-		return missing(x.moby.UpdateService(m), unix.ESRCH)
+	return k.withScheduler(ctx, fmt.Sprintf("change %s", s.Virtual), s, func(x *session, m *moby.Service) error {
+		return wrapMissing(x.moby.UpdateService(m), unix.ESRCH)
 	})
 }
 
-// schedule runs a change that names a scheduler. If the kernel cannot load
+// withScheduler runs a change that names a scheduler. If the kernel cannot load
 // the scheduler's module itself, it loads the module and retries.
-func (k *System) schedule(ctx context.Context, what string, s Service, f func(*session, *moby.Service) error) error {
+func (k *System) withScheduler(ctx context.Context, what string, s Service, f func(*session, *moby.Service) error) error {
 	s = s.Normalize()
-	if err := s.check(); err != nil {
+	if err := s.validate(); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	change := func() error { return k.do(ctx, what, func(x *session) error { return f(x, toMoby(s)) }) }
@@ -331,28 +331,28 @@ func (k *System) schedule(ctx context.Context, what string, s Service, f func(*s
 // DeleteService implements [Kernel].
 func (k *System) DeleteService(ctx context.Context, v config.Virtual) error {
 	return k.do(ctx, fmt.Sprintf("take out %s", v), func(x *session) error {
-		return missing(x.moby.DelService(identify(v)), unix.ESRCH)
+		return wrapMissing(x.moby.DelService(identify(v)), unix.ESRCH)
 	})
 }
 
 // AddServer implements [Kernel].
 func (k *System) AddServer(ctx context.Context, v config.Virtual, r Server) error {
 	return k.do(ctx, fmt.Sprintf("%s: add server %s", v, serverName(r.Address)), func(x *session) error {
-		return missing(existing(x.moby.NewDestination(identify(v), toDestination(r))), unix.ESRCH)
+		return wrapMissing(wrapExists(x.moby.NewDestination(identify(v), toDestination(r))), unix.ESRCH)
 	})
 }
 
 // UpdateServer implements [Kernel].
 func (k *System) UpdateServer(ctx context.Context, v config.Virtual, r Server) error {
 	return k.do(ctx, fmt.Sprintf("%s: change server %s", v, serverName(r.Address)), func(x *session) error {
-		return missing(x.moby.UpdateDestination(identify(v), toDestination(r)), unix.ESRCH, unix.ENOENT)
+		return wrapMissing(x.moby.UpdateDestination(identify(v), toDestination(r)), unix.ESRCH, unix.ENOENT)
 	})
 }
 
 // DeleteServer implements [Kernel].
 func (k *System) DeleteServer(ctx context.Context, v config.Virtual, a netip.AddrPort) error {
 	return k.do(ctx, fmt.Sprintf("%s: take out server %s", v, serverName(a)), func(x *session) error {
-		return missing(x.moby.DelDestination(identify(v), toDestination(Server{Address: a})), unix.ESRCH, unix.ENOENT)
+		return wrapMissing(x.moby.DelDestination(identify(v), toDestination(Server{Address: a})), unix.ESRCH, unix.ENOENT)
 	})
 }
 
@@ -373,7 +373,7 @@ func (k *System) Daemons(ctx context.Context) (Sync, error) {
 // StartDaemon implements [Kernel].
 func (k *System) StartDaemon(ctx context.Context, r Role, d Daemon) error {
 	return k.do(ctx, fmt.Sprintf("start the synchronisation %s of IPVS (%s)", r, d), func(x *session) error {
-		err := existing(x.generic.startDaemon(x.family, r, d))
+		err := wrapExists(x.generic.startDaemon(x.family, r, d))
 		if errors.Is(err, unix.ENODEV) {
 			return fmt.Errorf("%w: there is no interface %s on this node, or it is down or cannot do multicast", err, d.Interface)
 		}
@@ -384,20 +384,20 @@ func (k *System) StartDaemon(ctx context.Context, r Role, d Daemon) error {
 // StopDaemon implements [Kernel].
 func (k *System) StopDaemon(ctx context.Context, r Role) error {
 	return k.do(ctx, fmt.Sprintf("stop the synchronisation %s of IPVS", r), func(x *session) error {
-		return missing(x.generic.stopDaemon(x.family, r), unix.ESRCH)
+		return wrapMissing(x.generic.stopDaemon(x.family, r), unix.ESRCH)
 	})
 }
 
-// existing maps EEXIST to ErrExists.
-func existing(err error) error {
+// wrapExists maps EEXIST to ErrExists.
+func wrapExists(err error) error {
 	if errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("%w: %w", ErrExists, err)
 	}
 	return err
 }
 
-// missing maps the given errno values to ErrMissing.
-func missing(err error, numbers ...unix.Errno) error {
+// wrapMissing maps the given errno values to ErrMissing.
+func wrapMissing(err error, numbers ...unix.Errno) error {
 	for _, n := range numbers {
 		if errors.Is(err, n) {
 			return fmt.Errorf("%w: %w", ErrMissing, err)

@@ -78,7 +78,7 @@ func TestStuckCalls(t *testing.T) {
 		try := func() error {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			_, err := bounded(ctx, k, func() (int, error) { <-free; return 0, nil })
+			_, err := callWithDeadline(ctx, k, func() (int, error) { <-free; return 0, nil })
 			return err
 		}
 		for range maxStuck {

@@ -15,7 +15,7 @@ import (
 // its callers; each waits at most until its deadline.
 type Table struct {
 	kernel Kernel
-	turn   chan struct{}
+	token  chan struct{}
 	// started are the daemons that this table has started.
 	started map[Role]Daemon
 	// interfaces holds the state of each daemon's interface when the daemon started.
@@ -27,29 +27,29 @@ type Table struct {
 func New(k Kernel) *Table {
 	t := &Table{
 		kernel:         k,
-		turn:           make(chan struct{}, 1),
+		token:          make(chan struct{}, 1),
 		started:        map[Role]Daemon{},
 		interfaces:     map[Role]string{},
 		interfaceState: interfaceState,
 	}
-	t.turn <- struct{}{}
+	t.token <- struct{}{}
 	return t
 }
 
 func (t *Table) lock(ctx context.Context) error {
 	select {
-	case <-t.turn:
+	case <-t.token:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("wait for an earlier change of the IPVS table: %w", ctx.Err())
 	}
 }
 
-func (t *Table) unlock() { t.turn <- struct{}{} }
+func (t *Table) unlock() { t.token <- struct{}{} }
 
-// passes is how often Apply lists and changes before it gives up because
+// maxPasses is how often Apply lists and changes before it gives up because
 // another program changes the same services.
-const passes = 3
+const maxPasses = 3
 
 // Apply makes the table match want: it lists, changes what differs, and
 // repeats until nothing does. mine lists the services that Haven added
@@ -66,7 +66,7 @@ func (t *Table) Apply(ctx context.Context, want []Service, mine []config.Virtual
 	permanent := ServiceErrors{} // a retry would not help
 	for _, s := range want {
 		s = s.Normalize()
-		if err := s.check(); err != nil {
+		if err := s.validate(); err != nil {
 			permanent[s.Virtual] = err
 		}
 		if seen[s.Virtual] {
@@ -95,17 +95,17 @@ func (t *Table) Apply(ctx context.Context, want []Service, mine []config.Virtual
 		if err := ctx.Err(); err != nil {
 			return done, failed.join(err)
 		}
-		if pass == passes {
+		if pass == maxPasses {
 			return done, failed.addUnconverged(todo, permanent).err()
 		}
 		var made []Change
-		made, failed = t.change(ctx, have, normal, todo)
+		made, failed = t.applyChanges(ctx, have, normal, todo)
 		done = append(done, made...)
 		for v, err := range failed {
-			var none *MissingError
+			var missing *MissingError
 			switch {
-			case !errors.As(err, &none):
-			case none.Module == Module:
+			case !errors.As(err, &missing):
+			case missing.Module == Module:
 				return done, err
 			default:
 				permanent[v] = err
@@ -124,7 +124,7 @@ func (e ServiceErrors) Error() string { return errors.Join(e.Unwrap()...).Error(
 // Unwrap returns the errors, sorted by service.
 func (e ServiceErrors) Unwrap() []error {
 	var all []error
-	for _, v := range slices.SortedFunc(maps.Keys(e), order) {
+	for _, v := range slices.SortedFunc(maps.Keys(e), compareVirtual) {
 		all = append(all, e[v])
 	}
 	return all
@@ -164,10 +164,10 @@ func (e ServiceErrors) addUnconverged(todo Changes, permanent ServiceErrors) Ser
 	return all
 }
 
-// live holds the servers of a service that get new connections.
-type live map[config.Virtual]map[netip.AddrPort]bool
+// liveServers holds the servers of a service that get new connections.
+type liveServers map[config.Virtual]map[netip.AddrPort]bool
 
-func (l live) set(v config.Virtual, r Server, there bool) {
+func (l liveServers) set(v config.Virtual, r Server, there bool) {
 	if l[v] == nil {
 		l[v] = map[netip.AddrPort]bool{}
 	}
@@ -178,11 +178,11 @@ func (l live) set(v config.Virtual, r Server, there bool) {
 	}
 }
 
-// change makes the changes one by one. After a failure, a service that should
+// applyChanges makes the changes one by one. After a failure, a service that should
 // have servers keeps its last one: the failed change may have been adding its
 // replacement.
-func (t *Table) change(ctx context.Context, have, want []Service, todo []Change) (made []Change, failed ServiceErrors) {
-	serving, serves := live{}, live{}
+func (t *Table) applyChanges(ctx context.Context, have, want []Service, todo []Change) (made []Change, failed ServiceErrors) {
+	serving, wanted := liveServers{}, liveServers{}
 	for _, s := range have {
 		s = s.normalizeListed()
 		for _, r := range s.Servers {
@@ -191,7 +191,7 @@ func (t *Table) change(ctx context.Context, have, want []Service, todo []Change)
 	}
 	for _, s := range want {
 		for _, r := range s.Servers {
-			serves.set(s.Virtual, r, true)
+			wanted.set(s.Virtual, r, true)
 		}
 	}
 
@@ -199,15 +199,15 @@ func (t *Table) change(ctx context.Context, have, want []Service, todo []Change)
 	absent := map[config.Virtual]bool{}
 	for _, c := range todo {
 		v := c.Service.Virtual
-		mustKeepServer := failed[v] != nil && len(serves[v]) > 0
+		mustKeepServer := failed[v] != nil && len(wanted[v]) > 0
 		if absent[v] || mustKeepServer && removesLastServer(serving[v], c) {
 			continue
 		}
 		if err := t.applyChange(ctx, c); err != nil {
 			failed[v] = errors.Join(failed[v], err)
 			absent[v] = c.Kind == AddService
-			var none *MissingError
-			if errors.As(err, &none) && none.Module == Module || ctx.Err() != nil {
+			var missing *MissingError
+			if errors.As(err, &missing) && missing.Module == Module || ctx.Err() != nil {
 				break
 			}
 			continue

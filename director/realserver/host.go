@@ -44,15 +44,15 @@ type Host struct {
 //
 // No address is added while the kernel would answer ARP for it.
 func (h *Host) Add(owner string, addrs ...netip.Addr) (changed []string, err error) {
-	err = h.with(func(c *change) error {
+	err = h.transact(func(c *transaction) error {
 		c.messages = &changed
 		return c.add(owner, addrs)
 	})
-	return changed, wrap(err, "put %s on lo", list(addrs))
+	return changed, wrap(err, "put %s on lo", joinAddresses(addrs))
 }
 
 // add adds the addresses to those that an owner has on lo.
-func (c *change) add(owner string, addrs []netip.Addr) error {
+func (c *transaction) add(owner string, addrs []netip.Addr) error {
 	for _, a := range addrs {
 		x, err := c.claim(a)
 		if err != nil {
@@ -66,7 +66,7 @@ func (c *change) add(owner string, addrs []netip.Addr) error {
 // Suspend takes the addresses off lo, whoever has put them there, while this
 // machine is the director. Only the same owner can put them back.
 func (h *Host) Suspend(owner string, addrs ...netip.Addr) (changed []string, err error) {
-	err = h.with(func(c *change) error {
+	err = h.transact(func(c *transaction) error {
 		c.messages = &changed
 		for _, a := range addrs {
 			x, err := c.claim(a)
@@ -81,7 +81,7 @@ func (h *Host) Suspend(owner string, addrs ...netip.Addr) (changed []string, err
 		}
 		return c.commit()
 	})
-	return changed, wrap(err, "take %s off lo", list(addrs))
+	return changed, wrap(err, "take %s off lo", joinAddresses(addrs))
 }
 
 // Release drops an owner's claim on the addresses, or on all if none are
@@ -92,7 +92,7 @@ func (h *Host) Release(owner string, addrs ...netip.Addr) (changed []string, err
 	if _, err := os.Stat(h.file()); errors.Is(err, os.ErrNotExist) {
 		return nil, nil // there are no claims
 	}
-	err = h.with(func(c *change) error {
+	err = h.transact(func(c *transaction) error {
 		c.messages = &changed
 		for a, x := range c.state.Addresses {
 			if len(addrs) == 0 || slices.Contains(addrs, a) {
@@ -107,7 +107,7 @@ func (h *Host) Release(owner string, addrs ...netip.Addr) (changed []string, err
 // Set combines Add and Release, so that the owner claims exactly these
 // addresses.
 func (h *Host) Set(owner string, addrs ...netip.Addr) (changed []string, err error) {
-	err = h.with(func(c *change) error {
+	err = h.transact(func(c *transaction) error {
 		c.messages = &changed
 		for a, x := range c.state.Addresses {
 			if !slices.Contains(addrs, a) {
@@ -116,7 +116,7 @@ func (h *Host) Set(owner string, addrs ...netip.Addr) (changed []string, err err
 		}
 		return c.add(owner, addrs)
 	})
-	return changed, wrap(err, "keep %s on lo", list(addrs))
+	return changed, wrap(err, "keep %s on lo", joinAddresses(addrs))
 }
 
 // Suspended returns the addresses that owner has suspended, sorted. It changes
@@ -153,37 +153,37 @@ func OnLoopback(a netip.Addr) (bool, error) {
 	return slices.Contains(names, loopback), err
 }
 
-// change is the context of one call of Host.
-type change struct {
-	host     *Host
-	state    *state
-	kernel   kernel
-	lacks    error // why the kernel cannot be changed; the request is still recorded
-	messages *[]string
+// transaction is the context of one call of Host.
+type transaction struct {
+	host      *Host
+	state     *state
+	kernel    kernel
+	kernelErr error // why the kernel cannot be changed; the request is still recorded
+	messages  *[]string
 }
 
-// with opens the state and the kernel for one call.
-func (h *Host) with(f func(*change) error) error {
+// transact opens the state and the kernel for one call.
+func (h *Host) transact(f func(*transaction) error) error {
 	unlock, err := h.lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	c := &change{host: h}
+	c := &transaction{host: h}
 	c.state, err = h.load()
 	if err != nil {
 		return err
 	}
-	c.kernel, c.lacks = openKernel()
+	c.kernel, c.kernelErr = openKernel()
 	return f(c)
 }
 
-func (c *change) report(format string, a ...any) {
+func (c *transaction) report(format string, a ...any) {
 	*c.messages = append(*c.messages, fmt.Sprintf(format, a...))
 }
 
 // claim returns the claim for an address, creating it if necessary.
-func (c *change) claim(a netip.Addr) (*claim, error) {
+func (c *transaction) claim(a netip.Addr) (*claim, error) {
 	if err := checkAddress(a); err != nil {
 		return nil, err
 	}
@@ -197,20 +197,20 @@ func (c *change) claim(a netip.Addr) (*claim, error) {
 
 // commit makes the kernel match the state. The state is saved first, so that
 // the changes can be undone after a crash.
-func (c *change) commit() error {
+func (c *transaction) commit() error {
 	var gone []netip.Addr
 	// The ARP settings are raised for addresses on lo. They stay raised while an
 	// address is suspended: it will come back, and they do not harm a director.
-	var quiet, stay bool
+	var suppressARP, keepSettings bool
 	for a, x := range c.state.Addresses {
 		if len(x.Owners) == 0 {
 			gone = append(gone, a)
 			continue
 		}
-		stay = stay || a.Is4()
-		quiet = quiet || a.Is4() && x.SuspendedBy == ""
+		keepSettings = keepSettings || a.Is4()
+		suppressARP = suppressARP || a.Is4() && x.SuspendedBy == ""
 	}
-	if err := c.prepare(quiet); err != nil {
+	if err := c.prepare(suppressARP); err != nil {
 		return err
 	}
 	for _, a := range sorted(c.state.Addresses) {
@@ -223,7 +223,7 @@ func (c *change) commit() error {
 	for _, a := range gone {
 		delete(c.state.Addresses, a)
 	}
-	if !stay {
+	if !keepSettings {
 		if err := c.restore(); err != nil {
 			return err
 		}
@@ -232,12 +232,12 @@ func (c *change) commit() error {
 }
 
 // prepare saves the state and then, if suppressARP is set, raises the ARP settings.
-func (c *change) prepare(quiet bool) error {
-	var loud []setting
-	lacks := c.lacks
-	if quiet && lacks == nil {
-		loud, lacks = settingsToRaise()
-		for _, s := range loud {
+func (c *transaction) prepare(suppressARP bool) error {
+	var tooLow []setting
+	kernelErr := c.kernelErr
+	if suppressARP && kernelErr == nil {
+		tooLow, kernelErr = settingsToRaise()
+		for _, s := range tooLow {
 			if _, known := c.state.Settings[s.name]; !known {
 				c.state.Settings[s.name] = s.value
 			}
@@ -246,20 +246,20 @@ func (c *change) prepare(quiet bool) error {
 	if err := c.host.save(c.state); err != nil {
 		return err
 	}
-	if lacks != nil {
-		return lacks
+	if kernelErr != nil {
+		return kernelErr
 	}
-	for _, s := range loud {
-		if err := s.write(s.least); err != nil {
+	for _, s := range tooLow {
+		if err := s.write(s.minimum); err != nil {
 			return err
 		}
-		c.report("%s: %d, was %d", s.sysctl(), s.least, s.value)
+		c.report("%s: %d, was %d", s.sysctl(), s.minimum, s.value)
 	}
 	return nil
 }
 
 // syncAddress puts one address on lo or takes it away.
-func (c *change) syncAddress(a netip.Addr, wanted bool) error {
+func (c *transaction) syncAddress(a netip.Addr, wanted bool) error {
 	there := c.kernel.onLoopback(a)
 	switch {
 	case wanted && len(there) == 0:
@@ -280,7 +280,7 @@ func (c *change) syncAddress(a netip.Addr, wanted bool) error {
 
 // restore resets the ARP settings to their original values, except those
 // changed externally since.
-func (c *change) restore() error {
+func (c *transaction) restore() error {
 	for _, s := range settings {
 		found, ours := c.state.Settings[s.name]
 		if !ours {
@@ -290,7 +290,7 @@ func (c *change) restore() error {
 		if err != nil {
 			return err
 		}
-		if now == s.least {
+		if now == s.minimum {
 			if err := s.write(found); err != nil {
 				return err
 			}
@@ -337,7 +337,7 @@ func checkAddress(a netip.Addr) error {
 
 func prefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
 
-func list(addrs []netip.Addr) string {
+func joinAddresses(addrs []netip.Addr) string {
 	var words []string
 	for _, a := range addrs {
 		words = append(words, a.String())

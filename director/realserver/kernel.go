@@ -49,15 +49,15 @@ func (k kernel) add(a netip.Addr) error {
 		x.Scope = unix.RT_SCOPE_HOST
 	}
 	err := k.AddAddress(x, func() (time.Duration, error) { return network.Forever, nil })
-	return permission(wrap(err, "add %s", prefix(a)))
+	return explainPermission(wrap(err, "add %s", prefix(a)))
 }
 
 func (k kernel) remove(x network.Address) error {
-	return permission(wrap(k.RemoveAddress(x), "remove %s/%d", x.IP, x.Bits))
+	return explainPermission(wrap(k.RemoveAddress(x), "remove %s/%d", x.IP, x.Bits))
 }
 
-// permission adds the required privilege to a permission error.
-func permission(err error) error {
+// explainPermission adds the required privilege to a permission error.
+func explainPermission(err error) error {
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
 		return fmt.Errorf("%w (it needs root, or CAP_NET_ADMIN)", err)
 	}

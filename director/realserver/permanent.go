@@ -15,16 +15,16 @@ var Formats = []string{"systemd", "networkd", "ifupdown", "sysctl"}
 // name the files. It fails if form is not in Formats, or is "sysctl" without an
 // IPv4 address.
 func Permanent(form string, addrs []netip.Addr) (string, error) {
-	four := slices.ContainsFunc(addrs, netip.Addr.Is4)
+	hasIPv4 := slices.ContainsFunc(addrs, netip.Addr.Is4)
 	switch form {
 	case "systemd":
-		return systemd(addrs, four), nil
+		return systemd(addrs, hasIPv4), nil
 	case "networkd":
-		return networkd(addrs, four), nil
+		return networkd(addrs, hasIPv4), nil
 	case "ifupdown":
-		return ifupdown(addrs, four), nil
+		return ifupdown(addrs, hasIPv4), nil
 	case "sysctl":
-		if !four {
+		if !hasIPv4 {
 			return "", fmt.Errorf("print sysctl: IPv6 needs no settings: neighbour discovery answers only for the interface that was asked")
 		}
 		return sysctls(), nil
@@ -33,14 +33,14 @@ func Permanent(form string, addrs []netip.Addr) (string, error) {
 	}
 }
 
-func systemd(addrs []netip.Addr, four bool) string {
+func systemd(addrs []netip.Addr, hasIPv4 bool) string {
 	var b strings.Builder
 	b.WriteString("# /etc/systemd/system/realserver.service\n# then: systemctl daemon-reload && systemctl enable --now realserver\n")
 	b.WriteString("[Unit]\nDescription=A director's address on lo, silent\nAfter=systemd-sysctl.service\n" +
 		"Before=network.target\n\n[Service]\nType=oneshot\nRemainAfterExit=yes\n")
-	if four { // before the address is there
+	if hasIPv4 { // before the address is there
 		for _, s := range settings {
-			fmt.Fprintf(&b, "ExecStart=/sbin/sysctl -w %s=%d\n", s.sysctl(), s.least)
+			fmt.Fprintf(&b, "ExecStart=/sbin/sysctl -w %s=%d\n", s.sysctl(), s.minimum)
 		}
 	}
 	for _, a := range addrs {
@@ -53,7 +53,7 @@ func systemd(addrs []netip.Addr, four bool) string {
 	return b.String()
 }
 
-func networkd(addrs []netip.Addr, four bool) string {
+func networkd(addrs []netip.Addr, hasIPv4 bool) string {
 	var b strings.Builder
 	b.WriteString("# /etc/systemd/network/10-realserver.network\n# then: networkctl reload\n[Match]\nName=lo\n")
 	for _, a := range addrs {
@@ -64,20 +64,20 @@ func networkd(addrs []netip.Addr, four bool) string {
 			b.WriteString("DuplicateAddressDetection=none\nPreferredLifetime=0\n")
 		}
 	}
-	if four {
+	if hasIPv4 {
 		b.WriteString("\n" + sysctls())
 	}
 	return b.String()
 }
 
-func ifupdown(addrs []netip.Addr, four bool) string {
+func ifupdown(addrs []netip.Addr, hasIPv4 bool) string {
 	var b strings.Builder
 	b.WriteString("# /etc/network/interfaces.d/realserver\n# then, once: ")
 	var now []string
-	if four {
+	if hasIPv4 {
 		set := "sysctl -w"
 		for _, s := range settings {
-			set += fmt.Sprintf(" %s=%d", s.sysctl(), s.least)
+			set += fmt.Sprintf(" %s=%d", s.sysctl(), s.minimum)
 		}
 		now = append(now, set)
 	}
@@ -98,7 +98,7 @@ func ifupdown(addrs []netip.Addr, four bool) string {
 		fmt.Fprintf(&b, "iface lo %s manual\n", family)
 		if family == "inet" {
 			for _, s := range settings {
-				fmt.Fprintf(&b, "    pre-up sysctl -w %s=%d\n", s.sysctl(), s.least)
+				fmt.Fprintf(&b, "    pre-up sysctl -w %s=%d\n", s.sysctl(), s.minimum)
 			}
 		}
 		for _, a := range mine {
@@ -123,7 +123,7 @@ func sysctls() string {
 	var b strings.Builder
 	b.WriteString("# /etc/sysctl.d/90-realserver.conf\n# then: sysctl -p /etc/sysctl.d/90-realserver.conf, before the address is on lo\n")
 	for _, s := range settings {
-		fmt.Fprintf(&b, "%s = %d\n", s.sysctl(), s.least)
+		fmt.Fprintf(&b, "%s = %d\n", s.sysctl(), s.minimum)
 	}
 	return b.String()
 }

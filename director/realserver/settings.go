@@ -13,16 +13,16 @@ import (
 // setting is an ARP sysctl (ip-sysctl in the kernel's documentation). Higher
 // values are stricter, so a higher existing value is kept.
 type setting struct {
-	name  string // all/arp_ignore
-	least int
-	value int // as read by settingsToRaise
+	name    string // all/arp_ignore
+	minimum int
+	value   int // as read by settingsToRaise
 }
 
 var settings = []setting{
-	{name: "all/arp_ignore", least: 1},
-	{name: "all/arp_announce", least: 2},
-	{name: "lo/arp_ignore", least: 1},
-	{name: "lo/arp_announce", least: 2},
+	{name: "all/arp_ignore", minimum: 1},
+	{name: "all/arp_announce", minimum: 2},
+	{name: "lo/arp_ignore", minimum: 1},
+	{name: "lo/arp_announce", minimum: 2},
 }
 
 // settingsDir shows the network namespace of the thread that opens it.
@@ -51,7 +51,7 @@ func (s setting) write(v int) error {
 	case errors.Is(err, unix.EROFS):
 		return fmt.Errorf("set %s = %d: %w: this is a container; set it for the container from outside", s.sysctl(), v, unix.EROFS)
 	case err != nil:
-		return permission(fmt.Errorf("set %s = %d: %w", s.sysctl(), v, err))
+		return explainPermission(fmt.Errorf("set %s = %d: %w", s.sysctl(), v, err))
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func settingsToRaise() ([]setting, error) {
 			return nil, err
 		}
 		s.value = v
-		if v < s.least {
+		if v < s.minimum {
 			all = append(all, s)
 		}
 	}

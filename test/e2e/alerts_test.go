@@ -138,9 +138,9 @@ func TestAlertsAreTested(t *testing.T) {
 	c.formed()
 	tested := func(out, alert, program string, sent bool) {
 		t.Helper()
-		var all []alerts.Tested
+		var all []alerts.TestResult
 		c.decode(out, &all)
-		if !slices.ContainsFunc(all, func(x alerts.Tested) bool {
+		if !slices.ContainsFunc(all, func(x alerts.TestResult) bool {
 			return x.Alert == alert && x.Via == "exec" && x.To == program && (x.Error == "") == sent
 		}) {
 			t.Errorf("%s: want sent = %v, got %s", alert, sent, out)

@@ -161,7 +161,7 @@ func withConsequences(r api.OrderResult, before api.Status, orders []api.Order, 
 	if failing := health.WouldFailCheck(before, orders, which); len(failing) > 0 && o.Undo() != "" {
 		add("; a check fails on every other node for " + strings.Join(failing, ", ") + ": haven check; undo: " + health.Undo(o, r))
 	}
-	if too := health.StopsToo(before, o, r); !waited && !r.Unchanged && too != "" {
+	if too := health.DependencyNote(before, o, r); !waited && !r.Unchanged && too != "" {
 		add("; " + too)
 	}
 	if i := stoppedPinnedGroup(before, o); i >= 0 {

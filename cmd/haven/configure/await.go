@@ -80,7 +80,7 @@ func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a c
 			return end(api.CodeError, "configuration %s has been replaced by %s, which is pending", a.Digest, report.Pending)
 		}
 		waitingFor = "it must be stored by every new voter, a majority of the old voters and a majority of all"
-		if missing := health.Missing(report.Status); len(missing) > 0 {
+		if missing := health.MissingVoters(report.Status); len(missing) > 0 {
 			waitingFor += "; missing: " + strings.Join(missing, ", ")
 		}
 		if report.Pending != "" && printed != waitingFor {

@@ -161,7 +161,7 @@ func (t *statusText) summary(r control.Report) {
 			tolerance = strconv.Itoa(r.FailureTolerance) + " more"
 		}
 		nodes += ", " + tolerance + " can be lost"
-		if names := health.Stranded(r.Status); names != "" && r.FailureTolerance > 0 {
+		if names := health.GroupsWithoutFailover(r.Status); names != "" && r.FailureTolerance > 0 {
 			nodes += " without losing quorum, but there is no failover for " + names + ": haven what-if says why"
 		}
 	}

@@ -64,7 +64,7 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 		Interface: x.firstInterface,
 		Open:      x.openLdirectord,
 		Tune: func() {
-			changed, err := ipvs.Expire()
+			changed, err := ipvs.EnableExpiry()
 			if err != nil {
 				d.log.Warn("connections to servers that are gone hang until they time out", "error", err)
 			}

@@ -15,7 +15,7 @@ import (
 // watchProblems records persistent problems and database events. It reads the same report as `haven status`, so it
 // misses none. That report assesses every group, so it is read only after a change, or while a problem is pending.
 func (d *daemon) watchProblems(ctx context.Context) {
-	var lasting health.Lasting
+	var lasting health.ProblemTracker
 	var databases health.DatabaseEvents
 	var assessed *api.Status
 	var own []health.Problem
@@ -24,7 +24,7 @@ func (d *daemon) watchProblems(ctx context.Context) {
 		published := d.view.status.Load()
 		previous := own
 		own = d.problemsWithoutGroups()
-		if published != assessed || lasting.Waits() || databases.Waits() || !slices.Equal(own, previous) {
+		if published != assessed || lasting.Pending() || databases.Pending() || !slices.Equal(own, previous) {
 			r := d.report()
 			d.reporter.record(databases.Observe(r.Status, time.Now()))
 			d.reporter.record(lasting.Observe(r.Status, r.Health, time.Now()))

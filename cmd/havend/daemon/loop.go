@@ -209,7 +209,7 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 	now := sysclock.Now()
 	d.loopStats.lastStep.Store(int64(now.Boot))
 	if late := now.Boot - l.nextStep; l.nextStep > 0 && late >= 0 {
-		d.reporter.metrics.Late(late)
+		d.reporter.metrics.ObserveLateness(late)
 		d.recordStall(late)
 	}
 	if _, ok := ev.(protocol.Received); ok {
@@ -223,7 +223,7 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 		case protocol.Store:
 			d.stores.put(e)
 		case protocol.Operate:
-			d.reporter.metrics.Began(e.Operation)
+			d.reporter.metrics.OperationStarted(e.Operation)
 			d.manager.Run(e.Operation)
 		case protocol.Cancel:
 			d.manager.Cancel(e.ID)
@@ -310,7 +310,7 @@ func (l *eventLoop) backfillJournal(index uint64) {
 // deliver passes an event to the loop, without secrets, and counts finished operations.
 func (d *daemon) deliver(ev protocol.Event) {
 	if r, ok := ev.(protocol.Result); ok {
-		d.reporter.metrics.Ended(r)
+		d.reporter.metrics.OperationFinished(r)
 	}
 	d.inbox.put(d.censor.CleanEvent(ev))
 }

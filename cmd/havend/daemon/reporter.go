@@ -63,10 +63,10 @@ func (rep *reporter) alertStatus(s *api.Status) {
 // alertDirector handles a director's event. Only the active director sends alerts.
 func (rep *reporter) alertDirector(e director.Event) {
 	if e.Kind == director.EventDrifted {
-		rep.metrics.Repaired(e.Director)
+		rep.metrics.CountRepair(e.Director)
 	}
 	if e.Kind == director.EventLeft {
-		rep.alerts.Forget(alerts.DirectorsOf("") + e.Resource + "\n")
+		rep.alerts.Forget(alerts.DirectorPrefix("") + e.Resource + "\n")
 	}
 	if e.Active {
 		rep.alerts.Send(alerts.FromDirector(e, rep.self.node))
@@ -77,10 +77,10 @@ func (rep *reporter) alertDirector(e director.Event) {
 // alerts of its directors.
 func (rep *reporter) onGroupMoved(group, from, to string) {
 	if to != "" {
-		rep.metrics.Moved(group)
+		rep.metrics.CountMove(group)
 	}
 	if from == rep.self.node {
-		rep.alerts.Forget(alerts.DirectorsOf(group))
+		rep.alerts.Forget(alerts.DirectorPrefix(group))
 	}
 }
 
