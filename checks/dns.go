@@ -53,7 +53,8 @@ func prepareDNS(t Target, _ Options) (Probe, error) {
 		var known bool
 		p.record, known = dns.StringToType[strings.ToUpper(t.Check.Record)]
 		if !known || p.record == dns.TypeNone {
-			return nil, fmt.Errorf("record %q is not a DNS record type such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV", t.Check.Record)
+			return nil, fmt.Errorf("record %q is not a DNS record type such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV",
+				t.Check.Record)
 		}
 	}
 	if address.IsValid() && p.record == dns.TypePTR {

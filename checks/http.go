@@ -186,7 +186,9 @@ func escapePath(path string) string {
 
 // isToken reports whether s is empty or a valid HTTP token.
 func isToken(s string) bool {
-	return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`()<>@,;:\"/[]?={}`, r) })
+	return !strings.ContainsFunc(s, func(r rune) bool {
+		return r <= ' ' || r >= 0x7f || strings.ContainsRune(`()<>@,;:\"/[]?={}`, r)
+	})
 }
 
 // parseStatus parses the accepted status codes. The default is 200 to 299.
@@ -238,7 +240,8 @@ func (p *httpProbe) buildRequest(g page) []byte {
 	if g.proxy && !g.secure && strings.HasPrefix(what, "/") {
 		what = "http://" + g.host + what
 	}
-	return fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: haven\r\nAccept: */*\r\nConnection: close\r\n\r\n", p.method(), what, g.host)
+	return fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: haven\r\nAccept: */*\r\nConnection: close\r\n\r\n",
+		p.method(), what, g.host)
 }
 
 func (p *httpProbe) Probe(ctx context.Context) Result {

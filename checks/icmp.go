@@ -84,7 +84,8 @@ func openICMP(v6 bool, onReply func(echoReply)) (*icmpSocket, error) {
 		s.conn, err = icmp.ListenPacket(networks[1], address)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w (it needs CAP_NET_RAW, or this group in net.ipv4.ping_group_range): %w", ErrPingSocket, err)
+		return nil, fmt.Errorf("%w (it needs CAP_NET_RAW, or this group in net.ipv4.ping_group_range): %w",
+			ErrPingSocket, err)
 	}
 	if s.raw {
 		s.filter()

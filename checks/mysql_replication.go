@@ -42,7 +42,8 @@ func (r *replicationCheck) check(ctx context.Context, server driver.QueryerConte
 	}
 	if errors.As(err, &refused) {
 		// long enough to name the missing privileges
-		return fmt.Errorf("%s: error %d: %s", replicaStatusQueries[r.queryIndex], refused.Number, excerptOf([]byte(refused.Message), 200))
+		return fmt.Errorf("%s: error %d: %s", replicaStatusQueries[r.queryIndex], refused.Number,
+			excerptOf([]byte(refused.Message), 200))
 	}
 	if err != nil {
 		return err

@@ -142,7 +142,8 @@ func address(t Target) (netip.Addr, error) {
 		return netip.Addr{}, fmt.Errorf("the %s check has no address", t.Check.Type)
 	}
 	if s := t.Check.Source; s.IsValid() && s.Is4() != addr.Is4() {
-		return netip.Addr{}, fmt.Errorf("the %s check of %s cannot come from %s: one is IPv4 and the other IPv6", t.Check.Type, addr, s)
+		return netip.Addr{}, fmt.Errorf("the %s check of %s cannot come from %s: one is IPv4 and the other IPv6",
+			t.Check.Type, addr, s)
 	}
 	return addr.Unmap(), nil
 }

@@ -120,7 +120,11 @@ func (r *runner) applyConfig(c *config.Cluster) {
 	r.reported = map[string]protocol.Checked{}
 	var targets []checks.Target
 	for _, def := range c.ChecksOn(r.o.Node) {
-		t := checks.Target{Server: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), 0), Check: def.HealthCheck, Subject: def.Subject}
+		t := checks.Target{
+			Server:  netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), 0),
+			Check:   def.HealthCheck,
+			Subject: def.Subject,
+		}
 		targets = append(targets, t)
 		r.checks = append(r.checks, check{def, t.Key()})
 	}

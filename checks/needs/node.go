@@ -31,7 +31,10 @@ func NodeTypes(active func(ctx context.Context, unit string) error) map[config.C
 		config.CheckFile:      func(_ context.Context, path string) error { return fileExists(path) },
 	} {
 		types[kind] = func(t checks.Target, _ checks.Options) (checks.Probe, error) {
-			return &nodeProbe{description: string(kind) + " " + t.Subject, query: func(ctx context.Context) error { return test(ctx, t.Subject) }}, nil
+			return &nodeProbe{
+				description: string(kind) + " " + t.Subject,
+				query:       func(ctx context.Context) error { return test(ctx, t.Subject) },
+			}, nil
 		}
 	}
 	return types

@@ -14,7 +14,8 @@ import (
 	"haven/internal/phrase"
 )
 
-// startGracePeriod is how long a server may take to become a replica, after a boot or a demotion, before its check fails.
+// startGracePeriod is how long a server may take to become a replica, after a boot or a demotion, before
+// its check fails.
 const startGracePeriod = 10 * time.Second
 
 // replicaProbe tells from the cluster's status whether this node's server of a database is fit for readers.
@@ -30,7 +31,13 @@ type replicaProbe struct {
 
 func replicaType(o Options) checks.Constructor {
 	return func(t checks.Target, _ checks.Options) (checks.Probe, error) {
-		return &replicaProbe{node: o.Node, group: t.Subject, maxLag: cmp.Or(t.Check.Behind, config.DefaultBehind), status: o.Status, began: time.Now()}, nil
+		return &replicaProbe{
+			node:   o.Node,
+			group:  t.Subject,
+			maxLag: cmp.Or(t.Check.Behind, config.DefaultBehind),
+			status: o.Status,
+			began:  time.Now(),
+		}, nil
 	}
 }
 
@@ -79,7 +86,8 @@ func (p *replicaProbe) evaluate(now time.Time) (ok bool, reason string) {
 	return false, fmt.Sprintf("its server of %s is not known to follow the primary", p.group)
 }
 
-// server returns what the cluster knows of the database, and of this node's server. Without quorum that may be old, so it counts as nothing.
+// server returns what the cluster knows of the database, and of this node's server. Without quorum that may
+// be old, so it counts as nothing.
 func (p *replicaProbe) server() (d api.DatabaseStatus, x api.DatabaseServer) {
 	s := p.status()
 	if i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == p.group }); i >= 0 && s.Quorum && s.Groups[i].Database != nil {

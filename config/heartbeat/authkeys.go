@@ -76,7 +76,8 @@ func parseAuthkeys(file, text string) *authkeys {
 			continue
 		}
 		if i := slices.IndexFunc(secrets, func(o keyLine) bool { return o.number == s.number }); i >= 0 {
-			ak.warn(p, fmt.Sprintf("key %d is in line %d already; this line overrides it", s.number, secrets[i].line), "each number once")
+			ak.warn(p, fmt.Sprintf("key %d is in line %d already; this line overrides it", s.number, secrets[i].line),
+				"each number once")
 			secrets = slices.Delete(secrets, i, i+1)
 		}
 		secrets = append(secrets, s)
@@ -93,11 +94,13 @@ func parseAuthkeys(file, text string) *authkeys {
 		ak.fail(whole, "no auth line says which key to send with", form)
 		return ak
 	case chosen < 0:
-		ak.fail(config.Place{File: file, Line: wantedLine}, fmt.Sprintf("key %d of the auth line is not found below it", wanted), form+", in this order")
+		ak.fail(config.Place{File: file, Line: wantedLine},
+			fmt.Sprintf("key %d of the auth line is not found below it", wanted), form+", in this order")
 		return ak
 	}
 	if chosen != wanted {
-		ak.warn(config.Place{File: file, Line: wantedLine}, fmt.Sprintf("key %d is not found below this line; key %d is used for sending", wanted, chosen), "")
+		ak.warn(config.Place{File: file, Line: wantedLine},
+			fmt.Sprintf("key %d is not found below this line; key %d is used for sending", wanted, chosen), "")
 	}
 	ak.derive(secrets, chosen)
 	return ak
@@ -117,12 +120,14 @@ func (ak *authkeys) validateMethod(s *keyLine, p config.Place) bool {
 	switch s.method {
 	case "crc":
 		if s.secret != "" {
-			ak.fail(p, fmt.Sprintf("key %d: crc takes no secret, and no comment after it either", s.number), fmt.Sprintf("%d crc", s.number))
+			ak.fail(p, fmt.Sprintf("key %d: crc takes no secret, and no comment after it either", s.number),
+				fmt.Sprintf("%d crc", s.number))
 			return false
 		}
 	case "md5", "sha1":
 		if s.secret == "" {
-			ak.fail(p, fmt.Sprintf("key %d: %s without a secret", s.number, s.method), fmt.Sprintf("%d %s SECRET", s.number, s.method))
+			ak.fail(p, fmt.Sprintf("key %d: %s without a secret", s.number, s.method),
+				fmt.Sprintf("%d %s SECRET", s.number, s.method))
 			return false
 		}
 	default:
@@ -141,7 +146,8 @@ func (ak *authkeys) derive(secrets []keyLine, chosen int) {
 		p := config.Place{File: ak.file, Line: s.line}
 		switch {
 		case s.method == "crc" && i > 0:
-			ak.warn(p, fmt.Sprintf("key %d is crc and is never accepted: with it anybody could forge packets", s.number), "remove the line")
+			ak.warn(p, fmt.Sprintf("key %d is crc and is never accepted: with it anybody could forge packets", s.number),
+				"remove the line")
 			continue
 		case s.method == "crc":
 			ak.fail(p, fmt.Sprintf("key %d is crc, which is not secret: anybody on the network could control this cluster", s.number),
@@ -170,6 +176,7 @@ func (ak *authkeys) checkMode(path string) {
 		return
 	}
 	if mode := info.Mode().Perm(); mode&0o066 != 0 {
-		ak.fail(config.Place{File: path}, fmt.Sprintf("bad permissions %04o on the key file: others could read or change it", mode), "chmod 600 "+path)
+		ak.fail(config.Place{File: path},
+			fmt.Sprintf("bad permissions %04o on the key file: others could read or change it", mode), "chmod 600 "+path)
 	}
 }

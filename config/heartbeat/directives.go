@@ -49,8 +49,12 @@ func ignored(note string, check setter) directive {
 	return directive{advice: config.Ignored, note: note, set: check}
 }
 
-var withPacemaker = directive{advice: config.Refused, isDisabled: isOff, note: "Pacemaker manages the resources of this cluster, and haresources is not used",
-	fix: "cibadmin --query >cib.xml, then haven convert pacemaker cib.xml"}
+var withPacemaker = directive{
+	advice:     config.Refused,
+	isDisabled: isOff,
+	note:       "Pacemaker manages the resources of this cluster, and haresources is not used",
+	fix:        "cibadmin --query >cib.xml, then haven convert pacemaker cib.xml",
+}
 
 // directives lists every ha.cf directive of Heartbeat 3.0.6.
 var directives = map[string]directive{
@@ -69,31 +73,67 @@ var directives = map[string]directive{
 	"auto_failback": {advice: config.Supported, fix: "auto_failback on, off or legacy", set: setFailback},
 	"nice_failback": {advice: config.Mapped, fix: "auto_failback on or off", set: setNiceFailback},
 
-	"udpport": {advice: config.Supported, fix: "udpport 694", set: intSetter(1, 65535, func(cf *haCF) *int { return &cf.port })},
-	"bcast":   {advice: config.Supported, fix: "bcast eth0", set: addInterface},
-	"udp":     {advice: config.Mapped, fix: "bcast eth0", set: addOldInterface},
-	"ucast":   {advice: config.Supported, wholeLine: true, fix: "ucast eth0 10.0.0.12: the interface and the other node's address or name", set: addPeer("ucast")},
-	"ucast6":  {advice: config.Supported, wholeLine: true, fix: "ucast6 eth0 fd00::12: the interface and the other node's address", set: addPeer("ucast6")},
+	"udpport": {
+		advice: config.Supported,
+		fix:    "udpport 694",
+		set:    intSetter(1, 65535, func(cf *haCF) *int { return &cf.port }),
+	},
+	"bcast": {advice: config.Supported, fix: "bcast eth0", set: addInterface},
+	"udp":   {advice: config.Mapped, fix: "bcast eth0", set: addOldInterface},
+	"ucast": {
+		advice:    config.Supported,
+		wholeLine: true,
+		fix:       "ucast eth0 10.0.0.12: the interface and the other node's address or name",
+		set:       addPeer("ucast"),
+	},
+	"ucast6": {
+		advice:    config.Supported,
+		wholeLine: true,
+		fix:       "ucast6 eth0 fd00::12: the interface and the other node's address",
+		set:       addPeer("ucast6"),
+	},
 	"mcast": {advice: config.Mapped, wholeLine: true,
 		fix: "mcast eth0 225.0.0.1 694 1 0: interface, group, port, ttl, loop 0 or 1", set: addMulticast("mcast")},
 	"mcast6": {advice: config.Mapped, wholeLine: true,
 		fix: "mcast6 eth0 ff05::694 694 1 0: interface, group, port, hops, loop 0 or 1", set: addMulticast("mcast6")},
-	"serial":   {advice: config.Ignored, note: "this version has no serial links; the other links are used", fix: "serial /dev/ttyS0"},
-	"baud":     {advice: config.Ignored, note: "there are no serial links", fix: "baud 19200, once", set: setBaud},
-	"hopfudge": {advice: config.Ignored, note: "there is no ring of serial links", fix: "hopfudge 1", set: intSetter(0, 255, nil)},
+	"serial": {
+		advice: config.Ignored,
+		note:   "this version has no serial links; the other links are used",
+		fix:    "serial /dev/ttyS0",
+	},
+	"baud": {advice: config.Ignored, note: "there are no serial links", fix: "baud 19200, once", set: setBaud},
+	"hopfudge": {
+		advice: config.Ignored,
+		note:   "there is no ring of serial links",
+		fix:    "hopfudge 1",
+		set:    intSetter(0, 255, nil),
+	},
 
-	"ping":       {advice: config.Mapped, fix: "ping 10.0.0.1", set: addPing(false)},
-	"ping6":      {advice: config.Mapped, fix: "ping6 fd00::1", set: addPing(true)},
-	"ping_group": {advice: config.Mapped, wholeLine: true, fix: "ping_group routers 10.0.0.1 10.0.0.2: a name and hosts", set: addPingGroup},
-	"hbaping":    {advice: config.Refused, note: "Haven has no fibre-channel pings", fix: "remove the line"},
-	"tipc":       {advice: config.Refused, wholeLine: true, note: "Haven has no TIPC links", fix: "bcast, ucast or mcast"},
-	"rds":        {advice: config.Refused, wholeLine: true, note: "Haven has no RDS links", fix: "bcast, ucast or mcast"},
-	"openais":    {advice: config.Refused, note: "Haven has no OpenAIS links", fix: "bcast, ucast or mcast"},
+	"ping":  {advice: config.Mapped, fix: "ping 10.0.0.1", set: addPing(false)},
+	"ping6": {advice: config.Mapped, fix: "ping6 fd00::1", set: addPing(true)},
+	"ping_group": {
+		advice:    config.Mapped,
+		wholeLine: true,
+		fix:       "ping_group routers 10.0.0.1 10.0.0.2: a name and hosts",
+		set:       addPingGroup,
+	},
+	"hbaping": {advice: config.Refused, note: "Haven has no fibre-channel pings", fix: "remove the line"},
+	"tipc":    {advice: config.Refused, wholeLine: true, note: "Haven has no TIPC links", fix: "bcast, ucast or mcast"},
+	"rds":     {advice: config.Refused, wholeLine: true, note: "Haven has no RDS links", fix: "bcast, ucast or mcast"},
+	"openais": {advice: config.Refused, note: "Haven has no OpenAIS links", fix: "bcast, ucast or mcast"},
 
-	"respawn": {advice: config.Mapped, wholeLine: true, fix: "make the command a systemd service, or a resource of a group", set: setRespawn},
-	"failfast": {advice: config.Refused, wholeLine: true,
-		note: "this version of Haven does not supervise commands for Heartbeat, and a command whose death must reset the node is never ignored",
-		fix:  "make the command a systemd service, or a resource of a group"},
+	"respawn": {
+		advice:    config.Mapped,
+		wholeLine: true,
+		fix:       "make the command a systemd service, or a resource of a group",
+		set:       setRespawn,
+	},
+	"failfast": {
+		advice:    config.Refused,
+		wholeLine: true,
+		note:      "this version of Haven does not supervise commands for Heartbeat, and a command whose death must reset the node is never ignored",
+		fix:       "make the command a systemd service, or a resource of a group",
+	},
 	"env":     {advice: config.Mapped, set: setEnv},
 	"apiauth": {advice: config.Ignored, wholeLine: true, note: "the socket's group, haven, controls access to the daemon"},
 
@@ -113,11 +153,15 @@ var directives = map[string]directive{
 	"log_badpack":    ignored("packets that are not the cluster's are always counted and logged", boolSetter(nil)),
 	"coredumps":      ignored("a Go program writes its own traces", boolSetter(nil)),
 	"coreroot":       ignored("a Go program writes its own traces", nil),
-	"realtime":       {advice: config.Supported, fix: "realtime on or off", set: boolSetter(func(cf *haCF) *bool { return &cf.realtime })},
-	"rtprio":         ignored("the priority is fixed", intSetter(-100, 100, nil)),
-	"memreserve":     ignored("memory is locked as it is used", intSetter(0, 1<<31-1, nil)),
-	"hbgenmethod":    ignored("packets are tied to the boot and the start of the daemon that sent them", nil),
-	"uuidfrom":       ignored("nodes are known by their names", nil),
+	"realtime": {
+		advice: config.Supported,
+		fix:    "realtime on or off",
+		set:    boolSetter(func(cf *haCF) *bool { return &cf.realtime }),
+	},
+	"rtprio":      ignored("the priority is fixed", intSetter(-100, 100, nil)),
+	"memreserve":  ignored("memory is locked as it is used", intSetter(0, 1<<31-1, nil)),
+	"hbgenmethod": ignored("packets are tied to the boot and the start of the daemon that sent them", nil),
+	"uuidfrom":    ignored("nodes are known by their names", nil),
 	"autojoin": {advice: config.Refused, note: "nodes that are not listed cannot join in haresources mode",
 		fix: "autojoin none, and every node in a node line", isDisabled: func(s string) bool { return s == "none" }},
 	"cluster":                 {advice: config.Supported, fix: "cluster office", set: setClusterName},
@@ -171,7 +215,8 @@ func setNiceFailback(cf *haCF, args []string, p config.Place) error {
 	if cf.failback {
 		word = "on"
 	}
-	cf.warn(p, "nice_failback is the obsolete inverse of auto_failback; it is treated as auto_failback "+word, "auto_failback "+word)
+	cf.warn(p, "nice_failback is the obsolete inverse of auto_failback; it is treated as auto_failback "+word,
+		"auto_failback "+word)
 	return nil
 }
 
@@ -197,10 +242,15 @@ func setEnv(cf *haCF, args []string, p config.Place) error {
 
 // obsoleteDaemons maps Heartbeat's own daemons to the reason why Haven does not need them.
 var obsoleteDaemons = map[string]string{
-	"pingd": notePacemakerOnly, "mgmtd": notePacemakerOnly, "cibmon": notePacemakerOnly, "lrmd": notePacemakerOnly, "stonithd": notePacemakerOnly, "attrd": notePacemakerOnly,
-	"ccm":     "the daemon tracks membership itself",
-	"hbagent": "it reports on Heartbeat; Haven has metrics and alerts",
-	"ha_logd": noteLogging,
+	"pingd":    notePacemakerOnly,
+	"mgmtd":    notePacemakerOnly,
+	"cibmon":   notePacemakerOnly,
+	"lrmd":     notePacemakerOnly,
+	"stonithd": notePacemakerOnly,
+	"attrd":    notePacemakerOnly,
+	"ccm":      "the daemon tracks membership itself",
+	"hbagent":  "it reports on Heartbeat; Haven has metrics and alerts",
+	"ha_logd":  noteLogging,
 }
 
 // DRBDHandlers names, for messages, the handlers in drbd.conf that replace Heartbeat's dopd.
@@ -229,7 +279,8 @@ func setRespawn(cf *haCF, args []string, p config.Place) error {
 		cf.warn(p, "respawn: systemd keeps "+args[1]+" running from now on; the plan makes its unit", "")
 	default:
 		cf.fail(p, fmt.Sprintf("respawn: this version of Haven does not supervise commands for Heartbeat: %s would not be started", args[1]),
-			fmt.Sprintf("on every node /etc/systemd/system/%s.service, and systemctl enable --now %[1]s:\n%s", name, strings.Join(r.Unit(), "\n")))
+			fmt.Sprintf("on every node /etc/systemd/system/%s.service, and systemctl enable --now %[1]s:\n%s", name,
+				strings.Join(r.Unit(), "\n")))
 	}
 	return nil
 }

@@ -180,7 +180,8 @@ func (cf *haCF) validate() {
 		case cf.seen["serial"] == 0:
 			cf.fail(whole, "no link is defined", "bcast eth0, or ucast eth0 and the other node's address")
 		case cf.partial:
-			cf.warn(whole, "serial is the only link, and Haven has no serial links: the nodes use their network", "a second link, on a cable of its own")
+			cf.warn(whole, "serial is the only link, and Haven has no serial links: the nodes use their network",
+				"a second link, on a cable of its own")
 		default:
 			cf.fail(cf.places["serial"], "serial is the only link, and this version has no serial links",
 				"bcast eth0, or ucast eth0 and the other node's address")
@@ -188,7 +189,8 @@ func (cf *haCF) validate() {
 	}
 	if len(cf.links) > config.MaxLinks {
 		cf.fail(cf.links[config.MaxLinks].place,
-			fmt.Sprintf("this is link %d; there can be at most %d", config.MaxLinks+1, config.MaxLinks), "keep the three best links")
+			fmt.Sprintf("this is link %d; there can be at most %d", config.MaxLinks+1, config.MaxLinks),
+			"keep the three best links")
 	}
 	for _, l := range cf.links {
 		usesUDPPort := l.media == "bcast" || strings.HasPrefix(l.media, "ucast")
@@ -210,29 +212,35 @@ func (cf *haCF) resolveTimeouts() {
 	case cf.initdead == 0:
 		cf.initdead = config.DefaultInitdead(cf.deadtime)
 	case cf.initdead < cf.deadtime:
-		cf.fail(cf.places["initdead"], fmt.Sprintf("initdead %s is shorter than deadtime %s", config.FormatDuration(cf.initdead), config.FormatDuration(cf.deadtime)),
+		cf.fail(cf.places["initdead"],
+			fmt.Sprintf("initdead %s is shorter than deadtime %s", config.FormatDuration(cf.initdead),
+				config.FormatDuration(cf.deadtime)),
 			"initdead of at least deadtime, better twice that, or no initdead at all")
 		cf.initdead = cf.deadtime // avoid a second error from Check
 	case cf.initdead < 10*time.Second:
 		cf.warn(cf.places["initdead"],
-			fmt.Sprintf("initdead %s is less than 10s: a node that boots may find the network not ready", config.FormatDuration(cf.initdead)), "")
+			fmt.Sprintf("initdead %s is less than 10s: a node that boots may find the network not ready",
+				config.FormatDuration(cf.initdead)), "")
 	}
 
 	if cf.keepalive < config.MinKeepalive {
 		cf.fail(cf.places["keepalive"],
-			fmt.Sprintf("keepalive %s is shorter than %s", config.FormatDuration(cf.keepalive), config.FormatDuration(config.MinKeepalive)), "keepalive 10ms or more")
+			fmt.Sprintf("keepalive %s is shorter than %s", config.FormatDuration(cf.keepalive),
+				config.FormatDuration(config.MinKeepalive)), "keepalive 10ms or more")
 		cf.keepalive = config.MinKeepalive
 	}
 	switch {
 	case cf.deadtime <= 2*cf.keepalive:
 		cf.fail(cf.firstPlace("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is not more than two times keepalive %s",
-			config.FormatDuration(cf.deadtime), config.FormatDuration(cf.keepalive)), "deadtime of at least three times keepalive")
+			config.FormatDuration(cf.deadtime), config.FormatDuration(cf.keepalive)),
+			"deadtime of at least three times keepalive")
 		cf.keepalive = max(cf.deadtime/3, config.MinKeepalive) // avoid a second error from Check
 		cf.deadtime = max(cf.deadtime, 3*cf.keepalive)
 		cf.initdead = max(cf.initdead, cf.deadtime)
 	case cf.deadtime < 3*config.MinKeepalive:
-		cf.fail(cf.firstPlace("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is less than three times the shortest keepalive, %s",
-			config.FormatDuration(cf.deadtime), config.FormatDuration(config.MinKeepalive)), "deadtime 30ms or more")
+		cf.fail(cf.firstPlace("deadtime", "keepalive"),
+			fmt.Sprintf("deadtime %s is less than three times the shortest keepalive, %s",
+				config.FormatDuration(cf.deadtime), config.FormatDuration(config.MinKeepalive)), "deadtime 30ms or more")
 		cf.keepalive = config.MinKeepalive
 		cf.deadtime = 3 * config.MinKeepalive
 		cf.initdead = max(cf.initdead, cf.deadtime)
@@ -246,7 +254,8 @@ func (cf *haCF) resolveTimeouts() {
 
 	if cf.deadping > 0 && cf.deadping <= 2*cf.keepalive {
 		cf.fail(cf.places["deadping"], fmt.Sprintf("deadping %s is not more than two times keepalive %s",
-			config.FormatDuration(cf.deadping), config.FormatDuration(cf.keepalive)), "deadping of at least three times keepalive")
+			config.FormatDuration(cf.deadping), config.FormatDuration(cf.keepalive)),
+			"deadping of at least three times keepalive")
 	}
 	if cf.warntime > cf.deadtime {
 		cf.warn(cf.firstPlace("warntime", "deadtime"),
@@ -306,7 +315,8 @@ func addNode(cf *haCF, args []string, p config.Place) error {
 			"If two are lost at once it has no quorum and stops. Heartbeat would continue", "")
 	}
 	if len(cf.nodes) == config.MaxVoters+1 {
-		cf.warn(p, fmt.Sprintf("the first %d nodes vote; %s and those after it follow without a vote", config.MaxVoters, name), "")
+		cf.warn(p, fmt.Sprintf("the first %d nodes vote; %s and those after it follow without a vote",
+			config.MaxVoters, name), "")
 	}
 	return nil
 }
@@ -330,7 +340,8 @@ func (cf *haCF) addLink(l *link) error {
 			continue
 		}
 		if len(l.peers) == 0 || len(other.peers) == 0 {
-			cf.warn(l.place, fmt.Sprintf("interface %s is a link already (line %d): Haven has one link per interface", l.iface, other.place.Line), "")
+			cf.warn(l.place, fmt.Sprintf("interface %s is a link already (line %d): Haven has one link per interface",
+				l.iface, other.place.Line), "")
 		}
 		other.peers = append(other.peers, l.peers...)
 		return nil

@@ -82,7 +82,8 @@ func (rs *haresources) mergeByNode(merged []*logicalLine, l *logicalLine) []*log
 	node := strings.ToLower(strings.Fields(l.text)[0])
 	words := strings.Fields(l.text)[1:]
 	if len(words) == 0 {
-		rs.warn(l.places[0], fmt.Sprintf("node %q has no resources in this line: it does nothing", node), "the node and its resources, or remove the line")
+		rs.warn(l.places[0], fmt.Sprintf("node %q has no resources in this line: it does nothing", node),
+			"the node and its resources, or remove the line")
 		return merged
 	}
 	for i := range words {
@@ -121,7 +122,8 @@ func (rs *haresources) mergeByNode(merged []*logicalLine, l *logicalLine) []*log
 	return merged
 }
 
-// normalizeAddress rewrites what only Heartbeat's scripts accept in an address: a dotted mask, and empty fields at the end.
+// normalizeAddress rewrites what only Heartbeat's scripts accept in an address: a dotted mask, and empty
+// fields at the end.
 func normalizeAddress(word string) string {
 	fields := strings.Split(strings.TrimRight(word, "/"), "/")
 	r, _ := config.ParseWord(fields[0])

@@ -111,7 +111,8 @@ func (cf *haCF) buildCluster(file, text, node string, o Options) (config.Cluster
 	cf.configureWatchdog(&c)
 	mustBeMember := !o.partial || o.Node != "" // a conversion may run on any machine
 	if mustBeMember && len(cf.nodes) > 0 && !slices.Contains(cf.nodes, node) {
-		cf.fail(cf.places["nodes"], fmt.Sprintf("current node %q is not in the configuration: the nodes are %s", node, strings.Join(cf.nodes, ", ")),
+		cf.fail(cf.places["nodes"], fmt.Sprintf("current node %q is not in the configuration: the nodes are %s", node,
+			strings.Join(cf.nodes, ", ")),
 			"node "+node+", or run havend --node NAME with this machine's name in the file")
 	}
 

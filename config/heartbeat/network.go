@@ -70,8 +70,15 @@ type resolver struct {
 func resolveLinks(c *config.Cluster, cf *haCF, local string, o Options) (mistakes, warnings config.Problems) {
 	ctx, cancel := context.WithTimeout(context.Background(), o.Timeout)
 	defer cancel()
-	r := &resolver{reader: reader{file: cf.file, partial: o.partial}, ctx: ctx, network: o.Network, local: local, nodes: c.Nodes,
-		virtualIPs: map[netip.Addr]bool{}, names: map[string][]netip.Addr{}}
+	r := &resolver{
+		reader:     reader{file: cf.file, partial: o.partial},
+		ctx:        ctx,
+		network:    o.Network,
+		local:      local,
+		nodes:      c.Nodes,
+		virtualIPs: map[netip.Addr]bool{},
+		names:      map[string][]netip.Addr{},
+	}
 	for _, g := range c.Groups {
 		for i := range g.Resources {
 			if a, ok := g.Resources[i].ServiceAddress(); ok {
@@ -121,7 +128,8 @@ func (r *resolver) resolveLink(l *link) map[string]netip.Addr {
 		if a, ok := r.findNodeAddress(n.Name, l, prefixes, found); ok {
 			found[n.Name] = a
 		} else if n.Name == r.local {
-			r.fail(l.place.On(l.iface), fmt.Sprintf("%s %s: the interface has no %s address of this node", l.media, l.iface, familyName(l)),
+			r.fail(l.place.On(l.iface), fmt.Sprintf("%s %s: the interface has no %s address of this node", l.media,
+				l.iface, familyName(l)),
 				"give the interface an address before havend starts")
 		} else {
 			r.reportUnresolved(n.Name, l, prefixes)
@@ -183,7 +191,8 @@ func (r *resolver) resolvePeers(l *link, prefixes []netip.Prefix) map[string]net
 			found[left[0]] = u.addr
 			continue
 		}
-		r.fail(u.peer.place, fmt.Sprintf("%s %s %s: cannot determine which node has this address", l.media, l.iface, u.peer.host),
+		r.fail(u.peer.place, fmt.Sprintf("%s %s %s: cannot determine which node has this address", l.media, l.iface,
+			u.peer.host),
 			fmt.Sprintf("a line in /etc/hosts on every node: %s NODE", u.addr))
 	}
 	return found
@@ -199,7 +208,8 @@ func (r *resolver) warnUnknownAddresses(l *link, nodes []string) {
 			hosts += ", " + p.host
 		}
 	}
-	r.warn(l.place, fmt.Sprintf("%s %s: the files do not tell the address of %s on this link%s", l.media, l.iface, strings.Join(nodes, " or "), hosts),
+	r.warn(l.place, fmt.Sprintf("%s %s: the files do not tell the address of %s on this link%s", l.media, l.iface,
+		strings.Join(nodes, " or "), hosts),
 		fmt.Sprintf("see that [nodes] has the one that `ip -brief address show dev %s` prints on that node", l.iface))
 }
 
@@ -210,7 +220,8 @@ func (r *resolver) warnOutsideNetwork(l *link, p peer, addr netip.Addr, prefixes
 		r.warn(p.place, fmt.Sprintf(
 			"%s %s %s: the address is not in the interface's network %s: the nodes cannot reach each other on this link, unless a router is between them",
 			l.media, l.iface, p.host, prefixes[0].Masked()),
-			fmt.Sprintf("the interface that has a network with %s, or the other node's address in %s", addr, prefixes[0].Masked()))
+			fmt.Sprintf("the interface that has a network with %s, or the other node's address in %s", addr,
+				prefixes[0].Masked()))
 	}
 }
 
@@ -255,13 +266,15 @@ func (r *resolver) reportUnresolved(name string, l *link, prefixes []netip.Prefi
 	network := prefixes[0].Masked()
 	what := fmt.Sprintf("%s %s: node %q has no known address on this link", l.media, l.iface, name)
 	if len(resolved) > 0 {
-		what = fmt.Sprintf("%s %s: node %q has the address %s, which is not in the interface's network %s", l.media, l.iface, name, resolved[0], network)
+		what = fmt.Sprintf("%s %s: node %q has the address %s, which is not in the interface's network %s", l.media,
+			l.iface, name, resolved[0], network)
 	}
 	if l.media == "ucast" || l.media == "ucast6" {
 		r.fail(l.place, what, fmt.Sprintf("%s %s and the address of %s, on every node", l.media, l.iface, name))
 		return
 	}
-	r.fail(l.place, what, fmt.Sprintf("a line in /etc/hosts on every node with the address of %s in %s: ADDRESS %s", name, network, name))
+	r.fail(l.place, what, fmt.Sprintf("a line in /etc/hosts on every node with the address of %s in %s: ADDRESS %s", name,
+		network, name))
 }
 
 // resolve returns the usable addresses of a name, lowest first.

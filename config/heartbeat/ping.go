@@ -48,7 +48,8 @@ func (cf *haCF) configurePingChecks(ctx context.Context, c *config.Cluster, netw
 		return
 	case !cf.runsIpfail || cf.legacyFailback:
 		for _, n := range cf.pings {
-			cf.reportIgnored(n.place, "ping "+n.name, "as in Heartbeat, ping nodes move groups only with ipfail, and with auto_failback on or off")
+			cf.reportIgnored(n.place, "ping "+n.name,
+				"as in Heartbeat, ping nodes move groups only with ipfail, and with auto_failback on or off")
 		}
 		return
 	}

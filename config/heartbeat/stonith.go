@@ -26,27 +26,42 @@ const noFenceDevice = "fencing must reliably switch the node off, so the line is
 
 // plugins lists the plugins that Haven translates or explicitly refuses.
 var plugins = map[string]plugin{
-	"external/ipmi": {params: []string{"hostname", "ipaddr", "userid", "passwd", "[interface]", "[passwd_method]", "[priv]"}, device: IPMI},
-	"ipmilan": {params: []string{"hostname", "ipaddr", "port", "auth", "priv", "login", "password", "[reset_method]"},
+	"external/ipmi": {
+		params: []string{"hostname", "ipaddr", "userid", "passwd", "[interface]", "[passwd_method]", "[priv]"},
+		device: IPMI,
+	},
+	"ipmilan": {
+		params: []string{"hostname", "ipaddr", "port", "auth", "priv", "login", "password", "[reset_method]"},
 		device: func(p map[string]string) (config.FenceDevice, error) {
 			d := config.FenceDevice{
-				Agent: "fence_ipmilan", Targets: []string{p["hostname"]},
-				Params: map[string]string{"ip": p["ipaddr"], "ipport": p["port"], "username": p["login"], "password": p["password"]},
+				Agent:   "fence_ipmilan",
+				Targets: []string{p["hostname"]},
+				Params: map[string]string{
+					"ip":       p["ipaddr"],
+					"ipport":   p["port"],
+					"username": p["login"],
+					"password": p["password"],
+				},
 			}
 			auth := map[string]string{"none": "none", "md5": "md5", "straight": "password"}[p["auth"]]
 			level := map[string]string{"operator": "operator", "admin": "administrator"}[p["priv"]]
 			if auth == "" || level == "" {
-				return d, fmt.Errorf("of auth %q and priv %q one is unknown: none, md5 or straight, and operator or admin", p["auth"], p["priv"])
+				return d, fmt.Errorf("of auth %q and priv %q one is unknown: none, md5 or straight, and operator or admin",
+					p["auth"], p["priv"])
 			}
 			d.Params["auth"], d.Params["privlvl"] = auth, level
 			return d, nil
-		}},
-	"external/drac5": {params: []string{"hostname", "ipaddr", "userid", "passwd"}, device: func(p map[string]string) (config.FenceDevice, error) {
-		return config.FenceDevice{
-			Agent: "fence_drac5", Targets: []string{p["hostname"]},
-			Params: map[string]string{"ip": p["ipaddr"], "username": p["userid"], "password": p["passwd"]},
-		}, nil
-	}},
+		},
+	},
+	"external/drac5": {
+		params: []string{"hostname", "ipaddr", "userid", "passwd"},
+		device: func(p map[string]string) (config.FenceDevice, error) {
+			return config.FenceDevice{
+				Agent: "fence_drac5", Targets: []string{p["hostname"]},
+				Params: map[string]string{"ip": p["ipaddr"], "username": p["userid"], "password": p["passwd"]},
+			}, nil
+		},
+	},
 	"meatware": {params: []string{"hostlist…"}, device: func(p map[string]string) (config.FenceDevice, error) {
 		return config.FenceDevice{Agent: config.FenceManual, Targets: strings.Fields(p["hostlist"])}, nil
 	}},
@@ -56,8 +71,10 @@ var plugins = map[string]plugin{
 	"external/rackpdu": byOutlet("fence_apc_snmp", "ip and community"),
 	"wti_nps":          byOutlet("fence_wti", "ip and password"),
 	"baytech":          byOutlet("fence_baytech", "ip, username and password"),
-	"external/riloe": {refused: "the protocol depends on the controller's generation",
-		fix: inToml(`agent = "fence_ilo" (or fence_ilo3_ssh, fence_ilo4, fence_ilo5), targets = ["NODE"], params with ip, username and password`)},
+	"external/riloe": {
+		refused: "the protocol depends on the controller's generation",
+		fix:     inToml(`agent = "fence_ilo" (or fence_ilo3_ssh, fence_ilo4, fence_ilo5), targets = ["NODE"], params with ip, username and password`),
+	},
 	"external/libvirt": {refused: "a hypervisor is reached in many ways",
 		fix: inToml(`agent = "fence_virsh" or "fence_virt", targets = ["NODE"], ports = { NODE = "DOMAIN" }`)},
 	"external/sbd": {refused: "Haven has no shared disk", fix: inToml(`agent = "watchdog", a witness and [watchdog]`)},
@@ -71,8 +88,8 @@ var plugins = map[string]plugin{
 		fix: "watchdog /dev/watchdog, and a device that switches the power"},
 }
 
-// IPMI returns the agent, targets and parameters that replace the plugin external/ipmi with these parameters. Pacemaker uses
-// that plugin too. The error names a parameter that has no equivalent.
+// IPMI returns the agent, targets and parameters that replace the plugin external/ipmi with these
+// parameters. Pacemaker uses that plugin too. The error names a parameter that has no equivalent.
 func IPMI(p map[string]string) (config.FenceDevice, error) {
 	d := config.FenceDevice{
 		Agent: "fence_ipmilan", Targets: []string{p["hostname"]},
@@ -99,8 +116,11 @@ func IPMI(p map[string]string) (config.FenceDevice, error) {
 func inToml(text string) string { return "in a haven.toml: [fencing.NAME] with " + text }
 
 func byOutlet(agent, params string) plugin {
-	return plugin{refused: "it finds a node's outlet by the outlet's name, and " + agent + " needs its number",
-		fix: inToml(fmt.Sprintf(`agent = %q, targets = ["NODE"], ports = { NODE = "OUTLET" }, params with %s`, agent, params))}
+	return plugin{
+		refused: "it finds a node's outlet by the outlet's name, and " + agent + " needs its number",
+		fix: inToml(fmt.Sprintf(`agent = %q, targets = ["NODE"], ports = { NODE = "OUTLET" }, params with %s`,
+			agent, params)),
+	}
 }
 
 // addStonith handles stonith_host: the fencing node, the plugin and its parameters. In Haven any
@@ -205,7 +225,8 @@ func (cf *haCF) readPlugins() {
 			}
 		}
 		if err != nil {
-			cf.reportUnsupported(f.place, fmt.Sprintf("stonith: %v", err), "the file, or stonith_host * "+f.plugin+" and its parameters")
+			cf.reportUnsupported(f.place, fmt.Sprintf("stonith: %v", err),
+				"the file, or stonith_host * "+f.plugin+" and its parameters")
 			cf.unsupportedDevice = f.place
 			continue
 		}
@@ -238,15 +259,24 @@ func (cf *haCF) configureFencing(c *config.Cluster) {
 	case len(unfenced) == 0:
 	case !cf.partial:
 		cf.fail(cf.places["fencing "+cf.fencing[0].Name],
-			fmt.Sprintf("stonith_host: no line names a device that can fence %q: its groups could never fail over", unfenced[0]),
+			fmt.Sprintf("stonith_host: no line names a device that can fence %q: its groups could never fail over",
+				unfenced[0]),
 			"a stonith_host line for every node")
 		return
 	default:
 		cf.warn(cf.unsupportedDevice, fmt.Sprintf(
 			"no supported device can fence %s: [fencing.operator] waits for an operator to confirm that the node is off: haven node confirm-fenced NODE",
 			strings.Join(unfenced, ", ")), "a device that switches the power, in its place")
-		cf.fencing = append(cf.fencing, config.FenceDevice{Name: "operator", Agent: config.FenceManual, Targets: unfenced, Level: 1, Action: "reboot",
-			Timeout: config.DefaultFenceTimeout, Retries: config.DefaultFenceRetries, MonitorInterval: config.DefaultFenceInterval})
+		cf.fencing = append(cf.fencing, config.FenceDevice{
+			Name:            "operator",
+			Agent:           config.FenceManual,
+			Targets:         unfenced,
+			Level:           1,
+			Action:          "reboot",
+			Timeout:         config.DefaultFenceTimeout,
+			Retries:         config.DefaultFenceRetries,
+			MonitorInterval: config.DefaultFenceInterval,
+		})
 	}
 	c.Fencing = cf.fencing
 	c.TwoNode = config.TwoNodeFence
@@ -267,5 +297,9 @@ func (cf *haCF) configureWatchdog(c *config.Cluster) {
 		return
 	}
 	timeout := (c.Deadtime + 10*time.Millisecond + time.Second - 1).Truncate(time.Second)
-	c.Watchdog = config.Watchdog{Device: cf.watchdog, Mode: config.WatchdogAutomatic, Timeout: min(max(timeout, 2*time.Second), time.Hour)}
+	c.Watchdog = config.Watchdog{
+		Device:  cf.watchdog,
+		Mode:    config.WatchdogAutomatic,
+		Timeout: min(max(timeout, 2*time.Second), time.Hour),
+	}
 }

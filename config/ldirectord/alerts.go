@@ -26,8 +26,15 @@ func (f *File) Alerts(prefix string) []config.Alert {
 
 // Alert converts the mail settings. The level is info because ldirectord also reported recoveries.
 func (m Mail) Alert() config.Alert {
-	a := config.Alert{Email: slices.Clone(m.To), From: m.From, SMTP: m.SMTP, Repeat: m.Repeat, Timeout: config.DefaultAlertTimeout,
-		Events: []config.AlertKind{config.AlertServer, config.AlertDirector}, Level: config.AlertInfo}
+	a := config.Alert{
+		Email:   slices.Clone(m.To),
+		From:    m.From,
+		SMTP:    m.SMTP,
+		Repeat:  m.Repeat,
+		Timeout: config.DefaultAlertTimeout,
+		Events:  []config.AlertKind{config.AlertServer, config.AlertDirector},
+		Level:   config.AlertInfo,
+	}
 	if a.SMTP != "" && !strings.Contains(a.SMTP, ":") {
 		a.SMTP += ":25"
 	}

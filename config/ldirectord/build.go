@@ -17,7 +17,13 @@ import (
 // build converts the parsed file to directors.
 func (r *reader) build() *File {
 	g := &r.global
-	f := &File{Autoreload: g.autoreload, Callback: g.callback, MaintenanceDir: g.maintenance, Mails: map[string]Mail{}, names: r.names}
+	f := &File{
+		Autoreload:     g.autoreload,
+		Callback:       g.callback,
+		MaintenanceDir: g.maintenance,
+		Mails:          map[string]Mail{},
+		names:          r.names,
+	}
 	seen := map[config.Virtual]int{}
 	for _, b := range r.blocks {
 		if len(r.errors) > maxProblems {
@@ -28,7 +34,8 @@ func (r *reader) build() *File {
 			continue
 		}
 		if before, duplicate := seen[v]; duplicate {
-			r.fail(b.place, fmt.Sprintf("%s=%s is the same service as that of line %d", b.key, b.value, before), "one of the two, with the servers of both")
+			r.fail(b.place, fmt.Sprintf("%s=%s is the same service as that of line %d", b.key, b.value, before),
+				"one of the two, with the servers of both")
 			continue
 		}
 		seen[v] = b.number
@@ -47,7 +54,8 @@ func (r *reader) build() *File {
 	}
 	if g.callback != nil && !g.autoreload {
 		r.warnOnce(g.at["callback"].place,
-			"without autoreload = yes callback runs when havend reloads; ldirectord ran it whenever the file had changed", "autoreload = yes")
+			"without autoreload = yes callback runs when havend reloads; ldirectord ran it whenever the file had changed",
+			"autoreload = yes")
 	}
 	hasUnnamedServer := func(d config.Director) bool {
 		return slices.ContainsFunc(d.Servers, func(s config.RealServer) bool { return len(r.names[s.Address.Addr()]) == 0 })
@@ -65,7 +73,14 @@ func (r *reader) build() *File {
 
 // buildDirector converts one virtual service. It returns false if the service has no server.
 func (r *reader) buildDirector(b *block, v config.Virtual) (config.Director, bool) {
-	d := config.Director{Name: v.Text(), Virtual: []config.Virtual{v}, Scheduler: "wrr", Persistence: b.persistent, Quorum: 1, Line: b.number}
+	d := config.Director{
+		Name:        v.Text(),
+		Virtual:     []config.Virtual{v},
+		Scheduler:   "wrr",
+		Persistence: b.persistent,
+		Quorum:      1,
+		Line:        b.number,
+	}
 	if b.scheduler != "" {
 		d.Scheduler = b.scheduler
 	}
@@ -74,7 +89,8 @@ func (r *reader) buildDirector(b *block, v config.Virtual) (config.Director, boo
 	if b.onePacket != nil && *b.onePacket {
 		d.OnePacket = true
 		if v.Protocol != "udp" {
-			r.fail(b.placeOf("ops"), fmt.Sprintf("ops = yes is for udp services, and this one is %s", v), "remove the line, or protocol = udp")
+			r.fail(b.placeOf("ops"), fmt.Sprintf("ops = yes is for udp services, and this one is %s", v),
+				"remove the line, or protocol = udp")
 		}
 	}
 	d.Quiescent = r.boolOption(b, func(o *options) *bool { return o.quiescent }, false)
@@ -122,11 +138,13 @@ func (r *reader) buildDirector(b *block, v config.Virtual) (config.Director, boo
 		return d, true
 	}
 	if d.Fallback == nil {
-		r.warn(b.place, fmt.Sprintf("%s=%s has no server: it is left out, and ldirectord refused every connection to it", b.key, b.value),
+		r.warn(b.place, fmt.Sprintf("%s=%s has no server: it is left out, and ldirectord refused every connection to it",
+			b.key, b.value),
 			"real=10.0.0.21:80 gate, indented by four spaces below it")
 		return d, false
 	}
-	r.warn(b.place, fmt.Sprintf("%s=%s has no server but its fallback: the fallback becomes a server that is always up", b.key, b.value),
+	r.warn(b.place, fmt.Sprintf("%s=%s has no server but its fallback: the fallback becomes a server that is always up",
+		b.key, b.value),
 		"name it as real=, indented by four spaces below it")
 	d.Servers = []config.RealServer{*d.Fallback}
 	d.Fallback = nil
@@ -158,7 +176,8 @@ lines:
 		}
 		port := r.effectivePort(s.line, v, s.forward, s.port)
 		if len(d.Servers)+s.count > maxServers {
-			r.fail(s.line.place, fmt.Sprintf("%s=%s has more than %d servers", b.key, b.value, maxServers), "fewer servers, or several virtual services")
+			r.fail(s.line.place, fmt.Sprintf("%s=%s has more than %d servers", b.key, b.value, maxServers),
+				"fewer servers, or several virtual services")
 			return
 		}
 		r.serverCount += s.count
@@ -168,7 +187,13 @@ lines:
 		}
 		addr := s.first
 		for range s.count {
-			x := config.RealServer{Address: netip.AddrPortFrom(addr, port), Forward: s.forward, Weight: s.weight, Upper: s.upper, Lower: s.lower}
+			x := config.RealServer{
+				Address: netip.AddrPortFrom(addr, port),
+				Forward: s.forward,
+				Weight:  s.weight,
+				Upper:   s.upper,
+				Lower:   s.lower,
+			}
 			at := x.Address
 			if port == 0 {
 				at = netip.AddrPortFrom(addr, v.Address.Port())
@@ -181,7 +206,8 @@ lines:
 			seen[at] = s.line.number
 			if addr == v.Address.Addr() {
 				r.warn(s.line.place, fmt.Sprintf("%s: %s is the virtual service's own address: "+
-					"on the active director that is this node itself, but a standby's checks go to the other one", s.line.key, addr),
+					"on the active director that is this node itself, but a standby's checks go to the other one",
+					s.line.key, addr),
 					fmt.Sprintf("%s=127.0.0.1 for a program on the director", s.line.key))
 			}
 			x.Check = c.serverCheck(&s, x)
@@ -217,7 +243,9 @@ func (r *reader) applySchedulerFlags(b *block, d *config.Director) {
 	for _, f := range b.flags {
 		of, _, named := strings.Cut(f, "-")
 		if named && of != "flag" && of != d.Scheduler {
-			r.fail(b.placeOf("schedflags"), fmt.Sprintf("schedflags: %s is a flag of the scheduler %s, and this one is %s", f, of, d.Scheduler), "scheduler = "+of)
+			r.fail(b.placeOf("schedflags"),
+				fmt.Sprintf("schedflags: %s is a flag of the scheduler %s, and this one is %s", f, of, d.Scheduler),
+				"scheduler = "+of)
 			continue
 		}
 		name := schedulerFlags[f]
@@ -263,7 +291,8 @@ func (r *reader) applyNetmask(b *block, d *config.Director) {
 	mask := binary.BigEndian.Uint32(a.AsSlice())
 	ones := bits.LeadingZeros32(^mask)
 	if ones == 0 || bits.OnesCount32(mask) != ones {
-		r.fail(at, fmt.Sprintf("netmask = %s is not a netmask: its ones have to come first", b.netmask), "netmask = 255.255.255.0")
+		r.fail(at, fmt.Sprintf("netmask = %s is not a netmask: its ones have to come first", b.netmask),
+			"netmask = 255.255.255.0")
 	} else if ones < 32 {
 		d.PersistenceBits = ones
 	}

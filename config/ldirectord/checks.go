@@ -76,7 +76,12 @@ type checkBuilder struct {
 // newCheckBuilder derives the pool's health check from the directives of a virtual service.
 func (r *reader) newCheckBuilder(b *block, v config.Virtual) *checkBuilder {
 	c := &checkBuilder{reader: r, b: b, v: v}
-	c.pool = config.HealthCheck{Interval: r.checkInterval(b), Fall: max(cmp.Or(b.failureCount, r.global.failureCount), 1), Rise: 1, Port: b.checkPort}
+	c.pool = config.HealthCheck{
+		Interval: r.checkInterval(b),
+		Fall:     max(cmp.Or(b.failureCount, r.global.failureCount), 1),
+		Rise:     1,
+		Port:     b.checkPort,
+	}
 	connect := cmp.Or(b.checkTimeout, b.negotiateTimeout, r.global.checkTimeout, r.global.negotiateTimeout, 5*time.Second)
 	negotiate := cmp.Or(b.negotiateTimeout, b.checkTimeout, r.global.negotiateTimeout, r.global.checkTimeout, 30*time.Second)
 	c.pool.Timeout = connect
@@ -91,7 +96,8 @@ func (r *reader) newCheckBuilder(b *block, v config.Virtual) *checkBuilder {
 		uses = nil
 	case "connect":
 		if v.Protocol == "udp" {
-			r.warnOnce(b.placeOf("checktype"), "a server of a udp service cannot be connected to: it is pinged, as ldirectord did",
+			r.warnOnce(b.placeOf("checktype"),
+				"a server of a udp service cannot be connected to: it is pinged, as ldirectord did",
 				"checktype = ping is equivalent; checktype = negotiate with a service asks the server itself")
 			c.usePing()
 		} else {
@@ -133,7 +139,8 @@ func (b *block) placeOf(key string) config.Place {
 func (r *reader) checkInterval(b *block) time.Duration {
 	if b.interval != 0 {
 		if !r.global.fork {
-			r.warnOnce(b.placeOf("checkinterval"), "checkinterval applies to this virtual service; without fork = yes, ldirectord used the global one", "")
+			r.warnOnce(b.placeOf("checkinterval"),
+				"checkinterval applies to this virtual service; without fork = yes, ldirectord used the global one", "")
 		}
 		return b.interval
 	}
@@ -146,7 +153,8 @@ func (c *checkBuilder) usePing() {
 	if n := cmp.Or(c.b.checkCount, c.global.checkCount); n > 1 {
 		c.pool.Retry = n - 1
 		c.warnOnce(cmp.Or(c.b.at["checkcount"], c.global.at["checkcount"]).place,
-			"checkcount is treated as the number of attempts before a ping counts as failed; ldirectord calls it obsolete", fixUseFailurecount)
+			"checkcount is treated as the number of attempts before a ping counts as failed; ldirectord calls it obsolete",
+			fixUseFailurecount)
 	}
 }
 
@@ -154,7 +162,8 @@ func (c *checkBuilder) useExternal(kind string) {
 	c.pool.Port = 0
 	if len(c.b.command) == 0 {
 		c.pool.Type = config.CheckOn
-		c.warn(c.b.placeOf("checktype"), fmt.Sprintf("checktype = %s without checkcommand: its servers are always up (ldirectord ran /bin/true)", kind),
+		c.warn(c.b.placeOf("checktype"),
+			fmt.Sprintf("checktype = %s without checkcommand: its servers are always up (ldirectord ran /bin/true)", kind),
 			"checkcommand = /path/of/the/program")
 		return
 	}
@@ -164,7 +173,8 @@ func (c *checkBuilder) useExternal(kind string) {
 	c.pool.User = "root"
 	c.pool.Command = slices.Clone(c.b.command)
 	if arguments := len(c.b.command) - 1; arguments > 1 || arguments == 1 && c.b.command[0] != envCommand {
-		c.warnOnce(c.b.placeOf("checkcommand"), "the words after the program are its first arguments; ldirectord used the whole value as the program's name", "")
+		c.warnOnce(c.b.placeOf("checkcommand"),
+			"the words after the program are its first arguments; ldirectord used the whole value as the program's name", "")
 	}
 	if kind == "external-perl" {
 		c.pool.Command = append([]string{"/usr/bin/perl"}, c.b.command...)
@@ -208,10 +218,12 @@ func (c *checkBuilder) useNegotiate(connect time.Duration) []string {
 	c.pool.Connects = b.connects
 	if b.connects > 0 && s.check == config.CheckRadius {
 		c.pool.Connects = 0
-		c.warn(b.placeOf("checktype"), "a radius server cannot be connected to: every probe negotiates", "checktype = negotiate")
+		c.warn(b.placeOf("checktype"), "a radius server cannot be connected to: every probe negotiates",
+			"checktype = negotiate")
 	} else if b.connects > 0 && connect != c.pool.Timeout {
-		c.warn(b.placeOf("checktype"), fmt.Sprintf("all probes have the timeout of the negotiation, %s; ldirectord gave those that only connect %s",
-			config.FormatDuration(c.pool.Timeout), config.FormatDuration(connect)), "")
+		c.warn(b.placeOf("checktype"),
+			fmt.Sprintf("all probes have the timeout of the negotiation, %s; ldirectord gave those that only connect %s",
+				config.FormatDuration(c.pool.Timeout), config.FormatDuration(connect)), "")
 	}
 	c.setParameters()
 	return s.uses
@@ -229,7 +241,8 @@ func (c *checkBuilder) setParameters() {
 		k.Redirects = true
 		k.Path = "/"
 		if b.method == "HEAD" && b.receive != nil && *b.receive != "" {
-			c.fail(b.placeOf("httpmethod"), "httpmethod = HEAD gets no text in which receive could be found: no server would ever be up",
+			c.fail(b.placeOf("httpmethod"),
+				"httpmethod = HEAD gets no text in which receive could be found: no server would ever be up",
 				"httpmethod = GET, or take receive out")
 		}
 	case config.CheckFTP:
@@ -262,7 +275,8 @@ func (c *checkBuilder) setParameters() {
 	}
 	if slices.Contains([]config.CheckType{config.CheckLDAP, config.CheckLDAPS, config.CheckRadius}, k.Type) {
 		// ldirectord also applied checktimeout to the whole of these checks.
-		k.Timeout = min(k.Timeout, cmp.Or(b.checkTimeout, b.negotiateTimeout, c.global.checkTimeout, c.global.negotiateTimeout, 5*time.Second))
+		k.Timeout = min(k.Timeout, cmp.Or(b.checkTimeout, b.negotiateTimeout, c.global.checkTimeout,
+			c.global.negotiateTimeout, 5*time.Second))
 	}
 	if k.Login == "" && k.Password != "" {
 		k.Password = ""
@@ -275,7 +289,8 @@ func (c *checkBuilder) setParameters() {
 func (c *checkBuilder) warnDNSDifferences() {
 	b := c.b
 	if b.receive == nil || *b.receive == "" {
-		c.warnOnce(b.place, "a dns check without receive takes any answer; ldirectord always marked such a server down", `receive = "10.0.0.7"`)
+		c.warnOnce(b.place, "a dns check without receive takes any answer; ldirectord always marked such a server down",
+			`receive = "10.0.0.7"`)
 	}
 	if c.v.Protocol == "tcp" {
 		c.warnOnce(b.place,
@@ -364,7 +379,8 @@ func (c *checkBuilder) setURL(k *config.HealthCheck, l *line, request string) {
 	u, err := url.Parse(request)
 	isWebURL := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	if !isWebURL || u.Hostname() == "" {
-		c.fail(l.place, fmt.Sprintf("request: %q is not the URL of a page", request), `request = "http://www.example.com/alive", or a path: request = "alive"`)
+		c.fail(l.place, fmt.Sprintf("request: %q is not the URL of a page", request),
+			`request = "http://www.example.com/alive", or a path: request = "alive"`)
 		return
 	}
 	k.Path = cmp.Or(u.EscapedPath(), "/")
@@ -494,7 +510,8 @@ func (c *checkBuilder) serverCheck(s *realLine, server config.RealServer) *confi
 		own = true
 		if k.Host == "" {
 			k.Host = k.Proxy
-			c.warnOnce(s.line.place, "http_proxy without a whole URL in request asks the proxy for a page of its own", `request = "http://www.example.com/"`)
+			c.warnOnce(s.line.place, "http_proxy without a whole URL in request asks the proxy for a page of its own",
+				`request = "http://www.example.com/"`)
 		}
 		k.Address = netip.Addr{}
 		k.Port = 0
@@ -516,7 +533,8 @@ func (c *checkBuilder) probePort(s *realLine, server config.RealServer) int {
 		return int(usual)
 	case c.v.Mark != 0:
 		c.warnOnce(s.line.place, "a server of a firewall mark has no port that could be checked",
-			fmt.Sprintf("checkport = 80, indented below %s=%s, or a port: real=%s:80 …", c.b.key, c.b.value, server.Address.Addr()))
+			fmt.Sprintf("checkport = 80, indented below %s=%s, or a port: real=%s:80 …", c.b.key, c.b.value,
+				server.Address.Addr()))
 		c.portless = true
 	case usual != 0 && usual != c.v.Address.Port():
 		c.warnOnce(s.line.place, fmt.Sprintf("a server without a port is checked on the virtual service's port %d; ldirectord used port %d, the default for %s",

@@ -108,35 +108,75 @@ func init() {
 
 		"checktimeout": {advice: config.Supported,
 			set: secondsSetter("checktimeout = 5", maxTimeout, func(o *options) *time.Duration { return &o.checkTimeout })},
-		"negotiatetimeout": {advice: config.Supported,
-			set: secondsSetter("negotiatetimeout = 30", maxTimeout, func(o *options) *time.Duration { return &o.negotiateTimeout })},
-		"checkinterval": {advice: config.Supported, set: secondsSetter("checkinterval = 10", maxInterval, func(o *options) *time.Duration { return &o.interval })},
-		"failurecount":  {advice: config.Supported, set: intSetter("failurecount = 1", 1000, func(o *options) *int { return &o.failureCount })},
-		"checkcount":    {advice: config.Mapped, set: intSetter("checkcount = 1", 100, func(o *options) *int { return &o.checkCount })},
+		"negotiatetimeout": {
+			advice: config.Supported,
+			set:    secondsSetter("negotiatetimeout = 30", maxTimeout, func(o *options) *time.Duration { return &o.negotiateTimeout }),
+		},
+		"checkinterval": {
+			advice: config.Supported,
+			set:    secondsSetter("checkinterval = 10", maxInterval, func(o *options) *time.Duration { return &o.interval }),
+		},
+		"failurecount": {
+			advice: config.Supported,
+			set:    intSetter("failurecount = 1", 1000, func(o *options) *int { return &o.failureCount }),
+		},
+		"checkcount": {
+			advice: config.Mapped,
+			set:    intSetter("checkcount = 1", 100, func(o *options) *int { return &o.checkCount }),
+		},
 		"timeout": {advice: config.Refused, note: "timeout " + oldName,
 			fix: "checktimeout = 5 for connect, ping and external checks, negotiatetimeout = 30 for the others"},
 		"connecttimeout": {advice: config.Refused, note: "connecttimeout " + oldName,
 			fix: "checktimeout = 5 for connect, ping and external checks, negotiatetimeout = 30 for the others"},
 
 		"quiescent": {advice: config.Supported, set: boolSetter(func(o *options) **bool { return &o.quiescent })},
-		"readdquiescent": {advice: config.Ignored,
-			note: "a server that was removed from the table by hand is put back, with the weight its check gives it", set: validateOnly(parseYesNo)},
-		"cleanstop":       {advice: config.Supported, set: boolSetter(func(o *options) **bool { return &o.cleanstop })},
-		"fallback":        {advice: config.Supported, set: func(v *value) { v.o.fallback = v.line }},
-		"fallback6":       {advice: config.Supported, set: func(v *value) { v.o.fallback6 = v.line }},
-		"fallbackcommand": {advice: config.Supported, set: programSetter("fallbackcommand", func(o *options) *[]string { return &o.fallbackCommand })},
+		"readdquiescent": {
+			advice: config.Ignored,
+			note:   "a server that was removed from the table by hand is put back, with the weight its check gives it",
+			set:    validateOnly(parseYesNo),
+		},
+		"cleanstop": {advice: config.Supported, set: boolSetter(func(o *options) **bool { return &o.cleanstop })},
+		"fallback":  {advice: config.Supported, set: func(v *value) { v.o.fallback = v.line }},
+		"fallback6": {advice: config.Supported, set: func(v *value) { v.o.fallback6 = v.line }},
+		"fallbackcommand": {
+			advice: config.Supported,
+			set:    programSetter("fallbackcommand", func(o *options) *[]string { return &o.fallbackCommand }),
+		},
 
-		"autoreload":     {advice: config.Supported, scope: scopeGlobal, set: func(v *value) { v.o.autoreload, _ = parseYesNo(v) }},
-		"callback":       {advice: config.Supported, scope: scopeGlobal, quoted: true, set: programSetter("callback", func(o *options) *[]string { return &o.callback })},
+		"autoreload": {
+			advice: config.Supported,
+			scope:  scopeGlobal,
+			set:    func(v *value) { v.o.autoreload, _ = parseYesNo(v) },
+		},
+		"callback": {
+			advice: config.Supported,
+			scope:  scopeGlobal,
+			quoted: true,
+			set:    programSetter("callback", func(o *options) *[]string { return &o.callback }),
+		},
 		"maintenancedir": {advice: config.Supported, scope: scopeGlobal, set: setMaintenance},
-		"logfile":        {advice: config.Ignored, scope: scopeGlobal, note: "Haven logs to the journal, or to its standard error", quoted: true},
-		"supervised":     {advice: config.Ignored, scope: scopeGlobal, note: "no program of its own runs for this file", set: setSupervised},
+		"logfile": {
+			advice: config.Ignored,
+			scope:  scopeGlobal,
+			note:   "Haven logs to the journal, or to its standard error",
+			quoted: true,
+		},
+		"supervised": {
+			advice: config.Ignored,
+			scope:  scopeGlobal,
+			note:   "no program of its own runs for this file",
+			set:    setSupervised,
+		},
 		"fork": {advice: config.Ignored, scope: scopeGlobal,
 			note: "all servers are checked at the same time anyway", set: func(v *value) { v.o.fork, _ = parseYesNo(v) }},
 		"execute": {advice: config.Mapped, scope: scopeGlobal, set: setExecute},
 
-		"emailalert":       {advice: config.Supported, set: setMailTo},
-		"emailalertfrom":   {advice: config.Supported, scope: scopeGlobal, set: mailSetter(func(m *Mail) *string { return &m.From })},
+		"emailalert": {advice: config.Supported, set: setMailTo},
+		"emailalertfrom": {
+			advice: config.Supported,
+			scope:  scopeGlobal,
+			set:    mailSetter(func(m *Mail) *string { return &m.From }),
+		},
 		"emailalertfreq":   {advice: config.Supported, set: setRepeat},
 		"emailalertstatus": {advice: config.Mapped, note: mailWhen, set: setMailOn},
 		"smtp":             {advice: config.Supported, set: mailSetter(func(m *Mail) *string { return &m.SMTP })},
@@ -144,29 +184,79 @@ func init() {
 			set: mailSetter(func(m *Mail) *string { return &m.Service })},
 		"comment": {advice: config.Ignored, scope: scopeVirtual, note: "it was for the text of mails",
 			set: mailSetter(func(m *Mail) *string { return &m.Comment })},
-		"monitorfile": {advice: config.Ignored, scope: scopeVirtual,
-			note: "not every check is written to a file: the journal logs changes, and haven ipvs status shows the current state"},
+		"monitorfile": {
+			advice: config.Ignored,
+			scope:  scopeVirtual,
+			note:   "not every check is written to a file: the journal logs changes, and haven ipvs status shows the current state",
+		},
 
-		"checktype":    {advice: config.Supported, scope: scopeVirtual, set: setChecktype},
-		"service":      {advice: config.Supported, scope: scopeVirtual, set: setService},
-		"checkcommand": {advice: config.Supported, scope: scopeVirtual, set: programSetter("checkcommand", func(o *options) *[]string { return &o.command })},
-		"checkport":    {advice: config.Supported, scope: scopeVirtual, set: intSetter("checkport = 80", 65535, func(o *options) *int { return &o.checkPort })},
-		"request":      {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.request = &v.text }},
-		"receive":      {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.receive = &v.text }},
-		"httpmethod":   {advice: config.Supported, scope: scopeVirtual, set: setMethod},
-		"virtualhost":  {advice: config.Supported, scope: scopeVirtual, set: setHost},
-		"login":        {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.login = v.text }},
-		"passwd":       {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.password = v.text }},
-		"database":     {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.database = v.text }},
-		"secret":       {advice: config.Supported, scope: scopeVirtual, quoted: true, set: func(v *value) { v.o.secret = v.text }},
-		"load":         {advice: config.Ignored, scope: scopeVirtual, note: "ldirectord reads it and never uses it", quoted: true},
-		"scheduler":    {advice: config.Supported, scope: scopeVirtual, set: setScheduler},
-		"schedflags":   {advice: config.Supported, scope: scopeVirtual, set: setFlags},
+		"checktype": {advice: config.Supported, scope: scopeVirtual, set: setChecktype},
+		"service":   {advice: config.Supported, scope: scopeVirtual, set: setService},
+		"checkcommand": {
+			advice: config.Supported,
+			scope:  scopeVirtual,
+			set:    programSetter("checkcommand", func(o *options) *[]string { return &o.command }),
+		},
+		"checkport": {
+			advice: config.Supported,
+			scope:  scopeVirtual,
+			set:    intSetter("checkport = 80", 65535, func(o *options) *int { return &o.checkPort }),
+		},
+		"request": {
+			advice: config.Supported,
+			scope:  scopeVirtual,
+			quoted: true,
+			set:    func(v *value) { v.o.request = &v.text },
+		},
+		"receive": {
+			advice: config.Supported,
+			scope:  scopeVirtual,
+			quoted: true,
+			set:    func(v *value) { v.o.receive = &v.text },
+		},
+		"httpmethod":  {advice: config.Supported, scope: scopeVirtual, set: setMethod},
+		"virtualhost": {advice: config.Supported, scope: scopeVirtual, set: setHost},
+		"login": {
+			advice: config.Supported,
+			scope:  scopeVirtual,
+			quoted: true,
+			set:    func(v *value) { v.o.login = v.text },
+		},
+		"passwd": {
+			advice: config.Supported,
+			scope:  scopeVirtual,
+			quoted: true,
+			set:    func(v *value) { v.o.password = v.text },
+		},
+		"database": {
+			advice: config.Supported,
+			scope:  scopeVirtual,
+			quoted: true,
+			set:    func(v *value) { v.o.database = v.text },
+		},
+		"secret": {
+			advice: config.Supported,
+			scope:  scopeVirtual,
+			quoted: true,
+			set:    func(v *value) { v.o.secret = v.text },
+		},
+		"load": {
+			advice: config.Ignored,
+			scope:  scopeVirtual,
+			note:   "ldirectord reads it and never uses it",
+			quoted: true,
+		},
+		"scheduler":  {advice: config.Supported, scope: scopeVirtual, set: setScheduler},
+		"schedflags": {advice: config.Supported, scope: scopeVirtual, set: setFlags},
 		"persistent": {advice: config.Supported, scope: scopeVirtual,
 			set: secondsSetter("persistent = 600", maxPersistence, func(o *options) *time.Duration { return &o.persistent })},
 		"netmask":  {advice: config.Supported, scope: scopeVirtual, set: func(v *value) { v.o.netmask = v.text }},
 		"protocol": {advice: config.Supported, scope: scopeVirtual, set: setProtocol},
-		"ops":      {advice: config.Supported, scope: scopeVirtual, set: boolSetter(func(o *options) **bool { return &o.onePacket })},
+		"ops": {
+			advice: config.Supported,
+			scope:  scopeVirtual,
+			set:    boolSetter(func(o *options) **bool { return &o.onePacket }),
+		},
 	}
 }
 
@@ -201,7 +291,8 @@ func (r *reader) applyDirective(o *options, l *line, to *block) {
 		o.at = map[string]*line{}
 	}
 	if before := o.at[l.key]; before != nil && !strings.HasPrefix(l.key, "real") {
-		r.warn(l.place, fmt.Sprintf("%s is already in line %d; this line overrides it", l.key, before.number), "take one of the two out")
+		r.warn(l.place, fmt.Sprintf("%s is already in line %d; this line overrides it", l.key, before.number),
+			"take one of the two out")
 	}
 	o.at[l.key] = l
 	if d.advice == config.Ignored {
@@ -229,7 +320,8 @@ func (v *value) parse(d directive) bool {
 	default:
 		text, ok := unquote(l.value)
 		if !ok {
-			r.fail(l.place, fmt.Sprintf("the quotes of %s are not in pairs around all of its value", l.key), fmt.Sprintf(`%s = "…"`, l.key))
+			r.fail(l.place, fmt.Sprintf("the quotes of %s are not in pairs around all of its value", l.key),
+				fmt.Sprintf(`%s = "…"`, l.key))
 			return false
 		}
 		if d.quoted && !strings.HasPrefix(l.value, `"`) {
@@ -289,9 +381,11 @@ func (v *value) number(limit int, what string) (int, bool) {
 	case plain && n >= 1 && n <= limit:
 		return n, true
 	case plain && n == 0:
-		v.fail(v.place, fmt.Sprintf("%s = 0 is refused, as ldirectord does", v.key), fmt.Sprintf("%s from 1 to %d", what, limit))
+		v.fail(v.place, fmt.Sprintf("%s = 0 is refused, as ldirectord does", v.key),
+			fmt.Sprintf("%s from 1 to %d", what, limit))
 	case plain:
-		v.fail(v.place, fmt.Sprintf("%s = %s is more than %d", v.key, v.text, limit), fmt.Sprintf("%s from 1 to %d", what, limit))
+		v.fail(v.place, fmt.Sprintf("%s = %s is more than %d", v.key, v.text, limit),
+			fmt.Sprintf("%s from 1 to %d", what, limit))
 	case digits == "":
 		v.fail(v.place, fmt.Sprintf("%s = %s is not a number", v.key, v.text), fmt.Sprintf("%s from 1 to %d", what, limit))
 	default:
@@ -374,7 +468,8 @@ func programSetter(name string, field func(*options) *[]string) func(*value) {
 			return
 		}
 		if !path.IsAbs(words[0]) {
-			v.warn(v.place, fmt.Sprintf("%s: %s is not an absolute path: it is searched in the daemon's PATH", name, words[0]),
+			v.warn(v.place, fmt.Sprintf("%s: %s is not an absolute path: it is searched in the daemon's PATH",
+				name, words[0]),
 				fmt.Sprintf("%s = /path/of/%s", name, path.Base(words[0])))
 			words = append([]string{envCommand}, words...)
 		}
@@ -394,7 +489,8 @@ func setExecute(v *value) {
 
 func setMaintenance(v *value) {
 	if !path.IsAbs(v.text) {
-		v.fail(v.place, fmt.Sprintf("maintenancedir: %s is not an absolute path", v.text), "maintenancedir = /etc/ha.d/maintenance")
+		v.fail(v.place, fmt.Sprintf("maintenancedir: %s is not an absolute path", v.text),
+			"maintenancedir = /etc/ha.d/maintenance")
 		return
 	}
 	v.o.maintenance = path.Clean(v.text)
@@ -407,7 +503,8 @@ func mailSetter(field func(*Mail) *string) func(*value) {
 func setMailTo(v *value) {
 	for _, a := range strings.FieldsFunc(v.text, func(c rune) bool { return c == ',' || c == ' ' || c == '\t' }) {
 		if at := strings.LastIndexByte(a, '@'); at == 0 || at == len(a)-1 {
-			v.fail(v.place, fmt.Sprintf("emailalert: %q is not a mail address", a), "emailalert = ops@example.org, admin@example.org")
+			v.fail(v.place, fmt.Sprintf("emailalert: %q is not a mail address", a),
+				"emailalert = ops@example.org, admin@example.org")
 			return
 		}
 		v.o.mail.To = append(v.o.mail.To, a)
@@ -503,7 +600,8 @@ var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh",
 
 func setScheduler(v *value) {
 	if !slices.Contains(schedulers, v.text) {
-		v.fail(v.place, fmt.Sprintf("scheduler = %s is not a kernel scheduler", v.text), "one of "+strings.Join(schedulers, ", "))
+		v.fail(v.place, fmt.Sprintf("scheduler = %s is not a kernel scheduler", v.text),
+			"one of "+strings.Join(schedulers, ", "))
 		return
 	}
 	v.o.scheduler = v.text
@@ -511,7 +609,13 @@ func setScheduler(v *value) {
 
 // schedulerFlags maps ipvsadm's flag names to Haven's.
 var schedulerFlags = map[string]string{
-	"sh-fallback": "fallback", "sh-port": "port", "mh-fallback": "fallback", "mh-port": "port", "flag-1": "flag-1", "flag-2": "flag-2", "flag-3": "flag-3",
+	"sh-fallback": "fallback",
+	"sh-port":     "port",
+	"mh-fallback": "fallback",
+	"mh-port":     "port",
+	"flag-1":      "flag-1",
+	"flag-2":      "flag-2",
+	"flag-3":      "flag-3",
 }
 
 func setFlags(v *value) {

@@ -45,13 +45,16 @@ func (r *reader) resolveHost(l *line, text string, ipv6 bool) (netip.Addr, bool)
 	if a, err := netip.ParseAddr(text); err == nil {
 		switch {
 		case a.Zone() != "" || a.Is4In6():
-			r.fail(l.place, fmt.Sprintf("%s: %s is not an address that IPVS takes", l.key, text), "an address without a zone, IPv4 not in IPv6's form")
+			r.fail(l.place, fmt.Sprintf("%s: %s is not an address that IPVS takes", l.key, text),
+				"an address without a zone, IPv4 not in IPv6's form")
 		case !usable(a):
 			r.fail(l.place, fmt.Sprintf("%s: %s is not the address of a host", l.key, text), "an address that one host has")
 		case a.Is6() && !ipv6:
-			r.fail(l.place, fmt.Sprintf("%s=%s: an IPv6 address belongs to %s6", l.key, l.value, l.key), fmt.Sprintf("%s6=%s", l.key, bracketed(l.value, text)))
+			r.fail(l.place, fmt.Sprintf("%s=%s: an IPv6 address belongs to %s6", l.key, l.value, l.key),
+				fmt.Sprintf("%s6=%s", l.key, bracketed(l.value, text)))
 		case a.Is4() && ipv6:
-			r.fail(l.place, fmt.Sprintf("%s=%s: an IPv4 address in a line for IPv6", l.key, l.value), strings.TrimSuffix(l.key, "6")+"="+l.value)
+			r.fail(l.place, fmt.Sprintf("%s=%s: an IPv4 address in a line for IPv6", l.key, l.value),
+				strings.TrimSuffix(l.key, "6")+"="+l.value)
 		default:
 			return a, true
 		}
@@ -128,7 +131,8 @@ func (r *reader) parsePort(l *line, text string) (uint16, bool) {
 	if digits.MatchString(text) {
 		n, err := strconv.ParseUint(text, 10, 16)
 		if err != nil || n == 0 {
-			r.fail(l.place, fmt.Sprintf("%s: %s is not a port", l.key, text), "a number from 1 to 65535, or the name of a service")
+			r.fail(l.place, fmt.Sprintf("%s: %s is not a port", l.key, text),
+				"a number from 1 to 65535, or the name of a service")
 			return 0, false
 		}
 		return uint16(n), true
@@ -144,7 +148,8 @@ func (r *reader) parsePort(l *line, text string) (uint16, bool) {
 			return uint16(n), true
 		}
 	}
-	r.fail(l.place, fmt.Sprintf("%s: %q is neither the number of a port nor the name of a service", l.key, text), "a number from 1 to 65535")
+	r.fail(l.place, fmt.Sprintf("%s: %q is neither the number of a port nor the name of a service", l.key, text),
+		"a number from 1 to 65535")
 	return 0, false
 }
 
@@ -165,7 +170,8 @@ func (r *reader) splitHostPort(l *line, text string) (host, port string, ok bool
 		return host, strings.TrimPrefix(port, ":"), true
 	}
 	if _, err := netip.ParseAddr(text); err == nil && strings.Contains(text, ":") {
-		r.fail(l.place, fmt.Sprintf("%s: the IPv6 address %s needs brackets", l.key, text), fmt.Sprintf("%s6=[%s]:80", strings.TrimSuffix(l.key, "6"), text))
+		r.fail(l.place, fmt.Sprintf("%s: the IPv6 address %s needs brackets", l.key, text),
+			fmt.Sprintf("%s6=[%s]:80", strings.TrimSuffix(l.key, "6"), text))
 		return "", "", false
 	}
 	host, port, found := strings.Cut(text, ":")

@@ -137,7 +137,8 @@ func Parse(file string, text []byte, resolve Resolver) (*File, error) {
 		names:            map[netip.Addr][]string{},
 	}
 	if len(text) > config.MaxFileSize {
-		r.fail(config.Place{File: file}, fmt.Sprintf("the file has %d bytes; a configuration file has at most %d", len(text), config.MaxFileSize), "")
+		r.fail(config.Place{File: file},
+			fmt.Sprintf("the file has %d bytes; a configuration file has at most %d", len(text), config.MaxFileSize), "")
 		return nil, r.errors
 	}
 	r.read(string(text))

@@ -78,7 +78,8 @@ func (r *reader) read(text string) {
 			if ended != nil && !unindented[i] {
 				r.fail(l.place, fmt.Sprintf("this line is indented, but %s in line %d has ended the block of %s=%s in line %d",
 					ended.key, ended.number, current.key, current.value, current.number),
-					fmt.Sprintf("put line %d above line %d if it is for the whole file, or indent it too", ended.number, current.number))
+					fmt.Sprintf("put line %d above line %d if it is for the whole file, or indent it too", ended.number,
+						current.number))
 				ended = nil // report it only once
 			}
 			if !unindented[i] {

@@ -116,10 +116,21 @@ func translateEscape(rest string, class bool) (n int, text string, err error) {
 // translateGroup translates a construct that begins with (? or (*.
 func translateGroup(rest string) (n int, text string, err error) {
 	for begin, what := range map[string]string{
-		"(?=": "the look ahead", "(?!": "the look ahead", "(?<=": "the look behind", "(?<!": "the look behind", "(?>": "the atomic group",
-		"(?|": "the branch reset", "(?(": "the condition", "(?&": "the recursion", "(?R": "the recursion",
-		"(?+": "the recursion", "(?{": "the code", "(??": "the code", "(*": "the verb",
-		"(?P=": "the reference to an earlier group", "(?P>": "the recursion",
+		"(?=":  "the look ahead",
+		"(?!":  "the look ahead",
+		"(?<=": "the look behind",
+		"(?<!": "the look behind",
+		"(?>":  "the atomic group",
+		"(?|":  "the branch reset",
+		"(?(":  "the condition",
+		"(?&":  "the recursion",
+		"(?R":  "the recursion",
+		"(?+":  "the recursion",
+		"(?{":  "the code",
+		"(??":  "the code",
+		"(*":   "the verb",
+		"(?P=": "the reference to an earlier group",
+		"(?P>": "the recursion",
 	} {
 		if strings.HasPrefix(rest, begin) {
 			return 0, "", fmt.Errorf("%s %s…) has no equivalent", what, begin)

@@ -70,7 +70,10 @@ func (r *reader) warnOnce(p config.Place, what, fix string) {
 		return
 	}
 	if n == nil {
-		n = &repeatedWarning{Problem: config.Problem{Place: p, What: truncate(what), Fix: truncate(fix)}, lines: map[int]bool{}}
+		n = &repeatedWarning{
+			Problem: config.Problem{Place: p, What: truncate(what), Fix: truncate(fix)},
+			lines:   map[int]bool{},
+		}
 		r.repeatedWarnings[what] = n
 	}
 	n.lines[p.Line] = true
@@ -102,7 +105,13 @@ func (r *reader) linePlace(number int, text string) config.Place {
 		text = strings.ToValidUTF8(text[:maxExcerpt], "") + "…"
 	}
 	trimmed := strings.TrimLeft(text, " \t")
-	return config.Place{File: r.file, Line: number, Excerpt: text, Column: len(text) - len(trimmed) + 1, Length: max(len(trimmed), 1)}
+	return config.Place{
+		File:    r.file,
+		Line:    number,
+		Excerpt: text,
+		Column:  len(text) - len(trimmed) + 1,
+		Length:  max(len(trimmed), 1),
+	}
 }
 
 // secretLine matches a line with a password, even if the directive is misspelled.

@@ -23,10 +23,12 @@ func (r *reader) parseVirtual(b *block) (config.Virtual, bool) {
 	if digits.MatchString(text) {
 		mark, err := strconv.ParseUint(text, 10, 32)
 		if err != nil || mark == 0 {
-			return bad(fmt.Sprintf("%s=%s: a firewall mark is a number from 1 to 4294967295", b.key, text), b.key+"=1, or an address with a port")
+			return bad(fmt.Sprintf("%s=%s: a firewall mark is a number from 1 to 4294967295", b.key, text),
+				b.key+"=1, or an address with a port")
 		}
 		if p := b.protocol; p != "" && p != "fwm" {
-			return bad(fmt.Sprintf("%s=%s is a firewall mark, and protocol = %s does not agree with it", b.key, text, p), "protocol = fwm, or leave it out")
+			return bad(fmt.Sprintf("%s=%s is a firewall mark, and protocol = %s does not agree with it", b.key, text, p),
+				"protocol = fwm, or leave it out")
 		}
 		return config.Virtual{Mark: uint32(mark), IPv6: ipv6}, true
 	}
@@ -52,12 +54,14 @@ func (r *reader) parseVirtual(b *block) (config.Virtual, bool) {
 		return config.Virtual{}, false
 	}
 	if addr.IsLoopback() {
-		return bad(fmt.Sprintf("%s=%s: clients of other machines do not reach %s", b.key, text, addr), "an address that clients reach")
+		return bad(fmt.Sprintf("%s=%s: clients of other machines do not reach %s", b.key, text, addr),
+			"an address that clients reach")
 	}
 	v := config.Virtual{Protocol: b.protocol, Address: netip.AddrPortFrom(addr, port)}
 	switch {
 	case v.Protocol == "fwm":
-		return bad(fmt.Sprintf("%s=%s is an address, and protocol = fwm is for firewall marks", b.key, text), "protocol = tcp or udp, or leave it out")
+		return bad(fmt.Sprintf("%s=%s is an address, and protocol = fwm is for firewall marks", b.key, text),
+			"protocol = tcp or udp, or leave it out")
 	case v.Protocol == "" && port == 53:
 		v.Protocol = "udp"
 	case v.Protocol == "":
@@ -130,7 +134,8 @@ func (r *reader) parseReal(l *line, ipv6 bool) (realLine, bool) {
 		if ipv6 {
 			other += "6"
 		}
-		return bad(fmt.Sprintf("%s= in a virtual service for %s", l.key, family(ipv6)), fmt.Sprintf("%s=%s, with an %s address", other, l.value, family(ipv6)))
+		return bad(fmt.Sprintf("%s= in a virtual service for %s", l.key, family(ipv6)),
+			fmt.Sprintf("%s=%s, with an %s address", other, l.value, family(ipv6)))
 	}
 	all, ok := splitWords(arrow.ReplaceAllString(l.value, "$1->"))
 	if !ok || len(all) == 0 || all[0].quoted {
@@ -220,7 +225,8 @@ func (r *reader) parseThresholds(s *realLine, text string) bool {
 	for _, m := range found {
 		n, err := strconv.ParseUint(m[2], 10, 31)
 		if err != nil {
-			r.fail(s.line.place, fmt.Sprintf("%s: the threshold %s is too large", s.line.key, m[0]), "a number of connections")
+			r.fail(s.line.place, fmt.Sprintf("%s: the threshold %s is too large", s.line.key, m[0]),
+				"a number of connections")
 		}
 		if m[1] == "u" {
 			s.upper = uint32(n)
@@ -236,7 +242,8 @@ func (r *reader) parseServerRange(s *realLine, text string, ipv6 bool) bool {
 	l := s.line
 	begin, end, ranged := strings.Cut(text, "->")
 	if ranged && ipv6 {
-		r.fail(l.place, fmt.Sprintf("%s: ranges are of IPv4 addresses only, as in ldirectord", l.key), "one line for each server")
+		r.fail(l.place, fmt.Sprintf("%s: ranges are of IPv4 addresses only, as in ldirectord", l.key),
+			"one line for each server")
 		return false
 	}
 	if !ranged {
@@ -274,7 +281,8 @@ func (r *reader) parseServerRange(s *realLine, text string, ipv6 bool) bool {
 			fmt.Sprintf("%s=%s->%s%s", l.key, last, s.first, afterLast(l.value, last.String())))
 		return false
 	case n >= maxServers:
-		r.fail(l.place, fmt.Sprintf("%s: the range %s->%s has %d servers; a virtual service has at most %d", l.key, s.first, last, n+1, maxServers),
+		r.fail(l.place, fmt.Sprintf("%s: the range %s->%s has %d servers; a virtual service has at most %d", l.key,
+			s.first, last, n+1, maxServers),
 			"a shorter range")
 		return false
 	}
@@ -307,7 +315,8 @@ func (r *reader) parseFallback(l *line, v config.Virtual) *config.RealServer {
 	f := strings.Fields(strings.ReplaceAll(l.value, `"`, " "))
 	valid := len(f) == 1 || (len(f) == 2 && forwards[f[1]] != "")
 	if !valid {
-		r.fail(l.place, fmt.Sprintf("%s=%s is not a server with gate, masq or ipip after it", l.key, l.value), l.key+"=127.0.0.1:80 gate")
+		r.fail(l.place, fmt.Sprintf("%s=%s is not a server with gate, masq or ipip after it", l.key, l.value),
+			l.key+"=127.0.0.1:80 gate")
 		return nil
 	}
 	s := config.RealServer{Forward: config.ForwardRoute, Weight: 1}

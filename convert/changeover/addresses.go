@@ -93,8 +93,9 @@ func (c *Conversion) findAddresses(ctx context.Context, site Site) {
 	}
 	if len(unknown) > 0 {
 		c.Warnings = append(c.Warnings, config.Problem{
-			What: fmt.Sprintf("neither the files nor this machine tell all addresses of %s: [nodes] has examples", phrase.And(unknown)),
-			Fix:  "replace them, or convert again with " + strings.Join(hints, " "),
+			What: fmt.Sprintf("neither the files nor this machine tell all addresses of %s: [nodes] has examples",
+				phrase.And(unknown)),
+			Fix: "replace them, or convert again with " + strings.Join(hints, " "),
 		})
 	}
 }

@@ -127,14 +127,19 @@ func (c *Conversion) adaptToExisting() {
 	known := append(settings(c.existing.Cluster), settings(Defaults("c", NodeNames(&c.Cluster)...))...)
 	left := slices.DeleteFunc(settings(c.Cluster), func(line string) bool { return slices.Contains(known, line) })
 	if text := strings.Join(left, ", "); text != "" {
-		c.Unsupported = append(c.Unsupported, strings.Replace(text, "], ", "] ", 1)+": the file has its own name, nodes and settings, so only tables are appended")
+		c.Unsupported = append(c.Unsupported,
+			strings.Replace(text, "], ", "] ", 1)+": the file has its own name, nodes and settings, so only tables are appended")
 	}
 
 	var more []Step
 	known = NodeNames(&c.Cluster)
 	others := slices.DeleteFunc(NodeNames(&c.existing.Cluster), func(n string) bool { return slices.Contains(known, n) })
 	if len(others) > 0 {
-		more = append(more, Step{Description: "Start Haven on the file's other nodes.", Nodes: others, Commands: []string{startHaven}})
+		more = append(more, Step{
+			Description: "Start Haven on the file's other nodes.",
+			Nodes:       others,
+			Commands:    []string{startHaven},
+		})
 	}
 	// A cluster that is already running uses its stored configuration, not the file.
 	if len(c.existing.Cluster.Groups) > 0 && len(c.Plan.Rollback) > 0 {

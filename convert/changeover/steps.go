@@ -37,8 +37,11 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 		saved = "Save the output as haven.toml. "
 	}
 	if len(c.examples) > 0 {
-		steps = append(steps, Step{Description: saved + "Replace the examples in [nodes] with the nodes' own addresses. This fails while one is left.", Nodes: here,
-			Commands: []string{fmt.Sprintf(`! grep -F -e '"%s"' %s`, strings.Join(c.examples, `"' -e '"`), file)}})
+		steps = append(steps, Step{
+			Description: saved + "Replace the examples in [nodes] with the nodes' own addresses. This fails while one is left.",
+			Nodes:       here,
+			Commands:    []string{fmt.Sprintf(`! grep -F -e '"%s"' %s`, strings.Join(c.examples, `"' -e '"`), file)},
+		})
 		saved = ""
 	}
 	if len(cluster.Nodes) == 1 {
@@ -53,7 +56,11 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 		put = fmt.Sprintf("ssh %s 'install -D -m 600 /dev/stdin %s' <%s", sshTarget(first), ConfigFile, file)
 	}
 	if site.Node == "" || site.File != ConfigFile {
-		steps = append(steps, Step{Description: saved + "Read the new file and the warnings. Then install it on " + first + ".", Nodes: here, Commands: []string{put}})
+		steps = append(steps, Step{
+			Description: saved + "Read the new file and the warnings. Then install it on " + first + ".",
+			Nodes:       here,
+			Commands:    []string{put},
+		})
 	}
 
 	var names []string
@@ -63,24 +70,30 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 	return append(steps, distributionStep(cluster, first), Step{
 		Description: "Check the node's name and the file. Fix what doctor finds, above all a firewall, but leave the old program running. " +
 			"Up to here, nothing that runs is touched.",
-		Nodes:    NodeNames(cluster),
-		Commands: []string{"uname -n | grep -iE " + process.Quote(`^(`+strings.Join(names, "|")+`)(\.|$)`), "haven configure verify", "haven doctor || true"},
+		Nodes: NodeNames(cluster),
+		Commands: []string{"uname -n | grep -iE " + process.Quote(`^(`+strings.Join(names, "|")+`)(\.|$)`),
+			"haven configure verify", "haven doctor || true"},
 	})
 }
 
 // distributionStep returns the step that copies key and file from one node to the others. A witness gets no secrets.
 func distributionStep(c *config.Cluster, from string) Step {
-	s := Step{Description: "Make the key, and copy it and the file. This needs the package haven on all nodes, and ssh as root.", Nodes: []string{from},
-		Commands: []string{"test -e " + keyFile + " || haven key generate"}}
+	s := Step{
+		Description: "Make the key, and copy it and the file. This needs the package haven on all nodes, and ssh as root.",
+		Nodes:       []string{from},
+		Commands:    []string{"test -e " + keyFile + " || haven key generate"},
+	}
 	for _, n := range c.Nodes {
 		switch {
 		case n.Witness:
 			s.Commands = append(s.Commands,
-				fmt.Sprintf("haven key witness /run/witness.key && scp -p /run/witness.key %s:%s && rm /run/witness.key", sshTarget(n.Name), keyFile),
+				fmt.Sprintf("haven key witness /run/witness.key && scp -p /run/witness.key %s:%s && rm /run/witness.key",
+					sshTarget(n.Name), keyFile),
 				fmt.Sprintf("ssh %s %s", sshTarget(n.Name),
 					process.Quote("printf %b "+process.Quote(strings.ReplaceAll(haventoml.Format(c.Public()), "\n", `\n`))+" >"+ConfigFile)))
 		case n.Name != from:
-			s.Commands = append(s.Commands, fmt.Sprintf("scp -p %s %s %s:/etc/haven/", keyFile, ConfigFile, sshTarget(n.Name)))
+			s.Commands = append(s.Commands,
+				fmt.Sprintf("scp -p %s %s %s:/etc/haven/", keyFile, ConfigFile, sshTarget(n.Name)))
 		}
 	}
 	return s
@@ -113,7 +126,11 @@ const startHaven = "systemctl enable --now havend"
 // AdoptionSteps returns the steps that start Haven and show that it has adopted the groups. Before them, the
 // old cluster manager must have released the groups without stopping them.
 func AdoptionSteps(c *config.Cluster) []Step {
-	start := Step{Description: "Start Haven. When all nodes are up, it adopts each group where it runs.", Nodes: NodeNames(c), Commands: []string{startHaven}}
+	start := Step{
+		Description: "Start Haven. When all nodes are up, it adopts each group where it runs.",
+		Nodes:       NodeNames(c),
+		Commands:    []string{startHaven},
+	}
 	if len(c.Voters()) == 2 && c.BootAlone != config.BootWait {
 		start = OnAllNodes(c, "Start Haven on all nodes at once, so that none goes on alone. It adopts each group where it runs.", startHaven)
 		// A daemon that stays alone would start the groups a second time, before anybody has read the error.
@@ -133,8 +150,10 @@ func AdoptionSteps(c *config.Cluster) []Step {
 	}
 	start.Impact = strings.Join(costs, " ")
 	return []Step{start, {
-		Description: "See that it has worked: the status becomes OK. If not, haven status says what to do, and haven history what was adopted.",
-		Nodes:       FirstNode(c), Commands: []string{WaitCommand("haven status -s"), "haven status"}, awaitsAdoption: true,
+		Description:    "See that it has worked: the status becomes OK. If not, haven status says what to do, and haven history what was adopted.",
+		Nodes:          FirstNode(c),
+		Commands:       []string{WaitCommand("haven status -s"), "haven status"},
+		awaitsAdoption: true,
 	}}
 }
 
@@ -160,10 +179,17 @@ func UsesAgent(c *config.Cluster, agent string) bool {
 // a store on all nodes, and the groups still run, with addresses that do not expire.
 func StopHaven(c *config.Cluster) []Step {
 	return []Step{
-		{Description: "Let go of the groups; they go on running. Skip this only if haven status finds no daemon, or no cluster yet.", Nodes: FirstNode(c),
-			Commands: []string{"haven node maintenance --all --wait"}, Impact: "Nothing fails over until the last step is done."},
-		{Description: "Stop Haven, also at boot. Without its store it can adopt the groups again another day.", Nodes: NodeNames(c),
-			Commands: []string{"systemctl disable --now havend", "rm -rf /var/lib/haven /run/haven"}},
+		{
+			Description: "Let go of the groups; they go on running. Skip this only if haven status finds no daemon, or no cluster yet.",
+			Nodes:       FirstNode(c),
+			Commands:    []string{"haven node maintenance --all --wait"},
+			Impact:      "Nothing fails over until the last step is done.",
+		},
+		{
+			Description: "Stop Haven, also at boot. Without its store it can adopt the groups again another day.",
+			Nodes:       NodeNames(c),
+			Commands:    []string{"systemctl disable --now havend", "rm -rf /var/lib/haven /run/haven"},
+		},
 	}
 }
 
@@ -177,7 +203,10 @@ func ReleaseStepsWithAliases(c *config.Cluster) []Step { return releaseSteps(c, 
 
 func releaseSteps(c *config.Cluster, aliases bool) []Step {
 	const firstAlias = 100 // above those that the agent and the operator choose
-	masks := Step{Description: "An address that Haven has started has no mask. Give it the one that the old agent looks for.", Nodes: NodeNames(c)}
+	masks := Step{
+		Description: "An address that Haven has started has no mask. Give it the one that the old agent looks for.",
+		Nodes:       NodeNames(c),
+	}
 	for i := range c.Groups {
 		for _, a := range VirtualIPs(&c.Groups[i]) {
 			if a.Bits == a.IP.BitLen() {
@@ -198,7 +227,8 @@ func releaseSteps(c *config.Cluster, aliases bool) []Step {
 				change = fmt.Sprintf("ip address del $a dev $dev && ip address add %s/%s dev $dev nodad", a.IP, bits)
 				masks.Impact = "An IPv6 address that Haven has started is away for a few milliseconds."
 			}
-			masks.Commands = append(masks.Commands, ForAddress(a.IP.String(), fmt.Sprintf("%s[ ${a#*/} != %d ] || { %s; }", find, a.IP.BitLen(), change)))
+			masks.Commands = append(masks.Commands,
+				ForAddress(a.IP.String(), fmt.Sprintf("%s[ ${a#*/} != %d ] || { %s; }", find, a.IP.BitLen(), change)))
 		}
 	}
 	return slices.DeleteFunc(append(StopHaven(c), masks), func(s Step) bool { return len(s.Commands) == 0 })

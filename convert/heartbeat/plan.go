@@ -27,23 +27,29 @@ func buildPlan(source *heartbeat.Partial, c *config.Cluster) changeover.Plan {
 	stop := changeover.Step{Description: "Stop Heartbeat. The resources go on running. Then put its file back.", Nodes: all,
 		Commands: []string{"systemctl stop heartbeat", restoreResources}}
 	steps := []changeover.Step{{
-		Description: "Make sure that systemd spares the services when Heartbeat stops. If this fails, set KillMode=process with systemctl edit heartbeat.", Nodes: all,
-		Commands: []string{"systemctl show --property KillMode heartbeat | grep -E '=(process|none)$'"},
+		Description: "Make sure that systemd spares the services when Heartbeat stops. If this fails, set KillMode=process with systemctl edit heartbeat.",
+		Nodes:       all,
+		Commands:    []string{"systemctl show --property KillMode heartbeat | grep -E '=(process|none)$'"},
 	}, {
 		Description: "Give Heartbeat an empty haresources, so that it starts and stops nothing any more.", Nodes: all,
 		Commands: []string{"systemctl disable heartbeat", hideResources}, Impact: "Nothing fails over until Haven runs.",
 	}, stop}
 	if changeover.UsesAgent(c, "ldirectord") {
-		steps = append(steps, changeover.Step{Description: "End ldirectord so that it leaves its table in the kernel. Haven takes that over.", Nodes: all,
-			Commands: []string{`for f in /run/ldirectord.*.pid; do [ ! -e "$f" ] || { kill -KILL "$(cat "$f")"; rm "$f"; }; done`},
-			Impact:   "Nobody checks the real servers until Haven runs."})
+		steps = append(steps, changeover.Step{
+			Description: "End ldirectord so that it leaves its table in the kernel. Haven takes that over.",
+			Nodes:       all,
+			Commands:    []string{`for f in /run/ldirectord.*.pid; do [ ! -e "$f" ] || { kill -KILL "$(cat "$f")"; rm "$f"; }; done`},
+			Impact:      "Nobody checks the real servers until Haven runs.",
+		})
 	}
 	start, end := respawnSteps(source.Respawns, all)
 	steps = slices.Concat(steps, start, adoptionSteps(c, source.AutoFailback))
 	if source.RunsDopd && changeover.UsesAgent(c, "drbddisk") {
-		steps = append(steps, changeover.Step{Nodes: all,
+		steps = append(steps, changeover.Step{
+			Nodes:       all,
 			Description: "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " + heartbeat.DRBDHandlers + ". This fails while it is there.",
-			Commands:    []string{"! drbdadm dump all | grep peer-outdater", "drbdadm adjust all"}})
+			Commands:    []string{"! drbdadm dump all | grep peer-outdater", "drbdadm adjust all"},
+		})
 	}
 	return changeover.Plan{Steps: steps, Rollback: rollbackSteps(c, end)}
 }
@@ -60,8 +66,11 @@ func adoptionSteps(c *config.Cluster, autoFailback bool) []changeover.Step {
 	withoutFailback := *c
 	all := changeover.NodeNames(c)
 	withoutFailback.Groups = slices.Clone(c.Groups)
-	enableFailback := changeover.Step{Nodes: changeover.FirstNode(c), Description: "Turn auto_failback on. A group that is not on its preferred node stays where it is, " +
-		"whatever the ping nodes say, until that node joins anew or you run haven resource clear GROUP."}
+	enableFailback := changeover.Step{
+		Nodes: changeover.FirstNode(c),
+		Description: "Turn auto_failback on. A group that is not on its preferred node stays where it is, " +
+			"whatever the ping nodes say, until that node joins anew or you run haven resource clear GROUP.",
+	}
 	for i, g := range c.Groups {
 		withoutFailback.Groups[i].AutoFailback = false
 		for _, node := range g.Nodes[1:] {
@@ -75,7 +84,8 @@ func adoptionSteps(c *config.Cluster, autoFailback bool) []changeover.Step {
 	disableFailback := changeover.Step{
 		Description: "Turn auto_failback off for the moment, so that no group moves when Haven starts.",
 		Nodes:       all,
-		Commands:    []string{"cp -pn " + file + " " + backup, "sed -i 's/auto_failback = true/auto_failback = false/' " + file},
+		Commands: []string{"cp -pn " + file + " " + backup,
+			"sed -i 's/auto_failback = true/auto_failback = false/' " + file},
 	}
 	removeBackup := changeover.Step{Description: "Remove the copy.", Nodes: all, Commands: []string{"rm " + backup}}
 
@@ -87,27 +97,40 @@ func adoptionSteps(c *config.Cluster, autoFailback bool) []changeover.Step {
 // rollbackSteps returns the steps from Haven back to Heartbeat. When all its nodes start together, Heartbeat starts
 // each group on its preferred node without probing the others, so the group must be there already.
 func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.Step {
-	failback := changeover.Step{Description: "Bring each group to its preferred node, or Heartbeat starts it a second time. " +
-		"If Haven does not run, skip the commands; if Heartbeat has ended too, stop a group that is elsewhere by hand.",
-		Nodes: changeover.FirstNode(c), Impact: "A group that is elsewhere moves, which ends its connections."}
+	failback := changeover.Step{
+		Description: "Bring each group to its preferred node, or Heartbeat starts it a second time. " +
+			"If Haven does not run, skip the commands; if Heartbeat has ended too, stop a group that is elsewhere by hand.",
+		Nodes:  changeover.FirstNode(c),
+		Impact: "A group that is elsewhere moves, which ends its connections.",
+	}
 	var directors []changeover.Step
 	release := changeover.ReleaseSteps
 	for _, g := range c.Groups {
 		if slices.ContainsFunc(strings.Fields(g.Text)[1:], isIPaddr) {
 			release = changeover.ReleaseStepsWithAliases
 		}
-		failback.Commands = append(failback.Commands, fmt.Sprintf("haven resource move %s %s --wait", process.Quote(g.Name), process.Quote(g.Nodes[0])))
+		failback.Commands = append(failback.Commands,
+			fmt.Sprintf("haven resource move %s %s --wait", process.Quote(g.Name), process.Quote(g.Nodes[0])))
 		for _, r := range g.Resources {
 			if r.Agent == "ldirectord" {
 				directors = append(directors,
-					changeover.Step{Description: "Start ldirectord: Heartbeat starts nothing in a group that it finds running.", Nodes: g.Nodes[:1],
-						Commands: []string{process.Quote(slices.Concat([]string{"/etc/ha.d/resource.d/ldirectord"}, r.Args, []string{"start"})...)}})
+					changeover.Step{
+						Description: "Start ldirectord: Heartbeat starts nothing in a group that it finds running.",
+						Nodes:       g.Nodes[:1],
+						Commands: []string{process.Quote(slices.Concat([]string{"/etc/ha.d/resource.d/ldirectord"},
+							r.Args, []string{"start"})...)},
+					})
 			}
 		}
 	}
 	steps := slices.Concat([]changeover.Step{failback}, release(c), endUnits, directors, []changeover.Step{
-		{Description: "Make sure that Heartbeat has its file.", Nodes: changeover.NodeNames(c), Commands: []string{restoreResources}},
-		changeover.OnAllNodes(c, "Start Heartbeat on all nodes at once, so that none goes on alone. It keeps what runs.", "systemctl enable --now heartbeat"),
+		{
+			Description: "Make sure that Heartbeat has its file.",
+			Nodes:       changeover.NodeNames(c),
+			Commands:    []string{restoreResources},
+		},
+		changeover.OnAllNodes(c, "Start Heartbeat on all nodes at once, so that none goes on alone. It keeps what runs.",
+			"systemctl enable --now heartbeat"),
 	})
 	return slices.DeleteFunc(steps, func(s changeover.Step) bool { return len(s.Commands) == 0 })
 }
@@ -122,9 +145,13 @@ func isIPaddr(word string) bool {
 func respawnSteps(respawns []heartbeat.Respawn, nodes []string) (start, end []changeover.Step) {
 	for i, r := range respawns {
 		name := fmt.Sprintf("respawn-%d-%s.service", i+1, config.SanitizeName(path.Base(r.Command[0])))
-		start = append(start, changeover.Step{Description: "Let systemd keep " + r.Command[0] + " running, as Heartbeat did.", Nodes: nodes,
-			Commands: []string{`printf '%s\n' ` + process.Quote(r.Unit()...) + " >/etc/systemd/system/" + name, "systemctl enable --now " + name},
-			Impact:   "It has ended with Heartbeat, and starts anew."})
+		start = append(start, changeover.Step{
+			Description: "Let systemd keep " + r.Command[0] + " running, as Heartbeat did.",
+			Nodes:       nodes,
+			Commands: []string{`printf '%s\n' ` + process.Quote(r.Unit()...) + " >/etc/systemd/system/" + name,
+				"systemctl enable --now " + name},
+			Impact: "It has ended with Heartbeat, and starts anew.",
+		})
 		end = append(end, changeover.Step{Description: "Leave " + r.Command[0] + " to Heartbeat again.", Nodes: nodes,
 			Commands: []string{"systemctl disable --now " + name}})
 	}

@@ -51,8 +51,8 @@ func (r *reader) readAlert(global, top *statement) *config.Alert {
 	return a
 }
 
-// mailEnabled reports whether keepalived sends mails about any instance, and about any virtual or real server. Only real
-// servers have them by default.
+// mailEnabled reports whether keepalived sends mails about any instance, and about any virtual or real
+// server. Only real servers have them by default.
 func mailEnabled(global, top *statement) (instances, servers bool) {
 	// The most specific setting wins.
 	enabled := func(s *statement, globalKeyword string, byDefault bool) bool {
@@ -85,7 +85,8 @@ func (r *reader) normalizeMailAddress(place config.Place, word string) string {
 	}
 	if user := word + "@localhost"; !strings.Contains(word, "@") {
 		if a, err := mail.ParseAddress(user); err == nil && a.Address == user {
-			r.warn(place, fmt.Sprintf("%s is taken for the local user %s", word, user), "ops@example.org, where the mail server is another machine")
+			r.warn(place, fmt.Sprintf("%s is taken for the local user %s", word, user),
+				"ops@example.org, where the mail server is another machine")
 			return user
 		}
 	}

@@ -30,20 +30,28 @@ var checkers = map[string]struct {
 }
 
 func newCheck(kind config.CheckType) config.HealthCheck {
-	return config.HealthCheck{Type: kind, Interval: config.DefaultCheckInterval, Timeout: config.DefaultCheckTimeout, Fall: 1, Rise: 1}
+	return config.HealthCheck{
+		Type:     kind,
+		Interval: config.DefaultCheckInterval,
+		Timeout:  config.DefaultCheckTimeout,
+		Fall:     1,
+		Rise:     1,
+	}
 }
 
 // convertServerCheck converts a real server's first supported check. Haven allows one per server.
 func (r *reader) convertServerCheck(in scope, server netip.AddrPort) config.HealthCheck {
 	var found *statement
-	program := exampleExecCheck(r.readDuration(in.last("delay_loop"), time.Minute), r.readDuration(in.last("connect_timeout"), 5*time.Second))
+	program := exampleExecCheck(r.readDuration(in.last("delay_loop"), time.Minute),
+		r.readDuration(in.last("connect_timeout"), 5*time.Second))
 	for _, s := range in[0].block {
 		_, known := checkers[s.words[0]]
 		switch text := s.text(); {
 		case !known && !strings.HasSuffix(s.words[0], "_CHECK"):
 		case !known:
 			s.discard()
-			r.warn(s.place, fmt.Sprintf("%s has no equivalent: it is left out", text), "a program that does the check: "+program)
+			r.warn(s.place, fmt.Sprintf("%s has no equivalent: it is left out", text),
+				"a program that does the check: "+program)
 		case found != nil && implies(s, found):
 			found.discard()
 			found = s
@@ -51,7 +59,8 @@ func (r *reader) convertServerCheck(in scope, server netip.AddrPort) config.Heal
 			s.discard()
 		case found != nil:
 			s.discard()
-			r.warn(s.place, fmt.Sprintf("in Haven a server has one check: %s is left out", text), "a program that does all of them: "+program)
+			r.warn(s.place, fmt.Sprintf("in Haven a server has one check: %s is left out", text),
+				"a program that does all of them: "+program)
 		default:
 			found = s
 		}
@@ -81,7 +90,8 @@ func implies(s, other *statement) bool {
 
 // exampleExecCheck returns an example exec check for a suggested fix.
 func exampleExecCheck(interval, timeout time.Duration) string {
-	return fmt.Sprintf(`check = { type = "exec", interval = %q, timeout = %q, command = ["/etc/haven/alive.sh"] }`, config.FormatDuration(interval), config.FormatDuration(timeout))
+	return fmt.Sprintf(`check = { type = "exec", interval = %q, timeout = %q, command = ["/etc/haven/alive.sh"] }`,
+		config.FormatDuration(interval), config.FormatDuration(timeout))
 }
 
 // convertChecker converts the check whose block is in[0].
@@ -167,7 +177,10 @@ func (r *reader) readHTTPCheck(in scope, c *config.HealthCheck) {
 }
 
 func (r *reader) readURL(url *statement, host string) config.Page {
-	p := config.Page{Path: "/" + strings.TrimPrefix(url.last("path").word(1), "/"), Host: cmp.Or(url.last("virtualhost").word(1), host)}
+	p := config.Page{
+		Path: "/" + strings.TrimPrefix(url.last("path").word(1), "/"),
+		Host: cmp.Or(url.last("virtualhost").word(1), host),
+	}
 	if status := url.last("status_code"); status != nil {
 		p.Status = status.words[1:]
 	}
@@ -177,7 +190,8 @@ func (r *reader) readURL(url *statement, host string) config.Page {
 	if s := url.last("regex"); s != nil {
 		options := slices.ContainsFunc(url.block, func(b *statement) bool { return strings.HasPrefix(b.words[0], "regex_") })
 		if _, err := regexp.Compile(s.word(1)); err != nil || options {
-			r.warn(s.place, fmt.Sprintf("%s needs PCRE or options: it is left out", s.text()), "match of the check, as an RE2 expression")
+			r.warn(s.place, fmt.Sprintf("%s needs PCRE or options: it is left out", s.text()),
+				"match of the check, as an RE2 expression")
 		} else {
 			p.Match = s.word(1)
 		}

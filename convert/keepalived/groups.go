@@ -92,7 +92,8 @@ func (r *reader) compareInstances(all router, nodes int) {
 	}
 	for _, i := range all[1:] {
 		if i.secret != first.secret {
-			r.warn(i.place, fmt.Sprintf("authentication of %s differs between %s and %s: both had the addresses", i.name, i.node, first.node), "")
+			r.warn(i.place, fmt.Sprintf("authentication of %s differs between %s and %s: both had the addresses", i.name,
+				i.node, first.node), "")
 		}
 		if i.sync != first.sync {
 			r.warn(i.place, fmt.Sprintf("%s is not in the same vrrp_sync_group on %s and on %s: the one of %s is taken",
@@ -173,7 +174,12 @@ func (r *reader) convertGroup(g *group) (config.Group, bool) {
 	words := slices.Concat(r.groupAddresses(g), r.convertRoutes(g), g.services, g.directors)
 	nodes := g.candidates()
 	best := nodes[0]
-	result := config.Group{Name: g.name, Preferred: len(nodes), Requires: config.RequiresNothing, Hooks: r.convertHooks(g, nodes)}
+	result := config.Group{
+		Name:      g.name,
+		Preferred: len(nodes),
+		Requires:  config.RequiresNothing,
+		Hooks:     r.convertHooks(g, nodes),
+	}
 	if len(words) == 0 {
 		words = []string{config.DummyAgent}
 		if !result.Hooks.Any() {
@@ -187,7 +193,8 @@ func (r *reader) convertGroup(g *group) (config.Group, bool) {
 		result.Nodes = append(result.Nodes, c.node)
 		delayed = delayed || c.delay > 0
 		if c.master && !best.master && c.maxPriority < best.maxPriority {
-			r.warn(c.place, fmt.Sprintf("%s is MASTER on %s, and %s has the higher priority: priority decides", g.name, c.node, best.node),
+			r.warn(c.place, fmt.Sprintf("%s is MASTER on %s, and %s has the higher priority: priority decides", g.name,
+				c.node, best.node),
 				"the preferred node first in the group's line")
 		}
 	}
@@ -220,7 +227,8 @@ func (r *reader) convertGroup(g *group) (config.Group, bool) {
 	return result, true
 }
 
-// groupAddresses returns the addresses of all routers as words of a line. It warns about routers that disagree with the first.
+// groupAddresses returns the addresses of all routers as words of a line. It warns about routers that
+// disagree with the first.
 func (r *reader) groupAddresses(g *group) (words []string) {
 	first := g.routers[0].ranked()
 	for _, each := range g.routers {
@@ -230,11 +238,13 @@ func (r *reader) groupAddresses(g *group) (words []string) {
 		}
 		if !slices.Equal(each.ranked().nodes(), first.nodes()) {
 			r.warn(each[0].place,
-				fmt.Sprintf("%s prefers other nodes than %s, and both are in %s: the latter's are taken", each[0].name, first[0].name, g.name), "")
+				fmt.Sprintf("%s prefers other nodes than %s, and both are in %s: the latter's are taken", each[0].name,
+					first[0].name, g.name), "")
 		}
 		for _, a := range r.mergeAddresses(each) {
 			if other := r.addressGroups[a.id()]; other != "" {
-				r.warn(a.place, fmt.Sprintf("%s is an address of %s already: it is left out of %s", a.id(), other, g.name), "")
+				r.warn(a.place, fmt.Sprintf("%s is an address of %s already: it is left out of %s", a.id(),
+					other, g.name), "")
 				continue
 			}
 			r.addressGroups[a.id()] = g.name
@@ -244,8 +254,9 @@ func (r *reader) groupAddresses(g *group) (words []string) {
 	return words
 }
 
-// minFailbackDelay is the failback_delay of groups without a preempt_delay. With none at all, Haven would hold a group back for
-// minutes once it has moved a few times. This one stays below a second, however often it doubles.
+// minFailbackDelay is the failback_delay of groups without a preempt_delay. With none at all, Haven would
+// hold a group back for minutes once it has moved a few times. This one stays below a second, however often
+// it doubles.
 const minFailbackDelay = 10 * time.Millisecond
 
 // failbackDelay returns the longest preempt_delay of the preferred nodes. Haven has one for all groups.

@@ -71,7 +71,8 @@ func (r *reader) firstOnly(s *statement, keyword string) *statement {
 		return nil
 	}
 	for _, other := range all[1:] {
-		r.warn(other.place, fmt.Sprintf("keepalived runs only the first %s of a block: %s is left out", keyword, other.text()), "")
+		r.warn(other.place, fmt.Sprintf("keepalived runs only the first %s of a block: %s is left out", keyword,
+			other.text()), "")
 	}
 	return all[0]
 }

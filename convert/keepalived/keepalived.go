@@ -57,7 +57,8 @@ func (r *reader) readNode(s Source, text string) *node {
 	top := r.parse(s, text)
 	n.top = top
 	if len(top.block) == 0 && len(r.errors) == before {
-		r.fail(config.Place{File: s.Path}, "the file has only comments", "each keyword on a line of its own: what follows a ! or # in a line is a comment")
+		r.fail(config.Place{File: s.Path}, "the file has only comments",
+			"each keyword on a line of its own: what follows a ! or # in a line is a comment")
 	}
 
 	global := top.merged("global_defs")
@@ -83,7 +84,8 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 	c := newCluster(nodes)
 	if len(nodes) == 1 {
 		r.warn(config.Place{File: nodes[0].file},
-			fmt.Sprintf("this is the file of one node, which is called %s here: the other nodes are missing in the groups", nodes[0].name),
+			fmt.Sprintf("this is the file of one node, which is called %s here: the other nodes are missing in the groups",
+				nodes[0].name),
 			"the files of all nodes: haven convert keepalived n1=FILE n2=FILE")
 	}
 	for id, place := range r.ids {
@@ -119,7 +121,8 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 
 	names := changeover.NodeNames(&c)
 	handover := buildPlan(&c, nodes)
-	handover.Steps = slices.Concat(r.scriptInspectionSteps(names), handover.Steps, r.routeCleanupSteps(names, "keepalived's", keepalivedProtocols...))
+	handover.Steps = slices.Concat(r.scriptInspectionSteps(names), handover.Steps,
+		r.routeCleanupSteps(names, "keepalived's", keepalivedProtocols...))
 	handover.Rollback = append(handover.Rollback, r.routeCleanupSteps(names, "Haven's", network.Protocol)...)
 	return &changeover.Conversion{Cluster: c, Warnings: r.finish(), Unsupported: r.describeUnsupported(), Plan: handover}, nil
 }
@@ -140,7 +143,8 @@ func (r *reader) setDeadtime(c *config.Cluster, nodes []*node) {
 		changeover.SetDeadtime(c, longest)
 	}
 	if all[0] != all[len(all)-1] {
-		r.warn(config.Place{}, fmt.Sprintf("advert_int differs between the instances: Haven has one deadtime, %s", config.FormatDuration(c.Deadtime)), "")
+		r.warn(config.Place{}, fmt.Sprintf("advert_int differs between the instances: Haven has one deadtime, %s",
+			config.FormatDuration(c.Deadtime)), "")
 	}
 }
 

@@ -38,13 +38,21 @@ func (r *reader) convertLocalServices(nodes []*node) {
 		var servers []string
 		for i, own := range all {
 			p := &tracker{ServiceCheck: own.localCheck(), keyword: "virtual_server", place: own.place}
-			owners[i].tracks = append(owners[i].tracks, track{tracker: p, check: p.ServiceCheck, place: own.place, stops: own.stopsKeepalived()})
+			owners[i].tracks = append(owners[i].tracks, track{
+				tracker: p,
+				check:   p.ServiceCheck,
+				place:   own.place,
+				stops:   own.stopsKeepalived(),
+			})
 			servers = append(servers, own.Servers[0].String())
 			for _, h := range slices.DeleteFunc(slices.Clone(own.hooks), serverHook.onlySwitchesKeepalived) {
-				r.warn(h.place, fmt.Sprintf("%s %s is left out: a check moves the address by itself", h.keyword, printable(joinCommands([][]string{h.argv}))),
+				r.warn(h.place, fmt.Sprintf("%s %s is left out: a check moves the address by itself", h.keyword,
+					printable(joinCommands([][]string{h.argv}))),
 					"nothing, if the program only stops or starts keepalived; otherwise an [alerts.NAME] that runs it")
 			}
-			nodes[i].directors = slices.DeleteFunc(nodes[i].directors, func(other director) bool { return other.Name == own.Name })
+			nodes[i].directors = slices.DeleteFunc(nodes[i].directors, func(other director) bool {
+				return other.Name == own.Name
+			})
 		}
 		r.warn(d.place, fmt.Sprintf("virtual_server %s only monitors a local service (%s): it becomes a check, and the address runs where that check passes",
 			d.Virtual[0], strings.Join(servers, ", ")),

@@ -80,7 +80,9 @@ func (r *reader) addCheck(s config.ServiceCheck) string {
 
 	base := strings.Join(append([]string{s.Name}, s.Nodes...), "-")
 	s.Name = config.UniqueName(config.SanitizeName(base), func(name string) bool {
-		return slices.ContainsFunc(r.checks, func(other config.ServiceCheck) bool { return strings.EqualFold(other.Name, name) })
+		return slices.ContainsFunc(r.checks, func(other config.ServiceCheck) bool {
+			return strings.EqualFold(other.Name, name)
+		})
 	})
 	r.checks = append(r.checks, s)
 	return s.Name

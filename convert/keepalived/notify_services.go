@@ -8,9 +8,10 @@ import (
 	"haven/config"
 )
 
-// convertNotifyServices deals with services that notify scripts start on the owner and stop on the standby, and that a check
-// watches. Such a check tells nothing about a standby. So the service goes into the group's line, with that check,
-// if the scripts do nothing that it may depend on. It returns the resources of such services, by their words.
+// convertNotifyServices deals with services that notify scripts start on the owner and stop on the standby,
+// and that a check watches. Such a check tells nothing about a standby. So the service goes into the
+// group's line, with that check, if the scripts do nothing that it may depend on. It returns the resources
+// of such services, by their words.
 func (r *reader) convertNotifyServices(g *group) map[string]config.Resource {
 	first := g.routers[0].ranked()[0].node
 	stopped, _ := g.unitsIn(first, backup, "stop")

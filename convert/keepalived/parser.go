@@ -107,7 +107,8 @@ func (p *parser) detectTemplate(place config.Place, line string) bool {
 	case word == "":
 		return false
 	case commandStatement.MatchString(line):
-		p.warn(place.On(word), fmt.Sprintf("%s stays in the command as it is", printable(word)), "if the file is a template: "+fix)
+		p.warn(place.On(word), fmt.Sprintf("%s stays in the command as it is", printable(word)),
+			"if the file is a template: "+fix)
 		return false
 	}
 	p.fail(place.On(word), fmt.Sprintf("the file is a template: %s stands for a value", printable(word)), fix)
@@ -161,18 +162,21 @@ func (p *parser) include(place config.Place, pattern string, required bool) {
 	}
 	files, err := filepath.Glob(path)
 	if len(files) == 0 && filepath.IsAbs(pattern) { // the files may have been copied from a node
-		files, _ = filepath.Glob(filepath.Join(filepath.Dir(p.stack[0].place.File), strings.TrimPrefix(pattern, "/etc/keepalived/")))
+		files, _ = filepath.Glob(filepath.Join(filepath.Dir(p.stack[0].place.File),
+			strings.TrimPrefix(pattern, "/etc/keepalived/")))
 	}
 	_, dirErr := os.Stat(filepath.Dir(path))
 	switch {
 	case err != nil || strings.Contains(pattern, "{"):
-		p.fail(place, fmt.Sprintf("%q is not a supported pattern", pattern), "an include for each file; * and ? are understood")
+		p.fail(place, fmt.Sprintf("%q is not a supported pattern", pattern),
+			"an include for each file; * and ? are understood")
 	case len(files) == 0 && required:
 		p.fail(place, fmt.Sprintf("there is no file %s", path), "copy the files that are included, too")
 	case len(files) == 0 && dirErr == nil && strings.Contains(pattern, "*"):
 		// A wildcard may match nothing in a directory that exists.
 	case len(files) == 0:
-		p.warn(place, fmt.Sprintf("there is no file %s: its settings are missing", path), "copy the files that are included, too")
+		p.warn(place, fmt.Sprintf("there is no file %s: its settings are missing", path),
+			"copy the files that are included, too")
 	case p.includeDepth == maxDepth:
 		p.fail(place, "files include each other without end", "each file once")
 		return
@@ -243,7 +247,8 @@ func (p *parser) openBlock(place config.Place) {
 	last := block.block[len(block.block)-1]
 	last.opened = true
 	if len(p.stack) > 1 && slices.Contains(topLevelBlocks, last.words[0]) {
-		p.fail(last.place, fmt.Sprintf("%s is inside the block of %s in line %d", last.words[0], block.words[0], block.place.Line), "a } above it")
+		p.fail(last.place, fmt.Sprintf("%s is inside the block of %s in line %d", last.words[0], block.words[0],
+			block.place.Line), "a } above it")
 	}
 	if len(p.stack) > maxDepth {
 		p.fail(place, fmt.Sprintf("more than %d blocks are nested", maxDepth), "")
@@ -305,5 +310,11 @@ func linePlace(file string, number int, line string) config.Place {
 		line = strings.ToValidUTF8(line[:maxLength], "") + "…"
 	}
 	trimmed := strings.TrimLeft(line, " \t")
-	return config.Place{File: file, Line: number, Excerpt: line, Column: len(line) - len(trimmed) + 1, Length: max(len(trimmed), 1)}
+	return config.Place{
+		File:    file,
+		Line:    number,
+		Excerpt: line,
+		Column:  len(line) - len(trimmed) + 1,
+		Length:  max(len(trimmed), 1),
+	}
 }

@@ -53,7 +53,8 @@ const dropIn = "/etc/systemd/system/keepalived.service.d/haven.conf"
 const dropInContent = `[Unit]\nRefuseManualStart=yes\n[Service]\nExecStop=\nExecStop=-/bin/kill -STOP $MAINPID\n` +
 	`ExecStop=-/usr/bin/pkill -KILL -P $MAINPID -g $MAINPID\nKillMode=process\nKillSignal=SIGKILL\nSuccessExitStatus=SIGKILL\n`
 
-// stopKeepalived returns the steps that end keepalived. A backup must not outlive its master: it would add the addresses too.
+// stopKeepalived returns the steps that end keepalived. A backup must not outlive its master: it would add
+// the addresses too.
 func (h *planner) stopKeepalived() []changeover.Step {
 	all := changeover.NodeNames(h.Cluster)
 	stop := "systemctl stop keepalived"
@@ -64,27 +65,37 @@ func (h *planner) stopKeepalived() []changeover.Step {
 			"mkdir -p /etc/systemd/system/keepalived.service.d && printf '" + dropInContent + "' >" + dropIn},
 		Impact: "From here until Haven has adopted the groups, nothing fails over.",
 	}
-	last := changeover.OnAllNodes(h.Cluster, "Stop keepalived on all nodes at once: each may be the master of a group. The addresses stay.", stop)
+	last := changeover.OnAllNodes(h.Cluster,
+		"Stop keepalived on all nodes at once: each may be the master of a group. The addresses stay.", stop)
 	if h.hasSingleMaster() {
 		// Until the reload, a script that stops the master's keepalived still hands the addresses over.
 		stop = "{ systemctl daemon-reload && " + stop + "; }"
-		last = changeover.Step{Description: "Now stop keepalived on the master too. The addresses stay.", Nodes: all, Commands: []string{strings.Trim(stop, "{; }")}}
+		last = changeover.Step{
+			Description: "Now stop keepalived on the master too. The addresses stay.",
+			Nodes:       all,
+			Commands:    []string{strings.Trim(stop, "{; }")},
+		}
 	} else {
 		first.Commands = append(first.Commands, "systemctl daemon-reload")
 	}
 	if len(h.markers) == len(h.Groups) && len(h.Groups) > 0 {
 		first.Description += " The last command stops it only on a backup."
 		first.Commands = append(first.Commands,
-			fmt.Sprintf("ip -o address | grep -v ': lo ' | grep -F -e ' %s/' || %s", strings.Join(h.markers, "/' -e ' "), stop))
+			fmt.Sprintf("ip -o address | grep -v ': lo ' | grep -F -e ' %s/' || %s",
+				strings.Join(h.markers, "/' -e ' "), stop))
 	}
 	return []changeover.Step{first, last}
 }
 
 // removeLeftovers returns the step that removes what keepalived would have removed, and Haven has not adopted.
 func (h *planner) removeLeftovers() []changeover.Step {
-	s := changeover.Step{Description: "Remove what is left of keepalived. Haven has its own.", Nodes: changeover.NodeNames(h.Cluster)}
+	s := changeover.Step{
+		Description: "Remove what is left of keepalived. Haven has its own.",
+		Nodes:       changeover.NodeNames(h.Cluster),
+	}
 	if h.has("use_vmac", "use_vmac_addr") { // Haven has added the addresses to the real interfaces
-		s.Commands = append(s.Commands, `grep -l '^00:00:5e:00:0[12]:' /sys/class/net/*/address | cut -d / -f 5 | xargs -r -n 1 ip link delete`)
+		s.Commands = append(s.Commands,
+			`grep -l '^00:00:5e:00:0[12]:' /sys/class/net/*/address | cut -d / -f 5 | xargs -r -n 1 ip link delete`)
 	}
 	for _, r := range h.routes() {
 		s.Commands = append(s.Commands, fmt.Sprintf("for p in %d %d; do ip%s route flush table all exact %s proto $p; done",
@@ -92,7 +103,8 @@ func (h *planner) removeLeftovers() []changeover.Step {
 	}
 	if h.has("vrrp_strict", "strict_mode", "no_accept") {
 		s.Description += " If iptables has rules that drop packets to the addresses, delete them too."
-		s.Commands = append(s.Commands, "for f in ip ip6; do ! nft list table $f keepalived >/dev/null 2>&1 || nft delete table $f keepalived; done")
+		s.Commands = append(s.Commands,
+			"for f in ip ip6; do ! nft list table $f keepalived >/dev/null 2>&1 || nft delete table $f keepalived; done")
 	}
 	if len(s.Commands) == 0 {
 		return nil
@@ -122,10 +134,15 @@ func (h *planner) startKeepalived() []changeover.Step {
 	all := changeover.NodeNames(h.Cluster)
 	steps := []changeover.Step{{Description: "Let keepalived start and stop as it did.", Nodes: all,
 		Commands: []string{"rm -f " + dropIn + " " + parkedAddressesFile, "systemctl daemon-reload"}}}
-	last := changeover.Step{Description: "Start keepalived everywhere, also at boot.", Nodes: all, Commands: []string{"systemctl enable --now keepalived"}}
+	last := changeover.Step{
+		Description: "Start keepalived everywhere, also at boot.",
+		Nodes:       all,
+		Commands:    []string{"systemctl enable --now keepalived"},
+	}
 	if len(h.routes()) > 0 {
 		last.Description += " Remove Haven's routes."
-		last.Commands = append(last.Commands, fmt.Sprintf("ip route flush table all proto %[1]d && ip -6 route flush table all proto %[1]d", network.Protocol))
+		last.Commands = append(last.Commands,
+			fmt.Sprintf("ip route flush table all proto %[1]d && ip -6 route flush table all proto %[1]d", network.Protocol))
 	}
 	if names := changeover.GroupNames(h.Cluster, func(g *config.Group) bool { return g.AutoFailback }); names != "" {
 		last.Impact = "Without nopreempt (" + names + "), addresses that are not on the node with the highest priority move there."
@@ -134,7 +151,8 @@ func (h *planner) startKeepalived() []changeover.Step {
 		return append(steps, last)
 	}
 
-	start := fmt.Sprintf("for ip in %s; do %s; done; [ ! -e %s ] || systemctl start keepalived", strings.Join(h.addresses, " "),
+	start := fmt.Sprintf("for ip in %s; do %s; done; [ ! -e %s ] || systemctl start keepalived",
+		strings.Join(h.addresses, " "),
 		changeover.ForAddress("$ip", "{ ip address add $ip dev lo && echo $ip; ip address del $a dev $dev; } >>"+parkedAddressesFile), parkedAddressesFile)
 	const description = "Start keepalived where the addresses are, and keep them on lo until it has them."
 	owners := changeover.Step{Description: description, Nodes: all, Commands: []string{start}}
@@ -142,10 +160,14 @@ func (h *planner) startKeepalived() []changeover.Step {
 		owners = changeover.OnAllNodes(h.Cluster, description, start)
 	}
 	owners.Impact = h.electionImpact()
-	return append(steps, owners, changeover.Step{Description: "Wait until keepalived has the addresses, and take them off lo.", Nodes: all, Commands: []string{
-		fmt.Sprintf(`[ ! -e %[1]s ] || for ip in $(cat %[1]s); do timeout 60 sh -c "until ip -o address show to $ip | grep -v ': lo '; do sleep 0.5; done"; `+
-			"ip address flush dev lo to $ip; done", parkedAddressesFile),
-	}}, last)
+	return append(steps, owners, changeover.Step{
+		Description: "Wait until keepalived has the addresses, and take them off lo.",
+		Nodes:       all,
+		Commands: []string{
+			fmt.Sprintf(`[ ! -e %[1]s ] || for ip in $(cat %[1]s); do timeout 60 sh -c "until ip -o address show to $ip | grep -v ': lo '; do sleep 0.5; done"; `+
+				"ip address flush dev lo to $ip; done", parkedAddressesFile),
+		},
+	}, last)
 }
 
 // electionImpact says what clients may notice while keepalived starts.

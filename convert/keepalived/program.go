@@ -33,7 +33,8 @@ func (r *reader) readProgram(s *statement) *program {
 		rest = rest[1:]
 	}
 	if keyword := s.words[0]; len(rest) > 0 && (keyword == "script" || keyword == "misc_path") { // their user has a line of its own
-		r.warn(s.place, fmt.Sprintf("%s has no quotes around it: keepalived runs %s alone, and Haven runs the whole line", keyword, text), "")
+		r.warn(s.place, fmt.Sprintf("%s has no quotes around it: keepalived runs %s alone, and Haven runs the whole line",
+			keyword, text), "")
 		text = strings.Join(append([]string{text}, rest...), " ")
 		rest = nil
 	}
@@ -151,7 +152,8 @@ func scriptOf(argv []string, from string) *script {
 // read reads the file, or a copy beside the configuration. It returns nil for a compiled program.
 func (s *script) read(from string, args []string) *script {
 	dir := filepath.Dir(from)
-	paths := []string{s.path, filepath.Join(dir, strings.TrimPrefix(s.path, "/etc/keepalived/")), filepath.Join(dir, filepath.Base(s.path))}
+	paths := []string{s.path, filepath.Join(dir, strings.TrimPrefix(s.path, "/etc/keepalived/")),
+		filepath.Join(dir, filepath.Base(s.path))}
 	for _, path := range paths {
 		text, err := config.ReadLimited(path)
 		switch {

@@ -82,13 +82,15 @@ func (r *reader) scriptInspectionSteps(nodes []string) []changeover.Step {
 	return []changeover.Step{{
 		Description: "Make sure that these scripts do not stop keepalived, which would no longer move anything. If one does, convert again with a copy of it.",
 		Nodes:       nodes,
-		Commands:    []string{"! " + process.Quote(append([]string{"grep", "-sHIE", stop}, slices.Sorted(maps.Keys(r.unreadableScripts))...)...) + " | grep ."},
+		Commands: []string{"! " + process.Quote(append([]string{"grep", "-sHIE", stop},
+			slices.Sorted(maps.Keys(r.unreadableScripts))...)...) + " | grep ."},
 	}}
 }
 
 var mayStop = regexp.MustCompile(`(?m)^[^#\n]*(?:(?:stop|kill)\b.*\bkeepalived\b|\bkeepalived\b.*\b(?:stop|kill)|keepalived\.pid).*$`)
 
-// rewriteScript returns the words that replace the first ones of a command, or nil if it runs no script that needs a change.
+// rewriteScript returns the words that replace the first ones of a command, or nil if it runs no script
+// that needs a change.
 func (w *rewriter) rewriteScript(argv []string) (head []string, words int) {
 	s := scriptOf(argv, w.from)
 	if s == nil || w.opened == maxScripts {
@@ -175,7 +177,9 @@ func (w *rewriter) rewriteCommand(words []string) string {
 		return isKeepalived(u) || strings.Trim(u, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == ""
 	})
 	if replacement != "" && len(others) > 0 {
-		rest := slices.DeleteFunc(slices.Clone(words), func(word string) bool { return isKeepalived(strings.TrimSuffix(word, ".service")) })
+		rest := slices.DeleteFunc(slices.Clone(words), func(word string) bool {
+			return isKeepalived(strings.TrimSuffix(word, ".service"))
+		})
 		return "{ " + process.Quote(rest...) + "; " + replacement + "; }"
 	}
 	return replacement
@@ -240,7 +244,9 @@ func (e *editor) visitOtherCommand(stmt *syntax.Stmt, words []string) {
 	unseen := e.unreadable
 	head, n := e.rewriteScript(words)
 	// The programs that a script calls are rarely available here, so only shell scripts are worth a warning.
-	scripts := slices.DeleteFunc(e.unreadable[len(unseen):], func(path string) bool { return !strings.HasSuffix(path, ".sh") })
+	scripts := slices.DeleteFunc(e.unreadable[len(unseen):], func(path string) bool {
+		return !strings.HasSuffix(path, ".sh")
+	})
 	e.unreadable = append(unseen, scripts...)
 
 	if head != nil && !included && len(args) == len(words) {
@@ -307,7 +313,9 @@ func (e *editor) pidLookupStages(all []*syntax.Stmt) int {
 
 func isKill(words []string) bool {
 	name := programName(words)
-	return name == "kill" || name == "xargs" && slices.ContainsFunc(words, func(w string) bool { return w == "kill" || strings.HasSuffix(w, "/kill") })
+	return name == "kill" || name == "xargs" && slices.ContainsFunc(words, func(w string) bool {
+		return w == "kill" || strings.HasSuffix(w, "/kill")
+	})
 }
 
 // rewriteKill returns what replaces a kill command for keepalived.

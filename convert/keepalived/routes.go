@@ -13,13 +13,22 @@ import (
 )
 
 // routeKeys maps the keywords of virtual_routes to the parameters of a route.
-var routeKeys = map[string]string{"to": "to", "via": "via", "gw": "via", "dev": "dev", "src": "src", "table": "table", "metric": "metric"}
+var routeKeys = map[string]string{
+	"to":     "to",
+	"via":    "via",
+	"gw":     "via",
+	"dev":    "dev",
+	"src":    "src",
+	"table":  "table",
+	"metric": "metric",
+}
 
 // keepalivedProtocols mark its routes and rules: 112 if it was built before Linux 5.8.
 var keepalivedProtocols = []int{18, 112}
 
 // routeDefaults are options that the agent needs no word for.
-var routeDefaults = []string{"table main", "metric 0", "scope link", "scope global", "scope universe", "proto static", "protocol static"}
+var routeDefaults = []string{"table main", "metric 0", "scope link", "scope global", "scope universe", "proto static",
+	"protocol static"}
 
 // routeWord returns a line of virtual_routes as a resource, or "" if the agent cannot express it.
 func routeWord(words []string) string {
@@ -96,7 +105,9 @@ func (r *reader) convertRoutes(g *group) (words []string) {
 			for _, x := range i.routes {
 				word := routeWord(x.words)
 				isMissingOn := func(other *instance) bool {
-					return !slices.ContainsFunc(other.routes, func(y route) bool { return y.kind == x.kind && routeWord(y.words) == word })
+					return !slices.ContainsFunc(other.routes, func(y route) bool {
+						return y.kind == x.kind && routeWord(y.words) == word
+					})
 				}
 				if x.kind == "rule" || word == "" || slices.ContainsFunc(each, isMissingOn) {
 					verb := "prepend"
@@ -141,7 +152,8 @@ func (x route) command(verb string, protocol int) []string {
 		}
 	}
 	if or := slices.Index(words, "or"); or > 1 && or < len(words)-1 { // via A or B
-		words = slices.Concat(words[:or-2], words[or+2:], []string{"nexthop", "via", words[or-1], "nexthop", "via", words[or+1]})
+		words = slices.Concat(words[:or-2], words[or+2:],
+			[]string{"nexthop", "via", words[or-1], "nexthop", "via", words[or+1]})
 	}
 	if !x.hasProtocol() {
 		argv = append(argv, "protocol", strconv.Itoa(protocol))

@@ -7,7 +7,8 @@ import (
 	"haven/config"
 )
 
-// readScript converts a vrrp_script. It becomes a native check only if that means exactly the same; any other runs as it did.
+// readScript converts a vrrp_script. It becomes a native check only if that means exactly the same; any
+// other runs as it did.
 func (r *reader) readScript(s *statement, t *tracker) bool {
 	p := r.readProgram(s.last("script"))
 	if p == nil {

@@ -132,7 +132,8 @@ func pipelineStages(stmt *syntax.Stmt) []*syntax.Stmt {
 	return []*syntax.Stmt{stmt}
 }
 
-// possibleCommands returns the commands that these statements may run. sure is true if they run all of them, whatever happens.
+// possibleCommands returns the commands that these statements may run. sure is true if they run all of
+// them, whatever happens.
 func (s *shell) possibleCommands(stmts []*syntax.Stmt) (commands [][]string, sure bool) {
 	sure = true
 	for _, stmt := range stmts {
@@ -239,7 +240,9 @@ func programName(words []string) string {
 // operands returns the arguments that are not options.
 func operands(words []string) []string {
 	words = stripWrappers(words)
-	return slices.DeleteFunc(slices.Clone(words[min(1, len(words)):]), func(w string) bool { return strings.HasPrefix(w, "-") })
+	return slices.DeleteFunc(slices.Clone(words[min(1, len(words)):]), func(w string) bool {
+		return strings.HasPrefix(w, "-")
+	})
 }
 
 // unitCommand recognises a command that starts, stops or asks for services.

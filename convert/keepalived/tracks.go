@@ -54,7 +54,8 @@ func (r *reader) readTrackers(top *statement) map[string][]*tracker {
 			p := &tracker{ServiceCheck: newLocalCheck(config.CheckExec), place: s.place, keyword: s.words[0]}
 			p.Name = s.word(1)
 			if p.Name == "" {
-				r.warn(s.place, fmt.Sprintf("%s has no name, so that nothing can track it: it is left out", s.words[0]), s.words[0]+" haproxy {")
+				r.warn(s.place, fmt.Sprintf("%s has no name, so that nothing can track it: it is left out", s.words[0]),
+					s.words[0]+" haproxy {")
 				s.block = nil
 				continue
 			}
@@ -128,7 +129,8 @@ func (r *reader) readTrackProcess(s *statement, t *tracker) bool {
 func (r *reader) readTrackFile(s *statement, t *tracker) bool {
 	t.Subject = unquote(s.last("file").script())
 	if !strings.HasPrefix(t.Subject, "/") {
-		r.warn(s.place, fmt.Sprintf("%s %s names no file: it is left out", s.words[0], s.word(1)), "file /run/keepalived.switch")
+		r.warn(s.place, fmt.Sprintf("%s %s names no file: it is left out", s.words[0], s.word(1)),
+			"file /run/keepalived.switch")
 		return false
 	}
 	if s.last("weight") == nil {
@@ -278,7 +280,11 @@ func (r *reader) newTrack(p *tracker, i *instance, place config.Place, weight in
 // intervals before it takes over. Haven needs such a delay too: otherwise a node that was isolated
 // would start the group before it receives the owner's heartbeat.
 func carrierTracker(name string) *tracker {
-	p := &tracker{ServiceCheck: newLocalCheck(config.CheckExec), native: newLocalCheck(config.CheckInterface), keyword: "track_interface"}
+	p := &tracker{
+		ServiceCheck: newLocalCheck(config.CheckExec),
+		native:       newLocalCheck(config.CheckInterface),
+		keyword:      "track_interface",
+	}
 	p.Name = name
 	p.native.Subject = name
 	p.Rise = 4
@@ -291,7 +297,8 @@ func (r *reader) warnUntracked(known map[string][]*tracker) {
 	for _, t := range trackKinds {
 		for _, p := range known[t.keyword] {
 			if !p.tracked {
-				r.warn(p.place, fmt.Sprintf("no vrrp_instance tracks %s %s, so keepalived never uses it: it is left out", p.keyword, p.Name),
+				r.warn(p.place, fmt.Sprintf("no vrrp_instance tracks %s %s, so keepalived never uses it: it is left out",
+					p.keyword, p.Name),
 					fmt.Sprintf("%s { %s } in the vrrp_instance, if it should count", t.keyword, p.Name))
 			}
 		}

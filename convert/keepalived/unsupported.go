@@ -17,7 +17,8 @@ var unsupportedKeywords = []struct{ keywords, instead string }{
 		"keepalive, deadtime and initdead at the top of haven.toml, or its profile, set how soon a lost node is noticed"},
 	{"unicast_peer unicast_src_ip mcast_src_ip mcast_dst_ip vrrp_mcast_group* unicast_ttl unicast_fault_no_peer check_unicast_src",
 		"[nodes] has the addresses that the nodes use to communicate"},
-	{"vrrp_garp_* vrrp_gna_* vrrp_min_garp garp_*", "nothing to set: an address is announced at once, again after 0.1, 1, 3 and 8 s, then every minute"},
+	{"vrrp_garp_* vrrp_gna_* vrrp_min_garp garp_*",
+		"nothing to set: an address is announced at once, again after 0.1, 1, 3 and 8 s, then every minute"},
 	{"dont_track_primary linkbeat_* interface_up_down_delays track_src_ip",
 		"nothing to write: an address whose interface is down moves with its group to a node where it is up"},
 	{"init_fail init_file overwrite", "nothing to write: a group without an owner waits for the first result of its checks"},
@@ -27,11 +28,14 @@ var unsupportedKeywords = []struct{ keywords, instead string }{
 		"to start and stop a service, add a resource to the group's line; for notifications use [alerts.NAME] with exec or email"},
 	{"omega", "nothing to write: hooks of [ipvs.NAME] run when something happens to a server, and not at a stop"},
 	{"smtp_helo_name no_email_faults email_faults", "events and level of [alerts.keepalived] select which mails are sent"},
-	{"enable_script_security set_supplementary_groups use_symlink_paths", "always on: root runs no program that another user can change"},
+	{"enable_script_security set_supplementary_groups use_symlink_paths",
+		"always on: root runs no program that another user can change"},
 	{"alpha warmup ha_suspend fast_recovery", "always on: a server is down until its check passes"},
 	{"lvs_flush*", "nothing to write: Haven removes its own services from the kernel's table, and leaves all others alone"},
-	{"static_ipaddress static_routes static_rules static_track_group", "static settings belong in the system's network configuration"},
-	{"use_vmac* vmac_* use_ipvlan", "nothing to write: clients see the node's own MAC address, and are notified when an address moves"},
+	{"static_ipaddress static_routes static_rules static_track_group",
+		"static settings belong in the system's network configuration"},
+	{"use_vmac* vmac_* use_ipvlan",
+		"nothing to write: clients see the node's own MAC address, and are notified when an address moves"},
 	{"vrrp_version version vrrp_skip_check_adv_addr vrrp_check_unicast_src native_ipv6 accept no_accept strict_mode " +
 		"skip_check_adv_addr lower_prio_no_advert higher_prio_send_advert vrrp_lower_prio_no_advert vrrp_higher_prio_send_advert " +
 		"old_unicast_checksum v3_checksum_as_v2 promote_secondaries dynamic_interfaces debug",
@@ -97,7 +101,8 @@ func (r *reader) reportUnused(s *statement) {
 		}
 		for _, word := range each.words[1:] {
 			if strings.Contains(word, "_") && slices.Contains(supportedKeywords, word) {
-				r.warn(each.place.On(word), fmt.Sprintf("%s follows %s: keepalived reads one keyword per line", word, keyword), "a line for each")
+				r.warn(each.place.On(word), fmt.Sprintf("%s follows %s: keepalived reads one keyword per line", word,
+					keyword), "a line for each")
 				break
 			}
 		}

@@ -172,7 +172,8 @@ func (r *reader) parseAddressPort(place config.Place, words []string) (netip.Add
 			return at, true
 		}
 	}
-	r.fail(place, fmt.Sprintf("%q is not an address and a port", strings.Join(words, " ")), "10.0.0.100 80; names are not accepted")
+	r.fail(place, fmt.Sprintf("%q is not an address and a port", strings.Join(words, " ")),
+		"10.0.0.100 80; names are not accepted")
 	return netip.AddrPort{}, false
 }
 
@@ -190,7 +191,8 @@ func (r *reader) readForward(s *statement, fallback config.Forward) config.Forwa
 	case "TUN":
 		return config.ForwardTunnel
 	default:
-		r.warn(kind.place, fmt.Sprintf("%s %s is none of NAT, DR and TUN: %s is taken", kind.words[0], word, fallback), `forward = "dr", "nat" or "tun"`)
+		r.warn(kind.place, fmt.Sprintf("%s %s is none of NAT, DR and TUN: %s is taken", kind.words[0], word, fallback),
+			`forward = "dr", "nat" or "tun"`)
 		return fallback
 	}
 }
@@ -206,7 +208,8 @@ func (r *reader) readProtocol(s *statement, servers []config.RealServer) string 
 		place = p.place
 	}
 	connects := func(server config.RealServer) bool {
-		return slices.Contains([]config.CheckType{config.CheckTCP, config.CheckHTTP, config.CheckHTTPS, config.CheckSMTP}, server.Check.Type)
+		return slices.Contains([]config.CheckType{config.CheckTCP, config.CheckHTTP, config.CheckHTTPS, config.CheckSMTP},
+			server.Check.Type)
 	}
 	if slices.ContainsFunc(servers, connects) {
 		r.warn(place, "virtual_server has no protocol, which means UDP in keepalived; its checks use TCP, so Haven assumes TCP",
@@ -224,7 +227,8 @@ func (r *reader) readScheduling(s *statement, d *config.Director) {
 		if slices.Contains(schedulers, a.word(1)) {
 			d.Scheduler = a.word(1)
 		} else {
-			r.warn(a.place, fmt.Sprintf("%s is not a scheduler: keepalived takes wlc", a.word(1)), "scheduler = "+strings.Join(schedulers, ", "))
+			r.warn(a.place, fmt.Sprintf("%s is not a scheduler: keepalived takes wlc", a.word(1)),
+				"scheduler = "+strings.Join(schedulers, ", "))
 		}
 	}
 	for _, f := range flags {
@@ -257,7 +261,11 @@ func (r *reader) readScheduling(s *statement, d *config.Director) {
 func (r *reader) readRealServer(in scope, forward config.Forward) (config.RealServer, bool) {
 	s := in[0]
 	at, ok := r.parseAddressPort(s.place, s.words[1:])
-	server := config.RealServer{Address: at, Forward: r.readForward(s, forward), Weight: r.readInt(s.last("weight"), 1, 0, 65535)}
+	server := config.RealServer{
+		Address: at,
+		Forward: r.readForward(s, forward),
+		Weight:  r.readInt(s.last("weight"), 1, 0, 65535),
+	}
 	server.Upper = uint32(r.readInt(s.last("uthreshold"), 0, 0, 1<<30))
 	server.Lower = uint32(r.readInt(s.last("lthreshold"), 0, 0, 1<<30))
 	c := r.convertServerCheck(in, at)
@@ -271,7 +279,8 @@ func (r *reader) fixPorts(d *director) {
 	port := d.Virtual[0].Address.Port()
 	fix := func(s *config.RealServer) {
 		if own := s.Address.Port(); s.Forward != config.ForwardNAT && own != port && d.Virtual[0].Mark == 0 {
-			r.warn(d.place, fmt.Sprintf("server %s gets packets unchanged, so port %d is used", s, port), "lb_kind NAT, if the port is to change")
+			r.warn(d.place, fmt.Sprintf("server %s gets packets unchanged, so port %d is used", s, port),
+				"lb_kind NAT, if the port is to change")
 			s.Address = netip.AddrPortFrom(s.Address.Addr(), port)
 		}
 	}
@@ -347,7 +356,9 @@ func (r *reader) mergeDirectors(nodes []*node, groups []*group) []config.Directo
 	for _, n := range nodes {
 		for _, d := range n.directors {
 			at := slices.IndexFunc(all, func(other director) bool {
-				return slices.ContainsFunc(d.Virtual, func(v config.Virtual) bool { return slices.Contains(other.Virtual, v) })
+				return slices.ContainsFunc(d.Virtual, func(v config.Virtual) bool {
+					return slices.Contains(other.Virtual, v)
+				})
 			})
 			if at >= 0 {
 				name := all[at].Name
@@ -394,7 +405,8 @@ func (r *reader) readIPVSSettings(global, top *statement, n *node) {
 			if to := timeouts[pair[0]]; to != nil {
 				*to = time.Duration(r.readInt(&statement{place: s.place, words: pair}, 0, 0, 2_000_000)) * time.Second
 			} else {
-				r.warn(s.place, fmt.Sprintf("%s of lvs_timeouts is none of tcp, tcpfin and udp: it is left out", printable(pair[0])), "")
+				r.warn(s.place, fmt.Sprintf("%s of lvs_timeouts is none of tcp, tcpfin and udp: it is left out",
+					printable(pair[0])), "")
 			}
 		}
 	}
@@ -418,7 +430,8 @@ func (r *reader) readConnectionSync(s *statement) *config.ConnectionSync {
 		if word == "id" && s.word(i+1) != "0" {
 			sync.ID = r.readInt(&statement{place: s.place, words: s.words[i:]}, 1, 1, 255)
 		} else if slices.Contains([]string{"maxlen", "port", "ttl", "group"}, word) {
-			r.warn(s.place, fmt.Sprintf("%s %s of lvs_sync_daemon is left out: Haven takes the kernel's default", word, printable(s.word(i+1))), "")
+			r.warn(s.place, fmt.Sprintf("%s %s of lvs_sync_daemon is left out: Haven takes the kernel's default", word,
+				printable(s.word(i+1))), "")
 		}
 	}
 	return sync
@@ -444,7 +457,8 @@ func (r *reader) compareDirectors(first, second *director, on, other string) {
 		return haventoml.FormatFragment(&config.Cluster{Directors: []config.Director{d}})
 	}
 	if text := differences(on, fragment(first.Director), other, fragment(second.Director)); text != "" {
-		r.warn(second.place, fmt.Sprintf("virtual_server %s is not the same on %s and %s: %s", first.Virtual[0], on, other, text),
+		r.warn(second.place, fmt.Sprintf("virtual_server %s is not the same on %s and %s: %s", first.Virtual[0], on,
+			other, text),
 			fmt.Sprintf("the output uses the one from %s", on))
 	}
 }

@@ -72,7 +72,8 @@ func (i *instance) realInterface(nic string) string {
 	return nic
 }
 
-// unweightedReason returns why keepalived takes no weights from the instance's own tracks, or "". sync is its vrrp_sync_group, or nil.
+// unweightedReason returns why keepalived takes no weights from the instance's own tracks, or "". sync is
+// its vrrp_sync_group, or nil.
 func (i *instance) unweightedReason(sync *statement) string {
 	switch {
 	case i.priority == addressOwner:
@@ -99,7 +100,9 @@ func (r *reader) readInstances(node string, top *statement, known map[string][]*
 		i.node = node
 		g := sync[i.name]
 		i.tracks = r.readTracks(s, known, i, i.unweightedReason(g))
-		i.dontTrackPrimary = slices.ContainsFunc(s.block, func(b *statement) bool { return b.words[0] == "dont_track_primary" })
+		i.dontTrackPrimary = slices.ContainsFunc(s.block, func(b *statement) bool {
+			return b.words[0] == "dont_track_primary"
+		})
 		covered := slices.Contains(i.interfaces(), i.nic) ||
 			slices.ContainsFunc(i.tracks, func(t track) bool { return t.Name == i.nic })
 		if i.nic != "" && !i.dontTrackPrimary && !covered {
@@ -119,7 +122,8 @@ func (r *reader) readInstances(node string, top *statement, known map[string][]*
 		all = append(all, i)
 	}
 	for _, name := range slices.Sorted(maps.Keys(sync)) {
-		r.warn(sync[name].place, fmt.Sprintf("vrrp_sync_group %s names %s, which is not a vrrp_instance", sync[name].word(1), name), "")
+		r.warn(sync[name].place, fmt.Sprintf("vrrp_sync_group %s names %s, which is not a vrrp_instance",
+			sync[name].word(1), name), "")
 	}
 	return all
 }
@@ -163,7 +167,8 @@ func (r *reader) readPreemption(s *statement, i *instance, strict bool) {
 	}
 	if n := s.last("nopreempt"); i.nopreempt && i.master {
 		i.nopreempt = false
-		r.warn(n.place, "nopreempt has no effect with state MASTER", "leave auto_failback out if the addresses are to stay where they are")
+		r.warn(n.place, "nopreempt has no effect with state MASTER",
+			"leave auto_failback out if the addresses are to stay where they are")
 	}
 	if d := s.last("preempt_delay"); d != nil && d.word(1) != "0" {
 		i.delay = r.readDuration(d, 0)
@@ -197,7 +202,8 @@ func (r *reader) parseAddress(s *statement, nic string) (address, bool) {
 	var err error
 	a.ip, err = netip.ParseAddr(ip)
 	if err != nil || a.ip.Zone() != "" {
-		r.fail(s.place, fmt.Sprintf("%q is not an IP address", words[0]), "one address per line, as in 10.0.0.100/24 dev eth0")
+		r.fail(s.place, fmt.Sprintf("%q is not an IP address", words[0]),
+			"one address per line, as in 10.0.0.100/24 dev eth0")
 		return a, false
 	}
 	// Without a mask keepalived adds a host address.
@@ -233,12 +239,14 @@ func (r *reader) parseAddressOptions(s *statement, a *address) {
 			if b, err := netip.ParseAddr(value); err == nil && b.Is4() && a.ip.Is4() {
 				a.broadcast = value
 			} else {
-				r.warn(s.place.On(value), fmt.Sprintf("%s %s of an address is left out", words[i], printable(value)), "brd 10.0.0.255")
+				r.warn(s.place.On(value), fmt.Sprintf("%s %s of an address is left out", words[i], printable(value)),
+					"brd 10.0.0.255")
 			}
 			i++
 		case "scope":
 			if value != "global" {
-				r.warn(s.place.On(value), fmt.Sprintf("scope %s of an address is left out: in Haven it is global", printable(value)), "")
+				r.warn(s.place.On(value), fmt.Sprintf("scope %s of an address is left out: in Haven it is global",
+					printable(value)), "")
 			}
 			i++
 		default:
@@ -248,7 +256,8 @@ func (r *reader) parseAddressOptions(s *statement, a *address) {
 	if strings.HasPrefix(label, a.nic+":") && a.nic != "" && a.ip.Is4() {
 		a.nic = label
 	} else if label != "" {
-		r.warn(s.place.On(label), fmt.Sprintf("the label %s is left out", label), "a label is the interface, a colon and a word: eth0:web")
+		r.warn(s.place.On(label), fmt.Sprintf("the label %s is left out", label),
+			"a label is the interface, a colon and a word: eth0:web")
 	}
 }
 
@@ -271,7 +280,8 @@ func (a address) text() string {
 func (r *reader) readStrict(global *statement) {
 	r.strictFile = global.flag("vrrp_strict")
 	if r.strictFile {
-		r.warn(global.last("vrrp_strict").place, "with vrrp_strict keepalived drops packets to the virtual addresses; with Haven clients reach them",
+		r.warn(global.last("vrrp_strict").place,
+			"with vrrp_strict keepalived drops packets to the virtual addresses; with Haven clients reach them",
 			"add a firewall rule, if that was intended")
 	}
 }

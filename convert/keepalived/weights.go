@@ -182,8 +182,10 @@ func (r *reader) choosePolicy(group string, nodes []candidate, plain bool) place
 	}
 	if mismatch != nil {
 		failing := mismatch.failingWeights(len(nodes), faults)
-		r.warn(nodes[0].place, fmt.Sprintf("if %s is on %s and %s, it ends on %s with keepalived, and on %s with Haven", group, nodes[mismatch.owner].node,
-			mismatch.text(nodes, faults), nodes[keepalivedOwner(nodes, mismatch.owner, failing)].node, nodes[best.havenOwner(mismatch.owner, failing)].node), "")
+		r.warn(nodes[0].place, fmt.Sprintf("if %s is on %s and %s, it ends on %s with keepalived, and on %s with Haven",
+			group, nodes[mismatch.owner].node,
+			mismatch.text(nodes, faults), nodes[keepalivedOwner(nodes, mismatch.owner, failing)].node,
+			nodes[best.havenOwner(mismatch.owner, failing)].node), "")
 	}
 	r.warnIneffectiveWeights(group, nodes, faults, best)
 	return best
@@ -202,14 +204,16 @@ func (s scenario) text(nodes []candidate, faults []fault) string {
 	return strings.Join(all, " and ")
 }
 
-// warnIneffectiveWeights warns if the checks with weights move nothing even when all of them fail. That is rarely intended.
+// warnIneffectiveWeights warns if the checks with weights move nothing even when all of them fail. That is
+// rarely intended.
 func (r *reader) warnIneffectiveWeights(group string, nodes []candidate, faults []fault, k placementPolicy) {
 	own := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return f.node != 0 })
 	failing := scenario{set: math.MaxUint}.failingWeights(len(nodes), own)
 	if len(own) == 0 || keepalivedOwner(nodes, 0, failing) != 0 || k.havenOwner(0, failing) != 0 {
 		return
 	}
-	reason := fmt.Sprintf("%s keeps priority %d, and %s has %d", nodes[0].node, nodes[0].effectivePriority(failing[0]), nodes[1].node, nodes[1].effectivePriority(0))
+	reason := fmt.Sprintf("%s keeps priority %d, and %s has %d", nodes[0].node, nodes[0].effectivePriority(failing[0]),
+		nodes[1].node, nodes[1].effectivePriority(0))
 	if nodes[1].nopreempt {
 		reason = fmt.Sprintf("with nopreempt %s takes nothing from a node that still sends", nodes[1].node)
 	}

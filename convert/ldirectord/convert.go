@@ -68,7 +68,8 @@ func Convert(f *ldirectord.File) Conversion {
 	}
 
 	if f.Autoreload {
-		c.Unsupported = append(c.Unsupported, "autoreload: a changed haven.toml is brought into force by haven configure apply")
+		c.Unsupported = append(c.Unsupported,
+			"autoreload: a changed haven.toml is brought into force by haven configure apply")
 	}
 	if f.Callback != nil {
 		c.Unsupported = append(c.Unsupported,
@@ -81,7 +82,8 @@ func Convert(f *ldirectord.File) Conversion {
 				f.MaintenanceDir))
 	}
 	if len(c.Alerts) > 1 {
-		c.Unsupported = append(c.Unsupported, "emailalert of a virtual service: an alert is about the servers of all directors")
+		c.Unsupported = append(c.Unsupported,
+			"emailalert of a virtual service: an alert is about the servers of all directors")
 	}
 	return c
 }

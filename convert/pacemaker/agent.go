@@ -17,11 +17,15 @@ import (
 
 // nativeAgents maps OCF agents to Haven's own. These have the same names for the parameters that they understand.
 var nativeAgents = map[string]string{
-	"ocf:heartbeat:IPaddr2": "IPaddr2", "ocf:heartbeat:IPaddr": "IPaddr2", "ocf:heartbeat:IPv6addr": "IPv6addr", "ocf:heartbeat:Filesystem": "Filesystem",
+	"ocf:heartbeat:IPaddr2":    "IPaddr2",
+	"ocf:heartbeat:IPaddr":     "IPaddr2",
+	"ocf:heartbeat:IPv6addr":   "IPv6addr",
+	"ocf:heartbeat:Filesystem": "Filesystem",
 }
 
 // tuningParams lists the parameters of those agents that only tune the OCF implementation.
-var tuningParams = []string{"arp_interval", "arp_count", "arp_count_refresh", "arp_bg", "arp_sender", "flush_routes", "fast_stop", "statusfile_prefix"}
+var tuningParams = []string{"arp_interval", "arp_count", "arp_count_refresh", "arp_bg", "arp_sender", "flush_routes",
+	"fast_stop", "statusfile_prefix"}
 
 // convertResource converts a member of a group. It omits one that Haven cannot run.
 func (c *converter) convertResource(p *primitive) config.Resource {
@@ -57,7 +61,8 @@ func (c *converter) convertResource(p *primitive) config.Resource {
 	case class == "systemd" || class == "lsb":
 		c.dropParams(p, &r)
 	default:
-		c.omit(p, "Haven has no agents of class "+class, "start the service by a systemd unit, and name that in a group's line")
+		c.omit(p, "Haven has no agents of class "+class,
+			"start the service by a systemd unit, and name that in a group's line")
 		return r
 	}
 
@@ -94,7 +99,8 @@ func (c *converter) validateResource(r *config.Resource) error {
 
 func (c *converter) dropParams(p *primitive, r *config.Resource) {
 	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
-		c.dropElement(cmp.Or(p.params.find(name), p.element), fmt.Sprintf("parameter %s of %s: %s does not take it", name, p.id, r.Agent),
+		c.dropElement(cmp.Or(p.params.find(name), p.element),
+			fmt.Sprintf("parameter %s of %s: %s does not take it", name, p.id, r.Agent),
 			"see whether the service needs it in its own configuration")
 	}
 	r.Params = nil
@@ -112,7 +118,8 @@ func (c *converter) convertDRBD(p *primitive, r *config.Resource) {
 		"on its nodes: systemctl enable drbd, and Haven's handlers in place of crm-fence-peer.sh and crm-unfence-peer.sh (/usr/share/doc/haven/how-to/drbd.md)")
 }
 
-// convertOCF chooses the native agent if that understands all parameters. Otherwise the OCF agent stays, under its old instance name.
+// convertOCF chooses the native agent if that understands all parameters. Otherwise the OCF agent stays,
+// under its old instance name.
 func (c *converter) convertOCF(p *primitive, r *config.Resource) {
 	found, err := c.agents.Find(r.Agent)
 	if err == nil && found.Kind == agents.Native {
@@ -122,7 +129,8 @@ func (c *converter) convertOCF(p *primitive, r *config.Resource) {
 		// Pacemaker passes on any parameter, but Haven refuses those that the agent does not declare.
 		var unknown *agents.UnknownParameterError
 		for errors.As(agents.Validate(found.Agent, *r), &unknown) {
-			c.dropElement(cmp.Or(p.params.find(unknown.Name), p.element), fmt.Sprintf("parameter %s of %s: %v", unknown.Name, p.id, unknown),
+			c.dropElement(cmp.Or(p.params.find(unknown.Name), p.element),
+				fmt.Sprintf("parameter %s of %s: %v", unknown.Name, p.id, unknown),
 				"see whether another parameter was meant")
 			delete(r.Params, unknown.Name)
 		}
@@ -147,7 +155,8 @@ func (c *converter) tryNativeAgent(p *primitive, r *config.Resource) bool {
 		return false
 	}
 	if len(dropped) > 0 {
-		c.warn(p.element, fmt.Sprintf("%s gets Haven's own %s, which works without %s", p.id, native.Agent, phrase.And(dropped)), "")
+		c.warn(p.element, fmt.Sprintf("%s gets Haven's own %s, which works without %s", p.id, native.Agent,
+			phrase.And(dropped)), "")
 	}
 	*r = native
 	return true
@@ -204,7 +213,8 @@ func (c *converter) timeout(o operation) time.Duration {
 	return cmp.Or(c.readDuration(o.setting("timeout")), c.readDuration(c.options.find("default-action-timeout"), "value"))
 }
 
-// convertOperations sets the timeouts and the monitor. Where Pacemaker had its default of 20 s, Haven's applies, which is no shorter.
+// convertOperations sets the timeouts and the monitor. Where Pacemaker had its default of 20 s, Haven's
+// applies, which is no shorter.
 func (c *converter) convertOperations(p *primitive, r *config.Resource) {
 	start := c.findOperation(p, "start")
 	stop := c.findOperation(p, "stop")
@@ -234,7 +244,8 @@ func (c *converter) convertOperations(p *primitive, r *config.Resource) {
 		switch {
 		case e == start.element || e == stop.element || e == monitor.element:
 		case isPlainMonitor && parseBool(e.get("enabled"), true) && c.readDuration(e, "interval") > 0:
-			c.dropElement(e, fmt.Sprintf("a further monitor of %s", p.id), "a resource has one monitor; give it a check for a deeper test")
+			c.dropElement(e, fmt.Sprintf("a further monitor of %s", p.id),
+				"a resource has one monitor; give it a check for a deeper test")
 		default: // Haven never calls it
 			e.consume()
 		}
@@ -270,8 +281,9 @@ func (c *converter) convertFailureLimit(p *primitive, r *config.Resource) {
 		r.FailureTimeout = c.readDuration(timeout, "value")
 	}
 	if limit == nil {
-		c.warn(c.cib.first("resources"), "Pacemaker restarts a resource without a migration-threshold in place for ever; Haven moves its group "+
-			"at the third failure, and without a failure-timeout forgets failures after 10 minutes",
+		c.warn(c.cib.first("resources"),
+			"Pacemaker restarts a resource without a migration-threshold in place for ever; Haven moves its group "+
+				"at the third failure, and without a failure-timeout forgets failures after 10 minutes",
 			"set failure_limit and failure_timeout if you want otherwise")
 		return
 	}

@@ -54,10 +54,12 @@ func (c *converter) convertSensorRule(rule *element, v evaluation, subjects []si
 	var needs []scoredCheck
 	switch best, worst := scores[0], scores[len(hosts)]; {
 	case best <= worst:
-		c.dropElement(rule, fmt.Sprintf("%s, which does not prefer the nodes where %s passes", rule, p.id), "let the group need a [checks.NAME]")
+		c.dropElement(rule, fmt.Sprintf("%s, which does not prefer the nodes where %s passes", rule, p.id),
+			"let the group need a [checks.NAME]")
 	case slices.ContainsFunc(scores, func(s int) bool { return s != best && s != worst }):
 		for _, host := range hosts {
-			needs = append(needs, scoredCheck{rule, c.addSensorCheck(p, "-"+host, []string{host}, 1), (best - worst) / len(hosts), 0, true})
+			needs = append(needs, scoredCheck{rule, c.addSensorCheck(p, "-"+host, []string{host}, 1),
+				(best - worst) / len(hosts), 0, true})
 		}
 	default:
 		minHealthy := len(hosts) - slices.Index(scores, worst) + 1
@@ -88,7 +90,8 @@ func (c *converter) convertScoredChecks(l *havenGroup) {
 		case loss <= best-worst+l.stickiness && s.pass < infinity:
 			need.Weight = min(max(loss, 1), config.MaxNeedWeight)
 			c.warn(s.element, fmt.Sprintf("%s is too weak to move group %s in every case; it becomes a weight, which counts before the order of "+
-				"the nodes, and moves a running group only with auto_failback", s.element, l.Name), "move_by_weight = true if it is always to move it")
+				"the nodes, and moves a running group only with auto_failback", s.element, l.Name),
+				"move_by_weight = true if it is always to move it")
 		case s.ranks:
 			need.Weight = min(loss, config.MaxNeedWeight)
 			l.MoveByWeight = true
@@ -117,7 +120,8 @@ func (c *converter) addSensorCheck(p *primitive, suffix string, subjects []strin
 	if p.agentType() == "ethmonitor" {
 		s.Type = config.CheckInterface
 		s.Subject = subjects[0]
-		c.warn(p.element, fmt.Sprintf("%s becomes a check of the carrier of %s, which does not look for traffic", p.id, s.Subject), "add a ping check for that")
+		c.warn(p.element, fmt.Sprintf("%s becomes a check of the carrier of %s, which does not look for traffic", p.id,
+			s.Subject), "add a ping check for that")
 		p.consumeAll()
 		return c.addCheck(p, s)
 	}
@@ -145,7 +149,8 @@ func (c *converter) addSensorCheck(p *primitive, suffix string, subjects []strin
 		s.Convention = config.ConventionPlain
 		s.User = "root"
 		s.Timeout = min(s.Timeout*time.Duration(len(subjects))+time.Second, config.MaxCheckTimeout)
-		s.Command = append([]string{"/bin/sh", "-c", pingScript, "ping", strconv.Itoa(minHealthy), strconv.Itoa(tries), strconv.Itoa(wait)}, subjects...)
+		s.Command = append([]string{"/bin/sh", "-c", pingScript, "ping", strconv.Itoa(minHealthy), strconv.Itoa(tries),
+			strconv.Itoa(wait)}, subjects...)
 	}
 	return c.addCheck(p, s)
 }
@@ -153,10 +158,16 @@ func (c *converter) addSensorCheck(p *primitive, suffix string, subjects []strin
 // baseCheck returns a check that is as frequent as the primitive's monitor.
 func (c *converter) baseCheck(p *primitive) config.HealthCheck {
 	interval := cmp.Or(c.readDuration(c.findOperation(p, "monitor").element, "interval"), config.DefaultCheckInterval)
-	return config.HealthCheck{Interval: min(max(interval, time.Second), time.Hour), Timeout: config.DefaultCheckTimeout, Fall: 1, Rise: 1}
+	return config.HealthCheck{
+		Interval: min(max(interval, time.Second), time.Hour),
+		Timeout:  config.DefaultCheckTimeout,
+		Fall:     1,
+		Rise:     1,
+	}
 }
 
-// addCheck adds the check that stands for a primitive, and returns its name. A check has no operations, and is not placed.
+// addCheck adds the check that stands for a primitive, and returns its name. A check has no operations, and
+// is not placed.
 func (c *converter) addCheck(p *primitive, s config.ServiceCheck) string {
 	if _, exists := c.Cluster.ServiceCheck(s.Name); !exists {
 		c.Cluster.Checks = append(c.Cluster.Checks, s)

@@ -22,9 +22,11 @@ func (c *converter) classifyClone(p *primitive) {
 	case slices.Contains([]string{"controld", "clvm", "clvmd", "lvmlockd", "o2cb", "cmirrord"}, p.agentType()) || fstype == "gfs2" || fstype == "ocfs2":
 		c.omit(p, "it needs Corosync's lock manager", fixSharedStorage)
 	case strings.HasPrefix(p.agentType(), "IPaddr"):
-		c.omit(p, "an address is on one node at a time", "put it into a group, with a director if the nodes are to share the load")
+		c.omit(p, "an address is on one node at a time",
+			"put it into a group, with a director if the nodes are to share the load")
 	case instances < len(c.resourceNodes()) || parseBool(p.meta.get("globally-unique"), false):
-		c.omit(p, "Haven does not count or number the instances of a clone", "write a group for each instance, and keep them apart")
+		c.omit(p, "Haven does not count or number the instances of a clone",
+			"write a group for each instance, and keep them apart")
 	default:
 		p.use = asClone
 	}
@@ -38,8 +40,9 @@ func (c *converter) classifyPromotable(p *primitive) {
 	case p.agentType() == "drbd" || p.isDatabase():
 		p.use = asGroupMember
 	default:
-		c.omit(p, "Haven promotes only DRBD, PostgreSQL, MariaDB, MySQL and Redis", "let it replicate by itself, and give the group of its address "+
-			"a strict need for a check that passes only on the primary; or keep its data on drbddisk")
+		c.omit(p, "Haven promotes only DRBD, PostgreSQL, MariaDB, MySQL and Redis",
+			"let it replicate by itself, and give the group of its address "+
+				"a strict need for a check that passes only on the primary; or keep its data on drbddisk")
 	}
 }
 
@@ -125,7 +128,8 @@ func (c *converter) convertCloneRelation(t relation) {
 		return o.isMandatoryColocation() && o.base == p && o.dependent.havenGroup == l
 	})
 	if !colocated {
-		c.warn(t.element, fmt.Sprintf("%s becomes a need: group %s leaves a node where %s fails, if there is a better one", t.element, l.Name, p.id), "")
+		c.warn(t.element, fmt.Sprintf("%s becomes a need: group %s leaves a node where %s fails, if there is a better one",
+			t.element, l.Name, p.id), "")
 	}
 }
 

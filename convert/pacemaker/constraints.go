@@ -53,8 +53,8 @@ func (c *converter) lookupSide(e *element, id, mode string) side {
 	return side{c.byID[id], mode}
 }
 
-// walkSets calls within for each member of a sequential resource set and each later one, and between for each member of a set
-// and each of the next set.
+// walkSets calls within for each member of a sequential resource set and each later one, and between for
+// each member of a set and each of the next set.
 func (c *converter) walkSets(e *element, mode string, within, between func(earlier, later side)) {
 	var previous []side
 	for _, set := range e.all("resource_set") {
@@ -91,11 +91,13 @@ func (c *converter) readColocation(e *element) {
 		}
 		for _, s := range []side{base, dependent} {
 			if !slices.Contains([]string{"", "Started", "Master", "Promoted"}, s.mode) {
-				c.dropElement(e, fmt.Sprintf("%s, with the role %s", e, s.mode), "to keep a group off the primary's node, use apart")
+				c.dropElement(e, fmt.Sprintf("%s, with the role %s", e, s.mode),
+					"to keep a group off the primary's node, use apart")
 				return
 			}
 			if i := slices.IndexFunc(s.primitives, (*primitive).isPromotable); i >= 0 && !isPromoted(s.mode) && s.primitives[i].use == asGroupMember {
-				c.warn(e, fmt.Sprintf("%s names no role of %s; Haven takes it to mean the Primary", e, s.primitives[i].id), "")
+				c.warn(e, fmt.Sprintf("%s names no role of %s; Haven takes it to mean the Primary", e,
+					s.primitives[i].id), "")
 			}
 		}
 		c.addRelations(relation{element: e, score: parseScore(e.get("score"))}, base, dependent)

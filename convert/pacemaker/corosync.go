@@ -30,7 +30,8 @@ func readCorosync(file File) (*element, error) {
 			at = at.parent
 			depth--
 		case pair:
-			at.add("nvpair", place).attrs = map[string]string{"name": strings.TrimSpace(name), "value": strings.TrimSpace(value)}
+			at.add("nvpair", place).attrs = map[string]string{"name": strings.TrimSpace(name),
+				"value": strings.TrimSpace(value)}
 		default:
 			return nil, newError(place, `this line is neither "name: value" nor the beginning or end of a section`)
 		}

@@ -16,7 +16,8 @@ import (
 
 // isDatabase reports whether a primitive is a replicated database that the agent "primary" can run.
 func (p *primitive) isDatabase() bool {
-	return p.isPromotable() && p.isOCF() && slices.Contains([]string{"pgsqlms", "pgsql", "mysql", "mariadb", "redis", "valkey"}, p.agentType())
+	return p.isPromotable() && p.isOCF() && slices.Contains([]string{"pgsqlms", "pgsql", "mysql", "mariadb", "redis",
+		"valkey"}, p.agentType())
 }
 
 // replicationParams lists the parameters that only say how the OCF agents replicate and keep their own state.
@@ -26,7 +27,8 @@ var replicationParams = strings.Fields(`
 	replication_user replication_passwd replication_port test_user test_passwd test_table max_slave_lag evict_outdated_slaves reader_attribute
 	enable_creation client_binary wait_last_known_master maxlag`)
 
-// convertDatabase converts a promotable database. Its unit starts the server, so the agent's parameters only hint at the unit's name.
+// convertDatabase converts a promotable database. Its unit starts the server, so the agent's parameters
+// only hint at the unit's name.
 func (c *converter) convertDatabase(p *primitive, r *config.Resource) {
 	params := r.Params
 	r.Agent = "primary"
@@ -42,14 +44,17 @@ func (c *converter) convertDatabase(p *primitive, r *config.Resource) {
 	}
 
 	fix := "see that " + r.Args[0] + " is that server's unit on all nodes (/usr/share/doc/haven/reference/databases.md)"
-	own := slices.DeleteFunc(slices.Sorted(maps.Keys(params)), func(name string) bool { return slices.Contains(replicationParams, name) })
+	own := slices.DeleteFunc(slices.Sorted(maps.Keys(params)), func(name string) bool {
+		return slices.Contains(replicationParams, name)
+	})
 	if len(own) > 0 {
 		fix += ", and that its own files say what " + phrase.And(own) + " have said"
 	}
 	c.warn(p.element, fmt.Sprintf("%s becomes primary::%s, which runs the server by that unit, and replicates with an account of its own",
 		p.id, r.Args[0]), fix)
 	if oldPostgreSQL.MatchString(r.Args[0]) {
-		c.warn(p.element, p.id+" seems to be older than PostgreSQL 13, which Haven needs", "upgrade it first, and convert again")
+		c.warn(p.element, p.id+" seems to be older than PostgreSQL 13, which Haven needs",
+			"upgrade it first, and convert again")
 	}
 
 	switch name := p.agentType(); {
@@ -59,7 +64,8 @@ func (c *converter) convertDatabase(p *primitive, r *config.Resource) {
 		}
 	case name == "pgsql" && params["rep_mode"] == "async":
 		r.Params["replication"] = string(config.Asynchronous)
-		c.warn(p.element, fmt.Sprintf("%s stays asynchronous: a failover loses the newest commits", p.id), "take replication out of its params to lose none")
+		c.warn(p.element, fmt.Sprintf("%s stays asynchronous: a failover loses the newest commits", p.id),
+			"take replication out of its params to lose none")
 	case name == "pgsqlms" || name == "mysql":
 		c.warn(p.element, fmt.Sprintf("the CIB does not tell whether commits of %s wait for a replica; in Haven they do, so that a failover loses none", p.id),
 			`if they must not wait: replication = "asynchronous" in its params`)
@@ -134,7 +140,9 @@ func (c *converter) convertDatabaseRule(e *element, subjects []side) bool {
 	for _, db := range c.primitivesUsedAs(asGroupMember) {
 		names := []string{db.id + "-status", cmp.Or(db.params.get("reader_attribute"), "readable")}
 		asks := func(rule *element) bool {
-			return slices.ContainsFunc(rule.peek("expression"), func(x *element) bool { return slices.Contains(names, x.attrs["attribute"]) })
+			return slices.ContainsFunc(rule.peek("expression"), func(x *element) bool {
+				return slices.Contains(names, x.attrs["attribute"])
+			})
 		}
 		if db.isDatabase() && slices.ContainsFunc(e.peek("rule"), asks) {
 			for _, s := range subjects {
@@ -167,7 +175,8 @@ func (c *converter) convertReaders() {
 	}
 }
 
-// databaseSteps are the parts of the plan for databases. An OCF agent starts its server outside the unit, so that cannot be adopted.
+// databaseSteps are the parts of the plan for databases. An OCF agent starts its server outside the unit,
+// so that cannot be adopted.
 type databaseSteps struct {
 	stop, prepare, check  []changeover.Step
 	failback, undo, start []changeover.Step // the rollback
@@ -187,16 +196,21 @@ func (c *converter) databaseSteps() (s databaseSteps) {
 		step(&s.stop, first, fmt.Sprintf("Back up %s. Haven makes %s its primary, so go on only if that is the primary now; if not, move it there.",
 			p.id, home), "", "crm_resource --resource "+clone+" --locate | grep -E "+process.Quote(": "+regexp.QuoteMeta(home)+" +(Master|Promoted)"))
 		step(&s.stop, first, fmt.Sprintf("Let Pacemaker stop %s. Its server does not run in its unit, so Haven cannot adopt it.", p.id),
-			fmt.Sprintf("From here until Haven has started, %s is down, with all that depends on it.", p.id), role+"Stopped", waitForIdle)
-		step(&s.prepare, p.havenGroup.Nodes, "Write the settings that a failover needs. Note what it prints, for the way back.", "", "haven database prepare "+group)
+			fmt.Sprintf("From here until Haven has started, %s is down, with all that depends on it.", p.id),
+			role+"Stopped", waitForIdle)
+		step(&s.prepare, p.havenGroup.Nodes,
+			"Write the settings that a failover needs. Note what it prints, for the way back.", "",
+			"haven database prepare "+group)
 		step(&s.check, first, fmt.Sprintf("Wait until haven database %s shows all in sync. If it names haven database copy for a node, run it there.",
 			group), "")
 
 		step(&s.failback, first, fmt.Sprintf("Put the primary back where Pacemaker's scores expect it. Skip this if Haven has not started %s.", group), "",
 			process.Quote("haven", "resource", "move", p.havenGroup.Name, home, "--wait"))
-		step(&s.undo, p.havenGroup.Nodes, "Stop the server, which Pacemaker starts in its own way.", p.id+" is down until the last step.",
+		step(&s.undo, p.havenGroup.Nodes, "Stop the server, which Pacemaker starts in its own way.",
+			p.id+" is down until the last step.",
 			process.Quote("systemctl", "stop", r.DatabaseUnit()))
-		step(&s.undo, p.havenGroup.Nodes, "Take out what haven database prepare has written, and restore the replication settings that the OCF agent needs.", "")
+		step(&s.undo, p.havenGroup.Nodes,
+			"Take out what haven database prepare has written, and restore the replication settings that the OCF agent needs.", "")
 		step(&s.start, first, fmt.Sprintf("Let Pacemaker start %s again.", p.id), "", role+"Started", waitForIdle)
 	}
 	return s

@@ -223,7 +223,9 @@ type settings []*element
 // settings returns the pairs in the sets of a kind. It skips sets that depend on a rule.
 func (e *element) settings(kind string) (s settings) {
 	sets := slices.DeleteFunc(e.peek(kind), func(set *element) bool { return len(set.peek("rule")) > 0 })
-	slices.SortStableFunc(sets, func(a, b *element) int { return parseScore(b.attrs["score"]) - parseScore(a.attrs["score"]) })
+	slices.SortStableFunc(sets, func(a, b *element) int {
+		return parseScore(b.attrs["score"]) - parseScore(a.attrs["score"])
+	})
 	for _, set := range sets {
 		set.consumed = true
 		set.read["score"] = true
@@ -247,7 +249,9 @@ func (s settings) get(names ...string) string { return s.find(names...).get("val
 
 // differs reports whether a setting has a different value. It does not consume the setting.
 func (s settings) differs(name, value string) bool {
-	return slices.ContainsFunc(s, func(pair *element) bool { return pair.attrs["name"] == name && pair.attrs["value"] != value })
+	return slices.ContainsFunc(s, func(pair *element) bool {
+		return pair.attrs["name"] == name && pair.attrs["value"] != value
+	})
 }
 
 // toMap consumes all pairs, and returns the non-empty values by name.
@@ -305,7 +309,8 @@ func parseDuration(text string) (time.Duration, bool) {
 	if strings.Trim(text, "0123456789") == "" {
 		text += "s"
 	}
-	d, err := time.ParseDuration(strings.NewReplacer("msec", "ms", "usec", "us", "sec", "s", "min", "m", "hr", "h").Replace(text))
+	d, err := time.ParseDuration(strings.NewReplacer("msec", "ms", "usec", "us", "sec", "s", "min", "m", "hr",
+		"h").Replace(text))
 	if err != nil || d < 0 || d > config.MaxDuration {
 		return 0, false
 	}

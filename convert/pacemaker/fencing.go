@@ -21,8 +21,13 @@ var nonPowerAgents = strings.Fields(`fence_scsi fence_mpath fence_brocade fence_
 
 // pluginReplacements maps plugins of cluster-glue to the fence agents for the same devices. Their parameters differ.
 var pluginReplacements = map[string]string{
-	"external/libvirt": "fence_virsh", "external/ec2": "fence_aws", "external/vcenter": "fence_vmware_rest", "external/riloe": "fence_ilo",
-	"apcmaster": "fence_apc", "apcmastersnmp": "fence_apc_snmp", "external/rackpdu": "fence_apc_snmp",
+	"external/libvirt": "fence_virsh",
+	"external/ec2":     "fence_aws",
+	"external/vcenter": "fence_vmware_rest",
+	"external/riloe":   "fence_ilo",
+	"apcmaster":        "fence_apc",
+	"apcmastersnmp":    "fence_apc_snmp",
+	"external/rackpdu": "fence_apc_snmp",
 }
 
 func (c *converter) fencingEnabled() bool {
@@ -116,7 +121,8 @@ func (c *converter) convertDevice(p *primitive, d *config.FenceDevice) bool {
 		c.warn(p.element, fmt.Sprintf("the delay of %s is not kept: of two nodes, the one with more groups fences first", p.id),
 			"see fence_delay in /usr/share/doc/haven/reference/fencing.md")
 	}
-	take("pcmk_host_check", "pcmk_action_limit", "pcmk_monitor_timeout", "pcmk_monitor_retries", "pcmk_status_timeout", "pcmk_list_timeout", "action")
+	take("pcmk_host_check", "pcmk_action_limit", "pcmk_monitor_timeout", "pcmk_monitor_retries", "pcmk_status_timeout",
+		"pcmk_list_timeout", "action")
 	for _, name := range slices.Sorted(maps.Keys(d.Params)) {
 		if strings.HasPrefix(name, "pcmk_") || name == "nodename" || name == "option" {
 			take(name)
@@ -160,7 +166,9 @@ func (c *converter) setFenceTargets(p *primitive, d *config.FenceDevice, hostMap
 // convertTopology adds the devices at their levels. Without a topology Pacemaker tries one device after the other.
 func (c *converter) convertTopology(devices []config.FenceDevice) {
 	topology := c.cib.first("fencing-topology").peek("fencing-level")
-	slices.SortStableFunc(topology, func(a, b *element) int { return parseScore(a.get("index")) - parseScore(b.get("index")) })
+	slices.SortStableFunc(topology, func(a, b *element) int {
+		return parseScore(a.get("index")) - parseScore(b.get("index"))
+	})
 	for _, node := range c.resourceNodes() {
 		var levels [][]string
 		for _, e := range topology {
@@ -169,7 +177,9 @@ func (c *converter) convertTopology(devices []config.FenceDevice) {
 				levels = append(levels, strings.Split(e.get("devices"), ","))
 			}
 		}
-		able := slices.DeleteFunc(slices.Clone(devices), func(d config.FenceDevice) bool { return !slices.Contains(d.Targets, node) })
+		able := slices.DeleteFunc(slices.Clone(devices), func(d config.FenceDevice) bool {
+			return !slices.Contains(d.Targets, node)
+		})
 		if levels == nil {
 			for _, d := range able {
 				levels = append(levels, []string{d.Name})
@@ -178,9 +188,12 @@ func (c *converter) convertTopology(devices []config.FenceDevice) {
 
 		level := 1
 		for _, names := range levels {
-			all := slices.DeleteFunc(slices.Clone(able), func(d config.FenceDevice) bool { return !slices.Contains(names, d.Name) })
+			all := slices.DeleteFunc(slices.Clone(able), func(d config.FenceDevice) bool {
+				return !slices.Contains(names, d.Name)
+			})
 			if len(all) < len(names) || level > 8 { // a part of a level, such as one of two power supplies, does not fence
-				c.warn(c.cib.first("fencing-topology"), fmt.Sprintf("the level with %s does not fence %s in Haven", phrase.And(names), node),
+				c.warn(c.cib.first("fencing-topology"),
+					fmt.Sprintf("the level with %s does not fence %s in Haven", phrase.And(names), node),
 					"see that [fencing] has another way")
 				continue
 			}
@@ -258,7 +271,8 @@ func (c *converter) addFallbackFencing(wait *element) {
 			phrase.And(d.Targets)), "write a [fencing.NAME] that switches the power, or add a witness and [watchdog] (/usr/share/doc/haven/how-to/fencing.md)")
 	}
 	if c.sbd {
-		c.reportUnsupported(cmp.Or(wait, c.options.find("have-watchdog"), c.cib), "SBD: Haven uses no disk, and its watchdog needs a third vote",
+		c.reportUnsupported(cmp.Or(wait, c.options.find("have-watchdog"), c.cib),
+			"SBD: Haven uses no disk, and its watchdog needs a third vote",
 			`add a witness to [nodes], [watchdog], and a [fencing.NAME] with agent = "watchdog" (/usr/share/doc/haven/how-to/watchdog.md)`)
 	}
 }

@@ -30,8 +30,9 @@ func (c *converter) convertGroups() {
 	}
 	instances := c.cloneGroups()
 	if len(c.unmonitored) > 0 {
-		c.warn(c.cib.first("resources"), fmt.Sprintf("Pacemaker does not monitor %s; Haven monitors every resource, and restarts one that fails",
-			phrase.And(c.unmonitored)), `where it must not: on_failure = "ignore"`)
+		c.warn(c.cib.first("resources"),
+			fmt.Sprintf("Pacemaker does not monitor %s; Haven monitors every resource, and restarts one that fails",
+				phrase.And(c.unmonitored)), `where it must not: on_failure = "ignore"`)
 	}
 
 	c.groupColocated()
@@ -53,7 +54,8 @@ func (c *converter) convertGroups() {
 	c.groups = append(c.groups, instances...)
 	for _, l := range c.groups {
 		c.Cluster.Groups = append(c.Cluster.Groups, l.Group)
-		c.warn(c.cib.first("resources"), "Haven goes on retrying a group that has failed on all its nodes; Pacemaker leaves it stopped",
+		c.warn(c.cib.first("resources"),
+			"Haven goes on retrying a group that has failed on all its nodes; Pacemaker leaves it stopped",
 			`on_failure = "stop" or "block" for a resource that must wait for an operator`)
 	}
 }
@@ -143,7 +145,8 @@ func (c *converter) orderMembers(l *havenGroup) {
 		c.warn(named.element, fmt.Sprintf("no colocation ties anything to the Primary of %s, so it is a group by itself", named.id),
 			"put it at the start of the line that uses it")
 	} else if len(l.members) > 1 {
-		c.warn(c.cib.first("resources"), "a group runs whole or not at all; Pacemaker keeps the earlier resources running when a later one can run nowhere",
+		c.warn(c.cib.first("resources"),
+			"a group runs whole or not at all; Pacemaker keeps the earlier resources running when a later one can run nowhere",
 			`on_failure = "ignore" for a resource that the others can do without`)
 	}
 }
@@ -174,7 +177,8 @@ func (c *converter) inheritMeta(l *havenGroup, p *primitive) {
 	managed := parseBool(p.meta.get("is-managed"), true)
 	inMaintenance := parseBool(p.meta.get("maintenance"), false)
 	if !managed || inMaintenance {
-		c.addFollowUp(p.element, fmt.Sprintf("%s of group %s is not managed", p.id, l.Name), followUp{"haven resource unmanage " + process.Quote(l.Name), true})
+		c.addFollowUp(p.element, fmt.Sprintf("%s of group %s is not managed", p.id, l.Name),
+			followUp{"haven resource unmanage " + process.Quote(l.Name), true})
 	}
 }
 
@@ -206,7 +210,9 @@ func (c *converter) convertRelations() {
 			c.convertUngroupedRelation(t)
 		case base == dependent:
 			if t.score < 0 || t.isOrder && slices.Index(dependent.members, t.dependent) < slices.Index(dependent.members, t.base) {
-				c.reportUnsupported(t.element, fmt.Sprintf("%s, which contradicts other constraints of group %s", t.element, dependent.Name), "see that the line is right")
+				c.reportUnsupported(t.element,
+					fmt.Sprintf("%s, which contradicts other constraints of group %s", t.element, dependent.Name),
+					"see that the line is right")
 			}
 		case dependent.databaseGroup() == base: // a check of the replica takes its place
 		case t.isOrder:
@@ -225,12 +231,15 @@ func (c *converter) convertUngroupedRelation(t relation) {
 	case t.base.use == asClone && t.score > 0 && t.dependent.use == asGroupMember:
 		c.convertCloneRelation(t)
 	case t.dependent.use == asClone:
-		c.reportUnsupported(t.element, fmt.Sprintf("%s: %s runs on all nodes, whatever %s does", t.element, t.dependent.id, t.base.id),
+		c.reportUnsupported(t.element,
+			fmt.Sprintf("%s: %s runs on all nodes, whatever %s does", t.element, t.dependent.id, t.base.id),
 			"to order units, write After= and Requires= into the later one; to bind an address that is elsewhere, set net.ipv4.ip_nonlocal_bind")
 	case t.base.use == asSensor && t.isOrder: // a group waits for the first results of its checks
 	case t.base.isGroupedSensor() || t.dependent.isGroupedSensor(): // the relation holds for the rest of its group
 	case t.kind != "group":
-		c.reportUnsupported(t.element, fmt.Sprintf("%s, which ties %s to %s: they are not both in groups", t.element, t.dependent.displayID(), t.base.displayID()),
+		c.reportUnsupported(t.element,
+			fmt.Sprintf("%s, which ties %s to %s: they are not both in groups", t.element, t.dependent.displayID(),
+				t.base.displayID()),
 			"if one needs the other, let its group need a check of the other")
 	}
 }
@@ -271,10 +280,13 @@ func (c *converter) convertGroupOrder(t relation, edges map[*havenGroup][]*haven
 	base, dependent := t.base.havenGroup, t.dependent.havenGroup
 	switch {
 	case t.score < infinity:
-		c.reportUnsupported(t.element, fmt.Sprintf("%s, an optional order between groups %s and %s", t.element, base.Name, dependent.Name),
+		c.reportUnsupported(t.element,
+			fmt.Sprintf("%s, an optional order between groups %s and %s", t.element, base.Name, dependent.Name),
 			fmt.Sprintf("if %s must not run without it: after = [%q]", dependent.Name, base.Name))
 	case reaches(edges, base, dependent):
-		c.reportUnsupported(t.element, fmt.Sprintf("%s: group %s already waits for %s", t.element, base.Name, dependent.Name), "make them one group, or split one of them")
+		c.reportUnsupported(t.element,
+			fmt.Sprintf("%s: group %s already waits for %s", t.element, base.Name, dependent.Name),
+			"make them one group, or split one of them")
 	case !slices.Contains(edges[dependent], base):
 		edges[dependent] = append(edges[dependent], base)
 		dependent.After = append(dependent.After, base.Name)
@@ -282,7 +294,8 @@ func (c *converter) convertGroupOrder(t relation, edges map[*havenGroup][]*haven
 			return o.isOrder && o.dependent == t.dependent && o.base == base.members[len(base.members)-1]
 		})
 		if t.dependent != dependent.members[0] || !waitsForLastMember {
-			c.warn(t.element, fmt.Sprintf("%s now holds for the whole groups: all of %s waits for all of %s", t.element, dependent.Name, base.Name), "")
+			c.warn(t.element, fmt.Sprintf("%s now holds for the whole groups: all of %s waits for all of %s", t.element,
+				dependent.Name, base.Name), "")
 		}
 	}
 }

@@ -19,7 +19,8 @@ func (c *converter) readLocations() {
 		subjects := c.locationSubjects(e)
 		id := e.get("id")
 		if strings.HasPrefix(id, "drbd-fence-by-handler") {
-			c.dropElement(e, fmt.Sprintf("%s, which DRBD has set because its peer is outdated", e), "let DRBD finish its resync before you change over")
+			c.dropElement(e, fmt.Sprintf("%s, which DRBD has set because its peer is outdated", e),
+				"let DRBD finish its resync before you change over")
 			continue
 		}
 		if c.convertDatabaseRule(e, subjects) {
@@ -107,7 +108,8 @@ func (c *converter) affectsGroup(e *element, s side) bool {
 		roles = append(roles, rule.get("role"))
 	}
 	if slices.Contains(roles, "Slave") || slices.Contains(roles, "Unpromoted") {
-		c.dropElement(e, fmt.Sprintf("%s, for the unpromoted role", e), "Haven places only the primary: name its nodes in the group's line")
+		c.dropElement(e, fmt.Sprintf("%s, for the unpromoted role", e),
+			"Haven places only the primary: name its nodes in the group's line")
 		return false
 	}
 	if slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use == asClone || p.use == asSensor && p.clone != nil }) {
@@ -115,14 +117,15 @@ func (c *converter) affectsGroup(e *element, s side) bool {
 			"a check runs on the nodes of the groups that need it, so limit these with nodes = […]; of groups for each node, remove the needless ones")
 	}
 	if slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use == asFenceDevice }) {
-		c.warn(c.cib.first("constraints"), "the locations of fence devices have no effect: any node may have to fence another",
+		c.warn(c.cib.first("constraints"),
+			"the locations of fence devices have no effect: any node may have to fence another",
 			"see that all nodes reach the devices")
 	}
 	return len(s.groups()) > 0
 }
 
-// locationScores returns what a location adds for the nodes to which it applies. A rule about a sensor becomes a need; the scores are
-// those of healthy nodes.
+// locationScores returns what a location adds for the nodes to which it applies. A rule about a sensor
+// becomes a need; the scores are those of healthy nodes.
 func (c *converter) locationScores(e *element, subjects []side) map[string]int {
 	scores := map[string]int{}
 	if e.get("node") != "" {
@@ -138,7 +141,8 @@ func (c *converter) locationScores(e *element, subjects []side) map[string]int {
 			}
 		}
 		if v.unsupportedInput != "" {
-			c.dropElement(rule, fmt.Sprintf("a rule of %s, which depends on %s", e, v.unsupportedInput), "let the group need a [checks.NAME] that tests the same")
+			c.dropElement(rule, fmt.Sprintf("a rule of %s, which depends on %s", e, v.unsupportedInput),
+				"let the group need a [checks.NAME] that tests the same")
 			continue
 		}
 		if v.sensor != nil {
@@ -267,7 +271,8 @@ func (c *converter) placeGroups() {
 		l.Nodes = slices.DeleteFunc(c.resourceNodes(), func(node string) bool { return l.scores[node] < 0 })
 		if len(l.Nodes) == 0 {
 			for _, p := range l.members {
-				c.omit(p, "its locations allow it on no node", "to keep it, take them out of the CIB's copy, and convert that")
+				c.omit(p, "its locations allow it on no node",
+					"to keep it, take them out of the CIB's copy, and convert that")
 				p.havenGroup = nil
 			}
 			continue
@@ -305,10 +310,12 @@ func (c *converter) setPreferredNodes(l *havenGroup) {
 	}
 	at := l.members[0].element
 	if len(needless) > 0 {
-		c.warn(at, fmt.Sprintf("group %s also fails back %s, where its stickiness held it in Pacemaker", l.Name, phrase.And(needless)),
+		c.warn(at, fmt.Sprintf("group %s also fails back %s, where its stickiness held it in Pacemaker", l.Name,
+			phrase.And(needless)),
 			"if it is better left where it runs: auto_failback = false")
 	}
 	if equal && len(c.groups) > 1 {
-		c.warn(at, fmt.Sprintf("Pacemaker chooses among equal nodes for group %s by their load; Haven tries %s", l.Name, strings.Join(l.Nodes, ", then ")), "")
+		c.warn(at, fmt.Sprintf("Pacemaker chooses among equal nodes for group %s by their load; Haven tries %s", l.Name,
+			strings.Join(l.Nodes, ", then ")), "")
 	}
 }

@@ -27,11 +27,16 @@ func (c *converter) convertNodes() error {
 	for _, e := range c.cib.first("nodes").all("node") {
 		name := cmp.Or(e.get("uname"), e.get("id"))
 		if _, duplicate := c.attributes[name]; duplicate || e.get("type") == "remote" {
-			c.dropElement(e, fmt.Sprintf("node %s is a remote node, or listed twice", name), "if it is to run groups, install Haven there and add it to [nodes]")
+			c.dropElement(e, fmt.Sprintf("node %s is a remote node, or listed twice", name),
+				"if it is to run groups, install Haven there and add it to [nodes]")
 			continue
 		}
 		if !hostName.MatchString(name) { // it goes into the commands of the plan
-			return config.Problems{{Place: e.Place, What: fmt.Sprintf("%q is not a host name", name), Fix: "the node's uname -n, in a copy of the CIB"}}
+			return config.Problems{{
+				Place: e.Place,
+				What:  fmt.Sprintf("%q is not a host name", name),
+				Fix:   "the node's uname -n, in a copy of the CIB",
+			}}
 		}
 		n := config.Node{Name: name, Votes: 1, Witness: e.get("type") == "ping"}
 		if i := slices.IndexFunc(members, func(m *element) bool { return isMember(m, e) }); i >= 0 {
@@ -42,7 +47,11 @@ func (c *converter) convertNodes() error {
 		c.convertNodeState(name)
 	}
 	if len(c.resourceNodes()) == 0 {
-		return config.Problems{{Place: c.cib.Place, What: "the CIB has no nodes", Fix: "on a node of the running cluster: cibadmin --query > cib.xml"}}
+		return config.Problems{{
+			Place: c.cib.Place,
+			What:  "the CIB has no nodes",
+			Fix:   "on a node of the running cluster: cibadmin --query > cib.xml",
+		}}
 	}
 
 	// Pacemaker decides between equal nodes by their names, and Haven by their order.
@@ -54,7 +63,8 @@ func (c *converter) convertNodes() error {
 	}
 	c.setDeadtime(totem)
 	if pair := c.options.find("maintenance-mode"); parseBool(pair.get("value"), false) {
-		c.warn(pair, "Pacemaker is in maintenance mode; Haven will manage the groups", "if it must not: haven node maintenance --all")
+		c.warn(pair, "Pacemaker is in maintenance mode; Haven will manage the groups",
+			"if it must not: haven node maintenance --all")
 	}
 	return nil
 }
@@ -85,7 +95,8 @@ func (c *converter) readCorosyncNode(n *config.Node, e *element) {
 	if pair := s.find("quorum_votes"); pair.get("value") == "0" {
 		n.Votes = 0
 	} else if parseScore(pair.get("value")) > 1 {
-		c.warn(pair, fmt.Sprintf("node %s has one vote, not %s", n.Name, pair.get("value")), "add a witness if the votes are even")
+		c.warn(pair, fmt.Sprintf("node %s has one vote, not %s", n.Name, pair.get("value")),
+			"add a witness if the votes are even")
 	}
 }
 
@@ -105,7 +116,8 @@ func (c *converter) address(pair *element, node string) string {
 func (c *converter) convertNodeState(node string) {
 	for _, state := range []string{"standby", "maintenance"} {
 		if pair := c.attributes[node].find(state); parseBool(pair.get("value"), false) {
-			c.addFollowUp(pair, fmt.Sprintf("node %s is in %s", node, state), followUp{process.Quote("haven", "node", state, node), state == "maintenance"})
+			c.addFollowUp(pair, fmt.Sprintf("node %s is in %s", node, state),
+				followUp{process.Quote("haven", "node", state, node), state == "maintenance"})
 		}
 	}
 }
@@ -196,7 +208,8 @@ func (c *converter) convertQuorum() {
 	case policy == "freeze" && k.NoQuorum == config.QuorumFreeze:
 	case policy == "ignore" && !c.sbd:
 		k.NoQuorum = config.QuorumIgnore
-		c.warn(pair, "no-quorum-policy=ignore: in Haven a node without quorum keeps its groups, but starts none", `no_quorum = "stop" is safer`)
+		c.warn(pair, "no-quorum-policy=ignore: in Haven a node without quorum keeps its groups, but starts none",
+			`no_quorum = "stop" is safer`)
 	default:
 		k.NoQuorum = config.QuorumStop
 		c.warn(pair, fmt.Sprintf("no-quorum-policy=%s: in Haven a node without quorum stops its groups", policy),
@@ -212,7 +225,8 @@ func (c *converter) convertTwoNode(votes settings, policy string) bool {
 		return false
 	}
 	if c.corosync == nil && policy != "ignore" {
-		c.warn(nil, "two_node: 1 is assumed, so one node goes on alone", `if corosync.conf does not have it: [quorum] two_node = "stop"`)
+		c.warn(nil, "two_node: 1 is assumed, so one node goes on alone",
+			`if corosync.conf does not have it: [quorum] two_node = "stop"`)
 	}
 	if policy == "ignore" || !waits {
 		c.Cluster.BootAlone = config.BootTakeover

@@ -101,13 +101,14 @@ func (c *converter) reportUnsupported(e *element, what, fix string) {
 func (c *converter) readDuration(e *element, attr string) time.Duration {
 	d, ok := parseDuration(e.get(attr))
 	if !ok {
-		c.warn(e, fmt.Sprintf("%s: %q is not a duration, and Haven's default applies", e, e.get(attr)), "write the duration into haven.toml")
+		c.warn(e, fmt.Sprintf("%s: %q is not a duration, and Haven's default applies", e, e.get(attr)),
+			"write the duration into haven.toml")
 	}
 	return d
 }
 
-// ignoredSettings lists the settings that say what Haven does anyway, as name=value, and by their name alone those that concern
-// only the inner workings of Pacemaker and Corosync.
+// ignoredSettings lists the settings that say what Haven does anyway, as name=value, and by their name
+// alone those that concern only the inner workings of Pacemaker and Corosync.
 var ignoredSettings = strings.Fields(`
 	dc-version cluster-infrastructure last-lrm-refresh expected-quorum-votes cluster-recheck-interval dc-deadtime cluster-delay
 	election-timeout shutdown-escalation join-integration-timeout join-finalization-timeout crmd-integration-timeout crmd-finalization-timeout
@@ -172,6 +173,7 @@ func (c *converter) reportUnread(e *element, attr string) {
 		return // Pacemaker ignores it too
 	}
 	if !slices.Contains(ignoredSettings, name) && !slices.Contains(ignoredSettings, name+"="+strings.ToLower(value)) {
-		c.reportUnsupported(e, what+" has no counterpart", cmp.Or(advice[name], "if you rely on it, see what /usr/share/doc/haven/reference/configuration.md offers"))
+		c.reportUnsupported(e, what+" has no counterpart",
+			cmp.Or(advice[name], "if you rely on it, see what /usr/share/doc/haven/reference/configuration.md offers"))
 	}
 }

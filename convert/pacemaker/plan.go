@@ -10,15 +10,17 @@ import (
 // buildPlan returns the handover from Pacemaker, and the rollback.
 //
 // In maintenance mode Pacemaker neither starts nor stops anything, also when it ends. Its unit has KillMode=process, so
-// services that its agents have started go on in its control group. The drop-ins that it has written for units are below
-// /run. They set Restart=no, as Haven's do, and the way back needs them. So they stay until the next boot.
+// services that its agents have started go on in its control group. The drop-ins that it has written for
+// units are below /run. They set Restart=no, as Haven's do, and the way back needs them. So they stay until
+// the next boot.
 func (c *converter) buildPlan() changeover.Plan {
 	nodes := c.resourceNodes()
 	drbdHandover, drbdRollback := c.drbdSteps(nodes)
 	db := c.databaseSteps()
 	return changeover.Plan{
-		Steps:    slices.Concat(db.stop, c.stopPacemaker(nodes), drbdHandover, db.prepare, c.adoptionSteps(db.check)),
-		Rollback: slices.Concat(db.failback, changeover.ReleaseSteps(&c.Cluster), drbdRollback, db.undo, c.startPacemaker(nodes), db.start),
+		Steps: slices.Concat(db.stop, c.stopPacemaker(nodes), drbdHandover, db.prepare, c.adoptionSteps(db.check)),
+		Rollback: slices.Concat(db.failback, changeover.ReleaseSteps(&c.Cluster), drbdRollback, db.undo,
+			c.startPacemaker(nodes), db.start),
 	}
 }
 
@@ -30,19 +32,30 @@ const (
 // stopPacemaker returns the steps that end the cluster. Corosync ends last: no Pacemaker may see a loss of quorum,
 // which makes it fence, and makes sbd reset the node.
 func (c *converter) stopPacemaker(nodes []string) []changeover.Step {
-	release := changeover.Step{Description: "Let Pacemaker finish what it does, and then let go of the resources. They go on running.",
-		Nodes: changeover.FirstNode(&c.Cluster), Commands: []string{waitForIdle, setMaintenanceMode + "true", waitForIdle},
-		Impact: "From here until Haven has adopted the groups, nothing fails over."}
+	release := changeover.Step{
+		Description: "Let Pacemaker finish what it does, and then let go of the resources. They go on running.",
+		Nodes:       changeover.FirstNode(&c.Cluster),
+		Commands:    []string{waitForIdle, setMaintenanceMode + "true", waitForIdle},
+		Impact:      "From here until Haven has adopted the groups, nothing fails over.",
+	}
 	if len(c.Unsupported) > 0 {
 		release.Impact += " A resource that is left out goes on running, and nothing watches or moves it."
 	}
-	pacemaker := changeover.Step{Description: "Stop Pacemaker, also at boot. Corosync keeps the quorum meanwhile.", Nodes: nodes,
-		Commands: []string{"systemctl disable --now pacemaker"}}
-	corosync := changeover.Step{Description: "Stop Corosync, also at boot.", Nodes: nodes, Commands: []string{"systemctl disable --now " + c.corosyncUnits()}}
+	pacemaker := changeover.Step{
+		Description: "Stop Pacemaker, also at boot. Corosync keeps the quorum meanwhile.",
+		Nodes:       nodes,
+		Commands:    []string{"systemctl disable --now pacemaker"},
+	}
+	corosync := changeover.Step{
+		Description: "Stop Corosync, also at boot.",
+		Nodes:       nodes,
+		Commands:    []string{"systemctl disable --now " + c.corosyncUnits()},
+	}
 	if c.sbd {
 		pacemaker.Impact = "An sbd from before July 2019 resets a node whose Pacemaker ends while resources run: upgrade it first."
 		corosync.Description += " sbd ends with it, and releases the watchdog for Haven."
-		corosync.Commands = append(corosync.Commands, "systemctl disable sbd", changeover.WaitCommand("! systemctl is-active sbd"))
+		corosync.Commands = append(corosync.Commands, "systemctl disable sbd",
+			changeover.WaitCommand("! systemctl is-active sbd"))
 	}
 	return []changeover.Step{release, pacemaker, corosync}
 }
@@ -66,7 +79,11 @@ func (c *converter) drbdSteps(nodes []string) (steps, rollback []changeover.Step
 	const restore = `for f in /etc/drbd.conf.pacemaker /etc/drbd.d/*.pacemaker; do [ ! -e "$f" ] || mv "$f" "${f%.pacemaker}"; done`
 	steps = []changeover.Step{{Description: "Let DRBD call Haven instead of Pacemaker, and come up at boot.", Nodes: nodes,
 		Commands: []string{replace, "drbdadm dump >/dev/null", "systemctl enable drbd"}}}
-	rollback = []changeover.Step{{Description: "Give DRBD back to Pacemaker.", Nodes: nodes, Commands: []string{restore, "systemctl disable drbd"}}}
+	rollback = []changeover.Step{{
+		Description: "Give DRBD back to Pacemaker.",
+		Nodes:       nodes,
+		Commands:    []string{restore, "systemctl disable drbd"},
+	}}
 	return steps, rollback
 }
 
@@ -74,8 +91,11 @@ func (c *converter) drbdSteps(nodes []string) (steps, rollback []changeover.Step
 // running come as early as possible. The others come last, because they make the status a warning.
 func (c *converter) adoptionSteps(databases []changeover.Step) []changeover.Step {
 	first := changeover.FirstNode(&c.Cluster)
-	early := changeover.Step{Description: "Repeat the orders that Pacemaker had. Do not pause before this step.", Nodes: first,
-		Impact: "A group may go to a node that was in standby, and then leaves it again."}
+	early := changeover.Step{
+		Description: "Repeat the orders that Pacemaker had. Do not pause before this step.",
+		Nodes:       first,
+		Impact:      "A group may go to a node that was in standby, and then leaves it again.",
+	}
 	late := changeover.Step{Description: "Leave alone what Pacemaker left alone.", Nodes: first}
 	for _, o := range c.followUps {
 		if o.unmanages {
@@ -99,18 +119,28 @@ func (c *converter) adoptionSteps(databases []changeover.Step) []changeover.Step
 
 // startPacemaker returns the rollback. The stored CIB is still in maintenance mode, so Pacemaker only probes.
 func (c *converter) startPacemaker(nodes []string) []changeover.Step {
-	corosync := changeover.Step{Description: "Start Corosync first: Pacemaker fences a node that Corosync does not see.", Nodes: nodes,
-		Commands: []string{"systemctl enable --now " + c.corosyncUnits()}}
+	corosync := changeover.Step{
+		Description: "Start Corosync first: Pacemaker fences a node that Corosync does not see.",
+		Nodes:       nodes,
+		Commands:    []string{"systemctl enable --now " + c.corosyncUnits()},
+	}
 	if c.sbd {
 		corosync.Commands = slices.Insert(corosync.Commands, 0, "systemctl enable sbd")
 	}
-	manage := changeover.Step{Description: "When all nodes have joined and probed, let Pacemaker manage the resources again.", Nodes: changeover.FirstNode(&c.Cluster),
-		Impact: "Pacemaker moves a group if its scores prefer another node."}
+	manage := changeover.Step{
+		Description: "When all nodes have joined and probed, let Pacemaker manage the resources again.",
+		Nodes:       changeover.FirstNode(&c.Cluster),
+		Impact:      "Pacemaker moves a group if its scores prefer another node.",
+	}
 	for _, n := range nodes {
 		joined := fmt.Sprintf(`cibadmin --query | grep " uname=.%s. " | grep -q " join=.member"`, n)
 		manage.Commands = append(manage.Commands, changeover.WaitCommand(joined))
 	}
 	manage.Commands = append(manage.Commands, waitForIdle, setMaintenanceMode+"false", waitForIdle, "crm_mon --one-shot")
 	return []changeover.Step{corosync,
-		{Description: "Start Pacemaker. It is still in maintenance mode.", Nodes: nodes, Commands: []string{"systemctl enable --now pacemaker"}}, manage}
+		{
+			Description: "Start Pacemaker. It is still in maintenance mode.",
+			Nodes:       nodes,
+			Commands:    []string{"systemctl enable --now pacemaker"},
+		}, manage}
 }

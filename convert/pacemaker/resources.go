@@ -65,7 +65,8 @@ func (c *converter) readResources() {
 	all := c.cib.first("resources")
 	c.walk(all, primitive{meta: c.cib.first("rsc_defaults").settings("meta_attributes")})
 	for _, e := range all.peek("bundle") {
-		c.dropElement(e, fmt.Sprintf("%s: Haven has no bundles", e), "run the container by a systemd unit, and name that in a group's line")
+		c.dropElement(e, fmt.Sprintf("%s: Haven has no bundles", e),
+			"run the container by a systemd unit, and name that in a group's line")
 	}
 	for _, e := range all.peek("template") {
 		if len(c.byID[e.get("id")]) == 0 {
@@ -77,7 +78,9 @@ func (c *converter) readResources() {
 		for _, ref := range tag.all("obj_ref") {
 			tagged = append(tagged, c.byID[ref.get("id")]...)
 		}
-		c.byID[tag.get("id")] = slices.DeleteFunc(slices.Clone(c.primitives), func(p *primitive) bool { return !slices.Contains(tagged, p) })
+		c.byID[tag.get("id")] = slices.DeleteFunc(slices.Clone(c.primitives), func(p *primitive) bool {
+			return !slices.Contains(tagged, p)
+		})
 	}
 	c.cib.first("op_defaults").settings("meta_attributes")
 	c.cib.first("alerts") // so that each is reported by itself
@@ -133,7 +136,8 @@ func (c *converter) readPrimitive(e *element, p *primitive) {
 
 	// Old tools wrote these among the parameters, where Pacemaker also looks for them.
 	p.params = slices.DeleteFunc(p.params, func(pair *element) bool {
-		meta := slices.Contains([]string{"target-role", "is-managed", "resource-stickiness", "migration-threshold"}, pair.attrs["name"])
+		meta := slices.Contains([]string{"target-role", "is-managed", "resource-stickiness", "migration-threshold"},
+			pair.attrs["name"])
 		if meta {
 			p.meta = append(p.meta, pair)
 		}
@@ -146,7 +150,8 @@ func (c *converter) readPrimitive(e *element, p *primitive) {
 func (c *converter) classify(p *primitive) {
 	switch {
 	case p.isDisabled():
-		c.omit(p, "it is disabled, and Haven would start it", "to keep it, take target-role out of the CIB's copy, convert that, and use haven resource stop")
+		c.omit(p, "it is disabled, and Haven would start it",
+			"to keep it, take target-role out of the CIB's copy, convert that, and use haven resource stop")
 	case strings.HasPrefix(p.agent, "stonith:"):
 		p.use = asFenceDevice
 	case p.isOCF() && slices.Contains([]string{"ping", "pingd", "ethmonitor"}, p.agentType()):
@@ -159,7 +164,8 @@ func (c *converter) classify(p *primitive) {
 		p.use = asGroupMember
 	}
 	if p.clone != nil { // how Pacemaker numbers, starts and informs the instances
-		p.meta.find("clone-max", "clone-node-max", "notify", "interleave", "ordered", "globally-unique", "promotable", "master-node-max", "promoted-node-max")
+		p.meta.find("clone-max", "clone-node-max", "notify", "interleave", "ordered", "globally-unique", "promotable",
+			"master-node-max", "promoted-node-max")
 	}
 }
 
