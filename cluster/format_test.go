@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
@@ -23,8 +22,7 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 	if _, err := state.Unmarshal([]byte(`{"format":9,"lineage":["a","b"]}`)); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
 		t.Errorf("a state: %v", err)
 	}
-	e := &pb.Entry{Index: proto.Uint64(7), Data: []byte(`{"k":["grant"],"v":9}`)}
-	if _, err := consensus.ReadRecord(e); err == nil || !strings.Contains(err.Error(), "entry 7 of the cluster's log was written by a newer Haven (format 9") {
+	if _, err := state.UnmarshalEntry(7, []byte(`{"rs":"grant","v":9}`)); err == nil || !strings.Contains(err.Error(), "entry 7 of the cluster's log was written by a newer Haven (format 9") {
 		t.Errorf("an entry: %v", err)
 	}
 	if _, err := protocol.DecodeMessage([]byte(`{"f":9,"from":["n1"]}`)); !errors.Is(err, protocol.ErrNewerFormat) {
@@ -45,7 +43,7 @@ func TestUnknownFieldsAreSkipped(t *testing.T) {
 	if _, err := state.Unmarshal([]byte(`{"format":1,"nodes":{},"groups":{},"later":[1]}`)); err != nil {
 		t.Errorf("a state: %v", err)
 	}
-	if r, err := consensus.ReadRecord(&pb.Entry{Data: []byte(`{"v":1,"later":[1],"k":"fence"}`)}); err != nil || r.Kind != state.RecordFence {
+	if r, err := state.UnmarshalEntry(1, []byte(`{"v":2,"later":[1],"rs":[{"k":"fence","p":{"later":1}}]}`)); err != nil || len(r.Records) != 1 {
 		t.Errorf("an entry: %+v, %v", r, err)
 	}
 	if m, err := protocol.DecodeMessage([]byte(`{"f":1,"later":[1],"from":"n1","boot":"b","start":"s"}`)); err != nil || m.From != "n1" {
@@ -56,11 +54,15 @@ func TestUnknownFieldsAreSkipped(t *testing.T) {
 // A newer Haven may add kinds of entries and orders that an older one can do without.
 func TestUnknownKindsAreVoid(t *testing.T) {
 	s := state.New(config.Cluster{Nodes: []config.Node{{Name: "n1", Votes: 1}}}, "digest", "l")
-	for _, r := range []*state.Record{{Kind: "later", Node: "n1"}, {Kind: state.RecordOrder, Order: &api.Order{ID: "1", Verb: "later", Node: "n1"}}} {
-		if _, ok := s.Apply(2, r); ok {
+	entry, err := state.UnmarshalEntry(2, []byte(`{"v":2,"rs":[{"k":"later","p":{}},{"k":"order","p":{"o":{"id":"1","verb":"later"}}}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Apply(2, entry, func(r state.Record, ok bool) {
+		if ok {
 			t.Errorf("%+v is carried out", r)
 		}
-	}
+	})
 }
 
 // A node of a pair does not go on alone if it cannot read the last entry of its log. Its
@@ -69,7 +71,7 @@ func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 	for _, c := range []struct {
 		end   string
 		alone bool
-	}{{`{"k":"cancel-fence","v":1}`, true}, {`{"k":"grant","v":9}`, false}, {`{"k":`, false}} {
+	}{{`{"v":2,"rs":[{"k":"cancel-fence","p":{}}]}`, true}, {`{"k":"grant","v":9}`, false}, {`{"k":`, false}} {
 		cfg := config.Cluster{Name: "two", Keepalive: time.Second, Deadtime: 3 * time.Second, Initdead: 6 * time.Second,
 			TwoNode: config.Takeover, BootAlone: config.BootTakeover, NoQuorum: config.QuorumStop,
 			Nodes: []config.Node{{Name: "n1", Votes: 1}, {Name: "n2", Votes: 1}}}
@@ -110,7 +112,8 @@ func TestNewReplaysTheLog(t *testing.T) {
 			Entries:   []protocol.Entry{{Index: 2, Data: consensus.MustMarshal(&pb.Entry{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: []byte(data)})}},
 		}}, clock.Instant{Boot: time.Minute, Raw: time.Minute})
 	}
-	entry, _ := json.Marshal(state.Record{Format: state.RecordFormat, Kind: state.RecordOrder, Order: &api.Order{ID: "1", Verb: api.OrderMaintenance}})
+	order := &state.OrderRecord{Order: api.Order{ID: "1", Verb: api.OrderMaintenance}}
+	entry := state.Entry{Records: []state.Record{order}}.Marshal()
 	core, err := start(string(entry))
 	if err != nil {
 		t.Fatal(err)

@@ -45,59 +45,107 @@ func (c *Core) Applied() {
 }
 
 // RecordApplied is called for each committed record, on every node.
-func (c *Core) RecordApplied(rec *state.Record, ok bool) {
-	switch rec.Kind {
-	case state.RecordGrant, state.RecordRelease, state.RecordTrim, state.RecordAmend, state.RecordInterrupt, state.RecordStopped, state.RecordFailure, state.RecordExpire, state.RecordNewest,
-		state.RecordSynchronous, state.RecordDetach:
-		c.InvalidateGroup(rec.Group)
-		if rec.Reset {
-			c.Invalidate() // the node is unfit for its other groups too
-		}
-		if rec.Kind == state.RecordGrant && c.consensus.Log.State.AwaitsThaw() {
+func (c *Core) RecordApplied(record state.Record, ok bool) {
+	c.invalidateFor(record)
+	if c.coordinator != nil {
+		c.coordinator.RecordApplied(record, ok)
+	}
+}
+
+// invalidateFor drops the cached conclusions that a record may affect.
+func (c *Core) invalidateFor(record state.Record) {
+	switch r := record.(type) {
+	case *state.GrantRecord:
+		c.InvalidateGroup(r.Group)
+		if c.consensus.Log.State.AwaitsThaw() {
 			c.Invalidate() // it may have ended an adoption, and a node's silence counts for none of its groups
 		}
+	case *state.FailureRecord:
+		c.InvalidateGroup(r.Group)
+		if r.Reset {
+			c.Invalidate() // the node is unfit for its other groups too
+		}
+	case *state.ReleaseRecord:
+		c.InvalidateGroup(r.Group)
+	case *state.TrimRecord:
+		c.InvalidateGroup(r.Group)
+	case *state.AmendRecord:
+		c.InvalidateGroup(r.Group)
+	case *state.InterruptRecord:
+		c.InvalidateGroup(r.Group)
+	case *state.StoppedRecord:
+		c.InvalidateGroup(r.Group)
+	case *state.ExpireRecord:
+		c.InvalidateGroup(r.Group)
+	case *state.NewestRecord:
+		c.InvalidateGroup(r.Group)
+	case *state.SynchronousRecord:
+		c.InvalidateGroup(r.Group)
+	case *state.DetachRecord:
+		c.InvalidateGroup(r.Group)
 	default:
 		c.Invalidate()
-	}
-	if c.coordinator != nil {
-		c.coordinator.RecordApplied(rec, ok)
 	}
 }
 
 // EntryApplied is called for each committed entry, on every node.
-func (c *Core) EntryApplied(rec *state.Record) {
-	if failure := func(r *state.Record) bool { return r.Kind == state.RecordFailure }; failure(rec) || slices.ContainsFunc(rec.Parts, failure) {
-		c.consensus.Log.Failed(c.Now)
+func (c *Core) EntryApplied(entry state.Entry) {
+	l := c.consensus.Log
+	if slices.ContainsFunc(entry.Records, isFailure) {
+		l.Failed(c.Now)
 	}
-	if l := c.consensus.Log; l.State.Timing.Index == l.Applied {
+	if l.State.Timing.Index == l.Applied {
 		// The next step of a change of timing relies on this node to know this one, also after a
 		// restart. So it stores the commit index, and then confirms the step.
 		c.consensus.Disk.After(protocol.Store{HardState: l.HardState()}, func() { c.ContactNow(true) })
 	}
-	found := func(r *state.Record) bool { return r.Kind == state.RecordFound && r.Node == c.Self }
-	if l, ns := c.consensus.Log, c.consensus.Log.State.Nodes[c.Self]; found(rec) || slices.ContainsFunc(rec.Parts, found) ||
-		ns != nil && ns.ThawIndex == l.Applied && (rec.Order == nil || rec.Order.Config != nil) {
-		// A daemon that restarts without contact must know whether it still leaves a group alone (adoption.go).
+	if slices.ContainsFunc(entry.Records, c.changesAdoptionHere) {
+		// A daemon that restarts without contact must know whether it still leaves a group unmanaged.
 		c.consensus.Disk.After(protocol.Store{HardState: l.HardState()}, func() { c.ContactNow(true) })
 	}
-	switch rec.Kind {
-	case state.RecordNewest:
-		c.local.NewestApplied(rec.Group, rec.Resource, rec.Node)
-	case state.RecordOrder:
-		switch rec.Order.Verb {
-		case api.OrderNewest:
-			c.local.NewestApplied(rec.Order.Group, rec.Order.Resource, rec.Order.Node)
-		case api.OrderMaintenance, api.OrderReady, api.OrderUnmanage, api.OrderManage:
-			// Store the commit index, or a daemon that restarts without contact would stop
-			// groups that are in maintenance.
-			c.consensus.Disk.After(protocol.Store{HardState: c.consensus.Log.HardState()}, func() {})
-		}
-		c.orderApplied(rec.Order)
-	case state.RecordIn:
-		if rec.Node == c.Self && rec.Start == c.Options.Start {
-			c.consensus.Heal.Joined()
+	for _, record := range entry.Records {
+		switch r := record.(type) {
+		case *state.NewestRecord:
+			c.local.NewestApplied(r.Group, r.Resource, r.Node)
+		case *state.OrderRecord:
+			c.followOrder(&r.Order)
+		case *state.InRecord:
+			if r.Node == c.Self && r.Start == c.Options.Start {
+				c.consensus.Heal.Joined()
+			}
 		}
 	}
+}
+
+func isFailure(record state.Record) bool {
+	_, ok := record.(*state.FailureRecord)
+	return ok
+}
+
+// changesAdoptionHere reports whether a record of the entry just applied begins or ends an adoption on this node.
+func (c *Core) changesAdoptionHere(record state.Record) bool {
+	if found, ok := record.(*state.FoundRecord); ok && found.Node == c.Self {
+		return true
+	}
+	if order, ok := record.(*state.OrderRecord); ok && order.Order.Config == nil {
+		return false // it may end a maintenance, which followOrder stores
+	}
+	l := c.consensus.Log
+	self := l.State.Nodes[c.Self]
+	return self != nil && self.ThawIndex == l.Applied
+}
+
+// followOrder does this node's part of a committed order.
+func (c *Core) followOrder(o *api.Order) {
+	switch o.Verb {
+	case api.OrderNewest:
+		c.local.NewestApplied(o.Group, o.Resource, o.Node)
+	case api.OrderMaintenance, api.OrderReady, api.OrderUnmanage, api.OrderManage:
+		// Store the commit index, or a daemon that restarts without contact would stop
+		// groups that are in maintenance.
+		c.consensus.Disk.After(protocol.Store{HardState: c.consensus.Log.HardState()}, func() {})
+	}
+	c.orderApplied(o)
 }
 
 // VotersChanged is called for each committed change of voters.

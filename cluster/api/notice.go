@@ -41,6 +41,7 @@ const (
 	NoticeRelease      NoticeKind = "release"       // Node no longer owns Group
 	NoticeFoundRunning NoticeKind = "found-running" // Node leaves alone what it has found of Group
 	NoticeUnadopted    NoticeKind = "unadopted"     // Group was found running, and is stopped on all nodes but Node
+	NoticeRegained     NoticeKind = "regained"      // Group has stopped on the other side of a healed partition
 	NoticeTrim         NoticeKind = "trim"          // Node stops a part of Group for its new line
 	NoticeAmend        NoticeKind = "amend"         // Node has the new line of Group
 	NoticeIn           NoticeKind = "in"            // Node has joined

@@ -243,7 +243,7 @@ var dataMutants = []mutant{
 	{
 		rule:   "a primary that is found on another node than the record's is not rewound",
 		script: "story-database-record-found-elsewhere", file: "internal/coordinator/adoption.go",
-		old: "unadopted.Database = c.otherPrimaries(g, finders)",
+		old: "unadopted.Doubted = c.otherPrimaries(g, finders)",
 		new: "",
 	},
 	{

@@ -96,7 +96,7 @@ var logMutants = []mutant{
 	{
 		rule:   "a failure is as old for the next coordinator",
 		script: "story-failure-and-a-new-coordinator", file: "observer.go",
-		old: "c.consensus.Log.Failed(c.Now)",
+		old: "l.Failed(c.Now)",
 		new: "_ = c.Now",
 	},
 	{
@@ -156,7 +156,7 @@ var logMutants = []mutant{
 	{
 		rule:   "the reset of a node concerns all its groups",
 		script: "story-resetting-node-gets-nothing", file: "observer.go",
-		old: "if rec.Reset {",
+		old: "if r.Reset {",
 		new: "if false {",
 	},
 	{
@@ -168,8 +168,8 @@ var logMutants = []mutant{
 	{
 		rule:   "a maintenance survives the daemon (9)",
 		script: "attack-09-maintenance-stops-fencing", file: "observer.go",
-		old: "c.consensus.Disk.After(protocol.Store{HardState: c.consensus.Log.HardState()}, func() {})\n\t\t}\n\t\tc.orderApplied",
-		new: "}\n\t\tc.orderApplied",
+		old: "c.consensus.Disk.After(protocol.Store{HardState: c.consensus.Log.HardState()}, func() {})\n\t}\n\tc.orderApplied",
+		new: "}\n\tc.orderApplied",
 	},
 	{
 		rule:   "what has waited for the disk is decided when it is done",
@@ -185,8 +185,8 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a node that has left the configuration is asked for nothing (11)",
-		script: "story-removed-after-a-previous-owner", file: "internal/state/record.go",
-		old: "\t\t\t\tg.Ran = slices.DeleteFunc(g.Ran, gone)\n",
+		script: "story-removed-after-a-previous-owner", file: "internal/state/record_node.go",
+		old: "g.Ran = slices.DeleteFunc(g.Ran, gone)\n",
 		new: "",
 	},
 	{
@@ -227,8 +227,8 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "nobody waits for the word of a node that was removed",
-		script: "story-removed-with-its-node", file: "internal/state/record.go",
-		old: "\t\t\t\tg.Spec.Nodes = slices.DeleteFunc(slices.Clone(g.Spec.Nodes), gone)\n",
+		script: "story-removed-with-its-node", file: "internal/state/record_node.go",
+		old: "g.Spec.Nodes = slices.DeleteFunc(slices.Clone(g.Spec.Nodes), gone)\n",
 		new: "",
 	},
 	{
@@ -239,7 +239,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "what another group has given up is no longer waited for (11)",
-		script: "story-moved-long-ago", file: "internal/state/record.go",
+		script: "story-moved-long-ago", file: "internal/state/record_group.go",
 		old: "if o != g {",
 		new: "if false {",
 	},
@@ -251,8 +251,8 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a grant is void on the owner of a group that must be apart",
-		script: "attack-apart-pending-grant", file: "internal/state/record.go",
-		old: ` && !s.ownsApart(r.Group, r.Node)`,
+		script: "attack-apart-pending-grant", file: "internal/state/record_group.go",
+		old: ` || s.ownsApart(r.Group, r.Node)`,
 		new: ``,
 	},
 	{
@@ -319,8 +319,8 @@ var logMutants = []mutant{
 	{
 		rule:   "what was concluded about a group ends with a change of it",
 		script: "story-failure-of-what-is-gone", file: "observer.go",
-		old: "\t\tc.InvalidateGroup(rec.Group)\n",
-		new: "\t\tc.Changed, c.Stale = true, true\n",
+		old: "case *state.ExpireRecord:\n\t\tc.InvalidateGroup(r.Group)\n",
+		new: "case *state.ExpireRecord:\n\t\tc.Changed, c.Stale = true, true\n",
 	},
 	{
 		rule:   "an overtaken message is no heartbeat (26)",
@@ -427,7 +427,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "after a heal a dependent starts again if its prerequisite is kept on the other side",
-		script: "story-after-heal", file: "internal/state/record.go",
+		script: "story-after-heal", file: "internal/state/record_node.go",
 		old: "s.interruptAfterHeal(g)",
 		new: "_ = g",
 	},

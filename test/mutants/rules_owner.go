@@ -141,7 +141,7 @@ var ownerMutants = []mutant{
 		old: "case p.Node != \"\" && len(g.Blocks) == 0:",
 		new: "case p.Node != \"\":",
 		also: []edit{
-			{"internal/state/record.go", "g.Index == r.Prev && len(g.Blocks) == 0", "g.Index == r.Prev"},
+			{"internal/state/record_group.go", "len(g.Blocks) > 0 || ", ""},
 			{"internal/local/operate.go", "len(g.Blocks) > 0 || ", ""},
 		},
 	},

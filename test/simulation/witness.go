@@ -94,7 +94,8 @@ func (n *node) forge(m *protocol.Message, victim *node, kind, group string) erro
 	marshal := func(m proto.Message) []byte { b, _ := proto.Marshal(m); return b }
 	term, last := endOf(&victim.disk.stored)
 	order := &api.Order{ID: "forged", Verb: api.OrderStop, Group: group, By: "thief"}
-	record, _ := json.Marshal(map[string]any{"v": 1, "k": "order", "o": order})
+	payload := map[string]any{"k": "order", "p": map[string]any{"o": order}}
+	record, _ := json.Marshal(map[string]any{"v": 2, "rs": []any{payload}})
 	entry := &raftpb.Entry{Term: new(term + 1), Index: new(last + 1), Data: record}
 	switch kind {
 	case "order":

@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"encoding/json"
 	"maps"
 
 	"haven/cluster/internal/state"
@@ -20,13 +19,9 @@ func (r *Member) KeepCommit() {
 
 // Propose offers a record to the log. The proposal may be lost, so the caller must retry until
 // the record is applied.
-func (r *Member) Propose(rec state.Record) bool {
-	rec.Format, rec.Timestamp = state.RecordFormat, r.Now.Wall
-	b, err := json.Marshal(rec)
-	if err != nil {
-		panic("cluster: a record is always marshallable: " + err.Error())
-	}
-	return r.Log.Propose(b)
+func (r *Member) Propose(records ...state.Record) bool {
+	entry := state.Entry{Timestamp: r.Now.Wall, Records: records}
+	return r.Log.Propose(entry.Marshal())
 }
 
 // StoreSaved resumes the work that waited for a Store.

@@ -128,11 +128,12 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 				changeVoters(s, e.GetIndex(), cc, confStateAfter(s, cc))
 			}
 		case len(e.GetData()) > 0:
-			rec, err := ReadRecord(e)
+			entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
 			if err != nil {
 				return nil, err
 			}
-			if s.ApplyEntry(e.GetIndex(), rec, func(*state.Record, bool) {}); !fits(s) {
+			s.Apply(e.GetIndex(), entry, func(state.Record, bool) {})
+			if !fits(s) {
 				return nil, nil
 			}
 		}

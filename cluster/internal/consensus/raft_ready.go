@@ -1,9 +1,6 @@
 package consensus
 
 import (
-	"encoding/json"
-	"fmt"
-
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -179,32 +176,19 @@ func (r *Member) applyEntry(e *pb.Entry) {
 		r.Disk.After(protocol.Store{HardState: l.HardState()}, func() { r.Observer.ContactNow(true) }) // a coordinator that gave up its vote waits for this
 	case pb.EntryNormal:
 		if len(e.GetData()) > 0 && !l.OfWitness() {
-			rec, err := ReadRecord(e)
+			entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
 			if err != nil {
 				r.Fatal(err.Error())
 				return
 			}
-			l.sinceSnapshot += uint64(len(rec.Parts))
-			for _, n := range l.State.ApplyEntry(l.Applied, rec, r.Observer.RecordApplied) {
+			if len(entry.Records) > 1 {
+				l.sinceSnapshot += uint64(len(entry.Records)) // a batch takes as long to replay as that many entries
+			}
+			for _, n := range l.State.Apply(l.Applied, entry, r.Observer.RecordApplied) {
 				r.Emit(protocol.Note{n})
 			}
-			r.Observer.EntryApplied(rec)
+			r.Observer.EntryApplied(entry)
 		}
 	}
 	r.Observer.Applied()
-}
-
-// ReadRecord decodes an entry. It checks the format before the JSON error, because a newer
-// format may change the type or meaning of a field.
-func ReadRecord(e *pb.Entry) (*state.Record, error) {
-	r := new(state.Record)
-	err := json.Unmarshal(e.GetData(), r)
-	switch {
-	case r.Format > state.RecordFormat:
-		return nil, fmt.Errorf("entry %d of the cluster's log was written by a newer Haven (format %d, known here: %d): install that version on this node",
-			e.GetIndex(), r.Format, state.RecordFormat)
-	case err != nil:
-		return nil, fmt.Errorf("read entry %d of the cluster's log: %w", e.GetIndex(), err)
-	}
-	return r, nil
 }

@@ -90,9 +90,9 @@ type Observer interface {
 	Won()  // this node leads now
 	Lost() // it leads no longer
 
-	Applied()                                 // the applied index has moved
-	RecordApplied(rec *state.Record, ok bool) // ok is false if the record was void
-	EntryApplied(rec *state.Record)           // after all its records, and their notices
+	Applied()                                   // the applied index has moved
+	RecordApplied(record state.Record, ok bool) // ok is false if the record was void
+	EntryApplied(entry state.Entry)             // after all its records, and their notices
 	VotersChanged()
 
 	Opened()                // this node has switched to another log

@@ -68,7 +68,7 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 		}
 		return state.Refuse(api.CodeNoQuorum, "%s: %s", why, what)
 	}
-	c.proposeOnce("order "+o.ID, state.Record{Kind: state.RecordOrder, Order: &o})
+	c.proposeOnce(&state.OrderRecord{Order: o})
 	return nil
 }
 

@@ -70,7 +70,7 @@ func (ad *admission) decideInOrOut(node string, ns *state.Node, p *peer) {
 		if p.Watchdog > 0 {
 			why = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
 		}
-		ad.coordinator.proposeOnce(aboutNode(node), state.Record{Kind: state.RecordArmed, Node: node, Boot: p.boot, Watchdog: p.Watchdog, Why: why})
+		ad.coordinator.proposeOnce(&state.ArmedRecord{Node: node, Boot: p.boot, Watchdog: p.Watchdog, Why: why})
 	case p.Probed && (!ns.IsIn(p.boot, p.start) || p.Rejoining):
 		ad.proposeIn(node, ns, p)
 	}
@@ -80,7 +80,7 @@ func (ad *admission) decideInOrOut(node string, ns *state.Node, p *peer) {
 // another lineage.
 func (ad *admission) proposeIn(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
-	r := state.Record{Kind: state.RecordIn, Node: node, Boot: p.boot, Start: p.start, Why: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage}
+	r := &state.InRecord{Node: node, Boot: p.boot, Start: p.start, Why: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage}
 	r.Hardware, r.Blocks = p.Hardware, c.replacedBlocks(node, ns)
 	switch {
 	case p.Rejoining:
@@ -92,7 +92,7 @@ func (ad *admission) proposeIn(node string, ns *state.Node, p *peer) {
 	}
 	if !c.pending(aboutNode(node)) {
 		r.Former = c.formerDatabases(node, p, r.Kept)
-		c.proposeOnce(aboutNode(node), r)
+		c.proposeOnce(r)
 		ad.joinsAfresh(node, ns, p)
 		if p.Rejoining {
 			c.proposeDiverged(node, p, r.Kept)
@@ -144,7 +144,7 @@ func (ad *admission) decideGoodbye(node string, ns *state.Node, p *peer) {
 		return
 	}
 	if ns.In {
-		c.proposeOnce(aboutNode(node), state.Record{Kind: state.RecordOut, Node: node, Boot: ns.Boot, Start: ns.Start, Why: node + " said goodbye"})
+		c.proposeOnce(&state.OutRecord{Node: node, Boot: ns.Boot, Start: ns.Start, Why: node + " said goodbye"})
 	}
 }
 

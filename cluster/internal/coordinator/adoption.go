@@ -28,7 +28,7 @@ func (c *Coordinator) noteFound(name string, g *state.Group) {
 	}
 	for _, n := range c.MightRun(name, g) {
 		if c.leavesAlone(n, g) && !g.Adoption.FoundOn(n) {
-			c.proposeOnce(aboutGroup(name), state.Record{Kind: state.RecordFound, Group: name, Node: n,
+			c.proposeOnce(&state.FoundRecord{Group: name, Node: n,
 				Why: fmt.Sprintf("%s is found on %s, and left as it is until all its nodes have reported", name, n)})
 		}
 	}
@@ -54,18 +54,18 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 		return true
 	}
 	slices.Sort(finders)
-	unadopted := state.Record{Kind: state.RecordUnadopted, Group: name}
+	unadopted := &state.UnadoptedRecord{Group: name}
 	node, why := c.adopter(g, finders)
 	switch {
 	case why != "" && node != "" && c.stopsDependents(g, placement.Decision{}): // it runs whole, so this stop is on purpose
 	case why != "":
 		unadopted.Why = fmt.Sprintf("%s is not adopted, and is stopped where it was found: %s", name, why)
-		unadopted.Database = c.otherPrimaries(g, finders)
-		c.proposeOnce(aboutGroup(name), unadopted)
+		unadopted.Doubted = c.otherPrimaries(g, finders)
+		c.proposeOnce(unadopted)
 	case len(finders) > 1:
 		others := slices.DeleteFunc(finders, func(n string) bool { return n == node })
 		unadopted.Node, unadopted.Why = node, fmt.Sprintf("%s runs whole on %s: its parts on %s are stopped", name, node, strings.Join(others, " and "))
-		c.proposeOnce(aboutGroup(name), unadopted)
+		c.proposeOnce(unadopted)
 	case len(g.Blocks) == 0:
 		c.tryGrant(name, g, placement.Decision{Node: node})
 	}

@@ -48,7 +48,7 @@ func (ad *admission) decideActivation(p *state.PendingConfig) {
 		}
 	}
 	if stored > len(voters)/2 && missing == 0 {
-		c.proposeOnce(aboutConfig, state.Record{Kind: state.RecordActivate, Prev: p.Index, Why: "configuration " + p.Digest + " is in force"})
+		c.proposeOnce(&state.ActivateRecord{Prev: p.Index, Why: "configuration " + p.Digest + " is in force"})
 	}
 }
 
@@ -76,7 +76,7 @@ func (ad *admission) decideRemoval(name string) {
 			ad.proposeVoters(consensus.ToRemoved, ns.RaftID, name, why)
 		}
 	case ns.Retired != nil:
-		c.proposeOnce(aboutNode(name), state.Record{Kind: state.RecordRemove, Node: name, Why: name + " is no longer part of the cluster"})
+		c.proposeOnce(&state.RemoveRecord{Node: name, Why: name + " is no longer part of the cluster"})
 	}
 }
 

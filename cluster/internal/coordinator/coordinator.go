@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"fmt"
 	"slices"
 
 	"haven/cluster/api"
@@ -36,7 +37,7 @@ type Coordinator struct {
 	decided    uint64        // the change at which decide began last
 	unsettled  []int         // positions in cache of the groups that it has not settled
 	Draft      draft
-	batch      []*state.Record  // proposals that flush has yet to hand to the log
+	batch      []state.Record   // proposals that flush has yet to hand to the log
 	proposed   step.Stopwatches // pending proposals, at most one per subject
 	released   step.Stopwatches // by group: it was released by an owner that ran it
 	goingAlone step.Stopwatches // by group: its primary has no replica, and was asked whether it hears
@@ -94,13 +95,14 @@ func (c *Coordinator) pending(subject string) bool {
 
 // proposeOnce proposes a record, unless one about the same subject is pending. raft loses a
 // proposal only together with the leadership.
-func (c *Coordinator) proposeOnce(subject string, r state.Record) {
+func (c *Coordinator) proposeOnce(r state.Record) {
+	subject := subjectOf(r)
 	c.PendingTimers++
 	if c.pending(subject) || !c.Admission.successorKnows() || c.LogUnwritable() != "" {
 		return // a proposal that waits for a disk may be wrong by the time it commits
 	}
-	if c.batch != nil && r.Batchable() {
-		c.batch = append(c.batch, &r)
+	if c.batch != nil && state.Batchable(r) {
+		c.batch = append(c.batch, r)
 		c.proposed.Set(subject, c.Now)
 		return
 	}
@@ -111,7 +113,7 @@ func (c *Coordinator) proposeOnce(subject string, r state.Record) {
 
 // together makes one entry, and so one write and one message, of the proposals about groups that decide makes.
 func (c *Coordinator) together(decide func()) {
-	c.batch = []*state.Record{}
+	c.batch = []state.Record{}
 	decide()
 	c.flush()
 	c.batch = nil
@@ -120,11 +122,7 @@ func (c *Coordinator) together(decide func()) {
 // flush hands the collected proposals to the log. raft refuses them only if this node no longer leads.
 func (c *Coordinator) flush() {
 	for part := range slices.Chunk(c.batch, maxBatch) {
-		if len(part) == 1 {
-			c.consensus.Propose(*part[0])
-		} else {
-			c.consensus.Propose(state.Record{Kind: state.RecordBatch, Parts: part})
-		}
+		c.consensus.Propose(part...)
 	}
 	c.batch = c.batch[:0]
 }
@@ -132,59 +130,119 @@ func (c *Coordinator) flush() {
 // maxBatch limits the records of an entry, so that it fits into a message of maxAppend bytes.
 const maxBatch = 2000
 
-// RecordApplied clears the pending proposal of a committed record, and updates the peers.
+// subjectOf returns what a record decides about. At most one proposal is pending for each subject.
 //
 //nolint:gocyclo // one case for each kind of record
-func (c *Coordinator) RecordApplied(rec *state.Record, ok bool) {
-	switch rec.Kind {
-	case state.RecordGrant, state.RecordRelease, state.RecordTrim, state.RecordAmend, state.RecordForget, state.RecordFound, state.RecordUnadopted, state.RecordRegained, state.RecordDetach:
-		delete(c.proposed, aboutGroup(rec.Group))
-		c.Placer.ownerChanged(rec.Group)
-		if rec.Kind == state.RecordGrant && ok {
-			c.Placer.granted(rec.Group)
+func subjectOf(record state.Record) string {
+	if group, ok := ownershipOf(record); ok {
+		return aboutGroup(group)
+	}
+	switch r := record.(type) {
+	case *state.InRecord:
+		return aboutNode(r.Node)
+	case *state.OutRecord:
+		return aboutNode(r.Node)
+	case *state.FenceRecord:
+		return aboutNode(r.Node)
+	case *state.FencedRecord:
+		return aboutNode(r.Node)
+	case *state.CancelFenceRecord:
+		return aboutNode(r.Node)
+	case *state.ArmedRecord:
+		return aboutNode(r.Node)
+	case *state.ThawedRecord:
+		return aboutNode(r.Node)
+	case *state.RemoveRecord:
+		return aboutNode(r.Node)
+	case *state.DemotedRecord:
+		return aboutNode(r.Node)
+	case *state.InterruptRecord:
+		return aboutDependents(r.Group)
+	case *state.StoppedRecord:
+		return aboutStopped(r.Group, r.Node)
+	case *state.FailureRecord:
+		return fmt.Sprintf("failure %s %s %s %d", r.Group, r.Node, r.Start, r.Failure.Number)
+	case *state.ExpireRecord:
+		return "expire " + r.Group + " " + r.Resource + " " + r.Node
+	case *state.SynchronousRecord:
+		return aboutDatabase(r.Group)
+	case *state.NewestRecord:
+		return aboutNewest(r.Group, r.Resource)
+	case *state.TimingRecord:
+		return aboutTiming
+	case *state.ActivateRecord:
+		return aboutConfig
+	case *state.OrderRecord:
+		return "order " + r.Order.ID
+	}
+	return ""
+}
+
+// ownershipOf returns the group of a record that decides who owns it, or under which line.
+func ownershipOf(record state.Record) (group string, ok bool) {
+	switch r := record.(type) {
+	case *state.GrantRecord:
+		return r.Group, true
+	case *state.ReleaseRecord:
+		return r.Group, true
+	case *state.TrimRecord:
+		return r.Group, true
+	case *state.AmendRecord:
+		return r.Group, true
+	case *state.ForgetRecord:
+		return r.Group, true
+	case *state.FoundRecord:
+		return r.Group, true
+	case *state.UnadoptedRecord:
+		return r.Group, true
+	case *state.RegainedRecord:
+		return r.Group, true
+	case *state.DetachRecord:
+		return r.Group, true
+	}
+	return "", false
+}
+
+// RecordApplied clears the pending proposal of a committed record, and updates the peers. ok is false
+// if the record was void.
+func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
+	delete(c.proposed, subjectOf(record))
+	if group, changesOwner := ownershipOf(record); changesOwner {
+		c.Placer.ownerChanged(group)
+	}
+	switch r := record.(type) {
+	case *state.GrantRecord:
+		if ok {
+			c.Placer.granted(r.Group)
 		}
-	case state.RecordInterrupt:
-		delete(c.proposed, aboutDependents(rec.Group))
-	case state.RecordStopped:
-		delete(c.proposed, aboutStopped(rec.Group, rec.Node))
-	case state.RecordIn, state.RecordOut:
-		delete(c.proposed, aboutNode(rec.Node))
-		if p := c.Peers[rec.Node]; p != nil {
+	case *state.InRecord:
+		if p := c.Peers[r.Node]; p != nil {
 			p.Rejoining = false
-			if rec.Kind == state.RecordIn {
-				p.out, p.survivedFencing, p.joinIndex = false, false, c.Log.Applied
-			}
-			if rec.Kind == state.RecordOut && ok && p.Leaving {
+			p.out = false
+			p.survivedFencing = false
+			p.joinIndex = c.Log.Applied
+		}
+		for _, kept := range r.Kept {
+			delete(c.proposed, aboutGroup(kept.Group))
+		}
+	case *state.OutRecord:
+		if p := c.Peers[r.Node]; p != nil {
+			p.Rejoining = false
+			if ok && p.Leaving {
 				p.out = true // its next daemon is a new peer
 			}
 		}
-		for _, a := range rec.Kept {
-			delete(c.proposed, aboutGroup(a.Group))
-		}
-	case state.RecordFence, state.RecordCancelFence, state.RecordArmed, state.RecordThawed, state.RecordRemove, state.RecordDemoted:
-		delete(c.proposed, aboutNode(rec.Node))
-	case state.RecordFenced:
-		delete(c.proposed, aboutNode(rec.Node))
-		c.markOut(rec.Node)
-	case state.RecordTiming:
-		delete(c.proposed, aboutTiming)
+	case *state.FencedRecord:
+		c.markOut(r.Node)
+	case *state.TimingRecord:
 		c.LeaderLease.BeatNow() // the interval may be shorter now
-	case state.RecordActivate:
-		delete(c.proposed, aboutConfig)
-	case state.RecordFailure, state.RecordExpire:
-		delete(c.proposed, aboutFailure(rec))
-	case state.RecordSynchronous:
-		delete(c.proposed, aboutDatabase(rec.Group))
-	case state.RecordNewest:
-		delete(c.proposed, aboutNewest(rec.Group, rec.Resource))
-	case state.RecordOrder:
-		delete(c.proposed, "order "+rec.Order.ID)
+	case *state.OrderRecord:
 		c.Draft.Urgent = true
-		switch rec.Order.Verb {
+		switch r.Order.Verb {
 		case api.OrderNewest:
-			delete(c.proposed, aboutNewest(rec.Order.Group, rec.Order.Resource))
+			delete(c.proposed, aboutNewest(r.Order.Group, r.Order.Resource))
 		case api.OrderConfirm, api.OrderForget, api.OrderReplace:
-			c.markOut(rec.Order.Node)
+			c.markOut(r.Order.Node)
 		}
 	}
 }

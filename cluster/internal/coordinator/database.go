@@ -14,17 +14,17 @@ import (
 	"haven/internal/phrase"
 )
 
-// otherPrimaries returns, as Doubted, the nodes on which a database is found as a primary although its record names
+// otherPrimaries returns the nodes on which a database is found as a primary although its record names
 // another. A person has promoted them while it was in no group, and the record's primary would undo their writes.
-func (c *Coordinator) otherPrimaries(g *state.Group, finders []string) *state.Database {
+func (c *Coordinator) otherPrimaries(g *state.Group, finders []string) []string {
 	res, ok := g.Spec.Database()
 	if !ok || g.Database.Primary == "" {
 		return nil
 	}
-	return &state.Database{Doubted: slices.DeleteFunc(slices.Clone(finders), func(n string) bool {
+	return slices.DeleteFunc(slices.Clone(finders), func(n string) bool {
 		runs := func(x api.ResourceStatus) bool { return x.Name == res.Name && x.State == api.ResourceRunning }
 		return n == g.Database.Primary || !slices.ContainsFunc(c.Peers[n].Report[g.Spec.Name].Resources, runs)
-	})}
+	})
 }
 
 // mayKeepDatabase reports whether a joining node may go on with the group: it has had the primary in its own
@@ -110,7 +110,8 @@ func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 		return
 	}
 	if !next.Equal(d.Set) || next.Identity != d.Identity {
-		c.proposeOnce(aboutDatabase(name), state.Record{Kind: state.RecordSynchronous, Group: name, Resource: res.Name, Node: g.Owner, Database: &next,
+		c.proposeOnce(&state.SynchronousRecord{Group: name, Resource: res.Name, Node: g.Owner,
+			Prev: d.Index, Identity: next.Identity, Set: next.Set,
 			Why: describeSet(name, g.Owner, d.Set, next.Set)})
 	}
 }
@@ -151,9 +152,9 @@ func (c *Coordinator) awaitBoot(g *state.Group, res config.Resource) {
 		wait = bootWait
 	}
 	if c.SurelyElapsed(c.Placer.elections.Start(name, c.Now), wait) && c.primaryReport(g).Role == replication.RolePrimary {
-		c.proposeOnce(aboutDatabase(name), state.Record{Kind: state.RecordSynchronous, Group: name, Resource: res.Name, Node: g.Owner,
-			Database: &state.Database{Index: d.Index, Identity: d.Identity},
-			Why:      fmt.Sprintf("%s takes writes for %s while the server on %s starts", g.Owner, name, phrase.And(d.InSync))})
+		c.proposeOnce(&state.SynchronousRecord{Group: name, Resource: res.Name, Node: g.Owner,
+			Prev: d.Index, Identity: d.Identity,
+			Why: fmt.Sprintf("%s takes writes for %s while the server on %s starts", g.Owner, name, phrase.And(d.InSync))})
 	}
 }
 

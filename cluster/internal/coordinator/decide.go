@@ -132,8 +132,8 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 	if g.Owner == "" {
 		switch {
 		case g.Removed && len(g.Blocks) == 0 && c.stoppedEverywhere(g):
-			c.proposeOnce(aboutGroup(name), state.Record{
-				Kind: state.RecordForget, Group: name, Prev: g.Index,
+			c.proposeOnce(&state.ForgetRecord{
+				Group: name, Prev: g.Index,
 				Why: name + " is no longer configured and stopped everywhere",
 			})
 		case p.Node != "" && len(g.Blocks) == 0:
@@ -155,7 +155,7 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 		if p := c.Peers[g.Owner]; p != nil && p.Report[name].State == api.GroupRunning {
 			c.released.Set(name, c.Now)
 		}
-		c.proposeOnce(aboutGroup(name), state.Record{Kind: state.RecordRelease, Group: name, Prev: g.Index, Why: why})
+		c.proposeOnce(&state.ReleaseRecord{Group: name, Prev: g.Index, Why: why})
 	} else if p.Node != "" && p.Node != g.Owner && len(g.Blocks) == 0 {
 		c.tryGrant(name, g, p) // the owner is away: fail over as soon as that is safe
 	} else if p.Node == g.Owner && len(g.Blocks) == 0 {
@@ -197,7 +197,7 @@ func (c *Coordinator) decideStopped(name string, g *state.Group) {
 	}
 	for _, n := range g.Ran {
 		if ok, sure := c.notElsewhere(name, g, n, config.RequiresFencing); ok && sure {
-			c.proposeOnce(aboutStopped(name, n), state.Record{Kind: state.RecordStopped, Group: name, Node: n, Prev: g.Index})
+			c.proposeOnce(&state.StoppedRecord{Group: name, Node: n, Prev: g.Index})
 		}
 	}
 }

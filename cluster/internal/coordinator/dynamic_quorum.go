@@ -28,7 +28,7 @@ func (ad *admission) decideDemotion() {
 			if len(left) == 2 {
 				why += fmt.Sprintf("; %s continue as a two-node cluster", strings.Join(left, " and "))
 			}
-			c.proposeOnce(aboutNode(node), state.Record{Kind: state.RecordDemoted, Node: node, Why: why})
+			c.proposeOnce(&state.DemotedRecord{Node: node, Why: why})
 		}
 	}
 	here, lost := ad.countVoters()

@@ -7,13 +7,6 @@ import (
 	"haven/cluster/internal/state"
 )
 
-func aboutFailure(r *state.Record) string {
-	if r.Kind == state.RecordExpire {
-		return "expire " + r.Group + " " + r.Failure.Resource + " " + r.Node
-	}
-	return fmt.Sprintf("failure %s %s %s %d", r.Group, r.Node, r.Start, r.Number)
-}
-
 // decideFailures puts reported failures into the log, and forgets old ones
 // after failure_timeout.
 func (c *Coordinator) decideFailures(name string, g *state.Group) {
@@ -27,9 +20,9 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 			if g.Reported[n.Name+" "+p.start] >= f.Number {
 				continue
 			}
-			r := state.Record{Kind: state.RecordFailure, Group: name, Node: n.Name, Boot: p.boot, Start: p.start, Failure: f, Number: f.Number, Why: f.Reason}
+			r := &state.FailureRecord{Group: name, Node: n.Name, Boot: p.boot, Start: p.start, Failure: *f}
 			r.Reset = c.resetsForStop(g, n.Name, p, f)
-			c.proposeOnce(aboutFailure(&r), r)
+			c.proposeOnce(r)
 		}
 	}
 	for _, f := range g.Failures {
@@ -45,9 +38,9 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 			if !ok {
 				why = "with the resource"
 			}
-			r := state.Record{Kind: state.RecordExpire, Group: name, Node: f.Node, Failure: &api.FailureReport{Resource: f.Resource},
+			r := &state.ExpireRecord{Group: name, Node: f.Node, Resource: f.Resource,
 				Why: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, why)}
-			c.proposeOnce(aboutFailure(&r), r)
+			c.proposeOnce(r)
 		}
 	}
 }

@@ -42,9 +42,9 @@ func (f *fencer) expireFencedNode(name string, g *state.Group) {
 	if !c.SurelyElapsed(since, fencedNodeExpiry) {
 		return
 	}
-	r := state.Record{Kind: state.RecordExpire, Group: name, Node: g.FencedNode, Failure: &api.FailureReport{},
+	r := &state.ExpireRecord{Group: name, Node: g.FencedNode,
 		Why: fmt.Sprintf("%s has run for %v since %s was fenced for it: the cause is assumed to be gone", name, fencedNodeExpiry, g.FencedNode)}
-	c.proposeOnce(aboutFailure(&r), r)
+	c.proposeOnce(r)
 }
 
 // fenceSilentBlockers marks the nodes that block a group for fencing, if all of them are
@@ -90,9 +90,8 @@ func (f *fencer) decideFencing(node string) {
 	}
 	if f.resetByWatchdog(node, ns) {
 		group, _ := s.MustFence(node)
-		c.proposeOnce(aboutNode(node),
-			state.Record{Kind: state.RecordFenced, Node: node, Boot: ns.Boot, Prev: local.FenceIndex(ns), Off: true, EvenIfOnline: group != "", Group: group,
-				Why: "its watchdog must have reset it"})
+		c.proposeOnce(&state.FencedRecord{Node: node, Boot: ns.Boot, Prev: local.FenceIndex(ns), Off: true, EvenIfOnline: group != "", Group: group,
+			Why: "its watchdog must have reset it"})
 		return
 	}
 	job := ns.Fencing
@@ -107,7 +106,7 @@ func (f *fencer) decideFencing(node string) {
 		job = &state.FenceJob{Why: why, EvenIfOnline: evenIfOnline}
 	} else if !job.EvenIfOnline && node != c.Self && !c.IsSilent(node) && !f.begun(job) {
 		// A running attempt is not cancelled; its result counts.
-		c.proposeOnce(aboutNode(node), state.Record{Kind: state.RecordCancelFence, Node: node, Prev: job.Index, Why: node + " answers again: it is not fenced"})
+		c.proposeOnce(&state.CancelFenceRecord{Node: node, Prev: job.Index, Why: node + " answers again: it is not fenced"})
 		return
 	}
 	f.nextAttempt(node, ns, job)
@@ -122,7 +121,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	// The loss of an executor may leave a majority that needs the target.
 	reconsider := job.Executor == "" || job.EvenIfOnline && !c.IsSilent(node)
 	if reconsider && job.Index > 0 && job.By == "" && !f.stillWanted(node, job) {
-		c.proposeOnce(aboutNode(node), state.Record{Kind: state.RecordCancelFence, Node: node, Prev: job.Index, Why: node + " is not fenced: fencing is no longer needed"})
+		c.proposeOnce(&state.CancelFenceRecord{Node: node, Prev: job.Index, Why: node + " is not fenced: fencing is no longer needed"})
 		return
 	}
 	if job.Executor == "" && !f.fenceable(node) {
@@ -138,8 +137,8 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	if executor == "" && (ns.Fencing != nil || !f.resetsItself(node, job)) {
 		return
 	}
-	c.proposeOnce(aboutNode(node), state.Record{
-		Kind: state.RecordFence, Node: node, Boot: ns.Boot, Prev: job.Index, Executor: executor, Why: job.Why,
+	c.proposeOnce(&state.FenceRecord{
+		Node: node, Boot: ns.Boot, Prev: job.Index, Executor: executor, Why: job.Why,
 		EvenIfOnline: job.EvenIfOnline, Group: f.askedBy(node, job),
 	})
 }
@@ -151,8 +150,8 @@ func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 	if p := c.Peers[job.Executor]; p != nil {
 		for _, res := range p.Fencings {
 			if res.Index == job.Index && !res.Begun {
-				c.proposeOnce(aboutNode(node), state.Record{
-					Kind: state.RecordFenced, Node: node, Boot: job.Boot, Executor: job.Executor, Prev: job.Index,
+				c.proposeOnce(&state.FencedRecord{
+					Node: node, Boot: job.Boot, Executor: job.Executor, Prev: job.Index,
 					Off: res.Off, Why: res.Reason,
 				})
 				return true

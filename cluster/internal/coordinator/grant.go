@@ -45,10 +45,10 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 	} else if adopted {
 		why = fmt.Sprintf("%s is adopted on %s: it runs there already, and nowhere else", name, p.Node)
 	}
-	grant := state.Record{Kind: state.RecordGrant, Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted,
+	grant := &state.GrantRecord{Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted,
 		Requires: g.Spec.Requires, Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g), Why: why}
-	if !g.HasDatabase() || c.elect(g, p, &grant) {
-		c.proposeOnce(aboutGroup(name), grant)
+	if !g.HasDatabase() || c.elect(g, p, grant) {
+		c.proposeOnce(grant)
 	}
 }
 

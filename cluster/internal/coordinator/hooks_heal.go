@@ -34,6 +34,6 @@ func (c *Coordinator) decideRegained(name string, g *state.Group) {
 			}
 		}
 	}
-	c.proposeOnce(aboutGroup(name), state.Record{Kind: state.RecordRegained, Group: name, Node: g.Owner,
+	c.proposeOnce(&state.RegainedRecord{Group: name, Node: g.Owner,
 		Why: fmt.Sprintf("%s has run on both sides of the partition, and stays on %s", name, g.Owner)})
 }

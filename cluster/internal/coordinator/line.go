@@ -36,11 +36,11 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 		if ch.Disturbs() && c.stopsDependents(g, p) {
 			return
 		}
-		r := state.Record{Kind: state.RecordTrim, Group: name, Node: g.Owner, Prev: g.Index, Config: c.Log.State.ConfigIndex}
+		r := &state.TrimRecord{Group: name, Node: g.Owner, Prev: g.Index, Config: c.Log.State.ConfigIndex}
 		if len(ch.Stops) > 0 {
 			r.Why = fmt.Sprintf("%s has a new line: %s stops %s", name, g.Owner, phrase.And(api.NamesOf(ch.Stops)))
 		}
-		c.proposeOnce(aboutGroup(name), r)
+		c.proposeOnce(r)
 		return
 	}
 	if !c.hasTrimmed(g) {
@@ -54,7 +54,7 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 	if len(ch.Starts) > 0 {
 		why += ", which starts " + phrase.And(api.NamesOf(ch.Starts))
 	}
-	c.proposeOnce(aboutGroup(name), state.Record{Kind: state.RecordAmend, Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested, Why: why})
+	c.proposeOnce(&state.AmendRecord{Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested, Why: why})
 }
 
 // hasTrimmed reports whether the owner is known to run nothing that the line in force does not keep.

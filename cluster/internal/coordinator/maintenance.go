@@ -13,6 +13,6 @@ func (ad *admission) decideThaw(node string, ns *state.Node, p *peer) bool {
 	if c.stillLeavesAlone(node, p) {
 		return false
 	}
-	c.proposeOnce(aboutNode(node), state.Record{Kind: state.RecordThawed, Node: node, Prev: index})
+	c.proposeOnce(&state.ThawedRecord{Node: node, Prev: index})
 	return true
 }

@@ -36,7 +36,7 @@ func (c *Coordinator) decideNewest(name string, g *state.Group) {
 			continue
 		}
 		for _, r := range p.Report[name].Copies {
-			at := state.Record{Kind: state.RecordNewest, Group: name, Resource: r.Resource}
+			at := &state.NewestRecord{Group: name, Resource: r.Resource}
 			switch known := g.NewestOf(r.Resource); {
 			case known == nil && r.Sole && g.Owner == n:
 				at.Node = n
@@ -47,7 +47,7 @@ func (c *Coordinator) decideNewest(name string, g *state.Group) {
 			default:
 				continue
 			}
-			c.proposeOnce(aboutNewest(name, r.Resource), at)
+			c.proposeOnce(at)
 		}
 	}
 }

@@ -54,9 +54,9 @@ func (ad *admission) decideOutage() {
 			since = max(since, n.Timestamp)
 		}
 	}
-	r := state.Record{Kind: state.RecordOutage, Why: "the whole cluster was down"}
+	r := &state.OutageRecord{Why: "the whole cluster was down"}
 	if since > 0 && since < c.ElectedAt.Wall { // a clock may be wrong after a boot
-		r.Number = since
+		r.Since = since
 		r.Why += " for up to " + phrase.Duration(time.Duration(c.ElectedAt.Wall-since)*time.Millisecond)
 	}
 	r.Why += fmt.Sprintf(": havend has started again on %s, and found no group running", phrase.And(here))

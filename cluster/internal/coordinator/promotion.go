@@ -174,34 +174,34 @@ func (pl *placer) unpromotable(g *state.Group, b *ballot, node, why string) api.
 
 // elect is the last condition of tryGrant for a group with a database. It begins the election, and
 // completes the grant r when that is over. It reports whether r may be proposed.
-func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Record) bool {
+func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.GrantRecord) bool {
 	d, name := &g.Database, g.Spec.Name
 	res, _ := g.Spec.Database()
 	if !d.Electing && !r.Adopted {
-		detach := state.Record{Kind: state.RecordDetach, Group: name, Resource: res.Name, Node: g.Owner, Prev: g.Index}
+		detach := &state.DetachRecord{Group: name, Resource: res.Name, Node: g.Owner, Prev: g.Index}
 		if g.Owner != "" {
 			detach.Why = fmt.Sprintf("%s is taken from %s, and its replicas compare their positions: %s", name, g.Owner, c.takeoverReason(g.Owner))
 		}
-		c.proposeOnce(aboutGroup(name), detach)
+		c.proposeOnce(detach)
 		return false
 	}
 	own := c.databaseReport(g, r.Node)
-	r.Database = &state.Database{Index: d.Index, Identity: own.Identity, Position: own.Position}
+	r.Promotion = &state.Promotion{Index: d.Index, Identity: own.Identity, Position: own.Position}
 	if !r.Adopted {
 		b := c.Placer.ballot(g)
 		if !b.counted || own.Index != d.Index || c.Placer.objection(g, b, r.Node) != "" {
 			return false
 		}
 		if d.Primary != "" && len(d.Doubted) == 0 {
-			r.Database.Set = b.After(r.Node)
+			r.Promotion.Set = b.After(r.Node)
 		}
 		if code := p.On(g.Last).Code; p.On(r.Node).Code == placement.ReasonFirst && (code == placement.ReasonOlder || code == placement.ReasonStanding) {
 			r.Why = fmt.Sprintf("%s starts on %s: %s", name, r.Node, d.WhyNotAgain(g.Last)) // that reason tells how to force it
 		}
 		r.Why += describePromotion(g, b, r.Node)
 	}
-	if res.Replication == config.Strict && len(r.Database.WaitFor) == 0 {
-		r.Database.WaitFor = slices.DeleteFunc(slices.Sorted(slices.Values(g.Spec.Nodes)), func(n string) bool { return n == r.Node })
+	if res.Replication == config.Strict && len(r.Promotion.WaitFor) == 0 {
+		r.Promotion.WaitFor = slices.DeleteFunc(slices.Sorted(slices.Values(g.Spec.Nodes)), func(n string) bool { return n == r.Node })
 	}
 	return true
 }

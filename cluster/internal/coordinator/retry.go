@@ -69,9 +69,9 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	a.due = 0
 	for _, f := range g.Failures {
 		if f.Node == node {
-			r := state.Record{Kind: state.RecordExpire, Group: name, Node: node, Failure: &api.FailureReport{Resource: f.Resource},
+			r := &state.ExpireRecord{Group: name, Node: node, Resource: f.Resource,
 				Why: name + " is retried on " + node + ": it runs nowhere, and failed there longest ago"}
-			c.proposeOnce(aboutFailure(&r), r)
+			c.proposeOnce(r)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func (c *Coordinator) proposeDiverged(node string, p *peer, kept []state.KeptGro
 			if n := g.NewestOf(r.Name); n != nil && !moves { // GroupState.keepOn clears the record
 				known = n.Index
 			}
-			c.proposeOnce(aboutNewest(name, r.Name), state.Record{Kind: state.RecordNewest, Group: name, Resource: r.Name, Node: winner, Prev: known, Diverged: &diverged,
+			c.proposeOnce(&state.NewestRecord{Group: name, Resource: r.Name, Node: winner, Prev: known, Diverged: &diverged,
 				Why: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; "+
 					"%s has served for %s, and all its writes since then are only in its own copy",
 					node, cmp.Or(g.Owner, c.Self), name, r.Name, winner, state.FormatMillis(diverged.Kept), diverged.Node, state.FormatMillis(diverged.Served))})
@@ -76,7 +76,7 @@ func (c *Coordinator) proposeDiverged(node string, p *peer, kept []state.KeptGro
 func (c *Coordinator) proposeSoleWriter(g *state.Group, node string) {
 	for _, r := range g.Spec.Resources {
 		if name := g.Spec.Name; state.ReportsCopies(r) && g.NewestOf(r.Name) == nil {
-			c.proposeOnce(aboutNewest(name, r.Name), state.Record{Kind: state.RecordNewest, Group: name, Resource: r.Name, Node: node,
+			c.proposeOnce(&state.NewestRecord{Group: name, Resource: r.Name, Node: node,
 				Why: fmt.Sprintf("%s has written %s/%s while the nodes were apart, and alone has its newest data", node, name, r.Name)})
 		}
 	}

@@ -35,7 +35,7 @@ func (c *Coordinator) decideReturn(name string, g *state.Group) {
 			return
 		}
 	}
-	c.proposeOnce("order "+o.ID, state.Record{Kind: state.RecordOrder, Order: &o})
+	c.proposeOnce(&state.OrderRecord{Order: o})
 }
 
 // undoDrill undoes what a drill has done to a resource, even if the drill was killed. It restarts
@@ -48,11 +48,11 @@ func (c *Coordinator) undoDrill(name string, g *state.Group) bool {
 		return false
 	case !v.Noticed && g.Owner == v.Home:
 		o := api.Order{ID: fmt.Sprintf("end of drill %s %d", name, v.Index), Verb: api.OrderRestart, Group: name, By: "haven", Ends: v.Index}
-		c.proposeOnce("order "+o.ID, state.Record{Kind: state.RecordOrder, Order: &o})
+		c.proposeOnce(&state.OrderRecord{Order: o})
 	case slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Resource == v.Stopped && f.Node == v.Home }):
-		r := state.Record{Kind: state.RecordExpire, Group: name, Node: v.Home, Failure: &api.FailureReport{Resource: v.Stopped},
+		r := &state.ExpireRecord{Group: name, Node: v.Home, Resource: v.Stopped,
 			Why: fmt.Sprintf("%s/%s: the failure on %s is forgotten: it was a drill", name, v.Stopped, v.Home)}
-		c.proposeOnce(aboutFailure(&r), r)
+		c.proposeOnce(r)
 	default:
 		return false
 	}

@@ -17,7 +17,7 @@ const aboutTiming = "timing"
 // decideTiming proposes the next step of a change once all nodes have confirmed the last.
 func (c *Coordinator) decideTiming() {
 	if s := c.Log.State; s.Retiming() && len(c.timingWaitsFor()) == 0 && !c.pending(aboutTiming) {
-		c.proposeOnce(aboutTiming, state.Record{Kind: state.RecordTiming, Prev: s.Timing.Index})
+		c.proposeOnce(&state.TimingRecord{Prev: s.Timing.Index})
 	}
 }
 

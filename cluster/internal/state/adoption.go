@@ -1,6 +1,10 @@
 package state
 
-import "slices"
+import (
+	"slices"
+
+	"haven/cluster/api"
+)
 
 // A group that has never had an owner may run already, because another manager has started it. If it runs
 // whole on exactly one node, that node gets the grant, and nothing is stopped: the group is adopted.
@@ -50,29 +54,51 @@ func (s *State) closeForFormerHolders(index uint64) {
 	}
 }
 
-// applyAdoption applies a RecordFound or a RecordUnadopted.
-func (s *State) applyAdoption(index uint64, g *Group, r *Record) bool {
-	switch {
-	case g == nil || !g.Adoption.Open:
-		return false
-	case r.Kind == RecordUnadopted:
-		if r.Database != nil {
-			for _, node := range r.Database.Doubted {
-				g.DoubtDatabase(node)
-			}
-		}
-		s.closeAdoption(index, g, r.Node)
-	case g.Adoption.OpenTo(r.Node) && !g.Adoption.FoundOn(r.Node):
-		g.Adoption.Found = append(g.Adoption.Found, r.Node)
-	default:
-		return false
-	}
-	return true
-}
-
 // OnlyFinds reports whether a node owns nothing, and leaves a group alone. It is not fenced for its silence:
 // its daemon may have been stopped, with the other manager still in charge.
 func (s *State) OnlyFinds(node string) bool {
 	return slices.ContainsFunc(s.OrderedGroups(), func(g *Group) bool { return g.Adoption.FoundOn(node) }) &&
 		!slices.ContainsFunc(s.OrderedGroups(), func(g *Group) bool { return g.MayRunOn(node) })
+}
+
+// FoundRecord says that Node has found a part of Group running, and leaves it unmanaged.
+type FoundRecord struct {
+	Group string `json:"g,omitempty"`
+	Node  string `json:"n,omitempty"`
+	Why   string `json:"y,omitempty"`
+}
+
+func (r *FoundRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil || !g.Adoption.OpenTo(r.Node) || g.Adoption.FoundOn(r.Node) {
+		return api.Notice{}, false
+	}
+	g.Adoption.Found = append(g.Adoption.Found, r.Node)
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeFoundRunning, Group: r.Group, Node: r.Node, Text: r.Why}
+	return n, true
+}
+
+// UnadoptedRecord has all nodes but Node stop what they have found of Group.
+type UnadoptedRecord struct {
+	Group   string   `json:"g,omitempty"`
+	Node    string   `json:"n,omitempty"`  // may be empty
+	Doubted []string `json:"dn,omitempty"` // nodes with a primary that the log does not know of
+	Why     string   `json:"y,omitempty"`
+}
+
+func (r *UnadoptedRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil || !g.Adoption.Open {
+		return api.Notice{}, false
+	}
+	for _, node := range r.Doubted {
+		g.DoubtDatabase(node)
+	}
+	s.closeAdoption(at.index, g, r.Node)
+
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeUnadopted, Group: r.Group, Node: r.Node, Text: r.Why}
+	if !g.hasNewDatabase() {
+		n.Level = api.LevelWarn
+	}
+	return n, true
 }

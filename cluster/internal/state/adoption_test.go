@@ -20,7 +20,8 @@ func TestLevelOfUnadopted(t *testing.T) {
 	} {
 		c.group.Adoption.Open = true
 		s := &State{Nodes: map[string]*Node{}, Groups: map[string]*Group{"g": &c.group}}
-		if n, ok := s.Apply(1, &Record{Kind: RecordUnadopted, Group: "g", Why: "found"}); !ok || n.Level != c.want {
+		record := &UnadoptedRecord{Group: "g", Why: "found"}
+		if n, ok := record.apply(s, entryInfo{index: 1}); !ok || n.Level != c.want {
 			t.Errorf("%s: level %q, applied %t; want %q", name, n.Level, ok, c.want)
 		}
 	}

@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -71,4 +72,19 @@ func (s *State) interruptAfterHeal(kept *Group) {
 			s.interrupt(kept, first, cause)
 		}
 	}
+}
+
+// InterruptRecord has the dependents of Group stopped. It adds nothing to the history: their releases do.
+type InterruptRecord struct {
+	Group string `json:"g,omitempty"`
+	Why   string `json:"y,omitempty"` // what has happened to Group
+}
+
+func (r *InterruptRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil {
+		return api.Notice{}, false
+	}
+	s.interruptDependents(g, r.Why)
+	return api.Notice{}, true
 }

@@ -186,3 +186,17 @@ func (s *State) GivesWay(node string) bool {
 	ns := s.Nodes[node]
 	return ns != nil && (ns.Retired != nil || s.HasBorrowedVote(node))
 }
+
+// ActivateRecord puts the pending configuration in force.
+type ActivateRecord struct {
+	Prev uint64 `json:"p,omitempty"` // the entry of that configuration
+	Why  string `json:"y,omitempty"`
+}
+
+func (r *ActivateRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	if s.Pending == nil || s.Pending.Index != r.Prev {
+		return api.Notice{}, false
+	}
+	s.Activate(at.index)
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeActivate, Text: r.Why}, true
+}

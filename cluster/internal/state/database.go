@@ -178,8 +178,8 @@ func (g *Group) meetDatabase(index uint64, node string, former *Database, kept b
 		g.Spec.Name, d.Primary, FormatMillis(d.Diverged.Kept), d.Diverged.Node, FormatMillis(d.Diverged.Served))
 }
 
-// meetDatabases is the part of a RecordIn for databases. It adds to the notice.
-func (s *State) meetDatabases(index uint64, r *Record, n *api.Notice) {
+// meetDatabases is the part of a InRecord for databases. It adds to the notice.
+func (s *State) meetDatabases(index uint64, r *InRecord, n *api.Notice) {
 	for _, g := range s.OrderedGroups() {
 		if !g.HasDatabase() || g.Removed {
 			continue
@@ -190,18 +190,35 @@ func (s *State) meetDatabases(index uint64, r *Record, n *api.Notice) {
 	}
 }
 
-// applySynchronous applies a RecordSynchronous. It is void if the record has changed since the report, or the primary was released.
-func (g *Group) applySynchronous(index uint64, r *Record) bool {
-	d, next := &g.Database, r.Database
-	if g.Removed || g.Owner != r.Node || d.Primary != r.Node || d.Index != next.Index {
-		return false
+// SynchronousRecord changes the synchronous replicas of the primary on Node. It is void if the database
+// has changed since the report, or the primary was released.
+type SynchronousRecord struct {
+	Group    string          `json:"g,omitempty"`
+	Resource string          `json:"m,omitempty"`
+	Node     string          `json:"n,omitempty"`
+	Prev     uint64          `json:"p,omitempty"` // the Index of the database
+	Identity string          `json:"id,omitempty"`
+	Set      replication.Set `json:"set,omitzero"`
+	Why      string          `json:"y,omitempty"`
+}
+
+func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil {
+		return api.Notice{}, false
 	}
-	if next.Alone() && !d.Alone() {
-		d.AloneSince = r.Timestamp
+	d := &g.Database
+	if g.Removed || g.Owner != r.Node || d.Primary != r.Node || d.Index != r.Prev {
+		return api.Notice{}, false
 	}
-	d.Index, d.Changes, d.Set, d.Identity = index, d.Changes+1, next.Set, next.Identity
+	if r.Set.Alone() && !d.Alone() {
+		d.AloneSince = at.timestamp
+	}
+	d.Index, d.Changes, d.Set, d.Identity = at.index, d.Changes+1, r.Set, r.Identity
 	if d.Diverged != nil && slices.Contains(d.InSync, d.Diverged.Node) {
 		d.Diverged = nil
 	}
-	return true
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeSynchronous, Group: r.Group, Node: r.Node, Text: r.Why}
+	n.Resource = r.Resource
+	return n, true
 }

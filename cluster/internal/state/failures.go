@@ -31,71 +31,8 @@ func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, mo
 	return placement.ReasonOn(b.Node, code, b.Resource+" could not be stopped", b.Reason+more)
 }
 
-// applyFailure counts a reported failure once, and applies the resource's on_failure. A failed
-// stop blocks the group.
-func (s *State) applyFailure(n api.Notice, r *Record) (api.Notice, bool) {
-	g := s.Groups[r.Group]
-	key := r.Node + " " + r.Start
-	if g == nil || r.Failure == nil || g.Reported[key] >= r.Number {
-		return n, false
-	}
-	if g.Reported == nil {
-		g.Reported = map[string]int64{}
-	}
-	// Only the node's current daemon can still report.
-	maps.DeleteFunc(g.Reported, func(k string, _ int64) bool { return strings.HasPrefix(k, r.Node+" ") })
-	g.Reported[key] = r.Number
-	f := r.Failure
-	if g.TimedMove != nil && g.TimedMove.Stopped == f.Resource {
-		g.noticed()
-	}
-	if r.Node == g.Owner { // it may run again before a coordinator gets to decide
-		s.interruptDependents(g, fmt.Sprintf("%s/%s has failed on %s", r.Group, f.Resource, r.Node))
-	}
-	n.Resource, n.Level, n.Cause = f.Resource, api.LevelError, f.Reason
-	if r.Reset {
-		return s.applyReset(n, g, r), true
-	}
-	if f.Block {
-		return s.applyBlock(n, g, r), true
-	}
-	res, _ := g.Resource(f.Resource)
-	g.Database.Failed = g.Database.Failed || res.Replication != "" && r.Node == g.Database.Primary
-	i := slices.IndexFunc(g.Failures, func(x api.Failure) bool { return x.Resource == f.Resource && x.Node == r.Node })
-	if i < 0 {
-		g.Failures = append(g.Failures, api.Failure{Resource: f.Resource, Node: r.Node})
-		i = len(g.Failures) - 1
-	}
-	x := &g.Failures[i]
-	x.Count++
-	x.Limit = res.FailureLimit
-	if res.OnFailure == config.FailMove {
-		x.Limit = 1
-	}
-	x.Fatal = x.Fatal || f.Fatal
-	x.Action, x.Reason, x.Timestamp, x.Index = f.Action, f.Reason, r.Timestamp, n.Index
-	n.Text = fmt.Sprintf("%s/%s: %s failed on %s (failure %d): %s", r.Group, f.Resource, f.Action, r.Node, x.Count, f.Reason)
-	if !f.Fatal {
-		switch res.OnFailure {
-		case config.FailStop:
-			g.Halted = fmt.Sprintf("%s failed on %s (%s) and on_failure is \"stop\"", f.Resource, r.Node, f.Reason)
-			n.Text += fmt.Sprintf("; on_failure = \"stop\": it stays stopped until `haven resource start %s`", r.Group)
-		case config.FailBlock:
-			g.Blocks = append(g.Blocks, api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason})
-			n.Text += fmt.Sprintf("; on_failure = \"block\": nothing is touched until `haven resource cleanup %s`", r.Group)
-		case config.FailFence:
-			g.Blocks = append(g.Blocks, api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: true})
-			n.Text += fmt.Sprintf("; on_failure = \"fence\" calls for fencing %s", r.Node)
-		}
-	}
-	slices.SortFunc(g.Failures, func(a, b api.Failure) int {
-		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Node, b.Node))
-	})
-	return n, true
-}
-
 // applyBlock blocks a group for a failed stop.
-func (s *State) applyBlock(n api.Notice, g *Group, r *Record) api.Notice {
+func (s *State) applyBlock(n api.Notice, g *Group, r *FailureRecord) api.Notice {
 	f := r.Failure
 	fence := g.EffectiveRequires() == config.RequiresFencing && len(s.DevicesOf(r.Node)) > 0
 	g.Blocks = append(g.Blocks, api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: fence, NeverRan: f.NeverRan, Boot: r.Boot})
@@ -127,4 +64,100 @@ func (g *Group) ClearFailures(resource, node string) bool {
 		return (resource == "" || f.Resource == resource) && (node == "" || f.Node == node)
 	})
 	return len(g.Failures) != before
+}
+
+// FailureRecord counts a reported failure once, and applies the resource's on_failure. A failed stop
+// blocks the group.
+type FailureRecord struct {
+	Group   string            `json:"g,omitempty"`
+	Node    string            `json:"n,omitempty"`
+	Boot    string            `json:"b,omitempty"`
+	Start   string            `json:"s,omitempty"`
+	Failure api.FailureReport `json:"f,omitzero"`
+	Reset   bool              `json:"r,omitempty"` // the watchdog of Node resets it for a failed stop
+}
+
+func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	key := r.Node + " " + r.Start
+	if g == nil || g.Reported[key] >= r.Failure.Number {
+		return api.Notice{}, false
+	}
+	if g.Reported == nil {
+		g.Reported = map[string]int64{}
+	}
+	// Only the node's current daemon can still report.
+	maps.DeleteFunc(g.Reported, func(k string, _ int64) bool { return strings.HasPrefix(k, r.Node+" ") })
+	g.Reported[key] = r.Failure.Number
+	f := r.Failure
+	if g.TimedMove != nil && g.TimedMove.Stopped == f.Resource {
+		g.noticed()
+	}
+	if r.Node == g.Owner { // it may run again before a coordinator gets to decide
+		s.interruptDependents(g, fmt.Sprintf("%s/%s has failed on %s", r.Group, f.Resource, r.Node))
+	}
+	n := api.Notice{Level: api.LevelError, Kind: api.NoticeFailure, Group: r.Group, Node: r.Node}
+	n.Resource = f.Resource
+	n.Cause = f.Reason
+	if r.Reset {
+		return s.applyReset(n, g, r), true
+	}
+	if f.Block {
+		return s.applyBlock(n, g, r), true
+	}
+	res, _ := g.Resource(f.Resource)
+	g.Database.Failed = g.Database.Failed || res.Replication != "" && r.Node == g.Database.Primary
+	i := slices.IndexFunc(g.Failures, func(x api.Failure) bool { return x.Resource == f.Resource && x.Node == r.Node })
+	if i < 0 {
+		g.Failures = append(g.Failures, api.Failure{Resource: f.Resource, Node: r.Node})
+		i = len(g.Failures) - 1
+	}
+	x := &g.Failures[i]
+	x.Count++
+	x.Limit = res.FailureLimit
+	if res.OnFailure == config.FailMove {
+		x.Limit = 1
+	}
+	x.Fatal = x.Fatal || f.Fatal
+	x.Action, x.Reason, x.Timestamp, x.Index = f.Action, f.Reason, at.timestamp, at.index
+	n.Text = fmt.Sprintf("%s/%s: %s failed on %s (failure %d): %s", r.Group, f.Resource, f.Action, r.Node, x.Count, f.Reason)
+	if !f.Fatal {
+		switch res.OnFailure {
+		case config.FailStop:
+			g.Halted = fmt.Sprintf("%s failed on %s (%s) and on_failure is \"stop\"", f.Resource, r.Node, f.Reason)
+			n.Text += fmt.Sprintf("; on_failure = \"stop\": it stays stopped until `haven resource start %s`", r.Group)
+		case config.FailBlock:
+			g.Blocks = append(g.Blocks, api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason})
+			n.Text += fmt.Sprintf("; on_failure = \"block\": nothing is touched until `haven resource cleanup %s`", r.Group)
+		case config.FailFence:
+			g.Blocks = append(g.Blocks, api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: true})
+			n.Text += fmt.Sprintf("; on_failure = \"fence\" calls for fencing %s", r.Node)
+		}
+	}
+	slices.SortFunc(g.Failures, func(a, b api.Failure) int {
+		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Node, b.Node))
+	})
+	return n, true
+}
+
+// ExpireRecord clears the failures of a resource on Node.
+type ExpireRecord struct {
+	Group    string `json:"g,omitempty"`
+	Resource string `json:"m,omitempty"` // empty: all of them, and Group.FencedNode too
+	Node     string `json:"n,omitempty"`
+	Why      string `json:"y,omitempty"`
+}
+
+func (r *ExpireRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil {
+		return api.Notice{}, false
+	}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeExpire, Group: r.Group, Node: r.Node, Text: r.Why}
+	cleared := g.ClearFailures(r.Resource, r.Node)
+	if r.Resource == "" && g.FencedNode == r.Node {
+		g.FencedNode = ""
+		return n, true
+	}
+	return n, cleared
 }

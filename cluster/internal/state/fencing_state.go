@@ -27,74 +27,10 @@ type FenceJob struct {
 	Reason       string `json:"reason,omitempty"` // of the newest failure
 }
 
-// applyFence records a new attempt to fence a node. It is void if the node has rebooted or is
-// off, or if another attempt came first.
-func (s *State) applyFence(n api.Notice, index uint64, r *Record) (api.Notice, bool) {
-	ns := s.Nodes[r.Node]
-	executor := cmp.Or(s.Nodes[r.Executor], &Node{}) // none if the node resets itself
-	if !ns.MayBeRunning(r.Boot) || executor.Fencing != nil {
-		return n, false // a target must not be an executor, or two nodes could fence each other
-	}
-	next := FenceJob{Boot: r.Boot, Why: r.Why, Group: r.Group, EvenIfOnline: r.EvenIfOnline}
-	switch {
-	case ns.Fencing == nil && r.Prev != 0, ns.Fencing != nil && ns.Fencing.Index != r.Prev:
-		return n, false
-	case ns.Fencing != nil:
-		next = *ns.Fencing
-		if next.Executor != "" {
-			next.Tries, next.Reason = next.Tries+1, next.Executor+" was lost before it reported the result"
-		}
-	}
-	s.fencedFor(r)
-	next.Index, next.Executor, next.Start = index, r.Executor, executor.Start
-	ns.Fencing = &next
-	n.Level, n.Kind, n.Fence = api.LevelWarn, api.NoticeFencing, api.FenceDecided
-	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Why)
-	if next.Tries > 0 {
-		n.Text += fmt.Sprintf(" (try %d)", next.Tries+1)
-	}
-	return n, true
-}
-
-// applyFenced applies the result of an attempt. It counts only for the targeted boot: a late
-// success proves nothing about the next one.
-func (s *State) applyFenced(n api.Notice, r *Record) (api.Notice, bool) {
-	ns := s.Nodes[r.Node]
-	if !ns.MayBeRunning(r.Boot) || r.Prev != 0 && (ns.Fencing == nil || ns.Fencing.Index != r.Prev) {
-		return n, false
-	}
-	n.Kind = api.NoticeFencing
-	if !r.Off {
-		ns.Fencing.Tries++
-		ns.Fencing.Executor, ns.Fencing.Reason = "", r.Why
-		n.Level, n.Fence = api.LevelError, api.FenceFailed
-		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; "+
-			"groups that require fencing are not moved (if you have made sure that %s is off: `haven node confirm-fenced %s`)",
-			r.Node, r.Executor, r.Why, r.Node, r.Node)
-		return n, true
-	}
-	s.fencedFor(r)
-	s.MarkOff(r.Node, ns)
-	n.Level, n.Fence = api.LevelWarn, api.FenceSucceeded
-	n.Text = fmt.Sprintf("%s has been fenced: %s", r.Node, r.Why)
-	return n, true
-}
-
-// applyCancelFence cancels fencing that is no longer needed, unless an operator ordered it.
-func (s *State) applyCancelFence(n api.Notice, r *Record) (api.Notice, bool) {
-	ns := s.Nodes[r.Node]
-	if ns == nil || ns.Fencing == nil || ns.Fencing.Index != r.Prev || ns.Fencing.By != "" {
-		return n, false
-	}
-	ns.Fencing = nil
-	n.Kind, n.Fence = api.NoticeFencing, api.FenceCancelled
-	return n, true
-}
-
-// fencedFor remembers the group for which a node that answers is fenced.
-func (s *State) fencedFor(r *Record) {
-	if g := s.Groups[r.Group]; g != nil && r.EvenIfOnline {
-		g.FencedNode = r.Node
+// fencedFor remembers the group for which an online node is fenced.
+func (s *State) fencedFor(group, node string) {
+	if g := s.Groups[group]; g != nil {
+		g.FencedNode = node
 	}
 }
 
@@ -220,4 +156,101 @@ func (s *State) DevicesOf(node string) []config.FenceDevice {
 		return slices.Clone(ns.Devices)
 	}
 	return s.Config.Devices(node)
+}
+
+// FenceRecord begins an attempt to fence Node. It is void if the node has rebooted or is off, or if
+// another attempt came first.
+type FenceRecord struct {
+	Node         string `json:"n,omitempty"`
+	Boot         string `json:"b,omitempty"`
+	Prev         uint64 `json:"p,omitempty"` // the entry of the previous attempt, or 0
+	Executor     string `json:"e,omitempty"` // empty if the node resets itself
+	Group        string `json:"g,omitempty"` // whose failure is the reason, if any
+	EvenIfOnline bool   `json:"l,omitempty"` // see FenceJob
+	Why          string `json:"y,omitempty"`
+}
+
+func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	executor := cmp.Or(s.Nodes[r.Executor], &Node{}) // none if the node resets itself
+	if !ns.MayBeRunning(r.Boot) || executor.Fencing != nil {
+		return api.Notice{}, false // a target must not be an executor, or two nodes could fence each other
+	}
+	next := FenceJob{Boot: r.Boot, Why: r.Why, Group: r.Group, EvenIfOnline: r.EvenIfOnline}
+	switch {
+	case ns.Fencing == nil && r.Prev != 0, ns.Fencing != nil && ns.Fencing.Index != r.Prev:
+		return api.Notice{}, false
+	case ns.Fencing != nil:
+		next = *ns.Fencing
+		if next.Executor != "" {
+			next.Tries, next.Reason = next.Tries+1, next.Executor+" was lost before it reported the result"
+		}
+	}
+	if r.EvenIfOnline {
+		s.fencedFor(r.Group, r.Node)
+	}
+	next.Index, next.Executor, next.Start = at.index, r.Executor, executor.Start
+	ns.Fencing = &next
+
+	n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeFencing, Fence: api.FenceDecided, Group: r.Group, Node: r.Node}
+	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Why)
+	if next.Tries > 0 {
+		n.Text += fmt.Sprintf(" (try %d)", next.Tries+1)
+	}
+	return n, true
+}
+
+// FencedRecord is the result of an attempt. It counts only for the targeted boot: a late success proves
+// nothing about the next one.
+type FencedRecord struct {
+	Node         string `json:"n,omitempty"`
+	Boot         string `json:"b,omitempty"`
+	Prev         uint64 `json:"p,omitempty"` // the entry of the attempt, or 0
+	Executor     string `json:"e,omitempty"`
+	Off          bool   `json:"x,omitempty"` // the attempt has succeeded
+	Group        string `json:"g,omitempty"` // whose failure is the reason, if any
+	EvenIfOnline bool   `json:"l,omitempty"` // see FenceJob
+	Why          string `json:"y,omitempty"`
+}
+
+func (r *FencedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if !ns.MayBeRunning(r.Boot) || r.Prev != 0 && (ns.Fencing == nil || ns.Fencing.Index != r.Prev) {
+		return api.Notice{}, false
+	}
+	n := api.Notice{Kind: api.NoticeFencing, Group: r.Group, Node: r.Node}
+	if !r.Off {
+		ns.Fencing.Tries++
+		ns.Fencing.Executor, ns.Fencing.Reason = "", r.Why
+		n.Level, n.Fence = api.LevelError, api.FenceFailed
+		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; "+
+			"groups that require fencing are not moved (if you have made sure that %s is off: `haven node confirm-fenced %s`)",
+			r.Node, r.Executor, r.Why, r.Node, r.Node)
+		return n, true
+	}
+	if r.EvenIfOnline {
+		s.fencedFor(r.Group, r.Node)
+	}
+	s.MarkOff(r.Node, ns)
+	n.Level, n.Fence = api.LevelWarn, api.FenceSucceeded
+	n.Text = fmt.Sprintf("%s has been fenced: %s", r.Node, r.Why)
+	return n, true
+}
+
+// CancelFenceRecord cancels fencing that is no longer needed, unless an operator ordered it.
+type CancelFenceRecord struct {
+	Node string `json:"n,omitempty"`
+	Prev uint64 `json:"p,omitempty"` // the entry of the current attempt
+	Why  string `json:"y,omitempty"`
+}
+
+func (r *CancelFenceRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if ns == nil || ns.Fencing == nil || ns.Fencing.Index != r.Prev || ns.Fencing.By != "" {
+		return api.Notice{}, false
+	}
+	ns.Fencing = nil
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeFencing, Node: r.Node, Text: r.Why}
+	n.Fence = api.FenceCancelled
+	return n, true
 }

@@ -106,28 +106,50 @@ func Stricter(a, b config.Requires) config.Requires {
 	return b
 }
 
-// trim applies RecordTrim. It is void for another line than the one that the nodes have inspected.
-func (s *State) trim(index uint64, g *Group, r *Record) bool {
-	if g == nil || g.Index != r.Prev || s.ConfigIndex != r.Config || g.Restart {
-		return false
-	}
-	g.Index, g.Trimmed, g.TrimmedForLine, g.HandedOver = index, api.NamesOf(g.Change().Stops), true, false
-	return true
+// TrimRecord has Node stop the resources that the new line of Group does not keep. It is void for another
+// line than the one that the nodes have inspected.
+type TrimRecord struct {
+	Group  string `json:"g,omitempty"`
+	Node   string `json:"n,omitempty"`
+	Prev   uint64 `json:"p,omitempty"`  // the Index of the group
+	Config uint64 `json:"ci,omitempty"` // the entry of the configuration with that line
+	Why    string `json:"y,omitempty"`
 }
 
-// amend applies RecordAmend. The group runs on, and its owner may be cut off before it learns of this entry.
-// So the entry makes no takeover easier: requires is not lowered, and deferWithAddress stays in force.
-func (s *State) amend(index uint64, g *Group, r *Record) bool {
+func (r *TrimRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil || g.Index != r.Prev || s.ConfigIndex != r.Config || g.Restart {
+		return api.Notice{}, false
+	}
+	g.Index, g.Trimmed, g.TrimmedForLine, g.HandedOver = at.index, api.NamesOf(g.Change().Stops), true, false
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTrim, Group: r.Group, Node: r.Node, Text: r.Why}
+	return n, true
+}
+
+// AmendRecord grants Node the new line of Group after a TrimRecord. The group keeps running, and its owner
+// may be partitioned before it learns of this entry. So the entry makes no takeover easier: requires is not
+// lowered, and deferWithAddress stays in force.
+type AmendRecord struct {
+	Group       string `json:"g,omitempty"`
+	Node        string `json:"n,omitempty"`
+	Prev        uint64 `json:"p,omitempty"` // the Index of the group
+	Uncontested bool   `json:"u,omitempty"` // as in GrantRecord
+	Why         string `json:"y,omitempty"`
+}
+
+func (r *AmendRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
 	if g == nil || g.Index != r.Prev || !g.TrimmedForLine || g.Restart || len(g.Blocks) > 0 {
-		return false
+		return api.Notice{}, false
 	}
 	ch := g.Change()
 	added := slices.DeleteFunc(ch.Starts, func(r config.Resource) bool { return !r.Address })
 	earlier := slices.DeleteFunc(ch.Keeps, func(r config.Resource) bool { return !slices.Contains(g.Added, r.Name) })
-	g.grantLine(index, r.Node, Stricter(g.Requires, g.Spec.Requires), r.Uncontested)
+	g.grantLine(at.index, r.Node, Stricter(g.Requires, g.Spec.Requires), r.Uncontested)
 	g.Added = api.NamesOf(append(earlier, added...))
 	if r.Uncontested {
 		s.endFormerHolders(g)
 	}
-	return true
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeAmend, Group: r.Group, Node: r.Node, Text: r.Why}
+	return n, true
 }

@@ -106,3 +106,18 @@ func (s *State) manageGroup(o *appliedOrder) {
 	s.thaw(o.index, o.Order)
 	o.group.Unmanaged = false
 }
+
+// ThawedRecord says that Node has applied the log up to Prev, and so knows that its maintenance has ended.
+type ThawedRecord struct {
+	Node string `json:"n,omitempty"`
+	Prev uint64 `json:"p,omitempty"`
+}
+
+func (r *ThawedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if ns == nil {
+		return api.Notice{}, false
+	}
+	awaited := ns.hasApplied(r.Prev)
+	return api.Notice{}, awaited
+}

@@ -120,19 +120,38 @@ func (s *State) PresumeNewest(index uint64, peer string) {
 	}
 }
 
-// applyNewest applies a RecordNewest. It is void if another entry has made the report
-// obsolete.
-func (g *Group) applyNewest(index uint64, r *Record) bool {
+// NewestRecord says that only Node has the newest data of Resource. It is void if another entry has made
+// the report obsolete.
+type NewestRecord struct {
+	Group    string            `json:"g,omitempty"`
+	Resource string            `json:"m,omitempty"`
+	Node     string            `json:"n,omitempty"`  // empty if several nodes have it
+	Prev     uint64            `json:"p,omitempty"`  // the entry that this one replaces, or 0
+	Diverged *api.DivergedCopy `json:"pc,omitempty"` // another copy that was written during a partition
+	Why      string            `json:"y,omitempty"`
+}
+
+func (r *NewestRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil {
+		return api.Notice{}, false
+	}
 	var known uint64
 	if n := g.NewestOf(r.Resource); n != nil {
 		known = n.Index
 	}
 	if known != r.Prev {
-		return false
+		return api.Notice{}, false
 	}
-	g.SetNewest(index, r.Resource, r.Node)
+	g.SetNewest(at.index, r.Resource, r.Node)
 	if n := g.NewestOf(r.Resource); n != nil {
 		n.Diverged = r.Diverged
 	}
-	return true
+
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeNewest, Group: r.Group, Node: r.Node, Text: r.Why}
+	n.Resource = r.Resource
+	if r.Diverged != nil {
+		n.Level = api.LevelWarn
+	}
+	return n, true
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/cluster/api"
 	"haven/cluster/replication"
 	"haven/config"
 )
@@ -49,25 +50,13 @@ func (d *Database) WhyNotAgain(node string) string {
 	return "the server on " + node + " is not known to have as much"
 }
 
-// applyDetach applies a RecordDetach. It also releases an owner that is away.
-func (g *Group) applyDetach(index uint64, r *Record) bool {
-	if g.Index != r.Prev || !g.HasDatabase() || g.Removed {
-		return false
-	}
-	if g.Owner != "" {
-		g.release(index)
-	}
-	g.Database.Index, g.Database.Electing = index, true
-	return true
-}
-
 // mayPromote reports whether a grant still fits the record of the group's database.
-func (g *Group) mayPromote(r *Record) bool {
+func (g *Group) mayPromote(r *GrantRecord) bool {
 	d := &g.Database
 	switch {
 	case !g.HasDatabase():
 		return true
-	case r.Database == nil || r.Database.Index != d.Index || g.Removed:
+	case r.Promotion == nil || r.Promotion.Index != d.Index || g.Removed:
 		return false
 	}
 	candidate := d.Primary == "" || d.Primary == r.Node || slices.Contains(d.InSync, r.Node)
@@ -75,16 +64,16 @@ func (g *Group) mayPromote(r *Record) bool {
 }
 
 // promote is the part of a grant for the group's database.
-func (g *Group) promote(index uint64, r *Record) {
+func (g *Group) promote(at entryInfo, r *GrantRecord) {
 	if !g.HasDatabase() {
 		return
 	}
 	old := g.Database
-	g.Database = Database{Index: index, Changes: old.Changes + 1, Primary: r.Node, Identity: r.Database.Identity, Set: r.Database.Set,
-		Position: r.Database.Position, AloneSince: r.Timestamp, Uncontested: r.Uncontested}
+	g.Database = Database{Index: at.index, Changes: old.Changes + 1, Primary: r.Node, Identity: r.Promotion.Identity, Set: r.Promotion.Set,
+		Position: r.Promotion.Position, AloneSince: at.timestamp, Uncontested: r.Uncontested}
 	if len(old.Doubted) > 0 {
 		// An operator has given up what those nodes have, however many changes that is.
-		g.Database.Changes = max(g.Database.Changes, uint64(max(r.Timestamp, 0)))
+		g.Database.Changes = max(g.Database.Changes, uint64(max(at.timestamp, 0)))
 	}
 	if old.Primary == r.Node && old.Alone() {
 		g.Database.AloneSince, g.Database.Diverged = old.AloneSince, old.Diverged
@@ -97,4 +86,36 @@ func (g *Group) AloneWithDatabase() string {
 		return res.Name + ": " + g.Database.WhyAlone()
 	}
 	return ""
+}
+
+// DetachRecord begins an election: the servers of Group detach from their primary and report their
+// positions. It also releases an owner that is offline.
+type DetachRecord struct {
+	Group    string `json:"g,omitempty"`
+	Resource string `json:"m,omitempty"`
+	Node     string `json:"n,omitempty"` // that owner, if any
+	Prev     uint64 `json:"p,omitempty"` // the Index of the group
+	Why      string `json:"y,omitempty"`
+}
+
+func (r *DetachRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil || g.Index != r.Prev || !g.HasDatabase() || g.Removed {
+		return api.Notice{}, false
+	}
+	if g.Owner != "" {
+		g.release(at.index)
+	}
+	g.Database.Index, g.Database.Electing = at.index, true
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeDetach, Group: r.Group, Node: r.Node, Text: r.Why}
+	n.Resource = r.Resource
+	return n, true
+}
+
+// Promotion is the result of an election, as part of a GrantRecord.
+type Promotion struct {
+	Index    uint64               `json:"index,omitempty"` // the Database.Index that the election was based on
+	Identity string               `json:"identity,omitempty"`
+	Position replication.Position `json:"position,omitzero"` // of the new primary
+	replication.Set
 }

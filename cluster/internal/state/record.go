@@ -1,354 +1,175 @@
 package state
 
 import (
+	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
-	"time"
+	"reflect"
 
 	"haven/cluster/api"
-	"haven/config"
 )
 
-// Record is one log entry's content.
-type Record struct {
-	Format    int    `json:"v,omitempty"`
-	Kind      string `json:"k"`
-	Timestamp int64  `json:"w,omitempty"` // of the proposer, for people
-	Why       string `json:"y,omitempty"`
-
-	Order *api.Order `json:"o,omitempty"`
-	Parts []*Record  `json:"ps,omitempty"`
-
-	Node     string       `json:"n,omitempty"`
-	Boot     string       `json:"b,omitempty"`
-	Start    string       `json:"s,omitempty"`
-	Hardware api.Hardware `json:"hw,omitzero"`
-
-	Group    string `json:"g,omitempty"`
-	Resource string `json:"m,omitempty"`
-	// Prev is the entry that the decision was based on; see the kinds below.
-	Prev        uint64          `json:"p,omitempty"`
-	Requires    config.Requires `json:"q,omitempty"`
-	Uncontested bool            `json:"u,omitempty"`
-	HandedOver  bool            `json:"h,omitempty"`
-	Adopted     bool            `json:"ad,omitempty"`
-	Config      uint64          `json:"ci,omitempty"`
-
-	Kept             []KeptGroup        `json:"a,omitempty"`
-	Contested        []string           `json:"ct,omitempty"`
-	Blocks           []BlockOf          `json:"c,omitempty"`
-	Dropped          []api.Notice       `json:"d,omitempty"`
-	Diverged         *api.DivergedCopy  `json:"pc,omitempty"`
-	AbandonedLineage string             `json:"z,omitempty"` // the lineage that the node has given up
-	Failure          *api.FailureReport `json:"f,omitempty"`
-	Number           int64              `json:"i,omitempty"`
-
-	Database *Database            `json:"db,omitempty"` // Identity and Set of the next record, and Index of the present one
-	Former   map[string]*Database `json:"fd,omitempty"` // by group; see DatabaseReport
-
-	Executor     string        `json:"e,omitempty"`
-	EvenIfOnline bool          `json:"l,omitempty"`
-	Off          bool          `json:"x,omitempty"`
-	Reset        bool          `json:"r,omitempty"`
-	Watchdog     time.Duration `json:"t,omitempty"`
+// Entry is the content of one entry of the raft log.
+type Entry struct {
+	Timestamp int64    // on the proposer's clock, in Unix milliseconds
+	Records   []Record // each is applied, or void, by itself; see Batchable
 }
 
-// The kinds of records, and what their fields say. Prev is the entry that a decision was based
-// on: if there is a newer one about the same subject by then, the record is void.
-const (
-	RecordBatch   = "batch"   // Parts, in their order; each is carried out or void by itself
-	RecordOrder   = "order"   // Order
-	RecordGrant   = "grant"   // Group goes to Node; Prev: of its newest grant or release
-	RecordRelease = "release" // Group has no owner any more; Prev: the same
-	RecordTrim    = "trim"    // Node is to stop what the line in the configuration of entry Config does not keep (line.go); Prev: the same
-	RecordAmend   = "amend"   // Node has stopped that, and gets the new line; Prev: the same
-	RecordIn      = "in"      // Node is taken in with Boot, Start, Hardware and Blocks; after a heal also Kept, Contested, Former, Dropped and AbandonedLineage
-	RecordOut     = "out"     // Node has said goodbye in Boot and Start
-	RecordFailure = "failure" // Failure of a resource of Group on Node; Number: see FailureReport; Reset: see resetsForStop
-	RecordExpire  = "expire"  // the failures of a resource of Group on Node are forgotten
-	RecordForget  = "forget"  // Group is no longer configured, and has stopped everywhere
-	RecordStopped = "stopped" // Group has stopped on Node and gets no new owner
-	RecordNewest  = "newest"  // Node alone has the newest data of Resource; no Node: several have it (newest_data.go)
-
-	RecordInterrupt = "interrupt" // the groups that run after Group are to stop, for the cause in Why (after.go)
-	RecordRegained  = "regained"  // Group has stopped on the other side of a healed partition (hooks_heal.go)
-
-	// Databases (database.go, promotion.go). A RecordGrant promotes, and has Database too.
-	RecordSynchronous = "synchronous" // the primary of Group on Node has the replicas in Database
-	RecordDetach      = "detach"      // Group has no owner, and its servers are to tell their positions; Prev: as for a grant
-
-	// Adoption (adoption.go). It ends with a RecordGrant.
-	RecordFound     = "found-running" // Node has found a part of Group, and leaves it alone
-	RecordUnadopted = "unadopted"     // all nodes but Node, which may be empty, stop what they have found of Group
-
-	// Fencing (fencing_state.go). Prev is the entry of the previous or current attempt.
-	RecordFence       = "fence"        // Executor is to fence Node in Boot
-	RecordFenced      = "fenced"       // the result of that: Off
-	RecordCancelFence = "cancel-fence" // Node need not be fenced any more
-
-	RecordArmed    = "armed"    // Node has a Watchdog with this timeout in Boot (watchdog.go)
-	RecordThawed   = "thawed"   // Node knows the log up to Prev, and with it the end of its maintenance (maintenance.go)
-	RecordActivate = "activate" // the configuration of entry Prev is in force (configuration.go)
-	RecordTiming   = "timing"   // the step of a change of timing that follows entry Prev (timing.go)
-	RecordRemove   = "remove"   // Node is no longer part of the cluster (configuration.go)
-	RecordDemoted  = "demoted"  // for the history: Node has no vote until it is back (dynamic_quorum.go)
-	RecordOutage   = "outage"   // for the history: the whole cluster was down; Number: since when at most (outage.go)
-)
-
-// RecordFormat is the format of the entries that this program writes. It refuses newer ones.
-// Unknown fields and kinds are skipped, so only a change that must not be skipped needs a new format.
-const RecordFormat = 1
-
-// KeptGroup makes a node that comes from another lineage the owner of a group that it runs.
-type KeptGroup struct {
-	Group string `json:"g"`
-	Node  string `json:"n"`
-	Prev  uint64 `json:"p"`
+// Record is one decision. Each kind is a type of its own, listed in recordTypes.
+//
+// Two fields are common. Prev is the entry that the decision was based on: if there is a newer one
+// about the same subject by the time it commits, the record is void. Why is the text for the history.
+type Record interface {
+	// apply changes the state, and returns a notice for the history; one without a text is left out.
+	// ok is false if the record was void.
+	apply(s *State, at entryInfo) (n api.Notice, ok bool)
 }
 
-// BlockOf is a failed stop that was recorded in an abandoned lineage.
-type BlockOf struct {
-	Group string              `json:"g"`
-	Block api.BlockingFailure `json:"b"`
+// entryInfo describes the entry that a record is applied from.
+type entryInfo struct {
+	index     uint64
+	timestamp int64
 }
 
-// Batchable reports whether the record may share an entry, and so its index, with others. Those
+// Batchable reports whether a record may share an entry, and so its index, with others. Those
 // kinds are about one group, and compare indexes only with earlier entries about that group.
-func (r *Record) Batchable() bool {
-	switch r.Kind {
-	case RecordGrant, RecordRelease, RecordTrim, RecordAmend, RecordInterrupt, RecordStopped, RecordForget, RecordFailure, RecordExpire,
-		RecordFound, RecordUnadopted, RecordRegained, RecordSynchronous, RecordDetach:
+func Batchable(r Record) bool {
+	switch r.(type) {
+	case *GrantRecord, *ReleaseRecord, *TrimRecord, *AmendRecord, *InterruptRecord, *StoppedRecord, *ForgetRecord,
+		*FailureRecord, *ExpireRecord, *FoundRecord, *UnadoptedRecord, *RegainedRecord, *SynchronousRecord, *DetachRecord:
 		return true
 	}
 	return false
 }
 
-// ApplyEntry carries out one committed entry, and calls applied after each of its records. It
-// returns the notices that it has added to the history.
-func (s *State) ApplyEntry(index uint64, entry *Record, applied func(r *Record, ok bool)) (notices []api.Notice) {
-	records := []*Record{entry}
-	if entry.Kind == RecordBatch {
-		records = entry.Parts
-	}
-	for _, r := range records {
-		r.Timestamp = entry.Timestamp
-		n, ok := s.Apply(index, r)
+// Apply carries out the committed entry with the given index, and calls applied after each of its
+// records; ok is false for a void one. It returns the notices that it has added to the history.
+func (s *State) Apply(index uint64, entry Entry, applied func(r Record, ok bool)) []api.Notice {
+	var notices []api.Notice
+	for _, r := range entry.Records {
+		n, ok := r.apply(s, entryInfo{index: index, timestamp: entry.Timestamp})
 		if ok && n.Text != "" {
+			n.Index = index
+			n.Timestamp = entry.Timestamp
 			notices = append(notices, n)
 		}
 		applied(r, ok)
 	}
+
 	notices = api.Summarize(notices)
 	for _, n := range notices {
 		s.Remember(n)
 	}
-	for _, d := range entry.Dropped {
-		if slices.Contains(s.History, d) {
-			continue // it is from before the two logs parted
-		}
-		d.Kind, d.Level, d.Index = api.NoticeDropped, api.LevelWarn, index
-		d.Text = "dropped when the partition healed: " + d.Text
-		s.Remember(d)
-		if d.Digest != "" {
-			s.supersedeConfig(d.Digest) // that node's file still has it
+	for _, r := range entry.Records {
+		if join, ok := r.(*InRecord); ok {
+			s.rememberDropped(index, join.Dropped)
 		}
 	}
 	return notices
 }
 
-// Apply carries out one record. It returns a notice for the history, unless that has no Text. ok is
-// false if the record was void.
-//
-//nolint:gocyclo // one case for each kind of record
-func (s *State) Apply(index uint64, r *Record) (n api.Notice, ok bool) {
-	n = api.Notice{Timestamp: r.Timestamp, Level: api.LevelInfo, Kind: api.NoticeKind(r.Kind), Index: index, Node: r.Node, Group: r.Group, Text: r.Why}
-	g := s.Groups[r.Group]
-	switch r.Kind {
-	case RecordOrder:
-		n, ok = s.applyOrder(index, r)
-	case RecordGrant:
-		ok = g != nil && g.Index == r.Prev && len(g.Blocks) == 0 && !s.ownsApart(r.Group, r.Node) && g.mayPromote(r)
-		if ok {
-			moved := g.Moved
-			if r.Adopted {
-				g.Newest = nil // it was only presumed (whyNotOn), and this copy is in use
-			}
-			s.closeAdoption(index, g, "")
-			g.promote(index, r)
-			g.grant(index, r.Node, r.Requires, r.Uncontested)
-			g.HandedOver = r.HandedOver
-			if moved != "" && g.Moved == "" {
-				n.Text += fmt.Sprintf("; the move to %s is over", moved)
-			}
-			if def, there := s.Configured(r.Group); there && r.Uncontested {
-				g.Spec = def // undo deferWithAddress: no other node runs any of it
-			}
-			if r.Uncontested {
-				s.endFormerHolders(g)
-			}
-		}
-	case RecordFound:
-		ok = s.applyAdoption(index, g, r)
-	case RecordUnadopted:
-		if ok = s.applyAdoption(index, g, r); ok && !g.hasNewDatabase() {
-			n.Level = api.LevelWarn
-		}
-	case RecordInterrupt:
-		if ok, n.Text = g != nil, ""; ok { // their releases tell of it
-			s.interruptDependents(g, r.Why)
-		}
-	case RecordRegained:
-		if ok = g != nil && g.Contested; ok {
-			g.Contested, g.Regained = false, index
-		}
-	case RecordTrim:
-		ok = s.trim(index, g, r)
-	case RecordAmend:
-		ok = s.amend(index, g, r)
-	case RecordRelease:
-		ok = g != nil && g.Index == r.Prev && g.Owner != ""
-		if ok {
-			n.Node = g.Owner
-			g.release(index)
-		}
-	case RecordDetach:
-		ok, n.Resource = g != nil && g.applyDetach(index, r), r.Resource
-	case RecordSynchronous:
-		ok, n.Resource = g != nil && g.applySynchronous(index, r), r.Resource
-	case RecordIn:
-		ok = true
-		if s.Node(r.Node).Hardware.Differs(r.Hardware) && len(s.DevicesOf(r.Node)) > 0 {
-			n.Level, n.Text = api.LevelWarn, n.Text+" on other hardware than before: check that its fence devices switch this machine"
-		}
-		n.Text += s.applyIn(index, r)
-		s.meetDatabases(index, r, &n)
-	case RecordOut:
-		ns := s.Node(r.Node)
-		ok = ns.IsIn(r.Boot, r.Start)
-		if ok {
-			ns.In, ns.Watchdog, ns.OldStopTime = false, 0, oldStopTime{}
-		}
-	case RecordFailure:
-		n, ok = s.applyFailure(n, r)
-	case RecordExpire:
-		if ok = g != nil && g.ClearFailures(r.Failure.Resource, r.Node); g != nil && r.Failure.Resource == "" && g.FencedNode == r.Node {
-			g.FencedNode, ok = "", true
-		}
-	case RecordStopped:
-		if ok = g != nil && g.Index == r.Prev && g.Owner == ""; ok {
-			g.endedOn(r.Node)
-		}
-	case RecordForget:
-		ok = g != nil && g.Removed && g.Owner == "" && g.Index == r.Prev
-		if ok {
-			delete(s.Groups, r.Group)
-			s.list = nil
-		}
-	case RecordNewest:
-		n.Resource = r.Resource
-		if ok = g != nil && g.applyNewest(index, r); r.Diverged != nil {
-			n.Level = api.LevelWarn
-		}
-	case RecordFence:
-		n, ok = s.applyFence(n, index, r)
-	case RecordFenced:
-		n, ok = s.applyFenced(n, r)
-	case RecordCancelFence:
-		n, ok = s.applyCancelFence(n, r)
-	case RecordArmed:
-		ns := s.Node(r.Node)
-		if ok = ns.In && ns.Boot == r.Boot; ok {
-			ns.Watchdog = r.Watchdog
-		}
-	case RecordDemoted:
-		ok = true
-	case RecordOutage:
-		ok, n.Level, n.Since = true, api.LevelError, r.Number
-	case RecordThawed:
-		ok = s.Node(r.Node).hasApplied(r.Prev)
-	case RecordActivate:
-		if ok = s.Pending != nil && s.Pending.Index == r.Prev; ok {
-			s.Activate(index)
-		}
-	case RecordTiming:
-		n, ok = s.applyTiming(n, index, r)
-	case RecordRemove:
-		ns := s.Nodes[r.Node]
-		if ok = ns != nil && ns.Retired != nil && ns.RaftID == 0; ok {
-			s.rememberRemoval(*ns.Retired, index)
-			delete(s.Nodes, r.Node)
-			for _, d := range s.Databases() {
-				d.lose(index, r.Node)
-			}
-			// The node has stopped everything and can no longer be asked, so no group may wait
-			// for it, not even a removed one.
-			gone := func(n string) bool { return n == r.Node }
-			for _, g := range s.Groups {
-				g.Ran = slices.DeleteFunc(g.Ran, gone)
-				g.Adoption.forget(r.Node)
-				g.Spec.Nodes = slices.DeleteFunc(slices.Clone(g.Spec.Nodes), gone)
-			}
-		}
-	}
-	return n, ok
+// recordTypes has the type of each kind of record, by its name in the log.
+var recordTypes = map[string]reflect.Type{
+	"grant":         reflect.TypeFor[GrantRecord](),
+	"release":       reflect.TypeFor[ReleaseRecord](),
+	"stopped":       reflect.TypeFor[StoppedRecord](),
+	"forget":        reflect.TypeFor[ForgetRecord](),
+	"regained":      reflect.TypeFor[RegainedRecord](),
+	"interrupt":     reflect.TypeFor[InterruptRecord](),
+	"trim":          reflect.TypeFor[TrimRecord](),
+	"amend":         reflect.TypeFor[AmendRecord](),
+	"found-running": reflect.TypeFor[FoundRecord](),
+	"unadopted":     reflect.TypeFor[UnadoptedRecord](),
+	"detach":        reflect.TypeFor[DetachRecord](),
+	"synchronous":   reflect.TypeFor[SynchronousRecord](),
+	"newest":        reflect.TypeFor[NewestRecord](),
+	"failure":       reflect.TypeFor[FailureRecord](),
+	"expire":        reflect.TypeFor[ExpireRecord](),
+	"fence":         reflect.TypeFor[FenceRecord](),
+	"fenced":        reflect.TypeFor[FencedRecord](),
+	"cancel-fence":  reflect.TypeFor[CancelFenceRecord](),
+	"in":            reflect.TypeFor[InRecord](),
+	"out":           reflect.TypeFor[OutRecord](),
+	"remove":        reflect.TypeFor[RemoveRecord](),
+	"demoted":       reflect.TypeFor[DemotedRecord](),
+	"outage":        reflect.TypeFor[OutageRecord](),
+	"armed":         reflect.TypeFor[ArmedRecord](),
+	"thawed":        reflect.TypeFor[ThawedRecord](),
+	"activate":      reflect.TypeFor[ActivateRecord](),
+	"timing":        reflect.TypeFor[TimingRecord](),
+	"order":         reflect.TypeFor[OrderRecord](),
 }
 
-// endFormerHolders records that the group's resources no longer run in the groups that had them before.
-func (s *State) endFormerHolders(g *Group) {
-	for _, o := range s.FormerHolders() {
-		if o != g {
-			o.Old = slices.DeleteFunc(o.Old, func(x config.Resource) bool { return containsResource(x, g.Spec.Resources) })
+// kindOf returns the name of a record's kind in the log.
+func kindOf(r Record) string {
+	recordType := reflect.TypeOf(r).Elem()
+	for kind, t := range recordTypes {
+		if t == recordType {
+			return kind
 		}
 	}
+	panic(fmt.Sprintf("state: %T is missing from recordTypes", r))
 }
 
-// applyIn takes a node in. It returns a text about the moves that end as a result.
-func (s *State) applyIn(index uint64, r *Record) (ended string) {
-	ns := s.Node(r.Node)
-	joined := !ns.In || ns.Boot != r.Boot
-	if ns.Boot != r.Boot {
-		s.rebooted(r.Node, r.Boot, ns)
-	}
-	s.supersedeLineage(r.AbandonedLineage)
-	ns.FencedBoot, ns.Forgotten = "", false
-	ns.In, ns.EverJoined, ns.Boot, ns.Start = true, true, r.Boot, r.Start
-	for _, a := range r.Kept {
-		if g := s.Groups[a.Group]; g != nil && g.Index == a.Prev {
-			s.closeAdoption(index, g, "")
-			g.keepOn(index, a.Node)
-			g.Newest, g.AcceptOldData = nil, false // it goes on with its own copy
-			if g.HasData() && g.Moved != a.Node {
-				g.Moved = "" // the move would switch to the other copy
-			}
-		}
-	}
-	for _, a := range r.Kept {
-		if g := s.Groups[a.Group]; g != nil && g.Index == index {
-			s.interruptAfterHeal(g)
-		}
-	}
-	s.markContested(r.Contested)
-	for _, b := range r.Blocks {
-		if g := s.Groups[b.Group]; g != nil &&
-			!slices.ContainsFunc(g.Blocks, func(f api.BlockingFailure) bool { return f.Node == b.Block.Node && f.Resource == b.Block.Resource }) {
-			g.Blocks = append(g.Blocks, b.Block)
-		}
-	}
-	s.keepHardware(ns, r)
-	if joined {
-		return s.endMoves(r.Node)
-	}
-	return ""
+// entryFormat is the format of the entries that this program reads and writes. Unknown fields and
+// kinds are skipped, so only a change that must not be skipped needs a new format.
+const entryFormat = 2
+
+// encodedEntry is the JSON form of an Entry.
+type encodedEntry struct {
+	Format    int             `json:"v"`
+	Timestamp int64           `json:"w,omitempty"`
+	Records   []encodedRecord `json:"rs"`
 }
 
-// endMoves ends the moves that hold only until the preferred node is back, and names them.
-func (s *State) endMoves(node string) (ended string) {
-	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
-		if g := s.Groups[name]; g.Spec.AutoFailback && g.Moved != "" && g.Moved != node && slices.Contains(g.Preferred(), node) {
-			ended += fmt.Sprintf("; the move of %s to %s is over", name, g.Moved)
-			g.Moved = ""
-		}
+type encodedRecord struct {
+	Kind    string          `json:"k"`
+	Payload json.RawMessage `json:"p"`
+}
+
+// Marshal returns the data of the raft entry.
+func (e Entry) Marshal() []byte {
+	encoded := encodedEntry{Format: entryFormat, Timestamp: e.Timestamp}
+	for _, r := range e.Records {
+		encoded.Records = append(encoded.Records, encodedRecord{Kind: kindOf(r), Payload: mustMarshal(r)})
 	}
-	return ended
+	return mustMarshal(encoded)
+}
+
+func mustMarshal(v any) []byte {
+	data, err := json.Marshal(v)
+	if err != nil {
+		panic(fmt.Sprintf("state: marshal %T: %v", v, err))
+	}
+	return data
+}
+
+// UnmarshalEntry reads what Entry.Marshal has written. It fails for damaged data and for another
+// format; index is only used in those errors.
+func UnmarshalEntry(index uint64, data []byte) (Entry, error) {
+	var encoded encodedEntry
+	err := json.Unmarshal(data, &encoded)
+	switch {
+	case encoded.Format > entryFormat: // before err: a newer format may change a field's type
+		return Entry{}, fmt.Errorf("entry %d of the cluster's log was written by a newer Haven (format %d, known here: %d): "+
+			"install that version on this node", index, encoded.Format, entryFormat)
+	case err != nil:
+		return Entry{}, fmt.Errorf("read entry %d of the cluster's log: %w", index, err)
+	case encoded.Format < entryFormat:
+		return Entry{}, fmt.Errorf("entry %d of the cluster's log was written by an older Haven (format %d, needed here: %d): "+
+			"install the same version on all nodes", index, encoded.Format, entryFormat)
+	}
+
+	entry := Entry{Timestamp: encoded.Timestamp}
+	for _, r := range encoded.Records {
+		recordType, known := recordTypes[r.Kind]
+		if !known {
+			continue
+		}
+		record := reflect.New(recordType).Interface().(Record)
+		if err := json.Unmarshal(r.Payload, record); err != nil {
+			return Entry{}, fmt.Errorf("read the %s record in entry %d of the cluster's log: %w", r.Kind, index, err)
+		}
+		entry.Records = append(entry.Records, record)
+	}
+	return entry, nil
 }

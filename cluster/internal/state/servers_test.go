@@ -83,8 +83,9 @@ func TestServerOrdersAreStored(t *testing.T) {
 		"d", "l")
 	order := func(id string, v api.Verb) (text string, ok bool) {
 		var n api.Notice
-		entry := &Record{Kind: RecordOrder, Timestamp: 9, Order: &api.Order{ID: id, By: "alice", Verb: v, Director: "www", Server: "10.0.0.1:80"}}
-		for _, n = range s.ApplyEntry(7, entry, func(_ *Record, done bool) { ok = done }) {
+		record := &OrderRecord{Order: api.Order{ID: id, By: "alice", Verb: v, Director: "www", Server: "10.0.0.1:80"}}
+		entry := Entry{Timestamp: 9, Records: []Record{record}}
+		for _, n = range s.Apply(7, entry, func(_ Record, done bool) { ok = done }) {
 		}
 		return n.Text, ok
 	}

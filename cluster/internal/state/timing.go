@@ -102,13 +102,19 @@ func (s *State) keepTiming(index uint64, next *config.Cluster) {
 	}
 }
 
-// applyTiming takes the next step, unless the record is about an earlier one.
-func (s *State) applyTiming(n api.Notice, index uint64, r *Record) (api.Notice, bool) {
+// TimingRecord takes the next step of a change of timing.
+type TimingRecord struct {
+	Prev uint64 `json:"p,omitempty"` // the entry of the previous step
+}
+
+func (r *TimingRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if !s.Retiming() || s.Timing.Index != r.Prev {
-		return n, false
+		return api.Notice{}, false
 	}
 	s.Timing = s.Timing.toward(TimesOf(&s.Config))
-	if s.Timing.Index = index; !s.Retiming() {
+	s.Timing.Index = at.index
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTiming}
+	if !s.Retiming() {
 		n.Text = s.Config.Timing().String() + " are in force"
 	}
 	return n, true

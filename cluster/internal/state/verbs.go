@@ -42,38 +42,6 @@ type appliedOrder struct {
 	void   bool       // its subject is gone: nothing has changed
 }
 
-// applyOrder carries out an operator's order. An order seen before is void.
-func (s *State) applyOrder(index uint64, r *Record) (api.Notice, bool) {
-	o := &appliedOrder{Order: r.Order, index: index, group: s.Groups[r.Order.Group]}
-	o.notice = api.Notice{Timestamp: r.Timestamp, Level: api.LevelInfo, Kind: api.NoticeOrder, Index: index, By: o.By, Group: o.Group, Resource: o.Resource, Node: o.Node}
-	if slices.Contains(s.OrderIDs, o.ID) {
-		return o.notice, false
-	}
-	s.OrderIDs = append(s.OrderIDs, o.ID)
-	if len(s.OrderIDs) > ordersKept {
-		s.OrderIDs = slices.Clone(s.OrderIDs[len(s.OrderIDs)-ordersKept:])
-	}
-	if o.Ends > 0 && !o.group.hasTimedMove(o.Ends) {
-		return o.notice, false // a newer order has replaced the move that this one ends
-	}
-	v := o.Verb.Rules()
-	if v.ShowsOrigin {
-		if s.OrderedBy == nil {
-			s.OrderedBy = map[string]api.OrderOrigin{}
-		}
-		s.OrderedBy[api.OrderKey(o.Verb, o.Group, o.Node)] = api.OrderOrigin{By: o.By, Timestamp: r.Timestamp}
-	}
-	apply := OrderAppliers[o.Verb]
-	if apply == nil || v.NeedsGroup(o.Order) && o.group == nil {
-		return o.notice, false
-	}
-	if v.NeedsGroup(o.Order) {
-		o.notice.Text = string(o.Verb) + " " + o.Group
-	}
-	apply(s, o)
-	return o.notice, !o.void
-}
-
 func (s *State) startGroup(o *appliedOrder) { o.group.Wanted, o.group.Halted = true, "" }
 
 func (s *State) stopGroup(o *appliedOrder) { o.group.Wanted, o.group.TimedMove = false, nil }
@@ -158,4 +126,40 @@ func (s *State) offerConfig(o *appliedOrder) {
 	if s.Pending != nil {
 		o.notice.Text += ", in force as soon as a majority of its voters has stored it"
 	}
+}
+
+// OrderRecord carries out an operator's order. A repeated order is void.
+type OrderRecord struct {
+	Order api.Order `json:"o,omitzero"`
+}
+
+func (r *OrderRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	o := &appliedOrder{Order: &r.Order, index: at.index, group: s.Groups[r.Order.Group]}
+	o.notice = api.Notice{Timestamp: at.timestamp, Level: api.LevelInfo, Kind: api.NoticeOrder, Index: at.index, By: o.By, Group: o.Group, Resource: o.Resource, Node: o.Node}
+	if slices.Contains(s.OrderIDs, o.ID) {
+		return o.notice, false
+	}
+	s.OrderIDs = append(s.OrderIDs, o.ID)
+	if len(s.OrderIDs) > ordersKept {
+		s.OrderIDs = slices.Clone(s.OrderIDs[len(s.OrderIDs)-ordersKept:])
+	}
+	if o.Ends > 0 && !o.group.hasTimedMove(o.Ends) {
+		return o.notice, false // a newer order has replaced the move that this one ends
+	}
+	v := o.Verb.Rules()
+	if v.ShowsOrigin {
+		if s.OrderedBy == nil {
+			s.OrderedBy = map[string]api.OrderOrigin{}
+		}
+		s.OrderedBy[api.OrderKey(o.Verb, o.Group, o.Node)] = api.OrderOrigin{By: o.By, Timestamp: at.timestamp}
+	}
+	apply := OrderAppliers[o.Verb]
+	if apply == nil || v.NeedsGroup(o.Order) && o.group == nil {
+		return o.notice, false
+	}
+	if v.NeedsGroup(o.Order) {
+		o.notice.Text = string(o.Verb) + " " + o.Group
+	}
+	apply(s, o)
+	return o.notice, !o.void
 }

@@ -15,7 +15,8 @@ func TestLastOrdersAreRecognised(t *testing.T) {
 	runs := func(id int) bool {
 		index++
 		s.Groups["web"].Wanted = true
-		s.applyOrder(index, &Record{Order: &api.Order{ID: strconv.Itoa(id), Verb: api.OrderStop, Group: "web"}})
+		record := &OrderRecord{Order: api.Order{ID: strconv.Itoa(id), Verb: api.OrderStop, Group: "web"}}
+		record.apply(s, entryInfo{index: index})
 		return !s.Groups["web"].Wanted
 	}
 	for id := range 257 {
@@ -35,7 +36,8 @@ func TestLastOrdersAreRecognised(t *testing.T) {
 
 func TestNoticeNamesWhoOrdered(t *testing.T) {
 	s := New(config.Cluster{Groups: []config.Group{{Name: "web"}}}, "", "")
-	if n, ok := s.applyOrder(1, &Record{Order: &api.Order{ID: "1", Verb: api.OrderStop, Group: "web", By: "alice"}}); !ok || n.By != "alice" {
+	record := &OrderRecord{Order: api.Order{ID: "1", Verb: api.OrderStop, Group: "web", By: "alice"}}
+	if n, ok := record.apply(s, entryInfo{index: 1}); !ok || n.By != "alice" {
 		t.Errorf("%+v, %t", n, ok)
 	}
 }

@@ -26,7 +26,7 @@ type oldStopTime struct {
 // applyReset records that a node resets itself. The group needs no block: it is not granted while
 // that node reports it, nor before the node's silence proves the reset (notElsewhere). An owner that
 // has it already must wait for the same proof, before it starts a resource again.
-func (s *State) applyReset(n api.Notice, g *Group, r *Record) api.Notice {
+func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice {
 	s.Node(r.Node).ResetBoot = r.Boot
 	if g.Owner == "" {
 		g.FencedNode = r.Node
@@ -37,4 +37,21 @@ func (s *State) applyReset(n api.Notice, g *Group, r *Record) api.Notice {
 	n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; %s no longer owns the group, so its watchdog resets it",
 		r.Group, r.Failure.Resource, r.Node, r.Failure.Reason, r.Node)
 	return n
+}
+
+// ArmedRecord says that Node has armed its watchdog in Boot.
+type ArmedRecord struct {
+	Node     string        `json:"n,omitempty"`
+	Boot     string        `json:"b,omitempty"`
+	Watchdog time.Duration `json:"t,omitempty"` // its timeout
+	Why      string        `json:"y,omitempty"`
+}
+
+func (r *ArmedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if ns == nil || !ns.In || ns.Boot != r.Boot {
+		return api.Notice{}, false
+	}
+	ns.Watchdog = r.Watchdog
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeArmed, Node: r.Node, Text: r.Why}, true
 }

@@ -1,0 +1,181 @@
+package state
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"haven/cluster/api"
+)
+
+// InRecord admits one boot and daemon start of Node to the cluster.
+type InRecord struct {
+	Node             string               `json:"n,omitempty"`
+	Boot             string               `json:"b,omitempty"`
+	Start            string               `json:"s,omitempty"`
+	Hardware         api.Hardware         `json:"hw,omitzero"`
+	Blocks           []BlockOf            `json:"c,omitempty"`
+	Why              string               `json:"y,omitempty"`
+	AbandonedLineage string               `json:"z,omitempty"` // this and the following are set after a partition
+	Kept             []KeptGroup          `json:"a,omitempty"`
+	Contested        []string             `json:"ct,omitempty"` // groups that have run on both sides
+	Former           map[string]*Database `json:"fd,omitempty"` // its databases in that lineage, by group
+	Dropped          []api.Notice         `json:"d,omitempty"`  // orders that are lost with that lineage
+}
+
+func (r *InRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeIn, Node: r.Node, Text: r.Why}
+	if s.Node(r.Node).Hardware.Differs(r.Hardware) && len(s.DevicesOf(r.Node)) > 0 {
+		n.Level = api.LevelWarn
+		n.Text += " on other hardware than before: check that its fence devices switch this machine"
+	}
+	n.Text += s.applyIn(at.index, r)
+	s.meetDatabases(at.index, r, &n)
+	return n, true
+}
+
+// KeptGroup makes a node that comes from another lineage the owner of a group that it runs.
+type KeptGroup struct {
+	Group string `json:"g"`
+	Node  string `json:"n"`
+	Prev  uint64 `json:"p"`
+}
+
+// BlockOf is a failed stop that was recorded in an abandoned lineage.
+type BlockOf struct {
+	Group string              `json:"g"`
+	Block api.BlockingFailure `json:"b"`
+}
+
+// applyIn takes a node in. It returns a text about the moves that end as a result.
+func (s *State) applyIn(index uint64, r *InRecord) (ended string) {
+	ns := s.Node(r.Node)
+	joined := !ns.In || ns.Boot != r.Boot
+	if ns.Boot != r.Boot {
+		s.rebooted(r.Node, r.Boot, ns)
+	}
+	s.supersedeLineage(r.AbandonedLineage)
+	ns.FencedBoot, ns.Forgotten = "", false
+	ns.In, ns.EverJoined, ns.Boot, ns.Start = true, true, r.Boot, r.Start
+	for _, a := range r.Kept {
+		if g := s.Groups[a.Group]; g != nil && g.Index == a.Prev {
+			s.closeAdoption(index, g, "")
+			g.keepOn(index, a.Node)
+			g.Newest, g.AcceptOldData = nil, false // it goes on with its own copy
+			if g.HasData() && g.Moved != a.Node {
+				g.Moved = "" // the move would switch to the other copy
+			}
+		}
+	}
+	for _, a := range r.Kept {
+		if g := s.Groups[a.Group]; g != nil && g.Index == index {
+			s.interruptAfterHeal(g)
+		}
+	}
+	s.markContested(r.Contested)
+	for _, b := range r.Blocks {
+		if g := s.Groups[b.Group]; g != nil &&
+			!slices.ContainsFunc(g.Blocks, func(f api.BlockingFailure) bool { return f.Node == b.Block.Node && f.Resource == b.Block.Resource }) {
+			g.Blocks = append(g.Blocks, b.Block)
+		}
+	}
+	s.keepHardware(ns, r)
+	if joined {
+		return s.endMoves(r.Node)
+	}
+	return ""
+}
+
+// endMoves ends the moves that hold only until the preferred node is back, and names them.
+func (s *State) endMoves(node string) (ended string) {
+	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
+		if g := s.Groups[name]; g.Spec.AutoFailback && g.Moved != "" && g.Moved != node && slices.Contains(g.Preferred(), node) {
+			ended += fmt.Sprintf("; the move of %s to %s is over", name, g.Moved)
+			g.Moved = ""
+		}
+	}
+	return ended
+}
+
+// rememberDropped adds the orders that were lost with an abandoned lineage to the history.
+func (s *State) rememberDropped(index uint64, dropped []api.Notice) {
+	for _, d := range dropped {
+		if slices.Contains(s.History, d) {
+			continue // it is from before the two logs diverged
+		}
+		d.Kind = api.NoticeDropped
+		d.Level = api.LevelWarn
+		d.Index = index
+		d.Text = "dropped when the partition healed: " + d.Text
+		s.Remember(d)
+		if d.Digest != "" {
+			s.supersedeConfig(d.Digest) // that node's file still has it
+		}
+	}
+}
+
+// OutRecord says that Node has shut down cleanly.
+type OutRecord struct {
+	Node  string `json:"n,omitempty"`
+	Boot  string `json:"b,omitempty"`
+	Start string `json:"s,omitempty"`
+	Why   string `json:"y,omitempty"`
+}
+
+func (r *OutRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if !ns.IsIn(r.Boot, r.Start) {
+		return api.Notice{}, false
+	}
+	ns.In = false
+	ns.Watchdog = 0
+	ns.OldStopTime = oldStopTime{}
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeOut, Node: r.Node, Text: r.Why}, true
+}
+
+// RemoveRecord deletes a node that is no longer configured, and has lost its vote.
+type RemoveRecord struct {
+	Node string `json:"n,omitempty"`
+	Why  string `json:"y,omitempty"`
+}
+
+func (r *RemoveRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if ns == nil || ns.Retired == nil || ns.RaftID != 0 {
+		return api.Notice{}, false
+	}
+	s.rememberRemoval(*ns.Retired, at.index)
+	delete(s.Nodes, r.Node)
+	for _, d := range s.Databases() {
+		d.lose(at.index, r.Node)
+	}
+	// The node has stopped everything and can no longer be asked, so no group may wait
+	// for it, not even a removed one.
+	gone := func(n string) bool { return n == r.Node }
+	for _, g := range s.Groups {
+		g.Ran = slices.DeleteFunc(g.Ran, gone)
+		g.Adoption.forget(r.Node)
+		g.Spec.Nodes = slices.DeleteFunc(slices.Clone(g.Spec.Nodes), gone)
+	}
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeRemove, Node: r.Node, Text: r.Why}, true
+}
+
+// DemotedRecord only adds to the history that Node has no vote until it is back.
+type DemotedRecord struct {
+	Node string `json:"n,omitempty"`
+	Why  string `json:"y,omitempty"`
+}
+
+func (r *DemotedRecord) apply(_ *State, _ entryInfo) (api.Notice, bool) {
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeDemoted, Node: r.Node, Text: r.Why}, true
+}
+
+// OutageRecord only adds to the history that the whole cluster was down.
+type OutageRecord struct {
+	Since int64  `json:"i,omitempty"` // the earliest possible start, in Unix milliseconds; 0: unknown
+	Why   string `json:"y,omitempty"`
+}
+
+func (r *OutageRecord) apply(_ *State, _ entryInfo) (api.Notice, bool) {
+	return api.Notice{Level: api.LevelError, Kind: api.NoticeOutage, Since: r.Since, Text: r.Why}, true
+}
