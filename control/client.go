@@ -187,7 +187,8 @@ func (c *Client) connectionError(ctx context.Context, err error) *Error {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return &Error{
 			Code: api.CodeTimeout,
-			Text: fmt.Sprintf("havend at %s did not answer in time: %s; haven status on another node", c.socket, LogCommand),
+			Text: fmt.Sprintf("havend at %s did not answer in time: %s; haven status on another node",
+				c.socket, LogCommand),
 		}
 	case ctx.Err() != nil:
 		return &Error{Code: api.CodeError, Text: "interrupted"}
@@ -203,7 +204,8 @@ func (c *Client) connectionError(ctx context.Context, err error) *Error {
 			Text: fmt.Sprintf("havend at %s is running but did not answer: this machine is busy; try again", c.socket),
 		}
 	case connected:
-		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s exited during the request: %s", c.socket, LogCommand)}
+		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s exited during the request: %s",
+			c.socket, LogCommand)}
 	}
 	return &Error{
 		Code: api.CodeDisconnected,
@@ -281,7 +283,8 @@ func readStream[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 			}
 			var v T
 			if err := json.Unmarshal([]byte(data), &v); err != nil {
-				yield(none, &Error{Code: api.CodeError, Text: fmt.Sprintf("havend at %s sent an invalid event: %v", c.socket, err)})
+				yield(none, &Error{Code: api.CodeError, Text: fmt.Sprintf("havend at %s sent an invalid event: %v",
+					c.socket, err)})
 				return
 			}
 			if !yield(v, nil) {
@@ -294,7 +297,8 @@ func readStream[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 // streamError returns the error for a stream that has ended, perhaps because its idle timer has expired.
 func (c *Client) streamError(ctx context.Context, idle *time.Timer, err error) *Error {
 	if ctx.Err() != nil && !idle.Stop() {
-		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s has fallen silent: %s", c.socket, LogCommand)}
+		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s has fallen silent: %s",
+			c.socket, LogCommand)}
 	}
 	return c.connectionError(ctx, err)
 }

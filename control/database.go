@@ -39,5 +39,6 @@ type DatabaseAnswer struct {
 
 // Database has the daemon act on its own server of a database.
 func (c *Client) Database(ctx context.Context, group string, action DatabaseAction) (DatabaseAnswer, error) {
-	return call[DatabaseAnswer](ctx, c, wire.DatabaseTimeout, http.MethodPost, "/v1/database", DatabaseRequest{Group: group, Action: action})
+	return call[DatabaseAnswer](ctx, c, wire.DatabaseTimeout, http.MethodPost,
+		"/v1/database", DatabaseRequest{Group: group, Action: action})
 }

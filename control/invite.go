@@ -47,7 +47,8 @@ func CheckLeave(s *api.Status, voters []string, node string) error {
 
 // Invite asks the daemon for a token that lets one machine join; with witness, only as a witness.
 func (c *Client) Invite(ctx context.Context, witness bool) (Invitation, error) {
-	return call[Invitation](ctx, c, wire.QueryTimeout, http.MethodPost, "/v1/invitations?witness="+strconv.FormatBool(witness), nil)
+	return call[Invitation](ctx, c, wire.QueryTimeout, http.MethodPost,
+		"/v1/invitations?witness="+strconv.FormatBool(witness), nil)
 }
 
 // Leave asks another node to remove this one from the configuration. The caller must then stop the daemon.

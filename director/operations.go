@@ -100,7 +100,8 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 				return nil, err
 			}
 			if err := limit.Err(); err != nil {
-				return nil, fmt.Errorf("%s/%s: its file is replaced faster than it can be read: %w", key.group, key.resource, err)
+				return nil, fmt.Errorf("%s/%s: its file is replaced faster than it can be read: %w",
+					key.group, key.resource, err)
 			}
 			continue
 		}

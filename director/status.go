@@ -20,7 +20,8 @@ func (d *Directors) Status() []status.Director {
 	for _, key := range slices.SortedFunc(maps.Keys(d.units), unitKey.compare) {
 		u := d.units[key]
 		for _, def := range u.Directors {
-			s := status.Director{Name: def.Name, Group: u.Group, Resource: u.Resource, Role: status.RoleStandby, Drift: u.drift}
+			s := status.Director{Name: def.Name, Group: u.Group, Resource: u.Resource, Role: status.RoleStandby,
+				Drift: u.drift}
 			switch {
 			case u.inTable(now):
 				s.Role = status.RoleActive

@@ -95,7 +95,9 @@ func (a *Alerter) configure() {
 	a.alerts = nil
 	for _, next := range wanted {
 		next.Line = 0
-		i := slices.IndexFunc(before, func(b *alert) bool { return b.cluster == c.Name && reflect.DeepEqual(b.config, next) })
+		i := slices.IndexFunc(before, func(b *alert) bool {
+			return b.cluster == c.Name && reflect.DeepEqual(b.config, next)
+		})
 		if i >= 0 {
 			a.alerts = append(a.alerts, before[i])
 			before = slices.Delete(slices.Clone(before), i, i+1)

@@ -75,7 +75,8 @@ func (d *dispatcher) enqueue(e Event) {
 		d.lost++
 		d.dropped++
 		if d.lost == 1 {
-			d.log.Warn("alert queue is full: dropping the oldest events; check its program or server", "alert", d.name, "via", d.via, "waiting", maxQueued)
+			d.log.Warn("alert queue is full: dropping the oldest events; check its program or server", "alert", d.name,
+				"via", d.via, "waiting", maxQueued)
 		}
 	}
 	d.queue = append(d.queue, e)

@@ -144,6 +144,7 @@ func (e Event) sentence() string {
 // lostEvent reports n dropped events.
 func lostEvent(n uint64, node string, now time.Time) Event {
 	return Event{Kind: config.AlertNode, What: "dropped", Level: config.AlertWarn, Node: node, At: now,
-		Text:   fmt.Sprintf("%d earlier events were dropped: the alert queue on %s was full; haven history has them", n, node),
+		Text: fmt.Sprintf("%d earlier events were dropped: the alert queue on %s was full; haven history has them",
+			n, node),
 		Fields: map[string]string{"dropped": fmt.Sprint(n)}}
 }

@@ -64,12 +64,14 @@ func (p *mailer) send(ctx context.Context, events []Event, arrived map[string]bo
 	case len(refused)+len(missed) == 0:
 		return nil // only QUIT can have failed
 	case len(missed) == 0:
-		return permanentError{fmt.Errorf("mail server %s refuses the mail to %s: %w", p.alert.SMTP, strings.Join(refused, ", "), err)}
+		return permanentError{fmt.Errorf("mail server %s refuses the mail to %s: %w",
+			p.alert.SMTP, strings.Join(refused, ", "), err)}
 	case ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) || pastDeadline(ctx):
 		return fmt.Errorf("mail server %s did not take the mail to %s in time (timeout %s): %w",
 			p.alert.SMTP, strings.Join(missed, ", "), config.FormatDuration(p.alert.Timeout), err)
 	}
-	return fmt.Errorf("mail server %s did not take the mail to %s: %w", p.alert.SMTP, strings.Join(append(missed, refused...), ", "), err)
+	return fmt.Errorf("mail server %s did not take the mail to %s: %w",
+		p.alert.SMTP, strings.Join(append(missed, refused...), ", "), err)
 }
 
 // pastDeadline reports whether the deadline is reached. The connection times out just
@@ -109,7 +111,8 @@ func (p *mailer) client(ctx context.Context) (*mail.Client, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the password of %s at the mail server: %w", p.alert.User, err)
 		}
-		options = append(options, mail.WithUsername(p.alert.User), mail.WithPassword(password), mail.WithSMTPAuth(p.authType()))
+		options = append(options, mail.WithUsername(p.alert.User), mail.WithPassword(password),
+			mail.WithSMTPAuth(p.authType()))
 	}
 	c, err := mailclient.New(ctx, server, options...)
 	if err != nil {

@@ -54,7 +54,8 @@ func (h *webhook) post(ctx context.Context, u *url.URL, body []byte) error {
 		r.SetBasicAuth(u.User.Username(), password)
 	}
 
-	// An http.Client would follow redirects, and put the URL into its errors. Alerts are rare, so no connection is kept.
+	// An http.Client would follow redirects, and put the URL into its errors. Alerts are rare, so no connection
+	// is kept.
 	transport := &http.Transport{
 		Proxy:                  http.ProxyFromEnvironment,
 		OnProxyConnectResponse: checkProxyResponse,
@@ -70,7 +71,8 @@ func (h *webhook) post(ctx context.Context, u *url.URL, body []byte) error {
 		response.Body.Close()
 		return responseError(u.Host, response)
 	case ctx.Err() != nil:
-		return fmt.Errorf("the webhook at %s did not answer in time (timeout %s)", u.Host, config.FormatDuration(h.alert.Timeout))
+		return fmt.Errorf("the webhook at %s did not answer in time (timeout %s)",
+			u.Host, config.FormatDuration(h.alert.Timeout))
 	case errors.As(err, new(*net.OpError)), errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(proxyError)):
 		return fmt.Errorf("the webhook at %s cannot be reached: %w", u.Host, err)
 	}

@@ -47,7 +47,8 @@ type Daemon struct {
 
 // New makes a daemon with this status.
 func New(s api.Status) *Daemon {
-	return &Daemon{status: s, changed: make(chan struct{}), asked: make(chan struct{}, 1024), read: make(chan struct{}, 1024)}
+	return &Daemon{status: s, changed: make(chan struct{}), asked: make(chan struct{}, 1024),
+		read: make(chan struct{}, 1024)}
 }
 
 // Set gives the daemon another status.

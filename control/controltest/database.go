@@ -7,13 +7,15 @@ import (
 
 // Database returns the status of a group "shop" whose PostgreSQL has its primary on n1, and a replica in sync on n2.
 func Database() api.GroupStatus {
-	return api.GroupStatus{Name: "shop", Line: "n1 primary::postgresql@15-main 10.0.0.110/24", State: api.GroupRunning, Owner: "n1",
+	return api.GroupStatus{Name: "shop", Line: "n1 primary::postgresql@15-main 10.0.0.110/24", State: api.GroupRunning,
+		Owner:  "n1",
 		Wanted: true, Grant: 12, Requires: "nothing",
 		Resources: []api.ResourceStatus{{Name: "primary", Agent: "primary", Node: "n1", State: api.ResourceRunning},
 			{Name: "10.0.0.110", Agent: "IPaddr2", Node: "n1", State: api.ResourceRunning}},
 		Why: []api.Reason{{Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"},
 			{Node: "n2", Code: "ready", Text: "n2 could run it"}},
-		Database: &api.DatabaseStatus{Resource: "primary", Engine: "PostgreSQL 15", Replication: config.Synchronous, Primary: "n1",
+		Database: &api.DatabaseStatus{Resource: "primary", Engine: "PostgreSQL 15", Replication: config.Synchronous,
+			Primary:  "n1",
 			Exposure: api.ExposureNone, Servers: []api.DatabaseServer{
 				{Node: "n1", Role: "primary"}, {Node: "n2", Role: "replica", InSync: true, Connected: true}}}}
 }

@@ -125,7 +125,8 @@ func checkCloud(_ context.Context, m *Machine) []cause {
 			}
 		}
 		if len(groups) > 0 {
-			return oneCause(fix, "this machine is in %s, and nothing tells the cloud where the address of %s is", c.name, strings.Join(groups, ", "))
+			return oneCause(fix, "this machine is in %s, and nothing tells the cloud where the address of %s is",
+				c.name, strings.Join(groups, ", "))
 		}
 	}
 	return nil
@@ -206,7 +207,8 @@ func checkSharedNIC(_ context.Context, m *Machine) []cause {
 			stack := m.deviceStack(i.Name)
 			name := stack[len(stack)-1]
 			if first, ok := card[name]; ok {
-				return oneCause("give one of them its own network card and switch", "links %d and %d both leave this machine by %s", first, n, name)
+				return oneCause("give one of them its own network card and switch",
+					"links %d and %d both leave this machine by %s", first, n, name)
 			}
 			card[name] = n
 		}

@@ -28,7 +28,8 @@ type comparison struct {
 var comparisons = []comparison{
 	{"users", "user ", false, health.Crit, "after a takeover a service may not read its own files",
 		"use the same IDs on both: usermod -u, groupmod -g, then chown the files with the old IDs"},
-	{"packages", "package ", false, health.Warn, "after a takeover a service does not understand its data or its configuration",
+	{"packages", "package ", false, health.Warn,
+		"after a takeover a service does not understand its data or its configuration",
 		"install the same version on both: upgrade the node without the group first"},
 	{"images", "image of ", false, health.Warn, "a failover waits for a registry, or fails",
 		"pull or load the same image on every node"},
@@ -145,7 +146,8 @@ func Compare(all []control.Diagnosis, received []int64) {
 			there := e.Facts[fact]
 			for _, c := range comparisons {
 				if strings.HasPrefix(fact, c.fact) && (here == there) == c.mustDiffer {
-					found(c.check, c.level, c.symptom, c.fix, "%s is %s on %s, and %s on %s", fact, here, other.Node, there, e.Node)
+					found(c.check, c.level, c.symptom, c.fix, "%s is %s on %s, and %s on %s",
+						fact, here, other.Node, there, e.Node)
 				}
 			}
 		}

@@ -37,22 +37,28 @@ const falseFailure = "heartbeats are late: a healthy node is declared dead and l
 var checks = []check{
 	{"links", health.Warn, "nodes do not hear each other: two owners, or no quorum", checkLinks},
 	{"firewall", health.Crit, "nodes do not hear each other, perhaps only after the next boot", checkFirewall},
-	{"networkd", health.Warn, "a group's address disappears briefly at each update or restart of systemd-networkd", checkNetworkd},
-	{"networkmanager", health.Warn, "a group's address is gone after its cable was out for some seconds", checkNetworkManager},
+	{"networkd", health.Warn, "a group's address disappears briefly at each update or restart of systemd-networkd",
+		checkNetworkd},
+	{"networkmanager", health.Warn, "a group's address is gone after its cable was out for some seconds",
+		checkNetworkManager},
 	{"nm-cloud-setup", health.Warn, "a group's address disappears from time to time", checkCloudSetup},
 	{"configuration", health.Warn, "a group may not start here, or not run as intended", checkConfiguration},
-	{"managers", health.Crit, "two cluster managers take the same address, or stop each other's services", checkOtherManagers},
+	{"managers", health.Crit, "two cluster managers take the same address, or stop each other's services",
+		checkOtherManagers},
 	{"cloud", health.Warn, "clients do not find an address that has moved", checkCloud},
 	{"daemon", health.Crit, "this node is not in the cluster, and takes nothing over", checkDaemon},
 	{"confinement", health.Warn, "a service does not start here, although it does on the other node", checkConfinement},
-	{"hostname", health.Crit, "a new node does not find itself in [nodes], and DRBD does not find its resources", checkHostname},
+	{"hostname", health.Crit, "a new node does not find itself in [nodes], and DRBD does not find its resources",
+		checkHostname},
 	{"names", health.Warn, "a fence device or mail server is unreachable when it is needed", checkNameResolution},
 	{"filter", health.Crit, "the second link receives nothing, so there is no redundancy", checkRPFilter},
 	{"neighbours", health.Warn, "some clients reach an address, some do not", checkARPFlux},
 	{"source", health.Crit, "when a group leaves, the node loses routes and may be unreachable", checkSourceRoutes},
 	{"masquerade", health.Warn, "connections through this firewall break when its address moves", checkMasquerade},
-	{"iscsi", health.Crit, "initiators find the target on the wrong node, or without its disks, and get I/O errors", checkISCSI},
-	{"containers", health.Crit, "the engine starts the container by itself, after a boot on both nodes", checkRestartPolicies},
+	{"iscsi", health.Crit, "initiators find the target on the wrong node, or without its disks, and get I/O errors",
+		checkISCSI},
+	{"containers", health.Crit, "the engine starts the container by itself, after a boot on both nodes",
+		checkRestartPolicies},
 	{"shutdown", health.Warn, "the container ends before its group is stopped, and clients get errors", checkShutdownOrder},
 	{"dns", health.Warn, "clients that ask a group's address discard the answers", checkDNSSource},
 	{"kubelet", health.Warn, "pods on this node are cut off when the address moves", checkKubelet},
@@ -126,7 +132,8 @@ func checkConfiguration(_ context.Context, m *Machine) (found []cause) {
 func checkLinks(_ context.Context, m *Machine) (found []cause) {
 	for _, l := range m.Links {
 		if what, fix := l.Explain(); what != "" {
-			found = append(found, cause{fmt.Sprintf("link %d to %s (%s - %s): %s", l.Link, l.Peer, l.Local, l.Remote, what), fix})
+			found = append(found, cause{fmt.Sprintf("link %d to %s (%s - %s): %s",
+				l.Link, l.Peer, l.Local, l.Remote, what), fix})
 		}
 	}
 	return found

@@ -78,7 +78,8 @@ func checkCPUQuota(ctx context.Context, m *Machine) (found []cause) {
 			period = m.read(v1 + "/cpu.cfs_period_us")
 		}
 		if parseInt(limit) > 0 && parseInt(period) > 0 {
-			found = append(found, oneCause(fix, "%s has a CPU quota of %d%%: when that is used up, havend waits", who, 100*parseInt(limit)/parseInt(period))...)
+			found = append(found, oneCause(fix, "%s has a CPU quota of %d%%: when that is used up, havend waits",
+				who, 100*parseInt(limit)/parseInt(period))...)
 		}
 		if group == "/" {
 			return found
@@ -93,7 +94,8 @@ func checkSwap(_ context.Context, m *Machine) []cause {
 	if m.Daemon == nil || parseInt(size) == 0 {
 		return nil
 	}
-	return oneCause("systemctl set-property "+m.unit()+".service MemorySwapMax=0; then haven node renew", "%d kB of havend's memory are in swap", parseInt(size))
+	return oneCause("systemctl set-property "+m.unit()+".service MemorySwapMax=0; then haven node renew",
+		"%d kB of havend's memory are in swap", parseInt(size))
 }
 
 // parseInt parses an integer, or returns 0.

@@ -72,7 +72,8 @@ func nftFix(m *Machine, family, name, chain string, dropped []packet) string {
 	}
 	if chain == "INPUT" && family != "inet" {
 		command := family + "tables"
-		boot = []string{"/etc/sysconfig/" + command, "/etc/iptables/" + command + ".rules", "/etc/iptables/rules." + dropped[0].family("v4", "v6")}
+		boot = []string{"/etc/sysconfig/" + command, "/etc/iptables/" + command + ".rules",
+			"/etc/iptables/rules." + dropped[0].family("v4", "v6")}
 		if name != "filter" {
 			command += " -t " + name
 		}

@@ -29,7 +29,8 @@ func checkSourceRoutes(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// checkMasquerade finds a firewall that copies its connections to its peer, but gives them an address that does not move.
+// checkMasquerade finds a firewall that copies its connections to its peer, but gives them an address that does
+// not move.
 func checkMasquerade(ctx context.Context, m *Machine) (found []cause) {
 	vips := m.virtualIPs()
 	if len(vips) == 0 || !strings.Contains(m.read("/etc/conntrackd/conntrackd.conf"), "Sync") {
@@ -37,7 +38,9 @@ func checkMasquerade(ctx context.Context, m *Machine) (found []cause) {
 	}
 	rules, _ := m.Run(ctx, "nft", "list", "ruleset")
 	for _, i := range m.interfacesFor(vips) {
-		own := slices.ContainsFunc(i.Prefixes, func(p netip.Prefix) bool { return p.Addr().Is4() && !slices.Contains(vips, p.Addr()) })
+		own := slices.ContainsFunc(i.Prefixes, func(p netip.Prefix) bool {
+			return p.Addr().Is4() && !slices.Contains(vips, p.Addr())
+		})
 		if own && regexp.MustCompile(`oif(name)? "`+regexp.QuoteMeta(i.Name)+`".*(?i:masquerade)`).MatchString(rules) {
 			found = append(found, oneCause("snat to the group's address instead: /usr/share/doc/haven/how-to/firewall.md",
 				"masquerade on %s gives connections this node's own address, which the other node cannot take over", i.Name)...)

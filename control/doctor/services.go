@@ -15,7 +15,8 @@ import (
 // listedAddress matches interface and address in a line of `ip -oneline address`.
 var listedAddress = regexp.MustCompile(`(?m)^\d+: (\S+)\s+inet ([\d.]+)`)
 
-// checkKubelet finds a group's address that the kernel lists before the node's own, as it does after the network was restarted.
+// checkKubelet finds a group's address that the kernel lists before the node's own, as it does after the
+// network was restarted.
 func checkKubelet(ctx context.Context, m *Machine) (found []cause) {
 	vips := m.virtualIPs()
 	if len(vips) == 0 || !m.exists("/var/lib/kubelet") {
@@ -37,10 +38,12 @@ func checkKubelet(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// secondLoopback stands in for a group's address: every node has it, and it is not the one that the kernel prefers as a source.
+// secondLoopback stands in for a group's address: every node has it, and it is not the one that the kernel
+// prefers as a source.
 var secondLoopback = netip.AddrFrom4([4]byte{127, 0, 0, 2})
 
-// checkDNSSource finds a DNS server that listens on all addresses, but lets the kernel choose the source of its answers (RFC 2181, 4.1).
+// checkDNSSource finds a DNS server that listens on all addresses, but lets the kernel choose the source of its
+// answers (RFC 2181, 4.1).
 func checkDNSSource(ctx context.Context, m *Machine) []cause {
 	vips := m.virtualIPs()
 	if len(vips) == 0 {
@@ -84,7 +87,8 @@ func askDNS(ctx context.Context, server netip.AddrPort) netip.Addr {
 	return from.Addr()
 }
 
-// savedByLIO lists where targetcli saves the targets, and the unit that restores them at boot: on Debian, and on Red Hat.
+// savedByLIO lists where targetcli saves the targets, and the unit that restores them at boot: on Debian, and
+// on Red Hat.
 var savedByLIO = []struct{ file, unit string }{
 	{"/etc/rtslib-fb-target/saveconfig.json", "rtslib-fb-targetctl"},
 	{"/etc/target/saveconfig.json", "target"},

@@ -96,10 +96,11 @@ func checkSwitchSTP(all []control.Diagnosis) {
 	for i, e := range all {
 		older := slices.IndexFunc(all, func(o control.Diagnosis) bool { return fact(o, factAge) > fact(e, factAge) })
 		if isolated := fact(e, factIsolated); isolated > 0 && older >= 0 {
-			all[i].Findings = append(all[i].Findings, control.Finding{Check: "switches", Level: health.Warn, Symptom: isolatedAtBoot,
-				Cause: fmt.Sprintf("after its boot %s heard no other node for %s, although %s was up: that looks like the spanning tree of a switch",
-					e.Node, phrase.Duration(isolated), all[older].Node),
-				Fix: "make its port on the switch an edge port (portfast); else " + initdeadFix(isolated)})
+			all[i].Findings = append(all[i].Findings,
+				control.Finding{Check: "switches", Level: health.Warn, Symptom: isolatedAtBoot,
+					Cause: fmt.Sprintf("after its boot %s heard no other node for %s, although %s was up: that looks like the spanning tree of a switch",
+						e.Node, phrase.Duration(isolated), all[older].Node),
+					Fix: "make its port on the switch an edge port (portfast); else " + initdeadFix(isolated)})
 		}
 	}
 }

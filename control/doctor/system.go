@@ -13,8 +13,10 @@ import (
 	"haven/config"
 )
 
-// conflictingPrograms are other programs that move addresses or services. Corosync alone does not, and Proxmox needs it.
-var conflictingPrograms = []string{"pacemaker", "heartbeat", "keepalived", "ldirectord", "sbd", "drbd-reactor", "ucarp", "vrrpd"}
+// conflictingPrograms are other programs that move addresses or services. Corosync alone does not, and Proxmox
+// needs it.
+var conflictingPrograms = []string{"pacemaker", "heartbeat", "keepalived", "ldirectord", "sbd", "drbd-reactor", "ucarp",
+	"vrrpd"}
 
 // checkOtherManagers finds other cluster managers that are running or enabled.
 func checkOtherManagers(ctx context.Context, m *Machine) (found []cause) {
@@ -68,7 +70,8 @@ func checkDaemon(ctx context.Context, m *Machine) []cause {
 func checkUpgrade(_ context.Context, m *Machine) []cause {
 	link, _ := os.Readlink(m.Root + "/proc/self/exe")
 	if file, replaced := strings.CutSuffix(link, " (deleted)"); replaced && m.Daemon != nil {
-		return oneCause("haven node renew, which leaves the services running", "%s has been replaced, and the old daemon still runs", file)
+		return oneCause("haven node renew, which leaves the services running",
+			"%s has been replaced, and the old daemon still runs", file)
 	}
 	return nil
 }
@@ -93,7 +96,8 @@ func checkHostname(_ context.Context, m *Machine) []cause {
 		}
 		return oneCause(fix, "this machine is called %s, and [nodes] has %s", m.Host, strings.Join(names, ", "))
 	case afterBoot != "" && afterBoot != "localhost" && short(afterBoot) != short(m.Host):
-		return oneCause(strings.Replace(fix, "NAME", m.Host, 1), "this machine is called %s now, and %s after the next boot (/etc/hostname)", m.Host, afterBoot)
+		return oneCause(strings.Replace(fix, "NAME", m.Host, 1),
+			"this machine is called %s now, and %s after the next boot (/etc/hostname)", m.Host, afterBoot)
 	}
 	return nil
 }
@@ -138,7 +142,8 @@ func checkWatchdog(ctx context.Context, m *Machine) []cause {
 	}
 	devices := m.glob("/sys/class/watchdog/*")
 	if len(devices) == 0 {
-		return oneCause("modprobe softdog; echo softdog > /etc/modules-load.d/haven.conf; then haven node renew", "this machine has no watchdog")
+		return oneCause("modprobe softdog; echo softdog > /etc/modules-load.d/haven.conf; then haven node renew",
+			"this machine has no watchdog")
 	}
 	text, _ := m.Run(ctx, "systemctl", "show", "--property=RuntimeWatchdogUSec")
 	_, timeout, ok := strings.Cut(strings.TrimSpace(text), "=")

@@ -23,7 +23,8 @@ func (a *assessment) unadopted(g api.GroupStatus) bool {
 			}
 		}
 	}
-	a.add(level, fmt.Sprintf("group %s is not adopted yet, and would not fail over%s", g.Name, reasonSuffix(api.GroupStatus{Why: g.Why})), fix)
+	a.add(level, fmt.Sprintf("group %s is not adopted yet, and would not fail over%s",
+		g.Name, reasonSuffix(api.GroupStatus{Why: g.Why})), fix)
 	return true
 }
 
@@ -32,9 +33,11 @@ func (a *assessment) interference(g api.GroupStatus) {
 	for _, x := range g.Interference {
 		fix := fmt.Sprintf("stop and disable what else manages it on %s, such as keepalived, Heartbeat or Pacemaker; this clears a minute later", x.Node)
 		if x.Removes {
-			a.add(Warn, fmt.Sprintf("another program keeps removing %s/%s on %s, and Haven puts it back", g.Name, x.Resource, x.Node), fix)
+			a.add(Warn, fmt.Sprintf("another program keeps removing %s/%s on %s, and Haven puts it back",
+				g.Name, x.Resource, x.Node), fix)
 		} else {
-			a.add(Crit, fmt.Sprintf("another program keeps starting %s/%s on %s, where it must not run", g.Name, x.Resource, x.Node), fix)
+			a.add(Crit, fmt.Sprintf("another program keeps starting %s/%s on %s, where it must not run",
+				g.Name, x.Resource, x.Node), fix)
 		}
 	}
 }

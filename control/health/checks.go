@@ -42,7 +42,8 @@ func (a *assessment) check(c api.CheckStatus) {
 	for _, what := range effects {
 		text += fmt.Sprintf("; "+what+" %s", c.Node, strings.Join(groups[what], ", "))
 	}
-	fix := fmt.Sprintf("fix the cause on %s, and Haven recovers automatically; haven check %s shows every node", c.Node, c.Name)
+	fix := fmt.Sprintf("fix the cause on %s, and Haven recovers automatically; haven check %s shows every node",
+		c.Node, c.Name)
 	if g := a.passesOnlyWith(c.Name); g != "" {
 		fix += fmt.Sprintf("; it passes only where %s runs: if it tests a service of that group, take it out of needs, "+
 			"and write it as check = { … } in [resources.NAME] of that service", g)

@@ -18,7 +18,8 @@ func (a *assessment) file(n api.NodeStatus) {
 func (a *assessment) addresses(n api.NodeStatus) {
 	if n.NoAddress != "" {
 		a.add(Warn, fmt.Sprintf("node %s does not have its address %s: after the next start of its daemon that link would be down", n.Name, n.NoAddress),
-			fmt.Sprintf("give %s that address, also for its next boot; or correct [nodes] in the file, and apply it", n.Name))
+			fmt.Sprintf("give %s that address, also for its next boot; or correct [nodes] in the file, and apply it",
+				n.Name))
 	}
 }
 

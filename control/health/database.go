@@ -151,7 +151,8 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 		f.transient = !needsOperator && (x.InSync || g.Database.Exposure == api.ExposureAlone)
 		return f
 	case !x.Connected, inactive:
-		return serverFault{text: is + describeDisconnected(x.Role), fix: "if this persists, " + serverLogHint(g, x), transient: true}
+		return serverFault{text: is + describeDisconnected(x.Role), fix: "if this persists, " + serverLogHint(g, x),
+			transient: true}
 	case lag >= lagLimit && g.Database.Replication != config.Asynchronous, lag > 0 && outOfSync:
 		return serverFault{text: is + "is " + phrase.Duration(lag) + " behind",
 			fix: "it catches up by itself; if it does not, look for load, locks and a slow disk on " + x.Node}
@@ -162,7 +163,8 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 }
 
 func reportedFault(g api.GroupStatus, x api.DatabaseServer, role string) serverFault {
-	f := serverFault{text: fmt.Sprintf("the %s on %s has a problem: %s", role, x.Node, x.Trouble), fix: "if this persists, " + serverLogHint(g, x)}
+	f := serverFault{text: fmt.Sprintf("the %s on %s has a problem: %s",
+		role, x.Node, x.Trouble), fix: "if this persists, " + serverLogHint(g, x)}
 	if x.Remedy != "" {
 		f.fix = "on " + x.Node + ": " + x.Remedy
 	}
@@ -185,7 +187,8 @@ func noteUnmanaged(s api.Status, g api.GroupStatus, n api.NodeStatus, x api.Data
 
 // serverLogHint is where to look when a server has a fault without a known remedy.
 func serverLogHint(g api.GroupStatus, x api.DatabaseServer) string {
-	return fmt.Sprintf("on %s: haven doctor; then read the log of %s there", x.Node, cmp.Or(g.Database.Engine, "the server"))
+	return fmt.Sprintf("on %s: haven doctor; then read the log of %s there",
+		x.Node, cmp.Or(g.Database.Engine, "the server"))
 }
 
 // describeDisconnected describes a replica that its primary does not see.
@@ -273,8 +276,8 @@ func lastResort(g api.GroupStatus) string {
 	return best.Node
 }
 
-// stalePrimaryFix returns the fix if the last primary is healthy but refused, while all other nodes are offline: they may
-// have continued without it, as after a loss of quorum. Otherwise it returns "".
+// stalePrimaryFix returns the fix if the last primary is healthy but refused, while all other nodes are
+// offline: they may have continued without it, as after a loss of quorum. Otherwise it returns "".
 func stalePrimaryFix(s api.Status, g api.GroupStatus) string {
 	if !refusedForData(g, g.Database.Primary) {
 		return ""

@@ -79,7 +79,8 @@ func (x *databaseHistory) observe(s api.Status, g api.GroupStatus, now time.Time
 		if faults := serverFaults(s, g); len(faults) > 0 {
 			cause = ": " + faults[0].text
 		}
-		report(api.LevelWarn, api.NoticePrimaryAlone, d.Primary, "the primary of %s on %s is alone, so there is no failover%s", g.Name, d.Primary, cause)
+		report(api.LevelWarn, api.NoticePrimaryAlone, d.Primary,
+			"the primary of %s on %s is alone, so there is no failover%s", g.Name, d.Primary, cause)
 	}
 	if x.aloneReported && (d.Exposure == api.ExposureNone || d.Exposure == api.ExposureLag) {
 		x.aloneReported = false

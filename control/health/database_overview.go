@@ -22,7 +22,8 @@ type Database struct {
 // Server is one server of a Database.
 type Server struct {
 	api.DatabaseServer
-	// CanTakeOver means that it is a replica that could be promoted now. Otherwise WhyNot is set, except for the owner's server.
+	// CanTakeOver means that it is a replica that could be promoted now. Otherwise WhyNot is set, except for
+	// the owner's server.
 	CanTakeOver bool   `json:"can_take_over"`
 	WhyNot      string `json:"why_not,omitempty"`
 	// Sync says how well a replica follows, such as "in sync, 3s behind".

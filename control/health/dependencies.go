@@ -69,12 +69,14 @@ func stopBlocker(x api.GroupStatus) *api.Reason {
 
 func (a *assessment) blockedByDependent(g api.GroupStatus) {
 	if w := stopBlocker(g); w != nil {
-		a.add(Warn, fmt.Sprintf("group %s waits to be stopped%s: %s", g.Name, phrase.On(g.Owner), w.Brief()), cmp.Or(w.Command, "haven status --why"))
+		a.add(Warn, fmt.Sprintf("group %s waits to be stopped%s: %s",
+			g.Name, phrase.On(g.Owner), w.Brief()), cmp.Or(w.Command, "haven status --why"))
 	}
 }
 
 func failedByDependent(x api.GroupStatus) Progress {
-	return failed(api.CodeUnsatisfied, "group %s still runs%s: %s; the order stands", x.Name, phrase.On(x.Owner), stopBlocker(x).Text)
+	return failed(api.CodeUnsatisfied, "group %s still runs%s: %s; the order stands",
+		x.Name, phrase.On(x.Owner), stopBlocker(x).Text)
 }
 
 // withDependencies adjusts a group's own progress for its prerequisites and dependents.
@@ -114,8 +116,8 @@ func (g *Goal) withDependencies(s api.Status, x api.GroupStatus, own Progress) P
 	return own
 }
 
-// DependencyNote returns a clause that names the running dependents that an order also stops, or the stopped prerequisite
-// that a start waits for; or "". s is the status before the order, and r is the order's result.
+// DependencyNote returns a clause that names the running dependents that an order also stops, or the stopped
+// prerequisite that a start waits for; or "". s is the status before the order, and r is the order's result.
 func DependencyNote(s api.Status, o api.Order, r api.OrderResult) string {
 	node := cmp.Or(o.Node, r.Node)
 	starts := o.Verb == api.OrderStart || o.Verb == api.OrderRestart

@@ -18,7 +18,8 @@ func (a *assessment) director(d status.Director) {
 		a.add(Warn, fmt.Sprintf("director %s on %s: %s", d.Name, a.status.Node, d.Trouble), fix)
 	}
 	if d.Sync != nil && d.Sync.Trouble != "" {
-		a.add(Warn, fmt.Sprintf("director %s on %s: connections are not synchronised: %s", d.Name, a.status.Node, d.Sync.Trouble), fix)
+		a.add(Warn, fmt.Sprintf("director %s on %s: connections are not synchronised: %s",
+			d.Name, a.status.Node, d.Sync.Trouble), fix)
 	}
 	where := ""
 	if !d.Role.InTable() {
@@ -29,9 +30,11 @@ func (a *assessment) director(d status.Director) {
 		switch {
 		case !d.Role.InTable() || !v.QuorumLost && !v.FallbackInUse:
 		case v.FallbackInUse:
-			a.add(Warn, fmt.Sprintf("director %s: the fallback server %s serves %s: %s", d.Name, v.Fallback, v.Virtual, belowQuorumReason(v)), fix)
+			a.add(Warn, fmt.Sprintf("director %s: the fallback server %s serves %s: %s",
+				d.Name, v.Fallback, v.Virtual, belowQuorumReason(v)), fix)
 		default:
-			a.add(Crit, fmt.Sprintf("director %s: no server is available for %s: %s", d.Name, v.Virtual, belowQuorumReason(v)), fix)
+			a.add(Crit, fmt.Sprintf("director %s: no server is available for %s: %s",
+				d.Name, v.Virtual, belowQuorumReason(v)), fix)
 		}
 	}
 	if len(down) > 0 {

@@ -12,9 +12,11 @@ func (a *assessment) disks() {
 		a.subject = subject{node: n.Name}
 		switch {
 		case n.DiskFault != "" && a.status.LogUnwritable == "":
-			a.add(Warn, fmt.Sprintf("node %s cannot write the cluster's log, and has no vote until it can: %s", n.Name, n.DiskFault), fix)
+			a.add(Warn, fmt.Sprintf("node %s cannot write the cluster's log, and has no vote until it can: %s",
+				n.Name, n.DiskFault), fix)
 		case n.DiskFault == "" && n.DiskLow != "":
-			a.add(Warn, fmt.Sprintf("node %s is low on disk space for the cluster's log: %s", n.Name, n.DiskLow), "free disk space on that node: df -h")
+			a.add(Warn, fmt.Sprintf("node %s is low on disk space for the cluster's log: %s",
+				n.Name, n.DiskLow), "free disk space on that node: df -h")
 		}
 	}
 	a.subject = subject{}

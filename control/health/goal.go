@@ -305,7 +305,8 @@ func (g *Goal) checkEvacuated(s api.Status, n api.NodeStatus) Progress {
 		if len(stopping) == 1 {
 			down = "it is down"
 		}
-		return done("node %s runs nothing; no other node can run %s: %s; undo: %s", n.Name, strings.Join(stopping, ", "), down, Undo(g.order, g.accepted))
+		return done("node %s runs nothing; no other node can run %s: %s; undo: %s",
+			n.Name, strings.Join(stopping, ", "), down, Undo(g.order, g.accepted))
 	}
 	return done("node %s runs nothing", n.Name)
 }

@@ -114,7 +114,8 @@ func (a *assessment) missingRequirements(g api.GroupStatus) {
 		return
 	}
 	if hasReason(g, placement.ReasonOldLine) {
-		warn("still runs with its old line"+phrase.On(g.Owner), "if that lasts, haven status --why names the node that it waits for")
+		warn("still runs with its old line"+phrase.On(g.Owner),
+			"if that lasts, haven status --why names the node that it waits for")
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonLacks) {
 		p.what = "cannot run" // the group is the subject here
@@ -206,14 +207,16 @@ func (a *assessment) addUnmanaged(l Level, text, undo string) {
 // unmanagedFailures reports failures that Haven does not recover from because of maintenance or unmanage.
 func (a *assessment) unmanagedFailures(g api.GroupStatus, reason, undo string) {
 	if owner, ok := findNode(a.status, g.Owner); ok && !Present(owner) && a.status.Quorum {
-		a.addUnmanaged(Warn, fmt.Sprintf("group %s is not taken over from %s, which is %s: %s", g.Name, g.Owner, owner.State, reason), undo)
+		a.addUnmanaged(Warn, fmt.Sprintf("group %s is not taken over from %s, which is %s: %s",
+			g.Name, g.Owner, owner.State, reason), undo)
 		return
 	}
 	if g.State == api.GroupRunning || g.State == api.GroupUnknown || !g.ShouldRun() {
 		return
 	}
 	a.addUnmanaged(Warn,
-		fmt.Sprintf("group %s is %s%s%s, and Haven does not recover it: %s", g.Name, g.State, phrase.On(g.Owner), reasonSuffix(g), reason), undo)
+		fmt.Sprintf("group %s is %s%s%s, and Haven does not recover it: %s",
+			g.Name, g.State, phrase.On(g.Owner), reasonSuffix(g), reason), undo)
 }
 
 // failures reports past failures, unless the group itself is reported as down.

@@ -10,7 +10,8 @@ import (
 func (a *assessment) hooks(g api.GroupStatus) {
 	for _, f := range g.HookFailures {
 		a.add(Warn, fmt.Sprintf("hook %s of group %s has failed on %s: %s", f.Hook, g.Name, f.Node, f.Reason),
-			fmt.Sprintf("on %s: fix the hook, and do by hand what it has left undone; then: haven resource cleanup %s", f.Node, g.Name))
+			fmt.Sprintf("on %s: fix the hook, and do by hand what it has left undone; then: haven resource cleanup %s",
+				f.Node, g.Name))
 		a.problems[len(a.problems)-1].Since = f.Timestamp
 	}
 }

@@ -23,7 +23,8 @@ func (a *assessment) keys(s api.Status) {
 	}
 	a.subject = subject{}
 	if len(changing) > 0 {
-		a.add(Warn, "the change of the key is not finished: the old key still works on "+strings.Join(changing, ", "), onANode(s, "haven key rotate"))
+		a.add(Warn, "the change of the key is not finished: the old key still works on "+strings.Join(changing, ", "),
+			onANode(s, "haven key rotate"))
 	}
 }
 

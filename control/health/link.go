@@ -38,9 +38,11 @@ var downReasons = []downReason{
 			"then on the machine that got it: haven configure reload"},
 	{"unproved", "PEER has only a witness key, or another name for this node",
 		"on PEER: haven status; compare [nodes] on both nodes; copy /etc/haven/key from this node (scp -p)"},
-	{"cluster", "PEER belongs to a cluster with a different name", "compare the name in /etc/haven/haven.toml on both nodes"},
+	{"cluster", "PEER belongs to a cluster with a different name",
+		"compare the name in /etc/haven/haven.toml on both nodes"},
 	{"newer", "PEER runs a newer Haven, which this node does not understand", "install the newer version here"},
-	{"name", "the node at REMOTE has a name that is not in [nodes]", "on that node: uname -n; compare /etc/haven/haven.toml on both nodes"},
+	{"name", "the node at REMOTE has a name that is not in [nodes]",
+		"on that node: uname -n; compare /etc/haven/haven.toml on both nodes"},
 	{"own", "this node's own address LOCAL cannot be used", "ip address; journalctl -u havend"},
 	{"nat", "PEER is behind NAT, and does not call",
 		"on PEER: haven status; if havend runs there, let it send UDP to the cluster's port at LOCAL, from any address and port"},
@@ -63,7 +65,8 @@ func (l Link) LosesLargePackets() bool { return l.Up && l.PathMTU > 0 && l.PathM
 // if no cause is known.
 func (l Link) Explain() (what, fix string) {
 	if l.LosesLargePackets() {
-		return fmt.Sprintf("packets of more than %d bytes are lost on the way to %s, and this node sends up to %d", l.PathMTU, l.Peer, l.MTU),
+		return fmt.Sprintf("packets of more than %d bytes are lost on the way to %s, and this node sends up to %d",
+				l.PathMTU, l.Peer, l.MTU),
 			fmt.Sprintf("ip link set INTERFACE mtu %d here, and in the configuration of the interface; "+
 				"or set MTU %d on the whole path, including the switches and the interface of %s", l.PathMTU, l.MTU, l.Peer)
 	}

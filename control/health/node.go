@@ -180,14 +180,16 @@ func (a *assessment) node(n api.NodeStatus) {
 	case api.NodeOffline:
 		a.offline(n)
 	case api.NodeLeft:
-		a.addAbsent(n, fmt.Sprintf("node %s has shut down", n.Name), "power it on; if only its daemon was stopped, run on it: systemctl start havend")
+		a.addAbsent(n, fmt.Sprintf("node %s has shut down",
+			n.Name), "power it on; if only its daemon was stopped, run on it: systemctl start havend")
 	case api.NodeLeaving:
 		a.add(Warn, fmt.Sprintf("node %s is shutting down", n.Name), "")
 	case api.NodePending:
 		if NotFormed(a.status) {
 			return // every node is pending then
 		}
-		a.addAbsent(n, fmt.Sprintf("node %s is heard but not in the cluster yet", n.Name), "if this persists, run on it: journalctl -u havend")
+		a.addAbsent(n, fmt.Sprintf("node %s is heard but not in the cluster yet",
+			n.Name), "if this persists, run on it: journalctl -u havend")
 	}
 }
 

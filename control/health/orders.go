@@ -49,7 +49,8 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 		}
 		for _, b := range g.Bans {
 			add(api.OrderOrigin{By: b.By, Timestamp: b.Timestamp},
-				api.Order{Verb: api.OrderBan, Group: g.Name, Node: b.Node}.Undo(), "group "+g.Name+" is banned from "+b.Node)
+				api.Order{Verb: api.OrderBan, Group: g.Name,
+					Node: b.Node}.Undo(), "group "+g.Name+" is banned from "+b.Node)
 		}
 	}
 	for _, o := range s.ServerOrders {
@@ -62,7 +63,8 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 		case api.OrderEnable: // an exception to a broader order
 			add(h, "", what+" was enabled as an exception")
 		default:
-			add(h, api.Order{Verb: o.Want, Server: o.Server, Director: o.Director}.Undo(), what+" was "+PastParticiple(o.Want))
+			add(h, api.Order{Verb: o.Want, Server: o.Server, Director: o.Director}.Undo(),
+				what+" was "+PastParticiple(o.Want))
 		}
 	}
 	return all

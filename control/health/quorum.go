@@ -99,7 +99,8 @@ func (a *assessment) quorumFix() string {
 	if known := a.silenceCauses(missing); known != "" {
 		how = known
 	}
-	fix := fmt.Sprintf("bring %s back: %s; %s, and the groups then start automatically", strings.Join(missing, " or "), how, describeNeededVotes(need, len(missing)))
+	fix := fmt.Sprintf("bring %s back: %s; %s, and the groups then start automatically",
+		strings.Join(missing, " or "), how, describeNeededVotes(need, len(missing)))
 	if a.status.OnWitness() {
 		fix += ". A witness cannot go on without them: see haven status on a node that is left"
 	} else if votes == 2 {

@@ -19,7 +19,8 @@ func TimingChange(s api.Status) (text string, away []string) {
 			away = append(away, n.Name)
 		}
 	}
-	goal := config.Timing{Keepalive: time.Duration(t.Keepalive) * time.Millisecond, Deadtime: time.Duration(t.Deadtime) * time.Millisecond}
+	goal := config.Timing{Keepalive: time.Duration(t.Keepalive) * time.Millisecond,
+		Deadtime: time.Duration(t.Deadtime) * time.Millisecond}
 	waits := "every node must confirm them"
 	if len(away) > 0 {
 		waits = "they wait for " + strings.Join(away, " and ")

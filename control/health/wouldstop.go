@@ -14,7 +14,9 @@ import (
 // and uses only the status.
 func WouldStop(s api.Status, orders []api.Order, which int) []string {
 	// A node with a failing check is still used as a last resort.
-	return unplaceable(s, orders, which, func(w api.Reason) bool { return w.Code == placement.ReasonNeeds || !w.Excludes() })
+	return unplaceable(s, orders, which, func(w api.Reason) bool {
+		return w.Code == placement.ReasonNeeds || !w.Excludes()
+	})
 }
 
 // WouldFailCheck returns the groups for which orders[which] leaves only nodes where a needed check fails.

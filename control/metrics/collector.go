@@ -54,7 +54,8 @@ var (
 	nodeUp      = gauge("node_in_contact", "1 while a node is in contact.", "node")
 	nodeLate    = gauge("node_late_silences", "Silences of a node longer than warntime since the coordinator was elected.", "node")
 	nodeFencing = gauge("node_fencing_pending", "1 while a node is to be fenced and has not been.", "node")
-	nodeDisk    = gauge("node_disk_ok", "1 while a node can write its part of the cluster's log, 0 while it cannot.", "node")
+	nodeDisk    = gauge("node_disk_ok", "1 while a node can write its part of the cluster's log, 0 while it cannot.",
+		"node")
 	nodeDiskLow = gauge("node_disk_low", "1 while disk space is low where a node writes the cluster's log.", "node")
 	deviceUp    = gauge("fence_device_ok",
 		"1 when this node's last check of a fence device passed, 0 when it failed; absent before the first one.", "device", "agent")
@@ -65,8 +66,10 @@ var (
 	groupHere        = gauge("group_here", "1 while this node owns a group.", "group")
 	groupWanted      = gauge("group_wanted", "1 while a group should run.", "group")
 	groupMaintenance = gauge("group_maintenance", "1 while a group is in maintenance or unmanaged.", "group")
-	resource         = gauge("resource_state", "1 for the state that a resource is in on its owner.", "group", "resource", "state")
-	failures         = gauge("resource_failures", "Failures of a resource on a node that have not expired or been cleared.", "group", "resource", "node")
+	resource         = gauge("resource_state", "1 for the state that a resource is in on its owner.", "group",
+		"resource", "state")
+	failures = gauge("resource_failures",
+		"Failures of a resource on a node that have not expired or been cleared.", "group", "resource", "node")
 
 	databaseExposure = gauge("database_exposure",
 		"1 for what the loss of a database's primary would cost now: none, lag, alone, waiting; absent while no primary runs.", "group", "exposure")
@@ -75,32 +78,42 @@ var (
 	databaseLag    = gauge("database_replica_lag_seconds",
 		"The age of the oldest write that a replica has not applied; absent while it is not connected.", "group", "node")
 	databaseTakeover = gauge("database_replica_can_take_over", "1 while a replica could be promoted.", "group", "node")
-	databaseAside    = gauge("database_kept_aside", "Files and directories in which a node keeps data that the primary may lack.", "group", "node")
+	databaseAside    = gauge("database_kept_aside",
+		"Files and directories in which a node keeps data that the primary may lack.", "group", "node")
 
-	linkUp     = gauge("link_up", "1 while a link to another node is up.", "peer", "link")
-	linkRTT    = gauge("link_rtt_seconds", "The newest round-trip time of a link; absent before the first one.", "peer", "link")
-	linkSize   = gauge("link_packet_bytes", "The largest packet that reaches the peer; absent before it is known.", "peer", "link")
+	linkUp  = gauge("link_up", "1 while a link to another node is up.", "peer", "link")
+	linkRTT = gauge("link_rtt_seconds", "The newest round-trip time of a link; absent before the first one.", "peer",
+		"link")
+	linkSize = gauge("link_packet_bytes", "The largest packet that reaches the peer; absent before it is known.",
+		"peer", "link")
 	linkMTU    = gauge("link_mtu_bytes", "The path MTU that this node assumes; if the link carries less, large packets are lost.", "peer", "link")
 	linkProbes = counter("link_probes_total", "Probes sent on a link.", "peer", "link")
 	linkLost   = counter("link_probes_lost_total", "Probes on a link that were not answered.", "peer", "link")
 
-	alertSent    = counter("alerts_sent_total", "Events that an alert has delivered.", "alert", "via")
-	alertFailed  = counter("alerts_failed_total", "Events that an alert could not deliver, after the last retry.", "alert", "via")
+	alertSent   = counter("alerts_sent_total", "Events that an alert has delivered.", "alert", "via")
+	alertFailed = counter("alerts_failed_total", "Events that an alert could not deliver, after the last retry.",
+		"alert", "via")
 	alertDropped = counter("alerts_dropped_total", "Events that were dropped because the queue was full.", "alert", "via")
 	alertWaiting = gauge("alerts_waiting", "Events queued for delivery.", "alert", "via")
 
-	directorRole    = gauge("director_role", "1 for this node's role in a director: active, standby, everywhere.", "director", "role")
+	directorRole = gauge("director_role", "1 for this node's role in a director: active, standby, everywhere.",
+		"director", "role")
 	directorServers = gauge("director_servers",
 		"Real servers of a director, each counted once: all of them, those that are up, those drained or disabled.", "director", "state")
 	directorTrouble = gauge("director_trouble", "1 while the kernel's table cannot be updated.", "director")
-	directorRepair  = gauge("director_repaired_timestamp_seconds", "When an external change to the table was last undone; absent: never.", "director")
-	directorSync    = gauge("director_sync_state", "1 for the state of the kernel's connection synchronisation.", "director", "state")
+	directorRepair  = gauge("director_repaired_timestamp_seconds",
+		"When an external change to the table was last undone; absent: never.", "director")
+	directorSync = gauge("director_sync_state", "1 for the state of the kernel's connection synchronisation.",
+		"director", "state")
 
-	serviceWeight   = gauge("director_service_weight", "Sum of the weights that serve a virtual service now.", "director", "service")
-	serviceQuorum   = gauge("director_service_quorum", "Minimum sum of weights that the pool of a virtual service needs.", "director", "service")
+	serviceWeight = gauge("director_service_weight", "Sum of the weights that serve a virtual service now.",
+		"director", "service")
+	serviceQuorum = gauge("director_service_quorum",
+		"Minimum sum of weights that the pool of a virtual service needs.", "director", "service")
 	serviceLost     = gauge("director_service_quorum_lost", "1 while the pool is below its quorum.", "director", "service")
-	serviceFallback = gauge("director_service_fallback_in_use", "1 while the fallback server serves.", "director", "service")
-	serviceConns    = counter("director_service_connections_total",
+	serviceFallback = gauge("director_service_fallback_in_use", "1 while the fallback server serves.", "director",
+		"service")
+	serviceConns = counter("director_service_connections_total",
 		"Connections to a virtual service since it came into this node's table.", "director", "service")
 	serviceBytes = counter("director_service_bytes_total",
 		"Bytes through a virtual service since it came into this node's table.", "director", "service", "direction")
@@ -113,9 +126,11 @@ var (
 		"The weight that the kernel has for a real server; 0 when it is not in the table.", "director", "service", "server")
 	serverConfigured = gauge("director_server_configured_weight",
 		"The configured weight of a real server, which it has when it is up.", "director", "service", "server")
-	serverOrdered = gauge("director_server_ordered_away", "1 while an operator has drained or disabled a real server.", "director", "service", "server")
-	serverOpen    = gauge("director_server_connections", "Connections to a real server in this node's table now.", "director", "service", "server", "state")
-	serverConns   = counter("director_server_connections_total",
+	serverOrdered = gauge("director_server_ordered_away", "1 while an operator has drained or disabled a real server.",
+		"director", "service", "server")
+	serverOpen = gauge("director_server_connections", "Connections to a real server in this node's table now.",
+		"director", "service", "server", "state")
+	serverConns = counter("director_server_connections_total",
 		"Connections to a real server since it came into this node's table.", "director", "service", "server")
 	serverBytes = counter("director_server_bytes_total",
 		"Bytes to and from a real server since it came into this node's table.", "director", "service", "server", "direction")
@@ -205,7 +220,8 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 }
 
 // latenessBuckets reach well beyond any acceptable delay.
-var latenessBuckets = []time.Duration{time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
+var latenessBuckets = []time.Duration{time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond,
+	25 * time.Millisecond, 50 * time.Millisecond,
 	100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond, time.Second, 5 * time.Second}
 
 type emitter func(f *family, value float64, labels ...string)

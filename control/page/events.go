@@ -27,7 +27,8 @@ var internalKinds = []api.NoticeKind{
 }
 
 // routineKinds are the kinds that matter only as a warning.
-var routineKinds = []api.NoticeKind{api.NoticeHook, api.NoticeWatchdog, api.NoticeNewest, api.NoticeLeaving, api.NoticeFound}
+var routineKinds = []api.NoticeKind{api.NoticeHook, api.NoticeWatchdog, api.NoticeNewest, api.NoticeLeaving,
+	api.NoticeFound}
 
 // advice matches a command in brackets. It is of no use once the event is past.
 var advice = regexp.MustCompile(" \\(`[^`]*`\\)")

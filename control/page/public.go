@@ -10,7 +10,8 @@ import (
 )
 
 // Public returns the handler for unauthenticated readers: the page, filtered by server.Redact, and api below /v1.
-// To prevent DNS rebinding, it refuses host names other than localhost and names, which must be safe for concurrent use.
+// To prevent DNS rebinding, it refuses host names other than localhost and names, which must be safe for
+// concurrent use.
 func Public(all Source, api http.Handler, names func() []string) http.Handler {
 	s := all
 	s.Report = func() control.Report { return server.Redact(all.Report()) }

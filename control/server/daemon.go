@@ -56,7 +56,8 @@ type Diagnoser interface {
 
 // Inviter is a Daemon that supports haven invite and haven leave.
 type Inviter interface {
-	// Invite creates a token for one machine, and invalidates the previous token. With witness, that can only become a witness.
+	// Invite creates a token for one machine, and invalidates the previous token. With witness, that can only
+	// become a witness.
 	Invite(ctx context.Context, by string, witness bool) (control.Invitation, error)
 	// Leave asks another node to remove this one from the configuration.
 	Leave(ctx context.Context, by string) (api.OrderResult, error)

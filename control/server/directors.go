@@ -28,7 +28,9 @@ func withDirectorDetails(s api.Status, directors []status.Director) api.Status {
 	for i := range s.Groups {
 		g := &s.Groups[i]
 		for _, d := range directors {
-			at := slices.IndexFunc(g.Resources, func(r api.ResourceStatus) bool { return d.Group == g.Name && d.Resource == r.Name })
+			at := slices.IndexFunc(g.Resources, func(r api.ResourceStatus) bool {
+				return d.Group == g.Name && d.Resource == r.Name
+			})
 			if at < 0 {
 				continue
 			}

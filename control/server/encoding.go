@@ -20,7 +20,8 @@ func (s *Server) respondToOrder(w http.ResponseWriter, r *http.Request, result a
 		writeJSON(w, http.StatusOK, result)
 	case errors.Is(err, context.DeadlineExceeded):
 		writeError(w, http.StatusGatewayTimeout, api.CodeTimeout,
-			fmt.Sprintf("%s: not answered within %v: it may still be carried out; see haven history", what, wire.OrderTimeout))
+			fmt.Sprintf("%s: not answered within %v: it may still be carried out; see haven history",
+				what, wire.OrderTimeout))
 	default:
 		s.log.Warn("api: "+what, "by", requester(r.Context()), "error", err)
 		s.respond(w, nil, err)

@@ -53,7 +53,8 @@ func (s *Server) database(w http.ResponseWriter, r *http.Request) {
 	}
 	answer, err := d.Database(r.Context(), request)
 	if request.Action != control.DatabaseProgress {
-		s.log.Info("api: "+string(request.Action)+" this node's database", "group", request.Group, "by", requester(r.Context()), "error", err)
+		s.log.Info("api: "+string(request.Action)+" this node's database", "group", request.Group,
+			"by", requester(r.Context()), "error", err)
 	}
 	s.respond(w, answer, err)
 }
@@ -223,7 +224,8 @@ func (s *Server) testAgent(w http.ResponseWriter, r *http.Request) {
 	switch call.Action {
 	case api.Probe, api.Start, api.Stop, api.Monitor:
 	default:
-		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("an agent has no action %q: probe, start, stop or monitor", call.Action))
+		writeError(w, http.StatusBadRequest, api.CodeUsage,
+			fmt.Sprintf("an agent has no action %q: probe, start, stop or monitor", call.Action))
 		return
 	}
 	s.log.Info("api: agent run by hand", "agent", r.PathValue("name"), "action", call.Action, "by", requester(r.Context()))

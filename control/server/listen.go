@@ -74,7 +74,8 @@ func lockFile(path string) (*os.File, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("another daemon %w (it holds %s): stop it, or give this one another --socket", ErrInUse, path)
+			return nil, fmt.Errorf("another daemon %w (it holds %s): stop it, or give this one another --socket",
+				ErrInUse, path)
 		}
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}

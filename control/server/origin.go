@@ -30,7 +30,8 @@ func sameOrigin(h http.Handler) http.Handler {
 		case origin.Check(&checked) != nil:
 			writeError(w, http.StatusForbidden, api.CodeNoPermission, "cross-origin requests are not allowed")
 		case kind != "" && kind != "application/json":
-			writeError(w, http.StatusUnsupportedMediaType, api.CodeUsage, fmt.Sprintf("the request has the Content-Type %s, and needs application/json", kind))
+			writeError(w, http.StatusUnsupportedMediaType, api.CodeUsage,
+				fmt.Sprintf("the request has the Content-Type %s, and needs application/json", kind))
 		default:
 			h.ServeHTTP(w, r)
 		}

@@ -82,7 +82,8 @@ func (l *Port) listen() {
 	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", address)
 	if err != nil {
 		if l.problem == "" {
-			l.log.Warn("the address for "+l.name+" cannot be opened; retrying", "address", l.address, "every", listenRetryInterval, "error", err)
+			l.log.Warn("the address for "+l.name+" cannot be opened; retrying", "address", l.address,
+				"every", listenRetryInterval, "error", err)
 		}
 		l.problem = fmt.Sprintf("the address for %s cannot be opened: %v", l.name, err)
 		var timer *time.Timer

@@ -19,7 +19,8 @@ import (
 func (s *Server) profile(w http.ResponseWriter, r *http.Request) {
 	length, err := time.ParseDuration(r.FormValue("for"))
 	if err != nil || length <= 0 || length > control.MaxProfileTime {
-		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("cannot record for %q: expected up to %v", r.FormValue("for"), control.MaxProfileTime))
+		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("cannot record for %q: expected up to %v",
+			r.FormValue("for"), control.MaxProfileTime))
 		return
 	}
 	var b bytes.Buffer

@@ -98,7 +98,8 @@ func New(o Options) *Server {
 	s.mux.HandleFunc("GET /metrics", s.serveMetrics)
 	s.mux.HandleFunc("GET /v1/profiles/{kind}", s.profile)
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		writeError(w, http.StatusNotFound, api.CodeUsage, fmt.Sprintf("%s %s is not part of this daemon's API", r.Method, r.URL.Path))
+		writeError(w, http.StatusNotFound, api.CodeUsage, fmt.Sprintf("%s %s is not part of this daemon's API",
+			r.Method, r.URL.Path))
 	})
 	return s
 }
@@ -174,7 +175,8 @@ func (s *Server) Report() control.Report {
 			status.Groups[i].Line = redact.HidePasswords(g.Line)
 		}
 	}
-	return control.Report{Status: withDirectorDetails(status, directors), Timestamp: s.now().UnixMilli(), Links: links, Health: h}
+	return control.Report{Status: withDirectorDetails(status, directors), Timestamp: s.now().UnixMilli(), Links: links,
+		Health: h}
 }
 
 // History returns the journal sorted by time: decisions made while this node was offline arrive late.

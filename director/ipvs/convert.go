@@ -146,8 +146,9 @@ func fromMoby(m *moby.Service) (Service, error) {
 		s.Persistence = m.Timeout
 	}
 	s.Bits = prefixLength(ipv6, m.Netmask)
-	s.Stats = Stats{Connections: uint64(m.Stats.Connections), PacketsIn: uint64(m.Stats.PacketsIn), PacketsOut: uint64(m.Stats.PacketsOut),
-		BytesIn: m.Stats.BytesIn, BytesOut: m.Stats.BytesOut}
+	s.Stats = Stats{Connections: uint64(m.Stats.Connections), PacketsIn: uint64(m.Stats.PacketsIn),
+		PacketsOut: uint64(m.Stats.PacketsOut),
+		BytesIn:    m.Stats.BytesIn, BytesOut: m.Stats.BytesOut}
 	return s, nil
 }
 
@@ -179,8 +180,9 @@ func fromDestination(d *moby.Destination) (Server, error) {
 	r := Server{
 		Address: netip.AddrPortFrom(a, d.Port), Weight: d.Weight, Upper: d.UpperThreshold, Lower: d.LowerThreshold,
 		Active: d.ActiveConnections, Inactive: d.InactiveConnections,
-		Stats: Stats{Connections: uint64(d.Stats.Connections), PacketsIn: uint64(d.Stats.PacketsIn), PacketsOut: uint64(d.Stats.PacketsOut),
-			BytesIn: d.Stats.BytesIn, BytesOut: d.Stats.BytesOut},
+		Stats: Stats{Connections: uint64(d.Stats.Connections), PacketsIn: uint64(d.Stats.PacketsIn),
+			PacketsOut: uint64(d.Stats.PacketsOut),
+			BytesIn:    d.Stats.BytesIn, BytesOut: d.Stats.BytesOut},
 	}
 	// Other programs may use methods that Haven never writes. They only get a
 	// name.

@@ -33,7 +33,8 @@ func (e *MissingError) Error() string {
 	if !strings.Contains(reason, e.Module) {
 		reason = fmt.Sprintf("module %s: %s", e.Module, reason)
 	}
-	return fmt.Sprintf("%s: %s; it comes with the distribution's kernel package; in a container, load it on the host", what, reason)
+	return fmt.Sprintf("%s: %s; it comes with the distribution's kernel package; in a container, load it on the host",
+		what, reason)
 }
 
 // Unwrap returns Reason, which may be nil.

@@ -59,7 +59,8 @@ func identity(v config.Virtual) config.Virtual {
 	if v.Mark != 0 {
 		return config.Virtual{Mark: v.Mark, IPv6: v.IPv6}
 	}
-	return config.Virtual{Protocol: v.Protocol, Address: netip.AddrPortFrom(v.Address.Addr().Unmap().WithZone(""), v.Address.Port())}
+	return config.Virtual{Protocol: v.Protocol,
+		Address: netip.AddrPortFrom(v.Address.Addr().Unmap().WithZone(""), v.Address.Port())}
 }
 
 // compareVirtual sorts services: addresses first, then marks.
@@ -103,15 +104,19 @@ func (s Service) validate() error {
 		case r.Address.Addr().Is6() != s.Is6():
 			return fmt.Errorf("%s: server %s is of the other address family", s.Virtual, serverName(r.Address))
 		case r.Weight < 0 || r.Weight > maxWeight:
-			return fmt.Errorf("%s: server %s: weight %d is not between 0 and %d", s.Virtual, serverName(r.Address), r.Weight, maxWeight)
+			return fmt.Errorf("%s: server %s: weight %d is not between 0 and %d",
+				s.Virtual, serverName(r.Address), r.Weight, maxWeight)
 		case r.Upper > maxThreshold:
-			return fmt.Errorf("%s: server %s: the upper threshold %d is above %d", s.Virtual, serverName(r.Address), r.Upper, maxThreshold)
+			return fmt.Errorf("%s: server %s: the upper threshold %d is above %d",
+				s.Virtual, serverName(r.Address), r.Upper, maxThreshold)
 		case r.Lower > r.Upper:
-			return fmt.Errorf("%s: server %s: the lower threshold %d is above the upper one %d", s.Virtual, serverName(r.Address), r.Lower, r.Upper)
+			return fmt.Errorf("%s: server %s: the lower threshold %d is above the upper one %d",
+				s.Virtual, serverName(r.Address), r.Lower, r.Upper)
 		case seen[r.Address]:
 			return fmt.Errorf("%s: server %s is there twice", s.Virtual, serverName(r.Address))
 		case forwards[r.Forward] == nil:
-			return fmt.Errorf("%s: server %s: forward has to be dr, nat or tun, not %q", s.Virtual, serverName(r.Address), r.Forward)
+			return fmt.Errorf("%s: server %s: forward has to be dr, nat or tun, not %q",
+				s.Virtual, serverName(r.Address), r.Forward)
 		}
 		seen[r.Address] = true
 	}

@@ -217,7 +217,8 @@ func openSession(namespace string, family uint16) (*session, error) {
 	if cachedFamily.family == 0 {
 		// If moby/ipvs missed the family id, every service seems present, even
 		// this invalid one.
-		invalid := &moby.Service{AddressFamily: unix.AF_INET, Protocol: 255, Address: net.IPv4zero, Netmask: netmask(false, 0)}
+		invalid := &moby.Service{AddressFamily: unix.AF_INET, Protocol: 255, Address: net.IPv4zero,
+			Netmask: netmask(false, 0)}
 		if m.IsServicePresent(invalid) {
 			m.Close()
 			return nil, fmt.Errorf("moby/ipvs did not find IPVS, which is there: restart havend (systemctl restart havend)")
@@ -375,7 +376,8 @@ func (k *System) StartDaemon(ctx context.Context, r Role, d Daemon) error {
 	return k.do(ctx, fmt.Sprintf("start the synchronisation %s of IPVS (%s)", r, d), func(x *session) error {
 		err := wrapExists(x.generic.startDaemon(x.family, r, d))
 		if errors.Is(err, unix.ENODEV) {
-			return fmt.Errorf("%w: there is no interface %s on this node, or it is down or cannot do multicast", err, d.Interface)
+			return fmt.Errorf("%w: there is no interface %s on this node, or it is down or cannot do multicast",
+				err, d.Interface)
 		}
 		return err
 	})

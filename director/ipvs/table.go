@@ -88,7 +88,9 @@ func (t *Table) Apply(ctx context.Context, want []Service, mine []config.Virtual
 		if err != nil {
 			return done, failed.join(err)
 		}
-		todo := slices.DeleteFunc(Diff(have, normal, mine...), func(c Change) bool { return permanent[c.Service.Virtual] != nil })
+		todo := slices.DeleteFunc(Diff(have, normal, mine...), func(c Change) bool {
+			return permanent[c.Service.Virtual] != nil
+		})
 		if len(todo) == 0 {
 			return done, permanent.err()
 		}

@@ -74,7 +74,8 @@ func (h *Host) Suspend(owner string, addrs ...netip.Addr) (changed []string, err
 				return err
 			}
 			if x.SuspendedBy != "" && x.SuspendedBy != owner {
-				return fmt.Errorf("%s has taken %s off it already: two resources want to move the same address", x.SuspendedBy, a)
+				return fmt.Errorf("%s has taken %s off it already: two resources want to move the same address",
+					x.SuspendedBy, a)
 			}
 			x.add(owner)
 			x.SuspendedBy = owner

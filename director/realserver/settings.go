@@ -49,7 +49,8 @@ func (s setting) write(v int) error {
 	err := os.WriteFile(settingsDir+s.name, []byte(strconv.Itoa(v)), 0)
 	switch {
 	case errors.Is(err, unix.EROFS):
-		return fmt.Errorf("set %s = %d: %w: this is a container; set it for the container from outside", s.sysctl(), v, unix.EROFS)
+		return fmt.Errorf("set %s = %d: %w: this is a container; set it for the container from outside",
+			s.sysctl(), v, unix.EROFS)
 	case err != nil:
 		return explainPermission(fmt.Errorf("set %s = %d: %w", s.sysctl(), v, err))
 	}
