@@ -14,7 +14,7 @@ import (
 )
 
 // Write replaces a file without waiting for the disk, so a power cut can leave it empty. That suits
-// files that count only until the next boot. On error the file is unchanged.
+// files that matter only until the next boot. On error the file is unchanged.
 func Write(path string, data []byte, mode fs.FileMode) error {
 	return replace(path, data, func(f *os.File) error { return f.Chmod(mode) })
 }
@@ -49,14 +49,17 @@ func replace(path string, data []byte, finish func(*os.File) error) error {
 	if err != nil {
 		return err
 	}
-	if _, err = f.Write(data); err == nil {
+
+	_, err = f.Write(data)
+	if err == nil {
 		err = finish(f)
 	}
-	if err = errors.Join(err, f.Close()); err == nil {
+	err = errors.Join(err, f.Close())
+	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		_ = os.Remove(f.Name()) // the first error says more
+		_ = os.Remove(f.Name()) // report the original error
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-// Package instance says where a daemon's files are, so that haven and havend agree on it. A machine
+// Package instance defines where a daemon's files are, so that haven and havend agree on it. A machine
 // may have several daemons, each for another cluster.
 package instance
 
@@ -12,19 +12,19 @@ import (
 	"strings"
 )
 
-// Instance is one daemon of a machine. The zero value is the usual one, havend.service.
+// Instance is one daemon of a machine. The zero value is the default instance, havend.service.
 type Instance struct {
 	Name string // of a witness that runs as havend@NAME.service
-	Dir  string // has all its files
+	Dir  string // the directory that holds all its files
 }
 
 const templateDir = "/var/lib/haven@"
 
-// validName fits a unit's name without escapes, and "haven-" before it still makes a user's name.
+// validName matches names that need no escaping in a unit name, and are a valid user name after "haven-".
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,24}$`)
 
 // Choose returns the instance with the name, or else the one in dir or in $HAVEN_DIR. Without any of
-// these it is the user's own, if that has a key, and otherwise the usual one.
+// these it is the user's own, if that has a key, and otherwise the default instance.
 func Choose(name, dir string) (Instance, error) {
 	switch {
 	case name != "" && dir != "":
@@ -80,7 +80,7 @@ func (i Instance) Unit() string {
 	return ""
 }
 
-// OwnUnit returns havend@NAME, as people type it, or "" if it is no instance of that template.
+// OwnUnit returns havend@NAME without ".service", or "" if it is not an instance of that template.
 func (i Instance) OwnUnit() string {
 	if i.Name == "" {
 		return ""
@@ -106,8 +106,11 @@ func (i Instance) MakeDir() error {
 	if i.Usual() {
 		return os.MkdirAll(i.configDir(), 0o755)
 	}
-	if err := os.MkdirAll(i.Dir, 0o700); err != nil || i.Name == "" {
+	if err := os.MkdirAll(i.Dir, 0o700); err != nil {
 		return err
+	}
+	if i.Name == "" {
+		return nil
 	}
 	// systemd gives the files to the unit's user only if the directory is not that user's yet.
 	return os.Chown(i.Dir, 0, 0)
@@ -123,7 +126,7 @@ func (i Instance) Key() string { return filepath.Join(i.configDir(), "key") }
 func (i Instance) Listen() string { return filepath.Join(i.configDir(), "listen") }
 
 // Unfinished is the path of a file that exists while init or join makes it a node. The command keeps it
-// locked, so one without a lock is left from a command that was cut off.
+// locked, so an unlocked file was left by an interrupted command.
 func (i Instance) Unfinished() string { return filepath.Join(i.configDir(), "unfinished") }
 
 // Log is the path of its log, if haven join has started it without systemd.
@@ -143,7 +146,7 @@ func (i Instance) State() string {
 	return filepath.Join(i.Dir, "state")
 }
 
-// Run is the directory of its runtime files. They name their boot, so it need not be emptied.
+// Run is the directory of its runtime files. They record the boot ID, so it need not be emptied at boot.
 func (i Instance) Run() string {
 	switch {
 	case i.Usual():

@@ -29,9 +29,12 @@ func (a Address) Subnet() netip.Prefix {
 	return netip.PrefixFrom(cmp.Or(a.Peer, a.IP), a.Bits).Masked()
 }
 
-// same reports whether the kernel takes both for one address. IPv4 allows an IP once in each subnet.
+// same reports whether the kernel treats both as one address. IPv4 allows an IP once in each subnet.
 func (a Address) same(o Address) bool {
-	return a.IP == o.IP && a.Index == o.Index && (a.IP.Is6() || a.Subnet() == o.Subnet())
+	if a.IP != o.IP || a.Index != o.Index {
+		return false
+	}
+	return a.IP.Is6() || a.Subnet() == o.Subnet()
 }
 
 func (a Address) change(removed bool) Change {
@@ -123,7 +126,7 @@ func (v *View) AddAddress(a Address, lifetime Lifetime) error {
 	return err
 }
 
-// RemoveAddress removes an address. One that is not there is no error. The view has lost it when the call returns.
+// RemoveAddress removes an address; a missing one is not an error. The view reflects the removal when the call returns.
 func (v *View) RemoveAddress(a Address) error {
 	v.expect(a, true)
 	err := v.change(func(s *socket) error {
@@ -152,30 +155,36 @@ func (v *View) Renew(addresses []Address, lifetime Lifetime, failed func(i int, 
 			}
 			err = s.flush(len(batch), func(i int, m message) { failed(first+i, m.errno()) })
 		}
-		for i := 0; err != nil && i < len(batch); i++ {
-			failed(first+i, err)
+		if err != nil {
+			for i := range batch {
+				failed(first+i, err)
+			}
 		}
 	}
 }
 
+// expect records a change that the view is about to make, so that its event is marked as Own.
 func (v *View) expect(a Address, removal bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.expected[slot{a.IP, a.Index}] = removal
 }
 
-// showOwn makes the view show a change of its own. The event of a new IPv6 address comes later, from a kernel worker.
+// showOwn applies one of the view's own changes to its tables, unless the event has done so. The event for a new IPv6 address arrives late, from a kernel worker.
 func (v *View) showOwn(a Address, removal, done bool) {
 	v.reading.Lock()
 	defer v.reading.Unlock()
-	_ = v.catchUp() // the view stays marked as old, and the next Sync says so
+	_ = v.catchUp() // on error the view stays stale, and the next Sync reports it
 	at := slot{a.IP, a.Index}
 	v.mu.Lock()
 	_, unheard := v.expected[at]
 	if a.IP.Is6() {
 		a.Flags = a.Flags&unix.IFA_F_NOPREFIXROUTE | unix.IFA_F_NODAD | unix.IFA_F_DEPRECATED
 	}
-	changed := unheard && done && v.setAddress(a, removal)
+	changed := false
+	if unheard && done {
+		changed = v.setAddress(a, removal)
+	}
 	if !changed || removal {
 		delete(v.expected, at)
 	}
@@ -189,8 +198,10 @@ func (v *View) showOwn(a Address, removal, done bool) {
 
 // appendIdentity appends a struct ifaddrmsg and the attributes by which the kernel finds the address.
 func (a *Address) appendIdentity(b []byte) []byte {
-	b = native.AppendUint32(append(b, family(a.IP), byte(a.Bits), 0, a.Scope), uint32(a.Index))
-	return appendIP(appendIP(b, unix.IFA_LOCAL, a.IP), unix.IFA_ADDRESS, cmp.Or(a.Peer, a.IP))
+	b = append(b, family(a.IP), byte(a.Bits), 0, a.Scope)
+	b = native.AppendUint32(b, uint32(a.Index))
+	b = appendIP(b, unix.IFA_LOCAL, a.IP)
+	return appendIP(b, unix.IFA_ADDRESS, cmp.Or(a.Peer, a.IP))
 }
 
 func putAddress(s *socket, a *Address, life time.Duration) {
@@ -199,17 +210,20 @@ func putAddress(s *socket, a *Address, life time.Duration) {
 	flags := a.Flags & unix.IFA_F_NOPREFIXROUTE
 	if a.IP.Is6() {
 		preferred = 0
-		flags = flags | unix.IFA_F_NODAD
+		flags |= unix.IFA_F_NODAD
 	}
 	var times [unix.SizeofIfaCacheinfo]byte
 	native.PutUint32(times[:], preferred)
 	native.PutUint32(times[4:], valid)
 	s.put(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, func(b []byte) []byte {
-		b = appendIP(a.appendIdentity(b), unix.IFA_BROADCAST, a.Broadcast)
-		b = appendNumber(appendNumber(b, unix.IFA_FLAGS, flags), unix.IFA_RT_PRIORITY, a.Metric)
+		b = a.appendIdentity(b)
+		b = appendIP(b, unix.IFA_BROADCAST, a.Broadcast)
+		b = appendNumber(b, unix.IFA_FLAGS, flags)
+		b = appendNumber(b, unix.IFA_RT_PRIORITY, a.Metric)
 		if a.Label != "" {
 			var label [unix.IFNAMSIZ]byte
-			b = appendAttribute(b, unix.IFA_LABEL, label[:copy(label[:len(label)-1], a.Label)+1])
+			n := copy(label[:len(label)-1], a.Label)
+			b = appendAttribute(b, unix.IFA_LABEL, label[:n+1]) // with the terminating zero
 		}
 		return appendAttribute(b, unix.IFA_CACHEINFO, times[:])
 	})

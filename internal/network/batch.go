@@ -15,8 +15,8 @@ type request struct {
 	err  error
 }
 
-// change makes one change. Whoever gets the socket sends all changes that wait for it, so those that
-// are ready together share a system call, and none waits for company.
+// change sends one request and returns its result. The goroutine that acquires the socket sends all queued
+// requests, so concurrent ones share a system call, and none is delayed to fill a batch.
 func (v *View) change(put func(*socket) error) error {
 	r := &request{put: put}
 	v.mu.Lock()
@@ -40,7 +40,8 @@ func (v *View) change(put func(*socket) error) error {
 func send(s *socket, batch []*request) {
 	sent := batch[:0]
 	for _, r := range batch {
-		r.done, r.err = true, r.put(s)
+		r.err = r.put(s)
+		r.done = true
 		if r.err == nil {
 			sent = append(sent, r)
 		}

@@ -74,10 +74,17 @@ func (s *socket) subscribe(own uint32) error {
 	for i, r := range raw {
 		code[i] = unix.SockFilter{Code: r.Op, Jt: r.Jt, Jf: r.Jf, K: r.K}
 	}
-	if err := unix.SetsockoptSockFprog(s.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}); err != nil {
+	filter := &unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
+	if err := unix.SetsockoptSockFprog(s.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, filter); err != nil {
 		return fmt.Errorf("attach the filter for network events: %w", err)
 	}
-	for _, group := range []int{unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE} {
+
+	groups := []int{
+		unix.RTNLGRP_LINK,
+		unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR,
+		unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE,
+	}
+	for _, group := range groups {
 		if err := unix.SetsockoptInt(s.fd, unix.SOL_NETLINK, unix.NETLINK_ADD_MEMBERSHIP, group); err != nil {
 			return fmt.Errorf("subscribe to network events: %w", err)
 		}
@@ -88,14 +95,18 @@ func (s *socket) subscribe(own uint32) error {
 // program is classic BPF, which the kernel runs for each event before it queues it (socket(7), SO_ATTACH_FILTER).
 type program = []bpf.Instruction
 
-var keep, drop = program{bpf.RetConstant{Val: 1<<32 - 1}}, program{bpf.RetConstant{}}
+var (
+	keep = program{bpf.RetConstant{Val: 1<<32 - 1}}
+	drop = program{bpf.RetConstant{}}
+)
 
-// eventFilter drops the events that come in floods and tell nothing: renewals, and the routes of routing daemons.
+// eventFilter drops frequent events that the view does not need: renewals, and the routes of routing daemons.
 func eventFilter(own uint32) program {
 	const body = unix.SizeofNlMsghdr
 	// BPF loads in network byte order, and netlink writes in the machine's.
 	kind := func(t uint16) uint32 { return uint32(binary.BigEndian.Uint16(native.AppendUint16(nil, t))) }
-	dropOwn := slices.Concat(load(12, 4), when(bpf.JumpEqual, binary.BigEndian.Uint32(native.AppendUint32(nil, own)), drop))
+	ownPort := binary.BigEndian.Uint32(native.AppendUint32(nil, own))
+	dropOwn := slices.Concat(load(12, 4), when(bpf.JumpEqual, ownPort, drop)) // nlmsg_pid
 
 	// A renewal adds the address again if it has just vanished, and the view must learn of that. Such an
 	// address was updated when it was created (struct ifa_cacheinfo). IPv6 events name no sender, so
@@ -104,8 +115,12 @@ func eventFilter(own uint32) program {
 	address := slices.Concat(
 		findAttribute(body+unix.SizeofIfAddrmsg, unix.IFA_CACHEINFO), when(bpf.JumpEqual, 0, keep),
 		program{
-			bpf.TAX{}, bpf.LoadIndirect{Off: 12, Size: 4}, bpf.StoreScratch{Src: bpf.RegA}, bpf.LoadIndirect{Off: 16, Size: 4},
-			bpf.LoadScratch{Dst: bpf.RegX}, bpf.ALUOpX{Op: bpf.ALUOpSub},
+			bpf.TAX{},
+			bpf.LoadIndirect{Off: 12, Size: 4}, // cstamp
+			bpf.StoreScratch{Src: bpf.RegA},
+			bpf.LoadIndirect{Off: 16, Size: 4}, // tstamp
+			bpf.LoadScratch{Dst: bpf.RegX},
+			bpf.ALUOpX{Op: bpf.ALUOpSub},
 		}, when(bpf.JumpEqual, 0, keep),
 		dropOwn,
 		load(body, 1), when(bpf.JumpNotEqual, unix.AF_INET6, keep),
@@ -116,11 +131,14 @@ func eventFilter(own uint32) program {
 	for _, hop := range []uint32{unix.RTA_GATEWAY, unix.RTA_VIA, unix.RTA_MULTIPATH, rtaNexthopID} {
 		connected = slices.Concat(connected, findAttribute(body+unix.SizeofRtMsg, hop), when(bpf.JumpNotEqual, 0, drop))
 	}
+	dropUnlessAutoconfigured := when(bpf.JumpNotEqual, unix.RTPROT_RA, when(bpf.JumpNotEqual, unix.RTPROT_DHCP, drop))
 	route := slices.Concat(
 		dropOwn,
-		load(body+5, 1), when(bpf.JumpEqual, Protocol, keep),
-		when(bpf.JumpGreaterThan, unix.RTPROT_STATIC, when(bpf.JumpNotEqual, unix.RTPROT_RA, when(bpf.JumpNotEqual, unix.RTPROT_DHCP, drop))),
-		load(body+7, 1), when(bpf.JumpNotEqual, unix.RTN_UNICAST, drop),
+		load(body+5, 1), // rtm_protocol
+		when(bpf.JumpEqual, Protocol, keep),
+		when(bpf.JumpGreaterThan, unix.RTPROT_STATIC, dropUnlessAutoconfigured),
+		load(body+7, 1), // rtm_type
+		when(bpf.JumpNotEqual, unix.RTN_UNICAST, drop),
 		connected, keep)
 
 	return slices.Concat(load(4, 2),
@@ -133,7 +151,11 @@ func load(offset uint32, size int) program { return program{bpf.LoadAbsolute{Off
 
 // findAttribute loads the offset of an attribute, or 0.
 func findAttribute(first, kind uint32) program {
-	return program{bpf.LoadConstant{Dst: bpf.RegA, Val: first}, bpf.LoadConstant{Dst: bpf.RegX, Val: kind}, bpf.LoadExtension{Num: bpf.ExtNetlinkAttr}}
+	return program{
+		bpf.LoadConstant{Dst: bpf.RegA, Val: first},
+		bpf.LoadConstant{Dst: bpf.RegX, Val: kind},
+		bpf.LoadExtension{Num: bpf.ExtNetlinkAttr},
+	}
 }
 
 // when runs then if the loaded value passes the test.

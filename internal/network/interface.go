@@ -21,7 +21,7 @@ type Interface struct {
 	Flags    uint32 // IFF_UP and the others of netdevice(7)
 }
 
-// Up reports whether the interface is switched on.
+// Up reports whether the interface is administratively up.
 func (i *Interface) Up() bool { return i.Flags&unix.IFF_UP != 0 }
 
 // Running reports whether the interface is up and has a carrier.
@@ -56,7 +56,7 @@ func (v *View) Interface(index int) *Interface {
 }
 
 // Settled is like Interface, but first asks the kernel about an interface that is up without a carrier. The kernel
-// takes up to a second to put a new carrier to use and report it. From Linux 6.8 on, the question ends that wait.
+// takes up to a second to put a new carrier to use and report it. From Linux 6.8 on, the query ends that delay.
 func (v *View) Settled(index int) *Interface {
 	if i := v.Interface(index); i == nil || !i.Up() || i.Running() {
 		return i
@@ -73,7 +73,7 @@ func (v *View) askFor(index int) *Interface {
 	s := v.questions
 	s.mu.Lock()
 	s.put(unix.RTM_GETLINK, 0, func(b []byte) []byte { return append(b, interfaceQuestion(index)...) })
-	_ = s.flush(1, func(int, message) {}) // a change comes as an event, at the latest without the question
+	_ = s.flush(1, func(int, message) {}) // any change arrives as an event, even if the query fails
 	s.mu.Unlock()
 	_ = v.Sync()
 	return v.Interface(index)
@@ -108,10 +108,12 @@ func (v *View) Interfaces() []*Interface {
 func (i *Interface) allNames() []string { return append([]string{i.Name}, i.AltNames...) }
 
 func (i *Interface) equal(o *Interface) bool {
-	return i.Name == o.Name && i.Flags == o.Flags && i.MTU == o.MTU && bytes.Equal(i.MAC, o.MAC) && slices.Equal(i.AltNames, o.AltNames)
+	sameNames := i.Name == o.Name && slices.Equal(i.AltNames, o.AltNames)
+	sameLink := i.Flags == o.Flags && i.MTU == o.MTU && bytes.Equal(i.MAC, o.MAC)
+	return sameNames && sameLink
 }
 
-// interfaceQuestion asks for an interface, or with 0 for all, without statistics.
+// interfaceQuestion returns the body of an RTM_GETLINK request without statistics. Index 0 selects all interfaces.
 func interfaceQuestion(index int) []byte {
 	const skipStatistics = 1 << 3 // RTEXT_FILTER_SKIP_STATS
 	b := make([]byte, unix.SizeofIfInfomsg)

@@ -44,21 +44,25 @@ func (v *View) RouteTo(f Flow) (r Route, found bool, err error) {
 	s.put(unix.RTM_GETROUTE, 0, func(b []byte) []byte {
 		b = append(b, family(f.To), byte(f.To.BitLen()), byte(f.From.BitLen()), 0, 0, 0, 0, 0)
 		b = native.AppendUint32(b, unix.RTM_F_FIB_MATCH|unix.RTM_F_LOOKUP_TABLE)
-		return appendNumber(appendIP(appendIP(b, unix.RTA_DST, f.To), unix.RTA_SRC, f.From), unix.RTA_OIF, uint32(f.Index))
+		b = appendIP(b, unix.RTA_DST, f.To)
+		b = appendIP(b, unix.RTA_SRC, f.From)
+		return appendNumber(b, unix.RTA_OIF, uint32(f.Index))
 	})
 	refusal := errNoReply
 	err = s.flush(1, func(_ int, m message) {
 		if m.kind == unix.NLMSG_ERROR {
 			refusal = m.errno()
 		} else {
-			r, refusal = parseRoute(m.body), nil
+			r = parseRoute(m.body)
+			refusal = nil
 		}
 	})
 	switch errno, _ := errors.AsType[unix.Errno](refusal); errno {
-	case unix.ENETUNREACH, unix.EHOSTUNREACH, unix.ENODEV, unix.EACCES /* prohibit */, unix.EINVAL /* blackhole */, unix.EAGAIN /* throw */ :
+	case unix.ENETUNREACH, unix.EHOSTUNREACH, unix.ENODEV,
+		unix.EACCES, unix.EINVAL, unix.EAGAIN: // routes of type prohibit, blackhole and throw
 		return Route{}, false, nil
 	}
-	if err = errors.Join(err, refusal); err != nil {
+	if err := errors.Join(err, refusal); err != nil {
 		return Route{}, false, fmt.Errorf("ask for the route to %s: %w", f.To, err)
 	}
 	return r, true, nil
@@ -121,14 +125,17 @@ func (v *View) changeRoute(kind, flags uint16, r Route, lifetime Lifetime) error
 		}
 		s.put(kind, flags, func(b []byte) []byte {
 			b = append(b, family(r.To.Addr()), byte(r.To.Bits()), 0, 0, unix.RT_TABLE_MAIN, Protocol, scope, unix.RTN_UNICAST, 0, 0, 0, 0)
-			b = appendIP(appendIP(b, unix.RTA_DST, r.To.Masked().Addr()), unix.RTA_PREFSRC, r.Source)
+			b = appendIP(b, unix.RTA_DST, r.To.Masked().Addr())
+			b = appendIP(b, unix.RTA_PREFSRC, r.Source)
 			b = appendNumber(b, unix.RTA_EXPIRES, expires)
 			if r.To.Addr().Is4() && r.Via.Is6() {
 				b = appendAttribute(b, unix.RTA_VIA, append(native.AppendUint16(nil, unix.AF_INET6), r.Via.AsSlice()...))
 			} else {
 				b = appendIP(b, unix.RTA_GATEWAY, r.Via)
 			}
-			return appendNumber(appendNumber(appendNumber(b, unix.RTA_OIF, uint32(r.Index)), unix.RTA_TABLE, r.Table), unix.RTA_PRIORITY, r.Metric)
+			b = appendNumber(b, unix.RTA_OIF, uint32(r.Index))
+			b = appendNumber(b, unix.RTA_TABLE, r.Table)
+			return appendNumber(b, unix.RTA_PRIORITY, r.Metric)
 		})
 		return nil
 	})
@@ -141,7 +148,13 @@ func parseRoute(b []byte) Route {
 	if len(b) < unix.SizeofRtMsg || b[0] != unix.AF_INET && b[0] != unix.AF_INET6 {
 		return Route{}
 	}
-	r := Route{To: netip.PrefixFrom(netip.IPv6Unspecified(), 0), Table: uint32(b[4]), Protocol: b[5], Type: b[7], Dead: number(b[8:])&deadHop != 0}
+	r := Route{
+		To:       netip.PrefixFrom(netip.IPv6Unspecified(), 0),
+		Table:    uint32(b[4]),
+		Protocol: b[5],
+		Type:     b[7],
+		Dead:     number(b[8:])&deadHop != 0,
+	}
 	if b[0] == unix.AF_INET {
 		r.To = netip.PrefixFrom(netip.IPv4Unspecified(), 0)
 	}
@@ -174,9 +187,12 @@ func (r *Route) parseAttributes(b []byte, bits int) {
 
 // parseHops reads a list of struct rtnexthop, up to the first that is alive.
 func (r *Route) parseHops(b []byte) {
-	for r.Dead = true; r.Dead && len(b) >= unix.SizeofRtNexthop; {
+	r.Dead = true
+	for r.Dead && len(b) >= unix.SizeofRtNexthop {
 		n := min(max(int(native.Uint16(b)), unix.SizeofRtNexthop), len(b))
-		r.Dead, r.Index, r.Via = b[2]&deadHop != 0, int(number(b[4:])), netip.Addr{}
+		r.Dead = b[2]&deadHop != 0
+		r.Index = int(number(b[4:]))
+		r.Via = netip.Addr{}
 		r.parseAttributes(b[unix.SizeofRtNexthop:n], 0)
 		b = b[min(align(n), len(b)):]
 	}

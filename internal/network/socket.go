@@ -36,7 +36,8 @@ func openSocket() (*socket, error) {
 		return nil, fmt.Errorf("open netlink socket: %w", err)
 	}
 	var bound unix.Sockaddr
-	if err = unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err == nil {
+	err = unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK})
+	if err == nil {
 		bound, err = unix.Getsockname(fd)
 	}
 	if err != nil {
@@ -58,10 +59,11 @@ func (s *socket) close() {
 
 // receive returns the next datagram, which is valid until the next call, or nil if none waits.
 func (s *socket) receive() ([]byte, error) {
-	switch n, err := unix.Read(s.fd, s.in); {
+	n, err := unix.Read(s.fd, s.in)
+	switch {
 	case errors.Is(err, unix.EAGAIN):
 		return nil, nil
-	case errors.Is(err, unix.ENOBUFS), n == len(s.in): // cut off
+	case errors.Is(err, unix.ENOBUFS), n == len(s.in): // a full buffer means truncation
 		return nil, errOverrun
 	case err != nil:
 		return nil, err
@@ -93,7 +95,9 @@ func (s *socket) flush(n int, reply func(i int, m message)) error {
 		var b []byte
 		b, err = s.receive()
 		if errors.Is(err, errOverrun) {
-			overrun, err = err, nil // read on: only an empty queue takes replies again
+			// Keep reading: the kernel queues replies again only once the queue is empty.
+			overrun = err
+			err = nil
 		} else if b == nil {
 			break
 		}
@@ -106,7 +110,7 @@ func (s *socket) flush(n int, reply func(i int, m message)) error {
 	return errors.Join(err, overrun)
 }
 
-// dump passes on each entry of one of the kernel's tables.
+// dump calls entry for each entry of one of the kernel's tables.
 func (s *socket) dump(kind uint16, question []byte, entry func(message)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,8 +145,16 @@ func messages(b []byte) iter.Seq[message] {
 	return func(yield func(message) bool) {
 		for rest := b; len(rest) >= unix.SizeofNlMsghdr; {
 			n := int(native.Uint32(rest))
-			if n < unix.SizeofNlMsghdr || n > len(rest) ||
-				!yield(message{native.Uint16(rest[4:]), native.Uint16(rest[6:]), native.Uint32(rest[8:]), rest[unix.SizeofNlMsghdr:n]}) {
+			if n < unix.SizeofNlMsghdr || n > len(rest) {
+				return
+			}
+			m := message{
+				kind:     native.Uint16(rest[4:]),
+				flags:    native.Uint16(rest[6:]),
+				sequence: native.Uint32(rest[8:]),
+				body:     rest[unix.SizeofNlMsghdr:n],
+			}
+			if !yield(m) {
 				return
 			}
 			rest = rest[min(align(n), len(rest)):]
@@ -162,7 +174,11 @@ func attributes(b []byte) iter.Seq2[uint16, []byte] {
 	return func(yield func(uint16, []byte) bool) {
 		for rest := b; len(rest) >= unix.SizeofRtAttr; {
 			n := int(native.Uint16(rest))
-			if n < unix.SizeofRtAttr || n > len(rest) || !yield(native.Uint16(rest[2:])&^unix.NLA_F_NESTED, rest[unix.SizeofRtAttr:n]) {
+			if n < unix.SizeofRtAttr || n > len(rest) {
+				return
+			}
+			kind := native.Uint16(rest[2:]) &^ unix.NLA_F_NESTED
+			if !yield(kind, rest[unix.SizeofRtAttr:n]) {
 				return
 			}
 			rest = rest[min(align(n), len(rest)):]
@@ -192,8 +208,11 @@ func family(a netip.Addr) byte {
 }
 
 func appendAttribute(b []byte, kind uint16, value []byte) []byte {
-	b = native.AppendUint16(native.AppendUint16(b, uint16(unix.SizeofRtAttr+len(value))), kind)
-	return append(append(b, value...), make([]byte, align(len(value))-len(value))...)
+	b = native.AppendUint16(b, uint16(unix.SizeofRtAttr+len(value)))
+	b = native.AppendUint16(b, kind)
+	b = append(b, value...)
+	padding := align(len(value)) - len(value)
+	return append(b, make([]byte, padding)...)
 }
 
 // appendNumber appends an attribute, unless its value is zero.

@@ -23,7 +23,7 @@ func newTables() tables {
 	}
 }
 
-// apply applies an event or an entry of a dump, and reports whether it is news. The kernel reports the
+// apply applies an event or an entry of a dump, and reports whether anything changed. The kernel reports the
 // removal of an interface's addresses before that of the interface.
 func (t *tables) apply(m message) (c Change, changed bool) {
 	removed := m.kind == unix.RTM_DELLINK || m.kind == unix.RTM_DELADDR || m.kind == unix.RTM_DELROUTE
@@ -69,10 +69,15 @@ func (t *tables) setInterface(i *Interface, removed bool) (changed bool) {
 
 func (t *tables) setAddress(a Address, removed bool) (changed bool) {
 	at := slices.IndexFunc(t.addresses[a.IP], a.same)
-	if at < 0 && removed || at >= 0 && !removed && t.addresses[a.IP][at] == a {
+	exists := at >= 0
+	if removed && !exists {
 		return false
 	}
-	if at >= 0 {
+	if !removed && exists && t.addresses[a.IP][at] == a {
+		return false
+	}
+
+	if exists {
 		old := t.addresses[a.IP][at]
 		without(t.addresses, old.IP, old)
 		without(t.subnets, old.Subnet(), old)
@@ -87,6 +92,7 @@ func (t *tables) setAddress(a Address, removed bool) (changed bool) {
 	return true
 }
 
+// without removes an address from a copy of m[key], because callers may still hold the old slice.
 func without[K comparable](m map[K][]Address, key K, a Address) {
 	m[key] = slices.DeleteFunc(slices.Clone(m[key]), a.same)
 	if len(m[key]) == 0 {

@@ -55,7 +55,7 @@ func Shared() (v *View, err error) {
 	return shared.view, err
 }
 
-// Current returns the shared view, at least as new as the call. If only Sync fails, it returns the old view with the error.
+// Current returns the shared view after a Sync. If only the Sync fails, it returns the stale view with the error.
 func Current() (*View, error) {
 	v, err := Shared()
 	if err == nil {
@@ -67,19 +67,7 @@ func Current() (*View, error) {
 // Open returns a new view of the calling thread's network namespace. It needs no privilege.
 func Open() (*View, error) {
 	v := &View{lost: true, expected: map[slot]bool{}}
-	var err error
-	for _, s := range []**socket{&v.changes, &v.questions, &v.events} {
-		if err == nil {
-			*s, err = openSocket()
-		}
-	}
-	if err == nil {
-		err = v.events.subscribe(v.changes.port)
-	}
-	if err == nil {
-		err = v.Sync()
-	}
-	if err != nil {
+	if err := v.connect(); err != nil {
 		v.changes.close()
 		v.questions.close()
 		v.events.close()
@@ -88,6 +76,26 @@ func Open() (*View, error) {
 	v.poller = os.NewFile(uintptr(v.events.fd), "network events")
 	go v.follow()
 	return v, nil
+}
+
+// connect opens the sockets, subscribes to events and reads the tables.
+func (v *View) connect() (err error) {
+	v.changes, err = openSocket()
+	if err != nil {
+		return err
+	}
+	v.questions, err = openSocket()
+	if err != nil {
+		return err
+	}
+	v.events, err = openSocket()
+	if err != nil {
+		return err
+	}
+	if err := v.events.subscribe(v.changes.port); err != nil {
+		return err
+	}
+	return v.Sync()
 }
 
 // Close closes the sockets of a view from Open.
@@ -103,10 +111,15 @@ func (v *View) Close() {
 // follow applies events as they arrive, until the view is closed.
 func (v *View) follow() {
 	raw, err := v.poller.SyscallConn()
-	for err == nil {
-		if err = raw.Read(func(uintptr) bool { return v.Sync() != nil }); err == nil {
-			time.Sleep(100 * time.Millisecond) // no further event may come, so try again
+	if err != nil {
+		return
+	}
+	for {
+		// Read calls Sync whenever the socket is readable, and returns nil once a Sync has failed.
+		if err := raw.Read(func(uintptr) bool { return v.Sync() != nil }); err != nil {
+			return
 		}
+		time.Sleep(100 * time.Millisecond) // no further event may come, so retry
 	}
 }
 
@@ -114,7 +127,7 @@ func (v *View) follow() {
 const maxReadings = 8
 
 // Sync makes the view at least as new as the moment of the call. It usually takes one system call. After an
-// error the view is old, and tries again by itself.
+// error the view is stale, and retries in the background.
 //
 // The kernel reports three changes late: a carrier (see Settled), an IPv6 address that another program adds
 // with nodad (within moments), and an alternative name of an interface that is down (when it comes up).
@@ -129,7 +142,8 @@ func (v *View) catchUp() error {
 	if v.closed {
 		return os.ErrClosed
 	}
-	for readings := 0; ; {
+	readings := 0
+	for {
 		b, err := v.events.receive()
 		switch {
 		case errors.Is(err, errOverrun):

@@ -38,7 +38,7 @@ func join(words []string, conjunction string) string {
 	return strings.Join(words[:last], ", ") + conjunction + words[last]
 }
 
-// Count returns n and the noun, in the plural unless n is 1. It knows nodes, witnesses and tries.
+// Count returns n and the noun, in the plural unless n is 1. It handles the endings of "witness" and "try".
 func Count(n int, noun string) string {
 	switch {
 	case n == 1:

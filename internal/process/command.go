@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -48,18 +49,17 @@ func (o Output) Tail() string {
 			kept = append(kept, s)
 		}
 	}
-	for i, j := 0, len(kept)-1; i < j; i, j = i+1, j-1 {
-		kept[i], kept[j] = kept[j], kept[i]
-	}
+	slices.Reverse(kept)
 	return strings.Join(kept, " | ")
 }
 
-// Succeed runs a program that must end with the exit code 0, and returns its output. The error names the program, and has its last words.
+// Succeed runs a program that must exit with 0, and returns its output. An error includes the program's name and the tail of its output.
 func Succeed(ctx context.Context, r Runner, c Command) (string, error) {
 	out, err := r.Run(ctx, c)
 	if err != nil {
 		return "", fmt.Errorf("%s has failed: %w", filepath.Base(c.Path), err)
-	} else if out.Exit != 0 {
+	}
+	if out.Exit != 0 {
 		return "", fmt.Errorf("%s has failed with exit code %d: %s", filepath.Base(c.Path), out.Exit, out.Tail())
 	}
 	return out.All, nil
@@ -68,8 +68,8 @@ func Succeed(ctx context.Context, r Runner, c Command) (string, error) {
 // sequences matches the colours and cursor movements of ECMA-48.
 var sequences = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]`)
 
-// Printable returns a program's or a server's words as one line that cannot command a terminal or
-// forge a line of a log.
+// Printable returns the output of a program or server as one line without control characters, so that it can
+// neither control a terminal nor forge a log line.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

@@ -17,7 +17,8 @@ const execWait = time.Second
 // They read as empty during execve(2), so it waits up to a second for the end of that. Errors are those of reading /proc.
 func Environment(pid int) ([]byte, error) {
 	dir := "/proc/" + strconv.Itoa(pid)
-	for begin := time.Now(); ; time.Sleep(time.Millisecond) {
+	begin := time.Now()
+	for {
 		f, err := os.Open(dir + "/environ")
 		if err != nil {
 			return nil, err
@@ -30,14 +31,21 @@ func Environment(pid int) ([]byte, error) {
 		if stat, err := os.ReadFile(dir + "/stat"); err != nil || hasNoEnvironment(stat) {
 			return nil, err
 		}
+		time.Sleep(time.Millisecond)
 	}
 }
 
-// hasNoEnvironment reports whether a line of /proc/PID/stat explains an empty environment otherwise than by an execve.
+// hasNoEnvironment reports whether a line of /proc/PID/stat shows that the environment is really empty, and not just because an execve is in progress.
 func hasNoEnvironment(stat []byte) bool {
 	const (
-		flags, startCode, envStart, envEnd = 9 - 3, 26 - 3, 50 - 3, 51 - 3 // proc(5) gives the state, after the command, number 3
-		exiting, kernelThread              = 0x4, 0x200000
+		firstField = 3 // the number in proc(5) of the field after the command
+		flags      = 9 - firstField
+		startCode  = 26 - firstField
+		envStart   = 50 - firstField
+		envEnd     = 51 - firstField
+
+		exiting      = 0x4      // PF_EXITING
+		kernelThread = 0x200000 // PF_KTHREAD
 	)
 	f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	if len(f) <= envEnd {

@@ -17,14 +17,17 @@ func Pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Await calls done until it returns true or an error, or the limit is over; then it returns false. A call is not broken off
-// at the limit. Somebody waits for the result, so it asks often at first, and less often the longer it takes.
+// Await polls done until it returns true or an error. After limit it returns false, but it does not interrupt
+// a call. The interval starts at 2 ms, for low latency, and backs off to 250 ms.
 func Await(ctx context.Context, limit time.Duration, done func() (bool, error)) (bool, error) {
-	for began := time.Now(); ; {
-		if ok, err := done(); ok || err != nil || time.Since(began) >= limit {
+	began := time.Now()
+	for {
+		ok, err := done()
+		if ok || err != nil || time.Since(began) >= limit {
 			return ok, err
 		}
-		if err := Pause(ctx, min(2*time.Millisecond+time.Since(began)/20, 250*time.Millisecond)); err != nil {
+		interval := min(2*time.Millisecond+time.Since(began)/20, 250*time.Millisecond)
+		if err := Pause(ctx, interval); err != nil {
 			return false, err
 		}
 	}
@@ -32,13 +35,13 @@ func Await(ctx context.Context, limit time.Duration, done func() (bool, error)) 
 
 // UntilTick returns the time until the next multiple of period on the wall clock that is at least half a period
 // away. Periodic work that waits for it runs together, also on different nodes: a wake-up costs more than most such work.
-// A clock that is set changes only the phase.
+// A step of the clock changes only the phase.
 func UntilTick(period time.Duration) time.Duration {
 	now := time.Now()
 	return now.Add(period / 2).Truncate(period).Add(period).Sub(now)
 }
 
-// Tick is Pause for UntilTick(period).
+// Tick sleeps for UntilTick(period). If the context ends first, it returns the context's cause.
 func Tick(ctx context.Context, period time.Duration) error { return Pause(ctx, UntilTick(period)) }
 
 // Remaining returns the time until the context's deadline, or an hour if it has none.

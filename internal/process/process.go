@@ -39,6 +39,9 @@ func (p Process) String() string {
 	return fmt.Sprintf("%d (%s, state %c)", p.PID, p.Command, p.State)
 }
 
+// isDead reports whether the process has exited, although it is still in the table.
+func (p Process) isDead() bool { return p.State == 'Z' || p.State == 'X' }
+
 // Read reads a process from /proc/PID/stat.
 func Read(pid int) (Process, error) {
 	// Every stop reads the whole process table, and os.ReadFile makes three times as many
@@ -114,14 +117,14 @@ func List() ([]Process, error) {
 	return list, nil
 }
 
-// Ended reports whether the process has exited. A zombie has. One that cannot be looked at for a
-// shortage has not.
+// Ended reports whether the process has exited; a zombie has. If a shortage of resources prevents the check,
+// the process counts as running.
 func (id ID) Ended() bool {
 	p, err := Read(id.PID)
 	if err != nil {
 		return !IsShortage(err)
 	}
-	return p.Start != id.Start || p.State == 'Z' || p.State == 'X'
+	return p.Start != id.Start || p.isDead()
 }
 
 // gone reports whether pidfd_open(2) has failed because the process has exited. Older kernels, such as 6.1, say
@@ -161,7 +164,8 @@ func (id ID) Wait(ctx context.Context) error {
 	if id.Ended() {
 		return nil
 	}
-	defer context.AfterFunc(ctx, func() { f.SetReadDeadline(time.Unix(1, 0)) })()
+	stop := context.AfterFunc(ctx, func() { f.SetReadDeadline(time.Unix(1, 0)) })
+	defer stop()
 	c, err := f.SyscallConn()
 	if err != nil {
 		return fmt.Errorf("wait for process %d: %w", id.PID, err)
@@ -211,6 +215,8 @@ func (s Scope) Members() ([]Process, error) {
 	}
 	in := map[int]bool{}
 	self := os.Getpid()
+	excluded := func(p Process) bool { return p.PID == self || p.Start+1 < s.Since }
+
 	// Drop sessions whose ID has been reused.
 	sessions := slices.DeleteFunc(slices.Clone(s.Sessions), func(id ID) bool {
 		return slices.ContainsFunc(list, func(p Process) bool { return p.PID == id.PID && p.Start != id.Start })
@@ -218,12 +224,12 @@ func (s Scope) Members() ([]Process, error) {
 	var members []Process
 	add := func(p Process) {
 		in[p.PID] = true
-		if p.State != 'Z' && p.State != 'X' {
+		if !p.isDead() {
 			members = append(members, p)
 		}
 	}
 	for _, p := range list {
-		if p.PID == self || p.Start+1 < s.Since {
+		if excluded(p) {
 			continue
 		}
 		member := slices.ContainsFunc(sessions, func(id ID) bool { return p.Session == id.PID && p.Start >= id.Start })
@@ -237,10 +243,13 @@ func (s Scope) Members() ([]Process, error) {
 			add(p)
 		}
 	}
+
+	// Add the members' children and sessions, until no more are found.
 	for grown := true; grown; {
 		grown = false
 		for _, p := range list {
-			if (in[p.Parent] || in[p.Session]) && !in[p.PID] && p.PID != self && p.Start+1 >= s.Since {
+			related := in[p.Parent] || in[p.Session]
+			if related && !in[p.PID] && !excluded(p) {
 				add(p)
 				grown = true
 			}
@@ -256,7 +265,10 @@ func (s Scope) hasVariable(p Process) (bool, error) {
 	}
 	want := append([]byte(s.Variable), 0)
 	env, err := Environment(p.PID)
-	return err == nil && (bytes.HasPrefix(env, want) || bytes.Contains(env, append([]byte{0}, want...))), err
+	if err != nil {
+		return false, err
+	}
+	return bytes.HasPrefix(env, want) || bytes.Contains(env, append([]byte{0}, want...)), nil
 }
 
 // End kills all members. It returns those that are still alive when the context ends.
@@ -272,9 +284,11 @@ func (s Scope) End(ctx context.Context) ([]Process, error) {
 		}
 		var left []Process
 		for id := range known {
-			if p, err := Read(id.PID); IsShortage(err) {
+			p, err := Read(id.PID)
+			if IsShortage(err) {
 				return nil, err
-			} else if err != nil || p.Start != id.Start || p.State == 'Z' || p.State == 'X' {
+			}
+			if err != nil || p.Start != id.Start || p.isDead() {
 				delete(known, id)
 			} else {
 				left = append(left, p)
@@ -284,7 +298,7 @@ func (s Scope) End(ctx context.Context) ([]Process, error) {
 		if len(left) == 0 && len(members) == 0 {
 			return nil, nil
 		}
-		// Parents first: a script whose child is killed would go on with its next command.
+		// Parents first: a script whose child is killed would continue with its next command.
 		slices.SortFunc(left, func(a, b Process) int { return cmp.Or(cmp.Compare(a.Start, b.Start), a.PID-b.PID) })
 		for _, p := range left {
 			if err := p.Signal(syscall.SIGKILL); err != nil {

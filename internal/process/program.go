@@ -9,7 +9,7 @@ import (
 	"haven/internal/safefile"
 )
 
-// Program returns the program that a command is about: Path, or for /bin/sh -c the one that the shell's
+// Program returns the program that a command runs: Path, or for /bin/sh -c the one that the shell's
 // command begins with. That is a path, a name to Find, or "" if only a shell can tell.
 func (c Command) Program() string {
 	if c.Path != "/bin/sh" || len(c.Args) < 2 || c.Args[0] != "-c" {
@@ -40,7 +40,8 @@ func firstProgram(command, dir string) string {
 	if len(words) > 1 && words[0] == "exec" {
 		words = words[1:]
 	}
-	if len(words) == 0 || strings.Trim(words[0], "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./+-") != "" {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./+-"
+	if len(words) == 0 || strings.Trim(words[0], plain) != "" {
 		return ""
 	}
 	name := words[0]

@@ -32,7 +32,10 @@ func Find(name string) string {
 // isExecutable reports whether path is an executable file.
 func isExecutable(path string) bool {
 	info, err := os.Stat(path)
-	return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 && !onNoexecMount(path)
+	if err != nil {
+		return false
+	}
+	return info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 && !onNoexecMount(path)
 }
 
 // onNoexecMount reports whether path is on a noexec mount. Only root can tell, since other users

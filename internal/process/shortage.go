@@ -12,7 +12,7 @@ import (
 )
 
 // IsShortage reports whether err means that the kernel had no descriptor, process, memory or
-// disk space left. It says nothing about what was to be done, which may succeed later.
+// disk space left. The failed operation may succeed later.
 func IsShortage(err error) bool {
 	for _, errno := range []error{unix.EMFILE, unix.ENFILE, unix.EAGAIN, unix.ENOMEM, unix.ENOSPC} {
 		if errors.Is(err, errno) {
@@ -53,7 +53,8 @@ func SpareProcesses() error {
 		return nil
 	}
 	// Only a failed fork makes this script fail. 127: the shell itself is broken.
-	if _ = cmd.Wait(); cmd.ProcessState.ExitCode() > 0 && cmd.ProcessState.ExitCode() != 127 {
+	_ = cmd.Wait()
+	if code := cmd.ProcessState.ExitCode(); code > 0 && code != 127 {
 		return unix.EAGAIN
 	}
 	return nil
@@ -62,14 +63,19 @@ func SpareProcesses() error {
 // SpareSpace returns a shortage if the file system of dir has no room for a few small files.
 func SpareSpace(dir string) error {
 	var fs unix.Statfs_t
-	if unix.Statfs(dir, &fs) == nil && (fs.Blocks > 0 && fs.Bfree < 8 || fs.Files > 0 && fs.Ffree < 8) {
+	if err := unix.Statfs(dir, &fs); err != nil {
+		return nil // unknown
+	}
+	lowOnBlocks := fs.Blocks > 0 && fs.Bfree < 8
+	lowOnInodes := fs.Files > 0 && fs.Ffree < 8
+	if lowOnBlocks || lowOnInodes {
 		return fmt.Errorf("%s: %w", dir, unix.ENOSPC)
 	}
 	return nil
 }
 
-// Retrying returns a listener whose Accept waits until a shortage is over. An http.Server would
-// stop serving for good after one of memory.
+// Retrying returns a listener whose Accept retries until a shortage is over. An http.Server would
+// stop serving permanently after ENOMEM.
 func Retrying(l net.Listener) net.Listener { return retrying{l} }
 
 type retrying struct{ net.Listener }
@@ -80,6 +86,6 @@ func (l retrying) Accept() (net.Conn, error) {
 		if !IsShortage(err) && !errors.Is(err, unix.ENOBUFS) {
 			return c, err
 		}
-		time.Sleep(100 * time.Millisecond) // Close ends the next try
+		time.Sleep(100 * time.Millisecond) // after Close the next Accept fails
 	}
 }

@@ -105,9 +105,11 @@ func readBulk(r *bufio.Reader, length string) (string, error) {
 		}
 		return "", err
 	}
-	if end, err := readLine(r); err != nil {
+	end, err := readLine(r)
+	if err != nil {
 		return "", err
-	} else if end != "" {
+	}
+	if end != "" {
 		return "", errors.New("a string is longer than its length")
 	}
 	return b.String(), nil

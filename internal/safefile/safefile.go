@@ -3,7 +3,7 @@
 //
 //   - From the first directory that another user can change, no link is followed, symbolic or hard,
 //     and no pipe or device is opened. Otherwise that user would choose which file root uses.
-//   - Root takes its orders only from a file that no other user can change or replace: see Protected.
+//   - Root executes or trusts only a file that no other user can change or replace: see CheckProtected.
 //
 // The user of this process counts as root. All functions are safe for concurrent use.
 package safefile
@@ -49,7 +49,7 @@ func ownedByRoot(st *unix.Stat_t) bool {
 	return slices.Contains(users, st.Uid)
 }
 
-// exposure says who else can change a file or directory, and fix how to end that. It is zero if nobody can.
+// exposure describes who else can change a file or directory, and how to fix that. It is zero if nobody can.
 type exposure struct{ who, fix string }
 
 func exposureOf(path string, st *unix.Stat_t) exposure {
@@ -88,7 +88,8 @@ func follow(path string) (route, error) {
 		path = dir + "/" + path
 	}
 	r := route{safe: "/", rest: names(path)}
-	for links := 0; len(r.rest) > 0; {
+	links := 0
+	for len(r.rest) > 0 {
 		next := filepath.Join(r.safe, r.rest[0])
 		var dir, entry unix.Stat_t
 		if err := unix.Stat(r.safe, &dir); err != nil {
@@ -123,9 +124,11 @@ func follow(path string) (route, error) {
 	return r, nil
 }
 
-// sticks reports whether an entry is root's own in a directory like /tmp, where others cannot replace it.
+// sticks reports whether an entry belongs to root in a sticky directory such as /tmp, where others cannot replace it.
 func sticks(dir, entry *unix.Stat_t) bool {
-	return dir.Mode&unix.S_ISVTX != 0 && ownedByRoot(dir) && ownedByRoot(entry) && (entry.Mode&unix.S_IFMT == unix.S_IFDIR || entry.Nlink == 1)
+	sticky := dir.Mode&unix.S_ISVTX != 0 && ownedByRoot(dir)
+	hardLinked := entry.Mode&unix.S_IFMT != unix.S_IFDIR && entry.Nlink != 1
+	return sticky && ownedByRoot(entry) && !hardLinked
 }
 
 func names(path string) []string {
@@ -155,7 +158,7 @@ func Protected(path string) error {
 }
 
 // Resolve returns path without its symbolic links. The path need not exist. exposed is true if another
-// user can still change where it leads; only Open then gives a lasting answer.
+// user can still change where it leads; then only Open is free of races.
 func Resolve(path string) (real string, exposed bool, err error) {
 	r, err := follow(path)
 	if err != nil {
@@ -172,7 +175,7 @@ func Resolve(path string) (real string, exposed bool, err error) {
 }
 
 // Open is os.OpenFile under the first rule. It never waits for the other end of a named pipe. flag
-// must not have O_TRUNC, which would act before the file has been looked at.
+// must not have O_TRUNC, which would take effect before the file has been checked.
 func Open(path string, flag int, mode fs.FileMode) (*os.File, error) {
 	r, err := follow(path)
 	if err != nil {
@@ -219,11 +222,21 @@ func (r route) open(flag int, mode uint32) (int, error) {
 	return fd, err
 }
 
-// misleading says what is wrong with the entry of a directory that was opened as fd, or -1 if that failed.
+// isSameFile reports whether fd refers to the file that st describes.
+func isSameFile(fd int, st *unix.Stat_t) bool {
+	var opened unix.Stat_t
+	if err := unix.Fstat(fd, &opened); err != nil {
+		return false
+	}
+	return opened.Dev == st.Dev && opened.Ino == st.Ino
+}
+
+// misleading describes what makes a directory entry unsafe, or returns "". fd is the opened entry, or -1 if
+// opening it failed.
 func misleading(dir int, name string, fd int) string {
-	var named, opened unix.Stat_t
+	var named unix.Stat_t
 	err := unix.Fstatat(dir, name, &named, unix.AT_SYMLINK_NOFOLLOW)
-	if fd >= 0 && (err != nil || unix.Fstat(fd, &opened) != nil || opened.Dev != named.Dev || opened.Ino != named.Ino) {
+	if fd >= 0 && (err != nil || !isSameFile(fd, &named)) {
 		return "being replaced" // perhaps it was a hard link a moment ago
 	}
 	switch kind := named.Mode & unix.S_IFMT; {

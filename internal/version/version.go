@@ -24,5 +24,6 @@ func Number() string { return cmp.Or(number, strings.Fields(tree)[0]) }
 // Full is the version with the date of the release, if it is one, and the version of Go:
 // "1.2.3 (2026-12-27, go1.26.8)".
 func Full() string {
-	return Number() + " (" + strings.Join(append(strings.Fields(tree)[1:], runtime.Version()), ", ") + ")"
+	details := append(strings.Fields(tree)[1:], runtime.Version())
+	return Number() + " (" + strings.Join(details, ", ") + ")"
 }
