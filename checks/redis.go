@@ -66,7 +66,7 @@ func checkRedis(d *dialogue, login, pass string, command []string, m matcher) er
 
 func redisCommand(d *dialogue, words []string) (string, error) {
 	what := "the answer to " + words[0]
-	text, err := resp.Ask(d.r, d.w, words...)
+	text, err := resp.Do(d.r, d.w, words...)
 	var refused resp.Error
 	switch {
 	case errors.As(err, &refused):

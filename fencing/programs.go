@@ -67,7 +67,7 @@ func (p *Programs) find(name string) (string, error) {
 		if info.Mode().Perm()&0o111 == 0 {
 			return "", fmt.Errorf("fence agent %s: %s is not executable: chmod +x %s", name, path, path)
 		}
-		if err := (process.Command{Path: path}).Unsafe(); err != nil {
+		if err := (process.Command{Path: path}).CheckSafe(); err != nil {
 			return "", fmt.Errorf("fence agent %s: %w", name, err)
 		}
 		return path, nil

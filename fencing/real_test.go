@@ -107,7 +107,7 @@ func (s *realAgents) ended(t testing.TB, file string, least int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if p, err := process.Read(pid); err == nil && !p.Ended() {
+		if p, err := process.Read(pid); err == nil && !p.Exited() {
 			t.Errorf("%s is alive", p)
 		}
 	}

@@ -105,7 +105,7 @@ func (t *transport) resolveSilent() {
 // the next packet triggers address resolution. It returns the affected links.
 func flushNeighbours(links map[*peerLink]*peer) (flushed []*peerLink) {
 	for l := range links {
-		if v, err := network.Shared(); err == nil && v.ResolveAgain(network.Flow{To: l.remote.Addr().Unmap(), From: l.local.Unmap()}) {
+		if v, err := network.Shared(); err == nil && v.RetryNeighbour(network.Flow{To: l.remote.Addr().Unmap(), From: l.local.Unmap()}) {
 			flushed = append(flushed, l)
 		}
 	}

@@ -46,7 +46,7 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 				}
 				// Even if unchanged: the core may not have known the group before. But a copy that cannot be
 				// looked at is no worse for that.
-				if ok && process.SpareDescriptors() == nil {
+				if ok && process.CheckDescriptors() == nil {
 					m.o.Deliver(protocol.CopyReported{Group: g.Name, Resource: r.Name, CopyState: protocol.CopyState(s), Sample: sample})
 				}
 			}

@@ -36,7 +36,7 @@ type gate struct {
 // further, and closes it just before the exec. Every program of the daemon passes here, so this is
 // where an unsafe one is refused.
 func newGate(c process.Command, env []string, further *os.File) (*gate, error) {
-	if err := c.Unsafe(); err != nil {
+	if err := c.CheckSafe(); err != nil {
 		return nil, err
 	}
 	wait, open, err := os.Pipe()

@@ -57,8 +57,8 @@ func TestHookLeavesADaemonUnlessItIsKilled(t *testing.T) {
 	go func() { ended <- b.RunHook(ctx, shellHook("setsid sleep 600 & echo $! >"+second+"; wait")) }()
 	child := childOf(t, second)
 	cancel()
-	if err := <-ended; err == nil || !child.Ended() || daemon.Ended() {
-		t.Errorf("error: %v; its child has ended: %t; the earlier daemon has: %t", err, child.Ended(), daemon.Ended())
+	if err := <-ended; err == nil || !child.Exited() || daemon.Exited() {
+		t.Errorf("error: %v; its child has ended: %t; the earlier daemon has: %t", err, child.Exited(), daemon.Exited())
 	}
 }
 

@@ -132,7 +132,7 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 	case now := <-x.pending:
 		known := x.reported && x.resource == now.resource && x.why == now.why
 		x.pending = nil
-		if !known && process.SpareDescriptors() != nil {
+		if !known && process.CheckDescriptors() != nil {
 			return // it may have missed anything
 		}
 		if now.resource == "" {

@@ -56,7 +56,7 @@ func (m *Manager) EndPredecessor() (wait func(group string) error) {
 func (m *Manager) endOrphan(r record, path string) (wait func() error) {
 	m.o.Log.Warn("ending an operation of the previous daemon", "action", r.Action, "group", r.Group, "resource", r.Resource)
 	// Once the leader has exited, its session ID may be reused.
-	r.Processes = slices.DeleteFunc(r.Processes, process.ID.Ended)
+	r.Processes = slices.DeleteFunc(r.Processes, process.ID.Exited)
 	key := agents.Key(r.Group, r.Resource)
 	action := api.Action(r.Action)
 	l := leftover{scope: r.scope(), record: path, harmless: action == api.Monitor || action == api.Probe}

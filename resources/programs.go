@@ -54,7 +54,7 @@ type CheckPrograms struct{ Programs }
 func (p CheckPrograms) Run(ctx context.Context, c process.Command) (process.Output, error) {
 	out, err := p.Programs.Run(ctx, c)
 	if out.Exit != 0 {
-		err = cmp.Or(process.SpareProcesses(), err)
+		err = cmp.Or(process.CheckFork(), err)
 	}
 	return out, err
 }

@@ -91,7 +91,7 @@ func TestProgramThatDaemonizes(t *testing.T) {
 	out, err := p.Run(t.Context(), process.Command{Path: "/bin/sh", Args: []string{"-c", "sleep 600 & echo $!"}, Daemonizes: true})
 	pid, _ := strconv.Atoi(out.Tail())
 	left, readErr := process.Read(pid)
-	if err != nil || readErr != nil || left.Ended() {
+	if err != nil || readErr != nil || left.Exited() {
 		t.Fatalf("got %+v, %v, %v", out, err, readErr)
 	}
 	if err := left.Signal(syscall.SIGKILL); err != nil {

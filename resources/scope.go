@@ -135,7 +135,7 @@ func (s *scope) end() error {
 func kill(p process.Scope) error {
 	ctx, cancel := context.WithTimeout(context.Background(), killTime)
 	defer cancel()
-	left, err := p.End(ctx)
+	left, err := p.Kill(ctx)
 	if len(left) > 0 {
 		return &unkillable{left}
 	}

@@ -51,11 +51,11 @@ type shortages struct {
 // over. A node on which nothing runs would otherwise find out only at a failover.
 func (m *Manager) WatchShortages(ctx context.Context) {
 	for n, wait := 1, false; process.Tick(ctx, shortagePause) == nil; n++ {
-		err := process.SpareDescriptors()
+		err := process.CheckDescriptors()
 		if err == nil && (wait || n%forkEvery == 0) {
-			err = process.SpareProcesses()
+			err = process.CheckFork()
 		}
-		wait = m.tested(cmp.Or(err, process.SpareSpace(m.o.Dir)))
+		wait = m.tested(cmp.Or(err, process.CheckDiskSpace(m.o.Dir)))
 	}
 }
 
@@ -122,7 +122,7 @@ func (m *Manager) spareDescriptors(op protocol.Operation) error {
 	if at := m.shortages.spare.Load(); at != nil && op.Resource.Address && time.Since(*at) < sharedTest {
 		return nil
 	}
-	err := process.SpareDescriptors()
+	err := process.CheckDescriptors()
 	if err == nil {
 		m.shortages.spare.Store(new(time.Now()))
 	}
@@ -136,10 +136,10 @@ func (m *Manager) discount(op protocol.Operation, s *scope, cause error, outcome
 	if outcome == api.Running || outcome == api.Soft || outcome == api.Contested {
 		cause = nil // no shortage looks like that
 	} else if short = m.spareDescriptors(op); short == nil && (cause != nil || s.started()) {
-		short = process.SpareProcesses()
+		short = process.CheckFork()
 	}
 	if short == nil && errors.Is(cause, unix.ENOSPC) {
-		short = process.SpareSpace(m.o.Dir)
+		short = process.CheckDiskSpace(m.o.Dir)
 	}
 	switch tries := m.shortages.count(op, short == nil && cause != nil); {
 	case short != nil:

@@ -45,7 +45,7 @@ func TestUnsafeProgram(t *testing.T) {
 	if _, err := os.Stat(dir + "/ran"); err == nil {
 		t.Error("it has run")
 	}
-	if err := (process.Command{Path: program, User: "nobody"}).Unsafe(); err != nil {
+	if err := (process.Command{Path: program, User: "nobody"}).CheckSafe(); err != nil {
 		t.Errorf("another user may not run it: %v", err)
 	}
 	b := newFixture(t)

@@ -90,7 +90,7 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 // isInterfaceMissing reports whether the node is known to have no interface of that name.
 func (*Agent) isInterfaceMissing(name string) bool {
 	k, err := openKernel()
-	return err == nil && k.Named(name) == nil
+	return err == nil && k.InterfaceByName(name) == nil
 }
 
 // Start adds the address and announces it. It fails if this node has the address on another

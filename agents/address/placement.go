@@ -70,7 +70,7 @@ func (k kernel) choosePlacement(s Spec, previous placement) (placement, error) {
 		current = k.Interface(previous.link.Index)
 	}
 	if current == nil {
-		current = k.Named(name) // it may have been recreated
+		current = k.InterfaceByName(name) // it may have been recreated
 	}
 	missing := interfaceError("there is no interface " + name)
 	if s.Interface != "" {

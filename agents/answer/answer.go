@@ -103,7 +103,7 @@ func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
 	}
 	a.servers[c.Key()] = s
 	go func() {
-		_ = s.Serve(process.Retrying(l)) // ends with Stop, or with an error; Monitor then reports Stopped
+		_ = s.Serve(process.RetryListener(l)) // ends with Stop, or with an error; Monitor then reports Stopped
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.servers[c.Key()] == s {

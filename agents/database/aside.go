@@ -172,6 +172,6 @@ func run(ctx context.Context, runner process.Runner, program string, args ...str
 	if path == "" {
 		return fmt.Errorf("there is no program %s", program)
 	}
-	_, err := process.Succeed(ctx, runner, process.Command{Path: path, Args: args})
+	_, err := process.RunChecked(ctx, runner, process.Command{Path: path, Args: args})
 	return err
 }

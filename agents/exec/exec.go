@@ -184,7 +184,7 @@ const tokenPrefix = "HAVEN_EXEC="
 
 func (s service) scope() process.Scope {
 	scope := process.Scope{Variable: tokenPrefix + s.Token, Since: s.Start}
-	if !s.Ended() { // once the leader has exited, its session ID may be reused
+	if !s.Exited() { // once the leader has exited, its session ID may be reused
 		scope.Sessions = []process.ID{s.ID}
 	}
 	return scope
@@ -235,7 +235,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("start: %w", err)
 	}
 	if found {
-		if !old.Ended() {
+		if !old.Exited() {
 			return agents.Report{Outcome: agents.Running}
 		}
 		if err := a.terminate(ctx, c, old, d.stopWait); err != nil { // leftovers of an earlier start
@@ -327,7 +327,7 @@ func (a *Agent) terminate(ctx context.Context, c *agents.Call, s service, wait t
 		}
 	}
 
-	survivors, err := scope.End(ctx)
+	survivors, err := scope.Kill(ctx)
 	if len(survivors) > 0 {
 		names := make([]string, len(survivors))
 		for i, p := range survivors {
@@ -360,7 +360,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	if !found {
 		return agents.Report{Outcome: agents.Stopped}
 	}
-	if s.Ended() {
+	if s.Exited() {
 		members, err := s.scope().Members()
 		switch {
 		case err != nil:

@@ -192,7 +192,7 @@ const helps = "HAVEN_TEST_HELP"
 // files, and ends it last. So a stop may have the file system back a moment before the holder has ended.
 func (h helper) alive() bool {
 	_, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", h.id.PID))
-	return err == nil && !h.id.Ended()
+	return err == nil && !h.id.Exited()
 }
 
 func hold(t testing.TB, what, path string, change ...func(*exec.Cmd)) helper {

@@ -290,7 +290,7 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 
 	var held []string
 	for _, h := range s.holders {
-		if !h.Ended() {
+		if !h.Exited() {
 			held = append(held, h.String())
 		}
 	}

@@ -93,7 +93,7 @@ func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string 
 	}
 	path, err := a.Path(c.Resource)
 	if err == nil {
-		err = safefile.Protected(path)
+		err = safefile.CheckProtected(path)
 	}
 	if err != nil && !c.MayProvide(a.ExpectedPath(c.Resource)) {
 		return err.Error()

@@ -42,7 +42,7 @@ func planRoutes(v *network.View, x config.Route) ([]network.Route, error) {
 		return inheritRoutes(v, r)
 	}
 	if x.Interface != "" {
-		l := v.Named(x.Interface)
+		l := v.InterfaceByName(x.Interface)
 		if l == nil {
 			return nil, errors.New("there is no interface " + x.Interface)
 		}

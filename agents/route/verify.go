@@ -18,7 +18,7 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	if err != nil || len(c.InterfaceCreators()) > 0 {
 		return ""
 	}
-	if x.Interface != "" && v.Named(x.Interface) == nil {
+	if x.Interface != "" && v.InterfaceByName(x.Interface) == nil {
 		return "there is no interface " + x.Interface
 	}
 	a.mu.Lock()
@@ -52,7 +52,7 @@ func isAddress(want netip.Addr) func(config.Resource) bool {
 // if that cannot be determined.
 func mayReachGateway(v *network.View, x config.Route, earlier []config.Resource) bool {
 	flow := network.Flow{To: x.Via}
-	link := v.Named(x.Interface)
+	link := v.InterfaceByName(x.Interface)
 	if link != nil {
 		flow.Index = link.Index
 	}

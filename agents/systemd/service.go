@@ -199,14 +199,14 @@ func (s *Service) Kill(ctx context.Context) error {
 
 // Processes returns the current processes of the service. There are none if systemd is not running.
 func (s *Service) Processes(ctx context.Context) (p Processes, err error) {
-	if main := s.main.Load(); main != nil && !main.Ended() {
+	if main := s.main.Load(); main != nil && !main.Exited() {
 		return Processes{Main: main.PID, Any: main.PID}, nil
 	}
 	err = s.withSession(func(t *session) error {
 		current, err := t.inspect(ctx, s.agent.unit)
 		p.Starting = current.Active == "activating" || current.Active == "inactive" && current.Job != 0
 		main, readErr := process.Read(current.MainPID)
-		mayBeAlive := process.IsShortage(readErr) || readErr == nil && !main.Ended()
+		mayBeAlive := process.IsShortage(readErr) || readErr == nil && !main.Exited()
 		if current.MainPID == 0 || !mayBeAlive {
 			p.Any = s.agent.units.anyProcess(current)
 			return err

@@ -95,7 +95,7 @@ func checkProcess(name string) error {
 			path, _ := os.Readlink("/proc/" + strconv.Itoa(p.PID) + "/exe")
 			found = strings.TrimSuffix(path, " (deleted)") == name // an upgrade may have replaced the file
 		}
-		if found && !p.Ended() {
+		if found && !p.Exited() {
 			return nil
 		}
 	}
@@ -108,7 +108,7 @@ func checkCarrier(name string) error {
 	if err != nil {
 		return fmt.Errorf("ask for interface %s: %w", name, err)
 	}
-	i := v.Named(name)
+	i := v.InterfaceByName(name)
 	if i == nil {
 		return fmt.Errorf("there is no interface %s", name)
 	}
@@ -129,9 +129,9 @@ func watchInterface(ctx context.Context, name string, changed func()) {
 	}
 
 	var last atomic.Pointer[network.Interface]
-	last.Store(v.Named(name))
+	last.Store(v.InterfaceByName(name))
 	unsubscribe := v.Subscribe(func(network.Change) {
-		current := v.Named(name)
+		current := v.InterfaceByName(name)
 		previous := last.Swap(current)
 		if previous != current {
 			changed()

@@ -38,8 +38,8 @@ func TestJSON(t *testing.T) {
 		}
 		return path
 	}
-	x := clitest.Drillable(t)
-	clitest.Night(x.Journal)
+	x := clitest.DrillFixture(t)
+	clitest.FillJournal(x.Journal)
 	x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
 		done := o.Verb == api.OrderMaintenance || o.Verb == api.OrderReady // renew waits for them
 		return api.OrderResult{Text: string(o.Verb) + ": ordered", Index: 215, Unchanged: done}
@@ -62,7 +62,7 @@ func TestJSON(t *testing.T) {
 	}
 	write("ha.cf", "keepalive 2\ndeadtime 30\nucast eth99 10.0.0.12\nnode n1 n2\n")
 	write("haresources", "n1 10.0.0.100/24\n")
-	at := clitest.Served(t, "127.0.0.1:0").Addr().String()
+	at := clitest.StartService(t, "127.0.0.1:0").Addr().String()
 	text := ""
 	t.Run("printed", func(t *testing.T) {
 		t.Chdir(dir)
@@ -88,7 +88,7 @@ escaped{text="a \"b\"} 2,\n\\n",le="+Inf"} 1.5e+09
 undefined NaN
 `
 	text += x.Show(t, "--json metrics")
-	x.Socket = controltest.Serve(t, clitest.Inviting{x.Daemon}, x.Journal)
+	x.Socket = controltest.Serve(t, clitest.InvitingDaemon{x.Daemon}, x.Journal)
 	text += x.Show(t, "--json invite")
 	balancer := clitest.DirectorFixture(t, clitest.Balanced(), clitest.Pool())
 	balancer.Daemon.OrderFunc = x.Daemon.OrderFunc

@@ -22,8 +22,8 @@ func applyInstanceDefaults(s *startup.Settings, f *flag.FlagSet, name, dir strin
 	defaults := map[string]string{
 		"config":    s.Instance.Config(),
 		"key":       s.Instance.Key(),
-		"state-dir": s.Instance.State(),
-		"run-dir":   s.Instance.Run(),
+		"state-dir": s.Instance.StateDir(),
+		"run-dir":   s.Instance.RunDir(),
 	}
 	if text, err := os.ReadFile(s.Instance.Listen()); err == nil {
 		defaults["listen"] = strings.TrimSpace(string(text))

@@ -37,7 +37,7 @@ func (systemNetwork) Prefixes(iface string) (prefixes []netip.Prefix, err error)
 	if err != nil {
 		return nil, fmt.Errorf("interface %s: %w", iface, err)
 	}
-	i := v.Named(iface)
+	i := v.InterfaceByName(iface)
 	if i == nil {
 		return nil, fmt.Errorf("interface %s: no such network interface", iface)
 	}

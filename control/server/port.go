@@ -115,7 +115,7 @@ func (l *Port) listen() {
 	server.SetKeepAlivesEnabled(false) // so each request passes slowListener
 	l.server = server
 	go func() {
-		_ = server.Serve(netutil.LimitListener(slowListener{process.Retrying(listener)}, maxConnections))
+		_ = server.Serve(netutil.LimitListener(slowListener{process.RetryListener(listener)}, maxConnections))
 	}() // ends with Close
 }
 

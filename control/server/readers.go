@@ -73,7 +73,7 @@ func serveReaders(l net.Listener, h http.Handler) io.Closer {
 	}
 	server.SetKeepAlivesEnabled(false)
 	if both, ok := l.(*listener); ok && both.readers != nil {
-		fair := &fairListener{Listener: slowListener{process.Retrying(both.readers)}, open: map[uint32]int{}}
+		fair := &fairListener{Listener: slowListener{process.RetryListener(both.readers)}, open: map[uint32]int{}}
 		go func() { _ = server.Serve(netutil.LimitListener(fair, maxReaderConnections)) }() // ends with Close
 	}
 	return server

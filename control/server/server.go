@@ -122,7 +122,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	defer readers.Close()
 
 	served := make(chan error, 1)
-	go func() { served <- httpServer.Serve(process.Retrying(l)) }()
+	go func() { served <- httpServer.Serve(process.RetryListener(l)) }()
 	select {
 	case err := <-served:
 		close(s.closing)

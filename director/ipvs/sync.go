@@ -115,7 +115,7 @@ func interfaceState(name string) string {
 	if err != nil {
 		return ""
 	}
-	i := v.Named(name)
+	i := v.InterfaceByName(name)
 	primary := func(a network.Address) bool {
 		return a.Index == i.Index && a.IP.Is4() && a.Flags&unix.IFA_F_SECONDARY == 0
 	}

@@ -39,7 +39,7 @@ func Choose(name, dir string) (Instance, error) {
 		dir, err := filepath.Abs(dir)
 		return Instance{Dir: dir}, err
 	}
-	if own, err := OfUser(); err == nil && os.Geteuid() != 0 {
+	if own, err := ForUser(); err == nil && os.Geteuid() != 0 {
 		if _, err := os.Stat(own.Key()); err == nil {
 			return own, nil
 		}
@@ -47,8 +47,8 @@ func Choose(name, dir string) (Instance, error) {
 	return Instance{}, nil
 }
 
-// OfUser returns the instance of a user who is not root (XDG Base Directory Specification).
-func OfUser() (Instance, error) {
+// ForUser returns the instance of a user who is not root (XDG Base Directory Specification).
+func ForUser() (Instance, error) {
 	if state := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(state) {
 		return Instance{Dir: filepath.Join(state, "haven")}, nil
 	}
@@ -56,8 +56,8 @@ func OfUser() (Instance, error) {
 	return Instance{Dir: filepath.Join(home, ".local/state/haven")}, err
 }
 
-// Named returns this machine's instances of havend@.service that have joined a cluster. Only root sees them.
-func Named() (all []Instance) {
+// ListNamed returns this machine's instances of havend@.service that have joined a cluster. Only root sees them.
+func ListNamed() (all []Instance) {
 	keys, _ := filepath.Glob(templateDir + "*/key") // the pattern is valid
 	for _, key := range keys {
 		dir := filepath.Dir(key)
@@ -66,13 +66,13 @@ func Named() (all []Instance) {
 	return all
 }
 
-// Usual reports whether it is havend.service, with its files in /etc, /var/lib and /run.
-func (i Instance) Usual() bool { return i == Instance{} }
+// IsDefault reports whether it is havend.service, with its files in /etc, /var/lib and /run.
+func (i Instance) IsDefault() bool { return i == Instance{} }
 
 // Unit returns its systemd unit, or "" if haven run supervises it.
 func (i Instance) Unit() string {
 	switch {
-	case i.Usual():
+	case i.IsDefault():
 		return "havend.service"
 	case i.Name != "":
 		return "havend@" + i.Name + ".service"
@@ -80,8 +80,8 @@ func (i Instance) Unit() string {
 	return ""
 }
 
-// OwnUnit returns havend@NAME without ".service", or "" if it is not an instance of that template.
-func (i Instance) OwnUnit() string {
+// TemplateUnit returns havend@NAME without ".service", or "" if it is not an instance of that template.
+func (i Instance) TemplateUnit() string {
 	if i.Name == "" {
 		return ""
 	}
@@ -91,7 +91,7 @@ func (i Instance) OwnUnit() string {
 // Flags returns the flags that make haven and havend choose it.
 func (i Instance) Flags() []string {
 	switch {
-	case i.Usual():
+	case i.IsDefault():
 		return nil
 	case i.Name != "":
 		return []string{"--instance", i.Name}
@@ -103,7 +103,7 @@ func (i Instance) configDir() string { return cmp.Or(i.Dir, "/etc/haven") }
 
 // MakeDir makes the directory of its configuration and its key.
 func (i Instance) MakeDir() error {
-	if i.Usual() {
+	if i.IsDefault() {
 		return os.MkdirAll(i.configDir(), 0o755)
 	}
 	if err := os.MkdirAll(i.Dir, 0o700); err != nil {
@@ -125,31 +125,31 @@ func (i Instance) Key() string { return filepath.Join(i.configDir(), "key") }
 // Listen is the path of a file that may hold the default of havend --listen.
 func (i Instance) Listen() string { return filepath.Join(i.configDir(), "listen") }
 
-// Unfinished is the path of a file that exists while init or join makes it a node. The command keeps it
+// SetupMarker is the path of a file that exists while init or join makes it a node. The command keeps it
 // locked, so an unlocked file was left by an interrupted command.
-func (i Instance) Unfinished() string { return filepath.Join(i.configDir(), "unfinished") }
+func (i Instance) SetupMarker() string { return filepath.Join(i.configDir(), "unfinished") }
 
 // Log is the path of its log, if haven join has started it without systemd.
 func (i Instance) Log() string { return filepath.Join(i.Dir, "log") }
 
 // HasStore reports whether it has a cluster's log, from which its daemon starts without a file.
 func (i Instance) HasStore() bool {
-	_, err := os.Stat(filepath.Join(i.State(), "haven.db"))
+	_, err := os.Stat(filepath.Join(i.StateDir(), "haven.db"))
 	return err == nil
 }
 
-// State is the directory of its copy of the cluster's log.
-func (i Instance) State() string {
-	if i.Usual() {
+// StateDir is the directory of its copy of the cluster's log.
+func (i Instance) StateDir() string {
+	if i.IsDefault() {
 		return "/var/lib/haven"
 	}
 	return filepath.Join(i.Dir, "state")
 }
 
-// Run is the directory of its runtime files. They record the boot ID, so it need not be emptied at boot.
-func (i Instance) Run() string {
+// RunDir is the directory of its runtime files. They record the boot ID, so it need not be emptied at boot.
+func (i Instance) RunDir() string {
 	switch {
-	case i.Usual():
+	case i.IsDefault():
 		return "/run/haven"
 	case i.Name != "":
 		return "/run/haven@" + i.Name
@@ -158,4 +158,4 @@ func (i Instance) Run() string {
 }
 
 // Socket is the path of its control socket.
-func (i Instance) Socket() string { return filepath.Join(i.Run(), "haven.sock") }
+func (i Instance) Socket() string { return filepath.Join(i.RunDir(), "haven.sock") }

@@ -122,7 +122,7 @@ func (v *View) AddAddress(a Address, lifetime Lifetime) error {
 		}
 		return err
 	})
-	v.showOwn(a, false, err == nil)
+	v.applyOwnChange(a, false, err == nil)
 	return err
 }
 
@@ -136,7 +136,7 @@ func (v *View) RemoveAddress(a Address) error {
 	if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.ENODEV) {
 		err = nil
 	}
-	v.showOwn(a, true, err == nil)
+	v.applyOwnChange(a, true, err == nil)
 	return err
 }
 
@@ -167,22 +167,22 @@ func (v *View) Renew(addresses []Address, lifetime Lifetime, failed func(i int, 
 func (v *View) expect(a Address, removal bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.expected[slot{a.IP, a.Index}] = removal
+	v.expected[addressKey{a.IP, a.Index}] = removal
 }
 
-// showOwn applies one of the view's own changes to its tables, unless the event has done so. The event for a new IPv6 address arrives late, from a kernel worker.
-func (v *View) showOwn(a Address, removal, done bool) {
+// applyOwnChange applies one of the view's own changes to its tables, unless the event has done so. The event for a new IPv6 address arrives late, from a kernel worker.
+func (v *View) applyOwnChange(a Address, removal, succeeded bool) {
 	v.reading.Lock()
 	defer v.reading.Unlock()
 	_ = v.catchUp() // on error the view stays stale, and the next Sync reports it
-	at := slot{a.IP, a.Index}
+	at := addressKey{a.IP, a.Index}
 	v.mu.Lock()
-	_, unheard := v.expected[at]
+	_, eventPending := v.expected[at]
 	if a.IP.Is6() {
 		a.Flags = a.Flags&unix.IFA_F_NOPREFIXROUTE | unix.IFA_F_NODAD | unix.IFA_F_DEPRECATED
 	}
 	changed := false
-	if unheard && done {
+	if eventPending && succeeded {
 		changed = v.setAddress(a, removal)
 	}
 	if !changed || removal {
@@ -218,8 +218,8 @@ func putAddress(s *socket, a *Address, life time.Duration) {
 	s.put(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, func(b []byte) []byte {
 		b = a.appendIdentity(b)
 		b = appendIP(b, unix.IFA_BROADCAST, a.Broadcast)
-		b = appendNumber(b, unix.IFA_FLAGS, flags)
-		b = appendNumber(b, unix.IFA_RT_PRIORITY, a.Metric)
+		b = appendUint32(b, unix.IFA_FLAGS, flags)
+		b = appendUint32(b, unix.IFA_RT_PRIORITY, a.Metric)
 		if a.Label != "" {
 			var label [unix.IFNAMSIZ]byte
 			n := copy(label[:len(label)-1], a.Label)
@@ -234,21 +234,21 @@ func parseAddress(b []byte) Address {
 	if len(b) < unix.SizeofIfAddrmsg || b[0] != unix.AF_INET && b[0] != unix.AF_INET6 {
 		return Address{}
 	}
-	a := Address{Bits: int(b[1]), Flags: uint32(b[2]), Scope: b[3], Index: int(number(b[4:]))}
+	a := Address{Bits: int(b[1]), Flags: uint32(b[2]), Scope: b[3], Index: int(parseUint32(b[4:]))}
 	for kind, value := range attributes(b[unix.SizeofIfAddrmsg:]) {
 		switch kind {
 		case unix.IFA_LOCAL:
-			a.IP = ip(value)
+			a.IP = parseIP(value)
 		case unix.IFA_ADDRESS:
-			a.Peer = ip(value)
+			a.Peer = parseIP(value)
 		case unix.IFA_BROADCAST:
-			a.Broadcast = ip(value)
+			a.Broadcast = parseIP(value)
 		case unix.IFA_LABEL:
 			a.Label = unix.ByteSliceToString(value)
 		case unix.IFA_FLAGS:
-			a.Flags = number(value)
+			a.Flags = parseUint32(value)
 		case unix.IFA_RT_PRIORITY:
-			a.Metric = number(value)
+			a.Metric = parseUint32(value)
 		}
 	}
 	if !a.IP.IsValid() || a.IP == a.Peer {

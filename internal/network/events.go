@@ -57,14 +57,14 @@ func (v *View) publish(c Change) {
 	}
 }
 
-// eventQueue is the size of the kernel's queue of events, in bytes. It holds those of about 5,000
+// eventQueueSize is the size of the kernel's queue of events, in bytes. It holds those of about 5,000
 // addresses, and takes memory only while they wait.
-const eventQueue = 2 << 20
+const eventQueueSize = 2 << 20
 
 // subscribe makes the socket receive events. own is the port of the socket that makes the view's changes.
 func (s *socket) subscribe(own uint32) error {
-	if unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, eventQueue) != nil {
-		_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, eventQueue) // a short queue only loses events sooner
+	if unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, eventQueueSize) != nil {
+		_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, eventQueueSize) // a short queue only loses events sooner
 	}
 	raw, err := bpf.Assemble(eventFilter(own))
 	if err != nil {

@@ -61,26 +61,26 @@ func (v *View) Settled(index int) *Interface {
 	if i := v.Interface(index); i == nil || !i.Up() || i.Running() {
 		return i
 	}
-	return v.askFor(index)
+	return v.queryInterface(index)
 }
 
 // Unchanged reports whether the interface has stayed as it was when i was looked up, not even going down and up again.
 // It waits for a change that the kernel has begun. So an answer that the kernel gave in between was about this state.
-func (v *View) Unchanged(i *Interface) bool { return v.askFor(i.Index) == i }
+func (v *View) Unchanged(i *Interface) bool { return v.queryInterface(i.Index) == i }
 
-// askFor asks the kernel about an interface, and returns it as the events up to then show it.
-func (v *View) askFor(index int) *Interface {
-	s := v.questions
+// queryInterface asks the kernel about an interface, and returns it as the events up to then show it.
+func (v *View) queryInterface(index int) *Interface {
+	s := v.queries
 	s.mu.Lock()
-	s.put(unix.RTM_GETLINK, 0, func(b []byte) []byte { return append(b, interfaceQuestion(index)...) })
+	s.put(unix.RTM_GETLINK, 0, func(b []byte) []byte { return append(b, interfaceQuery(index)...) })
 	_ = s.flush(1, func(int, message) {}) // any change arrives as an event, even if the query fails
 	s.mu.Unlock()
 	_ = v.Sync()
 	return v.Interface(index)
 }
 
-// Named returns the interface with that name or alternative name, or nil.
-func (v *View) Named(name string) *Interface {
+// InterfaceByName returns the interface with that name or alternative name, or nil.
+func (v *View) InterfaceByName(name string) *Interface {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.names[name]
@@ -113,12 +113,12 @@ func (i *Interface) equal(o *Interface) bool {
 	return sameNames && sameLink
 }
 
-// interfaceQuestion returns the body of an RTM_GETLINK request without statistics. Index 0 selects all interfaces.
-func interfaceQuestion(index int) []byte {
+// interfaceQuery returns the body of an RTM_GETLINK request without statistics. Index 0 selects all interfaces.
+func interfaceQuery(index int) []byte {
 	const skipStatistics = 1 << 3 // RTEXT_FILTER_SKIP_STATS
 	b := make([]byte, unix.SizeofIfInfomsg)
 	native.PutUint32(b[4:], uint32(index))
-	return appendNumber(b, unix.IFLA_EXT_MASK, skipStatistics)
+	return appendUint32(b, unix.IFLA_EXT_MASK, skipStatistics)
 }
 
 // parseInterface reads a struct ifinfomsg. It returns nil for the messages of bridges and of wireless
@@ -127,7 +127,7 @@ func parseInterface(b []byte) *Interface {
 	if len(b) < unix.SizeofIfInfomsg || b[0] != unix.AF_UNSPEC {
 		return nil
 	}
-	i := &Interface{Index: int(number(b[4:])), Flags: number(b[8:])}
+	i := &Interface{Index: int(parseUint32(b[4:])), Flags: parseUint32(b[8:])}
 	for kind, value := range attributes(b[unix.SizeofIfInfomsg:]) {
 		switch kind {
 		case unix.IFLA_WIRELESS:
@@ -135,7 +135,7 @@ func parseInterface(b []byte) *Interface {
 		case unix.IFLA_IFNAME:
 			i.Name = unix.ByteSliceToString(value)
 		case unix.IFLA_MTU:
-			i.MTU = int(number(value))
+			i.MTU = int(parseUint32(value))
 		case unix.IFLA_ADDRESS:
 			i.MAC = bytes.Clone(value)
 		case unix.IFLA_PROP_LIST:

@@ -2,10 +2,10 @@ package network
 
 import "golang.org/x/sys/unix"
 
-// ResolveAgain deletes the unresolved neighbour entry of a flow's destination, so that the next packet triggers
+// RetryNeighbour deletes the unresolved neighbour entry of a flow's destination, so that the next packet triggers
 // ARP or neighbour discovery at once; the kernel itself retries only once a second. It reports whether there
 // was such an entry. It needs Linux 5.0, and does nothing after any error.
-func (v *View) ResolveAgain(f Flow) bool {
+func (v *View) RetryNeighbour(f Flow) bool {
 	r, found, _ := v.RouteTo(f)
 	if !found {
 		return false
@@ -16,7 +16,7 @@ func (v *View) ResolveAgain(f Flow) bool {
 		b = append(b, 0, 0, 0, 0) // state, flags and type
 		return appendIP(b, unix.NDA_DST, f.To)
 	}
-	s := v.questions
+	s := v.queries
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	unresolved := false

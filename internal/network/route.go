@@ -38,7 +38,7 @@ type Flow struct {
 // RouteTo asks the kernel which route it takes for a flow, as ip route get fibmatch does. Policy rules
 // apply, and the size of the tables does not matter. found is false if there is none, or one that rejects.
 func (v *View) RouteTo(f Flow) (r Route, found bool, err error) {
-	s := v.questions
+	s := v.queries
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.put(unix.RTM_GETROUTE, 0, func(b []byte) []byte {
@@ -46,23 +46,23 @@ func (v *View) RouteTo(f Flow) (r Route, found bool, err error) {
 		b = native.AppendUint32(b, unix.RTM_F_FIB_MATCH|unix.RTM_F_LOOKUP_TABLE)
 		b = appendIP(b, unix.RTA_DST, f.To)
 		b = appendIP(b, unix.RTA_SRC, f.From)
-		return appendNumber(b, unix.RTA_OIF, uint32(f.Index))
+		return appendUint32(b, unix.RTA_OIF, uint32(f.Index))
 	})
-	refusal := errNoReply
+	replyErr := errNoReply
 	err = s.flush(1, func(_ int, m message) {
 		if m.kind == unix.NLMSG_ERROR {
-			refusal = m.errno()
+			replyErr = m.errno()
 		} else {
 			r = parseRoute(m.body)
-			refusal = nil
+			replyErr = nil
 		}
 	})
-	switch errno, _ := errors.AsType[unix.Errno](refusal); errno {
+	switch errno, _ := errors.AsType[unix.Errno](replyErr); errno {
 	case unix.ENETUNREACH, unix.EHOSTUNREACH, unix.ENODEV,
 		unix.EACCES, unix.EINVAL, unix.EAGAIN: // routes of type prohibit, blackhole and throw
 		return Route{}, false, nil
 	}
-	if err := errors.Join(err, refusal); err != nil {
+	if err := errors.Join(err, replyErr); err != nil {
 		return Route{}, false, fmt.Errorf("ask for the route to %s: %w", f.To, err)
 	}
 	return r, true, nil
@@ -82,8 +82,8 @@ func (v *View) createRoute(flags uint16, r Route, lifetime Lifetime) (added bool
 	return err == nil, err
 }
 
-// longestExpiry stands for Forever: a route that is permanent cannot be given a lifetime later.
-const longestExpiry = 200 * 24 * time.Hour
+// maxRouteLifetime stands for Forever: a route that is permanent cannot be given a lifetime later.
+const maxRouteLifetime = 200 * 24 * time.Hour
 
 // PreferRoute is like AddRoute, but puts an IPv4 route before the others with its destination and metric. An IPv6
 // route gets the lifetime, also if it is there already. IPv4 routes have none.
@@ -121,21 +121,21 @@ func (v *View) changeRoute(kind, flags uint16, r Route, lifetime Lifetime) error
 			if err != nil {
 				return err
 			}
-			expires = uint32(min(life, longestExpiry) / time.Second)
+			expires = uint32(min(life, maxRouteLifetime) / time.Second)
 		}
 		s.put(kind, flags, func(b []byte) []byte {
 			b = append(b, family(r.To.Addr()), byte(r.To.Bits()), 0, 0, unix.RT_TABLE_MAIN, Protocol, scope, unix.RTN_UNICAST, 0, 0, 0, 0)
 			b = appendIP(b, unix.RTA_DST, r.To.Masked().Addr())
 			b = appendIP(b, unix.RTA_PREFSRC, r.Source)
-			b = appendNumber(b, unix.RTA_EXPIRES, expires)
+			b = appendUint32(b, unix.RTA_EXPIRES, expires)
 			if r.To.Addr().Is4() && r.Via.Is6() {
 				b = appendAttribute(b, unix.RTA_VIA, append(native.AppendUint16(nil, unix.AF_INET6), r.Via.AsSlice()...))
 			} else {
 				b = appendIP(b, unix.RTA_GATEWAY, r.Via)
 			}
-			b = appendNumber(b, unix.RTA_OIF, uint32(r.Index))
-			b = appendNumber(b, unix.RTA_TABLE, r.Table)
-			return appendNumber(b, unix.RTA_PRIORITY, r.Metric)
+			b = appendUint32(b, unix.RTA_OIF, uint32(r.Index))
+			b = appendUint32(b, unix.RTA_TABLE, r.Table)
+			return appendUint32(b, unix.RTA_PRIORITY, r.Metric)
 		})
 		return nil
 	})
@@ -153,7 +153,7 @@ func parseRoute(b []byte) Route {
 		Table:    uint32(b[4]),
 		Protocol: b[5],
 		Type:     b[7],
-		Dead:     number(b[8:])&deadHop != 0,
+		Dead:     parseUint32(b[8:])&deadHop != 0,
 	}
 	if b[0] == unix.AF_INET {
 		r.To = netip.PrefixFrom(netip.IPv4Unspecified(), 0)
@@ -166,19 +166,19 @@ func (r *Route) parseAttributes(b []byte, bits int) {
 	for kind, value := range attributes(b) {
 		switch kind {
 		case unix.RTA_DST:
-			r.To = netip.PrefixFrom(ip(value), bits)
+			r.To = netip.PrefixFrom(parseIP(value), bits)
 		case unix.RTA_GATEWAY:
-			r.Via = ip(value)
+			r.Via = parseIP(value)
 		case unix.RTA_VIA:
-			r.Via = ip(value[min(2, len(value)):])
+			r.Via = parseIP(value[min(2, len(value)):])
 		case unix.RTA_PREFSRC:
-			r.Source = ip(value)
+			r.Source = parseIP(value)
 		case unix.RTA_OIF:
-			r.Index = int(number(value))
+			r.Index = int(parseUint32(value))
 		case unix.RTA_TABLE:
-			r.Table = number(value)
+			r.Table = parseUint32(value)
 		case unix.RTA_PRIORITY:
-			r.Metric = number(value)
+			r.Metric = parseUint32(value)
 		case unix.RTA_MULTIPATH:
 			r.parseHops(value)
 		}
@@ -191,7 +191,7 @@ func (r *Route) parseHops(b []byte) {
 	for r.Dead && len(b) >= unix.SizeofRtNexthop {
 		n := min(max(int(native.Uint16(b)), unix.SizeofRtNexthop), len(b))
 		r.Dead = b[2]&deadHop != 0
-		r.Index = int(number(b[4:]))
+		r.Index = int(parseUint32(b[4:]))
 		r.Via = netip.Addr{}
 		r.parseAttributes(b[unix.SizeofRtNexthop:n], 0)
 		b = b[min(align(n), len(b)):]

@@ -111,10 +111,10 @@ func (s *socket) flush(n int, reply func(i int, m message)) error {
 }
 
 // dump calls entry for each entry of one of the kernel's tables.
-func (s *socket) dump(kind uint16, question []byte, entry func(message)) error {
+func (s *socket) dump(kind uint16, query []byte, entry func(message)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.put(kind, unix.NLM_F_DUMP, func(b []byte) []byte { return append(b, question...) })
+	s.put(kind, unix.NLM_F_DUMP, func(b []byte) []byte { return append(b, query...) })
 	result := errNoReply
 	interrupted := false
 	err := s.flush(1, func(_ int, m message) {
@@ -164,7 +164,7 @@ func messages(b []byte) iter.Seq[message] {
 
 // errno returns the error in a message of the kind NLMSG_ERROR or NLMSG_DONE, or nil.
 func (m message) errno() error {
-	if code := int32(number(m.body)); code != 0 {
+	if code := int32(parseUint32(m.body)); code != 0 {
 		return unix.Errno(-code)
 	}
 	return nil
@@ -188,14 +188,14 @@ func attributes(b []byte) iter.Seq2[uint16, []byte] {
 
 func align(n int) int { return (n + 3) &^ 3 }
 
-func number(b []byte) uint32 {
+func parseUint32(b []byte) uint32 {
 	if len(b) < 4 {
 		return 0
 	}
 	return native.Uint32(b)
 }
 
-func ip(b []byte) netip.Addr {
+func parseIP(b []byte) netip.Addr {
 	a, _ := netip.AddrFromSlice(b)
 	return a
 }
@@ -215,8 +215,8 @@ func appendAttribute(b []byte, kind uint16, value []byte) []byte {
 	return append(b, make([]byte, padding)...)
 }
 
-// appendNumber appends an attribute, unless its value is zero.
-func appendNumber(b []byte, kind uint16, value uint32) []byte {
+// appendUint32 appends an attribute, unless its value is zero.
+func appendUint32(b []byte, kind uint16, value uint32) []byte {
 	if value == 0 {
 		return b
 	}

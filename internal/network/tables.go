@@ -79,8 +79,8 @@ func (t *tables) setAddress(a Address, removed bool) (changed bool) {
 
 	if exists {
 		old := t.addresses[a.IP][at]
-		without(t.addresses, old.IP, old)
-		without(t.subnets, old.Subnet(), old)
+		deleteAddress(t.addresses, old.IP, old)
+		deleteAddress(t.subnets, old.Subnet(), old)
 	}
 	if !removed {
 		t.addresses[a.IP] = append(slices.Clip(t.addresses[a.IP]), a)
@@ -92,8 +92,8 @@ func (t *tables) setAddress(a Address, removed bool) (changed bool) {
 	return true
 }
 
-// without removes an address from a copy of m[key], because callers may still hold the old slice.
-func without[K comparable](m map[K][]Address, key K, a Address) {
+// deleteAddress removes an address from a copy of m[key], because callers may still hold the old slice.
+func deleteAddress[K comparable](m map[K][]Address, key K, a Address) {
 	m[key] = slices.DeleteFunc(slices.Clone(m[key]), a.same)
 	if len(m[key]) == 0 {
 		delete(m, key)

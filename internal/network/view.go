@@ -26,16 +26,16 @@ type View struct {
 	reading sync.Mutex // held while events are read and applied
 	events  *socket
 	poller  *os.File // owns the descriptor of events
-	lost    bool     // events were lost, and the tables are not read again yet
+	stale   bool     // events were lost, and the tables are not read again yet
 	closed  bool
 
-	changes   *socket // for changes and dumps, so that the view's own changes never interrupt a dump
-	questions *socket // for routes, so that a renewal never waits behind them
+	changes *socket // for changes and dumps, so that the view's own changes never interrupt a dump
+	queries *socket // for routes, so that a renewal never waits behind them
 
 	mu sync.Mutex
 	tables
 	queue       []*request
-	expected    map[slot]bool // the view's own changes whose event is still to come; true for a removal
+	expected    map[addressKey]bool // the view's own changes whose event is still to come; true for a removal
 	subscribers []*func(Change)
 }
 
@@ -66,10 +66,10 @@ func Current() (*View, error) {
 
 // Open returns a new view of the calling thread's network namespace. It needs no privilege.
 func Open() (*View, error) {
-	v := &View{lost: true, expected: map[slot]bool{}}
+	v := &View{stale: true, expected: map[addressKey]bool{}}
 	if err := v.connect(); err != nil {
 		v.changes.close()
-		v.questions.close()
+		v.queries.close()
 		v.events.close()
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (v *View) connect() (err error) {
 	if err != nil {
 		return err
 	}
-	v.questions, err = openSocket()
+	v.queries, err = openSocket()
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (v *View) Close() {
 	v.reading.Unlock()
 	_ = v.poller.Close() // nothing is written to it
 	v.changes.close()
-	v.questions.close()
+	v.queries.close()
 }
 
 // follow applies events as they arrive, until the view is closed.
@@ -123,8 +123,8 @@ func (v *View) follow() {
 	}
 }
 
-// maxReadings is how often one Sync reads the tables, if changes keep interrupting it.
-const maxReadings = 8
+// maxDumps is how often one Sync reads the tables, if changes keep interrupting it.
+const maxDumps = 8
 
 // Sync makes the view at least as new as the moment of the call. It usually takes one system call. After an
 // error the view is stale, and retries in the background.
@@ -142,28 +142,28 @@ func (v *View) catchUp() error {
 	if v.closed {
 		return os.ErrClosed
 	}
-	readings := 0
+	dumps := 0
 	for {
 		b, err := v.events.receive()
 		switch {
 		case errors.Is(err, errOverrun):
-			v.lost = true
+			v.stale = true
 		case err != nil:
-			v.lost = true
+			v.stale = true
 			return fmt.Errorf("read the kernel's network events: %w", err)
-		case b != nil && v.lost: // older than the tables that are about to be read
+		case b != nil && v.stale: // older than the tables that are about to be read
 		case b != nil:
 			for m := range messages(b) {
 				v.apply(m)
 			}
-		case !v.lost:
+		case !v.stale:
 			return nil
-		case readings == maxReadings:
+		case dumps == maxDumps:
 			return errors.New("read interfaces and addresses: they change faster than they can be read")
 		default:
 			// Only now, with an empty queue, does the kernel deliver events again. Those that come during
 			// the dumps are applied afterwards, and in their order lead to the same state.
-			readings++
+			dumps++
 			if err := v.readTables(); err != nil && !errors.Is(err, errInterrupted) {
 				return fmt.Errorf("read interfaces and addresses: %w", err)
 			}
@@ -174,7 +174,7 @@ func (v *View) catchUp() error {
 // readTables replaces all interfaces and addresses.
 func (v *View) readTables() error {
 	t := newTables()
-	if err := v.changes.dump(unix.RTM_GETLINK, interfaceQuestion(0), func(m message) { t.apply(m) }); err != nil {
+	if err := v.changes.dump(unix.RTM_GETLINK, interfaceQuery(0), func(m message) { t.apply(m) }); err != nil {
 		return err
 	}
 	if err := v.changes.dump(unix.RTM_GETADDR, make([]byte, unix.SizeofIfAddrmsg), func(m message) { t.apply(m) }); err != nil {
@@ -182,7 +182,7 @@ func (v *View) readTables() error {
 	}
 	v.mu.Lock()
 	v.tables = t
-	v.lost = false
+	v.stale = false
 	clear(v.expected)
 	v.mu.Unlock()
 	v.publish(Change{Kind: Anything})
@@ -194,7 +194,7 @@ func (v *View) apply(m message) {
 	v.mu.Lock()
 	c, changed := v.tables.apply(m)
 	if c.Kind == AddressChanged {
-		at := slot{c.Prefix.Addr(), c.Index}
+		at := addressKey{c.Prefix.Addr(), c.Index}
 		removal, expected := v.expected[at]
 		c.Own = expected && removal == c.Removed
 		if c.Own || changed || c.Removed { // else it is the late event of an address that is being removed
@@ -207,8 +207,8 @@ func (v *View) apply(m message) {
 	}
 }
 
-// slot is an address on an interface.
-type slot struct {
+// addressKey is an address on an interface.
+type addressKey struct {
 	ip    netip.Addr
 	index int
 }

@@ -50,7 +50,7 @@ func host(ip netip.Addr, l netlink.Link) Address {
 func nth(first string, n int) netip.Addr {
 	b := addr(first).AsSlice()
 	b[len(b)-2], b[len(b)-1] = b[len(b)-2]+byte(n>>8), byte(n)
-	return ip(b)
+	return parseIP(b)
 }
 
 func foreign(a netip.Addr) *netlink.Addr { return &netlink.Addr{IPNet: netlink.NewIPNet(a.AsSlice())} }
@@ -89,27 +89,27 @@ func TestInterfaces(t *testing.T) {
 	v, l := cable(t)
 	index := l.Attrs().Index
 	must(t, netlink.LinkAddAltName(l, "uplink"), v.Sync())
-	if i := v.Named("uplink"); i == nil || i != v.Named("v0") || i != v.Interface(index) || !i.Up() || i.MAC.String() != l.Attrs().HardwareAddr.String() {
+	if i := v.InterfaceByName("uplink"); i == nil || i != v.InterfaceByName("v0") || i != v.Interface(index) || !i.Up() || i.MAC.String() != l.Attrs().HardwareAddr.String() {
 		t.Fatalf("by its alternative name: %+v", i)
 	}
 	if bridge := (&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}}); netlink.LinkAdd(bridge) == nil {
 		must(t, netlink.LinkSetMaster(l, bridge), netlink.LinkSetNoMaster(l), v.Sync())
-		if v.Named("uplink") == nil {
+		if v.InterfaceByName("uplink") == nil {
 			t.Error("it is gone since it has left a bridge")
 		}
 		must(t, netlink.LinkDel(bridge))
 	}
 	must(t, netlink.LinkSetDown(l), netlink.LinkSetName(l, "wan"), v.Sync())
-	if i := v.Named("wan"); v.Named("v0") != nil || i == nil || i.Index != index || i.Up() {
+	if i := v.InterfaceByName("wan"); v.InterfaceByName("v0") != nil || i == nil || i.Index != index || i.Up() {
 		t.Fatalf("renamed: %+v", i)
 	}
 	must(t, netlink.LinkDel(l), v.Sync())
-	if v.Named("wan") != nil || v.Named("uplink") != nil || v.Interface(index) != nil || len(v.Addresses())+len(v.Covering(addr("10.9.0.7"))) > 0 {
+	if v.InterfaceByName("wan") != nil || v.InterfaceByName("uplink") != nil || v.Interface(index) != nil || len(v.Addresses())+len(v.Covering(addr("10.9.0.7"))) > 0 {
 		t.Fatalf("removed, and there are %+v with %+v", v.Interfaces(), v.Addresses())
 	}
 	namespace.Connect(t, "wan", []string{"10.9.0.1/24"}, namespace.NewHost(t), "v1", nil)
 	must(t, v.Sync())
-	if i, own := v.Named("wan"), v.Covering(addr("10.9.0.7")); i == nil || i.Index == index || len(own) != 1 || own[0].Index != i.Index {
+	if i, own := v.InterfaceByName("wan"), v.Covering(addr("10.9.0.7")); i == nil || i.Index == index || len(own) != 1 || own[0].Index != i.Index {
 		t.Fatalf("made again: %+v with %+v", i, own)
 	}
 }
@@ -152,7 +152,7 @@ func TestLostEvents(t *testing.T) {
 		}
 	}
 	must(t, netlink.AddrDel(l, foreign(addr("10.9.1.1"))), v.Sync())
-	if v.Named("uplink") == nil || len(v.Find(addr("10.9.1.1"))) > 0 {
+	if v.InterfaceByName("uplink") == nil || len(v.Find(addr("10.9.1.1"))) > 0 {
 		t.Error("it has missed a change during the loss, or one after it")
 	}
 }
@@ -267,7 +267,7 @@ func TestRoutes(t *testing.T) {
 					r.Dst, r.LinkIndex = dst, index
 					must(t, netlink.RouteAdd(&r))
 					if r.Protocol != Protocol {
-						must(t, v.RemoveRoute(Route{To: to, Via: ip(r.Gw).Unmap(), Index: index})) // not its own
+						must(t, v.RemoveRoute(Route{To: to, Via: parseIP(r.Gw).Unmap(), Index: index})) // not its own
 					}
 					must(t, netlink.RouteDel(&r))
 					if got := heard(); len(got) != events {

@@ -53,8 +53,8 @@ func (o Output) Tail() string {
 	return strings.Join(kept, " | ")
 }
 
-// Succeed runs a program that must exit with 0, and returns its output. An error includes the program's name and the tail of its output.
-func Succeed(ctx context.Context, r Runner, c Command) (string, error) {
+// RunChecked runs a program that must exit with 0, and returns its output. An error includes the program's name and the tail of its output.
+func RunChecked(ctx context.Context, r Runner, c Command) (string, error) {
 	out, err := r.Run(ctx, c)
 	if err != nil {
 		return "", fmt.Errorf("%s has failed: %w", filepath.Base(c.Path), err)
@@ -65,8 +65,8 @@ func Succeed(ctx context.Context, r Runner, c Command) (string, error) {
 	return out.All, nil
 }
 
-// sequences matches the colours and cursor movements of ECMA-48.
-var sequences = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]`)
+// escapeSequences matches the colours and cursor movements of ECMA-48.
+var escapeSequences = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]`)
 
 // Printable returns the output of a program or server as one line without control characters, so that it can
 // neither control a terminal nor forge a log line.
@@ -79,7 +79,7 @@ func Printable(text string) string {
 			return -1
 		}
 		return r
-	}, sequences.ReplaceAllString(text, ""))
+	}, escapeSequences.ReplaceAllString(text, ""))
 }
 
 // Runner runs a program to completion. If the context ends first, it kills the program and

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// execWait is how long a process may take to load a program before its environment counts as empty.
-const execWait = time.Second
+// execTimeout is how long a process may take to load a program before its environment counts as empty.
+const execTimeout = time.Second
 
 // Environment returns the variables with which a process has started its program, each ended by a zero byte.
 // They read as empty during execve(2), so it waits up to a second for the end of that. Errors are those of reading /proc.
@@ -25,7 +25,7 @@ func Environment(pid int) ([]byte, error) {
 		}
 		env, err := io.ReadAll(bufio.NewReaderSize(f, 32<<10)) // in one call, which an execve cannot cut short
 		f.Close()
-		if err != nil || len(env) > 0 || time.Since(begin) > execWait {
+		if err != nil || len(env) > 0 || time.Since(begin) > execTimeout {
 			return env, err
 		}
 		if stat, err := os.ReadFile(dir + "/stat"); err != nil || hasNoEnvironment(stat) {

@@ -117,9 +117,9 @@ func List() ([]Process, error) {
 	return list, nil
 }
 
-// Ended reports whether the process has exited; a zombie has. If a shortage of resources prevents the check,
+// Exited reports whether the process has exited; a zombie has. If a shortage of resources prevents the check,
 // the process counts as running.
-func (id ID) Ended() bool {
+func (id ID) Exited() bool {
 	p, err := Read(id.PID)
 	if err != nil {
 		return !IsShortage(err)
@@ -129,7 +129,7 @@ func (id ID) Ended() bool {
 
 // gone reports whether pidfd_open(2) has failed because the process has exited. Older kernels, such as 6.1, say
 // EINVAL if its number is still that of a process group or a session, or is now that of a thread.
-func (id ID) gone(err error) bool { return errors.Is(err, unix.ESRCH) || err != nil && id.Ended() }
+func (id ID) gone(err error) bool { return errors.Is(err, unix.ESRCH) || err != nil && id.Exited() }
 
 // Signal sends a signal to exactly this process. It returns nil if the process has exited.
 func (id ID) Signal(sig syscall.Signal) error {
@@ -141,7 +141,7 @@ func (id ID) Signal(sig syscall.Signal) error {
 		return fmt.Errorf("signal process %d: %w", id.PID, err)
 	}
 	defer unix.Close(fd)
-	if id.Ended() { // the PID may have been reused; the pidfd cannot be
+	if id.Exited() { // the PID may have been reused; the pidfd cannot be
 		return nil
 	}
 	if err := unix.PidfdSendSignal(fd, sig, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
@@ -161,7 +161,7 @@ func (id ID) Wait(ctx context.Context) error {
 	}
 	f := os.NewFile(uintptr(fd), "pidfd")
 	defer f.Close()
-	if id.Ended() {
+	if id.Exited() {
 		return nil
 	}
 	stop := context.AfterFunc(ctx, func() { f.SetReadDeadline(time.Unix(1, 0)) })
@@ -271,8 +271,8 @@ func (s Scope) hasVariable(p Process) (bool, error) {
 	return bytes.HasPrefix(env, want) || bytes.Contains(env, append([]byte{0}, want...)), nil
 }
 
-// End kills all members. It returns those that are still alive when the context ends.
-func (s Scope) End(ctx context.Context) ([]Process, error) {
+// Kill kills all members. It returns those that are still alive when the context ends.
+func (s Scope) Kill(ctx context.Context) ([]Process, error) {
 	known := map[ID]bool{} // remember members: they may lose their parent
 	for wait := 2 * time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
 		members, err := s.Members()

@@ -36,12 +36,12 @@ func TestSelf(t *testing.T) {
 	if err != nil || p.Parent != os.Getppid() || p.Start > Ticks() || Ticks()-p.Start > 100*3600 {
 		t.Errorf("got %+v, %v at %d", p, err, Ticks())
 	}
-	if p.Ended() {
+	if p.Exited() {
 		t.Error("I have ended")
 	}
 	other := p.ID
 	other.Start--
-	if !other.Ended() {
+	if !other.Exited() {
 		t.Error("an earlier process of my number lives")
 	}
 	if err := other.Signal(syscall.SIGKILL); err != nil { // would end the test
@@ -76,7 +76,7 @@ func TestWait(t *testing.T) {
 	case <-time.After(5 * time.Second):
 		t.Fatal("its end was not noticed")
 	}
-	if !p.Ended() { // a zombie: not reaped yet
+	if !p.Exited() { // a zombie: not reaped yet
 		t.Error("a zombie counts as alive")
 	}
 	cmd.Wait()
@@ -101,7 +101,7 @@ func TestAnInvalidNumberIsGoneOnlyIfItsProcessIs(t *testing.T) {
 }
 
 func TestEndOfNothing(t *testing.T) {
-	left, err := Scope{Variable: "HAVEN_OPERATION=no such operation", Since: Ticks()}.End(t.Context())
+	left, err := Scope{Variable: "HAVEN_OPERATION=no such operation", Since: Ticks()}.Kill(t.Context())
 	if len(left) > 0 || err != nil {
 		t.Errorf("got %v, %v", left, err)
 	}
@@ -129,12 +129,12 @@ func TestSessionOfAMember(t *testing.T) {
 	if err != nil || len(members) != 2 {
 		t.Errorf("got %v, %v, want two", members, err)
 	}
-	if left, err := s.End(t.Context()); err != nil || len(left) > 0 {
+	if left, err := s.Kill(t.Context()); err != nil || len(left) > 0 {
 		t.Errorf("left %v, %v", left, err)
 	}
 	cmd.Wait()
 	for _, p := range members {
-		if !p.Ended() {
+		if !p.Exited() {
 			t.Errorf("%s is alive", p)
 		}
 	}

@@ -18,9 +18,9 @@ func (c Command) Program() string {
 	return firstProgram(c.Args[1], cmp.Or(c.Dir, "/"))
 }
 
-// Unsafe returns an error if a command runs as root although another user can change its program,
+// CheckSafe returns an error if a command runs as root although another user can change its program,
 // which would make that user root.
-func (c Command) Unsafe() error {
+func (c Command) CheckSafe() error {
 	if c.User != "" && c.User != "root" {
 		return nil
 	}
@@ -31,7 +31,7 @@ func (c Command) Unsafe() error {
 	if program == "" {
 		return nil
 	}
-	return safefile.Protected(program)
+	return safefile.CheckProtected(program)
 }
 
 // firstProgram returns the program that a shell command begins with, or "" if that is uncertain.

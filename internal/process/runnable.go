@@ -45,10 +45,10 @@ func onNoexecMount(path string) bool { return os.Geteuid() == 0 && unix.Access(p
 // WhyNotRunnable explains why root cannot run the program at path on this node, and how to fix that. It does
 // not run the program, and returns empty strings if it finds no problem. where is the
 // missing or faulty file: the program or its interpreter.
-func WhyNotRunnable(path string) (where, why string) { return WhyNotRunnableAs(path, "") }
+func WhyNotRunnable(path string) (where, reason string) { return WhyNotRunnableAs(path, "") }
 
 // WhyNotRunnableAs is WhyNotRunnable for another user; empty: root.
-func WhyNotRunnableAs(path, user string) (where, why string) {
+func WhyNotRunnableAs(path, user string) (where, reason string) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -62,7 +62,7 @@ func WhyNotRunnableAs(path, user string) (where, why string) {
 	case onNoexecMount(path):
 		return path, path + " must not be executed: its file system is mounted with noexec"
 	}
-	if err := (Command{Path: path, User: user}).Unsafe(); errors.Is(err, safefile.ErrUnsafe) {
+	if err := (Command{Path: path, User: user}).CheckSafe(); errors.Is(err, safefile.ErrUnsafe) {
 		return path, err.Error()
 	}
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) // it may have become a pipe
@@ -75,15 +75,15 @@ func WhyNotRunnableAs(path, user string) (where, why string) {
 	switch text := string(head[:n]); {
 	case strings.HasPrefix(text, "#!"):
 		line, _, _ := strings.Cut(text[2:], "\n")
-		return uninterpreted(path, line, user)
+		return checkInterpreter(path, line, user)
 	case strings.HasPrefix(text, elf.ELFMAG):
-		return wrongArchitecture(path, f)
+		return checkELF(path, f)
 	}
 	return "", ""
 }
 
-// uninterpreted explains why a script's #! line does not work.
-func uninterpreted(path, line, user string) (where, why string) {
+// checkInterpreter explains why a script's #! line does not work.
+func checkInterpreter(path, line, user string) (where, reason string) {
 	words := strings.Fields(line)
 	if len(words) == 0 {
 		return "", "" // the shell runs it
@@ -95,7 +95,7 @@ func uninterpreted(path, line, user string) (where, why string) {
 	if !isExecutable(filepath.Join("/", words[0])) {
 		return words[0], fmt.Sprintf("%s: its interpreter, named in its first line, is missing: %s", path, words[0])
 	}
-	if err := (Command{Path: words[0], User: user}).Unsafe(); errors.Is(err, safefile.ErrUnsafe) {
+	if err := (Command{Path: words[0], User: user}).CheckSafe(); errors.Is(err, safefile.ErrUnsafe) {
 		return words[0], fmt.Sprintf("%s: its interpreter %v", path, err)
 	}
 	if filepath.Base(words[0]) != "env" {
@@ -111,8 +111,8 @@ func uninterpreted(path, line, user string) (where, why string) {
 // compatibleArch maps an architecture to the other one that its kernel can run.
 var compatibleArch = map[elf.Machine]elf.Machine{elf.EM_X86_64: elf.EM_386, elf.EM_AARCH64: elf.EM_ARM}
 
-// wrongArchitecture explains why an ELF binary cannot run on this machine.
-func wrongArchitecture(path string, f *os.File) (where, why string) {
+// checkELF explains why an ELF binary cannot run on this machine.
+func checkELF(path string, f *os.File) (where, reason string) {
 	program, err := elf.NewFile(f)
 	if err != nil {
 		return "", ""

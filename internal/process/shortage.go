@@ -22,9 +22,9 @@ func IsShortage(err error) bool {
 	return false
 }
 
-// SpareDescriptors returns the shortage that keeps this process from opening as many files as
+// CheckDescriptors returns the shortage that keeps this process from opening as many files as
 // running a program takes, or nil.
-func SpareDescriptors() error {
+func CheckDescriptors() error {
 	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
 	for n := 1; err == nil; n++ {
 		defer unix.Close(fd)
@@ -39,9 +39,9 @@ func SpareDescriptors() error {
 	return err
 }
 
-// SpareProcesses returns the shortage that keeps this process from running a small shell script,
+// CheckFork returns the shortage that keeps this process from running a small shell script,
 // or nil. It takes a few milliseconds, and at most two seconds.
-func SpareProcesses() error {
+func CheckFork() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", ": | : | : | :")
@@ -60,8 +60,8 @@ func SpareProcesses() error {
 	return nil
 }
 
-// SpareSpace returns a shortage if the file system of dir has no room for a few small files.
-func SpareSpace(dir string) error {
+// CheckDiskSpace returns a shortage if the file system of dir has no room for a few small files.
+func CheckDiskSpace(dir string) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return nil // unknown
@@ -74,13 +74,13 @@ func SpareSpace(dir string) error {
 	return nil
 }
 
-// Retrying returns a listener whose Accept retries until a shortage is over. An http.Server would
+// RetryListener returns a listener whose Accept retries until a shortage is over. An http.Server would
 // stop serving permanently after ENOMEM.
-func Retrying(l net.Listener) net.Listener { return retrying{l} }
+func RetryListener(l net.Listener) net.Listener { return retryListener{l} }
 
-type retrying struct{ net.Listener }
+type retryListener struct{ net.Listener }
 
-func (l retrying) Accept() (net.Conn, error) {
+func (l retryListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
 		if !IsShortage(err) && !errors.Is(err, unix.ENOBUFS) {

@@ -12,7 +12,7 @@ import (
 // TestNoDescriptor: a process that cannot be looked at has not ended.
 func TestNoDescriptor(t *testing.T) {
 	self, err := Read(os.Getpid())
-	if err = errors.Join(err, SpareDescriptors(), SpareProcesses(), SpareSpace(t.TempDir())); err != nil {
+	if err = errors.Join(err, CheckDescriptors(), CheckFork(), CheckDiskSpace(t.TempDir())); err != nil {
 		t.Fatal(err)
 	}
 	var limit unix.Rlimit
@@ -23,10 +23,10 @@ func TestNoDescriptor(t *testing.T) {
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: limit.Max}); err != nil {
 		t.Fatal(err)
 	}
-	if self.Ended() {
+	if self.Exited() {
 		t.Error("this process has ended")
 	}
-	if d, p := SpareDescriptors(), SpareProcesses(); !errors.Is(d, unix.EMFILE) || !errors.Is(p, unix.EMFILE) {
+	if d, p := CheckDescriptors(), CheckFork(); !errors.Is(d, unix.EMFILE) || !errors.Is(p, unix.EMFILE) {
 		t.Errorf("descriptors: %v; processes: %v", d, p)
 	}
 }
@@ -42,7 +42,7 @@ func (l *failingListener) Accept() (_ net.Conn, err error) {
 }
 
 func TestRetrying(t *testing.T) {
-	l := Retrying(&failingListener{errs: []error{unix.ENOMEM, unix.ENOBUFS, net.ErrClosed}})
+	l := RetryListener(&failingListener{errs: []error{unix.ENOMEM, unix.ENOBUFS, net.ErrClosed}})
 	if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Error(err)
 	}

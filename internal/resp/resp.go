@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// Ask sends a command, whose words may hold any byte, and returns the answer as text. If the server
+// Do sends a command, whose words may hold any byte, and returns the answer as text. If the server
 // refuses the command, the error is an Error. No line of the answer may be longer than r's buffer.
-func Ask(r *bufio.Reader, w io.Writer, words ...string) (string, error) {
+func Do(r *bufio.Reader, w io.Writer, words ...string) (string, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(words))
 	for _, word := range words {

@@ -14,10 +14,10 @@ func FuzzAsk(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		var sent strings.Builder
-		if answer, _ := Ask(bufio.NewReader(strings.NewReader(text)), &sent, "ECHO", text); len(answer) > len(text) {
+		if answer, _ := Do(bufio.NewReader(strings.NewReader(text)), &sent, "ECHO", text); len(answer) > len(text) {
 			t.Errorf("the answer has grown to %q", answer)
 		}
-		if back, err := Ask(bufio.NewReader(strings.NewReader(sent.String())), io.Discard); len(text) <= maxString && back != "ECHO\n"+text {
+		if back, err := Do(bufio.NewReader(strings.NewReader(sent.String())), io.Discard); len(text) <= maxString && back != "ECHO\n"+text {
 			t.Errorf("%q comes back as %q: %v", text, back, err)
 		}
 	})

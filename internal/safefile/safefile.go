@@ -28,10 +28,10 @@ var ErrUnsafe = errors.New("not safe for root")
 // maxLinks is the kernel's limit for the symbolic links in one path.
 const maxLinks = 40
 
-// roots are the users and groups that control this machine anyway. In a user namespace the owner of
+// trustedIDs are the users and groups that control this machine anyway. In a user namespace the owner of
 // / has another number than 0. Older Debian systems give /usr/local/bin, which leads root's PATH, to
 // the group staff.
-var roots = sync.OnceValues(func() (users, groups []uint32) {
+var trustedIDs = sync.OnceValues(func() (users, groups []uint32) {
 	users = []uint32{0, uint32(os.Geteuid())}
 	groups = []uint32{0, uint32(os.Getegid())}
 	var st unix.Stat_t
@@ -45,7 +45,7 @@ var roots = sync.OnceValues(func() (users, groups []uint32) {
 })
 
 func ownedByRoot(st *unix.Stat_t) bool {
-	users, _ := roots()
+	users, _ := trustedIDs()
 	return slices.Contains(users, st.Uid)
 }
 
@@ -53,7 +53,7 @@ func ownedByRoot(st *unix.Stat_t) bool {
 type exposure struct{ who, fix string }
 
 func exposureOf(path string, st *unix.Stat_t) exposure {
-	_, groups := roots()
+	_, groups := trustedIDs()
 	switch {
 	case !ownedByRoot(st):
 		return exposure{fmt.Sprintf("%s belongs to user %d", path, st.Uid), "chown root " + path}
@@ -71,23 +71,23 @@ func hasACL(path string) bool {
 	return err == nil && size > 0
 }
 
-// route is a path, split at the first directory that another user can change.
-type route struct {
+// resolvedPath is a path, split at the first directory that another user can change.
+type resolvedPath struct {
 	safe string   // that directory, or else the whole path; without links
 	rest []string // the names after it
 	exposure
 }
 
 // follow follows a path for as long as only root can change where it leads.
-func follow(path string) (route, error) {
+func follow(path string) (resolvedPath, error) {
 	if !filepath.IsAbs(path) {
 		dir, err := os.Getwd()
 		if err != nil {
-			return route{}, err
+			return resolvedPath{}, err
 		}
 		path = dir + "/" + path
 	}
-	r := route{safe: "/", rest: names(path)}
+	r := resolvedPath{safe: "/", rest: splitPath(path)}
 	links := 0
 	for len(r.rest) > 0 {
 		next := filepath.Join(r.safe, r.rest[0])
@@ -96,13 +96,13 @@ func follow(path string) (route, error) {
 			return r, &fs.PathError{Op: "stat", Path: r.safe, Err: err}
 		}
 		missing := unix.Lstat(next, &entry) != nil
-		if e := exposureOf(r.safe, &dir); e.who != "" && (missing || !sticks(&dir, &entry)) {
+		if e := exposureOf(r.safe, &dir); e.who != "" && (missing || !protectedByStickyBit(&dir, &entry)) {
 			r.exposure = e
 			return r, nil
 		}
 		switch {
 		case missing: // whoever uses the path gets the error
-			return route{safe: filepath.Join(next, filepath.Join(r.rest[1:]...))}, nil
+			return resolvedPath{safe: filepath.Join(next, filepath.Join(r.rest[1:]...))}, nil
 		case entry.Mode&unix.S_IFMT != unix.S_IFLNK:
 			r.safe = next
 			r.rest = r.rest[1:]
@@ -116,7 +116,7 @@ func follow(path string) (route, error) {
 		if err != nil {
 			return r, err
 		}
-		r.rest = append(names(to), r.rest[1:]...)
+		r.rest = append(splitPath(to), r.rest[1:]...)
 		if filepath.IsAbs(to) {
 			r.safe = "/"
 		}
@@ -124,25 +124,25 @@ func follow(path string) (route, error) {
 	return r, nil
 }
 
-// sticks reports whether an entry belongs to root in a sticky directory such as /tmp, where others cannot replace it.
-func sticks(dir, entry *unix.Stat_t) bool {
+// protectedByStickyBit reports whether an entry belongs to root in a sticky directory such as /tmp, where others cannot replace it.
+func protectedByStickyBit(dir, entry *unix.Stat_t) bool {
 	sticky := dir.Mode&unix.S_ISVTX != 0 && ownedByRoot(dir)
 	hardLinked := entry.Mode&unix.S_IFMT != unix.S_IFDIR && entry.Nlink != 1
 	return sticky && ownedByRoot(entry) && !hardLinked
 }
 
-func names(path string) []string {
+func splitPath(path string) []string {
 	return slices.DeleteFunc(strings.Split(path, "/"), func(name string) bool { return name == "" || name == "." })
 }
 
-// refuse returns the error for something that another user may have put at a path.
-func (r route) refuse(path, what string) error {
+// unsafeError returns the error for something that another user may have put at a path.
+func (r resolvedPath) unsafeError(path, what string) error {
 	return fmt.Errorf("%s is %s, which is %w since %s: remove it, or name the real file in the configuration", path, what, ErrUnsafe, r.who)
 }
 
-// Protected returns an error if another user can change the file at path, or put another in its
+// CheckProtected returns an error if another user can change the file at path, or put another in its
 // place. A file that is missing for now, and that only root can create, is protected.
-func Protected(path string) error {
+func CheckProtected(path string) error {
 	r, err := follow(path)
 	if err != nil {
 		return err
@@ -168,7 +168,7 @@ func Resolve(path string) (real string, exposed bool, err error) {
 	for _, name := range r.rest {
 		real = filepath.Join(real, name)
 		if info, err := os.Lstat(real); err == nil && info.Mode()&fs.ModeSymlink != 0 {
-			return path, true, r.refuse(real, "a symbolic link")
+			return path, true, r.unsafeError(real, "a symbolic link")
 		}
 	}
 	return real, r.who != "", nil
@@ -199,7 +199,7 @@ func Open(path string, flag int, mode fs.FileMode) (*os.File, error) {
 }
 
 // open opens the rest name by name, so that none can be exchanged between its check and its use.
-func (r route) open(flag int, mode uint32) (int, error) {
+func (r resolvedPath) open(flag int, mode uint32) (int, error) {
 	fd, err := unix.Open(r.safe, unix.O_PATH|unix.O_CLOEXEC, 0)
 	path := r.safe
 	for i := 0; err == nil && i < len(r.rest); i++ {
@@ -211,11 +211,11 @@ func (r route) open(flag int, mode uint32) (int, error) {
 		}
 		path = filepath.Join(path, name)
 		fd, err = unix.Openat(dir, name, how|unix.O_NOFOLLOW, mode)
-		if what := misleading(dir, name, fd); what != "" {
+		if what := describeUnsafeEntry(dir, name, fd); what != "" {
 			if err == nil {
 				unix.Close(fd)
 			}
-			err = r.refuse(path, what)
+			err = r.unsafeError(path, what)
 		}
 		unix.Close(dir)
 	}
@@ -231,9 +231,9 @@ func isSameFile(fd int, st *unix.Stat_t) bool {
 	return opened.Dev == st.Dev && opened.Ino == st.Ino
 }
 
-// misleading describes what makes a directory entry unsafe, or returns "". fd is the opened entry, or -1 if
+// describeUnsafeEntry describes what makes a directory entry unsafe, or returns "". fd is the opened entry, or -1 if
 // opening it failed.
-func misleading(dir int, name string, fd int) string {
+func describeUnsafeEntry(dir int, name string, fd int) string {
 	var named unix.Stat_t
 	err := unix.Fstatat(dir, name, &named, unix.AT_SYMLINK_NOFOLLOW)
 	if fd >= 0 && (err != nil || !isSameFile(fd, &named)) {

@@ -93,7 +93,7 @@ func TestProtected(t *testing.T) {
 		cases["own/sub/file"] = false
 	}
 	for name, want := range cases {
-		if err := Protected(top + "/" + name); (err == nil) != want {
+		if err := CheckProtected(top + "/" + name); (err == nil) != want {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -12,13 +12,13 @@ import (
 )
 
 func TestFull(t *testing.T) {
-	defer func(was string) { tree, number = was, "" }(tree)
+	defer func(was string) { versionFile, number = was, "" }(versionFile)
 	for _, c := range []struct{ tree, number, want string }{
 		{"1.2.3 2026-12-27\n", "", "1.2.3 (2026-12-27, "},
 		{"1.2.4-dev\n", "", "1.2.4-dev ("},
 		{"1.2.4-dev\n", "1.2.4-dev.7", "1.2.4-dev.7 ("},
 	} {
-		tree, number = c.tree, c.number
+		versionFile, number = c.tree, c.number
 		if got, want := Full(), c.want+runtime.Version()+")"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -28,10 +28,10 @@ func TestFull(t *testing.T) {
 // The changelog begins with this version and its date, or with Unreleased between releases.
 func TestChangelog(t *testing.T) {
 	want := "## Unreleased"
-	if m := regexp.MustCompile(`^(\d+\.\d+\.\d+(?:-rc\d+)?) (\d{4}-\d\d-\d\d)\n$`).FindStringSubmatch(tree); m != nil {
+	if m := regexp.MustCompile(`^(\d+\.\d+\.\d+(?:-rc\d+)?) (\d{4}-\d\d-\d\d)\n$`).FindStringSubmatch(versionFile); m != nil {
 		want = "## " + m[1] + " (" + m[2] + ")"
-	} else if !regexp.MustCompile(`^\d+\.\d+\.\d+-dev\n$`).MatchString(tree) {
-		t.Fatalf("VERSION has %q, want a line such as 1.2.3 2026-12-27, or 1.2.4-dev", tree)
+	} else if !regexp.MustCompile(`^\d+\.\d+\.\d+-dev\n$`).MatchString(versionFile) {
+		t.Fatalf("VERSION has %q, want a line such as 1.2.3 2026-12-27, or 1.2.4-dev", versionFile)
 	}
 	text, err := os.ReadFile("../../CHANGELOG.md")
 	if got := regexp.MustCompile(`(?m)^## .*`).Find(text); err != nil || string(got) != want {

@@ -92,7 +92,7 @@ func (s *server) tool(ctx context.Context, name, path string, args ...string) er
 	if path == "" {
 		return fmt.Errorf("%s is not installed", name)
 	}
-	_, err := process.Succeed(ctx, s.Runner, process.Command{Path: path, Args: args})
+	_, err := process.RunChecked(ctx, s.Runner, process.Command{Path: path, Args: args})
 	return err
 }
 

@@ -31,7 +31,7 @@ func (s *server) lastConnectFile() string { return filepath.Join(s.Dir, "last-co
 // met returns false if the running server has not met a primary.
 func (s *server) lastConnect() (m lastConnect, ok bool) {
 	text, err := os.ReadFile(s.lastConnectFile())
-	return m, err == nil && json.Unmarshal(text, &m) == nil && !m.Server.Ended()
+	return m, err == nil && json.Unmarshal(text, &m) == nil && !m.Server.Exited()
 }
 
 func (s *server) remember(ctx context.Context, m lastConnect) error {

@@ -122,5 +122,5 @@ func (s *server) run(ctx context.Context, l *layout, program string, args ...str
 	if l.owner.other() {
 		c.User = l.owner.name
 	}
-	return process.Succeed(ctx, s.Runner, c)
+	return process.RunChecked(ctx, s.Runner, c)
 }

@@ -103,7 +103,7 @@ func (s *server) stop(ctx context.Context, l *layout, senders []process.ID) erro
 		if err := p.Signal(syscall.SIGQUIT); err != nil {
 			return err
 		}
-		_, _ = process.Await(ctx, reactLimit/4, func() (bool, error) { return p.Ended(), nil })
+		_, _ = process.Await(ctx, reactLimit/4, func() (bool, error) { return p.Exited(), nil })
 	}
 	return s.Service.Kill(ctx)
 }
@@ -122,10 +122,10 @@ func (l *layout) awaitShutdown(ctx context.Context, p postmaster, senders []proc
 		{"the postmaster", reactLimit, func() bool { now, err := l.postmaster(); return err != nil || now.status == statusStopping }},
 		{"the sessions", clientsLimit, func() bool { return !state(stateProduction) }},
 		{"the last checkpoint", process.Remaining(ctx) / 2, func() bool { return state(stateShutDown, stateShutDownInRecovery) }},
-		{"the replicas", drainLimit, func() bool { return !slices.ContainsFunc(senders, func(id process.ID) bool { return !id.Ended() }) }},
-		{"other replicas or the archiver", othersLimit, p.Ended},
+		{"the replicas", drainLimit, func() bool { return !slices.ContainsFunc(senders, func(id process.ID) bool { return !id.Exited() }) }},
+		{"other replicas or the archiver", othersLimit, p.Exited},
 	} {
-		ok, err := awaitFor(ctx, step.limit, step.what, func() (bool, error) { return p.Ended() || step.done(), nil })
+		ok, err := awaitFor(ctx, step.limit, step.what, func() (bool, error) { return p.Exited() || step.done(), nil })
 		if err != nil {
 			return err
 		} else if !ok {

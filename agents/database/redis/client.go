@@ -52,7 +52,7 @@ func (c *client) close() {
 
 // ask sends a command. Errors name only its first word, because the others may be secret.
 func (c *client) ask(words ...string) (string, error) {
-	text, err := resp.Ask(c.reader, c.conn, words...)
+	text, err := resp.Do(c.reader, c.conn, words...)
 	var refused resp.Error
 	errors.As(err, &refused)
 	switch {

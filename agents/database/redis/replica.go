@@ -111,7 +111,7 @@ func (s *server) Rewind(ctx context.Context, _ database.Peer, aside string, _ da
 		return nil
 	}
 	// Unlike a rename, mv also works if the data directory is a file system of its own.
-	if _, err := process.Succeed(ctx, s.Runner, process.Command{Path: "/bin/mv", Args: slices.Concat([]string{"-t", aside, "--"}, files)}); err != nil {
+	if _, err := process.RunChecked(ctx, s.Runner, process.Command{Path: "/bin/mv", Args: slices.Concat([]string{"-t", aside, "--"}, files)}); err != nil {
 		return fmt.Errorf("the data cannot be moved to %s: %w", aside, err)
 	}
 	return nil

@@ -64,7 +64,7 @@ func TestOrders(t *testing.T) {
 			s.Nodes[2].State = "offline"
 			clitest.Group(&s, "web").Moved, clitest.Group(&s, "web").Bans = "n2", []api.Ban{{Node: "n2"}}
 			x := clitest.NewFixture(t, s)
-			x.Devices()
+			x.AddFenceDevices()
 			got := x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
 				return api.OrderResult{Text: fmt.Sprintf("%s it is", o.Verb)}
 			})

@@ -19,8 +19,8 @@ type Service struct {
 	Asked chan struct{} // one token for each connection
 }
 
-// Served starts a Service at an address.
-func Served(t *testing.T, at string) Service {
+// StartService starts a Service at an address.
+func StartService(t *testing.T, at string) Service {
 	t.Helper()
 	l, err := net.Listen("tcp", at)
 	if err != nil {
@@ -41,8 +41,8 @@ func Served(t *testing.T, at string) Service {
 	return s
 }
 
-// Drillable returns a fixture whose cluster allows a drill.
-func Drillable(t *testing.T) *Fixture {
+// DrillFixture returns a fixture whose cluster allows a drill.
+func DrillFixture(t *testing.T) *Fixture {
 	x := NewFixture(t, Office())
 	x.Daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) {
 		c := OfficeConfig()
@@ -54,8 +54,8 @@ func Drillable(t *testing.T) *Fixture {
 	return x
 }
 
-// Devices gives the nodes fence devices.
-func (x *Fixture) Devices() {
+// AddFenceDevices gives the nodes fence devices.
+func (x *Fixture) AddFenceDevices() {
 	x.Daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) {
 		c := OfficeConfig()
 		c.Fencing = []config.FenceDevice{
@@ -74,16 +74,16 @@ func DirectorFixture(t *testing.T, s api.Status, list ...status.Director) *Fixtu
 	return x
 }
 
-// Inviting is a daemon that issues invitations. It panics if asked to leave the cluster.
-type Inviting struct{ *controltest.Daemon }
+// InvitingDaemon is a daemon that issues invitations. It panics if asked to leave the cluster.
+type InvitingDaemon struct{ *controltest.Daemon }
 
 // Invite returns a fixed invitation.
-func (Inviting) Invite(context.Context, string, bool) (control.Invitation, error) {
+func (InvitingDaemon) Invite(context.Context, string, bool) (control.Invitation, error) {
 	return control.Invitation{Token: "K7", Address: "10.0.0.11", Until: Now3am + 60*Minute}, nil
 }
 
 // Leave panics.
-func (Inviting) Leave(context.Context, string) (api.OrderResult, error) {
+func (InvitingDaemon) Leave(context.Context, string) (api.OrderResult, error) {
 	panic("leave was not confirmed")
 }
 

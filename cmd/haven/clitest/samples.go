@@ -14,8 +14,8 @@ import (
 	"haven/director/status"
 )
 
-// Diagnosed returns sample findings of haven doctor.
-func Diagnosed() []control.Diagnosis {
+// Diagnoses returns sample findings of haven doctor.
+func Diagnoses() []control.Diagnosis {
 	silent := control.Finding{Check: "silence", Level: health.Warn, Symptom: "a failure goes unnoticed until a second one takes the service down",
 		Cause: "failures are not reported: there are no [alerts] and no metrics",
 		Fix:   "email = [\"YOU@example.org\"] in [alerts.me] of haven.toml; then haven alerts test"}
@@ -219,8 +219,8 @@ func FailedEverywhere(g *api.GroupStatus) {
 	}
 }
 
-// Night fills a journal with a move, a resource failure and a failover.
-func Night(j *server.Journal) {
+// FillJournal fills a journal with a move, a resource failure and a failover.
+func FillJournal(j *server.Journal) {
 	for _, n := range []api.Notice{
 		{Timestamp: Now3am - 200*Minute, Level: "info", Kind: "order", Index: 170, Group: "web", By: "alice", Text: "group web is to run on n2"},
 		{Timestamp: Now3am - 200*Minute + 4, Level: "info", Kind: "grant", Index: 171, Group: "web", Node: "n2", Text: "group web goes to n2: moved by hand"},
@@ -243,8 +243,8 @@ w1 = { addresses = ["10.0.0.13"], witness = true }
 web = "n2 10.0.0.100/24"
 `
 
-// Without keeps only some servers of a director's first service.
-func Without(d status.Director, keep ...int) status.Director {
+// KeepServers keeps only some servers of a director's first service.
+func KeepServers(d status.Director, keep ...int) status.Director {
 	d.Services = d.Services[:1]
 	var servers []status.Server
 	for _, i := range keep {

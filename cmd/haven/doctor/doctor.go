@@ -77,8 +77,8 @@ func DiagnoseLocally(ctx context.Context, env *cli.Env, files bool) (control.Dia
 	}
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
-	m := doctor.Local(resources.Programs{Purpose: "doctor"}, env.Instance.State())
-	m.Unit = env.Instance.OwnUnit()
+	m := doctor.Local(resources.Programs{Purpose: "doctor"}, env.Instance.StateDir())
+	m.Unit = env.Instance.TemplateUnit()
 	s := configure.Source{File: env.Instance.Config(), CheckAgents: true}
 	r, err := s.Read()
 	if r != nil {
@@ -95,7 +95,7 @@ func DiagnoseLocally(ctx context.Context, env *cli.Env, files bool) (control.Dia
 // WarnAboutHost prints the doctor's findings on a machine that is about to become a node. They are only
 // warnings: during a migration, keepalived runs until Haven is ready.
 func WarnAboutHost(ctx context.Context, env *cli.Env) {
-	if env.JSON || !env.Instance.Usual() { // the checks are about port 694 and havend.service
+	if env.JSON || !env.Instance.IsDefault() { // the checks are about port 694 and havend.service
 		return
 	}
 	own, _ := env.Host.Diagnose(ctx, false) // a failed diagnosis has no findings

@@ -16,7 +16,7 @@ func TestDoctor(t *testing.T) {
 		if files {
 			t.Error("files were asked for")
 		}
-		return clitest.Diagnosed()
+		return clitest.Diagnoses()
 	}
 	text := x.Show(t, "doctor", "--json doctor")
 	x.Daemon.DiagnoseFunc = func(bool) []control.Diagnosis { return []control.Diagnosis{{Node: "n1"}, {Node: "n2"}} }

@@ -58,9 +58,9 @@ func TestReport(t *testing.T) {
 	s := clitest.Office()
 	clitest.Group(&s, "web").Line = "n2 10.0.0.100/24 exec::/usr/bin/worker::CANARY-line"
 	x := clitest.NewFixture(t, s)
-	clitest.Night(x.Journal)
+	clitest.FillJournal(x.Journal)
 	x.Daemon.DiagnoseFunc = func(files bool) []control.Diagnosis {
-		all := clitest.Diagnosed()
+		all := clitest.Diagnoses()
 		all[0].Files = map[string]string{"havend.log": "fence_ipmilan: CANARY-pass is refused\n", "routes.txt": "default via 10.0.0.1 dev eth0\n"}
 		all[1].Files = map[string]string{"havend.log": "havend is up\n"}
 		return all

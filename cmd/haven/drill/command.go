@@ -14,7 +14,7 @@ import (
 )
 
 type drillFlags struct {
-	Options
+	options
 	cli.ConfirmFlags
 	dryRun bool
 }
@@ -50,7 +50,7 @@ Exit code 1: the outage was longer than the configuration allows.`,
 			return runDrill(cmd.Context(), env, client, d, words[0])
 		},
 	})
-	cmd.Flags().StringVar(&d.How, "how", ByMove, "the kind of failure: move, service or power")
+	cmd.Flags().StringVar(&d.How, "how", byMove, "the kind of failure: move, service or power")
 	cmd.Flags().StringVar(&d.Address, "at", "", "where clients connect, ADDRESS[:PORT]; the group's address unless given")
 	cmd.Flags().StringVar(&d.Command, "command", "", "probe with this shell command instead; it must exit with 0 within a second")
 	cmd.Flags().DurationVar(&d.Stay, "stay", 30*time.Second, "time until the failback")
@@ -60,7 +60,7 @@ Exit code 1: the outage was longer than the configuration allows.`,
 }
 
 func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *drillFlags, word string) error {
-	if err := f.Check(); err != nil {
+	if err := f.validate(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
@@ -76,7 +76,7 @@ func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *dril
 	if resource != "" {
 		return cli.Usagef("a drill is about a whole group: haven drill %s", g.Name)
 	}
-	d, err := Prepare(ctx, client, report, g, f.Options)
+	d, err := prepare(ctx, client, report, g, f.options)
 	if err != nil {
 		return err
 	}
@@ -84,9 +84,9 @@ func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *dril
 	if f.dryRun {
 		return nil
 	}
-	if f.How != ByMove {
+	if f.How != byMove {
 		text := "This is a real failure: clients of " + g.Name + " will notice."
-		if f.How == ByPower {
+		if f.How == byPower {
 			text = fmt.Sprintf("This is a real failure: %s will be powered off, and it runs %s.",
 				g.Owner, strings.Join(cli.GroupsOn(report.Status, g.Owner), ", "))
 		}
@@ -94,7 +94,7 @@ func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *dril
 			return err
 		}
 	}
-	result, err := d.Run(ctx, func(s Stage) { printStage(env, s) })
+	result, err := d.execute(ctx, func(s Stage) { printStage(env, s) })
 	if err != nil {
 		return err
 	}
@@ -105,16 +105,16 @@ func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *dril
 	return nil
 }
 
-func printPlan(env *cli.Env, d *Drill, dryRun bool) {
-	p := d.InitialResult()
+func printPlan(env *cli.Env, d *drill, dryRun bool) {
+	p := d.initialResult()
 	if env.JSON {
 		if dryRun {
 			env.PrintJSON(p)
 		}
 		return
 	}
-	_, limit := d.Limit()
-	env.Printf("%s\npromised: %s\nmeasured: %s, from %s\n", d.Plan(), limit, p.Target, p.From)
+	_, limit := d.outageLimit()
+	env.Printf("%s\npromised: %s\nmeasured: %s, from %s\n", d.plan(), limit, p.Target, p.From)
 	if p.Note != "" {
 		env.Printf("note: %s\n", p.Note)
 	}
@@ -129,7 +129,7 @@ func printStage(env *cli.Env, s Stage) {
 	}
 }
 
-func printOutages(env *cli.Env, d *Drill, r Result) {
+func printOutages(env *cli.Env, d *drill, r Result) {
 	if env.JSON {
 		env.PrintJSON(r)
 		return
@@ -139,7 +139,7 @@ func printOutages(env *cli.Env, d *Drill, r Result) {
 		env.Printf("back:  %s\n", *r.Failback)
 	}
 	if r.ExceedsLimit() {
-		_, limit := d.Limit()
+		_, limit := d.outageLimit()
 		fmt.Fprintf(env.Err, "haven: %s was away for longer than promised: %s\n", r.Group, limit)
 	}
 }

@@ -35,7 +35,7 @@ func moved(t *testing.T, x *clitest.Fixture, l clitest.Service, steps ...func(*a
 					l.Close()
 					time.Sleep(3 * drill.Interval) // long enough to be measured as an outage
 				} else {
-					l = clitest.Served(t, at)
+					l = clitest.StartService(t, at)
 				}
 				for len(x.Daemon.Read()) > 0 {
 					<-x.Daemon.Read()
@@ -62,9 +62,9 @@ func is(state, node string) func(*api.GroupStatus) {
 // TestDrill: the drill measures an outage while the port is closed. The cluster itself
 // moves the group back.
 func TestDrill(t *testing.T) {
-	l := clitest.Served(t, "127.0.0.1:0")
+	l := clitest.StartService(t, "127.0.0.1:0")
 	at := l.Addr().String()
-	x := clitest.Drillable(t)
+	x := clitest.DrillFixture(t)
 	orders := moved(t, x, l, is("starting", "n1"), is("running", "n1"), is("starting", "n2"), is("running", "n2"))
 	text, code := x.Haven(t, "drill", "web", "--at", at, "--stay", "1s")
 	text = regexp.MustCompile(`\d+(\.\d+)?m?s: \d+ of \d+`).ReplaceAllString(strings.ReplaceAll(text, at, "10.0.0.100:80"), "310ms: 3 of 20")
@@ -80,9 +80,9 @@ func TestDrill(t *testing.T) {
 }
 
 func TestDrillJSON(t *testing.T) {
-	l := clitest.Served(t, "127.0.0.1:0")
+	l := clitest.StartService(t, "127.0.0.1:0")
 	at := l.Addr().String()
-	x := clitest.Drillable(t)
+	x := clitest.DrillFixture(t)
 	moved(t, x, l, is("starting", "n1"), is("running", "n1"), is("starting", "n2"), is("running", "n2"))
 	text := strings.ReplaceAll(x.Show(t, "--json drill web --stay 1s --at "+at), at, "10.0.0.100:80")
 	text = regexp.MustCompile(`"reason":"[^"]+"`).ReplaceAllString(text, `"reason":"connection refused"`)
@@ -92,7 +92,7 @@ func TestDrillJSON(t *testing.T) {
 // TestDrillProbes: a drill says when its probes may bypass the network, and refuses probes that
 // cannot notice a stopped service.
 func TestDrillProbes(t *testing.T) {
-	at := " --at " + clitest.Served(t, "127.0.0.1:0").Addr().String()
+	at := " --at " + clitest.StartService(t, "127.0.0.1:0").Addr().String()
 	third := clitest.Office().Nodes[2].Name // here a node that cannot own the group
 	for _, c := range []struct {
 		node, args string
@@ -109,7 +109,7 @@ func TestDrillProbes(t *testing.T) {
 		{"n2", "--how service --at ::1", 64, "needs --at ADDRESS:PORT or --command"},
 		{"n2", "--how service", 64, "needs --at ADDRESS:PORT or --command"},
 	} {
-		x, s := clitest.Drillable(t), clitest.Office()
+		x, s := clitest.DrillFixture(t), clitest.Office()
 		s.Node, s.Nodes[2].Witness = c.node, false
 		x.Daemon.Set(s)
 		if text, code := x.Haven(t, strings.Fields("drill web --dry-run "+c.args)...); code != c.code || !strings.Contains(text, c.want) {
@@ -120,8 +120,8 @@ func TestDrillProbes(t *testing.T) {
 
 // TestDrillFindsWhatIsMissing: the drill reports a group that cannot start on another node.
 func TestDrillFindsWhatIsMissing(t *testing.T) {
-	l := clitest.Served(t, "127.0.0.1:0")
-	x := clitest.Drillable(t)
+	l := clitest.StartService(t, "127.0.0.1:0")
+	x := clitest.DrillFixture(t)
 	moved(t, x, l, is("starting", "n1"), func(g *api.GroupStatus) {
 		clitest.SetGroupState(g, "running", "n2")
 		g.Failures = []api.Failure{{Resource: "nginx", Node: "n1", Action: api.Start, Reason: "not installed"}}
@@ -136,7 +136,7 @@ func TestDrillFindsWhatIsMissing(t *testing.T) {
 // TestDrillIsRefused: an unsafe drill is refused, even with --force, and sends no order except
 // what-if. A dry run gives the same answer.
 func TestDrillIsRefused(t *testing.T) {
-	at := clitest.Served(t, "127.0.0.1:0").Addr().String()
+	at := clitest.StartService(t, "127.0.0.1:0").Addr().String()
 	for _, c := range []struct {
 		name, how string
 		change    func(*api.Status)
@@ -159,7 +159,7 @@ func TestDrillIsRefused(t *testing.T) {
 		{"no fence device", "power", func(*api.Status) {}, 107, "no fence device"},
 		{"an unknown way", "flood", func(*api.Status) {}, 64, "move, service or power"},
 	} {
-		x := clitest.Drillable(t)
+		x := clitest.DrillFixture(t)
 		s := clitest.Office()
 		c.change(&s)
 		x.Daemon.Set(s)
@@ -184,9 +184,9 @@ func TestDrillIsRefused(t *testing.T) {
 // TestDrillTimesOut: after a timeout the command reports that the cluster will move the
 // group back.
 func TestDrillTimesOut(t *testing.T) {
-	x := clitest.Drillable(t)
+	x := clitest.DrillFixture(t)
 	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
-	text, code := x.Haven(t, "drill", "web", "--at", clitest.Served(t, "127.0.0.1:0").Addr().String(), "--stay", "1s", "--timeout", "1100ms")
+	text, code := x.Haven(t, "drill", "web", "--at", clitest.StartService(t, "127.0.0.1:0").Addr().String(), "--stay", "1s", "--timeout", "1100ms")
 	if code != int(api.CodeTimeout) || !strings.Contains(text, "not done after 1.1s, before it runs again; the cluster takes web back to n2 by itself") {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
@@ -194,7 +194,7 @@ func TestDrillTimesOut(t *testing.T) {
 
 // TestDrillRestores: a drill that ends before the cluster has noticed the stopped service starts it again.
 func TestDrillRestores(t *testing.T) {
-	x, s := clitest.Drillable(t), clitest.Office()
+	x, s := clitest.DrillFixture(t), clitest.Office()
 	s.Node = "n2"
 	x.Daemon.Set(s)
 	orders := make(chan api.Order, 10)
@@ -205,7 +205,7 @@ func TestDrillRestores(t *testing.T) {
 	x.Daemon.TestAgentFunc = func(context.Context, string, control.AgentCall) (control.AgentRun, error) {
 		return control.AgentRun{Outcome: api.Stopped}, nil
 	}
-	at := clitest.Served(t, "127.0.0.1:0").Addr().String()
+	at := clitest.StartService(t, "127.0.0.1:0").Addr().String()
 	text, code := x.Haven(t, "drill", "web", "--how", "service", "--force", "--at", at, "--stay", "1s", "--timeout", "3s")
 	if code != int(api.CodeTimeout) || len(orders) != 2 || (<-orders).Resource != "nginx" || (<-orders).Verb != api.OrderRestart {
 		t.Errorf("exit code %d:\n%s", code, text)
@@ -215,8 +215,8 @@ func TestDrillRestores(t *testing.T) {
 // TestDrillPower: a power drill is refused if the node would stay off, or if one of its
 // groups could run nowhere.
 func TestDrillPower(t *testing.T) {
-	at := clitest.Served(t, "127.0.0.1:0").Addr().String()
-	x := clitest.Drillable(t)
+	at := clitest.StartService(t, "127.0.0.1:0").Addr().String()
+	x := clitest.DrillFixture(t)
 	was := x.Daemon.ConfigurationFunc
 	action := config.FenceReboot
 	x.Daemon.ConfigurationFunc = func(ctx context.Context) (control.Configuration, error) {

@@ -22,44 +22,44 @@ import (
 
 // The kinds of failure.
 const (
-	ByMove    = "move"    // stop the group cleanly, and start it on another node
-	ByService = "service" // stop its last service outside the cluster's control
-	ByPower   = "power"   // fence and reboot its owner
+	byMove    = "move"    // stop the group cleanly, and start it on another node
+	byService = "service" // stop its last service outside the cluster's control
+	byPower   = "power"   // fence and reboot its owner
 )
 
-// Options describes a drill. The fields are the flags of haven drill, and errors name them so.
-type Options struct {
-	How     string        // ByMove, ByService or ByPower
+// options describes a drill. The fields are the flags of haven drill, and errors name them so.
+type options struct {
+	How     string        // byMove, byService or byPower
 	Address string        // to probe, ADDRESS[:PORT]; empty: the group's first address
 	Command string        // a shell command to probe with, instead of an address
 	Stay    time.Duration // until the failback; at least a second
 	Timeout time.Duration // of the whole drill; the caller applies it to its context
 }
 
-// Check returns a usage error if the options are invalid or contradict each other.
-func (o Options) Check() error {
-	if !slices.Contains([]string{ByMove, ByService, ByPower}, o.How) {
+// validate returns a usage error if the options are invalid or contradict each other.
+func (o options) validate() error {
+	if !slices.Contains([]string{byMove, byService, byPower}, o.How) {
 		return control.Errorf(api.CodeUsage, "--how %q: expected move, service or power", o.How)
 	}
 	if o.Stay < time.Second || o.Timeout <= o.Stay {
 		return control.Errorf(api.CodeUsage, "--stay %v --timeout %v: at least 1s, and less than the timeout", o.Stay, o.Timeout)
 	}
-	if o.How == ByService && o.Command == "" && !hasPort(o.Address) {
+	if o.How == byService && o.Command == "" && !hasPort(o.Address) {
 		return control.Errorf(api.CodeUsage, "--how service needs --at ADDRESS:PORT or --command: the address alone answers even while the service is down")
 	}
 	return nil
 }
 
-// Drill is a deliberate failover of one group that has been found safe.
-type Drill struct {
-	opts     Options
+// drill is a deliberate failover of one group that has been found safe.
+type drill struct {
+	opts     options
 	client   *control.Client
 	report   control.Report
 	inForce  *config.Cluster
 	group    api.GroupStatus
 	def      config.Group
-	resource *config.Resource // the one that ByService stops
-	takeover config.Wait      // what the coordinator predicts for ByPower
+	resource *config.Resource // the one that byService stops
+	takeover config.Wait      // what the coordinator predicts for byPower
 	prober   *prober
 }
 
@@ -82,7 +82,7 @@ type Result struct {
 // ExceedsLimit reports whether an outage was longer than the configuration allows.
 func (r Result) ExceedsLimit() bool {
 	worst := r.Failover.Duration
-	if r.Failback != nil && r.How == ByMove { // the failback has the same limit
+	if r.Failback != nil && r.How == byMove { // the failback has the same limit
 		worst = max(worst, r.Failback.Duration)
 	}
 	return worst > r.MaxOutage
@@ -94,10 +94,10 @@ type Stage struct {
 	Text  string        `json:"text"`
 }
 
-// Prepare plans a drill of group g of the report, with options that have passed Check. It changes
+// prepare plans a drill of group g of the report, with options that have passed validate. It changes
 // nothing in the cluster. If the drill is not safe now, the error has api.CodeUnsafe and lists
 // the reasons.
-func Prepare(ctx context.Context, client *control.Client, r control.Report, g api.GroupStatus, o Options) (*Drill, error) {
+func prepare(ctx context.Context, client *control.Client, r control.Report, g api.GroupStatus, o options) (*drill, error) {
 	if r.OnWitness() {
 		return nil, control.Errorf(api.CodeNoPermission, "a witness gives no orders: run the drill on a node")
 	}
@@ -105,7 +105,7 @@ func Prepare(ctx context.Context, client *control.Client, r control.Report, g ap
 	if err != nil {
 		return nil, err
 	}
-	d := &Drill{opts: o, client: client, report: r, group: g, inForce: &configuration.InForce}
+	d := &drill{opts: o, client: client, report: r, group: g, inForce: &configuration.InForce}
 	if err := d.chooseTargets(); err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func Prepare(ctx context.Context, client *control.Client, r control.Report, g ap
 }
 
 // chooseTargets finds the group's last monitored service, and what to probe.
-func (d *Drill) chooseTargets() error {
+func (d *drill) chooseTargets() error {
 	d.def, _ = d.inForce.Group(d.group.Name)
 	for i := range d.def.Resources {
 		r := &d.def.Resources[i]
@@ -146,18 +146,18 @@ func (d *Drill) chooseTargets() error {
 
 // isMonitored reports whether the owner would notice that a resource has stopped. Only the owner
 // knows whether a script's status is of any use.
-func (d *Drill) isMonitored(resource string) bool {
+func (d *drill) isMonitored(resource string) bool {
 	return !slices.ContainsFunc(d.group.Resources, func(r api.ResourceStatus) bool { return r.Name == resource && (r.Unmonitored || r.Unchecked) })
 }
 
 // detectionTimeout is the time within which the monitor must have found the stopped service.
-func (d *Drill) detectionTimeout() time.Duration {
+func (d *drill) detectionTimeout() time.Duration {
 	return d.resource.MonitorInterval + d.resource.MonitorTimeout
 }
 
 // failbackDelay is the time from the order until the failback. It must not end before the failure is noticed.
-func (d *Drill) failbackDelay() time.Duration {
-	if d.opts.How == ByService {
+func (d *drill) failbackDelay() time.Duration {
+	if d.opts.How == byService {
 		return max(d.opts.Stay, d.resource.StopTimeout+d.detectionTimeout()+detectionMargin)
 	}
 	return d.opts.Stay
@@ -166,7 +166,7 @@ func (d *Drill) failbackDelay() time.Duration {
 // refusals returns the reasons not to fail the group over now.
 //
 //nolint:gocyclo // a list of rules
-func (d *Drill) refusals(ctx context.Context) (reasons []string, err error) {
+func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 	add := func(format string, a ...any) { reasons = append(reasons, fmt.Sprintf(format, a...)) }
 	s, g := d.report.Status, d.group
 	if h := d.report.Health; h.Level != health.OK {
@@ -195,9 +195,9 @@ func (d *Drill) refusals(ctx context.Context) (reasons []string, err error) {
 		add("no other node can run it: haven status --why %s", g.Name)
 	}
 	switch d.opts.How {
-	case ByService:
+	case byService:
 		d.serviceRefusals(add)
-	case ByPower:
+	case byPower:
 		d.powerRefusals(add)
 		r, err := d.client.Order(ctx, api.Order{Verb: api.OrderWhatIf, Node: g.Owner})
 		if err != nil {
@@ -222,7 +222,7 @@ func (d *Drill) refusals(ctx context.Context) (reasons []string, err error) {
 }
 
 // orders returns the operators' orders that affect the group or its nodes.
-func (d *Drill) orders() []health.ActiveOrder {
+func (d *drill) orders() []health.ActiveOrder {
 	s, g := d.report.Status, d.group
 	if g.Home != "" { // a temporary move is reported separately
 		g.Moved = ""
@@ -233,7 +233,7 @@ func (d *Drill) orders() []health.ActiveOrder {
 	return health.ActiveOrders(s)
 }
 
-func (d *Drill) serviceRefusals(add func(string, ...any)) {
+func (d *drill) serviceRefusals(add func(string, ...any)) {
 	switch r := d.resource; {
 	case d.group.Owner != d.report.Node:
 		add("it runs on %s: run this command there", d.group.Owner)
@@ -248,7 +248,7 @@ func (d *Drill) serviceRefusals(add func(string, ...any)) {
 
 // powerRefusals adds the reasons not to fence the owner: a device must work, and must switch the
 // node on again.
-func (d *Drill) powerRefusals(add func(string, ...any)) {
+func (d *drill) powerRefusals(add func(string, ...any)) {
 	owner := d.group.Owner
 	canReboot := false
 	if owner == d.report.Node {
@@ -271,16 +271,16 @@ func (d *Drill) powerRefusals(add func(string, ...any)) {
 	}
 }
 
-// Limit returns the longest outage that the configuration allows, and an explanation.
-func (d *Drill) Limit() (time.Duration, string) {
+// outageLimit returns the longest outage that the configuration allows, and an explanation.
+func (d *drill) outageLimit() (time.Duration, string) {
 	stop := d.def.StopBudget()
 	start := d.def.StartBudget()
 	switch d.opts.How {
-	case ByService:
+	case byService:
 		limit := d.detectionTimeout() + stop + start
 		return limit, fmt.Sprintf("noticed within %s, then a stop and a start: at most %s by their timeouts",
 			config.FormatDuration(d.resource.MonitorInterval), config.FormatDuration(limit))
-	case ByPower:
+	case byPower:
 		w := d.takeover
 		w.Fencing = config.FencingTime(d.inForce.Devices(d.group.Owner)) // the drill fences the owner in any case
 		limit := w.Max + w.Fencing + start
@@ -289,18 +289,18 @@ func (d *Drill) Limit() (time.Duration, string) {
 	return stop + start, fmt.Sprintf("a stop and a start: at most %s by their timeouts", config.FormatDuration(stop+start))
 }
 
-// InitialResult returns the part of the result that is known before the drill.
-func (d *Drill) InitialResult() Result {
-	limit, _ := d.Limit()
+// initialResult returns the part of the result that is known before the drill.
+func (d *drill) initialResult() Result {
+	limit, _ := d.outageLimit()
 	return Result{Group: d.group.Name, How: d.opts.How, Home: d.group.Owner, Target: d.prober.target,
 		From: d.report.Node, CanOwn: d.canOwn(), Note: d.note(), MaxOutage: limit, Stages: []Stage{}}
 }
 
-func (d *Drill) canOwn() bool { return slices.Contains(d.def.Nodes, d.report.Node) }
+func (d *drill) canOwn() bool { return slices.Contains(d.def.Nodes, d.report.Node) }
 
 // note says how to measure from outside, or returns "" if this node does so already. An owner
 // reaches its own address even if a firewall or a stale ARP entry keeps every client away.
-func (d *Drill) note() string {
+func (d *drill) note() string {
 	if !d.canOwn() {
 		return ""
 	}
@@ -311,14 +311,14 @@ func (d *Drill) note() string {
 	return fmt.Sprintf("%s can own %s, and then reaches it without the network; to measure from outside, %s", d.report.Node, d.group.Name, remedy)
 }
 
-// Plan says what Run will do, and what that means for a database.
-func (d *Drill) Plan() string {
+// plan says what execute will do, and what that means for a database.
+func (d *drill) plan() string {
 	text := d.describeFault()
 	db := d.group.Database
 	if db == nil {
 		return text
 	}
-	if db.Replication == config.Asynchronous && d.opts.How == ByPower {
+	if db.Replication == config.Asynchronous && d.opts.How == byPower {
 		text += "\nthe database loses the writes that its replica has not received by then"
 	}
 	if d.opts.Command == "" {
@@ -327,14 +327,14 @@ func (d *Drill) Plan() string {
 	return text
 }
 
-func (d *Drill) describeFault() string {
+func (d *drill) describeFault() string {
 	name := d.group.Name
 	owner := d.group.Owner
 	switch d.opts.How {
-	case ByService:
+	case byService:
 		return fmt.Sprintf("%s of %s is stopped on %s, and the cluster has to notice; if the group moves, the cluster takes it back after %s",
 			d.resource.Name, name, owner, config.FormatDuration(d.failbackDelay()))
-	case ByPower:
+	case byPower:
 		return fmt.Sprintf("%s is switched off and on again; when it is back, and after %s at the earliest, the cluster takes %s back there",
 			owner, config.FormatDuration(d.opts.Stay), name)
 	}

@@ -44,10 +44,10 @@ func TestExceedsLimit(t *testing.T) {
 		result Result
 		want   bool
 	}{
-		{Result{How: ByMove, Failover: short, Failback: &short}, false},
-		{Result{How: ByMove, Failover: short, Failback: &long}, true},
-		{Result{How: ByPower, Failover: short, Failback: &long}, false},
-		{Result{How: ByService, Failover: long}, true},
+		{Result{How: byMove, Failover: short, Failback: &short}, false},
+		{Result{How: byMove, Failover: short, Failback: &long}, true},
+		{Result{How: byPower, Failover: short, Failback: &long}, false},
+		{Result{How: byService, Failover: long}, true},
 	} {
 		c.result.MaxOutage = time.Second
 		if got := c.result.ExceedsLimit(); got != c.want {

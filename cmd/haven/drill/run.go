@@ -17,7 +17,7 @@ import (
 
 // run is a drill in progress.
 type run struct {
-	*Drill
+	*drill
 	onStage  func(Stage)
 	statuses <-chan api.Status
 	began    time.Time
@@ -32,14 +32,14 @@ const (
 	progressInterval = 10 * time.Second // between lines that say what a drill waits for
 )
 
-// Run causes the failure, waits for the failover and the failback, and measures their outages. It
+// execute causes the failure, waits for the failover and the failback, and measures their outages. It
 // calls onStage for each step that it observes, and now and then while it waits. Call it once. If ctx ends, the cluster still takes
 // the group back.
-func (d *Drill) Run(ctx context.Context, onStage func(Stage)) (Result, error) {
+func (d *drill) execute(ctx context.Context, onStage func(Stage)) (Result, error) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	go d.prober.run(ctx)
-	r := run{Drill: d, onStage: onStage, began: time.Now(), statuses: d.watch(ctx), result: d.InitialResult()}
+	r := run{drill: d, onStage: onStage, began: time.Now(), statuses: d.watch(ctx), result: d.initialResult()}
 	for _, step := range []func(context.Context) error{r.injectFault, r.awaitRecovery, r.awaitFailback} {
 		if err := step(ctx); err != nil {
 			return r.result, r.restore(ctx, err)
@@ -89,17 +89,17 @@ func (r *run) injectFault(ctx context.Context) error {
 	name := r.group.Name
 	home := r.group.Owner
 	move := api.Order{Verb: api.OrderMove, Group: name, For: r.failbackDelay()}
-	if r.opts.How != ByMove {
+	if r.opts.How != byMove {
 		move.Node = home // moves nothing now, but brings the group back later
 	}
-	if r.opts.How == ByService {
+	if r.opts.How == byService {
 		move.Resource = r.resource.Name
 	}
 	if err := r.order(ctx, move); err != nil {
 		return err
 	}
 	switch r.opts.How {
-	case ByService:
+	case byService:
 		run, err := r.client.TestAgent(ctx, name+"/"+r.resource.Name, control.AgentCall{Action: api.Stop})
 		r.stopped = time.Now()
 		if err != nil { // even a stop that has failed may have done harm
@@ -109,7 +109,7 @@ func (r *run) injectFault(ctx context.Context) error {
 			return control.Errorf(api.CodeError, "%s could not be stopped: %s %s", r.resource.Name, run.Outcome, run.Reason)
 		}
 		r.recordStage(r.resource.Name + " is stopped, and the cluster has to notice")
-	case ByPower:
+	case byPower:
 		return r.order(ctx, api.Order{Verb: api.OrderFence, Node: home})
 	}
 	return nil
@@ -122,14 +122,14 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	var last api.GroupStatus
 	recovered := func(g api.GroupStatus) bool {
 		last = g
-		noticed := r.opts.How != ByService || slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Resource == r.resource.Name })
+		noticed := r.opts.How != byService || slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Resource == r.resource.Name })
 		if noticed {
 			r.stopped = time.Time{}
 		}
 		if !noticed || g.State != api.GroupRunning {
 			return false
 		}
-		if g.Owner != home || r.opts.How == ByService {
+		if g.Owner != home || r.opts.How == byService {
 			r.result.To = g.Owner
 		}
 		return r.result.To != "" || g.Grant > r.group.Grant
@@ -138,7 +138,7 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 		return err
 	}
 	r.result.Failover = r.prober.outageSince(r.began)
-	if r.opts.How == ByService { // the recorded failure could prevent the failback
+	if r.opts.How == byService { // the recorded failure could prevent the failback
 		if err := r.order(ctx, api.Order{Verb: api.OrderCleanup, Group: name, Resource: r.resource.Name}); err != nil {
 			return err
 		}
@@ -239,7 +239,7 @@ func describeFailures(g api.GroupStatus, home string) string {
 }
 
 // watch sends the status after each change. The channel is closed when the stream ends.
-func (d *Drill) watch(ctx context.Context) <-chan api.Status {
+func (d *drill) watch(ctx context.Context) <-chan api.Status {
 	all := make(chan api.Status)
 	go func() {
 		defer close(all)

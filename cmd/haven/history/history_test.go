@@ -19,7 +19,7 @@ func TestHistory(t *testing.T) {
 	if text, code := x.Haven(t, "history"); code != 0 || text != "no events recorded\n" {
 		t.Errorf("an empty history: %d %q", code, text)
 	}
-	clitest.Night(x.Journal)
+	clitest.FillJournal(x.Journal)
 	clitest.Golden(t, "history",
 		x.Show(t, "history", "history web", "history -n 1", "history db", "history --since 02:30", "history --since 2m", "history --since soon"))
 	var records []control.Record
@@ -60,7 +60,7 @@ func TestHistoryNamesWhoAndWhere(t *testing.T) {
 
 func TestEventsFollow(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
-	clitest.Night(x.Journal)
+	clitest.FillJournal(x.Journal)
 	clitest.Golden(t, "events", x.Show(t, "events"))
 	ctx, cancel := clitest.TimeoutContext(t)
 	out := &clitest.WatchedBuffer{Want: "silent for deadtime", Seen: make(chan struct{})}

@@ -15,7 +15,7 @@ import (
 )
 
 func TestIPVSStatus(t *testing.T) {
-	mail := clitest.Without(clitest.Pool(), 0)
+	mail := clitest.KeepServers(clitest.Pool(), 0)
 	mail.Name, mail.Group, mail.Resource, mail.Role, mail.Sync, mail.Repaired = "mail", "", "", status.RoleEverywhere, nil, 0
 	mail.Services[0].Persistence, mail.Services[0].Fallback, mail.Services[0].Traffic = 0, "", nil
 	mail.Trouble = "the kernel has no IPVS: modprobe ip_vs"
@@ -23,7 +23,7 @@ func TestIPVSStatus(t *testing.T) {
 
 	s := clitest.Balanced()
 	s.Node = "n2"
-	standby := clitest.Without(clitest.Pool(), 0, 1)
+	standby := clitest.KeepServers(clitest.Pool(), 0, 1)
 	standby.Role, standby.Repaired = status.RoleStandby, 0
 	standby.Sync = &status.Sync{State: "off", ID: 1, Trouble: "eth0 is not there"}
 	for i := range standby.Services[0].Servers {
@@ -51,11 +51,11 @@ func TestIPVSStatus(t *testing.T) {
 // haven status sums up a director's servers in one line, and gives the reason for the
 // verdict.
 func TestStatusOfServers(t *testing.T) {
-	fallback := clitest.Without(clitest.Pool(), 1, 2)
+	fallback := clitest.KeepServers(clitest.Pool(), 1, 2)
 	fallback.Services[0].FallbackInUse, fallback.Services[0].QuorumLost, fallback.Services[0].Weight = true, true, 0
-	nobody := clitest.Without(clitest.Pool(), 1)
+	nobody := clitest.KeepServers(clitest.Pool(), 1)
 	nobody.Services[0].QuorumLost, nobody.Services[0].Weight, nobody.Services[0].Fallback = true, 0, ""
-	seen := clitest.Without(clitest.Pool(), 0, 1)
+	seen := clitest.KeepServers(clitest.Pool(), 0, 1)
 	seen.Role = status.RoleStandby
 	for _, c := range []struct {
 		name string
@@ -64,12 +64,12 @@ func TestStatusOfServers(t *testing.T) {
 		list []status.Director
 		hand api.ServerOrders
 	}{
-		{"servers-up", 0, "n1", []status.Director{clitest.Without(clitest.Pool(), 0)}, nil},
-		{"servers-ordered", 0, "n1", []status.Director{clitest.Without(clitest.Pool(), 0, 2, 3)}, api.ServerOrders{
+		{"servers-up", 0, "n1", []status.Director{clitest.KeepServers(clitest.Pool(), 0)}, nil},
+		{"servers-ordered", 0, "n1", []status.Director{clitest.KeepServers(clitest.Pool(), 0, 2, 3)}, api.ServerOrders{
 			{Director: "www", Server: "10.0.0.23:80", Want: api.OrderDrain, By: "alice", Timestamp: clitest.Now3am - 10*clitest.Minute},
 			{Server: "10.0.0.24", Want: api.OrderDisable, By: "bob as root", Timestamp: clitest.Now3am - 20*clitest.Minute},
 			{Server: "10.0.0.24:443", Want: api.OrderEnable, By: "bob as root", Timestamp: clitest.Now3am - 19*clitest.Minute}}},
-		{"servers-down", 1, "n1", []status.Director{clitest.Without(clitest.Pool(), 0, 1)}, nil},
+		{"servers-down", 1, "n1", []status.Director{clitest.KeepServers(clitest.Pool(), 0, 1)}, nil},
 		{"servers-fallback", 1, "n1", []status.Director{fallback}, nil},
 		{"servers-none", 2, "n1", []status.Director{nobody}, nil},
 		{"servers-standby", 1, "n2", []status.Director{seen}, nil},
@@ -105,7 +105,7 @@ func acting(x *clitest.Fixture, states ...status.Director) {
 
 // one returns a director with a single server, modified by change.
 func one(change func(s *status.Server)) status.Director {
-	d := clitest.Without(clitest.Pool(), 0)
+	d := clitest.KeepServers(clitest.Pool(), 0)
 	change(&d.Services[0].Servers[0])
 	return d
 }
@@ -137,7 +137,7 @@ func TestIPVSOrders(t *testing.T) {
 		{[]status.Director{one(idle), one(idle), one(left(12)), one(left(12)), one(left(1)), one(left(0))}, "ipvs drain 10.0.0.21:80 --wait"},
 		{[]status.Director{one(idle), one(left(12))}, "ipvs drain 10.0.0.21:80 --wait --timeout 100ms"},
 		{[]status.Director{one(idle), one(left(12)), one(idle)}, "ipvs drain 10.0.0.21:80 --wait"},
-		{[]status.Director{one(idle), one(left(12)), clitest.Without(clitest.Pool(), 1)}, "ipvs drain 10.0.0.21:80 --wait"},
+		{[]status.Director{one(idle), one(left(12)), clitest.KeepServers(clitest.Pool(), 1)}, "ipvs drain 10.0.0.21:80 --wait"},
 		{[]status.Director{one(idle), one(idle), one(out)}, "ipvs disable 10.0.0.21:80 --wait"},
 		{[]status.Director{one(out), one(out), one(idle)}, "ipvs enable 10.0.0.21:80 --wait"},
 		{[]status.Director{one(out), one(down)}, "ipvs enable 10.0.0.21:80 --wait"},

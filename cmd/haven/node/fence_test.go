@@ -45,7 +45,7 @@ func TestConfirmation(t *testing.T) {
 		{"--json node fence n2", "", 107, 0},
 	} {
 		x := clitest.NewFixture(t, away())
-		x.Devices()
+		x.AddFenceDevices()
 		orders := 0
 		x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
 			orders++
@@ -66,7 +66,7 @@ func TestConfirmation(t *testing.T) {
 // An interrupt at the prompt ends the command without waiting for input.
 func TestConfirmationInterrupted(t *testing.T) {
 	x := clitest.NewFixture(t, away())
-	x.Devices()
+	x.AddFenceDevices()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	asked := &clitest.WatchedBuffer{Want: "Type n2 to continue: ", Seen: make(chan struct{})}

@@ -89,11 +89,11 @@ func TestVersion(t *testing.T) {
 }
 
 func TestCompletion(t *testing.T) {
-	mail := clitest.Without(clitest.Pool(), 4)
+	mail := clitest.KeepServers(clitest.Pool(), 4)
 	mail.Name = "mail"
 	s := clitest.Office()
 	clitest.AddChecks(&s)
-	x := clitest.DirectorFixture(t, s, clitest.Without(clitest.Pool(), 0, 1), mail)
+	x := clitest.DirectorFixture(t, s, clitest.KeepServers(clitest.Pool(), 0, 1), mail)
 	x.Daemon.AgentsFunc = func(context.Context) ([]control.AgentSummary, error) {
 		return []control.AgentSummary{{Name: "IPaddr2"}, {Name: "exec"}}, nil
 	}

@@ -44,7 +44,7 @@ func reportError(env *cli.Env, err error, asPlugin bool) int {
 	if !errors.As(err, &e) {
 		e = &control.Error{Code: api.CodeUsage, Text: err.Error()} // cobra's own complaints are about usage
 	}
-	if !env.Instance.Usual() { // the client knows only havend.service
+	if !env.Instance.IsDefault() { // the client knows only havend.service
 		e.Text = strings.ReplaceAll(e.Text, control.LogCommand, env.LogCommand())
 	}
 	if e.Code == api.CodeDisconnected {
@@ -83,7 +83,7 @@ func explainNoDaemon(env *cli.Env) string {
 		return ""
 	}
 	none := isUnconfigured(env)
-	if others := instance.Named(); none && len(others) > 0 {
+	if others := instance.ListNamed(); none && len(others) > 0 {
 		var names []string
 		for _, i := range others {
 			names = append(names, i.Name)
@@ -94,7 +94,7 @@ func explainNoDaemon(env *cli.Env) string {
 	case none:
 		return fmt.Sprintf("havend does not answer, and there is no %s: create a cluster with haven init, or join one with haven join ADDRESS",
 			env.Instance.Config())
-	case env.Instance.Usual():
+	case env.Instance.IsDefault():
 		return ""
 	case env.Instance.Name != "":
 		return fmt.Sprintf("havend does not answer at %s: systemctl status havend@%s; %s", env.Socket, env.Instance.Name, env.LogCommand())

@@ -79,7 +79,7 @@ func checkCommandLine(ctx context.Context, env *cli.Env) ([]string, error) {
 	}
 	shown, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=ExecStart", "--value", env.Instance.Unit()).Output()
 	var running []string
-	if env.Instance.Usual() { // an unprivileged witness could forge its command line
+	if env.Instance.IsDefault() { // an unprivileged witness could forge its command line
 		running = runningCommand(env.Socket)
 	}
 	argv := nextCommand(string(shown), running)

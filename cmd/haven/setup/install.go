@@ -42,11 +42,11 @@ func checkNotANode(ctx context.Context, env *cli.Env) error {
 	}
 	if env.Instance.HasStore() {
 		return cli.Errorf(api.CodeError, "this machine has the log of a cluster, but havend does not answer: nothing has been changed; "+
-			"%s, or move %s away if it is not needed", startCommand(env), env.Instance.State())
+			"%s, or move %s away if it is not needed", startCommand(env), env.Instance.StateDir())
 	}
 	paths := []string{env.Instance.Config(), env.Instance.Key()}
-	if of, err := os.ReadDir(env.Instance.State()); err == nil && len(of) > 0 {
-		paths = append(paths, filepath.Join(env.Instance.State(), of[0].Name()))
+	if of, err := os.ReadDir(env.Instance.StateDir()); err == nil && len(of) > 0 {
+		paths = append(paths, filepath.Join(env.Instance.StateDir(), of[0].Name()))
 	}
 	for _, path := range paths {
 		if _, err := os.Lstat(path); err == nil {
@@ -152,16 +152,16 @@ func awaitBootstrap(ctx context.Context, env *cli.Env) error {
 // removeNodeFiles removes the configuration, the state and the key, with which the machine could rejoin.
 func removeNodeFiles(env *cli.Env) (err error) {
 	paths := []string{env.Instance.Config(), env.Instance.Key(), env.Instance.Listen()} // in the order that resume expects
-	if env.Instance.Usual() {
+	if env.Instance.IsDefault() {
 		// Only empty the directory: it may be a mount point.
-		of, _ := os.ReadDir(env.Instance.State())
+		of, _ := os.ReadDir(env.Instance.StateDir())
 		for _, f := range of {
-			paths = append(paths, filepath.Join(env.Instance.State(), f.Name()))
+			paths = append(paths, filepath.Join(env.Instance.StateDir(), f.Name()))
 		}
 	} else { // another user may have put a symbolic link there, which RemoveAll does not follow
-		paths = append(paths, env.Instance.State())
+		paths = append(paths, env.Instance.StateDir())
 	}
-	for _, path := range append(paths, env.Instance.Unfinished()) {
+	for _, path := range append(paths, env.Instance.SetupMarker()) {
 		err = errors.Join(err, os.RemoveAll(path))
 	}
 	return err

@@ -39,8 +39,8 @@ func (inst *installer) chooseInstanceAndPorts(g *invitation.Guest, port uint16) 
 		}
 		return cli.Errorf(api.CodeNoPermission, "only root can make this machine a node: run this as root, or add --witness")
 	}
-	if inst.env.Instance.Usual() && os.Geteuid() != 0 {
-		own, err := instance.OfUser()
+	if inst.env.Instance.IsDefault() && os.Geteuid() != 0 {
+		own, err := instance.ForUser()
 		if err != nil {
 			return cli.Usagef("%v: choose a directory with --dir", err)
 		}
@@ -52,7 +52,7 @@ func (inst *installer) chooseInstanceAndPorts(g *invitation.Guest, port uint16) 
 		g.Ports = []int{int(port)}
 	case g.Listen.Port != 0:
 		g.Ports = []int{int(g.Listen.Port)}
-	case g.Witness && !inst.env.Instance.Usual():
+	case g.Witness && !inst.env.Instance.IsDefault():
 		taken := otherInstancePorts(inst.env)
 		for p := firstWitnessPort; p < firstWitnessPort+witnessPorts; p++ {
 			if !slices.Contains(taken, p) {
@@ -65,7 +65,7 @@ func (inst *installer) chooseInstanceAndPorts(g *invitation.Guest, port uint16) 
 
 // otherInstancePorts returns the ports in the files of the other instances. Their daemons may be stopped just now.
 func otherInstancePorts(env *cli.Env) (ports []int) {
-	for _, other := range instance.Named() {
+	for _, other := range instance.ListNamed() {
 		if file, err := haventoml.Load(other.Config()); err == nil && other != env.Instance {
 			for _, n := range file.Cluster.Nodes {
 				ports = append(ports, n.Port)

@@ -22,9 +22,9 @@ import (
 
 // init and join are idempotent: they can be repeated after a success, and after an interruption.
 
-// lockUnfinished opens the instance's Unfinished marker with additional open flags, and locks it until it is closed.
+// lockUnfinished opens the instance's setup marker with additional open flags, and locks it until it is closed.
 func lockUnfinished(env *cli.Env, flags int) (*os.File, error) {
-	f, err := os.OpenFile(env.Instance.Unfinished(), os.O_WRONLY|flags, 0o600)
+	f, err := os.OpenFile(env.Instance.SetupMarker(), os.O_WRONLY|flags, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ neither. Without arguments it waits for haven init or haven join.`,
 		Example:           "  haven run\n  HAVEN_TOKEN_FILE=token haven --dir /srv/witness run -- --witness 10.0.0.11",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, join []string) error {
-			if own, err := instance.OfUser(); err == nil && env.Instance.Usual() && os.Geteuid() != 0 {
+			if own, err := instance.ForUser(); err == nil && env.Instance.IsDefault() && os.Geteuid() != 0 {
 				env.SelectInstance(own)
 			}
 			if env.Instance.Unit() != "" {
@@ -33,7 +33,7 @@ neither. Without arguments it waits for haven init or haven join.`,
 			if len(join) == 0 {
 				join = strings.Fields(os.Getenv("HAVEN_JOIN"))
 			}
-			code, err := Run(env.Instance, join, env.Err)
+			code, err := supervise(env.Instance, join, env.Err)
 			if err != nil {
 				return cli.Errorf(api.CodeError, "%v", err)
 			}

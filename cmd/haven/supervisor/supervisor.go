@@ -47,15 +47,15 @@ type supervisor struct {
 	code         int  // the supervisor's exit code
 }
 
-// Run runs an instance's daemon, and starts it again when it ends. If the instance is no node yet, it runs
+// supervise runs an instance's daemon, and starts it again when it ends. If the instance is no node yet, it runs
 // haven join with these arguments first. It returns the exit code after SIGTERM, or when no restart can help.
 // It takes over the signals and all children of the process.
-func Run(i instance.Instance, join []string, messages io.Writer) (code int, err error) {
+func supervise(i instance.Instance, join []string, messages io.Writer) (code int, err error) {
 	s := &supervisor{instance: i, messages: messages}
 	// Install the handlers before taking the lock, through which other commands find and signal this process.
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, unix.SIGCHLD, unix.SIGTERM, unix.SIGINT, unix.SIGHUP, signalStart, signalStop)
-	if err := errors.Join(i.MakeDir(), os.MkdirAll(s.instance.Run(), 0o700)); err != nil {
+	if err := errors.Join(i.MakeDir(), os.MkdirAll(s.instance.RunDir(), 0o700)); err != nil {
 		return 0, err
 	}
 	s.lock, err = os.OpenFile(lockFile(i), os.O_RDWR|os.O_CREATE, 0o600)
@@ -84,7 +84,7 @@ func Run(i instance.Instance, join []string, messages io.Writer) (code int, err 
 func (s *supervisor) begin(join []string) error {
 	_, err := os.Stat(s.instance.Config())
 	isNode := err == nil || s.instance.HasStore()
-	_, err = os.Stat(s.instance.Unfinished())
+	_, err = os.Stat(s.instance.SetupMarker())
 	interrupted := err == nil
 	if len(join) > 0 && (!isNode || interrupted) {
 		return s.startJoin(join)
@@ -237,4 +237,4 @@ func FindDaemon() (string, error) {
 	return "", fmt.Errorf("find havend beside %s, or in $PATH: %w", self, fs.ErrNotExist)
 }
 
-func lockFile(i instance.Instance) string { return filepath.Join(i.Run(), "supervisor.lock") }
+func lockFile(i instance.Instance) string { return filepath.Join(i.RunDir(), "supervisor.lock") }

@@ -114,7 +114,7 @@ func Run(ctx context.Context, s *startup.Settings, log *slog.Logger) error {
 func newDaemon(s *startup.Settings, log *slog.Logger) (d *daemon, err error) {
 	d = &daemon{
 		settings: s,
-		unit:     s.Instance.OwnUnit(),
+		unit:     s.Instance.TemplateUnit(),
 		censor:   new(censor.Censor),
 		inbox:    newQueue[protocol.Event](),
 		stores:   newQueue[protocol.Store](),

@@ -147,7 +147,7 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	if d.settings.HeartbeatDir != "" {
 		file = filepath.Join(d.settings.HeartbeatDir, "haresources")
 	}
-	if err := safefile.Protected(file); errors.Is(err, safefile.ErrUnsafe) && !d.self.witness {
+	if err := safefile.CheckProtected(file); errors.Is(err, safefile.ErrUnsafe) && !d.self.witness {
 		m.Problems = append(m.Problems, config.Problem{What: "whoever can change the configuration is root on every node", Fix: err.Error()})
 	}
 	hasWebhook := slices.ContainsFunc(m.Cluster.Alerts, func(a config.Alert) bool { return a.Webhook != "" })

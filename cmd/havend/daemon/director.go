@@ -123,7 +123,7 @@ func (x *directorSet) configureDirectors(ctx context.Context) {
 
 // openLdirectord reads an ldirectord.cf for the directors, and registers its mail alerts.
 func (x *directorSet) openLdirectord(path string) (director.File, error) {
-	if err := safefile.Protected(path); err != nil { // it names programs that run as root
+	if err := safefile.CheckProtected(path); err != nil { // it names programs that run as root
 		return director.File{}, err
 	}
 	f, err := ldirectord.Load(path, nil)
