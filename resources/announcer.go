@@ -23,7 +23,8 @@ const (
 	announcePause = 50 * time.Millisecond
 )
 
-// announcer announces the addresses that this node has. Its methods are safe for concurrent use, and only wait blocks.
+// announcer announces this node's virtual IPs by gratuitous ARP or unsolicited neighbour advertisements.
+// Its methods are safe for concurrent use, and only wait blocks.
 type announcer struct {
 	log  *slog.Logger
 	wake chan struct{}
@@ -32,7 +33,7 @@ type announcer struct {
 
 	mu        sync.Mutex
 	addresses map[string]*announcement
-	groups    map[string]bool // whose addresses are to begin again
+	groups    map[string]bool // whose announcements are to be restarted
 	// queues has a queue for each of announceDelays, so each is in order of time. Entries that are no
 	// longer in addresses are skipped.
 	queues [len(announceDelays)][]*announcement
@@ -84,7 +85,7 @@ func (an *announcer) againGroup(group string) {
 	wakeUp(an.wake)
 }
 
-// forget ends the announcements of an address. One may still be on its way: see wait.
+// forget ends the announcements of an address. One may still be in flight: see wait.
 func (an *announcer) forget(key string) {
 	an.mu.Lock()
 	defer an.mu.Unlock()
@@ -112,6 +113,11 @@ func (an *announcer) enqueue(x *announcement, step int) {
 	an.queues[step] = append(an.queues[step], x)
 }
 
+func (an *announcer) dequeue(step int) {
+	an.queues[step][0] = nil // let the garbage collector have it
+	an.queues[step] = an.queues[step][1:]
+}
+
 // run announces until the context ends.
 func (an *announcer) run(ctx context.Context) {
 	timer := time.NewTimer(0)
@@ -123,6 +129,7 @@ func (an *announcer) run(ctx context.Context) {
 		case <-an.wake:
 		case <-timer.C:
 		}
+
 		an.sending.Lock()
 		batch, next := an.take()
 		for agent, list := range batch {
@@ -131,6 +138,7 @@ func (an *announcer) run(ctx context.Context) {
 			}
 		}
 		an.sending.Unlock()
+
 		timer.Stop()
 		if !next.IsZero() {
 			timer.Reset(time.Until(next))
@@ -150,18 +158,24 @@ func (an *announcer) take() (batch map[agents.Expiring][]config.Resource, next t
 		}
 		clear(an.groups)
 	}
+
 	batch = map[agents.Expiring][]config.Resource{}
-	now, room := time.Now(), announceBatch
+	now := time.Now()
+	room := announceBatch
 	mayRepeat := !now.Before(an.rested)
 	for step := range an.queues {
-		for q := &an.queues[step]; len(*q) > 0; (*q)[0], *q = nil, (*q)[1:] {
-			x := (*q)[0]
+		throttled := step > 0 && !mayRepeat
+		for len(an.queues[step]) > 0 {
+			x := an.queues[step][0]
 			if an.addresses[x.key] != x {
+				an.dequeue(step)
 				continue
 			}
-			if room == 0 || x.due.After(now) || step > 0 && !mayRepeat {
+			if room == 0 || x.due.After(now) || throttled {
 				break
 			}
+
+			an.dequeue(step)
 			room--
 			if step > 0 {
 				an.rested = now.Add(announcePause)

@@ -18,8 +18,8 @@ import (
 	"haven/internal/process"
 )
 
-// A resource's check runs from its start to its stop. Only the agent says whether the resource is
-// here: a check can turn "running" into "failed", and nothing else. So a service that hangs is
+// A resource's health check runs from its start to its stop. Only the agent says whether the resource is
+// active here: a check can turn "running" into "failed", and nothing else. So a service that hangs is
 // never taken for stopped, and an answer from another machine never for a running resource.
 
 // check is the running check of one resource. It has an engine of its own, because each start
@@ -30,7 +30,7 @@ type check struct {
 	target  string // its key in the engine
 	engine  *checks.Engine
 	changed chan struct{} // its health has changed
-	told    bool          // the last monitor has dealt with its last failed probe; only operations use this
+	told    bool          // the last monitor has reported its last failed probe; only operations use this
 }
 
 func (c *check) health() checks.Health {
@@ -43,7 +43,11 @@ func (c *check) probeNow(ctx context.Context) checks.Health {
 	before := c.health()
 	c.engine.Retry(c.target)
 	for {
-		if h := c.health(); h.Probes != before.Probes || h.Unable != "" || process.Pause(ctx, 10*time.Millisecond) != nil {
+		h := c.health()
+		if h.Probes != before.Probes || h.Unable != "" {
+			return h
+		}
+		if err := process.Pause(ctx, 10*time.Millisecond); err != nil {
 			return h
 		}
 	}
@@ -68,8 +72,8 @@ func checkTarget(op protocol.Operation) checks.Target {
 	return t
 }
 
-// newCheck starts a check. With running, it counts as passed until it fails by its own rules.
-// changed is called when it passes or fails anew.
+// newCheck starts a check. If running is set, the check is assumed up until it reaches its failure threshold.
+// changed is called whenever it goes up or down.
 func (m *Manager) newCheck(op protocol.Operation, running bool, changed func(protocol.Suspect)) *check {
 	t := checkTarget(op)
 	c := &check{
@@ -77,7 +81,10 @@ func (m *Manager) newCheck(op protocol.Operation, running bool, changed func(pro
 		target: t.Key(), changed: make(chan struct{}, 1),
 	}
 	c.engine = checks.New(checks.Options{
-		Programs: CheckPrograms{Programs{Dir: m.o.Dir, Boot: m.o.Boot, Purpose: "check"}}, Types: m.o.CheckTypes, AssumeUp: running, Log: m.o.Log,
+		Programs: CheckPrograms{Programs{Dir: m.o.Dir, Boot: m.o.Boot, Purpose: "check"}},
+		Types:    m.o.CheckTypes,
+		AssumeUp: running,
+		Log:      m.o.Log,
 		Changed: func(string, checks.Health) {
 			wakeUp(c.changed)
 			changed(c.of)
@@ -96,6 +103,7 @@ func (m *Manager) keepCheck(ctx context.Context, op protocol.Operation) *check {
 	if c != nil && c.target == checkTarget(op).Key() {
 		return c
 	}
+
 	m.endCheck(ctx, key)
 	c = m.newCheck(op, op.Action == api.Monitor, func(s protocol.Suspect) { m.o.Deliver(s) })
 	m.mu.Lock()
@@ -117,6 +125,7 @@ func (m *Manager) endCheck(ctx context.Context, key string) {
 	if c == nil {
 		return
 	}
+
 	ctx, ended := context.WithTimeout(ctx, checkEndTime)
 	m.work.Go(func() {
 		defer ended()
@@ -136,7 +145,9 @@ func (m *Manager) operateChecked(ctx context.Context, op protocol.Operation, sta
 	} else {
 		outcome, reason = m.operate(ctx, op, standbyDone)
 	}
+
 	runs := outcome == api.Running || outcome == api.Soft || outcome == api.Unmonitored
+	checkable := runs || (outcome == api.Unable && !op.Resource.Address)
 	switch {
 	case op.Resource.Check == nil:
 	case op.Action == api.Start && runs:
@@ -149,7 +160,7 @@ func (m *Manager) operateChecked(ctx context.Context, op protocol.Operation, sta
 			return api.Failed, err.Error()
 		}
 		return m.applyDoubt(op, outcome, reason)
-	case monitors && (runs || outcome == api.Unable && !op.Resource.Address):
+	case monitors && checkable:
 		if found, why := m.consultCheck(ctx, op); found != api.Running {
 			return found, why
 		}
@@ -190,21 +201,26 @@ func (m *Manager) ended(ctx context.Context, op protocol.Operation, started api.
 		return nil
 	}
 	op.Action = api.Monitor
-	if outcome, reason := m.operate(ctx, op, nil); ctx.Err() == nil && (outcome == api.Stopped || outcome == api.Failed) {
+	outcome, reason := m.operate(ctx, op, nil)
+	gone := outcome == api.Stopped || outcome == api.Failed
+	if gone && ctx.Err() == nil {
 		return fmt.Errorf("%s", cmp.Or(reason, "it is "+string(outcome)))
 	}
 	return nil
 }
 
-// consultCheck returns what the check says about a resource that is here.
+// consultCheck returns the outcome of a monitor according to the check of an active resource.
 func (m *Manager) consultCheck(ctx context.Context, op protocol.Operation) (api.Outcome, string) {
-	if why, err := lacksNow(ctx, op.Resource); err != nil {
+	why, err := lacksNow(ctx, op.Resource)
+	if err != nil {
 		return api.Failed, err.Error()
-	} else if why != "" {
+	}
+	if why != "" {
 		m.endCheck(ctx, agents.Key(op.Group, op.Resource.Name)) // its failures say nothing about the resource
 		m.inspectNow(op.Group)
 		return api.Soft, why // not Unable: the resource can still be stopped
 	}
+
 	c := m.keepCheck(ctx, op)
 	h := c.health()
 	if !h.Up && c.told {
@@ -219,7 +235,9 @@ func (m *Manager) consultCheck(ctx context.Context, op protocol.Operation) (api.
 	if h.Up {
 		return api.Running, ""
 	}
-	if left := time.Until(h.Since.Add(op.Resource.StartTimeout)); left > 0 && m.restartedSince(ctx, op, h.Passed) {
+
+	left := time.Until(h.Since.Add(op.Resource.StartTimeout))
+	if left > 0 && m.restartedSince(ctx, op, h.Passed) {
 		m.suspectIn(min(left, time.Second), op)
 		return api.Soft, fmt.Sprintf("it was restarted or reloaded, and %s has not passed since", c.name)
 	}
@@ -227,8 +245,8 @@ func (m *Manager) consultCheck(ctx context.Context, op protocol.Operation) (api.
 	return api.Failed, fmt.Sprintf("%s fails: %s", c.name, h.Reason)
 }
 
-// checkLacks returns what this node is missing to run the resource's check, or "". Without that no
-// start can be complete. A file that one of the providers may bring does not count.
+// checkLacks returns the file that this node is missing to run the resource's check, as a reason, or "". No start
+// can complete without it. A file that one of the providers may mount is not missing.
 func checkLacks(r config.Resource, providers []config.Resource) string {
 	if r.Check == nil {
 		return ""
@@ -240,14 +258,17 @@ func checkLacks(r config.Resource, providers []config.Resource) string {
 		}
 	}
 	for _, path := range []string{r.Check.CA, r.Check.PasswordFile, r.Check.SecretFile} {
-		if _, err := os.Stat(path); path != "" && errors.Is(err, os.ErrNotExist) && !call.MayProvide(path) {
+		if path == "" {
+			continue
+		}
+		if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) && !call.MayProvide(path) {
 			return "its check cannot run: " + path + " is not on this node"
 		}
 	}
 	return ""
 }
 
-// lacksNow is checkLacks for a resource that runs. It returns an error if the check's files hang, and
+// lacksNow is missingCheckFile for a running resource. It returns an error if the check's files hang, and
 // with them its probe.
 func lacksNow(ctx context.Context, r config.Resource) (string, error) {
 	if ctx.Err() != nil {
@@ -309,7 +330,8 @@ func (m *Manager) TestCheck(ctx context.Context, op protocol.Operation) error {
 		defer cancel()
 		return c.await(ctx, func() error { return nil })
 	}
-	if h := c.probeNow(ctx); h.Passed.IsZero() {
+	h := c.probeNow(ctx)
+	if h.Passed.IsZero() {
 		return fmt.Errorf("%s fails: %s", c.name, cmp.Or(h.Unable, h.Reason, "no result"))
 	}
 	return nil

@@ -31,8 +31,10 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 	for ctx.Err() == nil {
 		changed := v.Changed()
 		if c, _ := v.Config(); c != seen {
-			seen, replicated = c, m.replicated(c)
+			seen = c
+			replicated = m.replicated(c)
 		}
+
 		wait := copyEvery
 		sample := m.sample.Load()
 		for _, g := range replicated {
@@ -44,16 +46,18 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 				if s.Sole != "" {
 					wait = copySoon
 				}
-				// Even if unchanged: the core may not have known the group before. But a copy that cannot be
-				// looked at is no worse for that.
+				// Report it even if unchanged: the core may not have known the group before. But without a free
+				// descriptor the state cannot be read, and a healthy copy would look bad.
 				if ok && process.CheckDescriptors() == nil {
 					m.o.Deliver(protocol.CopyReported{Group: g.Name, Resource: r.Name, CopyState: protocol.CopyState(s), Sample: sample})
 				}
 			}
 		}
-		again := (<-chan time.Time)(nil)
+
+		var again <-chan time.Time
 		if len(replicated) > 0 {
-			again, changed = time.After(wait), nil
+			again = time.After(wait)
+			changed = nil
 		}
 		select {
 		case <-again:
@@ -64,13 +68,10 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 	}
 }
 
-// SampleCopies has the state of all copies reported now. The reports that begin after this call carry the number.
+// SampleCopies triggers a report of all copies. The reports that begin after this call carry the number.
 func (m *Manager) SampleCopies(number int64) {
 	m.sample.Store(number)
-	select {
-	case m.sampleNow <- struct{}{}:
-	default:
-	}
+	wakeUp(m.sampleNow)
 }
 
 // replicated returns the groups that this node may run, reduced to their replicated resources.

@@ -15,9 +15,9 @@ import (
 	"haven/cluster/protocol"
 )
 
-// A doubt records that a "stopped" status cannot be trusted. A resource without a usable
+// A dirtyMark records that a "stopped" status cannot be trusted. A resource without a usable
 // status reports "stopped" while it runs. Any script may be of that kind, so its state after
-// a failed start or stop is unknown too. A doubt lasts until a stop succeeds or the status
+// a failed start or stop is unknown too. The mark stays until a stop succeeds or the status
 // reports "running". It survives a daemon restart, but not a reboot.
 //
 // A start that still waits for its check is recorded in the same way.
@@ -34,7 +34,7 @@ func (m *Manager) doubtFile(op protocol.Operation) string {
 	return filepath.Join(m.o.Dir, "doubts", fmt.Sprintf("%s-%x.json", agents.Key(op.Group, r.Name), sum[:4]))
 }
 
-// doubt records a doubt.
+// markDirty writes the mark of a resource.
 func (m *Manager) doubt(op protocol.Operation, outcome api.Outcome) {
 	b, err := json.Marshal(doubt{m.o.Boot, op.Action, outcome})
 	if err == nil {
@@ -46,23 +46,33 @@ func (m *Manager) doubt(op protocol.Operation, outcome api.Outcome) {
 	}
 }
 
-// readDoubt returns the doubt of this boot, or the zero value.
-func (m *Manager) readDoubt(op protocol.Operation) (d doubt) {
+// readDoubt returns the mark of this boot, or the zero value.
+func (m *Manager) readDoubt(op protocol.Operation) doubt {
 	b, err := os.ReadFile(m.doubtFile(op))
-	if err != nil || json.Unmarshal(b, &d) != nil || d.Boot != m.o.Boot {
+	if err != nil {
+		return doubt{}
+	}
+	var d doubt
+	if err := json.Unmarshal(b, &d); err != nil || d.Boot != m.o.Boot {
 		return doubt{}
 	}
 	return d
 }
 
-// applyDoubt corrects a probe's outcome if there is a doubt, and updates the record.
+// startWasInterrupted reports whether the resource's last start ended before its check had passed.
+func (m *Manager) startWasInterrupted(op protocol.Operation) bool {
+	return op.Resource.Check != nil && m.readDoubt(op) == doubt{Boot: m.o.Boot, Action: api.Start}
+}
+
+// applyDoubt corrects a probe's outcome if the resource is marked dirty, and updates the mark.
 func (m *Manager) applyDoubt(op protocol.Operation, outcome api.Outcome, reason string) (api.Outcome, string) {
+	usesMark := op.Action == api.Probe && !op.Cleaned
 	switch {
 	case op.Action == api.Monitor:
-	case op.Action == api.Probe && outcome == api.Running && !op.Cleaned && op.Resource.Check != nil &&
-		m.readDoubt(op) == doubt{Boot: m.o.Boot, Action: api.Start}:
+	// Monitors neither read nor change the mark.
+	case usesMark && outcome == api.Running && m.startWasInterrupted(op):
 		return api.Failed, "it runs, but its last start here ended before its check had passed"
-	case op.Action == api.Probe && outcome == api.Stopped && !op.Cleaned:
+	case usesMark && outcome == api.Stopped:
 		switch d := m.readDoubt(op); {
 		case d == doubt{}:
 		case d.Outcome == api.Unmonitored:

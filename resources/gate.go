@@ -29,11 +29,11 @@ const gateText = `umask 022; read word <&3 && exec 3<&- 4<&- && exec "$0" "$@"`
 // gate holds a program back until pass is called.
 type gate struct {
 	cmd  *exec.Cmd
-	open *os.File
+	open *os.File // the pipe that the shell waits on
 }
 
 // newGate prepares the gate for a command. Only the shell inherits the optional file
-// further, and closes it just before the exec. Every program of the daemon passes here, so this is
+// execPipe, and closes it just before the exec. Every program of the daemon passes here, so this is
 // where an unsafe one is refused.
 func newGate(c process.Command, env []string, further *os.File) (*gate, error) {
 	if err := c.CheckSafe(); err != nil {
@@ -43,6 +43,7 @@ func newGate(c process.Command, env []string, further *os.File) (*gate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	env, program := viaEnv(env, append([]string{c.Path}, c.Args...))
 	g := &gate{open: open, cmd: &exec.Cmd{
 		Path:        "/bin/sh",
@@ -59,11 +60,10 @@ func newGate(c process.Command, env []string, further *os.File) (*gate, error) {
 		g.cmd.Dir = "/"
 	}
 	if c.User != "" {
-		err = g.setUser(c.User)
-	}
-	if err != nil {
-		g.close()
-		return nil, err
+		if err := g.setUser(c.User); err != nil {
+			g.close()
+			return nil, err
+		}
 	}
 	return g, nil
 }
@@ -118,22 +118,29 @@ func (g *gate) setUser(name string) error {
 	if err != nil {
 		return fmt.Errorf("look up user %s: %w", name, err)
 	}
-	number := func(s string) uint32 {
-		n, e := strconv.ParseUint(s, 10, 32)
-		err = errors.Join(err, e)
-		return uint32(n)
-	}
-	ids, err := u.GroupIds()
-	as := &syscall.Credential{Uid: number(u.Uid), Gid: number(u.Gid)}
-	for _, id := range ids {
-		as.Groups = append(as.Groups, number(id))
-	}
+	credential, err := credentialOf(u)
 	if err != nil {
 		return fmt.Errorf("look up user %s: %w", name, err)
 	}
-	g.cmd.SysProcAttr.Credential = as
+	g.cmd.SysProcAttr.Credential = credential
 	g.cmd.Env = append(g.cmd.Env, "HOME="+u.HomeDir, "USER="+name, "LOGNAME="+name)
 	return nil
+}
+
+func credentialOf(u *user.User) (*syscall.Credential, error) {
+	groups, err := u.GroupIds()
+	if err != nil {
+		return nil, err
+	}
+	var ids []uint32
+	for _, text := range append([]string{u.Uid, u.Gid}, groups...) {
+		id, err := strconv.ParseUint(text, 10, 32)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, uint32(id))
+	}
+	return &syscall.Credential{Uid: ids[0], Gid: ids[1], Groups: ids[2:]}, nil
 }
 
 // environment returns a minimal environment that inherits nothing from the daemon.
@@ -146,7 +153,7 @@ func environment(token string, more []string) []string {
 	return append(env, more...)
 }
 
-// variable marks everything an operation starts.
+// variable returns the environment variable that marks all processes of an operation.
 func variable(token string) string { return "HAVEN_OPERATION=" + token }
 
 // explain replaces the shell's vague message when it cannot execute a program, for example

@@ -13,18 +13,24 @@ import (
 	"haven/internal/process"
 )
 
-// RunHook runs a hook of a group, and returns why it has failed. At the timeout, or when the context ends,
-// all that the hook has started is killed. What it leaves behind when it ends by itself keeps running.
+// RunHook runs a hook of a group. At the timeout, or when the context ends, all its processes are killed.
+// If it exits by itself, its background processes keep running.
 func (m *Manager) RunHook(ctx context.Context, h protocol.RunHook) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, fmt.Errorf("timed out after %s", config.FormatDuration(h.Timeout)))
 	defer cancel()
+
 	name := "hook-" + string(h.Hook)
 	s := openScope(m.o.Dir, m.o.Boot, h.Group, name, "hook")
 	defer s.close()
 	s.detach = m.detacher(h.Group, name)
 	return HookError(s.Run(ctx, process.Command{
 		Path: h.Command[0], Args: h.Command[1:], User: h.User, Daemonizes: true,
-		Env: []string{"HAVEN_GROUP=" + h.Group, "HAVEN_NODE=" + m.o.Node, "HAVEN_HOOK=" + string(h.Hook), "HAVEN_REASON=" + process.Printable(h.Reason)},
+		Env: []string{
+			"HAVEN_GROUP=" + h.Group,
+			"HAVEN_NODE=" + m.o.Node,
+			"HAVEN_HOOK=" + string(h.Hook),
+			"HAVEN_REASON=" + process.Printable(h.Reason),
+		},
 	}))
 }
 
@@ -39,7 +45,7 @@ func HookError(out process.Output, err error) error {
 	return err
 }
 
-// keptRole is the file of a cluster.Role in the run directory.
+// keptRole is the file of a protocol.Role in the run directory.
 type keptRole struct {
 	Boot string `json:"boot"`
 	protocol.Role
@@ -54,15 +60,21 @@ func (m *Manager) KeepRole(r protocol.Role) error {
 	return replaceFile(filepath.Join(m.o.Dir, "roles", agents.Key(r.Group, "role")+".json"), b)
 }
 
-// KeptRoles returns the roles that KeepRole has written to the run directory in this boot. It leaves out
+// KeptRoles returns the roles that SaveRole has written to the run directory in this boot. It leaves out
 // what it cannot read: the hook of that role then runs once more.
 func KeptRoles(dir, boot string) []protocol.Role {
 	var roles []protocol.Role
 	entries, _ := os.ReadDir(filepath.Join(dir, "roles"))
 	for _, e := range entries {
-		var kept keptRole
+		if filepath.Ext(e.Name()) != ".json" {
+			continue
+		}
 		b, err := os.ReadFile(filepath.Join(dir, "roles", e.Name()))
-		if err == nil && filepath.Ext(e.Name()) == ".json" && json.Unmarshal(b, &kept) == nil && kept.Boot == boot {
+		if err != nil {
+			continue
+		}
+		var kept keptRole
+		if err := json.Unmarshal(b, &kept); err == nil && kept.Boot == boot {
 			roles = append(roles, kept.Role)
 		}
 	}

@@ -19,27 +19,28 @@ const (
 	// inspectTimeout limits the inspection of one group. An inspection that hangs, for example
 	// on a dead file server, reports nothing.
 	inspectTimeout = 2 * time.Second
-	// inspectEvery is the normal interval. inspectSoon applies while something is missing,
-	// because a group may be waiting for it.
-	inspectEvery, inspectSoon = 30 * time.Second, time.Second
+	// inspectEvery is the normal interval.
+	inspectEvery = 30 * time.Second
+	// inspectSoon applies while a prerequisite is missing, because a group may be waiting for it.
+	inspectSoon = time.Second
 	// inspectAtOnce limits concurrent inspections, because each may run a program.
 	inspectAtOnce = 16
 	// missedQueue is how many groups may wait for inspectNow; further ones wait for their interval.
 	missedQueue = 1000
 )
 
-// inspection is the state of one group's dependency check.
+// inspection is the state of the check of one group's prerequisites.
 type inspection struct {
 	group    config.Group
 	due      time.Time
 	reported bool
-	resource string // the resource that lacks something, if any
+	resource string // the resource with a missing prerequisite, if any
 	why      string
-	taken    bool            // see cluster.Inspected
+	taken    bool            // another machine has its virtual IP; see protocol.Inspected
 	pending  chan inspection // result of an inspection that is still running
 }
 
-// inspectGroups checks that this node has its groups' dependencies, periodically and after
+// inspectGroups checks that this node has its groups' prerequisites, periodically and after
 // each configuration change. It delivers the results until the context ends.
 func (m *Manager) inspectGroups(ctx context.Context, v View) {
 	var seen *config.Cluster
@@ -48,7 +49,8 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 		changed := v.Changed()
 		c, digest := v.Config()
 		if c != seen {
-			seen, all = c, nil
+			seen = c
+			all = nil
 			for _, g := range c.Groups {
 				if slices.Contains(g.Nodes, m.o.Node) {
 					all = append(all, &inspection{group: g})
@@ -56,7 +58,9 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 			}
 		}
 		m.inspectDue(ctx, v, all, digest)
-		wait, now := inspectEvery, time.Now()
+
+		wait := inspectEvery
+		now := time.Now()
 		for _, x := range all {
 			wait = min(wait, x.due.Sub(now))
 		}
@@ -78,7 +82,7 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 	}
 }
 
-// inspectDue inspects the groups that are due. Groups that lack something are inspected
+// inspectDue inspects the groups that are due. Groups with a missing prerequisite are inspected
 // concurrently, so that the timeouts of silent servers do not add up.
 func (m *Manager) inspectDue(ctx context.Context, v View, all []*inspection, digest string) {
 	var running sync.WaitGroup
@@ -109,8 +113,8 @@ func (m *Manager) inspectNow(group string) {
 	}
 }
 
-// inspect checks one group and delivers the result if it changed. The groups of a round, which began
-// at that time, are due together again.
+// inspect checks one group and delivers the result if it changed. The next inspection is scheduled from
+// the start of the round, so that its groups stay due together.
 func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest string, round time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
@@ -126,37 +130,41 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 		}()
 	}
 	x.due = time.Now().Add(inspectSoon)
+
+	var now inspection
 	select {
 	case <-ctx.Done():
 		return
-	case now := <-x.pending:
-		known := x.reported && x.resource == now.resource && x.why == now.why
-		x.pending = nil
-		if !known && process.CheckDescriptors() != nil {
-			return // it may have missed anything
-		}
-		if now.resource == "" {
-			x.due = round.Add(inspectEvery)
-		}
-		if known {
-			return
-		}
-		was := x.resource
-		x.reported = true
-		x.resource = now.resource
-		x.why = now.why
-		ev := protocol.Inspected{Digest: digest, Group: x.group.Name, Taken: now.taken}
-		if x.resource != "" {
-			ev.Lacks = x.resource + ": " + x.why
-		}
-		m.o.Deliver(ev)
-		if was != "" && was != x.resource { // monitor that resource at once
-			m.o.Deliver(protocol.Suspect{Group: x.group.Name, Resource: was})
-		}
+	case now = <-x.pending:
+	}
+
+	known := x.reported && x.resource == now.resource && x.why == now.why
+	x.pending = nil
+	if !known && process.CheckDescriptors() != nil {
+		return // without a free descriptor the result is unreliable
+	}
+	if now.resource == "" {
+		x.due = round.Add(inspectEvery)
+	}
+	if known {
+		return
+	}
+
+	was := x.resource
+	x.reported = true
+	x.resource = now.resource
+	x.why = now.why
+	ev := protocol.Inspected{Digest: digest, Group: x.group.Name, Taken: now.taken}
+	if x.resource != "" {
+		ev.Lacks = x.resource + ": " + x.why
+	}
+	m.o.Deliver(ev)
+	if was != "" && was != x.resource { // monitor that resource at once
+		m.o.Deliver(protocol.Suspect{Group: x.group.Name, Resource: was})
 	}
 }
 
-// Lacks returns what this node is missing to run a group, in the words of cluster.Inspected, or "".
+// Lacks returns what this node is missing to run a group, formatted as in protocol.Inspected, or "".
 // The group need not be configured. It is safe for concurrent use.
 func (m *Manager) Lacks(ctx context.Context, g config.Group) string {
 	if x := m.lacks(ctx, g); x.resource != "" {
@@ -165,8 +173,8 @@ func (m *Manager) Lacks(ctx context.Context, g config.Group) string {
 	return ""
 }
 
-// Duplicates returns the addresses that next adds to this node's groups, and that another machine answers
-// for. It asks the links, which takes a moment. It is safe for concurrent use.
+// Duplicates returns the virtual IPs that next adds to this node's groups, and that another machine uses.
+// It probes the network, which takes a moment. It is safe for concurrent use.
 func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []api.Lack {
 	known := map[netip.Addr]bool{}
 	for i := range old.Groups {
@@ -174,6 +182,7 @@ func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []a
 			known[a] = true
 		}
 	}
+
 	var added []config.Resource
 	var lacks []api.Lack
 	for _, g := range next.Groups {
@@ -184,6 +193,7 @@ func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []a
 			}
 		}
 	}
+
 	for i, who := range m.whoAnswers(ctx, added) {
 		if who != "" {
 			lacks[i].Text = added[i].Name + ": " + who
@@ -198,14 +208,15 @@ func (m *Manager) taken(ctx context.Context, v View, group string) inspection {
 	added := v.NewAddresses(group)
 	for i, who := range m.whoAnswers(ctx, added) {
 		// If it has been granted meanwhile, the answer may be the owner's.
-		if who != "" && slices.ContainsFunc(v.NewAddresses(group), func(r config.Resource) bool { return r.Name == added[i].Name }) {
+		isSame := func(r config.Resource) bool { return r.Name == added[i].Name }
+		if who != "" && slices.ContainsFunc(v.NewAddresses(group), isSame) {
 			return inspection{resource: added[i].Name, why: who, taken: true}
 		}
 	}
 	return inspection{}
 }
 
-// whoAnswers asks the links for all addresses at once. It returns a text for each, which is empty if nobody has answered.
+// whoAnswers probes all addresses in parallel. For each it describes the machine that answered, or returns "".
 func (m *Manager) whoAnswers(ctx context.Context, addresses []config.Resource) []string {
 	var asking sync.WaitGroup
 	who := make([]string, len(addresses))

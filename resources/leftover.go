@@ -55,11 +55,14 @@ func (m *Manager) endLeftovers(key string, changes bool) error {
 	list := m.leftovers[key]
 	delete(m.leftovers, key)
 	m.mu.Unlock()
+
 	var errs []error
 	for _, r := range list {
 		if r.harmless && !changes {
 			m.addLeftover(key, r)
-		} else if err := r.end(); err != nil {
+			continue
+		}
+		if err := r.end(); err != nil {
 			errs = append(errs, err)
 			m.addLeftover(key, r)
 		}

@@ -45,7 +45,7 @@ type Options struct {
 	// Detach moves a process out of the daemon's systemd unit before it execs a long-lived
 	// program, such as a service. The program starts even if Detach fails.
 	Detach func(ctx context.Context, group, resource string, pid int) error
-	// Script wraps the agent of a script or an OCF agent for one operation, to look after the systemd units that it starts.
+	// Script wraps a script or an OCF agent for one operation, to track the systemd units that it starts.
 	Script func(a agents.Agent, path string) agents.Agent
 	// CheckTypes are the types of checks that inspect the node itself.
 	CheckTypes map[config.CheckType]checks.Constructor
@@ -65,13 +65,13 @@ type Manager struct {
 	missed    chan string // groups for which an operation returned Unable
 
 	sample    atomic.Int64  // see SampleCopies
-	sampleNow chan struct{} // it has changed
+	sampleNow chan struct{} // signals a new sample number
 
 	mu        sync.Mutex
 	nodeWatch nodeWatch
 	cancels   map[uint64]context.CancelCauseFunc
 	waits     map[string]context.CancelFunc // of Waiters, by resource
-	checks    map[string]*check             // that run, by resource
+	checks    map[string]*check             // running health checks, by resource
 	leftovers map[string][]leftover         // of operations that could not be ended, by resource
 }
 
@@ -94,13 +94,24 @@ func New(o Options) *Manager {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	m := &Manager{o: o, cancels: map[uint64]context.CancelCauseFunc{}, waits: map[string]context.CancelFunc{},
-		checks: map[string]*check{}, standbys: newStandbys(), missed: make(chan string, missedQueue),
-		nodeWatch: nodeWatch{heard: make(chan struct{}, 1), watched: map[agents.Expiring]bool{}, answers: map[string]*answer{}}}
-	m.sampleNow = make(chan struct{}, 1)
-	m.shortages.tries = map[string]int{}
+	m := &Manager{
+		o:         o,
+		standbys:  newStandbys(),
+		shortages: shortages{tries: map[string]int{}},
+		missed:    make(chan string, missedQueue),
+		sampleNow: make(chan struct{}, 1),
+		nodeWatch: nodeWatch{
+			heard:   make(chan struct{}, 1),
+			watched: map[agents.Expiring]bool{},
+			answers: map[string]*answer{},
+		},
+		cancels: map[uint64]context.CancelCauseFunc{},
+		waits:   map[string]context.CancelFunc{},
+		checks:  map[string]*check{},
+	}
 	m.base, m.stop = context.WithCancel(context.Background())
 	m.renewer = newRenewer(o)
+
 	m.work.Go(func() { m.renewer.run(m.base) })
 	m.work.Go(func() { m.renewer.announcer.run(m.base) })
 	m.work.Go(m.handleChanges)
@@ -118,12 +129,14 @@ func (m *Manager) Run(op protocol.Operation) {
 	m.mu.Lock()
 	m.cancels[op.ID] = cancel
 	m.mu.Unlock()
+
 	key := agents.Key(op.Group, op.Resource.Name)
 	standbyDone := m.standbys.begin(key)
 	m.work.Go(func() {
 		defer cancel(nil)
 		limited, stop := context.WithTimeoutCause(ctx, op.Timeout, fmt.Errorf("%w after %s", errTimeout, op.Timeout))
 		defer stop()
+
 		began := time.Now()
 		outcome, reason := m.operateChecked(limited, op, standbyDone)
 		if outcome == api.NoResult {
@@ -136,14 +149,10 @@ func (m *Manager) Run(op protocol.Operation) {
 		if m.base.Err() != nil {
 			return // the Manager is closing
 		}
-		level := slog.LevelDebug
-		obsolete := op.Action == api.Monitor && errors.Is(context.Cause(ctx), errCancelled) // the core ignores its result
-		if outcome == api.Failed && !obsolete || outcome == api.Unfinished {
-			level = slog.LevelWarn
-		} else if (op.Action == api.Start || op.Action == api.Stop) && outcome != api.Contested && outcome != api.NoResult {
-			level = slog.LevelInfo // those two are repeated often, and their cause is logged once
-		}
-		m.o.Log.Log(context.Background(), level, "operation ended", "action", op.Action, "group", op.Group, "resource", op.Resource.Name,
+
+		level := resultLevel(op.Action, outcome, errors.Is(context.Cause(ctx), errCancelled))
+		m.o.Log.Log(context.Background(), level, "operation ended",
+			"action", op.Action, "group", op.Group, "resource", op.Resource.Name,
 			"outcome", outcome, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
 		m.o.Deliver(protocol.Result{ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason})
 		if outcome == api.Unable {
@@ -155,11 +164,25 @@ func (m *Manager) Run(op protocol.Operation) {
 	})
 }
 
+// resultLevel returns the level at which the result of an operation is logged.
+func resultLevel(action api.Action, outcome api.Outcome, cancelled bool) slog.Level {
+	obsolete := action == api.Monitor && cancelled // the core ignores its result
+	switch {
+	case outcome == api.Unfinished, outcome == api.Failed && !obsolete:
+		return slog.LevelWarn
+	case outcome == api.Contested, outcome == api.NoResult:
+		return slog.LevelDebug // these are retried often, and their cause is logged once
+	case action == api.Start, action == api.Stop:
+		return slog.LevelInfo
+	}
+	return slog.LevelDebug
+}
+
 // firstMonitor is the delay of the first monitor after a start. Many scripts report success
 // for a service that exits at once.
 const firstMonitor = time.Second
 
-// suspectIn has the resource monitored after a delay.
+// suspectIn asks the core to monitor the resource after a delay.
 func (m *Manager) suspectIn(delay time.Duration, op protocol.Operation) {
 	m.work.Go(func() {
 		if process.Pause(m.base, delay) == nil {
@@ -179,7 +202,7 @@ func (m *Manager) Cancel(id uint64) {
 }
 
 // SetNodeLease sets the time until which this node may keep its addresses, or Forever. The Manager
-// arms nothing beyond that time, and removes nothing when it passes.
+// sets no lifetime beyond that time, and removes nothing when it passes.
 func (m *Manager) SetNodeLease(until clock.Instant) { m.renewer.setLease(until) }
 
 // SetLifetime selects the kernel lifetime of a group's addresses: until the latest SetNodeLease (the
@@ -206,13 +229,14 @@ func (m *Manager) Close() {
 	m.work.Wait()
 }
 
-// watch waits for a running resource to end by itself.
+// watch reports the unexpected exit of a running resource. It waits in the background.
 func (m *Manager) watch(key string, w agents.Waiter, c *agents.Call) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.waits[key] != nil || m.base.Err() != nil {
 		return
 	}
+
 	ctx, cancel := context.WithCancel(m.base)
 	m.waits[key] = cancel
 	call := &agents.Call{Group: c.Group, Resource: c.Resource, Log: m.o.Log}

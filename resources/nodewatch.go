@@ -12,22 +12,25 @@ import (
 	"haven/internal/process"
 )
 
-// Addresses have no monitor interval. The Manager remembers how the last monitor of each one ended, and asks
-// the agent again after each change of the network. The core hears only of the groups with a new answer, so
-// a change that concerns no address costs it nothing.
+// Virtual IPs have no monitor interval. The Manager remembers the last monitor result of each one, and asks
+// the agent again after each network change. The core is told only of groups whose result has changed, so
+// an unrelated change costs it nothing.
 
 // debounce is how long further changes are collected after one is handled, because a network
 // change is a dozen events. While changes continue, as on a container host, it doubles up to
 // maxDebounce.
-const debounce, maxDebounce = 50 * time.Millisecond, time.Second
+const (
+	debounce    = 50 * time.Millisecond
+	maxDebounce = time.Second
+)
 
-// secondLook is when addresses are restored once more after the first of some changes. A manager that
-// ends removes them one by one.
+// secondLook is the delay after which addresses are restored a second time, at the start of a burst of changes.
+// Another address manager that shuts down removes them one by one.
 const secondLook = 3 * time.Millisecond
 
 // nodeWatch tracks the agents and addresses that network changes may affect.
 type nodeWatch struct {
-	changes atomic.Uint64 // counts them
+	changes atomic.Uint64 // number of changes so far
 	heard   chan struct{} // a change is still to be handled
 
 	// Manager.mu guards these.
@@ -35,7 +38,7 @@ type nodeWatch struct {
 	answers map[string]*answer // by resource; none while an operation runs, or after a Suspect
 }
 
-// answer is how the last monitor of an address ended.
+// answer is the result of the last monitor of an address.
 type answer struct {
 	agent   agents.Agent
 	call    agents.Call
@@ -57,13 +60,14 @@ func wakeUp(c chan<- struct{}) {
 	}
 }
 
-// watchAddress is called when an operation on an address begins, and the function that it returns when that
-// has ended. It starts the agent's Watch, unless that is already running.
+// watchAddress is called when an operation on an address begins; the returned function must be called with
+// its result. It starts the agent's Watch, unless that is already running.
 func (m *Manager) watchAddress(a agents.Agent, action api.Action, c *agents.Call) (ended func(api.Outcome, string)) {
 	w := &m.nodeWatch
 	key := c.Key()
 	call := *c
 	before := w.changes.Load()
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(w.answers, key)
@@ -71,6 +75,7 @@ func (m *Manager) watchAddress(a agents.Agent, action api.Action, c *agents.Call
 		w.watched[e] = true
 		m.work.Go(func() { m.watchNode(e) })
 	}
+
 	return func(outcome api.Outcome, reason string) {
 		if action != api.Monitor {
 			return // the core follows it with a monitor
@@ -97,22 +102,28 @@ func (m *Manager) watchNode(e agents.Expiring) {
 	}
 }
 
-// handleChanges checks all that a change of the network may affect, until the Manager is closed. However
-// many addresses and changes there are, it rests for most of the time.
+// handleChanges rechecks all that a network change may affect, until the Manager is closed. However
+// many addresses and changes there are, it sleeps for most of the time.
 func (m *Manager) handleChanges() {
-	for pause := debounce; ; {
+	pause := debounce
+	for {
 		select {
 		case <-m.nodeWatch.heard:
 		case <-m.base.Done():
 			return
 		}
+
 		began := time.Now()
 		m.renewer.changed()
 		m.standbys.wake()
 		m.askAgain()
-		if pause == debounce && process.Pause(m.base, secondLook) == nil && len(m.nodeWatch.heard) > 0 {
-			m.renewer.changed()
+		if pause == debounce {
+			err := process.Pause(m.base, secondLook)
+			if err == nil && len(m.nodeWatch.heard) > 0 {
+				m.renewer.changed()
+			}
 		}
+
 		_ = process.Pause(m.base, max(pause, 4*(time.Since(began)-secondLook)))
 		pause = min(2*pause, maxDebounce)
 		if len(m.nodeWatch.heard) == 0 {
@@ -128,6 +139,7 @@ func (m *Manager) askAgain() {
 	m.mu.Unlock()
 	ctx, cancel := context.WithTimeout(m.base, defaultTimeout)
 	defer cancel()
+
 	suspected := map[string]bool{}
 	for _, x := range answers {
 		if m.base.Err() != nil {
@@ -137,13 +149,15 @@ func (m *Manager) askAgain() {
 			continue
 		}
 		call := x.call
-		if now, _ := m.call(ctx, x.agent, api.Monitor, &call); api.Outcome(now.Outcome) != x.outcome || now.Reason != x.reason {
+		report, _ := m.call(ctx, x.agent, api.Monitor, &call)
+		if api.Outcome(report.Outcome) != x.outcome || report.Reason != x.reason {
 			suspected[call.Group] = true
 		}
 	}
 	if len(suspected) == 0 {
 		return
 	}
+
 	m.mu.Lock()
 	maps.DeleteFunc(m.nodeWatch.answers, func(_ string, x *answer) bool { return suspected[x.call.Group] })
 	m.mu.Unlock()

@@ -27,6 +27,7 @@ func (m *Manager) operate(ctx context.Context, op protocol.Operation, standbyDon
 	if err := m.cannotBegin(op); err != nil {
 		return api.NoResult, noResult(op, err)
 	}
+
 	call := &agents.Call{
 		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Uncontested: op.Uncontested, Restart: op.Restart,
 		Probe: op.Action == api.Probe, Idle: op.Idle, Foreign: op.Foreign, Adopt: op.Adopt, Log: m.o.Log,
@@ -34,9 +35,11 @@ func (m *Manager) operate(ctx context.Context, op protocol.Operation, standbyDon
 	found, err := m.find(ctx, op)
 	if errors.Is(err, errFindLate) {
 		return api.Failed, err.Error()
-	} else if err != nil {
+	}
+	if err != nil {
 		return m.withoutAgent(ctx, call, op.Action, err)
 	}
+
 	_, holds := found.Agent.(agents.Expiring)
 	key := call.Key()
 	if holds {
@@ -59,11 +62,14 @@ func (m *Manager) operate(ctx context.Context, op protocol.Operation, standbyDon
 		m.unwatch(key)
 	}
 
-	if err := m.prepareCall(op, found, key); process.IsShortage(err) {
+	err = m.prepareCall(op, found, key)
+	if process.IsShortage(err) {
 		return api.NoResult, noResult(op, err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return api.Unfinished, fmt.Sprintf("%s on %s: %v", op.Action, m.o.Node, err)
 	}
+
 	outcome, reason = m.execute(ctx, op, m.wrap(found), call)
 	if op.Action == api.Probe && outcome == api.Soft {
 		outcome = api.Running // a probe only asks whether the resource is here
@@ -119,9 +125,14 @@ func (m *Manager) find(ctx context.Context, op protocol.Operation) (agents.Found
 	}
 }
 
+// isExternal reports whether an agent is a program on the disk, rather than built in.
+func isExternal(found agents.Found) bool {
+	return found.Kind == agents.Heartbeat || found.Kind == agents.LSB || found.Kind == agents.OCF
+}
+
 // wrap returns the agent to call: see Options.Script.
 func (m *Manager) wrap(found agents.Found) agents.Agent {
-	if m.o.Script != nil && (found.Kind == agents.Heartbeat || found.Kind == agents.LSB || found.Kind == agents.OCF) {
+	if m.o.Script != nil && isExternal(found) {
 		return m.o.Script(found.Agent, found.Path)
 	}
 	return found.Agent
@@ -134,19 +145,21 @@ func (m *Manager) prepareCall(op protocol.Operation, found agents.Found, key str
 	if a := agents.StandbyOf(found.Agent, op.Resource); a != nil && changes {
 		// A stop leaves standby settings, which must be retired eventually.
 		if err := m.recordStandby(key, standbyResource{op.Group, op.Resource}); err != nil {
-			m.o.Log.Warn("cannot record a standby resource; its settings may stay on this node", "group", op.Group, "resource", op.Resource.Name, "error", err)
+			m.o.Log.Warn("cannot record a standby resource; its settings may stay on this node",
+				"group", op.Group, "resource", op.Resource.Name, "error", err)
 		}
 	}
 	if err := m.endLeftovers(key, changes); err != nil {
 		return err
 	}
-	if script := found.Kind == agents.Heartbeat || found.Kind == agents.LSB; script && changes {
+	isScript := found.Kind == agents.Heartbeat || found.Kind == agents.LSB
+	if isScript && changes {
 		m.doubt(op, "")
 	}
 	return nil
 }
 
-// detacher returns the detach of a scope whose programs may stay.
+// detacher returns the detach function for a scope whose programs may outlive it, or nil.
 func (m *Manager) detacher(group, resource string) func(ctx context.Context, pid int) {
 	if m.o.Detach == nil {
 		return nil
@@ -167,12 +180,19 @@ func (m *Manager) execute(ctx context.Context, op protocol.Operation, a agents.A
 		s.detach = m.detacher(op.Group, op.Resource.Name)
 	}
 	call.Runner = shortageScope{s}
+
 	report, late := m.call(ctx, a, op.Action, call)
-	if op.Action == api.Monitor && (report.Outcome == agents.Stopped || report.Outcome == agents.Unable) && m.renewer.handleMissing(ctx, call.Key()) {
-		report, late = m.call(ctx, a, op.Action, call)
+	missing := report.Outcome == agents.Stopped || report.Outcome == agents.Unable
+	if op.Action == api.Monitor && missing {
+		retry := m.renewer.handleMissing(ctx, call.Key())
+		if retry {
+			report, late = m.call(ctx, a, op.Action, call)
+		}
 	}
+
 	outcome, reason = m.finishOperation(ctx, s, op, report, late)
-	outcome, reason = m.discount(op, s, s.noteShortage(report.Shortage), outcome, reason)
+	shortage := s.noteShortage(report.Shortage)
+	outcome, reason = m.discount(op, s, shortage, outcome, reason)
 	if s.refused != nil && outcome == api.Failed && !s.started() {
 		outcome = api.Unable
 		reason = s.refused.Error()
@@ -227,7 +247,8 @@ func (m *Manager) call(ctx context.Context, a agents.Agent, action api.Action, c
 	go func() {
 		defer func() {
 			if p := recover(); p != nil {
-				m.o.Log.Error("agent panicked", "group", c.Group, "resource", c.Resource.Name, "action", action, "panic", p, "stack", string(debug.Stack()))
+				m.o.Log.Error("agent panicked", "group", c.Group, "resource", c.Resource.Name, "action", action,
+					"panic", p, "stack", string(debug.Stack()))
 				done <- agents.Fail("the agent panicked: %v", p)
 			}
 		}()
@@ -238,6 +259,7 @@ func (m *Manager) call(ctx context.Context, a agents.Agent, action api.Action, c
 		return report, nil
 	case <-ctx.Done():
 	}
+
 	limit := time.NewTimer(returnTime)
 	defer limit.Stop()
 	select {
@@ -248,7 +270,7 @@ func (m *Manager) call(ctx context.Context, a agents.Agent, action api.Action, c
 	}
 }
 
-// invoke calls the agent's method for the action. If the node lacks a dependency, starts and
+// invoke calls the agent's method for the action. If a prerequisite is missing, starts and
 // monitors of idle resources return Unable.
 func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Call) agents.Report {
 	switch action {
@@ -261,7 +283,9 @@ func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Ca
 		return a.Stop(ctx, c)
 	case api.Probe, api.Monitor:
 		report := a.Monitor(ctx, c)
-		if report.Outcome == agents.Failed && (c.Probe || c.Idle) || report.Outcome == agents.Stopped && c.Idle {
+		failedUnstarted := report.Outcome == agents.Failed && (c.Probe || c.Idle)
+		stoppedIdle := report.Outcome == agents.Stopped && c.Idle
+		if failedUnstarted || stoppedIdle {
 			if why := agents.MissingPrerequisite(ctx, a, c); why != "" {
 				return agents.Report{Outcome: agents.Unable, Reason: why}
 			}
@@ -285,17 +309,20 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 		outcome = api.Failed
 		reason = fmt.Sprintf("the agent returned the unknown state %q", report.Outcome)
 	}
+
+	started := op.Action == api.Start && (outcome == api.Running || outcome == api.Unmonitored)
+	failed := outcome == api.Failed || outcome == api.Unfinished
 	var err error
 	switch {
 	case late != nil:
 		err = s.end()
 		outcome = api.Unfinished
 		reason = fmt.Sprintf("the agent has not returned %s after its deadline (%v)", returnTime, context.Cause(ctx))
-	case op.Action == api.Start && (outcome == api.Running || outcome == api.Unmonitored) && ctx.Err() == nil:
+	case started && ctx.Err() == nil:
 		s.close()
 		return outcome, reason
-	case op.Action == api.Start || outcome == api.Failed || outcome == api.Unfinished:
-		if outcome != api.Failed && outcome != api.Contested && outcome != api.Unfinished && outcome != api.Unable {
+	case op.Action == api.Start || failed:
+		if !failed && outcome != api.Contested && outcome != api.Unable {
 			outcome = api.Failed
 			reason = fmt.Sprintf("the start came too late: %v", context.Cause(ctx))
 		}
@@ -308,12 +335,15 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 			reason = fmt.Sprintf("killed processes that the stop left running until its timeout: %s", describe(killed))
 		}
 	}
-	if _ = s.noteShortage(err); err != nil || late != nil {
+
+	_ = s.noteShortage(err)
+	if err != nil || late != nil {
 		// Keep the record, so that the next daemon ends the operation.
 		m.addLeftover(agents.Key(op.Group, op.Resource.Name), leftover{scope: s.Processes(), record: s.record, returned: late})
 	} else {
 		s.close()
 	}
+
 	var left *unkillable
 	switch {
 	case errors.As(err, &left):

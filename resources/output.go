@@ -56,7 +56,11 @@ type tap struct {
 
 func newCollector(apart bool) (*collector, error) {
 	c := &collector{}
-	for len(c.taps) == 0 || apart && len(c.taps) < 2 {
+	count := 1
+	if apart {
+		count = 2
+	}
+	for i := range count {
 		read, write, err := os.Pipe()
 		if err != nil {
 			c.closeWriters() // this also ends the readers
@@ -64,7 +68,7 @@ func newCollector(apart bool) (*collector, error) {
 		}
 		t := &tap{read: read, write: write, done: make(chan struct{})}
 		c.taps = append(c.taps, t)
-		go c.collect(t, apart && len(c.taps) == 1)
+		go c.collect(t, apart && i == 0)
 	}
 	c.stdout = c.taps[0]
 	return c, nil
@@ -114,7 +118,7 @@ func (c *collector) output(exit int) process.Output {
 	return process.Output{Exit: exit, Stdout: c.out.String(), All: c.all.String()}
 }
 
-// logs returns the files in the run directory to which services write. That directory is memory,
+// logs returns the files in the run directory to which services write. That directory is a tmpfs,
 // and a service writes for months after its start, whether it is monitored or not.
 func (m *Manager) logs() []string {
 	scripts, _ := filepath.Glob(filepath.Join(m.o.Dir, "output", "*.log")) // fails only for a bad pattern

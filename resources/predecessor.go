@@ -26,19 +26,25 @@ func (m *Manager) EndPredecessor() (wait func(group string) error) {
 	if errors.Is(unread, os.ErrNotExist) {
 		unread = nil
 	}
+
 	kills := map[string][]func() error{}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		if !strings.HasSuffix(path, ".json") {
 			os.Remove(path) // a partial record: nothing had started yet, or the record before it still exists
-		} else if r, err := readRecord(path); err != nil {
+			continue
+		}
+		r, err := readRecord(path)
+		switch {
+		case err != nil:
 			unread = errors.Join(unread, err)
-		} else if r.Boot != m.o.Boot {
+		case r.Boot != m.o.Boot:
 			os.Remove(path)
-		} else {
+		default:
 			kills[r.Group] = append(kills[r.Group], m.endOrphan(r, path))
 		}
 	}
+
 	return func(group string) error {
 		err := unread
 		for of, list := range kills {
@@ -61,6 +67,7 @@ func (m *Manager) endOrphan(r record, path string) (wait func() error) {
 	action := api.Action(r.Action)
 	l := leftover{scope: r.scope(), record: path, harmless: action == api.Monitor || action == api.Probe}
 	m.addLeftover(key, l)
+
 	wait = sync.OnceValue(func() error {
 		if err := l.end(); err != nil {
 			return fmt.Errorf("%s of %s/%s: %w", r.Action, r.Group, r.Resource, err)

@@ -17,9 +17,9 @@ type preparations struct {
 	m *Manager
 	v View
 
-	// Prepared agents by name. known are in the active configuration; gone are not, and are
-	// released once they have stopped.
-	known, gone map[string]agents.Preparer
+	// Prepared agents by name.
+	known map[string]agents.Preparer // in the active configuration
+	gone  map[string]agents.Preparer // no longer in it; released once they have stopped
 }
 
 // Timeouts for preparing and releasing all agents, and the retry interval for releasing.
@@ -44,7 +44,8 @@ func (p *preparations) run(ctx context.Context) {
 			p.prepare(ctx)
 		}
 		p.release(ctx)
-		again := (<-chan time.Time)(nil)
+
+		var again <-chan time.Time
 		if len(p.gone) > 0 {
 			again = time.After(releaseEvery)
 		}
@@ -58,7 +59,7 @@ func (p *preparations) run(ctx context.Context) {
 	p.release(context.Background())
 }
 
-// follow updates known and gone for a new configuration.
+// follow sorts the agents into configured and removed ones for a new configuration.
 func (p *preparations) follow(c *config.Cluster) {
 	maps.Copy(p.gone, p.known)
 	clear(p.known)

@@ -14,7 +14,8 @@ import (
 // Programs runs programs that belong to no resource, such as fence agents. Like those of
 // agents, they start behind a gate, in a new session and with a minimal environment. When a
 // program or the context ends, all remaining processes are killed; the error names any that
-// survive for 3 s. Only a command that Daemonizes and ends in time may leave some behind, and only with Dir. It is safe for concurrent use.
+// survive for 3 s. Only a command that Daemonizes and ends in time may leave some behind, and only with Dir.
+// It is safe for concurrent use.
 type Programs struct {
 	// Dir is the run directory, /run/haven. Running programs are recorded there for the next
 	// daemon's EndPredecessor. Empty: no records.
@@ -35,6 +36,7 @@ func (p Programs) Run(ctx context.Context, c process.Command) (process.Output, e
 		sum := sha256.Sum256(fmt.Append(nil, c.Path, c.Args, c.Env))
 		s.output = filepath.Join(filepath.Dir(s.output), fmt.Sprintf("%s-%x.log", p.Purpose, sum[:6]))
 	}
+
 	out, err := s.Run(ctx, c)
 	if err == nil && !c.Daemonizes {
 		err = s.end()

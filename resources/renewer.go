@@ -26,15 +26,18 @@ const (
 	minExpiry      = 1200 * time.Millisecond // the time within which a lifetime of 1 s usually expires
 	finalHeadStart = 100 * time.Millisecond  // head start for the final renewals: a busy machine wakes us late
 	finalInterval  = 20 * time.Millisecond   // interval of the final renewals
-	renewInterval  = 600 * time.Millisecond  // shortest normal interval; longer than most keepalives, since a beat also renews
+	renewInterval  = 600 * time.Millisecond  // shortest normal interval; above most keepalives, since a heartbeat also renews
 	shortInterval  = 250 * time.Millisecond  // interval while 1 s is armed until the lease expires
 	// daemonLifetime is the lifetime for groups that keep running without a lease. It is long enough
 	// for a busy machine and a quick daemon restart.
 	daemonLifetime = 3 * time.Second
 )
 
-// renewer renews addresses while this node may have them. One goroutine handles
-// them all. A pass that renews allocates nothing for an address, and any other pass looks only at those that have changed.
+// renewer renews the kernel lifetime (valid_lft) of virtual IPs while this node may have them. To arm an address
+// is to set that lifetime, so that the kernel removes the address if the daemon hangs or dies.
+//
+// One goroutine handles all addresses. A pass that renews allocates nothing per address, and any other pass
+// visits only those that have changed.
 type renewer struct {
 	o         Options
 	wake      chan struct{}
@@ -55,7 +58,7 @@ type renewer struct {
 	renewals  map[protocol.Lifetime]*renewal
 }
 
-// renewal is the addresses of one kind, and the lifetime last set for all of them.
+// renewal holds the addresses of one lifetime kind, and the lifetime last set for all of them.
 type renewal struct {
 	members map[string]*heldAddress
 	pending map[string]*heldAddress // the members that are new, or have failed
@@ -88,9 +91,19 @@ const unarmed protocol.Lifetime = "none"
 var expiring = []protocol.Lifetime{protocol.LifetimeNodeLease, protocol.LifetimeDaemon}
 
 func newRenewer(o Options) *renewer {
-	rn := &renewer{o: o, wake: make(chan struct{}, 1), grace: o.Grace, announcer: newAnnouncer(o.Log),
-		kinds: map[string]protocol.Lifetime{}, reassigned: map[string]bool{}, unreported: map[string]bool{}, starts: map[string]int{},
-		addresses: map[string]*heldAddress{}, groups: map[string]map[string]*heldAddress{}, renewals: map[protocol.Lifetime]*renewal{}}
+	rn := &renewer{
+		o:          o,
+		wake:       make(chan struct{}, 1),
+		announcer:  newAnnouncer(o.Log),
+		grace:      o.Grace,
+		kinds:      map[string]protocol.Lifetime{},
+		reassigned: map[string]bool{},
+		unreported: map[string]bool{},
+		starts:     map[string]int{},
+		addresses:  map[string]*heldAddress{},
+		groups:     map[string]map[string]*heldAddress{},
+		renewals:   map[protocol.Lifetime]*renewal{},
+	}
 	for _, kind := range append(expiring, protocol.LifetimeForever) {
 		rn.renewals[kind] = &renewal{members: map[string]*heldAddress{}, pending: map[string]*heldAddress{}}
 	}
@@ -98,7 +111,9 @@ func newRenewer(o Options) *renewer {
 }
 
 func (l *renewal) join(x *heldAddress) {
-	x.renewal, l.members[x.key], l.batches = l, x, nil
+	x.renewal = l
+	l.members[x.key] = x
+	l.batches = nil
 }
 
 func (l *renewal) leave(x *heldAddress) {
@@ -119,7 +134,11 @@ func byAgent(addresses map[string]*heldAddress) (batches []batch) {
 		i := slices.IndexFunc(batches, func(b batch) bool { return b.agent == x.agent })
 		if i < 0 {
 			i = len(batches)
-			batches = append(batches, batch{x.agent, make([]*heldAddress, 0, len(addresses)), make([]config.Resource, 0, len(addresses))})
+			batches = append(batches, batch{
+				agent:     x.agent,
+				addresses: make([]*heldAddress, 0, len(addresses)),
+				resources: make([]config.Resource, 0, len(addresses)),
+			})
 		}
 		b := &batches[i]
 		b.addresses = append(b.addresses, x)
@@ -183,8 +202,8 @@ func (rn *renewer) endStart(group string) {
 	}
 }
 
-// setGrace sets the length of later leases. A short one counts at once: the present lease is not
-// renewed until it is as short. A long one counts from the next lease, since the present one is short.
+// setGrace sets the length of future leases. A short length applies at once, because the current lease is not
+// renewed until it is as short. A long one applies from the next lease, because the current one is still short.
 func (rn *renewer) setGrace(d time.Duration) {
 	rn.leaseMu.Lock()
 	rn.grace = d
@@ -291,11 +310,15 @@ func (rn *renewer) add(key, group string, r config.Resource, h agents.Expiring, 
 		rn.renewals[rn.kind(group)].join(x)
 		x.renewal.pending[key] = x
 		defer wakeUp(rn.wake)
-	} else if r.Agent != x.resource.Agent || !slices.Equal(r.Args, x.resource.Args) || !maps.Equal(r.Params, x.resource.Params) {
+	} else if !sameDefinition(r, x.resource) {
 		x.resource = r
 		x.renewal.batches = nil
 	}
 	rn.announcer.add(key, group, r, h, started)
+}
+
+func sameDefinition(a, b config.Resource) bool {
+	return a.Agent == b.Agent && slices.Equal(a.Args, b.Args) && maps.Equal(a.Params, b.Params)
 }
 
 // release stops renewing and announcing an address. Neither happens after it returns.
@@ -336,10 +359,11 @@ func (rn *renewer) changed() {
 // run renews until the context ends. It leaves the addresses in place.
 func (rn *renewer) run(ctx context.Context) {
 	for ctx.Err() == nil {
+		wait := rn.runDue(ctx)
 		select {
 		case <-ctx.Done():
 		case <-rn.wake:
-		case <-time.After(rn.runDue(ctx)): // a new timer: one that is reset to later still wakes the runtime at its old time
+		case <-time.After(wait): // a new timer: one that is reset to later still wakes the runtime at its old time
 		}
 	}
 }
@@ -350,8 +374,11 @@ func (rn *renewer) runDue(ctx context.Context) time.Duration {
 	defer rn.mu.Unlock()
 	rn.reassign()
 	again := time.Hour // add wakes us
+
 	// Permanent addresses are armed once and then left alone, so that an operator can remove them during maintenance.
-	if !rn.arm(ctx, byAgent(rn.renewals[protocol.LifetimeForever].pending), protocol.LifetimeForever, rn.lifetimeOf(protocol.LifetimeForever), true) {
+	const forever = protocol.LifetimeForever
+	armed := rn.arm(ctx, byAgent(rn.renewals[forever].pending), forever, rn.lifetimeOf(forever), true)
+	if !armed {
 		again = shortInterval
 	}
 	for _, kind := range expiring {
@@ -390,6 +417,7 @@ func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Durat
 		l.armed = time.Time{}
 		return time.Hour
 	}
+
 	allowed := rn.lifetimeOf(kind)
 	life, err := allowed()
 	rn.leaseMu.Lock()
@@ -397,14 +425,17 @@ func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Durat
 	rn.leaseMu.Unlock()
 	rest := rn.leaseLeft()
 	if least := daemonLifetime / 5 * 6; kind == protocol.LifetimeDaemon && rest < least {
-		rest, short = least, false // this kind never runs out
+		// This kind never runs out.
+		rest = least
+		short = false
 	}
 	again := pause(rest, short)
 	if err != nil {
 		return again
 	}
+
 	last := !short && rest <= minExpiry+finalHeadStart // a later renewal might be too late
-	// Beats may come every few milliseconds; do not renew for each. But renew while four fifths are left:
+	// Heartbeats may come every few milliseconds; do not renew for each. But renew while four fifths are left:
 	// what is left is the time for which a busy machine may stall this process.
 	due := l.recheck || life != l.length || time.Since(l.armed) >= max(shortInterval, life/5) || last
 	all := true
@@ -422,8 +453,10 @@ func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Durat
 	if due && kind == protocol.LifetimeNodeLease {
 		rn.shorten(ctx, life)
 	}
+
 	if short {
-		again -= min(time.Since(l.armed), again-finalInterval) // a beat that has not renewed does not delay the next renewal
+		// A heartbeat that has not renewed must not delay the next renewal.
+		again -= min(time.Since(l.armed), again-finalInterval)
 	}
 	if !all {
 		return min(again, shortInterval)
@@ -454,8 +487,11 @@ func (rn *renewer) reportLifetimes() {
 	for group := range rn.unreported {
 		kind := rn.kinds[group]
 		waits := rn.starts[group] > 0
+		canArm := kind != protocol.LifetimeNodeLease || none == nil
 		for _, x := range rn.groups[group] {
-			waits = waits || x.kind != kind && (kind != protocol.LifetimeNodeLease || none == nil)
+			if canArm && x.kind != kind {
+				waits = true
+			}
 		}
 		if !waits {
 			delete(rn.unreported, group)
@@ -470,7 +506,7 @@ func (rn *renewer) reportLifetimes() {
 
 // expired drops addresses after this process was stalled for longer than their lifetime. The
 // kernel may have removed them, and another node may have them. Restoring them would be a
-// start, which only the core may permit. Those still present are kept again once a monitor
+// start, which only the core may permit. Those still present are renewed again once a monitor
 // finds them.
 func (rn *renewer) expired(l *renewal) {
 	for key, x := range l.members {
@@ -481,7 +517,7 @@ func (rn *renewer) expired(l *renewal) {
 }
 
 // handleMissing handles an address that a monitor found missing: it restores the address or stops
-// keeping it. It reports whether the monitor must run again.
+// renewing it. It reports whether the monitor must run again.
 func (rn *renewer) handleMissing(ctx context.Context, key string) bool {
 	rn.mu.Lock()
 	defer rn.mu.Unlock()
@@ -491,13 +527,14 @@ func (rn *renewer) handleMissing(ctx context.Context, key string) bool {
 		return false
 	}
 	kind := rn.kind(x.group)
-	if !rn.arm(ctx, byAgent(map[string]*heldAddress{key: x}), kind, rn.lifetimeOf(kind), true) {
+	restored := rn.arm(ctx, byAgent(map[string]*heldAddress{key: x}), kind, rn.lifetimeOf(kind), true)
+	if !restored {
 		rn.forget(key)
 	}
 	return true
 }
 
-// arm arms addresses, and reports whether it could arm them all.
+// arm sets the lifetime of addresses, and reports whether it has succeeded for all.
 func (rn *renewer) arm(ctx context.Context, batches []batch, kind protocol.Lifetime, life agents.Lifetime, recheck bool) (all bool) {
 	all = true
 	for _, b := range batches {
@@ -524,7 +561,7 @@ func (rn *renewer) arm(ctx context.Context, batches []batch, kind protocol.Lifet
 	return all
 }
 
-// armFailed has an address tried again, and reports a new error.
+// armFailed schedules a retry for an address, and reports the error if it is new.
 func (rn *renewer) armFailed(x *heldAddress, kind protocol.Lifetime, err error) {
 	x.renewal.pending[x.key] = x
 	if _, none := rn.lifetimeOf(kind)(); none != nil {

@@ -34,14 +34,14 @@ type scope struct {
 	// record is the path of the file that describes the running operation to the next daemon.
 	// Empty: none.
 	record string
-	output string                             // where the output of lasting programs goes
+	output string                             // the output file of programs that daemonize
 	detach func(ctx context.Context, pid int) // Options.Detach; nil: not wanted
 
 	mu       sync.Mutex
 	file     record
 	recorded bool  // the record may exist
 	refused  error // why a start was refused
-	shortage error // the first that it has met
+	shortage error // the first error that was due to a shortage
 }
 
 // record holds the data that the next daemon needs to end an operation.
@@ -183,7 +183,7 @@ func (s *scope) recordError(err error) error {
 	return err
 }
 
-// begin records a program and then starts it. The child closes further just before the exec.
+// begin records a program and then starts it. The child closes execPipe, if any, just before the exec.
 func (s *scope) begin(ctx context.Context, c process.Command, stdout, stderr, further *os.File) (*exec.Cmd, process.ID, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, process.ID{}, context.Cause(ctx)
@@ -191,6 +191,7 @@ func (s *scope) begin(ctx context.Context, c process.Command, stdout, stderr, fu
 	if err := s.recordError(s.writeRecord(nil)); err != nil {
 		return nil, process.ID{}, err
 	}
+
 	g, err := newGate(c, environment(s.token, c.Env), further)
 	if err != nil {
 		return nil, process.ID{}, fmt.Errorf("start %s: %w", c.Path, err)
@@ -206,25 +207,32 @@ func (s *scope) begin(ctx context.Context, c process.Command, stdout, stderr, fu
 		defer in.Close()
 		g.cmd.Stdin = in
 	}
+
 	if err := g.start(); err != nil {
 		return nil, process.ID{}, fmt.Errorf("start %s: %w", c.Path, err)
 	}
-	p, err := process.Read(g.cmd.Process.Pid)
-	if err == nil {
-		err = s.recordError(s.writeRecord(&p.ID))
-	}
-	if err == nil && s.detach != nil && (c.Daemonizes || further != nil) { // Spawn has a further file
-		s.detach(ctx, p.PID)
-	}
-	if err == nil {
-		err = g.pass()
-	}
+	id, err := s.release(ctx, g, c.Daemonizes || further != nil) // only Spawn passes a pipe
 	if err != nil {
 		_ = g.cmd.Process.Kill()
 		_ = g.cmd.Wait()
 		return nil, process.ID{}, fmt.Errorf("start %s: %w", c.Path, err)
 	}
-	return g.cmd, p.ID, nil
+	return g.cmd, id, nil
+}
+
+// release records the process that waits at a gate, and lets it exec its program.
+func (s *scope) release(ctx context.Context, g *gate, longLived bool) (process.ID, error) {
+	p, err := process.Read(g.cmd.Process.Pid)
+	if err != nil {
+		return process.ID{}, err
+	}
+	if err := s.recordError(s.writeRecord(&p.ID)); err != nil {
+		return process.ID{}, err
+	}
+	if longLived && s.detach != nil {
+		s.detach(ctx, p.PID)
+	}
+	return p.ID, g.pass()
 }
 
 // Run runs a program to completion, or kills the scope when the context ends.
@@ -242,13 +250,14 @@ func (s *scope) Run(ctx context.Context, c process.Command) (process.Output, err
 		out.finish(0)
 		return process.Output{}, err
 	}
+
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	select {
-	case err = <-ended:
+	case <-ended:
 		// The program's children may hold the pipe open.
 		out.finish(100 * time.Millisecond)
-		o := out.output(exitCode(cmd, err))
+		o := out.output(exitCode(cmd))
 		o.Killed = signaled(cmd)
 		return explain(c, o), nil
 	case <-ctx.Done():
@@ -280,6 +289,7 @@ func (s *scope) runLasting(ctx context.Context, c process.Command) (process.Outp
 	}
 	defer f.Close()
 	_ = f.Truncate(0)
+
 	cmd, _, err := s.begin(ctx, c, f, f, nil)
 	if err != nil {
 		return process.Output{}, err
@@ -287,8 +297,8 @@ func (s *scope) runLasting(ctx context.Context, c process.Command) (process.Outp
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	select {
-	case err := <-ended:
-		return explain(c, process.Output{Exit: exitCode(cmd, err), Killed: signaled(cmd), All: readHeadTail(f)}), nil
+	case <-ended:
+		return explain(c, process.Output{Exit: exitCode(cmd), Killed: signaled(cmd), All: readHeadTail(f)}), nil
 	case <-ctx.Done():
 	}
 	err = s.overrunError(ctx, s.end())
@@ -306,6 +316,7 @@ func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 		return 0, fmt.Errorf("open log of %s: %w", c.Path, err)
 	}
 	defer log.Close()
+
 	began, further, err := os.Pipe()
 	if err != nil {
 		return 0, fmt.Errorf("start %s: %w", c.Path, err)
@@ -321,8 +332,10 @@ func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 		_ = id.Wait(context.Background())
 		_ = cmd.Wait()
 	}()
+
 	// The shell closes its end when it execs or exits.
-	defer context.AfterFunc(ctx, func() { began.SetReadDeadline(time.Unix(1, 0)) })()
+	stop := context.AfterFunc(ctx, func() { began.SetReadDeadline(time.Unix(1, 0)) })
+	defer stop()
 	_, _ = began.Read(make([]byte, 1))
 	return id.PID, nil
 }
@@ -334,7 +347,8 @@ func input(text string) (*os.File, error) {
 		return nil, fmt.Errorf("make its standard input: %w", err)
 	}
 	f := os.NewFile(uintptr(fd), "stdin")
-	if _, err = f.WriteString(text); err == nil {
+	_, err = f.WriteString(text)
+	if err == nil {
 		_, err = f.Seek(0, io.SeekStart)
 	}
 	if err != nil {
@@ -344,7 +358,7 @@ func input(text string) (*os.File, error) {
 	return f, nil
 }
 
-func exitCode(cmd *exec.Cmd, err error) int {
+func exitCode(cmd *exec.Cmd) int {
 	if cmd.ProcessState == nil {
 		return -1
 	}

@@ -23,17 +23,17 @@ import (
 // Manager tests the node itself after every answer but "running".
 
 const (
-	// shortagePause is the time between two tries of an operation without a result, and between two
+	// shortagePause is the interval between retries of an operation without a result, and between
 	// tests of the node.
 	shortagePause = time.Second
-	// Only every forkEvery-th test runs a program, unless there is a shortage.
+	// forkEvery is the number of tests per test that forks. During a shortage all do.
 	forkEvery = 10
 	// overAfter is how many tests in a row must pass before a shortage is over.
 	overAfter = 3
-	// ownTries is how often an operation is tried whose shortage the node does not share, such as a
-	// full disk of its service. After that it is the resource's failure.
+	// ownTries limits the retries of an operation whose shortage does not affect the whole node, such as a
+	// full disk of its service. After that the resource has failed.
 	ownTries = 5
-	// sharedTest is how long a test of the descriptors holds for addresses.
+	// sharedTest is how long operations on addresses reuse a passed test of the descriptors.
 	sharedTest = 10 * time.Millisecond
 )
 
@@ -44,13 +44,14 @@ type shortages struct {
 	mu       sync.Mutex
 	reported api.Shortage
 	passed   int            // tests since the last one that failed
-	tries    map[string]int // see ownTries; by action and resource
+	tries    map[string]int // see maxShortageRetries; by action and resource
 }
 
 // WatchShortages tests the node until the context ends, and delivers a Shortage when one begins or is
 // over. A node on which nothing runs would otherwise find out only at a failover.
 func (m *Manager) WatchShortages(ctx context.Context) {
-	for n, wait := 1, false; process.Tick(ctx, shortagePause) == nil; n++ {
+	wait := false
+	for n := 1; process.Tick(ctx, shortagePause) == nil; n++ {
 		err := process.CheckDescriptors()
 		if err == nil && (wait || n%forkEvery == 0) {
 			err = process.CheckFork()
@@ -72,6 +73,7 @@ func (m *Manager) tested(err error) bool {
 	} else if s.passed >= overAfter {
 		now = api.Shortage{}
 	}
+
 	if now != s.reported {
 		s.reported = now
 		if err != nil {
@@ -107,7 +109,7 @@ func (m *Manager) describeShortage(err error) api.Shortage {
 		Fix: "end the program that uses them up (ps -eLf), or raise the limit: kernel.pid_max, or pids.max of havend's control group"}
 }
 
-// cannotBegin returns the shortage for which no agent is called, or nil.
+// cannotBegin returns an error if a shortage makes it pointless to call the agent.
 func (m *Manager) cannotBegin(op protocol.Operation) error {
 	err := m.spareDescriptors(op)
 	if err != nil {
@@ -130,18 +132,23 @@ func (m *Manager) spareDescriptors(op protocol.Operation) error {
 }
 
 // discount replaces an outcome that may be due to a shortage. cause is the shortage that the agent or
-// one of its programs has met, or nil.
+// one of its programs has encountered, or nil.
 func (m *Manager) discount(op protocol.Operation, s *scope, cause error, outcome api.Outcome, reason string) (api.Outcome, string) {
 	var short error
 	if outcome == api.Running || outcome == api.Soft || outcome == api.Contested {
-		cause = nil // no shortage looks like that
-	} else if short = m.spareDescriptors(op); short == nil && (cause != nil || s.started()) {
-		short = process.CheckFork()
+		cause = nil // a shortage cannot cause these outcomes
+	} else {
+		short = m.spareDescriptors(op)
+		if short == nil && (cause != nil || s.started()) {
+			short = process.CheckFork()
+		}
 	}
 	if short == nil && errors.Is(cause, unix.ENOSPC) {
 		short = process.CheckDiskSpace(m.o.Dir)
 	}
-	switch tries := m.shortages.count(op, short == nil && cause != nil); {
+
+	tries := m.shortages.count(op, short == nil && cause != nil)
+	switch {
 	case short != nil:
 		m.tested(short)
 	case cause == nil, tries > ownTries && outcome == api.Unfinished:
@@ -149,6 +156,7 @@ func (m *Manager) discount(op protocol.Operation, s *scope, cause error, outcome
 	case tries > ownTries:
 		return api.Failed, cmp.Or(reason, cause.Error())
 	}
+
 	reason = noResult(op, cmp.Or(cause, short))
 	if op.Action == api.Start && (s.started() || !m.onlyRunsPrograms(op)) {
 		_ = process.Pause(m.base, shortagePause)
@@ -157,7 +165,7 @@ func (m *Manager) discount(op protocol.Operation, s *scope, cause error, outcome
 	return api.NoResult, reason
 }
 
-// count returns how often in a row an operation has met a shortage of its own.
+// count records whether an operation has hit a shortage of its own, and returns how often in a row it has.
 func (s *shortages) count(op protocol.Operation, own bool) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,10 +178,10 @@ func (s *shortages) count(op protocol.Operation, own bool) int {
 	return s.tries[key]
 }
 
-// onlyRunsPrograms reports whether the resource's agent has done nothing if it has run no program.
+// onlyRunsPrograms reports whether the resource's agent acts only by running programs.
 func (m *Manager) onlyRunsPrograms(op protocol.Operation) bool {
 	found, err := m.o.Registry.Find(op.Resource.Agent)
-	return err == nil && (found.Kind == agents.Heartbeat || found.Kind == agents.LSB || found.Kind == agents.OCF)
+	return err == nil && isExternal(found)
 }
 
 func noResult(op protocol.Operation, err error) string {

@@ -85,6 +85,7 @@ func (s *standbys) end(key string, action api.Action, outcome api.Outcome) {
 		x.stopped = false
 		x.running = x.running || action == api.Start || action == api.Stop
 	}
+
 	// Periodic monitors of a stopped resource must not wake the loop.
 	news := x.stopped && !before
 	if news {
@@ -113,6 +114,7 @@ func (s *standbys) enter(ctx context.Context, key string, permits func(standbySt
 	if !permits(x) {
 		return nil, nil
 	}
+
 	inner, cancel := context.WithTimeout(ctx, standbyTimeout)
 	x.cancel = cancel
 	x.ended = make(chan struct{})
@@ -145,7 +147,8 @@ func (m *Manager) standBy(ctx context.Context, group string, r config.Resource) 
 // retire undoes standBy, including that of the previous daemon, for a resource that was
 // changed or removed. done is false while the resource runs or has an operation in progress.
 func (m *Manager) retire(ctx context.Context, s standbyResource) (done bool, err error) {
-	return m.callStandby(ctx, s, func(x standbyState) bool { return !x.running }, func(ctx context.Context, a agents.Standby, c *agents.Call) error {
+	notRunning := func(x standbyState) bool { return !x.running }
+	return m.callStandby(ctx, s, notRunning, func(ctx context.Context, a agents.Standby, c *agents.Call) error {
 		if err := a.Retire(ctx, c); err != nil {
 			return err
 		}
@@ -166,6 +169,7 @@ func (m *Manager) callStandby(ctx context.Context, s standbyResource, permits fu
 	if a == nil {
 		return false, nil
 	}
+
 	call := &agents.Call{Group: s.Group, Resource: s.Resource, Runner: transient{Programs{Purpose: "standby"}}, Log: m.o.Log}
 	ctx, leave := m.standbys.enter(ctx, call.Key(), permits)
 	if ctx == nil {
@@ -206,6 +210,7 @@ func (m *Manager) recorded() (all []standbyResource, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("list standby records: %w", err)
 	}
+
 	var errs []error
 	for _, e := range entries {
 		if !strings.HasSuffix(e.Name(), ".json") {

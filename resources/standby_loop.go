@@ -44,7 +44,8 @@ func (s *standbyLoop) run(ctx context.Context) {
 	var seen *config.Cluster
 	var wanted, recorded []standbyResource
 	var again <-chan time.Time // not reset by unrelated changes
-	for due := true; ctx.Err() == nil; {
+	due := true
+	for ctx.Err() == nil {
 		changed := s.Changed()
 		if c, _ := s.Config(); c != seen {
 			seen = c
@@ -61,6 +62,7 @@ func (s *standbyLoop) run(ctx context.Context) {
 				again = time.After(standbyEvery)
 			}
 		}
+
 		select {
 		case <-again:
 			due = true
@@ -115,6 +117,7 @@ func (s *standbyLoop) pass(ctx context.Context, wanted, recorded []standbyResour
 		}
 		s.do(ctx, w)
 	}
+
 	for _, x := range recorded {
 		done, err := s.retire(ctx, x)
 		if ctx.Err() != nil {
@@ -125,6 +128,7 @@ func (s *standbyLoop) pass(ctx context.Context, wanted, recorded []standbyResour
 			still = append(still, x)
 		}
 	}
+
 	recorded = still
 	for _, w := range later {
 		if !blocked(w) {

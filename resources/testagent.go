@@ -1,6 +1,7 @@
 package resources
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -30,24 +31,17 @@ func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config
 	if err := agents.Validate(found.Agent, r); err != nil {
 		return api.Failed, "", err
 	}
-	timing := found.Agent.Metadata(r).Timing
-	timeouts := map[api.Action][2]time.Duration{
-		api.Start: {r.StartTimeout, timing.Start}, api.Stop: {r.StopTimeout, timing.Stop},
-		api.Probe: {r.MonitorTimeout, timing.Monitor}, api.Monitor: {r.MonitorTimeout, timing.Monitor},
+	timeout, err := testTimeout(found.Agent, r, action)
+	if err != nil {
+		return api.Failed, "", err
 	}
-	t, ok := timeouts[action]
-	if !ok {
-		return api.Failed, "", fmt.Errorf("test agent %s: unknown action %q; known: start, stop, monitor, probe", r.Agent, action)
-	}
-	timeout := t[0]
-	if timeout <= 0 {
-		timeout = t[1]
-	}
+
 	dir, err := os.MkdirTemp("", "haven-test-")
 	if err != nil {
 		return api.Failed, "", fmt.Errorf("test agent %s: %w", r.Agent, err)
 	}
 	defer os.RemoveAll(dir)
+
 	s := openScope(dir, "", group, r.Name, string(action))
 	m := &Manager{o: Options{Log: slog.New(slog.DiscardHandler)}}
 	tee := &teeRunner{Spawner: s}
@@ -58,12 +52,27 @@ func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config
 	op := protocol.Operation{Action: action, Group: group, Resource: r, Timeout: timeout}
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("%w after %s", errTimeout, timeout))
 	defer cancel()
+
 	report, late := m.call(ctx, found.Agent, action, call)
 	outcome, reason := m.finishOperation(ctx, s, op, report, late)
 	if outcome == api.Failed || outcome == api.Unfinished || outcome == api.Unable {
 		return outcome, tee.text.String(), fmt.Errorf("%s %s: %s", action, r.Agent, reason)
 	}
 	return outcome, tee.text.String(), nil
+}
+
+// testTimeout returns the resource's timeout for an action, or else the agent's default.
+func testTimeout(a agents.Agent, r config.Resource, action api.Action) (time.Duration, error) {
+	defaults := a.Metadata(r).Timing
+	switch action {
+	case api.Start:
+		return cmp.Or(r.StartTimeout, defaults.Start), nil
+	case api.Stop:
+		return cmp.Or(r.StopTimeout, defaults.Stop), nil
+	case api.Probe, api.Monitor:
+		return cmp.Or(r.MonitorTimeout, defaults.Monitor), nil
+	}
+	return 0, fmt.Errorf("test agent %s: unknown action %q; known: start, stop, monitor, probe", r.Agent, action)
 }
 
 // teeRunner records the programs' output.
