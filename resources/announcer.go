@@ -16,11 +16,11 @@ var announceDelays = [...]time.Duration{0, 100 * time.Millisecond, 900 * time.Mi
 
 const lastAnnounceStep = len(announceDelays) - 1
 
-// Repetitions go out for at most announceBatch addresses in announcePause, which is 1,000 a second: every
+// Repetitions go out for at most announceBatch addresses in announceInterval, which is 1,000 a second: every
 // machine of the network has to read them. A first announcement does not wait, because clients wait for it.
 const (
-	announceBatch = 50
-	announcePause = 50 * time.Millisecond
+	announceBatch    = 50
+	announceInterval = 50 * time.Millisecond
 )
 
 // announcer announces this node's virtual IPs by gratuitous ARP or unsolicited neighbour advertisements.
@@ -36,8 +36,8 @@ type announcer struct {
 	groups    map[string]bool // whose announcements are to be restarted
 	// queues has a queue for each of announceDelays, so each is in order of time. Entries that are no
 	// longer in addresses are skipped.
-	queues [len(announceDelays)][]*announcement
-	rested time.Time // when the next repetitions may go out
+	queues         [len(announceDelays)][]*announcement
+	throttledUntil time.Time // when the next repetitions may go out
 }
 
 // announcement is the next announcement of an address.
@@ -59,26 +59,26 @@ func (an *announcer) add(key, group string, r config.Resource, agent agents.Expi
 	x := announcement{key: key, group: group, resource: r, agent: agent}
 	switch known := an.addresses[key]; {
 	case started:
-		an.begin(x, 1)
+		an.schedule(x, 1)
 	case known == nil:
 		// Do not announce an adopted address at once: this node may not be its owner. The core decides that.
-		an.begin(x, lastAnnounceStep)
+		an.schedule(x, lastAnnounceStep)
 	default:
 		known.resource = r
 	}
 }
 
-// again announces an address as if it were new.
-func (an *announcer) again(key string) {
+// restart announces an address as if it were new.
+func (an *announcer) restart(key string) {
 	an.mu.Lock()
 	defer an.mu.Unlock()
 	if x := an.addresses[key]; x != nil {
-		an.begin(*x, 0)
+		an.schedule(*x, 0)
 	}
 }
 
-// againGroup announces a group's addresses as if they were new.
-func (an *announcer) againGroup(group string) {
+// restartGroup announces a group's addresses as if they were new.
+func (an *announcer) restartGroup(group string) {
 	an.mu.Lock()
 	defer an.mu.Unlock()
 	an.groups[group] = true
@@ -99,8 +99,8 @@ func (an *announcer) wait() {
 	defer an.sending.Unlock()
 }
 
-// begin replaces the schedule of an address.
-func (an *announcer) begin(x announcement, step int) {
+// schedule replaces the schedule of an address.
+func (an *announcer) schedule(x announcement, step int) {
 	an.addresses[x.key] = &x
 	an.enqueue(&x, step)
 	if len(an.queues[step]) == 1 {
@@ -131,7 +131,7 @@ func (an *announcer) run(ctx context.Context) {
 		}
 
 		an.sending.Lock()
-		batch, next := an.take()
+		batch, next := an.takeDue()
 		for agent, list := range batch {
 			if err := agent.Announce(ctx, list...); err != nil {
 				an.log.Warn("cannot announce an address; neighbours may keep sending to its previous owner", "error", err)
@@ -146,14 +146,14 @@ func (an *announcer) run(ctx context.Context) {
 	}
 }
 
-// take returns the addresses to announce now, and the time of the next batch; zero if there is none.
-func (an *announcer) take() (batch map[agents.Expiring][]config.Resource, next time.Time) {
+// takeDue returns the addresses to announce now, and the time of the next batch; zero if there is none.
+func (an *announcer) takeDue() (batch map[agents.Expiring][]config.Resource, next time.Time) {
 	an.mu.Lock()
 	defer an.mu.Unlock()
 	if len(an.groups) > 0 {
 		for _, x := range an.addresses {
 			if an.groups[x.group] {
-				an.begin(*x, 0)
+				an.schedule(*x, 0)
 			}
 		}
 		clear(an.groups)
@@ -162,7 +162,7 @@ func (an *announcer) take() (batch map[agents.Expiring][]config.Resource, next t
 	batch = map[agents.Expiring][]config.Resource{}
 	now := time.Now()
 	room := announceBatch
-	mayRepeat := !now.Before(an.rested)
+	mayRepeat := !now.Before(an.throttledUntil)
 	for step := range an.queues {
 		throttled := step > 0 && !mayRepeat
 		for len(an.queues[step]) > 0 {
@@ -178,23 +178,23 @@ func (an *announcer) take() (batch map[agents.Expiring][]config.Resource, next t
 			an.dequeue(step)
 			room--
 			if step > 0 {
-				an.rested = now.Add(announcePause)
+				an.throttledUntil = now.Add(announceInterval)
 			}
 			batch[x.agent] = append(batch[x.agent], x.resource)
 			an.enqueue(x, min(step+1, lastAnnounceStep))
 		}
 	}
-	return batch, an.next()
+	return batch, an.nextDue()
 }
 
-func (an *announcer) next() (next time.Time) {
+func (an *announcer) nextDue() (next time.Time) {
 	for step, q := range an.queues {
 		if len(q) == 0 {
 			continue
 		}
 		due := q[0].due
-		if step > 0 && due.Before(an.rested) {
-			due = an.rested
+		if step > 0 && due.Before(an.throttledUntil) {
+			due = an.throttledUntil
 		}
 		if next.IsZero() || due.Before(next) {
 			next = due

@@ -57,9 +57,9 @@ func TestAnnouncementTimes(t *testing.T) {
 		an.forget("stopped")
 		add("started", "a", false) // a monitor
 		<-time.After(98 * time.Second)
-		an.againGroup("c")
-		an.again("restored")
-		an.againGroup("e")
+		an.restartGroup("c")
+		an.restart("restored")
+		an.restartGroup("e")
 	})
 	anew := []int64{60_000, 100_000, 100_100, 101_000, 103_000, 108_000}
 	for name, want := range map[string][]int64{
@@ -78,7 +78,7 @@ func TestRepetitionsArePaced(t *testing.T) {
 		for i := range n {
 			add(fmt.Sprint(i), "all", false)
 		}
-		an.againGroup("all")
+		an.restartGroup("all")
 	})
 	inPause := map[int64]int{}
 	for i := range n {
@@ -87,7 +87,7 @@ func TestRepetitionsArePaced(t *testing.T) {
 			t.Fatalf("address %d is announced at %v ms", i, times)
 		}
 		for _, at := range times[1:] {
-			if inPause[at/announcePause.Milliseconds()]++; inPause[at/announcePause.Milliseconds()] > announceBatch {
+			if inPause[at/announceInterval.Milliseconds()]++; inPause[at/announceInterval.Milliseconds()] > announceBatch {
 				t.Fatalf("more than %d repetitions around %d ms", announceBatch, at)
 			}
 		}

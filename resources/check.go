@@ -25,12 +25,12 @@ import (
 // check is the running check of one resource. It has an engine of its own, because each start
 // begins with no result.
 type check struct {
-	of      protocol.Suspect
-	name    string // for messages: its http check
-	target  string // its key in the engine
-	engine  *checks.Engine
-	changed chan struct{} // its health has changed
-	told    bool          // the last monitor has reported its last failed probe; only operations use this
+	resource        protocol.Suspect
+	name            string // for messages: its http check
+	target          string // its key in the engine
+	engine          *checks.Engine
+	changed         chan struct{} // its health has changed
+	failureReported bool          // the last monitor has reported its last failed probe; only operations use this
 }
 
 func (c *check) health() checks.Health {
@@ -77,25 +77,25 @@ func checkTarget(op protocol.Operation) checks.Target {
 func (m *Manager) newCheck(op protocol.Operation, running bool, changed func(protocol.Suspect)) *check {
 	t := checkTarget(op)
 	c := &check{
-		of: protocol.Suspect{Group: op.Group, Resource: op.Resource.Name}, name: fmt.Sprintf("its %s check", t.Check.Type),
+		resource: protocol.Suspect{Group: op.Group, Resource: op.Resource.Name}, name: fmt.Sprintf("its %s check", t.Check.Type),
 		target: t.Key(), changed: make(chan struct{}, 1),
 	}
 	c.engine = checks.New(checks.Options{
-		Programs: CheckPrograms{Programs{Dir: m.o.Dir, Boot: m.o.Boot, Purpose: "check"}},
-		Types:    m.o.CheckTypes,
+		Programs: CheckPrograms{Programs{Dir: m.options.Dir, Boot: m.options.Boot, Purpose: "check"}},
+		Types:    m.options.CheckTypes,
 		AssumeUp: running,
-		Log:      m.o.Log,
+		Log:      m.options.Log,
 		Changed: func(string, checks.Health) {
 			wakeUp(c.changed)
-			changed(c.of)
+			changed(c.resource)
 		},
 	})
 	c.engine.Set([]checks.Target{t})
 	return c
 }
 
-// keepCheck returns the resource's check, and starts it if it does not run or its definition has changed.
-func (m *Manager) keepCheck(ctx context.Context, op protocol.Operation) *check {
+// ensureCheck returns the resource's check, and starts it if it does not run or its definition has changed.
+func (m *Manager) ensureCheck(ctx context.Context, op protocol.Operation) *check {
 	key := agents.Key(op.Group, op.Resource.Name)
 	m.mu.Lock()
 	c := m.checks[key]
@@ -104,20 +104,20 @@ func (m *Manager) keepCheck(ctx context.Context, op protocol.Operation) *check {
 		return c
 	}
 
-	m.endCheck(ctx, key)
-	c = m.newCheck(op, op.Action == api.Monitor, func(s protocol.Suspect) { m.o.Deliver(s) })
+	m.stopCheck(ctx, key)
+	c = m.newCheck(op, op.Action == api.Monitor, func(s protocol.Suspect) { m.options.Deliver(s) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.checks[key] = c
 	return c
 }
 
-// checkEndTime is how long an operation waits for the program of a check to end. The program
+// checkStopTimeout is how long an operation waits for the program of a check to end. The program
 // could keep a file system busy, but may also hang in the kernel.
-const checkEndTime = time.Second
+const checkStopTimeout = time.Second
 
-// endCheck ends the resource's check, if it has one.
-func (m *Manager) endCheck(ctx context.Context, key string) {
+// stopCheck ends the resource's check, if it has one.
+func (m *Manager) stopCheck(ctx context.Context, key string) {
 	m.mu.Lock()
 	c := m.checks[key]
 	delete(m.checks, key)
@@ -126,9 +126,9 @@ func (m *Manager) endCheck(ctx context.Context, key string) {
 		return
 	}
 
-	ctx, ended := context.WithTimeout(ctx, checkEndTime)
+	ctx, cancel := context.WithTimeout(ctx, checkStopTimeout)
 	m.work.Go(func() {
-		defer ended()
+		defer cancel()
 		c.engine.Close()
 	})
 	<-ctx.Done()
@@ -138,7 +138,7 @@ func (m *Manager) endCheck(ctx context.Context, key string) {
 func (m *Manager) operateChecked(ctx context.Context, op protocol.Operation, standbyDone <-chan struct{}) (outcome api.Outcome, reason string) {
 	monitors := op.Action == api.Monitor && !op.Idle
 	if !monitors || op.Resource.Check == nil {
-		m.endCheck(ctx, agents.Key(op.Group, op.Resource.Name))
+		m.stopCheck(ctx, agents.Key(op.Group, op.Resource.Name))
 	}
 	if op.NoStatus {
 		outcome = api.Unmonitored
@@ -151,18 +151,18 @@ func (m *Manager) operateChecked(ctx context.Context, op protocol.Operation, sta
 	switch {
 	case op.Resource.Check == nil:
 	case op.Action == api.Start && runs:
-		m.doubt(op, "") // for the next daemon: this start is not complete
-		c := m.keepCheck(ctx, op)
-		if err := c.await(ctx, func() error { return m.ended(ctx, op, outcome) }); err != nil {
+		m.markDirty(op, "") // for the next daemon: this start is not complete
+		c := m.ensureCheck(ctx, op)
+		if err := c.await(ctx, func() error { return m.verifyRunning(ctx, op, outcome) }); err != nil {
 			if c.health().Unable != "" {
 				return api.Late, err.Error() // no failure: it is stopped, and started again
 			}
 			return api.Failed, err.Error()
 		}
-		return m.applyDoubt(op, outcome, reason)
+		return m.applyDirtyMark(op, outcome, reason)
 	case monitors && checkable:
-		if found, why := m.consultCheck(ctx, op); found != api.Running {
-			return found, why
+		if found, checkReason := m.checkOutcome(ctx, op); found != api.Running {
+			return found, checkReason
 		}
 	}
 	return outcome, reason
@@ -171,7 +171,7 @@ func (m *Manager) operateChecked(ctx context.Context, op protocol.Operation, sta
 // await waits until the check of a resource that has just been started passes. Until the first
 // good probe it probes more often than its interval, so that a failover is not slowed down.
 // ended returns an error if the resource is gone, and waiting is useless.
-func (c *check) await(ctx context.Context, ended func() error) error {
+func (c *check) await(ctx context.Context, verifyRunning func() error) error {
 	for wait := 25 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		select {
 		case <-c.changed:
@@ -188,15 +188,15 @@ func (c *check) await(ctx context.Context, ended func() error) error {
 			c.engine.Retry(c.target)
 		}
 		if wait == time.Second {
-			if err := ended(); err != nil {
+			if err := verifyRunning(); err != nil {
 				return fmt.Errorf("it ended before %s passed: %w", c.name, err)
 			}
 		}
 	}
 }
 
-// ended returns an error if the agent no longer finds the resource that it has just started.
-func (m *Manager) ended(ctx context.Context, op protocol.Operation, started api.Outcome) error {
+// verifyRunning returns an error if the agent no longer finds the resource that it has just started.
+func (m *Manager) verifyRunning(ctx context.Context, op protocol.Operation, started api.Outcome) error {
 	if started == api.Unmonitored {
 		return nil
 	}
@@ -209,27 +209,27 @@ func (m *Manager) ended(ctx context.Context, op protocol.Operation, started api.
 	return nil
 }
 
-// consultCheck returns the outcome of a monitor according to the check of an active resource.
-func (m *Manager) consultCheck(ctx context.Context, op protocol.Operation) (api.Outcome, string) {
-	why, err := lacksNow(ctx, op.Resource)
+// checkOutcome returns the outcome of a monitor according to the check of an active resource.
+func (m *Manager) checkOutcome(ctx context.Context, op protocol.Operation) (api.Outcome, string) {
+	reason, err := missingCheckFileContext(ctx, op.Resource)
 	if err != nil {
 		return api.Failed, err.Error()
 	}
-	if why != "" {
-		m.endCheck(ctx, agents.Key(op.Group, op.Resource.Name)) // its failures say nothing about the resource
+	if reason != "" {
+		m.stopCheck(ctx, agents.Key(op.Group, op.Resource.Name)) // its failures say nothing about the resource
 		m.inspectNow(op.Group)
-		return api.Soft, why // not Unable: the resource can still be stopped
+		return api.Soft, reason // not Unable: the resource can still be stopped
 	}
 
-	c := m.keepCheck(ctx, op)
+	c := m.ensureCheck(ctx, op)
 	h := c.health()
-	if !h.Up && c.told {
+	if !h.Up && c.failureReported {
 		h = c.probeNow(ctx) // an operator may have repaired it since the last probe
 	}
-	c.told = false
+	c.failureReported = false
 	if h.Unable != "" {
-		c.told = true
-		m.suspectIn(shortagePause, op)
+		c.failureReported = true
+		m.scheduleMonitor(shortageInterval, op)
 		return api.Soft, fmt.Sprintf("%s cannot run: %s", c.name, h.Unable)
 	}
 	if h.Up {
@@ -238,23 +238,23 @@ func (m *Manager) consultCheck(ctx context.Context, op protocol.Operation) (api.
 
 	left := time.Until(h.Since.Add(op.Resource.StartTimeout))
 	if left > 0 && m.restartedSince(ctx, op, h.Passed) {
-		m.suspectIn(min(left, time.Second), op)
+		m.scheduleMonitor(min(left, time.Second), op)
 		return api.Soft, fmt.Sprintf("it was restarted or reloaded, and %s has not passed since", c.name)
 	}
-	c.told = true
+	c.failureReported = true
 	return api.Failed, fmt.Sprintf("%s fails: %s", c.name, h.Reason)
 }
 
-// checkLacks returns the file that this node is missing to run the resource's check, as a reason, or "". No start
+// missingCheckFile returns the file that this node is missing to run the resource's check, as a reason, or "". No start
 // can complete without it. A file that one of the providers may mount is not missing.
-func checkLacks(r config.Resource, providers []config.Resource) string {
+func missingCheckFile(r config.Resource, providers []config.Resource) string {
 	if r.Check == nil {
 		return ""
 	}
 	call := &agents.Call{Earlier: providers}
 	if r.Check.Type == config.CheckExec && len(r.Check.Command) > 0 {
-		if why := call.CheckProgramAs(r.Check.Command[0], cmp.Or(r.Check.User, "nobody")); why != "" {
-			return "its check cannot run: " + why
+		if reason := call.CheckProgramAs(r.Check.Command[0], cmp.Or(r.Check.User, "nobody")); reason != "" {
+			return "its check cannot run: " + reason
 		}
 	}
 	for _, path := range []string{r.Check.CA, r.Check.PasswordFile, r.Check.SecretFile} {
@@ -268,17 +268,17 @@ func checkLacks(r config.Resource, providers []config.Resource) string {
 	return ""
 }
 
-// lacksNow is missingCheckFile for a running resource. It returns an error if the check's files hang, and
+// missingCheckFileContext is missingCheckFile for a running resource. It returns an error if the check's files hang, and
 // with them its probe.
-func lacksNow(ctx context.Context, r config.Resource) (string, error) {
+func missingCheckFileContext(ctx context.Context, r config.Resource) (string, error) {
 	if ctx.Err() != nil {
 		return "", nil // the agent has used up the time
 	}
 	found := make(chan string, 1)
-	go func() { found <- checkLacks(r, nil) }()
+	go func() { found <- missingCheckFile(r, nil) }()
 	select {
-	case why := <-found:
-		return why, nil
+	case reason := <-found:
+		return reason, nil
 	case <-ctx.Done():
 		return "", fmt.Errorf("the search for the files of its check has not ended: %w", context.Cause(ctx))
 	}
@@ -296,10 +296,10 @@ func (m *Manager) restartedSince(ctx context.Context, op protocol.Operation, t t
 func (m *Manager) pauseChecks(ctx context.Context, v View) {
 	for {
 		changed := v.Changed()
-		for _, s := range m.checked() {
+		for _, s := range m.checkedResources() {
 			if v.InMaintenance(s.Group) {
-				m.endCheck(ctx, agents.Key(s.Group, s.Resource))
-				m.o.Deliver(s) // in case the maintenance has just ended
+				m.stopCheck(ctx, agents.Key(s.Group, s.Resource))
+				m.options.Deliver(s) // in case the maintenance has just ended
 			}
 		}
 		select {
@@ -310,12 +310,12 @@ func (m *Manager) pauseChecks(ctx context.Context, v View) {
 	}
 }
 
-// checked returns the resources whose checks run.
-func (m *Manager) checked() (all []protocol.Suspect) {
+// checkedResources returns the resources whose checks run.
+func (m *Manager) checkedResources() (all []protocol.Suspect) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.checks {
-		all = append(all, c.of)
+		all = append(all, c.resource)
 	}
 	return all
 }

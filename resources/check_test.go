@@ -210,7 +210,7 @@ func TestCheckThatLacksAFile(t *testing.T) {
 	script := r
 	script.Check = checkOf(config.CheckExec)
 	script.Check.Command = []string{"/usr/local/bin/no-such-check"}
-	if why := b.Lacks(t.Context(), config.Group{Resources: []config.Resource{script}}); !strings.Contains(why, "no-such-check") {
+	if why := b.MissingPrerequisite(t.Context(), config.Group{Resources: []config.Resource{script}}); !strings.Contains(why, "no-such-check") {
 		t.Errorf("the node lacks %q", why)
 	}
 
@@ -218,7 +218,7 @@ func TestCheckThatLacksAFile(t *testing.T) {
 	if err := os.WriteFile(r.Check.PasswordFile, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if why := b.Lacks(t.Context(), config.Group{Resources: []config.Resource{r}}); why != "" {
+	if why := b.MissingPrerequisite(t.Context(), config.Group{Resources: []config.Resource{r}}); why != "" {
 		t.Errorf("the node lacks %q", why)
 	}
 	b.want(api.Running, api.Start, r)

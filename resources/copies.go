@@ -15,11 +15,11 @@ import (
 const (
 	// copyTimeout limits one CopyState call.
 	copyTimeout = 5 * time.Second
-	// copyEvery is the normal interval between CopyState calls.
-	copyEvery = 3 * time.Second
-	// copySoon applies while only this node has the newest data. No other node can take over
+	// copyInterval is the normal interval between CopyState calls.
+	copyInterval = 3 * time.Second
+	// soleCopyInterval applies while only this node has the newest data. No other node can take over
 	// until this one reports that a peer has caught up.
-	copySoon = time.Second
+	soleCopyInterval = time.Second
 )
 
 // reportCopies polls and delivers the state of this node's replicated data, for running and
@@ -32,10 +32,10 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 		changed := v.Changed()
 		if c, _ := v.Config(); c != seen {
 			seen = c
-			replicated = m.replicated(c)
+			replicated = m.replicatedGroups(c)
 		}
 
-		wait := copyEvery
+		wait := copyInterval
 		sample := m.sample.Load()
 		for _, g := range replicated {
 			for _, r := range g.Resources {
@@ -44,12 +44,12 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 					return
 				}
 				if s.Sole != "" {
-					wait = copySoon
+					wait = soleCopyInterval
 				}
 				// Report it even if unchanged: the core may not have known the group before. But without a free
 				// descriptor the state cannot be read, and a healthy copy would look bad.
 				if ok && process.CheckDescriptors() == nil {
-					m.o.Deliver(protocol.CopyReported{Group: g.Name, Resource: r.Name, CopyState: protocol.CopyState(s), Sample: sample})
+					m.options.Deliver(protocol.CopyReported{Group: g.Name, Resource: r.Name, CopyState: protocol.CopyState(s), Sample: sample})
 				}
 			}
 		}
@@ -74,11 +74,11 @@ func (m *Manager) SampleCopies(number int64) {
 	wakeUp(m.sampleNow)
 }
 
-// replicated returns the groups that this node may run, reduced to their replicated resources.
-func (m *Manager) replicated(c *config.Cluster) []config.Group {
+// replicatedGroups returns the groups that this node may run, reduced to their replicated resources.
+func (m *Manager) replicatedGroups(c *config.Cluster) []config.Group {
 	var all []config.Group
 	for _, g := range c.Groups {
-		if !slices.Contains(g.Nodes, m.o.Node) {
+		if !slices.Contains(g.Nodes, m.options.Node) {
 			continue
 		}
 		g.Resources = slices.DeleteFunc(slices.Clone(g.Resources), func(r config.Resource) bool {
@@ -102,15 +102,15 @@ func (m *Manager) copyState(ctx context.Context, group string, r config.Resource
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	// These programs belong to no operation, so their children are killed when they exit.
-	runner := transient{Programs{Purpose: "copy-state"}}
-	return a.CopyState(ctx, &agents.Call{Group: group, Resource: r, Runner: runner, Log: m.o.Log}), true
+	runner := transientRunner{Programs{Purpose: "copy-state"}}
+	return a.CopyState(ctx, &agents.Call{Group: group, Resource: r, Runner: runner, Log: m.options.Log}), true
 }
 
-// transient runs programs that must leave no processes behind.
-type transient struct{ Programs }
+// transientRunner runs programs that must leave no processes behind.
+type transientRunner struct{ Programs }
 
 // Spawn always fails.
-func (transient) Spawn(context.Context, process.Command) (int, error) {
+func (transientRunner) Spawn(context.Context, process.Command) (int, error) {
 	return 0, errNoSpawn
 }
 

@@ -36,7 +36,7 @@ func TestReportCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := &fakeReplicated{}
 		var reports []string // read when the loop has ended
-		m := &Manager{o: Options{
+		m := &Manager{options: Options{
 			Node: "n1", Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{j, &fakeAgent{}}}),
 			Deliver: func(e protocol.Event) {
 				ev := e.(protocol.CopyReported)
@@ -60,11 +60,11 @@ func TestReportCopies(t *testing.T) {
 		}
 		j.sole = "n2 is away"
 		v.groups(append(groups, config.Group{Name: "nfs", Nodes: []string{"n1", "n2"}, Resources: []config.Resource{disk, {Name: "x", Agent: "fake"}}})...)
-		time.Sleep(10 * copySoon)
+		time.Sleep(10 * soleCopyInterval)
 		j.mu.Lock()
 		j.sole = ""
 		j.mu.Unlock()
-		time.Sleep(10*copyEvery - copySoon/2) // not during a query
+		time.Sleep(10*copyInterval - soleCopyInterval/2) // not during a query
 		cancel()
 		<-done
 		if len(reports) != len(j.asked) || reports[0] != "nfs/drbddisk n2 is away" || reports[len(reports)-1] != "nfs/drbddisk " {
@@ -80,7 +80,7 @@ func TestReportCopies(t *testing.T) {
 func TestSampleCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		samples := make(chan int64, 8)
-		m := &Manager{sampleNow: make(chan struct{}, 1), o: Options{
+		m := &Manager{sampleNow: make(chan struct{}, 1), options: Options{
 			Node: "n1", Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{&fakeReplicated{}}}),
 			Deliver: func(e protocol.Event) { samples <- e.(protocol.CopyReported).Sample },
 		}}

@@ -136,7 +136,7 @@ func TestExecAdopted(t *testing.T) {
 	next := b.manager()
 	defer next.Close()
 	b.Manager = next
-	if err := b.EndPredecessor()(""); err != nil {
+	if err := b.KillOrphans()(""); err != nil {
 		t.Fatal(err)
 	}
 	b.want(api.Running, api.Probe, r)

@@ -11,7 +11,7 @@ import (
 type StandbyResource = standbyResource
 
 func (m *Manager) Idle() <-chan struct{}                 { return m.standbys.idle }
-func (m *Manager) InStandby() ([]StandbyResource, error) { return m.recorded() }
+func (m *Manager) InStandby() ([]StandbyResource, error) { return m.readStandbyRecords() }
 
 func (m *Manager) StandBy(ctx context.Context, group string, r config.Resource) (bool, error) {
 	return m.standBy(ctx, group, r)

@@ -27,7 +27,7 @@ type View interface {
 // Follow runs the background work for the resources that this node may run, until the
 // context ends. It reports missing dependencies (agents.PrerequisiteChecker) and the state of local data
 // (agents.Replicated), prepares starts (agents.Preparer) and does standby work
-// (agents.Standby). Call EndPredecessor first.
+// (agents.Standby). Call KillOrphans first.
 //
 // Before it returns it undoes the preparations, which may take 20 seconds. Standby settings
 // stay in place.
@@ -43,7 +43,7 @@ func (m *Manager) Follow(ctx context.Context, v View) {
 
 // agent returns the named agent, or nil.
 func (m *Manager) agent(name string) agents.Agent {
-	found, err := m.o.Registry.Find(name)
+	found, err := m.options.Registry.Find(name)
 	if err != nil {
 		return nil
 	}

@@ -17,14 +17,14 @@ import (
 	"haven/internal/process"
 )
 
-// gateText is the shell script that launches every program. It waits until the daemon has
+// gateScript is the shell script that launches every program. It waits until the daemon has
 // recorded the process and reset its inherited settings, then execs the program. If the
 // daemon is killed first, it exits.
 //
 // The daemon's own binary would take ten times as long to start as a shell, on every
 // monitor. The script closes the extra descriptors first, because some shells run a program
 // without a "#!" line themselves.
-const gateText = `umask 022; read word <&3 && exec 3<&- 4<&- && exec "$0" "$@"`
+const gateScript = `umask 022; read word <&3 && exec 3<&- 4<&- && exec "$0" "$@"`
 
 // gate holds a program back until pass is called.
 type gate struct {
@@ -35,7 +35,7 @@ type gate struct {
 // newGate prepares the gate for a command. Only the shell inherits the optional file
 // execPipe, and closes it just before the exec. Every program of the daemon passes here, so this is
 // where an unsafe one is refused.
-func newGate(c process.Command, env []string, further *os.File) (*gate, error) {
+func newGate(c process.Command, env []string, execPipe *os.File) (*gate, error) {
 	if err := c.CheckSafe(); err != nil {
 		return nil, err
 	}
@@ -47,14 +47,14 @@ func newGate(c process.Command, env []string, further *os.File) (*gate, error) {
 	env, program := viaEnv(env, append([]string{c.Path}, c.Args...))
 	g := &gate{open: open, cmd: &exec.Cmd{
 		Path:        "/bin/sh",
-		Args:        append([]string{"sh", "-c", gateText}, program...),
+		Args:        append([]string{"sh", "-c", gateScript}, program...),
 		Env:         env,
 		Dir:         c.Dir,
 		ExtraFiles:  []*os.File{wait},
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 	}}
-	if further != nil {
-		g.cmd.ExtraFiles = append(g.cmd.ExtraFiles, further)
+	if execPipe != nil {
+		g.cmd.ExtraFiles = append(g.cmd.ExtraFiles, execPipe)
 	}
 	if g.cmd.Dir == "" {
 		g.cmd.Dir = "/"
@@ -148,22 +148,22 @@ func environment(token string, more []string) []string {
 	env := []string{
 		"PATH=" + process.Path,
 		"HOME=/root", "LANG=C", "LC_ALL=C", "TERM=dumb", "SHELL=/bin/sh",
-		variable(token),
+		operationVariable(token),
 	}
 	return append(env, more...)
 }
 
-// variable returns the environment variable that marks all processes of an operation.
-func variable(token string) string { return "HAVEN_OPERATION=" + token }
+// operationVariable returns the environment variable that marks all processes of an operation.
+func operationVariable(token string) string { return "HAVEN_OPERATION=" + token }
 
-// explain replaces the shell's vague message when it cannot execute a program, for example
+// explainExecFailure replaces the shell's vague message when it cannot execute a program, for example
 // because the interpreter is missing.
-func explain(c process.Command, out process.Output) process.Output {
+func explainExecFailure(c process.Command, out process.Output) process.Output {
 	if out.Exit != 126 && out.Exit != 127 {
 		return out
 	}
-	if _, why := process.WhyNotRunnableAs(c.Path, c.User); why != "" {
-		out.All = why
+	if _, reason := process.WhyNotRunnableAs(c.Path, c.User); reason != "" {
+		out.All = reason
 	}
 	return out
 }

@@ -20,14 +20,14 @@ func (m *Manager) RunHook(ctx context.Context, h protocol.RunHook) error {
 	defer cancel()
 
 	name := "hook-" + string(h.Hook)
-	s := openScope(m.o.Dir, m.o.Boot, h.Group, name, "hook")
+	s := openScope(m.options.Dir, m.options.Boot, h.Group, name, "hook")
 	defer s.close()
 	s.detach = m.detacher(h.Group, name)
 	return HookError(s.Run(ctx, process.Command{
 		Path: h.Command[0], Args: h.Command[1:], User: h.User, Daemonizes: true,
 		Env: []string{
 			"HAVEN_GROUP=" + h.Group,
-			"HAVEN_NODE=" + m.o.Node,
+			"HAVEN_NODE=" + m.options.Node,
 			"HAVEN_HOOK=" + string(h.Hook),
 			"HAVEN_REASON=" + process.Printable(h.Reason),
 		},
@@ -39,30 +39,30 @@ func HookError(out process.Output, err error) error {
 	if err == nil && out.Exit != 0 {
 		err = fmt.Errorf("exit code %d", out.Exit)
 	}
-	if said := out.Tail(); err != nil && said != "" {
-		return fmt.Errorf("%w: %s", err, said)
+	if tail := out.Tail(); err != nil && tail != "" {
+		return fmt.Errorf("%w: %s", err, tail)
 	}
 	return err
 }
 
-// keptRole is the file of a protocol.Role in the run directory.
-type keptRole struct {
+// roleFile is the file of a protocol.Role in the run directory.
+type roleFile struct {
 	Boot string `json:"boot"`
 	protocol.Role
 }
 
-// KeepRole writes a role for the next daemon of this boot.
-func (m *Manager) KeepRole(r protocol.Role) error {
-	b, err := json.Marshal(keptRole{m.o.Boot, r})
+// SaveRole writes a role for the next daemon of this boot.
+func (m *Manager) SaveRole(r protocol.Role) error {
+	b, err := json.Marshal(roleFile{m.options.Boot, r})
 	if err != nil {
 		return err
 	}
-	return replaceFile(filepath.Join(m.o.Dir, "roles", agents.Key(r.Group, "role")+".json"), b)
+	return replaceFile(filepath.Join(m.options.Dir, "roles", agents.Key(r.Group, "role")+".json"), b)
 }
 
-// KeptRoles returns the roles that SaveRole has written to the run directory in this boot. It leaves out
+// LoadRoles returns the roles that SaveRole has written to the run directory in this boot. It leaves out
 // what it cannot read: the hook of that role then runs once more.
-func KeptRoles(dir, boot string) []protocol.Role {
+func LoadRoles(dir, boot string) []protocol.Role {
 	var roles []protocol.Role
 	entries, _ := os.ReadDir(filepath.Join(dir, "roles"))
 	for _, e := range entries {
@@ -73,7 +73,7 @@ func KeptRoles(dir, boot string) []protocol.Role {
 		if err != nil {
 			continue
 		}
-		var kept keptRole
+		var kept roleFile
 		if err := json.Unmarshal(b, &kept); err == nil && kept.Boot == boot {
 			roles = append(roles, kept.Role)
 		}

@@ -66,14 +66,14 @@ func TestRolesLastForOneBoot(t *testing.T) {
 	b := newFixture(t)
 	want := []protocol.Role{{Group: "a/b", Told: config.HookStart, Started: true}}
 	for _, role := range []protocol.Role{{Group: "a/b"}, want[0]} {
-		if err := b.KeepRole(role); err != nil {
+		if err := b.SaveRole(role); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := resources.KeptRoles(b.dir, "this-boot"); !reflect.DeepEqual(got, want) {
+	if got := resources.LoadRoles(b.dir, "this-boot"); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if got := resources.KeptRoles(b.dir, "next-boot"); got != nil {
+	if got := resources.LoadRoles(b.dir, "next-boot"); got != nil {
 		t.Errorf("after a reboot: %+v", got)
 	}
 }

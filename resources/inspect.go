@@ -19,25 +19,25 @@ const (
 	// inspectTimeout limits the inspection of one group. An inspection that hangs, for example
 	// on a dead file server, reports nothing.
 	inspectTimeout = 2 * time.Second
-	// inspectEvery is the normal interval.
-	inspectEvery = 30 * time.Second
-	// inspectSoon applies while a prerequisite is missing, because a group may be waiting for it.
-	inspectSoon = time.Second
-	// inspectAtOnce limits concurrent inspections, because each may run a program.
-	inspectAtOnce = 16
-	// missedQueue is how many groups may wait for inspectNow; further ones wait for their interval.
-	missedQueue = 1000
+	// inspectInterval is the normal interval.
+	inspectInterval = 30 * time.Second
+	// inspectRetryInterval applies while a prerequisite is missing, because a group may be waiting for it.
+	inspectRetryInterval = time.Second
+	// maxConcurrentInspections limits concurrent inspections, because each may run a program.
+	maxConcurrentInspections = 16
+	// inspectQueueLength is how many groups may wait for inspectNow; further ones wait for their interval.
+	inspectQueueLength = 1000
 )
 
 // inspection is the state of the check of one group's prerequisites.
 type inspection struct {
-	group    config.Group
-	due      time.Time
-	reported bool
-	resource string // the resource with a missing prerequisite, if any
-	why      string
-	taken    bool            // another machine has its virtual IP; see protocol.Inspected
-	pending  chan inspection // result of an inspection that is still running
+	group     config.Group
+	due       time.Time
+	reported  bool
+	resource  string // the resource with a missing prerequisite, if any
+	reason    string
+	duplicate bool            // another machine has its virtual IP; see protocol.Inspected
+	pending   chan inspection // result of an inspection that is still running
 }
 
 // inspectGroups checks that this node has its groups' prerequisites, periodically and after
@@ -52,27 +52,27 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 			seen = c
 			all = nil
 			for _, g := range c.Groups {
-				if slices.Contains(g.Nodes, m.o.Node) {
+				if slices.Contains(g.Nodes, m.options.Node) {
 					all = append(all, &inspection{group: g})
 				}
 			}
 		}
 		m.inspectDue(ctx, v, all, digest)
 
-		wait := inspectEvery
+		wait := inspectInterval
 		now := time.Now()
 		for _, x := range all {
 			wait = min(wait, x.due.Sub(now))
 		}
 		select {
 		case <-changed:
-		case group := <-m.missed:
-			missed := map[string]bool{group: true}
-			for range len(m.missed) {
-				missed[<-m.missed] = true
+		case group := <-m.inspectRequests:
+			requested := map[string]bool{group: true}
+			for range len(m.inspectRequests) {
+				requested[<-m.inspectRequests] = true
 			}
 			for _, x := range all {
-				if missed[x.group.Name] && x.resource == "" {
+				if requested[x.group.Name] && x.resource == "" {
 					x.due = time.Time{}
 				}
 			}
@@ -86,7 +86,7 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 // concurrently, so that the timeouts of silent servers do not add up.
 func (m *Manager) inspectDue(ctx context.Context, v View, all []*inspection, digest string) {
 	var running sync.WaitGroup
-	slots := make(chan struct{}, inspectAtOnce)
+	slots := make(chan struct{}, maxConcurrentInspections)
 	began := time.Now()
 	for _, x := range all {
 		switch {
@@ -108,7 +108,7 @@ func (m *Manager) inspectDue(ctx context.Context, v View, all []*inspection, dig
 // every second and so notices the return quickly.
 func (m *Manager) inspectNow(group string) {
 	select {
-	case m.missed <- group:
+	case m.inspectRequests <- group:
 	default:
 	}
 }
@@ -122,53 +122,53 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 		found := make(chan inspection, 1)
 		x.pending = found
 		go func() {
-			now := m.lacks(ctx, x.group)
-			if now.resource == "" {
-				now = m.taken(ctx, v, x.group.Name)
+			result := m.findMissing(ctx, x.group)
+			if result.resource == "" {
+				result = m.findDuplicate(ctx, v, x.group.Name)
 			}
-			found <- now
+			found <- result
 		}()
 	}
-	x.due = time.Now().Add(inspectSoon)
+	x.due = time.Now().Add(inspectRetryInterval)
 
-	var now inspection
+	var result inspection
 	select {
 	case <-ctx.Done():
 		return
-	case now = <-x.pending:
+	case result = <-x.pending:
 	}
 
-	known := x.reported && x.resource == now.resource && x.why == now.why
+	unchanged := x.reported && x.resource == result.resource && x.reason == result.reason
 	x.pending = nil
-	if !known && process.CheckDescriptors() != nil {
+	if !unchanged && process.CheckDescriptors() != nil {
 		return // without a free descriptor the result is unreliable
 	}
-	if now.resource == "" {
-		x.due = round.Add(inspectEvery)
+	if result.resource == "" {
+		x.due = round.Add(inspectInterval)
 	}
-	if known {
+	if unchanged {
 		return
 	}
 
-	was := x.resource
+	previous := x.resource
 	x.reported = true
-	x.resource = now.resource
-	x.why = now.why
-	ev := protocol.Inspected{Digest: digest, Group: x.group.Name, Taken: now.taken}
+	x.resource = result.resource
+	x.reason = result.reason
+	ev := protocol.Inspected{Digest: digest, Group: x.group.Name, Taken: result.duplicate}
 	if x.resource != "" {
-		ev.Lacks = x.resource + ": " + x.why
+		ev.Lacks = x.resource + ": " + x.reason
 	}
-	m.o.Deliver(ev)
-	if was != "" && was != x.resource { // monitor that resource at once
-		m.o.Deliver(protocol.Suspect{Group: x.group.Name, Resource: was})
+	m.options.Deliver(ev)
+	if previous != "" && previous != x.resource { // monitor that resource at once
+		m.options.Deliver(protocol.Suspect{Group: x.group.Name, Resource: previous})
 	}
 }
 
-// Lacks returns what this node is missing to run a group, formatted as in protocol.Inspected, or "".
+// MissingPrerequisite returns what this node is missing to run a group, formatted as in protocol.Inspected, or "".
 // The group need not be configured. It is safe for concurrent use.
-func (m *Manager) Lacks(ctx context.Context, g config.Group) string {
-	if x := m.lacks(ctx, g); x.resource != "" {
-		return x.resource + ": " + x.why
+func (m *Manager) MissingPrerequisite(ctx context.Context, g config.Group) string {
+	if x := m.findMissing(ctx, g); x.resource != "" {
+		return x.resource + ": " + x.reason
 	}
 	return ""
 }
@@ -184,40 +184,40 @@ func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []a
 	}
 
 	var added []config.Resource
-	var lacks []api.Lack
+	var duplicates []api.Lack
 	for _, g := range next.Groups {
 		for _, r := range g.Resources {
-			if a, ok := r.ServiceAddress(); ok && !known[a] && slices.Contains(g.Nodes, m.o.Node) {
+			if a, ok := r.ServiceAddress(); ok && !known[a] && slices.Contains(g.Nodes, m.options.Node) {
 				added = append(added, r)
-				lacks = append(lacks, api.Lack{Group: g.Name, Node: m.o.Node})
+				duplicates = append(duplicates, api.Lack{Group: g.Name, Node: m.options.Node})
 			}
 		}
 	}
 
-	for i, who := range m.whoAnswers(ctx, added) {
+	for i, who := range m.probeAddresses(ctx, added) {
 		if who != "" {
-			lacks[i].Text = added[i].Name + ": " + who
+			duplicates[i].Text = added[i].Name + ": " + who
 		}
 	}
-	return slices.DeleteFunc(lacks, func(x api.Lack) bool { return x.Text == "" })
+	return slices.DeleteFunc(duplicates, func(x api.Lack) bool { return x.Text == "" })
 }
 
-// taken finds the first new address of a running group that another machine answers for. Its start would fail
+// findDuplicate finds the first new address of a running group that another machine answers for. Its start would fail
 // on every node, and take the rest of the group with it.
-func (m *Manager) taken(ctx context.Context, v View, group string) inspection {
+func (m *Manager) findDuplicate(ctx context.Context, v View, group string) inspection {
 	added := v.NewAddresses(group)
-	for i, who := range m.whoAnswers(ctx, added) {
+	for i, who := range m.probeAddresses(ctx, added) {
 		// If it has been granted meanwhile, the answer may be the owner's.
 		isSame := func(r config.Resource) bool { return r.Name == added[i].Name }
 		if who != "" && slices.ContainsFunc(v.NewAddresses(group), isSame) {
-			return inspection{resource: added[i].Name, why: who, taken: true}
+			return inspection{resource: added[i].Name, reason: who, duplicate: true}
 		}
 	}
 	return inspection{}
 }
 
-// whoAnswers probes all addresses in parallel. For each it describes the machine that answered, or returns "".
-func (m *Manager) whoAnswers(ctx context.Context, addresses []config.Resource) []string {
+// probeAddresses probes all addresses in parallel. For each it describes the machine that answered, or returns "".
+func (m *Manager) probeAddresses(ctx context.Context, addresses []config.Resource) []string {
 	var asking sync.WaitGroup
 	who := make([]string, len(addresses))
 	for i, r := range addresses {
@@ -229,13 +229,13 @@ func (m *Manager) whoAnswers(ctx context.Context, addresses []config.Resource) [
 	return who
 }
 
-// lacks finds the first resource of a group that cannot run on this node as it is now.
-func (m *Manager) lacks(ctx context.Context, g config.Group) (x inspection) {
-	runner := transient{Programs{Purpose: "inspection"}}
+// findMissing finds the first resource of a group that cannot run on this node as it is now.
+func (m *Manager) findMissing(ctx context.Context, g config.Group) (x inspection) {
+	runner := transientRunner{Programs{Purpose: "inspection"}}
 	for i, r := range g.Resources {
-		call := &agents.Call{Group: g.Name, Resource: r, Earlier: g.Resources[:i], Runner: runner, Log: m.o.Log}
-		if why := cmp.Or(m.o.Registry.MissingPrerequisite(ctx, call), checkLacks(r, g.Resources[:i+1])); why != "" {
-			return inspection{resource: r.Name, why: why}
+		call := &agents.Call{Group: g.Name, Resource: r, Earlier: g.Resources[:i], Runner: runner, Log: m.options.Log}
+		if reason := cmp.Or(m.options.Registry.MissingPrerequisite(ctx, call), missingCheckFile(r, g.Resources[:i+1])); reason != "" {
+			return inspection{resource: r.Name, reason: reason}
 		}
 	}
 	return x

@@ -65,7 +65,7 @@ func TestInspectGroups(t *testing.T) {
 			return text
 		}
 		a := &fakePrerequisites{}
-		m := &Manager{o: Options{Node: "n1", Log: slog.New(slog.DiscardHandler), Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{a}}),
+		m := &Manager{options: Options{Node: "n1", Log: slog.New(slog.DiscardHandler), Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{a}}),
 			Deliver: func(ev protocol.Event) {
 				mu.Lock()
 				defer mu.Unlock()
@@ -99,12 +99,12 @@ func TestInspectGroups(t *testing.T) {
 			t.Errorf("nothing new: %s", got)
 		}
 		a.set("httpd", "")
-		time.Sleep(inspectSoon)
+		time.Sleep(inspectRetryInterval)
 		if got := reported(); got != `ask web/httpd, web ""` {
 			t.Errorf("when it is there: %s", got)
 		}
 		a.set("pg", "it is gone")
-		time.Sleep(inspectEvery)
+		time.Sleep(inspectInterval)
 		if got := reported(); got != `db "pg: it is gone"` {
 			t.Errorf("when something goes: %s", got)
 		}

@@ -15,14 +15,14 @@ type leftover struct {
 	scope    process.Scope
 	record   string               // removed when it has ended
 	returned <-chan agents.Report // nil: the agent has returned
-	// harmless is a probe or monitor that the previous daemon left. It changes nothing and was not
+	// readOnly is a probe or monitor that the previous daemon left. It changes nothing and was not
 	// overdue, so only a start or stop waits for it.
-	harmless bool
+	readOnly bool
 }
 
 var errNotReturned = errors.New("an earlier operation's agent has not returned")
 
-func (l *leftover) end() error {
+func (l *leftover) kill() error {
 	if l.returned != nil {
 		select {
 		case <-l.returned:
@@ -48,9 +48,9 @@ func (m *Manager) addLeftover(key string, r leftover) {
 	m.leftovers[key] = append(m.leftovers[key], r)
 }
 
-// endLeftovers retries ending the leftovers of a resource's earlier operations. changes is true
+// killLeftovers retries ending the leftovers of a resource's earlier operations. changes is true
 // before a start or stop.
-func (m *Manager) endLeftovers(key string, changes bool) error {
+func (m *Manager) killLeftovers(key string, changes bool) error {
 	m.mu.Lock()
 	list := m.leftovers[key]
 	delete(m.leftovers, key)
@@ -58,11 +58,11 @@ func (m *Manager) endLeftovers(key string, changes bool) error {
 
 	var errs []error
 	for _, r := range list {
-		if r.harmless && !changes {
+		if r.readOnly && !changes {
 			m.addLeftover(key, r)
 			continue
 		}
-		if err := r.end(); err != nil {
+		if err := r.kill(); err != nil {
 			errs = append(errs, err)
 			m.addLeftover(key, r)
 		}

@@ -59,7 +59,7 @@ func TestLeaseIsNeverOverrun(t *testing.T) {
 				}
 			}
 			late := time.Duration(rapid.IntRange(0, 90).Draw(t, "late ms")) * time.Millisecond
-			next := instant.Boot + pause(lapse-instant.Boot, k.short) + late
+			next := instant.Boot + renewalDelay(lapse-instant.Boot, k.short) + late
 			if sure < min(next, lapse-minExpiry/3) && lapse-instant.Boot > minExpiry {
 				t.Fatalf("may be gone at %s before the next arming, %s before the lapse", sure-instant.Boot, lapse-sure)
 			}

@@ -54,25 +54,25 @@ type Options struct {
 // Manager runs operations. All methods are safe for concurrent use. Only Follow, WatchShortages
 // and Close block.
 type Manager struct {
-	o       Options
+	options Options
 	base    context.Context
 	stop    context.CancelFunc
 	renewer *renewer
 	work    sync.WaitGroup
 
-	standbys  *standbys
-	shortages shortages
-	missed    chan string // groups for which an operation returned Unable
+	standbys        *standbys
+	shortages       shortages
+	inspectRequests chan string // groups for which an operation returned Unable
 
 	sample    atomic.Int64  // see SampleCopies
 	sampleNow chan struct{} // signals a new sample number
 
-	mu        sync.Mutex
-	nodeWatch nodeWatch
-	cancels   map[uint64]context.CancelCauseFunc
-	waits     map[string]context.CancelFunc // of Waiters, by resource
-	checks    map[string]*check             // running health checks, by resource
-	leftovers map[string][]leftover         // of operations that could not be ended, by resource
+	mu           sync.Mutex
+	networkWatch networkWatch
+	cancels      map[uint64]context.CancelCauseFunc
+	waits        map[string]context.CancelFunc // of Waiters, by resource
+	checks       map[string]*check             // running health checks, by resource
+	leftovers    map[string][]leftover         // of operations that could not be ended, by resource
 }
 
 var (
@@ -80,30 +80,30 @@ var (
 	errCancelled = errors.New("cancelled")
 )
 
-// returnTime is how long an agent may take to return after its deadline.
-const returnTime = killTime + 2*time.Second
+// returnTimeout is how long an agent may take to return after its deadline.
+const returnTimeout = killTimeout + 2*time.Second
 
-// detachTime is how long a start waits for Detach.
-const detachTime = 2 * time.Second
+// detachTimeout is how long a start waits for Detach.
+const detachTimeout = 2 * time.Second
 
 // defaultTimeout applies to an operation without a timeout.
 const defaultTimeout = 20 * time.Second
 
-// New returns a Manager. Call EndPredecessor before the first Run.
+// New returns a Manager. Call KillOrphans before the first Run.
 func New(o Options) *Manager {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	m := &Manager{
-		o:         o,
-		standbys:  newStandbys(),
-		shortages: shortages{tries: map[string]int{}},
-		missed:    make(chan string, missedQueue),
-		sampleNow: make(chan struct{}, 1),
-		nodeWatch: nodeWatch{
-			heard:   make(chan struct{}, 1),
+		options:         o,
+		standbys:        newStandbys(),
+		shortages:       shortages{tries: map[string]int{}},
+		inspectRequests: make(chan string, inspectQueueLength),
+		sampleNow:       make(chan struct{}, 1),
+		networkWatch: networkWatch{
+			pending: make(chan struct{}, 1),
 			watched: map[agents.Expiring]bool{},
-			answers: map[string]*answer{},
+			results: map[string]*monitorResult{},
 		},
 		cancels: map[uint64]context.CancelCauseFunc{},
 		waits:   map[string]context.CancelFunc{},
@@ -140,7 +140,7 @@ func (m *Manager) Run(op protocol.Operation) {
 		began := time.Now()
 		outcome, reason := m.operateChecked(limited, op, standbyDone)
 		if outcome == api.NoResult {
-			_ = process.Pause(ctx, shortagePause) // the core repeats it at once
+			_ = process.Pause(ctx, shortageInterval) // the core repeats it at once
 		}
 		m.standbys.end(key, op.Action, outcome)
 		m.mu.Lock()
@@ -151,15 +151,15 @@ func (m *Manager) Run(op protocol.Operation) {
 		}
 
 		level := resultLevel(op.Action, outcome, errors.Is(context.Cause(ctx), errCancelled))
-		m.o.Log.Log(context.Background(), level, "operation ended",
+		m.options.Log.Log(context.Background(), level, "operation ended",
 			"action", op.Action, "group", op.Group, "resource", op.Resource.Name,
 			"outcome", outcome, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
-		m.o.Deliver(protocol.Result{ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason})
+		m.options.Deliver(protocol.Result{ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason})
 		if outcome == api.Unable {
 			m.inspectNow(op.Group)
 		}
-		if op.Action == api.Start && outcome == api.Running && op.Resource.MonitorInterval > firstMonitor {
-			m.suspectIn(firstMonitor, op)
+		if op.Action == api.Start && outcome == api.Running && op.Resource.MonitorInterval > firstMonitorDelay {
+			m.scheduleMonitor(firstMonitorDelay, op)
 		}
 	})
 }
@@ -178,15 +178,15 @@ func resultLevel(action api.Action, outcome api.Outcome, cancelled bool) slog.Le
 	return slog.LevelDebug
 }
 
-// firstMonitor is the delay of the first monitor after a start. Many scripts report success
+// firstMonitorDelay is the delay of the first monitor after a start. Many scripts report success
 // for a service that exits at once.
-const firstMonitor = time.Second
+const firstMonitorDelay = time.Second
 
-// suspectIn asks the core to monitor the resource after a delay.
-func (m *Manager) suspectIn(delay time.Duration, op protocol.Operation) {
+// scheduleMonitor asks the core to monitor the resource after a delay.
+func (m *Manager) scheduleMonitor(delay time.Duration, op protocol.Operation) {
 	m.work.Go(func() {
 		if process.Pause(m.base, delay) == nil {
-			m.o.Deliver(protocol.Suspect{Group: op.Group, Resource: op.Resource.Name})
+			m.options.Deliver(protocol.Suspect{Group: op.Group, Resource: op.Resource.Name})
 		}
 	})
 }
@@ -216,15 +216,15 @@ func (m *Manager) SetLifetime(group string, kind protocol.Lifetime) { m.renewer.
 func (m *Manager) SetGrace(d time.Duration) { m.renewer.setGrace(d) }
 
 // Announce announces the group's addresses again.
-func (m *Manager) Announce(group string) { m.renewer.announcer.againGroup(group) }
+func (m *Manager) Announce(group string) { m.renewer.announcer.restartGroup(group) }
 
 // Close shuts the Manager down and leaves all resources as they are. It kills running
 // operations, so that an abandoned start cannot take effect later.
 func (m *Manager) Close() {
 	m.stop()
 	m.work.Wait()
-	for _, s := range m.checked() {
-		m.endCheck(m.base, agents.Key(s.Group, s.Resource))
+	for _, s := range m.checkedResources() {
+		m.stopCheck(m.base, agents.Key(s.Group, s.Resource))
 	}
 	m.work.Wait()
 }
@@ -239,7 +239,7 @@ func (m *Manager) watch(key string, w agents.Waiter, c *agents.Call) {
 
 	ctx, cancel := context.WithCancel(m.base)
 	m.waits[key] = cancel
-	call := &agents.Call{Group: c.Group, Resource: c.Resource, Log: m.o.Log}
+	call := &agents.Call{Group: c.Group, Resource: c.Resource, Log: m.options.Log}
 	m.work.Go(func() {
 		err := w.Wait(ctx, call)
 		m.mu.Lock()
@@ -253,12 +253,12 @@ func (m *Manager) watch(key string, w agents.Waiter, c *agents.Call) {
 			return // stopped on purpose, or closing
 		}
 		if err != nil {
-			m.o.Log.Warn("cannot watch for the exit of a resource; its next monitor will detect it",
+			m.options.Log.Warn("cannot watch for the exit of a resource; its next monitor will detect it",
 				"group", call.Group, "resource", call.Resource.Name, "error", err)
 			return
 		}
-		m.o.Log.Warn("resource has ended by itself", "group", call.Group, "resource", call.Resource.Name)
-		m.o.Deliver(protocol.Suspect{Group: call.Group, Resource: call.Resource.Name})
+		m.options.Log.Warn("resource has ended by itself", "group", call.Group, "resource", call.Resource.Name)
+		m.options.Deliver(protocol.Suspect{Group: call.Group, Resource: call.Resource.Name})
 	})
 }
 

@@ -21,39 +21,39 @@ func (m *Manager) operate(ctx context.Context, op protocol.Operation, standbyDon
 		select {
 		case <-standbyDone:
 		case <-ctx.Done():
-			return api.Unfinished, fmt.Sprintf("%s on %s: %v: %v", op.Action, m.o.Node, context.Cause(ctx), errStandbyLate)
+			return api.Unfinished, fmt.Sprintf("%s on %s: %v: %v", op.Action, m.options.Node, context.Cause(ctx), errStandbyTimeout)
 		}
 	}
-	if err := m.cannotBegin(op); err != nil {
+	if err := m.checkShortage(op); err != nil {
 		return api.NoResult, noResult(op, err)
 	}
 
 	call := &agents.Call{
 		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Uncontested: op.Uncontested, Restart: op.Restart,
-		Probe: op.Action == api.Probe, Idle: op.Idle, Foreign: op.Foreign, Adopt: op.Adopt, Log: m.o.Log,
+		Probe: op.Action == api.Probe, Idle: op.Idle, Foreign: op.Foreign, Adopt: op.Adopt, Log: m.options.Log,
 	}
-	found, err := m.find(ctx, op)
-	if errors.Is(err, errFindLate) {
+	found, err := m.findAgent(ctx, op)
+	if errors.Is(err, errFindTimeout) {
 		return api.Failed, err.Error()
 	}
 	if err != nil {
-		return m.withoutAgent(ctx, call, op.Action, err)
+		return m.outcomeWithoutAgent(ctx, call, op.Action, err)
 	}
 
-	_, holds := found.Agent.(agents.Expiring)
+	_, isAddress := found.Agent.(agents.Expiring)
 	key := call.Key()
-	if holds {
+	if isAddress {
 		ended := m.watchAddress(found.Agent, op.Action, call)
 		defer func() { ended(outcome, reason) }()
 	}
-	if holds && op.Action != api.Stop {
+	if isAddress && op.Action != api.Stop {
 		m.renewer.beginStart(op.Group)
 		defer m.renewer.endStart(op.Group)
 	}
 
 	switch op.Action {
 	case api.Start:
-		if late := m.beforeStart(ctx, op, call, holds); late != "" {
+		if late := m.beforeStart(ctx, op, call, isAddress); late != "" {
 			return api.Late, late
 		}
 	case api.Stop:
@@ -67,7 +67,7 @@ func (m *Manager) operate(ctx context.Context, op protocol.Operation, standbyDon
 		return api.NoResult, noResult(op, err)
 	}
 	if err != nil {
-		return api.Unfinished, fmt.Sprintf("%s on %s: %v", op.Action, m.o.Node, err)
+		return api.Unfinished, fmt.Sprintf("%s on %s: %v", op.Action, m.options.Node, err)
 	}
 
 	outcome, reason = m.execute(ctx, op, m.wrap(found), call)
@@ -81,32 +81,32 @@ func (m *Manager) operate(ctx context.Context, op protocol.Operation, standbyDon
 // beforeStart prepares a start. It returns why it is too late for it, or "". expiring means that the
 // resource gets a lifetime in the kernel.
 func (m *Manager) beforeStart(ctx context.Context, op protocol.Operation, call *agents.Call, expiring bool) (late string) {
-	if !op.Before.IsZero() && m.o.Now().Reached(op.Before) {
-		return fmt.Sprintf("not started: the permission to start had expired on %s", m.o.Node)
+	if !op.Before.IsZero() && m.options.Now().Reached(op.Before) {
+		return fmt.Sprintf("not started: the permission to start had expired on %s", m.options.Node)
 	}
 	if expiring {
-		call.Lifetime = m.renewer.starting(op.Group)
+		call.Lifetime = m.renewer.startLifetime(op.Group)
 		if _, err := call.Lifetime(); err != nil {
-			return fmt.Sprintf("not started on %s: %v", m.o.Node, err)
+			return fmt.Sprintf("not started on %s: %v", m.options.Node, err)
 		}
 	}
-	if m.o.BeforeAddress != nil && op.Resource.Address {
+	if m.options.BeforeAddress != nil && op.Resource.Address {
 		half, cancel := context.WithTimeout(ctx, op.Timeout/2)
 		defer cancel()
-		m.o.BeforeAddress(half, op.Group)
+		m.options.BeforeAddress(half, op.Group)
 	}
 	return ""
 }
 
-var errFindLate = errors.New("the search for its agent has not ended")
+var errFindTimeout = errors.New("the search for its agent has not ended")
 
-// find returns the agent, if it accepts the definition. The search reads directories, which can hang.
-func (m *Manager) find(ctx context.Context, op protocol.Operation) (agents.Found, error) {
+// findAgent returns the agent, if it accepts the definition. The search reads directories, which can hang.
+func (m *Manager) findAgent(ctx context.Context, op protocol.Operation) (agents.Found, error) {
 	var found agents.Found
 	ended := make(chan error, 1)
 	search := func() {
 		var err error
-		found, err = m.o.Registry.Find(op.Resource.Agent)
+		found, err = m.options.Registry.Find(op.Resource.Agent)
 		if err == nil {
 			err = found.Agent.Check(op.Resource)
 		}
@@ -121,7 +121,7 @@ func (m *Manager) find(ctx context.Context, op protocol.Operation) (agents.Found
 	case err := <-ended:
 		return found, err
 	case <-ctx.Done():
-		return agents.Found{}, fmt.Errorf("%w: %w", errFindLate, context.Cause(ctx))
+		return agents.Found{}, fmt.Errorf("%w: %w", errFindTimeout, context.Cause(ctx))
 	}
 }
 
@@ -132,8 +132,8 @@ func isExternal(found agents.Found) bool {
 
 // wrap returns the agent to call: see Options.Script.
 func (m *Manager) wrap(found agents.Found) agents.Agent {
-	if m.o.Script != nil && isExternal(found) {
-		return m.o.Script(found.Agent, found.Path)
+	if m.options.Script != nil && isExternal(found) {
+		return m.options.Script(found.Agent, found.Path)
 	}
 	return found.Agent
 }
@@ -145,37 +145,37 @@ func (m *Manager) prepareCall(op protocol.Operation, found agents.Found, key str
 	if a := agents.StandbyOf(found.Agent, op.Resource); a != nil && changes {
 		// A stop leaves standby settings, which must be retired eventually.
 		if err := m.recordStandby(key, standbyResource{op.Group, op.Resource}); err != nil {
-			m.o.Log.Warn("cannot record a standby resource; its settings may stay on this node",
+			m.options.Log.Warn("cannot record a standby resource; its settings may stay on this node",
 				"group", op.Group, "resource", op.Resource.Name, "error", err)
 		}
 	}
-	if err := m.endLeftovers(key, changes); err != nil {
+	if err := m.killLeftovers(key, changes); err != nil {
 		return err
 	}
 	isScript := found.Kind == agents.Heartbeat || found.Kind == agents.LSB
 	if isScript && changes {
-		m.doubt(op, "")
+		m.markDirty(op, "")
 	}
 	return nil
 }
 
 // detacher returns the detach function for a scope whose programs may outlive it, or nil.
 func (m *Manager) detacher(group, resource string) func(ctx context.Context, pid int) {
-	if m.o.Detach == nil {
+	if m.options.Detach == nil {
 		return nil
 	}
 	return func(ctx context.Context, pid int) {
-		ctx, cancel := context.WithTimeout(ctx, detachTime)
+		ctx, cancel := context.WithTimeout(ctx, detachTimeout)
 		defer cancel()
-		if err := m.o.Detach(ctx, group, resource, pid); err != nil {
-			m.o.Log.Info("this service starts as a part of havend", "group", group, "resource", resource, "reason", err)
+		if err := m.options.Detach(ctx, group, resource, pid); err != nil {
+			m.options.Log.Info("this service starts as a part of havend", "group", group, "resource", resource, "reason", err)
 		}
 	}
 }
 
 // execute calls the agent in a new scope and returns the outcome.
 func (m *Manager) execute(ctx context.Context, op protocol.Operation, a agents.Agent, call *agents.Call) (outcome api.Outcome, reason string) {
-	s := openScope(m.o.Dir, m.o.Boot, op.Group, op.Resource.Name, string(op.Action))
+	s := openScope(m.options.Dir, m.options.Boot, op.Group, op.Resource.Name, string(op.Action))
 	if op.Action == api.Start {
 		s.detach = m.detacher(op.Group, op.Resource.Name)
 	}
@@ -192,12 +192,12 @@ func (m *Manager) execute(ctx context.Context, op protocol.Operation, a agents.A
 
 	outcome, reason = m.finishOperation(ctx, s, op, report, late)
 	shortage := s.noteShortage(report.Shortage)
-	outcome, reason = m.discount(op, s, shortage, outcome, reason)
+	outcome, reason = m.adjustForShortage(op, s, shortage, outcome, reason)
 	if s.refused != nil && outcome == api.Failed && !s.started() {
 		outcome = api.Unable
 		reason = s.refused.Error()
 	}
-	outcome, reason = m.applyDoubt(op, outcome, reason)
+	outcome, reason = m.applyDirtyMark(op, outcome, reason)
 	if outcome == api.Stopped && op.Foreign && report.Inconclusive {
 		return api.Blind, reason
 	}
@@ -227,15 +227,15 @@ func (m *Manager) track(op protocol.Operation, a agents.Agent, call *agents.Call
 	}
 }
 
-// withoutAgent returns the outcome when the agent is missing or rejects the definition. If
+// outcomeWithoutAgent returns the outcome when the agent is missing or rejects the definition. If
 // an earlier resource's file system may provide the agent, the resource counts as stopped
 // until then.
-func (m *Manager) withoutAgent(ctx context.Context, c *agents.Call, action api.Action, err error) (api.Outcome, string) {
+func (m *Manager) outcomeWithoutAgent(ctx context.Context, c *agents.Call, action api.Action, err error) (api.Outcome, string) {
 	switch {
-	case action == api.Stop || m.o.Registry.MissingPrerequisite(ctx, c) != "":
+	case action == api.Stop || m.options.Registry.MissingPrerequisite(ctx, c) != "":
 		return api.Unable, err.Error()
 	case action == api.Start:
-		return api.Failed, fmt.Sprintf("start on %s: %v", m.o.Node, err)
+		return api.Failed, fmt.Sprintf("start on %s: %v", m.options.Node, err)
 	}
 	return api.Stopped, err.Error()
 }
@@ -247,7 +247,7 @@ func (m *Manager) call(ctx context.Context, a agents.Agent, action api.Action, c
 	go func() {
 		defer func() {
 			if p := recover(); p != nil {
-				m.o.Log.Error("agent panicked", "group", c.Group, "resource", c.Resource.Name, "action", action,
+				m.options.Log.Error("agent panicked", "group", c.Group, "resource", c.Resource.Name, "action", action,
 					"panic", p, "stack", string(debug.Stack()))
 				done <- agents.Fail("the agent panicked: %v", p)
 			}
@@ -260,7 +260,7 @@ func (m *Manager) call(ctx context.Context, a agents.Agent, action api.Action, c
 	case <-ctx.Done():
 	}
 
-	limit := time.NewTimer(returnTime)
+	limit := time.NewTimer(returnTimeout)
 	defer limit.Stop()
 	select {
 	case report = <-done:
@@ -275,8 +275,8 @@ func (m *Manager) call(ctx context.Context, a agents.Agent, action api.Action, c
 func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Call) agents.Report {
 	switch action {
 	case api.Start:
-		if why := agents.MissingPrerequisite(ctx, a, c); why != "" {
-			return agents.Report{Outcome: agents.Unable, Reason: why}
+		if reason := agents.MissingPrerequisite(ctx, a, c); reason != "" {
+			return agents.Report{Outcome: agents.Unable, Reason: reason}
 		}
 		return a.Start(ctx, c)
 	case api.Stop:
@@ -286,8 +286,8 @@ func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Ca
 		failedUnstarted := report.Outcome == agents.Failed && (c.Probe || c.Idle)
 		stoppedIdle := report.Outcome == agents.Stopped && c.Idle
 		if failedUnstarted || stoppedIdle {
-			if why := agents.MissingPrerequisite(ctx, a, c); why != "" {
-				return agents.Report{Outcome: agents.Unable, Reason: why}
+			if reason := agents.MissingPrerequisite(ctx, a, c); reason != "" {
+				return agents.Report{Outcome: agents.Unable, Reason: reason}
 			}
 		}
 		return report
@@ -295,8 +295,8 @@ func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Ca
 	return agents.Fail("unknown action %q", action)
 }
 
-// linger is how long to wait for processes left by a probe or monitor.
-const linger = time.Second
+// lingerTimeout is how long to wait for processes left by a probe or monitor.
+const lingerTimeout = time.Second
 
 // finishOperation closes the operation's scope and returns the final outcome. Only a successful
 // start may leave processes. Those of a failed operation are killed at once, those of a stop
@@ -315,9 +315,9 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 	var err error
 	switch {
 	case late != nil:
-		err = s.end()
+		err = s.kill()
 		outcome = api.Unfinished
-		reason = fmt.Sprintf("the agent has not returned %s after its deadline (%v)", returnTime, context.Cause(ctx))
+		reason = fmt.Sprintf("the agent has not returned %s after its deadline (%v)", returnTimeout, context.Cause(ctx))
 	case started && ctx.Err() == nil:
 		s.close()
 		return outcome, reason
@@ -326,13 +326,13 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 			outcome = api.Failed
 			reason = fmt.Sprintf("the start came too late: %v", context.Cause(ctx))
 		}
-		err = s.end()
+		err = s.kill()
 	default:
 		var killed []process.Process
 		killed, err = m.drain(ctx, s, op)
 		if len(killed) > 0 && op.Action == api.Stop {
 			outcome = api.Failed
-			reason = fmt.Sprintf("killed processes that the stop left running until its timeout: %s", describe(killed))
+			reason = fmt.Sprintf("killed processes that the stop left running until its timeout: %s", describeProcesses(killed))
 		}
 	}
 
@@ -344,7 +344,7 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 		s.close()
 	}
 
-	var left *unkillable
+	var left *unkillableError
 	switch {
 	case errors.As(err, &left):
 		return api.Unfinished, strings.TrimPrefix(reason+"; "+left.Error(), "; ")
@@ -358,13 +358,13 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 func (m *Manager) drain(ctx context.Context, s *scope, op protocol.Operation) ([]process.Process, error) {
 	if op.Action != api.Stop {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, linger)
+		ctx, cancel = context.WithTimeout(ctx, lingerTimeout)
 		defer cancel()
 	}
-	killed, err := s.drained(ctx)
+	killed, err := s.drain(ctx)
 	if len(killed) > 0 {
-		m.o.Log.Warn("killed processes that an operation had left running", "action", op.Action,
-			"group", op.Group, "resource", op.Resource.Name, "processes", describe(killed))
+		m.options.Log.Warn("killed processes that an operation had left running", "action", op.Action,
+			"group", op.Group, "resource", op.Resource.Name, "processes", describeProcesses(killed))
 	}
 	return killed, err
 }

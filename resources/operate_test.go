@@ -87,7 +87,7 @@ func TestAgentThatDoesNotReturn(t *testing.T) {
 		if r.Outcome != api.Unfinished || !strings.Contains(r.Reason, "has not returned") || !strings.Contains(r.Reason, "timed out after 10s") {
 			t.Errorf("got %+v", r)
 		}
-		if took := time.Since(began); took != 10*time.Second+returnTime {
+		if took := time.Since(began); took != 10*time.Second+returnTimeout {
 			t.Errorf("after %s", took)
 		}
 		// Until it returns, the resource's state is unknown.
@@ -130,7 +130,7 @@ func TestWaitBeforeAnAddressLeavesTimeForItsStart(t *testing.T) {
 		time.Sleep(time.Second)
 		return agents.Report{Outcome: agents.Running}
 	}}, func(m *Manager, results <-chan protocol.Result) {
-		m.o.BeforeAddress = func(ctx context.Context, _ string) { <-ctx.Done() }
+		m.options.BeforeAddress = func(ctx context.Context, _ string) { <-ctx.Done() }
 		start := op(1, api.Start)
 		start.Resource.Address = true
 		m.Run(start)

@@ -45,19 +45,19 @@ func (t *headTail) String() string {
 type collector struct {
 	mu       sync.Mutex
 	all, out headTail
-	stdout   *tap
-	taps     []*tap // stdout, then stderr if separate
+	stdout   *outputPipe
+	pipes    []*outputPipe // stdout, then stderr if separate
 }
 
-type tap struct {
+type outputPipe struct {
 	read, write *os.File
 	done        chan struct{}
 }
 
-func newCollector(apart bool) (*collector, error) {
+func newCollector(separateStdout bool) (*collector, error) {
 	c := &collector{}
 	count := 1
-	if apart {
+	if separateStdout {
 		count = 2
 	}
 	for i := range count {
@@ -66,15 +66,15 @@ func newCollector(apart bool) (*collector, error) {
 			c.closeWriters() // this also ends the readers
 			return nil, fmt.Errorf("open pipe: %w", err)
 		}
-		t := &tap{read: read, write: write, done: make(chan struct{})}
-		c.taps = append(c.taps, t)
-		go c.collect(t, apart && i == 0)
+		t := &outputPipe{read: read, write: write, done: make(chan struct{})}
+		c.pipes = append(c.pipes, t)
+		go c.collect(t, separateStdout && i == 0)
 	}
-	c.stdout = c.taps[0]
+	c.stdout = c.pipes[0]
 	return c, nil
 }
 
-func (c *collector) collect(t *tap, isStdout bool) {
+func (c *collector) collect(t *outputPipe, isStdout bool) {
 	defer close(t.done)
 	defer t.read.Close()
 	b := make([]byte, 4096)
@@ -93,7 +93,7 @@ func (c *collector) collect(t *tap, isStdout bool) {
 }
 
 func (c *collector) closeWriters() {
-	for _, t := range c.taps {
+	for _, t := range c.pipes {
 		t.write.Close()
 	}
 }
@@ -103,7 +103,7 @@ func (c *collector) closeWriters() {
 func (c *collector) finish(grace time.Duration) {
 	late := time.NewTimer(grace)
 	defer late.Stop()
-	for _, t := range c.taps {
+	for _, t := range c.pipes {
 		select {
 		case <-t.done:
 		case <-late.C:
@@ -121,7 +121,7 @@ func (c *collector) output(exit int) process.Output {
 // logs returns the files in the run directory to which services write. That directory is a tmpfs,
 // and a service writes for months after its start, whether it is monitored or not.
 func (m *Manager) logs() []string {
-	scripts, _ := filepath.Glob(filepath.Join(m.o.Dir, "output", "*.log")) // fails only for a bad pattern
-	commands, _ := filepath.Glob(filepath.Join(m.o.Dir, "exec", "*.log"))
+	scripts, _ := filepath.Glob(filepath.Join(m.options.Dir, "output", "*.log")) // fails only for a bad pattern
+	commands, _ := filepath.Glob(filepath.Join(m.options.Dir, "exec", "*.log"))
 	return append(scripts, commands...)
 }

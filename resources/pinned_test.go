@@ -10,7 +10,7 @@ import (
 
 // The next daemon reads these files.
 func TestPinned(t *testing.T) {
-	pinned.JSON(t, map[string]any{"operation": record{}, "doubt": doubt{}, "role": keptRole{}, "standby": standbyResource{}})
+	pinned.JSON(t, map[string]any{"operation": record{}, "doubt": dirtyMark{}, "role": roleFile{}, "standby": standbyResource{}})
 	r := config.Resource{Name: "a/b", Agent: "exec", Args: []string{"x"}, Params: map[string]string{"command": "true"}}
-	pinned.Lines(t, "files.txt", []string{new(Manager).doubtFile(protocol.Operation{Group: "web", Resource: r})})
+	pinned.Lines(t, "files.txt", []string{new(Manager).dirtyMarkFile(protocol.Operation{Group: "web", Resource: r})})
 }

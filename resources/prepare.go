@@ -14,40 +14,40 @@ import (
 // preparations calls agents.Preparer for all resources that this node may run, wherever they
 // run now.
 type preparations struct {
-	m *Manager
-	v View
+	manager *Manager
+	view    View
 
 	// Prepared agents by name.
-	known map[string]agents.Preparer // in the active configuration
-	gone  map[string]agents.Preparer // no longer in it; released once they have stopped
+	configured map[string]agents.Preparer // in the active configuration
+	removed    map[string]agents.Preparer // no longer in it; released once they have stopped
 }
 
 // Timeouts for preparing and releasing all agents, and the retry interval for releasing.
 const (
-	prepareTime  = time.Minute
-	releaseTime  = 20 * time.Second
-	releaseEvery = 10 * time.Second
+	prepareTimeout  = time.Minute
+	releaseTimeout  = 20 * time.Second
+	releaseInterval = 10 * time.Second
 )
 
 func (m *Manager) preparations(v View) *preparations {
-	return &preparations{m: m, v: v, known: map[string]agents.Preparer{}, gone: map[string]agents.Preparer{}}
+	return &preparations{manager: m, view: v, configured: map[string]agents.Preparer{}, removed: map[string]agents.Preparer{}}
 }
 
 // run prepares configured agents and releases removed ones. When the context ends it releases all.
 func (p *preparations) run(ctx context.Context) {
 	var seen *config.Cluster
 	for ctx.Err() == nil {
-		changed := p.v.Changed()
-		if c, _ := p.v.Config(); c != nil && c != seen {
+		changed := p.view.Changed()
+		if c, _ := p.view.Config(); c != nil && c != seen {
 			seen = c
-			p.follow(c)
+			p.configure(c)
 			p.prepare(ctx)
 		}
 		p.release(ctx)
 
 		var again <-chan time.Time
-		if len(p.gone) > 0 {
-			again = time.After(releaseEvery)
+		if len(p.removed) > 0 {
+			again = time.After(releaseInterval)
 		}
 		select {
 		case <-changed:
@@ -55,33 +55,33 @@ func (p *preparations) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-	maps.Copy(p.gone, p.known)
+	maps.Copy(p.removed, p.configured)
 	p.release(context.Background())
 }
 
-// follow sorts the agents into configured and removed ones for a new configuration.
-func (p *preparations) follow(c *config.Cluster) {
-	maps.Copy(p.gone, p.known)
-	clear(p.known)
+// configure sorts the agents into configured and removed ones for a new configuration.
+func (p *preparations) configure(c *config.Cluster) {
+	maps.Copy(p.removed, p.configured)
+	clear(p.configured)
 	for _, g := range c.Groups {
 		for _, r := range g.Resources {
-			if x, ok := p.m.agent(r.Agent).(agents.Preparer); ok && slices.Contains(g.Nodes, p.m.o.Node) {
-				p.known[r.Agent] = x
-				delete(p.gone, r.Agent)
+			if x, ok := p.manager.agent(r.Agent).(agents.Preparer); ok && slices.Contains(g.Nodes, p.manager.options.Node) {
+				p.configured[r.Agent] = x
+				delete(p.removed, r.Agent)
 			}
 		}
 	}
 }
 
 func (p *preparations) prepare(ctx context.Context) {
-	limited, cancel := context.WithTimeout(ctx, prepareTime)
+	limited, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 	// In parallel, so that they can share slow work such as a daemon-reload.
 	var wait sync.WaitGroup
-	for _, x := range p.known {
+	for _, x := range p.configured {
 		wait.Go(func() {
 			if err := x.Prepare(limited); err != nil && ctx.Err() == nil {
-				p.m.o.Log.Warn("cannot prepare a resource; its start may take longer", "error", err)
+				p.manager.options.Log.Warn("cannot prepare a resource; its start may take longer", "error", err)
 			}
 		})
 	}
@@ -89,20 +89,20 @@ func (p *preparations) prepare(ctx context.Context) {
 }
 
 func (p *preparations) release(ctx context.Context) {
-	limited, cancel := context.WithTimeout(ctx, releaseTime)
+	limited, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
 	var wait sync.WaitGroup
 	var mu sync.Mutex
-	for name, x := range maps.Clone(p.gone) {
+	for name, x := range maps.Clone(p.removed) {
 		wait.Go(func() {
 			released, err := x.Release(limited)
 			if err != nil && ctx.Err() == nil {
-				p.m.o.Log.Warn("cannot undo the preparation of a resource", "error", err)
+				p.manager.options.Log.Warn("cannot undo the preparation of a resource", "error", err)
 			}
 			if released {
 				mu.Lock()
 				defer mu.Unlock()
-				delete(p.gone, name)
+				delete(p.removed, name)
 			}
 		})
 	}

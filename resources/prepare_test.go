@@ -61,7 +61,7 @@ func TestPreparations(t *testing.T) {
 			config.Group{Name: "nfs", Nodes: []string{"n1", "n2"}, Resources: []config.Resource{{Name: "ip", Agent: "fake"}, nfs}},
 			config.Group{Name: "theirs", Nodes: []string{"n2"}, Resources: []config.Resource{{Name: "db", Agent: "systemd:db"}}},
 		)
-		m := &Manager{o: Options{Node: "n1", Log: slog.New(slog.DiscardHandler), Registry: agents.NewRegistry(agents.Options{
+		m := &Manager{options: Options{Node: "n1", Log: slog.New(slog.DiscardHandler), Registry: agents.NewRegistry(agents.Options{
 			Natives: []agents.Agent{&fakeAgent{}},
 			Unit: func(name string) (agents.Agent, string, error) {
 				return &preparer{agent: "systemd:" + name, calls: &calls, mu: &mu}, "", nil
@@ -81,11 +81,11 @@ func TestPreparations(t *testing.T) {
 		if got := takeCalls(); got != "prepare systemd:nginx, release systemd:nfs-server" {
 			t.Errorf("for another one: %s", got)
 		}
-		time.Sleep(releaseEvery)
+		time.Sleep(releaseInterval)
 		if got := takeCalls(); got != "release systemd:nfs-server" {
 			t.Errorf("after a while: %s", got)
 		}
-		time.Sleep(10 * releaseEvery)
+		time.Sleep(10 * releaseInterval)
 		if got := takeCalls(); got != "" {
 			t.Errorf("when it is done: %s", got)
 		}

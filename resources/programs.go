@@ -18,7 +18,7 @@ import (
 // It is safe for concurrent use.
 type Programs struct {
 	// Dir is the run directory, /run/haven. Running programs are recorded there for the next
-	// daemon's EndPredecessor. Empty: no records.
+	// daemon's KillOrphans. Empty: no records.
 	Dir  string
 	Boot string // boot ID; required with Dir
 	// Purpose names these programs in messages, for example "fencing".
@@ -39,9 +39,9 @@ func (p Programs) Run(ctx context.Context, c process.Command) (process.Output, e
 
 	out, err := s.Run(ctx, c)
 	if err == nil && !c.Daemonizes {
-		err = s.end()
+		err = s.kill()
 	}
-	var left *unkillable
+	var left *unkillableError
 	if !errors.As(err, &left) {
 		s.close() // otherwise the next daemon retries
 	}

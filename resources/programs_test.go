@@ -72,7 +72,7 @@ func TestPredecessorsPrograms(t *testing.T) {
 	})
 	defer m.Close()
 	// This predecessor lives, and removes the record too.
-	if err := m.EndPredecessor()(""); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := m.KillOrphans()(""); err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
 	select {

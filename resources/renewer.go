@@ -39,7 +39,7 @@ const (
 // One goroutine handles all addresses. A pass that renews allocates nothing per address, and any other pass
 // visits only those that have changed.
 type renewer struct {
-	o         Options
+	options   Options
 	wake      chan struct{}
 	announcer *announcer // of the same addresses
 
@@ -81,18 +81,18 @@ type heldAddress struct {
 	agent      agents.Expiring
 	renewal    *renewal          // of its group's kind
 	kind       protocol.Lifetime // last armed kind, or unarmed
-	failed     string            // the last error, logged once
+	lastError  string            // the last error, logged once
 }
 
 // unarmed is the kind of an address that the renewer has not armed yet.
 const unarmed protocol.Lifetime = "none"
 
-// expiring are the kinds that have to be renewed.
-var expiring = []protocol.Lifetime{protocol.LifetimeNodeLease, protocol.LifetimeDaemon}
+// expiringKinds are the kinds that have to be renewed.
+var expiringKinds = []protocol.Lifetime{protocol.LifetimeNodeLease, protocol.LifetimeDaemon}
 
 func newRenewer(o Options) *renewer {
 	rn := &renewer{
-		o:          o,
+		options:    o,
 		wake:       make(chan struct{}, 1),
 		announcer:  newAnnouncer(o.Log),
 		grace:      o.Grace,
@@ -104,7 +104,7 @@ func newRenewer(o Options) *renewer {
 		groups:     map[string]map[string]*heldAddress{},
 		renewals:   map[protocol.Lifetime]*renewal{},
 	}
-	for _, kind := range append(expiring, protocol.LifetimeForever) {
+	for _, kind := range append(expiringKinds, protocol.LifetimeForever) {
 		rn.renewals[kind] = &renewal{members: map[string]*heldAddress{}, pending: map[string]*heldAddress{}}
 	}
 	return rn
@@ -148,7 +148,7 @@ func byAgent(addresses map[string]*heldAddress) (batches []batch) {
 }
 
 func (rn *renewer) setLease(until clock.Instant) {
-	now := rn.o.Now()
+	now := rn.options.Now()
 	rn.leaseMu.Lock()
 	changed := until != rn.until
 	if changed {
@@ -221,7 +221,7 @@ func timeLeft(until, now clock.Instant) time.Duration {
 func (rn *renewer) leaseLeft() time.Duration {
 	rn.leaseMu.Lock()
 	defer rn.leaseMu.Unlock()
-	return timeLeft(rn.until, rn.o.Now())
+	return timeLeft(rn.until, rn.options.Now())
 }
 
 // lifetime returns the lifetime that the lease allows now: whole seconds or network.Forever.
@@ -235,7 +235,7 @@ func (rn *renewer) lifetime() (time.Duration, error) {
 	if rn.until.Boot == Forever.Boot && rn.until.Raw == Forever.Raw {
 		return network.Forever, nil
 	}
-	return lifetime(timeLeft(rn.until, rn.o.Now()), rn.short)
+	return lifetime(timeLeft(rn.until, rn.options.Now()), rn.short)
 }
 
 // lifetimeOf returns the lifetime function for a kind.
@@ -255,9 +255,9 @@ func (rn *renewer) lifetimeOf(kind protocol.Lifetime) agents.Lifetime {
 	return rn.lifetime
 }
 
-// starting returns the lifetime function for a start. A start needs a valid lease, whatever
+// startLifetime returns the lifetime function for a start. A start needs a valid lease, whatever
 // the group's kind.
-func (rn *renewer) starting(group string) agents.Lifetime {
+func (rn *renewer) startLifetime(group string) agents.Lifetime {
 	return func() (time.Duration, error) {
 		life, err := rn.lifetime()
 		if kind := rn.kind(group); err == nil && kind != protocol.LifetimeNodeLease {
@@ -281,8 +281,8 @@ func lifetime(left time.Duration, short bool) (time.Duration, error) {
 	return 0, fmt.Errorf("this node's right to hold addresses ends in %s, too soon for a lifetime in the kernel", left.Round(time.Millisecond))
 }
 
-// pause returns the time until the next renewal.
-func pause(left time.Duration, short bool) time.Duration {
+// renewalDelay returns the time until the next renewal.
+func renewalDelay(left time.Duration, short bool) time.Duration {
 	switch {
 	case short:
 		return shortInterval
@@ -346,10 +346,10 @@ func (rn *renewer) drop(x *heldAddress) {
 	}
 }
 
-// changed triggers a recheck of all addresses after a network change.
-func (rn *renewer) changed() {
+// requestRecheck triggers a recheck of all addresses after a network change.
+func (rn *renewer) requestRecheck() {
 	rn.mu.Lock()
-	for _, kind := range expiring {
+	for _, kind := range expiringKinds {
 		rn.renewals[kind].recheck = true
 	}
 	rn.mu.Unlock()
@@ -373,19 +373,19 @@ func (rn *renewer) runDue(ctx context.Context) time.Duration {
 	rn.mu.Lock()
 	defer rn.mu.Unlock()
 	rn.reassign()
-	again := time.Hour // add wakes us
+	delay := time.Hour // add wakes us
 
 	// Permanent addresses are armed once and then left alone, so that an operator can remove them during maintenance.
 	const forever = protocol.LifetimeForever
 	armed := rn.arm(ctx, byAgent(rn.renewals[forever].pending), forever, rn.lifetimeOf(forever), true)
 	if !armed {
-		again = shortInterval
+		delay = shortInterval
 	}
-	for _, kind := range expiring {
-		again = min(again, rn.renew(ctx, kind))
+	for _, kind := range expiringKinds {
+		delay = min(delay, rn.renew(ctx, kind))
 	}
 	rn.reportLifetimes()
-	return again
+	return delay
 }
 
 // reassign moves the addresses of groups with a new kind to its renewal.
@@ -411,7 +411,7 @@ func (rn *renewer) reassign() {
 func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Duration {
 	l := rn.renewals[kind]
 	if !l.armed.IsZero() && l.length != network.Forever && time.Since(l.armed) > l.length {
-		rn.expired(l)
+		rn.dropExpired(l)
 	}
 	if len(l.members) == 0 {
 		l.armed = time.Time{}
@@ -423,22 +423,22 @@ func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Durat
 	rn.leaseMu.Lock()
 	short := rn.short
 	rn.leaseMu.Unlock()
-	rest := rn.leaseLeft()
-	if least := daemonLifetime / 5 * 6; kind == protocol.LifetimeDaemon && rest < least {
+	remaining := rn.leaseLeft()
+	if minimum := daemonLifetime / 5 * 6; kind == protocol.LifetimeDaemon && remaining < minimum {
 		// This kind never runs out.
-		rest = least
+		remaining = minimum
 		short = false
 	}
-	again := pause(rest, short)
+	delay := renewalDelay(remaining, short)
 	if err != nil {
-		return again
+		return delay
 	}
 
-	last := !short && rest <= minExpiry+finalHeadStart // a later renewal might be too late
+	last := !short && remaining <= minExpiry+finalHeadStart // a later renewal might be too late
 	// Heartbeats may come every few milliseconds; do not renew for each. But renew while four fifths are left:
 	// what is left is the time for which a busy machine may stall this process.
 	due := l.recheck || life != l.length || time.Since(l.armed) >= max(shortInterval, life/5) || last
-	all := true
+	allArmed := true
 	if due {
 		l.armed = time.Now()
 		l.length = life
@@ -447,7 +447,7 @@ func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Durat
 		rn.arm(ctx, l.all(), kind, allowed, recheck) // those that fail become pending
 	}
 	if len(l.pending) > 0 {
-		all = rn.arm(ctx, byAgent(l.pending), kind, allowed, true)
+		allArmed = rn.arm(ctx, byAgent(l.pending), kind, allowed, true)
 		due = true
 	}
 	if due && kind == protocol.LifetimeNodeLease {
@@ -456,12 +456,12 @@ func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Durat
 
 	if short {
 		// A heartbeat that has not renewed must not delay the next renewal.
-		again -= min(time.Since(l.armed), again-finalInterval)
+		delay -= min(time.Since(l.armed), delay-finalInterval)
 	}
-	if !all {
-		return min(again, shortInterval)
+	if !allArmed {
+		return min(delay, shortInterval)
 	}
-	return again
+	return delay
 }
 
 // shorten corrects the lifetime that has just been armed. If this process was paused during the renewal, it is
@@ -481,13 +481,13 @@ func (rn *renewer) shorten(ctx context.Context, armed time.Duration) {
 // reportLifetimes delivers LifetimeSet for the groups whose addresses all have the requested kind. It
 // does not wait for addresses that follow an expired lease.
 func (rn *renewer) reportLifetimes() {
-	_, none := rn.lifetime()
+	_, leaseErr := rn.lifetime()
 	rn.leaseMu.Lock()
 	var ready []protocol.LifetimeSet
 	for group := range rn.unreported {
 		kind := rn.kinds[group]
 		waits := rn.starts[group] > 0
-		canArm := kind != protocol.LifetimeNodeLease || none == nil
+		canArm := kind != protocol.LifetimeNodeLease || leaseErr == nil
 		for _, x := range rn.groups[group] {
 			if canArm && x.kind != kind {
 				waits = true
@@ -500,19 +500,19 @@ func (rn *renewer) reportLifetimes() {
 	}
 	rn.leaseMu.Unlock()
 	for _, ev := range ready {
-		rn.o.Deliver(ev)
+		rn.options.Deliver(ev)
 	}
 }
 
-// expired drops addresses after this process was stalled for longer than their lifetime. The
+// dropExpired drops addresses after this process was stalled for longer than their lifetime. The
 // kernel may have removed them, and another node may have them. Restoring them would be a
 // start, which only the core may permit. Those still present are renewed again once a monitor
 // finds them.
-func (rn *renewer) expired(l *renewal) {
+func (rn *renewer) dropExpired(l *renewal) {
 	for key, x := range l.members {
 		rn.forget(key)
-		rn.o.Log.Warn("the lifetime in the kernel has run out while this node was not scheduled", "group", x.group, "resource", x.resource.Name)
-		rn.o.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
+		rn.options.Log.Warn("the lifetime in the kernel has run out while this node was not scheduled", "group", x.group, "resource", x.resource.Name)
+		rn.options.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
 	}
 }
 
@@ -546,14 +546,14 @@ func (rn *renewer) arm(ctx context.Context, batches []batch, kind protocol.Lifet
 				continue
 			}
 			if a.Fixed != "" {
-				rn.o.Log.Warn("restored an address after an outside change", "group", x.group, "resource", x.resource.Name, "because", a.Fixed)
-				rn.announcer.again(x.key)
+				rn.options.Log.Warn("restored an address after an outside change", "group", x.group, "resource", x.resource.Name, "because", a.Fixed)
+				rn.announcer.restart(x.key)
 				// Watch does not report the agent's own changes, and the address may now be on a link that is down.
-				rn.o.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name, Restored: a.Restored})
+				rn.options.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name, Restored: a.Restored})
 			}
 			x.kind = kind
 			if recheck {
-				x.failed = ""
+				x.lastError = ""
 				delete(x.renewal.pending, x.key)
 			}
 		}
@@ -564,12 +564,12 @@ func (rn *renewer) arm(ctx context.Context, batches []batch, kind protocol.Lifet
 // armFailed schedules a retry for an address, and reports the error if it is new.
 func (rn *renewer) armFailed(x *heldAddress, kind protocol.Lifetime, err error) {
 	x.renewal.pending[x.key] = x
-	if _, none := rn.lifetimeOf(kind)(); none != nil {
+	if _, leaseErr := rn.lifetimeOf(kind)(); leaseErr != nil {
 		return // the lease has ended; the core knows, and this is not a failure
 	}
-	if x.failed != err.Error() {
-		x.failed = err.Error()
-		rn.o.Log.Error("cannot renew or restore an address", "group", x.group, "resource", x.resource.Name, "error", err)
-		rn.o.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
+	if x.lastError != err.Error() {
+		x.lastError = err.Error()
+		rn.options.Log.Error("cannot renew or restore an address", "group", x.group, "resource", x.resource.Name, "error", err)
+		rn.options.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
 	}
 }

@@ -55,14 +55,14 @@ type record struct {
 	Processes []process.ID `json:"processes"` // leaders of its sessions
 }
 
-// killTime limits the wait for a killed process, which may be stuck in uninterruptible sleep.
-const killTime = 3 * time.Second
+// killTimeout limits the wait for a killed process, which may be stuck in uninterruptible sleep.
+const killTimeout = 3 * time.Second
 
-// unkillable is the error that lists the processes that survived SIGKILL.
-type unkillable struct{ processes []process.Process }
+// unkillableError is the error that lists the processes that survived SIGKILL.
+type unkillableError struct{ processes []process.Process }
 
-func (u *unkillable) Error() string {
-	return "still alive after SIGKILL: " + describe(u.processes)
+func (u *unkillableError) Error() string {
+	return "still alive after SIGKILL: " + describeProcesses(u.processes)
 }
 
 // openScope begins an operation in the run directory.
@@ -121,11 +121,11 @@ func (s *scope) Processes() process.Scope {
 }
 
 func (r record) scope() process.Scope {
-	return process.Scope{Variable: variable(r.Token), Sessions: r.Processes, Since: r.Since}
+	return process.Scope{Variable: operationVariable(r.Token), Sessions: r.Processes, Since: r.Since}
 }
 
-// end kills all processes of the scope. The error names any survivors.
-func (s *scope) end() error {
+// kill kills all processes of the scope. The error names any survivors.
+func (s *scope) kill() error {
 	if !s.started() {
 		return nil
 	}
@@ -133,18 +133,18 @@ func (s *scope) end() error {
 }
 
 func kill(p process.Scope) error {
-	ctx, cancel := context.WithTimeout(context.Background(), killTime)
+	ctx, cancel := context.WithTimeout(context.Background(), killTimeout)
 	defer cancel()
 	left, err := p.Kill(ctx)
 	if len(left) > 0 {
-		return &unkillable{left}
+		return &unkillableError{left}
 	}
 	return err
 }
 
-// drained waits until the scope is empty. When the context ends, it kills and returns the
+// drain waits until the scope is empty. When the context ends, it kills and returns the
 // remaining processes.
-func (s *scope) drained(ctx context.Context) (killed []process.Process, err error) {
+func (s *scope) drain(ctx context.Context) (killed []process.Process, err error) {
 	if !s.started() {
 		return nil, nil
 	}
@@ -154,7 +154,7 @@ func (s *scope) drained(ctx context.Context) (killed []process.Process, err erro
 			return nil, err
 		}
 		if process.Pause(ctx, wait) != nil {
-			return members, s.end()
+			return members, s.kill()
 		}
 	}
 }
@@ -183,8 +183,8 @@ func (s *scope) recordError(err error) error {
 	return err
 }
 
-// begin records a program and then starts it. The child closes execPipe, if any, just before the exec.
-func (s *scope) begin(ctx context.Context, c process.Command, stdout, stderr, further *os.File) (*exec.Cmd, process.ID, error) {
+// startProgram records a program and then starts it. The child closes execPipe, if any, just before the exec.
+func (s *scope) startProgram(ctx context.Context, c process.Command, stdout, stderr, execPipe *os.File) (*exec.Cmd, process.ID, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, process.ID{}, context.Cause(ctx)
 	}
@@ -192,7 +192,7 @@ func (s *scope) begin(ctx context.Context, c process.Command, stdout, stderr, fu
 		return nil, process.ID{}, err
 	}
 
-	g, err := newGate(c, environment(s.token, c.Env), further)
+	g, err := newGate(c, environment(s.token, c.Env), execPipe)
 	if err != nil {
 		return nil, process.ID{}, fmt.Errorf("start %s: %w", c.Path, err)
 	}
@@ -200,7 +200,7 @@ func (s *scope) begin(ctx context.Context, c process.Command, stdout, stderr, fu
 	g.cmd.Stdout = stdout
 	g.cmd.Stderr = stderr
 	if c.Stdin != "" {
-		in, err := input(c.Stdin)
+		in, err := stdinFile(c.Stdin)
 		if err != nil {
 			return nil, process.ID{}, fmt.Errorf("start %s: %w", c.Path, err)
 		}
@@ -211,7 +211,7 @@ func (s *scope) begin(ctx context.Context, c process.Command, stdout, stderr, fu
 	if err := g.start(); err != nil {
 		return nil, process.ID{}, fmt.Errorf("start %s: %w", c.Path, err)
 	}
-	id, err := s.release(ctx, g, c.Daemonizes || further != nil) // only Spawn passes a pipe
+	id, err := s.release(ctx, g, c.Daemonizes || execPipe != nil) // only Spawn passes a pipe
 	if err != nil {
 		_ = g.cmd.Process.Kill()
 		_ = g.cmd.Wait()
@@ -238,13 +238,13 @@ func (s *scope) release(ctx context.Context, g *gate, longLived bool) (process.I
 // Run runs a program to completion, or kills the scope when the context ends.
 func (s *scope) Run(ctx context.Context, c process.Command) (process.Output, error) {
 	if c.Daemonizes {
-		return s.runLasting(ctx, c)
+		return s.runDaemonizing(ctx, c)
 	}
 	out, err := newCollector(c.SeparateStdout)
 	if err != nil {
 		return process.Output{}, err
 	}
-	cmd, _, err := s.begin(ctx, c, out.stdout.write, out.taps[len(out.taps)-1].write, nil)
+	cmd, _, err := s.startProgram(ctx, c, out.stdout.write, out.pipes[len(out.pipes)-1].write, nil)
 	out.closeWriters()
 	if err != nil {
 		out.finish(0)
@@ -259,26 +259,26 @@ func (s *scope) Run(ctx context.Context, c process.Command) (process.Output, err
 		out.finish(100 * time.Millisecond)
 		o := out.output(exitCode(cmd))
 		o.Killed = signaled(cmd)
-		return explain(c, o), nil
+		return explainExecFailure(c, o), nil
 	case <-ctx.Done():
 	}
-	killed := s.end()
+	killed := s.kill()
 	out.finish(100 * time.Millisecond)
 	return out.output(-1), s.overrunError(ctx, killed)
 }
 
 // overrunError is the error of an operation that had to be killed.
 func (s *scope) overrunError(ctx context.Context, killed error) error {
-	var left *unkillable
+	var left *unkillableError
 	if errors.As(killed, &left) {
 		return fmt.Errorf("%w; %w", context.Cause(ctx), left)
 	}
 	return context.Cause(ctx)
 }
 
-// runLasting runs a program whose children stay and may keep its output open:
+// runDaemonizing runs a program whose children stay and may keep its output open:
 // a pipe would break when the daemon ends, a file does not.
-func (s *scope) runLasting(ctx context.Context, c process.Command) (process.Output, error) {
+func (s *scope) runDaemonizing(ctx context.Context, c process.Command) (process.Output, error) {
 	_ = os.MkdirAll(filepath.Dir(s.output), 0o755)
 	f, err := os.OpenFile(s.output, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o640)
 	if err != nil { // running the program matters more than its output
@@ -290,7 +290,7 @@ func (s *scope) runLasting(ctx context.Context, c process.Command) (process.Outp
 	defer f.Close()
 	_ = f.Truncate(0)
 
-	cmd, _, err := s.begin(ctx, c, f, f, nil)
+	cmd, _, err := s.startProgram(ctx, c, f, f, nil)
 	if err != nil {
 		return process.Output{}, err
 	}
@@ -298,10 +298,10 @@ func (s *scope) runLasting(ctx context.Context, c process.Command) (process.Outp
 	go func() { ended <- cmd.Wait() }()
 	select {
 	case <-ended:
-		return explain(c, process.Output{Exit: exitCode(cmd), Killed: signaled(cmd), All: readHeadTail(f)}), nil
+		return explainExecFailure(c, process.Output{Exit: exitCode(cmd), Killed: signaled(cmd), All: readHeadTail(f)}), nil
 	case <-ctx.Done():
 	}
-	err = s.overrunError(ctx, s.end())
+	err = s.overrunError(ctx, s.kill())
 	return process.Output{Exit: -1, All: readHeadTail(f)}, err
 }
 
@@ -317,13 +317,13 @@ func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 	}
 	defer log.Close()
 
-	began, further, err := os.Pipe()
+	execDone, execPipe, err := os.Pipe()
 	if err != nil {
 		return 0, fmt.Errorf("start %s: %w", c.Path, err)
 	}
-	defer began.Close()
-	cmd, id, err := s.begin(ctx, c, log, log, further)
-	further.Close()
+	defer execDone.Close()
+	cmd, id, err := s.startProgram(ctx, c, log, log, execPipe)
+	execPipe.Close()
 	if err != nil {
 		return 0, err
 	}
@@ -334,14 +334,14 @@ func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 	}()
 
 	// The shell closes its end when it execs or exits.
-	stop := context.AfterFunc(ctx, func() { began.SetReadDeadline(time.Unix(1, 0)) })
+	stop := context.AfterFunc(ctx, func() { execDone.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
-	_, _ = began.Read(make([]byte, 1))
+	_, _ = execDone.Read(make([]byte, 1))
 	return id.PID, nil
 }
 
-// input returns a memfd with the text. Unlike a pipe, it never blocks if the program does not read.
-func input(text string) (*os.File, error) {
+// stdinFile returns a memfd with the text. Unlike a pipe, it never blocks if the program does not read.
+func stdinFile(text string) (*os.File, error) {
 	fd, err := unix.MemfdCreate("stdin", unix.MFD_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("make its standard input: %w", err)
@@ -401,7 +401,7 @@ func readRecord(path string) (record, error) {
 	return r, nil
 }
 
-func describe(list []process.Process) string {
+func describeProcesses(list []process.Process) string {
 	names := make([]string, len(list))
 	for i, p := range list {
 		names[i] = p.String()

@@ -122,7 +122,7 @@ func TestStartedDaemonStays(t *testing.T) {
 	next := b.manager()
 	defer next.Close()
 	b.Manager = next
-	if err := b.EndPredecessor()(""); err != nil {
+	if err := b.KillOrphans()(""); err != nil {
 		t.Fatal(err)
 	}
 	b.want(api.Running, api.Probe, r)
@@ -201,7 +201,7 @@ func TestPredecessor(t *testing.T) {
 	if err := os.WriteFile(old, []byte(`{"token":"x","boot":"another-boot","processes":[{"pid":`+strconv.Itoa(os.Getpid())+`}]}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.EndPredecessor()(""); err != nil {
+	if err := b.KillOrphans()(""); err != nil {
 		t.Fatal(err)
 	}
 	b.gone("pids", 5)
@@ -220,7 +220,7 @@ func TestPredecessorNotEnded(t *testing.T) {
 	os.RemoveAll(filepath.Join(b.dir, "doubts")) // only script agents have one
 	b.Manager = b.manager()
 	defer b.Manager.Close()
-	b.EndPredecessor()
+	b.KillOrphans()
 	b.want(api.Stopped, api.Probe, r)
 	if b.alive("pids") != 0 {
 		t.Error("stopped, and the start is still under way")

@@ -23,18 +23,18 @@ import (
 // Manager tests the node itself after every answer but "running".
 
 const (
-	// shortagePause is the interval between retries of an operation without a result, and between
+	// shortageInterval is the interval between retries of an operation without a result, and between
 	// tests of the node.
-	shortagePause = time.Second
-	// forkEvery is the number of tests per test that forks. During a shortage all do.
-	forkEvery = 10
-	// overAfter is how many tests in a row must pass before a shortage is over.
-	overAfter = 3
-	// ownTries limits the retries of an operation whose shortage does not affect the whole node, such as a
+	shortageInterval = time.Second
+	// testsPerFork is the number of tests per test that forks. During a shortage all do.
+	testsPerFork = 10
+	// recoveryThreshold is how many tests in a row must pass before a shortage is over.
+	recoveryThreshold = 3
+	// maxShortageRetries limits the retries of an operation whose shortage does not affect the whole node, such as a
 	// full disk of its service. After that the resource has failed.
-	ownTries = 5
-	// sharedTest is how long operations on addresses reuse a passed test of the descriptors.
-	sharedTest = 10 * time.Millisecond
+	maxShortageRetries = 5
+	// descriptorTestTTL is how long operations on addresses reuse a passed test of the descriptors.
+	descriptorTestTTL = 10 * time.Millisecond
 )
 
 // shortages is what the Manager knows of the node's shortage.
@@ -50,40 +50,40 @@ type shortages struct {
 // WatchShortages tests the node until the context ends, and delivers a Shortage when one begins or is
 // over. A node on which nothing runs would otherwise find out only at a failover.
 func (m *Manager) WatchShortages(ctx context.Context) {
-	wait := false
-	for n := 1; process.Tick(ctx, shortagePause) == nil; n++ {
+	inShortage := false
+	for n := 1; process.Tick(ctx, shortageInterval) == nil; n++ {
 		err := process.CheckDescriptors()
-		if err == nil && (wait || n%forkEvery == 0) {
+		if err == nil && (inShortage || n%testsPerFork == 0) {
 			err = process.CheckFork()
 		}
-		wait = m.tested(cmp.Or(err, process.CheckDiskSpace(m.o.Dir)))
+		inShortage = m.recordShortageTest(cmp.Or(err, process.CheckDiskSpace(m.options.Dir)))
 	}
 }
 
-// tested records a test of the node, and reports whether there is a shortage.
-func (m *Manager) tested(err error) bool {
+// recordShortageTest records a test of the node, and reports whether there is a shortage.
+func (m *Manager) recordShortageTest(err error) bool {
 	s := &m.shortages
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := s.reported
+	current := s.reported
 	s.passed++
 	if err != nil {
-		now = m.describeShortage(err)
+		current = m.describeShortage(err)
 		s.passed = 0
-	} else if s.passed >= overAfter {
-		now = api.Shortage{}
+	} else if s.passed >= recoveryThreshold {
+		current = api.Shortage{}
 	}
 
-	if now != s.reported {
-		s.reported = now
+	if current != s.reported {
+		s.reported = current
 		if err != nil {
-			m.o.Log.Error("this node "+now.Text+": operations that cannot begin are repeated", "do", now.Fix)
+			m.options.Log.Error("this node "+current.Text+": operations that cannot begin are repeated", "do", current.Fix)
 		} else {
-			m.o.Log.Info("the shortage is over")
+			m.options.Log.Info("the shortage is over")
 		}
-		m.o.Deliver(protocol.ShortageChanged(now))
+		m.options.Deliver(protocol.ShortageChanged(current))
 	}
-	return now.Text != ""
+	return current.Text != ""
 }
 
 func (m *Manager) describeShortage(err error) api.Shortage {
@@ -100,8 +100,8 @@ func (m *Manager) describeShortage(err error) api.Shortage {
 	case errors.Is(err, unix.ENFILE):
 		return api.Shortage{Text: "has no free file descriptor", Fix: "sysctl -w fs.file-max=9223372036854775807"}
 	case errors.Is(err, unix.ENOSPC):
-		return api.Shortage{Text: "has no room in " + m.o.Dir,
-			Fix: "remove what fills that file system; df " + m.o.Dir + " names it, and du -x shows what is large"}
+		return api.Shortage{Text: "has no room in " + m.options.Dir,
+			Fix: "remove what fills that file system; df " + m.options.Dir + " names it, and du -x shows what is large"}
 	case errors.Is(err, unix.ENOMEM):
 		return api.Shortage{Text: "has no free memory", Fix: "end the program that uses it up; ps -eo pid,rss,comm --sort=rss shows it last"}
 	}
@@ -109,11 +109,11 @@ func (m *Manager) describeShortage(err error) api.Shortage {
 		Fix: "end the program that uses them up (ps -eLf), or raise the limit: kernel.pid_max, or pids.max of havend's control group"}
 }
 
-// cannotBegin returns an error if a shortage makes it pointless to call the agent.
-func (m *Manager) cannotBegin(op protocol.Operation) error {
+// checkShortage returns an error if a shortage makes it pointless to call the agent.
+func (m *Manager) checkShortage(op protocol.Operation) error {
 	err := m.spareDescriptors(op)
 	if err != nil {
-		m.tested(err)
+		m.recordShortageTest(err)
 	}
 	return err
 }
@@ -121,7 +121,7 @@ func (m *Manager) cannotBegin(op protocol.Operation) error {
 // spareDescriptors tests the node for an operation. Addresses come by the thousand, and their agent
 // reports a shortage by itself, so they share a test that has just passed.
 func (m *Manager) spareDescriptors(op protocol.Operation) error {
-	if at := m.shortages.spare.Load(); at != nil && op.Resource.Address && time.Since(*at) < sharedTest {
+	if at := m.shortages.spare.Load(); at != nil && op.Resource.Address && time.Since(*at) < descriptorTestTTL {
 		return nil
 	}
 	err := process.CheckDescriptors()
@@ -131,35 +131,35 @@ func (m *Manager) spareDescriptors(op protocol.Operation) error {
 	return err
 }
 
-// discount replaces an outcome that may be due to a shortage. cause is the shortage that the agent or
+// adjustForShortage replaces an outcome that may be due to a shortage. cause is the shortage that the agent or
 // one of its programs has encountered, or nil.
-func (m *Manager) discount(op protocol.Operation, s *scope, cause error, outcome api.Outcome, reason string) (api.Outcome, string) {
-	var short error
+func (m *Manager) adjustForShortage(op protocol.Operation, s *scope, cause error, outcome api.Outcome, reason string) (api.Outcome, string) {
+	var nodeShortage error
 	if outcome == api.Running || outcome == api.Soft || outcome == api.Contested {
 		cause = nil // a shortage cannot cause these outcomes
 	} else {
-		short = m.spareDescriptors(op)
-		if short == nil && (cause != nil || s.started()) {
-			short = process.CheckFork()
+		nodeShortage = m.spareDescriptors(op)
+		if nodeShortage == nil && (cause != nil || s.started()) {
+			nodeShortage = process.CheckFork()
 		}
 	}
-	if short == nil && errors.Is(cause, unix.ENOSPC) {
-		short = process.CheckDiskSpace(m.o.Dir)
+	if nodeShortage == nil && errors.Is(cause, unix.ENOSPC) {
+		nodeShortage = process.CheckDiskSpace(m.options.Dir)
 	}
 
-	tries := m.shortages.count(op, short == nil && cause != nil)
+	tries := m.shortages.count(op, nodeShortage == nil && cause != nil)
 	switch {
-	case short != nil:
-		m.tested(short)
-	case cause == nil, tries > ownTries && outcome == api.Unfinished:
+	case nodeShortage != nil:
+		m.recordShortageTest(nodeShortage)
+	case cause == nil, tries > maxShortageRetries && outcome == api.Unfinished:
 		return outcome, reason
-	case tries > ownTries:
+	case tries > maxShortageRetries:
 		return api.Failed, cmp.Or(reason, cause.Error())
 	}
 
-	reason = noResult(op, cmp.Or(cause, short))
+	reason = noResult(op, cmp.Or(cause, nodeShortage))
 	if op.Action == api.Start && (s.started() || !m.onlyRunsPrograms(op)) {
-		_ = process.Pause(m.base, shortagePause)
+		_ = process.Pause(m.base, shortageInterval)
 		return api.Late, reason // it may be partly done, so it is stopped first
 	}
 	return api.NoResult, reason
@@ -180,7 +180,7 @@ func (s *shortages) count(op protocol.Operation, own bool) int {
 
 // onlyRunsPrograms reports whether the resource's agent acts only by running programs.
 func (m *Manager) onlyRunsPrograms(op protocol.Operation) bool {
-	found, err := m.o.Registry.Find(op.Resource.Agent)
+	found, err := m.options.Registry.Find(op.Resource.Agent)
 	return err == nil && isExternal(found)
 }
 

@@ -65,7 +65,7 @@ func (s *standbys) begin(key string) <-chan struct{} {
 	return x.ended
 }
 
-var errStandbyLate = errors.New("the agent's standby call has not returned")
+var errStandbyTimeout = errors.New("the agent's standby call has not returned")
 
 // end records an operation's outcome. A failed probe or monitor leaves the state unknown.
 func (s *standbys) end(key string, action api.Action, outcome api.Outcome) {
@@ -87,12 +87,12 @@ func (s *standbys) end(key string, action api.Action, outcome api.Outcome) {
 	}
 
 	// Periodic monitors of a stopped resource must not wake the loop.
-	news := x.stopped && !before
-	if news {
+	newlyStopped := x.stopped && !before
+	if newlyStopped {
 		x.missed = false
 	}
 	s.known[key] = x
-	if news {
+	if newlyStopped {
 		s.wake()
 	}
 }
@@ -161,7 +161,7 @@ func (m *Manager) retire(ctx context.Context, s standbyResource) (done bool, err
 
 func (m *Manager) callStandby(ctx context.Context, s standbyResource, permits func(standbyState) bool,
 	do func(context.Context, agents.Standby, *agents.Call) error) (bool, error) {
-	found, err := m.o.Registry.Find(s.Resource.Agent)
+	found, err := m.options.Registry.Find(s.Resource.Agent)
 	if err != nil {
 		return false, err
 	}
@@ -170,7 +170,7 @@ func (m *Manager) callStandby(ctx context.Context, s standbyResource, permits fu
 		return false, nil
 	}
 
-	call := &agents.Call{Group: s.Group, Resource: s.Resource, Runner: transient{Programs{Purpose: "standby"}}, Log: m.o.Log}
+	call := &agents.Call{Group: s.Group, Resource: s.Resource, Runner: transientRunner{Programs{Purpose: "standby"}}, Log: m.options.Log}
 	ctx, leave := m.standbys.enter(ctx, call.Key(), permits)
 	if ctx == nil {
 		return false, nil
@@ -180,7 +180,7 @@ func (m *Manager) callStandby(ctx context.Context, s standbyResource, permits fu
 }
 
 func (m *Manager) standbyFile(key string) string {
-	return filepath.Join(m.o.Dir, "standby", key+".json")
+	return filepath.Join(m.options.Dir, "standby", key+".json")
 }
 
 // recordStandby records a standby resource, so that the next daemon can retire it.
@@ -199,10 +199,10 @@ func (m *Manager) recordStandby(key string, s standbyResource) error {
 	return nil
 }
 
-// recorded returns the standby resources recorded since boot and not yet retired, sorted.
+// readStandbyRecords returns the standby resources recorded since boot and not yet retired, sorted.
 // The error names unreadable records; the others are still returned.
-func (m *Manager) recorded() (all []standbyResource, err error) {
-	dir := filepath.Join(m.o.Dir, "standby")
+func (m *Manager) readStandbyRecords() (all []standbyResource, err error) {
+	dir := filepath.Join(m.options.Dir, "standby")
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil

@@ -10,8 +10,8 @@ import (
 	"haven/config"
 )
 
-// standbyEvery is the interval at which standby settings are reapplied, in case they were undone.
-const standbyEvery = 10 * time.Second
+// standbyInterval is the interval at which standby settings are reapplied, in case they were undone.
+const standbyInterval = 10 * time.Second
 
 // standbyLoop applies the standby settings of stopped resources, and retires them when they
 // leave this node's configuration. The settings stay when the daemon exits.
@@ -32,8 +32,8 @@ type standbyLoop struct {
 
 func (m *Manager) standbyLoop(v View) *standbyLoop {
 	return &standbyLoop{
-		View: v, node: m.o.Node, log: m.o.Log,
-		idle: m.standbys.idle, standBy: m.standBy, recorded: m.recorded, retire: m.retire,
+		View: v, node: m.options.Node, log: m.options.Log,
+		idle: m.standbys.idle, standBy: m.standBy, recorded: m.readStandbyRecords, retire: m.retire,
 		hasStandby: func(r config.Resource) bool { return agents.StandbyOf(m.agent(r.Agent), r) != nil },
 		lastErrors: map[string]string{},
 	}
@@ -55,11 +55,11 @@ func (s *standbyLoop) run(ctx context.Context) {
 		if due {
 			if seen != nil {
 				// Read the records each time, because a stop also writes one.
-				recorded = s.pass(ctx, wanted, s.removed(wanted))
+				recorded = s.reconcile(ctx, wanted, s.removed(wanted))
 			}
 			again = nil
 			if len(wanted)+len(recorded) > 0 {
-				again = time.After(standbyEvery)
+				again = time.After(standbyInterval)
 			}
 		}
 
@@ -103,9 +103,9 @@ func (s *standbyLoop) removed(wanted []standbyResource) []standbyResource {
 
 func keyOf(s standbyResource) string { return agents.Key(s.Group, s.Resource.Name) }
 
-// pass applies the wanted resources, retires the obsolete ones, and returns those still to
+// reconcile applies the wanted resources, retires the obsolete ones, and returns those still to
 // retire. Applying first avoids a gap in settings that both need.
-func (s *standbyLoop) pass(ctx context.Context, wanted, recorded []standbyResource) (still []standbyResource) {
+func (s *standbyLoop) reconcile(ctx context.Context, wanted, recorded []standbyResource) (remaining []standbyResource) {
 	blocked := func(w standbyResource) bool {
 		return slices.ContainsFunc(recorded, func(x standbyResource) bool { return keyOf(x) == keyOf(w) })
 	}
@@ -115,7 +115,7 @@ func (s *standbyLoop) pass(ctx context.Context, wanted, recorded []standbyResour
 			later = append(later, w)
 			continue
 		}
-		s.do(ctx, w)
+		s.apply(ctx, w)
 	}
 
 	for _, x := range recorded {
@@ -125,20 +125,20 @@ func (s *standbyLoop) pass(ctx context.Context, wanted, recorded []standbyResour
 		}
 		s.logOnce("retire "+keyOf(x), err, "cannot undo the standby settings of a removed resource", "group", x.Group, "resource", x.Resource.Name)
 		if !done || err != nil {
-			still = append(still, x)
+			remaining = append(remaining, x)
 		}
 	}
 
-	recorded = still
+	recorded = remaining
 	for _, w := range later {
 		if !blocked(w) {
-			s.do(ctx, w)
+			s.apply(ctx, w)
 		}
 	}
-	return still
+	return remaining
 }
 
-func (s *standbyLoop) do(ctx context.Context, w standbyResource) {
+func (s *standbyLoop) apply(ctx context.Context, w standbyResource) {
 	if s.Frozen(w.Group) {
 		return // an operator may have undone it on purpose
 	}

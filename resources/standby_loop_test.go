@@ -98,7 +98,7 @@ func TestStandbys(t *testing.T) {
 		ended := make(chan struct{})
 		go func() { s.run(ctx); close(ended) }()
 		want("without a configuration", "")
-		time.Sleep(10 * standbyEvery)
+		time.Sleep(10 * standbyInterval)
 		want("without a configuration, later", "")
 
 		s.do(func() {
@@ -107,10 +107,10 @@ func TestStandbys(t *testing.T) {
 		want("at first", "stand a/rs")
 		s.do(func() {})
 		want("something else has changed", "")
-		time.Sleep(standbyEvery)
+		time.Sleep(standbyInterval)
 		want("after a while", "stand a/rs")
 		for range 3 {
-			time.Sleep(standbyEvery / 3)
+			time.Sleep(standbyInterval / 3)
 			s.do(func() {})
 			synctest.Wait()
 		}
@@ -120,10 +120,10 @@ func TestStandbys(t *testing.T) {
 		want("something is stopped", "stand a/rs")
 
 		s.do(func() { s.runs["a/rs"] = true })
-		time.Sleep(2 * standbyEvery)
+		time.Sleep(2 * standbyInterval)
 		want("while it runs", "")
 		s.do(func() { s.runs["a/rs"] = false; s.view.frozen = "a" })
-		time.Sleep(2 * standbyEvery)
+		time.Sleep(2 * standbyInterval)
 		want("in maintenance", "")
 		s.do(func() { s.view.frozen = "" })
 
@@ -135,9 +135,9 @@ func TestStandbys(t *testing.T) {
 		})
 		want("renamed while it runs", "stand c/rs")
 		s.do(func() { s.runs["a/rs"] = false })
-		time.Sleep(standbyEvery)
+		time.Sleep(standbyInterval)
 		want("stopped", "stand c/rs, retire a/rs")
-		time.Sleep(standbyEvery)
+		time.Sleep(standbyInterval)
 		want("taken back", "stand c/rs")
 
 		// Same name, different agent: the old standby work is undone first.
@@ -153,7 +153,7 @@ func TestStandbys(t *testing.T) {
 			s.view.config = &config.Cluster{}
 		})
 		want("the last one fails", "retire c/rs")
-		time.Sleep(standbyEvery)
+		time.Sleep(standbyInterval)
 		want("it is tried again", "retire c/rs")
 		s.mu.Lock()
 		if n := strings.Count(s.log.String(), "no such interface"); n != 1 {
@@ -161,9 +161,9 @@ func TestStandbys(t *testing.T) {
 		}
 		s.fails = nil
 		s.mu.Unlock()
-		time.Sleep(standbyEvery)
+		time.Sleep(standbyInterval)
 		want("it succeeds", "retire c/rs")
-		time.Sleep(10 * standbyEvery)
+		time.Sleep(10 * standbyInterval)
 		want("nothing is left", "")
 		// A late stop leaves standby state behind.
 		s.mu.Lock()

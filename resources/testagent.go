@@ -43,10 +43,10 @@ func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config
 	defer os.RemoveAll(dir)
 
 	s := openScope(dir, "", group, r.Name, string(action))
-	m := &Manager{o: Options{Log: slog.New(slog.DiscardHandler)}}
+	m := &Manager{options: Options{Log: slog.New(slog.DiscardHandler)}}
 	tee := &teeRunner{Spawner: s}
 	call := &agents.Call{
-		Group: group, Resource: r, Probe: action == api.Probe, Runner: tee, Log: m.o.Log,
+		Group: group, Resource: r, Probe: action == api.Probe, Runner: tee, Log: m.options.Log,
 		Lifetime: func() (time.Duration, error) { return time.Minute, nil },
 	}
 	op := protocol.Operation{Action: action, Group: group, Resource: r, Timeout: timeout}

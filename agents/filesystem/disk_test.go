@@ -362,7 +362,7 @@ func TestHangingDisk(t *testing.T) {
 		t.Errorf("stop: %s: %s", x.Outcome, x.Reason)
 	}
 	b.restart()
-	if err := b.manager.EndPredecessor()(""); err == nil || !strings.Contains(err.Error(), "still alive after SIGKILL") {
+	if err := b.manager.KillOrphans()(""); err == nil || !strings.Contains(err.Error(), "still alive after SIGKILL") {
 		t.Errorf("the next daemon has ended it: %v", err)
 	}
 	b.want(api.Probe, r, api.Running) // a monitor cannot change that

@@ -21,7 +21,7 @@ func (d *daemon) runHooks(ctx context.Context) {
 		for _, e := range d.hooks.take(nil, math.MaxInt) {
 			switch e := e.(type) {
 			case protocol.KeepRole:
-				if err := d.manager.KeepRole(e.Role); err != nil {
+				if err := d.manager.SaveRole(e.Role); err != nil {
 					d.log.Warn("cannot save which hooks have run: if havend restarts, it may run one again", "group", e.Role.Group, "error", err)
 				}
 			case protocol.RunHook:

@@ -109,7 +109,7 @@ func (cf *configurator) handleInspect(ctx context.Context, r rpc.Request) rpc.Re
 		if r.From == node || !slices.Contains(g.Nodes, node) { // the caller has checked itself when it read the file
 			continue
 		}
-		if text := cf.manager.Lacks(ctx, g); text != "" {
+		if text := cf.manager.MissingPrerequisite(ctx, g); text != "" {
 			f.Unmet = append(f.Unmet, api.Lack{Group: g.Name, Node: node, Text: text})
 		}
 	}

@@ -213,7 +213,7 @@ func (d *daemon) persistHistory(ctx context.Context) {
 // startOperations begins to stop the operations left by the previous daemon. After that this daemon may
 // run programs, including those of alerts: earlier, they would be taken for the previous one's.
 func (d *daemon) startOperations(context.Context) (func(), error) {
-	d.awaitOrphans = d.manager.EndPredecessor()
+	d.awaitOrphans = d.manager.KillOrphans()
 	go func() {
 		if err := d.awaitOrphans(""); err != nil {
 			d.log.Error("operations that the previous havend left could not be stopped; their resources are not started or stopped until they have ended",

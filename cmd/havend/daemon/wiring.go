@@ -43,7 +43,7 @@ func (d *daemon) initCore(lease clock.Instant) error {
 	d.start = startID(d.loopStats.started)
 	state, err := s.Resume(file, protocol.Options{
 		Boot: d.boot, Start: d.start, Stored: stored, NodeLease: lease, WatchdogOpen: d.guard.Inherited(), StoreDelay: int64(delay),
-		AwaitHardware: true, LastAlive: d.lastAlive(), Roles: resources.KeptRoles(s.RunDir, d.boot),
+		AwaitHardware: true, LastAlive: d.lastAlive(), Roles: resources.LoadRoles(s.RunDir, d.boot),
 	})
 	if err == nil {
 		err = s.CheckKeyKind(state)

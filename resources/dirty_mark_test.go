@@ -29,7 +29,7 @@ func (b *fixture) restart(change ...func(*resources.Options)) {
 	next := b.manager(change...)
 	b.t.Cleanup(next.Close)
 	b.Manager = next
-	if err := b.EndPredecessor()(""); err != nil {
+	if err := b.KillOrphans()(""); err != nil {
 		b.t.Fatal(err)
 	}
 }

@@ -24,32 +24,32 @@ const (
 	maxDebounce = time.Second
 )
 
-// secondLook is the delay after which addresses are restored a second time, at the start of a burst of changes.
+// recheckDelay is the delay after which addresses are restored a second time, at the start of a burst of changes.
 // Another address manager that shuts down removes them one by one.
-const secondLook = 3 * time.Millisecond
+const recheckDelay = 3 * time.Millisecond
 
-// nodeWatch tracks the agents and addresses that network changes may affect.
-type nodeWatch struct {
+// networkWatch tracks the agents and addresses that network changes may affect.
+type networkWatch struct {
 	changes atomic.Uint64 // number of changes so far
-	heard   chan struct{} // a change is still to be handled
+	pending chan struct{} // a change is still to be handled
 
 	// Manager.mu guards these.
 	watched map[agents.Expiring]bool
-	answers map[string]*answer // by resource; none while an operation runs, or after a Suspect
+	results map[string]*monitorResult // by resource; none while an operation runs, or after a Suspect
 }
 
-// answer is the result of the last monitor of an address.
-type answer struct {
+// monitorResult is the result of the last monitor of an address.
+type monitorResult struct {
 	agent   agents.Agent
 	call    agents.Call
 	outcome api.Outcome
 	reason  string
 }
 
-// changed records a change of the network.
-func (w *nodeWatch) changed() {
+// notify records a change of the network.
+func (w *networkWatch) notify() {
 	w.changes.Add(1)
-	wakeUp(w.heard)
+	wakeUp(w.pending)
 }
 
 // wakeUp leaves a token for the goroutine that reads c, which holds one. It never blocks.
@@ -63,17 +63,17 @@ func wakeUp(c chan<- struct{}) {
 // watchAddress is called when an operation on an address begins; the returned function must be called with
 // its result. It starts the agent's Watch, unless that is already running.
 func (m *Manager) watchAddress(a agents.Agent, action api.Action, c *agents.Call) (ended func(api.Outcome, string)) {
-	w := &m.nodeWatch
+	w := &m.networkWatch
 	key := c.Key()
 	call := *c
 	before := w.changes.Load()
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(w.answers, key)
+	delete(w.results, key)
 	if e := a.(agents.Expiring); !w.watched[e] && m.base.Err() == nil {
 		w.watched[e] = true
-		m.work.Go(func() { m.watchNode(e) })
+		m.work.Go(func() { m.watchNetwork(e) })
 	}
 
 	return func(outcome api.Outcome, reason string) {
@@ -81,23 +81,23 @@ func (m *Manager) watchAddress(a agents.Agent, action api.Action, c *agents.Call
 			return // the core follows it with a monitor
 		}
 		m.mu.Lock()
-		w.answers[key] = &answer{a, call, outcome, reason}
+		w.results[key] = &monitorResult{a, call, outcome, reason}
 		m.mu.Unlock()
 		if w.changes.Load() != before {
-			wakeUp(w.heard) // the answer may be older than that change
+			wakeUp(w.pending) // the answer may be older than that change
 		}
 	}
 }
 
-// watchNode runs the agent's Watch until the Manager is closed. While it fails, each try counts as a change.
-func (m *Manager) watchNode(e agents.Expiring) {
+// watchNetwork runs the agent's Watch until the Manager is closed. While it fails, each try counts as a change.
+func (m *Manager) watchNetwork(e agents.Expiring) {
 	for {
-		err := e.Watch(m.base, m.nodeWatch.changed)
+		err := e.Watch(m.base, m.networkWatch.notify)
 		if m.base.Err() != nil {
 			return
 		}
-		m.o.Log.Warn("cannot watch for network changes; their effects on resources will be detected later", "error", err)
-		m.nodeWatch.changed()
+		m.options.Log.Warn("cannot watch for network changes; their effects on resources will be detected later", "error", err)
+		m.networkWatch.notify()
 		_ = process.Pause(m.base, 5*time.Second)
 	}
 }
@@ -108,40 +108,40 @@ func (m *Manager) handleChanges() {
 	pause := debounce
 	for {
 		select {
-		case <-m.nodeWatch.heard:
+		case <-m.networkWatch.pending:
 		case <-m.base.Done():
 			return
 		}
 
 		began := time.Now()
-		m.renewer.changed()
+		m.renewer.requestRecheck()
 		m.standbys.wake()
-		m.askAgain()
+		m.recheckAddresses()
 		if pause == debounce {
-			err := process.Pause(m.base, secondLook)
-			if err == nil && len(m.nodeWatch.heard) > 0 {
-				m.renewer.changed()
+			err := process.Pause(m.base, recheckDelay)
+			if err == nil && len(m.networkWatch.pending) > 0 {
+				m.renewer.requestRecheck()
 			}
 		}
 
-		_ = process.Pause(m.base, max(pause, 4*(time.Since(began)-secondLook)))
+		_ = process.Pause(m.base, max(pause, 4*(time.Since(began)-recheckDelay)))
 		pause = min(2*pause, maxDebounce)
-		if len(m.nodeWatch.heard) == 0 {
+		if len(m.networkWatch.pending) == 0 {
 			pause = debounce
 		}
 	}
 }
 
-// askAgain delivers one Suspect for each group with an address whose monitor would now end differently.
-func (m *Manager) askAgain() {
+// recheckAddresses delivers one Suspect for each group with an address whose monitor would now end differently.
+func (m *Manager) recheckAddresses() {
 	m.mu.Lock()
-	answers := maps.Clone(m.nodeWatch.answers)
+	results := maps.Clone(m.networkWatch.results)
 	m.mu.Unlock()
 	ctx, cancel := context.WithTimeout(m.base, defaultTimeout)
 	defer cancel()
 
 	suspected := map[string]bool{}
-	for _, x := range answers {
+	for _, x := range results {
 		if m.base.Err() != nil {
 			return
 		}
@@ -159,9 +159,9 @@ func (m *Manager) askAgain() {
 	}
 
 	m.mu.Lock()
-	maps.DeleteFunc(m.nodeWatch.answers, func(_ string, x *answer) bool { return suspected[x.call.Group] })
+	maps.DeleteFunc(m.networkWatch.results, func(_ string, x *monitorResult) bool { return suspected[x.call.Group] })
 	m.mu.Unlock()
 	for group := range suspected {
-		m.o.Deliver(protocol.Suspect{Group: group})
+		m.options.Deliver(protocol.Suspect{Group: group})
 	}
 }

@@ -21,51 +21,51 @@ import (
 // reports "running". It survives a daemon restart, but not a reboot.
 //
 // A start that still waits for its check is recorded in the same way.
-type doubt struct {
+type dirtyMark struct {
 	Boot    string      `json:"boot"`
 	Action  api.Action  `json:"action"`            // the last start or stop
 	Outcome api.Outcome `json:"outcome,omitempty"` // Unmonitored, or empty if the action did not succeed
 }
 
-// doubtFile includes a hash of the definition, because a changed definition is a different resource.
-func (m *Manager) doubtFile(op protocol.Operation) string {
+// dirtyMarkFile includes a hash of the definition, because a changed definition is a different resource.
+func (m *Manager) dirtyMarkFile(op protocol.Operation) string {
 	r := op.Resource
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", r.Agent, r.Args, r.Params))
-	return filepath.Join(m.o.Dir, "doubts", fmt.Sprintf("%s-%x.json", agents.Key(op.Group, r.Name), sum[:4]))
+	return filepath.Join(m.options.Dir, "doubts", fmt.Sprintf("%s-%x.json", agents.Key(op.Group, r.Name), sum[:4]))
 }
 
 // markDirty writes the mark of a resource.
-func (m *Manager) doubt(op protocol.Operation, outcome api.Outcome) {
-	b, err := json.Marshal(doubt{m.o.Boot, op.Action, outcome})
+func (m *Manager) markDirty(op protocol.Operation, outcome api.Outcome) {
+	b, err := json.Marshal(dirtyMark{m.options.Boot, op.Action, outcome})
 	if err == nil {
-		err = replaceFile(m.doubtFile(op), b)
+		err = replaceFile(m.dirtyMarkFile(op), b)
 	}
 	if err != nil {
-		m.o.Log.Warn("cannot save the resource's state: after a restart, havend may treat it as stopped",
+		m.options.Log.Warn("cannot save the resource's state: after a restart, havend may treat it as stopped",
 			"group", op.Group, "resource", op.Resource.Name, "error", err)
 	}
 }
 
-// readDoubt returns the mark of this boot, or the zero value.
-func (m *Manager) readDoubt(op protocol.Operation) doubt {
-	b, err := os.ReadFile(m.doubtFile(op))
+// readDirtyMark returns the mark of this boot, or the zero value.
+func (m *Manager) readDirtyMark(op protocol.Operation) dirtyMark {
+	b, err := os.ReadFile(m.dirtyMarkFile(op))
 	if err != nil {
-		return doubt{}
+		return dirtyMark{}
 	}
-	var d doubt
-	if err := json.Unmarshal(b, &d); err != nil || d.Boot != m.o.Boot {
-		return doubt{}
+	var d dirtyMark
+	if err := json.Unmarshal(b, &d); err != nil || d.Boot != m.options.Boot {
+		return dirtyMark{}
 	}
 	return d
 }
 
 // startWasInterrupted reports whether the resource's last start ended before its check had passed.
 func (m *Manager) startWasInterrupted(op protocol.Operation) bool {
-	return op.Resource.Check != nil && m.readDoubt(op) == doubt{Boot: m.o.Boot, Action: api.Start}
+	return op.Resource.Check != nil && m.readDirtyMark(op) == dirtyMark{Boot: m.options.Boot, Action: api.Start}
 }
 
-// applyDoubt corrects a probe's outcome if the resource is marked dirty, and updates the mark.
-func (m *Manager) applyDoubt(op protocol.Operation, outcome api.Outcome, reason string) (api.Outcome, string) {
+// applyDirtyMark corrects a probe's outcome if the resource is marked dirty, and updates the mark.
+func (m *Manager) applyDirtyMark(op protocol.Operation, outcome api.Outcome, reason string) (api.Outcome, string) {
 	usesMark := op.Action == api.Probe && !op.Cleaned
 	switch {
 	case op.Action == api.Monitor:
@@ -73,8 +73,8 @@ func (m *Manager) applyDoubt(op protocol.Operation, outcome api.Outcome, reason 
 	case usesMark && outcome == api.Running && m.startWasInterrupted(op):
 		return api.Failed, "it runs, but its last start here ended before its check had passed"
 	case usesMark && outcome == api.Stopped:
-		switch d := m.readDoubt(op); {
-		case d == doubt{}:
+		switch d := m.readDirtyMark(op); {
+		case d == dirtyMark{}:
 		case d.Outcome == api.Unmonitored:
 			return api.Unmonitored, "it was started here and has not been stopped since; it has no usable status"
 		default:
@@ -82,12 +82,12 @@ func (m *Manager) applyDoubt(op protocol.Operation, outcome api.Outcome, reason 
 		}
 	case outcome == api.Running, outcome == api.Soft, outcome == api.Stopped,
 		outcome == api.Contested, outcome == api.Unable && op.Action == api.Start:
-		if err := unix.Unlink(m.doubtFile(op)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			m.o.Log.Warn("cannot save the resource's state: after a restart, havend may treat it as running",
+		if err := unix.Unlink(m.dirtyMarkFile(op)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			m.options.Log.Warn("cannot save the resource's state: after a restart, havend may treat it as running",
 				"group", op.Group, "resource", op.Resource.Name, "error", err)
 		}
 	case outcome == api.Unmonitored:
-		m.doubt(op, outcome)
+		m.markDirty(op, outcome)
 	}
 	return outcome, reason
 }

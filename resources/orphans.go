@@ -14,17 +14,17 @@ import (
 	"haven/internal/process"
 )
 
-// EndPredecessor begins to kill the processes left by the previous daemon's operations, and does not
+// KillOrphans begins to kill the processes left by the previous daemon's operations, and does not
 // wait for them. Call it before any probe, because an orphan could still start a resource. Operations
 // on that resource wait for the orphan, and are Unfinished for as long as it survives.
 //
 // wait waits for those of one group or Programs.Purpose, or with "" for all, about three seconds at
 // most. Its error names the processes that survive.
-func (m *Manager) EndPredecessor() (wait func(group string) error) {
-	dir := filepath.Join(m.o.Dir, "operations")
-	entries, unread := os.ReadDir(dir)
-	if errors.Is(unread, os.ErrNotExist) {
-		unread = nil
+func (m *Manager) KillOrphans() (wait func(group string) error) {
+	dir := filepath.Join(m.options.Dir, "operations")
+	entries, readErr := os.ReadDir(dir)
+	if errors.Is(readErr, os.ErrNotExist) {
+		readErr = nil
 	}
 
 	kills := map[string][]func() error{}
@@ -37,16 +37,16 @@ func (m *Manager) EndPredecessor() (wait func(group string) error) {
 		r, err := readRecord(path)
 		switch {
 		case err != nil:
-			unread = errors.Join(unread, err)
-		case r.Boot != m.o.Boot:
+			readErr = errors.Join(readErr, err)
+		case r.Boot != m.options.Boot:
 			os.Remove(path)
 		default:
-			kills[r.Group] = append(kills[r.Group], m.endOrphan(r, path))
+			kills[r.Group] = append(kills[r.Group], m.killOrphan(r, path))
 		}
 	}
 
 	return func(group string) error {
-		err := unread
+		err := readErr
 		for of, list := range kills {
 			for _, killed := range list {
 				if group == "" || group == of {
@@ -58,18 +58,18 @@ func (m *Manager) EndPredecessor() (wait func(group string) error) {
 	}
 }
 
-// endOrphan makes a recorded operation a leftover, and kills it in the background.
-func (m *Manager) endOrphan(r record, path string) (wait func() error) {
-	m.o.Log.Warn("ending an operation of the previous daemon", "action", r.Action, "group", r.Group, "resource", r.Resource)
+// killOrphan makes a recorded operation a leftover, and kills it in the background.
+func (m *Manager) killOrphan(r record, path string) (wait func() error) {
+	m.options.Log.Warn("ending an operation of the previous daemon", "action", r.Action, "group", r.Group, "resource", r.Resource)
 	// Once the leader has exited, its session ID may be reused.
 	r.Processes = slices.DeleteFunc(r.Processes, process.ID.Exited)
 	key := agents.Key(r.Group, r.Resource)
 	action := api.Action(r.Action)
-	l := leftover{scope: r.scope(), record: path, harmless: action == api.Monitor || action == api.Probe}
+	l := leftover{scope: r.scope(), record: path, readOnly: action == api.Monitor || action == api.Probe}
 	m.addLeftover(key, l)
 
 	wait = sync.OnceValue(func() error {
-		if err := l.end(); err != nil {
+		if err := l.kill(); err != nil {
 			return fmt.Errorf("%s of %s/%s: %w", r.Action, r.Group, r.Resource, err)
 		}
 		m.mu.Lock()

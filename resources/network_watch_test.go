@@ -59,7 +59,7 @@ func TestNetworkChangeIsSuspected(t *testing.T) {
 func TestRepairIsSuspected(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Hour))
-	b.want(api.Running, api.Start, vip) // without a monitor: askAgain may come before the repair, or after it
+	b.want(api.Running, api.Start, vip) // without a monitor: recheckAddresses may come before the repair, or after it
 	old, err := netlink.LinkByName("v0")
 	if err != nil {
 		t.Fatal(err)
