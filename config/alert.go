@@ -71,6 +71,7 @@ const (
 	AlertError AlertLevel = "error"
 )
 
+// AlertLevels lists every level, from lowest to highest.
 var AlertLevels = []AlertLevel{AlertInfo, AlertWarn, AlertError}
 
 // AtLeast reports whether l is at least as severe as lowest.

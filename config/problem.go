@@ -115,16 +115,6 @@ func (ps Problems) Err() error {
 	return ps
 }
 
-// In sets the file of all problems that have none. It modifies ps.
-func (ps Problems) In(file string) Problems {
-	for i := range ps {
-		if ps[i].File == "" {
-			ps[i].File = file
-		}
-	}
-	return ps
-}
-
 // Sort orders the problems by file and line. The given files come first, then the others as they are first named, and
 // last the problems without a file.
 func (ps Problems) Sort(files ...string) {

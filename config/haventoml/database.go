@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"haven/config"
+	"haven/config/internal/services"
 )
 
 // reads expands reads = "DATABASE", the shorthand for a group that follows a database's read replicas.
@@ -91,7 +92,7 @@ func (v *validator) twoPrimariesFix(g *config.Group) string {
 
 // validateDatabaseUnit rejects anything else that starts or stops the server's unit.
 func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, where config.Place) {
-	unit := unitWithSuffix(r.DatabaseUnit())
+	unit := services.UnitWithSuffix(r.DatabaseUnit())
 	overlaps := func(nodes []string) bool {
 		return slices.ContainsFunc(nodes, func(n string) bool { return slices.Contains(g.Nodes, n) })
 	}
@@ -102,11 +103,11 @@ func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, wh
 		if !overlaps(other.Nodes) {
 			continue
 		}
-		if same, ok := other.Database(); ok && earlier && unitWithSuffix(same.DatabaseUnit()) == unit {
+		if same, ok := other.Database(); ok && earlier && services.UnitWithSuffix(same.DatabaseUnit()) == unit {
 			v.fail(where, fmt.Sprintf("groups %q and %q both have the primary of %s", other.Name, g.Name, r.DatabaseUnit()),
 				"one group with all addresses of the primary")
 		}
-		if plain := resourceForUnit(other, unit); plain != nil && plain.Replication == "" {
+		if plain := services.ResourceForUnit(other, unit); plain != nil && plain.Replication == "" {
 			v.fail(v.at("groups", other.Name, "line").On(wordOf(other, plain)),
 				fmt.Sprintf("group %q starts and stops %s, which is the database of group %q and runs on all its nodes", other.Name, r.DatabaseUnit(), g.Name),
 				fmt.Sprintf("take %s out of the line: Haven starts the server by itself", wordOf(other, plain)))
@@ -114,7 +115,7 @@ func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, wh
 	}
 	for _, s := range v.cluster.Checks {
 		sharesNode := len(s.Nodes) == 0 || overlaps(s.Nodes)
-		if s.Everywhere != "" && unitWithSuffix(s.Everywhere) == unit && sharesNode {
+		if s.Everywhere != "" && services.UnitWithSuffix(s.Everywhere) == unit && sharesNode {
 			v.fail(v.at("checks", s.Name, "everywhere"),
 				fmt.Sprintf("check %q keeps %s running, which is the database of group %q: it would start a server that is being demoted or copied",
 					s.Name, s.Everywhere, g.Name),

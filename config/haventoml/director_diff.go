@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/config/internal/ipvstext"
 	"haven/internal/phrase"
 )
 
@@ -51,7 +52,7 @@ func diffServers(a, b *config.Director) []string {
 	all, reordered := matchByName(a.Servers, b.Servers, config.RealServer.String, "order of servers:")
 	for _, v := range all {
 		if v.old == nil {
-			changes = append(changes, "server added: "+serverText(*v.new, config.ForwardRoute))
+			changes = append(changes, "server added: "+ipvstext.FormatServer(*v.new, config.ForwardRoute))
 		} else if v.new == nil {
 			changes = append(changes, "server "+v.name+" removed")
 		} else if fields := serverKeys.diff(v.old, v.new, ""); len(fields) > 0 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/config/internal/ipvstext"
 	"haven/config/internal/tomltext"
 )
 
@@ -50,7 +51,7 @@ func formatFallback(d *config.Director) string {
 // formatServer uses the string form unless the server has its own check.
 func formatServer(d *config.Director, s config.RealServer) string {
 	if s.Check == nil {
-		return tomltext.Quote(serverText(s, poolForward(d)))
+		return tomltext.Quote(ipvstext.FormatServer(s, poolForward(d)))
 	}
 	if s.Forward == poolForward(d) {
 		s.Forward = ""

@@ -9,11 +9,9 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/internal/ipvstext"
 	"haven/config/internal/tomltext"
 )
-
-// maxServers limits the servers of one director, with ranges expanded.
-const maxServers = 1024
 
 // directorTables are the keys of a director that can be tables of their own.
 var directorTables = []string{"check", "fallback", "sync", "hooks"}
@@ -65,7 +63,7 @@ func (d *directorReader) read(name, cluster string) config.Director {
 	directorKeys.read(t, &v)
 
 	before := len(d.errs())
-	v.Virtual = d.readVirtual(choice(t, "protocol", "tcp", protocols))
+	v.Virtual = d.readVirtual(choice(t, "protocol", "tcp", ipvstext.Protocols))
 	d.file.suppressed[noVirtualMessage(name)] = len(d.errs()) > before
 	d.is6 = len(v.Virtual) > 0 && v.Virtual[0].Is6()
 	v.PersistenceBits = d.readNetmask()
@@ -108,7 +106,7 @@ func (d *directorReader) readVirtual(protocol string) []config.Virtual {
 	var all []config.Virtual
 	for i, text := range texts {
 		where := t.at("virtual", fmt.Sprintf("[%d]", i))
-		s, m := parseVirtual(text, protocol)
+		s, m := ipvstext.ParseVirtual(text, protocol)
 		if m != nil {
 			t.fail(where, m.What, m.Fix)
 			continue
@@ -209,8 +207,8 @@ func (d *directorReader) readServers(pool config.HealthCheck) []config.RealServe
 		if !read {
 			continue
 		}
-		if len(all)+len(found) > maxServers {
-			t.fail(t.at("servers", member), fmt.Sprintf("director %q has more than %d servers", t.path[1], maxServers), "fewer, or several directors")
+		if len(all)+len(found) > ipvstext.MaxServers {
+			t.fail(t.at("servers", member), fmt.Sprintf("director %q has more than %d servers", t.path[1], ipvstext.MaxServers), "fewer, or several directors")
 			return all
 		}
 		for _, s := range found {
@@ -229,7 +227,7 @@ func (d *directorReader) readServer(t table, key []string, value any, pool confi
 	var m *config.WordProblem
 	switch v := value.(type) {
 	case string:
-		first, last, m = parseServer(v, &s, d.is6)
+		first, last, m = ipvstext.ParseServer(v, &s, d.is6)
 	case map[string]any:
 		nested := table{reader: t.reader, path: slices.Concat(t.path, key), values: v}
 		before := len(d.errs())
@@ -246,7 +244,7 @@ func (d *directorReader) readServer(t table, key []string, value any, pool confi
 			return nil, false
 		}
 		where = nested.at("address")
-		first, last, m = parseRange(text, d.is6)
+		first, last, m = ipvstext.ParseRange(text, d.is6)
 	default:
 		t.fail(where, fmt.Sprintf("servers of director %q has %s where a server belongs", d.table.path[1], describeValue(v)), serversExample)
 		return nil, false
@@ -264,7 +262,7 @@ func (d *directorReader) readServer(t table, key []string, value any, pool confi
 			one.Check = &own
 		}
 		all = append(all, one)
-		if a == last.Addr() || len(all) > maxServers {
+		if a == last.Addr() || len(all) > ipvstext.MaxServers {
 			return all, true
 		}
 	}
@@ -361,4 +359,14 @@ func (t table) command(key string) []string {
 // roundUpToSeconds rounds up to whole seconds.
 func roundUpToSeconds(d time.Duration) time.Duration {
 	return (d + time.Second - 1).Truncate(time.Second)
+}
+
+// forward reads how packets reach servers.
+func (t table) forward(key string, fallback config.Forward) config.Forward {
+	word, _ := t.values[key].(string)
+	if name, ok := strings.CutPrefix(ipvstext.ForeignServerWord(word), "forward="); ok && name != word {
+		t.fail(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), word), fmt.Sprintf("forward = %q", name))
+		return config.Forward(name)
+	}
+	return choice(t, key, fallback, ipvstext.Forwards)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/internal/ipvstext"
 	"haven/config/internal/tomltext"
 )
 
@@ -16,7 +17,7 @@ import (
 const (
 	maxPersistence = 31 * 24 * time.Hour
 	maxWeight      = 65535
-	maxQuorum      = maxWeight * maxServers
+	maxQuorum      = maxWeight * ipvstext.MaxServers
 	maxSlowStart   = time.Hour
 	maxIdleTimeout = 24 * 24 * time.Hour // the kernel counts milliseconds in 31 bits
 )
@@ -82,7 +83,7 @@ func (v *directorValidator) validateVirtual(owners map[string]string) {
 		case service.Mark != 0 && (service.Address != netip.AddrPort{} || service.Protocol != ""):
 			v.fail(where, fmt.Sprintf("a firewall mark of director %q has an address or a protocol", d.Name), `"fwmark:1"`)
 		case service.Mark != 0:
-		case !service.Address.IsValid() || !slices.Contains(protocols, service.Protocol) || service.IPv6:
+		case !service.Address.IsValid() || !slices.Contains(ipvstext.Protocols, service.Protocol) || service.IPv6:
 			v.fail(where, fmt.Sprintf("%q of director %q is not a virtual service", service.Text(), d.Name), `"10.0.0.100:80"`)
 			continue
 		case !isPlainAddress(a) || !isUnicast(a) || a.IsLoopback():
@@ -174,8 +175,8 @@ func (v *directorValidator) validateServers() {
 	if len(d.Servers) == 0 && d.Fallback == nil {
 		v.fail(v.place("servers"), noServersMessage(d.Name), serversExample)
 	}
-	if len(d.Servers) > maxServers {
-		v.fail(v.place("servers"), fmt.Sprintf("director %q has more than %d servers", d.Name, maxServers), "fewer, or several directors")
+	if len(d.Servers) > ipvstext.MaxServers {
+		v.fail(v.place("servers"), fmt.Sprintf("director %q has more than %d servers", d.Name, ipvstext.MaxServers), "fewer, or several directors")
 	}
 	seen := map[netip.AddrPort]bool{}
 	ports := map[uint16]bool{} // of the virtual services
@@ -238,7 +239,7 @@ func (v *directorValidator) validateServer(s *config.RealServer, path ...string)
 			virtualFamily = "IPv6"
 		}
 		v.fail(where, fmt.Sprintf("server %s of director %q is %s, and its virtual services are %s",
-			s, d.Name, family(a), virtualFamily),
+			s, d.Name, ipvstext.Family(a), virtualFamily),
 			"servers of the same family, or a director of their own")
 	}
 	// NAT to another port of the virtual address reaches a program on the director.

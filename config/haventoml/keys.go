@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/internal/ipvstext"
 	"haven/config/internal/tomltext"
 )
 
@@ -169,11 +170,11 @@ var directorKeys = section[config.Director]{
 	valueKey("hooks", func(d *config.Director) *config.DirectorHooks { return &d.Hooks }, table.hooks, formatHooks).comparedBy(diffHooks),
 }
 
-// serverKeys is the table form of a real server. parseServer and serverText handle the string form.
+// serverKeys is the table form of a real server. Package ipvstext handles the string form.
 var serverKeys = section[config.RealServer]{
 	custom[config.RealServer]{name: "address", format: func(s *config.RealServer) string { return tomltext.Quote(s.String()) }, compare: diffAddress},
 	rangeKey("weight", func(s *config.RealServer) *int { return &s.Weight }, 0, maxWeight).withDefault(1),
-	choiceKey("forward", func(s *config.RealServer) *config.Forward { return &s.Forward }, forwards...).readBy(table.forward),
+	choiceKey("forward", func(s *config.RealServer) *config.Forward { return &s.Forward }, ipvstext.Forwards...).readBy(table.forward),
 	valueKey("upper", func(s *config.RealServer) *uint32 { return &s.Upper }, table.connections, sprint[uint32]),
 	valueKey("lower", func(s *config.RealServer) *uint32 { return &s.Lower }, table.connections, sprint[uint32]),
 	custom[config.RealServer]{name: "check", format: func(s *config.RealServer) string { return formatCheck(s.Check) }, compare: diffOwnCheck},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/internal/ipvstext"
 	"haven/config/internal/tomltext"
 	"haven/internal/phrase"
 )
@@ -163,9 +164,9 @@ func (v *probeValidator) validateEndpoints(c *config.HealthCheck) {
 		return
 	}
 	if c.Address.IsValid() && c.Address.Is4() != c.Source.Is4() {
-		v.fail(v.place("source"), fmt.Sprintf("%s goes from %s to %s", v.description, family(c.Source), family(c.Address)), "two addresses of one family")
+		v.fail(v.place("source"), fmt.Sprintf("%s goes from %s to %s", v.description, ipvstext.Family(c.Source), ipvstext.Family(c.Address)), "two addresses of one family")
 	} else if !c.Address.IsValid() && v.from.IsValid() && c.Source.Is6() != v.from.Is6() {
-		v.fail(v.place("source"), fmt.Sprintf("%s goes from %s to %s", v.description, family(c.Source), family(v.from)), "an address of the same family")
+		v.fail(v.place("source"), fmt.Sprintf("%s goes from %s to %s", v.description, ipvstext.Family(c.Source), ipvstext.Family(v.from)), "an address of the same family")
 	}
 }
 

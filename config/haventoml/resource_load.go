@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/internal/services"
 	"haven/config/internal/tomltext"
 )
 
@@ -25,7 +26,7 @@ func (f *fileReader) reportUnused(names map[string]bool, groups []config.Group) 
 		if keys, ok := tables[name].(map[string]any); ok && keys["agent"] == nil {
 			report = f.fail
 		}
-		same := slices.IndexFunc(words, func(w string) bool { return serviceName(w) == serviceName(name) })
+		same := slices.IndexFunc(words, func(w string) bool { return services.Name(w) == services.Name(name) })
 		if same >= 0 {
 			fix = fmt.Sprintf("a line has %q: the table needs the same name", words[same])
 		} else if suggestion := config.Nearest(name, words); suggestion != "" {
@@ -33,11 +34,6 @@ func (f *fileReader) reportUnused(names map[string]bool, groups []config.Group) 
 		}
 		report(f.doc.at("resources", name), fmt.Sprintf("[resources.%s] is in no group", tomltext.QuoteKey(name)), fix)
 	}
-}
-
-// serviceName returns an agent's name without its kind: nginx for systemd:nginx.service and ocf:heartbeat:nginx.
-func serviceName(agent string) string {
-	return strings.TrimSuffix(agent[strings.LastIndexByte(agent, ':')+1:], ".service")
 }
 
 // resourceTables are the keys of a resource that can be tables of their own.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/config/internal/services"
 	"haven/config/internal/tomltext"
 )
 
@@ -50,7 +51,7 @@ func (v *validator) validateServiceChecks() {
 		if s.Everywhere == "" {
 			continue
 		}
-		unit := unitWithSuffix(s.Everywhere)
+		unit := services.UnitWithSuffix(s.Everywhere)
 		if other, ok := checkByUnit[unit]; ok {
 			v.fail(v.at("checks", s.Name, "everywhere"),
 				fmt.Sprintf("checks %q and %q both have Haven keep unit %s running", other, s.Name, s.Everywhere),
@@ -58,7 +59,7 @@ func (v *validator) validateServiceChecks() {
 		}
 		checkByUnit[unit] = s.Name
 		for _, g := range v.cluster.Groups {
-			if r := resourceForUnit(&g, unit); r != nil {
+			if r := services.ResourceForUnit(&g, unit); r != nil {
 				v.fail(v.at("checks", s.Name, "everywhere"),
 					fmt.Sprintf("check %q keeps unit %s running on every node, and group %q stops it where the group does not run",
 						s.Name, s.Everywhere, g.Name),
@@ -111,7 +112,7 @@ func subjectFix(kind config.CheckType, subject string) string {
 	example := fmt.Sprintf("%s = %q", kind, subjectExamples[kind])
 	switch kind {
 	case config.CheckUnit:
-		base := strings.TrimSuffix(unitWithSuffix(subject), filepath.Ext(unitWithSuffix(subject)))
+		base := strings.TrimSuffix(services.UnitWithSuffix(subject), filepath.Ext(services.UnitWithSuffix(subject)))
 		isInvalid := func(r rune) bool { return !strings.ContainsRune(alphanumerics+`:-_.\@`, r) }
 		switch {
 		case len(subject) > 255 || strings.ContainsFunc(subject, isInvalid) || strings.HasPrefix(base, "@"):
@@ -156,26 +157,6 @@ func routeFix(subject, example string) string {
 		return example
 	}
 	return ""
-}
-
-// unitWithSuffix returns a unit's name with its suffix.
-func unitWithSuffix(name string) string {
-	switch filepath.Ext(name) {
-	case ".service", ".mount", ".target", ".timer", ".socket", ".path", ".device", ".automount", ".swap", ".slice", ".scope":
-		return name
-	}
-	return name + ".service"
-}
-
-// resourceForUnit returns the group's resource that runs a systemd unit, or nil. A bare word counts as
-// the unit of that name, which is right unless a script has the name.
-func resourceForUnit(g *config.Group, unit string) *config.Resource {
-	for i := range g.Resources {
-		if r := &g.Resources[i]; unitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == unit {
-			return r
-		}
-	}
-	return nil
 }
 
 // validateNeeds checks the groups' needs, and warns about unused checks.
@@ -237,5 +218,35 @@ func (v *validator) validateNeedWeight(where config.Place, g *config.Group, n co
 	case n.Weight > 0 && n.Strict:
 		v.fail(where, fmt.Sprintf("group %q needs check %q both strictly and with a weight", g.Name, n.Check),
 			"strict = true, and the group never runs where the check fails; or the weight, and such a node only ranks lower")
+	}
+}
+
+// validateNeedTarget reports a need that can only pass on the group's owner.
+//
+// A needed check must pass on a node before the group moves there. If it probes something that the group
+// itself provides, it fails on every standby, and no planned move or failback is possible.
+func (v *validator) validateNeedTarget(where config.Place, g *config.Group, s *config.ServiceCheck) {
+	for i := range g.Resources {
+		r := &g.Resources[i]
+		what := services.ProvidedTarget(g, r, s)
+		word := wordOf(g, r)
+		if what == "" {
+			continue
+		}
+		check := DescribeCheck(&config.ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject})
+		fix := fmt.Sprintf("to check the service where it runs, leave the need out and write check = %s in [resources.NAME] of that service", check)
+		if _, address := r.ServiceAddress(); address {
+			fix += "; to check a service that runs on every node, leave the group's address out of the check"
+		} else if !strings.Contains(word, "::") {
+			fix = fmt.Sprintf("to check %s where it runs, leave the need out and write [resources.%s] with check = %s; "+
+				"if it is to run on every node, take it out of the line", word, tomltext.QuoteKey(word), check)
+		}
+		port := services.LocalPort(&s.HealthCheck)
+		if port != 0 && r.Check == nil && slices.Contains(services.WellKnownPortsOf(r), port) {
+			fix += "; if another service has that port, give " + word + " a check with its own port"
+		}
+		v.fail(where, fmt.Sprintf("group %q needs check %q, which looks at %s, but the group brings that itself: the check cannot tell "+
+			"whether another node could run the group", g.Name, s.Name, what), fix)
+		return
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -82,22 +81,6 @@ func foreignKey(path []string, key string) string {
 		return "Haven's equivalent is " + name
 	}
 	return ""
-}
-
-// foreignServerWord suggests Haven's equivalent of another program's server option.
-func foreignServerWord(word string) string {
-	switch strings.ToLower(word) {
-	case "gate", "-g", "droute", "route", "dr":
-		return "forward=dr"
-	case "masq", "-m", "nat", "masquerade":
-		return "forward=nat"
-	case "ipip", "-i", "tun", "tunnel":
-		return "forward=tun"
-	}
-	if _, err := strconv.Atoi(word); err == nil {
-		return "weight=" + word
-	}
-	return serverForms
 }
 
 // suggestPlace suggests the right place for a misplaced key, such as a top-level key under a [table],

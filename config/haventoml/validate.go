@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"haven/config"
+	"haven/config/internal/ipvstext"
 	"haven/config/internal/tomltext"
 	"haven/internal/phrase"
 )
@@ -233,7 +234,7 @@ func (v *validator) validateNodeAddresses(n config.Node, taken map[netip.Addr]st
 		if i < len(first.Addresses) {
 			b, err := netip.ParseAddr(first.Addresses[i])
 			if err == nil && a.Is4() != b.Is4() && !a.Is4In6() && !b.Is4In6() {
-				v.fail(where, fmt.Sprintf("link %d is %s for node %q and %s for node %q", i+1, family(b), first.Name, family(a), n.Name),
+				v.fail(where, fmt.Sprintf("link %d is %s for node %q and %s for node %q", i+1, ipvstext.Family(b), first.Name, ipvstext.Family(a), n.Name),
 					"the addresses of one link are all IPv4 or all IPv6, in the same order for every node")
 			}
 		}
@@ -252,13 +253,6 @@ func isPlainAddress(a netip.Addr) bool {
 // isHostAddress reports whether a can be the source or the target of a probe.
 func isHostAddress(a netip.Addr) bool {
 	return isPlainAddress(a) && !a.IsUnspecified() && !a.IsMulticast()
-}
-
-func family(a netip.Addr) string {
-	if a.Is4() {
-		return "IPv4"
-	}
-	return "IPv6"
 }
 
 // maxGroups is how many groups were measured to start and fail over without a false alarm on a busy

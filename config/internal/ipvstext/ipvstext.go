@@ -1,4 +1,6 @@
-package haventoml
+// Package ipvstext parses and formats the strings that describe virtual services and real servers in
+// haven.toml, such as "10.0.0.100:53/udp" and "10.0.0.30-10.0.0.39:80 weight=2".
+package ipvstext
 
 import (
 	"fmt"
@@ -11,15 +13,19 @@ import (
 	"haven/config"
 )
 
+// MaxServers limits the servers of one director, with ranges expanded.
+const MaxServers = 1024
+
+// The valid protocols and forwarding methods.
 var (
-	protocols = []string{"tcp", "udp", "sctp"}
-	forwards  = []config.Forward{config.ForwardRoute, config.ForwardNAT, config.ForwardTunnel}
+	Protocols = []string{"tcp", "udp", "sctp"}
+	Forwards  = []config.Forward{config.ForwardRoute, config.ForwardNAT, config.ForwardTunnel}
 )
 
-// parseVirtual reads a virtual service as haven.toml writes it: 10.0.0.100:80,
+// ParseVirtual reads a virtual service as haven.toml writes it: 10.0.0.100:80,
 // [2001:db8::100]:80/udp, fwmark:1, fwmark:1/ipv6. protocol is the default protocol. The error
 // is nil on success.
-func parseVirtual(text, protocol string) (config.Virtual, *config.WordProblem) {
+func ParseVirtual(text, protocol string) (config.Virtual, *config.WordProblem) {
 	const forms = `"10.0.0.100:80", "[2001:db8::100]:80", "10.0.0.100:53/udp", "fwmark:1" or "fwmark:1/ipv6"`
 	invalid := func(fix, format string, args ...any) (config.Virtual, *config.WordProblem) {
 		return config.Virtual{}, &config.WordProblem{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
@@ -36,7 +42,7 @@ func parseVirtual(text, protocol string) (config.Virtual, *config.WordProblem) {
 		return config.Virtual{Mark: uint32(n), IPv6: tail == "ipv6"}, nil
 	}
 	if cut {
-		if !slices.Contains(protocols, tail) {
+		if !slices.Contains(Protocols, tail) {
 			if a, err := netip.ParseAddr(head); err == nil {
 				return invalid(fmt.Sprintf("%q, with the port", netip.AddrPortFrom(a, 80)), "%q is an address with a netmask, not a virtual service", text)
 			}
@@ -61,14 +67,14 @@ func parseVirtual(text, protocol string) (config.Virtual, *config.WordProblem) {
 const serverForms = `"10.0.0.21:80", "10.0.0.22:80 weight=2 forward=nat upper=100 lower=50", or a range "10.0.0.30-10.0.0.39:80"; ` +
 	`without a port it has the virtual service's`
 
-// parseServer parses the string form of a server into s. It returns the first and last address of
+// ParseServer parses the string form of a server into s. It returns the first and last address of
 // its range.
-func parseServer(text string, s *config.RealServer, is6 bool) (first, last netip.AddrPort, m *config.WordProblem) {
+func ParseServer(text string, s *config.RealServer, is6 bool) (first, last netip.AddrPort, m *config.WordProblem) {
 	words := strings.Fields(text)
 	if len(words) == 0 {
 		return first, last, &config.WordProblem{What: "a server entry is empty", Fix: serverForms}
 	}
-	first, last, m = parseRange(words[0], is6)
+	first, last, m = ParseRange(words[0], is6)
 	if m != nil {
 		return first, last, m
 	}
@@ -80,7 +86,7 @@ func parseServer(text string, s *config.RealServer, is6 bool) (first, last netip
 			if ok {
 				what = fmt.Sprintf("%s appears twice in server %q", key, words[0])
 			}
-			return first, last, &config.WordProblem{Word: word, What: what, Fix: foreignServerWord(word)}
+			return first, last, &config.WordProblem{Word: word, What: what, Fix: ForeignServerWord(word)}
 		}
 		seen[key] = true
 		number, err := strconv.ParseUint(value, 10, 31)
@@ -94,10 +100,10 @@ func parseServer(text string, s *config.RealServer, is6 bool) (first, last netip
 		case "forward":
 			s.Forward = config.Forward(value)
 			err = nil
-			if !slices.Contains(forwards, s.Forward) {
+			if !slices.Contains(Forwards, s.Forward) {
 				return first, last, &config.WordProblem{
 					Word: word, What: fmt.Sprintf("forward=%s of server %q is not a valid choice", value, words[0]),
-					Fix: foreignServerWord(value),
+					Fix: ForeignServerWord(value),
 				}
 			}
 		default:
@@ -116,20 +122,10 @@ func parseServer(text string, s *config.RealServer, is6 bool) (first, last netip
 	return first, last, nil
 }
 
-// forward reads how packets reach servers.
-func (t table) forward(key string, fallback config.Forward) config.Forward {
-	word, _ := t.values[key].(string)
-	if name, ok := strings.CutPrefix(foreignServerWord(word), "forward="); ok && name != word {
-		t.fail(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), word), fmt.Sprintf("forward = %q", name))
-		return config.Forward(name)
-	}
-	return choice(t, key, fallback, forwards)
-}
-
-// parseRange reads ADDRESS[:PORT] or FIRST-LAST[:PORT], with IPv6 in brackets
+// ParseRange reads ADDRESS[:PORT] or FIRST-LAST[:PORT], with IPv6 in brackets
 // where a port follows. "local" is this node: the kernel hands such packets to
 // its own programs.
-func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.WordProblem) {
+func ParseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.WordProblem) {
 	invalid := func(fix, format string, args ...any) (netip.AddrPort, netip.AddrPort, *config.WordProblem) {
 		return first, last, &config.WordProblem{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
 	}
@@ -169,11 +165,11 @@ func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.Wo
 	first = netip.AddrPortFrom(a.Addr(), last.Port())
 	switch n := distance(first.Addr(), last.Addr()); {
 	case first.Addr().Is4() != last.Addr().Is4():
-		return invalid(serverForms, "range %q begins with %s and ends with %s", text, family(first.Addr()), family(last.Addr()))
+		return invalid(serverForms, "range %q begins with %s and ends with %s", text, Family(first.Addr()), Family(last.Addr()))
 	case n < 0:
 		return invalid("the lower address first", "range %q ends before it begins", text)
-	case n >= maxServers:
-		return invalid("fewer, or several directors", "range %q has more than %d servers", text, maxServers)
+	case n >= MaxServers:
+		return invalid("fewer, or several directors", "range %q has more than %d servers", text, MaxServers)
 	}
 	return first, last, nil
 }
@@ -190,20 +186,20 @@ func parseAddressPort(text string) (netip.AddrPort, bool) {
 	return netip.AddrPortFrom(a, 0), err == nil && a.Zone() == ""
 }
 
-// distance returns b minus a, capped at maxServers, or -1 if b is lower.
+// distance returns b minus a, capped at MaxServers, or -1 if b is lower.
 func distance(a, b netip.Addr) int {
 	if b.Less(a) {
 		return -1
 	}
 	n := new(big.Int).Sub(new(big.Int).SetBytes(b.AsSlice()), new(big.Int).SetBytes(a.AsSlice()))
-	if n.Cmp(big.NewInt(maxServers)) >= 0 {
-		return maxServers
+	if n.Cmp(big.NewInt(MaxServers)) >= 0 {
+		return MaxServers
 	}
 	return int(n.Int64())
 }
 
-// serverText returns the string form of a server. It omits the forwarding method if that equals pool.
-func serverText(s config.RealServer, pool config.Forward) string {
+// FormatServer returns the string form of a server. It omits the forwarding method if that equals pool.
+func FormatServer(s config.RealServer, pool config.Forward) string {
 	var b strings.Builder
 	b.WriteString(s.String())
 	if s.Weight != 1 {
@@ -219,4 +215,28 @@ func serverText(s config.RealServer, pool config.Forward) string {
 		fmt.Fprintf(&b, " lower=%d", s.Lower)
 	}
 	return b.String()
+}
+
+// ForeignServerWord suggests Haven's equivalent of another program's server option.
+func ForeignServerWord(word string) string {
+	switch strings.ToLower(word) {
+	case "gate", "-g", "droute", "route", "dr":
+		return "forward=dr"
+	case "masq", "-m", "nat", "masquerade":
+		return "forward=nat"
+	case "ipip", "-i", "tun", "tunnel":
+		return "forward=tun"
+	}
+	if _, err := strconv.Atoi(word); err == nil {
+		return "weight=" + word
+	}
+	return serverForms
+}
+
+// Family returns "IPv4" or "IPv6", for messages.
+func Family(a netip.Addr) string {
+	if a.Is4() {
+		return "IPv4"
+	}
+	return "IPv6"
 }

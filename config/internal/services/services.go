@@ -1,4 +1,6 @@
-package haventoml
+// Package services infers from a resource's definition which units, processes, ports and file systems it
+// provides. Validation uses that to find checks and resources that refer to the same service.
+package services
 
 import (
 	"cmp"
@@ -10,11 +12,7 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
 )
-
-// A needed check must pass on a node before the group moves there. If it probes something that the group
-// itself provides, it fails on every standby, and no planned move or failback is possible.
 
 // wellKnownServices lists services by the names of their units and agents, with the names of their processes
 // and the ports that they open unless they are configured otherwise.
@@ -38,35 +36,8 @@ var wellKnownServices = []struct {
 	{"smbd smb", "smbd", []int{445}},
 }
 
-// validateNeedTarget reports a need that can only pass on the group's owner.
-func (v *validator) validateNeedTarget(where config.Place, g *config.Group, s *config.ServiceCheck) {
-	for i := range g.Resources {
-		r := &g.Resources[i]
-		what := providedTarget(g, r, s)
-		word := wordOf(g, r)
-		if what == "" {
-			continue
-		}
-		check := DescribeCheck(&config.ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject})
-		fix := fmt.Sprintf("to check the service where it runs, leave the need out and write check = %s in [resources.NAME] of that service", check)
-		if _, address := r.ServiceAddress(); address {
-			fix += "; to check a service that runs on every node, leave the group's address out of the check"
-		} else if !strings.Contains(word, "::") {
-			fix = fmt.Sprintf("to check %s where it runs, leave the need out and write [resources.%s] with check = %s; "+
-				"if it is to run on every node, take it out of the line", word, tomltext.QuoteKey(word), check)
-		}
-		port := localPort(&s.HealthCheck)
-		if port != 0 && r.Check == nil && slices.Contains(wellKnownPortsOf(r), port) {
-			fix += "; if another service has that port, give " + word + " a check with its own port"
-		}
-		v.fail(where, fmt.Sprintf("group %q needs check %q, which looks at %s, but the group brings that itself: the check cannot tell "+
-			"whether another node could run the group", g.Name, s.Name, what), fix)
-		return
-	}
-}
-
-// providedTarget describes the target of check s if only resource r provides it; otherwise it returns "".
-func providedTarget(g *config.Group, r *config.Resource, s *config.ServiceCheck) string {
+// ProvidedTarget describes the target of check s if only resource r provides it; otherwise it returns "".
+func ProvidedTarget(g *config.Group, r *config.Resource, s *config.ServiceCheck) string {
 	if a, ok := r.ServiceAddress(); ok {
 		plain := a.WithZone("")
 		usesAddress := s.Address == plain || s.Source == plain || slices.Contains(s.Addresses, plain)
@@ -76,9 +47,9 @@ func providedTarget(g *config.Group, r *config.Resource, s *config.ServiceCheck)
 		return "address " + a.String()
 	}
 
-	port := localPort(&s.HealthCheck)
+	port := LocalPort(&s.HealthCheck)
 	switch {
-	case s.Type == config.CheckUnit && unitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == unitWithSuffix(s.Subject):
+	case s.Type == config.CheckUnit && UnitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == UnitWithSuffix(s.Subject):
 		return "unit " + s.Subject
 	case s.Type == config.CheckFile && mounts(r, s.Subject):
 		return "the file system of " + s.Subject
@@ -93,8 +64,8 @@ func providedTarget(g *config.Group, r *config.Resource, s *config.ServiceCheck)
 	return ""
 }
 
-// localPort returns the port of this node that the check connects to, or 0.
-func localPort(c *config.HealthCheck) int {
+// LocalPort returns the port of this node that the check connects to, or 0.
+func LocalPort(c *config.HealthCheck) int {
 	if c.Type == config.CheckExec || c.Address.IsValid() && !c.Address.IsLoopback() {
 		return 0
 	}
@@ -109,9 +80,9 @@ func isOnEveryNode(g *config.Group, address *config.Resource) bool {
 // mounts reports whether path is on a file system that the resource mounts.
 func mounts(r *config.Resource, path string) bool {
 	dir := ""
-	if name, unit := strings.CutSuffix(serviceName(r.Agent), ".mount"); unit {
+	if name, unit := strings.CutSuffix(Name(r.Agent), ".mount"); unit {
 		dir = "/" + strings.NewReplacer("-", "/", `\x2d`, "-").Replace(name)
-	} else if serviceName(r.Agent) == "Filesystem" {
+	} else if Name(r.Agent) == "Filesystem" {
 		dir = r.Params["directory"]
 		if len(r.Args) > 1 {
 			dir = r.Args[1]
@@ -137,7 +108,7 @@ func programOf(r *config.Resource) string {
 	if words := strings.Fields(command); len(words) > 0 {
 		return filepath.Base(words[0])
 	}
-	return serviceName(r.Agent)
+	return Name(r.Agent)
 }
 
 // knownService returns what wellKnownServices has about the resource.
@@ -158,7 +129,8 @@ func processesOf(r *config.Resource) []string {
 	return append(processes, programOf(r))
 }
 
-func wellKnownPortsOf(r *config.Resource) []int {
+// WellKnownPortsOf returns the ports that the resource's service opens by default, if the service is known.
+func WellKnownPortsOf(r *config.Resource) []int {
 	_, ports := knownService(r)
 	return ports
 }
@@ -171,7 +143,7 @@ var listenPattern = regexp.MustCompile(`(?i)(?:listen[\w-]*[\s=:]+(?:\S*:)?|\s--
 func listensOn(g *config.Group, r *config.Resource, port int) bool {
 	var configured []string
 	if r.Check != nil {
-		if probed := localPort(&r.Check.HealthCheck); probed != 0 {
+		if probed := LocalPort(&r.Check.HealthCheck); probed != 0 {
 			configured = append(configured, strconv.Itoa(probed))
 		}
 	}
@@ -193,5 +165,30 @@ func listensOn(g *config.Group, r *config.Resource, port int) bool {
 	if len(configured) > 0 {
 		return slices.Contains(configured, strconv.Itoa(port))
 	}
-	return slices.Contains(wellKnownPortsOf(r), port)
+	return slices.Contains(WellKnownPortsOf(r), port)
+}
+
+// Name returns an agent's name without its kind: nginx for systemd:nginx.service and ocf:heartbeat:nginx.
+func Name(agent string) string {
+	return strings.TrimSuffix(agent[strings.LastIndexByte(agent, ':')+1:], ".service")
+}
+
+// UnitWithSuffix returns a unit's name with its suffix.
+func UnitWithSuffix(name string) string {
+	switch filepath.Ext(name) {
+	case ".service", ".mount", ".target", ".timer", ".socket", ".path", ".device", ".automount", ".swap", ".slice", ".scope":
+		return name
+	}
+	return name + ".service"
+}
+
+// ResourceForUnit returns the group's resource that runs a systemd unit, or nil. A bare word counts as
+// the unit of that name, which is right unless a script has the name.
+func ResourceForUnit(g *config.Group, unit string) *config.Resource {
+	for i := range g.Resources {
+		if r := &g.Resources[i]; UnitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == unit {
+			return r
+		}
+	}
+	return nil
 }
