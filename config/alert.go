@@ -25,7 +25,8 @@ type Alert struct {
 	TLS          MailTLS `json:"tls,omitempty"`
 	User         string  `json:"user,omitempty"`          // empty: no login
 	PasswordFile string  `json:"password_file,omitempty"` // read for every mail with ReadSecret
-	// Webhook is a URL that gets each event as JSON. It is a secret. WebhookFile has it instead, and is read for every event.
+	// Webhook is a URL that gets each event as JSON. It is a secret. WebhookFile has it instead, and is read for
+	// every event.
 	Webhook     string `json:"webhook,omitempty"`
 	WebhookFile string `json:"webhook_file,omitempty"`
 
@@ -59,7 +60,8 @@ const (
 )
 
 // AlertKinds lists every AlertKind.
-var AlertKinds = []AlertKind{AlertGroup, AlertNode, AlertQuorum, AlertFencing, AlertCheck, AlertServer, AlertDirector, AlertConfiguration, AlertOrder}
+var AlertKinds = []AlertKind{AlertGroup, AlertNode, AlertQuorum, AlertFencing, AlertCheck, AlertServer, AlertDirector,
+	AlertConfiguration, AlertOrder}
 
 // AlertLevel is the severity of an event.
 type AlertLevel string

@@ -92,7 +92,8 @@ func (c *Cluster) withAddress(g *Group, r *Resource) bool {
 	if !ok || len(d.Virtual) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(d.Virtual, func(v Virtual) bool { return v.Mark != 0 || !slices.Contains(addresses, v.Address.Addr()) })
+	return !slices.ContainsFunc(d.Virtual,
+		func(v Virtual) bool { return v.Mark != 0 || !slices.Contains(addresses, v.Address.Addr()) })
 }
 
 // DefaultSyncID returns the default id for connection synchronisation, 1 to 255. It is derived from the

@@ -27,7 +27,8 @@ const (
 var AllHooks = []Hook{HookStart, HookStop, HookStandby, HookFailed, HookShutdown}
 
 // GroupHooks are programs that run when a node's role for a group changes. Each is a program with all its
-// arguments, or nil. A node runs one hook of a group at a time, in the order of the events. A hook that fails moves nothing.
+// arguments, or nil. A node runs one hook of a group at a time, in the order of the events. A hook that fails
+// moves nothing.
 type GroupHooks struct {
 	Start    []string `json:"start,omitempty"`
 	Stop     []string `json:"stop,omitempty"`

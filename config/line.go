@@ -28,7 +28,8 @@ func ParseWord(word string) (Resource, []WordProblem) {
 		return invalid(fmt.Sprintf("%q does not start a comment inside a group's line", word),
 			"put the comment after the closing quote, or on a line of its own")
 	case word == `\`:
-		return invalid(`a lone \ is not a resource`, `a continued line ends in \ with nothing after it, neither spaces nor a comment`)
+		return invalid(`a lone \ is not a resource`,
+			`a continued line ends in \ with nothing after it, neither spaces nor a comment`)
 	}
 
 	if addr, ok := parseAddress(word); ok {
@@ -38,7 +39,8 @@ func ParseWord(word string) (Resource, []WordProblem) {
 		return r, AddressProblems(word, word)
 	}
 	if looksLikeIPv4(word) {
-		return invalid(fmt.Sprintf("%q is not an IPv4 address", firstField(word)), "address/bits/interface, as in 10.0.0.100/24/eth0")
+		return invalid(fmt.Sprintf("%q is not an IPv4 address", firstField(word)),
+			"address/bits/interface, as in 10.0.0.100/24/eth0")
 	}
 
 	agent, rest, _ := strings.Cut(word, "::")
@@ -60,7 +62,8 @@ func ParseWord(word string) (Resource, []WordProblem) {
 	}
 	if strings.HasPrefix(agent, "/") {
 		return invalid(fmt.Sprintf("%q is a path, not the name of an agent", agent), fmt.Sprintf(
-			"to run it when the group has started or stopped: hooks = { start = %s, stop = … } beside the line; otherwise %s", tomltext.Quote(agent), AgentNameFix))
+			"to run it when the group has started or stopped: hooks = { start = %s, stop = … } beside the line; otherwise %s",
+			tomltext.Quote(agent), AgentNameFix))
 	}
 	if strings.Contains(agent, "/") || strings.HasPrefix(agent, "-") || strings.HasPrefix(agent, ".") {
 		return invalid(fmt.Sprintf("%q is not the name of an agent", agent), AgentNameFix)
@@ -72,7 +75,9 @@ func ParseWord(word string) (Resource, []WordProblem) {
 		return r, []WordProblem{{Word: word, What: agent + " needs an address", Fix: agent + "::10.0.0.100/24"}}
 	}
 	if len(r.Args) > 1 {
-		return r, []WordProblem{{Word: word, What: fmt.Sprintf("%s takes one argument, an address, not %d", agent, len(r.Args)), Fix: agent + "::" + r.Args[0]}}
+		return r, []WordProblem{{Word: word,
+			What: fmt.Sprintf("%s takes one argument, an address, not %d", agent,
+				len(r.Args)), Fix: agent + "::" + r.Args[0]}}
 	}
 	if _, ok := parseAddress(r.Args[0]); ok {
 		r.Name = ResourceName(r.Args[0])
@@ -197,7 +202,8 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	words := strings.Fields(text)
 	g := Group{Name: name, Requires: RequiresNothing, Text: strings.Join(words, " ")}
 	if len(words) == 0 {
-		return g, []WordProblem{{What: fmt.Sprintf("the line of group %q is empty", name), Fix: `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`}}
+		return g, []WordProblem{{What: fmt.Sprintf("the line of group %q is empty", name),
+			Fix: `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`}}
 	}
 	preferred, errs := preferredNodes(name, words[0], nodes)
 	g.Nodes = preferred
@@ -210,7 +216,8 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	if len(words) == 1 {
 		return g, append(errs, WordProblem{
 			What: fmt.Sprintf("group %q has no resources", name),
-			Fix:  fmt.Sprintf(`"%s RESOURCE…", as in "%[1]s 10.0.0.100/24", or "%[1]s %s" for a group that has only hooks`, words[0], DummyAgent),
+			Fix: fmt.Sprintf(`"%s RESOURCE…", as in "%[1]s 10.0.0.100/24", or "%[1]s %s" for a group that has only hooks`,
+				words[0], DummyAgent),
 		})
 	}
 
@@ -219,7 +226,9 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	named := make([]bool, len(words)) // resources that have their name already
 	for i, word := range words[1:] {
 		if seen[word] {
-			errs = append(errs, WordProblem{Word: word, What: fmt.Sprintf("group %q names %q twice", name, word), Fix: "each resource once in a group"})
+			errs = append(errs,
+				WordProblem{Word: word, What: fmt.Sprintf("group %q names %q twice", name, word),
+					Fix: "each resource once in a group"})
 			continue
 		}
 		seen[word] = true
@@ -276,7 +285,9 @@ func preferredNodes(name, word string, nodes []Node) ([]string, []WordProblem) {
 		i := slices.IndexFunc(nodes, func(node Node) bool { return node.Name == n })
 		switch {
 		case n == "":
-			errs = append(errs, WordProblem{Word: word, What: fmt.Sprintf("%q has an empty node name", word), Fix: "n1,n2 without spaces or empty names"})
+			errs = append(errs,
+				WordProblem{Word: word, What: fmt.Sprintf("%q has an empty node name", word),
+					Fix: "n1,n2 without spaces or empty names"})
 		case i < 0:
 			errs = append(errs, WordProblem{
 				Word: word, What: fmt.Sprintf("group %q names %q, which is not a node", name, n),
@@ -288,7 +299,8 @@ func preferredNodes(name, word string, nodes []Node) ([]string, []WordProblem) {
 				Fix: SuggestNode(nodes, n),
 			})
 		case slices.Contains(preferred, n):
-			errs = append(errs, WordProblem{Word: word, What: fmt.Sprintf("group %q names node %q twice", name, n), Fix: "each node once"})
+			errs = append(errs,
+				WordProblem{Word: word, What: fmt.Sprintf("group %q names node %q twice", name, n), Fix: "each node once"})
 		default:
 			preferred = append(preferred, n)
 		}

@@ -93,7 +93,8 @@ func NonVoterFencingConflict(c *Cluster, g *Group) string {
 		return ""
 	}
 	return fmt.Sprintf(`group %q can run on %s, which no fence device can fence: `+
-		`with two_node = "fence" nothing is taken over from a node before it has been fenced, whatever the group requires`, g.Name, phrase.QuotedAnd(unfenceable))
+		`with two_node = "fence" nothing is taken over from a node before it has been fenced, whatever the group requires`,
+		g.Name, phrase.QuotedAnd(unfenceable))
 }
 
 // TakeoverConflict returns a reason if each of two voters may continue alone, although g requires
@@ -104,7 +105,8 @@ func TakeoverConflict(c *Cluster, g *Group) string {
 	}
 	switch g.Requires {
 	case RequiresQuorum:
-		return fmt.Sprintf(`group %q requires quorum, and two_node = "takeover" lets one of two nodes decide without it: they contradict each other`, g.Name)
+		return fmt.Sprintf(`group %q requires quorum, and two_node = "takeover" lets one of two nodes decide without it: they contradict each other`,
+			g.Name)
 	case RequiresFencing:
 		return fmt.Sprintf(`group %q requires fencing, and two_node = "takeover" lets both nodes continue when the network between them is cut: `+
 			`they would fence each other`, g.Name)

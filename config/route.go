@@ -128,7 +128,9 @@ func parseDestination(text string, ipv6 bool) (netip.Prefix, error) {
 	}
 	p, err := netip.ParsePrefix(text)
 	if err != nil || p != p.Masked() {
-		return p, fmt.Errorf("the destination %q is not a network: want default, 10.9.0.0/16 or 2001:db8:9::/48, without host bits", text)
+		return p,
+			fmt.Errorf("the destination %q is not a network: want default, 10.9.0.0/16 or 2001:db8:9::/48, without host bits",
+				text)
 	}
 	return p, nil
 }
@@ -159,7 +161,8 @@ func (route *Route) defaultSource(earlier []Resource) netip.Addr {
 	return netip.Addr{}
 }
 
-// SubnetAndInterface returns the subnet and the interface of an address. Each is zero if the definition leaves it to the node.
+// SubnetAndInterface returns the subnet and the interface of an address. Each is zero if the definition leaves it
+// to the node.
 func (r *Resource) SubnetAndInterface() (subnet netip.Prefix, nic string) {
 	a, _ := r.ServiceAddress()
 	fields := []string{"", r.Params["cidr_netmask"], r.Params["nic"]}
@@ -189,7 +192,8 @@ func (r *Resource) sourceRoute() (route Route, err error) {
 		return route, fmt.Errorf("%s takes an address: %s::10.0.0.100", r.Agent, SourceAgent)
 	}
 	if t := p["table"]; t != "" && t != "main" {
-		return route, fmt.Errorf("%s works only on the main table; write route::TO::VIA::table=NUMBER::src=%s", r.Agent, route.Source)
+		return route,
+			fmt.Errorf("%s works only on the main table; write route::TO::VIA::table=NUMBER::src=%s", r.Agent, route.Source)
 	}
 	if p["destination"] == "" {
 		p["destination"] = "default"

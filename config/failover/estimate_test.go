@@ -53,7 +53,8 @@ func TestGrace(t *testing.T) {
 		// delayLimit must be the largest delay that satisfies the inequalities in its
 		// comment.
 		k, pace, f := c.Keepalive, c.Timing().Pace(), config.Slack/4
-		if left := 2*k + pace/2 + 10*time.Millisecond + 7*delayLimit(c) + 3*f; left > 3*pace+config.Slack || left < 3*pace+config.Slack-7 && delayLimit(c) < pace/4 {
+		left := 2*k + pace/2 + 10*time.Millisecond + 7*delayLimit(c) + 3*f
+		if left > 3*pace+config.Slack || left < 3*pace+config.Slack-7 && delayLimit(c) < pace/4 {
 			t.Errorf("%s: %v is not about %v", profile, left, 3*pace+config.Slack)
 		}
 	}

@@ -37,7 +37,8 @@ func describeLastNode(c *config.Cluster) string {
 	case len(eligible) == 0:
 		return fmt.Sprintf("two of the %d voting nodes must be online: %s\n", len(voters), reason)
 	}
-	return fmt.Sprintf("%s (two_node = %q), but not of %s: %s\n", last, c.TwoNode, strings.Join(ineligible, ", nor of "), reason)
+	return fmt.Sprintf("%s (two_node = %q), but not of %s: %s\n", last, c.TwoNode,
+		strings.Join(ineligible, ", nor of "), reason)
 }
 
 // describeDatabase says when the group's database fails over, and what that can lose.
@@ -75,7 +76,8 @@ func (t Estimate) describeOverlap() string {
 		if t.Replication != "" {
 			both += " (not with Redis or Valkey)"
 		}
-		return fmt.Sprintf("%s for up to %s, and while the previous owner stops it", both, config.RoundedDuration(t.Overlap-t.Stop))
+		return fmt.Sprintf("%s for up to %s, and while the previous owner stops it", both,
+			config.RoundedDuration(t.Overlap-t.Stop))
 	}
 	return ""
 }
@@ -118,22 +120,27 @@ func Report(c *config.Cluster) string {
 		}
 	}
 	if c.UsesTwoNodeFencing() {
-		fmt.Fprintf(&b, "  fence_delay %s is included: twice if the surviving node runs fewer groups, and once more if it is not first in [nodes]\n",
+		fmt.Fprintf(&b,
+			"  fence_delay %s is included: twice if the surviving node runs fewer groups, and once more if it is not first in [nodes]\n",
 			config.FormatDuration(c.FenceDelay))
 		if slow := slowDevices(c); len(slow) > 0 {
 			limit := c.FenceDelay - c.Deadtime
-			fmt.Fprintf(&b, "  fencing must finish within %s (fence_delay minus deadtime), or both nodes may be switched off; "+
-				"the timeout of %s allows more: check the log for the real time\n", config.FormatDuration(limit), phrase.QuotedAnd(slow))
+			fmt.Fprintf(&b,
+				"  fencing must finish within %s (fence_delay minus deadtime), or both nodes may be switched off; "+
+					"the timeout of %s allows more: check the log for the real time\n", config.FormatDuration(limit),
+				phrase.QuotedAnd(slow))
 		}
 	}
 	if c.Watchdog.Enabled() {
-		fmt.Fprintf(&b, "  a node that is cut off feeds its watchdog for %s more (stop_time); if its stop then outlasts the watchdog's timeout, it is reset\n",
+		fmt.Fprintf(&b,
+			"  a node that is cut off feeds its watchdog for %s more (stop_time); if its stop then outlasts the watchdog's timeout, it is reset\n",
 			config.FormatDuration(c.Watchdog.EffectiveStopTime()))
 	}
 	if last := describeLastNode(c); last != "" {
 		b.WriteString("  " + last)
 	}
-	fmt.Fprintf(&b, "  this holds with a delay of at most %s from node to node\n", config.FormatDuration(delayLimit(c).Truncate(time.Millisecond)))
+	fmt.Fprintf(&b, "  this holds with a delay of at most %s from node to node\n",
+		config.FormatDuration(delayLimit(c).Truncate(time.Millisecond)))
 	if risks := twoOwnerRisks(c); len(risks) > 0 {
 		b.WriteString("a group can also run twice:\n  " + strings.Join(risks, "\n  ") + "\n")
 	}
@@ -169,16 +176,20 @@ func twoOwnerRisks(c *config.Cluster) (risks []string) {
 		return slices.ContainsFunc(c.Groups, func(g config.Group) bool { return len(g.Nodes) > 1 && holds(&g) })
 	}
 	if !c.UsesTwoNodeFencing() && some(func(g *config.Group) bool { return g.Requires == config.RequiresNothing && outlivesDaemon(g) }) {
-		risks = append(risks, `if it requires nothing, and its owner's havend stays down while the machine is up: services keep running there`)
+		risks = append(risks,
+			`if it requires nothing, and its owner's havend stays down while the machine is up: services keep running there`)
 	}
 	if !c.UsesTwoNodeFencing() && some(func(g *config.Group) bool { return g.Requires == config.RequiresQuorum }) {
-		risks = append(risks, `if it requires quorum, and its owner is a virtual machine that resumes after a pause; only fencing prevents that`)
+		risks = append(risks,
+			`if it requires quorum, and its owner is a virtual machine that resumes after a pause; only fencing prevents that`)
 	}
 	if len(c.Voters()) == 2 && c.BootAlone == config.BootTakeover {
-		risks = append(risks, `if a node boots and does not hear the other one (boot_alone = "takeover"), even after a failed stop there`)
+		risks = append(risks,
+			`if a node boots and does not hear the other one (boot_alone = "takeover"), even after a failed stop there`)
 	}
 	if some(func(g *config.Group) bool { return g.Requires != config.RequiresNothing || c.UsesTwoNodeFencing() }) {
-		risks = append(risks, "if a restored, copied or removed node boots while the network is cut: empty its state directory first")
+		risks = append(risks,
+			"if a restored, copied or removed node boots while the network is cut: empty its state directory first")
 	}
 	switchesPower := func(d config.FenceDevice) bool {
 		return d.Agent != config.FenceManual && d.Agent != config.FenceWatchdog

@@ -80,22 +80,26 @@ func (v *validator) validateAlerts() {
 		a := &v.cluster.Alerts[i]
 		where := v.at("alerts", a.Name)
 		if i == maxAlerts {
-			v.fail(where, fmt.Sprintf("there are more than %d alerts", maxAlerts), "one program that routes the alerts, or several addresses in one email")
+			v.fail(where, fmt.Sprintf("there are more than %d alerts", maxAlerts),
+				"one program that routes the alerts, or several addresses in one email")
 		}
 		v.validateSectionName(where, "an alert", a.Name, names)
 		if len(a.Exec)+len(a.Email) == 0 && !a.HasWebhook() {
-			v.fail(where, noRecipientMessage(a.Name), `exec = "/etc/haven/alert.sh", email = ["ops@example.org"], or webhook_file = "/etc/haven/chat.url"`)
+			v.fail(where, noRecipientMessage(a.Name),
+				`exec = "/etc/haven/alert.sh", email = ["ops@example.org"], or webhook_file = "/etc/haven/chat.url"`)
 		}
 		if len(a.Exec) > 0 && (!path.IsAbs(a.Exec[0]) || path.Clean(a.Exec[0]) != a.Exec[0]) {
 			fix := `exec = ["/path/of/program", "argument"]: use a list for arguments, because no shell is involved`
 			v.fail(v.at("alerts", a.Name, "exec"), fmt.Sprintf("%q is not the absolute path of a program", a.Exec[0]), fix)
 		} else if len(a.Exec) == 1 && strings.Contains(a.Exec[0], " ") {
-			v.warn(v.at("alerts", a.Name, "exec"), fmt.Sprintf("alert %q runs the program %q, whose name contains a space", a.Name, a.Exec[0]),
+			v.warn(v.at("alerts", a.Name, "exec"),
+				fmt.Sprintf("alert %q runs the program %q, whose name contains a space", a.Name, a.Exec[0]),
 				fmt.Sprintf("exec = %s, if these are a program and its arguments", quoteList(strings.Fields(a.Exec[0]))))
 		}
 		for _, arg := range a.Exec {
 			if strings.ContainsRune(arg, 0) {
-				v.fail(v.at("alerts", a.Name, "exec"), "exec has a zero byte in it", "leave it out: arguments cannot contain one")
+				v.fail(v.at("alerts", a.Name, "exec"), "exec has a zero byte in it",
+					"leave it out: arguments cannot contain one")
 			}
 		}
 		v.validateAlertMail(a)
@@ -129,9 +133,11 @@ func (v *validator) validateAlertMail(a *config.Alert) {
 	switch {
 	case (a.User == "") != (a.PasswordFile == ""):
 		v.fail(v.firstPlace([]string{"alerts", a.Name, "user"}, []string{"alerts", a.Name, "password_file"}),
-			fmt.Sprintf("alert %q has only one of user and password_file", a.Name), `both, or neither for a server without a login`)
+			fmt.Sprintf("alert %q has only one of user and password_file", a.Name),
+			`both, or neither for a server without a login`)
 	case a.PasswordFile != "" && !path.IsAbs(a.PasswordFile):
-		v.fail(v.at("alerts", a.Name, "password_file"), fmt.Sprintf("%q is not an absolute path", a.PasswordFile), `password_file = "/etc/haven/smtp.pass"`)
+		v.fail(v.at("alerts", a.Name, "password_file"), fmt.Sprintf("%q is not an absolute path", a.PasswordFile),
+			`password_file = "/etc/haven/smtp.pass"`)
 	case a.User != "" && insecure && !hasLocalSMTP(a):
 		v.fail(where, fmt.Sprintf("alert %q would send its password to %s over an insecure connection", a.Name, a.SMTP),
 			`tls = "required", the default; or "implicit"`)
@@ -167,7 +173,8 @@ func isMailbox(text string) bool {
 	if err != nil || a.Name != "" || a.Address != text || len(text) > 254 {
 		return false
 	}
-	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`<>"(),;:\`, r) })
+	return !strings.ContainsFunc(text,
+		func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`<>"(),;:\`, r) })
 }
 
 // isHost reports whether text is an IP address or a valid host name.
@@ -187,9 +194,11 @@ func (v *validator) validateAlertWebhook(a *config.Alert) {
 	file := v.at("alerts", a.Name, "webhook_file")
 	switch {
 	case a.Webhook != "" && a.WebhookFile != "":
-		v.fail(file, fmt.Sprintf("alert %q has both webhook and webhook_file", a.Name), "one of them; a second alert for a second URL")
+		v.fail(file, fmt.Sprintf("alert %q has both webhook and webhook_file", a.Name),
+			"one of them; a second alert for a second URL")
 	case a.WebhookFile != "" && !path.IsAbs(a.WebhookFile):
-		v.fail(file, fmt.Sprintf("webhook_file of alert %q is not an absolute path", a.Name), `webhook_file = "/etc/haven/chat.url"`)
+		v.fail(file, fmt.Sprintf("webhook_file of alert %q is not an absolute path", a.Name),
+			`webhook_file = "/etc/haven/chat.url"`)
 	case a.Webhook != "":
 		if _, err := a.WebhookURL(); err != nil {
 			v.fail(v.at("alerts", a.Name, "webhook"), fmt.Sprintf("alert %q cannot use its webhook, because %v", a.Name, err),

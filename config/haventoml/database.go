@@ -35,9 +35,12 @@ func (v *validator) validateReplicaCheck(s *config.ServiceCheck) {
 	hasPrimary := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "primary" })
 	switch {
 	case !known:
-		v.fail(where, fmt.Sprintf("check %q looks at the replicas of %q, and there is no such group", s.Name, s.Subject), "the name of the database's group")
+		v.fail(where,
+			fmt.Sprintf("check %q looks at the replicas of %q, and there is no such group", s.Name, s.Subject),
+			"the name of the database's group")
 	case !database && !hasPrimary:
-		v.fail(where, fmt.Sprintf("check %q looks at the replicas of group %q, which has no replicated database", s.Name, s.Subject),
+		v.fail(where,
+			fmt.Sprintf("check %q looks at the replicas of group %q, which has no replicated database", s.Name, s.Subject),
 			"a group with primary::UNIT in its line")
 	case slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == s.Name }):
 		v.fail(where, fmt.Sprintf("group %q needs check %q, which looks at its own replicas", g.Name, s.Name),
@@ -55,8 +58,9 @@ func (v *validator) validateDatabase(g *config.Group) {
 		}
 		where := v.at("groups", g.Name, "line").On(wordOf(g, r))
 		if first, _ := g.Database(); first.Name != r.Name {
-			v.fail(where, fmt.Sprintf("group %q has two databases, %s and %s: after a failure their newest writes may be on different nodes",
-				g.Name, first.DatabaseUnit(), r.DatabaseUnit()), "a group with an address of its own for each")
+			v.fail(where,
+				fmt.Sprintf("group %q has two databases, %s and %s: after a failure their newest writes may be on different nodes",
+					g.Name, first.DatabaseUnit(), r.DatabaseUnit()), "a group with an address of its own for each")
 			return
 		}
 		v.validateDatabaseUnit(g, r, where)
@@ -65,16 +69,20 @@ func (v *validator) validateDatabase(g *config.Group) {
 		}
 		if r.OnFailure == config.FailIgnore {
 			v.fail(v.at("resources", r.Name, "on_failure"),
-				fmt.Sprintf(`on_failure = "ignore" would leave group %q without a primary: a server that has failed comes back read-only`, g.Name),
+				fmt.Sprintf(`on_failure = "ignore" would leave group %q without a primary: a server that has failed comes back read-only`,
+					g.Name),
 				`leave it out; or "block", which leaves everything as it is until haven resource cleanup`)
 		}
 		if len(g.Nodes) == 1 {
-			v.warn(where, fmt.Sprintf("the database of group %q has one node only, so it has no replica", g.Name), "a second node for the group")
+			v.warn(where, fmt.Sprintf("the database of group %q has one node only, so it has no replica", g.Name),
+				"a second node for the group")
 		}
 		if j := slices.IndexFunc(g.Resources[:i], func(r config.Resource) bool { return r.Exclusive }); j >= 0 {
-			v.warn(where, fmt.Sprintf("group %q has storage (%s) before its database, but the replicas run on the nodes that do not have that storage",
-				g.Name, g.Resources[j].Name),
-				fmt.Sprintf("keep each server's data on its own node; or, if the data moves with the storage, only %s", r.DatabaseUnit()))
+			v.warn(where,
+				fmt.Sprintf("group %q has storage (%s) before its database, but the replicas run on the nodes that do not have that storage",
+					g.Name, g.Resources[j].Name),
+				fmt.Sprintf("keep each server's data on its own node; or, if the data moves with the storage, only %s",
+					r.DatabaseUnit()))
 		}
 	}
 }
@@ -109,7 +117,8 @@ func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, wh
 		}
 		if plain := services.ResourceForUnit(other, unit); plain != nil && plain.Replication == "" {
 			v.fail(v.at("groups", other.Name, "line").On(wordOf(other, plain)),
-				fmt.Sprintf("group %q starts and stops %s, which is the database of group %q and runs on all its nodes", other.Name, r.DatabaseUnit(), g.Name),
+				fmt.Sprintf("group %q starts and stops %s, which is the database of group %q and runs on all its nodes",
+					other.Name, r.DatabaseUnit(), g.Name),
 				fmt.Sprintf("take %s out of the line: Haven starts the server by itself", wordOf(other, plain)))
 		}
 	}

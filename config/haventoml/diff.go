@@ -38,10 +38,14 @@ func Diff(old, new *config.Cluster) []Change {
 		clusterKeys.diff(old, new, ":"),
 		quorumKeys.diff(old, new, ":"),
 		diffValue("watchdog:", describeWatchdog(&old.Watchdog), describeWatchdog(&new.Watchdog)),
-		diffNamed("node", old.Nodes, new.Nodes, func(n config.Node) string { return n.Name }, describeNode, diffByDescription(describeNode)),
-		diffNamed("fence device", old.Fencing, new.Fencing, func(d config.FenceDevice) string { return d.Name }, describeDevice, diffDevice),
-		diffNamed("alert", old.Alerts, new.Alerts, func(a config.Alert) string { return a.Name }, describeAlert, diffByDescription(describeAlert)),
-		diffNamed("check", old.Checks, new.Checks, func(s config.ServiceCheck) string { return s.Name }, describeServiceCheck, diffServiceCheck),
+		diffNamed("node", old.Nodes, new.Nodes, func(n config.Node) string { return n.Name }, describeNode,
+			diffByDescription(describeNode)),
+		diffNamed("fence device", old.Fencing, new.Fencing, func(d config.FenceDevice) string { return d.Name },
+			describeDevice, diffDevice),
+		diffNamed("alert", old.Alerts, new.Alerts, func(a config.Alert) string { return a.Name }, describeAlert,
+			diffByDescription(describeAlert)),
+		diffNamed("check", old.Checks, new.Checks, func(s config.ServiceCheck) string { return s.Name },
+			describeServiceCheck, diffServiceCheck),
 	)
 	changes := slices.Concat(mapSlice(general, settingsChange), diffGroups(old, new), diffDirectors(old, new))
 	for i := range changes {
@@ -189,7 +193,8 @@ func diffDevice(a, b *config.FenceDevice) []string { return deviceKeys.diff(a, b
 func describeServiceCheck(s *config.ServiceCheck) string { return string(s.Type) }
 
 func diffServiceCheck(a, b *config.ServiceCheck) []string {
-	return append(diffCheck(&a.HealthCheck, &b.HealthCheck), diffSettings(serviceCheckKeys.write(a), serviceCheckKeys.write(b))...)
+	return append(diffCheck(&a.HealthCheck, &b.HealthCheck),
+		diffSettings(serviceCheckKeys.write(a), serviceCheckKeys.write(b))...)
 }
 
 func diffGroups(old, new *config.Cluster) []Change {
@@ -197,7 +202,8 @@ func diffGroups(old, new *config.Cluster) []Change {
 	all, reordered := matchByName(old.Groups, new.Groups, func(g config.Group) string { return g.Name }, "order of groups:")
 	for _, v := range all {
 		add := func(kind ChangeKind, details string) {
-			changes = append(changes, Change{Kind: kind, Group: v.name, What: fmt.Sprintf("group %s %s: %s", v.name, kind, details)})
+			changes = append(changes,
+				Change{Kind: kind, Group: v.name, What: fmt.Sprintf("group %s %s: %s", v.name, kind, details)})
 		}
 		if v.old == nil {
 			add(Added, redact.Text(v.new.Text))
@@ -277,5 +283,6 @@ func diffRedacted(label, a, b string) []string {
 }
 
 func diffMonitor(a, b *config.Resource) []string {
-	return append(diffValue("monitor interval", a.MonitorInterval, b.MonitorInterval), diffValue("monitor timeout", a.MonitorTimeout, b.MonitorTimeout)...)
+	return append(diffValue("monitor interval", a.MonitorInterval, b.MonitorInterval),
+		diffValue("monitor timeout", a.MonitorTimeout, b.MonitorTimeout)...)
 }

@@ -12,11 +12,13 @@ import (
 // diffDirectors never prints a password or secret.
 func diffDirectors(old, new *config.Cluster) []Change {
 	var changes []Change
-	all, reordered := matchByName(old.Directors, new.Directors, func(d config.Director) string { return d.Name }, "order of directors:")
+	all, reordered := matchByName(old.Directors, new.Directors, func(d config.Director) string { return d.Name },
+		"order of directors:")
 	for _, v := range all {
 		add := func(kind ChangeKind, c *config.Cluster, details string) {
 			group, _, _ := c.DirectorGroup(v.name)
-			changes = append(changes, Change{Kind: kind, Group: group, What: fmt.Sprintf("director %s %s%s", v.name, kind, details)})
+			changes = append(changes,
+				Change{Kind: kind, Group: group, What: fmt.Sprintf("director %s %s%s", v.name, kind, details)})
 		}
 		if v.old == nil {
 			add(Added, new, fmt.Sprintf(": %s for %s", phrase.Count(len(v.new.Servers), "server"), describeVirtuals(v.new)))

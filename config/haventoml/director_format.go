@@ -83,5 +83,6 @@ func formatCheck(c *config.HealthCheck) string {
 // nonDefaultSettings returns the check's type and the settings that differ from that type's defaults.
 func nonDefaultSettings(c *config.HealthCheck) settings {
 	defaults := checkKeys.write(new(config.DefaultCheck(c.Type)))
-	return slices.DeleteFunc(checkKeys.write(c), func(s setting) bool { return s.key != "type" && slices.Contains(defaults, s) })
+	return slices.DeleteFunc(checkKeys.write(c),
+		func(s setting) bool { return s.key != "type" && slices.Contains(defaults, s) })
 }

@@ -38,7 +38,10 @@ func (v *validator) validateDirectorGroups() {
 				if len(names) > 0 {
 					fix = suggest(name, names, nil, "the directors are")
 				}
-				v.fail(where, fmt.Sprintf("group %q names the director %q, and there is no [ipvs.%s]", g.Name, name, tomltext.QuoteKey(name)), fix)
+				v.fail(where,
+					fmt.Sprintf("group %q names the director %q, and there is no [ipvs.%s]", g.Name, name,
+						tomltext.QuoteKey(name)),
+					fix)
 				continue
 			}
 			if other, ok := groupOf[name]; ok {
@@ -89,7 +92,8 @@ func (v *validator) validateVirtualAddresses(g *config.Group, d *config.Director
 			continue // either order in the line works
 		}
 		where := v.at("ipvs", d.Name, "virtual", service.Text())
-		other := slices.IndexFunc(v.cluster.Groups, func(o config.Group) bool { return slices.ContainsFunc(o.Resources, has) })
+		other := slices.IndexFunc(v.cluster.Groups,
+			func(o config.Group) bool { return slices.ContainsFunc(o.Resources, has) })
 		switch {
 		case other >= 0 && d.Everywhere:
 		case other >= 0:
@@ -99,7 +103,9 @@ func (v *validator) validateVirtualAddresses(g *config.Group, d *config.Director
 				a, d.Name, o, d.Name, g.Name),
 				fmt.Sprintf("both in one group, or everywhere = true in [ipvs.%s]", tomltext.QuoteKey(d.Name)))
 		case v.isNodeAddress(a):
-			v.warn(where, fmt.Sprintf("virtual address %s of director %q is a node's own: it does not move with group %q", a, d.Name, g.Name),
+			v.warn(where,
+				fmt.Sprintf("virtual address %s of director %q is a node's own: it does not move with group %q", a,
+					d.Name, g.Name),
 				fmt.Sprintf("an address that is not a node's own, before ipvs::%s in the line", d.Name))
 		default:
 			v.warn(where, fmt.Sprintf("nothing here brings virtual address %s of director %q up", a, d.Name),
@@ -117,7 +123,8 @@ func (v *validator) isNodeAddress(a netip.Addr) bool {
 func (v *validator) validateServerNodes(g *config.Group, d *config.Director) {
 	everywhereIsSafe := true // everywhere = true would be safe
 	check := func(s config.RealServer, what string, at config.Place) {
-		i := slices.IndexFunc(v.cluster.Nodes, func(n config.Node) bool { return slices.Contains(n.Addresses, s.Address.Addr().String()) })
+		i := slices.IndexFunc(v.cluster.Nodes,
+			func(n config.Node) bool { return slices.Contains(n.Addresses, s.Address.Addr().String()) })
 		if i < 0 || !slices.Contains(g.Nodes, v.cluster.Nodes[i].Name) {
 			return
 		}
@@ -138,8 +145,9 @@ func (v *validator) validateServerNodes(g *config.Group, d *config.Director) {
 		check(*d.Fallback, "fallback", v.at("ipvs", d.Name, "fallback"))
 	}
 	if d.Persistence > 0 && d.Sync != nil && !d.Everywhere && everywhereIsSafe {
-		v.warn(v.at("ipvs", d.Name, "persistence"), fmt.Sprintf("director %q has persistence, which is lost in a failover despite sync: "+
-			"a standby without the table forgets each client's server, so new connections may go to another one", d.Name),
+		v.warn(v.at("ipvs", d.Name, "persistence"),
+			fmt.Sprintf("director %q has persistence, which is lost in a failover despite sync: "+
+				"a standby without the table forgets each client's server, so new connections may go to another one", d.Name),
 			"everywhere = true: no node of the group is one of its servers")
 	}
 	hasSyncResource := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == config.SyncAgent })
@@ -164,8 +172,9 @@ func (v *validator) validateLoopbackAddress(g *config.Group, d *config.Director,
 			return ok && own == a && r.Params["lvs_support"] == "true"
 		})
 		if service.Mark == 0 && !held {
-			v.warn(at, fmt.Sprintf("%s %s of director %q is node %q: while group %q runs elsewhere it needs %s on lo, and nothing here puts it there",
-				what, s, d.Name, node, g.Name, a),
+			v.warn(at,
+				fmt.Sprintf("%s %s of director %q is node %q: while group %q runs elsewhere it needs %s on lo, and nothing here puts it there",
+					what, s, d.Name, node, g.Name, a),
 				fmt.Sprintf("realserver::%s as first word of group %q", a, g.Name))
 			return
 		}

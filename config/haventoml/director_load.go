@@ -46,7 +46,12 @@ func (f *fileReader) readDirectors(cluster string) []config.Director {
 func (f *fileReader) placeholderDirector(name string) config.Director {
 	f.suppressed[noVirtualMessage(name)] = true
 	f.suppressed[noServersMessage(name)] = true
-	return config.Director{Name: name, Scheduler: config.DefaultScheduler, Quorum: 1, Check: config.DefaultCheck(config.CheckTCP)}
+	return config.Director{
+		Name:      name,
+		Scheduler: config.DefaultScheduler,
+		Quorum:    1,
+		Check:     config.DefaultCheck(config.CheckTCP),
+	}
 }
 
 // directorReader reads one [ipvs.NAME].
@@ -82,7 +87,9 @@ func (d *directorReader) read(name, cluster string) config.Director {
 	}
 	mayUseTCP := slices.ContainsFunc(v.Virtual, func(s config.Virtual) bool { return s.Protocol == "tcp" || s.Mark != 0 })
 	if !t.has("check") && len(v.Virtual) > 0 && !mayUseTCP {
-		t.fail(t.at(), fmt.Sprintf("director %q has no check, and the default TCP check cannot test a %s server", name, v.Virtual[0].Protocol),
+		t.fail(t.at(),
+			fmt.Sprintf("director %q has no check, and the default TCP check cannot test a %s server", name,
+				v.Virtual[0].Protocol),
 			`check = "dns", "radius", "sip", "udp", "ping" or another type; "on" for servers that always count as up`)
 	}
 	return v
@@ -111,7 +118,8 @@ func (d *directorReader) readVirtual(protocol string) []config.Virtual {
 			t.fail(where, m.What, m.Fix)
 			continue
 		}
-		d.file.recordPath(slices.Concat(t.path, []string{"virtual", s.Text()}), slices.Concat(t.path, []string{"virtual", fmt.Sprintf("[%d]", i)}))
+		d.file.recordPath(slices.Concat(t.path, []string{"virtual", s.Text()}),
+			slices.Concat(t.path, []string{"virtual", fmt.Sprintf("[%d]", i)}))
 		all = append(all, s)
 	}
 	return all
@@ -159,7 +167,8 @@ func (d *directorReader) readNetmask() int {
 		return 0
 	}
 	if bits < 1 || bits > addressBits {
-		t.fail(t.at("persistence_netmask"), fmt.Sprintf("%v is not a netmask of 1 to %d bits", t.values["persistence_netmask"], addressBits), example)
+		t.fail(t.at("persistence_netmask"),
+			fmt.Sprintf("%v is not a netmask of 1 to %d bits", t.values["persistence_netmask"], addressBits), example)
 		return 0
 	}
 	if bits == addressBits {
@@ -208,11 +217,14 @@ func (d *directorReader) readServers(pool config.HealthCheck) []config.RealServe
 			continue
 		}
 		if len(all)+len(found) > ipvstext.MaxServers {
-			t.fail(t.at("servers", member), fmt.Sprintf("director %q has more than %d servers", t.path[1], ipvstext.MaxServers), "fewer, or several directors")
+			t.fail(t.at("servers", member),
+				fmt.Sprintf("director %q has more than %d servers", t.path[1], ipvstext.MaxServers),
+				"fewer, or several directors")
 			return all
 		}
 		for _, s := range found {
-			d.file.recordPath(slices.Concat(t.path, []string{"servers", s.String()}), slices.Concat(t.path, []string{"servers", member}))
+			d.file.recordPath(slices.Concat(t.path, []string{"servers", s.String()}),
+				slices.Concat(t.path, []string{"servers", member}))
 		}
 		all = append(all, found...)
 	}
@@ -234,7 +246,8 @@ func (d *directorReader) readServer(t table, key []string, value any, pool confi
 		serverKeys.read(nested, &s)
 		text := nested.text("address", "", "10.0.0.21:80")
 		if !nested.has("address") {
-			t.fail(where, fmt.Sprintf("a server of director %q has no address", d.table.path[1]), `{ address = "10.0.0.21:80" }`)
+			t.fail(where, fmt.Sprintf("a server of director %q has no address", d.table.path[1]),
+				`{ address = "10.0.0.21:80" }`)
 		}
 		if nested.has("check") {
 			own := nested.checkAt("check", pool)
@@ -246,7 +259,9 @@ func (d *directorReader) readServer(t table, key []string, value any, pool confi
 		where = nested.at("address")
 		first, last, m = ipvstext.ParseRange(text, d.is6)
 	default:
-		t.fail(where, fmt.Sprintf("servers of director %q has %s where a server belongs", d.table.path[1], describeValue(v)), serversExample)
+		t.fail(where,
+			fmt.Sprintf("servers of director %q has %s where a server belongs", d.table.path[1], describeValue(v)),
+			serversExample)
 		return nil, false
 	}
 	if m != nil {
@@ -272,7 +287,8 @@ func (d *directorReader) readServer(t table, key []string, value any, pool confi
 func (t table) connections(key string) uint32 {
 	n := t.number(key, 0)
 	if n < 0 {
-		t.fail(t.at(key), fmt.Sprintf("%s = %d is negative", t.name(key), n), "a number of connections; leave it out for no limit")
+		t.fail(t.at(key), fmt.Sprintf("%s = %d is negative", t.name(key), n),
+			"a number of connections; leave it out for no limit")
 		return 0
 	}
 	return uint32(n)
@@ -291,7 +307,8 @@ func (d *directorReader) readFallback() *config.RealServer {
 			return nil
 		}
 		if len(all) > 1 {
-			t.fail(t.at("fallback"), fmt.Sprintf("the fallback of director %q is a range", t.path[1]), `one server: fallback = "10.0.0.77:80"`)
+			t.fail(t.at("fallback"), fmt.Sprintf("the fallback of director %q is a range", t.path[1]),
+				`one server: fallback = "10.0.0.77:80"`)
 			return nil
 		}
 		return &all[0]
@@ -316,7 +333,8 @@ func (d *directorReader) readSync(cluster string) *config.ConnectionSync {
 	case string:
 		s.Interface = v
 		if v == "" {
-			t.fail(t.at("sync"), "sync names no interface", `sync = true for the one with the node's first address, or "eth1"`)
+			t.fail(t.at("sync"), "sync names no interface",
+				`sync = true for the one with the node's first address, or "eth1"`)
 		}
 	case map[string]any:
 		nested := table{reader: t.reader, path: slices.Concat(t.path, []string{"sync"}), values: v}
@@ -324,7 +342,8 @@ func (d *directorReader) readSync(cluster string) *config.ConnectionSync {
 		s.Interface = nested.text("interface", "", "eth1")
 		s.ID = nested.number("id", s.ID)
 	default:
-		t.failType("sync", v, "true, an interface or a table", `sync = true, sync = "eth1", or sync = { interface = "eth1", id = 7 }`)
+		t.failType("sync", v, "true, an interface or a table",
+			`sync = true, sync = "eth1", or sync = { interface = "eth1", id = 7 }`)
 		return nil
 	}
 	return &s

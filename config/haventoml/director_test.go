@@ -137,7 +137,8 @@ sync = { interface = "eth1" }
 			{Address: port("10.0.0.40:8080"), Forward: "nat", Weight: 3, Upper: 9, Lower: 3, Check: &own},
 			{Address: port("10.0.0.41:0"), Forward: "nat", Weight: 1, Check: &ping}},
 		Fallback:  &config.RealServer{Address: port("127.0.0.1:0"), Forward: "nat", Weight: 1},
-		Quiescent: true, Quorum: 3, Hysteresis: 1, SlowStart: 30 * time.Second, Everywhere: true, Sync: &config.ConnectionSync{Interface: "eth1", ID: id}, Leave: true,
+		Quiescent: true, Quorum: 3, Hysteresis: 1, SlowStart: 30 * time.Second, Everywhere: true,
+		Sync: &config.ConnectionSync{Interface: "eth1", ID: id}, Leave: true,
 		Hooks: config.DirectorHooks{
 			ServerUp: []string{"/etc/up.sh"}, ServerDown: []string{"/etc/down.sh", "x"}, QuorumUp: []string{"/etc/q.sh"},
 			QuorumDown: []string{"/etc/q.sh"}, Fallback: []string{"/etc/f.sh"},
@@ -147,7 +148,16 @@ sync = { interface = "eth1" }
 		Quorum: 1, Everywhere: true, Sync: &config.ConnectionSync{Interface: "eth1", ID: id},
 		Virtual: []config.Virtual{{Protocol: "udp", Address: port("[2001:db8::100]:53")}, {Mark: 8, IPv6: true}},
 		Servers: []config.RealServer{server("[2001:db8::1]:0", "dr", 1), server("[2001:db8::2]:0", "dr", 4), server("[2001:db8::3]:0", "dr", 4)},
-		Check:   config.HealthCheck{Type: "dns", Interval: 2 * time.Second, Timeout: 3 * time.Second, Fall: 1, Rise: 1, Send: "example.com", Record: "AAAA", Port: 53},
+		Check: config.HealthCheck{
+			Type:     "dns",
+			Interval: 2 * time.Second,
+			Timeout:  3 * time.Second,
+			Fall:     1,
+			Rise:     1,
+			Send:     "example.com",
+			Record:   "AAAA",
+			Port:     53,
+		},
 	}}
 	if d := cmp.Diff(want, l.Directors, addresses, cmpopts.IgnoreFields(config.Director{}, "Line")); d != "" {
 		t.Error(d)

@@ -84,21 +84,27 @@ func (v *directorValidator) validateVirtual(owners map[string]string) {
 			v.fail(where, fmt.Sprintf("a firewall mark of director %q has an address or a protocol", d.Name), `"fwmark:1"`)
 		case service.Mark != 0:
 		case !service.Address.IsValid() || !slices.Contains(ipvstext.Protocols, service.Protocol) || service.IPv6:
-			v.fail(where, fmt.Sprintf("%q of director %q is not a virtual service", service.Text(), d.Name), `"10.0.0.100:80"`)
+			v.fail(where, fmt.Sprintf("%q of director %q is not a virtual service", service.Text(), d.Name),
+				`"10.0.0.100:80"`)
 			continue
 		case !isPlainAddress(a) || !isUnicast(a) || a.IsLoopback():
-			v.fail(where, fmt.Sprintf("%s cannot be an address of a service", a), `an address that clients reach, such as "10.0.0.100:80"`)
+			v.fail(where, fmt.Sprintf("%s cannot be an address of a service", a),
+				`an address that clients reach, such as "10.0.0.100:80"`)
 		case service.Address.Port() == 0 && d.Persistence == 0:
-			v.fail(where, fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel allows port 0 only with persistence",
-				service.Text()), `persistence = "5m", or a port`)
+			v.fail(where,
+				fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel allows port 0 only with persistence",
+					service.Text()), `persistence = "5m", or a port`)
 		}
 		if service.Is6() != d.Virtual[0].Is6() {
-			v.fail(where, fmt.Sprintf("director %q has virtual services of IPv4 and of IPv6: they cannot share servers", d.Name), "two directors, one for each")
+			v.fail(where,
+				fmt.Sprintf("director %q has virtual services of IPv4 and of IPv6: they cannot share servers", d.Name),
+				"two directors, one for each")
 		}
 		v.claim(service, where, owners)
 		if d.OnePacket && service.Mark == 0 && service.Protocol != "udp" {
 			v.fail(v.place("one_packet"), fmt.Sprintf("one_packet is for UDP, and virtual service %s of director %q is %s",
-				service.Text(), d.Name, service.Protocol), fmt.Sprintf("%q, or leave it out", service.Address.String()+"/udp"))
+				service.Text(), d.Name, service.Protocol),
+				fmt.Sprintf("%q, or leave it out", service.Address.String()+"/udp"))
 		}
 	}
 }
@@ -120,7 +126,8 @@ func (v *directorValidator) validateScheduling() {
 	d := v.director
 	if !slices.Contains(schedulers, d.Scheduler) {
 		v.fail(v.place("scheduler"), fmt.Sprintf("%q is not a scheduler", d.Scheduler), suggest(d.Scheduler, schedulers,
-			map[string]string{"maglev": "mh", "roundrobin": "rr", "round-robin": "rr", "leastconn": "lc"}, "the kernel's are"))
+			map[string]string{"maglev": "mh", "roundrobin": "rr", "round-robin": "rr", "leastconn": "lc"},
+			"the kernel's are"))
 	}
 	hashes := d.Scheduler == "sh" || d.Scheduler == "mh"
 	for i, flag := range d.Flags {
@@ -129,7 +136,8 @@ func (v *directorValidator) validateScheduling() {
 		case "fallback", "port":
 			if !hashes {
 				v.fail(where.On(flag),
-					fmt.Sprintf("the flag %q is for the schedulers sh and mh; director %q has %s", flag, d.Name, d.Scheduler), "leave it out")
+					fmt.Sprintf("the flag %q is for the schedulers sh and mh; director %q has %s", flag, d.Name, d.Scheduler),
+					"leave it out")
 			}
 		case "flag-1", "flag-2":
 			if hashes {
@@ -154,7 +162,8 @@ func (v *directorValidator) validatePersistence() {
 	d := v.director
 	if p := d.Persistence; p > 0 && p < maxPersistence && p%time.Second != 0 {
 		v.fail(v.place("persistence"),
-			fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which the kernel requires", config.FormatDuration(p), d.Name),
+			fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which the kernel requires",
+				config.FormatDuration(p), d.Name),
 			fmt.Sprintf("persistence = %q", config.FormatDuration(roundUpToSeconds(p))))
 	}
 	addressBits := 32
@@ -165,7 +174,8 @@ func (v *directorValidator) validatePersistence() {
 		v.fail(v.place("persistence_netmask"), fmt.Sprintf("%d is not a netmask of 1 to %d bits", bits, addressBits),
 			"leave it out: each address is then a separate client")
 	} else if bits > 0 && d.Persistence == 0 {
-		v.fail(v.place("persistence_netmask"), fmt.Sprintf("director %q has a persistence_netmask without persistence", d.Name),
+		v.fail(v.place("persistence_netmask"),
+			fmt.Sprintf("director %q has a persistence_netmask without persistence", d.Name),
 			`persistence = "5m", or leave it out`)
 	}
 }
@@ -176,7 +186,8 @@ func (v *directorValidator) validateServers() {
 		v.fail(v.place("servers"), noServersMessage(d.Name), serversExample)
 	}
 	if len(d.Servers) > ipvstext.MaxServers {
-		v.fail(v.place("servers"), fmt.Sprintf("director %q has more than %d servers", d.Name, ipvstext.MaxServers), "fewer, or several directors")
+		v.fail(v.place("servers"), fmt.Sprintf("director %q has more than %d servers", d.Name, ipvstext.MaxServers),
+			"fewer, or several directors")
 	}
 	seen := map[netip.AddrPort]bool{}
 	ports := map[uint16]bool{} // of the virtual services
@@ -188,7 +199,8 @@ func (v *directorValidator) validateServers() {
 		path := []string{"servers", s.String()}
 		v.validateServer(s, path...)
 		if isDuplicateServer(s.Address, seen, ports) {
-			v.fail(v.place(path...), fmt.Sprintf("server %s is in director %q twice", s, d.Name), "each server once, with its weight")
+			v.fail(v.place(path...), fmt.Sprintf("server %s is in director %q twice", s, d.Name),
+				"each server once, with its weight")
 		}
 		seen[s.Address] = true
 		if s.Check != nil {
@@ -200,10 +212,14 @@ func (v *directorValidator) validateServers() {
 		v.validateServer(f, "fallback")
 		if f.Check != nil {
 			v.fail(v.place("fallback", "check"),
-				fmt.Sprintf("the fallback of director %q has a check: it serves when nothing else does, and is not checked", d.Name), "leave it out")
+				fmt.Sprintf("the fallback of director %q has a check: it serves when nothing else does, and is not checked",
+					d.Name),
+				"leave it out")
 		}
 		if f.Weight == 0 {
-			v.fail(v.place("fallback"), fmt.Sprintf("the fallback of director %q has weight 0: it would get no connections", d.Name), "leave the weight out")
+			v.fail(v.place("fallback"),
+				fmt.Sprintf("the fallback of director %q has weight 0: it would get no connections", d.Name),
+				"leave the weight out")
 		}
 	}
 }
@@ -231,7 +247,8 @@ func (v *directorValidator) validateServer(s *config.RealServer, path ...string)
 	a := s.Address.Addr()
 	switch {
 	case !a.IsValid() || !isPlainAddress(a) || !isUnicast(a):
-		v.fail(where, fmt.Sprintf("%s cannot be the address of a server", a), `an address that the director reaches, such as "10.0.0.21:80"`)
+		v.fail(where, fmt.Sprintf("%s cannot be the address of a server", a),
+			`an address that the director reaches, such as "10.0.0.21:80"`)
 		return
 	case len(d.Virtual) > 0 && a.Is6() != d.Virtual[0].Is6():
 		virtualFamily := "IPv4"
@@ -253,9 +270,11 @@ func (v *directorValidator) validateServer(s *config.RealServer, path ...string)
 	}
 	v.add(serverKeys.check(s, "server "+s.String(), func(...string) config.Place { return where }))
 	if s.Lower != 0 && s.Upper == 0 {
-		v.fail(where, fmt.Sprintf("server %s has a lower limit of connections and no upper one", s), "upper=, or leave lower= out")
+		v.fail(where, fmt.Sprintf("server %s has a lower limit of connections and no upper one", s),
+			"upper=, or leave lower= out")
 	} else if s.Lower >= s.Upper && s.Lower != 0 {
-		v.fail(where, fmt.Sprintf("server %s has a lower limit of %d, which is not below its upper limit of %d", s, s.Lower, s.Upper),
+		v.fail(where,
+			fmt.Sprintf("server %s has a lower limit of %d, which is not below its upper limit of %d", s, s.Lower, s.Upper),
 			"lower= less than upper=; three quarters of it by default")
 	}
 	v.validateServerPort(s, where)
@@ -272,16 +291,21 @@ func (v *directorValidator) validateServerPort(s *config.RealServer, where confi
 		}
 		switch {
 		case service.Mark == 0 && service.Address.Port() == 0:
-			v.fail(where, fmt.Sprintf("server %s has a port of its own, and virtual service %s of director %q has every port", s, service.Text(), d.Name),
+			v.fail(where,
+				fmt.Sprintf("server %s has a port of its own, and virtual service %s of director %q has every port", s,
+					service.Text(), d.Name),
 				fmt.Sprintf("%q", a))
 		case s.Forward == config.ForwardNAT:
 			continue
 		case service.Mark != 0:
-			v.fail(where, fmt.Sprintf("server %s has a port of its own, and forward = %q does not change a packet's port", s, s.Forward),
+			v.fail(where,
+				fmt.Sprintf("server %s has a port of its own, and forward = %q does not change a packet's port", s,
+					s.Forward),
 				fmt.Sprintf("%q (and check = { port = %d } for its check), or forward=nat", a, own))
 		default:
-			v.fail(where, fmt.Sprintf("server %s has a different port from virtual service %s, and forward = %q does not change a packet's port: "+
-				"clients would reach port %d there", s, service.Text(), s.Forward, service.Address.Port()),
+			v.fail(where,
+				fmt.Sprintf("server %s has a different port from virtual service %s, and forward = %q does not change a packet's port: "+
+					"clients would reach port %d there", s, service.Text(), s.Forward, service.Address.Port()),
 				fmt.Sprintf("%q, or forward=nat", a))
 		}
 		return
@@ -292,13 +316,15 @@ func (v *directorValidator) validateServerPort(s *config.RealServer, where confi
 func (v *directorValidator) validateProbePort(s *config.RealServer, path []string) {
 	c := v.director.CheckOf(*s)
 	hasPort := s.Address.Port() != 0 || c.Port != 0 || c.Type.Port() != 0
-	portless := slices.Contains([]config.CheckType{config.CheckPing, config.CheckExec, config.CheckOn, config.CheckOff}, c.Type)
+	portless := slices.Contains([]config.CheckType{config.CheckPing, config.CheckExec, config.CheckOn, config.CheckOff},
+		c.Type)
 	if hasPort || portless {
 		return
 	}
 	for _, service := range v.director.Virtual {
 		if service.Address.Port() == 0 {
-			v.fail(v.place(path...), fmt.Sprintf("server %s has no port to be checked on with %s: %s has none either", s, c.Type, service.Text()),
+			v.fail(v.place(path...),
+				fmt.Sprintf("server %s has no port to be checked on with %s: %s has none either", s, c.Type, service.Text()),
 				`check = { type = "…", port = 80 }, or check = "ping" or "on"`)
 			return
 		}
@@ -314,7 +340,8 @@ func unreachableQuorumMessage(d *config.Director) string {
 		return fmt.Sprintf("director %q gains its quorum at %d (quorum plus hysteresis), but its weights add up to %d: once lost it would never come back",
 			d.Name, d.Quorum+d.Hysteresis, sum)
 	}
-	return fmt.Sprintf("the quorum of director %q is %d, and its weights add up to %d: it would never serve", d.Name, d.Quorum, sum)
+	return fmt.Sprintf("the quorum of director %q is %d, and its weights add up to %d: it would never serve", d.Name,
+		d.Quorum, sum)
 }
 
 func (v *directorValidator) validateTimeouts() {
@@ -322,11 +349,13 @@ func (v *directorValidator) validateTimeouts() {
 	if d.Timeouts == (config.IdleTimeouts{}) {
 		return
 	}
-	v.add(idleKeys.check(&d.Timeouts, fmt.Sprintf("the timeouts of director %q", d.Name), v.below("ipvs", d.Name, "timeouts")))
+	v.add(idleKeys.check(&d.Timeouts, fmt.Sprintf("the timeouts of director %q", d.Name),
+		v.below("ipvs", d.Name, "timeouts")))
 	hasTimeouts := func(other config.Director) bool { return other.Timeouts != config.IdleTimeouts{} }
 	first := v.cluster.Directors[slices.IndexFunc(v.cluster.Directors, hasTimeouts)]
 	if first.Timeouts != d.Timeouts {
-		v.fail(v.place("timeouts"), fmt.Sprintf("directors %q and %q have different timeouts, and the kernel has one set", first.Name, d.Name),
+		v.fail(v.place("timeouts"),
+			fmt.Sprintf("directors %q and %q have different timeouts, and the kernel has one set", first.Name, d.Name),
 			"the same in both, or timeouts in only one")
 	}
 }
@@ -345,14 +374,17 @@ func (v *directorValidator) validateQuorum() {
 	}
 	switch {
 	case d.Quorum < 1 || d.Quorum > maxQuorum:
-		v.fail(where, fmt.Sprintf("quorum = %d of director %q is out of range", d.Quorum, d.Name), "a sum of weights, 1 or more; 1 by default")
+		v.fail(where, fmt.Sprintf("quorum = %d of director %q is out of range", d.Quorum, d.Name),
+			"a sum of weights, 1 or more; 1 by default")
 	case d.Hysteresis < 0 || d.Hysteresis >= d.Quorum:
 		v.fail(v.place("hysteresis"),
 			fmt.Sprintf("hysteresis = %d of director %q is not less than its quorum, %d: the quorum would be lost only with the last server, or never",
 				d.Hysteresis, d.Name, d.Quorum), fmt.Sprintf("hysteresis = %d or less", d.Quorum-1))
 	case dynamic || len(d.Servers) == 0: // a check's exit code sets the weight
 	case sum == 0 && d.Quorum == 1:
-		v.warn(v.place("servers"), fmt.Sprintf("all servers of director %q have weight 0: none gets a connection", d.Name), "a weight for one of them at least")
+		v.warn(v.place("servers"),
+			fmt.Sprintf("all servers of director %q have weight 0: none gets a connection", d.Name),
+			"a weight for one of them at least")
 	case d.Quorum+d.Hysteresis > sum:
 		fix := fmt.Sprintf("quorum = %d or less", max(sum, 1))
 		if d.Quorum <= sum {
@@ -365,7 +397,8 @@ func (v *directorValidator) validateQuorum() {
 func (v *directorValidator) validateHooks() {
 	for _, r := range hookKeys {
 		if hook, ok := r.(field[config.DirectorHooks, []string]); ok && *hook.at(&v.director.Hooks) != nil {
-			v.validateProgram(v.place("hooks", hook.name), fmt.Sprintf("%s of director %q", hook.name, v.director.Name), *hook.at(&v.director.Hooks))
+			v.validateProgram(v.place("hooks", hook.name), fmt.Sprintf("%s of director %q", hook.name, v.director.Name),
+				*hook.at(&v.director.Hooks))
 		}
 	}
 }
@@ -386,7 +419,8 @@ func (v *validator) validateProgram(where config.Place, what string, command []s
 		}
 		v.fail(where, fmt.Sprintf("%s: %q is not the path of a program", what, command[0]), fix)
 	case len(command) == 1 && strings.ContainsRune(command[0], ' '):
-		v.fail(where, fmt.Sprintf("%s: %q has arguments in the program's path", what, command[0]), quoteList(strings.Fields(command[0])))
+		v.fail(where, fmt.Sprintf("%s: %q has arguments in the program's path", what, command[0]),
+			quoteList(strings.Fields(command[0])))
 	}
 }
 
@@ -397,10 +431,12 @@ func (v *directorValidator) validateSync(synced *config.Director) {
 			fmt.Sprintf("1 to 255; %d, from the cluster's name, by default", config.DefaultSyncID(v.cluster.Name)))
 	}
 	if s.Interface != "" && !config.IsInterfaceName(s.Interface) {
-		v.fail(v.place("sync"), fmt.Sprintf("%q is not an interface", s.Interface), `sync = "eth1", or sync = true for the one with the node's first address`)
+		v.fail(v.place("sync"), fmt.Sprintf("%q is not an interface", s.Interface),
+			`sync = "eth1", or sync = true for the one with the node's first address`)
 	}
 	if synced != nil && *synced.Sync != *s {
-		v.fail(v.place("sync"), fmt.Sprintf("directors %q and %q synchronise connections in different ways: the kernel has one daemon of each kind on a node",
-			synced.Name, v.director.Name), "the same interface and id in all directors that have sync")
+		v.fail(v.place("sync"),
+			fmt.Sprintf("directors %q and %q synchronise connections in different ways: the kernel has one daemon of each kind on a node",
+				synced.Name, v.director.Name), "the same interface and id in all directors that have sync")
 	}
 }

@@ -84,7 +84,9 @@ func verifyEdit(text, node string, wantPresent bool) (string, error) {
 		return "", err
 	}
 	if _, ok := loaded.Cluster.Node(node); ok != wantPresent {
-		return "", fmt.Errorf("[nodes] has a layout that cannot be edited automatically: do it by hand for %s, and apply the file", node)
+		return "",
+			fmt.Errorf("[nodes] has a layout that cannot be edited automatically: do it by hand for %s, and apply the file",
+				node)
 	}
 	return text, nil
 }

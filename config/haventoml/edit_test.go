@@ -50,7 +50,8 @@ func TestAddAndDropNodeRefuse(t *testing.T) {
 		{"an inline table", "cluster = \"a\"\nnodes = { n1 = [\"10.0.0.11\"] }\n", ""},
 		{"one table per node", "cluster = \"a\"\n[nodes.n1]\naddresses = [\"10.0.0.11\"]\n", "by hand"},
 	} {
-		if text, err := AddNode(c.text, config.Node{Name: "n2", Addresses: []string{"10.0.0.19"}, Votes: 1}); err == nil || !strings.Contains(err.Error(), c.want) {
+		text, err := AddNode(c.text, config.Node{Name: "n2", Addresses: []string{"10.0.0.19"}, Votes: 1})
+		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v\n%s", c.name, err, text)
 		}
 	}

@@ -108,7 +108,8 @@ func (v *validator) validateFencing() {
 		v.fail(v.at("quorum", "fence_delay"),
 			fmt.Sprintf("fence_delay %s is shorter than deadtime %s: in a fence race the second node would start too early, and both could be fenced",
 				config.FormatDuration(d), config.FormatDuration(v.cluster.Deadtime)),
-			fmt.Sprintf("fence_delay = %q (deadtime plus 10s, the default)", config.FormatDuration(v.cluster.Deadtime+config.FenceDelayMargin)))
+			fmt.Sprintf("fence_delay = %q (deadtime plus 10s, the default)",
+				config.FormatDuration(v.cluster.Deadtime+config.FenceDelayMargin)))
 	}
 	names := map[string]string{}
 	for i := range v.cluster.Fencing {
@@ -119,7 +120,8 @@ func (v *validator) validateFencing() {
 		v.add(deviceKeys.check(d, fmt.Sprintf("fence device %q", d.Name), v.below("fencing", d.Name)))
 		if d.MonitorInterval < time.Second || d.MonitorInterval > config.MaxDuration {
 			v.fail(v.at("fencing", d.Name, "monitor", "interval"),
-				fmt.Sprintf("monitor interval %s of fence device %q is out of range", config.FormatDuration(d.MonitorInterval), d.Name),
+				fmt.Sprintf("monitor interval %s of fence device %q is out of range",
+					config.FormatDuration(d.MonitorInterval), d.Name),
 				`"1s" or more, at most a year; 60s by default`)
 		}
 	}
@@ -127,8 +129,10 @@ func (v *validator) validateFencing() {
 
 // foreignAgents maps other programs' names of fence agents to Haven's.
 var foreignAgents = map[string]string{
-	"meatware": config.FenceManual, "fence_ack_manual": config.FenceManual, "external/ipmi": "fence_ipmilan", "ipmilan": "fence_ipmilan", "ipmi": "fence_ipmilan",
-	"external/sbd": config.FenceWatchdog, "fence_sbd": config.FenceWatchdog, "sbd": config.FenceWatchdog, "apcmaster": "fence_apc", "apcmastersnmp": "fence_apc_snmp",
+	"meatware": config.FenceManual, "fence_ack_manual": config.FenceManual, "external/ipmi": "fence_ipmilan",
+	"ipmilan": "fence_ipmilan", "ipmi": "fence_ipmilan",
+	"external/sbd": config.FenceWatchdog, "fence_sbd": config.FenceWatchdog, "sbd": config.FenceWatchdog,
+	"apcmaster": "fence_apc", "apcmastersnmp": "fence_apc_snmp",
 }
 
 func (v *validator) validateFenceAgent(d *config.FenceDevice) {
@@ -146,7 +150,8 @@ func (v *validator) validateFenceAgent(d *config.FenceDevice) {
 	case !isName(d.Agent, 64):
 		v.fail(where, fmt.Sprintf("%q is not the name of a fence agent", d.Agent), fenceAgents)
 	case native && len(d.Params)+len(d.Ports) > 0:
-		v.fail(v.at("fencing", d.Name), fmt.Sprintf("fence device %q: %s takes neither params nor ports", d.Name, d.Agent), "leave them out")
+		v.fail(v.at("fencing", d.Name),
+			fmt.Sprintf("fence device %q: %s takes neither params nor ports", d.Name, d.Agent), "leave them out")
 	}
 	if !native {
 		v.validateFenceParams(d)
@@ -176,7 +181,8 @@ func (v *validator) validateFenceParams(d *config.FenceDevice) {
 		default:
 			continue
 		}
-		v.fail(v.at("fencing", d.Name, "params", key), fmt.Sprintf("the parameter %q of fence device %q cannot be set in params", key, d.Name), fix)
+		v.fail(v.at("fencing", d.Name, "params", key),
+			fmt.Sprintf("the parameter %q of fence device %q cannot be set in params", key, d.Name), fix)
 	}
 }
 
@@ -191,7 +197,8 @@ func (v *validator) validateFenceTargets(d *config.FenceDevice) {
 	for i, name := range d.Targets {
 		where := v.at("fencing", d.Name, "targets", fmt.Sprintf("[%d]", i))
 		if _, ok := v.cluster.Node(name); !ok {
-			v.fail(where, fmt.Sprintf("fence device %q has the target %q, which is not a node", d.Name, name), suggest(name, names, nil, "the nodes are"))
+			v.fail(where, fmt.Sprintf("fence device %q has the target %q, which is not a node", d.Name, name),
+				suggest(name, names, nil, "the nodes are"))
 		} else if slices.Contains(d.Targets[:i], name) {
 			v.fail(where, fmt.Sprintf("fence device %q has the target %q twice", d.Name, name), "each node once")
 		}
@@ -212,11 +219,13 @@ func (v *validator) validateWatchdog() {
 	}
 	v.add(watchdogKeys.check(w, "the watchdog", v.below("watchdog")))
 	if !strings.HasPrefix(w.Device, "/dev/") || strings.Contains(w.Device, "/../") {
-		v.fail(v.at("watchdog", "device"), fmt.Sprintf("%q is not a device", w.Device), `device = "/dev/watchdog", the default`)
+		v.fail(v.at("watchdog", "device"), fmt.Sprintf("%q is not a device", w.Device),
+			`device = "/dev/watchdog", the default`)
 	}
 	if w.Timeout > minWatchdogTimeout && w.Timeout < maxWatchdogTimeout && w.Timeout%time.Second != 0 {
 		v.fail(v.at("watchdog", "timeout"),
-			fmt.Sprintf("timeout %s of the watchdog is not a whole number of seconds, which the driver requires", config.FormatDuration(w.Timeout)),
+			fmt.Sprintf("timeout %s of the watchdog is not a whole number of seconds, which the driver requires",
+				config.FormatDuration(w.Timeout)),
 			fmt.Sprintf("timeout = %q", config.FormatDuration((w.Timeout+time.Second).Truncate(time.Second))))
 	}
 }
@@ -232,10 +241,12 @@ func (v *validator) validatePing() {
 				`a literal such as "10.0.0.1", the router's for instance; host names are not accepted`)
 			continue
 		case !isPlainAddress(a) || config.IsIPv6LinkLocal(a):
-			v.fail(where, fmt.Sprintf("ping: %s does not mean the same host on every node", text), `an address such as "10.0.0.1" or "fd00::1"`)
+			v.fail(where, fmt.Sprintf("ping: %s does not mean the same host on every node", text),
+				`an address such as "10.0.0.1" or "fd00::1"`)
 			continue
 		case !isUnicast(a) || a.IsLoopback():
-			v.fail(where, fmt.Sprintf("ping: %s is not the address of one other machine", text), `an address such as "10.0.0.1", the router's for instance`)
+			v.fail(where, fmt.Sprintf("ping: %s is not the address of one other machine", text),
+				`an address such as "10.0.0.1", the router's for instance`)
 			continue
 		case seen[a]:
 			v.fail(where, fmt.Sprintf("ping names %s twice", a), "each host once")
@@ -250,7 +261,9 @@ func (v *validator) validatePing() {
 		for i := range v.cluster.Groups {
 			for j := range v.cluster.Groups[i].Resources {
 				if s, ok := v.cluster.Groups[i].Resources[j].ServiceAddress(); ok && s == a {
-					v.fail(where, fmt.Sprintf("ping: %s is an address of group %q, which its owner always reaches", a, v.cluster.Groups[i].Name),
+					v.fail(where,
+						fmt.Sprintf("ping: %s is an address of group %q, which its owner always reaches", a,
+							v.cluster.Groups[i].Name),
 						"a host outside the cluster, such as the router or an essential server")
 				}
 			}

@@ -162,7 +162,8 @@ func clusterText(t *rapid.T) string {
 			line("args = %s", quoteList([]string{rapid.StringN(0, 10, 20).Draw(t, "arg"), "x"}))
 		}
 		if maybe("params?") {
-			line("params = { a = %s, \"b c\" = %s }", tomltext.Quote(rapid.String().Draw(t, "param")), tomltext.Quote(pick("other param", "", "\\", "\"", "\t\n")))
+			line("params = { a = %s, \"b c\" = %s }", tomltext.Quote(rapid.String().Draw(t, "param")),
+				tomltext.Quote(pick("other param", "", "\\", "\"", "\t\n")))
 		}
 		if maybe("times?") {
 			line("start = \"%dms\"\nstop = { timeout = \"90s\" }\nmonitor = { interval = \"10s\", timeout = \"1h30m\" }",
@@ -299,7 +300,8 @@ func directorsText(t *rapid.T) []string {
 		if maybe("more of it") {
 			line("slow_start = \"%dms\"\neverywhere = %t\nleave = %t\nquorum = 1\nhysteresis = 0\n"+
 				"sync = { interface = 'eth1', id = 7 }\n[ipvs.d%d.hooks]\nserver_up = '/a'\nquorum_down = ['/b', %s]",
-				number("slow_start", 0, 3600000), maybe("everywhere"), maybe("leave"), i, tomltext.Quote(rapid.StringMatching("[^\\x00]*").Draw(t, "hook argument")))
+				number("slow_start", 0, 3600000), maybe("everywhere"), maybe("leave"), i,
+				tomltext.Quote(rapid.StringMatching("[^\\x00]*").Draw(t, "hook argument")))
 		}
 		all = append(all, b.String())
 	}
@@ -458,7 +460,8 @@ func FuzzParse(f *testing.F) {
 	f.Add("[fencing.a.params]\nx = 1\n[fencing.a.ports]\n[fencing.b]\nagent = 'stonith:external/ipmi'\ntargets = 'n1'\n[watchdog]\nmode = 1\n")
 	f.Add("[resources.\"ü\"]\nagent = 'x'\nargs = ['a']\nparams = { a = 'b' }\nmonitor = { interval = '1s' }\nstart = 1.5\n")
 	f.Add(configtest.CompleteFile(samplePool))
-	f.Add(configtest.CompleteFile("[groups]\nweb = { line = 'n1 10.0.0.100', needs = ['a', { check = 'b', weight = 5 }] }\ndns = { line = 'n2 10.0.0.101', needs = 'a' }\n" +
+	f.Add(configtest.CompleteFile("[groups]\nweb = { line = 'n1 10.0.0.100', needs = ['a', { check = 'b', weight = 5 }] }\n" +
+		"dns = { line = 'n2 10.0.0.101', needs = 'a' }\n" +
 		"[checks.a]\ntype = 'http'\nunit = 'haproxy'\neverywhere = true\n[checks.b]\nroute = '10.1.0.0/16'\n"))
 	f.Add("[checks.a]\nunit = 1\neverywhere = 'x'\nfile = 'x'\n[checks.b.c]\n[groups]\nx = { line = '', needs = [1, {}, { weight = -1 }] }\n")
 	f.Add("[ipvs.a]\nvirtual = ['fwmark:1', '[2001:db8::1]:0/udp']\n" +

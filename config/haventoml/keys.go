@@ -22,46 +22,66 @@ var sectionNames = []string{"quorum", "watchdog", "fencing", "alerts", "nodes", 
 // clusterKeys is the top level.
 var clusterKeys = section[config.Cluster]{
 	textKey("cluster", func(c *config.Cluster) *string { return &c.Name }, "office").alwaysWritten(),
-	choiceKey("profile", func(c *config.Cluster) *string { return &c.Profile }, profileNames...).withDefault("normal").alwaysWritten(),
-	durationKey("keepalive", func(c *config.Cluster) *time.Duration { return &c.Keepalive }, 0, config.MaxDuration).alwaysWritten().
+	choiceKey("profile", func(c *config.Cluster) *string { return &c.Profile }, profileNames...).withDefault("normal").
+		alwaysWritten(),
+	durationKey("keepalive", func(c *config.Cluster) *time.Duration { return &c.Keepalive }, 0, config.MaxDuration).
+		alwaysWritten().
 		withDefaultFunc(func(c *config.Cluster) time.Duration { return profiles[c.Profile].keepalive }),
-	durationKey("deadtime", func(c *config.Cluster) *time.Duration { return &c.Deadtime }, 0, config.MaxDuration).alwaysWritten().
+	durationKey("deadtime", func(c *config.Cluster) *time.Duration { return &c.Deadtime }, 0, config.MaxDuration).
+		alwaysWritten().
 		withDefaultFunc(func(c *config.Cluster) time.Duration { return profiles[c.Profile].deadtime }),
-	durationKey("warntime", func(c *config.Cluster) *time.Duration { return &c.Warntime }, 0, config.MaxDuration).alwaysWritten().
+	durationKey("warntime", func(c *config.Cluster) *time.Duration { return &c.Warntime }, 0, config.MaxDuration).
+		alwaysWritten().
 		withDefaultFunc(func(c *config.Cluster) time.Duration { return c.Deadtime / 2 }),
-	durationKey("initdead", func(c *config.Cluster) *time.Duration { return &c.Initdead }, 0, config.MaxDuration).alwaysWritten().
+	durationKey("initdead", func(c *config.Cluster) *time.Duration { return &c.Initdead }, 0, config.MaxDuration).
+		alwaysWritten().
 		withDefaultFunc(func(c *config.Cluster) time.Duration { return config.DefaultInitdead(c.Deadtime) }),
-	rangeKey("port", func(c *config.Cluster) *int { return &c.Port }, 1, 65535).withDefault(config.DefaultPort).alwaysWritten(),
+	rangeKey("port", func(c *config.Cluster) *int { return &c.Port }, 1, 65535).withDefault(config.DefaultPort).
+		alwaysWritten(),
 	boolKey("realtime", func(c *config.Cluster) *bool { return &c.Realtime }).withDefault(true).alwaysWritten(),
 	custom[config.Cluster]{name: "auto_failback"}, // stored in each group
-	durationKey("failback_delay", func(c *config.Cluster) *time.Duration { return &c.FailbackDelay }, 0, config.MaxDuration).readBy(table.durationOrZero).alwaysWritten(),
+	durationKey("failback_delay", func(c *config.Cluster) *time.Duration { return &c.FailbackDelay }, 0, config.MaxDuration).
+		readBy(table.durationOrZero).alwaysWritten(),
 	listKey("ping", func(c *config.Cluster) *[]string { return &c.Ping }, table.pingHosts),
 	textKey("metrics", func(c *config.Cluster) *string { return &c.Metrics }, ":9694"),
 	textKey("page", func(c *config.Cluster) *string { return &c.Page }, ":9695"),
-	listKey("page_names", func(c *config.Cluster) *[]string { return &c.PageNames }, stringList(`page_names = ["n1.example.org"]`)),
+	listKey("page_names", func(c *config.Cluster) *[]string { return &c.PageNames },
+		stringList(`page_names = ["n1.example.org"]`)),
 }
 
 // quorumKeys is [quorum]. Defaults are not written: some would cause a warning unless two nodes vote.
 var quorumKeys = section[config.Cluster]{
-	choiceKey("two_node", func(c *config.Cluster) *config.TwoNode { return &c.TwoNode }, config.Takeover, config.TwoNodeFence, config.StopAlone).withDefaultFunc(config.DefaultTwoNode),
-	choiceKey("boot_alone", func(c *config.Cluster) *config.BootAlone { return &c.BootAlone }, config.BootWait, config.BootTakeover, config.BootFence).withDefault(config.BootWait),
-	choiceKey("no_quorum", func(c *config.Cluster) *config.NoQuorum { return &c.NoQuorum }, config.QuorumStop, config.QuorumFreeze, config.QuorumIgnore).
+	choiceKey("two_node", func(c *config.Cluster) *config.TwoNode { return &c.TwoNode }, config.Takeover,
+		config.TwoNodeFence, config.StopAlone).
+		withDefaultFunc(config.DefaultTwoNode),
+	choiceKey("boot_alone", func(c *config.Cluster) *config.BootAlone { return &c.BootAlone }, config.BootWait,
+		config.BootTakeover, config.BootFence).
+		withDefault(config.BootWait),
+	choiceKey("no_quorum", func(c *config.Cluster) *config.NoQuorum { return &c.NoQuorum }, config.QuorumStop,
+		config.QuorumFreeze, config.QuorumIgnore).
 		withDefaultFunc(func(c *config.Cluster) config.NoQuorum { return config.DefaultNoQuorum(c, c.Groups) }),
-	durationKey("fence_delay", func(c *config.Cluster) *time.Duration { return &c.FenceDelay }, 0, config.MaxDuration+config.FenceDelayMargin).withDefaultFunc(config.DefaultFenceDelay).omitZero(),
+	durationKey("fence_delay", func(c *config.Cluster) *time.Duration { return &c.FenceDelay }, 0,
+		config.MaxDuration+config.FenceDelayMargin).
+		withDefaultFunc(config.DefaultFenceDelay).omitZero(),
 }
 
 // nodeKeys is one entry of [nodes].
 var nodeKeys = section[config.Node]{
-	listKey("addresses", func(n *config.Node) *[]string { return &n.Addresses }, stringList(`addresses = ["10.0.0.11"]`)).alwaysWritten(),
+	listKey("addresses", func(n *config.Node) *[]string { return &n.Addresses }, stringList(`addresses = ["10.0.0.11"]`)).
+		alwaysWritten(),
 	boolKey("witness", func(n *config.Node) *bool { return &n.Witness }),
 	numberKey("votes", func(n *config.Node) *int { return &n.Votes }).withDefault(1),
 	rangeKey("port", func(n *config.Node) *int { return &n.Port }, 0, 65535),
 	boolKey("nat", func(n *config.Node) *bool { return &n.NAT }),
 }
 
-// groupKeys is one entry of [groups]. file.groups reads line and nodes, which need the rest of the file.
+// groupKeys is one entry of [groups]. readGroups reads line and nodes, which need the rest of the file.
 var groupKeys = section[config.Group]{
-	custom[config.Group]{name: "line", format: func(g *config.Group) string { return tomltext.Quote(g.Text) }, compare: diffLine},
+	custom[config.Group]{
+		name:    "line",
+		format:  func(g *config.Group) string { return tomltext.Quote(g.Text) },
+		compare: diffLine,
+	},
 	boolKey("auto_failback", func(g *config.Group) *bool { return &g.AutoFailback }),
 	choiceKey("requires", func(g *config.Group) *config.Requires { return &g.Requires }, config.RequiresNothing,
 		config.RequiresQuorum, config.RequiresFencing).withDefault(config.RequiresNothing).alwaysWritten(),
@@ -74,7 +94,8 @@ var groupKeys = section[config.Group]{
 	// table.reads turns this shorthand into the keys above.
 	custom[config.Group]{name: "reads", format: func(*config.Group) string { return "" }},
 	valueKey("split_brain", func(g *config.Group) *bool { return &g.SplitBrain }, table.accepted, formatAccepted),
-	valueKey("hooks", func(g *config.Group) *config.GroupHooks { return &g.Hooks }, table.groupHooks, formatGroupHooks).comparedBy(diffGroupHooks),
+	valueKey("hooks", func(g *config.Group) *config.GroupHooks { return &g.Hooks }, table.groupHooks, formatGroupHooks).
+		comparedBy(diffGroupHooks),
 }
 
 // groupHookKeys is a group's hooks.
@@ -85,21 +106,32 @@ var groupHookKeys = section[config.GroupHooks]{
 	hookKey(config.HookFailed, func(h *config.GroupHooks) *[]string { return &h.Failed }),
 	hookKey(config.HookShutdown, func(h *config.GroupHooks) *[]string { return &h.Shutdown }),
 	textKey("user", func(h *config.GroupHooks) *string { return &h.User }, "postgres"),
-	durationKey("timeout", func(h *config.GroupHooks) *time.Duration { return &h.Timeout }, time.Second, maxHookTimeout).zeroIsUnset(),
+	durationKey("timeout", func(h *config.GroupHooks) *time.Duration { return &h.Timeout }, time.Second, maxHookTimeout).
+		zeroIsUnset(),
 }
 
 // resourceKeys is [resources.NAME].
 var resourceKeys = section[config.Resource]{
 	textKey("agent", func(r *config.Resource) *string { return &r.Agent }, "exec").alwaysWritten(),
-	valueKey("args", func(r *config.Resource) *[]string { return &r.Args }, stringList(`args = ["r0"]`), quoteList).normalized(withoutEmpty).comparedBy(diffArgs),
-	mapKey("params", func(r *config.Resource) *map[string]string { return &r.Params }, "parameter", `params = { key = "value" }`).comparedBy(diffParams),
+	valueKey("args", func(r *config.Resource) *[]string { return &r.Args }, stringList(`args = ["r0"]`), quoteList).
+		normalized(withoutEmpty).comparedBy(diffArgs),
+	mapKey("params", func(r *config.Resource) *map[string]string { return &r.Params }, "parameter",
+		`params = { key = "value" }`).
+		comparedBy(diffParams),
 	timeoutKey("start", func(r *config.Resource) *time.Duration { return &r.StartTimeout }),
 	timeoutKey("stop", func(r *config.Resource) *time.Duration { return &r.StopTimeout }),
 	custom[config.Resource]{name: "monitor", parse: table.monitor, format: formatMonitor, compare: diffMonitor},
-	custom[config.Resource]{name: "check", parse: table.resourceCheck, format: func(r *config.Resource) string { return formatResourceCheck(r.Check) }, compare: diffResourceCheck},
+	custom[config.Resource]{
+		name:    "check",
+		parse:   table.resourceCheck,
+		format:  func(r *config.Resource) string { return formatResourceCheck(r.Check) },
+		compare: diffResourceCheck,
+	},
 	choiceKey("on_failure", func(r *config.Resource) *config.OnFailure { return &r.OnFailure },
-		config.FailRestart, config.FailMove, config.FailStop, config.FailIgnore, config.FailBlock, config.FailFence).withDefault(config.FailRestart),
-	rangeKey("failure_limit", func(r *config.Resource) *int { return &r.FailureLimit }, 1, maxFailureLimit).withDefault(config.DefaultFailureLimit),
+		config.FailRestart, config.FailMove, config.FailStop, config.FailIgnore, config.FailBlock, config.FailFence).
+		withDefault(config.FailRestart),
+	rangeKey("failure_limit", func(r *config.Resource) *int { return &r.FailureLimit }, 1, maxFailureLimit).
+		withDefault(config.DefaultFailureLimit),
 	durationKey("failure_timeout", func(r *config.Resource) *time.Duration { return &r.FailureTimeout },
 		0, config.MaxDuration).readBy(table.durationOrZero).withDefault(config.DefaultFailureTimeout),
 }
@@ -109,21 +141,32 @@ var deviceKeys = section[config.FenceDevice]{
 	textKey("agent", func(d *config.FenceDevice) *string { return &d.Agent }, "fence_ipmilan").alwaysWritten(),
 	listKey("targets", func(d *config.FenceDevice) *[]string { return &d.Targets }, table.targets).alwaysWritten(),
 	mapKey("ports", func(d *config.FenceDevice) *map[string]string { return &d.Ports }, "port of", `ports = { n1 = "3" }`),
-	mapKey("params", func(d *config.FenceDevice) *map[string]string { return &d.Params }, "parameter", `params = { ip = "10.0.9.1" }`),
+	mapKey("params", func(d *config.FenceDevice) *map[string]string { return &d.Params }, "parameter",
+		`params = { ip = "10.0.9.1" }`),
 	rangeKey("level", func(d *config.FenceDevice) *int { return &d.Level }, 1, maxFenceLevel).withDefault(1),
-	choiceKey("action", func(d *config.FenceDevice) *string { return &d.Action }, config.FenceReboot, config.FenceOff).withDefault(config.FenceReboot),
-	durationKey("timeout", func(d *config.FenceDevice) *time.Duration { return &d.Timeout }, minFenceTimeout, maxFenceTimeout).withDefault(config.DefaultFenceTimeout),
-	rangeKey("retries", func(d *config.FenceDevice) *int { return &d.Retries }, 0, maxFenceRetries).withDefault(config.DefaultFenceRetries),
-	valueKey("monitor", func(d *config.FenceDevice) *time.Duration { return &d.MonitorInterval }, table.deviceMonitor, formatDeviceMonitor).withDefault(config.DefaultFenceInterval),
+	choiceKey("action", func(d *config.FenceDevice) *string { return &d.Action }, config.FenceReboot, config.FenceOff).
+		withDefault(config.FenceReboot),
+	durationKey("timeout", func(d *config.FenceDevice) *time.Duration { return &d.Timeout }, minFenceTimeout,
+		maxFenceTimeout).
+		withDefault(config.DefaultFenceTimeout),
+	rangeKey("retries", func(d *config.FenceDevice) *int { return &d.Retries }, 0, maxFenceRetries).
+		withDefault(config.DefaultFenceRetries),
+	valueKey("monitor", func(d *config.FenceDevice) *time.Duration { return &d.MonitorInterval }, table.deviceMonitor,
+		formatDeviceMonitor).
+		withDefault(config.DefaultFenceInterval),
 }
 
 // watchdogKeys is [watchdog].
 var watchdogKeys = section[config.Watchdog]{
-	textKey("device", func(w *config.Watchdog) *string { return &w.Device }, config.DefaultWatchdog).withDefault(config.DefaultWatchdog).alwaysWritten(),
+	textKey("device", func(w *config.Watchdog) *string { return &w.Device }, config.DefaultWatchdog).
+		withDefault(config.DefaultWatchdog).alwaysWritten(),
 	choiceKey("mode", func(w *config.Watchdog) *config.WatchdogMode { return &w.Mode }, config.WatchdogRequired,
 		config.WatchdogAutomatic, config.WatchdogOff).withDefault(config.WatchdogRequired).alwaysWritten(),
-	durationKey("timeout", func(w *config.Watchdog) *time.Duration { return &w.Timeout }, minWatchdogTimeout, maxWatchdogTimeout).zeroIsUnset(),
-	durationKey("stop_time", func(w *config.Watchdog) *time.Duration { return &w.StopTime }, config.MinStopTime, maxStopTime).zeroIsUnset(),
+	durationKey("timeout", func(w *config.Watchdog) *time.Duration { return &w.Timeout }, minWatchdogTimeout,
+		maxWatchdogTimeout).
+		zeroIsUnset(),
+	durationKey("stop_time", func(w *config.Watchdog) *time.Duration { return &w.StopTime }, config.MinStopTime, maxStopTime).
+		zeroIsUnset(),
 }
 
 // alertKeys is [alerts.NAME].
@@ -134,57 +177,84 @@ var alertKeys = section[config.Alert]{
 	textKey("webhook", func(a *config.Alert) *string { return &a.Webhook }, "https://chat.example.org/hooks/…"),
 	textKey("webhook_file", func(a *config.Alert) *string { return &a.WebhookFile }, "/etc/haven/chat.url"),
 	textKey("from", func(a *config.Alert) *string { return &a.From }, "haven@example.org"),
-	textKey("smtp", func(a *config.Alert) *string { return &a.SMTP }, "mail.example.org:25").withDefault(config.DefaultSMTP).when(sendsMail).omitZero().
+	textKey("smtp", func(a *config.Alert) *string { return &a.SMTP }, "mail.example.org:25").
+		withDefault(config.DefaultSMTP).when(sendsMail).omitZero().
 		normalized(func(server string) string { return cmp.Or(server, config.DefaultSMTP) }),
 	textKey("user", func(a *config.Alert) *string { return &a.User }, "haven"),
 	textKey("password_file", func(a *config.Alert) *string { return &a.PasswordFile }, "/etc/haven/smtp.pass"),
-	choiceKey("tls", func(a *config.Alert) *config.MailTLS { return &a.TLS }, mailTLS...).withDefaultFunc((*config.Alert).DefaultTLS).when(sendsMail).omitZero(),
+	choiceKey("tls", func(a *config.Alert) *config.MailTLS { return &a.TLS }, mailTLS...).
+		withDefaultFunc((*config.Alert).DefaultTLS).when(sendsMail).omitZero(),
 	valueKey("events", func(a *config.Alert) *[]config.AlertKind { return &a.Events }, table.events, formatEvents),
-	choiceKey("level", func(a *config.Alert) *config.AlertLevel { return &a.Level }, config.AlertLevels...).withDefault(config.AlertWarn),
-	durationKey("repeat", func(a *config.Alert) *time.Duration { return &a.Repeat }, minAlertRepeat, config.MaxDuration).readBy(table.durationOrZero).zeroIsUnset(),
-	durationKey("timeout", func(a *config.Alert) *time.Duration { return &a.Timeout }, time.Second, maxAlertTimeout).withDefault(config.DefaultAlertTimeout),
+	choiceKey("level", func(a *config.Alert) *config.AlertLevel { return &a.Level }, config.AlertLevels...).
+		withDefault(config.AlertWarn),
+	durationKey("repeat", func(a *config.Alert) *time.Duration { return &a.Repeat }, minAlertRepeat, config.MaxDuration).
+		readBy(table.durationOrZero).zeroIsUnset(),
+	durationKey("timeout", func(a *config.Alert) *time.Duration { return &a.Timeout }, time.Second, maxAlertTimeout).
+		withDefault(config.DefaultAlertTimeout),
 }
 
 // directorKeys is [ipvs.NAME]. The custom keys depend on each other; directorReader.read reads them.
 var directorKeys = section[config.Director]{
 	custom[config.Director]{name: "virtual", format: formatVirtual, compare: diffVirtual},
 	custom[config.Director]{name: "protocol"}, // stored in each virtual service
-	textKey("scheduler", func(d *config.Director) *string { return &d.Scheduler }, config.DefaultScheduler).withDefault(config.DefaultScheduler).alwaysWritten(),
-	listKey("flags", func(d *config.Director) *[]string { return &d.Flags }, stringList(`flags = ["port"]`)).normalized(sortedSet),
-	durationKey("persistence", func(d *config.Director) *time.Duration { return &d.Persistence }, 0, maxPersistence).readBy(table.durationOrZero),
+	textKey("scheduler", func(d *config.Director) *string { return &d.Scheduler }, config.DefaultScheduler).
+		withDefault(config.DefaultScheduler).alwaysWritten(),
+	listKey("flags", func(d *config.Director) *[]string { return &d.Flags }, stringList(`flags = ["port"]`)).
+		normalized(sortedSet),
+	durationKey("persistence", func(d *config.Director) *time.Duration { return &d.Persistence }, 0, maxPersistence).
+		readBy(table.durationOrZero),
 	custom[config.Director]{name: "persistence_netmask", format: formatNetmask, compare: diffNetmask},
 	boolKey("one_packet", func(d *config.Director) *bool { return &d.OnePacket }),
 	// forward is stored in each server.
 	custom[config.Director]{name: "forward", format: func(d *config.Director) string { return quoted(poolForward(d)) }},
 	custom[config.Director]{name: "servers", format: formatServers, compare: diffServers},
 	custom[config.Director]{name: "fallback", format: formatFallback, compare: diffFallback},
-	custom[config.Director]{name: "check", format: func(d *config.Director) string { return formatCheck(&d.Check) }, compare: diffPoolCheck},
+	custom[config.Director]{
+		name:    "check",
+		format:  func(d *config.Director) string { return formatCheck(&d.Check) },
+		compare: diffPoolCheck,
+	},
 	boolKey("quiescent", func(d *config.Director) *bool { return &d.Quiescent }),
 	numberKey("quorum", func(d *config.Director) *int { return &d.Quorum }).withDefault(1),
 	numberKey("hysteresis", func(d *config.Director) *int { return &d.Hysteresis }),
-	durationKey("slow_start", func(d *config.Director) *time.Duration { return &d.SlowStart }, 0, maxSlowStart).readBy(table.durationOrZero),
+	durationKey("slow_start", func(d *config.Director) *time.Duration { return &d.SlowStart }, 0, maxSlowStart).
+		readBy(table.durationOrZero),
 	boolKey("everywhere", func(d *config.Director) *bool { return &d.Everywhere }),
 	custom[config.Director]{name: "sync", format: formatSync, compare: diffSync},
 	boolKey("leave", func(d *config.Director) *bool { return &d.Leave }),
-	valueKey("timeouts", func(d *config.Director) *config.IdleTimeouts { return &d.Timeouts }, table.idleTimeouts, formatIdleTimeouts),
-	valueKey("hooks", func(d *config.Director) *config.DirectorHooks { return &d.Hooks }, table.hooks, formatHooks).comparedBy(diffHooks),
+	valueKey("timeouts", func(d *config.Director) *config.IdleTimeouts { return &d.Timeouts }, table.idleTimeouts,
+		formatIdleTimeouts),
+	valueKey("hooks", func(d *config.Director) *config.DirectorHooks { return &d.Hooks }, table.hooks, formatHooks).
+		comparedBy(diffHooks),
 }
 
 // serverKeys is the table form of a real server. Package ipvstext handles the string form.
 var serverKeys = section[config.RealServer]{
-	custom[config.RealServer]{name: "address", format: func(s *config.RealServer) string { return tomltext.Quote(s.String()) }, compare: diffAddress},
+	custom[config.RealServer]{
+		name:    "address",
+		format:  func(s *config.RealServer) string { return tomltext.Quote(s.String()) },
+		compare: diffAddress,
+	},
 	rangeKey("weight", func(s *config.RealServer) *int { return &s.Weight }, 0, maxWeight).withDefault(1),
-	choiceKey("forward", func(s *config.RealServer) *config.Forward { return &s.Forward }, ipvstext.Forwards...).readBy(table.forward),
+	choiceKey("forward", func(s *config.RealServer) *config.Forward { return &s.Forward }, ipvstext.Forwards...).
+		readBy(table.forward),
 	valueKey("upper", func(s *config.RealServer) *uint32 { return &s.Upper }, table.connections, sprint[uint32]),
 	valueKey("lower", func(s *config.RealServer) *uint32 { return &s.Lower }, table.connections, sprint[uint32]),
-	custom[config.RealServer]{name: "check", format: func(s *config.RealServer) string { return formatCheck(s.Check) }, compare: diffOwnCheck},
+	custom[config.RealServer]{
+		name:    "check",
+		format:  func(s *config.RealServer) string { return formatCheck(s.Check) },
+		compare: diffOwnCheck,
+	},
 }
 
 // idleKeys is a director's timeouts.
 var idleKeys = section[config.IdleTimeouts]{
-	durationKey("tcp", func(t *config.IdleTimeouts) *time.Duration { return &t.TCP }, time.Second, maxIdleTimeout).zeroIsUnset(),
-	durationKey("tcpfin", func(t *config.IdleTimeouts) *time.Duration { return &t.TCPFin }, time.Second, maxIdleTimeout).zeroIsUnset(),
-	durationKey("udp", func(t *config.IdleTimeouts) *time.Duration { return &t.UDP }, time.Second, maxIdleTimeout).zeroIsUnset(),
+	durationKey("tcp", func(t *config.IdleTimeouts) *time.Duration { return &t.TCP }, time.Second, maxIdleTimeout).
+		zeroIsUnset(),
+	durationKey("tcpfin", func(t *config.IdleTimeouts) *time.Duration { return &t.TCPFin }, time.Second, maxIdleTimeout).
+		zeroIsUnset(),
+	durationKey("udp", func(t *config.IdleTimeouts) *time.Duration { return &t.UDP }, time.Second, maxIdleTimeout).
+		zeroIsUnset(),
 }
 
 // hookKeys is a director's hooks.
@@ -201,42 +271,68 @@ var hookKeys = section[config.DirectorHooks]{
 var checkKeys = section[config.HealthCheck]{
 	// table.check reads the type first.
 	custom[config.HealthCheck]{name: "type", format: func(c *config.HealthCheck) string { return quoted(c.Type) }},
-	durationKey("interval", func(c *config.HealthCheck) *time.Duration { return &c.Interval }, minCheckInterval, maxCheckInterval).alwaysWritten(),
-	durationKey("timeout", func(c *config.HealthCheck) *time.Duration { return &c.Timeout }, minCheckTimeout, config.MaxCheckTimeout).alwaysWritten(),
+	durationKey("interval", func(c *config.HealthCheck) *time.Duration { return &c.Interval }, minCheckInterval,
+		maxCheckInterval).
+		alwaysWritten(),
+	durationKey("timeout", func(c *config.HealthCheck) *time.Duration { return &c.Timeout }, minCheckTimeout,
+		config.MaxCheckTimeout).
+		alwaysWritten(),
 	rangeKey("fall", func(c *config.HealthCheck) *int { return &c.Fall }, 1, maxCheckCount),
 	rangeKey("rise", func(c *config.HealthCheck) *int { return &c.Rise }, 1, maxCheckCount),
 	onlyFor(rangeKey("retry", func(c *config.HealthCheck) *int { return &c.Retry }, 0, maxCheckCount), retryTypes...),
-	onlyFor(durationKey("retry_delay", func(c *config.HealthCheck) *time.Duration { return &c.RetryDelay }, 0, config.MaxCheckTimeout).readBy(table.durationOrZero),
+	onlyFor(durationKey("retry_delay", func(c *config.HealthCheck) *time.Duration { return &c.RetryDelay }, 0,
+		config.MaxCheckTimeout).readBy(table.durationOrZero),
 		retryTypes...),
 	onlyFor(rangeKey("connects", func(c *config.HealthCheck) *int { return &c.Connects }, 0, maxCheckCount), tcpTypes...),
-	onlyFor(addressKey("address", func(c *config.HealthCheck) *netip.Addr { return &c.Address }), typesExcept(config.CheckOn, config.CheckOff)...),
-	onlyFor(valueKey("addresses", func(c *config.HealthCheck) *[]netip.Addr { return &c.Addresses }, table.addressList, formatAddressList), config.CheckPing),
+	onlyFor(addressKey("address", func(c *config.HealthCheck) *netip.Addr { return &c.Address }),
+		typesExcept(config.CheckOn, config.CheckOff)...),
+	onlyFor(valueKey("addresses", func(c *config.HealthCheck) *[]netip.Addr { return &c.Addresses }, table.addressList,
+		formatAddressList),
+		config.CheckPing),
 	onlyFor(rangeKey("port", func(c *config.HealthCheck) *int { return &c.Port }, 0, 65535), portTypes...),
-	onlyFor(addressKey("source", func(c *config.HealthCheck) *netip.Addr { return &c.Source }), typesExcept(config.CheckExec, config.CheckOn, config.CheckOff)...),
-	onlyFor(textKey("path", func(c *config.HealthCheck) *string { return &c.Path }, "/alive"), config.CheckHTTP, config.CheckHTTPS),
-	onlyFor(textKey("host", func(c *config.HealthCheck) *string { return &c.Host }, "www.example.com"), config.CheckHTTP, config.CheckHTTPS, config.CheckSMTP, config.CheckSIP),
-	onlyFor(textKey("method", func(c *config.HealthCheck) *string { return &c.Method }, "GET").normalized(strings.ToUpper), config.CheckHTTP, config.CheckHTTPS),
-	onlyFor(textKey("digest", func(c *config.HealthCheck) *string { return &c.Digest }, "sha256:…").normalized(strings.ToLower), config.CheckHTTP, config.CheckHTTPS),
-	onlyFor(textKey("proxy", func(c *config.HealthCheck) *string { return &c.Proxy }, "10.0.0.8:3128"), config.CheckHTTP, config.CheckHTTPS),
-	onlyFor(textKey("server_name", func(c *config.HealthCheck) *string { return &c.ServerName }, "www.example.com"), tlsTypes...),
+	onlyFor(addressKey("source", func(c *config.HealthCheck) *netip.Addr { return &c.Source }),
+		typesExcept(config.CheckExec, config.CheckOn, config.CheckOff)...),
+	onlyFor(textKey("path", func(c *config.HealthCheck) *string { return &c.Path }, "/alive"), config.CheckHTTP,
+		config.CheckHTTPS),
+	onlyFor(textKey("host", func(c *config.HealthCheck) *string { return &c.Host }, "www.example.com"),
+		config.CheckHTTP, config.CheckHTTPS, config.CheckSMTP, config.CheckSIP),
+	onlyFor(textKey("method", func(c *config.HealthCheck) *string { return &c.Method }, "GET").normalized(strings.ToUpper),
+		config.CheckHTTP, config.CheckHTTPS),
+	onlyFor(textKey("digest", func(c *config.HealthCheck) *string { return &c.Digest },
+		"sha256:…").normalized(strings.ToLower),
+		config.CheckHTTP, config.CheckHTTPS),
+	onlyFor(textKey("proxy", func(c *config.HealthCheck) *string { return &c.Proxy }, "10.0.0.8:3128"),
+		config.CheckHTTP, config.CheckHTTPS),
+	onlyFor(textKey("server_name", func(c *config.HealthCheck) *string { return &c.ServerName }, "www.example.com"),
+		tlsTypes...),
 	onlyFor(textKey("ca", func(c *config.HealthCheck) *string { return &c.CA }, "/etc/haven/ca.pem"), tlsTypes...),
 	onlyFor(textKey("send", func(c *config.HealthCheck) *string { return &c.Send }, "PING"), sendTypes...),
 	onlyFor(textKey("expect", func(c *config.HealthCheck) *string { return &c.Expect }, "PONG"), replyTypes...),
 	onlyFor(textKey("match", func(c *config.HealthCheck) *string { return &c.Match }, "^[0-9]+$"), replyTypes...),
-	onlyFor(textKey("login", func(c *config.HealthCheck) *string { return &c.Login }, "haven"), append(slices.Clone(loginTypes), config.CheckSIP)...),
+	onlyFor(textKey("login", func(c *config.HealthCheck) *string { return &c.Login }, "haven"),
+		append(slices.Clone(loginTypes), config.CheckSIP)...),
 	onlyFor(textKey("password", func(c *config.HealthCheck) *string { return &c.Password }, "…"), loginTypes...),
-	onlyFor(textKey("password_file", func(c *config.HealthCheck) *string { return &c.PasswordFile }, "/etc/haven/check.pass"), loginTypes...),
-	onlyFor(textKey("database", func(c *config.HealthCheck) *string { return &c.Database }, "shop"), config.CheckMySQL, config.CheckPgSQL),
+	onlyFor(textKey("password_file", func(c *config.HealthCheck) *string { return &c.PasswordFile }, "/etc/haven/check.pass"),
+		loginTypes...),
+	onlyFor(textKey("database", func(c *config.HealthCheck) *string { return &c.Database }, "shop"), config.CheckMySQL,
+		config.CheckPgSQL),
 	onlyFor(textKey("secret", func(c *config.HealthCheck) *string { return &c.Secret }, "…"), config.CheckRadius),
-	onlyFor(textKey("secret_file", func(c *config.HealthCheck) *string { return &c.SecretFile }, "/etc/haven/radius.secret"), config.CheckRadius),
-	onlyFor(textKey("record", func(c *config.HealthCheck) *string { return &c.Record }, "A").normalized(strings.ToUpper), config.CheckDNS),
-	onlyFor(textKey("convention", func(c *config.HealthCheck) *string { return &c.Convention }, config.ConventionPlain), config.CheckExec),
+	onlyFor(textKey("secret_file", func(c *config.HealthCheck) *string { return &c.SecretFile }, "/etc/haven/radius.secret"),
+		config.CheckRadius),
+	onlyFor(textKey("record", func(c *config.HealthCheck) *string { return &c.Record }, "A").normalized(strings.ToUpper),
+		config.CheckDNS),
+	onlyFor(textKey("convention", func(c *config.HealthCheck) *string { return &c.Convention }, config.ConventionPlain),
+		config.CheckExec),
 	onlyFor(textKey("user", func(c *config.HealthCheck) *string { return &c.User }, "nobody"), config.CheckExec),
-	onlyFor(durationKey("behind", func(c *config.HealthCheck) *time.Duration { return &c.Behind }, time.Second, 24*time.Hour).zeroIsUnset(),
+	onlyFor(durationKey("behind", func(c *config.HealthCheck) *time.Duration { return &c.Behind }, time.Second,
+		24*time.Hour).zeroIsUnset(),
 		config.CheckMySQL, config.CheckReplica),
-	onlyFor(listKey("status", func(c *config.HealthCheck) *[]string { return &c.Status }, table.status), config.CheckHTTP, config.CheckHTTPS),
-	onlyFor(boolKey("redirects", func(c *config.HealthCheck) *bool { return &c.Redirects }), config.CheckHTTP, config.CheckHTTPS),
-	onlyFor(valueKey("also", func(c *config.HealthCheck) *[]config.Page { return &c.Also }, table.pages, formatPages), config.CheckHTTP, config.CheckHTTPS),
+	onlyFor(listKey("status", func(c *config.HealthCheck) *[]string { return &c.Status }, table.status),
+		config.CheckHTTP, config.CheckHTTPS),
+	onlyFor(boolKey("redirects", func(c *config.HealthCheck) *bool { return &c.Redirects }), config.CheckHTTP,
+		config.CheckHTTPS),
+	onlyFor(valueKey("also", func(c *config.HealthCheck) *[]config.Page { return &c.Also }, table.pages, formatPages),
+		config.CheckHTTP, config.CheckHTTPS),
 	onlyFor(boolKey("verify", func(c *config.HealthCheck) *bool { return &c.Verify }), tlsTypes...),
 	onlyFor(listKey("command", func(c *config.HealthCheck) *[]string { return &c.Command }, table.command), config.CheckExec),
 	onlyFor(boolKey("daemonizes", func(c *config.HealthCheck) *bool { return &c.Daemonizes }), config.CheckExec),

@@ -124,7 +124,11 @@ func (d *document) syntaxProblem(err error) config.Problem {
 	if what == "" {
 		what = strings.TrimPrefix(pe.Error(), "toml: ")
 	}
-	return config.Problem{Place: p, What: "not TOML: " + what, Fix: `key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; text needs quotes`}
+	return config.Problem{
+		Place: p,
+		What:  "not TOML: " + what,
+		Fix:   `key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; text needs quotes`,
+	}
 }
 
 // validateRawKeys reports errors that decoding would hide: unquoted dots, duplicate keys, and keys
@@ -146,7 +150,8 @@ func (r *reader) validateRawKeys() map[string][]string {
 		if e.List && len(e.Path) == 3 && e.Path[0] == "ipvs" && e.Path[2] == "servers" {
 			if !r.skip[joinPath(e.Path)] {
 				r.fail(p, fmt.Sprintf("%s: servers must be a single list", p.Excerpt),
-					`servers = [{ address = "10.0.0.21:80", weight = 2 }, "10.0.0.22:80"] below `+fmt.Sprintf("[ipvs.%s]", tomltext.QuoteKey(e.Path[1])))
+					`servers = [{ address = "10.0.0.21:80", weight = 2 }, "10.0.0.22:80"] below `+fmt.Sprintf("[ipvs.%s]",
+						tomltext.QuoteKey(e.Path[1])))
 				r.skip[joinPath(e.Path)] = true
 			}
 			continue
@@ -156,7 +161,8 @@ func (r *reader) validateRawKeys() map[string][]string {
 			name := strings.Join(e.Path[len(table):], ".")
 			written := p.Excerpt[p.Column-1 : min(p.Column-1+p.Length, len(p.Excerpt))]
 			r.fail(p, fmt.Sprintf("the dots in %s are not quoted: TOML reads it as nested tables", written),
-				fmt.Sprintf("%s = … for a name with dots; for a key of a table write the table as [table] with the key below it", tomltext.Quote(name)))
+				fmt.Sprintf("%s = … for a name with dots; for a key of a table write the table as [table] with the key below it",
+					tomltext.Quote(name)))
 			r.skip[joinPath(e.Path[:len(table)+1])] = true
 			intended[joinPath(table)] = append(intended[joinPath(table)], name)
 			continue
@@ -174,7 +180,8 @@ func (r *reader) validateRawKeys() map[string][]string {
 		if before, ok := exact[key]; ok {
 			isTableArray := e.List && before.entry.List
 			if !isTableArray && !isListMember {
-				r.fail(p, fmt.Sprintf("%s is defined twice, first in line %d", strings.Join(e.Path, "."), before.line), duplicateKeyFix(e, before.entry))
+				r.fail(p, fmt.Sprintf("%s is defined twice, first in line %d", strings.Join(e.Path, "."), before.line),
+					duplicateKeyFix(e, before.entry))
 			}
 			continue
 		}
@@ -185,7 +192,9 @@ func (r *reader) validateRawKeys() map[string][]string {
 		fold := strings.ToLower(key)
 		// A header of a sub-table names its tables again.
 		if before, ok := folded[fold]; ok && !isListMember {
-			r.fail(p, fmt.Sprintf("%s and %s (line %d) differ only in case", strings.Join(e.Path, "."), strings.Join(before.entry.Path, "."), before.line),
+			r.fail(p,
+				fmt.Sprintf("%s and %s (line %d) differ only in case", strings.Join(e.Path, "."),
+					strings.Join(before.entry.Path, "."), before.line),
 				"keys are lower-case; names differ in more than case")
 			r.skip[key] = true
 			continue
@@ -339,7 +348,8 @@ func (f *fileReader) readNodes() []config.Node {
 		switch v := t.values[name].(type) {
 		case map[string]any:
 		case string:
-			t.fail(t.at(name), fmt.Sprintf("the addresses of node %q are a text, not a list", name), fmt.Sprintf("%s = [%q]", tomltext.QuoteKey(name), v))
+			t.fail(t.at(name), fmt.Sprintf("the addresses of node %q are a text, not a list", name),
+				fmt.Sprintf("%s = [%q]", tomltext.QuoteKey(name), v))
 			n.Addresses = []string{v}
 		default:
 			n.Addresses = t.texts(name, v, example)
@@ -371,7 +381,8 @@ func (f *fileReader) readQuorum(c *config.Cluster) {
 		if voters < 2 {
 			verb = "votes"
 		}
-		t.warn(t.at("boot_alone"), fmt.Sprintf("boot_alone is only for two voting nodes; here %d %s", voters, verb), "leave it out")
+		t.warn(t.at("boot_alone"), fmt.Sprintf("boot_alone is only for two voting nodes; here %d %s", voters, verb),
+			"leave it out")
 	}
 	if len(c.Voters()) < 2 {
 		for _, key := range []string{"two_node", "fence_delay"} {
@@ -459,7 +470,8 @@ func (t table) accepted(key string) bool {
 func (f *fileReader) restrictNodes(t table, g *config.Group, nodes []config.Node) {
 	names := t.texts("nodes", t.values["nodes"], `nodes = ["n1", "n2"]`)
 	if list, ok := t.values["nodes"].([]any); ok && len(list) == 0 {
-		t.fail(t.at("nodes"), fmt.Sprintf("group %q may run nowhere: nodes is empty", g.Name), "at least one node, or leave it out for all of them")
+		t.fail(t.at("nodes"), fmt.Sprintf("group %q may run nowhere: nodes is empty", g.Name),
+			"at least one node, or leave it out for all of them")
 		return
 	}
 	if len(names) == 0 {
@@ -471,9 +483,11 @@ func (f *fileReader) restrictNodes(t table, g *config.Group, nodes []config.Node
 		k := slices.IndexFunc(nodes, func(n config.Node) bool { return n.Name == name })
 		switch {
 		case k < 0:
-			t.fail(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), config.SuggestNode(nodes, name))
+			t.fail(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name),
+				config.SuggestNode(nodes, name))
 		case nodes[k].Witness:
-			t.fail(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), config.SuggestNode(nodes, name))
+			t.fail(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name),
+				config.SuggestNode(nodes, name))
 		case slices.Contains(names[:i], name):
 			t.fail(where, fmt.Sprintf("group %q names node %q twice", g.Name, name), "each node once")
 		}

@@ -51,7 +51,8 @@ func (t table) checkAt(key string, base config.HealthCheck) config.HealthCheck {
 		nested.allowKeys(checkKeys.names()...)
 		return nested.check(base, config.CheckTypes)
 	default:
-		t.failType(key, v, "the name of a type or a table", `check = "tcp", or check = { type = "http", path = "/alive", interval = "1s" }`)
+		t.failType(key, v, "the name of a type or a table",
+			`check = "tcp", or check = { type = "http", path = "/alive", interval = "1s" }`)
 	}
 	return base
 }
@@ -68,17 +69,21 @@ func (t table) checkType(where config.Place, text string, fallback config.CheckT
 	}
 	if slices.Contains(config.NodeCheckTypes, config.CheckType(text)) {
 		t.fail(where, fmt.Sprintf("a check of type %s inspects the node itself, not a server", text),
-			fmt.Sprintf("[checks.NAME] with %[1]s = \"…\" for a group that needs it, or another type: %[2]s", text, strings.Join(names, ", ")))
+			fmt.Sprintf("[checks.NAME] with %[1]s = \"…\" for a group that needs it, or another type: %[2]s", text,
+				strings.Join(names, ", ")))
 		return fallback
 	}
 	t.fail(where, fmt.Sprintf("%q is not a type of check", text), suggest(text, names, foreignChecks, "the types are"))
-	return cmp.Or(config.CheckType(foreignChecks[strings.ToLower(text)]), config.CheckType(config.Nearest(text, names)), fallback)
+	return cmp.Or(config.CheckType(foreignChecks[strings.ToLower(text)]), config.CheckType(config.Nearest(text, names)),
+		fallback)
 }
 
 // foreignChecks maps check types of ldirectord and keepalived to Haven's.
 var foreignChecks = map[string]string{
-	"connect": "tcp", "tcp_check": "tcp", "http_get": "http", "ssl_get": "https", "dns_check": "dns", "smtp_check": "smtp", "misc_check": "exec",
-	"external": "exec", "external-perl": "exec", "udp_check": "udp", "ping_check": "ping", "icmp": "ping", "pop3": "pop", "pop3s": "pops", "imap4": "imap",
+	"connect": "tcp", "tcp_check": "tcp", "http_get": "http", "ssl_get": "https", "dns_check": "dns",
+	"smtp_check": "smtp", "misc_check": "exec",
+	"external": "exec", "external-perl": "exec", "udp_check": "udp", "ping_check": "ping", "icmp": "ping",
+	"pop3": "pop", "pop3s": "pops", "imap4": "imap",
 	"postgres": "pgsql", "postgresql": "pgsql", "mariadb": "mysql", "none": "on", "script": "exec", "ssl": "https",
 }
 
@@ -110,7 +115,8 @@ func (t table) address(key string, fallback netip.Addr) netip.Addr {
 	valid := err == nil && isPlainAddress(a) && !a.IsUnspecified()
 	_, isString := t.values[key].(string)
 	if isString && !valid {
-		t.fail(t.at(key), fmt.Sprintf("%q is not an IP address", text), fmt.Sprintf(`a literal such as %s = "10.0.0.21"; host names are not accepted`, key))
+		t.fail(t.at(key), fmt.Sprintf("%q is not an IP address", text),
+			fmt.Sprintf(`a literal such as %s = "10.0.0.21"; host names are not accepted`, key))
 		return fallback
 	}
 	return a

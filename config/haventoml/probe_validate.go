@@ -38,26 +38,39 @@ func onlyFor(r row[config.HealthCheck], types ...config.CheckType) typedKey {
 
 // Sets of check types that share keys.
 var (
-	tlsTypes   = []config.CheckType{config.CheckHTTPS, config.CheckIMAPS, config.CheckPOPS, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL}
-	queryTypes = []config.CheckType{config.CheckFTP, config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL, config.CheckRedis} // these need send for expect to work
-	replyTypes = slices.Concat(queryTypes, []config.CheckType{config.CheckHTTP, config.CheckHTTPS, config.CheckDNS, config.CheckRadius, config.CheckSIP, config.CheckSimpleTCP, config.CheckUDP})
+	tlsTypes = []config.CheckType{
+		config.CheckHTTPS, config.CheckIMAPS, config.CheckPOPS, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
+	}
+	// queryTypes need send for expect to work
+	queryTypes = []config.CheckType{
+		config.CheckFTP, config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL, config.CheckRedis,
+	}
+	replyTypes = slices.Concat(queryTypes, []config.CheckType{
+		config.CheckHTTP, config.CheckHTTPS, config.CheckDNS, config.CheckRadius, config.CheckSIP,
+		config.CheckSimpleTCP, config.CheckUDP,
+	})
 	loginTypes = []config.CheckType{
-		config.CheckFTP, config.CheckIMAP, config.CheckIMAPS, config.CheckPOP, config.CheckPOPS, config.CheckNNTP, config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
+		config.CheckFTP, config.CheckIMAP, config.CheckIMAPS, config.CheckPOP, config.CheckPOPS, config.CheckNNTP,
+		config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
 		config.CheckRedis, config.CheckRadius,
 	}
-	sendTypes  = slices.Concat(queryTypes, []config.CheckType{config.CheckDNS, config.CheckSIP, config.CheckSimpleTCP, config.CheckUDP})
-	portTypes  = typesExcept(config.CheckPing, config.CheckOn, config.CheckOff)
-	tcpTypes   = typesExcept(config.CheckTCP, config.CheckUDP, config.CheckPing, config.CheckRadius, config.CheckExec, config.CheckOn, config.CheckOff)
+	sendTypes = slices.Concat(queryTypes,
+		[]config.CheckType{config.CheckDNS, config.CheckSIP, config.CheckSimpleTCP, config.CheckUDP})
+	portTypes = typesExcept(config.CheckPing, config.CheckOn, config.CheckOff)
+	tcpTypes  = typesExcept(config.CheckTCP, config.CheckUDP, config.CheckPing, config.CheckRadius, config.CheckExec,
+		config.CheckOn, config.CheckOff)
 	retryTypes = slices.Concat(typesExcept(config.CheckOn, config.CheckOff), config.NodeCheckTypes)
 )
 
 var (
-	dnsRecordTypes = []string{"A", "AAAA", "ANY", "CAA", "CNAME", "DNSKEY", "DS", "MX", "NAPTR", "NS", "PTR", "SOA", "SRV", "TLSA", "TXT"}
-	httpMethods    = []string{"GET", "HEAD", "POST", "PUT", "OPTIONS"}
+	dnsRecordTypes = []string{"A", "AAAA", "ANY", "CAA", "CNAME", "DNSKEY", "DS", "MX", "NAPTR", "NS", "PTR", "SOA",
+		"SRV", "TLSA", "TXT"}
+	httpMethods = []string{"GET", "HEAD", "POST", "PUT", "OPTIONS"}
 )
 
 func typesExcept(types ...config.CheckType) []config.CheckType {
-	return slices.DeleteFunc(slices.Clone(config.CheckTypes), func(t config.CheckType) bool { return slices.Contains(types, t) })
+	return slices.DeleteFunc(slices.Clone(config.CheckTypes),
+		func(t config.CheckType) bool { return slices.Contains(types, t) })
 }
 
 // probeValidator validates the HealthCheck of a director or a [checks.NAME].
@@ -90,7 +103,8 @@ func (v *probeValidator) validateCheck(c *config.HealthCheck, types []config.Che
 	}
 	for _, r := range checkKeys {
 		if r, ok := r.(typedKey); ok && r.write(c) != "" && !slices.Contains(r.types, c.Type) {
-			v.fail(v.place(r.key()), fmt.Sprintf("%s does not belong to %s", r.key(), v.description), wrongTypeFix(r.key(), r.types, c.Type))
+			v.fail(v.place(r.key()), fmt.Sprintf("%s does not belong to %s", r.key(), v.description),
+				wrongTypeFix(r.key(), r.types, c.Type))
 		}
 	}
 	v.add(checkKeys.check(c, v.description, v.place))
@@ -149,24 +163,31 @@ func (v *probeValidator) validateTiming(c *config.HealthCheck) {
 		v.fail(v.place("retry_delay"), v.description+" has a retry_delay without retry", "retry = 1, or leave it out")
 	}
 	if c.Timeout > 5*c.Interval && c.Interval >= minCheckInterval {
-		v.warn(v.place("timeout"), fmt.Sprintf("%s has a timeout of %s and an interval of %s: a hang is detected only after the timeout, whatever the interval",
-			v.description, config.FormatDuration(c.Timeout), config.FormatDuration(c.Interval)), "a shorter timeout, or a longer interval")
+		v.warn(v.place("timeout"),
+			fmt.Sprintf("%s has a timeout of %s and an interval of %s: a hang is detected only after the timeout, whatever the interval",
+				v.description, config.FormatDuration(c.Timeout), config.FormatDuration(c.Interval)),
+			"a shorter timeout, or a longer interval")
 	}
 }
 
 func (v *probeValidator) validateEndpoints(c *config.HealthCheck) {
 	for key, a := range map[string]netip.Addr{"address": c.Address, "source": c.Source} {
 		if a.IsValid() && !isHostAddress(a) {
-			v.fail(v.place(key), fmt.Sprintf("%s of %s cannot be %s", key, v.description, a), `the address of a machine, such as "10.0.0.21"`)
+			v.fail(v.place(key), fmt.Sprintf("%s of %s cannot be %s", key, v.description, a),
+				`the address of a machine, such as "10.0.0.21"`)
 		}
 	}
 	if !c.Source.IsValid() {
 		return
 	}
 	if c.Address.IsValid() && c.Address.Is4() != c.Source.Is4() {
-		v.fail(v.place("source"), fmt.Sprintf("%s goes from %s to %s", v.description, ipvstext.Family(c.Source), ipvstext.Family(c.Address)), "two addresses of one family")
+		v.fail(v.place("source"),
+			fmt.Sprintf("%s goes from %s to %s", v.description, ipvstext.Family(c.Source), ipvstext.Family(c.Address)),
+			"two addresses of one family")
 	} else if !c.Address.IsValid() && v.from.IsValid() && c.Source.Is6() != v.from.Is6() {
-		v.fail(v.place("source"), fmt.Sprintf("%s goes from %s to %s", v.description, ipvstext.Family(c.Source), ipvstext.Family(v.from)), "an address of the same family")
+		v.fail(v.place("source"),
+			fmt.Sprintf("%s goes from %s to %s", v.description, ipvstext.Family(c.Source), ipvstext.Family(v.from)),
+			"an address of the same family")
 	}
 }
 
@@ -179,7 +200,8 @@ func (v *probeValidator) validatePingAddresses(c *config.HealthCheck) {
 		first := cmp.Or(c.Source, c.Addresses[0])
 		switch {
 		case !isHostAddress(a):
-			v.fail(v.place("addresses"), fmt.Sprintf("%s cannot ping %s", v.description, a), `the address of a machine, such as "10.0.0.21"`)
+			v.fail(v.place("addresses"), fmt.Sprintf("%s cannot ping %s", v.description, a),
+				`the address of a machine, such as "10.0.0.21"`)
 		case a.Is4() != first.Is4():
 			v.fail(v.place("addresses"), fmt.Sprintf("%s has %s and %s", v.description, first, a), "addresses of one family")
 		}
@@ -190,22 +212,27 @@ func (v *probeValidator) validateRequest(c *config.HealthCheck) {
 	web := c.Type == config.CheckHTTP || c.Type == config.CheckHTTPS
 	printable := func(key, text string) {
 		if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
-			v.fail(v.place(key), fmt.Sprintf("%s = %q of %s has spaces or control characters in it", key, text, v.description),
+			v.fail(v.place(key),
+				fmt.Sprintf("%s = %q of %s has spaces or control characters in it", key, text, v.description),
 				"leave them out; in a path a space is %20")
 		}
 	}
 	if web {
 		if !strings.HasPrefix(c.Path, "/") {
-			v.fail(v.place("path"), fmt.Sprintf("path = %q of %s does not begin with /", c.Path, v.description), pathFix(c.Path))
+			v.fail(v.place("path"), fmt.Sprintf("path = %q of %s does not begin with /", c.Path, v.description),
+				pathFix(c.Path))
 		} else {
 			printable("path", c.Path)
 		}
 		if !slices.Contains(httpMethods, c.Method) {
-			v.fail(v.place("method"), fmt.Sprintf("method = %q of %s is not a valid choice", c.Method, v.description), "method = "+strings.Join(httpMethods, ", "))
+			v.fail(v.place("method"), fmt.Sprintf("method = %q of %s is not a valid choice", c.Method, v.description),
+				"method = "+strings.Join(httpMethods, ", "))
 		}
 		expectsBody := c.Expect != "" || c.Match != "" || c.Digest != ""
 		if c.Method == "HEAD" && expectsBody {
-			v.fail(v.place("method"), fmt.Sprintf("the answer to HEAD has no body, and %s expects something in it", v.description), `method = "GET"`)
+			v.fail(v.place("method"),
+				fmt.Sprintf("the answer to HEAD has no body, and %s expects something in it", v.description),
+				`method = "GET"`)
 		}
 	}
 	v.validateSend(c)
@@ -218,11 +245,13 @@ func (v *probeValidator) validateRequest(c *config.HealthCheck) {
 
 func (v *probeValidator) validateSend(c *config.HealthCheck) {
 	if c.Type == config.CheckSIP && c.Send != "" && c.Send != "udp" && c.Send != "tcp" {
-		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not a valid choice", c.Send, v.description), `send = "udp" or "tcp": the transport for OPTIONS`)
+		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not a valid choice", c.Send, v.description),
+			`send = "udp" or "tcp": the transport for OPTIONS`)
 	}
 	isLDAP := c.Type == config.CheckLDAP || c.Type == config.CheckLDAPS
 	if isLDAP && c.Send != "" && !strings.Contains(c.Send, "=") {
-		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not the DN of an entry", c.Send, v.description), `send = "dc=example,dc=com"`)
+		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not the DN of an entry", c.Send, v.description),
+			`send = "dc=example,dc=com"`)
 	}
 	expectsReply := c.Expect != "" || c.Match != ""
 	if expectsReply && c.Send == "" && slices.Contains(queryTypes, c.Type) {
@@ -246,7 +275,8 @@ func (v *probeValidator) validateExpectations(c *config.HealthCheck) {
 	for _, s := range c.Status {
 		m := statusPattern.FindStringSubmatch(s)
 		if m == nil || m[2] != "" && m[1] > m[2] {
-			v.fail(v.place("status").On(s), fmt.Sprintf("%q is not an HTTP status or a range of them", s), `status = ["200-299", 301]`)
+			v.fail(v.place("status").On(s), fmt.Sprintf("%q is not an HTTP status or a range of them", s),
+				`status = ["200-299", 301]`)
 		}
 	}
 	if c.Digest != "" && !digestPattern.MatchString(c.Digest) {
@@ -255,7 +285,8 @@ func (v *probeValidator) validateExpectations(c *config.HealthCheck) {
 	}
 	if c.Match != "" {
 		if _, err := regexp.Compile(c.Match); err != nil {
-			v.fail(v.place("match"), fmt.Sprintf("match = %q of %s is not a regular expression: %v", c.Match, v.description, err),
+			v.fail(v.place("match"),
+				fmt.Sprintf("match = %q of %s is not a regular expression: %v", c.Match, v.description, err),
 				"an RE2 expression; '…' in single quotes needs no doubled backslashes")
 		}
 	}
@@ -273,7 +304,8 @@ func (v *probeValidator) validateReferences(c *config.HealthCheck) {
 		}
 	}
 	if c.Record != "" && !slices.Contains(dnsRecordTypes, c.Record) {
-		v.fail(v.place("record"), fmt.Sprintf("record = %q is not a valid choice", c.Record), suggest(c.Record, dnsRecordTypes, nil, "the types of records are"))
+		v.fail(v.place("record"), fmt.Sprintf("record = %q is not a valid choice", c.Record),
+			suggest(c.Record, dnsRecordTypes, nil, "the types of records are"))
 	}
 	files := []struct{ key, path string }{
 		{"ca", c.CA},
@@ -282,7 +314,8 @@ func (v *probeValidator) validateReferences(c *config.HealthCheck) {
 	}
 	for _, f := range files {
 		if f.path != "" && !filepath.IsAbs(f.path) {
-			v.fail(v.place(f.key), fmt.Sprintf("%s = %q of %s is not an absolute path", f.key, f.path, v.description), fmt.Sprintf(`%s = "/etc/haven/…"`, f.key))
+			v.fail(v.place(f.key), fmt.Sprintf("%s = %q of %s is not an absolute path", f.key, f.path, v.description),
+				fmt.Sprintf(`%s = "/etc/haven/…"`, f.key))
 		}
 	}
 	if c.CA != "" && !c.Verify && slices.Contains(tlsTypes, c.Type) {
@@ -293,7 +326,8 @@ func (v *probeValidator) validateReferences(c *config.HealthCheck) {
 // pathFix suggests a fix for a path without a leading /. It splits a URL into host and path.
 func pathFix(path string) string {
 	if u, err := url.Parse(path); err == nil && u.Host != "" {
-		return fmt.Sprintf("host = %s, path = %s", tomltext.Quote(u.Hostname()), tomltext.Quote("/"+strings.TrimPrefix(u.RequestURI(), "/")))
+		return fmt.Sprintf("host = %s, path = %s", tomltext.Quote(u.Hostname()),
+			tomltext.Quote("/"+strings.TrimPrefix(u.RequestURI(), "/")))
 	}
 	return "path = " + tomltext.Quote("/"+path)
 }
@@ -314,10 +348,12 @@ func cutPort(text string) (host, port string, ok bool) {
 // validateSecrets checks that each secret has only one source. No message shows a password.
 func (v *probeValidator) validateSecrets(c *config.HealthCheck) {
 	if c.Password != "" && c.PasswordFile != "" {
-		v.fail(v.place("password_file"), v.description+" has a password and a password_file", "one of the two; a file with mode 0600 is safer")
+		v.fail(v.place("password_file"), v.description+" has a password and a password_file",
+			"one of the two; a file with mode 0600 is safer")
 	}
 	if c.Secret != "" && c.SecretFile != "" {
-		v.fail(v.place("secret_file"), v.description+" has a secret and a secret_file", "one of the two; a file with mode 0600 is safer")
+		v.fail(v.place("secret_file"), v.description+" has a secret and a secret_file",
+			"one of the two; a file with mode 0600 is safer")
 	}
 }
 
@@ -334,7 +370,8 @@ func (v *probeValidator) validateLogin(c *config.HealthCheck) {
 		}
 	case config.CheckRadius:
 		if !secret {
-			v.fail(v.place("secret"), v.description+" needs the secret that it shares with the server", `secret_file = "/etc/haven/radius.secret"`)
+			v.fail(v.place("secret"), v.description+" needs the secret that it shares with the server",
+				`secret_file = "/etc/haven/radius.secret"`)
 		}
 		if (c.Login != "") != password {
 			v.fail(v.place("login"), v.description+" needs a login with a password, or neither",
@@ -348,6 +385,7 @@ func (v *probeValidator) validateLogin(c *config.HealthCheck) {
 	}
 	isLDAP := c.Type == config.CheckLDAP || c.Type == config.CheckLDAPS
 	if isLDAP && c.Login != "" && !password {
-		v.fail(v.place("login"), v.description+" has a login and no password", `password_file = "/etc/haven/check.pass", or leave login out to bind anonymously`)
+		v.fail(v.place("login"), v.description+" has a login and no password",
+			`password_file = "/etc/haven/check.pass", or leave login out to bind anonymously`)
 	}
 }

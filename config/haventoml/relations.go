@@ -36,7 +36,12 @@ func (v *validator) validateRelations() {
 	if !slices.ContainsFunc(v.cluster.Groups, func(g config.Group) bool { return len(g.Apart)+len(g.After) > 0 }) {
 		return
 	}
-	r := &relationValidator{validator: v, position: v.cluster.GroupIndexes(), conflicts: make([][]int, len(v.cluster.Groups)), steps: searchSteps}
+	r := &relationValidator{
+		validator: v,
+		position:  v.cluster.GroupIndexes(),
+		conflicts: make([][]int, len(v.cluster.Groups)),
+		steps:     searchSteps,
+	}
 	before := len(v.errs)
 	weights := map[[2]int]int{}
 	for i := range v.cluster.Groups {
@@ -117,7 +122,9 @@ func (r *relationValidator) validateApart(i int, weights map[[2]int]int) {
 				fmt.Sprintf("a number from 1 to %d: the higher, the lower the other group's node ranks; without a weight they never share a node",
 					config.MaxNeedWeight))
 		case named && weight != a.Weight:
-			r.fail(where, fmt.Sprintf("group %q is apart from %q %s, and %[2]q from %[1]q %[4]s", g.Name, a.Group, how(a.Weight), how(weight)),
+			r.fail(where,
+				fmt.Sprintf("group %q is apart from %q %s, and %[2]q from %[1]q %[4]s", g.Name, a.Group, how(a.Weight),
+					how(weight)),
 				"apart in one of the two: it holds for both")
 		case !named && a.Weight == 0 && slices.ContainsFunc(g.Nodes, isShared):
 			r.conflicts[i] = append(r.conflicts[i], o)
@@ -149,7 +156,8 @@ func (r *relationValidator) validateAcyclic() {
 			case entered[name]:
 				cycle := append([]string{g.Name}, path[slices.Index(path, name):]...)
 				r.fail(r.at("groups", g.Name, "after", fmt.Sprintf("[%d]", j)),
-					"these groups wait for each other, so none of them can start: "+strings.Join(cycle, " after "), "take one of them out of after")
+					"these groups wait for each other, so none of them can start: "+strings.Join(cycle, " after "),
+					"take one of them out of after")
 			default:
 				visit(&r.cluster.Groups[o])
 			}
@@ -164,7 +172,8 @@ func (r *relationValidator) validateAcyclic() {
 	}
 }
 
-// conflictSets returns the sets of groups that compete for nodes, directly or through others, each in the order of the file.
+// conflictSets returns the sets of groups that compete for nodes, directly or through others, each in the order of
+// the file.
 func (r *relationValidator) conflictSets() (sets [][]int) {
 	seen := make([]bool, len(r.conflicts))
 	for i := range r.conflicts {
@@ -228,7 +237,8 @@ func (r *relationValidator) validateCapacity(set []int) {
 		}
 	}
 	r.fail(r.apartPlace(set),
-		fmt.Sprintf("groups %s can never all run: they are kept apart, and have only %s", phrase.And(mapSlice(set, r.name)), phrase.And(nodes)),
+		fmt.Sprintf("groups %s can never all run: they are kept apart, and have only %s",
+			phrase.And(mapSlice(set, r.name)), phrase.And(nodes)),
 		`more nodes for them; or a weight, which lets two share a node if they must: apart = [{ group = "NAME", weight = 5 }]`)
 }
 
@@ -250,7 +260,8 @@ func (r *relationValidator) validatePriorities(set []int) {
 		for _, first := range r.cluster.Prerequisites(&r.cluster.Groups[i], r.position) {
 			if _, conflicting := slices.BinarySearch(set, r.position[first.Name]); conflicting && r.position[first.Name] > i {
 				r.fail(r.at("groups", r.name(i), "after"),
-					fmt.Sprintf("group %q runs after %q, and can displace it by apart, because it is listed first: then neither runs", r.name(i), first.Name),
+					fmt.Sprintf("group %q runs after %q, and can displace it by apart, because it is listed first: then neither runs",
+						r.name(i), first.Name),
 					fmt.Sprintf("list %q before %q in [groups]", first.Name, r.name(i)))
 			}
 		}
@@ -273,7 +284,8 @@ func (r *relationValidator) validateNodeLoss(sets [][]int) {
 			first := slices.DeleteFunc(slices.Sorted(slices.Values(r.conflicts[i])), func(o int) bool { return o > i })
 			r.warnConsequence(r.apartPlace(append(first, i)),
 				fmt.Sprintf("group %q stops when %s is lost: it is apart from %s, and the group that is listed first wins",
-					g.Name, phrase.Or(lost), phrase.And(mapSlice(first, r.name))), "nothing, if that is meant; otherwise another node, or a weight in apart")
+					g.Name, phrase.Or(lost), phrase.And(mapSlice(first, r.name))),
+				"nothing, if that is meant; otherwise another node, or a weight in apart")
 		}
 		for _, first := range r.cluster.Prerequisites(g, r.position) {
 			lost := stopsWithout[first.Name]
@@ -282,7 +294,8 @@ func (r *relationValidator) validateNodeLoss(sets [][]int) {
 			}
 			if len(lost) > 0 {
 				r.warnConsequence(r.at("groups", g.Name, "after"),
-					fmt.Sprintf("group %q stops when %s is lost: it runs after %q, which then has no node", g.Name, phrase.Or(lost), first.Name),
+					fmt.Sprintf("group %q stops when %s is lost: it runs after %q, which then has no node", g.Name,
+						phrase.Or(lost), first.Name),
 					fmt.Sprintf("nothing, if that is meant; otherwise another node for %q", first.Name))
 				break
 			}

@@ -42,17 +42,21 @@ func (v *validator) validateTwoNode() {
 	where := v.firstPlace([]string{"quorum", "two_node"}, device)
 	unfenceable := c.Unfenceable(c.Voters())
 	if conflict := config.VoterFencingConflict(c); conflict != "" {
-		v.fail(where, conflict, suggestDevice(unfenceable[0])+`, or two_node = "takeover" or "stop", or a witness as third vote`)
+		v.fail(where, conflict,
+			suggestDevice(unfenceable[0])+`, or two_node = "takeover" or "stop", or a witness as third vote`)
 	}
 	v.validateNonVoters()
 
 	where = v.at("quorum", "boot_alone")
 	switch {
 	case c.TwoNode == config.StopAlone && c.BootAlone == config.BootTakeover:
-		v.fail(where, `boot_alone = "takeover" and two_node = "stop" contradict each other: the first lets a node go on alone, the second forbids it`,
+		v.fail(where,
+			`boot_alone = "takeover" and two_node = "stop" contradict each other: the first lets a node go on alone, the second forbids it`,
 			`boot_alone = "wait", or two_node = "takeover"`)
 	case c.TwoNode != config.TwoNodeFence && c.BootAlone == config.BootFence:
-		v.fail(where, fmt.Sprintf(`boot_alone = "fence" and two_node = %q contradict each other: that two_node never fences`, c.TwoNode),
+		v.fail(where,
+			fmt.Sprintf(`boot_alone = "fence" and two_node = %q contradict each other: that two_node never fences`,
+				c.TwoNode),
 			`two_node = "fence", or boot_alone = "wait"`)
 	case c.TwoNode == config.TwoNodeFence && c.BootAlone == config.BootTakeover:
 		v.fail(where, `boot_alone = "takeover" and two_node = "fence" contradict each other: `+
@@ -105,8 +109,9 @@ func (v *validator) validateRequirement(g *config.Group) {
 				`[quorum] two_node = "fence", where one of the two fences first, or "stop", or a witness as third vote`)
 		}
 		if unfenceable := c.Unfenceable(g.Nodes); len(unfenceable) > 0 {
-			v.fail(where, fmt.Sprintf("group %q requires fencing, and there is no fence device for %s, where it can run: it could never fail over from there",
-				g.Name, phrase.QuotedAnd(unfenceable)),
+			v.fail(where,
+				fmt.Sprintf("group %q requires fencing, and there is no fence device for %s, where it can run: it could never fail over from there",
+					g.Name, phrase.QuotedAnd(unfenceable)),
 				suggestDevice(unfenceable[0])+", or nodes = […] without that node")
 		}
 	}
@@ -137,7 +142,8 @@ func (v *validator) validateDevices() {
 		if c.NoQuorum == config.QuorumFreeze || c.NoQuorum == config.QuorumIgnore {
 			v.fail(v.firstPlace([]string{"quorum", "no_quorum"}, []string{"fencing", d.Name}),
 				fmt.Sprintf("no_quorum = %q keeps groups running without a majority, "+
-					"and the watchdog (fence device %q) resets the node for it: they contradict each other", c.NoQuorum, d.Name),
+					"and the watchdog (fence device %q) resets the node for it: they contradict each other", c.NoQuorum,
+					d.Name),
 				`no_quorum = "stop", the default`)
 		}
 	}
@@ -165,8 +171,10 @@ func (v *validator) warnSharedPower() {
 			}
 		}
 		if len(alone) > 0 {
-			v.warn(v.at("fencing", d.Name), fmt.Sprintf("fence device %q (%s) is the only one for %s and usually shares the node's power supply: "+
-				"in a power cut fencing fails too, and groups that require it wait for an operator", d.Name, d.Agent, phrase.QuotedAnd(alone)),
+			v.warn(v.at("fencing", d.Name),
+				fmt.Sprintf("fence device %q (%s) is the only one for %s and usually shares the node's power supply: "+
+					"in a power cut fencing fails too, and groups that require it wait for an operator", d.Name, d.Agent,
+					phrase.QuotedAnd(alone)),
 				`a second device at level = 2: a switched power outlet (fence_apc, fence_eaton_snmp, …), or agent = "manual" to accept this`)
 		}
 	}
@@ -228,10 +236,10 @@ func (v *validator) firstPlace(paths ...[]string) config.Place {
 	return p
 }
 
-// DefaultRequires sets the default requires of groups with storage: fencing if there are fence devices,
-// else quorum if there are at least three voters and a required watchdog. It then rejects storage
-// that two nodes could write at once, unless the group has `split_brain = "accepted"`. A database
-// requires fencing if there are fence devices, and is refused if it could get two primaries. It also calls MarkAddressBound.
+// DefaultRequires sets the default requires of groups with storage: fencing if there are fence devices, else
+// quorum if there are at least three voters and a required watchdog. It then rejects storage that two nodes could
+// write at once, unless the group has `split_brain = "accepted"`. A database requires fencing if there are fence
+// devices, and is refused if it could get two primaries. It also calls MarkAddressBound.
 //
 // Call it after agents.Complete, which sets the resources' traits. It is idempotent.
 func DefaultRequires(c *config.Cluster, at config.Locate) (errs, warnings config.Problems) {
@@ -257,13 +265,15 @@ func DefaultRequires(c *config.Cluster, at config.Locate) (errs, warnings config
 		}
 		v.validateDatabase(g)
 		v.warnWeakRequirement(g, storage >= 0)
-		fencesOnFailure := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.OnFailure == config.FailFence })
+		fencesOnFailure := slices.ContainsFunc(g.Resources,
+			func(r config.Resource) bool { return r.OnFailure == config.FailFence })
 		if g.Requires == config.RequiresFencing || fencesOnFailure {
 			used = true
 		}
 	}
 	if len(c.Fencing) > 0 && !used && len(c.Groups) > 0 {
-		v.warn(v.at("fencing", c.Fencing[0].Name), "nothing requires fencing: the devices are used only on an operator's order (haven node fence)",
+		v.warn(v.at("fencing", c.Fencing[0].Name),
+			"nothing requires fencing: the devices are used only on an operator's order (haven node fence)",
 			`requires = "fencing" in the groups that must never run twice`)
 	}
 	return v.errs, v.warnings
@@ -287,7 +297,8 @@ func (v *validator) warnWeakRequirement(g *config.Group, storage bool) {
 	canLoseQuorum := len(c.Voters()) != 2 || c.TwoNode == config.StopAlone
 	if g.Requires == config.RequiresNothing && c.NoQuorum == config.QuorumIgnore && canLoseQuorum {
 		v.warn(v.firstPlace([]string{"quorum", "no_quorum"}),
-			fmt.Sprintf(`no_quorum = "ignore" and group %q requires nothing: it runs on both sides for as long as the network is cut`, g.Name),
+			fmt.Sprintf(`no_quorum = "ignore" and group %q requires nothing: it runs on both sides for as long as the network is cut`,
+				g.Name),
 			`no_quorum = "freeze" or "stop"`)
 	}
 }
@@ -318,7 +329,8 @@ func (v *validator) validateStorage(g *config.Group, r *config.Resource) {
 	}
 	const cutOff = "a node that is cut off could keep writing while another one takes over"
 	accept := fmt.Sprintf(
-		`if you accept that both nodes may write at once, split_brain = "accepted" in group %q (for Heartbeat's files: havend --split-brain accepted)`, g.Name)
+		`if you accept that both nodes may write at once, split_brain = "accepted" in group %q (for Heartbeat's files: havend --split-brain accepted)`,
+		g.Name)
 	switch {
 	case g.Requires == config.RequiresFencing && g.SplitBrain:
 		v.warn(v.at("groups", g.Name, "split_brain"),
@@ -326,16 +338,20 @@ func (v *validator) validateStorage(g *config.Group, r *config.Resource) {
 			`leave it out, or requires = "nothing"`)
 	case g.SplitBrain || g.Requires == config.RequiresFencing:
 	case g.Requires == config.RequiresQuorum && c.Watchdog.Mode != config.WatchdogRequired:
-		v.fail(where, fmt.Sprintf("group %q holds storage (%s) and requires quorum without a required watchdog: a stop could hang forever, and %s",
-			g.Name, name, cutOff), `[watchdog], or requires = "fencing" and a [fencing.NAME] for each of its nodes`)
+		v.fail(where,
+			fmt.Sprintf("group %q holds storage (%s) and requires quorum without a required watchdog: a stop could hang forever, and %s",
+				g.Name, name, cutOff), `[watchdog], or requires = "fencing" and a [fencing.NAME] for each of its nodes`)
 	case g.Requires == config.RequiresQuorum:
 	case g.RequiresExplicit && len(c.Fencing) > 0:
-		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff), `requires = "fencing"; or, `+accept)
+		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff),
+			`requires = "fencing"; or, `+accept)
 	case g.RequiresExplicit && c.Watchdog.Mode == config.WatchdogRequired && len(c.Voters()) >= 3:
-		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff), `requires = "quorum"; or, `+accept)
+		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff),
+			`requires = "quorum"; or, `+accept)
 	default:
-		v.fail(where, fmt.Sprintf("group %q holds storage (%s) and there is neither fencing nor, with three votes or more, a required watchdog: %s",
-			g.Name, name, cutOff),
+		v.fail(where,
+			fmt.Sprintf("group %q holds storage (%s) and there is neither fencing nor, with three votes or more, a required watchdog: %s",
+				g.Name, name, cutOff),
 			"a [fencing.NAME] for each of its nodes, or a witness and [watchdog]; or, "+accept)
 	}
 }

@@ -36,7 +36,8 @@ func (t table) resourceCheck(r *config.Resource) {
 		nested.values = v
 	case string:
 		if kind := config.CheckType(v); !slices.Contains(config.CheckTypes, kind) && !slices.Contains(config.NodeCheckTypes, kind) {
-			t.fail(t.at("check"), fmt.Sprintf("the check of resource %q is not a type of check", r.Name), resourceCheckExample+", or "+shellCheckForm(""))
+			t.fail(t.at("check"), fmt.Sprintf("the check of resource %q is not a type of check", r.Name),
+				resourceCheckExample+", or "+shellCheckForm(""))
 			return
 		}
 		nested.values = map[string]any{"type": v}
@@ -46,7 +47,8 @@ func (t table) resourceCheck(r *config.Resource) {
 	}
 	for _, key := range []string{"everywhere", "nodes"} {
 		if nested.has(key) {
-			t.fail(nested.at(key), fmt.Sprintf("the check of resource %q has %s, but runs only where the resource runs", r.Name, key),
+			t.fail(nested.at(key),
+				fmt.Sprintf("the check of resource %q has %s, but runs only where the resource runs", r.Name, key),
 				"leave it out; a service that runs on every node is not in the line, and has a [checks.NAME] that the group needs")
 			return
 		}
@@ -69,11 +71,13 @@ func shellCheckForm(user string) string {
 // validateResourceCheck validates the check of a resource.
 func (v *validator) validateResourceCheck(r *config.Resource) {
 	if _, ok := r.Params["check"]; ok && r.Agent == "exec" {
-		v.fail(v.at("resources", r.Name, "params", "check"), fmt.Sprintf("check is not a parameter of exec, but a key of [resources.%s]", tomltext.QuoteKey(r.Name)),
+		v.fail(v.at("resources", r.Name, "params", "check"),
+			fmt.Sprintf("check is not a parameter of exec, but a key of [resources.%s]", tomltext.QuoteKey(r.Name)),
 			"on a line of its own: "+shellCheckForm(r.Params["user"])+", or "+resourceCheckExample)
 	}
 	if r.Check != nil && r.Check.Type == config.CheckReplica {
-		v.fail(v.at("resources", r.Name, "check"), fmt.Sprintf("the check of resource %q has the type replica, which is for a group", r.Name),
+		v.fail(v.at("resources", r.Name, "check"),
+			fmt.Sprintf("the check of resource %q has the type replica, which is for a group", r.Name),
 			fmt.Sprintf("reads = %q in the group", r.Check.Subject))
 	} else if r.Check != nil {
 		v.validateServiceCheck(asServiceCheck(r.Check, r.Name), v.below("resources", r.Name, "check"))

@@ -125,7 +125,8 @@ func (f *fileReader) validateAddressResource(t table, r *config.Resource) {
 			f.errs = append(f.errs, m.At(t.at("args")))
 		}
 	case len(r.Args) > 1:
-		t.fail(t.at("args"), fmt.Sprintf("%s takes one argument, an address, not %d", r.Agent, len(r.Args)), fmt.Sprintf("args = [%q]", r.Args[0]))
+		t.fail(t.at("args"), fmt.Sprintf("%s takes one argument, an address, not %d", r.Agent, len(r.Args)),
+			fmt.Sprintf("args = [%q]", r.Args[0]))
 	default:
 		if _, ok := r.ServiceAddress(); !ok {
 			t.fail(t.at("agent"), fmt.Sprintf("%s needs an address", r.Agent),

@@ -122,7 +122,8 @@ func (t table) serviceCheck(name string) config.ServiceCheck {
 			t.fail(t.at(key), fmt.Sprintf("unit does not belong to the %s check %q", s.Type, name),
 				`everywhere = true, and Haven keeps that unit running; or type = "unit"`)
 		default:
-			t.fail(t.at(key), fmt.Sprintf("%s does not belong to the %s check %q", key, s.Type, name), fmt.Sprintf("type = %q, or leave %s out", key, key))
+			t.fail(t.at(key), fmt.Sprintf("%s does not belong to the %s check %q", key, s.Type, name),
+				fmt.Sprintf("type = %q, or leave %s out", key, key))
 		}
 	}
 	return s

@@ -117,7 +117,8 @@ web = { line = "n1 10.0.0.100/24", needs = ["haproxy", "db", "gone"] }
 `
 	after := strings.NewReplacer("password_file = \"/x\"\n", "unit = \"haproxy\"\neverywhere = true\n", `"a"`, `"b"`,
 		"gone]\nunit", "new]\nprocess", `"db", "gone"]`, `{ check = "new", weight = 5 }, "db"]`).Replace(before)
-	old, new := mustParse(t, configtest.CompleteFile(strings.Replace(before, "password_file = \"/x\"\n", "", 1))).Cluster, mustParse(t, configtest.CompleteFile(after)).Cluster
+	old := mustParse(t, configtest.CompleteFile(strings.Replace(before, "password_file = \"/x\"\n", "", 1))).Cluster
+	new := mustParse(t, configtest.CompleteFile(after)).Cluster
 	var got []string
 	for _, c := range Diff(&old, &new) {
 		got = append(got, c.What)

@@ -44,7 +44,8 @@ func (v *validator) validateServiceChecks() {
 		}
 		for _, name := range s.Nodes {
 			if _, ok := v.cluster.Node(name); !ok {
-				v.fail(v.at("checks", s.Name, "nodes"), fmt.Sprintf("check %q is for node %q, which is not in [nodes]", s.Name, name),
+				v.fail(v.at("checks", s.Name, "nodes"),
+					fmt.Sprintf("check %q is for node %q, which is not in [nodes]", s.Name, name),
 					"names of [nodes], or leave nodes out")
 			}
 		}
@@ -74,7 +75,12 @@ func missingKeyMessage(s *config.ServiceCheck, key string) string {
 }
 
 func (v *validator) validateServiceCheck(s *config.ServiceCheck, place config.Locate) {
-	p := probeValidator{validator: v, description: fmt.Sprintf("the %s check %q", s.Type, s.Name), from: netip.IPv4Unspecified(), place: place}
+	p := probeValidator{
+		validator:   v,
+		description: fmt.Sprintf("the %s check %q", s.Type, s.Name),
+		from:        netip.IPv4Unspecified(),
+		place:       place,
+	}
 	p.validateCheck(&s.HealthCheck, slices.Concat(config.CheckTypes, config.NodeCheckTypes))
 	v.add(serviceCheckKeys.check(s, p.description, p.place))
 	needsPort := slices.Contains(portTypes, s.Type) && s.Type != config.CheckExec
@@ -82,7 +88,8 @@ func (v *validator) validateServiceCheck(s *config.ServiceCheck, place config.Lo
 	case needsPort && s.Port == 0 && s.Type.Port() == 0:
 		v.fail(p.place("port"), missingKeyMessage(s, "port"), "port = 80")
 	case s.Type == config.CheckExec && s.Convention != config.ConventionPlain:
-		v.fail(p.place("convention"), fmt.Sprintf("convention = %q of %s is for the servers of a director", s.Convention, p.description),
+		v.fail(p.place("convention"),
+			fmt.Sprintf("convention = %q of %s is for the servers of a director", s.Convention, p.description),
 			"leave it out: exit code 0 passes, any other fails")
 	}
 	if example, ok := subjectExamples[s.Type]; ok {
@@ -94,12 +101,14 @@ func (v *validator) validateServiceCheck(s *config.ServiceCheck, place config.Lo
 			v.fail(p.place(key), fmt.Sprintf("%q is not %s", s.Subject, subjectDescriptions[s.Type]), fix)
 		}
 	} else if s.Subject != "" {
-		v.fail(p.place("type"), fmt.Sprintf("%s has the subject %q, which its type does not use", p.description, s.Subject), "leave it out")
+		v.fail(p.place("type"),
+			fmt.Sprintf("%s has the subject %q, which its type does not use", p.description, s.Subject), "leave it out")
 	}
 	switch {
 	case s.Everywhere == "":
 	case s.Type == config.CheckUnit && s.Everywhere != s.Subject:
-		v.fail(p.place("everywhere"), fmt.Sprintf("%s checks %s but keeps %s running", p.description, s.Subject, s.Everywhere), "the same unit")
+		v.fail(p.place("everywhere"),
+			fmt.Sprintf("%s checks %s but keeps %s running", p.description, s.Subject, s.Everywhere), "the same unit")
 	case s.Type != config.CheckUnit:
 		if fix := subjectFix(config.CheckUnit, s.Everywhere); fix != "" {
 			v.fail(p.place("unit"), fmt.Sprintf("%q is not the name of a systemd unit", s.Everywhere), fix)
@@ -177,12 +186,17 @@ func (v *validator) validateNeeds() {
 			switch {
 			case !ok && n.Check != g.Name && slices.ContainsFunc(v.cluster.Groups, hasCheckName):
 				v.fail(where, fmt.Sprintf("group %q needs %q, which is a group and not a check", g.Name, n.Check),
-					fmt.Sprintf("after = [%q] to run only while that group runs, or a [checks.%s]", n.Check, tomltext.QuoteKey(n.Check)))
+					fmt.Sprintf("after = [%q] to run only while that group runs, or a [checks.%s]", n.Check,
+						tomltext.QuoteKey(n.Check)))
 			case !ok && len(names) == 0:
-				v.fail(where, fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check, tomltext.QuoteKey(n.Check)),
+				v.fail(where,
+					fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check,
+						tomltext.QuoteKey(n.Check)),
 					fmt.Sprintf(serviceCheckExample, tomltext.QuoteKey(n.Check)))
 			case !ok:
-				v.fail(where, fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check, tomltext.QuoteKey(n.Check)),
+				v.fail(where,
+					fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check,
+						tomltext.QuoteKey(n.Check)),
 					suggest(n.Check, names, nil, "the checks are"))
 			case seen[n.Check]:
 				v.fail(where, fmt.Sprintf("group %q needs check %q twice", g.Name, n.Check), "each check once")
@@ -234,7 +248,8 @@ func (v *validator) validateNeedTarget(where config.Place, g *config.Group, s *c
 			continue
 		}
 		check := DescribeCheck(&config.ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject})
-		fix := fmt.Sprintf("to check the service where it runs, leave the need out and write check = %s in [resources.NAME] of that service", check)
+		fix := fmt.Sprintf("to check the service where it runs, leave the need out and write check = %s in [resources.NAME] of that service",
+			check)
 		if _, address := r.ServiceAddress(); address {
 			fix += "; to check a service that runs on every node, leave the group's address out of the check"
 		} else if !strings.Contains(word, "::") {
@@ -245,8 +260,9 @@ func (v *validator) validateNeedTarget(where config.Place, g *config.Group, s *c
 		if port != 0 && r.Check == nil && slices.Contains(services.WellKnownPortsOf(r), port) {
 			fix += "; if another service has that port, give " + word + " a check with its own port"
 		}
-		v.fail(where, fmt.Sprintf("group %q needs check %q, which looks at %s, but the group brings that itself: the check cannot tell "+
-			"whether another node could run the group", g.Name, s.Name, what), fix)
+		v.fail(where,
+			fmt.Sprintf("group %q needs check %q, which looks at %s, but the group brings that itself: the check cannot tell "+
+				"whether another node could run the group", g.Name, s.Name, what), fix)
 		return
 	}
 }

@@ -157,7 +157,8 @@ func choice[T ~string](t table, key string, fallback T, choices []T) T {
 	if slices.Contains(choices, v) {
 		return v
 	}
-	t.fail(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), v), fmt.Sprintf("%s = %s", key, phrase.Or(mapSlice(choices, quoted[T]))))
+	t.fail(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), v),
+		fmt.Sprintf("%s = %s", key, phrase.Or(mapSlice(choices, quoted[T]))))
 	return fallback
 }
 
@@ -205,7 +206,8 @@ func (t table) parseDuration(key string, fallback time.Duration, zero bool) time
 	case d < 0:
 		t.fail(t.at(key), fmt.Sprintf("%s = %q is negative", t.name(key), text), units)
 	case d == 0 && !zero:
-		t.fail(t.at(key), fmt.Sprintf("%s must be longer than zero", t.name(key)), units+"; leave the key out for the default")
+		t.fail(t.at(key), fmt.Sprintf("%s must be longer than zero", t.name(key)),
+			units+"; leave the key out for the default")
 	case d > config.MaxDuration:
 		t.fail(t.at(key), fmt.Sprintf("%s = %q is longer than a year", t.name(key), text), units)
 	default:
@@ -225,7 +227,8 @@ func (t table) texts(key string, value any, example string) []string {
 	for i, v := range list {
 		s, ok := v.(string)
 		if !ok {
-			t.fail(t.at(key, fmt.Sprintf("[%d]", i)), fmt.Sprintf("%s has %s where a text belongs", t.name(key), describeValue(v)), example)
+			t.fail(t.at(key, fmt.Sprintf("[%d]", i)),
+				fmt.Sprintf("%s has %s where a text belongs", t.name(key), describeValue(v)), example)
 			continue
 		}
 		texts = append(texts, s)
@@ -273,7 +276,8 @@ func (t table) references(key, noun, entry, example string, options ...string) i
 			if !plain {
 				nested.values, _ = v.(map[string]any)
 				if nested.values == nil {
-					t.fail(nested.at(), fmt.Sprintf("%s has %s where the name of a %s belongs", t.name(key), describeValue(v), noun), example)
+					t.fail(nested.at(),
+						fmt.Sprintf("%s has %s where the name of a %s belongs", t.name(key), describeValue(v), noun), example)
 					continue
 				}
 				nested.allowKeys(append([]string{noun}, options...)...)

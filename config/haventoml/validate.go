@@ -74,14 +74,16 @@ func (v *validator) validateSectionName(where config.Place, what, name string, s
 	}
 	if other, ok := seen[strings.ToLower(name)]; ok {
 		_, noun, _ := strings.Cut(what, " ")
-		v.fail(where, fmt.Sprintf("%ss %q and %q have the same name, ignoring case", noun, other, name), "names that differ in more than case")
+		v.fail(where, fmt.Sprintf("%ss %q and %q have the same name, ignoring case", noun, other, name),
+			"names that differ in more than case")
 	}
 	seen[strings.ToLower(name)] = name
 }
 
 func (v *validator) validateName() {
 	if v.cluster.Name == "" {
-		v.fail(v.at("cluster"), "the cluster has no name", `cluster = "office"; the name distinguishes clusters on the same network`)
+		v.fail(v.at("cluster"), "the cluster has no name",
+			`cluster = "office"; the name distinguishes clusters on the same network`)
 	} else if !isName(v.cluster.Name, 64) {
 		v.fail(v.at("cluster"), fmt.Sprintf("%q is not a valid name for a cluster", v.cluster.Name),
 			"1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
@@ -113,7 +115,10 @@ func (v *validator) validateTiming() {
 		return // already reported as out of range
 	}
 	if c.Keepalive < config.MinKeepalive {
-		v.fail(v.at("keepalive"), fmt.Sprintf("keepalive %s is shorter than %s", config.FormatDuration(c.Keepalive), config.FormatDuration(config.MinKeepalive)), `keepalive = "10ms" or more`)
+		v.fail(v.at("keepalive"),
+			fmt.Sprintf("keepalive %s is shorter than %s", config.FormatDuration(c.Keepalive),
+				config.FormatDuration(config.MinKeepalive)),
+			`keepalive = "10ms" or more`)
 	}
 	if c.Deadtime < 3*c.Keepalive {
 		fix := fmt.Sprintf("deadtime = %q or more", config.FormatDuration(3*c.Keepalive))
@@ -121,17 +126,23 @@ func (v *validator) validateTiming() {
 			fix += fmt.Sprintf(", or keepalive = %q or less", config.FormatDuration(keepalive))
 		}
 		v.fail(v.at("deadtime"),
-			fmt.Sprintf("deadtime %s is less than three times keepalive %s: two lost packets would cause a failover", config.FormatDuration(c.Deadtime), config.FormatDuration(c.Keepalive)),
+			fmt.Sprintf("deadtime %s is less than three times keepalive %s: two lost packets would cause a failover",
+				config.FormatDuration(c.Deadtime), config.FormatDuration(c.Keepalive)),
 			fix)
 	}
 	if c.Warntime <= 0 {
-		v.fail(v.at("warntime"), "warntime must be longer than zero", fmt.Sprintf("warntime = %q (half of deadtime, the default)", config.FormatDuration(c.Deadtime/2)))
+		v.fail(v.at("warntime"), "warntime must be longer than zero",
+			fmt.Sprintf("warntime = %q (half of deadtime, the default)", config.FormatDuration(c.Deadtime/2)))
 	} else if c.Warntime > c.Deadtime {
-		v.fail(v.at("warntime"), fmt.Sprintf("warntime %s is longer than deadtime %s: it would never be reached", config.FormatDuration(c.Warntime), config.FormatDuration(c.Deadtime)),
+		v.fail(v.at("warntime"),
+			fmt.Sprintf("warntime %s is longer than deadtime %s: it would never be reached",
+				config.FormatDuration(c.Warntime), config.FormatDuration(c.Deadtime)),
 			fmt.Sprintf("warntime = %q (half of deadtime, the default)", config.FormatDuration(c.Deadtime/2)))
 	}
 	if c.Initdead < c.Deadtime {
-		v.fail(v.at("initdead"), fmt.Sprintf("initdead %s is shorter than deadtime %s", config.FormatDuration(c.Initdead), config.FormatDuration(c.Deadtime)),
+		v.fail(v.at("initdead"),
+			fmt.Sprintf("initdead %s is shorter than deadtime %s", config.FormatDuration(c.Initdead),
+				config.FormatDuration(c.Deadtime)),
 			fmt.Sprintf("initdead = %q or more, or leave it out", config.FormatDuration(c.Deadtime)))
 	}
 }
@@ -152,7 +163,8 @@ func (v *validator) validateNodes() {
 	for _, n := range c.Nodes {
 		where := v.at("nodes", n.Name)
 		if !isName(n.Name, 64) {
-			v.fail(where, fmt.Sprintf("%q is not a host name", n.Name), "the name as in uname -n: 1 to 64 letters, digits, dashes, underscores and dots")
+			v.fail(where, fmt.Sprintf("%q is not a host name", n.Name),
+				"the name as in uname -n: 1 to 64 letters, digits, dashes, underscores and dots")
 		}
 		if other, ok := names[strings.ToLower(n.Name)]; ok {
 			if other == n.Name {
@@ -168,13 +180,15 @@ func (v *validator) validateNodes() {
 			v.fail(v.at("nodes", n.Name, "votes"), fmt.Sprintf("node %q has %d votes", n.Name, n.Votes),
 				"votes = 1, or votes = 0 for a node that follows without voting")
 		case n.Witness && n.Votes == 0:
-			v.fail(v.at("nodes", n.Name, "votes"), fmt.Sprintf("witness %q without a vote does nothing at all", n.Name), "leave out votes = 0, or the witness")
+			v.fail(v.at("nodes", n.Name, "votes"), fmt.Sprintf("witness %q without a vote does nothing at all", n.Name),
+				"leave out votes = 0, or the witness")
 		}
 		if n.Votes > 0 {
 			voters++
 			if voters == config.MaxVoters+1 {
 				v.fail(where, fmt.Sprintf("node %q is the eighth voter; the maximum is seven", n.Name),
-					fmt.Sprintf("%s = { addresses = […], votes = 0 }: it follows, and can run groups", tomltext.QuoteKey(n.Name)))
+					fmt.Sprintf("%s = { addresses = […], votes = 0 }: it follows, and can run groups",
+						tomltext.QuoteKey(n.Name)))
 			}
 		}
 		if !n.Witness {
@@ -189,9 +203,11 @@ func (v *validator) validateNodes() {
 		v.fail(v.at("nodes"), "no node has a vote", "votes = 1 (or no votes key) for up to seven nodes")
 	}
 	if workers == 0 {
-		v.fail(v.at("nodes"), "every node is a witness: nothing could run anywhere", "at least one node without witness = true")
+		v.fail(v.at("nodes"), "every node is a witness: nothing could run anywhere",
+			"at least one node without witness = true")
 	} else if voters > 0 && len(slices.DeleteFunc(v.cluster.Voters(), v.cluster.IsWitness)) == 0 {
-		v.fail(v.at("nodes"), "only witnesses have a vote, and a witness decides nothing", "a vote for at least one node without witness = true")
+		v.fail(v.at("nodes"), "only witnesses have a vote, and a witness decides nothing",
+			"a vote for at least one node without witness = true")
 	}
 }
 
@@ -202,10 +218,14 @@ func (v *validator) validateLinkCount(n config.Node) {
 	case links == 0:
 		v.fail(where, noAddressMessage(n.Name), tomltext.QuoteKey(n.Name)+` = ["10.0.0.11"], one address per link`)
 	case links > config.MaxLinks:
-		v.fail(where, fmt.Sprintf("node %q has %d addresses; there can be at most %d links", n.Name, links, config.MaxLinks), "one to three addresses, one per link")
+		v.fail(where,
+			fmt.Sprintf("node %q has %d addresses; there can be at most %d links", n.Name, links, config.MaxLinks),
+			"one to three addresses, one per link")
 	case n.Witness && links < len(first.Addresses): // a witness need not be on every link
 	case links != len(first.Addresses) && len(first.Addresses) > 0 && len(first.Addresses) <= config.MaxLinks:
-		v.fail(where, fmt.Sprintf("node %q has %s where %q has %d", n.Name, phrase.Count(links, "address"), first.Name, len(first.Addresses)),
+		v.fail(where,
+			fmt.Sprintf("node %q has %s where %q has %d", n.Name, phrase.Count(links, "address"), first.Name,
+				len(first.Addresses)),
 			"one address per link, the same number for every node, in the same order")
 	}
 }
@@ -217,24 +237,30 @@ func (v *validator) validateNodeAddresses(n config.Node, taken map[netip.Addr]st
 		a, err := netip.ParseAddr(text)
 		switch {
 		case err != nil:
-			v.fail(where, fmt.Sprintf("%q is not an IP address", text), `a literal such as "10.0.0.11" or "fd00::11"; host names and masks are not accepted`)
+			v.fail(where, fmt.Sprintf("%q is not an IP address", text),
+				`a literal such as "10.0.0.11" or "fd00::11"; host names and masks are not accepted`)
 			continue
 		case a.Zone() != "" || a.Is6() && a.IsLinkLocalUnicast():
-			v.fail(where, fmt.Sprintf("link-local address %s is ambiguous between nodes", text), "a global or unique-local address, as in fd00::11")
+			v.fail(where, fmt.Sprintf("link-local address %s is ambiguous between nodes", text),
+				"a global or unique-local address, as in fd00::11")
 		case a.Is4In6():
 			v.fail(where, fmt.Sprintf("%s is an IPv4 address in IPv6 notation", text), fmt.Sprintf("%q", a.Unmap()))
 		case !isUnicast(a):
-			v.fail(where, fmt.Sprintf("%s is not the address of one machine", text), `the node's own address on this link, such as "10.0.0.11"`)
+			v.fail(where, fmt.Sprintf("%s is not the address of one machine", text),
+				`the node's own address on this link, such as "10.0.0.11"`)
 		}
 		if other, ok := taken[a]; ok {
-			v.fail(where, fmt.Sprintf("address %s of node %q is already %s's", a, n.Name, other), "every node and every link has its own address")
+			v.fail(where, fmt.Sprintf("address %s of node %q is already %s's", a, n.Name, other),
+				"every node and every link has its own address")
 		} else {
 			taken[a] = fmt.Sprintf("node %q", n.Name)
 		}
 		if i < len(first.Addresses) {
 			b, err := netip.ParseAddr(first.Addresses[i])
 			if err == nil && a.Is4() != b.Is4() && !a.Is4In6() && !b.Is4In6() {
-				v.fail(where, fmt.Sprintf("link %d is %s for node %q and %s for node %q", i+1, ipvstext.Family(b), first.Name, ipvstext.Family(a), n.Name),
+				v.fail(where,
+					fmt.Sprintf("link %d is %s for node %q and %s for node %q", i+1, ipvstext.Family(b), first.Name,
+						ipvstext.Family(a), n.Name),
 					"the addresses of one link are all IPv4 or all IPv6, in the same order for every node")
 			}
 		}
@@ -266,7 +292,8 @@ func (v *validator) validateGroups() {
 			"several resources in one line, or a second cluster")
 	}
 	if len(c.Groups) == 0 && !isPublicPart(c) {
-		v.warn(v.at("groups"), "there are no groups: nothing will be run", "one line per group, a node and its resources: n1 10.0.0.100/24")
+		v.warn(v.at("groups"), "there are no groups: nothing will be run",
+			"one line per group, a node and its resources: n1 10.0.0.100/24")
 	}
 
 	names := map[string]string{}
@@ -276,13 +303,15 @@ func (v *validator) validateGroups() {
 		where := v.at("groups", g.Name)
 		line := v.at("groups", g.Name, "line")
 		if !isGroupName(g.Name) {
-			v.fail(where, fmt.Sprintf("%q is not a valid name for a group", g.Name), "1 to 200 printable characters without spaces, not starting with a dash")
+			v.fail(where, fmt.Sprintf("%q is not a valid name for a group", g.Name),
+				"1 to 200 printable characters without spaces, not starting with a dash")
 		}
 		if other, ok := names[strings.ToLower(g.Name)]; ok {
 			if other == g.Name {
 				v.fail(where, fmt.Sprintf("group %q is defined twice", g.Name), "one line per group")
 			} else {
-				v.fail(where, fmt.Sprintf("groups %q and %q differ only in case", other, g.Name), "names that differ in more than case")
+				v.fail(where, fmt.Sprintf("groups %q and %q differ only in case", other, g.Name),
+					"names that differ in more than case")
 			}
 		}
 		names[strings.ToLower(g.Name)] = g.Name
@@ -296,7 +325,8 @@ func (v *validator) validateGroups() {
 		for i := range g.Resources {
 			r := &g.Resources[i]
 			if r.Name == "" || r.Agent == "" || resources[r.Name] {
-				v.fail(line, fmt.Sprintf("group %q has two resources named %q, or one without a name", g.Name, r.Name), "each resource once in a group")
+				v.fail(line, fmt.Sprintf("group %q has two resources named %q, or one without a name", g.Name, r.Name),
+					"each resource once in a group")
 			}
 			resources[r.Name] = true
 			v.validateResource(r)
@@ -335,7 +365,8 @@ func (v *validator) validateServiceAddress(g *config.Group, r *config.Resource, 
 		return
 	}
 	if n, ok := used.nodes[a]; ok {
-		v.fail(line.On(wordOf(g, r)), fmt.Sprintf("address %s of group %q is node %q's own", a, g.Name, n), "an address that is not a node's own")
+		v.fail(line.On(wordOf(g, r)), fmt.Sprintf("address %s of group %q is node %q's own", a, g.Name, n),
+			"an address that is not a node's own")
 	}
 	if other, ok := used.groups[a]; ok {
 		what := fmt.Sprintf("address %s is in group %q and in group %q", a, other, g.Name)
@@ -355,7 +386,8 @@ func (v *validator) validateServiceAddress(g *config.Group, r *config.Resource, 
 func (v *validator) validateLinkLocal(where config.Place, a netip.Addr, links map[netip.Addr]string) {
 	plain := a.WithZone("")
 	if zone, seen := links[plain]; seen && (zone == "") != (a.Zone() == "") {
-		v.fail(where, fmt.Sprintf("address %s is used with and without an interface", plain), fmt.Sprintf("an interface for each, as in %s/64/eth0", plain))
+		v.fail(where, fmt.Sprintf("address %s is used with and without an interface", plain),
+			fmt.Sprintf("an interface for each, as in %s/64/eth0", plain))
 	}
 	links[plain] = a.Zone()
 }
@@ -393,15 +425,18 @@ func (v *validator) validateGroupNodes(g *config.Group) {
 		n, ok := v.cluster.Node(name)
 		switch {
 		case !ok:
-			v.fail(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), config.SuggestNode(v.cluster.Nodes, name))
+			v.fail(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name),
+				config.SuggestNode(v.cluster.Nodes, name))
 		case n.Witness:
-			v.fail(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), config.SuggestNode(v.cluster.Nodes, name))
+			v.fail(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name),
+				config.SuggestNode(v.cluster.Nodes, name))
 		case slices.Contains(g.Nodes[:i], name):
 			v.fail(where, fmt.Sprintf("group %q names node %q twice", g.Name, name), "each node once")
 		}
 	}
 	if g.Preferred < 1 || g.Preferred > len(g.Nodes) {
-		v.fail(v.at("groups", g.Name, "line"), fmt.Sprintf("group %q has no preferred node", g.Name), "the first word of the line is the preferred node")
+		v.fail(v.at("groups", g.Name, "line"), fmt.Sprintf("group %q has no preferred node", g.Name),
+			"the first word of the line is the preferred node")
 	}
 }
 
@@ -419,7 +454,8 @@ func (v *validator) validateResource(r *config.Resource) {
 func (v *validator) validatePageNames() {
 	for i, name := range v.cluster.PageNames {
 		if !isHost(name) {
-			v.fail(v.at("page_names", fmt.Sprintf("[%d]", i)), fmt.Sprintf("%q is not a host name", name), `"n1.example.org", without http://, a port or *`)
+			v.fail(v.at("page_names", fmt.Sprintf("[%d]", i)), fmt.Sprintf("%q is not a host name", name),
+				`"n1.example.org", without http://, a port or *`)
 		}
 	}
 }
@@ -429,7 +465,8 @@ func (v *validator) validateListenAddress(key, address string, defaultValue int)
 	if address == "" {
 		return
 	}
-	fix := fmt.Sprintf(`%s = ":%d" for every address of a node, "127.0.0.1:%d" for this machine only; "" or left out: none`, key, defaultValue, defaultValue)
+	fix := fmt.Sprintf(`%s = ":%d" for every address of a node, "127.0.0.1:%d" for this machine only; "" or left out: none`,
+		key, defaultValue, defaultValue)
 	host, port, err := net.SplitHostPort(address)
 	_, addressErr := netip.ParseAddr(host)
 	switch {
@@ -452,10 +489,12 @@ func (v *validator) validateNAT(n config.Node) {
 	}
 	where := v.at("nodes", n.Name, "nat")
 	if !n.Witness {
-		v.fail(where, fmt.Sprintf("node %q is behind NAT, and only a witness may be", n.Name), "witness = true, or an address that the other nodes reach")
+		v.fail(where, fmt.Sprintf("node %q is behind NAT, and only a witness may be", n.Name),
+			"witness = true, or an address that the other nodes reach")
 	}
 	if len(n.Addresses) > 1 {
-		v.fail(where, fmt.Sprintf("node %q is behind NAT, and has more than one address", n.Name), "one address: that of its router")
+		v.fail(where, fmt.Sprintf("node %q is behind NAT, and has more than one address", n.Name),
+			"one address: that of its router")
 	}
 }
 

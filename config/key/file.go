@@ -28,7 +28,8 @@ func Read(path string) (Keys, error) {
 	// Open first, then stat, so that the checks apply to the file that is read.
 	f, err := safefile.Open(path, os.O_RDONLY, 0)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("read key file: %w; make one with: haven key generate %s, and copy it to every node", err, path)
+		return nil,
+			fmt.Errorf("read key file: %w; make one with: haven key generate %s, and copy it to every node", err, path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read key file: %w", err)
@@ -42,7 +43,9 @@ func Read(path string) (Keys, error) {
 		return nil, fmt.Errorf("read key file: %s is not a regular file", path)
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return nil, fmt.Errorf("read key file: %s has mode %04o: others could read or change the key; run: chmod 600 %s", path, mode, path)
+		return nil,
+			fmt.Errorf("read key file: %s has mode %04o: others could read or change the key; run: chmod 600 %s", path,
+				mode, path)
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && st.Uid != 0 && int(st.Uid) != os.Geteuid() {
 		return nil, fmt.Errorf("read key file: %s belongs to user %d, not to root; run: chown root %s", path, st.Uid, path)
@@ -52,7 +55,9 @@ func Read(path string) (Keys, error) {
 		return nil, fmt.Errorf("read key file: %w", err)
 	}
 	if len(text) > maxFileSize {
-		return nil, fmt.Errorf("read key file: %s is longer than %d bytes; it should have one line of base64 per key", path, maxFileSize)
+		return nil,
+			fmt.Errorf("read key file: %s is longer than %d bytes; it should have one line of base64 per key", path,
+				maxFileSize)
 	}
 	k, err := Parse(text)
 	if err != nil {
@@ -80,7 +85,9 @@ func Parse(text []byte) (Keys, error) {
 			return nil, fmt.Errorf("line %d repeats an earlier key; keep one of them", number)
 		}
 		if len(ks) > 0 && ks.IsWitness() != k.witness {
-			return nil, fmt.Errorf("line %d: the file has both node keys and witness keys; a node needs node keys, and a witness only witness keys", number)
+			return nil,
+				fmt.Errorf("line %d: the file has both node keys and witness keys; a node needs node keys, and a witness only witness keys",
+					number)
 		}
 		ks = append(ks, k)
 		if len(ks) > maxKeys {
@@ -127,7 +134,8 @@ func (ks Keys) Replace(path string) error {
 func (ks Keys) Write(path string) (err error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("%w; a key in use is never overwritten: haven key rotate replaces that of a running cluster; otherwise move the file away first", err)
+		return fmt.Errorf("%w; a key in use is never overwritten: haven key rotate replaces that of a running cluster; otherwise move the file away first",
+			err)
 	}
 	if err != nil {
 		return err

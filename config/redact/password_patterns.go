@@ -28,7 +28,8 @@ func passwordOption(programs, option string) *regexp.Regexp {
 // passwordPatterns match the usual ways to write a password into a command, a header or a message.
 // A new pattern may need a case in patternsFor.
 var passwordPatterns = []*regexp.Regexp{
-	passwordAfter(`(?i:(?:authorization|cookie|x-[\w-]*(?:key|auth))"?:\s*"?(?:(?:basic|bearer|digest|token)\s+)?|\bbearer\s+)`, bareValue),
+	passwordAfter(`(?i:(?:authorization|cookie|x-[\w-]*(?:key|auth))"?:\s*"?(?:(?:basic|bearer|digest|token)\s+)?|\bbearer\s+)`,
+		bareValue),
 	// PGPASSWORD=x, --password=x, MYSQL_PWD=x; but not password_file=x
 	passwordAfter(`(?i:(?:`+secretWords+`|`+abbreviations+`|[_-]auth)(?:[_-]?(?:key|id|\d+))?\s*=\s*)`, bareValue),
 	// password: x, "token":"x"; but not /etc/secret: x

@@ -44,7 +44,8 @@ func ParseVirtual(text, protocol string) (config.Virtual, *config.WordProblem) {
 	if cut {
 		if !slices.Contains(Protocols, tail) {
 			if a, err := netip.ParseAddr(head); err == nil {
-				return invalid(fmt.Sprintf("%q, with the port", netip.AddrPortFrom(a, 80)), "%q is an address with a netmask, not a virtual service", text)
+				return invalid(fmt.Sprintf("%q, with the port", netip.AddrPortFrom(a, 80)),
+					"%q is an address with a netmask, not a virtual service", text)
 			}
 			return invalid(forms, "%q is not a protocol", tail)
 		}
@@ -57,7 +58,8 @@ func ParseVirtual(text, protocol string) (config.Virtual, *config.WordProblem) {
 				"virtual service %q has no port", text)
 		}
 		if _, e := strconv.Atoi(head); e == nil {
-			return invalid(fmt.Sprintf(`"fwmark:%s" for a firewall mark, else `+`"10.0.0.100:%s"`, head, head), "%q is not a virtual service", text)
+			return invalid(fmt.Sprintf(`"fwmark:%s" for a firewall mark, else `+`"10.0.0.100:%s"`, head, head),
+				"%q is not a virtual service", text)
 		}
 		return invalid(forms+"; host names and names of ports are not accepted", "%q is not a virtual service", text)
 	}
@@ -147,7 +149,8 @@ func ParseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.Wo
 	if !ok {
 		if ranged && !strings.ContainsAny(strings.SplitN(end, ":", 2)[0], ".") {
 			if i := strings.LastIndexByte(begin, '.'); i >= 0 {
-				return invalid(fmt.Sprintf("%q: write the last address in full", begin+"-"+begin[:i+1]+end), "%q is not a range of servers", text)
+				return invalid(fmt.Sprintf("%q: write the last address in full", begin+"-"+begin[:i+1]+end),
+					"%q is not a range of servers", text)
 			}
 		}
 		return invalid(serverForms, "%q is not the address of a server", text)
@@ -165,7 +168,8 @@ func ParseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.Wo
 	first = netip.AddrPortFrom(a.Addr(), last.Port())
 	switch n := distance(first.Addr(), last.Addr()); {
 	case first.Addr().Is4() != last.Addr().Is4():
-		return invalid(serverForms, "range %q begins with %s and ends with %s", text, Family(first.Addr()), Family(last.Addr()))
+		return invalid(serverForms, "range %q begins with %s and ends with %s", text, Family(first.Addr()),
+			Family(last.Addr()))
 	case n < 0:
 		return invalid("the lower address first", "range %q ends before it begins", text)
 	case n >= MaxServers:

@@ -74,7 +74,8 @@ func LocalPort(c *config.HealthCheck) int {
 
 // isOnEveryNode reports whether the standbys may have the address on lo, as real servers.
 func isOnEveryNode(g *config.Group, address *config.Resource) bool {
-	return address.Params["lvs_support"] != "" || slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "realserver" })
+	return address.Params["lvs_support"] != "" || slices.ContainsFunc(g.Resources,
+		func(r config.Resource) bool { return r.Agent == "realserver" })
 }
 
 // mounts reports whether path is on a file system that the resource mounts.
