@@ -72,7 +72,8 @@ func TestJSON(t *testing.T) {
 			"--json resource maintenance web", "--json resource unmanage web", "--json resource manage web",
 			"--json node list", "--json node standby n1", "--json node online n1", "--json node maintenance n1", "--json node ready n1", "--json node renew",
 			"--json drill web --dry-run --at "+at,
-			"--json configure show", "--json configure reload", "--json configure restore n2", "--json configure verify "+write("haven.toml", clitest.SmallConfig),
+			"--json configure show", "--json configure reload", "--json configure restore n2",
+			"--json configure verify "+write("haven.toml", clitest.SmallConfig),
 			"--json agent list", "--json agent info IPaddr2", "--json alerts test",
 			"--json key generate "+filepath.Join(dir, "key"), "--json convert heartbeat --node n1 "+dir)
 	})

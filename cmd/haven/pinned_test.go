@@ -22,7 +22,8 @@ import (
 // What the commands print beside the answers of the API, which package control pins. The exit codes are there too.
 func TestPinnedJSON(t *testing.T) {
 	pinned.JSON(t, map[string]any{"database": health.Database{}, "link": health.Link{}, "metrics": monitoring.Sample{}, "drill": drill.Result{},
-		"join": setup.JoinResult{}, "leave": setup.LeaveResult{}, "verify": configure.VerifyResult{}, "diff": configure.DiffResult{}, "convert": convert.Conversion{}, "locate": resource.Location{}})
+		"join": setup.JoinResult{}, "leave": setup.LeaveResult{}, "verify": configure.VerifyResult{},
+		"diff": configure.DiffResult{}, "convert": convert.Conversion{}, "locate": resource.Location{}})
 }
 
 func TestPinnedCommands(t *testing.T) {

@@ -170,7 +170,8 @@ func (v *View) expect(a Address, removal bool) {
 	v.expected[addressKey{a.IP, a.Index}] = removal
 }
 
-// applyOwnChange applies one of the view's own changes to its tables, unless the event has done so. The event for a new IPv6 address arrives late, from a kernel worker.
+// applyOwnChange applies one of the view's own changes to its tables, unless the event has done so. The event for a
+// new IPv6 address arrives late, from a kernel worker.
 func (v *View) applyOwnChange(a Address, removal, succeeded bool) {
 	v.reading.Lock()
 	defer v.reading.Unlock()
@@ -181,6 +182,7 @@ func (v *View) applyOwnChange(a Address, removal, succeeded bool) {
 	if a.IP.Is6() {
 		a.Flags = a.Flags&unix.IFA_F_NOPREFIXROUTE | unix.IFA_F_NODAD | unix.IFA_F_DEPRECATED
 	}
+
 	changed := false
 	if eventPending && succeeded {
 		changed = v.setAddress(a, removal)
@@ -212,6 +214,7 @@ func putAddress(s *socket, a *Address, life time.Duration) {
 		preferred = 0
 		flags |= unix.IFA_F_NODAD
 	}
+
 	var times [unix.SizeofIfaCacheinfo]byte
 	native.PutUint32(times[:], preferred)
 	native.PutUint32(times[4:], valid)

@@ -64,12 +64,14 @@ const eventQueueSize = 2 << 20
 // subscribe makes the socket receive events. own is the port of the socket that makes the view's changes.
 func (s *socket) subscribe(own uint32) error {
 	if unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, eventQueueSize) != nil {
-		_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, eventQueueSize) // a short queue only loses events sooner
+		// a short queue only loses events sooner
+		_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, eventQueueSize)
 	}
 	raw, err := bpf.Assemble(eventFilter(own))
 	if err != nil {
 		return fmt.Errorf("assemble the filter for network events: %w", err)
 	}
+
 	code := make([]unix.SockFilter, len(raw))
 	for i, r := range raw {
 		code[i] = unix.SockFilter{Code: r.Op, Jt: r.Jt, Jf: r.Jf, K: r.K}

@@ -16,6 +16,7 @@ func (v *View) RetryNeighbour(f Flow) bool {
 		b = append(b, 0, 0, 0, 0) // state, flags and type
 		return appendIP(b, unix.NDA_DST, f.To)
 	}
+
 	s := v.queries
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -124,7 +124,8 @@ func (v *View) changeRoute(kind, flags uint16, r Route, lifetime Lifetime) error
 			expires = uint32(min(life, maxRouteLifetime) / time.Second)
 		}
 		s.put(kind, flags, func(b []byte) []byte {
-			b = append(b, family(r.To.Addr()), byte(r.To.Bits()), 0, 0, unix.RT_TABLE_MAIN, Protocol, scope, unix.RTN_UNICAST, 0, 0, 0, 0)
+			b = append(b, family(r.To.Addr()), byte(r.To.Bits()), 0, 0, unix.RT_TABLE_MAIN, Protocol, scope,
+				unix.RTN_UNICAST, 0, 0, 0, 0)
 			b = appendIP(b, unix.RTA_DST, r.To.Masked().Addr())
 			b = appendIP(b, unix.RTA_PREFSRC, r.Source)
 			b = appendUint32(b, unix.RTA_EXPIRES, expires)

@@ -53,7 +53,8 @@ func (o Output) Tail() string {
 	return strings.Join(kept, " | ")
 }
 
-// RunChecked runs a program that must exit with 0, and returns its output. An error includes the program's name and the tail of its output.
+// RunChecked runs a program that must exit with 0, and returns its output. An error includes the program's name and
+// the tail of its output.
 func RunChecked(ctx context.Context, r Runner, c Command) (string, error) {
 	out, err := r.Run(ctx, c)
 	if err != nil {

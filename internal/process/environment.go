@@ -13,8 +13,9 @@ import (
 // execTimeout is how long a process may take to load a program before its environment counts as empty.
 const execTimeout = time.Second
 
-// Environment returns the variables with which a process has started its program, each ended by a zero byte.
-// They read as empty during execve(2), so it waits up to a second for the end of that. Errors are those of reading /proc.
+// Environment returns the variables with which a process has started its program, each ended by a zero byte. They
+// read as empty during execve(2), so it waits up to a second for the end of that. Errors are those of reading
+// /proc.
 func Environment(pid int) ([]byte, error) {
 	dir := "/proc/" + strconv.Itoa(pid)
 	begin := time.Now()
@@ -35,7 +36,8 @@ func Environment(pid int) ([]byte, error) {
 	}
 }
 
-// hasNoEnvironment reports whether a line of /proc/PID/stat shows that the environment is really empty, and not just because an execve is in progress.
+// hasNoEnvironment reports whether a line of /proc/PID/stat shows that the environment is really empty, and not
+// just because an execve is in progress.
 func hasNoEnvironment(stat []byte) bool {
 	const (
 		firstField = 3 // the number in proc(5) of the field after the command

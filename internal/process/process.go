@@ -159,6 +159,7 @@ func (id ID) Wait(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("wait for process %d: %w", id.PID, err)
 	}
+
 	f := os.NewFile(uintptr(fd), "pidfd")
 	defer f.Close()
 	if id.Exited() {
@@ -170,6 +171,7 @@ func (id ID) Wait(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("wait for process %d: %w", id.PID, err)
 	}
+
 	first := true // readable means exited; the first call comes before any wait
 	err = c.Read(func(fd uintptr) bool {
 		if !first {
@@ -228,6 +230,7 @@ func (s Scope) Members() ([]Process, error) {
 			members = append(members, p)
 		}
 	}
+
 	for _, p := range list {
 		if excluded(p) {
 			continue

@@ -7,7 +7,8 @@ import (
 
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// Quote returns a line that sh splits into exactly these words. It quotes only where it must, because people read the line.
+// Quote returns a line that sh splits into exactly these words. It quotes only where it must, because people read
+// the line.
 func Quote(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, w := range words {

@@ -65,6 +65,7 @@ func WhyNotRunnableAs(path, user string) (where, reason string) {
 	if err := (Command{Path: path, User: user}).CheckSafe(); errors.Is(err, safefile.ErrUnsafe) {
 		return path, err.Error()
 	}
+
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) // it may have become a pipe
 	if err != nil {
 		return "", ""
@@ -101,9 +102,11 @@ func checkInterpreter(path, line, user string) (where, reason string) {
 	if filepath.Base(words[0]) != "env" {
 		return "", ""
 	}
+
 	i := slices.IndexFunc(words[1:], func(w string) bool { return !strings.HasPrefix(w, "-") && !strings.Contains(w, "=") })
 	if i >= 0 && !strings.Contains(words[i+1], "/") && Find(words[i+1]) == "" {
-		return words[i+1], fmt.Sprintf("%s: its interpreter, named in its first line, is missing: %s is not in %s", path, words[i+1], Path)
+		return words[i+1], fmt.Sprintf("%s: its interpreter, named in its first line, is missing: %s is not in %s",
+			path, words[i+1], Path)
 	}
 	return "", ""
 }
@@ -129,6 +132,7 @@ func checkELF(path string, f *os.File) (where, reason string) {
 		return path, fmt.Sprintf("%s is a program for another kind of machine (%v, this node is %v): install the one for this node",
 			path, program.Machine, self.Machine)
 	}
+
 	for _, p := range program.Progs {
 		if p.Type != elf.PT_INTERP || p.Filesz > 4096 {
 			continue
@@ -138,7 +142,8 @@ func checkELF(path string, f *os.File) (where, reason string) {
 			return "", ""
 		}
 		if loader := strings.TrimRight(string(name), "\x00"); !isExecutable(loader) {
-			return loader, fmt.Sprintf("%s needs %s, which is not on this node: install the C library that it was built for", path, loader)
+			return loader, fmt.Sprintf("%s needs %s, which is not on this node: install the C library that it was built for",
+				path, loader)
 		}
 	}
 	return "", ""

@@ -1,4 +1,5 @@
-// Package resp is a client for RESP2, the protocol of Redis and Valkey (redis.io/docs/latest/develop/reference/protocol-spec).
+// Package resp is a client for RESP2, the protocol of Redis and Valkey
+// (redis.io/docs/latest/develop/reference/protocol-spec).
 package resp
 
 import (
@@ -98,6 +99,7 @@ func readBulk(r *bufio.Reader, length string) (string, error) {
 	case n > maxString:
 		return "", errors.New("a string has more than 1 MiB")
 	}
+
 	var b strings.Builder
 	if _, err := io.CopyN(&b, r, int64(n)); err != nil {
 		if errors.Is(err, io.EOF) {
@@ -105,6 +107,7 @@ func readBulk(r *bufio.Reader, length string) (string, error) {
 		}
 		return "", err
 	}
+
 	end, err := readLine(r)
 	if err != nil {
 		return "", err

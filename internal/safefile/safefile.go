@@ -87,6 +87,7 @@ func follow(path string) (resolvedPath, error) {
 		}
 		path = dir + "/" + path
 	}
+
 	r := resolvedPath{safe: "/", rest: splitPath(path)}
 	links := 0
 	for len(r.rest) > 0 {
@@ -124,7 +125,8 @@ func follow(path string) (resolvedPath, error) {
 	return r, nil
 }
 
-// protectedByStickyBit reports whether an entry belongs to root in a sticky directory such as /tmp, where others cannot replace it.
+// protectedByStickyBit reports whether an entry belongs to root in a sticky directory such as /tmp, where others
+// cannot replace it.
 func protectedByStickyBit(dir, entry *unix.Stat_t) bool {
 	sticky := dir.Mode&unix.S_ISVTX != 0 && ownedByRoot(dir)
 	hardLinked := entry.Mode&unix.S_IFMT != unix.S_IFDIR && entry.Nlink != 1
@@ -137,7 +139,8 @@ func splitPath(path string) []string {
 
 // unsafeError returns the error for something that another user may have put at a path.
 func (r resolvedPath) unsafeError(path, what string) error {
-	return fmt.Errorf("%s is %s, which is %w since %s: remove it, or name the real file in the configuration", path, what, ErrUnsafe, r.who)
+	return fmt.Errorf("%s is %s, which is %w since %s: remove it, or name the real file in the configuration",
+		path, what, ErrUnsafe, r.who)
 }
 
 // CheckProtected returns an error if another user can change the file at path, or put another in its

@@ -28,10 +28,11 @@ func Command(env *cli.Env) *cobra.Command {
 
 func agentListCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:     "list",
-		Short:   "List the agents found on this node",
-		Example: "  haven agent list",
-		Args:    cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Use:               "list",
+		Short:             "List the agents found on this node",
+		Example:           "  haven agent list",
+		Args:              cli.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := env.Dial()
 			defer client.Close()
@@ -43,6 +44,7 @@ func agentListCommand(env *cli.Env) *cobra.Command {
 				env.PrintJSON(list)
 				return nil
 			}
+
 			var rows [][]string
 			for _, a := range list {
 				rows = append(rows, []string{a.Name, a.Kind, a.Text})
@@ -67,6 +69,7 @@ func agentInfoCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			name := args[0]
 			group, resource, defined := configuration.InForce.FindResource(name)
 			if defined {
@@ -76,6 +79,7 @@ func agentInfoCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			switch {
 			case env.JSON && defined:
 				env.PrintJSON(definedAgent{info, group, &resource})
@@ -140,6 +144,7 @@ func printAgent(env *cli.Env, a control.AgentInfo) {
 	if a.Exclusive {
 		env.Printf("  exclusive: it must never run on two nodes\n")
 	}
+
 	var timing []string
 	for _, action := range slices.Sorted(maps.Keys(a.Timeouts)) {
 		timing = append(timing, fmt.Sprintf("%s %v", action, time.Duration(a.Timeouts[action])*time.Millisecond))
@@ -147,6 +152,7 @@ func printAgent(env *cli.Env, a control.AgentInfo) {
 	if len(timing) > 0 {
 		env.Printf("  timeouts: %s\n", strings.Join(timing, ", "))
 	}
+
 	switch {
 	case a.Address:
 		env.Printf("  monitored when the network changes\n")
@@ -202,6 +208,7 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 			default:
 				return cli.Usagef("an agent has no action %q: probe, start, stop or monitor", args[1])
 			}
+
 			for _, word := range args[2:] {
 				if k, v, ok := strings.Cut(word, "="); ok {
 					if call.Params == nil {
@@ -212,6 +219,7 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 					call.Args = append(call.Args, word)
 				}
 			}
+
 			client := env.Dial()
 			defer client.Close()
 			run, err := client.TestAgent(cmd.Context(), args[0], call)

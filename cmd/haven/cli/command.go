@@ -48,8 +48,10 @@ func UnknownCommandError(cmd *cobra.Command, args []string) error {
 		return Usagef("missing command: one of %s; try haven status or haven --help", strings.Join(verbs, ", "))
 	}
 	if len(args) == 0 {
-		return Usagef("%s: missing command: one of %s (%s --help)", cmd.CommandPath(), strings.Join(verbs, ", "), cmd.CommandPath())
+		return Usagef("%s: missing command: one of %s (%s --help)",
+			cmd.CommandPath(), strings.Join(verbs, ", "), cmd.CommandPath())
 	}
+
 	near := cmd.SuggestionsFor(args[0])
 	for _, noun := range cmd.Root().Commands() {
 		for _, v := range noun.Commands() {

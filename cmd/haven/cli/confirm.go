@@ -32,7 +32,8 @@ func (env *Env) confirmUnless(ctx context.Context, given bool, option, word, tex
 	case given:
 		return nil
 	case !env.Interactive:
-		return Errorf(api.CodeUnsafe, "%s\nnothing has been done: standard input is not a terminal; use %s to skip the confirmation", text, option)
+		return Errorf(api.CodeUnsafe,
+			"%s\nnothing has been done: standard input is not a terminal; use %s to skip the confirmation", text, option)
 	}
 	fmt.Fprintf(env.Err, "%s\nType %s to continue: ", text, word)
 	typed := make(chan string, 1)

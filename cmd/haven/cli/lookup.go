@@ -32,6 +32,7 @@ func FindGroup(s api.Status, word string) (group api.GroupStatus, resource strin
 	if g, ok := byName(word); ok {
 		return g, "", nil
 	}
+
 	for i := range word {
 		if word[i] != '/' {
 			continue
@@ -63,9 +64,11 @@ func unknownGroupError(s api.Status, word string) error {
 			for i, r := range g.Resources {
 				members[i] = r.Name
 			}
-			return Errorf(api.CodeNoSuch, "group %s has no resource %s: it has %s", g.Name, word[len(g.Name)+1:], strings.Join(members, ", "))
+			return Errorf(api.CodeNoSuch, "group %s has no resource %s: it has %s",
+				g.Name, word[len(g.Name)+1:], strings.Join(members, ", "))
 		}
 	}
+
 	isNode := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == word })
 	switch {
 	case isNode:

@@ -50,7 +50,8 @@ func (f *ForceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 // SendOrders sends all orders, then waits for each if asked to, and prints the results. The first
 // failure sets the exit code. It uses before, the earlier status, to warn of groups that will
 // stop.
-func (env *Env) SendOrders(ctx context.Context, client *control.Client, w *WaitFlags, before api.Status, orders ...api.Order) error {
+func (env *Env) SendOrders(ctx context.Context, client *control.Client, w *WaitFlags, before api.Status,
+	orders ...api.Order) error {
 	if w.Timeout <= 0 {
 		return Usagef("--timeout %v: expected a duration above 0, such as 30s", w.Timeout)
 	}
@@ -60,6 +61,7 @@ func (env *Env) SendOrders(ctx context.Context, client *control.Client, w *WaitF
 	if err != nil {
 		return err
 	}
+
 	code := api.CodeOK
 	for i, o := range orders {
 		r := results[i]
@@ -86,12 +88,14 @@ func (env *Env) SendOrders(ctx context.Context, client *control.Client, w *WaitF
 }
 
 // SubmitOrders sends the orders and returns the cluster's answers.
-func (env *Env) SubmitOrders(ctx context.Context, client *control.Client, w *WaitFlags, orders []api.Order) ([]api.OrderResult, error) {
+func (env *Env) SubmitOrders(ctx context.Context, client *control.Client, w *WaitFlags,
+	orders []api.Order) ([]api.OrderResult, error) {
 	results := make([]api.OrderResult, len(orders))
 	for i, o := range orders {
 		r, err := client.Order(ctx, o)
 		if err != nil && AsError(err).Code == api.CodeTimeout && ctx.Err() != nil {
-			return nil, Errorf(api.CodeTimeout, "%s was not answered within %v: it may still be carried out; see haven history",
+			return nil, Errorf(api.CodeTimeout,
+				"%s was not answered within %v: it may still be carried out; see haven history",
 				describeOrder(o, api.OrderResult{}), w.Timeout)
 		}
 		if err != nil {
@@ -159,7 +163,8 @@ func withConsequences(r api.OrderResult, before api.Status, orders []api.Order, 
 		add("; no other node can run " + strings.Join(stopping, ", ") + ": it stops; undo: " + health.Undo(o, r))
 	}
 	if failing := health.WouldFailCheck(before, orders, which); len(failing) > 0 && o.Undo() != "" {
-		add("; a check fails on every other node for " + strings.Join(failing, ", ") + ": haven check; undo: " + health.Undo(o, r))
+		add("; a check fails on every other node for " + strings.Join(failing,
+			", ") + ": haven check; undo: " + health.Undo(o, r))
 	}
 	if too := health.DependencyNote(before, o, r); !waited && !r.Unchanged && too != "" {
 		add("; " + too)

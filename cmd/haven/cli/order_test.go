@@ -235,7 +235,8 @@ func TestWaitUntilItHolds(t *testing.T) {
 		g.Moved, g.Grant = "", 306
 		g.Why = []api.Reason{
 			{Node: "n2", Code: "owner", Text: "it runs here"},
-			clitest.WithCommand(api.Reason{Node: "n1", Code: "failed", Text: "nginx failed 3 times on n1, limit 3: its process has ended"}, "haven resource cleanup web"),
+			clitest.WithCommand(api.Reason{Node: "n1", Code: "failed",
+				Text: "nginx failed 3 times on n1, limit 3: its process has ended"}, "haven resource cleanup web"),
 		}
 	})
 	if text, code := x.Haven(t, "resource", "move", "web", "n1", "--wait"); code != 113 ||

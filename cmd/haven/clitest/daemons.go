@@ -107,6 +107,7 @@ func (x *Fixture) Obey(effect func(s *api.Status, o api.Order) api.OrderResult, 
 		}()
 		return r, nil
 	}
+
 	for len(x.Daemon.Asked()) > 0 {
 		<-x.Daemon.Asked()
 	}

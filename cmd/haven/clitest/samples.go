@@ -16,10 +16,12 @@ import (
 
 // Diagnoses returns sample findings of haven doctor.
 func Diagnoses() []control.Diagnosis {
-	silent := control.Finding{Check: "silence", Level: health.Warn, Symptom: "a failure goes unnoticed until a second one takes the service down",
+	silent := control.Finding{Check: "silence",
+		Level: health.Warn, Symptom: "a failure goes unnoticed until a second one takes the service down",
 		Cause: "failures are not reported: there are no [alerts] and no metrics",
 		Fix:   "email = [\"YOU@example.org\"] in [alerts.me] of haven.toml; then haven alerts test"}
-	shut := control.Finding{Check: "firewall", Level: health.Crit, Symptom: "nodes do not hear each other, perhaps only after the next boot",
+	shut := control.Finding{Check: "firewall",
+		Level: health.Crit, Symptom: "nodes do not hear each other, perhaps only after the next boot",
 		Cause: "firewalld lets port 694 through on eth0 (zone public) only until the next boot or reload",
 		Fix:   "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload"}
 	return []control.Diagnosis{
@@ -41,14 +43,16 @@ func Office() api.Status {
 		return api.ResourceStatus{Name: name, Agent: agent, Node: node, State: "running"}
 	}
 	return api.Status{
-		Cluster: "office", Node: "n1", Coordinator: "n1", Term: 3, Index: 214, Quorum: true, LogID: "8a41c0de", Digest: "1af8c87507d39a49",
+		Cluster: "office",
+		Node:    "n1", Coordinator: "n1", Term: 3, Index: 214, Quorum: true, LogID: "8a41c0de", Digest: "1af8c87507d39a49",
 		Nodes: []api.NodeStatus{
 			{Name: "n1", State: "online", Voter: true},
 			{Name: "n2", State: "online", Voter: true},
 			{Name: "w1", State: "online", Voter: true, Witness: true},
 		},
 		Groups: []api.GroupStatus{
-			{Name: "web", Line: "n2 10.0.0.100/24 nginx", State: "running", Owner: "n2", Grant: 180, Wanted: true, Requires: "nothing",
+			{Name: "web", Line: "n2 10.0.0.100/24 nginx", State: "running", Owner: "n2",
+				Grant: 180, Wanted: true, Requires: "nothing",
 				Resources: []api.ResourceStatus{resource("10.0.0.100", "IPaddr2", "n2"), resource("nginx", "nginx", "n2")},
 				Why: []api.Reason{
 					{Node: "n2", Code: "owner", Text: "it runs here and has no reason to move"},
@@ -74,7 +78,8 @@ func AddChecks(s *api.Status) {
 	Group(s, "db").Needs = []config.Need{{Check: "replica", Weight: 5}}
 	for _, x := range []struct{ name, words string }{{"haproxy", "200 OK"}, {"replica", "0 s behind"}} {
 		for _, n := range []string{"n1", "n2"} {
-			s.Checks = append(s.Checks, api.CheckStatus{Name: x.name, Node: n, State: "ok", Reason: x.words, Since: Now3am - 200*Minute})
+			s.Checks = append(s.Checks,
+				api.CheckStatus{Name: x.name, Node: n, State: "ok", Reason: x.words, Since: Now3am - 200*Minute})
 		}
 	}
 }
@@ -86,7 +91,8 @@ const Refused = "127.0.0.1:80: connection refused"
 func SetCheck(s *api.Status, name, node, state, words string) {
 	for i, x := range s.Checks {
 		if x.Name == name && x.Node == node {
-			s.Checks[i] = api.CheckStatus{Name: name, Node: node, State: api.CheckState(state), Reason: words, Since: Now3am - 5*Minute}
+			s.Checks[i] = api.CheckStatus{Name: name, Node: node, State: api.CheckState(state), Reason: words,
+				Since: Now3am - 5*Minute}
 			if state == "unknown" {
 				s.Checks[i].Since = 0
 			}
@@ -172,14 +178,18 @@ func OldDefinitionReason(cause string) api.Reason {
 // Pool is a director with every kind of server. Each call makes a new one.
 func Pool() status.Director {
 	server := func(address string, state status.ServerState, weight, configured, active int) status.Server {
-		return status.Server{Address: netip.MustParseAddrPort(address), Forward: config.ForwardRoute, State: state, Since: Now3am - 200*Minute,
+		return status.Server{Address: netip.MustParseAddrPort(address), Forward: config.ForwardRoute, State: state,
+			Since:   Now3am - 200*Minute,
 			InTable: true, Weight: weight, Configured: configured, Active: active, Inactive: 3 * active,
 			Traffic: &status.Traffic{Connections: 40_000, PerSecond: float64(active) * 1.25}}
 	}
-	web := status.Service{Virtual: config.Virtual{Protocol: "tcp", Address: netip.MustParseAddrPort("10.0.0.100:80")}, Scheduler: "wrr",
+
+	web := status.Service{Virtual: config.Virtual{Protocol: "tcp", Address: netip.MustParseAddrPort("10.0.0.100:80")},
+		Scheduler:   "wrr",
 		Persistence: 300, Weight: 1, Quorum: 1, Fallback: "10.0.0.77:80",
 		Traffic: &status.Traffic{Connections: 120_000, PerSecond: 15, BytesInPS: 4_000, BytesOutPS: 3_400_000},
-		Servers: []status.Server{server("10.0.0.21:80", status.ServerUp, 1, 1, 12), server("10.0.0.22:80", status.ServerDown, 0, 2, 0),
+		Servers: []status.Server{server("10.0.0.21:80", status.ServerUp, 1, 1, 12),
+			server("10.0.0.22:80", status.ServerDown, 0, 2, 0),
 			server("10.0.0.23:80", status.ServerUp, 0, 1, 2), server("10.0.0.24:80", status.ServerUp, 0, 1, 0),
 			server("10.0.0.25:80", status.ServerUnproven, 0, 1, 0)}}
 	web.Servers[1].Reason, web.Servers[1].Since = "connect: connection refused", Now3am-5*Minute
@@ -193,8 +203,10 @@ func Pool() status.Director {
 		Servers: []status.Server{{Address: netip.MustParseAddrPort("[fd00::21]:0"),
 			Forward: config.ForwardTunnel, State: status.ServerDown, Since: Now3am - Minute, Configured: 1,
 			InTable: true, Reason: "no answer within 3s", Traffic: &status.Traffic{}}}}
-	return status.Director{Name: "www", Group: "web", Resource: "ipvs", Role: status.RoleActive, Services: []status.Service{web, dns},
-		Sync: &status.Sync{State: "master", Interface: "eth0", ID: 1}, Repaired: Now3am - 90*Minute, Drift: "service tcp 10.0.0.100:80 was gone"}
+	return status.Director{Name: "www", Group: "web", Resource: "ipvs",
+		Role: status.RoleActive, Services: []status.Service{web, dns},
+		Sync: &status.Sync{State: "master", Interface: "eth0",
+			ID: 1}, Repaired: Now3am - 90*Minute, Drift: "service tcp 10.0.0.100:80 was gone"}
 }
 
 // Balanced is the office with a director in it.
@@ -210,24 +222,31 @@ func Balanced() api.Status {
 // FailedEverywhere marks a group as failed on all its nodes.
 func FailedEverywhere(g *api.GroupStatus) {
 	SetUnplaced(g,
-		WithCommand(ReasonOn("n2", "failed", "start of nginx failed", "exit code 1: bind() to 10.0.0.100:80 failed"), "haven resource cleanup web"),
-		WithCommand(ReasonOn("n1", "failed", "start of nginx failed", "exit code 1: bind() to 10.0.0.100:80 failed"), "haven resource cleanup web"))
+		WithCommand(ReasonOn("n2", "failed", "start of nginx failed", "exit code 1: bind() to 10.0.0.100:80 failed"),
+			"haven resource cleanup web"),
+		WithCommand(ReasonOn("n1", "failed", "start of nginx failed", "exit code 1: bind() to 10.0.0.100:80 failed"),
+			"haven resource cleanup web"))
 	g.State = "failed"
 	for _, node := range []string{"n2", "n1"} {
-		g.Failures = append(g.Failures, api.Failure{Resource: "nginx", Node: node, Count: 1, Limit: 3, Fatal: true, Action: api.Start,
-			Reason: "exit code 1: bind() to 10.0.0.100:80 failed", Timestamp: Now3am - 4*Minute, Until: Now3am + 6*Minute})
+		g.Failures = append(g.Failures,
+			api.Failure{Resource: "nginx", Node: node, Count: 1, Limit: 3, Fatal: true, Action: api.Start,
+				Reason: "exit code 1: bind() to 10.0.0.100:80 failed", Timestamp: Now3am - 4*Minute, Until: Now3am + 6*Minute})
 	}
 }
 
 // FillJournal fills a journal with a move, a resource failure and a failover.
 func FillJournal(j *server.Journal) {
 	for _, n := range []api.Notice{
-		{Timestamp: Now3am - 200*Minute, Level: "info", Kind: "order", Index: 170, Group: "web", By: "alice", Text: "group web is to run on n2"},
-		{Timestamp: Now3am - 200*Minute + 4, Level: "info", Kind: "grant", Index: 171, Group: "web", Node: "n2", Text: "group web goes to n2: moved by hand"},
+		{Timestamp: Now3am - 200*Minute, Level: "info", Kind: "order", Index: 170, Group: "web", By: "alice",
+			Text: "group web is to run on n2"},
+		{Timestamp: Now3am - 200*Minute + 4, Level: "info", Kind: "grant", Index: 171, Group: "web", Node: "n2",
+			Text: "group web goes to n2: moved by hand"},
 		{Timestamp: Now3am - 30*Minute, Level: "warn", Kind: "failure", Index: 176, Group: "web",
 			Resource: "nginx", Node: "n2", Text: "monitor failed on n2: its process has ended"},
-		{Timestamp: Now3am - 13*Minute, Level: "error", Kind: "silent", Node: "n2", Text: "n2 has been silent for deadtime"},
-		{Timestamp: Now3am - 13*Minute + 2, Level: "info", Kind: "grant", Index: 180, Group: "web", Node: "n1", Text: "group web goes to n1: n2 is silent"},
+		{Timestamp: Now3am - 13*Minute, Level: "error", Kind: "silent", Node: "n2",
+			Text: "n2 has been silent for deadtime"},
+		{Timestamp: Now3am - 13*Minute + 2, Level: "info", Kind: "grant", Index: 180, Group: "web", Node: "n1",
+			Text: "group web goes to n1: n2 is silent"},
 	} {
 		j.Append(n)
 	}

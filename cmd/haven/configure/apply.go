@@ -51,6 +51,7 @@ With --exit-code a change gives exit code 2, also with --dry-run.
 			if err != nil {
 				return err
 			}
+
 			client := env.Dial()
 			defer client.Close()
 			a := control.ApplyRequest{File: file, Text: text, DryRun: dryRun, Base: from}
@@ -94,7 +95,8 @@ func readFile(env *cli.Env, name string) (file, text string, err error) {
 
 // apply shows a dry run, then applies the file. It reports whether anything changed, or would
 // change. If to is not empty, the file must have that digest. arg is the file as it was typed.
-func apply(ctx context.Context, env *cli.Env, client *control.Client, a control.ApplyRequest, arg, to string, f *cli.ConfirmFlags,
+func apply(ctx context.Context, env *cli.Env, client *control.Client, a control.ApplyRequest, arg, to string,
+	f *cli.ConfirmFlags,
 	timeout time.Duration) (changed bool, err error) {
 	request := a
 	a.DryRun = true
@@ -104,7 +106,8 @@ func apply(ctx context.Context, env *cli.Env, client *control.Client, a control.
 	}
 	if preview.Code == api.CodeOK && to != "" && preview.Digest != to {
 		return false, cli.Errorf(api.CodeAgain,
-			"%s has changed: it is configuration %s now, not %s; review it again: haven configure apply --dry-run %[1]s", a.File, preview.Digest, to)
+			"%s has changed: it is configuration %s now, not %s; review it again: haven configure apply --dry-run %[1]s",
+			a.File, preview.Digest, to)
 	}
 	if !env.JSON {
 		printPreview(env, a.File, preview, request.DryRun)
@@ -113,7 +116,8 @@ func apply(ctx context.Context, env *cli.Env, client *control.Client, a control.
 		preview.DryRun = request.DryRun
 		err := printApplyResult(env, preview)
 		if err == nil && preview.Changed && !env.JSON {
-			env.Printf("to apply exactly this: haven configure apply --from %s --to %s %s\n", preview.Base, preview.Digest, process.Quote(arg))
+			env.Printf("to apply exactly this: haven configure apply --from %s --to %s %s\n",
+				preview.Base, preview.Digest, process.Quote(arg))
 		}
 		return preview.Changed, err
 	}
@@ -147,7 +151,8 @@ func risks(file string, a control.Applied) (texts []string) {
 	var stopped, stranded []string
 	for _, x := range a.Changes {
 		if x.What == api.TransitionStop {
-			if slices.ContainsFunc(a.Diff, func(d haventoml.Change) bool { return d.Group == x.Group && d.Kind == haventoml.Removed }) {
+			removesGroup := func(d haventoml.Change) bool { return d.Group == x.Group && d.Kind == haventoml.Removed }
+			if slices.ContainsFunc(a.Diff, removesGroup) {
 				stopped = append(stopped, x.Group)
 			} else {
 				stranded = append(stranded, x.Group)
@@ -178,6 +183,7 @@ func printPreview(env *cli.Env, file string, a control.Applied, dryRun bool) {
 	if a.Code != api.CodeOK || a.Unchanged {
 		return
 	}
+
 	verb := "changes"
 	if dryRun {
 		verb = "would change"
@@ -194,7 +200,8 @@ func printPreview(env *cli.Env, file string, a control.Applied, dryRun bool) {
 	env.Printf("Effects:\n")
 	for _, x := range a.Changes {
 		if x.Within > 0 {
-			x.Text += fmt.Sprintf("; the stop and the start take at most %s by their timeouts", config.FormatDuration(x.Within))
+			x.Text += fmt.Sprintf("; the stop and the start take at most %s by their timeouts",
+				config.FormatDuration(x.Within))
 		}
 		env.Printf("  %s\n", x.Text)
 		for _, step := range x.Steps() {

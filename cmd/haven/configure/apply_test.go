@@ -176,7 +176,8 @@ func TestApplyATypingError(t *testing.T) {
 	x = clitest.NewFixture(t, clitest.Office())
 	applying(x, restart, func(s *api.Status) {
 		s.Digest = newDigest
-		clitest.Group(s, "web").Why = []api.Reason{{Node: "n2", Code: "owner", Text: "it runs here"}, clitest.ReasonOn("n1", "lacks", "it cannot run", "ngnix is missing")}
+		clitest.Group(s, "web").Why = []api.Reason{{Node: "n2", Code: "owner", Text: "it runs here"},
+			clitest.ReasonOn("n1", "lacks", "it cannot run", "ngnix is missing")}
 	})
 	text, code = x.Haven(t, "configure", "apply", "--force", file)
 	if code != 0 || !strings.Contains(text, "warning: web: it cannot run on n1: ngnix is missing\n") {

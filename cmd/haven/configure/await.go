@@ -20,7 +20,8 @@ import (
 const prerequisitesTimeout = 5 * time.Second
 
 // awaitPrerequisites waits until every node has checked the changed groups, and returns what is missing where.
-func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Client, diff []haventoml.Change) (missing []api.Lack) {
+func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Client,
+	diff []haventoml.Change) (missing []api.Lack) {
 	ctx, cancel := context.WithTimeout(ctx, prerequisitesTimeout)
 	defer cancel()
 	printed := ""
@@ -54,7 +55,8 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 }
 
 // awaitInForce waits until the configuration is in force, and prints what it is waiting for.
-func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a control.Applied, timeout time.Duration) api.OrderResult {
+func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a control.Applied,
+	timeout time.Duration) api.OrderResult {
 	r := a.OrderResult
 	end := func(code api.Code, format string, args ...any) api.OrderResult {
 		return r.Then(code, fmt.Sprintf(format, args...))
@@ -68,7 +70,8 @@ func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a c
 				"configuration %s is not in force after %v: %s; it stays pending and comes into force automatically; see haven status",
 				a.Digest, timeout, waitingFor)
 		case err != nil:
-			return end(cli.AsError(err).Code, "%s (configuration %s is stored: %s)", cli.AsError(err).Text, a.Digest, r.Text)
+			return end(cli.AsError(err).Code, "%s (configuration %s is stored: %s)",
+				cli.AsError(err).Text, a.Digest, r.Text)
 		case report.Index < a.Index:
 			continue
 		case report.Pending == "" && report.Digest == a.Digest,
@@ -77,7 +80,8 @@ func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a c
 		case report.Pending == "" && printed != "":
 			return end(api.CodeError, "configuration %s has not come into force: %s is", a.Digest, report.Digest)
 		case report.Pending != "" && report.Pending != a.Digest:
-			return end(api.CodeError, "configuration %s has been replaced by %s, which is pending", a.Digest, report.Pending)
+			return end(api.CodeError, "configuration %s has been replaced by %s, which is pending",
+				a.Digest, report.Pending)
 		}
 		waitingFor = "it must be stored by every new voter, a majority of the old voters and a majority of all"
 		if missing := health.MissingVoters(report.Status); len(missing) > 0 {
@@ -113,9 +117,12 @@ func awaitTimingChange(ctx context.Context, env *cli.Env, client *control.Client
 	for report, err := range client.Watch(ctx) {
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
-			return r.Then(api.CodeTimeout, fmt.Sprintf("%s, but %s; the change goes on by itself: see haven status", r.Text, waitingFor))
+			return r.Then(api.CodeTimeout,
+				fmt.Sprintf("%s, but %s; the change goes on by itself: see haven status", r.Text, waitingFor))
 		case err != nil:
-			return r.Then(cli.AsError(err).Code, fmt.Sprintf("%s: %s, but %s; the change goes on by itself: see haven status", cli.AsError(err).Text, r.Text, waitingFor))
+			return r.Then(cli.AsError(err).Code,
+				fmt.Sprintf("%s: %s, but %s; the change goes on by itself: see haven status",
+					cli.AsError(err).Text, r.Text, waitingFor))
 		case !report.Quorum || report.Version == 0:
 			continue // only a coordinator's view knows of the change
 		case report.Timing == nil:

@@ -33,10 +33,11 @@ func printWarnings(env *cli.Env, warnings config.Problems) {
 
 func showConfigCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:     "show",
-		Short:   "Print the configuration in force, as haven.toml",
-		Example: "  haven configure show > new.toml",
-		Args:    cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Use:               "show",
+		Short:             "Print the configuration in force, as haven.toml",
+		Example:           "  haven configure show > new.toml",
+		Args:              cli.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := env.Dial()
 			defer client.Close()
@@ -69,7 +70,8 @@ nothing (exit code 78).
 
 Unless --force, it refuses a file that would undo a newer change: an earlier configuration
 (107), an edit of one (75), or any edit while another configuration is pending (75).`,
-		Args: cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:              cli.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := env.Dial()
 			defer client.Close()
@@ -94,7 +96,8 @@ func restoreCommand(env *cli.Env) *cobra.Command {
 		Example: "  haven configure restore\n  haven configure restore n2",
 		Long: `Replaces the file of NODE, or of this node, by the configuration in force. The old content is
 kept as FILE.old. Nothing changes in the cluster.`,
-		Args: cli.RangeArgs(0, 1, "which node?"), ValidArgsFunction: cobra.NoFileCompletions,
+		Args:              cli.RangeArgs(0, 1, "which node?"),
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
 			defer client.Close()

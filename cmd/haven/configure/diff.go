@@ -33,6 +33,7 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 			if err != nil {
 				return err
 			}
+
 			d := DiffResult{File: configuration.Source}
 			file := configuration.File
 			if len(args) > 0 || s.Heartbeat != "" {
@@ -83,7 +84,8 @@ func printChanges(env *cli.Env, d DiffResult) {
 }
 
 func printDiff(env *cli.Env, changes []haventoml.Change) {
-	sign := map[haventoml.ChangeKind]string{haventoml.Added: "+", haventoml.Removed: "-", haventoml.Changed: "~", haventoml.Settings: "~"}
+	sign := map[haventoml.ChangeKind]string{haventoml.Added: "+", haventoml.Removed: "-", haventoml.Changed: "~",
+		haventoml.Settings: "~"}
 	for _, change := range changes {
 		env.Printf("  %s %s\n", sign[change.Kind], change.What)
 	}

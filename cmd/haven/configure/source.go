@@ -37,7 +37,8 @@ func (s *Source) checkFenceDevices(c *config.Cluster, at config.Locate) (mistake
 
 // addFlags adds --heartbeat, --node and --split-brain to cmd, and returns cmd.
 func (s *Source) addFlags(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringVar(&s.Heartbeat, "heartbeat", "", "read ha.cf, haresources and authkeys in this directory instead of a file")
+	cmd.Flags().StringVar(&s.Heartbeat, "heartbeat", "",
+		"read ha.cf, haresources and authkeys in this directory instead of a file")
 	s.AddHeartbeatFlags(cmd)
 	return cmd
 }
@@ -88,13 +89,22 @@ func (s *Source) Load() (*haventoml.Loaded, config.Problems, error) {
 		return nil, warnings, cli.FileError(err)
 	}
 	if s.Node != "" && r.Node == "" {
-		return nil, warnings, config.Problems{{Place: config.Place{File: s.path()}, What: "there is no node " + s.Node, Fix: "--node with one of its nodes"}}
+		return nil, warnings, config.Problems{{Place: config.Place{File: s.path()}, What: "there is no node " + s.Node,
+			Fix: "--node with one of its nodes"}}
 	}
 	return r.Loaded, warnings, nil
 }
 
 // Read reads the source. It may return a partial result together with an error.
 func (s *Source) Read() (*standard.Reading, error) {
-	return standard.Source{File: s.File, Heartbeat: s.Heartbeat, SplitBrain: s.SplitBrain != "", Text: s.Text, Node: s.Node,
-		RunDir: filepath.Dir(control.DefaultSocket), Programs: resources.Programs{Purpose: "meta-data"}, Check: s.checkFenceDevices}.Read()
+	return standard.Source{
+		File:       s.File,
+		Heartbeat:  s.Heartbeat,
+		SplitBrain: s.SplitBrain != "",
+		Text:       s.Text,
+		Node:       s.Node,
+		RunDir:     filepath.Dir(control.DefaultSocket),
+		Programs:   resources.Programs{Purpose: "meta-data"},
+		Check:      s.checkFenceDevices,
+	}.Read()
 }

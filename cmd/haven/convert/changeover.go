@@ -23,7 +23,8 @@ import (
 
 // addSiteFlags adds the --address flag to a converter's command, and the changeover plan to its help text.
 func addSiteFlags(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringArray("address", nil, "a node's own address as `NODE=ADDRESS`, if the files do not tell it; once for each node and link")
+	cmd.Flags().StringArray("address", nil,
+		"a node's own address as `NODE=ADDRESS`, if the files do not tell it; once for each node and link")
 	last := strings.LastIndexByte(cmd.Long, '\n') // the exit codes
 	cmd.Long = cmd.Long[:last] + `
 The plan for the day follows on standard error: the commands for each node that hand the running
@@ -42,6 +43,7 @@ func finishConversion(env *cli.Env, cmd *cobra.Command, files string, converted 
 	if err != nil {
 		return cli.FileError(err)
 	}
+
 	var site changeover.Site
 	if env.Host.Site != nil {
 		site = env.Host.Site(&converted.Cluster)
@@ -50,6 +52,7 @@ func finishConversion(env *cli.Env, cmd *cobra.Command, files string, converted 
 	if err != nil {
 		return err
 	}
+
 	before, err := readExistingOutput(env, &site)
 	if err != nil {
 		return err
@@ -89,7 +92,8 @@ func parseAddressFlags(cmd *cobra.Command, c *config.Cluster) (map[string][]stri
 		node, address, _ := strings.Cut(text, "=")
 		a, err := netip.ParseAddr(address)
 		if _, known := c.Node(node); err != nil || !known {
-			return nil, cli.Usagef("--address %s: expected NODE=ADDRESS, where NODE is one of %s", text, strings.Join(changeover.NodeNames(c), ", "))
+			return nil, cli.Usagef("--address %s: expected NODE=ADDRESS, where NODE is one of %s",
+				text, strings.Join(changeover.NodeNames(c), ", "))
 		}
 		addresses[node] = append(addresses[node], a.String())
 	}

@@ -35,7 +35,10 @@ func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "convert",
 		Short: "Come over from keepalived, Heartbeat or Pacemaker: a haven.toml and a plan",
-	}, addSiteFlags(convertHeartbeatCommand(env)), addSiteFlags(convertKeepalivedCommand(env)), addSiteFlags(convertPacemakerCommand(env)),
+	},
+		addSiteFlags(convertHeartbeatCommand(env)),
+		addSiteFlags(convertKeepalivedCommand(env)),
+		addSiteFlags(convertPacemakerCommand(env)),
 		convertLdirectordCommand(env))
 }
 
@@ -71,7 +74,9 @@ Exit codes: 0 done, 66 files not found, 78 they have mistakes.`,
 			if err := s.SelectFile(nil, env.Instance.Config()); err != nil {
 				return err
 			}
-			made, err := heartbeat.Convert(s.Heartbeat, heartbeatconfig.Options{Node: s.Node, SplitBrainAccepted: s.SplitBrain != ""})
+
+			made, err := heartbeat.Convert(s.Heartbeat,
+				heartbeatconfig.Options{Node: s.Node, SplitBrainAccepted: s.SplitBrain != ""})
 			return finishConversion(env, cmd, s.Heartbeat, made, err)
 		},
 	}
@@ -108,6 +113,7 @@ Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
 				sources = append(sources, keepalived.Source{Node: node, Path: path})
 				paths = append(paths, path)
 			}
+
 			made, err := keepalived.Load(sources)
 			return finishConversion(env, cmd, strings.Join(paths, ", "), made, err)
 		},
@@ -134,6 +140,7 @@ Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
 				}
 				files[i] = &f
 			}
+
 			registry := standard.New(standard.Options{Programs: resources.Programs{Purpose: "meta-data"}})
 			made, err := pacemaker.Convert(*files[0], files[1], registry)
 			return finishConversion(env, cmd, strings.Join(args, ", "), made, err)

@@ -25,7 +25,8 @@ deleted. It is refused on the node that has the primary.
 
 The copy goes on if this command or havend ends, and begins again after a reboot. Run the command
 again to see its progress.`,
-		Args: cli.RangeArgs(0, 1, "which group?"), ValidArgsFunction: env.CompleteGroups(false),
+		Args:              cli.RangeArgs(0, 1, "which group?"),
+		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			client := env.Dial()
@@ -35,8 +36,10 @@ again to see its progress.`,
 				return err
 			}
 			if !db.inForce {
-				return cli.Errorf(api.CodeError, "group %s is not in force, or havend does not run: haven configure apply", db.group.Name)
+				return cli.Errorf(api.CodeError,
+					"group %s is not in force, or havend does not run: haven configure apply", db.group.Name)
 			}
+
 			answer, err := client.Database(ctx, db.group.Name, control.DatabaseProgress)
 			if err == nil && answer.Server.Role != replication.RoleCopying {
 				err = beginCopy(ctx, env, client, db)
@@ -64,18 +67,21 @@ func beginCopy(ctx context.Context, env *cli.Env, client *control.Client, db loc
 		}
 		primary := runningPrimary(report.Status, db.group.Name)
 		if primary == db.agent.Node {
-			return cli.Errorf(api.CodeUnsafe, "%s has the primary, whose data the others copy: run this on another node", primary)
+			return cli.Errorf(api.CodeUnsafe,
+				"%s has the primary, whose data the others copy: run this on another node", primary)
 		}
 		if primary != "" {
 			break
 		}
 		if process.Pause(waiting, copyPollInterval) != nil {
-			return cli.Errorf(api.CodeUnsafe, "group %s has no running primary to copy from: haven status %[1]s", db.group.Name)
+			return cli.Errorf(api.CodeUnsafe, "group %s has no running primary to copy from: haven status %[1]s",
+				db.group.Name)
 		}
 	}
 	if _, err := prepareServer(ctx, env, db); err != nil {
 		return err
 	}
+
 	_, err := client.Database(ctx, db.group.Name, control.DatabaseCopy)
 	return err
 }
@@ -98,7 +104,9 @@ func isReplicaConnected(ctx context.Context, client *control.Client, group, node
 	report, _ := client.Status(ctx) // after an error the report is empty, and the caller retries
 	return slices.ContainsFunc(report.Status.Groups, func(g api.GroupStatus) bool {
 		return g.Name == group && g.Database != nil &&
-			slices.ContainsFunc(g.Database.Servers, func(s api.DatabaseServer) bool { return s.Node == node && s.Connected })
+			slices.ContainsFunc(g.Database.Servers, func(s api.DatabaseServer) bool {
+				return s.Node == node && s.Connected
+			})
 	})
 }
 
@@ -128,7 +136,8 @@ func followCopy(ctx context.Context, env *cli.Env, client *control.Client, group
 			s.Role == replication.RoleReplica && s.Trouble == "": // Redis gets its data only now
 			lastActive = time.Now()
 		case s.Remedy != "" || time.Since(lastActive) > primaryTimeout:
-			return cli.Errorf(api.CodeError, "the data is copied, but the server is no replica yet: %s", cmp.Or(s.Trouble, "see haven status "+group))
+			return cli.Errorf(api.CodeError, "the data is copied, but the server is no replica yet: %s",
+				cmp.Or(s.Trouble, "see haven status "+group))
 		}
 		if s.Progress != "" && s.Progress != shown {
 			shown = s.Progress

@@ -59,19 +59,24 @@ func localDatabase(ctx context.Context, env *cli.Env, client *control.Client, ar
 	if !db.inForce {
 		r, err := (&configure.Source{File: env.Instance.Config(), Node: node}).Read()
 		if err != nil {
-			return db, cli.Errorf(api.CodeError, "no such database is in force, and %s cannot be used: %v", env.Instance.Config(), err)
+			return db, cli.Errorf(api.CodeError, "no such database is in force, and %s cannot be used: %v",
+				env.Instance.Config(), err)
 		}
 		db.cluster = &r.Loaded.Cluster
 		node = r.Node
 	}
+
 	switch groups := databaseGroups(db.cluster, node, args); len(groups) {
 	case 0:
-		return db, control.NotFound("this node has no database group %s: first add a line such as db = \"%s primary::UNIT ADDRESS/BITS\" to %s, "+
-			"and run haven configure reload", strings.Join(append(args, "yet"), " "), db.cluster.Nodes[0].Name, env.Instance.Config())
+		return db, control.NotFound("this node has no database group %s: "+
+			"first add a line such as db = \"%s primary::UNIT ADDRESS/BITS\" to %s, "+
+			"and run haven configure reload",
+			strings.Join(append(args, "yet"), " "), db.cluster.Nodes[0].Name, env.Instance.Config())
 	case 1:
 		db.group = groups[0]
 	default:
-		return db, cli.Usagef("which group? This node has several databases, such as %s and %s", groups[0].Name, groups[1].Name)
+		return db, cli.Usagef("which group? This node has several databases, such as %s and %s",
+			groups[0].Name, groups[1].Name)
 	}
 	db.agent = standard.Databases(standard.New(standard.Options{
 		Dir: filepath.Dir(env.Socket), Node: node, Programs: resources.Programs{Purpose: "database"},

@@ -23,7 +23,8 @@ and restarts it if a setting needs that. The group may be in force, or only in t
 Run it on the node that has the data. On the others haven database copy includes it.
 
 Exit codes: 0 the server is fit, 1 a person must mend a setting.`,
-		Args: cli.RangeArgs(0, 1, "which group?"), ValidArgsFunction: env.CompleteGroups(false),
+		Args:              cli.RangeArgs(0, 1, "which group?"),
+		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
 			defer client.Close()
@@ -31,6 +32,7 @@ Exit codes: 0 the server is fit, 1 a person must mend a setting.`,
 			if err != nil {
 				return err
 			}
+
 			p, err := prepareServer(cmd.Context(), env, db)
 			if err == nil && p.Restart {
 				err = restartServer(cmd.Context(), env, client, db, p.Unit)
@@ -88,6 +90,7 @@ func restartServer(ctx context.Context, env *cli.Env, client *control.Client, db
 			return err
 		}
 	}
+
 	switch {
 	case answer.Primary:
 		report, err := client.Status(ctx)

@@ -20,9 +20,10 @@ the lag of each server, which of them could take over and why not, and data that
 The word status may be left out.
 
 Exit codes: 0 no database has a problem, 1 one has, 105 there is no such database.`,
-		Example: "  haven database\n  haven database status db",
-		Args:    cli.RangeArgs(0, 1, "which group?"), ValidArgsFunction: env.CompleteGroup,
-		RunE: func(cmd *cobra.Command, words []string) error { return databaseStatus(env, cmd, words) },
+		Example:           "  haven database\n  haven database status db",
+		Args:              cli.RangeArgs(0, 1, "which group?"),
+		ValidArgsFunction: env.CompleteGroup,
+		RunE:              func(cmd *cobra.Command, words []string) error { return databaseStatus(env, cmd, words) },
 	}
 }
 
@@ -37,6 +38,7 @@ func databaseStatus(env *cli.Env, cmd *cobra.Command, words []string) error {
 	if err != nil {
 		return err
 	}
+
 	all := health.Databases(report.Status)
 	switch {
 	case len(all) == 0 && len(words) > 0:
@@ -46,6 +48,7 @@ func databaseStatus(env *cli.Env, cmd *cobra.Command, words []string) error {
 	case len(all) == 0:
 		env.Printf("there is no replicated database: no group's line has primary::UNIT\n")
 	}
+
 	var result error
 	for i, d := range all {
 		problems := report.Health.About(report.Status, []string{d.Group})
@@ -71,7 +74,8 @@ func printDatabase(env *cli.Env, d health.Database, h health.Verdict) {
 	env.PrintTable(rows...)
 	for _, x := range d.Servers {
 		for _, path := range x.KeptAside {
-			env.Printf("kept aside on %s: %s (from before it became a replica; remove it when you no longer need it)\n", x.Node, path)
+			env.Printf("kept aside on %s: %s (from before it became a replica; remove it when you no longer need it)\n",
+				x.Node, path)
 		}
 	}
 	if h.Level != health.OK {

@@ -34,8 +34,9 @@ and a remedy for that machine. It changes nothing.
 Every node checks itself. On a witness, or if no daemon runs yet, only this machine is checked.
 
 Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause an outage.`,
-		Example: "  haven doctor",
-		Args:    cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  haven doctor",
+		Args:              cli.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, alone, err := diagnose(cmd.Context(), env, false)
 			if err != nil {
@@ -73,7 +74,8 @@ const localTimeout = 20 * time.Second
 // DiagnoseLocally diagnoses this machine without a daemon, using its configuration if there is one.
 func DiagnoseLocally(ctx context.Context, env *cli.Env, files bool) (control.Diagnosis, error) {
 	if os.Geteuid() != 0 {
-		return control.Diagnosis{}, cli.Errorf(api.CodeNoPermission, "no daemon answers, and only root can run the checks without it: run this as root")
+		return control.Diagnosis{}, cli.Errorf(api.CodeNoPermission,
+			"no daemon answers, and only root can run the checks without it: run this as root")
 	}
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
@@ -141,6 +143,7 @@ func printDiagnoses(env *cli.Env, all []control.Diagnosis, localOnly bool) {
 			nodes[f] = append(nodes[f], e.Node)
 		}
 	}
+
 	for _, level := range []health.Level{health.Crit, health.Warn} {
 		for _, f := range found {
 			if f.Level != level {
@@ -153,6 +156,7 @@ func printDiagnoses(env *cli.Env, all []control.Diagnosis, localOnly bool) {
 			PrintFinding(env, f, where)
 		}
 	}
+
 	for _, e := range all {
 		if e.Unknown != "" {
 			env.Printf("WARN: %s could not be asked: %s\n    do: run haven doctor on that node\n", e.Node, e.Unknown)

@@ -35,11 +35,13 @@ A profile has names of functions and figures, and no keys or passwords.`,
 			kind := args[0]
 			path := "havend." + args[0]
 			if !slices.Contains(control.ProfileKinds, kind) {
-				return cli.Usagef("there is no profile %q: expected one of %s", kind, strings.Join(control.ProfileKinds, ", "))
+				return cli.Usagef("there is no profile %q: expected one of %s",
+					kind, strings.Join(control.ProfileKinds, ", "))
 			}
 			if len(args) == 2 {
 				path = args[1]
 			}
+
 			client := env.Dial()
 			defer client.Close()
 			profile, err := client.Profile(cmd.Context(), kind, length)

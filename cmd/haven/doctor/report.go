@@ -77,6 +77,7 @@ Exit codes: 0 written, 1 failed.`,
 			if len(names) == 1 {
 				path = names[0]
 			}
+
 			parts, err := collectFiles(cmd.Context(), env, run)
 			if err != nil {
 				return err
@@ -99,7 +100,8 @@ Exit codes: 0 written, 1 failed.`,
 				}{path, parts})
 				return nil
 			}
-			env.Printf("Secrets are replaced by REMOVED. Read it before you share it: tar xzf %s, then the files in %s\n%[1]s\n", path, name)
+			env.Printf("Secrets are replaced by REMOVED. Read it before you share it: tar xzf %s, then the files in %s\n%[1]s\n",
+				path, name)
 			return nil
 		},
 	}
@@ -119,6 +121,7 @@ func collectFiles(ctx context.Context, env *cli.Env, run RunFunc) ([]reportFile,
 			parts = append(parts, reportFile{Name: name, What: what, Size: len(text), text: text})
 		}
 	}
+
 	findings := capture(env, func(env *cli.Env) { printDiagnoses(env, all, localOnly) })
 	status := outputOf(ctx, env, run, "status", "--why")
 	history := outputOf(ctx, env, run, "history", fmt.Sprintf("--limit=%d", summaryRecords))
@@ -131,6 +134,7 @@ func collectFiles(ctx context.Context, env *cli.Env, run RunFunc) ([]reportFile,
 			add(t.name, t.what, outputOf(ctx, env, run, t.command...))
 		}
 	}
+
 	for _, e := range all {
 		for _, name := range slices.Sorted(maps.Keys(e.Files)) {
 			add(cmp.Or(e.Node, "machine")+"/"+name, "", e.Files[name])

@@ -44,7 +44,8 @@ func drbdStatusCommand(env *cli.Env) *cobra.Command {
 and their remedies. It needs root, but no daemon.
 
 Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
-		Args: cli.RangeArgs(0, 1, "which resource?"), ValidArgsFunction: cobra.NoFileCompletions,
+		Args:              cli.RangeArgs(0, 1, "which resource?"),
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), statusTimeout)
 			defer cancel()
@@ -53,6 +54,7 @@ Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
 			if err != nil {
 				return cli.Errorf(api.CodeError, "%v", err)
 			}
+
 			faulty := false
 			if env.JSON {
 				env.PrintJSON(all)
@@ -94,6 +96,7 @@ func printDRBD(env *cli.Env, s *drbd.Status, trouble []string) {
 		}
 		rows = append(rows, []string{"  this node", fmt.Sprintf("/dev/drbd%d", d.Minor), disk})
 	}
+
 	for _, p := range s.Peers {
 		name := p.Name
 		if name == "" {
@@ -132,7 +135,8 @@ limit. Writes resume after "haven node confirm-fenced PEER".
 
 Exit codes, for DRBD: 3 the peer's copy is inconsistent, 4 the peer is outdated, 5 it is
 down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not go on.`,
-		Args: cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:              cli.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			call, err := handler.CallFromEnvironment()
 			if err != nil {
@@ -144,7 +148,8 @@ down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not
 			return cli.ExitCode(h.FencePeer(cmd.Context(), call, limit).Code)
 		},
 	}
-	cmd.Flags().DurationVar(&limit, "timeout", handler.DefaultTimeout, "how long to wait for an answer; unlimited while a Primary's writes are frozen")
+	cmd.Flags().DurationVar(&limit, "timeout", handler.DefaultTimeout,
+		"how long to wait for an answer; unlimited while a Primary's writes are frozen")
 	return cmd
 }
 
@@ -156,7 +161,8 @@ func unfencePeerCommand(env *cli.Env) *cobra.Command {
 		Long: `DRBD calls it on the node that has been brought up to date. Haven records no ban when
 a copy is outdated, so there is none to remove: the node can take over as soon as its disk
 is UpToDate. Like fence-peer, this handler logs to syslog.`,
-		Args: cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:              cli.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
 			call, err := handler.CallFromEnvironment()
 			if err != nil {

@@ -52,7 +52,8 @@ Exit code 1: the outage was longer than the configuration allows.`,
 	})
 	cmd.Flags().StringVar(&d.How, "how", byMove, "the kind of failure: move, service or power")
 	cmd.Flags().StringVar(&d.Address, "at", "", "where clients connect, ADDRESS[:PORT]; the group's address unless given")
-	cmd.Flags().StringVar(&d.Command, "command", "", "probe with this shell command instead; it must exit with 0 within a second")
+	cmd.Flags().StringVar(&d.Command, "command", "",
+		"probe with this shell command instead; it must exit with 0 within a second")
 	cmd.Flags().DurationVar(&d.Stay, "stay", 30*time.Second, "time until the failback")
 	cmd.Flags().DurationVar(&d.Timeout, "timeout", 10*time.Minute, "time limit for the whole drill; then exit code 124")
 	cmd.Flags().BoolVarP(&d.dryRun, "dry-run", "n", false, "only show what would happen")
@@ -69,6 +70,7 @@ func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *dril
 	if err != nil {
 		return err
 	}
+
 	g, resource, err := cli.FindGroup(report.Status, word)
 	if err != nil {
 		return err
@@ -76,6 +78,7 @@ func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *dril
 	if resource != "" {
 		return cli.Usagef("a drill is about a whole group: haven drill %s", g.Name)
 	}
+
 	d, err := prepare(ctx, client, report, g, f.options)
 	if err != nil {
 		return err
@@ -94,6 +97,7 @@ func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *dril
 			return err
 		}
 	}
+
 	result, err := d.execute(ctx, func(s Stage) { printStage(env, s) })
 	if err != nil {
 		return err

@@ -42,10 +42,12 @@ func (o options) validate() error {
 		return control.Errorf(api.CodeUsage, "--how %q: expected move, service or power", o.How)
 	}
 	if o.Stay < time.Second || o.Timeout <= o.Stay {
-		return control.Errorf(api.CodeUsage, "--stay %v --timeout %v: at least 1s, and less than the timeout", o.Stay, o.Timeout)
+		return control.Errorf(api.CodeUsage, "--stay %v --timeout %v: at least 1s, and less than the timeout",
+			o.Stay, o.Timeout)
 	}
 	if o.How == byService && o.Command == "" && !hasPort(o.Address) {
-		return control.Errorf(api.CodeUsage, "--how service needs --at ADDRESS:PORT or --command: the address alone answers even while the service is down")
+		return control.Errorf(api.CodeUsage,
+			"--how service needs --at ADDRESS:PORT or --command: the address alone answers even while the service is down")
 	}
 	return nil
 }
@@ -139,7 +141,8 @@ func (d *drill) chooseTargets() error {
 		first := max(slices.IndexFunc(addresses, func(a netip.Addr) bool { return !config.IsIPv6LinkLocal(a) }), 0)
 		d.prober = tcpProber(addresses[first].String())
 	default:
-		return control.Errorf(api.CodeUsage, "%s has no address: --at ADDRESS:PORT or --command says how clients reach it", d.group.Name)
+		return control.Errorf(api.CodeUsage,
+			"%s has no address: --at ADDRESS:PORT or --command says how clients reach it", d.group.Name)
 	}
 	return nil
 }
@@ -147,7 +150,9 @@ func (d *drill) chooseTargets() error {
 // isMonitored reports whether the owner would notice that a resource has stopped. Only the owner
 // knows whether a script's status is of any use.
 func (d *drill) isMonitored(resource string) bool {
-	return !slices.ContainsFunc(d.group.Resources, func(r api.ResourceStatus) bool { return r.Name == resource && (r.Unmonitored || r.Unchecked) })
+	return !slices.ContainsFunc(d.group.Resources, func(r api.ResourceStatus) bool {
+		return r.Name == resource && (r.Unmonitored || r.Unchecked)
+	})
 }
 
 // detectionTimeout is the time within which the monitor must have found the stopped service.
@@ -175,6 +180,7 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 	if s.Pending != "" || s.Timing != nil {
 		add("a new configuration is pending")
 	}
+
 	for _, x := range s.Groups {
 		if x.Home != "" {
 			add("%s has been moved temporarily, perhaps by another drill: it returns to %s automatically", x.Name, x.Home)
@@ -183,6 +189,7 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 	for _, o := range d.orders() {
 		add("%s (undo: %s)", o.Text, o.Undo)
 	}
+
 	switch {
 	case g.State != api.GroupRunning || g.Owner == "":
 		add("it does not run, it is %s", g.State)
@@ -194,6 +201,7 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 	case !g.Movable():
 		add("no other node can run it: haven status --why %s", g.Name)
 	}
+
 	switch d.opts.How {
 	case byService:
 		d.serviceRefusals(add)
@@ -216,7 +224,8 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 		}
 	}
 	if err := d.prober.probeOnce(ctx); err != nil {
-		add("%s is unreachable before the drill has begun: %v (--at ADDRESS:PORT or --command says how clients reach it)", d.prober.target, err)
+		add("%s is unreachable before the drill has begun: %v (--at ADDRESS:PORT or --command says how clients reach it)",
+			d.prober.target, err)
 	}
 	return reasons, nil
 }
@@ -229,7 +238,9 @@ func (d *drill) orders() []health.ActiveOrder {
 	}
 	s.Groups = []api.GroupStatus{g}
 	s.ServerOrders = nil
-	s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.NodeStatus) bool { return !slices.Contains(d.def.Nodes, n.Name) })
+	s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.NodeStatus) bool {
+		return !slices.Contains(d.def.Nodes, n.Name)
+	})
 	return health.ActiveOrders(s)
 }
 
@@ -262,7 +273,8 @@ func (d *drill) powerRefusals(add func(string, ...any)) {
 		if f.Action != config.FenceReboot {
 			add("%s has action = %q: %s would stay off", f.Name, f.Action, owner)
 		}
-		if !slices.ContainsFunc(d.report.Devices, func(s api.DeviceStatus) bool { return s.Name == f.Name && s.State == api.CheckOK }) {
+		works := func(s api.DeviceStatus) bool { return s.Name == f.Name && s.State == api.CheckOK }
+		if !slices.ContainsFunc(d.report.Devices, works) {
 			add("fence device %s is not known to work", f.Name)
 		}
 	}
@@ -284,7 +296,8 @@ func (d *drill) outageLimit() (time.Duration, string) {
 		w := d.takeover
 		w.Fencing = config.FencingTime(d.inForce.Devices(d.group.Owner)) // the drill fences the owner in any case
 		limit := w.Max + w.Fencing + start
-		return limit, fmt.Sprintf("it starts elsewhere after %s; with its start at most %s by the timeouts", w, config.FormatDuration(limit.Round(100*time.Millisecond)))
+		return limit, fmt.Sprintf("it starts elsewhere after %s; with its start at most %s by the timeouts",
+			w, config.FormatDuration(limit.Round(100*time.Millisecond)))
 	}
 	return stop + start, fmt.Sprintf("a stop and a start: at most %s by their timeouts", config.FormatDuration(stop+start))
 }
@@ -308,7 +321,8 @@ func (d *drill) note() string {
 	if d.opts.Command != "" {
 		remedy = "the command must ask from another machine, as with 'ssh CLIENT ...'"
 	}
-	return fmt.Sprintf("%s can own %s, and then reaches it without the network; to measure from outside, %s", d.report.Node, d.group.Name, remedy)
+	return fmt.Sprintf("%s can own %s, and then reaches it without the network; to measure from outside, %s",
+		d.report.Node, d.group.Name, remedy)
 }
 
 // plan says what execute will do, and what that means for a database.
@@ -332,11 +346,14 @@ func (d *drill) describeFault() string {
 	owner := d.group.Owner
 	switch d.opts.How {
 	case byService:
-		return fmt.Sprintf("%s of %s is stopped on %s, and the cluster has to notice; if the group moves, the cluster takes it back after %s",
+		return fmt.Sprintf("%s of %s is stopped on %s, and the cluster has to notice; if the group moves, "+
+			"the cluster takes it back after %s",
 			d.resource.Name, name, owner, config.FormatDuration(d.failbackDelay()))
 	case byPower:
-		return fmt.Sprintf("%s is switched off and on again; when it is back, and after %s at the earliest, the cluster takes %s back there",
+		return fmt.Sprintf("%s is switched off and on again; when it is back, and after %s at the earliest, "+
+			"the cluster takes %s back there",
 			owner, config.FormatDuration(d.opts.Stay), name)
 	}
-	return fmt.Sprintf("%s goes from %s to another node; after %s the cluster takes it back", name, owner, config.FormatDuration(d.opts.Stay))
+	return fmt.Sprintf("%s goes from %s to another node; after %s the cluster takes it back",
+		name, owner, config.FormatDuration(d.opts.Stay))
 }

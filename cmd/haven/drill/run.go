@@ -32,9 +32,9 @@ const (
 	progressInterval = 10 * time.Second // between lines that say what a drill waits for
 )
 
-// execute causes the failure, waits for the failover and the failback, and measures their outages. It
-// calls onStage for each step that it observes, and now and then while it waits. Call it once. If ctx ends, the cluster still takes
-// the group back.
+// execute causes the failure, waits for the failover and the failback, and measures their outages. It calls onStage
+// for each step that it observes, and now and then while it waits. Call it once. If ctx ends, the cluster still
+// takes the group back.
 func (d *drill) execute(ctx context.Context, onStage func(Stage)) (Result, error) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
@@ -98,6 +98,7 @@ func (r *run) injectFault(ctx context.Context) error {
 	if err := r.order(ctx, move); err != nil {
 		return err
 	}
+
 	switch r.opts.How {
 	case byService:
 		run, err := r.client.TestAgent(ctx, name+"/"+r.resource.Name, control.AgentCall{Action: api.Stop})
@@ -122,7 +123,9 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	var last api.GroupStatus
 	recovered := func(g api.GroupStatus) bool {
 		last = g
-		noticed := r.opts.How != byService || slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Resource == r.resource.Name })
+		noticed := r.opts.How != byService || slices.ContainsFunc(g.Failures, func(f api.Failure) bool {
+			return f.Resource == r.resource.Name
+		})
 		if noticed {
 			r.stopped = time.Time{}
 		}
@@ -199,10 +202,12 @@ func (r *run) await(ctx context.Context, what string, done func(api.GroupStatus)
 				progress.Reset(progressInterval)
 			}
 		case <-progress.C:
-			r.onStage(Stage{After: time.Since(r.began), Text: "waiting until " + what + ", and " + r.prober.target + " answers"})
+			r.onStage(Stage{After: time.Since(r.began),
+				Text: "waiting until " + what + ", and " + r.prober.target + " answers"})
 		case <-tick.C:
 			if !r.stopped.IsZero() && time.Since(r.stopped) > r.detectionTimeout()+detectionMargin {
-				return control.Errorf(api.CodeError, "the monitor of %s has not noticed the stop within %v, and would not notice a real failure either",
+				return control.Errorf(api.CodeError,
+					"the monitor of %s has not noticed the stop within %v, and would not notice a real failure either",
 					r.resource.Name, r.detectionTimeout())
 			}
 		}
@@ -224,7 +229,8 @@ func (r *run) abortError(ctx context.Context, what string) error {
 		code = api.CodeTimeout
 		reason = fmt.Sprintf("not done after %v", r.opts.Timeout)
 	}
-	return control.Errorf(code, "%s, before %s; the cluster takes %s back to %s by itself: haven status", reason, what, r.group.Name, r.group.Owner)
+	return control.Errorf(code, "%s, before %s; the cluster takes %s back to %s by itself: haven status",
+		reason, what, r.group.Name, r.group.Owner)
 }
 
 // describeFailures explains why a group did not run on the other nodes.

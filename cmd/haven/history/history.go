@@ -40,12 +40,14 @@ only in the history of the node that saw them.
 				}
 				begin = t.UnixMilli()
 			}
+
 			client := env.Dial()
 			defer client.Close()
 			group := ""
 			if len(words) == 1 {
 				group = words[0]
 			}
+
 			records, err := client.History(cmd.Context(), group, limit)
 			if err != nil {
 				return err
@@ -68,6 +70,7 @@ only in the history of the node that saw them.
 				env.PrintJSON(records)
 				return nil
 			}
+
 			for _, r := range records {
 				printRecord(env, r)
 			}
@@ -82,7 +85,8 @@ only in the history of the node that saw them.
 		},
 	}
 	cmd.Flags().IntVarP(&limit, "limit", "n", 0, "only the newest N; 0: all that are kept")
-	cmd.Flags().StringVar(&from, "since", "", "only records newer than this: \"last night\", yesterday, 2h, 3d, 03:00, \"2026-03-14 02:00\"")
+	cmd.Flags().StringVar(&from, "since", "",
+		"only records newer than this: \"last night\", yesterday, 2h, 3d, 03:00, \"2026-03-14 02:00\"")
 	return cmd
 }
 

@@ -27,7 +27,8 @@ func TestHistory(t *testing.T) {
 		json.Unmarshal([]byte(text), &records) != nil || len(records) != 4 || records[0].By != "alice" {
 		t.Errorf("--json: %d %s", code, text)
 	}
-	x.Journal.Append(api.Notice{Timestamp: clitest.Now3am - clitest.Minute, Level: "warn", Kind: "check", Node: "n1", Text: "check haproxy fails on n1: " + clitest.Refused})
+	x.Journal.Append(api.Notice{Timestamp: clitest.Now3am - clitest.Minute, Level: "warn", Kind: "check", Node: "n1",
+		Text: "check haproxy fails on n1: " + clitest.Refused})
 	if text, _ := x.Haven(t, "history", "-n", "1"); text != "2026-03-14 02:59:00.000  WARN check haproxy fails on n1: "+clitest.Refused+"\n" {
 		t.Errorf("a check in the history: %q", text)
 	}

@@ -23,6 +23,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	case "yesterday":
 		return midnight.AddDate(0, 0, -1), nil
 	}
+
 	span := strings.TrimSuffix(word, " ago")
 	if days, err := strconv.Atoi(strings.TrimSuffix(span, "d")); err == nil && strings.HasSuffix(span, "d") && days >= 0 {
 		return now.AddDate(0, 0, -days), nil
@@ -30,6 +31,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	if d, err := time.ParseDuration(span); err == nil && d >= 0 {
 		return now.Add(-d), nil
 	}
+
 	for _, layout := range []string{"2006-01-02", "2006-01-02 15:04", "2006-01-02 15:04:05"} {
 		if t, err := time.ParseInLocation(layout, word, now.Location()); err == nil {
 			return t, nil

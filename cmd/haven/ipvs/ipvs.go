@@ -25,7 +25,8 @@ func Command(env *cli.Env) *cobra.Command {
 	},
 		ipvsStatusCommand(env),
 		realserverSetupCommand(env),
-		serverOrderCommand(env, api.OrderDrain, "drain SERVER…", "Send no new connections to a real server; existing ones continue"),
+		serverOrderCommand(env, api.OrderDrain, "drain SERVER…",
+			"Send no new connections to a real server; existing ones continue"),
 		serverOrderCommand(env, api.OrderDisable, "disable SERVER…", "Take a real server out of the table at once"),
 		serverOrderCommand(env, api.OrderEnable, "enable SERVER…", "Undo drain or disable"),
 	)
@@ -42,7 +43,8 @@ operator's order.
 
 A node where the group does not run checks the servers too, and has no table: weights
 and connections are those of the node where it runs.`,
-		Args: cli.RangeArgs(0, 1, "which director?"), ValidArgsFunction: completeDirectors(env),
+		Args:              cli.RangeArgs(0, 1, "which director?"),
+		ValidArgsFunction: completeDirectors(env),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			client := env.Dial()
 			defer client.Close()
@@ -52,7 +54,9 @@ and connections are those of the node where it runs.`,
 			}
 			if len(names) > 0 {
 				all := r.Directors
-				r.Directors = slices.DeleteFunc(slices.Clone(all), func(d status.Director) bool { return d.Name != names[0] })
+				r.Directors = slices.DeleteFunc(slices.Clone(all), func(d status.Director) bool {
+					return d.Name != names[0]
+				})
 				if len(r.Directors) == 0 {
 					return unknownDirectorError(r.Node, all, names[0])
 				}
@@ -61,6 +65,7 @@ and connections are those of the node where it runs.`,
 				env.PrintJSON(r)
 				return nil
 			}
+
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err
@@ -72,7 +77,8 @@ and connections are those of the node where it runs.`,
 				printDirector(env, &r.Directors[i], report.Status)
 			}
 			if len(r.Directors) == 0 {
-				env.Printf("%s has no directors: the configuration names no ipvs or ldirectord resource that may run here\n", r.Node)
+				env.Printf("%s has no directors: the configuration names no ipvs or ldirectord resource that may run here\n",
+					r.Node)
 			}
 			return nil
 		},
@@ -149,8 +155,10 @@ func printService(env *cli.Env, d *status.Director, v status.Service) {
 	}
 	env.Printf("  %s  %s\n", v.Virtual, strings.Join(words, ", "))
 	if t := v.Traffic; t != nil {
-		env.Printf("    %d connections so far, %s/s; %s/s in, %s/s out\n", t.Connections, formatRate(t.PerSecond), formatBytes(t.BytesInPS), formatBytes(t.BytesOutPS))
+		env.Printf("    %d connections so far, %s/s; %s/s in, %s/s out\n",
+			t.Connections, formatRate(t.PerSecond), formatBytes(t.BytesInPS), formatBytes(t.BytesOutPS))
 	}
+
 	rows := [][]string{{"    SERVER", "STATE", "SINCE", "WEIGHT", "FORWARD", "ACTIVE", "INACTIVE", "CONN/S", ""}}
 	for _, r := range v.Servers {
 		state := string(r.State)
@@ -171,7 +179,9 @@ func printService(env *cli.Env, d *status.Director, v status.Service) {
 		if r.Traffic != nil {
 			rate = formatRate(r.Traffic.PerSecond)
 		}
-		rows = append(rows, []string{"    " + serverName(r), state, since, formatWeight(d.Role, r), string(r.Forward), active, inactive, rate, serverNotes(env, r)})
+		rows = append(rows,
+			[]string{"    " + serverName(r), state, since, formatWeight(d.Role, r), string(r.Forward), active, inactive,
+				rate, serverNotes(env, r)})
 	}
 	env.PrintTable(rows...)
 	if v.Fallback != "" {

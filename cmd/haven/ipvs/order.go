@@ -47,7 +47,9 @@ func serverOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.C
 	var w cli.WaitFlags
 	var name string
 	cmd := w.AddTo(&cobra.Command{
-		Use: use, Short: short, Long: serverTexts[verb],
+		Use:               use,
+		Short:             short,
+		Long:              serverTexts[verb],
 		Args:              cli.MinArgs(1, "which server?"),
 		ValidArgsFunction: completeServers(env),
 		RunE: func(cmd *cobra.Command, words []string) error {
@@ -59,15 +61,17 @@ func serverOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.C
 				}
 				orders = append(orders, api.Order{Verb: verb, Server: server, Director: name})
 			}
+
 			client := env.Dial()
 			defer client.Close()
 			return sendServerOrders(cmd.Context(), env, client, &w, orders)
 		},
 	})
 	cmd.Flags().StringVar(&name, "director", "", "only in this director; otherwise in every one that has the server")
-	if err := cmd.RegisterFlagCompletionFunc("director", func(cmd *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
+	completeFlag := func(cmd *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
 		return completeDirectors(env)(cmd, nil, word)
-	}); err != nil {
+	}
+	if err := cmd.RegisterFlagCompletionFunc("director", completeFlag); err != nil {
 		panic("haven: the flag was made above: " + err.Error())
 	}
 	return cmd
@@ -75,7 +79,8 @@ func serverOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.C
 
 // sendServerOrders sends orders for real servers. Only the node with the IPVS table sees the
 // connections, so on other nodes --wait is refused before any order is sent.
-func sendServerOrders(ctx context.Context, env *cli.Env, client *control.Client, w *cli.WaitFlags, orders []api.Order) error {
+func sendServerOrders(ctx context.Context, env *cli.Env, client *control.Client, w *cli.WaitFlags,
+	orders []api.Order) error {
 	if w.Timeout <= 0 {
 		return cli.Usagef("--timeout %v: expected a duration above 0, such as 30s", w.Timeout)
 	}
@@ -85,6 +90,7 @@ func sendServerOrders(ctx context.Context, env *cli.Env, client *control.Client,
 	if err != nil {
 		return err
 	}
+
 	for _, o := range orders {
 		if err := checkCanWait(o, before); w.Wait && err != nil {
 			return err
@@ -94,6 +100,7 @@ func sendServerOrders(ctx context.Context, env *cli.Env, client *control.Client,
 	if err != nil {
 		return err
 	}
+
 	code := api.CodeOK
 	for i, o := range orders {
 		r := results[i]
@@ -163,10 +170,13 @@ func checkCanWait(o api.Order, r control.DirectorReport) error {
 	switch {
 	case len(found) == 0:
 		return cli.Errorf(api.CodeNoSuch,
-			"--wait: no director on %s has a server %s: nothing has been ordered; without --wait the cluster is asked", r.Node, o.Server)
+			"--wait: no director on %s has a server %s: nothing has been ordered; without --wait the cluster is asked",
+			r.Node, o.Server)
 	case o.Verb != api.OrderEnable && !slices.ContainsFunc(found, func(p serverInService) bool { return p.director.Role.InTable() }):
-		return cli.Errorf(api.CodeError, "--wait: the connections of %s are not in the table of %s, where the director is on standby: "+
-			"nothing has been ordered; give the order where it runs (haven ipvs status), or without --wait", o.Server, r.Node)
+		return cli.Errorf(api.CodeError,
+			"--wait: the connections of %s are not in the table of %s, where the director is on standby: "+
+				"nothing has been ordered; give the order where it runs (haven ipvs status), or without --wait",
+			o.Server, r.Node)
 	}
 	return nil
 }
@@ -190,7 +200,9 @@ func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w 
 		}
 		if err == nil {
 			found := matchingServers(o, r)
-			ordered := slices.ContainsFunc(found, func(p serverInService) bool { return p.server.Ordered == string(o.Verb) })
+			ordered := slices.ContainsFunc(found, func(p serverInService) bool {
+				return p.server.Ordered == string(o.Verb)
+			})
 			text, finished := orderProgress(o, r.Node, found)
 			switch {
 			case finished:
@@ -212,7 +224,8 @@ func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w 
 			if ctx.Err() == context.Canceled {
 				return accepted, cli.Errorf(api.CodeError, "interrupted; the order stands: %s", accepted.Text)
 			}
-			text := fmt.Sprintf("not done after %v: %s; the order stands", w.Timeout, cmp.Or(last, "no status received yet"))
+			text := fmt.Sprintf("not done after %v: %s; the order stands",
+				w.Timeout, cmp.Or(last, "no status received yet"))
 			if o.Verb == api.OrderDrain {
 				text += "; to drop the remaining connections: haven ipvs disable " + o.Server
 			}
@@ -254,11 +267,13 @@ func orderProgress(o api.Order, node string, found []serverInService) (text stri
 			pending = append(pending, name)
 		}
 	}
+
 	switch {
 	case len(pending) > 0 && o.Verb == api.OrderDrain:
 		return fmt.Sprintf("%s: %s left", strings.Join(pending, ", "), phrase.Count(active, "active connection")), false
 	case len(pending) > 0 && o.Verb == api.OrderDisable:
-		return fmt.Sprintf("%s: still in the table, with %s", strings.Join(pending, ", "), phrase.Count(active, "active connection")), false
+		return fmt.Sprintf("%s: still in the table, with %s",
+			strings.Join(pending, ", "), phrase.Count(active, "active connection")), false
 	case len(pending) > 0:
 		return fmt.Sprintf("%s: not in service yet", strings.Join(pending, ", ")), false
 	case o.Verb == api.OrderDrain:
@@ -270,6 +285,7 @@ func orderProgress(o api.Order, node string, found []serverInService) (text stri
 	case o.Verb == api.OrderDisable:
 		return o.Server + " is disabled: it is in no table of " + node, true
 	}
+
 	for _, p := range found {
 		if p.server.State != status.ServerUp {
 			return fmt.Sprintf("%s is enabled, and down: %s", o.Server, cmp.Or(p.server.Reason, "its check fails")), true

@@ -36,7 +36,8 @@ but no daemon, and prints each change. A reboot undoes it.
 settings, or only those (sysctl). None of them needs Haven on that machine.
 
 On a node of the cluster use the agent realserver instead.`,
-		Args: cli.MinArgs(1, "which addresses?"), ValidArgsFunction: cobra.NoFileCompletions,
+		Args:              cli.MinArgs(1, "which addresses?"),
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, words []string) error {
 			var addrs []netip.Addr
 			for _, w := range words {
@@ -54,6 +55,7 @@ On a node of the cluster use the agent realserver instead.`,
 				}
 				return printPermanent(env, form, addrs)
 			}
+
 			host := &realserver.Host{Dir: filepath.Join(runDir, "realserver")}
 			if remove {
 				return removeRealserver(env, host, addrs)
@@ -62,9 +64,11 @@ On a node of the cluster use the agent realserver instead.`,
 		},
 	}
 	cmd.Flags().BoolVar(&remove, "remove", false, "take the addresses off lo again")
-	cmd.Flags().StringVar(&form, "print", "", "print a configuration that makes it permanent: "+strings.Join(realserver.Formats, ", "))
+	cmd.Flags().StringVar(&form, "print", "",
+		"print a configuration that makes it permanent: "+strings.Join(realserver.Formats, ", "))
 	cmd.Flags().StringVar(&runDir, "run-dir", "/run/haven", "directory for the previous settings; must be emptied at boot")
-	_ = cmd.RegisterFlagCompletionFunc("print", cobra.FixedCompletions(realserver.Formats, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("print",
+		cobra.FixedCompletions(realserver.Formats, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
@@ -88,10 +92,12 @@ func setupRealserver(env *cli.Env, host *realserver.Host, addrs []netip.Addr) er
 			return cli.Errorf(api.CodeError, "realserver-setup: %v", err)
 		}
 		if i := slices.IndexFunc(places, func(s string) bool { return s != "lo" }); i >= 0 {
-			return cli.Errorf(api.CodeError, "realserver-setup: %s is on %s: this machine answers for it, as a director does; "+
-				"take it away there (ip address show dev %[2]s), or run this on a real server", a, places[i])
+			return cli.Errorf(api.CodeError,
+				"realserver-setup: %s is on %s: this machine answers for it, as a director does; "+
+					"take it away there (ip address show dev %[2]s), or run this on a real server", a, places[i])
 		}
 	}
+
 	changed, err := host.Add(manualOwner, addrs...)
 	showChanged(env, changed, err)
 	if err != nil {
@@ -108,7 +114,8 @@ func setupRealserver(env *cli.Env, host *realserver.Host, addrs []netip.Addr) er
 		}
 	}
 	if !env.JSON {
-		env.Printf("until the next boot; haven ipvs realserver-setup --print systemd %s shows how to make it permanent\n", joinAddresses(addrs))
+		env.Printf("until the next boot; haven ipvs realserver-setup --print systemd %s shows how to make it permanent\n",
+			joinAddresses(addrs))
 	}
 	return nil
 }
@@ -126,7 +133,8 @@ func removeRealserver(env *cli.Env, host *realserver.Host, addrs []netip.Addr) e
 		}
 		if there {
 			return cli.Errorf(api.CodeError,
-				"realserver-setup: %s stays on lo: it was there before, or a resource of the cluster wants it there; by hand: ip address del %[1]s/%d dev lo",
+				"realserver-setup: %s stays on lo: it was there before, or a resource of the cluster wants it there; "+
+					"by hand: ip address del %[1]s/%d dev lo",
 				a, a.BitLen())
 		}
 	}

@@ -33,8 +33,9 @@ group moves. A witness gets only the witness key. If it is cut off, no machine i
 
 It refuses while a machine is away, which would be locked out. If a machine was stolen, remove it from
 the configuration first.`,
-		Example: "  haven key rotate",
-		Args:    cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  haven key rotate",
+		Args:              cli.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := env.Dial()
 			defer client.Close()
@@ -49,7 +50,8 @@ the configuration first.`,
 			return err
 		},
 	}
-	cmd.Flags().BoolVarP(&force, "force", "F", false, "go on without the machines that are away; they need a copy of the new key")
+	cmd.Flags().BoolVarP(&force, "force", "F", false,
+		"go on without the machines that are away; they need a copy of the new key")
 	return cmd
 }
 
@@ -60,7 +62,8 @@ func printRotated(env *cli.Env, done control.Rotated) {
 	}
 	env.Printf("the key is replaced; copies of the old one are useless now\n")
 	for _, name := range done.LeftOut {
-		env.Printf("%s is locked out: before its daemon starts, copy %s to it from this node (scp -p; for a witness, what haven key witness writes).\n"+
+		env.Printf("%s is locked out: before its daemon starts, copy %s to it from this node (scp -p; for a witness, "+
+			"what haven key witness writes).\n"+
 			"    If its daemon runs already, run haven configure reload there after that. Until then it acts as in a network partition\n",
 			name, env.Instance.Key())
 	}

@@ -28,7 +28,8 @@ ignoring their event and level filters, and prints each result. Nothing is retri
 rejection counts as an error.
 
 Exit codes: 0 all sent, 1 at least one failed, 105 there is no such alert.`,
-		Args: cli.RangeArgs(0, 1, "which alert?"), ValidArgsFunction: completeAlert(env),
+		Args:              cli.RangeArgs(0, 1, "which alert?"),
+		ValidArgsFunction: completeAlert(env),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			name := ""
 			if len(names) == 1 {
@@ -40,6 +41,7 @@ Exit codes: 0 all sent, 1 at least one failed, 105 there is no such alert.`,
 			if err != nil {
 				return err
 			}
+
 			failed := 0
 			for _, t := range tested {
 				if t.Error != "" {

@@ -19,7 +19,8 @@ func MetricsCommand(env *cli.Env) *cobra.Command {
 		Example: "  haven metrics | grep haven_group_state",
 		Long: `Prints this node's metrics in Prometheus' text format. With metrics = ":9694" in the
 configuration every node also serves them over HTTP. --json prints a list of samples.`,
-		Args: cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:              cli.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := env.Dial()
 			defer client.Close()

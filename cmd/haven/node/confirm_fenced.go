@@ -20,14 +20,18 @@ func confirmFencedCommand(env *cli.Env) *cobra.Command {
 	var w cli.WaitFlags
 	var f cli.ConfirmFlags
 	return f.AddTo(w.AddTo(&cobra.Command{
-		Use: "confirm-fenced NODE…", Short: "Confirm that nodes are powered off", Aliases: []string{"clearstate"},
+		Use:     "confirm-fenced NODE…",
+		Short:   "Confirm that nodes are powered off",
+		Aliases: []string{"clearstate"},
 		Long: `Use this if a node cannot be fenced. First verify, in person or on its management board,
 that it is powered off, or has been reset since it was last heard. The cluster trusts you,
 and starts the node's groups elsewhere.
 
 If a majority is lost for good, name every voter that is off or has come back with an empty
 disk: haven status lists them. The cluster then goes on with what the survivors know.`,
-		Example: nodeExamples[api.OrderConfirm], Args: cli.RangeArgs(1, 1000, "which node?"), ValidArgsFunction: env.CompleteNodes,
+		Example:           nodeExamples[api.OrderConfirm],
+		Args:              cli.RangeArgs(1, 1000, "which node?"),
+		ValidArgsFunction: env.CompleteNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return confirmFenced(cmd.Context(), env, &w, &f, names)
 		},
@@ -42,8 +46,10 @@ func confirmFenced(ctx context.Context, env *cli.Env, w *cli.WaitFlags, f *cli.C
 		return err
 	}
 	if report.OnWitness() { // do not prompt for an order that would be refused
-		return cli.Errorf(api.CodeNoPermission, "a witness gives no orders, and cannot go on without the nodes: run this on a node that is left")
+		return cli.Errorf(api.CodeNoPermission,
+			"a witness gives no orders, and cannot go on without the nodes: run this on a node that is left")
 	}
+
 	orders, err := nodeOrders(report, api.OrderConfirm, names)
 	if err != nil {
 		return err
@@ -62,6 +68,7 @@ func confirmFenced(ctx context.Context, env *cli.Env, w *cli.WaitFlags, f *cli.C
 	if err := env.Confirm(ctx, f, strings.Join(names, " "), text); err != nil {
 		return err
 	}
+
 	// While the majority is lost, print only the result of the confirmation that completes the list.
 	for len(report.Lost) > 0 && len(orders) > 1 {
 		r, err := client.Order(ctx, orders[0])
@@ -88,9 +95,11 @@ func explainConfirmation(r control.Report, names []string) (string, error) {
 		switch {
 		case !slices.Contains(names, n.Name):
 		case heard && slices.Contains(r.Lost, n.Name):
-			text += fmt.Sprintf("node %s is up with an empty store: for it, you confirm that its old store is gone.\n", n.Name)
+			text += fmt.Sprintf("node %s is up with an empty store: for it, you confirm that its old store is gone.\n",
+				n.Name)
 		case heard || health.Present(n):
-			return "", cli.Errorf(api.CodeUnsafe, "node %s is not off: it is in contact (%s); haven node fence %s switches it off", n.Name, n.State, n.Name)
+			return "", cli.Errorf(api.CodeUnsafe,
+				"node %s is not off: it is in contact (%s); haven node fence %s switches it off", n.Name, n.State, n.Name)
 		default:
 			text += fmt.Sprintf("node %s %s.\n%s", n.Name, describeLastContact(n), describeGroupsOn(r, n))
 		}
@@ -115,7 +124,8 @@ func databaseWarnings(s api.Status, names []string) (text string) {
 		switch {
 		case !slices.Contains(names, d.Primary):
 		case !slices.ContainsFunc(d.Servers, survives):
-			text += fmt.Sprintf("Database %s stays down all the same: no other node is known to have its newest writes (haven database %[1]s).\n", d.Group)
+			text += fmt.Sprintf("Database %s stays down all the same: "+
+				"no other node is known to have its newest writes (haven database %[1]s).\n", d.Group)
 		case d.Replication == config.Asynchronous:
 			text += fmt.Sprintf("Database %s loses the writes that its replica has not received.\n", d.Group)
 		}

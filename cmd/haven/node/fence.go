@@ -21,11 +21,16 @@ type explainFunc func(context.Context, *control.Client, control.Report, api.Node
 
 // irreversibleOrderCommand returns the command for a node order that cannot be undone. It explains the
 // consequences and has the operator type the node's name.
-func irreversibleOrderCommand(env *cli.Env, verb api.Verb, use, short, long string, explain explainFunc, aliases ...string) *cobra.Command {
+func irreversibleOrderCommand(env *cli.Env, verb api.Verb, use, short, long string, explain explainFunc,
+	aliases ...string) *cobra.Command {
 	var w cli.WaitFlags
 	var f cli.ConfirmFlags
 	return f.AddTo(w.AddTo(&cobra.Command{
-		Use: use, Short: short, Long: long, Example: nodeExamples[verb], Aliases: aliases,
+		Use:               use,
+		Short:             short,
+		Long:              long,
+		Example:           nodeExamples[verb],
+		Aliases:           aliases,
 		Args:              cli.RangeArgs(1, 1, "which node?"),
 		ValidArgsFunction: env.CompleteNode,
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -38,12 +43,14 @@ func irreversibleOrderCommand(env *cli.Env, verb api.Verb, use, short, long stri
 			if err := cli.CheckNode(report.Status, names[0]); err != nil {
 				return err
 			}
+
 			var node api.NodeStatus
 			for _, n := range report.Nodes {
 				if n.Name == names[0] {
 					node = n
 				}
 			}
+
 			text, err := explain(cmd.Context(), client, report, node)
 			if err != nil {
 				return err
@@ -70,14 +77,16 @@ With --wait the command returns when the node is off.`,
 			devices := configuration.InForce.Devices(n.Name)
 			if len(devices) == 0 {
 				return "", cli.Errorf(api.CodeUnsatisfied,
-					"there is no fence device for %s: no [fencing.NAME] has it among its targets; switch it off yourself, then: haven node confirm-fenced %s",
+					"there is no fence device for %s: no [fencing.NAME] has it among its targets; "+
+						"switch it off yourself, then: haven node confirm-fenced %s",
 					n.Name, n.Name)
 			}
 			text := fmt.Sprintf("node %s is %s%s.\n", n.Name, n.State, localNodeSuffix(r, n)) + describeGroupsOn(r, n)
 			if n.Voter && health.Present(n) && r.FailureTolerance == 0 {
 				text += "Without it the cluster loses quorum: haven what-if " + n.Name + " down shows which groups stop.\n"
 			}
-			return text + fmt.Sprintf("Fencing switches it off at once and without warning, %s.\nIts groups fail over to other nodes that can run them.",
+			return text + fmt.Sprintf("Fencing switches it off at once and without warning, "+
+				"%s.\nIts groups fail over to other nodes that can run them.",
 				describeDevices(devices)), nil
 		})
 }
@@ -118,14 +127,16 @@ func describeGroupsOn(r control.Report, n api.NodeStatus) string {
 }
 
 func forgetCommand(env *cli.Env) *cobra.Command {
-	return irreversibleOrderCommand(env, api.OrderForget, "forget NODE", "Give up a lost node: it loses its vote and its stored state",
+	return irreversibleOrderCommand(env, api.OrderForget, "forget NODE",
+		"Give up a lost node: it loses its vote and its stored state",
 		`Use this if a node's disk or machine is lost. The node counts as off and loses its vote, and
 its stored state no longer counts. If it returns, it joins as a new node. To remove it for good,
 delete it from the file and run haven configure apply. A new machine replaces it with haven join.`,
 		func(_ context.Context, _ *control.Client, r control.Report, n api.NodeStatus) (string, error) {
 			if health.Present(n) {
 				return "", cli.Errorf(api.CodeUnsafe,
-					"node %s is in contact (%s): it is not lost; to take it out: systemctl stop havend there first", n.Name, n.State)
+					"node %s is in contact (%s): it is not lost; to take it out: systemctl stop havend there first",
+					n.Name, n.State)
 			}
 			return fmt.Sprintf(`node %s %s.
 %sYou are about to confirm that %s is off, and will never come back as it was.

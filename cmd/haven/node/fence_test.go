@@ -78,7 +78,8 @@ func TestConfirmationInterrupted(t *testing.T) {
 		cancel()
 	}()
 	env := &cli.Env{In: silent(block), Interactive: true, Out: &out, Err: asked, Now: time.Now, Zone: time.UTC}
-	if code := root.Run(ctx, env, []string{"--socket", x.Socket, "node", "fence", "n2"}); code != 1 || !strings.Contains(asked.String(), "nothing has been done") {
+	code := root.Run(ctx, env, []string{"--socket", x.Socket, "node", "fence", "n2"})
+	if code != 1 || !strings.Contains(asked.String(), "nothing has been done") {
 		t.Errorf("exit code %d:\n%s", code, asked)
 	}
 }

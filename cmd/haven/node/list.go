@@ -16,7 +16,10 @@ import (
 
 func nodeListCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use: "list [NODE…]", Short: "List the nodes and their states", Example: "  haven node list", Aliases: []string{"show", "status"},
+		Use:               "list [NODE…]",
+		Short:             "List the nodes and their states",
+		Example:           "  haven node list",
+		Aliases:           []string{"show", "status"},
 		ValidArgsFunction: env.CompleteNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			client := env.Dial()
@@ -25,6 +28,7 @@ func nodeListCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			for _, name := range names {
 				if err := cli.CheckNode(report.Status, name); err != nil {
 					return err
@@ -37,6 +41,7 @@ func nodeListCommand(env *cli.Env) *cobra.Command {
 				env.PrintJSON(nodes)
 				return nil
 			}
+
 			var rows [][]string
 			for _, n := range nodes {
 				rows = append(rows, []string{n.Name, string(n.State), strings.Join(nodeRemarks(report.Status, n), ", ")})
@@ -55,6 +60,7 @@ func nodeRemarks(s api.Status, n api.NodeStatus) []string {
 	if n.Witness {
 		remarks = append(remarks, "witness")
 	}
+
 	switch {
 	case n.Learner:
 		remarks = append(remarks, "catching up")
@@ -83,7 +89,8 @@ func nodeRemarks(s api.Status, n api.NodeStatus) []string {
 		remarks = append(remarks, "silent for "+phrase.Duration(time.Duration(n.Silent)*time.Millisecond))
 	}
 	if n.Late > 0 {
-		remarks = append(remarks, "late "+phrase.Times(n.Late)+" since "+cmp.Or(s.Coordinator, "its coordinator")+" decides")
+		remarks = append(remarks,
+			"late "+phrase.Times(n.Late)+" since "+cmp.Or(s.Coordinator, "its coordinator")+" decides")
 	}
 	if n.Name == s.Node {
 		remarks = append(remarks, "this node")

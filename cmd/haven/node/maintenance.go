@@ -11,7 +11,10 @@ func nodeMaintenanceCommand(env *cli.Env, verb api.Verb, use, short string) *cob
 	var w cli.WaitFlags
 	var all bool
 	cmd := w.AddTo(&cobra.Command{
-		Use: use, Short: short, Example: nodeExamples[verb], Long: short + ".\n" + cli.MaintenanceText,
+		Use:               use,
+		Short:             short,
+		Example:           nodeExamples[verb],
+		Long:              short + ".\n" + cli.MaintenanceText,
 		ValidArgsFunction: env.CompleteNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if all && len(names) > 0 {
@@ -26,6 +29,7 @@ func nodeMaintenanceCommand(env *cli.Env, verb api.Verb, use, short string) *cob
 			if all {
 				return env.SendOrders(cmd.Context(), client, &w, report.Status, api.Order{Verb: verb})
 			}
+
 			orders, err := nodeOrders(report, verb, names)
 			if err != nil {
 				return err

@@ -15,9 +15,11 @@ func Command(env *cli.Env) *cobra.Command {
 		Use:   "node",
 		Short: "List and manage nodes: standby, maintenance, fencing",
 	},
-		nodeOrderCommand(env, api.OrderStandby, "standby [NODE…]", "Move all groups off a node (default: this one) and keep them off"),
+		nodeOrderCommand(env, api.OrderStandby, "standby [NODE…]",
+			"Move all groups off a node (default: this one) and keep them off"),
 		nodeOrderCommand(env, api.OrderOnline, "online [NODE…]", "Let a node (default: this one) run groups again"),
-		nodeMaintenanceCommand(env, api.OrderMaintenance, "maintenance [NODE…|--all]", "Put a node (default: this one) or the whole cluster in maintenance"),
+		nodeMaintenanceCommand(env, api.OrderMaintenance, "maintenance [NODE…|--all]",
+			"Put a node (default: this one) or the whole cluster in maintenance"),
 		nodeMaintenanceCommand(env, api.OrderReady, "ready [NODE…|--all]", "End maintenance"),
 		renewCommand(env),
 		fenceCommand(env),
@@ -31,7 +33,9 @@ func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Com
 	var w cli.WaitFlags
 	var force cli.ForceFlags
 	return force.AddTo(verb, w.AddTo(&cobra.Command{
-		Use: use, Short: short, Example: nodeExamples[verb],
+		Use:               use,
+		Short:             short,
+		Example:           nodeExamples[verb],
 		ValidArgsFunction: env.CompleteNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			client := env.Dial()
@@ -40,6 +44,7 @@ func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Com
 			if err != nil {
 				return err
 			}
+
 			orders, err := nodeOrders(report, verb, names)
 			if err != nil {
 				return err

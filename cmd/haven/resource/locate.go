@@ -32,6 +32,7 @@ func locateCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			code := api.CodeOK
 			for _, word := range words {
 				g, resource, err := cli.FindGroup(report.Status, word)
@@ -43,7 +44,8 @@ func locateCommand(env *cli.Env) *cobra.Command {
 				switch {
 				case l.State == string(api.GroupUnknown):
 					code = cmp.Or(code, api.CodeNoQuorum)
-					text = fmt.Sprintf("whether %s is running is not known on %s: %s", word, report.Node, explainUnknownState(report.Status))
+					text = fmt.Sprintf("whether %s is running is not known on %s: %s",
+						word, report.Node, explainUnknownState(report.Status))
 				case l.Node == "":
 					code = cmp.Or(code, api.CodeNotRunning)
 					text = fmt.Sprintf("%s is not running (%s)", word, l.State)

@@ -34,12 +34,14 @@ func groupMaintenanceCommand(env *cli.Env) *cobra.Command {
 					return cli.Usagef("%s: %q is neither on nor off (%s)", cmd.CommandPath(), words[1], cmd.UseLine())
 				}
 			}
+
 			client := env.Dial()
 			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err
 			}
+
 			g, err := findWholeGroup(report.Status, api.OrderMaintenance, words[0])
 			if err != nil {
 				return err

@@ -35,12 +35,15 @@ func Command(env *cli.Env) *cobra.Command {
 		groupOrderCommand(env, api.OrderStart, "start GROUP…", "Let a group run: undoes stop"),
 		groupOrderCommand(env, api.OrderStop, "stop GROUP…", "Stop a group, and keep it stopped until start"),
 		groupOrderCommand(env, api.OrderRestart, "restart GROUP…", "Stop a group and start it again on the same node"),
-		placementCommand(env, api.OrderMove, "move GROUP [NODE]", "Run a group on another node until clear, or until its preferred node joins", "migrate"),
+		placementCommand(env, api.OrderMove, "move GROUP [NODE]",
+			"Run a group on another node until clear, or until its preferred node joins", "migrate"),
 		placementCommand(env, api.OrderBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner) until clear"),
-		placementCommand(env, api.OrderClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove", "unmigrate", "unban"),
+		placementCommand(env, api.OrderClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove",
+			"unmigrate", "unban"),
 		cleanupCommand(env),
 		groupMaintenanceCommand(env),
-		groupOrderCommand(env, api.OrderUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it"),
+		groupOrderCommand(env, api.OrderUnmanage, "unmanage GROUP…",
+			"Keep monitoring a group, but do not start or stop it"),
 		groupOrderCommand(env, api.OrderManage, "manage GROUP…", "Undo unmanage"),
 		locateCommand(env),
 		status,
@@ -64,7 +67,9 @@ var examples = map[api.Verb]string{
 func groupOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
 	var w cli.WaitFlags
 	return w.AddTo(&cobra.Command{
-		Use: use, Short: short, Example: examples[verb],
+		Use:               use,
+		Short:             short,
+		Example:           examples[verb],
 		Args:              cli.MinArgs(1, "which group?"),
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: func(cmd *cobra.Command, words []string) error {
@@ -74,6 +79,7 @@ func groupOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Co
 			if err != nil {
 				return err
 			}
+
 			var orders []api.Order
 			for _, word := range words {
 				g, err := findWholeGroup(report.Status, verb, word)
@@ -93,7 +99,9 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 	var force cli.ForceFlags
 	var duration time.Duration
 	cmd := force.AddTo(verb, w.AddTo(&cobra.Command{
-		Use: use, Short: short, Aliases: aliases, Example: examples[verb],
+		Use:     use,
+		Short:   short,
+		Aliases: aliases, Example: examples[verb],
 		Args:              cli.RangeArgs(1, 2, "which group, and which node?"),
 		ValidArgsFunction: env.CompleteGroupNode,
 		RunE: func(cmd *cobra.Command, words []string) error {
@@ -103,6 +111,7 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 			if err != nil {
 				return err
 			}
+
 			g, err := findWholeGroup(report.Status, verb, words[0])
 			if err != nil {
 				return err
@@ -110,6 +119,7 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 			if duration < 0 || duration == 0 && cmd.Flags().Changed("for") {
 				return cli.Usagef("--for %v: expected a duration above 0, such as 10m", duration)
 			}
+
 			o := api.Order{Verb: verb, Group: g.Name, Force: force.Force, For: duration}
 			if len(words) == 2 {
 				if err := cli.CheckNode(report.Status, words[1]); err != nil {
@@ -119,7 +129,8 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 			}
 			if verb == api.OrderClear && report.Quorum && nothingToClear(g, o.Node) {
 				env.PrintOrderResult(o, api.OrderResult{
-					Text:      fmt.Sprintf("nothing to clear: group %s has neither been moved nor banned%s", g.Name, phrase.On(o.Node)),
+					Text: fmt.Sprintf("nothing to clear: group %s has neither been moved nor banned%s",
+						g.Name, phrase.On(o.Node)),
 					Unchanged: true,
 				})
 				return nil
@@ -160,6 +171,7 @@ func cleanupCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var orders []api.Order
 			for _, word := range words {
 				g, resource, err := cli.FindGroup(report.Status, word)

@@ -35,7 +35,8 @@ import (
 func addInstanceFlags(env *cli.Env, root *cobra.Command) {
 	var name, dir string
 	root.PersistentFlags().StringVar(&name, "instance", "", "the witness havend@`NAME` of this machine")
-	root.PersistentFlags().StringVar(&dir, "dir", "", "the daemon that has all its files in this `directory` (default: $HAVEN_DIR)")
+	root.PersistentFlags().StringVar(&dir, "dir", "",
+		"the daemon that has all its files in this `directory` (default: $HAVEN_DIR)")
 	root.PersistentPreRunE = func(*cobra.Command, []string) error {
 		chosen, err := instance.Choose(name, dir)
 		if err != nil {
@@ -165,7 +166,8 @@ func Command(env *cli.Env) *cobra.Command {
 	root.FParseErrWhitelist.UnknownFlags = false
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flagError(err) })
 	// A noun is runnable only to report the missing verb.
-	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}", "{{if and .Runnable (not .HasAvailableSubCommands)}}", 1))
+	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}",
+		"{{if and .Runnable (not .HasAvailableSubCommands)}}", 1))
 	root.SetHelpCommand(&cobra.Command{
 		Use:     "help [COMMAND…]",
 		Short:   "Help for a command",

@@ -40,6 +40,7 @@ func reportError(env *cli.Env, err error, asPlugin bool) int {
 	if errors.As(err, &code) {
 		return int(code)
 	}
+
 	var e *control.Error
 	if !errors.As(err, &e) {
 		e = &control.Error{Code: api.CodeUsage, Text: err.Error()} // cobra's own complaints are about usage
@@ -88,16 +89,20 @@ func explainNoDaemon(env *cli.Env) string {
 		for _, i := range others {
 			names = append(names, i.Name)
 		}
-		return fmt.Sprintf("this machine is a witness of other clusters: choose one with --instance %s", strings.Join(names, ", --instance "))
+		return fmt.Sprintf("this machine is a witness of other clusters: choose one with --instance %s",
+			strings.Join(names, ", --instance "))
 	}
 	switch {
 	case none:
-		return fmt.Sprintf("havend does not answer, and there is no %s: create a cluster with haven init, or join one with haven join ADDRESS",
+		return fmt.Sprintf("havend does not answer, and there is no %s: create a cluster with haven init, "+
+			"or join one with haven join ADDRESS",
 			env.Instance.Config())
 	case env.Instance.IsDefault():
 		return ""
 	case env.Instance.Name != "":
-		return fmt.Sprintf("havend does not answer at %s: systemctl status havend@%s; %s", env.Socket, env.Instance.Name, env.LogCommand())
+		return fmt.Sprintf("havend does not answer at %s: systemctl status havend@%s; %s",
+			env.Socket, env.Instance.Name, env.LogCommand())
 	}
-	return fmt.Sprintf("havend does not answer at %s: %s starts it; %s", env.Socket, env.CommandLine("run"), env.LogCommand())
+	return fmt.Sprintf("havend does not answer at %s: %s starts it; %s",
+		env.Socket, env.CommandLine("run"), env.LogCommand())
 }

@@ -77,18 +77,24 @@ func checkCommandLine(ctx context.Context, env *cli.Env) ([]string, error) {
 		program, err := supervisor.FindDaemon()
 		return slices.Concat([]string{program}, env.Instance.Flags(), []string{"--check"}), err
 	}
-	shown, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=ExecStart", "--value", env.Instance.Unit()).Output()
+	shown, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=ExecStart", "--value",
+		env.Instance.Unit()).Output()
 	var running []string
 	if env.Instance.IsDefault() { // an unprivileged witness could forge its command line
 		running = runningCommand(env.Socket)
 	}
+
 	argv := nextCommand(string(shown), running)
 	if len(argv) == 0 {
 		return nil, fmt.Errorf("systemctl show %s names no program", env.Instance.Unit())
 	}
 	if name := env.Instance.Name; name != "" { // root does not trust the files of a witness: the check runs as its user
-		argv = append([]string{"systemd-run", "--quiet", "--wait", "--pipe", "--collect", "-pDynamicUser=yes", "-pUser=haven-" + name,
-			"-pStateDirectory=haven@" + name, "-pStateDirectoryMode=0700", "-pRuntimeDirectory=haven@" + name, "-pRuntimeDirectoryPreserve=yes"}, argv...)
+		argv = append([]string{
+			"systemd-run", "--quiet", "--wait", "--pipe", "--collect",
+			"-pDynamicUser=yes", "-pUser=haven-" + name,
+			"-pStateDirectory=haven@" + name, "-pStateDirectoryMode=0700",
+			"-pRuntimeDirectory=haven@" + name, "-pRuntimeDirectoryPreserve=yes",
+		}, argv...)
 	}
 	return append(argv, "--check"), nil
 }
@@ -96,7 +102,8 @@ func checkCommandLine(ctx context.Context, env *cli.Env) ([]string, error) {
 // printBootHint tells the operator how to start the daemon at boot without systemd.
 func (inst *installer) printBootHint() {
 	if self, err := os.Executable(); err == nil && inst.spawned && !inst.env.JSON {
-		inst.env.Printf("Its daemon runs, but nothing starts it at boot. Add this line with crontab -e:\n@reboot %s --dir %s run >>%s 2>&1\n",
+		inst.env.Printf("Its daemon runs, but nothing starts it at boot. "+
+			"Add this line with crontab -e:\n@reboot %s --dir %s run >>%s 2>&1\n",
 			self, inst.env.Instance.Dir, inst.env.Instance.Log())
 	}
 }

@@ -27,13 +27,15 @@ import (
 func InitCommand(env *cli.Env) *cobra.Command {
 	var opts initOptions
 	cmd := &cobra.Command{
-		Use: "init [SERVICE-ADDRESS/BITS]", Short: "Create a cluster with this machine as its first node",
+		Use:   "init [SERVICE-ADDRESS/BITS]",
+		Short: "Create a cluster with this machine as its first node",
 		Long: `Creates a key and a haven.toml, starts the daemon, and prints the command for the next machine.
 With SERVICE-ADDRESS the cluster gets a group "web" that keeps this address up.
 On failure it removes what it created. It never touches an existing cluster: if this machine is
 what it would make it, it succeeds without a change, and makes no token. If it is cut off, run it again.`,
-		Example: "  haven init 10.0.0.100/24\n  haven init --name office --address 10.0.0.11 --address 192.168.9.11",
-		Args:    cobra.MatchAll(cli.RangeArgs(0, 1, "which address?"), validateServiceAddress), ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  haven init 10.0.0.100/24\n  haven init --name office --address 10.0.0.11 --address 192.168.9.11",
+		Args:              cobra.MatchAll(cli.RangeArgs(0, 1, "which address?"), validateServiceAddress),
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			installer := &installer{env: env}
 			opts.customTiming = cmd.Flags().Changed("profile") || cmd.Flags().Changed("deadtime")
@@ -44,8 +46,10 @@ what it would make it, it succeeds without a change, and makes no token. If it i
 		},
 	}
 	cmd.Flags().StringVar(&opts.name, "name", "haven", "the cluster's name, which cannot be changed later")
-	cmd.Flags().StringVar(&opts.profile, "profile", "", "the timing: normal (deadtime 2s, the default), fast (200ms) or classic (30s)")
-	cmd.Flags().StringVar(&opts.deadtime, "deadtime", "", "the silence after which a node counts as lost, such as 1s (default: that of the profile)")
+	cmd.Flags().StringVar(&opts.profile, "profile", "",
+		"the timing: normal (deadtime 2s, the default), fast (200ms) or classic (30s)")
+	cmd.Flags().StringVar(&opts.deadtime, "deadtime", "",
+		"the silence after which a node counts as lost, such as 1s (default: that of the profile)")
 	cmd.Flags().StringArrayVar(&opts.addresses, "address", nil, "this machine's address on a network between the nodes; "+
 		"once for each of up to three (default: the one in the service address's network, or else that of its default route)")
 	return cmd
@@ -83,7 +87,8 @@ func (inst *installer) initCluster(ctx context.Context, opts initOptions) error 
 		}
 	}
 
-	text := haventoml.WithTiming(haventoml.InitialFile(opts.name, host, addresses, opts.virtualIP), opts.profile, opts.deadtime)
+	text := haventoml.InitialFile(opts.name, host, addresses, opts.virtualIP)
+	text = haventoml.WithTiming(text, opts.profile, opts.deadtime)
 	first, err := haventoml.Parse(inst.env.Instance.Config(), []byte(text))
 	if err != nil {
 		return cli.Errorf(api.CodeUsage, "the resulting configuration is invalid:\n%v", err)
@@ -107,7 +112,8 @@ func (inst *installer) initCluster(ctx context.Context, opts initOptions) error 
 		return err
 	}
 	if !inst.env.JSON {
-		inst.env.Printf("cluster %s runs on %s (%s); its configuration is %s\n", opts.name, host, strings.Join(addresses, ", "), inst.env.Instance.Config())
+		inst.env.Printf("cluster %s runs on %s (%s); its configuration is %s\n",
+			opts.name, host, strings.Join(addresses, ", "), inst.env.Instance.Config())
 		warnIfDown(ctx, inst.env)
 	}
 	return invite(ctx, inst.env, &JoinResult{Cluster: opts.name, Node: host, Changed: true}, false)
@@ -117,7 +123,8 @@ func (inst *installer) initCluster(ctx context.Context, opts initOptions) error 
 func validateServiceAddress(_ *cobra.Command, args []string) error {
 	for _, word := range args {
 		if address, _, _ := strings.Cut(word, "/"); net.ParseIP(address) == nil {
-			return cli.Usagef("%q is not an IP address: haven init takes a free one for the service, such as 10.0.0.100/24", word)
+			return cli.Usagef("%q is not an IP address: haven init takes a free one for the service, such as 10.0.0.100/24",
+				word)
 		}
 	}
 	return nil
@@ -177,7 +184,8 @@ func defaultAddress(service string) ([]string, error) {
 		}
 	}
 	if own, err := invitation.SourceAddress(service); err == nil && own == service {
-		return nil, fmt.Errorf("this machine has %s already: choose a free address for the service, or give the machine's own with --address", service)
+		return nil, fmt.Errorf("this machine has %s already: choose a free address for the service, "+
+			"or give the machine's own with --address", service)
 	}
 	return nil, errors.New("this machine has no default route: use --address to give the address at which the other nodes reach it")
 }

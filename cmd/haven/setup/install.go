@@ -38,19 +38,23 @@ func checkNotANode(ctx context.Context, env *cli.Env) error {
 		return cli.Errorf(api.CodeError, "this machine is a node of %s already: run haven leave first", r.Cluster)
 	}
 	if env.RemovalMessage() != "" {
-		return cli.Errorf(api.CodeError, "this machine has been removed from a cluster, and still has its files: run haven leave first")
+		return cli.Errorf(api.CodeError,
+			"this machine has been removed from a cluster, and still has its files: run haven leave first")
 	}
 	if env.Instance.HasStore() {
-		return cli.Errorf(api.CodeError, "this machine has the log of a cluster, but havend does not answer: nothing has been changed; "+
-			"%s, or move %s away if it is not needed", startCommand(env), env.Instance.StateDir())
+		return cli.Errorf(api.CodeError,
+			"this machine has the log of a cluster, but havend does not answer: nothing has been changed; "+
+				"%s, or move %s away if it is not needed", startCommand(env), env.Instance.StateDir())
 	}
+
 	paths := []string{env.Instance.Config(), env.Instance.Key()}
 	if of, err := os.ReadDir(env.Instance.StateDir()); err == nil && len(of) > 0 {
 		paths = append(paths, filepath.Join(env.Instance.StateDir(), of[0].Name()))
 	}
 	for _, path := range paths {
 		if _, err := os.Lstat(path); err == nil {
-			return cli.Errorf(api.CodeError, "%s exists, from another cluster: nothing has been changed; move it away if it is not needed", path)
+			return cli.Errorf(api.CodeError,
+				"%s exists, from another cluster: nothing has been changed; move it away if it is not needed", path)
 		} else if !errors.Is(err, os.ErrNotExist) {
 			return cli.Errorf(api.CodeError, "%v", err)
 		}
@@ -68,6 +72,7 @@ func (inst *installer) becomeNode(ctx context.Context, text string, writeKey, aw
 	if err := inst.env.Instance.MakeDir(); err != nil {
 		return cli.Errorf(api.CodeError, "%v", err)
 	}
+
 	marker, err := lockUnfinished(inst.env, os.O_CREATE|os.O_EXCL) // fails if another init or join is running
 	if err != nil {
 		return cli.Errorf(api.CodeError, "%v", err)
@@ -88,6 +93,7 @@ func (inst *installer) becomeNode(ctx context.Context, text string, writeKey, aw
 	if err := writeNew(inst.env.Instance.Config(), text); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	err = inst.startDaemon(ctx)

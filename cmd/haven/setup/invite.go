@@ -14,14 +14,17 @@ import (
 func InviteCommand(env *cli.Env) *cobra.Command {
 	var witness bool
 	cmd := &cobra.Command{
-		Use: "invite", Short: "Create a token that lets one machine join",
+		Use:   "invite",
+		Short: "Create a token that lets one machine join",
 		Long: `Creates a token that lets one machine join, once and within an hour. Until then, protect it
 like the cluster's key. A new token invalidates the previous one.`,
-		Example: "  haven invite",
-		Args:    cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error { return invite(cmd.Context(), env, nil, witness) },
+		Example:           "  haven invite",
+		Args:              cli.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return invite(cmd.Context(), env, nil, witness) },
 	}
-	cmd.Flags().BoolVar(&witness, "witness", false, "the machine can only become a witness, and so never gets the nodes' key")
+	cmd.Flags().BoolVar(&witness, "witness", false,
+		"the machine can only become a witness, and so never gets the nodes' key")
 	return cmd
 }
 
@@ -51,6 +54,7 @@ func invite(ctx context.Context, env *cli.Env, initResult *JoinResult, witness b
 		args = "--witness " + args
 		limits = witnessLimits
 	}
-	env.Printf("on the next machine, before %s: haven join %s\ntoken: %s\n%s", time.UnixMilli(i.Until).In(env.Zone).Format("15:04"), args, i.Token, limits)
+	env.Printf("on the next machine, before %s: haven join %s\ntoken: %s\n%s",
+		time.UnixMilli(i.Until).In(env.Zone).Format("15:04"), args, i.Token, limits)
 	return nil
 }

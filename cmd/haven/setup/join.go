@@ -37,7 +37,8 @@ func (inst *installer) chooseInstanceAndPorts(g *invitation.Guest, port uint16) 
 		if inst.env.Instance.Name != "" {
 			return cli.Usagef("an instance of havend@.service has no privileges, so it can only be a witness: add --witness")
 		}
-		return cli.Errorf(api.CodeNoPermission, "only root can make this machine a node: run this as root, or add --witness")
+		return cli.Errorf(api.CodeNoPermission,
+			"only root can make this machine a node: run this as root, or add --witness")
 	}
 	if inst.env.Instance.IsDefault() && os.Geteuid() != 0 {
 		own, err := instance.ForUser()
@@ -80,7 +81,8 @@ func JoinCommand(env *cli.Env) *cobra.Command {
 	g := invitation.Guest{Version: version.Number()}
 	var port uint16
 	cmd := &cobra.Command{
-		Use: "join ADDRESS", Short: "Join the cluster of the node at ADDRESS",
+		Use:   "join ADDRESS",
+		Short: "Join the cluster of the node at ADDRESS",
 		Long: `Makes this machine a node. It reads the token printed by haven init or haven invite from standard
 input. Before either side writes anything, both check that they reach each other over UDP
 on every link. On failure nothing is left behind, and the token stays valid. If it is cut off, run it again.
@@ -93,7 +95,8 @@ If this machine is what it would make it, it succeeds without a change, and need
 		Example: "  haven join 10.0.0.11\n  haven join --witness 10.0.0.11 < token",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
-				return cli.Usagef("haven join %s asks for the token: as an argument others would see it in the list of processes", args[0])
+				return cli.Usagef("haven join %s asks for the token: as an argument others would see it in the list of processes",
+					args[0])
 			}
 			return cli.RangeArgs(1, 1, "the address of which node?")(cmd, args)
 		},
@@ -108,10 +111,12 @@ If this machine is what it would make it, it succeeds without a change, and need
 	}
 	cmd.Flags().StringArrayVar(&g.Addresses, "address", nil,
 		"this machine's address on a link of the cluster, once for each link (default: those in the networks of the other node)")
-	cmd.Flags().BoolVar(&g.Witness, "witness", false, "it only votes, and runs nothing; this needs no root, and works behind NAT")
+	cmd.Flags().BoolVar(&g.Witness, "witness", false,
+		"it only votes, and runs nothing; this needs no root, and works behind NAT")
 	cmd.Flags().Uint16Var(&port, "port", 0, "the port at which the others reach this machine (default: the cluster's; "+
 		"for a witness without root, with --dir or with --instance, the first free one from 6940)")
-	cmd.Flags().Var(&g.Listen, "listen", "the daemon's ADDRESS:PORT behind a published port; --address and --port are then those outside")
+	cmd.Flags().Var(&g.Listen, "listen",
+		"the daemon's ADDRESS:PORT behind a published port; --address and --port are then those outside")
 	return cmd
 }
 
@@ -138,6 +143,7 @@ func (inst *installer) join(ctx context.Context, g *invitation.Guest, address st
 	if inst.env.Interactive {
 		fmt.Fprint(inst.env.Err, "token: ")
 	}
+
 	token, err := bufio.NewReader(inst.env.In).ReadString('\n')
 	if strings.TrimSpace(token) == "" {
 		if err != nil && !errors.Is(err, io.EOF) {
@@ -145,6 +151,7 @@ func (inst *installer) join(ctx context.Context, g *invitation.Guest, address st
 		}
 		return cli.Usagef("no token was given: haven invite makes one on a node")
 	}
+
 	granted, err := g.Ask(ctx, address, token)
 	if err != nil {
 		return cli.Errorf(api.CodeError, "%v\nnothing has been changed", err)
@@ -152,7 +159,8 @@ func (inst *installer) join(ctx context.Context, g *invitation.Guest, address st
 	defer granted.Close()
 	writeKey := func() error { return granted.Keys.Write(inst.env.Instance.Key()) }
 	joined := func() error {
-		if err := granted.Wait(); err != nil && !hasJoined(ctx, inst.env, granted.File) { // the final message may have been lost
+		// the final message may have been lost
+		if err := granted.Wait(); err != nil && !hasJoined(ctx, inst.env, granted.File) {
 			return err
 		}
 		return nil
@@ -163,7 +171,8 @@ func (inst *installer) join(ctx context.Context, g *invitation.Guest, address st
 
 	// The node has joined either way, but a status right after this command should not show it as pending.
 	awaitReport(ctx, inst.env, isOnline)
-	printJoined(inst.env, JoinResult{Cluster: granted.Cluster, Node: g.Name, Changed: true, Replaced: granted.Replaces}, granted.File)
+	printJoined(inst.env, JoinResult{Cluster: granted.Cluster, Node: g.Name, Changed: true, Replaced: granted.Replaces},
+		granted.File)
 	inst.printBootHint()
 	return nil
 }

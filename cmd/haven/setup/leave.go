@@ -23,17 +23,20 @@ func LeaveCommand(env *cli.Env) *cobra.Command {
 	var f cli.ConfirmFlags
 	w := cli.WaitFlags{Wait: true}
 	cmd := f.AddTo(&cobra.Command{
-		Use: "leave", Short: "Take this machine out of its cluster for good",
+		Use:   "leave",
+		Short: "Take this machine out of its cluster for good",
 		Long: `Moves this node's groups away, removes the node from the cluster's configuration, stops its
 daemon and removes its key and its copy of the cluster's log. Its haven.toml is kept as
 haven.toml.left. On a node that has been removed already it only cleans up. For a while only:
 haven node standby. A witness cannot remove itself: take it out of [nodes] on a node first.
 One that has no contact with its cluster only cleans up.`,
-		Example: "  haven leave",
-		Args:    cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, &f, &w) },
+		Example:           "  haven leave",
+		Args:              cli.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, &f, &w) },
 	})
-	cmd.Flags().DurationVar(&w.Timeout, "timeout", time.Minute, "how long the groups may take to move; then exit code 124, and the node stays")
+	cmd.Flags().DurationVar(&w.Timeout, "timeout", time.Minute,
+		"how long the groups may take to move; then exit code 124, and the node stays")
 	return cmd
 }
 
@@ -50,9 +53,11 @@ func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFl
 	if report.OnWitness() {
 		return leaveAsWitness(ctx, env, f, &report.Status)
 	}
+
 	text := fmt.Sprintf("%s leaves the cluster %s for good.", report.Node, report.Cluster)
 	if len(report.Nodes) == 1 {
-		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is deleted.", report.Node, report.Cluster)
+		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is deleted.",
+			report.Node, report.Cluster)
 	}
 	standby := api.Order{Verb: api.OrderStandby, Node: report.Node}
 	if err := env.Confirm(ctx, f, "yes", cli.OutageWarning(report.Status, standby)+text); err != nil {
@@ -71,7 +76,9 @@ func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFl
 		switch {
 		case env.RemovalMessage() != "": // the daemon may have ended before its answer
 		case err != nil:
-			return cli.Errorf(api.CodeAgain, "%v\nthe cluster may still need the vote of %s: keep havend running, and repeat haven leave", err, report.Node)
+			return cli.Errorf(api.CodeAgain,
+				"%v\nthe cluster may still need the vote of %s: keep havend running, and repeat haven leave",
+				err, report.Node)
 		case r.Code != api.CodeOK:
 			return cli.Errorf(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)
 		}
@@ -82,7 +89,8 @@ func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFl
 // cleanUp stops the daemon of a node that is out of its cluster, and removes its files.
 func cleanUp(ctx context.Context, env *cli.Env, name, node string) error {
 	if err := disableDaemon(ctx, env); err != nil {
-		return cli.Errorf(api.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, env.Instance.Key())
+		return cli.Errorf(api.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s",
+			err, env.Instance.Key())
 	}
 	renameErr := os.Rename(env.Instance.Config(), env.Instance.Config()+".left")
 	if errors.Is(renameErr, os.ErrNotExist) {
@@ -99,8 +107,9 @@ func cleanUp(ctx context.Context, env *cli.Env, name, node string) error {
 // or may have taken it out while it was away. To a cluster that still counts on it, that is a lost disk.
 func leaveAsWitness(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, s *api.Status) error {
 	if s.Quorum {
-		return cli.Errorf(api.CodeNoPermission, "a witness cannot change the configuration: on a node, take %s out of [nodes] and run haven configure apply; "+
-			"then haven leave cleans up here", s.Node)
+		return cli.Errorf(api.CodeNoPermission,
+			"a witness cannot change the configuration: on a node, take %s out of [nodes] and run haven configure apply; "+
+				"then haven leave cleans up here", s.Node)
 	}
 	text := fmt.Sprintf("%s has no contact with the cluster %s, and cannot tell it. This deletes the witness's key and log.\n"+
 		"A node that is left may need them to get a majority: look at haven status there first.", s.Node, s.Cluster)
@@ -122,7 +131,8 @@ func checkCanLeave(env *cli.Env, s *api.Status) error {
 	}
 	if err != nil {
 		return cli.Errorf(api.CodeBadConfig,
-			"%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v", env.Instance.Config(), s.Node, err)
+			"%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v",
+			env.Instance.Config(), s.Node, err)
 	}
 	return control.CheckLeave(s, file.Cluster.Voters(), s.Node)
 }

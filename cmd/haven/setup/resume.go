@@ -60,8 +60,9 @@ func (inst *installer) findMember(ctx context.Context) (*member, error) {
 	}
 	own, named := now.InForce.Node(r.Node)
 	if !named || r.LogID == "" {
-		return nil, cli.Errorf(api.CodeError, "havend runs here with a configuration of %s, but this machine is no part of that cluster now: "+
-			"nothing has been changed; haven status says why", r.Cluster)
+		return nil, cli.Errorf(api.CodeError,
+			"havend runs here with a configuration of %s, but this machine is no part of that cluster now: "+
+				"nothing has been changed; haven status says why", r.Cluster)
 	}
 	return &member{now.InForce, own, resumed}, nil
 }
@@ -79,7 +80,8 @@ func (inst *installer) resume(ctx context.Context) (isNode bool, err error) {
 	}
 	defer marker.Close()
 
-	if _, err := haventoml.Load(inst.env.Instance.Config()); err == nil && inst.env.RemovalMessage() == "" { // it is written last
+	// it is written last
+	if _, err := haventoml.Load(inst.env.Instance.Config()); err == nil && inst.env.RemovalMessage() == "" {
 		r, err := inst.startAndAwaitOnline(ctx)
 		switch {
 		case inst.env.RemovalMessage() != "": // the cluster has removed this node: clean up below
@@ -88,7 +90,8 @@ func (inst *installer) resume(ctx context.Context) (isNode bool, err error) {
 		case isOnline(r):
 			return true, os.Remove(marker.Name())
 		case r.LogID != "":
-			return false, fmt.Errorf("an earlier attempt has made this machine a part of %s, but it is not online: haven status says why; then try again",
+			return false, fmt.Errorf("an earlier attempt has made this machine a part of %s, but it is not online: "+
+				"haven status says why; then try again",
 				r.Cluster)
 		}
 	}
@@ -99,7 +102,8 @@ func (inst *installer) resume(ctx context.Context) (isNode bool, err error) {
 	return false, removeNodeFiles(inst.env)
 }
 
-// startAndAwaitOnline starts the daemon, and returns the status when this machine takes part in a cluster, or after joinTimeout.
+// startAndAwaitOnline starts the daemon, and returns the status when this machine takes part in a cluster, or after
+// joinTimeout.
 func (inst *installer) startAndAwaitOnline(ctx context.Context) (control.Report, error) {
 	if err := inst.startDaemon(ctx); err != nil {
 		return control.Report{}, err
@@ -170,13 +174,15 @@ func printMember(env *cli.Env, m *member, difference string) error {
 	switch {
 	case difference != "":
 		return cli.Errorf(api.CodeError, "this machine is a node of %s already, but %s: nothing has been changed; "+
-			"haven configure apply changes addresses, groups and timing; for anything else, run haven leave first", m.Name, difference)
+			"haven configure apply changes addresses, groups and timing; for anything else, run haven leave first",
+			m.Name, difference)
 	case env.JSON:
 		env.PrintJSON(JoinResult{Cluster: m.Name, Node: m.self.Name, Changed: m.resumed})
 	case m.resumed:
 		env.Printf("%s is a node of %s: the attempt that was cut off is finished\n", m.self.Name, m.Name)
 	default:
-		env.Printf("nothing has changed: %s is a node of %s already; haven invite makes a token for another machine\n", m.self.Name, m.Name)
+		env.Printf("nothing has changed: %s is a node of %s already; haven invite makes a token for another machine\n",
+			m.self.Name, m.Name)
 	}
 	return nil
 }

@@ -24,8 +24,9 @@ need the check, and where they run. The check of a resource is called GROUP/RESO
 and is shown for the node where it runs.
 
 Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
-		Example: "  haven check\n  haven check haproxy",
-		Args:    cli.RangeArgs(0, 1, "which check?"), ValidArgsFunction: completeCheck(env),
+		Example:           "  haven check\n  haven check haproxy",
+		Args:              cli.RangeArgs(0, 1, "which check?"),
+		ValidArgsFunction: completeCheck(env),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			client := env.Dial()
 			defer client.Close()
@@ -33,6 +34,7 @@ Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 			if err != nil {
 				return err
 			}
+
 			checks := report.AllChecks()
 			if len(names) == 1 {
 				checks = slices.DeleteFunc(slices.Clone(checks), func(x api.CheckStatus) bool { return x.Name != names[0] })
@@ -40,6 +42,7 @@ Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 					return unknownCheckError(report.Status, names[0])
 				}
 			}
+
 			switch {
 			case env.JSON:
 				env.PrintJSON(append([]api.CheckStatus{}, checks...))

@@ -15,10 +15,11 @@ import (
 // LinkCommand returns the command "haven link".
 func LinkCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:     "link",
-		Short:   "Show the network links from this node to the others",
-		Example: "  haven link",
-		Args:    cli.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Use:               "link",
+		Short:             "Show the network links from this node to the others",
+		Example:           "  haven link",
+		Args:              cli.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := env.Dial()
 			defer client.Close()
@@ -26,6 +27,7 @@ func LinkCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			links := report.Links
 			if env.JSON {
 				env.PrintJSON(links)
@@ -35,10 +37,12 @@ func LinkCommand(env *cli.Env) *cobra.Command {
 				env.Printf("this node has no links: it is the only one\n")
 				return nil
 			}
+
 			rows := [][]string{{"PEER", "LINK", "LOCAL", "REMOTE", "STATE", "RTT", "LOST", "CARRIES", "LAST HEARD"}}
 			for _, l := range links {
 				rows = append(rows, []string{
-					l.Peer, strconv.Itoa(l.Link), l.Local, l.Remote, linkState(report.Status, l), formatRTT(l), formatLoss(l),
+					l.Peer, strconv.Itoa(l.Link), l.Local, l.Remote, linkState(report.Status,
+						l), formatRTT(l), formatLoss(l),
 					formatPathMTU(l), env.FormatTime(l.LastHeard),
 				})
 			}
@@ -55,7 +59,9 @@ func LinkCommand(env *cli.Env) *cobra.Command {
 
 // linkState returns a link's state. The peer may be silent for deadtime before the link counts as down.
 func linkState(s api.Status, l health.Link) string {
-	silent := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == l.Peer && n.State == api.NodeOffline && s.Quorum })
+	silent := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool {
+		return n.Name == l.Peer && n.State == api.NodeOffline && s.Quorum
+	})
 	switch {
 	case !l.Up:
 		return "DOWN"

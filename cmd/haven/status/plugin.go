@@ -36,7 +36,8 @@ const pluginUnknown health.Level = 3
 
 var pluginStates = [...]string{health.OK: "OK", health.Warn: "WARNING", health.Crit: "CRITICAL", pluginUnknown: "UNKNOWN"}
 
-// maxPluginText is the length of the summary in bytes that leaves room for the performance data: NRPE 2 cuts a line at 1024.
+// maxPluginText is the length of the summary in bytes that leaves room for the performance data: NRPE 2 cuts a line
+// at 1024.
 const maxPluginText = 750
 
 var pluginFlag = regexp.MustCompile(`^(-w*s|--simple-status($|=[1tT]))`)
@@ -46,7 +47,8 @@ func IsPluginCall(args []string) bool {
 	return slices.Contains(args, "status") && slices.ContainsFunc(args, pluginFlag.MatchString)
 }
 
-// runPlugin prints the verdict on the named groups, or on all. timeout is a time or, as other plugins take it, a number of seconds.
+// runPlugin prints the verdict on the named groups, or on all. timeout is a time or, as other plugins take it, a
+// number of seconds.
 func runPlugin(ctx context.Context, env *cli.Env, client *control.Client, words []string, timeout string) error {
 	limit, err := time.ParseDuration(timeout)
 	if err != nil {

@@ -151,6 +151,7 @@ func (t *statusText) summary(r control.Report) {
 			witnesses++
 		}
 	}
+
 	nodes := phrase.Count(len(r.Nodes), "node") + " configured"
 	if witnesses > 0 {
 		nodes += " (" + phrase.Count(witnesses, "witness") + ")"
@@ -197,6 +198,7 @@ func (t *statusText) groupCounts(r control.Report) {
 			blocked++
 		}
 	}
+
 	var notes []string
 	if stopped > 0 {
 		notes = append(notes, phrase.Count(stopped, "group")+" stopped by order")
@@ -204,6 +206,7 @@ func (t *statusText) groupCounts(r control.Report) {
 	if blocked > 0 {
 		notes = append(notes, phrase.Count(blocked, "group")+" BLOCKED")
 	}
+
 	text := phrase.Count(len(r.Groups), "group") + ", " + phrase.Count(resources, "resource") + " configured"
 	if !knowsGroups(&r.Status) {
 		text = "groups: not known"
@@ -227,6 +230,7 @@ func (t *statusText) nodes(s api.Status) {
 			t.line("  * %s: [ %s ]", title, strings.Join(names, " "))
 		}
 	}
+
 	for _, n := range s.Nodes {
 		if state := health.NodeState(n); state != "" {
 			t.line("  * Node %s: %s%s", n.Name, state, witnessSuffix(n))
@@ -237,7 +241,8 @@ func (t *statusText) nodes(s api.Status) {
 	var armed []string
 	for _, n := range s.Nodes {
 		if n.Watchdog > 0 {
-			armed = append(armed, fmt.Sprintf("%s (%s)", n.Name, phrase.Duration(time.Duration(n.Watchdog)*time.Millisecond)))
+			armed = append(armed,
+				fmt.Sprintf("%s (%s)", n.Name, phrase.Duration(time.Duration(n.Watchdog)*time.Millisecond)))
 		}
 	}
 	if len(armed) > 0 {
@@ -287,6 +292,7 @@ func (t *statusText) groups(s api.Status) {
 	} else if len(s.Groups) == 0 {
 		t.line("  * none configured")
 	}
+
 	for _, g := range s.Groups {
 		title := g.Name
 		if g.Line != "" { // a witness does not know it
@@ -347,7 +353,8 @@ func stoppedHere(g api.GroupStatus) bool {
 	return g.State == api.GroupUnknown && len(g.Resources) > 0 && !slices.ContainsFunc(g.Resources, mayRun)
 }
 
-// displayAgent returns a resource's agent for display. A database's agent, "primary", would only repeat the resource's name.
+// displayAgent returns a resource's agent for display. A database's agent, "primary", would only repeat the
+// resource's name.
 func displayAgent(g api.GroupStatus, r api.ResourceStatus) string {
 	if g.Database != nil && g.Database.Resource == r.Name {
 		return "database"
@@ -472,7 +479,8 @@ func (t *statusText) links(r control.Report) {
 	t.line("")
 	t.line("Links that are down:")
 	for _, l := range down {
-		t.line("  * %s to %s, link %d: %s - %s, last heard %s", r.Node, l.Peer, l.Link, l.Local, l.Remote, t.env.FormatTime(l.LastHeard))
+		t.line("  * %s to %s, link %d: %s - %s, last heard %s",
+			r.Node, l.Peer, l.Link, l.Local, l.Remote, t.env.FormatTime(l.LastHeard))
 	}
 }
 

@@ -39,6 +39,7 @@ wrong usage, no answer in time). Without -s the exit code says only whether the 
 			if !simple && cmd.Flags().Changed("timeout") {
 				return cli.Usagef("--timeout goes with -s")
 			}
+
 			client := env.Dial()
 			defer client.Close()
 			if simple {
@@ -47,6 +48,7 @@ wrong usage, no answer in time). Without -s the exit code says only whether the 
 			if watch {
 				return watchStatus(cmd.Context(), env, client, why, words)
 			}
+
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err
@@ -117,7 +119,8 @@ func fitToTerminal(env *cli.Env, text string) string {
 	for i, line := range lines {
 		room -= max(1, (utf8.RuneCountInString(line)+columns-1)/columns)
 		if room < 0 || room == 0 && i < len(lines)-1 {
-			return strings.Join(lines[:i], "\n") + fmt.Sprintf("\n… %s: haven status\n", phrase.Count(len(lines)-i, "more line"))
+			return strings.Join(lines[:i], "\n") + fmt.Sprintf("\n… %s: haven status\n",
+				phrase.Count(len(lines)-i, "more line"))
 		}
 	}
 	return text

@@ -123,7 +123,8 @@ var situations = []struct {
 		g := clitest.Group(s, "web")
 		clitest.SetGroupState(g, "running", "n1")
 		g.Why = []api.Reason{
-			clitest.WithCommand(api.Reason{Node: "n2", Code: "failed", Text: "nginx failed 3 times on n2, limit 3: its process has ended"}, "haven resource cleanup web"),
+			clitest.WithCommand(api.Reason{Node: "n2", Code: "failed",
+				Text: "nginx failed 3 times on n2, limit 3: its process has ended"}, "haven resource cleanup web"),
 			{Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"},
 		}
 		g.Failures = []api.Failure{
@@ -167,7 +168,8 @@ var situations = []struct {
 	}, nil, 2},
 	{"failed-once", func(s *api.Status) {
 		clitest.Group(s, "web").Failures = []api.Failure{
-			{Resource: "nginx", Node: "n2", Count: 2, Limit: 3, Action: api.Monitor, Reason: "its process has ended", Timestamp: clitest.Now3am - 30*clitest.Minute},
+			{Resource: "nginx", Node: "n2", Count: 2, Limit: 3, Action: api.Monitor, Reason: "its process has ended",
+				Timestamp: clitest.Now3am - 30*clitest.Minute},
 		}
 	}, nil, 1},
 	{"by-hand", func(s *api.Status) {
@@ -182,7 +184,8 @@ var situations = []struct {
 	}, nil, 0},
 	{"banned-from-all", func(s *api.Status) {
 		s.Nodes[0].State = "standby"
-		clitest.SetUnplaced(clitest.Group(s, "db"), clitest.WithCommand(api.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1"),
+		clitest.SetUnplaced(clitest.Group(s, "db"),
+			clitest.WithCommand(api.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1"),
 			clitest.WithCommand(api.Reason{Node: "n2", Code: "banned", Text: "banned from n2 by hand"}, "haven resource clear db n2"))
 		clitest.Group(s, "db").Bans = []api.Ban{{Node: "n2", By: "root (pid 811)", Timestamp: clitest.Now3am - clitest.Minute}}
 	}, nil, 2},
@@ -362,7 +365,8 @@ func TestStatusWhy(t *testing.T) {
 	clitest.AddChecks(&s)
 	clitest.SetCheck(&s, "haproxy", "n1", "failed", clitest.Refused)
 	clitest.Group(&s, "web").Why[1] = clitest.ReasonOn("n1", "needs", "check haproxy fails", clitest.Refused)
-	if text, _ := clitest.NewFixture(t, s).Haven(t, "status", "--why"); !strings.Contains(text, "\n      n1: check haproxy fails on n1: "+clitest.Refused+"\n") {
+	text, _ := clitest.NewFixture(t, s).Haven(t, "status", "--why")
+	if !strings.Contains(text, "\n      n1: check haproxy fails on n1: "+clitest.Refused+"\n") {
 		t.Errorf("--why does not name the check:\n%s", text)
 	}
 }

@@ -26,7 +26,8 @@ Exit code 113: a group that runs would run nowhere, or wait for an operator.`,
 		ValidArgsFunction: env.CompleteNode,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if words[1] != "down" {
-				return cli.Usagef("what if %s is %q? The only supported question is: haven what-if %[1]s down", words[0], words[1])
+				return cli.Usagef("what if %s is %q? The only supported question is: haven what-if %[1]s down",
+					words[0], words[1])
 			}
 			client := env.Dial()
 			defer client.Close()

@@ -40,6 +40,7 @@ func Start(ctx context.Context, i instance.Instance, socket string) (spawned boo
 		sendSignal(pid, signalStart)
 		return false, awaitDaemon(ctx, socket, 0)
 	}
+
 	self, err := os.Executable()
 	if err != nil {
 		return false, err

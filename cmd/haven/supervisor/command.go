@@ -14,7 +14,8 @@ import (
 // RunCommand returns the command "haven run".
 func RunCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use: "run [-- JOIN-ARGUMENTS]", Short: "Run the daemon without systemd: as an ordinary user, or in a container",
+		Use:   "run [-- JOIN-ARGUMENTS]",
+		Short: "Run the daemon without systemd: as an ordinary user, or in a container",
 		Long: `Runs the daemon that has its files in --dir, and starts it again if it crashes. It stays in the
 foreground; SIGTERM stops both.
 
@@ -33,6 +34,7 @@ neither. Without arguments it waits for haven init or haven join.`,
 			if len(join) == 0 {
 				join = strings.Fields(os.Getenv("HAVEN_JOIN"))
 			}
+
 			code, err := supervise(env.Instance, join, env.Err)
 			if err != nil {
 				return cli.Errorf(api.CodeError, "%v", err)

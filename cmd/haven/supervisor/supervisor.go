@@ -69,6 +69,7 @@ func supervise(i instance.Instance, join []string, messages io.Writer) (code int
 	if err := s.begin(join); err != nil {
 		return 0, err
 	}
+
 	for !s.exiting || s.daemon != 0 || s.join != 0 {
 		if s.wanted && s.daemon == 0 {
 			if err := s.startDaemon(); err != nil {
@@ -133,7 +134,8 @@ func (s *supervisor) child(program string, args []string) *exec.Cmd {
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "HAVEN_TOKEN=") })
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: unix.SIGTERM, Setpgid: true} // a terminal's signals come through this process
+	// a terminal's signals come through this process
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: unix.SIGTERM, Setpgid: true}
 	return cmd
 }
 
@@ -166,8 +168,8 @@ func (s *supervisor) handle(sig os.Signal) {
 	}
 }
 
-// stopSupervising keeps the daemon from being restarted, and lets the supervisor exit. As PID 1 it keeps running, because
-// its exit would kill the command that is cleaning up.
+// stopSupervising keeps the daemon from being restarted, and lets the supervisor exit. As PID 1 it keeps running,
+// because its exit would kill the command that is cleaning up.
 func (s *supervisor) stopSupervising() {
 	s.wanted = false
 	if os.Getpid() != 1 {

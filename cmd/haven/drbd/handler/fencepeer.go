@@ -115,6 +115,7 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 	if err != nil {
 		return "this node's havend: " + err.Error(), a, false
 	}
+
 	configuration, err := f.Client.Configuration(ctx)
 	if err != nil {
 		return "this node's havend: " + err.Error(), a, false
@@ -140,7 +141,8 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 		case drbd.PeerInconsistent, drbd.PeerOutdated, drbd.PeerPrimary:
 			return "", drbd.Answer{Code: got.Code, Text: f.Peer + ": " + got.Text}, true
 		case drbd.PeerDown:
-			return f.recordNewest(ctx, report.Node, &configuration.InForce, drbd.Answer{Code: got.Code, Text: f.Peer + ": " + got.Text})
+			return f.recordNewest(ctx, report.Node, &configuration.InForce,
+				drbd.Answer{Code: got.Code, Text: f.Peer + ": " + got.Text})
 		}
 		return f.Peer + ": " + got.Text, a, false
 	case stepFence:
@@ -161,7 +163,8 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 // recordNewest records in the cluster that only this node has the newest data, before the peer misses
 // any write. The peer cannot outdate its own copy, and must not start with it if it returns while
 // this node is off.
-func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cluster, known drbd.Answer) (text string, a drbd.Answer, ok bool) {
+func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cluster, known drbd.Answer) (text string,
+	a drbd.Answer, ok bool) {
 	g, r, found := drbd.GroupOf(in, f.Resource)
 	if !found {
 		return "", known, true
@@ -232,9 +235,11 @@ func decide(r control.Report, in *config.Cluster, p Call, mayFence bool) decisio
 	wait := func(format string, args ...any) decision {
 		return decision{text: fmt.Sprintf(format, args...)}
 	}
+
 	i := slices.IndexFunc(r.Nodes, func(n api.NodeStatus) bool { return n.Name == p.Peer })
 	if i < 0 {
-		return known(drbd.PeerUnknown, "%s is not a node of the cluster: \"on %s\" in drbd.conf has to be a node's name", p.Peer, p.Peer)
+		return known(drbd.PeerUnknown,
+			"%s is not a node of the cluster: \"on %s\" in drbd.conf has to be a node's name", p.Peer, p.Peer)
 	}
 	n := r.Nodes[i]
 	g, _, found := drbd.GroupOf(in, p.Resource)
@@ -247,25 +252,32 @@ func decide(r control.Report, in *config.Cluster, p Call, mayFence bool) decisio
 	case n.Fenced:
 		return known(drbd.PeerFenced, "%s has been fenced, or confirmed to be off, and is not back", p.Peer)
 	case n.State == api.NodeLeft:
-		return known(drbd.PeerDown, "%s has shut down with everything stopped, and starts nothing before it is back in the cluster", p.Peer)
+		return known(drbd.PeerDown,
+			"%s has shut down with everything stopped, and starts nothing before it is back in the cluster", p.Peer)
 	case n.Fencing != nil:
 		return wait("%s is to be fenced (%s): %s", p.Peer, n.Fencing.State, n.Fencing.Why+failureSuffix(n.Fencing))
 	case n.State != api.NodeOffline:
 		return wait("%s is %s", p.Peer, n.State)
 	case !found:
-		return known(drbd.PeerUnknown, "%s is silent, and no group of the cluster has the DRBD resource %s: it may be Primary there", p.Peer, p.Resource)
+		return known(drbd.PeerUnknown,
+			"%s is silent, and no group of the cluster has the DRBD resource %s: it may be Primary there",
+			p.Peer, p.Resource)
 	case g.Requires == config.RequiresNothing:
 		return known(drbd.PeerDown, "%s is silent, and group %s requires nothing more: it counts as down", p.Peer, g.Name)
 	case g.Requires == config.RequiresQuorum:
 		if owner(r, g.Name) == r.Node {
-			return known(drbd.PeerDown, "%s is silent, and this node has group %s by the majority's decision: %s may run it no longer", p.Peer, g.Name, p.Peer)
+			return known(drbd.PeerDown,
+				"%s is silent, and this node has group %s by the majority's decision: %s may run it no longer",
+				p.Peer, g.Name, p.Peer)
 		}
 		return wait("%s is silent, and this node does not own group %s", p.Peer, g.Name)
 	case !mayFence:
-		return wait("%s is silent and has not been fenced; group %s requires fencing. When you have made sure that it is off: haven node confirm-fenced %s",
+		return wait("%s is silent and has not been fenced; group %s requires fencing. "+
+			"When you have made sure that it is off: haven node confirm-fenced %s",
 			p.Peer, g.Name, p.Peer)
 	case len(in.Devices(p.Peer)) == 0:
-		return wait("%s is silent, and there is no fence device for it. When you have made sure that it is off: haven node confirm-fenced %s", p.Peer, p.Peer)
+		return wait("%s is silent, and there is no fence device for it. When you have made sure that it is off: "+
+			"haven node confirm-fenced %s", p.Peer, p.Peer)
 	}
 	return decision{next: stepFence, text: fmt.Sprintf("%s is being fenced", p.Peer)}
 }

@@ -40,8 +40,9 @@ func CallFromEnvironment() (Call, error) {
 		}
 	}
 	if c.Resource == "" || c.Peer == "" {
-		return c, control.Errorf(api.CodeUsage, "DRBD_RESOURCE and the peer (DRBD_PEER, DRBD_PEERS, or DRBD_PEER_NODE_ID with DRBD_NODE_ID_n) "+
-			"are not in the environment: this is a handler that DRBD calls; by hand, haven drbd status")
+		return c, control.Errorf(api.CodeUsage,
+			"DRBD_RESOURCE and the peer (DRBD_PEER, DRBD_PEERS, or DRBD_PEER_NODE_ID with DRBD_NODE_ID_n) "+
+				"are not in the environment: this is a handler that DRBD calls; by hand, haven drbd status")
 	}
 	return c, nil
 }
