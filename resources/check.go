@@ -77,8 +77,9 @@ func checkTarget(op protocol.Operation) checks.Target {
 func (m *Manager) newCheck(op protocol.Operation, running bool, changed func(protocol.Suspect)) *check {
 	t := checkTarget(op)
 	c := &check{
-		resource: protocol.Suspect{Group: op.Group, Resource: op.Resource.Name}, name: fmt.Sprintf("its %s check", t.Check.Type),
-		target: t.Key(), changed: make(chan struct{}, 1),
+		resource: protocol.Suspect{Group: op.Group, Resource: op.Resource.Name},
+		name:     fmt.Sprintf("its %s check", t.Check.Type),
+		target:   t.Key(), changed: make(chan struct{}, 1),
 	}
 	c.engine = checks.New(checks.Options{
 		Programs: CheckPrograms{Programs{Dir: m.options.Dir, Boot: m.options.Boot, Purpose: "check"}},
@@ -135,7 +136,9 @@ func (m *Manager) stopCheck(ctx context.Context, key string) {
 }
 
 // operateChecked is operate with the resource's check.
-func (m *Manager) operateChecked(ctx context.Context, op protocol.Operation, standbyDone <-chan struct{}) (outcome api.Outcome, reason string) {
+func (m *Manager) operateChecked(
+	ctx context.Context, op protocol.Operation, standbyDone <-chan struct{},
+) (outcome api.Outcome, reason string) {
 	monitors := op.Action == api.Monitor && !op.Idle
 	if !monitors || op.Resource.Check == nil {
 		m.stopCheck(ctx, agents.Key(op.Group, op.Resource.Name))
@@ -181,7 +184,8 @@ func (c *check) await(ctx context.Context, verifyRunning func() error) error {
 		h := c.health()
 		switch {
 		case ctx.Err() != nil:
-			return fmt.Errorf("%s has not passed (%w): %s", c.name, context.Cause(ctx), cmp.Or(h.Unable, h.Reason, "too few probes have ended"))
+			return fmt.Errorf("%s has not passed (%w): %s",
+				c.name, context.Cause(ctx), cmp.Or(h.Unable, h.Reason, "too few probes have ended"))
 		case h.Up:
 			return nil
 		case h.Passed.IsZero():

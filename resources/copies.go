@@ -49,7 +49,12 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 				// Report it even if unchanged: the core may not have known the group before. But without a free
 				// descriptor the state cannot be read, and a healthy copy would look bad.
 				if ok && process.CheckDescriptors() == nil {
-					m.options.Deliver(protocol.CopyReported{Group: g.Name, Resource: r.Name, CopyState: protocol.CopyState(s), Sample: sample})
+					m.options.Deliver(protocol.CopyReported{
+						Group:     g.Name,
+						Resource:  r.Name,
+						CopyState: protocol.CopyState(s),
+						Sample:    sample,
+					})
 				}
 			}
 		}

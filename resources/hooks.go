@@ -16,7 +16,8 @@ import (
 // RunHook runs a hook of a group. At the timeout, or when the context ends, all its processes are killed.
 // If it exits by itself, its background processes keep running.
 func (m *Manager) RunHook(ctx context.Context, h protocol.RunHook) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, fmt.Errorf("timed out after %s", config.FormatDuration(h.Timeout)))
+	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, fmt.Errorf("timed out after %s",
+		config.FormatDuration(h.Timeout)))
 	defer cancel()
 
 	name := "hook-" + string(h.Hook)

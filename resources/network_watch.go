@@ -96,7 +96,8 @@ func (m *Manager) watchNetwork(e agents.Expiring) {
 		if m.base.Err() != nil {
 			return
 		}
-		m.options.Log.Warn("cannot watch for network changes; their effects on resources will be detected later", "error", err)
+		m.options.Log.Warn("cannot watch for network changes; their effects on resources will be detected later",
+			"error", err)
 		m.networkWatch.notify()
 		_ = process.Pause(m.base, 5*time.Second)
 	}

@@ -16,7 +16,9 @@ import (
 
 // operate runs one operation and returns its outcome. It first waits for standbyDone, if
 // that is not nil.
-func (m *Manager) operate(ctx context.Context, op protocol.Operation, standbyDone <-chan struct{}) (outcome api.Outcome, reason string) {
+func (m *Manager) operate(
+	ctx context.Context, op protocol.Operation, standbyDone <-chan struct{},
+) (outcome api.Outcome, reason string) {
 	if standbyDone != nil {
 		select {
 		case <-standbyDone:
@@ -168,13 +170,16 @@ func (m *Manager) detacher(group, resource string) func(ctx context.Context, pid
 		ctx, cancel := context.WithTimeout(ctx, detachTimeout)
 		defer cancel()
 		if err := m.options.Detach(ctx, group, resource, pid); err != nil {
-			m.options.Log.Info("this service starts as a part of havend", "group", group, "resource", resource, "reason", err)
+			m.options.Log.Info("this service starts as a part of havend",
+				"group", group, "resource", resource, "reason", err)
 		}
 	}
 }
 
 // execute calls the agent in a new scope and returns the outcome.
-func (m *Manager) execute(ctx context.Context, op protocol.Operation, a agents.Agent, call *agents.Call) (outcome api.Outcome, reason string) {
+func (m *Manager) execute(
+	ctx context.Context, op protocol.Operation, a agents.Agent, call *agents.Call,
+) (outcome api.Outcome, reason string) {
 	s := openScope(m.options.Dir, m.options.Boot, op.Group, op.Resource.Name, string(op.Action))
 	if op.Action == api.Start {
 		s.detach = m.detacher(op.Group, op.Resource.Name)
@@ -230,7 +235,9 @@ func (m *Manager) track(op protocol.Operation, a agents.Agent, call *agents.Call
 // outcomeWithoutAgent returns the outcome when the agent is missing or rejects the definition. If
 // an earlier resource's file system may provide the agent, the resource counts as stopped
 // until then.
-func (m *Manager) outcomeWithoutAgent(ctx context.Context, c *agents.Call, action api.Action, err error) (api.Outcome, string) {
+func (m *Manager) outcomeWithoutAgent(
+	ctx context.Context, c *agents.Call, action api.Action, err error,
+) (api.Outcome, string) {
 	switch {
 	case action == api.Stop || m.options.Registry.MissingPrerequisite(ctx, c) != "":
 		return api.Unable, err.Error()
@@ -242,7 +249,9 @@ func (m *Manager) outcomeWithoutAgent(ctx context.Context, c *agents.Call, actio
 
 // call calls the agent and turns a panic into a failure. If the agent does not return in
 // time, late will carry its report.
-func (m *Manager) call(ctx context.Context, a agents.Agent, action api.Action, c *agents.Call) (report agents.Report, late <-chan agents.Report) {
+func (m *Manager) call(
+	ctx context.Context, a agents.Agent, action api.Action, c *agents.Call,
+) (report agents.Report, late <-chan agents.Report) {
 	done := make(chan agents.Report, 1)
 	go func() {
 		defer func() {
@@ -339,7 +348,11 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 	_ = s.noteShortage(err)
 	if err != nil || late != nil {
 		// Keep the record, so that the next daemon ends the operation.
-		m.addLeftover(agents.Key(op.Group, op.Resource.Name), leftover{scope: s.Processes(), record: s.record, returned: late})
+		m.addLeftover(agents.Key(op.Group, op.Resource.Name), leftover{
+			scope:    s.Processes(),
+			record:   s.record,
+			returned: late,
+		})
 	} else {
 		s.close()
 	}

@@ -278,7 +278,8 @@ func lifetime(left time.Duration, short bool) (time.Duration, error) {
 	case short:
 		return time.Second, nil
 	}
-	return 0, fmt.Errorf("this node's right to hold addresses ends in %s, too soon for a lifetime in the kernel", left.Round(time.Millisecond))
+	return 0, fmt.Errorf("this node's right to hold addresses ends in %s, too soon for a lifetime in the kernel",
+		left.Round(time.Millisecond))
 }
 
 // renewalDelay returns the time until the next renewal.
@@ -511,7 +512,8 @@ func (rn *renewer) reportLifetimes() {
 func (rn *renewer) dropExpired(l *renewal) {
 	for key, x := range l.members {
 		rn.forget(key)
-		rn.options.Log.Warn("the lifetime in the kernel has run out while this node was not scheduled", "group", x.group, "resource", x.resource.Name)
+		rn.options.Log.Warn("the lifetime in the kernel has run out while this node was not scheduled",
+			"group", x.group, "resource", x.resource.Name)
 		rn.options.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
 	}
 }
@@ -535,7 +537,9 @@ func (rn *renewer) handleMissing(ctx context.Context, key string) bool {
 }
 
 // arm sets the lifetime of addresses, and reports whether it has succeeded for all.
-func (rn *renewer) arm(ctx context.Context, batches []batch, kind protocol.Lifetime, life agents.Lifetime, recheck bool) (all bool) {
+func (rn *renewer) arm(
+	ctx context.Context, batches []batch, kind protocol.Lifetime, life agents.Lifetime, recheck bool,
+) (all bool) {
 	all = true
 	for _, b := range batches {
 		for i, a := range b.agent.Arm(ctx, b.resources, life, recheck) {
@@ -546,7 +550,8 @@ func (rn *renewer) arm(ctx context.Context, batches []batch, kind protocol.Lifet
 				continue
 			}
 			if a.Fixed != "" {
-				rn.options.Log.Warn("restored an address after an outside change", "group", x.group, "resource", x.resource.Name, "because", a.Fixed)
+				rn.options.Log.Warn("restored an address after an outside change",
+					"group", x.group, "resource", x.resource.Name, "because", a.Fixed)
 				rn.announcer.restart(x.key)
 				// Watch does not report the agent's own changes, and the address may now be on a link that is down.
 				rn.options.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name, Restored: a.Restored})
@@ -569,7 +574,8 @@ func (rn *renewer) armFailed(x *heldAddress, kind protocol.Lifetime, err error) 
 	}
 	if x.lastError != err.Error() {
 		x.lastError = err.Error()
-		rn.options.Log.Error("cannot renew or restore an address", "group", x.group, "resource", x.resource.Name, "error", err)
+		rn.options.Log.Error("cannot renew or restore an address",
+			"group", x.group, "resource", x.resource.Name, "error", err)
 		rn.options.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
 	}
 }

@@ -184,7 +184,9 @@ func (s *scope) recordError(err error) error {
 }
 
 // startProgram records a program and then starts it. The child closes execPipe, if any, just before the exec.
-func (s *scope) startProgram(ctx context.Context, c process.Command, stdout, stderr, execPipe *os.File) (*exec.Cmd, process.ID, error) {
+func (s *scope) startProgram(
+	ctx context.Context, c process.Command, stdout, stderr, execPipe *os.File,
+) (*exec.Cmd, process.ID, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, process.ID{}, context.Cause(ctx)
 	}

@@ -103,7 +103,10 @@ func (m *Manager) describeShortage(err error) api.Shortage {
 		return api.Shortage{Text: "has no room in " + m.options.Dir,
 			Fix: "remove what fills that file system; df " + m.options.Dir + " names it, and du -x shows what is large"}
 	case errors.Is(err, unix.ENOMEM):
-		return api.Shortage{Text: "has no free memory", Fix: "end the program that uses it up; ps -eo pid,rss,comm --sort=rss shows it last"}
+		return api.Shortage{
+			Text: "has no free memory",
+			Fix:  "end the program that uses it up; ps -eo pid,rss,comm --sort=rss shows it last",
+		}
 	}
 	return api.Shortage{Text: "cannot start another process",
 		Fix: "end the program that uses them up (ps -eLf), or raise the limit: kernel.pid_max, or pids.max of havend's control group"}
@@ -133,7 +136,9 @@ func (m *Manager) spareDescriptors(op protocol.Operation) error {
 
 // adjustForShortage replaces an outcome that may be due to a shortage. cause is the shortage that the agent or
 // one of its programs has encountered, or nil.
-func (m *Manager) adjustForShortage(op protocol.Operation, s *scope, cause error, outcome api.Outcome, reason string) (api.Outcome, string) {
+func (m *Manager) adjustForShortage(
+	op protocol.Operation, s *scope, cause error, outcome api.Outcome, reason string,
+) (api.Outcome, string) {
 	var nodeShortage error
 	if outcome == api.Running || outcome == api.Soft || outcome == api.Contested {
 		cause = nil // a shortage cannot cause these outcomes

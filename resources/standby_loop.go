@@ -123,7 +123,8 @@ func (s *standbyLoop) reconcile(ctx context.Context, wanted, recorded []standbyR
 		if ctx.Err() != nil {
 			return recorded
 		}
-		s.logOnce("retire "+keyOf(x), err, "cannot undo the standby settings of a removed resource", "group", x.Group, "resource", x.Resource.Name)
+		s.logOnce("retire "+keyOf(x), err, "cannot undo the standby settings of a removed resource",
+			"group", x.Group, "resource", x.Resource.Name)
 		if !done || err != nil {
 			remaining = append(remaining, x)
 		}
@@ -146,7 +147,8 @@ func (s *standbyLoop) apply(ctx context.Context, w standbyResource) {
 	if ctx.Err() != nil || !done {
 		return // an operation may have interrupted it
 	}
-	s.logOnce(keyOf(w), err, "cannot apply the standby settings of a stopped resource", "group", w.Group, "resource", w.Resource.Name)
+	s.logOnce(keyOf(w), err, "cannot apply the standby settings of a stopped resource",
+		"group", w.Group, "resource", w.Resource.Name)
 }
 
 // logOnce logs an error unless it repeats the previous one.

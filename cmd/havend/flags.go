@@ -12,31 +12,6 @@ import (
 	"haven/internal/version"
 )
 
-// applyInstanceDefaults fills in the flags that were not given, from the daemon's instance.
-func applyInstanceDefaults(s *startup.Settings, f *flag.FlagSet, name, dir string) (err error) {
-	s.Instance, err = instance.Choose(name, dir)
-	if err != nil {
-		return err
-	}
-
-	defaults := map[string]string{
-		"config":    s.Instance.Config(),
-		"key":       s.Instance.Key(),
-		"state-dir": s.Instance.StateDir(),
-		"run-dir":   s.Instance.RunDir(),
-	}
-	if text, err := os.ReadFile(s.Instance.Listen()); err == nil {
-		defaults["listen"] = strings.TrimSpace(string(text))
-	}
-	f.Visit(func(given *flag.Flag) { delete(defaults, given.Name) })
-	for name, value := range defaults {
-		if setErr := f.Set(name, value); setErr != nil { // only the value of listen can be invalid
-			err = errors.Join(err, fmt.Errorf("%s: %w", s.Instance.Listen(), setErr))
-		}
-	}
-	return err
-}
-
 // parse returns nil and an exit code if the daemon is not to run.
 func parse(args []string) (*startup.Settings, int) {
 	s := new(startup.Settings)
@@ -91,4 +66,29 @@ func parse(args []string) (*startup.Settings, int) {
 		s.Socket = s.RunDir + "/haven.sock"
 	}
 	return s, exitOK
+}
+
+// applyInstanceDefaults fills in the flags that were not given, from the daemon's instance.
+func applyInstanceDefaults(s *startup.Settings, f *flag.FlagSet, name, dir string) (err error) {
+	s.Instance, err = instance.Choose(name, dir)
+	if err != nil {
+		return err
+	}
+
+	defaults := map[string]string{
+		"config":    s.Instance.Config(),
+		"key":       s.Instance.Key(),
+		"state-dir": s.Instance.StateDir(),
+		"run-dir":   s.Instance.RunDir(),
+	}
+	if text, err := os.ReadFile(s.Instance.Listen()); err == nil {
+		defaults["listen"] = strings.TrimSpace(string(text))
+	}
+	f.Visit(func(given *flag.Flag) { delete(defaults, given.Name) })
+	for name, value := range defaults {
+		if setErr := f.Set(name, value); setErr != nil { // only the value of listen can be invalid
+			err = errors.Join(err, fmt.Errorf("%s: %w", s.Instance.Listen(), setErr))
+		}
+	}
+	return err
 }

@@ -28,27 +28,27 @@ type replacement struct{ file, old, new string }
 var mutants = []mutant{
 	{
 		name: "broken-file-then-crash", only: "file-broken,crash", seed: 1, complaint: "two owners|its daemon does not answer",
-		replacements: []replacement{{"cmd/havend/start.go", "if !store.Exists(s.stateDir) {", "if true {"}},
+		replacements: []replacement{{"cmd/havend/daemon/wiring.go", "if !store.Exists(s.StateDir) {", "if true {"}},
 	},
 	{
 		name: "host-name-lost", only: "host-name,crash", seed: 1, complaint: "two owners|all were rebooted",
-		replacements: []replacement{{"cmd/havend/start.go", " && before == nil && !hasAddressOf(b.node, b.core.Members())", ""}},
+		replacements: []replacement{{"cmd/havend/startup/identity.go", " && previous == nil && !hasAddressOf(state.Node, state.Core.Members())", ""}},
 	},
 	{
 		name: "reload-undoes", only: "file-stale", seed: 1, complaint: "was acknowledged and is lost",
-		replacements: []replacement{{"cluster/configuration.go", "case o.Force, s.Pending != nil", "case true, s.Pending != nil"}},
+		replacements: []replacement{{"cluster/internal/state/configuration.go", "case o.Force, s.Pending != nil", "case true, s.Pending != nil"}},
 	},
 	{
 		name: "apply-address-not-there", only: "apply-typo", seed: 1, complaint: "all nodes said OK|10.77.1.21",
-		replacements: []replacement{{"cmd/havend/inspect.go", "(addresses), mayHaveAddress)", "(addresses), func(string) bool { return true })"}},
+		replacements: []replacement{{"cmd/havend/daemon/inspect.go", "(addresses), mayHaveAddress)", "(addresses), func(string) bool { return true })"}},
 	},
 	{
 		name: "removed-node-boots-alone", only: "remove", seed: 1, complaint: "two owners|is without quorum",
-		replacements: []replacement{{"cluster/record.go", "s.rememberRemoval(*ns.Retired, index)", ""}},
+		replacements: []replacement{{"cluster/internal/state/record_node.go", "s.rememberRemoval(*ns.Retired, at.index)", ""}},
 	},
 	{
 		name: "blocked-log", only: "log-blocked", seed: 1, complaint: "two owners|all nodes said OK",
-		replacements: []replacement{{"cmd/havend/main.go", "logHandler(stderr, ", "logHandler(os.Stderr, "}},
+		replacements: []replacement{{"cmd/havend/main.go", "NewHandler(stderr, ", "NewHandler(os.Stderr, "}},
 	},
 	{
 		name: "a service hangs, and nothing checks it", only: "service-hangs", seed: 1, complaint: "does not answer the client",

@@ -137,7 +137,8 @@ func (f *File) do(ctx context.Context, step func()) error {
 	case <-done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("the disk with %s or %s has not answered within %v: try again", f.path(), f.options.StateDir, diskTimeout)
+		return fmt.Errorf("the disk with %s or %s has not answered within %v: try again",
+			f.path(), f.options.StateDir, diskTimeout)
 	}
 }
 
@@ -223,7 +224,8 @@ func (f *File) check() {
 		return
 	}
 	if s.State == api.FileUnwritten {
-		f.log.Error("the configuration in force cannot be written to this node's file; trying again every second", "file", s.Path, "error", s.Reason)
+		f.log.Error("the configuration in force cannot be written to this node's file; trying again every second",
+			"file", s.Path, "error", s.Reason)
 	}
 	f.lastStatus.Store(&s)
 	f.report(s)
@@ -334,7 +336,8 @@ func (f *File) write(in protocol.Configured) (old string, err error) {
 	old, err = replaceConfig(f.options.Path, in.Text)
 	if err == nil {
 		f.setOrigin(in.Digest)
-		f.log.Info("this node's file has been replaced by the configuration in force", "file", f.options.Path, "digest", in.Digest, "old", old)
+		f.log.Info("this node's file has been replaced by the configuration in force",
+			"file", f.options.Path, "digest", in.Digest, "old", old)
 	}
 	return old, err
 }

@@ -65,7 +65,12 @@ func (s *agentService) Agent(_ context.Context, name string) (control.AgentInfo,
 		},
 	}
 	for _, p := range m.Params {
-		out.Params = append(out.Params, control.AgentParam{Name: p.Name, Default: p.Default, Required: p.Required, Text: p.Doc})
+		out.Params = append(out.Params, control.AgentParam{
+			Name:     p.Name,
+			Default:  p.Default,
+			Required: p.Required,
+			Text:     p.Doc,
+		})
 	}
 	return out, nil
 }

@@ -52,7 +52,8 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 	case strings.TrimSpace(a.Text) == "":
 		return refusal(api.CodeBadConfig, "%s is empty", a.File), nil
 	case len(a.Text) > config.MaxFileSize:
-		return refusal(api.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d", a.File, len(a.Text), config.MaxFileSize), nil
+		return refusal(api.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d",
+			a.File, len(a.Text), config.MaxFileSize), nil
 	}
 	// The operator has seen what the file changes, so it may be an earlier one.
 	o := api.Order{By: by, Base: cmp.Or(a.Base, cf.view.active.Load().digest), Force: true, DryRun: a.DryRun}
@@ -235,7 +236,10 @@ func (cf *configurator) handleRestore(ctx context.Context, r rpc.Request) rpc.Re
 	}
 	old, err := cf.file.Restore(ctx)
 	if err != nil {
-		return rpc.Reply{Code: int(api.CodeError), Text: fmt.Sprintf("the file on %s is not restored: %v", cf.self.node, err)}
+		return rpc.Reply{
+			Code: int(api.CodeError),
+			Text: fmt.Sprintf("the file on %s is not restored: %v", cf.self.node, err),
+		}
 	}
 	text := "the file on " + cf.self.node + " is the configuration in force"
 	if old != "" {

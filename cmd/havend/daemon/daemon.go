@@ -156,7 +156,11 @@ func newDaemon(s *startup.Settings, log *slog.Logger) (d *daemon, err error) {
 
 	options := resources.Options{
 		Node: src.node, Boot: d.boot, Registry: src.registry, Dir: s.RunDir,
-		Deliver: d.deliver, Now: sysclock.Now, Log: log, Grace: d.core.Timing().Grace, BeforeAddress: d.directors.Preinstall,
+		Deliver:       d.deliver,
+		Now:           sysclock.Now,
+		Log:           log,
+		Grace:         d.core.Timing().Grace,
+		BeforeAddress: d.directors.Preinstall,
 	}
 	if systemd.Supervised("havend.service") {
 		units := new(systemd.Units)
@@ -198,7 +202,8 @@ func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 		go d.readFile(d.core.Digest())
 	}
 	go d.logMachineProblems()
-	d.log.Info("havend is up", "version", version.Number(), "node", d.self.node, "cluster", d.startConfig.Name, "boot", d.boot)
+	d.log.Info("havend is up",
+		"version", version.Number(), "node", d.self.node, "cluster", d.startConfig.Name, "boot", d.boot)
 	sdnotify.Send(sd.SdNotifyReady + "\nSTATUS=")
 	err = d.eventLoop.run(ctx, signals)
 	if errors.As(err, new(startup.PermanentError)) {

@@ -68,6 +68,11 @@ func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (contr
 		return control.DatabaseAnswer{}, control.NotFound("%v", err)
 	}
 	return control.DatabaseAnswer{Failure: failure, Server: api.DatabaseServer{
-		Node: d.self.node, Role: now.Role, Trouble: now.Trouble, Remedy: now.Remedy, Progress: now.Progress, KeptAside: now.KeptAside,
+		Node:      d.self.node,
+		Role:      now.Role,
+		Trouble:   now.Trouble,
+		Remedy:    now.Remedy,
+		Progress:  now.Progress,
+		KeptAside: now.KeptAside,
 	}}, nil
 }

@@ -148,13 +148,19 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 		file = filepath.Join(d.settings.HeartbeatDir, "haresources")
 	}
 	if err := safefile.CheckProtected(file); errors.Is(err, safefile.ErrUnsafe) && !d.self.witness {
-		m.Problems = append(m.Problems, config.Problem{What: "whoever can change the configuration is root on every node", Fix: err.Error()})
+		m.Problems = append(m.Problems, config.Problem{
+			What: "whoever can change the configuration is root on every node",
+			Fix:  err.Error(),
+		})
 	}
 	hasWebhook := slices.ContainsFunc(m.Cluster.Alerts, func(a config.Alert) bool { return a.Webhook != "" })
 	info, err := os.Stat(file)
 	worldReadable := err == nil && info.Mode()&0o004 != 0
 	if hasWebhook && worldReadable {
-		m.Problems = append(m.Problems, config.Problem{What: "every user can read the URL of a webhook in " + file, Fix: "chmod 600 " + file + "*"})
+		m.Problems = append(m.Problems, config.Problem{
+			What: "every user can read the URL of a webhook in " + file,
+			Fix:  "chmod 600 " + file + "*",
+		})
 	}
 	return doctor.Diagnose(ctx, m, version.Number(), files)
 }
@@ -175,7 +181,13 @@ func sanitizeDiagnosis(witness string, e control.Diagnosis) control.Diagnosis {
 	}
 	for _, f := range e.Findings {
 		out.Findings = append(out.Findings,
-			control.Finding{Check: plain(f.Check), Level: f.Level, Symptom: plain(f.Symptom), Cause: plain(f.Cause), Fix: plain(f.Fix)})
+			control.Finding{
+				Check:   plain(f.Check),
+				Level:   f.Level,
+				Symptom: plain(f.Symptom),
+				Cause:   plain(f.Cause),
+				Fix:     plain(f.Fix),
+			})
 	}
 	for name, value := range e.Facts {
 		out.Facts[plain(name)] = plain(value)

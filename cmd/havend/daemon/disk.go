@@ -38,7 +38,8 @@ func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err e
 		if d.store == nil {
 			return stored, 0, err
 		}
-		d.log.Error("the cluster's log on disk cannot be read: using the copy in memory, and writing it again; check the disk", "error", err)
+		d.log.Error("the cluster's log on disk cannot be read: using the copy in memory, and writing it again; check the disk",
+			"error", err)
 	}
 
 	stored, rolledBack, err := d.store.RecoverRollback(copyPath, d.boot)

@@ -21,7 +21,10 @@ func (d *daemon) Outdate(ctx context.Context, o control.OutdateRequest) (control
 	case !ok || n.Witness: // DRBD would trust the answer of a witness
 		return control.Outdated{}, control.NotFound("there is no node %s", o.Node)
 	case o.Node == d.self.node:
-		return control.Outdated{}, &control.Error{Code: api.CodeUsage, Text: "a node cannot outdate its own copy through the cluster"}
+		return control.Outdated{}, &control.Error{
+			Code: api.CodeUsage,
+			Text: "a node cannot outdate its own copy through the cluster",
+		}
 	}
 	got, err := d.peers.rpc.Call(ctx, o.Node, methodOutdate, o.Resource)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -36,7 +39,10 @@ func (d *daemon) Outdate(ctx context.Context, o control.OutdateRequest) (control
 // handleOutdate handles methodOutdate.
 func (d *daemon) handleOutdate(ctx context.Context, r rpc.Request) rpc.Reply {
 	if _, _, ok := drbd.GroupOf(&d.view.active.Load().config, r.Arg); !ok {
-		return rpc.Reply{Code: drbd.PeerUnknown, Text: fmt.Sprintf("no group of the cluster has the DRBD resource %s", r.Arg)}
+		return rpc.Reply{
+			Code: drbd.PeerUnknown,
+			Text: fmt.Sprintf("no group of the cluster has the DRBD resource %s", r.Arg),
+		}
 	}
 	k := drbd.Kernel{Runner: resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "drbd"}}
 	got := k.Outdate(ctx, r.Arg)

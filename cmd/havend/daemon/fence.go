@@ -20,7 +20,13 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 		Deliver: d.deliver, Now: sysclock.Now, Log: d.log,
 		Notify: func(node, text string) {
 			text = d.censor.Clean(text)
-			d.reporter.note(api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeFencing, Node: node, Text: text})
+			d.reporter.note(api.Notice{
+				Timestamp: time.Now().UnixMilli(),
+				Level:     api.LevelError,
+				Kind:      api.NoticeFencing,
+				Node:      node,
+				Text:      text,
+			})
 		},
 	})
 	d.fencer.Configure(d.startConfig)

@@ -24,7 +24,8 @@ func (d *daemon) watchProblems(ctx context.Context) {
 		published := d.view.status.Load()
 		previous := own
 		own = d.problemsWithoutGroups()
-		if published != assessed || lasting.Pending() || databases.Pending() || !slices.Equal(own, previous) {
+		pending := lasting.Pending() || databases.Pending()
+		if published != assessed || pending || !slices.Equal(own, previous) {
 			r := d.report()
 			d.reporter.record(databases.Observe(r.Status, time.Now()))
 			d.reporter.record(lasting.Observe(r.Status, r.Health, time.Now()))

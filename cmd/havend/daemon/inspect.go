@@ -37,7 +37,9 @@ const inspectLimit = 64 << 10
 // inspect has the nodes check a new configuration. missing names those that do not have their new address.
 // For a dry run, unmet lists the other nodes' missing prerequisites. A node that does not answer is no reason
 // to refuse a change: watchAddresses reports it later.
-func (cf *configurator) inspect(ctx context.Context, old, next *config.Cluster, diff []haventoml.Change, dryRun bool) (missing string, unmet []api.Lack) {
+func (cf *configurator) inspect(
+	ctx context.Context, old, next *config.Cluster, diff []haventoml.Change, dryRun bool,
+) (missing string, unmet []api.Lack) {
 	request := inspection{Addresses: map[string][]string{}}
 	for _, n := range next.Nodes {
 		was, member := old.Node(n.Name)

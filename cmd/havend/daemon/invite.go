@@ -99,7 +99,8 @@ func (ad *admission) configText() (text, digest string, err error) {
 		in.Text = file.Source.Text // it may have newer comments
 	}
 	if in.Text == "" {
-		return "", "", fmt.Errorf("%s is not the configuration in force (haven configure diff): apply the right one first", ad.settings.ConfigFile)
+		return "", "", fmt.Errorf("%s is not the configuration in force (haven configure diff): apply the right one first",
+			ad.settings.ConfigFile)
 	}
 	return in.Text, in.Digest, nil
 }
@@ -156,7 +157,8 @@ func (ad *admission) add(ctx context.Context, n config.Node, by string, sendFile
 	case ad.view.active.Load().digest == applied.Digest:
 		return nil // the node has joined after all
 	}
-	return fmt.Errorf("%w; and %s is still in a configuration that is pending: apply one without it (%w)", err, n.Name, rollbackErr)
+	return fmt.Errorf("%w; and %s is still in a configuration that is pending: apply one without it (%w)",
+		err, n.Name, rollbackErr)
 }
 
 // redactError redacts an error for a joining witness. Validation errors quote the file, and the witness can

@@ -42,7 +42,11 @@ var errHeartbeatKeys = errors.New("this node runs from heartbeat's files: change
 
 func (k *keyManager) newKeeper() *rotation.Keeper {
 	return &rotation.Keeper{
-		Ring: k.self.keys, Witness: k.self.witness, Ready: k.readyToRotate, Read: k.settings.ReadKeys, Changed: k.keysChanged,
+		Ring:    k.self.keys,
+		Witness: k.self.witness,
+		Ready:   k.readyToRotate,
+		Read:    k.settings.ReadKeys,
+		Changed: k.keysChanged,
 		Write: func(keys key.Keys) error {
 			if k.settings.HeartbeatDir != "" {
 				return errHeartbeatKeys
@@ -170,7 +174,8 @@ func (k *keyManager) checkCompatible(ctx context.Context, file, inUse []key.ID) 
 			return fmt.Errorf("%s does not answer, and could be locked out", n.Name)
 		}
 		if !key.Compatible(file, theirs) {
-			return fmt.Errorf("%s and this node would no longer hear each other; haven key rotate changes the key safely", n.Name)
+			return fmt.Errorf("%s and this node would no longer hear each other; haven key rotate changes the key safely",
+				n.Name)
 		}
 	}
 	return nil

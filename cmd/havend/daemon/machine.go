@@ -69,7 +69,11 @@ func (d *daemon) inspectMachine() (found []health.Problem) {
 	found = d.keys.inspectKeys()
 	if host := s.MismatchedHostName(node); host != "" {
 		// Haven does not need the host name any more, so this alone leaves the status OK.
-		p := health.Problem{Level: health.OK, Fix: "hostname " + node, Text: fmt.Sprintf("the host name of node %s has changed to %s", node, host)}
+		p := health.Problem{
+			Level: health.OK,
+			Fix:   "hostname " + node,
+			Text:  fmt.Sprintf("the host name of node %s has changed to %s", node, host),
+		}
 		if usesDRBD(&d.view.active.Load().config, node) {
 			p.Level = health.Warn
 			p.Text = p.Text + ": DRBD finds its resources by that name"

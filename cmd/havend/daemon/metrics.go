@@ -11,8 +11,12 @@ import (
 
 func (d *daemon) makeMetrics() {
 	d.reporter.metrics = metrics.New(metrics.Source{
-		Version: version.Number(), Status: d.Status, Links: d.Links, Directors: d.Directors, Alerts: d.reporter.alerts.Counts,
-		Checks: func() checks.Stats { return d.directors.engine.Stats() },
+		Version:   version.Number(),
+		Status:    d.Status,
+		Links:     d.Links,
+		Directors: d.Directors,
+		Alerts:    d.reporter.alerts.Counts,
+		Checks:    func() checks.Stats { return d.directors.engine.Stats() },
 	})
 	d.metricsPort = server.NewPort("metrics", "GET /metrics", server.Throttle(d.reporter.metrics.Handler()), d.log)
 }

@@ -16,7 +16,11 @@ func (d *daemon) runNeeds(ctx context.Context) {
 	var units systemd.Units
 	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "check"}
 	needs.Run(ctx, needs.Options{
-		Node: d.self.node, Deliver: d.deliver, Programs: resources.CheckPrograms{Programs: programs}, Log: d.log, Active: units.Active,
+		Node:        d.self.node,
+		Deliver:     d.deliver,
+		Programs:    resources.CheckPrograms{Programs: programs},
+		Log:         d.log,
+		Active:      units.Active,
 		Status:      d.view.status.Load,
 		KeepRunning: func(ctx context.Context, unit string) { units.KeepRunning(ctx, unit, programs, d.log) },
 	}, d.view)

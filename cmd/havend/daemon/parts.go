@@ -19,11 +19,11 @@ import (
 // part is a component of the daemon that runs concurrently with the loop.
 type part struct {
 	name string
-	// start starts the part. end is called after ctx is cancelled; it stops the part and waits for it.
-	start func(ctx context.Context) (end func(), err error)
+	// start starts the part. stop is called after ctx is cancelled; it stops the part and waits for it.
+	start func(ctx context.Context) (stop func(), err error)
 }
 
-// startParts starts the parts in order. end cancels their context and stops them in reverse order.
+// startParts starts the parts in order. stop cancels their context and stops them in reverse order.
 // If a part fails to start, the earlier ones are stopped.
 func startParts(ctx context.Context, parts []part) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -149,8 +149,12 @@ func (d *daemon) startPings(context.Context) (func(), error) {
 
 func (d *daemon) startMembership(context.Context) (end func(), err error) {
 	d.members, err = membership.Start(membership.Options{
-		Node: d.self.node, Nodes: d.core.Members(), Port: d.startConfig.Port, Cluster: d.startConfig.Name, Keys: d.self.keys,
-		Boot: d.boot, Start: d.start, Keepalive: d.core.Timing().Keepalive, Logger: d.log,
+		Node:    d.self.node,
+		Nodes:   d.core.Members(),
+		Port:    d.startConfig.Port,
+		Cluster: d.startConfig.Name,
+		Keys:    d.self.keys,
+		Boot:    d.boot, Start: d.start, Keepalive: d.core.Timing().Keepalive, Logger: d.log,
 		Listen:        d.settings.Listen,
 		OnUnknownNode: func(node string) { d.inbox.put(protocol.Stranger{Node: node}) },
 		OnLink:        func(membership.LinkStatus) { d.view.notifyChange() },
@@ -178,17 +182,28 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 	}
 
 	apiServer := server.New(server.Options{
-		Daemon: d.newControlAPI(), Journal: d.reporter.journal, Log: d.log, TestAlerts: d.reporter.testAlerts, Metrics: d.reporter.metrics.Handler(),
-		Problems: d.problems,
+		Daemon:     d.newControlAPI(),
+		Journal:    d.reporter.journal,
+		Log:        d.log,
+		TestAlerts: d.reporter.testAlerts,
+		Metrics:    d.reporter.metrics.Handler(),
+		Problems:   d.problems,
 	})
-	facts := page.Source{Report: apiServer.Report, History: apiServer.History, Directors: d.Directors, Now: time.Now, Log: d.log}
+	facts := page.Source{
+		Report:    apiServer.Report,
+		History:   apiServer.History,
+		Directors: d.Directors,
+		Now:       time.Now,
+		Log:       d.log,
+	}
 	apiServer.HandlePage(page.New(facts))
 	d.pagePort = server.NewPort("the page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.view.pageNames), d.log)
 	d.report = apiServer.Report
 
 	return background(func(ctx context.Context) {
 		if err != nil {
-			d.log.Error("cannot open the control socket: haven commands fail on this node until that is fixed; havend keeps running", "error", err)
+			d.log.Error("cannot open the control socket: haven commands fail on this node until that is fixed; havend keeps running",
+				"error", err)
 		}
 		for err != nil {
 			if process.Pause(ctx, diskRetryInterval) != nil {

@@ -37,9 +37,11 @@ func (p *peerClient) call(ctx context.Context, to, method, arg string) (rpc.Repl
 	return r, err
 }
 
-// callAll calls a method on each online node for which question returns an argument; a witness must get nothing
+// callAll calls a method on each online node for which request returns an argument; a witness must get nothing
 // secret. local handles the call on this node. It returns the replies that arrive within peerTimeout, by node.
-func (p *peerClient) callAll(ctx context.Context, method string, request func(api.NodeStatus) (arg string, ask bool), local rpc.Handler) map[string]rpc.Reply {
+func (p *peerClient) callAll(
+	ctx context.Context, method string, request func(api.NodeStatus) (arg string, ask bool), local rpc.Handler,
+) map[string]rpc.Reply {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 

@@ -12,14 +12,6 @@ import (
 	"haven/membership/rpc"
 )
 
-// withoutMessages drops received messages, which are stale after a pause.
-func withoutMessages(events []protocol.Event) []protocol.Event {
-	return slices.DeleteFunc(events, func(ev protocol.Event) bool {
-		_, old := ev.(protocol.Received)
-		return old
-	})
-}
-
 // longPacket is the size in bytes from which decoding would hold up the loop, by about 10 ms.
 const longPacket = 400 << 10
 
@@ -102,4 +94,12 @@ func (r *receiver) logDecodeError(packet membership.Message, err error) {
 		}
 	}
 	r.log.Warn("dropping a message that cannot be decoded", "from", packet.From, "error", fmt.Sprintf("%.500v", err))
+}
+
+// withoutMessages drops received messages, which are stale after a pause.
+func withoutMessages(events []protocol.Event) []protocol.Event {
+	return slices.DeleteFunc(events, func(ev protocol.Event) bool {
+		_, old := ev.(protocol.Received)
+		return old
+	})
 }

@@ -129,7 +129,9 @@ func (k *keyManager) witnessesUseNewKey(st *api.Status) bool {
 }
 
 // callKeeper is rotation.Rotation.Call.
-func (k *keyManager) callKeeper(ctx context.Context, machine string, r rotation.Request) (answer rotation.Answer, err error) {
+func (k *keyManager) callKeeper(
+	ctx context.Context, machine string, r rotation.Request,
+) (answer rotation.Answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
 	reply, err := k.peers.call(ctx, machine, methodRotate, asJSON(r)) // also to itself: its disk may hang too

@@ -17,22 +17,6 @@ type activeConfig struct {
 	digest string
 }
 
-// frozenGroups returns a test for groups that must not be touched on a node: unmanaged groups, and
-// those under group, node or cluster maintenance.
-func frozenGroups(st *api.Status, node string) func(group string) bool {
-	if st == nil {
-		return func(string) bool { return false }
-	}
-	all := st.Maintenance || slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool {
-		return n.Name == node && n.Maintenance
-	})
-	return func(group string) bool {
-		return all || slices.ContainsFunc(st.Groups, func(g api.GroupStatus) bool {
-			return g.Name == group && (g.Maintenance || g.Unmanaged)
-		})
-	}
-}
-
 // view is what the loop publishes for all other goroutines: the status and the configuration in force.
 // It implements resources.View and needs.View, and is safe for concurrent use.
 type view struct {
@@ -128,5 +112,21 @@ func (v *view) awaitStatus(ctx context.Context, done func(*api.Status) bool) err
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+	}
+}
+
+// frozenGroups returns a test for groups that must not be touched on a node: unmanaged groups, and
+// those under group, node or cluster maintenance.
+func frozenGroups(st *api.Status, node string) func(group string) bool {
+	if st == nil {
+		return func(string) bool { return false }
+	}
+	all := st.Maintenance || slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool {
+		return n.Name == node && n.Maintenance
+	})
+	return func(group string) bool {
+		return all || slices.ContainsFunc(st.Groups, func(g api.GroupStatus) bool {
+			return g.Name == group && (g.Maintenance || g.Unmanaged)
+		})
 	}
 }

@@ -42,7 +42,12 @@ func (d *daemon) initCore(lease clock.Instant) error {
 	d.loopStats.started = sysclock.Now().Boot
 	d.start = startID(d.loopStats.started)
 	state, err := s.Resume(file, protocol.Options{
-		Boot: d.boot, Start: d.start, Stored: stored, NodeLease: lease, WatchdogOpen: d.guard.Inherited(), StoreDelay: int64(delay),
+		Boot:          d.boot,
+		Start:         d.start,
+		Stored:        stored,
+		NodeLease:     lease,
+		WatchdogOpen:  d.guard.Inherited(),
+		StoreDelay:    int64(delay),
 		AwaitHardware: true, LastAlive: d.lastAlive(), Roles: resources.LoadRoles(s.RunDir, d.boot),
 	})
 	if err == nil {

@@ -75,7 +75,9 @@ func send(fields map[string]string) error {
 		b = binary.LittleEndian.AppendUint64(b, uint64(len(value)))
 		b = append(append(b, value...), '\n')
 	}
-	return unix.Sendto(journalSocket, b, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, &unix.SockaddrUnix{Name: "/run/systemd/journal/socket"})
+	return unix.Sendto(journalSocket, b, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, &unix.SockaddrUnix{
+		Name: "/run/systemd/journal/socket",
+	})
 }
 
 func (h *journalHandler) WithAttrs(attrs []slog.Attr) slog.Handler {

@@ -19,8 +19,12 @@ type Files struct {
 // version differs from other nodes'.
 func (s *Settings) ConfigSource() standard.Source {
 	return standard.Source{
-		File: s.ConfigFile, Heartbeat: s.HeartbeatDir, SplitBrain: s.SplitBrain != "", Node: cmp.Or(s.KnownNode, s.Node), RunDir: s.RunDir,
-		Programs: resources.Programs{Purpose: "meta-data"}, Lenient: true,
+		File:       s.ConfigFile,
+		Heartbeat:  s.HeartbeatDir,
+		SplitBrain: s.SplitBrain != "",
+		Node:       cmp.Or(s.KnownNode, s.Node),
+		RunDir:     s.RunDir,
+		Programs:   resources.Programs{Purpose: "meta-data"}, Lenient: true,
 	}
 }
 

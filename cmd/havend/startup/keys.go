@@ -70,7 +70,7 @@ func (s *Settings) SaveKeys(boot, node string, keys key.Keys) error {
 	return err
 }
 
-// startKeys returns the keys that a daemon with a store starts with. before may be nil.
+// startKeys returns the keys that a daemon with a store starts with. previous may be nil.
 func (s *Settings) startKeys(previous *predecessor) (*key.Ring, error) {
 	if previous != nil && len(previous.Keys) > 0 {
 		return key.NewRing(previous.Keys), nil
@@ -92,5 +92,6 @@ func (s *Settings) CheckKeyKind(state State) error {
 
 // WitnessKeyError returns the error for a node whose key file has only a witness key.
 func (s *Settings) WitnessKeyError() error {
-	return fmt.Errorf("%s has only a witness key, and this machine is no witness: copy the file from a node (scp -p)", s.KeyFile())
+	return fmt.Errorf("%s has only a witness key, and this machine is no witness: copy the file from a node (scp -p)",
+		s.KeyFile())
 }

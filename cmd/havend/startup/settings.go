@@ -5,15 +5,6 @@ import (
 	"haven/internal/instance"
 )
 
-// ServeAddress returns the address at which to serve metrics or the page. The instances of havend@.service
-// open none: their clusters do not know of each other, and would choose the same ports.
-func (s *Settings) ServeAddress(address string) string {
-	if s.Instance.Name != "" {
-		return ""
-	}
-	return address
-}
-
 // Settings are the daemon's flags, which havend --help describes.
 type Settings struct {
 	Instance     instance.Instance
@@ -29,4 +20,13 @@ type Settings struct {
 	Key          string
 	Listen       config.Listen
 	Verbose      bool
+}
+
+// ServeAddress returns the address at which to serve metrics or the page. The instances of havend@.service
+// open none: their clusters do not know of each other, and would choose the same ports.
+func (s *Settings) ServeAddress(address string) string {
+	if s.Instance.Name != "" {
+		return ""
+	}
+	return address
 }
