@@ -160,7 +160,7 @@ func (reg *Registry) fallbackTiming(r *config.Resource) (Timing, []Problem) {
 		return ScriptTiming, nil
 	}
 	t, known := reg.options.OCF.Timing(r.Agent)
-	usesDefaults := r.StartTimeout == 0 || r.StopTimeout == 0 || r.MonitorTimeout == 0 || r.MonitorInterval == 0
+	usesDefaults := slices.Contains([]time.Duration{r.StartTimeout, r.StopTimeout, r.MonitorTimeout, r.MonitorInterval}, 0)
 	if known || !usesDefaults {
 		return t, nil
 	}

@@ -100,7 +100,8 @@ func (d *definition) server(c *agents.Call) string {
 	for _, o := range d.options {
 		name, value, _ := strings.Cut(o, "=")
 		options[name] = value
-		notTCP := o == "udp" || o == "rdma" || name == "proto" && !strings.HasPrefix(value, "tcp")
+		otherProtocol := name == "proto" && !strings.HasPrefix(value, "tcp")
+		notTCP := o == "udp" || o == "rdma" || otherProtocol
 		if notTCP || o == "port=0" {
 			return ""
 		}

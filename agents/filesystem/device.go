@@ -179,9 +179,11 @@ func (a *Agent) findByTag(ctx context.Context, c *agents.Call, tag, value string
 func udevEncode(s string) string {
 	var b strings.Builder
 	for _, r := range s {
-		isLetter := r >= 0x80 || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
+		isLower := r >= 'a' && r <= 'z'
+		isUpper := r >= 'A' && r <= 'Z'
 		isDigit := r >= '0' && r <= '9'
-		if isLetter || isDigit || strings.ContainsRune("#+-.:=@_", r) {
+		isAlphanumeric := isLower || isUpper || isDigit
+		if isAlphanumeric || r >= 0x80 || strings.ContainsRune("#+-.:=@_", r) {
 			b.WriteRune(r)
 		} else {
 			fmt.Fprintf(&b, `\x%02x`, r)

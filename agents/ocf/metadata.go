@@ -163,9 +163,10 @@ func isAlphanumericOr(s, extra string) bool {
 }
 
 func isAlphanumeric(r rune) bool {
-	isLetter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
+	isLower := r >= 'a' && r <= 'z'
+	isUpper := r >= 'A' && r <= 'Z'
 	isDigit := r >= '0' && r <= '9'
-	return isLetter || isDigit
+	return isLower || isUpper || isDigit
 }
 
 func parseBool(s string) bool {

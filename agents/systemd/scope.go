@@ -57,8 +57,10 @@ func scopeName(group, resource string) string {
 		var b strings.Builder
 		for _, c := range []byte(s) {
 			isDigit := c >= '0' && c <= '9'
-			isLetter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
-			if isDigit || isLetter || strings.IndexByte("-_.", c) >= 0 {
+			isLower := c >= 'a' && c <= 'z'
+			isUpper := c >= 'A' && c <= 'Z'
+			isAlphanumeric := isDigit || isLower || isUpper
+			if isAlphanumeric || strings.IndexByte("-_.", c) >= 0 {
 				b.WriteByte(c)
 			} else {
 				fmt.Fprintf(&b, `\x%02x`, c)
