@@ -17,10 +17,10 @@ const major = 147
 // maxHolders limits the list; a few are enough to start troubleshooting.
 const maxHolders = 8
 
-// Holders lists the users of the devices: mounts in any mount namespace, stacked devices
+// holders lists the users of the devices: mounts in any mount namespace, stacked devices
 // (device mapper, md, loop, swap), and processes with an open descriptor. It reads only
 // /proc and /sys, never the devices.
-func (k *Kernel) Holders(minors []int) []string {
+func (k *Kernel) holders(minors []int) []string {
 	var found []string
 	add := func(format string, args ...any) {
 		if s := fmt.Sprintf(format, args...); !slices.Contains(found, s) && len(found) < maxHolders {

@@ -232,9 +232,9 @@ func (k *Kernel) statusV9(ctx context.Context, version string, names []string) (
 	return all, nil
 }
 
-// Up brings a resource up as configured, loading the module if needed. If drbdadm up times
+// up brings a resource up as configured, loading the module if needed. If drbdadm up times
 // out or finds the resource partly up, drbdadm adjust completes it.
-func (k *Kernel) Up(ctx context.Context, name string) error {
+func (k *Kernel) up(ctx context.Context, name string) error {
 	_, err := k.run(ctx, false, "drbdadm", "up", name)
 	if err == nil || ctx.Err() != nil {
 		return err
@@ -245,15 +245,15 @@ func (k *Kernel) Up(ctx context.Context, name string) error {
 	return nil
 }
 
-// Promote makes one attempt to become Primary.
-func (k *Kernel) Promote(ctx context.Context, name string) error {
+// promote makes one attempt to become Primary.
+func (k *Kernel) promote(ctx context.Context, name string) error {
 	_, err := k.run(ctx, false, "drbdadm", "primary", name)
 	return err
 }
 
-// Demote makes one attempt to become Secondary, which fails while the device is open. It
+// demote makes one attempt to become Secondary, which fails while the device is open. It
 // uses drbdsetup, so that an error in drbd.conf cannot prevent a stop.
-func (k *Kernel) Demote(ctx context.Context, s *Status) error {
+func (k *Kernel) demote(ctx context.Context, s *Status) error {
 	objects := []string{s.Resource}
 	if strings.HasPrefix(s.Version, "8.") { // in DRBD 8 each device has its own role
 		objects = nil

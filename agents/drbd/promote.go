@@ -119,7 +119,7 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connectWait ti
 	began := time.Now()
 	connectWait = min(connectWait, process.Remaining(ctx)/2) // leave half of a short timeout for the promotion
 	if !s.Configured {
-		if err := k.Up(ctx, s.Resource); err != nil {
+		if err := k.up(ctx, s.Resource); err != nil {
 			return fmt.Errorf("%s was not up, and could not be brought up: %w", s.Resource, err)
 		}
 		a.contacts.observe(&s)
@@ -147,7 +147,7 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connectWait ti
 			lastReason = reason
 		case promoteNow:
 			tries++
-			err := k.Promote(ctx, s.Resource)
+			err := k.promote(ctx, s.Resource)
 			switch {
 			case err == nil:
 				current, err = k.Status(ctx, s.Resource)
@@ -191,7 +191,7 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 	lastReason := ""
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		tries++
-		err := k.Demote(ctx, &s)
+		err := k.demote(ctx, &s)
 		if err != nil && (ctx.Err() == nil || lastReason == "") {
 			lastReason = err.Error()
 		}
@@ -212,7 +212,7 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 				minors = append(minors, d.Minor)
 			}
 			text := "found no process or device that holds it open"
-			if holders := k.Holders(minors); len(holders) > 0 {
+			if holders := k.holders(minors); len(holders) > 0 {
 				text = "it is held open by " + strings.Join(holders, ", ")
 			}
 			return fmt.Errorf("%s has not become Secondary within %v (%s): %s; %s",

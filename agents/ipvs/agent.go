@@ -19,8 +19,8 @@ type Directors interface {
 	Monitor(ctx context.Context, group, resource string, probe bool) (running bool, warning string, err error)
 }
 
-// Timing is the default timing of a director.
-var Timing = agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second}
+// defaultTiming is the default timing of a director.
+var defaultTiming = agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second}
 
 // Agent activates directors. Outside the daemon Directors is nil, and all operations fail.
 type Agent struct{ Directors Directors }
@@ -38,7 +38,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Summary: "a director: virtual services, balanced by the kernel over checked real servers",
 		Usage:   "ipvs::NAME",
 		Params:  []agents.Param{{Name: "name", Required: true, Doc: "the NAME of [ipvs.NAME]; as an argument: ipvs::NAME"}},
-		Timing:  Timing,
+		Timing:  defaultTiming,
 	}
 }
 

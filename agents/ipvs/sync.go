@@ -18,7 +18,7 @@ func (*Sync) Metadata(config.Resource) agents.Metadata {
 		Summary: "the owner sends its IPVS connections to the other nodes, so that they outlive a move",
 		Usage:   config.SyncAgent + "[::master[::interface]]",
 		Params:  []agents.Param{{Name: "interface", Doc: "the second argument; by default the one with the node's first address"}},
-		Timing:  Timing,
+		Timing:  defaultTiming,
 	}
 }
 

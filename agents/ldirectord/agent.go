@@ -49,8 +49,8 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// File returns the file name as written in the definition; empty for the default.
-func File(r config.Resource) string {
+// fileName returns the file name as written in the definition; empty for the default.
+func fileName(r config.Resource) string {
 	if len(r.Args) > 0 {
 		return r.Args[0]
 	}
@@ -58,11 +58,11 @@ func File(r config.Resource) string {
 }
 
 // Path locates the resource's file. The error wraps fs.ErrNotExist if there is none.
-func (a *Agent) Path(r config.Resource) (string, error) { return ldirectord.Find(a.Dir, File(r)) }
+func (a *Agent) Path(r config.Resource) (string, error) { return ldirectord.Find(a.Dir, fileName(r)) }
 
 // ExpectedPath returns the first path that is searched for the resource's file.
 func (a *Agent) ExpectedPath(r config.Resource) string {
-	name := cmp.Or(File(r), ldirectord.DefaultName)
+	name := cmp.Or(fileName(r), ldirectord.DefaultName)
 	dir := cmp.Or(a.Dir, ldirectord.Dir)
 	if filepath.IsAbs(name) {
 		return name

@@ -44,13 +44,13 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 
 // Check validates the addresses.
 func (*Agent) Check(r config.Resource) error {
-	_, err := Addresses(r)
+	_, err := parseAddresses(r)
 	return err
 }
 
 // Start takes the addresses off lo: this node becomes the director.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
-	addrs, err := Addresses(c.Resource)
+	addrs, err := parseAddresses(c.Resource)
 	if err != nil {
 		return agents.Fail("start %s: %w", c.Resource.Name, err)
 	}
@@ -68,7 +68,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 // Stop puts the addresses on lo, making this node a real server again. If that fails the
 // stop still succeeds, because the node is no longer the director; Standby retries.
 func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
-	addrs, err := Addresses(c.Resource)
+	addrs, err := parseAddresses(c.Resource)
 	if err != nil {
 		return agents.Fail("stop %s: %w", c.Resource.Name, err)
 	}
@@ -87,7 +87,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 // Monitor checks that the addresses are off lo. The resource runs only if a start was
 // recorded, so an empty lo after a boot means stopped.
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
-	addrs, err := Addresses(c.Resource)
+	addrs, err := parseAddresses(c.Resource)
 	if err != nil {
 		return agents.Fail("monitor %s: %w", c.Resource.Name, err)
 	}
@@ -124,7 +124,7 @@ func (*Agent) HasStandby(config.Resource) bool { return true }
 
 // Standby keeps the addresses on lo.
 func (a *Agent) Standby(_ context.Context, c *agents.Call) error {
-	addrs, err := Addresses(c.Resource)
+	addrs, err := parseAddresses(c.Resource)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func TestAddresses(t *testing.T) {
 			}
 		})...), wrong: "more than 256"},
 	} {
-		addrs, err := Addresses(c.r)
+		addrs, err := parseAddresses(c.r)
 		var words []string
 		for _, a := range addrs {
 			words = append(words, a.String())
@@ -73,7 +73,7 @@ func FuzzAddresses(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, line string) {
-		addrs, err := Addresses(config.Resource{Args: strings.Split(line, "::")})
+		addrs, err := parseAddresses(config.Resource{Args: strings.Split(line, "::")})
 		if err != nil {
 			return
 		}
@@ -81,7 +81,7 @@ func FuzzAddresses(f *testing.F) {
 		for _, a := range addrs {
 			words = append(words, strings.Split(a.String(), "::")...)
 		}
-		if again, err := Addresses(config.Resource{Args: words}); err != nil || !slices.Equal(again, addrs) {
+		if again, err := parseAddresses(config.Resource{Args: words}); err != nil || !slices.Equal(again, addrs) {
 			t.Errorf("%q is %v, written %q, read back as %v, %v", line, addrs, words, again, err)
 		}
 	})

@@ -16,9 +16,9 @@ import (
 // maxAddresses is a sanity limit, higher than any director needs.
 const maxAddresses = 256
 
-// Addresses returns the sorted addresses of a definition, from its arguments
+// parseAddresses returns the sorted addresses of a definition, from its arguments
 // (realserver::172.16.3.76) or from the parameter ip.
-func Addresses(r config.Resource) ([]netip.Addr, error) {
+func parseAddresses(r config.Resource) ([]netip.Addr, error) {
 	words := r.Args
 	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
 		v := r.Params[name]
@@ -62,7 +62,7 @@ func Addresses(r config.Resource) ([]netip.Addr, error) {
 
 // Verify warns unless a later resource of the group adds each address that this one removes from lo.
 func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []string) {
-	addrs, err := Addresses(g.Resources[i])
+	addrs, err := parseAddresses(g.Resources[i])
 	if err != nil {
 		return nil // Check reports it
 	}
