@@ -214,7 +214,7 @@ func (f *Fencer) reserveDevice(device string) (release func()) {
 	}
 }
 
-// interruptTimeout is how long claim waits for a cancelled check to end.
+// interruptTimeout is how long reserveDevice waits for a cancelled check to end.
 const interruptTimeout = 3 * time.Second
 
 // targetsOnlySelf reports whether a device can fence only this node.
