@@ -68,7 +68,8 @@ func (r *reader) buildGroups(nodes []*node) []*group {
 func (r *reader) findRouter(routers []router, i *instance) int {
 	free := func(each router) bool { return each[len(each)-1].node != i.node }
 	same := func(each router) bool {
-		return free(each) && i.routerID != 0 && each[0].routerID == i.routerID && each[0].is6() == i.is6()
+		sameID := i.routerID != 0 && each[0].routerID == i.routerID
+		return free(each) && sameID && each[0].is6() == i.is6()
 	}
 	if at := slices.IndexFunc(routers, func(each router) bool { return same(each) && each[0].name == i.name }); at >= 0 {
 		return at
