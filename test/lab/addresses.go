@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// AddressChange says that a node's kernel has got or lost an address.
+// AddressChange records that an address was added to or removed from a node.
 type AddressChange struct {
 	At      time.Time
 	Address netip.Addr
@@ -47,8 +47,17 @@ func (n *Node) LogAddresses(within netip.Prefix) (*AddressLog, error) {
 		return nil, fmt.Errorf("open netlink on %s: %w", n.spec.Name, err)
 	}
 	enlargeBuffer(fd)
-	l := &AddressLog{node: n, within: within, socket: os.NewFile(uintptr(fd), "addresses"), done: make(chan struct{}), present: map[netip.Addr]bool{}}
-	if err := errors.Join(unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: unix.RTMGRP_IPV4_IFADDR}), l.list()); err != nil {
+
+	l := &AddressLog{
+		node:    n,
+		within:  within,
+		socket:  os.NewFile(uintptr(fd), "addresses"),
+		done:    make(chan struct{}),
+		present: map[netip.Addr]bool{},
+	}
+	// Subscribe before listing, so that no change falls in between.
+	subscription := &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: unix.RTMGRP_IPV4_IFADDR}
+	if err := errors.Join(unix.Bind(fd, subscription), l.list()); err != nil {
 		l.socket.Close()
 		return nil, fmt.Errorf("follow the addresses of %s: %w", n.spec.Name, err)
 	}
@@ -60,7 +69,7 @@ func (n *Node) LogAddresses(within netip.Prefix) (*AddressLog, error) {
 // enlargeBuffer makes room for the packets about thousands of addresses. Only root may exceed net.core.rmem_max.
 func enlargeBuffer(socket int) {
 	const size = 64 << 20
-	if unix.SetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, size) != nil {
+	if err := unix.SetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, size); err != nil {
 		_ = unix.SetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_RCVBUF, size)
 	}
 }
@@ -96,7 +105,7 @@ func (l *AddressLog) take(datagram []byte) {
 	}
 }
 
-// list reads all addresses anew.
+// list reads all addresses from the kernel, and records the differences.
 func (l *AddressLog) list() error {
 	all, err := l.node.Addresses()
 	if err != nil {
@@ -114,7 +123,7 @@ func (l *AddressLog) list() error {
 	return nil
 }
 
-// set records a change. The kernel also reports each new lifetime of an address, which is none.
+// set records a change. It ignores the events with which the kernel reports a renewed lifetime.
 func (l *AddressLog) set(address netip.Addr, present bool) {
 	if !l.within.Contains(address) || l.present[address] == present {
 		return

@@ -25,7 +25,12 @@ func newClient(l *Lab) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{lab: l, ns: ns, mac: net.HardwareAddr{0x02, 0x77, 0, 0, 0, ClientHost}, address: l.Address(0, ClientHost)}
+	c := &Client{
+		lab:     l,
+		ns:      ns,
+		mac:     net.HardwareAddr{0x02, 0x77, 0, 0, 0, ClientHost},
+		address: l.Address(0, ClientHost),
+	}
 	c.netlink, err = netlink.NewHandleAt(ns)
 	if err != nil {
 		return nil, err
@@ -33,6 +38,7 @@ func newClient(l *Lab) (*Client, error) {
 	if err := setUp(c.netlink, "lo"); err != nil {
 		return nil, err
 	}
+
 	name := InterfaceName(0)
 	if err := l.links[0].plug("client", ns, name, c.mac); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 // poll is the interval between checks of a condition.
 const poll = 20 * time.Millisecond
 
-// Eventually polls until condition returns nil. After the deadline it returns
+// Eventually polls until condition returns nil. After the timeout it returns
 // the last error.
 func Eventually(deadline time.Duration, condition func() error) error {
 	late := time.NewTimer(deadline)

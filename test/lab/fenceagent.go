@@ -2,6 +2,7 @@ package lab
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,63 +34,64 @@ const (
 
 // fenceAgent is the program [FenceAgent].
 func fenceAgent() int {
-	words := map[string]string{"action": "reboot", "device": "lab"}
-	input := bufio.NewScanner(os.Stdin)
-	for input.Scan() {
-		name, value, ok := strings.Cut(strings.TrimSpace(input.Text()), "=")
-		if ok && !strings.HasPrefix(name, "#") {
-			words[name] = strings.Trim(value, `"`)
-		}
-	}
-	target := words["port"]
-	for _, other := range []string{"plug", "nodename"} {
-		if target == "" {
-			target = words[other]
-		}
-	}
-	from, _ := os.Hostname()
-	ask := func(action string) (fenceAnswer, error) {
-		return askPower(fenceRequest{Device: words["device"], From: from, Action: action, Target: target})
-	}
-	failed := func(err error) int {
+	code, err := runFenceAction(readFenceRequest(os.Stdin))
+	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", FenceAgent, err)
 		return fenceFailed
 	}
-	switch action := words["action"]; action {
+	return code
+}
+
+// readFenceRequest parses the agent's name=value lines.
+func readFenceRequest(input io.Reader) fenceRequest {
+	params := map[string]string{"action": "reboot", "device": "lab"}
+	lines := bufio.NewScanner(input)
+	for lines.Scan() {
+		name, value, ok := strings.Cut(strings.TrimSpace(lines.Text()), "=")
+		if ok && !strings.HasPrefix(name, "#") {
+			params[name] = strings.Trim(value, `"`)
+		}
+	}
+	host, _ := os.Hostname()
+	return fenceRequest{
+		Device: params["device"],
+		From:   host,
+		Action: params["action"],
+		Target: cmp.Or(params["port"], params["plug"], params["nodename"]),
+	}
+}
+
+// runFenceAction returns the agent's exit code, which counts only if there is no error.
+func runFenceAction(request fenceRequest) (int, error) {
+	switch request.Action {
 	case "metadata":
 		fmt.Print(fenceMetadata)
-		return fenceOK
-	case "off", "on":
-		if _, err := ask(action); err != nil {
-			return failed(err)
-		}
+		return fenceOK, nil
+	case "off", "on", "monitor":
+		_, err := askPower(request)
+		return fenceOK, err
 	case "reboot":
-		if _, err := ask("off"); err != nil {
-			return failed(err)
+		request.Action = "off"
+		if _, err := askPower(request); err != nil {
+			return fenceFailed, err
 		}
-		_, _ = ask("on")
+		request.Action = "on"
+		_, _ = askPower(request) // the node is fenced even if it stays off
+		return fenceOK, nil
 	case "status":
-		a, err := ask(action)
-		if err != nil {
-			return failed(err)
+		response, err := askPower(request)
+		if !response.On {
+			return fenceOff, err
 		}
-		if !a.On {
-			return fenceOff
+		return fenceOK, err
+	case "list":
+		response, err := askPower(request)
+		for _, node := range response.Nodes {
+			fmt.Printf("%s,%s\n", node, node)
 		}
-	case "list", "monitor":
-		a, err := ask(action)
-		if err != nil {
-			return failed(err)
-		}
-		if action == "list" {
-			for _, n := range a.Nodes {
-				fmt.Printf("%s,%s\n", n, n)
-			}
-		}
-	default:
-		return failed(fmt.Errorf("unknown action %q", action))
+		return fenceOK, err
 	}
-	return fenceOK
+	return fenceFailed, fmt.Errorf("unknown action %q", request.Action)
 }
 
 func askPower(q fenceRequest) (fenceAnswer, error) {

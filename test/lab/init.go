@@ -8,6 +8,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -20,7 +21,7 @@ type initSpec struct {
 	Own  []string          `json:"own,omitempty"`
 	Over []string          `json:"over,omitempty"`
 	Dir  string            `json:"dir"` // the node's own directory
-	// Watchdog is the socket that WatchdogDevice stands for; empty: there is none.
+	// Watchdog is the socket that WatchdogDevice links to; empty: there is none.
 	Watchdog string `json:"watchdog,omitempty"`
 }
 
@@ -113,6 +114,7 @@ func overlayEtc(spec initSpec) error {
 	if err := unix.Mount("/etc", below, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("bind the host's /etc: %w", err)
 	}
+
 	for path, text := range spec.Etc {
 		path = filepath.Join(cover, path)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -122,13 +124,14 @@ func overlayEtc(spec initSpec) error {
 		switch {
 		case filepath.Base(path) == "authkeys":
 			mode = 0o600 // refused otherwise
-		case len(text) > 2 && text[:2] == "#!":
+		case strings.HasPrefix(text, "#!"):
 			mode = 0o755
 		}
 		if err := os.WriteFile(path, []byte(text), mode); err != nil {
 			return err
 		}
 	}
+
 	entries, err := os.ReadDir("/etc")
 	if err != nil {
 		return err
@@ -145,41 +148,45 @@ func overlayEtc(spec initSpec) error {
 	return nil
 }
 
-// mountPrivateDirs mounts the node's private directory own over dir. With links, own
-// mirrors the host's directory tree, with a symlink to a read-only view of each
-// file.
-func mountPrivateDirs(dir, own string, links bool) error {
-	const host = ".host"
-	below := filepath.Join(own, host)
-	if err := os.MkdirAll(below, 0o755); err != nil {
+// mountPrivateDirs mounts the node's private directory over dir. With mirror, it starts
+// with the host's files, and otherwise empty.
+func mountPrivateDirs(dir, private string, mirror bool) error {
+	if err := os.MkdirAll(filepath.Join(private, hostView), 0o755); err != nil {
 		return err
 	}
-	if links {
-		if err := readOnly(dir, below); err != nil {
+	if mirror {
+		if err := mirrorHostFiles(dir, private); err != nil {
 			return err
 		}
-		err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-			if err != nil {
-				return nil // skip unreadable entries
-			}
-			to, err := filepath.Rel(dir, path)
-			if err != nil {
-				return err
-			}
-			if d.IsDir() {
-				return os.MkdirAll(filepath.Join(own, to), 0o755)
-			}
-			err = os.Symlink(filepath.Join(dir, host, to), filepath.Join(own, to))
-			if os.IsExist(err) {
-				return nil
-			}
-			return err
-		})
+	}
+	return unix.Mount(private, dir, "", unix.MS_BIND|unix.MS_REC, "")
+}
+
+// hostView is the subdirectory of a private directory in which the host's is mounted read-only.
+const hostView = ".host"
+
+// mirrorHostFiles recreates the tree of dir in private, with a symlink into hostView for each file.
+func mirrorHostFiles(dir, private string) error {
+	if err := readOnly(dir, filepath.Join(private, hostView)); err != nil {
+		return err
+	}
+	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return nil // skip unreadable entries
+		}
+		relative, err := filepath.Rel(dir, path)
 		if err != nil {
 			return err
 		}
-	}
-	return unix.Mount(own, dir, "", unix.MS_BIND|unix.MS_REC, "")
+		if d.IsDir() {
+			return os.MkdirAll(filepath.Join(private, relative), 0o755)
+		}
+		err = os.Symlink(filepath.Join(dir, hostView, relative), filepath.Join(private, relative))
+		if os.IsExist(err) {
+			return nil
+		}
+		return err
+	})
 }
 
 // readOnly bind-mounts a directory read-only.

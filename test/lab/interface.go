@@ -51,12 +51,12 @@ func (n *Node) MakeInterface(i int) error {
 	return n.makeInterface(i)
 }
 
-// removed reports whether the node is on and lacks its interface on link i. It needs n.mu.
+// removed reports whether the node is on and has no interface on link i. The caller holds n.mu.
 func (n *Node) removed(i int) bool { return n.netlink != nil && n.names[i] == "" }
 
 func (n *Node) makeInterface(i int) error {
 	lk := n.lab.links[i]
-	lk.unplug(n.spec.Name) // the end of a namespace is not immediate: its old port may still be there
+	lk.unplug(n.spec.Name) // the kernel destroys a namespace asynchronously, so its old port may still exist
 	if err := lk.plug(n.spec.Name, n.ns, InterfaceName(i), n.MAC(i)); err != nil {
 		return err
 	}

@@ -98,6 +98,7 @@ func New(topology Topology) (_ *Lab, err error) {
 			return nil, err
 		}
 	}
+
 	for i, spec := range topology.Links {
 		if !spec.IPv4.IsValid() {
 			spec.IPv4 = netip.MustParsePrefix(fmt.Sprintf("10.77.%d.0/24", i+1))
@@ -111,10 +112,12 @@ func New(topology Topology) (_ *Lab, err error) {
 		}
 		l.links = append(l.links, lk)
 	}
+
 	l.client, err = newClient(l)
 	if err != nil {
 		return nil, fmt.Errorf("build client: %w", err)
 	}
+
 	for i, spec := range topology.Nodes {
 		if spec.Host == 0 {
 			spec.Host = 11 + i
@@ -128,6 +131,7 @@ func New(topology Topology) (_ *Lab, err error) {
 			return nil, err
 		}
 	}
+
 	l.power, err = newPower(l)
 	if err != nil {
 		return nil, err
@@ -198,6 +202,7 @@ func newLink(spec LinkSpec) (*link, error) {
 		ns.Close()
 		return nil, fmt.Errorf("open netlink: %w", err)
 	}
+
 	snooping := false // there is no querier: let the bridge flood multicast
 	attributes := netlink.NewLinkAttrs()
 	attributes.Name = "switch"
@@ -208,6 +213,7 @@ func newLink(spec LinkSpec) (*link, error) {
 	if err := h.LinkSetUp(bridge); err != nil {
 		return nil, fmt.Errorf("set bridge up: %w", err)
 	}
+
 	// An unused veth pair ensures that no port gets the same interface index as
 	// its peer. The kernel defers link events of such a pair: the carrier returns
 	// up to a second late when links change in any other namespace.
@@ -250,7 +256,7 @@ func (lk *link) setPort(port string, up bool) error {
 	return nil
 }
 
-// join takes a port into the bridge or out of it.
+// join attaches a port to the bridge, or detaches it.
 func (lk *link) join(port string, in bool) error {
 	dev, err := lk.netlink.LinkByName(port)
 	if err != nil {

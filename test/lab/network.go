@@ -41,10 +41,11 @@ func (n *Node) CutPath(to *Node, i int) error {
 // JoinPath undoes CutPath.
 func (n *Node) JoinPath(to *Node, i int) error {
 	return n.path(to, i, func(h *netlink.Handle, entry *netlink.Neigh) error {
-		if err := h.NeighDel(entry); !errors.Is(err, unix.ENOENT) { // it went with a reboot
-			return err
+		err := h.NeighDel(entry)
+		if errors.Is(err, unix.ENOENT) { // a reboot has removed it
+			return nil
 		}
-		return nil
+		return err
 	})
 }
 
@@ -60,6 +61,7 @@ func (n *Node) path(to *Node, i int, change func(*netlink.Handle, *netlink.Neigh
 	dev, err := n.netlink.LinkByName(n.names[i])
 	if err != nil {
 		return err
+
 	}
 	for _, a := range []netip.Addr{to.Address(i), to.Address6(i)} {
 		entry := &netlink.Neigh{
@@ -184,7 +186,7 @@ func (n *Node) RemoveAddress(address netip.Addr) error {
 	return fmt.Errorf("node %s does not have %s", n.spec.Name, address)
 }
 
-// SetInterface takes the node's interface on link i down or up from inside.
+// SetInterface takes the node's interface on link i down or up, as `ip link set` on the node does.
 func (n *Node) SetInterface(i int, up bool) error {
 	dev, err := n.netlink.LinkByName(n.names[i])
 	if err != nil {

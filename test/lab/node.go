@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootTime is how long a node may take to prepare itself.
+// bootTime limits how long process 1 may take to set up the node.
 const bootTime = 20 * time.Second
 
 // Node is one host of a lab.
@@ -103,7 +103,13 @@ func (n *Node) start() error {
 	if n.init != nil {
 		return errors.New("it is already on")
 	}
-	prepared := initSpec{Name: n.spec.Name, Etc: n.spec.Etc, Own: n.spec.EmptyDirs, Over: n.spec.OverlayDirs, Dir: n.dir}
+	prepared := initSpec{
+		Name: n.spec.Name,
+		Etc:  n.spec.Etc,
+		Own:  n.spec.EmptyDirs,
+		Over: n.spec.OverlayDirs,
+		Dir:  n.dir,
+	}
 	if n.spec.Watchdog > 0 {
 		prepared.Watchdog = n.Watchdog()
 	}
@@ -111,6 +117,7 @@ func (n *Node) start() error {
 	if err != nil {
 		return err
 	}
+
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Env = []string{roleVariable + "=" + roleInit, initVariable + "=" + string(spec)}
 	cmd.SysProcAttr = &syscall.SysProcAttr{
@@ -128,12 +135,17 @@ func (n *Node) start() error {
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start process 1: %w", err)
 	}
-	n.init, n.alive, n.boot = cmd, stdin, newBootID()
-	late := time.AfterFunc(bootTime, func() { _ = cmd.Process.Kill() })
-	defer late.Stop()
-	if line, _ := bufio.NewReader(stdout).ReadString('\n'); line != "ready\n" {
+	n.init = cmd
+	n.alive = stdin
+	n.boot = newBootID()
+
+	timer := time.AfterFunc(bootTime, func() { _ = cmd.Process.Kill() })
+	defer timer.Stop()
+	line, _ := bufio.NewReader(stdout).ReadString('\n')
+	if line != "ready\n" {
 		return fmt.Errorf("process 1 is not ready: %s", strings.TrimSpace(line))
 	}
+
 	n.ns, err = netns.GetFromPath(fmt.Sprintf("/proc/%d/ns/net", cmd.Process.Pid))
 	if err != nil {
 		return fmt.Errorf("open network namespace: %w", err)
@@ -167,7 +179,8 @@ func (n *Node) connect() error {
 
 // address takes an interface up and gives it the node's own addresses, unless it has them.
 func (n *Node) address(i int) error {
-	name, lk := n.names[i], n.lab.links[i]
+	name := n.names[i]
+	lk := n.lab.links[i]
 	if err := setUp(n.netlink, name); err != nil {
 		return err
 	}
@@ -196,6 +209,7 @@ func (n *Node) powerCut() time.Time {
 	if n.init == nil {
 		return at
 	}
+
 	// The links first: no last packet, such as a connection reset, may get out.
 	for _, lk := range n.lab.links {
 		_ = lk.setPort(n.spec.Name, false)
@@ -206,6 +220,7 @@ func (n *Node) powerCut() time.Time {
 	for _, p := range n.processes {
 		<-p.done
 	}
+
 	n.init = nil
 	n.processes = nil
 	if n.watchdog != nil {

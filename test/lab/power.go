@@ -42,7 +42,7 @@ type PowerRequest struct {
 	Boot   string // of the target, when the request came; empty: it was off
 }
 
-// fenceRequest is one line from the agent, fenceAnswer one line to it.
+// fenceRequest is one line of JSON from the agent.
 type fenceRequest struct {
 	Device string `json:"device"`
 	From   string `json:"from"`
@@ -50,6 +50,7 @@ type fenceRequest struct {
 	Target string `json:"target"`
 }
 
+// fenceAnswer is one line of JSON to the agent.
 type fenceAnswer struct {
 	On    bool     `json:"on"`
 	Error string   `json:"error,omitempty"`
@@ -70,10 +71,16 @@ func newPower(l *Lab) (*Power, error) {
 	if err := os.WriteFile(filepath.Join(programs, FenceAgent), []byte(script), 0o755); err != nil {
 		return nil, err
 	}
+
 	p := &Power{
-		lab: l, faults: map[string]Faults{}, closed: make(chan struct{}),
-		off: func(n *Node) error { n.PowerCut(); return nil },
-		on:  (*Node).PowerOn,
+		lab:    l,
+		faults: map[string]Faults{},
+		closed: make(chan struct{}),
+		off: func(n *Node) error {
+			n.PowerCut()
+			return nil
+		},
+		on: (*Node).PowerOn,
 	}
 	p.socket, err = net.Listen("unix", path)
 	if err != nil {
@@ -125,7 +132,7 @@ func (p *Power) serve() {
 		p.busy.Go(func() {
 			defer c.Close()
 			var q fenceRequest
-			if json.NewDecoder(c).Decode(&q) != nil {
+			if err := json.NewDecoder(c).Decode(&q); err != nil {
 				return
 			}
 			a, ok := p.execute(q)
@@ -140,6 +147,7 @@ func (p *Power) serve() {
 func (p *Power) execute(q fenceRequest) (fenceAnswer, bool) {
 	index := slices.IndexFunc(p.lab.nodes, func(n *Node) bool { return n.Name() == q.Target })
 	change := q.Action == "off" || q.Action == "on"
+
 	p.mu.Lock()
 	b := p.faults[q.Device]
 	off := p.off
@@ -153,6 +161,7 @@ func (p *Power) execute(q fenceRequest) (fenceAnswer, bool) {
 		p.requests = append(p.requests, s)
 	}
 	p.mu.Unlock()
+
 	if b.Hang {
 		<-p.closed
 		return fenceAnswer{}, false
@@ -165,6 +174,7 @@ func (p *Power) execute(q fenceRequest) (fenceAnswer, bool) {
 	if b.Fail {
 		return fenceAnswer{Error: fmt.Sprintf("device %s is told to fail", q.Device)}, true
 	}
+
 	if q.Action == "list" || q.Action == "monitor" {
 		var a fenceAnswer
 		for _, n := range p.lab.nodes {
@@ -175,13 +185,15 @@ func (p *Power) execute(q fenceRequest) (fenceAnswer, bool) {
 	if index < 0 {
 		return fenceAnswer{Error: fmt.Sprintf("device %s has no port %q", q.Device, q.Target)}, true
 	}
+
 	n := p.lab.nodes[index]
 	var err error
 	switch {
 	case q.Action == "off":
 		err = off(n)
 	case q.Action == "on" && n.PID() == 0:
-		if err = on(n); n.PID() != 0 {
+		err = on(n)
+		if n.PID() != 0 {
 			err = nil // another caller has turned it on
 		}
 	}

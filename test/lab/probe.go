@@ -108,7 +108,7 @@ type Reply struct {
 	Answer string        // name of the answering node
 }
 
-// Probe asks a service at an address at a fixed rate and keeps the answers.
+// Probe sends requests to the echo service at a fixed rate and records the replies.
 type Probe struct {
 	socket  *net.UDPConn
 	stop    chan struct{}
@@ -131,10 +131,11 @@ const maxRoundTrip = 5 * time.Millisecond
 // by announcing the address.
 func (c *Client) Probe(target netip.Addr, every time.Duration) (*Probe, error) {
 	p := &Probe{stop: make(chan struct{}), started: time.Now()}
-	if err := c.Do(func() (err error) {
+	err := c.Do(func() (err error) {
 		p.socket, err = net.ListenUDP("udp", nil)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return nil, fmt.Errorf("open probe socket: %w", err)
 	}
 	if err := stamp(p.socket); err != nil {
@@ -193,26 +194,31 @@ func stamp(c *net.UDPConn) error {
 	if err != nil {
 		return err
 	}
-	var failed error
-	if err := raw.Control(func(fd uintptr) {
-		failed = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1)
-	}); err != nil {
+	var optionErr error
+	err = raw.Control(func(fd uintptr) {
+		optionErr = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1)
+	})
+	if err != nil {
 		return err
 	}
-	if failed != nil {
-		return fmt.Errorf("ask for time stamps: %w", failed)
+	if optionErr != nil {
+		return fmt.Errorf("ask for time stamps: %w", optionErr)
 	}
 	return nil
 }
 
-// stamped is the time in a datagram's control messages.
+// stamped returns the timestamp in a datagram's control messages, or else the current time.
 func stamped(control []byte) time.Time {
 	messages, err := unix.ParseSocketControlMessage(control)
-	if err == nil {
-		for _, m := range messages {
-			if m.Header.Level == unix.SOL_SOCKET && m.Header.Type == unix.SO_TIMESTAMPNS && len(m.Data) >= 16 {
-				return time.Unix(int64(binary.NativeEndian.Uint64(m.Data)), int64(binary.NativeEndian.Uint64(m.Data[8:])))
-			}
+	if err != nil {
+		return time.Now()
+	}
+	for _, m := range messages {
+		isTimestamp := m.Header.Level == unix.SOL_SOCKET && m.Header.Type == unix.SO_TIMESTAMPNS
+		if isTimestamp && len(m.Data) >= 16 {
+			seconds := binary.NativeEndian.Uint64(m.Data)
+			nanoseconds := binary.NativeEndian.Uint64(m.Data[8:])
+			return time.Unix(int64(seconds), int64(nanoseconds))
 		}
 	}
 	return time.Now()
@@ -258,6 +264,7 @@ func (p *Probe) Outage(since time.Time) time.Duration {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	var longest time.Duration
 	next := 0 // the first probe sent after the last reply
 	span := func(from, to time.Time) {

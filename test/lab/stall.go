@@ -34,14 +34,16 @@ func WatchStalls() *Stalls {
 }
 
 func (s *Stalls) watch(core int) {
-	runtime.LockOSThread() // and never unlock: the thread ends with its core and priority
+	runtime.LockOSThread() // never unlocked, so that no other goroutine inherits the affinity and priority
 	var set unix.CPUSet
 	set.Set(core)
 	_ = unix.SchedSetaffinity(0, &set)
 	// With real-time priority, if allowed, only the machine itself can delay this
 	// thread.
 	_ = unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 1}, 0)
-	for last := time.Now(); ; {
+
+	last := time.Now()
+	for {
 		select {
 		case <-s.stop:
 			return
@@ -83,7 +85,9 @@ func (s *Stalls) Total(from, to time.Time) (sum time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, w := range s.seen {
-		if begin, end := later(w.from, from), earlier(w.to, to); end.After(begin) {
+		begin := later(w.from, from)
+		end := earlier(w.to, to)
+		if end.After(begin) {
 			sum += end.Sub(begin)
 		}
 	}

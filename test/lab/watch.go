@@ -3,6 +3,7 @@ package lab
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 )
 
@@ -37,10 +39,11 @@ type Watch struct {
 // WatchAddress starts to ask for an IPv4 or IPv6 address at the given interval.
 func (c *Client) WatchAddress(target netip.Addr, every time.Duration) (*Watch, error) {
 	w, err := c.watch(target)
-	if err == nil {
-		w.stopped.Go(func() { w.ask(every) })
+	if err != nil {
+		return nil, err
 	}
-	return w, err
+	w.stopped.Go(func() { w.ask(every) })
+	return w, nil
 }
 
 // WatchARP records the claims of all IPv4 addresses, and asks for none.
@@ -107,9 +110,12 @@ func (w *Watch) listen() {
 				continue // the interface went down for a moment
 			}
 		}
+
 		at := time.Now()
 		address, mac, unsolicited, ok := claim(frame[:n])
-		if !ok || w.target.IsValid() && address != w.target || mac.String() == w.client.mac.String() {
+		watched := !w.target.IsValid() || address == w.target
+		fromClient := slices.Equal(mac, w.client.mac)
+		if !ok || !watched || fromClient {
 			continue
 		}
 		w.mu.Lock()
@@ -175,12 +181,8 @@ func (w *Watch) Holders(gap time.Duration) map[string][]Interval {
 
 // Overlaps returns the intervals during which two MACs both answered.
 func (w *Watch) Overlaps(gap time.Duration) []Interval {
-	var macs []string
 	held := w.Holders(gap)
-	for mac := range held {
-		macs = append(macs, mac)
-	}
-	slices.Sort(macs)
+	macs := slices.Sorted(maps.Keys(held))
 	var both []Interval
 	for i, a := range macs {
 		for _, b := range macs[i+1:] {
@@ -226,8 +228,7 @@ func earlier(a, b time.Time) time.Time {
 
 func bigEndian(v uint16) uint16 { return v<<8 | v>>8 }
 
-// ARP, RFC 826.
-
+// arpRequest builds the Ethernet frame of an ARP request (RFC 826).
 func arpRequest(mac net.HardwareAddr, from, target netip.Addr) []byte {
 	f := make([]byte, 42)
 	copy(f, net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
@@ -235,7 +236,8 @@ func arpRequest(mac net.HardwareAddr, from, target netip.Addr) []byte {
 	binary.BigEndian.PutUint16(f[12:], unix.ETH_P_ARP)
 	binary.BigEndian.PutUint16(f[14:], 1) // Ethernet
 	binary.BigEndian.PutUint16(f[16:], unix.ETH_P_IP)
-	f[18], f[19] = 6, 4
+	f[18] = 6                             // length of a MAC address
+	f[19] = 4                             // length of an IPv4 address
 	binary.BigEndian.PutUint16(f[20:], 1) // request
 	copy(f[22:], mac)
 	copy(f[28:], from.AsSlice())
@@ -243,9 +245,11 @@ func arpRequest(mac net.HardwareAddr, from, target netip.Addr) []byte {
 	return f
 }
 
+// arpClaim parses an ARP reply or a gratuitous ARP. For any other frame ok is false.
 func arpClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, unsolicited, ok bool) {
-	if len(f) < 42 || binary.BigEndian.Uint16(f[12:]) != unix.ETH_P_ARP || f[18] != 6 || f[19] != 4 {
-		return
+	isARP := len(f) >= 42 && binary.BigEndian.Uint16(f[12:]) == unix.ETH_P_ARP
+	if !isARP || f[18] != 6 || f[19] != 4 {
+		return netip.Addr{}, nil, false, false
 	}
 	address, _ = netip.AddrFromSlice(f[28:32])
 	target, _ := netip.AddrFromSlice(f[38:42])
@@ -254,8 +258,7 @@ func arpClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, unsolicited, 
 	return address, net.HardwareAddr(slices.Clone(f[22:28])), unsolicited, unsolicited || reply
 }
 
-// Neighbour discovery, RFC 4861.
-
+// neighbourSolicitation builds the Ethernet frame of a neighbour solicitation (RFC 4861).
 func neighbourSolicitation(mac net.HardwareAddr, from, target netip.Addr) []byte {
 	to := netip.MustParseAddr("ff02::1:ff00:0").As16()
 	t := target.As16()
@@ -264,23 +267,30 @@ func neighbourSolicitation(mac net.HardwareAddr, from, target netip.Addr) []byte
 	copy(f, net.HardwareAddr{0x33, 0x33, 0xff, t[13], t[14], t[15]})
 	copy(f[6:], mac)
 	binary.BigEndian.PutUint16(f[12:], unix.ETH_P_IPV6)
-	ip, icmp := f[14:54], f[54:]
-	ip[0] = 0x60
+
+	ip := f[14:54]
+	icmp := f[54:]
+	ip[0] = 0x60 // version 6
 	binary.BigEndian.PutUint16(ip[4:], uint16(len(icmp)))
-	ip[6], ip[7] = unix.IPPROTO_ICMPV6, 255
+	ip[6] = unix.IPPROTO_ICMPV6
+	ip[7] = 255 // hop limit
 	copy(ip[8:], from.AsSlice())
 	copy(ip[24:], to[:])
-	icmp[0] = 135
+
+	icmp[0] = byte(ipv6.ICMPTypeNeighborSolicitation)
 	copy(icmp[8:], t[:])
-	icmp[24], icmp[25] = 1, 1 // source link-layer address
+	icmp[24] = 1 // option: source link-layer address
+	icmp[25] = 1 // its length, in units of 8 bytes
 	copy(icmp[26:], mac)
 	binary.BigEndian.PutUint16(icmp[2:], checksum6(ip, icmp))
 	return f
 }
 
+// neighbourClaim parses a neighbour advertisement. For any other frame ok is false.
 func neighbourClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, unsolicited, ok bool) {
-	if len(f) < 14+40+24 || binary.BigEndian.Uint16(f[12:]) != unix.ETH_P_IPV6 || f[20] != unix.IPPROTO_ICMPV6 || f[54] != 136 {
-		return
+	isIPv6 := len(f) >= 14+40+24 && binary.BigEndian.Uint16(f[12:]) == unix.ETH_P_IPV6
+	if !isIPv6 || f[20] != unix.IPPROTO_ICMPV6 || f[54] != byte(ipv6.ICMPTypeNeighborAdvertisement) {
+		return netip.Addr{}, nil, false, false
 	}
 	icmp := f[54:]
 	address, _ = netip.AddrFromSlice(icmp[8:24])

@@ -24,7 +24,7 @@ type fakeWatchdog struct {
 	mu      sync.Mutex
 	client  net.Conn
 	timeout time.Duration
-	timer   *time.Timer // nil: not counting
+	timer   *time.Timer // nil: not armed
 	fed     int
 	closed  bool
 }
@@ -41,7 +41,7 @@ func (n *Node) Watchdog() string { return filepath.Join(n.dir, "watchdog") }
 // stays off until PowerOn.
 func (n *Node) Resets() <-chan time.Time { return n.resets }
 
-// WatchdogState reports whether the node's watchdog is counting, and how often
+// WatchdogState reports whether the node's watchdog is armed, and how often
 // it has been fed since the node's boot.
 func (n *Node) WatchdogState() (counting bool, fed int) {
 	n.mu.Lock()
@@ -55,9 +55,9 @@ func (n *Node) WatchdogState() (counting bool, fed int) {
 	return w.timer != nil, w.fed
 }
 
-// AwaitDisarmed waits until the node's watchdog has stopped counting. Unlike a device, this
+// AwaitDisarmed waits until the node's watchdog is disarmed. Unlike a device, this
 // watchdog may read "disarm" only after its client has gone. It fails if the watchdog resets
-// the node instead, or still counts after ten seconds.
+// the node instead, or is still armed after ten seconds.
 func (n *Node) AwaitDisarmed() error {
 	return Eventually(10*time.Second, func() error {
 		if counting, _ := n.WatchdogState(); counting {
@@ -72,7 +72,7 @@ func (n *Node) AwaitDisarmed() error {
 	})
 }
 
-// newFakeWatchdog starts a watchdog that is not counting yet.
+// newFakeWatchdog starts a watchdog that is not armed yet.
 func newFakeWatchdog(n *Node) (*fakeWatchdog, error) {
 	path := n.Watchdog()
 	if err := os.Remove(path); err != nil && !os.IsNotExist(err) {
@@ -121,7 +121,8 @@ func (w *fakeWatchdog) listen(c net.Conn) {
 		if err != nil || n == 0 {
 			break
 		}
-		if answer := w.handle(string(b[:n])); answer != "" {
+		answer := w.handle(string(b[:n]))
+		if answer != "" {
 			_, _ = c.Write([]byte(answer))
 		}
 	}
@@ -137,7 +138,8 @@ func (w *fakeWatchdog) handle(word string) (answer string) {
 	if w.closed {
 		return ""
 	}
-	switch ms, isTimeout := strings.CutPrefix(word, "timeout "); {
+	ms, isTimeout := strings.CutPrefix(word, "timeout ")
+	switch {
 	case isTimeout:
 		if asked, err := strconv.Atoi(ms); err == nil && asked > 0 {
 			w.timeout = time.Duration(asked) * time.Millisecond
@@ -173,8 +175,9 @@ func (w *fakeWatchdog) expire() {
 	if disarmed {
 		return
 	}
+	resetAt := n.powerCut()
 	select {
-	case n.resets <- n.powerCut():
+	case n.resets <- resetAt:
 	default: // no reader
 	}
 }

@@ -28,41 +28,48 @@ func (pb *playback) expect(ctx context.Context, s expectStep) (note string, err 
 	if s.measure != "" {
 		begin = pb.fault
 	}
-	end := time.Now().Add(max(s.within, s.duration))
+	deadline := time.Now().Add(max(s.within, s.duration))
+	job, isJob := s.claim.(jobClaim)
+
 	for {
-		asked := time.Now()
-		about, isJob := s.claim.(jobClaim)
-		final := isJob && pb.jobs[about.name].ended() // no wait changes how a job has ended
-		one, cancel := context.WithTimeout(ctx, checkTimeout)
-		err := pb.claim(one, s.claim)
+		final := isJob && pb.jobs[job.name].ended() // waiting cannot change the result of a finished job
+		checkBegan := time.Now()
+		checkCtx, cancel := context.WithTimeout(ctx, checkTimeout)
+		err := pb.claim(checkCtx, s.claim)
 		cancel()
-		took := time.Since(asked)
-		late := time.Now().After(end)
+		elapsed := time.Since(checkBegan)
+		expired := time.Now().After(deadline)
+
 		switch {
 		case ctx.Err() != nil:
 			return "", ctx.Err()
 		case err != nil && s.duration > 0:
 			return "", fmt.Errorf("after %.2f s: %w", time.Since(begin).Seconds(), err)
-		case err != nil && late && s.within > 0:
+		case err != nil && expired && s.within > 0:
 			return "", fmt.Errorf("not within %v: %w", s.within, err)
-		case err != nil && (late || final):
+		case err != nil && (expired || final):
 			return "", err
-		case err == nil && (s.duration == 0 || late):
-			if s.measure != "" {
-				note = fmt.Sprintf("%s: %.2f s", s.measure, time.Since(begin).Seconds())
-				pb.figures = append(pb.figures, note)
-			}
-			if about.text != "" {
-				// Show the job's own measurement.
-				first, _, _ := strings.Cut(strings.TrimSpace(pb.jobs[about.name].out), "\n")
-				note = about.name + ": " + first
-				pb.figures = append(pb.figures, note)
-			}
-			return note, nil
+		case err == nil && (s.duration == 0 || expired):
+			return pb.recordMeasurements(s, time.Since(begin)), nil
 		}
 		// Back off when checks are slow: they take processor time from the hosts.
-		time.Sleep(max(poll, took))
+		time.Sleep(max(poll, elapsed))
 	}
+}
+
+// recordMeasurements keeps the results of a fulfilled expectation for the summary, and returns the last.
+func (pb *playback) recordMeasurements(s expectStep, elapsed time.Duration) (note string) {
+	if s.measure != "" {
+		note = fmt.Sprintf("%s: %.2f s", s.measure, elapsed.Seconds())
+		pb.figures = append(pb.figures, note)
+	}
+	if job, ok := s.claim.(jobClaim); ok && job.text != "" {
+		// The job has printed its own measurement.
+		firstLine, _, _ := strings.Cut(strings.TrimSpace(pb.jobs[job.name].out), "\n")
+		note = job.name + ": " + firstLine
+		pb.figures = append(pb.figures, note)
+	}
+	return note
 }
 
 // expectWithin polls until condition returns nil.
@@ -142,6 +149,9 @@ func (pb *playback) status(ctx context.Context, h Host) (report control.Report, 
 	return report, nil
 }
 
+// activeStates are those in which a group may have resources running on its owner.
+var activeStates = []api.GroupState{api.GroupRunning, api.GroupStarting, api.GroupStopping}
+
 func (pb *playback) group(ctx context.Context, c groupClaim) error {
 	members := pb.scenario.Topology.Members()
 	reports, failures := pb.statuses(ctx, members)
@@ -156,21 +166,24 @@ func (pb *playback) group(ctx context.Context, c groupClaim) error {
 		if i < 0 {
 			return fmt.Errorf("%s knows no group %s", name, c.group)
 		}
+
 		group := report.Groups[i]
 		mismatch := fmt.Errorf("%s says: group %s is %s on %q", name, c.group, group.State, group.Owner)
-		here := group.Owner == name && slices.Contains([]api.GroupState{api.GroupRunning, api.GroupStarting, api.GroupStopping}, group.State)
+		here := group.Owner == name && slices.Contains(activeStates, group.State)
+		runsHere := here && group.State == api.GroupRunning
 		switch {
 		case c.state != "" && report.Coordinator != name:
 			continue // others may be behind
 		case c.state != "" && group.State != api.GroupState(c.state):
 			return mismatch
-		case c.state == "" && slices.Contains(c.owners, name) && group.State == api.GroupRunning && here:
+		case c.state == "" && runsHere && slices.Contains(c.owners, name):
 			owners = append(owners, name)
 		case c.state == "" && (here || slices.Equal(c.owners, []string{name})):
 			return mismatch
 		}
 		known = true
 	}
+
 	switch {
 	case len(owners) > 1:
 		return fmt.Errorf("group %s runs on %s, according to their status", c.group, strings.Join(owners, " and "))
@@ -188,7 +201,8 @@ func (c groupClaim) unconfirmed(failures map[string]error) error {
 	}
 	slices.Sort(why)
 	if len(c.owners) > 0 {
-		return fmt.Errorf("group %s does not run on %s, according to their status; %s", c.group, strings.Join(c.owners, " or "), strings.Join(why, "; "))
+		return fmt.Errorf("group %s does not run on %s, according to their status; %s",
+			c.group, strings.Join(c.owners, " or "), strings.Join(why, "; "))
 	}
 	return fmt.Errorf("state unknown: no coordinator answers; %s", strings.Join(why, "; "))
 }

@@ -11,10 +11,10 @@ import (
 	"haven/internal/process"
 )
 
-// followStep does what `haven convert` has printed on standard error.
+// followStep executes the migration plan that `haven convert` has printed on standard error.
 type followStep struct {
 	host, file string
-	back       bool          // the way back, not the plan for the day
+	back       bool          // the plan's rollback part
 	pause      time.Duration // after each node's part of a step
 }
 
@@ -35,7 +35,8 @@ type instruction struct {
 
 var numbered = regexp.MustCompile(`^ ?\d+\. On (.+?): `)
 
-// instructions reads the part of a plan that has this title. It reads the text for people, because that is what they follow.
+// instructions parses the part of a plan that has this title. It uses the human-readable text, since
+// that is what operators follow.
 func instructions(text, title, here string) []instruction {
 	var all []instruction
 	_, text, _ = strings.Cut("\n"+text, "\n"+title)
@@ -74,6 +75,7 @@ func (pb *playback) follow(ctx context.Context, s followStep) error {
 	if err := pb.allowSSH(ctx, s.host); err != nil {
 		return fmt.Errorf("let root log in on all nodes (packages openssh-server): %w", err)
 	}
+
 	for _, i := range all {
 		fmt.Fprintf(pb.player.Out, "\n%8.2f    %s", time.Since(pb.began).Seconds(), i.text)
 		if len(i.commands) == 0 {
@@ -102,17 +104,24 @@ func (pb *playback) allowSSH(ctx context.Context, host string) error {
 	}
 	pb.ssh = true
 	members := pb.scenario.Topology.Members()
-	err := pb.shell(ctx, []string{host}, command{script: "mkdir -p /root/.ssh && ssh-keygen -q -t ed25519 -N '' -f " + key}, defaultTimeout)
-	if err == nil {
-		err = pb.copy(ctx, copyStep{hosts: members, path: key, host: host, from: key})
+
+	generate := command{script: "mkdir -p /root/.ssh && ssh-keygen -q -t ed25519 -N '' -f " + key}
+	if err := pb.shell(ctx, []string{host}, generate, defaultTimeout); err != nil {
+		return err
 	}
-	if err == nil {
-		// The default exchange of keys takes a tenth of a second of processor time.
-		const options = "StrictHostKeyChecking accept-new\nKexAlgorithms curve25519-sha256\n"
-		err = pb.each(pb.scenario.Topology.Hosts(), func(h Host) error { return h.Put(ctx, "/root/.ssh/config", []byte(options), 0o600) })
+	if err := pb.copy(ctx, copyStep{hosts: members, path: key, host: host, from: key}); err != nil {
+		return err
 	}
+
+	// The default key exchange takes a tenth of a second of processor time.
+	const options = "StrictHostKeyChecking accept-new\nKexAlgorithms curve25519-sha256\n"
+	err := pb.each(pb.scenario.Topology.Hosts(), func(h Host) error {
+		return h.Put(ctx, "/root/.ssh/config", []byte(options), 0o600)
+	})
 	if err != nil {
 		return err
 	}
-	return pb.shell(ctx, members, command{script: "ssh-keygen -y -f " + key + " >/root/.ssh/authorized_keys && systemctl start ssh"}, defaultTimeout)
+
+	authorize := command{script: "ssh-keygen -y -f " + key + " >/root/.ssh/authorized_keys && systemctl start ssh"}
+	return pb.shell(ctx, members, authorize, defaultTimeout)
 }

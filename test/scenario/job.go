@@ -14,7 +14,7 @@ type job struct {
 	file   string // of a watch: the times of its successes
 	cancel context.CancelFunc
 	done   chan struct{}
-	since  float64 // of a watch: when it was last asked for its stall
+	since  float64 // of a watch: the time of its last stall step, in Unix seconds
 
 	// How it ended, once done is closed.
 	out  string
@@ -37,6 +37,7 @@ func (pb *playback) begin(ctx context.Context, s jobStep) error {
 		j.file = "/run/lab-watch-" + s.name
 		script = fmt.Sprintf(watched, "\n"+s.script+"\n", j.file)
 	}
+
 	pb.jobs[s.name] = j
 	go func() {
 		defer close(j.done)
@@ -105,6 +106,7 @@ func (pb *playback) stall(ctx context.Context, s stallStep) (note string, err er
 	if err != nil {
 		return "", fmt.Errorf("read the record of watch %s: %w", s.name, err)
 	}
+
 	now, longest, count, err := stallOf(out, j.since)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", s.name, err)

@@ -67,7 +67,7 @@ func (p *parser) lines(lines []string, first int) {
 			continue
 		}
 		var body []string
-		for i < len(lines) && (strings.TrimSpace(lines[i]) == "" || blank(lines[i][0]) || lines[i][0] == '#') {
+		for i < len(lines) && continuesBlock(lines[i]) {
 			body = append(body, lines[i])
 			i++
 		}
@@ -77,6 +77,11 @@ func (p *parser) lines(lines []string, first int) {
 		}
 		p.line(place, line, block(body))
 	}
+}
+
+// continuesBlock reports whether a line is empty, indented or a comment.
+func continuesBlock(line string) bool {
+	return strings.TrimSpace(line) == "" || blank(line[0]) || line[0] == '#'
 }
 
 // repeat reads the lines below it several times over.
@@ -89,6 +94,7 @@ func (p *parser) repeat(place config.Place, words, body []string) {
 		p.problem(place, "repeat takes a number from 1 to "+strconv.Itoa(maxTimes)+", and cannot be nested", "such as: repeat 5")
 		return
 	}
+
 	indentation := ""
 	for i, line := range body {
 		if rest := strings.TrimLeft(line, " \t"); rest != "" && rest[0] != '#' && indentation == "" {
@@ -100,9 +106,14 @@ func (p *parser) repeat(place config.Place, words, body []string) {
 		p.problem(place, "there is nothing to repeat", "indented lines below this one")
 		return
 	}
+
 	p.repeating = true
-	for before := len(p.problems); times > 0 && len(p.problems) == before; times-- {
+	problemsBefore := len(p.problems)
+	for range times {
 		p.lines(body, place.Line+1)
+		if len(p.problems) > problemsBefore {
+			break // report each problem only once
+		}
 	}
 	p.repeating = false
 }
@@ -113,7 +124,8 @@ func blank(c byte) bool { return c == ' ' || c == '\t' }
 // the empty lines around them.
 func block(lines []string) string {
 	var b strings.Builder
-	indentation, empty := "", 0
+	indentation := ""
+	empty := 0
 	for _, line := range lines {
 		line = strings.TrimRight(line, " \t")
 		if strings.HasPrefix(line, "#") {
@@ -167,12 +179,18 @@ func (p *parser) line(place config.Place, line, body string) {
 		r.done()
 		return
 	}
+
 	step := steps[words[0]]
 	if step == nil {
 		r.fail(words[0], "unknown word "+words[0], "one of "+known())
 		return
 	}
-	if action := step(r); action != nil && r.done() {
+	action := step(r)
+	if action == nil {
+		return
+	}
+	r.done()
+	if !r.failed {
 		p.s.Steps = append(p.s.Steps, Step{Line: place.Line, Text: line, do: action})
 	}
 }
@@ -225,16 +243,14 @@ func (r *reader) fail(word, what, fix string) {
 	r.failed = true
 }
 
-// done rejects leftover words or an unused block, and reports whether the line
-// is valid.
-func (r *reader) done() bool {
+// done rejects leftover words or an unused block.
+func (r *reader) done() {
 	if len(r.words) > 0 {
 		r.fail(r.words[0], "unexpected word", "")
 	}
 	if r.body != "" && !r.used {
 		r.fail("", "nothing may be indented below this line", "")
 	}
-	return !r.failed
 }
 
 // word returns the next word. If there is none, it reports what as missing.

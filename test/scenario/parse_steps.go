@@ -84,7 +84,8 @@ func readEnd(r *reader) action {
 // target reads the path of a file on a host.
 func (r *reader) target() string {
 	path := r.word("a path")
-	if !r.failed && (!strings.HasPrefix(path, "/") || strings.HasSuffix(path, "/")) {
+	isAbsoluteFile := strings.HasPrefix(path, "/") && !strings.HasSuffix(path, "/")
+	if !isAbsoluteFile {
 		r.fail(path, path+" is not an absolute path of a file", "")
 	}
 	return path
@@ -122,7 +123,10 @@ func readFile(r *reader) action {
 // colon splits the rest of the line at its first colon, provided that one to
 // five words precede it: the hosts and the expected result.
 func (r *reader) colon() (head []string, script string, ok bool) {
-	left := strings.Join(r.words, " ")
+	if len(r.words) == 0 {
+		return nil, "", false
+	}
+
 	// Take the command verbatim: white space may matter.
 	raw := r.line
 	for skipped := len(strings.Fields(r.line)) - len(r.words); skipped > 0; skipped-- {
@@ -133,9 +137,10 @@ func (r *reader) colon() (head []string, script string, ok bool) {
 			raw = ""
 		}
 	}
+
 	before, after, found := strings.Cut(raw, ":")
 	head = strings.Fields(before)
-	if left == "" || !found || len(head) == 0 || len(head) > 5 {
+	if !found || len(head) == 0 || len(head) > 5 {
 		return nil, "", false
 	}
 	return head, strings.TrimSpace(after), true
@@ -197,6 +202,7 @@ func (r *reader) job(repeated bool) action {
 	if script == "" {
 		script = "set -e\n" + r.block("the command")
 	}
+
 	_, taken := r.jobs[name]
 	switch {
 	case !jobName.MatchString(name) || slices.Contains(r.s.Topology.Hosts(), name):
@@ -211,7 +217,7 @@ func (r *reader) job(repeated bool) action {
 
 func readStall(r *reader) action {
 	step := stallStep{name: r.word("the name of a watch")}
-	if watch, ok := r.jobs[step.name]; !ok || !watch {
+	if isWatch := r.jobs[step.name]; !isWatch {
 		r.fail(step.name, "no watch with the name "+step.name+" was started above", "")
 	}
 	if r.next("below") {

@@ -108,7 +108,8 @@ func parseSize(word string) (int64, bool) {
 	for suffix, factor := range unit {
 		if digits, ok := strings.CutSuffix(word, suffix); ok {
 			n, err := strconv.ParseInt(digits, 10, 32)
-			return n * factor, err == nil && n > 0 && n*factor <= maxDisk
+			size := n * factor
+			return size, err == nil && n > 0 && size <= maxDisk
 		}
 	}
 	return 0, false

@@ -56,19 +56,22 @@ type Player struct {
 func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	pb := &playback{player: p, scenario: s, lab: l, began: time.Now(), away: map[string]bool{}, jobs: map[string]*job{}}
+	pb := &playback{
+		player:   p,
+		scenario: s,
+		lab:      l,
+		began:    time.Now(),
+		away:     map[string]bool{},
+		jobs:     map[string]*job{},
+	}
 	defer pb.endJobs()
 	if err := pb.prepare(ctx); err != nil {
 		return fmt.Errorf("prepare the hosts for %s: %w", s.File, err)
 	}
+
 	pb.fault = time.Now()
 	for _, step := range s.Steps {
-		text := step.Text
-		if r, ok := step.do.(runStep); ok && strings.HasSuffix(text, ":") {
-			_, body, _ := strings.Cut(r.command.script, "\n")
-			text += " " + strings.Join(strings.Split(strings.TrimSpace(body), "\n"), "; ")
-		}
-		fmt.Fprintf(p.Out, "%8.2f  %s", time.Since(pb.began).Seconds(), text)
+		fmt.Fprintf(p.Out, "%8.2f  %s", time.Since(pb.began).Seconds(), step.summary())
 		begin := time.Now()
 		note, err := pb.step(ctx, step)
 		if took := time.Since(begin); took > 50*time.Millisecond {
@@ -89,11 +92,22 @@ func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 		}
 		fmt.Fprintln(p.Out)
 	}
+
 	fmt.Fprintf(p.Out, "%8.2f  done\n", time.Since(pb.began).Seconds())
 	for _, figure := range pb.figures {
 		fmt.Fprintf(p.Out, "          %s\n", figure)
 	}
 	return nil
+}
+
+// summary returns the step as one line, including the block of a run step.
+func (s Step) summary() string {
+	step, isRun := s.do.(runStep)
+	if !isRun || !strings.HasSuffix(s.Text, ":") {
+		return s.Text
+	}
+	_, body, _ := strings.Cut(step.command.script, "\n") // without "set -e"
+	return s.Text + " " + strings.ReplaceAll(strings.TrimSpace(body), "\n", "; ")
 }
 
 // playback is the state of a running scenario.
@@ -127,6 +141,7 @@ func (pb *playback) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	keys := key.Keys{key.New()}
 	return pb.each(pb.scenario.Topology.Members(), func(h Host) error {
 		if err := put(ctx, h, pb.player.Programs); err != nil {
@@ -216,6 +231,7 @@ func (pb *playback) step(ctx context.Context, s Step) (note string, err error) {
 		pb.jobs[do.name].end()
 		return "", nil
 	}
+
 	pb.fault = time.Now()
 	switch do := s.do.(type) {
 	case daemonStep:
@@ -289,51 +305,57 @@ func (pb *playback) shell(ctx context.Context, hosts []string, c command, within
 func (pb *playback) host(ctx context.Context, s hostStep) error {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
+	err := pb.each(s.hosts, func(h Host) error { return pb.applyToHost(ctx, s, h) })
 	for _, name := range s.hosts {
 		switch s.verb {
 		case "power-cut", "pause":
 			pb.away[name] = true
-		}
-	}
-	err := pb.each(s.hosts, func(h Host) error {
-		switch s.verb {
-		case "power-cut":
-			return h.PowerCut()
-		case "power-on":
-			if err := h.PowerOn(ctx); err != nil || slices.Contains(pb.scenario.Topology.Clients, h.Name()) {
-				return err
-			}
-			return run(ctx, h, command{script: bootDaemon}, "")
-		case "pause":
-			return h.Pause()
-		case "resume":
-			return h.Resume()
-		case "upgrade":
-			if pb.player.Next != nil {
-				return put(ctx, h, *pb.player.Next)
-			}
-			return put(ctx, h, pb.player.Programs)
-		}
-		cable := h.Cut
-		if s.verb == "join" {
-			cable = h.Join
-		}
-		if s.link > 0 {
-			return cable(s.link)
-		}
-		var failures []error
-		for link := 1; link <= pb.scenario.Topology.Links; link++ {
-			failures = append(failures, cable(link))
-		}
-		return errors.Join(failures...)
-	})
-	for _, name := range s.hosts {
-		switch s.verb {
 		case "power-on", "resume":
 			delete(pb.away, name)
 		}
 	}
 	return err
+}
+
+func (pb *playback) applyToHost(ctx context.Context, s hostStep, h Host) error {
+	switch s.verb {
+	case "power-cut":
+		return h.PowerCut()
+	case "power-on":
+		if err := h.PowerOn(ctx); err != nil {
+			return err
+		}
+		if slices.Contains(pb.scenario.Topology.Clients, h.Name()) {
+			return nil
+		}
+		return run(ctx, h, command{script: bootDaemon}, "")
+	case "pause":
+		return h.Pause()
+	case "resume":
+		return h.Resume()
+	case "upgrade":
+		if pb.player.Next != nil {
+			return put(ctx, h, *pb.player.Next)
+		}
+		return put(ctx, h, pb.player.Programs)
+	case "cut":
+		return pb.forLinks(s.link, h.Cut)
+	case "join":
+		return pb.forLinks(s.link, h.Join)
+	}
+	return fmt.Errorf("unknown verb %s", s.verb)
+}
+
+// forLinks calls change for one link, or for all if link is 0.
+func (pb *playback) forLinks(link int, change func(link int) error) error {
+	if link > 0 {
+		return change(link)
+	}
+	var failures []error
+	for i := range pb.scenario.Topology.Links {
+		failures = append(failures, change(i+1))
+	}
+	return errors.Join(failures...)
 }
 
 var (
@@ -342,7 +364,7 @@ var (
 )
 
 func orders() []string {
-	return append(append([]string{"resource", "node"}, groupVerbs...), nodeVerbs...)
+	return slices.Concat([]string{"resource", "node"}, groupVerbs, nodeVerbs)
 }
 
 // nounOf returns the haven subcommand that has the verb, or "" if none has. A
@@ -366,24 +388,37 @@ func (pb *playback) order(ctx context.Context, s orderStep) error {
 		words = append([]string{noun}, words...)
 	}
 	script := "haven " + strings.Join(words, " ") + " --wait"
+
 	var failures []error
 	for _, name := range pb.scenario.Topology.Members() {
 		if pb.away[name] {
 			continue
 		}
-		if err := pb.shell(ctx, []string{name}, command{script: "haven status -s"}, 10*time.Second); err != nil {
-			// Exit codes 1 and 2 report the cluster's health: the daemon still
-			// answers.
-			if h, e := pb.lab.Host(name); e == nil {
-				if _, code, e := h.Run(ctx, "haven --json status >/dev/null"); e != nil || code != 0 {
-					failures = append(failures, err)
-					continue
-				}
-			}
+		if err := pb.checkDaemonResponds(ctx, name); err != nil {
+			failures = append(failures, err)
+			continue
 		}
 		return pb.shell(ctx, []string{name}, command{script: script}, defaultTimeout)
 	}
 	return fmt.Errorf("no node takes orders: %w", errors.Join(failures...))
+}
+
+func (pb *playback) checkDaemonResponds(ctx context.Context, name string) error {
+	healthErr := pb.shell(ctx, []string{name}, command{script: "haven status -s"}, 10*time.Second)
+	if healthErr == nil {
+		return nil
+	}
+
+	// Exit codes 1 and 2 report the cluster's health: the daemon still responds.
+	h, err := pb.lab.Host(name)
+	if err != nil {
+		return err
+	}
+	_, code, err := h.Run(ctx, "haven --json status >/dev/null")
+	if err != nil || code != 0 {
+		return healthErr
+	}
+	return nil
 }
 
 // explain prints the status and logs of every node and witness.
@@ -410,7 +445,7 @@ func (pb *playback) explain() {
 	}
 }
 
-// last is the end of a long text.
+// last returns the last 60 lines of a text.
 func last(text string) string {
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	return strings.Join(lines[max(0, len(lines)-60):], "\n")

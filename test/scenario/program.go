@@ -26,10 +26,9 @@ type Program struct {
 
 // programOf parses a name such as test/traffic or director/ipvs.test.
 func programOf(word string) (Program, bool) {
-	p := Program{Package: word}
-	p.Package, p.Test = strings.CutSuffix(word, ".test")
-	clean := path.Clean(p.Package)
-	return p, p.Package != "" && clean == p.Package && filepath.IsLocal(clean) && clean != "."
+	dir, isTest := strings.CutSuffix(word, ".test")
+	valid := filepath.IsLocal(dir) && dir == path.Clean(dir) && dir != "."
+	return Program{Package: dir, Test: isTest}, valid
 }
 
 // Name returns the file name on the hosts: traffic, or ipvs.test.
@@ -60,7 +59,7 @@ func (p *Player) Build(ctx context.Context, s *Scenario) error {
 	return nil
 }
 
-// module is the import path of this repository. By it a program is found from any of its directories.
+// module is the import path of this repository. With it, a build works from any of its directories.
 var module = strings.TrimSuffix(reflect.TypeFor[Program]().PkgPath(), "/test/scenario")
 
 func (p Program) build(ctx context.Context) ([]byte, error) {
@@ -71,12 +70,14 @@ func (p Program) build(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
+
 	file := filepath.Join(dir, "program")
 	args := []string{"build"}
 	if p.Test {
 		args = []string{"test", "-c"}
 	}
-	cmd := exec.CommandContext(ctx, "go", append(args, "-trimpath", "-ldflags", "-s -w", "-o", file, path.Join(module, p.Package))...)
+	flags := []string{"-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", file, path.Join(module, p.Package)}
+	cmd := exec.CommandContext(ctx, "go", append(args, flags...)...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	cmd.WaitDelay = time.Second
 	if out, err := cmd.CombinedOutput(); err != nil {

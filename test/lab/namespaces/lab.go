@@ -45,6 +45,7 @@ func Open(ctx context.Context, t scenario.Topology) (*Lab, error) {
 	if missing := missing(ctx, t.Packages); len(missing) > 0 {
 		return nil, fmt.Errorf("%w: %s", ErrMissing, strings.Join(missing, " "))
 	}
+
 	topology := lab.Topology{Links: lab.Links(t.Links)}
 	for i, name := range t.Hosts() {
 		topology.Nodes = append(topology.Nodes, lab.NodeSpec{Name: name, Host: 11 + i, EmptyDirs: own, OverlayDirs: over})
@@ -53,6 +54,7 @@ func Open(ctx context.Context, t scenario.Topology) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l := &Lab{Lab: built, hosts: map[string]*Host{}}
 	for _, name := range t.Hosts() {
 		h := &Host{Node: built.Node(name), cut: make([]bool, t.Links)}
@@ -68,13 +70,13 @@ func Open(ctx context.Context, t scenario.Topology) (*Lab, error) {
 }
 
 // basic are programs that scenarios use without naming their packages, since the other labs install them.
-var basic = []struct{ program, from string }{{"ip", "iproute2"}, {"pgrep", "procps"}, {"ping", "iputils-ping"}}
+var basic = []struct{ program, debianPackage string }{{"ip", "iproute2"}, {"pgrep", "procps"}, {"ping", "iputils-ping"}}
 
 // missing returns the packages that are not installed.
 func missing(ctx context.Context, packages []string) (list []string) {
 	for _, b := range basic {
-		if _, err := exec.LookPath(b.program); err != nil && !slices.Contains(packages, b.from) {
-			list = append(list, b.from)
+		if _, err := exec.LookPath(b.program); err != nil && !slices.Contains(packages, b.debianPackage) {
+			list = append(list, b.debianPackage)
 		}
 	}
 	for _, name := range packages {
@@ -111,7 +113,8 @@ func (h *Host) Run(ctx context.Context, script string) (string, int, error) {
 func (h *Host) run(ctx context.Context, input []byte, script string, args ...string) (string, int, error) {
 	boot := h.BootID()
 	out, code, err := h.Script(ctx, input, script, args...)
-	if ctx.Err() == nil && (h.PID() == 0 || h.BootID() != boot) {
+	lostPower := h.PID() == 0 || h.BootID() != boot
+	if lostPower && ctx.Err() == nil {
 		return out, -1, fmt.Errorf("%s: %w", h.Name(), scenario.ErrOff)
 	}
 	return out, code, err

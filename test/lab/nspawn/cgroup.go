@@ -71,7 +71,8 @@ func (g *cgroup) join(attributes *syscall.SysProcAttr, start func() error) error
 		return err
 	}
 	defer dir.Close()
-	attributes.UseCgroupFD, attributes.CgroupFD = true, int(dir.Fd())
+	attributes.UseCgroupFD = true
+	attributes.CgroupFD = int(dir.Fd())
 	return start()
 }
 

@@ -51,7 +51,7 @@ func newGuard(dir, name string, trees []string) (*guard, error) {
 	return g, nil
 }
 
-// end cleans up.
+// end makes the guard clean up, and waits for it.
 func (g *guard) end() error {
 	g.alive.Close()
 	if err := g.shell.Wait(); err != nil {

@@ -87,6 +87,7 @@ func (h *Host) install() error {
 			return err
 		}
 	}
+
 	// Disable the services that Debian's packages have enabled: the cluster
 	// starts them.
 	for _, pattern := range []string{"systemd/system/*.wants", "systemd/system/*.requires", "rc?.d"} {
@@ -99,7 +100,7 @@ func (h *Host) install() error {
 			if err := os.MkdirAll(dir, 0o755); err != nil {
 				return err
 			}
-			// An overlay does not show what is below such a directory.
+			// An opaque directory hides the content of the lower layer.
 			if err := unix.Setxattr(dir, "trusted.overlay.opaque", []byte("y"), 0); err != nil {
 				return fmt.Errorf("hide what is below %s: %w", dir, err)
 			}
@@ -110,18 +111,19 @@ func (h *Host) install() error {
 
 func (h *Host) volumeDir(i int) string { return filepath.Join(h.dir, "volume-"+strconv.Itoa(i)) }
 
-// mountVolumes makes the volumes, with what the tree has in their place. The guard unmounts them.
+// mountVolumes mounts a tmpfs for each volume, and copies the tree's files into it. The guard unmounts them.
 func (h *Host) mountVolumes() error {
 	const script = `mkdir "$1" && mount -t tmpfs -o mode=755 haven "$1" && { [ ! -d "$2" ] || cp -a "$2/." "$1"; }`
 	for i, path := range h.volumes {
-		if out, err := exec.Command("/bin/sh", "-c", script, "sh", h.volumeDir(i), h.lab.root+path).CombinedOutput(); err != nil {
+		out, err := exec.Command("/bin/sh", "-c", script, "sh", h.volumeDir(i), h.lab.root+path).CombinedOutput()
+		if err != nil {
 			return fmt.Errorf("make a file system for %s: %w: %s", path, err, out)
 		}
 	}
 	return nil
 }
 
-// mount puts the host's disk over the tree, in the namespace of the shell that
+// mount mounts the host's overlay, in the mount namespace of the shell that
 // then becomes systemd-nspawn. The arguments are the tree, the host's directory,
 // the control groups with a : after each, and systemd-nspawn's own.
 const mount = `set -e
@@ -183,9 +185,12 @@ func (h *Host) boot() (_ *power, err error) {
 	if h.on != nil && !h.on.over() {
 		return nil, errors.New("it is already on")
 	}
+
 	p := &power{
 		network: netns.None(),
-		started: make(chan struct{}), ready: make(chan struct{}), ended: make(chan struct{}),
+		started: make(chan struct{}),
+		ready:   make(chan struct{}),
+		ended:   make(chan struct{}),
 	}
 	defer func() {
 		if err != nil {
@@ -199,6 +204,7 @@ func (h *Host) boot() (_ *power, err error) {
 	if err := h.connect(p); err != nil {
 		return nil, err
 	}
+
 	socket := filepath.Join(h.dir, "notify")
 	_ = os.Remove(socket)
 	p.notify, err = net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
@@ -210,7 +216,22 @@ func (h *Host) boot() (_ *power, err error) {
 		return nil, err
 	}
 	defer console.Close()
-	p.nspawn = exec.Command("/bin/sh", "-c", mount, "sh",
+
+	p.nspawn = h.nspawnCommand(p, socket)
+	p.nspawn.Stdout = console
+	p.nspawn.Stderr = console
+	if err := start(p.nspawn); err != nil {
+		return nil, fmt.Errorf("start systemd-nspawn: %w", err)
+	}
+	h.on = p
+	go p.listen()
+	go h.supervise(p)
+	return p, nil
+}
+
+// nspawnCommand returns the command that runs the container.
+func (h *Host) nspawnCommand(p *power, notifySocket string) *exec.Cmd {
+	cmd := exec.Command("/bin/sh", "-c", mount, "sh",
 		h.lab.root, h.dir, strings.Join(p.cgroup.dirs, ":"),
 		"--quiet", "--boot", "--register=no", "--keep-unit", "--notify-ready=yes",
 		"--directory="+filepath.Join(h.dir, "root"), "--machine="+h.name,
@@ -219,36 +240,31 @@ func (h *Host) boot() (_ *power, err error) {
 		// havend's unit and the agents need these.
 		"--capability=CAP_NET_ADMIN,CAP_IPC_LOCK,CAP_SYS_NICE,CAP_SYS_RESOURCE")
 	for i, path := range h.volumes {
-		p.nspawn.Args = append(p.nspawn.Args, "--bind="+h.volumeDir(i)+":"+path)
+		cmd.Args = append(cmd.Args, "--bind="+h.volumeDir(i)+":"+path)
 	}
-	p.nspawn.Env = []string{
+	cmd.Env = []string{
 		"PATH=" + lab.Paths, "TERM=dumb",
-		"NOTIFY_SOCKET=" + socket,
+		"NOTIFY_SOCKET=" + notifySocket,
 		"SYSTEMD_NSPAWN_API_VFS_WRITABLE=network", // /proc/sys/net, as on a machine
 	}
-	p.nspawn.Stdout = console
-	p.nspawn.Stderr = console
-	p.nspawn.SysProcAttr = &syscall.SysProcAttr{
+	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Unshareflags: unix.CLONE_NEWNS, // the overlay ends with the container
 		Setpgid:      true,             // Ctrl-C is for the program, which then cleans up
 		Pdeathsig:    syscall.SIGKILL,
 	}
-	if err := start(p.nspawn); err != nil {
-		return nil, fmt.Errorf("start systemd-nspawn: %w", err)
+	return cmd
+}
+
+// supervise cleans up when the container has exited, and boots it again after a reboot.
+func (h *Host) supervise(p *power) {
+	_ = p.nspawn.Wait()
+	_ = p.cgroup.kill() // in case only systemd-nspawn has died
+	p.cgroup.drained()
+	p.release(h)
+	close(p.ended)
+	if p.nspawn.ProcessState.ExitCode() == rebooted {
+		_ = h.PowerOn(context.Background())
 	}
-	h.on = p
-	go p.listen()
-	go func() {
-		_ = p.nspawn.Wait()
-		_ = p.cgroup.kill() // when systemd-nspawn alone has died
-		p.cgroup.drained()
-		p.release(h)
-		close(p.ended)
-		if p.nspawn.ProcessState.ExitCode() == rebooted {
-			_ = h.PowerOn(context.Background())
-		}
-	}()
-	return p, nil
 }
 
 // connect gives the host its network.
@@ -258,7 +274,7 @@ func (h *Host) connect(p *power) (err error) {
 		return err
 	}
 	for i, link := range h.lab.links {
-		link.Unplug(h.name) // the end of a namespace is not immediate: its old port may still be there
+		link.Unplug(h.name) // the kernel destroys a namespace asynchronously, so its old port may still exist
 		address, _ := h.lab.topology.Address(h.name, i+1)
 		mac := net.HardwareAddr{0x02, 0x77, 0, 0, byte(i), byte(10 + h.number)}
 		prefix := netip.PrefixFrom(address, scenario.Prefix(i+1).Bits())
@@ -439,11 +455,14 @@ func (p *power) run(ctx context.Context, h *Host, input []byte, script string, a
 	case <-ctx.Done():
 		return "", -1, ctx.Err()
 	}
-	out, code, err := lab.Script(ctx, func(cmd *exec.Cmd) error {
+
+	startInside := func(cmd *exec.Cmd) error {
 		return p.cgroup.join(cmd.SysProcAttr, func() error { return lab.Inside(p.leader, cmd.Start) })
-	}, input, script, args...)
+	}
+	out, code, err := lab.Script(ctx, startInside, input, script, args...)
+	aborted := err != nil || code == 128+int(unix.SIGKILL)
 	switch {
-	case (err != nil || code == 128+int(unix.SIGKILL)) && ctx.Err() == nil && !alive(p.leader):
+	case aborted && ctx.Err() == nil && !alive(p.leader):
 		return out, -1, fmt.Errorf("%s: %w", h.name, scenario.ErrOff)
 	case err != nil:
 		return out, -1, fmt.Errorf("run a script on %s: %w", h.name, err)

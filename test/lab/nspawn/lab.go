@@ -12,6 +12,7 @@ import (
 
 	"haven/test/lab"
 	"haven/test/lab/image"
+	"haven/test/machine"
 	"haven/test/scenario"
 )
 
@@ -38,17 +39,19 @@ var _ scenario.Lab = (*Lab)(nil)
 // with apt-get and builds the root tree on first use. On every node, each of the
 // directories in volumes is a file system of its own (a tmpfs) that survives a power cut.
 func Open(ctx context.Context, t scenario.Topology, volumes ...string) (_ *Lab, err error) {
-	if os.Geteuid() != 0 {
-		return nil, errors.New("a lab of systemd containers needs root")
+	if err := machine.Probe(machine.Root); err != nil {
+		return nil, fmt.Errorf("a lab of systemd containers needs root (%w): use sudo, or docker run --privileged", err)
 	}
 	if len(t.Disks) > 0 {
 		return nil, errors.New("hosts of the systemd lab have no disks of their own: play it in the kernel lab")
 	}
-	if err := image.Install(ctx, os.Stderr,
+	err = image.Install(ctx, os.Stderr,
 		image.Program{Name: "systemd-nspawn", Package: "systemd-container"},
-		image.Program{Name: "mmdebstrap", Package: "mmdebstrap"}); err != nil {
+		image.Program{Name: "mmdebstrap", Package: "mmdebstrap"})
+	if err != nil {
 		return nil, err
 	}
+
 	l := &Lab{topology: t}
 	defer func() {
 		if err != nil {
@@ -71,6 +74,7 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...string) (_ *Lab, 
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(l.dir))
 	}
+
 	for range t.Links {
 		link, err := lab.NewEthernet()
 		if err != nil {
@@ -78,7 +82,6 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...string) (_ *Lab, 
 		}
 		l.links = append(l.links, link)
 	}
-	booted := make(chan error)
 	for i, name := range t.Hosts() {
 		h := &Host{lab: l, name: name, number: i + 1, dir: filepath.Join(l.dir, name), cut: make([]bool, t.Links)}
 		if i < len(t.Nodes) {
@@ -89,6 +92,12 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...string) (_ *Lab, 
 		}
 		l.hosts = append(l.hosts, h)
 	}
+	return l, l.bootAll(ctx)
+}
+
+// bootAll boots all hosts at the same time.
+func (l *Lab) bootAll(ctx context.Context) error {
+	booted := make(chan error)
 	for _, h := range l.hosts {
 		go func() { booted <- h.PowerOn(ctx) }()
 	}
@@ -96,7 +105,7 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...string) (_ *Lab, 
 	for range l.hosts {
 		failures = append(failures, <-booted)
 	}
-	return l, errors.Join(failures...)
+	return errors.Join(failures...)
 }
 
 // Host is the named host.
@@ -107,7 +116,7 @@ func (l *Lab) Host(name string) (scenario.Host, error) {
 	return nil, fmt.Errorf("the lab has no host %s", name)
 }
 
-// Container is the named host with all that this lab can do, or nil.
+// Container is like Host, but returns the concrete type, or nil.
 func (l *Lab) Container(name string) *Host {
 	for _, h := range l.hosts {
 		if h.name == name {
@@ -138,11 +147,15 @@ func (l *Lab) Close() error {
 // directory creates the directory for the hosts' disks. It prefers memory, so
 // that daemons do not slow each other down on a shared disk.
 func directory() (string, error) {
-	const memory, needed = "/dev/shm", 2 << 30
+	const (
+		shm     = "/dev/shm"
+		minFree = 2 << 30
+	)
 	base := os.TempDir()
 	var s unix.Statfs_t
-	if unix.Statfs(memory, &s) == nil && s.Type == unix.TMPFS_MAGIC && s.Bavail*uint64(s.Bsize) >= needed {
-		base = memory
+	err := unix.Statfs(shm, &s)
+	if err == nil && s.Type == unix.TMPFS_MAGIC && s.Bavail*uint64(s.Bsize) >= minFree {
+		base = shm
 	}
 	return os.MkdirTemp(base, "haven-nspawn-")
 }

@@ -48,6 +48,7 @@ func boot() error {
 			return fmt.Errorf("mount %s: %w", m.dir, err)
 		}
 	}
+
 	text, err := os.ReadFile(specFile)
 	if err != nil {
 		return err
@@ -56,6 +57,7 @@ func boot() error {
 	if err := json.Unmarshal(text, &spec); err != nil {
 		return fmt.Errorf("read %s: %w", specFile, err)
 	}
+
 	for _, driver := range spec.Drivers {
 		if err := load(filepath.Join("/drivers", driver)); err != nil {
 			return err
@@ -67,6 +69,7 @@ func boot() error {
 	if err := connect(spec.Interfaces); err != nil {
 		return err
 	}
+
 	const root = "/newroot"
 	if err := mountDisk("/dev/vda", root, 0); err != nil {
 		return err
@@ -95,7 +98,7 @@ func load(file string) error {
 	return nil
 }
 
-// connect gives the interfaces their names in order, and the machine its addresses.
+// connect checks that the interfaces are named in order, gives them their addresses and brings them up.
 func connect(interfaces []interfaceSpec) error {
 	lo, err := netlink.LinkByName("lo")
 	if err != nil {
@@ -117,9 +120,8 @@ func connect(interfaces []interfaceSpec) error {
 			return fmt.Errorf("interface %s is called %s and should be %s", mac, dev.Attrs().Name, name)
 		}
 		a := spec.Address
-		if err := netlink.AddrAdd(dev, &netlink.Addr{IPNet: &net.IPNet{
-			IP: a.Addr().AsSlice(), Mask: net.CIDRMask(a.Bits(), a.Addr().BitLen()),
-		}}); err != nil {
+		network := &net.IPNet{IP: a.Addr().AsSlice(), Mask: net.CIDRMask(a.Bits(), a.Addr().BitLen())}
+		if err := netlink.AddrAdd(dev, &netlink.Addr{IPNet: network}); err != nil {
 			return fmt.Errorf("add %s: %w", a, err)
 		}
 		if err := netlink.LinkSetUp(dev); err != nil {
@@ -129,8 +131,12 @@ func connect(interfaces []interfaceSpec) error {
 	return nil
 }
 
+// devicePollInterval is how often the guest looks for a device that the kernel has not found yet.
+const devicePollInterval = 20 * time.Millisecond
+
 func awaitInterface(mac net.HardwareAddr) (netlink.Link, error) {
-	for end := time.Now().Add(10 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+	deadline := time.Now().Add(10 * time.Second)
+	for {
 		list, err := netlink.LinkList()
 		if err != nil {
 			return nil, fmt.Errorf("list interfaces: %w", err)
@@ -140,9 +146,10 @@ func awaitInterface(mac net.HardwareAddr) (netlink.Link, error) {
 				return dev, nil
 			}
 		}
-		if time.Now().After(end) {
+		if time.Now().After(deadline) {
 			return nil, fmt.Errorf("there is no interface %s", mac)
 		}
+		time.Sleep(devicePollInterval)
 	}
 }
 
@@ -150,14 +157,16 @@ func mountDisk(device, dir string, flags uintptr) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	for end := time.Now().Add(10 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+	deadline := time.Now().Add(10 * time.Second)
+	for {
 		err := unix.Mount(device, dir, "ext4", flags|unix.MS_NOATIME, "")
 		if err == nil {
 			return nil
 		}
-		if !errors.Is(err, unix.ENOENT) || time.Now().After(end) { // the driver finds it a moment later
+		if !errors.Is(err, unix.ENOENT) || time.Now().After(deadline) {
 			return fmt.Errorf("mount %s: %w", device, err)
 		}
+		time.Sleep(devicePollInterval)
 	}
 }
 
@@ -179,6 +188,7 @@ func prepareRoot(root string, spec bootSpec) error {
 	if _, err := os.Stat(mark); err == nil {
 		return nil
 	}
+
 	for _, pattern := range []string{"systemd/system/*.wants/*", "systemd/system/*.requires/*", "rc?.d/S*"} {
 		links, err := filepath.Glob(filepath.Join(etc, pattern))
 		if err != nil {
@@ -190,6 +200,7 @@ func prepareRoot(root string, spec bootSpec) error {
 			}
 		}
 	}
+
 	// No /etc/hostname: systemd would drop underscores from it. Without the file
 	// it keeps the name already set.
 	for name, text := range map[string]string{
@@ -236,6 +247,7 @@ func installGuest(spec bootSpec) error {
 	if !spec.Systemd {
 		return nil
 	}
+
 	const units = "/run/systemd/system"
 	wants := units + "/sysinit.target.wants"
 	for _, dir := range []string{wants, "/run/modules-load.d"} {
@@ -243,6 +255,7 @@ func installGuest(spec bootSpec) error {
 			return err
 		}
 	}
+
 	// Trigger udev only for the devices that units wait for. Ports, processors
 	// and terminals would take half of an emulated boot.
 	const trigger = `[Service]
@@ -256,6 +269,7 @@ ExecStart=-udevadm trigger --type=devices --action=add --subsystem-match=block -
 	if err := os.WriteFile("/run/modules-load.d/haven-lab.conf", []byte(modules), 0o644); err != nil {
 		return err
 	}
+
 	const unit = `[Unit]
 Description=Does what the lab asks for
 DefaultDependencies=no
@@ -321,6 +335,7 @@ func switchRoot(root string, systemd bool) error {
 			return fmt.Errorf("move %s: %w", dir, err)
 		}
 	}
+
 	if err := os.Chdir(root); err != nil {
 		return err
 	}
@@ -333,5 +348,6 @@ func switchRoot(root string, systemd bool) error {
 	if err := os.Chdir("/"); err != nil {
 		return err
 	}
-	return fmt.Errorf("start %s: %w", program, syscall.Exec(program, []string{program}, slices.Clone(environment)))
+	err := syscall.Exec(program, []string{program}, slices.Clone(environment))
+	return fmt.Errorf("start %s: %w", program, err)
 }

@@ -11,8 +11,8 @@ import (
 	"haven/test/scenario"
 )
 
-// channel is the lab's end of a machine's virtio-serial port, for one boot. Calls
-// may be made at the same time.
+// channel is the lab's end of a machine's virtio-serial port, for one boot. It is
+// safe for concurrent use.
 type channel struct {
 	conn  net.Conn
 	out   frames
@@ -26,8 +26,11 @@ type channel struct {
 
 func newChannel(conn net.Conn) *channel {
 	c := &channel{
-		conn: conn, out: frames{w: conn},
-		ready: make(chan struct{}), over: make(chan struct{}), calls: map[uint32]chan frame{},
+		conn:  conn,
+		out:   frames{w: conn},
+		ready: make(chan struct{}),
+		over:  make(chan struct{}),
+		calls: map[uint32]chan frame{},
 	}
 	go c.listen()
 	return c

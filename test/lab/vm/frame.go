@@ -1,6 +1,7 @@
 package vm
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -45,7 +46,7 @@ type result struct {
 	Error string `json:"error,omitempty"` // why the request failed
 }
 
-// pack joins a JSON head and bytes, unpack takes them apart.
+// pack joins a JSON header and a body with a zero byte, which JSON never contains.
 func pack(head any, body []byte) ([]byte, error) {
 	text, err := json.Marshal(head)
 	if err != nil {
@@ -54,16 +55,16 @@ func pack(head any, body []byte) ([]byte, error) {
 	return append(append(text, 0), body...), nil
 }
 
-func unpack(b []byte, head any) (body []byte, err error) {
-	for i, c := range b {
-		if c == 0 { // JSON has none
-			return b[i+1:], json.Unmarshal(b[:i], head)
-		}
+// unpack reverses pack.
+func unpack(b []byte, head any) ([]byte, error) {
+	text, body, found := bytes.Cut(b, []byte{0})
+	if !found {
+		return nil, fmt.Errorf("a message of %d bytes has no head", len(b))
 	}
-	return nil, fmt.Errorf("a message of %d bytes has no head", len(b))
+	return body, json.Unmarshal(text, head)
 }
 
-// frames writes frames whole, from several goroutines.
+// frames writes frames without interleaving them. It is safe for concurrent use.
 type frames struct {
 	mu sync.Mutex
 	w  io.Writer
@@ -86,7 +87,8 @@ func readFrame(r io.Reader) (m frame, err error) {
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return m, err
 	}
-	m.kind, m.call = kind(head[0]), binary.BigEndian.Uint32(head[1:5])
+	m.kind = kind(head[0])
+	m.call = binary.BigEndian.Uint32(head[1:5])
 	n := binary.BigEndian.Uint32(head[5:])
 	if n > maxFrame {
 		return m, fmt.Errorf("a message of %d bytes: the channel is out of step", n)

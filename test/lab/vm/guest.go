@@ -66,9 +66,9 @@ func reap() error {
 			return fmt.Errorf("mount %s: %w", m.dir, err)
 		}
 	}
-	if _, err := os.StartProcess(guestProgram, []string{guestProgram}, &os.ProcAttr{
-		Dir: "/", Env: environment, Files: []*os.File{os.Stdin, os.Stdout, os.Stderr},
-	}); err != nil {
+
+	attributes := &os.ProcAttr{Dir: "/", Env: environment, Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}}
+	if _, err := os.StartProcess(guestProgram, []string{guestProgram}, attributes); err != nil {
 		return err
 	}
 	for {
@@ -127,28 +127,35 @@ func listen(port io.ReadWriter) error {
 	}
 }
 
-// findPort opens the lab's virtio-serial port.
+// findPort waits for the lab's virtio-serial port, and opens it.
 func findPort() (*os.File, error) {
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(20 * time.Millisecond) {
-		names, _ := filepath.Glob("/sys/class/virtio-ports/*/name")
-		for _, file := range names {
-			if name, err := os.ReadFile(file); err == nil && strings.TrimSpace(string(name)) == portName {
-				device := "/dev/" + filepath.Base(filepath.Dir(file))
-				// Use blocking reads: until the other end connects, the poller sees the
-				// port as ready and reads return EOF.
-				fd, err := unix.Open(device, unix.O_RDWR|unix.O_CLOEXEC, 0)
-				if err == nil {
-					return os.NewFile(uintptr(fd), device), nil
-				}
-				if time.Now().After(end) {
-					return nil, fmt.Errorf("open %s: %w", device, err)
-				}
-			}
+	deadline := time.Now().Add(30 * time.Second)
+	for {
+		port, err := openPort()
+		if err == nil || time.Now().After(deadline) {
+			return port, err
 		}
-		if time.Now().After(end) {
-			return nil, fmt.Errorf("there is no virtio-serial port %s", portName)
-		}
+		time.Sleep(devicePollInterval)
 	}
+}
+
+func openPort() (*os.File, error) {
+	nameFiles, _ := filepath.Glob("/sys/class/virtio-ports/*/name")
+	for _, file := range nameFiles {
+		name, err := os.ReadFile(file)
+		if err != nil || strings.TrimSpace(string(name)) != portName {
+			continue
+		}
+		device := "/dev/" + filepath.Base(filepath.Dir(file))
+		// Use blocking reads: until the other end connects, the poller sees the
+		// port as ready and reads return EOF.
+		fd, err := unix.Open(device, unix.O_RDWR|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return nil, fmt.Errorf("open %s: %w", device, err)
+		}
+		return os.NewFile(uintptr(fd), device), nil
+	}
+	return nil, fmt.Errorf("there is no virtio-serial port %s", portName)
 }
 
 func (s *server) answer(call uint32, do func() (result, []byte)) {
@@ -175,6 +182,7 @@ func (s *server) run(call uint32, script string) (result, []byte) {
 	}
 	out := os.NewFile(uintptr(fd), "output")
 	defer out.Close()
+
 	cmd := exec.Command("/bin/sh", "-c", script)
 	cmd.Dir = "/"
 	cmd.Env = environment
@@ -190,10 +198,12 @@ func (s *server) run(call uint32, script string) (result, []byte) {
 	if err != nil {
 		return result{Error: fmt.Sprintf("start /bin/sh: %v", err)}, nil
 	}
+
 	_ = cmd.Wait()
 	s.mu.Lock()
 	delete(s.running, call)
 	s.mu.Unlock()
+
 	size, err := out.Seek(0, io.SeekEnd)
 	if err != nil {
 		return result{Error: fmt.Sprintf("read the output: %v", err)}, nil

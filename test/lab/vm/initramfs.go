@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sys/unix"
 )
 
 // writeInitramfs writes an initramfs with this program as /init, its drivers
@@ -16,13 +18,16 @@ func writeInitramfs(file, program string, k *kernel, spec bootSpec) error {
 	for _, d := range k.drivers {
 		name := filepath.Base(d)
 		spec.Drivers = append(spec.Drivers, name)
-		files = append(files, archived{"drivers/" + name, d, nil, 0o100644})
+		files = append(files, archived{name: "drivers/" + name, from: d, mode: unix.S_IFREG | 0o644})
 	}
 	text, err := json.Marshal(spec)
 	if err != nil {
 		return err
 	}
-	files = append(files, archived{specFile[1:], "", text, 0o100644}, archived{"init", program, nil, 0o100755})
+	files = append(files,
+		archived{name: specFile[1:], content: text, mode: unix.S_IFREG | 0o644},
+		archived{name: "init", from: program, mode: unix.S_IFREG | 0o755})
+
 	f, err := os.Create(file)
 	if err != nil {
 		return err
@@ -30,7 +35,7 @@ func writeInitramfs(file, program string, k *kernel, spec bootSpec) error {
 	defer f.Close()
 	w := &cpio{w: bufio.NewWriter(f)}
 	for _, dir := range []string{"dev", "drivers", "newroot", "proc", "run", "sys"} {
-		w.add(dir, 0o040755, nil)
+		w.add(dir, unix.S_IFDIR|0o755, nil)
 	}
 	// The kernel opens it for process 1 before /dev is there.
 	w.device("dev/console", 5, 1)
@@ -68,12 +73,14 @@ type cpio struct {
 
 func (c *cpio) add(name string, mode uint32, content []byte) { c.entry(name, mode, 0, 0, content) }
 
-func (c *cpio) device(name string, major, minor uint32) { c.entry(name, 0o020600, major, minor, nil) }
+func (c *cpio) device(name string, major, minor uint32) {
+	c.entry(name, unix.S_IFCHR|0o600, major, minor, nil)
+}
 
 func (c *cpio) entry(name string, mode, major, minor uint32, content []byte) {
 	c.inode++
 	links := 1
-	if mode&0o170000 == 0o040000 {
+	if mode&unix.S_IFMT == unix.S_IFDIR {
 		links = 2
 	}
 	c.print(fmt.Sprintf("070701%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%s\x00",

@@ -43,6 +43,7 @@ func findKernel(ctx context.Context) (*kernel, error) {
 			return nil, fmt.Errorf("get Debian's kernel: %w", err)
 		}
 	}
+
 	images, err := filepath.Glob(filepath.Join(dir, "boot/vmlinuz-*"))
 	if err != nil || len(images) != 1 {
 		return nil, fmt.Errorf("the cache has no kernel in %s (remove that directory to have it fetched again)", dir)
@@ -63,6 +64,7 @@ func fetchKernel(ctx context.Context, base, dir string) error {
 		return err
 	}
 	defer os.RemoveAll(work)
+
 	// linux-image-cloud-amd64 is a metapackage that depends on the current
 	// kernel.
 	out, err := command(ctx, time.Minute, work, "apt-cache", "depends", "--important", "linux-image-cloud-amd64")
@@ -78,6 +80,7 @@ func fetchKernel(ctx context.Context, base, dir string) error {
 	if name == "" {
 		return fmt.Errorf("apt-cache knows no linux-image-cloud-amd64 (apt-get update): %s", out)
 	}
+
 	if _, err := command(ctx, 5*time.Minute, work, "apt-get", "-q", "download", name); err != nil {
 		return err
 	}
@@ -85,6 +88,7 @@ func fetchKernel(ctx context.Context, base, dir string) error {
 	if err != nil || len(debs) != 1 {
 		return fmt.Errorf("apt-get download %s left %d packages", name, len(debs))
 	}
+
 	tree := filepath.Join(work, "tree")
 	if _, err := command(ctx, time.Minute, work, "dpkg", "-x", debs[0], tree); err != nil {
 		return err
@@ -109,7 +113,8 @@ func withDependencies(dir string, modules []string) ([]string, error) {
 	defer f.Close()
 	path := map[string]string{}
 	dependencies := map[string][]string{}
-	for lines := bufio.NewScanner(f); lines.Scan(); {
+	lines := bufio.NewScanner(f)
+	for lines.Scan() {
 		file, rest, _ := strings.Cut(lines.Text(), ":")
 		path[moduleName(file)] = file
 		dependencies[file] = strings.Fields(rest)
@@ -118,6 +123,7 @@ func withDependencies(dir string, modules []string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var list []string
 	var add func(file string)
 	add = func(file string) {
@@ -162,11 +168,13 @@ func makeImage(ctx context.Context, tree, file string, spare int64) error {
 	if err != nil {
 		return err
 	}
-	size = (size + size/8 + spare) >> 20
+	mebibytes := (size + size/8 + spare) >> 20
+
 	if err := os.Remove(file + ".new"); err != nil && !os.IsNotExist(err) {
 		return err
 	}
-	_, err = command(ctx, 5*time.Minute, "/", "mke2fs", "-q", "-F", "-t", "ext4", "-d", tree, file+".new", fmt.Sprintf("%dM", size))
+	_, err = command(ctx, 5*time.Minute, "/",
+		"mke2fs", "-q", "-F", "-t", "ext4", "-d", tree, file+".new", fmt.Sprintf("%dM", mebibytes))
 	if err != nil {
 		return err
 	}

@@ -66,6 +66,7 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 	if err := setPath(); err != nil {
 		return nil, err
 	}
+
 	l := &Lab{options: o, topology: t}
 	l.open, l.shut = context.WithCancel(context.Background())
 	defer func() {
@@ -77,9 +78,12 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 	if err != nil {
 		return nil, err
 	}
-	if err := image.Install(ctx, os.Stderr, image.Program{Name: "qemu-system-x86_64", Package: "qemu-system-x86"},
-		image.Program{Name: "qemu-img", Package: "qemu-utils"}, image.Program{Name: "mke2fs", Package: "e2fsprogs"},
-		image.Program{Name: "mmdebstrap", Package: "mmdebstrap"}); err != nil {
+	err = image.Install(ctx, os.Stderr,
+		image.Program{Name: "qemu-system-x86_64", Package: "qemu-system-x86"},
+		image.Program{Name: "qemu-img", Package: "qemu-utils"},
+		image.Program{Name: "mke2fs", Package: "e2fsprogs"},
+		image.Program{Name: "mmdebstrap", Package: "mmdebstrap"})
+	if err != nil {
 		return nil, err
 	}
 	l.kernel, err = findKernel(ctx)
@@ -90,6 +94,7 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 	if err != nil {
 		return nil, err
 	}
+
 	if err := l.lockLabs(ctx); err != nil {
 		return nil, err
 	}
@@ -110,6 +115,7 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 		}
 		l.machines = append(l.machines, m)
 	}
+
 	if err := l.openStrip(); err != nil {
 		return nil, err
 	}
@@ -207,11 +213,12 @@ func (l *Lab) makeDir(ctx context.Context) (err error) {
 		if err != nil {
 			continue // it is not ours, or just being made or removed
 		}
-		if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+		if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err == nil { // its owner is gone
 			_ = os.RemoveAll(dir)
 		}
 		f.Close()
 	}
+
 	l.dir, err = os.MkdirTemp(base, dirPrefix)
 	if err != nil {
 		return err
@@ -223,7 +230,7 @@ func (l *Lab) makeDir(ctx context.Context) (err error) {
 	return err
 }
 
-// makeDisks makes the root disk, over the image that all share, and empty ones.
+// makeDisks creates the root disk as an overlay of the shared image, and the scenario's empty disks.
 func (m *Machine) makeDisks(ctx context.Context, root string, sizes []int64) error {
 	if err := os.Mkdir(m.dir, 0o755); err != nil {
 		return err
@@ -273,11 +280,11 @@ func rootImage(ctx context.Context, more []string) (string, error) {
 
 // setPath adds the sbin directories to PATH, for mke2fs and others.
 func setPath() error {
-	path := os.Getenv("PATH")
+	path := filepath.SplitList(os.Getenv("PATH"))
 	for _, dir := range []string{"/usr/sbin", "/sbin"} {
-		if !slices.Contains(filepath.SplitList(path), dir) {
-			path = strings.TrimPrefix(path+string(os.PathListSeparator)+dir, string(os.PathListSeparator))
+		if !slices.Contains(path, dir) {
+			path = append(path, dir)
 		}
 	}
-	return os.Setenv("PATH", path)
+	return os.Setenv("PATH", strings.Join(path, ":"))
 }

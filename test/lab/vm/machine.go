@@ -100,20 +100,34 @@ func (m *Machine) PowerOn(ctx context.Context) error {
 		default:
 		}
 	}
-	p, err := m.start()
-	if err == nil {
-		err = p.channel.await(ctx)
-	}
-	if err == nil && !m.client {
-		var state string
-		// Degraded is good enough: the scenario checks the units it needs.
-		state, _, err = p.channel.run(ctx, "systemctl is-system-running --wait")
-		if s := strings.TrimSpace(state); err == nil && s != "running" && s != "degraded" {
-			err = fmt.Errorf("systemd says: %s", s)
-		}
-	}
-	if err != nil {
+
+	if err := m.boot(ctx); err != nil {
 		return fmt.Errorf("boot %s: %w; its console ended with:\n%s", m.name, err, tail(m.Console(), 20))
+	}
+	return nil
+}
+
+// boot starts QEMU and waits for the guest program, and then for systemd if there is one.
+func (m *Machine) boot(ctx context.Context) error {
+	p, err := m.start()
+	if err != nil {
+		return err
+	}
+	if err := p.channel.await(ctx); err != nil {
+		return err
+	}
+	if m.client {
+		return nil
+	}
+
+	out, _, err := p.channel.run(ctx, "systemctl is-system-running --wait")
+	if err != nil {
+		return err
+	}
+	// Degraded is good enough: the scenario checks the units it needs.
+	state := strings.TrimSpace(out)
+	if state != "running" && state != "degraded" {
+		return fmt.Errorf("systemd says: %s", state)
 	}
 	return nil
 }
@@ -125,6 +139,7 @@ func (m *Machine) start() (_ *power, err error) {
 	if m.power != nil {
 		return nil, errors.New("it is already on")
 	}
+
 	spec := bootSpec{Name: m.name, Hosts: m.lab.topology.EtcHosts(), Modules: []string{"softdog"}, Systemd: !m.client}
 	files := []*os.File{} // for QEMU, from descriptor 3 on
 	defer func() {
@@ -136,6 +151,7 @@ func (m *Machine) start() (_ *power, err error) {
 		files = append(files, f)
 		return 2 + len(files)
 	}
+
 	channelEnd, port, err := socketPair("channel")
 	if err != nil {
 		return nil, err
@@ -154,30 +170,11 @@ func (m *Machine) start() (_ *power, err error) {
 			monitorEnd.Close()
 		}
 	}()
-	shell := m.shellSocket()
-	_ = os.Remove(shell)
-	args := []string{
-		"-name", m.name, "-M", "pc", "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
-		"-accel", "tcg,thread=multi,tb-size=256", "-cpu", processor, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
-		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", commandLine,
-		"-chardev", "file,id=console,append=on,path=" + m.consoleFile(), "-serial", "chardev:console",
-		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", pass(control)), "-mon", "chardev=monitor,mode=control",
-		"-device", "virtio-serial-pci",
-		"-chardev", fmt.Sprintf("socket,id=channel,fd=%d", pass(port)), "-device", "virtserialport,chardev=channel,name=" + portName,
-		"-chardev", "socket,id=shell,server=on,wait=off,path=" + shell, "-device", "virtconsole,chardev=shell",
-		"-device", "virtio-rng-pci",
-	}
-	disk := func(serial, file, format, more string) {
-		args = append(args, "-drive", fmt.Sprintf("if=none,id=%s,file=%s,format=%s%s", serial, file, format, more),
-			"-device", fmt.Sprintf("virtio-blk-pci,drive=%s,serial=%s", serial, serial))
-	}
-	disk("root", filepath.Join(m.dir, "root.qcow2"), "qcow2", "")
-	disk("modules", m.lab.kernel.modules, "raw", ",readonly=on")
-	for i, file := range m.disks {
-		// QEMU's writes are in the host's page cache, which survives when QEMU is
-		// killed. Syncing would only be slower.
-		disk(fmt.Sprintf("disk%d", i+1), file, "raw", ",cache=unsafe")
-	}
+
+	_ = os.Remove(m.shellSocket())
+	monitorFD := pass(control)
+	channelFD := pass(port)
+	args := m.qemuArgs(monitorFD, channelFD)
 	for link := 1; link <= m.lab.topology.Links; link++ {
 		address, _ := m.lab.topology.Address(m.name, link)
 		mac := fmt.Sprintf("02:77:00:00:%02x:%02x", link, 10+m.number)
@@ -192,6 +189,7 @@ func (m *Machine) start() (_ *power, err error) {
 	if err := writeInitramfs(filepath.Join(m.dir, "initramfs"), m.lab.program, m.lab.kernel, spec); err != nil {
 		return nil, err
 	}
+
 	var output strings.Builder
 	p := &power{cmd: exec.Command("qemu-system-x86_64", args...), off: make(chan struct{})}
 	p.cmd.ExtraFiles = files
@@ -215,19 +213,51 @@ func (m *Machine) start() (_ *power, err error) {
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("start QEMU: %w", err)
 	}
-	p.channel, p.monitor = newChannel(channelEnd), newMonitor(monitorEnd)
+	p.channel = newChannel(channelEnd)
+	p.monitor = newMonitor(monitorEnd)
 	m.power = p
 	return p, nil
+}
+
+// qemuArgs returns QEMU's arguments, except those for the network.
+func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
+	args := []string{
+		"-name", m.name, "-M", "pc", "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
+		"-accel", "tcg,thread=multi,tb-size=256", "-cpu", processor, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
+		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", commandLine,
+		"-chardev", "file,id=console,append=on,path=" + m.consoleFile(), "-serial", "chardev:console",
+		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
+		"-device", "virtio-serial-pci",
+		"-chardev", fmt.Sprintf("socket,id=channel,fd=%d", channelFD),
+		"-device", "virtserialport,chardev=channel,name=" + portName,
+		"-chardev", "socket,id=shell,server=on,wait=off,path=" + m.shellSocket(),
+		"-device", "virtconsole,chardev=shell",
+		"-device", "virtio-rng-pci",
+	}
+
+	addDisk := func(serial, file, format, options string) {
+		args = append(args, "-drive", fmt.Sprintf("if=none,id=%s,file=%s,format=%s%s", serial, file, format, options),
+			"-device", fmt.Sprintf("virtio-blk-pci,drive=%s,serial=%s", serial, serial))
+	}
+	addDisk("root", filepath.Join(m.dir, "root.qcow2"), "qcow2", "")
+	addDisk("modules", m.lab.kernel.modules, "raw", ",readonly=on")
+	for i, file := range m.disks {
+		// QEMU's writes are in the host's page cache, which survives when QEMU is
+		// killed. Syncing would only be slower.
+		addDisk(fmt.Sprintf("disk%d", i+1), file, "raw", ",cache=unsafe")
+	}
+	return args
 }
 
 // processor leaves out the features that are slow when emulated: AVX, five levels of page
 // tables, and string instructions that copy a byte at a time (ERMS).
 const processor = "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,+rdtscp,+arat"
 
-// commandLine is the kernel's. With random addresses (no norandmaps) QEMU translates a
+// commandLine has norandmaps, because with randomized addresses QEMU translates a
 // program's code again each time it starts.
-const commandLine = "console=ttyS0 loglevel=4 panic=-1 oops=panic mitigations=off audit=0 net.ifnames=0 random.trust_cpu=on " +
-	"norandmaps init_on_alloc=0 no_timer_check raid=noautodetect systemd.show_status=false systemd.unit=multi-user.target systemd.default_timeout_start_sec=120"
+const commandLine = "console=ttyS0 loglevel=4 panic=-1 oops=panic mitigations=off audit=0 net.ifnames=0 " +
+	"random.trust_cpu=on norandmaps init_on_alloc=0 no_timer_check raid=noautodetect " +
+	"systemd.show_status=false systemd.unit=multi-user.target systemd.default_timeout_start_sec=120"
 
 // ended cleans up after QEMU has exited.
 func (m *Machine) ended(p *power, output string) {

@@ -38,6 +38,7 @@ func newNetwork(links int) (_ *network, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("open netlink: %w", err)
 	}
+
 	for link := 1; link <= links; link++ {
 		snooping := false // there is no querier: let the bridge flood multicast
 		attributes := netlink.NewLinkAttrs()
@@ -71,8 +72,8 @@ func (n *network) close() {
 	}
 }
 
-// plug makes a tap on the bridge of a link, from 1, and returns QEMU's end of it.
-// The tap goes when that is closed.
+// plug creates a tap on the bridge of a link, from 1, and returns its file for QEMU.
+// Closing the file removes the tap.
 func (n *network) plug(link int, name string, up bool) (*os.File, error) {
 	var end *os.File
 	err := inThread(func() error {
@@ -92,14 +93,7 @@ func (n *network) plug(link int, name string, up bool) (*os.File, error) {
 		return unix.IoctlIfreq(fd, unix.TUNSETIFF, request)
 	})
 	if err == nil {
-		var dev netlink.Link
-		dev, err = n.handle.LinkByName(name)
-		if err == nil {
-			err = n.handle.LinkSetMasterByIndex(dev, n.bridges[link-1])
-		}
-	}
-	if err == nil {
-		err = n.set(name, up)
+		err = n.attach(link, name, up)
 	}
 	if err != nil {
 		if end != nil {
@@ -110,7 +104,19 @@ func (n *network) plug(link int, name string, up bool) (*os.File, error) {
 	return end, nil
 }
 
-// set takes a tap up or down. One that is gone is down.
+// attach adds a tap to the bridge of a link.
+func (n *network) attach(link int, name string, up bool) error {
+	dev, err := n.handle.LinkByName(name)
+	if err != nil {
+		return err
+	}
+	if err := n.handle.LinkSetMasterByIndex(dev, n.bridges[link-1]); err != nil {
+		return err
+	}
+	return n.set(name, up)
+}
+
+// set takes a tap up or down. A tap that does not exist counts as down.
 func (n *network) set(name string, up bool) error {
 	dev, err := n.handle.LinkByName(name)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"syscall"
 	"time"
 
@@ -22,17 +23,20 @@ func shell(socket string) error {
 		return fmt.Errorf("reach the machine's console (is it on, and not in use?): %w", err)
 	}
 	defer conn.Close()
+
 	if old, err := unix.IoctlGetTermios(0, unix.TCGETS); err == nil {
 		raw := *old
 		raw.Iflag &^= unix.BRKINT | unix.ICRNL | unix.INPCK | unix.ISTRIP | unix.IXON
 		raw.Lflag &^= unix.ECHO | unix.ICANON | unix.IEXTEN | unix.ISIG
 		raw.Oflag &^= unix.OPOST
-		raw.Cc[unix.VMIN], raw.Cc[unix.VTIME] = 1, 0
+		raw.Cc[unix.VMIN] = 1
+		raw.Cc[unix.VTIME] = 0
 		if err := unix.IoctlSetTermios(0, unix.TCSETS, &raw); err != nil {
 			return fmt.Errorf("set the terminal: %w", err)
 		}
 		defer func() { _ = unix.IoctlSetTermios(0, unix.TCSETS, old) }()
 	}
+
 	fmt.Fprint(os.Stderr, "Ctrl-] leaves\r\n")
 	if _, err := conn.Write([]byte("\n")); err != nil { // the machine starts a shell with the first line
 		return err
@@ -43,29 +47,30 @@ func shell(socket string) error {
 		ended <- struct{}{}
 	}()
 	go func() {
-		b := make([]byte, 256)
-		for {
-			n, err := os.Stdin.Read(b)
-			for _, c := range b[:n] {
-				if c == 0x1d {
-					err = io.EOF
-				}
-			}
-			if err == nil {
-				_, err = conn.Write(b[:n])
-			}
-			if err != nil {
-				ended <- struct{}{}
-				return
-			}
-		}
+		forwardInput(conn)
+		ended <- struct{}{}
 	}()
 	<-ended
 	return nil
 }
 
+// forwardInput copies the standard input to the console until Ctrl-] or an error.
+func forwardInput(console io.Writer) {
+	const escape = 0x1d // Ctrl-]
+	buffer := make([]byte, 256)
+	for {
+		n, err := os.Stdin.Read(buffer)
+		if err != nil || slices.Contains(buffer[:n], escape) {
+			return
+		}
+		if _, err := console.Write(buffer[:n]); err != nil {
+			return
+		}
+	}
+}
+
 // consoleShell starts a shell on a terminal of the machine after a key press.
-// Function shell sends one when it connects.
+// The lab's side sends one when it connects.
 func consoleShell(device string) {
 	tty, err := os.OpenFile(device, os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {

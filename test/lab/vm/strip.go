@@ -39,7 +39,7 @@ func (l *Lab) putFenceStrip(ctx context.Context) error {
 	return nil
 }
 
-// stripTime is how long the strip listens to one connection.
+// stripTime limits one connection to the power strip.
 const stripTime = 10 * time.Second
 
 func (l *Lab) openStrip() error {
@@ -47,9 +47,10 @@ func (l *Lab) openStrip() error {
 		address := fmt.Sprintf("%s:%d", scenario.Prefix(link).Addr().Next(), StripPort)
 		var listener net.Listener
 		err := inThread(func() (err error) {
-			if err = netns.Set(l.network.ns); err == nil {
-				listener, err = net.Listen("tcp4", address)
+			if err := netns.Set(l.network.ns); err != nil {
+				return err
 			}
+			listener, err = net.Listen("tcp4", address)
 			return err
 		})
 		if err != nil {
