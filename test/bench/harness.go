@@ -134,7 +134,7 @@ func observe(l *lab.Lab, owner string) (*observer, error) {
 	k := &observer{probe: probe, watch: watch, stalls: lab.WatchStalls()}
 	err = lab.Eventually(timeout, func() error {
 		replies := probe.Replies()
-		if n := len(replies); n < 100 || replies[n-1].Answer != owner {
+		if n := len(replies); n < 100 || replies[n-1].Node != owner {
 			return fmt.Errorf("%d answers, wanted from %s", n, owner)
 		}
 		return nil
@@ -148,7 +148,7 @@ func observe(l *lab.Lab, owner string) (*observer, error) {
 // until waits for a reply from node after the given time.
 func (k *observer) until(node string, after time.Time) error {
 	return lab.Eventually(timeout, func() error {
-		if a, ok := k.probe.Last(); ok && a.Answer == node && a.At.After(after) {
+		if a, ok := k.probe.Last(); ok && a.Node == node && a.At.After(after) {
 			return nil
 		}
 		return fmt.Errorf("the client is not answered by %s", node)

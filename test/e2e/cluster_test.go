@@ -523,7 +523,7 @@ func (c *cluster) probe() *lab.Probe {
 func (c *cluster) answers(p *lab.Probe, node string, since time.Time) {
 	c.Helper()
 	c.soon("the client is answered by "+node, func() error {
-		if r, ok := p.Last(); ok && r.Answer == node && r.At.After(since) {
+		if r, ok := p.Last(); ok && r.Node == node && r.At.After(since) {
 			return nil
 		}
 		return fmt.Errorf("no answer")

@@ -124,8 +124,8 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 	}
 	within(heartbeatTimeout, "lvsdr") // auto_failback on
 	if err := lab.Eventually(soon, func() error {
-		if r, ok := probe.Last(); !ok || r.Answer != "lvsdr" {
-			return fmt.Errorf("the client is answered by %s", r.Answer)
+		if r, ok := probe.Last(); !ok || r.Node != "lvsdr" {
+			return fmt.Errorf("the client is answered by %s", r.Node)
 		}
 		return nil
 	}); err != nil {

@@ -32,7 +32,7 @@ func TestScenarios(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !s.On("namespaces") {
+		if !s.Supports("namespaces") {
 			continue
 		}
 		played++

@@ -72,7 +72,7 @@ func TestAddressFollowsAService(t *testing.T) {
 			t.Helper()
 			c.answers(probe, node, since)
 			for _, r := range probe.Replies() {
-				if took := r.At.Sub(since); took > 0 && r.Answer == node {
+				if took := r.At.Sub(since); took > 0 && r.Node == node {
 					if took > limit {
 						t.Errorf("%s answers after %v; the limit is %v", node, took, limit)
 					}

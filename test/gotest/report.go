@@ -155,13 +155,13 @@ func testName(pkg, name string) string {
 
 const module = "haven/"
 
-// logged matches the first line of a message of t.Log or t.Skip.
-var logged = regexp.MustCompile(`^\s+\S+\.go:\d+: (.*)`)
+// logLinePattern matches the first line of a message of t.Log or t.Skip.
+var logLinePattern = regexp.MustCompile(`^\s+\S+\.go:\d+: (.*)`)
 
 // reason is the message of t.Skip: the last one that the test has logged.
 func (t *test) reason() string {
 	for _, line := range slices.Backward(t.output) {
-		if m := logged.FindStringSubmatch(line); m != nil {
+		if m := logLinePattern.FindStringSubmatch(line); m != nil {
 			return m[1]
 		}
 	}

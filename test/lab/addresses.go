@@ -24,14 +24,14 @@ type AddressChange struct {
 // also sees an address that is gone only for a moment. Its methods may be called from any goroutine.
 type AddressLog struct {
 	node   *Node
-	within netip.Prefix
+	prefix netip.Prefix
 	socket *os.File
 	done   chan struct{}
 
-	mu      sync.Mutex
-	present map[netip.Addr]bool
-	changes []AddressChange
-	lost    bool
+	mu         sync.Mutex
+	present    map[netip.Addr]bool
+	changes    []AddressChange
+	overflowed bool
 }
 
 // LogAddresses starts to follow the addresses within a prefix, until Stop or the node's next power cut.
@@ -50,14 +50,14 @@ func (n *Node) LogAddresses(within netip.Prefix) (*AddressLog, error) {
 
 	l := &AddressLog{
 		node:    n,
-		within:  within,
+		prefix:  within,
 		socket:  os.NewFile(uintptr(fd), "addresses"),
 		done:    make(chan struct{}),
 		present: map[netip.Addr]bool{},
 	}
 	// Subscribe before listing, so that no change falls in between.
 	subscription := &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: unix.RTMGRP_IPV4_IFADDR}
-	if err := errors.Join(unix.Bind(fd, subscription), l.list()); err != nil {
+	if err := errors.Join(unix.Bind(fd, subscription), l.resync()); err != nil {
 		l.socket.Close()
 		return nil, fmt.Errorf("follow the addresses of %s: %w", n.spec.Name, err)
 	}
@@ -79,21 +79,21 @@ func (l *AddressLog) listen() {
 	buffer := make([]byte, 1<<16)
 	for {
 		n, err := l.socket.Read(buffer)
-		if errorIsClosed(err) {
+		if isClosedError(err) {
 			return
 		}
 		l.mu.Lock()
 		if err != nil {
-			l.lost = true
-			_ = l.list() // the node may be off
+			l.overflowed = true
+			_ = l.resync() // the node may be off
 		} else {
-			l.take(buffer[:n])
+			l.handleDatagram(buffer[:n])
 		}
 		l.mu.Unlock()
 	}
 }
 
-func (l *AddressLog) take(datagram []byte) {
+func (l *AddressLog) handleDatagram(datagram []byte) {
 	messages, _ := syscall.ParseNetlinkMessage(datagram)
 	for _, m := range messages {
 		attributes, _ := syscall.ParseNetlinkRouteAttr(&m)
@@ -105,8 +105,8 @@ func (l *AddressLog) take(datagram []byte) {
 	}
 }
 
-// list reads all addresses from the kernel, and records the differences.
-func (l *AddressLog) list() error {
+// resync reads all addresses from the kernel, and records the differences.
+func (l *AddressLog) resync() error {
 	all, err := l.node.Addresses()
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ func (l *AddressLog) list() error {
 
 // set records a change. It ignores the events with which the kernel reports a renewed lifetime.
 func (l *AddressLog) set(address netip.Addr, present bool) {
-	if !l.within.Contains(address) || l.present[address] == present {
+	if !l.prefix.Contains(address) || l.present[address] == present {
 		return
 	}
 	if present {
@@ -148,7 +148,7 @@ func (l *AddressLog) Count() int {
 func (l *AddressLog) Changes() (changes []AddressChange, complete bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.changes), !l.lost
+	return slices.Clone(l.changes), !l.overflowed
 }
 
 // Stop ends the log. Its changes remain available.

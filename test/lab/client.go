@@ -35,7 +35,7 @@ func newClient(l *Lab) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := setUp(c.netlink, "lo"); err != nil {
+	if err := setLinkUp(c.netlink, "lo"); err != nil {
 		return nil, err
 	}
 
@@ -43,7 +43,7 @@ func newClient(l *Lab) (*Client, error) {
 	if err := l.links[0].plug("client", ns, name, c.mac); err != nil {
 		return nil, err
 	}
-	if err := setUp(c.netlink, name); err != nil {
+	if err := setLinkUp(c.netlink, name); err != nil {
 		return nil, err
 	}
 	for _, p := range []netip.Prefix{

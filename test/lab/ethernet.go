@@ -35,7 +35,7 @@ func (e *Ethernet) Plug(port string, host netns.NsHandle, name string, mac net.H
 	}
 	defer h.Close()
 	for _, device := range []string{"lo", name} {
-		if err := setUp(h, device); err != nil {
+		if err := setLinkUp(h, device); err != nil {
 			return err
 		}
 	}

@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// poll is the interval between checks of a condition.
-const poll = 20 * time.Millisecond
+// pollInterval is the interval between checks of a condition.
+const pollInterval = 20 * time.Millisecond
 
 // Eventually polls until condition returns nil. After the timeout it returns
 // the last error.
-func Eventually(deadline time.Duration, condition func() error) error {
-	late := time.NewTimer(deadline)
-	defer late.Stop()
-	tick := time.NewTicker(poll)
+func Eventually(timeout time.Duration, condition func() error) error {
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
 		err := condition()
@@ -21,8 +21,8 @@ func Eventually(deadline time.Duration, condition func() error) error {
 			return nil
 		}
 		select {
-		case <-late.C:
-			return fmt.Errorf("not within %v: %w", deadline, err)
+		case <-timer.C:
+			return fmt.Errorf("not within %v: %w", timeout, err)
 		case <-tick.C:
 		}
 	}
@@ -32,7 +32,7 @@ func Eventually(deadline time.Duration, condition func() error) error {
 func Throughout(duration time.Duration, condition func() error) error {
 	end := time.NewTimer(duration)
 	defer end.Stop()
-	tick := time.NewTicker(poll)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
 		if err := condition(); err != nil {

@@ -20,8 +20,8 @@ import (
 // and device, which names the [Faults] to use.
 const FenceAgent = "fence_lab"
 
-// fenceTime is the agent's timeout. It is longer than that of any caller.
-const fenceTime = 10 * time.Minute
+// fenceTimeout is the agent's timeout. It is longer than that of any caller.
+const fenceTimeout = 10 * time.Minute
 
 const powerVariable = "HAVEN_LAB_POWER"
 
@@ -32,8 +32,8 @@ const (
 	fenceOff    = 2 // status: reachable, and the node is off
 )
 
-// fenceAgent is the program [FenceAgent].
-func fenceAgent() int {
+// runFenceAgent is the program [FenceAgent].
+func runFenceAgent() int {
 	code, err := runFenceAction(readFenceRequest(os.Stdin))
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", FenceAgent, err)
@@ -68,24 +68,24 @@ func runFenceAction(request fenceRequest) (int, error) {
 		fmt.Print(fenceMetadata)
 		return fenceOK, nil
 	case "off", "on", "monitor":
-		_, err := askPower(request)
+		_, err := callPowerSwitch(request)
 		return fenceOK, err
 	case "reboot":
 		request.Action = "off"
-		if _, err := askPower(request); err != nil {
+		if _, err := callPowerSwitch(request); err != nil {
 			return fenceFailed, err
 		}
 		request.Action = "on"
-		_, _ = askPower(request) // the node is fenced even if it stays off
+		_, _ = callPowerSwitch(request) // the node is fenced even if it stays off
 		return fenceOK, nil
 	case "status":
-		response, err := askPower(request)
+		response, err := callPowerSwitch(request)
 		if !response.On {
 			return fenceOff, err
 		}
 		return fenceOK, err
 	case "list":
-		response, err := askPower(request)
+		response, err := callPowerSwitch(request)
 		for _, node := range response.Nodes {
 			fmt.Printf("%s,%s\n", node, node)
 		}
@@ -94,27 +94,27 @@ func runFenceAction(request fenceRequest) (int, error) {
 	return fenceFailed, fmt.Errorf("unknown action %q", request.Action)
 }
 
-func askPower(q fenceRequest) (fenceAnswer, error) {
-	var a fenceAnswer
-	c, err := net.DialTimeout("unix", os.Getenv(powerVariable), fenceTime)
+func callPowerSwitch(request fenceRequest) (fenceResponse, error) {
+	var response fenceResponse
+	c, err := net.DialTimeout("unix", os.Getenv(powerVariable), fenceTimeout)
 	if err != nil {
-		return a, fmt.Errorf("reach the lab's power switch: %w", err)
+		return response, fmt.Errorf("reach the lab's power switch: %w", err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(fenceTime))
-	if err := json.NewEncoder(c).Encode(q); err != nil {
-		return a, err
+	_ = c.SetDeadline(time.Now().Add(fenceTimeout))
+	if err := json.NewEncoder(c).Encode(request); err != nil {
+		return response, err
 	}
-	if err := json.NewDecoder(c).Decode(&a); err != nil {
+	if err := json.NewDecoder(c).Decode(&response); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = errors.New("the lab has ended")
 		}
-		return a, err
+		return response, err
 	}
-	if a.Error != "" {
-		return a, errors.New(a.Error)
+	if response.Error != "" {
+		return response, errors.New(response.Error)
 	}
-	return a, nil
+	return response, nil
 }
 
 const fenceMetadata = `<?xml version="1.0" ?>

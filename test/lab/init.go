@@ -16,20 +16,20 @@ import (
 
 // initSpec describes a node to its process 1. It is passed in the environment.
 type initSpec struct {
-	Name string            `json:"name"`
-	Etc  map[string]string `json:"etc"` // files put over the host's /etc, by path below it
-	Own  []string          `json:"own,omitempty"`
-	Over []string          `json:"over,omitempty"`
-	Dir  string            `json:"dir"` // the node's own directory
+	Name        string            `json:"name"`
+	Etc         map[string]string `json:"etc"` // files put over the host's /etc, by path below it
+	EmptyDirs   []string          `json:"own,omitempty"`
+	OverlayDirs []string          `json:"over,omitempty"`
+	Dir         string            `json:"dir"` // the node's own directory
 	// Watchdog is the socket that WatchdogDevice links to; empty: there is none.
 	Watchdog string `json:"watchdog,omitempty"`
 }
 
 const initVariable = "HAVEN_LAB_NODE"
 
-// nodeInit is process 1 of a node. It sets up mounts and host name, prints
+// runNodeInit is process 1 of a node. It sets up mounts and host name, prints
 // "ready", and reaps orphans until its standard input closes.
-func nodeInit() int {
+func runNodeInit() int {
 	var spec initSpec
 	if err := json.Unmarshal([]byte(os.Getenv(initVariable)), &spec); err != nil {
 		fmt.Println("node process:", err)
@@ -37,7 +37,7 @@ func nodeInit() int {
 	}
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, syscall.SIGCHLD)
-	if err := prepare(spec); err != nil {
+	if err := setUpNode(spec); err != nil {
 		fmt.Println(err)
 		return 1
 	}
@@ -54,7 +54,7 @@ func nodeInit() int {
 	}
 }
 
-func prepare(spec initSpec) error {
+func setUpNode(spec initSpec) error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
 	}
@@ -81,9 +81,9 @@ func prepare(spec initSpec) error {
 	if err := overlayEtc(spec); err != nil {
 		return err
 	}
-	for _, dir := range append(spec.Over, spec.Own...) {
+	for _, dir := range append(spec.OverlayDirs, spec.EmptyDirs...) {
 		own := filepath.Join(spec.Dir, "own", dir)
-		if err := mountPrivateDirs(dir, own, slices.Contains(spec.Over, dir)); err != nil {
+		if err := mountPrivateDir(dir, own, slices.Contains(spec.OverlayDirs, dir)); err != nil {
 			return fmt.Errorf("give the node a %s of its own: %w", dir, err)
 		}
 	}
@@ -100,23 +100,23 @@ func overlayEtc(spec initSpec) error {
 		return nil
 	}
 	const host = "/etc/.host"
-	cover := filepath.Join(spec.Dir, "etc")
-	if err := os.MkdirAll(cover, 0o755); err != nil {
+	overlay := filepath.Join(spec.Dir, "etc")
+	if err := os.MkdirAll(overlay, 0o755); err != nil {
 		return err
 	}
-	if err := unix.Mount("tmpfs", cover, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil {
+	if err := unix.Mount("tmpfs", overlay, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil {
 		return fmt.Errorf("mount a tmpfs for /etc: %w", err)
 	}
-	below := filepath.Join(cover, filepath.Base(host))
-	if err := os.Mkdir(below, 0o755); err != nil {
+	hostEtc := filepath.Join(overlay, filepath.Base(host))
+	if err := os.Mkdir(hostEtc, 0o755); err != nil {
 		return err
 	}
-	if err := unix.Mount("/etc", below, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
+	if err := unix.Mount("/etc", hostEtc, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("bind the host's /etc: %w", err)
 	}
 
 	for path, text := range spec.Etc {
-		path = filepath.Join(cover, path)
+		path = filepath.Join(overlay, path)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return err
 		}
@@ -137,20 +137,20 @@ func overlayEtc(spec initSpec) error {
 		return err
 	}
 	for _, e := range entries {
-		err := os.Symlink(filepath.Join(host, e.Name()), filepath.Join(cover, e.Name()))
+		err := os.Symlink(filepath.Join(host, e.Name()), filepath.Join(overlay, e.Name()))
 		if err != nil && !os.IsExist(err) {
 			return err
 		}
 	}
-	if err := unix.Mount(cover, "/etc", "", unix.MS_MOVE, ""); err != nil {
+	if err := unix.Mount(overlay, "/etc", "", unix.MS_MOVE, ""); err != nil {
 		return fmt.Errorf("cover /etc: %w", err)
 	}
 	return nil
 }
 
-// mountPrivateDirs mounts the node's private directory over dir. With mirror, it starts
+// mountPrivateDir mounts the node's private directory over dir. With mirror, it starts
 // with the host's files, and otherwise empty.
-func mountPrivateDirs(dir, private string, mirror bool) error {
+func mountPrivateDir(dir, private string, mirror bool) error {
 	if err := os.MkdirAll(filepath.Join(private, hostView), 0o755); err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ const hostView = ".host"
 
 // mirrorHostFiles recreates the tree of dir in private, with a symlink into hostView for each file.
 func mirrorHostFiles(dir, private string) error {
-	if err := readOnly(dir, filepath.Join(private, hostView)); err != nil {
+	if err := bindReadOnly(dir, filepath.Join(private, hostView)); err != nil {
 		return err
 	}
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -189,19 +189,19 @@ func mirrorHostFiles(dir, private string) error {
 	})
 }
 
-// readOnly bind-mounts a directory read-only.
-func readOnly(dir, in string) error {
-	if err := unix.Mount(dir, in, "", unix.MS_BIND, ""); err != nil {
+// bindReadOnly bind-mounts a directory read-only.
+func bindReadOnly(dir, target string) error {
+	if err := unix.Mount(dir, target, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("bind it: %w", err)
 	}
 	// A user namespace may not clear inherited mount flags.
 	var s unix.Statfs_t
-	if err := unix.Statfs(in, &s); err != nil {
+	if err := unix.Statfs(target, &s); err != nil {
 		return err
 	}
 	const keep = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC | unix.MS_NOATIME | unix.MS_NODIRATIME | unix.MS_RELATIME
 	flags := uintptr(s.Flags) & keep
-	if err := unix.Mount("", in, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY|flags, ""); err != nil {
+	if err := unix.Mount("", target, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY|flags, ""); err != nil {
 		return fmt.Errorf("make it read-only: %w", err)
 	}
 	return nil

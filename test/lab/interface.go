@@ -14,7 +14,7 @@ import (
 // RenameInterface renames the node's interface on link i, until the next boot. It stays up if the
 // kernel allows that (Linux 6.2). Otherwise it is down for a moment, and loses the cuts of CutPath.
 func (n *Node) RenameInterface(i int, name string) error {
-	return n.interfaceOf(i, func(l netlink.Link) error {
+	return n.changeInterface(i, func(l netlink.Link) error {
 		err := n.netlink.LinkSetName(l, name)
 		busy := errors.Is(err, unix.EBUSY)
 		if busy {
@@ -23,9 +23,9 @@ func (n *Node) RenameInterface(i int, name string) error {
 		if err != nil {
 			return err
 		}
-		n.names[i] = name
+		n.interfaceNames[i] = name
 		if busy {
-			return n.address(i)
+			return n.configureInterface(i)
 		}
 		return nil
 	})
@@ -34,8 +34,8 @@ func (n *Node) RenameInterface(i int, name string) error {
 // RemoveInterface deletes the node's interface on link i, as unloading its driver does. Until MakeInterface,
 // cuts of that link and restarts of its network do nothing.
 func (n *Node) RemoveInterface(i int) error {
-	return n.interfaceOf(i, func(l netlink.Link) error {
-		n.names[i] = ""
+	return n.changeInterface(i, func(l netlink.Link) error {
+		n.interfaceNames[i] = ""
 		return n.netlink.LinkDel(l)
 	})
 }
@@ -45,14 +45,14 @@ func (n *Node) RemoveInterface(i int) error {
 func (n *Node) MakeInterface(i int) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.removed(i) {
+	if !n.isInterfaceRemoved(i) {
 		return nil
 	}
 	return n.makeInterface(i)
 }
 
-// removed reports whether the node is on and has no interface on link i. The caller holds n.mu.
-func (n *Node) removed(i int) bool { return n.netlink != nil && n.names[i] == "" }
+// isInterfaceRemoved reports whether the node is on and has no interface on link i. The caller holds n.mu.
+func (n *Node) isInterfaceRemoved(i int) bool { return n.netlink != nil && n.interfaceNames[i] == "" }
 
 func (n *Node) makeInterface(i int) error {
 	lk := n.lab.links[i]
@@ -60,8 +60,8 @@ func (n *Node) makeInterface(i int) error {
 	if err := lk.plug(n.spec.Name, n.ns, InterfaceName(i), n.MAC(i)); err != nil {
 		return err
 	}
-	n.names[i] = InterfaceName(i)
-	return n.address(i)
+	n.interfaceNames[i] = InterfaceName(i)
+	return n.configureInterface(i)
 }
 
 // maxFlood is how many events OverflowEvents causes at most: ten times what havend's queue holds.

@@ -66,8 +66,8 @@ type Lab struct {
 	client *Client
 	power  *Power
 
-	closing sync.Once
-	closed  error
+	closeOnce sync.Once
+	closeErr  error
 }
 
 // link is one bridge in a network namespace of its own.
@@ -159,17 +159,17 @@ func (l *Lab) Client() *Client { return l.client }
 func (l *Lab) Dir() string { return l.dir }
 
 // Address is host number host on link i.
-func (l *Lab) Address(i, host int) netip.Addr { return nth(l.links[i].spec.IPv4, host) }
+func (l *Lab) Address(i, host int) netip.Addr { return hostAddress(l.links[i].spec.IPv4, host) }
 
 // Address6 is host number host on link i, in IPv6.
-func (l *Lab) Address6(i, host int) netip.Addr { return nth(l.links[i].spec.IPv6, host) }
+func (l *Lab) Address6(i, host int) netip.Addr { return hostAddress(l.links[i].spec.IPv6, host) }
 
 // Prefix is the IPv4 prefix of link i.
 func (l *Lab) Prefix(i int) netip.Prefix { return l.links[i].spec.IPv4 }
 
 // Close ends every process of the lab and removes what New made.
 func (l *Lab) Close() error {
-	l.closing.Do(func() {
+	l.closeOnce.Do(func() {
 		var failures []error
 		if l.power != nil {
 			l.power.close() // first, so that no node is powered on again
@@ -187,9 +187,9 @@ func (l *Lab) Close() error {
 		if l.remove != nil {
 			failures = append(failures, l.remove())
 		}
-		l.closed = errors.Join(failures...)
+		l.closeErr = errors.Join(failures...)
 	})
-	return l.closed
+	return l.closeErr
 }
 
 func newLink(spec LinkSpec) (*link, error) {
@@ -256,13 +256,13 @@ func (lk *link) setPort(port string, up bool) error {
 	return nil
 }
 
-// join attaches a port to the bridge, or detaches it.
-func (lk *link) join(port string, in bool) error {
+// setBridged attaches a port to the bridge, or detaches it.
+func (lk *link) setBridged(port string, attached bool) error {
 	dev, err := lk.netlink.LinkByName(port)
 	if err != nil {
 		return fmt.Errorf("find port %s: %w", port, err)
 	}
-	if in {
+	if attached {
 		return lk.netlink.LinkSetMaster(dev, lk.bridge)
 	}
 	return lk.netlink.LinkSetNoMaster(dev)
@@ -275,8 +275,8 @@ func (lk *link) unplug(port string) {
 	}
 }
 
-// nth is host number n of the prefix.
-func nth(p netip.Prefix, n int) netip.Addr {
+// hostAddress is host number n of the prefix.
+func hostAddress(p netip.Prefix, n int) netip.Addr {
 	b := p.Masked().Addr().AsSlice()
 	b[len(b)-1] += byte(n)
 	b[len(b)-2] += byte(n >> 8)

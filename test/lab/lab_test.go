@@ -56,7 +56,7 @@ func give(t *testing.T, n *Node, a netip.Addr) {
 
 func answered(p *Probe, by string, since time.Time) func() error {
 	return func() error {
-		if r, ok := p.Last(); ok && r.Answer == by && r.At.After(since) {
+		if r, ok := p.Last(); ok && r.Node == by && r.At.After(since) {
 			return nil
 		}
 		return fmt.Errorf("no answer from %s since %v", by, since)
@@ -107,7 +107,7 @@ func TestPowerCutMovesNothingByItself(t *testing.T) {
 			probe.Stop()
 			watch.Stop()
 			for _, r := range probe.Replies() {
-				if r.Answer == "n1" && r.At.After(off.Add(time.Second)) {
+				if r.Node == "n1" && r.At.After(off.Add(time.Second)) {
 					t.Errorf("n1 answered %v after its power cut", r.At.Sub(off))
 				}
 			}

@@ -29,21 +29,21 @@ func inThread(enter func() error, f func() error) error {
 // inNetwork runs f in a network namespace.
 func inNetwork(ns netns.NsHandle, f func() error) error {
 	runtime.LockOSThread()
-	home, err := netns.GetFromPath("/proc/thread-self/ns/net")
+	original, err := netns.GetFromPath("/proc/thread-self/ns/net")
 	if err != nil {
 		runtime.UnlockOSThread()
 		return fmt.Errorf("find own network namespace: %w", err)
 	}
-	defer home.Close()
+	defer original.Close()
 	if err := netns.Set(ns); err != nil {
 		runtime.UnlockOSThread()
 		return fmt.Errorf("enter network namespace: %w", err)
 	}
 	err = f()
-	if back := netns.Set(home); back != nil {
+	if restoreErr := netns.Set(original); restoreErr != nil {
 		// The thread stays locked, so that no other goroutine runs in the wrong
 		// network.
-		return errors.Join(err, fmt.Errorf("leave network namespace: %w", back))
+		return errors.Join(err, fmt.Errorf("leave network namespace: %w", restoreErr))
 	}
 	runtime.UnlockOSThread()
 	return err

@@ -19,7 +19,7 @@ func (n *Node) Join(i int) error { return n.setPort(i, true) }
 func (n *Node) setPort(i int, up bool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.removed(i) {
+	if n.isInterfaceRemoved(i) {
 		return nil
 	}
 	return n.lab.links[i].setPort(n.spec.Name, up)
@@ -27,20 +27,20 @@ func (n *Node) setPort(i int, up bool) error {
 
 // CutUplink drops all traffic of the node on link i but keeps its carrier, as
 // when its switch loses the uplink.
-func (n *Node) CutUplink(i int) error { return n.lab.links[i].join(n.spec.Name, false) }
+func (n *Node) CutUplink(i int) error { return n.lab.links[i].setBridged(n.spec.Name, false) }
 
 // JoinUplink undoes CutUplink.
-func (n *Node) JoinUplink(i int) error { return n.lab.links[i].join(n.spec.Name, true) }
+func (n *Node) JoinUplink(i int) error { return n.lab.links[i].setBridged(n.spec.Name, true) }
 
 // CutPath silently drops everything this node sends to the other's addresses on
 // link i. The other direction is not touched.
 func (n *Node) CutPath(to *Node, i int) error {
-	return n.path(to, i, (*netlink.Handle).NeighSet)
+	return n.changeNeighbours(to, i, (*netlink.Handle).NeighSet)
 }
 
 // JoinPath undoes CutPath.
 func (n *Node) JoinPath(to *Node, i int) error {
-	return n.path(to, i, func(h *netlink.Handle, entry *netlink.Neigh) error {
+	return n.changeNeighbours(to, i, func(h *netlink.Handle, entry *netlink.Neigh) error {
 		err := h.NeighDel(entry)
 		if errors.Is(err, unix.ENOENT) { // a reboot has removed it
 			return nil
@@ -49,16 +49,16 @@ func (n *Node) JoinPath(to *Node, i int) error {
 	})
 }
 
-func (n *Node) path(to *Node, i int, change func(*netlink.Handle, *netlink.Neigh) error) error {
+func (n *Node) changeNeighbours(to *Node, i int, change func(*netlink.Handle, *netlink.Neigh) error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.netlink == nil {
 		return fmt.Errorf("node %s is off", n.spec.Name)
 	}
-	if n.removed(i) {
+	if n.isInterfaceRemoved(i) {
 		return nil
 	}
-	dev, err := n.netlink.LinkByName(n.names[i])
+	dev, err := n.netlink.LinkByName(n.interfaceNames[i])
 	if err != nil {
 		return err
 
@@ -78,7 +78,7 @@ func (n *Node) path(to *Node, i int, change func(*netlink.Handle, *netlink.Neigh
 // StopNetwork takes the interface on link i down and removes all its addresses,
 // as a restart of the network service does.
 func (n *Node) StopNetwork(i int) error {
-	return n.interfaceOf(i, func(l netlink.Link) error {
+	return n.changeInterface(i, func(l netlink.Link) error {
 		if err := n.netlink.LinkSetDown(l); err != nil {
 			return err
 		}
@@ -94,17 +94,17 @@ func (n *Node) StopNetwork(i int) error {
 
 // StartNetwork undoes StopNetwork. It restores only the node's own addresses.
 func (n *Node) StartNetwork(i int) error {
-	return n.interfaceOf(i, func(l netlink.Link) error { return n.address(i) })
+	return n.changeInterface(i, func(l netlink.Link) error { return n.configureInterface(i) })
 }
 
-// interfaceOf changes an interface of a node that is on, unless it is removed.
-func (n *Node) interfaceOf(i int, change func(netlink.Link) error) error {
+// changeInterface changes an interface of a node that is on, unless it is removed.
+func (n *Node) changeInterface(i int, change func(netlink.Link) error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.netlink == nil || n.removed(i) {
+	if n.netlink == nil || n.isInterfaceRemoved(i) {
 		return nil
 	}
-	l, err := n.netlink.LinkByName(n.names[i])
+	l, err := n.netlink.LinkByName(n.interfaceNames[i])
 	if err == nil {
 		err = change(l)
 	}
@@ -165,7 +165,7 @@ func (n *Node) AddAddress(i int, p netip.Prefix) error {
 	if n.netlink == nil {
 		return fmt.Errorf("node %s is off", n.spec.Name)
 	}
-	return addAddress(n.netlink, n.names[i], p)
+	return addAddress(n.netlink, n.interfaceNames[i], p)
 }
 
 // RemoveAddress takes an address away, as a careless administrator does.
@@ -188,7 +188,7 @@ func (n *Node) RemoveAddress(address netip.Addr) error {
 
 // SetInterface takes the node's interface on link i down or up, as `ip link set` on the node does.
 func (n *Node) SetInterface(i int, up bool) error {
-	dev, err := n.netlink.LinkByName(n.names[i])
+	dev, err := n.netlink.LinkByName(n.interfaceNames[i])
 	if err != nil {
 		return err
 	}
@@ -198,7 +198,7 @@ func (n *Node) SetInterface(i int, up bool) error {
 	return n.netlink.LinkSetDown(dev)
 }
 
-func setUp(h *netlink.Handle, name string) error {
+func setLinkUp(h *netlink.Handle, name string) error {
 	dev, err := h.LinkByName(name)
 	if err != nil {
 		return fmt.Errorf("find interface %s: %w", name, err)

@@ -20,8 +20,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootTime limits how long process 1 may take to set up the node.
-const bootTime = 20 * time.Second
+// bootTimeout limits how long process 1 may take to set up the node.
+const bootTimeout = 20 * time.Second
 
 // Node is one host of a lab.
 type Node struct {
@@ -29,16 +29,16 @@ type Node struct {
 	spec NodeSpec
 	dir  string
 
-	mu        sync.Mutex
-	init      *exec.Cmd
-	alive     io.Closer // process 1 ends when this is closed
-	ns        netns.NsHandle
-	netlink   *netlink.Handle
-	names     []string // of the interfaces, by link; "": removed
-	boot      string
-	processes []*Process
-	watchdog  *fakeWatchdog // nil if the node has none or is off
-	resets    chan time.Time
+	mu             sync.Mutex
+	init           *exec.Cmd
+	initStdin      io.Closer // process 1 ends when this is closed
+	ns             netns.NsHandle
+	netlink        *netlink.Handle
+	interfaceNames []string // of the interfaces, by link; "": removed
+	bootID         string
+	processes      []*Process
+	watchdog       *fakeWatchdog // nil if the node has none or is off
+	resets         chan time.Time
 }
 
 // Name is the node's host name.
@@ -51,7 +51,7 @@ func (n *Node) Dir() string { return n.dir }
 func (n *Node) BootID() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.boot
+	return n.bootID
 }
 
 // Address is the node's own address on link i.
@@ -84,7 +84,7 @@ func (n *Node) currentBoot() string {
 	if n.init == nil {
 		return ""
 	}
-	return n.boot
+	return n.bootID
 }
 
 // PowerOn turns the node on: new namespaces, a new boot id, interfaces with the
@@ -104,11 +104,11 @@ func (n *Node) start() error {
 		return errors.New("it is already on")
 	}
 	prepared := initSpec{
-		Name: n.spec.Name,
-		Etc:  n.spec.Etc,
-		Own:  n.spec.EmptyDirs,
-		Over: n.spec.OverlayDirs,
-		Dir:  n.dir,
+		Name:        n.spec.Name,
+		Etc:         n.spec.Etc,
+		EmptyDirs:   n.spec.EmptyDirs,
+		OverlayDirs: n.spec.OverlayDirs,
+		Dir:         n.dir,
 	}
 	if n.spec.Watchdog > 0 {
 		prepared.Watchdog = n.Watchdog()
@@ -136,10 +136,10 @@ func (n *Node) start() error {
 		return fmt.Errorf("start process 1: %w", err)
 	}
 	n.init = cmd
-	n.alive = stdin
-	n.boot = newBootID()
+	n.initStdin = stdin
+	n.bootID = newBootID()
 
-	timer := time.AfterFunc(bootTime, func() { _ = cmd.Process.Kill() })
+	timer := time.AfterFunc(bootTimeout, func() { _ = cmd.Process.Kill() })
 	defer timer.Stop()
 	line, _ := bufio.NewReader(stdout).ReadString('\n')
 	if line != "ready\n" {
@@ -165,10 +165,10 @@ func (n *Node) start() error {
 
 // connect gives the node its interfaces and its own addresses.
 func (n *Node) connect() error {
-	if err := setUp(n.netlink, "lo"); err != nil {
+	if err := setLinkUp(n.netlink, "lo"); err != nil {
 		return err
 	}
-	n.names = make([]string, len(n.lab.links))
+	n.interfaceNames = make([]string, len(n.lab.links))
 	for i := range n.lab.links {
 		if err := n.makeInterface(i); err != nil {
 			return err
@@ -177,11 +177,11 @@ func (n *Node) connect() error {
 	return nil
 }
 
-// address takes an interface up and gives it the node's own addresses, unless it has them.
-func (n *Node) address(i int) error {
-	name := n.names[i]
+// configureInterface takes an interface up and gives it the node's own addresses, unless it has them.
+func (n *Node) configureInterface(i int) error {
+	name := n.interfaceNames[i]
 	lk := n.lab.links[i]
-	if err := setUp(n.netlink, name); err != nil {
+	if err := setLinkUp(n.netlink, name); err != nil {
 		return err
 	}
 	for _, p := range []netip.Prefix{
@@ -215,7 +215,7 @@ func (n *Node) powerCut() time.Time {
 		_ = lk.setPort(n.spec.Name, false)
 	}
 	_ = n.init.Process.Kill()
-	n.alive.Close()
+	n.initStdin.Close()
 	_ = n.init.Wait() // returns when the namespace is empty: the kernel kills and reaps the rest first
 	for _, p := range n.processes {
 		<-p.done

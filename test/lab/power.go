@@ -21,7 +21,7 @@ type Power struct {
 	requests []PowerRequest
 	off, on  func(*Node) error
 	closed   chan struct{}
-	busy     sync.WaitGroup
+	workers  sync.WaitGroup
 }
 
 // Faults sets the faults of a fence device. The zero value has none.
@@ -50,8 +50,8 @@ type fenceRequest struct {
 	Target string `json:"target"`
 }
 
-// fenceAnswer is one line of JSON to the agent.
-type fenceAnswer struct {
+// fenceResponse is one line of JSON to the agent.
+type fenceResponse struct {
 	On    bool     `json:"on"`
 	Error string   `json:"error,omitempty"`
 	Nodes []string `json:"nodes,omitempty"`
@@ -86,7 +86,7 @@ func newPower(l *Lab) (*Power, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for the fence agent: %w", err)
 	}
-	p.busy.Go(p.serve)
+	p.workers.Go(p.serve)
 	return p, nil
 }
 
@@ -95,10 +95,10 @@ func (l *Lab) Power() *Power { return l.power }
 
 // SetFaults sets how the named device behaves from now on; the agent's parameter
 // device names it, and is "lab" where it is left out.
-func (p *Power) SetFaults(device string, b Faults) {
+func (p *Power) SetFaults(device string, faults Faults) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.faults[device] = b
+	p.faults[device] = faults
 }
 
 // Handle sets how nodes are turned off and on; the defaults are PowerCut and
@@ -120,7 +120,7 @@ func (p *Power) Requests() []PowerRequest {
 func (p *Power) close() {
 	close(p.closed)
 	p.socket.Close()
-	p.busy.Wait()
+	p.workers.Wait()
 }
 
 func (p *Power) serve() {
@@ -129,7 +129,7 @@ func (p *Power) serve() {
 		if err != nil {
 			return
 		}
-		p.busy.Go(func() {
+		p.workers.Go(func() {
 			defer c.Close()
 			var q fenceRequest
 			if err := json.NewDecoder(c).Decode(&q); err != nil {
@@ -144,17 +144,17 @@ func (p *Power) serve() {
 }
 
 // execute executes a request. It returns false if the device does not answer.
-func (p *Power) execute(q fenceRequest) (fenceAnswer, bool) {
-	index := slices.IndexFunc(p.lab.nodes, func(n *Node) bool { return n.Name() == q.Target })
-	change := q.Action == "off" || q.Action == "on"
+func (p *Power) execute(request fenceRequest) (fenceResponse, bool) {
+	index := slices.IndexFunc(p.lab.nodes, func(n *Node) bool { return n.Name() == request.Target })
+	switchesPower := request.Action == "off" || request.Action == "on"
 
 	p.mu.Lock()
-	b := p.faults[q.Device]
+	faults := p.faults[request.Device]
 	off := p.off
 	on := p.on
 	number := len(p.requests)
-	if change {
-		s := PowerRequest{At: time.Now(), Device: q.Device, From: q.From, Target: q.Target, Action: q.Action}
+	if switchesPower {
+		s := PowerRequest{At: time.Now(), Device: request.Device, From: request.From, Target: request.Target, Action: request.Action}
 		if index >= 0 {
 			s.Boot = p.lab.nodes[index].currentBoot()
 		}
@@ -162,48 +162,48 @@ func (p *Power) execute(q fenceRequest) (fenceAnswer, bool) {
 	}
 	p.mu.Unlock()
 
-	if b.Hang {
+	if faults.Hang {
 		<-p.closed
-		return fenceAnswer{}, false
+		return fenceResponse{}, false
 	}
 	select {
 	case <-p.closed:
-		return fenceAnswer{}, false
-	case <-time.After(b.Delay):
+		return fenceResponse{}, false
+	case <-time.After(faults.Delay):
 	}
-	if b.Fail {
-		return fenceAnswer{Error: fmt.Sprintf("device %s is told to fail", q.Device)}, true
+	if faults.Fail {
+		return fenceResponse{Error: fmt.Sprintf("device %s is told to fail", request.Device)}, true
 	}
 
-	if q.Action == "list" || q.Action == "monitor" {
-		var a fenceAnswer
+	if request.Action == "list" || request.Action == "monitor" {
+		var a fenceResponse
 		for _, n := range p.lab.nodes {
 			a.Nodes = append(a.Nodes, n.Name())
 		}
 		return a, true
 	}
 	if index < 0 {
-		return fenceAnswer{Error: fmt.Sprintf("device %s has no port %q", q.Device, q.Target)}, true
+		return fenceResponse{Error: fmt.Sprintf("device %s has no port %q", request.Device, request.Target)}, true
 	}
 
 	n := p.lab.nodes[index]
 	var err error
 	switch {
-	case q.Action == "off":
+	case request.Action == "off":
 		err = off(n)
-	case q.Action == "on" && n.PID() == 0:
+	case request.Action == "on" && n.PID() == 0:
 		err = on(n)
 		if n.PID() != 0 {
 			err = nil // another caller has turned it on
 		}
 	}
 	if err != nil {
-		return fenceAnswer{Error: err.Error()}, true
+		return fenceResponse{Error: err.Error()}, true
 	}
-	if change {
+	if switchesPower {
 		p.mu.Lock()
 		p.requests[number].Done = time.Now()
 		p.mu.Unlock()
 	}
-	return fenceAnswer{On: n.PID() != 0}, true
+	return fenceResponse{On: n.PID() != 0}, true
 }

@@ -11,101 +11,18 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/net/ipv4"
-	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 )
 
-// echoPort is where the nodes' echo service listens: RFC 862.
-const echoPort = 7
-
-func errorIsClosed(err error) bool {
+func isClosedError(err error) bool {
 	return errors.Is(err, os.ErrClosed) || errors.Is(err, net.ErrClosed)
-}
-
-// StartEcho starts a service on the node that answers Probe on every address
-// the node has at the time.
-func (n *Node) StartEcho() (*Process, error) {
-	p, err := n.Start(Command{Name: "echo", Path: "/proc/self/exe", Env: []string{roleVariable + "=" + roleEcho}})
-	if err != nil {
-		return nil, err
-	}
-	return p, Eventually(10*time.Second, func() error {
-		if !p.Running() {
-			return fmt.Errorf("the echo service of %s ended: see %s", n.spec.Name, p.Log)
-		}
-		text, err := os.ReadFile(p.Log)
-		if err == nil && len(text) == 0 {
-			err = fmt.Errorf("the echo service of %s is not ready", n.spec.Name)
-		}
-		return err
-	})
-}
-
-// echo returns each datagram with the node's name appended, from the address it
-// was sent to.
-func echo() int {
-	host, err := os.Hostname()
-	if err != nil {
-		fmt.Println(err)
-		return 1
-	}
-	realtimeProcess()
-	failed := make(chan error, 2)
-	go func() { failed <- echo4(host) }()
-	go func() { failed <- echo6(host) }()
-	fmt.Println(<-failed)
-	return 1
-}
-
-func echo4(host string) error {
-	c, err := net.ListenPacket("udp4", fmt.Sprintf("0.0.0.0:%d", echoPort))
-	if err != nil {
-		return err
-	}
-	p := ipv4.NewPacketConn(c)
-	if err := p.SetControlMessage(ipv4.FlagDst, true); err != nil {
-		return err
-	}
-	fmt.Println("ready")
-	buffer := make([]byte, 512)
-	for {
-		n, control, from, err := p.ReadFrom(buffer)
-		if err != nil {
-			return err
-		}
-		if control != nil {
-			_, _ = p.WriteTo(append(buffer[:n:n], host...), &ipv4.ControlMessage{Src: control.Dst}, from)
-		}
-	}
-}
-
-func echo6(host string) error {
-	c, err := net.ListenPacket("udp6", fmt.Sprintf("[::]:%d", echoPort))
-	if err != nil {
-		return err
-	}
-	p := ipv6.NewPacketConn(c)
-	if err := p.SetControlMessage(ipv6.FlagDst, true); err != nil {
-		return err
-	}
-	buffer := make([]byte, 512)
-	for {
-		n, control, from, err := p.ReadFrom(buffer)
-		if err != nil {
-			return err
-		}
-		if control != nil {
-			_, _ = p.WriteTo(append(buffer[:n:n], host...), &ipv6.ControlMessage{Src: control.Dst}, from)
-		}
-	}
 }
 
 // Reply is one answered probe.
 type Reply struct {
-	At     time.Time     // when the answer came
-	Took   time.Duration // round-trip time
-	Answer string        // name of the answering node
+	At        time.Time     // when the answer came
+	RoundTrip time.Duration // round-trip time
+	Node      string        // name of the answering node
 }
 
 // Probe sends requests to the echo service at a fixed rate and records the replies.
@@ -117,7 +34,7 @@ type Probe struct {
 	ended   time.Time
 
 	mu      sync.Mutex
-	asked   []time.Time // by sequence number
+	sentAt  []time.Time // by sequence number
 	missed  []bool      // no answer, or too late
 	replies []Reply
 }
@@ -129,7 +46,7 @@ const maxRoundTrip = 5 * time.Millisecond
 // Probe starts to send datagrams to the echo service at an address. Like any
 // client it uses the kernel's neighbour table, which a new owner has to correct
 // by announcing the address.
-func (c *Client) Probe(target netip.Addr, every time.Duration) (*Probe, error) {
+func (c *Client) Probe(target netip.Addr, interval time.Duration) (*Probe, error) {
 	p := &Probe{stop: make(chan struct{}), started: time.Now()}
 	err := c.Do(func() (err error) {
 		p.socket, err = net.ListenUDP("udp", nil)
@@ -138,25 +55,25 @@ func (c *Client) Probe(target netip.Addr, every time.Duration) (*Probe, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open probe socket: %w", err)
 	}
-	if err := stamp(p.socket); err != nil {
+	if err := enableTimestamps(p.socket); err != nil {
 		return nil, err
 	}
 	p.stopped.Add(2)
-	go p.ask(&net.UDPAddr{IP: target.AsSlice(), Port: echoPort}, every)
+	go p.send(&net.UDPAddr{IP: target.AsSlice(), Port: echoPort}, interval)
 	go p.listen()
 	return p, nil
 }
 
-func (p *Probe) ask(to net.Addr, every time.Duration) {
+func (p *Probe) send(to net.Addr, interval time.Duration) {
 	defer p.stopped.Done()
-	question := make([]byte, 8)
-	tick(every, p.stop, func() {
+	request := make([]byte, 8)
+	tick(interval, p.stop, func() {
 		p.mu.Lock()
-		binary.BigEndian.PutUint64(question, uint64(len(p.asked)))
-		p.asked = append(p.asked, time.Now())
+		binary.BigEndian.PutUint64(request, uint64(len(p.sentAt)))
+		p.sentAt = append(p.sentAt, time.Now())
 		p.missed = append(p.missed, true)
 		p.mu.Unlock()
-		_, _ = p.socket.WriteTo(question, to) // a send error is just a missed reply
+		_, _ = p.socket.WriteTo(request, to) // a send error is just a missed reply
 	})
 }
 
@@ -167,7 +84,7 @@ func (p *Probe) listen() {
 	for {
 		n, m, _, _, err := p.socket.ReadMsgUDP(buffer, control)
 		if err != nil {
-			if errorIsClosed(err) {
+			if isClosedError(err) {
 				return
 			}
 			continue
@@ -175,21 +92,21 @@ func (p *Probe) listen() {
 		if n < 8 {
 			continue
 		}
-		at := stamped(control[:m])
+		at := receiveTime(control[:m])
 		number := binary.BigEndian.Uint64(buffer)
 		p.mu.Lock()
-		if number < uint64(len(p.asked)) {
-			took := at.Sub(p.asked[number])
+		if number < uint64(len(p.sentAt)) {
+			took := at.Sub(p.sentAt[number])
 			p.missed[number] = took > maxRoundTrip
-			p.replies = append(p.replies, Reply{At: at, Took: took, Answer: string(buffer[8:n])})
+			p.replies = append(p.replies, Reply{At: at, RoundTrip: took, Node: string(buffer[8:n])})
 		}
 		p.mu.Unlock()
 	}
 }
 
-// stamp enables kernel receive timestamps, so that a late read does not distort
+// enableTimestamps enables kernel receive timestamps, so that a late read does not distort
 // the result.
-func stamp(c *net.UDPConn) error {
+func enableTimestamps(c *net.UDPConn) error {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return err
@@ -207,8 +124,8 @@ func stamp(c *net.UDPConn) error {
 	return nil
 }
 
-// stamped returns the timestamp in a datagram's control messages, or else the current time.
-func stamped(control []byte) time.Time {
+// receiveTime returns the timestamp in a datagram's control messages, or else the current time.
+func receiveTime(control []byte) time.Time {
 	messages, err := unix.ParseSocketControlMessage(control)
 	if err != nil {
 		return time.Now()
@@ -269,7 +186,7 @@ func (p *Probe) Outage(since time.Time) time.Duration {
 	next := 0 // the first probe sent after the last reply
 	span := func(from, to time.Time) {
 		missed := false
-		for ; next < len(p.asked) && p.asked[next].Before(to); next++ {
+		for ; next < len(p.sentAt) && p.sentAt[next].Before(to); next++ {
 			missed = missed || p.missed[next]
 		}
 		if missed && to.After(since) {

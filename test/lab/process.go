@@ -88,8 +88,8 @@ func (n *Node) Run(timeout time.Duration, path string, args ...string) (string, 
 	if err := n.inside(cmd.Start); err != nil {
 		return "", fmt.Errorf("run %s on %s: %w", path, n.spec.Name, err)
 	}
-	late := time.AfterFunc(timeout, func() { _ = cmd.Process.Kill() })
-	defer late.Stop()
+	timer := time.AfterFunc(timeout, func() { _ = cmd.Process.Kill() })
+	defer timer.Stop()
 	err := cmd.Wait()
 	return out.String(), err
 }
@@ -134,12 +134,12 @@ func (p *Process) Resume() error { return p.Signal(unix.SIGCONT) }
 
 // Wait returns the exit error, or an error if the process outlives the timeout.
 func (p *Process) Wait(timeout time.Duration) error {
-	late := time.NewTimer(timeout)
-	defer late.Stop()
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
 	select {
 	case <-p.done:
 		return p.Err()
-	case <-late.C:
+	case <-timer.C:
 		return fmt.Errorf("process %d has not ended after %v", p.PID(), timeout)
 	}
 }

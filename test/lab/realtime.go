@@ -20,15 +20,15 @@ func Realtime() bool {
 	return inThread(func() error { return makeRealtime(0) }, func() error { return nil }) == nil
 }
 
-// realtimeThread makes the calling goroutine's thread real-time. The thread ends
+// makeThreadRealtime makes the calling goroutine's thread real-time. The thread ends
 // with the goroutine.
-func realtimeThread() {
+func makeThreadRealtime() {
 	runtime.LockOSThread()
 	_ = makeRealtime(0)
 }
 
-// realtimeProcess makes all threads of the process real-time, and those they start.
-func realtimeProcess() {
+// makeProcessRealtime makes all threads of the process real-time, and those they start.
+func makeProcessRealtime() {
 	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {
 		return
@@ -43,8 +43,8 @@ func realtimeProcess() {
 // tick calls f at the given interval until stop is closed. It sleeps in the
 // kernel, on a real-time thread of its own, since Go's timers run on threads of
 // normal priority.
-func tick(every time.Duration, stop <-chan struct{}, f func()) {
-	realtimeThread()
+func tick(interval time.Duration, stop <-chan struct{}, f func()) {
+	makeThreadRealtime()
 	next := time.Now()
 	for {
 		select {
@@ -53,8 +53,8 @@ func tick(every time.Duration, stop <-chan struct{}, f func()) {
 		default:
 		}
 		f()
-		next = next.Add(every)
-		if time.Until(next) < -every {
+		next = next.Add(interval)
+		if time.Until(next) < -interval {
 			next = time.Now() // late: do not catch up
 		}
 		if wait := time.Until(next); wait > 0 {

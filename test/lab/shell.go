@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Paths is the PATH of a host.
-const Paths = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+// HostPath is the PATH of a host.
+const HostPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // Script runs a script with /bin/sh and returns its output and exit code (128+N
 // after signal N). start starts the shell, for example in a namespace. If the
@@ -20,13 +20,13 @@ const Paths = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 func Script(ctx context.Context, start func(*exec.Cmd) error, input []byte, script string, args ...string) (out string, code int, err error) {
 	cmd := exec.Command("/bin/sh", append([]string{"-c", script, "sh"}, args...)...)
 	cmd.Dir = "/"
-	cmd.Env = []string{"PATH=" + Paths, "HOME=/root", "LANG=C.UTF-8", "TERM=dumb"}
+	cmd.Env = []string{"PATH=" + HostPath, "HOME=/root", "LANG=C.UTF-8", "TERM=dumb"}
 	if input != nil {
 		cmd.Stdin = bytes.NewReader(input)
 	}
-	var printed bytes.Buffer
-	cmd.Stdout = &printed
-	cmd.Stderr = &printed
+	var output bytes.Buffer
+	cmd.Stdout = &output
+	cmd.Stderr = &output
 	cmd.WaitDelay = 2 * time.Second // background processes may keep the output open
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := start(cmd); err != nil {
@@ -38,22 +38,22 @@ func Script(ctx context.Context, start func(*exec.Cmd) error, input []byte, scri
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		return printed.String(), -1, ctx.Err()
+		return output.String(), -1, ctx.Err()
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
-		return printed.String(), 0, nil
+		return output.String(), 0, nil
 	case !errors.As(err, &exit):
-		return printed.String(), -1, err
+		return output.String(), -1, err
 	}
 	status := exit.Sys().(syscall.WaitStatus)
 	if status.Signaled() {
-		return printed.String(), 128 + int(status.Signal()), nil
+		return output.String(), 128 + int(status.Signal()), nil
 	}
-	return printed.String(), status.ExitStatus(), nil
+	return output.String(), status.ExitStatus(), nil
 }
 
-// WriteFile is a script for Script that writes its input to the file $1 with
+// WriteFileScript is a script for Script that writes its input to the file $1 with
 // mode $2, atomically.
-const WriteFile = `mkdir -p "${1%/*}/" && cat >"$1.new" && chmod "$2" "$1.new" && mv "$1.new" "$1"`
+const WriteFileScript = `mkdir -p "${1%/*}/" && cat >"$1.new" && chmod "$2" "$1.new" && mv "$1.new" "$1"`
 
 // Script runs a script in the node.
 func (n *Node) Script(ctx context.Context, input []byte, script string, args ...string) (out string, code int, err error) {

@@ -1,17 +1,14 @@
 package lab
 
 import (
-	"encoding/binary"
 	"fmt"
 	"maps"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 )
 
@@ -37,12 +34,12 @@ type Watch struct {
 }
 
 // WatchAddress starts to ask for an IPv4 or IPv6 address at the given interval.
-func (c *Client) WatchAddress(target netip.Addr, every time.Duration) (*Watch, error) {
+func (c *Client) WatchAddress(target netip.Addr, interval time.Duration) (*Watch, error) {
 	w, err := c.watch(target)
 	if err != nil {
 		return nil, err
 	}
-	w.stopped.Go(func() { w.ask(every) })
+	w.stopped.Go(func() { w.send(interval) })
 	return w, nil
 }
 
@@ -56,12 +53,12 @@ func (c *Client) watch(target netip.Addr) (*Watch, error) {
 	}
 	var fd int
 	err := c.Do(func() (err error) {
-		fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, int(bigEndian(protocol)))
+		fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, int(htons(protocol)))
 		if err != nil {
 			return fmt.Errorf("open packet socket: %w", err)
 		}
 		enlargeBuffer(fd)
-		return unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: bigEndian(protocol), Ifindex: c.device.Attrs().Index})
+		return unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: htons(protocol), Ifindex: c.device.Attrs().Index})
 	})
 	if err != nil {
 		return nil, err
@@ -83,18 +80,18 @@ func (w *Watch) Stop() {
 	w.stopped.Wait()
 }
 
-func (w *Watch) ask(every time.Duration) {
-	question := arpRequest(w.client.mac, w.client.address, w.target)
+func (w *Watch) send(interval time.Duration) {
+	request := arpRequest(w.client.mac, w.client.address, w.target)
 	if w.target.Is6() {
-		question = neighbourSolicitation(w.client.mac, w.client.lab.Address6(0, ClientHost), w.target)
+		request = neighbourSolicitation(w.client.mac, w.client.lab.Address6(0, ClientHost), w.target)
 	}
-	tick(every, w.stop, func() { _, _ = w.socket.Write(question) })
+	tick(interval, w.stop, func() { _, _ = w.socket.Write(request) })
 }
 
 func (w *Watch) listen() {
-	claim := arpClaim
+	claim := parseARPClaim
 	if w.target.Is6() {
-		claim = neighbourClaim
+		claim = parseNeighbourClaim
 	}
 	frame := make([]byte, 2048)
 	for {
@@ -104,7 +101,7 @@ func (w *Watch) listen() {
 			case <-w.stop:
 				return
 			default:
-				if errorIsClosed(err) {
+				if isClosedError(err) {
 					return
 				}
 				continue // the interface went down for a moment
@@ -224,91 +221,4 @@ func earlier(a, b time.Time) time.Time {
 		return a
 	}
 	return b
-}
-
-func bigEndian(v uint16) uint16 { return v<<8 | v>>8 }
-
-// arpRequest builds the Ethernet frame of an ARP request (RFC 826).
-func arpRequest(mac net.HardwareAddr, from, target netip.Addr) []byte {
-	f := make([]byte, 42)
-	copy(f, net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
-	copy(f[6:], mac)
-	binary.BigEndian.PutUint16(f[12:], unix.ETH_P_ARP)
-	binary.BigEndian.PutUint16(f[14:], 1) // Ethernet
-	binary.BigEndian.PutUint16(f[16:], unix.ETH_P_IP)
-	f[18] = 6                             // length of a MAC address
-	f[19] = 4                             // length of an IPv4 address
-	binary.BigEndian.PutUint16(f[20:], 1) // request
-	copy(f[22:], mac)
-	copy(f[28:], from.AsSlice())
-	copy(f[38:], target.AsSlice())
-	return f
-}
-
-// arpClaim parses an ARP reply or a gratuitous ARP. For any other frame ok is false.
-func arpClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, unsolicited, ok bool) {
-	isARP := len(f) >= 42 && binary.BigEndian.Uint16(f[12:]) == unix.ETH_P_ARP
-	if !isARP || f[18] != 6 || f[19] != 4 {
-		return netip.Addr{}, nil, false, false
-	}
-	address, _ = netip.AddrFromSlice(f[28:32])
-	target, _ := netip.AddrFromSlice(f[38:42])
-	unsolicited = address == target // gratuitous, RFC 5227: request or reply about oneself
-	reply := binary.BigEndian.Uint16(f[20:]) == 2
-	return address, net.HardwareAddr(slices.Clone(f[22:28])), unsolicited, unsolicited || reply
-}
-
-// neighbourSolicitation builds the Ethernet frame of a neighbour solicitation (RFC 4861).
-func neighbourSolicitation(mac net.HardwareAddr, from, target netip.Addr) []byte {
-	to := netip.MustParseAddr("ff02::1:ff00:0").As16()
-	t := target.As16()
-	copy(to[13:], t[13:])
-	f := make([]byte, 14+40+32)
-	copy(f, net.HardwareAddr{0x33, 0x33, 0xff, t[13], t[14], t[15]})
-	copy(f[6:], mac)
-	binary.BigEndian.PutUint16(f[12:], unix.ETH_P_IPV6)
-
-	ip := f[14:54]
-	icmp := f[54:]
-	ip[0] = 0x60 // version 6
-	binary.BigEndian.PutUint16(ip[4:], uint16(len(icmp)))
-	ip[6] = unix.IPPROTO_ICMPV6
-	ip[7] = 255 // hop limit
-	copy(ip[8:], from.AsSlice())
-	copy(ip[24:], to[:])
-
-	icmp[0] = byte(ipv6.ICMPTypeNeighborSolicitation)
-	copy(icmp[8:], t[:])
-	icmp[24] = 1 // option: source link-layer address
-	icmp[25] = 1 // its length, in units of 8 bytes
-	copy(icmp[26:], mac)
-	binary.BigEndian.PutUint16(icmp[2:], checksum6(ip, icmp))
-	return f
-}
-
-// neighbourClaim parses a neighbour advertisement. For any other frame ok is false.
-func neighbourClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, unsolicited, ok bool) {
-	isIPv6 := len(f) >= 14+40+24 && binary.BigEndian.Uint16(f[12:]) == unix.ETH_P_IPV6
-	if !isIPv6 || f[20] != unix.IPPROTO_ICMPV6 || f[54] != byte(ipv6.ICMPTypeNeighborAdvertisement) {
-		return netip.Addr{}, nil, false, false
-	}
-	icmp := f[54:]
-	address, _ = netip.AddrFromSlice(icmp[8:24])
-	solicited := icmp[4]&0x40 != 0
-	return address, net.HardwareAddr(slices.Clone(f[6:12])), !solicited, true
-}
-
-func checksum6(ip, payload []byte) uint16 {
-	sum := uint32(len(payload)) + unix.IPPROTO_ICMPV6
-	add := func(b []byte) {
-		for i := 0; i+1 < len(b); i += 2 {
-			sum += uint32(binary.BigEndian.Uint16(b[i:]))
-		}
-	}
-	add(ip[8:40])
-	add(payload)
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
 }

@@ -17,16 +17,16 @@ import (
 // fencing/watchdog describes the protocol: "timeout" arms and feeds it, "feed"
 // feeds it, and "disarm" or a power cut stops it.
 type fakeWatchdog struct {
-	node     *Node
-	listener net.Listener
-	own      time.Duration // default timeout
+	node           *Node
+	listener       net.Listener
+	defaultTimeout time.Duration // default timeout
 
-	mu      sync.Mutex
-	client  net.Conn
-	timeout time.Duration
-	timer   *time.Timer // nil: not armed
-	fed     int
-	closed  bool
+	mu        sync.Mutex
+	client    net.Conn
+	timeout   time.Duration
+	timer     *time.Timer // nil: not armed
+	feedCount int
+	closed    bool
 }
 
 // WatchdogDevice is the watchdog of every node that has one, as the node sees
@@ -43,7 +43,7 @@ func (n *Node) Resets() <-chan time.Time { return n.resets }
 
 // WatchdogState reports whether the node's watchdog is armed, and how often
 // it has been fed since the node's boot.
-func (n *Node) WatchdogState() (counting bool, fed int) {
+func (n *Node) WatchdogState() (armed bool, fed int) {
 	n.mu.Lock()
 	w := n.watchdog
 	n.mu.Unlock()
@@ -52,7 +52,7 @@ func (n *Node) WatchdogState() (counting bool, fed int) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.timer != nil, w.fed
+	return w.timer != nil, w.feedCount
 }
 
 // AwaitDisarmed waits until the node's watchdog is disarmed. Unlike a device, this
@@ -60,7 +60,7 @@ func (n *Node) WatchdogState() (counting bool, fed int) {
 // the node instead, or is still armed after ten seconds.
 func (n *Node) AwaitDisarmed() error {
 	return Eventually(10*time.Second, func() error {
-		if counting, _ := n.WatchdogState(); counting {
+		if armed, _ := n.WatchdogState(); armed {
 			return errors.New("the watchdog is still counting")
 		}
 		n.mu.Lock()
@@ -82,7 +82,7 @@ func newFakeWatchdog(n *Node) (*fakeWatchdog, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make the watchdog: %w", err)
 	}
-	w := &fakeWatchdog{node: n, listener: l, own: n.spec.Watchdog}
+	w := &fakeWatchdog{node: n, listener: l, defaultTimeout: n.spec.Watchdog}
 	go w.run()
 	return w, nil
 }
@@ -132,29 +132,29 @@ func (w *fakeWatchdog) listen(c net.Conn) {
 	w.mu.Unlock()
 }
 
-func (w *fakeWatchdog) handle(word string) (answer string) {
+func (w *fakeWatchdog) handle(request string) (answer string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
 		return ""
 	}
-	ms, isTimeout := strings.CutPrefix(word, "timeout ")
+	ms, isTimeout := strings.CutPrefix(request, "timeout ")
 	switch {
 	case isTimeout:
-		if asked, err := strconv.Atoi(ms); err == nil && asked > 0 {
-			w.timeout = time.Duration(asked) * time.Millisecond
+		if requested, err := strconv.Atoi(ms); err == nil && requested > 0 {
+			w.timeout = time.Duration(requested) * time.Millisecond
 		} else if w.timeout == 0 {
-			w.timeout = w.own
+			w.timeout = w.defaultTimeout
 		}
 		if w.timer == nil {
 			w.timer = time.AfterFunc(w.timeout, w.expire)
 		}
 		w.timer.Reset(w.timeout)
 		return fmt.Sprintf("timeout %d", w.timeout.Milliseconds())
-	case word == "feed" && w.timer != nil:
-		w.fed++
+	case request == "feed" && w.timer != nil:
+		w.feedCount++
 		w.timer.Reset(w.timeout)
-	case word == "disarm" && w.timer != nil:
+	case request == "disarm" && w.timer != nil:
 		w.timer.Stop()
 		w.timer = nil
 	}

@@ -146,7 +146,7 @@ func find(lab, dir string, names []string) ([]*scenario.Scenario, error) {
 			return nil, err
 		}
 		switch {
-		case s.On(lab):
+		case s.Supports(lab):
 			list = append(list, s)
 		case !all:
 			return nil, fmt.Errorf("%s is not for the %s lab, but for: %s", name, lab, strings.Join(s.Labs, " "))

@@ -12,15 +12,15 @@ const (
 	configFile = "/etc/haven/haven.toml"
 )
 
-// systemd is a shell condition: the host runs systemd.
-const systemd = `[ -d /run/systemd/system ]`
+// hasSystemd is a shell condition: the host runs systemd.
+const hasSystemd = `[ -d /run/systemd/system ]`
 
 // enableDaemon makes a host's daemon start at boot.
-const enableDaemon = `if ` + systemd + `; then systemctl enable havend 2>&1; fi`
+const enableDaemon = `if ` + hasSystemd + `; then systemctl enable havend 2>&1; fi`
 
 // Without systemd a loop replaces the unit: it restarts the daemon except after
 // wrong flags and a wrong configuration. It writes nothing itself: the log may be blocked.
-const loop = `cd / && rm -f /run/lab-havend.stop && setsid sh -c 'while :; do
+const restartLoop = `cd / && rm -f /run/lab-havend.stop && setsid sh -c 'while :; do
 	` + havendFile + ` 9>&- & echo $! >/run/lab-havend.pid; wait $! 2>/dev/null; code=$?
 	[ -e /run/lab-havend.stop ] && break
 	case $code in 64|78) break;; esac
@@ -29,7 +29,7 @@ done' >>/var/log/havend.log 2>&1 </dev/null &`
 
 // bootDaemon starts the daemon of a host that has just booted, where systemd
 // does not.
-const bootDaemon = systemd + ` || { ` + loop + ` }`
+const bootDaemon = hasSystemd + ` || { ` + restartLoop + ` }`
 
 // Systemctl is a program that stands in for systemctl on a host without systemd. It knows only the
 // daemon's unit. As with systemd, a job goes on when its caller is killed, and jobs run one at a
@@ -40,7 +40,7 @@ supervised() { ! flock -n /run/lab-havend.loop true; }
 start() {
 	if ! supervised; then
 		rm -f /run/lab-havend.pid
-		(flock 9; ` + loop + `) 9>/run/lab-havend.loop
+		(flock 9; ` + restartLoop + `) 9>/run/lab-havend.loop
 	fi
 	until [ -s /run/lab-havend.pid ]; do sleep 0.02; done
 	pid=$(cat /run/lab-havend.pid)
@@ -72,8 +72,8 @@ status) supervised ;;
 esac
 `
 
-// journal prints a host's logs after a failure.
-const journal = `if command -v journalctl >/dev/null && ` + systemd + `; then
+// printLogs prints a host's logs after a failure.
+const printLogs = `if command -v journalctl >/dev/null && ` + hasSystemd + `; then
 	systemctl --no-pager --failed --no-legend --plain list-units
 	journalctl -b --no-pager -o short-precise -n 250
 else
@@ -83,11 +83,11 @@ fi 2>&1`
 // script returns the shell commands of the step.
 func (s daemonStep) script() string {
 	choose := func(with, without string) string {
-		return fmt.Sprintf("if %s; then\n%s\nelse\n%s\nfi", systemd, with, without)
+		return fmt.Sprintf("if %s; then\n%s\nelse\n%s\nfi", hasSystemd, with, without)
 	}
 	switch s.verb {
 	case "start":
-		return choose("systemctl start havend || { systemctl --no-pager -l status havend; exit 1; }", loop)
+		return choose("systemctl start havend || { systemctl --no-pager -l status havend; exit 1; }", restartLoop)
 	case "stop":
 		return choose("systemctl stop havend",
 			"touch /run/lab-havend.stop; pid=$(cat /run/lab-havend.pid) && kill $pid && while kill -0 $pid 2>/dev/null; do sleep 0.05; done")

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// poll is the pause between two checks.
-	poll = 50 * time.Millisecond
+	// pollInterval is the pause between two checks.
+	pollInterval = 50 * time.Millisecond
 	// checkTimeout limits one check. An emulated machine is slow.
 	checkTimeout = 15 * time.Second
 )
@@ -26,16 +26,16 @@ const (
 func (pb *playback) expect(ctx context.Context, s expectStep) (note string, err error) {
 	begin := time.Now()
 	if s.measure != "" {
-		begin = pb.fault
+		begin = pb.lastAction
 	}
 	deadline := time.Now().Add(max(s.within, s.duration))
 	job, isJob := s.claim.(jobClaim)
 
 	for {
-		final := isJob && pb.jobs[job.name].ended() // waiting cannot change the result of a finished job
+		final := isJob && pb.jobs[job.name].hasEnded() // waiting cannot change the result of a finished job
 		checkBegan := time.Now()
 		checkCtx, cancel := context.WithTimeout(ctx, checkTimeout)
-		err := pb.claim(checkCtx, s.claim)
+		err := pb.checkClaim(checkCtx, s.claim)
 		cancel()
 		elapsed := time.Since(checkBegan)
 		expired := time.Now().After(deadline)
@@ -53,7 +53,7 @@ func (pb *playback) expect(ctx context.Context, s expectStep) (note string, err 
 			return pb.recordMeasurements(s, time.Since(begin)), nil
 		}
 		// Back off when checks are slow: they take processor time from the hosts.
-		time.Sleep(max(poll, elapsed))
+		time.Sleep(max(pollInterval, elapsed))
 	}
 }
 
@@ -61,13 +61,13 @@ func (pb *playback) expect(ctx context.Context, s expectStep) (note string, err 
 func (pb *playback) recordMeasurements(s expectStep, elapsed time.Duration) (note string) {
 	if s.measure != "" {
 		note = fmt.Sprintf("%s: %.2f s", s.measure, elapsed.Seconds())
-		pb.figures = append(pb.figures, note)
+		pb.measurements = append(pb.measurements, note)
 	}
 	if job, ok := s.claim.(jobClaim); ok && job.text != "" {
 		// The job has printed its own measurement.
 		firstLine, _, _ := strings.Cut(strings.TrimSpace(pb.jobs[job.name].out), "\n")
 		note = job.name + ": " + firstLine
-		pb.figures = append(pb.figures, note)
+		pb.measurements = append(pb.measurements, note)
 	}
 	return note
 }
@@ -81,19 +81,19 @@ func expectWithin(ctx context.Context, within time.Duration, condition func(cont
 		if err == nil {
 			return nil
 		}
-		if process.Pause(ctx, poll) != nil {
+		if process.Pause(ctx, pollInterval) != nil {
 			return fmt.Errorf("not within %v: %w", within, err)
 		}
 	}
 }
 
-// claim returns nil if c is true, and otherwise the reason.
-func (pb *playback) claim(ctx context.Context, c claim) error {
+// checkClaim returns nil if c is true, and otherwise the reason.
+func (pb *playback) checkClaim(ctx context.Context, c claim) error {
 	switch c := c.(type) {
 	case groupClaim:
-		return pb.group(ctx, c)
+		return pb.checkGroup(ctx, c)
 	case onlineClaim:
-		return pb.online(ctx, c.hosts)
+		return pb.checkOnline(ctx, c.hosts)
 	case offClaim:
 		h, err := pb.lab.Host(c.host)
 		if err != nil {
@@ -110,7 +110,7 @@ func (pb *playback) claim(ctx context.Context, c claim) error {
 		}
 		return run(ctx, h, c.command, c.text)
 	case jobClaim:
-		return pb.jobs[c.name].claim(c)
+		return pb.jobs[c.name].checkClaim(c)
 	}
 	return fmt.Errorf("unknown claim type %T", c)
 }
@@ -121,7 +121,7 @@ func (pb *playback) statuses(ctx context.Context, hosts []string) (reports map[s
 	reports = map[string]control.Report{}
 	failures = map[string]error{}
 	var mu sync.Mutex
-	_ = pb.each(hosts, func(h Host) error {
+	_ = pb.forEachHost(hosts, func(h Host) error {
 		report, err := pb.status(ctx, h)
 		mu.Lock()
 		defer mu.Unlock()
@@ -136,7 +136,7 @@ func (pb *playback) statuses(ctx context.Context, hosts []string) (reports map[s
 }
 
 func (pb *playback) status(ctx context.Context, h Host) (report control.Report, err error) {
-	if pb.away[h.Name()] {
+	if pb.unreachable[h.Name()] {
 		return report, fmt.Errorf("%s is off or paused", h.Name())
 	}
 	out, code, err := h.Run(ctx, "haven --json status")
@@ -144,7 +144,7 @@ func (pb *playback) status(ctx context.Context, h Host) (report control.Report, 
 		return report, err
 	}
 	if err := json.Unmarshal([]byte(out), &report); err != nil || report.Cluster == "" {
-		return report, fmt.Errorf("haven status on %s ended with exit code %d%s", h.Name(), code, indented(out))
+		return report, fmt.Errorf("haven status on %s ended with exit code %d%s", h.Name(), code, describeOutput(out))
 	}
 	return report, nil
 }
@@ -152,7 +152,7 @@ func (pb *playback) status(ctx context.Context, h Host) (report control.Report, 
 // activeStates are those in which a group may have resources running on its owner.
 var activeStates = []api.GroupState{api.GroupRunning, api.GroupStarting, api.GroupStopping}
 
-func (pb *playback) group(ctx context.Context, c groupClaim) error {
+func (pb *playback) checkGroup(ctx context.Context, c groupClaim) error {
 	members := pb.scenario.Topology.Members()
 	reports, failures := pb.statuses(ctx, members)
 	var owners []string // nodes that report running the group
@@ -169,8 +169,8 @@ func (pb *playback) group(ctx context.Context, c groupClaim) error {
 
 		group := report.Groups[i]
 		mismatch := fmt.Errorf("%s says: group %s is %s on %q", name, c.group, group.State, group.Owner)
-		here := group.Owner == name && slices.Contains(activeStates, group.State)
-		runsHere := here && group.State == api.GroupRunning
+		activeHere := group.Owner == name && slices.Contains(activeStates, group.State)
+		runsHere := activeHere && group.State == api.GroupRunning
 		switch {
 		case c.state != "" && report.Coordinator != name:
 			continue // others may be behind
@@ -178,7 +178,7 @@ func (pb *playback) group(ctx context.Context, c groupClaim) error {
 			return mismatch
 		case c.state == "" && runsHere && slices.Contains(c.owners, name):
 			owners = append(owners, name)
-		case c.state == "" && (here || slices.Equal(c.owners, []string{name})):
+		case c.state == "" && (activeHere || slices.Equal(c.owners, []string{name})):
 			return mismatch
 		}
 		known = true
@@ -190,24 +190,24 @@ func (pb *playback) group(ctx context.Context, c groupClaim) error {
 	case known && (len(owners) == 1 || len(c.owners) == 0):
 		return nil
 	}
-	return c.unconfirmed(failures)
+	return c.unconfirmedError(failures)
 }
 
-// unconfirmed returns the error for a claim that no daemon has confirmed.
-func (c groupClaim) unconfirmed(failures map[string]error) error {
-	var why []string
+// unconfirmedError returns the error for a claim that no daemon has confirmed.
+func (c groupClaim) unconfirmedError(failures map[string]error) error {
+	var reasons []string
 	for _, err := range failures {
-		why = append(why, err.Error())
+		reasons = append(reasons, err.Error())
 	}
-	slices.Sort(why)
+	slices.Sort(reasons)
 	if len(c.owners) > 0 {
 		return fmt.Errorf("group %s does not run on %s, according to their status; %s",
-			c.group, strings.Join(c.owners, " or "), strings.Join(why, "; "))
+			c.group, strings.Join(c.owners, " or "), strings.Join(reasons, "; "))
 	}
-	return fmt.Errorf("state unknown: no coordinator answers; %s", strings.Join(why, "; "))
+	return fmt.Errorf("state unknown: no coordinator answers; %s", strings.Join(reasons, "; "))
 }
 
-func (pb *playback) online(ctx context.Context, hosts []string) error {
+func (pb *playback) checkOnline(ctx context.Context, hosts []string) error {
 	reports, failures := pb.statuses(ctx, hosts)
 	for _, name := range hosts {
 		if failures[name] != nil {

@@ -14,13 +14,13 @@ import (
 // followStep executes the migration plan that `haven convert` has printed on standard error.
 type followStep struct {
 	host, file string
-	back       bool          // the plan's rollback part
+	rollback   bool          // the plan's rollback part
 	pause      time.Duration // after each node's part of a step
 }
 
 func readFollow(r *reader) action {
-	step := followStep{host: r.host(r.word("a host")), file: r.target(), back: r.next("back")}
-	if r.next("pausing") {
+	step := followStep{host: r.host(r.word("a host")), file: r.target(), rollback: r.accept("back")}
+	if r.accept("pausing") {
 		step.pause = r.duration()
 	}
 	return step
@@ -33,16 +33,16 @@ type instruction struct {
 	commands []string
 }
 
-var numbered = regexp.MustCompile(`^ ?\d+\. On (.+?): `)
+var planStepPattern = regexp.MustCompile(`^ ?\d+\. On (.+?): `)
 
-// instructions parses the part of a plan that has this title. It uses the human-readable text, since
+// parsePlan parses the part of a plan that has this title. It uses the human-readable text, since
 // that is what operators follow.
-func instructions(text, title, here string) []instruction {
+func parsePlan(text, title, here string) []instruction {
 	var all []instruction
 	_, text, _ = strings.Cut("\n"+text, "\n"+title)
-	text, _, _ = strings.Cut(text, "\n"+wayBack)
+	text, _, _ = strings.Cut(text, "\n"+rollbackTitle)
 	for line := range strings.SplitSeq(text, "\n") {
-		if m := numbered.FindStringSubmatch(line); m != nil {
+		if m := planStepPattern.FindStringSubmatch(line); m != nil {
 			hosts := strings.NewReplacer("this machine", here, " and ", " ", ", ", " ").Replace(m[1])
 			all = append(all, instruction{text: line, hosts: strings.Fields(hosts)})
 		} else if command, ok := strings.CutPrefix(line, "      "); ok && len(all) > 0 {
@@ -54,8 +54,8 @@ func instructions(text, title, here string) []instruction {
 
 // The titles of a plan's parts.
 const (
-	wayThere = "The plan for the day"
-	wayBack  = "The way back"
+	planTitle     = "The plan for the day"
+	rollbackTitle = "The way back"
 )
 
 // follow runs each command by itself, on one node after the other, and prints it.
@@ -64,13 +64,13 @@ func (pb *playback) follow(ctx context.Context, s followStep) error {
 	if err != nil {
 		return err
 	}
-	title := wayThere
-	if s.back {
-		title = wayBack
+	title := planTitle
+	if s.rollback {
+		title = rollbackTitle
 	}
-	all := instructions(text, title, s.host)
+	all := parsePlan(text, title, s.host)
 	if len(all) == 0 {
-		return fmt.Errorf("%s has no steps below %q%s", s.file, title, indented(text))
+		return fmt.Errorf("%s has no steps below %q%s", s.file, title, describeOutput(text))
 	}
 	if err := pb.allowSSH(ctx, s.host); err != nil {
 		return fmt.Errorf("let root log in on all nodes (packages openssh-server): %w", err)
@@ -99,10 +99,10 @@ func (pb *playback) follow(ctx context.Context, s followStep) error {
 // allowSSH lets root of the host and of all nodes log in on all nodes, as operators can.
 func (pb *playback) allowSSH(ctx context.Context, host string) error {
 	const key = "/root/.ssh/id_ed25519"
-	if pb.ssh {
+	if pb.sshReady {
 		return nil
 	}
-	pb.ssh = true
+	pb.sshReady = true
 	members := pb.scenario.Topology.Members()
 
 	generate := command{script: "mkdir -p /root/.ssh && ssh-keygen -q -t ed25519 -N '' -f " + key}
@@ -115,7 +115,7 @@ func (pb *playback) allowSSH(ctx context.Context, host string) error {
 
 	// The default key exchange takes a tenth of a second of processor time.
 	const options = "StrictHostKeyChecking accept-new\nKexAlgorithms curve25519-sha256\n"
-	err := pb.each(pb.scenario.Topology.Hosts(), func(h Host) error {
+	err := pb.forEachHost(pb.scenario.Topology.Hosts(), func(h Host) error {
 		return h.Put(ctx, "/root/.ssh/config", []byte(options), 0o600)
 	})
 	if err != nil {

@@ -17,13 +17,13 @@ func TestInstructions(t *testing.T) {
 		Rollback: []changeover.Step{{Description: "Stop.", Nodes: []string{"n2"}, Commands: []string{"four"}}},
 	}.String()
 	for title, want := range map[string][]instruction{
-		wayThere: {
+		planTitle: {
 			{" 1. On this machine: Copy: now.", []string{"c1"}, []string{"one", "two"}},
 			{" 2. On n1, n2 and n3: Start.", []string{"n1", "n2", "n3"}, []string{"three"}},
 		},
-		wayBack: {{" 1. On n2: Stop.", []string{"n2"}, []string{"four"}}},
+		rollbackTitle: {{" 1. On n2: Stop.", []string{"n2"}, []string{"four"}}},
 	} {
-		if got := instructions(text, title, "c1"); !reflect.DeepEqual(got, want) {
+		if got := parsePlan(text, title, "c1"); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %q", title, got)
 		}
 	}

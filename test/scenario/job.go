@@ -22,10 +22,10 @@ type job struct {
 	err  error
 }
 
-// watched repeats a command and records when it began and when it succeeded.
-const watched = `{ date +%%s.%%N; while :; do if ( %s ) >/dev/null 2>&1 </dev/null; then date +%%s.%%N; fi; sleep 0.02; done; } >%s`
+// watchScript repeats a command and records when it began and when it succeeded.
+const watchScript = `{ date +%%s.%%N; while :; do if ( %s ) >/dev/null 2>&1 </dev/null; then date +%%s.%%N; fi; sleep 0.02; done; } >%s`
 
-func (pb *playback) begin(ctx context.Context, s jobStep) error {
+func (pb *playback) startJob(ctx context.Context, s jobStep) error {
 	h, err := pb.lab.Host(s.host)
 	if err != nil {
 		return err
@@ -35,7 +35,7 @@ func (pb *playback) begin(ctx context.Context, s jobStep) error {
 	script := s.script
 	if s.repeated {
 		j.file = "/run/lab-watch-" + s.name
-		script = fmt.Sprintf(watched, "\n"+s.script+"\n", j.file)
+		script = fmt.Sprintf(watchScript, "\n"+s.script+"\n", j.file)
 	}
 
 	pb.jobs[s.name] = j
@@ -51,19 +51,19 @@ func (pb *playback) begin(ctx context.Context, s jobStep) error {
 	})
 }
 
-// end kills the job. Its output may be lost.
-func (j *job) end() {
+// stop kills the job. Its output may be lost.
+func (j *job) stop() {
 	j.cancel()
 	<-j.done
 }
 
-func (pb *playback) endJobs() {
+func (pb *playback) stopJobs() {
 	for _, j := range pb.jobs {
-		j.end()
+		j.stop()
 	}
 }
 
-func (j *job) ended() bool {
+func (j *job) hasEnded() bool {
 	select {
 	case <-j.done:
 		return true
@@ -72,60 +72,60 @@ func (j *job) ended() bool {
 	}
 }
 
-func (j *job) claim(c jobClaim) error {
-	if !j.ended() {
-		if c.how == "goes on" {
+func (j *job) checkClaim(c jobClaim) error {
+	if !j.hasEnded() {
+		if c.verb == "goes on" {
 			return nil
 		}
 		return fmt.Errorf("%s has not ended", c.name)
 	}
 	switch {
 	case j.err != nil:
-		return fmt.Errorf("%s did not finish: %w%s", c.name, j.err, indented(j.out))
-	case c.how == "goes on":
-		return fmt.Errorf("%s has ended with exit code %d%s", c.name, j.code, indented(j.out))
-	case c.how == "fails" && j.code == 0:
-		return fmt.Errorf("%s should have failed, but succeeded%s", c.name, indented(j.out))
-	case c.how == "ends" && j.code != 0:
-		return fmt.Errorf("%s ended with exit code %d%s", c.name, j.code, indented(j.out))
+		return fmt.Errorf("%s did not finish: %w%s", c.name, j.err, describeOutput(j.out))
+	case c.verb == "goes on":
+		return fmt.Errorf("%s has ended with exit code %d%s", c.name, j.code, describeOutput(j.out))
+	case c.verb == "fails" && j.code == 0:
+		return fmt.Errorf("%s should have failed, but succeeded%s", c.name, describeOutput(j.out))
+	case c.verb == "ends" && j.code != 0:
+		return fmt.Errorf("%s ended with exit code %d%s", c.name, j.code, describeOutput(j.out))
 	case !strings.Contains(j.out, c.text):
-		return fmt.Errorf("%s did not print %q%s", c.name, c.text, indented(j.out))
+		return fmt.Errorf("%s did not print %q%s", c.name, c.text, describeOutput(j.out))
 	}
 	return nil
 }
 
-// stall measures a watch's longest time without success, by its host's clock.
-func (pb *playback) stall(ctx context.Context, s stallStep) (note string, err error) {
+// measureStall measures a watch's longest time without success, by its host's clock.
+func (pb *playback) measureStall(ctx context.Context, s stallStep) (note string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	j := pb.jobs[s.name]
 	out, code, err := j.host.Run(ctx, "date +%s.%N && cat "+j.file)
 	if err == nil && code != 0 {
-		err = fmt.Errorf("exit code %d%s", code, indented(out))
+		err = fmt.Errorf("exit code %d%s", code, describeOutput(out))
 	}
 	if err != nil {
 		return "", fmt.Errorf("read the record of watch %s: %w", s.name, err)
 	}
 
-	now, longest, count, err := stallOf(out, j.since)
+	now, longest, count, err := longestStall(out, j.since)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", s.name, err)
 	}
 	j.since = now
 	note = fmt.Sprintf("%s: longest stall %.2f s, %d successes", s.name, longest.Seconds(), count)
-	pb.figures = append(pb.figures, note)
+	pb.measurements = append(pb.measurements, note)
 	if s.below > 0 && longest >= s.below {
 		return note, fmt.Errorf("%s stalled for %.2f s", s.name, longest.Seconds())
 	}
 	return note, nil
 }
 
-// stallOf parses timestamps, one per line: now, the start of the watch, then
+// longestStall parses timestamps, one per line: now, the start of the watch, then
 // its successes. It returns the longest gap after since, or after the start if
 // since is zero.
-func stallOf(text string, since float64) (now float64, longest time.Duration, count int, err error) {
+func longestStall(text string, since float64) (now float64, longest time.Duration, count int, err error) {
 	var gap float64
-	ever := false
+	succeeded := false
 	for i, line := range strings.Fields(text) {
 		at, err := strconv.ParseFloat(line, 64)
 		if err != nil {
@@ -138,7 +138,7 @@ func stallOf(text string, since float64) (now float64, longest time.Duration, co
 			since = max(since, at)
 		case at > now: // after this check began
 		default:
-			ever = true
+			succeeded = true
 			if at > since {
 				gap = max(gap, at-since)
 				since = at
@@ -146,7 +146,7 @@ func stallOf(text string, since float64) (now float64, longest time.Duration, co
 			}
 		}
 	}
-	if !ever {
+	if !succeeded {
 		return 0, 0, 0, fmt.Errorf("it has never succeeded")
 	}
 	gap = max(gap, now-since)

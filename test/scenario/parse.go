@@ -15,11 +15,11 @@ var labs = []string{"systemd", "kernel", "namespaces"}
 
 // Limits of a scenario. A lab has to fit on one machine.
 const (
-	maxHosts = 20
-	maxLinks = 3
-	maxTime  = time.Hour
-	maxTimes = 100 // of a repetition
-	maxDisk  = 1 << 40
+	maxHosts    = 20
+	maxLinks    = 3
+	maxDuration = time.Hour
+	maxRepeats  = 100 // of a repetition
+	maxDisk     = 1 << 40
 	// defaultTimeout limits a command that has no `within`.
 	defaultTimeout = 2 * time.Minute
 )
@@ -42,18 +42,18 @@ func Load(path string) (*Scenario, error) {
 // Parse reads a scenario from text; file names it in messages. It returns all
 // errors at once, as [config.Problems].
 func Parse(file, text string) (*Scenario, error) {
-	p := &parser{s: &Scenario{File: file}, jobs: map[string]bool{}, disks: map[string]config.Place{}}
-	p.s.Topology.Links = 1
-	p.lines(strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n"), 1)
+	p := &parser{scenario: &Scenario{File: file}, jobs: map[string]bool{}, disks: map[string]config.Place{}}
+	p.scenario.Topology.Links = 1
+	p.parseLines(strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n"), 1)
 	p.finish()
 	if err := p.problems.Err(); err != nil {
 		return nil, err
 	}
-	return p.s, nil
+	return p.scenario, nil
 }
 
-// lines parses lines; first is the number of the first one.
-func (p *parser) lines(lines []string, first int) {
+// parseLines parses lines; first is the number of the first one.
+func (p *parser) parseLines(lines []string, first int) {
 	for i := 0; i < len(lines); {
 		at := i
 		line := strings.TrimRight(lines[i], " \t")
@@ -61,9 +61,9 @@ func (p *parser) lines(lines []string, first int) {
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
-		place := config.Place{File: p.s.File, Line: first + at, Excerpt: line, Column: 1, Length: len(line)}
-		if blank(line[0]) {
-			p.problem(place, "this line is indented, but there is no block above it", "begin it at the left margin")
+		place := config.Place{File: p.scenario.File, Line: first + at, Excerpt: line, Column: 1, Length: len(line)}
+		if isBlank(line[0]) {
+			p.addProblem(place, "this line is indented, but there is no block above it", "begin it at the left margin")
 			continue
 		}
 		var body []string
@@ -72,26 +72,26 @@ func (p *parser) lines(lines []string, first int) {
 			i++
 		}
 		if words := strings.Fields(line); len(words) > 0 && words[0] == "repeat" {
-			p.repeat(place, words[1:], body)
+			p.parseRepeat(place, words[1:], body)
 			continue
 		}
-		p.line(place, line, block(body))
+		p.parseLine(place, line, dedent(body))
 	}
 }
 
 // continuesBlock reports whether a line is empty, indented or a comment.
 func continuesBlock(line string) bool {
-	return strings.TrimSpace(line) == "" || blank(line[0]) || line[0] == '#'
+	return strings.TrimSpace(line) == "" || isBlank(line[0]) || line[0] == '#'
 }
 
-// repeat reads the lines below it several times over.
-func (p *parser) repeat(place config.Place, words, body []string) {
+// parseRepeat reads the lines below it several times over.
+func (p *parser) parseRepeat(place config.Place, words, body []string) {
 	times := 0
 	if len(words) == 1 {
 		times, _ = strconv.Atoi(words[0])
 	}
-	if times < 1 || times > maxTimes || p.repeating {
-		p.problem(place, "repeat takes a number from 1 to "+strconv.Itoa(maxTimes)+", and cannot be nested", "such as: repeat 5")
+	if times < 1 || times > maxRepeats || p.repeating {
+		p.addProblem(place, "repeat takes a number from 1 to "+strconv.Itoa(maxRepeats)+", and cannot be nested", "such as: repeat 5")
 		return
 	}
 
@@ -103,14 +103,14 @@ func (p *parser) repeat(place config.Place, words, body []string) {
 		body[i] = strings.TrimPrefix(line, indentation)
 	}
 	if indentation == "" {
-		p.problem(place, "there is nothing to repeat", "indented lines below this one")
+		p.addProblem(place, "there is nothing to repeat", "indented lines below this one")
 		return
 	}
 
 	p.repeating = true
 	problemsBefore := len(p.problems)
 	for range times {
-		p.lines(body, place.Line+1)
+		p.parseLines(body, place.Line+1)
 		if len(p.problems) > problemsBefore {
 			break // report each problem only once
 		}
@@ -118,11 +118,11 @@ func (p *parser) repeat(place config.Place, words, body []string) {
 	p.repeating = false
 }
 
-func blank(c byte) bool { return c == ' ' || c == '\t' }
+func isBlank(c byte) bool { return c == ' ' || c == '\t' }
 
-// block is the indented lines without the first one's indentation, and without
+// dedent is the indented lines without the first one's indentation, and without
 // the empty lines around them.
-func block(lines []string) string {
+func dedent(lines []string) string {
 	var b strings.Builder
 	indentation := ""
 	empty := 0
@@ -151,7 +151,7 @@ func block(lines []string) string {
 }
 
 type parser struct {
-	s        *Scenario
+	scenario *Scenario
 	jobs     map[string]bool // name → it is a watch
 	disks    map[string]config.Place
 	problems config.Problems
@@ -159,65 +159,65 @@ type parser struct {
 	repeating bool
 }
 
-func (p *parser) problem(place config.Place, what, fix string) {
+func (p *parser) addProblem(place config.Place, what, fix string) {
 	p.problems = append(p.problems, config.Problem{Place: place, What: what, Fix: fix})
 }
 
-// line reads one line and the block below it.
-func (p *parser) line(place config.Place, line, body string) {
+// parseLine reads one line and the block below it.
+func (p *parser) parseLine(place config.Place, line, body string) {
 	words := strings.Fields(line)
 	if len(words) == 0 {
 		return // only unusual white space
 	}
 	r := &reader{parser: p, place: place, line: line, words: words[1:], body: body}
-	if topology := topologies[words[0]]; topology != nil {
-		if len(p.s.Steps) > 0 {
+	if topology := topologyParsers[words[0]]; topology != nil {
+		if len(p.scenario.Steps) > 0 {
 			r.fail(words[0], "the topology must come before the first step", "")
 			return
 		}
 		topology(r)
-		r.done()
+		r.finishLine()
 		return
 	}
 
-	step := steps[words[0]]
+	step := stepParsers[words[0]]
 	if step == nil {
-		r.fail(words[0], "unknown word "+words[0], "one of "+known())
+		r.fail(words[0], "unknown word "+words[0], "one of "+keywords())
 		return
 	}
 	action := step(r)
 	if action == nil {
 		return
 	}
-	r.done()
+	r.finishLine()
 	if !r.failed {
-		p.s.Steps = append(p.s.Steps, Step{Line: place.Line, Text: line, do: action})
+		p.scenario.Steps = append(p.scenario.Steps, Step{Line: place.Line, Text: line, action: action})
 	}
 }
 
 // finish runs the checks that need the whole file.
 func (p *parser) finish() {
-	whole := config.Place{File: p.s.File}
-	t := p.s.Topology
-	if len(p.s.Labs) == 0 {
-		p.problem(whole, "no lab is named that can play this", "a line such as: lab "+strings.Join(labs, " "))
+	whole := config.Place{File: p.scenario.File}
+	t := p.scenario.Topology
+	if len(p.scenario.Labs) == 0 {
+		p.addProblem(whole, "no lab is named that can play this", "a line such as: lab "+strings.Join(labs, " "))
 	}
 	if len(t.Nodes) == 0 && len(t.Clients) == 0 {
-		p.problem(whole, "there are no nodes", "a line such as: nodes n1 n2")
+		p.addProblem(whole, "there are no nodes", "a line such as: nodes n1 n2")
 	}
 	for name, place := range p.disks {
 		if !slices.Contains(t.Hosts(), name) {
-			p.problem(place.On(name), "there is no host "+name, "")
+			p.addProblem(place.On(name), "there is no host "+name, "")
 		}
 	}
 }
 
-func known() string {
+func keywords() string {
 	var list []string
-	for name := range topologies {
+	for name := range topologyParsers {
 		list = append(list, name)
 	}
-	for name := range steps {
+	for name := range stepParsers {
 		list = append(list, name)
 	}
 	list = append(list, "repeat")
@@ -228,27 +228,27 @@ func known() string {
 // reader parses the words of one line. It reports only the line's first error.
 type reader struct {
 	*parser
-	place  config.Place
-	line   string
-	words  []string // not read yet
-	body   string
-	used   bool // the block has been read
-	failed bool
+	place    config.Place
+	line     string
+	words    []string // not read yet
+	body     string
+	bodyUsed bool // the block has been read
+	failed   bool
 }
 
 func (r *reader) fail(word, what, fix string) {
 	if !r.failed {
-		r.problem(r.place.On(word), what, fix)
+		r.addProblem(r.place.On(word), what, fix)
 	}
 	r.failed = true
 }
 
-// done rejects leftover words or an unused block.
-func (r *reader) done() {
+// finishLine rejects leftover words or an unused block.
+func (r *reader) finishLine() {
 	if len(r.words) > 0 {
 		r.fail(r.words[0], "unexpected word", "")
 	}
-	if r.body != "" && !r.used {
+	if r.body != "" && !r.bodyUsed {
 		r.fail("", "nothing may be indented below this line", "")
 	}
 }
@@ -264,8 +264,8 @@ func (r *reader) word(what string) string {
 	return word
 }
 
-// next consumes the next word if it equals word.
-func (r *reader) next(word string) bool {
+// accept consumes the next word if it equals word.
+func (r *reader) accept(word string) bool {
 	if len(r.words) > 0 && r.words[0] == word {
 		r.words = r.words[1:]
 		return true
@@ -282,7 +282,7 @@ func (r *reader) rest(what string) []string {
 }
 
 func (r *reader) block(what string) string {
-	r.used = true
+	r.bodyUsed = true
 	if r.body == "" {
 		r.fail("", what+" is missing: indented lines below this one", "")
 	}
@@ -292,15 +292,15 @@ func (r *reader) block(what string) string {
 func (r *reader) duration() time.Duration {
 	word := r.word("a time such as 15s")
 	d, err := time.ParseDuration(word)
-	if err != nil || d <= 0 || d > maxTime {
+	if err != nil || d <= 0 || d > maxDuration {
 		r.fail(word, word+" is not a time between 0 and 1h", "such as 300ms, 15s, 2m")
 	}
 	return d
 }
 
 func (r *reader) host(word string) string {
-	if !slices.Contains(r.s.Topology.Hosts(), word) {
-		r.fail(word, "there is no host "+word, "one of "+strings.Join(r.s.Topology.Hosts(), ", "))
+	if !slices.Contains(r.scenario.Topology.Hosts(), word) {
+		r.fail(word, "there is no host "+word, "one of "+strings.Join(r.scenario.Topology.Hosts(), ", "))
 	}
 	return word
 }
@@ -308,9 +308,9 @@ func (r *reader) host(word string) string {
 func (r *reader) hosts(word string) []string {
 	switch word {
 	case "all":
-		return r.s.Topology.Members()
+		return r.scenario.Topology.Members()
 	case "nodes":
-		return r.s.Topology.Nodes
+		return r.scenario.Topology.Nodes
 	}
 	list := strings.Split(word, ",")
 	for _, name := range list {
@@ -323,7 +323,7 @@ func (r *reader) hosts(word string) []string {
 func (r *reader) members(word string) []string {
 	list := r.hosts(word)
 	for _, name := range list {
-		if slices.Contains(r.s.Topology.Clients, name) {
+		if slices.Contains(r.scenario.Topology.Clients, name) {
 			r.fail(word, name+" is a client: it has no daemon", "")
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// steps maps each step keyword to its parser, which may return nil on an error.
-var steps = map[string]func(*reader) action{
+// stepParsers maps each step keyword to its parser, which may return nil on an error.
+var stepParsers = map[string]func(*reader) action{
 	"config":     readConfig,
 	"file":       readFile,
 	"copy":       readCopy,
@@ -49,8 +49,8 @@ func readCable(verb string) func(*reader) action {
 		if len(r.words) > 0 {
 			word := r.word("")
 			link, err := strconv.Atoi(word)
-			if err != nil || link < 1 || link > r.s.Topology.Links {
-				r.fail(word, "there is no link "+word, "a number from 1 to "+strconv.Itoa(r.s.Topology.Links)+"; none means all")
+			if err != nil || link < 1 || link > r.scenario.Topology.Links {
+				r.fail(word, "there is no link "+word, "a number from 1 to "+strconv.Itoa(r.scenario.Topology.Links)+"; none means all")
 			}
 			step.link = link
 		}
@@ -59,7 +59,7 @@ func readCable(verb string) func(*reader) action {
 }
 
 func readConfig(r *reader) action {
-	hosts := r.s.Topology.Members()
+	hosts := r.scenario.Topology.Members()
 	if len(r.words) > 0 {
 		hosts = r.members(r.word(""))
 	}
@@ -120,9 +120,9 @@ func readFile(r *reader) action {
 	return step
 }
 
-// colon splits the rest of the line at its first colon, provided that one to
+// splitAtColon splits the rest of the line at its first colon, provided that one to
 // five words precede it: the hosts and the expected result.
-func (r *reader) colon() (head []string, script string, ok bool) {
+func (r *reader) splitAtColon() (head []string, script string, ok bool) {
 	if len(r.words) == 0 {
 		return nil, "", false
 	}
@@ -147,16 +147,16 @@ func (r *reader) colon() (head []string, script string, ok bool) {
 }
 
 func readRun(r *reader) action {
-	head, script, ok := r.colon()
+	head, script, ok := r.splitAtColon()
 	if !ok {
 		r.fail("", "expected: run HOSTS: COMMAND", "run n1: systemctl is-active web")
 		return nil
 	}
-	step := runStep{hosts: r.hosts(head[0]), within: defaultTimeout}
+	step := runStep{hosts: r.hosts(head[0]), timeout: defaultTimeout}
 	r.words = head[1:]
-	step.command.code = r.ending()
-	if r.next("within") {
-		step.within = r.duration()
+	step.command.code = r.exitCode()
+	if r.accept("within") {
+		step.timeout = r.duration()
 	}
 	if script == "" {
 		script = "set -e\n" + r.block("the command")
@@ -165,13 +165,13 @@ func readRun(r *reader) action {
 	return step
 }
 
-// ending reads an optional "fails" or "exits N" and returns the expected exit
+// exitCode reads an optional "fails" or "exits N" and returns the expected exit
 // code.
-func (r *reader) ending() int {
+func (r *reader) exitCode() int {
 	switch {
-	case r.next("fails"):
+	case r.accept("fails"):
 		return anyFailure
-	case r.next("exits"):
+	case r.accept("exits"):
 		word := r.word("an exit code")
 		code, err := strconv.Atoi(word)
 		if err != nil || code < 0 || code > 255 {
@@ -191,7 +191,7 @@ func readOrder(r *reader) action {
 }
 
 func (r *reader) job(repeated bool) action {
-	head, script, ok := r.colon()
+	head, script, ok := r.splitAtColon()
 	if !ok || len(head) != 2 {
 		r.fail("", "expected: HOST NAME: COMMAND", "background c1 download: curl -O http://10.77.1.100/large")
 		return nil
@@ -205,7 +205,7 @@ func (r *reader) job(repeated bool) action {
 
 	_, taken := r.jobs[name]
 	switch {
-	case !jobName.MatchString(name) || slices.Contains(r.s.Topology.Hosts(), name):
+	case !jobName.MatchString(name) || slices.Contains(r.scenario.Topology.Hosts(), name):
 		r.fail(name, name+" is not a valid command name", "letters, digits, - and _; not the name of a host")
 	case taken:
 		r.fail(name, name+" was started above", "another name")
@@ -220,7 +220,7 @@ func readStall(r *reader) action {
 	if isWatch := r.jobs[step.name]; !isWatch {
 		r.fail(step.name, "no watch with the name "+step.name+" was started above", "")
 	}
-	if r.next("below") {
+	if r.accept("below") {
 		step.below = r.duration()
 	}
 	return step

@@ -85,8 +85,8 @@ stall web below 500ms
 		t.Fatalf("%d steps instead of %d", len(s.Steps), len(want))
 	}
 	for i, step := range s.Steps {
-		if !reflect.DeepEqual(step.do, want[i]) {
-			t.Errorf("line %d: %s\n got %#v\nwant %#v", step.Line, step.Text, step.do, want[i])
+		if !reflect.DeepEqual(step.action, want[i]) {
+			t.Errorf("line %d: %s\n got %#v\nwant %#v", step.Line, step.Text, step.action, want[i])
 		}
 	}
 }
@@ -103,8 +103,8 @@ func TestRepeat(t *testing.T) {
 	if want := "8 order move web n2, 10 run n1:, 8 order move web n2, 10 run n1:, 13 wait 1s"; strings.Join(got, ", ") != want {
 		t.Errorf("got %s", strings.Join(got, ", "))
 	}
-	if run, ok := s.Steps[3].do.(runStep); !ok || run.command.script != "set -e\none\ntwo\n" {
-		t.Errorf("got %#v", s.Steps[3].do)
+	if run, ok := s.Steps[3].action.(runStep); !ok || run.command.script != "set -e\none\ntwo\n" {
+		t.Errorf("got %#v", s.Steps[3].action)
 	}
 }
 
@@ -175,7 +175,7 @@ func TestScenarios(t *testing.T) {
 		}
 		for _, step := range s.Steps {
 			// Files in bin/ are built just before a scenario is played.
-			if do, ok := step.do.(copyStep); ok && do.host == "" && !strings.HasPrefix(do.from, "bin/") {
+			if do, ok := step.action.(copyStep); ok && do.host == "" && !strings.HasPrefix(do.from, "bin/") {
 				if _, err := os.Stat(filepath.Join("../..", do.from)); err != nil {
 					t.Errorf("%s:%d: %v", file, step.Line, err)
 				}
@@ -213,7 +213,7 @@ func FuzzParse(f *testing.F) {
 		if err == nil {
 			for _, step := range s.Steps {
 				written(step.Line, step.Text)
-				if step.do == nil {
+				if step.action == nil {
 					t.Fatalf("line %d does nothing", step.Line)
 				}
 			}

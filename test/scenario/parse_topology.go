@@ -9,8 +9,8 @@ import (
 	"haven/test/machine"
 )
 
-// topologies maps each topology keyword to its parser.
-var topologies = map[string]func(*reader){
+// topologyParsers maps each topology keyword to its parser.
+var topologyParsers = map[string]func(*reader){
 	"lab":      readLab,
 	"nodes":    readHosts(func(t *Topology) *[]string { return &t.Nodes }),
 	"witness":  readHosts(func(t *Topology) *[]string { return &t.Witnesses }),
@@ -24,15 +24,15 @@ var topologies = map[string]func(*reader){
 
 func readHosts(list func(*Topology) *[]string) func(*reader) {
 	return func(r *reader) {
-		to := list(&r.s.Topology)
+		to := list(&r.scenario.Topology)
 		for _, name := range r.rest("a name") {
 			switch {
 			case r.failed:
 			case !hostName.MatchString(name) || name == "all" || name == "nodes":
 				r.fail(name, name+" is not a valid host name", "up to 15 of a-z, 0-9, - and _, a letter first")
-			case slices.Contains(r.s.Topology.Hosts(), name):
+			case slices.Contains(r.scenario.Topology.Hosts(), name):
 				r.fail(name, name+" is already defined", "")
-			case len(r.s.Topology.Hosts()) == maxHosts:
+			case len(r.scenario.Topology.Hosts()) == maxHosts:
 				r.fail(name, "more than "+strconv.Itoa(maxHosts)+" hosts", "")
 			default:
 				*to = append(*to, name)
@@ -46,7 +46,7 @@ func readLab(r *reader) {
 		if !slices.Contains(labs, name) {
 			r.fail(name, "there is no lab "+name, "one of "+strings.Join(labs, ", "))
 		}
-		r.s.Labs = append(r.s.Labs, name)
+		r.scenario.Labs = append(r.scenario.Labs, name)
 	}
 }
 
@@ -56,7 +56,7 @@ func readLinks(r *reader) {
 	if err != nil || n < 1 || n > maxLinks {
 		r.fail(word, "the number of links is 1, 2 or 3", "")
 	}
-	r.s.Topology.Links = n
+	r.scenario.Topology.Links = n
 }
 
 func readPackages(r *reader) {
@@ -64,7 +64,7 @@ func readPackages(r *reader) {
 		if !debName.MatchString(name) {
 			r.fail(name, name+" is not a Debian package name", "")
 		}
-		r.s.Topology.Packages = append(r.s.Topology.Packages, name)
+		r.scenario.Topology.Packages = append(r.scenario.Topology.Packages, name)
 	}
 }
 
@@ -74,17 +74,17 @@ func readRequires(r *reader) {
 		if !slices.Contains(machine.Features(), feature) {
 			r.fail(name, "there is no feature "+name, fmt.Sprint("one of ", machine.Features()))
 		}
-		r.s.Requires = append(r.s.Requires, feature)
+		r.scenario.Requires = append(r.scenario.Requires, feature)
 	}
 }
 
 func readPrograms(r *reader) {
 	for _, name := range r.rest("the directory of a Go program") {
-		p, ok := programOf(name)
+		p, ok := parseProgram(name)
 		if !ok {
 			r.fail(name, name+" is not a directory of this module", "such as test/traffic, or director/ipvs.test for the tests of ipvs")
 		}
-		r.s.Programs = append(r.s.Programs, p)
+		r.scenario.Programs = append(r.scenario.Programs, p)
 	}
 }
 
@@ -97,10 +97,10 @@ func readDisk(r *reader) {
 		return
 	}
 	r.disks[name] = r.place
-	if r.s.Topology.Disks == nil {
-		r.s.Topology.Disks = map[string][]int64{}
+	if r.scenario.Topology.Disks == nil {
+		r.scenario.Topology.Disks = map[string][]int64{}
 	}
-	r.s.Topology.Disks[name] = append(r.s.Topology.Disks[name], size)
+	r.scenario.Topology.Disks[name] = append(r.scenario.Topology.Disks[name], size)
 }
 
 func parseSize(word string) (int64, bool) {

@@ -57,23 +57,23 @@ func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	pb := &playback{
-		player:   p,
-		scenario: s,
-		lab:      l,
-		began:    time.Now(),
-		away:     map[string]bool{},
-		jobs:     map[string]*job{},
+		player:      p,
+		scenario:    s,
+		lab:         l,
+		began:       time.Now(),
+		unreachable: map[string]bool{},
+		jobs:        map[string]*job{},
 	}
-	defer pb.endJobs()
+	defer pb.stopJobs()
 	if err := pb.prepare(ctx); err != nil {
 		return fmt.Errorf("prepare the hosts for %s: %w", s.File, err)
 	}
 
-	pb.fault = time.Now()
+	pb.lastAction = time.Now()
 	for _, step := range s.Steps {
 		fmt.Fprintf(p.Out, "%8.2f  %s", time.Since(pb.began).Seconds(), step.summary())
 		begin := time.Now()
-		note, err := pb.step(ctx, step)
+		note, err := pb.runStep(ctx, step)
 		if took := time.Since(begin); took > 50*time.Millisecond {
 			fmt.Fprintf(p.Out, "  (%.2f s)", took.Seconds())
 		}
@@ -87,14 +87,14 @@ func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 				What:  err.Error(),
 			}}
 			fmt.Fprintln(p.Out, err)
-			pb.explain()
+			pb.printDiagnostics()
 			return err
 		}
 		fmt.Fprintln(p.Out)
 	}
 
 	fmt.Fprintf(p.Out, "%8.2f  done\n", time.Since(pb.began).Seconds())
-	for _, figure := range pb.figures {
+	for _, figure := range pb.measurements {
 		fmt.Fprintf(p.Out, "          %s\n", figure)
 	}
 	return nil
@@ -102,7 +102,7 @@ func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 
 // summary returns the step as one line, including the block of a run step.
 func (s Step) summary() string {
-	step, isRun := s.do.(runStep)
+	step, isRun := s.action.(runStep)
 	if !isRun || !strings.HasSuffix(s.Text, ":") {
 		return s.Text
 	}
@@ -112,15 +112,15 @@ func (s Step) summary() string {
 
 // playback is the state of a running scenario.
 type playback struct {
-	player   *Player
-	scenario *Scenario
-	lab      Lab
-	began    time.Time
-	fault    time.Time       // start of the last step that was not an expectation
-	away     map[string]bool // hosts that are off or paused: they are not asked
-	jobs     map[string]*job
-	figures  []string
-	ssh      bool // root can log in on the nodes
+	player       *Player
+	scenario     *Scenario
+	lab          Lab
+	began        time.Time
+	lastAction   time.Time       // start of the last step that was not an expectation
+	unreachable  map[string]bool // hosts that are off or paused: they are not asked
+	jobs         map[string]*job
+	measurements []string
+	sshReady     bool // root can log in on the nodes
 }
 
 // prepare installs the programs, the unit and the key.
@@ -130,7 +130,7 @@ func (pb *playback) prepare(ctx context.Context) error {
 	if err := pb.player.Build(ctx, pb.scenario); err != nil {
 		return err
 	}
-	err := pb.each(pb.scenario.Topology.Hosts(), func(h Host) error {
+	err := pb.forEachHost(pb.scenario.Topology.Hosts(), func(h Host) error {
 		for _, p := range pb.scenario.Programs {
 			if err := h.Put(ctx, programDir+p.Name(), pb.player.built[p], 0o755); err != nil {
 				return err
@@ -143,8 +143,8 @@ func (pb *playback) prepare(ctx context.Context) error {
 	}
 
 	keys := key.Keys{key.New()}
-	return pb.each(pb.scenario.Topology.Members(), func(h Host) error {
-		if err := put(ctx, h, pb.player.Programs); err != nil {
+	return pb.forEachHost(pb.scenario.Topology.Members(), func(h Host) error {
+		if err := installPrograms(ctx, h, pb.player.Programs); err != nil {
 			return err
 		}
 		if err := h.Put(ctx, unitFile, pb.player.Programs.Unit, 0o644); err != nil {
@@ -161,15 +161,15 @@ func (pb *playback) prepare(ctx context.Context) error {
 	})
 }
 
-func put(ctx context.Context, h Host, p Programs) error {
+func installPrograms(ctx context.Context, h Host, p Programs) error {
 	if err := h.Put(ctx, havendFile, p.Havend, 0o755); err != nil {
 		return err
 	}
 	return h.Put(ctx, havenFile, p.Haven, 0o755)
 }
 
-// each calls do for the named hosts in parallel.
-func (pb *playback) each(names []string, do func(Host) error) error {
+// forEachHost calls do for the named hosts in parallel.
+func (pb *playback) forEachHost(names []string, do func(Host) error) error {
 	failures := make([]error, len(names))
 	var all sync.WaitGroup
 	for i, name := range names {
@@ -193,18 +193,18 @@ func run(ctx context.Context, h Host, c command, text string) error {
 	out, code, err := h.Run(ctx, c.script)
 	switch {
 	case err != nil:
-		return fmt.Errorf("it did not finish: %w%s", err, indented(out))
+		return fmt.Errorf("it did not finish: %w%s", err, describeOutput(out))
 	case c.code == anyFailure && code == 0:
-		return fmt.Errorf("it should have failed, but succeeded%s", indented(out))
+		return fmt.Errorf("it should have failed, but succeeded%s", describeOutput(out))
 	case c.code >= 0 && code != c.code:
-		return fmt.Errorf("it ended with exit code %d instead of %d%s", code, c.code, indented(out))
+		return fmt.Errorf("it ended with exit code %d instead of %d%s", code, c.code, describeOutput(out))
 	case !strings.Contains(out, text):
-		return fmt.Errorf("it did not print %q%s", text, indented(out))
+		return fmt.Errorf("it did not print %q%s", text, describeOutput(out))
 	}
 	return nil
 }
 
-func indented(text string) string {
+func describeOutput(text string) string {
 	text = strings.TrimSpace(text)
 	if text == "" {
 		return "; it printed nothing"
@@ -212,46 +212,46 @@ func indented(text string) string {
 	return "; it printed:\n        " + strings.ReplaceAll(text, "\n", "\n        ")
 }
 
-// step executes one step. The note, if any, is printed below it.
-func (pb *playback) step(ctx context.Context, s Step) (note string, err error) {
-	switch do := s.do.(type) {
+// runStep executes one step. The note, if any, is printed below it.
+func (pb *playback) runStep(ctx context.Context, s Step) (note string, err error) {
+	switch do := s.action.(type) {
 	case expectStep:
 		return pb.expect(ctx, do)
 	case stallStep:
-		return pb.stall(ctx, do)
+		return pb.measureStall(ctx, do)
 	case waitStep:
 		if process.Pause(ctx, do.time) != nil {
 			err = ctx.Err()
 		}
 		return "", err
 	case jobStep:
-		return "", pb.begin(ctx, do)
+		return "", pb.startJob(ctx, do)
 	case endStep:
-		pb.fault = time.Now()
-		pb.jobs[do.name].end()
+		pb.lastAction = time.Now()
+		pb.jobs[do.name].stop()
 		return "", nil
 	}
 
-	pb.fault = time.Now()
-	switch do := s.do.(type) {
+	pb.lastAction = time.Now()
+	switch do := s.action.(type) {
 	case daemonStep:
 		return "", pb.shell(ctx, do.hosts, command{script: do.script()}, defaultTimeout)
 	case runStep:
-		return "", pb.shell(ctx, do.hosts, do.command, do.within)
+		return "", pb.shell(ctx, do.hosts, do.command, do.timeout)
 	case hostStep:
-		return "", pb.host(ctx, do)
+		return "", pb.runHostStep(ctx, do)
 	case orderStep:
 		return "", pb.order(ctx, do)
 	case fileStep:
 		ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 		defer cancel()
-		return "", pb.each(do.hosts, func(h Host) error { return h.Put(ctx, do.path, []byte(do.content), do.mode) })
+		return "", pb.forEachHost(do.hosts, func(h Host) error { return h.Put(ctx, do.path, []byte(do.content), do.mode) })
 	case followStep:
 		return "", pb.follow(ctx, do)
 	case copyStep:
 		return "", pb.copy(ctx, do)
 	}
-	return "", fmt.Errorf("unknown step type %T", s.do)
+	return "", fmt.Errorf("unknown step type %T", s.action)
 }
 
 // copy copies a file to hosts, from the repository or from another host.
@@ -263,7 +263,7 @@ func (pb *playback) copy(ctx context.Context, s copyStep) error {
 		if err != nil {
 			return err
 		}
-		return pb.each(s.hosts, func(h Host) error { return h.Put(ctx, s.path, []byte(out), 0o600) })
+		return pb.forEachHost(s.hosts, func(h Host) error { return h.Put(ctx, s.path, []byte(out), 0o600) })
 	}
 	from := filepath.Join(pb.player.Repository, s.from)
 	info, err := os.Stat(from)
@@ -274,7 +274,7 @@ func (pb *playback) copy(ctx context.Context, s copyStep) error {
 	if err != nil {
 		return err
 	}
-	return pb.each(s.hosts, func(h Host) error { return h.Put(ctx, s.path, content, info.Mode().Perm()) })
+	return pb.forEachHost(s.hosts, func(h Host) error { return h.Put(ctx, s.path, content, info.Mode().Perm()) })
 }
 
 // read returns the text of a file on a host.
@@ -287,7 +287,7 @@ func (pb *playback) read(ctx context.Context, host, file string) (string, error)
 	}
 	out, code, err := h.Run(ctx, "cat "+file)
 	if err == nil && code != 0 {
-		err = fmt.Errorf("exit code %d%s", code, indented(out))
+		err = fmt.Errorf("exit code %d%s", code, describeOutput(out))
 	}
 	if err != nil {
 		return "", fmt.Errorf("read %s on %s: %w", file, host, err)
@@ -295,23 +295,23 @@ func (pb *playback) read(ctx context.Context, host, file string) (string, error)
 	return out, nil
 }
 
-func (pb *playback) shell(ctx context.Context, hosts []string, c command, within time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+func (pb *playback) shell(ctx context.Context, hosts []string, c command, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return pb.each(hosts, func(h Host) error { return run(ctx, h, c, "") })
+	return pb.forEachHost(hosts, func(h Host) error { return run(ctx, h, c, "") })
 }
 
-// host executes a hostStep.
-func (pb *playback) host(ctx context.Context, s hostStep) error {
+// runHostStep executes a hostStep.
+func (pb *playback) runHostStep(ctx context.Context, s hostStep) error {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
-	err := pb.each(s.hosts, func(h Host) error { return pb.applyToHost(ctx, s, h) })
+	err := pb.forEachHost(s.hosts, func(h Host) error { return pb.applyToHost(ctx, s, h) })
 	for _, name := range s.hosts {
 		switch s.verb {
 		case "power-cut", "pause":
-			pb.away[name] = true
+			pb.unreachable[name] = true
 		case "power-on", "resume":
-			delete(pb.away, name)
+			delete(pb.unreachable, name)
 		}
 	}
 	return err
@@ -335,9 +335,9 @@ func (pb *playback) applyToHost(ctx context.Context, s hostStep, h Host) error {
 		return h.Resume()
 	case "upgrade":
 		if pb.player.Next != nil {
-			return put(ctx, h, *pb.player.Next)
+			return installPrograms(ctx, h, *pb.player.Next)
 		}
-		return put(ctx, h, pb.player.Programs)
+		return installPrograms(ctx, h, pb.player.Programs)
 	case "cut":
 		return pb.forLinks(s.link, h.Cut)
 	case "join":
@@ -391,7 +391,7 @@ func (pb *playback) order(ctx context.Context, s orderStep) error {
 
 	var failures []error
 	for _, name := range pb.scenario.Topology.Members() {
-		if pb.away[name] {
+		if pb.unreachable[name] {
 			continue
 		}
 		if err := pb.checkDaemonResponds(ctx, name); err != nil {
@@ -421,8 +421,8 @@ func (pb *playback) checkDaemonResponds(ctx context.Context, name string) error 
 	return nil
 }
 
-// explain prints the status and logs of every node and witness.
-func (pb *playback) explain() {
+// printDiagnostics prints the status and logs of every node and witness.
+func (pb *playback) printDiagnostics() {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	for _, name := range pb.scenario.Topology.Members() {
@@ -430,23 +430,23 @@ func (pb *playback) explain() {
 		if err != nil {
 			continue
 		}
-		if pb.away[name] {
-			fmt.Fprintf(pb.player.Out, "===== %s is off or paused; its console:\n%s\n", name, last(h.Console()))
+		if pb.unreachable[name] {
+			fmt.Fprintf(pb.player.Out, "===== %s is off or paused; its console:\n%s\n", name, tail(h.Console()))
 			continue
 		}
-		one, done := context.WithTimeout(ctx, 10*time.Second)
-		out, _, err := h.Run(one, "haven status --why 2>&1; "+journal)
-		done()
+		hostCtx, cancelHost := context.WithTimeout(ctx, 10*time.Second)
+		out, _, err := h.Run(hostCtx, "haven status --why 2>&1; "+printLogs)
+		cancelHost()
 		if err != nil {
-			fmt.Fprintf(pb.player.Out, "===== %s does not answer: %v; its console:\n%s\n", name, err, last(h.Console()))
+			fmt.Fprintf(pb.player.Out, "===== %s does not answer: %v; its console:\n%s\n", name, err, tail(h.Console()))
 			continue
 		}
 		fmt.Fprintf(pb.player.Out, "===== %s\n%s\n", name, out)
 	}
 }
 
-// last returns the last 60 lines of a text.
-func last(text string) string {
+// tail returns the last 60 lines of a text.
+func tail(text string) string {
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	return strings.Join(lines[max(0, len(lines)-60):], "\n")
 }

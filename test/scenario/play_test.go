@@ -239,12 +239,12 @@ func TestStallOf(t *testing.T) {
 		{"10.0 5.0", 0, 0, 0, true},
 		{"10.0 x", 0, 0, 0, true},
 	} {
-		now, got, count, err := stallOf(c.text, c.since)
+		now, got, count, err := longestStall(c.text, c.since)
 		if (err != nil) != c.err || got.Round(time.Millisecond) != c.want || count != c.count || err == nil && now != 10 {
 			t.Errorf("%q since %v: %v, %d, %v", c.text, c.since, got, count, err)
 		}
 	}
-	if _, _, _, err := stallOf("10.0", 0); errors.Is(err, nil) {
+	if _, _, _, err := longestStall("10.0", 0); errors.Is(err, nil) {
 		t.Error("a watch that never succeeded has a stall")
 	}
 }

@@ -24,8 +24,8 @@ type Program struct {
 	Test    bool   // build its test binary
 }
 
-// programOf parses a name such as test/traffic or director/ipvs.test.
-func programOf(word string) (Program, bool) {
+// parseProgram parses a name such as test/traffic or director/ipvs.test.
+func parseProgram(word string) (Program, bool) {
 	dir, isTest := strings.CutSuffix(word, ".test")
 	valid := filepath.IsLocal(dir) && dir == path.Clean(dir) && dir != "."
 	return Program{Package: dir, Test: isTest}, valid

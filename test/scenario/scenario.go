@@ -20,13 +20,13 @@ type Scenario struct {
 
 // Step is one action or expectation.
 type Step struct {
-	Line int    // from 1
-	Text string // as written, without its block
-	do   action
+	Line   int    // from 1
+	Text   string // as written, without its block
+	action action
 }
 
-// On reports whether a lab can play the scenario.
-func (s *Scenario) On(lab string) bool {
+// Supports reports whether a lab can play the scenario.
+func (s *Scenario) Supports(lab string) bool {
 	return slices.Contains(s.Labs, lab)
 }
 
@@ -61,7 +61,7 @@ type (
 	runStep struct {
 		hosts   []string
 		command command
-		within  time.Duration
+		timeout time.Duration
 	}
 	orderStep struct{ words []string }
 	// jobStep begins a background job, or a watch.
@@ -115,5 +115,5 @@ type (
 		text    string
 	}
 	// jobClaim: how is ends, fails, prints or "goes on".
-	jobClaim struct{ name, how, text string }
+	jobClaim struct{ name, verb, text string }
 )

@@ -28,8 +28,8 @@ import (
 
 const (
 	suite = "bookworm"
-	// layout is part of every cache key: change it to rebuild all trees.
-	layout = "1"
+	// cacheVersion is part of every cache key: change it to rebuild all trees.
+	cacheVersion = "1"
 	// buildTimeout limits the build of a tree, including downloads.
 	buildTimeout = 15 * time.Minute
 )
@@ -41,7 +41,7 @@ const (
 func Root(ctx context.Context, packages []string) (dir string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
-	packages = list(packages)
+	packages = normalize(packages)
 
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -52,7 +52,7 @@ func Root(ctx context.Context, packages []string) (dir string, err error) {
 		return "", fmt.Errorf("make the cache for root trees: %w", err)
 	}
 
-	dir = filepath.Join(cache, key(packages))
+	dir = filepath.Join(cache, cacheKey(packages))
 	unlock, err := Lock(ctx, dir+".lock")
 	if err != nil {
 		return "", fmt.Errorf("wait for another program that makes the root tree %s: %w", dir, err)
@@ -135,16 +135,16 @@ func removeTree(dir string) error {
 	return nil
 }
 
-// list returns the packages sorted, without duplicates.
-func list(packages []string) []string {
+// normalize returns the packages sorted, without duplicates.
+func normalize(packages []string) []string {
 	packages = slices.Clone(packages)
 	slices.Sort(packages)
 	return slices.Compact(packages)
 }
 
-// key names the directory of a tree. The packages must be sorted.
-func key(packages []string) string {
-	sum := sha256.Sum256([]byte(layout + " " + suite + " " + strings.Join(packages, " ")))
+// cacheKey names the directory of a tree. The packages must be sorted.
+func cacheKey(packages []string) string {
+	sum := sha256.Sum256([]byte(cacheVersion + " " + suite + " " + strings.Join(packages, " ")))
 	return suite + "-" + hex.EncodeToString(sum[:8])
 }
 
@@ -193,7 +193,7 @@ func Install(ctx context.Context, log io.Writer, programs ...Program) error {
 			packages = append(packages, p.Package)
 		}
 	}
-	packages = list(packages)
+	packages = normalize(packages)
 	if len(packages) == 0 {
 		return nil
 	}

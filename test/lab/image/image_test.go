@@ -82,11 +82,11 @@ func exists(path string) bool {
 }
 
 func TestKey(t *testing.T) {
-	one := key(list([]string{"systemd", "dbus", "systemd"}))
-	if other := key(list([]string{"dbus", "systemd"})); one != other {
+	one := cacheKey(normalize([]string{"systemd", "dbus", "systemd"}))
+	if other := cacheKey(normalize([]string{"dbus", "systemd"})); one != other {
 		t.Errorf("the same packages in another order have another key: %s and %s", one, other)
 	}
-	if other := key(list([]string{"dbus"})); one == other {
+	if other := cacheKey(normalize([]string{"dbus"})); one == other {
 		t.Errorf("other packages have the same key %s", one)
 	}
 }

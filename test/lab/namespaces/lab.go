@@ -21,8 +21,8 @@ import (
 
 // These directories survive a power cut.
 var (
-	own  = []string{"/root", "/var/lib"}
-	over = []string{"/etc", "/usr/local/sbin", "/usr/local/bin"}
+	emptyDirs   = []string{"/root", "/var/lib"}
+	overlayDirs = []string{"/etc", "/usr/local/sbin", "/usr/local/bin"}
 )
 
 // Lab is a lab.Lab for scenarios.
@@ -42,13 +42,13 @@ func Open(ctx context.Context, t scenario.Topology) (*Lab, error) {
 	if len(t.Disks) > 0 {
 		return nil, errors.New("hosts of the lab of namespaces have no disks of their own: play it in the kernel lab")
 	}
-	if missing := missing(ctx, t.Packages); len(missing) > 0 {
+	if missing := missingPackages(ctx, t.Packages); len(missing) > 0 {
 		return nil, fmt.Errorf("%w: %s", ErrMissing, strings.Join(missing, " "))
 	}
 
 	topology := lab.Topology{Links: lab.Links(t.Links)}
 	for i, name := range t.Hosts() {
-		topology.Nodes = append(topology.Nodes, lab.NodeSpec{Name: name, Host: 11 + i, EmptyDirs: own, OverlayDirs: over})
+		topology.Nodes = append(topology.Nodes, lab.NodeSpec{Name: name, Host: 11 + i, EmptyDirs: emptyDirs, OverlayDirs: overlayDirs})
 	}
 	built, err := lab.New(topology)
 	if err != nil {
@@ -69,12 +69,12 @@ func Open(ctx context.Context, t scenario.Topology) (*Lab, error) {
 	return l, nil
 }
 
-// basic are programs that scenarios use without naming their packages, since the other labs install them.
-var basic = []struct{ program, debianPackage string }{{"ip", "iproute2"}, {"pgrep", "procps"}, {"ping", "iputils-ping"}}
+// basePrograms are programs that scenarios use without naming their packages, since the other labs install them.
+var basePrograms = []struct{ program, debianPackage string }{{"ip", "iproute2"}, {"pgrep", "procps"}, {"ping", "iputils-ping"}}
 
-// missing returns the packages that are not installed.
-func missing(ctx context.Context, packages []string) (list []string) {
-	for _, b := range basic {
+// missingPackages returns the packages that are not installed.
+func missingPackages(ctx context.Context, packages []string) (list []string) {
+	for _, b := range basePrograms {
 		if _, err := exec.LookPath(b.program); err != nil && !slices.Contains(packages, b.debianPackage) {
 			list = append(list, b.debianPackage)
 		}
@@ -122,7 +122,7 @@ func (h *Host) run(ctx context.Context, input []byte, script string, args ...str
 
 // Put writes a file in the host.
 func (h *Host) Put(ctx context.Context, path string, content []byte, mode fs.FileMode) error {
-	out, code, err := h.run(ctx, content, lab.WriteFile, path, fmt.Sprintf("%o", mode.Perm()))
+	out, code, err := h.run(ctx, content, lab.WriteFileScript, path, fmt.Sprintf("%o", mode.Perm()))
 	if err == nil && code != 0 {
 		err = fmt.Errorf("exit code %d: %s", code, strings.TrimSpace(out))
 	}
@@ -156,22 +156,22 @@ func (h *Host) PowerOn(context.Context) error {
 }
 
 // Cut implements scenario.Host.
-func (h *Host) Cut(link int) error { return h.cable(link, true, h.Node.Cut) }
+func (h *Host) Cut(link int) error { return h.setCable(link, true, h.Node.Cut) }
 
 // Join implements scenario.Host.
-func (h *Host) Join(link int) error { return h.cable(link, false, h.Node.Join) }
+func (h *Host) Join(link int) error { return h.setCable(link, false, h.Node.Join) }
 
-func (h *Host) cable(link int, out bool, do func(int) error) error {
+func (h *Host) setCable(link int, unplugged bool, apply func(int) error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if link < 1 || link > len(h.cut) {
 		return fmt.Errorf("%s has no link %d", h.Name(), link)
 	}
-	h.cut[link-1] = out
+	h.cut[link-1] = unplugged
 	if h.PID() == 0 {
 		return nil // PowerOn applies it
 	}
-	return do(link - 1)
+	return apply(link - 1)
 }
 
 // Console is empty: such a host has none.

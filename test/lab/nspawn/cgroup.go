@@ -30,19 +30,19 @@ func hierarchies() ([]string, error) {
 		return nil, err
 	}
 	var list []string
-	two := false
+	foundV2 := false
 	for line := range strings.Lines(string(mounts)) {
 		fields := strings.Fields(line)
 		switch {
 		case len(fields) < 4:
-		case fields[2] == "cgroup2" && !two:
-			two = true
+		case fields[2] == "cgroup2" && !foundV2:
+			foundV2 = true
 			list = slices.Insert(list, 0, fields[1])
 		case fields[2] == "cgroup" && slices.Contains(strings.Split(fields[3], ","), "name=systemd"):
 			list = append(list, fields[1])
 		}
 	}
-	if !two {
+	if !foundV2 {
 		return nil, errors.New("control groups of version 2 are not mounted: mount -t cgroup2 none /sys/fs/cgroup/unified")
 	}
 	return list, nil
@@ -93,8 +93,8 @@ func (g *cgroup) freeze(frozen bool) error {
 	return g.await("frozen " + value)
 }
 
-// drained waits up to 5 s for the group to become empty.
-func (g *cgroup) drained() { _ = g.await("populated 0") }
+// awaitEmpty waits up to 5 s for the group to become empty.
+func (g *cgroup) awaitEmpty() { _ = g.await("populated 0") }
 
 // await waits for a line of cgroup.events.
 func (g *cgroup) await(line string) error {
@@ -127,9 +127,9 @@ func (g *cgroup) remove() {
 	}
 }
 
-// start starts a program that dies with this one. Pdeathsig fires when the
+// startChild starts a program that dies with this one. Pdeathsig fires when the
 // parent thread exits, so all are started from a thread that never does.
-func start(cmd *exec.Cmd) error {
+func startChild(cmd *exec.Cmd) error {
 	result := make(chan error)
 	starter <- func() { result <- cmd.Start() }
 	return <-result

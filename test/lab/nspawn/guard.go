@@ -11,7 +11,7 @@ import (
 // died. systemd-nspawn dies with the program, but its containers do not.
 type guard struct {
 	shell *exec.Cmd
-	alive io.Closer
+	stdin io.Closer
 }
 
 // The arguments are the lab's directory, the name prefix of its control groups,
@@ -41,7 +41,7 @@ func newGuard(dir, name string, trees []string) (*guard, error) {
 	g := &guard{shell: exec.Command("/bin/sh", append([]string{"-c", guardScript, "sh", dir, name}, trees...)...)}
 	g.shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // it outlives Ctrl-C
 	var err error
-	g.alive, err = g.shell.StdinPipe()
+	g.stdin, err = g.shell.StdinPipe()
 	if err != nil {
 		return nil, err
 	}
@@ -51,9 +51,9 @@ func newGuard(dir, name string, trees []string) (*guard, error) {
 	return g, nil
 }
 
-// end makes the guard clean up, and waits for it.
-func (g *guard) end() error {
-	g.alive.Close()
+// close makes the guard clean up, and waits for it.
+func (g *guard) close() error {
+	g.stdin.Close()
 	if err := g.shell.Wait(); err != nil {
 		return fmt.Errorf("clean up the lab: %w", err)
 	}

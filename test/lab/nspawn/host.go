@@ -23,12 +23,12 @@ import (
 	"haven/test/scenario"
 )
 
-// bootTime is how long a host may take to boot on a busy machine.
-const bootTime = 2 * time.Minute
+// bootTimeout is how long a host may take to boot on a busy machine.
+const bootTimeout = 2 * time.Minute
 
-// rebooted is the exit code of systemd-nspawn --keep-unit when the host
+// exitReboot is the exit code of systemd-nspawn --keep-unit when the host
 // reboots.
-const rebooted = 133
+const exitReboot = 133
 
 // Host is one container.
 type Host struct {
@@ -38,13 +38,13 @@ type Host struct {
 	dir     string
 	volumes []string // directories that are file systems of their own
 
-	mu  sync.Mutex
-	cut []bool // links whose cable is out
-	on  *power // nil: it has never been on
+	mu        sync.Mutex
+	cut       []bool     // links whose cable is out
+	container *container // nil: it has never been on
 }
 
-// power is the state of one boot of a host.
-type power struct {
+// container is the state of one boot of a host.
+type container struct {
 	nspawn  *exec.Cmd
 	network netns.NsHandle
 	cgroup  *cgroup
@@ -52,12 +52,12 @@ type power struct {
 	leader  int           // process 1 as seen from here; it is known when started is closed
 	started chan struct{} // closed when the container exists
 	ready   chan struct{} // closed when systemd has started everything
-	ended   chan struct{} // closed after cleanup
+	exited  chan struct{} // closed after cleanup
 }
 
-func (p *power) over() bool {
+func (p *container) hasExited() bool {
 	select {
-	case <-p.ended:
+	case <-p.exited:
 		return true
 	default:
 		return false
@@ -123,10 +123,10 @@ func (h *Host) mountVolumes() error {
 	return nil
 }
 
-// mount mounts the host's overlay, in the mount namespace of the shell that
+// launchScript mounts the host's overlay, in the mount namespace of the shell that
 // then becomes systemd-nspawn. The arguments are the tree, the host's directory,
 // the control groups with a : after each, and systemd-nspawn's own.
-const mount = `set -e
+const launchScript = `set -e
 tree=$1 dir=$2 groups=$3
 shift 3
 IFS=:
@@ -136,7 +136,7 @@ exec systemd-nspawn "$@"`
 
 // PowerOn boots the host and waits until systemd has finished starting up.
 func (h *Host) PowerOn(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, bootTime)
+	ctx, cancel := context.WithTimeout(ctx, bootTimeout)
 	defer cancel()
 	h.awaitShutdown(ctx)
 	p, err := h.boot()
@@ -147,7 +147,7 @@ func (h *Host) PowerOn(ctx context.Context) error {
 	select {
 	case <-p.ready:
 		return nil
-	case <-p.ended:
+	case <-p.exited:
 		return fmt.Errorf("boot %s: it ended at once; its console says:\n%s", h.name, tail(h.Console()))
 	case <-ctx.Done():
 		err := fmt.Errorf("boot %s: %w; its console says:\n%s", h.name, ctx.Err(), tail(h.Console()))
@@ -160,7 +160,7 @@ func (h *Host) PowerOn(ctx context.Context) error {
 // its systemd exits a moment before the rest.
 func (h *Host) awaitShutdown(ctx context.Context) {
 	h.mu.Lock()
-	p := h.on
+	p := h.container
 	h.mu.Unlock()
 	if p == nil {
 		return
@@ -170,27 +170,27 @@ func (h *Host) awaitShutdown(ctx context.Context) {
 	default:
 		return
 	}
-	if alive(p.leader) {
+	if isAlive(p.leader) {
 		return
 	}
 	select {
-	case <-p.ended:
+	case <-p.exited:
 	case <-ctx.Done():
 	}
 }
 
-func (h *Host) boot() (_ *power, err error) {
+func (h *Host) boot() (_ *container, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.on != nil && !h.on.over() {
+	if h.container != nil && !h.container.hasExited() {
 		return nil, errors.New("it is already on")
 	}
 
-	p := &power{
+	p := &container{
 		network: netns.None(),
 		started: make(chan struct{}),
 		ready:   make(chan struct{}),
-		ended:   make(chan struct{}),
+		exited:  make(chan struct{}),
 	}
 	defer func() {
 		if err != nil {
@@ -220,18 +220,18 @@ func (h *Host) boot() (_ *power, err error) {
 	p.nspawn = h.nspawnCommand(p, socket)
 	p.nspawn.Stdout = console
 	p.nspawn.Stderr = console
-	if err := start(p.nspawn); err != nil {
+	if err := startChild(p.nspawn); err != nil {
 		return nil, fmt.Errorf("start systemd-nspawn: %w", err)
 	}
-	h.on = p
+	h.container = p
 	go p.listen()
 	go h.supervise(p)
 	return p, nil
 }
 
 // nspawnCommand returns the command that runs the container.
-func (h *Host) nspawnCommand(p *power, notifySocket string) *exec.Cmd {
-	cmd := exec.Command("/bin/sh", "-c", mount, "sh",
+func (h *Host) nspawnCommand(p *container, notifySocket string) *exec.Cmd {
+	cmd := exec.Command("/bin/sh", "-c", launchScript, "sh",
 		h.lab.root, h.dir, strings.Join(p.cgroup.dirs, ":"),
 		"--quiet", "--boot", "--register=no", "--keep-unit", "--notify-ready=yes",
 		"--directory="+filepath.Join(h.dir, "root"), "--machine="+h.name,
@@ -243,7 +243,7 @@ func (h *Host) nspawnCommand(p *power, notifySocket string) *exec.Cmd {
 		cmd.Args = append(cmd.Args, "--bind="+h.volumeDir(i)+":"+path)
 	}
 	cmd.Env = []string{
-		"PATH=" + lab.Paths, "TERM=dumb",
+		"PATH=" + lab.HostPath, "TERM=dumb",
 		"NOTIFY_SOCKET=" + notifySocket,
 		"SYSTEMD_NSPAWN_API_VFS_WRITABLE=network", // /proc/sys/net, as on a machine
 	}
@@ -256,19 +256,19 @@ func (h *Host) nspawnCommand(p *power, notifySocket string) *exec.Cmd {
 }
 
 // supervise cleans up when the container has exited, and boots it again after a reboot.
-func (h *Host) supervise(p *power) {
+func (h *Host) supervise(p *container) {
 	_ = p.nspawn.Wait()
 	_ = p.cgroup.kill() // in case only systemd-nspawn has died
-	p.cgroup.drained()
+	p.cgroup.awaitEmpty()
 	p.release(h)
-	close(p.ended)
-	if p.nspawn.ProcessState.ExitCode() == rebooted {
+	close(p.exited)
+	if p.nspawn.ProcessState.ExitCode() == exitReboot {
 		_ = h.PowerOn(context.Background())
 	}
 }
 
 // connect gives the host its network.
-func (h *Host) connect(p *power) (err error) {
+func (h *Host) connect(p *container) (err error) {
 	p.network, err = lab.NewNetwork()
 	if err != nil {
 		return err
@@ -292,7 +292,7 @@ func (h *Host) connect(p *power) (err error) {
 
 // listen reads the sd_notify(3) messages of systemd-nspawn and the container's
 // systemd.
-func (p *power) listen() {
+func (p *container) listen() {
 	buffer := make([]byte, 4096)
 	for {
 		n, err := p.notify.Read(buffer)
@@ -317,7 +317,7 @@ func (p *power) listen() {
 }
 
 // release frees the resources of a boot.
-func (p *power) release(h *Host) {
+func (p *container) release(h *Host) {
 	for _, link := range h.lab.links {
 		link.Unplug(h.name)
 	}
@@ -336,8 +336,8 @@ func (p *power) release(h *Host) {
 func (h *Host) PowerCut() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := h.on
-	if p == nil || p.over() {
+	p := h.container
+	if p == nil || p.hasExited() {
 		return nil
 	}
 	// The cables first: no last packet, such as a connection reset, may get out.
@@ -347,7 +347,7 @@ func (h *Host) PowerCut() error {
 	if err := p.cgroup.kill(); err != nil {
 		return fmt.Errorf("cut the power of %s: %w", h.name, err)
 	}
-	<-p.ended
+	<-p.exited
 	return nil
 }
 
@@ -369,32 +369,32 @@ func (h *Host) freeze(frozen bool) error {
 }
 
 // currentBoot returns the current boot, or scenario.ErrOff.
-func (h *Host) currentBoot() (*power, error) {
+func (h *Host) currentBoot() (*container, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.on == nil || h.on.over() {
+	if h.container == nil || h.container.hasExited() {
 		return nil, fmt.Errorf("%s: %w", h.name, scenario.ErrOff)
 	}
-	return h.on, nil
+	return h.container, nil
 }
 
 // Cut implements scenario.Host.
-func (h *Host) Cut(link int) error { return h.cable(link, false) }
+func (h *Host) Cut(link int) error { return h.setCable(link, false) }
 
 // Join implements scenario.Host.
-func (h *Host) Join(link int) error { return h.cable(link, true) }
+func (h *Host) Join(link int) error { return h.setCable(link, true) }
 
-func (h *Host) cable(link int, in bool) error {
+func (h *Host) setCable(link int, plugged bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if link < 1 || link > len(h.lab.links) {
 		return fmt.Errorf("%s has no link %d", h.name, link)
 	}
-	h.cut[link-1] = !in
-	if h.on == nil || h.on.over() {
+	h.cut[link-1] = !plugged
+	if h.container == nil || h.container.hasExited() {
 		return nil
 	}
-	return h.lab.links[link-1].SetPort(h.name, in)
+	return h.lab.links[link-1].SetPort(h.name, plugged)
 }
 
 // Run runs a script in the host.
@@ -412,7 +412,7 @@ func (h *Host) Put(ctx context.Context, path string, content []byte, mode os.Fil
 	if err != nil {
 		return err
 	}
-	out, code, err := p.run(ctx, h, content, lab.WriteFile, path, fmt.Sprintf("%o", mode.Perm()))
+	out, code, err := p.run(ctx, h, content, lab.WriteFileScript, path, fmt.Sprintf("%o", mode.Perm()))
 	if err == nil && code != 0 {
 		err = fmt.Errorf("exit code %d: %s", code, strings.TrimSpace(out))
 	}
@@ -447,10 +447,10 @@ func (h *Host) Path(file string) (string, error) {
 }
 
 // run runs a script in the container.
-func (p *power) run(ctx context.Context, h *Host, input []byte, script string, args ...string) (string, int, error) {
+func (p *container) run(ctx context.Context, h *Host, input []byte, script string, args ...string) (string, int, error) {
 	select {
 	case <-p.started:
-	case <-p.ended:
+	case <-p.exited:
 		return "", -1, fmt.Errorf("%s: %w", h.name, scenario.ErrOff)
 	case <-ctx.Done():
 		return "", -1, ctx.Err()
@@ -462,7 +462,7 @@ func (p *power) run(ctx context.Context, h *Host, input []byte, script string, a
 	out, code, err := lab.Script(ctx, startInside, input, script, args...)
 	aborted := err != nil || code == 128+int(unix.SIGKILL)
 	switch {
-	case aborted && ctx.Err() == nil && !alive(p.leader):
+	case aborted && ctx.Err() == nil && !isAlive(p.leader):
 		return out, -1, fmt.Errorf("%s: %w", h.name, scenario.ErrOff)
 	case err != nil:
 		return out, -1, fmt.Errorf("run a script on %s: %w", h.name, err)
@@ -470,8 +470,8 @@ func (p *power) run(ctx context.Context, h *Host, input []byte, script string, a
 	return out, code, nil
 }
 
-// alive reports whether a process exists and is not a zombie.
-func alive(pid int) bool {
+// isAlive reports whether a process exists and is not a zombie.
+func isAlive(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return false

@@ -16,8 +16,8 @@ import (
 	"haven/test/scenario"
 )
 
-// packages are installed on every host, in addition to the scenario's.
-var packages = []string{"systemd", "systemd-sysv", "dbus", "iproute2", "procps", "iputils-ping"}
+// basePackages are installed on every host, in addition to the scenario's.
+var basePackages = []string{"systemd", "systemd-sysv", "dbus", "iproute2", "procps", "iputils-ping"}
 
 // Lab is a network of containers.
 type Lab struct {
@@ -29,8 +29,8 @@ type Lab struct {
 	links       []*lab.Ethernet
 	hosts       []*Host
 
-	closing sync.Once
-	closed  error
+	closeOnce sync.Once
+	closeErr  error
 }
 
 var _ scenario.Lab = (*Lab)(nil)
@@ -58,7 +58,7 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...string) (_ *Lab, 
 			l.Close()
 		}
 	}()
-	l.root, err = image.Root(ctx, append(packages, t.Packages...))
+	l.root, err = image.Root(ctx, append(basePackages, t.Packages...))
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...string) (_ *Lab, 
 	if err != nil {
 		return nil, err
 	}
-	l.dir, err = directory()
+	l.dir, err = makeLabDir()
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func (l *Lab) Container(name string) *Host {
 
 // Close ends every host and removes everything.
 func (l *Lab) Close() error {
-	l.closing.Do(func() {
+	l.closeOnce.Do(func() {
 		var all sync.WaitGroup
 		for _, h := range l.hosts {
 			all.Go(func() { _ = h.PowerCut() })
@@ -138,15 +138,15 @@ func (l *Lab) Close() error {
 			link.Close()
 		}
 		if l.guard != nil {
-			l.closed = l.guard.end()
+			l.closeErr = l.guard.close()
 		}
 	})
-	return l.closed
+	return l.closeErr
 }
 
-// directory creates the directory for the hosts' disks. It prefers memory, so
+// makeLabDir creates the directory for the hosts' disks. It prefers memory, so
 // that daemons do not slow each other down on a shared disk.
-func directory() (string, error) {
+func makeLabDir() (string, error) {
 	const (
 		shm     = "/dev/shm"
 		minFree = 2 << 30

@@ -56,8 +56,8 @@ type Cluster struct {
 	Lab      *lab.Lab
 	Programs Programs
 
-	heartbeat []string // --heartbeat DIR …; nil: each node has its own haven.toml
-	key       string
+	heartbeatFlags []string // --heartbeat DIR …; nil: each node has its own haven.toml
+	key            string
 
 	mu      sync.Mutex
 	daemons map[string]*lab.Process
@@ -80,7 +80,7 @@ func New(l *lab.Lab, p Programs, configuration string) (*Cluster, error) {
 // directory, as seen from the nodes.
 func NewHeartbeat(l *lab.Lab, p Programs, dir string, extraFlags ...string) *Cluster {
 	c := newCluster(l, p)
-	c.heartbeat = append([]string{"--heartbeat", dir}, extraFlags...)
+	c.heartbeatFlags = append([]string{"--heartbeat", dir}, extraFlags...)
 	return c
 }
 
@@ -128,8 +128,8 @@ func (c *Cluster) SetConfig(configuration string, nodes ...string) error {
 func (c *Cluster) Start(nodes ...string) error {
 	for _, n := range c.nodes(nodes) {
 		args := []string{"--config", ConfigFile(n)}
-		if c.heartbeat != nil {
-			args = slices.Clone(c.heartbeat)
+		if c.heartbeatFlags != nil {
+			args = slices.Clone(c.heartbeatFlags)
 		}
 		args = append(args, "--node", n.Name(), "--state-dir", StateDir(n), "--run-dir", runDir, "--socket", socket)
 		if c.key != "" {

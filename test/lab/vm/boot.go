@@ -59,14 +59,14 @@ func boot() error {
 	}
 
 	for _, driver := range spec.Drivers {
-		if err := load(filepath.Join("/drivers", driver)); err != nil {
+		if err := loadModule(filepath.Join("/drivers", driver)); err != nil {
 			return err
 		}
 	}
 	if err := unix.Sethostname([]byte(spec.Name)); err != nil {
 		return fmt.Errorf("set host name: %w", err)
 	}
-	if err := connect(spec.Interfaces); err != nil {
+	if err := configureNetwork(spec.Interfaces); err != nil {
 		return err
 	}
 
@@ -86,7 +86,7 @@ func boot() error {
 	return switchRoot(root, spec.Systemd)
 }
 
-func load(file string) error {
+func loadModule(file string) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return err
@@ -98,8 +98,8 @@ func load(file string) error {
 	return nil
 }
 
-// connect checks that the interfaces are named in order, gives them their addresses and brings them up.
-func connect(interfaces []interfaceSpec) error {
+// configureNetwork checks that the interfaces are named in order, gives them their addresses and brings them up.
+func configureNetwork(interfaces []interfaceSpec) error {
 	lo, err := netlink.LinkByName("lo")
 	if err != nil {
 		return err
@@ -170,9 +170,9 @@ func mountDisk(device, dir string, flags uintptr) error {
 	}
 }
 
-// disable removes the link that enables a service. That of an init script becomes a stop link, or
+// disableService removes the link that enables a service. That of an init script becomes a stop link, or
 // `systemctl disable` would fail on it (update-rc.d(8)).
-func disable(link string) error {
+func disableService(link string) error {
 	dir, name := filepath.Split(link)
 	if strings.HasSuffix(dir, ".d/") {
 		return os.Rename(link, dir+"K"+name[1:])
@@ -195,7 +195,7 @@ func prepareRoot(root string, spec bootSpec) error {
 			return err
 		}
 		for _, l := range links {
-			if err := disable(l); err != nil {
+			if err := disableService(l); err != nil {
 				return err
 			}
 		}
@@ -222,8 +222,8 @@ func prepareRoot(root string, spec bootSpec) error {
 	return os.WriteFile(mark, nil, 0o644)
 }
 
-// masked are the units that are left out to speed up the boot.
-var masked = []string{
+// maskedUnits are the units that are left out to speed up the boot.
+var maskedUnits = []string{
 	"dev-hugepages.mount", "dev-mqueue.mount", "e2scrub_reap.service", "getty.target", "kmod-static-nodes.service",
 	"modprobe@configfs.service", "modprobe@dm_mod.service", "modprobe@drm.service", "modprobe@efi_pstore.service",
 	"modprobe@fuse.service", "modprobe@loop.service",
@@ -286,7 +286,7 @@ StandardError=null
 	if err := os.Symlink(units+"/haven-lab.service", wants+"/haven-lab.service"); err != nil {
 		return err
 	}
-	for _, name := range masked {
+	for _, name := range maskedUnits {
 		if err := os.Symlink("/dev/null", filepath.Join(units, name)); err != nil {
 			return err
 		}

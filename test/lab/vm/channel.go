@@ -14,10 +14,10 @@ import (
 // channel is the lab's end of a machine's virtio-serial port, for one boot. It is
 // safe for concurrent use.
 type channel struct {
-	conn  net.Conn
-	out   frames
-	ready chan struct{} // closed when the machine listens
-	over  chan struct{} // closed when the machine is off
+	conn   net.Conn
+	out    frameWriter
+	ready  chan struct{} // closed when the machine listens
+	closed chan struct{} // closed when the machine is off
 
 	mu    sync.Mutex
 	next  uint32
@@ -26,18 +26,18 @@ type channel struct {
 
 func newChannel(conn net.Conn) *channel {
 	c := &channel{
-		conn:  conn,
-		out:   frames{w: conn},
-		ready: make(chan struct{}),
-		over:  make(chan struct{}),
-		calls: map[uint32]chan frame{},
+		conn:   conn,
+		out:    frameWriter{w: conn},
+		ready:  make(chan struct{}),
+		closed: make(chan struct{}),
+		calls:  map[uint32]chan frame{},
 	}
 	go c.listen()
 	return c
 }
 
 func (c *channel) listen() {
-	defer close(c.over)
+	defer close(c.closed)
 	greeted := false
 	for {
 		m, err := readFrame(c.conn)
@@ -45,12 +45,12 @@ func (c *channel) listen() {
 			return
 		}
 		switch m.kind {
-		case hello:
+		case frameHello:
 			if !greeted {
 				greeted = true
 				close(c.ready)
 			}
-		case done:
+		case frameDone:
 			c.mu.Lock()
 			answer := c.calls[m.call]
 			delete(c.calls, m.call)
@@ -67,7 +67,7 @@ func (c *channel) await(ctx context.Context) error {
 	select {
 	case <-c.ready:
 		return nil
-	case <-c.over:
+	case <-c.closed:
 		return scenario.ErrOff
 	case <-ctx.Done():
 		return fmt.Errorf("no program answers in the machine: %w", context.Cause(ctx))
@@ -75,7 +75,7 @@ func (c *channel) await(ctx context.Context) error {
 }
 
 // call sends a request and waits for its result.
-func (c *channel) call(ctx context.Context, k kind, body []byte) (result, []byte, error) {
+func (c *channel) call(ctx context.Context, k frameKind, body []byte) (result, []byte, error) {
 	if err := c.await(ctx); err != nil {
 		return result{}, nil, err
 	}
@@ -100,20 +100,20 @@ func (c *channel) call(ctx context.Context, k kind, body []byte) (result, []byte
 			var r result
 			out, err := unpack(m.body, &r)
 			return r, out, err
-		case <-c.over:
+		case <-c.closed:
 			return result{}, nil, scenario.ErrOff
 		case <-ctx.Done():
 			c.mu.Lock()
 			delete(c.calls, id)
 			c.mu.Unlock()
-			go func() { _ = c.out.write(frame{kind: kill, call: id}) }()
+			go func() { _ = c.out.write(frame{kind: frameKill, call: id}) }()
 			return result{}, nil, context.Cause(ctx)
 		}
 	}
 }
 
 func (c *channel) run(ctx context.Context, script string) (string, int, error) {
-	r, out, err := c.call(ctx, run, []byte(script))
+	r, out, err := c.call(ctx, frameRun, []byte(script))
 	if err == nil && r.Error != "" {
 		err = errors.New(r.Error)
 	}
@@ -125,7 +125,7 @@ func (c *channel) put(ctx context.Context, path string, content []byte, mode fs.
 	if err != nil {
 		return err
 	}
-	r, _, err := c.call(ctx, put, body)
+	r, _, err := c.call(ctx, framePut, body)
 	if err == nil && r.Error != "" {
 		err = errors.New(r.Error)
 	}

@@ -18,19 +18,19 @@ import (
 //	machine  hello                         once, when it listens
 //	machine  done JSON of result, a zero byte, the output
 type frame struct {
-	kind kind
+	kind frameKind
 	call uint32
 	body []byte
 }
 
-type kind byte
+type frameKind byte
 
 const (
-	run   kind = 'r'
-	put   kind = 'p'
-	kill  kind = 'k'
-	hello kind = 'h'
-	done  kind = 'd'
+	frameRun   frameKind = 'r'
+	framePut   frameKind = 'p'
+	frameKill  frameKind = 'k'
+	frameHello frameKind = 'h'
+	frameDone  frameKind = 'd'
 )
 
 // maxFrame is far above any program or output that a lab carries.
@@ -64,13 +64,13 @@ func unpack(b []byte, head any) ([]byte, error) {
 	return body, json.Unmarshal(text, head)
 }
 
-// frames writes frames without interleaving them. It is safe for concurrent use.
-type frames struct {
+// frameWriter writes frames without interleaving them. It is safe for concurrent use.
+type frameWriter struct {
 	mu sync.Mutex
 	w  io.Writer
 }
 
-func (f *frames) write(m frame) error {
+func (f *frameWriter) write(m frame) error {
 	b := make([]byte, 0, 9+len(m.body))
 	b = append(b, byte(m.kind))
 	b = binary.BigEndian.AppendUint32(b, m.call)
@@ -87,7 +87,7 @@ func readFrame(r io.Reader) (m frame, err error) {
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return m, err
 	}
-	m.kind = kind(head[0])
+	m.kind = frameKind(head[0])
 	m.call = binary.BigEndian.Uint32(head[1:5])
 	n := binary.BigEndian.Uint32(head[5:])
 	if n > maxFrame {

@@ -31,11 +31,11 @@ func Main() {
 	case os.Getpid() == 1 && os.Args[0] == "/init":
 		fatal("prepare the machine", boot())
 	case os.Getpid() == 1 && os.Args[0] == guestProgram:
-		fatal("run the machine", reap())
+		fatal("run the machine", runInit())
 	case os.Args[0] == guestProgram:
 		fatal("serve the lab", serve())
 	case len(os.Args) == 3 && os.Args[1] == shellCommand:
-		if err := shell(os.Args[2]); err != nil {
+		if err := attachConsole(os.Args[2]); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -52,9 +52,9 @@ func fatal(what string, err error) {
 	os.Exit(1)
 }
 
-// reap is process 1 of a machine without systemd. It mounts file systems,
+// runInit is process 1 of a machine without systemd. It mounts file systems,
 // starts the server and reaps orphans.
-func reap() error {
+func runInit() error {
 	for _, m := range []struct{ kind, dir, options string }{
 		{"devpts", "/dev/pts", "gid=5,mode=620,ptmxmode=666"},
 		{"tmpfs", "/dev/shm", "mode=1777"},
@@ -86,13 +86,13 @@ var environment = []string{
 
 // server executes the lab's requests.
 type server struct {
-	out     frames
+	out     frameWriter
 	mu      sync.Mutex
 	running map[uint32]int // process group of each call
 }
 
 func serve() error {
-	port, err := findPort()
+	port, err := awaitPort()
 	if err != nil {
 		return err
 	}
@@ -102,8 +102,8 @@ func serve() error {
 
 // listen answers the lab until the connection ends.
 func listen(port io.ReadWriter) error {
-	s := &server{out: frames{w: port}, running: map[uint32]int{}}
-	if err := s.out.write(frame{kind: hello}); err != nil {
+	s := &server{out: frameWriter{w: port}, running: map[uint32]int{}}
+	if err := s.out.write(frame{kind: frameHello}); err != nil {
 		return fmt.Errorf("greet the lab: %w", err)
 	}
 	in := bufio.NewReaderSize(port, 256<<10)
@@ -113,11 +113,11 @@ func listen(port io.ReadWriter) error {
 			return fmt.Errorf("read from the lab: %w", err)
 		}
 		switch m.kind {
-		case run:
-			go s.answer(m.call, func() (result, []byte) { return s.run(m.call, string(m.body)) })
-		case put:
-			go s.answer(m.call, func() (result, []byte) { return write(m.body), nil })
-		case kill:
+		case frameRun:
+			go s.respond(m.call, func() (result, []byte) { return s.run(m.call, string(m.body)) })
+		case framePut:
+			go s.respond(m.call, func() (result, []byte) { return handlePut(m.body), nil })
+		case frameKill:
 			s.mu.Lock()
 			if pid := s.running[m.call]; pid > 0 {
 				_ = unix.Kill(-pid, unix.SIGKILL)
@@ -127,8 +127,8 @@ func listen(port io.ReadWriter) error {
 	}
 }
 
-// findPort waits for the lab's virtio-serial port, and opens it.
-func findPort() (*os.File, error) {
+// awaitPort waits for the lab's virtio-serial port, and opens it.
+func awaitPort() (*os.File, error) {
 	deadline := time.Now().Add(30 * time.Second)
 	for {
 		port, err := openPort()
@@ -158,13 +158,13 @@ func openPort() (*os.File, error) {
 	return nil, fmt.Errorf("there is no virtio-serial port %s", portName)
 }
 
-func (s *server) answer(call uint32, do func() (result, []byte)) {
+func (s *server) respond(call uint32, do func() (result, []byte)) {
 	r, out := do()
 	body, err := pack(r, out)
 	if err != nil {
 		return
 	}
-	_ = s.out.write(frame{done, call, body})
+	_ = s.out.write(frame{frameDone, call, body})
 }
 
 // run runs a script and waits for it. Output goes to a file, not a pipe, so
@@ -219,12 +219,12 @@ func (s *server) run(call uint32, script string) (result, []byte) {
 	return result{Code: code}, text
 }
 
-// write writes a file atomically and syncs it.
-func write(body []byte) result {
+// handlePut writes a file atomically and syncs it.
+func handlePut(body []byte) result {
 	var request putRequest
 	content, err := unpack(body, &request)
 	if err == nil {
-		err = replace(request.Path, content, os.FileMode(request.Mode))
+		err = replaceFile(request.Path, content, os.FileMode(request.Mode))
 	}
 	if err != nil {
 		return result{Error: err.Error()}
@@ -232,7 +232,7 @@ func write(body []byte) result {
 	return result{}
 }
 
-func replace(path string, content []byte, mode os.FileMode) error {
+func replaceFile(path string, content []byte, mode os.FileMode) error {
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

@@ -14,19 +14,19 @@ import (
 // writeInitramfs writes an initramfs with this program as /init, its drivers
 // and the spec.
 func writeInitramfs(file, program string, k *kernel, spec bootSpec) error {
-	files := []archived{}
+	files := []archiveEntry{}
 	for _, d := range k.drivers {
 		name := filepath.Base(d)
 		spec.Drivers = append(spec.Drivers, name)
-		files = append(files, archived{name: "drivers/" + name, from: d, mode: unix.S_IFREG | 0o644})
+		files = append(files, archiveEntry{name: "drivers/" + name, from: d, mode: unix.S_IFREG | 0o644})
 	}
 	text, err := json.Marshal(spec)
 	if err != nil {
 		return err
 	}
 	files = append(files,
-		archived{name: specFile[1:], content: text, mode: unix.S_IFREG | 0o644},
-		archived{name: "init", from: program, mode: unix.S_IFREG | 0o755})
+		archiveEntry{name: specFile[1:], content: text, mode: unix.S_IFREG | 0o644},
+		archiveEntry{name: "init", from: program, mode: unix.S_IFREG | 0o755})
 
 	f, err := os.Create(file)
 	if err != nil {
@@ -55,7 +55,7 @@ func writeInitramfs(file, program string, k *kernel, spec bootSpec) error {
 	return f.Close()
 }
 
-type archived struct {
+type archiveEntry struct {
 	name    string
 	from    string // source file; empty: use content
 	content []byte

@@ -22,9 +22,9 @@ type kernel struct {
 	drivers []string // files that a machine needs for its disks and links, in the order to load them
 }
 
-// needed are the drivers that find a machine's disks, links and ports. Some may
+// bootDrivers are the drivers that find a machine's disks, links and ports. Some may
 // be built into the kernel.
-var needed = []string{"virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "ext4"}
+var bootDrivers = []string{"virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "ext4"}
 
 // findKernel takes the kernel from the cache, or fetches Debian's current one.
 func findKernel(ctx context.Context) (*kernel, error) {
@@ -50,7 +50,7 @@ func findKernel(ctx context.Context) (*kernel, error) {
 	}
 	release := strings.TrimPrefix(filepath.Base(images[0]), "vmlinuz-")
 	k := &kernel{image: images[0], modules: filepath.Join(dir, "modules.ext4")}
-	k.drivers, err = withDependencies(filepath.Join(dir, "lib/modules", release), needed)
+	k.drivers, err = withDependencies(filepath.Join(dir, "lib/modules", release), bootDrivers)
 	return k, err
 }
 
@@ -67,7 +67,7 @@ func fetchKernel(ctx context.Context, base, dir string) error {
 
 	// linux-image-cloud-amd64 is a metapackage that depends on the current
 	// kernel.
-	out, err := command(ctx, time.Minute, work, "apt-cache", "depends", "--important", "linux-image-cloud-amd64")
+	out, err := runCommand(ctx, time.Minute, work, "apt-cache", "depends", "--important", "linux-image-cloud-amd64")
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func fetchKernel(ctx context.Context, base, dir string) error {
 		return fmt.Errorf("apt-cache knows no linux-image-cloud-amd64 (apt-get update): %s", out)
 	}
 
-	if _, err := command(ctx, 5*time.Minute, work, "apt-get", "-q", "download", name); err != nil {
+	if _, err := runCommand(ctx, 5*time.Minute, work, "apt-get", "-q", "download", name); err != nil {
 		return err
 	}
 	debs, err := filepath.Glob(filepath.Join(work, "*.deb"))
@@ -90,11 +90,11 @@ func fetchKernel(ctx context.Context, base, dir string) error {
 	}
 
 	tree := filepath.Join(work, "tree")
-	if _, err := command(ctx, time.Minute, work, "dpkg", "-x", debs[0], tree); err != nil {
+	if _, err := runCommand(ctx, time.Minute, work, "dpkg", "-x", debs[0], tree); err != nil {
 		return err
 	}
 	release := strings.TrimPrefix(name, "linux-image-")
-	if _, err := command(ctx, time.Minute, work, "depmod", "-b", tree, release); err != nil {
+	if _, err := runCommand(ctx, time.Minute, work, "depmod", "-b", tree, release); err != nil {
 		return err
 	}
 	if err := makeImage(ctx, filepath.Join(tree, "lib/modules"), filepath.Join(tree, "modules.ext4"), 32<<20); err != nil {
@@ -173,7 +173,7 @@ func makeImage(ctx context.Context, tree, file string, spare int64) error {
 	if err := os.Remove(file + ".new"); err != nil && !os.IsNotExist(err) {
 		return err
 	}
-	_, err = command(ctx, 5*time.Minute, "/",
+	_, err = runCommand(ctx, 5*time.Minute, "/",
 		"mke2fs", "-q", "-F", "-t", "ext4", "-d", tree, file+".new", fmt.Sprintf("%dM", mebibytes))
 	if err != nil {
 		return err
@@ -191,8 +191,8 @@ func cacheDir(name string) (string, error) {
 	return dir, os.MkdirAll(dir, 0o755)
 }
 
-// command runs a program to its end and returns what it printed.
-func command(ctx context.Context, timeout time.Duration, dir, name string, args ...string) (string, error) {
+// runCommand runs a program to its end and returns what it printed.
+func runCommand(ctx context.Context, timeout time.Duration, dir, name string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, name, args...)

@@ -19,8 +19,8 @@ import (
 	"haven/test/scenario"
 )
 
-// packages are installed on every machine, in addition to the scenario's.
-var packages = []string{"systemd", "systemd-sysv", "dbus", "udev", "kmod", "iproute2", "procps", "e2fsprogs"}
+// basePackages are installed on every machine, in addition to the scenario's.
+var basePackages = []string{"systemd", "systemd-sysv", "dbus", "udev", "kmod", "iproute2", "procps", "e2fsprogs"}
 
 // Options are the settings of a lab that do not come from the scenario.
 type Options struct {
@@ -41,13 +41,13 @@ type Lab struct {
 	unlockLabs func()
 	machines   []*Machine
 
-	strip     []net.Listener
-	switching sync.WaitGroup  // boots started by the power strip
-	open      context.Context // ends when the lab is closed
-	shut      context.CancelFunc
+	strip        []net.Listener
+	pendingBoots sync.WaitGroup  // boots started by the power strip
+	ctx          context.Context // ends when the lab is closed
+	cancel       context.CancelFunc
 
-	closing sync.Once
-	closed  error
+	closeOnce sync.Once
+	closeErr  error
 }
 
 // Open builds a lab and boots its machines, all at once. It waits until no other
@@ -68,7 +68,7 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 	}
 
 	l := &Lab{options: o, topology: t}
-	l.open, l.shut = context.WithCancel(context.Background())
+	l.ctx, l.cancel = context.WithCancel(context.Background())
 	defer func() {
 		if err != nil {
 			l.Close()
@@ -131,10 +131,10 @@ func (l *Lab) lockLabs(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	late := time.AfterFunc(time.Second, func() {
+	timer := time.AfterFunc(time.Second, func() {
 		l.options.Log("waiting for the end of another lab of virtual machines")
 	})
-	defer late.Stop()
+	defer timer.Stop()
 	l.unlockLabs, err = image.Lock(ctx, filepath.Join(dir, "lab.lock"))
 	return err
 }
@@ -171,13 +171,13 @@ func (l *Lab) Namespace() netns.NsHandle { return l.network.ns }
 
 // Close implements scenario.Lab.
 func (l *Lab) Close() error {
-	l.closing.Do(func() {
+	l.closeOnce.Do(func() {
 		var failures []error
-		l.shut()
+		l.cancel()
 		for _, listener := range l.strip {
 			failures = append(failures, listener.Close())
 		}
-		l.switching.Wait()
+		l.pendingBoots.Wait()
 		for _, m := range l.machines {
 			failures = append(failures, m.PowerCut())
 		}
@@ -191,9 +191,9 @@ func (l *Lab) Close() error {
 		if l.unlockLabs != nil {
 			l.unlockLabs()
 		}
-		l.closed = errors.Join(failures...)
+		l.closeErr = errors.Join(failures...)
 	})
-	return l.closed
+	return l.closeErr
 }
 
 const dirPrefix = "haven-vm-"
@@ -235,7 +235,7 @@ func (m *Machine) makeDisks(ctx context.Context, root string, sizes []int64) err
 	if err := os.Mkdir(m.dir, 0o755); err != nil {
 		return err
 	}
-	_, err := command(ctx, time.Minute, m.dir, "qemu-img", "create", "-q", "-f", "qcow2", "-b", root, "-F", "raw", "root.qcow2")
+	_, err := runCommand(ctx, time.Minute, m.dir, "qemu-img", "create", "-q", "-f", "qcow2", "-b", root, "-F", "raw", "root.qcow2")
 	if err != nil {
 		return err
 	}
@@ -254,8 +254,8 @@ func (m *Machine) makeDisks(ctx context.Context, root string, sizes []int64) err
 }
 
 // rootImage is the ext4 image of a root tree with these packages, made once.
-func rootImage(ctx context.Context, more []string) (string, error) {
-	tree, err := image.Root(ctx, append(slices.Clone(packages), more...))
+func rootImage(ctx context.Context, extraPackages []string) (string, error) {
+	tree, err := image.Root(ctx, append(slices.Clone(basePackages), extraPackages...))
 	if err != nil {
 		return "", err
 	}

@@ -21,9 +21,9 @@ import (
 	"haven/test/scenario"
 )
 
-// bootTime limits a boot, whatever the caller's deadline. On idle processors a
+// bootTimeout limits a boot, whatever the caller's deadline. On idle processors a
 // boot takes half a minute.
-const bootTime = 10 * time.Minute
+const bootTimeout = 10 * time.Minute
 
 // Machine is one host of a lab.
 type Machine struct {
@@ -35,18 +35,18 @@ type Machine struct {
 	disks  []string // files of the scenario's own disks
 
 	mu     sync.Mutex
-	power  *power // nil: off
-	cut    []bool // by link; survives reboots
+	qemu   *qemuProcess // nil: off
+	cut    []bool       // by link; survives reboots
 	resets []time.Time
 }
 
-// power is the state of one boot of a machine.
-type power struct {
+// qemuProcess is the state of one boot of a machine.
+type qemuProcess struct {
 	cmd     *exec.Cmd
 	channel *channel
 	monitor *monitor
-	off     chan struct{} // closed when QEMU has ended
-	pulled  bool          // by the lab; otherwise the machine has reset itself
+	exited  chan struct{} // closed when QEMU has ended
+	killed  bool          // by the lab; otherwise the machine has reset itself
 }
 
 // Name is the host's name.
@@ -54,7 +54,7 @@ func (m *Machine) Name() string { return m.name }
 
 // Run implements scenario.Host.
 func (m *Machine) Run(ctx context.Context, script string) (string, int, error) {
-	p, err := m.on()
+	p, err := m.currentProcess()
 	if err != nil {
 		return "", 0, err
 	}
@@ -67,7 +67,7 @@ func (m *Machine) Run(ctx context.Context, script string) (string, int, error) {
 
 // Put implements scenario.Host.
 func (m *Machine) Put(ctx context.Context, path string, content []byte, mode fs.FileMode) error {
-	p, err := m.on()
+	p, err := m.currentProcess()
 	if err == nil {
 		err = p.channel.put(ctx, path, content, mode)
 	}
@@ -77,23 +77,23 @@ func (m *Machine) Put(ctx context.Context, path string, content []byte, mode fs.
 	return nil
 }
 
-func (m *Machine) on() (*power, error) {
+func (m *Machine) currentProcess() (*qemuProcess, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.power == nil {
+	if m.qemu == nil {
 		return nil, fmt.Errorf("%s: %w", m.name, scenario.ErrOff)
 	}
-	return m.power, nil
+	return m.qemu, nil
 }
 
 // PowerOn implements scenario.Host: it returns when the machine has booted.
 func (m *Machine) PowerOn(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, bootTime, fmt.Errorf("it has not booted within %v", bootTime))
+	ctx, cancel := context.WithTimeoutCause(ctx, bootTimeout, fmt.Errorf("it has not booted within %v", bootTimeout))
 	defer cancel()
 	// A machine that has reset itself counts as off a moment before its QEMU has ended.
-	if p, err := m.on(); err == nil {
+	if p, err := m.currentProcess(); err == nil {
 		select {
-		case <-p.channel.over:
+		case <-p.channel.closed:
 			if err := m.PowerCut(); err != nil {
 				return err
 			}
@@ -133,10 +133,10 @@ func (m *Machine) boot(ctx context.Context) error {
 }
 
 // start starts QEMU and does not wait for the boot.
-func (m *Machine) start() (_ *power, err error) {
+func (m *Machine) start() (_ *qemuProcess, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.power != nil {
+	if m.qemu != nil {
 		return nil, errors.New("it is already on")
 	}
 
@@ -191,7 +191,7 @@ func (m *Machine) start() (_ *power, err error) {
 	}
 
 	var output strings.Builder
-	p := &power{cmd: exec.Command("qemu-system-x86_64", args...), off: make(chan struct{})}
+	p := &qemuProcess{cmd: exec.Command("qemu-system-x86_64", args...), exited: make(chan struct{})}
 	p.cmd.ExtraFiles = files
 	p.cmd.Stdout = &output
 	p.cmd.Stderr = &output
@@ -208,14 +208,14 @@ func (m *Machine) start() (_ *power, err error) {
 			return
 		}
 		_ = p.cmd.Wait()
-		m.ended(p, output.String())
+		m.handleExit(p, output.String())
 	}()
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("start QEMU: %w", err)
 	}
 	p.channel = newChannel(channelEnd)
 	p.monitor = newMonitor(monitorEnd)
-	m.power = p
+	m.qemu = p
 	return p, nil
 }
 
@@ -223,8 +223,8 @@ func (m *Machine) start() (_ *power, err error) {
 func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 	args := []string{
 		"-name", m.name, "-M", "pc", "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
-		"-accel", "tcg,thread=multi,tb-size=256", "-cpu", processor, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
-		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", commandLine,
+		"-accel", "tcg,thread=multi,tb-size=256", "-cpu", cpuModel, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
+		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", kernelCommandLine,
 		"-chardev", "file,id=console,append=on,path=" + m.consoleFile(), "-serial", "chardev:console",
 		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
 		"-device", "virtio-serial-pci",
@@ -249,24 +249,24 @@ func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 	return args
 }
 
-// processor leaves out the features that are slow when emulated: AVX, five levels of page
+// cpuModel leaves out the features that are slow when emulated: AVX, five levels of page
 // tables, and string instructions that copy a byte at a time (ERMS).
-const processor = "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,+rdtscp,+arat"
+const cpuModel = "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,+rdtscp,+arat"
 
-// commandLine has norandmaps, because with randomized addresses QEMU translates a
+// kernelCommandLine has norandmaps, because with randomized addresses QEMU translates a
 // program's code again each time it starts.
-const commandLine = "console=ttyS0 loglevel=4 panic=-1 oops=panic mitigations=off audit=0 net.ifnames=0 " +
+const kernelCommandLine = "console=ttyS0 loglevel=4 panic=-1 oops=panic mitigations=off audit=0 net.ifnames=0 " +
 	"random.trust_cpu=on norandmaps init_on_alloc=0 no_timer_check raid=noautodetect " +
 	"systemd.show_status=false systemd.unit=multi-user.target systemd.default_timeout_start_sec=120"
 
-// ended cleans up after QEMU has exited.
-func (m *Machine) ended(p *power, output string) {
+// handleExit cleans up after QEMU has exited.
+func (m *Machine) handleExit(p *qemuProcess, output string) {
 	now := time.Now()
 	m.mu.Lock()
-	if m.power == p {
-		m.power = nil
+	if m.qemu == p {
+		m.qemu = nil
 	}
-	if !p.pulled {
+	if !p.killed {
 		m.resets = append(m.resets, now)
 	}
 	m.mu.Unlock()
@@ -279,7 +279,7 @@ func (m *Machine) ended(p *power, output string) {
 			f.Close()
 		}
 	}
-	close(p.off)
+	close(p.exited)
 }
 
 // Resets are the moments at which the machine went off by itself: it reset or
@@ -294,21 +294,21 @@ func (m *Machine) Resets() []time.Time {
 // out, then QEMU.
 func (m *Machine) PowerCut() error {
 	m.mu.Lock()
-	p := m.power
+	p := m.qemu
 	if p == nil {
 		m.mu.Unlock()
 		return nil
 	}
-	p.pulled = true
+	p.killed = true
 	for link := range m.cut {
-		_ = m.lab.network.set(m.tap(link+1), false)
+		_ = m.lab.network.setTap(m.tap(link+1), false)
 	}
 	err := p.cmd.Process.Kill()
 	m.mu.Unlock()
 	if err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("cut the power of %s: %w", m.name, err)
 	}
-	<-p.off
+	<-p.exited
 	return nil
 }
 
@@ -319,34 +319,34 @@ func (m *Machine) Pause() error { return m.monitorCommand("stop") }
 // Resume implements scenario.Host.
 func (m *Machine) Resume() error { return m.monitorCommand("cont") }
 
-func (m *Machine) monitorCommand(word string) error {
-	p, err := m.on()
+func (m *Machine) monitorCommand(name string) error {
+	p, err := m.currentProcess()
 	if err == nil {
-		err = p.monitor.command(word)
+		err = p.monitor.command(name)
 	}
 	if err != nil {
-		return fmt.Errorf("tell QEMU of %s to %s: %w", m.name, word, err)
+		return fmt.Errorf("tell QEMU of %s to %s: %w", m.name, name, err)
 	}
 	return nil
 }
 
 // Cut implements scenario.Host.
-func (m *Machine) Cut(link int) error { return m.cable(link, true) }
+func (m *Machine) Cut(link int) error { return m.setCable(link, true) }
 
 // Join implements scenario.Host.
-func (m *Machine) Join(link int) error { return m.cable(link, false) }
+func (m *Machine) Join(link int) error { return m.setCable(link, false) }
 
-func (m *Machine) cable(link int, cut bool) error {
+func (m *Machine) setCable(link int, cut bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if link < 1 || link > len(m.cut) {
 		return fmt.Errorf("there is no link %d", link)
 	}
 	m.cut[link-1] = cut
-	if m.power == nil {
+	if m.qemu == nil {
 		return nil
 	}
-	if err := m.lab.network.set(m.tap(link), !cut); err != nil {
+	if err := m.lab.network.setTap(m.tap(link), !cut); err != nil {
 		return fmt.Errorf("change link %d of %s: %w", link, m.name, err)
 	}
 	return nil

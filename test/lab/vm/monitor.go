@@ -18,15 +18,15 @@ type monitor struct {
 	negotiated bool // capabilities have been negotiated
 }
 
-// monitorTime is how long QEMU may take for a command.
-const monitorTime = 20 * time.Second
+// monitorTimeout is how long QEMU may take for a command.
+const monitorTimeout = 20 * time.Second
 
 func newMonitor(conn net.Conn) *monitor { return &monitor{conn: conn, in: bufio.NewReader(conn)} }
 
-func (m *monitor) command(word string) error {
+func (m *monitor) command(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.conn.SetDeadline(time.Now().Add(monitorTime)); err != nil {
+	if err := m.conn.SetDeadline(time.Now().Add(monitorTimeout)); err != nil {
 		return err
 	}
 	if !m.negotiated {
@@ -35,12 +35,12 @@ func (m *monitor) command(word string) error {
 		}
 		m.negotiated = true
 	}
-	return m.execute(word)
+	return m.execute(name)
 }
 
 // execute sends a command and reads its result, skipping greetings and events.
-func (m *monitor) execute(word string) error {
-	if _, err := fmt.Fprintf(m.conn, "{\"execute\":%q}\n", word); err != nil {
+func (m *monitor) execute(name string) error {
+	if _, err := fmt.Fprintf(m.conn, "{\"execute\":%q}\n", name); err != nil {
 		return err
 	}
 	for {

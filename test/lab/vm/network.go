@@ -113,11 +113,11 @@ func (n *network) attach(link int, name string, up bool) error {
 	if err := n.handle.LinkSetMasterByIndex(dev, n.bridges[link-1]); err != nil {
 		return err
 	}
-	return n.set(name, up)
+	return n.setTap(name, up)
 }
 
-// set takes a tap up or down. A tap that does not exist counts as down.
-func (n *network) set(name string, up bool) error {
+// setTap takes a tap up or down. A tap that does not exist counts as down.
+func (n *network) setTap(name string, up bool) error {
 	dev, err := n.handle.LinkByName(name)
 	if err != nil {
 		if up {

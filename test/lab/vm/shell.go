@@ -16,8 +16,8 @@ import (
 // shellCommand is the argument that makes Main a terminal on a machine.
 const shellCommand = "vm-shell"
 
-// shell connects this terminal with a machine's console. Ctrl-] ends it.
-func shell(socket string) error {
+// attachConsole connects this terminal with a machine's console. Ctrl-] ends it.
+func attachConsole(socket string) error {
 	conn, err := net.DialTimeout("unix", socket, 2*time.Second)
 	if err != nil {
 		return fmt.Errorf("reach the machine's console (is it on, and not in use?): %w", err)

@@ -28,7 +28,7 @@ func connected(t *testing.T) (*channel, net.Conn) {
 		machine.Close()
 		lab.Close()
 		<-ended
-		<-c.over
+		<-c.closed
 	})
 	return c, machine
 }

@@ -39,11 +39,11 @@ func Main(run func() int) {
 	runtime.LockOSThread()
 	switch os.Getenv(roleVariable) {
 	case roleInit:
-		os.Exit(nodeInit())
+		os.Exit(runNodeInit())
 	case roleEcho:
-		os.Exit(echo())
+		os.Exit(runEcho())
 	case roleFence:
-		os.Exit(fenceAgent())
+		os.Exit(runFenceAgent())
 	case roleReaper:
 		if err := runReaper(os.Args[1:]); err != nil {
 			fmt.Fprintln(os.Stderr, "lab:", err)
@@ -52,7 +52,7 @@ func Main(run func() int) {
 		os.Exit(0)
 	case roleInside:
 		os.Unsetenv(roleVariable)
-		if err := setUp(new(netlink.Handle), "lo"); err != nil {
+		if err := setLinkUp(new(netlink.Handle), "lo"); err != nil {
 			fmt.Fprintln(os.Stderr, "lab:", err)
 			os.Exit(1)
 		}
@@ -96,11 +96,11 @@ func reexecute() int {
 		fmt.Fprintln(os.Stderr, "lab: create namespaces:", err)
 		return 1
 	}
-	return wait(cmd)
+	return waitForChild(cmd)
 }
 
-// wait forwards signals to the child and returns its exit code.
-func wait(cmd *exec.Cmd) int {
+// waitForChild forwards signals to the child and returns its exit code.
+func waitForChild(cmd *exec.Cmd) int {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	go func() {

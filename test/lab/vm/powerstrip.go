@@ -39,8 +39,8 @@ func (l *Lab) putFenceStrip(ctx context.Context) error {
 	return nil
 }
 
-// stripTime limits one connection to the power strip.
-const stripTime = 10 * time.Second
+// stripTimeout limits one connection to the power strip.
+const stripTimeout = 10 * time.Second
 
 func (l *Lab) openStrip() error {
 	for link := 1; link <= l.topology.Links; link++ {
@@ -72,7 +72,7 @@ func (l *Lab) openStrip() error {
 
 func (l *Lab) serveStrip(conn net.Conn) {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(stripTime))
+	_ = conn.SetDeadline(time.Now().Add(stripTimeout))
 	line, err := bufio.NewReader(conn).ReadString('\n')
 	if err != nil {
 		return
@@ -101,8 +101,8 @@ func (l *Lab) switchPower(words []string) (string, error) {
 		}
 		l.options.Log("the power strip has switched %s off", m.name)
 	case "on":
-		l.switching.Go(func() {
-			if err := m.PowerOn(l.open); err != nil && l.open.Err() == nil {
+		l.pendingBoots.Go(func() {
+			if err := m.PowerOn(l.ctx); err != nil && l.ctx.Err() == nil {
 				l.options.Log("%s does not boot: %v", m.name, err)
 			}
 		})
@@ -111,7 +111,7 @@ func (l *Lab) switchPower(words []string) (string, error) {
 	default:
 		return "", fmt.Errorf("unknown verb %s", words[0])
 	}
-	if _, err := m.on(); err != nil {
+	if _, err := m.currentProcess(); err != nil {
 		return "off", nil
 	}
 	return "on", nil
