@@ -9,9 +9,16 @@ import (
 // FromDirector converts an event of a director on this node. A server that is
 // down is a condition, and so are the director's other problems.
 func FromDirector(d director.Event, node string) Event {
-	e := Event{Kind: config.AlertDirector, What: string(d.Kind), Level: d.Level, Group: d.Group, Resource: d.Resource,
-		Node: node,
-		Text: d.Text, Fields: map[string]string{"director": d.Director}}
+	e := Event{
+		Kind:     config.AlertDirector,
+		What:     string(d.Kind),
+		Level:    d.Level,
+		Group:    d.Group,
+		Resource: d.Resource,
+		Node:     node,
+		Text:     d.Text,
+		Fields:   map[string]string{"director": d.Director},
+	}
 	hasVirtual := d.Virtual != (config.Virtual{})
 	if hasVirtual {
 		e.Fields["virtual"] = d.Virtual.String()

@@ -220,9 +220,10 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 }
 
 // latenessBuckets reach well beyond any acceptable delay.
-var latenessBuckets = []time.Duration{time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond,
-	25 * time.Millisecond, 50 * time.Millisecond,
-	100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond, time.Second, 5 * time.Second}
+var latenessBuckets = []time.Duration{
+	time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
+	100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond, time.Second, 5 * time.Second,
+}
 
 type emitter func(f *family, value float64, labels ...string)
 

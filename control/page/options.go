@@ -21,8 +21,11 @@ type span struct {
 
 // spans are all that a reader can choose, which bounds the cache. The first is the default.
 var spans = []span{
-	{"", "Last changes", 0}, {"10m", "10 min", 10 * time.Minute}, {"1h", "1 hour", time.Hour}, {"24h",
-		"24 hours", day}, {"7d", "7 days", 7 * day},
+	{"", "Last changes", 0},
+	{"10m", "10 min", 10 * time.Minute},
+	{"1h", "1 hour", time.Hour},
+	{"24h", "24 hours", day},
+	{"7d", "7 days", 7 * day},
 }
 
 const day = 24 * time.Hour
