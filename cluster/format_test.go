@@ -40,7 +40,7 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 
 // A newer Haven may add fields without a new format.
 func TestUnknownFieldsAreSkipped(t *testing.T) {
-	if _, err := state.Unmarshal([]byte(`{"format":1,"nodes":{},"groups":{},"later":[1]}`)); err != nil {
+	if _, err := state.Unmarshal([]byte(`{"format":2,"nodes":{},"groups":{},"later":[1]}`)); err != nil {
 		t.Errorf("a state: %v", err)
 	}
 	if r, err := state.UnmarshalEntry(1, []byte(`{"v":2,"later":[1],"rs":[{"k":"fence","p":{"later":1}}]}`)); err != nil || len(r.Records) != 1 {

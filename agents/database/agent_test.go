@@ -26,11 +26,11 @@ const (
 
 var (
 	n2         = []string{"n2"}
-	leadInSync = replication.Task{Duty: replication.Lead, Primary: "n1", WaitFor: n2, InSync: n2}
-	leadAlone  = replication.Task{Duty: replication.Lead, Primary: "n1"}
-	afterN1    = replication.Task{Duty: replication.Detach, Primary: "n1", InSync: n2}
-	afterN2    = replication.Task{Duty: replication.Detach, Primary: "n2", InSync: []string{"n1"}}
-	followN2   = replication.Task{Duty: replication.Follow, Primary: "n2", Identity: "one"}
+	leadInSync = replication.Task{Duty: replication.Lead, Primary: replication.On("n1"), WaitFor: n2, InSync: n2}
+	leadAlone  = replication.Task{Duty: replication.Lead, Primary: replication.On("n1")}
+	afterN1    = replication.Task{Duty: replication.Detach, Primary: replication.On("n1"), InSync: n2}
+	afterN2    = replication.Task{Duty: replication.Detach, Primary: replication.On("n2"), InSync: []string{"n1"}}
+	followN2   = replication.Task{Duty: replication.Follow, Primary: replication.On("n2"), Identity: "one"}
 )
 
 func TestDefinitions(t *testing.T) {
@@ -283,7 +283,7 @@ func TestFollow(t *testing.T) {
 		}
 	})
 	play(t, detached, func(f *fake) {
-		f.assign(replication.Task{Duty: replication.Follow, Primary: "n2", Identity: "another"})
+		f.assign(replication.Task{Duty: replication.Follow, Primary: replication.On("n2"), Identity: "another"})
 		if f.did(""); f.report().Remedy != "haven database copy db" {
 			f.t.Errorf("%+v", f.report())
 		}
@@ -293,7 +293,7 @@ func TestFollow(t *testing.T) {
 // A server that has not been prepared says so, although it replicates. What only a person can judge is left to verify.
 func TestUnpreparedIsReported(t *testing.T) {
 	for role, task := range map[replication.Role]replication.Task{
-		primary: {Duty: replication.Lead, Primary: "n1"}, detached: {Duty: replication.Follow, Primary: "n2"},
+		primary: {Duty: replication.Lead, Primary: replication.On("n1")}, detached: {Duty: replication.Follow, Primary: replication.On("n2")},
 	} {
 		play(t, role, func(f *fake) {
 			f.set(func() { f.settings = []Setting{{Why: "ask a person"}, {Why: "it is deaf", Line: "bind *"}} })

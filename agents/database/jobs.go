@@ -145,7 +145,7 @@ func (rc *reconciler) attendJob(ctx context.Context) bool {
 	}
 	rc.report.Role = replication.RoleStopped
 	o := rc.outcome()
-	switch primary, err := rc.peer(rc.task.Primary); {
+	switch primary, err := rc.peer(rc.task.Primary.Member()); {
 	case u.Role == replication.RoleRewind:
 		rc.needsCopy("a rewind has left its data unusable: %s", cmp.Or(o.Error, "it was broken off"))
 	case o.Error != "":
@@ -177,7 +177,7 @@ const orphanTime = 2 * time.Minute
 func (rc *reconciler) endStalledJob(ctx context.Context, o outcome) {
 	a := &rc.jobProgress
 	follows := rc.task.Duty == replication.Follow
-	a.orphaned = a.orphaned || rc.task.Duty == replication.Detach || follows && rc.task.Primary != o.Primary
+	a.orphaned = a.orphaned || rc.task.Duty == replication.Detach || follows && !rc.task.Primary.Is(o.Primary)
 	if !a.orphaned || !follows || a.since.IsZero() || a.progress != o.Progress {
 		a.progress = o.Progress
 		a.since = time.Now()
@@ -237,7 +237,7 @@ func (a *Agent) Copy(ctx context.Context, group string) error {
 	if task.Duty != replication.Follow {
 		return fmt.Errorf("%s has the primary: its data is the one that the others copy", a.Node)
 	}
-	primary, err := d.peer(task.Primary)
+	primary, err := d.peer(task.Primary.Member())
 	if err != nil {
 		return err
 	}

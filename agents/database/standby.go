@@ -23,7 +23,7 @@ const (
 
 // detach answers an election.
 func (rc *reconciler) detach(ctx context.Context) time.Duration {
-	wasPrimary := rc.task.Primary == rc.Node
+	wasPrimary := rc.task.Primary.Is(rc.Node)
 	rc.state.Lock()
 	ending := rc.ending
 	rc.state.Unlock()
@@ -50,7 +50,7 @@ func (rc *reconciler) detach(ctx context.Context) time.Duration {
 		}
 		return next
 	}
-	return rc.answer(ctx, wasPrimary || rc.task.Primary == "")
+	return rc.answer(ctx, wasPrimary || rc.task.Primary.IsZero())
 }
 
 // answer detaches a read-only server, and reports its position if it could be promoted.
@@ -167,7 +167,7 @@ func (rc *reconciler) boot(ctx context.Context) (started bool) {
 	rc.ended(endedUnknown)
 	limited, cancel := context.WithTimeout(ctx, bootTime)
 	defer cancel()
-	err := rc.server().Boot(limited, rc.task.Primary != "" && rc.task.Primary != rc.Node)
+	err := rc.server().Boot(limited, !rc.task.Primary.IsZero() && !rc.task.Primary.Is(rc.Node))
 	rc.bootPause = min(max(2*rc.bootPause, time.Second), longestBootPause)
 	rc.nextBoot = time.Now().Add(rc.bootPause)
 	rc.bootErr = nil
@@ -209,7 +209,7 @@ func (rc *reconciler) follow(ctx context.Context) time.Duration {
 		if len(primary.Addresses) > 1 && ctx.Err() == nil {
 			rc.following.address = primary.Addresses[1]
 		}
-		return rc.failed("it cannot follow "+rc.task.Primary, err)
+		return rc.failed("it cannot follow "+rc.task.Primary.String(), err)
 	default:
 		return rc.follows(ctx, s)
 	}
@@ -220,7 +220,7 @@ func (rc *reconciler) follow(ctx context.Context) time.Duration {
 func (rc *reconciler) follows(ctx context.Context, s observation) time.Duration {
 	rc.report.Index = rc.task.Index
 	if s.Role != replication.RoleReplica && rc.observe(ctx).Role != replication.RoleReplica {
-		return rc.failed("it does not follow "+rc.task.Primary, errors.New("it receives nothing"))
+		return rc.failed("it does not follow "+rc.task.Primary.String(), errors.New("it receives nothing"))
 	}
 	rc.retry = 0
 	limited, cancel := context.WithTimeout(ctx, askTime)
@@ -233,7 +233,7 @@ func (rc *reconciler) follows(ctx context.Context, s observation) time.Duration 
 
 // primary returns the node to follow. Its first address is the one that has worked so far, unless that link is down.
 func (rc *reconciler) primary() (Peer, error) {
-	p, err := rc.peer(rc.task.Primary)
+	p, err := rc.peer(rc.task.Primary.Member())
 	if err != nil {
 		return p, err
 	}

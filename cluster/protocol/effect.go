@@ -227,7 +227,7 @@ type Intent struct {
 }
 
 // StoreFormat is the newest format of stored data this program writes and reads.
-const StoreFormat = 1
+const StoreFormat = 2
 
 // Entry is one stored log entry: a marshalled raftpb.Entry and its index.
 type Entry struct {

@@ -5,8 +5,8 @@ import "slices"
 // Election is what is known when a new primary is chosen. The former one must be out, and each
 // answer must come from a server that has detached since. Then no write is acknowledged any more.
 type Election struct {
-	Primary  string // the node that had the primary last
-	Identity string // of the database; empty: any
+	Primary  Machine // the node that had the primary last
+	Identity string  // of the database; empty: any
 	InSync   []string
 	// Lossless demands all that Primary is known to have. Set it if that was acknowledged without a replica, and may not be lost.
 	Lossless bool
@@ -39,10 +39,10 @@ func (e *Election) Position(node string) Position {
 // A server has them all if it is not behind the former primary. It also has them if it is behind no
 // node of InSync, because each write is on one of these.
 func (e *Election) Objection(node string) (why Objection, other string) {
-	own, primary := e.Position(node), e.Position(e.Primary)
+	own, primary := e.Position(node), e.Position(e.Primary.Member())
 	switch {
-	case node != e.Primary && !slices.Contains(e.InSync, node):
-		return NotInSync, e.Primary
+	case !e.Primary.Is(node) && !slices.Contains(e.InSync, node):
+		return NotInSync, e.Primary.String()
 	case !own.Known && e.Answers[node].Position.Known:
 		return Foreign, ""
 	case !own.Known:
@@ -50,7 +50,7 @@ func (e *Election) Objection(node string) (why Objection, other string) {
 	case primary.Known && own.Offset >= primary.Offset && e.ahead(primary) == "": // else the primary has lost writes
 		return 0, ""
 	case e.Lossless && own.Offset < primary.Offset:
-		return Behind, e.Primary
+		return Behind, e.Primary.String()
 	}
 	if n := e.ahead(own); n != "" {
 		return Behind, n
@@ -80,7 +80,7 @@ func (e *Election) After(winner string) Set {
 	if why, _ := e.Objection(winner); why != 0 {
 		return Set{}
 	}
-	equal := slices.DeleteFunc(append([]string{e.Primary}, e.InSync...), func(n string) bool { return n == winner || e.Position(n) != e.Position(winner) })
+	equal := slices.DeleteFunc(append([]string{e.Primary.Member()}, e.InSync...), func(n string) bool { return n == winner || e.Position(n) != e.Position(winner) })
 	slices.Sort(equal)
 	return Set{WaitFor: equal, InSync: equal}
 }

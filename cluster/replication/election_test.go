@@ -9,7 +9,7 @@ type offsets map[string]uint64
 
 // election has a as its former primary.
 func election(inSync string, positions offsets) *Election {
-	e := &Election{Primary: "a", Identity: "x", InSync: strings.Fields(inSync), Answers: map[string]Report{}}
+	e := &Election{Primary: On("a"), Identity: "x", InSync: strings.Fields(inSync), Answers: map[string]Report{}}
 	for node, offset := range positions {
 		e.Answers[node] = Report{Identity: "x", Position: Position{Known: true, Offset: offset}}
 	}

@@ -31,7 +31,7 @@ type Task struct {
 	// Index names the task: each new one of a daemon has a higher one. It means nothing to another daemon or node.
 	Index uint64
 	// Primary is the node that has the primary, or had it last; empty before the first promotion.
-	Primary string
+	Primary Machine
 	// Identity is the Report.Identity of the primary; empty if it is not known yet.
 	Identity string
 	// WaitFor names the replicas whose acknowledgement releases a commit: any one of them. Empty: commits do not wait.

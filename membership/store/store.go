@@ -29,6 +29,8 @@ var (
 	ErrInUse = errors.New("state directory is in use by another daemon")
 	// ErrNewerFormat is returned by Open for a store of a newer Haven.
 	ErrNewerFormat = errors.New("store was written by a newer Haven")
+	// ErrOlderFormat is returned by Open for a store in a format that this version no longer reads.
+	ErrOlderFormat = errors.New("store was written by an older Haven")
 	// ErrDamaged is returned for a corrupt file.
 	ErrDamaged = errors.New("store is damaged")
 	// ErrNotContiguous is returned by Save for entries that do not continue the log: the
@@ -126,6 +128,9 @@ func (s *Store) checkLayout(tx *bbolt.Tx) error {
 		if err != nil {
 			return s.damagedError("file header", err)
 		}
+		if decoded.Format < protocol.StoreFormat {
+			return s.olderFormatError(decoded.Format)
+		}
 	}
 	for _, name := range [][]byte{bucketMeta, bucketState, bucketLog, bucketScratch} {
 		if tx.Bucket(name) == nil {
@@ -133,6 +138,14 @@ func (s *Store) checkLayout(tx *bbolt.Tx) error {
 		}
 	}
 	return nil
+}
+
+// olderFormatError begins its advice with the data, because only the store knows which copy is the newest.
+func (s *Store) olderFormatError(format int) error {
+	return fmt.Errorf("%s: %w: its format is %d, this program needs %d; "+
+		"with the previous version, wait until haven status is OK and each group runs on the first node of its line; "+
+		"then stop havend on all nodes, move this file away on each, install this version and reboot them",
+		s.path, ErrOlderFormat, format, protocol.StoreFormat)
 }
 
 func (s *Store) newerFormatError(format int) error {

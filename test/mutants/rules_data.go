@@ -18,9 +18,9 @@ var dataMutants = []mutant{
 	{
 		rule:   "promotion: only a replica that the log counts on is promoted",
 		script: "story-database-alone", file: "replication/election.go",
-		old:  "case node != e.Primary && !slices.Contains(e.InSync, node):",
+		old:  "case !e.Primary.Is(node) && !slices.Contains(e.InSync, node):",
 		new:  "case false:",
-		also: []edit{{"internal/state/promotion.go", "d.Primary == \"\" || d.Primary == r.Node || slices.Contains(d.InSync, r.Node)", "true"}},
+		also: []edit{{"internal/state/promotion.go", "d.Primary.IsZero() || d.Primary.Is(r.Node) || slices.Contains(d.InSync, r.Node)", "true"}},
 	},
 	{
 		rule:   "promotion: the log counts on a replica before that can release a commit",
@@ -195,7 +195,7 @@ var dataMutants = []mutant{
 	{
 		rule:   "a node that boots alone doubts its record of a database",
 		script: "story-database-record-boots-alone", file: "internal/state/database.go",
-		old: "\t\td.Doubted = append(slices.Clip(d.Doubted), node)\n",
+		old: "\t\td.Doubted = append(slices.Clip(d.Doubted), replication.On(node))\n",
 		new: "",
 	},
 	{
@@ -207,7 +207,7 @@ var dataMutants = []mutant{
 	{
 		rule:   "a node brings its record of a database along from another lineage",
 		script: "story-database-record-boots-alone", file: "internal/state/database.go",
-		old: "case kept, former.Changes > d.Changes &&",
+		old: "case kept, former.Version.After(d.Version) &&",
 		new: "case kept, false &&",
 	},
 	{
@@ -225,13 +225,13 @@ var dataMutants = []mutant{
 	{
 		rule:   "the record of a database outlives its line",
 		script: "story-database-record-removed", file: "internal/state/database.go",
-		old: "if !SameDatabase(old, now) && (d.Primary != \"\" || d.Doubted != nil) {",
+		old: "if !SameDatabase(old, now) && (!d.Primary.IsZero() || d.Doubted != nil) {",
 		new: "if false {",
 	},
 	{
 		rule:   "an old record of a database does not replace a newer one",
 		script: "story-database-record-changed-back", file: "internal/state/database.go",
-		old: "ok && now.Identity == d.Identity && now.Changes >= d.Changes {",
+		old: "ok && now.Identity == d.Identity && !d.Version.After(now.Version) {",
 		new: "ok && false {",
 	},
 	{

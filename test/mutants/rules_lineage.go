@@ -95,8 +95,8 @@ var lineageMutants = []mutant{
 	{
 		rule:   "the fork puts out the fenced peer",
 		script: "attack-27-from-before-the-fork", file: "internal/consensus/alone.go",
-		old: "if ps := s.Node(peer); off && ps.MayBeRunning(ps.Boot) {",
-		new: "if ps := s.Node(peer); false && ps.MayBeRunning(ps.Boot) {",
+		old: "if ps := s.EnsureNode(peer); off && ps.MayBeRunning(ps.Boot) {",
+		new: "if ps := s.EnsureNode(peer); false && ps.MayBeRunning(ps.Boot) {",
 	},
 	{
 		rule:   "one of two goes on alone only when both know that they are two (11)",

@@ -141,7 +141,7 @@ func (s *server) carryOut(task replication.Task, mode config.Replication) {
 		s.running = true
 		s.source = nil
 	default:
-		s.follow(s.db.w.byName[task.Primary])
+		s.follow(s.db.w.byName[task.Primary.Member()])
 	}
 	a.done = task
 }
@@ -173,7 +173,7 @@ func (s *server) copyAnew() error {
 	if !s.n.awake() || a.of != s.n.daemon || a.task.Duty != replication.Follow || s.promotion > 0 || s.job != nil {
 		return fmt.Errorf("the server of %s is not to be a replica now", s.n.name)
 	}
-	primary := s.db.on(s.db.w.byName[a.task.Primary])
+	primary := s.db.on(s.db.w.byName[a.task.Primary.Member()])
 	if !primary.leads() || !s.reaches(primary) {
 		return fmt.Errorf("%s reaches no primary", s.n.name)
 	}

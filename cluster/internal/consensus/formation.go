@@ -90,7 +90,7 @@ func (fm *formation) create(delay int64) {
 	s := fm.firstState()
 	for n := range fm.confirmedOff { // it joins as a learner when it comes
 		s.Voters = slices.DeleteFunc(s.Voters, func(id uint64) bool { return id == s.Node(n).RaftID })
-		s.Node(n).RaftID, s.Node(n).EverJoined = 0, true
+		s.EnsureNode(n).RaftID, s.EnsureNode(n).EverJoined = 0, true
 	}
 	for _, n := range r.Config().Voters() {
 		if fm.confirmedOff[n] {

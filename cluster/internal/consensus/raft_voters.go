@@ -57,7 +57,7 @@ func changeVoters(s *state.State, index uint64, cc *pb.ConfChange, conf *pb.Conf
 	if json.Unmarshal(cc.GetContext(), &ch) != nil || ch.Node == "" {
 		return
 	}
-	n := s.Node(ch.Node)
+	n := s.EnsureNode(ch.Node)
 	if cc.GetType() == pb.ConfChangeRemoveNode {
 		if n.RaftID == id {
 			n.RaftID, n.Forgotten = 0, false

@@ -188,7 +188,7 @@ func (rc *recovery) doubtGroup(s *state.State, g *state.Group, index uint64) {
 		g.DoubtDatabase(n)
 	}
 	for _, res := range g.Spec.Resources {
-		if known := g.NewestOf(res.Name); state.ReportsCopies(res) && (known == nil || rc.survives(known.Node)) {
+		if known := g.NewestOf(res.Name); state.ReportsCopies(res) && (known == nil || rc.survives(known.Holder.Member())) {
 			g.SetNewest(index, res.Name, cmp.Or(g.Owner, gone[0]))
 			g.NewestOf(res.Name).Presumed = true
 		}

@@ -48,7 +48,7 @@ func (ad *admission) decideNode(n config.Node) {
 	if p == nil || p.Contact.IsZero() || n.Name != c.Self && c.IsSilent(n.Name) {
 		return
 	}
-	ad.decideInOrOut(n.Name, ns, p)
+	ad.decideInOrOut(n.Name, &ns, p)
 	if voter, configured := c.consensus.Config().Node(n.Name); configured && voter.Votes > 0 && !p.Leaving &&
 		ns.RaftID != 0 && !s.IsVoter(ns.RaftID) && ns.IsIn(p.boot, p.start) && ad.mayPromote(n.Name) {
 		ad.promote(n.Name, ns.RaftID)

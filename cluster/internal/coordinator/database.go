@@ -18,12 +18,12 @@ import (
 // another. A person has promoted them while it was in no group, and the record's primary would undo their writes.
 func (c *Coordinator) otherPrimaries(g *state.Group, finders []string) []string {
 	res, ok := g.Spec.Database()
-	if !ok || g.Database.Primary == "" {
+	if !ok || g.Database.Primary.IsZero() {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(finders), func(n string) bool {
 		runs := func(x api.ResourceStatus) bool { return x.Name == res.Name && x.State == api.ResourceRunning }
-		return n == g.Database.Primary || !slices.ContainsFunc(c.Peers[n].Report[g.Spec.Name].Resources, runs)
+		return g.Database.Primary.Is(n) || !slices.ContainsFunc(c.Peers[n].Report[g.Spec.Name].Resources, runs)
 	})
 }
 
@@ -34,7 +34,7 @@ func mayKeepDatabase(g *state.Group, node string, r *protocol.GroupReport) bool 
 		return true
 	}
 	former := r.Database.FormerState()
-	return former != nil && former.Primary == node && (r.State == api.GroupRunning || former.Changes >= g.Database.Changes)
+	return former != nil && former.Primary.Is(node) && (r.State == api.GroupRunning || !g.Database.Version.After(former.Version))
 }
 
 // formerDatabases returns the records that a joining node brings along, by group. If both sides have
@@ -48,10 +48,10 @@ func (c *Coordinator) formerDatabases(node string, p *peer, kept []state.KeptGro
 		}
 		former := *known
 		former.Diverged, all[g.Spec.Name] = nil, &former
-		if winner, diverged := c.keptCopy(g, node, p, kept); winner == node && former.Primary == node {
-			former.Diverged, former.Changes = &diverged, g.Database.Changes+1
+		if winner, diverged := c.keptCopy(g, node, p, kept); winner == node && former.Primary.Is(node) {
+			former.Diverged, former.Version = &diverged, g.Database.Version.Next()
 		} else if winner != "" && winner != node {
-			former.Diverged, former.Changes = &diverged, 0
+			former.Diverged, former.Version = &diverged, state.Version{}
 		}
 	}
 	return all
@@ -72,7 +72,7 @@ func (c *Coordinator) databaseReport(g *state.Group, node string) protocol.Datab
 // primaryReport returns what the owner has reported of its server, if that is a working primary. A server
 // that ends loses its replicas, and must not count as alone for that.
 func (c *Coordinator) primaryReport(g *state.Group) replication.Report {
-	if r := c.databaseReport(g, g.Owner); g.Owner == g.Database.Primary && r.Role == replication.RolePrimary && !r.Spent {
+	if r := c.databaseReport(g, g.Owner); g.Database.Primary.Is(g.Owner) && r.Role == replication.RolePrimary && !r.Spent {
 		return r.Report
 	}
 	return replication.Report{}
@@ -89,7 +89,7 @@ func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 	res, ok := g.Spec.Database()
 	d, asked := &g.Database, c.goingAlone[name]
 	delete(c.goingAlone, name)
-	if !ok || d.Primary == "" || g.Removed {
+	if !ok || d.Primary.IsZero() || g.Removed {
 		return
 	}
 	r := c.primaryReport(g)
@@ -141,7 +141,7 @@ const (
 // replicasBoot reports whether the record is that of the promotion, and all replicas that it counts on are starting.
 func (c *Coordinator) replicasBoot(g *state.Group) bool {
 	d := &g.Database
-	return g.Owner == d.Primary && d.Index == g.Index && !d.Alone() &&
+	return d.Primary.Is(g.Owner) && d.Index == g.Index && !d.Alone() &&
 		!slices.ContainsFunc(d.InSync, func(n string) bool { return c.databaseReport(g, n).Role != replication.RoleStarting })
 }
 

@@ -24,9 +24,9 @@ func DatabaseStatus(g *state.Group, reports map[string]protocol.GroupReport) *ap
 		}
 		return r
 	}
-	primary := reportOf(d.Primary)
-	leads := g.Owner == d.Primary && primary.Role == replication.RolePrimary
-	out := &api.DatabaseStatus{Resource: res.Name, Engine: primary.Engine, Replication: res.Replication, Primary: d.Primary, SplitBrain: g.Spec.SplitBrain}
+	primary := reportOf(d.Primary.Member())
+	leads := d.Primary.Is(g.Owner) && primary.Role == replication.RolePrimary
+	out := &api.DatabaseStatus{Resource: res.Name, Engine: primary.Engine, Replication: res.Replication, Primary: d.Primary.String(), SplitBrain: g.Spec.SplitBrain}
 	waits := res.Replication == config.Strict && len(d.WaitFor) > 0
 	for _, n := range g.Spec.Nodes {
 		r := reportOf(n)

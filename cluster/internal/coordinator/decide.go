@@ -178,7 +178,7 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 		// The owner cannot be asked to stop.
 	case g.Interrupted != "":
 		return fmt.Sprintf("%s stops on %s: %s", name, g.Owner, g.Interrupted)
-	case g.HasDatabase() && (c.ownersReport(g).Database.NeedsElection() || g.Owner != g.Database.Primary && !g.Changed):
+	case g.HasDatabase() && (c.ownersReport(g).Database.NeedsElection() || !g.Database.Primary.Is(g.Owner) && !g.Changed):
 		return fmt.Sprintf("%s stops on %s: its primary does not run there; the servers compare their positions before one is promoted", name, g.Owner)
 	case p.Node == g.Owner || p.Wait != "":
 	case p.Node == "":

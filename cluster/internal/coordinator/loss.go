@@ -290,7 +290,7 @@ func (l *Loss) fenced(node, group string) config.Wait {
 		w.Fencing = config.FencingTime(s.DevicesOf(node))
 	}
 	w.Operator = w.Fencing == 0
-	if d, ok := l.until(func() bool { return l.Fencer.resetByWatchdog(node, s.Node(node)) }); ok {
+	if d, ok := l.until(func() bool { return l.Fencer.resetByWatchdog(node, new(s.Node(node))) }); ok {
 		reset := l.after(d)
 		if !w.Operator {
 			reset.Min = w.Min // whichever finishes first

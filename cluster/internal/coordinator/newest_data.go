@@ -19,8 +19,8 @@ func (c *Coordinator) checkNewest(o *api.Order) *api.OrderResult {
 	if cmp.Or(g.Owner, g.Last) != o.Node { // the previous owner may still write while it stops
 		return state.Refuse(api.CodeUnsatisfied, "%s does not have %s", o.Node, o.Group)
 	}
-	if n := g.NewestOf(o.Resource); n != nil && n.Node != o.Node {
-		return state.Refuse(api.CodeUnsatisfied, "%s alone has the newest data of %s/%s", n.Node, o.Group, o.Resource)
+	if n := g.NewestOf(o.Resource); n != nil && !n.Holder.Is(o.Node) {
+		return state.Refuse(api.CodeUnsatisfied, "%s alone has the newest data of %s/%s", n.Holder, o.Group, o.Resource)
 	}
 	return nil
 }
@@ -41,7 +41,7 @@ func (c *Coordinator) decideNewest(name string, g *state.Group) {
 			case known == nil && r.Sole && g.Owner == n:
 				at.Node = n
 				at.Why = fmt.Sprintf("%s alone has the newest data of %s/%s from now on", n, name, r.Resource)
-			case known != nil && known.Node == n && r.PeerUpToDateAt >= known.Index:
+			case known != nil && known.Holder.Is(n) && r.PeerUpToDateAt >= known.Index:
 				at.Prev = known.Index
 				at.Why = fmt.Sprintf("%s/%s has a second complete copy again", name, r.Resource)
 			default:

@@ -11,7 +11,6 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/internal/phrase"
 )
 
 // Each promotion follows an election. When a group with a database could be granted, the log gets a detach
@@ -49,12 +48,12 @@ func (pl *placer) ballot(g *state.Group) *ballot {
 			b.Answers[n] = replication.Report{Identity: cmp.Or(d.Identity, r.Identity), Position: replication.Position{Known: true}}
 		}
 	}
-	if d.Primary == "" && len(g.Spec.Nodes) > 0 {
+	if d.Primary.IsZero() && len(g.Spec.Nodes) > 0 {
 		// The first node of the line has the data. Only a copy of the same database can have more.
-		b.Primary = g.Spec.Nodes[0]
-		b.Identity = b.Answers[b.Primary].Identity
+		b.Primary = replication.On(g.Spec.Nodes[0])
+		b.Identity = b.Answers[b.Primary.Member()].Identity
 		for _, n := range g.Spec.Nodes[1:] {
-			if own, first := b.Position(n), b.Position(b.Primary); b.Identity != "" && own.Known && first.Known && own.Offset >= first.Offset {
+			if own, first := b.Position(n), b.Position(b.Primary.Member()); b.Identity != "" && own.Known && first.Known && own.Offset >= first.Offset {
 				b.InSync = append(b.InSync, n)
 			}
 		}
@@ -67,13 +66,13 @@ func (pl *placer) awaitedAnswer(g *state.Group) string {
 	c, d := pl.coordinator, &g.Database
 	answered := func(n string) bool {
 		r := c.databaseReport(g, n)
-		return r.Index == d.Index && (n != d.Primary || !g.NeedsPrimary() || r.Role != replication.RoleStarting)
+		return r.Index == d.Index && (!d.Primary.Is(n) || !g.NeedsPrimary() || r.Role != replication.RoleStarting)
 	}
 	for _, n := range g.Spec.Nodes {
 		switch presence := c.PresenceOf(n); {
 		case answered(n), presence != Present && presence != Awaited, c.Log.State.Node(n).Maintenance:
-		case d.Primary != "" && n != d.Primary && !slices.Contains(d.InSync, n) && !g.ForcedTo(n):
-		case n == d.Primary && g.AvoidsPrimary() && pl.replicasSuffice(g):
+		case !d.Primary.IsZero() && !d.Primary.Is(n) && !slices.Contains(d.InSync, n) && !g.ForcedTo(n):
+		case d.Primary.Is(n) && g.AvoidsPrimary() && pl.replicasSuffice(g):
 		case !c.SurelyElapsed(pl.elections.Start(g.Spec.Name, c.Now), answerWait):
 			return n
 		}
@@ -101,8 +100,8 @@ func (pl *placer) objection(g *state.Group, b *ballot, node string) string {
 	case g.ForcedTo(node) && b.Answers[node].Index == b.entry:
 		return ""
 	case len(d.Doubted) > 0:
-		return fmt.Sprintf("%s may have written to it without this cluster's knowledge", phrase.And(d.Doubted))
-	case why == replication.NotInSync && d.Primary == "":
+		return d.DescribeDivergence()
+	case why == replication.NotInSync && d.Primary.IsZero():
 		return fmt.Sprintf("the first primary is on %s, the first node of the line", other)
 	case why == replication.NotInSync && d.Alone():
 		return d.WhyAlone()
@@ -142,7 +141,7 @@ func (pl *placer) describeDatabase(g *state.Group, out *placement.Group) {
 // promotionRank ranks a server for a promotion. A move may pass over writes that were never acknowledged.
 func promotionRank(g *state.Group, b *ballot, node string) placement.Standing {
 	res, _ := g.Spec.Database()
-	failed := g.Database.Failed && node == g.Database.Primary
+	failed := g.Database.Failed && g.Database.Primary.Is(node)
 	switch {
 	case g.ForcedTo(node), node == g.Moved && !failed && res.Replication != config.Asynchronous:
 		return placement.Standing{Class: 1}
@@ -192,7 +191,7 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 		if !b.counted || own.Index != d.Index || c.Placer.objection(g, b, r.Node) != "" {
 			return false
 		}
-		if d.Primary != "" && len(d.Doubted) == 0 {
+		if !d.Primary.IsZero() && len(d.Doubted) == 0 {
 			r.Promotion.Set = b.After(r.Node)
 		}
 		if code := p.On(g.Last).Code; p.On(r.Node).Code == placement.ReasonFirst && (code == placement.ReasonOlder || code == placement.ReasonStanding) {
@@ -208,7 +207,7 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 
 // describePromotion ends the text of a grant.
 func describePromotion(g *state.Group, b *ballot, node string) string {
-	own, old := b.Answers[node].Position, b.Position(b.Primary)
+	own, old := b.Answers[node].Position, b.Position(b.Primary.Member())
 	if !own.Known {
 		return "; it is promoted by force, at an unknown position"
 	}
@@ -260,7 +259,7 @@ func (c *Coordinator) lossOfMove(g *state.Group, node string) string {
 	plain.AcceptOldData = false
 	d, b, r := &g.Database, c.Placer.ballot(g), c.databaseReport(g, node)
 	why := c.Placer.objection(&plain, b, node)
-	own, old := b.Position(node), b.Position(b.Primary)
+	own, old := b.Position(node), b.Position(b.Primary.Member())
 	switch {
 	case why == "":
 		return ""
@@ -269,7 +268,7 @@ func (c *Coordinator) lossOfMove(g *state.Group, node string) string {
 	case b.counted && own.Known && old.Known && old.Offset > own.Offset:
 		return fmt.Sprintf("the last %s that %s has written", state.Distance(own, old), b.Primary)
 	}
-	for _, x := range c.databaseReport(g, d.Primary).Replicas {
+	for _, x := range c.databaseReport(g, d.Primary.Member()).Replicas {
 		if x.Node == node && x.Lag > 0 {
 			return fmt.Sprintf("what %s has not received: it lags by %v, and %s", node, x.Lag, why)
 		}

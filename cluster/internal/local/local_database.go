@@ -95,12 +95,12 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 	// Once the other manager has stopped all that was found, the election needs this server's position.
 	frozen := inMaintenance || g.Unmanaged || lg.Foreign && !lg.allStopped()
 	switch {
-	case d.Primary == ln.Self && !d.Electing:
+	case d.Primary.Is(ln.Self) && !d.Electing:
 		t.Duty = replication.Lead
 	case frozen, lg.databaseResource().state != api.ResourceStopped: // a primary ends by a stop, after the later resources
 	case d.Electing && !ln.Leaving:
 		t.Duty = replication.Detach
-	case !d.Electing && len(d.Doubted) == 0 && slices.Contains(g.Spec.Nodes, d.Primary):
+	case !d.Electing && len(d.Doubted) == 0 && slices.Contains(g.Spec.Nodes, d.Primary.Member()):
 		t.Duty = replication.Follow
 	}
 	return t, d.Index
@@ -158,7 +158,7 @@ func (ln *Node) RememberDatabases() {
 			continue
 		}
 		// A node that was never taken in between two lineages still knows most from the first.
-		if d, db := s.Groups[lg.name].Database, lg.database; db.former == nil || d.Changes > db.former.Changes {
+		if d, db := s.Groups[lg.name].Database, lg.database; db.former == nil || d.Version.After(db.former.Version) {
 			db.former = &d
 		}
 	}

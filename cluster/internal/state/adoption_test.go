@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"haven/cluster/api"
+	"haven/cluster/replication"
 	"haven/config"
 )
 
@@ -16,7 +17,7 @@ func TestLevelOfUnadopted(t *testing.T) {
 	}{
 		"no database":      {Group{}, api.LevelWarn},
 		"a new database":   {Group{Spec: database}, api.LevelInfo},
-		"a known database": {Group{Spec: database, Database: Database{Primary: "n1"}}, api.LevelWarn},
+		"a known database": {Group{Spec: database, Database: Database{Primary: replication.On("n1")}}, api.LevelWarn},
 	} {
 		c.group.Adoption.Open = true
 		s := &State{Nodes: map[string]*Node{}, Groups: map[string]*Group{"g": &c.group}}

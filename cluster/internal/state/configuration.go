@@ -86,11 +86,11 @@ func (s *State) Activate(index uint64) {
 	}
 	for _, old := range s.Config.Nodes {
 		if _, stays := p.Config.Node(old.Name); !stays {
-			s.Node(old.Name).Retired, s.Node(old.Name).Devices = &old, s.Config.Devices(old.Name)
+			s.EnsureNode(old.Name).Retired, s.EnsureNode(old.Name).Devices = &old, s.Config.Devices(old.Name)
 		}
 	}
 	for _, n := range p.Config.Nodes {
-		s.Node(n.Name).Retired, s.Node(n.Name).Devices = nil, nil
+		s.EnsureNode(n.Name).Retired, s.EnsureNode(n.Name).Devices = nil, nil
 	}
 	s.configure(index, &p.Config, p.Digest)
 }

@@ -18,10 +18,10 @@ import (
 type Database struct {
 	// Index is the newest entry that has changed it. A server's report counts only if it follows from that one.
 	Index uint64 `json:"index,omitempty"`
-	// Changes rises with each promotion and set. Of the records of two lineages, the one with more is the newer.
-	Changes  uint64 `json:"changes,omitempty"`
-	Primary  string `json:"primary,omitempty"` // the node that has the primary, or had it last
-	Identity string `json:"identity,omitempty"`
+	// Version orders the states that two lineages have of the same database.
+	Version  Version             `json:"version,omitzero"`
+	Primary  replication.Machine `json:"primary,omitzero"` // the node that has the primary, or had it last
+	Identity string              `json:"identity,omitempty"`
 	replication.Set
 	AloneSince int64 `json:"alone_since,omitempty"` // since when InSync is empty, in Unix milliseconds; 0: unknown
 
@@ -31,9 +31,39 @@ type Database struct {
 	Uncontested bool `json:"uncontested,omitempty"` // at the promotion, all other nodes were known to have stopped the group
 	Failed      bool `json:"failed,omitempty"`      // the primary has failed since its promotion
 	// Doubted lists the nodes that may have gone on in another lineage, which this log knows nothing of.
-	Doubted []string `json:"doubted,omitempty"`
+	Doubted []replication.Machine `json:"doubted,omitempty"`
 	// Diverged is a copy that was also written during a partition, until it is in sync again.
 	Diverged *api.DivergedCopy `json:"diverged,omitempty"`
+}
+
+// Version orders the states of one database: first by Epoch, then by Changes.
+type Version struct {
+	// Epoch is when an operator has last forced a promotion over nodes that may have diverged, in Unix milliseconds,
+	// or 0. Lineages share no counter, so only the time can make the later of two such decisions win.
+	Epoch int64 `json:"epoch,omitempty"`
+	// Changes rises with each promotion, and each change of the synchronous replicas.
+	Changes uint64 `json:"changes,omitempty"`
+}
+
+// After reports whether v is newer than other.
+func (v Version) After(other Version) bool {
+	if v.Epoch != other.Epoch {
+		return v.Epoch > other.Epoch
+	}
+	return v.Changes > other.Changes
+}
+
+// Next returns the version after one more change.
+func (v Version) Next() Version {
+	v.Changes++
+	return v
+}
+
+func laterVersion(a, b Version) Version {
+	if b.After(a) {
+		return b
+	}
+	return a
 }
 
 // shelvedDatabase is the record of a database that is in no group now. Removing a line does not bring an old copy up to date.
@@ -54,7 +84,7 @@ func (g *Group) HasDatabase() bool {
 
 // hasNewDatabase reports whether the group has a database that has never had a primary. It is normal to find
 // its servers running and writable: their packages have started them.
-func (g *Group) hasNewDatabase() bool { return g.HasDatabase() && g.Database.Primary == "" }
+func (g *Group) hasNewDatabase() bool { return g.HasDatabase() && g.Database.Primary.IsZero() }
 
 // Databases returns all records, in no order.
 func (s *State) Databases() (all []*Database) {
@@ -81,15 +111,14 @@ func (d *Database) lose(index uint64, node string) {
 	if slices.Contains(d.InSync, node) {
 		d.countOnPrimary(index) // it may be the only replica that had a write
 	}
-	gone := "the old " + node // no node has such a name
 	d.Index = index
-	if d.Primary == node {
-		d.Primary = gone
+	if d.Primary.Is(node) {
+		d.Primary.Lost = true
 	}
 	d.Doubted = slices.Clone(d.Doubted)
 	for i, doubted := range d.Doubted {
-		if doubted == node {
-			d.Doubted[i] = gone
+		if doubted.Is(node) {
+			d.Doubted[i].Lost = true
 		}
 	}
 }
@@ -115,7 +144,7 @@ func (s *State) carryDatabases(index uint64, next *config.Cluster) map[string]Da
 		if has {
 			carried[def.Name] = d
 		}
-		if !SameDatabase(old, now) && (d.Primary != "" || d.Doubted != nil) {
+		if !SameDatabase(old, now) && (!d.Primary.IsZero() || d.Doubted != nil) {
 			s.Shelved = append(s.Shelved, shelvedDatabase{Of: config.Resource{Agent: old.Agent, Args: []string{old.DatabaseUnit()}}, Database: d})
 		}
 		g.Database = Database{}
@@ -124,7 +153,7 @@ func (s *State) carryDatabases(index uint64, next *config.Cluster) map[string]Da
 		res, has := next.Groups[i].Database()
 		if k := slices.IndexFunc(s.Shelved, func(x shelvedDatabase) bool { return has && SameDatabase(x.Of, res) }); k >= 0 {
 			d := s.Shelved[k].Database
-			if now, ok := carried[next.Groups[i].Name]; ok && now.Identity == d.Identity && now.Changes >= d.Changes {
+			if now, ok := carried[next.Groups[i].Name]; ok && now.Identity == d.Identity && !d.Version.After(now.Version) {
 				d = now // the same servers have gone on under another name
 			}
 			d.Index, d.Electing = index, false
@@ -136,8 +165,8 @@ func (s *State) carryDatabases(index uint64, next *config.Cluster) map[string]Da
 
 // DoubtDatabase records that a node may have changed the record, and written, in another lineage.
 func (g *Group) DoubtDatabase(node string) {
-	if d := &g.Database; g.HasDatabase() && slices.Contains(g.Spec.Nodes, node) && !slices.Contains(d.Doubted, node) {
-		d.Doubted = append(slices.Clip(d.Doubted), node)
+	if d := &g.Database; g.HasDatabase() && slices.Contains(g.Spec.Nodes, node) && !slices.Contains(d.Doubted, replication.On(node)) {
+		d.Doubted = append(slices.Clip(d.Doubted), replication.On(node))
 	}
 }
 
@@ -146,7 +175,7 @@ func (g *Group) DoubtDatabase(node string) {
 func (s *State) OutdateOtherLineages() {
 	for _, d := range s.Databases() {
 		if len(d.Doubted) == 0 {
-			d.Changes += 2
+			d.Version.Changes += 2
 		}
 	}
 }
@@ -155,19 +184,19 @@ func (s *State) OutdateOtherLineages() {
 // has no such record. kept means that it goes on with the group. It returns a text for the history, or "".
 func (g *Group) meetDatabase(index uint64, node string, former *Database, kept bool) string {
 	d := &g.Database
-	doubted := slices.Contains(d.Doubted, node)
-	if former != nil || d.Primary == "" || d.Primary == node {
-		d.Doubted = slices.DeleteFunc(slices.Clone(d.Doubted), func(n string) bool { return n == node })
+	doubted := slices.Contains(d.Doubted, replication.On(node))
+	if former != nil || d.Primary.IsZero() || d.Primary.Is(node) {
+		d.Doubted = slices.DeleteFunc(slices.Clone(d.Doubted), func(m replication.Machine) bool { return m.Is(node) })
 	}
 	switch {
-	case former == nil && doubted && d.Primary == node:
+	case former == nil && doubted && d.Primary.Is(node):
 		d.countOnPrimary(index) // it may have gone on alone
 	case former == nil:
-	case kept, former.Changes > d.Changes && (g.Owner == "" || !g.Wanted || g.Owner == former.Primary):
+	case kept, former.Version.After(d.Version) && (g.Owner == "" || !g.Wanted || former.Primary.Is(g.Owner)):
 		// Positions cannot be compared across two histories, so only the primary counts.
-		*d = Database{Index: index, Changes: max(d.Changes, former.Changes), Primary: former.Primary, Identity: former.Identity,
+		*d = Database{Index: index, Version: laterVersion(d.Version, former.Version), Primary: former.Primary, Identity: former.Identity,
 			Set: replication.Set{WaitFor: former.WaitFor}, Doubted: d.Doubted}
-	case former.Primary == node && slices.Contains(d.InSync, node):
+	case former.Primary.Is(node) && slices.Contains(d.InSync, node):
 		d.countOnPrimary(index)
 	}
 	if former == nil || former.Diverged == nil {
@@ -208,13 +237,13 @@ func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	d := &g.Database
-	if g.Removed || g.Owner != r.Node || d.Primary != r.Node || d.Index != r.Prev {
+	if g.Removed || g.Owner != r.Node || !d.Primary.Is(r.Node) || d.Index != r.Prev {
 		return api.Notice{}, false
 	}
 	if r.Set.Alone() && !d.Alone() {
 		d.AloneSince = at.timestamp
 	}
-	d.Index, d.Changes, d.Set, d.Identity = at.index, d.Changes+1, r.Set, r.Identity
+	d.Index, d.Version, d.Set, d.Identity = at.index, d.Version.Next(), r.Set, r.Identity
 	if d.Diverged != nil && slices.Contains(d.InSync, d.Diverged.Node) {
 		d.Diverged = nil
 	}

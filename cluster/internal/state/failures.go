@@ -106,7 +106,7 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		return s.applyBlock(n, g, r), true
 	}
 	res, _ := g.Resource(f.Resource)
-	g.Database.Failed = g.Database.Failed || res.Replication != "" && r.Node == g.Database.Primary
+	g.Database.Failed = g.Database.Failed || res.Replication != "" && g.Database.Primary.Is(r.Node)
 	i := slices.IndexFunc(g.Failures, func(x api.Failure) bool { return x.Resource == f.Resource && x.Node == r.Node })
 	if i < 0 {
 		g.Failures = append(g.Failures, api.Failure{Resource: f.Resource, Node: r.Node})

@@ -92,7 +92,7 @@ func (s *State) setMaintenance(o *appliedOrder) {
 	case o.Group != "":
 		o.group.Maintenance = on
 	case o.Node != "":
-		s.Node(o.Node).Maintenance = on
+		s.EnsureNode(o.Node).Maintenance = on
 		o.notice.Text = o.Node + ": " + string(o.Verb)
 	default:
 		s.Maintenance = on

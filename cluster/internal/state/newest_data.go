@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"haven/cluster/api"
+	"haven/cluster/replication"
 	"haven/config"
 )
 
@@ -18,9 +19,9 @@ import (
 
 // newestCopy says which node alone has the newest data of a resource.
 type newestCopy struct {
-	Resource string `json:"resource"`
-	Node     string `json:"node"`
-	Index    uint64 `json:"index"` // the entry that says so
+	Resource string              `json:"resource"`
+	Holder   replication.Machine `json:"holder"`
+	Index    uint64              `json:"index"` // the entry that says so
 	// Presumed means that this is an assumption, not a report (PresumeNewest).
 	Presumed bool `json:"presumed,omitempty"`
 	// Diverged is another copy that was also written during a partition.
@@ -37,7 +38,7 @@ func (g *Group) NewestOf(resource string) *newestCopy {
 
 // Older returns the record that makes a node's copy outdated, or nil.
 func (g *Group) Older(node string) *newestCopy {
-	i := slices.IndexFunc(g.Newest, func(n newestCopy) bool { return n.Node != node })
+	i := slices.IndexFunc(g.Newest, func(n newestCopy) bool { return !n.Holder.Is(node) })
 	if i < 0 || g.ForcedTo(node) {
 		return nil
 	}
@@ -48,7 +49,7 @@ func (g *Group) Older(node string) *newestCopy {
 func (g *Group) SetNewest(index uint64, resource, node string) {
 	g.Newest = slices.DeleteFunc(slices.Clone(g.Newest), func(n newestCopy) bool { return n.Resource == resource })
 	if node != "" {
-		g.Newest = append(g.Newest, newestCopy{Resource: resource, Node: node, Index: index})
+		g.Newest = append(g.Newest, newestCopy{Resource: resource, Holder: replication.On(node), Index: index})
 	}
 }
 

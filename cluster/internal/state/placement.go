@@ -26,8 +26,8 @@ func (g *Group) WhyOld(node string) string {
 	case n == nil:
 		return ""
 	case n.Presumed:
-		return fmt.Sprintf("%s may have written %s while %s was off", n.Node, n.Resource, node)
+		return fmt.Sprintf("%s may have written %s while %s was off", n.Holder, n.Resource, node)
 	default:
-		return fmt.Sprintf("%s alone has the newest data of %s", n.Node, n.Resource)
+		return fmt.Sprintf("%s alone has the newest data of %s", n.Holder, n.Resource)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // ForcedTo reports whether an operator accepts the data of a node, whatever it lacks.
@@ -28,7 +29,7 @@ func (g *Group) AvoidsPrimary() bool {
 
 // WhyAlone says since when only the primary has the newest writes.
 func (d *Database) WhyAlone() string {
-	text := d.Primary + " alone has the newest writes"
+	text := d.Primary.String() + " alone has the newest writes"
 	if d.AloneSince > 0 {
 		text += " since " + time.UnixMilli(d.AloneSince).UTC().Format(time.DateTime) + " UTC"
 	}
@@ -59,7 +60,7 @@ func (g *Group) mayPromote(r *GrantRecord) bool {
 	case r.Promotion == nil || r.Promotion.Index != d.Index || g.Removed:
 		return false
 	}
-	candidate := d.Primary == "" || d.Primary == r.Node || slices.Contains(d.InSync, r.Node)
+	candidate := d.Primary.IsZero() || d.Primary.Is(r.Node) || slices.Contains(d.InSync, r.Node)
 	return r.Adopted || d.Electing && (g.ForcedTo(r.Node) || len(d.Doubted) == 0 && candidate)
 }
 
@@ -69,20 +70,20 @@ func (g *Group) promote(at entryInfo, r *GrantRecord) {
 		return
 	}
 	old := g.Database
-	g.Database = Database{Index: at.index, Changes: old.Changes + 1, Primary: r.Node, Identity: r.Promotion.Identity, Set: r.Promotion.Set,
+	g.Database = Database{Index: at.index, Version: old.Version.Next(), Primary: replication.On(r.Node), Identity: r.Promotion.Identity, Set: r.Promotion.Set,
 		Position: r.Promotion.Position, AloneSince: at.timestamp, Uncontested: r.Uncontested}
 	if len(old.Doubted) > 0 {
 		// An operator has given up what those nodes have, however many changes that is.
-		g.Database.Changes = max(g.Database.Changes, uint64(max(at.timestamp, 0)))
+		g.Database.Version.Epoch = max(old.Version.Epoch, at.timestamp)
 	}
-	if old.Primary == r.Node && old.Alone() {
+	if old.Primary.Is(r.Node) && old.Alone() {
 		g.Database.AloneSince, g.Database.Diverged = old.AloneSince, old.Diverged
 	}
 }
 
 // AloneWithDatabase says that only the owner has the newest writes, or returns "".
 func (g *Group) AloneWithDatabase() string {
-	if res, ok := g.Spec.Database(); ok && g.Owner != "" && g.Owner == g.Database.Primary && g.Database.Alone() {
+	if res, ok := g.Spec.Database(); ok && g.Owner != "" && g.Database.Primary.Is(g.Owner) && g.Database.Alone() {
 		return res.Name + ": " + g.Database.WhyAlone()
 	}
 	return ""
@@ -118,4 +119,13 @@ type Promotion struct {
 	Identity string               `json:"identity,omitempty"`
 	Position replication.Position `json:"position,omitzero"` // of the new primary
 	replication.Set
+}
+
+// DescribeDivergence names the machines that may have written to the database in another lineage.
+func (d *Database) DescribeDivergence() string {
+	var names []string
+	for _, m := range d.Doubted {
+		names = append(names, m.String())
+	}
+	return phrase.And(names) + " may have written to it without this cluster's knowledge"
 }

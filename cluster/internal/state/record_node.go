@@ -49,7 +49,7 @@ type BlockOf struct {
 
 // applyIn takes a node in. It returns a text about the moves that end as a result.
 func (s *State) applyIn(index uint64, r *InRecord) (ended string) {
-	ns := s.Node(r.Node)
+	ns := s.EnsureNode(r.Node)
 	joined := !ns.In || ns.Boot != r.Boot
 	if ns.Boot != r.Boot {
 		s.rebooted(r.Node, r.Boot, ns)

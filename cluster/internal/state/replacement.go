@@ -30,7 +30,7 @@ func (s *State) replaceNode(o *appliedOrder) {
 		d.lose(o.index, o.Node)
 	}
 	s.forgetNode(o)
-	ns := s.Node(o.Node)
+	ns := s.EnsureNode(o.Node)
 	all := slices.Concat(slices.DeleteFunc(slices.Clone(ns.Predecessor.Addresses), func(a string) bool { return slices.Contains(n.Addresses, a) }), n.Addresses)
 	ns.Predecessor = predecessor{Below: s.NextID, Addresses: all[max(0, len(all)-formerAddressesKept):]}
 	o.notice.Text = o.Node + " is replaced by a new machine: the old one is no longer part of the cluster"
@@ -57,8 +57,9 @@ func (g *Group) outdateCopiesOf(index uint64, node string) {
 	others := slices.DeleteFunc(append([]string{g.Owner, g.Last}, g.Spec.Nodes...), func(n string) bool { return n == "" || n == node })
 	for _, r := range g.Spec.Resources {
 		switch known := g.NewestOf(r.Name); {
-		case known != nil && known.Node == node:
-			g.SetNewest(index, r.Name, "the old "+node) // no node has such a name
+		case known != nil && known.Holder.Is(node):
+			g.SetNewest(index, r.Name, node)
+			g.NewestOf(r.Name).Holder.Lost = true
 		case known != nil:
 			known.Index = index // the second copy that it has seen may be the one that is gone
 		case ReportsCopies(r) && slices.Contains(g.Spec.Nodes, node) && len(others) > 0:

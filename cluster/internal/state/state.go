@@ -109,7 +109,7 @@ const (
 )
 
 // StateFormat is the format of the snapshots that this program writes. It refuses newer ones.
-const StateFormat = 1
+const StateFormat = 2
 
 func New(c config.Cluster, digest, lineage string) *State {
 	s := &State{Lineage: lineage, Config: c, Digest: digest,
@@ -150,6 +150,9 @@ func Unmarshal(b []byte) (*State, error) {
 	if s.Format > StateFormat { // before err: a newer format may change a field's type
 		return nil, fmt.Errorf("read stored state: format %d is newer than this program knows (%d): install the newer version again", s.Format, StateFormat)
 	}
+	if s.Format > 0 && s.Format < StateFormat {
+		return nil, fmt.Errorf("read stored state: format %d is older than this program reads (%d): install the same version on all nodes", s.Format, StateFormat)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read stored state: %w", err)
 	}
@@ -169,8 +172,16 @@ func Unmarshal(b []byte) (*State, error) {
 	return s, nil
 }
 
-// Node returns a node's state, and creates it if necessary.
-func (s *State) Node(name string) *Node {
+// Node returns a copy of a node's state, or the zero value for an unknown node.
+func (s *State) Node(name string) Node {
+	if n := s.Nodes[name]; n != nil {
+		return *n
+	}
+	return Node{}
+}
+
+// EnsureNode returns a node's state for modification, and adds the node if it is unknown.
+func (s *State) EnsureNode(name string) *Node {
 	n := s.Nodes[name]
 	if n == nil {
 		n = new(Node)

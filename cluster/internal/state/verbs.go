@@ -106,12 +106,12 @@ func (s *State) claimNewest(o *appliedOrder) {
 }
 
 func (s *State) standbyNode(o *appliedOrder) {
-	s.Node(o.Node).Standby = true
+	s.EnsureNode(o.Node).Standby = true
 	o.notice.Text = o.Node + ": standby"
 }
 
 func (s *State) onlineNode(o *appliedOrder) {
-	s.Node(o.Node).Standby = false
+	s.EnsureNode(o.Node).Standby = false
 	o.notice.Text = o.Node + ": online" + s.endMoves(o.Node)
 }
 

@@ -27,7 +27,7 @@ type oldStopTime struct {
 // that node reports it, nor before the node's silence proves the reset (notElsewhere). An owner that
 // has it already must wait for the same proof, before it starts a resource again.
 func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice {
-	s.Node(r.Node).ResetBoot = r.Boot
+	s.EnsureNode(r.Node).ResetBoot = r.Boot
 	if g.Owner == "" {
 		g.FencedNode = r.Node
 	} else {

@@ -29,7 +29,7 @@ const (
 func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err error) {
 	copyPath := filepath.Join(d.settings.RunDir, "store")
 	d.store, _, err = store.Open(d.settings.StateDir)
-	if errors.Is(err, store.ErrInUse) || errors.Is(err, store.ErrNewerFormat) {
+	if errors.Is(err, store.ErrInUse) || errors.Is(err, store.ErrNewerFormat) || errors.Is(err, store.ErrOlderFormat) {
 		return stored, 0, err
 	}
 	if err != nil {
