@@ -18,10 +18,14 @@ var dialects = map[string]database.Dialect{
 	"redis":      redis.Dialect,
 }
 
-func (o Options) databases(units *systemd.Units) *database.Agent {
+func (o Options) newDatabaseAgent(units *systemd.Units) *database.Agent {
 	return &database.Agent{
-		Dialects: dialects, Node: o.Node, Dir: filepath.Join(o.Dir, "database"), Root: o.SystemdRoot, Runner: o.Programs,
-		Unit: func(name string) (database.Unit, error) { return units.Service(name) },
+		Dialects: dialects,
+		Node:     o.Node,
+		Dir:      filepath.Join(o.Dir, "database"),
+		Root:     o.SystemdRoot,
+		Runner:   o.Programs,
+		Unit:     func(name string) (database.Unit, error) { return units.Service(name) },
 	}
 }
 

@@ -22,13 +22,14 @@ func hookWarnings(l *haventoml.Loaded, node string) config.Problems {
 		warn := func(key, what, fix string) {
 			warnings = append(warnings, config.Problem{Place: l.At("groups", g.Name, "hooks", key), What: what, Fix: fix})
 		}
-		if unknown(g.Hooks.User) {
-			warn("user", fmt.Sprintf("the hooks of group %q will fail: there is no user %s on this node", g.Name, g.Hooks.User), "add that user on every node")
+		if isUnknownUser(g.Hooks.User) {
+			problem := fmt.Sprintf("the hooks of group %q will fail: there is no user %s on this node", g.Name, g.Hooks.User)
+			warn("user", problem, "add that user on every node")
 		}
 		for _, hook := range config.AllHooks {
 			if command := g.Hooks.Command(hook); command != nil {
-				if _, why := process.WhyNotRunnableAs(command[0], g.Hooks.User); why != "" {
-					warn(string(hook), fmt.Sprintf("hook %s of group %q will fail: %s", hook, g.Name, why), "every node of the group needs that program")
+				if _, reason := process.WhyNotRunnableAs(command[0], g.Hooks.User); reason != "" {
+					warn(string(hook), fmt.Sprintf("hook %s of group %q will fail: %s", hook, g.Name, reason), "every node of the group needs that program")
 				}
 			}
 		}
@@ -40,25 +41,31 @@ func hookWarnings(l *haventoml.Loaded, node string) config.Problems {
 func checkWarnings(l *haventoml.Loaded, node string) config.Problems {
 	var warnings config.Problems
 	for _, s := range l.Cluster.Checks {
-		if s.Type != config.CheckExec || len(s.Command) == 0 || node != "" && !l.Cluster.RunsCheck(node, s.Name) {
+		if s.Type != config.CheckExec || len(s.Command) == 0 {
+			continue
+		}
+		if node != "" && !l.Cluster.RunsCheck(node, s.Name) {
 			continue
 		}
 		key := "command"
-		_, why := process.WhyNotRunnableAs(s.Command[0], cmp.Or(s.User, "nobody"))
-		if why == "" && unknown(s.User) {
+		_, reason := process.WhyNotRunnableAs(s.Command[0], cmp.Or(s.User, "nobody"))
+		if reason == "" && isUnknownUser(s.User) {
 			key = "user"
-			why = "there is no user " + s.User + " on this node"
+			reason = "there is no user " + s.User + " on this node"
 		}
-		if why != "" {
-			warnings = append(warnings, config.Problem{Place: l.At("checks", s.Name, key), What: fmt.Sprintf("check %q will fail: %s", s.Name, why),
-				Fix: "mend that before Haven runs here: the groups that need the check leave this node"})
+		if reason != "" {
+			warnings = append(warnings, config.Problem{
+				Place: l.At("checks", s.Name, key),
+				What:  fmt.Sprintf("check %q will fail: %s", s.Name, reason),
+				Fix:   "mend that before Haven runs here: the groups that need the check leave this node",
+			})
 		}
 	}
 	return warnings
 }
 
-// unknown reports whether this node lacks a user. An empty name is none.
-func unknown(name string) bool {
+// isUnknownUser reports whether a user is missing on this node. It returns false for an empty name.
+func isUnknownUser(name string) bool {
 	if name == "" {
 		return false
 	}

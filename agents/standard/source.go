@@ -26,7 +26,7 @@ type Source struct {
 	// Lenient is passed on as agents.Options.Lenient.
 	Lenient bool
 	// Check runs further checks, such as those of fence agents. It may be nil.
-	Check func(c *config.Cluster, at config.Locate) (mistakes, warnings config.Problems)
+	Check func(c *config.Cluster, at config.Locate) (errs, warnings config.Problems)
 }
 
 // Reading is a checked configuration, completed by this machine's agents.
@@ -35,14 +35,14 @@ type Reading struct {
 	Registry *agents.Registry
 	Node     string // this node; empty where the configuration does not name it
 	Warnings config.Problems
-	// Lacks lists the warnings that currently keep a group from running on this node.
-	Lacks []agents.Problem
+	// MissingPrerequisites lists the warnings that currently keep a group from running on this node.
+	MissingPrerequisites []agents.Problem
 
-	host string // this node's name, and where that came from unless it was given
-	from string
+	host       string // this machine's name
+	hostOrigin string // where host came from; empty if it was given explicitly
 }
 
-// Read loads the files and fills in the agents' defaults. Mistakes in the files yield a
+// Read loads the files and fills in the agents' defaults. Errors in the files yield a
 // config.Problems error, possibly with a Reading that holds the warnings. I/O errors have
 // other types.
 func (s Source) Read() (*Reading, error) {
@@ -58,35 +58,37 @@ func (s Source) Read() (*Reading, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.name(&r)
+	s.resolveNodeName(&r)
 	n, _ := r.Loaded.Cluster.Node(r.Node)
 	r.Registry = s.Registry(r.Node, n.Witness)
-	var mistakes config.Problems
+
+	var errs config.Problems
 	r.Warnings = r.Loaded.Warnings
 	for _, p := range agents.Complete(&r.Loaded.Cluster, r.Registry) {
 		if g, _ := r.Loaded.Cluster.Group(p.Group); p.MissingPrerequisite && p.Warning && r.Node != "" {
 			if !slices.Contains(g.Nodes, r.Node) {
 				continue // it never runs here
 			}
-			r.Lacks = append(r.Lacks, p)
+			r.MissingPrerequisites = append(r.MissingPrerequisites, p)
 		}
 		problem := config.Problem{Place: haventoml.ResourcePlace(&r.Loaded.Cluster, r.Loaded.At, p.Group, p.Resource), What: p.Error()}
 		if p.Warning {
 			r.Warnings = append(r.Warnings, problem)
 		} else {
-			mistakes = append(mistakes, problem)
+			errs = append(errs, problem)
 		}
 	}
+
 	r.Warnings = slices.Concat(r.Warnings, hookWarnings(r.Loaded, r.Node), checkWarnings(r.Loaded, r.Node))
-	wrong, doubtful := haventoml.DefaultRequires(&r.Loaded.Cluster, r.Loaded.At)
-	mistakes = append(mistakes, wrong...)
-	r.Warnings = append(r.Warnings, doubtful...)
+	moreErrs, moreWarnings := haventoml.DefaultRequires(&r.Loaded.Cluster, r.Loaded.At)
+	errs = append(errs, moreErrs...)
+	r.Warnings = append(r.Warnings, moreWarnings...)
 	if s.Check != nil {
-		wrong, doubtful = s.Check(&r.Loaded.Cluster, r.Loaded.At)
-		mistakes = append(mistakes, wrong...)
-		r.Warnings = append(r.Warnings, doubtful...)
+		moreErrs, moreWarnings = s.Check(&r.Loaded.Cluster, r.Loaded.At)
+		errs = append(errs, moreErrs...)
+		r.Warnings = append(r.Warnings, moreWarnings...)
 	}
-	return &r, mistakes.Err()
+	return &r, errs.Err()
 }
 
 // Registry returns this machine's agents. It reads no file.
@@ -99,28 +101,28 @@ func (s Source) Registry(node string, witness bool) *agents.Registry {
 	return New(o)
 }
 
-// Names reports whether a host name stands for a node.
-func Names(host, node string) bool { return slices.Contains(candidates(host), node) }
+// HostMatchesNode reports whether a host name stands for a node.
+func HostMatchesNode(host, node string) bool { return slices.Contains(candidateNodeNames(host), node) }
 
-// candidates returns the node names that a host name may stand for, the best first.
-func candidates(host string) []string {
+// candidateNodeNames returns the node names that a host name may stand for, the best first.
+func candidateNodeNames(host string) []string {
 	short, _, _ := strings.Cut(host, ".")
 	return []string{host, short, strings.ToLower(host)}
 }
 
-// name determines this machine's node name.
-func (s Source) name(r *Reading) {
+// resolveNodeName determines this machine's node name.
+func (s Source) resolveNodeName(r *Reading) {
 	r.host = s.Node
-	r.from = ""
+	r.hostOrigin = ""
 	if r.host == "" {
 		r.host = r.Loaded.Node
-		r.from = "nodeinfo"
+		r.hostOrigin = "nodeinfo"
 	}
 	if r.host == "" {
 		r.host, _ = os.Hostname() // empty on error, which matches no node
-		r.from = "uname -n"
+		r.hostOrigin = "uname -n"
 	}
-	for _, candidate := range candidates(r.host) {
+	for _, candidate := range candidateNodeNames(r.host) {
 		if _, ok := r.Loaded.Cluster.Node(candidate); ok {
 			r.Node = candidate
 			return
@@ -137,9 +139,9 @@ func (r *Reading) CheckNode() error {
 	for _, n := range r.Loaded.Cluster.Nodes {
 		known = append(known, n.Name)
 	}
-	if r.from == "" {
+	if r.hostOrigin == "" {
 		return fmt.Errorf("this node is %s, but the nodes in %s are %s", r.host, r.Loaded.Source.Files[0], strings.Join(known, ", "))
 	}
 	return fmt.Errorf("this node is called %q (%s), but the nodes in %s are %s: add it there, or pass --node NAME",
-		r.host, r.from, r.Loaded.Source.Files[0], strings.Join(known, ", "))
+		r.host, r.hostOrigin, r.Loaded.Source.Files[0], strings.Join(known, ", "))
 }

@@ -69,11 +69,11 @@ func New(o Options) *agents.Registry {
 			&ipvs.Agent{},
 			&ipvs.Sync{},
 			&mailto.Agent{Dummy: delay.Dummy{Dir: filepath.Join(o.Dir, "mailto")}},
-			&ldirectord.Agent{Dir: o.HeartbeatDir, Script: o.ldirectord(&scripts)},
+			&ldirectord.Agent{Dir: o.HeartbeatDir, Script: o.ldirectordScriptFinder(&scripts)},
 			&realserveragent.Agent{Host: loopback},
 			routes,
 			source,
-			o.databases(units),
+			o.newDatabaseAgent(units),
 		},
 		Script:       scripts.New,
 		Unit:         units.Unit,
@@ -85,9 +85,9 @@ func New(o Options) *agents.Registry {
 	})
 }
 
-// ldirectord finds a script of that name, for nodes without a file for the native
+// ldirectordScriptFinder finds a script of that name, for nodes without a file for the native
 // agent.
-func (o Options) ldirectord(scripts *script.Scripts) func() (agents.Agent, bool) {
+func (o Options) ldirectordScriptFinder(scripts *script.Scripts) func() (agents.Agent, bool) {
 	plain := agents.NewRegistry(agents.Options{Script: scripts.New, ResourceDirs: o.ResourceDirs, InitDir: o.InitDir})
 	return func() (agents.Agent, bool) {
 		found, err := plain.Find("ldirectord")

@@ -130,7 +130,7 @@ func LocalSite(c *config.Cluster) changeover.Site {
 	}}
 	host, _ := os.Hostname() // empty on error, which is no node's name
 	for _, n := range c.Nodes {
-		if standard.Names(host, n.Name) && !n.Witness {
+		if standard.HostMatchesNode(host, n.Name) && !n.Witness {
 			site.Node = n.Name
 		}
 	}

@@ -152,7 +152,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 			"to rename it: haven leave, then haven join under the new name",
 			cf.self.node, r.Loaded.Source.Files[0]), nil
 	}
-	for _, p := range r.Lacks {
+	for _, p := range r.MissingPrerequisites {
 		out.Lacks = append(out.Lacks, api.Lack{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
 	}
 	out.Digest = configfile.DigestFor(r.Loaded, r.Node)

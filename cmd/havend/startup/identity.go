@@ -24,7 +24,7 @@ func (s *Settings) MismatchedHostName(node string) string {
 	if s.HeartbeatDir != "" {
 		host, err = heartbeat.LocalName(s.HeartbeatDir, "")
 	}
-	if s.Node != "" || err != nil || standard.Names(host, node) {
+	if s.Node != "" || err != nil || standard.HostMatchesNode(host, node) {
 		return ""
 	}
 	return host
@@ -66,7 +66,7 @@ func (s *Settings) CheckRemoved() error {
 // verifyIdentity verifies that the store belongs to this machine. A host name can get lost, and addresses can
 // come up late. So the store is taken for a copy of another node's only if nothing matches.
 func (s *Settings) verifyIdentity(state State, previous *predecessor) (State, error) {
-	if s.Node != "" && !standard.Names(s.Node, state.Node) {
+	if s.Node != "" && !standard.HostMatchesNode(s.Node, state.Node) {
 		return state, PermanentError{Err: s.wrongNodeError(state.Node, "--node says "+s.Node)}
 	}
 	if host := s.MismatchedHostName(state.Node); host != "" && previous == nil && !hasAddressOf(state.Node, state.Core.Members()) {
