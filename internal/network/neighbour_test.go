@@ -7,7 +7,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-func TestResolveAgain(t *testing.T) {
+func TestRetryNeighbour(t *testing.T) {
 	v, l := cable(t)
 	for _, text := range []string{"10.9.0.7", "2001:db8::7"} {
 		f := Flow{To: addr(text)}

@@ -89,7 +89,8 @@ func TestInterfaces(t *testing.T) {
 	v, l := cable(t)
 	index := l.Attrs().Index
 	must(t, netlink.LinkAddAltName(l, "uplink"), v.Sync())
-	if i := v.InterfaceByName("uplink"); i == nil || i != v.InterfaceByName("v0") || i != v.Interface(index) || !i.Up() || i.MAC.String() != l.Attrs().HardwareAddr.String() {
+	if i := v.InterfaceByName("uplink"); i == nil || i != v.InterfaceByName("v0") || i != v.Interface(index) ||
+		!i.Up() || i.MAC.String() != l.Attrs().HardwareAddr.String() {
 		t.Fatalf("by its alternative name: %+v", i)
 	}
 	if bridge := (&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}}); netlink.LinkAdd(bridge) == nil {
@@ -104,7 +105,8 @@ func TestInterfaces(t *testing.T) {
 		t.Fatalf("renamed: %+v", i)
 	}
 	must(t, netlink.LinkDel(l), v.Sync())
-	if v.InterfaceByName("wan") != nil || v.InterfaceByName("uplink") != nil || v.Interface(index) != nil || len(v.Addresses())+len(v.Covering(addr("10.9.0.7"))) > 0 {
+	if v.InterfaceByName("wan") != nil || v.InterfaceByName("uplink") != nil || v.Interface(index) != nil ||
+		len(v.Addresses())+len(v.Covering(addr("10.9.0.7"))) > 0 {
 		t.Fatalf("removed, and there are %+v with %+v", v.Interfaces(), v.Addresses())
 	}
 	namespace.Connect(t, "wan", []string{"10.9.0.1/24"}, namespace.NewHost(t), "v1", nil)

@@ -47,8 +47,11 @@ func DrillFixture(t *testing.T) *Fixture {
 	x.Daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) {
 		c := OfficeConfig()
 		r := &c.Groups[0].Resources[1]
-		r.OnFailure, r.MonitorInterval, r.MonitorTimeout, r.StartTimeout, r.StopTimeout = config.FailRestart,
-			10*time.Second, 5*time.Second, 20*time.Second, 20*time.Second
+		r.OnFailure = config.FailRestart
+		r.MonitorInterval = 10 * time.Second
+		r.MonitorTimeout = 5 * time.Second
+		r.StartTimeout = 20 * time.Second
+		r.StopTimeout = 20 * time.Second
 		return control.Configuration{InForce: c}, nil
 	}
 	return x

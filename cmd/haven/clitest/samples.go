@@ -193,11 +193,25 @@ func Pool() status.Director {
 			server("10.0.0.23:80", status.ServerUp, 0, 1, 2), server("10.0.0.24:80", status.ServerUp, 0, 1, 0),
 			server("10.0.0.25:80", status.ServerUnproven, 0, 1, 0)}}
 	web.Servers[1].Reason, web.Servers[1].Since = "connect: connection refused", Now3am-5*Minute
-	web.Servers[2].Ordered, web.Servers[2].OrderedBy, web.Servers[2].OrderedAt = "drain", "alice", Now3am-10*Minute
-	x := &web.Servers[3]
-	x.InTable, x.Traffic, x.Inactive = false, nil, 0
-	x.Ordered, x.OrderedBy, x.OrderedAt = "disable", "bob as root", Now3am-20*Minute
-	web.Servers[4].InTable, web.Servers[4].Traffic, web.Servers[4].Since = false, nil, 0
+
+	drained := &web.Servers[2]
+	drained.Ordered = "drain"
+	drained.OrderedBy = "alice"
+	drained.OrderedAt = Now3am - 10*Minute
+
+	disabled := &web.Servers[3]
+	disabled.InTable = false
+	disabled.Traffic = nil
+	disabled.Inactive = 0
+	disabled.Ordered = "disable"
+	disabled.OrderedBy = "bob as root"
+	disabled.OrderedAt = Now3am - 20*Minute
+
+	unchecked := &web.Servers[4]
+	unchecked.InTable = false
+	unchecked.Traffic = nil
+	unchecked.Since = 0
+
 	dns := status.Service{Virtual: config.Virtual{Mark: 7, IPv6: true}, Scheduler: "mh",
 		Flags: []string{"fallback", "port"}, OnePacket: true, Quorum: 2, QuorumLost: true,
 		Servers: []status.Server{{Address: netip.MustParseAddrPort("[fd00::21]:0"),
