@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -380,3 +381,17 @@ func DecodeMessage(b []byte) (Message, error) {
 	}
 	return m, nil
 }
+
+//nolint:gocyclo // one comparison for each field
+func SameReport(x, y *GroupReport) bool {
+	return x.Group == y.Group && x.State == y.State && x.Index == y.Index && x.Since == y.Since && x.Served == y.Served &&
+		x.Unpinged == y.Unpinged && x.Soft == y.Soft && x.Lacks == y.Lacks && x.Inspection == y.Inspection &&
+		x.InspectedDigest == y.InspectedDigest && x.CopyState == y.CopyState && x.Permanent == y.Permanent && x.Trimmed == y.Trimmed &&
+		x.AwaitHooks == y.AwaitHooks && x.Foreign == y.Foreign && slices.Equal(x.HookFailures, y.HookFailures) &&
+		slices.Equal(x.Interference, y.Interference) && x.OwnedAlone == y.OwnedAlone && x.Taken == y.Taken && x.Sampled == y.Sampled &&
+		slices.Equal(x.Resources, y.Resources) && slices.Equal(x.Copies, y.Copies) && slices.Equal(x.Failures, y.Failures) &&
+		(x.Database == y.Database || reflect.DeepEqual(x.Database, y.Database))
+}
+
+// CannotCheck begins the reason of a started resource whose status cannot be checked.
+const CannotCheck = "its status cannot be checked: "

@@ -148,7 +148,7 @@ var fencingMutants = []mutant{
 		script: "story-watchdog-missing", file: "internal/local/watchdog.go",
 		old:  "\tif w.timeout > 0 {\n\t\treturn ns == nil || ns.Watchdog != w.timeout\n\t}\n\treturn cfg",
 		new:  "\tif ns == nil || ns != nil {\n\t\treturn false\n\t}\n\treturn cfg",
-		also: []edit{{"internal/coordinator/facts.go", "; local.NeedsWatchdog(&g.Spec, node, cfg) &&", "; false &&"}},
+		also: []edit{{"internal/coordinator/facts.go", "; state.NeedsWatchdog(&g.Spec, node, cfg) &&", "; false &&"}},
 	},
 	{
 		rule:   "a node fenced by its watchdog must have been reset",
@@ -165,8 +165,8 @@ var fencingMutants = []mutant{
 	{
 		rule:   "a watchdog that fences guards all but addresses (1)",
 		script: "attack-01-failed-stop-where-the-watchdog-fences", file: "internal/local/watchdog.go",
-		old: "(HasStorage(*g) || strict || fencesNode)",
-		new: "(HasStorage(*g) || strict)",
+		old: "(state.HasStorage(*g) || strict || fencesNode)",
+		new: "(state.HasStorage(*g) || strict)",
 	},
 	{
 		rule:   "no reset is assumed of a node that may not know of it (11)",

@@ -275,8 +275,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "what was started and cannot be asked runs on",
 		script: "story-lacks-while-running", file: "internal/local/results.go",
-		old: "lr.state, lr.reason, lr.soft, lr.unprobed = api.ResourceRunning, \"\", CannotCheck",
-		new: "lr.state, lr.reason, lr.soft, lr.unprobed = api.ResourceFailed, \"\", CannotCheck",
+		old: "lr.state, lr.reason, lr.soft, lr.unprobed = api.ResourceRunning, \"\", protocol.CannotCheck",
+		new: "lr.state, lr.reason, lr.soft, lr.unprobed = api.ResourceFailed, \"\", protocol.CannotCheck",
 	},
 	{
 		rule:   "a start that comes too late is no failure",

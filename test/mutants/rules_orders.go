@@ -161,7 +161,7 @@ var ordersMutants = []mutant{
 	{
 		rule:   "new storage waits for a silent node as a grant does (11)",
 		script: "attack-11-line-swapped", file: "internal/coordinator/line.go",
-		old: " || local.HasStorage(config.Group{Resources: g.Change().Starts})",
+		old: " || state.HasStorage(config.Group{Resources: g.Change().Starts})",
 		new: "",
 	},
 	{

@@ -6,12 +6,24 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
-	"haven/cluster/internal/local"
 	"haven/cluster/internal/state"
 	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
+
+// LocalNode is the node on which the coordinator runs. It is treated like any other node, except
+// that calls take the place of messages.
+type LocalNode interface {
+	// Condition returns what the node would say in an answer to a heartbeat.
+	Condition() protocol.Condition
+	// ReportSince returns the changes to the node's report after version base; 0 asks for all of it.
+	ReportSince(base uint64) protocol.Report
+	// Contacted delivers an echo of the given send time. index confirms the node's permissions.
+	Contacted(sent clock.Instant, index func(protocol.Permission) (uint64, bool))
+	// SurvivedFencing reports whether the log says that this boot of the node has been fenced.
+	SurvivedFencing() bool
+}
 
 // Coordinator decides what runs where. It is created when this node wins an election and
 // dropped with the leadership. It inherits nothing from earlier terms: it asks the nodes
@@ -21,7 +33,7 @@ type Coordinator struct {
 	*consensus.Leadership
 	consensus *consensus.Member
 	Log       *consensus.Log // the log it was elected in
-	local     *local.Node    // this node, which answers and gets echoes like any other
+	local     LocalNode
 
 	since         clock.Instant // time of the election, shifted by pauses
 	Previous      string        // the leader whose silence caused the election
@@ -52,7 +64,8 @@ type Coordinator struct {
 	Fencer      fencer
 }
 
-func New(r *consensus.Member, local *local.Node) *Coordinator {
+// New returns the coordinator for the term that r has just won.
+func New(r *consensus.Member, local LocalNode) *Coordinator {
 	c := &Coordinator{
 		Context: r.Context, Leadership: r.Lead, consensus: r, Log: r.Log, local: local,
 		since: r.Now, Previous: r.Elect.Leader, Peers: map[string]*peer{}, seen: map[string]presence{}, stopping: map[string]stoppingAt{},

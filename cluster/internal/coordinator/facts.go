@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cluster/internal/local"
 	"haven/cluster/internal/state"
 	"haven/cluster/internal/step"
 	"haven/cluster/placement"
@@ -89,7 +88,7 @@ func (pl *placer) unfit(g *state.Group, node string) api.Reason {
 // missingWatchdog returns a Reason if a present node has no watchdog, and the group requires one there.
 func (pl *placer) missingWatchdog(g *state.Group, node string) api.Reason {
 	c := pl.coordinator
-	if cfg := c.consensus.Config(); local.NeedsWatchdog(&g.Spec, node, cfg) && c.Peers[node].Watchdog == 0 && cfg.Watchdog.Mode == config.WatchdogRequired {
+	if cfg := c.consensus.Config(); state.NeedsWatchdog(&g.Spec, node, cfg) && c.Peers[node].Watchdog == 0 && cfg.Watchdog.Mode == config.WatchdogRequired {
 		return api.Reason{Node: node, Code: placement.ReasonNoWatchdog, Text: node + " has no armed watchdog (see its log)"}
 	}
 	return api.Reason{}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cluster/internal/local"
 	"haven/cluster/internal/state"
 	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
@@ -90,7 +89,7 @@ func (f *fencer) decideFencing(node string) {
 	}
 	if f.resetByWatchdog(node, ns) {
 		group, _ := s.MustFence(node)
-		c.proposeOnce(&state.FencedRecord{Node: node, Boot: ns.Boot, Prev: local.FenceIndex(ns), Off: true, EvenIfOnline: group != "", Group: group,
+		c.proposeOnce(&state.FencedRecord{Node: node, Boot: ns.Boot, Prev: state.FenceIndex(ns), Off: true, EvenIfOnline: group != "", Group: group,
 			Why: "its watchdog must have reset it"})
 		return
 	}
@@ -131,7 +130,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 		return
 	}
 	executor := f.chooseExecutor(node, job.Tries)
-	if !slices.ContainsFunc(c.Log.State.DevicesOf(node), local.Callable) {
+	if !slices.ContainsFunc(c.Log.State.DevicesOf(node), state.Callable) {
 		executor = ""
 	}
 	if executor == "" && (ns.Fencing != nil || !f.resetsItself(node, job)) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"haven/cluster/api"
-	"haven/cluster/internal/local"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
 	"haven/config"
@@ -70,7 +69,7 @@ func (c *Coordinator) hasTrimmed(g *state.Group) bool {
 // shown already that the group does not run there, and no node starts anything without one. So silence is
 // enough, unless that proof is missing, is for a weaker condition, or does not cover new storage.
 func (c *Coordinator) requiredInPlace(g *state.Group) config.Requires {
-	if g.Unproven || state.Stricter(g.Requires, g.Spec.Requires) != g.Requires || local.HasStorage(config.Group{Resources: g.Change().Starts}) {
+	if g.Unproven || state.Stricter(g.Requires, g.Spec.Requires) != g.Requires || state.HasStorage(config.Group{Resources: g.Change().Starts}) {
 		return c.Required(g)
 	}
 	return config.RequiresNothing

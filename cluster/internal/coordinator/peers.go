@@ -6,7 +6,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
-	"haven/cluster/internal/local"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -161,7 +160,7 @@ func (c *Coordinator) TakeReport(node string, p *peer, rep protocol.Report) {
 	for i := range rep.Groups {
 		r := &rep.Groups[i]
 		was, known := p.Report[r.Group]
-		if known && local.SameReport(&was, r) {
+		if known && protocol.SameReport(&was, r) {
 			continue
 		}
 		p.Report[r.Group] = *r

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"haven/cluster/api"
-	"haven/cluster/internal/local"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
@@ -16,7 +15,7 @@ func TestWordingDoesNotChooseTheSide(t *testing.T) {
 	report := func(since int64, r api.ResourceStatus) protocol.GroupReport {
 		return protocol.GroupReport{State: api.GroupRunning, Since: since, Resources: []api.ResourceStatus{r}}
 	}
-	for _, reason := range []string{local.CannotCheck + "its script is missing", "in other words", ""} {
+	for _, reason := range []string{protocol.CannotCheck + "its script is missing", "in other words", ""} {
 		for _, unchecked := range []bool{false, true} {
 			// All else is in favour of n1.
 			n1, n2 := report(1, api.ResourceStatus{}), report(2, api.ResourceStatus{Reason: reason, Unchecked: unchecked})

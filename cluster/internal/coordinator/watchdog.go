@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"haven/cluster/api"
-	"haven/cluster/internal/local"
 	"haven/cluster/internal/state"
 	"haven/config"
 )
@@ -26,7 +25,7 @@ func (c *Coordinator) surelyReset(node string) bool {
 // reset for one cause.
 func (c *Coordinator) resetsForStop(g *state.Group, node string, p *peer, f *api.FailureReport) bool {
 	s := c.Log.State
-	if !f.Block || f.NeverRan || p.Watchdog == 0 || g.Owner == node || s.Frozen(g) || !local.HasStorage(g.WithOldResources()) {
+	if !f.Block || f.NeverRan || p.Watchdog == 0 || g.Owner == node || s.Frozen(g) || !state.HasStorage(g.WithOldResources()) {
 		return false
 	}
 	if s.Node(node).FencedBoot == p.boot || g.Owner != "" && g.MayRunOn(node) {

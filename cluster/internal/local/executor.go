@@ -77,7 +77,7 @@ func (x *executor) ExecuteFencing() {
 		call.Op = ln.OpSeq
 		ln.Emit(protocol.Fence{
 			ID: call.Op, Target: target,
-			Devices: slices.DeleteFunc(ln.consensus.Log.State.DevicesOf(target), func(d config.FenceDevice) bool { return !Callable(d) }),
+			Devices: slices.DeleteFunc(ln.consensus.Log.State.DevicesOf(target), func(d config.FenceDevice) bool { return !state.Callable(d) }),
 			Before:  ln.nodeLease, Why: ns.Fencing.Why, Group: ns.Fencing.Group,
 		})
 		ln.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", target, ns.Fencing.Why)
@@ -88,7 +88,7 @@ func (x *executor) ExecuteFencing() {
 func (x *executor) dropOldAttempts(s *state.State) {
 	for target, call := range x.Calls {
 		if ns := s.Nodes[target]; call.Op == 0 && (ns == nil || ns.Fencing == nil || ns.Fencing.Index != call.index) ||
-			call.Done && (ns == nil || FenceIndex(ns) != call.index) {
+			call.Done && (ns == nil || state.FenceIndex(ns) != call.index) {
 			delete(x.Calls, target)
 			x.local.Invalidate()
 		}

@@ -214,7 +214,7 @@ func (ln *Node) monitoredRunning(lg *localGroup, lr *localResource, ev protocol.
 		lr.next = ln.Now.Add(lr.interval())
 		return
 	case ev.Outcome == api.Unable:
-		soft = CannotCheck + ev.Reason // an unknown state stops nothing
+		soft = protocol.CannotCheck + ev.Reason // an unknown state stops nothing
 	case ev.Outcome == api.Running || ev.Outcome == api.Unmonitored:
 		if lr.reason != ev.Reason {
 			lr.reason = ev.Reason

@@ -2,7 +2,6 @@ package local
 
 import (
 	"cmp"
-	"reflect"
 	"slices"
 
 	"haven/cluster/api"
@@ -15,7 +14,7 @@ func (ln *Node) RenewReport() bool {
 	renewed := ln.report < ln.wholeSince
 	for _, lg := range ln.advanced {
 		ln.consensus.ServingTimes.Record(lg.name, lg.serves(), ln.NoPing && len(ln.consensus.Config().Ping) > 0)
-		if rep := ln.reportOf(lg); !SameReport(&rep, &lg.Reported) {
+		if rep := ln.reportOf(lg); !protocol.SameReport(&rep, &lg.Reported) {
 			lg.Reported, lg.version, renewed = rep, ln.report+1, true
 			ln.Index.reported.set(lg, false)
 			ln.Index.reported.set(lg, true)
@@ -157,15 +156,4 @@ func (ln *Node) Inspected(ev protocol.Inspected) {
 		ln.inspections[ev.Group] = ev
 		ln.InvalidateGroup(ev.Group)
 	}
-}
-
-//nolint:gocyclo // one comparison for each field
-func SameReport(x, y *protocol.GroupReport) bool {
-	return x.Group == y.Group && x.State == y.State && x.Index == y.Index && x.Since == y.Since && x.Served == y.Served &&
-		x.Unpinged == y.Unpinged && x.Soft == y.Soft && x.Lacks == y.Lacks && x.Inspection == y.Inspection &&
-		x.InspectedDigest == y.InspectedDigest && x.CopyState == y.CopyState && x.Permanent == y.Permanent && x.Trimmed == y.Trimmed &&
-		x.AwaitHooks == y.AwaitHooks && x.Foreign == y.Foreign && slices.Equal(x.HookFailures, y.HookFailures) &&
-		slices.Equal(x.Interference, y.Interference) && x.OwnedAlone == y.OwnedAlone && x.Taken == y.Taken && x.Sampled == y.Sampled &&
-		slices.Equal(x.Resources, y.Resources) && slices.Equal(x.Copies, y.Copies) && slices.Equal(x.Failures, y.Failures) &&
-		(x.Database == y.Database || reflect.DeepEqual(x.Database, y.Database))
 }

@@ -37,9 +37,6 @@ func (ln *Node) Result(ev protocol.Result) {
 	ln.reindex(lg)
 }
 
-// CannotCheck begins the reason of a started resource whose status cannot be checked.
-const CannotCheck = "its status cannot be checked: "
-
 // ended handles the result of a probe, start or stop.
 func (ln *Node) ended(lg *localGroup, lr *localResource, ev protocol.Result) {
 	seen := ev.Action == api.Stop && !lr.unprobed && !lr.noStatus // its status has called for the stop, whoever has started it
@@ -94,7 +91,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 	case api.Stopped, api.Blind:
 		lr.state, lr.reason = api.ResourceStopped, ""
 	case api.Unable: // it was started here, and an unknown state stops nothing
-		lr.state, lr.reason, lr.soft, lr.unprobed = api.ResourceRunning, "", CannotCheck+ev.Reason, true
+		lr.state, lr.reason, lr.soft, lr.unprobed = api.ResourceRunning, "", protocol.CannotCheck+ev.Reason, true
 		lr.unchecked = true
 		lr.next = ln.Now.Add(recheckMin)
 		ln.Note(api.LevelWarn, api.NoticeSoft, lg.name, lr.def.Name, "%s/%s: %s", lg.name, lr.def.Name, lr.soft)

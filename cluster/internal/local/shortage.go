@@ -2,6 +2,7 @@ package local
 
 import (
 	"haven/cluster/api"
+	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 )
 
@@ -24,5 +25,5 @@ func (ln *Node) repeat(lr *localResource, ev protocol.Result) {
 // cannotWait reports whether an operation without a result counts as failed: it is the stop of storage
 // that another node has taken over. A failed stop gets this node fenced or reset.
 func (ln *Node) cannotWait(lg *localGroup, a api.Action) bool {
-	return a == api.Stop && HasStorage(lg.def) && ln.ownedElsewhere(lg)
+	return a == api.Stop && state.HasStorage(lg.def) && ln.ownedElsewhere(lg)
 }

@@ -1,7 +1,6 @@
 package local
 
 import (
-	"slices"
 	"time"
 
 	"haven/cluster/api"
@@ -30,14 +29,7 @@ type watchdog struct {
 func guarded(g *config.Group, inForce config.Requires, fencesNode bool) bool {
 	strict := g.Requires == config.RequiresQuorum || g.Requires == config.RequiresFencing ||
 		inForce == config.RequiresQuorum || inForce == config.RequiresFencing
-	return !g.AddressesOnly() && (HasStorage(*g) || strict || fencesNode)
-}
-
-// NeedsWatchdog reports whether a group needs the configured watchdog on a node: it has
-// storage, or requires fencing by the watchdog. Other groups may run without one, but then
-// never surely lapse.
-func NeedsWatchdog(g *config.Group, node string, cfg *config.Cluster) bool {
-	return cfg.Watchdog.Enabled() && (HasStorage(*g) || g.Requires == config.RequiresFencing && state.WatchdogFenced(cfg, node))
+	return !g.AddressesOnly() && (state.HasStorage(*g) || strict || fencesNode)
 }
 
 // Update arms the watchdog before any exclusive resource can start, and then extends the time
@@ -117,11 +109,6 @@ func (w *watchdog) mustSelfFence(cfg *config.Cluster) bool {
 	return ns.Fencing != nil && ns.Fencing.EvenIfOnline
 }
 
-// HasStorage reports whether a group has a resource that two nodes must never use at once.
-func HasStorage(g config.Group) bool {
-	return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
-}
-
 // Disarm closes the watchdog: the daemon ends, and nothing here depends on it.
 func (w *watchdog) Disarm() {
 	if w.timeout > 0 {
@@ -161,7 +148,7 @@ func (w *watchdog) pending() bool {
 func (w *watchdog) lacking(g *state.Group) bool {
 	ln := w.local
 	cfg := ln.consensus.Config()
-	if !NeedsWatchdog(&g.Spec, ln.Self, cfg) {
+	if !state.NeedsWatchdog(&g.Spec, ln.Self, cfg) {
 		return false
 	}
 	ns := ln.consensus.Log.State.Nodes[ln.Self]

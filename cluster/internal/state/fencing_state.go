@@ -254,3 +254,13 @@ func (r *CancelFenceRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	n.Fence = api.FenceCancelled
 	return n, true
 }
+
+// Callable reports whether a device has an agent to call.
+func Callable(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
+
+func FenceIndex(ns *Node) uint64 {
+	if ns.Fencing == nil {
+		return 0
+	}
+	return ns.Fencing.Index
+}

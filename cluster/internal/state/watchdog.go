@@ -55,3 +55,15 @@ func (r *ArmedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	ns.Watchdog = r.Watchdog
 	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeArmed, Node: r.Node, Text: r.Why}, true
 }
+
+// NeedsWatchdog reports whether a group needs the configured watchdog on a node: it has
+// storage, or requires fencing by the watchdog. Other groups may run without one, but then
+// never surely lapse.
+func NeedsWatchdog(g *config.Group, node string, cfg *config.Cluster) bool {
+	return cfg.Watchdog.Enabled() && (HasStorage(*g) || g.Requires == config.RequiresFencing && WatchdogFenced(cfg, node))
+}
+
+// HasStorage reports whether a group has a resource that two nodes must never use at once.
+func HasStorage(g config.Group) bool {
+	return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
+}
