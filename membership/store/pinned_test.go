@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -69,4 +70,16 @@ func unpack(t *testing.T, path string) string {
 		t.Fatal(err)
 	}
 	return file
+}
+
+func TestOlderStoreIsRefusedAndKept(t *testing.T) {
+	path := unpack(t, "testdata/format1.db.gz")
+	before := pinned.Read(t, path)
+	_, _, err := Open(filepath.Dir(path))
+	if !errors.Is(err, ErrOlderFormat) || !strings.Contains(err.Error(), "stop havend on all nodes") {
+		t.Errorf("got %v, want ErrOlderFormat with the steps to take", err)
+	}
+	if !bytes.Equal(before, pinned.Read(t, path)) {
+		t.Error("the file has changed")
+	}
 }
