@@ -62,7 +62,7 @@ type Message struct {
 	Brief    []byte    `json:"brief,omitempty"` // for a witness: a marshalled raftpb.Snapshot of the public part of the state
 	Handover *Handover `json:"handover,omitempty"`
 
-	Untrusted bool // it has come through DecodeWitnessPacket
+	Untrusted bool `json:"-"` // it has come through DecodeWitnessPacket
 }
 
 // Beat is the coordinator's heartbeat, sent to every node each keepalive.

@@ -65,9 +65,9 @@ type State struct {
 	Witness *WitnessState `json:"witness,omitempty"` // set if this is only the public part (brief.go)
 
 	// Unchanged is the id of the newest order that had nothing to change.
-	Unchanged   string
+	Unchanged   string          `json:"-"`
 	list        *groupList      // see listed
-	QuorumCache *config.Cluster // see QuorumConfig
+	QuorumCache *config.Cluster `json:"-"` // see QuorumConfig
 	pairs       map[string]pair // see pair
 }
 
