@@ -211,7 +211,7 @@ func (c *Core) runMachines() {
 	c.consensus.ProcessReady()
 	c.consensus.Elect.Run()
 	if c.coordinator != nil {
-		c.coordinator.LeaderLease.Beat()
+		c.coordinator.Beat()
 	}
 	c.local.Executor.StopIfFenced()
 	c.consensus.Removal.Update()

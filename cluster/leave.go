@@ -78,7 +78,7 @@ func (c *Core) leaveAfterGoodbye() {
 	if l.Out.IsZero() {
 		l.Out, l.Index = c.Now, c.consensus.Log.Applied
 	}
-	if c.coordinator == nil || c.coordinator.Admission.GoodbyeKnown(l.Index) || c.SurelyElapsed(l.Out, c.consensus.Deadtime()) {
+	if c.coordinator == nil || c.coordinator.GoodbyeKnown(l.Index) || c.SurelyElapsed(l.Out, c.consensus.Deadtime()) {
 		c.consensus.SayBye()
 		c.exit("goodbye said")
 	}
@@ -139,5 +139,5 @@ func (c *Core) exit(reason string) {
 // tooEarlyForGoodbye reports whether the time for the goodbye has not begun: this node is still stopping what runs, or
 // another one needs its vote.
 func (c *Core) tooEarlyForGoodbye(runs bool) bool {
-	return runs && (!c.local.Lapsed && !c.local.Blocked() || c.local.KeepsAnyForDependents()) || c.coordinator != nil && c.coordinator.Admission.VoteNeeded(c.Self)
+	return runs && (!c.local.Lapsed && !c.local.Blocked() || c.local.KeepsAnyForDependents()) || c.coordinator != nil && c.coordinator.VoteNeeded(c.Self)
 }

@@ -29,7 +29,7 @@ func (c *Core) Lost() { c.coordinator = nil }
 func (c *Core) activate() {
 	c.coordinator.Active = true
 	c.consensus.Heal.SetRivalSeen(false)
-	c.coordinator.LeaderLease.BeatNow()
+	c.coordinator.BeatNow()
 	c.Note(api.LevelInfo, api.NoticeCoordinator, "", "", "coordinator of term %d", c.coordinator.Term)
 	c.Invalidate()
 }
@@ -152,7 +152,7 @@ func (c *Core) followOrder(o *api.Order) {
 func (c *Core) VotersChanged() {
 	c.Invalidate()
 	if c.coordinator != nil {
-		c.coordinator.Admission.VotersChanged()
+		c.coordinator.VotersChanged()
 	}
 }
 
@@ -186,15 +186,15 @@ func (c *Core) FenceAttempt(node string) *consensus.FenceAttempt {
 // ContactNow sends an answer, or on the coordinator a beat, ahead of time. Unless urgent, it does
 // so at most twice per keepalive.
 func (c *Core) ContactNow(urgent bool) {
-	last := &c.local.AnswerState().LastSent
+	last := c.local.AnswerState().LastSent
 	if c.coordinator != nil {
-		last = &c.coordinator.LeaderLease.Sent
+		last = c.coordinator.LastHeartbeat()
 	}
 	switch {
 	case c.coordinator != nil && c.coordinator.SaidBye, c.coordinator == nil && c.consensus.Follow.From == "":
-	case !urgent && !c.SurelyElapsed(*last, c.consensus.Keepalive()/2):
+	case !urgent && !c.SurelyElapsed(last, c.consensus.Keepalive()/2):
 	case c.coordinator != nil:
-		c.coordinator.LeaderLease.SendBeats()
+		c.coordinator.SendBeats()
 	default:
 		c.local.Answer()
 	}
@@ -206,8 +206,7 @@ func (c *Core) reportChanges() {
 		return
 	}
 	if c.coordinator != nil {
-		p := c.coordinator.Peers[c.Self]
-		c.coordinator.TakeReport(c.Self, p, c.local.ReportSince(p.Version))
+		c.coordinator.LocalReportChanged()
 	} else {
 		c.ContactNow(true)
 	}

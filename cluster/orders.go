@@ -272,9 +272,7 @@ func (c *Core) permanent(o *api.Order) (string, bool) {
 		}
 		ok := false
 		if c.consensus.Active() {
-			if p := c.coordinator.Peers[g.Owner]; p != nil {
-				ok = p.Report[name].Permanent || p.Report[name].State == api.GroupStopped
-			}
+			ok = c.coordinator.OutlivesDaemon(g)
 		} else if v := c.consensus.View; v != nil {
 			for _, gs := range v.Groups {
 				ok = ok || gs.Name == name && gs.Permanent

@@ -80,7 +80,7 @@ func (c *Core) withOwnGrants(viewed []api.GroupStatus) []api.GroupStatus {
 // not: another may have been elected.
 func (c *Core) quorate() bool {
 	if c.consensus.Active() {
-		return !c.coordinator.LeaderLease.Expired()
+		return !c.coordinator.LeaseExpired()
 	}
 	return c.consensus.InContact()
 }
@@ -137,9 +137,7 @@ func (c *Core) buildStatus() *api.Status {
 	}
 	s.Devices = c.local.Executor.DeviceStatus()
 	if c.consensus.Active() {
-		s.Coordinator, s.Quorum, s.LogUnwritable, s.FailureTolerance = c.Self, true, c.coordinator.LogUnwritable(), c.coordinator.Admission.FailureTolerance()
-		s.Twins, s.Timing = c.coordinator.TwinsSeen(), c.coordinator.TimingChange()
-		s.Lag = c.coordinator.Lag()
+		c.coordinator.DescribeCluster(s)
 	} else if c.consensus.InContact() {
 		s.Coordinator, s.Quorum, s.Lag = c.consensus.Follow.From, true, c.consensus.Follow.Lag
 	} else {

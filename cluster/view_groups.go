@@ -9,7 +9,6 @@ import (
 	"haven/cluster/internal/step"
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
-	"haven/config"
 )
 
 // unknownGroups returns what this node knows of the groups without a view, and why it knows no more.
@@ -60,8 +59,8 @@ func (c *Core) groupStatus(g *state.Group, unknown []api.Reason) api.GroupStatus
 		out.Why = append(out.Why, api.Reason{Code: placement.ReasonFrozen, Text: "it is not touched: " + st.FrozenBy(g)})
 	}
 	if unknown == nil {
-		for _, n := range c.coordinator.MightRun(name, g) {
-			if job := c.fencingStatus(n, st.Nodes[n]); job != nil && c.coordinator.Required(g) == config.RequiresFencing {
+		for _, n := range c.coordinator.FencingTargets(g) {
+			if job := c.fencingStatus(n, st.Nodes[n]); job != nil {
 				out.Why = append(out.Why, coordinator.FencingReason(n, job))
 			}
 		}
@@ -78,11 +77,7 @@ func (c *Core) addResourceStatuses(out *api.GroupStatus, g *state.Group, all boo
 	name := out.Name
 	reports := map[string]protocol.GroupReport{}
 	if all {
-		for node, p := range c.coordinator.Peers {
-			if r, ok := p.Report[name]; ok && !c.coordinator.IsSilent(node) {
-				reports[node] = r
-			}
-		}
+		c.coordinator.CollectReports(name, reports)
 	} else if r := c.local.Groups[name]; r != nil && r.Reported.Group != "" {
 		reports[c.Self] = r.Reported
 	}
@@ -115,7 +110,7 @@ func (c *Core) explainBlocks(out *api.GroupStatus, g *state.Group) {
 	st, name := c.consensus.Log.State, out.Name
 	for _, b := range g.Blocks {
 		whyNot := st.WhyNotFenced(g, b.Node)
-		if whyNot == "" && c.consensus.Active() && !c.coordinator.Fencer.KeepsQuorumWithout(b.Node) {
+		if whyNot == "" && c.consensus.Active() && !c.coordinator.KeepsQuorumWithout(b.Node) {
 			whyNot = "there would be no quorum without " + b.Node + ", so it is not fenced"
 		}
 		if b.Fence && whyNot == "" {

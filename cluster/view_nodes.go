@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"maps"
 	"slices"
 
 	"haven/cluster/api"
@@ -25,8 +24,8 @@ func (c *Core) nodeStatus(n config.Node) api.NodeStatus {
 	}
 	p := coordinator.Absent
 	if c.consensus.Active() {
-		p = c.coordinator.PresenceOf(n.Name)
-		if c.coordinator.DescribePeer(&out, ns, p); out.State == api.NodeLeaving {
+		p = c.coordinator.DescribeNode(&out)
+		if out.State == api.NodeLeaving {
 			return out
 		}
 	} else if n.Name == c.Self {
@@ -34,11 +33,9 @@ func (c *Core) nodeStatus(n config.Node) api.NodeStatus {
 	} else if c.consensus.View == nil && c.consensus.InContact() {
 		p = coordinator.Awaited // no view from the coordinator yet
 	}
-	crashLooping := c.consensus.Active() && c.coordinator.Peers[n.Name] != nil && c.coordinator.Peers[n.Name].CrashLooping
-	if crashLooping {
-		out.Starts = len(c.coordinator.Peers[n.Name].Starts)
-	}
-	if out.State = coordinator.SummarizeNode(ns, p, crashLooping); out.State == api.NodeOffline && !c.quorate() && c.consensus.Hears(n.Name) {
+	crashLooping := out.Starts > 0
+	out.State = coordinator.SummarizeNode(ns, p, crashLooping)
+	if out.State == api.NodeOffline && !c.quorate() && c.consensus.Hears(n.Name) {
 		out.State = api.NodePending // it waits for a majority too
 	}
 	return out
@@ -59,10 +56,7 @@ func (c *Core) checkStatuses(cfg *config.Cluster) []api.CheckStatus {
 			}
 			reports := c.local.ReportedChecks
 			if c.consensus.Active() {
-				reports = nil
-				if p := c.coordinator.Peers[n.Name]; p != nil && !c.coordinator.IsSilent(n.Name) {
-					reports = slices.Collect(maps.Values(p.Checks))
-				}
+				reports = c.coordinator.CheckReports(n.Name)
 			} else if n.Name != c.Self {
 				reports = nil
 			}

@@ -27,11 +27,7 @@ func (c *Core) refreshView() {
 	r.ViewSeq++
 	v.Version, d.Differs = r.ViewSeq, false
 	r.View, c.Changed = v, true
-	for _, n := range r.Roster.Others() {
-		if p := c.coordinator.Peers[n]; p != nil && !p.Contact.IsZero() {
-			c.coordinator.SendView(n, p)
-		}
-	}
+	c.coordinator.BroadcastView()
 }
 
 // draftGroups works out the next slice of groups if that is due, and reports whether it has ended a pass.
@@ -48,7 +44,7 @@ func (c *Core) draftGroups() bool {
 	if !d.Passing || len(groups) != len(d.Groups) || d.ConfigIndex != s.ConfigIndex {
 		d.Begin(len(groups), c.consensus.Log)
 	}
-	losses := map[string]*coordinator.Loss{}
+	forecast := c.coordinator.NewForecast()
 	for left := coordinator.ViewSlice; d.Next < len(groups); d.Next++ {
 		g, mark := &groups[d.Next], &d.Marks[d.Next]
 		changed, open := g.Topic.Changed(), c.PendingTimers
@@ -62,7 +58,7 @@ func (c *Core) draftGroups() bool {
 		}
 		status := c.groupStatus(g.Group, nil)
 		if status.State == api.GroupRunning && g.Owner != "" {
-			status.Stranded = c.coordinator.Stranded(g.Group, losses)
+			status.Stranded = forecast.Stranded(g.Group)
 		}
 		mark.ValidAt = c.coordinator.SettledAt(g.Group, changed, open)
 		if !reflect.DeepEqual(&status, &d.Groups[d.Next]) {

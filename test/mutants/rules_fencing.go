@@ -285,7 +285,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "reset: not at the cost of the quorum",
 		script: "story-failed-stop-keeps-quorum", file: "internal/coordinator/watchdog.go",
-		old: " && c.Fencer.KeepsQuorumWithout(node)",
+		old: " && c.KeepsQuorumWithout(node)",
 		new: "",
 	},
 	{

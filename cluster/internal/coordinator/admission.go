@@ -136,7 +136,7 @@ func (ad *admission) decideGoodbye(node string, ns *state.Node, p *peer) {
 	if !ad.runsNothing(node) || ad.changing() {
 		return
 	}
-	if ad.VoteNeeded(node) {
+	if c.VoteNeeded(node) {
 		return
 	}
 	if s.IsVoter(ns.RaftID) && len(s.Voters) == 2 && c.consensus.HasOtherNodeVoter(node) {
@@ -152,8 +152,7 @@ func (ad *admission) decideGoodbye(node string, ns *state.Node, p *peer) {
 // watchdog, and is still stopping its groups. Without quorum that node would lose its lease, and a
 // shutdown of the whole cluster would end a slow stop with a reset. The stop timeouts limit the wait.
 // It also stays for one that has yet to be told when to stop a prerequisite.
-func (ad *admission) VoteNeeded(node string) bool {
-	c := ad.coordinator
+func (c *Coordinator) VoteNeeded(node string) bool {
 	s := c.Log.State
 	if len(s.Voters) <= 2 || !s.IsVoter(s.Node(node).RaftID) {
 		return false // one of two gives up its vote
@@ -229,7 +228,7 @@ func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHell
 	c := ad.coordinator
 	// Groups wait for this node's answer: those of a silent node to start, and those that run on both sides of a partition to stop.
 	if w.sent.IsZero() && (c.consensus.Elect.Forked && c.PresenceOf(node) == Awaited || from.Hello.Led) {
-		c.LeaderLease.BeatNow()
+		c.BeatNow()
 		c.WakeIn(0)
 	}
 	if w.sent.IsZero() || c.SurelyElapsed(w.sent, c.consensus.Keepalive()/2) {
@@ -241,8 +240,7 @@ func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHell
 
 // GoodbyeKnown reports whether other nodes are in contact, and all of them have applied the
 // entry. They will then not mistake this node's exit for a failure.
-func (ad *admission) GoodbyeKnown(index uint64) bool {
-	c := ad.coordinator
+func (c *Coordinator) GoodbyeKnown(index uint64) bool {
 	known := false
 	for _, n := range c.consensus.Roster.Others() {
 		p := c.Peers[n]
@@ -283,12 +281,12 @@ func (ad *admission) proposeVoters(to consensus.RoleChange, id uint64, node, why
 }
 
 // VotersChanged is called for each committed change of voters.
-func (ad *admission) VotersChanged() {
-	c := ad.coordinator
+func (c *Coordinator) VotersChanged() {
+	ad := &c.Admission
 	delete(c.proposed, aboutVoters)
 	ad.resigned = 0
 	if !c.Log.State.IsVoter(c.Log.ID) {
 		ad.resigned = c.Log.Applied
-		c.LeaderLease.BeatNow() // the answers to a beat show which nodes have applied it
+		c.BeatNow() // the answers to a beat show which nodes have applied it
 	}
 }

@@ -20,15 +20,18 @@ type leaderLease struct {
 	announce    map[string]int // by group: beats that still ask the owner to announce it
 }
 
+// LastHeartbeat returns when the newest heartbeat was sent.
+func (c *Coordinator) LastHeartbeat() clock.Instant { return c.LeaderLease.Sent }
+
 // BeatNow makes the next beat due.
-func (ls *leaderLease) BeatNow() { ls.next = ls.coordinator.Now }
+func (c *Coordinator) BeatNow() { c.LeaderLease.next = c.Now }
 
 // announceAgain has the next three beats ask a group's owner to announce its addresses.
 func (ls *leaderLease) announceAgain(group string) { ls.announce[group] = 3 }
 
 // Beat sends the heartbeat, once per keepalive.
-func (ls *leaderLease) Beat() {
-	c := ls.coordinator
+func (c *Coordinator) Beat() {
+	ls := &c.LeaderLease
 	if c.SaidBye && c.Leaving {
 		return // the other nodes elect a successor
 	}
@@ -62,7 +65,7 @@ func (ls *leaderLease) Beat() {
 		return
 	}
 	c.watchCommit()
-	ls.SendBeats()
+	c.SendBeats()
 	if c.testIndex > 0 {
 		c.consensus.ResendEntries(c.writes) // the hand-over in HandOverIfDiskFails waits for them
 	}
@@ -70,8 +73,8 @@ func (ls *leaderLease) Beat() {
 }
 
 // SendBeats asks every node for an answer now.
-func (ls *leaderLease) SendBeats() {
-	c := ls.coordinator
+func (c *Coordinator) SendBeats() {
+	ls := &c.LeaderLease
 	ls.Sent = c.Now
 	if deaf := ls.isDeaf(); deaf != c.Deaf {
 		c.Deaf = deaf
@@ -171,7 +174,7 @@ func (ls *leaderLease) hearsAgain() {
 	c := ls.coordinator
 	c.Deaf = false
 	ls.markVotersActive()
-	ls.SendBeats()
+	c.SendBeats()
 	c.Invalidate()
 }
 
@@ -185,13 +188,12 @@ func (ls *leaderLease) markVotersActive() {
 	}
 }
 
-// Expired reports whether another coordinator may have been elected. A voter refuses to
+// LeaseExpired reports whether another coordinator may have been elected. A voter refuses to
 // vote for its promise after the newest beat it answered, so no election can succeed while a
 // majority's answers are younger than that. One percent covers clock drift. Every echo
 // checks this.
-func (ls *leaderLease) Expired() bool {
-	c := ls.coordinator
-	heard := ls.heardMajority()
+func (c *Coordinator) LeaseExpired() bool {
+	heard := c.LeaderLease.heardMajority()
 	if heard.IsZero() {
 		return true
 	}
@@ -203,10 +205,10 @@ func (ls *leaderLease) Expired() bool {
 // permissions that the node asks for.
 func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
 	c := ls.coordinator
-	if ls.Expired() || c.SaidBye {
+	if c.LeaseExpired() || c.SaidBye {
 		return
 	}
-	e := &protocol.Echo{Term: c.Term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.Version, Stay: p.Leaving && c.Admission.VoteNeeded(node)}
+	e := &protocol.Echo{Term: c.Term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.Version, Stay: p.Leaving && c.VoteNeeded(node)}
 	for _, g := range a.Ask {
 		if i, ok := ls.confirm(g); ok {
 			e.Grants = append(e.Grants, protocol.GrantIndex{g, i})
@@ -242,7 +244,7 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 // start count from the newest beat that a majority has answered.
 func (ls *leaderLease) selfAnswer() {
 	c := ls.coordinator
-	if !c.Active || ls.Expired() || c.SaidBye {
+	if !c.Active || c.LeaseExpired() || c.SaidBye {
 		return
 	}
 	c.local.Contacted(ls.heardMajority(), ls.confirm)

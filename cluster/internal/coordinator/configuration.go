@@ -27,7 +27,7 @@ func (ad *admission) decideConfiguration() {
 	// and removes it. No proposal may be pending, because its messages would count as
 	// heartbeats after the Bye.
 	if s.GivesWay(c.Self) && c.consensus.HasOtherNodeVoter(c.Self) &&
-		!c.SaidBye && s.Pending == nil && len(c.proposed) == 0 && ad.GoodbyeKnown(s.ConfigIndex) {
+		!c.SaidBye && s.Pending == nil && len(c.proposed) == 0 && c.GoodbyeKnown(s.ConfigIndex) {
 		c.consensus.SayBye()
 	}
 }

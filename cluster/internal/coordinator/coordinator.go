@@ -248,7 +248,7 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 	case *state.FencedRecord:
 		c.markOut(r.Node)
 	case *state.TimingRecord:
-		c.LeaderLease.BeatNow() // the interval may be shorter now
+		c.BeatNow() // the interval may be shorter now
 	case *state.OrderRecord:
 		c.Draft.Urgent = true
 		switch r.Order.Verb {

@@ -81,7 +81,7 @@ func (pl *placer) askForRanks(g *state.Group) {
 	if pl.sampledAt != c.Now {
 		pl.sample, pl.sampledAt = max(pl.sample+1, c.Now.Wall), c.Now
 		c.Emit(protocol.SampleCopies{Number: pl.sample})
-		c.LeaderLease.BeatNow()
+		c.BeatNow()
 		c.WakeIn(0)
 	}
 	pl.samplings[g.Spec.Name] = sampling{index: g.Index, number: pl.sample, since: c.Now}

@@ -121,7 +121,7 @@ func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 func (c *Coordinator) ownerHears(g *state.Group, asked clock.Instant) bool {
 	if asked.IsZero() {
 		asked = c.Now
-		c.LeaderLease.SendBeats()
+		c.SendBeats()
 	}
 	c.goingAlone.Set(g.Spec.Name, asked)
 	c.PendingTimers++

@@ -180,7 +180,7 @@ func (f *fencer) askedBy(node string, job *state.FenceJob) string {
 // if it answers.
 func (f *fencer) fenceReason(node string) (why string, evenIfOnline bool) {
 	c := f.coordinator
-	if name, b := c.Log.State.MustFence(node); b != nil && f.KeepsQuorumWithout(node) {
+	if name, b := c.Log.State.MustFence(node); b != nil && c.KeepsQuorumWithout(node) {
 		return fmt.Sprintf("%s/%s: %s", name, b.Resource, b.Reason), true
 	}
 	if node != c.Self && c.IsSilent(node) {
@@ -189,10 +189,17 @@ func (f *fencer) fenceReason(node string) (why string, evenIfOnline bool) {
 	return "", false
 }
 
+// FencingTargets returns the nodes whose fencing a start of the group would wait for, if they were silent.
+func (c *Coordinator) FencingTargets(g *state.Group) []string {
+	if c.Required(g) != config.RequiresFencing {
+		return nil
+	}
+	return c.MightRun(g.Spec.Name, g)
+}
+
 // KeepsQuorumWithout reports whether the cluster keeps quorum without a node. Either of two nodes that
 // may go on alone can be spared.
-func (f *fencer) KeepsQuorumWithout(node string) bool {
-	c := f.coordinator
+func (c *Coordinator) KeepsQuorumWithout(node string) bool {
 	s := c.Log.State
 	if ns := s.Nodes[node]; ns == nil || !s.IsVoter(ns.RaftID) || len(s.Voters) <= 2 && c.consensus.Config().TwoNode != config.StopAlone {
 		return true

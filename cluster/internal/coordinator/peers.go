@@ -147,6 +147,12 @@ func (c *Coordinator) compareClocks(p *peer, a *protocol.Answer) {
 	}
 }
 
+// LocalReportChanged fetches the changes to the report of the coordinator's own node.
+func (c *Coordinator) LocalReportChanged() {
+	p := c.Peers[c.Self]
+	c.TakeReport(c.Self, p, c.local.ReportSince(p.Version))
+}
+
 // TakeReport updates a node's report. When a group stops on a node that does not own it, the
 // owner announces its addresses again: ARP caches may still point to the other node.
 func (c *Coordinator) TakeReport(node string, p *peer, rep protocol.Report) {

@@ -61,6 +61,15 @@ func (d *draft) Begin(groups int, l *consensus.Log) {
 	d.Passing, d.Next, d.Index, d.ConfigIndex = true, 0, l.Applied, l.State.ConfigIndex
 }
 
+// BroadcastView sends the newest view to every node that has answered in this term.
+func (c *Coordinator) BroadcastView() {
+	for _, n := range c.consensus.Roster.Others() {
+		if p := c.Peers[n]; p != nil && !p.Contact.IsZero() {
+			c.SendView(n, p)
+		}
+	}
+}
+
 // SendView sends a node the newest view, with the groups that differ from the view that it has confirmed.
 func (c *Coordinator) SendView(node string, p *peer) {
 	v := c.consensus.View

@@ -32,5 +32,5 @@ func (c *Coordinator) resetsForStop(g *state.Group, node string, p *peer, f *api
 		return true
 	}
 	return g.Wanted && !g.Removed && g.Halted == "" && c.Required(g) != config.RequiresFencing &&
-		s.WhyNotFenced(g, node) == "" && c.Fencer.KeepsQuorumWithout(node)
+		s.WhyNotFenced(g, node) == "" && c.KeepsQuorumWithout(node)
 }

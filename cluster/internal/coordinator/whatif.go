@@ -70,9 +70,20 @@ func (c *Coordinator) whatIf(o *api.Order) *api.OrderResult {
 	return res
 }
 
-// Stranded returns why a group that runs would not survive the loss of one node, or "". losses
-// keeps the predictions for the next group.
-func (c *Coordinator) Stranded(g *state.Group, losses map[string]*Loss) string {
+// Forecast predicts the loss of single nodes, and shares that work among groups. It is valid for one Step.
+type Forecast struct {
+	coordinator *Coordinator
+	losses      map[string]*Loss // by node
+}
+
+// NewForecast returns a Forecast for the cluster as it is now.
+func (c *Coordinator) NewForecast() Forecast {
+	return Forecast{coordinator: c, losses: map[string]*Loss{}}
+}
+
+// Stranded returns why a running group would not survive the loss of one node, or "".
+func (f Forecast) Stranded(g *state.Group) string {
+	c, losses := f.coordinator, f.losses
 	nodes := []string{g.Owner}
 	for _, first := range config.Reachable(c.Log.State.Prerequisites, g) {
 		if first.Owner != "" && !slices.Contains(nodes, first.Owner) {
