@@ -200,7 +200,7 @@ var dataMutants = []mutant{
 	},
 	{
 		rule:   "... and so does the survivor of a lost majority",
-		script: "story-database-record-majority-lost", file: "internal/consensus/recovery.go",
+		script: "story-database-record-majority-lost", file: "internal/state/fork.go",
 		old: "\t\tg.DoubtDatabase(n)\n",
 		new: "\t\t_ = n\n",
 	},

@@ -151,8 +151,8 @@ func (r *Member) Fork(peer string, since clock.Instant, why string, off bool) bo
 	if s.PairIndex >= l.Applied && !off {
 		return false // only a commit after that change proves that the peer knows of it
 	}
-	if ps := s.EnsureNode(peer); off && ps.MayBeRunning(ps.Boot) {
-		s.MarkOff(peer, ps)
+	if off {
+		s.ConfirmPeerOff(peer)
 	}
 	if s.Node(r.Self).Boot != r.Options.Boot || !r.upToDate() {
 		s.AssumeStale(r.Self, peer)
@@ -167,8 +167,7 @@ func (r *Member) Fork(peer string, since clock.Instant, why string, off bool) bo
 
 // forkFrom goes on without the peer. s is the state at the end of this node's log.
 func (r *Member) forkFrom(s *state.State, peer string, since clock.Instant, why string) {
-	s.EnsureNode(peer).RaftID = 0
-	s.EnsureNode(peer).Start = "" // when the peer returns, it must join again and report its groups (keptGroups)
+	s.EvictPeer(peer)
 	r.Note(api.LevelWarn, api.NoticeAlone, "", "", "%s", why)
 	s.Remember(api.Notice{Timestamp: r.Now.Wall, Level: api.LevelWarn, Kind: api.NoticeForked, Node: r.Self, Text: r.Self + " went on alone without " + peer + ": " + why})
 	r.beginAlone(s, peer, func() {
@@ -182,9 +181,7 @@ func (r *Member) forkFrom(s *state.State, peer string, since clock.Instant, why 
 func (r *Member) beginAlone(s *state.State, absent string, then func()) {
 	l := r.Log
 	id := max(l.ID, 1)
-	s.ForkLineage(hex.EncodeToString(r.Options.Random(16)))
-	s.EnsureNode(r.Self).RaftID = id
-	s.Voters, s.Learners, s.PairIndex, s.AbsentPeer = []uint64{id}, nil, 0, absent
+	s.Fork(hex.EncodeToString(r.Options.Random(16)), r.Self, id, absent)
 	r.beginLineage(s, id, l.Last()+1, l.Term()+1, func() {
 		r.Elect.wentAlone()
 		then()

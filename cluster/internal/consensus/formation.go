@@ -67,17 +67,7 @@ func (fm *formation) createAlone() {
 	r := fm.replica
 	s := fm.firstState()
 	me := s.Nodes[r.Self].RaftID
-	for name, n := range s.Nodes {
-		if name != r.Self {
-			n.RaftID = 0
-		}
-	}
-	s.Voters, s.Learners = []uint64{me}, nil
-	for _, n := range r.Config().Voters() {
-		if n != r.Self {
-			s.PresumeNewest(1, n) // an empty store cannot tell which copy is newer
-		}
-	}
+	s.FormAlone(r.Self)
 	s.StoreDelay = time.Duration(r.Options.StoreDelay)
 	r.Elect.wentAlone()
 	r.beginLineage(s, me, 1, 1, nil)
@@ -88,15 +78,7 @@ func (fm *formation) createAlone() {
 func (fm *formation) create(delay int64) {
 	r := fm.replica
 	s := fm.firstState()
-	for n := range fm.confirmedOff { // it joins as a learner when it comes
-		s.Voters = slices.DeleteFunc(s.Voters, func(id uint64) bool { return id == s.Node(n).RaftID })
-		s.EnsureNode(n).RaftID, s.EnsureNode(n).EverJoined = 0, true
-	}
-	for _, n := range r.Config().Voters() {
-		if fm.confirmedOff[n] {
-			s.PresumeNewest(1, n) // a node that is off may still have newer data
-		}
-	}
+	s.FormWithout(fm.confirmedOff)
 	s.StoreDelay = time.Duration(delay)
 	r.beginLineage(s, s.Nodes[r.Self].RaftID, 1, 1, fm.sendForms)
 }

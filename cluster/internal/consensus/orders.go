@@ -32,7 +32,7 @@ func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 			res.Code, res.Text = api.CodeNoSuch, why // a new configuration has removed the server
 			return res
 		}
-		res.Unchanged = s.Unchanged == o.ID
+		res.Unchanged = s.ChangedNothing(o.ID)
 		res.Text = serverDone(o, res.Unchanged)
 	}
 	if res.Alone {

@@ -3,7 +3,6 @@ package consensus
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -104,7 +103,7 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 	if err != nil {
 		panic("cluster: the state is always readable: " + err.Error())
 	}
-	s.Voters, s.Learners = slices.Clone(l.State.Voters), slices.Clone(l.State.Learners)
+	s.SetVoters(l.State.Voters, l.State.Learners)
 	at := l.Applied
 	if snap, _ := l.mem.Snapshot(); snap.GetMetadata().GetIndex() > at {
 		// A snapshot is on its way to the disk, and has replaced the entries before it.

@@ -74,7 +74,7 @@ func snapshotState(snap *pb.Snapshot) (*state.State, error) {
 		return nil, err
 	}
 	conf := snap.GetMetadata().GetConfState()
-	s.Voters, s.Learners = slices.Clone(conf.GetVoters()), slices.Clone(conf.GetLearners())
+	s.SetVoters(conf.GetVoters(), conf.GetLearners())
 	return s, nil
 }
 

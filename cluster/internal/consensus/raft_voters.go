@@ -38,33 +38,19 @@ type ChangeContext struct {
 	Timestamp int64  `json:"w"`
 }
 
-// changeVoters applies a change of voters, whose result is conf. It also tracks PairIndex and AbsentPeer.
+// changeVoters applies a change of voters, whose result is conf.
 func changeVoters(s *state.State, index uint64, cc *pb.ConfChange, conf *pb.ConfState) {
-	if len(s.Voters) > 2 && len(conf.GetVoters()) == 2 {
-		s.PairIndex = index
+	change := state.VoterChange{
+		ID:       cc.GetNodeId(),
+		Removed:  cc.GetType() == pb.ConfChangeRemoveNode,
+		Voters:   conf.GetVoters(),
+		Learners: conf.GetLearners(),
 	}
-	switch {
-	case len(conf.GetVoters()) > 1:
-		s.AbsentPeer = ""
-	case len(s.Voters) == 2:
-		s.AbsentPeer = s.NodeByID(cc.GetNodeId())
-	}
-	s.Voters, s.Learners = slices.Clone(conf.GetVoters()), slices.Clone(conf.GetLearners())
-	s.QuorumCache = nil
-	id := cc.GetNodeId()
-	s.NextID = max(s.NextID, id+1)
 	var ch ChangeContext
-	if json.Unmarshal(cc.GetContext(), &ch) != nil || ch.Node == "" {
-		return
+	if err := json.Unmarshal(cc.GetContext(), &ch); err == nil {
+		change.Node = ch.Node
 	}
-	n := s.EnsureNode(ch.Node)
-	if cc.GetType() == pb.ConfChangeRemoveNode {
-		if n.RaftID == id {
-			n.RaftID, n.Forgotten = 0, false
-		}
-		return
-	}
-	n.RaftID = id
+	s.ApplyVoterChange(index, change)
 }
 
 // confStateAfter returns the voters and learners that raft will have after a change.

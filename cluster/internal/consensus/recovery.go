@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -139,22 +138,16 @@ func (rc *recovery) goOn(by string, done func(api.OrderResult)) error {
 	if err != nil {
 		return err
 	}
-	index, lost := l.Last()+1, strings.Join(rc.LostVoters(), ", ")
-	for _, g := range s.Groups {
-		rc.doubtGroup(s, g, index)
-	}
-	for name, ns := range s.Nodes {
-		if ns.RaftID = 0; name == r.Self {
-			continue
-		}
-		// The lost majority may have taken any node in. Each joins again, and reports what it runs.
-		ns.In, ns.Start = ns.In || ns.EverJoined, ""
-		if rc.isConfirmed(name) && !rc.IsEmpty(name) {
-			s.MarkOff(name, ns)
-		}
-	}
-	s.NextID += unseenIDs
-	s.Recovered = max(r.Now.Wall, s.Recovered+1)
+	lost := strings.Join(rc.LostVoters(), ", ")
+	s.Recover(state.Recovery{
+		Node:         r.Self,
+		Index:        l.Last() + 1,
+		Timestamp:    r.Now.Wall,
+		SkipIDs:      unseenIDs,
+		Survives:     rc.survives,
+		Boot:         rc.currentBoot,
+		ConfirmedOff: func(name string) bool { return rc.isConfirmed(name) && !rc.IsEmpty(name) },
+	})
 	text := fmt.Sprintf("%s goes on without %s, which %s has confirmed to be lost; what was decided without %[1]s is dropped", r.Self, lost, by)
 	r.noteFork(s, text)
 	clear(rc.confirmed)
@@ -165,34 +158,13 @@ func (rc *recovery) goOn(by string, done func(api.OrderResult)) error {
 	return nil
 }
 
-// doubtGroup allows for the decisions about a group that no survivor has seen: it may have been given
-// to any node, and a node that is gone may have written its data.
-func (rc *recovery) doubtGroup(s *state.State, g *state.Group, index uint64) {
+// currentBoot returns the boot id of a surviving node.
+func (rc *recovery) currentBoot(node string) string {
 	r := rc.replica
-	g.Unproven = g.Owner != ""
-	if g.Owner != "" && rc.survives(g.Owner) {
-		boot := r.LastMessage[g.Owner].boot
-		if g.Owner == r.Self {
-			boot = r.Options.Boot
-		}
-		if boot == s.Node(g.Owner).Boot && (s.Frozen(g) || g.SurvivesLapse(s.QuorumConfig(), g.Owner)) {
-			return // it has kept running there
-		}
-		g.Last, g.Owner, g.Index = g.Owner, "", index
+	if node == r.Self {
+		return r.Options.Boot
 	}
-	gone := slices.DeleteFunc(slices.Clone(g.Spec.Nodes), rc.survives)
-	if len(gone) == 0 {
-		return
-	}
-	for _, n := range gone {
-		g.DoubtDatabase(n)
-	}
-	for _, res := range g.Spec.Resources {
-		if known := g.NewestOf(res.Name); state.ReportsCopies(res) && (known == nil || rc.survives(known.Holder.Member())) {
-			g.SetNewest(index, res.Name, cmp.Or(g.Owner, gone[0]))
-			g.NewestOf(res.Name).Presumed = true
-		}
-	}
+	return r.LastMessage[node].boot
 }
 
 // settles handles a Hello of another lineage if only one of the two comes from the newest recovery, and

@@ -5,5 +5,5 @@ func (r *Member) Related(name string) []string {
 	if r.Log == nil {
 		return nil
 	}
-	return r.Log.State.Listed().Related[name]
+	return r.Log.State.Related(name)
 }

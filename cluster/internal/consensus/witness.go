@@ -116,6 +116,6 @@ func (r *Member) standIn(m *protocol.Message) {
 	if peer == r.Self || !slices.Contains(s.Config.Voters(), r.Self) || !r.SurelyElapsed(since, r.Deadtime()) {
 		return
 	}
-	s.EnsureNode(m.From).RaftID = 0
+	s.RevokeRaftID(m.From)
 	r.forkFrom(s, peer, since, fmt.Sprintf("%s is lost, and the witness %s has passed on its log: this node goes on alone", peer, m.From))
 }

@@ -153,7 +153,7 @@ func (c *Coordinator) placeAsOwner(g *state.Group, node string) placement.Decisi
 // for it; or else the one that is listed later.
 func (c *Coordinator) givesWay(g, other *state.Group, node string) bool {
 	stays := func(g *state.Group) bool { return c.placeAsOwner(g, node).Node == node && len(g.Spec.After) == 0 }
-	position := c.Log.State.Listed().Position
+	position := c.Log.State.GroupPositions()
 	return !stays(g) || stays(other) && position[other.Spec.Name] < position[g.Spec.Name]
 }
 

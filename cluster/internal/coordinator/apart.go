@@ -108,7 +108,7 @@ func (pl *placer) staysDown(g *state.Group) bool {
 // harmOfMove returns what a move would do to another group that the operator may not expect, or "": it would
 // stop, or it would move although it is listed first. try is the group after the order.
 func (c *Coordinator) harmOfMove(try *state.Group, o *api.Order) string {
-	set := c.Log.State.Listed().Planned[o.Group]
+	set := c.Log.State.PlannedWith(o.Group)
 	if set == nil || o.Force {
 		return ""
 	}

@@ -57,7 +57,7 @@ func (c *Coordinator) agenda() []int {
 		return agenda
 	}
 	for name := range c.Changes.GroupsSince(since) {
-		if i, ok := c.Log.State.Listed().Position[name]; ok {
+		if i, ok := c.Log.State.GroupPositions()[name]; ok {
 			agenda = append(agenda, i)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // place returns where a group ought to run, by this coordinator's knowledge of the nodes. g may be a
 // changed copy of the group's state. It may start delays.
 func (pl *placer) place(g *state.Group) placement.Decision {
-	if set := pl.coordinator.Log.State.Listed().Planned[g.Spec.Name]; set != nil {
+	if set := pl.coordinator.Log.State.PlannedWith(g.Spec.Name); set != nil {
 		return pl.planWith(g, set).of(g.Spec.Name)
 	}
 	return pl.placeAlone(g)

@@ -17,14 +17,9 @@ import (
 // leaves out what is about to happen anyway.
 func (c *Coordinator) preview(o *api.Order) []api.Transition {
 	next := o.Config
-	s, err := state.Unmarshal(c.Log.State.Marshal())
+	s, err := c.Log.State.WithConfig(c.Log.Applied+1, next)
 	if err != nil {
 		return nil
-	}
-	// The digest stays, and with it the nodes' inspections of unchanged groups.
-	s.Offer(c.Log.Applied+1, &api.Order{Config: next, Digest: s.Digest})
-	if s.Pending != nil {
-		s.Activate(c.Log.Applied + 1)
 	}
 	before, after := c.without(""), c.in(s, o.Lacks)
 	changes, known := c.previewTiming(next), map[*state.Group]api.Transition{}

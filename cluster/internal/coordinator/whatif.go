@@ -93,7 +93,7 @@ func (f Forecast) Stranded(g *state.Group) string {
 	if c.Admission.FailureTolerance() == 0 {
 		nodes = append(nodes, c.consensus.Config().Voters()...)
 	}
-	for _, other := range c.Log.State.Listed().Planned[g.Spec.Name] {
+	for _, other := range c.Log.State.PlannedWith(g.Spec.Name) {
 		nodes = append(nodes, c.Log.State.Groups[other].Owner) // it may need this group's node
 	}
 	for _, n := range nodes {

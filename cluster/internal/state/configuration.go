@@ -200,3 +200,17 @@ func (r *ActivateRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	s.Activate(at.index)
 	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeActivate, Text: r.Why}, true
 }
+
+// WithConfig returns a deep copy of the state in which the entry index has put next in force, for a dry run.
+// The digest stays, and with it the nodes' inspections of unchanged groups.
+func (s *State) WithConfig(index uint64, next *config.Cluster) (*State, error) {
+	preview, err := Unmarshal(s.Marshal())
+	if err != nil {
+		return nil, err
+	}
+	preview.Offer(index, &api.Order{Config: next, Digest: s.Digest})
+	if preview.Pending != nil {
+		preview.Activate(index)
+	}
+	return preview, nil
+}

@@ -10,3 +10,6 @@ import (
 func (s *State) OrderedAfter(index uint64) bool {
 	return s.ConfigIndex > index || slices.ContainsFunc(s.History, func(n api.Notice) bool { return n.Kind == api.NoticeOrder && n.Index > index })
 }
+
+// ChangedNothing reports whether id is the newest order about a real server that had nothing to change.
+func (s *State) ChangedNothing(id string) bool { return s.Unchanged == id }

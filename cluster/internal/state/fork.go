@@ -1,0 +1,132 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+)
+
+// The methods in this file prepare the first snapshot of a new lineage: when a cluster is formed, when a node
+// continues without its peer, and after the loss of a majority. No log entry can describe these changes, because
+// there is no quorum to commit one. Call them only on a private copy of the state.
+
+// FormAlone makes node the only voter of a state from New. The other voters have never appeared.
+func (s *State) FormAlone(node string) {
+	for name, n := range s.Nodes {
+		if name != node {
+			n.RaftID = 0
+		}
+	}
+	s.Voters = []uint64{s.Nodes[node].RaftID}
+	s.Learners = nil
+	for _, n := range s.Config.Voters() {
+		if n != node {
+			s.PresumeNewest(1, n) // an empty store cannot tell which copy is newer
+		}
+	}
+}
+
+// FormWithout removes from a state from New the votes of the nodes that an operator has confirmed to be off.
+// They join as learners when they come up.
+func (s *State) FormWithout(confirmedOff map[string]bool) {
+	for name := range confirmedOff {
+		ns := s.EnsureNode(name)
+		s.Voters = slices.DeleteFunc(s.Voters, func(id uint64) bool { return id == ns.RaftID })
+		ns.RaftID = 0
+		ns.EverJoined = true
+	}
+	for _, n := range s.Config.Voters() {
+		if confirmedOff[n] {
+			s.PresumeNewest(1, n) // a node that is off may still have newer data
+		}
+	}
+}
+
+// ConfirmPeerOff records that the peer has been fenced, or that an operator has confirmed it to be off.
+func (s *State) ConfirmPeerOff(peer string) {
+	if ns := s.EnsureNode(peer); ns.MayBeRunning(ns.Boot) {
+		s.MarkOff(peer, ns)
+	}
+}
+
+// RevokeRaftID leaves a node out of the new lineage. It gets a new id when it returns.
+func (s *State) RevokeRaftID(node string) { s.EnsureNode(node).RaftID = 0 }
+
+// EvictPeer is like RevokeRaftID, but the peer must also join again, and so report the groups that it runs.
+func (s *State) EvictPeer(peer string) {
+	s.RevokeRaftID(peer)
+	s.EnsureNode(peer).Start = ""
+}
+
+// Fork begins a new lineage whose only voter is node, with the given raft id. absentPeer is the other one
+// of two nodes, or "".
+func (s *State) Fork(lineage, node string, id uint64, absentPeer string) {
+	s.ForkLineage(lineage)
+	s.EnsureNode(node).RaftID = id
+	s.Voters = []uint64{id}
+	s.Learners = nil
+	s.PairIndex = 0
+	s.AbsentPeer = absentPeer
+}
+
+// Recovery is what a node knows when it continues after the permanent loss of a majority.
+type Recovery struct {
+	Node      string // the node that continues
+	Index     uint64 // of the first snapshot of the new lineage
+	Timestamp int64  // in Unix milliseconds
+	SkipIDs   uint64 // how many raft ids the lost majority may have assigned
+
+	Survives     func(node string) bool   // whether a node is up, and still has its store
+	Boot         func(node string) string // the current boot id of a survivor
+	ConfirmedOff func(node string) bool   // whether an operator has confirmed that a node is off
+}
+
+// Recover allows for the decisions that the lost majority may have made, and that no survivor has seen.
+// Fork must follow.
+func (s *State) Recover(r Recovery) {
+	for _, g := range s.Groups {
+		s.recoverGroup(g, r)
+	}
+	for name, ns := range s.Nodes {
+		ns.RaftID = 0
+		if name == r.Node {
+			continue
+		}
+		// The lost majority may have admitted any node. Each joins again, and reports what it runs.
+		ns.In = ns.In || ns.EverJoined
+		ns.Start = ""
+		if r.ConfirmedOff(name) {
+			s.MarkOff(name, ns)
+		}
+	}
+	s.NextID += r.SkipIDs
+	s.Recovered = max(r.Timestamp, s.Recovered+1)
+}
+
+// recoverGroup assumes that the group may have been granted to any node, and that a lost node may have
+// written its data.
+func (s *State) recoverGroup(g *Group, r Recovery) {
+	g.Unproven = g.Owner != ""
+	if g.Owner != "" && r.Survives(g.Owner) {
+		sameBoot := r.Boot(g.Owner) == s.Node(g.Owner).Boot
+		if sameBoot && (s.Frozen(g) || g.SurvivesLapse(s.QuorumConfig(), g.Owner)) {
+			return // it has kept running there
+		}
+		g.Last, g.Owner = g.Owner, ""
+		g.Index = r.Index
+	}
+
+	gone := slices.DeleteFunc(slices.Clone(g.Spec.Nodes), r.Survives)
+	if len(gone) == 0 {
+		return
+	}
+	for _, n := range gone {
+		g.DoubtDatabase(n)
+	}
+	for _, res := range g.Spec.Resources {
+		known := g.NewestOf(res.Name)
+		if ReportsCopies(res) && (known == nil || r.Survives(known.Holder.Member())) {
+			g.SetNewest(r.Index, res.Name, cmp.Or(g.Owner, gone[0]))
+			g.NewestOf(res.Name).Presumed = true
+		}
+	}
+}
