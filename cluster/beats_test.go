@@ -20,7 +20,7 @@ type beatTimer struct {
 func (b *beatTimer) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	effects := b.Core.Step(ev, now)
 	for _, e := range effects {
-		if send, ok := e.(protocol.Send); ok && send.Message.Beat != nil {
+		if send, ok := e.(protocol.Send); ok && send.Message.Heartbeat != nil {
 			if b.last > 0 {
 				*b.longest = max(*b.longest, now.Boot-b.last)
 			}

@@ -134,7 +134,7 @@ func (c *Core) dispatch(ev protocol.Event) {
 	case protocol.Tick:
 	case protocol.Received:
 		c.received(&ev.Message)
-	case protocol.Stranger:
+	case protocol.UnknownSender:
 		c.consensus.Removal.NoteHeard(ev.Node)
 	case protocol.Saved:
 		c.consensus.StoreSaved(ev.Seq)
@@ -142,7 +142,7 @@ func (c *Core) dispatch(ev protocol.Event) {
 		c.Stale = true
 	}
 	switch ev := ev.(type) {
-	case protocol.Several:
+	case protocol.Batch:
 		for _, one := range ev {
 			c.dispatch(one)
 		}
@@ -335,11 +335,11 @@ func (c *Core) receivedInLineage(m *protocol.Message, late bool) {
 	switch {
 	case m.Handover != nil:
 		r.TakeHandover(m)
-	case m.Brief != nil:
+	case m.PublicState != nil:
 		r.Briefed(m, late)
 	case m.Raft != nil:
 		r.Elect.StepRaft(m, late)
-	case m.Beat != nil:
+	case m.Heartbeat != nil:
 		if r.BeatFrom(m, late) {
 			c.local.Answer()
 		}
@@ -351,7 +351,7 @@ func (c *Core) receivedInLineage(m *protocol.Message, late bool) {
 		c.local.Echoed(m)
 	case m.Forward != nil:
 		c.forwarded(m, late)
-	case m.Bye != nil:
+	case m.Leave != nil:
 		r.Elect.ByeFrom(m)
 	case m.View != nil:
 		c.viewed(m)

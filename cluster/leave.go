@@ -65,7 +65,7 @@ func (c *Core) leaveStep() {
 		c.exit("nothing runs here; there was no cluster to say goodbye to")
 	case log.SoleVoter():
 		c.exit("everything is stopped; this node is the last voter and needs no goodbye")
-	case log.State.Nodes[c.Self] == nil || log.State.Nodes[c.Self].In:
+	case log.State.Nodes[c.Self] == nil || log.State.Nodes[c.Self].Joined:
 		c.leaveWithoutGoodbye("")
 	default:
 		c.leaveAfterGoodbye()

@@ -69,7 +69,7 @@ func FuzzReceived(f *testing.F) {
 	}
 	zero := strings.Repeat("0", 32)
 	for _, lineage := range []string{"", zero, "other"} {
-		add(protocol.Message{Lineage: lineage, Beat: &protocol.Beat{Term: 9, Announce: []string{"web", "none"}}})
+		add(protocol.Message{Lineage: lineage, Heartbeat: &protocol.Heartbeat{Term: 9, Announce: []string{"web", "none"}}})
 		add(protocol.Message{
 			Lineage: lineage,
 			Answer: &protocol.Answer{
@@ -85,7 +85,7 @@ func FuzzReceived(f *testing.F) {
 		add(protocol.Message{Lineage: lineage, Forward: &api.Order{ID: "1", Verb: api.OrderMove, Group: "web"}})
 		add(protocol.Message{Lineage: lineage, Forward: &api.Order{ID: "2", Verb: api.OrderConfig, Config: &config.Cluster{}}})
 		add(protocol.Message{Lineage: lineage, Refusal: &api.Refusal{ID: "1"}})
-		add(protocol.Message{Lineage: lineage, Bye: &protocol.Bye{Term: 1 << 60}})
+		add(protocol.Message{Lineage: lineage, Leave: &protocol.LeaveMessage{Term: 1 << 60}})
 		add(protocol.Message{Lineage: lineage, View: &protocol.View{Status: api.Status{Version: 1 << 60}}})
 		for _, typ := range []pb.MessageType{pb.MsgApp, pb.MsgVote, pb.MsgSnap, pb.MsgHeartbeat, pb.MsgAppResp, pb.MsgProp, pb.MsgHup, pb.MsgPreVoteResp} {
 			rm := &pb.Message{

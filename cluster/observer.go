@@ -75,9 +75,9 @@ func (c *Core) invalidateFor(record state.Record) {
 		c.InvalidateGroup(r.Group)
 	case *state.StoppedRecord:
 		c.InvalidateGroup(r.Group)
-	case *state.ExpireRecord:
+	case *state.ExpireFailuresRecord:
 		c.InvalidateGroup(r.Group)
-	case *state.NewestRecord:
+	case *state.NewestCopyRecord:
 		c.InvalidateGroup(r.Group)
 	case *state.SynchronousRecord:
 		c.InvalidateGroup(r.Group)
@@ -105,11 +105,11 @@ func (c *Core) EntryApplied(entry state.Entry) {
 	}
 	for _, record := range entry.Records {
 		switch r := record.(type) {
-		case *state.NewestRecord:
+		case *state.NewestCopyRecord:
 			c.local.NewestApplied(r.Group, r.Resource, r.Node)
 		case *state.OrderRecord:
 			c.followOrder(&r.Order)
-		case *state.InRecord:
+		case *state.JoinRecord:
 			if r.Node == c.Self && r.Start == c.Options.Start {
 				c.consensus.Heal.Joined()
 			}
@@ -124,7 +124,7 @@ func isFailure(record state.Record) bool {
 
 // changesAdoptionHere reports whether a record of the entry just applied begins or ends an adoption on this node.
 func (c *Core) changesAdoptionHere(record state.Record) bool {
-	if found, ok := record.(*state.FoundRecord); ok && found.Node == c.Self {
+	if found, ok := record.(*state.FoundRunningRecord); ok && found.Node == c.Self {
 		return true
 	}
 	if order, ok := record.(*state.OrderRecord); ok && order.Order.Config == nil {

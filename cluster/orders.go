@@ -168,7 +168,7 @@ func (c *Core) reload(o api.Order) {
 	case r.Log.OfWitness() && o.Config.Public().Digest() == r.Config().Digest():
 		c.reply(o.ID, api.OrderResult{Text: "nothing has changed for this witness; groups and the like are changed on a node", Unchanged: true})
 	case o.Digest == r.Log.State.Digest && !o.Force && !c.configuring():
-		c.reply(o.ID, *r.Log.State.AnswerInstead(&o))
+		c.reply(o.ID, *r.Log.State.RejectConfig(&o))
 	default:
 		c.ordered(o)
 	}

@@ -113,7 +113,7 @@ func (c *Core) Digest() string { return c.consensus.ConfDigest() }
 func (c *Core) buildStatus() *api.Status {
 	cfg := c.consensus.Config()
 	s := &api.Status{Cluster: cfg.Name, Node: c.Self, Digest: c.consensus.ConfDigest()}
-	s.Twins, s.Removed = c.consensus.Twins.Known, c.consensus.Removal.Running
+	s.DuplicateNodes, s.Removed = c.consensus.Twins.Known, c.consensus.Removal.Running
 	if !c.consensus.Log.HasState() {
 		s.Waiting, s.Unheard = c.obstacleToQuorum()
 		for _, n := range cfg.Nodes {

@@ -16,8 +16,8 @@ func (c *Core) nodeStatus(n config.Node) api.NodeStatus {
 	if ns != nil {
 		out.Voter, out.Learner = st.IsVoter(ns.RaftID), slices.Contains(st.Learners, ns.RaftID)
 		out.Boot, out.Standby, out.Maintenance = ns.Boot, ns.Standby, ns.Maintenance
-		out.Fenced, out.Watchdog = ns.FencedBoot != "" && !ns.In, ns.Watchdog.Milliseconds()
-		out.Fencing, out.Forgotten = c.fencingStatus(n.Name, ns), ns.Forgotten && !ns.In
+		out.Fenced, out.Watchdog = ns.FencedBoot != "" && !ns.Joined, ns.Watchdog.Milliseconds()
+		out.Fencing, out.Forgotten = c.fencingStatus(n.Name, ns), ns.Forgotten && !ns.Joined
 	}
 	if n.Name == c.Self {
 		out.DiskFault, out.DiskLow, out.Shortage = c.consensus.Disk.Fault, c.consensus.Disk.Low, c.local.Shortage
@@ -78,7 +78,7 @@ func (c *Core) checkStatuses(cfg *config.Cluster) []api.CheckStatus {
 func (c *Core) fencingStatus(node string, ns *state.Node) *api.FencingStatus {
 	if ns != nil && ns.Fencing != nil {
 		job := ns.Fencing
-		out := &api.FencingStatus{State: api.FencingWanted, Why: job.Why, Executor: job.Executor, Tries: job.Tries, Reason: job.Reason, By: job.By}
+		out := &api.FencingStatus{State: api.FencingWanted, Why: job.Cause, Executor: job.Executor, Tries: job.Tries, Reason: job.LastError, By: job.By}
 		switch {
 		case job.Executor != "":
 			out.State = api.FencingRunning

@@ -80,7 +80,7 @@ func (c *Core) viewed(m *protocol.Message) {
 	next := v.Status
 	if v.Base > 0 {
 		var ok bool
-		if next.Groups, ok = v.Onto(r.View); !ok {
+		if next.Groups, ok = v.MergeGroups(r.View); !ok {
 			r.Follow.View = 0 // asks for all of it
 			return
 		}

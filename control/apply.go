@@ -36,7 +36,7 @@ type Applied struct {
 	Warnings config.Problems    `json:"warnings,omitempty"`
 	// Lacks lists the groups that some node cannot run at present. Until the file is in force, it
 	// covers only the node that checked the file.
-	Lacks []api.Lack `json:"lacks,omitempty"`
+	Lacks []api.MissingDependency `json:"lacks,omitempty"`
 }
 
 // Reloaded is the answer to a reload.

@@ -25,12 +25,12 @@ func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult
 	var settle *time.Timer // ends the watch once the goal has held for settleTime; nil while it is not reached
 	for report, err := range c.Watch(watch) {
 		if err != nil && settle != nil && watch.Err() != nil {
-			return accepted.Then(api.CodeOK, progress), nil
+			return accepted.WithOutcome(api.CodeOK, progress), nil
 		}
 		if err != nil {
 			var e *Error
 			if errors.As(err, &e) && e.Code == api.CodeTimeout {
-				return accepted.Then(api.CodeTimeout, progress), nil
+				return accepted.WithOutcome(api.CodeTimeout, progress), nil
 			}
 			if e != nil {
 				err = &Error{Code: e.Code, Text: e.Text + " (the order is stored: " + accepted.Text + ")"}
@@ -40,7 +40,7 @@ func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult
 		v := goal.Evaluate(report.Status)
 		switch {
 		case v.Final && !v.Fresh:
-			return accepted.Then(v.Code, v.Text), nil
+			return accepted.WithOutcome(v.Code, v.Text), nil
 		case v.Final && settle == nil:
 			settle = time.AfterFunc(settleTime, cancel)
 		case !v.Final && settle != nil:

@@ -230,7 +230,7 @@ func device(name string, level int, targets ...string) config.FenceDevice {
 // fenceNode fences target and waits for the result, but not for the switch-on.
 func (s *fakeAgents) fenceNode(target string, devices ...config.FenceDevice) protocol.FenceResult {
 	s.t.Helper()
-	s.Fence(protocol.Fence{ID: 7, Target: target, Devices: devices, Why: "test"})
+	s.Fence(protocol.Fence{ID: 7, Target: target, Devices: devices, Reason: "test"})
 	r := <-s.results
 	if r.ID != 7 {
 		s.t.Errorf("result has ID %d, want 7", r.ID)

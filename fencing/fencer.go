@@ -127,7 +127,7 @@ func (f *Fencer) fence(e protocol.Fence) {
 		level = slog.LevelError
 	}
 	f.options.Log.Log(context.Background(), level, "fencing ended", "target", e.Target, "why",
-		e.Why, "off", off, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
+		e.Reason, "off", off, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
 	f.options.Deliver(protocol.FenceResult{ID: e.ID, Off: off, Reason: reason})
 	if off {
 		f.restorePower(a, queue)

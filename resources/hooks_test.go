@@ -64,7 +64,7 @@ func TestHookLeavesADaemonUnlessItIsKilled(t *testing.T) {
 
 func TestRolesLastForOneBoot(t *testing.T) {
 	b := newFixture(t)
-	want := []protocol.Role{{Group: "a/b", Told: config.HookStart, Started: true}}
+	want := []protocol.Role{{Group: "a/b", LastHook: config.HookStart, Started: true}}
 	for _, role := range []protocol.Role{{Group: "a/b"}, want[0]} {
 		if err := b.SaveRole(role); err != nil {
 			t.Fatal(err)

@@ -156,7 +156,7 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 	x.reason = result.reason
 	ev := protocol.Inspected{Digest: digest, Group: x.group.Name, Taken: result.duplicate}
 	if x.resource != "" {
-		ev.Lacks = x.resource + ": " + x.reason
+		ev.Missing = x.resource + ": " + x.reason
 	}
 	m.options.Deliver(ev)
 	if previous != "" && previous != x.resource { // monitor that resource at once
@@ -175,7 +175,7 @@ func (m *Manager) MissingPrerequisite(ctx context.Context, g config.Group) strin
 
 // Duplicates returns the virtual IPs that next adds to this node's groups, and that another machine uses.
 // It probes the network, which takes a moment. It is safe for concurrent use.
-func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []api.Lack {
+func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []api.MissingDependency {
 	known := map[netip.Addr]bool{}
 	for i := range old.Groups {
 		for _, a := range old.Groups[i].Addresses() {
@@ -184,12 +184,12 @@ func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []a
 	}
 
 	var added []config.Resource
-	var duplicates []api.Lack
+	var duplicates []api.MissingDependency
 	for _, g := range next.Groups {
 		for _, r := range g.Resources {
 			if a, ok := r.ServiceAddress(); ok && !known[a] && slices.Contains(g.Nodes, m.options.Node) {
 				added = append(added, r)
-				duplicates = append(duplicates, api.Lack{Group: g.Name, Node: m.options.Node})
+				duplicates = append(duplicates, api.MissingDependency{Group: g.Name, Node: m.options.Node})
 			}
 		}
 	}
@@ -199,7 +199,7 @@ func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []a
 			duplicates[i].Text = added[i].Name + ": " + who
 		}
 	}
-	return slices.DeleteFunc(duplicates, func(x api.Lack) bool { return x.Text == "" })
+	return slices.DeleteFunc(duplicates, func(x api.MissingDependency) bool { return x.Text == "" })
 }
 
 // findDuplicate finds the first new address of a running group that another machine answers for. Its start would fail

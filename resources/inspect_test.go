@@ -71,7 +71,7 @@ func TestInspectGroups(t *testing.T) {
 				defer mu.Unlock()
 				switch ev := ev.(type) {
 				case protocol.Inspected:
-					events = append(events, fmt.Sprintf("%s %q", ev.Group, ev.Lacks))
+					events = append(events, fmt.Sprintf("%s %q", ev.Group, ev.Missing))
 				case protocol.Suspect:
 					events = append(events, "ask "+ev.Group+"/"+ev.Resource)
 				}

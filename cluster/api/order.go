@@ -71,12 +71,12 @@ type Order struct {
 	Ends uint64 `json:"ends,omitempty"`
 	// DryRun asks only what a new configuration would change.
 	DryRun bool `json:"dry_run,omitempty"`
-	// Lacks is, for a dry run, what the nodes have found missing for the groups of Config.
-	Lacks []Lack `json:"lacks,omitempty"`
+	// MissingDependencies is, for a dry run, what the nodes have found missing for the groups of Config.
+	MissingDependencies []MissingDependency `json:"lacks,omitempty"`
 }
 
-// Lack is something that a group needs and a node does not have.
-type Lack struct {
+// MissingDependency is something that a group needs and a node does not have.
+type MissingDependency struct {
 	Group string `json:"group"`
 	Node  string `json:"node"`
 	Text  string `json:"text"` // what is missing, and the remedy
@@ -133,8 +133,8 @@ type OrderResult struct {
 	Changes []Transition `json:"changes,omitempty"`
 }
 
-// Then returns the result with what has become of the order since.
-func (r OrderResult) Then(code Code, text string) OrderResult {
+// WithOutcome returns the result with what has become of the order since.
+func (r OrderResult) WithOutcome(code Code, text string) OrderResult {
 	if text != r.Text {
 		r.Text, r.Bare, r.Caveat = text, false, ""
 	}

@@ -42,8 +42,8 @@ type Status struct {
 
 	// Removed lists the nodes that have been removed from the cluster, but whose daemons still run.
 	Removed []string `json:"removed,omitempty"`
-	// Twins lists the nodes whose name two machines use.
-	Twins []string `json:"twins,omitempty"`
+	// DuplicateNodes lists the nodes whose name two machines use.
+	DuplicateNodes []string `json:"twins,omitempty"`
 
 	// Maintenance means that the whole cluster is in maintenance.
 	Maintenance bool `json:"maintenance,omitempty"`

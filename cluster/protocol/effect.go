@@ -30,11 +30,11 @@ type (
 		Aside     bool
 		Reset     bool
 		Identity  *Identity
-		Intent    *Intent // stored if not nil; the zero value deletes it
-		Snapshot  []byte  // marshalled raftpb.Snapshot, or nil
-		HardState []byte  // marshalled raftpb.HardState, or nil
-		Entries   []Entry // consecutive; stored entries at and after the first one's index are dropped first
-		Compact   uint64  // entries up to and including this index are no longer needed; 0: none
+		Intent    *FenceIntent // stored if not nil; the zero value deletes it
+		Snapshot  []byte       // marshalled raftpb.Snapshot, or nil
+		HardState []byte       // marshalled raftpb.HardState, or nil
+		Entries   []Entry      // consecutive; stored entries at and after the first one's index are dropped first
+		Compact   uint64       // entries up to and including this index are no longer needed; 0: none
 	}
 
 	// Operate runs an operation and answers Result.
@@ -62,7 +62,7 @@ type (
 		Target  string
 		Devices []config.FenceDevice
 		Before  clock.Instant
-		Why     string
+		Reason  string
 		Group   string // whose failure on Target is the reason, if any
 	}
 
@@ -218,9 +218,9 @@ const (
 	LifetimeForever Lifetime = "forever"
 )
 
-// Intent records that one of two nodes is about to fence the other. It is stored first, so
+// FenceIntent records that one of two nodes is about to fence the other. It is stored first, so
 // that a daemon restarted in the same boot repeats the fencing.
-type Intent struct {
+type FenceIntent struct {
 	Target     string `json:"target,omitempty"`
 	TargetBoot string `json:"target_boot,omitempty"` // the target's boot id
 	Boot       string `json:"boot,omitempty"`        // this node's boot id
@@ -239,7 +239,7 @@ type Entry struct {
 // zero value.
 type Stored struct {
 	Identity  Identity
-	Intent    Intent
+	Intent    FenceIntent
 	Snapshot  []byte
 	HardState []byte
 	Entries   []Entry

@@ -27,9 +27,9 @@ type (
 		Digest string
 	}
 
-	// Stranger reports a packet with the cluster's key from a node that is not among the Members. It
+	// UnknownSender reports a packet with the cluster's key from a node that is not among the Members. It
 	// may be a recording.
-	Stranger struct{ Node string }
+	UnknownSender struct{ Node string }
 
 	// Saved answers Store: everything in it is on stable storage.
 	Saved struct{ Seq uint64 }
@@ -72,10 +72,10 @@ type (
 	// needs in the configuration Digest. It comes for every group that may run here, after
 	// each new configuration and when the result changes.
 	Inspected struct {
-		Digest string
-		Group  string
-		Lacks  string // what is missing, and what to do; empty: nothing
-		Taken  bool   // Lacks is one of Core.NewAddresses that another machine has, so every node lacks it
+		Digest  string
+		Group   string
+		Missing string // what is missing, and what to do; empty: nothing
+		Taken   bool   // Lacks is one of Core.NewAddresses that another machine has, so every node lacks it
 	}
 
 	// Suspect means that a resource should be monitored now: its process ended, its address
@@ -142,8 +142,8 @@ type (
 		Lifetime Lifetime
 	}
 
-	// Several is events of resources that have arrived together; see Combine.
-	Several []Event
+	// Batch is events of resources that have arrived together; see Combine.
+	Batch []Event
 
 	// Leave asks the node to stop its groups, hand them over and say goodbye. Exit follows.
 	Leave struct{}
@@ -155,7 +155,7 @@ func (Received) event() {}
 
 func (FileRead) event() {}
 
-func (Stranger) event() {}
+func (UnknownSender) event() {}
 
 func (Saved) event() {}
 
@@ -204,7 +204,7 @@ func (Pinged) event() {}
 
 func (LifetimeSet) event() {}
 
-func (Several) event() {}
+func (Batch) event() {}
 
 func (Leave) event() {}
 
@@ -218,7 +218,7 @@ func Combine(events []Event) []Event {
 			n++
 		}
 		if n > 1 {
-			out = append(out, Several(slices.Clone(events[:n])))
+			out = append(out, Batch(slices.Clone(events[:n])))
 		} else {
 			out = append(out, events[0])
 		}

@@ -9,14 +9,14 @@ import (
 type DatabaseReport struct {
 	// Report has as its Index the log entry that the server has carried out, or 0.
 	replication.Report
-	// Spent means that the owner's primary has ended, or cannot start under this grant.
-	Spent bool `json:"x,omitempty"`
+	// PrimaryEnded means that the owner's primary has ended, or cannot start under this grant.
+	PrimaryEnded bool `json:"x,omitempty"`
 	// Former is the record in the lineage that the node has given up. It is set until the node is taken in.
 	Former *state.Database `json:"f,omitempty"`
 }
 
 // NeedsElection returns Spent. r may be nil.
-func (r *DatabaseReport) NeedsElection() bool { return r != nil && r.Spent }
+func (r *DatabaseReport) NeedsElection() bool { return r != nil && r.PrimaryEnded }
 
 // FormerState returns Former. r may be nil.
 func (r *DatabaseReport) FormerState() *state.Database {

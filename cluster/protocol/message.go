@@ -44,29 +44,29 @@ type Message struct {
 	// Timing is the timing in use there, for a node whose log is behind (timing.go).
 	Timing state.Timing `json:"tm,omitzero"`
 
-	Raft    []byte       `json:"raft,omitempty"` // a marshalled raftpb.Message
-	Beat    *Beat        `json:"beat,omitempty"`
-	Answer  *Answer      `json:"answer,omitempty"`
-	Echo    *Echo        `json:"echo,omitempty"`
-	Hello   *Hello       `json:"hello,omitempty"`
-	Form    *Form        `json:"form,omitempty"`
-	Welcome *Welcome     `json:"welcome,omitempty"`
-	Forward *api.Order   `json:"forward,omitempty"`
-	Refusal *api.Refusal `json:"refusal,omitempty"`
-	Bye     *Bye         `json:"bye,omitempty"`
-	View    *View        `json:"view,omitempty"`
+	Raft      []byte        `json:"raft,omitempty"` // a marshalled raftpb.Message
+	Heartbeat *Heartbeat    `json:"beat,omitempty"`
+	Answer    *Answer       `json:"answer,omitempty"`
+	Echo      *Echo         `json:"echo,omitempty"`
+	Hello     *Hello        `json:"hello,omitempty"`
+	Form      *Form         `json:"form,omitempty"`
+	Welcome   *Welcome      `json:"welcome,omitempty"`
+	Forward   *api.Order    `json:"forward,omitempty"`
+	Refusal   *api.Refusal  `json:"refusal,omitempty"`
+	Leave     *LeaveMessage `json:"bye,omitempty"`
+	View      *View         `json:"view,omitempty"`
 
 	Introduction *Introduction `json:"intro,omitempty"`
 	Removal      *Removal      `json:"removal,omitempty"`
 
-	Brief    []byte    `json:"brief,omitempty"` // for a witness: a marshalled raftpb.Snapshot of the public part of the state
-	Handover *Handover `json:"handover,omitempty"`
+	PublicState []byte    `json:"brief,omitempty"` // for a witness: a marshalled raftpb.Snapshot of the public part of the state
+	Handover    *Handover `json:"handover,omitempty"`
 
 	Untrusted bool `json:"-"` // it has come through DecodeWitnessPacket
 }
 
-// Beat is the coordinator's heartbeat, sent to every node each keepalive.
-type Beat struct {
+// Heartbeat is the coordinator's heartbeat, sent to every node each keepalive.
+type Heartbeat struct {
 	Term     uint64        `json:"t"`
 	Sent     clock.Instant `json:"s"` // on the coordinator's clocks; comes back in the Answer
 	Applied  uint64        `json:"a"`
@@ -82,17 +82,17 @@ type Beat struct {
 
 // Answer is a node's heartbeat: it answers a beat, or asks for an echo by itself.
 type Answer struct {
-	Term    uint64        `json:"t"`
-	Beat    clock.Instant `json:"b"`          // Sent of the newest beat of this term, as received
-	Deaf    clock.Instant `json:"e,omitzero"` // the same for beats marked Deaf
-	Sent    clock.Instant `json:"s"`          // on this node's clocks; comes back in the Echo
-	Applied uint64        `json:"a"`          // newest log entry applied here
-	View    uint64        `json:"v"`          // newest View received
+	Term      uint64        `json:"t"`
+	Heartbeat clock.Instant `json:"b"`          // Sent of the newest beat of this term, as received
+	Deaf      clock.Instant `json:"e,omitzero"` // the same for beats marked Deaf
+	Sent      clock.Instant `json:"s"`          // on this node's clocks; comes back in the Echo
+	Applied   uint64        `json:"a"`          // newest log entry applied here
+	View      uint64        `json:"v"`          // newest View received
 	// AppliedInMemory is the newest applied entry if that is beyond what is on disk; otherwise 0.
 	AppliedInMemory uint64 `json:"i,omitempty"`
 	// Busy means that raft's own response may be waiting for a slow disk.
-	Busy bool `json:"u,omitempty"`
-	Kept Kept `json:"kept,omitzero"` // of a witness
+	Busy            bool            `json:"u,omitempty"`
+	WitnessProgress WitnessProgress `json:"kept,omitzero"` // of a witness
 
 	// Ask lists the starts and fencing attempts that wait for confirmation.
 	Ask []Permission `json:"q,omitempty"`
@@ -123,19 +123,19 @@ type View struct {
 
 // Condition is the state of a node, apart from its groups.
 type Condition struct {
-	Probed    bool           `json:"p"`            // all resources have been probed, or are overdue
-	Fencings  []FenceReport  `json:"o,omitempty"`  // this node's fencing attempts, until the log has their results
-	Watchdog  time.Duration  `json:"w,omitempty"`  // timeout of the armed watchdog, or 0
-	NoPing    bool           `json:"k,omitempty"`  // this node reaches none of the ping hosts
-	Timing    uint64         `json:"tm,omitempty"` // the step of a change of timing that it confirms
-	Leaving   bool           `json:"x,omitempty"`
-	Disk      DiskState      `json:"z,omitzero"` // of its store
-	Shortage  api.Shortage   `json:"sh,omitzero"`
-	File      api.FileStatus `json:"fs,omitzero"`  // of its configuration file
-	NoAddress string         `json:"na,omitempty"` // see AddressState
-	Key       api.KeyStatus  `json:"ky,omitzero"`
-	Twins     []string       `json:"t2,omitempty"` // nodes that it hears two machines of
-	Hardware  api.Hardware   `json:"hw,omitzero"`  // of this machine, until the log has taken it in
+	Probed         bool           `json:"p"`            // all resources have been probed, or are overdue
+	Fencings       []FenceReport  `json:"o,omitempty"`  // this node's fencing attempts, until the log has their results
+	Watchdog       time.Duration  `json:"w,omitempty"`  // timeout of the armed watchdog, or 0
+	NoPing         bool           `json:"k,omitempty"`  // this node reaches none of the ping hosts
+	Timing         uint64         `json:"tm,omitempty"` // the step of a change of timing that it confirms
+	Leaving        bool           `json:"x,omitempty"`
+	Disk           DiskState      `json:"z,omitzero"` // of its store
+	Shortage       api.Shortage   `json:"sh,omitzero"`
+	File           api.FileStatus `json:"fs,omitzero"`  // of its configuration file
+	NoAddress      string         `json:"na,omitempty"` // see AddressState
+	Key            api.KeyStatus  `json:"ky,omitzero"`
+	DuplicateNodes []string       `json:"t2,omitempty"` // nodes that it hears two machines of
+	Hardware       api.Hardware   `json:"hw,omitzero"`  // of this machine, until the log has taken it in
 
 	// Rejoining means that this node has given up a lineage, and waits for the decision about
 	// the groups it still runs.
@@ -148,18 +148,18 @@ type Condition struct {
 	AbandonedLineage string       `json:"f,omitempty"` // that lineage
 }
 
-// OtherThan reports whether the conditions differ in a way that matters to placement or to the status.
-func (c *Condition) OtherThan(d *Condition) bool {
+// Differs reports whether the conditions differ in a way that matters to placement or to the status.
+func (c *Condition) Differs(d *Condition) bool {
 	return c.Probed != d.Probed || c.Leaving != d.Leaving || c.Watchdog != d.Watchdog || c.NoPing != d.NoPing || c.Disk != d.Disk ||
-		c.Shortage != d.Shortage || !slices.Equal(c.Twins, d.Twins) || c.File != d.File || c.NoAddress != d.NoAddress || c.Key != d.Key || c.Timing != d.Timing
+		c.Shortage != d.Shortage || !slices.Equal(c.DuplicateNodes, d.DuplicateNodes) || c.File != d.File || c.NoAddress != d.NoAddress || c.Key != d.Key || c.Timing != d.Timing
 }
 
 // Replaces reports whether m makes it unnecessary to send old, an earlier message between
 // the same nodes.
 func (m *Message) Replaces(old *Message) bool {
 	switch {
-	case m.Beat != nil && old.Beat != nil:
-		return m.Beat.Deaf == old.Beat.Deaf && len(old.Beat.Announce) == 0
+	case m.Heartbeat != nil && old.Heartbeat != nil:
+		return m.Heartbeat.Deaf == old.Heartbeat.Deaf && len(old.Heartbeat.Announce) == 0
 	case m.Answer != nil:
 		return old.Answer != nil
 	}
@@ -172,7 +172,7 @@ func (m *Message) Topic() string {
 	switch {
 	case m.Raft != nil, m.Handover != nil:
 		return "log"
-	case m.Brief != nil:
+	case m.PublicState != nil:
 		return "brief"
 	case m.Answer != nil:
 		return "answer"
@@ -210,8 +210,8 @@ type GroupReport struct {
 	Interference []api.Interference `json:"x,omitempty"`
 	// Soft means that an address has or would have a soft failure, such as no carrier.
 	Soft bool `json:"c,omitempty"`
-	// Lacks names a program, interface or device that is known to be missing, or is empty.
-	Lacks string `json:"l,omitempty"`
+	// Missing names a program, interface or device that is known to be missing, or is empty.
+	Missing string `json:"l,omitempty"`
 	// Inspection is the result of inspecting the group in the configuration with digest InspectedDigest:
 	// "ok", what is missing, or empty if there is no result yet.
 	Inspection      string `json:"k,omitempty"`
@@ -266,7 +266,7 @@ type Hello struct {
 	JoinedThisBoot bool   `json:"h,omitempty"`  // it has joined in this boot, so its groups may be running
 	Index          uint64 `json:"i"`            // with Term: the end of its log
 	Term           uint64 `json:"t,omitempty"`
-	Deserted       bool   `json:"des,omitempty"` // a witness that has lost the only other voter (witness.go)
+	PeerLost       bool   `json:"des,omitempty"` // a witness that has lost the only other voter (witness.go)
 	StoreDelay     int64  `json:"d99,omitempty"` // 99th percentile of a store commit, nanoseconds
 	Meet           string `json:"m,omitempty"`   // the other lineage that has been met
 	MeetStart      string `json:"ms,omitempty"`  // the daemon start of the node that was met
@@ -316,9 +316,9 @@ type Removal struct {
 	Recovered int64 `json:"r,omitempty"` // see state.Recovered
 }
 
-// Bye is the last message of a daemon that has left, or of a coordinator that hands over.
+// LeaveMessage is the last message of a daemon that has left, or of a coordinator that hands over.
 // Voters then elect without waiting for deadtime.
-type Bye struct {
+type LeaveMessage struct {
 	Term uint64 `json:"t"`
 }
 
@@ -385,7 +385,7 @@ func DecodeMessage(b []byte) (Message, error) {
 //nolint:gocyclo // one comparison for each field
 func SameReport(x, y *GroupReport) bool {
 	return x.Group == y.Group && x.State == y.State && x.Index == y.Index && x.Since == y.Since && x.Served == y.Served &&
-		x.Unpinged == y.Unpinged && x.Soft == y.Soft && x.Lacks == y.Lacks && x.Inspection == y.Inspection &&
+		x.Unpinged == y.Unpinged && x.Soft == y.Soft && x.Missing == y.Missing && x.Inspection == y.Inspection &&
 		x.InspectedDigest == y.InspectedDigest && x.CopyState == y.CopyState && x.Permanent == y.Permanent && x.Trimmed == y.Trimmed &&
 		x.AwaitHooks == y.AwaitHooks && x.Foreign == y.Foreign && slices.Equal(x.HookFailures, y.HookFailures) &&
 		slices.Equal(x.Interference, y.Interference) && x.OwnedAlone == y.OwnedAlone && x.Taken == y.Taken && x.Sampled == y.Sampled &&

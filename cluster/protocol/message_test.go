@@ -7,7 +7,7 @@ import (
 )
 
 func TestMessageOfANewerFormatIsRefused(t *testing.T) {
-	m := Message{From: "n2", Boot: "b", Start: "s", Bye: &Bye{}}
+	m := Message{From: "n2", Boot: "b", Start: "s", Leave: &LeaveMessage{}}
 	b, err := m.Encode()
 	if err != nil {
 		t.Fatal(err)
@@ -27,7 +27,7 @@ func TestMessageOfANewerFormatIsRefused(t *testing.T) {
 func TestPacketOfSeveralMessages(t *testing.T) {
 	var packet []byte
 	for i, from := range []string{"n2", "n3"} {
-		m := Message{From: from, Boot: "b", Start: "line\nbreak", Count: uint64(i), Bye: &Bye{}}
+		m := Message{From: from, Boot: "b", Start: "line\nbreak", Count: uint64(i), Leave: &LeaveMessage{}}
 		b, err := m.Encode()
 		if err != nil {
 			t.Fatal(err)

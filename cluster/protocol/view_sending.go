@@ -2,8 +2,8 @@ package protocol
 
 import "haven/cluster/api"
 
-// Onto returns the groups of a view that builds on last. ok is false if the two do not fit.
-func (v *View) Onto(last *api.Status) (groups []api.GroupStatus, ok bool) {
+// MergeGroups returns the groups of a view that builds on last. ok is false if the two do not fit.
+func (v *View) MergeGroups(last *api.Status) (groups []api.GroupStatus, ok bool) {
 	if last == nil || len(v.At) != len(v.Groups) || v.Total < 0 || v.Total > len(last.Groups)+len(v.Groups) {
 		return nil, false
 	}

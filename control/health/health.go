@@ -175,7 +175,7 @@ func (a *assessment) removed() {
 
 // duplicateNodes reports names that two machines use. It comes first: other problems may follow from it.
 func (a *assessment) duplicateNodes() {
-	for _, name := range a.status.Twins {
+	for _, name := range a.status.DuplicateNodes {
 		a.add(Crit, fmt.Sprintf("two machines are called %s, and only one of them is part of the cluster", name),
 			"switch the copy off; haven status on the machine that is ignored says so")
 	}

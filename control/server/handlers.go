@@ -168,7 +168,7 @@ func (s *Server) order(w http.ResponseWriter, r *http.Request) {
 	o.Base = ""
 	o.DryRun = false
 	o.Ends = 0
-	o.Lacks = nil
+	o.MissingDependencies = nil
 	if o.ID == "" {
 		o.ID = rand.Text()
 	}

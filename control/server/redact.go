@@ -21,7 +21,7 @@ var (
 	publicFields = strings.Fields(`After Agent Apart Behind Boot By Check Cluster Command Coordinator Digest Director DownReason Engine Executor Fallback Fix Flags
 		From Group Home Interface Keeps KeptAside Leftovers Local LogID Lost Missing Moved Name NoAddress Node
 		Ordered OrderedBy Others Owner Path Peer Pending Primary Protocol Remedy Remote Removed Requires Resource Scheduler SealedWith
-		Server Starts State Stops Targets To StoppedWith Twins Unheard Uninspected Unit WaitsFor`)
+		Server Starts State Stops Targets To StoppedWith DuplicateNodes Unheard Uninspected Unit WaitsFor`)
 	// Haven's own messages, which may end in a quotation of a program's output.
 	headlineFields = strings.Fields(`Never Progress Text What Why Waiting Stranded Trouble`)
 )

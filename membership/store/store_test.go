@@ -65,9 +65,9 @@ func (m *model) draw(t *rapid.T) protocol.Store {
 		}
 	}
 	if rapid.IntRange(0, 4).Draw(t, "with intent") == 0 {
-		w.Intent = &protocol.Intent{} // clears the intent
+		w.Intent = &protocol.FenceIntent{} // clears the intent
 		if rapid.Bool().Draw(t, "with target") {
-			w.Intent = &protocol.Intent{Target: "n2", TargetBoot: rapid.StringMatching(`[0-9a-f]{8}`).Draw(t, "boot"), Boot: "b1"}
+			w.Intent = &protocol.FenceIntent{Target: "n2", TargetBoot: rapid.StringMatching(`[0-9a-f]{8}`).Draw(t, "boot"), Boot: "b1"}
 		}
 	}
 	blob := rapid.SliceOfN(rapid.Byte(), 1, 9000)

@@ -48,7 +48,7 @@ func write(tx *bbolt.Tx, w protocol.Store, stored span) error {
 	}
 	switch {
 	case w.Intent == nil:
-	case *w.Intent == (protocol.Intent{}):
+	case *w.Intent == (protocol.FenceIntent{}):
 		if err := state.Delete(keyIntent); err != nil {
 			return err
 		}

@@ -195,13 +195,13 @@ var dataMutants = []mutant{
 	{
 		rule:   "a node that boots alone doubts its record of a database",
 		script: "story-database-record-boots-alone", file: "internal/state/database.go",
-		old: "\t\td.Doubted = append(slices.Clip(d.Doubted), replication.On(node))\n",
+		old: "\t\td.MayHaveDiverged = append(slices.Clip(d.MayHaveDiverged), replication.On(node))\n",
 		new: "",
 	},
 	{
 		rule:   "... and so does the survivor of a lost majority",
 		script: "story-database-record-majority-lost", file: "internal/state/fork.go",
-		old: "\t\tg.DoubtDatabase(n)\n",
+		old: "\t\tg.markMayHaveDiverged(n)\n",
 		new: "\t\t_ = n\n",
 	},
 	{
@@ -225,7 +225,7 @@ var dataMutants = []mutant{
 	{
 		rule:   "the record of a database outlives its line",
 		script: "story-database-record-removed", file: "internal/state/database.go",
-		old: "if !SameDatabase(old, now) && (!d.Primary.IsZero() || d.Doubted != nil) {",
+		old: "if !SameDatabase(old, now) && (!d.Primary.IsZero() || d.MayHaveDiverged != nil) {",
 		new: "if false {",
 	},
 	{
@@ -243,7 +243,7 @@ var dataMutants = []mutant{
 	{
 		rule:   "a primary that is found on another node than the record's is not rewound",
 		script: "story-database-record-found-elsewhere", file: "internal/coordinator/adoption.go",
-		old: "unadopted.Doubted = c.otherPrimaries(g, finders)",
+		old: "unadopted.MayHaveDiverged = c.otherPrimaries(g, finders)",
 		new: "",
 	},
 	{

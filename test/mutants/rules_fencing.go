@@ -23,8 +23,8 @@ var fencingMutants = []mutant{
 	{
 		rule:   "failed fencing is no success",
 		script: "attack-05-late-success", file: "internal/coordinator/fencing.go",
-		old: "Off: res.Off, Why",
-		new: "Off: true, Why",
+		old: "Off: res.Off, Reason",
+		new: "Off: true, Reason",
 	},
 	{
 		rule:   "of two nodes too: failed fencing is no success",
@@ -38,8 +38,8 @@ var fencingMutants = []mutant{
 		old: "\tif !ns.MayBeRunning(r.Boot) || r.Prev != 0 && (ns.Fencing == nil || ns.Fencing.Index != r.Prev) {",
 		new: "\tif ns == nil || !r.Off && ns.Fencing == nil {",
 		also: []edit{
-			{"internal/state/fencing_state.go", "\tns.Fencing, ns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = nil, 0, 0, 0, oldStopTime{}\n}",
-				"\tns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = 0, 0, 0, oldStopTime{}\n}"},
+			{"internal/state/fencing_state.go", "\tns.Fencing, ns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = nil, 0, 0, 0, OldStopTime{}\n}",
+				"\tns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = 0, 0, 0, OldStopTime{}\n}"},
 		},
 	},
 	{
@@ -75,7 +75,7 @@ var fencingMutants = []mutant{
 		rule:   "the intent is stored before fencing (21)",
 		script: "attack-21-crash-between-fencing-and-record", file: "internal/consensus/fence_race.go",
 		old: "\tif !fr.stored {\n",
-		new: "\tif r.Options.Stored.Intent = (protocol.Intent{Target: peer, TargetBoot: ns.Boot, Boot: r.Options.Boot}); false {\n",
+		new: "\tif r.Options.Stored.Intent = (protocol.FenceIntent{Target: peer, TargetBoot: ns.Boot, Boot: r.Options.Boot}); false {\n",
 	},
 	{
 		rule:   "a node that boots alone as one of two does not fence (8)",

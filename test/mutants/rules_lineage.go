@@ -35,7 +35,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "recovery: an owner that has lapsed has no grant",
 		script: "story-majority-lost-owner-lapsed", file: "internal/state/fork.go",
-		old: " && (s.Frozen(g) || g.SurvivesLapse(s.QuorumConfig(), g.Owner))",
+		old: " && (s.Frozen(g) || g.SurvivesLeaseExpiry(s.QuorumConfig(), g.Owner))",
 		new: "",
 	},
 	{

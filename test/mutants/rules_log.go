@@ -36,8 +36,8 @@ var logMutants = []mutant{
 	{
 		rule:   "timing: a step waits for a silent node (29)",
 		script: "attack-29-shortened-while-cut-off", file: "internal/coordinator/timing.go",
-		old: "return !ns.In || p != nil",
-		new: "return !ns.In || c.IsSilent(node) || p != nil",
+		old: "return !ns.Joined || p != nil",
+		new: "return !ns.Joined || c.IsSilent(node) || p != nil",
 	},
 	{
 		rule:   "timing: a node confirms a step only when its old lease is covered (29)",
@@ -61,7 +61,7 @@ var logMutants = []mutant{
 		rule:   "timing: the lease outlasts the election of the timing in use",
 		script: "story-timing-and-a-dead-coordinator", file: "internal/consensus/timing.go",
 		old: "Of(state.UseLease).Grace(",
-		new: "Of(state.UseBeats).Grace(",
+		new: "Of(state.UseHeartbeats).Grace(",
 	},
 	{
 		rule:   "timing: a node with a lease from before the change is not taken in (29)",
@@ -132,8 +132,8 @@ var logMutants = []mutant{
 	{
 		rule:   "in and out are bound to boot and daemon start (5)",
 		script: "attack-05-result-for-an-earlier-boot", file: "internal/state/state.go",
-		old: "return n != nil && n.In && n.Boot == boot && n.Start == start",
-		new: "return n != nil && n.In",
+		old: "return n != nil && n.Joined && n.Boot == boot && n.Start == start",
+		new: "return n != nil && n.Joined",
 	},
 	{
 		rule:   "what was queued while not scheduled is dropped (6)",
@@ -319,8 +319,8 @@ var logMutants = []mutant{
 	{
 		rule:   "what was concluded about a group ends with a change of it",
 		script: "story-failure-of-what-is-gone", file: "observer.go",
-		old: "case *state.ExpireRecord:\n\t\tc.InvalidateGroup(r.Group)\n",
-		new: "case *state.ExpireRecord:\n\t\tc.Changed, c.Stale = true, true\n",
+		old: "case *state.ExpireFailuresRecord:\n\t\tc.InvalidateGroup(r.Group)\n",
+		new: "case *state.ExpireFailuresRecord:\n\t\tc.Changed, c.Stale = true, true\n",
 	},
 	{
 		rule:   "an overtaken message is no heartbeat (26)",

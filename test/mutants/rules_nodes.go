@@ -65,8 +65,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "two are left only where their file would be accepted (28)",
 		script: "attack-28-configuration-for-more", file: "internal/state/dynamic_quorum.go",
-		old: "p.as, p.Why = s.Config.Pair(nodes[0], nodes[1])",
-		new: "p.as, _ = s.Config.Pair(nodes[0], nodes[1])",
+		old: "p.config, p.Reason = s.Config.Pair(nodes[0], nodes[1])",
+		new: "p.config, _ = s.Config.Pair(nodes[0], nodes[1])",
 	},
 	{
 		rule:   "a third votes again only where there is no majority on the other side (28)",
@@ -273,20 +273,20 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a witness reports nothing about groups, and no control characters",
 		script: "attack-witness-stolen", file: "internal/consensus/witness.go",
-		old: "m.Answer.OfWitness()",
+		old: "m.Answer.SanitizeWitness()",
 		new: "m.Answer",
 	},
 	{
 		rule:   "a witness cannot answer a beat of the future",
 		script: "attack-witness-lies-about-the-future", file: "internal/consensus/witness.go",
-		old: "if max(m.Answer.Beat.Boot, m.Answer.Deaf.Boot) > r.Now.Boot {",
+		old: "if max(m.Answer.Heartbeat.Boot, m.Answer.Deaf.Boot) > r.Now.Boot {",
 		new: "if false {",
 	},
 	{
 		rule:   "a witness makes no node give up its log",
 		script: "attack-witness-stolen", file: "internal/consensus/witness.go",
-		old: "Deserted: h.Deserted}",
-		new: "Deserted: h.Deserted, Superseded: h.Superseded}",
+		old: "PeerLost: h.PeerLost}",
+		new: "PeerLost: h.PeerLost, Superseded: h.Superseded}",
 	},
 	{
 		rule:   "a log from a witness must be sealed",

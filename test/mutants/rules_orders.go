@@ -17,8 +17,8 @@ var ordersMutants = []mutant{
 	{
 		rule:   "a node leaves only stopped, gone or fenced (11)",
 		script: "attack-11-owner-removed", file: "internal/coordinator/configuration.go",
-		old: "if ns.In && !ad.runsNothing(name) &&",
-		new: "if false && ns.In &&",
+		old: "if ns.Joined && !ad.runsNothing(name) &&",
+		new: "if false && ns.Joined &&",
 	},
 	{
 		rule:   "a removal does not wait for the reports of a node that gets no entries (11)",
@@ -29,8 +29,8 @@ var ordersMutants = []mutant{
 	{
 		rule:   "an entry whose base is no longer in force is void",
 		script: "story-two-applies-at-once", file: "internal/state/verbs.go",
-		old: "if res := s.AnswerInstead(o.Order); res != nil {",
-		new: "if res := s.AnswerInstead(o.Order); false {",
+		old: "if res := s.RejectConfig(o.Order); res != nil {",
+		new: "if res := s.RejectConfig(o.Order); false {",
 	},
 	{
 		rule:   "an order that was void in the log is not answered as done",

@@ -47,7 +47,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: such a node is not fenced",
 		script: "attack-adoption-silent-finder", file: "internal/coordinator/fencing.go",
-		old: " && !f.coordinator.Log.State.OnlyFinds(node)",
+		old: " && !f.coordinator.Log.State.HasOnlyUnadopted(node)",
 		new: "",
 	},
 	{
@@ -183,7 +183,7 @@ var ownerMutants = []mutant{
 		old: "\tif frozen, _ := ln.frozen(lg); frozen {\n\t\treturn true\n\t}\n\tif ln.SurvivedFencing()",
 		new: "\tif ln.SurvivedFencing()",
 		also: []edit{
-			{"internal/local/lifetime.go", "if lg.policy.Frozen || lg.policy.SurvivesLapse &&", "if lg.policy.SurvivesLapse &&"},
+			{"internal/local/lifetime.go", "if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry &&", "if lg.policy.SurvivesLeaseExpiry &&"},
 			{"internal/local/operate.go", "\tif frozen {\n\t\tlg.awaitsPermit = false", "\tif frozen && !lg.lapsed {\n\t\tlg.awaitsPermit = false"},
 		},
 	},

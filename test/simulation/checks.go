@@ -166,7 +166,7 @@ func (n *node) inspect() {
 			return
 		}
 		for _, g := range n.inForce().Groups {
-			ev := protocol.Inspected{Digest: digest, Group: g.Name, Lacks: n.lacks(&g)}
+			ev := protocol.Inspected{Digest: digest, Group: g.Name, Missing: n.lacks(&g)}
 			if n.daemon == d {
 				n.deliver(ev)
 			}

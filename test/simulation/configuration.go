@@ -19,11 +19,11 @@ func (w *World) apply(n *node, dry bool) *issuedOrder {
 	file := w.file
 	digest := file.Digest()
 	w.ops.newest[digest] = file
-	var lacks []api.Lack
+	var lacks []api.MissingDependency
 	for _, g := range file.Groups {
 		for _, node := range g.Nodes {
 			if text := w.byName[node].lacks(&g); dry && text != "" {
-				lacks = append(lacks, api.Lack{Group: g.Name, Node: node, Text: text})
+				lacks = append(lacks, api.MissingDependency{Group: g.Name, Node: node, Text: text})
 			}
 		}
 	}
@@ -32,7 +32,7 @@ func (w *World) apply(n *node, dry bool) *issuedOrder {
 	}
 	return w.order(n, api.Order{
 		Verb: api.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest), Base: n.daemon.configured, Force: true,
-		DryRun: dry, Lacks: lacks,
+		DryRun: dry, MissingDependencies: lacks,
 	})
 }
 

@@ -70,8 +70,8 @@ func (w *World) wrongRole() string {
 			}
 			role := n.roles[g.Name]
 			owns := g.Owner == n.nodeName()
-			if role.Started != owns || owns != (role.Told == config.HookStart) || !owns && role.Told != config.HookStandby {
-				return fmt.Sprintf("%s runs on %s, but the last hook on %s was %q", g.Name, g.Owner, n.name, role.Told)
+			if role.Started != owns || owns != (role.LastHook == config.HookStart) || !owns && role.LastHook != config.HookStandby {
+				return fmt.Sprintf("%s runs on %s, but the last hook on %s was %q", g.Name, g.Owner, n.name, role.LastHook)
 			}
 		}
 	}

@@ -103,7 +103,7 @@ func (w *World) send(from *node, to string, m *protocol.Message) {
 	}
 	if !dest.knows(from) {
 		if w.hops(from, dest) == 1 {
-			w.push(time.Millisecond, event{kind: evOn, node: dest, fn: func() { dest.deliver(protocol.Stranger{Node: from.nodeName()}) }})
+			w.push(time.Millisecond, event{kind: evOn, node: dest, fn: func() { dest.deliver(protocol.UnknownSender{Node: from.nodeName()}) }})
 		}
 		return
 	}
@@ -194,15 +194,15 @@ func (w *World) copyMessage(m *protocol.Message) *protocol.Message {
 // memory. The exception is a view, which is large and immutable.
 func deepCopy(m *protocol.Message) {
 	m.Raft = clip(m.Raft)
-	if m.Beat != nil {
-		b := *m.Beat
+	if m.Heartbeat != nil {
+		b := *m.Heartbeat
 		b.Announce = clip(b.Announce)
-		m.Beat = &b
+		m.Heartbeat = &b
 	}
 	if m.Answer != nil {
 		a := *m.Answer
 		a.Ask = clip(a.Ask)
-		a.Twins = clip(a.Twins)
+		a.DuplicateNodes = clip(a.DuplicateNodes)
 		a.Dropped = clip(a.Dropped)
 		a.Fencings = clip(a.Fencings)
 		a.Groups = clip(a.Groups)
@@ -221,12 +221,12 @@ func deepCopy(m *protocol.Message) {
 		h := *m.Hello
 		m.Hello = &h
 	}
-	m.Brief, m.Handover = clip(m.Brief), copyJSON(m.Handover)
+	m.PublicState, m.Handover = clip(m.PublicState), copyJSON(m.Handover)
 	m.Form = copyJSON(m.Form)
 	m.Welcome = copyJSON(m.Welcome)
 	m.Forward = copyJSON(m.Forward)
 	m.Refusal = copyJSON(m.Refusal)
-	m.Bye = copyJSON(m.Bye)
+	m.Leave = copyJSON(m.Leave)
 	m.Introduction = copyJSON(m.Introduction)
 }
 

@@ -25,9 +25,9 @@ func TestCopiesAreWhatTheCodecMakes(t *testing.T) {
 		case 0:
 			m.Raft = rapid.SliceOfN(rapid.Byte(), 1, 9).Draw(t, "raft")
 		case 1:
-			m.Beat = &protocol.Beat{Term: 3, Sent: instant.Draw(t, "sent"), Announce: words.Draw(t, "announce")}
+			m.Heartbeat = &protocol.Heartbeat{Term: 3, Sent: instant.Draw(t, "sent"), Announce: words.Draw(t, "announce")}
 		case 2:
-			a := &protocol.Answer{Term: 4, Beat: instant.Draw(t, "beat"), Condition: protocol.Condition{Probed: rapid.Bool().Draw(t, "probed")}}
+			a := &protocol.Answer{Term: 4, Heartbeat: instant.Draw(t, "beat"), Condition: protocol.Condition{Probed: rapid.Bool().Draw(t, "probed")}}
 			for _, name := range words.Draw(t, "ask") {
 				a.Ask = append(a.Ask, protocol.Permission{Start: name}, protocol.Permission{Fence: name})
 			}

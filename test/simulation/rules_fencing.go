@@ -50,12 +50,12 @@ func (r *rules) checkFence(op *fenceOp) {
 	n.fencing = op
 	calm := 3*w.timing.Deadtime + 5*time.Second
 	if r.neverRan(op) {
-		w.violate("I12", "%s fences %s for a group that has not run there in this boot: %s", n.name, e.Target, e.Why)
+		w.violate("I12", "%s fences %s for a group that has not run there in this boot: %s", n.name, e.Target, e.Reason)
 		return
 	}
 	if op.target.awake() && r.steady(op.target, calm) && r.steady(n, calm) &&
 		r.quiet(calm) && !r.fencing.ordered[op.target] && !r.fencing.justified[op.target] {
-		w.violate("I12", "%s fences %s, which answers and has had no failure: %s", n.name, e.Target, e.Why)
+		w.violate("I12", "%s fences %s, which answers and has had no failure: %s", n.name, e.Target, e.Reason)
 		return
 	}
 	r.checkFenceQuorum(op)

@@ -91,8 +91,8 @@ func (r *rules) sends(n *node, e *protocol.Send) {
 		r.w.violate("contract", "%s sends a message as %s, boot %s, start %s", n.name, m.From, m.Boot, m.Start)
 		return
 	}
-	if m.Beat != nil && m.Beat.Term > r.term {
-		r.term = m.Beat.Term
+	if m.Heartbeat != nil && m.Heartbeat.Term > r.term {
+		r.term = m.Heartbeat.Term
 		r.electedAt = r.w.now
 	}
 	if m.Echo == nil {

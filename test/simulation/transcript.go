@@ -214,8 +214,8 @@ func (p *player) nodes(s *api.Status) {
 		nodes = append(nodes, word)
 	}
 	p.printf("nodes: %s", strings.Join(nodes, ", "))
-	if len(s.Twins) > 0 {
-		p.printf("twins: %s", strings.Join(s.Twins, ", "))
+	if len(s.DuplicateNodes) > 0 {
+		p.printf("twins: %s", strings.Join(s.DuplicateNodes, ", "))
 	}
 	if s.Stalled || len(s.Behind) > 0 {
 		p.printf("stalled: %t; behind: %s; can be lost: %d", s.Stalled, strings.Join(s.Behind, ", "), s.FailureTolerance)

@@ -46,14 +46,14 @@ func (r *rules) keepsSecrets(from *node, e *protocol.Send) {
 		if m.Answer != nil {
 			from.daemon.answer = *m.Answer
 		}
-		if m.Beat != nil || m.Echo != nil || m.Forward != nil || m.View != nil {
+		if m.Heartbeat != nil || m.Echo != nil || m.Forward != nil || m.View != nil {
 			r.w.violate("I19", "the witness %s acts as a coordinator, or gives an order", from.name)
 		}
 	}
-	if to := r.w.byName[e.To]; to == nil || !to.witness || m.Beat != nil || m.Echo != nil || m.Hello != nil {
+	if to := r.w.byName[e.To]; to == nil || !to.witness || m.Heartbeat != nil || m.Echo != nil || m.Hello != nil {
 		return
 	}
-	plain := slices.Concat(m.Raft, m.Brief)
+	plain := slices.Concat(m.Raft, m.PublicState)
 	if m.Form != nil {
 		plain = m.Form.Initial
 	} else if plain == nil {
@@ -120,7 +120,7 @@ func (n *node) forge(m *protocol.Message, victim *node, kind, group string) erro
 		m.Answer = &a
 	case "future":
 		a := n.daemon.answer
-		a.Beat = a.Beat.Add(time.Hour)
+		a.Heartbeat = a.Heartbeat.Add(time.Hour)
 		m.Answer = &a
 		m.Applied = api.Position{Term: term + 1000, Index: last}
 	default:

@@ -169,7 +169,7 @@ func (r *Member) Fork(peer string, since clock.Instant, why string, off bool) bo
 func (r *Member) forkFrom(s *state.State, peer string, since clock.Instant, why string) {
 	s.EvictPeer(peer)
 	r.Note(api.LevelWarn, api.NoticeAlone, "", "", "%s", why)
-	s.Remember(api.Notice{Timestamp: r.Now.Wall, Level: api.LevelWarn, Kind: api.NoticeForked, Node: r.Self, Text: r.Self + " went on alone without " + peer + ": " + why})
+	s.AppendHistory(api.Notice{Timestamp: r.Now.Wall, Level: api.LevelWarn, Kind: api.NoticeForked, Node: r.Self, Text: r.Self + " went on alone without " + peer + ": " + why})
 	r.beginAlone(s, peer, func() {
 		r.Elect.replaces(peer)
 		r.Heard[peer] = since // its silence has lasted deadtime already

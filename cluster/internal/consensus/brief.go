@@ -12,17 +12,17 @@ func (l *Log) OfWitness() bool { return l != nil && l.State.Witness != nil }
 // Known is the newest entry whose effect this node knows.
 func (l *Log) Known() uint64 {
 	if l.OfWitness() {
-		return min(l.Applied, l.State.Witness.Briefed)
+		return min(l.Applied, l.State.Witness.StateIndex)
 	}
 	return l.Applied
 }
 
 // Kept returns Answer.Kept.
-func (l *Log) Kept() protocol.Kept {
+func (l *Log) Kept() protocol.WitnessProgress {
 	if !l.OfWitness() {
-		return protocol.Kept{}
+		return protocol.WitnessProgress{}
 	}
-	return protocol.Kept{Briefed: l.State.Witness.Briefed, Snapshot: l.snapshotIndex, Key: l.State.Witness.Key}
+	return protocol.WitnessProgress{StateIndex: l.State.Witness.StateIndex, Snapshot: l.snapshotIndex, Key: l.State.Witness.Key}
 }
 
 // Briefed takes a brief from the coordinator as the state of this witness.
@@ -32,25 +32,25 @@ func (r *Member) Briefed(m *protocol.Message, late bool) {
 		return
 	}
 	old := l.State
-	s, err := ReadBrief(m.Brief)
+	s, err := ReadBrief(m.PublicState)
 	if err != nil { // its vote still helps, so it goes on
 		r.WaitReason.explain(r.Context, "this witness cannot read the state that %s sends: install the nodes' version of Haven here", m.From)
 		return
 	}
-	if late && s.Witness.Briefed < old.Witness.Briefed {
+	if late && s.Witness.StateIndex < old.Witness.StateIndex {
 		return
 	}
 	w, news, compact := s.Witness, s.History, uint64(0)
-	if w.Snapshot != nil && l.snapshotIndex <= w.Briefed && w.Briefed <= l.Applied {
-		l.snapshotIndex, compact = w.Briefed, w.Briefed
+	if w.Snapshot != nil && l.snapshotIndex <= w.StateIndex && w.StateIndex <= l.Applied {
+		l.snapshotIndex, compact = w.StateIndex, w.StateIndex
 		_ = l.mem.Compact(compact) // fails if only the key is new
 	} else {
 		w.Snapshot, w.Key = old.Witness.Snapshot, old.Witness.Key
 	}
 	s.History = old.History
 	for _, n := range news {
-		if n.Index > old.Witness.Briefed {
-			s.Remember(n)
+		if n.Index > old.Witness.StateIndex {
+			s.AppendHistory(n)
 			r.Emit(protocol.Note{n})
 		}
 	}
@@ -59,7 +59,7 @@ func (r *Member) Briefed(m *protocol.Message, late bool) {
 	if compact > 0 || !bytes.Equal(old.Public(^uint64(0)).Marshal(), s.Public(^uint64(0)).Marshal()) {
 		r.storeBrief(compact)
 	}
-	if s.Nodes[r.Self].IsIn(r.Options.Boot, r.Options.Start) {
+	if s.Nodes[r.Self].HasJoined(r.Options.Boot, r.Options.Start) {
 		r.Heal.Joined()
 	}
 	r.Invalidate()

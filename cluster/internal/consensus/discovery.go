@@ -65,7 +65,7 @@ func (d *discovery) SendHellos() {
 // it adds the figures that meet needs.
 func (d *discovery) sendHello(node string) {
 	r := d.replica
-	h := &protocol.Hello{Digest: r.digestFor(node), Deserted: r.deserted(), Empty: r.ID.Lineage == "", Lead: r.Active(), StoreDelay: r.Options.StoreDelay,
+	h := &protocol.Hello{Digest: r.digestFor(node), PeerLost: r.deserted(), Empty: r.ID.Lineage == "", Lead: r.Active(), StoreDelay: r.Options.StoreDelay,
 		Rank: r.Config().Rank(r.Self), Led: r.Heal.abandoned != nil && r.Heal.abandoned.led}
 	if r.Log != nil {
 		h.Index, h.Term, h.Recovered = r.Log.Last(), r.Log.end().Term, r.Log.State.Recovered

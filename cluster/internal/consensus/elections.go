@@ -172,7 +172,7 @@ func (e *election) Run() {
 	case l.SoleVoter():
 		e.campaignAlone()
 	default:
-		if l.State.GivesWay(r.Self) && !r.SurelyElapsed(e.heard, 3*r.Deadtime()) {
+		if l.State.IsLosingVote(r.Self) && !r.SurelyElapsed(e.heard, 3*r.Deadtime()) {
 			return
 		}
 		e.campaignByRank()
@@ -249,7 +249,7 @@ func (e *election) campaignByRank() {
 // ByeFrom handles a coordinator's announcement that it has stopped deciding.
 func (e *election) ByeFrom(m *protocol.Message) {
 	r := e.replica
-	if m.Bye.Term >= r.Log.Term() && !r.Follow.hadBye(m.From, m.Bye.Term) { // a repetition would restart the ranks' delays
+	if m.Leave.Term >= r.Log.Term() && !r.Follow.hadBye(m.From, m.Leave.Term) { // a repetition would restart the ranks' delays
 		if r.Follow.From == m.From {
 			r.Follow.bye = true
 		}
@@ -260,7 +260,7 @@ func (e *election) ByeFrom(m *protocol.Message) {
 // endsPromise reports whether m is a Bye that was sent after the beat that has this node's promise.
 // That is true of it even if another message has overtaken it.
 func (e *election) endsPromise(m *protocol.Message) bool {
-	return m.Bye != nil && e.by == m.From && e.daemon.boot == m.Boot && e.daemon.start == m.Start && m.Count > e.daemon.count
+	return m.Leave != nil && e.by == m.From && e.daemon.boot == m.Boot && e.daemon.start == m.Start && m.Count > e.daemon.count
 }
 
 // restarted ends the promise to a coordinator whose daemon has restarted. Starts are ordered

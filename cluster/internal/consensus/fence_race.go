@@ -16,7 +16,7 @@ import (
 // because a node goes on only after its fencing has succeeded.
 type fenceRace struct {
 	replica *Member
-	Intent  protocol.Intent // as stored
+	Intent  protocol.FenceIntent // as stored
 	raceProgress
 }
 
@@ -88,7 +88,7 @@ func (fr *fenceRace) fenceAndGoOn(peer string) {
 func (fr *fenceRace) peerIsSilent(peer string, since clock.Instant) {
 	r := fr.replica
 	ns := r.Log.State.Node(peer)
-	if (r.Log.State.Maintenance || ns.Maintenance || r.Log.State.OnlyFinds(peer)) && ns.MayBeRunning(ns.Boot) || len(r.QuorumConfig().Devices(peer)) == 0 {
+	if (r.Log.State.Maintenance || ns.Maintenance || r.Log.State.HasOnlyUnadopted(peer)) && ns.MayBeRunning(ns.Boot) || len(r.QuorumConfig().Devices(peer)) == 0 {
 		return
 	}
 	if call := r.Observer.FenceAttempt(peer); call != nil && (call.Running || call.Succeeded && !fr.bootedSince(peer)) {
@@ -99,7 +99,7 @@ func (fr *fenceRace) peerIsSilent(peer string, since clock.Instant) {
 		}
 		return
 	}
-	if _, ever := r.HeardInLineage[peer]; ever && ns.EverJoined && !ns.In && r.Log.Applied == r.Log.Last() {
+	if _, ever := r.HeardInLineage[peer]; ever && ns.EverJoined && !ns.Joined && r.Log.Applied == r.Log.Last() {
 		// The peer said goodbye or is already fenced.
 		r.Fork(peer, since, fmt.Sprintf("%s is known to be off: this node goes on alone", peer), true)
 		return
@@ -127,7 +127,7 @@ func (fr *fenceRace) fenceInTurn(peer string) {
 	}
 	if !fr.stored {
 		// Use the boot that was heard last; the log may know only an earlier one.
-		it := protocol.Intent{Target: peer, TargetBoot: cmp.Or(r.LastMessage[peer].boot, ns.Boot), Boot: r.Options.Boot}
+		it := protocol.FenceIntent{Target: peer, TargetBoot: cmp.Or(r.LastMessage[peer].boot, ns.Boot), Boot: r.Options.Boot}
 		fr.StoreIntent(it, func() { fr.stored = true })
 		return
 	}
@@ -135,12 +135,12 @@ func (fr *fenceRace) fenceInTurn(peer string) {
 	fr.Op = r.OpSeq
 	why := fmt.Sprintf("it has been silent for %v, and must be off before the other node goes on alone", r.Deadtime())
 	r.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", peer, why)
-	r.Emit(protocol.Fence{ID: fr.Op, Target: peer, Devices: cfg.Devices(peer), Before: r.Now.Add(r.Deadtime()), Why: why})
+	r.Emit(protocol.Fence{ID: fr.Op, Target: peer, Devices: cfg.Devices(peer), Before: r.Now.Add(r.Deadtime()), Reason: why})
 	r.Invalidate()
 }
 
 // StoreIntent stores the intent and calls then. The zero value deletes it.
-func (fr *fenceRace) StoreIntent(it protocol.Intent, then func()) {
+func (fr *fenceRace) StoreIntent(it protocol.FenceIntent, then func()) {
 	fr.replica.Disk.After(protocol.Store{Intent: &it}, func() {
 		fr.Intent = it
 		then()
@@ -194,8 +194,8 @@ func (fr *fenceRace) end() {
 	if r.Observer.FenceAttempt(fr.Intent.Target) != nil {
 		return // fencing ordered by the log needs the intent until its result is committed
 	}
-	if fr.Intent != (protocol.Intent{}) {
-		fr.StoreIntent(protocol.Intent{}, func() {})
+	if fr.Intent != (protocol.FenceIntent{}) {
+		fr.StoreIntent(protocol.FenceIntent{}, func() {})
 	}
 }
 

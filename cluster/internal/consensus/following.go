@@ -36,7 +36,7 @@ func (f *Following) hadBye(node string, term uint64) bool {
 // BeatFrom handles a coordinator's beat, and reports whether to answer it. The answer is a
 // promise not to vote for a while (mayVote).
 func (r *Member) BeatFrom(m *protocol.Message, late bool) bool {
-	b := m.Beat
+	b := m.Heartbeat
 	term := r.Log.Term()
 	if b.Term < term || r.Lead != nil {
 		return false // the sender is deposed and does not know it yet
@@ -87,7 +87,7 @@ func (r *Member) BeatFrom(m *protocol.Message, late bool) bool {
 
 // otherRaftID handles a beat whose raft id for this node differs from the stored one.
 func (r *Member) otherRaftID(m *protocol.Message) {
-	b, f := m.Beat, r.Follow
+	b, f := m.Heartbeat, r.Follow
 	// Raft ids only grow, so a beat with a lower id, or from a shorter log, is an old one.
 	old := b.Term < f.Term || b.Term == f.Term && b.Sent.Boot < f.Beat.Boot || b.Applied < r.Log.Applied ||
 		b.RaftID == 0 && m.Count < r.LastMessage[m.From].count

@@ -244,7 +244,7 @@ func (hl *healer) abandon(to string) {
 	if r.Log.State.IsVoter(r.Log.ID) { // a lineage can continue without a learner
 		hl.Lineage = r.ID.Lineage
 	}
-	forked := r.Log.State.ForkWall()
+	forked := r.Log.State.ForkTimestamp()
 	hl.begin(r.Context, r.Log.State, func(n api.Notice) bool { return n.Timestamp >= forked })
 	hl.OwnedAlone = map[string]bool{}
 	for name, g := range r.Log.State.Groups {

@@ -53,6 +53,6 @@ func (r *Member) SayBye() {
 		r.Lead.SaidBye, r.Lead.Deaf = true, false
 	}
 	for _, n := range r.Roster.Others() {
-		r.Send(n, protocol.Message{Bye: &protocol.Bye{Term: term}})
+		r.Send(n, protocol.Message{Leave: &protocol.LeaveMessage{Term: term}})
 	}
 }

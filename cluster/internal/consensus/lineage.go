@@ -31,7 +31,7 @@ func (l *Log) superseded(lineage string) string {
 func (r *Member) noteFork(s *state.State, text string) {
 	n := api.Notice{Timestamp: r.Now.Wall, Level: api.LevelWarn, Kind: api.NoticeForked, Node: r.Self, Text: text}
 	r.Emit(protocol.Note{n})
-	s.Remember(n)
+	s.AppendHistory(n)
 }
 
 // Pristine reports whether the log has only its first state. l may be nil.

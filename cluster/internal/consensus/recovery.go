@@ -174,7 +174,7 @@ func (rc *recovery) settles(m *protocol.Message) bool {
 	if !r.Log.HasState() || m.Lineage == "" {
 		return false
 	}
-	order := r.Log.State.RecoveredAfter(m.Hello.Origin, m.Hello.Recovered)
+	order := r.Log.State.CompareRecovery(m.Hello.Origin, m.Hello.Recovered)
 	if order > 0 { // never by a witness's word: FromWitness drops both fields
 		r.Heal.overruledBy(m.From)
 	} else if order < 0 {

@@ -199,7 +199,7 @@ func (r *Member) Admit(m *protocol.Message) (ok, late bool) {
 	}
 	if late {
 		// These kinds describe a state, such as an empty store, that may have changed since.
-		return m.Hello == nil && m.Form == nil && m.Welcome == nil && m.Bye == nil || r.Formation.stillOffered(m) || r.Elect.endsPromise(m), true
+		return m.Hello == nil && m.Form == nil && m.Welcome == nil && m.Leave == nil || r.Formation.stillOffered(m) || r.Elect.endsPromise(m), true
 	}
 	r.Heard[m.From] = r.Now
 	r.Elect.observeApplied(m)

@@ -57,7 +57,7 @@ func (r *Member) sealRaft(m *pb.Message) *pb.Message {
 func (r *Member) WitnessSnapshot(whole bool, after uint64) *pb.Snapshot {
 	l := r.Log
 	at, p := l.AppliedPosition(), l.State.Public(after)
-	p.Witness = &state.WitnessState{Briefed: at.Index, Introduction: r.Roster.sealedIntroduction()}
+	p.Witness = &state.WitnessState{StateIndex: at.Index, Introduction: r.Roster.sealedIntroduction()}
 	if whole {
 		p.Witness.Snapshot, p.Witness.Key = r.seal(l.newestSnapshot(), "snapshot"), protocol.KeyMark(r.Options.Sealer)
 	}

@@ -38,7 +38,7 @@ type servingTimes struct {
 func newServingTimes(r *Member) servingTimes {
 	st := servingTimes{replica: r, spans: map[string][]span{}, LastTogether: map[string]time.Duration{}, splitAt: r.Awake}
 	if r.Log.Alone() {
-		st.splitAt -= time.Duration(max(r.Now.Wall-r.Log.State.ForkWall(), 0)) * time.Millisecond
+		st.splitAt -= time.Duration(max(r.Now.Wall-r.Log.State.ForkTimestamp(), 0)) * time.Millisecond
 	}
 	return st
 }
@@ -73,7 +73,7 @@ func (st *servingTimes) Record(group string, serves, unpinged bool) {
 func (st *servingTimes) NoteTogether(m *protocol.Message) {
 	r := st.replica
 	nodes := r.Log.State.Nodes
-	if !r.Heal.Pending && nodes[r.Self].IsIn(r.Options.Boot, r.Options.Start) && nodes[m.From].IsIn(m.Boot, m.Start) {
+	if !r.Heal.Pending && nodes[r.Self].HasJoined(r.Options.Boot, r.Options.Start) && nodes[m.From].HasJoined(m.Boot, m.Start) {
 		st.LastTogether[m.From] = r.Awake
 	}
 }

@@ -38,17 +38,17 @@ func (r *Member) tellTiming(m *protocol.Message) {
 // LearnTiming takes note of the timing in a message of this lineage.
 func (r *Member) LearnTiming(m *protocol.Message) {
 	t := m.Timing
-	if r.Log == nil || m.Lineage != r.ID.Lineage || min(t.Of(state.UseBeats).Keepalive, t.Of(state.UseWait).Keepalive) < config.MinKeepalive {
+	if r.Log == nil || m.Lineage != r.ID.Lineage || min(t.Of(state.UseHeartbeats).Keepalive, t.Of(state.UseWait).Keepalive) < config.MinKeepalive {
 		return
 	}
-	if t.Index > r.told.Index || m.Lineage != r.told.lineage || m.Beat != nil && m.Beat.Term >= r.Log.Term() {
+	if t.Index > r.told.Index || m.Lineage != r.told.lineage || m.Heartbeat != nil && m.Heartbeat.Term >= r.Log.Term() {
 		r.Stale = r.Stale || t != r.told.Timing
 		r.told = toldTiming{t, m.Lineage}
 	}
 }
 
 // BeatInterval is how often this node sends beats or Hellos.
-func (r *Member) BeatInterval() time.Duration { return r.Timing().Of(state.UseBeats).Keepalive }
+func (r *Member) BeatInterval() time.Duration { return r.Timing().Of(state.UseHeartbeats).Keepalive }
 
 // Keepalive is k: the longest time between two beats of any coordinator.
 func (r *Member) Keepalive() time.Duration { return r.Timing().Of(state.UseSilence).Keepalive }

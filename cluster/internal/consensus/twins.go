@@ -69,7 +69,7 @@ func (t *twins) currentBoot(node string) string {
 	if h.boot == "" || r.Now.Longest(h.at) >= t.hold() {
 		return ""
 	}
-	if ns := t.logged(node); ns != nil && !ns.In && ns.Boot == h.boot {
+	if ns := t.logged(node); ns != nil && !ns.Joined && ns.Boot == h.boot {
 		return ""
 	}
 	return h.boot
@@ -87,7 +87,7 @@ func (t *twins) logged(node string) *state.Node {
 func (t *twins) listensTo(m *protocol.Message) bool {
 	r := t.replica
 	current, ns := t.currentBoot(m.From), t.logged(m.From)
-	if current == "" || current == m.Boot || ns != nil && ns.In && ns.Boot == m.Boot {
+	if current == "" || current == m.Boot || ns != nil && ns.Joined && ns.Boot == m.Boot {
 		t.Heard[m.From] = heardBoot{m.Boot, r.Now}
 		return true
 	}

@@ -37,7 +37,7 @@ func (r *Member) HasOtherNodeVoter(node string) bool {
 // kind or field is dropped until somebody adds it.
 func (r *Member) FromWitness(m *protocol.Message) *protocol.Message {
 	ids := m.Boot + m.Start + m.Lineage + m.Parent
-	if ids != protocol.PlainWord(ids) {
+	if ids != protocol.SanitizeWord(ids) {
 		return nil // they get into the log and the status
 	}
 	// Not its Timing: that would let it lengthen a node's lease.
@@ -49,15 +49,15 @@ func (r *Member) FromWitness(m *protocol.Message) *protocol.Message {
 	case m.Raft != nil && r.isResponse(m.Raft):
 		out.Raft = m.Raft
 	case m.Answer != nil:
-		out.Answer = m.Answer.OfWitness()
+		out.Answer = m.Answer.SanitizeWitness()
 		// The answer to a beat of the future would be a vote for the leader lease, and a sign of life, for ever.
-		if max(m.Answer.Beat.Boot, m.Answer.Deaf.Boot) > r.Now.Boot {
-			out.Answer.Beat, out.Answer.Deaf = clock.Instant{}, clock.Instant{}
+		if max(m.Answer.Heartbeat.Boot, m.Answer.Deaf.Boot) > r.Now.Boot {
+			out.Answer.Heartbeat, out.Answer.Deaf = clock.Instant{}, clock.Instant{}
 		}
 	case m.Hello != nil:
 		// Nothing that makes a node give up its log.
 		h := m.Hello
-		out.Hello = &protocol.Hello{Digest: h.Digest, Empty: h.Empty, Index: h.Index, Term: h.Term, StoreDelay: h.StoreDelay, Deserted: h.Deserted}
+		out.Hello = &protocol.Hello{Digest: h.Digest, Empty: h.Empty, Index: h.Index, Term: h.Term, StoreDelay: h.StoreDelay, PeerLost: h.PeerLost}
 	case m.Form != nil && m.Form.Stored:
 		out.Form = &protocol.Form{Lineage: m.Form.Lineage, Stored: true}
 	case m.Handover != nil:
@@ -94,14 +94,14 @@ func (r *Member) deserted() bool {
 	if since, ever := r.HeardInLineage[peer]; ever {
 		return r.SurelyElapsed(since, r.Deadtime())
 	}
-	return !l.State.Node(peer).In && r.SurelyElapsed(r.Started, r.Deadtime()) // it has said goodbye
+	return !l.State.Node(peer).Joined && r.SurelyElapsed(r.Started, r.Deadtime()) // it has said goodbye
 }
 
 // standIn lets this node go on alone in the place of a deserted witness, once it has the witness's log. That is
 // the third of three voters coming back after the other node was lost too. The log itself must allow it.
 func (r *Member) standIn(m *protocol.Message) {
 	l, h := r.Log, m.Hello
-	if !h.Deserted || !l.HasState() || l.OfWitness() || l.Ready != nil || l.end() != h.End() || r.Twins.mayBeDisplaced() {
+	if !h.PeerLost || !l.HasState() || l.OfWitness() || l.Ready != nil || l.end() != h.End() || r.Twins.mayBeDisplaced() {
 		return
 	}
 	s, err := l.StateAtEnd(func(*state.State) bool { return true })

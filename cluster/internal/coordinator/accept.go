@@ -103,7 +103,7 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 	if n := c.consensus.ChangesRole(o.Config); n != "" {
 		return state.Refuse(api.CodeBadConfig, "%s cannot change between node and witness, because they hold different keys: remove it, and let it join again", n)
 	}
-	if res := s.AnswerInstead(o); res != nil {
+	if res := s.RejectConfig(o); res != nil {
 		return res
 	}
 	if res := c.checkNodeNames(o); res != nil {
@@ -195,7 +195,7 @@ func (c *Coordinator) mustStay(o *api.Order) string {
 	for _, g := range c.Log.State.OrderedGroups() {
 		name := g.Spec.Name
 		if why := cmp.Or(c.Placer.copyState(name, g.Owner).Sole, c.pinnedDatabase(g)); evicts(o, g) && g.Owner != "" && why != "" {
-			if loss := c.lossOfMove(g, cmp.Or(o.Node, g.FirstOther())); o.Verb == api.OrderMove && loss != "" {
+			if loss := c.lossOfMove(g, cmp.Or(o.Node, g.FirstNonOwner())); o.Verb == api.OrderMove && loss != "" {
 				why = "a move would lose " + loss
 			}
 			return fmt.Sprintf("%s must stay on %s for now: %s", name, g.Owner, why)

@@ -40,7 +40,7 @@ func (ad *admission) decideNode(n config.Node) {
 	if n.Name == c.Self {
 		before := p.Condition
 		p.Condition, p.Contact = c.local.Condition(), c.Now
-		if p.OtherThan(&before) {
+		if p.Differs(&before) {
 			c.Changes.ToAll()
 		}
 		c.noteShortage(c.Self, p)
@@ -50,7 +50,7 @@ func (ad *admission) decideNode(n config.Node) {
 	}
 	ad.decideInOrOut(n.Name, &ns, p)
 	if voter, configured := c.consensus.Config().Node(n.Name); configured && voter.Votes > 0 && !p.Leaving &&
-		ns.RaftID != 0 && !s.IsVoter(ns.RaftID) && ns.IsIn(p.boot, p.start) && ad.mayPromote(n.Name) {
+		ns.RaftID != 0 && !s.IsVoter(ns.RaftID) && ns.HasJoined(p.boot, p.start) && ad.mayPromote(n.Name) {
 		ad.promote(n.Name, ns.RaftID)
 	}
 }
@@ -64,14 +64,14 @@ func (ad *admission) decideInOrOut(node string, ns *state.Node, p *peer) {
 		// Its newest answer is from before it was fenced.
 	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && !ad.allStoppedOn(p):
 		// It counts as fenced but is still up. It is taken in once it has stopped everything.
-	case ns.IsIn(p.boot, p.start) && !p.Rejoining && ad.decideThaw(node, ns, p):
-	case p.Probed && ns.IsIn(p.boot, p.start) && !p.Rejoining && p.Watchdog != ns.Watchdog:
+	case ns.HasJoined(p.boot, p.start) && !p.Rejoining && ad.decideThaw(node, ns, p):
+	case p.Probed && ns.HasJoined(p.boot, p.start) && !p.Rejoining && p.Watchdog != ns.Watchdog:
 		why := ""
 		if p.Watchdog > 0 {
 			why = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
 		}
-		ad.coordinator.proposeOnce(&state.ArmedRecord{Node: node, Boot: p.boot, Watchdog: p.Watchdog, Why: why})
-	case p.Probed && (!ns.IsIn(p.boot, p.start) || p.Rejoining):
+		ad.coordinator.proposeOnce(&state.WatchdogArmedRecord{Node: node, Boot: p.boot, Watchdog: p.Watchdog, Reason: why})
+	case p.Probed && (!ns.HasJoined(p.boot, p.start) || p.Rejoining):
 		ad.proposeIn(node, ns, p)
 	}
 }
@@ -80,15 +80,15 @@ func (ad *admission) decideInOrOut(node string, ns *state.Node, p *peer) {
 // another lineage.
 func (ad *admission) proposeIn(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
-	r := &state.InRecord{Node: node, Boot: p.boot, Start: p.start, Why: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage}
+	r := &state.JoinRecord{Node: node, Boot: p.boot, Start: p.start, Reason: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage}
 	r.Hardware, r.Blocks = p.Hardware, c.replacedBlocks(node, ns)
 	switch {
 	case p.Rejoining:
-		r.Why = node + " has rejoined after a partition"
+		r.Reason = node + " has rejoined after a partition"
 		r.Kept, r.Blocks = c.keptGroups(node, p), append(r.Blocks, blocksOf(node, p)...)
 		r.Contested = c.contestedGroups(node, p)
-	case ns.In && ns.Boot == p.boot:
-		r.Why = node + ": its daemon was restarted"
+	case ns.Joined && ns.Boot == p.boot:
+		r.Reason = node + ": its daemon was restarted"
 	}
 	if !c.pending(aboutNode(node)) {
 		r.Former = c.formerDatabases(node, p, r.Kept)
@@ -143,8 +143,8 @@ func (ad *admission) decideGoodbye(node string, ns *state.Node, p *peer) {
 		ad.proposeVoters(consensus.ToLearner, ns.RaftID, node, "goodbye")
 		return
 	}
-	if ns.In {
-		c.proposeOnce(&state.OutRecord{Node: node, Boot: ns.Boot, Start: ns.Start, Why: node + " said goodbye"})
+	if ns.Joined {
+		c.proposeOnce(&state.LeaveRecord{Node: node, Boot: ns.Boot, Start: ns.Start, Reason: node + " said goodbye"})
 	}
 }
 

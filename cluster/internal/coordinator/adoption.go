@@ -28,8 +28,8 @@ func (c *Coordinator) noteFound(name string, g *state.Group) {
 	}
 	for _, n := range c.MightRun(name, g) {
 		if c.leavesAlone(n, g) && !g.Adoption.FoundOn(n) {
-			c.proposeOnce(&state.FoundRecord{Group: name, Node: n,
-				Why: fmt.Sprintf("%s is found on %s, and left as it is until all its nodes have reported", name, n)})
+			c.proposeOnce(&state.FoundRunningRecord{Group: name, Node: n,
+				Reason: fmt.Sprintf("%s is found on %s, and left as it is until all its nodes have reported", name, n)})
 		}
 	}
 }
@@ -54,17 +54,17 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 		return true
 	}
 	slices.Sort(finders)
-	unadopted := &state.UnadoptedRecord{Group: name}
+	unadopted := &state.RefuseAdoptionRecord{Group: name}
 	node, why := c.adopter(g, finders)
 	switch {
 	case why != "" && node != "" && c.stopsDependents(g, placement.Decision{}): // it runs whole, so this stop is on purpose
 	case why != "":
-		unadopted.Why = fmt.Sprintf("%s is not adopted, and is stopped where it was found: %s", name, why)
-		unadopted.Doubted = c.otherPrimaries(g, finders)
+		unadopted.Reason = fmt.Sprintf("%s is not adopted, and is stopped where it was found: %s", name, why)
+		unadopted.MayHaveDiverged = c.otherPrimaries(g, finders)
 		c.proposeOnce(unadopted)
 	case len(finders) > 1:
 		others := slices.DeleteFunc(finders, func(n string) bool { return n == node })
-		unadopted.Node, unadopted.Why = node, fmt.Sprintf("%s runs whole on %s: its parts on %s are stopped", name, node, strings.Join(others, " and "))
+		unadopted.Node, unadopted.Reason = node, fmt.Sprintf("%s runs whole on %s: its parts on %s are stopped", name, node, strings.Join(others, " and "))
 		c.proposeOnce(unadopted)
 	case len(g.Blocks) == 0:
 		c.tryGrant(name, g, placement.Decision{Node: node})
@@ -125,15 +125,15 @@ func missingPart(r protocol.GroupReport) string {
 // reason: the group goes there later, by the ordinary rules.
 func (c *Coordinator) whyNotOn(g *state.Group, node string) string {
 	p := c.placeAsOwner(g, node)
-	switch older := g.Older(node); {
-	case g.Down().Code != "":
-		return g.Down().Text
+	switch older := g.NewerCopyThan(node); {
+	case g.DownReason().Code != "":
+		return g.DownReason().Text
 	case !slices.Contains(g.Spec.Nodes, node):
 		return node + " is not one of its nodes"
 	case p.On(node).Excludes():
 		return p.On(node).Text
 	case older != nil && !older.Presumed:
-		return g.WhyOld(node)
+		return g.WhyOutdated(node)
 	}
 	if other := c.foundBeside(g, node); other != "" && c.givesWay(g, c.Log.State.Groups[other], node) {
 		return "it must be apart from " + other + ", which is on " + node + " too"

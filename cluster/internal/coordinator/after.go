@@ -41,7 +41,7 @@ func aboutDependents(group string) string { return "dependents " + group }
 // proposeInterrupt proposes to interrupt the dependents of a group, if any is left.
 func (c *Coordinator) proposeInterrupt(g *state.Group, cause string) {
 	if s := c.Log.State; slices.ContainsFunc(s.Dependents(g), s.Interruptible) {
-		c.proposeOnce(&state.InterruptRecord{Group: g.Spec.Name, Why: cause})
+		c.proposeOnce(&state.InterruptRecord{Group: g.Spec.Name, Reason: cause})
 	}
 }
 

@@ -82,7 +82,7 @@ func (c *Coordinator) SendBeats() {
 	}
 	announced, lag := ls.announced(), c.Lag()
 	for _, node := range c.consensus.Roster.Others() {
-		b := &protocol.Beat{Term: c.Term, Sent: c.Now, Applied: c.Log.Applied, View: c.consensus.ViewSeq, Deaf: c.Deaf, Lag: lag, Sample: c.Placer.sample}
+		b := &protocol.Heartbeat{Term: c.Term, Sent: c.Now, Applied: c.Log.Applied, View: c.consensus.ViewSeq, Deaf: c.Deaf, Lag: lag, Sample: c.Placer.sample}
 		if ns := c.Log.State.Nodes[node]; ns != nil {
 			b.RaftID = ns.RaftID
 		}
@@ -91,7 +91,7 @@ func (c *Coordinator) SendBeats() {
 				b.Announce = append(b.Announce, g.Spec.Name)
 			}
 		}
-		c.consensus.Send(node, protocol.Message{Beat: b})
+		c.consensus.Send(node, protocol.Message{Heartbeat: b})
 	}
 	for _, g := range announced {
 		if g.Owner == c.Self {
@@ -197,7 +197,7 @@ func (c *Coordinator) LeaseExpired() bool {
 	if heard.IsZero() {
 		return true
 	}
-	limit := c.consensus.Timing().Of(state.UseBeats).Promise
+	limit := c.consensus.Timing().Of(state.UseHeartbeats).Promise
 	return c.Now.Longest(heard) > limit-limit/100
 }
 

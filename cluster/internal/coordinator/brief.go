@@ -18,12 +18,12 @@ func (c *Coordinator) BriefWitnesses() {
 // so it gets one when its log is long, or sealed with a former key. That must replace all its entries.
 func (c *Coordinator) brief(node string, p *peer) {
 	l, r := c.Log, c.consensus
-	if !c.Active || p.kept.Briefed == 0 {
+	if !c.Active || p.kept.StateIndex == 0 {
 		return // it gets its first state from raft
 	}
 	idle := l.Applied == l.Last() && p.applied == l.Applied
 	whole := idle && p.kept.Key != protocol.KeyMark(r.Options.Sealer) || l.Applied >= p.kept.Snapshot+r.SnapshotEvery() && l.Match(l.State.Node(node).RaftID) >= l.Applied
-	if p.briefed = l.Applied; whole || p.kept.Briefed != l.Applied {
-		r.Send(node, protocol.Message{Brief: consensus.MustMarshal(r.WitnessSnapshot(whole, p.kept.Briefed))})
+	if p.briefed = l.Applied; whole || p.kept.StateIndex != l.Applied {
+		r.Send(node, protocol.Message{PublicState: consensus.MustMarshal(r.WitnessSnapshot(whole, p.kept.StateIndex))})
 	}
 }

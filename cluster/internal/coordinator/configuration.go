@@ -26,7 +26,7 @@ func (ad *admission) decideConfiguration() {
 	// A coordinator that is no longer configured hands over; its successor moves its groups
 	// and removes it. No proposal may be pending, because its messages would count as
 	// heartbeats after the Bye.
-	if s.GivesWay(c.Self) && c.consensus.HasOtherNodeVoter(c.Self) &&
+	if s.IsLosingVote(c.Self) && c.consensus.HasOtherNodeVoter(c.Self) &&
 		!c.SaidBye && s.Pending == nil && len(c.proposed) == 0 && c.GoodbyeKnown(s.ConfigIndex) {
 		c.consensus.SayBye()
 	}
@@ -48,7 +48,7 @@ func (ad *admission) decideActivation(p *state.PendingConfig) {
 		}
 	}
 	if stored > len(voters)/2 && missing == 0 {
-		c.proposeOnce(&state.ActivateRecord{Prev: p.Index, Why: "configuration " + p.Digest + " is in force"})
+		c.proposeOnce(&state.ActivateConfigRecord{Prev: p.Index, Reason: "configuration " + p.Digest + " is in force"})
 	}
 }
 
@@ -63,7 +63,7 @@ func (ad *admission) decideRemoval(name string) {
 	}
 	// Without a raft id a node gets no more entries, so its reports cannot catch up. The log decides then.
 	mayRun := func(g *state.Group) bool { return g.MayRunOn(name) }
-	if ns.In && !ad.runsNothing(name) && (ns.RaftID != 0 || slices.ContainsFunc(s.OrderedGroups(), mayRun)) {
+	if ns.Joined && !ad.runsNothing(name) && (ns.RaftID != 0 || slices.ContainsFunc(s.OrderedGroups(), mayRun)) {
 		return
 	}
 	switch {
@@ -76,7 +76,7 @@ func (ad *admission) decideRemoval(name string) {
 			ad.proposeVoters(consensus.ToRemoved, ns.RaftID, name, why)
 		}
 	case ns.Retired != nil:
-		c.proposeOnce(&state.RemoveRecord{Node: name, Why: name + " is no longer part of the cluster"})
+		c.proposeOnce(&state.RemoveNodeRecord{Node: name, Reason: name + " is no longer part of the cluster"})
 	}
 }
 

@@ -151,21 +151,21 @@ func subjectOf(record state.Record) string {
 		return aboutGroup(group)
 	}
 	switch r := record.(type) {
-	case *state.InRecord:
+	case *state.JoinRecord:
 		return aboutNode(r.Node)
-	case *state.OutRecord:
+	case *state.LeaveRecord:
 		return aboutNode(r.Node)
 	case *state.FenceRecord:
 		return aboutNode(r.Node)
-	case *state.FencedRecord:
+	case *state.FenceResultRecord:
 		return aboutNode(r.Node)
 	case *state.CancelFenceRecord:
 		return aboutNode(r.Node)
-	case *state.ArmedRecord:
+	case *state.WatchdogArmedRecord:
 		return aboutNode(r.Node)
 	case *state.ThawedRecord:
 		return aboutNode(r.Node)
-	case *state.RemoveRecord:
+	case *state.RemoveNodeRecord:
 		return aboutNode(r.Node)
 	case *state.DemotedRecord:
 		return aboutNode(r.Node)
@@ -175,15 +175,15 @@ func subjectOf(record state.Record) string {
 		return aboutStopped(r.Group, r.Node)
 	case *state.FailureRecord:
 		return fmt.Sprintf("failure %s %s %s %d", r.Group, r.Node, r.Start, r.Failure.Number)
-	case *state.ExpireRecord:
+	case *state.ExpireFailuresRecord:
 		return "expire " + r.Group + " " + r.Resource + " " + r.Node
 	case *state.SynchronousRecord:
 		return aboutDatabase(r.Group)
-	case *state.NewestRecord:
+	case *state.NewestCopyRecord:
 		return aboutNewest(r.Group, r.Resource)
 	case *state.TimingRecord:
 		return aboutTiming
-	case *state.ActivateRecord:
+	case *state.ActivateConfigRecord:
 		return aboutConfig
 	case *state.OrderRecord:
 		return "order " + r.Order.ID
@@ -202,11 +202,11 @@ func ownershipOf(record state.Record) (group string, ok bool) {
 		return r.Group, true
 	case *state.AmendRecord:
 		return r.Group, true
-	case *state.ForgetRecord:
+	case *state.DeleteGroupRecord:
 		return r.Group, true
-	case *state.FoundRecord:
+	case *state.FoundRunningRecord:
 		return r.Group, true
-	case *state.UnadoptedRecord:
+	case *state.RefuseAdoptionRecord:
 		return r.Group, true
 	case *state.RegainedRecord:
 		return r.Group, true
@@ -228,7 +228,7 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 		if ok {
 			c.Placer.granted(r.Group)
 		}
-	case *state.InRecord:
+	case *state.JoinRecord:
 		if p := c.Peers[r.Node]; p != nil {
 			p.Rejoining = false
 			p.out = false
@@ -238,14 +238,14 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 		for _, kept := range r.Kept {
 			delete(c.proposed, aboutGroup(kept.Group))
 		}
-	case *state.OutRecord:
+	case *state.LeaveRecord:
 		if p := c.Peers[r.Node]; p != nil {
 			p.Rejoining = false
 			if ok && p.Leaving {
 				p.out = true // its next daemon is a new peer
 			}
 		}
-	case *state.FencedRecord:
+	case *state.FenceResultRecord:
 		c.markOut(r.Node)
 	case *state.TimingRecord:
 		c.BeatNow() // the interval may be shorter now

@@ -72,7 +72,7 @@ func (c *Coordinator) databaseReport(g *state.Group, node string) protocol.Datab
 // primaryReport returns what the owner has reported of its server, if that is a working primary. A server
 // that ends loses its replicas, and must not count as alone for that.
 func (c *Coordinator) primaryReport(g *state.Group) replication.Report {
-	if r := c.databaseReport(g, g.Owner); g.Database.Primary.Is(g.Owner) && r.Role == replication.RolePrimary && !r.Spent {
+	if r := c.databaseReport(g, g.Owner); g.Database.Primary.Is(g.Owner) && r.Role == replication.RolePrimary && !r.PrimaryEnded {
 		return r.Report
 	}
 	return replication.Report{}
@@ -112,7 +112,7 @@ func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 	if !next.Equal(d.Set) || next.Identity != d.Identity {
 		c.proposeOnce(&state.SynchronousRecord{Group: name, Resource: res.Name, Node: g.Owner,
 			Prev: d.Index, Identity: next.Identity, Set: next.Set,
-			Why: describeSet(name, g.Owner, d.Set, next.Set)})
+			Reason: describeSet(name, g.Owner, d.Set, next.Set)})
 	}
 }
 
@@ -154,7 +154,7 @@ func (c *Coordinator) awaitBoot(g *state.Group, res config.Resource) {
 	if c.SurelyElapsed(c.Placer.elections.Start(name, c.Now), wait) && c.primaryReport(g).Role == replication.RolePrimary {
 		c.proposeOnce(&state.SynchronousRecord{Group: name, Resource: res.Name, Node: g.Owner,
 			Prev: d.Index, Identity: d.Identity,
-			Why: fmt.Sprintf("%s takes writes for %s while the server on %s starts", g.Owner, name, phrase.And(d.InSync))})
+			Reason: fmt.Sprintf("%s takes writes for %s while the server on %s starts", g.Owner, name, phrase.And(d.InSync))})
 	}
 }
 

@@ -132,9 +132,9 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 	if g.Owner == "" {
 		switch {
 		case g.Removed && len(g.Blocks) == 0 && c.stoppedEverywhere(g):
-			c.proposeOnce(&state.ForgetRecord{
+			c.proposeOnce(&state.DeleteGroupRecord{
 				Group: name, Prev: g.Index,
-				Why: name + " is no longer configured and stopped everywhere",
+				Reason: name + " is no longer configured and stopped everywhere",
 			})
 		case p.Node != "" && len(g.Blocks) == 0:
 			c.tryGrant(name, g, p)
@@ -155,7 +155,7 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 		if p := c.Peers[g.Owner]; p != nil && p.Report[name].State == api.GroupRunning {
 			c.released.Set(name, c.Now)
 		}
-		c.proposeOnce(&state.ReleaseRecord{Group: name, Prev: g.Index, Why: why})
+		c.proposeOnce(&state.ReleaseRecord{Group: name, Prev: g.Index, Reason: why})
 	} else if p.Node != "" && p.Node != g.Owner && len(g.Blocks) == 0 {
 		c.tryGrant(name, g, p) // the owner is away: fail over as soon as that is safe
 	} else if p.Node == g.Owner && len(g.Blocks) == 0 {

@@ -28,7 +28,7 @@ func (ad *admission) decideDemotion() {
 			if len(left) == 2 {
 				why += fmt.Sprintf("; %s continue as a two-node cluster", strings.Join(left, " and "))
 			}
-			c.proposeOnce(&state.DemotedRecord{Node: node, Why: why})
+			c.proposeOnce(&state.DemotedRecord{Node: node, Reason: why})
 		}
 	}
 	here, lost := ad.countVoters()
@@ -36,7 +36,7 @@ func (ad *admission) decideDemotion() {
 		return
 	}
 	others := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == lost })
-	if len(s.Voters) < 3 || len(s.Voters) == 3 && (len(others) != 2 || s.Pair(others).Why != "") {
+	if len(s.Voters) < 3 || len(s.Voters) == 3 && (len(others) != 2 || s.Pair(others).Reason != "") {
 		return
 	}
 	if ad.proposeVoters(consensus.ToLearner, s.Node(lost).RaftID, lost, "it has been away for "+demoteAfter.String()) {
@@ -74,7 +74,7 @@ func (ad *admission) invalidForPair(next *config.Cluster) string {
 		return ""
 	}
 	two := state.State{Config: *next}
-	return two.Pair(s.RemainingVoters()).Why
+	return two.Pair(s.RemainingVoters()).Reason
 }
 
 // mayPromote reports whether a learner may be promoted. While this node is alone and its peer

@@ -107,7 +107,7 @@ func (pl *placer) takesNoGroup(node string, p *peer) api.Reason {
 
 // missingOn returns what a node lacks to run a group, or "".
 func (pl *placer) missingOn(g *state.Group, node string, p *peer) string {
-	lacks := p.Report[g.Spec.Name].Lacks
+	lacks := p.Report[g.Spec.Name].Missing
 	if inspection := pl.inspectionOf(g.Spec.Name, node); inspection != "" && inspection != protocol.InspectionOK && (node != g.Owner || !g.Redefined()) {
 		lacks = inspection
 	}

@@ -38,8 +38,8 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 			if !ok {
 				why = "with the resource"
 			}
-			r := &state.ExpireRecord{Group: name, Node: f.Node, Resource: f.Resource,
-				Why: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, why)}
+			r := &state.ExpireFailuresRecord{Group: name, Node: f.Node, Resource: f.Resource,
+				Reason: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, why)}
 			c.proposeOnce(r)
 		}
 	}

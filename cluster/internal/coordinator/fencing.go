@@ -41,8 +41,8 @@ func (f *fencer) expireFencedNode(name string, g *state.Group) {
 	if !c.SurelyElapsed(since, fencedNodeExpiry) {
 		return
 	}
-	r := &state.ExpireRecord{Group: name, Node: g.FencedNode,
-		Why: fmt.Sprintf("%s has run for %v since %s was fenced for it: the cause is assumed to be gone", name, fencedNodeExpiry, g.FencedNode)}
+	r := &state.ExpireFailuresRecord{Group: name, Node: g.FencedNode,
+		Reason: fmt.Sprintf("%s has run for %v since %s was fenced for it: the cause is assumed to be gone", name, fencedNodeExpiry, g.FencedNode)}
 	c.proposeOnce(r)
 }
 
@@ -63,7 +63,7 @@ func (f *fencer) unmark() { f.toFence = map[string]string{} }
 // markForFencing records that a group cannot start because a silent node has not been
 // fenced.
 func (f *fencer) markForFencing(node, group string) {
-	if _, ok := f.toFence[node]; !ok && !f.coordinator.Log.State.OnlyFinds(node) {
+	if _, ok := f.toFence[node]; !ok && !f.coordinator.Log.State.HasOnlyUnadopted(node) {
 		f.toFence[node] = fmt.Sprintf("it is silent, and %s cannot start elsewhere before it is off", group)
 	}
 }
@@ -89,8 +89,8 @@ func (f *fencer) decideFencing(node string) {
 	}
 	if f.resetByWatchdog(node, ns) {
 		group, _ := s.MustFence(node)
-		c.proposeOnce(&state.FencedRecord{Node: node, Boot: ns.Boot, Prev: state.FenceIndex(ns), Off: true, EvenIfOnline: group != "", Group: group,
-			Why: "its watchdog must have reset it"})
+		c.proposeOnce(&state.FenceResultRecord{Node: node, Boot: ns.Boot, Prev: state.FenceIndex(ns), Off: true, EvenIfOnline: group != "", Group: group,
+			Reason: "its watchdog must have reset it"})
 		return
 	}
 	job := ns.Fencing
@@ -102,10 +102,10 @@ func (f *fencer) decideFencing(node string) {
 		if evenIfOnline && slices.ContainsFunc(c.consensus.Roster.Members(), func(n string) bool { return c.pending(aboutNode(n)) }) {
 			return // the pending entry may fence another node for the same cause
 		}
-		job = &state.FenceJob{Why: why, EvenIfOnline: evenIfOnline}
+		job = &state.FenceJob{Cause: why, EvenIfOnline: evenIfOnline}
 	} else if !job.EvenIfOnline && node != c.Self && !c.IsSilent(node) && !f.begun(job) {
 		// A running attempt is not cancelled; its result counts.
-		c.proposeOnce(&state.CancelFenceRecord{Node: node, Prev: job.Index, Why: node + " answers again: it is not fenced"})
+		c.proposeOnce(&state.CancelFenceRecord{Node: node, Prev: job.Index, Reason: node + " answers again: it is not fenced"})
 		return
 	}
 	f.nextAttempt(node, ns, job)
@@ -120,7 +120,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	// The loss of an executor may leave a majority that needs the target.
 	reconsider := job.Executor == "" || job.EvenIfOnline && !c.IsSilent(node)
 	if reconsider && job.Index > 0 && job.By == "" && !f.stillWanted(node, job) {
-		c.proposeOnce(&state.CancelFenceRecord{Node: node, Prev: job.Index, Why: node + " is not fenced: fencing is no longer needed"})
+		c.proposeOnce(&state.CancelFenceRecord{Node: node, Prev: job.Index, Reason: node + " is not fenced: fencing is no longer needed"})
 		return
 	}
 	if job.Executor == "" && !f.fenceable(node) {
@@ -137,7 +137,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 		return
 	}
 	c.proposeOnce(&state.FenceRecord{
-		Node: node, Boot: ns.Boot, Prev: job.Index, Executor: executor, Why: job.Why,
+		Node: node, Boot: ns.Boot, Prev: job.Index, Executor: executor, Reason: job.Cause,
 		EvenIfOnline: job.EvenIfOnline, Group: f.askedBy(node, job),
 	})
 }
@@ -149,16 +149,16 @@ func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 	if p := c.Peers[job.Executor]; p != nil {
 		for _, res := range p.Fencings {
 			if res.Index == job.Index && !res.Begun {
-				c.proposeOnce(&state.FencedRecord{
+				c.proposeOnce(&state.FenceResultRecord{
 					Node: node, Boot: job.Boot, Executor: job.Executor, Prev: job.Index,
-					Off: res.Off, Why: res.Reason,
+					Off: res.Off, Reason: res.Reason,
 				})
 				return true
 			}
 		}
 	}
 	at := c.Log.State.Nodes[job.Executor]
-	return at != nil && at.In && at.Start == job.Start && c.PresenceOf(job.Executor) <= Present
+	return at != nil && at.Joined && at.Start == job.Start && c.PresenceOf(job.Executor) <= Present
 }
 
 // resetsItself reports whether a node will stop feeding its watchdog when it applies the

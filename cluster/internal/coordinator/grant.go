@@ -46,7 +46,7 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 		why = fmt.Sprintf("%s is adopted on %s: it runs there already, and nowhere else", name, p.Node)
 	}
 	grant := &state.GrantRecord{Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted,
-		Requires: g.Spec.Requires, Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g), Why: why}
+		Requires: g.Spec.Requires, Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g), Reason: why}
 	if !g.HasDatabase() || c.elect(g, p, grant) {
 		c.proposeOnce(grant)
 	}
@@ -121,7 +121,7 @@ func (c *Coordinator) Required(g *state.Group) config.Requires {
 
 // takeoverReason explains why a group is taken over from a node.
 func (c *Coordinator) takeoverReason(node string) string {
-	if ns := c.Log.State.Nodes[node]; c.PresenceOf(node) != silent || ns != nil && ns.FencedBoot != "" && !ns.In {
+	if ns := c.Log.State.Nodes[node]; c.PresenceOf(node) != silent || ns != nil && ns.FencedBoot != "" && !ns.Joined {
 		return node + " " + ns.WhyAbsent()
 	}
 	return fmt.Sprintf("%s has been silent for %v", node, c.consensus.LongestDeadtime())

@@ -35,5 +35,5 @@ func (c *Coordinator) decideRegained(name string, g *state.Group) {
 		}
 	}
 	c.proposeOnce(&state.RegainedRecord{Group: name, Node: g.Owner,
-		Why: fmt.Sprintf("%s has run on both sides of the partition, and stays on %s", name, g.Owner)})
+		Reason: fmt.Sprintf("%s has run on both sides of the partition, and stays on %s", name, g.Owner)})
 }

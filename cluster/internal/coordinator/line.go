@@ -37,7 +37,7 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 		}
 		r := &state.TrimRecord{Group: name, Node: g.Owner, Prev: g.Index, Config: c.Log.State.ConfigIndex}
 		if len(ch.Stops) > 0 {
-			r.Why = fmt.Sprintf("%s has a new line: %s stops %s", name, g.Owner, phrase.And(api.NamesOf(ch.Stops)))
+			r.Reason = fmt.Sprintf("%s has a new line: %s stops %s", name, g.Owner, phrase.And(api.NamesOf(ch.Stops)))
 		}
 		c.proposeOnce(r)
 		return
@@ -53,7 +53,7 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 	if len(ch.Starts) > 0 {
 		why += ", which starts " + phrase.And(api.NamesOf(ch.Starts))
 	}
-	c.proposeOnce(&state.AmendRecord{Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested, Why: why})
+	c.proposeOnce(&state.AmendRecord{Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested, Reason: why})
 }
 
 // hasTrimmed reports whether the owner is known to run nothing that the line in force does not keep.

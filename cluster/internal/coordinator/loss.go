@@ -132,7 +132,7 @@ func (l *Loss) afterApart(g *state.Group, x api.Transition) api.Transition {
 // bystander predicts what happens to a group whose owner stays up.
 func (l *Loss) bystander(g *state.Group) api.Transition {
 	owner, grace := g.Owner, config.FormatDuration(l.consensus.LongestGrace().Round(100*time.Millisecond))
-	lapses := !l.Log.State.Frozen(g) && !g.SurvivesLapse(l.consensus.QuorumConfig(), owner)
+	lapses := !l.Log.State.Frozen(g) && !g.SurvivesLeaseExpiry(l.consensus.QuorumConfig(), owner)
 	var p placement.Decision
 	if l.noQuorum == "" && !l.Log.State.Frozen(g) && len(g.Blocks) == 0 {
 		p = l.Placer.place(g)

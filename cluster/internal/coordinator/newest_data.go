@@ -36,14 +36,14 @@ func (c *Coordinator) decideNewest(name string, g *state.Group) {
 			continue
 		}
 		for _, r := range p.Report[name].Copies {
-			at := &state.NewestRecord{Group: name, Resource: r.Resource}
+			at := &state.NewestCopyRecord{Group: name, Resource: r.Resource}
 			switch known := g.NewestOf(r.Resource); {
 			case known == nil && r.Sole && g.Owner == n:
 				at.Node = n
-				at.Why = fmt.Sprintf("%s alone has the newest data of %s/%s from now on", n, name, r.Resource)
+				at.Reason = fmt.Sprintf("%s alone has the newest data of %s/%s from now on", n, name, r.Resource)
 			case known != nil && known.Holder.Is(n) && r.PeerUpToDateAt >= known.Index:
 				at.Prev = known.Index
-				at.Why = fmt.Sprintf("%s/%s has a second complete copy again", name, r.Resource)
+				at.Reason = fmt.Sprintf("%s/%s has a second complete copy again", name, r.Resource)
 			default:
 				continue
 			}

@@ -54,11 +54,11 @@ func (ad *admission) decideOutage() {
 			since = max(since, n.Timestamp)
 		}
 	}
-	r := &state.OutageRecord{Why: "the whole cluster was down"}
+	r := &state.OutageRecord{Reason: "the whole cluster was down"}
 	if since > 0 && since < c.ElectedAt.Wall { // a clock may be wrong after a boot
 		r.Since = since
-		r.Why += " for up to " + phrase.Duration(time.Duration(c.ElectedAt.Wall-since)*time.Millisecond)
+		r.Reason += " for up to " + phrase.Duration(time.Duration(c.ElectedAt.Wall-since)*time.Millisecond)
 	}
-	r.Why += fmt.Sprintf(": havend has started again on %s, and found no group running", phrase.And(here))
+	r.Reason += fmt.Sprintf(": havend has started again on %s, and found no group running", phrase.And(here))
 	c.consensus.Propose(r)
 }

@@ -38,8 +38,8 @@ type peer struct {
 
 	logLag, viewLag lag
 
-	kept    protocol.Kept // by a witness
-	briefed uint64        // index of the newest brief that was sent to it
+	kept    protocol.WitnessProgress // by a witness
+	briefed uint64                   // index of the newest brief that was sent to it
 }
 
 // Answered handles an answer to a beat of this term, and echoes it at once.
@@ -56,7 +56,7 @@ func (c *Coordinator) Answered(m *protocol.Message) {
 	c.heardFrom(p, m)
 	p.applied, p.appliedInMemory = a.Applied, max(a.Applied, a.AppliedInMemory)
 	c.Stale = c.Stale || c.Admission.resigned > 0 // see successorKnows
-	if p.OtherThan(&a.Condition) || len(a.Fencings) > 0 || p.kept.Key != a.Kept.Key {
+	if p.Differs(&a.Condition) || len(a.Fencings) > 0 || p.kept.Key != a.WitnessProgress.Key {
 		c.Invalidate()
 	}
 	p.Condition = a.Condition
@@ -73,7 +73,7 @@ func (c *Coordinator) Answered(m *protocol.Message) {
 	c.LeaderLease.echo(m.From, p, a)
 	c.LeaderLease.selfAnswer()
 	c.viewConfirmed(m.From, p, a)
-	if p.kept = a.Kept; c.consensus.IsWitness(m.From) {
+	if p.kept = a.WitnessProgress; c.consensus.IsWitness(m.From) {
 		c.brief(m.From, p)
 	}
 }
@@ -110,16 +110,16 @@ func (c *Coordinator) heardFrom(p *peer, m *protocol.Message) {
 	if c.Deaf && !c.SaidBye && !c.LeaderLease.isDeaf() {
 		c.LeaderLease.hearsAgain()
 	}
-	if ns := c.Log.State.Nodes[m.From]; p.out && !p.survivedFencing && ns != nil && !ns.In && ns.FencedBoot == m.Boot {
+	if ns := c.Log.State.Nodes[m.From]; p.out && !p.survivedFencing && ns != nil && !ns.Joined && ns.FencedBoot == m.Boot {
 		p.survivedFencing = true
 		c.Note(api.LevelError, api.NoticeFencing, "", "", "%s counts as fenced and still answers: check its fence devices", m.From)
 		c.Invalidate()
 	}
-	if a.Beat.Boot > p.answered.Boot {
-		p.answered = a.Beat
+	if a.Heartbeat.Boot > p.answered.Boot {
+		p.answered = a.Heartbeat
 		c.Stale = c.Stale || len(c.goingAlone) > 0 // see ownerHears
 	}
-	for _, heard := range []clock.Instant{a.Beat, a.Deaf} {
+	for _, heard := range []clock.Instant{a.Heartbeat, a.Deaf} {
 		if heard.Boot > p.silentSince.Boot {
 			p.silentSince = heard
 		}
@@ -141,7 +141,7 @@ func (c *Coordinator) compareClocks(p *peer, a *protocol.Answer) {
 	if max(ahead, -ahead) <= clockTolerance.Milliseconds() {
 		ahead = 0
 	}
-	if c.Now.Longest(a.Beat) < time.Second && max(ahead-p.clockAhead, p.clockAhead-ahead) > clockTolerance.Milliseconds()/2 {
+	if c.Now.Longest(a.Heartbeat) < time.Second && max(ahead-p.clockAhead, p.clockAhead-ahead) > clockTolerance.Milliseconds()/2 {
 		p.clockAhead = ahead
 		c.Invalidate()
 	}

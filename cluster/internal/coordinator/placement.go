@@ -27,7 +27,7 @@ func (pl *placer) placeAlone(g *state.Group) placement.Decision {
 // describe writes placement's inputs for a group to out, whose memory it uses again.
 func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool) {
 	c, name := pl.coordinator, g.Spec.Name
-	*out = placement.Group{Name: name, Down: cmp.Or(g.Down(), pl.downWithPrerequisite(g)), Owner: g.Owner, Last: g.Last, Moved: g.Moved,
+	*out = placement.Group{Name: name, Down: cmp.Or(g.DownReason(), pl.downWithPrerequisite(g)), Owner: g.Owner, Last: g.Last, Moved: g.Moved,
 		AutoFailback: g.Spec.AutoFailback, MoveByWeight: g.Spec.MoveByWeight, Preferred: g.Spec.Preferred, Candidates: out.Candidates[:0]}
 	if withOthers {
 		pl.describeApart(g, out)
@@ -39,7 +39,7 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 	pl.forgetSoftFailures(g)
 	for _, node := range g.Spec.Nodes {
 		out.Candidates = append(out.Candidates, placement.Candidate{
-			Node: node, Excluded: pl.excluded(g, node), Copy: pl.rankedCopy(g, node), OldData: g.WhyOld(node),
+			Node: node, Excluded: pl.excluded(g, node), Copy: pl.rankedCopy(g, node), OldData: g.WhyOutdated(node),
 			Checks: pl.fitness(g, node), Shortage: pl.shortage(g, node), Disk: c.diskFault(node), LinkDown: pl.softFails(g, node),
 		})
 	}

@@ -29,7 +29,7 @@ func (c *Coordinator) PresenceOf(node string) presence {
 		switch {
 		case c.Leaving, c.local.SurvivedFencing():
 			return Absent
-		case ns.IsIn(c.Options.Boot, c.Options.Start):
+		case ns.HasJoined(c.Options.Boot, c.Options.Start):
 			return Present
 		}
 		return Awaited
@@ -44,7 +44,7 @@ func (c *Coordinator) PresenceOf(node string) presence {
 		return silent
 	case p != nil && ns != nil && ns.FencedBoot != "" && p.boot == ns.FencedBoot:
 		return Absent // it counts as fenced and answers: nothing waits for it
-	case p != nil && !p.Contact.IsZero() && ns.IsIn(p.boot, p.start):
+	case p != nil && !p.Contact.IsZero() && ns.HasJoined(p.boot, p.start):
 		return Present
 	}
 	return Awaited
@@ -81,7 +81,7 @@ func (c *Coordinator) IsSilent(node string) bool {
 	// A node of another lineage, or of none, is about to join. It is up, and may still have a
 	// node lease from that lineage.
 	if hello, ok := c.consensus.Discovery.Recent(node); ok && node == c.Previous && hello.Lineage == c.consensus.ID.Lineage &&
-		c.Log.State.Nodes[node].IsIn(hello.Boot, hello.Start) {
+		c.Log.State.Nodes[node].HasJoined(hello.Boot, hello.Start) {
 		return c.SurelyElapsed(c.since, c.consensus.LongestDeadtime()) // it is up, so it gets the same time to answer as all others
 	} else if ok {
 		return c.SurelyElapsed(c.since, c.consensus.LongestGrace()+c.consensus.LongestDeadtime())
@@ -94,7 +94,7 @@ func (c *Coordinator) IsSilent(node string) bool {
 // silent. A voter that has never joined may have gone on alone and run everything.
 func (c *Coordinator) isOut(node string) bool {
 	ns, p := c.Log.State.Nodes[node], c.Peers[node]
-	if ns == nil || ns.In {
+	if ns == nil || ns.Joined {
 		return c.lostOff && node == c.lost
 	}
 	if !ns.EverJoined {
@@ -140,7 +140,7 @@ func (c *Coordinator) UpdatePresence() {
 				c.NotePeer(api.LevelError, api.NoticeCrashLoop, node, "the daemon of %s keeps restarting: %d times within a minute", node, len(p.Starts))
 			}
 		}
-		if ns != nil && ns.In && !p.Contact.IsZero() && !p.isLate && c.MaybeElapsed(p.Contact, c.consensus.Warntime()) {
+		if ns != nil && ns.Joined && !p.Contact.IsZero() && !p.isLate && c.MaybeElapsed(p.Contact, c.consensus.Warntime()) {
 			p.isLate = true
 			p.late++
 			c.NotePeer(api.LevelWarn, api.NoticeLate, node, "%s has been silent for %v (warntime)", node, c.consensus.Warntime())
@@ -149,7 +149,7 @@ func (c *Coordinator) UpdatePresence() {
 			p.wasSilent = true
 			c.Invalidate()
 			c.Placer.fellSilent(node)
-			if ns != nil && ns.In {
+			if ns != nil && ns.Joined {
 				c.NotePeer(api.LevelError, api.NoticeSilent, node, "%s is silent: no heartbeat for %v on any link", node, c.consensus.LongestDeadtime())
 			}
 		}
@@ -159,7 +159,7 @@ func (c *Coordinator) UpdatePresence() {
 // markOut marks a peer as out after the log has recorded that its boot is off.
 func (c *Coordinator) markOut(node string) {
 	ns := c.Log.State.Nodes[node]
-	if p := c.Peers[node]; p != nil && ns != nil && !ns.In && (p.boot == ns.Boot || p.Contact.IsZero()) {
+	if p := c.Peers[node]; p != nil && ns != nil && !ns.Joined && (p.boot == ns.Boot || p.Contact.IsZero()) {
 		p.out, p.survivedFencing = true, node == c.Self // a coordinator that applies its own fencing has survived it
 	}
 }

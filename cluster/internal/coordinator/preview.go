@@ -21,7 +21,7 @@ func (c *Coordinator) preview(o *api.Order) []api.Transition {
 	if err != nil {
 		return nil
 	}
-	before, after := c.without(""), c.in(s, o.Lacks)
+	before, after := c.without(""), c.in(s, o.MissingDependencies)
 	changes, known := c.previewTiming(next), map[*state.Group]api.Transition{}
 	for _, g := range s.OrderedGroups() {
 		ch := after.nextInOrder(g, known)
@@ -62,7 +62,7 @@ func (c *Coordinator) preview(o *api.Order) []api.Transition {
 
 // in returns a prediction in which the state is s, and the nodes have inspected the groups that are
 // new to them. They have found what is in lacks.
-func (c *Coordinator) in(s *state.State, lacks []api.Lack) prediction {
+func (c *Coordinator) in(s *state.State, lacks []api.MissingDependency) prediction {
 	w := c.without("")
 	l, r := *c.Log, *c.consensus
 	l.State, r.Log = s, &l
@@ -76,8 +76,8 @@ func (c *Coordinator) in(s *state.State, lacks []api.Lack) prediction {
 				continue
 			}
 			rep := q.Report[name]
-			rep.Lacks, rep.Inspection, rep.InspectedDigest, rep.Taken = "", protocol.InspectionOK, s.Digest, false
-			if i := slices.IndexFunc(lacks, func(x api.Lack) bool { return x.Group == name && x.Node == node }); i >= 0 {
+			rep.Missing, rep.Inspection, rep.InspectedDigest, rep.Taken = "", protocol.InspectionOK, s.Digest, false
+			if i := slices.IndexFunc(lacks, func(x api.MissingDependency) bool { return x.Group == name && x.Node == node }); i >= 0 {
 				rep.Inspection = lacks[i].Text
 			}
 			q.Report[name] = rep

@@ -99,7 +99,7 @@ func (pl *placer) objection(g *state.Group, b *ballot, node string) string {
 	switch {
 	case g.ForcedTo(node) && b.Answers[node].Index == b.entry:
 		return ""
-	case len(d.Doubted) > 0:
+	case len(d.MayHaveDiverged) > 0:
 		return d.DescribeDivergence()
 	case why == replication.NotInSync && d.Primary.IsZero():
 		return fmt.Sprintf("the first primary is on %s, the first node of the line", other)
@@ -112,7 +112,7 @@ func (pl *placer) objection(g *state.Group, b *ballot, node string) string {
 	case why == replication.NoPosition:
 		return "its position is not known"
 	case why == replication.Behind:
-		return fmt.Sprintf("it is %s behind %s", state.Distance(b.Position(node), b.Position(other)), other)
+		return fmt.Sprintf("it is %s behind %s", state.FormatDistance(b.Position(node), b.Position(other)), other)
 	case why == replication.Uncompared:
 		return other + " may have newer writes, and its position is not known"
 	}
@@ -179,7 +179,7 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 	if !d.Electing && !r.Adopted {
 		detach := &state.DetachRecord{Group: name, Resource: res.Name, Node: g.Owner, Prev: g.Index}
 		if g.Owner != "" {
-			detach.Why = fmt.Sprintf("%s is taken from %s, and its replicas compare their positions: %s", name, g.Owner, c.takeoverReason(g.Owner))
+			detach.Reason = fmt.Sprintf("%s is taken from %s, and its replicas compare their positions: %s", name, g.Owner, c.takeoverReason(g.Owner))
 		}
 		c.proposeOnce(detach)
 		return false
@@ -191,13 +191,13 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 		if !b.counted || own.Index != d.Index || c.Placer.objection(g, b, r.Node) != "" {
 			return false
 		}
-		if !d.Primary.IsZero() && len(d.Doubted) == 0 {
+		if !d.Primary.IsZero() && len(d.MayHaveDiverged) == 0 {
 			r.Promotion.Set = b.After(r.Node)
 		}
 		if code := p.On(g.Last).Code; p.On(r.Node).Code == placement.ReasonFirst && (code == placement.ReasonOlder || code == placement.ReasonStanding) {
-			r.Why = fmt.Sprintf("%s starts on %s: %s", name, r.Node, d.WhyNotAgain(g.Last)) // that reason tells how to force it
+			r.Reason = fmt.Sprintf("%s starts on %s: %s", name, r.Node, d.WhyNotReelected(g.Last)) // that reason tells how to force it
 		}
-		r.Why += describePromotion(g, b, r.Node)
+		r.Reason += describePromotion(g, b, r.Node)
 	}
 	if res.Replication == config.Strict && len(r.Promotion.WaitFor) == 0 {
 		r.Promotion.WaitFor = slices.DeleteFunc(slices.Sorted(slices.Values(g.Spec.Nodes)), func(n string) bool { return n == r.Node })
@@ -213,10 +213,10 @@ func describePromotion(g *state.Group, b *ballot, node string) string {
 	}
 	text := fmt.Sprintf("; it is promoted at position %d", own.Offset)
 	if b.Position(node).Known && old.Known && old.Offset > own.Offset {
-		text += fmt.Sprintf(", %s behind %s", state.Distance(own, old), b.Primary)
+		text += fmt.Sprintf(", %s behind %s", state.FormatDistance(own, old), b.Primary)
 	}
 	res, _ := g.Spec.Database()
-	if why, _ := b.Objection(node); why != 0 || len(g.Database.Doubted) > 0 {
+	if why, _ := b.Objection(node); why != 0 || len(g.Database.MayHaveDiverged) > 0 {
 		text += ", by force"
 	} else if old.Offset > own.Offset && res.Replication != config.Asynchronous {
 		text += ", with every acknowledged write"
@@ -231,7 +231,7 @@ func (c *Coordinator) pinnedDatabase(g *state.Group) string {
 	if ok && !d.Alone() && c.primaryReport(g).Index == d.Index && !slices.ContainsFunc(d.InSync, func(n string) bool { return c.inSyncNow(g, n) }) {
 		return res.Name + ": no replica keeps up"
 	}
-	return g.AloneWithDatabase()
+	return g.WhyPrimaryAlone()
 }
 
 // withDatabase adds to a prediction what the loss of a node means for the group's database.
@@ -266,7 +266,7 @@ func (c *Coordinator) lossOfMove(g *state.Group, node string) string {
 	case r.Identity != "" && b.Identity != "" && r.Identity != b.Identity:
 		return fmt.Sprintf("all data of %s, because %s has another database", b.Primary, node)
 	case b.counted && own.Known && old.Known && old.Offset > own.Offset:
-		return fmt.Sprintf("the last %s that %s has written", state.Distance(own, old), b.Primary)
+		return fmt.Sprintf("the last %s that %s has written", state.FormatDistance(own, old), b.Primary)
 	}
 	for _, x := range c.databaseReport(g, d.Primary.Member()).Replicas {
 		if x.Node == node && x.Lag > 0 {

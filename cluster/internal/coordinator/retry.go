@@ -69,8 +69,8 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	a.due = 0
 	for _, f := range g.Failures {
 		if f.Node == node {
-			r := &state.ExpireRecord{Group: name, Node: node, Resource: f.Resource,
-				Why: name + " is retried on " + node + ": it runs nowhere, and failed there longest ago"}
+			r := &state.ExpireFailuresRecord{Group: name, Node: node, Resource: f.Resource,
+				Reason: name + " is retried on " + node + ": it runs nowhere, and failed there longest ago"}
 			c.proposeOnce(r)
 		}
 	}

@@ -63,8 +63,8 @@ func (c *Coordinator) proposeDiverged(node string, p *peer, kept []state.KeptGro
 			if n := g.NewestOf(r.Name); n != nil && !moves { // GroupState.keepOn clears the record
 				known = n.Index
 			}
-			c.proposeOnce(&state.NewestRecord{Group: name, Resource: r.Name, Node: winner, Prev: known, Diverged: &diverged,
-				Why: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; "+
+			c.proposeOnce(&state.NewestCopyRecord{Group: name, Resource: r.Name, Node: winner, Prev: known, Diverged: &diverged,
+				Reason: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; "+
 					"%s has served for %s, and all its writes since then are only in its own copy",
 					node, cmp.Or(g.Owner, c.Self), name, r.Name, winner, state.FormatMillis(diverged.Kept), diverged.Node, state.FormatMillis(diverged.Served))})
 		}
@@ -76,8 +76,8 @@ func (c *Coordinator) proposeDiverged(node string, p *peer, kept []state.KeptGro
 func (c *Coordinator) proposeSoleWriter(g *state.Group, node string) {
 	for _, r := range g.Spec.Resources {
 		if name := g.Spec.Name; state.ReportsCopies(r) && g.NewestOf(r.Name) == nil {
-			c.proposeOnce(&state.NewestRecord{Group: name, Resource: r.Name, Node: node,
-				Why: fmt.Sprintf("%s has written %s/%s while the nodes were apart, and alone has its newest data", node, name, r.Name)})
+			c.proposeOnce(&state.NewestCopyRecord{Group: name, Resource: r.Name, Node: node,
+				Reason: fmt.Sprintf("%s has written %s/%s while the nodes were apart, and alone has its newest data", node, name, r.Name)})
 		}
 	}
 }
@@ -113,12 +113,12 @@ func (c *Coordinator) keptGroups(node string, p *peer) []state.KeptGroup {
 
 // blocksOf returns the resources that a joining node cannot stop. They were recorded only in
 // the log it gave up.
-func blocksOf(node string, p *peer) []state.BlockOf {
-	var out []state.BlockOf
+func blocksOf(node string, p *peer) []state.GroupBlock {
+	var out []state.GroupBlock
 	for _, name := range step.SortedKeys(p.Report) {
 		for _, res := range p.Report[name].Resources {
 			if res.State == api.ResourceStopFailed || res.State == api.ResourceBlocked {
-				out = append(out, state.BlockOf{Group: name, Block: api.BlockingFailure{Node: node, Resource: res.Name, Reason: res.Reason}})
+				out = append(out, state.GroupBlock{Group: name, Block: api.BlockingFailure{Node: node, Resource: res.Name, Reason: res.Reason}})
 			}
 		}
 	}

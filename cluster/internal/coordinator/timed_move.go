@@ -50,8 +50,8 @@ func (c *Coordinator) undoDrill(name string, g *state.Group) bool {
 		o := api.Order{ID: fmt.Sprintf("end of drill %s %d", name, v.Index), Verb: api.OrderRestart, Group: name, By: "haven", Ends: v.Index}
 		c.proposeOnce(&state.OrderRecord{Order: o})
 	case slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Resource == v.Stopped && f.Node == v.Home }):
-		r := &state.ExpireRecord{Group: name, Node: v.Home, Resource: v.Stopped,
-			Why: fmt.Sprintf("%s/%s: the failure on %s is forgotten: it was a drill", name, v.Stopped, v.Home)}
+		r := &state.ExpireFailuresRecord{Group: name, Node: v.Home, Resource: v.Stopped,
+			Reason: fmt.Sprintf("%s/%s: the failure on %s is forgotten: it was a drill", name, v.Stopped, v.Home)}
 		c.proposeOnce(r)
 	default:
 		return false

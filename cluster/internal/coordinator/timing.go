@@ -16,7 +16,7 @@ const aboutTiming = "timing"
 
 // decideTiming proposes the next step of a change once all nodes have confirmed the last.
 func (c *Coordinator) decideTiming() {
-	if s := c.Log.State; s.Retiming() && len(c.timingWaitsFor()) == 0 && !c.pending(aboutTiming) {
+	if s := c.Log.State; s.TimingIsChanging() && len(c.timingWaitsFor()) == 0 && !c.pending(aboutTiming) {
 		c.proposeOnce(&state.TimingRecord{Prev: s.Timing.Index})
 	}
 }
@@ -27,14 +27,14 @@ func (c *Coordinator) timingWaitsFor() []string {
 	s := c.Log.State
 	return slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool {
 		ns, p := s.Nodes[node], c.Peers[node]
-		return !ns.In || p != nil && ns.IsIn(p.boot, p.start) && p.Timing == s.Timing.Index
+		return !ns.Joined || p != nil && ns.HasJoined(p.boot, p.start) && p.Timing == s.Timing.Index
 	})
 }
 
 // TimingChange returns the change that is under way, or nil.
 func (c *Coordinator) TimingChange() *api.TimingChange {
 	s := c.Log.State
-	if !s.Retiming() {
+	if !s.TimingIsChanging() {
 		return nil
 	}
 	return &api.TimingChange{Keepalive: s.Config.Keepalive.Milliseconds(), Deadtime: s.Config.Deadtime.Milliseconds(),
@@ -51,7 +51,7 @@ func (c *Coordinator) previewTiming(next *config.Cluster) []api.Transition {
 	if left := c.consensus.LongestGrace() - goal.Grace(c.consensus.Slack()); left >= time.Second {
 		text += fmt.Sprintf(", in about %s: the present leases must run out first", config.FormatDuration(left.Round(time.Second)))
 	}
-	away := slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool { return !s.Nodes[node].In || !c.IsSilent(node) })
+	away := slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool { return !s.Nodes[node].Joined || !c.IsSilent(node) })
 	if len(away) > 0 {
 		text += fmt.Sprintf("; but not before %s is back, or confirmed to be off", strings.Join(away, " and "))
 	}

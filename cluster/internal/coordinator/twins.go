@@ -12,8 +12,8 @@ import (
 func (c *Coordinator) TwinsSeen() []string {
 	all := slices.Clone(c.consensus.Twins.Known)
 	for node, p := range c.Peers {
-		if node != c.Self && len(p.Twins) > 0 && !c.IsSilent(node) {
-			all = append(all, p.Twins...)
+		if node != c.Self && len(p.DuplicateNodes) > 0 && !c.IsSilent(node) {
+			all = append(all, p.DuplicateNodes...)
 		}
 	}
 	slices.Sort(all)
@@ -24,18 +24,18 @@ func (c *Coordinator) TwinsSeen() []string {
 // in. What it says about its groups, or a goodbye, then proves nothing about that one.
 func (c *Coordinator) isReplaced(node string) bool {
 	ns, p := c.Log.State.Nodes[node], c.Peers[node]
-	return ns != nil && p != nil && ns.In && ns.Boot != p.boot && (ns.Hardware.Differs(p.Hardware) || c.consensus.Twins.Has(node))
+	return ns != nil && p != nil && ns.Joined && ns.Boot != p.boot && (ns.Hardware.Differs(p.Hardware) || c.consensus.Twins.Has(node))
 }
 
 // replacedBlocks returns a block for each group that the previous boot of a node may still run, if
 // the new boot is on another machine. The node itself answers, so it is not fenced for this doubt.
-func (c *Coordinator) replacedBlocks(node string, ns *state.Node) (blocks []state.BlockOf) {
+func (c *Coordinator) replacedBlocks(node string, ns *state.Node) (blocks []state.GroupBlock) {
 	if !c.isReplaced(node) {
 		return nil
 	}
 	for _, g := range c.Log.State.OrderedGroups() {
 		if (g.Owner == node || g.Owner == "" && g.MayRunOn(node)) && c.Required(g) != config.RequiresNothing {
-			blocks = append(blocks, state.BlockOf{g.Spec.Name, api.BlockingFailure{Node: node, Boot: ns.Boot, Replaced: true}})
+			blocks = append(blocks, state.GroupBlock{g.Spec.Name, api.BlockingFailure{Node: node, Boot: ns.Boot, Replaced: true}})
 		}
 	}
 	return blocks

@@ -15,7 +15,7 @@ func (c *Coordinator) DescribeCluster(s *api.Status) {
 	s.Quorum = true
 	s.LogUnwritable = c.LogUnwritable()
 	s.FailureTolerance = c.Admission.FailureTolerance()
-	s.Twins = c.TwinsSeen()
+	s.DuplicateNodes = c.TwinsSeen()
 	s.Timing = c.TimingChange()
 	s.Lag = c.Lag()
 }
@@ -45,7 +45,7 @@ func (c *Coordinator) DescribeNode(out *api.NodeStatus) presence {
 		out.Shortage = p.Shortage
 	}
 
-	joined := c.Log.State.Node(out.Name).In
+	joined := c.Log.State.Node(out.Name).Joined
 	if current == silent && joined {
 		out.SilentSince = c.silentSince(out.Name).Wall
 	}
@@ -105,7 +105,7 @@ func (p *peer) leftovers(s *state.State) (names []string) {
 // SummarizeNode returns the state of a node for the status. n may be nil.
 func SummarizeNode(n *state.Node, p presence, crashLooping bool) api.NodeState {
 	switch {
-	case n != nil && n.FencedBoot != "" && !n.In:
+	case n != nil && n.FencedBoot != "" && !n.Joined:
 		return api.NodeFenced
 	case crashLooping && (p == Present || p == Awaited):
 		return api.NodeRestarting
@@ -117,7 +117,7 @@ func SummarizeNode(n *state.Node, p presence, crashLooping bool) api.NodeState {
 		return api.NodeOnline
 	case p == Awaited:
 		return api.NodePending
-	case n != nil && n.EverJoined && !n.In:
+	case n != nil && n.EverJoined && !n.Joined:
 		return api.NodeLeft
 	}
 	return api.NodeOffline

@@ -32,8 +32,8 @@ func (ln *Node) Answer() {
 	if !ln.consensus.Disk.Busy() {
 		last.durableIndex = ln.consensus.Log.Known() // changes of voters up to here are on disk
 	}
-	a := &protocol.Answer{Term: f.Term, Beat: f.Beat, Deaf: f.Deaf, Sent: ln.Now, Applied: last.durableIndex,
-		View: f.View, Kept: ln.consensus.Log.Kept(), Busy: ln.consensus.Disk.Lags(ln.consensus.Keepalive() / 2),
+	a := &protocol.Answer{Term: f.Term, Heartbeat: f.Beat, Deaf: f.Deaf, Sent: ln.Now, Applied: last.durableIndex,
+		View: f.View, WitnessProgress: ln.consensus.Log.Kept(), Busy: ln.consensus.Disk.Lags(ln.consensus.Keepalive() / 2),
 		Ask: ln.wantedPermits(), Report: ln.ReportSince(last.ackedVersion), Condition: ln.Condition()}
 	if applied := ln.consensus.Log.Known(); applied > last.durableIndex {
 		a.AppliedInMemory = applied
@@ -47,7 +47,7 @@ func (ln *Node) Condition() protocol.Condition {
 	if !ln.isIn() && ln.Hardware != nil {
 		hardware = *ln.Hardware
 	}
-	return protocol.Condition{Twins: ln.consensus.Twins.Known, Hardware: hardware, Probed: ln.probed(), Fencings: ln.Executor.fenceReports(),
+	return protocol.Condition{DuplicateNodes: ln.consensus.Twins.Known, Hardware: hardware, Probed: ln.probed(), Fencings: ln.Executor.fenceReports(),
 		Watchdog: ln.Watchdog.timeout, NoPing: ln.NoPing, Disk: ln.consensus.Disk.DiskState, File: ln.File, NoAddress: ln.NoAddress, Shortage: ln.Shortage,
 		Key: ln.Key, Timing: ln.confirmedTiming(), Leaving: ln.Leaving, Overruled: ln.consensus.Heal.Overruled,
 		Rejoining: ln.consensus.Heal.Pending, Dropped: ln.consensus.Heal.Dropped, AbandonedLineage: ln.consensus.Heal.Lineage}

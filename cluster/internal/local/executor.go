@@ -69,7 +69,7 @@ func (x *executor) ExecuteFencing() {
 		}
 		if cfg := ln.consensus.QuorumConfig(); cfg.UsesTwoNodeFencing() && slices.Contains(cfg.Voters(), target) && ln.consensus.Race.Intent.Target != target {
 			// With two nodes, a restarted daemon could not ask any other node for the result.
-			it := protocol.Intent{Target: target, TargetBoot: ns.Fencing.Boot, Boot: ln.Options.Boot}
+			it := protocol.FenceIntent{Target: target, TargetBoot: ns.Fencing.Boot, Boot: ln.Options.Boot}
 			ln.consensus.Race.StoreIntent(it, func() {})
 			return
 		}
@@ -78,9 +78,9 @@ func (x *executor) ExecuteFencing() {
 		ln.Emit(protocol.Fence{
 			ID: call.Op, Target: target,
 			Devices: slices.DeleteFunc(ln.consensus.Log.State.DevicesOf(target), func(d config.FenceDevice) bool { return !state.Callable(d) }),
-			Before:  ln.nodeLease, Why: ns.Fencing.Why, Group: ns.Fencing.Group,
+			Before:  ln.nodeLease, Reason: ns.Fencing.Cause, Group: ns.Fencing.Group,
 		})
-		ln.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", target, ns.Fencing.Why)
+		ln.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", target, ns.Fencing.Cause)
 	}
 }
 

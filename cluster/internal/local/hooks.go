@@ -92,7 +92,7 @@ func (ln *Node) beginHooks(lg *localGroup) {
 	h := &hookQueue{done: protocol.Role{Group: lg.name}}
 	lg.hooks = h
 	if kept, ok := ln.roles[lg.name]; ok && !lg.hookless {
-		h.done, h.told, h.started = kept, kept.Told, kept.Started
+		h.done, h.told, h.started = kept, kept.LastHook, kept.Started
 	}
 	delete(ln.roles, lg.name)
 	if !lg.hookless {
@@ -111,7 +111,7 @@ func (ln *Node) beginHooks(lg *localGroup) {
 func (ln *Node) runHook(lg *localGroup) {
 	h, hooks := lg.hooks, &lg.def.Hooks
 	next := h.waiting[0]
-	h.done.Told, h.done.Started = "", h.done.Started || next.hook == config.HookStart
+	h.done.LastHook, h.done.Started = "", h.done.Started || next.hook == config.HookStart
 	command := hooks.Command(next.hook)
 	if next.skipped || command == nil {
 		ln.finishHook(h)
@@ -124,7 +124,7 @@ func (ln *Node) runHook(lg *localGroup) {
 
 func (ln *Node) finishHook(h *hookQueue) {
 	hook := h.waiting[0].hook
-	h.done.Told, h.done.Started = hook, h.done.Started && hook != config.HookStop
+	h.done.LastHook, h.done.Started = hook, h.done.Started && hook != config.HookStop
 	h.waiting, h.running = h.waiting[1:], false
 	ln.Emit(protocol.KeepRole{h.done})
 }

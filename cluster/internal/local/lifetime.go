@@ -55,10 +55,10 @@ func (ln *Node) rememberPolicy(lg *localGroup) {
 		return
 	}
 	lg.policy.Frozen, lg.policy.InMaintenance = ln.frozen(lg)
-	lg.policy.SurvivesLapse = ln.survivesLapse(lg)
+	lg.policy.SurvivesLeaseExpiry = ln.survivesLapse(lg)
 	// A group left by the previous daemon may stay if it survives the lapse. So may one that
 	// is unmanaged or in maintenance.
-	if lg.policy.Frozen || lg.policy.SurvivesLapse && !lg.operated && !ln.Options.NodeLease.IsZero() {
+	if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry && !lg.operated && !ln.Options.NodeLease.IsZero() {
 		lg.lapsed = false
 	}
 }
@@ -73,13 +73,13 @@ func (ln *Node) survivesLapse(lg *localGroup) bool {
 		return false
 	}
 	if !ln.consensus.Log.HasState() || ln.consensus.Heal.Pending {
-		return lg.policy.SurvivesLapse // until the winner has taken this node in
+		return lg.policy.SurvivesLeaseExpiry // until the winner has taken this node in
 	}
 	g := ln.consensus.Log.State.Groups[lg.name]
 	if g == nil || g.Owner != ln.Self {
 		return false
 	}
-	return g.SurvivesLapse(ln.consensus.QuorumConfig(), ln.Self)
+	return g.SurvivesLeaseExpiry(ln.consensus.QuorumConfig(), ln.Self)
 }
 
 // Lifetimes sets the kernel lifetime of each group's addresses in advance; at the lapse it

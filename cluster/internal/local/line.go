@@ -33,7 +33,7 @@ func (lg *localGroup) trimDone(g *state.Group, node string) bool {
 // takeLine replaces the definition, and reports whether it could: all that the new line does not keep
 // must have stopped. Resources that are new to this node are probed next.
 func (lg *localGroup) takeLine(def config.Group) bool {
-	keep, before := state.Unchanged(lg.def.Resources, def.Resources), map[string]*localResource{}
+	keep, before := state.UnchangedResources(lg.def.Resources, def.Resources), map[string]*localResource{}
 	for _, lr := range slices.Backward(lg.resources) {
 		if (!keep[lr.def.Name] || lr.ambiguous) && !lr.gone() {
 			return false

@@ -100,7 +100,7 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 	case frozen, lg.databaseResource().state != api.ResourceStopped: // a primary ends by a stop, after the later resources
 	case d.Electing && !ln.Leaving:
 		t.Duty = replication.Detach
-	case !d.Electing && len(d.Doubted) == 0 && slices.Contains(g.Spec.Nodes, d.Primary.Member()):
+	case !d.Electing && len(d.MayHaveDiverged) == 0 && slices.Contains(g.Spec.Nodes, d.Primary.Member()):
 		t.Duty = replication.Follow
 	}
 	return t, d.Index
@@ -134,7 +134,7 @@ func (ln *Node) reportDatabase(lg *localGroup) *protocol.DatabaseReport {
 	if db == nil {
 		return nil
 	}
-	r := &protocol.DatabaseReport{Report: db.report, Spent: db.task.Duty == replication.Lead && lg.spent()}
+	r := &protocol.DatabaseReport{Report: db.report, PrimaryEnded: db.task.Duty == replication.Lead && lg.spent()}
 	if r.Index = db.entry; db.report.Index != db.task.Index || db.task.Duty == replication.Watch {
 		r.Index, r.Position = 0, replication.Position{}
 	}

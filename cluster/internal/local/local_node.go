@@ -94,7 +94,7 @@ func (ln *Node) PinnedHere() []string {
 			rep.MergeCopyState(lr.def.Name, lr.copyState)
 		}
 		if g := ln.loggedGroup(lg); g != nil && g.Owner == ln.Self && rep.CopyState.Sole == "" {
-			rep.CopyState.Sole = g.AloneWithDatabase()
+			rep.CopyState.Sole = g.WhyPrimaryAlone()
 		}
 		if rep.CopyState.Sole != "" {
 			pinned = append(pinned, fmt.Sprintf("%s (%s)", lg.name, rep.CopyState.Sole))
@@ -159,11 +159,11 @@ func (ln *Node) probeOverdue(lg *localGroup) bool {
 		return false
 	}
 	ns := ln.consensus.Log.State.Nodes[ln.Self]
-	return ns != nil && ns.In && ns.Boot == ln.Options.Boot && ln.SurelyElapsed(lg.probing, ln.consensus.Deadtime())
+	return ns != nil && ns.Joined && ns.Boot == ln.Options.Boot && ln.SurelyElapsed(lg.probing, ln.consensus.Deadtime())
 }
 
 // isIn reports whether the log has taken in this start of the daemon. Until then no group is
 // stopped for lack of a grant, because the coordinator has not decided about it yet.
 func (ln *Node) isIn() bool {
-	return ln.consensus.Log != nil && !ln.consensus.Heal.Pending && ln.consensus.Log.State.Nodes[ln.Self].IsIn(ln.Options.Boot, ln.Options.Start)
+	return ln.consensus.Log != nil && !ln.consensus.Heal.Pending && ln.consensus.Log.State.Nodes[ln.Self].HasJoined(ln.Options.Boot, ln.Options.Start)
 }

@@ -69,7 +69,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 		rep.Served, rep.Unpinged, rep.OwnedAlone = served.Total, served.Unpinged, ln.consensus.Heal.OwnedAlone[lg.name]
 	}
 	if inspection, ok := ln.inspections[lg.name]; ok && inspection.Digest == s.Digest {
-		rep.Inspection, rep.InspectedDigest, rep.Taken = cmp.Or(inspection.Lacks, protocol.InspectionOK), inspection.Digest, inspection.Taken
+		rep.Inspection, rep.InspectedDigest, rep.Taken = cmp.Or(inspection.Missing, protocol.InspectionOK), inspection.Digest, inspection.Taken
 	}
 	ln.reportHooks(lg, &rep)
 	rep.Database, rep.Sampled = ln.reportDatabase(lg), lg.sampled()
@@ -78,7 +78,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	for _, lr := range lg.resources {
 		why := lr.reason
 		if lr.lacks != "" {
-			why, rep.Lacks = lr.lacks, cmp.Or(rep.Lacks, lr.def.Name+": "+lr.lacks)
+			why, rep.Missing = lr.lacks, cmp.Or(rep.Missing, lr.def.Name+": "+lr.lacks)
 		}
 		if lr.soft != "" {
 			why, rep.Soft = lr.soft, rep.Soft || lr.def.Address

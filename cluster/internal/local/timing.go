@@ -16,7 +16,7 @@ func (ln *Node) leaseRenewed() {
 
 // confirmedTiming returns the step of a change that this node confirms, or 0.
 func (ln *Node) confirmedTiming() uint64 {
-	if l := ln.consensus.Log; l.HasState() && l.State.Retiming() && l.State.Timing == ln.leaseTiming {
+	if l := ln.consensus.Log; l.HasState() && l.State.TimingIsChanging() && l.State.Timing == ln.leaseTiming {
 		return ln.leaseTiming.Index
 	}
 	return 0

@@ -12,20 +12,20 @@ import (
 // Until the log has decided that, a node leaves alone what it finds, as if the group were unmanaged. No lease,
 // lifetime or watchdog would end it there. So the silence of such a node proves nothing, as in maintenance.
 
-// adoption is the state of a group that may still be adopted.
-type adoption struct {
+// Adoption is the state of a group that may still be adopted.
+type Adoption struct {
 	Open  bool     `json:"open,omitempty"`  // it has never had an owner, and its adoption was not refused
 	Found []string `json:"found,omitempty"` // the nodes that have reported a part of it, and leave that alone
 	Only  string   `json:"only,omitempty"`  // if set, the other nodes stop their parts
 }
 
 // OpenTo reports whether the node is to leave alone what it finds.
-func (a *adoption) OpenTo(node string) bool { return a.Open && (a.Only == "" || a.Only == node) }
+func (a *Adoption) OpenTo(node string) bool { return a.Open && (a.Only == "" || a.Only == node) }
 
-func (a *adoption) FoundOn(node string) bool { return slices.Contains(a.Found, node) }
+func (a *Adoption) FoundOn(node string) bool { return slices.Contains(a.Found, node) }
 
 // forget is for a node that has been off.
-func (a *adoption) forget(node string) {
+func (a *Adoption) forget(node string) {
 	a.Found = slices.DeleteFunc(a.Found, func(n string) bool { return n == node })
 }
 
@@ -33,7 +33,7 @@ func (a *adoption) forget(node string) {
 // node that has left it alone counts again when that node knows of this entry.
 func (s *State) closeAdoption(index uint64, g *Group, only string) {
 	was := g.Adoption
-	g.Adoption = adoption{Open: only != "", Only: only}
+	g.Adoption = Adoption{Open: only != "", Only: only}
 	for _, node := range was.Found {
 		if node == only {
 			g.Adoption.Found = []string{node}
@@ -54,49 +54,49 @@ func (s *State) closeForFormerHolders(index uint64) {
 	}
 }
 
-// OnlyFinds reports whether a node owns nothing, and leaves a group alone. It is not fenced for its silence:
+// HasOnlyUnadopted reports whether a node owns nothing, and leaves a group alone. It is not fenced for its silence:
 // its daemon may have been stopped, with the other manager still in charge.
-func (s *State) OnlyFinds(node string) bool {
+func (s *State) HasOnlyUnadopted(node string) bool {
 	return slices.ContainsFunc(s.OrderedGroups(), func(g *Group) bool { return g.Adoption.FoundOn(node) }) &&
 		!slices.ContainsFunc(s.OrderedGroups(), func(g *Group) bool { return g.MayRunOn(node) })
 }
 
-// FoundRecord says that Node has found a part of Group running, and leaves it unmanaged.
-type FoundRecord struct {
-	Group string `json:"g,omitempty"`
-	Node  string `json:"n,omitempty"`
-	Why   string `json:"y,omitempty"`
+// FoundRunningRecord says that Node has found a part of Group running, and leaves it unmanaged.
+type FoundRunningRecord struct {
+	Group  string `json:"g,omitempty"`
+	Node   string `json:"n,omitempty"`
+	Reason string `json:"y,omitempty"`
 }
 
-func (r *FoundRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+func (r *FoundRunningRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
 	if g == nil || !g.Adoption.OpenTo(r.Node) || g.Adoption.FoundOn(r.Node) {
 		return api.Notice{}, false
 	}
 	g.Adoption.Found = append(g.Adoption.Found, r.Node)
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeFoundRunning, Group: r.Group, Node: r.Node, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeFoundRunning, Group: r.Group, Node: r.Node, Text: r.Reason}
 	return n, true
 }
 
-// UnadoptedRecord has all nodes but Node stop what they have found of Group.
-type UnadoptedRecord struct {
-	Group   string   `json:"g,omitempty"`
-	Node    string   `json:"n,omitempty"`  // may be empty
-	Doubted []string `json:"dn,omitempty"` // nodes with a primary that the log does not know of
-	Why     string   `json:"y,omitempty"`
+// RefuseAdoptionRecord has all nodes but Node stop what they have found of Group.
+type RefuseAdoptionRecord struct {
+	Group           string   `json:"g,omitempty"`
+	Node            string   `json:"n,omitempty"`  // may be empty
+	MayHaveDiverged []string `json:"dn,omitempty"` // nodes with a primary that the log does not know of
+	Reason          string   `json:"y,omitempty"`
 }
 
-func (r *UnadoptedRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+func (r *RefuseAdoptionRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
 	if g == nil || !g.Adoption.Open {
 		return api.Notice{}, false
 	}
-	for _, node := range r.Doubted {
-		g.DoubtDatabase(node)
+	for _, node := range r.MayHaveDiverged {
+		g.markMayHaveDiverged(node)
 	}
 	s.closeAdoption(at.index, g, r.Node)
 
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeUnadopted, Group: r.Group, Node: r.Node, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeUnadopted, Group: r.Group, Node: r.Node, Text: r.Reason}
 	if !g.hasNewDatabase() {
 		n.Level = api.LevelWarn
 	}

@@ -21,7 +21,7 @@ func TestLevelOfUnadopted(t *testing.T) {
 	} {
 		c.group.Adoption.Open = true
 		s := &State{Nodes: map[string]*Node{}, Groups: map[string]*Group{"g": &c.group}}
-		record := &UnadoptedRecord{Group: "g", Why: "found"}
+		record := &RefuseAdoptionRecord{Group: "g", Reason: "found"}
 		if n, ok := record.apply(s, entryInfo{index: 1}); !ok || n.Level != c.want {
 			t.Errorf("%s: level %q, applied %t; want %q", name, n.Level, ok, c.want)
 		}

@@ -27,7 +27,7 @@ func (s *State) Prerequisites(g *Group) (all []*Group) {
 }
 
 // Dependents returns the groups that name g in after. Callers must not modify the slice.
-func (s *State) Dependents(g *Group) []*Group { return s.Listed().dependents[g.Spec.Name] }
+func (s *State) Dependents(g *Group) []*Group { return s.index().dependents[g.Spec.Name] }
 
 // StoppedWith returns a group that is stopped by order, and that g runs after; or "".
 func (s *State) StoppedWith(g *Group) string {
@@ -76,8 +76,8 @@ func (s *State) interruptAfterHeal(kept *Group) {
 
 // InterruptRecord has the dependents of Group stopped. It adds nothing to the history: their releases do.
 type InterruptRecord struct {
-	Group string `json:"g,omitempty"`
-	Why   string `json:"y,omitempty"` // what has happened to Group
+	Group  string `json:"g,omitempty"`
+	Reason string `json:"y,omitempty"` // what has happened to Group
 }
 
 func (r *InterruptRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
@@ -85,6 +85,6 @@ func (r *InterruptRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	if g == nil {
 		return api.Notice{}, false
 	}
-	s.interruptDependents(g, r.Why)
+	s.interruptDependents(g, r.Reason)
 	return api.Notice{}, true
 }

@@ -18,7 +18,7 @@ func (s *State) DependentsStopTime(g *Group, extra time.Duration, known map[*Gro
 
 // OwnsPrerequisite reports whether a node owns a group that has dependents.
 func (s *State) OwnsPrerequisite(node string) bool {
-	for name := range s.Listed().dependents {
+	for name := range s.index().dependents {
 		if g := s.Groups[name]; g != nil && g.Owner == node {
 			return true
 		}

@@ -15,10 +15,10 @@ func (s *State) OnlyVoters(one, other string) bool {
 // owned have no owner. Groups of other nodes keep running, but may not start.
 func (s *State) AssumeStale(node, peer string) {
 	for name, ns := range s.Nodes {
-		ns.In = ns.In || ns.EverJoined && name != peer && name != node
+		ns.Joined = ns.Joined || ns.EverJoined && name != peer && name != node
 	}
 	for _, g := range s.Groups {
-		g.DoubtDatabase(peer)
+		g.markMayHaveDiverged(peer)
 		switch g.Owner {
 		case "":
 		case node:

@@ -29,7 +29,7 @@ func hardApart(groups []config.Group) map[string][]string {
 }
 
 // ApartFrom returns the names of the groups that must not share a node with this one.
-func (s *State) ApartFrom(name string) []string { return s.Listed().hardApart[name] }
+func (s *State) ApartFrom(name string) []string { return s.index().hardApart[name] }
 
 // ownsApart reports whether a node owns a group that must be apart from this one.
 func (s *State) ownsApart(name, node string) bool {

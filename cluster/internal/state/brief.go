@@ -5,7 +5,7 @@ package state
 
 // WitnessState is what only the state of a witness has.
 type WitnessState struct {
-	Briefed      uint64 `json:"briefed"`                // the entry after which the coordinator had this state
+	StateIndex   uint64 `json:"briefed"`                // the entry after which the coordinator had this state
 	Introduction []byte `json:"introduction,omitempty"` // sealed; see roster.introduce
 	Snapshot     []byte `json:"snapshot,omitempty"`     // sealed: the whole state at the start of the witness's log
 	Key          string `json:"key,omitempty"`          // the KeyMark of Snapshot
@@ -23,7 +23,7 @@ func (s *State) Public(after uint64) *State {
 		p.Pending = &PendingConfig{Index: c.Index, Config: *c.Config.Public(), Digest: c.Digest}
 	}
 	for name, n := range s.Nodes {
-		p.Nodes[name] = &Node{RaftID: n.RaftID, In: n.In, Boot: n.Boot, Start: n.Start, EverJoined: n.EverJoined, Standby: n.Standby,
+		p.Nodes[name] = &Node{RaftID: n.RaftID, Joined: n.Joined, Boot: n.Boot, Start: n.Start, EverJoined: n.EverJoined, Standby: n.Standby,
 			Maintenance: n.Maintenance, FencedBoot: n.FencedBoot, Retired: n.Retired, Forgotten: n.Forgotten, Predecessor: n.Predecessor}
 	}
 	for _, n := range s.History {

@@ -19,10 +19,10 @@ type PendingConfig struct {
 // digestsKept is how many earlier configurations are recognised in a node's file.
 const digestsKept = 256
 
-// AnswerInstead returns the answer to a configuration that is not to be put in force, or nil.
+// RejectConfig returns the answer to a configuration that is not to be put in force, or nil.
 // The coordinator asks when it gets the order. Every node asks again when it applies the entry,
 // because another configuration may have got into the log in between.
-func (s *State) AnswerInstead(o *api.Order) *api.OrderResult {
+func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
 	const ways = "; haven configure diff shows what it would change. " +
 		"To put it in force all the same: haven configure reload --force; to discard it: haven configure restore"
 	switch {
@@ -43,13 +43,13 @@ func (s *State) AnswerInstead(o *api.Order) *api.OrderResult {
 	return nil
 }
 
-// Offer makes a configuration pending. If the voters stay the same it is in force at once,
+// offer makes a configuration pending. If the voters stay the same it is in force at once,
 // because a majority of them has stored this entry.
-func (s *State) Offer(index uint64, o *api.Order) {
+func (s *State) offer(index uint64, o *api.Order) {
 	s.cancelPending(index, o.Config)
 	s.Pending = &PendingConfig{Index: index, Config: *o.Config, Digest: o.Digest, Source: o.Source}
 	if slices.Equal(s.Config.Voters(), o.Config.Voters()) {
-		s.Activate(index)
+		s.activate(index)
 	}
 }
 
@@ -67,8 +67,8 @@ func (s *State) cancelPending(index uint64, next *config.Cluster) {
 	}
 }
 
-// Activate puts the pending configuration in force.
-func (s *State) Activate(index uint64) {
+// activate puts the pending configuration in force.
+func (s *State) activate(index uint64) {
 	p := s.Pending
 	s.Pending = nil
 	if s.Digest != p.Digest {
@@ -77,20 +77,20 @@ func (s *State) Activate(index uint64) {
 	}
 	s.Source = p.Source
 	for name, ns := range s.Nodes {
-		if old := s.Config.Watchdog.EffectiveStopTime(); ns.In && p.Config.Watchdog.EffectiveStopTime() < old {
-			ns.OldStopTime = oldStopTime{Length: max(old, ns.OldStopTime.Length), Index: index}
+		if old := s.Config.Watchdog.EffectiveStopTime(); ns.Joined && p.Config.Watchdog.EffectiveStopTime() < old {
+			ns.OldStopTime = OldStopTime{Length: max(old, ns.OldStopTime.Length), Index: index}
 		}
-		if ns.In && WatchdogFenced(&p.Config, name) && !WatchdogFenced(&s.Config, name) {
+		if ns.Joined && WatchdogFenced(&p.Config, name) && !WatchdogFenced(&s.Config, name) {
 			ns.SelfFenceIndex = index // until the node applies this, it may keep its groups and feed its watchdog
 		}
 	}
 	for _, old := range s.Config.Nodes {
 		if _, stays := p.Config.Node(old.Name); !stays {
-			s.EnsureNode(old.Name).Retired, s.EnsureNode(old.Name).Devices = &old, s.Config.Devices(old.Name)
+			s.ensureNode(old.Name).Retired, s.ensureNode(old.Name).Devices = &old, s.Config.Devices(old.Name)
 		}
 	}
 	for _, n := range p.Config.Nodes {
-		s.EnsureNode(n.Name).Retired, s.EnsureNode(n.Name).Devices = nil, nil
+		s.ensureNode(n.Name).Retired, s.ensureNode(n.Name).Devices = nil, nil
 	}
 	s.configure(index, &p.Config, p.Digest)
 }
@@ -109,7 +109,7 @@ func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 	s.keepTiming(index, c)
 	s.Config, s.ConfigIndex, s.Digest = *c, index, digest
 	s.forgetServers()
-	s.list = nil
+	s.indexCache = nil
 	for _, g := range s.Groups {
 		if _, ok := s.Configured(g.Spec.Name); !ok {
 			g.Removed, g.Wanted = true, false
@@ -148,7 +148,7 @@ func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 	for name, d := range databases {
 		s.Groups[name].Database = d
 	}
-	s.list, s.QuorumCache, s.pairs = nil, nil, nil
+	s.indexCache, s.quorumCache, s.pairCache = nil, nil, nil
 	s.closeForFormerHolders(index)
 }
 
@@ -181,24 +181,24 @@ func (g *Group) keepOldResources(next []config.Resource) {
 	g.Old = slices.DeleteFunc(g.Old, func(r config.Resource) bool { return in(r, next) })
 }
 
-// GivesWay reports whether a node is to lose its vote, and so leaves the lead to the others.
-func (s *State) GivesWay(node string) bool {
+// IsLosingVote reports whether a node is to lose its vote, and so leaves the lead to the others.
+func (s *State) IsLosingVote(node string) bool {
 	ns := s.Nodes[node]
 	return ns != nil && (ns.Retired != nil || s.HasBorrowedVote(node))
 }
 
-// ActivateRecord puts the pending configuration in force.
-type ActivateRecord struct {
-	Prev uint64 `json:"p,omitempty"` // the entry of that configuration
-	Why  string `json:"y,omitempty"`
+// ActivateConfigRecord puts the pending configuration in force.
+type ActivateConfigRecord struct {
+	Prev   uint64 `json:"p,omitempty"` // the entry of that configuration
+	Reason string `json:"y,omitempty"`
 }
 
-func (r *ActivateRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+func (r *ActivateConfigRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if s.Pending == nil || s.Pending.Index != r.Prev {
 		return api.Notice{}, false
 	}
-	s.Activate(at.index)
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeActivate, Text: r.Why}, true
+	s.activate(at.index)
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeActivate, Text: r.Reason}, true
 }
 
 // WithConfig returns a deep copy of the state in which the entry index has put next in force, for a dry run.
@@ -208,9 +208,9 @@ func (s *State) WithConfig(index uint64, next *config.Cluster) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	preview.Offer(index, &api.Order{Config: next, Digest: s.Digest})
+	preview.offer(index, &api.Order{Config: next, Digest: s.Digest})
 	if preview.Pending != nil {
-		preview.Activate(index)
+		preview.activate(index)
 	}
 	return preview, nil
 }

@@ -30,8 +30,8 @@ type Database struct {
 	Electing    bool `json:"electing,omitempty"`    // all servers are to detach, and tell their positions
 	Uncontested bool `json:"uncontested,omitempty"` // at the promotion, all other nodes were known to have stopped the group
 	Failed      bool `json:"failed,omitempty"`      // the primary has failed since its promotion
-	// Doubted lists the nodes that may have gone on in another lineage, which this log knows nothing of.
-	Doubted []replication.Machine `json:"doubted,omitempty"`
+	// MayHaveDiverged lists the nodes that may have gone on in another lineage, which this log knows nothing of.
+	MayHaveDiverged []replication.Machine `json:"doubted,omitempty"`
 	// Diverged is a copy that was also written during a partition, until it is in sync again.
 	Diverged *api.DivergedCopy `json:"diverged,omitempty"`
 }
@@ -66,8 +66,8 @@ func laterVersion(a, b Version) Version {
 	return a
 }
 
-// shelvedDatabase is the record of a database that is in no group now. Removing a line does not bring an old copy up to date.
-type shelvedDatabase struct {
+// ShelvedDatabase is the record of a database that is in no group now. Removing a line does not bring an old copy up to date.
+type ShelvedDatabase struct {
 	Of config.Resource `json:"of"`
 	Database
 }
@@ -115,10 +115,10 @@ func (d *Database) lose(index uint64, node string) {
 	if d.Primary.Is(node) {
 		d.Primary.Lost = true
 	}
-	d.Doubted = slices.Clone(d.Doubted)
-	for i, doubted := range d.Doubted {
+	d.MayHaveDiverged = slices.Clone(d.MayHaveDiverged)
+	for i, doubted := range d.MayHaveDiverged {
 		if doubted.Is(node) {
-			d.Doubted[i].Lost = true
+			d.MayHaveDiverged[i].Lost = true
 		}
 	}
 }
@@ -144,14 +144,14 @@ func (s *State) carryDatabases(index uint64, next *config.Cluster) map[string]Da
 		if has {
 			carried[def.Name] = d
 		}
-		if !SameDatabase(old, now) && (!d.Primary.IsZero() || d.Doubted != nil) {
-			s.Shelved = append(s.Shelved, shelvedDatabase{Of: config.Resource{Agent: old.Agent, Args: []string{old.DatabaseUnit()}}, Database: d})
+		if !SameDatabase(old, now) && (!d.Primary.IsZero() || d.MayHaveDiverged != nil) {
+			s.Shelved = append(s.Shelved, ShelvedDatabase{Of: config.Resource{Agent: old.Agent, Args: []string{old.DatabaseUnit()}}, Database: d})
 		}
 		g.Database = Database{}
 	}
 	for i := range next.Groups {
 		res, has := next.Groups[i].Database()
-		if k := slices.IndexFunc(s.Shelved, func(x shelvedDatabase) bool { return has && SameDatabase(x.Of, res) }); k >= 0 {
+		if k := slices.IndexFunc(s.Shelved, func(x ShelvedDatabase) bool { return has && SameDatabase(x.Of, res) }); k >= 0 {
 			d := s.Shelved[k].Database
 			if now, ok := carried[next.Groups[i].Name]; ok && now.Identity == d.Identity && !d.Version.After(now.Version) {
 				d = now // the same servers have gone on under another name
@@ -163,10 +163,10 @@ func (s *State) carryDatabases(index uint64, next *config.Cluster) map[string]Da
 	return carried
 }
 
-// DoubtDatabase records that a node may have changed the record, and written, in another lineage.
-func (g *Group) DoubtDatabase(node string) {
-	if d := &g.Database; g.HasDatabase() && slices.Contains(g.Spec.Nodes, node) && !slices.Contains(d.Doubted, replication.On(node)) {
-		d.Doubted = append(slices.Clip(d.Doubted), replication.On(node))
+// markMayHaveDiverged records that a node may have changed the record, and written, in another lineage.
+func (g *Group) markMayHaveDiverged(node string) {
+	if d := &g.Database; g.HasDatabase() && slices.Contains(g.Spec.Nodes, node) && !slices.Contains(d.MayHaveDiverged, replication.On(node)) {
+		d.MayHaveDiverged = append(slices.Clip(d.MayHaveDiverged), replication.On(node))
 	}
 }
 
@@ -174,7 +174,7 @@ func (g *Group) DoubtDatabase(node string) {
 // behind. That one may have one more change, which was never committed.
 func (s *State) OutdateOtherLineages() {
 	for _, d := range s.Databases() {
-		if len(d.Doubted) == 0 {
+		if len(d.MayHaveDiverged) == 0 {
 			d.Version.Changes += 2
 		}
 	}
@@ -184,9 +184,9 @@ func (s *State) OutdateOtherLineages() {
 // has no such record. kept means that it goes on with the group. It returns a text for the history, or "".
 func (g *Group) meetDatabase(index uint64, node string, former *Database, kept bool) string {
 	d := &g.Database
-	doubted := slices.Contains(d.Doubted, replication.On(node))
+	doubted := slices.Contains(d.MayHaveDiverged, replication.On(node))
 	if former != nil || d.Primary.IsZero() || d.Primary.Is(node) {
-		d.Doubted = slices.DeleteFunc(slices.Clone(d.Doubted), func(m replication.Machine) bool { return m.Is(node) })
+		d.MayHaveDiverged = slices.DeleteFunc(slices.Clone(d.MayHaveDiverged), func(m replication.Machine) bool { return m.Is(node) })
 	}
 	switch {
 	case former == nil && doubted && d.Primary.Is(node):
@@ -195,7 +195,7 @@ func (g *Group) meetDatabase(index uint64, node string, former *Database, kept b
 	case kept, former.Version.After(d.Version) && (g.Owner == "" || !g.Wanted || former.Primary.Is(g.Owner)):
 		// Positions cannot be compared across two histories, so only the primary counts.
 		*d = Database{Index: index, Version: laterVersion(d.Version, former.Version), Primary: former.Primary, Identity: former.Identity,
-			Set: replication.Set{WaitFor: former.WaitFor}, Doubted: d.Doubted}
+			Set: replication.Set{WaitFor: former.WaitFor}, MayHaveDiverged: d.MayHaveDiverged}
 	case former.Primary.Is(node) && slices.Contains(d.InSync, node):
 		d.countOnPrimary(index)
 	}
@@ -207,8 +207,8 @@ func (g *Group) meetDatabase(index uint64, node string, former *Database, kept b
 		g.Spec.Name, d.Primary, FormatMillis(d.Diverged.Kept), d.Diverged.Node, FormatMillis(d.Diverged.Served))
 }
 
-// meetDatabases is the part of a InRecord for databases. It adds to the notice.
-func (s *State) meetDatabases(index uint64, r *InRecord, n *api.Notice) {
+// meetDatabases is the part of a JoinRecord for databases. It adds to the notice.
+func (s *State) meetDatabases(index uint64, r *JoinRecord, n *api.Notice) {
 	for _, g := range s.OrderedGroups() {
 		if !g.HasDatabase() || g.Removed {
 			continue
@@ -228,7 +228,7 @@ type SynchronousRecord struct {
 	Prev     uint64          `json:"p,omitempty"` // the Index of the database
 	Identity string          `json:"id,omitempty"`
 	Set      replication.Set `json:"set,omitzero"`
-	Why      string          `json:"y,omitempty"`
+	Reason   string          `json:"y,omitempty"`
 }
 
 func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -247,7 +247,7 @@ func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if d.Diverged != nil && slices.Contains(d.InSync, d.Diverged.Node) {
 		d.Diverged = nil
 	}
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeSynchronous, Group: r.Group, Node: r.Node, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeSynchronous, Group: r.Group, Node: r.Node, Text: r.Reason}
 	n.Resource = r.Resource
 	return n, true
 }

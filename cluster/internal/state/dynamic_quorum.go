@@ -13,15 +13,15 @@ import (
 // QuorumConfig returns the configuration that decides about quorum: the one in force or, if only
 // two voters remain, a copy in which only they vote.
 func (s *State) QuorumConfig() *config.Cluster {
-	if s.QuorumCache == nil {
-		s.QuorumCache = &s.Config
+	if s.quorumCache == nil {
+		s.quorumCache = &s.Config
 		if left := s.RemainingVoters(); len(left) == 2 && len(s.Voters) <= 2 && len(s.Config.Voters()) > 2 {
-			if p := s.Pair(left); p.Why == "" {
-				s.QuorumCache = p.as
+			if p := s.Pair(left); p.Reason == "" {
+				s.quorumCache = p.config
 			}
 		}
 	}
-	return s.QuorumCache
+	return s.quorumCache
 }
 
 // RemainingVoters returns the configured voters that still vote, plus the peer of a sole
@@ -32,26 +32,26 @@ func (s *State) RemainingVoters() []string {
 	})
 }
 
-// pair is the configuration reduced to two voters.
-type pair struct {
-	as  *config.Cluster
-	Why string // why neither may go on alone; empty if both may
+// Pair is the configuration reduced to two voters.
+type Pair struct {
+	config *config.Cluster
+	Reason string // why neither may go on alone; empty if both may
 }
 
 // Pair checks whether two nodes of a larger cluster may act as a two-node cluster. That
 // configuration must be valid, so groups that require quorum or fencing stay safe.
-func (s *State) Pair(nodes []string) pair {
+func (s *State) Pair(nodes []string) Pair {
 	key := strings.Join(nodes, " ")
-	p, known := s.pairs[key]
+	p, known := s.pairCache[key]
 	if !known {
-		p.as, p.Why = s.Config.Pair(nodes[0], nodes[1])
+		p.config, p.Reason = s.Config.Pair(nodes[0], nodes[1])
 		if s.Config.TwoNode == config.StopAlone {
-			p.Why = `two_node = "stop"`
+			p.Reason = `two_node = "stop"`
 		}
-		if s.pairs == nil {
-			s.pairs = map[string]pair{}
+		if s.pairCache == nil {
+			s.pairCache = map[string]Pair{}
 		}
-		s.pairs[key] = p
+		s.pairCache[key] = p
 	}
 	return p
 }

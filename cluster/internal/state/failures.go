@@ -140,20 +140,20 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// ExpireRecord clears the failures of a resource on Node.
-type ExpireRecord struct {
+// ExpireFailuresRecord clears the failures of a resource on Node.
+type ExpireFailuresRecord struct {
 	Group    string `json:"g,omitempty"`
 	Resource string `json:"m,omitempty"` // empty: all of them, and Group.FencedNode too
 	Node     string `json:"n,omitempty"`
-	Why      string `json:"y,omitempty"`
+	Reason   string `json:"y,omitempty"`
 }
 
-func (r *ExpireRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
 	if g == nil {
 		return api.Notice{}, false
 	}
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeExpire, Group: r.Group, Node: r.Node, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeExpire, Group: r.Group, Node: r.Node, Text: r.Reason}
 	cleared := g.ClearFailures(r.Resource, r.Node)
 	if r.Resource == "" && g.FencedNode == r.Node {
 		g.FencedNode = ""

@@ -24,7 +24,7 @@ func (s *State) RaceDelay(self, boot, peer string) time.Duration {
 		factor = 4 // the log wants this node fenced
 	}
 	later, fewer := s.Config.Rank(self) > s.Config.Rank(peer), mine < theirs
-	if s.Retiming() {
+	if s.TimingIsChanging() {
 		fewer = later
 	}
 	if fewer {
@@ -40,7 +40,7 @@ func (s *State) RaceDelay(self, boot, peer string) time.Duration {
 // timing it is the longest since the change began.
 func (s *State) RaceUnit() time.Duration {
 	unit := max(s.Config.FenceDelay, s.Config.Deadtime)
-	if s.Retiming() {
+	if s.TimingIsChanging() {
 		return max(unit, s.OldRaceUnit)
 	}
 	return unit

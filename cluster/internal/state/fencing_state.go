@@ -17,14 +17,14 @@ type FenceJob struct {
 	Boot     string `json:"boot"`               // the target's boot id
 	Executor string `json:"executor,omitempty"` // the node that is trying now, if any
 	Start    string `json:"start,omitempty"`    // of the executor's daemon; a restarted one does not know the attempt
-	Why      string `json:"why"`
+	Cause    string `json:"why"`
 	Group    string `json:"group,omitempty"` // whose failure is the reason, if any
 	By       string `json:"by,omitempty"`
 	// EvenIfOnline means that the node is fenced although it answers: by order, or because a resource
 	// cannot be stopped.
 	EvenIfOnline bool   `json:"even_if_online,omitempty"`
 	Tries        int    `json:"tries,omitempty"`  // failed attempts
-	Reason       string `json:"reason,omitempty"` // of the newest failure
+	LastError    string `json:"reason,omitempty"` // of the newest failure
 }
 
 // fencedFor remembers the group for which an online node is fenced.
@@ -76,13 +76,13 @@ func (s *State) fencedAlready(but string) (group, node string) {
 // MayBeRunning reports whether the node may be running something in that boot: it is in, or is
 // configured and has never joined.
 func (n *Node) MayBeRunning(boot string) bool {
-	return n != nil && n.Boot == boot && (n.In || !n.EverJoined)
+	return n != nil && n.Boot == boot && (n.Joined || !n.EverJoined)
 }
 
-// MarkOff records that a node is off, and runs nothing from its last known boot.
-func (s *State) MarkOff(node string, ns *Node) {
+// markOff records that a node is off, and runs nothing from its last known boot.
+func (s *State) markOff(node string, ns *Node) {
 	ns.FencedBoot = ns.Boot
-	ns.In, ns.EverJoined, ns.Fencing, ns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = false, true, nil, 0, 0, 0, oldStopTime{}
+	ns.Joined, ns.EverJoined, ns.Fencing, ns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = false, true, nil, 0, 0, 0, OldStopTime{}
 	s.unblock(node)
 }
 
@@ -105,7 +105,7 @@ func (s *State) rebooted(node, boot string, ns *Node) {
 			g.endedOn(node)
 		}
 	}
-	ns.Fencing, ns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = nil, 0, 0, 0, oldStopTime{}
+	ns.Fencing, ns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = nil, 0, 0, 0, OldStopTime{}
 }
 
 func (s *State) fenceNode(o *appliedOrder) {
@@ -116,7 +116,7 @@ func (s *State) fenceNode(o *appliedOrder) {
 	case !s.executorLeft(o.Node):
 		o.notice.Text = o.Node + " is not fenced: every other node is to be fenced itself"
 	case ns.MayBeRunning(ns.Boot):
-		ns.Fencing = &FenceJob{Index: o.index, Boot: ns.Boot, Why: "ordered by " + o.By, By: o.By, EvenIfOnline: true}
+		ns.Fencing = &FenceJob{Index: o.index, Boot: ns.Boot, Cause: "ordered by " + o.By, By: o.By, EvenIfOnline: true}
 	}
 }
 
@@ -127,7 +127,7 @@ func (s *State) confirmOff(o *appliedOrder) {
 	}
 	o.notice.Level, o.notice.Text = api.LevelWarn, o.Node+" is off: confirmed by an operator"
 	if ns.MayBeRunning(ns.Boot) {
-		s.MarkOff(o.Node, ns)
+		s.markOff(o.Node, ns)
 	}
 	s.unblock(o.Node)
 }
@@ -143,7 +143,7 @@ func (s *State) forgetNode(o *appliedOrder) {
 // executorLeft reports whether another node is in and is not to be fenced itself.
 func (s *State) executorLeft(target string) bool {
 	for name, n := range s.Nodes {
-		if name != target && n.In && n.Fencing == nil {
+		if name != target && n.Joined && n.Fencing == nil {
 			return true
 		}
 	}
@@ -167,7 +167,7 @@ type FenceRecord struct {
 	Executor     string `json:"e,omitempty"` // empty if the node resets itself
 	Group        string `json:"g,omitempty"` // whose failure is the reason, if any
 	EvenIfOnline bool   `json:"l,omitempty"` // see FenceJob
-	Why          string `json:"y,omitempty"`
+	Reason       string `json:"y,omitempty"`
 }
 
 func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -176,14 +176,14 @@ func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if !ns.MayBeRunning(r.Boot) || executor.Fencing != nil {
 		return api.Notice{}, false // a target must not be an executor, or two nodes could fence each other
 	}
-	next := FenceJob{Boot: r.Boot, Why: r.Why, Group: r.Group, EvenIfOnline: r.EvenIfOnline}
+	next := FenceJob{Boot: r.Boot, Cause: r.Reason, Group: r.Group, EvenIfOnline: r.EvenIfOnline}
 	switch {
 	case ns.Fencing == nil && r.Prev != 0, ns.Fencing != nil && ns.Fencing.Index != r.Prev:
 		return api.Notice{}, false
 	case ns.Fencing != nil:
 		next = *ns.Fencing
 		if next.Executor != "" {
-			next.Tries, next.Reason = next.Tries+1, next.Executor+" was lost before it reported the result"
+			next.Tries, next.LastError = next.Tries+1, next.Executor+" was lost before it reported the result"
 		}
 	}
 	if r.EvenIfOnline {
@@ -193,16 +193,16 @@ func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	ns.Fencing = &next
 
 	n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeFencing, Fence: api.FenceDecided, Group: r.Group, Node: r.Node}
-	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Why)
+	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Cause)
 	if next.Tries > 0 {
 		n.Text += fmt.Sprintf(" (try %d)", next.Tries+1)
 	}
 	return n, true
 }
 
-// FencedRecord is the result of an attempt. It counts only for the targeted boot: a late success proves
+// FenceResultRecord is the result of an attempt. It counts only for the targeted boot: a late success proves
 // nothing about the next one.
-type FencedRecord struct {
+type FenceResultRecord struct {
 	Node         string `json:"n,omitempty"`
 	Boot         string `json:"b,omitempty"`
 	Prev         uint64 `json:"p,omitempty"` // the entry of the attempt, or 0
@@ -210,10 +210,10 @@ type FencedRecord struct {
 	Off          bool   `json:"x,omitempty"` // the attempt has succeeded
 	Group        string `json:"g,omitempty"` // whose failure is the reason, if any
 	EvenIfOnline bool   `json:"l,omitempty"` // see FenceJob
-	Why          string `json:"y,omitempty"`
+	Reason       string `json:"y,omitempty"`
 }
 
-func (r *FencedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+func (r *FenceResultRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	ns := s.Nodes[r.Node]
 	if !ns.MayBeRunning(r.Boot) || r.Prev != 0 && (ns.Fencing == nil || ns.Fencing.Index != r.Prev) {
 		return api.Notice{}, false
@@ -221,27 +221,27 @@ func (r *FencedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	n := api.Notice{Kind: api.NoticeFencing, Group: r.Group, Node: r.Node}
 	if !r.Off {
 		ns.Fencing.Tries++
-		ns.Fencing.Executor, ns.Fencing.Reason = "", r.Why
+		ns.Fencing.Executor, ns.Fencing.LastError = "", r.Reason
 		n.Level, n.Fence = api.LevelError, api.FenceFailed
 		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; "+
 			"groups that require fencing are not moved (if you have made sure that %s is off: `haven node confirm-fenced %s`)",
-			r.Node, r.Executor, r.Why, r.Node, r.Node)
+			r.Node, r.Executor, r.Reason, r.Node, r.Node)
 		return n, true
 	}
 	if r.EvenIfOnline {
 		s.fencedFor(r.Group, r.Node)
 	}
-	s.MarkOff(r.Node, ns)
+	s.markOff(r.Node, ns)
 	n.Level, n.Fence = api.LevelWarn, api.FenceSucceeded
-	n.Text = fmt.Sprintf("%s has been fenced: %s", r.Node, r.Why)
+	n.Text = fmt.Sprintf("%s has been fenced: %s", r.Node, r.Reason)
 	return n, true
 }
 
 // CancelFenceRecord cancels fencing that is no longer needed, unless an operator ordered it.
 type CancelFenceRecord struct {
-	Node string `json:"n,omitempty"`
-	Prev uint64 `json:"p,omitempty"` // the entry of the current attempt
-	Why  string `json:"y,omitempty"`
+	Node   string `json:"n,omitempty"`
+	Prev   uint64 `json:"p,omitempty"` // the entry of the current attempt
+	Reason string `json:"y,omitempty"`
 }
 
 func (r *CancelFenceRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
@@ -250,7 +250,7 @@ func (r *CancelFenceRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	ns.Fencing = nil
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeFencing, Node: r.Node, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeFencing, Node: r.Node, Text: r.Reason}
 	n.Fence = api.FenceCancelled
 	return n, true
 }

@@ -29,7 +29,7 @@ func (s *State) FormAlone(node string) {
 // They join as learners when they come up.
 func (s *State) FormWithout(confirmedOff map[string]bool) {
 	for name := range confirmedOff {
-		ns := s.EnsureNode(name)
+		ns := s.ensureNode(name)
 		s.Voters = slices.DeleteFunc(s.Voters, func(id uint64) bool { return id == ns.RaftID })
 		ns.RaftID = 0
 		ns.EverJoined = true
@@ -43,25 +43,25 @@ func (s *State) FormWithout(confirmedOff map[string]bool) {
 
 // ConfirmPeerOff records that the peer has been fenced, or that an operator has confirmed it to be off.
 func (s *State) ConfirmPeerOff(peer string) {
-	if ns := s.EnsureNode(peer); ns.MayBeRunning(ns.Boot) {
-		s.MarkOff(peer, ns)
+	if ns := s.ensureNode(peer); ns.MayBeRunning(ns.Boot) {
+		s.markOff(peer, ns)
 	}
 }
 
 // RevokeRaftID leaves a node out of the new lineage. It gets a new id when it returns.
-func (s *State) RevokeRaftID(node string) { s.EnsureNode(node).RaftID = 0 }
+func (s *State) RevokeRaftID(node string) { s.ensureNode(node).RaftID = 0 }
 
 // EvictPeer is like RevokeRaftID, but the peer must also join again, and so report the groups that it runs.
 func (s *State) EvictPeer(peer string) {
 	s.RevokeRaftID(peer)
-	s.EnsureNode(peer).Start = ""
+	s.ensureNode(peer).Start = ""
 }
 
 // Fork begins a new lineage whose only voter is node, with the given raft id. absentPeer is the other one
 // of two nodes, or "".
 func (s *State) Fork(lineage, node string, id uint64, absentPeer string) {
-	s.ForkLineage(lineage)
-	s.EnsureNode(node).RaftID = id
+	s.forkLineage(lineage)
+	s.ensureNode(node).RaftID = id
 	s.Voters = []uint64{id}
 	s.Learners = nil
 	s.PairIndex = 0
@@ -92,10 +92,10 @@ func (s *State) Recover(r Recovery) {
 			continue
 		}
 		// The lost majority may have admitted any node. Each joins again, and reports what it runs.
-		ns.In = ns.In || ns.EverJoined
+		ns.Joined = ns.Joined || ns.EverJoined
 		ns.Start = ""
 		if r.ConfirmedOff(name) {
-			s.MarkOff(name, ns)
+			s.markOff(name, ns)
 		}
 	}
 	s.NextID += r.SkipIDs
@@ -108,7 +108,7 @@ func (s *State) recoverGroup(g *Group, r Recovery) {
 	g.Unproven = g.Owner != ""
 	if g.Owner != "" && r.Survives(g.Owner) {
 		sameBoot := r.Boot(g.Owner) == s.Node(g.Owner).Boot
-		if sameBoot && (s.Frozen(g) || g.SurvivesLapse(s.QuorumConfig(), g.Owner)) {
+		if sameBoot && (s.Frozen(g) || g.SurvivesLeaseExpiry(s.QuorumConfig(), g.Owner)) {
 			return // it has kept running there
 		}
 		g.Last, g.Owner = g.Owner, ""
@@ -120,12 +120,12 @@ func (s *State) recoverGroup(g *Group, r Recovery) {
 		return
 	}
 	for _, n := range gone {
-		g.DoubtDatabase(n)
+		g.markMayHaveDiverged(n)
 	}
 	for _, res := range g.Spec.Resources {
 		known := g.NewestOf(res.Name)
 		if ReportsCopies(res) && (known == nil || r.Survives(known.Holder.Member())) {
-			g.SetNewest(r.Index, res.Name, cmp.Or(g.Owner, gone[0]))
+			g.setNewest(r.Index, res.Name, cmp.Or(g.Owner, gone[0]))
 			g.NewestOf(res.Name).Presumed = true
 		}
 	}

@@ -34,7 +34,7 @@ type Group struct {
 	Contested bool   `json:"contested,omitempty"`
 	Regained  uint64 `json:"regained,omitempty"`
 	// Adoption is zero from the first grant on.
-	Adoption adoption `json:"adoption,omitzero"`
+	Adoption Adoption `json:"adoption,omitzero"`
 
 	Wanted  bool   `json:"wanted"`
 	Halted  string `json:"halted,omitempty"`  // the failure that stopped it (on_failure = "stop")
@@ -59,7 +59,7 @@ type Group struct {
 	Unmanaged   bool `json:"unmanaged,omitempty"`
 
 	Moved     string                `json:"moved,omitempty"`
-	TimedMove *timedMove            `json:"timed_move,omitempty"` // the move ends by itself
+	TimedMove *TimedMove            `json:"timed_move,omitempty"` // the move ends by itself
 	Bans      []api.Ban             `json:"bans,omitempty"`
 	Failures  []api.Failure         `json:"failures,omitempty"`
 	Blocks    []api.BlockingFailure `json:"blocks,omitempty"`
@@ -70,7 +70,7 @@ type Group struct {
 	Cleaned    uint64           `json:"cleaned,omitempty"`  // entry of the newest cleanup
 
 	// Newest lists the resources whose newest data is on one node only (newest_data.go).
-	Newest []newestCopy `json:"newest,omitempty"`
+	Newest []NewestCopy `json:"newest,omitempty"`
 	// Database is the record of the group's replicated database, if it has one (database.go).
 	Database Database `json:"database,omitzero"`
 	// AcceptOldData means that an operator accepts an older copy on the node of Moved.
@@ -100,7 +100,7 @@ func (g *Group) abridged(configured *config.Group) *Group {
 
 // newGroupState returns the state of a group that has just been configured.
 func newGroupState(def config.Group) *Group {
-	return &Group{Wanted: true, Requires: def.Requires, Spec: def, Adoption: adoption{Open: true}}
+	return &Group{Wanted: true, Requires: def.Requires, Spec: def, Adoption: Adoption{Open: true}}
 }
 
 // grant makes a node the owner. uncontested means that every other node is known to have
@@ -189,8 +189,8 @@ func (g *Group) endedOn(node string) {
 	g.Adoption.forget(node)
 }
 
-// FirstOther returns the first of its nodes that is not the owner, or "".
-func (g *Group) FirstOther() string {
+// FirstNonOwner returns the first of its nodes that is not the owner, or "".
+func (g *Group) FirstNonOwner() string {
 	if i := slices.IndexFunc(g.Spec.Nodes, func(n string) bool { return n != g.Owner }); i >= 0 {
 		return g.Spec.Nodes[i]
 	}

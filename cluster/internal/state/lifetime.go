@@ -2,12 +2,12 @@ package state
 
 import "haven/config"
 
-// KeepPolicy caches the results of frozen and SurvivesLapse, for the time in which this node
+// KeepPolicy caches the results of frozen and SurvivesLeaseExpiry, for the time in which this node
 // has no lineage.
-type KeepPolicy struct{ Frozen, InMaintenance, SurvivesLapse bool }
+type KeepPolicy struct{ Frozen, InMaintenance, SurvivesLeaseExpiry bool }
 
-// SurvivesLapse reports whether a group keeps running on a node whose lease has ended.
-func (g *Group) SurvivesLapse(cfg *config.Cluster, node string) bool {
+// SurvivesLeaseExpiry reports whether a group keeps running on a node whose lease has ended.
+func (g *Group) SurvivesLeaseExpiry(cfg *config.Cluster, node string) bool {
 	switch {
 	case cfg.NoQuorum == config.QuorumStop || WatchdogFenced(cfg, node):
 		return false

@@ -13,11 +13,11 @@ import (
 // from the owner. The owner stops them under their old definition, and reports that. Then the log
 // gets an amendment, which grants the new line. The owner may start nothing of that line before.
 
-// Unchanged returns the names of the resources that keep running when the line old becomes next:
+// UnchangedResources returns the names of the resources that keep running when the line old becomes next:
 // all that come before the first change. An address that is added is no change, nor is another order
 // of neighbouring addresses. One that is removed is a change for the later resources, which may be
 // bound to it, but not for its neighbours.
-func Unchanged(old, next []config.Resource) map[string]bool {
+func UnchangedResources(old, next []config.Resource) map[string]bool {
 	keep := map[string]bool{}
 	for i, j := 0, 0; ; i, j = i+1, j+1 {
 		addresses := map[string]config.Resource{}
@@ -61,7 +61,7 @@ type LineChange struct {
 // Change compares the granted line with the one in force. The log's entries and the dry run both come
 // from it. What an earlier trim has taken is not kept, even if the line has it again.
 func (g *Group) Change() (ch LineChange) {
-	keep := Unchanged(g.Granted, g.Spec.Resources)
+	keep := UnchangedResources(g.Granted, g.Spec.Resources)
 	for _, name := range g.Trimmed {
 		delete(keep, name)
 	}
@@ -113,7 +113,7 @@ type TrimRecord struct {
 	Node   string `json:"n,omitempty"`
 	Prev   uint64 `json:"p,omitempty"`  // the Index of the group
 	Config uint64 `json:"ci,omitempty"` // the entry of the configuration with that line
-	Why    string `json:"y,omitempty"`
+	Reason string `json:"y,omitempty"`
 }
 
 func (r *TrimRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -122,7 +122,7 @@ func (r *TrimRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	g.Index, g.Trimmed, g.TrimmedForLine, g.HandedOver = at.index, api.NamesOf(g.Change().Stops), true, false
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTrim, Group: r.Group, Node: r.Node, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTrim, Group: r.Group, Node: r.Node, Text: r.Reason}
 	return n, true
 }
 
@@ -134,7 +134,7 @@ type AmendRecord struct {
 	Node        string `json:"n,omitempty"`
 	Prev        uint64 `json:"p,omitempty"` // the Index of the group
 	Uncontested bool   `json:"u,omitempty"` // as in GrantRecord
-	Why         string `json:"y,omitempty"`
+	Reason      string `json:"y,omitempty"`
 }
 
 func (r *AmendRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -150,6 +150,6 @@ func (r *AmendRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if r.Uncontested {
 		s.endFormerHolders(g)
 	}
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeAmend, Group: r.Group, Node: r.Node, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeAmend, Group: r.Group, Node: r.Node, Text: r.Reason}
 	return n, true
 }

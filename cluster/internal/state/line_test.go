@@ -37,7 +37,7 @@ func TestUnchanged(t *testing.T) {
 		{"10.0.0.1/24" + route, "10.0.0.1/24 10.0.0.2/24" + route, "10.0.0.1 route"},
 		{"10.0.0.1/24" + route, "10.0.0.2/24 10.0.0.1/24" + route, "10.0.0.1"}, // it has another source
 	} {
-		if got := strings.Join(slices.Sorted(maps.Keys(Unchanged(resources(c.old), resources(c.next)))), " "); got != c.keeps {
+		if got := strings.Join(slices.Sorted(maps.Keys(UnchangedResources(resources(c.old), resources(c.next)))), " "); got != c.keeps {
 			t.Errorf("from %q to %q keeps %q, want %q", c.old, c.next, got, c.keeps)
 		}
 	}

@@ -17,8 +17,8 @@ func (s *State) Origin() string {
 // ancestorsKept is how many ancestors a state remembers.
 const ancestorsKept = 20
 
-// ForkLineage begins a new lineage.
-func (s *State) ForkLineage(lineage string) {
+// forkLineage begins a new lineage.
+func (s *State) forkLineage(lineage string) {
 	s.Ancestors = append(slices.Clone(s.Ancestors), s.Lineage)
 	if len(s.Ancestors) > ancestorsKept {
 		s.Ancestors = slices.Delete(s.Ancestors, 1, 2)
@@ -26,8 +26,8 @@ func (s *State) ForkLineage(lineage string) {
 	s.Parent, s.Lineage, s.Forks = s.Lineage, lineage, s.Forks+1
 }
 
-// ForkWall returns when this lineage was forked, in Unix milliseconds, or 0.
-func (s *State) ForkWall() int64 {
+// ForkTimestamp returns when this lineage was forked, in Unix milliseconds, or 0.
+func (s *State) ForkTimestamp() int64 {
 	for _, n := range slices.Backward(s.History) {
 		if n.Kind == api.NoticeForked {
 			return n.Timestamp

@@ -32,7 +32,7 @@ func (s *State) MayRunFrozen(node string) bool {
 func (s *State) thaw(index uint64, o *api.Order) {
 	for name, ns := range s.Nodes {
 		g := s.Groups[o.Group]
-		if ns.In && (o.Node == "" || o.Node == name) && (g == nil || g.MayRunOn(name)) {
+		if ns.Joined && (o.Node == "" || o.Node == name) && (g == nil || g.MayRunOn(name)) {
 			ns.ThawIndex = index
 		}
 	}
@@ -64,7 +64,7 @@ func (ns *Node) hasApplied(index uint64) bool {
 		ns.SelfFenceIndex = 0
 	}
 	if ns.OldStopTime.Index <= index {
-		ns.OldStopTime = oldStopTime{}
+		ns.OldStopTime = OldStopTime{}
 	}
 	return awaited
 }
@@ -92,7 +92,7 @@ func (s *State) setMaintenance(o *appliedOrder) {
 	case o.Group != "":
 		o.group.Maintenance = on
 	case o.Node != "":
-		s.EnsureNode(o.Node).Maintenance = on
+		s.ensureNode(o.Node).Maintenance = on
 		o.notice.Text = o.Node + ": " + string(o.Verb)
 	default:
 		s.Maintenance = on

@@ -17,8 +17,8 @@ import (
 // There are two sources: the owner's report (CopyReport), and DRBD's handler, which asks
 // before it allows writes without the peer (OrderNewest).
 
-// newestCopy says which node alone has the newest data of a resource.
-type newestCopy struct {
+// NewestCopy says which node alone has the newest data of a resource.
+type NewestCopy struct {
 	Resource string              `json:"resource"`
 	Holder   replication.Machine `json:"holder"`
 	Index    uint64              `json:"index"` // the entry that says so
@@ -28,28 +28,28 @@ type newestCopy struct {
 	Diverged *api.DivergedCopy `json:"diverged,omitempty"`
 }
 
-func (g *Group) NewestOf(resource string) *newestCopy {
-	i := slices.IndexFunc(g.Newest, func(n newestCopy) bool { return n.Resource == resource })
+func (g *Group) NewestOf(resource string) *NewestCopy {
+	i := slices.IndexFunc(g.Newest, func(n NewestCopy) bool { return n.Resource == resource })
 	if i < 0 {
 		return nil
 	}
 	return &g.Newest[i]
 }
 
-// Older returns the record that makes a node's copy outdated, or nil.
-func (g *Group) Older(node string) *newestCopy {
-	i := slices.IndexFunc(g.Newest, func(n newestCopy) bool { return !n.Holder.Is(node) })
+// NewerCopyThan returns the record that makes a node's copy outdated, or nil.
+func (g *Group) NewerCopyThan(node string) *NewestCopy {
+	i := slices.IndexFunc(g.Newest, func(n NewestCopy) bool { return !n.Holder.Is(node) })
 	if i < 0 || g.ForcedTo(node) {
 		return nil
 	}
 	return &g.Newest[i]
 }
 
-// SetNewest records the only node with the newest data; "" means that several have it.
-func (g *Group) SetNewest(index uint64, resource, node string) {
-	g.Newest = slices.DeleteFunc(slices.Clone(g.Newest), func(n newestCopy) bool { return n.Resource == resource })
+// setNewest records the only node with the newest data; "" means that several have it.
+func (g *Group) setNewest(index uint64, resource, node string) {
+	g.Newest = slices.DeleteFunc(slices.Clone(g.Newest), func(n NewestCopy) bool { return n.Resource == resource })
 	if node != "" {
-		g.Newest = append(g.Newest, newestCopy{Resource: resource, Holder: replication.On(node), Index: index})
+		g.Newest = append(g.Newest, NewestCopy{Resource: resource, Holder: replication.On(node), Index: index})
 	}
 }
 
@@ -74,10 +74,10 @@ func (g *Group) keepNewest(next []config.Resource) {
 // ReportsCopies reports whether a resource is storage that tells by itself which copy is newer. A database does not (database.go).
 func ReportsCopies(r config.Resource) bool { return r.Replicated && r.Replication == "" }
 
-// storedCopy is a newestCopy with the definition of its resource.
+// storedCopy is a NewestCopy with the definition of its resource.
 type storedCopy struct {
 	of config.Resource
-	newestCopy
+	NewestCopy
 }
 
 // copies returns the records of all groups, in the same order on every node.
@@ -99,7 +99,7 @@ func (g *Group) inherit(known []storedCopy) {
 		for _, k := range known {
 			if g.NewestOf(r.Name) == nil && containsResource(r, []config.Resource{k.of}) {
 				k.Resource = r.Name
-				g.Newest = append(g.Newest, k.newestCopy)
+				g.Newest = append(g.Newest, k.NewestCopy)
 			}
 		}
 	}
@@ -111,28 +111,28 @@ func (g *Group) inherit(known []storedCopy) {
 // storage can tell, once it reconnects.
 func (s *State) PresumeNewest(index uint64, peer string) {
 	for _, g := range s.Groups {
-		g.DoubtDatabase(peer)
+		g.markMayHaveDiverged(peer)
 		for _, r := range g.Spec.Resources {
 			if ReportsCopies(r) && slices.Contains(g.Spec.Nodes, peer) {
-				g.SetNewest(index, r.Name, peer)
+				g.setNewest(index, r.Name, peer)
 				g.NewestOf(r.Name).Presumed = true
 			}
 		}
 	}
 }
 
-// NewestRecord says that only Node has the newest data of Resource. It is void if another entry has made
+// NewestCopyRecord says that only Node has the newest data of Resource. It is void if another entry has made
 // the report obsolete.
-type NewestRecord struct {
+type NewestCopyRecord struct {
 	Group    string            `json:"g,omitempty"`
 	Resource string            `json:"m,omitempty"`
 	Node     string            `json:"n,omitempty"`  // empty if several nodes have it
 	Prev     uint64            `json:"p,omitempty"`  // the entry that this one replaces, or 0
 	Diverged *api.DivergedCopy `json:"pc,omitempty"` // another copy that was written during a partition
-	Why      string            `json:"y,omitempty"`
+	Reason   string            `json:"y,omitempty"`
 }
 
-func (r *NewestRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+func (r *NewestCopyRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
 	if g == nil {
 		return api.Notice{}, false
@@ -144,12 +144,12 @@ func (r *NewestRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if known != r.Prev {
 		return api.Notice{}, false
 	}
-	g.SetNewest(at.index, r.Resource, r.Node)
+	g.setNewest(at.index, r.Resource, r.Node)
 	if n := g.NewestOf(r.Resource); n != nil {
 		n.Diverged = r.Diverged
 	}
 
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeNewest, Group: r.Group, Node: r.Node, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeNewest, Group: r.Group, Node: r.Node, Text: r.Reason}
 	n.Resource = r.Resource
 	if r.Diverged != nil {
 		n.Level = api.LevelWarn

@@ -12,4 +12,4 @@ func (s *State) OrderedAfter(index uint64) bool {
 }
 
 // ChangedNothing reports whether id is the newest order about a real server that had nothing to change.
-func (s *State) ChangedNothing(id string) bool { return s.Unchanged == id }
+func (s *State) ChangedNothing(id string) bool { return s.noOpOrderID == id }

@@ -21,7 +21,7 @@ func TestPinnedFormats(t *testing.T) {
 	}
 	pinned.JSON(t, values)
 	// Whoever raises one of these must go on writing the old format until all nodes know the new one.
-	pinned.Lines(t, "formats.txt", []string{fmt.Sprintf("entry %d, snapshot %d", entryFormat, StateFormat)})
+	pinned.Lines(t, "formats.txt", []string{fmt.Sprintf("entry %d, snapshot %d", entryFormat, snapshotFormat)})
 }
 
 // All nodes must come to the same state, whatever their versions. Each line of entries.jsonl is an entry of the log,
@@ -62,7 +62,7 @@ func TestPinnedEntries(t *testing.T) {
 	pinned.Lines(t, "effects.txt", today)
 
 	kinds := slices.Collect(maps.Keys(recordTypes))
-	for name := range OrderAppliers {
+	for name := range orderAppliers {
 		kinds = append(kinds, "order "+string(name))
 	}
 	for _, kind := range kinds {

@@ -7,8 +7,8 @@ import (
 	"haven/cluster/placement"
 )
 
-// Down returns why a group is to run nowhere, or a zero Reason.
-func (g *Group) Down() api.Reason {
+// DownReason returns why a group is to run nowhere, or a zero Reason.
+func (g *Group) DownReason() api.Reason {
 	switch {
 	case g.Removed:
 		return api.Reason{Code: placement.ReasonRemoved, Text: "it is no longer in the configuration"}
@@ -20,9 +20,9 @@ func (g *Group) Down() api.Reason {
 	return api.Reason{}
 }
 
-// WhyOld returns why another node may have newer data of the group than this one, or "".
-func (g *Group) WhyOld(node string) string {
-	switch n := g.Older(node); {
+// WhyOutdated returns why another node may have newer data of the group than this one, or "".
+func (g *Group) WhyOutdated(node string) string {
+	switch n := g.NewerCopyThan(node); {
 	case n == nil:
 		return ""
 	case n.Presumed:

@@ -36,15 +36,15 @@ func (d *Database) WhyAlone() string {
 	return text
 }
 
-func Distance(from, to replication.Position) string {
+func FormatDistance(from, to replication.Position) string {
 	if to.Offset-from.Offset == 1 {
 		return "1 " + strings.TrimSuffix(string(to.Unit), "s")
 	}
 	return fmt.Sprintf("%d %s", to.Offset-from.Offset, to.Unit)
 }
 
-// WhyNotAgain says why the previous owner has lost an election.
-func (d *Database) WhyNotAgain(node string) string {
+// WhyNotReelected says why the previous owner has lost an election.
+func (d *Database) WhyNotReelected(node string) string {
 	if d.Failed {
 		return "the primary has failed on " + node
 	}
@@ -61,7 +61,7 @@ func (g *Group) mayPromote(r *GrantRecord) bool {
 		return false
 	}
 	candidate := d.Primary.IsZero() || d.Primary.Is(r.Node) || slices.Contains(d.InSync, r.Node)
-	return r.Adopted || d.Electing && (g.ForcedTo(r.Node) || len(d.Doubted) == 0 && candidate)
+	return r.Adopted || d.Electing && (g.ForcedTo(r.Node) || len(d.MayHaveDiverged) == 0 && candidate)
 }
 
 // promote is the part of a grant for the group's database.
@@ -72,7 +72,7 @@ func (g *Group) promote(at entryInfo, r *GrantRecord) {
 	old := g.Database
 	g.Database = Database{Index: at.index, Version: old.Version.Next(), Primary: replication.On(r.Node), Identity: r.Promotion.Identity, Set: r.Promotion.Set,
 		Position: r.Promotion.Position, AloneSince: at.timestamp, Uncontested: r.Uncontested}
-	if len(old.Doubted) > 0 {
+	if len(old.MayHaveDiverged) > 0 {
 		// An operator has given up what those nodes have, however many changes that is.
 		g.Database.Version.Epoch = max(old.Version.Epoch, at.timestamp)
 	}
@@ -81,8 +81,8 @@ func (g *Group) promote(at entryInfo, r *GrantRecord) {
 	}
 }
 
-// AloneWithDatabase says that only the owner has the newest writes, or returns "".
-func (g *Group) AloneWithDatabase() string {
+// WhyPrimaryAlone says that only the owner has the newest writes, or returns "".
+func (g *Group) WhyPrimaryAlone() string {
 	if res, ok := g.Spec.Database(); ok && g.Owner != "" && g.Database.Primary.Is(g.Owner) && g.Database.Alone() {
 		return res.Name + ": " + g.Database.WhyAlone()
 	}
@@ -96,7 +96,7 @@ type DetachRecord struct {
 	Resource string `json:"m,omitempty"`
 	Node     string `json:"n,omitempty"` // that owner, if any
 	Prev     uint64 `json:"p,omitempty"` // the Index of the group
-	Why      string `json:"y,omitempty"`
+	Reason   string `json:"y,omitempty"`
 }
 
 func (r *DetachRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -108,7 +108,7 @@ func (r *DetachRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		g.release(at.index)
 	}
 	g.Database.Index, g.Database.Electing = at.index, true
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeDetach, Group: r.Group, Node: r.Node, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeDetach, Group: r.Group, Node: r.Node, Text: r.Reason}
 	n.Resource = r.Resource
 	return n, true
 }
@@ -124,7 +124,7 @@ type Promotion struct {
 // DescribeDivergence names the machines that may have written to the database in another lineage.
 func (d *Database) DescribeDivergence() string {
 	var names []string
-	for _, m := range d.Doubted {
+	for _, m := range d.MayHaveDiverged {
 		names = append(names, m.String())
 	}
 	return phrase.And(names) + " may have written to it without this cluster's knowledge"

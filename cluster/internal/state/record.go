@@ -34,8 +34,8 @@ type entryInfo struct {
 // kinds are about one group, and compare indexes only with earlier entries about that group.
 func Batchable(r Record) bool {
 	switch r.(type) {
-	case *GrantRecord, *ReleaseRecord, *TrimRecord, *AmendRecord, *InterruptRecord, *StoppedRecord, *ForgetRecord,
-		*FailureRecord, *ExpireRecord, *FoundRecord, *UnadoptedRecord, *RegainedRecord, *SynchronousRecord, *DetachRecord:
+	case *GrantRecord, *ReleaseRecord, *TrimRecord, *AmendRecord, *InterruptRecord, *StoppedRecord, *DeleteGroupRecord,
+		*FailureRecord, *ExpireFailuresRecord, *FoundRunningRecord, *RefuseAdoptionRecord, *RegainedRecord, *SynchronousRecord, *DetachRecord:
 		return true
 	}
 	return false
@@ -57,10 +57,10 @@ func (s *State) Apply(index uint64, entry Entry, applied func(r Record, ok bool)
 
 	notices = api.Summarize(notices)
 	for _, n := range notices {
-		s.Remember(n)
+		s.AppendHistory(n)
 	}
 	for _, r := range entry.Records {
-		if join, ok := r.(*InRecord); ok {
+		if join, ok := r.(*JoinRecord); ok {
 			s.rememberDropped(index, join.Dropped)
 		}
 	}
@@ -72,29 +72,29 @@ var recordTypes = map[string]reflect.Type{
 	"grant":         reflect.TypeFor[GrantRecord](),
 	"release":       reflect.TypeFor[ReleaseRecord](),
 	"stopped":       reflect.TypeFor[StoppedRecord](),
-	"forget":        reflect.TypeFor[ForgetRecord](),
+	"forget":        reflect.TypeFor[DeleteGroupRecord](),
 	"regained":      reflect.TypeFor[RegainedRecord](),
 	"interrupt":     reflect.TypeFor[InterruptRecord](),
 	"trim":          reflect.TypeFor[TrimRecord](),
 	"amend":         reflect.TypeFor[AmendRecord](),
-	"found-running": reflect.TypeFor[FoundRecord](),
-	"unadopted":     reflect.TypeFor[UnadoptedRecord](),
+	"found-running": reflect.TypeFor[FoundRunningRecord](),
+	"unadopted":     reflect.TypeFor[RefuseAdoptionRecord](),
 	"detach":        reflect.TypeFor[DetachRecord](),
 	"synchronous":   reflect.TypeFor[SynchronousRecord](),
-	"newest":        reflect.TypeFor[NewestRecord](),
+	"newest":        reflect.TypeFor[NewestCopyRecord](),
 	"failure":       reflect.TypeFor[FailureRecord](),
-	"expire":        reflect.TypeFor[ExpireRecord](),
+	"expire":        reflect.TypeFor[ExpireFailuresRecord](),
 	"fence":         reflect.TypeFor[FenceRecord](),
-	"fenced":        reflect.TypeFor[FencedRecord](),
+	"fenced":        reflect.TypeFor[FenceResultRecord](),
 	"cancel-fence":  reflect.TypeFor[CancelFenceRecord](),
-	"in":            reflect.TypeFor[InRecord](),
-	"out":           reflect.TypeFor[OutRecord](),
-	"remove":        reflect.TypeFor[RemoveRecord](),
+	"in":            reflect.TypeFor[JoinRecord](),
+	"out":           reflect.TypeFor[LeaveRecord](),
+	"remove":        reflect.TypeFor[RemoveNodeRecord](),
 	"demoted":       reflect.TypeFor[DemotedRecord](),
 	"outage":        reflect.TypeFor[OutageRecord](),
-	"armed":         reflect.TypeFor[ArmedRecord](),
+	"armed":         reflect.TypeFor[WatchdogArmedRecord](),
 	"thawed":        reflect.TypeFor[ThawedRecord](),
-	"activate":      reflect.TypeFor[ActivateRecord](),
+	"activate":      reflect.TypeFor[ActivateConfigRecord](),
 	"timing":        reflect.TypeFor[TimingRecord](),
 	"order":         reflect.TypeFor[OrderRecord](),
 }

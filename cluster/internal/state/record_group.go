@@ -18,7 +18,7 @@ type GrantRecord struct {
 	HandedOver  bool            `json:"h,omitempty"`  // see Group.HandedOver
 	Adopted     bool            `json:"ad,omitempty"` // the group already runs on Node
 	Promotion   *Promotion      `json:"db,omitempty"` // nil unless the group has a database
-	Why         string          `json:"y,omitempty"`
+	Reason      string          `json:"y,omitempty"`
 }
 
 func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -45,7 +45,7 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		s.endFormerHolders(g)
 	}
 
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeGrant, Group: r.Group, Node: r.Node, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeGrant, Group: r.Group, Node: r.Node, Text: r.Reason}
 	if moved != "" && g.Moved == "" {
 		n.Text += fmt.Sprintf("; the move to %s is over", moved)
 	}
@@ -63,9 +63,9 @@ func (s *State) endFormerHolders(g *Group) {
 
 // ReleaseRecord takes Group from its owner, which then stops it.
 type ReleaseRecord struct {
-	Group string `json:"g,omitempty"`
-	Prev  uint64 `json:"p,omitempty"` // the Index of the group
-	Why   string `json:"y,omitempty"`
+	Group  string `json:"g,omitempty"`
+	Prev   uint64 `json:"p,omitempty"` // the Index of the group
+	Reason string `json:"y,omitempty"`
 }
 
 func (r *ReleaseRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -73,7 +73,7 @@ func (r *ReleaseRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if g == nil || g.Index != r.Prev || g.Owner == "" {
 		return api.Notice{}, false
 	}
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeRelease, Group: r.Group, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeRelease, Group: r.Group, Text: r.Reason}
 	n.Node = g.Owner
 	g.release(at.index)
 	return n, true
@@ -95,14 +95,14 @@ func (r *StoppedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	return api.Notice{}, true
 }
 
-// ForgetRecord deletes a group that is no longer configured, and has stopped everywhere.
-type ForgetRecord struct {
-	Group string `json:"g,omitempty"`
-	Prev  uint64 `json:"p,omitempty"` // the Index of the group
-	Why   string `json:"y,omitempty"`
+// DeleteGroupRecord deletes a group that is no longer configured, and has stopped everywhere.
+type DeleteGroupRecord struct {
+	Group  string `json:"g,omitempty"`
+	Prev   uint64 `json:"p,omitempty"` // the Index of the group
+	Reason string `json:"y,omitempty"`
 }
 
-func (r *ForgetRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+func (r *DeleteGroupRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
 	if g == nil || g.Index != r.Prev {
 		return api.Notice{}, false
@@ -111,16 +111,16 @@ func (r *ForgetRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	delete(s.Groups, r.Group)
-	s.list = nil
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeForget, Group: r.Group, Text: r.Why}, true
+	s.indexCache = nil
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeForget, Group: r.Group, Text: r.Reason}, true
 }
 
 // RegainedRecord says that Group has stopped on the other side of a healed partition. Its owner Node runs
 // the start hook again.
 type RegainedRecord struct {
-	Group string `json:"g,omitempty"`
-	Node  string `json:"n,omitempty"`
-	Why   string `json:"y,omitempty"`
+	Group  string `json:"g,omitempty"`
+	Node   string `json:"n,omitempty"`
+	Reason string `json:"y,omitempty"`
 }
 
 func (r *RegainedRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -130,6 +130,6 @@ func (r *RegainedRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	}
 	g.Contested = false
 	g.Regained = at.index
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeRegained, Group: r.Group, Node: r.Node, Text: r.Why}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeRegained, Group: r.Group, Node: r.Node, Text: r.Reason}
 	return n, true
 }

@@ -8,14 +8,14 @@ import (
 	"haven/cluster/api"
 )
 
-// InRecord admits one boot and daemon start of Node to the cluster.
-type InRecord struct {
+// JoinRecord admits one boot and daemon start of Node to the cluster.
+type JoinRecord struct {
 	Node             string               `json:"n,omitempty"`
 	Boot             string               `json:"b,omitempty"`
 	Start            string               `json:"s,omitempty"`
 	Hardware         api.Hardware         `json:"hw,omitzero"`
-	Blocks           []BlockOf            `json:"c,omitempty"`
-	Why              string               `json:"y,omitempty"`
+	Blocks           []GroupBlock         `json:"c,omitempty"`
+	Reason           string               `json:"y,omitempty"`
 	AbandonedLineage string               `json:"z,omitempty"` // this and the following are set after a partition
 	Kept             []KeptGroup          `json:"a,omitempty"`
 	Contested        []string             `json:"ct,omitempty"` // groups that have run on both sides
@@ -23,8 +23,8 @@ type InRecord struct {
 	Dropped          []api.Notice         `json:"d,omitempty"`  // orders that are lost with that lineage
 }
 
-func (r *InRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeIn, Node: r.Node, Text: r.Why}
+func (r *JoinRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeIn, Node: r.Node, Text: r.Reason}
 	if s.Node(r.Node).Hardware.Differs(r.Hardware) && len(s.DevicesOf(r.Node)) > 0 {
 		n.Level = api.LevelWarn
 		n.Text += " on other hardware than before: check that its fence devices switch this machine"
@@ -41,22 +41,22 @@ type KeptGroup struct {
 	Prev  uint64 `json:"p"`
 }
 
-// BlockOf is a failed stop that was recorded in an abandoned lineage.
-type BlockOf struct {
+// GroupBlock is a failed stop that was recorded in an abandoned lineage.
+type GroupBlock struct {
 	Group string              `json:"g"`
 	Block api.BlockingFailure `json:"b"`
 }
 
 // applyIn takes a node in. It returns a text about the moves that end as a result.
-func (s *State) applyIn(index uint64, r *InRecord) (ended string) {
-	ns := s.EnsureNode(r.Node)
-	joined := !ns.In || ns.Boot != r.Boot
+func (s *State) applyIn(index uint64, r *JoinRecord) (ended string) {
+	ns := s.ensureNode(r.Node)
+	joined := !ns.Joined || ns.Boot != r.Boot
 	if ns.Boot != r.Boot {
 		s.rebooted(r.Node, r.Boot, ns)
 	}
 	s.supersedeLineage(r.AbandonedLineage)
 	ns.FencedBoot, ns.Forgotten = "", false
-	ns.In, ns.EverJoined, ns.Boot, ns.Start = true, true, r.Boot, r.Start
+	ns.Joined, ns.EverJoined, ns.Boot, ns.Start = true, true, r.Boot, r.Start
 	for _, a := range r.Kept {
 		if g := s.Groups[a.Group]; g != nil && g.Index == a.Prev {
 			s.closeAdoption(index, g, "")
@@ -107,39 +107,39 @@ func (s *State) rememberDropped(index uint64, dropped []api.Notice) {
 		d.Level = api.LevelWarn
 		d.Index = index
 		d.Text = "dropped when the partition healed: " + d.Text
-		s.Remember(d)
+		s.AppendHistory(d)
 		if d.Digest != "" {
 			s.supersedeConfig(d.Digest) // that node's file still has it
 		}
 	}
 }
 
-// OutRecord says that Node has shut down cleanly.
-type OutRecord struct {
-	Node  string `json:"n,omitempty"`
-	Boot  string `json:"b,omitempty"`
-	Start string `json:"s,omitempty"`
-	Why   string `json:"y,omitempty"`
+// LeaveRecord says that Node has shut down cleanly.
+type LeaveRecord struct {
+	Node   string `json:"n,omitempty"`
+	Boot   string `json:"b,omitempty"`
+	Start  string `json:"s,omitempty"`
+	Reason string `json:"y,omitempty"`
 }
 
-func (r *OutRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+func (r *LeaveRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	ns := s.Nodes[r.Node]
-	if !ns.IsIn(r.Boot, r.Start) {
+	if !ns.HasJoined(r.Boot, r.Start) {
 		return api.Notice{}, false
 	}
-	ns.In = false
+	ns.Joined = false
 	ns.Watchdog = 0
-	ns.OldStopTime = oldStopTime{}
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeOut, Node: r.Node, Text: r.Why}, true
+	ns.OldStopTime = OldStopTime{}
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeOut, Node: r.Node, Text: r.Reason}, true
 }
 
-// RemoveRecord deletes a node that is no longer configured, and has lost its vote.
-type RemoveRecord struct {
-	Node string `json:"n,omitempty"`
-	Why  string `json:"y,omitempty"`
+// RemoveNodeRecord deletes a node that is no longer configured, and has lost its vote.
+type RemoveNodeRecord struct {
+	Node   string `json:"n,omitempty"`
+	Reason string `json:"y,omitempty"`
 }
 
-func (r *RemoveRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+func (r *RemoveNodeRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	ns := s.Nodes[r.Node]
 	if ns == nil || ns.Retired == nil || ns.RaftID != 0 {
 		return api.Notice{}, false
@@ -157,25 +157,25 @@ func (r *RemoveRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		g.Adoption.forget(r.Node)
 		g.Spec.Nodes = slices.DeleteFunc(slices.Clone(g.Spec.Nodes), gone)
 	}
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeRemove, Node: r.Node, Text: r.Why}, true
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeRemove, Node: r.Node, Text: r.Reason}, true
 }
 
 // DemotedRecord only adds to the history that Node has no vote until it is back.
 type DemotedRecord struct {
-	Node string `json:"n,omitempty"`
-	Why  string `json:"y,omitempty"`
+	Node   string `json:"n,omitempty"`
+	Reason string `json:"y,omitempty"`
 }
 
 func (r *DemotedRecord) apply(_ *State, _ entryInfo) (api.Notice, bool) {
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeDemoted, Node: r.Node, Text: r.Why}, true
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeDemoted, Node: r.Node, Text: r.Reason}, true
 }
 
 // OutageRecord only adds to the history that the whole cluster was down.
 type OutageRecord struct {
-	Since int64  `json:"i,omitempty"` // the earliest possible start, in Unix milliseconds; 0: unknown
-	Why   string `json:"y,omitempty"`
+	Since  int64  `json:"i,omitempty"` // the earliest possible start, in Unix milliseconds; 0: unknown
+	Reason string `json:"y,omitempty"`
 }
 
 func (r *OutageRecord) apply(_ *State, _ entryInfo) (api.Notice, bool) {
-	return api.Notice{Level: api.LevelError, Kind: api.NoticeOutage, Since: r.Since, Text: r.Why}, true
+	return api.Notice{Level: api.LevelError, Kind: api.NoticeOutage, Since: r.Since, Text: r.Reason}, true
 }

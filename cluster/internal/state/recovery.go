@@ -2,9 +2,9 @@ package state
 
 import "cmp"
 
-// RecoveredAfter compares a lineage of the same cluster with that of s. The result is positive if that
+// CompareRecovery compares a lineage of the same cluster with that of s. The result is positive if that
 // one has the later recovery, and negative if s has. s may be nil.
-func (s *State) RecoveredAfter(origin string, recovered int64) int {
+func (s *State) CompareRecovery(origin string, recovered int64) int {
 	if s == nil || origin == "" || origin != s.Origin() {
 		return 0
 	}

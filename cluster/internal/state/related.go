@@ -51,10 +51,10 @@ func relatedNames(g *config.Group) []string { return append(apartNames(g), g.Aft
 
 // Related returns the groups that apart and after connect with this one, itself included, in configuration order.
 // It is nil for a group without such constraints. Callers must not modify the slice.
-func (s *State) Related(name string) []string { return s.Listed().Related[name] }
+func (s *State) Related(name string) []string { return s.index().related[name] }
 
 // PlannedWith is like Related, but follows only apart. These groups are placed together.
-func (s *State) PlannedWith(name string) []string { return s.Listed().Planned[name] }
+func (s *State) PlannedWith(name string) []string { return s.index().planned[name] }
 
 // GroupPositions returns the index of each group in Config.Groups. Callers must not modify the map.
-func (s *State) GroupPositions() map[string]int { return s.Listed().Position }
+func (s *State) GroupPositions() map[string]int { return s.index().position }

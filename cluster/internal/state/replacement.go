@@ -9,8 +9,8 @@ import "slices"
 // Raft ids are never given twice, so they tell the two machines apart: whoever has an id from before
 // the order is the old one, whatever its boot, hardware and address. It is told that it was removed.
 
-// predecessor describes the machines that had a node's name before.
-type predecessor struct {
+// Predecessor describes the machines that had a node's name before.
+type Predecessor struct {
 	Below     uint64   `json:"below"`     // their raft ids are less than this
 	Addresses []string `json:"addresses"` // at which they may come back, oldest first
 }
@@ -30,9 +30,9 @@ func (s *State) replaceNode(o *appliedOrder) {
 		d.lose(o.index, o.Node)
 	}
 	s.forgetNode(o)
-	ns := s.EnsureNode(o.Node)
+	ns := s.ensureNode(o.Node)
 	all := slices.Concat(slices.DeleteFunc(slices.Clone(ns.Predecessor.Addresses), func(a string) bool { return slices.Contains(n.Addresses, a) }), n.Addresses)
-	ns.Predecessor = predecessor{Below: s.NextID, Addresses: all[max(0, len(all)-formerAddressesKept):]}
+	ns.Predecessor = Predecessor{Below: s.NextID, Addresses: all[max(0, len(all)-formerAddressesKept):]}
 	o.notice.Text = o.Node + " is replaced by a new machine: the old one is no longer part of the cluster"
 }
 
@@ -58,12 +58,12 @@ func (g *Group) outdateCopiesOf(index uint64, node string) {
 	for _, r := range g.Spec.Resources {
 		switch known := g.NewestOf(r.Name); {
 		case known != nil && known.Holder.Is(node):
-			g.SetNewest(index, r.Name, node)
+			g.setNewest(index, r.Name, node)
 			g.NewestOf(r.Name).Holder.Lost = true
 		case known != nil:
 			known.Index = index // the second copy that it has seen may be the one that is gone
 		case ReportsCopies(r) && slices.Contains(g.Spec.Nodes, node) && len(others) > 0:
-			g.SetNewest(index, r.Name, others[0])
+			g.setNewest(index, r.Name, others[0])
 		}
 	}
 }

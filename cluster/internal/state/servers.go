@@ -19,7 +19,7 @@ func (s *State) orderServer(o *appliedOrder) {
 		return
 	}
 	if !s.ServerOrders.Changes(want) {
-		s.Unchanged = o.ID
+		s.noOpOrderID = o.ID
 		return // nothing for the history
 	}
 	s.ServerOrders = s.ServerOrders.With(want)

@@ -97,8 +97,8 @@ func TestServerOrdersAreStored(t *testing.T) {
 		t.Errorf("read back %+v, want %+v (%v)", again.ServerOrders, want, err)
 	}
 	// An equal order with a new ID adds no history entry. A repeated ID is ignored.
-	if text, ok := order("2", api.OrderDrain); text != "" || !ok || s.Unchanged != "2" || len(s.History) != 1 {
-		t.Errorf("repeated drain: %q, %v, unchanged is %q, history %v", text, ok, s.Unchanged, s.History)
+	if text, ok := order("2", api.OrderDrain); text != "" || !ok || s.noOpOrderID != "2" || len(s.History) != 1 {
+		t.Errorf("repeated drain: %q, %v, unchanged is %q, history %v", text, ok, s.noOpOrderID, s.History)
 	}
 	if _, ok := order("3", api.OrderEnable); !ok || len(s.ServerOrders) > 0 {
 		t.Errorf("enabled: %+v", s.ServerOrders)

@@ -60,21 +60,21 @@ type State struct {
 
 	Removed []RemovedNode `json:"removed,omitempty"` // oldest first
 
-	Shelved []shelvedDatabase `json:"shelved,omitempty"`
+	Shelved []ShelvedDatabase `json:"shelved,omitempty"`
 
 	Witness *WitnessState `json:"witness,omitempty"` // set if this is only the public part (brief.go)
 
-	// Unchanged is the id of the newest order that had nothing to change.
-	Unchanged   string          `json:"-"`
-	list        *groupList      // see listed
-	QuorumCache *config.Cluster `json:"-"` // see QuorumConfig
-	pairs       map[string]pair // see pair
+	// noOpOrderID is the id of the newest order that had nothing to change.
+	noOpOrderID string          `json:"-"`
+	indexCache  *groupIndex     // see listed
+	quorumCache *config.Cluster `json:"-"` // see QuorumConfig
+	pairCache   map[string]Pair // see pair
 }
 
 // Node is the replicated state of one node.
 type Node struct {
 	RaftID     uint64       `json:"raft_id,omitempty"`
-	In         bool         `json:"in"` // false: out, it said goodbye with everything stopped, or was never here
+	Joined     bool         `json:"in"` // false: out, it said goodbye with everything stopped, or was never here
 	Boot       string       `json:"boot,omitempty"`
 	Start      string       `json:"start,omitempty"`
 	EverJoined bool         `json:"ever_joined,omitempty"` // was in at least once
@@ -82,7 +82,7 @@ type Node struct {
 	Hardware   api.Hardware `json:"hardware,omitzero"` // of Boot
 
 	Maintenance    bool          `json:"maintenance,omitempty"`
-	OldStopTime    oldStopTime   `json:"old_stop_time,omitzero"`     // the node may still feed its watchdog for this long
+	OldStopTime    OldStopTime   `json:"old_stop_time,omitzero"`     // the node may still feed its watchdog for this long
 	ThawIndex      uint64        `json:"thaw_index,omitempty"`       // entry that ended a maintenance or an adoption, until the node has applied it
 	SelfFenceIndex uint64        `json:"self_fence_index,omitempty"` // entry that made its watchdog its fence device, until the node has applied it
 	FencedBoot     string        `json:"fenced_boot,omitempty"`      // the boot in which it was fenced, or confirmed to be off
@@ -98,7 +98,7 @@ type Node struct {
 	// store no longer counts.
 	Forgotten bool `json:"forgotten,omitempty"`
 	// Predecessor is zero unless the node's machine has been replaced (replacement.go).
-	Predecessor predecessor `json:"predecessor,omitzero"`
+	Predecessor Predecessor `json:"predecessor,omitzero"`
 }
 
 const (
@@ -108,8 +108,8 @@ const (
 	ordersKept   = 256
 )
 
-// StateFormat is the format of the snapshots that this program writes. It refuses newer ones.
-const StateFormat = 2
+// snapshotFormat is the format of the snapshots that this program writes. It refuses newer ones.
+const snapshotFormat = 2
 
 func New(c config.Cluster, digest, lineage string) *State {
 	s := &State{Lineage: lineage, Config: c, Digest: digest,
@@ -129,7 +129,7 @@ func New(c config.Cluster, digest, lineage string) *State {
 }
 
 func (s *State) Marshal() []byte {
-	s.Format = StateFormat
+	s.Format = snapshotFormat
 	stored := *s
 	stored.Groups = make(map[string]*Group, len(s.Groups))
 	var def config.Group // outside the loop, because it is on the heap
@@ -147,11 +147,11 @@ func (s *State) Marshal() []byte {
 func Unmarshal(b []byte) (*State, error) {
 	s := new(State)
 	err := json.Unmarshal(b, s)
-	if s.Format > StateFormat { // before err: a newer format may change a field's type
-		return nil, fmt.Errorf("read stored state: format %d is newer than this program knows (%d): install the newer version again", s.Format, StateFormat)
+	if s.Format > snapshotFormat { // before err: a newer format may change a field's type
+		return nil, fmt.Errorf("read stored state: format %d is newer than this program knows (%d): install the newer version again", s.Format, snapshotFormat)
 	}
-	if s.Format > 0 && s.Format < StateFormat {
-		return nil, fmt.Errorf("read stored state: format %d is older than this program reads (%d): install the same version on all nodes", s.Format, StateFormat)
+	if s.Format > 0 && s.Format < snapshotFormat {
+		return nil, fmt.Errorf("read stored state: format %d is older than this program reads (%d): install the same version on all nodes", s.Format, snapshotFormat)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read stored state: %w", err)
@@ -180,8 +180,8 @@ func (s *State) Node(name string) Node {
 	return Node{}
 }
 
-// EnsureNode returns a node's state for modification, and adds the node if it is unknown.
-func (s *State) EnsureNode(name string) *Node {
+// ensureNode returns a node's state for modification, and adds the node if it is unknown.
+func (s *State) ensureNode(name string) *Node {
 	n := s.Nodes[name]
 	if n == nil {
 		n = new(Node)
@@ -202,26 +202,26 @@ func (s *State) NodeByID(id uint64) string {
 
 func (s *State) IsVoter(id uint64) bool { return id != 0 && slices.Contains(s.Voters, id) }
 
-// groupList finds groups without a search. It is dropped when a group is added, redefined or removed.
-type groupList struct {
+// groupIndex finds groups without a search. It is dropped when a group is added, redefined or removed.
+type groupIndex struct {
 	order    []*Group
 	former   []*Group
-	Position map[string]int // in Config.Groups
+	position map[string]int // in Config.Groups
 
 	dependents map[string][]*Group // see state.dependents
-	Related    map[string][]string // see connected
-	Planned    map[string][]string // the same for apart alone
+	related    map[string][]string // see connected
+	planned    map[string][]string // the same for apart alone
 	hardApart  map[string][]string
 }
 
-func (s *State) Listed() *groupList {
-	if s.list != nil {
-		return s.list
+func (s *State) index() *groupIndex {
+	if s.indexCache != nil {
+		return s.indexCache
 	}
-	l := &groupList{Position: make(map[string]int, len(s.Config.Groups)), dependents: map[string][]*Group{}}
-	l.Related, l.Planned, l.hardApart = connected(s.Config.Groups, relatedNames), connected(s.Config.Groups, apartNames), hardApart(s.Config.Groups)
+	l := &groupIndex{position: make(map[string]int, len(s.Config.Groups)), dependents: map[string][]*Group{}}
+	l.related, l.planned, l.hardApart = connected(s.Config.Groups, relatedNames), connected(s.Config.Groups, apartNames), hardApart(s.Config.Groups)
 	for i, def := range s.Config.Groups {
-		if l.Position[def.Name] = i; s.Groups[def.Name] != nil {
+		if l.position[def.Name] = i; s.Groups[def.Name] != nil {
 			l.order = append(l.order, s.Groups[def.Name])
 		}
 	}
@@ -240,28 +240,28 @@ func (s *State) Listed() *groupList {
 			l.dependents[first] = append(l.dependents[first], g)
 		}
 	}
-	s.list = l
+	s.indexCache = l
 	return l
 }
 
 // OrderedGroups returns the groups in configuration order, removed ones last. Callers must not
 // modify the slice.
-func (s *State) OrderedGroups() []*Group { return s.Listed().order }
+func (s *State) OrderedGroups() []*Group { return s.index().order }
 
 // FormerHolders includes all groups for which UsedToContain can be true. Usually there are none.
-func (s *State) FormerHolders() []*Group { return s.Listed().former }
+func (s *State) FormerHolders() []*Group { return s.index().former }
 
 // Configured returns the definition of a group in the configuration in force.
 func (s *State) Configured(name string) (config.Group, bool) {
-	if i, ok := s.Listed().Position[name]; ok {
+	if i, ok := s.index().position[name]; ok {
 		return s.Config.Groups[i], true
 	}
 	return config.Group{}, false
 }
 
-// IsIn reports whether the log has taken in this boot and daemon start of the node.
-func (n *Node) IsIn(boot, start string) bool {
-	return n != nil && n.In && n.Boot == boot && n.Start == start
+// HasJoined reports whether the log has taken in this boot and daemon start of the node.
+func (n *Node) HasJoined(boot, start string) bool {
+	return n != nil && n.Joined && n.Boot == boot && n.Start == start
 }
 
 // WhyAbsent completes the sentence "NODE …" for a node that is out, or about to be. n may be nil.
@@ -269,7 +269,7 @@ func (n *Node) WhyAbsent() string {
 	switch {
 	case n == nil || !n.EverJoined:
 		return "has not joined yet"
-	case n.In:
+	case n.Joined:
 		return "is shutting down"
 	case n.Forgotten:
 		return "was declared lost"
@@ -279,7 +279,7 @@ func (n *Node) WhyAbsent() string {
 	return "has shut down"
 }
 
-func (s *State) Remember(n api.Notice) {
+func (s *State) AppendHistory(n api.Notice) {
 	s.History = append(s.History, n)
 	first := max(len(s.History)-historyKept, 0)
 	for i, names := len(s.History)-1, 0; i > first && n.Others != ""; i-- {

@@ -12,7 +12,7 @@ import (
 func TestReadingAnUnknownNodeChangesNothing(t *testing.T) {
 	s := New(config.Cluster{Nodes: []config.Node{{Name: "n1", Votes: 1}}}, "digest", "lineage")
 	before := s.Marshal()
-	if s.Node("n2").In {
+	if s.Node("n2").Joined {
 		t.Error("an unknown node has joined")
 	}
 	s.RaceDelay("n2", "boot", "n1")

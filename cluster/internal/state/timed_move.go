@@ -12,8 +12,8 @@ import (
 // A move can have a time limit. The cluster itself then moves the group back, even if the
 // client that gave the order is gone.
 
-// timedMove is a move in force that has a time limit.
-type timedMove struct {
+// TimedMove is a move in force that has a time limit.
+type TimedMove struct {
 	Index uint64        `json:"index"` // its entry
 	Home  string        `json:"home"`  // where the group ran before
 	For   time.Duration `json:"for"`
@@ -30,11 +30,11 @@ func (g *Group) hasTimedMove(index uint64) bool {
 
 // setTimedMove records a move's time limit, and returns a text for the history. before is the timed
 // move that this one replaces.
-func (g *Group) setTimedMove(index uint64, o *api.Order, before *timedMove) string {
+func (g *Group) setTimedMove(index uint64, o *api.Order, before *TimedMove) string {
 	if o.For <= 0 {
 		return ""
 	}
-	g.TimedMove = &timedMove{Index: index, Home: cmp.Or(g.Owner, g.Last), For: o.For, Stopped: o.Resource}
+	g.TimedMove = &TimedMove{Index: index, Home: cmp.Or(g.Owner, g.Last), For: o.For, Stopped: o.Resource}
 	if o.Ends > 0 {
 		g.TimedMove.Home = before.Home
 		return ": it goes back"

@@ -9,7 +9,7 @@ import (
 
 // keepalive and deadtime have four uses, and each relies on the one before it being no longer:
 //
-//	UseBeats    how often the coordinator beats, and how long its leader lease lasts
+//	UseHeartbeats    how often the coordinator beats, and how long its leader lease lasts
 //	UseSilence  when a node misses its coordinator, and how long it promises not to vote
 //	UseLease    how long a node lease lasts; it must outlast an election
 //	UseWait     how long a coordinator waits for a silent node; it must outlast that node's lease
@@ -19,42 +19,42 @@ import (
 // in has confirmed the step before. Two nodes are then at most one step apart, also when they have lost
 // each other, and the order holds between them. No lease or deadline is ever taken back.
 
-// use is one of the four uses of a timing.
-type use int
+// Use is one of the four uses of a timing.
+type Use int
 
 const (
-	UseBeats use = iota
+	UseHeartbeats Use = iota
 	UseSilence
 	UseLease
 	UseWait
 	uses
 )
 
-// times is what one use needs.
-type times struct {
+// Times is what one use needs.
+type Times struct {
 	config.Timing
 	// Promise is deadtime less a keepalive. It is kept by itself, because a longer keepalive makes it shorter.
 	Promise time.Duration `json:"p"`
 }
 
-func TimesOf(c *config.Cluster) times { return times{c.Timing(), c.Deadtime - c.Keepalive} }
+func TimesOf(c *config.Cluster) Times { return Times{c.Timing(), c.Deadtime - c.Keepalive} }
 
 // longest returns the longer of each time.
-func (t times) longest(o times) times {
-	return times{config.Timing{Keepalive: max(t.Keepalive, o.Keepalive), Deadtime: max(t.Deadtime, o.Deadtime)}, max(t.Promise, o.Promise)}
+func (t Times) longest(o Times) Times {
+	return Times{config.Timing{Keepalive: max(t.Keepalive, o.Keepalive), Deadtime: max(t.Deadtime, o.Deadtime)}, max(t.Promise, o.Promise)}
 }
 
 // Timing is the timing in use. The configuration has the one that is wanted.
 type Timing struct {
 	Index uint64 `json:"i,omitempty"` // of the newest step or new goal; 0: it has never changed
-	Short times  `json:"s"`
+	Short Times  `json:"s"`
 	// During a change the last LongUses uses have Long.
-	Long     times `json:"l,omitzero"`
-	LongUses use   `json:"n,omitempty"`
+	Long     Times `json:"l,omitzero"`
+	LongUses Use   `json:"n,omitempty"`
 }
 
 // Of returns the times of a use.
-func (t Timing) Of(u use) times {
+func (t Timing) Of(u Use) Times {
 	if u >= uses-t.LongUses {
 		return t.Long
 	}
@@ -63,7 +63,7 @@ func (t Timing) Of(u use) times {
 
 // toward returns the timing after the next step, without its index. If some times get longer and
 // others shorter, the longer ones come first.
-func (t Timing) toward(goal times) Timing {
+func (t Timing) toward(goal Times) Timing {
 	shorter := t.Short.longest(goal) == t.Short
 	switch {
 	case t.LongUses == 0 && shorter:
@@ -91,8 +91,8 @@ func (s *State) EffectiveTiming() Timing {
 	return s.Timing
 }
 
-// Retiming reports whether a change of timing is under way.
-func (s *State) Retiming() bool { return !s.EffectiveTiming().Is(&s.Config) }
+// TimingIsChanging reports whether a change of timing is under way.
+func (s *State) TimingIsChanging() bool { return !s.EffectiveTiming().Is(&s.Config) }
 
 // keepTiming is called before a configuration comes into force. The timing in use stays as it is.
 func (s *State) keepTiming(index uint64, next *config.Cluster) {
@@ -108,13 +108,13 @@ type TimingRecord struct {
 }
 
 func (r *TimingRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	if !s.Retiming() || s.Timing.Index != r.Prev {
+	if !s.TimingIsChanging() || s.Timing.Index != r.Prev {
 		return api.Notice{}, false
 	}
 	s.Timing = s.Timing.toward(TimesOf(&s.Config))
 	s.Timing.Index = at.index
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTiming}
-	if !s.Retiming() {
+	if !s.TimingIsChanging() {
 		n.Text = s.Config.Timing().String() + " are in force"
 	}
 	return n, true

@@ -8,7 +8,7 @@ import (
 
 // keepHardware records the hardware of the boot that an entry takes in. If that boot was replaced
 // for a while and is back, it reports its groups itself again, and their blocks end.
-func (s *State) keepHardware(ns *Node, r *InRecord) {
+func (s *State) keepHardware(ns *Node, r *JoinRecord) {
 	if r.Hardware != (api.Hardware{}) {
 		ns.Hardware = r.Hardware
 	}

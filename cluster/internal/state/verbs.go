@@ -7,8 +7,8 @@ import (
 	"haven/cluster/api"
 )
 
-// OrderAppliers has the function that each verb runs on every node when its order is committed.
-var OrderAppliers = map[api.Verb]func(*State, *appliedOrder){
+// orderAppliers has the function that each verb runs on every node when its order is committed.
+var orderAppliers = map[api.Verb]func(*State, *appliedOrder){
 	api.OrderStart:       (*State).startGroup,
 	api.OrderStop:        (*State).stopGroup,
 	api.OrderRestart:     (*State).restartGroup,
@@ -101,27 +101,27 @@ func (s *State) cleanUpGroup(o *appliedOrder) {
 }
 
 func (s *State) claimNewest(o *appliedOrder) {
-	o.group.SetNewest(o.index, o.Resource, o.Node)
+	o.group.setNewest(o.index, o.Resource, o.Node)
 	o.notice.Text = fmt.Sprintf("%s goes on alone with the data of %s/%s", o.Node, o.Group, o.Resource)
 }
 
 func (s *State) standbyNode(o *appliedOrder) {
-	s.EnsureNode(o.Node).Standby = true
+	s.ensureNode(o.Node).Standby = true
 	o.notice.Text = o.Node + ": standby"
 }
 
 func (s *State) onlineNode(o *appliedOrder) {
-	s.EnsureNode(o.Node).Standby = false
+	s.ensureNode(o.Node).Standby = false
 	o.notice.Text = o.Node + ": online" + s.endMoves(o.Node)
 }
 
 func (s *State) offerConfig(o *appliedOrder) {
-	if res := s.AnswerInstead(o.Order); res != nil {
+	if res := s.RejectConfig(o.Order); res != nil {
 		s.Refused = slices.DeleteFunc(s.Refused, func(r api.Refusal) bool { return !slices.Contains(s.OrderIDs, r.ID) })
 		s.Refused, o.void = append(s.Refused, api.Refusal{ID: o.ID, Result: *res}), true
 		return
 	}
-	s.Offer(o.index, o.Order)
+	s.offer(o.index, o.Order)
 	o.notice.Text, o.notice.Digest = "new configuration "+o.Digest, o.Digest
 	if s.Pending != nil {
 		o.notice.Text += ", in force as soon as a majority of its voters has stored it"
@@ -153,7 +153,7 @@ func (r *OrderRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		}
 		s.OrderedBy[api.OrderKey(o.Verb, o.Group, o.Node)] = api.OrderOrigin{By: o.By, Timestamp: at.timestamp}
 	}
-	apply := OrderAppliers[o.Verb]
+	apply := orderAppliers[o.Verb]
 	if apply == nil || v.NeedsGroup(o.Order) && o.group == nil {
 		return o.notice, false
 	}

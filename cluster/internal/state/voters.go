@@ -28,7 +28,7 @@ func (s *State) ApplyVoterChange(index uint64, change VoterChange) {
 		return
 	}
 
-	n := s.EnsureNode(change.Node)
+	n := s.ensureNode(change.Node)
 	switch {
 	case !change.Removed:
 		n.RaftID = change.ID
@@ -42,5 +42,5 @@ func (s *State) ApplyVoterChange(index uint64, change VoterChange) {
 func (s *State) SetVoters(voters, learners []uint64) {
 	s.Voters = slices.Clone(voters)
 	s.Learners = slices.Clone(learners)
-	s.QuorumCache = nil
+	s.quorumCache = nil
 }

@@ -16,9 +16,9 @@ func WatchdogFenced(cfg *config.Cluster, node string) bool {
 	})
 }
 
-// oldStopTime is a stop time that a new configuration has shortened. It counts for a node until that
+// OldStopTime is a stop time that a new configuration has shortened. It counts for a node until that
 // has applied the entry (decideThaw).
-type oldStopTime struct {
+type OldStopTime struct {
 	Length time.Duration `json:"length"`
 	Index  uint64        `json:"index"` // the newest entry that has shortened it
 }
@@ -27,7 +27,7 @@ type oldStopTime struct {
 // that node reports it, nor before the node's silence proves the reset (notElsewhere). An owner that
 // has it already must wait for the same proof, before it starts a resource again.
 func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice {
-	s.EnsureNode(r.Node).ResetBoot = r.Boot
+	s.ensureNode(r.Node).ResetBoot = r.Boot
 	if g.Owner == "" {
 		g.FencedNode = r.Node
 	} else {
@@ -39,21 +39,21 @@ func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice 
 	return n
 }
 
-// ArmedRecord says that Node has armed its watchdog in Boot.
-type ArmedRecord struct {
+// WatchdogArmedRecord says that Node has armed its watchdog in Boot.
+type WatchdogArmedRecord struct {
 	Node     string        `json:"n,omitempty"`
 	Boot     string        `json:"b,omitempty"`
 	Watchdog time.Duration `json:"t,omitempty"` // its timeout
-	Why      string        `json:"y,omitempty"`
+	Reason   string        `json:"y,omitempty"`
 }
 
-func (r *ArmedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+func (r *WatchdogArmedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	ns := s.Nodes[r.Node]
-	if ns == nil || !ns.In || ns.Boot != r.Boot {
+	if ns == nil || !ns.Joined || ns.Boot != r.Boot {
 		return api.Notice{}, false
 	}
 	ns.Watchdog = r.Watchdog
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeArmed, Node: r.Node, Text: r.Why}, true
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeArmed, Node: r.Node, Text: r.Reason}, true
 }
 
 // NeedsWatchdog reports whether a group needs the configured watchdog on a node: it has

@@ -159,7 +159,7 @@ func risks(file string, a control.Applied) (texts []string) {
 			}
 			continue
 		}
-		i := slices.IndexFunc(a.Lacks, func(l api.Lack) bool { return l.Group == x.Group })
+		i := slices.IndexFunc(a.Lacks, func(l api.MissingDependency) bool { return l.Group == x.Group })
 		if i >= 0 && x.From != "" {
 			texts = append(texts, fmt.Sprintf("Group %s is running, but as defined in %s it could not run on %s: %s",
 				x.Group, file, a.Lacks[i].Node, a.Lacks[i].Text))

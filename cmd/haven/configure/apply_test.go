@@ -44,7 +44,7 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 			return out, nil
 		}
 		if strings.Contains(a.Text, "ngnix") {
-			out.Lacks = []api.Lack{{Group: "web", Node: "n1", Text: `ngnix: agent "ngnix": no such agent; did you mean nginx?`}}
+			out.Lacks = []api.MissingDependency{{Group: "web", Node: "n1", Text: `ngnix: agent "ngnix": no such agent; did you mean nginx?`}}
 		}
 		out.Changed = true
 		out.Diff = []haventoml.Change{

@@ -21,7 +21,7 @@ const prerequisitesTimeout = 5 * time.Second
 
 // awaitPrerequisites waits until every node has checked the changed groups, and returns what is missing where.
 func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Client,
-	diff []haventoml.Change) (missing []api.Lack) {
+	diff []haventoml.Change) (missing []api.MissingDependency) {
 	ctx, cancel := context.WithTimeout(ctx, prerequisitesTimeout)
 	defer cancel()
 	printed := ""
@@ -37,7 +37,7 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 			}
 			for _, w := range g.Why {
 				if w.Code == placement.ReasonLacks || w.Code == placement.ReasonOldDefinition {
-					missing = append(missing, api.Lack{Group: g.Name, Node: w.Node, Text: w.Text})
+					missing = append(missing, api.MissingDependency{Group: g.Name, Node: w.Node, Text: w.Text})
 				}
 			}
 			pendingNodes = append(pendingNodes, g.Uninspected...)
@@ -59,7 +59,7 @@ func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a c
 	timeout time.Duration) api.OrderResult {
 	r := a.OrderResult
 	end := func(code api.Code, format string, args ...any) api.OrderResult {
-		return r.Then(code, fmt.Sprintf(format, args...))
+		return r.WithOutcome(code, fmt.Sprintf(format, args...))
 	}
 	printed := ""
 	waitingFor := "no status received yet"
@@ -117,10 +117,10 @@ func awaitTimingChange(ctx context.Context, env *cli.Env, client *control.Client
 	for report, err := range client.Watch(ctx) {
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
-			return r.Then(api.CodeTimeout,
+			return r.WithOutcome(api.CodeTimeout,
 				fmt.Sprintf("%s, but %s; the change goes on by itself: see haven status", r.Text, waitingFor))
 		case err != nil:
-			return r.Then(cli.AsError(err).Code,
+			return r.WithOutcome(cli.AsError(err).Code,
 				fmt.Sprintf("%s: %s, but %s; the change goes on by itself: see haven status",
 					cli.AsError(err).Text, r.Text, waitingFor))
 		case !report.Quorum || report.Version == 0:
@@ -135,5 +135,5 @@ func awaitTimingChange(ctx context.Context, env *cli.Env, client *control.Client
 			env.Printf("pending: %s\n", waitingFor)
 		}
 	}
-	return r.Then(api.CodeDisconnected, "the daemon's stream ended; "+r.Text)
+	return r.WithOutcome(api.CodeDisconnected, "the daemon's stream ended; "+r.Text)
 }

@@ -206,9 +206,9 @@ func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w 
 			text, finished := orderProgress(o, r.Node, found)
 			switch {
 			case finished:
-				return accepted.Then(api.CodeOK, text), nil
+				return accepted.WithOutcome(api.CodeOK, text), nil
 			case orderSeen && !ordered && o.Verb != api.OrderEnable:
-				return accepted.Then(api.CodeError,
+				return accepted.WithOutcome(api.CodeError,
 					fmt.Sprintf("%s is no longer %s: another order has come, or the configuration has changed (haven history)",
 						o.Server, health.PastParticiple(o.Verb))), nil
 			}
@@ -229,7 +229,7 @@ func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w 
 			if o.Verb == api.OrderDrain {
 				text += "; to drop the remaining connections: haven ipvs disable " + o.Server
 			}
-			return accepted.Then(api.CodeTimeout, text), nil
+			return accepted.WithOutcome(api.CodeTimeout, text), nil
 		}
 	}
 }

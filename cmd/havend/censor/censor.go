@@ -63,7 +63,7 @@ func (c *Censor) CleanEvent(ev protocol.Event) protocol.Event {
 		e.Reason = c.Clean(e.Reason)
 		return e
 	case protocol.Inspected:
-		e.Lacks = c.Clean(e.Lacks)
+		e.Missing = c.Clean(e.Missing)
 		return e
 	case protocol.DatabaseReported:
 		e.Report.Trouble = c.Clean(e.Report.Trouble)

@@ -20,7 +20,7 @@ func TestCensor(t *testing.T) {
 	var log bytes.Buffer
 	slog.New(c.Wrap(slog.NewTextHandler(&log, nil))).With("unit", "a").Warn("x -pCANARY", "error", errors.New(words))
 	for _, shown := range []any{
-		c.CleanEvent(protocol.Result{Reason: words}), c.CleanEvent(protocol.Checked{Reason: words}), c.CleanEvent(protocol.Inspected{Lacks: words}),
+		c.CleanEvent(protocol.Result{Reason: words}), c.CleanEvent(protocol.Checked{Reason: words}), c.CleanEvent(protocol.Inspected{Missing: words}),
 		c.CleanEvent(protocol.FenceResult{Reason: words}), c.CleanEvent(protocol.FenceHealth{Reason: words}),
 		c.CleanDirectors([]status.Director{{Services: []status.Service{{Servers: []status.Server{{Reason: words}}}}}}),
 		strings.TrimSpace(log.String()),

@@ -118,9 +118,9 @@ func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool)
 func (cf *configurator) describeReload(r api.OrderResult, digest string) api.OrderResult {
 	switch {
 	case r.InForce:
-		r = r.Then(r.Code, "configuration "+digest+" is in force"+r.Caveat)
+		r = r.WithOutcome(r.Code, "configuration "+digest+" is in force"+r.Caveat)
 	case r.Bare:
-		r = r.Then(r.Code, "configuration "+digest+" is pending until its new voters have stored it: see haven status"+r.Caveat)
+		r = r.WithOutcome(r.Code, "configuration "+digest+" is pending until its new voters have stored it: see haven status"+r.Caveat)
 	}
 	if src, err := cf.settings.Load(); err != nil {
 		r.Text += "; but: " + err.Error()
@@ -153,7 +153,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 			cf.self.node, r.Loaded.Source.Files[0]), nil
 	}
 	for _, p := range r.MissingPrerequisites {
-		out.Lacks = append(out.Lacks, api.Lack{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
+		out.Lacks = append(out.Lacks, api.MissingDependency{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
 	}
 	out.Digest = configfile.DigestFor(r.Loaded, r.Node)
 	if out.Digest != in.digest {
@@ -173,7 +173,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 		return out, nil
 	}
 	if o.DryRun {
-		o.Lacks = append(unmet, out.Lacks...)
+		o.MissingDependencies = append(unmet, out.Lacks...)
 		// The order does not get these: the core would treat them as a problem of this node only.
 		for _, x := range cf.manager.Duplicates(ctx, &in.config, o.Config) {
 			if _, known := in.config.Group(x.Group); !known {

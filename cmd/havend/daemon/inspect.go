@@ -26,8 +26,8 @@ type inspection struct {
 
 // findings is a node's answer to an inspection.
 type findings struct {
-	NoAddress string     `json:"no_address,omitempty"`
-	Unmet     []api.Lack `json:"lacks,omitempty"`
+	NoAddress string                  `json:"no_address,omitempty"`
+	Unmet     []api.MissingDependency `json:"lacks,omitempty"`
 }
 
 // inspectLimit bounds the groups of an inspection, in bytes of JSON, because a request is retransmitted until
@@ -39,7 +39,7 @@ const inspectLimit = 64 << 10
 // to refuse a change: watchAddresses reports it later.
 func (cf *configurator) inspect(
 	ctx context.Context, old, next *config.Cluster, diff []haventoml.Change, dryRun bool,
-) (missing string, unmet []api.Lack) {
+) (missing string, unmet []api.MissingDependency) {
 	request := inspection{Addresses: map[string][]string{}}
 	for _, n := range next.Nodes {
 		was, member := old.Node(n.Name)
@@ -112,7 +112,7 @@ func (cf *configurator) handleInspect(ctx context.Context, r rpc.Request) rpc.Re
 			continue
 		}
 		if text := cf.manager.MissingPrerequisite(ctx, g); text != "" {
-			f.Unmet = append(f.Unmet, api.Lack{Group: g.Name, Node: node, Text: text})
+			f.Unmet = append(f.Unmet, api.MissingDependency{Group: g.Name, Node: node, Text: text})
 		}
 	}
 	return rpc.Reply{Text: asJSON(f)}

@@ -156,7 +156,7 @@ func (d *daemon) startMembership(context.Context) (end func(), err error) {
 		Keys:    d.self.keys,
 		Boot:    d.boot, Start: d.start, Keepalive: d.core.Timing().Keepalive, Logger: d.log,
 		Listen:        d.settings.Listen,
-		OnUnknownNode: func(node string) { d.inbox.put(protocol.Stranger{Node: node}) },
+		OnUnknownNode: func(node string) { d.inbox.put(protocol.UnknownSender{Node: node}) },
 		OnLink:        func(membership.LinkStatus) { d.view.notifyChange() },
 	})
 	if err != nil {
