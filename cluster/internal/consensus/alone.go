@@ -238,7 +238,8 @@ func (r *Member) inSinceBoot() bool { return r.Log.State.Node(r.Self).Boot == r.
 // Retiring reports whether self is the only configured voter, while the peer, which is no
 // longer configured, still has its vote.
 func (l *Log) Retiring(self, peer string) bool {
-	s, voters := l.State, l.State.Config.Voters()
+	s := l.State
+	voters := l.State.Config.Voters()
 	ns := s.Nodes[peer]
 	return l.Applied > 0 && len(voters) == 1 && voters[0] == self && len(s.Voters) == 2 &&
 		s.IsVoter(l.ID) && ns != nil && ns.Retired != nil && s.IsVoter(ns.RaftID)

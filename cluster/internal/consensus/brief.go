@@ -40,12 +40,16 @@ func (r *Member) Briefed(m *protocol.Message, late bool) {
 	if late && s.Witness.StateIndex < old.Witness.StateIndex {
 		return
 	}
-	w, news, compact := s.Witness, s.History, uint64(0)
+	w := s.Witness
+	news := s.History
+	compact := uint64(0)
 	if w.Snapshot != nil && l.snapshotIndex <= w.StateIndex && w.StateIndex <= l.Applied {
-		l.snapshotIndex, compact = w.StateIndex, w.StateIndex
+		l.snapshotIndex = w.StateIndex
+		compact = w.StateIndex
 		_ = l.mem.Compact(compact) // fails if only the key is new
 	} else {
-		w.Snapshot, w.Key = old.Witness.Snapshot, old.Witness.Key
+		w.Snapshot = old.Witness.Snapshot
+		w.Key = old.Witness.Key
 	}
 	s.History = old.History
 	for _, n := range news {

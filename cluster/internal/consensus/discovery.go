@@ -72,14 +72,16 @@ func (d *discovery) sendHello(node string) {
 		h.Voters = len(r.Log.State.Voters)
 		h.Alone = r.Log.SoleVoter()
 		h.JoinedThisBoot = r.inSinceBoot() && !r.ID.RivalSeen
-		h.Origin, h.Forks = r.Log.State.Origin(), r.Log.State.Forks
+		h.Origin = r.Log.State.Origin()
+		h.Forks = r.Log.State.Forks
 	} else if r.Former != nil {
 		h.Origin = r.Former.Origin()
 	}
 	if f, ok := d.Hellos[node]; ok && f.Lineage != r.ID.Lineage && f.Lineage != "" && r.Log != nil {
 		h.Descendant = slices.Contains(r.Log.State.Ancestors, f.Lineage)
 		if r.Active() {
-			h.Meet, h.MeetStart = f.Lineage, f.Start
+			h.Meet = f.Lineage
+			h.MeetStart = f.Start
 		}
 		if r.Active() && !r.IsWitness(node) { // it leads no lineage, and could name any number of them
 			h.LedFor = r.Lead.ledAtMeeting(f.Lineage, r.Now)
@@ -174,7 +176,8 @@ type waitReason struct {
 // two may alternate.
 func (r *waitReason) explain(s *step.Context, format string, a ...any) {
 	before := r.Why
-	r.Why, r.At = fmt.Sprintf(format, a...), s.Now
+	r.Why = fmt.Sprintf(format, a...)
+	r.At = s.Now
 	if r.Why != before {
 		s.Invalidate()
 	}

@@ -81,7 +81,8 @@ func (r *Member) skipFailedStore() {
 		return
 	}
 	rd := l.Ready
-	l.Ready, r.Disk.skippedSeq = nil, l.seq
+	l.Ready = nil
+	r.Disk.skippedSeq = l.seq
 	r.finishReady(rd)
 }
 

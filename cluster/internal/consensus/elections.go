@@ -44,7 +44,8 @@ func (e *election) logResumed() {
 // logOpened is called for a new log, in which this node has promised nothing yet.
 func (e *election) logOpened() {
 	e.logResumed()
-	e.answered, e.complete = clock.Instant{}, false
+	e.answered = clock.Instant{}
+	e.complete = false
 }
 
 // lineageBegins is called before this daemon stores the first state of a lineage.
@@ -62,8 +63,11 @@ func (e *election) replaces(leader string) { e.Leader = leader }
 // promise counts a beat as the leader's heartbeat, and promises its sender not to vote for a
 // while (mayVote).
 func (e *election) promise(beat *protocol.Message) {
-	e.heard, e.Leader = e.replica.Now, beat.From
-	e.answered, e.by, e.daemon = e.replica.Now, beat.From, messageSeq{beat.Boot, beat.Start, beat.Count}
+	e.heard = e.replica.Now
+	e.Leader = beat.From
+	e.answered = e.replica.Now
+	e.by = beat.From
+	e.daemon = messageSeq{beat.Boot, beat.Start, beat.Count}
 }
 
 // CaughtUp records that this node has applied everything that the newest beat announced. It
@@ -120,7 +124,8 @@ func (e *election) StepRaft(m *protocol.Message, late bool) {
 		}
 	case raftFromLeader:
 		if in.GetTerm() >= r.Log.Term() && !late && !r.Follow.hadBye(m.From, in.GetTerm()) {
-			e.heard, e.Leader = r.Now, m.From
+			e.heard = r.Now
+			e.Leader = m.From
 		}
 	}
 	if r.Disk.Unsaved() {
@@ -276,7 +281,8 @@ func (e *election) restarted(m *protocol.Message) {
 func (e *election) releasePromise(coordinator string) {
 	r := e.replica
 	if e.by == coordinator {
-		e.answered, e.by = clock.Instant{}, ""
+		e.answered = clock.Instant{}
+		e.by = ""
 	}
 	if e.Leader == coordinator && r.Lead == nil {
 		r.Log.forgetLeader()

@@ -110,7 +110,8 @@ func (fr *fenceRace) peerIsSilent(peer string, since clock.Instant) {
 // fenceInTurn waits for this node's delay, stores the intent, and then calls the devices.
 func (fr *fenceRace) fenceInTurn(peer string) {
 	r := fr.replica
-	cfg, ns := r.QuorumConfig(), r.Log.State.Node(peer)
+	cfg := r.QuorumConfig()
+	ns := r.Log.State.Node(peer)
 	delay := r.Log.State.RaceDelay(r.Self, r.Options.Boot, peer)
 	if fr.Since.IsZero() {
 		fr.Since = r.Now
@@ -177,7 +178,8 @@ func (fr *fenceRace) FenceEnded(ev protocol.FenceResult) {
 // bootedSince reports whether the peer has been heard in another boot than the one that was
 // to be fenced. If so, it is not off.
 func (fr *fenceRace) bootedSince(peer string) bool {
-	meant, heard := fr.Intent.TargetBoot, fr.replica.LastMessage[peer].boot
+	meant := fr.Intent.TargetBoot
+	heard := fr.replica.LastMessage[peer].boot
 	return meant != "" && heard != "" && heard != meant
 }
 
@@ -200,4 +202,7 @@ func (fr *fenceRace) end() {
 }
 
 // discountPause restarts the delay: a node never fences for a silence during its own pause.
-func (fr *fenceRace) discountPause() { fr.Since, fr.Tries = clock.Instant{}, 0 }
+func (fr *fenceRace) discountPause() {
+	fr.Since = clock.Instant{}
+	fr.Tries = 0
+}

@@ -70,7 +70,9 @@ func (r *Member) BeatFrom(m *protocol.Message, late bool) bool {
 		f.Deaf = b.Sent
 		return true // answer, but count no heartbeat and promise nothing
 	}
-	f.Beat, f.at, f.bye = b.Sent, r.Now, false
+	f.Beat = b.Sent
+	f.at = r.Now
+	f.bye = false
 	r.Elect.promise(m)
 	if b.Term > term {
 		r.Invalidate() // raft has not heard of the term yet: only the promise counts

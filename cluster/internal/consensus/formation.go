@@ -55,7 +55,8 @@ func (fm *formation) Founders() []string {
 func (fm *formation) firstState() *state.State {
 	r := fm.replica
 	s := state.New(*r.Config(), r.foundingDigest(), hex.EncodeToString(r.Options.Random(16)))
-	if s.Source = r.Source; r.Former != nil {
+	s.Source = r.Source
+	if r.Former != nil {
 		s.Source = r.Former.Source
 	}
 	return s

@@ -123,9 +123,11 @@ func (hl *healer) losesTo(m *protocol.Message) bool {
 	if alone != h.Alone {
 		return !alone
 	}
-	mine, theirs := r.Lead.ledAtMeeting(m.Lineage, r.Now), h.LedFor
+	mine := r.Lead.ledAtMeeting(m.Lineage, r.Now)
+	theirs := h.LedFor
 	if forks := r.Log.State.Forks; forks > 0 && h.Forks > 0 && forks != h.Forks {
-		mine, theirs = int64(forks), int64(h.Forks)
+		mine = int64(forks)
+		theirs = int64(h.Forks)
 	}
 	return theirs > mine || theirs == mine && h.Rank < r.Config().Rank(r.Self)
 }
@@ -223,7 +225,9 @@ type healing struct {
 
 // begin records that the lineage of s is given up, and keeps its lost orders for the winner.
 func (h *healing) begin(at *step.Context, s *state.State, lost func(api.Notice) bool) {
-	h.Pending, h.abandonedAt, h.abandonedWall = true, at.Awake, at.Now.Wall
+	h.Pending = true
+	h.abandonedAt = at.Awake
+	h.abandonedWall = at.Now.Wall
 	for _, n := range s.History {
 		if n.Kind == api.NoticeOrder && lost(n) {
 			h.Dropped = append(h.Dropped, n)
@@ -292,7 +296,11 @@ func (hl *healer) resumeAbandoned() {
 		return
 	}
 	r.Note(api.LevelWarn, api.NoticeHeal, "", "", "%s fell silent before this node had joined: this node goes back to its own log", l.to)
-	r.Log, r.ID, r.HeardInLineage, hl.abandoned, hl.healing = l.log, l.id, l.heard, nil, healing{}
+	r.Log = l.log
+	r.ID = l.id
+	r.HeardInLineage = l.heard
+	hl.abandoned = nil
+	hl.healing = healing{}
 	r.unfollow()
 	r.Elect.logResumed()
 	r.Invalidate()

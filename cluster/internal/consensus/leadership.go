@@ -50,7 +50,8 @@ func (r *Member) SayBye() {
 	term := uint64(0)
 	if r.Lead != nil {
 		term = r.Lead.Term
-		r.Lead.SaidBye, r.Lead.Deaf = true, false
+		r.Lead.SaidBye = true
+		r.Lead.Deaf = false
 	}
 	for _, n := range r.Roster.Others() {
 		r.Send(n, protocol.Message{Leave: &protocol.LeaveMessage{Term: term}})

@@ -26,7 +26,8 @@ func (r *Member) Propose(records ...state.Record) bool {
 
 // StoreSaved resumes the work that waited for a Store.
 func (r *Member) StoreSaved(seq uint64) {
-	r.Disk.saved, r.Disk.begun = seq, r.Now
+	r.Disk.saved = seq
+	r.Disk.begun = r.Now
 	r.WatchDisk()
 	if f := r.Disk.stores[seq]; f != nil {
 		delete(r.Disk.stores, seq)
@@ -97,7 +98,8 @@ func (r *Member) dropLineage() {
 		r.Former = r.Log.State
 		r.formerID = r.ID.RaftID
 	}
-	r.Log, r.View = nil, nil
+	r.Log = nil
+	r.View = nil
 	r.unfollow()
 	r.ID = protocol.Identity{Format: protocol.StoreFormat, Node: r.Self}
 	r.Invalidate()

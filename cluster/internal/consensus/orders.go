@@ -13,7 +13,8 @@ const StoredHere = "; stored on this node only, because the other one is away"
 func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 	res := &api.OrderResult{Text: "done", Bare: true, Index: l.Applied, Node: o.Node, Alone: l.Alone()}
 	if o.Verb == api.OrderMove && o.Node != "" {
-		res.Text, res.Bare = fmt.Sprintf("%s moves to %s", o.Group, o.Node), false
+		res.Text = fmt.Sprintf("%s moves to %s", o.Group, o.Node)
+		res.Bare = false
 	}
 	if o.Loses != "" {
 		res.Warn("; this loses " + o.Loses)
@@ -29,7 +30,8 @@ func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 		res.Bare = false
 		s := l.State
 		if why := s.UnknownServer(&s.Config, api.ServerOrder{Director: o.Director, Server: o.Server}); why != "" {
-			res.Code, res.Text = api.CodeNoSuch, why // a new configuration has removed the server
+			res.Code = api.CodeNoSuch
+			res.Text = why // a new configuration has removed the server
 			return res
 		}
 		res.Unchanged = s.ChangedNothing(o.ID)

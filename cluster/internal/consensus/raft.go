@@ -107,7 +107,8 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 	at := l.Applied
 	if snap, _ := l.mem.Snapshot(); snap.GetMetadata().GetIndex() > at {
 		// A snapshot is on its way to the disk, and has replaced the entries before it.
-		if s, err = snapshotState(snap); err != nil || !fits(s) {
+		s, err = snapshotState(snap)
+		if err != nil || !fits(s) {
 			return nil, err
 		}
 		at = snap.GetMetadata().GetIndex()

@@ -41,7 +41,8 @@ func (r *Member) ProcessReady() {
 			st.Reset = true // stored entries after the snapshot may contradict it
 			if l.Applied == 0 {
 				id := r.ID
-				st.Identity, st.Aside = &id, r.Heal.abandoned != nil
+				st.Identity = &id
+				st.Aside = r.Heal.abandoned != nil
 			}
 		}
 		if l.IsLeader() {

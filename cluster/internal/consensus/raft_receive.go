@@ -68,7 +68,8 @@ func (in incoming) handOver() { in.Context = []byte("CampaignTransfer") }
 // rest and only acknowledge; that acknowledgement is withheld, so the leader would send
 // nothing newer.
 func (l *Log) skipCommitted(in incoming) {
-	first, last := in.GetIndex(), in.GetIndex()+uint64(len(in.GetEntries()))
+	first := in.GetIndex()
+	last := in.GetIndex() + uint64(len(in.GetEntries()))
 	if c := l.Committed(); in.GetType() == pb.MsgApp && first < c && c <= last {
 		known := in.Entries[:c-first]
 		in.Index, in.LogTerm, in.Entries = new(c), new(known[len(known)-1].GetTerm()), in.Entries[c-first:]

@@ -117,7 +117,8 @@ func (r *Member) snapshot() {
 	}
 	// A follower that is a little behind still gets entries instead of a snapshot.
 	keep := l.Applied - min(every, l.Applied-l.snapshotIndex)/2
-	l.snapshotIndex, l.sinceSnapshot = l.Applied, 0
+	l.snapshotIndex = l.Applied
+	l.sinceSnapshot = 0
 	if l.mem.Compact(keep) == nil {
 		r.Disk.store(protocol.Store{Snapshot: MustMarshal(snap), HardState: l.HardState(), Compact: l.Applied})
 	}

@@ -104,12 +104,15 @@ func (rc *recovery) best() (best string) {
 		own := r.Log.end()
 		if n.Name != r.Self {
 			h, ok := rc.lonely(n.Name)
-			if own = h.Hello.End(); !ok || h.Lineage != r.ID.Lineage || own.Index == 0 {
+			own = h.Hello.End()
+			if !ok || h.Lineage != r.ID.Lineage || own.Index == 0 {
 				continue
 			}
 		}
 		if !n.Witness && (end.Before(own) || end == own && n.Votes > votes) {
-			best, end, votes = n.Name, own, n.Votes
+			best = n.Name
+			end = own
+			votes = n.Votes
 		}
 	}
 	return best

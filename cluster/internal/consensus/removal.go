@@ -121,7 +121,8 @@ func (rm *removal) Accept(m *protocol.Message) bool {
 	case r.Lead == nil && r.InContact() && m.From != r.Follow.From:
 		return false // its coordinator knows better
 	}
-	rm.ToldBy, rm.Replaced = m.From, m.Removal.Below > 0
+	rm.ToldBy = m.From
+	rm.Replaced = m.Removal.Below > 0
 	r.Note(api.LevelWarn, api.NoticeLeaving, "", "", "%s says that this node has been removed from the cluster: it stops its groups and ends", m.From)
 	if r.Lead != nil {
 		r.SayBye()

@@ -65,7 +65,8 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 		Disk:  disk{Context: s, stores: map[uint64]func(){}},
 		Heard: map[string]clock.Instant{}, HeardInLineage: map[string]clock.Instant{}, LastMessage: map[string]messageSeq{},
 	}
-	r.ID.Format, r.ID.Node = protocol.StoreFormat, s.Self
+	r.ID.Format = protocol.StoreFormat
+	r.ID.Node = s.Self
 	r.Roster, r.Heal = roster{replica: r}, healer{replica: r}
 	r.Removal = removal{replica: r, heard: map[string]*series{}}
 	r.Elect = election{replica: r, heard: s.Now, start: s.Now}
@@ -76,7 +77,8 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 	r.Formation = formation{replica: r, confirmedOff: map[string]bool{}, stored: map[string]bool{}}
 	if r.ID.Lineage != "" {
 		var err error
-		if r.Log, err = openRaftLog(&s.Options.Stored); err != nil {
+		r.Log, err = openRaftLog(&s.Options.Stored)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -154,14 +156,18 @@ func (r *Member) digestFor(node string) string {
 
 // FileRead notes this node's file.
 func (r *Member) FileRead(ev protocol.FileRead) {
-	r.File, r.Digest = ev.Config, ev.Digest
+	r.File = ev.Config
+	r.Digest = ev.Digest
 	r.Invalidate()
 }
 
 // Send addresses a message. It goes out with the other effects of this Step.
 func (r *Member) Send(to string, m protocol.Message) {
 	r.count++
-	m.From, m.Boot, m.Start, m.Count = r.Self, r.Options.Boot, r.Options.Start, r.count
+	m.From = r.Self
+	m.Boot = r.Options.Boot
+	m.Start = r.Options.Start
+	m.Count = r.count
 	m.Lineage, m.Parent, m.ID, m.ToBoot = r.ID.Lineage, r.ID.Parent, r.ownID(), cmp.Or(m.ToBoot, r.Twins.currentBoot(to))
 	if r.Log != nil {
 		m.Applied = r.Log.AppliedPosition()

@@ -55,7 +55,8 @@ func (ro *roster) Nodes() []config.Node {
 	if r.Log == nil || m.state != r.Log.State || m.applied != r.Log.Applied || m.applied == 0 {
 		*m = membership{nodes: ro.find(), former: r.Known().FormerAddresses()}
 		if r.Log != nil {
-			m.state, m.applied = r.Log.State, r.Log.Applied
+			m.state = r.Log.State
+			m.applied = r.Log.Applied
 		}
 		for _, n := range m.nodes {
 			m.names = append(m.names, n.Name)
@@ -138,7 +139,8 @@ func (ro *roster) openIntroduction(sealed *protocol.Introduction) (i *protocol.I
 // IntroducedBy keeps an Introduction, unless it is outdated or from another lineage.
 func (ro *roster) IntroducedBy(m *protocol.Message) {
 	r := ro.replica
-	i, old := m.Introduction, &ro.introduced
+	i := m.Introduction
+	old := &ro.introduced
 	if (r.ID.Lineage == "" || r.ID.Lineage == m.Lineage) && (old.lineage != m.Lineage || old.index <= i.Index) {
 		ro.introduced = introduction{m.Lineage, i.Index, i.Nodes}
 	}

@@ -56,7 +56,8 @@ func (r *Member) sealRaft(m *pb.Message) *pb.Message {
 // all of the state goes with it, sealed.
 func (r *Member) WitnessSnapshot(whole bool, after uint64) *pb.Snapshot {
 	l := r.Log
-	at, p := l.AppliedPosition(), l.State.Public(after)
+	at := l.AppliedPosition()
+	p := l.State.Public(after)
 	p.Witness = &state.WitnessState{StateIndex: at.Index, Introduction: r.Roster.sealedIntroduction()}
 	if whole {
 		p.Witness.Snapshot, p.Witness.Key = r.seal(l.newestSnapshot(), "snapshot"), protocol.KeyMark(r.Options.Sealer)
@@ -123,13 +124,15 @@ func (r *Member) openHandover(h *protocol.Handover) (m *pb.Message, end api.Posi
 		plain, failed := r.unseal(sealed, place)
 		err = errors.Join(failed, proto.Unmarshal(plain, into))
 	}
-	m, end = &pb.Message{Type: pb.MsgApp.Enum()}, h.After
+	m = &pb.Message{Type: pb.MsgApp.Enum()}
+	end = h.After
 	if h.Snapshot != nil {
 		m.Snapshot = new(pb.Snapshot)
 		open(h.Snapshot, "snapshot", m.Snapshot)
 		end = api.Position{m.Snapshot.GetMetadata().GetTerm(), m.Snapshot.GetMetadata().GetIndex()}
 	}
-	m.LogTerm, m.Index = new(end.Term), new(end.Index)
+	m.LogTerm = new(end.Term)
+	m.Index = new(end.Index)
 	for i := 0; i < len(h.Entries) && err == nil; i++ {
 		one := new(pb.Message)
 		open(h.Entries[i], entryPlace(end.Index+1, end.Term), one)
@@ -160,7 +163,8 @@ func (r *Member) TakeHandover(m *protocol.Message) {
 		r.Fatal(err.Error())
 		return
 	}
-	if r.ProcessReady(); l.end() == end {
+	r.ProcessReady()
+	if l.end() == end {
 		r.Elect.tookLog()
 	}
 }
@@ -171,7 +175,9 @@ func (l *Log) adopt(m *pb.Message, end api.Position) (err error) {
 	if term > end.Term && slices.ContainsFunc(m.Entries, l.conflictsWith) {
 		term++ // the coordinator of this term may count on the entries that are replaced
 	}
-	m.From, m.To, m.Term = new(uint64(nobody)), new(l.ID), &term
+	m.From = new(uint64(nobody))
+	m.To = new(l.ID)
+	m.Term = &term
 	in := incoming{Message: m}
 	if l.contradicts(in) {
 		return nil

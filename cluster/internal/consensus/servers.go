@@ -9,7 +9,8 @@ import (
 
 // serverDone returns the reply to an order about a server.
 func serverDone(o *api.Order, unchanged bool) string {
-	where, undo := state.InDirector(o.Director), api.UndoServer(o)
+	where := state.InDirector(o.Director)
+	undo := api.UndoServer(o)
 	switch {
 	case unchanged && o.Verb == api.OrderDrain:
 		return fmt.Sprintf("%s is drained already%s", o.Server, where)

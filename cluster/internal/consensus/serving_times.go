@@ -90,10 +90,12 @@ func (st *servingTimes) SinceSplit(on, other string, report protocol.GroupReport
 	}
 	until, wall := r.Awake, r.Now.Wall
 	if r.Heal.Pending {
-		until, wall = r.Heal.abandonedAt, r.Heal.abandonedWall
+		until = r.Heal.abandonedAt
+		wall = r.Heal.abandonedWall
 	}
 	// Only two nodes know when they were split: followers do not talk to each other.
-	runs, two := report.Since != 0, r.Log.Alone() && (r.Log.State.AbsentPeer == r.Self || r.Log.State.AbsentPeer == other)
+	runs := report.Since != 0
+	two := r.Log.Alone() && (r.Log.State.AbsentPeer == r.Self || r.Log.State.AbsentPeer == other)
 	if until-met < time.Millisecond || !runs && (!two || on != r.Self) {
 		return s
 	}
@@ -105,7 +107,8 @@ func (st *servingTimes) SinceSplit(on, other string, report protocol.GroupReport
 	}
 	for _, x := range st.spans[report.Group] {
 		ms := max(min(x.to, until)-max(x.from, met), 0).Milliseconds()
-		if s.Total += ms; x.unpinged {
+		s.Total += ms
+		if x.unpinged {
 			s.Unpinged += ms
 		}
 	}

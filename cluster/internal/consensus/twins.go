@@ -86,7 +86,8 @@ func (t *twins) logged(node string) *state.Node {
 // boot that the log has taken in comes first, so that all nodes choose the same one.
 func (t *twins) listensTo(m *protocol.Message) bool {
 	r := t.replica
-	current, ns := t.currentBoot(m.From), t.logged(m.From)
+	current := t.currentBoot(m.From)
+	ns := t.logged(m.From)
 	if current == "" || current == m.Boot || ns != nil && ns.Joined && ns.Boot == m.Boot {
 		t.Heard[m.From] = heardBoot{m.Boot, r.Now}
 		return true
@@ -110,7 +111,8 @@ func (t *twins) isForThisBoot(m *protocol.Message, late bool) bool {
 	switch {
 	case late, m.ToBoot == "": // a recording says nothing about the present
 	case !mine && t.Displaced():
-		t.misaddressed.last, t.by = r.Now, m.From
+		t.misaddressed.last = r.Now
+		t.by = m.From
 	case !mine:
 		t.misaddressed.extend(r.Now, r.Deadtime())
 		t.by = m.From

@@ -52,7 +52,8 @@ func (r *Member) FromWitness(m *protocol.Message) *protocol.Message {
 		out.Answer = m.Answer.SanitizeWitness()
 		// The answer to a beat of the future would be a vote for the leader lease, and a sign of life, for ever.
 		if max(m.Answer.Heartbeat.Boot, m.Answer.Deaf.Boot) > r.Now.Boot {
-			out.Answer.Heartbeat, out.Answer.Deaf = clock.Instant{}, clock.Instant{}
+			out.Answer.Heartbeat = clock.Instant{}
+			out.Answer.Deaf = clock.Instant{}
 		}
 	case m.Hello != nil:
 		// Nothing that makes a node give up its log.
@@ -63,7 +64,8 @@ func (r *Member) FromWitness(m *protocol.Message) *protocol.Message {
 	case m.Handover != nil:
 		out.Handover = m.Handover
 	case m.Introduction != nil:
-		if out.Introduction = r.Roster.openIntroduction(m.Introduction); out.Introduction == nil {
+		out.Introduction = r.Roster.openIntroduction(m.Introduction)
+		if out.Introduction == nil {
 			return nil
 		}
 	default:
