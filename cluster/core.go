@@ -10,10 +10,8 @@ import (
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/coordinator"
 	"haven/cluster/internal/local"
-	"haven/cluster/internal/state"
 	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
-	"haven/config"
 	"haven/internal/clock"
 )
 
@@ -39,12 +37,7 @@ type Core struct {
 	pauses        int
 	noted         clock.Instant // when a pause was last logged
 
-	contacts        []config.Node            // as in the last Members effect
-	formerAddresses map[string][]string      // the same
-	announced       protocol.Configured      // the last such effect
-	timing          protocol.Timing          // the same
-	waiting         map[string]*waitingOrder // orders given here, not answered yet
-	announcedOf     *state.State             // on a witness: the state that announced was worked out from
+	waiting map[string]*waitingOrder // orders given here, not answered yet
 }
 
 // New creates the Core of a starting daemon, and replays the stored log: Status, Config, Members
@@ -63,9 +56,7 @@ func New(o protocol.Options, now clock.Instant) (*Core, error) {
 	if err := c.replay(); err != nil {
 		return nil, err
 	}
-	// A first state is no cluster yet: the formation starts over if the files have changed.
-	formed := c.consensus.Log.HasState() && !c.consensus.Log.Pristine()
-	if _, listed := o.Config.Node(o.Node); !listed && !(formed && c.consensus.Roster.Has(c.Self)) {
+	if _, listed := o.Config.Node(o.Node); !listed && !(c.consensus.Formed() && c.consensus.HasNode(c.Self)) {
 		return nil, fmt.Errorf("start the core of %q: %w", o.Node, ErrNeedsFile)
 	}
 	return c, nil
@@ -91,7 +82,7 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 		c.Effects, c.Changed = c.Effects[:0], false
 	} else {
 		c.stepped = true
-		c.consensus.Disk.HandedOver(now)
+		c.consensus.StartWriteTimer(now)
 	}
 	if c.Exited {
 		return c.Effects
@@ -135,7 +126,7 @@ func (c *Core) dispatch(ev protocol.Event) {
 	case protocol.Received:
 		c.received(&ev.Message)
 	case protocol.UnknownSender:
-		c.consensus.Removal.NoteHeard(ev.Node)
+		c.consensus.NoteStranger(ev.Node)
 	case protocol.Saved:
 		c.consensus.StoreSaved(ev.Seq)
 	default:
@@ -170,16 +161,13 @@ func (c *Core) dispatch(ev protocol.Event) {
 		c.local.File = ev.File
 		c.Invalidate()
 	case protocol.FileRead:
-		c.consensus.FileRead(ev)
-		c.tryAddressesOf(&ev.Config)
+		c.consensus.FileRead(ev, c.quorate)
 	case protocol.CopyReported:
 		c.local.CopyReported(ev)
 	case protocol.DatabaseReported:
 		c.local.DatabaseReported(ev)
 	case protocol.FenceResult:
-		if ev.ID != 0 && ev.ID == c.consensus.Race.Op {
-			c.consensus.Race.FenceEnded(ev)
-		} else {
+		if !c.consensus.HandleFenceResult(ev) {
 			c.local.Executor.FenceEnded(ev)
 		}
 	case protocol.FenceHealth:
@@ -206,25 +194,19 @@ func (c *Core) dispatch(ev protocol.Event) {
 
 // runMachines gives each machine its turn after an event, always in this order.
 func (c *Core) runMachines() {
-	c.consensus.Twins.Update()
-	c.consensus.WatchDisk()
-	c.consensus.ProcessReady()
-	c.consensus.Elect.Run()
+	c.consensus.Advance()
 	if c.coordinator != nil {
 		c.coordinator.Beat()
 	}
 	c.local.Executor.StopIfFenced()
-	c.consensus.Removal.Update()
-	c.followConfiguration()
+	c.consensus.AnnounceMembers()
 	c.reconcile()
 	c.orders()
-	c.consensus.ContinueWithoutPeer()
-	c.consensus.Discovery.SendHellos()
+	c.consensus.SeekQuorum()
 	c.local.Watchdog.Update()
 	c.leaveStep()
 	c.consensus.ProcessReady()
-	c.announceConfiguration()
-	c.announceTiming()
+	c.consensus.AnnounceSettings()
 	c.refreshView()
 	if c.coordinator != nil {
 		c.coordinator.BriefWitnesses()
@@ -289,60 +271,15 @@ func (c *Core) pausedFor(d time.Duration) {
 	}
 }
 
-// received hands a message to the machine that handles it. Messages of another lineage never
-// reach raft or the coordinator: two lineages can agree in term and index and still say
-// different things.
+// received hands a message to the machine that handles it. Consensus sees it first, and drops what must not count.
 func (c *Core) received(m *protocol.Message) {
-	r := c.consensus
-	if m.To != "" && m.To != c.Self || r.Removal.ToldBy != "" || r.Removal.Answers(m) {
-		return
-	}
-	if r.IsWitness(m.From) {
-		if m = r.FromWitness(m); m == nil {
-			return
-		}
-	} else if m.Untrusted {
-		return // a node has had that witness's name since the message arrived
-	}
-	ok, late := r.Admit(m)
-	if !ok {
-		return
-	}
-	handled := c.receivedFromAnyLineage(m)
-	if !late {
-		r.LearnTiming(m)
-	}
-	if handled {
-		return
-	}
-	if r.Log == nil || m.Lineage != r.ID.Lineage {
-		if !late { // a recording, if replayed, would make a dead node seem about to join
-			r.Discovery.AnswerOutsider(m)
-		}
-		return
-	}
-	if !late {
-		r.HeardInLineage[m.From] = c.Now
-		r.ServingTimes.NoteTogether(m)
-		r.Discovery.Forget(m.From)
-	}
-	c.receivedInLineage(m, late)
-}
-
-// receivedInLineage handles the kinds of messages that count only within a lineage.
-func (c *Core) receivedInLineage(m *protocol.Message, late bool) {
-	r := c.consensus
+	m, late := c.consensus.Receive(m)
 	switch {
-	case m.Handover != nil:
-		r.TakeHandover(m)
-	case m.PublicState != nil:
-		r.Briefed(m, late)
-	case m.Raft != nil:
-		r.Elect.StepRaft(m, late)
+	case m == nil:
+	case m.Refusal != nil:
+		c.refused(m)
 	case m.Heartbeat != nil:
-		if r.BeatFrom(m, late) {
-			c.local.Answer()
-		}
+		c.local.Answer()
 	case m.Answer != nil:
 		if c.coordinator != nil {
 			c.coordinator.Answered(m)
@@ -351,33 +288,7 @@ func (c *Core) receivedInLineage(m *protocol.Message, late bool) {
 		c.local.Echoed(m)
 	case m.Forward != nil:
 		c.forwarded(m, late)
-	case m.Leave != nil:
-		r.Elect.ByeFrom(m)
 	case m.View != nil:
 		c.viewed(m)
 	}
-}
-
-// receivedFromAnyLineage handles the kinds of messages that cross lineages, and reports whether m is one.
-func (c *Core) receivedFromAnyLineage(m *protocol.Message) bool {
-	r := c.consensus
-	switch {
-	case m.Hello != nil:
-		r.Discovery.HelloFrom(m)
-	case m.Form != nil:
-		r.Formation.FormFrom(m)
-	case m.Welcome != nil:
-		r.Discovery.WelcomeFrom(m)
-	case m.Refusal != nil && (m.Lineage == r.ID.Lineage || m.Refusal.Result.Recovered):
-		c.refused(m)
-	case m.Introduction != nil:
-		r.Roster.IntroducedBy(m)
-	case m.Removal != nil:
-		if r.Removal.Accept(m) {
-			c.startLeaving(false)
-		}
-	default:
-		return false
-	}
-	return true
 }

@@ -32,7 +32,7 @@ func (c *Core) startLeaving(asked bool) {
 // leaveStep ends the daemon once all groups have stopped and the other nodes know of the
 // goodbye, or a goodbye is impossible.
 func (c *Core) leaveStep() {
-	if !c.Leaving || c.Exited || c.consensus.Disk.Busy() && !c.consensus.Disk.Unsaved() {
+	if !c.Leaving || c.Exited || c.consensus.DiskBusy() && !c.consensus.DiskBehind() {
 		return
 	}
 	l := &c.local.Leave
@@ -40,7 +40,7 @@ func (c *Core) leaveStep() {
 		l.Since = c.Now // each hook has its own timeout
 		return
 	}
-	if c.consensus.Removal.ToldBy != "" && c.endRemoved() || !l.Asked {
+	if c.consensus.Removed() && c.endRemoved() || !l.Asked {
 		return
 	}
 	still, log := c.local.Running(), c.consensus.Log
@@ -92,7 +92,7 @@ func (c *Core) endRemoved() bool {
 	}
 	c.local.Watchdog.Disarm()
 	reason := c.Self + " has been removed from the cluster " + c.consensus.Config().Name
-	if c.consensus.Removal.Replaced {
+	if c.consensus.Replaced() {
 		reason += ", where another machine has its name now"
 	}
 	c.Note(api.LevelInfo, api.NoticeLeft, "", "", "%s, and has stopped everything", reason)

@@ -1,13 +1,10 @@
 package cluster
 
 import (
-	"slices"
-
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/coordinator"
 	"haven/cluster/internal/state"
-	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
 
@@ -17,7 +14,7 @@ import (
 func (c *Core) Won() {
 	c.coordinator = coordinator.New(c.consensus, c.local)
 	c.Invalidate()
-	if c.consensus.Log.FirstOwnApplied(c.coordinator.Term) {
+	if c.consensus.TryActivate() {
 		c.activate() // after resumeAbandoned: this node already led that log
 	}
 }
@@ -25,10 +22,11 @@ func (c *Core) Won() {
 // Lost is called when this node stops leading, or gives up its log.
 func (c *Core) Lost() { c.coordinator = nil }
 
+// Removed is called when this node learns that it was removed from the cluster.
+func (c *Core) Removed() { c.startLeaving(false) }
+
 // activate lets the coordinator beat, echo and decide, once every earlier entry is applied.
 func (c *Core) activate() {
-	c.coordinator.Active = true
-	c.consensus.Heal.SetRivalSeen(false)
 	c.coordinator.BeatNow()
 	c.Note(api.LevelInfo, api.NoticeCoordinator, "", "", "coordinator of term %d", c.coordinator.Term)
 	c.Invalidate()
@@ -37,9 +35,8 @@ func (c *Core) activate() {
 // Applied is called when the applied index has moved.
 func (c *Core) Applied() {
 	c.Changed, c.Stale = true, true
-	c.consensus.Elect.CaughtUp()
 	c.local.SyncGroups()
-	if l := c.coordinator; l != nil && !l.Active && l.Log.FirstOwnApplied(l.Term) {
+	if c.consensus.TryActivate() {
 		c.activate()
 	}
 }
@@ -90,60 +87,20 @@ func (c *Core) invalidateFor(record state.Record) {
 
 // EntryApplied is called for each committed entry, on every node.
 func (c *Core) EntryApplied(entry state.Entry) {
-	l := c.consensus.Log
-	if slices.ContainsFunc(entry.Records, isFailure) {
-		l.Failed(c.Now)
-	}
-	if l.State.Timing.Index == l.Applied {
-		// The next step of a change of timing relies on this node to know this one, also after a
-		// restart. So it stores the commit index, and then confirms the step.
-		c.consensus.Disk.After(protocol.Store{HardState: l.HardState()}, func() { c.ContactNow(true) })
-	}
-	if slices.ContainsFunc(entry.Records, c.changesAdoptionHere) {
-		// A daemon that restarts without contact must know whether it still leaves a group unmanaged.
-		c.consensus.Disk.After(protocol.Store{HardState: l.HardState()}, func() { c.ContactNow(true) })
-	}
 	for _, record := range entry.Records {
 		switch r := record.(type) {
 		case *state.NewestCopyRecord:
 			c.local.NewestApplied(r.Group, r.Resource, r.Node)
 		case *state.OrderRecord:
 			c.followOrder(&r.Order)
-		case *state.JoinRecord:
-			if r.Node == c.Self && r.Start == c.Options.Start {
-				c.consensus.Heal.Joined()
-			}
 		}
 	}
 }
 
-func isFailure(record state.Record) bool {
-	_, ok := record.(*state.FailureRecord)
-	return ok
-}
-
-// changesAdoptionHere reports whether a record of the entry just applied begins or ends an adoption on this node.
-func (c *Core) changesAdoptionHere(record state.Record) bool {
-	if found, ok := record.(*state.FoundRunningRecord); ok && found.Node == c.Self {
-		return true
-	}
-	if order, ok := record.(*state.OrderRecord); ok && order.Order.Config == nil {
-		return false // it may end a maintenance, which followOrder stores
-	}
-	l := c.consensus.Log
-	self := l.State.Nodes[c.Self]
-	return self != nil && self.ThawIndex == l.Applied
-}
-
 // followOrder does this node's part of a committed order.
 func (c *Core) followOrder(o *api.Order) {
-	switch o.Verb {
-	case api.OrderNewest:
+	if o.Verb == api.OrderNewest {
 		c.local.NewestApplied(o.Group, o.Resource, o.Node)
-	case api.OrderMaintenance, api.OrderReady, api.OrderUnmanage, api.OrderManage:
-		// Store the commit index, or a daemon that restarts without contact would stop
-		// groups that are in maintenance.
-		c.consensus.Disk.After(protocol.Store{HardState: c.consensus.Log.HardState()}, func() {})
 	}
 	c.orderApplied(o)
 }

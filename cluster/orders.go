@@ -118,7 +118,7 @@ func (c *Core) noCoordinator() api.OrderResult {
 // the log.
 func (c *Core) forwarded(m *protocol.Message, late bool) {
 	if o := m.Forward; o.Verb == api.OrderConfirm && c.leader() == "" && !late {
-		c.consensus.Recovery.ConfirmLost(o, func(res api.OrderResult) {
+		c.consensus.ConfirmLost(o, func(res api.OrderResult) {
 			c.consensus.Send(m.From, protocol.Message{Refusal: &api.Refusal{ID: o.ID, Result: res}})
 		})
 	}
@@ -158,10 +158,7 @@ func (c *Core) orderApplied(o *api.Order) {
 // reload offers this node's file as the configuration. An unchanged file needs no quorum.
 func (c *Core) reload(o api.Order) {
 	r := c.consensus
-	if !r.Log.HasState() || r.Log.Pristine() { // the formation may still start over
-		r.File, r.Digest, r.Source, r.Former = *o.Config, o.Digest, o.Source, nil
-		c.Invalidate()
-	}
+	r.Reload(&o)
 	switch {
 	case !r.Log.HasState():
 		c.reply(o.ID, api.OrderResult{Text: "the file is loaded; there is no cluster yet"})
@@ -187,65 +184,24 @@ func (c *Core) configuring() bool {
 // confirmAlone handles confirm-fenced without a coordinator: one of two nodes goes on alone,
 // a cluster is formed without the node, or it recovers from a lost majority. It reports whether it has dealt with the order.
 func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
-	node := w.order.Node
-	if c.consensus.Disk.Unsaved() {
+	if c.consensus.DiskBehind() {
 		c.reply(id, api.OrderResult{Code: api.CodeNoQuorum, Text: c.waitingFor()})
 		return true
 	}
-	if c.consensus.Disk.Busy() {
+	if c.consensus.DiskBusy() {
 		return true
 	}
-	if node == c.Self {
-		c.reply(id, api.OrderResult{Code: api.CodeUnsafe, Text: node + " is this node, and it is not off"})
-		return true
-	}
-	if !c.consensus.Roster.Has(node) {
-		c.reply(id, api.OrderResult{Code: api.CodeNoSuch, Text: fmt.Sprintf("there is no node %q", node)})
-		return true
-	}
-	if c.consensus.Hears(node) && !slices.Contains(c.consensus.Recovery.LostVoters(), node) {
-		c.reply(id, api.OrderResult{Code: api.CodeUnsafe, Text: node + " answers: it is not off"})
-		return true
-	}
-	if c.consensus.Log == nil {
-		if c.consensus.ID.Lineage == "" {
-			c.reply(id, c.formWithout(node))
-		}
-		return c.waiting[id] == nil
-	}
-	voters := c.consensus.QuorumConfig().Voters()
-	ofTwo := c.consensus.Log.Retiring(c.Self, node) || len(voters) == 2 && slices.Contains(voters, c.Self)
-	if !ofTwo || c.consensus.Hears(node) ||
-		!c.consensus.Fork(node, c.Now.Add(-c.consensus.LongestDeadtime()), fmt.Sprintf("%s says that %s is off: this node goes on alone", w.order.By, node), true) {
+	accepted := c.consensus.ConfirmFenced(&w.order, func(res api.OrderResult) { c.reply(id, res) })
+	if !accepted {
 		return c.confirmLost(id, w)
 	}
-	delete(c.waiting, id)
-	c.consensus.Disk.After(protocol.Store{}, func() { // reply only once the fork is stored
-		c.reply(id, api.OrderResult{
-			Text:  fmt.Sprintf("confirmed: %s goes on alone; start %s again only when the two can hear each other", c.Self, node),
-			Alone: true,
-		})
-	})
+	delete(c.waiting, id) // the reply may wait for the disk, and must not time out
 	return true
-}
-
-// formWithout lets a cluster be formed without a node that is off.
-func (c *Core) formWithout(node string) api.OrderResult {
-	c.consensus.Formation.ConfirmOff(node)
-	voters := c.consensus.Formation.Founders()
-	c.consensus.Formation.TryCreate()
-	switch {
-	case c.consensus.ID.Lineage != "":
-		return api.OrderResult{Text: "the cluster is formed without " + node}
-	case len(voters) > 0 && voters[0] != c.Self:
-		return api.OrderResult{Code: api.CodeAgain, Text: fmt.Sprintf("%s forms the cluster: give this order there too", voters[0])}
-	}
-	return api.OrderResult{Text: "the cluster will be formed without " + node + " as soon as the other nodes are up: " + c.waitingFor()}
 }
 
 // confirmLost handles confirm-fenced if the majority is lost, here or on the survivor that goes on.
 func (c *Core) confirmLost(id string, w *waitingOrder) bool {
-	to := c.consensus.Recovery.ConfirmLost(&w.order, func(res api.OrderResult) {
+	to := c.consensus.ConfirmLost(&w.order, func(res api.OrderResult) {
 		if c.waiting[id] != nil {
 			c.reply(id, res)
 		}

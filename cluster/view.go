@@ -1,10 +1,8 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
@@ -98,13 +96,7 @@ func (c *Core) History() []api.Notice {
 func (c *Core) Config() config.Cluster { return *c.consensus.Config() }
 
 // Members returns the nodes that this one talks to; see the effect Members.
-func (c *Core) Members() []config.Node {
-	nodes := slices.Clone(c.consensus.Roster.Nodes())
-	if own, listed := c.consensus.File.Node(c.Self); listed && !c.consensus.Roster.Has(c.Self) {
-		nodes = append(nodes, own) // the configuration that was to add this node has been replaced
-	}
-	return nodes
-}
+func (c *Core) Members() []config.Node { return c.consensus.Endpoints() }
 
 // Digest returns the digest of Config. Status.Digest is the coordinator's, and may be newer.
 func (c *Core) Digest() string { return c.consensus.ConfDigest() }
@@ -113,7 +105,7 @@ func (c *Core) Digest() string { return c.consensus.ConfDigest() }
 func (c *Core) buildStatus() *api.Status {
 	cfg := c.consensus.Config()
 	s := &api.Status{Cluster: cfg.Name, Node: c.Self, Digest: c.consensus.ConfDigest()}
-	s.DuplicateNodes, s.Removed = c.consensus.Twins.Known, c.consensus.Removal.Running
+	s.DuplicateNodes, s.Removed = c.consensus.DuplicateNodes(), c.consensus.RemovedButRunning()
 	if !c.consensus.Log.HasState() {
 		s.Waiting, s.Unheard = c.obstacleToQuorum()
 		for _, n := range cfg.Nodes {
@@ -142,9 +134,9 @@ func (c *Core) buildStatus() *api.Status {
 		s.Coordinator, s.Quorum, s.Lag = c.consensus.Follow.From, true, c.consensus.Follow.Lag
 	} else {
 		s.Waiting, s.Unheard = c.obstacleToQuorum()
-		s.Lost = c.consensus.Recovery.Awaited()
+		s.Lost = c.consensus.AwaitedVoters()
 	}
-	for _, n := range c.consensus.Roster.Nodes() {
+	for _, n := range c.consensus.Nodes() {
 		s.Nodes = append(s.Nodes, c.nodeStatus(n))
 	}
 	s.Checks = c.checkStatuses(cfg)
@@ -157,13 +149,7 @@ func (c *Core) outlook() string {
 	if c.quorate() {
 		return ""
 	}
-	text := c.waitingFor()
-	for _, n := range c.consensus.Config().Nodes {
-		if c.consensus.Hears(n.Name) {
-			text += " " + n.Name
-		}
-	}
-	return text
+	return c.consensus.QuorumSummary()
 }
 
 // waitingFor explains to an operator why there is no coordinator.
@@ -173,54 +159,9 @@ func (c *Core) waitingFor() string {
 }
 
 // obstacleToQuorum returns why there is no coordinator, and the silent voters if they are the reason.
-//
-//nolint:gocyclo // a list of reasons in their order
 func (c *Core) obstacleToQuorum() (why string, unheard []string) {
-	if c.consensus.Removal.ToldBy != "" {
-		return c.Self + " has been removed from the cluster", nil
-	}
-	if v := c.consensus.View; v != nil && v.LogUnwritable != "" && c.quorate() {
+	if v := c.consensus.View; v != nil && v.LogUnwritable != "" && !c.consensus.Removed() && c.quorate() {
 		return v.LogUnwritable, nil
 	}
-	if c.consensus.Twins.Displaced() {
-		return "the other nodes listen to another machine that is called " + c.Self, nil
-	}
-	if fault := c.consensus.Disk.Fault; fault != "" {
-		return fmt.Sprintf("%s cannot write the cluster's log: %s", c.Self, fault), nil
-	}
-	if c.consensus.WaitReason.Why != "" && c.Now.Longest(c.consensus.WaitReason.At) < c.consensus.Deadtime() {
-		return c.consensus.WaitReason.Why, nil
-	}
-	var missed []string
-	for _, v := range c.consensus.QuorumConfig().Voters() {
-		if v == c.Self {
-			continue
-		}
-		if !c.consensus.Hears(v) {
-			missed = append(missed, v)
-		} else if f, ok := c.consensus.Discovery.Hellos[v]; ok && f.Hello.Empty && c.consensus.Log != nil &&
-			c.consensus.Config().TwoNode == config.StopAlone && len(c.consensus.Config().Voters()) == 2 {
-			return fmt.Sprintf("%s has an empty store, and may have decided something that %s does not know: "+
-				"to continue with this node's log: `haven node confirm-fenced %[1]s`", v, c.Self), nil
-		}
-	}
-	if empty := slices.DeleteFunc(c.consensus.Recovery.LostVoters(), func(n string) bool { return !c.consensus.Recovery.IsEmpty(n) }); len(empty) > 0 {
-		t := fmt.Sprintf("empty store: %s; the majority may have decided something that %s does not know", strings.Join(empty, ", "), c.Self)
-		if len(missed) > 0 {
-			t += "; not heard: " + strings.Join(missed, ", ")
-		}
-		return t, missed
-	}
-	if len(missed) > 0 {
-		t := "not heard: " + strings.Join(missed, ", ")
-		if c.consensus.Log == nil {
-			t = "a new cluster is formed when every voter is up; " + t
-		}
-		return t, missed
-	}
-	if r := c.consensus; r.Log.HasState() && r.Elect.LacksDecisions() && r.SurelyElapsed(r.Started, r.Initdead()) {
-		return fmt.Sprintf("an election is under way, and %s lacks decisions that another node has; if that lasts, and %[1]s was restored from a backup "+
-			"or snapshot: stop havend there, delete its /var/lib/haven, and start it", c.Self), nil
-	}
-	return "an election is under way", nil
+	return c.consensus.ObstacleToQuorum()
 }

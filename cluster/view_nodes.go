@@ -20,7 +20,7 @@ func (c *Core) nodeStatus(n config.Node) api.NodeStatus {
 		out.Fencing, out.Forgotten = c.fencingStatus(n.Name, ns), ns.Forgotten && !ns.Joined
 	}
 	if n.Name == c.Self {
-		out.DiskFault, out.DiskLow, out.Shortage = c.consensus.Disk.Fault, c.consensus.Disk.Low, c.local.Shortage
+		out.DiskFault, out.DiskLow, out.Shortage = c.consensus.DiskState().Fault, c.consensus.DiskState().Low, c.local.Shortage
 	}
 	p := coordinator.Absent
 	if c.consensus.Active() {
@@ -87,20 +87,5 @@ func (c *Core) fencingStatus(node string, ns *state.Node) *api.FencingStatus {
 		}
 		return out
 	}
-	// A fence race has no log entry.
-	fr := &c.consensus.Race
-	if fr.Since.IsZero() || node == c.Self || c.consensus.Log.SoleVoter() {
-		return nil
-	}
-	out := &api.FencingStatus{
-		State: api.FencingDelayed, Why: "it is silent, and must be off before the other node goes on alone",
-		Executor: c.Self, Tries: fr.Tries, Reason: fr.Reason,
-	}
-	switch {
-	case fr.Op != 0:
-		out.State = api.FencingRunning
-	case fr.Tries > 0:
-		out.State = api.FencingFailed
-	}
-	return out
+	return c.consensus.FenceRaceStatus(node)
 }

@@ -71,7 +71,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a node whose log is behind has it from the others (29)",
-		script: "attack-29-promise-from-an-old-store", file: "core.go",
+		script: "attack-29-promise-from-an-old-store", file: "internal/consensus/receive.go",
 		old: "\t\tr.LearnTiming(m)\n",
 		new: "",
 	},
@@ -95,9 +95,9 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a failure is as old for the next coordinator",
-		script: "story-failure-and-a-new-coordinator", file: "observer.go",
-		old: "l.Failed(c.Now)",
-		new: "_ = c.Now",
+		script: "story-failure-and-a-new-coordinator", file: "internal/consensus/apply.go",
+		old: "l.Failed(r.Now)",
+		new: "_ = r.Now",
 	},
 	{
 		rule:   "elections go by rank (17)",
@@ -125,7 +125,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "another lineage's messages are dropped (22)",
-		script: "attack-22-forks", file: "core.go",
+		script: "attack-22-forks", file: "internal/consensus/receive.go",
 		old: "if r.Log == nil || m.Lineage != r.ID.Lineage {",
 		new: "if r.Log == nil {",
 	},
@@ -167,9 +167,9 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a maintenance survives the daemon (9)",
-		script: "attack-09-maintenance-stops-fencing", file: "observer.go",
-		old: "c.consensus.Disk.After(protocol.Store{HardState: c.consensus.Log.HardState()}, func() {})\n\t}\n\tc.orderApplied",
-		new: "}\n\tc.orderApplied",
+		script: "attack-09-maintenance-stops-fencing", file: "internal/consensus/apply.go",
+		old: "r.storeCommitFor(&record.Order)",
+		new: "",
 	},
 	{
 		rule:   "what has waited for the disk is decided when it is done",
@@ -234,8 +234,8 @@ var logMutants = []mutant{
 	{
 		rule:   "a log that was abandoned can decide again (14)",
 		script: "attack-14-winner-dies", file: "observer.go",
-		old: "\tif c.consensus.Log.FirstOwnApplied(c.coordinator.Term) {\n\t\tc.activate()",
-		new: "\tif c.consensus.Log.FirstOwnApplied(c.coordinator.Term) {\n\t\t",
+		old: "c.Invalidate()\n\tif c.consensus.TryActivate() {",
+		new: "c.Invalidate()\n\tif false {",
 	},
 	{
 		rule:   "what another group has given up is no longer waited for (11)",
@@ -245,8 +245,8 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a node that has everything that the dead one spoke of goes on (14)",
-		script: "attack-14-winner-dies-later", file: "observer.go",
-		old: "\tc.consensus.Elect.CaughtUp()\n",
+		script: "attack-14-winner-dies-later", file: "internal/consensus/apply.go",
+		old: "\tr.Elect.CaughtUp()\n",
 		new: "",
 	},
 	{
@@ -264,20 +264,20 @@ var logMutants = []mutant{
 	{
 		rule:   "a node that cannot store votes for nobody",
 		script: "story-disk-full-follower", file: "internal/consensus/elections.go",
-		old:  "if r.Disk.Unsaved() {\n\t\treturn false",
+		old:  "if r.DiskBehind() {\n\t\treturn false",
 		new:  "if false {\n\t\treturn false",
-		also: []edit{{"internal/consensus/raft_ready.go", "r.Disk.Unsaved() && needsDisk(m)", "false"}},
+		also: []edit{{"internal/consensus/raft_ready.go", "r.DiskBehind() && needsDisk(m)", "false"}},
 	},
 	{
 		rule:   "what could not be stored is not acknowledged",
 		script: "story-disk-full-follower", file: "internal/consensus/raft_ready.go",
-		old: "r.Disk.Unsaved() && needsDisk(m)",
+		old: "r.DiskBehind() && needsDisk(m)",
 		new: "false",
 	},
 	{
 		rule:   "a node that cannot store learns what is decided",
 		script: "story-disk-full-follower", file: "internal/consensus/disk.go",
-		old: "\trd := l.Ready\n\tl.Ready, r.Disk.skippedSeq = nil, l.seq\n\tr.finishReady(rd)\n",
+		old: "\trd := l.Ready\n\tl.Ready = nil\n\tr.Disk.skippedSeq = l.seq\n\tr.finishReady(rd)\n",
 		new: "",
 	},
 	{
@@ -313,7 +313,7 @@ var logMutants = []mutant{
 	{
 		rule:   "a write that hangs is a failed disk",
 		script: "story-disks-hang", file: "internal/consensus/disk.go",
-		old: "(d.hangs || d.Lags(writeTimeout))",
+		old: "(d.hangs || r.DiskLags(writeTimeout))",
 		new: "d.hangs",
 	},
 	{
@@ -385,7 +385,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a recording from another lineage delays no failover (26)",
-		script: "attack-26-replayed-to-a-restarted-daemon", file: "core.go",
+		script: "attack-26-replayed-to-a-restarted-daemon", file: "internal/consensus/receive.go",
 		old: "if !late { // a recording",
 		new: "if true { // a recording",
 	},
@@ -409,19 +409,19 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "only some kinds of messages count from a witness",
-		script: "attack-witness-stolen", file: "core.go",
+		script: "attack-witness-stolen", file: "internal/consensus/receive.go",
 		old: "if r.IsWitness(m.From) {",
 		new: "if false {",
 	},
 	{
 		rule:   "a witness's claim of decisions ends with its removal",
 		script: "attack-witness-lies-about-the-future", file: "internal/consensus/rollback.go",
-		old: "w != \"\" && !r.Roster.Has(w) {",
+		old: "w != \"\" && !r.HasNode(w) {",
 		new: `w != "" && false {`,
 	},
 	{
 		rule:   "a witness passes its log on",
-		script: "story-witness-hands-over", file: "core.go",
+		script: "story-witness-hands-over", file: "internal/consensus/receive.go",
 		old: "r.TakeHandover(m)",
 		new: "_ = m",
 	},

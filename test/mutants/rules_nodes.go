@@ -137,7 +137,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a node that was added again ignores its earlier removal",
 		script: "attack-11-removed-and-added-again", file: "internal/consensus/removal.go",
-		old: "case before && own.Index >= m.Removal.Index && r.Roster.Has(r.Self):",
+		old: "case before && own.Index >= m.Removal.Index && r.HasNode(r.Self):",
 		new: "case before && own.Index == 0:",
 	},
 	{
@@ -152,7 +152,7 @@ var nodesMutants = []mutant{
 		old: "if c.Deaf && !c.SaidBye && !c.LeaderLease.isDeaf() {",
 		new: "if c.Deaf {",
 		also: []edit{
-			{"internal/coordinator/beats.go", "\tc.Deaf = false\n\tls.markVotersActive()", "\tc.Deaf = ls.isDeaf()\n\tls.markVotersActive()"},
+			{"internal/coordinator/beats.go", "\tc.consensus.SetDeaf(false)\n\tls.markVotersActive()", "\tc.consensus.SetDeaf(ls.isDeaf())\n\tls.markVotersActive()"},
 			{"internal/consensus/raft_ready.go", "r.Log.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)", ""},
 		},
 	},
@@ -195,7 +195,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "... which asks it without waiting for the next beat",
 		script: "story-two-nodes-and-a-learner", file: "internal/coordinator/admission.go",
-		old: "c.consensus.Elect.Forked && c.PresenceOf(node) == Awaited",
+		old: "c.consensus.HasForked() && c.PresenceOf(node) == Awaited",
 		new: "false",
 	},
 	{
@@ -243,7 +243,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "twins: a machine that was replaced stops its groups",
 		script: "attack-twin-has-replaced-the-owner", file: "internal/local/operate.go",
-		old: " || ln.consensus.Twins.Displaced()",
+		old: " || ln.consensus.Displaced()",
 		new: "",
 	},
 	{

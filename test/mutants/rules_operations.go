@@ -197,7 +197,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a failed stop of one that is taken out is heard of (11)",
 		script: "attack-11-failed-stop-of-one-removed-and-no-fencing", file: "internal/coordinator/failures.go",
-		old: "func (c *Coordinator) decideFailures(name string, g *state.Group) {\n\tfor _, n := range c.consensus.Roster.Nodes() {",
+		old: "func (c *Coordinator) decideFailures(name string, g *state.Group) {\n\tfor _, n := range c.consensus.Nodes() {",
 		new: "func (c *Coordinator) decideFailures(name string, g *state.Group) {\n\tfor _, n := range c.consensus.Config().Nodes {",
 	},
 	{

@@ -106,8 +106,8 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "the last of two can say that the retired one is off (11)",
-		script: "attack-11-retired-and-dead", file: "orders.go",
-		old: "c.consensus.Log.Retiring(c.Self, node) || ",
+		script: "attack-11-retired-and-dead", file: "internal/consensus/confirm.go",
+		old: "r.Log.Retiring(r.Self, peer) || ",
 		new: "",
 	},
 	{
@@ -118,8 +118,8 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "the word that a node is off is answered when it is stored (10)",
-		script: "attack-10-confirmed-and-power-cut", file: "orders.go",
-		old: "c.consensus.Disk.After(protocol.Store{}, func() {",
+		script: "attack-10-confirmed-and-power-cut", file: "internal/consensus/confirm.go",
+		old: "r.Disk.After(protocol.Store{}, func() {",
 		new: "func(_ protocol.Store, then func()) { then() }(protocol.Store{}, func() {",
 	},
 	{

@@ -293,7 +293,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a majority that answers keeps a coordinator whose disk is busy",
 		script: "story-disk-full-and-leaving", file: "internal/coordinator/beats.go",
-		old: "if c.consensus.Disk.Lags(c.consensus.Keepalive() / 2) {",
+		old: "if c.consensus.DiskLags(c.consensus.Keepalive() / 2) {",
 		new: "if false {",
 	},
 	{

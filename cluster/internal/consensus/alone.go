@@ -31,7 +31,7 @@ func (r *Member) ContinueWithoutPeer() {
 		return
 	}
 	voters := cfg.Voters()
-	if r.Leaving || r.Disk.Busy() || len(voters) != 2 || !slices.Contains(voters, r.Self) || r.IsWitness(r.Self) || r.Twins.mayBeDisplaced() {
+	if r.Leaving || r.DiskBusy() || len(voters) != 2 || !slices.Contains(voters, r.Self) || r.IsWitness(r.Self) || r.Twins.mayBeDisplaced() {
 		return
 	}
 	peer := voters[1-slices.Index(voters, r.Self)]
@@ -61,7 +61,7 @@ func (r *Member) ContinueWithoutPeer() {
 // It reports whether that is the case. The peer reports its running groups when it joins.
 func (r *Member) forkForEmptyPeer(peer string) bool {
 	since, ever := r.HeardInLineage[peer]
-	f, ok := r.Discovery.Recent(peer)
+	f, ok := r.RecentHello(peer)
 	if !ok || !f.Hello.Empty || !r.SurelyElapsed(r.Started, r.Deadtime()) || ever && !r.SurelyElapsed(since, r.Deadtime()) {
 		return false
 	}
@@ -79,7 +79,7 @@ func (r *Member) takeOver(peer string) {
 		if !r.SurelyElapsed(since, r.Deadtime()) {
 			return
 		}
-	} else if f, ok := r.Discovery.Recent(peer); ok && r.Log != nil && f.Hello.Empty {
+	} else if f, ok := r.RecentHello(peer); ok && r.Log != nil && f.Hello.Empty {
 		// The peer has lost its store, so this one is the only copy. The exception is a
 		// cluster that is being formed: the peer is about to get its first state.
 		if !r.SurelyElapsed(r.Started, r.Deadtime()) || r.Log.Pristine() {
@@ -156,7 +156,7 @@ func (r *Member) Fork(peer string, since clock.Instant, why string, off bool) bo
 	}
 	if s.Node(r.Self).Boot != r.Options.Boot || !r.upToDate() {
 		s.AssumeStale(r.Self, peer)
-		if _, met := r.Discovery.Recent(peer); !met {
+		if _, met := r.RecentHello(peer); !met {
 			s.PresumeNewest(l.Last()+1, peer)
 		}
 	}
@@ -213,7 +213,7 @@ func (r *Member) mustHear(peer string) bool {
 	if _, follows := r.HeardInLineage[peer]; follows {
 		return false // the peer follows this node's log
 	}
-	f, heard := r.Discovery.Recent(peer)
+	f, heard := r.RecentHello(peer)
 	rival := heard && f.Hello.Alone && f.Lineage != r.ID.Lineage
 	if !r.ID.RivalSeen && (r.inSinceBoot() || !rival && !(cfg.UsesTwoNodeFencing() && cfg.BootAlone == config.BootFence)) {
 		return false
@@ -244,3 +244,12 @@ func (l *Log) Retiring(self, peer string) bool {
 	return l.Applied > 0 && len(voters) == 1 && voters[0] == self && len(s.Voters) == 2 &&
 		s.IsVoter(l.ID) && ns != nil && ns.Retired != nil && s.IsVoter(ns.RaftID)
 }
+
+// isOneOfTwoVoters reports whether the rules for two nodes apply to this one.
+func (r *Member) isOneOfTwoVoters() bool {
+	voters := r.QuorumConfig().Voters()
+	return len(voters) == 2 && slices.Contains(voters, r.Self)
+}
+
+// HasForked reports whether this daemon has ever made itself the only voter.
+func (r *Member) HasForked() bool { return r.Elect.Forked }

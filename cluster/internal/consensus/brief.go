@@ -67,5 +67,11 @@ func (r *Member) Briefed(m *protocol.Message, late bool) {
 		r.Heal.Joined()
 	}
 	r.Invalidate()
-	r.Observer.Applied()
+	r.appliedIndexMoved()
+}
+
+// PublicState returns the encoded public part of the state for a witness, with the history after an entry.
+// If whole is set, all of the state goes with it, sealed.
+func (r *Member) PublicState(whole bool, after uint64) []byte {
+	return MustMarshal(r.WitnessSnapshot(whole, after))
 }

@@ -26,10 +26,10 @@ type LastHello struct {
 	at      clock.Instant
 }
 
-// Recent returns a node's newest Hello, and whether it came within deadtime.
-func (d *discovery) Recent(node string) (LastHello, bool) {
-	f, ok := d.Hellos[node]
-	return f, ok && d.replica.Now.Longest(f.at) <= d.replica.Deadtime()
+// RecentHello returns a node's newest Hello, and whether it came within deadtime.
+func (r *Member) RecentHello(node string) (LastHello, bool) {
+	last, ok := r.Discovery.Hellos[node]
+	return last, ok && r.Now.Longest(last.at) <= r.Deadtime()
 }
 
 // Forget drops the Hello of a node that has joined this lineage since.
@@ -50,10 +50,10 @@ func (d *discovery) SendHellos() {
 		return
 	}
 	d.lastSent = r.Now
-	if r.ID.Lineage == "" && len(r.Config().Voters()) == 1 && !r.Disk.Busy() && !r.Leaving {
+	if r.ID.Lineage == "" && len(r.Config().Voters()) == 1 && !r.DiskBusy() && !r.Leaving {
 		r.Formation.TryCreate() // a single voter waits for no Hello
 	}
-	for _, n := range r.Roster.Others() {
+	for _, n := range r.OtherNodes() {
 		d.sendHello(n)
 	}
 	for _, n := range r.Roster.IntroducedNodes() {
@@ -122,7 +122,7 @@ func (d *discovery) HelloFrom(m *protocol.Message) {
 	old, known := d.Hellos[m.From]
 	d.Hellos[m.From] = LastHello{Hello: *h, Lineage: m.Lineage, Boot: m.Boot, Start: m.Start, at: r.Now}
 	r.Recovery.noteHello(m.From, d.Hellos[m.From])
-	if r.Disk.Busy() || r.Leaving || r.Recovery.settles(m) {
+	if r.DiskBusy() || r.Leaving || r.Recovery.settles(m) {
 		return
 	}
 	r.Roster.introduce(m.From)
@@ -157,7 +157,7 @@ func (d *discovery) HelloFrom(m *protocol.Message) {
 func (d *discovery) WelcomeFrom(m *protocol.Message) {
 	r := d.replica
 	w := m.Welcome
-	if r.ID.Lineage != "" || r.Disk.Busy() || w.Boot != r.Options.Boot || w.Start != r.Options.Start || m.Lineage == "" {
+	if r.ID.Lineage != "" || r.DiskBusy() || w.Boot != r.Options.Boot || w.Start != r.Options.Start || m.Lineage == "" {
 		return
 	}
 	r.ID = protocol.Identity{Format: protocol.StoreFormat, Node: r.Self, Lineage: m.Lineage, Parent: m.Parent, RaftID: w.RaftID}

@@ -30,18 +30,23 @@ type disk struct {
 // writeTimeout is how long a write may take before the disk counts as failed.
 const writeTimeout = 3 * time.Second
 
-// HandedOver is called when the driver gets the Stores of the replay. They have not waited for the disk so far.
-func (d *disk) HandedOver(now clock.Instant) { d.begun = now }
+// StartWriteTimer is called when the driver gets the Stores of the replay. They have not waited for the disk so far.
+func (r *Member) StartWriteTimer(now clock.Instant) { r.Disk.begun = now }
 
-// Lags reports whether a write has been pending for longer than limit.
-func (d *disk) Lags(limit time.Duration) bool {
-	return d.storeSeq > d.saved && d.MaybeElapsed(d.begun, limit)
+// DiskState returns the health of the store's disk. A write that hangs counts as a fault.
+func (r *Member) DiskState() protocol.DiskState { return r.Disk.DiskState }
+
+// DiskLags reports whether a write has been pending for longer than limit. It may schedule a wake-up.
+func (r *Member) DiskLags(limit time.Duration) bool {
+	d := &r.Disk
+	return d.storeSeq > d.saved && r.MaybeElapsed(d.begun, limit)
 }
 
 // WatchDisk detects a write that hangs.
 func (r *Member) WatchDisk() {
 	d := &r.Disk
-	if hangs := d.storeSeq > d.saved && (d.hangs || d.Lags(writeTimeout)); hangs != d.hangs {
+	hangs := d.storeSeq > d.saved && (d.hangs || r.DiskLags(writeTimeout))
+	if hangs != d.hangs {
 		d.hangs = hangs
 		r.DiskChanged(d.reported)
 	}
@@ -70,8 +75,8 @@ func (r *Member) DiskChanged(d protocol.DiskState) {
 	r.Observer.ContactNow(true)
 }
 
-// Unsaved reports whether this node may know more than its disk.
-func (d *disk) Unsaved() bool { return d.Fault != "" || d.saved < d.skippedSeq }
+// DiskBehind reports whether this node may know more than its disk, because a write has failed.
+func (r *Member) DiskBehind() bool { return r.Disk.Fault != "" || r.Disk.saved < r.Disk.skippedSeq }
 
 // skipFailedStore lets a follower with a failed disk act on entries that it could not store.
 // sendRaft withholds their acknowledgements.
@@ -100,6 +105,6 @@ func (d *disk) store(s protocol.Store) uint64 {
 // After runs f once the store has been written.
 func (d *disk) After(s protocol.Store, f func()) { d.stores[d.store(s)] = f }
 
-// Busy reports whether a write other than raft's is pending, or the disk is behind. The log
+// DiskBusy reports whether a write other than raft's is pending, or the disk is behind. The log
 // must not change meanwhile.
-func (d *disk) Busy() bool { return len(d.stores) > 0 || d.Unsaved() }
+func (r *Member) DiskBusy() bool { return len(r.Disk.stores) > 0 || r.DiskBehind() }

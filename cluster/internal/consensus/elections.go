@@ -29,6 +29,9 @@ type election struct {
 	KnownApplied appliedMark // newest entry that any node of this lineage has applied
 }
 
+// PreviousLeader returns the last other node that this one knew as the leader, or "".
+func (r *Member) PreviousLeader() string { return r.Elect.Leader }
+
 // restart counts the leader's silence from now.
 func (e *election) restart() { e.heard = e.replica.Now }
 
@@ -88,7 +91,7 @@ func (e *election) CaughtUp() {
 // while it leads.
 func (e *election) mayVote() bool {
 	r := e.replica
-	if r.Disk.Unsaved() {
+	if r.DiskBehind() {
 		return false // the vote could not be stored
 	}
 	if len(r.Config().Voters()) == 2 && len(r.Log.State.Voters) == 2 {
@@ -128,7 +131,7 @@ func (e *election) StepRaft(m *protocol.Message, late bool) {
 			e.Leader = m.From
 		}
 	}
-	if r.Disk.Unsaved() {
+	if r.DiskBehind() {
 		r.Log.skipCommitted(in)
 	}
 	if r.Log.contradicts(in) {
@@ -159,7 +162,7 @@ func (e *election) Run() {
 	if l != nil && r.Lead != nil && !l.IsLeader() {
 		r.Deposed()
 	}
-	if l == nil || r.Disk.Busy() || r.Removal.ToldBy != "" {
+	if l == nil || r.DiskBusy() || r.Removed() {
 		return
 	}
 	switch {

@@ -14,3 +14,12 @@ func (l *Log) Failed(now clock.Instant) {
 	}
 	l.Failures = known
 }
+
+// FailureTime returns when the failure in an entry was applied here. That is unknown if it came with a snapshot.
+func (l *Log) FailureTime(index uint64) (at clock.Instant, known bool) {
+	at, known = l.Failures[index]
+	return at, known
+}
+
+// AssumeFailureTime sets the time of a failure whose FailureTime is unknown.
+func (l *Log) AssumeFailureTime(index uint64, at clock.Instant) { l.Failures[index] = at }

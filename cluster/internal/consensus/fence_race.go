@@ -29,6 +29,24 @@ type raceProgress struct {
 	Reason string
 }
 
+// FencingPeer reports whether this node's fence race is waiting for the result of a Fence.
+func (r *Member) FencingPeer() bool { return r.Race.Op != 0 }
+
+// HandleFenceResult takes the result of a Fence if it belongs to the fence race, and reports whether it does.
+func (r *Member) HandleFenceResult(ev protocol.FenceResult) bool {
+	if ev.ID == 0 || ev.ID != r.Race.Op {
+		return false
+	}
+	r.Race.FenceEnded(ev)
+	return true
+}
+
+// FenceIntent returns the stored intent to fence the peer, or the zero value.
+func (r *Member) FenceIntent() protocol.FenceIntent { return r.Race.Intent }
+
+// StoreFenceIntent stores the intent to fence the peer, so that a restarted daemon can finish that without quorum.
+func (r *Member) StoreFenceIntent(intent protocol.FenceIntent) { r.Race.StoreIntent(intent, func() {}) }
+
 // fenceAndGoOn fences a silent peer, and goes on alone once the peer is off. The peer's
 // silence must last for deadtime:
 //
@@ -186,7 +204,7 @@ func (fr *fenceRace) bootedSince(peer string) bool {
 // end ends the race, because the peer answers or is off.
 func (fr *fenceRace) end() {
 	r := fr.replica
-	if fr.Op != 0 || r.Disk.Busy() {
+	if fr.Op != 0 || r.DiskBusy() {
 		return
 	}
 	if fr.raceProgress != (raceProgress{}) {

@@ -93,7 +93,7 @@ func (r *Member) otherRaftID(m *protocol.Message) {
 	// Raft ids only grow, so a beat with a lower id, or from a shorter log, is an old one.
 	old := b.Term < f.Term || b.Term == f.Term && b.Sent.Boot < f.Beat.Boot || b.Applied < r.Log.Applied ||
 		b.RaftID == 0 && m.Count < r.LastMessage[m.From].count
-	if (b.RaftID > r.Log.ID || b.RaftID == 0) && !old && !r.Disk.Busy() {
+	if (b.RaftID > r.Log.ID || b.RaftID == 0) && !old && !r.DiskBusy() {
 		r.Heal.raftIDRevoked(m.From)
 	}
 }

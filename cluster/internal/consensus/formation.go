@@ -136,7 +136,7 @@ func (fm *formation) resendForms() {
 // stillOffered reports whether a late message is a first state that its sender still has, by its
 // newest Hello. A first state is long, so on a slow link Hellos always overtake it.
 func (fm *formation) stillOffered(m *protocol.Message) bool {
-	f, recent := fm.replica.Discovery.Recent(m.From)
+	f, recent := fm.replica.RecentHello(m.From)
 	return m.Form != nil && !m.Form.Stored && recent && f.Start == m.Start && f.Lineage == m.Form.Lineage && f.Hello.Index == 1
 }
 
@@ -155,7 +155,7 @@ func (fm *formation) FormFrom(m *protocol.Message) {
 		r.Send(m.From, protocol.Message{Form: &protocol.Form{Lineage: f.Lineage, Stored: true}})
 		return
 	}
-	if r.ID.Lineage != "" || r.Disk.Busy() || r.Heal.abandoned != nil || f.Digest != r.digestFor(m.From) {
+	if r.ID.Lineage != "" || r.DiskBusy() || r.Heal.abandoned != nil || f.Digest != r.digestFor(m.From) {
 		return
 	}
 	s, err := readFirst(f.Initial)

@@ -200,7 +200,7 @@ func (hl *healer) mayRejoin(by string) bool {
 // replaced them. after is the last common entry.
 func (hl *healer) logDiverged(by string, after uint64) {
 	r := hl.replica
-	if r.Disk.Busy() || r.Log.Ready != nil || !hl.mayRejoin(by) {
+	if r.DiskBusy() || r.Log.Ready != nil || !hl.mayRejoin(by) {
 		return // the leader will repeat the message
 	}
 	r.Note(api.LevelError, api.NoticeRejoin, "", "",
@@ -223,6 +223,13 @@ type healing struct {
 	abandonedWall int64           // the same, in Unix milliseconds
 }
 
+// Rejoining reports whether this node has given up its lineage, and has not been admitted to the winner's yet.
+func (r *Member) Rejoining() bool { return r.Heal.Pending }
+
+// Rejoin returns what the winner has to know about the lineage that this node has given up. It is the zero
+// value unless this node is Rejoining.
+func (r *Member) Rejoin() healing { return r.Heal.healing }
+
 // begin records that the lineage of s is given up, and keeps its lost orders for the winner.
 func (h *healing) begin(at *step.Context, s *state.State, lost func(api.Notice) bool) {
 	h.Pending = true
@@ -241,7 +248,7 @@ func (hl *healer) Joined() { hl.healing = healing{} }
 // abandon gives up this node's lineage for that of another node. Its groups keep running.
 func (hl *healer) abandon(to string) {
 	r := hl.replica
-	if r.Disk.Busy() || r.Log.Ready != nil {
+	if r.DiskBusy() || r.Log.Ready != nil {
 		return // the two will meet again in a moment
 	}
 	r.Note(api.LevelWarn, api.NoticeHeal, "", "", "%s decides for the cluster: this node keeps its own log as a backup and follows", to)
@@ -285,7 +292,7 @@ func (hl *healer) replaced() { hl.abandoned = nil }
 func (hl *healer) resumeAbandoned() {
 	r := hl.replica
 	l := hl.abandoned
-	if l == nil || r.Disk.Busy() || r.Log != nil && r.Log.Ready != nil {
+	if l == nil || r.DiskBusy() || r.Log != nil && r.Log.Ready != nil {
 		return
 	}
 	heard := l.at

@@ -23,6 +23,30 @@ type Leadership struct {
 // then does it decide, echo and count answers.
 func (r *Member) Active() bool { return r.Lead != nil && r.Lead.Active }
 
+// TryActivate makes this leader Active if the first entry of its term has been applied, and reports whether it did.
+func (r *Member) TryActivate() bool {
+	if r.Lead == nil || r.Lead.Active || !r.Log.FirstOwnApplied(r.Lead.Term) {
+		return false
+	}
+	r.Lead.Active = true
+	r.Heal.SetRivalSeen(false)
+	return true
+}
+
+// SetDeaf records whether this leader fails to hear a majority. While it does, raft's messages are dropped, so
+// that the nodes that still hear it can elect another.
+func (r *Member) SetDeaf(deaf bool) { r.Lead.Deaf = deaf }
+
+// NoteFollowerDisk tells this leader the state of a follower's disk, and the newest entry that the follower has
+// applied in memory.
+func (r *Member) NoteFollowerDisk(node string, disk protocol.DiskState, applied uint64) {
+	if disk.Fault == "" {
+		delete(r.Lead.Unstored, node)
+		return
+	}
+	r.Lead.Unstored[node] = applied
+}
+
 // Deposed ends this node's lead.
 func (r *Member) Deposed() {
 	if r.Lead.Active {
@@ -53,7 +77,7 @@ func (r *Member) SayBye() {
 		r.Lead.SaidBye = true
 		r.Lead.Deaf = false
 	}
-	for _, n := range r.Roster.Others() {
+	for _, n := range r.OtherNodes() {
 		r.Send(n, protocol.Message{Leave: &protocol.LeaveMessage{Term: term}})
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"haven/cluster/protocol"
 )
 
+// Lineage returns the id of this node's lineage, or "" if it has none.
+func (r *Member) Lineage() string { return r.ID.Lineage }
+
 // sibling reports whether the sender's lineage and this node's are different forks of a
 // common ancestor.
 func (hl *healer) sibling(m *protocol.Message) bool {

@@ -24,6 +24,14 @@ func (r *Member) Propose(records ...state.Record) bool {
 	return r.Log.Propose(entry.Marshal())
 }
 
+// ProposeEmpty appends an empty entry and sends it to the followers, unless raft is waiting for a write.
+func (r *Member) ProposeEmpty() {
+	if r.Log.Ready == nil {
+		r.Log.Propose(nil)
+		r.ProcessReady()
+	}
+}
+
 // StoreSaved resumes the work that waited for a Store.
 func (r *Member) StoreSaved(seq uint64) {
 	r.Disk.saved = seq

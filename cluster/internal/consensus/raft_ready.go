@@ -67,7 +67,7 @@ func (r *Member) finishReady(rd *raft.Ready) {
 		l.snapshotIndex = l.Applied
 		r.Heal.replaced()
 		r.Invalidate()
-		r.Observer.Applied()
+		r.appliedIndexMoved()
 	}
 	r.sendAll(rd)
 	for _, e := range rd.CommittedEntries {
@@ -122,7 +122,7 @@ func (r *Member) sendRaft(m *pb.Message) {
 	if n := len(m.GetEntries()); n > 0 && r.Lead != nil && m.GetEntries()[n-1].GetIndex() <= r.Lead.Unstored[to] {
 		return // raft would repeat these entries with every beat until that disk works again
 	}
-	if r.Disk.Unsaved() && needsDisk(m) {
+	if r.DiskBehind() && needsDisk(m) {
 		if m.GetType() == pb.MsgAppResp {
 			r.Log.withheldAck = m
 		}
@@ -141,7 +141,7 @@ func (r *Member) sendRaft(m *pb.Message) {
 // acknowledge sends a withheld acknowledgement once the disk has caught up. The leader may
 // be unable to ask again, if its own disk has failed.
 func (r *Member) acknowledge() {
-	if l := r.Log; l != nil && l.withheldAck != nil && !r.Disk.Unsaved() {
+	if l := r.Log; l != nil && l.withheldAck != nil && !r.DiskBehind() {
 		if l.withheldAck.GetTerm() == l.Term() {
 			r.sendRaft(l.withheldAck)
 		}
@@ -174,7 +174,7 @@ func (r *Member) applyEntry(e *pb.Entry) {
 		r.Observer.VotersChanged()
 		// Store the commit index. A sole voter that restarted believing in two voters would
 		// wait for ever for its peer.
-		r.Disk.After(protocol.Store{HardState: l.HardState()}, func() { r.Observer.ContactNow(true) }) // a coordinator that gave up its vote waits for this
+		r.storeCommitAndConfirm()
 	case pb.EntryNormal:
 		if len(e.GetData()) > 0 && !l.OfWitness() {
 			entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
@@ -188,8 +188,8 @@ func (r *Member) applyEntry(e *pb.Entry) {
 			for _, n := range l.State.Apply(l.Applied, entry, r.Observer.RecordApplied) {
 				r.Emit(protocol.Note{n})
 			}
-			r.Observer.EntryApplied(entry)
+			r.entryApplied(entry)
 		}
 	}
-	r.Observer.Applied()
+	r.appliedIndexMoved()
 }

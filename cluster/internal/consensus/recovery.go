@@ -61,7 +61,7 @@ func (rc *recovery) LostVoters() (lost []string) {
 		return nil
 	}
 	s, left := r.Log.State, 0
-	for _, n := range r.Roster.Nodes() {
+	for _, n := range r.Nodes() {
 		votes := s.Nodes[n.Name] != nil && s.IsVoter(s.Nodes[n.Name].RaftID)
 		switch survives := rc.survives(n.Name); {
 		case survives && votes:
@@ -76,10 +76,11 @@ func (rc *recovery) LostVoters() (lost []string) {
 	return lost
 }
 
-// Awaited is LostVoters, unless this is one of two nodes and the other is silent: that is the case of alone.go.
-func (rc *recovery) Awaited() []string {
-	r := rc.replica
-	if two := r.QuorumConfig().Voters(); len(two) == 2 && slices.Contains(two, r.Self) && !slices.ContainsFunc(two, rc.IsEmpty) {
+// AwaitedVoters returns the voters that an operator has to confirm as lost before this node can continue.
+// There are none if this is one of two nodes and the other is silent: two_node applies then.
+func (r *Member) AwaitedVoters() []string {
+	rc := &r.Recovery
+	if r.isOneOfTwoVoters() && !slices.ContainsFunc(r.QuorumConfig().Voters(), rc.IsEmpty) {
 		return nil
 	}
 	return rc.LostVoters()
@@ -90,7 +91,7 @@ func (rc *recovery) Awaited() []string {
 func (rc *recovery) isDue() bool {
 	r := rc.replica
 	return r.SurelyElapsed(r.Started, r.Deadtime()) && len(rc.LostVoters()) > 0 && !r.Twins.mayBeDisplaced() &&
-		!slices.ContainsFunc(r.Roster.Others(), func(n string) bool { _, ok := rc.lonely(n); return r.Hears(n) && !ok })
+		!slices.ContainsFunc(r.OtherNodes(), func(n string) bool { _, ok := rc.lonely(n); return r.Hears(n) && !ok })
 }
 
 // best returns the survivor that goes on: the one with the newest log, then a voter, then by rank. All
@@ -188,9 +189,9 @@ func (rc *recovery) settles(m *protocol.Message) bool {
 
 // ConfirmLost handles confirm-fenced when the majority is lost. It returns the survivor that has to get the
 // order instead, or "". reply is not called while the order has to wait.
-func (rc *recovery) ConfirmLost(o *api.Order, reply func(api.OrderResult)) (passTo string) {
-	r := rc.replica
-	if r.Disk.Busy() || r.Log == nil || r.Log.Ready != nil || !rc.isDue() {
+func (r *Member) ConfirmLost(o *api.Order, reply func(api.OrderResult)) (forwardTo string) {
+	rc := &r.Recovery
+	if r.DiskBusy() || r.Log == nil || r.Log.Ready != nil || !rc.isDue() {
 		return ""
 	}
 	switch best := rc.best(); {

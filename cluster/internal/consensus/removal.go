@@ -23,6 +23,15 @@ type removal struct {
 	Running  []string           // those whose daemons have not ended at once, and this node if it was removed
 }
 
+// Removed reports whether this node has learned that it was removed from the cluster.
+func (r *Member) Removed() bool { return r.Removal.ToldBy != "" }
+
+// Replaced reports whether this node was Removed because another machine has its name now.
+func (r *Member) Replaced() bool { return r.Removal.Replaced }
+
+// RemovedButRunning returns the removed nodes whose daemons have not ended, which may include this one.
+func (r *Member) RemovedButRunning() []string { return r.Removal.Running }
+
 // of returns the removal of a node that has not been added again.
 func (rm *removal) of(node string) (state.RemovedNode, bool) {
 	r := rm.replica
@@ -37,9 +46,9 @@ func (rm *removal) patience() time.Duration { return 2 * rm.replica.Deadtime() }
 // this node is noticed only after each patience, by its next probe.
 func (rm *removal) memory() time.Duration { return rm.patience() + 2*time.Second }
 
-// NoteHeard records a packet, if its sender was removed.
-func (rm *removal) NoteHeard(node string) {
-	r := rm.replica
+// NoteStranger records a packet from a node that is no member. It matters only if that node was removed.
+func (r *Member) NoteStranger(node string) {
+	rm := &r.Removal
 	if _, ok := rm.of(node); !ok {
 		return
 	}
@@ -62,7 +71,7 @@ func (rm *removal) Answers(m *protocol.Message) bool {
 	}
 	old, ok := rm.of(m.From)
 	if ok && m.Removal == nil {
-		rm.NoteHeard(m.From)
+		r.NoteStranger(m.From)
 		r.Send(m.From, protocol.Message{Removal: &protocol.Removal{Origin: r.Known().Origin(), Index: old.Index, Recovered: r.Known().Recovered}})
 	}
 	return ok
@@ -116,7 +125,7 @@ func (rm *removal) Accept(m *protocol.Message) bool {
 		if r.ownID() == 0 || r.ownID() >= m.Removal.Below {
 			return false // this is the new machine
 		}
-	case before && own.Index >= m.Removal.Index && r.Roster.Has(r.Self):
+	case before && own.Index >= m.Removal.Index && r.HasNode(r.Self):
 		return false // it has been added again since
 	case r.Lead == nil && r.InContact() && m.From != r.Follow.From:
 		return false // its coordinator knows better

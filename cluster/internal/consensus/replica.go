@@ -38,6 +38,7 @@ type Member struct {
 	Follow     *Following // a new one for each coordinator
 	WaitReason waitReason
 	told       toldTiming
+	announced  announcements
 
 	// Each part has its own state, which only its own methods change.
 	Roster       roster
@@ -87,6 +88,25 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 	return r, nil
 }
 
+// Advance does the work that follows any event: it checks the disk, processes raft's output, and takes part in
+// an election.
+func (r *Member) Advance() {
+	r.Twins.Update()
+	r.WatchDisk()
+	r.ProcessReady()
+	r.Elect.Run()
+}
+
+// SeekQuorum does what an election cannot: it continues without the peer where that is allowed, and looks for
+// nodes with which to form, join or heal a cluster.
+func (r *Member) SeekQuorum() {
+	r.ContinueWithoutPeer()
+	r.Discovery.SendHellos()
+}
+
+// ContactNow asks for an exchange with the coordinator before the next heartbeat is due.
+func (r *Member) ContactNow(urgent bool) { r.Observer.ContactNow(urgent) }
+
 // Observer receives the replica's events. Core implements it.
 type Observer interface {
 	Won()  // this node leads now
@@ -99,6 +119,7 @@ type Observer interface {
 
 	Opened()                // this node has switched to another log
 	LineageAbandoned()      // this node belongs to no lineage any more
+	Removed()               // this node has learned that it was removed from the cluster
 	ContactNow(urgent bool) // contact the coordinator now
 
 	// FenceAttempt returns this node's attempt to fence a node for the log, or nil.
@@ -154,10 +175,28 @@ func (r *Member) digestFor(node string) string {
 	return r.foundingDigest()
 }
 
-// FileRead notes this node's file.
-func (r *Member) FileRead(ev protocol.FileRead) {
+// FileRead records the content of this node's configuration file. If the file has other addresses than the store,
+// and quorate returns false, the driver is told to try those too.
+func (r *Member) FileRead(ev protocol.FileRead, quorate func() bool) {
 	r.File = ev.Config
 	r.Digest = ev.Digest
+	r.Invalidate()
+	r.tryFileAddresses(quorate)
+}
+
+// Formed reports whether this node belongs to a cluster. A first state is not enough: the formation starts over
+// if the files change.
+func (r *Member) Formed() bool { return r.Log.HasState() && !r.Log.Pristine() }
+
+// Reload takes the configuration in o as the one with which to form a cluster. It does nothing once that is Formed.
+func (r *Member) Reload(o *api.Order) {
+	if r.Formed() {
+		return
+	}
+	r.File = *o.Config
+	r.Digest = o.Digest
+	r.Source = o.Source
+	r.Former = nil
 	r.Invalidate()
 }
 

@@ -17,7 +17,7 @@ type appliedMark struct {
 // observeApplied records the applied position of a message's sender.
 func (e *election) observeApplied(m *protocol.Message) {
 	r := e.replica
-	if w := e.KnownApplied.witness; w != "" && !r.Roster.Has(w) {
+	if w := e.KnownApplied.witness; w != "" && !r.HasNode(w) {
 		e.KnownApplied = appliedMark{} // a lie must end with the witness's removal, which is a newer decision than any it knew
 	}
 	if r.Log == nil || m.Lineage != r.ID.Lineage || m.Applied.Before(e.KnownApplied.Position) {
@@ -28,9 +28,14 @@ func (e *election) observeApplied(m *protocol.Message) {
 		return
 	}
 	e.KnownApplied = appliedMark{Position: m.Applied, heard: r.Now}
-	if r.Roster.Has(m.From) && r.IsWitness(m.From) {
+	if r.HasNode(m.From) && r.IsWitness(m.From) {
 		e.KnownApplied.witness = m.From
 	}
+}
+
+// AppliedAllKnown reports whether this node has applied every entry that any node is known to have applied.
+func (r *Member) AppliedAllKnown() bool {
+	return !r.Log.AppliedPosition().Before(r.Elect.KnownApplied.Position)
 }
 
 // LacksDecisions reports whether something has been decided that is not stored here.

@@ -26,49 +26,42 @@ type membership struct {
 	former  map[string][]string // see Members.Former
 }
 
-// Members returns the nodes of the configuration in force and of a pending one, and removed
-// nodes that have not left yet.
-func (ro *roster) Members() []string {
-	ro.Nodes()
-	return slices.Clone(ro.cache.names)
+// NodeNames returns the names of Nodes, in a new slice.
+func (r *Member) NodeNames() []string { return slices.Clone(r.Roster.current().names) }
+
+// OtherNodes returns NodeNames without this node.
+func (r *Member) OtherNodes() []string {
+	return slices.DeleteFunc(r.NodeNames(), func(n string) bool { return n == r.Self })
 }
 
-// Others returns the members other than this node.
-func (ro *roster) Others() []string {
-	return slices.DeleteFunc(ro.Members(), func(n string) bool { return n == ro.replica.Self })
-}
+// HasNode reports whether name is one of Nodes.
+func (r *Member) HasNode(name string) bool { return slices.Contains(r.Roster.current().names, name) }
 
-func (ro *roster) Has(name string) bool {
-	ro.Nodes()
-	return slices.Contains(ro.cache.names, name)
-}
+// Nodes returns the members: the nodes of the configuration in force and of a pending one, and removed
+// nodes that have not left yet. Callers must not modify the slice.
+func (r *Member) Nodes() []config.Node { return r.Roster.current().nodes }
 
 // accepts reports whether a node is a member, or has been introduced as one.
 func (ro *roster) accepts(name string) bool {
-	return ro.Has(name) || slices.ContainsFunc(ro.IntroducedNodes(), func(n config.Node) bool { return n.Name == name })
+	return ro.replica.HasNode(name) || slices.ContainsFunc(ro.IntroducedNodes(), func(n config.Node) bool { return n.Name == name })
 }
 
-// Nodes returns the members with their addresses. Callers must not modify the slice.
-func (ro *roster) Nodes() []config.Node {
+// current returns the cache, after bringing it up to date.
+func (ro *roster) current() *membership {
 	r := ro.replica
-	m := &ro.cache
-	if r.Log == nil || m.state != r.Log.State || m.applied != r.Log.Applied || m.applied == 0 {
-		*m = membership{nodes: ro.find(), former: r.Known().FormerAddresses()}
-		if r.Log != nil {
-			m.state = r.Log.State
-			m.applied = r.Log.Applied
-		}
-		for _, n := range m.nodes {
-			m.names = append(m.names, n.Name)
-		}
+	cache := &ro.cache
+	if r.Log.HasState() && cache.state == r.Log.State && cache.applied == r.Log.Applied {
+		return cache
 	}
-	return m.nodes
-}
-
-// FormerAddresses returns Members.Former. Callers must not modify it.
-func (ro *roster) FormerAddresses() map[string][]string {
-	ro.Nodes()
-	return ro.cache.former
+	*cache = membership{nodes: ro.find(), former: r.Known().FormerAddresses()}
+	if r.Log != nil {
+		cache.state = r.Log.State
+		cache.applied = r.Log.Applied
+	}
+	for _, n := range cache.nodes {
+		cache.names = append(cache.names, n.Name)
+	}
+	return cache
 }
 
 func (ro *roster) find() []config.Node {
@@ -117,7 +110,7 @@ func (ro *roster) introduction() *protocol.Introduction {
 	if s.Witness != nil {
 		return &protocol.Introduction{Sealed: s.Witness.Introduction}
 	}
-	return &protocol.Introduction{Index: s.ConfigIndex, Nodes: ro.Nodes()}
+	return &protocol.Introduction{Index: s.ConfigIndex, Nodes: ro.current().nodes}
 }
 
 // sealedIntroduction returns the Introduction that a witness passes on.
@@ -159,5 +152,5 @@ func (ro *roster) IntroducedNodes() []config.Node {
 		*i = introduction{}
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(i.nodes), func(n config.Node) bool { return ro.Has(n.Name) })
+	return slices.DeleteFunc(slices.Clone(i.nodes), func(n config.Node) bool { return r.HasNode(n.Name) })
 }

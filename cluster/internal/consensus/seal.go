@@ -148,7 +148,7 @@ func (r *Member) openHandover(h *protocol.Handover) (m *pb.Message, end api.Posi
 func (r *Member) TakeHandover(m *protocol.Message) {
 	l := r.Log
 	r.ProcessReady()
-	if !l.HasState() || l.OfWitness() || l.IsLeader() || l.Ready != nil || r.Disk.Busy() {
+	if !l.HasState() || l.OfWitness() || l.IsLeader() || l.Ready != nil || r.DiskBusy() {
 		return // the witness repeats it
 	}
 	log, end, err := r.openHandover(m.Handover)

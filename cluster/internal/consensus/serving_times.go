@@ -54,9 +54,9 @@ const (
 	spansKept = 1000
 )
 
-// Record records whether a group serves on this node from now on.
-func (st *servingTimes) Record(group string, serves, unpinged bool) {
-	r := st.replica
+// RecordServing records whether a group serves on this node from now on, and whether no ping host is reached.
+func (r *Member) RecordServing(group string, serves, unpinged bool) {
+	st := &r.ServingTimes
 	spans := st.spans[group]
 	if n := len(spans); n > 0 && spans[n-1].to == ongoing {
 		if serves && unpinged == spans[n-1].unpinged {
@@ -78,12 +78,12 @@ func (st *servingTimes) NoteTogether(m *protocol.Message) {
 	}
 }
 
-// SinceSplit returns how long a group has served on a node since this node was split from the other
+// ServedSinceSplit returns how long a group has served on a node since this node was split from the other
 // one. It counts until now, or until this node gave up its lineage. Pauses do not count. For
 // time that this daemon did not observe, on another node or before a restart, the whole run
 // time counts. A group that has stopped since counts only between two nodes.
-func (st *servingTimes) SinceSplit(on, other string, report protocol.GroupReport) (s ServingTime) {
-	r := st.replica
+func (r *Member) ServedSinceSplit(on, other string, report protocol.GroupReport) (s ServingTime) {
+	st := &r.ServingTimes
 	met, known := st.LastTogether[other]
 	if !known { // they were split before this daemon started
 		met = st.splitAt

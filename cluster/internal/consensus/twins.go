@@ -110,7 +110,7 @@ func (t *twins) isForThisBoot(m *protocol.Message, late bool) bool {
 	mine := m.ToBoot == "" || m.ToBoot == r.Options.Boot
 	switch {
 	case late, m.ToBoot == "": // a recording says nothing about the present
-	case !mine && t.Displaced():
+	case !mine && r.Displaced():
 		t.misaddressed.last = r.Now
 		t.by = m.From
 	case !mine:
@@ -124,12 +124,19 @@ func (t *twins) isForThisBoot(m *protocol.Message, late bool) bool {
 
 // Displaced reports whether the other nodes listen to another machine of this node's name. This
 // node then runs nothing, until they address it again.
-func (t *twins) Displaced() bool { return t.proves(&t.misaddressed) }
+func (r *Member) Displaced() bool { return r.Twins.proves(&r.Twins.misaddressed) }
 
-// mayBeDisplaced is displaced, or the suspicion of it. This node then decides nothing alone.
+// mayBeDisplaced reports whether this node is Displaced, or suspects it. It then decides nothing alone.
 func (t *twins) mayBeDisplaced() bool {
-	return t.Displaced() || !t.misaddressed.first.IsZero() && !t.replica.SurelyElapsed(t.misaddressed.last, t.hold())
+	if t.replica.Displaced() {
+		return true
+	}
+	return !t.misaddressed.first.IsZero() && !t.replica.SurelyElapsed(t.misaddressed.last, t.hold())
 }
+
+// DuplicateNodes returns the names that this node knows to be used by two machines, sorted. Callers must not
+// modify the slice.
+func (r *Member) DuplicateNodes() []string { return r.Twins.Known }
 
 // Has reports whether a node is known to have a twin.
 func (t *twins) Has(node string) bool { return slices.Contains(t.Known, node) }
@@ -138,7 +145,7 @@ func (t *twins) Has(node string) bool { return slices.Contains(t.Known, node) }
 func (t *twins) Update() {
 	r := t.replica
 	var now []string
-	if t.Displaced() {
+	if r.Displaced() {
 		now = append(now, r.Self)
 	}
 	maps.DeleteFunc(t.refused, func(_ string, s *series) bool { return r.Now.Longest(s.last) > t.memory() })

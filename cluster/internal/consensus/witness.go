@@ -18,7 +18,7 @@ func (r *Member) IsWitness(name string) bool {
 	if name == r.Self && r.Log.HasState() {
 		return r.Log.OfWitness()
 	}
-	for _, nodes := range [][]config.Node{r.Roster.Nodes(), r.Roster.IntroducedNodes()} {
+	for _, nodes := range [][]config.Node{r.Nodes(), r.Roster.IntroducedNodes()} {
 		if i := slices.IndexFunc(nodes, func(n config.Node) bool { return n.Name == name }); i >= 0 {
 			return nodes[i].Witness
 		}
@@ -78,7 +78,7 @@ func (r *Member) FromWitness(m *protocol.Message) *protocol.Message {
 // its key would not fit.
 func (r *Member) ChangesRole(next *config.Cluster) string {
 	for _, n := range next.Nodes {
-		if r.Roster.Has(n.Name) && r.IsWitness(n.Name) != n.Witness {
+		if r.HasNode(n.Name) && r.IsWitness(n.Name) != n.Witness {
 			return n.Name
 		}
 	}

@@ -79,7 +79,7 @@ func (c *Coordinator) checkNames(v api.VerbRules, o *api.Order) *api.OrderResult
 	switch {
 	case o.Node == "" && v.Scope == api.ScopeNode:
 		return state.Refuse(api.CodeUsage, "%s needs a node", o.Verb)
-	case o.Node != "" && !configured && !(v.Retired && c.consensus.Roster.Has(o.Node)):
+	case o.Node != "" && !configured && !(v.Retired && c.consensus.HasNode(o.Node)):
 		return state.Refuse(api.CodeNoSuch, "there is no node %q", o.Node)
 	case n.Witness && !v.Witness:
 		return state.Refuse(api.CodeUnsatisfied, "%s is a witness and runs nothing", o.Node)

@@ -158,7 +158,7 @@ func (c *Coordinator) VoteNeeded(node string) bool {
 		return false // one of two gives up its vote
 	}
 	needed, staying := false, 0
-	for _, n := range c.consensus.Roster.Members() {
+	for _, n := range c.consensus.NodeNames() {
 		stops := n != node && c.leavingNode(n) && (s.Node(n).Watchdog > 0 || s.OwnsPrerequisite(n)) && c.Peers[n].hasActiveGroup()
 		needed = needed || stops
 		if s.IsVoter(s.Node(n).RaftID) && (stops || c.PresenceOf(n) == Present) {
@@ -198,7 +198,7 @@ func (ad *admission) successorKnows() bool {
 // cannot be reused, because the promises made under it are lost.
 func (ad *admission) assignRaftID(node string) {
 	c := ad.coordinator
-	f, known := c.consensus.Discovery.Recent(node)
+	f, known := c.consensus.RecentHello(node)
 	if !c.Active || c.SaidBye || !known || f.Lineage != "" || ad.changing() {
 		return
 	}
@@ -227,7 +227,7 @@ func (ad *admission) assignRaftID(node string) {
 func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHello) {
 	c := ad.coordinator
 	// Groups wait for this node's answer: those of a silent node to start, and those that run on both sides of a partition to stop.
-	if w.sent.IsZero() && (c.consensus.Elect.Forked && c.PresenceOf(node) == Awaited || from.Hello.Led) {
+	if w.sent.IsZero() && (c.consensus.HasForked() && c.PresenceOf(node) == Awaited || from.Hello.Led) {
 		c.BeatNow()
 		c.WakeIn(0)
 	}
@@ -242,7 +242,7 @@ func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHell
 // entry. They will then not mistake this node's exit for a failure.
 func (c *Coordinator) GoodbyeKnown(index uint64) bool {
 	known := false
-	for _, n := range c.consensus.Roster.Others() {
+	for _, n := range c.consensus.OtherNodes() {
 		p := c.Peers[n]
 		if p == nil || p.Contact.IsZero() || c.IsSilent(n) {
 			continue

@@ -39,7 +39,7 @@ func (c *Coordinator) Beat() {
 		c.WakeIn(max(ls.next.Boot-c.Now.Boot, 0))
 		return
 	}
-	if c.consensus.Disk.Lags(c.consensus.Keepalive() / 2) { // raft sends no heartbeats while a write is pending
+	if c.consensus.DiskLags(c.consensus.Keepalive() / 2) { // raft sends no heartbeats while a write is pending
 		ls.markVotersActive()
 	}
 	if ls.unchecked += c.consensus.BeatInterval(); ls.unchecked >= c.consensus.Deadtime() {
@@ -77,11 +77,11 @@ func (c *Coordinator) SendBeats() {
 	ls := &c.LeaderLease
 	ls.Sent = c.Now
 	if deaf := ls.isDeaf(); deaf != c.Deaf {
-		c.Deaf = deaf
+		c.consensus.SetDeaf(deaf)
 		c.Invalidate()
 	}
 	announced, lag := ls.announced(), c.Lag()
-	for _, node := range c.consensus.Roster.Others() {
+	for _, node := range c.consensus.OtherNodes() {
 		b := &protocol.Heartbeat{Term: c.Term, Sent: c.Now, Applied: c.Log.Applied, View: c.consensus.ViewSeq, Deaf: c.Deaf, Lag: lag, Sample: c.Placer.sample}
 		if ns := c.Log.State.Nodes[node]; ns != nil {
 			b.RaftID = ns.RaftID
@@ -172,7 +172,7 @@ func (ls *leaderLease) hears(node string) bool {
 // at once, because only its answers renew node leases.
 func (ls *leaderLease) hearsAgain() {
 	c := ls.coordinator
-	c.Deaf = false
+	c.consensus.SetDeaf(false)
 	ls.markVotersActive()
 	c.SendBeats()
 	c.Invalidate()

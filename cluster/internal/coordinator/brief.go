@@ -1,13 +1,12 @@
 package coordinator
 
 import (
-	"haven/cluster/internal/consensus"
 	"haven/cluster/protocol"
 )
 
 // BriefWitnesses tells the witnesses of a new state at once.
 func (c *Coordinator) BriefWitnesses() {
-	for _, n := range c.consensus.Roster.Nodes() {
+	for _, n := range c.consensus.Nodes() {
 		if p := c.Peers[n.Name]; n.Witness && p != nil && p.briefed != c.Log.Applied && !c.IsSilent(n.Name) {
 			c.brief(n.Name, p)
 		}
@@ -24,6 +23,6 @@ func (c *Coordinator) brief(node string, p *peer) {
 	idle := l.Applied == l.Last() && p.applied == l.Applied
 	whole := idle && p.kept.Key != protocol.KeyMark(r.Options.Sealer) || l.Applied >= p.kept.Snapshot+r.SnapshotEvery() && l.Match(l.State.Node(node).RaftID) >= l.Applied
 	if p.briefed = l.Applied; whole || p.kept.StateIndex != l.Applied {
-		r.Send(node, protocol.Message{PublicState: consensus.MustMarshal(r.WitnessSnapshot(whole, p.kept.StateIndex))})
+		r.Send(node, protocol.Message{PublicState: r.PublicState(whole, p.kept.StateIndex)})
 	}
 }

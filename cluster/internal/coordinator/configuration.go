@@ -121,7 +121,7 @@ func (c *Coordinator) checkNodeNames(o *api.Order) *api.OrderResult {
 		}
 		isOldAddress := func(address string) bool { return slices.Contains(old.Addresses, address) }
 		for _, n := range o.Config.Nodes {
-			if !c.consensus.Roster.Has(n.Name) && slices.ContainsFunc(n.Addresses, isOldAddress) {
+			if !c.consensus.HasNode(n.Name) && slices.ContainsFunc(n.Addresses, isOldAddress) {
 				return state.Refuse(api.CodeBadConfig, "%s has the address of %s: nothing has been changed. "+
 					"Take %[2]s out first with haven leave, then add %[1]s with haven join", n.Name, old.Name)
 			}

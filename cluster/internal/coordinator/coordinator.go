@@ -68,7 +68,7 @@ type Coordinator struct {
 func New(r *consensus.Member, local LocalNode) *Coordinator {
 	c := &Coordinator{
 		Context: r.Context, Leadership: r.Lead, consensus: r, Log: r.Log, local: local,
-		since: r.Now, Previous: r.Elect.Leader, Peers: map[string]*peer{}, seen: map[string]presence{}, stopping: map[string]stoppingAt{},
+		since: r.Now, Previous: r.PreviousLeader(), Peers: map[string]*peer{}, seen: map[string]presence{}, stopping: map[string]stoppingAt{},
 	}
 	c.LeaderLease = leaderLease{coordinator: c, next: r.Now, announce: map[string]int{}}
 	c.Admission = admission{coordinator: c, welcomed: map[string]welcome{}}
@@ -77,7 +77,7 @@ func New(r *consensus.Member, local LocalNode) *Coordinator {
 	if c.Previous == c.Self {
 		c.Previous = ""
 	}
-	c.previousHeard = r.Heard[c.Previous]
+	c.previousHeard, _ = r.LastHeard(c.Previous)
 	own := local.ReportSince(0)
 	me := &peer{boot: c.Options.Boot, start: c.Options.Start, Version: own.Version, Report: map[string]protocol.GroupReport{}}
 	for _, g := range own.Groups {

@@ -16,14 +16,14 @@ import (
 func (c *Coordinator) Decide() {
 	// An entry proposed without quorum might commit when it is no longer true. After a Bye, a
 	// new entry would count as a heartbeat.
-	if !c.Active || c.consensus.Disk.Busy() || c.LogUnwritable() != "" || c.LeaderLease.isDeaf() || c.SaidBye {
+	if !c.Active || c.consensus.DiskBusy() || c.LogUnwritable() != "" || c.LeaderLease.isDeaf() || c.SaidBye {
 		return
 	}
 	c.Fencer.unmark()
-	for _, n := range c.consensus.Roster.Nodes() {
+	for _, n := range c.consensus.Nodes() {
 		c.Admission.decideNode(n)
 	}
-	for _, n := range c.consensus.Roster.Others() {
+	for _, n := range c.consensus.OtherNodes() {
 		c.Admission.assignRaftID(n)
 	}
 	c.together(func() {
@@ -36,7 +36,7 @@ func (c *Coordinator) Decide() {
 		}
 	})
 	c.Placer.ageNewGroups()
-	for _, n := range c.consensus.Roster.Members() {
+	for _, n := range c.consensus.NodeNames() {
 		c.Fencer.decideFencing(n)
 	}
 	c.Admission.decideConfiguration()
@@ -121,7 +121,7 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 		return
 	}
 	p := c.Placer.place(g)
-	if p.Wait != "" && !c.consensus.Roster.Has(p.Wait) {
+	if p.Wait != "" && !c.consensus.HasNode(p.Wait) {
 		c.PendingTimers++ // UpdatePresence does not watch a removed node, so do not cache
 	}
 	c.Placer.noteNewGroup(name, g)

@@ -11,7 +11,7 @@ import (
 // when all disks are full, it stays. Beats and echoes need no disk, so all groups keep
 // running.
 func (c *Coordinator) HandOverIfDiskFails() {
-	if c.consensus.Disk.Fault == "" {
+	if c.consensus.DiskState().Fault == "" {
 		c.testIndex = 0
 		return
 	}
@@ -19,10 +19,7 @@ func (c *Coordinator) HandOverIfDiskFails() {
 		return
 	}
 	if c.testIndex == 0 {
-		if c.Log.Ready == nil {
-			c.Log.Propose(nil)
-			c.consensus.ProcessReady()
-		}
+		c.consensus.ProposeEmpty()
 		c.testIndex = c.Log.Last()
 	}
 	can := 0
@@ -42,7 +39,7 @@ func (c *Coordinator) HandOverIfDiskFails() {
 // diskFault returns why a node cannot write, as last reported, or "".
 func (c *Coordinator) diskFault(node string) string {
 	if node == c.Self {
-		return c.consensus.Disk.Fault
+		return c.consensus.DiskState().Fault
 	}
 	if p := c.Peers[node]; p != nil {
 		return p.Disk.Fault

@@ -10,7 +10,7 @@ import (
 // decideFailures puts reported failures into the log, and forgets old ones
 // after failure_timeout.
 func (c *Coordinator) decideFailures(name string, g *state.Group) {
-	for _, n := range c.consensus.Roster.Nodes() {
+	for _, n := range c.consensus.Nodes() {
 		p := c.Peers[n.Name]
 		if p == nil {
 			continue
@@ -27,10 +27,10 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 	}
 	for _, f := range g.Failures {
 		res, ok := g.Resource(f.Resource)
-		since, known := c.Log.Failures[f.Index]
+		since, known := c.Log.FailureTime(f.Index)
 		if !known { // it came with a snapshot
 			since = c.Now
-			c.Log.Failures[f.Index] = since
+			c.Log.AssumeFailureTime(f.Index, since)
 			c.InvalidateGroup(name)
 		}
 		if !ok || res.FailureTimeout > 0 && c.SurelyElapsed(since, res.FailureTimeout) {
@@ -49,7 +49,7 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 // known yet.
 func (c *Coordinator) failureExpiry(g *state.Group, f api.Failure) int64 {
 	res, _ := g.Resource(f.Resource)
-	if since, known := c.Log.Failures[f.Index]; known && res.FailureTimeout > 0 {
+	if since, known := c.Log.FailureTime(f.Index); known && res.FailureTimeout > 0 {
 		return since.Add(res.FailureTimeout).Wall
 	}
 	return 0

@@ -84,7 +84,7 @@ func (f *fencer) decideFencing(node string) {
 	c := f.coordinator
 	s := c.Log.State
 	ns := s.Nodes[node]
-	if ns == nil || !ns.MayBeRunning(ns.Boot) || c.pending(aboutNode(node)) || c.consensus.Race.Op != 0 {
+	if ns == nil || !ns.MayBeRunning(ns.Boot) || c.pending(aboutNode(node)) || c.consensus.FencingPeer() {
 		return
 	}
 	if f.resetByWatchdog(node, ns) {
@@ -99,7 +99,7 @@ func (f *fencer) decideFencing(node string) {
 		if why == "" || !f.fenceable(node) {
 			return
 		}
-		if evenIfOnline && slices.ContainsFunc(c.consensus.Roster.Members(), func(n string) bool { return c.pending(aboutNode(n)) }) {
+		if evenIfOnline && slices.ContainsFunc(c.consensus.NodeNames(), func(n string) bool { return c.pending(aboutNode(n)) }) {
 			return // the pending entry may fence another node for the same cause
 		}
 		job = &state.FenceJob{Cause: why, EvenIfOnline: evenIfOnline}
@@ -243,7 +243,7 @@ func (f *fencer) stillWanted(node string, job *state.FenceJob) bool {
 func (f *fencer) chooseExecutor(target string, tries int) string {
 	c := f.coordinator
 	var able []string
-	for _, n := range append([]string{c.Self}, c.consensus.Roster.Others()...) {
+	for _, n := range append([]string{c.Self}, c.consensus.OtherNodes()...) {
 		if n != target && !c.consensus.IsWitness(n) && c.PresenceOf(n) == Present && c.Log.State.Node(n).Fencing == nil {
 			able = append(able, n)
 		}

@@ -136,7 +136,7 @@ func (c *Coordinator) MightRun(name string, g *state.Group) []string {
 			nodes = append(nodes, n)
 		}
 	}
-	for _, n := range c.consensus.Roster.Nodes() {
+	for _, n := range c.consensus.Nodes() {
 		if p := c.Peers[n.Name]; p != nil && !slices.Contains(nodes, n.Name) {
 			if _, ok := p.Report[name]; ok {
 				nodes = append(nodes, n.Name)

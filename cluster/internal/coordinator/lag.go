@@ -91,7 +91,7 @@ func (c *Coordinator) isBehind(node string) bool {
 
 func (c *Coordinator) Lag() api.Lag {
 	l := api.Lag{Stalled: c.commitLag.late}
-	for _, node := range c.consensus.Roster.Others() {
+	for _, node := range c.consensus.OtherNodes() {
 		if c.isBehind(node) {
 			l.Behind = append(l.Behind, node)
 		}

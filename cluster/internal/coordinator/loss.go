@@ -36,7 +36,7 @@ func (c *Coordinator) lossOf(node string) *Loss {
 	l.resumes = config.Wait{Min: c.consensus.LongestDeadtime() - c.consensus.Keepalive(), Max: d + c.consensus.Slack()}
 	if l.elects {
 		l.ElectedAt = c.Now
-		if slices.ContainsFunc(c.consensus.Roster.Members(), func(n string) bool { return c.PresenceOf(n) == silent }) {
+		if slices.ContainsFunc(c.consensus.NodeNames(), func(n string) bool { return c.PresenceOf(n) == silent }) {
 			l.resumes.Max += d // a new coordinator waits for every node
 		}
 	}

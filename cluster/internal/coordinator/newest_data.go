@@ -30,7 +30,7 @@ func aboutNewest(group, resource string) string { return "newest " + group + "/"
 // decideNewest records in the log when a copy becomes the only complete one, and when a second
 // one is complete again.
 func (c *Coordinator) decideNewest(name string, g *state.Group) {
-	for _, n := range c.consensus.Roster.Members() {
+	for _, n := range c.consensus.NodeNames() {
 		p := c.Peers[n]
 		if p == nil || n != c.Self && c.IsSilent(n) {
 			continue

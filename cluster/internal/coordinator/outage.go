@@ -33,7 +33,7 @@ func (ad *admission) decideOutage() {
 	}
 	var here []string
 	waits := false
-	for _, n := range c.consensus.Roster.Members() {
+	for _, n := range c.consensus.NodeNames() {
 		switch p := c.PresenceOf(n); {
 		case p == Present && !slices.Contains(ad.fresh, n):
 			ad.outageDecided = true

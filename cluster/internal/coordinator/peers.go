@@ -60,10 +60,7 @@ func (c *Coordinator) Answered(m *protocol.Message) {
 		c.Invalidate()
 	}
 	p.Condition = a.Condition
-	delete(c.Unstored, m.From)
-	if a.Disk.Fault != "" {
-		c.Unstored[m.From] = p.appliedInMemory
-	}
+	c.consensus.NoteFollowerDisk(m.From, a.Disk, p.appliedInMemory)
 	p.Rejoining = p.Rejoining && p.appliedInMemory >= p.joinIndex // otherwise it is taken in and does not know it yet
 	c.TakeReport(m.From, p, a.Report)
 	if ns := c.Log.State.Nodes[m.From]; a.Busy && ns != nil && c.Log.State.IsVoter(ns.RaftID) {

@@ -75,12 +75,12 @@ func (c *Coordinator) IsSilent(node string) bool {
 	if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.LongestDeadtime()) {
 		return false
 	}
-	if _, ever := c.consensus.Heard[node]; !ever {
+	if _, ever := c.consensus.LastHeard(node); !ever {
 		return c.SurelyElapsed(c.Started, c.consensus.Initdead())
 	}
 	// A node of another lineage, or of none, is about to join. It is up, and may still have a
 	// node lease from that lineage.
-	if hello, ok := c.consensus.Discovery.Recent(node); ok && node == c.Previous && hello.Lineage == c.consensus.ID.Lineage &&
+	if hello, ok := c.consensus.RecentHello(node); ok && node == c.Previous && hello.Lineage == c.consensus.Lineage() &&
 		c.Log.State.Nodes[node].HasJoined(hello.Boot, hello.Start) {
 		return c.SurelyElapsed(c.since, c.consensus.LongestDeadtime()) // it is up, so it gets the same time to answer as all others
 	} else if ok {
@@ -121,7 +121,7 @@ func (c *Coordinator) UpdatePresence() {
 	if !c.Active {
 		return
 	}
-	for _, node := range c.consensus.Roster.Others() {
+	for _, node := range c.consensus.OtherNodes() {
 		if now := c.PresenceOf(node); now != c.seen[node] {
 			c.seen[node] = now
 			c.Changes.ToAll()

@@ -13,7 +13,7 @@ func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 	if c.pending("order " + o.ID) {
 		return nil
 	}
-	heard, ever := c.consensus.Heard[o.Node]
+	heard, ever := c.consensus.LastHeard(o.Node)
 	lately := ever && !c.SurelyElapsed(heard, c.consensus.Deadtime())
 	if c.checkConfirm(o) != nil || lately && !c.isOut(o.Node) {
 		return state.Refuse(api.CodeUnsafe, "the cluster has a node %s, and still hears it: give this machine another name, or switch that one off and join again",

@@ -18,7 +18,7 @@ func (c *Coordinator) compareServingTimes(g *state.Group, node string, p *peer) 
 	r := p.Report[g.Spec.Name]
 	joiner, owner := consensus.ServingTime{r.Served, r.Unpinged}, consensus.ServingTime{}
 	if ours := cmp.Or(g.Owner, c.Self); c.Peers[ours] != nil && ours != node {
-		owner = c.consensus.ServingTimes.SinceSplit(ours, node, c.Peers[ours].Report[g.Spec.Name])
+		owner = c.consensus.ServedSinceSplit(ours, node, c.Peers[ours].Report[g.Spec.Name])
 	}
 	return joiner.Against(owner), owner.Against(joiner)
 }

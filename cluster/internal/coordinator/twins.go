@@ -10,7 +10,7 @@ import (
 
 // TwinsSeen returns the nodes that have a twin, as far as any node in contact knows.
 func (c *Coordinator) TwinsSeen() []string {
-	all := slices.Clone(c.consensus.Twins.Known)
+	all := slices.Clone(c.consensus.DuplicateNodes())
 	for node, p := range c.Peers {
 		if node != c.Self && len(p.DuplicateNodes) > 0 && !c.IsSilent(node) {
 			all = append(all, p.DuplicateNodes...)
@@ -24,7 +24,7 @@ func (c *Coordinator) TwinsSeen() []string {
 // in. What it says about its groups, or a goodbye, then proves nothing about that one.
 func (c *Coordinator) isReplaced(node string) bool {
 	ns, p := c.Log.State.Nodes[node], c.Peers[node]
-	return ns != nil && p != nil && ns.Joined && ns.Boot != p.boot && (ns.Hardware.Differs(p.Hardware) || c.consensus.Twins.Has(node))
+	return ns != nil && p != nil && ns.Joined && ns.Boot != p.boot && (ns.Hardware.Differs(p.Hardware) || slices.Contains(c.consensus.DuplicateNodes(), node))
 }
 
 // replacedBlocks returns a block for each group that the previous boot of a node may still run, if

@@ -63,7 +63,7 @@ func (d *draft) Begin(groups int, l *consensus.Log) {
 
 // BroadcastView sends the newest view to every node that has answered in this term.
 func (c *Coordinator) BroadcastView() {
-	for _, n := range c.consensus.Roster.Others() {
+	for _, n := range c.consensus.OtherNodes() {
 		if p := c.Peers[n]; p != nil && !p.Contact.IsZero() {
 			c.SendView(n, p)
 		}

@@ -15,11 +15,11 @@ func (ln *Node) adoptable(lg *localGroup) bool {
 		return lg.wasAdoptable // a probe may end between giving up one log and receiving another
 	}
 	g := r.Log.State.Groups[lg.name]
-	if g == nil || !g.Adoption.OpenTo(ln.Self) || lg.ranAsOwner || ln.SurvivedFencing() || r.Twins.Displaced() || r.Removal.ToldBy != "" {
+	if g == nil || !g.Adoption.OpenTo(ln.Self) || lg.ranAsOwner || ln.SurvivedFencing() || r.Displaced() || r.Removed() {
 		return false
 	}
 	return lg.Foreign || ln.Options.NodeLease.IsZero() || g.Adoption.FoundOn(ln.Self) || ln.isIn() ||
-		r.InContact() && !r.Log.AppliedPosition().Before(r.Elect.KnownApplied.Position)
+		r.InContact() && r.AppliedAllKnown()
 }
 
 // followAdoption begins and ends the time in which this node leaves a group alone.

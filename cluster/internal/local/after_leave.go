@@ -15,7 +15,7 @@ import (
 // keepsForDependents reports whether this node, which is leaving, still runs a group for the sake of its dependents.
 // It starts nothing for that, and gives up when they have had time to stop. Without a lease it waits only for those here.
 func (ln *Node) keepsForDependents(lg *localGroup) bool {
-	if !ln.Leave.Asked || !ln.isIn() || ln.consensus.Removal.ToldBy != "" || !lg.all(api.ResourceRunning) {
+	if !ln.Leave.Asked || !ln.isIn() || ln.consensus.Removed() || !lg.all(api.ResourceRunning) {
 		return false
 	}
 	s := ln.consensus.Log.State

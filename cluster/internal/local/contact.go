@@ -29,11 +29,11 @@ func (ln *Node) Answer() {
 	if f.From == "" {
 		return
 	}
-	if !ln.consensus.Disk.Busy() {
+	if !ln.consensus.DiskBusy() {
 		last.durableIndex = ln.consensus.Log.Known() // changes of voters up to here are on disk
 	}
 	a := &protocol.Answer{Term: f.Term, Heartbeat: f.Beat, Deaf: f.Deaf, Sent: ln.Now, Applied: last.durableIndex,
-		View: f.View, WitnessProgress: ln.consensus.Log.Kept(), Busy: ln.consensus.Disk.Lags(ln.consensus.Keepalive() / 2),
+		View: f.View, WitnessProgress: ln.consensus.Log.Kept(), Busy: ln.consensus.DiskLags(ln.consensus.Keepalive() / 2),
 		Ask: ln.wantedPermits(), Report: ln.ReportSince(last.ackedVersion), Condition: ln.Condition()}
 	if applied := ln.consensus.Log.Known(); applied > last.durableIndex {
 		a.AppliedInMemory = applied
@@ -47,10 +47,10 @@ func (ln *Node) Condition() protocol.Condition {
 	if !ln.isIn() && ln.Hardware != nil {
 		hardware = *ln.Hardware
 	}
-	return protocol.Condition{DuplicateNodes: ln.consensus.Twins.Known, Hardware: hardware, Probed: ln.probed(), Fencings: ln.Executor.fenceReports(),
-		Watchdog: ln.Watchdog.timeout, NoPing: ln.NoPing, Disk: ln.consensus.Disk.DiskState, File: ln.File, NoAddress: ln.NoAddress, Shortage: ln.Shortage,
-		Key: ln.Key, Timing: ln.confirmedTiming(), Leaving: ln.Leaving, Overruled: ln.consensus.Heal.Overruled,
-		Rejoining: ln.consensus.Heal.Pending, Dropped: ln.consensus.Heal.Dropped, AbandonedLineage: ln.consensus.Heal.Lineage}
+	return protocol.Condition{DuplicateNodes: ln.consensus.DuplicateNodes(), Hardware: hardware, Probed: ln.probed(), Fencings: ln.Executor.fenceReports(),
+		Watchdog: ln.Watchdog.timeout, NoPing: ln.NoPing, Disk: ln.consensus.DiskState(), File: ln.File, NoAddress: ln.NoAddress, Shortage: ln.Shortage,
+		Key: ln.Key, Timing: ln.confirmedTiming(), Leaving: ln.Leaving, Overruled: ln.consensus.Rejoin().Overruled,
+		Rejoining: ln.consensus.Rejoining(), Dropped: ln.consensus.Rejoin().Dropped, AbandonedLineage: ln.consensus.Rejoin().Lineage}
 }
 
 // Echoed renews the node lease until the grace after the echoed send time. The time of receipt never

@@ -49,7 +49,7 @@ func (x *executor) ExecuteFencing() {
 	}
 	s := ln.consensus.Log.State
 	x.dropOldAttempts(s)
-	for _, target := range ln.consensus.Roster.Members() {
+	for _, target := range ln.consensus.NodeNames() {
 		ns := s.Nodes[target]
 		if ns == nil || ns.Fencing == nil || ns.Fencing.Executor != ln.Self {
 			continue
@@ -58,19 +58,19 @@ func (x *executor) ExecuteFencing() {
 		if call == nil {
 			call = &fenceCall{index: ns.Fencing.Index, askedAt: ln.Now}
 			x.Calls[target] = call
-			ln.consensus.Observer.ContactNow(true)
+			ln.consensus.ContactNow(true)
 		}
-		if call.Op != 0 || call.Done || ln.consensus.Race.Op != 0 || ln.Lapsed || ln.Leaving || !ln.isIn() {
+		if call.Op != 0 || call.Done || ln.consensus.FencingPeer() || ln.Lapsed || ln.Leaving || !ln.isIn() {
 			continue
 		}
 		if p := x.permits[target]; p.index != call.index || p.sent.Boot < call.askedAt.Boot {
-			ln.consensus.Observer.ContactNow(false)
+			ln.consensus.ContactNow(false)
 			continue
 		}
-		if cfg := ln.consensus.QuorumConfig(); cfg.UsesTwoNodeFencing() && slices.Contains(cfg.Voters(), target) && ln.consensus.Race.Intent.Target != target {
+		if cfg := ln.consensus.QuorumConfig(); cfg.UsesTwoNodeFencing() && slices.Contains(cfg.Voters(), target) && ln.consensus.FenceIntent().Target != target {
 			// With two nodes, a restarted daemon could not ask any other node for the result.
 			it := protocol.FenceIntent{Target: target, TargetBoot: ns.Fencing.Boot, Boot: ln.Options.Boot}
-			ln.consensus.Race.StoreIntent(it, func() {})
+			ln.consensus.StoreFenceIntent(it)
 			return
 		}
 		ln.OpSeq++
@@ -116,7 +116,7 @@ func (x *executor) FenceEnded(ev protocol.FenceResult) {
 			call.Op, call.Done = 0, true
 			call.Result = protocol.FenceReport{Index: call.index, Off: ev.Off, Reason: ev.Reason}
 			if ln.consensus.Lead == nil {
-				ln.consensus.Observer.ContactNow(true) // report it at once
+				ln.consensus.ContactNow(true) // report it at once
 			}
 			ln.Invalidate()
 			return

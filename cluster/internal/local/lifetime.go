@@ -51,7 +51,7 @@ func (ln *Node) recheckFailed(lg *localGroup) bool {
 
 // rememberPolicy updates the group's KeepPolicy from the log.
 func (ln *Node) rememberPolicy(lg *localGroup) {
-	if !ln.consensus.Log.HasState() || ln.consensus.Heal.Pending {
+	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() {
 		return
 	}
 	lg.policy.Frozen, lg.policy.InMaintenance = ln.frozen(lg)
@@ -72,7 +72,7 @@ func (ln *Node) survivesLapse(lg *localGroup) bool {
 	if ln.SurvivedFencing() {
 		return false
 	}
-	if !ln.consensus.Log.HasState() || ln.consensus.Heal.Pending {
+	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() {
 		return lg.policy.SurvivesLeaseExpiry // until the winner has taken this node in
 	}
 	g := ln.consensus.Log.State.Groups[lg.name]

@@ -84,7 +84,7 @@ func (ln *Node) takeDue(due []*localGroup) []*localGroup {
 		ln.enqueue(x.timers[0])
 		x.timers.set(x.timers[0], 0)
 	}
-	if busy := ln.consensus.Disk.Busy(); busy != x.diskBusy { // see GroupReport.Permanent
+	if busy := ln.consensus.DiskBusy(); busy != x.diskBusy { // see GroupReport.Permanent
 		x.diskBusy = busy
 		for lg := range x.permanent.All() {
 			ln.enqueue(lg)

@@ -155,7 +155,7 @@ func (ln *Node) probed() bool {
 // The group itself is still reported as unknown, so it starts nowhere else. That is not enough for a
 // node that is to be taken in with a new boot or from another lineage: that entry says what it runs.
 func (ln *Node) probeOverdue(lg *localGroup) bool {
-	if !ln.consensus.Log.HasState() || ln.consensus.Heal.Pending || lg.probing.IsZero() {
+	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() || lg.probing.IsZero() {
 		return false
 	}
 	ns := ln.consensus.Log.State.Nodes[ln.Self]
@@ -165,5 +165,5 @@ func (ln *Node) probeOverdue(lg *localGroup) bool {
 // isIn reports whether the log has taken in this start of the daemon. Until then no group is
 // stopped for lack of a grant, because the coordinator has not decided about it yet.
 func (ln *Node) isIn() bool {
-	return ln.consensus.Log != nil && !ln.consensus.Heal.Pending && ln.consensus.Log.State.Nodes[ln.Self].HasJoined(ln.Options.Boot, ln.Options.Start)
+	return ln.consensus.Log != nil && !ln.consensus.Rejoining() && ln.consensus.Log.State.Nodes[ln.Self].HasJoined(ln.Options.Boot, ln.Options.Start)
 }

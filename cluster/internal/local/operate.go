@@ -16,14 +16,14 @@ import (
 
 // mayKeep reports whether the group may keep running here.
 func (ln *Node) mayKeep(lg *localGroup) bool {
-	if lg.lapsed || ln.Leaving && !ln.keepsForDependents(lg) || ln.SurvivedFencing() || ln.consensus.Twins.Displaced() {
+	if lg.lapsed || ln.Leaving && !ln.keepsForDependents(lg) || ln.SurvivedFencing() || ln.consensus.Displaced() {
 		return false
 	}
 	if !ln.consensus.Log.HasState() {
 		return !ln.Lapsed || ln.survivesLapse(lg)
 	}
 	if !ln.isIn() {
-		return !ln.Lapsed || (ln.consensus.Heal.Pending || !ln.Options.NodeLease.IsZero()) && ln.survivesLapse(lg)
+		return !ln.Lapsed || (ln.consensus.Rejoining() || !ln.Options.NodeLease.IsZero()) && ln.survivesLapse(lg)
 	}
 	g := ln.consensus.Log.State.Groups[lg.name]
 	return g != nil && g.Owner == ln.Self &&
@@ -119,10 +119,10 @@ func (ln *Node) Operate() {
 	}
 	if ln.asked {
 		ln.asked = false
-		ln.consensus.Observer.ContactNow(true)
+		ln.consensus.ContactNow(true)
 	}
 	if !ln.Index.asking.Empty() && !ln.Lapsed && ln.isIn() {
-		ln.consensus.Observer.ContactNow(false)
+		ln.consensus.ContactNow(false)
 	}
 	if ln.consensus.Log != nil {
 		ln.SyncGroups()

@@ -13,7 +13,7 @@ import (
 func (ln *Node) RenewReport() bool {
 	renewed := ln.report < ln.wholeSince
 	for _, lg := range ln.advanced {
-		ln.consensus.ServingTimes.Record(lg.name, lg.serves(), ln.NoPing && len(ln.consensus.Config().Ping) > 0)
+		ln.consensus.RecordServing(lg.name, lg.serves(), ln.NoPing && len(ln.consensus.Config().Ping) > 0)
 		if rep := ln.reportOf(lg); !protocol.SameReport(&rep, &lg.Reported) {
 			lg.Reported, lg.version, renewed = rep, ln.report+1, true
 			ln.Index.reported.set(lg, false)
@@ -60,13 +60,13 @@ func (ln *Node) ReportSince(base uint64) protocol.Report {
 func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	s := ln.consensus.Log.State
 	rep := protocol.GroupReport{Group: lg.name, State: ln.stateOf(lg), Since: lg.since, Failures: slices.Clone(lg.failures), Foreign: lg.Foreign || lg.unbound,
-		Permanent: lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.Disk.Busy()}
+		Permanent: lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy()}
 	if g := s.Groups[lg.name]; g != nil {
 		rep.Index, rep.Trimmed = g.Index, lg.trimDone(g, ln.Self)
 	}
-	if ln.consensus.Heal.Pending {
-		served := ln.consensus.ServingTimes.SinceSplit(ln.Self, ln.consensus.Follow.From, rep)
-		rep.Served, rep.Unpinged, rep.OwnedAlone = served.Total, served.Unpinged, ln.consensus.Heal.OwnedAlone[lg.name]
+	if ln.consensus.Rejoining() {
+		served := ln.consensus.ServedSinceSplit(ln.Self, ln.consensus.Follow.From, rep)
+		rep.Served, rep.Unpinged, rep.OwnedAlone = served.Total, served.Unpinged, ln.consensus.Rejoin().OwnedAlone[lg.name]
 	}
 	if inspection, ok := ln.inspections[lg.name]; ok && inspection.Digest == s.Digest {
 		rep.Inspection, rep.InspectedDigest, rep.Taken = cmp.Or(inspection.Missing, protocol.InspectionOK), inspection.Digest, inspection.Taken

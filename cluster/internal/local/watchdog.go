@@ -131,7 +131,7 @@ func (w *watchdog) Armed(ev protocol.WatchdogArmed) {
 	} else {
 		ln.Note(api.LevelInfo, api.NoticeWatchdog, "", "", "the watchdog is armed: it resets this machine %v after this daemon stops feeding it", ev.Timeout)
 	}
-	ln.consensus.Observer.ContactNow(true)
+	ln.consensus.ContactNow(true)
 	ln.Invalidate()
 }
 
