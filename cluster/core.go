@@ -88,10 +88,10 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 		return c.Effects
 	}
 	c.Now = now
-	c.Wake = c.consensus.BeatInterval()
+	c.Wake = c.consensus.HeartbeatInterval()
 	// A node that was paused beyond its lease must lapse before it does anything else.
 	c.local.CheckLapse()
-	if now.Longest(c.last) > c.consensus.Gap() {
+	if now.Longest(c.last) > c.consensus.PauseThreshold() {
 		c.pausedFor(now.Longest(c.last))
 		if _, old := ev.(protocol.Received); old {
 			ev = protocol.Tick{}
@@ -106,7 +106,7 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 		return c.Effects // the log is damaged: do nothing more
 	}
 	c.runMachines()
-	c.WakeIn(c.consensus.BeatInterval()) // it may be shorter now
+	c.WakeIn(c.consensus.HeartbeatInterval()) // it may be shorter now
 	if o := c.outlook(); o != c.lastOutlook {
 		c.lastOutlook, c.Changed = o, true
 	}

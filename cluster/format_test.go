@@ -28,7 +28,7 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 	if _, err := protocol.DecodeMessage([]byte(`{"f":9,"from":["n1"]}`)); !errors.Is(err, protocol.ErrNewerFormat) {
 		t.Errorf("a message: %v", err)
 	}
-	if _, err := consensus.ReadBrief(consensus.MustMarshal(&pb.Snapshot{Data: []byte(`{"format":9}`)})); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
+	if _, err := consensus.DecodePublicState(consensus.MustMarshal(&pb.Snapshot{Data: []byte(`{"format":9}`)})); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
 		t.Errorf("a brief: %v", err)
 	}
 	if _, err := New(protocol.Options{Node: "n1", Boot: "boot", Start: "1", Config: config.Cluster{Name: "one", Keepalive: time.Second, Deadtime: 3 * time.Second,

@@ -79,7 +79,7 @@ func (c *Core) leaveAfterGoodbye() {
 		l.Out, l.Index = c.Now, c.consensus.Log.Applied
 	}
 	if c.coordinator == nil || c.coordinator.GoodbyeKnown(l.Index) || c.SurelyElapsed(l.Out, c.consensus.Deadtime()) {
-		c.consensus.SayBye()
+		c.consensus.SendLeave()
 		c.exit("goodbye said")
 	}
 }

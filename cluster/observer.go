@@ -148,7 +148,7 @@ func (c *Core) ContactNow(urgent bool) {
 		last = c.coordinator.LastHeartbeat()
 	}
 	switch {
-	case c.coordinator != nil && c.coordinator.SaidBye, c.coordinator == nil && c.consensus.Follow.From == "":
+	case c.coordinator != nil && c.coordinator.Resigned, c.coordinator == nil && c.consensus.Follow.From == "":
 	case !urgent && !c.SurelyElapsed(last, c.consensus.Keepalive()/2):
 	case c.coordinator != nil:
 		c.coordinator.SendBeats()

@@ -99,12 +99,12 @@ func (c *Core) Config() config.Cluster { return *c.consensus.Config() }
 func (c *Core) Members() []config.Node { return c.consensus.Endpoints() }
 
 // Digest returns the digest of Config. Status.Digest is the coordinator's, and may be newer.
-func (c *Core) Digest() string { return c.consensus.ConfDigest() }
+func (c *Core) Digest() string { return c.consensus.ConfigDigest() }
 
 // buildStatus builds the status, without the groups.
 func (c *Core) buildStatus() *api.Status {
 	cfg := c.consensus.Config()
-	s := &api.Status{Cluster: cfg.Name, Node: c.Self, Digest: c.consensus.ConfDigest()}
+	s := &api.Status{Cluster: cfg.Name, Node: c.Self, Digest: c.consensus.ConfigDigest()}
 	s.DuplicateNodes, s.Removed = c.consensus.DuplicateNodes(), c.consensus.RemovedButRunning()
 	if !c.consensus.Log.HasState() {
 		s.Waiting, s.Unheard = c.obstacleToQuorum()

@@ -29,8 +29,8 @@ var fencingMutants = []mutant{
 	{
 		rule:   "of two nodes too: failed fencing is no success",
 		script: "attack-07-two-nodes-fencing", file: "internal/consensus/fence_race.go",
-		old: "\tif !ev.Off {\n\t\tfr.Tries++",
-		new: "\tif false {\n\t\tfr.Tries++",
+		old: "\tif !ev.Off {\n\t\tfr.tries++",
+		new: "\tif false {\n\t\tfr.tries++",
 	},
 	{
 		rule:   "a result counts for the boot that was meant (5)",
@@ -75,12 +75,12 @@ var fencingMutants = []mutant{
 		rule:   "the intent is stored before fencing (21)",
 		script: "attack-21-crash-between-fencing-and-record", file: "internal/consensus/fence_race.go",
 		old: "\tif !fr.stored {\n",
-		new: "\tif r.Options.Stored.Intent = (protocol.FenceIntent{Target: peer, TargetBoot: ns.Boot, Boot: r.Options.Boot}); false {\n",
+		new: "\tif m.Options.Stored.Intent = (protocol.FenceIntent{Target: peer, TargetBoot: ns.Boot, Boot: m.Options.Boot}); false {\n",
 	},
 	{
 		rule:   "a node that boots alone as one of two does not fence (8)",
 		script: "attack-08-fence-back", file: "internal/consensus/fence_race.go",
-		old: "case r.bootAlone() == config.BootFence:",
+		old: "case m.bootAlone() == config.BootFence:",
 		new: "case true:",
 	},
 	{
@@ -183,7 +183,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "the intent stays while fencing by the log needs it (21)",
 		script: "attack-21-executor-restarted", file: "internal/consensus/fence_race.go",
-		old: "if r.Observer.FenceAttempt(fr.Intent.Target) != nil {",
+		old: "if m.observer.FenceAttempt(fr.intent.Target) != nil {",
 		new: "if false {",
 	},
 	{
@@ -195,8 +195,8 @@ var fencingMutants = []mutant{
 	{
 		rule:   "the intent stays until the result of fencing is in the log (21)",
 		script: "attack-21-fenced-by-order", file: "internal/consensus/fence_race.go",
-		old: "if r.Observer.FenceAttempt(fr.Intent.Target) != nil {",
-		new: "if job := r.Observer.FenceAttempt(fr.Intent.Target); job != nil && job.Running {",
+		old: "if m.observer.FenceAttempt(fr.intent.Target) != nil {",
+		new: "if job := m.observer.FenceAttempt(fr.intent.Target); job != nil && job.Running {",
 	},
 	{
 		rule:   "fencing that failed is tried from another node, whatever asks for it (9)",

@@ -17,7 +17,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "recovery: a confirmation expires",
 		script: "attack-29-confirmed-and-back", file: "internal/consensus/recovery.go",
-		old: " && r.Now.Longest(c.at) < confirmationLasts",
+		old: " && m.Now.Longest(c.at) < confirmationTimeout",
 		new: "",
 	},
 	{
@@ -59,7 +59,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "recovery: an old majority cannot remove the survivor",
 		script: "attack-29-old-majority-removes-the-survivor", file: "internal/consensus/removal.go",
-		old: "case m.Removal.Recovered < s.Recovered:",
+		old: "case msg.Removal.Recovered < s.Recovered:",
 		new: "case false:",
 	},
 	{
@@ -71,7 +71,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node that goes on alone after it was off counts on nothing it knew (22)",
 		script: "attack-22-booted-with-an-old-log", file: "internal/consensus/alone.go",
-		old: "\t\ts.AssumeStale(r.Self, peer)\n",
+		old: "\t\ts.AssumeStale(m.Self, peer)\n",
 		new: "",
 	},
 	{
@@ -83,7 +83,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "of three voters two do not fence each other",
 		script: "attack-11-coordinator-removed-under-fencing", file: "internal/consensus/alone.go",
-		old: "if r.Log != nil && !r.Log.State.OnlyVoters(r.Self, peer) {",
+		old: "if m.Log != nil && !m.Log.State.OnlyVoters(m.Self, peer) {",
 		new: "if false {",
 	},
 	{
@@ -113,7 +113,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node that went on alone gives way to a majority of the same origin (22)",
 		script: "attack-22-confirmed-and-booted-alone", file: "internal/consensus/lineage.go",
-		old: "return r.ID.Parent != \"\" && m.Parent == r.ID.Parent || l.Origin != \"\" && l.Origin == s.Origin()",
+		old: "return m.identity.Parent != \"\" && msg.Parent == m.identity.Parent || l.Origin != \"\" && l.Origin == s.Origin()",
 		new: "return false",
 	},
 	{
@@ -125,8 +125,8 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node that was away follows those that went on (28)",
 		script: "attack-28-cut-off-and-not-counted", file: "internal/consensus/heal.go",
-		old: "len(r.Log.State.Voters) > 1 && !h.Descendant",
-		new: "len(r.Log.State.Voters) > 1",
+		old: "len(m.Log.State.Voters) > 1 && !h.Descendant",
+		new: "len(m.Log.State.Voters) > 1",
 	},
 	{
 		rule:   "a node that was off and meets nobody presumes that its copies are old",
@@ -137,32 +137,32 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node that has heard another lineage decide does not decide by its own (22)",
 		script: "attack-22-both-saw-a-rival", file: "internal/consensus/heal.go",
-		old: "if !r.Active() && r.Log.SoleVoter() {",
+		old: "if !m.Active() && m.Log.SoleVoter() {",
 		new: "if false {",
 	},
 	{
 		rule:   "a log is abandoned until another is stored (14)",
 		script: "attack-14-winner-dies", file: "internal/consensus/discovery.go",
-		old: "r.openLog(&protocol.Stored{Identity: r.ID})",
-		new: "r.Heal.abandoned = nil\n\tr.openLog(&protocol.Stored{Identity: r.ID})",
+		old: "m.openLog(&protocol.Stored{Identity: m.identity})",
+		new: "m.healer.abandoned = nil\n\tm.openLog(&protocol.Stored{Identity: m.identity})",
 	},
 	{
 		rule:   "a node that came back without a vote may miss decisions (22)",
 		script: "story-back-after-the-peer-died-and-waiting", file: "internal/consensus/alone.go",
-		old: "s.Node(r.Self).Boot != r.Options.Boot || !r.upToDate()",
-		new: "s.Node(r.Self).Boot != r.Options.Boot",
+		old: "s.Node(m.Self).Boot != m.Options.Boot || !m.upToDate()",
+		new: "s.Node(m.Self).Boot != m.Options.Boot",
 	},
 	{
 		rule:   "... nor when it has booted once more (22)",
 		script: "attack-22-heal-broken-off-and-power-cut", file: "internal/consensus/heal.go",
-		old: "\t\tr.Disk.store(protocol.Store{Identity: &id})",
+		old: "\t\tm.disk.store(protocol.Store{Identity: &id})",
 		new: "\t\t_ = id",
 	},
 	{
 		rule:   "of two last voters that boot and hear each other one decides (22)",
 		script: "attack-22-two-last-voters-boot", file: "internal/consensus/alone.go",
-		old:  "r.inSinceBoot() || !rival && !(",
-		new:  "r.inSinceBoot() || !(",
+		old:  "m.joinedThisBoot() || !rival && !(",
+		new:  "m.joinedThisBoot() || !(",
 		also: []edit{{"internal/consensus/alone.go", "\trival := ", "\t_ = "}},
 	},
 	{
@@ -180,49 +180,49 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node that waits for the other does not say that it will decide (22)",
 		script: "attack-22-both-saw-a-rival", file: "internal/consensus/discovery.go",
-		old: "r.inSinceBoot() && !r.ID.RivalSeen",
-		new: "r.inSinceBoot()",
+		old: "m.joinedThisBoot() && !m.identity.RivalSeen",
+		new: "m.joinedThisBoot()",
 	},
 	{
 		rule:   "a node that has forgotten something does not go on alone (27)",
 		script: "attack-27-of-two", file: "internal/consensus/alone.go",
-		old: "r.Log.State.IsVoter(r.Log.ID) && !r.Elect.LacksDecisions() ||",
-		new: "r.Log.State.IsVoter(r.Log.ID) ||",
+		old: "m.Log.State.IsVoter(m.Log.ID) && !m.election.missesDecisions() ||",
+		new: "m.Log.State.IsVoter(m.Log.ID) ||",
 	},
 	{
 		rule:   "a store from before the other's lineage gives way, though nobody decides (27)",
 		script: "attack-27-from-before-the-fork", file: "internal/consensus/heal.go",
-		old: "case h.Descendant && !hl.staysWithCoordinator(m):",
+		old: "case h.Descendant && !hl.staysWithCoordinator(msg):",
 		new: "case false:",
 	},
 	{
 		rule:   "a node that has no vote follows at once the one that went on alone",
 		script: "story-disk-full-joining", file: "internal/consensus/heal.go",
-		old: "r.InContact() && !(h.Descendant && r.SurelyElapsed(r.Elect.heard, r.promise()))",
-		new: "r.InContact()",
+		old: "m.InContact() && !(h.Descendant && m.SurelyElapsed(m.election.heard, m.promiseDuration()))",
+		new: "m.InContact()",
 	},
 	{
 		rule:   "... and says what its lineage comes from",
 		script: "attack-26-replayed-from-before-a-fork", file: "internal/consensus/discovery.go",
-		old: "if r.Log == nil && r.ID.Lineage != \"\" {",
+		old: "if m.Log == nil && m.identity.Lineage != \"\" {",
 		new: "if false {",
 	},
 	{
 		rule:   "a first state without a decision gives way",
 		script: "story-confirmed-after-the-first-state", file: "internal/consensus/heal.go",
-		old: "case ofMany && hl.undecided():",
+		old: "case ofMany && hl.hasNoDecisions():",
 		new: "case false:",
 	},
 	{
 		rule:   "a lineage that was given up stays so (27)",
 		script: "story-disk-full-joining", file: "internal/consensus/discovery.go",
-		old: "h.Superseded == r.ID.Lineage",
+		old: "h.Superseded == m.identity.Lineage",
 		new: "false",
 	},
 	{
 		rule:   "... but not because one without a vote has left it (27)",
 		script: "attack-27-left-and-booted-alone", file: "internal/consensus/heal.go",
-		old: "if r.Log.State.IsVoter(r.Log.ID) {",
+		old: "if m.Log.State.IsVoter(m.Log.ID) {",
 		new: "if true {",
 	},
 	{
@@ -252,13 +252,13 @@ var lineageMutants = []mutant{
 	{
 		rule:   "the wall clock does not say how long a copy has served",
 		script: "story-copies-and-a-wrong-clock", file: "internal/consensus/serving_times.go",
-		old: "if on != r.Self {",
-		new: "if on != r.Self || wall < report.Since {",
+		old: "if on != m.Self {",
+		new: "if on != m.Self || wall < report.Since {",
 	},
 	{
 		rule:   "a copy that has stopped since the split has still served",
 		script: "story-stopped-copy", file: "internal/consensus/serving_times.go",
-		old: "!runs && (!two || on != r.Self)",
+		old: "!runs && (!two || on != m.Self)",
 		new: "!runs || !two && false",
 	},
 	{
@@ -276,13 +276,13 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node that was the last voter once does not decide alone for that (27)",
 		script: "attack-27-from-when-it-was-alone", file: "internal/consensus/discovery.go",
-		old: "r.Log.SoleVoter() && h.Voters > 1 &&",
+		old: "m.Log.SoleVoter() && h.Voters > 1 &&",
 		new: "false &&",
 	},
 	{
 		rule:   "a node follows its own coordinator into a new lineage at once",
 		script: "story-learner-follows-its-coordinator", file: "internal/consensus/heal.go",
-		old: "h.Descendant && m.From == r.Follow.From",
+		old: "h.Descendant && msg.From == m.Follow.From",
 		new: "false",
 	},
 	{
@@ -300,25 +300,25 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node takes no first state that was made without it",
 		script: "story-two-first-states", crashes: true, file: "internal/consensus/formation.go",
-		old: "s.Nodes[r.Self].RaftID == 0",
+		old: "s.Nodes[m.Self].RaftID == 0",
 		new: "false",
 	},
 	{
 		rule:   "a witness gets only a sealed first state",
 		script: "attack-witness-stolen", file: "internal/consensus/formation.go",
-		old: "if r.IsWitness(v) {",
+		old: "if m.IsWitness(v) {",
 		new: "if false {",
 	},
 	{
 		rule:   "a witness never goes on alone",
 		script: "story-witness-last-of-three", file: "internal/consensus/alone.go",
-		old: " || r.IsWitness(r.Self)",
+		old: " || m.IsWitness(m.Self)",
 		new: "",
 	},
 	{
 		rule:   "a node goes on in the place of a deserted witness",
 		script: "story-witness-last-of-three", file: "internal/consensus/discovery.go",
-		old: "\t\tr.standIn(m)\n",
+		old: "\t\tm.forkForWitness(msg)\n",
 		new: "",
 	},
 	{

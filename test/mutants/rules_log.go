@@ -5,14 +5,14 @@ var logMutants = []mutant{
 	{
 		rule:   "votes are refused until D-k after the newest answered beat",
 		script: "story-bye-overtakes-a-beat", file: "internal/consensus/elections.go",
-		old:  "return e.answered.IsZero() || r.Now.Shortest(e.answered) >= promise",
+		old:  "return e.answered.IsZero() || m.Now.Shortest(e.answered) >= promise",
 		new:  "return true",
-		also: []edit{{"internal/consensus/elections.go", "if !r.SurelyElapsed(e.heard, r.promise()) {", "if !r.SurelyElapsed(e.heard, k) {"}},
+		also: []edit{{"internal/consensus/elections.go", "if !m.SurelyElapsed(e.heard, m.promiseDuration()) {", "if !m.SurelyElapsed(e.heard, k) {"}},
 	},
 	{
 		rule:   "a restarted daemon holds its vote back",
 		script: "attack-11-two-while-one-is-away", file: "internal/consensus/elections.go",
-		old: "if r.Now.Shortest(e.start) < promise && !e.fresh && !r.Log.SoleVoter() {",
+		old: "if m.Now.Shortest(e.start) < promise && !e.fresh && !m.Log.SoleVoter() {",
 		new: "if false {",
 	},
 	{
@@ -24,8 +24,8 @@ var logMutants = []mutant{
 	{
 		rule:   "G outlives the election of a successor (7, 18, 25)",
 		script: "attack-18-lease-and-election", file: "internal/consensus/timing.go",
-		old: "return r.Timing().Of(state.UseLease).Grace(r.Slack())",
-		new: "return r.promise()",
+		old: "return m.Timing().Of(state.UseLease).Grace(m.Slack())",
+		new: "return m.promiseDuration()",
 	},
 	{
 		rule:   "timing: a new one does not count at once (29)",
@@ -54,8 +54,8 @@ var logMutants = []mutant{
 	{
 		rule:   "timing: ... and takes no node for silent before that lease's deadtime (29)",
 		script: "attack-29-cut-off-with-the-old-lease", file: "internal/consensus/timing.go",
-		old: "return r.Timing().Of(state.UseWait).Deadtime",
-		new: "return r.Deadtime()",
+		old: "return m.Timing().Of(state.UseWait).Deadtime",
+		new: "return m.Deadtime()",
 	},
 	{
 		rule:   "timing: the lease outlasts the election of the timing in use",
@@ -72,7 +72,7 @@ var logMutants = []mutant{
 	{
 		rule:   "timing: a node whose log is behind has it from the others (29)",
 		script: "attack-29-promise-from-an-old-store", file: "internal/consensus/receive.go",
-		old: "\t\tr.LearnTiming(m)\n",
+		old: "\t\tm.learnTiming(msg)\n",
 		new: "",
 	},
 	{
@@ -91,43 +91,43 @@ var logMutants = []mutant{
 		rule:   "timing: a coordinator steps down by the deadtime in use",
 		script: "story-timing-changed", file: "internal/coordinator/beats.go",
 		old: "ls.unchecked >= c.consensus.Deadtime()",
-		new: "ls.unchecked >= 4*c.consensus.BeatInterval()",
+		new: "ls.unchecked >= 4*c.consensus.HeartbeatInterval()",
 	},
 	{
 		rule:   "a failure is as old for the next coordinator",
 		script: "story-failure-and-a-new-coordinator", file: "internal/consensus/apply.go",
-		old: "l.Failed(r.Now)",
-		new: "_ = r.Now",
+		old: "l.recordFailureTime(m.Now)",
+		new: "_ = m.Now",
 	},
 	{
 		rule:   "elections go by rank (17)",
 		script: "attack-17-ranked-elections", file: "internal/consensus/elections.go",
-		old: "!r.SurelyElapsed(e.heard, r.Deadtime()+rank*pace/4)",
-		new: "!r.SurelyElapsed(e.heard, r.Deadtime())",
+		old: "!m.SurelyElapsed(e.heard, m.Deadtime()+rank*pace/4)",
+		new: "!m.SurelyElapsed(e.heard, m.Deadtime())",
 	},
 	{
 		rule:   "a voter forgets a silent coordinator itself (17)",
 		script: "attack-27-silent-coordinator", file: "internal/consensus/elections.go",
-		old: "if l.follows() {\n\t\tl.forgetLeader()",
+		old: "if l.hasLeader() {\n\t\tl.forgetLeader()",
 		new: "if false {\n\t\tl.forgetLeader()",
 	},
 	{
 		rule:   "frequent heartbeats leave an election its time",
 		script: "story-rival-unseats-the-winner", file: "internal/consensus/elections.go",
-		old: "pace := r.Pace()",
-		new: "pace := r.Keepalive()",
+		old: "pace := m.Pace()",
+		new: "pace := m.Keepalive()",
 	},
 	{
 		rule:   "... and a busy machine",
 		script: "story-mute-coordinator", file: "internal/consensus/timing.go",
-		old: "return r.Pace() * 5 / 4",
-		new: "return r.Keepalive() * 5 / 4",
+		old: "return m.Pace() * 5 / 4",
+		new: "return m.Keepalive() * 5 / 4",
 	},
 	{
 		rule:   "another lineage's messages are dropped (22)",
 		script: "attack-22-forks", file: "internal/consensus/receive.go",
-		old: "if r.Log == nil || m.Lineage != r.ID.Lineage {",
-		new: "if r.Log == nil {",
+		old: "if m.Log == nil || msg.Lineage != m.identity.Lineage {",
+		new: "if m.Log == nil {",
 	},
 	{
 		rule:   "in and out are bound to boot and daemon start (5)",
@@ -138,14 +138,14 @@ var logMutants = []mutant{
 	{
 		rule:   "what was queued while not scheduled is dropped (6)",
 		script: "attack-12-pause-before-fencing", file: "core.go",
-		old: "if now.Longest(c.last) > c.consensus.Gap() {",
+		old: "if now.Longest(c.last) > c.consensus.PauseThreshold() {",
 		new: "if false {",
 	},
 	{
 		rule:   "entries are stored before they are answered",
 		script: "attack-14-winner-dies-later", file: "internal/consensus/raft_ready.go",
-		old: "\t\tl.Ready = &rd\n\t\tl.seq = r.Disk.store(st)\n",
-		new: "\t\tr.Disk.store(st)\n\t\tr.finishReady(&rd)\n",
+		old: "\t\tl.ready = &rd\n\t\tl.seq = m.disk.store(st)\n",
+		new: "\t\tm.disk.store(st)\n\t\tm.finishReady(&rd)\n",
 	},
 	{
 		rule:   "a node that goes on alone takes its whole log as committed (8)",
@@ -162,19 +162,19 @@ var logMutants = []mutant{
 	{
 		rule:   "a pause in the delay restarts it (13)",
 		script: "attack-12-pause-before-fencing", file: "internal/consensus/replica.go",
-		old: "r.Race.discountPause()",
+		old: "m.fenceRace.discountPause()",
 		new: "",
 	},
 	{
 		rule:   "a maintenance survives the daemon (9)",
 		script: "attack-09-maintenance-stops-fencing", file: "internal/consensus/apply.go",
-		old: "r.storeCommitFor(&record.Order)",
+		old: "m.storeCommitFor(&record.Order)",
 		new: "",
 	},
 	{
 		rule:   "what has waited for the disk is decided when it is done",
 		script: "story-stop-alone-empty-disk", file: "internal/consensus/log.go",
-		old: "r.Stale = true",
+		old: "m.Stale = true",
 		new: "",
 	},
 	{
@@ -192,37 +192,37 @@ var logMutants = []mutant{
 	{
 		rule:   "a coordinator that has said its Bye gives its vote (11)",
 		script: "attack-11-retired-leads-again", file: "internal/consensus/elections.go",
-		old: "if r.Lead != nil && r.Lead.SaidBye {",
+		old: "if m.Lead != nil && m.Lead.Resigned {",
 		new: "if false {",
 	},
 	{
 		rule:   "a node that is no longer configured decides where nobody else can (11)",
 		script: "attack-11-retired-leads-again", file: "internal/consensus/elections.go",
-		old: " && !r.SurelyElapsed(e.heard, 3*r.Deadtime()) {",
+		old: " && !m.SurelyElapsed(e.heard, 3*m.Deadtime()) {",
 		new: " {",
 	},
 	{
 		rule:   "between two logs the former configuration counts, not the file",
 		script: "attack-22-heal-with-an-old-file", file: "internal/consensus/log.go",
-		old: "r.Former = r.Log.State",
-		new: "r.Former = nil",
+		old: "m.former = m.Log.State",
+		new: "m.former = nil",
 	},
 	{
 		rule:   "a Bye that was overtaken ends the promise",
 		script: "story-bye-overtaken", file: "internal/consensus/replica.go",
-		old: " || r.Elect.endsPromise(m), true",
+		old: " || m.election.endsPromise(msg), true",
 		new: ", true",
 	},
 	{
 		rule:   "a beat that the Bye has overtaken gets no promise",
 		script: "story-bye-overtakes-a-beat", file: "internal/consensus/following.go",
-		old: "if late && f.bye {",
+		old: "if late && f.resigned {",
 		new: "if false {",
 	},
 	{
 		rule:   "a winner that a rival unseats tries again at once",
 		script: "story-rival-unseats-the-winner", file: "internal/consensus/leadership.go",
-		old: "if r.Lead.Active || r.Log.Term() == r.Lead.Term {",
+		old: "if m.Lead.Active || m.Log.Term() == m.Lead.Term {",
 		new: "if true {",
 	},
 	{
@@ -246,7 +246,7 @@ var logMutants = []mutant{
 	{
 		rule:   "a node that has everything that the dead one spoke of goes on (14)",
 		script: "attack-14-winner-dies-later", file: "internal/consensus/apply.go",
-		old: "\tr.Elect.CaughtUp()\n",
+		old: "\tm.election.checkCaughtUp()\n",
 		new: "",
 	},
 	{
@@ -264,27 +264,27 @@ var logMutants = []mutant{
 	{
 		rule:   "a node that cannot store votes for nobody",
 		script: "story-disk-full-follower", file: "internal/consensus/elections.go",
-		old:  "if r.DiskBehind() {\n\t\treturn false",
+		old:  "if m.DiskBehind() {\n\t\treturn false",
 		new:  "if false {\n\t\treturn false",
-		also: []edit{{"internal/consensus/raft_ready.go", "r.DiskBehind() && needsDisk(m)", "false"}},
+		also: []edit{{"internal/consensus/raft_ready.go", "m.DiskBehind() && needsDisk(msg)", "false"}},
 	},
 	{
 		rule:   "what could not be stored is not acknowledged",
 		script: "story-disk-full-follower", file: "internal/consensus/raft_ready.go",
-		old: "r.DiskBehind() && needsDisk(m)",
+		old: "m.DiskBehind() && needsDisk(msg)",
 		new: "false",
 	},
 	{
 		rule:   "a node that cannot store learns what is decided",
 		script: "story-disk-full-follower", file: "internal/consensus/disk.go",
-		old: "\trd := l.Ready\n\tl.Ready = nil\n\tr.Disk.skippedSeq = l.seq\n\tr.finishReady(rd)\n",
+		old: "\trd := l.ready\n\tl.ready = nil\n\tm.disk.skippedSeq = l.seq\n\tm.finishReady(rd)\n",
 		new: "",
 	},
 	{
 		rule:   "... also a node that has nothing of the log yet",
 		script: "story-disk-full-joining", file: "internal/consensus/disk.go",
-		old: "l.Ready == nil || !l.isFollower()",
-		new: "l.Ready == nil || l.Applied == 0 || !l.isFollower()",
+		old: "l.ready == nil || !l.isFollower()",
+		new: "l.ready == nil || l.Applied == 0 || !l.isFollower()",
 	},
 	{
 		rule:   "a coordinator that cannot write lets others decide",
@@ -313,7 +313,7 @@ var logMutants = []mutant{
 	{
 		rule:   "a write that hangs is a failed disk",
 		script: "story-disks-hang", file: "internal/consensus/disk.go",
-		old: "(d.hangs || r.DiskLags(writeTimeout))",
+		old: "(d.hangs || m.DiskLags(writeTimeout))",
 		new: "d.hangs",
 	},
 	{
@@ -325,14 +325,14 @@ var logMutants = []mutant{
 	{
 		rule:   "an overtaken message is no heartbeat (26)",
 		script: "story-bye-overtakes-a-beat", file: "internal/consensus/replica.go",
-		old:  "n.start == m.Start && m.Count <= n.count)",
-		new:  "n.start == m.Start && m.Count < 0*n.count)",
-		also: []edit{{"internal/consensus/following.go", "if b.Sent.Boot <= max(f.Beat.Boot, f.Deaf.Boot) {", "if false {"}},
+		old:  "n.start == msg.Start && msg.Count <= n.count)",
+		new:  "n.start == msg.Start && msg.Count < 0*n.count)",
+		also: []edit{{"internal/consensus/following.go", "if b.Sent.Boot <= max(f.Heartbeat.Boot, f.Deaf.Boot) {", "if false {"}},
 	},
 	{
 		rule:   "a node that lacks what is decided is not elected (27)",
 		script: "attack-27-backup-put-back", file: "internal/consensus/rollback.go",
-		old: "return end.Before(e.KnownApplied.Position) && ",
+		old: "return end.Before(e.knownApplied.Position) && ",
 		new: "return false && ",
 	},
 	{
@@ -344,26 +344,26 @@ var logMutants = []mutant{
 	{
 		rule:   "a coordinator sends again what a node has lost (27)",
 		script: "attack-27-coordinator-stays", file: "internal/consensus/elections.go",
-		old: "if !late && r.Log.lostBy(in) {",
+		old: "if !late && m.Log.followerLostEntries(in) {",
 		new: "if false {",
 	},
 	{
 		rule:   "what was decided without a node that knew better is noticed (27)",
 		script: "attack-27-nobody-knows", file: "internal/consensus/elections.go",
-		old: "if r.Log.contradicts(in) {",
+		old: "if m.Log.contradicts(in) {",
 		new: "if false {",
 	},
 	{
 		rule:   "a node that lacks something forgets a silent coordinator all the same (27)",
 		script: "attack-27-silent-coordinator", file: "internal/consensus/elections.go",
-		old: "\tk := r.Keepalive()\n",
-		new: "\tif e.unelectable(l.end()) {\n\t\treturn\n\t}\n\tk := r.Keepalive()\n",
+		old: "\tk := m.Keepalive()\n",
+		new: "\tif e.unelectable(l.end()) {\n\t\treturn\n\t}\n\tk := m.Keepalive()\n",
 	},
 	{
 		rule:   "a node that may have a vote and not know it forgets a silent coordinator (15)",
 		script: "attack-15-promoted-and-unaware", file: "internal/consensus/elections.go",
-		old: "if l.Ready == nil && l.follows() && r.SurelyElapsed(",
-		new: "if false && r.SurelyElapsed(",
+		old: "if l.ready == nil && l.hasLeader() && m.SurelyElapsed(",
+		new: "if false && m.SurelyElapsed(",
 	},
 	{
 		rule:   "... and what a deposed coordinator has sent contradicts nothing (27)",
@@ -392,13 +392,13 @@ var logMutants = []mutant{
 	{
 		rule:   "a first state counts although Hellos have overtaken it",
 		script: "story-first-state-on-a-slow-link", file: "internal/consensus/replica.go",
-		old: " || r.Formation.stillOffered(m)",
+		old: " || m.formation.stillOffered(msg)",
 		new: "",
 	},
 	{
 		rule:   "a witness gets only sealed entries",
 		script: "attack-witness-stolen", file: "internal/consensus/raft_ready.go",
-		old: "if r.IsWitness(to) && !r.Log.OfWitness() {",
+		old: "if m.IsWitness(to) && !m.Log.OfWitness() {",
 		new: "if false {",
 	},
 	{
@@ -410,20 +410,20 @@ var logMutants = []mutant{
 	{
 		rule:   "only some kinds of messages count from a witness",
 		script: "attack-witness-stolen", file: "internal/consensus/receive.go",
-		old: "if r.IsWitness(m.From) {",
+		old: "if m.IsWitness(msg.From) {",
 		new: "if false {",
 	},
 	{
 		rule:   "a witness's claim of decisions ends with its removal",
 		script: "attack-witness-lies-about-the-future", file: "internal/consensus/rollback.go",
-		old: "w != \"\" && !r.HasNode(w) {",
+		old: "w != \"\" && !m.HasNode(w) {",
 		new: `w != "" && false {`,
 	},
 	{
 		rule:   "a witness passes its log on",
 		script: "story-witness-hands-over", file: "internal/consensus/receive.go",
-		old: "r.TakeHandover(m)",
-		new: "_ = m",
+		old: "m.handleHandover(msg)",
+		new: "_ = msg",
 	},
 	{
 		rule:   "after a heal a dependent starts again if its prerequisite is kept on the other side",

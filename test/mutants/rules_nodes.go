@@ -53,7 +53,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a node that was away is told who the nodes are now",
 		script: "story-away-while-one-was-added", file: "internal/consensus/roster.go",
-		old: "ro.introduced = introduction{m.Lineage, i.Index, i.Nodes}",
+		old: "ro.introduced = introduction{msg.Lineage, i.Index, i.Nodes}",
 		new: "_ = i",
 	},
 	{
@@ -89,7 +89,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "an earlier file does not decide about booting alone",
 		script: "story-earlier-file-at-boot", file: "internal/consensus/dynamic_quorum.go",
-		old: "slices.Contains(s.Digests, r.Digest) || ",
+		old: "slices.Contains(s.Digests, m.fileDigest) || ",
 		new: "",
 	},
 	{
@@ -107,7 +107,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a replaced machine that comes back is told to end",
 		script: "attack-replaced-last-voter-returns", file: "internal/consensus/replacement.go",
-		old: "if m.ID >= below || !isRelated(s, m) {",
+		old: "if msg.ID >= below || !isRelated(s, msg) {",
 		new: "if true {",
 	},
 	{
@@ -125,7 +125,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a removed node is told so",
 		script: "story-removed-node-boots", file: "internal/consensus/removal.go",
-		old: "if ok && m.Removal == nil {",
+		old: "if ok && msg.Removal == nil {",
 		new: "if false {",
 	},
 	{
@@ -137,7 +137,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a node that was added again ignores its earlier removal",
 		script: "attack-11-removed-and-added-again", file: "internal/consensus/removal.go",
-		old: "case before && own.Index >= m.Removal.Index && r.HasNode(r.Self):",
+		old: "case before && own.Index >= msg.Removal.Index && m.HasNode(m.Self):",
 		new: "case before && own.Index == 0:",
 	},
 	{
@@ -149,11 +149,11 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a snapshot that a deaf coordinator could not send is sent later",
 		script: "story-deaf-and-behind", file: "internal/coordinator/peers.go",
-		old: "if c.Deaf && !c.SaidBye && !c.LeaderLease.isDeaf() {",
+		old: "if c.Deaf && !c.Resigned && !c.LeaderLease.isDeaf() {",
 		new: "if c.Deaf {",
 		also: []edit{
 			{"internal/coordinator/beats.go", "\tc.consensus.SetDeaf(false)\n\tls.markVotersActive()", "\tc.consensus.SetDeaf(ls.isDeaf())\n\tls.markVotersActive()"},
-			{"internal/consensus/raft_ready.go", "r.Log.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)", ""},
+			{"internal/consensus/raft_ready.go", "m.Log.raw.ReportSnapshot(msg.GetTo(), raft.SnapshotFailure)", ""},
 		},
 	},
 	{
@@ -207,8 +207,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "twins: a node listens to one boot of each name",
 		script: "attack-twin-of-the-owner", file: "internal/consensus/twins.go",
-		old: "if current == \"\" || current == m.Boot ||",
-		new: "if true || current == m.Boot ||",
+		old: "if current == \"\" || current == msg.Boot ||",
+		new: "if true || current == msg.Boot ||",
 	},
 	{
 		rule:   "twins: no boot takes the messages for another one",
@@ -219,7 +219,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "twins: a copy of a last voter does not decide alone",
 		script: "attack-twin-of-a-last-voter", file: "internal/consensus/elections.go",
-		old: "if r.Twins.mayBeDisplaced() {",
+		old: "if m.duplicates.mayBeDisplaced() {",
 		new: "if false {",
 	},
 	{
@@ -249,8 +249,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "twins: a recording does not displace a node",
 		script: "attack-26-replayed-from-before-a-fork", file: "internal/consensus/twins.go",
-		old: "case late, m.ToBoot == \"\":",
-		new: "case m.ToBoot == \"\":",
+		old: "case late, msg.ToBoot == \"\":",
+		new: "case msg.ToBoot == \"\":",
 	},
 	{
 		rule:   "a cluster that has kept a daemon or a group has not been down",
@@ -267,19 +267,19 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a witness sends only raft's responses",
 		script: "attack-witness-stolen", file: "internal/consensus/witness.go",
-		old: "m.Raft != nil && r.isResponse(m.Raft)",
-		new: "m.Raft != nil",
+		old: "msg.Raft != nil && m.isResponse(msg.Raft)",
+		new: "msg.Raft != nil",
 	},
 	{
 		rule:   "a witness reports nothing about groups, and no control characters",
 		script: "attack-witness-stolen", file: "internal/consensus/witness.go",
-		old: "m.Answer.SanitizeWitness()",
-		new: "m.Answer",
+		old: "msg.Answer.SanitizeWitness()",
+		new: "msg.Answer",
 	},
 	{
 		rule:   "a witness cannot answer a beat of the future",
 		script: "attack-witness-lies-about-the-future", file: "internal/consensus/witness.go",
-		old: "if max(m.Answer.Heartbeat.Boot, m.Answer.Deaf.Boot) > r.Now.Boot {",
+		old: "if max(msg.Answer.Heartbeat.Boot, msg.Answer.Deaf.Boot) > m.Now.Boot {",
 		new: "if false {",
 	},
 	{
@@ -291,7 +291,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a log from a witness must be sealed",
 		script: "attack-witness-stolen", file: "internal/consensus/seal.go",
-		old: "plain, failed := r.unseal(sealed, place)",
+		old: "plain, failed := m.unseal(sealed, place)",
 		new: "plain, failed := sealed, error(nil)",
 	},
 	{

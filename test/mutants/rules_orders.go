@@ -35,8 +35,8 @@ var ordersMutants = []mutant{
 	{
 		rule:   "an order that was void in the log is not answered as done",
 		script: "story-two-applies-at-once", file: "internal/consensus/orders.go",
-		old: "return r.ID == o.ID }); i >= 0 {",
-		new: "return r.ID == o.ID }); false {",
+		old: "return m.ID == o.ID }); i >= 0 {",
+		new: "return m.ID == o.ID }); false {",
 	},
 	{
 		rule:   "a reload does not put an edit of an old file in force",
@@ -107,7 +107,7 @@ var ordersMutants = []mutant{
 	{
 		rule:   "the last of two can say that the retired one is off (11)",
 		script: "attack-11-retired-and-dead", file: "internal/consensus/confirm.go",
-		old: "r.Log.Retiring(r.Self, peer) || ",
+		old: "m.Log.isRetiring(m.Self, peer) || ",
 		new: "",
 	},
 	{
@@ -119,7 +119,7 @@ var ordersMutants = []mutant{
 	{
 		rule:   "the word that a node is off is answered when it is stored (10)",
 		script: "attack-10-confirmed-and-power-cut", file: "internal/consensus/confirm.go",
-		old: "r.Disk.After(protocol.Store{}, func() {",
+		old: "m.disk.storeThen(protocol.Store{}, func() {",
 		new: "func(_ protocol.Store, then func()) { then() }(protocol.Store{}, func() {",
 	},
 	{

@@ -150,7 +150,7 @@ var ownerMutants = []mutant{
 		script: "attack-24-silence-is-not-enough", file: "internal/coordinator/grant.go",
 		old:  "if c.consensus.QuorumConfig().UsesTwoNodeFencing() {\n\t\treturn config.RequiresFencing",
 		new:  "if false {\n\t\treturn config.RequiresFencing",
-		also: []edit{{"internal/coordinator/decide.go", "|| c.LeaderLease.isDeaf() || c.SaidBye {", "|| c.SaidBye {"}},
+		also: []edit{{"internal/coordinator/decide.go", "|| c.LeaderLease.isDeaf() || c.Resigned {", "|| c.Resigned {"}},
 	},
 	{
 		rule:   "what requires fencing runs on at the lapse (7)",
@@ -209,13 +209,13 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a coordinator that hands over repeats its Bye",
 		script: "story-bye-lost", file: "internal/coordinator/beats.go",
-		old: "c.consensus.SayBye()",
+		old: "c.consensus.SendLeave()",
 		new: "",
 	},
 	{
 		rule:   "after its Bye a coordinator decides nothing (16)",
 		script: "attack-16-decides-after-its-bye", file: "internal/coordinator/decide.go",
-		old: "c.LeaderLease.isDeaf() || c.SaidBye {",
+		old: "c.LeaderLease.isDeaf() || c.Resigned {",
 		new: "c.LeaderLease.isDeaf() {",
 	},
 	{

@@ -18,23 +18,23 @@ type announcements struct {
 }
 
 // AnnounceMembers emits Members if the nodes that this one talks to, or their addresses, have changed.
-func (r *Member) AnnounceMembers() {
-	r.Removal.Update()
-	nodes := r.Nodes()
-	if more := r.Roster.IntroducedNodes(); len(more) > 0 { // rare; avoids a copy in every Step
+func (m *Member) AnnounceMembers() {
+	m.removal.update()
+	nodes := m.Nodes()
+	if more := m.roster.introducedNodes(); len(more) > 0 { // rare; avoids a copy in every Step
 		nodes = slices.Concat(nodes, more)
 	}
-	if more := r.Removal.TalksTo; len(more) > 0 {
+	if more := m.removal.contacts; len(more) > 0 {
 		nodes = slices.Concat(nodes, more)
 	}
-	former := r.Roster.current().former
+	former := m.roster.current().former
 
-	last := &r.announced.members
+	last := &m.announced.members
 	if slices.EqualFunc(nodes, last.Nodes, sameMember) && maps.EqualFunc(former, last.Former, slices.Equal) {
 		return
 	}
-	r.announced.members = protocol.Members{Nodes: nodes, Former: former}
-	r.Emit(r.announced.members)
+	m.announced.members = protocol.Members{Nodes: nodes, Former: former}
+	m.Emit(m.announced.members)
 }
 
 func sameMember(a, b config.Node) bool {
@@ -46,9 +46,9 @@ func sameEndpoints(a, b config.Node) bool {
 }
 
 // Endpoints returns a copy of Nodes for the driver, which needs this node's addresses even if it is no member.
-func (r *Member) Endpoints() []config.Node {
-	nodes := slices.Clone(r.Nodes())
-	if own, listed := r.File.Node(r.Self); listed && !r.HasNode(r.Self) {
+func (m *Member) Endpoints() []config.Node {
+	nodes := slices.Clone(m.Nodes())
+	if own, listed := m.file.Node(m.Self); listed && !m.HasNode(m.Self) {
 		nodes = append(nodes, own) // the configuration that was to add this node has been replaced
 	}
 	return nodes
@@ -58,70 +58,70 @@ func (r *Member) Endpoints() []config.Node {
 // off. Its store has the old ones, so it could never get the new configuration. It announces the file's
 // addresses once, and AnnounceMembers then announces the stored ones again. The driver keeps using
 // former addresses until the current ones work, so a wrong file does no harm.
-func (r *Member) tryFileAddresses(quorate func() bool) {
-	nodes := r.Endpoints()
+func (m *Member) tryFileAddresses(quorate func() bool) {
+	nodes := m.Endpoints()
 	differ := false
 	for i, stored := range nodes {
-		if n, ok := r.File.Node(stored.Name); ok && !sameEndpoints(n, stored) {
+		if n, ok := m.file.Node(stored.Name); ok && !sameEndpoints(n, stored) {
 			nodes[i].Addresses = n.Addresses
 			nodes[i].Port = n.Port
 			nodes[i].NAT = n.NAT
 			differ = true
 		}
 	}
-	if differ && r.File.Name == r.Config().Name && !quorate() {
-		r.announced.members.Nodes = nodes
-		r.Emit(r.announced.members)
+	if differ && m.file.Name == m.Config().Name && !quorate() {
+		m.announced.members.Nodes = nodes
+		m.Emit(m.announced.members)
 	}
 }
 
 // AnnounceSettings emits Configured and Timing, each if it has changed.
-func (r *Member) AnnounceSettings() {
+func (m *Member) AnnounceSettings() {
 	switch {
-	case !r.Log.HasState():
-	case r.Log.OfWitness():
-		r.announcePublicPart(r.Log.State)
+	case !m.Log.HasState():
+	case m.Log.OfWitness():
+		m.announcePublicPart(m.Log.State)
 	default:
-		r.announceConfiguration(r.Log.State)
+		m.announceConfiguration(m.Log.State)
 	}
-	if timing := r.DriverTiming(); timing != r.announced.timing {
-		r.announced.timing = timing
-		r.Emit(timing)
+	if timing := m.DriverTiming(); timing != m.announced.timing {
+		m.announced.timing = timing
+		m.Emit(timing)
 	}
 }
 
 // DriverTiming returns the intervals that the driver must use now.
-func (r *Member) DriverTiming() protocol.Timing {
-	return protocol.Timing{Keepalive: r.Keepalive(), Deadtime: r.Deadtime(), Grace: r.Grace()}
+func (m *Member) DriverTiming() protocol.Timing {
+	return protocol.Timing{Keepalive: m.Keepalive(), Deadtime: m.Deadtime(), Grace: m.Grace()}
 }
 
-func (r *Member) announceConfiguration(s *state.State) {
+func (m *Member) announceConfiguration(s *state.State) {
 	now := protocol.Configured{Digest: s.Digest, Text: s.Source, Earlier: s.Digests}
 	if s.Pending != nil {
 		now.Pending = s.Pending.Digest
 	}
-	last := &r.announced.configured
+	last := &m.announced.configured
 	newest := func(digests []string) []string { return digests[max(0, len(digests)-1):] }
 	if now.Digest == last.Digest && now.Pending == last.Pending && slices.Equal(newest(now.Earlier), newest(last.Earlier)) {
 		return
 	}
 	now.Earlier = slices.Clone(now.Earlier)
-	r.announced.configured = now
-	r.Emit(now)
+	m.announced.configured = now
+	m.Emit(now)
 }
 
 // announcePublicPart is announceConfiguration for a witness, whose state is replaced with each update.
-func (r *Member) announcePublicPart(s *state.State) {
-	if s == r.announced.publicState {
+func (m *Member) announcePublicPart(s *state.State) {
+	if s == m.announced.publicState {
 		return
 	}
-	r.announced.publicState = s
+	m.announced.publicState = s
 	now := protocol.Configured{Digest: s.Config.Digest(), Public: true, PublicConfig: s.Config.Public()}
 	if s.Pending != nil {
 		now.Pending = s.Pending.Config.Digest()
 	}
-	if last := &r.announced.configured; now.Digest != last.Digest || now.Pending != last.Pending {
-		r.announced.configured = now
-		r.Emit(now)
+	if last := &m.announced.configured; now.Digest != last.Digest || now.Pending != last.Pending {
+		m.announced.configured = now
+		m.Emit(now)
 	}
 }

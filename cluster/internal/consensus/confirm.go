@@ -11,19 +11,19 @@ import (
 // ConfirmFenced handles confirm-fenced without a coordinator: it refuses the order, forms a cluster without the
 // node, or lets one of two nodes continue without its peer. If it returns true, it has called reply or will do
 // so. Otherwise ConfirmLost may apply. It must not be called while DiskBusy.
-func (r *Member) ConfirmFenced(o *api.Order, reply func(api.OrderResult)) bool {
+func (m *Member) ConfirmFenced(o *api.Order, reply func(api.OrderResult)) bool {
 	node := o.Node
 	switch {
-	case node == r.Self:
+	case node == m.Self:
 		reply(api.OrderResult{Code: api.CodeUnsafe, Text: node + " is this node, and it is not off"})
-	case !r.HasNode(node):
+	case !m.HasNode(node):
 		reply(api.OrderResult{Code: api.CodeNoSuch, Text: fmt.Sprintf("there is no node %q", node)})
-	case r.Hears(node) && !slices.Contains(r.Recovery.LostVoters(), node):
+	case m.Hears(node) && !slices.Contains(m.recovery.lostVoters(), node):
 		reply(api.OrderResult{Code: api.CodeUnsafe, Text: node + " answers: it is not off"})
-	case r.Log != nil:
-		return r.forkOnConfirmation(o, reply)
-	case r.ID.Lineage == "":
-		reply(r.formWithout(node))
+	case m.Log != nil:
+		return m.forkOnConfirmation(o, reply)
+	case m.identity.Lineage == "":
+		reply(m.formWithout(node))
 	default:
 		return false // the first state of a lineage is being stored
 	}
@@ -31,20 +31,20 @@ func (r *Member) ConfirmFenced(o *api.Order, reply func(api.OrderResult)) bool {
 }
 
 // forkOnConfirmation continues without the peer if this is one of two nodes, and reports whether it does.
-func (r *Member) forkOnConfirmation(o *api.Order, reply func(api.OrderResult)) bool {
+func (m *Member) forkOnConfirmation(o *api.Order, reply func(api.OrderResult)) bool {
 	peer := o.Node
-	ofTwo := r.Log.Retiring(r.Self, peer) || r.isOneOfTwoVoters()
-	if !ofTwo || r.Hears(peer) {
+	ofTwo := m.Log.isRetiring(m.Self, peer) || m.isOneOfTwoVoters()
+	if !ofTwo || m.Hears(peer) {
 		return false
 	}
 	reason := fmt.Sprintf("%s says that %s is off: this node goes on alone", o.By, peer)
-	forked := r.Fork(peer, r.Now.Add(-r.LongestDeadtime()), reason, true)
+	forked := m.fork(peer, m.Now.Add(-m.LongestDeadtime()), reason, true)
 	if !forked {
 		return false
 	}
-	r.Disk.After(protocol.Store{}, func() { // reply only once the fork is stored
+	m.disk.storeThen(protocol.Store{}, func() { // reply only once the fork is stored
 		reply(api.OrderResult{
-			Text:  fmt.Sprintf("confirmed: %s goes on alone; start %s again only when the two can hear each other", r.Self, peer),
+			Text:  fmt.Sprintf("confirmed: %s goes on alone; start %s again only when the two can hear each other", m.Self, peer),
 			Alone: true,
 		})
 	})
@@ -52,16 +52,16 @@ func (r *Member) forkOnConfirmation(o *api.Order, reply func(api.OrderResult)) b
 }
 
 // formWithout lets a cluster be formed without a node that is off.
-func (r *Member) formWithout(node string) api.OrderResult {
-	r.Formation.ConfirmOff(node)
-	voters := r.Formation.Founders()
-	r.Formation.TryCreate()
+func (m *Member) formWithout(node string) api.OrderResult {
+	m.formation.confirmOff(node)
+	voters := m.formation.founders()
+	m.formation.tryCreate()
 	switch {
-	case r.ID.Lineage != "":
+	case m.identity.Lineage != "":
 		return api.OrderResult{Text: "the cluster is formed without " + node}
-	case len(voters) > 0 && voters[0] != r.Self:
+	case len(voters) > 0 && voters[0] != m.Self:
 		return api.OrderResult{Code: api.CodeAgain, Text: fmt.Sprintf("%s forms the cluster: give this order there too", voters[0])}
 	}
-	reason, _ := r.ObstacleToQuorum()
+	reason, _ := m.ObstacleToQuorum()
 	return api.OrderResult{Text: "the cluster will be formed without " + node + " as soon as the other nodes are up: " + reason}
 }

@@ -12,8 +12,8 @@ import (
 
 // discovery exchanges Hellos with the nodes that have no coordinator in common with this one.
 type discovery struct {
-	replica  *Member
-	Hellos   map[string]LastHello // by node
+	member   *Member
+	hellos   map[string]LastHello // by node
 	lastSent clock.Instant        // when this node last sent Hellos to all others
 }
 
@@ -27,36 +27,36 @@ type LastHello struct {
 }
 
 // RecentHello returns a node's newest Hello, and whether it came within deadtime.
-func (r *Member) RecentHello(node string) (LastHello, bool) {
-	last, ok := r.Discovery.Hellos[node]
-	return last, ok && r.Now.Longest(last.at) <= r.Deadtime()
+func (m *Member) RecentHello(node string) (LastHello, bool) {
+	last, ok := m.discovery.hellos[node]
+	return last, ok && m.Now.Longest(last.at) <= m.Deadtime()
 }
 
-// Forget drops the Hello of a node that has joined this lineage since.
-func (d *discovery) Forget(node string) { delete(d.Hellos, node) }
+// forget drops the Hello of a node that has joined this lineage since.
+func (d *discovery) forget(node string) { delete(d.hellos, node) }
 
-// SendHellos sends Hellos to all nodes while this one has no coordinator, in order to form a cluster,
+// sendHellos sends Hellos to all nodes while this one has no coordinator, in order to form a cluster,
 // join one, or heal a fork.
-func (d *discovery) SendHellos() {
-	r := d.replica
-	lonely := r.Log == nil || r.Lead == nil && !r.beatLately()
+func (d *discovery) sendHellos() {
+	m := d.member
+	lonely := m.Log == nil || m.Lead == nil && !m.hasRecentHeartbeat()
 	if !lonely {
 		return
 	}
-	if r.Log == nil && r.ID.Lineage != "" {
+	if m.Log == nil && m.identity.Lineage != "" {
 		return // the lineage's origin is known only once its first state is stored
 	}
-	if !d.lastSent.IsZero() && !r.SurelyElapsed(d.lastSent, r.BeatInterval()/2) {
+	if !d.lastSent.IsZero() && !m.SurelyElapsed(d.lastSent, m.HeartbeatInterval()/2) {
 		return
 	}
-	d.lastSent = r.Now
-	if r.ID.Lineage == "" && len(r.Config().Voters()) == 1 && !r.DiskBusy() && !r.Leaving {
-		r.Formation.TryCreate() // a single voter waits for no Hello
+	d.lastSent = m.Now
+	if m.identity.Lineage == "" && len(m.Config().Voters()) == 1 && !m.DiskBusy() && !m.Leaving {
+		m.formation.tryCreate() // a single voter waits for no Hello
 	}
-	for _, n := range r.OtherNodes() {
+	for _, n := range m.OtherNodes() {
 		d.sendHello(n)
 	}
-	for _, n := range r.Roster.IntroducedNodes() {
+	for _, n := range m.roster.introducedNodes() {
 		d.sendHello(n.Name)
 	}
 }
@@ -64,128 +64,128 @@ func (d *discovery) SendHellos() {
 // sendHello describes this node's lineage to another node. Once that node's lineage is known,
 // it adds the figures that meet needs.
 func (d *discovery) sendHello(node string) {
-	r := d.replica
-	h := &protocol.Hello{Digest: r.digestFor(node), PeerLost: r.deserted(), Empty: r.ID.Lineage == "", Lead: r.Active(), StoreDelay: r.Options.StoreDelay,
-		Rank: r.Config().Rank(r.Self), Led: r.Heal.abandoned != nil && r.Heal.abandoned.led}
-	if r.Log != nil {
-		h.Index, h.Term, h.Recovered = r.Log.Last(), r.Log.end().Term, r.Log.State.Recovered
-		h.Voters = len(r.Log.State.Voters)
-		h.Alone = r.Log.SoleVoter()
-		h.JoinedThisBoot = r.inSinceBoot() && !r.ID.RivalSeen
-		h.Origin = r.Log.State.Origin()
-		h.Forks = r.Log.State.Forks
-	} else if r.Former != nil {
-		h.Origin = r.Former.Origin()
+	m := d.member
+	h := &protocol.Hello{Digest: m.digestFor(node), PeerLost: m.peerLost(), Empty: m.identity.Lineage == "", Lead: m.Active(), StoreDelay: m.Options.StoreDelay,
+		Rank: m.Config().Rank(m.Self), Led: m.healer.abandoned != nil && m.healer.abandoned.led}
+	if m.Log != nil {
+		h.Index, h.Term, h.Recovered = m.Log.Last(), m.Log.end().Term, m.Log.State.Recovered
+		h.Voters = len(m.Log.State.Voters)
+		h.Alone = m.Log.SoleVoter()
+		h.JoinedThisBoot = m.joinedThisBoot() && !m.identity.RivalSeen
+		h.Origin = m.Log.State.Origin()
+		h.Forks = m.Log.State.Forks
+	} else if m.former != nil {
+		h.Origin = m.former.Origin()
 	}
-	if f, ok := d.Hellos[node]; ok && f.Lineage != r.ID.Lineage && f.Lineage != "" && r.Log != nil {
-		h.Descendant = slices.Contains(r.Log.State.Ancestors, f.Lineage)
-		if r.Active() {
+	if f, ok := d.hellos[node]; ok && f.Lineage != m.identity.Lineage && f.Lineage != "" && m.Log != nil {
+		h.Descendant = slices.Contains(m.Log.State.Ancestors, f.Lineage)
+		if m.Active() {
 			h.Meet = f.Lineage
 			h.MeetStart = f.Start
 		}
-		if r.Active() && !r.IsWitness(node) { // it leads no lineage, and could name any number of them
-			h.LedFor = r.Lead.ledAtMeeting(f.Lineage, r.Now)
+		if m.Active() && !m.IsWitness(node) { // it leads no lineage, and could name any number of them
+			h.LedFor = m.Lead.ledAtMeeting(f.Lineage, m.Now)
 		}
 	}
-	h.Superseded = r.Log.superseded(d.Hellos[node].Lineage)
-	r.Send(node, protocol.Message{Hello: h})
+	h.Superseded = m.Log.superseded(d.hellos[node].Lineage)
+	m.Send(node, protocol.Message{Hello: h})
 }
 
-// AnswerOutsider answers any other message from another lineage with a Hello, so that both
+// answerOutsider answers any other message from another lineage with a Hello, so that both
 // sides learn of each other.
-func (d *discovery) AnswerOutsider(m *protocol.Message) {
-	r := d.replica
-	if m.Lineage == r.ID.Lineage {
+func (d *discovery) answerOutsider(msg *protocol.Message) {
+	m := d.member
+	if msg.Lineage == m.identity.Lineage {
 		return
 	}
-	f := d.Hellos[m.From]
-	if f.Lineage != m.Lineage {
-		f = LastHello{Lineage: m.Lineage, Boot: m.Boot, Start: m.Start}
-		d.Hellos[m.From] = f
+	f := d.hellos[msg.From]
+	if f.Lineage != msg.Lineage {
+		f = LastHello{Lineage: msg.Lineage, Boot: msg.Boot, Start: msg.Start}
+		d.hellos[msg.From] = f
 	}
-	if f.at.IsZero() || r.Now.Longest(f.at) >= r.Keepalive()/8 {
-		f.at = r.Now
-		d.Hellos[m.From] = f
-		d.sendHello(m.From)
+	if f.at.IsZero() || m.Now.Longest(f.at) >= m.Keepalive()/8 {
+		f.at = m.Now
+		d.hellos[msg.From] = f
+		d.sendHello(msg.From)
 	}
 }
 
-// HelloFrom handles a Hello, depending on which of the two nodes has a lineage.
+// handleHello handles a Hello, depending on which of the two nodes has a lineage.
 //
 //nolint:gocyclo // a list of cases in their order
-func (d *discovery) HelloFrom(m *protocol.Message) {
-	r := d.replica
-	h := m.Hello
-	if m.Lineage == r.ID.Lineage && m.Lineage != "" {
-		r.HeardInLineage[m.From] = r.Now
+func (d *discovery) handleHello(msg *protocol.Message) {
+	m := d.member
+	h := msg.Hello
+	if msg.Lineage == m.identity.Lineage && msg.Lineage != "" {
+		m.heardInLineage[msg.From] = m.Now
 	}
-	old, known := d.Hellos[m.From]
-	d.Hellos[m.From] = LastHello{Hello: *h, Lineage: m.Lineage, Boot: m.Boot, Start: m.Start, at: r.Now}
-	r.Recovery.noteHello(m.From, d.Hellos[m.From])
-	if r.DiskBusy() || r.Leaving || r.Recovery.settles(m) {
+	old, known := d.hellos[msg.From]
+	d.hellos[msg.From] = LastHello{Hello: *h, Lineage: msg.Lineage, Boot: msg.Boot, Start: msg.Start, at: m.Now}
+	m.recovery.noteHello(msg.From, d.hellos[msg.From])
+	if m.DiskBusy() || m.Leaving || m.recovery.resolveMeeting(msg) {
 		return
 	}
-	r.Roster.introduce(m.From)
+	m.roster.introduce(msg.From)
 	switch {
-	case r.ID.Lineage == "" && m.Lineage == "":
-		if h.Digest != r.digestFor(m.From) {
-			r.WaitReason.explain(r.Context, "the configuration of %s differs from the one here, and a cluster is formed only with the same one: "+
-				"compare the files, and run `haven configure reload` on both", m.From)
+	case m.identity.Lineage == "" && msg.Lineage == "":
+		if h.Digest != m.digestFor(msg.From) {
+			m.waitReason.set(m.Context, "the configuration of %s differs from the one here, and a cluster is formed only with the same one: "+
+				"compare the files, and run `haven configure reload` on both", msg.From)
 			return
 		}
-		r.Formation.TryCreate()
-	case r.ID.Lineage == "":
-		if !known || old.Lineage != m.Lineage {
-			d.sendHello(m.From)
+		m.formation.tryCreate()
+	case m.identity.Lineage == "":
+		if !known || old.Lineage != msg.Lineage {
+			d.sendHello(msg.From)
 		}
-	case m.Lineage == "":
-		r.Formation.resendForms()
-		r.Stale = true // the coordinator runs assignRaftID
-	case r.Log != nil && h.Superseded == r.ID.Lineage:
-		r.Heal.abandon(m.From)
-	case m.Lineage != r.ID.Lineage:
-		r.Heal.meet(m)
-	case r.Log != nil && r.Log.SoleVoter() && h.Voters > 1 && r.Log.end().Before(m.Applied):
-		r.Heal.raftIDRevoked(m.From) // this store predates the peer's return as a voter
-	case r.Log != nil && !r.beatLately():
-		r.handOverLog(m, h.End())
-		r.standIn(m)
+	case msg.Lineage == "":
+		m.formation.resendForms()
+		m.Stale = true // the coordinator runs assignRaftID
+	case m.Log != nil && h.Superseded == m.identity.Lineage:
+		m.healer.abandon(msg.From)
+	case msg.Lineage != m.identity.Lineage:
+		m.healer.meet(msg)
+	case m.Log != nil && m.Log.SoleVoter() && h.Voters > 1 && m.Log.end().Before(msg.Applied):
+		m.healer.raftIDRevoked(msg.From) // this store predates the peer's return as a voter
+	case m.Log != nil && !m.hasRecentHeartbeat():
+		m.handOverLog(msg, h.End())
+		m.forkForWitness(msg)
 	}
 }
 
-// WelcomeFrom makes this node a follower of the lineage that took it in.
-func (d *discovery) WelcomeFrom(m *protocol.Message) {
-	r := d.replica
-	w := m.Welcome
-	if r.ID.Lineage != "" || r.DiskBusy() || w.Boot != r.Options.Boot || w.Start != r.Options.Start || m.Lineage == "" {
+// handleWelcome makes this node a follower of the lineage that took it in.
+func (d *discovery) handleWelcome(msg *protocol.Message) {
+	m := d.member
+	w := msg.Welcome
+	if m.identity.Lineage != "" || m.DiskBusy() || w.Boot != m.Options.Boot || w.Start != m.Options.Start || msg.Lineage == "" {
 		return
 	}
-	r.ID = protocol.Identity{Format: protocol.StoreFormat, Node: r.Self, Lineage: m.Lineage, Parent: m.Parent, RaftID: w.RaftID}
+	m.identity = protocol.Identity{Format: protocol.StoreFormat, Node: m.Self, Lineage: msg.Lineage, Parent: msg.Parent, RaftID: w.RaftID}
 	// The store keeps its old log until the first snapshot arrives (ProcessReady).
-	r.openLog(&protocol.Stored{Identity: r.ID})
+	m.openLog(&protocol.Stored{Identity: m.identity})
 }
 
 // waitReason is the reason why this node has no cluster.
 type waitReason struct {
-	Why    string          // the newest reason
-	At     clock.Instant   // when it last applied
+	text   string          // the newest reason
+	at     clock.Instant   // when it last applied
 	logged map[string]bool // reasons that were logged
 }
 
-// explain sets the reason that the status shows. Each reason is logged only once, because
+// set sets the reason that the status shows. Each reason is logged only once, because
 // two may alternate.
-func (r *waitReason) explain(s *step.Context, format string, a ...any) {
-	before := r.Why
-	r.Why = fmt.Sprintf(format, a...)
-	r.At = s.Now
-	if r.Why != before {
+func (m *waitReason) set(s *step.Context, format string, a ...any) {
+	before := m.text
+	m.text = fmt.Sprintf(format, a...)
+	m.at = s.Now
+	if m.text != before {
 		s.Invalidate()
 	}
-	if !r.logged[r.Why] {
-		if r.logged == nil {
-			r.logged = map[string]bool{}
+	if !m.logged[m.text] {
+		if m.logged == nil {
+			m.logged = map[string]bool{}
 		}
-		r.logged[r.Why] = true
-		s.Note(api.LevelWarn, api.NoticeWaiting, "", "", "%s", r.Why)
+		m.logged[m.text] = true
+		s.Note(api.LevelWarn, api.NoticeWaiting, "", "", "%s", m.text)
 	}
 }

@@ -17,11 +17,11 @@ import (
 type disk struct {
 	*step.Context
 	protocol.DiskState
-	reported protocol.DiskState // as the driver reported it
-	begun    clock.Instant      // when the oldest pending write began to wait
-	hangs    bool               // a write exceeded writeTimeout; cleared when none is pending
+	reported     protocol.DiskState // as the driver reported it
+	waitingSince clock.Instant      // when the oldest pending write began to wait
+	hangs        bool               // a write exceeded writeTimeout; cleared when none is pending
 
-	stores     map[uint64]func() // callbacks that wait for a Store that is not raft's
+	callbacks  map[uint64]func() // callbacks that wait for a Store that is not raft's
 	storeSeq   uint64            // newest Store emitted
 	saved      uint64            // newest Store on disk
 	skippedSeq uint64            // newest Store that was not waited for
@@ -31,70 +31,70 @@ type disk struct {
 const writeTimeout = 3 * time.Second
 
 // StartWriteTimer is called when the driver gets the Stores of the replay. They have not waited for the disk so far.
-func (r *Member) StartWriteTimer(now clock.Instant) { r.Disk.begun = now }
+func (m *Member) StartWriteTimer(now clock.Instant) { m.disk.waitingSince = now }
 
 // DiskState returns the health of the store's disk. A write that hangs counts as a fault.
-func (r *Member) DiskState() protocol.DiskState { return r.Disk.DiskState }
+func (m *Member) DiskState() protocol.DiskState { return m.disk.DiskState }
 
 // DiskLags reports whether a write has been pending for longer than limit. It may schedule a wake-up.
-func (r *Member) DiskLags(limit time.Duration) bool {
-	d := &r.Disk
-	return d.storeSeq > d.saved && r.MaybeElapsed(d.begun, limit)
+func (m *Member) DiskLags(limit time.Duration) bool {
+	d := &m.disk
+	return d.storeSeq > d.saved && m.MaybeElapsed(d.waitingSince, limit)
 }
 
-// WatchDisk detects a write that hangs.
-func (r *Member) WatchDisk() {
-	d := &r.Disk
-	hangs := d.storeSeq > d.saved && (d.hangs || r.DiskLags(writeTimeout))
+// watchDisk detects a write that hangs.
+func (m *Member) watchDisk() {
+	d := &m.disk
+	hangs := d.storeSeq > d.saved && (d.hangs || m.DiskLags(writeTimeout))
 	if hangs != d.hangs {
 		d.hangs = hangs
-		r.DiskChanged(d.reported)
+		m.DiskChanged(d.reported)
 	}
 }
 
 // DiskChanged records and logs a new state of the disk.
-func (r *Member) DiskChanged(d protocol.DiskState) {
-	was := r.Disk.DiskState
-	r.Disk.reported = d
-	if d.Fault == "" && r.Disk.hangs {
+func (m *Member) DiskChanged(d protocol.DiskState) {
+	was := m.disk.DiskState
+	m.disk.reported = d
+	if d.Fault == "" && m.disk.hangs {
 		d.Fault = "a write has waited for the disk for more than " + writeTimeout.String()
 	}
-	r.Disk.DiskState = d
+	m.disk.DiskState = d
 	switch {
 	case d.Fault != "" && was.Fault == "":
-		r.Note(api.LevelError, api.NoticeDisk, "", "",
+		m.Note(api.LevelError, api.NoticeDisk, "", "",
 			"the cluster's log cannot be written here: %s; this node has no vote until that is fixed; its groups keep running", d.Fault)
 	case d.Fault == "" && was.Fault != "":
-		r.Note(api.LevelWarn, api.NoticeDisk, "", "", "the cluster's log can be written here again")
+		m.Note(api.LevelWarn, api.NoticeDisk, "", "", "the cluster's log can be written here again")
 	}
 	if d.Low != "" && was.Low == "" {
-		r.Note(api.LevelWarn, api.NoticeDisk, "", "", "low disk space for the cluster's log: %s", d.Low)
+		m.Note(api.LevelWarn, api.NoticeDisk, "", "", "low disk space for the cluster's log: %s", d.Low)
 	}
-	r.skipFailedStore() // do not wait until the disk recovers
-	r.Invalidate()
-	r.Observer.ContactNow(true)
+	m.skipFailedStore() // do not wait until the disk recovers
+	m.Invalidate()
+	m.observer.ContactNow(true)
 }
 
 // DiskBehind reports whether this node may know more than its disk, because a write has failed.
-func (r *Member) DiskBehind() bool { return r.Disk.Fault != "" || r.Disk.saved < r.Disk.skippedSeq }
+func (m *Member) DiskBehind() bool { return m.disk.Fault != "" || m.disk.saved < m.disk.skippedSeq }
 
 // skipFailedStore lets a follower with a failed disk act on entries that it could not store.
 // sendRaft withholds their acknowledgements.
-func (r *Member) skipFailedStore() {
-	l := r.Log
-	if r.Disk.Fault == "" || l == nil || l.Ready == nil || !l.isFollower() {
+func (m *Member) skipFailedStore() {
+	l := m.Log
+	if m.disk.Fault == "" || l == nil || l.ready == nil || !l.isFollower() {
 		return
 	}
-	rd := l.Ready
-	l.Ready = nil
-	r.Disk.skippedSeq = l.seq
-	r.finishReady(rd)
+	rd := l.ready
+	l.ready = nil
+	m.disk.skippedSeq = l.seq
+	m.finishReady(rd)
 }
 
 // store emits a Store and returns its number.
 func (d *disk) store(s protocol.Store) uint64 {
 	if d.saved == d.storeSeq {
-		d.begun = d.Now
+		d.waitingSince = d.Now
 	}
 	d.storeSeq++
 	s.Seq = d.storeSeq
@@ -102,9 +102,9 @@ func (d *disk) store(s protocol.Store) uint64 {
 	return s.Seq
 }
 
-// After runs f once the store has been written.
-func (d *disk) After(s protocol.Store, f func()) { d.stores[d.store(s)] = f }
+// storeThen runs f once the store has been written.
+func (d *disk) storeThen(s protocol.Store, f func()) { d.callbacks[d.store(s)] = f }
 
 // DiskBusy reports whether a write other than raft's is pending, or the disk is behind. The log
 // must not change meanwhile.
-func (r *Member) DiskBusy() bool { return len(r.Disk.stores) > 0 || r.DiskBehind() }
+func (m *Member) DiskBusy() bool { return len(m.disk.callbacks) > 0 || m.DiskBehind() }

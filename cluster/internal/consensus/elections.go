@@ -11,74 +11,74 @@ import (
 // is never ticked. Instead it is made to forget a silent leader, and to campaign after a
 // delay that depends on its rank.
 type election struct {
-	replica *Member
+	member *Member
 
-	heard    clock.Instant // the leader's last heartbeat, or the start of the daemon
-	Leader   string        // sender of that heartbeat
-	answered clock.Instant // newest beat this node answered: its promise not to vote
-	by       string        // the coordinator that has the promise
-	daemon   messageSeq    // its boot and daemon start, and the number of that beat
-	tried    clock.Instant // newest Campaign
-	since    clock.Instant // when this node became a candidate, after the pre-vote
-	start    clock.Instant // of this daemon, which does not know the previous daemon's promises
+	heard          clock.Instant // the leader's last heartbeat, or the start of the daemon
+	leader         string        // sender of that heartbeat
+	answered       clock.Instant // newest beat this node answered: its promise not to vote
+	promisedTo     string        // the coordinator that has the promise
+	promiseSeq     messageSeq    // its boot and daemon start, and the number of that beat
+	lastCampaign   clock.Instant // newest Campaign
+	candidateSince clock.Instant // when this node became a candidate, after the pre-vote
+	start          clock.Instant // of this daemon, which does not know the previous daemon's promises
 
-	complete bool // this daemon has caught up with the coordinator at least once
+	caughtUp bool // this daemon has caught up with the coordinator at least once
 	fresh    bool // the lineage began under this daemon, so there are no earlier promises
-	Forked   bool // this daemon has gone on alone itself
+	forked   bool // this daemon has gone on alone itself
 
-	KnownApplied appliedMark // newest entry that any node of this lineage has applied
+	knownApplied appliedMark // newest entry that any node of this lineage has applied
 }
 
 // PreviousLeader returns the last other node that this one knew as the leader, or "".
-func (r *Member) PreviousLeader() string { return r.Elect.Leader }
+func (m *Member) PreviousLeader() string { return m.election.leader }
 
-// restart counts the leader's silence from now.
-func (e *election) restart() { e.heard = e.replica.Now }
+// resetTimer counts the leader's silence from now.
+func (e *election) resetTimer() { e.heard = e.member.Now }
 
 // discountPause keeps a pause of this node from counting as the leader's silence.
 func (e *election) discountPause(later func(clock.Instant) clock.Instant) { e.heard = later(e.heard) }
 
 // logResumed is called when this node returns to a log that it had abandoned.
 func (e *election) logResumed() {
-	e.restart()
-	e.KnownApplied = appliedMark{}
+	e.resetTimer()
+	e.knownApplied = appliedMark{}
 }
 
 // logOpened is called for a new log, in which this node has promised nothing yet.
 func (e *election) logOpened() {
 	e.logResumed()
 	e.answered = clock.Instant{}
-	e.complete = false
+	e.caughtUp = false
 }
 
 // lineageBegins is called before this daemon stores the first state of a lineage.
 func (e *election) lineageBegins() { e.fresh = true }
 
-// tookLog is called when a witness has passed on its log. It will now vote for this node, which asks at once.
-func (e *election) tookLog() { e.tried = clock.Instant{} }
+// handoverTaken is called when a witness has passed on its log. It will now vote for this node, which asks at once.
+func (e *election) handoverTaken() { e.lastCampaign = clock.Instant{} }
 
-// wentAlone is called when this daemon makes itself the only voter.
-func (e *election) wentAlone() { e.Forked = true }
+// markForked is called when this daemon makes itself the only voter.
+func (e *election) markForked() { e.forked = true }
 
-// replaces records the leader whose silence causes the next election.
-func (e *election) replaces(leader string) { e.Leader = leader }
+// setPreviousLeader records the leader whose silence causes the next election.
+func (e *election) setPreviousLeader(leader string) { e.leader = leader }
 
 // promise counts a beat as the leader's heartbeat, and promises its sender not to vote for a
 // while (mayVote).
 func (e *election) promise(beat *protocol.Message) {
-	e.heard = e.replica.Now
-	e.Leader = beat.From
-	e.answered = e.replica.Now
-	e.by = beat.From
-	e.daemon = messageSeq{beat.Boot, beat.Start, beat.Count}
+	e.heard = e.member.Now
+	e.leader = beat.From
+	e.answered = e.member.Now
+	e.promisedTo = beat.From
+	e.promiseSeq = messageSeq{beat.Boot, beat.Start, beat.Count}
 }
 
-// CaughtUp records that this node has applied everything that the newest beat announced. It
+// checkCaughtUp records that this node has applied everything that the newest beat announced. It
 // also runs between beats, because the next one may never come.
-func (e *election) CaughtUp() {
-	r := e.replica
-	if r.Follow.From != "" && r.Log.Applied >= r.Follow.goal {
-		e.complete = true
+func (e *election) checkCaughtUp() {
+	m := e.member
+	if m.Follow.From != "" && m.Log.Applied >= m.Follow.leaderApplied {
+		e.caughtUp = true
 	}
 }
 
@@ -90,61 +90,61 @@ func (e *election) CaughtUp() {
 // With only two voters the promise is unnecessary: an election needs both, and neither votes
 // while it leads.
 func (e *election) mayVote() bool {
-	r := e.replica
-	if r.DiskBehind() {
+	m := e.member
+	if m.DiskBehind() {
 		return false // the vote could not be stored
 	}
-	if len(r.Config().Voters()) == 2 && len(r.Log.State.Voters) == 2 {
+	if len(m.Config().Voters()) == 2 && len(m.Log.State.Voters) == 2 {
 		return true
 	}
-	promise := r.promise()
-	if r.Now.Shortest(e.start) < promise && !e.fresh && !r.Log.SoleVoter() {
+	promise := m.promiseDuration()
+	if m.Now.Shortest(e.start) < promise && !e.fresh && !m.Log.SoleVoter() {
 		return false
 	}
-	return e.answered.IsZero() || r.Now.Shortest(e.answered) >= promise
+	return e.answered.IsZero() || m.Now.Shortest(e.answered) >= promise
 }
 
-// StepRaft passes a message to raft, unless it is about a vote that must be refused.
-func (e *election) StepRaft(m *protocol.Message, late bool) {
-	r := e.replica
-	in, ok := r.Log.read(m)
+// stepRaft passes a message to raft, unless it is about a vote that must be refused.
+func (e *election) stepRaft(msg *protocol.Message, late bool) {
+	m := e.member
+	in, ok := m.Log.decode(msg)
 	if !ok {
 		return
 	}
 	switch in.kind {
 	case raftAppendResponse:
-		r.Stale = true // a learner may have caught up
-		if !late && r.Log.lostBy(in) {
-			r.Log.resetProgress(in.GetFrom())
+		m.Stale = true // a learner may have caught up
+		if !late && m.Log.followerLostEntries(in) {
+			m.Log.resetProgress(in.GetFrom())
 		}
 	case raftVote:
-		r.handOverLog(m, in.candidate(r.Log))
-		if !e.mayVote() || e.unelectable(in.candidate(r.Log)) {
+		m.handOverLog(msg, in.candidate(m.Log))
+		if !e.mayVote() || e.unelectable(in.candidate(m.Log)) {
 			return
 		}
-		if r.Lead != nil && r.Lead.SaidBye {
+		if m.Lead != nil && m.Lead.Resigned {
 			in.handOver()
 		}
 	case raftFromLeader:
-		if in.GetTerm() >= r.Log.Term() && !late && !r.Follow.hadBye(m.From, in.GetTerm()) {
-			e.heard = r.Now
-			e.Leader = m.From
+		if in.GetTerm() >= m.Log.Term() && !late && !m.Follow.hasResigned(msg.From, in.GetTerm()) {
+			e.heard = m.Now
+			e.leader = msg.From
 		}
 	}
-	if r.DiskBehind() {
-		r.Log.skipCommitted(in)
+	if m.DiskBehind() {
+		m.Log.skipCommitted(in)
 	}
-	if r.Log.contradicts(in) {
-		r.Heal.logDiverged(m.From, in.GetIndex())
+	if m.Log.contradicts(in) {
+		m.healer.logDiverged(msg.From, in.GetIndex())
 		return
 	}
-	r.Log.askForLost(in)
-	if err := r.Log.step(in); err != nil {
-		r.Fatal(err.Error())
+	m.Log.probeIfEntriesLost(in)
+	if err := m.Log.step(in); err != nil {
+		m.Fatal(err.Error())
 	}
 }
 
-// Run does this node's part in electing a coordinator. The first matching row
+// run does this node's part in electing a coordinator. The first matching row
 // applies; docs/internals/design.md explains the times.
 //
 //	this node                       does
@@ -156,31 +156,31 @@ func (e *election) StepRaft(m *protocol.Message, late bool) {
 //	is a candidate                  gives the election time to finish
 //	lacks a known decision          forgets the leader after the promise, and does not campaign
 //	otherwise                       forgets it too, and campaigns after deadtime + rank × pace/4
-func (e *election) Run() {
-	r := e.replica
-	l := r.Log
-	if l != nil && r.Lead != nil && !l.IsLeader() {
-		r.Deposed()
+func (e *election) run() {
+	m := e.member
+	l := m.Log
+	if l != nil && m.Lead != nil && !l.IsLeader() {
+		m.StepDown()
 	}
-	if l == nil || r.DiskBusy() || r.Removed() {
+	if l == nil || m.DiskBusy() || m.Removed() {
 		return
 	}
 	switch {
 	case l.IsLeader():
-		if r.Lead == nil {
-			r.Lead = &Leadership{Term: l.Term(), ElectedAt: r.Now, met: map[string]int64{}, Unstored: map[string]uint64{}}
-			r.Observer.Won()
+		if m.Lead == nil {
+			m.Lead = &Leadership{Term: l.Term(), ElectedAt: m.Now, met: map[string]int64{}, unstored: map[string]uint64{}}
+			m.observer.Won()
 		}
-	case !l.State.IsVoter(l.ID) || l.Ready != nil || l.OfWitness():
+	case !l.State.IsVoter(l.ID) || l.ready != nil || l.OfWitness():
 		// This node may be a voter without knowing it yet, and raft refuses to vote while
 		// it believes in a leader.
-		if l.Ready == nil && l.follows() && r.SurelyElapsed(e.heard, r.promise()) {
+		if l.ready == nil && l.hasLeader() && m.SurelyElapsed(e.heard, m.promiseDuration()) {
 			l.forgetLeader()
 		}
 	case l.SoleVoter():
 		e.campaignAlone()
 	default:
-		if l.State.IsLosingVote(r.Self) && !r.SurelyElapsed(e.heard, 3*r.Deadtime()) {
+		if l.State.IsLosingVote(m.Self) && !m.SurelyElapsed(e.heard, 3*m.Deadtime()) {
 			return
 		}
 		e.campaignByRank()
@@ -189,108 +189,108 @@ func (e *election) Run() {
 
 // campaignAlone elects the only voter, unless its peer may be deciding too.
 func (e *election) campaignAlone() {
-	r := e.replica
-	if r.Twins.mayBeDisplaced() {
+	m := e.member
+	if m.duplicates.mayBeDisplaced() {
 		return
 	}
-	for _, peer := range r.QuorumConfig().Voters() {
-		if peer != r.Self && r.mustHear(peer) {
+	for _, peer := range m.QuorumConfig().Voters() {
+		if peer != m.Self && m.mustHear(peer) {
 			return
 		}
 	}
 	// A sole voter listens for deadtime after its start. Its peer may have gone on alone
 	// meanwhile, and both would start the same groups.
-	if len(r.QuorumConfig().Voters()) == 2 && !e.Forked && !r.SurelyElapsed(e.start, r.Deadtime()) {
+	if len(m.QuorumConfig().Voters()) == 2 && !e.forked && !m.SurelyElapsed(e.start, m.Deadtime()) {
 		return
 	}
 	// A coordinator that gave up its vote may still have a leader lease from this node's answer,
 	// until its Bye.
-	if !e.answered.IsZero() && !r.SurelyElapsed(e.answered, r.promise()) {
+	if !e.answered.IsZero() && !m.SurelyElapsed(e.answered, m.promiseDuration()) {
 		return
 	}
-	r.Log.campaign()
-	r.ProcessReady()
+	m.Log.campaign()
+	m.ProcessReady()
 }
 
 // campaignByRank forgets a silent leader, and asks for votes when it is this node's turn.
 func (e *election) campaignByRank() {
-	r := e.replica
-	l := r.Log
-	k := r.Keepalive()
-	pace := r.Pace()
-	rank := time.Duration(r.Config().Rank(r.Self))
+	m := e.member
+	l := m.Log
+	k := m.Keepalive()
+	pace := m.Pace()
+	rank := time.Duration(m.Config().Rank(m.Self))
 	if rank < 0 { // it is no longer configured
-		rank = time.Duration(len(r.Config().Nodes))
+		rank = time.Duration(len(m.Config().Nodes))
 	}
 	if l.isCandidate() {
 		// Let a running election finish. If messages were lost or the vote was split, the rank
 		// decides which node retries first.
-		if e.since.IsZero() {
-			e.since = r.Now
+		if e.candidateSince.IsZero() {
+			e.candidateSince = m.Now
 		}
-		if !r.SurelyElapsed(e.since, pace+r.Slack()/4+rank*pace/2) {
+		if !m.SurelyElapsed(e.candidateSince, pace+m.Slack()/4+rank*pace/2) {
 			return
 		}
 	}
-	e.since = clock.Instant{}
-	if !r.SurelyElapsed(e.heard, r.promise()) {
+	e.candidateSince = clock.Instant{}
+	if !m.SurelyElapsed(e.heard, m.promiseDuration()) {
 		return
 	}
-	if l.follows() {
+	if l.hasLeader() {
 		l.forgetLeader() // first, or raft would keep refusing to vote
 	}
 	if e.unelectable(l.end()) {
 		return
 	}
-	if !r.SurelyElapsed(e.heard, r.Deadtime()+rank*pace/4) || !e.tried.IsZero() && !r.SurelyElapsed(e.tried, pace/2+rank*pace/4) {
+	if !m.SurelyElapsed(e.heard, m.Deadtime()+rank*pace/4) || !e.lastCampaign.IsZero() && !m.SurelyElapsed(e.lastCampaign, pace/2+rank*pace/4) {
 		return
 	}
 	if !e.mayVote() {
-		r.WakeIn(k / 4)
+		m.WakeIn(k / 4)
 		return
 	}
-	e.tried = r.Now
+	e.lastCampaign = m.Now
 	l.campaign()
-	r.ProcessReady()
+	m.ProcessReady()
 }
 
-// ByeFrom handles a coordinator's announcement that it has stopped deciding.
-func (e *election) ByeFrom(m *protocol.Message) {
-	r := e.replica
-	if m.Leave.Term >= r.Log.Term() && !r.Follow.hadBye(m.From, m.Leave.Term) { // a repetition would restart the ranks' delays
-		if r.Follow.From == m.From {
-			r.Follow.bye = true
+// handleLeave handles a coordinator's announcement that it has stopped deciding.
+func (e *election) handleLeave(msg *protocol.Message) {
+	m := e.member
+	if msg.Leave.Term >= m.Log.Term() && !m.Follow.hasResigned(msg.From, msg.Leave.Term) { // a repetition would restart the ranks' delays
+		if m.Follow.From == msg.From {
+			m.Follow.resigned = true
 		}
-		e.releasePromise(m.From)
+		e.releasePromise(msg.From)
 	}
 }
 
-// endsPromise reports whether m is a Bye that was sent after the beat that has this node's promise.
+// endsPromise reports whether msg is a Bye that was sent after the beat that has this node's promise.
 // That is true of it even if another message has overtaken it.
-func (e *election) endsPromise(m *protocol.Message) bool {
-	return m.Leave != nil && e.by == m.From && e.daemon.boot == m.Boot && e.daemon.start == m.Start && m.Count > e.daemon.count
+func (e *election) endsPromise(msg *protocol.Message) bool {
+	return msg.Leave != nil && e.promisedTo == msg.From && e.promiseSeq.boot == msg.Boot && e.promiseSeq.start == msg.Start && msg.Count > e.promiseSeq.count
 }
 
-// restarted ends the promise to a coordinator whose daemon has restarted. Starts are ordered
+// releaseIfRestarted ends the promise to a coordinator whose daemon has restarted. Starts are ordered
 // only within one boot.
-func (e *election) restarted(m *protocol.Message) {
-	if e.by == m.From && e.daemon.boot == m.Boot && StartedBefore(e.daemon.start, m.Start) {
-		e.releasePromise(m.From)
+func (e *election) releaseIfRestarted(msg *protocol.Message) {
+	if e.promisedTo == msg.From && e.promiseSeq.boot == msg.Boot && StartedBefore(e.promiseSeq.start, msg.Start) {
+		e.releasePromise(msg.From)
 	}
 }
 
 // releasePromise ends the promise to a coordinator that has stopped echoing, and skips the wait for
 // its silence.
 func (e *election) releasePromise(coordinator string) {
-	r := e.replica
-	if e.by == coordinator {
+	m := e.member
+	if e.promisedTo == coordinator {
 		e.answered = clock.Instant{}
-		e.by = ""
+		e.promisedTo = ""
 	}
-	if e.Leader == coordinator && r.Lead == nil {
-		r.Log.forgetLeader()
+	if e.leader == coordinator && m.Lead == nil {
+		m.Log.forgetLeader()
 		// Just over deadtime plus the allowance for clock drift, so the ranks still apply.
-		e.heard = r.Now.Add(-(r.Deadtime() + r.Deadtime()/98))
-		e.tried = clock.Instant{}
+		e.heard = m.Now.Add(-(m.Deadtime() + m.Deadtime()/98))
+		e.lastCampaign = clock.Instant{}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // later daemon of the same node and boot. A message from another boot or an earlier daemon
 // proves nothing, because it may have been delayed.
 func TestPromiseToADeadDaemon(t *testing.T) {
-	for _, m := range []struct {
+	for _, msg := range []struct {
 		protocol.Message
 		void bool
 	}{
@@ -24,10 +24,10 @@ func TestPromiseToADeadDaemon(t *testing.T) {
 		{protocol.Message{From: "n3", Boot: "b", Start: "9"}, false},
 		{protocol.Message{From: "n2", Boot: "b", Start: "10"}, true},
 	} {
-		e := election{answered: clock.Instant{Boot: 1, Raw: 1}, by: "n2", daemon: messageSeq{boot: "b", start: "2"}}
-		e.restarted(&m.Message)
-		if void := e.answered.IsZero(); void != m.void {
-			t.Errorf("%s, boot %s, start %s: the promise is void: %v", m.From, m.Boot, m.Start, void)
+		e := election{answered: clock.Instant{Boot: 1, Raw: 1}, promisedTo: "n2", promiseSeq: messageSeq{boot: "b", start: "2"}}
+		e.releaseIfRestarted(&msg.Message)
+		if void := e.answered.IsZero(); void != msg.void {
+			t.Errorf("%s, boot %s, start %s: the promise is void: %v", msg.From, msg.Boot, msg.Start, void)
 		}
 	}
 }

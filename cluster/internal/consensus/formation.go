@@ -12,27 +12,27 @@ import (
 // formation creates the first log of a cluster. The first voter makes the first state and
 // sends it to the others in a Form. When all have stored it, it calls an election.
 type formation struct {
-	replica      *Member
+	member       *Member
 	confirmedOff map[string]bool // nodes that an operator has confirmed to be off
 	stored       map[string]bool // voters that have stored the first state
 }
 
-// TryCreate creates a cluster if this node is the first founder, and all founders are up,
+// tryCreate creates a cluster if this node is the first founder, and all founders are up,
 // have empty stores and have the same configuration. It needs all of them, because one may
 // still have a log that this node has lost.
-func (fm *formation) TryCreate() {
-	r := fm.replica
-	voters := fm.Founders()
-	if len(voters) == 0 || voters[0] != r.Self || r.IsWitness(r.Self) || r.Heal.abandoned != nil {
+func (fm *formation) tryCreate() {
+	m := fm.member
+	voters := fm.founders()
+	if len(voters) == 0 || voters[0] != m.Self || m.IsWitness(m.Self) || m.healer.abandoned != nil {
 		return
 	}
-	delay := r.Options.StoreDelay
+	delay := m.Options.StoreDelay
 	for _, v := range voters[1:] {
-		f, ok := r.Discovery.Hellos[v]
-		if !ok || f.Lineage != "" || r.Now.Longest(f.at) > 2*r.Deadtime() {
+		f, ok := m.discovery.hellos[v]
+		if !ok || f.Lineage != "" || m.Now.Longest(f.at) > 2*m.Deadtime() {
 			return
 		}
-		if f.Hello.Digest != r.digestFor(v) {
+		if f.Hello.Digest != m.digestFor(v) {
 			return
 		}
 		delay = max(delay, f.Hello.StoreDelay)
@@ -40,12 +40,12 @@ func (fm *formation) TryCreate() {
 	fm.create(delay)
 }
 
-// ConfirmOff lets the cluster be formed without a node that an operator has confirmed to be off.
-func (fm *formation) ConfirmOff(node string) { fm.confirmedOff[node] = true }
+// confirmOff lets the cluster be formed without a node that an operator has confirmed to be off.
+func (fm *formation) confirmOff(node string) { fm.confirmedOff[node] = true }
 
-// Founders returns the voters needed to form a cluster: all but those confirmed to be off, witnesses last.
-func (fm *formation) Founders() []string {
-	cfg := fm.replica.Config()
+// founders returns the voters needed to form a cluster: all but those confirmed to be off, witnesses last.
+func (fm *formation) founders() []string {
+	cfg := fm.member.Config()
 	voters := slices.DeleteFunc(cfg.Voters(), func(n string) bool { return fm.confirmedOff[n] })
 	slices.SortFunc(voters, func(a, b string) int { return cfg.Rank(a) - cfg.Rank(b) })
 	return voters
@@ -53,11 +53,11 @@ func (fm *formation) Founders() []string {
 
 // firstState returns the state of a new lineage with this node's file, or its former configuration.
 func (fm *formation) firstState() *state.State {
-	r := fm.replica
-	s := state.New(*r.Config(), r.foundingDigest(), hex.EncodeToString(r.Options.Random(16)))
-	s.Source = r.Source
-	if r.Former != nil {
-		s.Source = r.Former.Source
+	m := fm.member
+	s := state.New(*m.Config(), m.foundingDigest(), hex.EncodeToString(m.Options.Random(16)))
+	s.Source = m.fileSource
+	if m.former != nil {
+		s.Source = m.former.Source
 	}
 	return s
 }
@@ -65,41 +65,41 @@ func (fm *formation) firstState() *state.State {
 // createAlone creates a cluster on one of two nodes whose peer never appeared, under
 // boot_alone = "takeover".
 func (fm *formation) createAlone() {
-	r := fm.replica
+	m := fm.member
 	s := fm.firstState()
-	me := s.Nodes[r.Self].RaftID
-	s.FormAlone(r.Self)
-	s.StoreDelay = time.Duration(r.Options.StoreDelay)
-	r.Elect.wentAlone()
-	r.beginLineage(s, me, 1, 1, nil)
+	me := s.Nodes[m.Self].RaftID
+	s.FormAlone(m.Self)
+	s.StoreDelay = time.Duration(m.Options.StoreDelay)
+	m.election.markForked()
+	m.beginLineage(s, me, 1, 1, nil)
 }
 
 // create stores the first state and sends it to the other founders. delay is the slowest
 // founder's StoreDelay.
 func (fm *formation) create(delay int64) {
-	r := fm.replica
+	m := fm.member
 	s := fm.firstState()
 	s.FormWithout(fm.confirmedOff)
 	s.StoreDelay = time.Duration(delay)
-	r.beginLineage(s, s.Nodes[r.Self].RaftID, 1, 1, fm.sendForms)
+	m.beginLineage(s, s.Nodes[m.Self].RaftID, 1, 1, fm.sendForms)
 }
 
 // sendForms sends the first state to the other founders.
 func (fm *formation) sendForms() {
-	r := fm.replica
-	first := r.Log.newestSnapshot()
-	if first == nil || r.Log.OfWitness() {
+	m := fm.member
+	first := m.Log.newestSnapshot()
+	if first == nil || m.Log.OfWitness() {
 		return
 	}
-	for _, v := range fm.Founders() {
-		if v == r.Self {
+	for _, v := range fm.founders() {
+		if v == m.Self {
 			continue
 		}
-		f := &protocol.Form{Lineage: r.ID.Lineage, Digest: r.digestFor(v), Initial: first}
-		if r.IsWitness(v) {
-			f.Initial = MustMarshal(r.WitnessSnapshot(true, 0))
+		f := &protocol.Form{Lineage: m.identity.Lineage, Digest: m.digestFor(v), Initial: first}
+		if m.IsWitness(v) {
+			f.Initial = MustMarshal(m.witnessSnapshot(true, 0))
 		}
-		r.Send(v, protocol.Message{Form: f})
+		m.Send(v, protocol.Message{Form: f})
 	}
 }
 
@@ -107,27 +107,27 @@ func (fm *formation) sendForms() {
 // heard, and has either an empty store or only a first state. The formation starts over if no
 // other founder has this state, and one has a different state or configuration.
 func (fm *formation) resendForms() {
-	r := fm.replica
-	if !r.Log.Pristine() || r.Lead != nil || len(r.Log.State.Voters) < 2 {
+	m := fm.member
+	if !m.Log.Pristine() || m.Lead != nil || len(m.Log.State.Voters) < 2 {
 		return
 	}
 	shared, differs := false, ""
-	for _, v := range fm.Founders() {
-		if v == r.Self {
+	for _, v := range fm.founders() {
+		if v == m.Self {
 			continue
 		}
-		f, ok := r.Discovery.Hellos[v]
-		other := f.Lineage != "" && f.Lineage != r.ID.Lineage
-		if !ok || r.Now.Longest(f.at) > 2*r.Deadtime() || f.Hello.Index > 1 || other && f.Hello.Index == 0 {
+		f, ok := m.discovery.hellos[v]
+		other := f.Lineage != "" && f.Lineage != m.identity.Lineage
+		if !ok || m.Now.Longest(f.at) > 2*m.Deadtime() || f.Hello.Index > 1 || other && f.Hello.Index == 0 {
 			return
 		}
-		shared = shared || f.Lineage == r.ID.Lineage
-		if other || f.Hello.Digest != r.digestFor(v) {
+		shared = shared || f.Lineage == m.identity.Lineage
+		if other || f.Hello.Digest != m.digestFor(v) {
 			differs = v
 		}
 	}
 	if differs != "" && !shared {
-		r.restartEmpty(differs)
+		m.restartEmpty(differs)
 		return
 	}
 	fm.sendForms()
@@ -135,53 +135,53 @@ func (fm *formation) resendForms() {
 
 // stillOffered reports whether a late message is a first state that its sender still has, by its
 // newest Hello. A first state is long, so on a slow link Hellos always overtake it.
-func (fm *formation) stillOffered(m *protocol.Message) bool {
-	f, recent := fm.replica.RecentHello(m.From)
-	return m.Form != nil && !m.Form.Stored && recent && f.Start == m.Start && f.Lineage == m.Form.Lineage && f.Hello.Index == 1
+func (fm *formation) stillOffered(msg *protocol.Message) bool {
+	f, recent := fm.member.RecentHello(msg.From)
+	return msg.Form != nil && !msg.Form.Stored && recent && f.Start == msg.Start && f.Lineage == msg.Form.Lineage && f.Hello.Index == 1
 }
 
-// FormFrom stores the first state from a Form, or counts the answer to one.
-func (fm *formation) FormFrom(m *protocol.Message) {
-	r := fm.replica
-	f := m.Form
+// handleForm stores the first state from a Form, or counts the answer to one.
+func (fm *formation) handleForm(msg *protocol.Message) {
+	m := fm.member
+	f := msg.Form
 	if f.Stored {
-		r.Discovery.Forget(m.From) // its store is no longer empty
-		if f.Lineage == r.ID.Lineage && r.Log != nil && r.Lead == nil && r.Log.Pristine() {
-			fm.storedBy(m.From)
+		m.discovery.forget(msg.From) // its store is no longer empty
+		if f.Lineage == m.identity.Lineage && m.Log != nil && m.Lead == nil && m.Log.Pristine() {
+			fm.markStored(msg.From)
 		}
 		return
 	}
-	if r.ID.Lineage == f.Lineage {
-		r.Send(m.From, protocol.Message{Form: &protocol.Form{Lineage: f.Lineage, Stored: true}})
+	if m.identity.Lineage == f.Lineage {
+		m.Send(msg.From, protocol.Message{Form: &protocol.Form{Lineage: f.Lineage, Stored: true}})
 		return
 	}
-	if r.ID.Lineage != "" || r.DiskBusy() || r.Heal.abandoned != nil || f.Digest != r.digestFor(m.From) {
+	if m.identity.Lineage != "" || m.DiskBusy() || m.healer.abandoned != nil || f.Digest != m.digestFor(msg.From) {
 		return
 	}
-	s, err := readFirst(f.Initial)
-	if err != nil || s.Lineage != f.Lineage || s.Nodes[r.Self] == nil {
+	s, err := decodeFirstState(f.Initial)
+	if err != nil || s.Lineage != f.Lineage || s.Nodes[m.Self] == nil {
 		return
 	}
-	if s.Nodes[r.Self].RaftID == 0 {
+	if s.Nodes[m.Self].RaftID == 0 {
 		return // this node was confirmed to be off when the state was made: it joins later
 	}
-	from := m.From
-	r.beginLineage(s, s.Nodes[r.Self].RaftID, 1, 1, func() {
-		r.Send(from, protocol.Message{Form: &protocol.Form{Lineage: f.Lineage, Stored: true}})
+	from := msg.From
+	m.beginLineage(s, s.Nodes[m.Self].RaftID, 1, 1, func() {
+		m.Send(from, protocol.Message{Form: &protocol.Form{Lineage: f.Lineage, Stored: true}})
 	})
 }
 
-// storedBy records that a voter has the first state. Once all have it, the first election
+// markStored records that a voter has the first state. Once all have it, the first election
 // starts without waiting for deadtime.
-func (fm *formation) storedBy(node string) {
-	r := fm.replica
+func (fm *formation) markStored(node string) {
+	m := fm.member
 	fm.stored[node] = true
-	for _, v := range fm.Founders() {
-		if v != r.Self && !fm.stored[v] {
+	for _, v := range fm.founders() {
+		if v != m.Self && !fm.stored[v] {
 			return
 		}
 	}
-	if r.Log.isFollower() {
-		r.Log.campaign()
+	if m.Log.isFollower() {
+		m.Log.campaign()
 	}
 }

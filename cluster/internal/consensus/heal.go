@@ -14,10 +14,10 @@ import (
 // healer decides which of two lineages wins when they meet. If this node's loses, the healer
 // gives it up.
 type healer struct {
-	replica   *Member
+	member    *Member
 	abandoned *abandonedLog   // a log that was given up, until the winner's snapshot is stored
 	rejoins   []clock.Instant // when this daemon has set its store aside lately
-	healing
+	Rejoin
 }
 
 // verdict is what a node does about a Hello from another lineage.
@@ -52,54 +52,54 @@ const (
 //
 // The loser sets its log aside and joins as a learner. No group is stopped before the
 // winner commits the record that takes the loser in (see keptGroups).
-func (hl *healer) meet(m *protocol.Message) {
-	r := hl.replica
+func (hl *healer) meet(msg *protocol.Message) {
+	m := hl.member
 	v := meetIgnore
-	switch h := m.Hello; {
-	case r.Log.superseded(m.Lineage) != "", !h.Lead && r.Active():
+	switch h := msg.Hello; {
+	case m.Log.superseded(msg.Lineage) != "", !h.Lead && m.Active():
 		v = meetAnswer
-	case r.Log == nil:
+	case m.Log == nil:
 	case h.Lead:
-		if !r.Active() && r.Log.SoleVoter() {
-			hl.SetRivalSeen(true)
+		if !m.Active() && m.Log.SoleVoter() {
+			hl.setRivalSeen(true)
 		}
-		v = hl.meetCoordinator(m)
-	case h.Descendant && !hl.staysWithCoordinator(m):
+		v = hl.meetCoordinator(msg)
+	case h.Descendant && !hl.staysWithCoordinator(msg):
 		v = meetYield // this store predates the fork, so neither node can use the other's vote
 	}
 	switch v {
 	case meetAnswer:
-		r.Discovery.sendHello(m.From)
+		m.discovery.sendHello(msg.From)
 	case meetYield:
-		hl.abandon(m.From)
+		hl.abandon(msg.From)
 	case meetAnswerAndYield:
-		r.Discovery.sendHello(m.From)
-		hl.abandon(m.From)
+		m.discovery.sendHello(msg.From)
+		hl.abandon(msg.From)
 	case meetStayApart:
-		r.WaitReason.explain(r.Context, "%s has another cluster's log, and the two are kept apart: "+
-			"empty the state directory of the node whose log is not wanted, to let it join the other", m.From)
+		m.waitReason.set(m.Context, "%s has another cluster's log, and the two are kept apart: "+
+			"empty the state directory of the node whose log is not wanted, to let it join the other", msg.From)
 	}
 }
 
 // meetCoordinator is the part of meet's table in which the other node is a coordinator.
-func (hl *healer) meetCoordinator(m *protocol.Message) verdict {
-	r := hl.replica
-	h := m.Hello
-	ofMany := len(r.Config().Voters()) > 2 && len(r.Log.State.Voters) > 1 && !h.Descendant
+func (hl *healer) meetCoordinator(msg *protocol.Message) verdict {
+	m := hl.member
+	h := msg.Hello
+	ofMany := len(m.Config().Voters()) > 2 && len(m.Log.State.Voters) > 1 && !h.Descendant
 	switch {
-	case h.Meet != r.ID.Lineage || h.MeetStart != r.Options.Start:
+	case h.Meet != m.identity.Lineage || h.MeetStart != m.Options.Start:
 		return meetAnswer
-	case ofMany && h.Alone && hl.sibling(m):
+	case ofMany && h.Alone && hl.isSibling(msg):
 		return meetAnswer // it forked when there were two voters, and will yield
-	case ofMany && hl.undecided():
+	case ofMany && hl.hasNoDecisions():
 		return meetAnswerAndYield
 	case ofMany:
 		return meetStayApart // three voters never fork, so that is another cluster
-	case !r.Active() && r.Follow.From != "" && hl.staysWithCoordinator(m):
+	case !m.Active() && m.Follow.From != "" && hl.staysWithCoordinator(msg):
 		return meetIgnore // the two coordinators will meet
-	case !r.Active():
+	case !m.Active():
 		return meetYield
-	case hl.losesTo(m):
+	case hl.losesTo(msg):
 		return meetAnswerAndYield
 	}
 	return meetAnswer
@@ -114,44 +114,44 @@ func (hl *healer) meetCoordinator(m *protocol.Message) verdict {
 //  3. the lineage with more forks: between two forks, two nodes confirmed its decisions;
 //  4. the node that had been coordinator for longer when they first met;
 //  5. the node that comes first in [nodes].
-func (hl *healer) losesTo(m *protocol.Message) bool {
-	r := hl.replica
-	h, alone := m.Hello, r.Log.SoleVoter()
-	if alone && h.Voters > 1 && hl.sibling(m) {
+func (hl *healer) losesTo(msg *protocol.Message) bool {
+	m := hl.member
+	h, alone := msg.Hello, m.Log.SoleVoter()
+	if alone && h.Voters > 1 && hl.isSibling(msg) {
 		return true
 	}
 	if alone != h.Alone {
 		return !alone
 	}
-	mine := r.Lead.ledAtMeeting(m.Lineage, r.Now)
+	mine := m.Lead.ledAtMeeting(msg.Lineage, m.Now)
 	theirs := h.LedFor
-	if forks := r.Log.State.Forks; forks > 0 && h.Forks > 0 && forks != h.Forks {
+	if forks := m.Log.State.Forks; forks > 0 && h.Forks > 0 && forks != h.Forks {
 		mine = int64(forks)
 		theirs = int64(h.Forks)
 	}
-	return theirs > mine || theirs == mine && h.Rank < r.Config().Rank(r.Self)
+	return theirs > mine || theirs == mine && h.Rank < m.Config().Rank(m.Self)
 }
 
 // staysWithCoordinator reports whether this node stays with its coordinator after meeting another
 // lineage. A fork of its own lineage exists because that coordinator was silent, so this
 // node follows the fork as soon as it would be free to vote.
-func (hl *healer) staysWithCoordinator(m *protocol.Message) bool {
-	r := hl.replica
-	h := m.Hello
-	if h.Descendant && m.From == r.Follow.From {
+func (hl *healer) staysWithCoordinator(msg *protocol.Message) bool {
+	m := hl.member
+	h := msg.Hello
+	if h.Descendant && msg.From == m.Follow.From {
 		return false // its own coordinator has begun that lineage
 	}
-	return r.InContact() && !(h.Descendant && r.SurelyElapsed(r.Elect.heard, r.promise()))
+	return m.InContact() && !(h.Descendant && m.SurelyElapsed(m.election.heard, m.promiseDuration()))
 }
 
-// SetRivalSeen stores whether another lineage has a coordinator. A daemon that restarts before
+// setRivalSeen stores whether another lineage has a coordinator. A daemon that restarts before
 // it has joined that lineage must not decide from its own log either.
-func (hl *healer) SetRivalSeen(seen bool) {
-	r := hl.replica
-	if r.ID.RivalSeen != seen {
-		r.ID.RivalSeen = seen
-		id := r.ID
-		r.Disk.store(protocol.Store{Identity: &id})
+func (hl *healer) setRivalSeen(seen bool) {
+	m := hl.member
+	if m.identity.RivalSeen != seen {
+		m.identity.RivalSeen = seen
+		id := m.identity
+		m.disk.store(protocol.Store{Identity: &id})
 	}
 }
 
@@ -169,52 +169,52 @@ func (l *Leadership) ledAtMeeting(lineage string, now clock.Instant) int64 {
 // raftIDRevoked rejoins after this node has lost its raft id, because it was seen with an empty
 // store or came back with an old disk. Promises made under that id no longer count.
 func (hl *healer) raftIDRevoked(by string) {
-	r := hl.replica
+	m := hl.member
 	if !hl.mayRejoin(by) {
 		return
 	}
-	r.Note(api.LevelWarn, api.NoticeRejoin, "", "", "the store of this node is no longer part of the cluster: it is kept as a backup, and this node rejoins")
-	r.restartEmpty(by)
+	m.Note(api.LevelWarn, api.NoticeRejoin, "", "", "the store of this node is no longer part of the cluster: it is kept as a backup, and this node rejoins")
+	m.restartEmpty(by)
 }
 
-// A node sets its store aside at most mostRejoins times within rejoinWindow. More would not help, and
+// A node sets its store aside at most maxRejoins times within rejoinWindow. More would not help, and
 // would push the backups that matter out of the state directory.
 const (
-	mostRejoins  = 3
+	maxRejoins   = 3
 	rejoinWindow = 10 * time.Minute
 )
 
 // mayRejoin counts a new start with an empty store, unless there have been too many.
 func (hl *healer) mayRejoin(by string) bool {
-	r := hl.replica
-	hl.rejoins = slices.DeleteFunc(hl.rejoins, func(at clock.Instant) bool { return r.Now.Longest(at) > rejoinWindow })
-	if len(hl.rejoins) >= mostRejoins {
-		r.WaitReason.explain(r.Context, "%s keeps rejecting the store of this node, which now waits before it rejoins again: compare [nodes] on both", by)
+	m := hl.member
+	hl.rejoins = slices.DeleteFunc(hl.rejoins, func(at clock.Instant) bool { return m.Now.Longest(at) > rejoinWindow })
+	if len(hl.rejoins) >= maxRejoins {
+		m.waitReason.set(m.Context, "%s keeps rejecting the store of this node, which now waits before it rejoins again: compare [nodes] on both", by)
 		return false
 	}
-	hl.rejoins = append(hl.rejoins, r.Now)
+	hl.rejoins = append(hl.rejoins, m.Now)
 	return true
 }
 
 // logDiverged rejoins after the majority has lost entries that are committed here, and has
 // replaced them. after is the last common entry.
 func (hl *healer) logDiverged(by string, after uint64) {
-	r := hl.replica
-	if r.DiskBusy() || r.Log.Ready != nil || !hl.mayRejoin(by) {
+	m := hl.member
+	if m.DiskBusy() || m.Log.ready != nil || !hl.mayRejoin(by) {
 		return // the leader will repeat the message
 	}
-	r.Note(api.LevelError, api.NoticeRejoin, "", "",
+	m.Note(api.LevelError, api.NoticeRejoin, "", "",
 		"the other nodes have lost decisions that are stored here, and %s decides without them: this node keeps its log as a backup and rejoins", by)
-	if s, err := r.Log.StateAtEnd(func(*state.State) bool { return true }); err == nil {
-		hl.begin(r.Context, s, func(n api.Notice) bool { return n.Index > after })
+	if s, err := m.Log.StateAtEnd(func(*state.State) bool { return true }); err == nil {
+		hl.begin(m.Context, s, func(n api.Notice) bool { return n.Index > after })
 	}
-	r.restartEmpty(by)
+	m.restartEmpty(by)
 }
 
-// healing is the state of a node that has given up its lineage and is not yet taken into
+// Rejoin is the state of a node that has given up its lineage and is not yet taken into
 // the winner's.
-type healing struct {
-	Pending       bool            // the winner has not decided yet about the groups that run here
+type Rejoin struct {
+	pending       bool            // the winner has not decided yet about the groups that run here
 	Overruled     bool            // it has gone on after a lost majority, and takes none of them
 	Dropped       []api.Notice    // orders that were lost with the lineage
 	OwnedAlone    map[string]bool // the groups that it owned there, if it was alone
@@ -224,15 +224,15 @@ type healing struct {
 }
 
 // Rejoining reports whether this node has given up its lineage, and has not been admitted to the winner's yet.
-func (r *Member) Rejoining() bool { return r.Heal.Pending }
+func (m *Member) Rejoining() bool { return m.healer.pending }
 
 // Rejoin returns what the winner has to know about the lineage that this node has given up. It is the zero
 // value unless this node is Rejoining.
-func (r *Member) Rejoin() healing { return r.Heal.healing }
+func (m *Member) Rejoin() Rejoin { return m.healer.Rejoin }
 
 // begin records that the lineage of s is given up, and keeps its lost orders for the winner.
-func (h *healing) begin(at *step.Context, s *state.State, lost func(api.Notice) bool) {
-	h.Pending = true
+func (h *Rejoin) begin(at *step.Context, s *state.State, lost func(api.Notice) bool) {
+	h.pending = true
 	h.abandonedAt = at.Awake
 	h.abandonedWall = at.Now.Wall
 	for _, n := range s.History {
@@ -242,36 +242,36 @@ func (h *healing) begin(at *step.Context, s *state.State, lost func(api.Notice) 
 	}
 }
 
-// Joined is called when the log has taken this daemon in.
-func (hl *healer) Joined() { hl.healing = healing{} }
+// finishRejoin is called when the log has taken this daemon in.
+func (hl *healer) finishRejoin() { hl.Rejoin = Rejoin{} }
 
 // abandon gives up this node's lineage for that of another node. Its groups keep running.
 func (hl *healer) abandon(to string) {
-	r := hl.replica
-	if r.DiskBusy() || r.Log.Ready != nil {
+	m := hl.member
+	if m.DiskBusy() || m.Log.ready != nil {
 		return // the two will meet again in a moment
 	}
-	r.Note(api.LevelWarn, api.NoticeHeal, "", "", "%s decides for the cluster: this node keeps its own log as a backup and follows", to)
-	if r.Log.State.IsVoter(r.Log.ID) { // a lineage can continue without a learner
-		hl.Lineage = r.ID.Lineage
+	m.Note(api.LevelWarn, api.NoticeHeal, "", "", "%s decides for the cluster: this node keeps its own log as a backup and follows", to)
+	if m.Log.State.IsVoter(m.Log.ID) { // a lineage can continue without a learner
+		hl.Lineage = m.identity.Lineage
 	}
-	forked := r.Log.State.ForkTimestamp()
-	hl.begin(r.Context, r.Log.State, func(n api.Notice) bool { return n.Timestamp >= forked })
+	forked := m.Log.State.ForkTimestamp()
+	hl.begin(m.Context, m.Log.State, func(n api.Notice) bool { return n.Timestamp >= forked })
 	hl.OwnedAlone = map[string]bool{}
-	for name, g := range r.Log.State.Groups {
-		hl.OwnedAlone[name] = g.Owner == r.Self && r.Log.Alone()
+	for name, g := range m.Log.State.Groups {
+		hl.OwnedAlone[name] = g.Owner == m.Self && m.Log.Alone()
 	}
 	// The store keeps the old log until the winner's snapshot arrives, so nothing is lost if
 	// the winner dies first.
-	hl.abandoned = &abandonedLog{log: r.Log, id: r.ID, to: to, at: r.Now, heard: r.HeardInLineage, led: r.Active()}
-	r.dropLineage()
-	r.Discovery.sendHello(to)
+	hl.abandoned = &abandonedLog{log: m.Log, id: m.identity, to: to, at: m.Now, heard: m.heardInLineage, led: m.Active()}
+	m.dropLineage()
+	m.discovery.sendHello(to)
 }
 
 // overruledBy gives up this node's lineage for one that has gone on after a lost majority.
 func (hl *healer) overruledBy(survivor string) {
 	hl.abandon(survivor)
-	hl.Overruled = hl.replica.Log == nil
+	hl.Overruled = hl.member.Log == nil
 }
 
 // abandonedLog is a lineage that this node has given up but still has stored.
@@ -280,36 +280,36 @@ type abandonedLog struct {
 	id    protocol.Identity
 	to    string // the winner
 	at    clock.Instant
-	heard map[string]clock.Instant // replica.HeardInLineage
+	heard map[string]clock.Instant // member.heardInLineage
 	led   bool                     // this node was its coordinator
 }
 
-// replaced is called when the store has the winner's log. From then on resumeAbandoned is impossible.
-func (hl *healer) replaced() { hl.abandoned = nil }
+// forgetAbandoned is called when the store has the winner's log. From then on resumeAbandoned is impossible.
+func (hl *healer) forgetAbandoned() { hl.abandoned = nil }
 
 // resumeAbandoned returns to the lineage that was abandoned, if the winner falls silent before this
 // node has joined.
 func (hl *healer) resumeAbandoned() {
-	r := hl.replica
+	m := hl.member
 	l := hl.abandoned
-	if l == nil || r.DiskBusy() || r.Log != nil && r.Log.Ready != nil {
+	if l == nil || m.DiskBusy() || m.Log != nil && m.Log.ready != nil {
 		return
 	}
 	heard := l.at
-	if h := r.Heard[l.to]; h.Boot > heard.Boot {
+	if h := m.heard[l.to]; h.Boot > heard.Boot {
 		heard = h
 	}
-	if !r.SurelyElapsed(heard, r.Deadtime()) {
+	if !m.SurelyElapsed(heard, m.Deadtime()) {
 		return
 	}
-	r.Note(api.LevelWarn, api.NoticeHeal, "", "", "%s fell silent before this node had joined: this node goes back to its own log", l.to)
-	r.Log = l.log
-	r.ID = l.id
-	r.HeardInLineage = l.heard
+	m.Note(api.LevelWarn, api.NoticeHeal, "", "", "%s fell silent before this node had joined: this node goes back to its own log", l.to)
+	m.Log = l.log
+	m.identity = l.id
+	m.heardInLineage = l.heard
 	hl.abandoned = nil
-	hl.healing = healing{}
-	r.unfollow()
-	r.Elect.logResumed()
-	r.Invalidate()
-	r.Observer.Opened()
+	hl.Rejoin = Rejoin{}
+	m.unfollow()
+	m.election.logResumed()
+	m.Invalidate()
+	m.observer.Opened()
 }

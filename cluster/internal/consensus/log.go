@@ -8,67 +8,67 @@ import (
 	"haven/internal/clock"
 )
 
-// KeepCommit stores the commit index now and then. Safety does not depend on it, but a daemon
+// StoreCommitIndex stores the commit index now and then. Safety does not depend on it, but a daemon
 // that restarts without contact needs it to know its grants.
-func (r *Member) KeepCommit() {
-	l := r.Log
-	if l.Ready == nil && l.Committed() > l.commit {
-		r.Disk.store(protocol.Store{HardState: l.HardState()})
+func (m *Member) StoreCommitIndex() {
+	l := m.Log
+	if l.ready == nil && l.Committed() > l.commit {
+		m.disk.store(protocol.Store{HardState: l.hardStateToStore()})
 	}
 }
 
 // Propose offers a record to the log. The proposal may be lost, so the caller must retry until
 // the record is applied.
-func (r *Member) Propose(records ...state.Record) bool {
-	entry := state.Entry{Timestamp: r.Now.Wall, Records: records}
-	return r.Log.Propose(entry.Marshal())
+func (m *Member) Propose(records ...state.Record) bool {
+	entry := state.Entry{Timestamp: m.Now.Wall, Records: records}
+	return m.Log.propose(entry.Marshal())
 }
 
 // ProposeEmpty appends an empty entry and sends it to the followers, unless raft is waiting for a write.
-func (r *Member) ProposeEmpty() {
-	if r.Log.Ready == nil {
-		r.Log.Propose(nil)
-		r.ProcessReady()
+func (m *Member) ProposeEmpty() {
+	if m.Log.ready == nil {
+		m.Log.propose(nil)
+		m.ProcessReady()
 	}
 }
 
 // StoreSaved resumes the work that waited for a Store.
-func (r *Member) StoreSaved(seq uint64) {
-	r.Disk.saved = seq
-	r.Disk.begun = r.Now
-	r.WatchDisk()
-	if f := r.Disk.stores[seq]; f != nil {
-		delete(r.Disk.stores, seq)
+func (m *Member) StoreSaved(seq uint64) {
+	m.disk.saved = seq
+	m.disk.waitingSince = m.Now
+	m.watchDisk()
+	if f := m.disk.callbacks[seq]; f != nil {
+		delete(m.disk.callbacks, seq)
 		f()
-		r.Stale = true // decisions and reports have waited for it
+		m.Stale = true // decisions and reports have waited for it
 	}
-	if l := r.Log; l != nil && l.Ready != nil && l.seq == seq {
-		rd := l.Ready
-		l.Ready = nil
-		r.finishReady(rd)
+	if l := m.Log; l != nil && l.ready != nil && l.seq == seq {
+		rd := l.ready
+		l.ready = nil
+		m.finishReady(rd)
 	}
-	r.acknowledge()
+	m.sendWithheldAck()
 }
 
 // beginLineage stores a first or forked state, opens the log on it, and calls then.
-func (r *Member) beginLineage(s *state.State, id, index, term uint64, then func()) {
-	r.ID = protocol.Identity{Format: protocol.StoreFormat, Node: r.Self, Lineage: s.Lineage, Parent: s.Parent, RaftID: id}
-	r.endLead()
+func (m *Member) beginLineage(s *state.State, id, index, term uint64, then func()) {
+	m.identity = protocol.Identity{Format: protocol.StoreFormat, Node: m.Self, Lineage: s.Lineage, Parent: s.Parent, RaftID: id}
+	m.endLead()
 	var failures map[uint64]clock.Instant
-	if r.Log != nil {
-		failures = r.Log.Failures
+	if m.Log != nil {
+		failures = m.Log.failureTimes
 	}
-	r.Log = nil
-	r.Invalidate()
-	r.unfollow()
-	r.Elect.lineageBegins()
-	first := firstStored(r.ID, s, index, term)
-	r.Disk.After(protocol.Store{Reset: true, Identity: &first.Identity, Snapshot: first.Snapshot, HardState: first.HardState}, func() {
-		r.openLog(&first)
-		if r.Log == nil {
+	m.Log = nil
+	m.Invalidate()
+	m.unfollow()
+	m.election.lineageBegins()
+	first := firstStored(m.identity, s, index, term)
+	m.disk.storeThen(protocol.Store{Reset: true, Identity: &first.Identity, Snapshot: first.Snapshot, HardState: first.HardState}, func() {
+		m.openLog(&first)
+		if m.Log == nil {
 			return
 		}
-		maps.Copy(r.Log.Failures, failures)
+		maps.Copy(m.Log.failureTimes, failures)
 		if then != nil {
 			then()
 		}
@@ -76,39 +76,39 @@ func (r *Member) beginLineage(s *state.State, id, index, term uint64, then func(
 }
 
 // openLog switches to another log. An unreadable one is fatal.
-func (r *Member) openLog(st *protocol.Stored) {
+func (m *Member) openLog(st *protocol.Stored) {
 	l, err := openRaftLog(st)
 	if err != nil {
-		r.Fatal(err.Error())
+		m.Fatal(err.Error())
 		return
 	}
-	r.Log = l
-	r.Elect.logOpened()
-	r.Invalidate()
-	r.HeardInLineage = map[string]clock.Instant{}
-	r.Observer.Opened()
+	m.Log = l
+	m.election.logOpened()
+	m.Invalidate()
+	m.heardInLineage = map[string]clock.Instant{}
+	m.observer.Opened()
 }
 
 // restartEmpty keeps the store as a backup, empties it, and sends a Hello to rejoin.
-func (r *Member) restartEmpty(to string) {
-	r.dropLineage()
-	id := r.ID
-	r.Disk.After(protocol.Store{Aside: true, Reset: true, Identity: &id}, func() {
-		r.Discovery.sendHello(to)
+func (m *Member) restartEmpty(to string) {
+	m.dropLineage()
+	id := m.identity
+	m.disk.storeThen(protocol.Store{Aside: true, Reset: true, Identity: &id}, func() {
+		m.discovery.sendHello(to)
 	})
 }
 
 // dropLineage drops the log and the lineage from memory. The store is unchanged.
-func (r *Member) dropLineage() {
-	r.Observer.LineageAbandoned()
-	r.endLead()
-	if r.Log.HasState() && !r.Log.Pristine() {
-		r.Former = r.Log.State
-		r.formerID = r.ID.RaftID
+func (m *Member) dropLineage() {
+	m.observer.LineageAbandoned()
+	m.endLead()
+	if m.Log.HasState() && !m.Log.Pristine() {
+		m.former = m.Log.State
+		m.formerID = m.identity.RaftID
 	}
-	r.Log = nil
-	r.View = nil
-	r.unfollow()
-	r.ID = protocol.Identity{Format: protocol.StoreFormat, Node: r.Self}
-	r.Invalidate()
+	m.Log = nil
+	m.View = nil
+	m.unfollow()
+	m.identity = protocol.Identity{Format: protocol.StoreFormat, Node: m.Self}
+	m.Invalidate()
 }

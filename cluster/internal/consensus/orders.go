@@ -21,7 +21,7 @@ func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 	}
 	switch o.Verb {
 	case api.OrderConfig:
-		if i := slices.IndexFunc(l.State.Refused, func(r api.Refusal) bool { return r.ID == o.ID }); i >= 0 {
+		if i := slices.IndexFunc(l.State.Refused, func(m api.Refusal) bool { return m.ID == o.ID }); i >= 0 {
 			refusal := l.State.Refused[i].Result
 			return &refusal
 		}
@@ -35,7 +35,7 @@ func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 			return res
 		}
 		res.Unchanged = s.ChangedNothing(o.ID)
-		res.Text = serverDone(o, res.Unchanged)
+		res.Text = serverOrderReply(o, res.Unchanged)
 	}
 	if res.Alone {
 		res.Warn(StoredHere)

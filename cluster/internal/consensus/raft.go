@@ -21,8 +21,8 @@ const maxAppend = 1 << 20
 // a burst of them would delay the beats on a slow link. Further entries wait, and go as one long message.
 const maxInflight = 16
 
-// nobody is a raft id that no node has.
-const nobody = 1 << 62
+// unusedID is a raft id that no node has.
+const unusedID = 1 << 62
 
 // Log is this node's copy of the cluster's log: raft's RawNode, its stored entries, and
 // the state after the applied ones.
@@ -37,21 +37,21 @@ type Log struct {
 	State   *state.State
 	routes  map[uint64]string // senders by raft id, for a learner that has no state yet
 
-	Ready         *raft.Ready // being stored
+	ready         *raft.Ready // being stored
 	seq           uint64      // the Store that carries it
 	snapshotIndex uint64      // index of the stored snapshot
 	sinceSnapshot uint64      // entries, and records in batches, applied since then
 	commit        uint64      // newest commit index that is stored
 	withheldAck   *pb.Message // the newest acknowledgement that waits for a disk that is behind
 
-	Failures map[uint64]clock.Instant // when each failure entry was applied here, so a new coordinator can expire it on time
+	failureTimes map[uint64]clock.Instant // when each failure entry was applied here, so a new coordinator can expire it on time
 }
 
 // openRaftLog rebuilds the log from what is stored.
 func openRaftLog(st *protocol.Stored) (*Log, error) {
 	l := &Log{
 		mem: raft.NewMemoryStorage(), ID: st.Identity.RaftID, routes: map[uint64]string{},
-		Failures: map[uint64]clock.Instant{}, State: &state.State{Nodes: map[string]*state.Node{}, Groups: map[string]*state.Group{}},
+		failureTimes: map[uint64]clock.Instant{}, State: &state.State{Nodes: map[string]*state.Node{}, Groups: map[string]*state.Group{}},
 	}
 	if len(st.Snapshot) > 0 {
 		snap := new(pb.Snapshot)
@@ -170,9 +170,9 @@ func (l *Log) Last() uint64 {
 	return i
 }
 
-// FirstOwnApplied reports whether an entry of the term has been applied here. The term's
+// hasAppliedTerm reports whether an entry of the term has been applied here. The term's
 // leader then knows all earlier decisions.
-func (l *Log) FirstOwnApplied(term uint64) bool {
+func (l *Log) hasAppliedTerm(term uint64) bool {
 	t, err := l.mem.Term(l.Applied)
 	return err == nil && t == term
 }
@@ -186,12 +186,12 @@ func (l *Log) isCandidate() bool { return l.raw.BasicStatus().RaftState == raft.
 // Term returns the newest term that this node has heard of.
 func (l *Log) Term() uint64 { return l.raw.BasicStatus().HardState.GetTerm() }
 
-// follows reports whether raft knows a leader.
-func (l *Log) follows() bool { return l.raw.BasicStatus().Lead != raft.None }
+// hasLeader reports whether raft knows a leader.
+func (l *Log) hasLeader() bool { return l.raw.BasicStatus().Lead != raft.None }
 
 // Leader is the node that raft believes to lead, if it is known.
 func (l *Log) Leader() string {
-	if !l.follows() {
+	if !l.hasLeader() {
 		return ""
 	}
 	return l.State.NodeByID(l.raw.BasicStatus().Lead)
@@ -200,8 +200,8 @@ func (l *Log) Leader() string {
 // Committed is the newest entry that raft knows to be stored by a majority.
 func (l *Log) Committed() uint64 { return l.raw.BasicStatus().HardState.GetCommit() }
 
-// Propose offers an entry. It is lost together with the leadership.
-func (l *Log) Propose(data []byte) bool { return l.raw.Propose(data) == nil }
+// propose offers an entry. It is lost together with the leadership.
+func (l *Log) propose(data []byte) bool { return l.raw.Propose(data) == nil }
 
 // Tick makes a leader send its heartbeats.
 func (l *Log) Tick() { l.raw.Tick() }
@@ -237,8 +237,8 @@ func (l *Log) Match(id uint64) (index uint64) {
 // SoleVoter reports whether this node alone makes decisions.
 func (l *Log) SoleVoter() bool { return len(l.State.Voters) == 1 && l.State.Voters[0] == l.ID }
 
-// HardState returns raft's term, vote and commit index for a Store, and counts that index as stored.
-func (l *Log) HardState() []byte {
+// hardStateToStore returns raft's term, vote and commit index for a Store, and counts that index as stored.
+func (l *Log) hardStateToStore() []byte {
 	hs, _, err := l.mem.InitialState()
 	if err != nil {
 		panic("cluster: log in memory has a hard state: " + err.Error())
@@ -247,8 +247,8 @@ func (l *Log) HardState() []byte {
 	return MustMarshal(hs)
 }
 
-func MustMarshal(m proto.Message) []byte {
-	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+func MustMarshal(msg proto.Message) []byte {
+	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(msg)
 	if err != nil {
 		panic("cluster: raft's own data is always marshallable: " + err.Error())
 	}

@@ -30,19 +30,19 @@ type incoming struct {
 	kind raftKind
 }
 
-// read decodes a raft message. ok is false if it is invalid, or uses an outdated id of the
+// decode decodes a raft message. ok is false if it is invalid, or uses an outdated id of the
 // sender or the receiver.
-func (l *Log) read(m *protocol.Message) (in incoming, ok bool) {
+func (l *Log) decode(msg *protocol.Message) (in incoming, ok bool) {
 	in.Message = new(pb.Message)
-	if err := proto.Unmarshal(m.Raft, in.Message); err != nil || in.GetTo() != l.ID || in.GetFrom() == 0 {
+	if err := proto.Unmarshal(msg.Raft, in.Message); err != nil || in.GetTo() != l.ID || in.GetFrom() == 0 {
 		return in, false
 	}
-	if known := l.State.NodeByID(in.GetFrom()); known != "" && known != m.From || in.GetFrom() == nobody {
+	if known := l.State.NodeByID(in.GetFrom()); known != "" && known != msg.From || in.GetFrom() == unusedID {
 		return in, false
 	}
-	if l.routes[in.GetFrom()] != m.From { // one for each sender, however many ids it makes up
-		maps.DeleteFunc(l.routes, func(_ uint64, node string) bool { return node == m.From })
-		l.routes[in.GetFrom()] = m.From
+	if l.routes[in.GetFrom()] != msg.From { // one for each sender, however many ids it makes up
+		maps.DeleteFunc(l.routes, func(_ uint64, node string) bool { return node == msg.From })
+		l.routes[in.GetFrom()] = msg.From
 	}
 	switch in.GetType() {
 	case pb.MsgAppResp:
@@ -85,16 +85,16 @@ func (in incoming) candidate(l *Log) api.Position {
 	return api.Position{in.GetLogTerm(), in.GetIndex()}
 }
 
-// askForLost turns a heartbeat that commits entries this node has lost into an append,
+// probeIfEntriesLost turns a heartbeat that commits entries this node has lost into an append,
 // because raft would panic. The rejection shows the leader where this log ends.
-func (l *Log) askForLost(in incoming) {
+func (l *Log) probeIfEntriesLost(in incoming) {
 	if in.GetType() == pb.MsgHeartbeat && in.GetCommit() > l.Last() {
 		in.Type, in.Index, in.LogTerm = pb.MsgApp.Enum(), new(in.GetCommit()), new(in.GetTerm())
 	}
 }
 
-// lostBy reports whether a follower has lost entries that it acknowledged.
-func (l *Log) lostBy(in incoming) bool {
+// followerLostEntries reports whether a follower has lost entries that it acknowledged.
+func (l *Log) followerLostEntries(in incoming) bool {
 	return in.GetReject() && in.GetRejectHint() < l.Match(in.GetFrom())
 }
 
@@ -109,7 +109,7 @@ func (l *Log) resetProgress(id uint64) {
 	for _, c := range []struct {
 		to RoleChange
 		id uint64
-	}{{ToVoter, nobody}, {ToRemoved, id}, {back, id}, {ToRemoved, nobody}} {
+	}{{ToVoter, unusedID}, {ToRemoved, id}, {back, id}, {ToRemoved, unusedID}} {
 		l.raw.ApplyConfChange(&pb.ConfChange{Type: c.to.Enum(), NodeId: new(c.id)})
 	}
 }

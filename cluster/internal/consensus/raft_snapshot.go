@@ -56,8 +56,8 @@ func firstStored(id protocol.Identity, s *state.State, index, term uint64) proto
 		HardState: MustMarshal(&pb.HardState{Term: proto.Uint64(term), Commit: proto.Uint64(index), Vote: proto.Uint64(vote)})}
 }
 
-// readFirst decodes the first state of a lineage from a Form.
-func readFirst(data []byte) (*state.State, error) {
+// decodeFirstState decodes the first state of a lineage from a Form.
+func decodeFirstState(data []byte) (*state.State, error) {
 	snap := new(pb.Snapshot)
 	if err := proto.Unmarshal(data, snap); err != nil {
 		return nil, fmt.Errorf("read the first state: %w", err)
@@ -96,10 +96,10 @@ func (l *Log) restore(snap *pb.Snapshot) error {
 	return nil
 }
 
-// snapshot keeps the stored log short.
-func (r *Member) snapshot() {
-	l := r.Log
-	every := r.SnapshotEvery()
+// compactLog keeps the stored log short.
+func (m *Member) compactLog() {
+	l := m.Log
+	every := m.SnapshotEvery()
 	if l.OfWitness() {
 		return // it gets its snapshots in briefs
 	}
@@ -120,19 +120,19 @@ func (r *Member) snapshot() {
 	l.snapshotIndex = l.Applied
 	l.sinceSnapshot = 0
 	if l.mem.Compact(keep) == nil {
-		r.Disk.store(protocol.Store{Snapshot: MustMarshal(snap), HardState: l.HardState(), Compact: l.Applied})
+		m.disk.store(protocol.Store{Snapshot: MustMarshal(snap), HardState: l.hardStateToStore(), Compact: l.Applied})
 	}
 }
 
-func (r *Member) SnapshotEvery() uint64 { return cmp.Or(r.Options.SnapshotEvery, snapshotEvery) }
+func (m *Member) SnapshotEvery() uint64 { return cmp.Or(m.Options.SnapshotEvery, snapshotEvery) }
 
-// storeBrief stores the state of a witness as its snapshot, and drops the entries up to compact.
-func (r *Member) storeBrief(compact uint64) {
-	l := r.Log
+// storePublicState stores the state of a witness as its snapshot, and drops the entries up to compact.
+func (m *Member) storePublicState(compact uint64) {
+	l := m.Log
 	at := l.position(l.snapshotIndex)
-	st := protocol.Store{Snapshot: MustMarshal(MakeSnapshot(at.Index, at.Term, l.State)), HardState: l.HardState(), Compact: compact}
-	r.Disk.After(st, func() { r.Observer.ContactNow(true) })
+	st := protocol.Store{Snapshot: MustMarshal(MakeSnapshot(at.Index, at.Term, l.State)), HardState: l.hardStateToStore(), Compact: compact}
+	m.disk.storeThen(st, func() { m.observer.ContactNow(true) })
 }
 
 // restoring reports whether a snapshot is on its way to the disk.
-func (l *Log) restoring() bool { return l.Ready != nil && !raft.IsEmptySnap(l.Ready.Snapshot) }
+func (l *Log) restoring() bool { return l.ready != nil && !raft.IsEmptySnap(l.ready.Snapshot) }

@@ -23,18 +23,18 @@ const (
 
 // ProposeChange offers a change of one voter. raft refuses a second one while
 // the first is not applied.
-func (r *Member) ProposeChange(to RoleChange, id uint64, node, why string) bool {
-	ctx, err := json.Marshal(ChangeContext{Node: node, Why: why, Timestamp: r.Now.Wall})
+func (m *Member) ProposeChange(to RoleChange, id uint64, node, why string) bool {
+	ctx, err := json.Marshal(ChangeContext{Node: node, Reason: why, Timestamp: m.Now.Wall})
 	if err != nil {
 		panic("cluster: a change is always marshallable: " + err.Error())
 	}
-	return r.Log.raw.ProposeConfChange(&pb.ConfChange{Type: to.Enum(), NodeId: proto.Uint64(id), Context: ctx}) == nil
+	return m.Log.raw.ProposeConfChange(&pb.ConfChange{Type: to.Enum(), NodeId: proto.Uint64(id), Context: ctx}) == nil
 }
 
 // ChangeContext is the context of a raft ConfChange.
 type ChangeContext struct {
 	Node      string `json:"n"`
-	Why       string `json:"y"`
+	Reason    string `json:"y"`
 	Timestamp int64  `json:"w"`
 }
 

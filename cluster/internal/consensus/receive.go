@@ -11,78 +11,78 @@ import (
 //
 // Messages of another lineage never reach raft or the coordinator: two lineages can agree in term and
 // index and still say different things.
-func (r *Member) Receive(m *protocol.Message) (forCaller *protocol.Message, late bool) {
-	m = r.trustedPart(m)
-	if m == nil {
+func (m *Member) Receive(msg *protocol.Message) (forCaller *protocol.Message, late bool) {
+	msg = m.trustedPart(msg)
+	if msg == nil {
 		return nil, false
 	}
-	ok, late := r.Admit(m)
+	ok, late := m.admit(msg)
 	if !ok {
 		return nil, false
 	}
 
-	handled := r.receiveFromAnyLineage(m)
+	handled := m.receiveFromAnyLineage(msg)
 	if !late {
-		r.LearnTiming(m)
+		m.learnTiming(msg)
 	}
 	if handled {
 		return nil, late
 	}
-	if m.Refusal != nil && (m.Lineage == r.ID.Lineage || m.Refusal.Result.Recovered) {
-		return m, late
+	if msg.Refusal != nil && (msg.Lineage == m.identity.Lineage || msg.Refusal.Result.Recovered) {
+		return msg, late
 	}
 
-	if r.Log == nil || m.Lineage != r.ID.Lineage {
+	if m.Log == nil || msg.Lineage != m.identity.Lineage {
 		if !late { // a recording, if replayed, would make a dead node seem about to join
-			r.Discovery.AnswerOutsider(m)
+			m.discovery.answerOutsider(msg)
 		}
 		return nil, late
 	}
 	if !late {
-		r.HeardInLineage[m.From] = r.Now
-		r.ServingTimes.NoteTogether(m)
-		r.Discovery.Forget(m.From)
+		m.heardInLineage[msg.From] = m.Now
+		m.servingTimes.noteTogether(msg)
+		m.discovery.forget(msg.From)
 	}
-	if r.receiveInLineage(m, late) {
+	if m.receiveInLineage(msg, late) {
 		return nil, late
 	}
-	return m, late
+	return msg, late
 }
 
 // trustedPart returns as much of a message as its sender is entitled to say to this node, or nil.
-func (r *Member) trustedPart(m *protocol.Message) *protocol.Message {
-	if m.To != "" && m.To != r.Self {
+func (m *Member) trustedPart(msg *protocol.Message) *protocol.Message {
+	if msg.To != "" && msg.To != m.Self {
 		return nil
 	}
-	if r.Removed() {
+	if m.Removed() {
 		return nil
 	}
-	if r.Removal.Answers(m) {
+	if m.removal.rejectRemoved(msg) {
 		return nil
 	}
-	if r.IsWitness(m.From) {
-		return r.FromWitness(m)
+	if m.IsWitness(msg.From) {
+		return m.filterWitnessMessage(msg)
 	}
-	if m.Untrusted {
+	if msg.Untrusted {
 		return nil // a node has had that witness's name since the message arrived
 	}
-	return m
+	return msg
 }
 
-// receiveFromAnyLineage handles the kinds of messages that cross lineages, and reports whether m is one.
-func (r *Member) receiveFromAnyLineage(m *protocol.Message) bool {
+// receiveFromAnyLineage handles the kinds of messages that cross lineages, and reports whether msg is one.
+func (m *Member) receiveFromAnyLineage(msg *protocol.Message) bool {
 	switch {
-	case m.Hello != nil:
-		r.Discovery.HelloFrom(m)
-	case m.Form != nil:
-		r.Formation.FormFrom(m)
-	case m.Welcome != nil:
-		r.Discovery.WelcomeFrom(m)
-	case m.Introduction != nil:
-		r.Roster.IntroducedBy(m)
-	case m.Removal != nil:
-		if r.Removal.Accept(m) {
-			r.Observer.Removed()
+	case msg.Hello != nil:
+		m.discovery.handleHello(msg)
+	case msg.Form != nil:
+		m.formation.handleForm(msg)
+	case msg.Welcome != nil:
+		m.discovery.handleWelcome(msg)
+	case msg.Introduction != nil:
+		m.roster.handleIntroduction(msg)
+	case msg.Removal != nil:
+		if m.removal.accept(msg) {
+			m.observer.Removed()
 		}
 	default:
 		return false
@@ -91,20 +91,20 @@ func (r *Member) receiveFromAnyLineage(m *protocol.Message) bool {
 }
 
 // receiveInLineage handles the kinds of messages that count only within a lineage. It reports whether
-// nothing is left to do for m.
-func (r *Member) receiveInLineage(m *protocol.Message, late bool) bool {
+// nothing is left to do for msg.
+func (m *Member) receiveInLineage(msg *protocol.Message, late bool) bool {
 	switch {
-	case m.Handover != nil:
-		r.TakeHandover(m)
-	case m.PublicState != nil:
-		r.Briefed(m, late)
-	case m.Raft != nil:
-		r.Elect.StepRaft(m, late)
-	case m.Heartbeat != nil:
-		needsAnswer := r.BeatFrom(m, late)
+	case msg.Handover != nil:
+		m.handleHandover(msg)
+	case msg.PublicState != nil:
+		m.handlePublicState(msg, late)
+	case msg.Raft != nil:
+		m.election.stepRaft(msg, late)
+	case msg.Heartbeat != nil:
+		needsAnswer := m.handleHeartbeat(msg, late)
 		return !needsAnswer
-	case m.Leave != nil:
-		r.Elect.ByeFrom(m)
+	case msg.Leave != nil:
+		m.election.handleLeave(msg)
 	default:
 		return false
 	}
@@ -112,7 +112,7 @@ func (r *Member) receiveInLineage(m *protocol.Message, late bool) bool {
 }
 
 // LastHeard returns when this daemon last heard a node, in any lineage, and whether it ever has.
-func (r *Member) LastHeard(node string) (at clock.Instant, ever bool) {
-	at, ever = r.Heard[node]
+func (m *Member) LastHeard(node string) (at clock.Instant, ever bool) {
+	at, ever = m.heard[node]
 	return at, ever
 }

@@ -18,7 +18,7 @@ import (
 
 // recovery collects an operator's confirmations while there is no coordinator.
 type recovery struct {
-	replica   *Member
+	member    *Member
 	hellos    map[string]LastHello // by node; unlike in discovery, the messages of an election do not drop them
 	confirmed map[string]confirmation
 }
@@ -29,39 +29,39 @@ type confirmation struct {
 	empty bool // the node was heard, with an empty store
 }
 
-// confirmationLasts is how long a confirmation waits for the others. The machine may be switched on
+// confirmationTimeout is how long a confirmation waits for the others. The machine may be switched on
 // where this node cannot hear it.
-const confirmationLasts = 10 * time.Minute
+const confirmationTimeout = 10 * time.Minute
 
 // unseenIDs is more raft ids than a lost majority can have given out. None may be given twice (replacement.go).
 const unseenIDs = 10000
 
 func (rc *recovery) noteHello(node string, h LastHello) { rc.hellos[node] = h }
 
-// lonely returns the Hello of a node that has no coordinator either.
-func (rc *recovery) lonely(node string) (LastHello, bool) {
+// leaderlessHello returns the Hello of a node that has no coordinator either.
+func (rc *recovery) leaderlessHello(node string) (LastHello, bool) {
 	h, ok := rc.hellos[node]
-	return h, ok && !h.Hello.Lead && rc.replica.Now.Longest(h.at) <= rc.replica.Deadtime()
+	return h, ok && !h.Hello.Lead && rc.member.Now.Longest(h.at) <= rc.member.Deadtime()
 }
 
-// IsEmpty reports whether a node is up, and has no store.
-func (rc *recovery) IsEmpty(node string) bool {
-	h, ok := rc.lonely(node)
+// isEmpty reports whether a node is up, and has no store.
+func (rc *recovery) isEmpty(node string) bool {
+	h, ok := rc.leaderlessHello(node)
 	return ok && h.Hello.Empty
 }
 
 // survives reports whether a node is up, and has a store.
-func (rc *recovery) survives(node string) bool { return rc.replica.Hears(node) && !rc.IsEmpty(node) }
+func (rc *recovery) survives(node string) bool { return rc.member.Hears(node) && !rc.isEmpty(node) }
 
-// LostVoters returns the voters that are not heard or have an empty store, if the others are no
+// lostVoters returns the voters that are not heard or have an empty store, if the others are no
 // majority. That includes those whose vote was taken: they may have got it back since.
-func (rc *recovery) LostVoters() (lost []string) {
-	r := rc.replica
-	if !r.Log.HasState() {
+func (rc *recovery) lostVoters() (lost []string) {
+	m := rc.member
+	if !m.Log.HasState() {
 		return nil
 	}
-	s, left := r.Log.State, 0
-	for _, n := range r.Nodes() {
+	s, left := m.Log.State, 0
+	for _, n := range m.Nodes() {
 		votes := s.Nodes[n.Name] != nil && s.IsVoter(s.Nodes[n.Name].RaftID)
 		switch survives := rc.survives(n.Name); {
 		case survives && votes:
@@ -78,35 +78,35 @@ func (rc *recovery) LostVoters() (lost []string) {
 
 // AwaitedVoters returns the voters that an operator has to confirm as lost before this node can continue.
 // There are none if this is one of two nodes and the other is silent: two_node applies then.
-func (r *Member) AwaitedVoters() []string {
-	rc := &r.Recovery
-	if r.isOneOfTwoVoters() && !slices.ContainsFunc(r.QuorumConfig().Voters(), rc.IsEmpty) {
+func (m *Member) AwaitedVoters() []string {
+	rc := &m.recovery
+	if m.isOneOfTwoVoters() && !slices.ContainsFunc(m.QuorumConfig().Voters(), rc.isEmpty) {
 		return nil
 	}
-	return rc.LostVoters()
+	return rc.lostVoters()
 }
 
 // isDue reports whether only an operator can help: the majority is lost, this daemon has listened
 // long enough to know, and no node that it hears has a coordinator.
 func (rc *recovery) isDue() bool {
-	r := rc.replica
-	return r.SurelyElapsed(r.Started, r.Deadtime()) && len(rc.LostVoters()) > 0 && !r.Twins.mayBeDisplaced() &&
-		!slices.ContainsFunc(r.OtherNodes(), func(n string) bool { _, ok := rc.lonely(n); return r.Hears(n) && !ok })
+	m := rc.member
+	return m.SurelyElapsed(m.Started, m.Deadtime()) && len(rc.lostVoters()) > 0 && !m.duplicates.mayBeDisplaced() &&
+		!slices.ContainsFunc(m.OtherNodes(), func(n string) bool { _, ok := rc.leaderlessHello(n); return m.Hears(n) && !ok })
 }
 
-// best returns the survivor that goes on: the one with the newest log, then a voter, then by rank. All
+// bestSurvivor returns the survivor that goes on: the one with the newest log, then a voter, then by rank. All
 // survivors choose the same one. A witness is never chosen, so the result may be "".
-func (rc *recovery) best() (best string) {
-	r := rc.replica
-	cfg := r.Config()
+func (rc *recovery) bestSurvivor() (best string) {
+	m := rc.member
+	cfg := m.Config()
 	var end api.Position
 	votes := -1
 	for _, n := range cfg.Nodes {
-		own := r.Log.end()
-		if n.Name != r.Self {
-			h, ok := rc.lonely(n.Name)
+		own := m.Log.end()
+		if n.Name != m.Self {
+			h, ok := rc.leaderlessHello(n.Name)
 			own = h.Hello.End()
-			if !ok || h.Lineage != r.ID.Lineage || own.Index == 0 {
+			if !ok || h.Lineage != m.identity.Lineage || own.Index == 0 {
 				continue
 			}
 		}
@@ -121,94 +121,94 @@ func (rc *recovery) best() (best string) {
 
 // confirm takes the operator's word for a node, and returns the lost voters for which it is missing.
 func (rc *recovery) confirm(node string) (missing []string) {
-	rc.confirmed[node] = confirmation{at: rc.replica.Now, empty: rc.IsEmpty(node)}
-	return slices.DeleteFunc(rc.LostVoters(), rc.isConfirmed)
+	rc.confirmed[node] = confirmation{at: rc.member.Now, empty: rc.isEmpty(node)}
+	return slices.DeleteFunc(rc.lostVoters(), rc.isConfirmed)
 }
 
 // isConfirmed reports whether the word for a node still holds. It ends when a node that was off is heard.
 func (rc *recovery) isConfirmed(node string) bool {
-	r := rc.replica
+	m := rc.member
 	c, ok := rc.confirmed[node]
-	heard, ever := r.Heard[node]
-	return ok && r.Now.Longest(c.at) < confirmationLasts && c.empty == rc.IsEmpty(node) && (c.empty || !ever || heard.Boot < c.at.Boot)
+	heard, ever := m.heard[node]
+	return ok && m.Now.Longest(c.at) < confirmationTimeout && c.empty == rc.isEmpty(node) && (c.empty || !ever || heard.Boot < c.at.Boot)
 }
 
-// goOn makes this node the only voter of a new lineage, in one transaction, and then calls done. Like
+// fork makes this node the only voter of a new lineage, in one transaction, and then calls done. Like
 // fork, it takes its whole log as committed.
-func (rc *recovery) goOn(by string, done func(api.OrderResult)) error {
-	r := rc.replica
-	l := r.Log
+func (rc *recovery) fork(by string, done func(api.OrderResult)) error {
+	m := rc.member
+	l := m.Log
 	s, err := l.StateAtEnd(func(*state.State) bool { return true })
 	if err != nil {
 		return err
 	}
-	lost := strings.Join(rc.LostVoters(), ", ")
+	lost := strings.Join(rc.lostVoters(), ", ")
 	s.Recover(state.Recovery{
-		Node:         r.Self,
+		Node:         m.Self,
 		Index:        l.Last() + 1,
-		Timestamp:    r.Now.Wall,
+		Timestamp:    m.Now.Wall,
 		SkipIDs:      unseenIDs,
 		Survives:     rc.survives,
 		Boot:         rc.currentBoot,
-		ConfirmedOff: func(name string) bool { return rc.isConfirmed(name) && !rc.IsEmpty(name) },
+		ConfirmedOff: func(name string) bool { return rc.isConfirmed(name) && !rc.isEmpty(name) },
 	})
-	text := fmt.Sprintf("%s goes on without %s, which %s has confirmed to be lost; what was decided without %[1]s is dropped", r.Self, lost, by)
-	r.noteFork(s, text)
+	text := fmt.Sprintf("%s goes on without %s, which %s has confirmed to be lost; what was decided without %[1]s is dropped", m.Self, lost, by)
+	m.noteFork(s, text)
 	clear(rc.confirmed)
-	r.beginAlone(s, "", func() {
+	m.beginAlone(s, "", func() {
 		done(api.OrderResult{Recovered: true, Text: fmt.Sprintf(
-			"confirmed: %s goes on without %s; start a lost machine again only where it can hear %[1]s, or with an empty disk", r.Self, lost)})
+			"confirmed: %s goes on without %s; start a lost machine again only where it can hear %[1]s, or with an empty disk", m.Self, lost)})
 	})
 	return nil
 }
 
 // currentBoot returns the boot id of a surviving node.
 func (rc *recovery) currentBoot(node string) string {
-	r := rc.replica
-	if node == r.Self {
-		return r.Options.Boot
+	m := rc.member
+	if node == m.Self {
+		return m.Options.Boot
 	}
-	return r.LastMessage[node].boot
+	return m.lastMessage[node].boot
 }
 
-// settles handles a Hello of another lineage if only one of the two comes from the newest recovery, and
+// resolveMeeting handles a Hello of another lineage if only one of the two comes from the newest recovery, and
 // reports whether it does. Neither votes nor the length of a log count then.
-func (rc *recovery) settles(m *protocol.Message) bool {
-	r := rc.replica
-	if !r.Log.HasState() || m.Lineage == "" {
+func (rc *recovery) resolveMeeting(msg *protocol.Message) bool {
+	m := rc.member
+	if !m.Log.HasState() || msg.Lineage == "" {
 		return false
 	}
-	order := r.Log.State.CompareRecovery(m.Hello.Origin, m.Hello.Recovered)
-	if order > 0 { // never by a witness's word: FromWitness drops both fields
-		r.Heal.overruledBy(m.From)
+	order := m.Log.State.CompareRecovery(msg.Hello.Origin, msg.Hello.Recovered)
+	if order > 0 { // never by a witness's word: filterWitnessMessage drops both fields
+		m.healer.overruledBy(msg.From)
 	} else if order < 0 {
-		r.Discovery.sendHello(m.From)
+		m.discovery.sendHello(msg.From)
 	}
 	return order != 0
 }
 
 // ConfirmLost handles confirm-fenced when the majority is lost. It returns the survivor that has to get the
 // order instead, or "". reply is not called while the order has to wait.
-func (r *Member) ConfirmLost(o *api.Order, reply func(api.OrderResult)) (forwardTo string) {
-	rc := &r.Recovery
-	if r.DiskBusy() || r.Log == nil || r.Log.Ready != nil || !rc.isDue() {
+func (m *Member) ConfirmLost(o *api.Order, reply func(api.OrderResult)) (forwardTo string) {
+	rc := &m.recovery
+	if m.DiskBusy() || m.Log == nil || m.Log.ready != nil || !rc.isDue() {
 		return ""
 	}
-	switch best := rc.best(); {
+	switch best := rc.bestSurvivor(); {
 	case rc.survives(o.Node):
 		reply(*state.Refuse(api.CodeUnsafe, "%s answers: it is not off", o.Node))
 	case best == "":
 		reply(*state.Refuse(api.CodeUnsatisfied, "only a witness has the cluster's log, and it cannot go on: "+
 			"stop it, empty its state directory, and start all nodes; they form the cluster from their files"))
-	case best != r.Self:
+	case best != m.Self:
 		return best
 	default:
 		if missing := rc.confirm(o.Node); len(missing) > 0 {
 			reply(api.OrderResult{Code: api.CodeAgain, Missing: missing, Text: fmt.Sprintf(
 				"%s counts as lost, but that is not enough to go on; within ten minutes, if it is true: haven node confirm-fenced %s",
 				o.Node, strings.Join(missing, " "))})
-		} else if err := rc.goOn(o.By, reply); err != nil {
-			reply(*state.Refuse(api.CodeError, "%s cannot go on: %v", r.Self, err))
+		} else if err := rc.fork(o.By, reply); err != nil {
+			reply(*state.Refuse(api.CodeError, "%s cannot go on: %v", m.Self, err))
 		}
 	}
 	return ""

@@ -1,9 +1,9 @@
 package consensus
 
 // Related returns the groups that are related to a group, and that group; or nil if there are none.
-func (r *Member) Related(name string) []string {
-	if r.Log == nil {
+func (m *Member) Related(name string) []string {
+	if m.Log == nil {
 		return nil
 	}
-	return r.Log.State.Related(name)
+	return m.Log.State.Related(name)
 }

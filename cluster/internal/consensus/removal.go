@@ -14,128 +14,128 @@ import (
 
 // removal tells removed nodes of their removal, and notes that of this node.
 type removal struct {
-	replica  *Member
-	ToldBy   string             // the node from which this one knows that it was removed, or ""
-	Replaced bool               // that was because another machine has its name
-	heard    map[string]*series // by removed node: its packets
-	TalksTo  []config.Node      // the removed nodes that have been heard lately
-	returned string             // the boot of a replaced machine that was logged last
-	Running  []string           // those whose daemons have not ended at once, and this node if it was removed
+	member     *Member
+	reportedBy string             // the node from which this one knows that it was removed, or ""
+	replaced   bool               // that was because another machine has its name
+	heard      map[string]*series // by removed node: its packets
+	contacts   []config.Node      // the removed nodes that have been heard lately
+	loggedBoot string             // the boot of a replaced machine that was logged last
+	running    []string           // those whose daemons have not ended at once, and this node if it was removed
 }
 
 // Removed reports whether this node has learned that it was removed from the cluster.
-func (r *Member) Removed() bool { return r.Removal.ToldBy != "" }
+func (m *Member) Removed() bool { return m.removal.reportedBy != "" }
 
 // Replaced reports whether this node was Removed because another machine has its name now.
-func (r *Member) Replaced() bool { return r.Removal.Replaced }
+func (m *Member) Replaced() bool { return m.removal.replaced }
 
 // RemovedButRunning returns the removed nodes whose daemons have not ended, which may include this one.
-func (r *Member) RemovedButRunning() []string { return r.Removal.Running }
+func (m *Member) RemovedButRunning() []string { return m.removal.running }
 
-// of returns the removal of a node that has not been added again.
-func (rm *removal) of(node string) (state.RemovedNode, bool) {
-	r := rm.replica
-	old, ok := r.Known().LastRemoval(node)
-	return old, ok && node != r.Self && !r.Roster.accepts(node)
+// lookup returns the removal of a node that has not been added again.
+func (rm *removal) lookup(node string) (state.RemovedNode, bool) {
+	m := rm.member
+	old, ok := m.KnownState().LastRemoval(node)
+	return old, ok && node != m.Self && !m.roster.accepts(node)
 }
 
-// patience is how long a removed node is talked to after its last packet, and how long it may take to end.
-func (rm *removal) patience() time.Duration { return 2 * rm.replica.Deadtime() }
+// exitTimeout is how long a removed node is talked to after its last packet, and how long it may take to end.
+func (rm *removal) exitTimeout() time.Duration { return 2 * rm.member.Deadtime() }
 
-// memory is how long a removed node counts as running after its last packet. One that does not know
+// retention is how long a removed node counts as running after its last packet. One that does not know
 // this node is noticed only after each patience, by its next probe.
-func (rm *removal) memory() time.Duration { return rm.patience() + 2*time.Second }
+func (rm *removal) retention() time.Duration { return rm.exitTimeout() + 2*time.Second }
 
 // NoteStranger records a packet from a node that is no member. It matters only if that node was removed.
-func (r *Member) NoteStranger(node string) {
-	rm := &r.Removal
-	if _, ok := rm.of(node); !ok {
+func (m *Member) NoteStranger(node string) {
+	rm := &m.removal
+	if _, ok := rm.lookup(node); !ok {
 		return
 	}
 	if rm.heard[node] == nil {
 		rm.heard[node] = new(series)
-		r.NotePeer(api.LevelInfo, api.NoticeConfiguration, node, "%s has been removed from the cluster: its daemon is told to end", node)
+		m.NotePeer(api.LevelInfo, api.NoticeConfiguration, node, "%s has been removed from the cluster: its daemon is told to end", node)
 	}
-	rm.heard[node].extend(r.Now, rm.memory())
+	rm.heard[node].extend(m.Now, rm.retention())
 }
 
-// Answers answers a message from a removed node, and reports whether it is one. If two nodes have
+// rejectRemoved answers a message from a removed node, and reports whether it is one. If two nodes have
 // removed each other, neither believes the other.
-func (rm *removal) Answers(m *protocol.Message) bool {
-	r := rm.replica
-	if rm.answersPredecessor(m) {
+func (rm *removal) rejectRemoved(msg *protocol.Message) bool {
+	m := rm.member
+	if rm.rejectPredecessor(msg) {
 		return true
 	}
-	if m.Removal != nil && m.Removal.Below > 0 && m.ToBoot != r.Options.Boot {
+	if msg.Removal != nil && msg.Removal.Below > 0 && msg.ToBoot != m.Options.Boot {
 		return true // it is for this node's predecessor, and no sign of a twin
 	}
-	old, ok := rm.of(m.From)
-	if ok && m.Removal == nil {
-		r.NoteStranger(m.From)
-		r.Send(m.From, protocol.Message{Removal: &protocol.Removal{Origin: r.Known().Origin(), Index: old.Index, Recovered: r.Known().Recovered}})
+	old, ok := rm.lookup(msg.From)
+	if ok && msg.Removal == nil {
+		m.NoteStranger(msg.From)
+		m.Send(msg.From, protocol.Message{Removal: &protocol.Removal{Origin: m.KnownState().Origin(), Index: old.Index, Recovered: m.KnownState().Recovered}})
 	}
 	return ok
 }
 
-// Update forgets the removed nodes that have fallen silent, or were added again.
-func (rm *removal) Update() {
-	r := rm.replica
+// update forgets the removed nodes that have fallen silent, or were added again.
+func (rm *removal) update() {
+	m := rm.member
 	var running []string
-	rm.TalksTo = nil
+	rm.contacts = nil
 	maps.DeleteFunc(rm.heard, func(node string, s *series) bool {
-		_, ok := rm.of(node)
-		return !ok || r.Now.Longest(s.last) > rm.memory()
+		_, ok := rm.lookup(node)
+		return !ok || m.Now.Longest(s.last) > rm.retention()
 	})
 	if len(rm.heard) > 0 { // rare; this runs in every Step
 		for _, node := range step.SortedKeys(rm.heard) {
 			s := rm.heard[node]
-			if old, _ := rm.of(node); r.Now.Longest(s.last) <= rm.patience() {
-				rm.TalksTo = append(rm.TalksTo, old.Node)
+			if old, _ := rm.lookup(node); m.Now.Longest(s.last) <= rm.exitTimeout() {
+				rm.contacts = append(rm.contacts, old.Node)
 			}
-			if s.last.Longest(s.first) > rm.patience() {
+			if s.last.Longest(s.first) > rm.exitTimeout() {
 				running = append(running, node)
 			}
 		}
 	}
-	if rm.ToldBy != "" {
-		running = append(running, r.Self)
+	if rm.reportedBy != "" {
+		running = append(running, m.Self)
 	}
-	if !slices.Equal(running, rm.Running) {
-		rm.Running = running
-		r.Invalidate()
+	if !slices.Equal(running, rm.running) {
+		rm.running = running
+		m.Invalidate()
 	}
 }
 
-// Accept takes a Removal, and reports whether it holds. The sender's log may be out of date, and a
+// accept takes a Removal, and reports whether it holds. The sender's log may be out of date, and a
 // doubt must not stop a healthy node.
-func (rm *removal) Accept(m *protocol.Message) bool {
-	r := rm.replica
-	s := r.Known()
-	own, before := s.LastRemoval(r.Self)
+func (rm *removal) accept(msg *protocol.Message) bool {
+	m := rm.member
+	s := m.KnownState()
+	own, before := s.LastRemoval(m.Self)
 	switch {
 	case s == nil: // it may be a new machine that is about to be added
-		r.WaitReason.explain(r.Context, "%s says that %s has been removed from the cluster: apply a configuration with this node there", m.From, r.Self)
+		m.waitReason.set(m.Context, "%s says that %s has been removed from the cluster: apply a configuration with this node there", msg.From, m.Self)
 		return false
-	case m.Removal.Origin != s.Origin():
+	case msg.Removal.Origin != s.Origin():
 		return false // another cluster with the same key
-	case m.Removal.Recovered < s.Recovered:
+	case msg.Removal.Recovered < s.Recovered:
 		return false // the word of a majority that was given up for lost
-	case m.Removal.Recovered > s.Recovered && (m.Removal.Below == 0 || r.ownID() != 0): // this node is part of that majority
-	case m.Removal.Below > 0:
-		if r.ownID() == 0 || r.ownID() >= m.Removal.Below {
+	case msg.Removal.Recovered > s.Recovered && (msg.Removal.Below == 0 || m.ownID() != 0): // this node is part of that majority
+	case msg.Removal.Below > 0:
+		if m.ownID() == 0 || m.ownID() >= msg.Removal.Below {
 			return false // this is the new machine
 		}
-	case before && own.Index >= m.Removal.Index && r.HasNode(r.Self):
+	case before && own.Index >= msg.Removal.Index && m.HasNode(m.Self):
 		return false // it has been added again since
-	case r.Lead == nil && r.InContact() && m.From != r.Follow.From:
+	case m.Lead == nil && m.InContact() && msg.From != m.Follow.From:
 		return false // its coordinator knows better
 	}
-	rm.ToldBy = m.From
-	rm.Replaced = m.Removal.Below > 0
-	r.Note(api.LevelWarn, api.NoticeLeaving, "", "", "%s says that this node has been removed from the cluster: it stops its groups and ends", m.From)
-	if r.Lead != nil {
-		r.SayBye()
-		r.Deposed()
+	rm.reportedBy = msg.From
+	rm.replaced = msg.Removal.Below > 0
+	m.Note(api.LevelWarn, api.NoticeLeaving, "", "", "%s says that this node has been removed from the cluster: it stops its groups and ends", msg.From)
+	if m.Lead != nil {
+		m.SendLeave()
+		m.StepDown()
 	}
 	return true
 }

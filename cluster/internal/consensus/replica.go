@@ -16,41 +16,41 @@ import (
 // logs. It does not know which groups run here, and decides nothing about them.
 type Member struct {
 	*step.Context
-	Observer Observer
+	observer Observer
 	Lead     *Leadership // not nil while this node's raft leads
 
-	File   config.Cluster // this node's configuration file
-	Digest string         // of file; empty if it has not been read
-	Source string         // its text
-	Former *state.State   // of the log that this daemon has given up last, or nil
+	file       config.Cluster // this node's configuration file
+	fileDigest string         // of file; empty if it has not been read
+	fileSource string         // its text
+	former     *state.State   // of the log that this daemon has given up last, or nil
 
 	formerID uint64 // this node's raft id in former
 
-	ID   protocol.Identity
-	Log  *Log // nil until this node belongs to a lineage
-	Disk disk
+	identity protocol.Identity
+	Log      *Log // nil until this node belongs to a lineage
+	disk     disk
 
-	count          uint64                   // of messages sent
-	Heard          map[string]clock.Instant // when each node was last heard, in any lineage
-	HeardInLineage map[string]clock.Instant // the same, of this node's own lineage only
-	LastMessage    map[string]messageSeq    // sequence number of each node's newest message
+	sentCount      uint64                   // of messages sent
+	heard          map[string]clock.Instant // when each node was last heard, in any lineage
+	heardInLineage map[string]clock.Instant // the same, of this node's own lineage only
+	lastMessage    map[string]messageSeq    // sequence number of each node's newest message
 
 	Follow     *Following // a new one for each coordinator
-	WaitReason waitReason
-	told       toldTiming
+	waitReason waitReason
+	learned    learnedTiming
 	announced  announcements
 
 	// Each part has its own state, which only its own methods change.
-	Roster       roster
-	Removal      removal
-	Elect        election
-	Discovery    discovery
-	Formation    formation
-	Race         fenceRace // for two_node = "fence"
-	Heal         healer
-	Recovery     recovery
-	ServingTimes servingTimes
-	Twins        twins
+	roster       roster
+	removal      removal
+	election     election
+	discovery    discovery
+	formation    formation
+	fenceRace    fenceRace // for two_node = "fence"
+	healer       healer
+	recovery     recovery
+	servingTimes servingTimes
+	duplicates   duplicateNodes
 
 	View    *api.Status // of the coordinator
 	ViewSeq uint64
@@ -60,54 +60,54 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 	if format := s.Options.Stored.Identity.Format; format > protocol.StoreFormat { // it may come from the copy in /run, which the store does not check
 		return nil, fmt.Errorf("the store was written by a newer Haven (format %d, known here: %d): install that version again", format, protocol.StoreFormat)
 	}
-	r := &Member{
-		Context: s, Observer: obs, Follow: &Following{},
-		File: s.Options.Config, Digest: s.Options.Digest, Source: s.Options.Source, ID: s.Options.Stored.Identity,
-		Disk:  disk{Context: s, stores: map[uint64]func(){}},
-		Heard: map[string]clock.Instant{}, HeardInLineage: map[string]clock.Instant{}, LastMessage: map[string]messageSeq{},
+	m := &Member{
+		Context: s, observer: obs, Follow: &Following{},
+		file: s.Options.Config, fileDigest: s.Options.Digest, fileSource: s.Options.Source, identity: s.Options.Stored.Identity,
+		disk:  disk{Context: s, callbacks: map[uint64]func(){}},
+		heard: map[string]clock.Instant{}, heardInLineage: map[string]clock.Instant{}, lastMessage: map[string]messageSeq{},
 	}
-	r.ID.Format = protocol.StoreFormat
-	r.ID.Node = s.Self
-	r.Roster, r.Heal = roster{replica: r}, healer{replica: r}
-	r.Removal = removal{replica: r, heard: map[string]*series{}}
-	r.Elect = election{replica: r, heard: s.Now, start: s.Now}
-	r.Discovery = discovery{replica: r, Hellos: map[string]LastHello{}}
-	r.Twins = twins{replica: r, Heard: map[string]heardBoot{}, refused: map[string]*series{}}
-	r.Recovery = recovery{replica: r, hellos: map[string]LastHello{}, confirmed: map[string]confirmation{}}
-	r.Race = fenceRace{replica: r, Intent: s.Options.Stored.Intent}
-	r.Formation = formation{replica: r, confirmedOff: map[string]bool{}, stored: map[string]bool{}}
-	if r.ID.Lineage != "" {
+	m.identity.Format = protocol.StoreFormat
+	m.identity.Node = s.Self
+	m.roster, m.healer = roster{member: m}, healer{member: m}
+	m.removal = removal{member: m, heard: map[string]*series{}}
+	m.election = election{member: m, heard: s.Now, start: s.Now}
+	m.discovery = discovery{member: m, hellos: map[string]LastHello{}}
+	m.duplicates = duplicateNodes{member: m, heard: map[string]heardBoot{}, refused: map[string]*series{}}
+	m.recovery = recovery{member: m, hellos: map[string]LastHello{}, confirmed: map[string]confirmation{}}
+	m.fenceRace = fenceRace{member: m, intent: s.Options.Stored.Intent}
+	m.formation = formation{member: m, confirmedOff: map[string]bool{}, stored: map[string]bool{}}
+	if m.identity.Lineage != "" {
 		var err error
-		r.Log, err = openRaftLog(&s.Options.Stored)
+		m.Log, err = openRaftLog(&s.Options.Stored)
 		if err != nil {
 			return nil, err
 		}
 	}
 	s.Options.Stored = protocol.Stored{} // it may be large
-	r.ServingTimes = newServingTimes(r)
-	return r, nil
+	m.servingTimes = newServingTimes(m)
+	return m, nil
 }
 
 // Advance does the work that follows any event: it checks the disk, processes raft's output, and takes part in
 // an election.
-func (r *Member) Advance() {
-	r.Twins.Update()
-	r.WatchDisk()
-	r.ProcessReady()
-	r.Elect.Run()
+func (m *Member) Advance() {
+	m.duplicates.update()
+	m.watchDisk()
+	m.ProcessReady()
+	m.election.run()
 }
 
 // SeekQuorum does what an election cannot: it continues without the peer where that is allowed, and looks for
 // nodes with which to form, join or heal a cluster.
-func (r *Member) SeekQuorum() {
-	r.ContinueWithoutPeer()
-	r.Discovery.SendHellos()
+func (m *Member) SeekQuorum() {
+	m.continueWithoutPeer()
+	m.discovery.sendHellos()
 }
 
 // ContactNow asks for an exchange with the coordinator before the next heartbeat is due.
-func (r *Member) ContactNow(urgent bool) { r.Observer.ContactNow(urgent) }
+func (m *Member) ContactNow(urgent bool) { m.observer.ContactNow(urgent) }
 
-// Observer receives the replica's events. Core implements it.
+// Observer receives the member's events. Core implements it.
 type Observer interface {
 	Won()  // this node leads now
 	Lost() // it leads no longer
@@ -133,95 +133,95 @@ type FenceAttempt struct {
 	Reason    string // as the fence agent has reported it
 }
 
-// Known is the state of this node's log or, between two logs, of the former one. It is nil if
+// KnownState is the state of this node's log or, between two logs, of the former one. It is nil if
 // this daemon has never had a cluster.
-func (r *Member) Known() *state.State {
-	if r.Log != nil && len(r.Log.State.Config.Nodes) > 0 {
-		return r.Log.State
+func (m *Member) KnownState() *state.State {
+	if m.Log != nil && len(m.Log.State.Config.Nodes) > 0 {
+		return m.Log.State
 	}
-	return r.Former
+	return m.former
 }
 
 // Config is the configuration in force. The node's own file counts only until there is a cluster:
 // later it may be old, broken or another cluster's.
-func (r *Member) Config() *config.Cluster {
-	if s := r.Known(); s != nil {
+func (m *Member) Config() *config.Cluster {
+	if s := m.KnownState(); s != nil {
 		return &s.Config
 	}
-	return &r.File
+	return &m.file
 }
 
-// ConfDigest is the digest of conf.
-func (r *Member) ConfDigest() string {
-	if s := r.Known(); s != nil {
+// ConfigDigest is the digest of conf.
+func (m *Member) ConfigDigest() string {
+	if s := m.KnownState(); s != nil {
 		return s.Digest
 	}
-	return r.Digest
+	return m.fileDigest
 }
 
 // foundingDigest is the digest of the configuration with which this node would form a cluster.
-func (r *Member) foundingDigest() string {
-	if r.Former != nil {
-		return r.Former.Digest
+func (m *Member) foundingDigest() string {
+	if m.former != nil {
+		return m.former.Digest
 	}
-	return r.Digest
+	return m.fileDigest
 }
 
 // digestFor is foundingDigest as it is compared with another node's. A witness knows only the public part.
-func (r *Member) digestFor(node string) string {
-	if r.IsWitness(node) || r.IsWitness(r.Self) {
-		return r.Config().Public().Digest()
+func (m *Member) digestFor(node string) string {
+	if m.IsWitness(node) || m.IsWitness(m.Self) {
+		return m.Config().Public().Digest()
 	}
-	return r.foundingDigest()
+	return m.foundingDigest()
 }
 
 // FileRead records the content of this node's configuration file. If the file has other addresses than the store,
 // and quorate returns false, the driver is told to try those too.
-func (r *Member) FileRead(ev protocol.FileRead, quorate func() bool) {
-	r.File = ev.Config
-	r.Digest = ev.Digest
-	r.Invalidate()
-	r.tryFileAddresses(quorate)
+func (m *Member) FileRead(ev protocol.FileRead, quorate func() bool) {
+	m.file = ev.Config
+	m.fileDigest = ev.Digest
+	m.Invalidate()
+	m.tryFileAddresses(quorate)
 }
 
 // Formed reports whether this node belongs to a cluster. A first state is not enough: the formation starts over
 // if the files change.
-func (r *Member) Formed() bool { return r.Log.HasState() && !r.Log.Pristine() }
+func (m *Member) Formed() bool { return m.Log.HasState() && !m.Log.Pristine() }
 
 // Reload takes the configuration in o as the one with which to form a cluster. It does nothing once that is Formed.
-func (r *Member) Reload(o *api.Order) {
-	if r.Formed() {
+func (m *Member) Reload(o *api.Order) {
+	if m.Formed() {
 		return
 	}
-	r.File = *o.Config
-	r.Digest = o.Digest
-	r.Source = o.Source
-	r.Former = nil
-	r.Invalidate()
+	m.file = *o.Config
+	m.fileDigest = o.Digest
+	m.fileSource = o.Source
+	m.former = nil
+	m.Invalidate()
 }
 
 // Send addresses a message. It goes out with the other effects of this Step.
-func (r *Member) Send(to string, m protocol.Message) {
-	r.count++
-	m.From = r.Self
-	m.Boot = r.Options.Boot
-	m.Start = r.Options.Start
-	m.Count = r.count
-	m.Lineage, m.Parent, m.ID, m.ToBoot = r.ID.Lineage, r.ID.Parent, r.ownID(), cmp.Or(m.ToBoot, r.Twins.currentBoot(to))
-	if r.Log != nil {
-		m.Applied = r.Log.AppliedPosition()
-		r.tellTiming(&m)
+func (m *Member) Send(to string, msg protocol.Message) {
+	m.sentCount++
+	msg.From = m.Self
+	msg.Boot = m.Options.Boot
+	msg.Start = m.Options.Start
+	msg.Count = m.sentCount
+	msg.Lineage, msg.Parent, msg.ID, msg.ToBoot = m.identity.Lineage, m.identity.Parent, m.ownID(), cmp.Or(msg.ToBoot, m.duplicates.currentBoot(to))
+	if m.Log != nil {
+		msg.Applied = m.Log.appliedPosition()
+		m.attachTiming(&msg)
 	}
-	if m.ToBoot == "" {
-		m.To = to
+	if msg.ToBoot == "" {
+		msg.To = to
 	}
-	r.Emit(protocol.Send{To: to, Message: m})
+	m.Emit(protocol.Send{To: to, Message: msg})
 }
 
 // Hears reports whether a node is this one, or has been heard within deadtime.
-func (r *Member) Hears(node string) bool {
-	at, ok := r.Heard[node]
-	return node == r.Self || ok && r.Now.Longest(at) <= r.Deadtime()
+func (m *Member) Hears(node string) bool {
+	at, ok := m.heard[node]
+	return node == m.Self || ok && m.Now.Longest(at) <= m.Deadtime()
 }
 
 // messageSeq orders the messages of one boot of a node.
@@ -230,42 +230,42 @@ type messageSeq struct {
 	count       uint64
 }
 
-// Admit records a message and reports whether to handle it: the sender must be known, and
+// admit records a message and reports whether to handle it: the sender must be known, and
 // some kinds must not be late. A late or duplicate message is no heartbeat, because it may
 // be a replay.
-func (r *Member) Admit(m *protocol.Message) (ok, late bool) {
-	if m.From == r.Self || !r.Roster.accepts(m.From) {
+func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
+	if msg.From == m.Self || !m.roster.accepts(msg.From) {
 		return false, false
 	}
-	n := r.LastMessage[m.From]
-	late = n.boot == m.Boot && (StartedBefore(m.Start, n.start) || n.start == m.Start && m.Count <= n.count)
-	if !r.Twins.listensTo(m) || !r.Twins.isForThisBoot(m, late) {
+	n := m.lastMessage[msg.From]
+	late = n.boot == msg.Boot && (StartedBefore(msg.Start, n.start) || n.start == msg.Start && msg.Count <= n.count)
+	if !m.duplicates.listensTo(msg) || !m.duplicates.isForThisBoot(msg, late) {
 		return false, false
 	}
 	if late {
 		// These kinds describe a state, such as an empty store, that may have changed since.
-		return m.Hello == nil && m.Form == nil && m.Welcome == nil && m.Leave == nil || r.Formation.stillOffered(m) || r.Elect.endsPromise(m), true
+		return msg.Hello == nil && msg.Form == nil && msg.Welcome == nil && msg.Leave == nil || m.formation.stillOffered(msg) || m.election.endsPromise(msg), true
 	}
-	r.Heard[m.From] = r.Now
-	r.Elect.observeApplied(m)
-	r.LastMessage[m.From] = messageSeq{m.Boot, m.Start, m.Count}
-	if r.Log != nil {
-		r.Elect.restarted(m)
+	m.heard[msg.From] = m.Now
+	m.election.observeApplied(msg)
+	m.lastMessage[msg.From] = messageSeq{msg.Boot, msg.Start, msg.Count}
+	if m.Log != nil {
+		m.election.releaseIfRestarted(msg)
 	}
 	return true, false
 }
 
 // DiscountPause keeps a pause of this node from counting as silence of the others.
-func (r *Member) DiscountPause(later func(clock.Instant) clock.Instant) {
-	for n := range r.Heard {
-		r.Heard[n] = later(r.Heard[n])
+func (m *Member) DiscountPause(later func(clock.Instant) clock.Instant) {
+	for n := range m.heard {
+		m.heard[n] = later(m.heard[n])
 	}
-	for n := range r.HeardInLineage {
-		r.HeardInLineage[n] = later(r.HeardInLineage[n])
+	for n := range m.heardInLineage {
+		m.heardInLineage[n] = later(m.heardInLineage[n])
 	}
-	r.Elect.discountPause(later)
-	r.Race.discountPause()
-	r.Disk.begun = r.Now // the Saved event may already be queued
+	m.election.discountPause(later)
+	m.fenceRace.discountPause()
+	m.disk.waitingSince = m.Now // the Saved event may already be queued
 }
 
 // StartedBefore compares two starts of a daemon in the same boot.

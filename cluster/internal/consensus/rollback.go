@@ -15,43 +15,43 @@ type appliedMark struct {
 }
 
 // observeApplied records the applied position of a message's sender.
-func (e *election) observeApplied(m *protocol.Message) {
-	r := e.replica
-	if w := e.KnownApplied.witness; w != "" && !r.HasNode(w) {
-		e.KnownApplied = appliedMark{} // a lie must end with the witness's removal, which is a newer decision than any it knew
+func (e *election) observeApplied(msg *protocol.Message) {
+	m := e.member
+	if w := e.knownApplied.witness; w != "" && !m.HasNode(w) {
+		e.knownApplied = appliedMark{} // a lie must end with the witness's removal, which is a newer decision than any it knew
 	}
-	if r.Log == nil || m.Lineage != r.ID.Lineage || m.Applied.Before(e.KnownApplied.Position) {
+	if m.Log == nil || msg.Lineage != m.identity.Lineage || msg.Applied.Before(e.knownApplied.Position) {
 		return
 	}
 	// A node that is configured without a vote is never elected, so it must not prolong the wait.
-	if n, configured := r.Config().Node(m.From); configured && n.Votes == 0 && m.Applied == e.KnownApplied.Position {
+	if n, configured := m.Config().Node(msg.From); configured && n.Votes == 0 && msg.Applied == e.knownApplied.Position {
 		return
 	}
-	e.KnownApplied = appliedMark{Position: m.Applied, heard: r.Now}
-	if r.HasNode(m.From) && r.IsWitness(m.From) {
-		e.KnownApplied.witness = m.From
+	e.knownApplied = appliedMark{Position: msg.Applied, heard: m.Now}
+	if m.HasNode(msg.From) && m.IsWitness(msg.From) {
+		e.knownApplied.witness = msg.From
 	}
 }
 
 // AppliedAllKnown reports whether this node has applied every entry that any node is known to have applied.
-func (r *Member) AppliedAllKnown() bool {
-	return !r.Log.AppliedPosition().Before(r.Elect.KnownApplied.Position)
+func (m *Member) AppliedAllKnown() bool {
+	return !m.Log.appliedPosition().Before(m.election.knownApplied.Position)
 }
 
-// LacksDecisions reports whether something has been decided that is not stored here.
-func (e *election) LacksDecisions() bool { return e.replica.Log.end().Before(e.KnownApplied.Position) }
+// missesDecisions reports whether something has been decided that is not stored here.
+func (e *election) missesDecisions() bool { return e.member.Log.end().Before(e.knownApplied.Position) }
 
 // unelectable reports whether a log that ends at end lacks a known decision. If the nodes
 // that have it and can be elected stay away for initdead, the others go on without it.
 func (e *election) unelectable(end api.Position) bool {
-	return end.Before(e.KnownApplied.Position) && !e.replica.SurelyElapsed(e.KnownApplied.heard, e.replica.Initdead())
+	return end.Before(e.knownApplied.Position) && !e.member.SurelyElapsed(e.knownApplied.heard, e.member.Initdead())
 }
 
 // end returns the position of the last stored entry.
 func (l *Log) end() api.Position { return l.position(l.Last()) }
 
-// AppliedPosition returns the position of the last applied entry.
-func (l *Log) AppliedPosition() api.Position { return l.position(l.Applied) }
+// appliedPosition returns the position of the last applied entry.
+func (l *Log) appliedPosition() api.Position { return l.position(l.Applied) }
 
 func (l *Log) position(index uint64) api.Position {
 	term, _ := l.mem.Term(index) // 0 for an empty log

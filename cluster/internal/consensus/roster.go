@@ -12,7 +12,7 @@ import (
 
 // roster knows which nodes this one talks to.
 type roster struct {
-	replica    *Member
+	member     *Member
 	cache      membership
 	introduced introduction
 }
@@ -27,36 +27,36 @@ type membership struct {
 }
 
 // NodeNames returns the names of Nodes, in a new slice.
-func (r *Member) NodeNames() []string { return slices.Clone(r.Roster.current().names) }
+func (m *Member) NodeNames() []string { return slices.Clone(m.roster.current().names) }
 
 // OtherNodes returns NodeNames without this node.
-func (r *Member) OtherNodes() []string {
-	return slices.DeleteFunc(r.NodeNames(), func(n string) bool { return n == r.Self })
+func (m *Member) OtherNodes() []string {
+	return slices.DeleteFunc(m.NodeNames(), func(n string) bool { return n == m.Self })
 }
 
 // HasNode reports whether name is one of Nodes.
-func (r *Member) HasNode(name string) bool { return slices.Contains(r.Roster.current().names, name) }
+func (m *Member) HasNode(name string) bool { return slices.Contains(m.roster.current().names, name) }
 
 // Nodes returns the members: the nodes of the configuration in force and of a pending one, and removed
 // nodes that have not left yet. Callers must not modify the slice.
-func (r *Member) Nodes() []config.Node { return r.Roster.current().nodes }
+func (m *Member) Nodes() []config.Node { return m.roster.current().nodes }
 
 // accepts reports whether a node is a member, or has been introduced as one.
 func (ro *roster) accepts(name string) bool {
-	return ro.replica.HasNode(name) || slices.ContainsFunc(ro.IntroducedNodes(), func(n config.Node) bool { return n.Name == name })
+	return ro.member.HasNode(name) || slices.ContainsFunc(ro.introducedNodes(), func(n config.Node) bool { return n.Name == name })
 }
 
 // current returns the cache, after bringing it up to date.
 func (ro *roster) current() *membership {
-	r := ro.replica
+	m := ro.member
 	cache := &ro.cache
-	if r.Log.HasState() && cache.state == r.Log.State && cache.applied == r.Log.Applied {
+	if m.Log.HasState() && cache.state == m.Log.State && cache.applied == m.Log.Applied {
 		return cache
 	}
-	*cache = membership{nodes: ro.find(), former: r.Known().FormerAddresses()}
-	if r.Log != nil {
-		cache.state = r.Log.State
-		cache.applied = r.Log.Applied
+	*cache = membership{nodes: ro.collectNodes(), former: m.KnownState().FormerAddresses()}
+	if m.Log != nil {
+		cache.state = m.Log.State
+		cache.applied = m.Log.Applied
 	}
 	for _, n := range cache.nodes {
 		cache.names = append(cache.names, n.Name)
@@ -64,15 +64,15 @@ func (ro *roster) current() *membership {
 	return cache
 }
 
-func (ro *roster) find() []config.Node {
-	r := ro.replica
-	nodes := slices.Clone(r.Config().Nodes)
+func (ro *roster) collectNodes() []config.Node {
+	m := ro.member
+	nodes := slices.Clone(m.Config().Nodes)
 	add := func(n config.Node) {
-		if !slices.ContainsFunc(nodes, func(m config.Node) bool { return m.Name == n.Name }) {
+		if !slices.ContainsFunc(nodes, func(msg config.Node) bool { return msg.Name == n.Name }) {
 			nodes = append(nodes, n)
 		}
 	}
-	s := r.Known()
+	s := m.KnownState()
 	if s == nil {
 		return nodes
 	}
@@ -99,14 +99,14 @@ type introduction struct {
 // introduce sends the current members to a node that has no coordinator. The coordinator may
 // have been added while that node was away, and be unknown to it.
 func (ro *roster) introduce(to string) {
-	r := ro.replica
-	if r.Log != nil && r.Lead == nil && r.beatLately() && r.Follow.From != to && r.Log.Applied > 0 {
-		r.Send(to, protocol.Message{Introduction: ro.introduction()})
+	m := ro.member
+	if m.Log != nil && m.Lead == nil && m.hasRecentHeartbeat() && m.Follow.From != to && m.Log.Applied > 0 {
+		m.Send(to, protocol.Message{Introduction: ro.introduction()})
 	}
 }
 
 func (ro *roster) introduction() *protocol.Introduction {
-	s := ro.replica.Log.State
+	s := ro.member.Log.State
 	if s.Witness != nil {
 		return &protocol.Introduction{Sealed: s.Witness.Introduction}
 	}
@@ -116,41 +116,41 @@ func (ro *roster) introduction() *protocol.Introduction {
 // sealedIntroduction returns the Introduction that a witness passes on.
 func (ro *roster) sealedIntroduction() []byte {
 	b, _ := json.Marshal(ro.introduction()) // never fails
-	return ro.replica.seal(b, "introduction")
+	return ro.member.seal(b, "introduction")
 }
 
 // openIntroduction returns what a node has sealed in a witness's Introduction, or nil.
 func (ro *roster) openIntroduction(sealed *protocol.Introduction) (i *protocol.Introduction) {
-	if r := ro.replica; !r.IsWitness(r.Self) {
-		if b, err := r.unseal(sealed.Sealed, "introduction"); err == nil {
+	if m := ro.member; !m.IsWitness(m.Self) {
+		if b, err := m.unseal(sealed.Sealed, "introduction"); err == nil {
 			_ = json.Unmarshal(b, &i) // a node has written it
 		}
 	}
 	return i
 }
 
-// IntroducedBy keeps an Introduction, unless it is outdated or from another lineage.
-func (ro *roster) IntroducedBy(m *protocol.Message) {
-	r := ro.replica
-	i := m.Introduction
+// handleIntroduction keeps an Introduction, unless it is outdated or from another lineage.
+func (ro *roster) handleIntroduction(msg *protocol.Message) {
+	m := ro.member
+	i := msg.Introduction
 	old := &ro.introduced
-	if (r.ID.Lineage == "" || r.ID.Lineage == m.Lineage) && (old.lineage != m.Lineage || old.index <= i.Index) {
-		ro.introduced = introduction{m.Lineage, i.Index, i.Nodes}
+	if (m.identity.Lineage == "" || m.identity.Lineage == msg.Lineage) && (old.lineage != msg.Lineage || old.index <= i.Index) {
+		ro.introduced = introduction{msg.Lineage, i.Index, i.Nodes}
 	}
 }
 
-// IntroducedNodes returns the nodes known only from an Introduction. This node accepts their
+// introducedNodes returns the nodes known only from an Introduction. This node accepts their
 // messages until it has that configuration itself. They count for neither votes nor placement,
 // and are forgotten when this node becomes coordinator.
-func (ro *roster) IntroducedNodes() []config.Node {
-	r := ro.replica
+func (ro *roster) introducedNodes() []config.Node {
+	m := ro.member
 	i := &ro.introduced
 	if len(i.nodes) == 0 {
 		return nil
 	}
-	if r.Lead != nil || r.Log != nil && (r.ID.Lineage != i.lineage || r.Log.Applied > 0 && r.Log.State.ConfigIndex >= i.index) {
+	if m.Lead != nil || m.Log != nil && (m.identity.Lineage != i.lineage || m.Log.Applied > 0 && m.Log.State.ConfigIndex >= i.index) {
 		*i = introduction{}
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(i.nodes), func(n config.Node) bool { return r.HasNode(n.Name) })
+	return slices.DeleteFunc(slices.Clone(i.nodes), func(n config.Node) bool { return m.HasNode(n.Name) })
 }

@@ -14,17 +14,17 @@ import (
 )
 
 // seal seals a text for one place in this lineage.
-func (r *Member) seal(plain []byte, place string) []byte {
-	sealed, err := r.Options.Sealer.Seal(plain, []byte(r.ID.Lineage+" "+place))
+func (m *Member) seal(plain []byte, place string) []byte {
+	sealed, err := m.Options.Sealer.Seal(plain, []byte(m.identity.Lineage+" "+place))
 	if err != nil {
-		r.Fatal("this node cannot seal the log for a witness: " + err.Error())
+		m.Fatal("this node cannot seal the log for a witness: " + err.Error())
 	}
 	return sealed
 }
 
 // unseal undoes seal.
-func (r *Member) unseal(sealed []byte, place string) ([]byte, error) {
-	return r.Options.Sealer.Open(sealed, []byte(r.ID.Lineage+" "+place))
+func (m *Member) unseal(sealed []byte, place string) ([]byte, error) {
+	return m.Options.Sealer.Open(sealed, []byte(m.identity.Lineage+" "+place))
 }
 
 // entryPlace is the place of an entry that follows one of the given term. In raft, index and term
@@ -34,39 +34,39 @@ func entryPlace(index, afterTerm uint64) string {
 }
 
 // sealRaft returns a message of raft as a witness gets it. To a witness all entries look alike.
-func (r *Member) sealRaft(m *pb.Message) *pb.Message {
-	if m.GetType() != pb.MsgApp && m.GetType() != pb.MsgSnap {
-		return m
+func (m *Member) sealRaft(msg *pb.Message) *pb.Message {
+	if msg.GetType() != pb.MsgApp && msg.GetType() != pb.MsgSnap {
+		return msg
 	}
-	m = proto.CloneOf(m)
-	if m.GetType() == pb.MsgSnap {
-		m.Snapshot = r.WitnessSnapshot(true, 0)
+	msg = proto.CloneOf(msg)
+	if msg.GetType() == pb.MsgSnap {
+		msg.Snapshot = m.witnessSnapshot(true, 0)
 	}
-	after := m.GetLogTerm()
-	for i, e := range m.GetEntries() {
+	after := msg.GetLogTerm()
+	for i, e := range msg.GetEntries() {
 		// The commit index goes with it, as in raft: no node may have two changes of voters without knowing that the first is committed.
-		one := &pb.Message{Entries: []*pb.Entry{e}, Commit: new(min(m.GetCommit(), e.GetIndex()))}
-		m.Entries[i] = &pb.Entry{Term: e.Term, Index: e.Index, Data: r.seal(MustMarshal(one), entryPlace(e.GetIndex(), after))}
+		one := &pb.Message{Entries: []*pb.Entry{e}, Commit: new(min(msg.GetCommit(), e.GetIndex()))}
+		msg.Entries[i] = &pb.Entry{Term: e.Term, Index: e.Index, Data: m.seal(MustMarshal(one), entryPlace(e.GetIndex(), after))}
 		after = e.GetTerm()
 	}
-	return m
+	return msg
 }
 
-// WitnessSnapshot returns the public part of the state, with the history after an entry. If whole is set,
+// witnessSnapshot returns the public part of the state, with the history after an entry. If whole is set,
 // all of the state goes with it, sealed.
-func (r *Member) WitnessSnapshot(whole bool, after uint64) *pb.Snapshot {
-	l := r.Log
-	at := l.AppliedPosition()
+func (m *Member) witnessSnapshot(whole bool, after uint64) *pb.Snapshot {
+	l := m.Log
+	at := l.appliedPosition()
 	p := l.State.Public(after)
-	p.Witness = &state.WitnessState{StateIndex: at.Index, Introduction: r.Roster.sealedIntroduction()}
+	p.Witness = &state.WitnessState{StateIndex: at.Index, Introduction: m.roster.sealedIntroduction()}
 	if whole {
-		p.Witness.Snapshot, p.Witness.Key = r.seal(l.newestSnapshot(), "snapshot"), protocol.KeyMark(r.Options.Sealer)
+		p.Witness.Snapshot, p.Witness.Key = m.seal(l.newestSnapshot(), "snapshot"), protocol.KeyMark(m.Options.Sealer)
 	}
 	return MakeSnapshot(at.Index, at.Term, p)
 }
 
-// ReadBrief returns the state in a marshalled WitnessSnapshot.
-func ReadBrief(b []byte) (*state.State, error) {
+// DecodePublicState returns the state in a marshalled witnessSnapshot.
+func DecodePublicState(b []byte) (*state.State, error) {
 	snap := new(pb.Snapshot)
 	if err := proto.Unmarshal(b, snap); err != nil {
 		return nil, err
@@ -85,28 +85,28 @@ const maxTermJump = 1 << 20
 const maxResponse = 256
 
 // isResponse reports whether a message of raft is a follower's or a voter's response.
-func (r *Member) isResponse(raw []byte) bool {
-	m := new(pb.Message)
-	if r.Log == nil || len(raw) > maxResponse || proto.Unmarshal(raw, m) != nil || m.GetTerm() > r.Log.Term()+maxTermJump {
+func (m *Member) isResponse(raw []byte) bool {
+	msg := new(pb.Message)
+	if m.Log == nil || len(raw) > maxResponse || proto.Unmarshal(raw, msg) != nil || msg.GetTerm() > m.Log.Term()+maxTermJump {
 		return false
 	}
-	switch m.GetType() {
+	switch msg.GetType() {
 	case pb.MsgAppResp:
-		return m.GetReject() || m.GetIndex() <= r.Log.Last()
+		return msg.GetReject() || msg.GetIndex() <= m.Log.Last()
 	case pb.MsgHeartbeatResp, pb.MsgVoteResp, pb.MsgPreVoteResp:
-		return len(m.GetContext()) == 0
+		return len(msg.GetContext()) == 0
 	}
 	return false
 }
 
-// handOverLog sends a witness's log to a node whose log ends earlier. m is a message of that node.
-func (r *Member) handOverLog(m *protocol.Message, end api.Position) {
-	l := r.Log
-	if !l.OfWitness() || l.Ready != nil || r.IsWitness(m.From) || !end.Before(l.end()) {
+// handOverLog sends a witness's log to a node whose log ends earlier. msg is a message of that node.
+func (m *Member) handOverLog(msg *protocol.Message, end api.Position) {
+	l := m.Log
+	if !l.OfWitness() || l.ready != nil || m.IsWitness(msg.From) || !end.Before(l.end()) {
 		return
 	}
-	h := &protocol.Handover{After: l.position(min(max(m.Applied.Index, l.snapshotIndex), l.Last()))}
-	if m.Applied.Index < l.snapshotIndex {
+	h := &protocol.Handover{After: l.position(min(max(msg.Applied.Index, l.snapshotIndex), l.Last()))}
+	if msg.Applied.Index < l.snapshotIndex {
 		h.Snapshot = l.State.Witness.Snapshot
 	}
 	if h.After.Index < l.Last() {
@@ -115,76 +115,76 @@ func (r *Member) handOverLog(m *protocol.Message, end api.Position) {
 			h.Entries = append(h.Entries, e.GetData())
 		}
 	}
-	r.Send(m.From, protocol.Message{Handover: h})
+	m.Send(msg.From, protocol.Message{Handover: h})
 }
 
 // openHandover returns a Handover as one append of raft, with the snapshot in it if there is one, and where it ends.
-func (r *Member) openHandover(h *protocol.Handover) (m *pb.Message, end api.Position, err error) {
+func (m *Member) openHandover(h *protocol.Handover) (msg *pb.Message, end api.Position, err error) {
 	open := func(sealed []byte, place string, into proto.Message) {
-		plain, failed := r.unseal(sealed, place)
+		plain, failed := m.unseal(sealed, place)
 		err = errors.Join(failed, proto.Unmarshal(plain, into))
 	}
-	m = &pb.Message{Type: pb.MsgApp.Enum()}
+	msg = &pb.Message{Type: pb.MsgApp.Enum()}
 	end = h.After
 	if h.Snapshot != nil {
-		m.Snapshot = new(pb.Snapshot)
-		open(h.Snapshot, "snapshot", m.Snapshot)
-		end = api.Position{m.Snapshot.GetMetadata().GetTerm(), m.Snapshot.GetMetadata().GetIndex()}
+		msg.Snapshot = new(pb.Snapshot)
+		open(h.Snapshot, "snapshot", msg.Snapshot)
+		end = api.Position{msg.Snapshot.GetMetadata().GetTerm(), msg.Snapshot.GetMetadata().GetIndex()}
 	}
-	m.LogTerm = new(end.Term)
-	m.Index = new(end.Index)
+	msg.LogTerm = new(end.Term)
+	msg.Index = new(end.Index)
 	for i := 0; i < len(h.Entries) && err == nil; i++ {
 		one := new(pb.Message)
 		open(h.Entries[i], entryPlace(end.Index+1, end.Term), one)
 		for _, e := range one.GetEntries() {
-			m.Entries, m.Commit, end = append(m.Entries, e), new(max(m.GetCommit(), one.GetCommit())), api.Position{e.GetTerm(), e.GetIndex()}
+			msg.Entries, msg.Commit, end = append(msg.Entries, e), new(max(msg.GetCommit(), one.GetCommit())), api.Position{e.GetTerm(), e.GetIndex()}
 		}
 	}
-	return m, end, err
+	return msg, end, err
 }
 
-// TakeHandover takes a witness's log if that is newer by raft's rule for votes. It then has every
+// handleHandover takes a witness's log if that is newer by raft's rule for votes. It then has every
 // entry that this node has helped to commit.
-func (r *Member) TakeHandover(m *protocol.Message) {
-	l := r.Log
-	r.ProcessReady()
-	if !l.HasState() || l.OfWitness() || l.IsLeader() || l.Ready != nil || r.DiskBusy() {
+func (m *Member) handleHandover(msg *protocol.Message) {
+	l := m.Log
+	m.ProcessReady()
+	if !l.HasState() || l.OfWitness() || l.IsLeader() || l.ready != nil || m.DiskBusy() {
 		return // the witness repeats it
 	}
-	log, end, err := r.openHandover(m.Handover)
+	log, end, err := m.openHandover(msg.Handover)
 	if err != nil {
-		r.WaitReason.explain(r.Context, "the witness %s offers a log that no node has sealed with the present key: it is ignored", m.From)
+		m.waitReason.set(m.Context, "the witness %s offers a log that no node has sealed with the present key: it is ignored", msg.From)
 		return
 	}
 	if log.Snapshot == nil && len(log.Entries) == 0 || !l.end().Before(end) {
 		return
 	}
 	if err := l.adopt(log, end); err != nil {
-		r.Fatal(err.Error())
+		m.Fatal(err.Error())
 		return
 	}
-	r.ProcessReady()
+	m.ProcessReady()
 	if l.end() == end {
-		r.Elect.tookLog()
+		m.election.handoverTaken()
 	}
 }
 
 // adopt gives raft the result of openHandover, as if from a leader that is gone again at once.
-func (l *Log) adopt(m *pb.Message, end api.Position) (err error) {
+func (l *Log) adopt(msg *pb.Message, end api.Position) (err error) {
 	term := max(l.Term(), end.Term)
-	if term > end.Term && slices.ContainsFunc(m.Entries, l.conflictsWith) {
+	if term > end.Term && slices.ContainsFunc(msg.Entries, l.conflictsWith) {
 		term++ // the coordinator of this term may count on the entries that are replaced
 	}
-	m.From = new(uint64(nobody))
-	m.To = new(l.ID)
-	m.Term = &term
-	in := incoming{Message: m}
+	msg.From = new(uint64(unusedID))
+	msg.To = new(l.ID)
+	msg.Term = &term
+	in := incoming{Message: msg}
 	if l.contradicts(in) {
 		return nil
 	}
 	defer l.forgetLeader()
-	if m.Snapshot != nil {
-		err = l.step(incoming{Message: &pb.Message{Type: pb.MsgSnap.Enum(), From: m.From, To: m.To, Term: m.Term, Snapshot: m.Snapshot}})
+	if msg.Snapshot != nil {
+		err = l.step(incoming{Message: &pb.Message{Type: pb.MsgSnap.Enum(), From: msg.From, To: msg.To, Term: msg.Term, Snapshot: msg.Snapshot}})
 	}
 	l.skipCommitted(in)
 	return errors.Join(err, l.step(in))

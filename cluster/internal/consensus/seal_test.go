@@ -13,11 +13,11 @@ import (
 
 // A stolen witness has many sealed entries. It must not be able to make a log of them that no coordinator had.
 func TestHandoverCannotBeRearranged(t *testing.T) {
-	r := &Member{Context: &step.Context{Options: protocol.Options{Sealer: key.NewRing(key.Keys{key.New()})}}}
+	m := &Member{Context: &step.Context{Options: protocol.Options{Sealer: key.NewRing(key.Keys{key.New()})}}}
 	sealed := func(lineage string, afterTerm, term, index uint64) []byte {
-		r.ID.Lineage = lineage
-		m := &pb.Message{Type: pb.MsgApp.Enum(), LogTerm: &afterTerm, Entries: []*pb.Entry{{Term: &term, Index: &index, Data: []byte("order")}}}
-		return r.sealRaft(m).GetEntries()[0].GetData()
+		m.identity.Lineage = lineage
+		msg := &pb.Message{Type: pb.MsgApp.Enum(), LogTerm: &afterTerm, Entries: []*pb.Entry{{Term: &term, Index: &index, Data: []byte("order")}}}
+		return m.sealRaft(msg).GetEntries()[0].GetData()
 	}
 	foreign := sealed("other", 2, 2, 6)
 	five, lostSix, six, seven := sealed("own", 2, 2, 5), sealed("own", 2, 2, 6), sealed("own", 2, 3, 6), sealed("own", 3, 3, 7)
@@ -32,11 +32,11 @@ func TestHandoverCannotBeRearranged(t *testing.T) {
 		{"one that a later coordinator has replaced", [][]byte{five, lostSix, seven}, false},
 		{"one of another lineage", [][]byte{five, foreign}, false},
 	} {
-		if _, _, err := r.openHandover(&protocol.Handover{After: api.Position{2, 4}, Entries: c.entries}); (err == nil) != c.ok {
+		if _, _, err := m.openHandover(&protocol.Handover{After: api.Position{2, 4}, Entries: c.entries}); (err == nil) != c.ok {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
-	if _, _, err := r.openHandover(&protocol.Handover{Snapshot: five}); err == nil {
+	if _, _, err := m.openHandover(&protocol.Handover{Snapshot: five}); err == nil {
 		t.Error("an entry passes for a snapshot")
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"haven/cluster/internal/state"
 )
 
-// serverDone returns the reply to an order about a server.
-func serverDone(o *api.Order, unchanged bool) string {
+// serverOrderReply returns the reply to an order about a server.
+func serverOrderReply(o *api.Order, unchanged bool) string {
 	where := state.InDirector(o.Director)
 	undo := api.UndoServer(o)
 	switch {

@@ -29,16 +29,16 @@ func (s ServingTime) Against(other ServingTime) int64 {
 
 // servingTimes records when each group has served on this node. All its times are on step.awake.
 type servingTimes struct {
-	replica      *Member
+	member       *Member
 	spans        map[string][]span        // by group, oldest first
-	LastTogether map[string]time.Duration // when each node was last in the same lineage
-	splitAt      time.Duration            // replaces LastTogether for nodes that were split before this daemon started
+	lastTogether map[string]time.Duration // when each node was last in the same lineage
+	splitAt      time.Duration            // replaces lastTogether for nodes that were split before this daemon started
 }
 
-func newServingTimes(r *Member) servingTimes {
-	st := servingTimes{replica: r, spans: map[string][]span{}, LastTogether: map[string]time.Duration{}, splitAt: r.Awake}
-	if r.Log.Alone() {
-		st.splitAt -= time.Duration(max(r.Now.Wall-r.Log.State.ForkTimestamp(), 0)) * time.Millisecond
+func newServingTimes(m *Member) servingTimes {
+	st := servingTimes{member: m, spans: map[string][]span{}, lastTogether: map[string]time.Duration{}, splitAt: m.Awake}
+	if m.Log.Alone() {
+		st.splitAt -= time.Duration(max(m.Now.Wall-m.Log.State.ForkTimestamp(), 0)) * time.Millisecond
 	}
 	return st
 }
@@ -50,31 +50,31 @@ type span struct {
 }
 
 const (
-	ongoing   = time.Duration(math.MaxInt64)
-	spansKept = 1000
+	ongoing  = time.Duration(math.MaxInt64)
+	maxSpans = 1000
 )
 
 // RecordServing records whether a group serves on this node from now on, and whether no ping host is reached.
-func (r *Member) RecordServing(group string, serves, unpinged bool) {
-	st := &r.ServingTimes
+func (m *Member) RecordServing(group string, serves, unpinged bool) {
+	st := &m.servingTimes
 	spans := st.spans[group]
 	if n := len(spans); n > 0 && spans[n-1].to == ongoing {
 		if serves && unpinged == spans[n-1].unpinged {
 			return
 		}
-		spans[n-1].to = r.Awake
+		spans[n-1].to = m.Awake
 	}
 	if serves {
-		st.spans[group] = append(spans[max(len(spans)-spansKept, 0):], span{r.Awake, ongoing, unpinged})
+		st.spans[group] = append(spans[max(len(spans)-maxSpans, 0):], span{m.Awake, ongoing, unpinged})
 	}
 }
 
-// NoteTogether records until when this node and another one were in the same lineage.
-func (st *servingTimes) NoteTogether(m *protocol.Message) {
-	r := st.replica
-	nodes := r.Log.State.Nodes
-	if !r.Heal.Pending && nodes[r.Self].HasJoined(r.Options.Boot, r.Options.Start) && nodes[m.From].HasJoined(m.Boot, m.Start) {
-		st.LastTogether[m.From] = r.Awake
+// noteTogether records until when this node and another one were in the same lineage.
+func (st *servingTimes) noteTogether(msg *protocol.Message) {
+	m := st.member
+	nodes := m.Log.State.Nodes
+	if !m.healer.pending && nodes[m.Self].HasJoined(m.Options.Boot, m.Options.Start) && nodes[msg.From].HasJoined(msg.Boot, msg.Start) {
+		st.lastTogether[msg.From] = m.Awake
 	}
 }
 
@@ -82,28 +82,28 @@ func (st *servingTimes) NoteTogether(m *protocol.Message) {
 // one. It counts until now, or until this node gave up its lineage. Pauses do not count. For
 // time that this daemon did not observe, on another node or before a restart, the whole run
 // time counts. A group that has stopped since counts only between two nodes.
-func (r *Member) ServedSinceSplit(on, other string, report protocol.GroupReport) (s ServingTime) {
-	st := &r.ServingTimes
-	met, known := st.LastTogether[other]
+func (m *Member) ServedSinceSplit(on, other string, report protocol.GroupReport) (s ServingTime) {
+	st := &m.servingTimes
+	met, known := st.lastTogether[other]
 	if !known { // they were split before this daemon started
 		met = st.splitAt
 	}
-	until, wall := r.Awake, r.Now.Wall
-	if r.Heal.Pending {
-		until = r.Heal.abandonedAt
-		wall = r.Heal.abandonedWall
+	until, wall := m.Awake, m.Now.Wall
+	if m.healer.pending {
+		until = m.healer.abandonedAt
+		wall = m.healer.abandonedWall
 	}
 	// Only two nodes know when they were split: followers do not talk to each other.
 	runs := report.Since != 0
-	two := r.Log.Alone() && (r.Log.State.AbsentPeer == r.Self || r.Log.State.AbsentPeer == other)
-	if until-met < time.Millisecond || !runs && (!two || on != r.Self) {
+	two := m.Log.Alone() && (m.Log.State.AbsentPeer == m.Self || m.Log.State.AbsentPeer == other)
+	if until-met < time.Millisecond || !runs && (!two || on != m.Self) {
 		return s
 	}
-	if on != r.Self {
+	if on != m.Self {
 		return ServingTime{Total: max(min((until-met).Milliseconds(), wall-report.Since), 0)}
 	}
 	if report.Since == BeforeThisDaemon {
-		s.Total = max(r.Started.Boot-met, 0).Milliseconds()
+		s.Total = max(m.Started.Boot-met, 0).Milliseconds()
 	}
 	for _, x := range st.spans[report.Group] {
 		ms := max(min(x.to, until)-max(x.from, met), 0).Milliseconds()

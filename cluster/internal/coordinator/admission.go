@@ -199,7 +199,7 @@ func (ad *admission) successorKnows() bool {
 func (ad *admission) assignRaftID(node string) {
 	c := ad.coordinator
 	f, known := c.consensus.RecentHello(node)
-	if !c.Active || c.SaidBye || !known || f.Lineage != "" || ad.changing() {
+	if !c.Active || c.Resigned || !known || f.Lineage != "" || ad.changing() {
 		return
 	}
 	s := c.Log.State

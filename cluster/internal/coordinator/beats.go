@@ -32,7 +32,7 @@ func (ls *leaderLease) announceAgain(group string) { ls.announce[group] = 3 }
 // Beat sends the heartbeat, once per keepalive.
 func (c *Coordinator) Beat() {
 	ls := &c.LeaderLease
-	if c.SaidBye && c.Leaving {
+	if c.Resigned && c.Leaving {
 		return // the other nodes elect a successor
 	}
 	if !c.Now.Reached(ls.next) {
@@ -42,26 +42,26 @@ func (c *Coordinator) Beat() {
 	if c.consensus.DiskLags(c.consensus.Keepalive() / 2) { // raft sends no heartbeats while a write is pending
 		ls.markVotersActive()
 	}
-	if ls.unchecked += c.consensus.BeatInterval(); ls.unchecked >= c.consensus.Deadtime() {
+	if ls.unchecked += c.consensus.HeartbeatInterval(); ls.unchecked >= c.consensus.Deadtime() {
 		ls.unchecked = 0
 		c.Log.CheckQuorum()
 	}
 	if !c.Log.IsLeader() {
-		c.consensus.Deposed()
+		c.consensus.StepDown()
 		return
 	}
 	c.Log.Tick()
 	// Count from now on both clocks. If each kept its own schedule they would drift apart, and beats come early and late in turn.
-	wait := c.consensus.BeatInterval()
+	wait := c.consensus.HeartbeatInterval()
 	if late := c.Now.Boot - ls.next.Boot; late > 0 && late < wait { // if later still: no burst to catch up
 		wait -= late
 	}
 	ls.next = c.Now.Add(wait)
 	c.WakeIn(max(ls.next.Boot-c.Now.Boot, time.Millisecond))
-	if c.SaidBye {
+	if c.Resigned {
 		// It waits for a successor; raft steps down if there is none in time. The first Bye may be lost,
 		// and without any message the successor would take this node for silent.
-		c.consensus.SayBye()
+		c.consensus.SendLeave()
 		return
 	}
 	c.watchCommit()
@@ -69,7 +69,7 @@ func (c *Coordinator) Beat() {
 	if c.testIndex > 0 {
 		c.consensus.ResendEntries(c.writes) // the hand-over in HandOverIfDiskFails waits for them
 	}
-	c.consensus.KeepCommit()
+	c.consensus.StoreCommitIndex()
 }
 
 // SendBeats asks every node for an answer now.
@@ -205,7 +205,7 @@ func (c *Coordinator) LeaseExpired() bool {
 // permissions that the node asks for.
 func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
 	c := ls.coordinator
-	if c.LeaseExpired() || c.SaidBye {
+	if c.LeaseExpired() || c.Resigned {
 		return
 	}
 	e := &protocol.Echo{Term: c.Term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.Version, Stay: p.Leaving && c.VoteNeeded(node)}
@@ -244,7 +244,7 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 // start count from the newest beat that a majority has answered.
 func (ls *leaderLease) selfAnswer() {
 	c := ls.coordinator
-	if !c.Active || c.LeaseExpired() || c.SaidBye {
+	if !c.Active || c.LeaseExpired() || c.Resigned {
 		return
 	}
 	c.local.Contacted(ls.heardMajority(), ls.confirm)

@@ -27,8 +27,8 @@ func (ad *admission) decideConfiguration() {
 	// and removes it. No proposal may be pending, because its messages would count as
 	// heartbeats after the Bye.
 	if s.IsLosingVote(c.Self) && c.consensus.HasOtherNodeVoter(c.Self) &&
-		!c.SaidBye && s.Pending == nil && len(c.proposed) == 0 && c.GoodbyeKnown(s.ConfigIndex) {
-		c.consensus.SayBye()
+		!c.Resigned && s.Pending == nil && len(c.proposed) == 0 && c.GoodbyeKnown(s.ConfigIndex) {
+		c.consensus.SendLeave()
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 func (c *Coordinator) Decide() {
 	// An entry proposed without quorum might commit when it is no longer true. After a Bye, a
 	// new entry would count as a heartbeat.
-	if !c.Active || c.consensus.DiskBusy() || c.LogUnwritable() != "" || c.LeaderLease.isDeaf() || c.SaidBye {
+	if !c.Active || c.consensus.DiskBusy() || c.LogUnwritable() != "" || c.LeaderLease.isDeaf() || c.Resigned {
 		return
 	}
 	c.Fencer.unmark()

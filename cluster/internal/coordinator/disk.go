@@ -15,7 +15,7 @@ func (c *Coordinator) HandOverIfDiskFails() {
 		c.testIndex = 0
 		return
 	}
-	if !c.Active || c.SaidBye {
+	if !c.Active || c.Resigned {
 		return
 	}
 	if c.testIndex == 0 {
@@ -32,7 +32,7 @@ func (c *Coordinator) HandOverIfDiskFails() {
 	}
 	if can > len(c.Log.State.Voters)/2 && c.consensus.HasOtherNodeVoter(c.Self) {
 		c.Note(api.LevelWarn, api.NoticeCoordinator, "", "", "handing over to another coordinator: this node cannot write the cluster's log")
-		c.consensus.SayBye()
+		c.consensus.SendLeave()
 	}
 }
 

@@ -104,7 +104,7 @@ func (c *Coordinator) heardFrom(p *peer, m *protocol.Message) {
 	p.Contact = c.Now
 	p.isLate = false
 	c.compareClocks(p, a)
-	if c.Deaf && !c.SaidBye && !c.LeaderLease.isDeaf() {
+	if c.Deaf && !c.Resigned && !c.LeaderLease.isDeaf() {
 		c.LeaderLease.hearsAgain()
 	}
 	if ns := c.Log.State.Nodes[m.From]; p.out && !p.survivedFencing && ns != nil && !ns.Joined && ns.FencedBoot == m.Boot {

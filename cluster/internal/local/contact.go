@@ -30,12 +30,12 @@ func (ln *Node) Answer() {
 		return
 	}
 	if !ln.consensus.DiskBusy() {
-		last.durableIndex = ln.consensus.Log.Known() // changes of voters up to here are on disk
+		last.durableIndex = ln.consensus.Log.KnownIndex() // changes of voters up to here are on disk
 	}
-	a := &protocol.Answer{Term: f.Term, Heartbeat: f.Beat, Deaf: f.Deaf, Sent: ln.Now, Applied: last.durableIndex,
-		View: f.View, WitnessProgress: ln.consensus.Log.Kept(), Busy: ln.consensus.DiskLags(ln.consensus.Keepalive() / 2),
+	a := &protocol.Answer{Term: f.Term, Heartbeat: f.Heartbeat, Deaf: f.Deaf, Sent: ln.Now, Applied: last.durableIndex,
+		View: f.View, WitnessProgress: ln.consensus.Log.WitnessProgress(), Busy: ln.consensus.DiskLags(ln.consensus.Keepalive() / 2),
 		Ask: ln.wantedPermits(), Report: ln.ReportSince(last.ackedVersion), Condition: ln.Condition()}
-	if applied := ln.consensus.Log.Known(); applied > last.durableIndex {
+	if applied := ln.consensus.Log.KnownIndex(); applied > last.durableIndex {
 		a.AppliedInMemory = applied
 	}
 	last.LastSent = ln.Now

@@ -179,7 +179,7 @@ func (x *executor) FenceChecked(ev protocol.FenceHealth) {
 		x.warnedSlow = true
 		ln.Note(api.LevelWarn, api.NoticeFencing, "", "",
 			"fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime plus the device's time",
-			ev.Device, ev.Took.Round(time.Millisecond), ln.consensus.Known().RaceUnit())
+			ev.Device, ev.Took.Round(time.Millisecond), ln.consensus.KnownState().RaceUnit())
 	}
 	x.devices[ev.Device] = d
 	if !known || old.State != d.State {
