@@ -118,8 +118,6 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 }
 
 // dispatch hands an event to the machine that handles it.
-//
-//nolint:gocyclo // one case for each event
 func (c *Core) dispatch(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.Tick:
@@ -137,58 +135,22 @@ func (c *Core) dispatch(ev protocol.Event) {
 		for _, one := range ev {
 			c.dispatch(one)
 		}
-	case protocol.Result:
-		c.local.Result(ev)
-	case protocol.HookEnded:
-		c.local.HookEnded(ev)
-	case protocol.Checked:
-		c.local.Checked(ev)
-	case protocol.Inspected:
-		c.local.Inspected(ev)
-	case protocol.Suspect:
-		c.local.Suspected(ev)
 	case protocol.Ordered:
 		c.ordered(ev.Order)
 	case protocol.Reload:
 		c.reload(ev.Order)
-	case protocol.AddressState:
-		c.local.NoAddress = ev.Missing
-		c.Invalidate()
-	case protocol.KeyChecked:
-		c.local.Key = ev.Key
-		c.Invalidate()
-	case protocol.FileChecked:
-		c.local.File = ev.File
-		c.Invalidate()
 	case protocol.FileRead:
 		c.consensus.FileRead(ev, c.quorate)
-	case protocol.CopyReported:
-		c.local.CopyReported(ev)
-	case protocol.DatabaseReported:
-		c.local.DatabaseReported(ev)
 	case protocol.FenceResult:
 		if !c.consensus.HandleFenceResult(ev) {
-			c.local.Executor.FenceEnded(ev)
+			c.local.Handle(ev)
 		}
-	case protocol.FenceHealth:
-		c.local.Executor.FenceChecked(ev)
-	case protocol.WatchdogArmed:
-		c.local.Watchdog.Armed(ev)
 	case protocol.DiskState:
 		c.consensus.DiskChanged(ev)
-	case protocol.ShortageChanged:
-		c.local.Shortage = api.Shortage(ev)
-		c.Invalidate()
-	case protocol.Identified:
-		c.local.Hardware = &ev.Hardware
-		c.Invalidate()
-	case protocol.Pinged:
-		c.local.NoPing = !ev.OK
-		c.Invalidate()
-	case protocol.LifetimeSet:
-		c.local.LifetimeIsSet(ev)
 	case protocol.Leave:
 		c.startLeaving(true)
+	default:
+		c.local.Handle(ev)
 	}
 }
 
@@ -198,12 +160,12 @@ func (c *Core) runMachines() {
 	if c.coordinator != nil {
 		c.coordinator.Beat()
 	}
-	c.local.Executor.StopIfFenced()
+	c.local.StopIfFenced()
 	c.consensus.AnnounceMembers()
 	c.reconcile()
 	c.orders()
 	c.consensus.SeekQuorum()
-	c.local.Watchdog.Update()
+	c.local.UpdateWatchdog()
 	c.leaveStep()
 	c.consensus.ProcessReady()
 	c.consensus.AnnounceSettings()
@@ -233,9 +195,7 @@ func (c *Core) reconcile() {
 		if c.coordinator != nil {
 			c.coordinator.Decide()
 		}
-		c.local.Executor.ExecuteFencing()
-		c.local.Operate()
-		c.local.Lifetimes()
+		c.local.Reconcile()
 		c.reportChanges()
 		c.consensus.ProcessReady()
 		if len(c.Effects) == before && !c.Stale {
@@ -251,7 +211,7 @@ func (c *Core) reconcile() {
 // expired meanwhile echoes again only after a majority has answered a new beat.
 func (c *Core) pausedFor(d time.Duration) {
 	c.pauses++
-	c.local.Paused = c.Now
+	c.local.RecordPause()
 	if c.noted.IsZero() || c.Now.Longest(c.noted) >= time.Minute {
 		c.Note(api.LevelWarn, api.NoticePaused, "", "",
 			"this node was not scheduled for %v: queued messages are dropped (%d times since the start; logged once a minute)",

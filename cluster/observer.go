@@ -115,17 +115,13 @@ func (c *Core) VotersChanged() {
 
 // Opened is called when this node switches to another log. It then sends a full report.
 func (c *Core) Opened() {
-	c.local.ReportAnew()
-	c.local.SyncGroups()
+	c.local.LogOpened()
 }
 
 // LineageAbandoned is called when this node abandons its lineage. Permissions to start become void,
 // and waiting orders must be sent again.
 func (c *Core) LineageAbandoned() {
-	c.local.CancelStarts()
-	c.local.RememberStarts()
-	c.local.RememberDatabases()
-	c.local.ReportAnew()
+	c.local.LineageAbandoned()
 	for _, w := range c.waiting {
 		w.sent, w.stored = clock.Instant{}, 0
 	}
@@ -133,17 +129,13 @@ func (c *Core) LineageAbandoned() {
 
 // FenceAttempt returns this node's attempt to fence a node for the log, or nil.
 func (c *Core) FenceAttempt(node string) *consensus.FenceAttempt {
-	call := c.local.Executor.Calls[node]
-	if call == nil {
-		return nil
-	}
-	return &consensus.FenceAttempt{Running: call.Op != 0, Succeeded: call.Done && call.Result.Off, Reason: call.Result.Reason}
+	return c.local.FenceAttempt(node)
 }
 
 // ContactNow sends an answer, or on the coordinator a beat, ahead of time. Unless urgent, it does
 // so at most twice per keepalive.
 func (c *Core) ContactNow(urgent bool) {
-	last := c.local.AnswerState().LastSent
+	last := c.local.LastAnswer()
 	if c.coordinator != nil {
 		last = c.coordinator.LastHeartbeat()
 	}

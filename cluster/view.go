@@ -127,7 +127,7 @@ func (c *Core) buildStatus() *api.Status {
 	if st.Pending != nil {
 		s.Pending = st.Pending.Digest
 	}
-	s.Devices = c.local.Executor.DeviceStatus()
+	s.Devices = c.local.DeviceStatus()
 	if c.consensus.Active() {
 		c.coordinator.DescribeCluster(s)
 	} else if c.consensus.InContact() {

@@ -78,8 +78,8 @@ func (c *Core) addResourceStatuses(out *api.GroupStatus, g *state.Group, all boo
 	reports := map[string]protocol.GroupReport{}
 	if all {
 		c.coordinator.CollectReports(name, reports)
-	} else if r := c.local.Groups[name]; r != nil && r.Reported.Group != "" {
-		reports[c.Self] = r.Reported
+	} else if report, ok := c.local.GroupReport(name); ok {
+		reports[c.Self] = report
 	}
 	coordinator.MergeReports(out, reports)
 	out.Database = coordinator.DatabaseStatus(g, reports)

@@ -20,7 +20,7 @@ func (c *Core) nodeStatus(n config.Node) api.NodeStatus {
 		out.Fencing, out.Forgotten = c.fencingStatus(n.Name, ns), ns.Forgotten && !ns.Joined
 	}
 	if n.Name == c.Self {
-		out.DiskFault, out.DiskLow, out.Shortage = c.consensus.DiskState().Fault, c.consensus.DiskState().Low, c.local.Shortage
+		out.DiskFault, out.DiskLow, out.Shortage = c.consensus.DiskState().Fault, c.consensus.DiskState().Low, c.local.CurrentShortage()
 	}
 	p := coordinator.Absent
 	if c.consensus.Active() {
@@ -54,7 +54,7 @@ func (c *Core) checkStatuses(cfg *config.Cluster) []api.CheckStatus {
 			if check.Type == config.CheckReplica {
 				st.Group = check.Subject
 			}
-			reports := c.local.ReportedChecks
+			reports := c.local.CheckReports()
 			if c.consensus.Active() {
 				reports = c.coordinator.CheckReports(n.Name)
 			} else if n.Name != c.Self {

@@ -130,8 +130,8 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "a removed node stops its groups before it ends",
-		script: "story-removed-node-was-cut-off", file: "leave.go",
-		old: "if c.local.Running() != \"\" || c.local.KeptRunning() != \"\" {\n\t\treturn false",
+		script: "story-removed-node-was-cut-off", file: "internal/local/leave.go",
+		old: "if ln.Running() != \"\" || ln.KeptRunning() != \"\" {\n\t\treturn false",
 		new: "if false {\n\t\treturn false",
 	},
 	{
@@ -314,8 +314,8 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "a node does not exit while it keeps a prerequisite",
-		script: "story-after-shutdown-limits", file: "leave.go",
-		old: " || c.local.KeepsAnyForDependents()",
+		script: "story-after-shutdown-limits", file: "internal/local/leave.go",
+		old: " || ln.KeepsAnyForDependents()",
 		new: "",
 	},
 }

@@ -149,8 +149,8 @@ func (ln *Node) SurvivedFencing() bool {
 }
 
 // StopIfFenced stops all groups on a node that counts as fenced but is still running.
-func (x *executor) StopIfFenced() {
-	ln := x.local
+func (ln *Node) StopIfFenced() {
+	x := &ln.Executor
 	if !ln.SurvivedFencing() {
 		x.warnedFenced = false
 		return
@@ -193,11 +193,11 @@ func (x *executor) FenceChecked(ev protocol.FenceHealth) {
 }
 
 // DeviceStatus returns the health of each configured fence device, as seen from this node.
-func (x *executor) DeviceStatus() []api.DeviceStatus {
+func (ln *Node) DeviceStatus() []api.DeviceStatus {
 	var out []api.DeviceStatus
-	for _, d := range x.local.consensus.Config().Fencing {
+	for _, d := range ln.consensus.Config().Fencing {
 		st := api.DeviceStatus{State: api.CheckUnknown}
-		if known, ok := x.devices[d.Name]; ok {
+		if known, ok := ln.Executor.devices[d.Name]; ok {
 			st = known
 		}
 		st.Name, st.Agent, st.Targets = d.Name, d.Agent, d.Targets
