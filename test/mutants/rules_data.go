@@ -212,7 +212,7 @@ var dataMutants = []mutant{
 	},
 	{
 		rule:   "an uncommitted entry does not make the record of a database the newer one",
-		script: "story-database-record-uncommitted", file: "internal/consensus/alone.go",
+		script: "story-database-record-uncommitted", file: "internal/consensus/two_node.go",
 		old: "\ts.OutdateOtherLineages()\n",
 		new: "",
 	},

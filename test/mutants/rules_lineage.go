@@ -70,19 +70,19 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "a node that goes on alone after it was off counts on nothing it knew (22)",
-		script: "attack-22-booted-with-an-old-log", file: "internal/consensus/alone.go",
+		script: "attack-22-booted-with-an-old-log", file: "internal/consensus/two_node.go",
 		old: "\t\ts.AssumeStale(m.Self, peer)\n",
 		new: "",
 	},
 	{
 		rule:   "where only the daemon has restarted the groups run (8)",
-		script: "attack-08-fence-back-at-a-restart", file: "internal/consensus/alone.go",
+		script: "attack-08-fence-back-at-a-restart", file: "internal/consensus/two_node.go",
 		old: "\tcase f.Hello.JoinedThisBoot:\n",
 		new: "\tcase false:\n",
 	},
 	{
 		rule:   "of three voters two do not fence each other",
-		script: "attack-11-coordinator-removed-under-fencing", file: "internal/consensus/alone.go",
+		script: "attack-11-coordinator-removed-under-fencing", file: "internal/consensus/two_node.go",
 		old: "if m.Log != nil && !m.Log.State.OnlyVoters(m.Self, peer) {",
 		new: "if false {",
 	},
@@ -100,13 +100,13 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "one of two goes on alone only when both know that they are two (11)",
-		script: "attack-11-two-that-do-not-know", file: "internal/consensus/alone.go",
+		script: "attack-11-two-that-do-not-know", file: "internal/consensus/two_node.go",
 		old: "if s.PairIndex >= l.Applied && !off {",
 		new: "if false {",
 	},
 	{
 		rule:   "... whatever the policy is by then (22)",
-		script: "attack-22-policy-changed-in-a-fork", file: "internal/consensus/alone.go",
+		script: "attack-22-policy-changed-in-a-fork", file: "internal/consensus/two_node.go",
 		old: "\tif !l.Alone() {\n\t\treturn \"\"",
 		new: "\tif !l.Alone() || l.State.Config.TwoNode != config.Takeover {\n\t\treturn \"\"",
 	},
@@ -130,7 +130,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "a node that was off and meets nobody presumes that its copies are old",
-		script: "story-old-copy-boots-alone", file: "internal/consensus/alone.go",
+		script: "story-old-copy-boots-alone", file: "internal/consensus/two_node.go",
 		old: "s.PresumeNewest(l.Last()+1, peer)",
 		new: "_ = l",
 	},
@@ -148,7 +148,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "a node that came back without a vote may miss decisions (22)",
-		script: "story-back-after-the-peer-died-and-waiting", file: "internal/consensus/alone.go",
+		script: "story-back-after-the-peer-died-and-waiting", file: "internal/consensus/two_node.go",
 		old: "s.Node(m.Self).Boot != m.Options.Boot || !m.upToDate()",
 		new: "s.Node(m.Self).Boot != m.Options.Boot",
 	},
@@ -160,10 +160,10 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "of two last voters that boot and hear each other one decides (22)",
-		script: "attack-22-two-last-voters-boot", file: "internal/consensus/alone.go",
+		script: "attack-22-two-last-voters-boot", file: "internal/consensus/two_node.go",
 		old:  "m.joinedThisBoot() || !rival && !(",
 		new:  "m.joinedThisBoot() || !(",
-		also: []edit{{"internal/consensus/alone.go", "\trival := ", "\t_ = "}},
+		also: []edit{{"internal/consensus/two_node.go", "\trival := ", "\t_ = "}},
 	},
 	{
 		rule:   "... and a node that has an empty store even more",
@@ -185,7 +185,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "a node that has forgotten something does not go on alone (27)",
-		script: "attack-27-of-two", file: "internal/consensus/alone.go",
+		script: "attack-27-of-two", file: "internal/consensus/two_node.go",
 		old: "m.Log.State.IsVoter(m.Log.ID) && !m.election.missesDecisions() ||",
 		new: "m.Log.State.IsVoter(m.Log.ID) ||",
 	},
@@ -311,7 +311,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "a witness never goes on alone",
-		script: "story-witness-last-of-three", file: "internal/consensus/alone.go",
+		script: "story-witness-last-of-three", file: "internal/consensus/two_node.go",
 		old: " || m.IsWitness(m.Self)",
 		new: "",
 	},

@@ -71,7 +71,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a node whose log is behind has it from the others (29)",
-		script: "attack-29-promise-from-an-old-store", file: "internal/consensus/receive.go",
+		script: "attack-29-promise-from-an-old-store", file: "internal/consensus/messages.go",
 		old: "\t\tm.learnTiming(msg)\n",
 		new: "",
 	},
@@ -125,7 +125,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "another lineage's messages are dropped (22)",
-		script: "attack-22-forks", file: "internal/consensus/receive.go",
+		script: "attack-22-forks", file: "internal/consensus/messages.go",
 		old: "if m.Log == nil || msg.Lineage != m.identity.Lineage {",
 		new: "if m.Log == nil {",
 	},
@@ -161,7 +161,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a pause in the delay restarts it (13)",
-		script: "attack-12-pause-before-fencing", file: "internal/consensus/replica.go",
+		script: "attack-12-pause-before-fencing", file: "internal/consensus/member.go",
 		old: "m.fenceRace.discountPause()",
 		new: "",
 	},
@@ -173,7 +173,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "what has waited for the disk is decided when it is done",
-		script: "story-stop-alone-empty-disk", file: "internal/consensus/log.go",
+		script: "story-stop-alone-empty-disk", file: "internal/consensus/disk.go",
 		old: "m.Stale = true",
 		new: "",
 	},
@@ -203,13 +203,13 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "between two logs the former configuration counts, not the file",
-		script: "attack-22-heal-with-an-old-file", file: "internal/consensus/log.go",
+		script: "attack-22-heal-with-an-old-file", file: "internal/consensus/lineage.go",
 		old: "m.former = m.Log.State",
 		new: "m.former = nil",
 	},
 	{
 		rule:   "a Bye that was overtaken ends the promise",
-		script: "story-bye-overtaken", file: "internal/consensus/replica.go",
+		script: "story-bye-overtaken", file: "internal/consensus/messages.go",
 		old: " || m.election.endsPromise(msg), true",
 		new: ", true",
 	},
@@ -324,7 +324,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "an overtaken message is no heartbeat (26)",
-		script: "story-bye-overtakes-a-beat", file: "internal/consensus/replica.go",
+		script: "story-bye-overtakes-a-beat", file: "internal/consensus/messages.go",
 		old:  "n.start == msg.Start && msg.Count <= n.count)",
 		new:  "n.start == msg.Start && msg.Count < 0*n.count)",
 		also: []edit{{"internal/consensus/following.go", "if b.Sent.Boot <= max(f.Heartbeat.Boot, f.Deaf.Boot) {", "if false {"}},
@@ -385,13 +385,13 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a recording from another lineage delays no failover (26)",
-		script: "attack-26-replayed-to-a-restarted-daemon", file: "internal/consensus/receive.go",
+		script: "attack-26-replayed-to-a-restarted-daemon", file: "internal/consensus/messages.go",
 		old: "if !late { // a recording",
 		new: "if true { // a recording",
 	},
 	{
 		rule:   "a first state counts although Hellos have overtaken it",
-		script: "story-first-state-on-a-slow-link", file: "internal/consensus/replica.go",
+		script: "story-first-state-on-a-slow-link", file: "internal/consensus/messages.go",
 		old: " || m.formation.stillOffered(msg)",
 		new: "",
 	},
@@ -409,7 +409,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "only some kinds of messages count from a witness",
-		script: "attack-witness-stolen", file: "internal/consensus/receive.go",
+		script: "attack-witness-stolen", file: "internal/consensus/messages.go",
 		old: "if m.IsWitness(msg.From) {",
 		new: "if false {",
 	},
@@ -421,7 +421,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a witness passes its log on",
-		script: "story-witness-hands-over", file: "internal/consensus/receive.go",
+		script: "story-witness-hands-over", file: "internal/consensus/messages.go",
 		old: "m.handleHandover(msg)",
 		new: "_ = msg",
 	},

@@ -76,7 +76,7 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "one of the last two of more waits when it has booted (28)",
-		script: "attack-28-fenced-and-back", file: "internal/consensus/dynamic_quorum.go",
+		script: "attack-28-fenced-and-back", file: "internal/consensus/two_node.go",
 		old: "\t\treturn config.BootWait\n",
 		new: "",
 	},
@@ -88,7 +88,7 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "an earlier file does not decide about booting alone",
-		script: "story-earlier-file-at-boot", file: "internal/consensus/dynamic_quorum.go",
+		script: "story-earlier-file-at-boot", file: "internal/consensus/two_node.go",
 		old: "slices.Contains(s.Digests, m.fileDigest) || ",
 		new: "",
 	},
@@ -106,7 +106,7 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "a replaced machine that comes back is told to end",
-		script: "attack-replaced-last-voter-returns", file: "internal/consensus/replacement.go",
+		script: "attack-replaced-last-voter-returns", file: "internal/consensus/removal.go",
 		old: "if msg.ID >= below || !isRelated(s, msg) {",
 		new: "if true {",
 	},
@@ -206,13 +206,13 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "twins: a node listens to one boot of each name",
-		script: "attack-twin-of-the-owner", file: "internal/consensus/twins.go",
+		script: "attack-twin-of-the-owner", file: "internal/consensus/duplicate_nodes.go",
 		old: "if current == \"\" || current == msg.Boot ||",
 		new: "if true || current == msg.Boot ||",
 	},
 	{
 		rule:   "twins: no boot takes the messages for another one",
-		script: "attack-twin-of-one-of-two", file: "internal/consensus/twins.go",
+		script: "attack-twin-of-one-of-two", file: "internal/consensus/duplicate_nodes.go",
 		old: "\treturn mine\n",
 		new: "\treturn true\n",
 	},
@@ -248,7 +248,7 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "twins: a recording does not displace a node",
-		script: "attack-26-replayed-from-before-a-fork", file: "internal/consensus/twins.go",
+		script: "attack-26-replayed-from-before-a-fork", file: "internal/consensus/duplicate_nodes.go",
 		old: "case late, msg.ToBoot == \"\":",
 		new: "case msg.ToBoot == \"\":",
 	},
@@ -290,7 +290,7 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "a log from a witness must be sealed",
-		script: "attack-witness-stolen", file: "internal/consensus/seal.go",
+		script: "attack-witness-stolen", file: "internal/consensus/handover.go",
 		old: "plain, failed := m.unseal(sealed, place)",
 		new: "plain, failed := sealed, error(nil)",
 	},

@@ -34,7 +34,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "an order that was void in the log is not answered as done",
-		script: "story-two-applies-at-once", file: "internal/consensus/orders.go",
+		script: "story-two-applies-at-once", file: "internal/consensus/order_result.go",
 		old: "return m.ID == o.ID }); i >= 0 {",
 		new: "return m.ID == o.ID }); false {",
 	},
@@ -106,7 +106,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "the last of two can say that the retired one is off (11)",
-		script: "attack-11-retired-and-dead", file: "internal/consensus/confirm.go",
+		script: "attack-11-retired-and-dead", file: "internal/consensus/confirm_fenced.go",
 		old: "m.Log.isRetiring(m.Self, peer) || ",
 		new: "",
 	},
@@ -118,7 +118,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "the word that a node is off is answered when it is stored (10)",
-		script: "attack-10-confirmed-and-power-cut", file: "internal/consensus/confirm.go",
+		script: "attack-10-confirmed-and-power-cut", file: "internal/consensus/confirm_fenced.go",
 		old: "m.disk.storeThen(protocol.Store{}, func() {",
 		new: "func(_ protocol.Store, then func()) { then() }(protocol.Store{}, func() {",
 	},

@@ -3,9 +3,13 @@ package consensus
 import (
 	"slices"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
+	"haven/internal/clock"
 )
 
 // appliedIndexMoved is called after an entry or a snapshot has changed the state.
@@ -71,4 +75,70 @@ func (m *Member) storeCommitFor(o *api.Order) {
 // storeCommitAndConfirm stores the commit index, and then tells the coordinator, which waits for that.
 func (m *Member) storeCommitAndConfirm() {
 	m.disk.storeThen(protocol.Store{HardState: m.Log.hardStateToStore()}, func() { m.observer.ContactNow(true) })
+}
+
+// recordFailureTime records the time of the failure just applied, and drops the times of expired ones.
+func (l *Log) recordFailureTime(now clock.Instant) {
+	known := map[uint64]clock.Instant{l.Applied: now}
+	for _, g := range l.State.Groups {
+		for _, f := range g.Failures {
+			if since, ok := l.failureTimes[f.Index]; ok {
+				known[f.Index] = since
+			}
+		}
+	}
+	l.failureTimes = known
+}
+
+// FailureTime returns when the failure in an entry was applied here. That is unknown if it came with a snapshot.
+func (l *Log) FailureTime(index uint64) (at clock.Instant, known bool) {
+	at, known = l.failureTimes[index]
+	return at, known
+}
+
+// AssumeFailureTime sets the time of a failure whose FailureTime is unknown.
+func (l *Log) AssumeFailureTime(index uint64, at clock.Instant) { l.failureTimes[index] = at }
+
+// StoreCommitIndex stores the commit index now and then. Safety does not depend on it, but a daemon
+// that restarts without contact needs it to know its grants.
+func (m *Member) StoreCommitIndex() {
+	l := m.Log
+	if l.ready == nil && l.Committed() > l.commit {
+		m.disk.store(protocol.Store{HardState: l.hardStateToStore()})
+	}
+}
+
+func (m *Member) applyEntry(e *pb.Entry) {
+	l := m.Log
+	l.Applied = e.GetIndex()
+	l.sinceSnapshot++
+	switch e.GetType() {
+	case pb.EntryConfChange:
+		cc := new(pb.ConfChange)
+		if err := proto.Unmarshal(e.GetData(), cc); err != nil {
+			panic("cluster: committed change of voters cannot be read: " + err.Error())
+		}
+		conf := l.raw.ApplyConfChange(cc)
+		changeVoters(l.State, e.GetIndex(), cc, conf)
+		m.observer.VotersChanged()
+		// Store the commit index. A sole voter that restarted believing in two voters would
+		// wait for ever for its peer.
+		m.storeCommitAndConfirm()
+	case pb.EntryNormal:
+		if len(e.GetData()) > 0 && !l.OfWitness() {
+			entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
+			if err != nil {
+				m.Fatal(err.Error())
+				return
+			}
+			if len(entry.Records) > 1 {
+				l.sinceSnapshot += uint64(len(entry.Records)) // a batch takes as long to replay as that many entries
+			}
+			for _, n := range l.State.Apply(l.Applied, entry, m.observer.RecordApplied) {
+				m.Emit(protocol.Note{n})
+			}
+			m.entryApplied(entry)
+		}
+	}
+	m.appliedIndexMoved()
 }

@@ -165,13 +165,6 @@ func (d *discovery) handleWelcome(msg *protocol.Message) {
 	m.openLog(&protocol.Stored{Identity: m.identity})
 }
 
-// waitReason is the reason why this node has no cluster.
-type waitReason struct {
-	text   string          // the newest reason
-	at     clock.Instant   // when it last applied
-	logged map[string]bool // reasons that were logged
-}
-
 // set sets the reason that the status shows. Each reason is logged only once, because
 // two may alternate.
 func (m *waitReason) set(s *step.Context, format string, a ...any) {

@@ -108,3 +108,21 @@ func (d *disk) storeThen(s protocol.Store, f func()) { d.callbacks[d.store(s)] =
 // DiskBusy reports whether a write other than raft's is pending, or the disk is behind. The log
 // must not change meanwhile.
 func (m *Member) DiskBusy() bool { return len(m.disk.callbacks) > 0 || m.DiskBehind() }
+
+// StoreSaved resumes the work that waited for a Store.
+func (m *Member) StoreSaved(seq uint64) {
+	m.disk.saved = seq
+	m.disk.waitingSince = m.Now
+	m.watchDisk()
+	if f := m.disk.callbacks[seq]; f != nil {
+		delete(m.disk.callbacks, seq)
+		f()
+		m.Stale = true // decisions and reports have waited for it
+	}
+	if l := m.Log; l != nil && l.ready != nil && l.seq == seq {
+		rd := l.ready
+		l.ready = nil
+		m.finishReady(rd)
+	}
+	m.sendWithheldAck()
+}

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"haven/cluster/api"
+	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -79,5 +80,20 @@ func (m *Member) SendLeave() {
 	}
 	for _, n := range m.OtherNodes() {
 		m.Send(n, protocol.Message{Leave: &protocol.LeaveMessage{Term: term}})
+	}
+}
+
+// Propose offers a record to the log. The proposal may be lost, so the caller must retry until
+// the record is applied.
+func (m *Member) Propose(records ...state.Record) bool {
+	entry := state.Entry{Timestamp: m.Now.Wall, Records: records}
+	return m.Log.propose(entry.Marshal())
+}
+
+// ProposeEmpty appends an empty entry and sends it to the followers, unless raft is waiting for a write.
+func (m *Member) ProposeEmpty() {
+	if m.Log.ready == nil {
+		m.Log.propose(nil)
+		m.ProcessReady()
 	}
 }

@@ -1,11 +1,14 @@
 package consensus
 
 import (
+	"encoding/hex"
+	"maps"
 	"slices"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
+	"haven/internal/clock"
 )
 
 // Lineage returns the id of this node's lineage, or "" if it has none.
@@ -54,4 +57,79 @@ func (hl *healer) hasNoDecisions() bool {
 		}
 	}
 	return true
+}
+
+// beginLineage stores a first or forked state, opens the log on it, and calls then.
+func (m *Member) beginLineage(s *state.State, id, index, term uint64, then func()) {
+	m.identity = protocol.Identity{Format: protocol.StoreFormat, Node: m.Self, Lineage: s.Lineage, Parent: s.Parent, RaftID: id}
+	m.endLead()
+	var failures map[uint64]clock.Instant
+	if m.Log != nil {
+		failures = m.Log.failureTimes
+	}
+	m.Log = nil
+	m.Invalidate()
+	m.unfollow()
+	m.election.lineageBegins()
+	first := firstStored(m.identity, s, index, term)
+	m.disk.storeThen(protocol.Store{Reset: true, Identity: &first.Identity, Snapshot: first.Snapshot, HardState: first.HardState}, func() {
+		m.openLog(&first)
+		if m.Log == nil {
+			return
+		}
+		maps.Copy(m.Log.failureTimes, failures)
+		if then != nil {
+			then()
+		}
+	})
+}
+
+// openLog switches to another log. An unreadable one is fatal.
+func (m *Member) openLog(st *protocol.Stored) {
+	l, err := openRaftLog(st)
+	if err != nil {
+		m.Fatal(err.Error())
+		return
+	}
+	m.Log = l
+	m.election.logOpened()
+	m.Invalidate()
+	m.heardInLineage = map[string]clock.Instant{}
+	m.observer.Opened()
+}
+
+// restartEmpty keeps the store as a backup, empties it, and sends a Hello to rejoin.
+func (m *Member) restartEmpty(to string) {
+	m.dropLineage()
+	id := m.identity
+	m.disk.storeThen(protocol.Store{Aside: true, Reset: true, Identity: &id}, func() {
+		m.discovery.sendHello(to)
+	})
+}
+
+// dropLineage drops the log and the lineage from memory. The store is unchanged.
+func (m *Member) dropLineage() {
+	m.observer.LineageAbandoned()
+	m.endLead()
+	if m.Log.HasState() && !m.Log.Pristine() {
+		m.former = m.Log.State
+		m.formerID = m.identity.RaftID
+	}
+	m.Log = nil
+	m.View = nil
+	m.unfollow()
+	m.identity = protocol.Identity{Format: protocol.StoreFormat, Node: m.Self}
+	m.Invalidate()
+}
+
+// beginAlone begins a new lineage with s, in which this node is the only voter, and calls then once that is stored.
+// absent is the other one of two nodes, or "".
+func (m *Member) beginAlone(s *state.State, absent string, then func()) {
+	l := m.Log
+	id := max(l.ID, 1)
+	s.Fork(hex.EncodeToString(m.Options.Random(16)), m.Self, id, absent)
+	m.beginLineage(s, id, l.Last()+1, l.Term()+1, func() {
+		m.election.markForked()
+		then()
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
+	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
@@ -281,3 +282,14 @@ func (discardLogger) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format,
 func (discardLogger) Panic(v ...any) { panic(fmt.Sprint(v...)) }
 
 func (discardLogger) Panicf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
+
+// end returns the position of the last stored entry.
+func (l *Log) end() api.Position { return l.position(l.Last()) }
+
+// appliedPosition returns the position of the last applied entry.
+func (l *Log) appliedPosition() api.Position { return l.position(l.Applied) }
+
+func (l *Log) position(index uint64) api.Position {
+	term, _ := l.mem.Term(index) // 0 for an empty log
+	return api.Position{term, index}
+}

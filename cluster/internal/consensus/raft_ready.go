@@ -3,9 +3,7 @@ package consensus
 import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
-	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 )
 
@@ -157,39 +155,4 @@ func needsDisk(msg *pb.Message) bool {
 		return !msg.GetReject()
 	}
 	return msg.GetType() == pb.MsgVote || msg.GetType() == pb.MsgPreVote
-}
-
-func (m *Member) applyEntry(e *pb.Entry) {
-	l := m.Log
-	l.Applied = e.GetIndex()
-	l.sinceSnapshot++
-	switch e.GetType() {
-	case pb.EntryConfChange:
-		cc := new(pb.ConfChange)
-		if err := proto.Unmarshal(e.GetData(), cc); err != nil {
-			panic("cluster: committed change of voters cannot be read: " + err.Error())
-		}
-		conf := l.raw.ApplyConfChange(cc)
-		changeVoters(l.State, e.GetIndex(), cc, conf)
-		m.observer.VotersChanged()
-		// Store the commit index. A sole voter that restarted believing in two voters would
-		// wait for ever for its peer.
-		m.storeCommitAndConfirm()
-	case pb.EntryNormal:
-		if len(e.GetData()) > 0 && !l.OfWitness() {
-			entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
-			if err != nil {
-				m.Fatal(err.Error())
-				return
-			}
-			if len(entry.Records) > 1 {
-				l.sinceSnapshot += uint64(len(entry.Records)) // a batch takes as long to replay as that many entries
-			}
-			for _, n := range l.State.Apply(l.Applied, entry, m.observer.RecordApplied) {
-				m.Emit(protocol.Note{n})
-			}
-			m.entryApplied(entry)
-		}
-	}
-	m.appliedIndexMoved()
 }

@@ -126,13 +126,5 @@ func (m *Member) compactLog() {
 
 func (m *Member) SnapshotEvery() uint64 { return cmp.Or(m.Options.SnapshotEvery, snapshotEvery) }
 
-// storePublicState stores the state of a witness as its snapshot, and drops the entries up to compact.
-func (m *Member) storePublicState(compact uint64) {
-	l := m.Log
-	at := l.position(l.snapshotIndex)
-	st := protocol.Store{Snapshot: MustMarshal(MakeSnapshot(at.Index, at.Term, l.State)), HardState: l.hardStateToStore(), Compact: compact}
-	m.disk.storeThen(st, func() { m.observer.ContactNow(true) })
-}
-
 // restoring reports whether a snapshot is on its way to the disk.
 func (l *Log) restoring() bool { return l.ready != nil && !raft.IsEmptySnap(l.ready.Snapshot) }

@@ -46,14 +46,3 @@ func (e *election) missesDecisions() bool { return e.member.Log.end().Before(e.k
 func (e *election) unelectable(end api.Position) bool {
 	return end.Before(e.knownApplied.Position) && !e.member.SurelyElapsed(e.knownApplied.heard, e.member.Initdead())
 }
-
-// end returns the position of the last stored entry.
-func (l *Log) end() api.Position { return l.position(l.Last()) }
-
-// appliedPosition returns the position of the last applied entry.
-func (l *Log) appliedPosition() api.Position { return l.position(l.Applied) }
-
-func (l *Log) position(index uint64) api.Position {
-	term, _ := l.mem.Term(index) // 0 for an empty log
-	return api.Position{term, index}
-}

@@ -117,3 +117,6 @@ func (m *Member) ServedSinceSplit(on, other string, report protocol.GroupReport)
 	}
 	return s
 }
+
+// BeforeThisDaemon is the start time of a group that this daemon found running.
+const BeforeThisDaemon = 1

@@ -7,6 +7,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/internal/clock"
 )
 
 // QuorumSummary sums up why this node has no quorum, and which nodes it hears. That part of the status changes
@@ -107,4 +108,11 @@ func (m *Member) FenceRaceStatus(node string) *api.FencingStatus {
 		status.State = api.FencingFailed
 	}
 	return status
+}
+
+// waitReason is the reason why this node has no cluster.
+type waitReason struct {
+	text   string          // the newest reason
+	at     clock.Instant   // when it last applied
+	logged map[string]bool // reasons that were logged
 }

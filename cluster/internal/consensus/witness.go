@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
@@ -120,4 +123,25 @@ func (m *Member) forkForWitness(msg *protocol.Message) {
 	}
 	s.RevokeRaftID(msg.From)
 	m.forkFrom(s, peer, since, fmt.Sprintf("%s is lost, and the witness %s has passed on its log: this node goes on alone", peer, msg.From))
+}
+
+// maxTermJump is how far a witness may raise a node's term at once. A term that overflows would end all elections.
+const maxTermJump = 1 << 20
+
+// maxResponse is more than the bytes of any response. Decoded, a long message could take fifty times its size.
+const maxResponse = 256
+
+// isResponse reports whether a message of raft is a follower's or a voter's response.
+func (m *Member) isResponse(raw []byte) bool {
+	msg := new(pb.Message)
+	if m.Log == nil || len(raw) > maxResponse || proto.Unmarshal(raw, msg) != nil || msg.GetTerm() > m.Log.Term()+maxTermJump {
+		return false
+	}
+	switch msg.GetType() {
+	case pb.MsgAppResp:
+		return msg.GetReject() || msg.GetIndex() <= m.Log.Last()
+	case pb.MsgHeartbeatResp, pb.MsgVoteResp, pb.MsgPreVoteResp:
+		return len(msg.GetContext()) == 0
+	}
+	return false
 }

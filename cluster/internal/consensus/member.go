@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"cmp"
 	"fmt"
 
 	"haven/cluster/api"
@@ -200,61 +199,6 @@ func (m *Member) Reload(o *api.Order) {
 	m.Invalidate()
 }
 
-// Send addresses a message. It goes out with the other effects of this Step.
-func (m *Member) Send(to string, msg protocol.Message) {
-	m.sentCount++
-	msg.From = m.Self
-	msg.Boot = m.Options.Boot
-	msg.Start = m.Options.Start
-	msg.Count = m.sentCount
-	msg.Lineage, msg.Parent, msg.ID, msg.ToBoot = m.identity.Lineage, m.identity.Parent, m.ownID(), cmp.Or(msg.ToBoot, m.duplicates.currentBoot(to))
-	if m.Log != nil {
-		msg.Applied = m.Log.appliedPosition()
-		m.attachTiming(&msg)
-	}
-	if msg.ToBoot == "" {
-		msg.To = to
-	}
-	m.Emit(protocol.Send{To: to, Message: msg})
-}
-
-// Hears reports whether a node is this one, or has been heard within deadtime.
-func (m *Member) Hears(node string) bool {
-	at, ok := m.heard[node]
-	return node == m.Self || ok && m.Now.Longest(at) <= m.Deadtime()
-}
-
-// messageSeq orders the messages of one boot of a node.
-type messageSeq struct {
-	boot, start string
-	count       uint64
-}
-
-// admit records a message and reports whether to handle it: the sender must be known, and
-// some kinds must not be late. A late or duplicate message is no heartbeat, because it may
-// be a replay.
-func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
-	if msg.From == m.Self || !m.roster.accepts(msg.From) {
-		return false, false
-	}
-	n := m.lastMessage[msg.From]
-	late = n.boot == msg.Boot && (StartedBefore(msg.Start, n.start) || n.start == msg.Start && msg.Count <= n.count)
-	if !m.duplicates.listensTo(msg) || !m.duplicates.isForThisBoot(msg, late) {
-		return false, false
-	}
-	if late {
-		// These kinds describe a state, such as an empty store, that may have changed since.
-		return msg.Hello == nil && msg.Form == nil && msg.Welcome == nil && msg.Leave == nil || m.formation.stillOffered(msg) || m.election.endsPromise(msg), true
-	}
-	m.heard[msg.From] = m.Now
-	m.election.observeApplied(msg)
-	m.lastMessage[msg.From] = messageSeq{msg.Boot, msg.Start, msg.Count}
-	if m.Log != nil {
-		m.election.releaseIfRestarted(msg)
-	}
-	return true, false
-}
-
 // DiscountPause keeps a pause of this node from counting as silence of the others.
 func (m *Member) DiscountPause(later func(clock.Instant) clock.Instant) {
 	for n := range m.heard {
@@ -268,10 +212,18 @@ func (m *Member) DiscountPause(later func(clock.Instant) clock.Instant) {
 	m.disk.waitingSince = m.Now // the Saved event may already be queued
 }
 
-// StartedBefore compares two starts of a daemon in the same boot.
-func StartedBefore(a, b string) bool {
-	if len(a) != len(b) {
-		return len(a) < len(b)
+// QuorumConfig is state.QuorumConfig, or conf while there is no log.
+func (m *Member) QuorumConfig() *config.Cluster {
+	if m.Log != nil && len(m.Log.State.Config.Nodes) > 0 {
+		return m.Log.State.QuorumConfig()
 	}
-	return a < b
+	return m.Config()
+}
+
+// Related returns the groups that are related to a group, and that group; or nil if there are none.
+func (m *Member) Related(name string) []string {
+	if m.Log == nil {
+		return nil
+	}
+	return m.Log.State.Related(name)
 }

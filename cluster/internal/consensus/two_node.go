@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"time"
@@ -176,18 +175,6 @@ func (m *Member) forkFrom(s *state.State, peer string, since clock.Instant, why 
 	})
 }
 
-// beginAlone begins a new lineage with s, in which this node is the only voter, and calls then once that is stored.
-// absent is the other one of two nodes, or "".
-func (m *Member) beginAlone(s *state.State, absent string, then func()) {
-	l := m.Log
-	id := max(l.ID, 1)
-	s.Fork(hex.EncodeToString(m.Options.Random(16)), m.Self, id, absent)
-	m.beginLineage(s, id, l.Last()+1, l.Term()+1, func() {
-		m.election.markForked()
-		then()
-	})
-}
-
 // upToDate reports whether this node has every decision of its lineage, as far as it can
 // tell. A learner may have been away since its goodbye, and a voter's store may have been
 // rolled back.
@@ -253,3 +240,17 @@ func (m *Member) isOneOfTwoVoters() bool {
 
 // HasForked reports whether this daemon has ever made itself the only voter.
 func (m *Member) HasForked() bool { return m.election.forked }
+
+// bootAlone returns the policy for booting without hearing the peer. An operator can change it
+// without quorum, in this node's file. A file that is merely old, or another cluster's, does not
+// count. The last two of a larger cluster always wait: the peer may have a majority with a third
+// node by now.
+func (m *Member) bootAlone() config.BootAlone {
+	if len(m.file.Voters()) > 2 || len(m.Config().Voters()) > 2 {
+		return config.BootWait
+	}
+	if s := m.KnownState(); s != nil && (slices.Contains(s.Digests, m.fileDigest) || m.file.Name != s.Config.Name || !slices.Equal(m.file.Voters(), s.Config.Voters())) {
+		return s.Config.BootAlone
+	}
+	return m.file.BootAlone
+}

@@ -2,7 +2,12 @@ package consensus
 
 import (
 	"bytes"
+	"errors"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 )
 
@@ -74,4 +79,38 @@ func (m *Member) handlePublicState(msg *protocol.Message, late bool) {
 // If whole is set, all of the state goes with it, sealed.
 func (m *Member) PublicState(whole bool, after uint64) []byte {
 	return MustMarshal(m.witnessSnapshot(whole, after))
+}
+
+// storePublicState stores the state of a witness as its snapshot, and drops the entries up to compact.
+func (m *Member) storePublicState(compact uint64) {
+	l := m.Log
+	at := l.position(l.snapshotIndex)
+	st := protocol.Store{Snapshot: MustMarshal(MakeSnapshot(at.Index, at.Term, l.State)), HardState: l.hardStateToStore(), Compact: compact}
+	m.disk.storeThen(st, func() { m.observer.ContactNow(true) })
+}
+
+// witnessSnapshot returns the public part of the state, with the history after an entry. If whole is set,
+// all of the state goes with it, sealed.
+func (m *Member) witnessSnapshot(whole bool, after uint64) *pb.Snapshot {
+	l := m.Log
+	at := l.appliedPosition()
+	p := l.State.Public(after)
+	p.Witness = &state.WitnessState{StateIndex: at.Index, Introduction: m.roster.sealedIntroduction()}
+	if whole {
+		p.Witness.Snapshot, p.Witness.Key = m.seal(l.newestSnapshot(), "snapshot"), protocol.KeyMark(m.Options.Sealer)
+	}
+	return MakeSnapshot(at.Index, at.Term, p)
+}
+
+// DecodePublicState returns the state in a marshalled witnessSnapshot.
+func DecodePublicState(b []byte) (*state.State, error) {
+	snap := new(pb.Snapshot)
+	if err := proto.Unmarshal(b, snap); err != nil {
+		return nil, err
+	}
+	s, err := snapshotState(snap)
+	if err == nil && s.Witness == nil {
+		return nil, errors.New("it is not meant for a witness")
+	}
+	return s, err
 }
