@@ -255,8 +255,8 @@ var dataMutants = []mutant{
 	{
 		rule:   "... nor from a primary whose replica does not keep up",
 		script: "story-database-record-strict", file: "internal/coordinator/promotion.go",
-		old: "if ok && !d.Alone() && c.primaryReport(g)",
-		new: "if false && ok && c.primaryReport(g)",
+		old: "if hasReplicas && c.primaryReport(g)",
+		new: "if false && hasReplicas && c.primaryReport(g)",
 	},
 	{
 		rule:   "only a failure lets an asynchronous replica be promoted that is known to be behind",
@@ -279,8 +279,8 @@ var dataMutants = []mutant{
 	{
 		rule:   "the pause of a retry does not grow while a database comes back in sync",
 		script: "story-database-record-failures", file: "internal/coordinator/retry.go",
-		old: "g.HasDatabase() && !g.Database.Alone() || ",
-		new: "",
+		old: "hasReplica := g.HasDatabase() && !g.Database.Alone()",
+		new: "hasReplica := false",
 	},
 	{
 		rule:   "the readers of a database never move its primary",

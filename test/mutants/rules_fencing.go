@@ -48,9 +48,9 @@ var fencingMutants = []mutant{
 		old: "\tif node != c.Self && c.IsSilent(node) {\n\t\treturn f.toFence",
 		new: "\tif node != c.Self {\n\t\treturn f.toFence",
 		also: []edit{
-			{"internal/coordinator/grant.go", "> 0) && node != c.Self && c.IsSilent(node)\n", "> 0) && node != c.Self\n"},
+			{"internal/coordinator/grant.go", "mustBeOff && node != c.Self && c.IsSilent(node)\n", "mustBeOff && node != c.Self\n"},
 			{"internal/coordinator/fencing.go", "} else if !job.EvenIfOnline && node != c.Self && !c.IsSilent(node) && !f.begun(job) {", "} else if false {"},
-			{"internal/coordinator/fencing.go", "|| !ns.Fencing.EvenIfOnline && (target == c.Self || !c.IsSilent(target)) {", "{"},
+			{"internal/coordinator/fencing.go", "!ns.Fencing.EvenIfOnline && (target == c.Self || !c.IsSilent(target)) {", "false {"},
 		},
 	},
 	{
@@ -148,7 +148,7 @@ var fencingMutants = []mutant{
 		script: "story-watchdog-missing", file: "internal/local/watchdog.go",
 		old:  "\tif w.timeout > 0 {\n\t\treturn ns == nil || ns.Watchdog != w.timeout\n\t}\n\treturn cfg",
 		new:  "\tif ns == nil || ns != nil {\n\t\treturn false\n\t}\n\treturn cfg",
-		also: []edit{{"internal/coordinator/facts.go", "; state.NeedsWatchdog(&g.Spec, node, cfg) &&", "; false &&"}},
+		also: []edit{{"internal/coordinator/facts.go", "&& state.NeedsWatchdog(&g.Spec, node, cfg)", "&& false"}},
 	},
 	{
 		rule:   "a node fenced by its watchdog must have been reset",
@@ -291,7 +291,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "a witness fences no node",
 		script: "attack-witness-fences", file: "internal/coordinator/fencing.go",
-		old: " && !c.consensus.IsWitness(n)",
+		old: " || c.consensus.IsWitness(n)",
 		new: "",
 	},
 }

@@ -264,8 +264,8 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a group that runs nowhere after a heal keeps the copy that served longer",
 		script: "story-stopped-copy", file: "internal/coordinator/split_brain.go",
-		old: "keeps(kept, g.Spec.Name) || idle && there > here && !p.Overruled:",
-		new: "keeps(kept, g.Spec.Name) || idle && false:",
+		old: "idle && there > here && !p.Overruled:",
+		new: "idle && false:",
 	},
 	{
 		rule:   "what only the losing half has written is the newest data",

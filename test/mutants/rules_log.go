@@ -36,8 +36,8 @@ var logMutants = []mutant{
 	{
 		rule:   "timing: a step waits for a silent node (29)",
 		script: "attack-29-shortened-while-cut-off", file: "internal/coordinator/timing.go",
-		old: "return !ns.Joined || p != nil",
-		new: "return !ns.Joined || c.IsSilent(node) || p != nil",
+		old: "return !ns.Joined || confirmed",
+		new: "return !ns.Joined || c.IsSilent(node) || confirmed",
 	},
 	{
 		rule:   "timing: a node confirms a step only when its old lease is covered (29)",

@@ -29,8 +29,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a coordinator that was fenced and lives is taken in again",
 		script: "story-coordinator-fenced-and-alive", file: "internal/coordinator/presence.go",
-		old: "true, node == c.Self",
-		new: "true, false",
+		old: "p.survivedFencing = node == c.Self",
+		new: "p.survivedFencing = false",
 	},
 	{
 		rule:   "a daemon that died before it was taken in has started nothing (20)",
@@ -47,8 +47,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "an operator vouches for a node that was fenced and lived (5)",
 		script: "attack-05-fenced-alive-and-dead", file: "internal/coordinator/presence.go",
-		old: "p.out, p.survivedFencing = true, node == c.Self",
-		new: "p.out, p.survivedFencing = true, p.survivedFencing || node == c.Self",
+		old: "p.survivedFencing = node == c.Self",
+		new: "p.survivedFencing = p.survivedFencing || node == c.Self",
 	},
 	{
 		rule:   "a node that was away is told who the nodes are now",
@@ -71,8 +71,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a third votes again only where there is no majority on the other side (28)",
 		script: "attack-28-five-and-two-sides", file: "internal/coordinator/dynamic_quorum.go",
-		old: "return peer == \"\" || ",
-		new: "return true || ",
+		old: "if peer == \"\" || ",
+		new: "if true || ",
 	},
 	{
 		rule:   "one of the last two of more waits when it has booted (28)",
@@ -196,7 +196,7 @@ var nodesMutants = []mutant{
 		rule:   "... which asks it without waiting for the next beat",
 		script: "story-two-nodes-and-a-learner", file: "internal/coordinator/admission.go",
 		old: "c.consensus.HasForked() && c.PresenceOf(node) == Awaited",
-		new: "false",
+		new: "false && c.PresenceOf(node) == Awaited",
 	},
 	{
 		rule:   "... as it asks a coordinator that has yielded after a partition",

@@ -17,14 +17,14 @@ var ordersMutants = []mutant{
 	{
 		rule:   "a node leaves only stopped, gone or fenced (11)",
 		script: "attack-11-owner-removed", file: "internal/coordinator/configuration.go",
-		old: "if ns.Joined && !ad.runsNothing(name) &&",
-		new: "if false && ns.Joined &&",
+		old: "if ns.Joined && !ad.runsNothing(name) {",
+		new: "if false {",
 	},
 	{
 		rule:   "a removal does not wait for the reports of a node that gets no entries (11)",
 		script: "attack-11-removed-owner-is-slow", file: "internal/coordinator/configuration.go",
-		old: "(ns.RaftID != 0 || slices.ContainsFunc(s.OrderedGroups(), mayRun))",
-		new: "(true || slices.ContainsFunc(s.OrderedGroups(), mayRun))",
+		old: "ns.RaftID != 0 || slices.ContainsFunc(s.OrderedGroups(), mayRun)",
+		new: "true || slices.ContainsFunc(s.OrderedGroups(), mayRun)",
 	},
 	{
 		rule:   "an entry whose base is no longer in force is void",
@@ -102,7 +102,7 @@ var ordersMutants = []mutant{
 		rule:   "a coordinator without a vote of its own hands over (11)",
 		script: "attack-11-retired-leads-again", file: "internal/coordinator/configuration.go",
 		old: "c.consensus.HasOtherNodeVoter(c.Self)",
-		new: "len(s.Voters) > 1",
+		new: "(len(s.Voters) > 1)",
 	},
 	{
 		rule:   "the last of two can say that the retired one is off (11)",
@@ -167,14 +167,14 @@ var ordersMutants = []mutant{
 	{
 		rule:   "... and so does a new line with a stricter requires (11)",
 		script: "attack-11-line-and-requires-raised", file: "internal/coordinator/line.go",
-		old: " || state.Stricter(g.Requires, g.Spec.Requires) != g.Requires",
-		new: "",
+		old: "state.Stricter(g.Requires, g.Spec.Requires) != g.Requires",
+		new: "false",
 	},
 	{
 		rule:   "... and a new line for an unproven owner (11)",
 		script: "attack-11-line-of-an-unproven-owner", file: "internal/coordinator/line.go",
-		old: "if g.Unproven || state.Stricter(",
-		new: "if state.Stricter(",
+		old: "if g.Unproven || stricter",
+		new: "if stricter",
 	},
 	{
 		rule:   "a new line does not lower requires (11)",

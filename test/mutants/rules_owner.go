@@ -35,7 +35,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: a whole group that is refused stops after its dependents",
 		script: "story-adoption-refused-prerequisite", file: "internal/coordinator/adoption.go",
-		old: `node != "" && c.stopsDependents(g, placement.Decision{})`,
+		old: "c.stopsDependents(g, placement.Decision{})",
 		new: "false",
 	},
 	{
@@ -108,8 +108,8 @@ var ownerMutants = []mutant{
 	{
 		rule:   "no grant before the others are known to have stopped",
 		script: "attack-04-slow-disk", file: "internal/coordinator/grant.go",
-		old: "= clear && ok, uncontested && sure",
-		new: "= clear, uncontested && sure",
+		old: "= clear && ok",
+		new: "= clear && true",
 	},
 	{
 		rule:   "addresses have surely lapsed G + A later (1)",
@@ -167,15 +167,15 @@ var ownerMutants = []mutant{
 	{
 		rule:   "silence never counts in maintenance (9)",
 		script: "attack-09-maintenance", file: "internal/coordinator/grant.go",
-		old:  "!c.IsSilent(node) || c.Log.State.Frozen(g) || ns != nil && (ns.Maintenance || ns.ThawIndex > 0) {",
-		new:  "ns == nil || !c.IsSilent(node) {",
+		old:  "ns := c.Log.State.Node(node); c.Log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {",
+		new:  "c.Log.State.Nodes[node] == nil {",
 		also: []edit{{"internal/coordinator/decide.go", "if c.pending(aboutGroup(name)) || c.Log.State.Frozen(g) {", "if c.pending(aboutGroup(name)) {"}},
 	},
 	{
 		rule:   "... until the node knows that it is over (9)",
 		script: "attack-09-ready-and-a-path-that-fails", file: "internal/coordinator/grant.go",
-		old: "ns != nil && (ns.Maintenance || ns.ThawIndex > 0) {",
-		new: "ns != nil && ns.Maintenance {",
+		old: "ns.Maintenance || ns.ThawIndex > 0 {",
+		new: "ns.Maintenance {",
 	},
 	{
 		rule:   "what is in maintenance does not lapse (9)",
@@ -245,13 +245,13 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a restart by order stops all of a changed group",
 		script: "story-line-twice", file: "internal/coordinator/decide.go",
-		old: "(g.Restart || g.Changed && !c.changesInPlace(g))",
-		new: "(g.Restart && !g.Changed || g.Changed && !g.Restart && !c.changesInPlace(g))",
+		old: "g.Restart || g.Changed && !c.changesInPlace(g)",
+		new: "g.Restart && !g.Changed || g.Changed && !g.Restart && !c.changesInPlace(g)",
 	},
 	{
 		rule:   "a running group gets a resource only when its former group has stopped it (11)",
 		script: "attack-11-line-swapped", file: "internal/coordinator/grant.go",
-		old: "o.Changed && !c.hasTrimmed(o)",
+		old: "g.Changed && !c.hasTrimmed(g)",
 		new: "false",
 	},
 	{

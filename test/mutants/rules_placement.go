@@ -59,8 +59,8 @@ var placementMutants = []mutant{
 	{
 		rule:   "what is stopped only to be started again is not taken (14)",
 		script: "attack-14-ping", file: "internal/coordinator/facts.go",
-		old: "node == g.Owner || (g.Restart || g.Changed || g.Interrupted != \"\") && node == g.Last {",
-		new: "node == g.Owner {",
+		old: "restarting && node == g.Last {",
+		new: "restarting && false {",
 	},
 	{
 		rule:   "apart: nor while the other group's hook stop runs",
@@ -191,8 +191,8 @@ var placementMutants = []mutant{
 	{
 		rule:   "the cluster restores what a drill has stopped",
 		script: "story-drill-is-killed", file: "internal/coordinator/timed_move.go",
-		old: " || c.undoDrill(name, g)",
-		new: "",
+		old: "c.undoDrill(name, g)",
+		new: "false",
 	},
 	{
 		rule:   "a node that is behind gets no group",

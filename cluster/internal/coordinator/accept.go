@@ -55,15 +55,18 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 		return state.Refuse(api.CodeUnsatisfied, "%s (use --force to do it anyway)", why)
 	}
 	if check := orderChecks[o.Verb]; check != nil {
-		if res := check(c, &o); res == notYet {
+		res := check(c, &o)
+		if res == notYet {
 			return nil
-		} else if res != nil {
+		}
+		if res != nil {
 			return res
 		}
 	}
+
 	if why := c.LogUnwritable(); why != "" {
 		what := "nothing can be decided until they can; groups keep running"
-		if c.pending("order " + o.ID) {
+		if c.pending(aboutOrder(o.ID)) {
 			what = "the order waits, and is carried out when they can"
 		}
 		return state.Refuse(api.CodeNoQuorum, "%s: %s", why, what)
@@ -76,6 +79,7 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 func (c *Coordinator) checkNames(v api.VerbRules, o *api.Order) *api.OrderResult {
 	n, configured := c.consensus.Config().Node(o.Node)
 	g := c.Log.State.Groups[o.Group]
+	groupExists := g != nil && (!g.Removed || v.Removed)
 	switch {
 	case o.Node == "" && v.Scope == api.ScopeNode:
 		return state.Refuse(api.CodeUsage, "%s needs a node", o.Verb)
@@ -83,7 +87,7 @@ func (c *Coordinator) checkNames(v api.VerbRules, o *api.Order) *api.OrderResult
 		return state.Refuse(api.CodeNoSuch, "there is no node %q", o.Node)
 	case n.Witness && !v.Witness:
 		return state.Refuse(api.CodeUnsatisfied, "%s is a witness and runs nothing", o.Node)
-	case v.NeedsGroup(o) && (g == nil || g.Removed && !v.Removed):
+	case v.NeedsGroup(o) && !groupExists:
 		return state.Refuse(api.CodeNoSuch, "there is no group %q", o.Group)
 	case o.Node != "" && g != nil && !slices.Contains(g.Spec.Nodes, o.Node):
 		return state.Refuse(api.CodeUnsatisfied, "%s is not one of the nodes of %s (%v)", o.Node, o.Group, g.Spec.Nodes)
@@ -109,6 +113,7 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 	if res := c.checkNodeNames(o); res != nil {
 		return res
 	}
+
 	if peer := c.Log.MayBeAloneToo(c.Self); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
 		return state.Refuse(api.CodeUnsatisfied, "%s is away and may have gone on alone too; the voters cannot change until the two have met: "+
 			"wait for it, or switch it off and confirm that (`haven node confirm-fenced %s`), then apply again", peer, peer)
@@ -120,6 +125,7 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 		return state.Refuse(api.CodeUnsatisfied, "only %s still vote, and this configuration is not valid for two nodes (%s): apply it when another node is back",
 			strings.Join(s.RemainingVoters(), " and "), why)
 	}
+
 	if o.DryRun {
 		return &api.OrderResult{Text: "this is what would change", Changes: c.preview(o)}
 	}
@@ -129,12 +135,13 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 // checkStranding refuses a configuration that would leave a running group without a node, unless the
 // operator has seen a preview, or forces it.
 func (c *Coordinator) checkStranding(o *api.Order) *api.OrderResult {
-	if o.Force || c.pending("order "+o.ID) {
+	if o.Force || c.pending(aboutOrder(o.ID)) {
 		return nil
 	}
 	var groups []string
 	for _, x := range c.preview(o) {
-		if x.What == api.TransitionStop && slices.ContainsFunc(o.Config.Groups, func(g config.Group) bool { return g.Name == x.Group }) {
+		sameName := func(g config.Group) bool { return g.Name == x.Group }
+		if x.What == api.TransitionStop && slices.ContainsFunc(o.Config.Groups, sameName) {
 			groups = append(groups, x.Group)
 		}
 	}
@@ -160,7 +167,8 @@ func (c *Coordinator) checkRestart(o *api.Order) *api.OrderResult {
 
 // checkBan fills in the owner if the order names no node.
 func (c *Coordinator) checkBan(o *api.Order) *api.OrderResult {
-	if o.Node = cmp.Or(o.Node, c.Log.State.Groups[o.Group].Owner); o.Node == "" {
+	o.Node = cmp.Or(o.Node, c.Log.State.Groups[o.Group].Owner)
+	if o.Node == "" {
 		return state.Refuse(api.CodeUnsatisfied, "%s runs nowhere: name the node to ban it from", o.Group)
 	}
 	return nil
@@ -194,12 +202,14 @@ func (c *Coordinator) mustStay(o *api.Order) string {
 	}
 	for _, g := range c.Log.State.OrderedGroups() {
 		name := g.Spec.Name
-		if why := cmp.Or(c.Placer.copyState(name, g.Owner).Sole, c.pinnedDatabase(g)); evicts(o, g) && g.Owner != "" && why != "" {
-			if loss := c.lossOfMove(g, cmp.Or(o.Node, g.FirstNonOwner())); o.Verb == api.OrderMove && loss != "" {
-				why = "a move would lose " + loss
-			}
-			return fmt.Sprintf("%s must stay on %s for now: %s", name, g.Owner, why)
+		why := cmp.Or(c.Placer.copyState(name, g.Owner).Sole, c.pinnedDatabase(g))
+		if why == "" || g.Owner == "" || !evicts(o, g) {
+			continue
 		}
+		if loss := c.lossOfMove(g, cmp.Or(o.Node, g.FirstNonOwner())); o.Verb == api.OrderMove && loss != "" {
+			why = "a move would lose " + loss
+		}
+		return fmt.Sprintf("%s must stay on %s for now: %s", name, g.Owner, why)
 	}
 	return ""
 }
@@ -217,11 +227,15 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 	if why := c.Placer.downWithPrerequisite(g); why.Code != "" {
 		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, why.Text)
 	}
-	try := *g
-	try.Wanted, try.Halted, try.Moved, try.AcceptOldData, try.IgnoreChecks = true, "", "", o.Force, o.Force
+
+	try := *g // the group as the order would leave it
+	try.Halted = ""
+	try.AcceptOldData = o.Force
+	try.IgnoreChecks = o.Force
 	var reasons []api.Reason
 	for _, node := range g.Spec.Nodes {
-		if o.Node != "" && node != o.Node || o.Node == "" && node == g.Owner {
+		isTarget := node == o.Node || o.Node == "" && node != g.Owner
+		if !isTarget {
 			continue
 		}
 		try.Moved = node
@@ -266,13 +280,24 @@ func (c *Coordinator) checkConfirm(o *api.Order) *api.OrderResult {
 	if o.Node == c.Self {
 		return state.Refuse(api.CodeUnsafe, "%s is not off: it is the coordinator", o.Node)
 	}
-	p, out := c.Peers[o.Node], c.isOut(o.Node)
-	if !out && p != nil && !p.Contact.IsZero() && !c.IsSilent(o.Node) ||
-		p != nil && !p.out && !p.Contact.IsZero() && c.Now.Longest(p.Contact) < c.consensus.LongestDeadtime() {
+	out := c.isOut(o.Node)
+	if c.stillAnswers(o.Node, out) {
 		return state.Refuse(api.CodeUnsafe, "%s answers: it is not off", o.Node)
 	}
 	if out && o.Verb == api.OrderConfirm {
 		return &api.OrderResult{Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true}
 	}
 	return nil
+}
+
+// stillAnswers reports whether a node has answered too recently to be declared off. out is the result of isOut.
+func (c *Coordinator) stillAnswers(node string, out bool) bool {
+	p := c.Peers[node]
+	if !p.hasAnswered() {
+		return false
+	}
+	if !out && !c.IsSilent(node) {
+		return true
+	}
+	return !p.out && c.Now.Longest(p.Contact) < c.consensus.LongestDeadtime()
 }

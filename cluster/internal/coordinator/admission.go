@@ -12,7 +12,7 @@ import (
 	"haven/internal/clock"
 )
 
-// admission decides which nodes are in, and which of them vote.
+// admission decides which nodes have joined the cluster, and which of them vote.
 type admission struct {
 	coordinator *Coordinator
 	welcomed    map[string]welcome // raft ids given to nodes with empty stores in this term
@@ -20,7 +20,7 @@ type admission struct {
 	away        step.Stopwatches   // by node: this voter is silent or out
 	demoting    string             // the node that is losing its vote for being away
 
-	fresh         []string // nodes taken in during this term with nothing running (outage.go)
+	fresh         []string // nodes admitted in this term with nothing running; see decideOutage
 	outageDecided bool
 }
 
@@ -31,7 +31,7 @@ type welcome struct {
 	sent  clock.Instant
 }
 
-// decideNode takes a node in, lets it go, or changes its vote.
+// decideNode admits a node, records that it has left, or promotes it to voter.
 func (ad *admission) decideNode(n config.Node) {
 	c := ad.coordinator
 	s := c.Log.State
@@ -39,18 +39,22 @@ func (ad *admission) decideNode(n config.Node) {
 	p := c.Peers[n.Name]
 	if n.Name == c.Self {
 		before := p.Condition
-		p.Condition, p.Contact = c.local.Condition(), c.Now
+		p.Condition = c.local.Condition()
+		p.Contact = c.Now
 		if p.Differs(&before) {
 			c.Changes.ToAll()
 		}
 		c.noteShortage(c.Self, p)
 	}
-	if p == nil || p.Contact.IsZero() || n.Name != c.Self && c.IsSilent(n.Name) {
+	if !p.hasAnswered() || c.IsSilent(n.Name) {
 		return
 	}
 	ad.decideInOrOut(n.Name, &ns, p)
-	if voter, configured := c.consensus.Config().Node(n.Name); configured && voter.Votes > 0 && !p.Leaving &&
-		ns.RaftID != 0 && !s.IsVoter(ns.RaftID) && ns.HasJoined(p.boot, p.start) && ad.mayPromote(n.Name) {
+
+	spec, configured := c.consensus.Config().Node(n.Name)
+	shouldVote := configured && spec.Votes > 0 && !p.Leaving
+	joinedAsLearner := ns.RaftID != 0 && !s.IsVoter(ns.RaftID) && ns.HasJoined(p.boot, p.start)
+	if shouldVote && joinedAsLearner && ad.mayPromote(n.Name) {
 		ad.promote(n.Name, ns.RaftID)
 	}
 }
@@ -63,20 +67,27 @@ func (ad *admission) decideInOrOut(node string, ns *state.Node, p *peer) {
 	case p.out && !p.survivedFencing && ns.FencedBoot == p.boot:
 		// Its newest answer is from before it was fenced.
 	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && !ad.allStoppedOn(p):
-		// It counts as fenced but is still up. It is taken in once it has stopped everything.
-	case ns.HasJoined(p.boot, p.start) && !p.Rejoining && ad.decideThaw(node, ns, p):
-	case p.Probed && ns.HasJoined(p.boot, p.start) && !p.Rejoining && p.Watchdog != ns.Watchdog:
-		why := ""
-		if p.Watchdog > 0 {
-			why = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
+	// It counts as fenced but is still up. It is admitted once it has stopped everything.
+	case ns.HasJoined(p.boot, p.start) && !p.Rejoining:
+		thawing := ad.decideThaw(node, ns, p)
+		if !thawing && p.Probed && p.Watchdog != ns.Watchdog {
+			ad.proposeArmed(node, p)
 		}
-		ad.coordinator.proposeOnce(&state.WatchdogArmedRecord{Node: node, Boot: p.boot, Watchdog: p.Watchdog, Reason: why})
-	case p.Probed && (!ns.HasJoined(p.boot, p.start) || p.Rejoining):
+	case p.Probed:
 		ad.proposeIn(node, ns, p)
 	}
 }
 
-// proposeIn proposes the record that takes a node in, with its groups if it comes from
+// proposeArmed records the watchdog timeout that a node has reported.
+func (ad *admission) proposeArmed(node string, p *peer) {
+	why := ""
+	if p.Watchdog > 0 {
+		why = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
+	}
+	ad.coordinator.proposeOnce(&state.WatchdogArmedRecord{Node: node, Boot: p.boot, Watchdog: p.Watchdog, Reason: why})
+}
+
+// proposeIn proposes the record that admits a node, with its groups if it comes from
 // another lineage.
 func (ad *admission) proposeIn(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
@@ -90,17 +101,19 @@ func (ad *admission) proposeIn(node string, ns *state.Node, p *peer) {
 	case ns.Joined && ns.Boot == p.boot:
 		r.Reason = node + ": its daemon was restarted"
 	}
-	if !c.pending(aboutNode(node)) {
-		r.Former = c.formerDatabases(node, p, r.Kept)
-		c.proposeOnce(r)
-		ad.joinsAfresh(node, ns, p)
-		if p.Rejoining {
-			c.proposeDiverged(node, p, r.Kept)
-		}
-		for _, a := range r.Kept {
-			if c.pending(aboutNode(node)) {
-				c.proposed.Set(aboutGroup(a.Group), c.Now)
-			}
+	if c.pending(aboutNode(node)) {
+		return
+	}
+
+	r.Former = c.formerDatabases(node, p, r.Kept)
+	c.proposeOnce(r)
+	ad.joinsAfresh(node, ns, p)
+	if p.Rejoining {
+		c.proposeDiverged(node, p, r.Kept)
+	}
+	for _, a := range r.Kept {
+		if c.pending(aboutNode(node)) {
+			c.proposed.Set(aboutGroup(a.Group), c.Now)
 		}
 	}
 }
@@ -127,7 +140,7 @@ func (ad *admission) promote(node string, id uint64) {
 	}
 }
 
-// decideGoodbye marks a leaving node as out once it runs nothing. The goodbye is a log
+// decideGoodbye records that a leaving node has left, once it runs nothing. That is a log
 // entry, so two nodes cannot each leave the groups to the other. One of two voters gives up
 // its vote first, so that the other keeps quorum, unless that is a witness.
 func (ad *admission) decideGoodbye(node string, ns *state.Node, p *peer) {
@@ -159,7 +172,8 @@ func (c *Coordinator) VoteNeeded(node string) bool {
 	}
 	needed, staying := false, 0
 	for _, n := range c.consensus.NodeNames() {
-		stops := n != node && c.leavingNode(n) && (s.Node(n).Watchdog > 0 || s.OwnsPrerequisite(n)) && c.Peers[n].hasActiveGroup()
+		needsQuorum := s.Node(n).Watchdog > 0 || s.OwnsPrerequisite(n)
+		stops := n != node && c.leavingNode(n) && needsQuorum && c.Peers[n].hasActiveGroup()
 		needed = needed || stops
 		if s.IsVoter(s.Node(n).RaftID) && (stops || c.PresenceOf(n) == Present) {
 			staying++
@@ -171,11 +185,15 @@ func (c *Coordinator) VoteNeeded(node string) bool {
 // hasActiveGroup reports whether the node starts, runs or stops a group.
 func (p *peer) hasActiveGroup() bool {
 	for _, r := range p.Report {
-		if r.State == api.GroupStarting || r.State == api.GroupRunning || r.State == api.GroupStopping {
+		if isActive(r.State) {
 			return true
 		}
 	}
 	return false
+}
+
+func isActive(s api.GroupState) bool {
+	return s == api.GroupStarting || s == api.GroupRunning || s == api.GroupStopping
 }
 
 // successorKnows reports whether a coordinator that gives up its vote may append entries. A
@@ -199,7 +217,8 @@ func (ad *admission) successorKnows() bool {
 func (ad *admission) assignRaftID(node string) {
 	c := ad.coordinator
 	f, known := c.consensus.RecentHello(node)
-	if !c.Active || c.Resigned || !known || f.Lineage != "" || ad.changing() {
+	emptyStore := known && f.Lineage == ""
+	if !c.Active || c.Resigned || !emptyStore || ad.changing() {
 		return
 	}
 	s := c.Log.State
@@ -208,7 +227,9 @@ func (ad *admission) assignRaftID(node string) {
 		return // it is being removed
 	}
 	// The id is usable only if nothing has been acknowledged under it.
-	if w := ad.welcomed[node]; ns.RaftID != 0 && w.id == ns.RaftID && w.start == f.Start && c.Log.Match(ns.RaftID) == 0 {
+	w := ad.welcomed[node]
+	assigned := ns.RaftID != 0 && w.id == ns.RaftID && w.start == f.Start
+	if assigned && c.Log.Match(ns.RaftID) == 0 {
 		ad.sendWelcome(node, w, f)
 		return
 	}
@@ -226,8 +247,7 @@ func (ad *admission) assignRaftID(node string) {
 // sendWelcome sends a node its new raft id, at most twice per keepalive.
 func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHello) {
 	c := ad.coordinator
-	// Groups wait for this node's answer: those of a silent node to start, and those that run on both sides of a partition to stop.
-	if w.sent.IsZero() && (c.consensus.HasForked() && c.PresenceOf(node) == Awaited || from.Hello.Led) {
+	if w.sent.IsZero() && ad.groupsWaitFor(node, from) {
 		c.BeatNow()
 		c.WakeIn(0)
 	}
@@ -238,13 +258,20 @@ func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHell
 	}
 }
 
+// groupsWaitFor reports whether the first answer of a joining node is urgent. The groups of a silent node
+// cannot start before it, and those that run on both sides of a partition cannot stop.
+func (ad *admission) groupsWaitFor(node string, from consensus.LastHello) bool {
+	c := ad.coordinator
+	return c.consensus.HasForked() && c.PresenceOf(node) == Awaited || from.Hello.Led
+}
+
 // GoodbyeKnown reports whether other nodes are in contact, and all of them have applied the
 // entry. They will then not mistake this node's exit for a failure.
 func (c *Coordinator) GoodbyeKnown(index uint64) bool {
 	known := false
 	for _, n := range c.consensus.OtherNodes() {
 		p := c.Peers[n]
-		if p == nil || p.Contact.IsZero() || c.IsSilent(n) {
+		if !p.hasAnswered() || c.IsSilent(n) {
 			continue
 		}
 		if p.applied < index {

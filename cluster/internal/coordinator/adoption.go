@@ -11,7 +11,7 @@ import (
 	"haven/cluster/protocol"
 )
 
-// stillLeavesAlone reports whether a node has yet to put a group under its lease, though the adoption is over.
+// stillLeavesAlone reports whether a node still reports a group as foreign, and so outside its lease, after the adoption has ended.
 func (c *Coordinator) stillLeavesAlone(node string, p *peer) bool {
 	for name, r := range p.Report {
 		if g := c.Log.State.Groups[name]; r.Foreign && g != nil && !g.Adoption.OpenTo(node) {
@@ -21,7 +21,7 @@ func (c *Coordinator) stillLeavesAlone(node string, p *peer) bool {
 	return false
 }
 
-// noteFound proposes a record of a node that leaves the group alone.
+// noteFound records the nodes on which another manager has started the group.
 func (c *Coordinator) noteFound(name string, g *state.Group) {
 	if !g.Adoption.Open {
 		return
@@ -56,8 +56,11 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 	slices.Sort(finders)
 	unadopted := &state.RefuseAdoptionRecord{Group: name}
 	node, why := c.adopter(g, finders)
+	runsCompletely := node != ""
+	if why != "" && runsCompletely && c.stopsDependents(g, placement.Decision{}) {
+		return true // this is a planned stop, so the dependents stop first
+	}
 	switch {
-	case why != "" && node != "" && c.stopsDependents(g, placement.Decision{}): // it runs whole, so this stop is on purpose
 	case why != "":
 		unadopted.Reason = fmt.Sprintf("%s is not adopted, and is stopped where it was found: %s", name, why)
 		unadopted.MayHaveDiverged = c.otherPrimaries(g, finders)
@@ -73,7 +76,7 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 }
 
 // unreported returns the nodes whose probes an adoption waits for. It does not wait for a silent node that
-// has found nothing: the grant judges that one, like any other.
+// has found nothing: tryGrant treats that one like any other silent node.
 func (c *Coordinator) unreported(name string, g *state.Group) (nodes []string) {
 	for _, n := range c.MightRun(name, g) {
 		switch presence := c.PresenceOf(n); {
@@ -157,10 +160,11 @@ func (c *Coordinator) givesWay(g, other *state.Group, node string) bool {
 	return !stays(g) || stays(other) && position[other.Spec.Name] < position[g.Spec.Name]
 }
 
-// foundBeside returns a group that must be apart from g, and is found whole on the node; or "". A mere part is stopped anyway.
+// foundBeside returns a group that must be apart from g and was found running completely on the node, or "". A partly running one is stopped anyway.
 func (c *Coordinator) foundBeside(g *state.Group, node string) string {
 	for _, other := range c.Log.State.ApartFrom(g.Spec.Name) {
-		if o := c.Log.State.Groups[other]; o != nil && c.leavesAlone(node, o) && c.Peers[node].Report[other].State == api.GroupRunning {
+		o := c.Log.State.Groups[other]
+		if o != nil && c.leavesAlone(node, o) && c.Peers[node].Report[other].State == api.GroupRunning {
 			return other
 		}
 	}

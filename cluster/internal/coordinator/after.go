@@ -13,11 +13,15 @@ import (
 	"haven/internal/clock"
 )
 
-// downWithPrerequisite returns why a group needs no node, or a zero Reason. So it displaces no other group in vain. An
-// owner that answers keeps it until it is interrupted. Failures do not count, because they are retried every few seconds.
+// downWithPrerequisite returns why a group needs no node because a prerequisite stays down, or a zero Reason.
+// Such a group must not displace others. An owner that answers keeps it until it is interrupted. Failures of
+// the prerequisite do not count, because they are retried every few seconds.
 func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
 	c := pl.coordinator
-	if len(g.Spec.After) == 0 || g.Owner != "" && !c.IsSilent(g.Owner) && !c.isOut(g.Owner) {
+	if len(g.Spec.After) == 0 {
+		return api.Reason{}
+	}
+	if g.Owner != "" && !c.IsSilent(g.Owner) && !c.isOut(g.Owner) {
 		return api.Reason{}
 	}
 	if first := c.Log.State.StoppedWith(g); first != "" {
@@ -74,7 +78,8 @@ func (c *Coordinator) knownDown(g *state.Group) string {
 		return ""
 	case g.Owner == "":
 		return name + " does not run"
-	case c.isOut(g.Owner), c.IsSilent(g.Owner) && !s.Frozen(g) && s.Node(g.Owner).ThawIndex == 0: // silence never counts during maintenance
+	case c.isOut(g.Owner),
+		c.IsSilent(g.Owner) && !s.Frozen(g) && s.Node(g.Owner).ThawIndex == 0: // silence never counts during maintenance
 		return fmt.Sprintf("%s is lost with %s", name, g.Owner)
 	}
 	for _, r := range c.ownersReport(g).Resources {
@@ -85,7 +90,7 @@ func (c *Coordinator) knownDown(g *state.Group) string {
 	return ""
 }
 
-// mayBeAdopted reports whether a group that has never had an owner is found on a node, or a node has yet to look.
+// mayBeAdopted reports whether a group that has never had an owner is found on a node, or a node has yet to probe it.
 func (c *Coordinator) mayBeAdopted(g *state.Group) bool {
 	name := g.Spec.Name
 	return len(c.unreported(name, g)) > 0 || slices.ContainsFunc(c.MightRun(name, g), func(n string) bool { return c.leavesAlone(n, g) })
@@ -106,7 +111,10 @@ func (c *Coordinator) prerequisitesRun(g *state.Group) bool {
 func (c *Coordinator) awaitedBy(g *state.Group) *state.Group {
 	for _, first := range c.Log.State.Prerequisites(g) {
 		r := c.ownersReport(first)
-		if !c.reportedRunning(first) || r.AwaitHooks || len(r.Failures) > 0 || c.pending(aboutDependents(first.Spec.Name)) || c.aboutToStop(first) {
+		if !c.reportedRunning(first) || r.AwaitHooks || len(r.Failures) > 0 {
+			return first
+		}
+		if c.pending(aboutDependents(first.Spec.Name)) || c.aboutToStop(first) {
 			return first
 		}
 	}
@@ -119,8 +127,8 @@ type stoppingAt struct {
 	change uint64
 }
 
-// aboutToStop reports whether a group is stopped as soon as its dependents are. Each of those asks, and the answer
-// depends on all of them, so it is remembered for the moment.
+// aboutToStop reports whether a group will be stopped as soon as its dependents are. Every dependent asks this,
+// and the answer depends on all of them, so a positive answer is cached until the time or the group changes.
 func (c *Coordinator) aboutToStop(g *state.Group) bool {
 	name := g.Spec.Name
 	at := stoppingAt{c.Now, c.Changes.Topic(name).Changed()}
@@ -143,13 +151,16 @@ func (c *Coordinator) whyStopped(g *state.Group, p placement.Decision) string {
 	if why := c.whyReleased(name, g, p); why != "" {
 		return why
 	}
-	if p.Node == g.Owner && len(g.Blocks) == 0 && c.changesInPlace(g) && g.Change().Disturbs() && c.Placer.keepsOldDefinition(name, g) == "" {
+	if p.Node != g.Owner || len(g.Blocks) > 0 {
+		return ""
+	}
+	if c.changesInPlace(g) && g.Change().Disturbs() && c.Placer.keepsOldDefinition(name, g) == "" {
 		return name + " gets a new line"
 	}
 	return ""
 }
 
-// stopsDependents reports whether a group must not be stopped yet, because a dependent may still run, and has those stopped.
+// stopsDependents begins to stop the dependents of g that may still run. It reports whether there are any, in which case g must not stop yet.
 func (c *Coordinator) stopsDependents(g *state.Group, p placement.Decision) bool {
 	pendingStops := c.pendingStops(g, p)
 	if len(pendingStops) == 0 {
@@ -183,8 +194,8 @@ type pendingStop struct {
 // stuck reports whether a release would not stop it.
 func (l pendingStop) stuck() bool { return l.frozen || l.silent || len(l.group.Blocks) > 0 }
 
-// pendingStops returns what a stop of the group has to wait for. p is its placement. The recovery from a failure waits for
-// nothing, and a shutdown not for an operator.
+// pendingStops returns what a stop of the group has to wait for. p is its placement. Recovery from a failure waits
+// for nothing, and a shutdown does not wait for dependents that need an operator.
 func (c *Coordinator) pendingStops(g *state.Group, p placement.Decision) (all []pendingStop) {
 	s := c.Log.State
 	if len(s.Dependents(g)) == 0 || c.recovers(g, p) {
@@ -210,7 +221,8 @@ func (c *Coordinator) activeOn(g *state.Group) (node string, active bool) {
 		if p := c.Peers[n]; p != nil {
 			state = p.Report[name].State
 		}
-		if !g.MayRunOn(n) && !g.Adoption.FoundOn(n) && (state == "" || state == api.GroupStopped || state == api.GroupUnknown) {
+		reportedActive := state != "" && state != api.GroupStopped && state != api.GroupUnknown
+		if !g.MayRunOn(n) && !g.Adoption.FoundOn(n) && !reportedActive {
 			continue
 		}
 		if ok, _ := c.notElsewhere(name, g, n, c.Required(g)); !ok {

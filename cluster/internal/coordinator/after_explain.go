@@ -11,8 +11,6 @@ import (
 	"haven/config"
 )
 
-// What the status, what-if and a dry run say about after.
-
 // explainAfter returns the prerequisite that a group waits for, or the dependents. p is its placement.
 func (c *Coordinator) explainAfter(g *state.Group, p placement.Decision) (why []api.Reason) {
 	switch {
@@ -68,11 +66,14 @@ func (c *Coordinator) explainPendingStop(l pendingStop) api.Reason {
 func (l *Loss) afterPrerequisites(g *state.Group, x api.Transition) api.Transition {
 	s := l.Log.State
 	undecided := l.noQuorum != "" || l.resumes.Operator
-	if undecided || s.Frozen(g) || len(g.Blocks) > 0 || x.What == api.TransitionStop || x.What == api.TransitionStay && g.Owner == "" {
+	untouched := s.Frozen(g) || len(g.Blocks) > 0
+	down := x.What == api.TransitionStop || x.What == api.TransitionStay && g.Owner == ""
+	if undecided || untouched || down {
 		return x
 	}
 	for _, first := range s.Prerequisites(g) {
-		y, name := l.predict(first), first.Spec.Name
+		y := l.predict(first)
+		name := first.Spec.Name
 		switch {
 		case y.What == api.TransitionStay && y.To != "", s.Frozen(first) && x.What == api.TransitionStay:
 		case g.Owner == "" && (y.What == api.TransitionStay || y.What == api.TransitionStop):
@@ -92,7 +93,8 @@ func (l *Loss) afterPrerequisites(g *state.Group, x api.Transition) api.Transiti
 
 // startsAfter delays x, the prediction for a group, until a prerequisite has started again as y says.
 func (l *Loss) startsAfter(g *state.Group, x api.Transition, first *state.Group, y api.Transition) api.Transition {
-	own, theirs := *cmp.Or(x.After, &l.resumes), *cmp.Or(y.After, &l.resumes)
+	own := *cmp.Or(x.After, &l.resumes)
+	theirs := *cmp.Or(y.After, &l.resumes)
 	step := l.consensus.Keepalive() + l.consensus.Slack()
 	stopped := l.resumes.Max + g.Spec.StopBudget() + l.Log.State.DependentsStopTime(g, step, map[*state.Group]time.Duration{})
 	w := config.Wait{Min: own.Min, Fencing: max(own.Fencing, theirs.Fencing),
@@ -106,7 +108,7 @@ func (l *Loss) startsAfter(g *state.Group, x api.Transition, first *state.Group,
 	return x
 }
 
-// nextInOrder is next with the effects of after. known has the results so far.
+// nextInOrder extends predictGroup by the effects of the group's prerequisites. known caches the results so far.
 func (c prediction) nextInOrder(g *state.Group, known map[*state.Group]api.Transition) api.Transition {
 	x, ok := known[g]
 	if ok {
@@ -121,7 +123,8 @@ func (c prediction) nextInOrder(g *state.Group, known map[*state.Group]api.Trans
 		}
 		y := c.nextInOrder(first, known)
 		down := y.What == api.TransitionStop || y.What == api.TransitionNowhere
-		restarts := first.Owner == "" || y.StopsAndStarts() || y.What == api.TransitionChange && first.Change().Disturbs()
+		disturbed := y.What == api.TransitionChange && first.Change().Disturbs()
+		restarts := first.Owner == "" || y.StopsAndStarts() || disturbed
 		switch {
 		case down && g.Owner == "":
 			x = would(api.TransitionNowhere, "", "%s starts nowhere: it runs after %s, which does not run", name, first.Spec.Name)

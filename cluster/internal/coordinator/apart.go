@@ -16,20 +16,23 @@ import (
 // Its hooks count, because they may stop services.
 func (c *Coordinator) inTheWay(name, node string) string {
 	for _, other := range c.Log.State.ApartFrom(name) {
-		if o := c.Log.State.Groups[other]; o != nil && slices.Contains(c.MightRun(other, o), node) {
-			if stopped, sure := c.notElsewhere(other, o, node, config.RequiresFencing); !stopped || !sure || c.runsHooksFor(o) == node {
-				return other
-			}
+		o := c.Log.State.Groups[other]
+		if o == nil || !slices.Contains(c.MightRun(other, o), node) {
+			continue
+		}
+		stopped, sure := c.notElsewhere(other, o, node, config.RequiresFencing)
+		if !stopped || !sure || c.runsHooksFor(o) == node {
+			return other
 		}
 	}
 	return ""
 }
 
-// plan is the decisions for a set of groups that apart connects.
+// plan holds the placements of a set of groups that are connected by anti-affinity (the key apart).
 type plan struct {
 	groups    []string
 	decisions []placement.Decision
-	change    uint64        // changes.newest when it was made
+	change    uint64        // the newest change when it was made
 	at        clock.Instant // and the time
 }
 
@@ -40,10 +43,14 @@ func (p *plan) of(name string) placement.Decision { return p.decisions[slices.In
 func (pl *placer) planWith(g *state.Group, set []string) *plan {
 	c := pl.coordinator
 	actual := g == c.Log.State.Groups[g.Spec.Name] && !c.Changes.None
-	if p := pl.planned; actual && p != nil && p.groups[0] == set[0] && p.change == c.Changes.Newest && p.at == c.Now {
-		return p
+	if p := pl.planned; actual && p != nil {
+		if p.groups[0] == set[0] && p.change == c.Changes.Newest && p.at == c.Now {
+			return p
+		}
 	}
-	open, groups := c.PendingTimers, make([]placement.Group, len(set))
+
+	open := c.PendingTimers
+	groups := make([]placement.Group, len(set))
 	for i, name := range set {
 		if name == g.Spec.Name {
 			pl.describe(g, &groups[i], true)
@@ -62,26 +69,32 @@ func (pl *placer) planWith(g *state.Group, set []string) *plan {
 func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 	c, name := pl.coordinator, g.Spec.Name
 	def, _ := c.Log.State.Configured(name)
-	out.Apart, out.WithOthers = def.Apart, true
-	out.Follows = c.consensus.Config().FollowedDatabases(&def) // a lagging replica sends the readers to the primary, which must stay
+	out.Apart = def.Apart
+	out.WithOthers = true
+	// A lagging replica sends the readers to the primary, which must stay.
+	out.Follows = c.consensus.Config().FollowedDatabases(&def)
 	out.Fixed = c.Log.State.Frozen(g) || len(g.Blocks) > 0
 	out.Running = pl.mayBeRunning(g, g.Owner)
-	if i := slices.IndexFunc(g.Adoption.Found, func(n string) bool { return c.leavesAlone(n, g) }); i >= 0 && g.Owner == "" {
+	i := slices.IndexFunc(g.Adoption.Found, func(n string) bool { return c.leavesAlone(n, g) })
+	if i >= 0 && g.Owner == "" {
 		out.Owner = g.Adoption.Found[i] // it is about to be adopted there
 	}
 	for _, node := range c.MightRun(name, g) {
-		r, reported := protocol.GroupReport{}, false
+		r := protocol.GroupReport{}
+		reported := false
 		if p := c.Peers[node]; p != nil {
 			r, reported = p.Report[name]
 		}
-		if out.Fixed && (node == g.Owner || reported && r.State != api.GroupStopped) {
+		active := reported && r.State != api.GroupStopped
+		if out.Fixed && (node == g.Owner || active) {
 			out.Occupies = append(out.Occupies, node)
 		}
 	}
+
 	prerequisites := config.Reachable(c.Log.State.Prerequisites, g)
 	out.Fixed = out.Fixed || out.Owner == "" && slices.ContainsFunc(prerequisites, pl.staysDown)
 	if c.actual == nil && out.Down.Code == "" { // a prediction looks past this wait
-		// Not whether its prerequisites run: they stop when one of them makes room for it.
+		// Whether its prerequisites run must not count here: they stop when one of them makes room for it.
 		out.Held = c.mayRunOnSilentNode(g) || slices.ContainsFunc(prerequisites, func(first *state.Group) bool {
 			return c.knownDown(first) != "" && c.mayRunOnSilentNode(first)
 		})
@@ -102,7 +115,8 @@ func (pl *placer) staysDown(g *state.Group) bool {
 		return false
 	}
 	d := pl.placeAlone(g)
-	return d.Node == "" && d.Wait == "" || len(g.Blocks) > 0 || pl.coordinator.Log.State.Frozen(g)
+	noNode := d.Node == "" && d.Wait == ""
+	return noNode || len(g.Blocks) > 0 || pl.coordinator.Log.State.Frozen(g)
 }
 
 // harmOfMove returns what a move would do to another group that the operator may not expect, or "": it would
@@ -113,9 +127,11 @@ func (c *Coordinator) harmOfMove(try *state.Group, o *api.Order) string {
 		return ""
 	}
 	w := c.without("")
-	before, after := w.Placer.planWith(c.Log.State.Groups[o.Group], set), w.Placer.planWith(try, set)
+	before := w.Placer.planWith(c.Log.State.Groups[o.Group], set)
+	after := w.Placer.planWith(try, set)
 	for i, name := range set {
-		owner, d := c.Log.State.Groups[name].Owner, after.decisions[i]
+		owner := c.Log.State.Groups[name].Owner
+		d := after.decisions[i]
 		switch {
 		case d.YieldsTo == "" || before.decisions[i].Node != owner:
 		case d.Node == "":

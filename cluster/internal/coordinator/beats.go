@@ -39,10 +39,12 @@ func (c *Coordinator) Beat() {
 		c.WakeIn(max(ls.next.Boot-c.Now.Boot, 0))
 		return
 	}
+
 	if c.consensus.DiskLags(c.consensus.Keepalive() / 2) { // raft sends no heartbeats while a write is pending
 		ls.markVotersActive()
 	}
-	if ls.unchecked += c.consensus.HeartbeatInterval(); ls.unchecked >= c.consensus.Deadtime() {
+	ls.unchecked += c.consensus.HeartbeatInterval()
+	if ls.unchecked >= c.consensus.Deadtime() {
 		ls.unchecked = 0
 		c.Log.CheckQuorum()
 	}
@@ -51,6 +53,7 @@ func (c *Coordinator) Beat() {
 		return
 	}
 	c.Log.Tick()
+
 	// Count from now on both clocks. If each kept its own schedule they would drift apart, and beats come early and late in turn.
 	wait := c.consensus.HeartbeatInterval()
 	if late := c.Now.Boot - ls.next.Boot; late > 0 && late < wait { // if later still: no burst to catch up
@@ -58,6 +61,7 @@ func (c *Coordinator) Beat() {
 	}
 	ls.next = c.Now.Add(wait)
 	c.WakeIn(max(ls.next.Boot-c.Now.Boot, time.Millisecond))
+
 	if c.Resigned {
 		// It waits for a successor; raft steps down if there is none in time. The first Bye may be lost,
 		// and without any message the successor would take this node for silent.
@@ -80,7 +84,8 @@ func (c *Coordinator) SendBeats() {
 		c.consensus.SetDeaf(deaf)
 		c.Invalidate()
 	}
-	announced, lag := ls.announced(), c.Lag()
+	announced := ls.announced()
+	lag := c.Lag()
 	for _, node := range c.consensus.OtherNodes() {
 		b := &protocol.Heartbeat{Term: c.Term, Sent: c.Now, Applied: c.Log.Applied, View: c.consensus.ViewSeq, Deaf: c.Deaf, Lag: lag, Sample: c.Placer.sample}
 		if ns := c.Log.State.Nodes[node]; ns != nil {
@@ -227,7 +232,10 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	}
 	group := p.Start
 	g := c.Log.State.Groups[group]
-	if g == nil || c.pending(aboutGroup(group)) || c.pending(aboutNode(g.Owner)) || c.Log.State.Frozen(g) || !c.prerequisitesRun(g) {
+	if g == nil || c.pending(aboutGroup(group)) || c.pending(aboutNode(g.Owner)) {
+		return 0, false
+	}
+	if c.Log.State.Frozen(g) || !c.prerequisitesRun(g) {
 		return 0, false
 	}
 	if g.Unproven {

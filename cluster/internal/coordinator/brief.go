@@ -21,8 +21,11 @@ func (c *Coordinator) brief(node string, p *peer) {
 		return // it gets its first state from raft
 	}
 	idle := l.Applied == l.Last() && p.applied == l.Applied
-	whole := idle && p.kept.Key != protocol.KeyMark(r.Options.Sealer) || l.Applied >= p.kept.Snapshot+r.SnapshotEvery() && l.Match(l.State.Node(node).RaftID) >= l.Applied
-	if p.briefed = l.Applied; whole || p.kept.StateIndex != l.Applied {
+	needsResealing := idle && p.kept.Key != protocol.KeyMark(r.Options.Sealer)
+	needsCompaction := l.Applied >= p.kept.Snapshot+r.SnapshotEvery() && l.Match(l.State.Node(node).RaftID) >= l.Applied
+	whole := needsResealing || needsCompaction
+	p.briefed = l.Applied
+	if whole || p.kept.StateIndex != l.Applied {
 		r.Send(node, protocol.Message{PublicState: r.PublicState(whole, p.kept.StateIndex)})
 	}
 }

@@ -23,11 +23,14 @@ func (ad *admission) decideConfiguration() {
 		ad.decideRemoval(name)
 	}
 	ad.decideBorrowedVote()
+
 	// A coordinator that is no longer configured hands over; its successor moves its groups
 	// and removes it. No proposal may be pending, because its messages would count as
 	// heartbeats after the Bye.
-	if s.IsLosingVote(c.Self) && c.consensus.HasOtherNodeVoter(c.Self) &&
-		!c.Resigned && s.Pending == nil && len(c.proposed) == 0 && c.GoodbyeKnown(s.ConfigIndex) {
+	if !s.IsLosingVote(c.Self) || !c.consensus.HasOtherNodeVoter(c.Self) || c.Resigned {
+		return
+	}
+	if s.Pending == nil && len(c.proposed) == 0 && c.GoodbyeKnown(s.ConfigIndex) {
 		c.consensus.SendLeave()
 	}
 }
@@ -40,7 +43,7 @@ func (ad *admission) decideActivation(p *state.PendingConfig) {
 	stored, missing := 0, 0
 	voters := p.Config.Voters()
 	for _, v := range voters {
-		if ns := s.Nodes[v]; v == c.Self || ns != nil && ns.RaftID != 0 && c.Log.Match(ns.RaftID) >= p.Index {
+		if id := s.Node(v).RaftID; v == c.Self || id != 0 && c.Log.Match(id) >= p.Index {
 			stored++
 		} else if !slices.Contains(s.Config.Voters(), v) {
 			// An absent new voter would only make the quorum harder to reach.
@@ -58,14 +61,18 @@ func (ad *admission) decideRemoval(name string) {
 	c := ad.coordinator
 	s := c.Log.State
 	ns := s.Nodes[name]
-	if (ns.Retired == nil && !ns.Forgotten) || ad.changing() || c.pending(aboutNode(name)) || name == c.Self {
+	unwanted := ns.Retired != nil || ns.Forgotten
+	if !unwanted || ad.changing() || c.pending(aboutNode(name)) || name == c.Self {
 		return
 	}
 	// Without a raft id a node gets no more entries, so its reports cannot catch up. The log decides then.
 	mayRun := func(g *state.Group) bool { return g.MayRunOn(name) }
-	if ns.Joined && !ad.runsNothing(name) && (ns.RaftID != 0 || slices.ContainsFunc(s.OrderedGroups(), mayRun)) {
-		return
+	if ns.Joined && !ad.runsNothing(name) {
+		if ns.RaftID != 0 || slices.ContainsFunc(s.OrderedGroups(), mayRun) {
+			return
+		}
 	}
+
 	switch {
 	case ns.RaftID != 0:
 		if !s.IsVoter(ns.RaftID) || len(s.Voters) > 1 && ad.leavesTwoInContact(ns.RaftID) {
@@ -81,7 +88,7 @@ func (ad *admission) decideRemoval(name string) {
 }
 
 // leavesTwoInContact reports whether a voter can be removed safely. If two remain, either
-// may later go on alone (alone.go), so both must be present to learn that they are two.
+// may later continue without the other, so both must be present to learn that they are two.
 func (ad *admission) leavesTwoInContact(leaver uint64) bool {
 	c := ad.coordinator
 	s := c.Log.State
@@ -101,11 +108,13 @@ func (ad *admission) leavesTwoInContact(leaver uint64) bool {
 func (ad *admission) runsNothing(node string) bool {
 	c := ad.coordinator
 	p := c.Peers[node]
-	if p == nil || p.Contact.IsZero() || !p.Probed {
+	if !p.hasAnswered() || !p.Probed {
 		return false
 	}
 	for name, g := range c.Log.State.Groups {
-		if r, ok := p.Report[name]; ok && (r.State != api.GroupStopped || r.Index < g.Index || r.AwaitHooks) || g.Owner == node {
+		r, reported := p.Report[name]
+		busy := r.State != api.GroupStopped || r.Index < g.Index || r.AwaitHooks
+		if reported && busy || g.Owner == node {
 			return false
 		}
 	}

@@ -44,9 +44,9 @@ type Coordinator struct {
 	seen          map[string]presence // as of the last UpdatePresence
 	assumption
 
-	cache      []cachedGroup // see groups
+	cache      []cachedGroup // see Groups
 	listed     uint64        // the change at which cache was built
-	decided    uint64        // the change at which decide began last
+	decided    uint64        // the change at which Decide began last
 	unsettled  []int         // positions in cache of the groups that it has not settled
 	Draft      draft
 	batch      []state.Record   // proposals that flush has yet to hand to the log
@@ -57,7 +57,7 @@ type Coordinator struct {
 
 	stopping map[string]stoppingAt // by group; see aboutToStop
 
-	// Each part has its own state, which only its own methods change.
+	// The parts, each with the state of one subject.
 	LeaderLease leaderLease
 	Admission   admission
 	Placer      placer
@@ -100,6 +100,8 @@ func aboutGroup(g string) string { return "group " + g }
 
 func aboutNode(n string) string { return "node " + n }
 
+func aboutOrder(id string) string { return "order " + id }
+
 // pending reports whether a proposal about the subject is not committed yet.
 func (c *Coordinator) pending(subject string) bool {
 	_, ok := c.proposed[subject]
@@ -119,12 +121,13 @@ func (c *Coordinator) proposeOnce(r state.Record) {
 		c.proposed.Set(subject, c.Now)
 		return
 	}
-	if c.flush(); c.consensus.Propose(r) {
+	c.flush()
+	if c.consensus.Propose(r) {
 		c.proposed.Set(subject, c.Now)
 	}
 }
 
-// together makes one entry, and so one write and one message, of the proposals about groups that decide makes.
+// together runs decide, and combines its proposals about groups into one entry: one write and one message.
 func (c *Coordinator) together(decide func()) {
 	c.batch = []state.Record{}
 	decide()
@@ -140,7 +143,7 @@ func (c *Coordinator) flush() {
 	c.batch = c.batch[:0]
 }
 
-// maxBatch limits the records of an entry, so that it fits into a message of maxAppend bytes.
+// maxBatch limits the records of an entry, so that it fits into one raft message.
 const maxBatch = 2000
 
 // subjectOf returns what a record decides about. At most one proposal is pending for each subject.
@@ -186,7 +189,7 @@ func subjectOf(record state.Record) string {
 	case *state.ActivateConfigRecord:
 		return aboutConfig
 	case *state.OrderRecord:
-		return "order " + r.Order.ID
+		return aboutOrder(r.Order.ID)
 	}
 	return ""
 }
@@ -217,7 +220,7 @@ func ownershipOf(record state.Record) (group string, ok bool) {
 }
 
 // RecordApplied clears the pending proposal of a committed record, and updates the peers. ok is false
-// if the record was void.
+// if the record was stale and changed nothing.
 func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 	delete(c.proposed, subjectOf(record))
 	if group, changesOwner := ownershipOf(record); changesOwner {

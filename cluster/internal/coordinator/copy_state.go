@@ -19,10 +19,10 @@ func (pl *placer) copyState(group, node string) protocol.CopyState {
 	return protocol.CopyState{}
 }
 
+// sampleTime is how long a grant waits for new ranks. It then uses the answers that it has.
+//
 // Nodes report their copies every few seconds, so a rank may be from before the owner's last writes. Before a grant
-// that has a choice, the coordinator therefore has all nodes look again, once the group is known to run nowhere.
-
-// sampleTime is how long a grant waits for that. It then goes by the answers that it has.
+// that has a choice, all nodes therefore sample their copies again, once the group is known to run nowhere.
 const sampleTime = 2 * time.Second
 
 // sampling is the coordinator's request for new ranks, for one group.
@@ -34,19 +34,21 @@ type sampling struct {
 
 // rankedCopy is copyState for placement: a copy is the worst if its node has not reported it, or not in time when asked.
 func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
-	c, copyState := pl.coordinator, pl.copyState(g.Spec.Name, node)
+	c := pl.coordinator
+	copyState := pl.copyState(g.Spec.Name, node)
 	if !slices.ContainsFunc(g.Spec.Resources, state.ReportsCopies) {
 		return copyState
 	}
 	s, asked := pl.samplings[g.Spec.Name]
-	overdue := asked && s.index == g.Index && !pl.hasSampled(g, node) && c.SurelyElapsed(s.since, sampleTime)
+	outstanding := asked && s.index == g.Index && !pl.hasSampled(g, node)
+	overdue := outstanding && c.SurelyElapsed(s.since, sampleTime)
 	if p := c.Peers[node]; p == nil || p.Report[g.Spec.Name].Sampled == 0 || overdue {
 		copyState.Rank = placement.RankUnknown
 	}
 	return copyState
 }
 
-// hasSampled reports whether a node has looked at its copies since it was asked for the sake of a group.
+// hasSampled reports whether a node has sampled its copies since the request for a group.
 func (pl *placer) hasSampled(g *state.Group, node string) bool {
 	p := pl.coordinator.Peers[node]
 	if p == nil {
@@ -70,7 +72,9 @@ func (pl *placer) awaitsRanks(g *state.Group, p placement.Decision) bool {
 		pl.askForRanks(g)
 	}
 	best := func(node string) bool { return pl.rankedCopy(g, node).Rank == 0 }
-	settled := pl.hasSampled(g, p.Node) && best(p.Node) // then a node that was passed over with the best rank cannot do better
+
+	// Once the chosen node is known to have the best rank, a node that lost despite the best rank cannot overtake it.
+	settled := pl.hasSampled(g, p.Node) && best(p.Node)
 	matters := func(r api.Reason) bool { return !pl.hasSampled(g, r.Node) && !(settled && best(r.Node)) }
 	return slices.ContainsFunc(candidates, matters) && !c.SurelyElapsed(pl.samplings[name].since, sampleTime)
 }
@@ -79,7 +83,8 @@ func (pl *placer) awaitsRanks(g *state.Group, p placement.Decision) bool {
 func (pl *placer) askForRanks(g *state.Group) {
 	c := pl.coordinator
 	if pl.sampledAt != c.Now {
-		pl.sample, pl.sampledAt = max(pl.sample+1, c.Now.Wall), c.Now
+		pl.sample = max(pl.sample+1, c.Now.Wall)
+		pl.sampledAt = c.Now
 		c.Emit(protocol.SampleCopies{Number: pl.sample})
 		c.BeatNow()
 		c.WakeIn(0)

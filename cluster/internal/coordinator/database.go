@@ -27,18 +27,21 @@ func (c *Coordinator) otherPrimaries(g *state.Group, finders []string) []string 
 	})
 }
 
-// mayKeepDatabase reports whether a joining node may go on with the group: it has had the primary in its own
+// mayKeepDatabase reports whether a joining node may keep the group: it has had the primary in its own
 // lineage, and that still runs, or this lineage has no newer one.
 func mayKeepDatabase(g *state.Group, node string, r *protocol.GroupReport) bool {
 	if !g.HasDatabase() {
 		return true
 	}
 	former := r.Database.FormerState()
-	return former != nil && former.Primary.Is(node) && (r.State == api.GroupRunning || !g.Database.Version.After(former.Version))
+	if former == nil || !former.Primary.Is(node) {
+		return false
+	}
+	return r.State == api.GroupRunning || !g.Database.Version.After(former.Version)
 }
 
 // formerDatabases returns the records that a joining node brings along, by group. If both sides have
-// written a database, the same copy counts as the newer one as for storage (split_brain.go).
+// written a database, keptCopy chooses the newer copy, as it does for storage.
 func (c *Coordinator) formerDatabases(node string, p *peer, kept []state.KeptGroup) map[string]*state.Database {
 	all := map[string]*state.Database{}
 	for _, g := range c.Log.State.OrderedGroups() {
@@ -51,7 +54,8 @@ func (c *Coordinator) formerDatabases(node string, p *peer, kept []state.KeptGro
 		if winner, diverged := c.keptCopy(g, node, p, kept); winner == node && former.Primary.Is(node) {
 			former.Diverged, former.Version = &diverged, g.Database.Version.Next()
 		} else if winner != "" && winner != node {
-			former.Diverged, former.Version = &diverged, state.Version{}
+			former.Diverged = &diverged
+			former.Version = state.Version{}
 		}
 	}
 	return all
@@ -72,7 +76,8 @@ func (c *Coordinator) databaseReport(g *state.Group, node string) protocol.Datab
 // primaryReport returns what the owner has reported of its server, if that is a working primary. A server
 // that ends loses its replicas, and must not count as alone for that.
 func (c *Coordinator) primaryReport(g *state.Group) replication.Report {
-	if r := c.databaseReport(g, g.Owner); g.Database.Primary.Is(g.Owner) && r.Role == replication.RolePrimary && !r.PrimaryEnded {
+	r := c.databaseReport(g, g.Owner)
+	if g.Database.Primary.Is(g.Owner) && r.Role == replication.RolePrimary && !r.PrimaryEnded {
 		return r.Report
 	}
 	return replication.Report{}
@@ -83,11 +88,12 @@ func (c *Coordinator) inSyncNow(g *state.Group, node string) bool {
 	return g.Database.Current(node) && slices.ContainsFunc(c.primaryReport(g).Replicas, func(x replication.Replica) bool { return x.Node == node && x.KeepsUp })
 }
 
-// decideSynchronous lets the record follow the replicas that the primary sees. It does so in maintenance too,
+// decideSynchronous updates the recorded set of synchronous replicas to those that the primary sees. It does so in maintenance too,
 // or a lost replica would stop all writes.
 func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 	res, ok := g.Spec.Database()
-	d, asked := &g.Database, c.goingAlone[name]
+	d := &g.Database
+	asked := c.goingAlone[name]
 	delete(c.goingAlone, name)
 	if !ok || d.Primary.IsZero() || g.Removed {
 		return
@@ -100,11 +106,13 @@ func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 	if r.Index != d.Index {
 		return
 	}
+
 	replicas := slices.DeleteFunc(slices.Clone(r.Replicas), func(x replication.Replica) bool { return !slices.Contains(g.Spec.Nodes, x.Node) })
 	able := func(node string) bool { return !c.Placer.excluded(g, node).Excludes() }
 	next := state.Database{Index: d.Index, Identity: d.Identity, Set: d.Next(replicas, able, res.Replication == config.Strict)}
 	if r.Identity != "" && r.Identity != d.Identity {
-		next.Identity, next.InSync = r.Identity, nil
+		next.Identity = r.Identity
+		next.InSync = nil
 	}
 	if next.Alone() && !d.Alone() && !c.ownerHears(g, asked) {
 		return
@@ -141,17 +149,21 @@ const (
 // replicasBoot reports whether the record is that of the promotion, and all replicas that it counts on are starting.
 func (c *Coordinator) replicasBoot(g *state.Group) bool {
 	d := &g.Database
-	return d.Primary.Is(g.Owner) && d.Index == g.Index && !d.Alone() &&
-		!slices.ContainsFunc(d.InSync, func(n string) bool { return c.databaseReport(g, n).Role != replication.RoleStarting })
+	if !d.Primary.Is(g.Owner) || d.Index != g.Index || d.Alone() {
+		return false
+	}
+	return !slices.ContainsFunc(d.InSync, func(n string) bool { return c.databaseReport(g, n).Role != replication.RoleStarting })
 }
 
-// awaitBoot lets a new primary go on alone if its replicas take too long to start. That needs no report on them: an empty set promises nothing.
+// awaitBoot lets a new primary continue without replicas that take too long to start. That needs no report on them: an empty set promises nothing.
 func (c *Coordinator) awaitBoot(g *state.Group, res config.Resource) {
-	d, name, wait := &g.Database, g.Spec.Name, bootWaitBeforeRunning
+	d, name := &g.Database, g.Spec.Name
+	wait := bootWaitBeforeRunning
 	if c.ownersReport(g).State == api.GroupRunning {
 		wait = bootWait
 	}
-	if c.SurelyElapsed(c.Placer.elections.Start(name, c.Now), wait) && c.primaryReport(g).Role == replication.RolePrimary {
+	since := c.Placer.elections.Start(name, c.Now)
+	if c.SurelyElapsed(since, wait) && c.primaryReport(g).Role == replication.RolePrimary {
 		c.proposeOnce(&state.SynchronousRecord{Group: name, Resource: res.Name, Node: g.Owner,
 			Prev: d.Index, Identity: d.Identity,
 			Reason: fmt.Sprintf("%s takes writes for %s while the server on %s starts", g.Owner, name, phrase.And(d.InSync))})
@@ -164,7 +176,9 @@ func describeSet(name, primary string, old, next replication.Set) string {
 	case next.Alone() && !old.Alone():
 		return fmt.Sprintf("%s goes on alone with %s: no replica keeps up, so none can take over", primary, name)
 	case !next.Alone() && slices.Equal(next.InSync, next.WaitFor):
-		return fmt.Sprintf("%s is in sync on %s", name, phrase.And(slices.Sorted(slices.Values(append([]string{primary}, next.InSync...)))))
+		servers := append([]string{primary}, next.InSync...)
+		slices.Sort(servers)
+		return fmt.Sprintf("%s is in sync on %s", name, phrase.And(servers))
 	}
 	return ""
 }

@@ -14,11 +14,15 @@ import (
 // Decide compares the log with the nodes' reports and proposes the next entries. It can be
 // called any number of times, because proposeOnce drops duplicates.
 func (c *Coordinator) Decide() {
-	// An entry proposed without quorum might commit when it is no longer true. After a Bye, a
-	// new entry would count as a heartbeat.
-	if !c.Active || c.consensus.DiskBusy() || c.LogUnwritable() != "" || c.LeaderLease.isDeaf() || c.Resigned {
+	if !c.Active || c.consensus.DiskBusy() {
 		return
 	}
+	// An entry proposed without quorum might commit when it is no longer true. After a Bye, a
+	// new entry would count as a heartbeat.
+	if c.LogUnwritable() != "" || c.LeaderLease.isDeaf() || c.Resigned {
+		return
+	}
+
 	c.Fencer.unmark()
 	for _, n := range c.consensus.Nodes() {
 		c.Admission.decideNode(n)
@@ -26,15 +30,7 @@ func (c *Coordinator) Decide() {
 	for _, n := range c.consensus.OtherNodes() {
 		c.Admission.assignRaftID(n)
 	}
-	c.together(func() {
-		agenda, groups := c.agenda(), c.Groups()
-		c.unsettled = agenda[:0]
-		for _, i := range agenda {
-			if m := &groups[i]; !m.settled() && !c.decideAbout(m) {
-				c.unsettled = append(c.unsettled, i)
-			}
-		}
-	})
+	c.together(c.decideGroups)
 	c.Placer.ageNewGroups()
 	for _, n := range c.consensus.NodeNames() {
 		c.Fencer.decideFencing(n)
@@ -45,11 +41,27 @@ func (c *Coordinator) Decide() {
 	c.Admission.decideOutage()
 }
 
+// decideGroups runs the rules for each group that may need a decision, and remembers those that remain unsettled.
+func (c *Coordinator) decideGroups() {
+	agenda := c.agenda()
+	groups := c.Groups()
+	c.unsettled = agenda[:0]
+	for _, i := range agenda {
+		if groups[i].settled() {
+			continue
+		}
+		if settled := c.decideAbout(&groups[i]); !settled {
+			c.unsettled = append(c.unsettled, i)
+		}
+	}
+}
+
 // agenda returns the positions of the groups that may need a decision, in order: those that were
 // not settled, and those that have changed since.
 func (c *Coordinator) agenda() []int {
 	since, agenda := c.decided, c.unsettled
-	if c.decided = c.Changes.Newest; c.Changes.AllSince(since) {
+	c.decided = c.Changes.Newest
+	if c.Changes.AllSince(since) {
 		agenda = agenda[:0]
 		for i := range c.Log.State.OrderedGroups() {
 			agenda = append(agenda, i)
@@ -75,7 +87,7 @@ type cachedGroup struct {
 // settled reports whether the group needed no decision, and has not changed since.
 func (g *cachedGroup) settled() bool { return g.settledAt == g.Topic.Changed() }
 
-// Groups returns the cached groups, in the order of state.groups.
+// Groups returns the cached groups, in the order of State.OrderedGroups. Callers must not modify them.
 func (c *Coordinator) Groups() []cachedGroup {
 	if c.listed != c.Changes.Common { // a change to all groups empties the cache
 		c.listed = c.Changes.Common
@@ -87,10 +99,12 @@ func (c *Coordinator) Groups() []cachedGroup {
 	return c.cache
 }
 
-// decideAbout runs all rules for one group, and reports whether only a change calls for that again.
+// decideAbout runs all rules for one group. It reports whether the group is settled until its next change.
 func (c *Coordinator) decideAbout(cached *cachedGroup) bool {
-	name, g := cached.Spec.Name, cached.Group
-	changed, open := cached.Topic.Changed(), c.PendingTimers
+	name := cached.Spec.Name
+	g := cached.Group
+	changed := cached.Topic.Changed()
+	open := c.PendingTimers
 	c.Fencer.expireFencedNode(name, g)
 	c.decideFailures(name, g)
 	c.decideNewest(name, g)
@@ -103,9 +117,10 @@ func (c *Coordinator) decideAbout(cached *cachedGroup) bool {
 }
 
 // SettledAt returns changed if the conclusion just reached may be cached, or 0 if time alone
-// can alter it. open is step.open from before the conclusion.
+// can alter it. timers is the number of pending timers from before the conclusion.
 func (c *Coordinator) SettledAt(g *state.Group, changed uint64, open int) uint64 {
-	if c.PendingTimers > open || g.Removed || len(g.Blocks) > 0 || c.Placer.retries[g.Spec.Name] != nil {
+	retrying := c.Placer.retries[g.Spec.Name] != nil
+	if c.PendingTimers > open || g.Removed || len(g.Blocks) > 0 || retrying {
 		return 0
 	}
 	return changed
@@ -117,9 +132,13 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 	if c.pending(aboutGroup(name)) || c.Log.State.Frozen(g) {
 		return
 	}
-	if g.HasDatabase() && c.pending(aboutDatabase(name)) || c.decideAdoption(name, g) {
+	if g.HasDatabase() && c.pending(aboutDatabase(name)) {
 		return
 	}
+	if found := c.decideAdoption(name, g); found {
+		return
+	}
+
 	p := c.Placer.place(g)
 	if p.Wait != "" && !c.consensus.HasNode(p.Wait) {
 		c.PendingTimers++ // UpdatePresence does not watch a removed node, so do not cache
@@ -129,6 +148,7 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 	if p.Node != "" {
 		c.Fencer.fenceSilentBlockers(name, g)
 	}
+
 	if g.Owner == "" {
 		switch {
 		case g.Removed && len(g.Blocks) == 0 && c.stoppedEverywhere(g):
@@ -171,14 +191,14 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 		return fmt.Sprintf("%s stops on %s", name, g.Owner)
 	case c.leavingNode(g.Owner):
 		return fmt.Sprintf("%s is shutting down, and stops %s", g.Owner, name)
-	case (g.Restart || g.Changed && !c.changesInPlace(g)) && c.Placer.keepsOldDefinition(name, g) == "":
+	case c.needsRestart(g) && c.Placer.keepsOldDefinition(name, g) == "":
 		return fmt.Sprintf("%s is being restarted", name)
 	case len(g.Blocks) > 0:
 	case c.PresenceOf(g.Owner) == silent || c.PresenceOf(g.Owner) == Absent:
 		// The owner cannot be asked to stop.
 	case g.Interrupted != "":
 		return fmt.Sprintf("%s stops on %s: %s", name, g.Owner, g.Interrupted)
-	case g.HasDatabase() && (c.ownersReport(g).Database.NeedsElection() || !g.Database.Primary.Is(g.Owner) && !g.Changed):
+	case g.HasDatabase() && c.needsElection(g):
 		return fmt.Sprintf("%s stops on %s: its primary does not run there; the servers compare their positions before one is promoted", name, g.Owner)
 	case p.Node == g.Owner || p.Wait != "":
 	case p.Node == "":
@@ -187,6 +207,16 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 		return fmt.Sprintf("%s goes from %s to %s: %s", name, g.Owner, p.Node, p.Why(g.Owner))
 	}
 	return ""
+}
+
+// needsRestart reports whether a restart is ordered, or the group's new definition cannot be applied in place.
+func (c *Coordinator) needsRestart(g *state.Group) bool {
+	return g.Restart || g.Changed && !c.changesInPlace(g)
+}
+
+// needsElection reports whether the owner of a database must not run its server as the primary without an election.
+func (c *Coordinator) needsElection(g *state.Group) bool {
+	return c.ownersReport(g).Database.NeedsElection() || !g.Database.Primary.Is(g.Owner) && !g.Changed
 }
 
 // decideStopped records which nodes have stopped a group that gets no new owner. Otherwise a

@@ -49,8 +49,10 @@ func (c *Coordinator) diskFault(node string) string {
 
 // writes reports whether a voter answers and can write.
 func (c *Coordinator) writes(node string) bool {
-	p := c.Peers[node]
-	return c.diskFault(node) == "" && (node == c.Self || p != nil && !p.Contact.IsZero() && c.LeaderLease.hears(node))
+	if c.diskFault(node) != "" {
+		return false
+	}
+	return node == c.Self || c.Peers[node].hasAnswered() && c.LeaderLease.hears(node)
 }
 
 // LogUnwritable returns an explanation if failed disks leave no majority that can store

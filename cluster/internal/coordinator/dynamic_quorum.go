@@ -31,12 +31,16 @@ func (ad *admission) decideDemotion() {
 			c.proposeOnce(&state.DemotedRecord{Node: node, Reason: why})
 		}
 	}
+
 	here, lost := ad.countVoters()
 	if lost == "" || here != len(s.Voters)/2+1 || len(c.proposed) > 0 || s.Pending != nil {
 		return
 	}
 	others := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == lost })
-	if len(s.Voters) < 3 || len(s.Voters) == 3 && (len(others) != 2 || s.Pair(others).Reason != "") {
+	if len(s.Voters) < 3 {
+		return
+	}
+	if len(s.Voters) == 3 && (len(others) != 2 || s.Pair(others).Reason != "") {
 		return
 	}
 	if ad.proposeVoters(consensus.ToLearner, s.Node(lost).RaftID, lost, "it has been away for "+demoteAfter.String()) {
@@ -59,14 +63,16 @@ func (ad *admission) countVoters() (here int, lost string) {
 		case ad.away[node].IsZero():
 			ad.away.Set(node, c.Now)
 		}
-		if since := ad.away[node]; !since.IsZero() && c.SurelyElapsed(since, demoteAfter) && lost == "" && s.Node(node).Retired == nil {
+		since := ad.away[node]
+		overdue := !since.IsZero() && c.SurelyElapsed(since, demoteAfter)
+		if overdue && lost == "" && s.Node(node).Retired == nil {
 			lost = node
 		}
 	}
 	return here, lost
 }
 
-// invalidForPair returns why the last two voters of a larger cluster could not go on alone under
+// invalidForPair returns why the last two voters of a larger cluster could not continue without each other under
 // the next configuration, or "". The survivor would then never regain quorum.
 func (ad *admission) invalidForPair(next *config.Cluster) string {
 	s := ad.coordinator.Log.State
@@ -83,7 +89,11 @@ func (ad *admission) invalidForPair(next *config.Cluster) string {
 func (ad *admission) mayPromote(node string) bool {
 	c := ad.coordinator
 	peer := c.Log.MayBeAloneToo(c.Self)
-	return peer == "" || peer == node || !slices.ContainsFunc(c.consensus.Config().Voters(), func(n string) bool { return n != peer && c.PresenceOf(n) != Present })
+	if peer == "" || peer == node {
+		return true
+	}
+	missing := func(n string) bool { return n != peer && c.PresenceOf(n) != Present }
+	return !slices.ContainsFunc(c.consensus.Config().Voters(), missing)
 }
 
 // FailureTolerance returns how many voters can fail at once without stopping decisions.

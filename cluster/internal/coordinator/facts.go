@@ -21,7 +21,7 @@ type placer struct {
 	retries     map[string]*retryState     // groups that were down only because of failures
 	planned     *plan                      // see planWith
 	planner     placement.Planner
-	described   placement.Group // the memory of placeAlone
+	described   placement.Group // reused by placeAlone
 
 	samplings map[string]sampling // by group; see awaitsRanks
 	sample    int64               // the number of the newest one,
@@ -52,9 +52,14 @@ func (pl *placer) fellSilent(node string) {
 // copyFor returns a placer for a prediction. The delays that it starts do not affect this one.
 func (pl *placer) copyFor(c *Coordinator) placer {
 	p := *pl
-	p.coordinator, p.failovers = c, maps.Clone(p.failovers)
-	p.Ready, p.soft, p.noResult = maps.Clone(p.Ready), maps.Clone(p.soft), maps.Clone(p.noResult)
-	p.redefined, p.elections, p.planned = maps.Clone(p.redefined), maps.Clone(p.elections), nil
+	p.coordinator = c
+	p.failovers = maps.Clone(p.failovers)
+	p.Ready = maps.Clone(p.Ready)
+	p.soft = maps.Clone(p.soft)
+	p.noResult = maps.Clone(p.noResult)
+	p.redefined = maps.Clone(p.redefined)
+	p.elections = maps.Clone(p.elections)
+	p.planned = nil
 	return p
 }
 
@@ -75,11 +80,13 @@ func (pl *placer) unfit(g *state.Group, node string) api.Reason {
 	if lacks != "" && (node != g.Owner || state != api.GroupRunning) {
 		return placement.ReasonOn(node, placement.ReasonLacks, "it cannot run", lacks)
 	}
-	runs := node == g.Owner && (!p.Probed || state == api.GroupRunning || state == api.GroupUnknown || state == "")
+	notKnownStopped := !p.Probed || state == api.GroupRunning || state == api.GroupUnknown || state == ""
+	runs := node == g.Owner && notKnownStopped
 	if why := pl.missingWatchdog(g, node); why.Code != "" && !runs {
 		return why
 	}
-	if node == g.Owner || (g.Restart || g.Changed || g.Interrupted != "") && node == g.Last {
+	restarting := g.Restart || g.Changed || g.Interrupted != ""
+	if node == g.Owner || restarting && node == g.Last {
 		return api.Reason{} // it owns the group, or is restarting it
 	}
 	return pl.takesNoGroup(node, p)
@@ -88,7 +95,9 @@ func (pl *placer) unfit(g *state.Group, node string) api.Reason {
 // missingWatchdog returns a Reason if a present node has no watchdog, and the group requires one there.
 func (pl *placer) missingWatchdog(g *state.Group, node string) api.Reason {
 	c := pl.coordinator
-	if cfg := c.consensus.Config(); state.NeedsWatchdog(&g.Spec, node, cfg) && c.Peers[node].Watchdog == 0 && cfg.Watchdog.Mode == config.WatchdogRequired {
+	cfg := c.consensus.Config()
+	required := cfg.Watchdog.Mode == config.WatchdogRequired && state.NeedsWatchdog(&g.Spec, node, cfg)
+	if required && c.Peers[node].Watchdog == 0 {
 		return api.Reason{Node: node, Code: placement.ReasonNoWatchdog, Text: node + " has no armed watchdog (see its log)"}
 	}
 	return api.Reason{}
@@ -105,13 +114,14 @@ func (pl *placer) takesNoGroup(node string, p *peer) api.Reason {
 	return api.Reason{}
 }
 
-// missingOn returns what a node lacks to run a group, or "".
+// missingOn returns what is missing on a node to run a group, or "".
 func (pl *placer) missingOn(g *state.Group, node string, p *peer) string {
-	lacks := p.Report[g.Spec.Name].Missing
-	if inspection := pl.inspectionOf(g.Spec.Name, node); inspection != "" && inspection != protocol.InspectionOK && (node != g.Owner || !g.Redefined()) {
-		lacks = inspection
+	inspection := pl.inspectionOf(g.Spec.Name, node)
+	failed := inspection != "" && inspection != protocol.InspectionOK
+	if failed && (node != g.Owner || !g.Redefined()) {
+		return inspection
 	}
-	return lacks
+	return p.Report[g.Spec.Name].Missing
 }
 
 // pingHostsDown reports whether the ping hosts themselves seem to be down: three or more
@@ -178,9 +188,14 @@ func (pl *placer) failbackReady(g *state.Group, node string) bool {
 		recent = recent[1:]
 	}
 	pl.failovers[group] = recent
+
 	delay := c.consensus.Config().FailbackDelay
 	if delay == 0 && len(recent) > flappingStarts {
 		delay = flappingDelay
 	}
-	return (delay == 0 || c.SurelyElapsed(since, delay<<min(max(len(recent)-1, 0), 6))) && pl.weightsSteady(g) && pl.servesReaders(g, node)
+	doublings := min(max(len(recent)-1, 0), 6)
+	if delay != 0 && !c.SurelyElapsed(since, delay<<doublings) {
+		return false
+	}
+	return pl.weightsSteady(g) && pl.servesReaders(g, node)
 }

@@ -25,6 +25,7 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 			c.proposeOnce(r)
 		}
 	}
+
 	for _, f := range g.Failures {
 		res, ok := g.Resource(f.Resource)
 		since, known := c.Log.FailureTime(f.Index)

@@ -49,7 +49,8 @@ func (f *fencer) expireFencedNode(name string, g *state.Group) {
 // fenceSilentBlockers marks the nodes that block a group for fencing, if all of them are
 // silent and every block calls for fencing. They may not have been fenced while they answered.
 func (f *fencer) fenceSilentBlockers(name string, g *state.Group) {
-	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return !b.Fence || !f.coordinator.IsSilent(b.Node) }) {
+	preventsFencing := func(b api.BlockingFailure) bool { return !b.Fence || !f.coordinator.IsSilent(b.Node) }
+	if slices.ContainsFunc(g.Blocks, preventsFencing) {
 		return
 	}
 	for _, b := range g.Blocks {
@@ -74,7 +75,10 @@ func (f *fencer) fenceable(node string) bool {
 	c := f.coordinator
 	s := c.Log.State
 	ns := s.Nodes[node]
-	return ns != nil && ns.MayBeRunning(ns.Boot) && !s.Maintenance && !ns.Maintenance && len(c.Log.State.DevicesOf(node)) > 0
+	if ns == nil || !ns.MayBeRunning(ns.Boot) {
+		return false
+	}
+	return !s.Maintenance && !ns.Maintenance && len(s.DevicesOf(node)) > 0
 }
 
 // decideFencing proposes to fence a node, and records the results. A silent node is fenced
@@ -84,7 +88,10 @@ func (f *fencer) decideFencing(node string) {
 	c := f.coordinator
 	s := c.Log.State
 	ns := s.Nodes[node]
-	if ns == nil || !ns.MayBeRunning(ns.Boot) || c.pending(aboutNode(node)) || c.consensus.FencingPeer() {
+	if ns == nil || !ns.MayBeRunning(ns.Boot) {
+		return
+	}
+	if c.pending(aboutNode(node)) || c.consensus.FencingPeer() {
 		return
 	}
 	if f.resetByWatchdog(node, ns) {
@@ -93,13 +100,15 @@ func (f *fencer) decideFencing(node string) {
 			Reason: "its watchdog must have reset it"})
 		return
 	}
+
 	job := ns.Fencing
 	if job == nil {
 		why, evenIfOnline := f.fenceReason(node)
 		if why == "" || !f.fenceable(node) {
 			return
 		}
-		if evenIfOnline && slices.ContainsFunc(c.consensus.NodeNames(), func(n string) bool { return c.pending(aboutNode(n)) }) {
+		hasProposal := func(n string) bool { return c.pending(aboutNode(n)) }
+		if evenIfOnline && slices.ContainsFunc(c.consensus.NodeNames(), hasProposal) {
 			return // the pending entry may fence another node for the same cause
 		}
 		job = &state.FenceJob{Cause: why, EvenIfOnline: evenIfOnline}
@@ -126,9 +135,13 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	if job.Executor == "" && !f.fenceable(node) {
 		return // it has entered maintenance since
 	}
-	if job.Tries > 0 && !c.SurelyElapsed(f.failed.Start(fmt.Sprintf("%s %d %d", node, job.Index, job.Tries), c.Now), fencePause) {
-		return
+	if job.Tries > 0 {
+		failedAt := f.failed.Start(fmt.Sprintf("%s %d %d", node, job.Index, job.Tries), c.Now)
+		if !c.SurelyElapsed(failedAt, fencePause) {
+			return
+		}
 	}
+
 	executor := f.chooseExecutor(node, job.Tries)
 	if !slices.ContainsFunc(c.Log.State.DevicesOf(node), state.Callable) {
 		executor = ""
@@ -164,7 +177,8 @@ func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 // resetsItself reports whether a node will stop feeding its watchdog when it applies the
 // entry. That needs no executor and cannot be cancelled.
 func (f *fencer) resetsItself(node string, job *state.FenceJob) bool {
-	return job.EvenIfOnline && f.coordinator.Log.State.Node(node).Watchdog > 0 && state.WatchdogFenced(f.coordinator.consensus.Config(), node)
+	c := f.coordinator
+	return job.EvenIfOnline && c.Log.State.Node(node).Watchdog > 0 && state.WatchdogFenced(c.consensus.Config(), node)
 }
 
 // askedBy returns the group whose failure causes the fencing, or "".
@@ -176,7 +190,7 @@ func (f *fencer) askedBy(node string, job *state.FenceJob) string {
 	return group
 }
 
-// fenceReason returns why a node must be fenced, or "". live means that it must be fenced even
+// fenceReason returns why a node must be fenced, or "". evenIfOnline means that it must be fenced even
 // if it answers.
 func (f *fencer) fenceReason(node string) (why string, evenIfOnline bool) {
 	c := f.coordinator
@@ -198,10 +212,13 @@ func (c *Coordinator) FencingTargets(g *state.Group) []string {
 }
 
 // KeepsQuorumWithout reports whether the cluster keeps quorum without a node. Either of two nodes that
-// may go on alone can be spared.
+// may continue without the peer can be spared.
 func (c *Coordinator) KeepsQuorumWithout(node string) bool {
 	s := c.Log.State
-	if ns := s.Nodes[node]; ns == nil || !s.IsVoter(ns.RaftID) || len(s.Voters) <= 2 && c.consensus.Config().TwoNode != config.StopAlone {
+	if ns := s.Nodes[node]; ns == nil || !s.IsVoter(ns.RaftID) {
+		return true
+	}
+	if len(s.Voters) <= 2 && c.consensus.Config().TwoNode != config.StopAlone {
 		return true
 	}
 	left := 0
@@ -231,7 +248,10 @@ func (f *fencer) stillWanted(node string, job *state.FenceJob) bool {
 		return true
 	}
 	for name, g := range c.Log.State.Groups {
-		if !c.Log.State.Frozen(g) && g.Wanted && c.Required(g) == config.RequiresFencing && slices.Contains(c.MightRun(name, g), node) {
+		if c.Log.State.Frozen(g) || !g.Wanted {
+			continue
+		}
+		if c.Required(g) == config.RequiresFencing && slices.Contains(c.MightRun(name, g), node) {
 			return true
 		}
 	}
@@ -244,7 +264,10 @@ func (f *fencer) chooseExecutor(target string, tries int) string {
 	c := f.coordinator
 	var able []string
 	for _, n := range append([]string{c.Self}, c.consensus.OtherNodes()...) {
-		if n != target && !c.consensus.IsWitness(n) && c.PresenceOf(n) == Present && c.Log.State.Node(n).Fencing == nil {
+		if n == target || c.consensus.IsWitness(n) {
+			continue
+		}
+		if c.PresenceOf(n) == Present && c.Log.State.Node(n).Fencing == nil {
 			able = append(able, n)
 		}
 	}
@@ -258,8 +281,13 @@ func (f *fencer) chooseExecutor(target string, tries int) string {
 func (f *fencer) confirmFencing(target string) (uint64, bool) {
 	c := f.coordinator
 	ns := c.Log.State.Nodes[target]
-	if ns == nil || ns.Fencing == nil || c.pending(aboutNode(target)) || c.Log.State.Maintenance ||
-		ns.Maintenance || !ns.Fencing.EvenIfOnline && (target == c.Self || !c.IsSilent(target)) {
+	if ns == nil || ns.Fencing == nil || c.pending(aboutNode(target)) {
+		return 0, false
+	}
+	if c.Log.State.Maintenance || ns.Maintenance {
+		return 0, false
+	}
+	if !ns.Fencing.EvenIfOnline && (target == c.Self || !c.IsSilent(target)) {
 		return 0, false
 	}
 	return ns.Fencing.Index, true
@@ -270,8 +298,14 @@ func (f *fencer) confirmFencing(target string) (uint64, bool) {
 // maintenance or unmanaged, because it keeps feeding the watchdog for those.
 func (f *fencer) resetByWatchdog(node string, ns *state.Node) bool {
 	c := f.coordinator
-	if node == c.Self || ns.Watchdog == 0 || !state.WatchdogFenced(c.consensus.Config(), node) || ns.SelfFenceIndex > 0 || !c.IsSilent(node) ||
-		c.Log.State.Maintenance || ns.Maintenance || ns.ThawIndex > 0 || c.Log.State.MayRunFrozen(node) {
+	if node == c.Self || ns.Watchdog == 0 {
+		return false
+	}
+	if !state.WatchdogFenced(c.consensus.Config(), node) || ns.SelfFenceIndex > 0 || !c.IsSilent(node) {
+		return false
+	}
+	inMaintenance := c.Log.State.Maintenance || ns.Maintenance || ns.ThawIndex > 0
+	if inMaintenance || c.Log.State.MayRunFrozen(node) {
 		return false
 	}
 	if why, _ := f.fenceReason(node); why == "" && ns.Fencing == nil {

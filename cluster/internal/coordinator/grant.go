@@ -19,13 +19,15 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 	// halfway through its stop.
 	r, known := c.Peers[p.Node].Report[name]
 	adopted := r.State == api.GroupRunning && r.Foreign && g.Adoption.FoundOn(p.Node)
-	if !known || r.State != api.GroupStopped && !adopted || r.Index < g.Index {
+	ready := r.State == api.GroupStopped || adopted
+	if !known || !ready || r.Index < g.Index {
 		return
 	}
 	if q := c.Peers[p.Node]; q.appliedInMemory < c.Log.State.ConfigIndex && p.Node != c.Self {
 		c.PendingTimers++
 		return // it does not know the configuration in force
 	}
+
 	clear, uncontested := c.nowhereElse(name, g, p.Node, c.Required(g))
 	if !clear || c.inTheWay(name, p.Node) != "" {
 		return
@@ -33,12 +35,14 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 	if c.runsHooksFor(g) != "" {
 		return
 	}
-	if !adopted && c.awaitedBy(g) != nil { // only now, so that a silent node is fenced meanwhile; an adoption starts nothing
+	// This comes after nowhereElse, so that a silent node is fenced meanwhile. An adoption starts nothing.
+	if !adopted && c.awaitedBy(g) != nil {
 		return
 	}
 	if c.Placer.awaitsRanks(g, p) {
 		return
 	}
+
 	why := fmt.Sprintf("%s starts on %s: %s", name, p.Node, p.Why(g.Last))
 	if g.Owner != "" {
 		why = fmt.Sprintf("%s is taken over from %s by %s: %s", name, g.Owner, p.Node, c.takeoverReason(g.Owner))
@@ -65,7 +69,8 @@ func (c *Coordinator) nowhereElse(name string, g *state.Group, target string, re
 		if !ok && c.needsFencing(node, requires) {
 			c.Fencer.markForFencing(node, name)
 		}
-		clear, uncontested = clear && ok, uncontested && sure
+		clear = clear && ok
+		uncontested = uncontested && sure
 	}
 	for _, n := range c.MightRun(name, g) {
 		if n != target {
@@ -76,8 +81,11 @@ func (c *Coordinator) nowhereElse(name string, g *state.Group, target string, re
 	return clear, uncontested
 }
 
+// holderFunc is called with a group, a node that may run it, and the proof that is required of a silent node.
+type holderFunc func(name string, g *state.Group, node string, requires config.Requires)
+
 // eachFormerHolder calls ask for each node on which another group may still run a resource that g has now.
-func (c *Coordinator) eachFormerHolder(name string, g *state.Group, ask func(other string, o *state.Group, node string, requires config.Requires)) {
+func (c *Coordinator) eachFormerHolder(name string, g *state.Group, ask holderFunc) {
 	for _, o := range c.Log.State.FormerHolders() {
 		other := o.Spec.Name
 		if other == name || !o.UsedToContain(g.Spec.Resources) {
@@ -88,16 +96,22 @@ func (c *Coordinator) eachFormerHolder(name string, g *state.Group, ask func(oth
 			before = config.RequiresFencing
 		}
 		for _, n := range c.MightRun(other, o) {
-			if n != o.Owner || o.Removed || o.Changed && !c.hasTrimmed(o) { // else the owner has stopped them
+			if n != o.Owner || c.ownerMayRunOldLine(o) {
 				ask(other, o, n, before)
 			}
 		}
 	}
 }
 
+// ownerMayRunOldLine reports whether the owner may still run resources that the group no longer contains.
+func (c *Coordinator) ownerMayRunOldLine(g *state.Group) bool {
+	return g.Removed || g.Changed && !c.hasTrimmed(g)
+}
+
 // needsFencing reports whether a node that may run a group is fenced for it.
 func (c *Coordinator) needsFencing(node string, requires config.Requires) bool {
-	return (requires == config.RequiresFencing || c.Log.State.Node(node).ThawIndex > 0) && node != c.Self && c.IsSilent(node)
+	mustBeOff := requires == config.RequiresFencing || c.Log.State.Node(node).ThawIndex > 0
+	return mustBeOff && node != c.Self && c.IsSilent(node)
 }
 
 // handover is how long after a release an address is assumed to be unused.
@@ -107,7 +121,8 @@ const handover = 10 * time.Second
 // If not, a machine outside the cluster may have one of its addresses.
 func (c *Coordinator) releasedRecently(name string, g *state.Group) bool {
 	at := c.released[name]
-	return g.Owner == "" && !at.IsZero() && c.Now.Longest(at) < handover && state.SameResources(g.Granted, g.Spec.Resources)
+	recent := !at.IsZero() && c.Now.Longest(at) < handover
+	return g.Owner == "" && recent && state.SameResources(g.Granted, g.Spec.Resources)
 }
 
 // Required returns the condition for starting a group elsewhere. Under two_node = "fence" it
@@ -121,7 +136,9 @@ func (c *Coordinator) Required(g *state.Group) config.Requires {
 
 // takeoverReason explains why a group is taken over from a node.
 func (c *Coordinator) takeoverReason(node string) string {
-	if ns := c.Log.State.Nodes[node]; c.PresenceOf(node) != silent || ns != nil && ns.FencedBoot != "" && !ns.Joined {
+	ns := c.Log.State.Nodes[node]
+	fenced := ns != nil && ns.FencedBoot != "" && !ns.Joined
+	if c.PresenceOf(node) != silent || fenced {
 		return node + " " + ns.WhyAbsent()
 	}
 	return fmt.Sprintf("%s has been silent for %v", node, c.consensus.LongestDeadtime())
@@ -151,9 +168,9 @@ func (c *Coordinator) MightRun(name string, g *state.Group) []string {
 //
 //	(a) it has answered "stopped" in its present boot and daemon start, knowing
 //	    the group's newest entry: it will begin nothing under an older one;
-//	(b) it is out: it said goodbye with everything stopped, or has been fenced in
+//	(b) it is out: it has left with everything stopped, or has been fenced in
 //	    its last known boot;
-//	(c) requires = "quorum": it has surely lapsed and had time to stop;
+//	(c) requires = "quorum": its lease has surely expired, and it has had time to stop;
 //	(d) requires = "nothing": it has been silent for deadtime.
 func (c *Coordinator) notElsewhere(name string, g *state.Group, node string, requires config.Requires) (ok, sure bool) {
 	if c.isOut(node) {
@@ -166,11 +183,15 @@ func (c *Coordinator) notElsewhere(name string, g *state.Group, node string, req
 			return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true
 		}
 	}
-	if ns := c.Log.State.Nodes[node]; !c.IsSilent(node) || c.Log.State.Frozen(g) || ns != nil && (ns.Maintenance || ns.ThawIndex > 0) {
+	if !c.IsSilent(node) {
+		return false, false
+	}
+
+	if ns := c.Log.State.Node(node); c.Log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {
 		return false, false // silence never counts during maintenance
 	}
 	if g.Adoption.FoundOn(node) {
-		return false, false // nor for what the node leaves alone
+		return false, false // nor for a group that awaits adoption, which is not under the node's lease
 	}
 	switch requires {
 	case config.RequiresNothing:
@@ -184,7 +205,7 @@ func (c *Coordinator) notElsewhere(name string, g *state.Group, node string, req
 // surelyLapsed is rule (c): since lastRenewal the lease has ended, and then the time in which the
 // resources go even if the daemon cannot stop them. The kernel removes addresses; for anything else
 // the watchdog resets the node. So stop timeouts do not count. Without a watchdog, only addresses
-// surely lapse.
+// are sure to go.
 func (c *Coordinator) surelyLapsed(node string, g *state.Group) bool {
 	if all := g.PossibleOn(node); all.AddressesOnly() {
 		return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+config.AddressExpiry)
@@ -193,7 +214,7 @@ func (c *Coordinator) surelyLapsed(node string, g *state.Group) bool {
 }
 
 // stoppedEverywhere reports whether every node that could run a removed group
-// has said it is stopped, or said goodbye.
+// has reported it stopped, or has left.
 func (c *Coordinator) stoppedEverywhere(g *state.Group) bool {
 	for _, n := range c.MightRun(g.Spec.Name, g) {
 		// Silence is never enough: keeping the group's record costs nothing.

@@ -6,10 +6,11 @@ import (
 	"haven/cluster/protocol"
 )
 
-// HookFailures returns those of a node's report that still count: the hook exists, and no cleanup has come since.
+// HookFailures returns the hook failures in a node's report that still count: the hook exists, and no cleanup has come since.
 func HookFailures(g *state.Group, node string, rep protocol.GroupReport) (failures []api.HookFailure) {
 	for _, f := range rep.HookFailures {
-		if f.Node = node; f.Cleaned >= g.Cleaned && g.Spec.Hooks.Command(f.Hook) != nil {
+		f.Node = node
+		if f.Cleaned >= g.Cleaned && g.Spec.Hooks.Command(f.Hook) != nil {
 			failures = append(failures, f)
 		}
 	}
@@ -20,7 +21,8 @@ func HookFailures(g *state.Group, node string, rep protocol.GroupReport) (failur
 // in them. A takeover never waits: then the group still has its owner, or that node is silent.
 func (c *Coordinator) runsHooksFor(g *state.Group) string {
 	p := c.Peers[g.Last]
-	if g.Owner != "" || p == nil || !p.Report[g.Spec.Name].AwaitHooks || g.Last != c.Self && c.IsSilent(g.Last) {
+	awaitsHooks := g.Owner == "" && p != nil && p.Report[g.Spec.Name].AwaitHooks
+	if !awaitsHooks || g.Last != c.Self && c.IsSilent(g.Last) {
 		return ""
 	}
 	c.PendingTimers++

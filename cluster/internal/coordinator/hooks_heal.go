@@ -7,15 +7,16 @@ import (
 	"haven/cluster/internal/state"
 )
 
-// A hook may take something that no probe sees, such as an address of a cloud. If both sides of a partition
-// have run the group, the side that gives it up may have taken that last, and its hook stop may release it. So
-// the owner runs start again, after the other node's hooks.
-
-// contestedGroups returns the groups with a hook start that a rejoining node has run while the log had given them to another.
+// contestedGroups returns the groups with a start hook that a rejoining node has run while the log had given them to another.
+//
+// A hook may acquire something that no probe sees, such as a cloud address. If both sides of a partition have
+// run the group, the side that gives it up may have acquired that last, and its stop hook may release it. So
+// the owner runs its start hook again, after the other node's hooks.
 func (c *Coordinator) contestedGroups(node string, p *peer) (names []string) {
 	for _, g := range c.Log.State.OrderedGroups() {
 		r, known := p.Report[g.Spec.Name]
-		if known && g.Spec.Hooks.Start != nil && g.Owner != node && (r.OwnedAlone || r.State != api.GroupStopped && !r.Foreign) {
+		hasRun := r.OwnedAlone || r.State != api.GroupStopped && !r.Foreign
+		if known && g.Spec.Hooks.Start != nil && g.Owner != node && hasRun {
 			names = append(names, g.Spec.Name)
 		}
 	}
@@ -29,7 +30,7 @@ func (c *Coordinator) decideRegained(name string, g *state.Group) {
 	}
 	for _, n := range c.MightRun(name, g) {
 		if p := c.Peers[n]; p != nil && n != g.Owner && !c.IsSilent(n) {
-			if r := p.Report[name]; r.AwaitHooks || r.State == api.GroupStarting || r.State == api.GroupRunning || r.State == api.GroupStopping {
+			if r := p.Report[name]; r.AwaitHooks || isActive(r.State) {
 				return
 			}
 		}

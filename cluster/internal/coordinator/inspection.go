@@ -57,7 +57,9 @@ func (pl *placer) ageNewGroups() {
 // waits for one.
 func (pl *placer) isNew(name string, g *state.Group, p placement.Decision) bool {
 	since, known := pl.firstSeen[name]
-	return g.Index == 0 && (p.Node != "" || p.Wait != "") && (!known || !since.IsZero())
+	placed := p.Node != "" || p.Wait != ""
+	timedOut := known && since.IsZero()
+	return g.Index == 0 && placed && !timedOut
 }
 
 // keepsOldDefinition returns why a group keeps running under its old definition, or "". It does so

@@ -34,7 +34,9 @@ func (l *lag) observe(has, newest uint64, now clock.Instant, keepalive time.Dura
 	if has < l.goal {
 		l.late = l.late || overdue
 	} else {
-		l.goal, l.waited, l.late = newest, 0, l.late && overdue && has < newest
+		l.goal = newest
+		l.waited = 0
+		l.late = l.late && overdue && has < newest
 	}
 	return l.late != was
 }
@@ -45,10 +47,12 @@ func (p *peer) behind() bool { return p.logLag.late || p.viewLag.late }
 // watchLag compares what a node has, as of its answer, with what it should have.
 func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
 	has, last := c.Log.Last(), c.Log.Last()
-	if ns := c.Log.State.Nodes[node]; ns != nil && ns.RaftID != 0 && a.Disk.Fault == "" { // a failed disk is reported as that
+	// A failed disk is reported separately, not as lag.
+	if ns := c.Log.State.Nodes[node]; ns != nil && ns.RaftID != 0 && a.Disk.Fault == "" {
 		has = c.Log.Match(ns.RaftID)
 	}
-	was, k := p.behind(), c.consensus.Keepalive()
+	was := p.behind()
+	k := c.consensus.Keepalive()
 	if p.logLag.observe(has, last, c.Now, k) {
 		c.Invalidate()
 	}
@@ -66,7 +70,7 @@ func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
 }
 
 // watchCommit notices an entry that no majority stores. It is called with each beat. Lost
-// voters and failed disks are reported as that.
+// voters and failed disks are reported separately.
 func (c *Coordinator) watchCommit() {
 	committed := c.Log.Committed()
 	if c.Deaf || c.LogUnwritable() != "" {
@@ -89,6 +93,7 @@ func (c *Coordinator) isBehind(node string) bool {
 	return p != nil && p.behind() && !c.IsSilent(node)
 }
 
+// Lag returns whether the log is stalled, and which nodes are behind.
 func (c *Coordinator) Lag() api.Lag {
 	l := api.Lag{Stalled: c.commitLag.late}
 	for _, node := range c.consensus.OtherNodes() {

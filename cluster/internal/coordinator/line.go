@@ -21,15 +21,20 @@ func (c *Coordinator) changesInPlace(g *state.Group) bool {
 		return false // a database starts only after an election
 	}
 	stopped := *g
-	stopped.Last, stopped.Owner = g.Owner, ""
+	stopped.Last = g.Owner
+	stopped.Owner = ""
 	return c.PresenceOf(g.Owner) != Present || c.Placer.unfit(&stopped, g.Owner).Code == ""
 }
 
 // decideLine takes the next step towards the new line of a group that stays on its owner.
 func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decision) {
-	if !c.changesInPlace(g) || c.PresenceOf(g.Owner) != Present || c.Placer.keepsOldDefinition(name, g) != "" || c.Placer.awaitsInspection(name, g.Owner) {
+	if !c.changesInPlace(g) || c.PresenceOf(g.Owner) != Present {
 		return
 	}
+	if c.Placer.keepsOldDefinition(name, g) != "" || c.Placer.awaitsInspection(name, g.Owner) {
+		return
+	}
+
 	ch := g.Change()
 	if !g.TrimmedForLine {
 		if ch.Disturbs() && c.stopsDependents(g, p) {
@@ -42,6 +47,7 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 		c.proposeOnce(r)
 		return
 	}
+
 	if !c.hasTrimmed(g) {
 		return
 	}
@@ -69,7 +75,8 @@ func (c *Coordinator) hasTrimmed(g *state.Group) bool {
 // shown already that the group does not run there, and no node starts anything without one. So silence is
 // enough, unless that proof is missing, is for a weaker condition, or does not cover new storage.
 func (c *Coordinator) requiredInPlace(g *state.Group) config.Requires {
-	if g.Unproven || state.Stricter(g.Requires, g.Spec.Requires) != g.Requires || state.HasStorage(config.Group{Resources: g.Change().Starts}) {
+	stricter := state.Stricter(g.Requires, g.Spec.Requires) != g.Requires
+	if g.Unproven || stricter || state.HasStorage(config.Group{Resources: g.Change().Starts}) {
 		return c.Required(g)
 	}
 	return config.RequiresNothing

@@ -26,31 +26,39 @@ type Loss struct {
 
 // lossOf begins the prediction for a node that is present.
 func (c *Coordinator) lossOf(node string) *Loss {
-	s, cfg := c.Log.State, c.consensus.QuorumConfig()
+	s := c.Log.State
+	cfg := c.consensus.QuorumConfig()
 	l := &Loss{prediction: c.without(node), predicted: map[*state.Group]api.Transition{}}
-	voter, left := s.IsVoter(s.Node(node).RaftID), slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == node })
+	voter := s.IsVoter(s.Node(node).RaftID)
+	left := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == node })
 	pair := voter && len(cfg.Voters()) == 2
 	l.elects = node == c.Self || pair
+
 	// Silence counts from the last answer. A node that takes over allows 2% for the clocks.
 	d := c.consensus.LongestDeadtime() + c.consensus.LongestDeadtime()/50
 	l.resumes = config.Wait{Min: c.consensus.LongestDeadtime() - c.consensus.Keepalive(), Max: d + c.consensus.Slack()}
 	if l.elects {
 		l.ElectedAt = c.Now
-		if slices.ContainsFunc(c.consensus.NodeNames(), func(n string) bool { return c.PresenceOf(n) == silent }) {
+		isSilent := func(n string) bool { return c.PresenceOf(n) == silent }
+		if slices.ContainsFunc(c.consensus.NodeNames(), isSilent) {
 			l.resumes.Max += d // a new coordinator waits for every node
 		}
 	}
+
+	onlyWitnessesLeft := !slices.ContainsFunc(left, func(n string) bool { return !cfg.IsWitness(n) })
 	switch {
-	case voter && l.Admission.spareVoters() < 0 || !slices.ContainsFunc(left, func(n string) bool { return !cfg.IsWitness(n) }):
+	case voter && l.Admission.spareVoters() < 0 || onlyWitnessesLeft:
 		l.noQuorum = "there is no majority"
 	case pair && cfg.UsesTwoNodeFencing():
 		if !l.Fencer.fenceable(node) {
 			l.noQuorum = "it cannot be fenced"
 		}
 		delay := s.RaceDelay(left[0], s.Node(left[0]).Boot, node)
-		l.resumes.Min, l.resumes.Max = l.resumes.Min+delay, l.resumes.Max+delay+delay/50
+		l.resumes.Min += delay
+		l.resumes.Max += delay + delay/50
 		l.resumes.Fencing = config.FencingTime(s.DevicesOf(node))
-		l.resumes.Operator, l.lostOff = l.resumes.Fencing == 0, true
+		l.resumes.Operator = l.resumes.Fencing == 0
+		l.lostOff = true
 	case l.elects && !pair:
 		// The voter that campaigns last may be the only one with the newest entry.
 		l.resumes.Max += time.Duration(cfg.Rank(left[len(left)-1])) * c.consensus.Pace() / 4
@@ -70,7 +78,9 @@ func (l *Loss) predict(g *state.Group) api.Transition {
 		x = l.bystander(g)
 	}
 	x = l.withDatabase(g, l.afterPrerequisites(g, x))
-	x.Group, x.From, x.Text = g.Spec.Name, g.Owner, g.Spec.Name+" "+x.Text
+	x.Group = g.Spec.Name
+	x.From = g.Owner
+	x.Text = g.Spec.Name + " " + x.Text
 	if x.After != nil && !x.After.Operator {
 		x.Within = x.After.Max + x.After.Fencing + g.Spec.StartBudget()
 	}
@@ -94,7 +104,8 @@ func (l *Loss) place(g *state.Group) (p placement.Decision, pause time.Duration)
 			return l.unexplained(p), pause
 		}
 		next := *try
-		try, next.Failures = &next, slices.Clone(next.Failures)
+		next.Failures = slices.Clone(next.Failures)
+		try = &next
 		try.ClearFailures("", node)
 		pause += retryPause(tries) + retryPause(tries)/50 + l.consensus.Slack()
 	}
@@ -131,7 +142,8 @@ func (l *Loss) afterApart(g *state.Group, x api.Transition) api.Transition {
 
 // bystander predicts what happens to a group whose owner stays up.
 func (l *Loss) bystander(g *state.Group) api.Transition {
-	owner, grace := g.Owner, config.FormatDuration(l.consensus.LongestGrace().Round(100*time.Millisecond))
+	owner := g.Owner
+	grace := config.FormatDuration(l.consensus.LongestGrace().Round(100 * time.Millisecond))
 	lapses := !l.Log.State.Frozen(g) && !g.SurvivesLeaseExpiry(l.consensus.QuorumConfig(), owner)
 	var p placement.Decision
 	if l.noQuorum == "" && !l.Log.State.Frozen(g) && len(g.Blocks) == 0 {
@@ -161,14 +173,16 @@ func (l *Loss) bystander(g *state.Group) api.Transition {
 func (l *Loss) orphaned(g *state.Group) api.Transition {
 	s := l.Log.State
 	p, pause := l.place(g)
+	cannotStart := p.Node == "" || l.noQuorum != "" || s.Frozen(g) || len(g.Blocks) > 0
+	outlastsLoss := func(b api.BlockingFailure) bool { return b.Node != l.lost || !b.Fence && !l.lostOff }
 	switch {
-	case g.Owner == "" && (p.Node == "" || l.noQuorum != "" || s.Frozen(g) || len(g.Blocks) > 0):
+	case g.Owner == "" && cannotStart:
 		return would(api.TransitionStay, "", "does not run, and would stay stopped")
 	case s.Frozen(g):
 		return would(api.TransitionStop, "", "would run nowhere until %s is back: %s", l.lost, s.FrozenBy(g))
 	case l.noQuorum != "":
 		return would(api.TransitionStop, "", "would run nowhere until %s is back: without it %s", l.lost, l.noQuorum)
-	case slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node != l.lost || !b.Fence && !l.lostOff }):
+	case slices.ContainsFunc(g.Blocks, outlastsLoss):
 		return would(api.TransitionStop, "", "would run nowhere: %s (check that node, then `haven resource cleanup %s`)", g.DescribeBlock(g.Blocks[0]), g.Spec.Name)
 	case p.Node == "" && p.Wait == "" && len(p.Reasons) == 0:
 		return would(api.TransitionStop, "", "would run nowhere: it has no other node")
@@ -177,6 +191,7 @@ func (l *Loss) orphaned(g *state.Group) api.Transition {
 	case p.Node == "":
 		return would(api.TransitionWait, "", "would wait for %s: %s", p.Wait, placement.Summary(p.Reasons))
 	}
+
 	x := l.failover(g, p.Node)
 	if g.Owner == "" && x.What == api.TransitionMove {
 		x.After.Min = 0 // it may not have to wait for the lost node
@@ -197,9 +212,13 @@ func (l *Loss) orphaned(g *state.Group) api.Transition {
 func (l *Loss) failover(g *state.Group, target string) api.Transition {
 	name := g.Spec.Name
 	stoppedOn := func(node string) (config.Wait, bool) {
-		d, ok := l.until(func() bool { ok, _ := l.notElsewhere(name, g, node, l.Required(g)); return ok })
+		d, ok := l.until(func() bool {
+			stopped, _ := l.notElsewhere(name, g, node, l.Required(g))
+			return stopped
+		})
 		return l.after(d), ok
 	}
+
 	others := l.resumes
 	for _, n := range l.MightRun(name, g) {
 		if n == target || n == l.lost {
@@ -213,10 +232,13 @@ func (l *Loss) failover(g *state.Group, target string) api.Transition {
 		if !ok {
 			return would(api.TransitionWait, target, "would wait, and then start on %s: %s is not known to have stopped it", target, n)
 		}
-		others.Max, others.Fencing = max(others.Max, w.Max), max(others.Fencing, w.Fencing)
+		others.Max = max(others.Max, w.Max)
+		others.Fencing = max(others.Fencing, w.Fencing)
 	}
+
 	starts := func(w config.Wait, note string) api.Transition {
-		w.Max, w.Fencing = max(w.Max, others.Max), max(w.Fencing, others.Fencing)
+		w.Max = max(w.Max, others.Max)
+		w.Fencing = max(w.Fencing, others.Fencing)
 		return l.startsOn(target, w, note)
 	}
 	w, ok := stoppedOn(l.lost)
@@ -256,7 +278,8 @@ func (l *Loss) startsOn(node string, w config.Wait, note string) api.Transition 
 func (l *Loss) after(d time.Duration) config.Wait {
 	w := l.resumes
 	if d > 0 && l.elects {
-		w.Min, w.Max = w.Min+d-d/50, w.Max+d
+		w.Min = w.Min + d - d/50
+		w.Max = w.Max + d
 	} else if d > 0 {
 		w.Min, w.Max = max(w.Min, d-d/50-l.consensus.Keepalive()), max(w.Max, d+l.consensus.Slack())
 	}
@@ -270,7 +293,8 @@ func (l *Loss) fencedFor() string {
 	if l.cause == nil {
 		l.cause = new(string)
 		for _, g := range s.OrderedGroups() {
-			if g.Owner != "" && g.Owner != l.lost || s.Frozen(g) || !l.needsFencing(l.lost, l.Required(g)) {
+			keepsOwner := g.Owner != "" && g.Owner != l.lost
+			if keepsOwner || s.Frozen(g) || !l.needsFencing(l.lost, l.Required(g)) {
 				continue
 			}
 			if p, _ := l.place(g); p.Node != "" && slices.Contains(l.MightRun(g.Spec.Name, g), l.lost) {

@@ -22,7 +22,8 @@ const firstResultWithin = time.Second
 // and timeout counts as failed.
 func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 	c := pl.coordinator
-	if f.Weight = g.Spec.BaseWeight(node); f.Weight > 0 {
+	f.Weight = g.Spec.BaseWeight(node)
+	if f.Weight > 0 {
 		f.Lower = "preferred node"
 	}
 	for _, need := range g.Spec.Needs {
@@ -33,6 +34,7 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 		if !check.AppliesTo(node) {
 			continue
 		}
+
 		key := node + " " + need.Check
 		var r protocol.CheckReport
 		reported := false
@@ -67,7 +69,8 @@ func addFailure(f *placement.Fitness, need config.Need, why api.Reason) {
 		f.Strict, f.Strict.Code = why, placement.ReasonStrict
 	case need.Weight > 0:
 		f.Weight += need.Weight
-		f.Lower, f.Failing = why.Text, true
+		f.Lower = why.Text
+		f.Failing = true
 	case f.Fails.Code == "":
 		f.Fails = why
 	}

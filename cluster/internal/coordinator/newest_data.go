@@ -8,12 +8,14 @@ import (
 	"haven/cluster/internal/state"
 )
 
-// checkNewest checks the order of a node that is about to go on with its copy alone.
+// checkNewest checks the order of a node that is about to continue with its copy alone.
 func (c *Coordinator) checkNewest(o *api.Order) *api.OrderResult {
 	g := c.Log.State.Groups[o.Group]
-	if r, ok := g.Resource(o.Resource); !ok {
+	r, ok := g.Resource(o.Resource)
+	if !ok {
 		return state.Refuse(api.CodeNoSuch, "%s has no resource %q", o.Group, o.Resource)
-	} else if r.Replication != "" {
+	}
+	if r.Replication != "" {
 		return state.Refuse(api.CodeUnsatisfied, "%s/%s is a database: only the coordinator says where its newest data is", o.Group, o.Resource)
 	}
 	if cmp.Or(g.Owner, g.Last) != o.Node { // the previous owner may still write while it stops

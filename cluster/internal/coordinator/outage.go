@@ -10,22 +10,23 @@ import (
 	"haven/internal/phrase"
 )
 
-// While the whole cluster is down, no node can record that. Owners keep their grants over a
-// reboot, so the log would show no break either. The first coordinator afterwards adds it.
-
-// joinsAfresh notes a node that is taken in with a new daemon, and has no group left running.
+// joinsAfresh notes a node that is admitted with a new daemon, and has no group left running.
 func (ad *admission) joinsAfresh(node string, ns *state.Node, p *peer) {
 	runs := false
 	for _, r := range p.Report {
 		runs = runs || r.State == api.GroupRunning
 	}
-	if !runs && !p.Rejoining && (ns.EverJoined || node != ad.coordinator.Self) { // a new cluster has not been down
+	newCluster := !ns.EverJoined && node == ad.coordinator.Self // it has not been down
+	if !runs && !p.Rejoining && !newCluster {
 		ad.fresh = append(ad.fresh, node)
 	}
 }
 
 // decideOutage records an outage of the whole cluster if every node that answers this coordinator
 // has joined afresh. It decides once in a term, and waits deadtime for nodes that have not answered.
+//
+// While the whole cluster is down, no node can record that. Owners keep their grants over a
+// reboot, so the log would show no break either. The first coordinator afterwards adds it.
 func (ad *admission) decideOutage() {
 	c := ad.coordinator
 	if ad.outageDecided {
@@ -48,6 +49,7 @@ func (ad *admission) decideOutage() {
 		return
 	}
 	ad.outageDecided = true
+
 	since := c.Options.LastAlive
 	for _, n := range c.Log.State.History {
 		if n.Timestamp < c.Started.Wall {

@@ -20,15 +20,15 @@ type peer struct {
 	silentSince     clock.Instant // start of its silence: answered, shifted by pauses of this node
 	applied         uint64        // newest entry that it has applied and stored
 	appliedInMemory uint64        // newest entry that it acts on
-	joinIndex       uint64        // entry by which it was taken in
+	joinIndex       uint64        // entry by which it was admitted
 	view            uint64        // newest View that it has confirmed
 	viewSent        clock.Instant
 	Version         uint64 // of report
 	Report          map[string]protocol.GroupReport
 	Checks          map[string]protocol.CheckReport // by name
-	out             bool                            // the log has the goodbye or the fencing of this daemon
+	out             bool                            // the log says that this daemon has left or been fenced
 	survivedFencing bool                            // it has answered after it was fenced
-	late            int
+	late            int                             // how often it has been silent for warntime
 	isLate          bool
 	wasSilent       bool
 	Starts          []clock.Instant // restarts of its daemon in the last minute, in this boot
@@ -39,8 +39,11 @@ type peer struct {
 	logLag, viewLag lag
 
 	kept    protocol.WitnessProgress // by a witness
-	briefed uint64                   // index of the newest brief that was sent to it
+	briefed uint64                   // index of the newest public state that was sent to it
 }
+
+// hasAnswered reports whether the node has answered in this term. p may be nil.
+func (p *peer) hasAnswered() bool { return p != nil && !p.Contact.IsZero() }
 
 // Answered handles an answer to a beat of this term, and echoes it at once.
 func (c *Coordinator) Answered(m *protocol.Message) {
@@ -52,25 +55,29 @@ func (c *Coordinator) Answered(m *protocol.Message) {
 	if p == nil || m.Count <= p.count {
 		return // a newer answer has arrived already
 	}
+
 	p.count = m.Count
 	c.heardFrom(p, m)
-	p.applied, p.appliedInMemory = a.Applied, max(a.Applied, a.AppliedInMemory)
+	p.applied = a.Applied
+	p.appliedInMemory = max(a.Applied, a.AppliedInMemory)
 	c.Stale = c.Stale || c.Admission.resigned > 0 // see successorKnows
 	if p.Differs(&a.Condition) || len(a.Fencings) > 0 || p.kept.Key != a.WitnessProgress.Key {
 		c.Invalidate()
 	}
 	p.Condition = a.Condition
 	c.consensus.NoteFollowerDisk(m.From, a.Disk, p.appliedInMemory)
-	p.Rejoining = p.Rejoining && p.appliedInMemory >= p.joinIndex // otherwise it is taken in and does not know it yet
+	p.Rejoining = p.Rejoining && p.appliedInMemory >= p.joinIndex // otherwise it has yet to learn of its admission
 	c.TakeReport(m.From, p, a.Report)
 	if ns := c.Log.State.Nodes[m.From]; a.Busy && ns != nil && c.Log.State.IsVoter(ns.RaftID) {
 		c.Log.AnsweredBy(ns.RaftID, c.Term)
 	}
 	c.watchLag(m.From, p, a)
+
 	c.LeaderLease.echo(m.From, p, a)
 	c.LeaderLease.selfAnswer()
 	c.viewConfirmed(m.From, p, a)
-	if p.kept = a.WitnessProgress; c.consensus.IsWitness(m.From) {
+	p.kept = a.WitnessProgress
+	if c.consensus.IsWitness(m.From) {
 		c.brief(m.From, p)
 	}
 }
@@ -79,23 +86,26 @@ func (c *Coordinator) Answered(m *protocol.Message) {
 // for a late message of a previous daemon.
 func (c *Coordinator) sender(m *protocol.Message) *peer {
 	p := c.Peers[m.From]
-	if p == nil || p.boot != m.Boot || p.start != m.Start {
-		if p != nil && p.boot == m.Boot && consensus.StartedBefore(m.Start, p.start) {
-			return nil
-		}
-		fresh := &peer{boot: m.Boot, start: m.Start, Report: map[string]protocol.GroupReport{}}
-		if p != nil {
-			fresh.silentSince = p.silentSince // the first beat that a new daemon answers may be a recorded one
-		}
-		if p != nil && p.boot == m.Boot {
-			past := func(t clock.Instant) bool { return c.Now.Longest(t) > time.Minute }
-			fresh.Starts, fresh.CrashLooping = append(slices.DeleteFunc(p.Starts, past), c.Now), p.CrashLooping
-		}
-		p = fresh
-		c.Peers[m.From] = p
-		c.Invalidate()
+	sameBoot := p != nil && p.boot == m.Boot
+	if sameBoot && p.start == m.Start {
+		return p
 	}
-	return p
+	if sameBoot && consensus.StartedBefore(m.Start, p.start) {
+		return nil
+	}
+
+	fresh := &peer{boot: m.Boot, start: m.Start, Report: map[string]protocol.GroupReport{}}
+	if p != nil {
+		fresh.silentSince = p.silentSince // the first beat that a new daemon answers may be a replayed one
+	}
+	if sameBoot {
+		past := func(t clock.Instant) bool { return c.Now.Longest(t) > time.Minute }
+		fresh.Starts = append(slices.DeleteFunc(p.Starts, past), c.Now)
+		fresh.CrashLooping = p.CrashLooping
+	}
+	c.Peers[m.From] = fresh
+	c.Invalidate()
+	return fresh
 }
 
 // heardFrom records an answer as a heartbeat of its sender.
@@ -107,11 +117,15 @@ func (c *Coordinator) heardFrom(p *peer, m *protocol.Message) {
 	if c.Deaf && !c.Resigned && !c.LeaderLease.isDeaf() {
 		c.LeaderLease.hearsAgain()
 	}
-	if ns := c.Log.State.Nodes[m.From]; p.out && !p.survivedFencing && ns != nil && !ns.Joined && ns.FencedBoot == m.Boot {
+
+	ns := c.Log.State.Nodes[m.From]
+	fenced := ns != nil && !ns.Joined && ns.FencedBoot == m.Boot
+	if fenced && p.out && !p.survivedFencing {
 		p.survivedFencing = true
 		c.Note(api.LevelError, api.NoticeFencing, "", "", "%s counts as fenced and still answers: check its fence devices", m.From)
 		c.Invalidate()
 	}
+
 	if a.Heartbeat.Boot > p.answered.Boot {
 		p.answered = a.Heartbeat
 		c.Stale = c.Stale || len(c.goingAlone) > 0 // see ownerHears
@@ -138,7 +152,8 @@ func (c *Coordinator) compareClocks(p *peer, a *protocol.Answer) {
 	if max(ahead, -ahead) <= clockTolerance.Milliseconds() {
 		ahead = 0
 	}
-	if c.Now.Longest(a.Heartbeat) < time.Second && max(ahead-p.clockAhead, p.clockAhead-ahead) > clockTolerance.Milliseconds()/2 {
+	change := max(ahead-p.clockAhead, p.clockAhead-ahead)
+	if c.Now.Longest(a.Heartbeat) < time.Second && change > clockTolerance.Milliseconds()/2 {
 		p.clockAhead = ahead
 		c.Invalidate()
 	}
@@ -168,7 +183,9 @@ func (c *Coordinator) TakeReport(node string, p *peer, rep protocol.Report) {
 		}
 		p.Report[r.Group] = *r
 		g := c.Log.State.Groups[r.Group]
-		if g != nil && g.Owner != "" && g.Owner != node && r.State == api.GroupStopped && known && was.State != api.GroupStopped {
+		ownedElsewhere := g != nil && g.Owner != "" && g.Owner != node
+		justStopped := r.State == api.GroupStopped && known && was.State != api.GroupStopped
+		if ownedElsewhere && justStopped {
 			c.LeaderLease.announceAgain(r.Group)
 		}
 		c.InvalidateGroup(r.Group)
@@ -180,5 +197,6 @@ func (c *Coordinator) TakeReport(node string, p *peer, rep protocol.Report) {
 		}
 		c.Invalidate()
 	}
-	c.Changed, c.Stale = true, true
+	c.Changed = true
+	c.Stale = true
 }

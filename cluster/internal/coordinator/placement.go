@@ -27,14 +27,19 @@ func (pl *placer) placeAlone(g *state.Group) placement.Decision {
 // describe writes placement's inputs for a group to out, whose memory it uses again.
 func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool) {
 	c, name := pl.coordinator, g.Spec.Name
-	*out = placement.Group{Name: name, Down: cmp.Or(g.DownReason(), pl.downWithPrerequisite(g)), Owner: g.Owner, Last: g.Last, Moved: g.Moved,
-		AutoFailback: g.Spec.AutoFailback, MoveByWeight: g.Spec.MoveByWeight, Preferred: g.Spec.Preferred, Candidates: out.Candidates[:0]}
+	*out = placement.Group{
+		Name: name, Down: cmp.Or(g.DownReason(), pl.downWithPrerequisite(g)),
+		Owner: g.Owner, Last: g.Last, Moved: g.Moved,
+		AutoFailback: g.Spec.AutoFailback, MoveByWeight: g.Spec.MoveByWeight, Preferred: g.Spec.Preferred,
+		Candidates: out.Candidates[:0],
+	}
 	if withOthers {
 		pl.describeApart(g, out)
 	}
 	if out.Down.Code != "" {
 		return
 	}
+
 	out.HolderAwaited = out.Holder() != "" && c.PresenceOf(out.Holder()) == Awaited
 	pl.forgetSoftFailures(g)
 	for _, node := range g.Spec.Nodes {

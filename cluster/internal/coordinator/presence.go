@@ -11,11 +11,12 @@ import (
 // presence is the coordinator's current view of a node.
 type presence int
 
+// The presences of a node. Those up to Present may still be in contact.
 const (
 	Awaited presence = iota // not heard in this term, but not silent long enough either
-	Present                 // in contact, probed and in
+	Present                 // in contact, probed and admitted
 	silent                  // unheard on every link, directly and through others, for deadtime
-	Absent                  // out: it said goodbye, or was never here
+	Absent                  // it is leaving, has left or been fenced, or has never joined
 )
 
 // PresenceOf is the presence of a node for placement.
@@ -44,7 +45,7 @@ func (c *Coordinator) PresenceOf(node string) presence {
 		return silent
 	case p != nil && ns != nil && ns.FencedBoot != "" && p.boot == ns.FencedBoot:
 		return Absent // it counts as fenced and answers: nothing waits for it
-	case p != nil && !p.Contact.IsZero() && ns.HasJoined(p.boot, p.start):
+	case p.hasAnswered() && ns.HasJoined(p.boot, p.start):
 		return Present
 	}
 	return Awaited
@@ -56,10 +57,11 @@ func (c *Coordinator) PresenceOf(node string) presence {
 // last heartbeat; every other node is given a full deadtime to answer the new coordinator.
 func (c *Coordinator) silentSince(node string) clock.Instant {
 	p := c.Peers[node]
+	neverAnswered := p == nil || p.answered.IsZero()
 	switch {
 	case p != nil && p.silentSince.Boot > c.since.Boot:
 		return p.silentSince
-	case node == c.Previous && !c.previousHeard.IsZero() && (p == nil || p.answered.IsZero()):
+	case node == c.Previous && !c.previousHeard.IsZero() && neverAnswered:
 		return c.previousHeard
 	}
 	return c.since
@@ -78,22 +80,27 @@ func (c *Coordinator) IsSilent(node string) bool {
 	if _, ever := c.consensus.LastHeard(node); !ever {
 		return c.SurelyElapsed(c.Started, c.consensus.Initdead())
 	}
+
+	hello, ok := c.consensus.RecentHello(node)
+	if !ok {
+		return true
+	}
+	formerLeader := node == c.Previous && hello.Lineage == c.consensus.Lineage()
+	if formerLeader && c.Log.State.Nodes[node].HasJoined(hello.Boot, hello.Start) {
+		// It is up, so it gets the same time to answer as all others.
+		return c.SurelyElapsed(c.since, c.consensus.LongestDeadtime())
+	}
 	// A node of another lineage, or of none, is about to join. It is up, and may still have a
 	// node lease from that lineage.
-	if hello, ok := c.consensus.RecentHello(node); ok && node == c.Previous && hello.Lineage == c.consensus.Lineage() &&
-		c.Log.State.Nodes[node].HasJoined(hello.Boot, hello.Start) {
-		return c.SurelyElapsed(c.since, c.consensus.LongestDeadtime()) // it is up, so it gets the same time to answer as all others
-	} else if ok {
-		return c.SurelyElapsed(c.since, c.consensus.LongestGrace()+c.consensus.LongestDeadtime())
-	}
-	return true
+	return c.SurelyElapsed(c.since, c.consensus.LongestGrace()+c.consensus.LongestDeadtime())
 }
 
-// isOut reports whether a node is known to run nothing. Either it said goodbye or was
+// isOut reports whether a node is known to run nothing. Either it has left or was
 // fenced, and no later daemon of it is heard; or it has no vote, has never joined, and is
-// silent. A voter that has never joined may have gone on alone and run everything.
+// silent. A voter that has never joined may have continued without its peer and run everything.
 func (c *Coordinator) isOut(node string) bool {
-	ns, p := c.Log.State.Nodes[node], c.Peers[node]
+	ns := c.Log.State.Nodes[node]
+	p := c.Peers[node]
 	if ns == nil || ns.Joined {
 		return c.lostOff && node == c.lost
 	}
@@ -101,10 +108,10 @@ func (c *Coordinator) isOut(node string) bool {
 		n, configured := c.consensus.Config().Node(node)
 		return configured && n.Votes == 0 && ns.RaftID == 0 && c.IsSilent(node)
 	}
-	if p == nil || p.Contact.IsZero() || p.out && !p.survivedFencing {
+	if !p.hasAnswered() || p.out && !p.survivedFencing {
 		return true
 	}
-	// A later daemon that fell silent before it was taken in has started nothing. Only a node
+	// A later daemon that fell silent before it was admitted has started nothing. Only a node
 	// that survived its fencing may still run something.
 	return p.boot != ns.FencedBoot && c.IsSilent(node)
 }
@@ -131,27 +138,41 @@ func (c *Coordinator) UpdatePresence() {
 			p = &peer{Report: map[string]protocol.GroupReport{}}
 			c.Peers[node] = p
 		}
-		ns := c.Log.State.Nodes[node]
 		c.noteShortage(node, p)
-		if crashLooping := len(p.Starts) >= crashLoopStarts && !c.SurelyElapsed(p.Starts[len(p.Starts)-1], stableAfter); crashLooping != p.CrashLooping {
-			p.CrashLooping = crashLooping
-			c.Invalidate()
-			if crashLooping {
-				c.NotePeer(api.LevelError, api.NoticeCrashLoop, node, "the daemon of %s keeps restarting: %d times within a minute", node, len(p.Starts))
-			}
-		}
-		if ns != nil && ns.Joined && !p.Contact.IsZero() && !p.isLate && c.MaybeElapsed(p.Contact, c.consensus.Warntime()) {
-			p.isLate = true
-			p.late++
-			c.NotePeer(api.LevelWarn, api.NoticeLate, node, "%s has been silent for %v (warntime)", node, c.consensus.Warntime())
-		}
-		if c.IsSilent(node) && !p.wasSilent {
-			p.wasSilent = true
-			c.Invalidate()
-			c.Placer.fellSilent(node)
-			if ns != nil && ns.Joined {
-				c.NotePeer(api.LevelError, api.NoticeSilent, node, "%s is silent: no heartbeat for %v on any link", node, c.consensus.LongestDeadtime())
-			}
+		c.noteCrashLoop(node, p)
+		c.noteSilence(node, p)
+	}
+}
+
+// noteCrashLoop tracks whether a node's daemon keeps restarting, and logs when that begins.
+func (c *Coordinator) noteCrashLoop(node string, p *peer) {
+	crashLooping := len(p.Starts) >= crashLoopStarts && !c.SurelyElapsed(p.Starts[len(p.Starts)-1], stableAfter)
+	if crashLooping == p.CrashLooping {
+		return
+	}
+	p.CrashLooping = crashLooping
+	c.Invalidate()
+	if crashLooping {
+		c.NotePeer(api.LevelError, api.NoticeCrashLoop, node, "the daemon of %s keeps restarting: %d times within a minute", node, len(p.Starts))
+	}
+}
+
+// noteSilence logs once that a node has not answered for warntime, and once for deadtime.
+func (c *Coordinator) noteSilence(node string, p *peer) {
+	ns := c.Log.State.Nodes[node]
+	joined := ns != nil && ns.Joined
+	wasOnTime := p.hasAnswered() && !p.isLate
+	if joined && wasOnTime && c.MaybeElapsed(p.Contact, c.consensus.Warntime()) {
+		p.isLate = true
+		p.late++
+		c.NotePeer(api.LevelWarn, api.NoticeLate, node, "%s has been silent for %v (warntime)", node, c.consensus.Warntime())
+	}
+	if c.IsSilent(node) && !p.wasSilent {
+		p.wasSilent = true
+		c.Invalidate()
+		c.Placer.fellSilent(node)
+		if joined {
+			c.NotePeer(api.LevelError, api.NoticeSilent, node, "%s is silent: no heartbeat for %v on any link", node, c.consensus.LongestDeadtime())
 		}
 	}
 }
@@ -159,8 +180,13 @@ func (c *Coordinator) UpdatePresence() {
 // markOut marks a peer as out after the log has recorded that its boot is off.
 func (c *Coordinator) markOut(node string) {
 	ns := c.Log.State.Nodes[node]
-	if p := c.Peers[node]; p != nil && ns != nil && !ns.Joined && (p.boot == ns.Boot || p.Contact.IsZero()) {
-		p.out, p.survivedFencing = true, node == c.Self // a coordinator that applies its own fencing has survived it
+	p := c.Peers[node]
+	if p == nil || ns == nil || ns.Joined {
+		return
+	}
+	if p.boot == ns.Boot || p.Contact.IsZero() {
+		p.out = true
+		p.survivedFencing = node == c.Self // a coordinator that applies its own fencing has survived it
 	}
 }
 
@@ -176,5 +202,6 @@ func (c *Coordinator) leavingNode(node string) bool {
 // dependable reports whether a majority can count on a voter: it is present, can write, keeps
 // up with the log, and is not about to be fenced.
 func (c *Coordinator) dependable(node string) bool {
-	return c.PresenceOf(node) == Present && c.diskFault(node) == "" && !c.isBehind(node) && c.Log.State.Node(node).Fencing == nil
+	healthy := c.PresenceOf(node) == Present && c.diskFault(node) == "" && !c.isBehind(node)
+	return healthy && c.Log.State.Node(node).Fencing == nil
 }

@@ -21,26 +21,38 @@ func (c *Coordinator) preview(o *api.Order) []api.Transition {
 	if err != nil {
 		return nil
 	}
-	before, after := c.without(""), c.in(s, o.MissingDependencies)
-	changes, known := c.previewTiming(next), map[*state.Group]api.Transition{}
+
+	before := c.without("")
+	after := c.in(s, o.MissingDependencies)
+	changes := c.previewTiming(next)
+	known := map[*state.Group]api.Transition{}
 	for _, g := range s.OrderedGroups() {
 		ch := after.nextInOrder(g, known)
 		if old := c.Log.State.Groups[g.Spec.Name]; old != nil {
-			if was := before.nextInOrder(old, known); was.What == ch.What && was.To == ch.To && state.SameResources(old.Spec.Resources, g.Spec.Resources) {
+			was := before.nextInOrder(old, known)
+			if was.What == ch.What && was.To == ch.To && state.SameResources(old.Spec.Resources, g.Spec.Resources) {
 				continue
 			}
 		}
 		if ch.What == "" {
 			continue
 		}
-		if itemize(&ch, c.Log.State.Groups[g.Spec.Name], g); ch.What == api.TransitionChange && len(ch.Stops) == 0 {
+		itemize(&ch, c.Log.State.Groups[g.Spec.Name], g)
+		if ch.What == api.TransitionChange && len(ch.Stops) == 0 {
 			ch.Text += ", and nothing is stopped"
 		}
-		if ch.Group, ch.From = g.Spec.Name, g.Owner; s.Frozen(g) {
+		ch.Group = g.Spec.Name
+		ch.From = g.Owner
+		if s.Frozen(g) {
 			ch.Text += "; but not while " + s.FrozenBy(g)
 		}
 		changes = append(changes, ch)
 	}
+	return append(changes, c.previewNodes(next)...)
+}
+
+// previewNodes returns the nodes that would join or leave under the next configuration.
+func (c *Coordinator) previewNodes(next *config.Cluster) (changes []api.Transition) {
 	for _, n := range next.Nodes {
 		if _, known := c.Log.State.Config.Node(n.Name); !known {
 			changes = append(changes, api.Transition{
@@ -61,22 +73,29 @@ func (c *Coordinator) preview(o *api.Order) []api.Transition {
 }
 
 // in returns a prediction in which the state is s, and the nodes have inspected the groups that are
-// new to them. They have found what is in lacks.
+// new to them. missing has the problems that they have found.
 func (c *Coordinator) in(s *state.State, lacks []api.MissingDependency) prediction {
 	w := c.without("")
 	l, r := *c.Log, *c.consensus
 	l.State, r.Log = s, &l
-	w.Log, w.consensus, w.Peers = &l, &r, map[string]*peer{}
+	w.Log = &l
+	w.consensus = &r
+	w.Peers = map[string]*peer{}
 	for node, p := range c.Peers {
 		q := *p
 		q.Report = map[string]protocol.GroupReport{}
 		maps.Copy(q.Report, p.Report)
 		for name, g := range s.Groups {
-			if old := c.Log.State.Groups[name]; old != nil && slices.Contains(old.Spec.Nodes, node) && state.SameResources(old.Spec.Resources, g.Spec.Resources) {
+			old := c.Log.State.Groups[name]
+			hadGroup := old != nil && slices.Contains(old.Spec.Nodes, node)
+			if hadGroup && state.SameResources(old.Spec.Resources, g.Spec.Resources) {
 				continue
 			}
 			rep := q.Report[name]
-			rep.Missing, rep.Inspection, rep.InspectedDigest, rep.Taken = "", protocol.InspectionOK, s.Digest, false
+			rep.Missing = ""
+			rep.Inspection = protocol.InspectionOK
+			rep.InspectedDigest = s.Digest
+			rep.Taken = false
 			if i := slices.IndexFunc(lacks, func(x api.MissingDependency) bool { return x.Group == name && x.Node == node }); i >= 0 {
 				rep.Inspection = lacks[i].Text
 			}
@@ -97,11 +116,15 @@ func (c prediction) next(g *state.Group) api.Transition {
 	released := c.whyReleased(name, g, p) != ""
 	if released && (g.Restart || g.Changed) { // it is placed anew when it has stopped
 		stopped := *g
-		stopped.Last, stopped.Owner = from, ""
+		stopped.Last = from
+		stopped.Owner = ""
 		p = c.Placer.place(&stopped)
 	}
 	to := cmp.Or(p.Node, p.Wait)
-	switch old, check := c.Placer.keepsOldDefinition(name, g), c.Placer.fitness(g, from).Pending; {
+	old := c.Placer.keepsOldDefinition(name, g)
+	check := c.Placer.fitness(g, from).Pending
+
+	switch {
 	case g.Removed:
 		return would(api.TransitionStop, "", "%s is stopped on %s and removed", name, from)
 	case released && to == "":
@@ -124,7 +147,7 @@ func (c prediction) next(g *state.Group) api.Transition {
 	return api.Transition{}
 }
 
-// nextStart is next for a group without an owner.
+// nextStart is predictGroup for a group without an owner.
 func (c prediction) nextStart(g *state.Group, p placement.Decision) api.Transition {
 	switch name := g.Spec.Name; {
 	case g.Removed:
@@ -170,7 +193,9 @@ func itemize(t *api.Transition, old, g *state.Group) {
 	default:
 		return
 	}
-	t.Stops, t.Starts, t.Keeps = api.NamesOf(ch.Stops), api.NamesOf(ch.Starts), api.NamesOf(ch.Keeps)
+	t.Stops = api.NamesOf(ch.Stops)
+	t.Starts = api.NamesOf(ch.Starts)
+	t.Keeps = api.NamesOf(ch.Keeps)
 	slices.Reverse(t.Stops)
 	if len(ch.Stops) > 0 && len(ch.Starts) > 0 {
 		t.Within = (&config.Group{Resources: ch.Stops}).StopBudget() + (&config.Group{Resources: ch.Starts}).StartBudget()

@@ -37,7 +37,8 @@ func (pl *placer) ballot(g *state.Group) *ballot {
 	res, _ := g.Spec.Database()
 	b.Asynchronous = res.Replication == config.Asynchronous
 	b.Lossless = g.NeedsPrimary()
-	if b.counted = d.Electing && pl.awaitedAnswer(g) == ""; b.counted {
+	b.counted = d.Electing && pl.awaitedAnswer(g) == ""
+	if b.counted {
 		b.entry = d.Index
 	}
 	for _, n := range g.Spec.Nodes {
@@ -48,12 +49,15 @@ func (pl *placer) ballot(g *state.Group) *ballot {
 			b.Answers[n] = replication.Report{Identity: cmp.Or(d.Identity, r.Identity), Position: replication.Position{Known: true}}
 		}
 	}
+
 	if d.Primary.IsZero() && len(g.Spec.Nodes) > 0 {
 		// The first node of the line has the data. Only a copy of the same database can have more.
 		b.Primary = replication.On(g.Spec.Nodes[0])
 		b.Identity = b.Answers[b.Primary.Member()].Identity
 		for _, n := range g.Spec.Nodes[1:] {
-			if own, first := b.Position(n), b.Position(b.Primary.Member()); b.Identity != "" && own.Known && first.Known && own.Offset >= first.Offset {
+			own := b.Position(n)
+			first := b.Position(b.Primary.Member())
+			if b.Identity != "" && own.Known && first.Known && own.Offset >= first.Offset {
 				b.InSync = append(b.InSync, n)
 			}
 		}
@@ -66,12 +70,14 @@ func (pl *placer) awaitedAnswer(g *state.Group) string {
 	c, d := pl.coordinator, &g.Database
 	answered := func(n string) bool {
 		r := c.databaseReport(g, n)
-		return r.Index == d.Index && (!d.Primary.Is(n) || !g.NeedsPrimary() || r.Role != replication.RoleStarting)
+		neededPrimaryStarts := d.Primary.Is(n) && g.NeedsPrimary() && r.Role == replication.RoleStarting
+		return r.Index == d.Index && !neededPrimaryStarts
 	}
 	for _, n := range g.Spec.Nodes {
 		switch presence := c.PresenceOf(n); {
 		case answered(n), presence != Present && presence != Awaited, c.Log.State.Node(n).Maintenance:
 		case !d.Primary.IsZero() && !d.Primary.Is(n) && !slices.Contains(d.InSync, n) && !g.ForcedTo(n):
+			// It is not in sync, so its position does not matter.
 		case d.Primary.Is(n) && g.AvoidsPrimary() && pl.replicasSuffice(g):
 		case !c.SurelyElapsed(pl.elections.Start(g.Spec.Name, c.Now), answerWait):
 			return n
@@ -105,7 +111,7 @@ func (pl *placer) objection(g *state.Group, b *ballot, node string) string {
 		return fmt.Sprintf("the first primary is on %s, the first node of the line", other)
 	case why == replication.NotInSync && d.Alone():
 		return d.WhyAlone()
-	case why == replication.NotInSync, g.Owner != "" && pl.coordinator.PresenceOf(g.Owner) == Present && node != g.Owner && !pl.coordinator.inSyncNow(g, node):
+	case why == replication.NotInSync, pl.coordinator.lagsBehindOwner(g, node):
 		return "it is not in sync"
 	case why == replication.Foreign:
 		return "it has another database than the last primary"
@@ -119,21 +125,32 @@ func (pl *placer) objection(g *state.Group, b *ballot, node string) string {
 	return ""
 }
 
+// lagsBehindOwner reports whether the owner is present, and does not have the node as a replica in sync.
+func (c *Coordinator) lagsBehindOwner(g *state.Group, node string) bool {
+	ownerPresent := g.Owner != "" && c.PresenceOf(g.Owner) == Present
+	return ownerPresent && node != g.Owner && !c.inSyncNow(g, node)
+}
+
 // describeDatabase excludes the candidates that must not be promoted, and ranks the others.
 func (pl *placer) describeDatabase(g *state.Group, out *placement.Group) {
-	b, replicas := pl.ballot(g), pl.coordinator.databaseReport(g, g.Owner).Replicas
+	b := pl.ballot(g)
+	replicas := pl.coordinator.databaseReport(g, g.Owner).Replicas
 	for i := range out.Candidates {
 		o := &out.Candidates[i]
-		// An objection hides a failure, because a retry on this node would gain nothing.
-		if why := pl.objection(g, b, o.Node); why != "" && o.Node != g.Owner && (o.Excluded.Code == "" || o.Excluded.Code == placement.ReasonFailed) {
+		// Being ineligible hides a failure, because a retry on this node would gain nothing.
+		replaceable := o.Excluded.Code == "" || o.Excluded.Code == placement.ReasonFailed
+		if why := pl.objection(g, b, o.Node); why != "" && o.Node != g.Owner && replaceable {
 			o.Excluded = pl.unpromotable(g, b, o.Node, why)
 		}
+
+		lags := func(r replication.Replica) bool { return r.Node == o.Node && r.Lag > 0 }
 		if g.Owner == "" {
 			o.Standing = promotionRank(g, b, o.Node)
 		} else if o.Node == g.Owner {
 			o.Copy.Sole = cmp.Or(o.Copy.Sole, pl.coordinator.pinnedDatabase(g))
-		} else if slices.ContainsFunc(replicas, func(r replication.Replica) bool { return r.Node == o.Node && r.Lag > 0 }) {
-			o.Copy.Rank = max(o.Copy.Rank, 1) // it would lose the election, and a failback would stop the primary for nothing
+		} else if slices.ContainsFunc(replicas, lags) {
+			// It would lose the election, and a failback would stop the primary for nothing.
+			o.Copy.Rank = max(o.Copy.Rank, 1)
 		}
 	}
 }
@@ -151,7 +168,7 @@ func promotionRank(g *state.Group, b *ballot, node string) placement.Standing {
 	return placement.Standing{Position: b.Position(node).Offset, Failed: failed}
 }
 
-// unpromotable makes a reason of an objection, with the ways out of it.
+// unpromotable turns the result of whyIneligible into a Reason that names the possible fixes.
 func (pl *placer) unpromotable(g *state.Group, b *ballot, node, why string) api.Reason {
 	c, name := pl.coordinator, g.Spec.Name
 	r := c.databaseReport(g, node)
@@ -163,7 +180,8 @@ func (pl *placer) unpromotable(g *state.Group, b *ballot, node, why string) api.
 		reason.Text += fmt.Sprintf(" (on %s: `%s`)", node, r.Remedy)
 	}
 	if g.Owner == "" || c.PresenceOf(g.Owner) != Present {
-		if _, other := b.Objection(node); other != "" && c.PresenceOf(other) == Present && pl.objection(g, b, other) == "" {
+		_, other := b.Objection(node)
+		if other != "" && c.PresenceOf(other) == Present && pl.objection(g, b, other) == "" {
 			reason.Text += fmt.Sprintf("; it catches up when %s runs on %s", name, other)
 		}
 		reason.Text += fmt.Sprintf(" (`haven resource move %s %s --force`, only if the newer data is lost for good)", name, node)
@@ -184,6 +202,7 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 		c.proposeOnce(detach)
 		return false
 	}
+
 	own := c.databaseReport(g, r.Node)
 	r.Promotion = &state.Promotion{Index: d.Index, Identity: own.Identity, Position: own.Position}
 	if !r.Adopted {
@@ -194,8 +213,11 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 		if !d.Primary.IsZero() && len(d.MayHaveDiverged) == 0 {
 			r.Promotion.Set = b.After(r.Node)
 		}
-		if code := p.On(g.Last).Code; p.On(r.Node).Code == placement.ReasonFirst && (code == placement.ReasonOlder || code == placement.ReasonStanding) {
-			r.Reason = fmt.Sprintf("%s starts on %s: %s", name, r.Node, d.WhyNotReelected(g.Last)) // that reason tells how to force it
+		code := p.On(g.Last).Code
+		lastOwnerLost := code == placement.ReasonOlder || code == placement.ReasonStanding
+		if lastOwnerLost && p.On(r.Node).Code == placement.ReasonFirst {
+			// Placement's own reason tells how to force a promotion, which does not belong in the history.
+			r.Reason = fmt.Sprintf("%s starts on %s: %s", name, r.Node, d.WhyNotReelected(g.Last))
 		}
 		r.Reason += describePromotion(g, b, r.Node)
 	}
@@ -207,7 +229,8 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 
 // describePromotion ends the text of a grant.
 func describePromotion(g *state.Group, b *ballot, node string) string {
-	own, old := b.Answers[node].Position, b.Position(b.Primary.Member())
+	own := b.Answers[node].Position
+	old := b.Position(b.Primary.Member())
 	if !own.Known {
 		return "; it is promoted by force, at an unknown position"
 	}
@@ -228,7 +251,9 @@ func describePromotion(g *state.Group, b *ballot, node string) string {
 func (c *Coordinator) pinnedDatabase(g *state.Group) string {
 	res, ok := g.Spec.Database()
 	d := &g.Database
-	if ok && !d.Alone() && c.primaryReport(g).Index == d.Index && !slices.ContainsFunc(d.InSync, func(n string) bool { return c.inSyncNow(g, n) }) {
+	hasReplicas := ok && !d.Alone()
+	keepsUp := func(n string) bool { return c.inSyncNow(g, n) }
+	if hasReplicas && c.primaryReport(g).Index == d.Index && !slices.ContainsFunc(d.InSync, keepsUp) {
 		return res.Name + ": no replica keeps up"
 	}
 	return g.WhyPrimaryAlone()
@@ -257,9 +282,12 @@ func (c *Coordinator) lossOfMove(g *state.Group, node string) string {
 	}
 	plain := *g
 	plain.AcceptOldData = false
-	d, b, r := &g.Database, c.Placer.ballot(g), c.databaseReport(g, node)
+	d := &g.Database
+	b := c.Placer.ballot(g)
+	r := c.databaseReport(g, node)
 	why := c.Placer.objection(&plain, b, node)
-	own, old := b.Position(node), b.Position(b.Primary.Member())
+	own := b.Position(node)
+	old := b.Position(b.Primary.Member())
 	switch {
 	case why == "":
 		return ""
@@ -278,12 +306,15 @@ func (c *Coordinator) lossOfMove(g *state.Group, node string) string {
 
 // checkForcedPromotion refuses a forced move that could only stop the primary, and notes in the order what it loses.
 func (c *Coordinator) checkForcedPromotion(g *state.Group, o *api.Order) *api.OrderResult {
-	if o.Loses = ""; !o.Force || !g.HasDatabase() || o.Node == g.Owner {
+	o.Loses = ""
+	if !o.Force || !g.HasDatabase() || o.Node == g.Owner {
 		return nil
 	}
 	role := c.databaseReport(g, o.Node).Role
 	runs := c.ownersReport(g).State == api.GroupRunning
-	if role == replication.RoleCopying || role == replication.RoleRewind || runs && role != replication.RoleReplica && role != replication.RoleDetached {
+	rebuilding := role == replication.RoleCopying || role == replication.RoleRewind
+	isReplica := role == replication.RoleReplica || role == replication.RoleDetached
+	if rebuilding || runs && !isReplica {
 		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: the server on %s cannot be promoted now, for it is %s (`haven database status %[1]s`)",
 			o.Group, o.Node, cmp.Or(string(role), "not answering"))
 	}

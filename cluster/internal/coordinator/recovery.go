@@ -7,7 +7,9 @@ func (ad *admission) decideBorrowedVote() {
 	c := ad.coordinator
 	s := c.Log.State
 	for _, id := range s.Voters {
-		if node := s.NodeByID(id); node != c.Self && s.HasBorrowedVote(node) && len(c.proposed) == 0 && ad.leavesTwoInContact(id) {
+		node := s.NodeByID(id)
+		borrowed := node != c.Self && s.HasBorrowedVote(node)
+		if borrowed && len(c.proposed) == 0 && ad.leavesTwoInContact(id) {
 			ad.proposeVoters(consensus.ToLearner, id, node, "it is configured without a vote")
 		}
 	}

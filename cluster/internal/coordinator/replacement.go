@@ -10,7 +10,7 @@ import (
 
 // checkReplace refuses to replace a machine that is heard, or that may still run a group.
 func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
-	if c.pending("order " + o.ID) {
+	if c.pending(aboutOrder(o.ID)) {
 		return nil
 	}
 	heard, ever := c.consensus.LastHeard(o.Node)
@@ -22,6 +22,7 @@ func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 	if !c.isOut(o.Node) && !c.SurelyElapsed(c.silentSince(o.Node), c.consensus.Deadtime()) {
 		return notYet // this coordinator is new, and has not listened for long enough
 	}
+
 	var doubts []string
 	for _, g := range c.Log.State.OrderedGroups() {
 		if c.pending(aboutGroup(g.Spec.Name)) {
@@ -48,8 +49,14 @@ func (c *Coordinator) mayStillRun(node string, g *state.Group) bool {
 	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node }) {
 		return true
 	}
-	byHand := s.Frozen(g) || g.Adoption.FoundOn(node) || s.Node(node).Maintenance || s.Node(node).ThawIndex > 0
-	had := g.Owner == node || g.Owner == "" && g.MayRunOn(node) || g.Unproven
+	inMaintenance := s.Node(node).Maintenance || s.Node(node).ThawIndex > 0
+	byHand := s.Frozen(g) || g.Adoption.FoundOn(node) || inMaintenance
+	had := mayHold(g, node) || g.Unproven
 	stopped, _ := c.notElsewhere(name, g, node, c.Required(g))
 	return (had || byHand) && !stopped
+}
+
+// mayHold reports whether the node owns the group, or has owned it with neither a stop nor a successor on record.
+func mayHold(g *state.Group, node string) bool {
+	return g.Owner == node || g.Owner == "" && g.MayRunOn(node)
 }

@@ -9,10 +9,6 @@ import (
 	"haven/internal/clock"
 )
 
-// Failures exclude a node so that another one takes the group. When no node is left, that
-// rule would only keep the service down. The cause may have gone, so the node that failed
-// longest ago is retried.
-
 // retryMin is the pause before the first retry. It doubles each time, up to retryMax.
 const retryMin, retryMax = time.Second, time.Minute
 
@@ -32,6 +28,10 @@ func (a *retryState) count() int {
 }
 
 // decideRetry forgets the failures of one node when only failures keep a group down.
+//
+// Failures exclude a node so that another one takes the group. When no node is left, that
+// rule would only keep the service down. The cause may have gone, so the node that failed
+// longest ago is retried.
 func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision) {
 	c := pl.coordinator
 	a := pl.retries[name]
@@ -40,13 +40,15 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 			return
 		}
 		a.due = 0
+		hasReplica := g.HasDatabase() && !g.Database.Alone() // with a replica in sync, both servers work
 		if c.Peers[g.Owner] == nil || c.Peers[g.Owner].Report[name].State != api.GroupRunning {
 			a.since = c.Now
-		} else if g.HasDatabase() && !g.Database.Alone() || c.SurelyElapsed(a.since, retryMax) { // with a replica in sync, both servers work
+		} else if hasReplica || c.SurelyElapsed(a.since, retryMax) {
 			delete(pl.retries, name) // the group is stable again
 		}
 		return
 	}
+
 	node := g.NextRetry(p, a.count())
 	if node == "" {
 		return
@@ -65,6 +67,7 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	if !c.SurelyElapsed(a.since, pause) {
 		return
 	}
+
 	a.tries++
 	a.due = 0
 	for _, f := range g.Failures {

@@ -16,7 +16,8 @@ import (
 // owner since they were split. For a group without an owner, this node takes the owner's place.
 func (c *Coordinator) compareServingTimes(g *state.Group, node string, p *peer) (there, here int64) {
 	r := p.Report[g.Spec.Name]
-	joiner, owner := consensus.ServingTime{r.Served, r.Unpinged}, consensus.ServingTime{}
+	joiner := consensus.ServingTime{Total: r.Served, Unpinged: r.Unpinged}
+	var owner consensus.ServingTime
 	if ours := cmp.Or(g.Owner, c.Self); c.Peers[ours] != nil && ours != node {
 		owner = c.consensus.ServedSinceSplit(ours, node, c.Peers[ours].Report[g.Spec.Name])
 	}
@@ -31,11 +32,12 @@ func keeps(kept []state.KeptGroup, group string) bool {
 // otherwise "". That is the node that keeps the group, or else the one that has served longer.
 func (c *Coordinator) keptCopy(g *state.Group, node string, p *peer, kept []state.KeptGroup) (winner string, diverged api.DivergedCopy) {
 	there, here := c.compareServingTimes(g, node, p)
-	ours, idle := cmp.Or(g.Owner, c.Self), g.Owner == "" || !g.Wanted
+	ours := cmp.Or(g.Owner, c.Self)
+	idle := g.Owner == "" || !g.Wanted
 	switch {
 	case there == 0 || here == 0:
 		return "", diverged
-	case keeps(kept, g.Spec.Name) || idle && there > here && !p.Overruled:
+	case keeps(kept, g.Spec.Name), idle && there > here && !p.Overruled:
 		return node, api.DivergedCopy{Node: ours, Served: here, Kept: there}
 	}
 	return ours, api.DivergedCopy{Node: node, Served: there, Kept: here}
@@ -60,7 +62,7 @@ func (c *Coordinator) proposeDiverged(node string, p *peer, kept []state.KeptGro
 				continue
 			}
 			known := uint64(0)
-			if n := g.NewestOf(r.Name); n != nil && !moves { // GroupState.keepOn clears the record
+			if n := g.NewestOf(r.Name); n != nil && !moves { // the change of owner clears the record
 				known = n.Index
 			}
 			c.proposeOnce(&state.NewestCopyRecord{Group: name, Resource: r.Name, Node: winner, Prev: known, Diverged: &diverged,
@@ -83,7 +85,7 @@ func (c *Coordinator) proposeSoleWriter(g *state.Group, node string) {
 }
 
 // keptGroups returns the groups that a node keeps when it joins after a partition in which
-// both sides went on. Neither side stops anything before this record. If both run a group,
+// both sides continued. Neither side stops anything before this record. If both run a group,
 // prefers chooses.
 func (c *Coordinator) keptGroups(node string, p *peer) []state.KeptGroup {
 	if p.Overruled {
@@ -94,21 +96,28 @@ func (c *Coordinator) keptGroups(node string, p *peer) []state.KeptGroup {
 	for _, g := range s.OrderedGroups() {
 		name := g.Spec.Name
 		r, here := p.Report[name]
-		if !here || r.State == api.GroupStopped || r.Foreign || g.Owner == node || !g.Wanted || g.Removed || c.pending(aboutGroup(name)) ||
-			s.Node(node).Standby || g.Banned(node) || !mayKeepDatabase(g, node, &r) {
+		active := here && r.State != api.GroupStopped && !r.Foreign
+		if !active || !c.mayKeep(g, node) || !mayKeepDatabase(g, node, &r) {
 			continue
 		}
-		if g.Owner != "" {
-			if other := c.Peers[g.Owner]; other != nil {
-				o, ok := other.Report[name]
-				if r.Served, o.Served = c.compareServingTimes(g, node, p); ok && o.State != api.GroupStopped && !prefers(g, node, r, g.Owner, o) {
-					continue
-				}
+		if other := c.Peers[g.Owner]; g.Owner != "" && other != nil {
+			o, ok := other.Report[name]
+			r.Served, o.Served = c.compareServingTimes(g, node, p)
+			if ok && o.State != api.GroupStopped && !prefers(g, node, r, g.Owner, o) {
+				continue
 			}
 		}
 		out = append(out, state.KeptGroup{Group: name, Node: node, Prev: g.Index})
 	}
 	return out
+}
+
+// mayKeep reports whether the log allows a group to pass to a joining node.
+func (c *Coordinator) mayKeep(g *state.Group, node string) bool {
+	if g.Owner == node || !g.Wanted || g.Removed {
+		return false
+	}
+	return !c.pending(aboutGroup(g.Spec.Name)) && !c.Log.State.Node(node).Standby && !g.Banned(node)
 }
 
 // blocksOf returns the resources that a joining node cannot stop. They were recorded only in
@@ -118,7 +127,8 @@ func blocksOf(node string, p *peer) []state.GroupBlock {
 	for _, name := range step.SortedKeys(p.Report) {
 		for _, res := range p.Report[name].Resources {
 			if res.State == api.ResourceStopFailed || res.State == api.ResourceBlocked {
-				out = append(out, state.GroupBlock{Group: name, Block: api.BlockingFailure{Node: node, Resource: res.Name, Reason: res.Reason}})
+				block := api.BlockingFailure{Node: node, Resource: res.Name, Reason: res.Reason}
+				out = append(out, state.GroupBlock{Group: name, Block: block})
 			}
 		}
 	}
@@ -136,7 +146,8 @@ func prefers(g *state.Group, a string, ra protocol.GroupReport, b string, rb pro
 	if x, y := ra.Unstoppable(), rb.Unstoppable(); x != y {
 		return x
 	}
-	if g.HasData() && ra.Served != rb.Served && ra.State != api.GroupFailed && rb.State != api.GroupFailed {
+	neitherFailed := ra.State != api.GroupFailed && rb.State != api.GroupFailed
+	if g.HasData() && ra.Served != rb.Served && neitherFailed {
 		return ra.Served > rb.Served
 	}
 	if (ra.State == api.GroupRunning) != (rb.State == api.GroupRunning) {

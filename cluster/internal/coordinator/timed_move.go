@@ -22,13 +22,19 @@ func (c *Coordinator) decideReturn(name string, g *state.Group) {
 	}
 	key := fmt.Sprintf("%s %d", name, v.Index)
 	since := c.timedMoves.Start(key, c.Now)
-	if !c.SurelyElapsed(since, v.For) || c.Log.State.Frozen(g) || c.undoDrill(name, g) {
+	if !c.SurelyElapsed(since, v.For) || c.Log.State.Frozen(g) {
 		return
 	}
+	if undoing := c.undoDrill(name, g); undoing {
+		return
+	}
+
 	o := api.Order{ID: "end of move " + key, Verb: api.OrderClear, Group: name, Node: cmp.Or(g.Moved, v.Home), By: "haven", Ends: v.Index}
 	if v.Home != "" && g.Owner != v.Home && g.Moved != v.Home {
 		back := o
-		back.Verb, back.Node, back.For = api.OrderMove, v.Home, v.For
+		back.Verb = api.OrderMove
+		back.Node = v.Home
+		back.For = v.For
 		if c.mustStay(&back) == "" && c.checkMove(&back) == nil {
 			o = back
 		} else if !c.SurelyElapsed(since, v.For+returnTimeout) {

@@ -21,13 +21,14 @@ func (c *Coordinator) decideTiming() {
 	}
 }
 
-// timingWaitsFor returns the nodes that are in, and have not confirmed the newest step. Silence is no
-// excuse: such a node may be running groups, or deciding alone, by the timing that it knows.
+// timingWaitsFor returns the joined nodes that have not confirmed the newest step. That includes silent
+// ones: such a node may be running groups, or deciding alone, by the timing that it knows.
 func (c *Coordinator) timingWaitsFor() []string {
 	s := c.Log.State
 	return slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool {
 		ns, p := s.Nodes[node], c.Peers[node]
-		return !ns.Joined || p != nil && ns.HasJoined(p.boot, p.start) && p.Timing == s.Timing.Index
+		confirmed := p != nil && ns.HasJoined(p.boot, p.start) && p.Timing == s.Timing.Index
+		return !ns.Joined || confirmed
 	})
 }
 

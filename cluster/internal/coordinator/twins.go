@@ -8,7 +8,7 @@ import (
 	"haven/config"
 )
 
-// TwinsSeen returns the nodes that have a twin, as far as any node in contact knows.
+// TwinsSeen returns the node names that two machines use, as far as any node in contact knows.
 func (c *Coordinator) TwinsSeen() []string {
 	all := slices.Clone(c.consensus.DuplicateNodes())
 	for node, p := range c.Peers {
@@ -20,11 +20,15 @@ func (c *Coordinator) TwinsSeen() []string {
 	return slices.Compact(all)
 }
 
-// isReplaced reports whether a node answers from another machine than the one that the log has taken
-// in. What it says about its groups, or a goodbye, then proves nothing about that one.
+// isReplaced reports whether a node answers from another machine than the one that the log has admitted.
+// What it says about its groups, or about leaving, then proves nothing about that one.
 func (c *Coordinator) isReplaced(node string) bool {
-	ns, p := c.Log.State.Nodes[node], c.Peers[node]
-	return ns != nil && p != nil && ns.Joined && ns.Boot != p.boot && (ns.Hardware.Differs(p.Hardware) || slices.Contains(c.consensus.DuplicateNodes(), node))
+	ns := c.Log.State.Nodes[node]
+	p := c.Peers[node]
+	if ns == nil || p == nil || !ns.Joined || ns.Boot == p.boot {
+		return false
+	}
+	return ns.Hardware.Differs(p.Hardware) || slices.Contains(c.consensus.DuplicateNodes(), node)
 }
 
 // replacedBlocks returns a block for each group that the previous boot of a node may still run, if
@@ -34,8 +38,9 @@ func (c *Coordinator) replacedBlocks(node string, ns *state.Node) (blocks []stat
 		return nil
 	}
 	for _, g := range c.Log.State.OrderedGroups() {
-		if (g.Owner == node || g.Owner == "" && g.MayRunOn(node)) && c.Required(g) != config.RequiresNothing {
-			blocks = append(blocks, state.GroupBlock{g.Spec.Name, api.BlockingFailure{Node: node, Boot: ns.Boot, Replaced: true}})
+		if mayHold(g, node) && c.Required(g) != config.RequiresNothing {
+			block := api.BlockingFailure{Node: node, Boot: ns.Boot, Replaced: true}
+			blocks = append(blocks, state.GroupBlock{Group: g.Spec.Name, Block: block})
 		}
 	}
 	return blocks

@@ -19,10 +19,12 @@ func MergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 	nodes := slices.Sorted(maps.Keys(reports))
 	seen := g.Owner
 	for _, node := range nodes {
-		if r := reports[node]; r.State != api.GroupStopped && (seen == "" || seen != g.Owner || reports[seen].State == "" || r.State == api.GroupBlocked) {
+		hasOwnersReport := seen != "" && seen == g.Owner && reports[seen].State != ""
+		if r := reports[node]; r.State != api.GroupStopped && (!hasOwnersReport || r.State == api.GroupBlocked) {
 			seen = node
 		}
 	}
+
 	g.State = api.GroupUnknown
 	if r, ok := reports[seen]; ok {
 		g.State = r.State
@@ -39,13 +41,12 @@ func MergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 			}
 		}
 	}
-	g.Permanent, g.Pinned = reports[g.Owner].Permanent, reports[g.Owner].CopyState.Sole
+	g.Permanent = reports[g.Owner].Permanent
+	g.Pinned = reports[g.Owner].CopyState.Sole
 }
 
 // ExplainPlacement adds what only the coordinator knows: where the group should run, and
 // what it waits for.
-//
-//nolint:gocyclo // a list of reasons in their order
 func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	name := out.Name
 	p := c.Placer.place(g)
@@ -67,10 +68,26 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	for i, f := range out.Failures {
 		out.Failures[i].Until = c.failureExpiry(g, f)
 	}
+
+	c.explainWaits(out, g, p)
+	if why := c.explainAdoption(name, g); why != nil {
+		out.State = api.GroupWaiting
+		out.Why = why
+	} else if g.Owner == "" && out.State == api.GroupStopped && out.ShouldRun() {
+		out.State = c.ownerlessState(name, g, p)
+	}
+}
+
+// explainWaits adds a reason for everything that delays the placement p.
+func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p placement.Decision) {
+	name := out.Name
+	add := func(node string, code placement.ReasonCode, text string) {
+		out.Why = append(out.Why, api.Reason{Node: node, Code: code, Text: text})
+	}
 	switch {
 	case p.Wait != "" && c.PresenceOf(p.Wait) != Awaited: // waiting for a check, as the reasons already show
 	case p.Wait != "":
-		out.Why = append(out.Why, api.Reason{Node: p.Wait, Code: placement.ReasonAwaited, Text: "waiting for " + p.Wait + " to answer"})
+		add(p.Wait, placement.ReasonAwaited, "waiting for "+p.Wait+" to answer")
 	case p.Node != "" && (p.Node != g.Owner || c.hasTrimmed(g)):
 		requires := c.Required(g)
 		if p.Node == g.Owner {
@@ -81,28 +98,23 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 				continue
 			}
 			if ok, _ := c.notElsewhere(name, g, n, requires); !ok {
-				out.Why = append(out.Why, api.Reason{Node: n, Code: placement.ReasonWaitingStop, Text: fmt.Sprintf("%s is not known to have stopped it", n)})
+				add(n, placement.ReasonWaitingStop, n+" is not known to have stopped it")
 			}
 		}
 		out.Why = append(out.Why, c.explainFormerHolders(g)...)
 	}
+
 	if g.Database.Electing {
 		if n := c.Placer.awaitedAnswer(g); n != "" {
-			out.Why = append(out.Why, api.Reason{Node: n, Code: placement.ReasonAwaited, Text: "waiting for the position of the server on " + n})
+			add(n, placement.ReasonAwaited, "waiting for the position of the server on "+n)
 		}
 	}
 	if n := c.runsHooksFor(g); n != "" && p.Node != "" {
-		out.Why = append(out.Why, api.Reason{Node: n, Code: placement.ReasonWaitingStop, Text: n + " has stopped it, and still runs its hooks"})
+		add(n, placement.ReasonWaitingStop, n+" has stopped it, and still runs its hooks")
 	}
 	out.Why = append(out.Why, c.explainAfter(g, p)...)
 	if other := c.inTheWay(name, p.Node); other != "" && p.Node != g.Owner {
-		out.Why = append(out.Why, api.Reason{Node: p.Node, Code: placement.ReasonWaitingApart,
-			Text: fmt.Sprintf("%s must be apart from it, and has yet to stop on %s", other, p.Node)})
-	}
-	if why := c.explainAdoption(name, g); why != nil {
-		out.State, out.Why = api.GroupWaiting, why
-	} else if g.Owner == "" && out.State == api.GroupStopped && out.ShouldRun() {
-		out.State = c.ownerlessState(name, g, p)
+		add(p.Node, placement.ReasonWaitingApart, other+" must be apart from it, and has yet to stop on "+p.Node)
 	}
 }
 
@@ -160,6 +172,7 @@ func (c *Coordinator) ownerlessState(name string, g *state.Group, p placement.De
 	return api.GroupWaiting
 }
 
+// FencingReason says that a group waits for the fencing of a node.
 func FencingReason(node string, job *api.FencingStatus) api.Reason {
 	text := fmt.Sprintf("%s has to be fenced first (%s)", node, job.State)
 	if job.Reason != "" {

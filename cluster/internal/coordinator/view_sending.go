@@ -55,10 +55,16 @@ type groupMark struct {
 // Begin begins a pass over that many groups.
 func (d *draft) Begin(groups int, l *consensus.Log) {
 	if d.Groups == nil || groups != len(d.Groups) {
-		d.Groups, d.Marks, d.Differs = make([]api.GroupStatus, groups), make([]groupMark, groups), true
+		d.Groups = make([]api.GroupStatus, groups)
+		d.Marks = make([]groupMark, groups)
+		d.Differs = true
 	}
-	d.Outdated, d.Urgent = clock.Instant{}, false
-	d.Passing, d.Next, d.Index, d.ConfigIndex = true, 0, l.Applied, l.State.ConfigIndex
+	d.Outdated = clock.Instant{}
+	d.Urgent = false
+	d.Passing = true
+	d.Next = 0
+	d.Index = l.Applied
+	d.ConfigIndex = l.State.ConfigIndex
 }
 
 // BroadcastView sends the newest view to every node that has answered in this term.
@@ -81,7 +87,8 @@ func (c *Coordinator) SendView(node string, p *peer) {
 		out.Groups = nil
 		for i, mark := range c.Draft.Marks {
 			if mark.Version > p.view {
-				out.Groups, out.At = append(out.Groups, v.Groups[i]), append(out.At, i)
+				out.Groups = append(out.Groups, v.Groups[i])
+				out.At = append(out.At, i)
 			}
 		}
 	}

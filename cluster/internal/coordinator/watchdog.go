@@ -25,12 +25,19 @@ func (c *Coordinator) surelyReset(node string) bool {
 // reset for one cause.
 func (c *Coordinator) resetsForStop(g *state.Group, node string, p *peer, f *api.FailureReport) bool {
 	s := c.Log.State
-	if !f.Block || f.NeverRan || p.Watchdog == 0 || g.Owner == node || s.Frozen(g) || !state.HasStorage(g.WithOldResources()) {
+	failedStop := f.Block && !f.NeverRan
+	if !failedStop || p.Watchdog == 0 || g.Owner == node {
+		return false
+	}
+	if s.Frozen(g) || !state.HasStorage(g.WithOldResources()) {
 		return false
 	}
 	if s.Node(node).FencedBoot == p.boot || g.Owner != "" && g.MayRunOn(node) {
 		return true
 	}
-	return g.Wanted && !g.Removed && g.Halted == "" && c.Required(g) != config.RequiresFencing &&
-		s.WhyNotFenced(g, node) == "" && c.KeepsQuorumWithout(node)
+	shouldRun := g.Wanted && !g.Removed && g.Halted == ""
+	if !shouldRun || c.Required(g) == config.RequiresFencing {
+		return false
+	}
+	return s.WhyNotFenced(g, node) == "" && c.KeepsQuorumWithout(node)
 }

@@ -24,8 +24,12 @@ type assumption struct {
 
 // without returns a prediction in which node, unless empty, has lost its power just now.
 func (c *Coordinator) without(node string) prediction {
-	w, own, lead := *c, *c.Context, *c.Leadership
-	w.Context, w.Leadership, w.assumption = &own, &lead, assumption{lost: node, actual: c}
+	w := *c
+	own := *c.Context
+	lead := *c.Leadership
+	w.Context = &own
+	w.Leadership = &lead
+	w.assumption = assumption{lost: node, actual: c}
 	w.Placer = c.Placer.copyFor(&w)
 	w.Admission, w.Fencer = admission{coordinator: &w}, fencer{coordinator: &w, toFence: map[string]string{}}
 	if p := c.Peers[node]; p != nil {
@@ -49,7 +53,8 @@ func (c prediction) until(rule func() bool) (time.Duration, bool) {
 		c.Wake = math.MaxInt64
 		if rule() {
 			return c.Now.Boot - start.Boot, true
-		} else if c.Wake == math.MaxInt64 {
+		}
+		if c.Wake == math.MaxInt64 {
 			break
 		}
 		c.Now = c.Now.Add(c.Wake)
