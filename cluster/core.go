@@ -10,6 +10,7 @@ import (
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/coordinator"
 	"haven/cluster/internal/local"
+	"haven/cluster/internal/status"
 	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
@@ -29,6 +30,7 @@ type Core struct {
 	consensus   *consensus.Member
 	local       *local.Node
 	coordinator *coordinator.Coordinator // not nil while this node's raft leads
+	status      *status.Reporter
 
 	stepped       bool          // Step has been called
 	last          clock.Instant // time of the previous Step
@@ -52,6 +54,7 @@ func New(o protocol.Options, now clock.Instant) (*Core, error) {
 	}
 	s.Changes.Related = c.consensus.Related
 	c.local = local.New(s, c.consensus)
+	c.status = status.New(s, c.consensus, c.local)
 	c.local.SyncGroups()
 	if err := c.replay(); err != nil {
 		return nil, err
@@ -107,7 +110,7 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	}
 	c.runMachines()
 	c.WakeIn(c.consensus.HeartbeatInterval()) // it may be shorter now
-	if o := c.outlook(); o != c.lastOutlook {
+	if o := c.status.QuorumSummary(); o != c.lastOutlook {
 		c.lastOutlook, c.Changed = o, true
 	}
 	if c.Changed {
@@ -140,7 +143,7 @@ func (c *Core) dispatch(ev protocol.Event) {
 	case protocol.Reload:
 		c.reload(ev.Order)
 	case protocol.FileRead:
-		c.consensus.FileRead(ev, c.quorate)
+		c.consensus.FileRead(ev, c.status.Quorate)
 	case protocol.FenceResult:
 		if !c.consensus.HandleFenceResult(ev) {
 			c.local.Handle(ev)
@@ -169,7 +172,7 @@ func (c *Core) runMachines() {
 	c.leaveStep()
 	c.consensus.ProcessReady()
 	c.consensus.AnnounceSettings()
-	c.refreshView()
+	c.status.RefreshView()
 	if c.coordinator != nil {
 		c.coordinator.BriefWitnesses()
 	}
@@ -249,6 +252,6 @@ func (c *Core) received(m *protocol.Message) {
 	case m.Forward != nil:
 		c.forwarded(m, late)
 	case m.View != nil:
-		c.viewed(m)
+		c.status.HandleView(m)
 	}
 }

@@ -12,7 +12,8 @@ import (
 
 // Won is called when this node becomes raft's leader.
 func (c *Core) Won() {
-	c.coordinator = coordinator.New(c.consensus, c.local)
+	c.coordinator = coordinator.New(c.consensus, c.local, c.status)
+	c.status.SetCoordinator(c.coordinator)
 	c.Invalidate()
 	if c.consensus.TryActivate() {
 		c.activate() // after resumeAbandoned: this node already led that log
@@ -20,7 +21,13 @@ func (c *Core) Won() {
 }
 
 // Lost is called when this node stops leading, or gives up its log.
-func (c *Core) Lost() { c.coordinator = nil }
+func (c *Core) Lost() {
+	c.coordinator = nil
+	c.status.SetCoordinator(nil)
+}
+
+// SteppedDown is called after Lost if raft has ended the leadership.
+func (c *Core) SteppedDown() { c.status.DropView() }
 
 // Removed is called when this node learns that it was removed from the cluster.
 func (c *Core) Removed() { c.startLeaving(false) }
@@ -28,7 +35,7 @@ func (c *Core) Removed() { c.startLeaving(false) }
 // activate lets the coordinator beat, echo and decide, once every earlier entry is applied.
 func (c *Core) activate() {
 	c.coordinator.BeatNow()
-	c.Note(api.LevelInfo, api.NoticeCoordinator, "", "", "coordinator of term %d", c.coordinator.Term)
+	c.Note(api.LevelInfo, api.NoticeCoordinator, "", "", "coordinator of term %d", c.consensus.Lead.Term)
 	c.Invalidate()
 }
 
@@ -121,6 +128,7 @@ func (c *Core) Opened() {
 // LineageAbandoned is called when this node abandons its lineage. Permissions to start become void,
 // and waiting orders must be sent again.
 func (c *Core) LineageAbandoned() {
+	c.status.DropView()
 	c.local.LineageAbandoned()
 	for _, w := range c.waiting {
 		w.sent, w.stored = clock.Instant{}, 0
@@ -140,7 +148,7 @@ func (c *Core) ContactNow(urgent bool) {
 		last = c.coordinator.LastHeartbeat()
 	}
 	switch {
-	case c.coordinator != nil && c.coordinator.Resigned, c.coordinator == nil && c.consensus.Follow.From == "":
+	case c.coordinator != nil && c.consensus.Lead.Resigned, c.coordinator == nil && c.consensus.Follow.From == "":
 	case !urgent && !c.SurelyElapsed(last, c.consensus.Keepalive()/2):
 	case c.coordinator != nil:
 		c.coordinator.SendBeats()

@@ -108,9 +108,9 @@ func (c *Core) waitingIDs() []string {
 
 func (c *Core) noCoordinator() api.OrderResult {
 	if c.consensus.Log == nil {
-		return api.OrderResult{Code: api.CodeNoCoordinator, Text: "there is no cluster yet: " + c.waitingFor()}
+		return api.OrderResult{Code: api.CodeNoCoordinator, Text: "there is no cluster yet: " + c.status.WaitingFor()}
 	}
-	return api.OrderResult{Code: api.CodeNoQuorum, Text: "no coordinator answered within " + orderTimeout.String() + ": " + c.waitingFor() +
+	return api.OrderResult{Code: api.CodeNoQuorum, Text: "no coordinator answered within " + orderTimeout.String() + ": " + c.status.WaitingFor() +
 		"; the order may still be carried out if it was already stored (see `haven history`)"}
 }
 
@@ -185,7 +185,7 @@ func (c *Core) configuring() bool {
 // a cluster is formed without the node, or it recovers from a lost majority. It reports whether it has dealt with the order.
 func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 	if c.consensus.DiskBehind() {
-		c.reply(id, api.OrderResult{Code: api.CodeNoQuorum, Text: c.waitingFor()})
+		c.reply(id, api.OrderResult{Code: api.CodeNoQuorum, Text: c.status.WaitingFor()})
 		return true
 	}
 	if c.consensus.DiskBusy() {
@@ -226,15 +226,7 @@ func (c *Core) permanent(o *api.Order) (string, bool) {
 		if g.Owner == "" || o.Group != "" && o.Group != name || o.Node != "" && o.Node != g.Owner {
 			continue
 		}
-		ok := false
-		if c.consensus.Active() {
-			ok = c.coordinator.OutlivesDaemon(g)
-		} else if v := c.consensus.View; v != nil {
-			for _, gs := range v.Groups {
-				ok = ok || gs.Name == name && gs.Permanent
-			}
-		}
-		if !ok {
+		if !c.status.OutlivesDaemon(g) {
 			return fmt.Sprintf("%s on %s", name, g.Owner), false
 		}
 	}

@@ -149,8 +149,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a snapshot that a deaf coordinator could not send is sent later",
 		script: "story-deaf-and-behind", file: "internal/coordinator/peers.go",
-		old: "if c.Deaf && !c.Resigned && !c.LeaderLease.isDeaf() {",
-		new: "if c.Deaf {",
+		old: "if c.lead.Deaf && !c.lead.Resigned && !c.LeaderLease.isDeaf() {",
+		new: "if c.lead.Deaf {",
 		also: []edit{
 			{"internal/coordinator/beats.go", "\tc.consensus.SetDeaf(false)\n\tls.markVotersActive()", "\tc.consensus.SetDeaf(ls.isDeaf())\n\tls.markVotersActive()"},
 			{"internal/consensus/raft_ready.go", "m.Log.raw.ReportSnapshot(msg.GetTo(), raft.SnapshotFailure)", ""},

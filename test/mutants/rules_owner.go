@@ -120,7 +120,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "surely lapsed counts from the own election (2)",
 		script: "attack-02-counting-from-the-wrong-moment", file: "internal/coordinator/grant.go",
-		old: "\tsince := c.ElectedAt\n",
+		old: "\tsince := c.lead.ElectedAt\n",
 		new: "\tvar since clock.Instant\n",
 	},
 	{
@@ -150,7 +150,7 @@ var ownerMutants = []mutant{
 		script: "attack-24-silence-is-not-enough", file: "internal/coordinator/grant.go",
 		old:  "if c.consensus.QuorumConfig().UsesTwoNodeFencing() {\n\t\treturn config.RequiresFencing",
 		new:  "if false {\n\t\treturn config.RequiresFencing",
-		also: []edit{{"internal/coordinator/decide.go", "|| c.LeaderLease.isDeaf() || c.Resigned {", "|| c.Resigned {"}},
+		also: []edit{{"internal/coordinator/decide.go", "|| c.LeaderLease.isDeaf() || c.lead.Resigned {", "|| c.lead.Resigned {"}},
 	},
 	{
 		rule:   "what requires fencing runs on at the lapse (7)",
@@ -215,7 +215,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "after its Bye a coordinator decides nothing (16)",
 		script: "attack-16-decides-after-its-bye", file: "internal/coordinator/decide.go",
-		old: "c.LeaderLease.isDeaf() || c.Resigned {",
+		old: "c.LeaderLease.isDeaf() || c.lead.Resigned {",
 		new: "c.LeaderLease.isDeaf() {",
 	},
 	{

@@ -25,6 +25,9 @@ type Following struct {
 	Contact clock.Instant // newest own send time that any coordinator has echoed
 }
 
+// ConfirmView sets the version of the view that this node acknowledges in its answers. 0 asks for a full view.
+func (m *Member) ConfirmView(version uint64) { m.Follow.View = version }
+
 // unfollow forgets the coordinator, but keeps the time of its last echo.
 func (m *Member) unfollow() { m.Follow = &Following{Contact: m.Follow.Contact} }
 

@@ -59,7 +59,7 @@ func (m *Member) StepDown() {
 		m.election.resetTimer()
 	}
 	m.endLead()
-	m.View = nil
+	m.observer.SteppedDown()
 	m.unfollow()
 	m.Invalidate()
 }

@@ -116,7 +116,6 @@ func (m *Member) dropLineage() {
 		m.formerID = m.identity.RaftID
 	}
 	m.Log = nil
-	m.View = nil
 	m.unfollow()
 	m.identity = protocol.Identity{Format: protocol.StoreFormat, Node: m.Self}
 	m.Invalidate()

@@ -50,9 +50,6 @@ type Member struct {
 	recovery     recovery
 	servingTimes servingTimes
 	duplicates   duplicateNodes
-
-	View    *api.Status // of the coordinator
-	ViewSeq uint64
 }
 
 func New(s *step.Context, obs Observer) (*Member, error) {
@@ -108,8 +105,9 @@ func (m *Member) ContactNow(urgent bool) { m.observer.ContactNow(urgent) }
 
 // Observer receives the member's events. Core implements it.
 type Observer interface {
-	Won()  // this node leads now
-	Lost() // it leads no longer
+	Won()         // this node leads now
+	Lost()        // it leads no longer
+	SteppedDown() // follows Lost if raft has ended the leadership
 
 	Applied()                                   // the applied index has moved
 	RecordApplied(record state.Record, ok bool) // ok is false if the record was void

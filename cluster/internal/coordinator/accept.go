@@ -37,7 +37,7 @@ var orderChecks = map[api.Verb]func(*Coordinator, *api.Order) *api.OrderResult{
 
 // Accept checks an order and proposes it. It returns nil if the answer comes later.
 func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
-	if c.Resigned {
+	if c.lead.Resigned {
 		return nil
 	}
 	if slices.Contains(c.Log.State.OrderIDs, o.ID) {

@@ -218,7 +218,7 @@ func (ad *admission) assignRaftID(node string) {
 	c := ad.coordinator
 	f, known := c.consensus.RecentHello(node)
 	emptyStore := known && f.Lineage == ""
-	if !c.Active || c.Resigned || !emptyStore || ad.changing() {
+	if !c.lead.Active || c.lead.Resigned || !emptyStore || ad.changing() {
 		return
 	}
 	s := c.Log.State

@@ -32,7 +32,7 @@ func (ls *leaderLease) announceAgain(group string) { ls.announce[group] = 3 }
 // Beat sends the heartbeat, once per keepalive.
 func (c *Coordinator) Beat() {
 	ls := &c.LeaderLease
-	if c.Resigned && c.Leaving {
+	if c.lead.Resigned && c.Leaving {
 		return // the other nodes elect a successor
 	}
 	if !c.Now.Reached(ls.next) {
@@ -62,7 +62,7 @@ func (c *Coordinator) Beat() {
 	ls.next = c.Now.Add(wait)
 	c.WakeIn(max(ls.next.Boot-c.Now.Boot, time.Millisecond))
 
-	if c.Resigned {
+	if c.lead.Resigned {
 		// It waits for a successor; raft steps down if there is none in time. The first Bye may be lost,
 		// and without any message the successor would take this node for silent.
 		c.consensus.SendLeave()
@@ -80,14 +80,14 @@ func (c *Coordinator) Beat() {
 func (c *Coordinator) SendBeats() {
 	ls := &c.LeaderLease
 	ls.Sent = c.Now
-	if deaf := ls.isDeaf(); deaf != c.Deaf {
+	if deaf := ls.isDeaf(); deaf != c.lead.Deaf {
 		c.consensus.SetDeaf(deaf)
 		c.Invalidate()
 	}
 	announced := ls.announced()
 	lag := c.Lag()
 	for _, node := range c.consensus.OtherNodes() {
-		b := &protocol.Heartbeat{Term: c.Term, Sent: c.Now, Applied: c.Log.Applied, View: c.consensus.ViewSeq, Deaf: c.Deaf, Lag: lag, Sample: c.Placer.sample}
+		b := &protocol.Heartbeat{Term: c.lead.Term, Sent: c.Now, Applied: c.Log.Applied, View: c.views.ViewVersion(), Deaf: c.lead.Deaf, Lag: lag, Sample: c.Placer.sample}
 		if ns := c.Log.State.Nodes[node]; ns != nil {
 			b.RaftID = ns.RaftID
 		}
@@ -164,7 +164,7 @@ func (ls *leaderLease) isDeaf() bool {
 // elected that recently.
 func (ls *leaderLease) hears(node string) bool {
 	c := ls.coordinator
-	last := c.ElectedAt
+	last := c.lead.ElectedAt
 	if p := c.Peers[node]; p != nil && p.Contact.Boot > last.Boot {
 		last = p.Contact
 	}
@@ -188,7 +188,7 @@ func (ls *leaderLease) markVotersActive() {
 	c := ls.coordinator
 	for _, id := range c.Log.State.Voters {
 		if node := c.Log.State.NodeByID(id); node != c.Self && ls.hears(node) {
-			c.Log.AnsweredBy(id, c.Term)
+			c.Log.AnsweredBy(id, c.lead.Term)
 		}
 	}
 }
@@ -210,10 +210,10 @@ func (c *Coordinator) LeaseExpired() bool {
 // permissions that the node asks for.
 func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
 	c := ls.coordinator
-	if c.LeaseExpired() || c.Resigned {
+	if c.LeaseExpired() || c.lead.Resigned {
 		return
 	}
-	e := &protocol.Echo{Term: c.Term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.Version, Stay: p.Leaving && c.VoteNeeded(node)}
+	e := &protocol.Echo{Term: c.lead.Term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.Version, Stay: p.Leaving && c.VoteNeeded(node)}
 	for _, g := range a.Ask {
 		if i, ok := ls.confirm(g); ok {
 			e.Grants = append(e.Grants, protocol.GrantIndex{g, i})
@@ -252,7 +252,7 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 // start count from the newest beat that a majority has answered.
 func (ls *leaderLease) selfAnswer() {
 	c := ls.coordinator
-	if !c.Active || c.LeaseExpired() || c.Resigned {
+	if !c.lead.Active || c.LeaseExpired() || c.lead.Resigned {
 		return
 	}
 	c.local.Contacted(ls.heardMajority(), ls.confirm)

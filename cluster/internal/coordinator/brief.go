@@ -17,7 +17,7 @@ func (c *Coordinator) BriefWitnesses() {
 // so it gets one when its log is long, or sealed with a former key. That must replace all its entries.
 func (c *Coordinator) brief(node string, p *peer) {
 	l, r := c.Log, c.consensus
-	if !c.Active || p.kept.StateIndex == 0 {
+	if !c.lead.Active || p.kept.StateIndex == 0 {
 		return // it gets its first state from raft
 	}
 	idle := l.Applied == l.Last() && p.applied == l.Applied

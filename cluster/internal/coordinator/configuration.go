@@ -27,7 +27,7 @@ func (ad *admission) decideConfiguration() {
 	// A coordinator that is no longer configured hands over; its successor moves its groups
 	// and removes it. No proposal may be pending, because its messages would count as
 	// heartbeats after the Bye.
-	if !s.IsLosingVote(c.Self) || !c.consensus.HasOtherNodeVoter(c.Self) || c.Resigned {
+	if !s.IsLosingVote(c.Self) || !c.consensus.HasOtherNodeVoter(c.Self) || c.lead.Resigned {
 		return
 	}
 	if s.Pending == nil && len(c.proposed) == 0 && c.GoodbyeKnown(s.ConfigIndex) {

@@ -30,10 +30,11 @@ type LocalNode interface {
 // what they run.
 type Coordinator struct {
 	*step.Context
-	*consensus.Leadership
+	lead      *consensus.Leadership
 	consensus *consensus.Member
 	Log       *consensus.Log // the log it was elected in
 	local     LocalNode
+	views     ViewSource
 
 	since         clock.Instant // time of the election, shifted by pauses
 	Previous      string        // the leader whose silence caused the election
@@ -41,14 +42,13 @@ type Coordinator struct {
 	testIndex     uint64        // entry that tests which nodes can write while this one cannot
 	commitLag     lag
 	Peers         map[string]*peer
-	seen          map[string]presence // as of the last UpdatePresence
+	seen          map[string]Presence // as of the last UpdatePresence
 	assumption
 
-	cache      []cachedGroup // see Groups
-	listed     uint64        // the change at which cache was built
-	decided    uint64        // the change at which Decide began last
-	unsettled  []int         // positions in cache of the groups that it has not settled
-	Draft      draft
+	cache      []cachedGroup    // see Groups
+	listed     uint64           // the change at which cache was built
+	decided    uint64           // the change at which Decide began last
+	unsettled  []int            // positions in cache of the groups that it has not settled
 	batch      []state.Record   // proposals that flush has yet to hand to the log
 	proposed   step.Stopwatches // pending proposals, at most one per subject
 	released   step.Stopwatches // by group: it was released by an owner that ran it
@@ -65,10 +65,10 @@ type Coordinator struct {
 }
 
 // New returns the coordinator for the term that r has just won.
-func New(r *consensus.Member, local LocalNode) *Coordinator {
+func New(r *consensus.Member, local LocalNode, views ViewSource) *Coordinator {
 	c := &Coordinator{
-		Context: r.Context, Leadership: r.Lead, consensus: r, Log: r.Log, local: local,
-		since: r.Now, Previous: r.PreviousLeader(), Peers: map[string]*peer{}, seen: map[string]presence{}, stopping: map[string]stoppingAt{},
+		Context: r.Context, lead: r.Lead, consensus: r, Log: r.Log, local: local, views: views,
+		since: r.Now, Previous: r.PreviousLeader(), Peers: map[string]*peer{}, seen: map[string]Presence{}, stopping: map[string]stoppingAt{},
 	}
 	c.LeaderLease = leaderLease{coordinator: c, next: r.Now, announce: map[string]int{}}
 	c.Admission = admission{coordinator: c, welcomed: map[string]welcome{}}
@@ -253,7 +253,7 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 	case *state.TimingRecord:
 		c.BeatNow() // the interval may be shorter now
 	case *state.OrderRecord:
-		c.Draft.Urgent = true
+		c.views.ExpediteView()
 		switch r.Order.Verb {
 		case api.OrderNewest:
 			delete(c.proposed, aboutNewest(r.Order.Group, r.Order.Resource))

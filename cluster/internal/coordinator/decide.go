@@ -14,12 +14,12 @@ import (
 // Decide compares the log with the nodes' reports and proposes the next entries. It can be
 // called any number of times, because proposeOnce drops duplicates.
 func (c *Coordinator) Decide() {
-	if !c.Active || c.consensus.DiskBusy() {
+	if !c.lead.Active || c.consensus.DiskBusy() {
 		return
 	}
 	// An entry proposed without quorum might commit when it is no longer true. After a Bye, a
 	// new entry would count as a heartbeat.
-	if c.LogUnwritable() != "" || c.LeaderLease.isDeaf() || c.Resigned {
+	if c.LogUnwritable() != "" || c.LeaderLease.isDeaf() || c.lead.Resigned {
 		return
 	}
 

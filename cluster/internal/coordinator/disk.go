@@ -15,7 +15,7 @@ func (c *Coordinator) HandOverIfDiskFails() {
 		c.testIndex = 0
 		return
 	}
-	if !c.Active || c.Resigned {
+	if !c.lead.Active || c.lead.Resigned {
 		return
 	}
 	if c.testIndex == 0 {

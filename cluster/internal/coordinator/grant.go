@@ -229,7 +229,7 @@ func (c *Coordinator) stoppedEverywhere(g *state.Group) bool {
 // newest answer in this term, or else this election, until which an earlier coordinator may
 // have done so.
 func (c *Coordinator) lastRenewal(node string) clock.Instant {
-	since := c.ElectedAt
+	since := c.lead.ElectedAt
 	if p := c.Peers[node]; p != nil && p.Contact.Boot > since.Boot {
 		since = p.Contact
 	}

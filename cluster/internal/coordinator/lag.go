@@ -56,7 +56,7 @@ func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
 	if p.logLag.observe(has, last, c.Now, k) {
 		c.Invalidate()
 	}
-	p.viewLag.observe(a.View, c.consensus.ViewSeq, c.Now, k)
+	p.viewLag.observe(a.View, c.views.ViewVersion(), c.Now, k)
 	if p.behind() == was {
 		return
 	}
@@ -73,7 +73,7 @@ func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
 // voters and failed disks are reported separately.
 func (c *Coordinator) watchCommit() {
 	committed := c.Log.Committed()
-	if c.Deaf || c.LogUnwritable() != "" {
+	if c.lead.Deaf || c.LogUnwritable() != "" {
 		c.commitLag.observed = c.Now
 	}
 	if !c.commitLag.observe(committed, c.Log.Last(), c.Now, c.consensus.Keepalive()) {

@@ -38,7 +38,7 @@ func (c *Coordinator) lossOf(node string) *Loss {
 	d := c.consensus.LongestDeadtime() + c.consensus.LongestDeadtime()/50
 	l.resumes = config.Wait{Min: c.consensus.LongestDeadtime() - c.consensus.Keepalive(), Max: d + c.consensus.Slack()}
 	if l.elects {
-		l.ElectedAt = c.Now
+		l.lead.ElectedAt = c.Now
 		isSilent := func(n string) bool { return c.PresenceOf(n) == silent }
 		if slices.ContainsFunc(c.consensus.NodeNames(), isSilent) {
 			l.resumes.Max += d // a new coordinator waits for every node

@@ -45,7 +45,7 @@ func (ad *admission) decideOutage() {
 			waits = true
 		}
 	}
-	if !slices.Contains(here, c.Self) || waits && !c.SurelyElapsed(c.ElectedAt, c.consensus.Deadtime()) {
+	if !slices.Contains(here, c.Self) || waits && !c.SurelyElapsed(c.lead.ElectedAt, c.consensus.Deadtime()) {
 		return
 	}
 	ad.outageDecided = true
@@ -57,9 +57,9 @@ func (ad *admission) decideOutage() {
 		}
 	}
 	r := &state.OutageRecord{Reason: "the whole cluster was down"}
-	if since > 0 && since < c.ElectedAt.Wall { // a clock may be wrong after a boot
+	if since > 0 && since < c.lead.ElectedAt.Wall { // a clock may be wrong after a boot
 		r.Since = since
-		r.Reason += " for up to " + phrase.Duration(time.Duration(c.ElectedAt.Wall-since)*time.Millisecond)
+		r.Reason += " for up to " + phrase.Duration(time.Duration(c.lead.ElectedAt.Wall-since)*time.Millisecond)
 	}
 	r.Reason += fmt.Sprintf(": havend has started again on %s, and found no group running", phrase.And(here))
 	c.consensus.Propose(r)

@@ -48,7 +48,7 @@ func (p *peer) hasAnswered() bool { return p != nil && !p.Contact.IsZero() }
 // Answered handles an answer to a beat of this term, and echoes it at once.
 func (c *Coordinator) Answered(m *protocol.Message) {
 	a := m.Answer
-	if !c.Active || a.Term != c.Term {
+	if !c.lead.Active || a.Term != c.lead.Term {
 		return
 	}
 	p := c.sender(m)
@@ -69,7 +69,7 @@ func (c *Coordinator) Answered(m *protocol.Message) {
 	p.Rejoining = p.Rejoining && p.appliedInMemory >= p.joinIndex // otherwise it has yet to learn of its admission
 	c.TakeReport(m.From, p, a.Report)
 	if ns := c.Log.State.Nodes[m.From]; a.Busy && ns != nil && c.Log.State.IsVoter(ns.RaftID) {
-		c.Log.AnsweredBy(ns.RaftID, c.Term)
+		c.Log.AnsweredBy(ns.RaftID, c.lead.Term)
 	}
 	c.watchLag(m.From, p, a)
 
@@ -114,7 +114,7 @@ func (c *Coordinator) heardFrom(p *peer, m *protocol.Message) {
 	p.Contact = c.Now
 	p.isLate = false
 	c.compareClocks(p, a)
-	if c.Deaf && !c.Resigned && !c.LeaderLease.isDeaf() {
+	if c.lead.Deaf && !c.lead.Resigned && !c.LeaderLease.isDeaf() {
 		c.LeaderLease.hearsAgain()
 	}
 

@@ -8,19 +8,19 @@ import (
 	"haven/internal/clock"
 )
 
-// presence is the coordinator's current view of a node.
-type presence int
+// Presence is the coordinator's current view of a node.
+type Presence int
 
 // The presences of a node. Those up to Present may still be in contact.
 const (
-	Awaited presence = iota // not heard in this term, but not silent long enough either
+	Awaited Presence = iota // not heard in this term, but not silent long enough either
 	Present                 // in contact, probed and admitted
 	silent                  // unheard on every link, directly and through others, for deadtime
 	Absent                  // it is leaving, has left or been fenced, or has never joined
 )
 
 // PresenceOf is the presence of a node for placement.
-func (c *Coordinator) PresenceOf(node string) presence {
+func (c *Coordinator) PresenceOf(node string) Presence {
 	s := c.Log.State
 	ns := s.Nodes[node]
 	if c.lost != "" && node == c.lost {
@@ -125,7 +125,7 @@ const (
 
 // UpdatePresence detects and logs nodes that become late, silent or crash-looping.
 func (c *Coordinator) UpdatePresence() {
-	if !c.Active {
+	if !c.lead.Active {
 		return
 	}
 	for _, node := range c.consensus.OtherNodes() {

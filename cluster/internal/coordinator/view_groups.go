@@ -3,47 +3,13 @@ package coordinator
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
-	"haven/cluster/protocol"
 	"haven/config"
 )
-
-// MergeReports fills in the state and the resources from the nodes' reports. It prefers the
-// report of a node where the group is blocked, then the owner's.
-func MergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
-	nodes := slices.Sorted(maps.Keys(reports))
-	seen := g.Owner
-	for _, node := range nodes {
-		hasOwnersReport := seen != "" && seen == g.Owner && reports[seen].State != ""
-		if r := reports[node]; r.State != api.GroupStopped && (!hasOwnersReport || r.State == api.GroupBlocked) {
-			seen = node
-		}
-	}
-
-	g.State = api.GroupUnknown
-	if r, ok := reports[seen]; ok {
-		g.State = r.State
-		g.Resources = r.Resources // a report never changes
-	}
-	for _, node := range nodes {
-		g.Interference = append(g.Interference, reports[node].Interference...)
-		if node == seen {
-			continue
-		}
-		for _, r := range reports[node].Resources {
-			if r.State != api.ResourceStopped && r.State != api.ResourceUnknown {
-				g.Elsewhere = append(g.Elsewhere, r)
-			}
-		}
-	}
-	g.Permanent = reports[g.Owner].Permanent
-	g.Pinned = reports[g.Owner].CopyState.Sole
-}
 
 // ExplainPlacement adds what only the coordinator knows: where the group should run, and
 // what it waits for.
@@ -170,13 +136,4 @@ func (c *Coordinator) ownerlessState(name string, g *state.Group, p placement.De
 		return api.GroupFailed
 	}
 	return api.GroupWaiting
-}
-
-// FencingReason says that a group waits for the fencing of a node.
-func FencingReason(node string, job *api.FencingStatus) api.Reason {
-	text := fmt.Sprintf("%s has to be fenced first (%s)", node, job.State)
-	if job.Reason != "" {
-		text += fmt.Sprintf(": %s; if you have made sure that it is off: `haven node confirm-fenced %s`", job.Reason, node)
-	}
-	return api.Reason{Node: node, Code: placement.ReasonWaitingFencing, Text: text}
 }

@@ -22,7 +22,7 @@ func (c *Coordinator) DescribeCluster(s *api.Status) {
 
 // DescribeNode adds what the answers of the node out.Name have said, and returns its presence.
 // It sets out.State only for a node that is leaving, and out.Starts only for one in a crash loop.
-func (c *Coordinator) DescribeNode(out *api.NodeStatus) presence {
+func (c *Coordinator) DescribeNode(out *api.NodeStatus) Presence {
 	current := c.PresenceOf(out.Name)
 	p := c.Peers[out.Name]
 	if p == nil {
@@ -100,25 +100,4 @@ func (p *peer) leftovers(s *state.State) (names []string) {
 	}
 	slices.Sort(names)
 	return names
-}
-
-// SummarizeNode returns the state of a node for the status. n may be nil.
-func SummarizeNode(n *state.Node, p presence, crashLooping bool) api.NodeState {
-	switch {
-	case n != nil && n.FencedBoot != "" && !n.Joined:
-		return api.NodeFenced
-	case crashLooping && (p == Present || p == Awaited):
-		return api.NodeRestarting
-	case p == Present && n != nil && n.Maintenance:
-		return api.NodeMaintenance
-	case p == Present && n != nil && n.Standby:
-		return api.NodeStandby
-	case p == Present:
-		return api.NodeOnline
-	case p == Awaited:
-		return api.NodePending
-	case n != nil && n.EverJoined && !n.Joined:
-		return api.NodeLeft
-	}
-	return api.NodeOffline
 }

@@ -26,9 +26,9 @@ type assumption struct {
 func (c *Coordinator) without(node string) prediction {
 	w := *c
 	own := *c.Context
-	lead := *c.Leadership
+	lead := *c.lead
 	w.Context = &own
-	w.Leadership = &lead
+	w.lead = &lead
 	w.assumption = assumption{lost: node, actual: c}
 	w.Placer = c.Placer.copyFor(&w)
 	w.Admission, w.Fencer = admission{coordinator: &w}, fencer{coordinator: &w, toFence: map[string]string{}}

@@ -1,0 +1,193 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+)
+
+// unknownGroups returns what this node knows of the groups without a view, and why it knows no more.
+func (rep *Reporter) unknownGroups(why api.Reason) []api.GroupStatus {
+	st := rep.consensus.Log.State
+	var reasons []api.Reason
+	for _, n := range rep.consensus.Config().Nodes {
+		if job := rep.fencingStatus(n.Name, st.Nodes[n.Name]); job != nil {
+			reasons = append(reasons, FencingReason(n.Name, job))
+		}
+	}
+	reasons = slices.Clip(append(reasons, why))
+	all := make([]api.GroupStatus, 0, len(st.Groups))
+	for _, g := range st.OrderedGroups() {
+		all = append(all, rep.groupStatus(g, reasons))
+	}
+	return all
+}
+
+// groupStatus returns the status of a group. unknown has the reasons why only local knowledge is available;
+// if it is nil, the coordinator is asked.
+func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.GroupStatus {
+	name := g.Spec.Name
+	st := rep.consensus.Log.State
+	out := api.GroupStatus{Name: name, Line: g.Spec.Text, Owner: g.Owner, Grant: g.Index, Wanted: g.Wanted && !g.Removed,
+		Requires: string(g.Spec.Requires), Moved: g.Moved, Bans: slices.Clone(g.Bans),
+		Failures: slices.Clone(g.Failures), Maintenance: g.Maintenance, Unmanaged: g.Unmanaged,
+		Needs: slices.Clone(g.Spec.Needs), HasServices: !g.Spec.AddressesOnly(),
+		Apart: st.ApartFrom(name), After: g.Spec.After, StoppedWith: st.StoppedWith(g)}
+	if g.Owner != "" {
+		out.Requires = string(g.Requires)
+	}
+	if g.TimedMove != nil {
+		out.Home = g.TimedMove.Home
+	}
+	for _, n := range g.Newest {
+		if n.Diverged != nil {
+			out.Diverged = append(out.Diverged, *n.Diverged)
+		}
+	}
+	if lost := g.Database.Diverged; lost != nil {
+		out.Diverged = append(out.Diverged, *lost)
+	}
+	rep.addResourceStatuses(&out, g, unknown == nil)
+
+	out.Why = unknown
+	if unknown == nil {
+		rep.coordinator.ExplainPlacement(&out, g)
+	}
+	if st.Frozen(g) {
+		out.Why = append(out.Why, api.Reason{Code: placement.ReasonFrozen, Text: "it is not touched: " + st.FrozenBy(g)})
+	}
+	if unknown == nil {
+		for _, n := range rep.coordinator.FencingTargets(g) {
+			if job := rep.fencingStatus(n, st.Nodes[n]); job != nil {
+				out.Why = append(out.Why, FencingReason(n, job))
+			}
+		}
+	}
+	if len(g.Blocks) > 0 {
+		out.State = api.GroupBlocked
+		rep.explainBlocks(&out, g)
+	}
+	return out
+}
+
+// addResourceStatuses fills in what runs, from the reports that this node has: of all nodes, or only its own.
+func (rep *Reporter) addResourceStatuses(out *api.GroupStatus, g *state.Group, all bool) {
+	name := out.Name
+	reports := map[string]protocol.GroupReport{}
+	if all {
+		rep.coordinator.CollectReports(name, reports)
+	} else if report, ok := rep.local.GroupReport(name); ok {
+		reports[rep.step.Self] = report
+	}
+	MergeReports(out, reports)
+	out.Database = DatabaseStatus(g, reports)
+	if g.Spec.Hooks.Any() {
+		for _, node := range step.SortedKeys(reports) {
+			out.HookFailures = append(out.HookFailures, HookFailures(g, node, reports[node])...)
+			out.AwaitHooks = out.AwaitHooks || reports[node].AwaitHooks
+		}
+	}
+
+	noneActive := out.State == api.GroupUnknown || out.State == "" || len(reports) == 0
+	if !all && out.State == api.GroupStopped {
+		out.State = api.GroupUnknown // it may run on another node
+	} else if g.Owner == "" && noneActive {
+		out.State = api.GroupStopped
+	}
+	if out.Resources == nil {
+		state := api.ResourceStopped
+		if g.Owner != "" {
+			state = api.ResourceUnknown
+		}
+		for _, r := range g.Spec.Resources {
+			out.Resources = append(out.Resources, api.ResourceStatus{Name: r.Name, Agent: r.Agent, State: state})
+		}
+	}
+}
+
+// explainBlocks adds a reason for each resource that blocks the group.
+func (rep *Reporter) explainBlocks(out *api.GroupStatus, g *state.Group) {
+	st := rep.consensus.Log.State
+	name := out.Name
+	for _, b := range g.Blocks {
+		whyNot := st.WhyNotFenced(g, b.Node)
+		if whyNot == "" && rep.consensus.Active() && !rep.coordinator.KeepsQuorumWithout(b.Node) {
+			whyNot = "there would be no quorum without " + b.Node + ", so it is not fenced"
+		}
+		if b.Fence && whyNot == "" {
+			out.Why = append(out.Why, g.BlockReason(b, placement.ReasonFencing, "; "+b.Node+" is fenced for it"))
+			continue
+		}
+		out.Why = append(out.Why, g.BlockReason(b, placement.ReasonBlocked, " (check that node, then `haven resource cleanup "+name+"`)"))
+		if b.Fence {
+			out.Why = append(out.Why, api.Reason{Node: b.Node, Code: placement.ReasonNotFenced, Text: whyNot})
+		}
+	}
+}
+
+// OutlivesDaemon reports whether the addresses of an owned group are known to stay when its owner's daemon stops.
+func (rep *Reporter) OutlivesDaemon(g *state.Group) bool {
+	if rep.consensus.Active() {
+		return rep.coordinator.OutlivesDaemon(g)
+	}
+	permanent := func(s api.GroupStatus) bool { return s.Name == g.Spec.Name && s.Permanent }
+	return rep.view != nil && slices.ContainsFunc(rep.view.Groups, permanent)
+}
+
+// HookFailures returns the hook failures in a node's report that still count: the hook exists, and no cleanup has come since.
+func HookFailures(g *state.Group, node string, rep protocol.GroupReport) (failures []api.HookFailure) {
+	for _, f := range rep.HookFailures {
+		f.Node = node
+		if f.Cleaned >= g.Cleaned && g.Spec.Hooks.Command(f.Hook) != nil {
+			failures = append(failures, f)
+		}
+	}
+	return failures
+}
+
+// MergeReports fills in the state and the resources from the nodes' reports. It prefers the
+// report of a node where the group is blocked, then the owner's.
+func MergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
+	nodes := slices.Sorted(maps.Keys(reports))
+	seen := g.Owner
+	for _, node := range nodes {
+		hasOwnersReport := seen != "" && seen == g.Owner && reports[seen].State != ""
+		if r := reports[node]; r.State != api.GroupStopped && (!hasOwnersReport || r.State == api.GroupBlocked) {
+			seen = node
+		}
+	}
+
+	g.State = api.GroupUnknown
+	if r, ok := reports[seen]; ok {
+		g.State = r.State
+		g.Resources = r.Resources // a report never changes
+	}
+	for _, node := range nodes {
+		g.Interference = append(g.Interference, reports[node].Interference...)
+		if node == seen {
+			continue
+		}
+		for _, r := range reports[node].Resources {
+			if r.State != api.ResourceStopped && r.State != api.ResourceUnknown {
+				g.Elsewhere = append(g.Elsewhere, r)
+			}
+		}
+	}
+	g.Permanent = reports[g.Owner].Permanent
+	g.Pinned = reports[g.Owner].CopyState.Sole
+}
+
+// FencingReason says that a group waits for the fencing of a node.
+func FencingReason(node string, job *api.FencingStatus) api.Reason {
+	text := fmt.Sprintf("%s has to be fenced first (%s)", node, job.State)
+	if job.Reason != "" {
+		text += fmt.Sprintf(": %s; if you have made sure that it is off: `haven node confirm-fenced %s`", job.Reason, node)
+	}
+	return api.Reason{Node: node, Code: placement.ReasonWaitingFencing, Text: text}
+}

@@ -1,0 +1,119 @@
+package status
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/coordinator"
+	"haven/cluster/internal/state"
+	"haven/config"
+)
+
+// nodeStatus returns the status of a node, from the log and, if this node leads, from the node's answers.
+func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
+	st := rep.consensus.Log.State
+	ns := st.Nodes[n.Name]
+	out := api.NodeStatus{Name: n.Name, Witness: n.Witness}
+	if ns != nil {
+		out.Voter, out.Learner = st.IsVoter(ns.RaftID), slices.Contains(st.Learners, ns.RaftID)
+		out.Boot = ns.Boot
+		out.Standby = ns.Standby
+		out.Maintenance = ns.Maintenance
+		out.Fenced, out.Watchdog = ns.FencedBoot != "" && !ns.Joined, ns.Watchdog.Milliseconds()
+		out.Fencing = rep.fencingStatus(n.Name, ns)
+		out.Forgotten = ns.Forgotten && !ns.Joined
+	}
+	if n.Name == rep.step.Self {
+		out.DiskFault, out.DiskLow, out.Shortage = rep.consensus.DiskState().Fault, rep.consensus.DiskState().Low, rep.local.CurrentShortage()
+	}
+
+	p := coordinator.Absent
+	if rep.consensus.Active() {
+		p = rep.coordinator.DescribeNode(&out)
+		if out.State == api.NodeLeaving {
+			return out
+		}
+	} else if n.Name == rep.step.Self {
+		p = coordinator.Present
+	} else if rep.view == nil && rep.consensus.InContact() {
+		p = coordinator.Awaited // no view from the coordinator yet
+	}
+	crashLooping := out.Starts > 0
+	out.State = SummarizeNode(ns, p, crashLooping)
+	if out.State == api.NodeOffline && !rep.Quorate() && rep.consensus.Hears(n.Name) {
+		out.State = api.NodePending // it waits for a majority too
+	}
+	return out
+}
+
+// checkStatuses returns the check results of all nodes on the coordinator, and only the local
+// ones elsewhere.
+func (rep *Reporter) checkStatuses(cfg *config.Cluster) []api.CheckStatus {
+	var all []api.CheckStatus
+	for _, check := range cfg.Checks {
+		for _, n := range cfg.Nodes {
+			if !cfg.RunsCheck(n.Name, check.Name) {
+				continue
+			}
+			st := api.CheckStatus{Name: check.Name, Node: n.Name, State: api.CheckUnknown}
+			if check.Type == config.CheckReplica {
+				st.Group = check.Subject
+			}
+			reports := rep.local.CheckReports()
+			if rep.consensus.Active() {
+				reports = rep.coordinator.CheckReports(n.Name)
+			} else if n.Name != rep.step.Self {
+				reports = nil
+			}
+			for _, r := range reports {
+				if r.Check == check.Name {
+					st.State = api.CheckFailed
+					st.Reason = r.Reason
+					st.Since = r.Since
+					if r.OK {
+						st.State = api.CheckOK
+					}
+				}
+			}
+			all = append(all, st)
+		}
+	}
+	return all
+}
+
+// fencingStatus returns the unfinished fencing of a node, or nil.
+func (rep *Reporter) fencingStatus(node string, ns *state.Node) *api.FencingStatus {
+	if ns != nil && ns.Fencing != nil {
+		job := ns.Fencing
+		out := &api.FencingStatus{State: api.FencingWanted, Why: job.Cause, Executor: job.Executor, Tries: job.Tries, Reason: job.LastError, By: job.By}
+		switch {
+		case job.Executor != "":
+			out.State = api.FencingRunning
+		case job.Tries > 0:
+			out.State = api.FencingFailed
+		}
+		return out
+	}
+	return rep.consensus.FenceRaceStatus(node)
+}
+
+// SummarizeNode returns the state of a node for the status. n may be nil.
+func SummarizeNode(n *state.Node, p coordinator.Presence, crashLooping bool) api.NodeState {
+	switch {
+	case n != nil && n.FencedBoot != "" && !n.Joined:
+		return api.NodeFenced
+	case crashLooping && (p == coordinator.Present || p == coordinator.Awaited):
+		return api.NodeRestarting
+	case p == coordinator.Present && n != nil && n.Maintenance:
+		return api.NodeMaintenance
+	case p == coordinator.Present && n != nil && n.Standby:
+		return api.NodeStandby
+	case p == coordinator.Present:
+		return api.NodeOnline
+	case p == coordinator.Awaited:
+		return api.NodePending
+	case n != nil && n.EverJoined && !n.Joined:
+		return api.NodeLeft
+	}
+	return api.NodeOffline
+}

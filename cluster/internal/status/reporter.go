@@ -1,0 +1,203 @@
+package status
+
+import (
+	"maps"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/coordinator"
+	"haven/cluster/internal/step"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+)
+
+// LocalNode is what the status shows of this node without the help of a coordinator.
+type LocalNode interface {
+	DeviceStatus() []api.DeviceStatus
+	CurrentShortage() api.Shortage
+	CheckReports() []protocol.CheckReport
+	GroupReport(name string) (protocol.GroupReport, bool)
+}
+
+// Reporter builds the status on one node. It is not safe for concurrent use.
+type Reporter struct {
+	step        *step.Context
+	consensus   *consensus.Member
+	local       LocalNode
+	coordinator *coordinator.Coordinator // nil unless this node leads
+
+	view    *api.Status // the newest view, built here or received; may be nil
+	version uint64      // of the newest view built here; it keeps rising across terms
+	draft   draft
+}
+
+// New returns a Reporter that has no view yet.
+func New(ctx *step.Context, member *consensus.Member, node LocalNode) *Reporter {
+	return &Reporter{step: ctx, consensus: member, local: node}
+}
+
+// SetCoordinator must be called when this node wins an election, and with nil when it stops leading.
+func (rep *Reporter) SetCoordinator(leader *coordinator.Coordinator) {
+	rep.coordinator = leader
+	rep.draft = draft{}
+}
+
+// Status returns this node's view of the cluster. The caller may keep it, but must not modify its groups.
+func (rep *Reporter) Status() *api.Status {
+	s := rep.buildStatus()
+	if rep.consensus.Active() {
+		if !rep.Quorate() {
+			s.Quorum = false
+			s.Waiting, s.Unheard = rep.obstacleToQuorum()
+		}
+		if v := rep.view; v != nil {
+			s.Version, s.Groups = v.Version, rep.withOwnGrants(v.Groups)
+		} else {
+			s.Groups = rep.unknownGroups(api.Reason{Code: placement.ReasonAwaited, Text: "the coordinator has just been elected"})
+		}
+		return s
+	}
+	if v := rep.view; v != nil && rep.consensus.Log != nil && rep.consensus.InContact() {
+		return rep.updateView(v, s)
+	}
+	if !rep.consensus.Log.HasState() {
+		for _, g := range rep.consensus.Config().Groups {
+			s.Groups = append(s.Groups, api.GroupStatus{
+				Name: g.Name, Line: g.Text, State: api.GroupWaiting, Wanted: true, Requires: string(g.Requires),
+				Why: []api.Reason{{Code: placement.ReasonNoCluster, Text: s.Waiting}},
+			})
+		}
+		return s
+	}
+	s.Groups = rep.unknownGroups(api.Reason{Code: placement.ReasonNoCoordinator, Text: "no coordinator is in contact with this node: " + rep.WaitingFor()})
+	return s
+}
+
+// updateView returns a copy of the coordinator's view, with the parts that this node knows better taken from own.
+func (rep *Reporter) updateView(view, own *api.Status) *api.Status {
+	s := *view
+	s.Node = own.Node
+	s.Index = own.Index
+	s.Devices = own.Devices
+	s.Lag = own.Lag
+	if own.Stalled || len(own.Behind) > len(view.Behind) {
+		s.FailureTolerance = 0 // the view that says how many can be lost has not arrived
+	}
+	if len(own.Removed) > 0 {
+		s.Removed = own.Removed
+	}
+	s.Nodes = slices.Clone(view.Nodes)
+	s.Groups = rep.withOwnGrants(view.Groups)
+	if own.Index >= view.Index && !rep.consensus.Log.OfWitness() {
+		s.ServerOrders = own.ServerOrders
+	}
+	return &s
+}
+
+// withOwnGrants returns the groups of a view with the owners in the local log, which may be ahead of it.
+// That a group ran under an earlier grant does not mean that it runs under the newest.
+func (rep *Reporter) withOwnGrants(viewed []api.GroupStatus) []api.GroupStatus {
+	groups, shared := viewed, true
+	for i := range viewed {
+		if own := rep.consensus.Log.State.Groups[viewed[i].Name]; own != nil && own.Index > viewed[i].Grant {
+			if shared {
+				groups = slices.Clone(viewed)
+				shared = false
+			}
+			g := &groups[i]
+			g.Owner = own.Owner
+			g.Grant = own.Index
+			switch {
+			case g.State != api.GroupRunning:
+			case g.Owner == "":
+				g.State = api.GroupStopping
+			default:
+				g.State = api.GroupStarting
+			}
+		}
+	}
+	return groups
+}
+
+// Quorate reports whether this node has quorum. A coordinator whose leader lease has expired does
+// not: another may have been elected.
+func (rep *Reporter) Quorate() bool {
+	if rep.consensus.Active() {
+		return !rep.coordinator.LeaseExpired()
+	}
+	return rep.consensus.InContact()
+}
+
+// buildStatus builds the status, without the groups.
+func (rep *Reporter) buildStatus() *api.Status {
+	cfg := rep.consensus.Config()
+	s := &api.Status{Cluster: cfg.Name, Node: rep.step.Self, Digest: rep.consensus.ConfigDigest()}
+	s.DuplicateNodes, s.Removed = rep.consensus.DuplicateNodes(), rep.consensus.RemovedButRunning()
+	if !rep.consensus.Log.HasState() {
+		s.Waiting, s.Unheard = rep.obstacleToQuorum()
+		for _, n := range cfg.Nodes {
+			state := api.NodeOffline
+			if rep.consensus.Hears(n.Name) {
+				state = api.NodePending
+			}
+			s.Nodes = append(s.Nodes, api.NodeStatus{Name: n.Name, State: state, Witness: n.Witness, Voter: n.Votes > 0})
+		}
+		return s
+	}
+
+	st := rep.consensus.Log.State
+	s.Term = rep.consensus.Log.Term()
+	s.Index = rep.consensus.Log.Applied
+	s.Digest = st.Digest
+	s.LogID = st.Lineage[:min(8, len(st.Lineage))]
+	s.Alone = rep.consensus.Log.Alone()
+	s.Recovered = st.Recovered
+	s.Maintenance = st.Maintenance
+	s.OrderedBy = maps.Clone(st.OrderedBy)
+	s.ServerOrders = slices.Clone(st.ServerOrders)
+	if st.Pending != nil {
+		s.Pending = st.Pending.Digest
+	}
+	s.Devices = rep.local.DeviceStatus()
+
+	if rep.consensus.Active() {
+		rep.coordinator.DescribeCluster(s)
+	} else if rep.consensus.InContact() {
+		s.Coordinator = rep.consensus.Follow.From
+		s.Quorum = true
+		s.Lag = rep.consensus.Follow.Lag
+	} else {
+		s.Waiting, s.Unheard = rep.obstacleToQuorum()
+		s.Lost = rep.consensus.AwaitedVoters()
+	}
+	for _, n := range rep.consensus.Nodes() {
+		s.Nodes = append(s.Nodes, rep.nodeStatus(n))
+	}
+	s.Checks = rep.checkStatuses(cfg)
+	return s
+}
+
+// QuorumSummary sums up the part of the status that changes with time and with any message, without being
+// invalidated: whether this node has quorum, and if not, why, and which nodes it hears.
+func (rep *Reporter) QuorumSummary() string {
+	if rep.Quorate() {
+		return ""
+	}
+	return rep.consensus.QuorumSummary()
+}
+
+// WaitingFor explains to an operator why there is no coordinator.
+func (rep *Reporter) WaitingFor() string {
+	why, _ := rep.obstacleToQuorum()
+	return why
+}
+
+// obstacleToQuorum returns why there is no coordinator, and the silent voters if they are the reason.
+func (rep *Reporter) obstacleToQuorum() (why string, unheard []string) {
+	unwritable := rep.view != nil && rep.view.LogUnwritable != ""
+	if unwritable && !rep.consensus.Removed() && rep.Quorate() {
+		return rep.view.LogUnwritable, nil
+	}
+	return rep.consensus.ObstacleToQuorum()
+}

@@ -1,0 +1,219 @@
+package status
+
+import (
+	"reflect"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+const (
+	groupsPerStep = 128                  // groups computed in one Step; a cluster with no more never waits
+	stepPause     = 5 * time.Millisecond // between two such Steps
+
+	delayPerGroup = 250 * time.Microsecond
+	maxDelay      = time.Second
+)
+
+// draft is the coordinator's next view. A pass, which may take several Steps, brings all its groups up to date.
+type draft struct {
+	outdated clock.Instant // time of the oldest change since the last pass began; zero: none
+	urgent   bool          // an operator waits for the effect of an order
+
+	inPass      bool
+	next        int           // position of the next group
+	paused      clock.Instant // when the pass was last interrupted
+	index       uint64        // newest entry when the pass began
+	configIndex uint64        // entry of the configuration then
+	differs     bool          // groups is no longer that of the last view
+
+	groups []api.GroupStatus
+	marks  []groupMark // for each of groups
+}
+
+// groupMark says how current the status of a group is.
+type groupMark struct {
+	validAt uint64 // the change for which it is valid; 0: time alone may alter it
+	version uint64 // of the view in which it changed last
+}
+
+// beginPass begins a pass over that many groups.
+func (d *draft) beginPass(groups int, l *consensus.Log) {
+	if d.groups == nil || groups != len(d.groups) {
+		d.groups = make([]api.GroupStatus, groups)
+		d.marks = make([]groupMark, groups)
+		d.differs = true
+	}
+	d.outdated = clock.Instant{}
+	d.urgent = false
+	d.inPass = true
+	d.next = 0
+	d.index = l.Applied
+	d.configIndex = l.State.ConfigIndex
+}
+
+// RefreshView builds a new view after a change, and sends it to all nodes. It does nothing on a follower.
+func (rep *Reporter) RefreshView() {
+	if !rep.consensus.Active() {
+		return
+	}
+	d := &rep.draft
+	if rep.step.Changed && d.outdated.IsZero() {
+		d.outdated = rep.step.Now
+	}
+	if !rep.passIsDue() {
+		return
+	}
+	if finished := rep.continuePass(); !finished {
+		return
+	}
+
+	v := rep.buildStatus()
+	v.Index = d.index
+	if last := rep.view; last != nil && !d.differs {
+		v.Version = last.Version
+		v.Groups = last.Groups
+		if reflect.DeepEqual(v, last) {
+			return
+		}
+	} else {
+		v.Groups = slices.Clone(d.groups)
+	}
+
+	rep.version++
+	v.Version = rep.version
+	rep.view = v
+	d.differs = false
+	rep.step.Changed = true
+	rep.coordinator.BroadcastView()
+}
+
+// passIsDue reports whether a pass is to begin or continue now.
+func (rep *Reporter) passIsDue() bool {
+	d := &rep.draft
+	if d.inPass {
+		return rep.step.SurelyElapsed(d.paused, stepPause)
+	}
+	if d.outdated.IsZero() {
+		return false
+	}
+	return d.urgent || rep.step.SurelyElapsed(d.outdated, rep.ViewDelay())
+}
+
+// continuePass computes up to groupsPerStep groups, and reports whether that has finished the pass.
+func (rep *Reporter) continuePass() bool {
+	d := &rep.draft
+	groups := rep.coordinator.Groups()
+	if !d.inPass || len(groups) != len(d.groups) || d.configIndex != rep.consensus.Log.State.ConfigIndex {
+		d.beginPass(len(groups), rep.consensus.Log)
+	}
+
+	forecast := rep.coordinator.NewForecast()
+	for budget := groupsPerStep; d.next < len(groups); d.next++ {
+		g := &groups[d.next]
+		mark := &d.marks[d.next]
+		changed := g.Topic.Changed()
+		if mark.validAt == changed {
+			continue
+		}
+		if budget == 0 {
+			d.paused = rep.step.Now
+			rep.step.WakeIn(stepPause)
+			return false
+		}
+		budget--
+
+		timers := rep.step.PendingTimers
+		out := rep.groupStatus(g.Group, nil)
+		if out.State == api.GroupRunning && g.Owner != "" {
+			out.Stranded = forecast.Stranded(g.Group)
+		}
+		mark.validAt = rep.coordinator.SettledAt(g.Group, changed, timers)
+		if !reflect.DeepEqual(&out, &d.groups[d.next]) {
+			d.groups[d.next] = out
+			mark.version = rep.version + 1
+			d.differs = true
+		}
+	}
+
+	d.inPass = false
+	if !d.outdated.IsZero() {
+		rep.step.WakeIn(0) // for the next pass
+	}
+	return true
+}
+
+// ViewVersion implements [coordinator.ViewSource].
+func (rep *Reporter) ViewVersion() uint64 { return rep.version }
+
+// ExpediteView implements [coordinator.ViewSource].
+func (rep *Reporter) ExpediteView() { rep.draft.urgent = true }
+
+// ViewDelay implements [coordinator.ViewSource].
+func (rep *Reporter) ViewDelay() time.Duration {
+	groups := len(rep.consensus.Log.State.Groups)
+	if groups <= groupsPerStep {
+		return 0
+	}
+	return min(time.Duration(groups)*delayPerGroup, maxDelay)
+}
+
+// ViewSince implements [coordinator.ViewSource].
+func (rep *Reporter) ViewSince(term, base uint64) *protocol.View {
+	v := rep.view
+	if v == nil || v.Term != term || rep.draft.differs {
+		return nil
+	}
+	out := &protocol.View{Status: *v, Base: base, Total: len(v.Groups)}
+	if base > 0 {
+		out.Groups = nil
+		for i, mark := range rep.draft.marks {
+			if mark.version > base {
+				out.Groups = append(out.Groups, v.Groups[i])
+				out.At = append(out.At, i)
+			}
+		}
+	}
+	return out
+}
+
+// HandleView takes a View from the coordinator, if it is newer than the last one and builds on that.
+func (rep *Reporter) HandleView(m *protocol.Message) {
+	following := rep.consensus.Follow
+	v := m.View
+	if rep.coordinator != nil || m.From != following.From || v.Term != following.Term {
+		return
+	}
+	if v.Version <= following.View || v.Base > following.View {
+		return
+	}
+
+	next := v.Status
+	if v.Base > 0 {
+		groups, ok := v.MergeGroups(rep.view)
+		if !ok {
+			rep.consensus.ConfirmView(0)
+			return
+		}
+		next.Groups = groups
+	}
+	rep.view = &next
+	rep.consensus.ConfirmView(v.Version)
+	rep.step.Changed = true
+}
+
+// DropView forgets the view, because this node has stepped down or abandoned its lineage.
+func (rep *Reporter) DropView() { rep.view = nil }
+
+// Shows reports whether Status includes the changes of a log entry, or has no view to wait for.
+func (rep *Reporter) Shows(index uint64) bool {
+	log := rep.consensus.Log
+	if index == 0 || log == nil || !rep.Quorate() {
+		return true
+	}
+	return rep.view != nil && rep.view.Index >= min(index, log.Applied)
+}

@@ -1,0 +1,33 @@
+package cluster
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// Status returns this node's view of the cluster. The caller may keep it, but must not modify its groups.
+func (c *Core) Status() *api.Status { return c.status.Status() }
+
+// Shows reports whether Status shows what an entry of the log has changed. With many groups that
+// takes a moment longer than the Reply to an order.
+func (c *Core) Shows(index uint64) bool { return c.status.Shows(index) }
+
+// History returns the retained decisions, oldest first. Callers must not modify them.
+func (c *Core) History() []api.Notice {
+	if c.consensus.Log == nil {
+		return nil
+	}
+	return slices.Clip(c.consensus.Log.State.History) // no notice in it is ever changed
+}
+
+// Config is the configuration in force: the stored one, or this node's file
+// while there is no cluster.
+func (c *Core) Config() config.Cluster { return *c.consensus.Config() }
+
+// Members returns the nodes that this one talks to; see the effect Members.
+func (c *Core) Members() []config.Node { return c.consensus.Endpoints() }
+
+// Digest returns the digest of Config. Status.Digest is the coordinator's, and may be newer.
+func (c *Core) Digest() string { return c.consensus.ConfigDigest() }
