@@ -11,5 +11,6 @@ func StrandedText(groups []string) string {
 	if len(groups) == 1 {
 		them = "it"
 	}
-	return fmt.Sprintf("No other node can run %s: this leaves %s without a node (haven status --why).", strings.Join(groups, ", "), them)
+	return fmt.Sprintf("No other node can run %s: this leaves %s without a node (haven status --why).",
+		strings.Join(groups, ", "), them)
 }

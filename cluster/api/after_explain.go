@@ -1,5 +1,6 @@
 package api
 
-func (x Transition) StopsAndStarts() bool {
-	return x.What == TransitionMove || x.What == TransitionRestart
+// StopsAndStarts reports whether the whole group is stopped and started again, on any node.
+func (t Transition) StopsAndStarts() bool {
+	return t.What == TransitionMove || t.What == TransitionRestart
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -16,14 +17,68 @@ func Hidden(text string) string {
 	return askANode
 }
 
+// Public returns what a witness may see of a status: names, states and numbers.
+func (s *Status) Public() Status {
+	return Status{
+		Version:          s.Version,
+		Cluster:          s.Cluster,
+		Node:             s.Node,
+		Coordinator:      s.Coordinator,
+		Term:             s.Term,
+		Index:            s.Index,
+		Quorum:           s.Quorum,
+		Alone:            s.Alone,
+		FailureTolerance: s.FailureTolerance,
+		LogID:            s.LogID,
+		Digest:           s.Digest,
+		LogUnwritable:    s.LogUnwritable,
+		Lag:              s.Lag,
+		Removed:          s.Removed,
+		DuplicateNodes:   s.DuplicateNodes,
+		Maintenance:      s.Maintenance,
+		OrderedBy:        maps.Clone(s.OrderedBy),
+		ServerOrders:     s.ServerOrders,
+		Pending:          s.Pending,
+		Timing:           s.Timing,
+		Recovered:        s.Recovered,
+		Nodes:            Each(s.Nodes, NodeStatus.Public),
+		Groups:           Each(s.Groups, GroupStatus.Public),
+		Checks:           Each(s.Checks, CheckStatus.public),
+	}
+}
+
+func (c CheckStatus) public() CheckStatus {
+	return CheckStatus{
+		Name:   c.Name,
+		Node:   c.Node,
+		State:  c.State,
+		Reason: Hidden(c.Reason),
+		Since:  c.Since,
+		Group:  c.Group,
+	}
+}
+
 // Public returns what a witness may know of a decision.
 func (n Notice) Public() Notice {
-	p := Notice{Timestamp: n.Timestamp, Level: n.Level, Kind: n.Kind, Index: n.Index, Node: n.Node, Group: n.Group, Resource: n.Resource,
-		Others: n.Others, Fence: n.Fence, Cause: Hidden(n.Cause), By: n.By, Digest: n.Digest, Since: n.Since}
+	p := Notice{
+		Timestamp: n.Timestamp,
+		Level:     n.Level,
+		Kind:      n.Kind,
+		Index:     n.Index,
+		Node:      n.Node,
+		Group:     n.Group,
+		Resource:  n.Resource,
+		Others:    n.Others,
+		Fence:     n.Fence,
+		Cause:     Hidden(n.Cause),
+		By:        n.By,
+		Digest:    n.Digest,
+		Since:     n.Since,
+	}
 	switch n.Kind {
-	case NoticeOrder, NoticeIn, NoticeOut, NoticeArmed, NoticeActivate, NoticeRemove, NoticeForget, NoticeDemoted, NoticeOutage, NoticeTiming,
-		NoticeSynchronous, NoticeDetach:
-		p.Text = n.Text // made of names
+	case NoticeOrder, NoticeIn, NoticeOut, NoticeArmed, NoticeActivate, NoticeRemove, NoticeForget, NoticeDemoted,
+		NoticeOutage, NoticeTiming, NoticeSynchronous, NoticeDetach:
+		p.Text = n.Text // these quote no program
 	case NoticeGrant:
 		p.Text = n.Group + " starts on " + n.Node
 	case NoticeRelease:
@@ -35,46 +90,127 @@ func (n Notice) Public() Notice {
 	case NoticeAmend:
 		p.Text = n.Group + " has its new line on " + n.Node
 	default:
-		p.Text = fmt.Sprintf("%s: %s; %s", n.Kind, strings.Join(strings.Fields(n.Group+" "+n.Resource+" "+n.Node+" "+string(n.Fence)), " "), askANode)
+		subjects := strings.Fields(n.Group + " " + n.Resource + " " + n.Node + " " + string(n.Fence))
+		p.Text = fmt.Sprintf("%s: %s; %s", n.Kind, strings.Join(subjects, " "), askANode)
 	}
 	return p
 }
 
 func (n NodeStatus) Public() NodeStatus {
-	p := NodeStatus{Name: n.Name, State: n.State, Witness: n.Witness, Voter: n.Voter, Learner: n.Learner, Standby: n.Standby, Boot: n.Boot,
-		SilentSince: n.SilentSince, Starts: n.Starts, ClockAhead: n.ClockAhead, Late: n.Late, Maintenance: n.Maintenance, Fenced: n.Fenced,
-		Watchdog: n.Watchdog, NoPing: n.NoPing, Leftovers: n.Leftovers, Forgotten: n.Forgotten, DiskFault: n.DiskFault, DiskLow: n.DiskLow,
-		Shortage: n.Shortage, NoAddress: n.NoAddress, Key: n.Key,
-		File: FileStatus{State: n.File.State, Path: n.File.Path, Reason: Hidden(n.File.Reason), Refused: Hidden(n.File.Refused), ByHand: n.File.ByHand}}
+	p := NodeStatus{
+		Name:        n.Name,
+		State:       n.State,
+		Witness:     n.Witness,
+		Voter:       n.Voter,
+		Learner:     n.Learner,
+		Standby:     n.Standby,
+		Boot:        n.Boot,
+		SilentSince: n.SilentSince,
+		Starts:      n.Starts,
+		ClockAhead:  n.ClockAhead,
+		Late:        n.Late,
+		Maintenance: n.Maintenance,
+		Fenced:      n.Fenced,
+		Watchdog:    n.Watchdog,
+		NoPing:      n.NoPing,
+		Leftovers:   n.Leftovers,
+		Forgotten:   n.Forgotten,
+		DiskFault:   n.DiskFault,
+		DiskLow:     n.DiskLow,
+		Shortage:    n.Shortage,
+		NoAddress:   n.NoAddress,
+		Key:         n.Key,
+		File: FileStatus{
+			State:   n.File.State,
+			Path:    n.File.Path,
+			Reason:  Hidden(n.File.Reason),
+			Refused: Hidden(n.File.Refused),
+			ByHand:  n.File.ByHand,
+		},
+	}
 	if f := n.Fencing; f != nil {
-		p.Fencing = &FencingStatus{State: f.State, Why: Hidden(f.Why), Executor: f.Executor, Tries: f.Tries, Reason: Hidden(f.Reason), By: f.By}
+		p.Fencing = &FencingStatus{
+			State:    f.State,
+			Why:      Hidden(f.Why),
+			Executor: f.Executor,
+			Tries:    f.Tries,
+			Reason:   Hidden(f.Reason),
+			By:       f.By,
+		}
 	}
 	return p
 }
 
 func (g GroupStatus) Public() GroupStatus {
-	resource := func(r ResourceStatus) ResourceStatus {
-		return ResourceStatus{Name: r.Name, Agent: r.Agent, Node: r.Node, State: r.State, Reason: Hidden(r.Reason),
-			Unmonitored: r.Unmonitored, Unchecked: r.Unchecked, Check: r.Check, Changing: r.Changing}
-	}
 	return GroupStatus{
-		Name: g.Name, State: g.State, Owner: g.Owner, Grant: g.Grant, Wanted: g.Wanted, Requires: g.Requires, HasServices: g.HasServices, Needs: g.Needs,
-		After: g.After, StoppedWith: g.StoppedWith,
-		Moved: g.Moved, Home: g.Home, Maintenance: g.Maintenance, Unmanaged: g.Unmanaged, Pinned: Hidden(g.Pinned), Stranded: Hidden(g.Stranded),
-		Apart: g.Apart, Diverged: g.Diverged, Permanent: g.Permanent, Bans: g.Bans, NextTry: g.NextTry, Uninspected: g.Uninspected,
-		Interference: g.Interference, AwaitHooks: g.AwaitHooks, Database: g.Database.public(),
-		Resources: Each(g.Resources, resource), Elsewhere: Each(g.Elsewhere, resource),
-		Failures: Each(g.Failures, func(f Failure) Failure {
-			return Failure{Resource: f.Resource, Node: f.Node, Count: f.Count, Limit: f.Limit, Fatal: f.Fatal, Action: f.Action,
-				Reason: Hidden(f.Reason), Timestamp: f.Timestamp, Index: f.Index, Until: f.Until}
-		}),
-		HookFailures: Each(g.HookFailures, func(f HookFailure) HookFailure {
-			return HookFailure{Hook: f.Hook, Node: f.Node, Reason: Hidden(f.Reason), Timestamp: f.Timestamp}
-		}),
-		Why: Each(g.Why, func(r Reason) Reason {
-			return Reason{Node: r.Node, Code: r.Code, Text: strings.TrimSpace(r.Node+" "+string(r.Code)) + "; " + askANode}
-		}),
+		Name:         g.Name,
+		State:        g.State,
+		Owner:        g.Owner,
+		Grant:        g.Grant,
+		Wanted:       g.Wanted,
+		Requires:     g.Requires,
+		HasServices:  g.HasServices,
+		Needs:        g.Needs,
+		After:        g.After,
+		StoppedWith:  g.StoppedWith,
+		Moved:        g.Moved,
+		Home:         g.Home,
+		Maintenance:  g.Maintenance,
+		Unmanaged:    g.Unmanaged,
+		Pinned:       Hidden(g.Pinned),
+		Stranded:     Hidden(g.Stranded),
+		Apart:        g.Apart,
+		Diverged:     g.Diverged,
+		Permanent:    g.Permanent,
+		Bans:         g.Bans,
+		NextTry:      g.NextTry,
+		Uninspected:  g.Uninspected,
+		Interference: g.Interference,
+		AwaitHooks:   g.AwaitHooks,
+		Database:     g.Database.public(),
+		Resources:    Each(g.Resources, ResourceStatus.public),
+		Elsewhere:    Each(g.Elsewhere, ResourceStatus.public),
+		Failures:     Each(g.Failures, Failure.public),
+		HookFailures: Each(g.HookFailures, HookFailure.public),
+		Why:          Each(g.Why, publicReason),
 	}
+}
+
+func (r ResourceStatus) public() ResourceStatus {
+	return ResourceStatus{
+		Name:        r.Name,
+		Agent:       r.Agent,
+		Node:        r.Node,
+		State:       r.State,
+		Reason:      Hidden(r.Reason),
+		Unmonitored: r.Unmonitored,
+		Unchecked:   r.Unchecked,
+		Check:       r.Check,
+		Changing:    r.Changing,
+	}
+}
+
+func (f Failure) public() Failure {
+	return Failure{
+		Resource:  f.Resource,
+		Node:      f.Node,
+		Count:     f.Count,
+		Limit:     f.Limit,
+		Fatal:     f.Fatal,
+		Action:    f.Action,
+		Reason:    Hidden(f.Reason),
+		Timestamp: f.Timestamp,
+		Index:     f.Index,
+		Until:     f.Until,
+	}
+}
+
+func (f HookFailure) public() HookFailure {
+	return HookFailure{Hook: f.Hook, Node: f.Node, Reason: Hidden(f.Reason), Timestamp: f.Timestamp}
+}
+
+func publicReason(r Reason) Reason {
+	return Reason{Node: r.Node, Code: r.Code, Text: strings.TrimSpace(r.Node+" "+string(r.Code)) + "; " + askANode}
 }
 
 // public returns what a witness may see of a database. d may be nil.
@@ -82,13 +218,31 @@ func (d *DatabaseStatus) public() *DatabaseStatus {
 	if d == nil {
 		return nil
 	}
-	return &DatabaseStatus{Resource: d.Resource, Replication: d.Replication, Primary: d.Primary, Exposure: d.Exposure, SplitBrain: d.SplitBrain,
-		Servers: Each(d.Servers, func(s DatabaseServer) DatabaseServer {
-			return DatabaseServer{Node: s.Node, Role: s.Role, InSync: s.InSync, Connected: s.Connected, Lag: s.Lag,
-				Trouble: Hidden(s.Trouble), Remedy: Hidden(s.Remedy), Progress: Hidden(s.Progress), KeptAside: Each(s.KeptAside, Hidden)}
-		})}
+	return &DatabaseStatus{
+		Resource:    d.Resource,
+		Replication: d.Replication,
+		Primary:     d.Primary,
+		Exposure:    d.Exposure,
+		SplitBrain:  d.SplitBrain,
+		Servers:     Each(d.Servers, DatabaseServer.public),
+	}
 }
 
+func (s DatabaseServer) public() DatabaseServer {
+	return DatabaseServer{
+		Node:      s.Node,
+		Role:      s.Role,
+		InSync:    s.InSync,
+		Connected: s.Connected,
+		Lag:       s.Lag,
+		Trouble:   Hidden(s.Trouble),
+		Remedy:    Hidden(s.Remedy),
+		Progress:  Hidden(s.Progress),
+		KeptAside: Each(s.KeptAside, Hidden),
+	}
+}
+
+// Each returns a new slice with f applied to every element. It preserves nil.
 func Each[T any](all []T, f func(T) T) []T {
 	all = slices.Clone(all)
 	for i := range all {

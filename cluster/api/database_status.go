@@ -14,7 +14,7 @@ type DatabaseStatus struct {
 	Primary string `json:"primary,omitempty"`
 	// Exposure says what the loss of the primary's node would cost now.
 	Exposure Exposure `json:"exposure,omitempty"`
-	// SplitBrain means that the configuration accepts two primaries while the network is cut. One side's writes are then lost.
+	// SplitBrain means that the configuration accepts two primaries in a partition. One side's writes are then lost.
 	SplitBrain bool `json:"split_brain,omitempty"`
 	// Servers has one entry for each of the group's nodes, in their order.
 	Servers []DatabaseServer `json:"servers"`
@@ -23,6 +23,7 @@ type DatabaseStatus struct {
 // Exposure is what the loss of a primary's node would cost. It is empty while there is no primary.
 type Exposure string
 
+// The values of Exposure.
 const (
 	ExposureNone    Exposure = "none"    // a replica takes over, with every acknowledged write
 	ExposureLag     Exposure = "lag"     // a replica takes over, without the writes that it has not received
@@ -34,7 +35,7 @@ const (
 type DatabaseServer struct {
 	Node string           `json:"node"`
 	Role replication.Role `json:"role,omitempty"` // empty: unknown
-	// InSync means that the log counts on this replica, so that it can be promoted.
+	// InSync means that the log lists this replica as in sync, so that it can be promoted.
 	InSync bool `json:"in_sync,omitempty"`
 	// Connected means that the primary sees it as its replica. Lag is then the age of the oldest write
 	// that it has not applied, in milliseconds, rounded down to seconds.

@@ -12,6 +12,6 @@ type KeyFileState string
 // The states of a key file.
 const (
 	KeyFileUnusable KeyFileState = "unusable"
-	KeyFileOther    KeyFileState = "other"   // with it, the node would not be heard
+	KeyFileOther    KeyFileState = "other"   // with it, the other nodes would reject this node's packets
 	KeyFileChanged  KeyFileState = "changed" // it fits the keys in use
 )

@@ -11,7 +11,7 @@ type FailureReport struct {
 	Reason   string `json:"t"`
 }
 
-// Refusal answers a Forward that was not put into the log.
+// Refusal is the result of an order that was not carried out.
 type Refusal struct {
 	ID     string      `json:"id"`
 	Result OrderResult `json:"r"`

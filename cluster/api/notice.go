@@ -10,13 +10,14 @@ type Notice struct {
 	Peer      string      `json:"peer,omitempty"` // the node that Node has found late, silent, back or in a crash loop
 	Group     string      `json:"group,omitempty"`
 	Resource  string      `json:"resource,omitempty"`
-	Others    string      `json:"others,omitempty"` // further subjects of a summary, as GROUP or GROUP/RESOURCE with spaces between (Summarize)
-	Fence     FenceStage  `json:"fence,omitempty"`  // of a NoticeFencing from the log
-	Cause     string      `json:"cause,omitempty"`  // why Resource has failed, as its agent says
-	By        string      `json:"by,omitempty"`     // who ordered it
-	Digest    string      `json:"digest,omitempty"` // of the configuration that was ordered
-	Since     int64       `json:"since,omitempty"`  // start of the outage that has ended, in Unix milliseconds
-	Text      string      `json:"text"`             // a sentence
+	// Others lists the further subjects of a summary, as GROUP or GROUP/RESOURCE, separated by spaces (Summarize).
+	Others string     `json:"others,omitempty"`
+	Fence  FenceStage `json:"fence,omitempty"`  // of a NoticeFencing from the log
+	Cause  string     `json:"cause,omitempty"`  // why Resource has failed, as its agent says
+	By     string     `json:"by,omitempty"`     // who ordered it
+	Digest string     `json:"digest,omitempty"` // of the configuration that was ordered
+	Since  int64      `json:"since,omitempty"`  // start of the outage that has ended, in Unix milliseconds
+	Text   string     `json:"text"`             // a sentence
 	// Replayed means that the entry was already in the store when the daemon started.
 	Replayed bool `json:"-"`
 }
@@ -39,7 +40,7 @@ const (
 	NoticeOrder        NoticeKind = "order"
 	NoticeGrant        NoticeKind = "grant"         // Node owns Group
 	NoticeRelease      NoticeKind = "release"       // Node no longer owns Group
-	NoticeFoundRunning NoticeKind = "found-running" // Node leaves alone what it has found of Group
+	NoticeFoundRunning NoticeKind = "found-running" // Node has found Group running, and leaves it unmanaged
 	NoticeUnadopted    NoticeKind = "unadopted"     // Group was found running, and is stopped on all nodes but Node
 	NoticeRegained     NoticeKind = "regained"      // Group has stopped on the other side of a healed partition
 	NoticeTrim         NoticeKind = "trim"          // Node stops a part of Group for its new line
@@ -47,11 +48,11 @@ const (
 	NoticeIn           NoticeKind = "in"            // Node has joined
 	NoticeOut          NoticeKind = "out"           // Node has left
 	NoticeFailure      NoticeKind = "failure"       // a failure of Resource is counted
-	NoticeExpire       NoticeKind = "expire"        // failures are forgotten
+	NoticeExpire       NoticeKind = "expire"        // failures have expired
 	NoticeForget       NoticeKind = "forget"        // Group is no longer configured, and has stopped
 	NoticeNewest       NoticeKind = "newest"        // which node has the newest data of Resource
 	NoticeSynchronous  NoticeKind = "synchronous"   // the primary of Group on Node is alone, or has replicas in sync
-	NoticeDetach       NoticeKind = "detach"        // the database of Group is taken from a node that is away, for an election
+	NoticeDetach       NoticeKind = "detach"        // Group is taken from an offline node, to elect a new primary
 	NoticeArmed        NoticeKind = "armed"         // Node has a watchdog
 	NoticeThawed       NoticeKind = "thawed"        // Node knows that its maintenance has ended
 	NoticeActivate     NoticeKind = "activate"      // a configuration is in force
@@ -61,7 +62,7 @@ const (
 	NoticeOutage       NoticeKind = "outage"        // the whole cluster was down
 	NoticeBlocked      NoticeKind = "blocked"       // Resource cannot be stopped on Node
 	NoticeDropped      NoticeKind = "dropped"       // an order was lost when a partition healed
-	NoticeForked       NoticeKind = "forked"        // Node has gone on alone
+	NoticeForked       NoticeKind = "forked"        // Node has continued without its peer
 )
 
 // What a node observes of its resources.
@@ -76,7 +77,7 @@ const (
 	NoticeFound       NoticeKind = "found"     // it runs, and this daemon has not started it
 	NoticeContested   NoticeKind = "contested" // another machine answers for the address
 	NoticeLacks       NoticeKind = "lacks"     // a program, interface or device is missing, or back
-	NoticePinned      NoticeKind = "pinned"    // it has the only complete copy of the data, or no longer
+	NoticePinned      NoticeKind = "pinned"    // it has the only complete copy of the data, or no longer has
 	NoticeUnfit       NoticeKind = "unfit"     // its copy of the data is unusable, or no longer
 	NoticeHook        NoticeKind = "hook"      // a hook of Group has run, or too many wait
 	NoticeHookFailed  NoticeKind = "hook-failed"
@@ -97,12 +98,12 @@ const (
 // What a node observes of itself and the cluster.
 const (
 	NoticeContact       NoticeKind = "contact"     // it has contact with a coordinator
-	NoticeLapse         NoticeKind = "lapse"       // it has had none for too long
+	NoticeLapse         NoticeKind = "lapse"       // its lease has expired
 	NoticeCoordinator   NoticeKind = "coordinator" // it becomes the coordinator, or stops being it
 	NoticeWaiting       NoticeKind = "waiting"     // something keeps it from having a cluster
-	NoticeAlone         NoticeKind = "alone"       // it goes on without the other node
-	NoticeHeal          NoticeKind = "heal"        // it gives up its log after a partition, or returns to it
-	NoticeRejoin        NoticeKind = "rejoin"      // it gives up its store
+	NoticeAlone         NoticeKind = "alone"       // it continues without its peer
+	NoticeHeal          NoticeKind = "heal"        // it discards its log after a partition, or returns to it
+	NoticeRejoin        NoticeKind = "rejoin"      // it discards its store
 	NoticeFencing       NoticeKind = "fencing"     // also from the log, with Fence
 	NoticeWatchdog      NoticeKind = "watchdog"
 	NoticeCheck         NoticeKind = "check"
@@ -112,7 +113,7 @@ const (
 	NoticePaused        NoticeKind = "paused"  // the daemon was not scheduled
 	NoticeLeaving       NoticeKind = "leaving"
 	NoticeLeft          NoticeKind = "left"
-	NoticeFatal         NoticeKind = "fatal" // the core cannot go on
+	NoticeFatal         NoticeKind = "fatal" // the core cannot continue
 	NoticeEnded         NoticeKind = "ended" // the daemon has ended with an error
 )
 

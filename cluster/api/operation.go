@@ -3,6 +3,7 @@ package api
 // Action is what an operation does to a resource.
 type Action string
 
+// The actions of an agent.
 const (
 	// Probe asks whether the resource runs here. Neither answer is a failure.
 	Probe Action = "probe"
@@ -31,13 +32,13 @@ const (
 	// Contested is a start that found its address in use by another machine. It is retried
 	// until the previous owner must have released it.
 	Contested Outcome = "contested"
-	// Late is a start that could not begin in time for Before, or that a Shortage has cut short. It
+	// Late is a start that could not begin before the node lease expired, or that a Shortage has aborted. It
 	// is not a failure: the resource is stopped, and retried with a new permission.
 	Late Outcome = "late"
 	// NoResult is an operation that a Shortage has kept from running; a start has done nothing. It
 	// has neither failed nor succeeded. The core repeats it at once, so the driver pauses before it answers.
 	NoResult Outcome = "no-result"
-	// Unable means that this node lacks a program, interface or device that the resource
+	// Unable means that this node is missing a program, interface or device that the resource
 	// needs. Nothing was done. The check is repeated until it passes.
 	Unable Outcome = "unable"
 	// Blind is Stopped for a Foreign probe that cannot see what another manager has started. Such a

@@ -31,7 +31,7 @@ const (
 	OrderConfirm     Verb = "confirm"     // NODE: the operator has made sure that it is off
 	OrderForget      Verb = "forget"      // NODE: it is lost for good, and loses its vote
 	OrderReplace     Verb = "replace"     // NODE, from haven join: a new machine takes its name
-	OrderNewest      Verb = "newest"      // GROUP RESOURCE NODE, from DRBD's handler: from now on only this node's copy is written
+	OrderNewest      Verb = "newest"      // GROUP RESOURCE NODE, from DRBD's handler: only this copy is written now
 
 	OrderWhatIf Verb = "what-if" // NODE: predict the effect of a power cut there
 
@@ -65,7 +65,7 @@ type Order struct {
 	// Loses is what a forced move of a database loses. Only a coordinator sets it.
 	Loses string `json:"loses,omitempty"`
 	// For is how long a move lasts: then the group goes back to where it ran. 0: until clear.
-	// With a Resource the move is for a drill, which stops that resource: see undoDrill.
+	// With a Resource the move is for a drill, which stops that resource. The coordinator restarts it if necessary.
 	For time.Duration `json:"for,omitempty"`
 	// Ends is the entry of the timed move that this order ends. Only a coordinator sets it.
 	Ends uint64 `json:"ends,omitempty"`
@@ -119,24 +119,26 @@ type OrderResult struct {
 	// node's daemon stops.
 	NotPermanent bool `json:"not_permanent,omitempty"`
 	// Alone means that the order is stored on this node only (a two-node cluster whose peer
-	// is away).
+	// is offline).
 	Alone bool `json:"alone,omitempty"`
 	// Unchanged means that the order had nothing to change.
 	Unchanged bool `json:"unchanged,omitempty"`
 	// InForce means that a new configuration has come into force at once, and was not pending.
 	InForce bool `json:"in_force,omitempty"`
 	// Missing lists the lost voters that have yet to be confirmed, and Recovered means that the cluster
-	// goes on now, although its majority is lost.
+	// continues now, although its majority is lost.
 	Missing   []string `json:"missing,omitempty"`
 	Recovered bool     `json:"recovered,omitempty"`
 	// Changes lists the effects of a new configuration, or of the loss of a node.
 	Changes []Transition `json:"changes,omitempty"`
 }
 
-// WithOutcome returns the result with what has become of the order since.
+// WithOutcome returns a copy with the code and text of the order's final outcome.
 func (r OrderResult) WithOutcome(code Code, text string) OrderResult {
 	if text != r.Text {
-		r.Text, r.Bare, r.Caveat = text, false, ""
+		r.Text = text
+		r.Bare = false
+		r.Caveat = ""
 	}
 	r.Code = code
 	return r

@@ -1,4 +1,7 @@
 package api
 
-// Warn ends the text with a caveat.
-func (r *OrderResult) Warn(caveat string) { r.Text, r.Caveat = r.Text+caveat, r.Caveat+caveat }
+// Warn appends a warning to Text and Caveat.
+func (r *OrderResult) Warn(caveat string) {
+	r.Text += caveat
+	r.Caveat += caveat
+}

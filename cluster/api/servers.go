@@ -65,13 +65,13 @@ func addressOf(server string) string {
 
 // covers reports whether o applies to every server that x applies to.
 func (o ServerOrder) covers(x ServerOrder) bool {
-	return (o.Director == "" || o.Director == x.Director) && (o.Server == x.Server || o.Server == addressOf(x.Server))
+	return (o.Director == "" || o.Director == x.Director) && o.IsAbout(x.Server)
 }
 
 // meets reports whether both orders may apply to the same server.
 func (o ServerOrder) meets(x ServerOrder) bool {
-	return (o.Director == "" || x.Director == "" || o.Director == x.Director) &&
-		(o.Server == x.Server || o.Server == addressOf(x.Server) || x.Server == addressOf(o.Server))
+	sharesDirector := o.Director == "" || x.Director == "" || o.Director == x.Director
+	return sharesDirector && (o.IsAbout(x.Server) || x.IsAbout(o.Server))
 }
 
 // With returns the list with o added, and without the orders that o replaces.
@@ -84,7 +84,8 @@ func (l ServerOrders) With(o ServerOrder) ServerOrders {
 func (l ServerOrders) Tidy() ServerOrders {
 	var next ServerOrders
 	for _, o := range l {
-		if o.Want != OrderEnable || slices.ContainsFunc(next, func(old ServerOrder) bool { return old.Want != OrderEnable && old.meets(o) }) {
+		isOverridden := func(old ServerOrder) bool { return old.Want != OrderEnable && old.meets(o) }
+		if o.Want != OrderEnable || slices.ContainsFunc(next, isOverridden) {
 			next = append(next, o)
 		}
 	}
@@ -104,10 +105,12 @@ func (l ServerOrders) Changes(o ServerOrder) bool {
 	return o.Want != OrderEnable
 }
 
+// IsAbout reports whether the order names the server, or its address without a port.
 func (o ServerOrder) IsAbout(server string) bool {
 	return o.Server == server || o.Server == addressOf(server)
 }
 
+// UndoServer returns the command line that undoes an OrderDrain or OrderDisable.
 func UndoServer(o *Order) string {
 	if o.Director != "" {
 		return fmt.Sprintf("haven ipvs enable %s --director %s", o.Server, o.Director)

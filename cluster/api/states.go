@@ -9,9 +9,9 @@ const (
 	NodeStandby     NodeState = "standby"     // online, and runs nothing by order
 	NodeMaintenance NodeState = "maintenance" // online, and its groups are not touched
 	NodePending     NodeState = "pending"     // has not joined yet, and is not silent
-	NodeRestarting  NodeState = "restarting"  // its daemon restarts again and again
+	NodeRestarting  NodeState = "restarting"  // its daemon is in a crash loop
 	NodeLeaving     NodeState = "leaving"     // stops its groups before its daemon exits
-	NodeLeft        NodeState = "left"        // shut down in order
+	NodeLeft        NodeState = "left"        // shut down cleanly
 	NodeOffline     NodeState = "offline"     // silent
 	NodeFenced      NodeState = "fenced"      // fenced, or an operator confirmed that it is off
 )

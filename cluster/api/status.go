@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -31,7 +32,7 @@ type Status struct {
 	// Unheard lists the voters that this node does not hear, if that is the reason for Waiting.
 	Unheard []string `json:"unheard,omitempty"`
 	// Lost lists the voters that are not heard or have an empty store, if the others are no majority.
-	// When an operator has confirmed all of them, the cluster goes on.
+	// When an operator has confirmed all of them, the cluster recovers.
 	Lost []string `json:"lost,omitempty"`
 	// Recovered is when that last happened, in Unix milliseconds.
 	Recovered int64 `json:"recovered,omitempty"`
@@ -133,9 +134,9 @@ type NodeStatus struct {
 	DiskLow   string `json:"disk_low,omitempty"`
 	// Shortage is why it may be unable to run its agents.
 	Shortage Shortage `json:"shortage,omitzero"`
-	// Key is zero if it has one key, which its key file has too, or the node is away.
+	// Key is zero if it has one key, which its key file has too, or the node is offline.
 	Key KeyStatus `json:"key,omitzero"`
-	// File is zero if its file is the configuration in force, or the node is away.
+	// File is zero if its file is the configuration in force, or the node is offline.
 	File FileStatus `json:"file,omitzero"`
 	// NoAddress lists its addresses in [nodes] that its machine does not have, with commas between them.
 	NoAddress string `json:"no_address,omitempty"`
@@ -162,7 +163,7 @@ const (
 	FileEarlier   FileState = "earlier"   // an earlier configuration of the cluster
 	FileEdited    FileState = "edited"    // a configuration that the cluster does not know
 	FileMissing   FileState = "missing"   // there is no such file
-	FileBroken    FileState = "broken"    // it cannot be read, or has mistakes
+	FileBroken    FileState = "broken"    // it cannot be read, or has errors
 	FileUnwritten FileState = "unwritten" // it is to be replaced, and that has failed; it is retried
 )
 
@@ -259,7 +260,9 @@ func (g GroupStatus) ShouldRun() bool { return g.Wanted && g.StoppedWith == "" }
 
 // Movable reports whether a node other than the owner could run the group.
 func (g GroupStatus) Movable() bool {
-	return slices.ContainsFunc(g.Why, func(w Reason) bool { return w.Node != "" && w.Node != g.Owner && !w.Excludes() })
+	return slices.ContainsFunc(g.Why, func(r Reason) bool {
+		return r.Node != "" && r.Node != g.Owner && !r.Excludes()
+	})
 }
 
 // ResourceStatus is one resource on the owner, or where it was last seen.
@@ -278,7 +281,7 @@ type ResourceStatus struct {
 	// Check is empty if the resource has no check. It is failed while the resource's monitor fails,
 	// and unknown while it is not monitored.
 	Check CheckState `json:"check,omitempty"`
-	// Changing means that it is an address that a new line adds or takes away. The rest of the group serves without it.
+	// Changing means that it is an address that a new configuration adds or removes while the group keeps running.
 	Changing bool `json:"changing,omitempty"`
 }
 
@@ -291,10 +294,7 @@ type OrderOrigin struct {
 // OrderKey is the key of an order in Status.OrderedBy: the verb and the group, or the node if there
 // is no group.
 func OrderKey(v Verb, group, node string) string {
-	if group != "" {
-		node = group
-	}
-	return strings.TrimSpace(string(v) + " " + node)
+	return strings.TrimSpace(string(v) + " " + cmp.Or(group, node))
 }
 
 // Ban is an operator's order that keeps a group off a node.
@@ -320,7 +320,7 @@ type Failure struct {
 	Until int64 `json:"until,omitempty"`
 }
 
-// Excludes reports whether the failure keeps the group off its node until it is forgotten.
+// Excludes reports whether the failure keeps the group off its node until it expires or is cleaned up.
 func (f Failure) Excludes() bool {
 	return f.Fatal || f.Limit > 0 && f.Count >= f.Limit
 }

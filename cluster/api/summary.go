@@ -6,30 +6,33 @@ import (
 	"strings"
 )
 
-// summaryFrom is how many notices must say the same before they become one.
+// summaryFrom is the least number of similar notices that are merged.
 const summaryFrom = 17
 
-// Summarize replaces many notices that say the same of different groups or resources by one, in
-// the place of the first. That one names the rest in Others. Otherwise a thousand groups that move
+// Summarize merges many notices that differ only in their group or resource into the first one,
+// which names the rest in Others. Otherwise a thousand groups that move
 // would push the cause out of the log, the history and the queues of the alerts.
 func Summarize(notices []Notice) []Notice {
 	if len(notices) < summaryFrom {
 		return notices
 	}
-	gists, alike := make([]Notice, len(notices)), map[Notice][]string{}
+	gists := make([]Notice, len(notices))
+	alike := map[Notice][]string{} // the subjects of each template; nil once its summary is written
 	for i, n := range notices {
 		if n.Group != "" && n.Others == "" {
 			gists[i] = n.gist()
 			alike[gists[i]] = append(alike[gists[i]], n.subject())
 		}
 	}
+
 	var out []Notice
 	for i, n := range notices {
 		subjects, counted := alike[gists[i]]
 		if len(subjects) >= summaryFrom {
 			others := subjects[1:]
 			n.Others = strings.Join(others, " ")
-			n.Text += fmt.Sprintf(" (the same for %d more: %s … %s)", len(others), strings.Join(others[:3], ", "), others[len(others)-1])
+			n.Text += fmt.Sprintf(" (the same for %d more: %s … %s)",
+				len(others), strings.Join(others[:3], ", "), others[len(others)-1])
 			alike[gists[i]] = nil
 		} else if counted && subjects == nil {
 			continue
@@ -47,10 +50,12 @@ func (n Notice) subject() string {
 	return n.Group + "/" + n.Resource
 }
 
-// gist is what a notice says, without when and of what.
+// gist returns the notice without its time and subject.
 func (n Notice) gist() Notice {
 	n.Text = strings.ReplaceAll(strings.Replace(n.Text, n.subject(), "", 1), " "+n.Group, " ")
-	n.Timestamp, n.Group, n.Resource = 0, "", ""
+	n.Timestamp = 0
+	n.Group = ""
+	n.Resource = ""
 	return n
 }
 
@@ -61,7 +66,8 @@ func (n Notice) Groups() iter.Seq[string] {
 			return
 		}
 		for subject := range strings.FieldsSeq(n.Others) {
-			if group, _, _ := strings.Cut(subject, "/"); !yield(group) {
+			group, _, _ := strings.Cut(subject, "/")
+			if !yield(group) {
 				return
 			}
 		}

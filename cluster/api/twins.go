@@ -1,6 +1,6 @@
 package api
 
-// Hardware tells machines apart that have the same disk. An empty field is unknown.
+// Hardware distinguishes machines with the same disk contents, such as clones. An empty field is unknown.
 type Hardware struct {
 	UUID    string `json:"u,omitempty"` // of the mainboard or the virtual machine
 	Address string `json:"a,omitempty"` // MAC address on the first link

@@ -20,6 +20,7 @@ type VerbRules struct {
 // Scope is what an order has to name.
 type Scope int
 
+// The scopes. A verb without one names neither a group nor a node.
 const (
 	ScopeGroup Scope = iota + 1
 	ScopeNode
@@ -76,13 +77,14 @@ func (o Order) Undo() string {
 	return ""
 }
 
+// command returns a function that fills an order's group and node into a command line.
 func command(pattern string) func(*Order) string {
 	return func(o *Order) string {
 		return "haven " + strings.NewReplacer("{group}", o.Group, "{node}", o.Node).Replace(pattern)
 	}
 }
 
-// NeedsGroup reports whether the order is void without its group.
+// NeedsGroup reports whether the order is a no-op if its group does not exist.
 func (v VerbRules) NeedsGroup(o *Order) bool {
 	return v.Scope == ScopeGroup || v.Scope == ScopeAny && o.Group != ""
 }

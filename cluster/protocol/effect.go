@@ -96,7 +96,7 @@ type (
 	Members struct {
 		Nodes []config.Node
 		// Former has, by node, the addresses of the machines that it has replaced. One that comes back
-		// must get what is sent to its name, or it could not be told to end.
+		// must get what is sent to its name, or it could not be told to exit.
 		Former map[string][]string
 	}
 
@@ -129,7 +129,7 @@ type (
 	// Results and orders are kept.
 	DropInput struct{}
 
-	// Exit ends the daemon, after its goodbye or after giving up on one. Failed means a fatal
+	// Exit ends the daemon, after it has left the cluster or has given up trying. Failed means a fatal
 	// error, of which the other nodes were not informed.
 	Exit struct {
 		Reason string
@@ -139,48 +139,6 @@ type (
 		Removed bool
 	}
 )
-
-func (Send) effect() {}
-
-func (Store) effect() {}
-
-func (Operate) effect() {}
-
-func (Cancel) effect() {}
-
-func (NodeLease) effect() {}
-
-func (SetLifetime) effect() {}
-
-func (Fence) effect() {}
-
-func (Arm) effect() {}
-
-func (Feed) effect() {}
-
-func (Disarm) effect() {}
-
-func (Configured) effect() {}
-
-func (Timing) effect() {}
-
-func (Members) effect() {}
-
-func (Announce) effect() {}
-
-func (SampleCopies) effect() {}
-
-func (Reply) effect() {}
-
-func (Note) effect() {}
-
-func (Changed) effect() {}
-
-func (Wake) effect() {}
-
-func (DropInput) effect() {}
-
-func (Exit) effect() {}
 
 // Identity says which lineage a node's store belongs to.
 type Identity struct {
@@ -203,8 +161,6 @@ type Replicate struct {
 	// Gone means that this node no longer has that database in its configuration. Its server is left as it is.
 	Gone bool
 }
-
-func (Replicate) effect() {}
 
 // Lifetime is how long the kernel keeps a group's addresses.
 type Lifetime string
@@ -244,3 +200,26 @@ type Stored struct {
 	HardState []byte
 	Entries   []Entry
 }
+
+func (Send) effect()         {}
+func (Store) effect()        {}
+func (Operate) effect()      {}
+func (Cancel) effect()       {}
+func (NodeLease) effect()    {}
+func (SetLifetime) effect()  {}
+func (Fence) effect()        {}
+func (Arm) effect()          {}
+func (Feed) effect()         {}
+func (Disarm) effect()       {}
+func (Configured) effect()   {}
+func (Timing) effect()       {}
+func (Members) effect()      {}
+func (Announce) effect()     {}
+func (SampleCopies) effect() {}
+func (Reply) effect()        {}
+func (Note) effect()         {}
+func (Changed) effect()      {}
+func (Wake) effect()         {}
+func (DropInput) effect()    {}
+func (Exit) effect()         {}
+func (Replicate) effect()    {}

@@ -28,7 +28,7 @@ type (
 	}
 
 	// UnknownSender reports a packet with the cluster's key from a node that is not among the Members. It
-	// may be a recording.
+	// may be a replay.
 	UnknownSender struct{ Node string }
 
 	// Saved answers Store: everything in it is on stable storage.
@@ -44,7 +44,7 @@ type (
 	// ShortageChanged reports this node's shortage. The zero value ends it.
 	ShortageChanged api.Shortage
 
-	// Result is the end of an operation. A Cancelled operation gives one too.
+	// Result is the end of an operation, including a cancelled one.
 	Result struct {
 		ID      uint64
 		Action  api.Action
@@ -75,7 +75,7 @@ type (
 		Digest  string
 		Group   string
 		Missing string // what is missing, and what to do; empty: nothing
-		Taken   bool   // Lacks is one of Core.NewAddresses that another machine has, so every node lacks it
+		Taken   bool   // Missing is about a new address that another machine has, so it applies to every node
 	}
 
 	// Suspect means that a resource should be monitored now: its process ended, its address
@@ -126,7 +126,7 @@ type (
 		Reason  string
 	}
 
-	// Identified tells which machine this node runs on, as far as that is known. It comes once.
+	// Identified reports which machine this node runs on, as far as that is known. It comes once.
 	Identified struct{ Hardware api.Hardware }
 
 	// Pinged says whether this node reaches any of the ping hosts. It comes when
@@ -142,46 +142,12 @@ type (
 		Lifetime Lifetime
 	}
 
-	// Batch is events of resources that have arrived together; see Combine.
+	// Batch has events of resources that have arrived together; see Combine.
 	Batch []Event
 
-	// Leave asks the node to stop its groups, hand them over and say goodbye. Exit follows.
+	// Leave asks the node to stop its groups, hand them over and leave the cluster. Exit follows.
 	Leave struct{}
 )
-
-func (Tick) event() {}
-
-func (Received) event() {}
-
-func (FileRead) event() {}
-
-func (UnknownSender) event() {}
-
-func (Saved) event() {}
-
-func (DiskState) event() {}
-
-func (ShortageChanged) event() {}
-
-func (Result) event() {}
-
-func (Suspect) event() {}
-
-func (Checked) event() {}
-
-func (Inspected) event() {}
-
-func (Ordered) event() {}
-
-func (Reload) event() {}
-
-func (FileChecked) event() {}
-
-func (KeyChecked) event() {}
-
-func (AddressState) event() {}
-
-func (CopyReported) event() {}
 
 // DatabaseReported is the state of this node's server of a group's database. It is sent when that has changed,
 // and after each Replicate.
@@ -190,25 +156,7 @@ type DatabaseReported struct {
 	Report replication.Report
 }
 
-func (DatabaseReported) event() {}
-
-func (FenceResult) event() {}
-
-func (FenceHealth) event() {}
-
-func (WatchdogArmed) event() {}
-
-func (Identified) event() {}
-
-func (Pinged) event() {}
-
-func (LifetimeSet) event() {}
-
-func (Batch) event() {}
-
-func (Leave) event() {}
-
-// Combine joins the events of resources that follow one another into Several, in place. The core then
+// Combine joins consecutive events of resources into a Batch, in place. The core then
 // decides and reports once for all of them, so a busy loop does less work for each.
 func Combine(events []Event) []Event {
 	out := events[:0]
@@ -234,3 +182,30 @@ func ofResource(ev Event) bool {
 	}
 	return false
 }
+
+func (Tick) event()             {}
+func (Received) event()         {}
+func (FileRead) event()         {}
+func (UnknownSender) event()    {}
+func (Saved) event()            {}
+func (DiskState) event()        {}
+func (ShortageChanged) event()  {}
+func (Result) event()           {}
+func (Suspect) event()          {}
+func (Checked) event()          {}
+func (Inspected) event()        {}
+func (Ordered) event()          {}
+func (Reload) event()           {}
+func (FileChecked) event()      {}
+func (KeyChecked) event()       {}
+func (AddressState) event()     {}
+func (CopyReported) event()     {}
+func (DatabaseReported) event() {}
+func (FenceResult) event()      {}
+func (FenceHealth) event()      {}
+func (WatchdogArmed) event()    {}
+func (Identified) event()       {}
+func (Pinged) event()           {}
+func (LifetimeSet) event()      {}
+func (Batch) event()            {}
+func (Leave) event()            {}

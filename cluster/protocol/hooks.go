@@ -37,9 +37,9 @@ func (HookEnded) event() {}
 // Role is what the hooks of a group have done on this node.
 type Role struct {
 	Group string `json:"group"`
-	// LastHook is the last hook that has ended. It is empty while one runs, so that the next daemon tells the role again.
+	// LastHook is the last hook that has ended. It is empty while one runs, so that the next daemon runs it again.
 	LastHook config.Hook       `json:"told,omitempty"`
 	Started  bool              `json:"started,omitempty"` // start has begun, and stop has not ended since
 	Failures []api.HookFailure `json:"failures,omitempty"`
-	Regained uint64            `json:"regained,omitempty"` // GroupState.Regained at the last start
+	Regained uint64            `json:"regained,omitempty"` // state.Group.Regained at the last start
 }

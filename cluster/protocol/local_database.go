@@ -11,11 +11,11 @@ type DatabaseReport struct {
 	replication.Report
 	// PrimaryEnded means that the owner's primary has ended, or cannot start under this grant.
 	PrimaryEnded bool `json:"x,omitempty"`
-	// Former is the record in the lineage that the node has given up. It is set until the node is taken in.
+	// Former is the record in the lineage that the node has abandoned. It is set until the node has joined.
 	Former *state.Database `json:"f,omitempty"`
 }
 
-// NeedsElection returns Spent. r may be nil.
+// NeedsElection reports whether the database needs a new election before it can start again. r may be nil.
 func (r *DatabaseReport) NeedsElection() bool { return r != nil && r.PrimaryEnded }
 
 // FormerState returns Former. r may be nil.

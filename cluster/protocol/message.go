@@ -22,8 +22,8 @@ const MessageFormat = 1
 // ErrNewerFormat is returned by DecodeMessage for a message of a newer Haven.
 var ErrNewerFormat = errors.New("message has a newer format than this program knows")
 
-// Message goes from one core to another. Exactly one of the pointers, or Raft or Brief, is set. From,
-// Boot, Start and Count identify the sender and the sequence, so late messages can be
+// Message goes from one core to another. Exactly one of the pointers, or Raft or PublicState, is set.
+// From, Boot, Start and Count identify the sender and the sequence, so late messages can be
 // dropped where order matters.
 type Message struct {
 	Format  int    `json:"f"`
@@ -33,15 +33,16 @@ type Message struct {
 	Count   uint64 `json:"n"`     // rises with every message of this start
 	Lineage string `json:"l,omitempty"`
 	Parent  string `json:"p,omitempty"`
-	// ID is the sender's raft id or, between two logs, the one that it had last (replacement.go).
+	// ID is the sender's raft id or, between two logs, the one that it had last; see state.Predecessor.
 	ID uint64 `json:"id,omitempty"`
-	// ToBoot is the boot of the receiver that the sender hears; empty if it hears none (twins.go).
+	// ToBoot is the boot of the receiver that the sender hears; empty if it hears none. It reveals two machines
+	// with one name.
 	ToBoot string `json:"to,omitempty"`
 	// To is the name of the receiver if ToBoot is empty. A machine with another name may have its address.
 	To string `json:"for,omitempty"`
 	// Applied is how far the sender has applied the log of its lineage.
 	Applied api.Position `json:"a,omitzero"`
-	// Timing is the timing in use there, for a node whose log is behind (timing.go).
+	// Timing is the timing that the sender uses, for a node whose log is behind.
 	Timing state.Timing `json:"tm,omitzero"`
 
 	Raft      []byte        `json:"raft,omitempty"` // a marshalled raftpb.Message
@@ -59,13 +60,14 @@ type Message struct {
 	Introduction *Introduction `json:"intro,omitempty"`
 	Removal      *Removal      `json:"removal,omitempty"`
 
-	PublicState []byte    `json:"brief,omitempty"` // for a witness: a marshalled raftpb.Snapshot of the public part of the state
+	// PublicState is for a witness: a marshalled raftpb.Snapshot of the public part of the state.
+	PublicState []byte    `json:"brief,omitempty"`
 	Handover    *Handover `json:"handover,omitempty"`
 
 	Untrusted bool `json:"-"` // it has come through DecodeWitnessPacket
 }
 
-// Heartbeat is the coordinator's heartbeat, sent to every node each keepalive.
+// Heartbeat is sent by the coordinator to every node, once per keepalive.
 type Heartbeat struct {
 	Term     uint64        `json:"t"`
 	Sent     clock.Instant `json:"s"` // on the coordinator's clocks; comes back in the Answer
@@ -74,17 +76,17 @@ type Heartbeat struct {
 	RaftID   uint64        `json:"i"`           // the id this node has in the log
 	Announce []string      `json:"g,omitempty"` // groups the node should announce again
 	Sample   int64         `json:"c,omitempty"` // the newest request for the state of the copies; see SampleCopies
-	// Deaf means that the coordinator hears no majority. The beat asks for an answer but does
+	// Deaf means that the coordinator hears no majority. The heartbeat asks for an answer but does
 	// not delay an election.
 	Deaf bool `json:"d,omitempty"`
 	api.Lag
 }
 
-// Answer is a node's heartbeat: it answers a beat, or asks for an echo by itself.
+// Answer is a node's reply to a Heartbeat. A node also sends one on its own when it needs an Echo.
 type Answer struct {
 	Term      uint64        `json:"t"`
-	Heartbeat clock.Instant `json:"b"`          // Sent of the newest beat of this term, as received
-	Deaf      clock.Instant `json:"e,omitzero"` // the same for beats marked Deaf
+	Heartbeat clock.Instant `json:"b"`          // Sent of the newest heartbeat of this term, as received
+	Deaf      clock.Instant `json:"e,omitzero"` // the same for heartbeats marked Deaf
 	Sent      clock.Instant `json:"s"`          // on this node's clocks; comes back in the Echo
 	Applied   uint64        `json:"a"`          // newest log entry applied here
 	View      uint64        `json:"v"`          // newest View received
@@ -134,10 +136,10 @@ type Condition struct {
 	File           api.FileStatus `json:"fs,omitzero"`  // of its configuration file
 	NoAddress      string         `json:"na,omitempty"` // see AddressState
 	Key            api.KeyStatus  `json:"ky,omitzero"`
-	DuplicateNodes []string       `json:"t2,omitempty"` // nodes that it hears two machines of
-	Hardware       api.Hardware   `json:"hw,omitzero"`  // of this machine, until the log has taken it in
+	DuplicateNodes []string       `json:"t2,omitempty"` // names that it hears from two machines
+	Hardware       api.Hardware   `json:"hw,omitzero"`  // of this machine, until it has joined
 
-	// Rejoining means that this node has given up a lineage, and waits for the decision about
+	// Rejoining means that this node has abandoned a lineage, and waits for the decision about
 	// the groups it still runs.
 	Rejoining bool `json:"h,omitempty"`
 	// Overruled means that it has done so for a recovery, and has no claim to those groups.
@@ -150,8 +152,15 @@ type Condition struct {
 
 // Differs reports whether the conditions differ in a way that matters to placement or to the status.
 func (c *Condition) Differs(d *Condition) bool {
-	return c.Probed != d.Probed || c.Leaving != d.Leaving || c.Watchdog != d.Watchdog || c.NoPing != d.NoPing || c.Disk != d.Disk ||
-		c.Shortage != d.Shortage || !slices.Equal(c.DuplicateNodes, d.DuplicateNodes) || c.File != d.File || c.NoAddress != d.NoAddress || c.Key != d.Key || c.Timing != d.Timing
+	switch {
+	case c.Probed != d.Probed, c.Leaving != d.Leaving, c.Watchdog != d.Watchdog, c.Timing != d.Timing:
+		return true
+	case c.NoPing != d.NoPing, c.NoAddress != d.NoAddress, !slices.Equal(c.DuplicateNodes, d.DuplicateNodes):
+		return true
+	case c.Disk != d.Disk, c.Shortage != d.Shortage, c.File != d.File, c.Key != d.Key:
+		return true
+	}
+	return false
 }
 
 // Replaces reports whether m makes it unnecessary to send old, an earlier message between
@@ -200,12 +209,12 @@ type GroupReport struct {
 	// without a ping host, in milliseconds. They are set only while Rejoining.
 	Served   int64 `json:"v,omitempty"`
 	Unpinged int64 `json:"vp,omitempty"`
-	// OwnedAlone means that the node has owned the group while it went on alone. It is set only while Rejoining.
+	// OwnedAlone means that the node has owned the group while it ran without its peer. It is set only while Rejoining.
 	OwnedAlone bool `json:"oa,omitempty"`
-	// Trimmed means that the owner has stopped all that entry Index has taken from it (line.go).
+	// Trimmed means that the owner has stopped the resources that the state.TrimRecord in entry Index has released.
 	Trimmed bool `json:"t,omitempty"`
-	// Foreign means that the node leaves the group alone until it is adopted (adoption.go). It is
-	// GroupRunning if it is whole, and GroupStopping if it is not.
+	// Foreign means that the node leaves the group unmanaged until it is adopted; see state.Adoption. State is then
+	// GroupRunning if all of it runs, and GroupStopping if only a part does.
 	Foreign      bool               `json:"a,omitempty"`
 	Interference []api.Interference `json:"x,omitempty"`
 	// Soft means that an address has or would have a soft failure, such as no carrier.
@@ -261,26 +270,27 @@ type Hello struct {
 	Voters         int    `json:"n"`            // number of voters in the sender's log
 	Empty          bool   `json:"e"`            // nothing stored
 	Lead           bool   `json:"c"`            // an active coordinator
-	Led            bool   `json:"ld,omitempty"` // it has just given up a lineage in which it was coordinator
+	Led            bool   `json:"ld,omitempty"` // it has just abandoned a lineage in which it was coordinator
 	Alone          bool   `json:"o"`            // the only voter of its lineage
 	JoinedThisBoot bool   `json:"h,omitempty"`  // it has joined in this boot, so its groups may be running
 	Index          uint64 `json:"i"`            // with Term: the end of its log
 	Term           uint64 `json:"t,omitempty"`
-	PeerLost       bool   `json:"des,omitempty"` // a witness that has lost the only other voter (witness.go)
-	StoreDelay     int64  `json:"d99,omitempty"` // 99th percentile of a store commit, nanoseconds
-	Meet           string `json:"m,omitempty"`   // the other lineage that has been met
-	MeetStart      string `json:"ms,omitempty"`  // the daemon start of the node that was met
-	LedFor         int64  `json:"led,omitempty"` // frozen at the meeting: nanoseconds as coordinator since the fork
-	Rank           int    `json:"rank"`
-	Superseded     string `json:"p,omitempty"`      // the receiver's lineage, if it was given up for the sender's
+	PeerLost       bool   `json:"des,omitempty"`    // a witness that has lost the only other voter
+	StoreDelay     int64  `json:"d99,omitempty"`    // 99th percentile of a store commit, nanoseconds
+	Meet           string `json:"m,omitempty"`      // the other lineage that has been met
+	MeetStart      string `json:"ms,omitempty"`     // the daemon start of the node that was met
+	LedFor         int64  `json:"led,omitempty"`    // nanoseconds as coordinator from the fork until the meeting
+	Rank           int    `json:"rank"`             // the sender's config.Cluster.Rank
+	Superseded     string `json:"p,omitempty"`      // the receiver's lineage, if it was abandoned for the sender's
 	Origin         string `json:"origin,omitempty"` // first ancestor of the sender's lineage
 	Forks          int    `json:"forks,omitempty"`  // how often it has been forked since
 	Descendant     bool   `json:"desc,omitempty"`   // the sender's lineage descends from the receiver's
 
-	Recovered int64 `json:"rec,omitempty"` // see state.Recovered
+	Recovered int64 `json:"rec,omitempty"` // see state.State.Recovered
 }
 
-func (h *Hello) End() api.Position { return api.Position{h.Term, h.Index} }
+// End returns the position of the last entry in the sender's log.
+func (h *Hello) End() api.Position { return api.Position{Term: h.Term, Index: h.Index} }
 
 // Form asks a voter with an empty store to join in founding a cluster.
 type Form struct {
@@ -313,7 +323,7 @@ type Removal struct {
 	// Below is set instead of Index if the node has a new machine. The Removal is for raft ids below it.
 	Below uint64 `json:"b,omitempty"`
 
-	Recovered int64 `json:"r,omitempty"` // see state.Recovered
+	Recovered int64 `json:"r,omitempty"` // see state.State.Recovered
 }
 
 // LeaveMessage is the last message of a daemon that has left, or of a coordinator that hands over.
@@ -355,7 +365,7 @@ const (
 )
 
 // DecodeWitnessPacket is DecodePacket for a sender that may be hostile. It refuses long lists: three
-// bytes of JSON can become hundreds in memory. The core takes its messages only in the name of a witness.
+// bytes of JSON can become hundreds in memory. The core accepts these messages only if From is a witness.
 func DecodeWitnessPacket(b []byte) ([]Message, error) {
 	if bytes.Count(b, []byte("\n")) >= maxWitnessMessages || bytes.Count(b, []byte(",")) >= maxWitnessValues {
 		return nil, errors.New("decode message: it has more values than a witness sends")
@@ -382,15 +392,28 @@ func DecodeMessage(b []byte) (Message, error) {
 	return m, nil
 }
 
-//nolint:gocyclo // one comparison for each field
+// SameReport reports whether all fields of two reports are equal. It avoids reflection where it can, because it
+// runs for every report.
 func SameReport(x, y *GroupReport) bool {
-	return x.Group == y.Group && x.State == y.State && x.Index == y.Index && x.Since == y.Since && x.Served == y.Served &&
-		x.Unpinged == y.Unpinged && x.Soft == y.Soft && x.Missing == y.Missing && x.Inspection == y.Inspection &&
-		x.InspectedDigest == y.InspectedDigest && x.CopyState == y.CopyState && x.Permanent == y.Permanent && x.Trimmed == y.Trimmed &&
-		x.AwaitHooks == y.AwaitHooks && x.Foreign == y.Foreign && slices.Equal(x.HookFailures, y.HookFailures) &&
-		slices.Equal(x.Interference, y.Interference) && x.OwnedAlone == y.OwnedAlone && x.Taken == y.Taken && x.Sampled == y.Sampled &&
-		slices.Equal(x.Resources, y.Resources) && slices.Equal(x.Copies, y.Copies) && slices.Equal(x.Failures, y.Failures) &&
-		(x.Database == y.Database || reflect.DeepEqual(x.Database, y.Database))
+	switch {
+	case x.Group != y.Group, x.State != y.State, x.Index != y.Index, x.Since != y.Since:
+		return false
+	case x.Served != y.Served, x.Unpinged != y.Unpinged, x.OwnedAlone != y.OwnedAlone:
+		return false
+	case x.Trimmed != y.Trimmed, x.Foreign != y.Foreign, x.Soft != y.Soft, x.Permanent != y.Permanent:
+		return false
+	case x.Missing != y.Missing, x.Inspection != y.Inspection, x.InspectedDigest != y.InspectedDigest, x.Taken != y.Taken:
+		return false
+	case x.CopyState != y.CopyState, x.Sampled != y.Sampled, !slices.Equal(x.Copies, y.Copies):
+		return false
+	case x.AwaitHooks != y.AwaitHooks, !slices.Equal(x.HookFailures, y.HookFailures):
+		return false
+	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures):
+		return false
+	case !slices.Equal(x.Interference, y.Interference):
+		return false
+	}
+	return x.Database == y.Database || reflect.DeepEqual(x.Database, y.Database)
 }
 
 // CannotCheck begins the reason of a started resource whose status cannot be checked.

@@ -14,7 +14,7 @@ type Options struct {
 	Digest string         // of the file as read
 	Source string         // the text of that file; empty for heartbeat's files
 	Stored Stored         // what the store holds
-	// AwaitHardware means that an Identified event will follow. The node is not taken in before it.
+	// AwaitHardware means that an Identified event will follow. The node does not join before it.
 	AwaitHardware bool
 	// NodeLease is the last NodeLease effect of the previous daemon in this boot, or zero.
 	NodeLease clock.Instant

@@ -25,10 +25,10 @@ func KeyMark(s Sealer) string {
 	return hex.EncodeToString(mark[:min(len(mark), 6)])
 }
 
-// Handover is a witness's log, for a node that has less. A witness is never elected, so this is how its
+// Handover is a witness's log, for a node whose log is behind. A witness is never elected, so this is how its
 // entries reach the next coordinator.
 type Handover struct {
-	Snapshot []byte       `json:"s,omitempty"` // sealed; only if the node lacks entries that the witness no longer has
+	Snapshot []byte       `json:"s,omitempty"` // sealed; only if the node needs entries that are compacted
 	After    api.Position `json:"a"`           // the entry before the first
 	Entries  SealedList   `json:"e,omitempty"`
 }

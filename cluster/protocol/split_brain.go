@@ -9,5 +9,6 @@ import (
 // Unstoppable reports whether a stop of the group has failed on the node, or the program for
 // it is missing.
 func (r *GroupReport) Unstoppable() bool {
-	return r.State == api.GroupBlocked || slices.ContainsFunc(r.Resources, func(res api.ResourceStatus) bool { return res.Unchecked })
+	unchecked := func(res api.ResourceStatus) bool { return res.Unchecked }
+	return r.State == api.GroupBlocked || slices.ContainsFunc(r.Resources, unchecked)
 }

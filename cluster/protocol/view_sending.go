@@ -2,14 +2,18 @@ package protocol
 
 import "haven/cluster/api"
 
-// MergeGroups returns the groups of a view that builds on last. ok is false if the two do not fit.
+// MergeGroups applies an incremental view to the groups of last. ok is false if the two do not fit.
 func (v *View) MergeGroups(last *api.Status) (groups []api.GroupStatus, ok bool) {
-	if last == nil || len(v.At) != len(v.Groups) || v.Total < 0 || v.Total > len(last.Groups)+len(v.Groups) {
+	if last == nil || len(v.At) != len(v.Groups) {
+		return nil, false
+	}
+	if v.Total < 0 || v.Total > len(last.Groups)+len(v.Groups) {
 		return nil, false
 	}
 	if len(v.At) == 0 && v.Total == len(last.Groups) {
 		return last.Groups, true
 	}
+
 	groups = make([]api.GroupStatus, v.Total)
 	copy(groups, last.Groups)
 	for i, at := range v.At {

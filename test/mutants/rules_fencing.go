@@ -35,11 +35,10 @@ var fencingMutants = []mutant{
 	{
 		rule:   "a result counts for the boot that was meant (5)",
 		script: "attack-05-result-for-an-earlier-boot", file: "internal/state/fencing_state.go",
-		old: "\tif !ns.MayBeRunning(r.Boot) || r.Prev != 0 && (ns.Fencing == nil || ns.Fencing.Index != r.Prev) {",
-		new: "\tif ns == nil || !r.Off && ns.Fencing == nil {",
+		old: "stale := !ns.MayBeRunning(r.Boot) || r.Prev != 0 && FenceIndex(ns) != r.Prev",
+		new: "stale := ns == nil || !r.Off && ns.Fencing == nil",
 		also: []edit{
-			{"internal/state/fencing_state.go", "\tns.Fencing, ns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = nil, 0, 0, 0, OldStopTime{}\n}",
-				"\tns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = 0, 0, 0, OldStopTime{}\n}"},
+			{"internal/state/fencing_state.go", "\tns.endBoot()\n}", "\tjob := ns.Fencing\n\tns.endBoot()\n\tns.Fencing = job\n}"},
 		},
 	},
 	{

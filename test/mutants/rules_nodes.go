@@ -119,7 +119,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a new machine does not inherit a grant",
 		script: "attack-replaced-with-the-newest-data", file: "internal/state/replacement.go",
-		old: "g.Owner, g.Index = \"\", index",
+		old: "\t\tg.Owner = \"\"\n\t\tg.Index = index\n",
 		new: "",
 	},
 	{

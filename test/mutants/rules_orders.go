@@ -185,8 +185,8 @@ var ordersMutants = []mutant{
 	{
 		rule:   "... and after an address was added to a group that has just moved",
 		script: "story-address-taken-and-added", file: "internal/state/line.go",
-		old: "api.NamesOf(g.Change().Stops), true, false",
-		new: "api.NamesOf(g.Change().Stops), true, g.HandedOver",
+		old: "\tg.HandedOver = false\n",
+		new: "",
 	},
 	{
 		rule:   "what a node had for an earlier definition says nothing of this one",

@@ -6,31 +6,32 @@ import (
 	"haven/cluster/api"
 )
 
-// A group that has never had an owner may run already, because another manager has started it. If it runs
-// whole on exactly one node, that node gets the grant, and nothing is stopped: the group is adopted.
+// A group that has never had an owner may already be running, because another cluster manager has started it. If all
+// of it runs on exactly one node, that node gets the grant, and nothing is stopped: the group is adopted.
 //
-// Until the log has decided that, a node leaves alone what it finds, as if the group were unmanaged. No lease,
-// lifetime or watchdog would end it there. So the silence of such a node proves nothing, as in maintenance.
+// Until the log has decided that, a node treats what it finds as unmanaged. No lease, address lifetime or watchdog
+// would stop it there. So the silence of such a node proves nothing, as in maintenance.
 
 // Adoption is the state of a group that may still be adopted.
 type Adoption struct {
 	Open  bool     `json:"open,omitempty"`  // it has never had an owner, and its adoption was not refused
-	Found []string `json:"found,omitempty"` // the nodes that have reported a part of it, and leave that alone
+	Found []string `json:"found,omitempty"` // the nodes that have found a part of it running, and leave it unmanaged
 	Only  string   `json:"only,omitempty"`  // if set, the other nodes stop their parts
 }
 
-// OpenTo reports whether the node is to leave alone what it finds.
+// OpenTo reports whether the node may still adopt the group, and so must not stop what it finds running.
 func (a *Adoption) OpenTo(node string) bool { return a.Open && (a.Only == "" || a.Only == node) }
 
+// FoundOn reports whether the node has found a part of the group running.
 func (a *Adoption) FoundOn(node string) bool { return slices.Contains(a.Found, node) }
 
-// forget is for a node that has been off.
+// forget discards what a node has found, because the node has been off since.
 func (a *Adoption) forget(node string) {
 	a.Found = slices.DeleteFunc(a.Found, func(n string) bool { return n == node })
 }
 
-// closeAdoption puts the group under the ordinary rules on all nodes but only, which may be "". The silence of a
-// node that has left it alone counts again when that node knows of this entry.
+// closeAdoption puts the group under the normal rules on all nodes except only, which may be "". The silence of a
+// node that has left the group unmanaged counts again once that node has applied this entry.
 func (s *State) closeAdoption(index uint64, g *Group, only string) {
 	was := g.Adoption
 	g.Adoption = Adoption{Open: only != "", Only: only}
@@ -54,11 +55,12 @@ func (s *State) closeForFormerHolders(index uint64) {
 	}
 }
 
-// HasOnlyUnadopted reports whether a node owns nothing, and leaves a group alone. It is not fenced for its silence:
-// its daemon may have been stopped, with the other manager still in charge.
+// HasOnlyUnadopted reports whether a node has found a group running, and owns none. Such a node is not fenced for
+// its silence: its daemon may have been stopped, with the other cluster manager still in charge.
 func (s *State) HasOnlyUnadopted(node string) bool {
-	return slices.ContainsFunc(s.OrderedGroups(), func(g *Group) bool { return g.Adoption.FoundOn(node) }) &&
-		!slices.ContainsFunc(s.OrderedGroups(), func(g *Group) bool { return g.MayRunOn(node) })
+	found := func(g *Group) bool { return g.Adoption.FoundOn(node) }
+	granted := func(g *Group) bool { return g.MayRunOn(node) }
+	return slices.ContainsFunc(s.OrderedGroups(), found) && !slices.ContainsFunc(s.OrderedGroups(), granted)
 }
 
 // FoundRunningRecord says that Node has found a part of Group running, and leaves it unmanaged.
@@ -78,7 +80,7 @@ func (r *FoundRunningRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// RefuseAdoptionRecord has all nodes but Node stop what they have found of Group.
+// RefuseAdoptionRecord makes all nodes except Node stop the parts of Group that they have found running.
 type RefuseAdoptionRecord struct {
 	Group           string   `json:"g,omitempty"`
 	Node            string   `json:"n,omitempty"`  // may be empty

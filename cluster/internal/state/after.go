@@ -9,17 +9,18 @@ import (
 
 // A group that runs after another one is its dependent; the other one is its prerequisite. Three rules order them:
 //
-//   - A dependent is granted, and starts a resource, only while its prerequisites are reported running (awaitedBy).
-//   - A prerequisite is stopped on purpose only when its dependents are known to have stopped (stopsDependents).
+//   - A dependent is granted, and starts a resource, only while its prerequisites are reported running.
+//   - A planned stop of a prerequisite waits until its dependents are known to have stopped.
 //   - When a prerequisite is known to be down, the log interrupts its dependents. They are released, and granted again
 //     by the first rule. The recovery of the prerequisite does not wait for that.
 //
-// Between "reported running" and "known to be down" lies doubt, as after an election. It starts nothing and stops nothing.
+// A prerequisite whose state is unknown, as after an election, causes neither a start nor a stop. The coordinator
+// enforces these rules.
 
 // Prerequisites returns the groups that g names in after.
 func (s *State) Prerequisites(g *Group) (all []*Group) {
 	for _, name := range g.Spec.After {
-		if first := s.Groups[name]; first != nil { // a removed group may name one that is forgotten
+		if first := s.Groups[name]; first != nil { // a removed group may name one that is already deleted
 			all = append(all, first)
 		}
 	}
@@ -29,7 +30,7 @@ func (s *State) Prerequisites(g *Group) (all []*Group) {
 // Dependents returns the groups that name g in after. Callers must not modify the slice.
 func (s *State) Dependents(g *Group) []*Group { return s.index().dependents[g.Spec.Name] }
 
-// StoppedWith returns a group that is stopped by order, and that g runs after; or "".
+// StoppedWith returns a direct or indirect prerequisite of g that an operator has stopped, or "".
 func (s *State) StoppedWith(g *Group) string {
 	for _, first := range config.Reachable(s.Prerequisites, g) {
 		if !first.Wanted && !first.Removed {
@@ -39,13 +40,14 @@ func (s *State) StoppedWith(g *Group) string {
 	return ""
 }
 
-// Interruptible reports whether a dependent has yet to be interrupted. One in maintenance is left alone, also afterwards,
-// if its prerequisite runs again by then.
+// Interruptible reports whether a dependent has yet to be interrupted. A frozen one is not interrupted, not even
+// after its maintenance if the prerequisite runs again by then.
 func (s *State) Interruptible(g *Group) bool {
 	return g.Owner != "" && g.Interrupted == "" && !s.Frozen(g)
 }
 
-// interrupt has a dependent stopped, even if its prerequisite runs again before that. cause is a sentence about the prerequisite.
+// interrupt marks a dependent to be stopped, even if its prerequisite recovers before that. cause is a sentence
+// about the prerequisite.
 func (s *State) interrupt(g, first *Group, cause string) {
 	if s.Interruptible(g) {
 		g.Interrupted = fmt.Sprintf("it runs after %s, and %s", first.Spec.Name, cause)
@@ -58,8 +60,8 @@ func (s *State) interruptDependents(first *Group, cause string) {
 	}
 }
 
-// interruptAfterHeal is for a group that a node keeps when two lineages meet. Each side has run its dependents after
-// its own copy of the prerequisite. So a dependent starts again if it is kept on one side, and the prerequisite on the other.
+// interruptAfterHeal handles a group that a node keeps when a partition heals. Each side has run its dependents
+// after its own instance of the prerequisite. So a dependent restarts if the two are kept on different sides.
 func (s *State) interruptAfterHeal(kept *Group) {
 	const cause = "that is kept on the other side of the partition"
 	for _, g := range s.Dependents(kept) {
@@ -74,7 +76,7 @@ func (s *State) interruptAfterHeal(kept *Group) {
 	}
 }
 
-// InterruptRecord has the dependents of Group stopped. It adds nothing to the history: their releases do.
+// InterruptRecord marks the dependents of Group to be stopped. Only their releases appear in the history.
 type InterruptRecord struct {
 	Group  string `json:"g,omitempty"`
 	Reason string `json:"y,omitempty"` // what has happened to Group

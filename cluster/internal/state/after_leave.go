@@ -2,17 +2,19 @@ package state
 
 import "time"
 
-// DependentsStopTime returns how long the dependents of a group may take to stop: by the timeouts of the slowest chain, with
-// extra for each group of it. known has the results so far.
-func (s *State) DependentsStopTime(g *Group, extra time.Duration, known map[*Group]time.Duration) time.Duration {
-	longest, ok := known[g]
-	if !ok {
-		known[g] = 0
-		for _, d := range s.Dependents(g) {
-			longest = max(longest, s.DependentsStopTime(d, extra, known)+d.Spec.StopBudget()+handOverTime(&d.Spec.Hooks)+extra)
-		}
-		known[g] = longest
+// DependentsStopTime returns how long the dependents of a group may take to stop: the sum of the timeouts along the
+// slowest chain, plus extra for each group in it. It memoizes its results in cache, which must not be nil.
+func (s *State) DependentsStopTime(g *Group, extra time.Duration, cache map[*Group]time.Duration) time.Duration {
+	if longest, ok := cache[g]; ok {
+		return longest
 	}
+	cache[g] = 0 // ends the recursion in a cycle
+	var longest time.Duration
+	for _, d := range s.Dependents(g) {
+		own := d.Spec.StopBudget() + handOverTime(&d.Spec.Hooks) + extra
+		longest = max(longest, s.DependentsStopTime(d, extra, cache)+own)
+	}
+	cache[g] = longest
 	return longest
 }
 

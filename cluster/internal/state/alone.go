@@ -10,19 +10,22 @@ func (s *State) OnlyVoters(one, other string) bool {
 	})
 }
 
-// AssumeStale adjusts the state of a node that goes on alone after it was off, and so may have
-// missed its peer's decisions. Nodes that were out may run anything now. Groups that this node
-// owned have no owner. Groups of other nodes keep running, but may not start.
+// AssumeStale adjusts the state of a node that continues without its peer after it was off, and so may have
+// missed the peer's decisions. Nodes that had left may be running anything by now. Groups that this node
+// owned have no owner. Groups of other nodes keep running, but may not start a resource.
 func (s *State) AssumeStale(node, peer string) {
 	for name, ns := range s.Nodes {
-		ns.Joined = ns.Joined || ns.EverJoined && name != peer && name != node
+		if ns.EverJoined && name != peer && name != node {
+			ns.Joined = true
+		}
 	}
 	for _, g := range s.Groups {
 		g.markMayHaveDiverged(peer)
 		switch g.Owner {
 		case "":
 		case node:
-			g.Last, g.Owner = node, ""
+			g.Last = node
+			g.Owner = ""
 		default:
 			g.Unproven = true
 		}

@@ -8,20 +8,22 @@ import (
 
 // Two groups that are apart without a weight never run on one node, not even while one of them stops.
 // Placement only prefers such an arrangement: its plan may change at any moment, and a released group
-// runs on for a while. Three rules give the guarantee:
+// keeps running for a while. Three rules give the guarantee:
 //
-//   - The coordinator proposes a grant only when the other group is known to have stopped there (inTheWay).
-//   - A grant is void if the other group has got the node meanwhile (ownsApart).
-//   - A node starts nothing of a group while it has anything of the other (besideApart). A heal or a new
+//   - The coordinator proposes a grant only when the other group is known to have stopped there.
+//   - A grant is a no-op if the other group has been granted to the node meanwhile (ownsApart).
+//   - A node starts no resource of a group while a resource of the other is active there. A heal or a new
 //     configuration can make one node the owner of both, without a grant.
 
 // hardApart returns, for each group, the groups that must not share its node, whichever of the two says so.
 func hardApart(groups []config.Group) map[string][]string {
 	all := map[string][]string{}
 	for i := range groups {
+		name := groups[i].Name
 		for _, a := range groups[i].Apart {
-			if name := groups[i].Name; a.Weight == 0 && !slices.Contains(all[name], a.Group) {
-				all[name], all[a.Group] = append(all[name], a.Group), append(all[a.Group], name)
+			if a.Weight == 0 && !slices.Contains(all[name], a.Group) {
+				all[name] = append(all[name], a.Group)
+				all[a.Group] = append(all[a.Group], name)
 			}
 		}
 	}
@@ -33,5 +35,7 @@ func (s *State) ApartFrom(name string) []string { return s.index().hardApart[nam
 
 // ownsApart reports whether a node owns a group that must be apart from this one.
 func (s *State) ownsApart(name, node string) bool {
-	return slices.ContainsFunc(s.ApartFrom(name), func(other string) bool { return s.Groups[other] != nil && s.Groups[other].Owner == node })
+	return slices.ContainsFunc(s.ApartFrom(name), func(other string) bool {
+		return s.Groups[other] != nil && s.Groups[other].Owner == node
+	})
 }

@@ -7,7 +7,7 @@ import (
 	"haven/config"
 )
 
-// PendingConfig is a configuration that a majority of the present voters has stored.
+// PendingConfig is a configuration that a majority of the current voters has stored.
 // It comes into force when a majority of its own voters has stored it too.
 type PendingConfig struct {
 	Index  uint64         `json:"index"`
@@ -19,24 +19,31 @@ type PendingConfig struct {
 // digestsKept is how many earlier configurations are recognised in a node's file.
 const digestsKept = 256
 
-// RejectConfig returns the answer to a configuration that is not to be put in force, or nil.
-// The coordinator asks when it gets the order. Every node asks again when it applies the entry,
-// because another configuration may have got into the log in between.
+// RejectConfig returns the result of an OrderConfig that is refused or changes nothing, or nil if it is accepted.
+// The coordinator checks this when it gets the order. Every node checks again when it applies the entry,
+// because another configuration may have been committed in between.
 func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
 	const ways = "; haven configure diff shows what it would change. " +
 		"To put it in force all the same: haven configure reload --force; to discard it: haven configure restore"
 	switch {
 	case o.Digest == s.Digest && (s.Pending == nil || !o.Force):
 		// Whatever its base: all nodes may be given the same file, and reloaded at once.
-		return &api.OrderResult{Text: "nothing has changed: configuration " + s.Digest + " is in force already", Unchanged: true}
+		return &api.OrderResult{
+			Text:      "nothing has changed: configuration " + s.Digest + " is in force already",
+			Unchanged: true,
+		}
 	case o.Force && o.Base != s.Digest:
-		return Refuse(api.CodeAgain, "another configuration has come into force meanwhile (%s, not %s): review again what the file would change", s.Digest, o.Base)
+		return Refuse(api.CodeAgain,
+			"another configuration has come into force meanwhile (%s, not %s): review again what the file would change",
+			s.Digest, o.Base)
 	case o.Force, s.Pending != nil && s.Pending.Digest == o.Digest:
 		return nil
 	case slices.Contains(s.Digests, o.Digest):
-		return Refuse(api.CodeUnsafe, "the file is an earlier configuration (%s), and would undo what was changed since"+ways, o.Digest)
+		return Refuse(api.CodeUnsafe,
+			"the file is an earlier configuration (%s), and would undo what was changed since"+ways, o.Digest)
 	case o.Base != s.Digest:
-		return Refuse(api.CodeAgain, "the file is not an edit of the configuration in force (%s), and may undo a newer change"+ways, s.Digest)
+		return Refuse(api.CodeAgain,
+			"the file is not an edit of the configuration in force (%s), and may undo a newer change"+ways, s.Digest)
 	case s.Pending != nil:
 		return Refuse(api.CodeAgain, "the file would cancel configuration %s, which is pending"+ways, s.Pending.Digest)
 	}
@@ -53,15 +60,16 @@ func (s *State) offer(index uint64, o *api.Order) {
 	}
 }
 
-// cancelPending counts the nodes as removed that only the pending configuration has, if next lacks
-// them too. Their daemons may run already, and would otherwise wait for ever without an answer.
+// cancelPending records the removal of the nodes that are in the pending configuration, but neither in the current
+// one nor in next. Their daemons may already be running, and would otherwise wait forever without an answer.
 func (s *State) cancelPending(index uint64, next *config.Cluster) {
 	if s.Pending == nil {
 		return
 	}
 	for _, n := range s.Pending.Config.Nodes {
 		_, member := s.Config.Node(n.Name)
-		if _, wanted := next.Node(n.Name); !member && !wanted {
+		_, wanted := next.Node(n.Name)
+		if !member && !wanted {
 			s.rememberRemoval(n, index)
 		}
 	}
@@ -76,6 +84,7 @@ func (s *State) activate(index uint64) {
 		s.supersedeConfig(s.Digest)
 	}
 	s.Source = p.Source
+
 	for name, ns := range s.Nodes {
 		if old := s.Config.Watchdog.EffectiveStopTime(); ns.Joined && p.Config.Watchdog.EffectiveStopTime() < old {
 			ns.OldStopTime = OldStopTime{Length: max(old, ns.OldStopTime.Length), Index: index}
@@ -84,13 +93,18 @@ func (s *State) activate(index uint64) {
 			ns.SelfFenceIndex = index // until the node applies this, it may keep its groups and feed its watchdog
 		}
 	}
+
 	for _, old := range s.Config.Nodes {
 		if _, stays := p.Config.Node(old.Name); !stays {
-			s.ensureNode(old.Name).Retired, s.ensureNode(old.Name).Devices = &old, s.Config.Devices(old.Name)
+			ns := s.ensureNode(old.Name)
+			ns.Retired = &old
+			ns.Devices = s.Config.Devices(old.Name)
 		}
 	}
 	for _, n := range p.Config.Nodes {
-		s.ensureNode(n.Name).Retired, s.ensureNode(n.Name).Devices = nil, nil
+		ns := s.ensureNode(n.Name)
+		ns.Retired = nil
+		ns.Devices = nil
 	}
 	s.configure(index, &p.Config, p.Digest)
 }
@@ -98,21 +112,27 @@ func (s *State) activate(index uint64) {
 // supersedeConfig marks a configuration as outdated, so files that contain it may be replaced.
 func (s *State) supersedeConfig(digest string) {
 	s.Digests = append(s.Digests, digest)
-	s.Digests = s.Digests[max(0, len(s.Digests)-digestsKept):]
+	s.Digests = lastN(s.Digests, digestsKept)
 }
 
-// configure puts a configuration in force. An owner keeps the old line of its group
-// until it is granted the new one (line.go). A removed group is stopped and then
-// forgotten. Orders about removed real servers are dropped at once.
+// configure puts a configuration in force. An owner keeps the old resource line of its group until it is granted
+// the new one (AmendRecord). A removed group is stopped and then deleted. Orders about removed real servers are
+// dropped at once.
 func (s *State) configure(index uint64, c *config.Cluster, digest string) {
-	copies, databases := s.copies(), s.carryDatabases(index, c)
+	copies := s.copies()
+	databases := s.carryDatabases(index, c)
 	s.keepTiming(index, c)
-	s.Config, s.ConfigIndex, s.Digest = *c, index, digest
+
+	s.Config = *c
+	s.ConfigIndex = index
+	s.Digest = digest
 	s.forgetServers()
 	s.indexCache = nil
+
 	for _, g := range s.Groups {
 		if _, ok := s.Configured(g.Spec.Name); !ok {
-			g.Removed, g.Wanted = true, false
+			g.Removed = true
+			g.Wanted = false
 		}
 	}
 	for _, def := range c.Groups {
@@ -123,33 +143,43 @@ func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 			s.Groups[def.Name] = g
 			continue
 		}
-		if g.Removed {
-			g.Removed, g.Wanted = false, true
-		}
-		if !SameResources(g.Spec.Resources, def.Resources) {
-			g.keepOldResources(def.Resources)
-			g.keepNewest(def.Resources)
-			g.FencedNode = ""
-			if g.Owner != "" {
-				// Reverting a change before it took effect restarts nothing.
-				g.Changed, g.TrimmedForLine = len(g.Trimmed) > 0 || !SameResources(g.Granted, def.Resources), false
-			} else {
-				g.Index = index // invalidates the reports about the old resources
-			}
-		}
-		if g.Owner != "" && !slices.Equal(g.Spec.After, def.After) {
-			g.Interrupted = "" // if the cause still counts, it is found again
-		}
 		before := g.Spec.Resources
-		g.Spec = def
+		g.redefine(index, def)
 		g.inherit(copies)
 		g.deferWithAddress(before)
 	}
 	for name, d := range databases {
 		s.Groups[name].Database = d
 	}
-	s.indexCache, s.quorumCache, s.pairCache = nil, nil, nil
+
+	s.indexCache = nil
+	s.quorumCache = nil
+	s.pairCache = nil
 	s.closeForFormerHolders(index)
+}
+
+// redefine gives an existing group its definition from a new configuration.
+func (g *Group) redefine(index uint64, def config.Group) {
+	if g.Removed {
+		g.Removed = false
+		g.Wanted = true
+	}
+	if !SameResources(g.Spec.Resources, def.Resources) {
+		g.keepOldResources(def.Resources)
+		g.keepNewest(def.Resources)
+		g.FencedNode = ""
+		if g.Owner != "" {
+			// Reverting a change before it took effect restarts nothing.
+			g.Changed = len(g.Trimmed) > 0 || !SameResources(g.Granted, def.Resources)
+			g.TrimmedForLine = false
+		} else {
+			g.Index = index // invalidates the reports about the old resources
+		}
+	}
+	if g.Owner != "" && !slices.Equal(g.Spec.After, def.After) {
+		g.Interrupted = "" // if the cause still applies, the coordinator detects it again
+	}
+	g.Spec = def
 }
 
 // deferWithAddress keeps a resource from gaining WithAddress (harmless without the group's
@@ -170,18 +200,15 @@ func (g *Group) deferWithAddress(before []config.Resource) {
 
 // keepOldResources adds to Old the resources that the next definition drops.
 func (g *Group) keepOldResources(next []config.Resource) {
-	in := func(r config.Resource, list []config.Resource) bool {
-		return slices.ContainsFunc(list, func(x config.Resource) bool { return SameResource(x, r) })
-	}
 	for _, r := range g.Spec.Resources {
-		if !in(r, g.Old) {
+		if !containsSame(g.Old, r) {
 			g.Old = append(g.Old, r)
 		}
 	}
-	g.Old = slices.DeleteFunc(g.Old, func(r config.Resource) bool { return in(r, next) })
+	g.Old = slices.DeleteFunc(g.Old, func(r config.Resource) bool { return containsSame(next, r) })
 }
 
-// IsLosingVote reports whether a node is to lose its vote, and so leaves the lead to the others.
+// IsLosingVote reports whether a node is about to lose its vote, and so should not be the coordinator.
 func (s *State) IsLosingVote(node string) bool {
 	ns := s.Nodes[node]
 	return ns != nil && (ns.Retired != nil || s.HasBorrowedVote(node))

@@ -9,14 +9,14 @@ import (
 	"haven/config"
 )
 
-// A replicated database has the problem of newest_data.go, but its servers cannot tell by themselves
-// which copy is newer. So the log always says where the acknowledged writes are, and the servers follow
-// it (local_database.go). Only the coordinator changes that: by a promotion (promotion.go), and from the
-// primary's reports. Anything else that happens to the cluster can only make the log count on less.
+// As with replicated storage (NewestCopy), an outdated copy of a database must not take over. But its servers cannot
+// tell by themselves which copy is newer. So the log always says where the acknowledged writes are, and the servers
+// follow it. Only the coordinator adds to that: by a Promotion, and from the primary's reports. Any other event can
+// only reduce the set of copies that the log trusts.
 
 // Database is the log's record of a group's database. Its slices are never changed in place.
 type Database struct {
-	// Index is the newest entry that has changed it. A server's report counts only if it follows from that one.
+	// Index is the newest entry that has changed it. A server's report counts only if it is based on that entry.
 	Index uint64 `json:"index,omitempty"`
 	// Version orders the states that two lineages have of the same database.
 	Version  Version             `json:"version,omitzero"`
@@ -27,10 +27,10 @@ type Database struct {
 
 	Position replication.Position `json:"position,omitzero"` // of Primary at its promotion
 
-	Electing    bool `json:"electing,omitempty"`    // all servers are to detach, and tell their positions
-	Uncontested bool `json:"uncontested,omitempty"` // at the promotion, all other nodes were known to have stopped the group
+	Electing    bool `json:"electing,omitempty"`    // all servers must detach, and report their positions
+	Uncontested bool `json:"uncontested,omitempty"` // GrantRecord.Uncontested of the promotion
 	Failed      bool `json:"failed,omitempty"`      // the primary has failed since its promotion
-	// MayHaveDiverged lists the nodes that may have gone on in another lineage, which this log knows nothing of.
+	// MayHaveDiverged lists the nodes that may have written in another lineage, unknown to this log.
 	MayHaveDiverged []replication.Machine `json:"doubted,omitempty"`
 	// Diverged is a copy that was also written during a partition, until it is in sync again.
 	Diverged *api.DivergedCopy `json:"diverged,omitempty"`
@@ -66,7 +66,8 @@ func laterVersion(a, b Version) Version {
 	return a
 }
 
-// ShelvedDatabase is the record of a database that is in no group now. Removing a line does not bring an old copy up to date.
+// ShelvedDatabase is the record of a database that no group contains any more. It is kept because removing
+// a resource and adding it again does not bring an outdated copy up to date.
 type ShelvedDatabase struct {
 	Of config.Resource `json:"of"`
 	Database
@@ -77,6 +78,7 @@ func SameDatabase(a, b config.Resource) bool {
 	return a.Agent == b.Agent && a.DatabaseUnit() == b.DatabaseUnit()
 }
 
+// HasDatabase reports whether the group has a replicated database.
 func (g *Group) HasDatabase() bool {
 	_, ok := g.Spec.Database()
 	return ok
@@ -86,7 +88,7 @@ func (g *Group) HasDatabase() bool {
 // its servers running and writable: their packages have started them.
 func (g *Group) hasNewDatabase() bool { return g.HasDatabase() && g.Database.Primary.IsZero() }
 
-// Databases returns all records, in no order.
+// Databases returns the records of all databases, including shelved ones, in no particular order.
 func (s *State) Databases() (all []*Database) {
 	for _, g := range s.Groups {
 		if g.HasDatabase() {
@@ -99,10 +101,12 @@ func (s *State) Databases() (all []*Database) {
 	return all
 }
 
-// countOnPrimary makes the log count on no replica, until the primary reports one that has caught up.
+// countOnPrimary marks all replicas as out of sync, until the primary reports one that has caught up.
 func (d *Database) countOnPrimary(index uint64) {
-	if d.Index = index; !d.Alone() {
-		d.InSync, d.AloneSince = nil, 0
+	d.Index = index
+	if !d.Alone() {
+		d.InSync = nil
+		d.AloneSince = 0
 	}
 }
 
@@ -123,8 +127,9 @@ func (d *Database) lose(index uint64, node string) {
 	}
 }
 
-// carryDatabases is the part of configure that lets each record follow its database: into Shelved, back, or to another group.
-// A group whose database is a new one keeps its record too, for that may only be another name. It returns the records by group.
+// carryDatabases returns, by group, the database records for the next configuration. Each record follows its
+// database: into Shelved, back, or to another group. A group with a different database keeps its record too,
+// because the database may only have been renamed.
 func (s *State) carryDatabases(index uint64, next *config.Cluster) map[string]Database {
 	carried := map[string]Database{}
 	for _, g := range s.OrderedGroups() {
@@ -135,8 +140,9 @@ func (s *State) carryDatabases(index uint64, next *config.Cluster) map[string]Da
 		def, _ := next.Group(g.Spec.Name)
 		now, has := def.Database()
 		d := g.Database
-		if slices.ContainsFunc(d.InSync, func(n string) bool { return !slices.Contains(def.Nodes, n) }) || !SameDatabase(old, now) {
-			d.countOnPrimary(index) // nobody watches those servers any more
+		replicaRemoved := slices.ContainsFunc(d.InSync, func(n string) bool { return !slices.Contains(def.Nodes, n) })
+		if replicaRemoved || !SameDatabase(old, now) {
+			d.countOnPrimary(index) // those servers are no longer monitored
 		}
 		if old.Replication == config.Asynchronous && now.Replication != config.Asynchronous {
 			d.countOnPrimary(index) // its replicas were in sync without having every write
@@ -145,33 +151,51 @@ func (s *State) carryDatabases(index uint64, next *config.Cluster) map[string]Da
 			carried[def.Name] = d
 		}
 		if !SameDatabase(old, now) && (!d.Primary.IsZero() || d.MayHaveDiverged != nil) {
-			s.Shelved = append(s.Shelved, ShelvedDatabase{Of: config.Resource{Agent: old.Agent, Args: []string{old.DatabaseUnit()}}, Database: d})
+			of := config.Resource{Agent: old.Agent, Args: []string{old.DatabaseUnit()}}
+			s.Shelved = append(s.Shelved, ShelvedDatabase{Of: of, Database: d})
 		}
 		g.Database = Database{}
 	}
 	for i := range next.Groups {
-		res, has := next.Groups[i].Database()
-		if k := slices.IndexFunc(s.Shelved, func(x ShelvedDatabase) bool { return has && SameDatabase(x.Of, res) }); k >= 0 {
-			d := s.Shelved[k].Database
-			if now, ok := carried[next.Groups[i].Name]; ok && now.Identity == d.Identity && !d.Version.After(now.Version) {
-				d = now // the same servers have gone on under another name
-			}
-			d.Index, d.Electing = index, false
-			carried[next.Groups[i].Name], s.Shelved = d, slices.Delete(s.Shelved, k, k+1)
-		}
+		s.unshelveDatabase(index, &next.Groups[i], carried)
 	}
 	return carried
 }
 
+// unshelveDatabase moves the shelved record of a group's database, if there is one, to carried.
+func (s *State) unshelveDatabase(index uint64, def *config.Group, carried map[string]Database) {
+	res, has := def.Database()
+	if !has {
+		return
+	}
+	k := slices.IndexFunc(s.Shelved, func(x ShelvedDatabase) bool { return SameDatabase(x.Of, res) })
+	if k < 0 {
+		return
+	}
+
+	d := s.Shelved[k].Database
+	if now, ok := carried[def.Name]; ok && now.Identity == d.Identity && !d.Version.After(now.Version) {
+		d = now // the same servers have continued under another name
+	}
+	d.Index = index
+	d.Electing = false
+	carried[def.Name] = d
+	s.Shelved = slices.Delete(s.Shelved, k, k+1)
+}
+
 // markMayHaveDiverged records that a node may have changed the record, and written, in another lineage.
 func (g *Group) markMayHaveDiverged(node string) {
-	if d := &g.Database; g.HasDatabase() && slices.Contains(g.Spec.Nodes, node) && !slices.Contains(d.MayHaveDiverged, replication.On(node)) {
+	if !g.HasDatabase() || !slices.Contains(g.Spec.Nodes, node) {
+		return
+	}
+	d := &g.Database
+	if !slices.Contains(d.MayHaveDiverged, replication.On(node)) {
 		d.MayHaveDiverged = append(slices.Clip(d.MayHaveDiverged), replication.On(node))
 	}
 }
 
-// OutdateOtherLineages makes the records that are not in doubt newer than those of the node that is left
-// behind. That one may have one more change, which was never committed.
+// OutdateOtherLineages makes the database records newer than those of the node that a fork leaves behind, unless
+// some node may have diverged. That node may have one more change, which was never committed.
 func (s *State) OutdateOtherLineages() {
 	for _, d := range s.Databases() {
 		if len(d.MayHaveDiverged) == 0 {
@@ -180,46 +204,63 @@ func (s *State) OutdateOtherLineages() {
 	}
 }
 
-// meetDatabase takes in what a joining node knows from the lineage that it has given up. former is nil if it
-// has no such record. kept means that it goes on with the group. It returns a text for the history, or "".
+// meetDatabase merges the record that a joining node has from the lineage that it has abandoned. former is nil if it
+// has none. kept means that the node keeps the group. The result is a text for the history, or "".
 func (g *Group) meetDatabase(index uint64, node string, former *Database, kept bool) string {
 	d := &g.Database
 	doubted := slices.Contains(d.MayHaveDiverged, replication.On(node))
 	if former != nil || d.Primary.IsZero() || d.Primary.Is(node) {
-		d.MayHaveDiverged = slices.DeleteFunc(slices.Clone(d.MayHaveDiverged), func(m replication.Machine) bool { return m.Is(node) })
+		isNode := func(m replication.Machine) bool { return m.Is(node) }
+		d.MayHaveDiverged = slices.DeleteFunc(slices.Clone(d.MayHaveDiverged), isNode)
 	}
+	if former == nil {
+		if doubted && d.Primary.Is(node) {
+			d.countOnPrimary(index) // it may have continued without its replicas
+		}
+		return ""
+	}
+
+	noOtherPrimary := g.Owner == "" || !g.Wanted || former.Primary.Is(g.Owner)
 	switch {
-	case former == nil && doubted && d.Primary.Is(node):
-		d.countOnPrimary(index) // it may have gone on alone
-	case former == nil:
-	case kept, former.Version.After(d.Version) && (g.Owner == "" || !g.Wanted || former.Primary.Is(g.Owner)):
+	case kept, former.Version.After(d.Version) && noOtherPrimary:
 		// Positions cannot be compared across two histories, so only the primary counts.
-		*d = Database{Index: index, Version: laterVersion(d.Version, former.Version), Primary: former.Primary, Identity: former.Identity,
-			Set: replication.Set{WaitFor: former.WaitFor}, MayHaveDiverged: d.MayHaveDiverged}
+		*d = Database{
+			Index:           index,
+			Version:         laterVersion(d.Version, former.Version),
+			Primary:         former.Primary,
+			Identity:        former.Identity,
+			Set:             replication.Set{WaitFor: former.WaitFor},
+			MayHaveDiverged: d.MayHaveDiverged,
+		}
 	case former.Primary.Is(node) && slices.Contains(d.InSync, node):
 		d.countOnPrimary(index)
 	}
-	if former == nil || former.Diverged == nil {
+
+	if former.Diverged == nil {
 		return ""
 	}
 	d.Diverged = former.Diverged
-	return fmt.Sprintf("; both sides have written %s: the copy of %s is kept, which has served for %s since they parted; %s has served for %s",
+	return fmt.Sprintf("; both sides have written %s: the copy of %s is kept, "+
+		"which has served for %s since they parted; %s has served for %s",
 		g.Spec.Name, d.Primary, FormatMillis(d.Diverged.Kept), d.Diverged.Node, FormatMillis(d.Diverged.Served))
 }
 
-// meetDatabases is the part of a JoinRecord for databases. It adds to the notice.
+// meetDatabases applies a JoinRecord to all databases, and adds to its notice.
 func (s *State) meetDatabases(index uint64, r *JoinRecord, n *api.Notice) {
 	for _, g := range s.OrderedGroups() {
 		if !g.HasDatabase() || g.Removed {
 			continue
 		}
-		if text := g.meetDatabase(index, r.Node, r.Former[g.Spec.Name], g.Owner == r.Node && g.Index == index); text != "" {
-			n.Level, n.Text = api.LevelWarn, n.Text+text
+		kept := g.Owner == r.Node && g.Index == index
+		text := g.meetDatabase(index, r.Node, r.Former[g.Spec.Name], kept)
+		if text != "" {
+			n.Level = api.LevelWarn
+			n.Text = n.Text + text
 		}
 	}
 }
 
-// SynchronousRecord changes the synchronous replicas of the primary on Node. It is void if the database
+// SynchronousRecord changes the synchronous replicas of the primary on Node. It is a no-op if the database
 // has changed since the report, or the primary was released.
 type SynchronousRecord struct {
 	Group    string          `json:"g,omitempty"`
@@ -240,10 +281,14 @@ func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if g.Removed || g.Owner != r.Node || !d.Primary.Is(r.Node) || d.Index != r.Prev {
 		return api.Notice{}, false
 	}
+
 	if r.Set.Alone() && !d.Alone() {
 		d.AloneSince = at.timestamp
 	}
-	d.Index, d.Version, d.Set, d.Identity = at.index, d.Version.Next(), r.Set, r.Identity
+	d.Index = at.index
+	d.Version = d.Version.Next()
+	d.Set = r.Set
+	d.Identity = r.Identity
 	if d.Diverged != nil && slices.Contains(d.InSync, d.Diverged.Node) {
 		d.Diverged = nil
 	}

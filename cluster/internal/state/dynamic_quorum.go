@@ -8,17 +8,19 @@ import (
 )
 
 // Lost nodes lose their votes. A cluster of three or more can shrink to two voters, and the
-// rules for two nodes then apply to them (alone.go, fence_race.go).
+// rules for two nodes then apply to them.
 
 // QuorumConfig returns the configuration that decides about quorum: the one in force or, if only
 // two voters remain, a copy in which only they vote.
 func (s *State) QuorumConfig() *config.Cluster {
-	if s.quorumCache == nil {
-		s.quorumCache = &s.Config
-		if left := s.RemainingVoters(); len(left) == 2 && len(s.Voters) <= 2 && len(s.Config.Voters()) > 2 {
-			if p := s.Pair(left); p.Reason == "" {
-				s.quorumCache = p.config
-			}
+	if s.quorumCache != nil {
+		return s.quorumCache
+	}
+	s.quorumCache = &s.Config
+	remaining := s.RemainingVoters()
+	if len(remaining) == 2 && len(s.Voters) <= 2 && len(s.Config.Voters()) > 2 {
+		if p := s.Pair(remaining); p.Reason == "" {
+			s.quorumCache = p.config
 		}
 	}
 	return s.quorumCache
@@ -35,7 +37,7 @@ func (s *State) RemainingVoters() []string {
 // Pair is the configuration reduced to two voters.
 type Pair struct {
 	config *config.Cluster
-	Reason string // why neither may go on alone; empty if both may
+	Reason string // why neither may continue without the other; empty if both may
 }
 
 // Pair checks whether two nodes of a larger cluster may act as a two-node cluster. That

@@ -17,10 +17,11 @@ func (g *Group) DescribeBlock(b api.BlockingFailure) string {
 	return g.BlockReason(b, placement.ReasonBlocked, "").Text
 }
 
-// BlockReason is describe as a Reason, with more text at its end.
+// BlockReason is DescribeBlock as a Reason, with more appended to its text.
 func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, more string) api.Reason {
 	if b.Replaced {
-		return api.Reason{Node: b.Node, Code: code, Text: b.Node + " is another machine now, and the previous one may still run the group" + more}
+		text := b.Node + " is another machine now, and the previous one may still run the group"
+		return api.Reason{Node: b.Node, Code: code, Text: text + more}
 	}
 	counted := func(f api.Failure) bool { return f.Resource == b.Resource && f.Node == b.Node && f.Reason == b.Reason }
 	if slices.ContainsFunc(g.Failures, counted) { // a failed stop is not in Failures
@@ -35,10 +36,18 @@ func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, mo
 func (s *State) applyBlock(n api.Notice, g *Group, r *FailureRecord) api.Notice {
 	f := r.Failure
 	fence := g.EffectiveRequires() == config.RequiresFencing && len(s.DevicesOf(r.Node)) > 0
-	g.Blocks = append(g.Blocks, api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: fence, NeverRan: f.NeverRan, Boot: r.Boot})
+	g.Blocks = append(g.Blocks, api.BlockingFailure{
+		Node:     r.Node,
+		Resource: f.Resource,
+		Reason:   f.Reason,
+		Fence:    fence,
+		NeverRan: f.NeverRan,
+		Boot:     r.Boot,
+	})
 	n.Kind = api.NoticeBlocked
 	if fence && s.WhyNotFenced(g, r.Node) == "" {
-		n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; this calls for fencing %s", r.Group, f.Resource, r.Node, f.Reason, r.Node)
+		n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; this calls for fencing %s",
+			r.Group, f.Resource, r.Node, f.Reason, r.Node)
 		return n
 	}
 	n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; the group starts nowhere until `haven resource cleanup %s`",
@@ -57,14 +66,17 @@ func (g *Group) FailedOn(node string) *api.Failure {
 }
 
 // ClearFailures clears the failures of a resource on a node, and reports whether there were any. An
-// empty name matches all.
+// empty name matches all. Outside Apply, call it only on a copy of the group that has its own Failures.
 func (g *Group) ClearFailures(resource, node string) bool {
 	before := len(g.Failures)
 	g.Failures = slices.DeleteFunc(g.Failures, func(f api.Failure) bool {
-		return (resource == "" || f.Resource == resource) && (node == "" || f.Node == node)
+		return matches(resource, f.Resource) && matches(node, f.Node)
 	})
 	return len(g.Failures) != before
 }
+
+// matches reports whether name passes a filter. An empty filter matches every name.
+func matches(filter, name string) bool { return filter == "" || filter == name }
 
 // FailureRecord counts a reported failure once, and applies the resource's on_failure. A failed stop
 // blocks the group.
@@ -89,6 +101,7 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	// Only the node's current daemon can still report.
 	maps.DeleteFunc(g.Reported, func(k string, _ int64) bool { return strings.HasPrefix(k, r.Node+" ") })
 	g.Reported[key] = r.Failure.Number
+
 	f := r.Failure
 	if g.TimedMove != nil && g.TimedMove.Stopped == f.Resource {
 		g.noticed()
@@ -96,6 +109,7 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if r.Node == g.Owner { // it may run again before a coordinator gets to decide
 		s.interruptDependents(g, fmt.Sprintf("%s/%s has failed on %s", r.Group, f.Resource, r.Node))
 	}
+
 	n := api.Notice{Level: api.LevelError, Kind: api.NoticeFailure, Group: r.Group, Node: r.Node}
 	n.Resource = f.Resource
 	n.Cause = f.Reason
@@ -105,13 +119,29 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if f.Block {
 		return s.applyBlock(n, g, r), true
 	}
+
 	res, _ := g.Resource(f.Resource)
-	g.Database.Failed = g.Database.Failed || res.Replication != "" && g.Database.Primary.Is(r.Node)
+	if res.Replication != "" && g.Database.Primary.Is(r.Node) {
+		g.Database.Failed = true
+	}
+	count := g.countFailure(at, r, res)
+	n.Text = fmt.Sprintf("%s/%s: %s failed on %s (failure %d): %s",
+		r.Group, f.Resource, f.Action, r.Node, count, f.Reason)
+	if !f.Fatal {
+		n.Text += g.applyOnFailure(r, res)
+	}
+	return n, true
+}
+
+// countFailure adds a failure to Failures, and returns the new count of the resource on that node.
+func (g *Group) countFailure(at entryInfo, r *FailureRecord, res config.Resource) int {
+	f := r.Failure
 	i := slices.IndexFunc(g.Failures, func(x api.Failure) bool { return x.Resource == f.Resource && x.Node == r.Node })
 	if i < 0 {
 		g.Failures = append(g.Failures, api.Failure{Resource: f.Resource, Node: r.Node})
 		i = len(g.Failures) - 1
 	}
+
 	x := &g.Failures[i]
 	x.Count++
 	x.Limit = res.FailureLimit
@@ -119,25 +149,35 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		x.Limit = 1
 	}
 	x.Fatal = x.Fatal || f.Fatal
-	x.Action, x.Reason, x.Timestamp, x.Index = f.Action, f.Reason, at.timestamp, at.index
-	n.Text = fmt.Sprintf("%s/%s: %s failed on %s (failure %d): %s", r.Group, f.Resource, f.Action, r.Node, x.Count, f.Reason)
-	if !f.Fatal {
-		switch res.OnFailure {
-		case config.FailStop:
-			g.Halted = fmt.Sprintf("%s failed on %s (%s) and on_failure is \"stop\"", f.Resource, r.Node, f.Reason)
-			n.Text += fmt.Sprintf("; on_failure = \"stop\": it stays stopped until `haven resource start %s`", r.Group)
-		case config.FailBlock:
-			g.Blocks = append(g.Blocks, api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason})
-			n.Text += fmt.Sprintf("; on_failure = \"block\": nothing is touched until `haven resource cleanup %s`", r.Group)
-		case config.FailFence:
-			g.Blocks = append(g.Blocks, api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: true})
-			n.Text += fmt.Sprintf("; on_failure = \"fence\" calls for fencing %s", r.Node)
-		}
-	}
+	x.Action = f.Action
+	x.Reason = f.Reason
+	x.Timestamp = at.timestamp
+	x.Index = at.index
+
+	count := x.Count // sorting moves x
 	slices.SortFunc(g.Failures, func(a, b api.Failure) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Node, b.Node))
 	})
-	return n, true
+	return count
+}
+
+// applyOnFailure applies the resource's on_failure policy, and returns a text for the history, or "".
+func (g *Group) applyOnFailure(r *FailureRecord, res config.Resource) string {
+	f := r.Failure
+	block := api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason}
+	switch res.OnFailure {
+	case config.FailStop:
+		g.Halted = fmt.Sprintf("%s failed on %s (%s) and on_failure is \"stop\"", f.Resource, r.Node, f.Reason)
+		return fmt.Sprintf("; on_failure = \"stop\": it stays stopped until `haven resource start %s`", r.Group)
+	case config.FailBlock:
+		g.Blocks = append(g.Blocks, block)
+		return fmt.Sprintf("; on_failure = \"block\": nothing is touched until `haven resource cleanup %s`", r.Group)
+	case config.FailFence:
+		block.Fence = true
+		g.Blocks = append(g.Blocks, block)
+		return fmt.Sprintf("; on_failure = \"fence\" calls for fencing %s", r.Node)
+	}
+	return ""
 }
 
 // ExpireFailuresRecord clears the failures of a resource on Node.

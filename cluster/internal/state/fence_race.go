@@ -2,7 +2,9 @@ package state
 
 import "time"
 
-// RaceDelay is (2a + c) × fence_delay. a is 1 on the node that owns fewer groups; c is 1 on
+// RaceDelay returns how long one of two nodes waits before it fences its peer, so that they do not fence each other.
+//
+// The delay is (2a + c) × fence_delay. a is 1 on the node that owns fewer groups; c is 1 on
 // the node that comes later in [nodes]. One side gets 0 or 2 and the other 1 or 3, so they
 // differ by at least one fence_delay, which is enough for the faster node to finish.
 //
@@ -19,11 +21,13 @@ func (s *State) RaceDelay(self, boot, peer string) time.Duration {
 			theirs++
 		}
 	}
+
 	factor := time.Duration(0)
 	if job := s.Node(self).Fencing; job != nil && job.Boot == boot {
 		factor = 4 // the log wants this node fenced
 	}
-	later, fewer := s.Config.Rank(self) > s.Config.Rank(peer), mine < theirs
+	later := s.Config.Rank(self) > s.Config.Rank(peer)
+	fewer := mine < theirs
 	if s.TimingIsChanging() {
 		fewer = later
 	}
@@ -36,8 +40,8 @@ func (s *State) RaceDelay(self, boot, peer string) time.Duration {
 	return factor * unit
 }
 
-// RaceUnit is the same on both nodes: it comes from the configuration alone. During a change of
-// timing it is the longest since the change began.
+// RaceUnit returns the unit of RaceDelay. It is the same on both nodes, because it depends only on the
+// configuration. During a change of timing it is the longest since the change began.
 func (s *State) RaceUnit() time.Duration {
 	unit := max(s.Config.FenceDelay, s.Config.Deadtime)
 	if s.TimingIsChanging() {

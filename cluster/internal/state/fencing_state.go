@@ -17,14 +17,14 @@ type FenceJob struct {
 	Boot     string `json:"boot"`               // the target's boot id
 	Executor string `json:"executor,omitempty"` // the node that is trying now, if any
 	Start    string `json:"start,omitempty"`    // of the executor's daemon; a restarted one does not know the attempt
-	Cause    string `json:"why"`
-	Group    string `json:"group,omitempty"` // whose failure is the reason, if any
-	By       string `json:"by,omitempty"`
+	Cause    string `json:"why"`                // why the node must be fenced
+	Group    string `json:"group,omitempty"`    // whose failure is the reason, if any
+	By       string `json:"by,omitempty"`       // who ordered it, if anybody
 	// EvenIfOnline means that the node is fenced although it answers: by order, or because a resource
 	// cannot be stopped.
 	EvenIfOnline bool   `json:"even_if_online,omitempty"`
 	Tries        int    `json:"tries,omitempty"`  // failed attempts
-	LastError    string `json:"reason,omitempty"` // of the newest failure
+	LastError    string `json:"reason,omitempty"` // of the newest failed attempt
 }
 
 // fencedFor remembers the group for which an online node is fenced.
@@ -34,8 +34,8 @@ func (s *State) fencedFor(group, node string) {
 	}
 }
 
-// MustFence names a group that asks for a node to be fenced although it answers: it
-// cannot be stopped there, or failed under on_failure = "fence".
+// MustFence returns a group that requires a node to be fenced although it is online, or "". The group
+// cannot be stopped there, or has failed under on_failure = "fence".
 func (s *State) MustFence(node string) (group string, block *api.BlockingFailure) {
 	for _, g := range s.OrderedGroups() {
 		for i := range g.Blocks {
@@ -57,7 +57,8 @@ func (s *State) WhyNotFenced(g *Group, node string) string {
 		return fmt.Sprintf("no start of %s on %s is on record, so no node is fenced for it", g.Spec.Name, node)
 	}
 	if group, before := s.fencedAlready(node); before != "" {
-		return fmt.Sprintf("%s has been fenced for %s, and the cause may be the same: no other node is fenced until `haven resource cleanup %s`",
+		return fmt.Sprintf("%s has been fenced for %s, and the cause may be the same: "+
+			"no other node is fenced until `haven resource cleanup %s`",
 			before, group, group)
 	}
 	return ""
@@ -73,17 +74,31 @@ func (s *State) fencedAlready(but string) (group, node string) {
 	return "", ""
 }
 
-// MayBeRunning reports whether the node may be running something in that boot: it is in, or is
-// configured and has never joined.
+// MayBeRunning reports whether the node may be running something in that boot: it has joined, or it is
+// configured and has never joined. n may be nil.
 func (n *Node) MayBeRunning(boot string) bool {
-	return n != nil && n.Boot == boot && (n.Joined || !n.EverJoined)
+	if n == nil || n.Boot != boot {
+		return false
+	}
+	return n.Joined || !n.EverJoined
 }
 
 // markOff records that a node is off, and runs nothing from its last known boot.
 func (s *State) markOff(node string, ns *Node) {
 	ns.FencedBoot = ns.Boot
-	ns.Joined, ns.EverJoined, ns.Fencing, ns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = false, true, nil, 0, 0, 0, OldStopTime{}
+	ns.Joined = false
+	ns.EverJoined = true
+	ns.endBoot()
 	s.unblock(node)
+}
+
+// endBoot clears the fields that hold only while the node's last known boot is running.
+func (n *Node) endBoot() {
+	n.Fencing = nil
+	n.Watchdog = 0
+	n.ThawIndex = 0
+	n.SelfFenceIndex = 0
+	n.OldStopTime = OldStopTime{}
 }
 
 // unblock clears the failed stops of a node that has been off since.
@@ -99,13 +114,14 @@ func (s *State) rebooted(node, boot string, ns *Node) {
 	for _, g := range s.Groups {
 		// The reboot had the same effect as fencing, but not on a machine that this one has replaced.
 		g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool {
-			return b.Node == node && b.Boot != boot && !b.Replaced && (b.Fence || ns.Fencing != nil)
+			ofEndedBoot := b.Node == node && b.Boot != boot && !b.Replaced
+			return ofEndedBoot && (b.Fence || ns.Fencing != nil)
 		})
-		if ns.Boot != "" || !g.Adoption.FoundOn(node) { // a node reports its finds before it first joins
+		if ns.Boot != "" || !g.Adoption.FoundOn(node) { // a node reports what it finds before it first joins
 			g.endedOn(node)
 		}
 	}
-	ns.Fencing, ns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = nil, 0, 0, 0, OldStopTime{}
+	ns.endBoot()
 }
 
 func (s *State) fenceNode(o *appliedOrder) {
@@ -122,10 +138,12 @@ func (s *State) fenceNode(o *appliedOrder) {
 
 func (s *State) confirmOff(o *appliedOrder) {
 	ns := s.Nodes[o.Node]
-	if o.void = ns == nil; o.void {
+	if ns == nil {
+		o.void = true
 		return
 	}
-	o.notice.Level, o.notice.Text = api.LevelWarn, o.Node+" is off: confirmed by an operator"
+	o.notice.Level = api.LevelWarn
+	o.notice.Text = o.Node + " is off: confirmed by an operator"
 	if ns.MayBeRunning(ns.Boot) {
 		s.markOff(o.Node, ns)
 	}
@@ -135,12 +153,13 @@ func (s *State) confirmOff(o *appliedOrder) {
 func (s *State) forgetNode(o *appliedOrder) {
 	s.confirmOff(o)
 	if ns := s.Nodes[o.Node]; ns != nil {
-		ns.Forgotten, ns.Start = true, ""
+		ns.Forgotten = true
+		ns.Start = ""
 		o.notice.Text = o.Node + " is forgotten: it loses its vote and rejoins if it comes back"
 	}
 }
 
-// executorLeft reports whether another node is in and is not to be fenced itself.
+// executorLeft reports whether another node has joined, and is not to be fenced itself.
 func (s *State) executorLeft(target string) bool {
 	for name, n := range s.Nodes {
 		if name != target && n.Joined && n.Fencing == nil {
@@ -158,7 +177,7 @@ func (s *State) DevicesOf(node string) []config.FenceDevice {
 	return s.Config.Devices(node)
 }
 
-// FenceRecord begins an attempt to fence Node. It is void if the node has rebooted or is off, or if
+// FenceRecord begins an attempt to fence Node. It is a no-op if the node has rebooted or is off, or if
 // another attempt came first.
 type FenceRecord struct {
 	Node         string `json:"n,omitempty"`
@@ -176,20 +195,24 @@ func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if !ns.MayBeRunning(r.Boot) || executor.Fencing != nil {
 		return api.Notice{}, false // a target must not be an executor, or two nodes could fence each other
 	}
-	next := FenceJob{Boot: r.Boot, Cause: r.Reason, Group: r.Group, EvenIfOnline: r.EvenIfOnline}
-	switch {
-	case ns.Fencing == nil && r.Prev != 0, ns.Fencing != nil && ns.Fencing.Index != r.Prev:
+	if FenceIndex(ns) != r.Prev {
 		return api.Notice{}, false
-	case ns.Fencing != nil:
+	}
+
+	next := FenceJob{Boot: r.Boot, Cause: r.Reason, Group: r.Group, EvenIfOnline: r.EvenIfOnline}
+	if ns.Fencing != nil {
 		next = *ns.Fencing
 		if next.Executor != "" {
-			next.Tries, next.LastError = next.Tries+1, next.Executor+" was lost before it reported the result"
+			next.Tries++
+			next.LastError = next.Executor + " was lost before it reported the result"
 		}
 	}
 	if r.EvenIfOnline {
 		s.fencedFor(r.Group, r.Node)
 	}
-	next.Index, next.Executor, next.Start = at.index, r.Executor, executor.Start
+	next.Index = at.index
+	next.Executor = r.Executor
+	next.Start = executor.Start
 	ns.Fencing = &next
 
 	n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeFencing, Fence: api.FenceDecided, Group: r.Group, Node: r.Node}
@@ -215,24 +238,31 @@ type FenceResultRecord struct {
 
 func (r *FenceResultRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	ns := s.Nodes[r.Node]
-	if !ns.MayBeRunning(r.Boot) || r.Prev != 0 && (ns.Fencing == nil || ns.Fencing.Index != r.Prev) {
+	stale := !ns.MayBeRunning(r.Boot) || r.Prev != 0 && FenceIndex(ns) != r.Prev
+	if stale {
 		return api.Notice{}, false
 	}
+
 	n := api.Notice{Kind: api.NoticeFencing, Group: r.Group, Node: r.Node}
 	if !r.Off {
 		ns.Fencing.Tries++
-		ns.Fencing.Executor, ns.Fencing.LastError = "", r.Reason
-		n.Level, n.Fence = api.LevelError, api.FenceFailed
+		ns.Fencing.Executor = ""
+		ns.Fencing.LastError = r.Reason
+		n.Level = api.LevelError
+		n.Fence = api.FenceFailed
 		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; "+
-			"groups that require fencing are not moved (if you have made sure that %s is off: `haven node confirm-fenced %s`)",
+			"groups that require fencing are not moved "+
+			"(if you have made sure that %s is off: `haven node confirm-fenced %s`)",
 			r.Node, r.Executor, r.Reason, r.Node, r.Node)
 		return n, true
 	}
+
 	if r.EvenIfOnline {
 		s.fencedFor(r.Group, r.Node)
 	}
 	s.markOff(r.Node, ns)
-	n.Level, n.Fence = api.LevelWarn, api.FenceSucceeded
+	n.Level = api.LevelWarn
+	n.Fence = api.FenceSucceeded
 	n.Text = fmt.Sprintf("%s has been fenced: %s", r.Node, r.Reason)
 	return n, true
 }
@@ -258,6 +288,7 @@ func (r *CancelFenceRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 // Callable reports whether a device has an agent to call.
 func Callable(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
 
+// FenceIndex returns the entry of the current attempt to fence a node, or 0.
 func FenceIndex(ns *Node) uint64 {
 	if ns.Fencing == nil {
 		return 0

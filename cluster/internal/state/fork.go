@@ -111,7 +111,8 @@ func (s *State) recoverGroup(g *Group, r Recovery) {
 		if sameBoot && (s.Frozen(g) || g.SurvivesLeaseExpiry(s.QuorumConfig(), g.Owner)) {
 			return // it has kept running there
 		}
-		g.Last, g.Owner = g.Owner, ""
+		g.Last = g.Owner
+		g.Owner = ""
 		g.Index = r.Index
 	}
 

@@ -27,38 +27,38 @@ type Group struct {
 	// other machine can have its addresses.
 	HandedOver bool `json:"handed_over,omitempty"`
 	// Unproven means that the owner got the group without proof that it is stopped elsewhere.
-	// The owner keeps running resources, but starts none until that is proven (LeaderLease.confirm).
+	// The owner keeps running resources, but the coordinator confirms no start until that is proven.
 	Unproven bool `json:"unproven,omitempty"`
-	// Contested means that a heal has found the group on two nodes, and the owner has yet to run its hook start
-	// again. Regained is the newest entry that has told it to (hooks_heal.go).
+	// Contested means that a heal has found the group on two nodes, and the owner has yet to run its start hook
+	// again. Regained is the entry of the newest RegainedRecord, which tells it to.
 	Contested bool   `json:"contested,omitempty"`
 	Regained  uint64 `json:"regained,omitempty"`
 	// Adoption is zero from the first grant on.
 	Adoption Adoption `json:"adoption,omitzero"`
 
-	Wanted  bool   `json:"wanted"`
+	Wanted  bool   `json:"wanted"`            // false after OrderStop, and once it is Removed
 	Halted  string `json:"halted,omitempty"`  // the failure that stopped it (on_failure = "stop")
 	Restart bool   `json:"restart,omitempty"` // all of it is to be stopped and started again
 	Changed bool   `json:"changed,omitempty"` // its line has changed since the grant
-	// Interrupted says which prerequisite has stopped since the grant, or is about to (after.go). The group is to be stopped too.
+	// Interrupted says which prerequisite has stopped since the grant, or is about to. The group must stop too.
 	Interrupted string `json:"interrupted,omitempty"`
 	// Granted lists the resources as of the grant. The owner runs these until the release.
 	Granted []config.Resource `json:"granted,omitempty"`
-	Removed bool              `json:"removed,omitempty"` // no longer configured; forgotten once stopped
+	Removed bool              `json:"removed,omitempty"` // no longer configured; deleted once stopped
 	// GrantedAsDefined stands for Granted in a snapshot; see abridged.
 	GrantedAsDefined bool `json:"granted_as_defined,omitempty"`
 
-	// Trimmed names the resources of Granted that the owner has to stop for a new line (line.go).
+	// Trimmed names the resources of Granted that the owner has to stop for a new line (TrimRecord).
 	// TrimmedForLine means that the line has not changed again since.
 	Trimmed        []string `json:"trimmed,omitempty"`
 	TrimmedForLine bool     `json:"trimmed_for_line,omitempty"`
-	// Added names the addresses that the owner has got while the group ran.
+	// Added names the addresses that were granted to the owner while the group was running.
 	Added []string `json:"added,omitempty"`
 
 	Maintenance bool `json:"maintenance,omitempty"`
 	Unmanaged   bool `json:"unmanaged,omitempty"`
 
-	Moved     string                `json:"moved,omitempty"`
+	Moved     string                `json:"moved,omitempty"`      // the target of an OrderMove in force
 	TimedMove *TimedMove            `json:"timed_move,omitempty"` // the move ends by itself
 	Bans      []api.Ban             `json:"bans,omitempty"`
 	Failures  []api.Failure         `json:"failures,omitempty"`
@@ -69,9 +69,9 @@ type Group struct {
 	Reported   map[string]int64 `json:"reported,omitempty"` // newest failure number applied, by node and daemon start
 	Cleaned    uint64           `json:"cleaned,omitempty"`  // entry of the newest cleanup
 
-	// Newest lists the resources whose newest data is on one node only (newest_data.go).
+	// Newest lists the resources whose newest data is on one node only.
 	Newest []NewestCopy `json:"newest,omitempty"`
-	// Database is the record of the group's replicated database, if it has one (database.go).
+	// Database is the record of the group's replicated database, if it has one.
 	Database Database `json:"database,omitzero"`
 	// AcceptOldData means that an operator accepts an older copy on the node of Moved.
 	AcceptOldData bool `json:"accept_old_data,omitempty"`
@@ -86,11 +86,12 @@ type Group struct {
 }
 
 // abridged returns a copy for a snapshot, without what it has in common with its definition in the
-// configuration. Unmarshal restores that, so the memory too has each definition once.
+// configuration. Unmarshal restores that by sharing, so each definition is in memory only once, too.
 func (g *Group) abridged(configured *config.Group) *Group {
 	short := *g
 	if g.Granted != nil && reflect.DeepEqual(g.Granted, g.Spec.Resources) {
-		short.Granted, short.GrantedAsDefined = nil, true
+		short.Granted = nil
+		short.GrantedAsDefined = true
 	}
 	if reflect.DeepEqual(&g.Spec, configured) {
 		short.Spec = config.Group{}
@@ -113,7 +114,9 @@ func (g *Group) grant(index uint64, node string, requires config.Requires, uncon
 	if g.ForcedTo(node) {
 		g.Newest = nil // this node's copy counts from now on
 	}
-	g.AcceptOldData, g.Interrupted, g.Contested = false, "", false
+	g.AcceptOldData = false
+	g.Interrupted = ""
+	g.Contested = false
 	if g.Moved != node {
 		g.Moved = "" // the target could not keep the group; leave no hidden constraint
 	}
@@ -121,15 +124,28 @@ func (g *Group) grant(index uint64, node string, requires config.Requires, uncon
 
 // release takes the group from its owner.
 func (g *Group) release(index uint64) {
-	g.Last, g.Owner, g.Index, g.TrimmedForLine = g.Owner, "", index, false
+	g.Last = g.Owner
+	g.Owner = ""
+	g.Index = index
+	g.TrimmedForLine = false
 }
 
 // grantLine lets a node run the line in force.
 func (g *Group) grantLine(index uint64, node string, requires config.Requires, uncontested bool) {
-	g.Index, g.Owner, g.Requires, g.Restart, g.Unproven = index, node, requires, false, false
-	g.Granted, g.Changed, g.Trimmed, g.TrimmedForLine, g.Added = g.Spec.Resources, false, nil, false, nil
+	g.Index = index
+	g.Owner = node
+	g.Requires = requires
+	g.Restart = false
+	g.Unproven = false
+
+	g.Granted = g.Spec.Resources
+	g.Changed = false
+	g.Trimmed = nil
+	g.TrimmedForLine = false
+	g.Added = nil
 	if uncontested {
-		g.Ran, g.Old = nil, nil
+		g.Ran = nil
+		g.Old = nil
 	}
 	g.ran(node)
 }
@@ -137,8 +153,14 @@ func (g *Group) grantLine(index uint64, node string, requires config.Requires, u
 // keepOn makes a node the owner of a group that it has run in another lineage. The log does not know under which line.
 // The node stops the group unless that is the one in force, or the one of the last grant while a change is due.
 func (g *Group) keepOn(index uint64, node string) {
-	g.Index, g.Owner, g.Requires, g.HandedOver, g.Unproven = index, node, g.Spec.Requires, false, true
-	g.TrimmedForLine, g.Added, g.Interrupted = false, nil, ""
+	g.Index = index
+	g.Owner = node
+	g.Requires = g.Spec.Requires
+	g.HandedOver = false
+	g.Unproven = true
+	g.TrimmedForLine = false
+	g.Added = nil
+	g.Interrupted = ""
 	if g.Changed {
 		g.Restart = true
 	} else {
@@ -162,9 +184,10 @@ func (g *Group) Redefined() bool {
 }
 
 // GrantedTo reports whether the node owns the group by a grant for the resources that
-// definition returns.
+// Definition returns.
 func (g *Group) GrantedTo(node string) bool {
-	return g.Owner == node && (!g.Restart || g.Redefined()) && !g.Unproven
+	restarting := g.Restart && !g.Redefined()
+	return g.Owner == node && !restarting && !g.Unproven
 }
 
 // Definition returns the definition that a node acts on. An owner keeps the granted
@@ -177,6 +200,7 @@ func (g *Group) Definition(node string) config.Group {
 	return def
 }
 
+// ran records that the node may be running the group.
 func (g *Group) ran(node string) {
 	if !slices.Contains(g.Ran, node) {
 		g.Ran = append(g.Ran, node)
@@ -197,10 +221,12 @@ func (g *Group) FirstNonOwner() string {
 	return ""
 }
 
+// Preferred returns the group's preferred nodes. Callers must not modify the slice.
 func (g *Group) Preferred() []string {
 	return g.Spec.Nodes[:min(g.Spec.Preferred, len(g.Spec.Nodes))]
 }
 
+// Resource looks up a resource in the definition in force.
 func (g *Group) Resource(name string) (config.Resource, bool) {
 	i := slices.IndexFunc(g.Spec.Resources, func(r config.Resource) bool { return r.Name == name })
 	if i < 0 {
@@ -209,6 +235,7 @@ func (g *Group) Resource(name string) (config.Resource, bool) {
 	return g.Spec.Resources[i], true
 }
 
+// Banned reports whether an operator has banned the group from the node.
 func (g *Group) Banned(node string) bool {
 	return slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return b.Node == node })
 }
@@ -226,16 +253,26 @@ func (g *Group) UsedToContain(resources []config.Resource) bool {
 // containsResource reports whether a list has the resource, ignoring its name and options.
 func containsResource(r config.Resource, list []config.Resource) bool {
 	return slices.ContainsFunc(list, func(x config.Resource) bool {
-		return x.Agent == r.Agent && slices.Equal(x.Args, r.Args) && maps.Equal(x.Params, r.Params) ||
-			slices.ContainsFunc(x.Claims, func(claim string) bool { return slices.Contains(r.Claims, claim) })
+		claimed := func(claim string) bool { return slices.Contains(r.Claims, claim) }
+		return sameAgentCall(x, r) || slices.ContainsFunc(x.Claims, claimed)
 	})
 }
 
 // SameResources reports whether two lines are the same. Timeouts and policies may differ.
 func SameResources(a, b []config.Resource) bool { return slices.EqualFunc(a, b, SameResource) }
 
+// SameResource reports whether two resources have the same name, agent, arguments and parameters.
 func SameResource(x, y config.Resource) bool {
-	return x.Name == y.Name && x.Agent == y.Agent && slices.Equal(x.Args, y.Args) && maps.Equal(x.Params, y.Params)
+	return x.Name == y.Name && sameAgentCall(x, y)
+}
+
+func sameAgentCall(x, y config.Resource) bool {
+	return x.Agent == y.Agent && slices.Equal(x.Args, y.Args) && maps.Equal(x.Params, y.Params)
+}
+
+// containsSame reports whether a list has the resource under the same name.
+func containsSame(list []config.Resource, r config.Resource) bool {
+	return slices.ContainsFunc(list, func(x config.Resource) bool { return SameResource(x, r) })
 }
 
 // MayRunOn reports whether the node is the owner, or a previous owner that has not reported a
@@ -244,13 +281,13 @@ func (g *Group) MayRunOn(node string) bool {
 	return g.Owner == node || slices.Contains(g.Ran, node)
 }
 
-// PossibleOn returns all that a node may run of the group. An owner starts nothing of a line that it
-// has not been granted.
+// PossibleOn returns the definition with every resource that may be active on a node. An owner starts
+// nothing of a line that it has not been granted.
 func (g *Group) PossibleOn(node string) config.Group {
 	all := g.WithOldResources()
 	if node == g.Owner && g.Redefined() && !g.Unproven {
 		all.Resources = slices.DeleteFunc(all.Resources, func(r config.Resource) bool {
-			return !slices.ContainsFunc(g.Granted, func(x config.Resource) bool { return SameResource(x, r) }) && !containsResource(r, g.Old)
+			return !containsSame(g.Granted, r) && !containsResource(r, g.Old)
 		})
 	}
 	return all

@@ -2,7 +2,7 @@ package state
 
 import "haven/config"
 
-// KeepPolicy caches the results of frozen and SurvivesLeaseExpiry, for the time in which this node
+// KeepPolicy caches the results of Frozen and SurvivesLeaseExpiry, for the time in which this node
 // has no lineage.
 type KeepPolicy struct{ Frozen, InMaintenance, SurvivesLeaseExpiry bool }
 

@@ -8,10 +8,10 @@ import (
 	"haven/config"
 )
 
-// A running group gets a changed line without leaving its owner. That takes the three steps of a
-// move, but only for the resources that the change touches. The log gets a trim, which takes them
-// from the owner. The owner stops them under their old definition, and reports that. Then the log
-// gets an amendment, which grants the new line. The owner may start nothing of that line before.
+// A group's line is its list of resources in the configuration. A running group gets a changed line without leaving
+// its owner. That takes the three steps of a move, but only for the affected resources. A TrimRecord releases them.
+// The owner stops them under their old definition, and reports that. Then an AmendRecord grants the new line.
+// Before that, the owner may start nothing of the new line.
 
 // UnchangedResources returns the names of the resources that keep running when the line old becomes next:
 // all that come before the first change. An address that is added is no change, nor is another order
@@ -32,7 +32,11 @@ func UnchangedResources(old, next []config.Resource) map[string]bool {
 				complete = false
 			}
 		}
-		if !complete || i == len(old) || j == len(next) || !SameResource(old[i], next[j]) || !sameRoute(old[:i+1], next[:j+1]) {
+
+		if !complete || i == len(old) || j == len(next) {
+			return keep
+		}
+		if !SameResource(old[i], next[j]) || !sameRoute(old[:i+1], next[:j+1]) {
 			return keep
 		}
 		keep[old[i].Name] = true
@@ -80,7 +84,7 @@ func (g *Group) Change() (ch LineChange) {
 	return ch
 }
 
-// Disturbs reports whether the change restarts what comes after the end of the line, as the group's dependents do.
+// Disturbs reports whether the change does more than add addresses, so that the group's dependents must restart.
 func (ch LineChange) Disturbs() bool {
 	return len(ch.Stops) > 0 || slices.ContainsFunc(ch.Starts, func(r config.Resource) bool { return !r.Address })
 }
@@ -98,7 +102,7 @@ func (s *State) GrantedAddresses() map[netip.Addr]bool {
 	return granted
 }
 
-// Stricter returns the condition that makes other nodes wait longer.
+// Stricter returns the value of requires that makes other nodes wait longer before a takeover.
 func Stricter(a, b config.Requires) config.Requires {
 	if a == config.RequiresFencing || b == config.RequiresNothing {
 		return a
@@ -106,8 +110,8 @@ func Stricter(a, b config.Requires) config.Requires {
 	return b
 }
 
-// TrimRecord has Node stop the resources that the new line of Group does not keep. It is void for another
-// line than the one that the nodes have inspected.
+// TrimRecord makes Node stop the resources that the new line of Group does not keep. It is a no-op if the
+// configuration is no longer the one that the nodes have inspected.
 type TrimRecord struct {
 	Group  string `json:"g,omitempty"`
 	Node   string `json:"n,omitempty"`
@@ -121,7 +125,10 @@ func (r *TrimRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if g == nil || g.Index != r.Prev || s.ConfigIndex != r.Config || g.Restart {
 		return api.Notice{}, false
 	}
-	g.Index, g.Trimmed, g.TrimmedForLine, g.HandedOver = at.index, api.NamesOf(g.Change().Stops), true, false
+	g.Index = at.index
+	g.Trimmed = api.NamesOf(g.Change().Stops)
+	g.TrimmedForLine = true
+	g.HandedOver = false
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTrim, Group: r.Group, Node: r.Node, Text: r.Reason}
 	return n, true
 }
@@ -139,9 +146,13 @@ type AmendRecord struct {
 
 func (r *AmendRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
-	if g == nil || g.Index != r.Prev || !g.TrimmedForLine || g.Restart || len(g.Blocks) > 0 {
+	if g == nil || g.Index != r.Prev {
 		return api.Notice{}, false
 	}
+	if !g.TrimmedForLine || g.Restart || len(g.Blocks) > 0 {
+		return api.Notice{}, false
+	}
+
 	ch := g.Change()
 	added := slices.DeleteFunc(ch.Starts, func(r config.Resource) bool { return !r.Address })
 	earlier := slices.DeleteFunc(ch.Keeps, func(r config.Resource) bool { return !slices.Contains(g.Added, r.Name) })

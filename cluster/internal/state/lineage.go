@@ -17,13 +17,15 @@ func (s *State) Origin() string {
 // ancestorsKept is how many ancestors a state remembers.
 const ancestorsKept = 20
 
-// forkLineage begins a new lineage.
+// forkLineage renames the lineage, and records the old one as its parent.
 func (s *State) forkLineage(lineage string) {
 	s.Ancestors = append(slices.Clone(s.Ancestors), s.Lineage)
 	if len(s.Ancestors) > ancestorsKept {
 		s.Ancestors = slices.Delete(s.Ancestors, 1, 2)
 	}
-	s.Parent, s.Lineage, s.Forks = s.Lineage, lineage, s.Forks+1
+	s.Parent = s.Lineage
+	s.Lineage = lineage
+	s.Forks++
 }
 
 // ForkTimestamp returns when this lineage was forked, in Unix milliseconds, or 0.
@@ -36,9 +38,10 @@ func (s *State) ForkTimestamp() int64 {
 	return 0
 }
 
-// supersedeLineage records that a lineage was given up, so a store that still has it is outdated.
+// supersedeLineage records that a lineage was abandoned, so a store that still has it is outdated.
 func (s *State) supersedeLineage(lineage string) {
 	if lineage != "" && !slices.Contains(s.Superseded, lineage) {
-		s.Superseded = append(s.Superseded[max(0, len(s.Superseded)-lineagesKept+1):len(s.Superseded):len(s.Superseded)], lineage)
+		recent := lastN(s.Superseded, lineagesKept-1)
+		s.Superseded = append(slices.Clip(recent), lineage)
 	}
 }

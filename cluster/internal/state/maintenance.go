@@ -8,7 +8,7 @@ import (
 
 // Frozen reports whether a group must not be touched: it, the node it runs on, or the whole
 // cluster is in maintenance, or it is unmanaged. Such a group counts as stopped only by its
-// node's own report or by fencing, never by silence or a lapse.
+// node's own report or by fencing, never by silence or the expiry of a lease.
 func (s *State) Frozen(g *Group) bool {
 	if s.Maintenance || g.Maintenance || g.Unmanaged {
 		return true
@@ -20,7 +20,8 @@ func (s *State) Frozen(g *Group) bool {
 // MayRunFrozen reports whether a node may run a group that is in maintenance, unmanaged, or not adopted yet.
 func (s *State) MayRunFrozen(node string) bool {
 	for _, g := range s.Groups {
-		if (g.Maintenance || g.Unmanaged) && g.MayRunOn(node) || g.Adoption.FoundOn(node) {
+		frozen := g.Maintenance || g.Unmanaged
+		if frozen && g.MayRunOn(node) || g.Adoption.FoundOn(node) {
 			return true
 		}
 	}
@@ -30,15 +31,16 @@ func (s *State) MayRunFrozen(node string) bool {
 // thaw marks the nodes that may not know yet that a maintenance has ended. Their silence
 // proves nothing until they have applied the entry.
 func (s *State) thaw(index uint64, o *api.Order) {
+	g := s.Groups[o.Group]
 	for name, ns := range s.Nodes {
-		g := s.Groups[o.Group]
-		if ns.Joined && (o.Node == "" || o.Node == name) && (g == nil || g.MayRunOn(name)) {
+		affected := matches(o.Node, name) && (g == nil || g.MayRunOn(name))
+		if ns.Joined && affected {
 			ns.ThawIndex = index
 		}
 	}
 }
 
-// AwaitsThaw reports whether some node has a ThawIndex.
+// AwaitsThaw reports whether some node has yet to confirm the end of a maintenance or an adoption.
 func (s *State) AwaitsThaw() bool {
 	for _, ns := range s.Nodes {
 		if ns.ThawIndex > 0 {
@@ -48,8 +50,8 @@ func (s *State) AwaitsThaw() bool {
 	return false
 }
 
-// AwaitedIndex returns the newest entry that the node must apply before its silence counts as the
-// log says, or 0.
+// AwaitedIndex returns the newest entry that the node must confirm, or 0. Until it has, it may still act on
+// older rules, and its silence proves less than the log says.
 func (ns *Node) AwaitedIndex() uint64 {
 	return max(ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime.Index)
 }

@@ -28,6 +28,7 @@ type NewestCopy struct {
 	Diverged *api.DivergedCopy `json:"diverged,omitempty"`
 }
 
+// NewestOf returns the record of a resource, or nil if no node alone has its newest data.
 func (g *Group) NewestOf(resource string) *NewestCopy {
 	i := slices.IndexFunc(g.Newest, func(n NewestCopy) bool { return n.Resource == resource })
 	if i < 0 {
@@ -71,7 +72,8 @@ func (g *Group) keepNewest(next []config.Resource) {
 	}
 }
 
-// ReportsCopies reports whether a resource is storage that tells by itself which copy is newer. A database does not (database.go).
+// ReportsCopies reports whether a resource is replicated storage that can tell which copy is newer.
+// A database cannot; see Database.
 func ReportsCopies(r config.Resource) bool { return r.Replicated && r.Replication == "" }
 
 // storedCopy is a NewestCopy with the definition of its resource.
@@ -105,8 +107,8 @@ func (g *Group) inherit(known []storedCopy) {
 	}
 }
 
-// PresumeNewest assumes that the peer has the newest data. A node does so if it goes on
-// alone after being off, without having met the peer. The peer may have written meanwhile,
+// PresumeNewest assumes that the peer has the newest data. A node does so if it continues without
+// its peer after being off, and has not heard from it since. The peer may have written meanwhile,
 // even if this node had the newest copy, because an operator may have forced it. Only the
 // storage can tell, once it reconnects.
 func (s *State) PresumeNewest(index uint64, peer string) {
@@ -121,7 +123,7 @@ func (s *State) PresumeNewest(index uint64, peer string) {
 	}
 }
 
-// NewestCopyRecord says that only Node has the newest data of Resource. It is void if another entry has made
+// NewestCopyRecord says that only Node has the newest data of Resource. It is a no-op if another entry has made
 // the report obsolete.
 type NewestCopyRecord struct {
 	Group    string            `json:"g,omitempty"`

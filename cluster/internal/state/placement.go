@@ -7,13 +7,14 @@ import (
 	"haven/cluster/placement"
 )
 
-// DownReason returns why a group is to run nowhere, or a zero Reason.
+// DownReason returns why a group must not run anywhere, or a zero Reason.
 func (g *Group) DownReason() api.Reason {
 	switch {
 	case g.Removed:
 		return api.Reason{Code: placement.ReasonRemoved, Text: "it is no longer in the configuration"}
 	case !g.Wanted:
-		return api.Reason{Code: placement.ReasonStopped, Text: "it is stopped by order"}.Until("haven resource start %s", g.Spec.Name)
+		reason := api.Reason{Code: placement.ReasonStopped, Text: "it is stopped by order"}
+		return reason.Until("haven resource start %s", g.Spec.Name)
 	case g.Halted != "":
 		return api.Reason{Code: placement.ReasonHalted, Text: g.Halted}.Until("haven resource start %s", g.Spec.Name)
 	}

@@ -12,10 +12,11 @@ import (
 	"haven/internal/phrase"
 )
 
-// ForcedTo reports whether an operator accepts the data of a node, whatever it lacks.
+// ForcedTo reports whether an operator has accepted the data of a node, even if writes are missing there.
 func (g *Group) ForcedTo(node string) bool { return g.AcceptOldData && g.Moved == node }
 
-// NeedsPrimary reports whether the primary may have acknowledged more than any replica has, and no failure justifies the loss of that.
+// NeedsPrimary reports whether the primary may have acknowledged writes that no replica has, and has had no
+// failure that would justify losing them.
 func (g *Group) NeedsPrimary() bool {
 	res, _ := g.Spec.Database()
 	return res.Replication == config.Asynchronous && !g.Database.Failed
@@ -36,6 +37,7 @@ func (d *Database) WhyAlone() string {
 	return text
 }
 
+// FormatDistance formats the replication lag between two positions, with its unit.
 func FormatDistance(from, to replication.Position) string {
 	if to.Offset-from.Offset == 1 {
 		return "1 " + strings.TrimSuffix(string(to.Unit), "s")
@@ -60,24 +62,37 @@ func (g *Group) mayPromote(r *GrantRecord) bool {
 	case r.Promotion == nil || r.Promotion.Index != d.Index || g.Removed:
 		return false
 	}
+	if r.Adopted {
+		return true
+	}
 	candidate := d.Primary.IsZero() || d.Primary.Is(r.Node) || slices.Contains(d.InSync, r.Node)
-	return r.Adopted || d.Electing && (g.ForcedTo(r.Node) || len(d.MayHaveDiverged) == 0 && candidate)
+	hasAllWrites := len(d.MayHaveDiverged) == 0 && candidate
+	return d.Electing && (g.ForcedTo(r.Node) || hasAllWrites)
 }
 
-// promote is the part of a grant for the group's database.
+// promote records the new primary of the group's database, if it has one.
 func (g *Group) promote(at entryInfo, r *GrantRecord) {
 	if !g.HasDatabase() {
 		return
 	}
 	old := g.Database
-	g.Database = Database{Index: at.index, Version: old.Version.Next(), Primary: replication.On(r.Node), Identity: r.Promotion.Identity, Set: r.Promotion.Set,
-		Position: r.Promotion.Position, AloneSince: at.timestamp, Uncontested: r.Uncontested}
+	g.Database = Database{
+		Index:       at.index,
+		Version:     old.Version.Next(),
+		Primary:     replication.On(r.Node),
+		Identity:    r.Promotion.Identity,
+		Set:         r.Promotion.Set,
+		Position:    r.Promotion.Position,
+		AloneSince:  at.timestamp,
+		Uncontested: r.Uncontested,
+	}
 	if len(old.MayHaveDiverged) > 0 {
-		// An operator has given up what those nodes have, however many changes that is.
+		// An operator has discarded the writes of those nodes, whatever their Version.Changes.
 		g.Database.Version.Epoch = max(old.Version.Epoch, at.timestamp)
 	}
 	if old.Primary.Is(r.Node) && old.Alone() {
-		g.Database.AloneSince, g.Database.Diverged = old.AloneSince, old.Diverged
+		g.Database.AloneSince = old.AloneSince
+		g.Database.Diverged = old.Diverged
 	}
 }
 
@@ -107,7 +122,8 @@ func (r *DetachRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if g.Owner != "" {
 		g.release(at.index)
 	}
-	g.Database.Index, g.Database.Electing = at.index, true
+	g.Database.Index = at.index
+	g.Database.Electing = true
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeDetach, Group: r.Group, Node: r.Node, Text: r.Reason}
 	n.Resource = r.Resource
 	return n, true

@@ -11,16 +11,16 @@ import (
 // Entry is the content of one entry of the raft log.
 type Entry struct {
 	Timestamp int64    // on the proposer's clock, in Unix milliseconds
-	Records   []Record // each is applied, or void, by itself; see Batchable
+	Records   []Record // each is applied, or skipped as stale, by itself; see Batchable
 }
 
 // Record is one decision. Each kind is a type of its own, listed in recordTypes.
 //
 // Two fields are common. Prev is the entry that the decision was based on: if there is a newer one
-// about the same subject by the time it commits, the record is void. Why is the text for the history.
+// about the same subject when it commits, the record is stale, and a no-op. Reason is the text for the history.
 type Record interface {
 	// apply changes the state, and returns a notice for the history; one without a text is left out.
-	// ok is false if the record was void.
+	// ok is false if the record was a no-op.
 	apply(s *State, at entryInfo) (n api.Notice, ok bool)
 }
 
@@ -42,7 +42,7 @@ func Batchable(r Record) bool {
 }
 
 // Apply carries out the committed entry with the given index, and calls applied after each of its
-// records; ok is false for a void one. It returns the notices that it has added to the history.
+// records; ok is false for a no-op. It returns the notices that it has added to the history.
 func (s *State) Apply(index uint64, entry Entry, applied func(r Record, ok bool)) []api.Notice {
 	var notices []api.Notice
 	for _, r := range entry.Records {

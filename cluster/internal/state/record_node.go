@@ -47,7 +47,7 @@ type GroupBlock struct {
 	Block api.BlockingFailure `json:"b"`
 }
 
-// applyIn takes a node in. It returns a text about the moves that end as a result.
+// applyIn records that a node has joined. It returns a text about the moves that end as a result.
 func (s *State) applyIn(index uint64, r *JoinRecord) (ended string) {
 	ns := s.ensureNode(r.Node)
 	joined := !ns.Joined || ns.Boot != r.Boot
@@ -55,30 +55,16 @@ func (s *State) applyIn(index uint64, r *JoinRecord) (ended string) {
 		s.rebooted(r.Node, r.Boot, ns)
 	}
 	s.supersedeLineage(r.AbandonedLineage)
-	ns.FencedBoot, ns.Forgotten = "", false
-	ns.Joined, ns.EverJoined, ns.Boot, ns.Start = true, true, r.Boot, r.Start
-	for _, a := range r.Kept {
-		if g := s.Groups[a.Group]; g != nil && g.Index == a.Prev {
-			s.closeAdoption(index, g, "")
-			g.keepOn(index, a.Node)
-			g.Newest, g.AcceptOldData = nil, false // it goes on with its own copy
-			if g.HasData() && g.Moved != a.Node {
-				g.Moved = "" // the move would switch to the other copy
-			}
-		}
-	}
-	for _, a := range r.Kept {
-		if g := s.Groups[a.Group]; g != nil && g.Index == index {
-			s.interruptAfterHeal(g)
-		}
-	}
+	ns.FencedBoot = ""
+	ns.Forgotten = false
+	ns.Joined = true
+	ns.EverJoined = true
+	ns.Boot = r.Boot
+	ns.Start = r.Start
+
+	s.keepGroups(index, r.Kept)
 	s.markContested(r.Contested)
-	for _, b := range r.Blocks {
-		if g := s.Groups[b.Group]; g != nil &&
-			!slices.ContainsFunc(g.Blocks, func(f api.BlockingFailure) bool { return f.Node == b.Block.Node && f.Resource == b.Block.Resource }) {
-			g.Blocks = append(g.Blocks, b.Block)
-		}
-	}
+	s.mergeBlocks(r.Blocks)
 	s.keepHardware(ns, r)
 	if joined {
 		return s.endMoves(r.Node)
@@ -86,10 +72,44 @@ func (s *State) applyIn(index uint64, r *JoinRecord) (ended string) {
 	return ""
 }
 
+// keepGroups makes a node from another lineage the owner of the groups that it keeps running.
+func (s *State) keepGroups(index uint64, kept []KeptGroup) {
+	for _, a := range kept {
+		g := s.Groups[a.Group]
+		if g == nil || g.Index != a.Prev {
+			continue
+		}
+		s.closeAdoption(index, g, "")
+		g.keepOn(index, a.Node)
+		g.Newest = nil // it continues with its own copy
+		g.AcceptOldData = false
+		if g.HasData() && g.Moved != a.Node {
+			g.Moved = "" // the move would switch to the other copy
+		}
+	}
+	for _, a := range kept {
+		if g := s.Groups[a.Group]; g != nil && g.Index == index {
+			s.interruptAfterHeal(g)
+		}
+	}
+}
+
+// mergeBlocks adds the blocks that the groups do not have yet.
+func (s *State) mergeBlocks(blocks []GroupBlock) {
+	for _, b := range blocks {
+		same := func(f api.BlockingFailure) bool { return f.Node == b.Block.Node && f.Resource == b.Block.Resource }
+		if g := s.Groups[b.Group]; g != nil && !slices.ContainsFunc(g.Blocks, same) {
+			g.Blocks = append(g.Blocks, b.Block)
+		}
+	}
+}
+
 // endMoves ends the moves that hold only until the preferred node is back, and names them.
 func (s *State) endMoves(node string) (ended string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
-		if g := s.Groups[name]; g.Spec.AutoFailback && g.Moved != "" && g.Moved != node && slices.Contains(g.Preferred(), node) {
+		g := s.Groups[name]
+		movedAway := g.Moved != "" && g.Moved != node
+		if g.Spec.AutoFailback && movedAway && slices.Contains(g.Preferred(), node) {
 			ended += fmt.Sprintf("; the move of %s to %s is over", name, g.Moved)
 			g.Moved = ""
 		}

@@ -11,8 +11,12 @@ func (s *State) CompareRecovery(origin string, recovered int64) int {
 	return cmp.Compare(recovered, s.Recovered)
 }
 
-// HasBorrowedVote reports whether a node votes besides all that are configured to.
+// HasBorrowedVote reports whether a node that is configured without a vote has one, as after a recovery,
+// although all configured voters have theirs again.
 func (s *State) HasBorrowedVote(node string) bool {
 	n, configured := s.Config.Node(node)
-	return configured && n.Votes == 0 && s.IsVoter(s.Node(node).RaftID) && len(s.RemainingVoters()) == len(s.Config.Voters())
+	if !configured || n.Votes != 0 {
+		return false
+	}
+	return s.IsVoter(s.Node(node).RaftID) && len(s.RemainingVoters()) == len(s.Config.Voters())
 }

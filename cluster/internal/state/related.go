@@ -3,7 +3,7 @@ package state
 import "haven/config"
 
 // Groups that apart or after connect, directly or through others, are related: a change of one may
-// change what is right for the others. Other groups cost each other nothing.
+// affect the placement of the others. Unrelated groups are evaluated independently.
 
 // connected returns, for each group that has a link, all groups that it reaches over links in either
 // direction, itself included, in the order of the configuration.
@@ -12,13 +12,16 @@ func connected(groups []config.Group, links func(*config.Group) []string) map[st
 	for i := range groups {
 		for _, other := range links(&groups[i]) {
 			name := groups[i].Name
-			neighbours[name], neighbours[other] = append(neighbours[name], other), append(neighbours[other], name)
+			neighbours[name] = append(neighbours[name], other)
+			neighbours[other] = append(neighbours[other], name)
 		}
 	}
 	if len(neighbours) == 0 {
 		return nil
 	}
-	first, sets := map[string]string{}, map[string][]string{}
+
+	first := map[string]string{} // by group, the first group of its connected component
+	sets := map[string][]string{}
 	var reach func(name, from string)
 	reach = func(name, from string) {
 		if first[name] == "" {

@@ -6,7 +6,7 @@ import "slices"
 // the orders say about that name. It gets nothing that the old machine had: no vote, no grant, and
 // no claim to the newest data.
 //
-// Raft ids are never given twice, so they tell the two machines apart: whoever has an id from before
+// Raft ids are never reused, so they tell the two machines apart: whoever has an id from before
 // the order is the old one, whatever its boot, hardware and address. It is told that it was removed.
 
 // Predecessor describes the machines that had a node's name before.
@@ -20,7 +20,8 @@ const formerAddressesKept = 12
 
 func (s *State) replaceNode(o *appliedOrder) {
 	n, configured := s.Config.Node(o.Node)
-	if o.void = !configured; o.void {
+	if !configured {
+		o.void = true
 		return
 	}
 	for _, g := range s.Groups {
@@ -30,16 +31,20 @@ func (s *State) replaceNode(o *appliedOrder) {
 		d.lose(o.index, o.Node)
 	}
 	s.forgetNode(o)
+
 	ns := s.ensureNode(o.Node)
-	all := slices.Concat(slices.DeleteFunc(slices.Clone(ns.Predecessor.Addresses), func(a string) bool { return slices.Contains(n.Addresses, a) }), n.Addresses)
-	ns.Predecessor = Predecessor{Below: s.NextID, Addresses: all[max(0, len(all)-formerAddressesKept):]}
+	isCurrent := func(a string) bool { return slices.Contains(n.Addresses, a) }
+	older := slices.DeleteFunc(slices.Clone(ns.Predecessor.Addresses), isCurrent)
+	all := slices.Concat(older, n.Addresses)
+	ns.Predecessor = Predecessor{Below: s.NextID, Addresses: lastN(all, formerAddressesKept)}
 	o.notice.Text = o.Node + " is replaced by a new machine: the old one is no longer part of the cluster"
 }
 
 // startAfresh drops what a group knows of the machine that had a node's name.
 func (g *Group) startAfresh(index uint64, node string) {
-	if g.Owner == node { // an owner is not asked how old its data is
-		g.Owner, g.Index = "", index
+	if g.Owner == node { // placement does not check whether an owner's data is outdated
+		g.Owner = ""
+		g.Index = index
 	}
 	if g.Last == node {
 		g.Last = ""
@@ -54,7 +59,8 @@ func (g *Group) startAfresh(index uint64, node string) {
 // outdateCopiesOf records that a node has an empty disk. If the old one alone had the newest data, no
 // node has it now. Otherwise another node has it, until that one reports a second complete copy.
 func (g *Group) outdateCopiesOf(index uint64, node string) {
-	others := slices.DeleteFunc(append([]string{g.Owner, g.Last}, g.Spec.Nodes...), func(n string) bool { return n == "" || n == node })
+	others := append([]string{g.Owner, g.Last}, g.Spec.Nodes...)
+	others = slices.DeleteFunc(others, func(n string) bool { return n == "" || n == node })
 	for _, r := range g.Spec.Resources {
 		switch known := g.NewestOf(r.Name); {
 		case known != nil && known.Holder.Is(node):

@@ -6,8 +6,8 @@ import (
 	"haven/cluster/placement"
 )
 
-// displacingRetries is how often a later group that must be apart gives way to a retry. A group that is
-// broken for good must not stop a healthy one every minute.
+// displacingRetries is how many retries may displace a later group that must be apart. A permanently
+// broken group must not stop a healthy one every minute.
 const displacingRetries = 3
 
 // NextRetry returns the node with the oldest failure among those that placement excludes for failures, and
@@ -26,8 +26,13 @@ func (g *Group) NextRetry(p placement.Decision, tries int) string {
 func (g *Group) oldestFailure(p placement.Decision, among func(node string) bool) (node string) {
 	var last int64
 	for _, r := range p.Reasons {
-		if f := g.FailedOn(r.Node); r.Code == placement.ReasonFailed && f != nil && among(r.Node) && (node == "" || f.Timestamp < last) {
-			node, last = r.Node, f.Timestamp
+		f := g.FailedOn(r.Node)
+		if r.Code != placement.ReasonFailed || f == nil || !among(r.Node) {
+			continue
+		}
+		if node == "" || f.Timestamp < last {
+			node = r.Node
+			last = f.Timestamp
 		}
 	}
 	return node

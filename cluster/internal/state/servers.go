@@ -13,7 +13,13 @@ import (
 
 // orderServer carries out drain, disable and enable.
 func (s *State) orderServer(o *appliedOrder) {
-	want := api.ServerOrder{Director: o.Director, Server: o.Server, Want: o.Verb, By: o.By, Timestamp: o.notice.Timestamp}
+	want := api.ServerOrder{
+		Director:  o.Director,
+		Server:    o.Server,
+		Want:      o.Verb,
+		By:        o.By,
+		Timestamp: o.notice.Timestamp,
+	}
 	if s.UnknownServer(&s.Config, want) != "" {
 		o.void = true // a new configuration has removed the server
 		return
@@ -67,6 +73,7 @@ func (s *State) UnknownServer(c *config.Cluster, o api.ServerOrder) string {
 	case files:
 		return ""
 	}
+
 	var all []string
 	for _, d := range c.Directors {
 		has := serversOf(d)
@@ -120,6 +127,7 @@ func suggestNames(names []string, wanted string) string {
 	return "there is " + strings.Join(names, ", ") + more
 }
 
+// InDirector returns the suffix " in DIRECTOR" for a message, or "" for an order about all directors.
 func InDirector(director string) string {
 	if director == "" {
 		return ""

@@ -9,19 +9,20 @@ import (
 
 // keepalive and deadtime have four uses, and each relies on the one before it being no longer:
 //
-//	UseHeartbeats    how often the coordinator beats, and how long its leader lease lasts
-//	UseSilence  when a node misses its coordinator, and how long it promises not to vote
-//	UseLease    how long a node lease lasts; it must outlast an election
-//	UseWait     how long a coordinator waits for a silent node; it must outlast that node's lease
+//	UseHeartbeats  how often the coordinator sends a heartbeat, and how long its leader lease lasts
+//	UseSilence     when a node considers its coordinator lost, and how long it promises not to vote
+//	UseLease       how long a node lease lasts; it must outlast an election
+//	UseWait        how long a coordinator waits for a silent node; it must outlast that node's lease
 //
 // So a new timing comes into force one use at a time: a longer one from the last use to the first,
-// a shorter one from the first to the last. Each step is an entry, and waits until every node that is
-// in has confirmed the step before. Two nodes are then at most one step apart, also when they have lost
-// each other, and the order holds between them. No lease or deadline is ever taken back.
+// a shorter one from the first to the last. Each step is an entry, and waits until every joined node has
+// confirmed the step before. Two nodes are then at most one step apart, even in a partition, and the order
+// holds between them. No lease or deadline is ever revoked.
 
 // Use is one of the four uses of a timing.
 type Use int
 
+// The uses, in the order described above.
 const (
 	UseHeartbeats Use = iota
 	UseSilence
@@ -30,18 +31,23 @@ const (
 	uses
 )
 
-// Times is what one use needs.
+// Times has the durations for one Use.
 type Times struct {
 	config.Timing
-	// Promise is deadtime less a keepalive. It is kept by itself, because a longer keepalive makes it shorter.
+	// Promise is deadtime minus keepalive. It is stored separately, because a longer keepalive makes it shorter.
 	Promise time.Duration `json:"p"`
 }
 
-func TimesOf(c *config.Cluster) Times { return Times{c.Timing(), c.Deadtime - c.Keepalive} }
+// TimesOf returns the times that a configuration asks for.
+func TimesOf(c *config.Cluster) Times {
+	return Times{Timing: c.Timing(), Promise: c.Deadtime - c.Keepalive}
+}
 
 // longest returns the longer of each time.
 func (t Times) longest(o Times) Times {
-	return Times{config.Timing{Keepalive: max(t.Keepalive, o.Keepalive), Deadtime: max(t.Deadtime, o.Deadtime)}, max(t.Promise, o.Promise)}
+	t.Timing = config.Timing{Keepalive: max(t.Keepalive, o.Keepalive), Deadtime: max(t.Deadtime, o.Deadtime)}
+	t.Promise = max(t.Promise, o.Promise)
+	return t
 }
 
 // Timing is the timing in use. The configuration has the one that is wanted.
@@ -98,7 +104,8 @@ func (s *State) TimingIsChanging() bool { return !s.EffectiveTiming().Is(&s.Conf
 func (s *State) keepTiming(index uint64, next *config.Cluster) {
 	if t := s.EffectiveTiming(); !t.Is(next) {
 		t.Index = index
-		s.Timing, s.OldRaceUnit = t, s.RaceUnit()
+		s.OldRaceUnit = s.RaceUnit() // depends on the old Timing
+		s.Timing = t
 	}
 }
 

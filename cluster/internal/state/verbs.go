@@ -42,9 +42,15 @@ type appliedOrder struct {
 	void   bool       // its subject is gone: nothing has changed
 }
 
-func (s *State) startGroup(o *appliedOrder) { o.group.Wanted, o.group.Halted = true, "" }
+func (s *State) startGroup(o *appliedOrder) {
+	o.group.Wanted = true
+	o.group.Halted = ""
+}
 
-func (s *State) stopGroup(o *appliedOrder) { o.group.Wanted, o.group.TimedMove = false, nil }
+func (s *State) stopGroup(o *appliedOrder) {
+	o.group.Wanted = false
+	o.group.TimedMove = nil
+}
 
 func (s *State) restartGroup(o *appliedOrder) {
 	s.startGroup(o)
@@ -54,14 +60,20 @@ func (s *State) restartGroup(o *appliedOrder) {
 
 func (s *State) moveGroup(o *appliedOrder) {
 	s.startGroup(o)
-	g, before := o.group, o.group.TimedMove
-	g.TimedMove, g.Moved, g.AcceptOldData, g.IgnoreChecks = nil, o.Node, o.Force, o.Force
-	o.notice.Text += " to " + o.Node + g.setTimedMove(o.index, o.Order, before)
+	g := o.group
+	before := g.TimedMove
+	g.TimedMove = nil
+	g.Moved = o.Node
+	g.AcceptOldData = o.Force
+	g.IgnoreChecks = o.Force
+	limit := g.setTimedMove(o.index, o.Order, before)
+	o.notice.Text += " to " + o.Node + limit
 	if g.HasDatabase() && o.Loses == "" && len(g.Newest) == 0 {
 		g.AcceptOldData = false // the operator was told of no loss, so the election is an ordinary one
 	}
 	if o.Loses != "" {
-		o.notice.Level, o.notice.Text = api.LevelWarn, o.notice.Text+", which loses "+o.Loses
+		o.notice.Level = api.LevelWarn
+		o.notice.Text = o.notice.Text + ", which loses " + o.Loses
 	}
 }
 
@@ -93,11 +105,14 @@ func (s *State) cleanUpGroup(o *appliedOrder) {
 	if g.Owner == "" {
 		g.Last = "" // the node where it failed last has no claim to it
 	}
+	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node != g.Owner }) {
+		g.Unproven = true
+	}
 	g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool {
-		g.Unproven = g.Unproven || b.Node != g.Owner
-		return (o.Resource == "" || b.Resource == o.Resource) && (o.Node == "" || b.Node == o.Node)
+		return matches(o.Resource, b.Resource) && matches(o.Node, b.Node)
 	})
-	g.Cleaned, g.FencedNode = o.index, ""
+	g.Cleaned = o.index
+	g.FencedNode = ""
 }
 
 func (s *State) claimNewest(o *appliedOrder) {
@@ -112,30 +127,42 @@ func (s *State) standbyNode(o *appliedOrder) {
 
 func (s *State) onlineNode(o *appliedOrder) {
 	s.ensureNode(o.Node).Standby = false
-	o.notice.Text = o.Node + ": online" + s.endMoves(o.Node)
+	ended := s.endMoves(o.Node)
+	o.notice.Text = o.Node + ": online" + ended
 }
 
 func (s *State) offerConfig(o *appliedOrder) {
 	if res := s.RejectConfig(o.Order); res != nil {
 		s.Refused = slices.DeleteFunc(s.Refused, func(r api.Refusal) bool { return !slices.Contains(s.OrderIDs, r.ID) })
-		s.Refused, o.void = append(s.Refused, api.Refusal{ID: o.ID, Result: *res}), true
+		s.Refused = append(s.Refused, api.Refusal{ID: o.ID, Result: *res})
+		o.void = true
 		return
 	}
 	s.offer(o.index, o.Order)
-	o.notice.Text, o.notice.Digest = "new configuration "+o.Digest, o.Digest
+	o.notice.Text = "new configuration " + o.Digest
+	o.notice.Digest = o.Digest
 	if s.Pending != nil {
 		o.notice.Text += ", in force as soon as a majority of its voters has stored it"
 	}
 }
 
-// OrderRecord carries out an operator's order. A repeated order is void.
+// OrderRecord carries out an operator's order. A repeated order is a no-op.
 type OrderRecord struct {
 	Order api.Order `json:"o,omitzero"`
 }
 
 func (r *OrderRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	o := &appliedOrder{Order: &r.Order, index: at.index, group: s.Groups[r.Order.Group]}
-	o.notice = api.Notice{Timestamp: at.timestamp, Level: api.LevelInfo, Kind: api.NoticeOrder, Index: at.index, By: o.By, Group: o.Group, Resource: o.Resource, Node: o.Node}
+	o.notice = api.Notice{
+		Timestamp: at.timestamp,
+		Level:     api.LevelInfo,
+		Kind:      api.NoticeOrder,
+		Index:     at.index,
+		By:        o.By,
+		Group:     o.Group,
+		Resource:  o.Resource,
+		Node:      o.Node,
+	}
 	if slices.Contains(s.OrderIDs, o.ID) {
 		return o.notice, false
 	}
@@ -146,6 +173,7 @@ func (r *OrderRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if o.Ends > 0 && !o.group.hasTimedMove(o.Ends) {
 		return o.notice, false // a newer order has replaced the move that this one ends
 	}
+
 	v := o.Verb.Rules()
 	if v.ShowsOrigin {
 		if s.OrderedBy == nil {

@@ -8,7 +8,7 @@ import (
 	"haven/config"
 )
 
-// A repeated order is void while it is among the last 256. After that it runs again.
+// A repeated order is a no-op while it is among the last 256. After that it runs again.
 func TestLastOrdersAreRecognised(t *testing.T) {
 	s := New(config.Cluster{Groups: []config.Group{{Name: "web"}}}, "", "")
 	index := uint64(0)

@@ -16,15 +16,15 @@ func WatchdogFenced(cfg *config.Cluster, node string) bool {
 	})
 }
 
-// OldStopTime is a stop time that a new configuration has shortened. It counts for a node until that
-// has applied the entry (decideThaw).
+// OldStopTime is a watchdog stop time that a new configuration has shortened. It applies to a node until the node
+// has confirmed the entry (ThawedRecord).
 type OldStopTime struct {
 	Length time.Duration `json:"length"`
 	Index  uint64        `json:"index"` // the newest entry that has shortened it
 }
 
 // applyReset records that a node resets itself. The group needs no block: it is not granted while
-// that node reports it, nor before the node's silence proves the reset (notElsewhere). An owner that
+// that node reports it, nor before the node's silence proves the reset. An owner that
 // has it already must wait for the same proof, before it starts a resource again.
 func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice {
 	s.ensureNode(r.Node).ResetBoot = r.Boot
@@ -33,7 +33,8 @@ func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice 
 	} else {
 		g.Unproven = true
 	}
-	n.Kind, n.Fence = api.NoticeFencing, api.FenceDecided
+	n.Kind = api.NoticeFencing
+	n.Fence = api.FenceDecided
 	n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; %s no longer owns the group, so its watchdog resets it",
 		r.Group, r.Failure.Resource, r.Node, r.Failure.Reason, r.Node)
 	return n
@@ -58,9 +59,12 @@ func (r *WatchdogArmedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 
 // NeedsWatchdog reports whether a group needs the configured watchdog on a node: it has
 // storage, or requires fencing by the watchdog. Other groups may run without one, but then
-// never surely lapse.
+// the expiry of the lease does not prove that they have stopped.
 func NeedsWatchdog(g *config.Group, node string, cfg *config.Cluster) bool {
-	return cfg.Watchdog.Enabled() && (HasStorage(*g) || g.Requires == config.RequiresFencing && WatchdogFenced(cfg, node))
+	if !cfg.Watchdog.Enabled() {
+		return false
+	}
+	return HasStorage(*g) || g.Requires == config.RequiresFencing && WatchdogFenced(cfg, node)
 }
 
 // HasStorage reports whether a group has a resource that two nodes must never use at once.

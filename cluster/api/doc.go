@@ -1,0 +1,10 @@
+// Package api has the values that the cluster exchanges with operators and their tools: an [Order] and its
+// [OrderResult], the [Status], and each [Notice] of the history.
+//
+// Their JSON form is part of the control API, and many of them are also stored in the log or sent between nodes.
+// So JSON names and the values of constants must not change. The package makes no decisions, and clients can
+// import it without the core.
+//
+// A text may quote an agent, and so contain a password. The Public methods return what a witness may see. They list
+// the fields that they copy, so a new field stays private until it is added there.
+package api
