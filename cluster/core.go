@@ -161,7 +161,7 @@ func (c *Core) dispatch(ev protocol.Event) {
 func (c *Core) runMachines() {
 	c.consensus.Advance()
 	if c.coordinator != nil {
-		c.coordinator.Beat()
+		c.coordinator.Heartbeat()
 	}
 	c.local.StopIfFenced()
 	c.consensus.AnnounceMembers()
@@ -174,7 +174,7 @@ func (c *Core) runMachines() {
 	c.consensus.AnnounceSettings()
 	c.status.RefreshView()
 	if c.coordinator != nil {
-		c.coordinator.BriefWitnesses()
+		c.coordinator.UpdateWitnesses()
 	}
 }
 
@@ -245,7 +245,7 @@ func (c *Core) received(m *protocol.Message) {
 		c.local.Answer()
 	case m.Answer != nil:
 		if c.coordinator != nil {
-			c.coordinator.Answered(m)
+			c.coordinator.HandleAnswer(m)
 		}
 	case m.Echo != nil:
 		c.local.Echoed(m)

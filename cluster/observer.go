@@ -34,7 +34,7 @@ func (c *Core) Removed() { c.startLeaving(false) }
 
 // activate lets the coordinator beat, echo and decide, once every earlier entry is applied.
 func (c *Core) activate() {
-	c.coordinator.BeatNow()
+	c.coordinator.ScheduleHeartbeat()
 	c.Note(api.LevelInfo, api.NoticeCoordinator, "", "", "coordinator of term %d", c.consensus.Lead.Term)
 	c.Invalidate()
 }
@@ -151,7 +151,7 @@ func (c *Core) ContactNow(urgent bool) {
 	case c.coordinator != nil && c.consensus.Lead.Resigned, c.coordinator == nil && c.consensus.Follow.From == "":
 	case !urgent && !c.SurelyElapsed(last, c.consensus.Keepalive()/2):
 	case c.coordinator != nil:
-		c.coordinator.SendBeats()
+		c.coordinator.SendHeartbeats()
 	default:
 		c.local.Answer()
 	}

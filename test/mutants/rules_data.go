@@ -49,13 +49,13 @@ var dataMutants = []mutant{
 	{
 		rule:   "promotion: a primary that cannot hear is not recorded as alone",
 		script: "story-database-deaf", file: "internal/coordinator/database.go",
-		old: "return c.Peers[g.Owner].answered.Boot >= asked.Boot",
+		old: "return c.peers[g.Owner].answered.Boot >= asked.Boot",
 		new: "return true",
 	},
 	{
 		rule:   "promotion: a coordinator that cannot hear does not record its own primary as alone",
 		script: "story-database-deaf-coordinator", file: "internal/coordinator/database.go",
-		old: "return c.LeaderLease.heardMajority().Boot >= asked.Boot",
+		old: "return c.lease.heardMajority().Boot >= asked.Boot",
 		new: "return true",
 	},
 	{
@@ -73,8 +73,8 @@ var dataMutants = []mutant{
 	{
 		rule:   "promotion: the grant waits for the positions after the detach",
 		script: "story-database-replica-is-the-fence", file: "internal/coordinator/promotion.go",
-		old: "if !b.counted || own.Index != d.Index || c.Placer",
-		new: "if c.Placer",
+		old: "if !b.complete || own.Index != d.Index || c.placer",
+		new: "if c.placer",
 	},
 	{
 		rule:   "promotion: all replicas of the set must be heard",
@@ -141,19 +141,19 @@ var dataMutants = []mutant{
 	{
 		rule:   "promotion: an election does not wait for a node in maintenance",
 		script: "story-database-maintenance", file: "internal/coordinator/promotion.go",
-		old: ", c.Log.State.Node(n).Maintenance:",
+		old: ", c.log.State.Node(n).Maintenance:",
 		new: ":",
 	},
 	{
 		rule:   "promotion: no failback to a replica that lags",
 		script: "story-database-position", file: "internal/coordinator/promotion.go",
-		old: "r.Node == o.Node && r.Lag > 0",
+		old: "r.Node == candidate.Node && r.Lag > 0",
 		new: "false",
 	},
 	{
 		rule:   "ranks: they are sampled after the owner is out",
 		script: "story-ranks-after-the-owner", file: "internal/coordinator/grant.go",
-		old: "if c.Placer.awaitsRanks(g, p) {",
+		old: "if c.placer.awaitsRanks(g, p) {",
 		new: "if false {",
 	},
 	{
@@ -171,13 +171,13 @@ var dataMutants = []mutant{
 	{
 		rule:   "ranks: no group stays down for want of one",
 		script: "story-ranks-unknown", file: "internal/coordinator/copy_state.go",
-		old: "matters) && !c.SurelyElapsed(pl.samplings[name].since, sampleTime)",
+		old: "matters) && !c.SurelyElapsed(pl.samplings[name].since, sampleTimeout)",
 		new: "matters) && c != nil",
 	},
 	{
 		rule:   "ranks: a copy without a report is the worst",
 		script: "story-ranks-before-preference", file: "internal/coordinator/copy_state.go",
-		old: "p == nil || p.Report[g.Spec.Name].Sampled == 0 ||",
+		old: "p == nil || p.report[g.Spec.Name].Sampled == 0 ||",
 		new: "p == nil ||",
 	},
 	{
@@ -273,7 +273,7 @@ var dataMutants = []mutant{
 	{
 		rule:   "a retry is not spent on a server that cannot be promoted",
 		script: "story-database-record-lone-failure", file: "internal/coordinator/promotion.go",
-		old: " || o.Excluded.Code == placement.ReasonFailed",
+		old: " || candidate.Excluded.Code == placement.ReasonFailed",
 		new: "",
 	},
 	{

@@ -44,12 +44,12 @@ var fencingMutants = []mutant{
 	{
 		rule:   "a node that answers is not fenced (15)",
 		script: "story-fencing-fails", file: "internal/coordinator/fencing.go",
-		old: "\tif node != c.Self && c.IsSilent(node) {\n\t\treturn f.toFence",
+		old: "\tif node != c.Self && c.isSilent(node) {\n\t\treturn f.toFence",
 		new: "\tif node != c.Self {\n\t\treturn f.toFence",
 		also: []edit{
-			{"internal/coordinator/grant.go", "mustBeOff && node != c.Self && c.IsSilent(node)\n", "mustBeOff && node != c.Self\n"},
-			{"internal/coordinator/fencing.go", "} else if !job.EvenIfOnline && node != c.Self && !c.IsSilent(node) && !f.begun(job) {", "} else if false {"},
-			{"internal/coordinator/fencing.go", "!ns.Fencing.EvenIfOnline && (target == c.Self || !c.IsSilent(target)) {", "false {"},
+			{"internal/coordinator/grant.go", "mustBeOff && node != c.Self && c.isSilent(node)\n", "mustBeOff && node != c.Self\n"},
+			{"internal/coordinator/fencing.go", "} else if !job.EvenIfOnline && node != c.Self && !c.isSilent(node) && !f.attemptStarted(job) {", "} else if false {"},
+			{"internal/coordinator/fencing.go", "!ns.Fencing.EvenIfOnline && (target == c.Self || !c.isSilent(target)) {", "false {"},
 		},
 	},
 	{
@@ -176,7 +176,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "no reset is assumed of a node that may have something untouched (9)",
 		script: "attack-09-unmanaged-where-the-watchdog-fences", file: "internal/coordinator/fencing.go",
-		old: " || c.Log.State.MayRunFrozen(node) {",
+		old: " || c.log.State.MayRunFrozen(node) {",
 		new: " {",
 	},
 	{
@@ -260,7 +260,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "fencing is reconsidered when its executor is lost",
 		script: "story-not-fenced-executor-lost", file: "internal/coordinator/fencing.go",
-		old: "|| job.EvenIfOnline && !c.IsSilent(node)",
+		old: "|| job.EvenIfOnline && !c.isSilent(node)",
 		new: "",
 	},
 	{
@@ -272,7 +272,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "reset: a node that is about to be reset gets no group",
 		script: "story-resetting-node-gets-nothing", file: "internal/coordinator/facts.go",
-		old: "c.Log.State.Node(node).ResetBoot == p.boot",
+		old: "c.log.State.Node(node).ResetBoot == p.boot",
 		new: "false",
 	},
 	{

@@ -264,14 +264,14 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a group that runs nowhere after a heal keeps the copy that served longer",
 		script: "story-stopped-copy", file: "internal/coordinator/split_brain.go",
-		old: "idle && there > here && !p.Overruled:",
+		old: "idle && joinerTime > ownerTime && !p.Overruled:",
 		new: "idle && false:",
 	},
 	{
 		rule:   "what only the losing half has written is the newest data",
 		script: "story-started-on-the-losing-half", file: "internal/coordinator/split_brain.go",
-		old: "if idle && there > 0 && here == 0 {",
-		new: "if false && idle && there > 0 && here == 0 {",
+		old: "if idle && joinerTime > 0 && ownerTime == 0 {",
+		new: "if false && idle && joinerTime > 0 && ownerTime == 0 {",
 	},
 	{
 		rule:   "a node that was the last voter once does not decide alone for that (27)",

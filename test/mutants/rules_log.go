@@ -37,7 +37,7 @@ var logMutants = []mutant{
 		rule:   "timing: a step waits for a silent node (29)",
 		script: "attack-29-shortened-while-cut-off", file: "internal/coordinator/timing.go",
 		old: "return !ns.Joined || confirmed",
-		new: "return !ns.Joined || c.IsSilent(node) || confirmed",
+		new: "return !ns.Joined || c.isSilent(node) || confirmed",
 	},
 	{
 		rule:   "timing: a node confirms a step only when its old lease is covered (29)",
@@ -289,26 +289,26 @@ var logMutants = []mutant{
 	{
 		rule:   "a coordinator that cannot write lets others decide",
 		script: "story-disk-full-coordinator", file: "internal/coordinator/disk.go",
-		old: "\tif can > len(c.Log.State.Voters)/2 && c.consensus.HasOtherNodeVoter(c.Self) {\n\t\tc.Note",
+		old: "\tif writable > len(c.log.State.Voters)/2 && c.consensus.HasOtherNodeVoter(c.Self) {\n\t\tc.Note",
 		new: "\tif false {\n\t\tc.Note",
 	},
 	{
 		rule:   "a coordinator that cannot write stays where nobody else could",
 		script: "story-disk-full-coordinator", file: "internal/coordinator/disk.go",
-		old: "node != c.Self && stays && c.writes(node) && c.Log.Match(id) >= c.testIndex",
+		old: "node != c.Self && stays && c.canWrite(node) && c.log.Match(id) >= c.testIndex",
 		new: "node != c.Self && stays",
 	},
 	{
 		rule:   "a coordinator that cannot write does not count on a node that is leaving",
 		script: "story-disk-full-and-leaving", file: "internal/coordinator/disk.go",
-		old: "stays := c.Leaving || !c.leavingNode(node)",
+		old: "stays := c.Leaving || !c.isLeaving(node)",
 		new: "stays := true",
 	},
 	{
 		rule:   "a coordinator that cannot write and leaves lets others decide that leave too",
 		script: "story-disk-full-and-leaving", file: "internal/coordinator/disk.go",
-		old: "stays := c.Leaving || !c.leavingNode(node)",
-		new: "stays := !c.leavingNode(node)",
+		old: "stays := c.Leaving || !c.isLeaving(node)",
+		new: "stays := !c.isLeaving(node)",
 	},
 	{
 		rule:   "a write that hangs is a failed disk",

@@ -23,8 +23,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a leaving node stops everything before its goodbye",
 		script: "story-lacks-and-leaving", file: "internal/coordinator/admission.go",
-		old: "if !ad.runsNothing(node) || ad.changing() {",
-		new: "if ad.changing() {",
+		old: "if !ad.runsNothing(node) || ad.voterChangePending() {",
+		new: "if ad.voterChangePending() {",
 	},
 	{
 		rule:   "a coordinator that was fenced and lives is taken in again",
@@ -35,13 +35,13 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a daemon that died before it was taken in has started nothing (20)",
 		script: "attack-20-restarted-after-its-goodbye", file: "internal/coordinator/presence.go",
-		old: "return p.boot != ns.FencedBoot && c.IsSilent(node)",
-		new: "return p.boot != ns.Boot && c.IsSilent(node)",
+		old: "return p.boot != ns.FencedBoot && c.isSilent(node)",
+		new: "return p.boot != ns.Boot && c.isSilent(node)",
 	},
 	{
 		rule:   "a node that has never been part of the cluster runs nothing of it",
 		script: "story-node-not-there-yet", file: "internal/coordinator/presence.go",
-		old: "return configured && n.Votes == 0 && ns.RaftID == 0 && c.IsSilent(node)",
+		old: "return configured && n.Votes == 0 && ns.RaftID == 0 && c.isSilent(node)",
 		new: "return configured && n.Votes < 0",
 	},
 	{
@@ -95,8 +95,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a machine that is heard is not replaced",
 		script: "story-replace-a-machine", file: "internal/coordinator/replacement.go",
-		old: "if c.checkConfirm(o) != nil || lately && !c.isOut(o.Node) {",
-		new: "if lately && false {",
+		old: "if c.checkConfirm(o) != nil || recently && !c.isOut(o.Node) {",
+		new: "if recently && false {",
 	},
 	{
 		rule:   "a machine that may still run a group is not replaced",
@@ -143,13 +143,13 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a coordinator that hears again is not deposed for the silence before",
 		script: "attack-24-silence-is-not-enough", file: "internal/coordinator/peers.go",
-		old: "\t\tc.LeaderLease.hearsAgain()\n",
+		old: "\t\tc.lease.endDeafness()\n",
 		new: "",
 	},
 	{
 		rule:   "a snapshot that a deaf coordinator could not send is sent later",
 		script: "story-deaf-and-behind", file: "internal/coordinator/peers.go",
-		old: "if c.lead.Deaf && !c.lead.Resigned && !c.LeaderLease.isDeaf() {",
+		old: "if c.lead.Deaf && !c.lead.Resigned && !c.lease.isDeaf() {",
 		new: "if c.lead.Deaf {",
 		also: []edit{
 			{"internal/coordinator/beats.go", "\tc.consensus.SetDeaf(false)\n\tls.markVotersActive()", "\tc.consensus.SetDeaf(ls.isDeaf())\n\tls.markVotersActive()"},
@@ -177,7 +177,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "no majority counts on a node that is to be fenced",
 		script: "story-not-fenced-beside-another", file: "internal/coordinator/presence.go",
-		old: " && c.Log.State.Node(node).Fencing == nil",
+		old: " && c.log.State.Node(node).Fencing == nil",
 		new: "",
 	},
 	{
@@ -195,8 +195,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "... which asks it without waiting for the next beat",
 		script: "story-two-nodes-and-a-learner", file: "internal/coordinator/admission.go",
-		old: "c.consensus.HasForked() && c.PresenceOf(node) == Awaited",
-		new: "false && c.PresenceOf(node) == Awaited",
+		old: "c.consensus.HasForked() && c.presenceOf(node) == Awaited",
+		new: "false && c.presenceOf(node) == Awaited",
 	},
 	{
 		rule:   "... as it asks a coordinator that has yielded after a partition",
@@ -255,8 +255,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a cluster that has kept a daemon or a group has not been down",
 		script: "story-total-outage", file: "internal/coordinator/outage.go",
-		old: "p == Present && !slices.Contains(ad.fresh, n)",
-		new: "slices.Contains(ad.fresh, \"\")",
+		old: "p == Present && !slices.Contains(ad.coldStarted, n)",
+		new: "slices.Contains(ad.coldStarted, \"\")",
 	},
 	{
 		rule:   "no failover counts on a voter that is behind",
@@ -297,7 +297,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "the log of a witness is sealed anew for a new key",
 		script: "story-witness-and-a-new-key", file: "internal/coordinator/brief.go",
-		old: "idle && p.kept.Key != protocol.KeyMark(r.Options.Sealer)",
+		old: "idle && p.witness.Key != protocol.KeyMark(r.Options.Sealer)",
 		new: "idle && false",
 	},
 	{

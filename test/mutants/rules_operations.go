@@ -233,7 +233,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "... also when it is down because its owner has died",
 		script: "story-failed-before-the-owner-dies", file: "internal/coordinator/retry.go",
-		old: "c.PresenceOf(g.Owner) != silent && c.PresenceOf(g.Owner) != Absent",
+		old: "c.presenceOf(g.Owner) != Silent && c.presenceOf(g.Owner) != Absent",
 		new: "true",
 	},
 	{
@@ -299,7 +299,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a move does not wait for the hooks of a silent node",
 		script: "story-hooks-failures", file: "internal/coordinator/hooks.go",
-		old: " || g.Last != c.Self && c.IsSilent(g.Last)",
+		old: " || g.Last != c.Self && c.isSilent(g.Last)",
 		new: "",
 	},
 	{

@@ -47,7 +47,7 @@ var ordersMutants = []mutant{
 	{
 		rule:   "a dry run goes by what the nodes lack for the new definition",
 		script: "story-dry-run-comes-true", file: "internal/coordinator/preview.go",
-		old: "q.Report[name] = rep",
+		old: "q.report[name] = rep",
 		new: "_ = rep",
 	},
 	{
@@ -65,8 +65,8 @@ var ordersMutants = []mutant{
 	{
 		rule:   "orders that would take it from there are refused",
 		script: "story-pinned", file: "internal/coordinator/accept.go",
-		old: "why != \"\" && !o.Force {",
-		new: "why != \"\" && false {",
+		old: "reason != \"\" && !o.Force {",
+		new: "reason != \"\" && false {",
 	},
 	{
 		rule:   "a voter goes only when the two that stay are there (11)",
@@ -83,14 +83,14 @@ var ordersMutants = []mutant{
 	{
 		rule:   "... nor by a configuration that was on its way (22)",
 		script: "attack-22-pending-in-a-fork", file: "internal/coordinator/configuration.go",
-		old: "!c.pending(aboutConfig) && c.Log.MayBeAloneToo(c.Self) == \"\" {",
+		old: "!c.pending(aboutConfig) && c.log.MayBeAloneToo(c.Self) == \"\" {",
 		new: "!c.pending(aboutConfig) {",
 	},
 	{
 		rule:   "the last two get no configuration that would part them (28)",
 		script: "attack-28-configuration-for-more", file: "internal/coordinator/accept.go",
-		old: "if why := c.Admission.invalidForPair(o.Config); why != \"\" {",
-		new: "if why := c.Admission.invalidForPair(o.Config); false {",
+		old: "if reason := c.admission.invalidForPair(o.Config); reason != \"\" {",
+		new: "if reason := c.admission.invalidForPair(o.Config); false {",
 	},
 	{
 		rule:   "a node whose join is cancelled counts as removed",
@@ -191,14 +191,14 @@ var ordersMutants = []mutant{
 	{
 		rule:   "what a node had for an earlier definition says nothing of this one",
 		script: "story-typo-later", file: "internal/coordinator/inspection.go",
-		old: "p == nil || p.Report[name].InspectedDigest != c.Log.State.Digest {",
+		old: "p == nil || p.report[name].InspectedDigest != c.log.State.Digest {",
 		new: "p == nil {",
 	},
 	{
 		rule:   "an order that nobody can store is refused",
 		script: "story-disks-full", file: "internal/coordinator/accept.go",
-		old: "if why := c.LogUnwritable(); why != \"\" {",
-		new: "if why := c.LogUnwritable(); false {",
+		old: "if reason := c.logUnwritable(); reason != \"\" {",
+		new: "if reason := c.logUnwritable(); false {",
 	},
 	{
 		rule:   "a witness takes no order",
@@ -209,7 +209,7 @@ var ordersMutants = []mutant{
 	{
 		rule:   "a prerequisite gets a new line only when its dependents have stopped",
 		script: "story-after-line", file: "internal/coordinator/line.go",
-		old: "if ch.Disturbs() && c.stopsDependents(g, p) {",
+		old: "if ch.Disturbs() && c.stopDependentsFirst(g, p) {",
 		new: "if false {",
 	},
 	{

@@ -35,7 +35,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: a whole group that is refused stops after its dependents",
 		script: "story-adoption-refused-prerequisite", file: "internal/coordinator/adoption.go",
-		old: "c.stopsDependents(g, placement.Decision{})",
+		old: "c.stopDependentsFirst(g, placement.Decision{})",
 		new: "false",
 	},
 	{
@@ -47,7 +47,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: such a node is not fenced",
 		script: "attack-adoption-silent-finder", file: "internal/coordinator/fencing.go",
-		old: " && !f.coordinator.Log.State.HasOnlyUnadopted(node)",
+		old: " && !f.coordinator.log.State.HasOnlyUnadopted(node)",
 		new: "",
 	},
 	{
@@ -108,8 +108,8 @@ var ownerMutants = []mutant{
 	{
 		rule:   "no grant before the others are known to have stopped",
 		script: "attack-04-slow-disk", file: "internal/coordinator/grant.go",
-		old: "= clear && ok",
-		new: "= clear && true",
+		old: "= safe && ok",
+		new: "= safe && true",
 	},
 	{
 		rule:   "addresses have surely lapsed G + A later (1)",
@@ -150,7 +150,7 @@ var ownerMutants = []mutant{
 		script: "attack-24-silence-is-not-enough", file: "internal/coordinator/grant.go",
 		old:  "if c.consensus.QuorumConfig().UsesTwoNodeFencing() {\n\t\treturn config.RequiresFencing",
 		new:  "if false {\n\t\treturn config.RequiresFencing",
-		also: []edit{{"internal/coordinator/decide.go", "|| c.LeaderLease.isDeaf() || c.lead.Resigned {", "|| c.lead.Resigned {"}},
+		also: []edit{{"internal/coordinator/decide.go", "|| c.lease.isDeaf() || c.lead.Resigned {", "|| c.lead.Resigned {"}},
 	},
 	{
 		rule:   "what requires fencing runs on at the lapse (7)",
@@ -167,9 +167,9 @@ var ownerMutants = []mutant{
 	{
 		rule:   "silence never counts in maintenance (9)",
 		script: "attack-09-maintenance", file: "internal/coordinator/grant.go",
-		old:  "ns := c.Log.State.Node(node); c.Log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {",
-		new:  "c.Log.State.Nodes[node] == nil {",
-		also: []edit{{"internal/coordinator/decide.go", "if c.pending(aboutGroup(name)) || c.Log.State.Frozen(g) {", "if c.pending(aboutGroup(name)) {"}},
+		old:  "ns := c.log.State.Node(node); c.log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {",
+		new:  "c.log.State.Nodes[node] == nil {",
+		also: []edit{{"internal/coordinator/decide.go", "if c.pending(aboutGroup(name)) || c.log.State.Frozen(g) {", "if c.pending(aboutGroup(name)) {"}},
 	},
 	{
 		rule:   "... until the node knows that it is over (9)",
@@ -215,8 +215,8 @@ var ownerMutants = []mutant{
 	{
 		rule:   "after its Bye a coordinator decides nothing (16)",
 		script: "attack-16-decides-after-its-bye", file: "internal/coordinator/decide.go",
-		old: "c.LeaderLease.isDeaf() || c.lead.Resigned {",
-		new: "c.LeaderLease.isDeaf() {",
+		old: "c.lease.isDeaf() || c.lead.Resigned {",
+		new: "c.lease.isDeaf() {",
 	},
 	{
 		rule:   "fencing is required as soon as it is configured (11)",
@@ -233,7 +233,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a grant waits until a group that must be apart has stopped there",
 		script: "story-apart", file: "internal/coordinator/grant.go",
-		old: `c.inTheWay(name, p.Node) != ""`,
+		old: "c.conflictingGroup(name, p.Node) != \"\"",
 		new: `false`,
 	},
 	{
@@ -263,13 +263,13 @@ var ownerMutants = []mutant{
 	{
 		rule:   "what can run nowhere ends no service",
 		script: "attack-11-old-definition-and-a-failure", file: "internal/coordinator/decide.go",
-		old: " && c.Placer.keepsOldDefinition(name, g) == \"\":\n",
+		old: " && c.placer.keepsOldDefinition(name, g) == \"\":\n",
 		new: ":\n",
 	},
 	{
 		rule:   "a group that is down for failures is tried again",
 		script: "story-failed-before-the-owner-dies", file: "internal/coordinator/decide.go",
-		old: "\tc.Placer.decideRetry(name, g, p)\n",
+		old: "\tc.placer.decideRetry(name, g, p)\n",
 		new: "",
 	},
 	{
@@ -281,7 +281,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "... also after an owner that never had it",
 		script: "story-address-taken", file: "internal/coordinator/decide.go",
-		old: "p != nil && p.Report[name].State == api.GroupRunning {\n\t\t\tc.released",
+		old: "p != nil && p.report[name].State == api.GroupRunning {\n\t\t\tc.released",
 		new: "p != nil {\n\t\t\tc.released",
 	},
 	{
@@ -299,13 +299,13 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a node that was not fenced while it answered is fenced when it falls silent",
 		script: "story-not-fenced-and-silent", file: "internal/coordinator/decide.go",
-		old: "c.Fencer.fenceSilentBlockers(name, g)",
+		old: "c.fencer.fenceSilentBlockers(name, g)",
 		new: "",
 	},
 	{
 		rule:   "a dependent is granted only while its prerequisite runs",
 		script: "story-after-lost", file: "internal/coordinator/grant.go",
-		old: "if !adopted && c.awaitedBy(g) != nil {",
+		old: "if !adopted && c.awaitedPrerequisite(g) != nil {",
 		new: "if false {",
 	},
 	{
@@ -359,7 +359,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a prerequisite is released on purpose only when its dependents have stopped",
 		script: "story-after", file: "internal/coordinator/decide.go",
-		old: "if c.stopsDependents(g, p) {",
+		old: "if c.stopDependentsFirst(g, p) {",
 		new: "if false {",
 	},
 	{

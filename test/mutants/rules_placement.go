@@ -11,7 +11,7 @@ var placementMutants = []mutant{
 	{
 		rule:   "an owner waits for the others to lose their carrier too",
 		script: "story-addresses-without-monitors", file: "internal/coordinator/facts.go",
-		old: "c.SurelyElapsed(since, softDelay)",
+		old: "c.SurelyElapsed(since, softFailureDelay)",
 		new: "c.SurelyElapsed(since, 0)",
 	},
 	{
@@ -101,8 +101,8 @@ var placementMutants = []mutant{
 	{
 		rule:   "apart: a blocked group keeps its node",
 		script: "attack-apart-failed-stop", file: "internal/coordinator/apart.go",
-		old: "c.Log.State.Frozen(g) || len(g.Blocks) > 0",
-		new: "c.Log.State.Frozen(g)",
+		old: "c.log.State.Frozen(g) || len(g.Blocks) > 0",
+		new: "c.log.State.Frozen(g)",
 	},
 	{
 		rule:   "apart: nothing yields to a group that waits for fencing",
@@ -137,8 +137,8 @@ var placementMutants = []mutant{
 	{
 		rule:   "apart: a group makes room for one that runs after it",
 		script: "story-apart-after", file: "internal/coordinator/apart.go",
-		old: `c.knownDown(first) != "" && c.mayRunOnSilentNode(first)`,
-		new: `c.knownDown(first) != ""`,
+		old: "c.whyDown(first) != \"\" && c.mayRunOnSilentNode(first)",
+		new: "c.whyDown(first) != \"\"",
 	},
 	{
 		rule:   "a strict need has no last resort",
@@ -155,7 +155,7 @@ var placementMutants = []mutant{
 	{
 		rule:   "the time for a check's first result begins when its node is back",
 		script: "attack-strict-owner-returns", file: "internal/coordinator/needs.go",
-		old: "reported || c.PresenceOf(node) != Present",
+		old: "reported || c.presenceOf(node) != Present",
 		new: `reported`,
 	},
 	{
@@ -215,7 +215,7 @@ var placementMutants = []mutant{
 	{
 		rule:   "the recovery from a failure waits for no dependent",
 		script: "story-after-failure", file: "internal/coordinator/after.go",
-		old: " || c.recovers(g, p) {",
+		old: " || c.isRecovering(g, p) {",
 		new: " {",
 	},
 	{
@@ -227,19 +227,19 @@ var placementMutants = []mutant{
 	{
 		rule:   "silence during the maintenance of a prerequisite stops no dependent",
 		script: "story-after-doubt", file: "internal/coordinator/after.go",
-		old: "c.IsSilent(g.Owner) && !s.Frozen(g) &&",
-		new: "c.IsSilent(g.Owner) &&",
+		old: "c.isSilent(g.Owner) && !s.Frozen(g) &&",
+		new: "c.isSilent(g.Owner) &&",
 	},
 	{
 		rule:   "a stop that is held up leaves the other dependents running",
 		script: "story-after-held-up", file: "internal/coordinator/after.go",
-		old: "if !c.heldUp(g, pendingStops) {",
+		old: "if !c.stopIsBlocked(g, stops) {",
 		new: "if true {",
 	},
 	{
 		rule:   "the silent node of a dependent is fenced before its prerequisite stops",
 		script: "story-after-silent-dependent", file: "internal/coordinator/after.go",
-		old: "if l.silent && c.needsFencing",
+		old: "if stop.silent && c.needsFencing",
 		new: "if false && c.needsFencing",
 	},
 	{

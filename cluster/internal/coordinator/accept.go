@@ -12,8 +12,8 @@ import (
 	"haven/config"
 )
 
-// notYet is the result of a verb's check that cannot decide yet. The sender repeats the order.
-var notYet = new(api.OrderResult)
+// retryLater is the result of a verb's check that cannot decide yet. The sender repeats the order.
+var retryLater = new(api.OrderResult)
 
 // orderChecks has the checks that the coordinator runs before it proposes an order. A check may fill in
 // the order. It returns nil to put the order into the log, or else the answer.
@@ -40,8 +40,8 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 	if c.lead.Resigned {
 		return nil
 	}
-	if slices.Contains(c.Log.State.OrderIDs, o.ID) {
-		res := c.Log.OrderResult(&o)
+	if slices.Contains(c.log.State.OrderIDs, o.ID) {
+		res := c.log.OrderResult(&o)
 		res.Index = 0 // the index of a repeated order is not kept
 		return res
 	}
@@ -51,12 +51,12 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 	if res := c.checkNames(o.Verb.Rules(), &o); res != nil {
 		return res
 	}
-	if why := c.mustStay(&o); why != "" && !o.Force {
-		return state.Refuse(api.CodeUnsatisfied, "%s (use --force to do it anyway)", why)
+	if reason := c.whyPinned(&o); reason != "" && !o.Force {
+		return state.Refuse(api.CodeUnsatisfied, "%s (use --force to do it anyway)", reason)
 	}
 	if check := orderChecks[o.Verb]; check != nil {
 		res := check(c, &o)
-		if res == notYet {
+		if res == retryLater {
 			return nil
 		}
 		if res != nil {
@@ -64,12 +64,12 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 		}
 	}
 
-	if why := c.LogUnwritable(); why != "" {
+	if reason := c.logUnwritable(); reason != "" {
 		what := "nothing can be decided until they can; groups keep running"
 		if c.pending(aboutOrder(o.ID)) {
 			what = "the order waits, and is carried out when they can"
 		}
-		return state.Refuse(api.CodeNoQuorum, "%s: %s", why, what)
+		return state.Refuse(api.CodeNoQuorum, "%s: %s", reason, what)
 	}
 	c.proposeOnce(&state.OrderRecord{Order: o})
 	return nil
@@ -78,7 +78,7 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 // checkNames refuses an order whose node or group does not exist or does not fit the verb.
 func (c *Coordinator) checkNames(v api.VerbRules, o *api.Order) *api.OrderResult {
 	n, configured := c.consensus.Config().Node(o.Node)
-	g := c.Log.State.Groups[o.Group]
+	g := c.log.State.Groups[o.Group]
 	groupExists := g != nil && (!g.Removed || v.Removed)
 	switch {
 	case o.Node == "" && v.Scope == api.ScopeNode:
@@ -97,12 +97,12 @@ func (c *Coordinator) checkNames(v api.VerbRules, o *api.Order) *api.OrderResult
 
 // checkConfig refuses a configuration that cannot be applied now. It also answers a dry run.
 func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
-	s := c.Log.State
+	s := c.log.State
 	if o.Config == nil {
 		return state.Refuse(api.CodeUsage, "a configuration is missing")
 	}
-	if why := unchangeable(&s.Config, o.Config); why != "" {
-		return state.Refuse(api.CodeBadConfig, "%s", why)
+	if reason := immutableChange(&s.Config, o.Config); reason != "" {
+		return state.Refuse(api.CodeBadConfig, "%s", reason)
 	}
 	if n := c.consensus.ChangesRole(o.Config); n != "" {
 		return state.Refuse(api.CodeBadConfig, "%s cannot change between node and witness, because they hold different keys: remove it, and let it join again", n)
@@ -114,16 +114,16 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 		return res
 	}
 
-	if peer := c.Log.MayBeAloneToo(c.Self); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
+	if peer := c.log.MayBeAloneToo(c.Self); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
 		return state.Refuse(api.CodeUnsatisfied, "%s is away and may have gone on alone too; the voters cannot change until the two have met: "+
 			"wait for it, or switch it off and confirm that (`haven node confirm-fenced %s`), then apply again", peer, peer)
 	}
-	if c.Admission.demoting != "" {
-		return notYet // a voter is being demoted, which may leave only two
+	if c.admission.demoting != "" {
+		return retryLater // a voter is being demoted, which may leave only two
 	}
-	if why := c.Admission.invalidForPair(o.Config); why != "" {
+	if reason := c.admission.invalidForPair(o.Config); reason != "" {
 		return state.Refuse(api.CodeUnsatisfied, "only %s still vote, and this configuration is not valid for two nodes (%s): apply it when another node is back",
-			strings.Join(s.RemainingVoters(), " and "), why)
+			strings.Join(s.RemainingVoters(), " and "), reason)
 	}
 
 	if o.DryRun {
@@ -152,14 +152,14 @@ func (c *Coordinator) checkStranding(o *api.Order) *api.OrderResult {
 }
 
 func (c *Coordinator) checkUnblocked(o *api.Order) *api.OrderResult {
-	if g := c.Log.State.Groups[o.Group]; len(g.Blocks) > 0 {
+	if g := c.log.State.Groups[o.Group]; len(g.Blocks) > 0 {
 		return state.Refuse(api.CodeUnsatisfied, "%s is blocked: %s; check that node, then `haven resource cleanup %s`", o.Group, g.DescribeBlock(g.Blocks[0]), o.Group)
 	}
 	return nil
 }
 
 func (c *Coordinator) checkRestart(o *api.Order) *api.OrderResult {
-	if !c.Log.State.Groups[o.Group].Wanted {
+	if !c.log.State.Groups[o.Group].Wanted {
 		return state.Refuse(api.CodeUnsatisfied, "%s is stopped by order: `haven resource start %s`", o.Group, o.Group)
 	}
 	return c.checkUnblocked(o)
@@ -167,7 +167,7 @@ func (c *Coordinator) checkRestart(o *api.Order) *api.OrderResult {
 
 // checkBan fills in the owner if the order names no node.
 func (c *Coordinator) checkBan(o *api.Order) *api.OrderResult {
-	o.Node = cmp.Or(o.Node, c.Log.State.Groups[o.Group].Owner)
+	o.Node = cmp.Or(o.Node, c.log.State.Groups[o.Group].Owner)
 	if o.Node == "" {
 		return state.Refuse(api.CodeUnsatisfied, "%s runs nowhere: name the node to ban it from", o.Group)
 	}
@@ -175,7 +175,7 @@ func (c *Coordinator) checkBan(o *api.Order) *api.OrderResult {
 }
 
 func (c *Coordinator) checkCleanup(o *api.Order) *api.OrderResult {
-	if _, ok := c.Log.State.Groups[o.Group].Resource(o.Resource); !ok && o.Resource != "" {
+	if _, ok := c.log.State.Groups[o.Group].Resource(o.Resource); !ok && o.Resource != "" {
 		return state.Refuse(api.CodeNoSuch, "%s has no resource %q", o.Group, o.Resource)
 	}
 	return nil
@@ -194,22 +194,22 @@ func evicts(o *api.Order, g *state.Group) bool {
 	return false
 }
 
-// mustStay returns a refusal if the order would take a group from the only node with a
+// whyPinned returns a refusal if the order would take a group from the only node with a
 // complete copy of its data, or "".
-func (c *Coordinator) mustStay(o *api.Order) string {
+func (c *Coordinator) whyPinned(o *api.Order) string {
 	if !o.Verb.Forceable() {
 		return ""
 	}
-	for _, g := range c.Log.State.OrderedGroups() {
+	for _, g := range c.log.State.OrderedGroups() {
 		name := g.Spec.Name
-		why := cmp.Or(c.Placer.copyState(name, g.Owner).Sole, c.pinnedDatabase(g))
-		if why == "" || g.Owner == "" || !evicts(o, g) {
+		reason := cmp.Or(c.placer.copyState(name, g.Owner).Sole, c.pinnedDatabase(g))
+		if reason == "" || g.Owner == "" || !evicts(o, g) {
 			continue
 		}
-		if loss := c.lossOfMove(g, cmp.Or(o.Node, g.FirstNonOwner())); o.Verb == api.OrderMove && loss != "" {
-			why = "a move would lose " + loss
+		if loss := c.dataLossOfMove(g, cmp.Or(o.Node, g.FirstNonOwner())); o.Verb == api.OrderMove && loss != "" {
+			reason = "a move would lose " + loss
 		}
-		return fmt.Sprintf("%s must stay on %s for now: %s", name, g.Owner, why)
+		return fmt.Sprintf("%s must stay on %s for now: %s", name, g.Owner, reason)
 	}
 	return ""
 }
@@ -220,31 +220,31 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 	if res := c.checkUnblocked(o); res != nil {
 		return res
 	}
-	g := c.Log.State.Groups[o.Group]
+	g := c.log.State.Groups[o.Group]
 	if !g.Wanted {
 		return state.Refuse(api.CodeUnsatisfied, "%s is stopped by order: `haven resource start %s` first", o.Group, o.Group)
 	}
-	if why := c.Placer.downWithPrerequisite(g); why.Code != "" {
-		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, why.Text)
+	if reason := c.placer.downWithPrerequisite(g); reason.Code != "" {
+		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, reason.Text)
 	}
 
-	try := *g // the group as the order would leave it
-	try.Halted = ""
-	try.AcceptOldData = o.Force
-	try.IgnoreChecks = o.Force
+	trial := *g // the group as the order would leave it
+	trial.Halted = ""
+	trial.AcceptOldData = o.Force
+	trial.IgnoreChecks = o.Force
 	var reasons []api.Reason
 	for _, node := range g.Spec.Nodes {
 		isTarget := node == o.Node || o.Node == "" && node != g.Owner
 		if !isTarget {
 			continue
 		}
-		try.Moved = node
-		if p := c.Placer.place(&try); p.Node != node {
+		trial.Moved = node
+		if p := c.placer.place(&trial); p.Node != node {
 			reasons = append(reasons, p.On(node))
-			if loss := c.lossOfMove(g, node); loss != "" && p.On(node).Code == placement.ReasonOlder {
+			if loss := c.dataLossOfMove(g, node); loss != "" && p.On(node).Code == placement.ReasonOlder {
 				reasons = append(reasons, api.Reason{Text: "--force would lose " + loss})
 			}
-		} else if harm := c.harmOfMove(&try, o); harm != "" {
+		} else if harm := c.sideEffectOfMove(&trial, o); harm != "" {
 			reasons = append(reasons, api.Reason{Text: harm + " (use --force to do it anyway)"})
 		} else {
 			o.Node = node
@@ -257,10 +257,10 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 // checkFence stops an order to fence a node that is off already, is in maintenance, or has no
 // fence device or executor.
 func (c *Coordinator) checkFence(o *api.Order) *api.OrderResult {
-	s := c.Log.State
+	s := c.log.State
 	ns := s.Nodes[o.Node]
 	switch {
-	case len(c.Log.State.DevicesOf(o.Node)) == 0:
+	case len(c.log.State.DevicesOf(o.Node)) == 0:
 		return state.Refuse(api.CodeUnsatisfied, "there is no fence device for %s: see [fencing] in the configuration", o.Node)
 	case c.isOut(o.Node):
 		return &api.OrderResult{Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true}
@@ -269,7 +269,7 @@ func (c *Coordinator) checkFence(o *api.Order) *api.OrderResult {
 			"%s counts as off, but has been heard since: switch it off by hand, and confirm that (`haven node confirm-fenced %s`)", o.Node, o.Node)
 	case s.Maintenance || ns.Maintenance:
 		return state.Refuse(api.CodeUnsatisfied, "%s is in maintenance: nothing is fenced (`haven node ready` ends it)", o.Node)
-	case c.Fencer.chooseExecutor(o.Node, 0) == "":
+	case c.fencer.chooseExecutor(o.Node, 0) == "":
 		return state.Refuse(api.CodeUnsatisfied, "no other node is online to fence %s", o.Node)
 	}
 	return nil
@@ -292,12 +292,12 @@ func (c *Coordinator) checkConfirm(o *api.Order) *api.OrderResult {
 
 // stillAnswers reports whether a node has answered too recently to be declared off. out is the result of isOut.
 func (c *Coordinator) stillAnswers(node string, out bool) bool {
-	p := c.Peers[node]
+	p := c.peers[node]
 	if !p.hasAnswered() {
 		return false
 	}
-	if !out && !c.IsSilent(node) {
+	if !out && !c.isSilent(node) {
 		return true
 	}
-	return !p.out && c.Now.Longest(p.Contact) < c.consensus.LongestDeadtime()
+	return !p.out && c.Now.Longest(p.contact) < c.consensus.LongestDeadtime()
 }

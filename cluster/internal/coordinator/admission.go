@@ -17,10 +17,10 @@ type admission struct {
 	coordinator *Coordinator
 	welcomed    map[string]welcome // raft ids given to nodes with empty stores in this term
 	resigned    uint64             // entry that took this node's vote
-	away        step.Stopwatches   // by node: this voter is silent or out
+	offline     step.Stopwatches   // by node: this voter is silent or out
 	demoting    string             // the node that is losing its vote for being away
 
-	fresh         []string // nodes admitted in this term with nothing running; see decideOutage
+	coldStarted   []string // nodes admitted in this term with nothing running; see decideOutage
 	outageDecided bool
 }
 
@@ -34,22 +34,22 @@ type welcome struct {
 // decideNode admits a node, records that it has left, or promotes it to voter.
 func (ad *admission) decideNode(n config.Node) {
 	c := ad.coordinator
-	s := c.Log.State
+	s := c.log.State
 	ns := s.Node(n.Name)
-	p := c.Peers[n.Name]
+	p := c.peers[n.Name]
 	if n.Name == c.Self {
 		before := p.Condition
 		p.Condition = c.local.Condition()
-		p.Contact = c.Now
+		p.contact = c.Now
 		if p.Differs(&before) {
 			c.Changes.ToAll()
 		}
 		c.noteShortage(c.Self, p)
 	}
-	if !p.hasAnswered() || c.IsSilent(n.Name) {
+	if !p.hasAnswered() || c.isSilent(n.Name) {
 		return
 	}
-	ad.decideInOrOut(n.Name, &ns, p)
+	ad.decideMembership(n.Name, &ns, p)
 
 	spec, configured := c.consensus.Config().Node(n.Name)
 	shouldVote := configured && spec.Votes > 0 && !p.Leaving
@@ -59,11 +59,11 @@ func (ad *admission) decideNode(n config.Node) {
 	}
 }
 
-// decideInOrOut brings the log up to date with the answers of a node.
-func (ad *admission) decideInOrOut(node string, ns *state.Node, p *peer) {
+// decideMembership brings the log up to date with the answers of a node.
+func (ad *admission) decideMembership(node string, ns *state.Node, p *peer) {
 	switch {
 	case p.Leaving && !ad.coordinator.isReplaced(node):
-		ad.decideGoodbye(node, ns, p)
+		ad.decideLeave(node, ns, p)
 	case p.out && !p.survivedFencing && ns.FencedBoot == p.boot:
 		// Its newest answer is from before it was fenced.
 	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && !ad.allStoppedOn(p):
@@ -74,22 +74,22 @@ func (ad *admission) decideInOrOut(node string, ns *state.Node, p *peer) {
 			ad.proposeArmed(node, p)
 		}
 	case p.Probed:
-		ad.proposeIn(node, ns, p)
+		ad.proposeJoin(node, ns, p)
 	}
 }
 
 // proposeArmed records the watchdog timeout that a node has reported.
 func (ad *admission) proposeArmed(node string, p *peer) {
-	why := ""
+	reason := ""
 	if p.Watchdog > 0 {
-		why = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
+		reason = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
 	}
-	ad.coordinator.proposeOnce(&state.WatchdogArmedRecord{Node: node, Boot: p.boot, Watchdog: p.Watchdog, Reason: why})
+	ad.coordinator.proposeOnce(&state.WatchdogArmedRecord{Node: node, Boot: p.boot, Watchdog: p.Watchdog, Reason: reason})
 }
 
-// proposeIn proposes the record that admits a node, with its groups if it comes from
+// proposeJoin proposes the record that admits a node, with its groups if it comes from
 // another lineage.
-func (ad *admission) proposeIn(node string, ns *state.Node, p *peer) {
+func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
 	r := &state.JoinRecord{Node: node, Boot: p.boot, Start: p.start, Reason: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage}
 	r.Hardware, r.Blocks = p.Hardware, c.replacedBlocks(node, ns)
@@ -107,7 +107,7 @@ func (ad *admission) proposeIn(node string, ns *state.Node, p *peer) {
 
 	r.Former = c.formerDatabases(node, p, r.Kept)
 	c.proposeOnce(r)
-	ad.joinsAfresh(node, ns, p)
+	ad.noteColdStart(node, ns, p)
 	if p.Rejoining {
 		c.proposeDiverged(node, p, r.Kept)
 	}
@@ -120,7 +120,7 @@ func (ad *admission) proposeIn(node string, ns *state.Node, p *peer) {
 
 // allStoppedOn reports whether a node says that it runs nothing.
 func (ad *admission) allStoppedOn(p *peer) bool {
-	for _, r := range p.Report {
+	for _, r := range p.report {
 		if r.State != api.GroupStopped {
 			return false
 		}
@@ -132,21 +132,21 @@ func (ad *admission) allStoppedOn(p *peer) bool {
 // pending.
 func (ad *admission) promote(node string, id uint64) {
 	c := ad.coordinator
-	if ad.changing() || len(c.proposed) > 0 {
+	if ad.voterChangePending() || len(c.proposed) > 0 {
 		return
 	}
-	if c.Log.Match(id) == c.Log.Last() {
+	if c.log.Match(id) == c.log.Last() {
 		ad.proposeVoters(consensus.ToVoter, id, node, "it has the whole log")
 	}
 }
 
-// decideGoodbye records that a leaving node has left, once it runs nothing. That is a log
+// decideLeave records that a leaving node has left, once it runs nothing. That is a log
 // entry, so two nodes cannot each leave the groups to the other. One of two voters gives up
 // its vote first, so that the other keeps quorum, unless that is a witness.
-func (ad *admission) decideGoodbye(node string, ns *state.Node, p *peer) {
+func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
-	s := c.Log.State
-	if !ad.runsNothing(node) || ad.changing() {
+	s := c.log.State
+	if !ad.runsNothing(node) || ad.voterChangePending() {
 		return
 	}
 	if c.VoteNeeded(node) {
@@ -166,16 +166,16 @@ func (ad *admission) decideGoodbye(node string, ns *state.Node, p *peer) {
 // shutdown of the whole cluster would end a slow stop with a reset. The stop timeouts limit the wait.
 // It also stays for one that has yet to be told when to stop a prerequisite.
 func (c *Coordinator) VoteNeeded(node string) bool {
-	s := c.Log.State
+	s := c.log.State
 	if len(s.Voters) <= 2 || !s.IsVoter(s.Node(node).RaftID) {
 		return false // one of two gives up its vote
 	}
 	needed, staying := false, 0
 	for _, n := range c.consensus.NodeNames() {
 		needsQuorum := s.Node(n).Watchdog > 0 || s.OwnsPrerequisite(n)
-		stops := n != node && c.leavingNode(n) && needsQuorum && c.Peers[n].hasActiveGroup()
+		stops := n != node && c.isLeaving(n) && needsQuorum && c.peers[n].hasActiveGroup()
 		needed = needed || stops
-		if s.IsVoter(s.Node(n).RaftID) && (stops || c.PresenceOf(n) == Present) {
+		if s.IsVoter(s.Node(n).RaftID) && (stops || c.presenceOf(n) == Present) {
 			staying++
 		}
 	}
@@ -184,7 +184,7 @@ func (c *Coordinator) VoteNeeded(node string) bool {
 
 // hasActiveGroup reports whether the node starts, runs or stops a group.
 func (p *peer) hasActiveGroup() bool {
-	for _, r := range p.Report {
+	for _, r := range p.report {
 		if isActive(r.State) {
 			return true
 		}
@@ -202,10 +202,10 @@ func isActive(s api.GroupState) bool {
 func (ad *admission) successorKnows() bool {
 	c := ad.coordinator
 	if ad.resigned == 0 {
-		return !c.Leaving || !c.pending(aboutVoters) || len(c.Log.State.Voters) != 2
+		return !c.Leaving || !c.pending(aboutVoters) || len(c.log.State.Voters) != 2
 	}
-	for _, id := range c.Log.State.Voters {
-		if p := c.Peers[c.Log.State.NodeByID(id)]; p != nil && p.applied >= ad.resigned {
+	for _, id := range c.log.State.Voters {
+		if p := c.peers[c.log.State.NodeByID(id)]; p != nil && p.applied >= ad.resigned {
 			return true
 		}
 	}
@@ -216,21 +216,21 @@ func (ad *admission) successorKnows() bool {
 // cannot be reused, because the promises made under it are lost.
 func (ad *admission) assignRaftID(node string) {
 	c := ad.coordinator
-	f, known := c.consensus.RecentHello(node)
-	emptyStore := known && f.Lineage == ""
-	if !c.lead.Active || c.lead.Resigned || !emptyStore || ad.changing() {
+	hello, known := c.consensus.RecentHello(node)
+	emptyStore := known && hello.Lineage == ""
+	if !c.lead.Active || c.lead.Resigned || !emptyStore || ad.voterChangePending() {
 		return
 	}
-	s := c.Log.State
+	s := c.log.State
 	ns := s.Node(node)
 	if ns.Retired != nil {
 		return // it is being removed
 	}
 	// The id is usable only if nothing has been acknowledged under it.
 	w := ad.welcomed[node]
-	assigned := ns.RaftID != 0 && w.id == ns.RaftID && w.start == f.Start
-	if assigned && c.Log.Match(ns.RaftID) == 0 {
-		ad.sendWelcome(node, w, f)
+	assigned := ns.RaftID != 0 && w.id == ns.RaftID && w.start == hello.Start
+	if assigned && c.log.Match(ns.RaftID) == 0 {
+		ad.sendWelcome(node, w, hello)
 		return
 	}
 	if s.IsVoter(ns.RaftID) && len(s.Voters) == 1 {
@@ -239,7 +239,7 @@ func (ad *admission) assignRaftID(node string) {
 	if ns.RaftID != 0 {
 		ad.proposeVoters(consensus.ToRemoved, ns.RaftID, node, "its store is empty")
 	} else {
-		ad.welcomed[node] = welcome{id: s.NextID, start: f.Start}
+		ad.welcomed[node] = welcome{id: s.NextID, start: hello.Start}
 		ad.proposeVoters(consensus.ToLearner, s.NextID, node, "joins with an empty store")
 	}
 }
@@ -248,7 +248,7 @@ func (ad *admission) assignRaftID(node string) {
 func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHello) {
 	c := ad.coordinator
 	if w.sent.IsZero() && ad.groupsWaitFor(node, from) {
-		c.BeatNow()
+		c.ScheduleHeartbeat()
 		c.WakeIn(0)
 	}
 	if w.sent.IsZero() || c.SurelyElapsed(w.sent, c.consensus.Keepalive()/2) {
@@ -262,16 +262,16 @@ func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHell
 // cannot start before it, and those that run on both sides of a partition cannot stop.
 func (ad *admission) groupsWaitFor(node string, from consensus.LastHello) bool {
 	c := ad.coordinator
-	return c.consensus.HasForked() && c.PresenceOf(node) == Awaited || from.Hello.Led
+	return c.consensus.HasForked() && c.presenceOf(node) == Awaited || from.Hello.Led
 }
 
-// GoodbyeKnown reports whether other nodes are in contact, and all of them have applied the
+// AppliedByPeers reports whether other nodes are in contact, and all of them have applied the
 // entry. They will then not mistake this node's exit for a failure.
-func (c *Coordinator) GoodbyeKnown(index uint64) bool {
+func (c *Coordinator) AppliedByPeers(index uint64) bool {
 	known := false
 	for _, n := range c.consensus.OtherNodes() {
-		p := c.Peers[n]
-		if !p.hasAnswered() || c.IsSilent(n) {
+		p := c.peers[n]
+		if !p.hasAnswered() || c.isSilent(n) {
 			continue
 		}
 		if p.applied < index {
@@ -285,9 +285,9 @@ func (c *Coordinator) GoodbyeKnown(index uint64) bool {
 
 const aboutVoters = "voters"
 
-// changing reports whether a change of voters is pending. It times out, because raft
+// voterChangePending reports whether a change of voters is pending. It times out, because raft
 // silently drops a change that comes too early in its term.
-func (ad *admission) changing() bool {
+func (ad *admission) voterChangePending() bool {
 	c := ad.coordinator
 	since, ok := c.proposed[aboutVoters]
 	if ok && c.SurelyElapsed(since, 2*c.consensus.Keepalive()) {
@@ -298,9 +298,9 @@ func (ad *admission) changing() bool {
 }
 
 // proposeVoters proposes a new role for a raft id, and reports whether raft took the proposal.
-func (ad *admission) proposeVoters(to consensus.RoleChange, id uint64, node, why string) bool {
+func (ad *admission) proposeVoters(to consensus.RoleChange, id uint64, node, reason string) bool {
 	c := ad.coordinator
-	ok := c.consensus.ProposeChange(to, id, node, why)
+	ok := c.consensus.ProposeChange(to, id, node, reason)
 	if ok {
 		c.proposed.Set(aboutVoters, c.Now)
 	}
@@ -309,11 +309,11 @@ func (ad *admission) proposeVoters(to consensus.RoleChange, id uint64, node, why
 
 // VotersChanged is called for each committed change of voters.
 func (c *Coordinator) VotersChanged() {
-	ad := &c.Admission
+	ad := &c.admission
 	delete(c.proposed, aboutVoters)
 	ad.resigned = 0
-	if !c.Log.State.IsVoter(c.Log.ID) {
-		ad.resigned = c.Log.Applied
-		c.BeatNow() // the answers to a beat show which nodes have applied it
+	if !c.log.State.IsVoter(c.log.ID) {
+		ad.resigned = c.log.Applied
+		c.ScheduleHeartbeat() // the answers to a beat show which nodes have applied it
 	}
 }

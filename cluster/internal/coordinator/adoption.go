@@ -11,10 +11,10 @@ import (
 	"haven/cluster/protocol"
 )
 
-// stillLeavesAlone reports whether a node still reports a group as foreign, and so outside its lease, after the adoption has ended.
-func (c *Coordinator) stillLeavesAlone(node string, p *peer) bool {
-	for name, r := range p.Report {
-		if g := c.Log.State.Groups[name]; r.Foreign && g != nil && !g.Adoption.OpenTo(node) {
+// stillReportsForeign reports whether a node still reports a group as foreign, and so outside its lease, after the adoption has ended.
+func (c *Coordinator) stillReportsForeign(node string, p *peer) bool {
+	for name, r := range p.report {
+		if g := c.log.State.Groups[name]; r.Foreign && g != nil && !g.Adoption.OpenTo(node) {
 			return true
 		}
 	}
@@ -26,43 +26,43 @@ func (c *Coordinator) noteFound(name string, g *state.Group) {
 	if !g.Adoption.Open {
 		return
 	}
-	for _, n := range c.MightRun(name, g) {
-		if c.leavesAlone(n, g) && !g.Adoption.FoundOn(n) {
+	for _, n := range c.possibleHosts(name, g) {
+		if c.runsForeign(n, g) && !g.Adoption.FoundOn(n) {
 			c.proposeOnce(&state.FoundRunningRecord{Group: name, Node: n,
 				Reason: fmt.Sprintf("%s is found on %s, and left as it is until all its nodes have reported", name, n)})
 		}
 	}
 }
 
-// leavesAlone reports whether a node has said that it runs a part of the group for another manager.
-func (c *Coordinator) leavesAlone(node string, g *state.Group) bool {
-	p := c.Peers[node]
+// runsForeign reports whether a node has said that it runs a part of the group for another manager.
+func (c *Coordinator) runsForeign(node string, g *state.Group) bool {
+	p := c.peers[node]
 	if p == nil || !g.Adoption.OpenTo(node) {
 		return false
 	}
-	r := p.Report[g.Spec.Name]
+	r := p.report[g.Spec.Name]
 	return r.Foreign && r.State != api.GroupStopped && !c.isOut(node)
 }
 
 // decideAdoption adopts a group, or has it stopped where it was found. It reports whether it was found at all.
 func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
-	finders := slices.DeleteFunc(slices.Clone(g.Adoption.Found), func(n string) bool { return !c.leavesAlone(n, g) })
+	finders := slices.DeleteFunc(slices.Clone(g.Adoption.Found), func(n string) bool { return !c.runsForeign(n, g) })
 	if len(finders) == 0 {
 		return false
 	}
-	if len(c.unreported(name, g)) > 0 {
+	if len(c.awaitedProbes(name, g)) > 0 {
 		return true
 	}
 	slices.Sort(finders)
 	unadopted := &state.RefuseAdoptionRecord{Group: name}
-	node, why := c.adopter(g, finders)
+	node, reason := c.chooseAdopter(g, finders)
 	runsCompletely := node != ""
-	if why != "" && runsCompletely && c.stopsDependents(g, placement.Decision{}) {
+	if reason != "" && runsCompletely && c.stopDependentsFirst(g, placement.Decision{}) {
 		return true // this is a planned stop, so the dependents stop first
 	}
 	switch {
-	case why != "":
-		unadopted.Reason = fmt.Sprintf("%s is not adopted, and is stopped where it was found: %s", name, why)
+	case reason != "":
+		unadopted.Reason = fmt.Sprintf("%s is not adopted, and is stopped where it was found: %s", name, reason)
 		unadopted.MayHaveDiverged = c.otherPrimaries(g, finders)
 		c.proposeOnce(unadopted)
 	case len(finders) > 1:
@@ -75,13 +75,13 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 	return true
 }
 
-// unreported returns the nodes whose probes an adoption waits for. It does not wait for a silent node that
+// awaitedProbes returns the nodes whose probes an adoption waits for. It does not wait for a silent node that
 // has found nothing: tryGrant treats that one like any other silent node.
-func (c *Coordinator) unreported(name string, g *state.Group) (nodes []string) {
-	for _, n := range c.MightRun(name, g) {
-		switch presence := c.PresenceOf(n); {
+func (c *Coordinator) awaitedProbes(name string, g *state.Group) (nodes []string) {
+	for _, n := range c.possibleHosts(name, g) {
+		switch presence := c.presenceOf(n); {
 		case presence == Present:
-			if r, known := c.Peers[n].Report[name]; known && r.State != api.GroupUnknown && r.Index >= g.Index {
+			if r, known := c.peers[n].report[name]; known && r.State != api.GroupUnknown && r.Index >= g.Index {
 				continue
 			}
 		case presence != Awaited && (!g.Adoption.FoundOn(n) || c.isOut(n)):
@@ -92,10 +92,10 @@ func (c *Coordinator) unreported(name string, g *state.Group) (nodes []string) {
 	return nodes
 }
 
-// adopter returns the node that may keep the group, or why there is none. Services may run on the other nodes
+// chooseAdopter returns the node that may keep the group, or why there is none. Services may run on the other nodes
 // too, as they often do beside an address that moves.
-func (c *Coordinator) adopter(g *state.Group, finders []string) (node, whyNot string) {
-	report := func(n string) protocol.GroupReport { return c.Peers[n].Report[g.Spec.Name] }
+func (c *Coordinator) chooseAdopter(g *state.Group, finders []string) (node, obstacle string) {
+	report := func(n string) protocol.GroupReport { return c.peers[n].report[g.Spec.Name] }
 	i := slices.IndexFunc(finders, func(n string) bool { return report(n).State == api.GroupRunning })
 	if i < 0 {
 		return "", "it runs only in part on " + finders[0] + missingPart(report(finders[0]))
@@ -111,7 +111,7 @@ func (c *Coordinator) adopter(g *state.Group, finders []string) (node, whyNot st
 			return "", fmt.Sprintf("it runs on both %s and %s", node, other)
 		}
 	}
-	return node, c.whyNotOn(g, node)
+	return node, c.whyNotAdoptable(g, node)
 }
 
 // missingPart names the first resource of a report that does not run.
@@ -124,9 +124,9 @@ func missingPart(r protocol.GroupReport) string {
 	return " (its line has changed)"
 }
 
-// whyNotOn returns why a node could not keep the group if it were the owner, or "". A better node is no
+// whyNotAdoptable returns why a node could not keep the group if it were the owner, or "". A better node is no
 // reason: the group goes there later, by the ordinary rules.
-func (c *Coordinator) whyNotOn(g *state.Group, node string) string {
+func (c *Coordinator) whyNotAdoptable(g *state.Group, node string) string {
 	p := c.placeAsOwner(g, node)
 	switch older := g.NewerCopyThan(node); {
 	case g.DownReason().Code != "":
@@ -138,33 +138,33 @@ func (c *Coordinator) whyNotOn(g *state.Group, node string) string {
 	case older != nil && !older.Presumed:
 		return g.WhyOutdated(node)
 	}
-	if other := c.foundBeside(g, node); other != "" && c.givesWay(g, c.Log.State.Groups[other], node) {
+	if other := c.foundBeside(g, node); other != "" && c.mustYield(g, c.log.State.Groups[other], node) {
 		return "it must be apart from " + other + ", which is on " + node + " too"
 	}
-	return c.Placer.missingWatchdog(g, node).Text // placement lets an owner keep a running group without one
+	return c.placer.missingWatchdog(g, node).Text // placement lets an owner keep a running group without one
 }
 
 // placeAsOwner returns the placement that a group would have if the node owned it.
 func (c *Coordinator) placeAsOwner(g *state.Group, node string) placement.Decision {
 	owned := *g
 	owned.Owner = node
-	return c.Placer.place(&owned)
+	return c.placer.place(&owned)
 }
 
-// givesWay reports whether g is to leave a node on which it is found beside a group that it must be apart from. Neither is
+// mustYield reports whether g is to leave a node on which it is found beside a group that it must be apart from. Neither is
 // granted beside the other, so one has to go: one that belongs elsewhere; a dependent, since the other one's stop may wait
 // for it; or else the one that is listed later.
-func (c *Coordinator) givesWay(g, other *state.Group, node string) bool {
+func (c *Coordinator) mustYield(g, other *state.Group, node string) bool {
 	stays := func(g *state.Group) bool { return c.placeAsOwner(g, node).Node == node && len(g.Spec.After) == 0 }
-	position := c.Log.State.GroupPositions()
+	position := c.log.State.GroupPositions()
 	return !stays(g) || stays(other) && position[other.Spec.Name] < position[g.Spec.Name]
 }
 
 // foundBeside returns a group that must be apart from g and was found running completely on the node, or "". A partly running one is stopped anyway.
 func (c *Coordinator) foundBeside(g *state.Group, node string) string {
-	for _, other := range c.Log.State.ApartFrom(g.Spec.Name) {
-		o := c.Log.State.Groups[other]
-		if o != nil && c.leavesAlone(node, o) && c.Peers[node].Report[other].State == api.GroupRunning {
+	for _, other := range c.log.State.ApartFrom(g.Spec.Name) {
+		o := c.log.State.Groups[other]
+		if o != nil && c.runsForeign(node, o) && c.peers[node].report[other].State == api.GroupRunning {
 			return other
 		}
 	}
@@ -172,22 +172,22 @@ func (c *Coordinator) foundBeside(g *state.Group, node string) string {
 }
 
 // explainAdoption returns the reasons of a group that waits for its adoption, or nil.
-func (c *Coordinator) explainAdoption(name string, g *state.Group) (why []api.Reason) {
+func (c *Coordinator) explainAdoption(name string, g *state.Group) (reasons []api.Reason) {
 	for _, n := range g.Adoption.Found {
-		if ok, _ := c.notElsewhere(name, g, n, ""); !ok {
-			why = append(why, api.Reason{Node: n, Code: placement.ReasonFound, Text: "it was found on " + n + ", and is left as it is"})
+		if ok, _ := c.knownStopped(name, g, n, ""); !ok {
+			reasons = append(reasons, api.Reason{Node: n, Code: placement.ReasonFound, Text: "it was found on " + n + ", and is left as it is"})
 		}
 	}
-	if why == nil {
+	if reasons == nil {
 		return nil
 	}
-	unreported := c.unreported(name, g)
-	for _, n := range c.MightRun(name, g) {
+	unreported := c.awaitedProbes(name, g)
+	for _, n := range c.possibleHosts(name, g) {
 		if slices.Contains(unreported, n) {
-			why = append(why, api.Reason{Node: n, Code: placement.ReasonAwaited, Text: "waiting for " + n + " to report"})
-		} else if ok, _ := c.notElsewhere(name, g, n, c.Required(g)); !ok && !g.Adoption.FoundOn(n) {
-			why = append(why, api.Reason{Node: n, Code: placement.ReasonWaitingStop, Text: n + " is not known to have stopped it"})
+			reasons = append(reasons, api.Reason{Node: n, Code: placement.ReasonAwaited, Text: "waiting for " + n + " to report"})
+		} else if ok, _ := c.knownStopped(name, g, n, c.requiredProof(g)); !ok && !g.Adoption.FoundOn(n) {
+			reasons = append(reasons, api.Reason{Node: n, Code: placement.ReasonWaitingStop, Text: n + " is not known to have stopped it"})
 		}
 	}
-	return why
+	return reasons
 }

@@ -21,19 +21,19 @@ func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
 	if len(g.Spec.After) == 0 {
 		return api.Reason{}
 	}
-	if g.Owner != "" && !c.IsSilent(g.Owner) && !c.isOut(g.Owner) {
+	if g.Owner != "" && !c.isSilent(g.Owner) && !c.isOut(g.Owner) {
 		return api.Reason{}
 	}
-	if first := c.Log.State.StoppedWith(g); first != "" {
-		why := api.Reason{Code: placement.ReasonAfterStopped, Text: "it runs after " + first + ", which is stopped by order"}
-		return why.Until("haven resource start %s", first)
+	if first := c.log.State.StoppedWith(g); first != "" {
+		reason := api.Reason{Code: placement.ReasonAfterStopped, Text: "it runs after " + first + ", which is stopped by order"}
+		return reason.Until("haven resource start %s", first)
 	}
-	for _, first := range config.Reachable(c.Log.State.Prerequisites, g) {
+	for _, first := range config.Reachable(c.log.State.Prerequisites, g) {
 		usable := func(node string) bool {
-			r := pl.excluded(first, node)
+			r := pl.whyExcluded(first, node)
 			return !r.Excludes() || r.Code == placement.ReasonFailed
 		}
-		if c.knownDown(first) != "" && (first.Halted != "" || !slices.ContainsFunc(first.Spec.Nodes, usable)) {
+		if c.whyDown(first) != "" && (first.Halted != "" || !slices.ContainsFunc(first.Spec.Nodes, usable)) {
 			return api.Reason{Code: placement.ReasonWaitingAfter, Text: "it runs after " + first.Spec.Name + ", which can run nowhere"}
 		}
 	}
@@ -44,42 +44,42 @@ func aboutDependents(group string) string { return "dependents " + group }
 
 // proposeInterrupt proposes to interrupt the dependents of a group, if any is left.
 func (c *Coordinator) proposeInterrupt(g *state.Group, cause string) {
-	if s := c.Log.State; slices.ContainsFunc(s.Dependents(g), s.Interruptible) {
+	if s := c.log.State; slices.ContainsFunc(s.Dependents(g), s.Interruptible) {
 		c.proposeOnce(&state.InterruptRecord{Group: g.Spec.Name, Reason: cause})
 	}
 }
 
 // decideDependents interrupts the dependents of a group that is down.
 func (c *Coordinator) decideDependents(g *state.Group) {
-	if len(c.Log.State.Dependents(g)) == 0 {
+	if len(c.log.State.Dependents(g)) == 0 {
 		return
 	}
-	if cause := c.knownDown(g); cause != "" {
+	if cause := c.whyDown(g); cause != "" {
 		c.proposeInterrupt(g, cause)
 	}
 }
 
 // ownersReport returns what the owner has reported under the group's newest entry. It is zero if there is no such report.
 func (c *Coordinator) ownersReport(g *state.Group) protocol.GroupReport {
-	if g.Owner == "" || c.PresenceOf(g.Owner) != Present && !c.leavingNode(g.Owner) {
+	if g.Owner == "" || c.presenceOf(g.Owner) != Present && !c.isLeaving(g.Owner) {
 		return protocol.GroupReport{}
 	}
-	if r := c.Peers[g.Owner].Report[g.Spec.Name]; r.Index >= g.Index {
+	if r := c.peers[g.Owner].report[g.Spec.Name]; r.Index >= g.Index {
 		return r
 	}
 	return protocol.GroupReport{}
 }
 
-// knownDown returns why a group is known not to serve, or "" if it does or may.
-func (c *Coordinator) knownDown(g *state.Group) string {
-	s, name := c.Log.State, g.Spec.Name
+// whyDown returns why a group is known not to serve, or "" if it does or may.
+func (c *Coordinator) whyDown(g *state.Group) string {
+	s, name := c.log.State, g.Spec.Name
 	switch {
 	case g.Adoption.Open && c.mayBeAdopted(g):
 		return ""
 	case g.Owner == "":
 		return name + " does not run"
 	case c.isOut(g.Owner),
-		c.IsSilent(g.Owner) && !s.Frozen(g) && s.Node(g.Owner).ThawIndex == 0: // silence never counts during maintenance
+		c.isSilent(g.Owner) && !s.Frozen(g) && s.Node(g.Owner).ThawIndex == 0: // silence never counts during maintenance
 		return fmt.Sprintf("%s is lost with %s", name, g.Owner)
 	}
 	for _, r := range c.ownersReport(g).Resources {
@@ -93,7 +93,7 @@ func (c *Coordinator) knownDown(g *state.Group) string {
 // mayBeAdopted reports whether a group that has never had an owner is found on a node, or a node has yet to probe it.
 func (c *Coordinator) mayBeAdopted(g *state.Group) bool {
 	name := g.Spec.Name
-	return len(c.unreported(name, g)) > 0 || slices.ContainsFunc(c.MightRun(name, g), func(n string) bool { return c.leavesAlone(n, g) })
+	return len(c.awaitedProbes(name, g)) > 0 || slices.ContainsFunc(c.possibleHosts(name, g), func(n string) bool { return c.runsForeign(n, g) })
 }
 
 // reportedRunning reports whether the owner has said that it runs all of the group, and no newer entry is pending.
@@ -103,13 +103,13 @@ func (c *Coordinator) reportedRunning(g *state.Group) bool {
 
 // prerequisitesRun reports whether the owner of a group may start a resource of it.
 func (c *Coordinator) prerequisitesRun(g *state.Group) bool {
-	return !slices.ContainsFunc(c.Log.State.Prerequisites(g), func(first *state.Group) bool { return !c.reportedRunning(first) })
+	return !slices.ContainsFunc(c.log.State.Prerequisites(g), func(first *state.Group) bool { return !c.reportedRunning(first) })
 }
 
-// awaitedBy returns the prerequisite that a grant of g has to wait for, or nil. Running is not enough if the
+// awaitedPrerequisite returns the prerequisite that a grant of g has to wait for, or nil. Running is not enough if the
 // grant would be interrupted at once, or before the hook start has ended: people promote a database in it.
-func (c *Coordinator) awaitedBy(g *state.Group) *state.Group {
-	for _, first := range c.Log.State.Prerequisites(g) {
+func (c *Coordinator) awaitedPrerequisite(g *state.Group) *state.Group {
+	for _, first := range c.log.State.Prerequisites(g) {
 		r := c.ownersReport(first)
 		if !c.reportedRunning(first) || r.AwaitHooks || len(r.Failures) > 0 {
 			return first
@@ -133,7 +133,7 @@ func (c *Coordinator) aboutToStop(g *state.Group) bool {
 	name := g.Spec.Name
 	at := stoppingAt{c.Now, c.Changes.Topic(name).Changed()}
 	if c.stopping[name] != at {
-		if p := c.Placer.place(g); c.whyStopped(g, p) == "" || c.heldUp(g, c.pendingStops(g, p)) {
+		if p := c.placer.place(g); c.whyStopped(g, p) == "" || c.stopIsBlocked(g, c.pendingStops(g, p)) {
 			return false
 		}
 		c.stopping[name] = at
@@ -145,43 +145,43 @@ func (c *Coordinator) aboutToStop(g *state.Group) bool {
 // whyStopped returns why the owner is about to stop the group, or a part of it that its dependents come after; or "".
 func (c *Coordinator) whyStopped(g *state.Group, p placement.Decision) string {
 	name := g.Spec.Name
-	if g.Owner == "" || c.Log.State.Frozen(g) {
+	if g.Owner == "" || c.log.State.Frozen(g) {
 		return ""
 	}
-	if why := c.whyReleased(name, g, p); why != "" {
-		return why
+	if reason := c.whyReleased(name, g, p); reason != "" {
+		return reason
 	}
 	if p.Node != g.Owner || len(g.Blocks) > 0 {
 		return ""
 	}
-	if c.changesInPlace(g) && g.Change().Disturbs() && c.Placer.keepsOldDefinition(name, g) == "" {
+	if c.changesInPlace(g) && g.Change().Disturbs() && c.placer.keepsOldDefinition(name, g) == "" {
 		return name + " gets a new line"
 	}
 	return ""
 }
 
-// stopsDependents begins to stop the dependents of g that may still run. It reports whether there are any, in which case g must not stop yet.
-func (c *Coordinator) stopsDependents(g *state.Group, p placement.Decision) bool {
-	pendingStops := c.pendingStops(g, p)
-	if len(pendingStops) == 0 {
+// stopDependentsFirst begins to stop the dependents of g that may still run. It reports whether there are any, in which case g must not stop yet.
+func (c *Coordinator) stopDependentsFirst(g *state.Group, p placement.Decision) bool {
+	stops := c.pendingStops(g, p)
+	if len(stops) == 0 {
 		return false
 	}
 	c.PendingTimers++
-	for _, l := range pendingStops {
-		if l.silent && c.needsFencing(l.node, c.Required(l.group)) && !l.frozen {
-			c.Fencer.markForFencing(l.node, l.group.Spec.Name)
+	for _, stop := range stops {
+		if stop.silent && c.needsFencing(stop.node, c.requiredProof(stop.group)) && !stop.frozen {
+			c.fencer.markForFencing(stop.node, stop.group.Spec.Name)
 		}
 	}
-	if !c.heldUp(g, pendingStops) {
+	if !c.stopIsBlocked(g, stops) {
 		c.proposeInterrupt(g, cmp.Or(c.whyStopped(g, p), g.Spec.Name+" is about to stop"))
 	}
 	return true
 }
 
-// heldUp reports whether a stop of the group may have to wait for long. Its other dependents then keep running:
+// stopIsBlocked reports whether a stop of the group may have to wait for long. Its other dependents then keep running:
 // stopping them would gain nothing. A shutdown has a deadline of its own.
-func (c *Coordinator) heldUp(g *state.Group, pendingStops []pendingStop) bool {
-	return slices.ContainsFunc(pendingStops, pendingStop.stuck) && !c.leavingNode(g.Owner)
+func (c *Coordinator) stopIsBlocked(g *state.Group, stops []pendingStop) bool {
+	return slices.ContainsFunc(stops, pendingStop.stuck) && !c.isLeaving(g.Owner)
 }
 
 // pendingStop is the stop of a dependent on a node that is not known to be done.
@@ -197,16 +197,16 @@ func (l pendingStop) stuck() bool { return l.frozen || l.silent || len(l.group.B
 // pendingStops returns what a stop of the group has to wait for. p is its placement. Recovery from a failure waits
 // for nothing, and a shutdown does not wait for dependents that need an operator.
 func (c *Coordinator) pendingStops(g *state.Group, p placement.Decision) (all []pendingStop) {
-	s := c.Log.State
-	if len(s.Dependents(g)) == 0 || c.recovers(g, p) {
+	s := c.log.State
+	if len(s.Dependents(g)) == 0 || c.isRecovering(g, p) {
 		return nil
 	}
 	for _, d := range config.Reachable(s.Dependents, g) {
-		if c.leavingNode(g.Owner) && (s.Frozen(d) || len(d.Blocks) > 0) {
+		if c.isLeaving(g.Owner) && (s.Frozen(d) || len(d.Blocks) > 0) {
 			continue
 		}
 		if node, active := c.activeOn(d); active {
-			all = append(all, pendingStop{group: d, node: node, frozen: s.Frozen(d), silent: node != "" && c.IsSilent(node)})
+			all = append(all, pendingStop{group: d, node: node, frozen: s.Frozen(d), silent: node != "" && c.isSilent(node)})
 		}
 	}
 	return all
@@ -216,26 +216,26 @@ func (c *Coordinator) pendingStops(g *state.Group, p placement.Decision) (all []
 // had a grant nor reported the group does not count.
 func (c *Coordinator) activeOn(g *state.Group) (node string, active bool) {
 	name := g.Spec.Name
-	for _, n := range c.MightRun(name, g) {
+	for _, n := range c.possibleHosts(name, g) {
 		var state api.GroupState
-		if p := c.Peers[n]; p != nil {
-			state = p.Report[name].State
+		if p := c.peers[n]; p != nil {
+			state = p.report[name].State
 		}
 		reportedActive := state != "" && state != api.GroupStopped && state != api.GroupUnknown
 		if !g.MayRunOn(n) && !g.Adoption.FoundOn(n) && !reportedActive {
 			continue
 		}
-		if ok, _ := c.notElsewhere(name, g, n, c.Required(g)); !ok {
+		if ok, _ := c.knownStopped(name, g, n, c.requiredProof(g)); !ok {
 			return n, true
 		}
 	}
-	node = c.runsHooksFor(g)
+	node = c.nodeRunningHooks(g)
 	return node, node != "" || c.pending(aboutGroup(name))
 }
 
-// recovers reports whether a group has failed, or leaves its owner because something has failed there.
-func (c *Coordinator) recovers(g *state.Group, p placement.Decision) bool {
-	if c.knownDown(g) != "" || g.Halted != "" {
+// isRecovering reports whether a group has failed, or leaves its owner because something has failed there.
+func (c *Coordinator) isRecovering(g *state.Group, p placement.Decision) bool {
+	if c.whyDown(g) != "" || g.Halted != "" {
 		return true
 	}
 	switch p.On(g.Owner).Code {
@@ -246,7 +246,7 @@ func (c *Coordinator) recovers(g *state.Group, p placement.Decision) bool {
 	case placement.ReasonLink:
 		return true
 	case placement.ReasonFailback:
-		failing := func(node string) int { return c.Placer.fitness(g, node).Weight - g.Spec.BaseWeight(node) }
+		failing := func(node string) int { return c.placer.fitness(g, node).Weight - g.Spec.BaseWeight(node) }
 		return failing(p.Node) < failing(g.Owner)
 	}
 	return false

@@ -12,16 +12,16 @@ import (
 	"haven/internal/clock"
 )
 
-// inTheWay returns a group that must be apart from this one and is not known to have stopped on a node, or "".
+// conflictingGroup returns a group that must be apart from this one and is not known to have stopped on a node, or "".
 // Its hooks count, because they may stop services.
-func (c *Coordinator) inTheWay(name, node string) string {
-	for _, other := range c.Log.State.ApartFrom(name) {
-		o := c.Log.State.Groups[other]
-		if o == nil || !slices.Contains(c.MightRun(other, o), node) {
+func (c *Coordinator) conflictingGroup(name, node string) string {
+	for _, other := range c.log.State.ApartFrom(name) {
+		o := c.log.State.Groups[other]
+		if o == nil || !slices.Contains(c.possibleHosts(other, o), node) {
 			continue
 		}
-		stopped, sure := c.notElsewhere(other, o, node, config.RequiresFencing)
-		if !stopped || !sure || c.runsHooksFor(o) == node {
+		stopped, confirmed := c.knownStopped(other, o, node, config.RequiresFencing)
+		if !stopped || !confirmed || c.nodeRunningHooks(o) == node {
 			return other
 		}
 	}
@@ -42,24 +42,24 @@ func (p *plan) of(name string) placement.Decision { return p.decisions[slices.In
 // groups of the set are asked about next, so the newest plan is kept, unless it has a timer running.
 func (pl *placer) planWith(g *state.Group, set []string) *plan {
 	c := pl.coordinator
-	actual := g == c.Log.State.Groups[g.Spec.Name] && !c.Changes.None
+	actual := g == c.log.State.Groups[g.Spec.Name] && !c.Changes.None
 	if p := pl.planned; actual && p != nil {
 		if p.groups[0] == set[0] && p.change == c.Changes.Newest && p.at == c.Now {
 			return p
 		}
 	}
 
-	open := c.PendingTimers
+	timers := c.PendingTimers
 	groups := make([]placement.Group, len(set))
 	for i, name := range set {
 		if name == g.Spec.Name {
 			pl.describe(g, &groups[i], true)
 		} else {
-			pl.describe(c.Log.State.Groups[name], &groups[i], true)
+			pl.describe(c.log.State.Groups[name], &groups[i], true)
 		}
 	}
 	p := &plan{groups: set, decisions: placement.Plan(groups), change: c.Changes.Newest, at: c.Now}
-	if actual && c.PendingTimers == open {
+	if actual && c.PendingTimers == timers {
 		pl.planned = p
 	}
 	return p
@@ -68,22 +68,22 @@ func (pl *placer) planWith(g *state.Group, set []string) *plan {
 // describeApart adds what placement needs to know of a group that is planned with others.
 func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 	c, name := pl.coordinator, g.Spec.Name
-	def, _ := c.Log.State.Configured(name)
+	def, _ := c.log.State.Configured(name)
 	out.Apart = def.Apart
 	out.WithOthers = true
 	// A lagging replica sends the readers to the primary, which must stay.
 	out.Follows = c.consensus.Config().FollowedDatabases(&def)
-	out.Fixed = c.Log.State.Frozen(g) || len(g.Blocks) > 0
+	out.Fixed = c.log.State.Frozen(g) || len(g.Blocks) > 0
 	out.Running = pl.mayBeRunning(g, g.Owner)
-	i := slices.IndexFunc(g.Adoption.Found, func(n string) bool { return c.leavesAlone(n, g) })
+	i := slices.IndexFunc(g.Adoption.Found, func(n string) bool { return c.runsForeign(n, g) })
 	if i >= 0 && g.Owner == "" {
 		out.Owner = g.Adoption.Found[i] // it is about to be adopted there
 	}
-	for _, node := range c.MightRun(name, g) {
+	for _, node := range c.possibleHosts(name, g) {
 		r := protocol.GroupReport{}
 		reported := false
-		if p := c.Peers[node]; p != nil {
-			r, reported = p.Report[name]
+		if p := c.peers[node]; p != nil {
+			r, reported = p.report[name]
 		}
 		active := reported && r.State != api.GroupStopped
 		if out.Fixed && (node == g.Owner || active) {
@@ -91,46 +91,46 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 		}
 	}
 
-	prerequisites := config.Reachable(c.Log.State.Prerequisites, g)
+	prerequisites := config.Reachable(c.log.State.Prerequisites, g)
 	out.Fixed = out.Fixed || out.Owner == "" && slices.ContainsFunc(prerequisites, pl.staysDown)
 	if c.actual == nil && out.Down.Code == "" { // a prediction looks past this wait
 		// Whether its prerequisites run must not count here: they stop when one of them makes room for it.
 		out.Held = c.mayRunOnSilentNode(g) || slices.ContainsFunc(prerequisites, func(first *state.Group) bool {
-			return c.knownDown(first) != "" && c.mayRunOnSilentNode(first)
+			return c.whyDown(first) != "" && c.mayRunOnSilentNode(first)
 		})
 	}
 }
 
 // mayRunOnSilentNode reports whether a grant of the group would have to wait for a silent node.
 func (c *Coordinator) mayRunOnSilentNode(g *state.Group) bool {
-	return slices.ContainsFunc(c.MightRun(g.Spec.Name, g), func(node string) bool {
-		stopped, _ := c.notElsewhere(g.Spec.Name, g, node, c.Required(g))
-		return !stopped && c.IsSilent(node)
+	return slices.ContainsFunc(c.possibleHosts(g.Spec.Name, g), func(node string) bool {
+		stopped, _ := c.knownStopped(g.Spec.Name, g, node, c.requiredProof(g))
+		return !stopped && c.isSilent(node)
 	})
 }
 
 // staysDown reports whether a group is down, and would get no node even if no other group were in its way.
 func (pl *placer) staysDown(g *state.Group) bool {
-	if pl.coordinator.knownDown(g) == "" {
+	if pl.coordinator.whyDown(g) == "" {
 		return false
 	}
 	d := pl.placeAlone(g)
 	noNode := d.Node == "" && d.Wait == ""
-	return noNode || len(g.Blocks) > 0 || pl.coordinator.Log.State.Frozen(g)
+	return noNode || len(g.Blocks) > 0 || pl.coordinator.log.State.Frozen(g)
 }
 
-// harmOfMove returns what a move would do to another group that the operator may not expect, or "": it would
+// sideEffectOfMove returns what a move would do to another group that the operator may not expect, or "": it would
 // stop, or it would move although it is listed first. try is the group after the order.
-func (c *Coordinator) harmOfMove(try *state.Group, o *api.Order) string {
-	set := c.Log.State.PlannedWith(o.Group)
+func (c *Coordinator) sideEffectOfMove(trial *state.Group, o *api.Order) string {
+	set := c.log.State.PlannedWith(o.Group)
 	if set == nil || o.Force {
 		return ""
 	}
-	w := c.without("")
-	before := w.Placer.planWith(c.Log.State.Groups[o.Group], set)
-	after := w.Placer.planWith(try, set)
+	w := c.predictWithout("")
+	before := w.placer.planWith(c.log.State.Groups[o.Group], set)
+	after := w.placer.planWith(trial, set)
 	for i, name := range set {
-		owner := c.Log.State.Groups[name].Owner
+		owner := c.log.State.Groups[name].Owner
 		d := after.decisions[i]
 		switch {
 		case d.YieldsTo == "" || before.decisions[i].Node != owner:

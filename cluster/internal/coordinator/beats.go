@@ -15,23 +15,23 @@ import (
 type leaderLease struct {
 	coordinator *Coordinator
 	next        clock.Instant  // when the next beat is due
-	Sent        clock.Instant  // newest beat
+	sent        clock.Instant  // newest beat
 	unchecked   time.Duration  // the intervals of the beats since raft has checked its quorum
 	announce    map[string]int // by group: beats that still ask the owner to announce it
 }
 
 // LastHeartbeat returns when the newest heartbeat was sent.
-func (c *Coordinator) LastHeartbeat() clock.Instant { return c.LeaderLease.Sent }
+func (c *Coordinator) LastHeartbeat() clock.Instant { return c.lease.sent }
 
-// BeatNow makes the next beat due.
-func (c *Coordinator) BeatNow() { c.LeaderLease.next = c.Now }
+// ScheduleHeartbeat makes the next beat due.
+func (c *Coordinator) ScheduleHeartbeat() { c.lease.next = c.Now }
 
 // announceAgain has the next three beats ask a group's owner to announce its addresses.
 func (ls *leaderLease) announceAgain(group string) { ls.announce[group] = 3 }
 
-// Beat sends the heartbeat, once per keepalive.
-func (c *Coordinator) Beat() {
-	ls := &c.LeaderLease
+// Heartbeat sends the heartbeat, once per keepalive.
+func (c *Coordinator) Heartbeat() {
+	ls := &c.lease
 	if c.lead.Resigned && c.Leaving {
 		return // the other nodes elect a successor
 	}
@@ -46,13 +46,13 @@ func (c *Coordinator) Beat() {
 	ls.unchecked += c.consensus.HeartbeatInterval()
 	if ls.unchecked >= c.consensus.Deadtime() {
 		ls.unchecked = 0
-		c.Log.CheckQuorum()
+		c.log.CheckQuorum()
 	}
-	if !c.Log.IsLeader() {
+	if !c.log.IsLeader() {
 		c.consensus.StepDown()
 		return
 	}
-	c.Log.Tick()
+	c.log.Tick()
 
 	// Count from now on both clocks. If each kept its own schedule they would drift apart, and beats come early and late in turn.
 	wait := c.consensus.HeartbeatInterval()
@@ -69,26 +69,26 @@ func (c *Coordinator) Beat() {
 		return
 	}
 	c.watchCommit()
-	c.SendBeats()
+	c.SendHeartbeats()
 	if c.testIndex > 0 {
-		c.consensus.ResendEntries(c.writes) // the hand-over in HandOverIfDiskFails waits for them
+		c.consensus.ResendEntries(c.canWrite) // the hand-over in HandOverIfDiskFails waits for them
 	}
 	c.consensus.StoreCommitIndex()
 }
 
-// SendBeats asks every node for an answer now.
-func (c *Coordinator) SendBeats() {
-	ls := &c.LeaderLease
-	ls.Sent = c.Now
+// SendHeartbeats asks every node for an answer now.
+func (c *Coordinator) SendHeartbeats() {
+	ls := &c.lease
+	ls.sent = c.Now
 	if deaf := ls.isDeaf(); deaf != c.lead.Deaf {
 		c.consensus.SetDeaf(deaf)
 		c.Invalidate()
 	}
-	announced := ls.announced()
-	lag := c.Lag()
+	announced := ls.takeAnnouncements()
+	lag := c.lagStatus()
 	for _, node := range c.consensus.OtherNodes() {
-		b := &protocol.Heartbeat{Term: c.lead.Term, Sent: c.Now, Applied: c.Log.Applied, View: c.views.ViewVersion(), Deaf: c.lead.Deaf, Lag: lag, Sample: c.Placer.sample}
-		if ns := c.Log.State.Nodes[node]; ns != nil {
+		b := &protocol.Heartbeat{Term: c.lead.Term, Sent: c.Now, Applied: c.log.Applied, View: c.views.ViewVersion(), Deaf: c.lead.Deaf, Lag: lag, Sample: c.placer.sample}
+		if ns := c.log.State.Nodes[node]; ns != nil {
 			b.RaftID = ns.RaftID
 		}
 		for _, g := range announced {
@@ -104,15 +104,15 @@ func (c *Coordinator) SendBeats() {
 		}
 	}
 	// The coordinator answers its own beat like any other node.
-	ls.selfAnswer()
+	ls.echoLocally()
 }
 
-// announced returns the groups that their owners must announce with this beat.
-func (ls *leaderLease) announced() (groups []*state.Group) {
+// takeAnnouncements returns the groups that their owners must announce with this beat.
+func (ls *leaderLease) takeAnnouncements() (groups []*state.Group) {
 	if len(ls.announce) == 0 {
 		return nil
 	}
-	for _, g := range ls.coordinator.Log.State.OrderedGroups() {
+	for _, g := range ls.coordinator.log.State.OrderedGroups() {
 		if left := ls.announce[g.Spec.Name]; left > 0 {
 			groups = append(groups, g)
 			ls.announce[g.Spec.Name]--
@@ -129,11 +129,11 @@ func (ls *leaderLease) announced() (groups []*state.Group) {
 func (ls *leaderLease) heardMajority() clock.Instant {
 	c := ls.coordinator
 	times := make([]clock.Instant, 0, 8) // stays on the stack; this runs in every Step
-	for _, id := range c.Log.State.Voters {
-		node := c.Log.State.NodeByID(id)
+	for _, id := range c.log.State.Voters {
+		node := c.log.State.NodeByID(id)
 		if node == c.Self {
-			times = append(times, ls.Sent)
-		} else if p := c.Peers[node]; p != nil && p.boot != "" {
+			times = append(times, ls.sent)
+		} else if p := c.peers[node]; p != nil && p.boot != "" {
 			times = append(times, p.answered)
 		} else {
 			times = append(times, clock.Instant{})
@@ -152,12 +152,12 @@ func (ls *leaderLease) heardMajority() clock.Instant {
 func (ls *leaderLease) isDeaf() bool {
 	c := ls.coordinator
 	hearing := 0
-	for _, id := range c.Log.State.Voters {
-		if node := c.Log.State.NodeByID(id); node == c.Self || ls.hears(node) {
+	for _, id := range c.log.State.Voters {
+		if node := c.log.State.NodeByID(id); node == c.Self || ls.hears(node) {
 			hearing++
 		}
 	}
-	return hearing <= len(c.Log.State.Voters)/2
+	return hearing <= len(c.log.State.Voters)/2
 }
 
 // hears reports whether a node has answered within two keepalives, or this coordinator was
@@ -165,30 +165,30 @@ func (ls *leaderLease) isDeaf() bool {
 func (ls *leaderLease) hears(node string) bool {
 	c := ls.coordinator
 	last := c.lead.ElectedAt
-	if p := c.Peers[node]; p != nil && p.Contact.Boot > last.Boot {
-		last = p.Contact
+	if p := c.peers[node]; p != nil && p.contact.Boot > last.Boot {
+		last = p.contact
 	}
 	return c.Now.Longest(last) <= 2*c.consensus.Keepalive()+c.consensus.Keepalive()/8
 }
 
-// hearsAgain ends deafness. Raft sent no heartbeats meanwhile and would step down at its
+// endDeafness ends deafness. Raft sent no heartbeats meanwhile and would step down at its
 // next quorum check, so it is given the answers to the beats. Otherwise a standby that was
 // away for less than deadtime would make the coordinator's groups restart. A beat goes out
 // at once, because only its answers renew node leases.
-func (ls *leaderLease) hearsAgain() {
+func (ls *leaderLease) endDeafness() {
 	c := ls.coordinator
 	c.consensus.SetDeaf(false)
 	ls.markVotersActive()
-	c.SendBeats()
+	c.SendHeartbeats()
 	c.Invalidate()
 }
 
 // markVotersActive marks the voters that answer beats as active in raft.
 func (ls *leaderLease) markVotersActive() {
 	c := ls.coordinator
-	for _, id := range c.Log.State.Voters {
-		if node := c.Log.State.NodeByID(id); node != c.Self && ls.hears(node) {
-			c.Log.AnsweredBy(id, c.lead.Term)
+	for _, id := range c.log.State.Voters {
+		if node := c.log.State.NodeByID(id); node != c.Self && ls.hears(node) {
+			c.log.AnsweredBy(id, c.lead.Term)
 		}
 	}
 }
@@ -198,7 +198,7 @@ func (ls *leaderLease) markVotersActive() {
 // majority's answers are younger than that. One percent covers clock drift. Every echo
 // checks this.
 func (c *Coordinator) LeaseExpired() bool {
-	heard := c.LeaderLease.heardMajority()
+	heard := c.lease.heardMajority()
 	if heard.IsZero() {
 		return true
 	}
@@ -213,7 +213,7 @@ func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
 	if c.LeaseExpired() || c.lead.Resigned {
 		return
 	}
-	e := &protocol.Echo{Term: c.lead.Term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.Version, Stay: p.Leaving && c.VoteNeeded(node)}
+	e := &protocol.Echo{Term: c.lead.Term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.version, Stay: p.Leaving && c.VoteNeeded(node)}
 	for _, g := range a.Ask {
 		if i, ok := ls.confirm(g); ok {
 			e.Grants = append(e.Grants, protocol.GrantIndex{g, i})
@@ -228,19 +228,19 @@ func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
 func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	c := ls.coordinator
 	if p.Fence != "" {
-		return c.Fencer.confirmFencing(p.Fence)
+		return c.fencer.confirmFencing(p.Fence)
 	}
 	group := p.Start
-	g := c.Log.State.Groups[group]
+	g := c.log.State.Groups[group]
 	if g == nil || c.pending(aboutGroup(group)) || c.pending(aboutNode(g.Owner)) {
 		return 0, false
 	}
-	if c.Log.State.Frozen(g) || !c.prerequisitesRun(g) {
+	if c.log.State.Frozen(g) || !c.prerequisitesRun(g) {
 		return 0, false
 	}
 	if g.Unproven {
-		for _, n := range c.MightRun(group, g) {
-			if ok, _ := c.notElsewhere(group, g, n, c.Required(g)); n != g.Owner && !ok {
+		for _, n := range c.possibleHosts(group, g) {
+			if ok, _ := c.knownStopped(group, g, n, c.requiredProof(g)); n != g.Owner && !ok {
 				return 0, false
 			}
 		}
@@ -248,9 +248,9 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	return g.Index, true
 }
 
-// selfAnswer is the echo for the coordinator's own node. Its lease and its permissions to
+// echoLocally is the echo for the coordinator's own node. Its lease and its permissions to
 // start count from the newest beat that a majority has answered.
-func (ls *leaderLease) selfAnswer() {
+func (ls *leaderLease) echoLocally() {
 	c := ls.coordinator
 	if !c.lead.Active || c.LeaseExpired() || c.lead.Resigned {
 		return

@@ -15,8 +15,8 @@ const aboutConfig = "configuration"
 // longer names: one voter at a time, and only once they run nothing.
 func (ad *admission) decideConfiguration() {
 	c := ad.coordinator
-	s := c.Log.State
-	if p := s.Pending; p != nil && !c.pending(aboutConfig) && c.Log.MayBeAloneToo(c.Self) == "" {
+	s := c.log.State
+	if p := s.Pending; p != nil && !c.pending(aboutConfig) && c.log.MayBeAloneToo(c.Self) == "" {
 		ad.decideActivation(p)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
@@ -30,7 +30,7 @@ func (ad *admission) decideConfiguration() {
 	if !s.IsLosingVote(c.Self) || !c.consensus.HasOtherNodeVoter(c.Self) || c.lead.Resigned {
 		return
 	}
-	if s.Pending == nil && len(c.proposed) == 0 && c.GoodbyeKnown(s.ConfigIndex) {
+	if s.Pending == nil && len(c.proposed) == 0 && c.AppliedByPeers(s.ConfigIndex) {
 		c.consensus.SendLeave()
 	}
 }
@@ -39,11 +39,11 @@ func (ad *admission) decideConfiguration() {
 // majority of all its voters have stored it.
 func (ad *admission) decideActivation(p *state.PendingConfig) {
 	c := ad.coordinator
-	s := c.Log.State
+	s := c.log.State
 	stored, missing := 0, 0
 	voters := p.Config.Voters()
 	for _, v := range voters {
-		if id := s.Node(v).RaftID; v == c.Self || id != 0 && c.Log.Match(id) >= p.Index {
+		if id := s.Node(v).RaftID; v == c.Self || id != 0 && c.log.Match(id) >= p.Index {
 			stored++
 		} else if !slices.Contains(s.Config.Voters(), v) {
 			// An absent new voter would only make the quorum harder to reach.
@@ -59,10 +59,10 @@ func (ad *admission) decideActivation(p *state.PendingConfig) {
 // and then removes an unconfigured node from the state.
 func (ad *admission) decideRemoval(name string) {
 	c := ad.coordinator
-	s := c.Log.State
+	s := c.log.State
 	ns := s.Nodes[name]
 	unwanted := ns.Retired != nil || ns.Forgotten
-	if !unwanted || ad.changing() || c.pending(aboutNode(name)) || name == c.Self {
+	if !unwanted || ad.voterChangePending() || c.pending(aboutNode(name)) || name == c.Self {
 		return
 	}
 	// Without a raft id a node gets no more entries, so its reports cannot catch up. The log decides then.
@@ -76,11 +76,11 @@ func (ad *admission) decideRemoval(name string) {
 	switch {
 	case ns.RaftID != 0:
 		if !s.IsVoter(ns.RaftID) || len(s.Voters) > 1 && ad.leavesTwoInContact(ns.RaftID) {
-			why := "it is no longer configured"
+			reason := "it is no longer configured"
 			if ns.Forgotten {
-				why = "an operator has told the cluster to forget it"
+				reason = "an operator has told the cluster to forget it"
 			}
-			ad.proposeVoters(consensus.ToRemoved, ns.RaftID, name, why)
+			ad.proposeVoters(consensus.ToRemoved, ns.RaftID, name, reason)
 		}
 	case ns.Retired != nil:
 		c.proposeOnce(&state.RemoveNodeRecord{Node: name, Reason: name + " is no longer part of the cluster"})
@@ -91,12 +91,12 @@ func (ad *admission) decideRemoval(name string) {
 // may later continue without the other, so both must be present to learn that they are two.
 func (ad *admission) leavesTwoInContact(leaver uint64) bool {
 	c := ad.coordinator
-	s := c.Log.State
+	s := c.log.State
 	if len(s.Voters) != 3 {
 		return true
 	}
 	for _, id := range s.Voters {
-		if node := s.NodeByID(id); id != leaver && node != c.Self && c.PresenceOf(node) != Present {
+		if node := s.NodeByID(id); id != leaver && node != c.Self && c.presenceOf(node) != Present {
 			return false
 		}
 	}
@@ -107,12 +107,12 @@ func (ad *admission) leavesTwoInContact(leaver uint64) bool {
 // of their newest entries.
 func (ad *admission) runsNothing(node string) bool {
 	c := ad.coordinator
-	p := c.Peers[node]
+	p := c.peers[node]
 	if !p.hasAnswered() || !p.Probed {
 		return false
 	}
-	for name, g := range c.Log.State.Groups {
-		r, reported := p.Report[name]
+	for name, g := range c.log.State.Groups {
+		r, reported := p.report[name]
 		busy := r.State != api.GroupStopped || r.Index < g.Index || r.AwaitHooks
 		if reported && busy || g.Owner == node {
 			return false
@@ -124,7 +124,7 @@ func (ad *admission) runsNothing(node string) bool {
 // checkNodeNames refuses a configuration that gives the address of a running node to a new name. That
 // machine would never answer to the name, so the configuration would stay pending.
 func (c *Coordinator) checkNodeNames(o *api.Order) *api.OrderResult {
-	for _, old := range c.Log.State.Config.Nodes {
+	for _, old := range c.log.State.Config.Nodes {
 		if _, stays := o.Config.Node(old.Name); stays || c.isOut(old.Name) {
 			continue
 		}

@@ -32,66 +32,66 @@ type Coordinator struct {
 	*step.Context
 	lead      *consensus.Leadership
 	consensus *consensus.Member
-	Log       *consensus.Log // the log it was elected in
+	log       *consensus.Log // the log it was elected in
 	local     LocalNode
 	views     ViewSource
 
-	since         clock.Instant // time of the election, shifted by pauses
-	Previous      string        // the leader whose silence caused the election
-	previousHeard clock.Instant // when that leader was last heard
-	testIndex     uint64        // entry that tests which nodes can write while this one cannot
-	commitLag     lag
-	Peers         map[string]*peer
-	seen          map[string]Presence // as of the last UpdatePresence
+	since          clock.Instant // time of the election, shifted by pauses
+	previousLeader string        // the leader whose silence caused the election
+	previousHeard  clock.Instant // when that leader was last heard
+	testIndex      uint64        // entry that tests which nodes can write while this one cannot
+	commitLag      lagTracker
+	peers          map[string]*peer
+	seen           map[string]Presence // as of the last UpdatePresence
 	assumption
 
-	cache      []cachedGroup    // see Groups
-	listed     uint64           // the change at which cache was built
-	decided    uint64           // the change at which Decide began last
-	unsettled  []int            // positions in cache of the groups that it has not settled
-	batch      []state.Record   // proposals that flush has yet to hand to the log
-	proposed   step.Stopwatches // pending proposals, at most one per subject
-	released   step.Stopwatches // by group: it was released by an owner that ran it
-	goingAlone step.Stopwatches // by group: its primary has no replica, and was asked whether it hears
-	timedMoves step.Stopwatches // by group and entry: a timed move is in force
+	cache          []CachedGroup    // see Groups
+	listed         uint64           // the change at which cache was built
+	decided        uint64           // the change at which Decide began last
+	unsettled      []int            // positions in cache of the groups that it has not settled
+	batch          []state.Record   // proposals that flush has yet to hand to the log
+	proposed       step.Stopwatches // pending proposals, at most one per subject
+	released       step.Stopwatches // by group: it was released by an owner that ran it
+	losingReplicas step.Stopwatches // by group: its primary has no replica, and was asked whether it hears
+	timedMoves     step.Stopwatches // by group and entry: a timed move is in force
 
 	stopping map[string]stoppingAt // by group; see aboutToStop
 
 	// The parts, each with the state of one subject.
-	LeaderLease leaderLease
-	Admission   admission
-	Placer      placer
-	Fencer      fencer
+	lease     leaderLease
+	admission admission
+	placer    placer
+	fencer    fencer
 }
 
 // New returns the coordinator for the term that r has just won.
-func New(r *consensus.Member, local LocalNode, views ViewSource) *Coordinator {
+func New(member *consensus.Member, local LocalNode, views ViewSource) *Coordinator {
 	c := &Coordinator{
-		Context: r.Context, lead: r.Lead, consensus: r, Log: r.Log, local: local, views: views,
-		since: r.Now, Previous: r.PreviousLeader(), Peers: map[string]*peer{}, seen: map[string]Presence{}, stopping: map[string]stoppingAt{},
+		Context: member.Context, lead: member.Lead, consensus: member, log: member.Log, local: local, views: views,
+		since: member.Now, previousLeader: member.PreviousLeader(), peers: map[string]*peer{}, seen: map[string]Presence{}, stopping: map[string]stoppingAt{},
 	}
-	c.LeaderLease = leaderLease{coordinator: c, next: r.Now, announce: map[string]int{}}
-	c.Admission = admission{coordinator: c, welcomed: map[string]welcome{}}
-	c.Placer = placer{coordinator: c, failovers: map[string][]clock.Instant{}, retries: map[string]*retryState{}, samplings: map[string]sampling{}}
-	c.Fencer = fencer{coordinator: c}
-	if c.Previous == c.Self {
-		c.Previous = ""
+	c.lease = leaderLease{coordinator: c, next: member.Now, announce: map[string]int{}}
+	c.admission = admission{coordinator: c, welcomed: map[string]welcome{}}
+	c.placer = placer{coordinator: c, failovers: map[string][]clock.Instant{}, retries: map[string]*retryState{}, samplings: map[string]sampling{}}
+	c.fencer = fencer{coordinator: c}
+	if c.previousLeader == c.Self {
+		c.previousLeader = ""
 	}
-	c.previousHeard, _ = r.LastHeard(c.Previous)
+	c.previousHeard, _ = member.LastHeard(c.previousLeader)
 	own := local.ReportSince(0)
-	me := &peer{boot: c.Options.Boot, start: c.Options.Start, Version: own.Version, Report: map[string]protocol.GroupReport{}}
+	me := &peer{boot: c.Options.Boot, start: c.Options.Start, version: own.Version, report: map[string]protocol.GroupReport{}}
 	for _, g := range own.Groups {
-		me.Report[g.Group] = g
+		me.report[g.Group] = g
 	}
-	c.Placer.takeChecks(c.Self, me, own.Checks)
-	c.Peers[c.Self] = me
+	c.placer.updateChecks(c.Self, me, own.Checks)
+	c.peers[c.Self] = me
 	return c
 }
 
 // DiscountPause keeps a pause of this node from counting as silence of the others.
 func (c *Coordinator) DiscountPause(later func(clock.Instant) clock.Instant) {
 	c.since, c.previousHeard = later(c.since), later(c.previousHeard)
-	for _, p := range c.Peers {
+	for _, p := range c.peers {
 		p.silentSince = later(p.silentSince)
 	}
 }
@@ -113,7 +113,7 @@ func (c *Coordinator) pending(subject string) bool {
 func (c *Coordinator) proposeOnce(r state.Record) {
 	subject := subjectOf(r)
 	c.PendingTimers++
-	if c.pending(subject) || !c.Admission.successorKnows() || c.LogUnwritable() != "" {
+	if c.pending(subject) || !c.admission.successorKnows() || c.logUnwritable() != "" {
 		return // a proposal that waits for a disk may be wrong by the time it commits
 	}
 	if c.batch != nil && state.Batchable(r) {
@@ -127,8 +127,8 @@ func (c *Coordinator) proposeOnce(r state.Record) {
 	}
 }
 
-// together runs decide, and combines its proposals about groups into one entry: one write and one message.
-func (c *Coordinator) together(decide func()) {
+// batchProposals runs decide, and combines its proposals about groups into one entry: one write and one message.
+func (c *Coordinator) batchProposals(decide func()) {
 	c.batch = []state.Record{}
 	decide()
 	c.flush()
@@ -224,25 +224,25 @@ func ownershipOf(record state.Record) (group string, ok bool) {
 func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 	delete(c.proposed, subjectOf(record))
 	if group, changesOwner := ownershipOf(record); changesOwner {
-		c.Placer.ownerChanged(group)
+		c.placer.ownerChanged(group)
 	}
 	switch r := record.(type) {
 	case *state.GrantRecord:
 		if ok {
-			c.Placer.granted(r.Group)
+			c.placer.noteGrant(r.Group)
 		}
 	case *state.JoinRecord:
-		if p := c.Peers[r.Node]; p != nil {
+		if p := c.peers[r.Node]; p != nil {
 			p.Rejoining = false
 			p.out = false
 			p.survivedFencing = false
-			p.joinIndex = c.Log.Applied
+			p.joinIndex = c.log.Applied
 		}
 		for _, kept := range r.Kept {
 			delete(c.proposed, aboutGroup(kept.Group))
 		}
 	case *state.LeaveRecord:
-		if p := c.Peers[r.Node]; p != nil {
+		if p := c.peers[r.Node]; p != nil {
 			p.Rejoining = false
 			if ok && p.Leaving {
 				p.out = true // its next daemon is a new peer
@@ -251,7 +251,7 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 	case *state.FenceResultRecord:
 		c.markOut(r.Node)
 	case *state.TimingRecord:
-		c.BeatNow() // the interval may be shorter now
+		c.ScheduleHeartbeat() // the interval may be shorter now
 	case *state.OrderRecord:
 		c.views.ExpediteView()
 		switch r.Order.Verb {

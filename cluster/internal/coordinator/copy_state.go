@@ -13,17 +13,17 @@ import (
 
 // copyState is what a node has reported of its copies of a group's data.
 func (pl *placer) copyState(group, node string) protocol.CopyState {
-	if p := pl.coordinator.Peers[node]; p != nil {
-		return p.Report[group].CopyState
+	if p := pl.coordinator.peers[node]; p != nil {
+		return p.report[group].CopyState
 	}
 	return protocol.CopyState{}
 }
 
-// sampleTime is how long a grant waits for new ranks. It then uses the answers that it has.
+// sampleTimeout is how long a grant waits for new ranks. It then uses the answers that it has.
 //
 // Nodes report their copies every few seconds, so a rank may be from before the owner's last writes. Before a grant
 // that has a choice, all nodes therefore sample their copies again, once the group is known to run nowhere.
-const sampleTime = 2 * time.Second
+const sampleTimeout = 2 * time.Second
 
 // sampling is the coordinator's request for new ranks, for one group.
 type sampling struct {
@@ -41,8 +41,8 @@ func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 	}
 	s, asked := pl.samplings[g.Spec.Name]
 	outstanding := asked && s.index == g.Index && !pl.hasSampled(g, node)
-	overdue := outstanding && c.SurelyElapsed(s.since, sampleTime)
-	if p := c.Peers[node]; p == nil || p.Report[g.Spec.Name].Sampled == 0 || overdue {
+	overdue := outstanding && c.SurelyElapsed(s.since, sampleTimeout)
+	if p := c.peers[node]; p == nil || p.report[g.Spec.Name].Sampled == 0 || overdue {
 		copyState.Rank = placement.RankUnknown
 	}
 	return copyState
@@ -50,11 +50,11 @@ func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 
 // hasSampled reports whether a node has sampled its copies since the request for a group.
 func (pl *placer) hasSampled(g *state.Group, node string) bool {
-	p := pl.coordinator.Peers[node]
+	p := pl.coordinator.peers[node]
 	if p == nil {
 		return false
 	}
-	number := p.Report[g.Spec.Name].Sampled
+	number := p.report[g.Spec.Name].Sampled
 	return number >= pl.samplings[g.Spec.Name].number && number <= pl.sample // a higher one is another coordinator's
 }
 
@@ -76,7 +76,7 @@ func (pl *placer) awaitsRanks(g *state.Group, p placement.Decision) bool {
 	// Once the chosen node is known to have the best rank, a node that lost despite the best rank cannot overtake it.
 	settled := pl.hasSampled(g, p.Node) && best(p.Node)
 	matters := func(r api.Reason) bool { return !pl.hasSampled(g, r.Node) && !(settled && best(r.Node)) }
-	return slices.ContainsFunc(candidates, matters) && !c.SurelyElapsed(pl.samplings[name].since, sampleTime)
+	return slices.ContainsFunc(candidates, matters) && !c.SurelyElapsed(pl.samplings[name].since, sampleTimeout)
 }
 
 // askForRanks asks with the next beat, which is due at once. One request serves all groups of a step.
@@ -86,7 +86,7 @@ func (pl *placer) askForRanks(g *state.Group) {
 		pl.sample = max(pl.sample+1, c.Now.Wall)
 		pl.sampledAt = c.Now
 		c.Emit(protocol.SampleCopies{Number: pl.sample})
-		c.BeatNow()
+		c.ScheduleHeartbeat()
 		c.WakeIn(0)
 	}
 	pl.samplings[g.Spec.Name] = sampling{index: g.Index, number: pl.sample, since: c.Now}

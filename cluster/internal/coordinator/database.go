@@ -23,7 +23,7 @@ func (c *Coordinator) otherPrimaries(g *state.Group, finders []string) []string 
 	}
 	return slices.DeleteFunc(slices.Clone(finders), func(n string) bool {
 		runs := func(x api.ResourceStatus) bool { return x.Name == res.Name && x.State == api.ResourceRunning }
-		return g.Database.Primary.Is(n) || !slices.ContainsFunc(c.Peers[n].Report[g.Spec.Name].Resources, runs)
+		return g.Database.Primary.Is(n) || !slices.ContainsFunc(c.peers[n].report[g.Spec.Name].Resources, runs)
 	})
 }
 
@@ -44,8 +44,8 @@ func mayKeepDatabase(g *state.Group, node string, r *protocol.GroupReport) bool 
 // written a database, keptCopy chooses the newer copy, as it does for storage.
 func (c *Coordinator) formerDatabases(node string, p *peer, kept []state.KeptGroup) map[string]*state.Database {
 	all := map[string]*state.Database{}
-	for _, g := range c.Log.State.OrderedGroups() {
-		known := p.Report[g.Spec.Name].Database.FormerState()
+	for _, g := range c.log.State.OrderedGroups() {
+		known := p.report[g.Spec.Name].Database.FormerState()
 		if known == nil {
 			continue
 		}
@@ -65,8 +65,8 @@ func aboutDatabase(group string) string { return "database " + group }
 
 // databaseReport returns what a node has reported of its server, if it answers.
 func (c *Coordinator) databaseReport(g *state.Group, node string) protocol.DatabaseReport {
-	if p := c.Peers[node]; p != nil && (c.PresenceOf(node) == Present || c.leavingNode(node)) {
-		if r := p.Report[g.Spec.Name].Database; r != nil {
+	if p := c.peers[node]; p != nil && (c.presenceOf(node) == Present || c.isLeaving(node)) {
+		if r := p.report[g.Spec.Name].Database; r != nil {
 			return *r
 		}
 	}
@@ -93,14 +93,14 @@ func (c *Coordinator) inSyncNow(g *state.Group, node string) bool {
 func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 	res, ok := g.Spec.Database()
 	d := &g.Database
-	asked := c.goingAlone[name]
-	delete(c.goingAlone, name)
+	asked := c.losingReplicas[name]
+	delete(c.losingReplicas, name)
 	if !ok || d.Primary.IsZero() || g.Removed {
 		return
 	}
 	r := c.primaryReport(g)
-	if res.Replication == config.Synchronous && len(r.Replicas) == 0 && c.replicasBoot(g) {
-		c.awaitBoot(g, res)
+	if res.Replication == config.Synchronous && len(r.Replicas) == 0 && c.replicasStarting(g) {
+		c.awaitReplicaStart(g, res)
 		return
 	}
 	if r.Index != d.Index {
@@ -108,13 +108,13 @@ func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 	}
 
 	replicas := slices.DeleteFunc(slices.Clone(r.Replicas), func(x replication.Replica) bool { return !slices.Contains(g.Spec.Nodes, x.Node) })
-	able := func(node string) bool { return !c.Placer.excluded(g, node).Excludes() }
-	next := state.Database{Index: d.Index, Identity: d.Identity, Set: d.Next(replicas, able, res.Replication == config.Strict)}
+	eligible := func(node string) bool { return !c.placer.whyExcluded(g, node).Excludes() }
+	next := state.Database{Index: d.Index, Identity: d.Identity, Set: d.Next(replicas, eligible, res.Replication == config.Strict)}
 	if r.Identity != "" && r.Identity != d.Identity {
 		next.Identity = r.Identity
 		next.InSync = nil
 	}
-	if next.Alone() && !d.Alone() && !c.ownerHears(g, asked) {
+	if next.Alone() && !d.Alone() && !c.ownerReceives(g, asked) {
 		return
 	}
 	if !next.Equal(d.Set) || next.Identity != d.Identity {
@@ -124,30 +124,30 @@ func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 	}
 }
 
-// ownerHears reports whether the owner has answered a beat since asked; if that is zero, it asks now. A primary that can send and not
+// ownerReceives reports whether the owner has answered a beat since asked; if that is zero, it asks now. A primary that can send and not
 // receive loses its replicas too. It would never learn that it is alone, and no replica could take over.
-func (c *Coordinator) ownerHears(g *state.Group, asked clock.Instant) bool {
+func (c *Coordinator) ownerReceives(g *state.Group, asked clock.Instant) bool {
 	if asked.IsZero() {
 		asked = c.Now
-		c.SendBeats()
+		c.SendHeartbeats()
 	}
-	c.goingAlone.Set(g.Spec.Name, asked)
+	c.losingReplicas.Set(g.Spec.Name, asked)
 	c.PendingTimers++
 	if g.Owner == c.Self { // the others store its entries before it notices that it is deaf
-		return c.LeaderLease.heardMajority().Boot >= asked.Boot
+		return c.lease.heardMajority().Boot >= asked.Boot
 	}
-	return c.Peers[g.Owner].answered.Boot >= asked.Boot
+	return c.peers[g.Owner].answered.Boot >= asked.Boot
 }
 
 // How long after a promotion commits wait for replicas that are still starting, as PostgreSQL's former primary is after a move.
 const (
-	bootWait = 400 * time.Millisecond
-	// bootWaitBeforeRunning applies until the whole group runs. If a later resource fails, the group can go back only to a replica in sync.
-	bootWaitBeforeRunning = 5 * time.Second
+	replicaStartTimeout = 400 * time.Millisecond
+	// replicaStartTimeoutBeforeRunning applies until the whole group runs. If a later resource fails, the group can go back only to a replica in sync.
+	replicaStartTimeoutBeforeRunning = 5 * time.Second
 )
 
-// replicasBoot reports whether the record is that of the promotion, and all replicas that it counts on are starting.
-func (c *Coordinator) replicasBoot(g *state.Group) bool {
+// replicasStarting reports whether the record is that of the promotion, and all replicas that it counts on are starting.
+func (c *Coordinator) replicasStarting(g *state.Group) bool {
 	d := &g.Database
 	if !d.Primary.Is(g.Owner) || d.Index != g.Index || d.Alone() {
 		return false
@@ -155,14 +155,14 @@ func (c *Coordinator) replicasBoot(g *state.Group) bool {
 	return !slices.ContainsFunc(d.InSync, func(n string) bool { return c.databaseReport(g, n).Role != replication.RoleStarting })
 }
 
-// awaitBoot lets a new primary continue without replicas that take too long to start. That needs no report on them: an empty set promises nothing.
-func (c *Coordinator) awaitBoot(g *state.Group, res config.Resource) {
+// awaitReplicaStart lets a new primary continue without replicas that take too long to start. That needs no report on them: an empty set promises nothing.
+func (c *Coordinator) awaitReplicaStart(g *state.Group, res config.Resource) {
 	d, name := &g.Database, g.Spec.Name
-	wait := bootWaitBeforeRunning
+	wait := replicaStartTimeoutBeforeRunning
 	if c.ownersReport(g).State == api.GroupRunning {
-		wait = bootWait
+		wait = replicaStartTimeout
 	}
-	since := c.Placer.elections.Start(name, c.Now)
+	since := c.placer.elections.Start(name, c.Now)
 	if c.SurelyElapsed(since, wait) && c.primaryReport(g).Role == replication.RolePrimary {
 		c.proposeOnce(&state.SynchronousRecord{Group: name, Resource: res.Name, Node: g.Owner,
 			Prev: d.Index, Identity: d.Identity,

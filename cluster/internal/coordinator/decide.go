@@ -19,57 +19,57 @@ func (c *Coordinator) Decide() {
 	}
 	// An entry proposed without quorum might commit when it is no longer true. After a Bye, a
 	// new entry would count as a heartbeat.
-	if c.LogUnwritable() != "" || c.LeaderLease.isDeaf() || c.lead.Resigned {
+	if c.logUnwritable() != "" || c.lease.isDeaf() || c.lead.Resigned {
 		return
 	}
 
-	c.Fencer.unmark()
+	c.fencer.unmark()
 	for _, n := range c.consensus.Nodes() {
-		c.Admission.decideNode(n)
+		c.admission.decideNode(n)
 	}
 	for _, n := range c.consensus.OtherNodes() {
-		c.Admission.assignRaftID(n)
+		c.admission.assignRaftID(n)
 	}
-	c.together(c.decideGroups)
-	c.Placer.ageNewGroups()
+	c.batchProposals(c.decideGroups)
+	c.placer.ageNewGroups()
 	for _, n := range c.consensus.NodeNames() {
-		c.Fencer.decideFencing(n)
+		c.fencer.decideFencing(n)
 	}
-	c.Admission.decideConfiguration()
-	c.Admission.decideDemotion()
+	c.admission.decideConfiguration()
+	c.admission.decideDemotion()
 	c.decideTiming()
-	c.Admission.decideOutage()
+	c.admission.decideOutage()
 }
 
 // decideGroups runs the rules for each group that may need a decision, and remembers those that remain unsettled.
 func (c *Coordinator) decideGroups() {
-	agenda := c.agenda()
+	agenda := c.dirtyGroups()
 	groups := c.Groups()
 	c.unsettled = agenda[:0]
 	for _, i := range agenda {
 		if groups[i].settled() {
 			continue
 		}
-		if settled := c.decideAbout(&groups[i]); !settled {
+		if settled := c.runGroupRules(&groups[i]); !settled {
 			c.unsettled = append(c.unsettled, i)
 		}
 	}
 }
 
-// agenda returns the positions of the groups that may need a decision, in order: those that were
+// dirtyGroups returns the positions of the groups that may need a decision, in order: those that were
 // not settled, and those that have changed since.
-func (c *Coordinator) agenda() []int {
+func (c *Coordinator) dirtyGroups() []int {
 	since, agenda := c.decided, c.unsettled
 	c.decided = c.Changes.Newest
 	if c.Changes.AllSince(since) {
 		agenda = agenda[:0]
-		for i := range c.Log.State.OrderedGroups() {
+		for i := range c.log.State.OrderedGroups() {
 			agenda = append(agenda, i)
 		}
 		return agenda
 	}
 	for name := range c.Changes.GroupsSince(since) {
-		if i, ok := c.Log.State.GroupPositions()[name]; ok {
+		if i, ok := c.log.State.GroupPositions()[name]; ok {
 			agenda = append(agenda, i)
 		}
 	}
@@ -77,50 +77,50 @@ func (c *Coordinator) agenda() []int {
 	return slices.Compact(agenda)
 }
 
-// cachedGroup is what a coordinator has concluded about a group.
-type cachedGroup struct {
+// CachedGroup is what a coordinator has concluded about a group.
+type CachedGroup struct {
 	*state.Group
 	Topic     *step.Topic
 	settledAt uint64 // the change at which nothing was left to decide or wait for; 0: not settled
 }
 
 // settled reports whether the group needed no decision, and has not changed since.
-func (g *cachedGroup) settled() bool { return g.settledAt == g.Topic.Changed() }
+func (g *CachedGroup) settled() bool { return g.settledAt == g.Topic.Changed() }
 
 // Groups returns the cached groups, in the order of State.OrderedGroups. Callers must not modify them.
-func (c *Coordinator) Groups() []cachedGroup {
+func (c *Coordinator) Groups() []CachedGroup {
 	if c.listed != c.Changes.Common { // a change to all groups empties the cache
 		c.listed = c.Changes.Common
 		c.cache = c.cache[:0]
-		for _, g := range c.Log.State.OrderedGroups() {
-			c.cache = append(c.cache, cachedGroup{Group: g, Topic: c.Changes.Topic(g.Spec.Name)})
+		for _, g := range c.log.State.OrderedGroups() {
+			c.cache = append(c.cache, CachedGroup{Group: g, Topic: c.Changes.Topic(g.Spec.Name)})
 		}
 	}
 	return c.cache
 }
 
-// decideAbout runs all rules for one group. It reports whether the group is settled until its next change.
-func (c *Coordinator) decideAbout(cached *cachedGroup) bool {
+// runGroupRules runs all rules for one group. It reports whether the group is settled until its next change.
+func (c *Coordinator) runGroupRules(cached *CachedGroup) bool {
 	name := cached.Spec.Name
 	g := cached.Group
 	changed := cached.Topic.Changed()
-	open := c.PendingTimers
-	c.Fencer.expireFencedNode(name, g)
+	timers := c.PendingTimers
+	c.fencer.expireFencedNode(name, g)
 	c.decideFailures(name, g)
 	c.decideNewest(name, g)
 	c.decideSynchronous(name, g)
 	c.decideReturn(name, g)
 	c.decideDependents(g)
 	c.decideGroup(name, g)
-	cached.settledAt = c.SettledAt(g, changed, open)
+	cached.settledAt = c.SettledAt(g, changed, timers)
 	return cached.settledAt != 0
 }
 
 // SettledAt returns changed if the conclusion just reached may be cached, or 0 if time alone
 // can alter it. timers is the number of pending timers from before the conclusion.
-func (c *Coordinator) SettledAt(g *state.Group, changed uint64, open int) uint64 {
-	retrying := c.Placer.retries[g.Spec.Name] != nil
-	if c.PendingTimers > open || g.Removed || len(g.Blocks) > 0 || retrying {
+func (c *Coordinator) SettledAt(g *state.Group, changed uint64, timers int) uint64 {
+	retrying := c.placer.retries[g.Spec.Name] != nil
+	if c.PendingTimers > timers || g.Removed || len(g.Blocks) > 0 || retrying {
 		return 0
 	}
 	return changed
@@ -129,7 +129,7 @@ func (c *Coordinator) SettledAt(g *state.Group, changed uint64, open int) uint64
 // decideGroup moves one group one step: release it, or grant it.
 func (c *Coordinator) decideGroup(name string, g *state.Group) {
 	c.noteFound(name, g)
-	if c.pending(aboutGroup(name)) || c.Log.State.Frozen(g) {
+	if c.pending(aboutGroup(name)) || c.log.State.Frozen(g) {
 		return
 	}
 	if g.HasDatabase() && c.pending(aboutDatabase(name)) {
@@ -139,14 +139,14 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 		return
 	}
 
-	p := c.Placer.place(g)
+	p := c.placer.place(g)
 	if p.Wait != "" && !c.consensus.HasNode(p.Wait) {
 		c.PendingTimers++ // UpdatePresence does not watch a removed node, so do not cache
 	}
-	c.Placer.noteNewGroup(name, g)
-	c.Placer.decideRetry(name, g, p)
+	c.placer.noteNewGroup(name, g)
+	c.placer.decideRetry(name, g, p)
 	if p.Node != "" {
-		c.Fencer.fenceSilentBlockers(name, g)
+		c.fencer.fenceSilentBlockers(name, g)
 	}
 
 	if g.Owner == "" {
@@ -167,15 +167,15 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 
 // decideOwned takes a group from its owner if it should not stay there.
 func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decision) {
-	if why := c.whyReleased(name, g, p); why != "" {
-		if c.stopsDependents(g, p) {
+	if reason := c.whyReleased(name, g, p); reason != "" {
+		if c.stopDependentsFirst(g, p) {
 			return
 		}
 		delete(c.released, name)
-		if p := c.Peers[g.Owner]; p != nil && p.Report[name].State == api.GroupRunning {
+		if p := c.peers[g.Owner]; p != nil && p.report[name].State == api.GroupRunning {
 			c.released.Set(name, c.Now)
 		}
-		c.proposeOnce(&state.ReleaseRecord{Group: name, Prev: g.Index, Reason: why})
+		c.proposeOnce(&state.ReleaseRecord{Group: name, Prev: g.Index, Reason: reason})
 	} else if p.Node != "" && p.Node != g.Owner && len(g.Blocks) == 0 {
 		c.tryGrant(name, g, p) // the owner is away: fail over as soon as that is safe
 	} else if p.Node == g.Owner && len(g.Blocks) == 0 {
@@ -189,12 +189,12 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 	switch {
 	case !g.Wanted || g.Halted != "":
 		return fmt.Sprintf("%s stops on %s", name, g.Owner)
-	case c.leavingNode(g.Owner):
+	case c.isLeaving(g.Owner):
 		return fmt.Sprintf("%s is shutting down, and stops %s", g.Owner, name)
-	case c.needsRestart(g) && c.Placer.keepsOldDefinition(name, g) == "":
+	case c.needsRestart(g) && c.placer.keepsOldDefinition(name, g) == "":
 		return fmt.Sprintf("%s is being restarted", name)
 	case len(g.Blocks) > 0:
-	case c.PresenceOf(g.Owner) == silent || c.PresenceOf(g.Owner) == Absent:
+	case c.presenceOf(g.Owner) == Silent || c.presenceOf(g.Owner) == Absent:
 		// The owner cannot be asked to stop.
 	case g.Interrupted != "":
 		return fmt.Sprintf("%s stops on %s: %s", name, g.Owner, g.Interrupted)
@@ -226,7 +226,7 @@ func (c *Coordinator) decideStopped(name string, g *state.Group) {
 		return
 	}
 	for _, n := range g.Ran {
-		if ok, sure := c.notElsewhere(name, g, n, config.RequiresFencing); ok && sure {
+		if ok, confirmed := c.knownStopped(name, g, n, config.RequiresFencing); ok && confirmed {
 			c.proposeOnce(&state.StoppedRecord{Group: name, Node: n, Prev: g.Index})
 		}
 	}

@@ -20,17 +20,17 @@ func (c *Coordinator) HandOverIfDiskFails() {
 	}
 	if c.testIndex == 0 {
 		c.consensus.ProposeEmpty()
-		c.testIndex = c.Log.Last()
+		c.testIndex = c.log.Last()
 	}
-	can := 0
-	for _, id := range c.Log.State.Voters {
-		node := c.Log.State.NodeByID(id)
-		stays := c.Leaving || !c.leavingNode(node) // a leaving node counts if this one is leaving too
-		if node != c.Self && stays && c.writes(node) && c.Log.Match(id) >= c.testIndex {
-			can++
+	writable := 0
+	for _, id := range c.log.State.Voters {
+		node := c.log.State.NodeByID(id)
+		stays := c.Leaving || !c.isLeaving(node) // a leaving node counts if this one is leaving too
+		if node != c.Self && stays && c.canWrite(node) && c.log.Match(id) >= c.testIndex {
+			writable++
 		}
 	}
-	if can > len(c.Log.State.Voters)/2 && c.consensus.HasOtherNodeVoter(c.Self) {
+	if writable > len(c.log.State.Voters)/2 && c.consensus.HasOtherNodeVoter(c.Self) {
 		c.Note(api.LevelWarn, api.NoticeCoordinator, "", "", "handing over to another coordinator: this node cannot write the cluster's log")
 		c.consensus.SendLeave()
 	}
@@ -41,30 +41,30 @@ func (c *Coordinator) diskFault(node string) string {
 	if node == c.Self {
 		return c.consensus.DiskState().Fault
 	}
-	if p := c.Peers[node]; p != nil {
+	if p := c.peers[node]; p != nil {
 		return p.Disk.Fault
 	}
 	return ""
 }
 
-// writes reports whether a voter answers and can write.
-func (c *Coordinator) writes(node string) bool {
+// canWrite reports whether a voter answers and can write.
+func (c *Coordinator) canWrite(node string) bool {
 	if c.diskFault(node) != "" {
 		return false
 	}
-	return node == c.Self || c.Peers[node].hasAnswered() && c.LeaderLease.hears(node)
+	return node == c.Self || c.peers[node].hasAnswered() && c.lease.hears(node)
 }
 
-// LogUnwritable returns an explanation if failed disks leave no majority that can store
+// logUnwritable returns an explanation if failed disks leave no majority that can store
 // entries, or "".
-func (c *Coordinator) LogUnwritable() string {
-	can := 0
+func (c *Coordinator) logUnwritable() string {
+	writable := 0
 	var faults []string
 	nodes := map[string][]string{} // by fault
-	for _, id := range c.Log.State.Voters {
-		node := c.Log.State.NodeByID(id)
-		if c.writes(node) {
-			can++
+	for _, id := range c.log.State.Voters {
+		node := c.log.State.NodeByID(id)
+		if c.canWrite(node) {
+			writable++
 		} else if fault := c.diskFault(node); fault != "" {
 			if nodes[fault] == nil {
 				faults = append(faults, fault)
@@ -72,7 +72,7 @@ func (c *Coordinator) LogUnwritable() string {
 			nodes[fault] = append(nodes[fault], node)
 		}
 	}
-	if can > len(c.Log.State.Voters)/2 || len(faults) == 0 {
+	if writable > len(c.log.State.Voters)/2 || len(faults) == 0 {
 		return ""
 	}
 	for i, fault := range faults {

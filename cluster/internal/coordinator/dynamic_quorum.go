@@ -18,22 +18,22 @@ const demoteAfter = time.Minute
 // the quorum. Like any learner, it is promoted when it has caught up.
 func (ad *admission) decideDemotion() {
 	c := ad.coordinator
-	s := c.Log.State
-	if node := ad.demoting; node != "" && !ad.changing() {
+	s := c.log.State
+	if node := ad.demoting; node != "" && !ad.voterChangePending() {
 		ad.demoting = ""
 		if left := s.RemainingVoters(); !slices.Contains(left, node) {
 			// Committing one more entry proves that both remaining voters know of the change
 			// (state.PairIndex).
-			why := fmt.Sprintf("%s has been away for %v and has no vote until it is back", node, demoteAfter)
+			reason := fmt.Sprintf("%s has been away for %v and has no vote until it is back", node, demoteAfter)
 			if len(left) == 2 {
-				why += fmt.Sprintf("; %s continue as a two-node cluster", strings.Join(left, " and "))
+				reason += fmt.Sprintf("; %s continue as a two-node cluster", strings.Join(left, " and "))
 			}
-			c.proposeOnce(&state.DemotedRecord{Node: node, Reason: why})
+			c.proposeOnce(&state.DemotedRecord{Node: node, Reason: reason})
 		}
 	}
 
-	here, lost := ad.countVoters()
-	if lost == "" || here != len(s.Voters)/2+1 || len(c.proposed) > 0 || s.Pending != nil {
+	present, lost := ad.countVoters()
+	if lost == "" || present != len(s.Voters)/2+1 || len(c.proposed) > 0 || s.Pending != nil {
 		return
 	}
 	others := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == lost })
@@ -49,33 +49,33 @@ func (ad *admission) decideDemotion() {
 }
 
 // countVoters returns how many voters are present, and the first that has been away for demoteAfter.
-func (ad *admission) countVoters() (here int, lost string) {
+func (ad *admission) countVoters() (present int, lost string) {
 	c := ad.coordinator
-	s := c.Log.State
+	s := c.log.State
 	for _, id := range s.Voters {
 		node := s.NodeByID(id)
-		switch p := c.PresenceOf(node); {
+		switch p := c.presenceOf(node); {
 		case p == Present:
-			here++
-			delete(ad.away, node)
+			present++
+			delete(ad.offline, node)
 		case p == Awaited:
-			delete(ad.away, node)
-		case ad.away[node].IsZero():
-			ad.away.Set(node, c.Now)
+			delete(ad.offline, node)
+		case ad.offline[node].IsZero():
+			ad.offline.Set(node, c.Now)
 		}
-		since := ad.away[node]
+		since := ad.offline[node]
 		overdue := !since.IsZero() && c.SurelyElapsed(since, demoteAfter)
 		if overdue && lost == "" && s.Node(node).Retired == nil {
 			lost = node
 		}
 	}
-	return here, lost
+	return present, lost
 }
 
 // invalidForPair returns why the last two voters of a larger cluster could not continue without each other under
 // the next configuration, or "". The survivor would then never regain quorum.
 func (ad *admission) invalidForPair(next *config.Cluster) string {
-	s := ad.coordinator.Log.State
+	s := ad.coordinator.log.State
 	if len(next.Voters()) < 3 || s.QuorumConfig() == &s.Config {
 		return ""
 	}
@@ -88,29 +88,29 @@ func (ad *admission) invalidForPair(next *config.Cluster) string {
 // sides could have a majority.
 func (ad *admission) mayPromote(node string) bool {
 	c := ad.coordinator
-	peer := c.Log.MayBeAloneToo(c.Self)
+	peer := c.log.MayBeAloneToo(c.Self)
 	if peer == "" || peer == node {
 		return true
 	}
-	missing := func(n string) bool { return n != peer && c.PresenceOf(n) != Present }
+	missing := func(n string) bool { return n != peer && c.presenceOf(n) != Present }
 	return !slices.ContainsFunc(c.consensus.Config().Voters(), missing)
 }
 
-// FailureTolerance returns how many voters can fail at once without stopping decisions.
-func (ad *admission) FailureTolerance() int { return max(ad.spareVoters(), 0) }
+// failureTolerance returns how many voters can fail at once without stopping decisions.
+func (ad *admission) failureTolerance() int { return max(ad.spareVoters(), 0) }
 
 // spareVoters returns how many more dependable voters there are than decisions need. It is negative
 // if there are too few.
 func (ad *admission) spareVoters() int {
 	c := ad.coordinator
-	s, here := c.Log.State, 0
+	s, present := c.log.State, 0
 	for _, id := range s.Voters {
-		if c.dependable(s.NodeByID(id)) {
-			here++
+		if c.isHealthyVoter(s.NodeByID(id)) {
+			present++
 		}
 	}
 	if two := c.consensus.QuorumConfig(); len(two.Voters()) == 2 && two.TwoNode != config.StopAlone && len(s.Voters) <= 2 {
-		return here - 1
+		return present - 1
 	}
-	return here - len(s.Voters)/2 - 1
+	return present - len(s.Voters)/2 - 1
 }

@@ -27,25 +27,25 @@ type placer struct {
 	sample    int64               // the number of the newest one,
 	sampledAt clock.Instant       // and its time
 
-	Ready     step.Stopwatches // by node: it is in, for failback_delay
+	ready     step.Stopwatches // by node: it is in, for failback_delay
 	noResult  step.Stopwatches // by node and check: there is no result yet
 	recovered step.Stopwatches // by node and check: it passes again
 	flipped   step.Stopwatches // by check: its result on some node is new or has changed
 	soft      step.Stopwatches // by group and node: the node reports a soft failure
 	firstSeen step.Stopwatches // by group: it was first seen and has never run; zero: it should run by now
-	young     []string         // the keys of firstSeen that ageNewGroups has yet to look at, oldest first
+	newGroups []string         // the keys of firstSeen that ageNewGroups has yet to look at, oldest first
 	elections step.Stopwatches // by group: its servers were asked for their positions; after the grant, its replicas were seen starting
 	redefined step.Stopwatches // by group, configuration and daemon: the new definition awaits inspection
 }
 
-// granted counts a grant for failbackReady.
-func (pl *placer) granted(group string) {
+// noteGrant counts a grant for failbackReady.
+func (pl *placer) noteGrant(group string) {
 	pl.failovers[group] = append(pl.failovers[group], pl.coordinator.Now)
 }
 
-// fellSilent restarts a node's failback_delay. It may have written since ranks were last asked for.
-func (pl *placer) fellSilent(node string) {
-	delete(pl.Ready, node)
+// noteSilent restarts a node's failback_delay. It may have written since ranks were last asked for.
+func (pl *placer) noteSilent(node string) {
+	delete(pl.ready, node)
 	clear(pl.samplings)
 }
 
@@ -54,7 +54,7 @@ func (pl *placer) copyFor(c *Coordinator) placer {
 	p := *pl
 	p.coordinator = c
 	p.failovers = maps.Clone(p.failovers)
-	p.Ready = maps.Clone(p.Ready)
+	p.ready = maps.Clone(p.ready)
 	p.soft = maps.Clone(p.soft)
 	p.noResult = maps.Clone(p.noResult)
 	p.redefined = maps.Clone(p.redefined)
@@ -63,33 +63,33 @@ func (pl *placer) copyFor(c *Coordinator) placer {
 	return p
 }
 
-// unfit returns why a present node must not take a group: it is about to be reset, lacks a program
+// whyUnfit returns why a present node must not take a group: it is about to be reset, lacks a program
 // or device, has no watchdog although the group needs one, is behind, or reaches no ping host. An owner
 // keeps a running group, but cannot restart it without a watchdog that a new configuration requires.
-func (pl *placer) unfit(g *state.Group, node string) api.Reason {
+func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	c := pl.coordinator
-	p := c.Peers[node]
+	p := c.peers[node]
 	if p == nil {
 		return api.Reason{}
 	}
-	if p.boot != "" && c.Log.State.Node(node).ResetBoot == p.boot {
+	if p.boot != "" && c.log.State.Node(node).ResetBoot == p.boot {
 		return api.Reason{Node: node, Code: placement.ReasonResetting, Text: node + " cannot stop storage, and its watchdog is about to reset it"}
 	}
-	state := p.Report[g.Spec.Name].State // lags one step behind a probe
-	lacks := pl.missingOn(g, node, p)
-	if lacks != "" && (node != g.Owner || state != api.GroupRunning) {
-		return placement.ReasonOn(node, placement.ReasonLacks, "it cannot run", lacks)
+	state := p.report[g.Spec.Name].State // lags one step behind a probe
+	missing := pl.missingOn(g, node, p)
+	if missing != "" && (node != g.Owner || state != api.GroupRunning) {
+		return placement.ReasonOn(node, placement.ReasonLacks, "it cannot run", missing)
 	}
 	notKnownStopped := !p.Probed || state == api.GroupRunning || state == api.GroupUnknown || state == ""
 	runs := node == g.Owner && notKnownStopped
-	if why := pl.missingWatchdog(g, node); why.Code != "" && !runs {
-		return why
+	if reason := pl.missingWatchdog(g, node); reason.Code != "" && !runs {
+		return reason
 	}
 	restarting := g.Restart || g.Changed || g.Interrupted != ""
 	if node == g.Owner || restarting && node == g.Last {
 		return api.Reason{} // it owns the group, or is restarting it
 	}
-	return pl.takesNoGroup(node, p)
+	return pl.whyNoNewGroups(node, p)
 }
 
 // missingWatchdog returns a Reason if a present node has no watchdog, and the group requires one there.
@@ -97,14 +97,14 @@ func (pl *placer) missingWatchdog(g *state.Group, node string) api.Reason {
 	c := pl.coordinator
 	cfg := c.consensus.Config()
 	required := cfg.Watchdog.Mode == config.WatchdogRequired && state.NeedsWatchdog(&g.Spec, node, cfg)
-	if required && c.Peers[node].Watchdog == 0 {
+	if required && c.peers[node].Watchdog == 0 {
 		return api.Reason{Node: node, Code: placement.ReasonNoWatchdog, Text: node + " has no armed watchdog (see its log)"}
 	}
 	return api.Reason{}
 }
 
-// takesNoGroup returns why a node gets no further group, though it keeps those that it owns.
-func (pl *placer) takesNoGroup(node string, p *peer) api.Reason {
+// whyNoNewGroups returns why a node gets no further group, though it keeps those that it owns.
+func (pl *placer) whyNoNewGroups(node string, p *peer) api.Reason {
 	if p.logLag.late {
 		return api.Reason{Node: node, Code: placement.ReasonBehind, Text: node + " does not keep up with the cluster's log, and would not learn of the group"}
 	}
@@ -121,23 +121,23 @@ func (pl *placer) missingOn(g *state.Group, node string, p *peer) string {
 	if failed && (node != g.Owner || !g.Redefined()) {
 		return inspection
 	}
-	return p.Report[g.Spec.Name].Missing
+	return p.report[g.Spec.Name].Missing
 }
 
 // pingHostsDown reports whether the ping hosts themselves seem to be down: three or more
 // nodes vote, and no node reaches one.
 func (pl *placer) pingHostsDown() bool {
 	c := pl.coordinator
-	return len(c.Log.State.Voters) >= 3 && !slices.ContainsFunc(c.consensus.Config().Nodes, func(n config.Node) bool {
-		p := c.Peers[n.Name]
-		return p != nil && !n.Witness && !p.NoPing && c.PresenceOf(n.Name) == Present
+	return len(c.log.State.Voters) >= 3 && !slices.ContainsFunc(c.consensus.Config().Nodes, func(n config.Node) bool {
+		p := c.peers[n.Name]
+		return p != nil && !n.Witness && !p.NoPing && c.presenceOf(n.Name) == Present
 	})
 }
 
-// softDelay is how long an owner keeps a group whose link is down, or after another node's link has come
+// softFailureDelay is how long an owner keeps a group whose link is down, or after another node's link has come
 // back. The nodes may be about to report the same, as when a switch restarts, and then a move gains nothing.
 // Their kernel may take a second to tell (net/core/link_watch.c), and their driver another one.
-const softDelay = 3 * time.Second
+const softFailureDelay = 3 * time.Second
 
 // forgetSoftFailures ends the delays of the links that are back, and with them the owner's.
 func (pl *placer) forgetSoftFailures(g *state.Group) {
@@ -151,19 +151,19 @@ func (pl *placer) forgetSoftFailures(g *state.Group) {
 }
 
 func (pl *placer) reportsSoft(group, node string) bool {
-	p := pl.coordinator.Peers[node]
-	return p != nil && p.Report[group].Soft
+	p := pl.coordinator.peers[node]
+	return p != nil && p.report[group].Soft
 }
 
-// softFails reports whether a node has a soft failure of a group. On the owner it counts
-// only after softDelay.
-func (pl *placer) softFails(g *state.Group, node string) bool {
+// hasSoftFailure reports whether a node has a soft failure of a group. On the owner it counts
+// only after softFailureDelay.
+func (pl *placer) hasSoftFailure(g *state.Group, node string) bool {
 	c, name := pl.coordinator, g.Spec.Name
 	if !pl.reportsSoft(name, node) {
 		return false
 	}
 	since := pl.soft.Start(name+" "+node, c.Now)
-	return g.Owner != node || c.SurelyElapsed(since, softDelay)
+	return g.Owner != node || c.SurelyElapsed(since, softFailureDelay)
 }
 
 // Without a failback_delay, a group that was started more than flappingStarts times in an
@@ -178,7 +178,7 @@ const (
 // hour, so that a flapping node does not cause two outages per flap.
 func (pl *placer) failbackReady(g *state.Group, node string) bool {
 	c := pl.coordinator
-	since := pl.Ready.Start(node, c.Now)
+	since := pl.ready.Start(node, c.Now)
 	if at := pl.recoveredAt(g, node); at.Boot > since.Boot {
 		since = at
 	}

@@ -11,12 +11,12 @@ import (
 // after failure_timeout.
 func (c *Coordinator) decideFailures(name string, g *state.Group) {
 	for _, n := range c.consensus.Nodes() {
-		p := c.Peers[n.Name]
+		p := c.peers[n.Name]
 		if p == nil {
 			continue
 		}
-		for i := range p.Report[name].Failures {
-			f := &p.Report[name].Failures[i]
+		for i := range p.report[name].Failures {
+			f := &p.report[name].Failures[i]
 			if g.Reported[n.Name+" "+p.start] >= f.Number {
 				continue
 			}
@@ -28,19 +28,19 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 
 	for _, f := range g.Failures {
 		res, ok := g.Resource(f.Resource)
-		since, known := c.Log.FailureTime(f.Index)
+		since, known := c.log.FailureTime(f.Index)
 		if !known { // it came with a snapshot
 			since = c.Now
-			c.Log.AssumeFailureTime(f.Index, since)
+			c.log.AssumeFailureTime(f.Index, since)
 			c.InvalidateGroup(name)
 		}
 		if !ok || res.FailureTimeout > 0 && c.SurelyElapsed(since, res.FailureTimeout) {
-			why := fmt.Sprintf("after %v", res.FailureTimeout)
+			reason := fmt.Sprintf("after %v", res.FailureTimeout)
 			if !ok {
-				why = "with the resource"
+				reason = "with the resource"
 			}
 			r := &state.ExpireFailuresRecord{Group: name, Node: f.Node, Resource: f.Resource,
-				Reason: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, why)}
+				Reason: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, reason)}
 			c.proposeOnce(r)
 		}
 	}
@@ -50,7 +50,7 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 // known yet.
 func (c *Coordinator) failureExpiry(g *state.Group, f api.Failure) int64 {
 	res, _ := g.Resource(f.Resource)
-	if since, known := c.Log.FailureTime(f.Index); known && res.FailureTimeout > 0 {
+	if since, known := c.log.FailureTime(f.Index); known && res.FailureTimeout > 0 {
 		return since.Add(res.FailureTimeout).Wall
 	}
 	return 0

@@ -20,8 +20,8 @@ type fencer struct {
 	fenced      step.Stopwatches  // by group: a node was fenced for its failure
 }
 
-// fencePause is the pause after a failed attempt.
-const fencePause = 10 * time.Second
+// fenceRetryInterval is the pause after a failed attempt.
+const fenceRetryInterval = 10 * time.Second
 
 // fencedNodeExpiry is how long fencing one node for a failure protects the others from being
 // fenced for failures. After that the cause is assumed to be gone.
@@ -49,7 +49,7 @@ func (f *fencer) expireFencedNode(name string, g *state.Group) {
 // fenceSilentBlockers marks the nodes that block a group for fencing, if all of them are
 // silent and every block calls for fencing. They may not have been fenced while they answered.
 func (f *fencer) fenceSilentBlockers(name string, g *state.Group) {
-	preventsFencing := func(b api.BlockingFailure) bool { return !b.Fence || !f.coordinator.IsSilent(b.Node) }
+	preventsFencing := func(b api.BlockingFailure) bool { return !b.Fence || !f.coordinator.isSilent(b.Node) }
 	if slices.ContainsFunc(g.Blocks, preventsFencing) {
 		return
 	}
@@ -64,7 +64,7 @@ func (f *fencer) unmark() { f.toFence = map[string]string{} }
 // markForFencing records that a group cannot start because a silent node has not been
 // fenced.
 func (f *fencer) markForFencing(node, group string) {
-	if _, ok := f.toFence[node]; !ok && !f.coordinator.Log.State.HasOnlyUnadopted(node) {
+	if _, ok := f.toFence[node]; !ok && !f.coordinator.log.State.HasOnlyUnadopted(node) {
 		f.toFence[node] = fmt.Sprintf("it is silent, and %s cannot start elsewhere before it is off", group)
 	}
 }
@@ -73,7 +73,7 @@ func (f *fencer) markForFencing(node, group string) {
 // in maintenance.
 func (f *fencer) fenceable(node string) bool {
 	c := f.coordinator
-	s := c.Log.State
+	s := c.log.State
 	ns := s.Nodes[node]
 	if ns == nil || !ns.MayBeRunning(ns.Boot) {
 		return false
@@ -86,7 +86,7 @@ func (f *fencer) fenceable(node string) bool {
 // requires it, or by order.
 func (f *fencer) decideFencing(node string) {
 	c := f.coordinator
-	s := c.Log.State
+	s := c.log.State
 	ns := s.Nodes[node]
 	if ns == nil || !ns.MayBeRunning(ns.Boot) {
 		return
@@ -103,16 +103,16 @@ func (f *fencer) decideFencing(node string) {
 
 	job := ns.Fencing
 	if job == nil {
-		why, evenIfOnline := f.fenceReason(node)
-		if why == "" || !f.fenceable(node) {
+		reason, evenIfOnline := f.fenceReason(node)
+		if reason == "" || !f.fenceable(node) {
 			return
 		}
 		hasProposal := func(n string) bool { return c.pending(aboutNode(n)) }
 		if evenIfOnline && slices.ContainsFunc(c.consensus.NodeNames(), hasProposal) {
 			return // the pending entry may fence another node for the same cause
 		}
-		job = &state.FenceJob{Cause: why, EvenIfOnline: evenIfOnline}
-	} else if !job.EvenIfOnline && node != c.Self && !c.IsSilent(node) && !f.begun(job) {
+		job = &state.FenceJob{Cause: reason, EvenIfOnline: evenIfOnline}
+	} else if !job.EvenIfOnline && node != c.Self && !c.isSilent(node) && !f.attemptStarted(job) {
 		// A running attempt is not cancelled; its result counts.
 		c.proposeOnce(&state.CancelFenceRecord{Node: node, Prev: job.Index, Reason: node + " answers again: it is not fenced"})
 		return
@@ -127,8 +127,8 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 		return
 	}
 	// The loss of an executor may leave a majority that needs the target.
-	reconsider := job.Executor == "" || job.EvenIfOnline && !c.IsSilent(node)
-	if reconsider && job.Index > 0 && job.By == "" && !f.stillWanted(node, job) {
+	reconsider := job.Executor == "" || job.EvenIfOnline && !c.isSilent(node)
+	if reconsider && job.Index > 0 && job.By == "" && !f.stillNeeded(node, job) {
 		c.proposeOnce(&state.CancelFenceRecord{Node: node, Prev: job.Index, Reason: node + " is not fenced: fencing is no longer needed"})
 		return
 	}
@@ -137,13 +137,13 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	}
 	if job.Tries > 0 {
 		failedAt := f.failed.Start(fmt.Sprintf("%s %d %d", node, job.Index, job.Tries), c.Now)
-		if !c.SurelyElapsed(failedAt, fencePause) {
+		if !c.SurelyElapsed(failedAt, fenceRetryInterval) {
 			return
 		}
 	}
 
 	executor := f.chooseExecutor(node, job.Tries)
-	if !slices.ContainsFunc(c.Log.State.DevicesOf(node), state.Callable) {
+	if !slices.ContainsFunc(c.log.State.DevicesOf(node), state.Callable) {
 		executor = ""
 	}
 	if executor == "" && (ns.Fencing != nil || !f.resetsItself(node, job)) {
@@ -151,7 +151,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	}
 	c.proposeOnce(&state.FenceRecord{
 		Node: node, Boot: ns.Boot, Prev: job.Index, Executor: executor, Reason: job.Cause,
-		EvenIfOnline: job.EvenIfOnline, Group: f.askedBy(node, job),
+		EvenIfOnline: job.EvenIfOnline, Group: f.causingGroup(node, job),
 	})
 }
 
@@ -159,7 +159,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 // executor was lost without a result.
 func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 	c := f.coordinator
-	if p := c.Peers[job.Executor]; p != nil {
+	if p := c.peers[job.Executor]; p != nil {
 		for _, res := range p.Fencings {
 			if res.Index == job.Index && !res.Begun {
 				c.proposeOnce(&state.FenceResultRecord{
@@ -170,34 +170,34 @@ func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 			}
 		}
 	}
-	at := c.Log.State.Nodes[job.Executor]
-	return at != nil && at.Joined && at.Start == job.Start && c.PresenceOf(job.Executor) <= Present
+	executor := c.log.State.Nodes[job.Executor]
+	return executor != nil && executor.Joined && executor.Start == job.Start && c.presenceOf(job.Executor) <= Present
 }
 
 // resetsItself reports whether a node will stop feeding its watchdog when it applies the
 // entry. That needs no executor and cannot be cancelled.
 func (f *fencer) resetsItself(node string, job *state.FenceJob) bool {
 	c := f.coordinator
-	return job.EvenIfOnline && c.Log.State.Node(node).Watchdog > 0 && state.WatchdogFenced(c.consensus.Config(), node)
+	return job.EvenIfOnline && c.log.State.Node(node).Watchdog > 0 && state.WatchdogFenced(c.consensus.Config(), node)
 }
 
-// askedBy returns the group whose failure causes the fencing, or "".
-func (f *fencer) askedBy(node string, job *state.FenceJob) string {
+// causingGroup returns the group whose failure causes the fencing, or "".
+func (f *fencer) causingGroup(node string, job *state.FenceJob) string {
 	if !job.EvenIfOnline || job.By != "" {
 		return ""
 	}
-	group, _ := f.coordinator.Log.State.MustFence(node)
+	group, _ := f.coordinator.log.State.MustFence(node)
 	return group
 }
 
 // fenceReason returns why a node must be fenced, or "". evenIfOnline means that it must be fenced even
 // if it answers.
-func (f *fencer) fenceReason(node string) (why string, evenIfOnline bool) {
+func (f *fencer) fenceReason(node string) (reason string, evenIfOnline bool) {
 	c := f.coordinator
-	if name, b := c.Log.State.MustFence(node); b != nil && c.KeepsQuorumWithout(node) {
+	if name, b := c.log.State.MustFence(node); b != nil && c.KeepsQuorumWithout(node) {
 		return fmt.Sprintf("%s/%s: %s", name, b.Resource, b.Reason), true
 	}
-	if node != c.Self && c.IsSilent(node) {
+	if node != c.Self && c.isSilent(node) {
 		return f.toFence[node], false
 	}
 	return "", false
@@ -205,16 +205,16 @@ func (f *fencer) fenceReason(node string) (why string, evenIfOnline bool) {
 
 // FencingTargets returns the nodes whose fencing a start of the group would wait for, if they were silent.
 func (c *Coordinator) FencingTargets(g *state.Group) []string {
-	if c.Required(g) != config.RequiresFencing {
+	if c.requiredProof(g) != config.RequiresFencing {
 		return nil
 	}
-	return c.MightRun(g.Spec.Name, g)
+	return c.possibleHosts(g.Spec.Name, g)
 }
 
 // KeepsQuorumWithout reports whether the cluster keeps quorum without a node. Either of two nodes that
 // may continue without the peer can be spared.
 func (c *Coordinator) KeepsQuorumWithout(node string) bool {
-	s := c.Log.State
+	s := c.log.State
 	if ns := s.Nodes[node]; ns == nil || !s.IsVoter(ns.RaftID) {
 		return true
 	}
@@ -223,35 +223,35 @@ func (c *Coordinator) KeepsQuorumWithout(node string) bool {
 	}
 	left := 0
 	for _, id := range s.Voters {
-		if name := s.NodeByID(id); name != node && c.dependable(name) {
+		if name := s.NodeByID(id); name != node && c.isHealthyVoter(name) {
 			left++
 		}
 	}
 	return left > len(s.Voters)/2
 }
 
-// begun reports whether the executor has reported that it started the attempt.
-func (f *fencer) begun(job *state.FenceJob) bool {
-	p := f.coordinator.Peers[job.Executor]
+// attemptStarted reports whether the executor has reported that it started the attempt.
+func (f *fencer) attemptStarted(job *state.FenceJob) bool {
+	p := f.coordinator.peers[job.Executor]
 	return p != nil && slices.ContainsFunc(p.Fencings, func(r protocol.FenceReport) bool { return r.Index == job.Index })
 }
 
-// stillWanted reports whether fencing should be retried: the node still has a resource that
+// stillNeeded reports whether fencing should be retried: the node still has a resource that
 // cannot be stopped, or may run a group that requires fencing.
-func (f *fencer) stillWanted(node string, job *state.FenceJob) bool {
+func (f *fencer) stillNeeded(node string, job *state.FenceJob) bool {
 	c := f.coordinator
 	if job.EvenIfOnline {
-		why, evenIfOnline := f.fenceReason(node)
-		return why != "" && evenIfOnline || f.resetsItself(node, job)
+		reason, evenIfOnline := f.fenceReason(node)
+		return reason != "" && evenIfOnline || f.resetsItself(node, job)
 	}
 	if f.toFence[node] != "" {
 		return true
 	}
-	for name, g := range c.Log.State.Groups {
-		if c.Log.State.Frozen(g) || !g.Wanted {
+	for name, g := range c.log.State.Groups {
+		if c.log.State.Frozen(g) || !g.Wanted {
 			continue
 		}
-		if c.Required(g) == config.RequiresFencing && slices.Contains(c.MightRun(name, g), node) {
+		if c.requiredProof(g) == config.RequiresFencing && slices.Contains(c.possibleHosts(name, g), node) {
 			return true
 		}
 	}
@@ -262,32 +262,32 @@ func (f *fencer) stillWanted(node string, job *state.FenceJob) bool {
 // present node after each failure. It returns "" if there is none.
 func (f *fencer) chooseExecutor(target string, tries int) string {
 	c := f.coordinator
-	var able []string
+	var eligible []string
 	for _, n := range append([]string{c.Self}, c.consensus.OtherNodes()...) {
 		if n == target || c.consensus.IsWitness(n) {
 			continue
 		}
-		if c.PresenceOf(n) == Present && c.Log.State.Node(n).Fencing == nil {
-			able = append(able, n)
+		if c.presenceOf(n) == Present && c.log.State.Node(n).Fencing == nil {
+			eligible = append(eligible, n)
 		}
 	}
-	if len(able) == 0 {
+	if len(eligible) == 0 {
 		return ""
 	}
-	return able[tries%len(able)]
+	return eligible[tries%len(eligible)]
 }
 
 // confirmFencing answers a request for permission to fence a node.
 func (f *fencer) confirmFencing(target string) (uint64, bool) {
 	c := f.coordinator
-	ns := c.Log.State.Nodes[target]
+	ns := c.log.State.Nodes[target]
 	if ns == nil || ns.Fencing == nil || c.pending(aboutNode(target)) {
 		return 0, false
 	}
-	if c.Log.State.Maintenance || ns.Maintenance {
+	if c.log.State.Maintenance || ns.Maintenance {
 		return 0, false
 	}
-	if !ns.Fencing.EvenIfOnline && (target == c.Self || !c.IsSilent(target)) {
+	if !ns.Fencing.EvenIfOnline && (target == c.Self || !c.isSilent(target)) {
 		return 0, false
 	}
 	return ns.Fencing.Index, true
@@ -301,14 +301,14 @@ func (f *fencer) resetByWatchdog(node string, ns *state.Node) bool {
 	if node == c.Self || ns.Watchdog == 0 {
 		return false
 	}
-	if !state.WatchdogFenced(c.consensus.Config(), node) || ns.SelfFenceIndex > 0 || !c.IsSilent(node) {
+	if !state.WatchdogFenced(c.consensus.Config(), node) || ns.SelfFenceIndex > 0 || !c.isSilent(node) {
 		return false
 	}
-	inMaintenance := c.Log.State.Maintenance || ns.Maintenance || ns.ThawIndex > 0
-	if inMaintenance || c.Log.State.MayRunFrozen(node) {
+	inMaintenance := c.log.State.Maintenance || ns.Maintenance || ns.ThawIndex > 0
+	if inMaintenance || c.log.State.MayRunFrozen(node) {
 		return false
 	}
-	if why, _ := f.fenceReason(node); why == "" && ns.Fencing == nil {
+	if reason, _ := f.fenceReason(node); reason == "" && ns.Fencing == nil {
 		return false
 	}
 	return c.surelyReset(node)

@@ -13,72 +13,72 @@ import (
 )
 
 // tryGrant grants the group to the chosen node once it is known not to run anywhere else.
-// Together with notElsewhere, this is the rule that prevents two owners.
+// Together with knownStopped, this is the rule that prevents two owners.
 func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision) {
 	// The target must itself be stopped as of the newest entry, or a restart could turn back
 	// halfway through its stop.
-	r, known := c.Peers[p.Node].Report[name]
+	r, known := c.peers[p.Node].report[name]
 	adopted := r.State == api.GroupRunning && r.Foreign && g.Adoption.FoundOn(p.Node)
 	ready := r.State == api.GroupStopped || adopted
 	if !known || !ready || r.Index < g.Index {
 		return
 	}
-	if q := c.Peers[p.Node]; q.appliedInMemory < c.Log.State.ConfigIndex && p.Node != c.Self {
+	if q := c.peers[p.Node]; q.appliedInMemory < c.log.State.ConfigIndex && p.Node != c.Self {
 		c.PendingTimers++
 		return // it does not know the configuration in force
 	}
 
-	clear, uncontested := c.nowhereElse(name, g, p.Node, c.Required(g))
-	if !clear || c.inTheWay(name, p.Node) != "" {
+	safe, uncontested := c.stoppedOnOthers(name, g, p.Node, c.requiredProof(g))
+	if !safe || c.conflictingGroup(name, p.Node) != "" {
 		return
 	}
-	if c.runsHooksFor(g) != "" {
+	if c.nodeRunningHooks(g) != "" {
 		return
 	}
-	// This comes after nowhereElse, so that a silent node is fenced meanwhile. An adoption starts nothing.
-	if !adopted && c.awaitedBy(g) != nil {
+	// This comes after stoppedOnOthers, so that a silent node is fenced meanwhile. An adoption starts nothing.
+	if !adopted && c.awaitedPrerequisite(g) != nil {
 		return
 	}
-	if c.Placer.awaitsRanks(g, p) {
+	if c.placer.awaitsRanks(g, p) {
 		return
 	}
 
-	why := fmt.Sprintf("%s starts on %s: %s", name, p.Node, p.Why(g.Last))
+	reason := fmt.Sprintf("%s starts on %s: %s", name, p.Node, p.Why(g.Last))
 	if g.Owner != "" {
-		why = fmt.Sprintf("%s is taken over from %s by %s: %s", name, g.Owner, p.Node, c.takeoverReason(g.Owner))
+		reason = fmt.Sprintf("%s is taken over from %s by %s: %s", name, g.Owner, p.Node, c.takeoverReason(g.Owner))
 	} else if adopted {
-		why = fmt.Sprintf("%s is adopted on %s: it runs there already, and nowhere else", name, p.Node)
+		reason = fmt.Sprintf("%s is adopted on %s: it runs there already, and nowhere else", name, p.Node)
 	}
 	grant := &state.GrantRecord{Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted,
-		Requires: g.Spec.Requires, Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g), Reason: why}
+		Requires: g.Spec.Requires, Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g), Reason: reason}
 	if !g.HasDatabase() || c.elect(g, p, grant) {
 		c.proposeOnce(grant)
 	}
 }
 
-// nowhereElse applies notElsewhere to every node but the target, and to other groups that
+// stoppedOnOthers applies knownStopped to every node but the target, and to other groups that
 // used to contain one of the resources. uncontested means that no answer rests on silence.
 // Silent nodes that stand in the way are marked for fencing.
-func (c *Coordinator) nowhereElse(name string, g *state.Group, target string, requires config.Requires) (clear, uncontested bool) {
-	clear, uncontested = true, true
+func (c *Coordinator) stoppedOnOthers(name string, g *state.Group, target string, requires config.Requires) (safe, uncontested bool) {
+	safe, uncontested = true, true
 	ask := func(of string, o *state.Group, node string, requires config.Requires) {
-		ok, sure := c.notElsewhere(of, o, node, requires)
-		if !ok && (!sure || of != name) {
+		ok, confirmed := c.knownStopped(of, o, node, requires)
+		if !ok && (!confirmed || of != name) {
 			c.PendingTimers++ // it waits for more than a report about this group
 		}
 		if !ok && c.needsFencing(node, requires) {
-			c.Fencer.markForFencing(node, name)
+			c.fencer.markForFencing(node, name)
 		}
-		clear = clear && ok
-		uncontested = uncontested && sure
+		safe = safe && ok
+		uncontested = uncontested && confirmed
 	}
-	for _, n := range c.MightRun(name, g) {
+	for _, n := range c.possibleHosts(name, g) {
 		if n != target {
 			ask(name, g, n, requires)
 		}
 	}
 	c.eachFormerHolder(name, g, ask)
-	return clear, uncontested
+	return safe, uncontested
 }
 
 // holderFunc is called with a group, a node that may run it, and the proof that is required of a silent node.
@@ -86,16 +86,16 @@ type holderFunc func(name string, g *state.Group, node string, requires config.R
 
 // eachFormerHolder calls ask for each node on which another group may still run a resource that g has now.
 func (c *Coordinator) eachFormerHolder(name string, g *state.Group, ask holderFunc) {
-	for _, o := range c.Log.State.FormerHolders() {
+	for _, o := range c.log.State.FormerHolders() {
 		other := o.Spec.Name
 		if other == name || !o.UsedToContain(g.Spec.Resources) {
 			continue
 		}
-		before := c.Required(o)
-		if c.Required(g) == config.RequiresFencing {
+		before := c.requiredProof(o)
+		if c.requiredProof(g) == config.RequiresFencing {
 			before = config.RequiresFencing
 		}
-		for _, n := range c.MightRun(other, o) {
+		for _, n := range c.possibleHosts(other, o) {
 			if n != o.Owner || c.ownerMayRunOldLine(o) {
 				ask(other, o, n, before)
 			}
@@ -110,24 +110,24 @@ func (c *Coordinator) ownerMayRunOldLine(g *state.Group) bool {
 
 // needsFencing reports whether a node that may run a group is fenced for it.
 func (c *Coordinator) needsFencing(node string, requires config.Requires) bool {
-	mustBeOff := requires == config.RequiresFencing || c.Log.State.Node(node).ThawIndex > 0
-	return mustBeOff && node != c.Self && c.IsSilent(node)
+	mustBeOff := requires == config.RequiresFencing || c.log.State.Node(node).ThawIndex > 0
+	return mustBeOff && node != c.Self && c.isSilent(node)
 }
 
-// handover is how long after a release an address is assumed to be unused.
-const handover = 10 * time.Second
+// handoverWindow is how long after a release an address is assumed to be unused.
+const handoverWindow = 10 * time.Second
 
 // releasedRecently reports whether the cluster ran the group until a moment ago, with the same resources.
 // If not, a machine outside the cluster may have one of its addresses.
 func (c *Coordinator) releasedRecently(name string, g *state.Group) bool {
 	at := c.released[name]
-	recent := !at.IsZero() && c.Now.Longest(at) < handover
+	recent := !at.IsZero() && c.Now.Longest(at) < handoverWindow
 	return g.Owner == "" && recent && state.SameResources(g.Granted, g.Spec.Resources)
 }
 
-// Required returns the condition for starting a group elsewhere. Under two_node = "fence" it
+// requiredProof returns the condition for starting a group elsewhere. Under two_node = "fence" it
 // is always fencing, because those nodes keep all groups when their lease ends.
-func (c *Coordinator) Required(g *state.Group) config.Requires {
+func (c *Coordinator) requiredProof(g *state.Group) config.Requires {
 	if c.consensus.QuorumConfig().UsesTwoNodeFencing() {
 		return config.RequiresFencing
 	}
@@ -136,17 +136,17 @@ func (c *Coordinator) Required(g *state.Group) config.Requires {
 
 // takeoverReason explains why a group is taken over from a node.
 func (c *Coordinator) takeoverReason(node string) string {
-	ns := c.Log.State.Nodes[node]
+	ns := c.log.State.Nodes[node]
 	fenced := ns != nil && ns.FencedBoot != "" && !ns.Joined
-	if c.PresenceOf(node) != silent || fenced {
+	if c.presenceOf(node) != Silent || fenced {
 		return node + " " + ns.WhyAbsent()
 	}
 	return fmt.Sprintf("%s has been silent for %v", node, c.consensus.LongestDeadtime())
 }
 
-// MightRun returns the nodes that could be running a group: those in its definition,
+// possibleHosts returns the nodes that could be running a group: those in its definition,
 // previous owners that have not reported a stop, and any that report it.
-func (c *Coordinator) MightRun(name string, g *state.Group) []string {
+func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
 	nodes := slices.Clone(g.Spec.Nodes)
 	for _, n := range g.Ran {
 		if !slices.Contains(nodes, n) {
@@ -154,8 +154,8 @@ func (c *Coordinator) MightRun(name string, g *state.Group) []string {
 		}
 	}
 	for _, n := range c.consensus.Nodes() {
-		if p := c.Peers[n.Name]; p != nil && !slices.Contains(nodes, n.Name) {
-			if _, ok := p.Report[name]; ok {
+		if p := c.peers[n.Name]; p != nil && !slices.Contains(nodes, n.Name) {
+			if _, ok := p.report[name]; ok {
 				nodes = append(nodes, n.Name)
 			}
 		}
@@ -163,7 +163,7 @@ func (c *Coordinator) MightRun(name string, g *state.Group) []string {
 	return nodes
 }
 
-// notElsewhere reports whether a group is known not to run on a node, and
+// knownStopped reports whether a group is known not to run on a node, and
 // whether the node itself has said so (sure). One of these must hold:
 //
 //	(a) it has answered "stopped" in its present boot and daemon start, knowing
@@ -172,22 +172,22 @@ func (c *Coordinator) MightRun(name string, g *state.Group) []string {
 //	    its last known boot;
 //	(c) requires = "quorum": its lease has surely expired, and it has had time to stop;
 //	(d) requires = "nothing": it has been silent for deadtime.
-func (c *Coordinator) notElsewhere(name string, g *state.Group, node string, requires config.Requires) (ok, sure bool) {
+func (c *Coordinator) knownStopped(name string, g *state.Group, node string, requires config.Requires) (ok, confirmed bool) {
 	if c.isOut(node) {
 		return true, true
 	}
-	p := c.Peers[node]
-	if p != nil && (node == c.Self || !c.IsSilent(node)) {
-		if r, known := p.Report[name]; known && !p.Contact.IsZero() && !c.isReplaced(node) {
+	p := c.peers[node]
+	if p != nil && (node == c.Self || !c.isSilent(node)) {
+		if r, known := p.report[name]; known && !p.contact.IsZero() && !c.isReplaced(node) {
 			// The owner's "stopped" does not count: it may be about to start.
 			return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true
 		}
 	}
-	if !c.IsSilent(node) {
+	if !c.isSilent(node) {
 		return false, false
 	}
 
-	if ns := c.Log.State.Node(node); c.Log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {
+	if ns := c.log.State.Node(node); c.log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {
 		return false, false // silence never counts during maintenance
 	}
 	if g.Adoption.FoundOn(node) {
@@ -197,16 +197,16 @@ func (c *Coordinator) notElsewhere(name string, g *state.Group, node string, req
 	case config.RequiresNothing:
 		return true, false
 	case config.RequiresQuorum:
-		return c.surelyLapsed(node, g), false
+		return c.surelyExpired(node, g), false
 	}
 	return false, false
 }
 
-// surelyLapsed is rule (c): since lastRenewal the lease has ended, and then the time in which the
+// surelyExpired is rule (c): since lastRenewal the lease has ended, and then the time in which the
 // resources go even if the daemon cannot stop them. The kernel removes addresses; for anything else
 // the watchdog resets the node. So stop timeouts do not count. Without a watchdog, only addresses
 // are sure to go.
-func (c *Coordinator) surelyLapsed(node string, g *state.Group) bool {
+func (c *Coordinator) surelyExpired(node string, g *state.Group) bool {
 	if all := g.PossibleOn(node); all.AddressesOnly() {
 		return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+config.AddressExpiry)
 	}
@@ -216,9 +216,9 @@ func (c *Coordinator) surelyLapsed(node string, g *state.Group) bool {
 // stoppedEverywhere reports whether every node that could run a removed group
 // has reported it stopped, or has left.
 func (c *Coordinator) stoppedEverywhere(g *state.Group) bool {
-	for _, n := range c.MightRun(g.Spec.Name, g) {
+	for _, n := range c.possibleHosts(g.Spec.Name, g) {
 		// Silence is never enough: keeping the group's record costs nothing.
-		if ok, _ := c.notElsewhere(g.Spec.Name, g, n, ""); !ok {
+		if ok, _ := c.knownStopped(g.Spec.Name, g, n, ""); !ok {
 			return false
 		}
 	}
@@ -230,8 +230,8 @@ func (c *Coordinator) stoppedEverywhere(g *state.Group) bool {
 // have done so.
 func (c *Coordinator) lastRenewal(node string) clock.Instant {
 	since := c.lead.ElectedAt
-	if p := c.Peers[node]; p != nil && p.Contact.Boot > since.Boot {
-		since = p.Contact
+	if p := c.peers[node]; p != nil && p.contact.Boot > since.Boot {
+		since = p.contact
 	}
 	return since
 }

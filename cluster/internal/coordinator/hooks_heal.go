@@ -13,8 +13,8 @@ import (
 // run the group, the side that gives it up may have acquired that last, and its stop hook may release it. So
 // the owner runs its start hook again, after the other node's hooks.
 func (c *Coordinator) contestedGroups(node string, p *peer) (names []string) {
-	for _, g := range c.Log.State.OrderedGroups() {
-		r, known := p.Report[g.Spec.Name]
+	for _, g := range c.log.State.OrderedGroups() {
+		r, known := p.report[g.Spec.Name]
 		hasRun := r.OwnedAlone || r.State != api.GroupStopped && !r.Foreign
 		if known && g.Spec.Hooks.Start != nil && g.Owner != node && hasRun {
 			names = append(names, g.Spec.Name)
@@ -28,9 +28,9 @@ func (c *Coordinator) decideRegained(name string, g *state.Group) {
 	if !g.Contested || c.ownersReport(g).State != api.GroupRunning {
 		return
 	}
-	for _, n := range c.MightRun(name, g) {
-		if p := c.Peers[n]; p != nil && n != g.Owner && !c.IsSilent(n) {
-			if r := p.Report[name]; r.AwaitHooks || isActive(r.State) {
+	for _, n := range c.possibleHosts(name, g) {
+		if p := c.peers[n]; p != nil && n != g.Owner && !c.isSilent(n) {
+			if r := p.report[name]; r.AwaitHooks || isActive(r.State) {
 				return
 			}
 		}

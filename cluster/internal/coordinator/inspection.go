@@ -19,11 +19,11 @@ const inspectionTimeout = 5 * time.Second
 // InspectionOK, what is missing, or "" if there is none yet.
 func (pl *placer) inspectionOf(name, node string) string {
 	c := pl.coordinator
-	p := c.Peers[node]
-	if p == nil || p.Report[name].InspectedDigest != c.Log.State.Digest {
+	p := c.peers[node]
+	if p == nil || p.report[name].InspectedDigest != c.log.State.Digest {
 		return "" // a result for an earlier definition does not count
 	}
-	return p.Report[name].Inspection
+	return p.report[name].Inspection
 }
 
 // noteNewGroup times a group that has never run. Until inspectionTimeout it is shown as
@@ -34,15 +34,15 @@ func (pl *placer) noteNewGroup(name string, g *state.Group) {
 		delete(pl.firstSeen, name)
 	} else if !known {
 		pl.firstSeen.Set(name, c.Now)
-		pl.young = append(pl.young, name)
+		pl.newGroups = append(pl.newGroups, name)
 	}
 }
 
 // ageNewGroups ends the time that noteNewGroup has begun. Only the oldest group needs a timer, so the others can be settled.
 func (pl *placer) ageNewGroups() {
 	c := pl.coordinator
-	for ; len(pl.young) > 0; pl.young = pl.young[1:] {
-		name := pl.young[0]
+	for ; len(pl.newGroups) > 0; pl.newGroups = pl.newGroups[1:] {
+		name := pl.newGroups[0]
 		if since := pl.firstSeen[name]; !since.IsZero() {
 			if !c.SurelyElapsed(since, inspectionTimeout) {
 				return
@@ -70,24 +70,24 @@ func (pl *placer) keepsOldDefinition(name string, g *state.Group) string {
 		return ""
 	}
 	// A node that has inspected before it had the log did not know which addresses are new. The owner did.
-	if inspection := pl.inspectionOf(name, g.Owner); inspection != "" && c.Peers[g.Owner].Report[name].Taken {
+	if inspection := pl.inspectionOf(name, g.Owner); inspection != "" && c.peers[g.Owner].report[name].Taken {
 		return g.Owner + ": " + inspection
 	}
-	var why []string
+	var reasons []string
 	for _, node := range g.Spec.Nodes {
-		if c.PresenceOf(node) != Present {
+		if c.presenceOf(node) != Present {
 			continue
 		}
 		switch inspection := pl.inspectionOf(name, node); {
 		case pl.awaitsInspection(name, node):
-			why = append(why, node+" has not checked yet")
+			reasons = append(reasons, node+" has not checked yet")
 		case inspection == protocol.InspectionOK, inspection == "":
 			return ""
 		default:
-			why = append(why, node+": "+inspection)
+			reasons = append(reasons, node+": "+inspection)
 		}
 	}
-	return strings.Join(why, "; ")
+	return strings.Join(reasons, "; ")
 }
 
 // awaitsInspection reports whether a new definition still waits for the result of a present node. One
@@ -98,6 +98,6 @@ func (pl *placer) awaitsInspection(name, node string) bool {
 		return false
 	}
 	// The timeout restarts with each daemon and each configuration.
-	key := fmt.Sprintf("%s %d %s", name, c.Log.State.ConfigIndex, c.Peers[node].start)
+	key := fmt.Sprintf("%s %d %s", name, c.log.State.ConfigIndex, c.peers[node].start)
 	return !c.SurelyElapsed(pl.redefined.Start(key, c.Now), inspectionTimeout)
 }

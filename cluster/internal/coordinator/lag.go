@@ -14,9 +14,9 @@ import (
 // lagLimit is how long an entry or a view may take, unless four keepalives are longer.
 const lagLimit = 5 * time.Second
 
-// lag measures how long a follower takes to reach a number that keeps rising. It times one
+// lagTracker measures how long a follower takes to reach a number that keeps rising. It times one
 // goal at a time, so a follower that keeps up with a burst is never late.
-type lag struct {
+type lagTracker struct {
 	goal     uint64
 	waited   time.Duration
 	observed clock.Instant
@@ -26,7 +26,7 @@ type lag struct {
 // observe takes the follower's number and the newest one, and reports whether late has changed.
 // At most one keepalive counts since the last call: a node that was away or paused has had no
 // chance to catch up.
-func (l *lag) observe(has, newest uint64, now clock.Instant, keepalive time.Duration) (changed bool) {
+func (l *lagTracker) observe(has, newest uint64, now clock.Instant, keepalive time.Duration) (changed bool) {
 	was := l.late
 	l.waited += min(now.Shortest(l.observed), keepalive)
 	l.observed = now
@@ -46,10 +46,10 @@ func (p *peer) behind() bool { return p.logLag.late || p.viewLag.late }
 
 // watchLag compares what a node has, as of its answer, with what it should have.
 func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
-	has, last := c.Log.Last(), c.Log.Last()
+	has, last := c.log.Last(), c.log.Last()
 	// A failed disk is reported separately, not as lag.
-	if ns := c.Log.State.Nodes[node]; ns != nil && ns.RaftID != 0 && a.Disk.Fault == "" {
-		has = c.Log.Match(ns.RaftID)
+	if ns := c.log.State.Nodes[node]; ns != nil && ns.RaftID != 0 && a.Disk.Fault == "" {
+		has = c.log.Match(ns.RaftID)
 	}
 	was := p.behind()
 	k := c.consensus.Keepalive()
@@ -72,11 +72,11 @@ func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
 // watchCommit notices an entry that no majority stores. It is called with each beat. Lost
 // voters and failed disks are reported separately.
 func (c *Coordinator) watchCommit() {
-	committed := c.Log.Committed()
-	if c.lead.Deaf || c.LogUnwritable() != "" {
+	committed := c.log.Committed()
+	if c.lead.Deaf || c.logUnwritable() != "" {
 		c.commitLag.observed = c.Now
 	}
-	if !c.commitLag.observe(committed, c.Log.Last(), c.Now, c.consensus.Keepalive()) {
+	if !c.commitLag.observe(committed, c.log.Last(), c.Now, c.consensus.Keepalive()) {
 		return
 	}
 	c.Invalidate()
@@ -89,12 +89,12 @@ func (c *Coordinator) watchCommit() {
 
 // isBehind reports whether a node is behind. Of a silent one that is not known.
 func (c *Coordinator) isBehind(node string) bool {
-	p := c.Peers[node]
-	return p != nil && p.behind() && !c.IsSilent(node)
+	p := c.peers[node]
+	return p != nil && p.behind() && !c.isSilent(node)
 }
 
-// Lag returns whether the log is stalled, and which nodes are behind.
-func (c *Coordinator) Lag() api.Lag {
+// lagStatus returns whether the log is stalled, and which nodes are behind.
+func (c *Coordinator) lagStatus() api.Lag {
 	l := api.Lag{Stalled: c.commitLag.late}
 	for _, node := range c.consensus.OtherNodes() {
 		if c.isBehind(node) {

@@ -9,7 +9,7 @@ import (
 
 func TestLagIsNoFalseAlarm(t *testing.T) {
 	const k = 500 * time.Millisecond
-	var l lag
+	var l lagTracker
 	var now clock.Instant
 	late := func(after time.Duration, has, newest uint64) bool {
 		now = now.Add(after)

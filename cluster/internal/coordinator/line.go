@@ -23,24 +23,24 @@ func (c *Coordinator) changesInPlace(g *state.Group) bool {
 	stopped := *g
 	stopped.Last = g.Owner
 	stopped.Owner = ""
-	return c.PresenceOf(g.Owner) != Present || c.Placer.unfit(&stopped, g.Owner).Code == ""
+	return c.presenceOf(g.Owner) != Present || c.placer.whyUnfit(&stopped, g.Owner).Code == ""
 }
 
 // decideLine takes the next step towards the new line of a group that stays on its owner.
 func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decision) {
-	if !c.changesInPlace(g) || c.PresenceOf(g.Owner) != Present {
+	if !c.changesInPlace(g) || c.presenceOf(g.Owner) != Present {
 		return
 	}
-	if c.Placer.keepsOldDefinition(name, g) != "" || c.Placer.awaitsInspection(name, g.Owner) {
+	if c.placer.keepsOldDefinition(name, g) != "" || c.placer.awaitsInspection(name, g.Owner) {
 		return
 	}
 
 	ch := g.Change()
 	if !g.TrimmedForLine {
-		if ch.Disturbs() && c.stopsDependents(g, p) {
+		if ch.Disturbs() && c.stopDependentsFirst(g, p) {
 			return
 		}
-		r := &state.TrimRecord{Group: name, Node: g.Owner, Prev: g.Index, Config: c.Log.State.ConfigIndex}
+		r := &state.TrimRecord{Group: name, Node: g.Owner, Prev: g.Index, Config: c.log.State.ConfigIndex}
 		if len(ch.Stops) > 0 {
 			r.Reason = fmt.Sprintf("%s has a new line: %s stops %s", name, g.Owner, phrase.And(api.NamesOf(ch.Stops)))
 		}
@@ -51,23 +51,23 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 	if !c.hasTrimmed(g) {
 		return
 	}
-	clear, uncontested := c.nowhereElse(name, g, g.Owner, c.requiredInPlace(g))
-	if !clear {
+	safe, uncontested := c.stoppedOnOthers(name, g, g.Owner, c.requiredInPlace(g))
+	if !safe {
 		return
 	}
-	why := fmt.Sprintf("%s has its new line on %s", name, g.Owner)
+	reason := fmt.Sprintf("%s has its new line on %s", name, g.Owner)
 	if len(ch.Starts) > 0 {
-		why += ", which starts " + phrase.And(api.NamesOf(ch.Starts))
+		reason += ", which starts " + phrase.And(api.NamesOf(ch.Starts))
 	}
-	c.proposeOnce(&state.AmendRecord{Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested, Reason: why})
+	c.proposeOnce(&state.AmendRecord{Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested, Reason: reason})
 }
 
 // hasTrimmed reports whether the owner is known to run nothing that the line in force does not keep.
 func (c *Coordinator) hasTrimmed(g *state.Group) bool {
-	if !g.TrimmedForLine || c.PresenceOf(g.Owner) != Present {
+	if !g.TrimmedForLine || c.presenceOf(g.Owner) != Present {
 		return false
 	}
-	r := c.Peers[g.Owner].Report[g.Spec.Name]
+	r := c.peers[g.Owner].report[g.Spec.Name]
 	return r.Trimmed && r.Index >= g.Index
 }
 
@@ -77,7 +77,7 @@ func (c *Coordinator) hasTrimmed(g *state.Group) bool {
 func (c *Coordinator) requiredInPlace(g *state.Group) config.Requires {
 	stricter := state.Stricter(g.Requires, g.Spec.Requires) != g.Requires
 	if g.Unproven || stricter || state.HasStorage(config.Group{Resources: g.Change().Starts}) {
-		return c.Required(g)
+		return c.requiredProof(g)
 	}
 	return config.RequiresNothing
 }

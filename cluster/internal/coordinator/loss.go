@@ -11,10 +11,10 @@ import (
 	"haven/config"
 )
 
-// Loss predicts what follows when one node loses power. Whether, where and after which wait a group
+// loss predicts what follows when one node loses power. Whether, where and after which wait a group
 // starts is asked of the rules that decide it. Only the time until they run again is worked out
 // here, because that is up to the other nodes. The simulator checks the result (TestWhatIfHolds).
-type Loss struct {
+type loss struct {
 	prediction
 	noQuorum string      // why the others could not decide; empty: they could
 	elects   bool        // they need a new coordinator
@@ -24,11 +24,11 @@ type Loss struct {
 	predicted map[*state.Group]api.Transition // caches predict for groups that run after others
 }
 
-// lossOf begins the prediction for a node that is present.
-func (c *Coordinator) lossOf(node string) *Loss {
-	s := c.Log.State
+// predictLoss begins the prediction for a node that is present.
+func (c *Coordinator) predictLoss(node string) *loss {
+	s := c.log.State
 	cfg := c.consensus.QuorumConfig()
-	l := &Loss{prediction: c.without(node), predicted: map[*state.Group]api.Transition{}}
+	l := &loss{prediction: c.predictWithout(node), predicted: map[*state.Group]api.Transition{}}
 	voter := s.IsVoter(s.Node(node).RaftID)
 	left := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == node })
 	pair := voter && len(cfg.Voters()) == 2
@@ -39,7 +39,7 @@ func (c *Coordinator) lossOf(node string) *Loss {
 	l.resumes = config.Wait{Min: c.consensus.LongestDeadtime() - c.consensus.Keepalive(), Max: d + c.consensus.Slack()}
 	if l.elects {
 		l.lead.ElectedAt = c.Now
-		isSilent := func(n string) bool { return c.PresenceOf(n) == silent }
+		isSilent := func(n string) bool { return c.presenceOf(n) == Silent }
 		if slices.ContainsFunc(c.consensus.NodeNames(), isSilent) {
 			l.resumes.Max += d // a new coordinator waits for every node
 		}
@@ -47,10 +47,10 @@ func (c *Coordinator) lossOf(node string) *Loss {
 
 	onlyWitnessesLeft := !slices.ContainsFunc(left, func(n string) bool { return !cfg.IsWitness(n) })
 	switch {
-	case voter && l.Admission.spareVoters() < 0 || onlyWitnessesLeft:
+	case voter && l.admission.spareVoters() < 0 || onlyWitnessesLeft:
 		l.noQuorum = "there is no majority"
 	case pair && cfg.UsesTwoNodeFencing():
-		if !l.Fencer.fenceable(node) {
+		if !l.fencer.fenceable(node) {
 			l.noQuorum = "it cannot be fenced"
 		}
 		delay := s.RaceDelay(left[0], s.Node(left[0]).Boot, node)
@@ -67,15 +67,15 @@ func (c *Coordinator) lossOf(node string) *Loss {
 }
 
 // predict predicts what happens to a group.
-func (l *Loss) predict(g *state.Group) api.Transition {
+func (l *loss) predict(g *state.Group) api.Transition {
 	x, known := l.predicted[g]
 	if known {
 		return x
 	}
 	if g.Owner == "" || g.Owner == l.lost {
-		x = l.orphaned(g)
+		x = l.predictOrphan(g)
 	} else {
-		x = l.bystander(g)
+		x = l.predictBystander(g)
 	}
 	x = l.withDatabase(g, l.afterPrerequisites(g, x))
 	x.Group = g.Spec.Name
@@ -92,47 +92,47 @@ func (l *Loss) predict(g *state.Group) api.Transition {
 
 // place is placement without the lost node. If only failures keep the group down, it makes the
 // retries that would follow, and returns their pauses.
-func (l *Loss) place(g *state.Group) (p placement.Decision, pause time.Duration) {
-	try, tries := g, 0
+func (l *loss) place(g *state.Group) (p placement.Decision, pause time.Duration) {
+	trial, tries := g, 0
 	if !l.elects {
-		tries = l.Placer.retries[g.Spec.Name].count()
+		tries = l.placer.retries[g.Spec.Name].count()
 	}
 	for ; ; tries++ {
-		p = l.Placer.place(try)
-		node := try.NextRetry(p, tries)
+		p = l.placer.place(trial)
+		node := trial.NextRetry(p, tries)
 		if node == "" {
-			return l.unexplained(p), pause
+			return l.omitLostNode(p), pause
 		}
-		next := *try
+		next := *trial
 		next.Failures = slices.Clone(next.Failures)
-		try = &next
-		try.ClearFailures("", node)
-		pause += retryPause(tries) + retryPause(tries)/50 + l.consensus.Slack()
+		trial = &next
+		trial.ClearFailures("", node)
+		pause += retryBackoff(tries) + retryBackoff(tries)/50 + l.consensus.Slack()
 	}
 }
 
-// unexplained takes the reason about the lost node out of a decision: the loss needs no explanation.
-func (l *Loss) unexplained(p placement.Decision) placement.Decision {
+// omitLostNode takes the reason about the lost node out of a decision: the loss needs no explanation.
+func (l *loss) omitLostNode(p placement.Decision) placement.Decision {
 	p.Reasons = slices.DeleteFunc(slices.Clone(p.Reasons), func(r api.Reason) bool { return r.Node == l.lost })
 	return p
 }
 
-// yields predicts what happens to a group that has to leave its owner to one that must be apart from it.
-func (l *Loss) yields(g *state.Group, p placement.Decision) api.Transition {
-	taker := l.Log.State.Groups[p.YieldsTo]
+// predictYield predicts what happens to a group that has to leave its owner to one that must be apart from it.
+func (l *loss) predictYield(g *state.Group, p placement.Decision) api.Transition {
+	taker := l.log.State.Groups[p.YieldsTo]
 	switch {
-	case taker.Owner == l.lost && l.orphaned(taker).What == api.TransitionWait:
-		return would(api.TransitionStay, g.Owner, "would stay on %s until %s, which must be apart from it, can start there", g.Owner, p.YieldsTo)
+	case taker.Owner == l.lost && l.predictOrphan(taker).What == api.TransitionWait:
+		return transition(api.TransitionStay, g.Owner, "would stay on %s until %s, which must be apart from it, can start there", g.Owner, p.YieldsTo)
 	case p.Node == "":
-		return would(api.TransitionStop, "", "would stop on %s: %s", g.Owner, placement.Summary(l.unexplained(p).Reasons))
+		return transition(api.TransitionStop, "", "would stop on %s: %s", g.Owner, placement.Summary(l.omitLostNode(p).Reasons))
 	}
-	return would(api.TransitionMove, p.Node, "would start on %s: %s", p.Node, p.On(g.Owner).Text)
+	return transition(api.TransitionMove, p.Node, "would start on %s: %s", p.Node, p.On(g.Owner).Text)
 }
 
 // afterApart adds the stops of the groups that have to leave a node before a group starts there.
-func (l *Loss) afterApart(g *state.Group, x api.Transition) api.Transition {
-	for _, name := range l.Log.State.ApartFrom(g.Spec.Name) {
-		if other := l.Log.State.Groups[name]; x.What == api.TransitionMove && other.Owner == x.To {
+func (l *loss) afterApart(g *state.Group, x api.Transition) api.Transition {
+	for _, name := range l.log.State.ApartFrom(g.Spec.Name) {
+		if other := l.log.State.Groups[name]; x.What == api.TransitionMove && other.Owner == x.To {
 			x.After.Max += other.Spec.StopBudget() + l.consensus.Slack()
 			x.Text += fmt.Sprintf(", and after %s has stopped there", name)
 		}
@@ -140,59 +140,59 @@ func (l *Loss) afterApart(g *state.Group, x api.Transition) api.Transition {
 	return x
 }
 
-// bystander predicts what happens to a group whose owner stays up.
-func (l *Loss) bystander(g *state.Group) api.Transition {
+// predictBystander predicts what happens to a group whose owner stays up.
+func (l *loss) predictBystander(g *state.Group) api.Transition {
 	owner := g.Owner
 	grace := config.FormatDuration(l.consensus.LongestGrace().Round(100 * time.Millisecond))
-	lapses := !l.Log.State.Frozen(g) && !g.SurvivesLeaseExpiry(l.consensus.QuorumConfig(), owner)
+	stopsOnExpiry := !l.log.State.Frozen(g) && !g.SurvivesLeaseExpiry(l.consensus.QuorumConfig(), owner)
 	var p placement.Decision
-	if l.noQuorum == "" && !l.Log.State.Frozen(g) && len(g.Blocks) == 0 {
-		p = l.Placer.place(g)
+	if l.noQuorum == "" && !l.log.State.Frozen(g) && len(g.Blocks) == 0 {
+		p = l.placer.place(g)
 	}
 	switch {
 	case p.YieldsTo != "":
-		return l.yields(g, p)
-	case l.noQuorum != "" && lapses:
-		return would(api.TransitionStop, "", "would stop on %s after %s: without %s %s", owner, grace, l.lost, l.noQuorum)
-	case l.lostOff && lapses && l.resumes.Operator:
+		return l.predictYield(g, p)
+	case l.noQuorum != "" && stopsOnExpiry:
+		return transition(api.TransitionStop, "", "would stop on %s after %s: without %s %s", owner, grace, l.lost, l.noQuorum)
+	case l.lostOff && stopsOnExpiry && l.resumes.Operator:
 		return l.startsOn(owner, l.resumes, "")
-	case l.lostOff && lapses:
-		x := would(api.TransitionRestart, owner, "would stop on %s after %s, unless %s is fenced by then, and start again after %s",
+	case l.lostOff && stopsOnExpiry:
+		x := transition(api.TransitionRestart, owner, "would stop on %s after %s, unless %s is fenced by then, and start again after %s",
 			owner, grace, l.lost, l.resumes)
 		x.After = &config.Wait{Min: l.resumes.Min, Max: l.resumes.Max + g.Spec.StopBudget(), Fencing: l.resumes.Fencing}
 		return x
 	case p.Node != "" && p.Node != owner:
-		return would(api.TransitionMove, p.Node, "would start on %s: %s", p.Node, p.Why(owner))
+		return transition(api.TransitionMove, p.Node, "would start on %s: %s", p.Node, p.Why(owner))
 	}
-	return would(api.TransitionStay, owner, "would stay on %s", owner)
+	return transition(api.TransitionStay, owner, "would stay on %s", owner)
 }
 
-// orphaned predicts what happens to a group that would have no owner that answers.
+// predictOrphan predicts what happens to a group that would have no owner that answers.
 //
 //nolint:gocyclo // a list of cases in their order
-func (l *Loss) orphaned(g *state.Group) api.Transition {
-	s := l.Log.State
+func (l *loss) predictOrphan(g *state.Group) api.Transition {
+	s := l.log.State
 	p, pause := l.place(g)
 	cannotStart := p.Node == "" || l.noQuorum != "" || s.Frozen(g) || len(g.Blocks) > 0
 	outlastsLoss := func(b api.BlockingFailure) bool { return b.Node != l.lost || !b.Fence && !l.lostOff }
 	switch {
 	case g.Owner == "" && cannotStart:
-		return would(api.TransitionStay, "", "does not run, and would stay stopped")
+		return transition(api.TransitionStay, "", "does not run, and would stay stopped")
 	case s.Frozen(g):
-		return would(api.TransitionStop, "", "would run nowhere until %s is back: %s", l.lost, s.FrozenBy(g))
+		return transition(api.TransitionStop, "", "would run nowhere until %s is back: %s", l.lost, s.FrozenBy(g))
 	case l.noQuorum != "":
-		return would(api.TransitionStop, "", "would run nowhere until %s is back: without it %s", l.lost, l.noQuorum)
+		return transition(api.TransitionStop, "", "would run nowhere until %s is back: without it %s", l.lost, l.noQuorum)
 	case slices.ContainsFunc(g.Blocks, outlastsLoss):
-		return would(api.TransitionStop, "", "would run nowhere: %s (check that node, then `haven resource cleanup %s`)", g.DescribeBlock(g.Blocks[0]), g.Spec.Name)
+		return transition(api.TransitionStop, "", "would run nowhere: %s (check that node, then `haven resource cleanup %s`)", g.DescribeBlock(g.Blocks[0]), g.Spec.Name)
 	case p.Node == "" && p.Wait == "" && len(p.Reasons) == 0:
-		return would(api.TransitionStop, "", "would run nowhere: it has no other node")
+		return transition(api.TransitionStop, "", "would run nowhere: it has no other node")
 	case p.Node == "" && p.Wait == "":
-		return would(api.TransitionStop, "", "would run nowhere: %s", placement.Summary(p.Reasons))
+		return transition(api.TransitionStop, "", "would run nowhere: %s", placement.Summary(p.Reasons))
 	case p.Node == "":
-		return would(api.TransitionWait, "", "would wait for %s: %s", p.Wait, placement.Summary(p.Reasons))
+		return transition(api.TransitionWait, "", "would wait for %s: %s", p.Wait, placement.Summary(p.Reasons))
 	}
 
-	x := l.failover(g, p.Node)
+	x := l.predictFailover(g, p.Node)
 	if g.Owner == "" && x.What == api.TransitionMove {
 		x.After.Min = 0 // it may not have to wait for the lost node
 		x.Text = fmt.Sprintf("would start on %s after %s", p.Node, x.After)
@@ -202,35 +202,35 @@ func (l *Loss) orphaned(g *state.Group) api.Transition {
 		x.Text = fmt.Sprintf("would be retried on %s after %s; it has failed there before", p.Node, x.After)
 	}
 	x = l.afterApart(g, x)
-	if why := l.linkProblem(g, p.Node); why != "" && x.What == api.TransitionMove {
-		x.Text += ", but would not work there: " + why
+	if reason := l.linkProblem(g, p.Node); reason != "" && x.What == api.TransitionMove {
+		x.Text += ", but would not work there: " + reason
 	}
 	return x
 }
 
-// failover predicts when a group would be granted to target.
-func (l *Loss) failover(g *state.Group, target string) api.Transition {
+// predictFailover predicts when a group would be granted to target.
+func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 	name := g.Spec.Name
 	stoppedOn := func(node string) (config.Wait, bool) {
-		d, ok := l.until(func() bool {
-			stopped, _ := l.notElsewhere(name, g, node, l.Required(g))
+		d, ok := l.advanceUntil(func() bool {
+			stopped, _ := l.knownStopped(name, g, node, l.requiredProof(g))
 			return stopped
 		})
-		return l.after(d), ok
+		return l.timeFromLoss(d), ok
 	}
 
 	others := l.resumes
-	for _, n := range l.MightRun(name, g) {
+	for _, n := range l.possibleHosts(name, g) {
 		if n == target || n == l.lost {
 			continue
 		}
 		w, ok := stoppedOn(n)
-		if !ok && l.needsFencing(n, l.Required(g)) { // it has been silent for a while, and was in no group's way
-			w = l.fenced(n, name)
+		if !ok && l.needsFencing(n, l.requiredProof(g)) { // it has been silent for a while, and was in no group's way
+			w = l.timeToFence(n, name)
 			ok = !w.Operator
 		}
 		if !ok {
-			return would(api.TransitionWait, target, "would wait, and then start on %s: %s is not known to have stopped it", target, n)
+			return transition(api.TransitionWait, target, "would wait, and then start on %s: %s is not known to have stopped it", target, n)
 		}
 		others.Max = max(others.Max, w.Max)
 		others.Fencing = max(others.Fencing, w.Fencing)
@@ -246,7 +246,7 @@ func (l *Loss) failover(g *state.Group, target string) api.Transition {
 		return starts(w, "")
 	}
 	group := l.fencedFor()
-	switch off := l.fenced(l.lost, group); {
+	switch off := l.timeToFence(l.lost, group); {
 	case group == name:
 		return starts(off, "")
 	case group != "" && !ok:
@@ -256,26 +256,26 @@ func (l *Loss) failover(g *state.Group, target string) api.Transition {
 		return starts(w, fmt.Sprintf(", as soon as %s has been fenced for %s or must have stopped it", l.lost, group))
 	case ok:
 		return starts(w, "")
-	case l.Required(g) == config.RequiresQuorum && l.Log.State.Node(l.lost).Watchdog == 0:
+	case l.requiredProof(g) == config.RequiresQuorum && l.log.State.Node(l.lost).Watchdog == 0:
 		return starts(config.Wait{Operator: true}, " (it has no armed watchdog)")
 	}
 	return starts(config.Wait{Operator: true}, "")
 }
 
 // startsOn is the start of a group on a node after a wait.
-func (l *Loss) startsOn(node string, w config.Wait, note string) api.Transition {
-	x := would(api.TransitionMove, node, "would start on %s after %s%s", node, w, note)
+func (l *loss) startsOn(node string, w config.Wait, note string) api.Transition {
+	x := transition(api.TransitionMove, node, "would start on %s after %s%s", node, w, note)
 	if w.Operator {
-		x = would(api.TransitionWait, node, "would wait, and start on %s when you have made sure that %s is off%s: haven node confirm-fenced %[2]s",
+		x = transition(api.TransitionWait, node, "would wait, and start on %s when you have made sure that %s is off%s: haven node confirm-fenced %[2]s",
 			node, l.lost, note)
 	}
 	x.After = &w
 	return x
 }
 
-// after returns the time from the loss until a rule holds that waits for d after the lost node's last
+// timeFromLoss returns the time from the loss until a rule holds that waits for d after the lost node's last
 // answer, or after the election.
-func (l *Loss) after(d time.Duration) config.Wait {
+func (l *loss) timeFromLoss(d time.Duration) config.Wait {
 	w := l.resumes
 	if d > 0 && l.elects {
 		w.Min = w.Min + d - d/50
@@ -288,16 +288,16 @@ func (l *Loss) after(d time.Duration) config.Wait {
 
 // fencedFor returns the first group that would have the lost node fenced, or "". That frees the
 // other groups too.
-func (l *Loss) fencedFor() string {
-	s := l.Log.State
+func (l *loss) fencedFor() string {
+	s := l.log.State
 	if l.cause == nil {
 		l.cause = new(string)
 		for _, g := range s.OrderedGroups() {
 			keepsOwner := g.Owner != "" && g.Owner != l.lost
-			if keepsOwner || s.Frozen(g) || !l.needsFencing(l.lost, l.Required(g)) {
+			if keepsOwner || s.Frozen(g) || !l.needsFencing(l.lost, l.requiredProof(g)) {
 				continue
 			}
-			if p, _ := l.place(g); p.Node != "" && slices.Contains(l.MightRun(g.Spec.Name, g), l.lost) {
+			if p, _ := l.place(g); p.Node != "" && slices.Contains(l.possibleHosts(g.Spec.Name, g), l.lost) {
 				*l.cause = g.Spec.Name
 				break
 			}
@@ -306,16 +306,16 @@ func (l *Loss) fencedFor() string {
 	return *l.cause
 }
 
-// fenced returns when a silent node would count as fenced, if a group waits for that.
-func (l *Loss) fenced(node, group string) config.Wait {
-	s, w := l.Log.State, l.resumes
-	l.Fencer.markForFencing(node, group)
-	if l.Fencer.fenceable(node) {
+// timeToFence returns when a silent node would count as fenced, if a group waits for that.
+func (l *loss) timeToFence(node, group string) config.Wait {
+	s, w := l.log.State, l.resumes
+	l.fencer.markForFencing(node, group)
+	if l.fencer.fenceable(node) {
 		w.Fencing = config.FencingTime(s.DevicesOf(node))
 	}
 	w.Operator = w.Fencing == 0
-	if d, ok := l.until(func() bool { return l.Fencer.resetByWatchdog(node, new(s.Node(node))) }); ok {
-		reset := l.after(d)
+	if d, ok := l.advanceUntil(func() bool { return l.fencer.resetByWatchdog(node, new(s.Node(node))) }); ok {
+		reset := l.timeFromLoss(d)
 		if !w.Operator {
 			reset.Min = w.Min // whichever finishes first
 		}

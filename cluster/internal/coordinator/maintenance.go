@@ -10,7 +10,7 @@ func (ad *admission) decideThaw(node string, ns *state.Node, p *peer) bool {
 	if index == 0 || p.applied < index && node != c.Self {
 		return false
 	}
-	if c.stillLeavesAlone(node, p) {
+	if c.stillReportsForeign(node, p) {
 		return false
 	}
 	c.proposeOnce(&state.ThawedRecord{Node: node, Prev: index})

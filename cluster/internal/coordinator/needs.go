@@ -15,8 +15,8 @@ import (
 	"haven/internal/clock"
 )
 
-// firstResultWithin is the time within which a check has its first result, unless it hangs.
-const firstResultWithin = time.Second
+// firstResultTimeout is the time within which a check has its first result, unless it hangs.
+const firstResultTimeout = time.Second
 
 // fitness evaluates the node's newest report. A check without a result after its interval
 // and timeout counts as failed.
@@ -38,10 +38,10 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 		key := node + " " + need.Check
 		var r protocol.CheckReport
 		reported := false
-		if p := c.Peers[node]; p != nil {
-			r, reported = p.Checks[need.Check]
+		if p := c.peers[node]; p != nil {
+			r, reported = p.checks[need.Check]
 		}
-		if reported || c.PresenceOf(node) != Present { // the time for a first result begins when the node is back
+		if reported || c.presenceOf(node) != Present { // the time for a first result begins when the node is back
 			delete(pl.noResult, key)
 			if r.OK || !reported {
 				continue
@@ -49,7 +49,7 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 		} else {
 			since := pl.noResult.Start(key, c.Now)
 			if !c.SurelyElapsed(since, check.Interval+check.Timeout+time.Second) {
-				f.Pending, f.Soon = need.Check, !c.SurelyElapsed(since, firstResultWithin)
+				f.Pending, f.Soon = need.Check, !c.SurelyElapsed(since, firstResultTimeout)
 				if need.Strict && f.Strict.Code == "" {
 					f.Strict = placement.ReasonPending(node, need.Check)
 				}
@@ -63,16 +63,16 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 }
 
 // addFailure counts a need whose check fails.
-func addFailure(f *placement.Fitness, need config.Need, why api.Reason) {
+func addFailure(f *placement.Fitness, need config.Need, reason api.Reason) {
 	switch {
 	case need.Strict:
-		f.Strict, f.Strict.Code = why, placement.ReasonStrict
+		f.Strict, f.Strict.Code = reason, placement.ReasonStrict
 	case need.Weight > 0:
 		f.Weight += need.Weight
-		f.Lower = why.Text
+		f.Lower = reason.Text
 		f.Failing = true
 	case f.Fails.Code == "":
-		f.Fails = why
+		f.Fails = reason
 	}
 }
 
@@ -103,7 +103,7 @@ func (pl *placer) weightsSteady(g *state.Group) bool {
 func (pl *placer) servesReaders(g *state.Group, node string) bool {
 	c := pl.coordinator
 	return !slices.ContainsFunc(c.consensus.Config().FollowedDatabases(&g.Spec), func(name string) bool {
-		db := c.Log.State.Groups[name]
+		db := c.log.State.Groups[name]
 		if db == nil || node == db.Owner {
 			return !pl.fitness(g, cmp.Or(g.Owner, g.Last)).Failing
 		}
@@ -111,13 +111,13 @@ func (pl *placer) servesReaders(g *state.Group, node string) bool {
 	})
 }
 
-// takeChecks replaces what is known of a node's checks.
-func (pl *placer) takeChecks(node string, p *peer, reports []protocol.CheckReport) {
+// updateChecks replaces what is known of a node's checks.
+func (pl *placer) updateChecks(node string, p *peer, reports []protocol.CheckReport) {
 	c := pl.coordinator
-	old := p.Checks
-	p.Checks = map[string]protocol.CheckReport{}
+	old := p.checks
+	p.checks = map[string]protocol.CheckReport{}
 	for _, r := range reports {
-		p.Checks[r.Check] = r
+		p.checks[r.Check] = r
 		was, known := old[r.Check]
 		if known && !was.OK && r.OK {
 			pl.recovered.Set(node+" "+r.Check, c.Now)
@@ -126,7 +126,7 @@ func (pl *placer) takeChecks(node string, p *peer, reports []protocol.CheckRepor
 			pl.flipped.Set(r.Check, c.Now)
 		}
 	}
-	if !maps.Equal(old, p.Checks) {
+	if !maps.Equal(old, p.checks) {
 		c.Changes.ToAll()
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // checkNewest checks the order of a node that is about to continue with its copy alone.
 func (c *Coordinator) checkNewest(o *api.Order) *api.OrderResult {
-	g := c.Log.State.Groups[o.Group]
+	g := c.log.State.Groups[o.Group]
 	r, ok := g.Resource(o.Resource)
 	if !ok {
 		return state.Refuse(api.CodeNoSuch, "%s has no resource %q", o.Group, o.Resource)
@@ -33,23 +33,23 @@ func aboutNewest(group, resource string) string { return "newest " + group + "/"
 // one is complete again.
 func (c *Coordinator) decideNewest(name string, g *state.Group) {
 	for _, n := range c.consensus.NodeNames() {
-		p := c.Peers[n]
-		if p == nil || n != c.Self && c.IsSilent(n) {
+		p := c.peers[n]
+		if p == nil || n != c.Self && c.isSilent(n) {
 			continue
 		}
-		for _, r := range p.Report[name].Copies {
-			at := &state.NewestCopyRecord{Group: name, Resource: r.Resource}
+		for _, r := range p.report[name].Copies {
+			record := &state.NewestCopyRecord{Group: name, Resource: r.Resource}
 			switch known := g.NewestOf(r.Resource); {
 			case known == nil && r.Sole && g.Owner == n:
-				at.Node = n
-				at.Reason = fmt.Sprintf("%s alone has the newest data of %s/%s from now on", n, name, r.Resource)
+				record.Node = n
+				record.Reason = fmt.Sprintf("%s alone has the newest data of %s/%s from now on", n, name, r.Resource)
 			case known != nil && known.Holder.Is(n) && r.PeerUpToDateAt >= known.Index:
-				at.Prev = known.Index
-				at.Reason = fmt.Sprintf("%s/%s has a second complete copy again", name, r.Resource)
+				record.Prev = known.Index
+				record.Reason = fmt.Sprintf("%s/%s has a second complete copy again", name, r.Resource)
 			default:
 				continue
 			}
-			c.proposeOnce(at)
+			c.proposeOnce(record)
 		}
 	}
 }

@@ -2,8 +2,8 @@ package coordinator
 
 import "haven/config"
 
-// unchangeable returns why a running cluster cannot take the next configuration, or "".
-func unchangeable(old, next *config.Cluster) string {
+// immutableChange returns why a running cluster cannot take the next configuration, or "".
+func immutableChange(old, next *config.Cluster) string {
 	what := ""
 	switch {
 	case old.Name != next.Name:

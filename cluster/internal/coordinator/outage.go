@@ -10,15 +10,15 @@ import (
 	"haven/internal/phrase"
 )
 
-// joinsAfresh notes a node that is admitted with a new daemon, and has no group left running.
-func (ad *admission) joinsAfresh(node string, ns *state.Node, p *peer) {
+// noteColdStart notes a node that is admitted with a new daemon, and has no group left running.
+func (ad *admission) noteColdStart(node string, ns *state.Node, p *peer) {
 	runs := false
-	for _, r := range p.Report {
+	for _, r := range p.report {
 		runs = runs || r.State == api.GroupRunning
 	}
 	newCluster := !ns.EverJoined && node == ad.coordinator.Self // it has not been down
 	if !runs && !p.Rejoining && !newCluster {
-		ad.fresh = append(ad.fresh, node)
+		ad.coldStarted = append(ad.coldStarted, node)
 	}
 }
 
@@ -32,26 +32,26 @@ func (ad *admission) decideOutage() {
 	if ad.outageDecided {
 		return
 	}
-	var here []string
+	var present []string
 	waits := false
 	for _, n := range c.consensus.NodeNames() {
-		switch p := c.PresenceOf(n); {
-		case p == Present && !slices.Contains(ad.fresh, n):
+		switch p := c.presenceOf(n); {
+		case p == Present && !slices.Contains(ad.coldStarted, n):
 			ad.outageDecided = true
 			return
 		case p == Present:
-			here = append(here, n)
+			present = append(present, n)
 		case p == Awaited:
 			waits = true
 		}
 	}
-	if !slices.Contains(here, c.Self) || waits && !c.SurelyElapsed(c.lead.ElectedAt, c.consensus.Deadtime()) {
+	if !slices.Contains(present, c.Self) || waits && !c.SurelyElapsed(c.lead.ElectedAt, c.consensus.Deadtime()) {
 		return
 	}
 	ad.outageDecided = true
 
 	since := c.Options.LastAlive
-	for _, n := range c.Log.State.History {
+	for _, n := range c.log.State.History {
 		if n.Timestamp < c.Started.Wall {
 			since = max(since, n.Timestamp)
 		}
@@ -61,6 +61,6 @@ func (ad *admission) decideOutage() {
 		r.Since = since
 		r.Reason += " for up to " + phrase.Duration(time.Duration(c.lead.ElectedAt.Wall-since)*time.Millisecond)
 	}
-	r.Reason += fmt.Sprintf(": havend has started again on %s, and found no group running", phrase.And(here))
+	r.Reason += fmt.Sprintf(": havend has started again on %s, and found no group running", phrase.And(present))
 	c.consensus.Propose(r)
 }

@@ -15,7 +15,7 @@ type peer struct {
 	protocol.Condition
 	boot, start     string
 	count           uint64
-	Contact         clock.Instant // receipt of the newest answer
+	contact         clock.Instant // receipt of the newest answer
 	answered        clock.Instant // send time of the newest own beat it answered
 	silentSince     clock.Instant // start of its silence: answered, shifted by pauses of this node
 	applied         uint64        // newest entry that it has applied and stored
@@ -23,30 +23,30 @@ type peer struct {
 	joinIndex       uint64        // entry by which it was admitted
 	view            uint64        // newest View that it has confirmed
 	viewSent        clock.Instant
-	Version         uint64 // of report
-	Report          map[string]protocol.GroupReport
-	Checks          map[string]protocol.CheckReport // by name
+	version         uint64 // of report
+	report          map[string]protocol.GroupReport
+	checks          map[string]protocol.CheckReport // by name
 	out             bool                            // the log says that this daemon has left or been fenced
 	survivedFencing bool                            // it has answered after it was fenced
-	late            int                             // how often it has been silent for warntime
+	lateCount       int                             // how often it has been silent for warntime
 	isLate          bool
 	wasSilent       bool
-	Starts          []clock.Instant // restarts of its daemon in the last minute, in this boot
-	CrashLooping    bool            // its daemon keeps restarting
+	starts          []clock.Instant // restarts of its daemon in the last minute, in this boot
+	crashLooping    bool            // its daemon keeps restarting
 	notedShortage   api.Shortage    // as last logged
 	clockAhead      int64           // offset of its wall clock, in milliseconds
 
-	logLag, viewLag lag
+	logLag, viewLag lagTracker
 
-	kept    protocol.WitnessProgress // by a witness
-	briefed uint64                   // index of the newest public state that was sent to it
+	witness         protocol.WitnessProgress // by a witness
+	publicStateSent uint64                   // index of the newest public state that was sent to it
 }
 
 // hasAnswered reports whether the node has answered in this term. p may be nil.
-func (p *peer) hasAnswered() bool { return p != nil && !p.Contact.IsZero() }
+func (p *peer) hasAnswered() bool { return p != nil && !p.contact.IsZero() }
 
-// Answered handles an answer to a beat of this term, and echoes it at once.
-func (c *Coordinator) Answered(m *protocol.Message) {
+// HandleAnswer handles an answer to a beat of this term, and echoes it at once.
+func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	a := m.Answer
 	if !c.lead.Active || a.Term != c.lead.Term {
 		return
@@ -57,35 +57,35 @@ func (c *Coordinator) Answered(m *protocol.Message) {
 	}
 
 	p.count = m.Count
-	c.heardFrom(p, m)
+	c.recordContact(p, m)
 	p.applied = a.Applied
 	p.appliedInMemory = max(a.Applied, a.AppliedInMemory)
-	c.Stale = c.Stale || c.Admission.resigned > 0 // see successorKnows
-	if p.Differs(&a.Condition) || len(a.Fencings) > 0 || p.kept.Key != a.WitnessProgress.Key {
+	c.Stale = c.Stale || c.admission.resigned > 0 // see successorKnows
+	if p.Differs(&a.Condition) || len(a.Fencings) > 0 || p.witness.Key != a.WitnessProgress.Key {
 		c.Invalidate()
 	}
 	p.Condition = a.Condition
 	c.consensus.NoteFollowerDisk(m.From, a.Disk, p.appliedInMemory)
 	p.Rejoining = p.Rejoining && p.appliedInMemory >= p.joinIndex // otherwise it has yet to learn of its admission
-	c.TakeReport(m.From, p, a.Report)
-	if ns := c.Log.State.Nodes[m.From]; a.Busy && ns != nil && c.Log.State.IsVoter(ns.RaftID) {
-		c.Log.AnsweredBy(ns.RaftID, c.lead.Term)
+	c.updateReport(m.From, p, a.Report)
+	if ns := c.log.State.Nodes[m.From]; a.Busy && ns != nil && c.log.State.IsVoter(ns.RaftID) {
+		c.log.AnsweredBy(ns.RaftID, c.lead.Term)
 	}
 	c.watchLag(m.From, p, a)
 
-	c.LeaderLease.echo(m.From, p, a)
-	c.LeaderLease.selfAnswer()
-	c.viewConfirmed(m.From, p, a)
-	p.kept = a.WitnessProgress
+	c.lease.echo(m.From, p, a)
+	c.lease.echoLocally()
+	c.handleViewAck(m.From, p, a)
+	p.witness = a.WitnessProgress
 	if c.consensus.IsWitness(m.From) {
-		c.brief(m.From, p)
+		c.sendPublicState(m.From, p)
 	}
 }
 
 // sender returns the peer that sent m; each start of a daemon is a new peer. It returns nil
 // for a late message of a previous daemon.
 func (c *Coordinator) sender(m *protocol.Message) *peer {
-	p := c.Peers[m.From]
+	p := c.peers[m.From]
 	sameBoot := p != nil && p.boot == m.Boot
 	if sameBoot && p.start == m.Start {
 		return p
@@ -94,31 +94,31 @@ func (c *Coordinator) sender(m *protocol.Message) *peer {
 		return nil
 	}
 
-	fresh := &peer{boot: m.Boot, start: m.Start, Report: map[string]protocol.GroupReport{}}
+	fresh := &peer{boot: m.Boot, start: m.Start, report: map[string]protocol.GroupReport{}}
 	if p != nil {
 		fresh.silentSince = p.silentSince // the first beat that a new daemon answers may be a replayed one
 	}
 	if sameBoot {
 		past := func(t clock.Instant) bool { return c.Now.Longest(t) > time.Minute }
-		fresh.Starts = append(slices.DeleteFunc(p.Starts, past), c.Now)
-		fresh.CrashLooping = p.CrashLooping
+		fresh.starts = append(slices.DeleteFunc(p.starts, past), c.Now)
+		fresh.crashLooping = p.crashLooping
 	}
-	c.Peers[m.From] = fresh
+	c.peers[m.From] = fresh
 	c.Invalidate()
 	return fresh
 }
 
-// heardFrom records an answer as a heartbeat of its sender.
-func (c *Coordinator) heardFrom(p *peer, m *protocol.Message) {
+// recordContact records an answer as a heartbeat of its sender.
+func (c *Coordinator) recordContact(p *peer, m *protocol.Message) {
 	a := m.Answer
-	p.Contact = c.Now
+	p.contact = c.Now
 	p.isLate = false
 	c.compareClocks(p, a)
-	if c.lead.Deaf && !c.lead.Resigned && !c.LeaderLease.isDeaf() {
-		c.LeaderLease.hearsAgain()
+	if c.lead.Deaf && !c.lead.Resigned && !c.lease.isDeaf() {
+		c.lease.endDeafness()
 	}
 
-	ns := c.Log.State.Nodes[m.From]
+	ns := c.log.State.Nodes[m.From]
 	fenced := ns != nil && !ns.Joined && ns.FencedBoot == m.Boot
 	if fenced && p.out && !p.survivedFencing {
 		p.survivedFencing = true
@@ -128,14 +128,14 @@ func (c *Coordinator) heardFrom(p *peer, m *protocol.Message) {
 
 	if a.Heartbeat.Boot > p.answered.Boot {
 		p.answered = a.Heartbeat
-		c.Stale = c.Stale || len(c.goingAlone) > 0 // see ownerHears
+		c.Stale = c.Stale || len(c.losingReplicas) > 0 // see ownerReceives
 	}
 	for _, heard := range []clock.Instant{a.Heartbeat, a.Deaf} {
 		if heard.Boot > p.silentSince.Boot {
 			p.silentSince = heard
 		}
 	}
-	if p.wasSilent && !c.IsSilent(m.From) {
+	if p.wasSilent && !c.isSilent(m.From) {
 		p.wasSilent = false
 		c.NotePeer(api.LevelInfo, api.NoticeReturned, m.From, "%s answers again", m.From)
 		c.Invalidate()
@@ -161,39 +161,39 @@ func (c *Coordinator) compareClocks(p *peer, a *protocol.Answer) {
 
 // LocalReportChanged fetches the changes to the report of the coordinator's own node.
 func (c *Coordinator) LocalReportChanged() {
-	p := c.Peers[c.Self]
-	c.TakeReport(c.Self, p, c.local.ReportSince(p.Version))
+	p := c.peers[c.Self]
+	c.updateReport(c.Self, p, c.local.ReportSince(p.version))
 }
 
-// TakeReport updates a node's report. When a group stops on a node that does not own it, the
+// updateReport updates a node's report. When a group stops on a node that does not own it, the
 // owner announces its addresses again: ARP caches may still point to the other node.
-func (c *Coordinator) TakeReport(node string, p *peer, rep protocol.Report) {
+func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
 	// Changes count only on top of a report that this coordinator has. Otherwise a group that has
 	// started in between would count as stopped. The echo tells the node where to begin.
-	if rep.Version <= p.Version || rep.Base > p.Version {
+	if rep.Version <= p.version || rep.Base > p.version {
 		return
 	}
-	c.Placer.takeChecks(node, p, rep.Checks)
-	p.Version = rep.Version
+	c.placer.updateChecks(node, p, rep.Checks)
+	p.version = rep.Version
 	for i := range rep.Groups {
 		r := &rep.Groups[i]
-		was, known := p.Report[r.Group]
+		was, known := p.report[r.Group]
 		if known && protocol.SameReport(&was, r) {
 			continue
 		}
-		p.Report[r.Group] = *r
-		g := c.Log.State.Groups[r.Group]
+		p.report[r.Group] = *r
+		g := c.log.State.Groups[r.Group]
 		ownedElsewhere := g != nil && g.Owner != "" && g.Owner != node
 		justStopped := r.State == api.GroupStopped && known && was.State != api.GroupStopped
 		if ownedElsewhere && justStopped {
-			c.LeaderLease.announceAgain(r.Group)
+			c.lease.announceAgain(r.Group)
 		}
 		c.InvalidateGroup(r.Group)
 	}
-	if rep.Base == 0 && len(rep.Groups) < len(p.Report) {
-		clear(p.Report)
+	if rep.Base == 0 && len(rep.Groups) < len(p.report) {
+		clear(p.report)
 		for _, r := range rep.Groups {
-			p.Report[r.Group] = r
+			p.report[r.Group] = r
 		}
 		c.Invalidate()
 	}

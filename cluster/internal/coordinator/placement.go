@@ -12,7 +12,7 @@ import (
 // place returns where a group ought to run, by this coordinator's knowledge of the nodes. g may be a
 // changed copy of the group's state. It may start delays.
 func (pl *placer) place(g *state.Group) placement.Decision {
-	if set := pl.coordinator.Log.State.PlannedWith(g.Spec.Name); set != nil {
+	if set := pl.coordinator.log.State.PlannedWith(g.Spec.Name); set != nil {
 		return pl.planWith(g, set).of(g.Spec.Name)
 	}
 	return pl.placeAlone(g)
@@ -40,12 +40,12 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 		return
 	}
 
-	out.HolderAwaited = out.Holder() != "" && c.PresenceOf(out.Holder()) == Awaited
+	out.HolderAwaited = out.Holder() != "" && c.presenceOf(out.Holder()) == Awaited
 	pl.forgetSoftFailures(g)
 	for _, node := range g.Spec.Nodes {
 		out.Candidates = append(out.Candidates, placement.Candidate{
-			Node: node, Excluded: pl.excluded(g, node), Copy: pl.rankedCopy(g, node), OldData: g.WhyOutdated(node),
-			Checks: pl.fitness(g, node), Shortage: pl.shortage(g, node), Disk: c.diskFault(node), LinkDown: pl.softFails(g, node),
+			Node: node, Excluded: pl.whyExcluded(g, node), Copy: pl.rankedCopy(g, node), OldData: g.WhyOutdated(node),
+			Checks: pl.fitness(g, node), Shortage: pl.shortage(g, node), Disk: c.diskFault(node), LinkDown: pl.hasSoftFailure(g, node),
 		})
 	}
 	if g.HasDatabase() {
@@ -56,14 +56,14 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 	}
 }
 
-// excluded returns why a node must not run a group, or a zero Reason.
-func (pl *placer) excluded(g *state.Group, node string) api.Reason {
+// whyExcluded returns why a node must not run a group, or a zero Reason.
+func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 	no := func(code placement.ReasonCode, format string, a ...any) api.Reason {
 		return api.Reason{Node: node, Code: code, Text: fmt.Sprintf(format, a...)}
 	}
-	ns := pl.coordinator.Log.State.Nodes[node]
-	switch pl.coordinator.PresenceOf(node) {
-	case silent:
+	ns := pl.coordinator.log.State.Nodes[node]
+	switch pl.coordinator.presenceOf(node) {
+	case Silent:
 		return no(placement.ReasonSilent, "%s has been silent for deadtime", node)
 	case Absent:
 		return no(placement.ReasonNotIn, "%s %s", node, ns.WhyAbsent())
@@ -84,5 +84,5 @@ func (pl *placer) excluded(g *state.Group, node string) api.Reason {
 		return no(placement.ReasonFailed, "%s failed %d times on %s, limit %d: %s", f.Resource, f.Count, node, f.Limit, f.Reason).
 			Until("haven resource cleanup %s", g.Spec.Name)
 	}
-	return pl.unfit(g, node)
+	return pl.whyUnfit(g, node)
 }

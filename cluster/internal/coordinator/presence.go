@@ -15,16 +15,16 @@ type Presence int
 const (
 	Awaited Presence = iota // not heard in this term, but not silent long enough either
 	Present                 // in contact, probed and admitted
-	silent                  // unheard on every link, directly and through others, for deadtime
+	Silent                  // unheard on every link, directly and through others, for deadtime
 	Absent                  // it is leaving, has left or been fenced, or has never joined
 )
 
-// PresenceOf is the presence of a node for placement.
-func (c *Coordinator) PresenceOf(node string) Presence {
-	s := c.Log.State
+// presenceOf is the presence of a node for placement.
+func (c *Coordinator) presenceOf(node string) Presence {
+	s := c.log.State
 	ns := s.Nodes[node]
 	if c.lost != "" && node == c.lost {
-		return silent
+		return Silent
 	}
 	if node == c.Self {
 		switch {
@@ -35,14 +35,14 @@ func (c *Coordinator) PresenceOf(node string) Presence {
 		}
 		return Awaited
 	}
-	p := c.Peers[node]
+	p := c.peers[node]
 	switch {
 	case p != nil && p.Leaving:
 		return Absent
 	case c.isOut(node):
 		return Absent
-	case c.IsSilent(node):
-		return silent
+	case c.isSilent(node):
+		return Silent
 	case p != nil && ns != nil && ns.FencedBoot != "" && p.boot == ns.FencedBoot:
 		return Absent // it counts as fenced and answers: nothing waits for it
 	case p.hasAnswered() && ns.HasJoined(p.boot, p.start):
@@ -56,23 +56,23 @@ func (c *Coordinator) PresenceOf(node string) Presence {
 // lease cannot be renewed. The leader whose silence caused the election is counted from its
 // last heartbeat; every other node is given a full deadtime to answer the new coordinator.
 func (c *Coordinator) silentSince(node string) clock.Instant {
-	p := c.Peers[node]
+	p := c.peers[node]
 	neverAnswered := p == nil || p.answered.IsZero()
 	switch {
 	case p != nil && p.silentSince.Boot > c.since.Boot:
 		return p.silentSince
-	case node == c.Previous && !c.previousHeard.IsZero() && neverAnswered:
+	case node == c.previousLeader && !c.previousHeard.IsZero() && neverAnswered:
 		return c.previousHeard
 	}
 	return c.since
 }
 
-// IsSilent reports whether a node has not answered for deadtime, on any link or relayed by
+// isSilent reports whether a node has not answered for deadtime, on any link or relayed by
 // another node. A node that this daemon has never heard gets initdead.
-func (c *Coordinator) IsSilent(node string) bool {
-	defer func(open int) { c.PendingTimers = open }(c.PendingTimers) // no need to disable caching: UpdatePresence reports the change
+func (c *Coordinator) isSilent(node string) bool {
+	defer func(timers int) { c.PendingTimers = timers }(c.PendingTimers) // no need to disable caching: UpdatePresence reports the change
 	if c.actual != nil {
-		return node == c.lost || c.actual.IsSilent(node)
+		return node == c.lost || c.actual.isSilent(node)
 	}
 	if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.LongestDeadtime()) {
 		return false
@@ -85,8 +85,8 @@ func (c *Coordinator) IsSilent(node string) bool {
 	if !ok {
 		return true
 	}
-	formerLeader := node == c.Previous && hello.Lineage == c.consensus.Lineage()
-	if formerLeader && c.Log.State.Nodes[node].HasJoined(hello.Boot, hello.Start) {
+	formerLeader := node == c.previousLeader && hello.Lineage == c.consensus.Lineage()
+	if formerLeader && c.log.State.Nodes[node].HasJoined(hello.Boot, hello.Start) {
 		// It is up, so it gets the same time to answer as all others.
 		return c.SurelyElapsed(c.since, c.consensus.LongestDeadtime())
 	}
@@ -99,21 +99,21 @@ func (c *Coordinator) IsSilent(node string) bool {
 // fenced, and no later daemon of it is heard; or it has no vote, has never joined, and is
 // silent. A voter that has never joined may have continued without its peer and run everything.
 func (c *Coordinator) isOut(node string) bool {
-	ns := c.Log.State.Nodes[node]
-	p := c.Peers[node]
+	ns := c.log.State.Nodes[node]
+	p := c.peers[node]
 	if ns == nil || ns.Joined {
 		return c.lostOff && node == c.lost
 	}
 	if !ns.EverJoined {
 		n, configured := c.consensus.Config().Node(node)
-		return configured && n.Votes == 0 && ns.RaftID == 0 && c.IsSilent(node)
+		return configured && n.Votes == 0 && ns.RaftID == 0 && c.isSilent(node)
 	}
 	if !p.hasAnswered() || p.out && !p.survivedFencing {
 		return true
 	}
 	// A later daemon that fell silent before it was admitted has started nothing. Only a node
 	// that survived its fencing may still run something.
-	return p.boot != ns.FencedBoot && c.IsSilent(node)
+	return p.boot != ns.FencedBoot && c.isSilent(node)
 }
 
 // A daemon is in a crash loop after crashLoopStarts restarts within a minute, until it has run for
@@ -129,14 +129,14 @@ func (c *Coordinator) UpdatePresence() {
 		return
 	}
 	for _, node := range c.consensus.OtherNodes() {
-		if now := c.PresenceOf(node); now != c.seen[node] {
+		if now := c.presenceOf(node); now != c.seen[node] {
 			c.seen[node] = now
 			c.Changes.ToAll()
 		}
-		p := c.Peers[node]
+		p := c.peers[node]
 		if p == nil {
-			p = &peer{Report: map[string]protocol.GroupReport{}}
-			c.Peers[node] = p
+			p = &peer{report: map[string]protocol.GroupReport{}}
+			c.peers[node] = p
 		}
 		c.noteShortage(node, p)
 		c.noteCrashLoop(node, p)
@@ -146,31 +146,31 @@ func (c *Coordinator) UpdatePresence() {
 
 // noteCrashLoop tracks whether a node's daemon keeps restarting, and logs when that begins.
 func (c *Coordinator) noteCrashLoop(node string, p *peer) {
-	crashLooping := len(p.Starts) >= crashLoopStarts && !c.SurelyElapsed(p.Starts[len(p.Starts)-1], stableAfter)
-	if crashLooping == p.CrashLooping {
+	crashLooping := len(p.starts) >= crashLoopStarts && !c.SurelyElapsed(p.starts[len(p.starts)-1], stableAfter)
+	if crashLooping == p.crashLooping {
 		return
 	}
-	p.CrashLooping = crashLooping
+	p.crashLooping = crashLooping
 	c.Invalidate()
 	if crashLooping {
-		c.NotePeer(api.LevelError, api.NoticeCrashLoop, node, "the daemon of %s keeps restarting: %d times within a minute", node, len(p.Starts))
+		c.NotePeer(api.LevelError, api.NoticeCrashLoop, node, "the daemon of %s keeps restarting: %d times within a minute", node, len(p.starts))
 	}
 }
 
 // noteSilence logs once that a node has not answered for warntime, and once for deadtime.
 func (c *Coordinator) noteSilence(node string, p *peer) {
-	ns := c.Log.State.Nodes[node]
+	ns := c.log.State.Nodes[node]
 	joined := ns != nil && ns.Joined
 	wasOnTime := p.hasAnswered() && !p.isLate
-	if joined && wasOnTime && c.MaybeElapsed(p.Contact, c.consensus.Warntime()) {
+	if joined && wasOnTime && c.MaybeElapsed(p.contact, c.consensus.Warntime()) {
 		p.isLate = true
-		p.late++
+		p.lateCount++
 		c.NotePeer(api.LevelWarn, api.NoticeLate, node, "%s has been silent for %v (warntime)", node, c.consensus.Warntime())
 	}
-	if c.IsSilent(node) && !p.wasSilent {
+	if c.isSilent(node) && !p.wasSilent {
 		p.wasSilent = true
 		c.Invalidate()
-		c.Placer.fellSilent(node)
+		c.placer.noteSilent(node)
 		if joined {
 			c.NotePeer(api.LevelError, api.NoticeSilent, node, "%s is silent: no heartbeat for %v on any link", node, c.consensus.LongestDeadtime())
 		}
@@ -179,29 +179,29 @@ func (c *Coordinator) noteSilence(node string, p *peer) {
 
 // markOut marks a peer as out after the log has recorded that its boot is off.
 func (c *Coordinator) markOut(node string) {
-	ns := c.Log.State.Nodes[node]
-	p := c.Peers[node]
+	ns := c.log.State.Nodes[node]
+	p := c.peers[node]
 	if p == nil || ns == nil || ns.Joined {
 		return
 	}
-	if p.boot == ns.Boot || p.Contact.IsZero() {
+	if p.boot == ns.Boot || p.contact.IsZero() {
 		p.out = true
 		p.survivedFencing = node == c.Self // a coordinator that applies its own fencing has survived it
 	}
 }
 
-// leavingNode reports whether a node is shutting down in order, and still answers.
-func (c *Coordinator) leavingNode(node string) bool {
+// isLeaving reports whether a node is shutting down in order, and still answers.
+func (c *Coordinator) isLeaving(node string) bool {
 	if node == c.Self {
 		return c.Leaving
 	}
-	p := c.Peers[node]
-	return p != nil && p.Leaving && !c.IsSilent(node)
+	p := c.peers[node]
+	return p != nil && p.Leaving && !c.isSilent(node)
 }
 
-// dependable reports whether a majority can count on a voter: it is present, can write, keeps
+// isHealthyVoter reports whether a majority can count on a voter: it is present, can write, keeps
 // up with the log, and is not about to be fenced.
-func (c *Coordinator) dependable(node string) bool {
-	healthy := c.PresenceOf(node) == Present && c.diskFault(node) == "" && !c.isBehind(node)
-	return healthy && c.Log.State.Node(node).Fencing == nil
+func (c *Coordinator) isHealthyVoter(node string) bool {
+	healthy := c.presenceOf(node) == Present && c.diskFault(node) == "" && !c.isBehind(node)
+	return healthy && c.log.State.Node(node).Fencing == nil
 }

@@ -17,19 +17,19 @@ import (
 // leaves out what is about to happen anyway.
 func (c *Coordinator) preview(o *api.Order) []api.Transition {
 	next := o.Config
-	s, err := c.Log.State.WithConfig(c.Log.Applied+1, next)
+	s, err := c.log.State.WithConfig(c.log.Applied+1, next)
 	if err != nil {
 		return nil
 	}
 
-	before := c.without("")
-	after := c.in(s, o.MissingDependencies)
+	before := c.predictWithout("")
+	after := c.predictWithState(s, o.MissingDependencies)
 	changes := c.previewTiming(next)
 	known := map[*state.Group]api.Transition{}
 	for _, g := range s.OrderedGroups() {
-		ch := after.nextInOrder(g, known)
-		if old := c.Log.State.Groups[g.Spec.Name]; old != nil {
-			was := before.nextInOrder(old, known)
+		ch := after.predictInOrder(g, known)
+		if old := c.log.State.Groups[g.Spec.Name]; old != nil {
+			was := before.predictInOrder(old, known)
 			if was.What == ch.What && was.To == ch.To && state.SameResources(old.Spec.Resources, g.Spec.Resources) {
 				continue
 			}
@@ -37,7 +37,7 @@ func (c *Coordinator) preview(o *api.Order) []api.Transition {
 		if ch.What == "" {
 			continue
 		}
-		itemize(&ch, c.Log.State.Groups[g.Spec.Name], g)
+		itemize(&ch, c.log.State.Groups[g.Spec.Name], g)
 		if ch.What == api.TransitionChange && len(ch.Stops) == 0 {
 			ch.Text += ", and nothing is stopped"
 		}
@@ -54,14 +54,14 @@ func (c *Coordinator) preview(o *api.Order) []api.Transition {
 // previewNodes returns the nodes that would join or leave under the next configuration.
 func (c *Coordinator) previewNodes(next *config.Cluster) (changes []api.Transition) {
 	for _, n := range next.Nodes {
-		if _, known := c.Log.State.Config.Node(n.Name); !known {
+		if _, known := c.log.State.Config.Node(n.Name); !known {
 			changes = append(changes, api.Transition{
 				What: api.TransitionJoin, To: n.Name,
 				Text: fmt.Sprintf("%s joins the cluster as soon as its daemon runs with this file and the key", n.Name),
 			})
 		}
 	}
-	for _, n := range c.Log.State.Config.Nodes {
+	for _, n := range c.log.State.Config.Nodes {
 		if _, stays := next.Node(n.Name); !stays {
 			changes = append(changes, api.Transition{
 				What: api.TransitionLeave, From: n.Name,
@@ -72,103 +72,103 @@ func (c *Coordinator) previewNodes(next *config.Cluster) (changes []api.Transiti
 	return changes
 }
 
-// in returns a prediction in which the state is s, and the nodes have inspected the groups that are
+// predictWithState returns a prediction in which the state is s, and the nodes have inspected the groups that are
 // new to them. missing has the problems that they have found.
-func (c *Coordinator) in(s *state.State, lacks []api.MissingDependency) prediction {
-	w := c.without("")
-	l, r := *c.Log, *c.consensus
+func (c *Coordinator) predictWithState(s *state.State, missing []api.MissingDependency) prediction {
+	w := c.predictWithout("")
+	l, r := *c.log, *c.consensus
 	l.State, r.Log = s, &l
-	w.Log = &l
+	w.log = &l
 	w.consensus = &r
-	w.Peers = map[string]*peer{}
-	for node, p := range c.Peers {
+	w.peers = map[string]*peer{}
+	for node, p := range c.peers {
 		q := *p
-		q.Report = map[string]protocol.GroupReport{}
-		maps.Copy(q.Report, p.Report)
+		q.report = map[string]protocol.GroupReport{}
+		maps.Copy(q.report, p.report)
 		for name, g := range s.Groups {
-			old := c.Log.State.Groups[name]
+			old := c.log.State.Groups[name]
 			hadGroup := old != nil && slices.Contains(old.Spec.Nodes, node)
 			if hadGroup && state.SameResources(old.Spec.Resources, g.Spec.Resources) {
 				continue
 			}
-			rep := q.Report[name]
+			rep := q.report[name]
 			rep.Missing = ""
 			rep.Inspection = protocol.InspectionOK
 			rep.InspectedDigest = s.Digest
 			rep.Taken = false
-			if i := slices.IndexFunc(lacks, func(x api.MissingDependency) bool { return x.Group == name && x.Node == node }); i >= 0 {
-				rep.Inspection = lacks[i].Text
+			if i := slices.IndexFunc(missing, func(x api.MissingDependency) bool { return x.Group == name && x.Node == node }); i >= 0 {
+				rep.Inspection = missing[i].Text
 			}
-			q.Report[name] = rep
+			q.report[name] = rep
 		}
-		w.Peers[node] = &q
+		w.peers[node] = &q
 	}
 	return w
 }
 
-// next returns what the coordinator would do with a group. What is empty if that is nothing.
-func (c prediction) next(g *state.Group) api.Transition {
+// predictGroup returns what the coordinator would do with a group. What is empty if that is nothing.
+func (c prediction) predictGroup(g *state.Group) api.Transition {
 	name, from := g.Spec.Name, g.Owner
-	p := c.Placer.place(g)
+	p := c.placer.place(g)
 	if from == "" {
-		return c.nextStart(g, p)
+		return c.predictStart(g, p)
 	}
 	released := c.whyReleased(name, g, p) != ""
 	if released && (g.Restart || g.Changed) { // it is placed anew when it has stopped
 		stopped := *g
 		stopped.Last = from
 		stopped.Owner = ""
-		p = c.Placer.place(&stopped)
+		p = c.placer.place(&stopped)
 	}
 	to := cmp.Or(p.Node, p.Wait)
-	old := c.Placer.keepsOldDefinition(name, g)
-	check := c.Placer.fitness(g, from).Pending
+	old := c.placer.keepsOldDefinition(name, g)
+	check := c.placer.fitness(g, from).Pending
 
 	switch {
 	case g.Removed:
-		return would(api.TransitionStop, "", "%s is stopped on %s and removed", name, from)
+		return transition(api.TransitionStop, "", "%s is stopped on %s and removed", name, from)
 	case released && to == "":
-		return would(api.TransitionStop, "", "%s stops on %s: %s", name, from, placement.Summary(p.Reasons))
+		return transition(api.TransitionStop, "", "%s stops on %s: %s", name, from, placement.Summary(p.Reasons))
 	case released && to != from:
-		return would(api.TransitionMove, to, "%s goes from %s to %s: %s", name, from, to, cmp.Or(p.Why(from), placement.Summary(p.Reasons)))
+		return transition(api.TransitionMove, to, "%s goes from %s to %s: %s", name, from, to, cmp.Or(p.Why(from), placement.Summary(p.Reasons)))
 	case released:
-		return would(api.TransitionRestart, to, "%s is stopped on %s and started again: its resources change", name, from)
+		return transition(api.TransitionRestart, to, "%s is stopped on %s and started again: its resources change", name, from)
 	case p.Node != "" && p.Node != from && len(g.Blocks) == 0:
-		return would(api.TransitionMove, to, "%s is taken over from %s by %s as soon as that is safe", name, from, to)
+		return transition(api.TransitionMove, to, "%s is taken over from %s by %s as soon as that is safe", name, from, to)
 	case old != "":
-		return would(api.TransitionStay, from, "%s keeps its old definition on %s, because no node can run the new one: %s", name, from, old)
+		return transition(api.TransitionStay, from, "%s keeps its old definition on %s, because no node can run the new one: %s", name, from, old)
 	case g.Redefined() && len(g.Blocks) > 0:
-		return would(api.TransitionWait, from, "%s gets its new line after `haven resource cleanup %[1]s`: %s", name, g.DescribeBlock(g.Blocks[0]))
+		return transition(api.TransitionWait, from, "%s gets its new line after `haven resource cleanup %[1]s`: %s", name, g.DescribeBlock(g.Blocks[0]))
 	case g.Redefined():
-		return would(api.TransitionChange, from, "%s gets its new line on %s", name, from)
+		return transition(api.TransitionChange, from, "%s gets its new line on %s", name, from)
 	case check != "":
-		return would(api.TransitionWait, from, "%s stays on %s if check %s passes there; otherwise it may move", name, from, check)
+		return transition(api.TransitionWait, from, "%s stays on %s if check %s passes there; otherwise it may move", name, from, check)
 	}
 	return api.Transition{}
 }
 
-// nextStart is predictGroup for a group without an owner.
-func (c prediction) nextStart(g *state.Group, p placement.Decision) api.Transition {
+// predictStart is predictGroup for a group without an owner.
+func (c prediction) predictStart(g *state.Group, p placement.Decision) api.Transition {
 	switch name := g.Spec.Name; {
 	case g.Removed:
-		return would(api.TransitionRemove, "", "%s is removed; it does not run", name)
+		return transition(api.TransitionRemove, "", "%s is removed; it does not run", name)
 	case len(g.Blocks) > 0:
-		return would(api.TransitionNowhere, "", "%s starts nowhere: %s", name, g.DescribeBlock(g.Blocks[0]))
+		return transition(api.TransitionNowhere, "", "%s starts nowhere: %s", name, g.DescribeBlock(g.Blocks[0]))
 	case p.Node != "" && g.Adoption.Open: // a dry run probes nothing
-		return would(api.TransitionStart, p.Node, "%s starts on %s, or is adopted where it runs already", name, p.Node)
+		return transition(api.TransitionStart, p.Node, "%s starts on %s, or is adopted where it runs already", name, p.Node)
 	case p.Node != "":
-		return would(api.TransitionStart, p.Node, "%s starts on %s", name, p.Node)
+		return transition(api.TransitionStart, p.Node, "%s starts on %s", name, p.Node)
 	case p.Wait != "":
-		return would(api.TransitionWait, p.Wait, "%s waits for %s before it starts: %s", name, p.Wait, placement.Summary(p.Reasons))
-	case g.NextRetry(p, c.Placer.retries[name].count()) != "":
-		return would(api.TransitionNowhere, "", "%s has failed, and starts at its next retry, or at once after `haven resource cleanup %[1]s`", name)
+		return transition(api.TransitionWait, p.Wait, "%s waits for %s before it starts: %s", name, p.Wait, placement.Summary(p.Reasons))
+	case g.NextRetry(p, c.placer.retries[name].count()) != "":
+		return transition(api.TransitionNowhere, "", "%s has failed, and starts at its next retry, or at once after `haven resource cleanup %[1]s`", name)
 	default:
-		return would(api.TransitionNowhere, "", "%s starts nowhere: %s", name, placement.Summary(p.Reasons))
+		return transition(api.TransitionNowhere, "", "%s starts nowhere: %s", name, placement.Summary(p.Reasons))
 	}
 }
 
-// would makes a predicted transition. The caller adds the group.
-func would(what api.TransitionKind, to, format string, a ...any) api.Transition {
+// transition makes a predicted transition. The caller adds the group.
+func transition(what api.TransitionKind, to, format string, a ...any) api.Transition {
 	return api.Transition{What: what, To: to, Text: fmt.Sprintf(format, a...)}
 }
 

@@ -18,16 +18,16 @@ import (
 // primary cannot acknowledge a write, even if it still runs, and the positions stand still. The grant
 // goes to a server that has every acknowledged write (replication.Election).
 
-// answerWait is how long an election waits for a node that is present. Safety does not depend on it.
-const answerWait = 5 * time.Second
+// electionTimeout is how long an election waits for a node that is present. Safety does not depend on it.
+const electionTimeout = 5 * time.Second
 
 // ballot is what is known of the servers of one database.
 type ballot struct {
 	replication.Election
-	// counted means that the answers are in. Until then it holds what is to be expected: that each node which is
+	// complete means that the answers are in. Until then it holds what is to be expected: that each node which is
 	// present will answer with the same position.
-	counted bool
-	entry   uint64 // that the answers follow from; 0 until then
+	complete bool
+	entry    uint64 // that the answers follow from; 0 until then
 }
 
 // ballot collects the answers to an election, or predicts them.
@@ -37,15 +37,15 @@ func (pl *placer) ballot(g *state.Group) *ballot {
 	res, _ := g.Spec.Database()
 	b.Asynchronous = res.Replication == config.Asynchronous
 	b.Lossless = g.NeedsPrimary()
-	b.counted = d.Electing && pl.awaitedAnswer(g) == ""
-	if b.counted {
+	b.complete = d.Electing && pl.awaitedAnswer(g) == ""
+	if b.complete {
 		b.entry = d.Index
 	}
 	for _, n := range g.Spec.Nodes {
-		switch r, presence := c.databaseReport(g, n).Report, c.PresenceOf(n); {
-		case b.counted && r.Index == d.Index:
+		switch r, presence := c.databaseReport(g, n).Report, c.presenceOf(n); {
+		case b.complete && r.Index == d.Index:
 			b.Answers[n] = r
-		case !b.counted && (presence == Present || presence == Awaited):
+		case !b.complete && (presence == Present || presence == Awaited):
 			b.Answers[n] = replication.Report{Identity: cmp.Or(d.Identity, r.Identity), Position: replication.Position{Known: true}}
 		}
 	}
@@ -74,12 +74,12 @@ func (pl *placer) awaitedAnswer(g *state.Group) string {
 		return r.Index == d.Index && !neededPrimaryStarts
 	}
 	for _, n := range g.Spec.Nodes {
-		switch presence := c.PresenceOf(n); {
-		case answered(n), presence != Present && presence != Awaited, c.Log.State.Node(n).Maintenance:
+		switch presence := c.presenceOf(n); {
+		case answered(n), presence != Present && presence != Awaited, c.log.State.Node(n).Maintenance:
 		case !d.Primary.IsZero() && !d.Primary.Is(n) && !slices.Contains(d.InSync, n) && !g.ForcedTo(n):
 			// It is not in sync, so its position does not matter.
 		case d.Primary.Is(n) && g.AvoidsPrimary() && pl.replicasSuffice(g):
-		case !c.SurelyElapsed(pl.elections.Start(g.Spec.Name, c.Now), answerWait):
+		case !c.SurelyElapsed(pl.elections.Start(g.Spec.Name, c.Now), electionTimeout):
 			return n
 		}
 	}
@@ -94,32 +94,32 @@ func (pl *placer) replicasSuffice(g *state.Group) bool {
 	d := &g.Database
 	return !slices.ContainsFunc(d.InSync, func(n string) bool {
 		r := pl.coordinator.databaseReport(g, n)
-		return r.Index != d.Index || !r.Position.Known || pl.excluded(g, n).Code != ""
+		return r.Index != d.Index || !r.Position.Known || pl.whyExcluded(g, n).Code != ""
 	})
 }
 
-// objection returns why a node's server must not be promoted, or "". It is the rule that loses no acknowledged write.
-func (pl *placer) objection(g *state.Group, b *ballot, node string) string {
+// whyIneligible returns why a node's server must not be promoted, or "". It is the rule that loses no acknowledged write.
+func (pl *placer) whyIneligible(g *state.Group, b *ballot, node string) string {
 	d := &g.Database
-	why, other := b.Objection(node)
+	reason, other := b.Objection(node)
 	switch {
 	case g.ForcedTo(node) && b.Answers[node].Index == b.entry:
 		return ""
 	case len(d.MayHaveDiverged) > 0:
 		return d.DescribeDivergence()
-	case why == replication.NotInSync && d.Primary.IsZero():
+	case reason == replication.NotInSync && d.Primary.IsZero():
 		return fmt.Sprintf("the first primary is on %s, the first node of the line", other)
-	case why == replication.NotInSync && d.Alone():
+	case reason == replication.NotInSync && d.Alone():
 		return d.WhyAlone()
-	case why == replication.NotInSync, pl.coordinator.lagsBehindOwner(g, node):
+	case reason == replication.NotInSync, pl.coordinator.lagsBehindOwner(g, node):
 		return "it is not in sync"
-	case why == replication.Foreign:
+	case reason == replication.Foreign:
 		return "it has another database than the last primary"
-	case why == replication.NoPosition:
+	case reason == replication.NoPosition:
 		return "its position is not known"
-	case why == replication.Behind:
+	case reason == replication.Behind:
 		return fmt.Sprintf("it is %s behind %s", state.FormatDistance(b.Position(node), b.Position(other)), other)
-	case why == replication.Uncompared:
+	case reason == replication.Uncompared:
 		return other + " may have newer writes, and its position is not known"
 	}
 	return ""
@@ -127,7 +127,7 @@ func (pl *placer) objection(g *state.Group, b *ballot, node string) string {
 
 // lagsBehindOwner reports whether the owner is present, and does not have the node as a replica in sync.
 func (c *Coordinator) lagsBehindOwner(g *state.Group, node string) bool {
-	ownerPresent := g.Owner != "" && c.PresenceOf(g.Owner) == Present
+	ownerPresent := g.Owner != "" && c.presenceOf(g.Owner) == Present
 	return ownerPresent && node != g.Owner && !c.inSyncNow(g, node)
 }
 
@@ -136,21 +136,21 @@ func (pl *placer) describeDatabase(g *state.Group, out *placement.Group) {
 	b := pl.ballot(g)
 	replicas := pl.coordinator.databaseReport(g, g.Owner).Replicas
 	for i := range out.Candidates {
-		o := &out.Candidates[i]
+		candidate := &out.Candidates[i]
 		// Being ineligible hides a failure, because a retry on this node would gain nothing.
-		replaceable := o.Excluded.Code == "" || o.Excluded.Code == placement.ReasonFailed
-		if why := pl.objection(g, b, o.Node); why != "" && o.Node != g.Owner && replaceable {
-			o.Excluded = pl.unpromotable(g, b, o.Node, why)
+		replaceable := candidate.Excluded.Code == "" || candidate.Excluded.Code == placement.ReasonFailed
+		if reason := pl.whyIneligible(g, b, candidate.Node); reason != "" && candidate.Node != g.Owner && replaceable {
+			candidate.Excluded = pl.explainIneligible(g, b, candidate.Node, reason)
 		}
 
-		lags := func(r replication.Replica) bool { return r.Node == o.Node && r.Lag > 0 }
+		lags := func(r replication.Replica) bool { return r.Node == candidate.Node && r.Lag > 0 }
 		if g.Owner == "" {
-			o.Standing = promotionRank(g, b, o.Node)
-		} else if o.Node == g.Owner {
-			o.Copy.Sole = cmp.Or(o.Copy.Sole, pl.coordinator.pinnedDatabase(g))
+			candidate.Standing = promotionRank(g, b, candidate.Node)
+		} else if candidate.Node == g.Owner {
+			candidate.Copy.Sole = cmp.Or(candidate.Copy.Sole, pl.coordinator.pinnedDatabase(g))
 		} else if slices.ContainsFunc(replicas, lags) {
 			// It would lose the election, and a failback would stop the primary for nothing.
-			o.Copy.Rank = max(o.Copy.Rank, 1)
+			candidate.Copy.Rank = max(candidate.Copy.Rank, 1)
 		}
 	}
 }
@@ -168,20 +168,20 @@ func promotionRank(g *state.Group, b *ballot, node string) placement.Standing {
 	return placement.Standing{Position: b.Position(node).Offset, Failed: failed}
 }
 
-// unpromotable turns the result of whyIneligible into a Reason that names the possible fixes.
-func (pl *placer) unpromotable(g *state.Group, b *ballot, node, why string) api.Reason {
+// explainIneligible turns the result of whyIneligible into a Reason that names the possible fixes.
+func (pl *placer) explainIneligible(g *state.Group, b *ballot, node, cause string) api.Reason {
 	c, name := pl.coordinator, g.Spec.Name
 	r := c.databaseReport(g, node)
 	if r.Trouble != "" {
-		why += "; " + r.Trouble
+		cause += "; " + r.Trouble
 	}
-	reason := placement.ReasonOn(node, placement.ReasonOlder, "it cannot be promoted", why)
+	reason := placement.ReasonOn(node, placement.ReasonOlder, "it cannot be promoted", cause)
 	if r.Remedy != "" {
 		reason.Text += fmt.Sprintf(" (on %s: `%s`)", node, r.Remedy)
 	}
-	if g.Owner == "" || c.PresenceOf(g.Owner) != Present {
+	if g.Owner == "" || c.presenceOf(g.Owner) != Present {
 		_, other := b.Objection(node)
-		if other != "" && c.PresenceOf(other) == Present && pl.objection(g, b, other) == "" {
+		if other != "" && c.presenceOf(other) == Present && pl.whyIneligible(g, b, other) == "" {
 			reason.Text += fmt.Sprintf("; it catches up when %s runs on %s", name, other)
 		}
 		reason.Text += fmt.Sprintf(" (`haven resource move %s %s --force`, only if the newer data is lost for good)", name, node)
@@ -206,8 +206,8 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 	own := c.databaseReport(g, r.Node)
 	r.Promotion = &state.Promotion{Index: d.Index, Identity: own.Identity, Position: own.Position}
 	if !r.Adopted {
-		b := c.Placer.ballot(g)
-		if !b.counted || own.Index != d.Index || c.Placer.objection(g, b, r.Node) != "" {
+		b := c.placer.ballot(g)
+		if !b.complete || own.Index != d.Index || c.placer.whyIneligible(g, b, r.Node) != "" {
 			return false
 		}
 		if !d.Primary.IsZero() && len(d.MayHaveDiverged) == 0 {
@@ -239,7 +239,7 @@ func describePromotion(g *state.Group, b *ballot, node string) string {
 		text += fmt.Sprintf(", %s behind %s", state.FormatDistance(own, old), b.Primary)
 	}
 	res, _ := g.Spec.Database()
-	if why, _ := b.Objection(node); why != 0 || len(g.Database.MayHaveDiverged) > 0 {
+	if reason, _ := b.Objection(node); reason != 0 || len(g.Database.MayHaveDiverged) > 0 {
 		text += ", by force"
 	} else if old.Offset > own.Offset && res.Replication != config.Asynchronous {
 		text += ", with every acknowledged write"
@@ -260,7 +260,7 @@ func (c *Coordinator) pinnedDatabase(g *state.Group) string {
 }
 
 // withDatabase adds to a prediction what the loss of a node means for the group's database.
-func (l *Loss) withDatabase(g *state.Group, x api.Transition) api.Transition {
+func (l *loss) withDatabase(g *state.Group, x api.Transition) api.Transition {
 	res, ok := g.Spec.Database()
 	last := slices.Equal(g.Database.InSync, []string{l.lost})
 	switch {
@@ -275,33 +275,33 @@ func (l *Loss) withDatabase(g *state.Group, x api.Transition) api.Transition {
 	return x
 }
 
-// lossOfMove returns what a forced move to a node would lose, or "" if that is nothing.
-func (c *Coordinator) lossOfMove(g *state.Group, node string) string {
+// dataLossOfMove returns what a forced move to a node would lose, or "" if that is nothing.
+func (c *Coordinator) dataLossOfMove(g *state.Group, node string) string {
 	if !g.HasDatabase() || node == "" || node == g.Owner {
 		return ""
 	}
 	plain := *g
 	plain.AcceptOldData = false
 	d := &g.Database
-	b := c.Placer.ballot(g)
+	b := c.placer.ballot(g)
 	r := c.databaseReport(g, node)
-	why := c.Placer.objection(&plain, b, node)
+	reason := c.placer.whyIneligible(&plain, b, node)
 	own := b.Position(node)
 	old := b.Position(b.Primary.Member())
 	switch {
-	case why == "":
+	case reason == "":
 		return ""
 	case r.Identity != "" && b.Identity != "" && r.Identity != b.Identity:
 		return fmt.Sprintf("all data of %s, because %s has another database", b.Primary, node)
-	case b.counted && own.Known && old.Known && old.Offset > own.Offset:
+	case b.complete && own.Known && old.Known && old.Offset > own.Offset:
 		return fmt.Sprintf("the last %s that %s has written", state.FormatDistance(own, old), b.Primary)
 	}
 	for _, x := range c.databaseReport(g, d.Primary.Member()).Replicas {
 		if x.Node == node && x.Lag > 0 {
-			return fmt.Sprintf("what %s has not received: it lags by %v, and %s", node, x.Lag, why)
+			return fmt.Sprintf("what %s has not received: it lags by %v, and %s", node, x.Lag, reason)
 		}
 	}
-	return fmt.Sprintf("what %s has not received: %s", node, why)
+	return fmt.Sprintf("what %s has not received: %s", node, reason)
 }
 
 // checkForcedPromotion refuses a forced move that could only stop the primary, and notes in the order what it loses.
@@ -318,6 +318,6 @@ func (c *Coordinator) checkForcedPromotion(g *state.Group, o *api.Order) *api.Or
 		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: the server on %s cannot be promoted now, for it is %s (`haven database status %[1]s`)",
 			o.Group, o.Node, cmp.Or(string(role), "not answering"))
 	}
-	o.Loses = c.lossOfMove(g, o.Node)
+	o.Loses = c.dataLossOfMove(g, o.Node)
 	return nil
 }

@@ -5,7 +5,7 @@ import "haven/cluster/internal/consensus"
 // decideBorrowedVote takes the vote from a survivor that is configured without one, once all voters are back.
 func (ad *admission) decideBorrowedVote() {
 	c := ad.coordinator
-	s := c.Log.State
+	s := c.log.State
 	for _, id := range s.Voters {
 		node := s.NodeByID(id)
 		borrowed := node != c.Self && s.HasBorrowedVote(node)

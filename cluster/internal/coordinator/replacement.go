@@ -14,27 +14,27 @@ func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 		return nil
 	}
 	heard, ever := c.consensus.LastHeard(o.Node)
-	lately := ever && !c.SurelyElapsed(heard, c.consensus.Deadtime())
-	if c.checkConfirm(o) != nil || lately && !c.isOut(o.Node) {
+	recently := ever && !c.SurelyElapsed(heard, c.consensus.Deadtime())
+	if c.checkConfirm(o) != nil || recently && !c.isOut(o.Node) {
 		return state.Refuse(api.CodeUnsafe, "the cluster has a node %s, and still hears it: give this machine another name, or switch that one off and join again",
 			o.Node)
 	}
 	if !c.isOut(o.Node) && !c.SurelyElapsed(c.silentSince(o.Node), c.consensus.Deadtime()) {
-		return notYet // this coordinator is new, and has not listened for long enough
+		return retryLater // this coordinator is new, and has not listened for long enough
 	}
 
-	var doubts []string
-	for _, g := range c.Log.State.OrderedGroups() {
+	var unconfirmed []string
+	for _, g := range c.log.State.OrderedGroups() {
 		if c.pending(aboutGroup(g.Spec.Name)) {
-			return notYet // it may be a grant to that node
+			return retryLater // it may be a grant to that node
 		}
 		if c.mayStillRun(o.Node, g) {
-			doubts = append(doubts, g.Spec.Name)
+			unconfirmed = append(unconfirmed, g.Spec.Name)
 		}
 	}
-	if len(doubts) > 0 {
+	if len(unconfirmed) > 0 {
 		return state.Refuse(api.CodeUnsafe, "the old %s is not known to be off, and may still run %s: "+
-			"switch it off, confirm that on a node (`haven node confirm-fenced %[1]s`), and join again", o.Node, strings.Join(doubts, ", "))
+			"switch it off, confirm that on a node (`haven node confirm-fenced %[1]s`), and join again", o.Node, strings.Join(unconfirmed, ", "))
 	}
 	return nil
 }
@@ -42,8 +42,8 @@ func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 // mayStillRun reports whether a group must not count as stopped on a node that is not heard. A node
 // cannot have started a group that it was never granted, except by hand in maintenance.
 func (c *Coordinator) mayStillRun(node string, g *state.Group) bool {
-	s, name := c.Log.State, g.Spec.Name
-	if c.isOut(node) || !slices.Contains(c.MightRun(name, g), node) {
+	s, name := c.log.State, g.Spec.Name
+	if c.isOut(node) || !slices.Contains(c.possibleHosts(name, g), node) {
 		return false
 	}
 	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node }) {
@@ -52,7 +52,7 @@ func (c *Coordinator) mayStillRun(node string, g *state.Group) bool {
 	inMaintenance := s.Node(node).Maintenance || s.Node(node).ThawIndex > 0
 	byHand := s.Frozen(g) || g.Adoption.FoundOn(node) || inMaintenance
 	had := mayHold(g, node) || g.Unproven
-	stopped, _ := c.notElsewhere(name, g, node, c.Required(g))
+	stopped, _ := c.knownStopped(name, g, node, c.requiredProof(g))
 	return (had || byHand) && !stopped
 }
 

@@ -20,11 +20,11 @@ type retryState struct {
 }
 
 // count returns the number of retries so far. a may be nil.
-func (a *retryState) count() int {
-	if a == nil {
+func (retry *retryState) count() int {
+	if retry == nil {
 		return 0
 	}
-	return a.tries
+	return retry.tries
 }
 
 // decideRetry forgets the failures of one node when only failures keep a group down.
@@ -34,42 +34,42 @@ func (a *retryState) count() int {
 // longest ago is retried.
 func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision) {
 	c := pl.coordinator
-	a := pl.retries[name]
-	if g.Owner != "" && c.PresenceOf(g.Owner) != silent && c.PresenceOf(g.Owner) != Absent {
-		if a == nil {
+	retry := pl.retries[name]
+	if g.Owner != "" && c.presenceOf(g.Owner) != Silent && c.presenceOf(g.Owner) != Absent {
+		if retry == nil {
 			return
 		}
-		a.due = 0
+		retry.due = 0
 		hasReplica := g.HasDatabase() && !g.Database.Alone() // with a replica in sync, both servers work
-		if c.Peers[g.Owner] == nil || c.Peers[g.Owner].Report[name].State != api.GroupRunning {
-			a.since = c.Now
-		} else if hasReplica || c.SurelyElapsed(a.since, retryMax) {
+		if c.peers[g.Owner] == nil || c.peers[g.Owner].report[name].State != api.GroupRunning {
+			retry.since = c.Now
+		} else if hasReplica || c.SurelyElapsed(retry.since, retryMax) {
 			delete(pl.retries, name) // the group is stable again
 		}
 		return
 	}
 
-	node := g.NextRetry(p, a.count())
+	node := g.NextRetry(p, retry.count())
 	if node == "" {
 		return
 	}
-	if a == nil {
-		a = &retryState{since: c.Now}
-		pl.retries[name] = a
-	} else if a.due == 0 {
-		a.since = c.Now
+	if retry == nil {
+		retry = &retryState{since: c.Now}
+		pl.retries[name] = retry
+	} else if retry.due == 0 {
+		retry.since = c.Now
 	}
-	pause := retryPause(a.tries)
-	if due := a.since.Add(pause).Wall; a.due != due {
-		a.due = due
+	pause := retryBackoff(retry.tries)
+	if due := retry.since.Add(pause).Wall; retry.due != due {
+		retry.due = due
 		c.InvalidateGroup(name)
 	}
-	if !c.SurelyElapsed(a.since, pause) {
+	if !c.SurelyElapsed(retry.since, pause) {
 		return
 	}
 
-	a.tries++
-	a.due = 0
+	retry.tries++
+	retry.due = 0
 	for _, f := range g.Failures {
 		if f.Node == node {
 			r := &state.ExpireFailuresRecord{Group: name, Node: node, Resource: f.Resource,
@@ -79,5 +79,5 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	}
 }
 
-// retryPause is the pause before the next retry, after that many.
-func retryPause(tries int) time.Duration { return min(retryMin<<min(tries, 6), retryMax) }
+// retryBackoff is the pause before the next retry, after that many.
+func retryBackoff(tries int) time.Duration { return min(retryMin<<min(tries, 6), retryMax) }

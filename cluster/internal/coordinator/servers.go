@@ -5,9 +5,9 @@ import (
 	"haven/cluster/internal/state"
 )
 
-// serverOrdersKept limits the orders about servers, because every status update carries all
+// maxServerOrders limits the orders about servers, because every status update carries all
 // of them.
-const serverOrdersKept = 1000
+const maxServerOrders = 1000
 
 // checkServer checks an order about a real server, and normalises the server's name.
 func (c *Coordinator) checkServer(o *api.Order) *api.OrderResult {
@@ -19,14 +19,14 @@ func (c *Coordinator) checkServer(o *api.Order) *api.OrderResult {
 		return state.Refuse(api.CodeUsage, "%v", err)
 	}
 	o.Server = server
-	s := c.Log.State
+	s := c.log.State
 	want := api.ServerOrder{Director: o.Director, Server: o.Server, Want: o.Verb}
-	if why := s.UnknownServer(&s.Config, want); why != "" {
-		return state.Refuse(api.CodeNoSuch, "%s", why)
+	if reason := s.UnknownServer(&s.Config, want); reason != "" {
+		return state.Refuse(api.CodeNoSuch, "%s", reason)
 	}
-	if len(s.ServerOrders.With(want)) > serverOrdersKept {
+	if len(s.ServerOrders.With(want)) > maxServerOrders {
 		return state.Refuse(api.CodeUnsatisfied,
-			"orders about %d servers are in force, which is the limit: enable some, or take them out of the configuration", serverOrdersKept)
+			"orders about %d servers are in force, which is the limit: enable some, or take them out of the configuration", maxServerOrders)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 // shortage returns the shortage that keeps a node from starting the group, or "". An owner on which it
 // may be running has nothing to start.
 func (pl *placer) shortage(g *state.Group, node string) string {
-	p := pl.coordinator.Peers[node]
+	p := pl.coordinator.peers[node]
 	if p == nil || pl.mayBeRunning(g, node) {
 		return ""
 	}
@@ -19,8 +19,8 @@ func (pl *placer) shortage(g *state.Group, node string) string {
 
 // mayBeRunning reports whether the node is the owner, and runs the group or has not said yet whether it does.
 func (pl *placer) mayBeRunning(g *state.Group, node string) bool {
-	p := pl.coordinator.Peers[node]
-	return p != nil && node == g.Owner && slices.Contains([]api.GroupState{api.GroupRunning, api.GroupUnknown, ""}, p.Report[g.Spec.Name].State)
+	p := pl.coordinator.peers[node]
+	return p != nil && node == g.Owner && slices.Contains([]api.GroupState{api.GroupRunning, api.GroupUnknown, ""}, p.report[g.Spec.Name].State)
 }
 
 // noteShortage logs a change of a node's shortage. The coordinator does it, because that node may be

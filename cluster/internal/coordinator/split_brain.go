@@ -14,43 +14,43 @@ import (
 
 // compareServingTimes returns how many milliseconds a group has served on a joining node and on its
 // owner since they were split. For a group without an owner, this node takes the owner's place.
-func (c *Coordinator) compareServingTimes(g *state.Group, node string, p *peer) (there, here int64) {
-	r := p.Report[g.Spec.Name]
+func (c *Coordinator) compareServingTimes(g *state.Group, node string, p *peer) (joinerTime, ownerTime int64) {
+	r := p.report[g.Spec.Name]
 	joiner := consensus.ServingTime{Total: r.Served, Unpinged: r.Unpinged}
 	var owner consensus.ServingTime
-	if ours := cmp.Or(g.Owner, c.Self); c.Peers[ours] != nil && ours != node {
-		owner = c.consensus.ServedSinceSplit(ours, node, c.Peers[ours].Report[g.Spec.Name])
+	if ours := cmp.Or(g.Owner, c.Self); c.peers[ours] != nil && ours != node {
+		owner = c.consensus.ServedSinceSplit(ours, node, c.peers[ours].report[g.Spec.Name])
 	}
 	return joiner.Against(owner), owner.Against(joiner)
 }
 
-func keeps(kept []state.KeptGroup, group string) bool {
+func isKept(kept []state.KeptGroup, group string) bool {
 	return slices.ContainsFunc(kept, func(a state.KeptGroup) bool { return a.Group == group })
 }
 
 // keptCopy returns whose copy is kept if both the owner and a joining node have written a group's data, and
 // otherwise "". That is the node that keeps the group, or else the one that has served longer.
 func (c *Coordinator) keptCopy(g *state.Group, node string, p *peer, kept []state.KeptGroup) (winner string, diverged api.DivergedCopy) {
-	there, here := c.compareServingTimes(g, node, p)
+	joinerTime, ownerTime := c.compareServingTimes(g, node, p)
 	ours := cmp.Or(g.Owner, c.Self)
 	idle := g.Owner == "" || !g.Wanted
 	switch {
-	case there == 0 || here == 0:
+	case joinerTime == 0 || ownerTime == 0:
 		return "", diverged
-	case keeps(kept, g.Spec.Name), idle && there > here && !p.Overruled:
-		return node, api.DivergedCopy{Node: ours, Served: here, Kept: there}
+	case isKept(kept, g.Spec.Name), idle && joinerTime > ownerTime && !p.Overruled:
+		return node, api.DivergedCopy{Node: ours, Served: ownerTime, Kept: joinerTime}
 	}
-	return ours, api.DivergedCopy{Node: node, Served: there, Kept: here}
+	return ours, api.DivergedCopy{Node: node, Served: joinerTime, Kept: ownerTime}
 }
 
 // proposeDiverged records which copy of replicated storage is kept. No other node gets the group until the copies are in sync.
 func (c *Coordinator) proposeDiverged(node string, p *peer, kept []state.KeptGroup) {
-	for _, g := range c.Log.State.OrderedGroups() {
+	for _, g := range c.log.State.OrderedGroups() {
 		name := g.Spec.Name
-		there, here := c.compareServingTimes(g, node, p)
-		moves := keeps(kept, name)
+		joinerTime, ownerTime := c.compareServingTimes(g, node, p)
+		moves := isKept(kept, name)
 		idle := !moves && (g.Owner == "" || !g.Wanted)
-		if idle && there > 0 && here == 0 {
+		if idle && joinerTime > 0 && ownerTime == 0 {
 			c.proposeSoleWriter(g, node)
 		}
 		winner, diverged := c.keptCopy(g, node, p, kept)
@@ -92,16 +92,16 @@ func (c *Coordinator) keptGroups(node string, p *peer) []state.KeptGroup {
 		return nil
 	}
 	var out []state.KeptGroup
-	s := c.Log.State
+	s := c.log.State
 	for _, g := range s.OrderedGroups() {
 		name := g.Spec.Name
-		r, here := p.Report[name]
-		active := here && r.State != api.GroupStopped && !r.Foreign
+		r, reported := p.report[name]
+		active := reported && r.State != api.GroupStopped && !r.Foreign
 		if !active || !c.mayKeep(g, node) || !mayKeepDatabase(g, node, &r) {
 			continue
 		}
-		if other := c.Peers[g.Owner]; g.Owner != "" && other != nil {
-			o, ok := other.Report[name]
+		if other := c.peers[g.Owner]; g.Owner != "" && other != nil {
+			o, ok := other.report[name]
 			r.Served, o.Served = c.compareServingTimes(g, node, p)
 			if ok && o.State != api.GroupStopped && !prefers(g, node, r, g.Owner, o) {
 				continue
@@ -117,15 +117,15 @@ func (c *Coordinator) mayKeep(g *state.Group, node string) bool {
 	if g.Owner == node || !g.Wanted || g.Removed {
 		return false
 	}
-	return !c.pending(aboutGroup(g.Spec.Name)) && !c.Log.State.Node(node).Standby && !g.Banned(node)
+	return !c.pending(aboutGroup(g.Spec.Name)) && !c.log.State.Node(node).Standby && !g.Banned(node)
 }
 
 // blocksOf returns the resources that a joining node cannot stop. They were recorded only in
 // the log it gave up.
 func blocksOf(node string, p *peer) []state.GroupBlock {
 	var out []state.GroupBlock
-	for _, name := range step.SortedKeys(p.Report) {
-		for _, res := range p.Report[name].Resources {
+	for _, name := range step.SortedKeys(p.report) {
+		for _, res := range p.report[name].Resources {
 			if res.State == api.ResourceStopFailed || res.State == api.ResourceBlocked {
 				block := api.BlockingFailure{Node: node, Resource: res.Name, Reason: res.Reason}
 				out = append(out, state.GroupBlock{Group: name, Block: block})

@@ -16,7 +16,7 @@ const aboutTiming = "timing"
 
 // decideTiming proposes the next step of a change once all nodes have confirmed the last.
 func (c *Coordinator) decideTiming() {
-	if s := c.Log.State; s.TimingIsChanging() && len(c.timingWaitsFor()) == 0 && !c.pending(aboutTiming) {
+	if s := c.log.State; s.TimingIsChanging() && len(c.timingWaitsFor()) == 0 && !c.pending(aboutTiming) {
 		c.proposeOnce(&state.TimingRecord{Prev: s.Timing.Index})
 	}
 }
@@ -24,17 +24,17 @@ func (c *Coordinator) decideTiming() {
 // timingWaitsFor returns the joined nodes that have not confirmed the newest step. That includes silent
 // ones: such a node may be running groups, or deciding alone, by the timing that it knows.
 func (c *Coordinator) timingWaitsFor() []string {
-	s := c.Log.State
+	s := c.log.State
 	return slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool {
-		ns, p := s.Nodes[node], c.Peers[node]
+		ns, p := s.Nodes[node], c.peers[node]
 		confirmed := p != nil && ns.HasJoined(p.boot, p.start) && p.Timing == s.Timing.Index
 		return !ns.Joined || confirmed
 	})
 }
 
-// TimingChange returns the change that is under way, or nil.
-func (c *Coordinator) TimingChange() *api.TimingChange {
-	s := c.Log.State
+// timingChange returns the change that is under way, or nil.
+func (c *Coordinator) timingChange() *api.TimingChange {
+	s := c.log.State
 	if !s.TimingIsChanging() {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (c *Coordinator) TimingChange() *api.TimingChange {
 
 // previewTiming says when the timing of the next configuration would count, if it is another one.
 func (c *Coordinator) previewTiming(next *config.Cluster) []api.Transition {
-	s, goal := c.Log.State, next.Timing()
+	s, goal := c.log.State, next.Timing()
 	if s.Config.Timing() == goal {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (c *Coordinator) previewTiming(next *config.Cluster) []api.Transition {
 	if left := c.consensus.LongestGrace() - goal.Grace(c.consensus.Slack()); left >= time.Second {
 		text += fmt.Sprintf(", in about %s: the present leases must run out first", config.FormatDuration(left.Round(time.Second)))
 	}
-	away := slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool { return !s.Nodes[node].Joined || !c.IsSilent(node) })
+	away := slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool { return !s.Nodes[node].Joined || !c.isSilent(node) })
 	if len(away) > 0 {
 		text += fmt.Sprintf("; but not before %s is back, or confirmed to be off", strings.Join(away, " and "))
 	}

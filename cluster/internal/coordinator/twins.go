@@ -8,11 +8,11 @@ import (
 	"haven/config"
 )
 
-// TwinsSeen returns the node names that two machines use, as far as any node in contact knows.
-func (c *Coordinator) TwinsSeen() []string {
+// duplicateNodes returns the node names that two machines use, as far as any node in contact knows.
+func (c *Coordinator) duplicateNodes() []string {
 	all := slices.Clone(c.consensus.DuplicateNodes())
-	for node, p := range c.Peers {
-		if node != c.Self && len(p.DuplicateNodes) > 0 && !c.IsSilent(node) {
+	for node, p := range c.peers {
+		if node != c.Self && len(p.DuplicateNodes) > 0 && !c.isSilent(node) {
 			all = append(all, p.DuplicateNodes...)
 		}
 	}
@@ -23,8 +23,8 @@ func (c *Coordinator) TwinsSeen() []string {
 // isReplaced reports whether a node answers from another machine than the one that the log has admitted.
 // What it says about its groups, or about leaving, then proves nothing about that one.
 func (c *Coordinator) isReplaced(node string) bool {
-	ns := c.Log.State.Nodes[node]
-	p := c.Peers[node]
+	ns := c.log.State.Nodes[node]
+	p := c.peers[node]
 	if ns == nil || p == nil || !ns.Joined || ns.Boot == p.boot {
 		return false
 	}
@@ -37,8 +37,8 @@ func (c *Coordinator) replacedBlocks(node string, ns *state.Node) (blocks []stat
 	if !c.isReplaced(node) {
 		return nil
 	}
-	for _, g := range c.Log.State.OrderedGroups() {
-		if mayHold(g, node) && c.Required(g) != config.RequiresNothing {
+	for _, g := range c.log.State.OrderedGroups() {
+		if mayHold(g, node) && c.requiredProof(g) != config.RequiresNothing {
 			block := api.BlockingFailure{Node: node, Boot: ns.Boot, Replaced: true}
 			blocks = append(blocks, state.GroupBlock{Group: g.Spec.Name, Block: block})
 		}

@@ -15,30 +15,30 @@ import (
 // what it waits for.
 func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	name := out.Name
-	p := c.Placer.place(g)
+	p := c.placer.place(g)
 	out.Why, out.Pinned = c.withLinkProblems(g, p.Reasons), cmp.Or(out.Pinned, c.pinnedDatabase(g))
-	if why := c.Placer.keepsOldDefinition(name, g); why != "" {
-		out.Why = append(out.Why, api.Reason{Code: placement.ReasonOldDefinition, Cause: why,
-			Text: "it keeps its old definition, because no node can run the new one: " + why})
+	if reason := c.placer.keepsOldDefinition(name, g); reason != "" {
+		out.Why = append(out.Why, api.Reason{Code: placement.ReasonOldDefinition, Cause: reason,
+			Text: "it keeps its old definition, because no node can run the new one: " + reason})
 	} else if g.Redefined() {
 		out.Why = append(out.Why, api.Reason{Code: placement.ReasonOldLine, Text: g.Owner + " does not have its new line yet"})
 	}
 	for _, n := range g.Spec.Nodes {
-		if c.PresenceOf(n) == Present && c.Placer.inspectionOf(name, n) == "" {
+		if c.presenceOf(n) == Present && c.placer.inspectionOf(name, n) == "" {
 			out.Uninspected = append(out.Uninspected, n)
 		}
 	}
-	if a := c.Placer.retries[name]; a != nil {
-		out.NextTry = a.due
+	if retry := c.placer.retries[name]; retry != nil {
+		out.NextTry = retry.due
 	}
 	for i, f := range out.Failures {
 		out.Failures[i].Until = c.failureExpiry(g, f)
 	}
 
 	c.explainWaits(out, g, p)
-	if why := c.explainAdoption(name, g); why != nil {
+	if reason := c.explainAdoption(name, g); reason != nil {
 		out.State = api.GroupWaiting
-		out.Why = why
+		out.Why = reason
 	} else if g.Owner == "" && out.State == api.GroupStopped && out.ShouldRun() {
 		out.State = c.ownerlessState(name, g, p)
 	}
@@ -51,19 +51,19 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 		out.Why = append(out.Why, api.Reason{Node: node, Code: code, Text: text})
 	}
 	switch {
-	case p.Wait != "" && c.PresenceOf(p.Wait) != Awaited: // waiting for a check, as the reasons already show
+	case p.Wait != "" && c.presenceOf(p.Wait) != Awaited: // waiting for a check, as the reasons already show
 	case p.Wait != "":
 		add(p.Wait, placement.ReasonAwaited, "waiting for "+p.Wait+" to answer")
 	case p.Node != "" && (p.Node != g.Owner || c.hasTrimmed(g)):
-		requires := c.Required(g)
+		requires := c.requiredProof(g)
 		if p.Node == g.Owner {
 			requires = c.requiredInPlace(g)
 		}
-		for _, n := range c.MightRun(name, g) {
+		for _, n := range c.possibleHosts(name, g) {
 			if n == p.Node {
 				continue
 			}
-			if ok, _ := c.notElsewhere(name, g, n, requires); !ok {
+			if ok, _ := c.knownStopped(name, g, n, requires); !ok {
 				add(n, placement.ReasonWaitingStop, n+" is not known to have stopped it")
 			}
 		}
@@ -71,41 +71,41 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 	}
 
 	if g.Database.Electing {
-		if n := c.Placer.awaitedAnswer(g); n != "" {
+		if n := c.placer.awaitedAnswer(g); n != "" {
 			add(n, placement.ReasonAwaited, "waiting for the position of the server on "+n)
 		}
 	}
-	if n := c.runsHooksFor(g); n != "" && p.Node != "" {
+	if n := c.nodeRunningHooks(g); n != "" && p.Node != "" {
 		add(n, placement.ReasonWaitingStop, n+" has stopped it, and still runs its hooks")
 	}
 	out.Why = append(out.Why, c.explainAfter(g, p)...)
-	if other := c.inTheWay(name, p.Node); other != "" && p.Node != g.Owner {
+	if other := c.conflictingGroup(name, p.Node); other != "" && p.Node != g.Owner {
 		add(p.Node, placement.ReasonWaitingApart, other+" must be apart from it, and has yet to stop on "+p.Node)
 	}
 }
 
 // explainFormerHolders returns the nodes where another group may still run a resource that g has.
-func (c *Coordinator) explainFormerHolders(g *state.Group) (why []api.Reason) {
+func (c *Coordinator) explainFormerHolders(g *state.Group) (reasons []api.Reason) {
 	c.eachFormerHolder(g.Spec.Name, g, func(other string, o *state.Group, node string, requires config.Requires) {
 		c.PendingTimers++ // a change of that group does not touch this one
-		if ok, _ := c.notElsewhere(other, o, node, requires); ok {
+		if ok, _ := c.knownStopped(other, o, node, requires); ok {
 			return
 		}
 		text := fmt.Sprintf("%s is not known to have stopped the old line of %s, which has a resource of this group", node, other)
 		if o.Removed {
 			text = fmt.Sprintf("%s is not known to have stopped %s, which is removed and has a resource of this group", node, other)
 		}
-		why = append(why, api.Reason{Node: node, Code: placement.ReasonWaitingStop, Text: text})
+		reasons = append(reasons, api.Reason{Node: node, Code: placement.ReasonWaitingStop, Text: text})
 	})
-	return why
+	return reasons
 }
 
 // withLinkProblems returns a copy of placement's reasons in which no node with a linkProblem counts as ready.
 func (c *Coordinator) withLinkProblems(g *state.Group, reasons []api.Reason) []api.Reason {
 	reasons = slices.Clone(reasons)
 	for i, r := range reasons {
-		if why := c.linkProblem(g, r.Node); why != "" && r.Code == placement.ReasonReady {
-			reasons[i] = placement.ReasonOn(r.Node, placement.ReasonNoLink, "it would not work", why)
+		if reason := c.linkProblem(g, r.Node); reason != "" && r.Code == placement.ReasonReady {
+			reasons[i] = placement.ReasonOn(r.Node, placement.ReasonNoLink, "it would not work", reason)
 		}
 	}
 	return reasons
@@ -113,11 +113,11 @@ func (c *Coordinator) withLinkProblems(g *state.Group, reasons []api.Reason) []a
 
 // linkProblem returns why an address of the group would not work if a node started it, such as no carrier; or "".
 func (c *Coordinator) linkProblem(g *state.Group, node string) string {
-	p := c.Peers[node]
-	if p == nil || node == g.Owner || !p.Report[g.Spec.Name].Soft {
+	p := c.peers[node]
+	if p == nil || node == g.Owner || !p.report[g.Spec.Name].Soft {
 		return ""
 	}
-	for _, r := range p.Report[g.Spec.Name].Resources {
+	for _, r := range p.report[g.Spec.Name].Resources {
 		if def, _ := g.Resource(r.Name); def.Address && r.State == api.ResourceStopped && r.Reason != "" {
 			return r.Name + ": " + r.Reason
 		}
@@ -128,7 +128,7 @@ func (c *Coordinator) linkProblem(g *state.Group, node string) string {
 // ownerlessState is the state of a stopped group that should run and has no owner.
 func (c *Coordinator) ownerlessState(name string, g *state.Group, p placement.Decision) api.GroupState {
 	switch {
-	case c.Placer.isNew(name, g, p):
+	case c.placer.isNew(name, g, p):
 		return api.GroupStarting
 	case p.Node != "" || p.Wait != "":
 		return api.GroupWaiting

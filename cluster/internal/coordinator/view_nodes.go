@@ -13,63 +13,63 @@ import (
 func (c *Coordinator) DescribeCluster(s *api.Status) {
 	s.Coordinator = c.Self
 	s.Quorum = true
-	s.LogUnwritable = c.LogUnwritable()
-	s.FailureTolerance = c.Admission.FailureTolerance()
-	s.DuplicateNodes = c.TwinsSeen()
-	s.Timing = c.TimingChange()
-	s.Lag = c.Lag()
+	s.LogUnwritable = c.logUnwritable()
+	s.FailureTolerance = c.admission.failureTolerance()
+	s.DuplicateNodes = c.duplicateNodes()
+	s.Timing = c.timingChange()
+	s.Lag = c.lagStatus()
 }
 
 // DescribeNode adds what the answers of the node out.Name have said, and returns its presence.
 // It sets out.State only for a node that is leaving, and out.Starts only for one in a crash loop.
 func (c *Coordinator) DescribeNode(out *api.NodeStatus) Presence {
-	current := c.PresenceOf(out.Name)
-	p := c.Peers[out.Name]
+	current := c.presenceOf(out.Name)
+	p := c.peers[out.Name]
 	if p == nil {
 		return current
 	}
 
-	out.Late = p.late
+	out.Late = p.lateCount
 	out.NoPing = p.NoPing
 	out.ClockAhead = p.clockAhead
-	out.Leftovers = p.leftovers(c.Log.State)
+	out.Leftovers = p.leftovers(c.log.State)
 	if current == Present {
 		out.Key = p.Key
 		out.File = p.File
 		out.NoAddress = p.NoAddress
-		out.SealedWith = p.kept.Key
+		out.SealedWith = p.witness.Key
 	}
-	if out.Name != c.Self && current != silent {
+	if out.Name != c.Self && current != Silent {
 		out.DiskFault = p.Disk.Fault
 		out.DiskLow = p.Disk.Low
 		out.Shortage = p.Shortage
 	}
 
-	joined := c.Log.State.Node(out.Name).Joined
-	if current == silent && joined {
+	joined := c.log.State.Node(out.Name).Joined
+	if current == Silent && joined {
 		out.SilentSince = c.silentSince(out.Name).Wall
 	}
 	if p.Leaving && joined {
 		out.State = api.NodeLeaving
-	} else if p.CrashLooping {
-		out.Starts = len(p.Starts)
+	} else if p.crashLooping {
+		out.Starts = len(p.starts)
 	}
 	return current
 }
 
 // CheckReports returns a node's newest check results in no particular order, or nil if it is silent.
 func (c *Coordinator) CheckReports(node string) []protocol.CheckReport {
-	p := c.Peers[node]
-	if p == nil || c.IsSilent(node) {
+	p := c.peers[node]
+	if p == nil || c.isSilent(node) {
 		return nil
 	}
-	return slices.Collect(maps.Values(p.Checks))
+	return slices.Collect(maps.Values(p.checks))
 }
 
 // CollectReports adds to byNode the reports on a group from all nodes that are not silent.
 func (c *Coordinator) CollectReports(group string, byNode map[string]protocol.GroupReport) {
-	for node, p := range c.Peers {
-		if r, ok := p.Report[group]; ok && !c.IsSilent(node) {
+	for node, p := range c.peers {
+		if r, ok := p.report[group]; ok && !c.isSilent(node) {
 			byNode[node] = r
 		}
 	}
@@ -78,17 +78,17 @@ func (c *Coordinator) CollectReports(group string, byNode map[string]protocol.Gr
 // OutlivesDaemon reports whether the owner of a group has said that stopping its daemon would not affect
 // the group: its addresses are permanent, or it is stopped.
 func (c *Coordinator) OutlivesDaemon(g *state.Group) bool {
-	p := c.Peers[g.Owner]
+	p := c.peers[g.Owner]
 	if p == nil {
 		return false
 	}
-	r := p.Report[g.Spec.Name]
+	r := p.report[g.Spec.Name]
 	return r.Permanent || r.State == api.GroupStopped
 }
 
 // leftovers returns NodeStatus.Leftovers.
 func (p *peer) leftovers(s *state.State) (names []string) {
-	for group, report := range p.Report {
+	for group, report := range p.report {
 		if report.State != api.GroupBlocked || s.Groups[group] != nil {
 			continue
 		}

@@ -22,14 +22,14 @@ type ViewSource interface {
 // BroadcastView sends the newest view to every node that has answered in this term.
 func (c *Coordinator) BroadcastView() {
 	for _, n := range c.consensus.OtherNodes() {
-		if p := c.Peers[n]; p.hasAnswered() {
-			c.SendView(n, p)
+		if p := c.peers[n]; p.hasAnswered() {
+			c.sendView(n, p)
 		}
 	}
 }
 
-// SendView sends a node the newest view, with the groups that differ from the view that it has confirmed.
-func (c *Coordinator) SendView(node string, p *peer) {
+// sendView sends a node the newest view, with the groups that differ from the view that it has confirmed.
+func (c *Coordinator) sendView(node string, p *peer) {
 	out := c.views.ViewSince(c.lead.Term, p.view)
 	if out == nil {
 		return
@@ -41,10 +41,10 @@ func (c *Coordinator) SendView(node string, p *peer) {
 	c.consensus.Send(node, protocol.Message{View: out})
 }
 
-// viewConfirmed takes the number of a node's view from its answer, and repeats a view that seems lost.
-func (c *Coordinator) viewConfirmed(node string, p *peer, a *protocol.Answer) {
+// handleViewAck takes the number of a node's view from its answer, and repeats a view that seems lost.
+func (c *Coordinator) handleViewAck(node string, p *peer, a *protocol.Answer) {
 	p.view = a.View
 	if a.View < c.views.ViewVersion() && c.Now.Shortest(p.viewSent) >= c.views.ViewDelay() {
-		c.SendView(node, p)
+		c.sendView(node, p)
 	}
 }

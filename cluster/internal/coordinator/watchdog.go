@@ -10,11 +10,11 @@ import (
 // watchdog: grace, stop_time and its timeout have passed since lastRenewal. It is the other half of feedUntil.
 // stop_time is the longest that the node may be using.
 func (c *Coordinator) surelyReset(node string) bool {
-	ns := c.Log.State.Nodes[node]
+	ns := c.log.State.Nodes[node]
 	if ns == nil || ns.Watchdog == 0 {
 		return false
 	}
-	stopTime := max(c.Log.State.Config.Watchdog.EffectiveStopTime(), ns.OldStopTime.Length)
+	stopTime := max(c.log.State.Config.Watchdog.EffectiveStopTime(), ns.OldStopTime.Length)
 	return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+stopTime+ns.Watchdog)
 }
 
@@ -24,7 +24,7 @@ func (c *Coordinator) surelyReset(node string) bool {
 // the limits for fencing apply: the group must be wanted, quorum must remain, and only one node is
 // reset for one cause.
 func (c *Coordinator) resetsForStop(g *state.Group, node string, p *peer, f *api.FailureReport) bool {
-	s := c.Log.State
+	s := c.log.State
 	failedStop := f.Block && !f.NeverRan
 	if !failedStop || p.Watchdog == 0 || g.Owner == node {
 		return false
@@ -36,7 +36,7 @@ func (c *Coordinator) resetsForStop(g *state.Group, node string, p *peer, f *api
 		return true
 	}
 	shouldRun := g.Wanted && !g.Removed && g.Halted == ""
-	if !shouldRun || c.Required(g) == config.RequiresFencing {
+	if !shouldRun || c.requiredProof(g) == config.RequiresFencing {
 		return false
 	}
 	return s.WhyNotFenced(g, node) == "" && c.KeepsQuorumWithout(node)

@@ -22,21 +22,21 @@ type assumption struct {
 	actual  *Coordinator // says which other nodes are silent, wherever the prediction's clock stands
 }
 
-// without returns a prediction in which node, unless empty, has lost its power just now.
-func (c *Coordinator) without(node string) prediction {
+// predictWithout returns a prediction in which node, unless empty, has lost its power just now.
+func (c *Coordinator) predictWithout(node string) prediction {
 	w := *c
 	own := *c.Context
 	lead := *c.lead
 	w.Context = &own
 	w.lead = &lead
 	w.assumption = assumption{lost: node, actual: c}
-	w.Placer = c.Placer.copyFor(&w)
-	w.Admission, w.Fencer = admission{coordinator: &w}, fencer{coordinator: &w, toFence: map[string]string{}}
-	if p := c.Peers[node]; p != nil {
+	w.placer = c.placer.copyFor(&w)
+	w.admission, w.fencer = admission{coordinator: &w}, fencer{coordinator: &w, toFence: map[string]string{}}
+	if p := c.peers[node]; p != nil {
 		last := *p
-		last.Contact = c.Now
-		w.Peers = maps.Clone(c.Peers)
-		w.Peers[node] = &last
+		last.contact = c.Now
+		w.peers = maps.Clone(c.peers)
+		w.peers[node] = &last
 	}
 	if node == c.Self {
 		own.Self = "" // another node decides
@@ -44,12 +44,12 @@ func (c *Coordinator) without(node string) prediction {
 	return prediction{&w}
 }
 
-// until lets the prediction's clock run until a rule holds, and returns how long that took. It
+// advanceUntil lets the prediction's clock run until a rule holds, and returns how long that took. It
 // returns false if time alone does not make it hold.
-func (c prediction) until(rule func() bool) (time.Duration, bool) {
+func (c prediction) advanceUntil(rule func() bool) (time.Duration, bool) {
 	start := c.Now
 	defer func() { c.Now = start }()
-	for range 2 * len(c.Log.State.Nodes) { // a rule waits for each node at most once
+	for range 2 * len(c.log.State.Nodes) { // a rule waits for each node at most once
 		c.Wake = math.MaxInt64
 		if rule() {
 			return c.Now.Boot - start.Boot, true
@@ -64,12 +64,12 @@ func (c prediction) until(rule func() bool) (time.Duration, bool) {
 
 // whatIf predicts what happens to each group if a node loses power now. It changes nothing.
 func (c *Coordinator) whatIf(o *api.Order) *api.OrderResult {
-	if c.PresenceOf(o.Node) != Present {
+	if c.presenceOf(o.Node) != Present {
 		return state.Refuse(api.CodeUnsatisfied, "%s is not online: haven status --why shows where the groups run without it", o.Node)
 	}
 	res := &api.OrderResult{Text: "nothing has been done: this is what would happen", Node: o.Node}
-	l := c.lossOf(o.Node)
-	for _, g := range c.Log.State.OrderedGroups() {
+	l := c.predictLoss(o.Node)
+	for _, g := range c.log.State.OrderedGroups() {
 		res.Changes = append(res.Changes, l.predict(g))
 	}
 	return res
@@ -78,35 +78,35 @@ func (c *Coordinator) whatIf(o *api.Order) *api.OrderResult {
 // Forecast predicts the loss of single nodes, and shares that work among groups. It is valid for one Step.
 type Forecast struct {
 	coordinator *Coordinator
-	losses      map[string]*Loss // by node
+	losses      map[string]*loss // by node
 }
 
 // NewForecast returns a Forecast for the cluster as it is now.
 func (c *Coordinator) NewForecast() Forecast {
-	return Forecast{coordinator: c, losses: map[string]*Loss{}}
+	return Forecast{coordinator: c, losses: map[string]*loss{}}
 }
 
 // Stranded returns why a running group would not survive the loss of one node, or "".
 func (f Forecast) Stranded(g *state.Group) string {
 	c, losses := f.coordinator, f.losses
 	nodes := []string{g.Owner}
-	for _, first := range config.Reachable(c.Log.State.Prerequisites, g) {
+	for _, first := range config.Reachable(c.log.State.Prerequisites, g) {
 		if first.Owner != "" && !slices.Contains(nodes, first.Owner) {
 			nodes = append(nodes, first.Owner)
 		}
 	}
-	if c.Admission.FailureTolerance() == 0 {
+	if c.admission.failureTolerance() == 0 {
 		nodes = append(nodes, c.consensus.Config().Voters()...)
 	}
-	for _, other := range c.Log.State.PlannedWith(g.Spec.Name) {
-		nodes = append(nodes, c.Log.State.Groups[other].Owner) // it may need this group's node
+	for _, other := range c.log.State.PlannedWith(g.Spec.Name) {
+		nodes = append(nodes, c.log.State.Groups[other].Owner) // it may need this group's node
 	}
 	for _, n := range nodes {
-		if n == "" || c.PresenceOf(n) != Present {
+		if n == "" || c.presenceOf(n) != Present {
 			continue
 		}
 		if losses[n] == nil {
-			losses[n] = c.lossOf(n)
+			losses[n] = c.predictLoss(n)
 		}
 		if x := losses[n].predict(g); x.What == api.TransitionStop || x.What == api.TransitionWait {
 			return "without " + n + ", " + x.Text

@@ -22,8 +22,8 @@ type leaveProgress struct {
 type Coordinator interface {
 	// VoteNeeded reports whether another node still needs this node's vote to finish its own shutdown.
 	VoteNeeded(node string) bool
-	// GoodbyeKnown reports whether another node has applied the entry with this node's leave.
-	GoodbyeKnown(index uint64) bool
+	// AppliedByPeers reports whether another node has applied the entry with this node's leave.
+	AppliedByPeers(index uint64) bool
 }
 
 // BeginLeave begins an orderly shutdown: the groups stop, and AdvanceLeave ends the daemon.
@@ -93,7 +93,7 @@ func (ln *Node) leaveAfterGoodbye(coordinator Coordinator) {
 	if l.Out.IsZero() {
 		l.Out, l.Index = ln.Now, ln.consensus.Log.Applied
 	}
-	if coordinator == nil || coordinator.GoodbyeKnown(l.Index) || ln.SurelyElapsed(l.Out, ln.consensus.Deadtime()) {
+	if coordinator == nil || coordinator.AppliedByPeers(l.Index) || ln.SurelyElapsed(l.Out, ln.consensus.Deadtime()) {
 		ln.consensus.SendLeave()
 		ln.exit("goodbye said")
 	}

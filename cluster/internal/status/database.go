@@ -11,8 +11,8 @@ import (
 	"haven/config"
 )
 
-// DatabaseStatus returns GroupStatus.Database. reports has those of the nodes that answer.
-func DatabaseStatus(g *state.Group, reports map[string]protocol.GroupReport) *api.DatabaseStatus {
+// databaseStatus returns GroupStatus.Database. reports has those of the nodes that answer.
+func databaseStatus(g *state.Group, reports map[string]protocol.GroupReport) *api.DatabaseStatus {
 	res, ok := g.Spec.Database()
 	if !ok {
 		return nil

@@ -13,15 +13,15 @@ import (
 )
 
 // unknownGroups returns what this node knows of the groups without a view, and why it knows no more.
-func (rep *Reporter) unknownGroups(why api.Reason) []api.GroupStatus {
+func (rep *Reporter) unknownGroups(reason api.Reason) []api.GroupStatus {
 	st := rep.consensus.Log.State
 	var reasons []api.Reason
 	for _, n := range rep.consensus.Config().Nodes {
 		if job := rep.fencingStatus(n.Name, st.Nodes[n.Name]); job != nil {
-			reasons = append(reasons, FencingReason(n.Name, job))
+			reasons = append(reasons, fencingReason(n.Name, job))
 		}
 	}
-	reasons = slices.Clip(append(reasons, why))
+	reasons = slices.Clip(append(reasons, reason))
 	all := make([]api.GroupStatus, 0, len(st.Groups))
 	for _, g := range st.OrderedGroups() {
 		all = append(all, rep.groupStatus(g, reasons))
@@ -65,7 +65,7 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 	if unknown == nil {
 		for _, n := range rep.coordinator.FencingTargets(g) {
 			if job := rep.fencingStatus(n, st.Nodes[n]); job != nil {
-				out.Why = append(out.Why, FencingReason(n, job))
+				out.Why = append(out.Why, fencingReason(n, job))
 			}
 		}
 	}
@@ -85,11 +85,11 @@ func (rep *Reporter) addResourceStatuses(out *api.GroupStatus, g *state.Group, a
 	} else if report, ok := rep.local.GroupReport(name); ok {
 		reports[rep.step.Self] = report
 	}
-	MergeReports(out, reports)
-	out.Database = DatabaseStatus(g, reports)
+	mergeReports(out, reports)
+	out.Database = databaseStatus(g, reports)
 	if g.Spec.Hooks.Any() {
 		for _, node := range step.SortedKeys(reports) {
-			out.HookFailures = append(out.HookFailures, HookFailures(g, node, reports[node])...)
+			out.HookFailures = append(out.HookFailures, hookFailures(g, node, reports[node])...)
 			out.AwaitHooks = out.AwaitHooks || reports[node].AwaitHooks
 		}
 	}
@@ -116,17 +116,17 @@ func (rep *Reporter) explainBlocks(out *api.GroupStatus, g *state.Group) {
 	st := rep.consensus.Log.State
 	name := out.Name
 	for _, b := range g.Blocks {
-		whyNot := st.WhyNotFenced(g, b.Node)
-		if whyNot == "" && rep.consensus.Active() && !rep.coordinator.KeepsQuorumWithout(b.Node) {
-			whyNot = "there would be no quorum without " + b.Node + ", so it is not fenced"
+		obstacle := st.WhyNotFenced(g, b.Node)
+		if obstacle == "" && rep.consensus.Active() && !rep.coordinator.KeepsQuorumWithout(b.Node) {
+			obstacle = "there would be no quorum without " + b.Node + ", so it is not fenced"
 		}
-		if b.Fence && whyNot == "" {
+		if b.Fence && obstacle == "" {
 			out.Why = append(out.Why, g.BlockReason(b, placement.ReasonFencing, "; "+b.Node+" is fenced for it"))
 			continue
 		}
 		out.Why = append(out.Why, g.BlockReason(b, placement.ReasonBlocked, " (check that node, then `haven resource cleanup "+name+"`)"))
 		if b.Fence {
-			out.Why = append(out.Why, api.Reason{Node: b.Node, Code: placement.ReasonNotFenced, Text: whyNot})
+			out.Why = append(out.Why, api.Reason{Node: b.Node, Code: placement.ReasonNotFenced, Text: obstacle})
 		}
 	}
 }
@@ -140,8 +140,8 @@ func (rep *Reporter) OutlivesDaemon(g *state.Group) bool {
 	return rep.view != nil && slices.ContainsFunc(rep.view.Groups, permanent)
 }
 
-// HookFailures returns the hook failures in a node's report that still count: the hook exists, and no cleanup has come since.
-func HookFailures(g *state.Group, node string, rep protocol.GroupReport) (failures []api.HookFailure) {
+// hookFailures returns the hook failures in a node's report that still count: the hook exists, and no cleanup has come since.
+func hookFailures(g *state.Group, node string, rep protocol.GroupReport) (failures []api.HookFailure) {
 	for _, f := range rep.HookFailures {
 		f.Node = node
 		if f.Cleaned >= g.Cleaned && g.Spec.Hooks.Command(f.Hook) != nil {
@@ -151,9 +151,9 @@ func HookFailures(g *state.Group, node string, rep protocol.GroupReport) (failur
 	return failures
 }
 
-// MergeReports fills in the state and the resources from the nodes' reports. It prefers the
+// mergeReports fills in the state and the resources from the nodes' reports. It prefers the
 // report of a node where the group is blocked, then the owner's.
-func MergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
+func mergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 	nodes := slices.Sorted(maps.Keys(reports))
 	seen := g.Owner
 	for _, node := range nodes {
@@ -183,8 +183,8 @@ func MergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 	g.Pinned = reports[g.Owner].CopyState.Sole
 }
 
-// FencingReason says that a group waits for the fencing of a node.
-func FencingReason(node string, job *api.FencingStatus) api.Reason {
+// fencingReason says that a group waits for the fencing of a node.
+func fencingReason(node string, job *api.FencingStatus) api.Reason {
 	text := fmt.Sprintf("%s has to be fenced first (%s)", node, job.State)
 	if job.Reason != "" {
 		text += fmt.Sprintf(": %s; if you have made sure that it is off: `haven node confirm-fenced %s`", job.Reason, node)

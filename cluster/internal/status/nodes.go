@@ -39,7 +39,7 @@ func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
 		p = coordinator.Awaited // no view from the coordinator yet
 	}
 	crashLooping := out.Starts > 0
-	out.State = SummarizeNode(ns, p, crashLooping)
+	out.State = summarizeNode(ns, p, crashLooping)
 	if out.State == api.NodeOffline && !rep.Quorate() && rep.consensus.Hears(n.Name) {
 		out.State = api.NodePending // it waits for a majority too
 	}
@@ -97,8 +97,8 @@ func (rep *Reporter) fencingStatus(node string, ns *state.Node) *api.FencingStat
 	return rep.consensus.FenceRaceStatus(node)
 }
 
-// SummarizeNode returns the state of a node for the status. n may be nil.
-func SummarizeNode(n *state.Node, p coordinator.Presence, crashLooping bool) api.NodeState {
+// summarizeNode returns the state of a node for the status. n may be nil.
+func summarizeNode(n *state.Node, p coordinator.Presence, crashLooping bool) api.NodeState {
 	switch {
 	case n != nil && n.FencedBoot != "" && !n.Joined:
 		return api.NodeFenced

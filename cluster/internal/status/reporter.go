@@ -189,12 +189,12 @@ func (rep *Reporter) QuorumSummary() string {
 
 // WaitingFor explains to an operator why there is no coordinator.
 func (rep *Reporter) WaitingFor() string {
-	why, _ := rep.obstacleToQuorum()
-	return why
+	reason, _ := rep.obstacleToQuorum()
+	return reason
 }
 
 // obstacleToQuorum returns why there is no coordinator, and the silent voters if they are the reason.
-func (rep *Reporter) obstacleToQuorum() (why string, unheard []string) {
+func (rep *Reporter) obstacleToQuorum() (reason string, unheard []string) {
 	unwritable := rep.view != nil && rep.view.LogUnwritable != ""
 	if unwritable && !rep.consensus.Removed() && rep.Quorate() {
 		return rep.view.LogUnwritable, nil
