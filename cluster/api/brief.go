@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// askANode replaces a text that may quote an agent, a command or a device, and so a password.
-const askANode = "the details are on the nodes"
+// redactedText replaces a text that may quote an agent, a command or a device, and so a password.
+const redactedText = "the details are on the nodes"
 
-func Hidden(text string) string {
+func redact(text string) string {
 	if text == "" {
 		return ""
 	}
-	return askANode
+	return redactedText
 }
 
 // Public returns what a witness may see of a status: names, states and numbers.
@@ -41,9 +41,9 @@ func (s *Status) Public() Status {
 		Pending:          s.Pending,
 		Timing:           s.Timing,
 		Recovered:        s.Recovered,
-		Nodes:            Each(s.Nodes, NodeStatus.Public),
-		Groups:           Each(s.Groups, GroupStatus.Public),
-		Checks:           Each(s.Checks, CheckStatus.public),
+		Nodes:            mapSlice(s.Nodes, NodeStatus.public),
+		Groups:           mapSlice(s.Groups, GroupStatus.public),
+		Checks:           mapSlice(s.Checks, CheckStatus.public),
 	}
 }
 
@@ -52,7 +52,7 @@ func (c CheckStatus) public() CheckStatus {
 		Name:   c.Name,
 		Node:   c.Node,
 		State:  c.State,
-		Reason: Hidden(c.Reason),
+		Reason: redact(c.Reason),
 		Since:  c.Since,
 		Group:  c.Group,
 	}
@@ -70,7 +70,7 @@ func (n Notice) Public() Notice {
 		Resource:  n.Resource,
 		Others:    n.Others,
 		Fence:     n.Fence,
-		Cause:     Hidden(n.Cause),
+		Cause:     redact(n.Cause),
 		By:        n.By,
 		Digest:    n.Digest,
 		Since:     n.Since,
@@ -84,19 +84,19 @@ func (n Notice) Public() Notice {
 	case NoticeRelease:
 		p.Text = n.Group + " stops on " + n.Node
 	case NoticeFailure:
-		p.Text = n.subject() + " has failed on " + n.Node + "; " + askANode
+		p.Text = n.subject() + " has failed on " + n.Node + "; " + redactedText
 	case NoticeTrim:
 		p.Text = n.Node + " stops a part of " + n.Group + " for its new line"
 	case NoticeAmend:
 		p.Text = n.Group + " has its new line on " + n.Node
 	default:
 		subjects := strings.Fields(n.Group + " " + n.Resource + " " + n.Node + " " + string(n.Fence))
-		p.Text = fmt.Sprintf("%s: %s; %s", n.Kind, strings.Join(subjects, " "), askANode)
+		p.Text = fmt.Sprintf("%s: %s; %s", n.Kind, strings.Join(subjects, " "), redactedText)
 	}
 	return p
 }
 
-func (n NodeStatus) Public() NodeStatus {
+func (n NodeStatus) public() NodeStatus {
 	p := NodeStatus{
 		Name:        n.Name,
 		State:       n.State,
@@ -123,25 +123,25 @@ func (n NodeStatus) Public() NodeStatus {
 		File: FileStatus{
 			State:   n.File.State,
 			Path:    n.File.Path,
-			Reason:  Hidden(n.File.Reason),
-			Refused: Hidden(n.File.Refused),
+			Reason:  redact(n.File.Reason),
+			Refused: redact(n.File.Refused),
 			ByHand:  n.File.ByHand,
 		},
 	}
 	if f := n.Fencing; f != nil {
 		p.Fencing = &FencingStatus{
 			State:    f.State,
-			Why:      Hidden(f.Why),
+			Why:      redact(f.Why),
 			Executor: f.Executor,
 			Tries:    f.Tries,
-			Reason:   Hidden(f.Reason),
+			Reason:   redact(f.Reason),
 			By:       f.By,
 		}
 	}
 	return p
 }
 
-func (g GroupStatus) Public() GroupStatus {
+func (g GroupStatus) public() GroupStatus {
 	return GroupStatus{
 		Name:         g.Name,
 		State:        g.State,
@@ -157,8 +157,8 @@ func (g GroupStatus) Public() GroupStatus {
 		Home:         g.Home,
 		Maintenance:  g.Maintenance,
 		Unmanaged:    g.Unmanaged,
-		Pinned:       Hidden(g.Pinned),
-		Stranded:     Hidden(g.Stranded),
+		Pinned:       redact(g.Pinned),
+		Stranded:     redact(g.Stranded),
 		Apart:        g.Apart,
 		Diverged:     g.Diverged,
 		Permanent:    g.Permanent,
@@ -168,11 +168,11 @@ func (g GroupStatus) Public() GroupStatus {
 		Interference: g.Interference,
 		AwaitHooks:   g.AwaitHooks,
 		Database:     g.Database.public(),
-		Resources:    Each(g.Resources, ResourceStatus.public),
-		Elsewhere:    Each(g.Elsewhere, ResourceStatus.public),
-		Failures:     Each(g.Failures, Failure.public),
-		HookFailures: Each(g.HookFailures, HookFailure.public),
-		Why:          Each(g.Why, publicReason),
+		Resources:    mapSlice(g.Resources, ResourceStatus.public),
+		Elsewhere:    mapSlice(g.Elsewhere, ResourceStatus.public),
+		Failures:     mapSlice(g.Failures, Failure.public),
+		HookFailures: mapSlice(g.HookFailures, HookFailure.public),
+		Why:          mapSlice(g.Why, publicReason),
 	}
 }
 
@@ -182,7 +182,7 @@ func (r ResourceStatus) public() ResourceStatus {
 		Agent:       r.Agent,
 		Node:        r.Node,
 		State:       r.State,
-		Reason:      Hidden(r.Reason),
+		Reason:      redact(r.Reason),
 		Unmonitored: r.Unmonitored,
 		Unchecked:   r.Unchecked,
 		Check:       r.Check,
@@ -198,7 +198,7 @@ func (f Failure) public() Failure {
 		Limit:     f.Limit,
 		Fatal:     f.Fatal,
 		Action:    f.Action,
-		Reason:    Hidden(f.Reason),
+		Reason:    redact(f.Reason),
 		Timestamp: f.Timestamp,
 		Index:     f.Index,
 		Until:     f.Until,
@@ -206,11 +206,11 @@ func (f Failure) public() Failure {
 }
 
 func (f HookFailure) public() HookFailure {
-	return HookFailure{Hook: f.Hook, Node: f.Node, Reason: Hidden(f.Reason), Timestamp: f.Timestamp}
+	return HookFailure{Hook: f.Hook, Node: f.Node, Reason: redact(f.Reason), Timestamp: f.Timestamp}
 }
 
 func publicReason(r Reason) Reason {
-	return Reason{Node: r.Node, Code: r.Code, Text: strings.TrimSpace(r.Node+" "+string(r.Code)) + "; " + askANode}
+	return Reason{Node: r.Node, Code: r.Code, Text: strings.TrimSpace(r.Node+" "+string(r.Code)) + "; " + redactedText}
 }
 
 // public returns what a witness may see of a database. d may be nil.
@@ -224,7 +224,7 @@ func (d *DatabaseStatus) public() *DatabaseStatus {
 		Primary:     d.Primary,
 		Exposure:    d.Exposure,
 		SplitBrain:  d.SplitBrain,
-		Servers:     Each(d.Servers, DatabaseServer.public),
+		Servers:     mapSlice(d.Servers, DatabaseServer.public),
 	}
 }
 
@@ -235,15 +235,15 @@ func (s DatabaseServer) public() DatabaseServer {
 		InSync:    s.InSync,
 		Connected: s.Connected,
 		Lag:       s.Lag,
-		Trouble:   Hidden(s.Trouble),
-		Remedy:    Hidden(s.Remedy),
-		Progress:  Hidden(s.Progress),
-		KeptAside: Each(s.KeptAside, Hidden),
+		Trouble:   redact(s.Trouble),
+		Remedy:    redact(s.Remedy),
+		Progress:  redact(s.Progress),
+		KeptAside: mapSlice(s.KeptAside, redact),
 	}
 }
 
-// Each returns a new slice with f applied to every element. It preserves nil.
-func Each[T any](all []T, f func(T) T) []T {
+// mapSlice returns a new slice with f applied to every element. It preserves nil.
+func mapSlice[T any](all []T, f func(T) T) []T {
 	all = slices.Clone(all)
 	for i := range all {
 		all[i] = f(all[i])

@@ -65,26 +65,26 @@ func addressOf(server string) string {
 
 // covers reports whether o applies to every server that x applies to.
 func (o ServerOrder) covers(x ServerOrder) bool {
-	return (o.Director == "" || o.Director == x.Director) && o.IsAbout(x.Server)
+	return (o.Director == "" || o.Director == x.Director) && o.Matches(x.Server)
 }
 
-// meets reports whether both orders may apply to the same server.
-func (o ServerOrder) meets(x ServerOrder) bool {
+// overlaps reports whether both orders may apply to the same server.
+func (o ServerOrder) overlaps(x ServerOrder) bool {
 	sharesDirector := o.Director == "" || x.Director == "" || o.Director == x.Director
-	return sharesDirector && (o.IsAbout(x.Server) || x.IsAbout(o.Server))
+	return sharesDirector && (o.Matches(x.Server) || x.Matches(o.Server))
 }
 
 // With returns the list with o added, and without the orders that o replaces.
 func (l ServerOrders) With(o ServerOrder) ServerOrders {
 	next := slices.DeleteFunc(slices.Clone(l), o.covers)
-	return slices.Clip(append(next, o)).Tidy()
+	return slices.Clip(append(next, o)).Prune()
 }
 
-// Tidy drops exceptions to orders that no longer exist.
-func (l ServerOrders) Tidy() ServerOrders {
+// Prune drops exceptions to orders that no longer exist.
+func (l ServerOrders) Prune() ServerOrders {
 	var next ServerOrders
 	for _, o := range l {
-		isOverridden := func(old ServerOrder) bool { return old.Want != OrderEnable && old.meets(o) }
+		isOverridden := func(old ServerOrder) bool { return old.Want != OrderEnable && old.overlaps(o) }
 		if o.Want != OrderEnable || slices.ContainsFunc(next, isOverridden) {
 			next = append(next, o)
 		}
@@ -98,15 +98,15 @@ func (l ServerOrders) Changes(o ServerOrder) bool {
 		switch {
 		case old.covers(o):
 			return old.Want != o.Want
-		case old.meets(o) && old.Want != o.Want:
+		case old.overlaps(o) && old.Want != o.Want:
 			return true // it differs for some of the servers
 		}
 	}
 	return o.Want != OrderEnable
 }
 
-// IsAbout reports whether the order names the server, or its address without a port.
-func (o ServerOrder) IsAbout(server string) bool {
+// Matches reports whether the order names the server, or its address without a port.
+func (o ServerOrder) Matches(server string) bool {
 	return o.Server == server || o.Server == addressOf(server)
 }
 

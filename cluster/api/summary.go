@@ -6,34 +6,34 @@ import (
 	"strings"
 )
 
-// summaryFrom is the least number of similar notices that are merged.
-const summaryFrom = 17
+// minSummarized is the least number of similar notices that are merged.
+const minSummarized = 17
 
 // Summarize merges many notices that differ only in their group or resource into the first one,
 // which names the rest in Others. Otherwise a thousand groups that move
 // would push the cause out of the log, the history and the queues of the alerts.
 func Summarize(notices []Notice) []Notice {
-	if len(notices) < summaryFrom {
+	if len(notices) < minSummarized {
 		return notices
 	}
-	gists := make([]Notice, len(notices))
-	alike := map[Notice][]string{} // the subjects of each template; nil once its summary is written
+	templates := make([]Notice, len(notices))
+	similar := map[Notice][]string{} // the subjects of each template; nil once its summary is written
 	for i, n := range notices {
 		if n.Group != "" && n.Others == "" {
-			gists[i] = n.gist()
-			alike[gists[i]] = append(alike[gists[i]], n.subject())
+			templates[i] = n.template()
+			similar[templates[i]] = append(similar[templates[i]], n.subject())
 		}
 	}
 
 	var out []Notice
 	for i, n := range notices {
-		subjects, counted := alike[gists[i]]
-		if len(subjects) >= summaryFrom {
+		subjects, counted := similar[templates[i]]
+		if len(subjects) >= minSummarized {
 			others := subjects[1:]
 			n.Others = strings.Join(others, " ")
 			n.Text += fmt.Sprintf(" (the same for %d more: %s … %s)",
 				len(others), strings.Join(others[:3], ", "), others[len(others)-1])
-			alike[gists[i]] = nil
+			similar[templates[i]] = nil
 		} else if counted && subjects == nil {
 			continue
 		}
@@ -50,8 +50,8 @@ func (n Notice) subject() string {
 	return n.Group + "/" + n.Resource
 }
 
-// gist returns the notice without its time and subject.
-func (n Notice) gist() Notice {
+// template returns the notice without its time and subject.
+func (n Notice) template() Notice {
 	n.Text = strings.ReplaceAll(strings.Replace(n.Text, n.subject(), "", 1), " "+n.Group, " ")
 	n.Timestamp = 0
 	n.Group = ""

@@ -162,7 +162,7 @@ func Combine(events []Event) []Event {
 	out := events[:0]
 	for len(events) > 0 {
 		n := 0
-		for n < len(events) && ofResource(events[n]) {
+		for n < len(events) && isResourceEvent(events[n]) {
 			n++
 		}
 		if n > 1 {
@@ -175,7 +175,7 @@ func Combine(events []Event) []Event {
 	return out
 }
 
-func ofResource(ev Event) bool {
+func isResourceEvent(ev Event) bool {
 	switch ev.(type) {
 	case Result, HookEnded, Inspected, Suspect, LifetimeSet:
 		return true

@@ -219,7 +219,7 @@ var dataMutants = []mutant{
 	{
 		rule:   "a new machine is not the primary that had its name",
 		script: "story-database-record-replaced", file: "internal/state/replacement.go",
-		old: "\t\td.lose(o.index, o.Node)\n",
+		old: "\t\td.markLost(o.index, o.Node)\n",
 		new: "\t\t_ = d\n",
 	},
 	{

@@ -218,7 +218,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "one cause does not fence one node after the other",
 		script: "attack-05-one-cause", file: "internal/state/fencing_state.go",
-		old: "if g.FencedNode != \"\" && g.FencedNode != but {",
+		old: "if g.FencedNode != \"\" && g.FencedNode != except {",
 		new: "if false {",
 	},
 	{

@@ -113,7 +113,7 @@ var ordersMutants = []mutant{
 	{
 		rule:   "what is ordered of a server outlives a configuration that keeps it",
 		script: "story-drain-a-server", file: "internal/state/configuration.go",
-		old: "\ts.forgetServers()\n",
+		old: "\ts.pruneServerOrders()\n",
 		new: "\ts.ServerOrders = nil\n",
 	},
 	{
@@ -125,7 +125,7 @@ var ordersMutants = []mutant{
 	{
 		rule:   "another name of its group makes no new copy of an old one",
 		script: "story-old-copy-renamed", file: "internal/state/configuration.go",
-		old: "\t\t\tg.inherit(copies)\n",
+		old: "\t\t\tg.inheritNewest(copies)\n",
 		new: "",
 	},
 	{

@@ -20,8 +20,8 @@ import (
 // Prerequisites returns the groups that g names in after.
 func (s *State) Prerequisites(g *Group) (all []*Group) {
 	for _, name := range g.Spec.After {
-		if first := s.Groups[name]; first != nil { // a removed group may name one that is already deleted
-			all = append(all, first)
+		if prerequisite := s.Groups[name]; prerequisite != nil { // a removed group may name one that is already deleted
+			all = append(all, prerequisite)
 		}
 	}
 	return all
@@ -32,9 +32,9 @@ func (s *State) Dependents(g *Group) []*Group { return s.index().dependents[g.Sp
 
 // StoppedWith returns a direct or indirect prerequisite of g that an operator has stopped, or "".
 func (s *State) StoppedWith(g *Group) string {
-	for _, first := range config.Reachable(s.Prerequisites, g) {
-		if !first.Wanted && !first.Removed {
-			return first.Spec.Name
+	for _, prerequisite := range config.Reachable(s.Prerequisites, g) {
+		if !prerequisite.Wanted && !prerequisite.Removed {
+			return prerequisite.Spec.Name
 		}
 	}
 	return ""
@@ -48,15 +48,15 @@ func (s *State) Interruptible(g *Group) bool {
 
 // interrupt marks a dependent to be stopped, even if its prerequisite recovers before that. cause is a sentence
 // about the prerequisite.
-func (s *State) interrupt(g, first *Group, cause string) {
+func (s *State) interrupt(g, prerequisite *Group, cause string) {
 	if s.Interruptible(g) {
-		g.Interrupted = fmt.Sprintf("it runs after %s, and %s", first.Spec.Name, cause)
+		g.Interrupted = fmt.Sprintf("it runs after %s, and %s", prerequisite.Spec.Name, cause)
 	}
 }
 
-func (s *State) interruptDependents(first *Group, cause string) {
-	for _, g := range s.Dependents(first) {
-		s.interrupt(g, first, cause)
+func (s *State) interruptDependents(prerequisite *Group, cause string) {
+	for _, g := range s.Dependents(prerequisite) {
+		s.interrupt(g, prerequisite, cause)
 	}
 }
 
@@ -69,9 +69,9 @@ func (s *State) interruptAfterHeal(kept *Group) {
 			s.interrupt(g, kept, cause)
 		}
 	}
-	for _, first := range s.Prerequisites(kept) {
-		if first.Owner != kept.Owner {
-			s.interrupt(kept, first, cause)
+	for _, prerequisite := range s.Prerequisites(kept) {
+		if prerequisite.Owner != kept.Owner {
+			s.interrupt(kept, prerequisite, cause)
 		}
 	}
 }

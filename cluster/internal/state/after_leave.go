@@ -11,7 +11,7 @@ func (s *State) DependentsStopTime(g *Group, extra time.Duration, cache map[*Gro
 	cache[g] = 0 // ends the recursion in a cycle
 	var longest time.Duration
 	for _, d := range s.Dependents(g) {
-		own := d.Spec.StopBudget() + handOverTime(&d.Spec.Hooks) + extra
+		own := d.Spec.StopBudget() + stopHooksTimeout(&d.Spec.Hooks) + extra
 		longest = max(longest, s.DependentsStopTime(d, extra, cache)+own)
 	}
 	cache[g] = longest

@@ -16,14 +16,14 @@ type PendingConfig struct {
 	Source string         `json:"source,omitempty"`
 }
 
-// digestsKept is how many earlier configurations are recognised in a node's file.
-const digestsKept = 256
+// maxDigests is how many earlier configurations are recognised in a node's file.
+const maxDigests = 256
 
 // RejectConfig returns the result of an OrderConfig that is refused or changes nothing, or nil if it is accepted.
 // The coordinator checks this when it gets the order. Every node checks again when it applies the entry,
 // because another configuration may have been committed in between.
 func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
-	const ways = "; haven configure diff shows what it would change. " +
+	const advice = "; haven configure diff shows what it would change. " +
 		"To put it in force all the same: haven configure reload --force; to discard it: haven configure restore"
 	switch {
 	case o.Digest == s.Digest && (s.Pending == nil || !o.Force):
@@ -40,12 +40,12 @@ func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
 		return nil
 	case slices.Contains(s.Digests, o.Digest):
 		return Refuse(api.CodeUnsafe,
-			"the file is an earlier configuration (%s), and would undo what was changed since"+ways, o.Digest)
+			"the file is an earlier configuration (%s), and would undo what was changed since"+advice, o.Digest)
 	case o.Base != s.Digest:
 		return Refuse(api.CodeAgain,
-			"the file is not an edit of the configuration in force (%s), and may undo a newer change"+ways, s.Digest)
+			"the file is not an edit of the configuration in force (%s), and may undo a newer change"+advice, s.Digest)
 	case s.Pending != nil:
-		return Refuse(api.CodeAgain, "the file would cancel configuration %s, which is pending"+ways, s.Pending.Digest)
+		return Refuse(api.CodeAgain, "the file would cancel configuration %s, which is pending"+advice, s.Pending.Digest)
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func (s *State) cancelPending(index uint64, next *config.Cluster) {
 		_, member := s.Config.Node(n.Name)
 		_, wanted := next.Node(n.Name)
 		if !member && !wanted {
-			s.rememberRemoval(n, index)
+			s.recordRemoval(n, index)
 		}
 	}
 }
@@ -112,21 +112,21 @@ func (s *State) activate(index uint64) {
 // supersedeConfig marks a configuration as outdated, so files that contain it may be replaced.
 func (s *State) supersedeConfig(digest string) {
 	s.Digests = append(s.Digests, digest)
-	s.Digests = lastN(s.Digests, digestsKept)
+	s.Digests = lastN(s.Digests, maxDigests)
 }
 
 // configure puts a configuration in force. An owner keeps the old resource line of its group until it is granted
 // the new one (AmendRecord). A removed group is stopped and then deleted. Orders about removed real servers are
 // dropped at once.
 func (s *State) configure(index uint64, c *config.Cluster, digest string) {
-	copies := s.copies()
+	copies := s.newestCopies()
 	databases := s.carryDatabases(index, c)
 	s.keepTiming(index, c)
 
 	s.Config = *c
 	s.ConfigIndex = index
 	s.Digest = digest
-	s.forgetServers()
+	s.pruneServerOrders()
 	s.indexCache = nil
 
 	for _, g := range s.Groups {
@@ -138,14 +138,14 @@ func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 	for _, def := range c.Groups {
 		g := s.Groups[def.Name]
 		if g == nil {
-			g = newGroupState(def)
-			g.inherit(copies)
+			g = newGroup(def)
+			g.inheritNewest(copies)
 			s.Groups[def.Name] = g
 			continue
 		}
 		before := g.Spec.Resources
 		g.redefine(index, def)
-		g.inherit(copies)
+		g.inheritNewest(copies)
 		g.deferWithAddress(before)
 	}
 	for name, d := range databases {

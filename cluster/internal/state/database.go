@@ -101,8 +101,8 @@ func (s *State) Databases() (all []*Database) {
 	return all
 }
 
-// countOnPrimary marks all replicas as out of sync, until the primary reports one that has caught up.
-func (d *Database) countOnPrimary(index uint64) {
+// clearInSync marks all replicas as out of sync, until the primary reports one that has caught up.
+func (d *Database) clearInSync(index uint64) {
 	d.Index = index
 	if !d.Alone() {
 		d.InSync = nil
@@ -110,18 +110,18 @@ func (d *Database) countOnPrimary(index uint64) {
 	}
 }
 
-// lose records that a node's copy is gone. Another machine may get its name.
-func (d *Database) lose(index uint64, node string) {
+// markLost records that a node's copy is gone. Another machine may get its name.
+func (d *Database) markLost(index uint64, node string) {
 	if slices.Contains(d.InSync, node) {
-		d.countOnPrimary(index) // it may be the only replica that had a write
+		d.clearInSync(index) // it may be the only replica that had a write
 	}
 	d.Index = index
 	if d.Primary.Is(node) {
 		d.Primary.Lost = true
 	}
 	d.MayHaveDiverged = slices.Clone(d.MayHaveDiverged)
-	for i, doubted := range d.MayHaveDiverged {
-		if doubted.Is(node) {
+	for i, machine := range d.MayHaveDiverged {
+		if machine.Is(node) {
 			d.MayHaveDiverged[i].Lost = true
 		}
 	}
@@ -142,10 +142,10 @@ func (s *State) carryDatabases(index uint64, next *config.Cluster) map[string]Da
 		d := g.Database
 		replicaRemoved := slices.ContainsFunc(d.InSync, func(n string) bool { return !slices.Contains(def.Nodes, n) })
 		if replicaRemoved || !SameDatabase(old, now) {
-			d.countOnPrimary(index) // those servers are no longer monitored
+			d.clearInSync(index) // those servers are no longer monitored
 		}
 		if old.Replication == config.Asynchronous && now.Replication != config.Asynchronous {
-			d.countOnPrimary(index) // its replicas were in sync without having every write
+			d.clearInSync(index) // its replicas were in sync without having every write
 		}
 		if has {
 			carried[def.Name] = d
@@ -204,18 +204,18 @@ func (s *State) OutdateOtherLineages() {
 	}
 }
 
-// meetDatabase merges the record that a joining node has from the lineage that it has abandoned. former is nil if it
+// mergeDatabase merges the record that a joining node has from the lineage that it has abandoned. former is nil if it
 // has none. kept means that the node keeps the group. The result is a text for the history, or "".
-func (g *Group) meetDatabase(index uint64, node string, former *Database, kept bool) string {
+func (g *Group) mergeDatabase(index uint64, node string, former *Database, kept bool) string {
 	d := &g.Database
-	doubted := slices.Contains(d.MayHaveDiverged, replication.On(node))
+	mayHaveDiverged := slices.Contains(d.MayHaveDiverged, replication.On(node))
 	if former != nil || d.Primary.IsZero() || d.Primary.Is(node) {
 		isNode := func(m replication.Machine) bool { return m.Is(node) }
 		d.MayHaveDiverged = slices.DeleteFunc(slices.Clone(d.MayHaveDiverged), isNode)
 	}
 	if former == nil {
-		if doubted && d.Primary.Is(node) {
-			d.countOnPrimary(index) // it may have continued without its replicas
+		if mayHaveDiverged && d.Primary.Is(node) {
+			d.clearInSync(index) // it may have continued without its replicas
 		}
 		return ""
 	}
@@ -233,7 +233,7 @@ func (g *Group) meetDatabase(index uint64, node string, former *Database, kept b
 			MayHaveDiverged: d.MayHaveDiverged,
 		}
 	case former.Primary.Is(node) && slices.Contains(d.InSync, node):
-		d.countOnPrimary(index)
+		d.clearInSync(index)
 	}
 
 	if former.Diverged == nil {
@@ -245,14 +245,14 @@ func (g *Group) meetDatabase(index uint64, node string, former *Database, kept b
 		g.Spec.Name, d.Primary, FormatMillis(d.Diverged.Kept), d.Diverged.Node, FormatMillis(d.Diverged.Served))
 }
 
-// meetDatabases applies a JoinRecord to all databases, and adds to its notice.
-func (s *State) meetDatabases(index uint64, r *JoinRecord, n *api.Notice) {
+// mergeDatabases applies a JoinRecord to all databases, and adds to its notice.
+func (s *State) mergeDatabases(index uint64, r *JoinRecord, n *api.Notice) {
 	for _, g := range s.OrderedGroups() {
 		if !g.HasDatabase() || g.Removed {
 			continue
 		}
 		kept := g.Owner == r.Node && g.Index == index
-		text := g.meetDatabase(index, r.Node, r.Former[g.Spec.Name], kept)
+		text := g.mergeDatabase(index, r.Node, r.Former[g.Spec.Name], kept)
 		if text != "" {
 			n.Level = api.LevelWarn
 			n.Text = n.Text + text

@@ -104,7 +104,7 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 
 	f := r.Failure
 	if g.TimedMove != nil && g.TimedMove.Stopped == f.Resource {
-		g.noticed()
+		g.markDrillNoticed()
 	}
 	if r.Node == g.Owner { // it may run again before a coordinator gets to decide
 		s.interruptDependents(g, fmt.Sprintf("%s/%s has failed on %s", r.Group, f.Resource, r.Node))
@@ -136,25 +136,25 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 // countFailure adds a failure to Failures, and returns the new count of the resource on that node.
 func (g *Group) countFailure(at entryInfo, r *FailureRecord, res config.Resource) int {
 	f := r.Failure
-	i := slices.IndexFunc(g.Failures, func(x api.Failure) bool { return x.Resource == f.Resource && x.Node == r.Node })
+	i := slices.IndexFunc(g.Failures, func(total api.Failure) bool { return total.Resource == f.Resource && total.Node == r.Node })
 	if i < 0 {
 		g.Failures = append(g.Failures, api.Failure{Resource: f.Resource, Node: r.Node})
 		i = len(g.Failures) - 1
 	}
 
-	x := &g.Failures[i]
-	x.Count++
-	x.Limit = res.FailureLimit
+	total := &g.Failures[i]
+	total.Count++
+	total.Limit = res.FailureLimit
 	if res.OnFailure == config.FailMove {
-		x.Limit = 1
+		total.Limit = 1
 	}
-	x.Fatal = x.Fatal || f.Fatal
-	x.Action = f.Action
-	x.Reason = f.Reason
-	x.Timestamp = at.timestamp
-	x.Index = at.index
+	total.Fatal = total.Fatal || f.Fatal
+	total.Action = f.Action
+	total.Reason = f.Reason
+	total.Timestamp = at.timestamp
+	total.Index = at.index
 
-	count := x.Count // sorting moves x
+	count := total.Count // sorting moves x
 	slices.SortFunc(g.Failures, func(a, b api.Failure) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Node, b.Node))
 	})

@@ -27,8 +27,8 @@ type FenceJob struct {
 	LastError    string `json:"reason,omitempty"` // of the newest failed attempt
 }
 
-// fencedFor remembers the group for which an online node is fenced.
-func (s *State) fencedFor(group, node string) {
+// recordFencedNode remembers the group for which an online node is fenced.
+func (s *State) recordFencedNode(group, node string) {
 	if g := s.Groups[group]; g != nil {
 		g.FencedNode = node
 	}
@@ -56,7 +56,7 @@ func (s *State) WhyNotFenced(g *Group, node string) string {
 	if !g.MayRunOn(node) || neverRan {
 		return fmt.Sprintf("no start of %s on %s is on record, so no node is fenced for it", g.Spec.Name, node)
 	}
-	if group, before := s.fencedAlready(node); before != "" {
+	if group, before := s.previouslyFenced(node); before != "" {
 		return fmt.Sprintf("%s has been fenced for %s, and the cause may be the same: "+
 			"no other node is fenced until `haven resource cleanup %s`",
 			before, group, group)
@@ -64,10 +64,10 @@ func (s *State) WhyNotFenced(g *Group, node string) string {
 	return ""
 }
 
-// fencedAlready returns another node that was fenced for a failure whose cause may persist.
-func (s *State) fencedAlready(but string) (group, node string) {
+// previouslyFenced returns another node that was fenced for a failure whose cause may persist.
+func (s *State) previouslyFenced(except string) (group, node string) {
 	for _, g := range s.OrderedGroups() {
-		if g.FencedNode != "" && g.FencedNode != but {
+		if g.FencedNode != "" && g.FencedNode != except {
 			return g.Spec.Name, g.FencedNode
 		}
 	}
@@ -105,12 +105,12 @@ func (n *Node) endBoot() {
 func (s *State) unblock(node string) {
 	for _, g := range s.Groups {
 		g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node })
-		g.endedOn(node)
+		g.markStoppedOn(node)
 	}
 }
 
-// rebooted clears the state that belonged to a node's previous boot.
-func (s *State) rebooted(node, boot string, ns *Node) {
+// applyReboot clears the state that belonged to a node's previous boot.
+func (s *State) applyReboot(node, boot string, ns *Node) {
 	for _, g := range s.Groups {
 		// The reboot had the same effect as fencing, but not on a machine that this one has replaced.
 		g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool {
@@ -118,7 +118,7 @@ func (s *State) rebooted(node, boot string, ns *Node) {
 			return ofEndedBoot && (b.Fence || ns.Fencing != nil)
 		})
 		if ns.Boot != "" || !g.Adoption.FoundOn(node) { // a node reports what it finds before it first joins
-			g.endedOn(node)
+			g.markStoppedOn(node)
 		}
 	}
 	ns.endBoot()
@@ -128,8 +128,8 @@ func (s *State) fenceNode(o *appliedOrder) {
 	o.notice.Text = o.Node + " is to be fenced by order"
 	switch ns := s.Nodes[o.Node]; {
 	case ns == nil:
-		o.void = true
-	case !s.executorLeft(o.Node):
+		o.noOp = true
+	case !s.hasExecutor(o.Node):
 		o.notice.Text = o.Node + " is not fenced: every other node is to be fenced itself"
 	case ns.MayBeRunning(ns.Boot):
 		ns.Fencing = &FenceJob{Index: o.index, Boot: ns.Boot, Cause: "ordered by " + o.By, By: o.By, EvenIfOnline: true}
@@ -139,7 +139,7 @@ func (s *State) fenceNode(o *appliedOrder) {
 func (s *State) confirmOff(o *appliedOrder) {
 	ns := s.Nodes[o.Node]
 	if ns == nil {
-		o.void = true
+		o.noOp = true
 		return
 	}
 	o.notice.Level = api.LevelWarn
@@ -159,8 +159,8 @@ func (s *State) forgetNode(o *appliedOrder) {
 	}
 }
 
-// executorLeft reports whether another node has joined, and is not to be fenced itself.
-func (s *State) executorLeft(target string) bool {
+// hasExecutor reports whether another node has joined, and is not to be fenced itself.
+func (s *State) hasExecutor(target string) bool {
 	for name, n := range s.Nodes {
 		if name != target && n.Joined && n.Fencing == nil {
 			return true
@@ -208,7 +208,7 @@ func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		}
 	}
 	if r.EvenIfOnline {
-		s.fencedFor(r.Group, r.Node)
+		s.recordFencedNode(r.Group, r.Node)
 	}
 	next.Index = at.index
 	next.Executor = r.Executor
@@ -258,7 +258,7 @@ func (r *FenceResultRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	}
 
 	if r.EvenIfOnline {
-		s.fencedFor(r.Group, r.Node)
+		s.recordFencedNode(r.Group, r.Node)
 	}
 	s.markOff(r.Node, ns)
 	n.Level = api.LevelWarn

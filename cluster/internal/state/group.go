@@ -45,7 +45,7 @@ type Group struct {
 	// Granted lists the resources as of the grant. The owner runs these until the release.
 	Granted []config.Resource `json:"granted,omitempty"`
 	Removed bool              `json:"removed,omitempty"` // no longer configured; deleted once stopped
-	// GrantedAsDefined stands for Granted in a snapshot; see abridged.
+	// GrantedAsDefined stands for Granted in a snapshot; see forSnapshot.
 	GrantedAsDefined bool `json:"granted_as_defined,omitempty"`
 
 	// Trimmed names the resources of Granted that the owner has to stop for a new line (TrimRecord).
@@ -85,9 +85,9 @@ type Group struct {
 	Old []config.Resource `json:"old,omitempty"`
 }
 
-// abridged returns a copy for a snapshot, without what it has in common with its definition in the
+// forSnapshot returns a copy for a snapshot, without what it has in common with its definition in the
 // configuration. Unmarshal restores that by sharing, so each definition is in memory only once, too.
-func (g *Group) abridged(configured *config.Group) *Group {
+func (g *Group) forSnapshot(configured *config.Group) *Group {
 	short := *g
 	if g.Granted != nil && reflect.DeepEqual(g.Granted, g.Spec.Resources) {
 		short.Granted = nil
@@ -99,8 +99,8 @@ func (g *Group) abridged(configured *config.Group) *Group {
 	return &short
 }
 
-// newGroupState returns the state of a group that has just been configured.
-func newGroupState(def config.Group) *Group {
+// newGroup returns the state of a group that has just been configured.
+func newGroup(def config.Group) *Group {
 	return &Group{Wanted: true, Requires: def.Requires, Spec: def, Adoption: Adoption{Open: true}}
 }
 
@@ -147,7 +147,7 @@ func (g *Group) grantLine(index uint64, node string, requires config.Requires, u
 		g.Ran = nil
 		g.Old = nil
 	}
-	g.ran(node)
+	g.markMayRunOn(node)
 }
 
 // keepOn makes a node the owner of a group that it has run in another lineage. The log does not know under which line.
@@ -166,7 +166,7 @@ func (g *Group) keepOn(index uint64, node string) {
 	} else {
 		g.Granted = g.Spec.Resources
 	}
-	g.ran(node)
+	g.markMayRunOn(node)
 }
 
 // EffectiveRequires returns the value stored with the newest grant. A change from "nothing" to
@@ -200,15 +200,15 @@ func (g *Group) Definition(node string) config.Group {
 	return def
 }
 
-// ran records that the node may be running the group.
-func (g *Group) ran(node string) {
+// markMayRunOn records that the node may be running the group.
+func (g *Group) markMayRunOn(node string) {
 	if !slices.Contains(g.Ran, node) {
 		g.Ran = append(g.Ran, node)
 	}
 }
 
-// endedOn records that a previous owner no longer runs the group.
-func (g *Group) endedOn(node string) {
+// markStoppedOn records that a previous owner no longer runs the group.
+func (g *Group) markStoppedOn(node string) {
 	g.Ran = slices.DeleteFunc(g.Ran, func(n string) bool { return n == node && n != g.Owner })
 	g.Adoption.forget(node)
 }

@@ -6,8 +6,8 @@ import (
 	"haven/config"
 )
 
-// handOverTime returns how long the hooks may take that follow a planned stop: stop, and standby or shutdown.
-func handOverTime(hooks *config.GroupHooks) time.Duration {
+// stopHooksTimeout returns how long the hooks may take that follow a planned stop: stop, and standby or shutdown.
+func stopHooksTimeout(hooks *config.GroupHooks) time.Duration {
 	if !hooks.Any() {
 		return 0
 	}

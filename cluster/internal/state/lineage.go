@@ -14,13 +14,13 @@ func (s *State) Origin() string {
 	return s.Lineage
 }
 
-// ancestorsKept is how many ancestors a state remembers.
-const ancestorsKept = 20
+// maxAncestors is how many ancestors a state remembers.
+const maxAncestors = 20
 
 // forkLineage renames the lineage, and records the old one as its parent.
 func (s *State) forkLineage(lineage string) {
 	s.Ancestors = append(slices.Clone(s.Ancestors), s.Lineage)
-	if len(s.Ancestors) > ancestorsKept {
+	if len(s.Ancestors) > maxAncestors {
 		s.Ancestors = slices.Delete(s.Ancestors, 1, 2)
 	}
 	s.Parent = s.Lineage
@@ -41,7 +41,7 @@ func (s *State) ForkTimestamp() int64 {
 // supersedeLineage records that a lineage was abandoned, so a store that still has it is outdated.
 func (s *State) supersedeLineage(lineage string) {
 	if lineage != "" && !slices.Contains(s.Superseded, lineage) {
-		recent := lastN(s.Superseded, lineagesKept-1)
+		recent := lastN(s.Superseded, maxSuperseded-1)
 		s.Superseded = append(slices.Clip(recent), lineage)
 	}
 }

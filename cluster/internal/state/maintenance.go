@@ -52,21 +52,21 @@ func (s *State) AwaitsThaw() bool {
 
 // AwaitedIndex returns the newest entry that the node must confirm, or 0. Until it has, it may still act on
 // older rules, and its silence proves less than the log says.
-func (ns *Node) AwaitedIndex() uint64 {
-	return max(ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime.Index)
+func (n *Node) AwaitedIndex() uint64 {
+	return max(n.ThawIndex, n.SelfFenceIndex, n.OldStopTime.Index)
 }
 
-// hasApplied ends the wait for the entries up to index, and reports whether there was one.
-func (ns *Node) hasApplied(index uint64) bool {
-	awaited := ns.AwaitedIndex() > 0
-	if ns.ThawIndex <= index {
-		ns.ThawIndex = 0
+// confirmApplied ends the wait for the entries up to index, and reports whether there was one.
+func (n *Node) confirmApplied(index uint64) bool {
+	awaited := n.AwaitedIndex() > 0
+	if n.ThawIndex <= index {
+		n.ThawIndex = 0
 	}
-	if ns.SelfFenceIndex <= index {
-		ns.SelfFenceIndex = 0
+	if n.SelfFenceIndex <= index {
+		n.SelfFenceIndex = 0
 	}
-	if ns.OldStopTime.Index <= index {
-		ns.OldStopTime = OldStopTime{}
+	if n.OldStopTime.Index <= index {
+		n.OldStopTime = OldStopTime{}
 	}
 	return awaited
 }
@@ -120,6 +120,6 @@ func (r *ThawedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	if ns == nil {
 		return api.Notice{}, false
 	}
-	awaited := ns.hasApplied(r.Prev)
+	awaited := ns.confirmApplied(r.Prev)
 	return api.Notice{}, awaited
 }

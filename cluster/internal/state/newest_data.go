@@ -82,8 +82,8 @@ type storedCopy struct {
 	NewestCopy
 }
 
-// copies returns the records of all groups, in the same order on every node.
-func (s *State) copies() []storedCopy {
+// newestCopies returns the records of all groups, in the same order on every node.
+func (s *State) newestCopies() []storedCopy {
 	var all []storedCopy
 	for _, g := range s.OrderedGroups() {
 		for _, n := range g.Newest {
@@ -95,8 +95,8 @@ func (s *State) copies() []storedCopy {
 	return all
 }
 
-// inherit takes over the records of storage that was renamed or came from another group.
-func (g *Group) inherit(known []storedCopy) {
+// inheritNewest takes over the records of storage that was renamed or came from another group.
+func (g *Group) inheritNewest(known []storedCopy) {
 	for _, r := range g.Spec.Resources {
 		for _, k := range known {
 			if g.NewestOf(r.Name) == nil && containsResource(r, []config.Resource{k.of}) {

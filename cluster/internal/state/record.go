@@ -61,7 +61,7 @@ func (s *State) Apply(index uint64, entry Entry, applied func(r Record, ok bool)
 	}
 	for _, r := range entry.Records {
 		if join, ok := r.(*JoinRecord); ok {
-			s.rememberDropped(index, join.Dropped)
+			s.recordDroppedOrders(index, join.Dropped)
 		}
 	}
 	return notices

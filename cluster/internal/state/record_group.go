@@ -91,7 +91,7 @@ func (r *StoppedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	if g == nil || g.Index != r.Prev || g.Owner != "" {
 		return api.Notice{}, false
 	}
-	g.endedOn(r.Node)
+	g.markStoppedOn(r.Node)
 	return api.Notice{}, true
 }
 

@@ -29,8 +29,8 @@ func (r *JoinRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		n.Level = api.LevelWarn
 		n.Text += " on other hardware than before: check that its fence devices switch this machine"
 	}
-	n.Text += s.applyIn(at.index, r)
-	s.meetDatabases(at.index, r, &n)
+	n.Text += s.applyJoin(at.index, r)
+	s.mergeDatabases(at.index, r, &n)
 	return n, true
 }
 
@@ -47,12 +47,12 @@ type GroupBlock struct {
 	Block api.BlockingFailure `json:"b"`
 }
 
-// applyIn records that a node has joined. It returns a text about the moves that end as a result.
-func (s *State) applyIn(index uint64, r *JoinRecord) (ended string) {
+// applyJoin records that a node has joined. It returns a text about the moves that end as a result.
+func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns := s.ensureNode(r.Node)
 	joined := !ns.Joined || ns.Boot != r.Boot
 	if ns.Boot != r.Boot {
-		s.rebooted(r.Node, r.Boot, ns)
+		s.applyReboot(r.Node, r.Boot, ns)
 	}
 	s.supersedeLineage(r.AbandonedLineage)
 	ns.FencedBoot = ""
@@ -65,7 +65,7 @@ func (s *State) applyIn(index uint64, r *JoinRecord) (ended string) {
 	s.keepGroups(index, r.Kept)
 	s.markContested(r.Contested)
 	s.mergeBlocks(r.Blocks)
-	s.keepHardware(ns, r)
+	s.recordHardware(ns, r)
 	if joined {
 		return s.endMoves(r.Node)
 	}
@@ -74,21 +74,21 @@ func (s *State) applyIn(index uint64, r *JoinRecord) (ended string) {
 
 // keepGroups makes a node from another lineage the owner of the groups that it keeps running.
 func (s *State) keepGroups(index uint64, kept []KeptGroup) {
-	for _, a := range kept {
-		g := s.Groups[a.Group]
-		if g == nil || g.Index != a.Prev {
+	for _, k := range kept {
+		g := s.Groups[k.Group]
+		if g == nil || g.Index != k.Prev {
 			continue
 		}
 		s.closeAdoption(index, g, "")
-		g.keepOn(index, a.Node)
+		g.keepOn(index, k.Node)
 		g.Newest = nil // it continues with its own copy
 		g.AcceptOldData = false
-		if g.HasData() && g.Moved != a.Node {
+		if g.HasData() && g.Moved != k.Node {
 			g.Moved = "" // the move would switch to the other copy
 		}
 	}
-	for _, a := range kept {
-		if g := s.Groups[a.Group]; g != nil && g.Index == index {
+	for _, k := range kept {
+		if g := s.Groups[k.Group]; g != nil && g.Index == index {
 			s.interruptAfterHeal(g)
 		}
 	}
@@ -117,8 +117,8 @@ func (s *State) endMoves(node string) (ended string) {
 	return ended
 }
 
-// rememberDropped adds the orders that were lost with an abandoned lineage to the history.
-func (s *State) rememberDropped(index uint64, dropped []api.Notice) {
+// recordDroppedOrders adds the orders that were lost with an abandoned lineage to the history.
+func (s *State) recordDroppedOrders(index uint64, dropped []api.Notice) {
 	for _, d := range dropped {
 		if slices.Contains(s.History, d) {
 			continue // it is from before the two logs diverged
@@ -164,10 +164,10 @@ func (r *RemoveNodeRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if ns == nil || ns.Retired == nil || ns.RaftID != 0 {
 		return api.Notice{}, false
 	}
-	s.rememberRemoval(*ns.Retired, at.index)
+	s.recordRemoval(*ns.Retired, at.index)
 	delete(s.Nodes, r.Node)
 	for _, d := range s.Databases() {
-		d.lose(at.index, r.Node)
+		d.markLost(at.index, r.Node)
 	}
 	// The node has stopped everything and can no longer be asked, so no group may wait
 	// for it, not even a removed one.

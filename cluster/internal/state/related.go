@@ -5,9 +5,9 @@ import "haven/config"
 // Groups that apart or after connect, directly or through others, are related: a change of one may
 // affect the placement of the others. Unrelated groups are evaluated independently.
 
-// connected returns, for each group that has a link, all groups that it reaches over links in either
+// connectedComponents returns, for each group that has a link, all groups that it reaches over links in either
 // direction, itself included, in the order of the configuration.
-func connected(groups []config.Group, links func(*config.Group) []string) map[string][]string {
+func connectedComponents(groups []config.Group, links func(*config.Group) []string) map[string][]string {
 	neighbours := map[string][]string{}
 	for i := range groups {
 		for _, other := range links(&groups[i]) {

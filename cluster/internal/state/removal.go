@@ -16,12 +16,12 @@ type RemovedNode struct {
 	Index uint64      `json:"index"` // the entry that removed it
 }
 
-// removalsKept is how many removed nodes a state remembers.
-const removalsKept = 32
+// maxRemovals is how many removed nodes a state remembers.
+const maxRemovals = 32
 
-func (s *State) rememberRemoval(n config.Node, index uint64) {
+func (s *State) recordRemoval(n config.Node, index uint64) {
 	s.Removed = slices.DeleteFunc(slices.Clone(s.Removed), func(old RemovedNode) bool { return old.Node.Name == n.Name })
-	s.Removed = append(lastN(s.Removed, removalsKept-1), RemovedNode{Node: n, Index: index})
+	s.Removed = append(lastN(s.Removed, maxRemovals-1), RemovedNode{Node: n, Index: index})
 }
 
 // LastRemoval returns the newest removal of a node. s may be nil.

@@ -15,20 +15,20 @@ type Predecessor struct {
 	Addresses []string `json:"addresses"` // at which they may come back, oldest first
 }
 
-// formerAddressesKept is how many addresses of its predecessors a node remembers.
-const formerAddressesKept = 12
+// maxFormerAddresses is how many addresses of its predecessors a node remembers.
+const maxFormerAddresses = 12
 
 func (s *State) replaceNode(o *appliedOrder) {
 	n, configured := s.Config.Node(o.Node)
 	if !configured {
-		o.void = true
+		o.noOp = true
 		return
 	}
 	for _, g := range s.Groups {
-		g.startAfresh(o.index, o.Node)
+		g.forgetMachine(o.index, o.Node)
 	}
 	for _, d := range s.Databases() {
-		d.lose(o.index, o.Node)
+		d.markLost(o.index, o.Node)
 	}
 	s.forgetNode(o)
 
@@ -36,12 +36,12 @@ func (s *State) replaceNode(o *appliedOrder) {
 	isCurrent := func(a string) bool { return slices.Contains(n.Addresses, a) }
 	older := slices.DeleteFunc(slices.Clone(ns.Predecessor.Addresses), isCurrent)
 	all := slices.Concat(older, n.Addresses)
-	ns.Predecessor = Predecessor{Below: s.NextID, Addresses: lastN(all, formerAddressesKept)}
+	ns.Predecessor = Predecessor{Below: s.NextID, Addresses: lastN(all, maxFormerAddresses)}
 	o.notice.Text = o.Node + " is replaced by a new machine: the old one is no longer part of the cluster"
 }
 
-// startAfresh drops what a group knows of the machine that had a node's name.
-func (g *Group) startAfresh(index uint64, node string) {
+// forgetMachine drops what a group knows of the machine that had a node's name.
+func (g *Group) forgetMachine(index uint64, node string) {
 	if g.Owner == node { // placement does not check whether an owner's data is outdated
 		g.Owner = ""
 		g.Index = index

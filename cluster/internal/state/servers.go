@@ -21,7 +21,7 @@ func (s *State) orderServer(o *appliedOrder) {
 		Timestamp: o.notice.Timestamp,
 	}
 	if s.UnknownServer(&s.Config, want) != "" {
-		o.void = true // a new configuration has removed the server
+		o.noOp = true // a new configuration has removed the server
 		return
 	}
 	if !s.ServerOrders.Changes(want) {
@@ -32,16 +32,16 @@ func (s *State) orderServer(o *appliedOrder) {
 	o.notice.Text = fmt.Sprintf("%s %s%s", o.Verb, o.Server, InDirector(o.Director))
 }
 
-// forgetServers drops the orders about servers that are no longer configured.
-func (s *State) forgetServers() {
+// pruneServerOrders drops the orders about servers that are no longer configured.
+func (s *State) pruneServerOrders() {
 	s.ServerOrders = slices.DeleteFunc(slices.Clone(s.ServerOrders), func(o api.ServerOrder) bool {
 		return s.UnknownServer(&s.Config, o) != ""
-	}).Tidy()
+	}).Prune()
 }
 
-// fileDirectors reports whether a group runs an ldirectord.cf. Its directors are named
+// usesLdirectord reports whether a group runs an ldirectord.cf. Its directors are named
 // FILE/VIRTUAL. They are defined in a file on each node, so the core does not know them.
-func fileDirectors(c *config.Cluster) bool {
+func usesLdirectord(c *config.Cluster) bool {
 	return slices.ContainsFunc(c.Groups, func(g config.Group) bool {
 		return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "ldirectord" })
 	})
@@ -50,11 +50,11 @@ func fileDirectors(c *config.Cluster) bool {
 // UnknownServer returns a refusal if the order names no configured server, or "" if the
 // server may exist.
 func (s *State) UnknownServer(c *config.Cluster, o api.ServerOrder) string {
-	files := fileDirectors(c)
+	files := usesLdirectord(c)
 	d, known := c.Director(o.Director)
 	switch {
 	case known:
-		if has := serversOf(d); !slices.ContainsFunc(has, o.IsAbout) {
+		if has := serversOf(d); !slices.ContainsFunc(has, o.Matches) {
 			return fmt.Sprintf("director %s has no server %s: %s", o.Director, o.Server, suggestNames(has, o.Server))
 		}
 		return ""
@@ -65,11 +65,11 @@ func (s *State) UnknownServer(c *config.Cluster, o api.ServerOrder) string {
 		for _, d := range c.Directors {
 			names = append(names, d.Name)
 		}
-		why := fmt.Sprintf("there is no director %q: %s", o.Director, suggestNames(names, o.Director))
+		reason := fmt.Sprintf("there is no director %q: %s", o.Director, suggestNames(names, o.Director))
 		if files {
-			why += "; those of an ldirectord.cf are named FILE/VIRTUAL (haven ipvs status)"
+			reason += "; those of an ldirectord.cf are named FILE/VIRTUAL (haven ipvs status)"
 		}
-		return why
+		return reason
 	case files:
 		return ""
 	}
@@ -77,7 +77,7 @@ func (s *State) UnknownServer(c *config.Cluster, o api.ServerOrder) string {
 	var all []string
 	for _, d := range c.Directors {
 		has := serversOf(d)
-		if slices.ContainsFunc(has, o.IsAbout) {
+		if slices.ContainsFunc(has, o.Matches) {
 			return ""
 		}
 		all = append(all, has...)
@@ -102,15 +102,15 @@ func serversOf(d config.Director) []string {
 	return names
 }
 
-// namesShown is how many names a refusal suggests.
-const namesShown = 8
+// maxSuggestions is how many names a refusal suggests.
+const maxSuggestions = 8
 
 // suggestNames formats the existing names, the most similar to wanted first.
 func suggestNames(names []string, wanted string) string {
 	if len(names) == 0 {
 		return "there is none"
 	}
-	alike := func(name string) int {
+	commonPrefix := func(name string) int {
 		n := 0
 		for n < len(name) && n < len(wanted) && name[n] == wanted[n] {
 			n++
@@ -118,11 +118,11 @@ func suggestNames(names []string, wanted string) string {
 		return n
 	}
 	names = slices.Clone(names)
-	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(alike(b), alike(a)) })
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(commonPrefix(b), commonPrefix(a)) })
 	more := ""
-	if len(names) > namesShown {
-		more = fmt.Sprintf(" and %d more", len(names)-namesShown)
-		names = names[:namesShown]
+	if len(names) > maxSuggestions {
+		more = fmt.Sprintf(" and %d more", len(names)-maxSuggestions)
+		names = names[:maxSuggestions]
 	}
 	return "there is " + strings.Join(names, ", ") + more
 }

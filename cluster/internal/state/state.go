@@ -110,10 +110,10 @@ type Node struct {
 
 // Limits of the lists that would otherwise grow forever.
 const (
-	historyKept  = 300
-	othersKept   = 256 << 10 // bytes of Notice.Others in the history
-	lineagesKept = 50
-	ordersKept   = 256
+	maxHistory     = 300
+	maxOthersBytes = 256 << 10 // bytes of Notice.Others in the history
+	maxSuperseded  = 50
+	maxOrderIDs    = 256
 )
 
 // snapshotFormat is the format of the snapshots that this program reads and writes.
@@ -142,7 +142,7 @@ func New(c config.Cluster, digest, lineage string) *State {
 		}
 	}
 	for _, g := range c.Groups {
-		s.Groups[g.Name] = newGroupState(g)
+		s.Groups[g.Name] = newGroup(g)
 	}
 	return s
 }
@@ -155,7 +155,7 @@ func (s *State) Marshal() []byte {
 	var def config.Group // outside the loop, because it is on the heap
 	for name, g := range s.Groups {
 		def, _ = s.Configured(name)
-		stored.Groups[name] = g.abridged(&def)
+		stored.Groups[name] = g.forSnapshot(&def)
 	}
 	return mustMarshal(&stored)
 }
@@ -179,7 +179,7 @@ func Unmarshal(b []byte) (*State, error) {
 		return nil, errors.New("read stored state: incomplete")
 	}
 
-	// Restore what abridged has left out.
+	// Restore what forSnapshot has left out.
 	for _, def := range s.Config.Groups {
 		if g := s.Groups[def.Name]; g != nil && g.Spec.Name == "" {
 			g.Spec = def
@@ -245,37 +245,37 @@ func (s *State) index() *groupIndex {
 }
 
 func (s *State) buildIndex() *groupIndex {
-	l := &groupIndex{
+	idx := &groupIndex{
 		position:   make(map[string]int, len(s.Config.Groups)),
 		dependents: map[string][]*Group{},
-		related:    connected(s.Config.Groups, relatedNames),
-		planned:    connected(s.Config.Groups, apartNames),
+		related:    connectedComponents(s.Config.Groups, relatedNames),
+		planned:    connectedComponents(s.Config.Groups, apartNames),
 		hardApart:  hardApart(s.Config.Groups),
 	}
 	for i, def := range s.Config.Groups {
-		l.position[def.Name] = i
+		idx.position[def.Name] = i
 		if g := s.Groups[def.Name]; g != nil {
-			l.order = append(l.order, g)
+			idx.order = append(idx.order, g)
 		}
 	}
 
-	configured := len(l.order)
+	configured := len(idx.order)
 	for _, g := range s.Groups {
 		if g.Removed {
-			l.order = append(l.order, g)
+			idx.order = append(idx.order, g)
 		}
 	}
-	slices.SortFunc(l.order[configured:], func(a, b *Group) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
+	slices.SortFunc(idx.order[configured:], func(a, b *Group) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
 
-	for _, g := range l.order {
+	for _, g := range idx.order {
 		if g.Removed || len(g.Old) > 0 {
-			l.former = append(l.former, g)
+			idx.former = append(idx.former, g)
 		}
-		for _, first := range g.Spec.After {
-			l.dependents[first] = append(l.dependents[first], g)
+		for _, prerequisite := range g.Spec.After {
+			idx.dependents[prerequisite] = append(idx.dependents[prerequisite], g)
 		}
 	}
-	return l
+	return idx
 }
 
 // OrderedGroups returns the groups in configuration order, removed ones last. Callers must not
@@ -318,12 +318,12 @@ func (n *Node) WhyAbsent() string {
 // only for a state that is not in use yet: that of a fork, or one that a witness has received.
 func (s *State) AppendHistory(n api.Notice) {
 	s.History = append(s.History, n)
-	first := max(len(s.History)-historyKept, 0)
+	first := max(len(s.History)-maxHistory, 0)
 	if n.Others != "" {
 		size := 0
 		for i := len(s.History) - 1; i > first; i-- {
 			size += len(s.History[i].Others)
-			if size > othersKept {
+			if size > maxOthersBytes {
 				first = i
 				break
 			}

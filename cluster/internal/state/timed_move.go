@@ -42,8 +42,8 @@ func (g *Group) setTimedMove(index uint64, o *api.Order, before *TimedMove) stri
 	return fmt.Sprintf(" for %s, then back to %s", config.FormatDuration(o.For), g.TimedMove.Home)
 }
 
-// noticed records that the resource of a drill, if there is one, will be started again.
-func (g *Group) noticed() {
+// markDrillNoticed records that the resource of a drill, if there is one, will be started again.
+func (g *Group) markDrillNoticed() {
 	if g.TimedMove != nil {
 		g.TimedMove.Noticed = true
 	}

@@ -28,7 +28,7 @@ const (
 	UseSilence
 	UseLease
 	UseWait
-	uses
+	numUses
 )
 
 // Times has the durations for one Use.
@@ -61,7 +61,7 @@ type Timing struct {
 
 // Of returns the times of a use.
 func (t Timing) Of(u Use) Times {
-	if u >= uses-t.LongUses {
+	if u >= numUses-t.LongUses {
 		return t.Long
 	}
 	return t.Short
@@ -73,14 +73,14 @@ func (t Timing) toward(goal Times) Timing {
 	shorter := t.Short.longest(goal) == t.Short
 	switch {
 	case t.LongUses == 0 && shorter:
-		return Timing{Short: goal, Long: t.Short, LongUses: uses - 1}
+		return Timing{Short: goal, Long: t.Short, LongUses: numUses - 1}
 	case t.LongUses == 0:
 		return Timing{Short: t.Short, Long: t.Short.longest(goal), LongUses: 1}
 	case shorter && t.LongUses == 1:
 		return Timing{Short: t.Short}
 	case shorter:
 		return Timing{Short: t.Short, Long: t.Long, LongUses: t.LongUses - 1}
-	case t.LongUses == uses-1:
+	case t.LongUses == numUses-1:
 		return Timing{Short: t.Long}
 	}
 	return Timing{Short: t.Short, Long: t.Long, LongUses: t.LongUses + 1}

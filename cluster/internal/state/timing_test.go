@@ -23,14 +23,14 @@ func TestStepsKeepTheOrderOfUses(t *testing.T) {
 			goal, steps = draw(), 0
 		}
 		next := now.toward(TimesOf(goal))
-		for u := range uses - 1 {
+		for u := range numUses - 1 {
 			for _, pair := range [][2]Timing{{now, next}, {next, now}, {next, next}} {
 				if later := pair[1].Of(u + 1); later.longest(pair[0].Of(u)) != later {
 					t.Fatalf("use %d of %#v is longer than the next use of %#v", u, pair[0], pair[1])
 				}
 			}
 		}
-		if now, steps = next, steps+1; steps >= 3*int(uses) {
+		if now, steps = next, steps+1; steps >= 3*int(numUses) {
 			t.Fatalf("%#v has not reached %s after %d steps", now, goal.Timing(), steps)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"haven/cluster/api"
 )
 
-// keepHardware records the hardware of a boot that joins. If that boot was replaced
+// recordHardware records the hardware of a boot that joins. If that boot was replaced
 // for a while and is back, it reports its groups itself again, and their blocks end.
-func (s *State) keepHardware(ns *Node, r *JoinRecord) {
+func (s *State) recordHardware(ns *Node, r *JoinRecord) {
 	if r.Hardware != (api.Hardware{}) {
 		ns.Hardware = r.Hardware
 	}

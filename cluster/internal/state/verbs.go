@@ -39,7 +39,7 @@ type appliedOrder struct {
 	index  uint64     // of its log entry
 	group  *Group     // nil if it names none
 	notice api.Notice // for the history; without a text it is left out
-	void   bool       // its subject is gone: nothing has changed
+	noOp   bool       // its subject is gone: nothing has changed
 }
 
 func (s *State) startGroup(o *appliedOrder) {
@@ -55,7 +55,7 @@ func (s *State) stopGroup(o *appliedOrder) {
 func (s *State) restartGroup(o *appliedOrder) {
 	s.startGroup(o)
 	o.group.Restart = o.group.Owner != ""
-	o.group.noticed()
+	o.group.markDrillNoticed()
 }
 
 func (s *State) moveGroup(o *appliedOrder) {
@@ -135,7 +135,7 @@ func (s *State) offerConfig(o *appliedOrder) {
 	if res := s.RejectConfig(o.Order); res != nil {
 		s.Refused = slices.DeleteFunc(s.Refused, func(r api.Refusal) bool { return !slices.Contains(s.OrderIDs, r.ID) })
 		s.Refused = append(s.Refused, api.Refusal{ID: o.ID, Result: *res})
-		o.void = true
+		o.noOp = true
 		return
 	}
 	s.offer(o.index, o.Order)
@@ -167,8 +167,8 @@ func (r *OrderRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		return o.notice, false
 	}
 	s.OrderIDs = append(s.OrderIDs, o.ID)
-	if len(s.OrderIDs) > ordersKept {
-		s.OrderIDs = slices.Clone(s.OrderIDs[len(s.OrderIDs)-ordersKept:])
+	if len(s.OrderIDs) > maxOrderIDs {
+		s.OrderIDs = slices.Clone(s.OrderIDs[len(s.OrderIDs)-maxOrderIDs:])
 	}
 	if o.Ends > 0 && !o.group.hasTimedMove(o.Ends) {
 		return o.notice, false // a newer order has replaced the move that this one ends
@@ -189,5 +189,5 @@ func (r *OrderRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		o.notice.Text = string(o.Verb) + " " + o.Group
 	}
 	apply(s, o)
-	return o.notice, !o.void
+	return o.notice, !o.noOp
 }
