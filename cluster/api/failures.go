@@ -1,5 +1,39 @@
 package api
 
+import "haven/config"
+
+// Failure counts the failures of a resource on a node.
+type Failure struct {
+	Resource  string `json:"resource"`
+	Node      string `json:"node"`
+	Count     int    `json:"count"`
+	Limit     int    `json:"limit"`
+	Fatal     bool   `json:"fatal,omitempty"` // a failed start, which excludes the node until cleanup or failure_timeout
+	Action    Action `json:"action"`
+	Reason    string `json:"reason"`
+	Timestamp int64  `json:"timestamp"`       // of the last one
+	Index     uint64 `json:"index,omitempty"` // entry of the last one
+	// Until is when it expires (failure_timeout), in Unix milliseconds by the coordinator's
+	// clock; 0: only after a cleanup. Only a Status has it.
+	Until int64 `json:"until,omitempty"`
+}
+
+// Excludes reports whether the failure keeps the group off its node until it expires or is cleaned up.
+func (f Failure) Excludes() bool {
+	return f.Fatal || f.Limit > 0 && f.Count >= f.Limit
+}
+
+// FailureReport is a failure that a node reports for the log.
+type FailureReport struct {
+	Number   int64  `json:"n"` // rises within a group and a start of the daemon
+	Resource string `json:"r"`
+	Action   Action `json:"a"`
+	Fatal    bool   `json:"f,omitempty"`
+	Block    bool   `json:"b,omitempty"` // a failed stop: nothing may start elsewhere
+	NeverRan bool   `json:"s,omitempty"` // the node has not run the group in this boot, whoever owns it
+	Reason   string `json:"t"`
+}
+
 // BlockingFailure is a failure that blocks a group, usually a failed stop. The group starts nowhere
 // until `cleanup`, or until the node is fenced.
 type BlockingFailure struct {
@@ -11,4 +45,13 @@ type BlockingFailure struct {
 	Boot     string `json:"boot,omitempty"`      // in which the stop failed; the log may learn of that boot only later
 	// Replaced means that no resource has failed: another machine has taken the node's name, and Boot may still be up.
 	Replaced bool `json:"replaced,omitempty"`
+}
+
+// HookFailure is a hook whose last run on a node has failed.
+type HookFailure struct {
+	Hook      config.Hook `json:"hook"`
+	Node      string      `json:"node"`
+	Reason    string      `json:"reason"`
+	Timestamp int64       `json:"timestamp"`
+	Cleaned   uint64      `json:"cleaned,omitempty"` // entry of the group's newest cleanup before it
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-
-	"haven/config"
 )
 
 // Status is this node's view of the whole cluster, as `haven status` shows it.
@@ -66,17 +64,6 @@ type Status struct {
 	Groups []GroupStatus `json:"groups"`
 }
 
-// CheckStatus is a check on one node.
-type CheckStatus struct {
-	Name   string     `json:"name"`
-	Node   string     `json:"node"`
-	State  CheckState `json:"state"`
-	Reason string     `json:"reason,omitempty"` // what failed, or the last output of a passing check
-	Since  int64      `json:"since,omitempty"`  // of the state, in Unix milliseconds by the node's own clock
-	// Group is set for a check of type replica: the group whose database it looks at.
-	Group string `json:"group,omitempty"`
-}
-
 // AllChecks returns Checks, followed by the checks of the resources on their owners, named GROUP/RESOURCE.
 func (s *Status) AllChecks() []CheckStatus {
 	all := slices.Clone(s.Checks)
@@ -95,91 +82,20 @@ func (s *Status) OnWitness() bool {
 	return slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.Name == s.Node && n.Witness })
 }
 
-// NodeStatus is one node.
-type NodeStatus struct {
-	Name    string    `json:"name"`
-	State   NodeState `json:"state"`
-	Witness bool      `json:"witness,omitempty"`
-	Voter   bool      `json:"voter"`
-	Learner bool      `json:"learner,omitempty"`
-	Standby bool      `json:"standby,omitempty"` // by order, also while it is away
-	Boot    string    `json:"boot,omitempty"`
-	// SilentSince is when a silent node last answered, in Unix milliseconds by the
-	// coordinator's clock.
-	SilentSince int64 `json:"silent_since,omitempty"`
-	// Silent is the time since then, in milliseconds. The daemon fills it in.
-	Silent int64 `json:"silent_ms,omitempty"`
-	Starts int   `json:"starts,omitempty"` // restarts of its daemon within a minute, in NodeRestarting
-	// ClockAhead is the offset of its clock from the coordinator's, in milliseconds; negative if it
-	// is behind. It is 0 within five seconds.
-	ClockAhead int64 `json:"clock_ahead_ms,omitempty"`
-	// Ended is the exit reason of an absent node's daemon. The local daemon fills it in.
-	Ended string `json:"ended,omitempty"`
-	Late  int    `json:"late,omitempty"` // silences longer than warntime since the coordinator was elected
-
-	Maintenance bool `json:"maintenance,omitempty"`
-	// Fenced means that it was fenced, or confirmed to be off, and has not come back since.
-	Fenced   bool           `json:"fenced,omitempty"`
-	Fencing  *FencingStatus `json:"fencing,omitempty"`     // it is to be fenced
-	Watchdog int64          `json:"watchdog_ms,omitempty"` // armed, with this timeout
-	NoPing   bool           `json:"no_ping,omitempty"`     // it reaches none of the ping hosts
-	// Leftovers lists the resources, as GROUP/RESOURCE, that could not be stopped there and whose group is
-	// not in the log. Their configuration was dropped when a partition healed.
-	Leftovers []string `json:"leftovers,omitempty"`
-	// Forgotten means that an operator has declared it lost, and it has not come back since.
-	Forgotten bool `json:"forgotten,omitempty"`
-	// DiskFault is why the node cannot write the cluster's log. DiskLow warns of low disk
-	// space.
-	DiskFault string `json:"disk_fault,omitempty"`
-	DiskLow   string `json:"disk_low,omitempty"`
-	// Shortage is why it may be unable to run its agents.
-	Shortage Shortage `json:"shortage,omitzero"`
-	// Key is zero if it has one key, which its key file has too, or the node is offline.
-	Key KeyStatus `json:"key,omitzero"`
-	// File is zero if its file is the configuration in force, or the node is offline.
-	File FileStatus `json:"file,omitzero"`
-	// NoAddress lists its addresses in [nodes] that its machine does not have, with commas between them.
-	NoAddress string `json:"no_address,omitempty"`
-	// SealedWith is, for a witness that is present, the KeyMark of the key that its log is sealed with.
-	SealedWith string `json:"sealed_with,omitempty"`
-}
-
-// FileStatus says how a node's configuration file differs from the configuration in force.
-type FileStatus struct {
-	State   FileState `json:"state"`
-	Path    string    `json:"path"`
-	Reason  string    `json:"reason,omitempty"`  // the error, in FileBroken and FileUnwritten
-	Refused string    `json:"refused,omitempty"` // why a reload of this file has changed nothing
-	// ByHand means that Haven cannot write the file: this node, or the configuration in force, uses
-	// heartbeat's files.
-	ByHand bool `json:"by_hand,omitempty"`
-}
-
-// FileState is what a node has found in its configuration file.
-type FileState string
-
-// The states of a file that is not the configuration in force.
-const (
-	FileEarlier   FileState = "earlier"   // an earlier configuration of the cluster
-	FileEdited    FileState = "edited"    // a configuration that the cluster does not know
-	FileMissing   FileState = "missing"   // there is no such file
-	FileBroken    FileState = "broken"    // it cannot be read, or has errors
-	FileUnwritten FileState = "unwritten" // it is to be replaced, and that has failed; it is retried
-)
-
 // FileDiffers reports whether this node's file is not the configuration in force.
 func (s Status) FileDiffers() bool {
 	return slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.Name == s.Node && n.File.State != "" })
 }
 
-// FencingStatus describes fencing that has not succeeded yet.
-type FencingStatus struct {
-	State    FencingState `json:"state"`
-	Why      string       `json:"why"` // why the node has to be fenced
-	Executor string       `json:"executor,omitempty"`
-	Tries    int          `json:"tries,omitempty"`  // failed attempts
-	Reason   string       `json:"reason,omitempty"` // of the newest failure, and what to do
-	By       string       `json:"by,omitempty"`     // who ordered it
+// CheckStatus is a check on one node.
+type CheckStatus struct {
+	Name   string     `json:"name"`
+	Node   string     `json:"node"`
+	State  CheckState `json:"state"`
+	Reason string     `json:"reason,omitempty"` // what failed, or the last output of a passing check
+	Since  int64      `json:"since,omitempty"`  // of the state, in Unix milliseconds by the node's own clock
+	// Group is set for a check of type replica: the group whose database it looks at.
+	Group string `json:"group,omitempty"`
 }
 
 // DeviceStatus is a fence device.
@@ -189,100 +105,6 @@ type DeviceStatus struct {
 	Targets []string   `json:"targets"`
 	State   CheckState `json:"state"`
 	Reason  string     `json:"reason,omitempty"`
-}
-
-// GroupStatus is one group.
-type GroupStatus struct {
-	Name  string     `json:"name"`
-	Line  string     `json:"line"` // as configured
-	State GroupState `json:"state"`
-	Owner string     `json:"owner,omitempty"`
-	Grant uint64     `json:"grant,omitempty"` // index of the newest entry about its ownership
-	// Wanted is false after `resource stop`.
-	Wanted   bool   `json:"wanted"`
-	Requires string `json:"requires"`
-	// After names the groups that it runs after, as configured. StoppedWith is one of those, or of theirs,
-	// that is stopped by order.
-	After       []string `json:"after,omitempty"`
-	StoppedWith string   `json:"stopped_with,omitempty"`
-	// HasServices means that the group has resources other than addresses, which may fail right
-	// after their start.
-	HasServices bool `json:"has_services,omitempty"`
-	// Needs are the checks that the group needs, as configured.
-	Needs []config.Need `json:"needs,omitempty"`
-	// Apart names the groups that must not share its node, whichever of the two says so.
-	Apart []string `json:"apart,omitempty"`
-	Moved string   `json:"moved,omitempty"` // node of a `move` in force
-	// Home is the node that the group returns to after a timed move; empty if the move lasts
-	// until `clear`.
-	Home string `json:"home,omitempty"`
-	// Maintenance: nothing is started, stopped or monitored. Unmanaged: nothing is
-	// started or stopped.
-	Maintenance bool `json:"maintenance,omitempty"`
-	Unmanaged   bool `json:"unmanaged,omitempty"`
-	// Pinned says why the group must stay on its owner for now; see CopyState.Sole.
-	Pinned string `json:"pinned,omitempty"`
-	// Database is nil unless the group has a replicated database.
-	Database *DatabaseStatus `json:"database,omitempty"`
-	// Stranded says which node the running group cannot do without, and why; empty if it would
-	// survive the loss of any one.
-	Stranded string `json:"stranded,omitempty"`
-	// Diverged lists copies of its data that were written during a partition, and have changes
-	// that the owner's copy lacks.
-	Diverged []DivergedCopy `json:"diverged,omitempty"`
-	// Permanent means that the owner has made its addresses outlive its daemon.
-	Permanent bool  `json:"permanent,omitempty"`
-	Bans      []Ban `json:"bans,omitempty"`
-
-	Resources []ResourceStatus `json:"resources"`
-	// Elsewhere lists its resources that are active on other nodes: briefly after a
-	// partition, or while an order prevents their stop. It needs contact with a coordinator.
-	Elsewhere []ResourceStatus `json:"elsewhere,omitempty"`
-	Failures  []Failure        `json:"failures,omitempty"`
-	// AwaitHooks means that a node still runs the hooks that follow a start, or a stop on purpose.
-	AwaitHooks bool `json:"await_hooks,omitempty"`
-	// HookFailures lists the hooks whose last run has failed, since the last cleanup.
-	HookFailures []HookFailure `json:"hook_failures,omitempty"`
-	// Interference lists the resources over which Haven and another program keep undoing each other's work.
-	Interference []Interference `json:"interference,omitempty"`
-	// NextTry is when a group that runs nowhere because of failures is retried, in Unix
-	// milliseconds by the coordinator's clock; 0: it is not.
-	NextTry int64 `json:"next_try,omitempty"`
-	// Uninspected lists the nodes that have not yet reported whether they can run the current
-	// definition.
-	Uninspected []string `json:"uninspected,omitempty"`
-	// Why explains the placement, one reason a node, most preferred first.
-	Why []Reason `json:"why"`
-}
-
-// ShouldRun reports whether no order keeps the group stopped: neither its own, nor one for a group that it runs after.
-func (g GroupStatus) ShouldRun() bool { return g.Wanted && g.StoppedWith == "" }
-
-// Movable reports whether a node other than the owner could run the group.
-func (g GroupStatus) Movable() bool {
-	return slices.ContainsFunc(g.Why, func(r Reason) bool {
-		return r.Node != "" && r.Node != g.Owner && !r.Excludes()
-	})
-}
-
-// ResourceStatus is one resource on the owner, or where it was last seen.
-type ResourceStatus struct {
-	Name   string        `json:"name"`
-	Agent  string        `json:"agent"`
-	Node   string        `json:"node,omitempty"`
-	State  ResourceState `json:"state"`
-	Reason string        `json:"reason,omitempty"`
-	Detail string        `json:"detail,omitempty"` // of CopyState
-	// Unmonitored means that its agent cannot tell whether it runs, so a failure goes unnoticed.
-	Unmonitored bool `json:"unmonitored,omitempty"`
-	// Unchecked means that the resource was started, and its agent can no longer be run to
-	// monitor or stop it. Reason says why.
-	Unchecked bool `json:"unchecked,omitempty"`
-	// Check is empty if the resource has no check. It is failed while the resource's monitor fails,
-	// and unknown while it is not monitored.
-	Check CheckState `json:"check,omitempty"`
-	// Changing means that it is an address that a new configuration adds or removes while the group keeps running.
-	Changing bool `json:"changing,omitempty"`
 }
 
 // OrderOrigin is who ordered something, and when in Unix milliseconds.
@@ -297,37 +119,21 @@ func OrderKey(v Verb, group, node string) string {
 	return strings.TrimSpace(string(v) + " " + cmp.Or(group, node))
 }
 
-// Ban is an operator's order that keeps a group off a node.
-type Ban struct {
-	Node      string `json:"node"`
-	By        string `json:"by"`
-	Timestamp int64  `json:"timestamp"`
+// Lag says where the replication of the log is stuck. Every heartbeat carries it, because the whole status may be
+// too large to arrive.
+type Lag struct {
+	// Behind lists the nodes that answer heartbeats, but have been missing an entry or a view for some seconds.
+	Behind []string `json:"behind,omitempty"`
+	// Stalled means that an entry has not been committed for some seconds.
+	Stalled bool `json:"stalled,omitempty"`
 }
 
-// Failure counts the failures of a resource on a node.
-type Failure struct {
-	Resource  string `json:"resource"`
-	Node      string `json:"node"`
-	Count     int    `json:"count"`
-	Limit     int    `json:"limit"`
-	Fatal     bool   `json:"fatal,omitempty"` // a failed start, which excludes the node until cleanup or failure_timeout
-	Action    Action `json:"action"`
-	Reason    string `json:"reason"`
-	Timestamp int64  `json:"timestamp"`       // of the last one
-	Index     uint64 `json:"index,omitempty"` // entry of the last one
-	// Until is when it expires (failure_timeout), in Unix milliseconds by the coordinator's
-	// clock; 0: only after a cleanup. Only a Status has it.
-	Until int64 `json:"until,omitempty"`
-}
-
-// Excludes reports whether the failure keeps the group off its node until it expires or is cleaned up.
-func (f Failure) Excludes() bool {
-	return f.Fatal || f.Limit > 0 && f.Count >= f.Limit
-}
-
-// Shortage says that this node may be unable to run its agents: it is out of descriptors, processes,
-// memory or room in /run. The zero value means that there is none.
-type Shortage struct {
-	Text string `json:"text"` // follows the node's name: "has no free memory"
-	Fix  string `json:"fix"`  // what to do on that node
+// TimingChange is a change of keepalive and deadtime that is under way.
+type TimingChange struct {
+	Keepalive int64 `json:"keepalive_ms"` // as configured
+	Deadtime  int64 `json:"deadtime_ms"`  // as configured
+	// DeadtimeInUse is how long a node must be silent meanwhile before it counts as lost.
+	DeadtimeInUse int64 `json:"deadtime_in_use_ms"`
+	// WaitsFor lists the nodes that have not confirmed the newest step.
+	WaitsFor []string `json:"waits_for,omitempty"`
 }

@@ -1,6 +1,9 @@
 package api
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // VerbRules defines one kind of order.
 type VerbRules struct {
@@ -87,4 +90,11 @@ func command(pattern string) func(*Order) string {
 // NeedsGroup reports whether the order is a no-op if its group does not exist.
 func (v VerbRules) NeedsGroup(o *Order) bool {
 	return v.Scope == ScopeGroup || v.Scope == ScopeAny && o.Group != ""
+}
+
+func undoMaintenance(o *Order) string {
+	if o.Group != "" {
+		return "haven resource maintenance " + o.Group + " off"
+	}
+	return "haven node ready " + cmp.Or(o.Node, "--all")
 }

@@ -140,18 +140,6 @@ type (
 	}
 )
 
-// Identity says which lineage a node's store belongs to.
-type Identity struct {
-	Format  int    `json:"format"`  // of everything in the store
-	Node    string `json:"node"`    // whose store it is
-	Lineage string `json:"lineage"` // 128 random bits in hex; empty: belongs to none yet
-	Parent  string `json:"parent"`  // the lineage this one was forked from
-	RaftID  uint64 `json:"raft_id"` // this node's voter or learner id in the lineage
-	// RivalSeen means that this sole voter heard the coordinator of another lineage while it
-	// was not coordinator itself.
-	RivalSeen bool `json:"rival_seen,omitempty"`
-}
-
 // Replicate gives this node's server of a group's database a new task. It comes before the Operation
 // that depends on it. A group with a database gets one as soon as the core knows it.
 type Replicate struct {
@@ -174,52 +162,46 @@ const (
 	LifetimeForever Lifetime = "forever"
 )
 
-// FenceIntent records that one of two nodes is about to fence the other. It is stored first, so
-// that a daemon restarted in the same boot repeats the fencing.
-type FenceIntent struct {
-	Target     string `json:"target,omitempty"`
-	TargetBoot string `json:"target_boot,omitempty"` // the target's boot id
-	Boot       string `json:"boot,omitempty"`        // this node's boot id
-}
+func (Send) effect() {}
 
-// StoreFormat is the newest format of stored data this program writes and reads.
-const StoreFormat = 2
+func (Store) effect() {}
 
-// Entry is one stored log entry: a marshalled raftpb.Entry and its index.
-type Entry struct {
-	Index uint64
-	Data  []byte
-}
+func (Operate) effect() {}
 
-// Stored is what a store holds when the daemon starts. An empty store is the
-// zero value.
-type Stored struct {
-	Identity  Identity
-	Intent    FenceIntent
-	Snapshot  []byte
-	HardState []byte
-	Entries   []Entry
-}
+func (Cancel) effect() {}
 
-func (Send) effect()         {}
-func (Store) effect()        {}
-func (Operate) effect()      {}
-func (Cancel) effect()       {}
-func (NodeLease) effect()    {}
-func (SetLifetime) effect()  {}
-func (Fence) effect()        {}
-func (Arm) effect()          {}
-func (Feed) effect()         {}
-func (Disarm) effect()       {}
-func (Configured) effect()   {}
-func (Timing) effect()       {}
-func (Members) effect()      {}
-func (Announce) effect()     {}
+func (NodeLease) effect() {}
+
+func (SetLifetime) effect() {}
+
+func (Fence) effect() {}
+
+func (Arm) effect() {}
+
+func (Feed) effect() {}
+
+func (Disarm) effect() {}
+
+func (Configured) effect() {}
+
+func (Timing) effect() {}
+
+func (Members) effect() {}
+
+func (Announce) effect() {}
+
 func (SampleCopies) effect() {}
-func (Reply) effect()        {}
-func (Note) effect()         {}
-func (Changed) effect()      {}
-func (Wake) effect()         {}
-func (DropInput) effect()    {}
-func (Exit) effect()         {}
-func (Replicate) effect()    {}
+
+func (Reply) effect() {}
+
+func (Note) effect() {}
+
+func (Changed) effect() {}
+
+func (Wake) effect() {}
+
+func (DropInput) effect() {}
+
+func (Exit) effect() {}
+
+func (Replicate) effect() {}

@@ -1,10 +1,38 @@
 package protocol
 
 import (
+	"bytes"
+	"errors"
 	"strings"
 
 	"haven/cluster/api"
 )
+
+// WitnessProgress is what a witness has stored. It reports that in each Answer.
+type WitnessProgress struct {
+	StateIndex uint64 `json:"b"` // index of the newest public state that it has received
+	Snapshot   uint64 `json:"s"` // index of its sealed snapshot
+	Key        string `json:"k"` // the KeyMark of that snapshot
+}
+
+// Limits of a witness's packet. An honest one has less than half of each.
+const (
+	maxWitnessMessages = 24
+	maxWitnessValues   = 400
+)
+
+// DecodeWitnessPacket is DecodePacket for a sender that may be hostile. It refuses long lists: three
+// bytes of JSON can become hundreds in memory. The core accepts these messages only if From is a witness.
+func DecodeWitnessPacket(b []byte) ([]Message, error) {
+	if bytes.Count(b, []byte("\n")) >= maxWitnessMessages || bytes.Count(b, []byte(",")) >= maxWitnessValues {
+		return nil, errors.New("decode message: it has more values than a witness sends")
+	}
+	messages, err := DecodePacket(b)
+	for i := range messages {
+		messages[i].Untrusted = true
+	}
+	return messages, err
+}
 
 // SanitizeWitness returns the part of an answer that a witness may send: nothing about groups, fencing or lineages.
 func (a *Answer) SanitizeWitness() *Answer {

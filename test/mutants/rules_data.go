@@ -266,7 +266,7 @@ var dataMutants = []mutant{
 	},
 	{
 		rule:   "a forced move of a database loses nothing unless it has said so",
-		script: "story-database-record-force-says", file: "internal/state/verbs.go",
+		script: "story-database-record-force-says", file: "internal/state/orders.go",
 		old: "if g.HasDatabase() && o.Loses == \"\" &&",
 		new: "if false &&",
 	},

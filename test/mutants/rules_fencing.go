@@ -34,11 +34,11 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "a result counts for the boot that was meant (5)",
-		script: "attack-05-result-for-an-earlier-boot", file: "internal/state/fencing_state.go",
+		script: "attack-05-result-for-an-earlier-boot", file: "internal/state/fencing.go",
 		old: "stale := !ns.MayBeRunning(r.Boot) || r.Prev != 0 && FenceIndex(ns) != r.Prev",
 		new: "stale := ns == nil || !r.Off && ns.Fencing == nil",
 		also: []edit{
-			{"internal/state/fencing_state.go", "\tns.endBoot()\n}", "\tjob := ns.Fencing\n\tns.endBoot()\n\tns.Fencing = job\n}"},
+			{"internal/state/fencing.go", "\tns.endBoot()\n}", "\tjob := ns.Fencing\n\tns.endBoot()\n\tns.Fencing = job\n}"},
 		},
 	},
 	{
@@ -54,7 +54,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "a failed stop of what requires fencing fences the node",
-		script: "story-failed-stop-fences", file: "internal/state/fencing_state.go",
+		script: "story-failed-stop-fences", file: "internal/state/fencing.go",
 		old: "b.Node == node && b.Fence && !s.Frozen(g) && ",
 		new: "false && ",
 	},
@@ -66,7 +66,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "of two nodes one fences later than the other (13)",
-		script: "attack-13-fence-race", file: "internal/state/fence_race.go",
+		script: "attack-13-fence-race", file: "internal/state/fencing.go",
 		old: "return factor * unit",
 		new: "return 0 * factor * unit",
 	},
@@ -211,13 +211,13 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "no node is fenced for what never ran there",
-		script: "attack-05-nothing-ran", file: "internal/state/fencing_state.go",
+		script: "attack-05-nothing-ran", file: "internal/state/fencing.go",
 		old: "\tif !g.MayRunOn(node) || neverRan {\n\t\treturn fmt",
 		new: "\tif false && neverRan {\n\t\treturn fmt",
 	},
 	{
 		rule:   "one cause does not fence one node after the other",
-		script: "attack-05-one-cause", file: "internal/state/fencing_state.go",
+		script: "attack-05-one-cause", file: "internal/state/fencing.go",
 		old: "if g.FencedNode != \"\" && g.FencedNode != except {",
 		new: "if false {",
 	},
@@ -247,13 +247,13 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "an owner is not fenced for what it has not run since its boot",
-		script: "story-not-fenced-and-silent", file: "internal/state/fencing_state.go",
+		script: "story-not-fenced-and-silent", file: "internal/state/fencing.go",
 		old: "b.Node == node && b.NeverRan",
 		new: "false",
 	},
 	{
 		rule:   "a boot clears only the blocks of earlier boots",
-		script: "story-blocked-while-joining", file: "internal/state/fencing_state.go",
+		script: "story-blocked-while-joining", file: "internal/state/fencing.go",
 		old: "b.Boot != boot",
 		new: "true",
 	},

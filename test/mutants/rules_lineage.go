@@ -323,7 +323,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "after a heal a group stays where its agent cannot be run",
-		script: "attack-22-healed-and-unchecked", file: "protocol/split_brain.go",
+		script: "attack-22-healed-and-unchecked", file: "protocol/report.go",
 		old: "return res.Unchecked",
 		new: "return false",
 	},

@@ -77,13 +77,13 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: during a change the turns of a fence race go by rank (29)",
-		script: "attack-29-fence-race-longer", file: "internal/state/fence_race.go",
+		script: "attack-29-fence-race-longer", file: "internal/state/fencing.go",
 		old: "\t\tfewer = later\n",
 		new: "",
 	},
 	{
 		rule:   "timing: ... and by the longest unit (29)",
-		script: "attack-29-fence-race-shorter", file: "internal/state/fence_race.go",
+		script: "attack-29-fence-race-shorter", file: "internal/state/fencing.go",
 		old: "return max(unit, s.OldRaceUnit)",
 		new: "return unit",
 	},
@@ -131,7 +131,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "in and out are bound to boot and daemon start (5)",
-		script: "attack-05-result-for-an-earlier-boot", file: "internal/state/state.go",
+		script: "attack-05-result-for-an-earlier-boot", file: "internal/state/node.go",
 		old: "return n != nil && n.Joined && n.Boot == boot && n.Start == start",
 		new: "return n != nil && n.Joined",
 	},
@@ -185,7 +185,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a node that has left the configuration is asked for nothing (11)",
-		script: "story-removed-after-a-previous-owner", file: "internal/state/record_node.go",
+		script: "story-removed-after-a-previous-owner", file: "internal/state/removal.go",
 		old: "g.Ran = slices.DeleteFunc(g.Ran, gone)\n",
 		new: "",
 	},
@@ -227,7 +227,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "nobody waits for the word of a node that was removed",
-		script: "story-removed-with-its-node", file: "internal/state/record_node.go",
+		script: "story-removed-with-its-node", file: "internal/state/removal.go",
 		old: "g.Spec.Nodes = slices.DeleteFunc(slices.Clone(g.Spec.Nodes), gone)\n",
 		new: "",
 	},
@@ -239,7 +239,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "what another group has given up is no longer waited for (11)",
-		script: "story-moved-long-ago", file: "internal/state/record_group.go",
+		script: "story-moved-long-ago", file: "internal/state/grant.go",
 		old: "if o != g {",
 		new: "if false {",
 	},
@@ -251,7 +251,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a grant is void on the owner of a group that must be apart",
-		script: "attack-apart-pending-grant", file: "internal/state/record_group.go",
+		script: "attack-apart-pending-grant", file: "internal/state/grant.go",
 		old: ` || s.ownsApart(r.Group, r.Node)`,
 		new: ``,
 	},
@@ -427,7 +427,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "after a heal a dependent starts again if its prerequisite is kept on the other side",
-		script: "story-after-heal", file: "internal/state/record_node.go",
+		script: "story-after-heal", file: "internal/state/join.go",
 		old: "s.interruptAfterHeal(g)",
 		new: "_ = g",
 	},

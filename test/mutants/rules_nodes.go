@@ -64,7 +64,7 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "two are left only where their file would be accepted (28)",
-		script: "attack-28-configuration-for-more", file: "internal/state/dynamic_quorum.go",
+		script: "attack-28-configuration-for-more", file: "internal/state/voters.go",
 		old: "p.config, p.Reason = s.Config.Pair(nodes[0], nodes[1])",
 		new: "p.config, _ = s.Config.Pair(nodes[0], nodes[1])",
 	},
@@ -236,7 +236,7 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "twins: a reboot of the copy does not end the blocks of the original",
-		script: "attack-twin-reboots", file: "internal/state/fencing_state.go",
+		script: "attack-twin-reboots", file: "internal/state/fencing.go",
 		old: " && !b.Replaced",
 		new: "",
 	},

@@ -28,7 +28,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "an entry whose base is no longer in force is void",
-		script: "story-two-applies-at-once", file: "internal/state/verbs.go",
+		script: "story-two-applies-at-once", file: "internal/state/orders.go",
 		old: "if res := s.RejectConfig(o.Order); res != nil {",
 		new: "if res := s.RejectConfig(o.Order); false {",
 	},
@@ -142,7 +142,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "a service may be bound to an address that is removed",
-		script: "story-line", file: "internal/state/line.go",
+		script: "story-line", file: "internal/state/line_change.go",
 		old: "complete = false",
 		new: "_ = complete",
 	},
@@ -178,13 +178,13 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "a new line does not lower requires (11)",
-		script: "attack-11-line-and-requires", file: "internal/state/line.go",
+		script: "attack-11-line-and-requires", file: "internal/state/line_change.go",
 		old: "r.Node, Stricter(g.Requires, g.Spec.Requires),",
 		new: "r.Node, g.Spec.Requires,",
 	},
 	{
 		rule:   "... and after an address was added to a group that has just moved",
-		script: "story-address-taken-and-added", file: "internal/state/line.go",
+		script: "story-address-taken-and-added", file: "internal/state/line_change.go",
 		old: "\tg.HandedOver = false\n",
 		new: "",
 	},

@@ -141,7 +141,7 @@ var ownerMutants = []mutant{
 		old: "case p.Node != \"\" && len(g.Blocks) == 0:",
 		new: "case p.Node != \"\":",
 		also: []edit{
-			{"internal/state/record_group.go", "len(g.Blocks) > 0 || ", ""},
+			{"internal/state/grant.go", "len(g.Blocks) > 0 || ", ""},
 			{"internal/local/operate.go", "len(g.Blocks) > 0 || ", ""},
 		},
 	},
@@ -154,13 +154,13 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "what requires fencing runs on at the lapse (7)",
-		script: "attack-11-owner-away", file: "internal/state/lifetime.go",
+		script: "attack-11-owner-away", file: "internal/state/group.go",
 		old: "case g.Requires == config.RequiresFencing, cfg.UsesTwoNodeFencing()",
 		new: "case cfg.UsesTwoNodeFencing()",
 	},
 	{
 		rule:   "of two in a fence race everything runs on at the lapse (24)",
-		script: "attack-24-the-survivor-keeps-its-address", file: "internal/state/lifetime.go",
+		script: "attack-24-the-survivor-keeps-its-address", file: "internal/state/group.go",
 		old: "case g.Requires == config.RequiresFencing, cfg.UsesTwoNodeFencing():",
 		new: "case g.Requires == config.RequiresFencing:",
 	},

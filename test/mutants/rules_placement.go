@@ -124,7 +124,7 @@ var placementMutants = []mutant{
 	},
 	{
 		rule:   "apart: a broken group displaces a healthy one only a few times",
-		script: "story-apart-broken-first", file: "internal/state/retry.go",
+		script: "story-apart-broken-first", file: "internal/state/failures.go",
 		old: `tries < displacingRetries`,
 		new: `true`,
 	},

@@ -19,6 +19,48 @@ type Adoption struct {
 	Only  string   `json:"only,omitempty"`  // if set, the other nodes stop their parts
 }
 
+// FoundRunningRecord says that Node has found a part of Group running, and leaves it unmanaged.
+type FoundRunningRecord struct {
+	Group  string `json:"g,omitempty"`
+	Node   string `json:"n,omitempty"`
+	Reason string `json:"y,omitempty"`
+}
+
+func (r *FoundRunningRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil || !g.Adoption.OpenTo(r.Node) || g.Adoption.FoundOn(r.Node) {
+		return api.Notice{}, false
+	}
+	g.Adoption.Found = append(g.Adoption.Found, r.Node)
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeFoundRunning, Group: r.Group, Node: r.Node, Text: r.Reason}
+	return n, true
+}
+
+// RefuseAdoptionRecord makes all nodes except Node stop the parts of Group that they have found running.
+type RefuseAdoptionRecord struct {
+	Group           string   `json:"g,omitempty"`
+	Node            string   `json:"n,omitempty"`  // may be empty
+	MayHaveDiverged []string `json:"dn,omitempty"` // nodes with a primary that the log does not know of
+	Reason          string   `json:"y,omitempty"`
+}
+
+func (r *RefuseAdoptionRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil || !g.Adoption.Open {
+		return api.Notice{}, false
+	}
+	for _, node := range r.MayHaveDiverged {
+		g.markMayHaveDiverged(node)
+	}
+	s.closeAdoption(at.index, g, r.Node)
+
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeUnadopted, Group: r.Group, Node: r.Node, Text: r.Reason}
+	if !g.hasNewDatabase() {
+		n.Level = api.LevelWarn
+	}
+	return n, true
+}
+
 // OpenTo reports whether the node may still adopt the group, and so must not stop what it finds running.
 func (a *Adoption) OpenTo(node string) bool { return a.Open && (a.Only == "" || a.Only == node) }
 
@@ -61,46 +103,4 @@ func (s *State) HasOnlyUnadopted(node string) bool {
 	found := func(g *Group) bool { return g.Adoption.FoundOn(node) }
 	granted := func(g *Group) bool { return g.MayRunOn(node) }
 	return slices.ContainsFunc(s.OrderedGroups(), found) && !slices.ContainsFunc(s.OrderedGroups(), granted)
-}
-
-// FoundRunningRecord says that Node has found a part of Group running, and leaves it unmanaged.
-type FoundRunningRecord struct {
-	Group  string `json:"g,omitempty"`
-	Node   string `json:"n,omitempty"`
-	Reason string `json:"y,omitempty"`
-}
-
-func (r *FoundRunningRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
-	g := s.Groups[r.Group]
-	if g == nil || !g.Adoption.OpenTo(r.Node) || g.Adoption.FoundOn(r.Node) {
-		return api.Notice{}, false
-	}
-	g.Adoption.Found = append(g.Adoption.Found, r.Node)
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeFoundRunning, Group: r.Group, Node: r.Node, Text: r.Reason}
-	return n, true
-}
-
-// RefuseAdoptionRecord makes all nodes except Node stop the parts of Group that they have found running.
-type RefuseAdoptionRecord struct {
-	Group           string   `json:"g,omitempty"`
-	Node            string   `json:"n,omitempty"`  // may be empty
-	MayHaveDiverged []string `json:"dn,omitempty"` // nodes with a primary that the log does not know of
-	Reason          string   `json:"y,omitempty"`
-}
-
-func (r *RefuseAdoptionRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	g := s.Groups[r.Group]
-	if g == nil || !g.Adoption.Open {
-		return api.Notice{}, false
-	}
-	for _, node := range r.MayHaveDiverged {
-		g.markMayHaveDiverged(node)
-	}
-	s.closeAdoption(at.index, g, r.Node)
-
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeUnadopted, Group: r.Group, Node: r.Node, Text: r.Reason}
-	if !g.hasNewDatabase() {
-		n.Level = api.LevelWarn
-	}
-	return n, true
 }

@@ -16,6 +16,20 @@ type PendingConfig struct {
 	Source string         `json:"source,omitempty"`
 }
 
+// ActivateConfigRecord puts the pending configuration in force.
+type ActivateConfigRecord struct {
+	Prev   uint64 `json:"p,omitempty"` // the entry of that configuration
+	Reason string `json:"y,omitempty"`
+}
+
+func (r *ActivateConfigRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	if s.Pending == nil || s.Pending.Index != r.Prev {
+		return api.Notice{}, false
+	}
+	s.activate(at.index)
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeActivate, Text: r.Reason}, true
+}
+
 // maxDigests is how many earlier configurations are recognised in a node's file.
 const maxDigests = 256
 
@@ -206,26 +220,6 @@ func (g *Group) keepOldResources(next []config.Resource) {
 		}
 	}
 	g.Old = slices.DeleteFunc(g.Old, func(r config.Resource) bool { return containsSame(next, r) })
-}
-
-// IsLosingVote reports whether a node is about to lose its vote, and so should not be the coordinator.
-func (s *State) IsLosingVote(node string) bool {
-	ns := s.Nodes[node]
-	return ns != nil && (ns.Retired != nil || s.HasBorrowedVote(node))
-}
-
-// ActivateConfigRecord puts the pending configuration in force.
-type ActivateConfigRecord struct {
-	Prev   uint64 `json:"p,omitempty"` // the entry of that configuration
-	Reason string `json:"y,omitempty"`
-}
-
-func (r *ActivateConfigRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	if s.Pending == nil || s.Pending.Index != r.Prev {
-		return api.Notice{}, false
-	}
-	s.activate(at.index)
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeActivate, Text: r.Reason}, true
 }
 
 // WithConfig returns a deep copy of the state in which the entry index has put next in force, for a dry run.

@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/replication"
@@ -71,6 +72,43 @@ func laterVersion(a, b Version) Version {
 type ShelvedDatabase struct {
 	Of config.Resource `json:"of"`
 	Database
+}
+
+// SynchronousRecord changes the synchronous replicas of the primary on Node. It is a no-op if the database
+// has changed since the report, or the primary was released.
+type SynchronousRecord struct {
+	Group    string          `json:"g,omitempty"`
+	Resource string          `json:"m,omitempty"`
+	Node     string          `json:"n,omitempty"`
+	Prev     uint64          `json:"p,omitempty"` // the Index of the database
+	Identity string          `json:"id,omitempty"`
+	Set      replication.Set `json:"set,omitzero"`
+	Reason   string          `json:"y,omitempty"`
+}
+
+func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil {
+		return api.Notice{}, false
+	}
+	d := &g.Database
+	if g.Removed || g.Owner != r.Node || !d.Primary.Is(r.Node) || d.Index != r.Prev {
+		return api.Notice{}, false
+	}
+
+	if r.Set.Alone() && !d.Alone() {
+		d.AloneSince = at.timestamp
+	}
+	d.Index = at.index
+	d.Version = d.Version.Next()
+	d.Set = r.Set
+	d.Identity = r.Identity
+	if d.Diverged != nil && slices.Contains(d.InSync, d.Diverged.Node) {
+		d.Diverged = nil
+	}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeSynchronous, Group: r.Group, Node: r.Node, Text: r.Reason}
+	n.Resource = r.Resource
+	return n, true
 }
 
 // SameDatabase reports whether two resources mean the same servers. Their names and parameters may differ.
@@ -260,39 +298,7 @@ func (s *State) mergeDatabases(index uint64, r *JoinRecord, n *api.Notice) {
 	}
 }
 
-// SynchronousRecord changes the synchronous replicas of the primary on Node. It is a no-op if the database
-// has changed since the report, or the primary was released.
-type SynchronousRecord struct {
-	Group    string          `json:"g,omitempty"`
-	Resource string          `json:"m,omitempty"`
-	Node     string          `json:"n,omitempty"`
-	Prev     uint64          `json:"p,omitempty"` // the Index of the database
-	Identity string          `json:"id,omitempty"`
-	Set      replication.Set `json:"set,omitzero"`
-	Reason   string          `json:"y,omitempty"`
-}
-
-func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	g := s.Groups[r.Group]
-	if g == nil {
-		return api.Notice{}, false
-	}
-	d := &g.Database
-	if g.Removed || g.Owner != r.Node || !d.Primary.Is(r.Node) || d.Index != r.Prev {
-		return api.Notice{}, false
-	}
-
-	if r.Set.Alone() && !d.Alone() {
-		d.AloneSince = at.timestamp
-	}
-	d.Index = at.index
-	d.Version = d.Version.Next()
-	d.Set = r.Set
-	d.Identity = r.Identity
-	if d.Diverged != nil && slices.Contains(d.InSync, d.Diverged.Node) {
-		d.Diverged = nil
-	}
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeSynchronous, Group: r.Group, Node: r.Node, Text: r.Reason}
-	n.Resource = r.Resource
-	return n, true
+// FormatMillis formats a duration in milliseconds, rounded to a tenth of a second.
+func FormatMillis(ms int64) string {
+	return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond).String()
 }

@@ -12,72 +12,6 @@ import (
 	"haven/config"
 )
 
-// DescribeBlock returns what failed, where and how.
-func (g *Group) DescribeBlock(b api.BlockingFailure) string {
-	return g.BlockReason(b, placement.ReasonBlocked, "").Text
-}
-
-// BlockReason is DescribeBlock as a Reason, with more appended to its text.
-func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, more string) api.Reason {
-	if b.Replaced {
-		text := b.Node + " is another machine now, and the previous one may still run the group"
-		return api.Reason{Node: b.Node, Code: code, Text: text + more}
-	}
-	counted := func(f api.Failure) bool { return f.Resource == b.Resource && f.Node == b.Node && f.Reason == b.Reason }
-	if slices.ContainsFunc(g.Failures, counted) { // a failed stop is not in Failures
-		res, _ := g.Resource(b.Resource)
-		text := fmt.Sprintf("%s failed on %s, and on_failure = %q: %s", b.Resource, b.Node, res.OnFailure, b.Reason)
-		return api.Reason{Node: b.Node, Code: code, Text: text + more}
-	}
-	return placement.ReasonOn(b.Node, code, b.Resource+" could not be stopped", b.Reason+more)
-}
-
-// applyBlock blocks a group for a failed stop.
-func (s *State) applyBlock(n api.Notice, g *Group, r *FailureRecord) api.Notice {
-	f := r.Failure
-	fence := g.EffectiveRequires() == config.RequiresFencing && len(s.DevicesOf(r.Node)) > 0
-	g.Blocks = append(g.Blocks, api.BlockingFailure{
-		Node:     r.Node,
-		Resource: f.Resource,
-		Reason:   f.Reason,
-		Fence:    fence,
-		NeverRan: f.NeverRan,
-		Boot:     r.Boot,
-	})
-	n.Kind = api.NoticeBlocked
-	if fence && s.WhyNotFenced(g, r.Node) == "" {
-		n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; this calls for fencing %s",
-			r.Group, f.Resource, r.Node, f.Reason, r.Node)
-		return n
-	}
-	n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; the group starts nowhere until `haven resource cleanup %s`",
-		r.Group, f.Resource, r.Node, f.Reason, r.Group)
-	return n
-}
-
-// FailedOn returns the failure that keeps the group off the node, or nil.
-func (g *Group) FailedOn(node string) *api.Failure {
-	for i := range g.Failures {
-		if f := &g.Failures[i]; f.Node == node && f.Excludes() {
-			return f
-		}
-	}
-	return nil
-}
-
-// ClearFailures clears the failures of a resource on a node, and reports whether there were any. An
-// empty name matches all. Outside Apply, call it only on a copy of the group that has its own Failures.
-func (g *Group) ClearFailures(resource, node string) bool {
-	before := len(g.Failures)
-	g.Failures = slices.DeleteFunc(g.Failures, func(f api.Failure) bool {
-		return matches(resource, f.Resource) && matches(node, f.Node)
-	})
-	return len(g.Failures) != before
-}
-
-// matches reports whether name passes a filter. An empty filter matches every name.
-func matches(filter, name string) bool { return filter == "" || filter == name }
-
 // FailureRecord counts a reported failure once, and applies the resource's on_failure. A failed stop
 // blocks the group.
 type FailureRecord struct {
@@ -180,6 +114,29 @@ func (g *Group) applyOnFailure(r *FailureRecord, res config.Resource) string {
 	return ""
 }
 
+// applyBlock blocks a group for a failed stop.
+func (s *State) applyBlock(n api.Notice, g *Group, r *FailureRecord) api.Notice {
+	f := r.Failure
+	fence := g.EffectiveRequires() == config.RequiresFencing && len(s.DevicesOf(r.Node)) > 0
+	g.Blocks = append(g.Blocks, api.BlockingFailure{
+		Node:     r.Node,
+		Resource: f.Resource,
+		Reason:   f.Reason,
+		Fence:    fence,
+		NeverRan: f.NeverRan,
+		Boot:     r.Boot,
+	})
+	n.Kind = api.NoticeBlocked
+	if fence && s.WhyNotFenced(g, r.Node) == "" {
+		n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; this calls for fencing %s",
+			r.Group, f.Resource, r.Node, f.Reason, r.Node)
+		return n
+	}
+	n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; the group starts nowhere until `haven resource cleanup %s`",
+		r.Group, f.Resource, r.Node, f.Reason, r.Group)
+	return n
+}
+
 // ExpireFailuresRecord clears the failures of a resource on Node.
 type ExpireFailuresRecord struct {
 	Group    string `json:"g,omitempty"`
@@ -200,4 +157,79 @@ func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 		return n, true
 	}
 	return n, cleared
+}
+
+// DescribeBlock returns what failed, where and how.
+func (g *Group) DescribeBlock(b api.BlockingFailure) string {
+	return g.BlockReason(b, placement.ReasonBlocked, "").Text
+}
+
+// BlockReason is DescribeBlock as a Reason, with more appended to its text.
+func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, more string) api.Reason {
+	if b.Replaced {
+		text := b.Node + " is another machine now, and the previous one may still run the group"
+		return api.Reason{Node: b.Node, Code: code, Text: text + more}
+	}
+	counted := func(f api.Failure) bool { return f.Resource == b.Resource && f.Node == b.Node && f.Reason == b.Reason }
+	if slices.ContainsFunc(g.Failures, counted) { // a failed stop is not in Failures
+		res, _ := g.Resource(b.Resource)
+		text := fmt.Sprintf("%s failed on %s, and on_failure = %q: %s", b.Resource, b.Node, res.OnFailure, b.Reason)
+		return api.Reason{Node: b.Node, Code: code, Text: text + more}
+	}
+	return placement.ReasonOn(b.Node, code, b.Resource+" could not be stopped", b.Reason+more)
+}
+
+// FailedOn returns the failure that keeps the group off the node, or nil.
+func (g *Group) FailedOn(node string) *api.Failure {
+	for i := range g.Failures {
+		if f := &g.Failures[i]; f.Node == node && f.Excludes() {
+			return f
+		}
+	}
+	return nil
+}
+
+// ClearFailures clears the failures of a resource on a node, and reports whether there were any. An
+// empty name matches all. Outside Apply, call it only on a copy of the group that has its own Failures.
+func (g *Group) ClearFailures(resource, node string) bool {
+	before := len(g.Failures)
+	g.Failures = slices.DeleteFunc(g.Failures, func(f api.Failure) bool {
+		return matches(resource, f.Resource) && matches(node, f.Node)
+	})
+	return len(g.Failures) != before
+}
+
+// matches reports whether name passes a filter. An empty filter matches every name.
+func matches(filter, name string) bool { return filter == "" || filter == name }
+
+// displacingRetries is how many retries may displace a later group that must be apart. A permanently
+// broken group must not stop a healthy one every minute.
+const displacingRetries = 3
+
+// NextRetry returns the node with the oldest failure among those that placement excludes for failures, and
+// that no group apart from this one has. It returns "" unless only failures keep the group down.
+func (g *Group) NextRetry(p placement.Decision, tries int) string {
+	if p.Node != "" || p.Wait != "" || len(g.Blocks) > 0 {
+		return ""
+	}
+	node := g.oldestFailure(p, func(node string) bool { return !slices.Contains(p.Taken, node) })
+	if node == "" && tries < displacingRetries {
+		node = g.oldestFailure(p, func(node string) bool { return slices.Contains(p.Outranked, node) })
+	}
+	return node
+}
+
+func (g *Group) oldestFailure(p placement.Decision, among func(node string) bool) (node string) {
+	var last int64
+	for _, r := range p.Reasons {
+		f := g.FailedOn(r.Node)
+		if r.Code != placement.ReasonFailed || f == nil || !among(r.Node) {
+			continue
+		}
+		if node == "" || f.Timestamp < last {
+			node = r.Node
+			last = f.Timestamp
+		}
+	}
+	return node
 }

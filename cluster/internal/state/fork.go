@@ -131,3 +131,25 @@ func (s *State) recoverGroup(g *Group, r Recovery) {
 		}
 	}
 }
+
+// AssumeStale adjusts the state of a node that continues without its peer after it was off, and so may have
+// missed the peer's decisions. Nodes that had left may be running anything by now. Groups that this node
+// owned have no owner. Groups of other nodes keep running, but may not start a resource.
+func (s *State) AssumeStale(node, peer string) {
+	for name, ns := range s.Nodes {
+		if ns.EverJoined && name != peer && name != node {
+			ns.Joined = true
+		}
+	}
+	for _, g := range s.Groups {
+		g.markMayHaveDiverged(peer)
+		switch g.Owner {
+		case "":
+		case node:
+			g.Last = node
+			g.Owner = ""
+		default:
+			g.Unproven = true
+		}
+	}
+}

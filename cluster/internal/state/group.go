@@ -3,10 +3,10 @@ package state
 import (
 	"cmp"
 	"maps"
-	"reflect"
 	"slices"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 	"haven/config"
 )
 
@@ -83,20 +83,6 @@ type Group struct {
 	// Old lists the resources of earlier definitions that may still run somewhere, so that a
 	// restarted daemon can stop them too.
 	Old []config.Resource `json:"old,omitempty"`
-}
-
-// forSnapshot returns a copy for a snapshot, without what it has in common with its definition in the
-// configuration. Unmarshal restores that by sharing, so each definition is in memory only once, too.
-func (g *Group) forSnapshot(configured *config.Group) *Group {
-	short := *g
-	if g.Granted != nil && reflect.DeepEqual(g.Granted, g.Spec.Resources) {
-		short.Granted = nil
-		short.GrantedAsDefined = true
-	}
-	if reflect.DeepEqual(&g.Spec, configured) {
-		short.Spec = config.Group{}
-	}
-	return &short
 }
 
 // newGroup returns the state of a group that has just been configured.
@@ -298,4 +284,45 @@ func (g *Group) WithOldResources() config.Group {
 	all := g.Spec
 	all.Resources = append(slices.Clone(all.Resources), g.Old...)
 	return all
+}
+
+// KeepPolicy caches the results of Frozen and SurvivesLeaseExpiry, for the time in which this node
+// has no lineage.
+type KeepPolicy struct{ Frozen, InMaintenance, SurvivesLeaseExpiry bool }
+
+// SurvivesLeaseExpiry reports whether a group keeps running on a node whose lease has ended.
+func (g *Group) SurvivesLeaseExpiry(cfg *config.Cluster, node string) bool {
+	switch {
+	case cfg.NoQuorum == config.QuorumStop || WatchdogFenced(cfg, node):
+		return false
+	case g.Requires == config.RequiresFencing, cfg.UsesTwoNodeFencing():
+		// Under two_node = "fence" all groups stay: the peer cannot decide before it has
+		// fenced this node.
+		return true
+	}
+	return g.Requires == config.RequiresNothing && cfg.NoQuorum == config.QuorumIgnore
+}
+
+// DownReason returns why a group must not run anywhere, or a zero Reason.
+func (g *Group) DownReason() api.Reason {
+	switch {
+	case g.Removed:
+		return api.Reason{Code: placement.ReasonRemoved, Text: "it is no longer in the configuration"}
+	case !g.Wanted:
+		reason := api.Reason{Code: placement.ReasonStopped, Text: "it is stopped by order"}
+		return reason.Until("haven resource start %s", g.Spec.Name)
+	case g.Halted != "":
+		return api.Reason{Code: placement.ReasonHalted, Text: g.Halted}.Until("haven resource start %s", g.Spec.Name)
+	}
+	return api.Reason{}
+}
+
+// HasData reports whether a group has shared or replicated storage, or a database.
+func (g *Group) HasData() bool {
+	return slices.ContainsFunc(g.Spec.Resources, func(r config.Resource) bool { return r.Exclusive || r.Replicated })
+}
+
+// HasStorage reports whether a group has a resource that two nodes must never use at once.
+func HasStorage(g config.Group) bool {
+	return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
 }

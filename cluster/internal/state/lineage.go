@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"haven/cluster/api"
@@ -44,4 +45,13 @@ func (s *State) supersedeLineage(lineage string) {
 		recent := lastN(s.Superseded, maxSuperseded-1)
 		s.Superseded = append(slices.Clip(recent), lineage)
 	}
+}
+
+// CompareRecovery compares a lineage of the same cluster with that of s. The result is positive if that
+// one has the later recovery, and negative if s has. s may be nil.
+func (s *State) CompareRecovery(origin string, recovered int64) int {
+	if s == nil || origin == "" || origin != s.Origin() {
+		return 0
+	}
+	return cmp.Compare(recovered, s.Recovered)
 }

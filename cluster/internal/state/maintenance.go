@@ -6,6 +6,21 @@ import (
 	"haven/cluster/api"
 )
 
+// ThawedRecord says that Node has applied the log up to Prev, and so knows that its maintenance has ended.
+type ThawedRecord struct {
+	Node string `json:"n,omitempty"`
+	Prev uint64 `json:"p,omitempty"`
+}
+
+func (r *ThawedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if ns == nil {
+		return api.Notice{}, false
+	}
+	awaited := ns.confirmApplied(r.Prev)
+	return api.Notice{}, awaited
+}
+
 // Frozen reports whether a group must not be touched: it, the node it runs on, or the whole
 // cluster is in maintenance, or it is unmanaged. Such a group counts as stopped only by its
 // node's own report or by fencing, never by silence or the expiry of a lease.
@@ -107,19 +122,4 @@ func (s *State) unmanageGroup(o *appliedOrder) { o.group.Unmanaged = true }
 func (s *State) manageGroup(o *appliedOrder) {
 	s.thaw(o.index, o.Order)
 	o.group.Unmanaged = false
-}
-
-// ThawedRecord says that Node has applied the log up to Prev, and so knows that its maintenance has ended.
-type ThawedRecord struct {
-	Node string `json:"n,omitempty"`
-	Prev uint64 `json:"p,omitempty"`
-}
-
-func (r *ThawedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
-	ns := s.Nodes[r.Node]
-	if ns == nil {
-		return api.Notice{}, false
-	}
-	awaited := ns.confirmApplied(r.Prev)
-	return api.Notice{}, awaited
 }

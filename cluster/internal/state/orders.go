@@ -1,10 +1,196 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 
 	"haven/cluster/api"
 )
+
+// OrderRecord carries out an operator's order. A repeated order is a no-op.
+type OrderRecord struct {
+	Order api.Order `json:"o,omitzero"`
+}
+
+func (r *OrderRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	o := &appliedOrder{Order: &r.Order, index: at.index, group: s.Groups[r.Order.Group]}
+	o.notice = api.Notice{
+		Timestamp: at.timestamp,
+		Level:     api.LevelInfo,
+		Kind:      api.NoticeOrder,
+		Index:     at.index,
+		By:        o.By,
+		Group:     o.Group,
+		Resource:  o.Resource,
+		Node:      o.Node,
+	}
+	if slices.Contains(s.OrderIDs, o.ID) {
+		return o.notice, false
+	}
+	s.OrderIDs = append(s.OrderIDs, o.ID)
+	if len(s.OrderIDs) > maxOrderIDs {
+		s.OrderIDs = slices.Clone(s.OrderIDs[len(s.OrderIDs)-maxOrderIDs:])
+	}
+	if o.Ends > 0 && !o.group.hasTimedMove(o.Ends) {
+		return o.notice, false // a newer order has replaced the move that this one ends
+	}
+
+	v := o.Verb.Rules()
+	if v.ShowsOrigin {
+		if s.OrderedBy == nil {
+			s.OrderedBy = map[string]api.OrderOrigin{}
+		}
+		s.OrderedBy[api.OrderKey(o.Verb, o.Group, o.Node)] = api.OrderOrigin{By: o.By, Timestamp: at.timestamp}
+	}
+	apply := orderAppliers[o.Verb]
+	if apply == nil || v.NeedsGroup(o.Order) && o.group == nil {
+		return o.notice, false
+	}
+	if v.NeedsGroup(o.Order) {
+		o.notice.Text = string(o.Verb) + " " + o.Group
+	}
+	apply(s, o)
+	return o.notice, !o.noOp
+}
+
+// appliedOrder is an order while it is applied.
+type appliedOrder struct {
+	*api.Order
+	index  uint64     // of its log entry
+	group  *Group     // nil if it names none
+	notice api.Notice // for the history; without a text it is left out
+	noOp   bool       // its subject is gone: nothing has changed
+}
+
+// orderAppliers has the function that each verb runs on every node when its order is committed.
+var orderAppliers = map[api.Verb]func(*State, *appliedOrder){
+	api.OrderStart:       (*State).startGroup,
+	api.OrderStop:        (*State).stopGroup,
+	api.OrderRestart:     (*State).restartGroup,
+	api.OrderMove:        (*State).moveGroup,
+	api.OrderBan:         (*State).banGroup,
+	api.OrderClear:       (*State).clearGroup,
+	api.OrderCleanup:     (*State).cleanUpGroup,
+	api.OrderUnmanage:    (*State).unmanageGroup,
+	api.OrderManage:      (*State).manageGroup,
+	api.OrderNewest:      (*State).claimNewest,
+	api.OrderStandby:     (*State).standbyNode,
+	api.OrderOnline:      (*State).onlineNode,
+	api.OrderFence:       (*State).fenceNode,
+	api.OrderConfirm:     (*State).confirmOff,
+	api.OrderForget:      (*State).forgetNode,
+	api.OrderReplace:     (*State).replaceNode,
+	api.OrderMaintenance: (*State).setMaintenance,
+	api.OrderReady:       (*State).setMaintenance,
+	api.OrderConfig:      (*State).offerConfig,
+	api.OrderDrain:       (*State).orderServer,
+	api.OrderDisable:     (*State).orderServer,
+	api.OrderEnable:      (*State).orderServer,
+}
+
+func (s *State) startGroup(o *appliedOrder) {
+	o.group.Wanted = true
+	o.group.Halted = ""
+}
+
+func (s *State) stopGroup(o *appliedOrder) {
+	o.group.Wanted = false
+	o.group.TimedMove = nil
+}
+
+func (s *State) restartGroup(o *appliedOrder) {
+	s.startGroup(o)
+	o.group.Restart = o.group.Owner != ""
+	o.group.markDrillNoticed()
+}
+
+func (s *State) moveGroup(o *appliedOrder) {
+	s.startGroup(o)
+	g := o.group
+	before := g.TimedMove
+	g.TimedMove = nil
+	g.Moved = o.Node
+	g.AcceptOldData = o.Force
+	g.IgnoreChecks = o.Force
+	limit := g.setTimedMove(o.index, o.Order, before)
+	o.notice.Text += " to " + o.Node + limit
+	if g.HasDatabase() && o.Loses == "" && len(g.Newest) == 0 {
+		g.AcceptOldData = false // the operator was told of no loss, so the election is an ordinary one
+	}
+	if o.Loses != "" {
+		o.notice.Level = api.LevelWarn
+		o.notice.Text = o.notice.Text + ", which loses " + o.Loses
+	}
+}
+
+func (s *State) banGroup(o *appliedOrder) {
+	g := o.group
+	g.TimedMove = nil
+	if !g.Banned(o.Node) {
+		g.Bans = append(g.Bans, api.Ban{Node: o.Node, By: o.By, Timestamp: o.notice.Timestamp})
+	}
+	if g.Moved == o.Node {
+		g.Moved = ""
+	}
+	o.notice.Text += " from " + o.Node
+}
+
+func (s *State) clearGroup(o *appliedOrder) {
+	g := o.group
+	g.TimedMove = nil
+	if o.Node == "" || g.Moved == o.Node {
+		g.Moved = ""
+	}
+	g.Bans = slices.DeleteFunc(g.Bans, func(b api.Ban) bool { return o.Node == "" || b.Node == o.Node })
+}
+
+func (s *State) cleanUpGroup(o *appliedOrder) {
+	g := o.group
+	g.ClearFailures(o.Resource, o.Node)
+	g.Halted = ""
+	if g.Owner == "" {
+		g.Last = "" // the node where it failed last has no claim to it
+	}
+	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node != g.Owner }) {
+		g.Unproven = true
+	}
+	g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool {
+		return matches(o.Resource, b.Resource) && matches(o.Node, b.Node)
+	})
+	g.Cleaned = o.index
+	g.FencedNode = ""
+}
+
+func (s *State) claimNewest(o *appliedOrder) {
+	o.group.setNewest(o.index, o.Resource, o.Node)
+	o.notice.Text = fmt.Sprintf("%s goes on alone with the data of %s/%s", o.Node, o.Group, o.Resource)
+}
+
+func (s *State) standbyNode(o *appliedOrder) {
+	s.ensureNode(o.Node).Standby = true
+	o.notice.Text = o.Node + ": standby"
+}
+
+func (s *State) onlineNode(o *appliedOrder) {
+	s.ensureNode(o.Node).Standby = false
+	ended := s.endMoves(o.Node)
+	o.notice.Text = o.Node + ": online" + ended
+}
+
+func (s *State) offerConfig(o *appliedOrder) {
+	if res := s.RejectConfig(o.Order); res != nil {
+		s.Refused = slices.DeleteFunc(s.Refused, func(r api.Refusal) bool { return !slices.Contains(s.OrderIDs, r.ID) })
+		s.Refused = append(s.Refused, api.Refusal{ID: o.ID, Result: *res})
+		o.noOp = true
+		return
+	}
+	s.offer(o.index, o.Order)
+	o.notice.Text = "new configuration " + o.Digest
+	o.notice.Digest = o.Digest
+	if s.Pending != nil {
+		o.notice.Text += ", in force as soon as a majority of its voters has stored it"
+	}
+}
 
 // OrderedAfter reports whether an order has been carried out since the entry index.
 func (s *State) OrderedAfter(index uint64) bool {
@@ -14,3 +200,8 @@ func (s *State) OrderedAfter(index uint64) bool {
 
 // ChangedNothing reports whether id is the newest order about a real server that had nothing to change.
 func (s *State) ChangedNothing(id string) bool { return s.noOpOrderID == id }
+
+// Refuse returns the result of a refused order, with a text in the manner of fmt.Sprintf.
+func Refuse(code api.Code, format string, a ...any) *api.OrderResult {
+	return &api.OrderResult{Code: code, Text: fmt.Sprintf(format, a...)}
+}

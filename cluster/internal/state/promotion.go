@@ -12,45 +12,37 @@ import (
 	"haven/internal/phrase"
 )
 
-// ForcedTo reports whether an operator has accepted the data of a node, even if writes are missing there.
-func (g *Group) ForcedTo(node string) bool { return g.AcceptOldData && g.Moved == node }
-
-// NeedsPrimary reports whether the primary may have acknowledged writes that no replica has, and has had no
-// failure that would justify losing them.
-func (g *Group) NeedsPrimary() bool {
-	res, _ := g.Spec.Database()
-	return res.Replication == config.Asynchronous && !g.Database.Failed
+// DetachRecord begins an election: the servers of Group detach from their primary and report their
+// positions. It also releases an owner that is offline.
+type DetachRecord struct {
+	Group    string `json:"g,omitempty"`
+	Resource string `json:"m,omitempty"`
+	Node     string `json:"n,omitempty"` // that owner, if any
+	Prev     uint64 `json:"p,omitempty"` // the Index of the group
+	Reason   string `json:"y,omitempty"`
 }
 
-// AvoidsPrimary reports whether the primary has failed, and a replica has all that it has acknowledged.
-func (g *Group) AvoidsPrimary() bool {
-	res, _ := g.Spec.Database()
-	return g.Database.Failed && !g.Database.Alone() && res.Replication != config.Asynchronous
-}
-
-// WhyAlone says since when only the primary has the newest writes.
-func (d *Database) WhyAlone() string {
-	text := d.Primary.String() + " alone has the newest writes"
-	if d.AloneSince > 0 {
-		text += " since " + time.UnixMilli(d.AloneSince).UTC().Format(time.DateTime) + " UTC"
+func (r *DetachRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil || g.Index != r.Prev || !g.HasDatabase() || g.Removed {
+		return api.Notice{}, false
 	}
-	return text
+	if g.Owner != "" {
+		g.release(at.index)
+	}
+	g.Database.Index = at.index
+	g.Database.Electing = true
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeDetach, Group: r.Group, Node: r.Node, Text: r.Reason}
+	n.Resource = r.Resource
+	return n, true
 }
 
-// FormatDistance formats the replication lag between two positions, with its unit.
-func FormatDistance(from, to replication.Position) string {
-	if to.Offset-from.Offset == 1 {
-		return "1 " + strings.TrimSuffix(string(to.Unit), "s")
-	}
-	return fmt.Sprintf("%d %s", to.Offset-from.Offset, to.Unit)
-}
-
-// WhyNotReelected says why the previous owner has lost an election.
-func (d *Database) WhyNotReelected(node string) string {
-	if d.Failed {
-		return "the primary has failed on " + node
-	}
-	return "the server on " + node + " is not known to have as much"
+// Promotion is the result of an election, as part of a GrantRecord.
+type Promotion struct {
+	Index    uint64               `json:"index,omitempty"` // the Database.Index that the election was based on
+	Identity string               `json:"identity,omitempty"`
+	Position replication.Position `json:"position,omitzero"` // of the new primary
+	replication.Set
 }
 
 // mayPromote reports whether a grant still fits the record of the group's database.
@@ -96,45 +88,53 @@ func (g *Group) promote(at entryInfo, r *GrantRecord) {
 	}
 }
 
+// ForcedTo reports whether an operator has accepted the data of a node, even if writes are missing there.
+func (g *Group) ForcedTo(node string) bool { return g.AcceptOldData && g.Moved == node }
+
+// NeedsPrimary reports whether the primary may have acknowledged writes that no replica has, and has had no
+// failure that would justify losing them.
+func (g *Group) NeedsPrimary() bool {
+	res, _ := g.Spec.Database()
+	return res.Replication == config.Asynchronous && !g.Database.Failed
+}
+
+// AvoidsPrimary reports whether the primary has failed, and a replica has all that it has acknowledged.
+func (g *Group) AvoidsPrimary() bool {
+	res, _ := g.Spec.Database()
+	return g.Database.Failed && !g.Database.Alone() && res.Replication != config.Asynchronous
+}
+
+// WhyAlone says since when only the primary has the newest writes.
+func (d *Database) WhyAlone() string {
+	text := d.Primary.String() + " alone has the newest writes"
+	if d.AloneSince > 0 {
+		text += " since " + time.UnixMilli(d.AloneSince).UTC().Format(time.DateTime) + " UTC"
+	}
+	return text
+}
+
+// FormatDistance formats the replication lag between two positions, with its unit.
+func FormatDistance(from, to replication.Position) string {
+	if to.Offset-from.Offset == 1 {
+		return "1 " + strings.TrimSuffix(string(to.Unit), "s")
+	}
+	return fmt.Sprintf("%d %s", to.Offset-from.Offset, to.Unit)
+}
+
+// WhyNotReelected says why the previous owner has lost an election.
+func (d *Database) WhyNotReelected(node string) string {
+	if d.Failed {
+		return "the primary has failed on " + node
+	}
+	return "the server on " + node + " is not known to have as much"
+}
+
 // WhyPrimaryAlone says that only the owner has the newest writes, or returns "".
 func (g *Group) WhyPrimaryAlone() string {
 	if res, ok := g.Spec.Database(); ok && g.Owner != "" && g.Database.Primary.Is(g.Owner) && g.Database.Alone() {
 		return res.Name + ": " + g.Database.WhyAlone()
 	}
 	return ""
-}
-
-// DetachRecord begins an election: the servers of Group detach from their primary and report their
-// positions. It also releases an owner that is offline.
-type DetachRecord struct {
-	Group    string `json:"g,omitempty"`
-	Resource string `json:"m,omitempty"`
-	Node     string `json:"n,omitempty"` // that owner, if any
-	Prev     uint64 `json:"p,omitempty"` // the Index of the group
-	Reason   string `json:"y,omitempty"`
-}
-
-func (r *DetachRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	g := s.Groups[r.Group]
-	if g == nil || g.Index != r.Prev || !g.HasDatabase() || g.Removed {
-		return api.Notice{}, false
-	}
-	if g.Owner != "" {
-		g.release(at.index)
-	}
-	g.Database.Index = at.index
-	g.Database.Electing = true
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeDetach, Group: r.Group, Node: r.Node, Text: r.Reason}
-	n.Resource = r.Resource
-	return n, true
-}
-
-// Promotion is the result of an election, as part of a GrantRecord.
-type Promotion struct {
-	Index    uint64               `json:"index,omitempty"` // the Database.Index that the election was based on
-	Identity string               `json:"identity,omitempty"`
-	Position replication.Position `json:"position,omitzero"` // of the new primary
-	replication.Set
 }
 
 // DescribeDivergence names the machines that may have written to the database in another lineage.

@@ -38,6 +38,33 @@ type Times struct {
 	Promise time.Duration `json:"p"`
 }
 
+// Timing is the timing in use. The configuration has the one that is wanted.
+type Timing struct {
+	Index uint64 `json:"i,omitempty"` // of the newest step or new goal; 0: it has never changed
+	Short Times  `json:"s"`
+	// During a change the last LongUses uses have Long.
+	Long     Times `json:"l,omitzero"`
+	LongUses Use   `json:"n,omitempty"`
+}
+
+// TimingRecord takes the next step of a change of timing.
+type TimingRecord struct {
+	Prev uint64 `json:"p,omitempty"` // the entry of the previous step
+}
+
+func (r *TimingRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	if !s.TimingIsChanging() || s.Timing.Index != r.Prev {
+		return api.Notice{}, false
+	}
+	s.Timing = s.Timing.toward(TimesOf(&s.Config))
+	s.Timing.Index = at.index
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTiming}
+	if !s.TimingIsChanging() {
+		n.Text = s.Config.Timing().String() + " are in force"
+	}
+	return n, true
+}
+
 // TimesOf returns the times that a configuration asks for.
 func TimesOf(c *config.Cluster) Times {
 	return Times{Timing: c.Timing(), Promise: c.Deadtime - c.Keepalive}
@@ -48,15 +75,6 @@ func (t Times) longest(o Times) Times {
 	t.Timing = config.Timing{Keepalive: max(t.Keepalive, o.Keepalive), Deadtime: max(t.Deadtime, o.Deadtime)}
 	t.Promise = max(t.Promise, o.Promise)
 	return t
-}
-
-// Timing is the timing in use. The configuration has the one that is wanted.
-type Timing struct {
-	Index uint64 `json:"i,omitempty"` // of the newest step or new goal; 0: it has never changed
-	Short Times  `json:"s"`
-	// During a change the last LongUses uses have Long.
-	Long     Times `json:"l,omitzero"`
-	LongUses Use   `json:"n,omitempty"`
 }
 
 // Of returns the times of a use.
@@ -107,22 +125,4 @@ func (s *State) keepTiming(index uint64, next *config.Cluster) {
 		s.OldRaceUnit = s.RaceUnit() // depends on the old Timing
 		s.Timing = t
 	}
-}
-
-// TimingRecord takes the next step of a change of timing.
-type TimingRecord struct {
-	Prev uint64 `json:"p,omitempty"` // the entry of the previous step
-}
-
-func (r *TimingRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	if !s.TimingIsChanging() || s.Timing.Index != r.Prev {
-		return api.Notice{}, false
-	}
-	s.Timing = s.Timing.toward(TimesOf(&s.Config))
-	s.Timing.Index = at.index
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTiming}
-	if !s.TimingIsChanging() {
-		n.Text = s.Config.Timing().String() + " are in force"
-	}
-	return n, true
 }

@@ -9,11 +9,21 @@ import (
 	"haven/config"
 )
 
-// WatchdogFenced reports whether a node is fenced by its own watchdog.
-func WatchdogFenced(cfg *config.Cluster, node string) bool {
-	return slices.ContainsFunc(cfg.Fencing, func(d config.FenceDevice) bool {
-		return d.Agent == config.FenceWatchdog && slices.Contains(d.Targets, node)
-	})
+// WatchdogArmedRecord says that Node has armed its watchdog in Boot.
+type WatchdogArmedRecord struct {
+	Node     string        `json:"n,omitempty"`
+	Boot     string        `json:"b,omitempty"`
+	Watchdog time.Duration `json:"t,omitempty"` // its timeout
+	Reason   string        `json:"y,omitempty"`
+}
+
+func (r *WatchdogArmedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if ns == nil || !ns.Joined || ns.Boot != r.Boot {
+		return api.Notice{}, false
+	}
+	ns.Watchdog = r.Watchdog
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeArmed, Node: r.Node, Text: r.Reason}, true
 }
 
 // OldStopTime is a watchdog stop time that a new configuration has shortened. It applies to a node until the node
@@ -21,6 +31,13 @@ func WatchdogFenced(cfg *config.Cluster, node string) bool {
 type OldStopTime struct {
 	Length time.Duration `json:"length"`
 	Index  uint64        `json:"index"` // the newest entry that has shortened it
+}
+
+// WatchdogFenced reports whether a node is fenced by its own watchdog.
+func WatchdogFenced(cfg *config.Cluster, node string) bool {
+	return slices.ContainsFunc(cfg.Fencing, func(d config.FenceDevice) bool {
+		return d.Agent == config.FenceWatchdog && slices.Contains(d.Targets, node)
+	})
 }
 
 // applyReset records that a node resets itself. The group needs no block: it is not granted while
@@ -40,23 +57,6 @@ func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice 
 	return n
 }
 
-// WatchdogArmedRecord says that Node has armed its watchdog in Boot.
-type WatchdogArmedRecord struct {
-	Node     string        `json:"n,omitempty"`
-	Boot     string        `json:"b,omitempty"`
-	Watchdog time.Duration `json:"t,omitempty"` // its timeout
-	Reason   string        `json:"y,omitempty"`
-}
-
-func (r *WatchdogArmedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
-	ns := s.Nodes[r.Node]
-	if ns == nil || !ns.Joined || ns.Boot != r.Boot {
-		return api.Notice{}, false
-	}
-	ns.Watchdog = r.Watchdog
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeArmed, Node: r.Node, Text: r.Reason}, true
-}
-
 // NeedsWatchdog reports whether a group needs the configured watchdog on a node: it has
 // storage, or requires fencing by the watchdog. Other groups may run without one, but then
 // the expiry of the lease does not prove that they have stopped.
@@ -65,9 +65,4 @@ func NeedsWatchdog(g *config.Group, node string, cfg *config.Cluster) bool {
 		return false
 	}
 	return HasStorage(*g) || g.Requires == config.RequiresFencing && WatchdogFenced(cfg, node)
-}
-
-// HasStorage reports whether a group has a resource that two nodes must never use at once.
-func HasStorage(g config.Group) bool {
-	return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
 }

@@ -47,6 +47,25 @@ type GroupBlock struct {
 	Block api.BlockingFailure `json:"b"`
 }
 
+// LeaveRecord says that Node has shut down cleanly.
+type LeaveRecord struct {
+	Node   string `json:"n,omitempty"`
+	Boot   string `json:"b,omitempty"`
+	Start  string `json:"s,omitempty"`
+	Reason string `json:"y,omitempty"`
+}
+
+func (r *LeaveRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if !ns.HasJoined(r.Boot, r.Start) {
+		return api.Notice{}, false
+	}
+	ns.Joined = false
+	ns.Watchdog = 0
+	ns.OldStopTime = OldStopTime{}
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeOut, Node: r.Node, Text: r.Reason}, true
+}
+
 // applyJoin records that a node has joined. It returns a text about the moves that end as a result.
 func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns := s.ensureNode(r.Node)
@@ -134,68 +153,24 @@ func (s *State) recordDroppedOrders(index uint64, dropped []api.Notice) {
 	}
 }
 
-// LeaveRecord says that Node has shut down cleanly.
-type LeaveRecord struct {
-	Node   string `json:"n,omitempty"`
-	Boot   string `json:"b,omitempty"`
-	Start  string `json:"s,omitempty"`
-	Reason string `json:"y,omitempty"`
-}
-
-func (r *LeaveRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
-	ns := s.Nodes[r.Node]
-	if !ns.HasJoined(r.Boot, r.Start) {
-		return api.Notice{}, false
+// recordHardware records the hardware of a boot that joins. If that boot was replaced
+// for a while and is back, it reports its groups itself again, and their blocks end.
+func (s *State) recordHardware(ns *Node, r *JoinRecord) {
+	if r.Hardware != (api.Hardware{}) {
+		ns.Hardware = r.Hardware
 	}
-	ns.Joined = false
-	ns.Watchdog = 0
-	ns.OldStopTime = OldStopTime{}
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeOut, Node: r.Node, Text: r.Reason}, true
-}
-
-// RemoveNodeRecord deletes a node that is no longer configured, and has lost its vote.
-type RemoveNodeRecord struct {
-	Node   string `json:"n,omitempty"`
-	Reason string `json:"y,omitempty"`
-}
-
-func (r *RemoveNodeRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	ns := s.Nodes[r.Node]
-	if ns == nil || ns.Retired == nil || ns.RaftID != 0 {
-		return api.Notice{}, false
-	}
-	s.recordRemoval(*ns.Retired, at.index)
-	delete(s.Nodes, r.Node)
-	for _, d := range s.Databases() {
-		d.markLost(at.index, r.Node)
-	}
-	// The node has stopped everything and can no longer be asked, so no group may wait
-	// for it, not even a removed one.
-	gone := func(n string) bool { return n == r.Node }
 	for _, g := range s.Groups {
-		g.Ran = slices.DeleteFunc(g.Ran, gone)
-		g.Adoption.forget(r.Node)
-		g.Spec.Nodes = slices.DeleteFunc(slices.Clone(g.Spec.Nodes), gone)
+		g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool {
+			return b.Replaced && b.Node == r.Node && b.Boot == r.Boot
+		})
 	}
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeRemove, Node: r.Node, Text: r.Reason}, true
 }
 
-// DemotedRecord only adds to the history that Node has no vote until it is back.
-type DemotedRecord struct {
-	Node   string `json:"n,omitempty"`
-	Reason string `json:"y,omitempty"`
-}
-
-func (r *DemotedRecord) apply(_ *State, _ entryInfo) (api.Notice, bool) {
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeDemoted, Node: r.Node, Text: r.Reason}, true
-}
-
-// OutageRecord only adds to the history that the whole cluster was down.
-type OutageRecord struct {
-	Since  int64  `json:"i,omitempty"` // the earliest possible start, in Unix milliseconds; 0: unknown
-	Reason string `json:"y,omitempty"`
-}
-
-func (r *OutageRecord) apply(_ *State, _ entryInfo) (api.Notice, bool) {
-	return api.Notice{Level: api.LevelError, Kind: api.NoticeOutage, Since: r.Since, Text: r.Reason}, true
+// markContested marks the named groups that have an owner. The next owner of any other runs the start hook anyway.
+func (s *State) markContested(names []string) {
+	for _, name := range names {
+		if g := s.Groups[name]; g != nil && g.Owner != "" {
+			g.Contested = true
+		}
+	}
 }

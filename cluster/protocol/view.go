@@ -2,6 +2,21 @@ package protocol
 
 import "haven/cluster/api"
 
+// View is the coordinator's status, for another node.
+type View struct {
+	api.Status
+	// Base is the Version of a view that the node has confirmed. Groups has only those that have
+	// changed since then, and At their positions among Total groups. With 0 it has all.
+	Base  uint64 `json:"base,omitempty"`
+	At    []int  `json:"at,omitempty"`
+	Total int    `json:"total,omitempty"`
+}
+
+// Public returns what a witness may see of a view: names, states and numbers.
+func (v *View) Public() *View {
+	return &View{Status: v.Status.Public(), Base: v.Base, At: v.At, Total: v.Total}
+}
+
 // MergeGroups applies an incremental view to the groups of last. ok is false if the two do not fit.
 func (v *View) MergeGroups(last *api.Status) (groups []api.GroupStatus, ok bool) {
 	if last == nil || len(v.At) != len(v.Groups) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"haven/cluster/api"
 	"haven/config"
@@ -25,6 +26,114 @@ type FenceJob struct {
 	EvenIfOnline bool   `json:"even_if_online,omitempty"`
 	Tries        int    `json:"tries,omitempty"`  // failed attempts
 	LastError    string `json:"reason,omitempty"` // of the newest failed attempt
+}
+
+// FenceRecord begins an attempt to fence Node. It is a no-op if the node has rebooted or is off, or if
+// another attempt came first.
+type FenceRecord struct {
+	Node         string `json:"n,omitempty"`
+	Boot         string `json:"b,omitempty"`
+	Prev         uint64 `json:"p,omitempty"` // the entry of the previous attempt, or 0
+	Executor     string `json:"e,omitempty"` // empty if the node resets itself
+	Group        string `json:"g,omitempty"` // whose failure is the reason, if any
+	EvenIfOnline bool   `json:"l,omitempty"` // see FenceJob
+	Reason       string `json:"y,omitempty"`
+}
+
+func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	executor := cmp.Or(s.Nodes[r.Executor], &Node{}) // none if the node resets itself
+	if !ns.MayBeRunning(r.Boot) || executor.Fencing != nil {
+		return api.Notice{}, false // a target must not be an executor, or two nodes could fence each other
+	}
+	if FenceIndex(ns) != r.Prev {
+		return api.Notice{}, false
+	}
+
+	next := FenceJob{Boot: r.Boot, Cause: r.Reason, Group: r.Group, EvenIfOnline: r.EvenIfOnline}
+	if ns.Fencing != nil {
+		next = *ns.Fencing
+		if next.Executor != "" {
+			next.Tries++
+			next.LastError = next.Executor + " was lost before it reported the result"
+		}
+	}
+	if r.EvenIfOnline {
+		s.recordFencedNode(r.Group, r.Node)
+	}
+	next.Index = at.index
+	next.Executor = r.Executor
+	next.Start = executor.Start
+	ns.Fencing = &next
+
+	n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeFencing, Fence: api.FenceDecided, Group: r.Group, Node: r.Node}
+	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Cause)
+	if next.Tries > 0 {
+		n.Text += fmt.Sprintf(" (try %d)", next.Tries+1)
+	}
+	return n, true
+}
+
+// FenceResultRecord is the result of an attempt. It counts only for the targeted boot: a late success proves
+// nothing about the next one.
+type FenceResultRecord struct {
+	Node         string `json:"n,omitempty"`
+	Boot         string `json:"b,omitempty"`
+	Prev         uint64 `json:"p,omitempty"` // the entry of the attempt, or 0
+	Executor     string `json:"e,omitempty"`
+	Off          bool   `json:"x,omitempty"` // the attempt has succeeded
+	Group        string `json:"g,omitempty"` // whose failure is the reason, if any
+	EvenIfOnline bool   `json:"l,omitempty"` // see FenceJob
+	Reason       string `json:"y,omitempty"`
+}
+
+func (r *FenceResultRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	stale := !ns.MayBeRunning(r.Boot) || r.Prev != 0 && FenceIndex(ns) != r.Prev
+	if stale {
+		return api.Notice{}, false
+	}
+
+	n := api.Notice{Kind: api.NoticeFencing, Group: r.Group, Node: r.Node}
+	if !r.Off {
+		ns.Fencing.Tries++
+		ns.Fencing.Executor = ""
+		ns.Fencing.LastError = r.Reason
+		n.Level = api.LevelError
+		n.Fence = api.FenceFailed
+		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; "+
+			"groups that require fencing are not moved "+
+			"(if you have made sure that %s is off: `haven node confirm-fenced %s`)",
+			r.Node, r.Executor, r.Reason, r.Node, r.Node)
+		return n, true
+	}
+
+	if r.EvenIfOnline {
+		s.recordFencedNode(r.Group, r.Node)
+	}
+	s.markOff(r.Node, ns)
+	n.Level = api.LevelWarn
+	n.Fence = api.FenceSucceeded
+	n.Text = fmt.Sprintf("%s has been fenced: %s", r.Node, r.Reason)
+	return n, true
+}
+
+// CancelFenceRecord cancels fencing that is no longer needed, unless an operator ordered it.
+type CancelFenceRecord struct {
+	Node   string `json:"n,omitempty"`
+	Prev   uint64 `json:"p,omitempty"` // the entry of the current attempt
+	Reason string `json:"y,omitempty"`
+}
+
+func (r *CancelFenceRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if ns == nil || ns.Fencing == nil || ns.Fencing.Index != r.Prev || ns.Fencing.By != "" {
+		return api.Notice{}, false
+	}
+	ns.Fencing = nil
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeFencing, Node: r.Node, Text: r.Reason}
+	n.Fence = api.FenceCancelled
+	return n, true
 }
 
 // recordFencedNode remembers the group for which an online node is fenced.
@@ -177,114 +286,6 @@ func (s *State) DevicesOf(node string) []config.FenceDevice {
 	return s.Config.Devices(node)
 }
 
-// FenceRecord begins an attempt to fence Node. It is a no-op if the node has rebooted or is off, or if
-// another attempt came first.
-type FenceRecord struct {
-	Node         string `json:"n,omitempty"`
-	Boot         string `json:"b,omitempty"`
-	Prev         uint64 `json:"p,omitempty"` // the entry of the previous attempt, or 0
-	Executor     string `json:"e,omitempty"` // empty if the node resets itself
-	Group        string `json:"g,omitempty"` // whose failure is the reason, if any
-	EvenIfOnline bool   `json:"l,omitempty"` // see FenceJob
-	Reason       string `json:"y,omitempty"`
-}
-
-func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	ns := s.Nodes[r.Node]
-	executor := cmp.Or(s.Nodes[r.Executor], &Node{}) // none if the node resets itself
-	if !ns.MayBeRunning(r.Boot) || executor.Fencing != nil {
-		return api.Notice{}, false // a target must not be an executor, or two nodes could fence each other
-	}
-	if FenceIndex(ns) != r.Prev {
-		return api.Notice{}, false
-	}
-
-	next := FenceJob{Boot: r.Boot, Cause: r.Reason, Group: r.Group, EvenIfOnline: r.EvenIfOnline}
-	if ns.Fencing != nil {
-		next = *ns.Fencing
-		if next.Executor != "" {
-			next.Tries++
-			next.LastError = next.Executor + " was lost before it reported the result"
-		}
-	}
-	if r.EvenIfOnline {
-		s.recordFencedNode(r.Group, r.Node)
-	}
-	next.Index = at.index
-	next.Executor = r.Executor
-	next.Start = executor.Start
-	ns.Fencing = &next
-
-	n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeFencing, Fence: api.FenceDecided, Group: r.Group, Node: r.Node}
-	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Cause)
-	if next.Tries > 0 {
-		n.Text += fmt.Sprintf(" (try %d)", next.Tries+1)
-	}
-	return n, true
-}
-
-// FenceResultRecord is the result of an attempt. It counts only for the targeted boot: a late success proves
-// nothing about the next one.
-type FenceResultRecord struct {
-	Node         string `json:"n,omitempty"`
-	Boot         string `json:"b,omitempty"`
-	Prev         uint64 `json:"p,omitempty"` // the entry of the attempt, or 0
-	Executor     string `json:"e,omitempty"`
-	Off          bool   `json:"x,omitempty"` // the attempt has succeeded
-	Group        string `json:"g,omitempty"` // whose failure is the reason, if any
-	EvenIfOnline bool   `json:"l,omitempty"` // see FenceJob
-	Reason       string `json:"y,omitempty"`
-}
-
-func (r *FenceResultRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
-	ns := s.Nodes[r.Node]
-	stale := !ns.MayBeRunning(r.Boot) || r.Prev != 0 && FenceIndex(ns) != r.Prev
-	if stale {
-		return api.Notice{}, false
-	}
-
-	n := api.Notice{Kind: api.NoticeFencing, Group: r.Group, Node: r.Node}
-	if !r.Off {
-		ns.Fencing.Tries++
-		ns.Fencing.Executor = ""
-		ns.Fencing.LastError = r.Reason
-		n.Level = api.LevelError
-		n.Fence = api.FenceFailed
-		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; "+
-			"groups that require fencing are not moved "+
-			"(if you have made sure that %s is off: `haven node confirm-fenced %s`)",
-			r.Node, r.Executor, r.Reason, r.Node, r.Node)
-		return n, true
-	}
-
-	if r.EvenIfOnline {
-		s.recordFencedNode(r.Group, r.Node)
-	}
-	s.markOff(r.Node, ns)
-	n.Level = api.LevelWarn
-	n.Fence = api.FenceSucceeded
-	n.Text = fmt.Sprintf("%s has been fenced: %s", r.Node, r.Reason)
-	return n, true
-}
-
-// CancelFenceRecord cancels fencing that is no longer needed, unless an operator ordered it.
-type CancelFenceRecord struct {
-	Node   string `json:"n,omitempty"`
-	Prev   uint64 `json:"p,omitempty"` // the entry of the current attempt
-	Reason string `json:"y,omitempty"`
-}
-
-func (r *CancelFenceRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
-	ns := s.Nodes[r.Node]
-	if ns == nil || ns.Fencing == nil || ns.Fencing.Index != r.Prev || ns.Fencing.By != "" {
-		return api.Notice{}, false
-	}
-	ns.Fencing = nil
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeFencing, Node: r.Node, Text: r.Reason}
-	n.Fence = api.FenceCancelled
-	return n, true
-}
-
 // Callable reports whether a device has an agent to call.
 func Callable(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
 
@@ -294,4 +295,52 @@ func FenceIndex(ns *Node) uint64 {
 		return 0
 	}
 	return ns.Fencing.Index
+}
+
+// RaceDelay returns how long one of two nodes waits before it fences its peer, so that they do not fence each other.
+//
+// The delay is (2a + c) × fence_delay. a is 1 on the node that owns fewer groups; c is 1 on
+// the node that comes later in [nodes]. One side gets 0 or 2 and the other 1 or 3, so they
+// differ by at least one fence_delay, which is enough for the faster node to finish.
+//
+// During a change of timing the two may have different units and deadtimes. The first node then has
+// 0 and the other one 3 of the longest unit, which keeps them apart whatever the peer knows.
+func (s *State) RaceDelay(self, boot, peer string) time.Duration {
+	unit := s.RaceUnit()
+	mine, theirs := 0, 0
+	for _, g := range s.Groups {
+		switch g.Owner {
+		case self:
+			mine++
+		case peer:
+			theirs++
+		}
+	}
+
+	factor := time.Duration(0)
+	if job := s.Node(self).Fencing; job != nil && job.Boot == boot {
+		factor = 4 // the log wants this node fenced
+	}
+	later := s.Config.Rank(self) > s.Config.Rank(peer)
+	fewer := mine < theirs
+	if s.TimingIsChanging() {
+		fewer = later
+	}
+	if fewer {
+		factor += 2
+	}
+	if later {
+		factor++
+	}
+	return factor * unit
+}
+
+// RaceUnit returns the unit of RaceDelay. It is the same on both nodes, because it depends only on the
+// configuration. During a change of timing it is the longest since the change began.
+func (s *State) RaceUnit() time.Duration {
+	unit := max(s.Config.FenceDelay, s.Config.Deadtime)
+	if s.TimingIsChanging() {
+		return max(unit, s.OldRaceUnit)
+	}
+	return unit
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"time"
 
 	"haven/cluster/api"
 	"haven/config"
@@ -16,6 +17,21 @@ import (
 //
 // A prerequisite whose state is unknown, as after an election, causes neither a start nor a stop. The coordinator
 // enforces these rules.
+
+// InterruptRecord marks the dependents of Group to be stopped. Only their releases appear in the history.
+type InterruptRecord struct {
+	Group  string `json:"g,omitempty"`
+	Reason string `json:"y,omitempty"` // what has happened to Group
+}
+
+func (r *InterruptRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil {
+		return api.Notice{}, false
+	}
+	s.interruptDependents(g, r.Reason)
+	return api.Notice{}, true
+}
 
 // Prerequisites returns the groups that g names in after.
 func (s *State) Prerequisites(g *Group) (all []*Group) {
@@ -76,17 +92,36 @@ func (s *State) interruptAfterHeal(kept *Group) {
 	}
 }
 
-// InterruptRecord marks the dependents of Group to be stopped. Only their releases appear in the history.
-type InterruptRecord struct {
-	Group  string `json:"g,omitempty"`
-	Reason string `json:"y,omitempty"` // what has happened to Group
+// DependentsStopTime returns how long the dependents of a group may take to stop: the sum of the timeouts along the
+// slowest chain, plus extra for each group in it. It memoizes its results in cache, which must not be nil.
+func (s *State) DependentsStopTime(g *Group, extra time.Duration, cache map[*Group]time.Duration) time.Duration {
+	if longest, ok := cache[g]; ok {
+		return longest
+	}
+	cache[g] = 0 // ends the recursion in a cycle
+	var longest time.Duration
+	for _, d := range s.Dependents(g) {
+		own := d.Spec.StopBudget() + stopHooksTimeout(&d.Spec.Hooks) + extra
+		longest = max(longest, s.DependentsStopTime(d, extra, cache)+own)
+	}
+	cache[g] = longest
+	return longest
 }
 
-func (r *InterruptRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
-	g := s.Groups[r.Group]
-	if g == nil {
-		return api.Notice{}, false
+// OwnsPrerequisite reports whether a node owns a group that has dependents.
+func (s *State) OwnsPrerequisite(node string) bool {
+	for name := range s.index().dependents {
+		if g := s.Groups[name]; g != nil && g.Owner == node {
+			return true
+		}
 	}
-	s.interruptDependents(g, r.Reason)
-	return api.Notice{}, true
+	return false
+}
+
+// stopHooksTimeout returns how long the hooks may take that follow a planned stop: stop, and standby or shutdown.
+func stopHooksTimeout(hooks *config.GroupHooks) time.Duration {
+	if !hooks.Any() {
+		return 0
+	}
+	return 2 * hooks.EffectiveTimeout()
 }

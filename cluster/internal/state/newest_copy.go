@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 
 	"haven/cluster/api"
@@ -26,6 +27,42 @@ type NewestCopy struct {
 	Presumed bool `json:"presumed,omitempty"`
 	// Diverged is another copy that was also written during a partition.
 	Diverged *api.DivergedCopy `json:"diverged,omitempty"`
+}
+
+// NewestCopyRecord says that only Node has the newest data of Resource. It is a no-op if another entry has made
+// the report obsolete.
+type NewestCopyRecord struct {
+	Group    string            `json:"g,omitempty"`
+	Resource string            `json:"m,omitempty"`
+	Node     string            `json:"n,omitempty"`  // empty if several nodes have it
+	Prev     uint64            `json:"p,omitempty"`  // the entry that this one replaces, or 0
+	Diverged *api.DivergedCopy `json:"pc,omitempty"` // another copy that was written during a partition
+	Reason   string            `json:"y,omitempty"`
+}
+
+func (r *NewestCopyRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil {
+		return api.Notice{}, false
+	}
+	var known uint64
+	if n := g.NewestOf(r.Resource); n != nil {
+		known = n.Index
+	}
+	if known != r.Prev {
+		return api.Notice{}, false
+	}
+	g.setNewest(at.index, r.Resource, r.Node)
+	if n := g.NewestOf(r.Resource); n != nil {
+		n.Diverged = r.Diverged
+	}
+
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeNewest, Group: r.Group, Node: r.Node, Text: r.Reason}
+	n.Resource = r.Resource
+	if r.Diverged != nil {
+		n.Level = api.LevelWarn
+	}
+	return n, true
 }
 
 // NewestOf returns the record of a resource, or nil if no node alone has its newest data.
@@ -123,38 +160,14 @@ func (s *State) PresumeNewest(index uint64, peer string) {
 	}
 }
 
-// NewestCopyRecord says that only Node has the newest data of Resource. It is a no-op if another entry has made
-// the report obsolete.
-type NewestCopyRecord struct {
-	Group    string            `json:"g,omitempty"`
-	Resource string            `json:"m,omitempty"`
-	Node     string            `json:"n,omitempty"`  // empty if several nodes have it
-	Prev     uint64            `json:"p,omitempty"`  // the entry that this one replaces, or 0
-	Diverged *api.DivergedCopy `json:"pc,omitempty"` // another copy that was written during a partition
-	Reason   string            `json:"y,omitempty"`
-}
-
-func (r *NewestCopyRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	g := s.Groups[r.Group]
-	if g == nil {
-		return api.Notice{}, false
+// WhyOutdated returns why another node may have newer data of the group than this one, or "".
+func (g *Group) WhyOutdated(node string) string {
+	switch n := g.NewerCopyThan(node); {
+	case n == nil:
+		return ""
+	case n.Presumed:
+		return fmt.Sprintf("%s may have written %s while %s was off", n.Holder, n.Resource, node)
+	default:
+		return fmt.Sprintf("%s alone has the newest data of %s", n.Holder, n.Resource)
 	}
-	var known uint64
-	if n := g.NewestOf(r.Resource); n != nil {
-		known = n.Index
-	}
-	if known != r.Prev {
-		return api.Notice{}, false
-	}
-	g.setNewest(at.index, r.Resource, r.Node)
-	if n := g.NewestOf(r.Resource); n != nil {
-		n.Diverged = r.Diverged
-	}
-
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeNewest, Group: r.Group, Node: r.Node, Text: r.Reason}
-	n.Resource = r.Resource
-	if r.Diverged != nil {
-		n.Level = api.LevelWarn
-	}
-	return n, true
 }

@@ -13,6 +13,61 @@ import (
 // The owner stops them under their old definition, and reports that. Then an AmendRecord grants the new line.
 // Before that, the owner may start nothing of the new line.
 
+// TrimRecord makes Node stop the resources that the new line of Group does not keep. It is a no-op if the
+// configuration is no longer the one that the nodes have inspected.
+type TrimRecord struct {
+	Group  string `json:"g,omitempty"`
+	Node   string `json:"n,omitempty"`
+	Prev   uint64 `json:"p,omitempty"`  // the Index of the group
+	Config uint64 `json:"ci,omitempty"` // the entry of the configuration with that line
+	Reason string `json:"y,omitempty"`
+}
+
+func (r *TrimRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil || g.Index != r.Prev || s.ConfigIndex != r.Config || g.Restart {
+		return api.Notice{}, false
+	}
+	g.Index = at.index
+	g.Trimmed = api.NamesOf(g.Change().Stops)
+	g.TrimmedForLine = true
+	g.HandedOver = false
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTrim, Group: r.Group, Node: r.Node, Text: r.Reason}
+	return n, true
+}
+
+// AmendRecord grants Node the new line of Group after a TrimRecord. The group keeps running, and its owner
+// may be partitioned before it learns of this entry. So the entry makes no takeover easier: requires is not
+// lowered, and deferWithAddress stays in force.
+type AmendRecord struct {
+	Group       string `json:"g,omitempty"`
+	Node        string `json:"n,omitempty"`
+	Prev        uint64 `json:"p,omitempty"` // the Index of the group
+	Uncontested bool   `json:"u,omitempty"` // as in GrantRecord
+	Reason      string `json:"y,omitempty"`
+}
+
+func (r *AmendRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil || g.Index != r.Prev {
+		return api.Notice{}, false
+	}
+	if !g.TrimmedForLine || g.Restart || len(g.Blocks) > 0 {
+		return api.Notice{}, false
+	}
+
+	ch := g.Change()
+	added := slices.DeleteFunc(ch.Starts, func(r config.Resource) bool { return !r.Address })
+	earlier := slices.DeleteFunc(ch.Keeps, func(r config.Resource) bool { return !slices.Contains(g.Added, r.Name) })
+	g.grantLine(at.index, r.Node, Stricter(g.Requires, g.Spec.Requires), r.Uncontested)
+	g.Added = api.NamesOf(append(earlier, added...))
+	if r.Uncontested {
+		s.endFormerHolders(g)
+	}
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeAmend, Group: r.Group, Node: r.Node, Text: r.Reason}
+	return n, true
+}
+
 // UnchangedResources returns the names of the resources that keep running when the line old becomes next:
 // all that come before the first change. An address that is added is no change, nor is another order
 // of neighbouring addresses. One that is removed is a change for the later resources, which may be
@@ -108,59 +163,4 @@ func Stricter(a, b config.Requires) config.Requires {
 		return a
 	}
 	return b
-}
-
-// TrimRecord makes Node stop the resources that the new line of Group does not keep. It is a no-op if the
-// configuration is no longer the one that the nodes have inspected.
-type TrimRecord struct {
-	Group  string `json:"g,omitempty"`
-	Node   string `json:"n,omitempty"`
-	Prev   uint64 `json:"p,omitempty"`  // the Index of the group
-	Config uint64 `json:"ci,omitempty"` // the entry of the configuration with that line
-	Reason string `json:"y,omitempty"`
-}
-
-func (r *TrimRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	g := s.Groups[r.Group]
-	if g == nil || g.Index != r.Prev || s.ConfigIndex != r.Config || g.Restart {
-		return api.Notice{}, false
-	}
-	g.Index = at.index
-	g.Trimmed = api.NamesOf(g.Change().Stops)
-	g.TrimmedForLine = true
-	g.HandedOver = false
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTrim, Group: r.Group, Node: r.Node, Text: r.Reason}
-	return n, true
-}
-
-// AmendRecord grants Node the new line of Group after a TrimRecord. The group keeps running, and its owner
-// may be partitioned before it learns of this entry. So the entry makes no takeover easier: requires is not
-// lowered, and deferWithAddress stays in force.
-type AmendRecord struct {
-	Group       string `json:"g,omitempty"`
-	Node        string `json:"n,omitempty"`
-	Prev        uint64 `json:"p,omitempty"` // the Index of the group
-	Uncontested bool   `json:"u,omitempty"` // as in GrantRecord
-	Reason      string `json:"y,omitempty"`
-}
-
-func (r *AmendRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	g := s.Groups[r.Group]
-	if g == nil || g.Index != r.Prev {
-		return api.Notice{}, false
-	}
-	if !g.TrimmedForLine || g.Restart || len(g.Blocks) > 0 {
-		return api.Notice{}, false
-	}
-
-	ch := g.Change()
-	added := slices.DeleteFunc(ch.Starts, func(r config.Resource) bool { return !r.Address })
-	earlier := slices.DeleteFunc(ch.Keeps, func(r config.Resource) bool { return !slices.Contains(g.Added, r.Name) })
-	g.grantLine(at.index, r.Node, Stricter(g.Requires, g.Spec.Requires), r.Uncontested)
-	g.Added = api.NamesOf(append(earlier, added...))
-	if r.Uncontested {
-		s.endFormerHolders(g)
-	}
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeAmend, Group: r.Group, Node: r.Node, Text: r.Reason}
-	return n, true
 }

@@ -1,0 +1,131 @@
+package api
+
+import (
+	"slices"
+
+	"haven/cluster/placement"
+	"haven/config"
+)
+
+// GroupStatus is one group.
+type GroupStatus struct {
+	Name  string     `json:"name"`
+	Line  string     `json:"line"` // as configured
+	State GroupState `json:"state"`
+	Owner string     `json:"owner,omitempty"`
+	Grant uint64     `json:"grant,omitempty"` // index of the newest entry about its ownership
+	// Wanted is false after `resource stop`.
+	Wanted   bool   `json:"wanted"`
+	Requires string `json:"requires"`
+	// After names the groups that it runs after, as configured. StoppedWith is one of those, or of theirs,
+	// that is stopped by order.
+	After       []string `json:"after,omitempty"`
+	StoppedWith string   `json:"stopped_with,omitempty"`
+	// HasServices means that the group has resources other than addresses, which may fail right
+	// after their start.
+	HasServices bool `json:"has_services,omitempty"`
+	// Needs are the checks that the group needs, as configured.
+	Needs []config.Need `json:"needs,omitempty"`
+	// Apart names the groups that must not share its node, whichever of the two says so.
+	Apart []string `json:"apart,omitempty"`
+	Moved string   `json:"moved,omitempty"` // node of a `move` in force
+	// Home is the node that the group returns to after a timed move; empty if the move lasts
+	// until `clear`.
+	Home string `json:"home,omitempty"`
+	// Maintenance: nothing is started, stopped or monitored. Unmanaged: nothing is
+	// started or stopped.
+	Maintenance bool `json:"maintenance,omitempty"`
+	Unmanaged   bool `json:"unmanaged,omitempty"`
+	// Pinned says why the group must stay on its owner for now; see CopyState.Sole.
+	Pinned string `json:"pinned,omitempty"`
+	// Database is nil unless the group has a replicated database.
+	Database *DatabaseStatus `json:"database,omitempty"`
+	// Stranded says which node the running group cannot do without, and why; empty if it would
+	// survive the loss of any one.
+	Stranded string `json:"stranded,omitempty"`
+	// Diverged lists copies of its data that were written during a partition, and have changes
+	// that the owner's copy lacks.
+	Diverged []DivergedCopy `json:"diverged,omitempty"`
+	// Permanent means that the owner has made its addresses outlive its daemon.
+	Permanent bool  `json:"permanent,omitempty"`
+	Bans      []Ban `json:"bans,omitempty"`
+
+	Resources []ResourceStatus `json:"resources"`
+	// Elsewhere lists its resources that are active on other nodes: briefly after a
+	// partition, or while an order prevents their stop. It needs contact with a coordinator.
+	Elsewhere []ResourceStatus `json:"elsewhere,omitempty"`
+	Failures  []Failure        `json:"failures,omitempty"`
+	// AwaitHooks means that a node still runs the hooks that follow a start, or a stop on purpose.
+	AwaitHooks bool `json:"await_hooks,omitempty"`
+	// HookFailures lists the hooks whose last run has failed, since the last cleanup.
+	HookFailures []HookFailure `json:"hook_failures,omitempty"`
+	// Interference lists the resources over which Haven and another program keep undoing each other's work.
+	Interference []Interference `json:"interference,omitempty"`
+	// NextTry is when a group that runs nowhere because of failures is retried, in Unix
+	// milliseconds by the coordinator's clock; 0: it is not.
+	NextTry int64 `json:"next_try,omitempty"`
+	// Uninspected lists the nodes that have not yet reported whether they can run the current
+	// definition.
+	Uninspected []string `json:"uninspected,omitempty"`
+	// Why explains the placement, one reason a node, most preferred first.
+	Why []Reason `json:"why"`
+}
+
+// ShouldRun reports whether no order keeps the group stopped: neither its own, nor one for a group that it runs after.
+func (g GroupStatus) ShouldRun() bool { return g.Wanted && g.StoppedWith == "" }
+
+// Movable reports whether a node other than the owner could run the group.
+func (g GroupStatus) Movable() bool {
+	return slices.ContainsFunc(g.Why, func(r Reason) bool {
+		return r.Node != "" && r.Node != g.Owner && !r.Excludes()
+	})
+}
+
+// ResourceStatus is one resource on the owner, or where it was last seen.
+type ResourceStatus struct {
+	Name   string        `json:"name"`
+	Agent  string        `json:"agent"`
+	Node   string        `json:"node,omitempty"`
+	State  ResourceState `json:"state"`
+	Reason string        `json:"reason,omitempty"`
+	Detail string        `json:"detail,omitempty"` // of CopyState
+	// Unmonitored means that its agent cannot tell whether it runs, so a failure goes unnoticed.
+	Unmonitored bool `json:"unmonitored,omitempty"`
+	// Unchecked means that the resource was started, and its agent can no longer be run to
+	// monitor or stop it. Reason says why.
+	Unchecked bool `json:"unchecked,omitempty"`
+	// Check is empty if the resource has no check. It is failed while the resource's monitor fails,
+	// and unknown while it is not monitored.
+	Check CheckState `json:"check,omitempty"`
+	// Changing means that it is an address that a new configuration adds or removes while the group keeps running.
+	Changing bool `json:"changing,omitempty"`
+}
+
+// Interference says that another program keeps starting a resource where it is not to run, or keeps removing
+// an address where it is.
+type Interference struct {
+	Node     string `json:"node"`
+	Resource string `json:"resource"`
+	Removes  bool   `json:"removes,omitempty"`
+}
+
+// Reason explains why a group runs, or does not run, on a node.
+type Reason = placement.Reason
+
+// DivergedCopy is a copy that was written during a partition and was not kept.
+//
+// In a partition, two nodes may both continue, and write to their own copies of a group's data.
+// When it heals, the copy that has served longer during the partition is kept, because it
+// has more to lose. The preferred node and the previous owner have no priority.
+type DivergedCopy struct {
+	Node   string `json:"node"`
+	Served int64  `json:"served_ms"` // how long it served during the partition, in milliseconds
+	Kept   int64  `json:"kept_ms"`   // the same for the copy that was kept
+}
+
+// Ban is an operator's order that keeps a group off a node.
+type Ban struct {
+	Node      string `json:"node"`
+	By        string `json:"by"`
+	Timestamp int64  `json:"timestamp"`
+}

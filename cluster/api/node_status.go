@@ -1,0 +1,118 @@
+package api
+
+// NodeStatus is one node.
+type NodeStatus struct {
+	Name    string    `json:"name"`
+	State   NodeState `json:"state"`
+	Witness bool      `json:"witness,omitempty"`
+	Voter   bool      `json:"voter"`
+	Learner bool      `json:"learner,omitempty"`
+	Standby bool      `json:"standby,omitempty"` // by order, also while it is away
+	Boot    string    `json:"boot,omitempty"`
+	// SilentSince is when a silent node last answered, in Unix milliseconds by the
+	// coordinator's clock.
+	SilentSince int64 `json:"silent_since,omitempty"`
+	// Silent is the time since then, in milliseconds. The daemon fills it in.
+	Silent int64 `json:"silent_ms,omitempty"`
+	Starts int   `json:"starts,omitempty"` // restarts of its daemon within a minute, in NodeRestarting
+	// ClockAhead is the offset of its clock from the coordinator's, in milliseconds; negative if it
+	// is behind. It is 0 within five seconds.
+	ClockAhead int64 `json:"clock_ahead_ms,omitempty"`
+	// Ended is the exit reason of an absent node's daemon. The local daemon fills it in.
+	Ended string `json:"ended,omitempty"`
+	Late  int    `json:"late,omitempty"` // silences longer than warntime since the coordinator was elected
+
+	Maintenance bool `json:"maintenance,omitempty"`
+	// Fenced means that it was fenced, or confirmed to be off, and has not come back since.
+	Fenced   bool           `json:"fenced,omitempty"`
+	Fencing  *FencingStatus `json:"fencing,omitempty"`     // it is to be fenced
+	Watchdog int64          `json:"watchdog_ms,omitempty"` // armed, with this timeout
+	NoPing   bool           `json:"no_ping,omitempty"`     // it reaches none of the ping hosts
+	// Leftovers lists the resources, as GROUP/RESOURCE, that could not be stopped there and whose group is
+	// not in the log. Their configuration was dropped when a partition healed.
+	Leftovers []string `json:"leftovers,omitempty"`
+	// Forgotten means that an operator has declared it lost, and it has not come back since.
+	Forgotten bool `json:"forgotten,omitempty"`
+	// DiskFault is why the node cannot write the cluster's log. DiskLow warns of low disk
+	// space.
+	DiskFault string `json:"disk_fault,omitempty"`
+	DiskLow   string `json:"disk_low,omitempty"`
+	// Shortage is why it may be unable to run its agents.
+	Shortage Shortage `json:"shortage,omitzero"`
+	// Key is zero if it has one key, which its key file has too, or the node is offline.
+	Key KeyStatus `json:"key,omitzero"`
+	// File is zero if its file is the configuration in force, or the node is offline.
+	File FileStatus `json:"file,omitzero"`
+	// NoAddress lists its addresses in [nodes] that its machine does not have, with commas between them.
+	NoAddress string `json:"no_address,omitempty"`
+	// SealedWith is, for a witness that is present, the KeyMark of the key that its log is sealed with.
+	SealedWith string `json:"sealed_with,omitempty"`
+}
+
+// KeyStatus says what is unusual about a node's keys. The core only carries it to the status of all nodes.
+type KeyStatus struct {
+	Changing bool         `json:"changing,omitempty"` // its daemon has more than one key
+	File     KeyFileState `json:"file,omitempty"`
+}
+
+// KeyFileState is how a node's key file differs from the keys that its daemon uses. Empty: it does not.
+type KeyFileState string
+
+// The states of a key file.
+const (
+	KeyFileUnusable KeyFileState = "unusable"
+	KeyFileOther    KeyFileState = "other"   // with it, the other nodes would reject this node's packets
+	KeyFileChanged  KeyFileState = "changed" // it fits the keys in use
+)
+
+// FileStatus says how a node's configuration file differs from the configuration in force.
+type FileStatus struct {
+	State   FileState `json:"state"`
+	Path    string    `json:"path"`
+	Reason  string    `json:"reason,omitempty"`  // the error, in FileBroken and FileUnwritten
+	Refused string    `json:"refused,omitempty"` // why a reload of this file has changed nothing
+	// ByHand means that Haven cannot write the file: this node, or the configuration in force, uses
+	// heartbeat's files.
+	ByHand bool `json:"by_hand,omitempty"`
+}
+
+// FileState is what a node has found in its configuration file.
+type FileState string
+
+// The states of a file that is not the configuration in force.
+const (
+	FileEarlier   FileState = "earlier"   // an earlier configuration of the cluster
+	FileEdited    FileState = "edited"    // a configuration that the cluster does not know
+	FileMissing   FileState = "missing"   // there is no such file
+	FileBroken    FileState = "broken"    // it cannot be read, or has errors
+	FileUnwritten FileState = "unwritten" // it is to be replaced, and that has failed; it is retried
+)
+
+// FencingStatus describes fencing that has not succeeded yet.
+type FencingStatus struct {
+	State    FencingState `json:"state"`
+	Why      string       `json:"why"` // why the node has to be fenced
+	Executor string       `json:"executor,omitempty"`
+	Tries    int          `json:"tries,omitempty"`  // failed attempts
+	Reason   string       `json:"reason,omitempty"` // of the newest failure, and what to do
+	By       string       `json:"by,omitempty"`     // who ordered it
+}
+
+// Shortage says that this node may be unable to run its agents: it is out of descriptors, processes,
+// memory or room in /run. The zero value means that there is none.
+type Shortage struct {
+	Text string `json:"text"` // follows the node's name: "has no free memory"
+	Fix  string `json:"fix"`  // what to do on that node
+}
+
+// Hardware distinguishes machines with the same disk contents, such as clones. An empty field is unknown.
+type Hardware struct {
+	UUID    string `json:"u,omitempty"` // of the mainboard or the virtual machine
+	Address string `json:"a,omitempty"` // MAC address on the first link
+}
+
+// Differs reports whether the two are known to be different machines.
+func (h Hardware) Differs(o Hardware) bool {
+	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
+	return differ(h.UUID, o.UUID) || differ(h.Address, o.Address)
+}

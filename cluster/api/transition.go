@@ -1,0 +1,72 @@
+package api
+
+import (
+	"strings"
+	"time"
+
+	"haven/config"
+)
+
+// Transition is a predicted change of a group or node.
+type Transition struct {
+	Group string         `json:"group"`
+	What  TransitionKind `json:"what"`
+	From  string         `json:"from,omitempty"`
+	To    string         `json:"to,omitempty"`
+	Text  string         `json:"text"` // a sentence for people
+	// After is the wait between the loss of From and the start on To.
+	After *config.Wait `json:"after,omitempty"`
+	// Within is the longest time until the group runs again, by the timeouts: After, the fencing and
+	// the start; or the stop and the start, if a new configuration moves or restarts the group.
+	Within time.Duration `json:"within,omitempty"`
+	// The resources that a new configuration stops on From, starts on To, and keeps running. Stops and
+	// starts are in the order in which they happen.
+	Stops  []string `json:"stops,omitempty"`
+	Starts []string `json:"starts,omitempty"`
+	Keeps  []string `json:"keeps,omitempty"`
+}
+
+// TransitionKind is what happens in a Transition.
+type TransitionKind string
+
+// The kinds of transitions. Join and leave are about a node, timing is about the cluster, the others about a group.
+const (
+	TransitionStart   TransitionKind = "start"
+	TransitionStop    TransitionKind = "stop"
+	TransitionRestart TransitionKind = "restart"
+	TransitionChange  TransitionKind = "change" // it stays on its node, where a part of it keeps running
+	TransitionMove    TransitionKind = "move"
+	TransitionWait    TransitionKind = "wait"
+	TransitionStay    TransitionKind = "stay"
+	TransitionNowhere TransitionKind = "nowhere"
+	TransitionRemove  TransitionKind = "remove"
+	TransitionJoin    TransitionKind = "join"
+	TransitionTiming  TransitionKind = "timing"
+	TransitionLeave   TransitionKind = "leave"
+)
+
+// Steps returns a line for people for each of Stops, Starts and Keeps that is not empty.
+func (t *Transition) Steps() (lines []string) {
+	add := func(verb string, names []string) {
+		if len(names) > 0 {
+			lines = append(lines, verb+": "+strings.Join(names, ", "))
+		}
+	}
+	add("stops", t.Stops)
+	add("starts", t.Starts)
+	add("keeps running", t.Keeps)
+	return lines
+}
+
+// StopsAndStarts reports whether the whole group is stopped and started again, on any node.
+func (t Transition) StopsAndStarts() bool {
+	return t.What == TransitionMove || t.What == TransitionRestart
+}
+
+// NamesOf returns the names of the resources, as a Transition lists them.
+func NamesOf(resources []config.Resource) (names []string) {
+	for _, r := range resources {
+		names = append(names, r.Name)
+	}
+	return names
+}

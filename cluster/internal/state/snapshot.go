@@ -1,0 +1,74 @@
+package state
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"haven/config"
+)
+
+// snapshotFormat is the format of the snapshots that this program reads and writes.
+const snapshotFormat = 2
+
+// Marshal returns the state as the data of a snapshot. Equal states give equal bytes.
+func (s *State) Marshal() []byte {
+	stored := *s
+	stored.Format = snapshotFormat
+	stored.Groups = make(map[string]*Group, len(s.Groups))
+	var def config.Group // outside the loop, because it is on the heap
+	for name, g := range s.Groups {
+		def, _ = s.Configured(name)
+		stored.Groups[name] = g.forSnapshot(&def)
+	}
+	return mustMarshal(&stored)
+}
+
+// Unmarshal reads what Marshal has written. It fails for damaged data and for another format.
+func Unmarshal(b []byte) (*State, error) {
+	s := new(State)
+	err := json.Unmarshal(b, s)
+	if s.Format > snapshotFormat { // before err: a newer format may change a field's type
+		return nil, fmt.Errorf("read stored state: format %d is newer than this program knows (%d): "+
+			"install the newer version again", s.Format, snapshotFormat)
+	}
+	if s.Format > 0 && s.Format < snapshotFormat {
+		return nil, fmt.Errorf("read stored state: format %d is older than this program reads (%d): "+
+			"install the same version on all nodes", s.Format, snapshotFormat)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read stored state: %w", err)
+	}
+	if s.Nodes == nil || s.Groups == nil {
+		return nil, errors.New("read stored state: incomplete")
+	}
+
+	// Restore what forSnapshot has left out.
+	for _, def := range s.Config.Groups {
+		if g := s.Groups[def.Name]; g != nil && g.Spec.Name == "" {
+			g.Spec = def
+		}
+	}
+	for _, g := range s.Groups {
+		if g.GrantedAsDefined {
+			g.Granted = g.Spec.Resources
+			g.GrantedAsDefined = false
+		}
+	}
+	return s, nil
+}
+
+// forSnapshot returns a copy for a snapshot, without what it has in common with its definition in the
+// configuration. Unmarshal restores that by sharing, so each definition is in memory only once, too.
+func (g *Group) forSnapshot(configured *config.Group) *Group {
+	short := *g
+	if g.Granted != nil && reflect.DeepEqual(g.Granted, g.Spec.Resources) {
+		short.Granted = nil
+		short.GrantedAsDefined = true
+	}
+	if reflect.DeepEqual(&g.Spec, configured) {
+		short.Spec = config.Group{}
+	}
+	return &short
+}

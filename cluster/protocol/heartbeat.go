@@ -1,0 +1,109 @@
+package protocol
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/internal/clock"
+)
+
+// Heartbeat is sent by the coordinator to every node, once per keepalive.
+type Heartbeat struct {
+	Term     uint64        `json:"t"`
+	Sent     clock.Instant `json:"s"` // on the coordinator's clocks; comes back in the Answer
+	Applied  uint64        `json:"a"`
+	View     uint64        `json:"v"`           // number of the newest View
+	RaftID   uint64        `json:"i"`           // the id this node has in the log
+	Announce []string      `json:"g,omitempty"` // groups the node should announce again
+	Sample   int64         `json:"c,omitempty"` // the newest request for the state of the copies; see SampleCopies
+	// Deaf means that the coordinator hears no majority. The heartbeat asks for an answer but does
+	// not delay an election.
+	Deaf bool `json:"d,omitempty"`
+	api.Lag
+}
+
+// Answer is a node's reply to a Heartbeat. A node also sends one on its own when it needs an Echo.
+type Answer struct {
+	Term      uint64        `json:"t"`
+	Heartbeat clock.Instant `json:"b"`          // Sent of the newest heartbeat of this term, as received
+	Deaf      clock.Instant `json:"e,omitzero"` // the same for heartbeats marked Deaf
+	Sent      clock.Instant `json:"s"`          // on this node's clocks; comes back in the Echo
+	Applied   uint64        `json:"a"`          // newest log entry applied here
+	View      uint64        `json:"v"`          // newest View received
+	// AppliedInMemory is the newest applied entry if that is beyond what is on disk; otherwise 0.
+	AppliedInMemory uint64 `json:"i,omitempty"`
+	// Busy means that raft's own response may be waiting for a slow disk.
+	Busy            bool            `json:"u,omitempty"`
+	WitnessProgress WitnessProgress `json:"kept,omitzero"` // of a witness
+
+	// Ask lists the starts and fencing attempts that wait for confirmation.
+	Ask []Permission `json:"q,omitempty"`
+
+	Report
+	Condition
+}
+
+// Condition is the state of a node, apart from its groups.
+type Condition struct {
+	Probed         bool           `json:"p"`            // all resources have been probed, or are overdue
+	Fencings       []FenceReport  `json:"o,omitempty"`  // this node's fencing attempts, until the log has their results
+	Watchdog       time.Duration  `json:"w,omitempty"`  // timeout of the armed watchdog, or 0
+	NoPing         bool           `json:"k,omitempty"`  // this node reaches none of the ping hosts
+	Timing         uint64         `json:"tm,omitempty"` // the step of a change of timing that it confirms
+	Leaving        bool           `json:"x,omitempty"`
+	Disk           DiskState      `json:"z,omitzero"` // of its store
+	Shortage       api.Shortage   `json:"sh,omitzero"`
+	File           api.FileStatus `json:"fs,omitzero"`  // of its configuration file
+	NoAddress      string         `json:"na,omitempty"` // see AddressState
+	Key            api.KeyStatus  `json:"ky,omitzero"`
+	DuplicateNodes []string       `json:"t2,omitempty"` // names that it hears from two machines
+	Hardware       api.Hardware   `json:"hw,omitzero"`  // of this machine, until it has joined
+
+	// Rejoining means that this node has abandoned a lineage, and waits for the decision about
+	// the groups it still runs.
+	Rejoining bool `json:"h,omitempty"`
+	// Overruled means that it has done so for a recovery, and has no claim to those groups.
+	Overruled bool `json:"ov,omitempty"`
+	// Dropped lists the orders that were lost with that lineage. They go into the winner's
+	// history.
+	Dropped          []api.Notice `json:"d,omitempty"`
+	AbandonedLineage string       `json:"f,omitempty"` // that lineage
+}
+
+// Differs reports whether the conditions differ in a way that matters to placement or to the status.
+func (c *Condition) Differs(d *Condition) bool {
+	switch {
+	case c.Probed != d.Probed, c.Leaving != d.Leaving, c.Watchdog != d.Watchdog, c.Timing != d.Timing:
+		return true
+	case c.NoPing != d.NoPing, c.NoAddress != d.NoAddress, !slices.Equal(c.DuplicateNodes, d.DuplicateNodes):
+		return true
+	case c.Disk != d.Disk, c.Shortage != d.Shortage, c.File != d.File, c.Key != d.Key:
+		return true
+	}
+	return false
+}
+
+// Echo returns a node's send time to it. The node's lease lasts for one grace from that time.
+type Echo struct {
+	Term    uint64        `json:"t"`
+	Boot    string        `json:"b"` // with Start, the daemon that Sent came from
+	Start   string        `json:"d"`
+	Sent    clock.Instant `json:"s"`
+	Version uint64        `json:"r"` // newest report received
+	Grants  []GrantIndex  `json:"g,omitempty"`
+	Stay    bool          `json:"stay,omitempty"` // the node is leaving, but its vote is still needed
+}
+
+// GrantIndex names the newest entry about a group's ownership.
+type GrantIndex struct {
+	For   Permission `json:"g"`
+	Index uint64     `json:"i"`
+}
+
+// Permission names an action that a node must have confirmed by the coordinator right
+// before it begins. Exactly one field is set.
+type Permission struct {
+	Start string `json:"s,omitempty"` // the group to start
+	Fence string `json:"f,omitempty"` // the node to fence
+}

@@ -1,0 +1,75 @@
+package protocol
+
+import (
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// Hello is sent twice per keepalive by a node without a coordinator, and in reply to nodes
+// of another lineage.
+type Hello struct {
+	Digest         string `json:"d"`            // of the configuration file
+	Voters         int    `json:"n"`            // number of voters in the sender's log
+	Empty          bool   `json:"e"`            // nothing stored
+	Lead           bool   `json:"c"`            // an active coordinator
+	Led            bool   `json:"ld,omitempty"` // it has just abandoned a lineage in which it was coordinator
+	Alone          bool   `json:"o"`            // the only voter of its lineage
+	JoinedThisBoot bool   `json:"h,omitempty"`  // it has joined in this boot, so its groups may be running
+	Index          uint64 `json:"i"`            // with Term: the end of its log
+	Term           uint64 `json:"t,omitempty"`
+	PeerLost       bool   `json:"des,omitempty"`    // a witness that has lost the only other voter
+	StoreDelay     int64  `json:"d99,omitempty"`    // 99th percentile of a store commit, nanoseconds
+	Meet           string `json:"m,omitempty"`      // the other lineage that has been met
+	MeetStart      string `json:"ms,omitempty"`     // the daemon start of the node that was met
+	LedFor         int64  `json:"led,omitempty"`    // nanoseconds as coordinator from the fork until the meeting
+	Rank           int    `json:"rank"`             // the sender's config.Cluster.Rank
+	Superseded     string `json:"p,omitempty"`      // the receiver's lineage, if it was abandoned for the sender's
+	Origin         string `json:"origin,omitempty"` // first ancestor of the sender's lineage
+	Forks          int    `json:"forks,omitempty"`  // how often it has been forked since
+	Descendant     bool   `json:"desc,omitempty"`   // the sender's lineage descends from the receiver's
+
+	Recovered int64 `json:"rec,omitempty"` // see state.State.Recovered
+}
+
+// End returns the position of the last entry in the sender's log.
+func (h *Hello) End() api.Position { return api.Position{Term: h.Term, Index: h.Index} }
+
+// Form asks a voter with an empty store to join in founding a cluster.
+type Form struct {
+	Lineage string `json:"l"`
+	Digest  string `json:"d"`
+	Initial []byte `json:"s"` // the marshalled first snapshot, the same for all
+	Stored  bool   `json:"k"` // answer: it is on stable storage here
+}
+
+// Welcome gives a node its raft id in this lineage.
+type Welcome struct {
+	RaftID uint64 `json:"id"`
+	Boot   string `json:"b"` // with Start, the daemon it is meant for
+	Start  string `json:"s"`
+}
+
+// Introduction answers the Hello of a node without a coordinator. It lists the nodes of the
+// configuration in entry Index.
+type Introduction struct {
+	Index uint64        `json:"i"`
+	Nodes []config.Node `json:"n"`
+	// Sealed is, from a witness, an Introduction that a node has sealed. Nothing else counts then.
+	Sealed []byte `json:"s,omitempty"`
+}
+
+// Removal answers any message of a node that has been removed from the cluster.
+type Removal struct {
+	Origin string `json:"o"` // first ancestor of the sender's lineage
+	Index  uint64 `json:"i"` // the entry that removed it
+	// Below is set instead of Index if the node has a new machine. The Removal is for raft ids below it.
+	Below uint64 `json:"b,omitempty"`
+
+	Recovered int64 `json:"r,omitempty"` // see state.State.Recovered
+}
+
+// LeaveMessage is the last message of a daemon that has left, or of a coordinator that hands over.
+// Voters then elect without waiting for deadtime.
+type LeaveMessage struct {
+	Term uint64 `json:"t"`
+}

@@ -1,0 +1,168 @@
+package protocol
+
+import (
+	"reflect"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/cluster/replication"
+)
+
+// Report is what runs on a node. Its versions rise for as long as the daemon runs.
+type Report struct {
+	Version uint64 `json:"r"`
+	// Base is a version that the coordinator has confirmed. Groups has only those that have changed
+	// since then. With 0 it has all, and any other group is gone.
+	Base   uint64        `json:"rb,omitempty"`
+	Groups []GroupReport `json:"g,omitempty"`
+	Checks []CheckReport `json:"c,omitempty"` // all of them, unless Base is Version
+}
+
+// GroupReport is the state of one group on one node.
+type GroupReport struct {
+	Group string         `json:"g"`
+	State api.GroupState `json:"s"`
+	// Index is the newest entry about the group's ownership that this node has
+	// applied: it will never begin anything under an older one.
+	Index uint64 `json:"i"`
+	Since int64  `json:"w,omitempty"` // start of its run, in Unix milliseconds
+	// Served is how long the group served here during a partition, and Unpinged how much of that
+	// without a ping host, in milliseconds. They are set only while Rejoining.
+	Served   int64 `json:"v,omitempty"`
+	Unpinged int64 `json:"vp,omitempty"`
+	// OwnedAlone means that the node has owned the group while it ran without its peer. It is set only while Rejoining.
+	OwnedAlone bool `json:"oa,omitempty"`
+	// Trimmed means that the owner has stopped the resources that the state.TrimRecord in entry Index has released.
+	Trimmed bool `json:"t,omitempty"`
+	// Foreign means that the node leaves the group unmanaged until it is adopted; see state.Adoption. State is then
+	// GroupRunning if all of it runs, and GroupStopping if only a part does.
+	Foreign      bool               `json:"a,omitempty"`
+	Interference []api.Interference `json:"x,omitempty"`
+	// Soft means that an address has or would have a soft failure, such as no carrier.
+	Soft bool `json:"c,omitempty"`
+	// Missing names a program, interface or device that is known to be missing, or is empty.
+	Missing string `json:"l,omitempty"`
+	// Inspection is the result of inspecting the group in the configuration with digest InspectedDigest:
+	// "ok", what is missing, or empty if there is no result yet.
+	Inspection      string `json:"k,omitempty"`
+	InspectedDigest string `json:"kd,omitempty"`
+	Taken           bool   `json:"kt,omitempty"` // see Inspected
+	// CopyState combines the CopyState of all its resources, without Detail.
+	CopyState CopyState `json:"d,omitzero"`
+	// Sampled is the lowest CopyReported.Sample of its storage, but at least 1; 0 until all of that has been reported.
+	Sampled int64 `json:"ds,omitempty"`
+	// Copies lists the resources whose copy is Sole or has an up-to-date peer.
+	Copies []CopyReport `json:"y,omitempty"`
+	// Database is nil unless the group has a replicated database.
+	Database *DatabaseReport `json:"db,omitempty"`
+	// Permanent means that the group's addresses outlive this node's daemon.
+	Permanent bool                 `json:"m,omitempty"`
+	Resources []api.ResourceStatus `json:"r,omitempty"`
+	Failures  []api.FailureReport  `json:"f,omitempty"` // not yet in the log
+	// AwaitHooks means that the node has started the group, has stopped it on purpose or is leaving, and its hooks have not ended.
+	AwaitHooks   bool              `json:"h,omitempty"`
+	HookFailures []api.HookFailure `json:"hf,omitempty"`
+}
+
+// InspectionOK is the Inspection of a node that has everything.
+const InspectionOK = "ok"
+
+// CannotCheck begins the reason of a started resource whose status cannot be checked.
+const CannotCheck = "its status cannot be checked: "
+
+// SameReport reports whether all fields of two reports are equal. It avoids reflection where it can, because it
+// runs for every report.
+func SameReport(x, y *GroupReport) bool {
+	switch {
+	case x.Group != y.Group, x.State != y.State, x.Index != y.Index, x.Since != y.Since:
+		return false
+	case x.Served != y.Served, x.Unpinged != y.Unpinged, x.OwnedAlone != y.OwnedAlone:
+		return false
+	case x.Trimmed != y.Trimmed, x.Foreign != y.Foreign, x.Soft != y.Soft, x.Permanent != y.Permanent:
+		return false
+	case x.Missing != y.Missing, x.Inspection != y.Inspection, x.InspectedDigest != y.InspectedDigest, x.Taken != y.Taken:
+		return false
+	case x.CopyState != y.CopyState, x.Sampled != y.Sampled, !slices.Equal(x.Copies, y.Copies):
+		return false
+	case x.AwaitHooks != y.AwaitHooks, !slices.Equal(x.HookFailures, y.HookFailures):
+		return false
+	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures):
+		return false
+	case !slices.Equal(x.Interference, y.Interference):
+		return false
+	}
+	return x.Database == y.Database || reflect.DeepEqual(x.Database, y.Database)
+}
+
+// Unstoppable reports whether a stop of the group has failed on the node, or the program for
+// it is missing.
+func (r *GroupReport) Unstoppable() bool {
+	unchecked := func(res api.ResourceStatus) bool { return res.Unchecked }
+	return r.State == api.GroupBlocked || slices.ContainsFunc(r.Resources, unchecked)
+}
+
+// MergeCopyState merges a resource's CopyState into the group's. The worst one counts.
+func (rep *GroupReport) MergeCopyState(name string, s CopyState) {
+	rep.CopyState.Rank = max(rep.CopyState.Rank, s.Rank)
+	if rep.CopyState.Unfit == "" && s.Unfit != "" {
+		rep.CopyState.Unfit = name + ": " + s.Unfit
+	}
+	if rep.CopyState.Sole == "" && s.Sole != "" {
+		rep.CopyState.Sole = name + ": " + s.Sole
+	}
+}
+
+// CopyState is the state of one node's copy of a resource's data, as the storage reports it.
+type CopyState = placement.CopyState
+
+// CopyReport describes a node's copy of a resource's data.
+type CopyReport struct {
+	Resource string `json:"r"`
+	// Sole means that the resource runs here and no other copy is complete.
+	Sole bool `json:"s,omitempty"`
+	// PeerUpToDateAt is this node's applied index when it saw another complete copy, or 0.
+	PeerUpToDateAt uint64 `json:"w,omitempty"`
+}
+
+// DatabaseReport describes a node's server of a group's database.
+type DatabaseReport struct {
+	// Report has as its Index the log entry that the server has carried out, or 0.
+	replication.Report
+	// PrimaryEnded means that the owner's primary has ended, or cannot start under this grant.
+	PrimaryEnded bool `json:"x,omitempty"`
+	// Former is the record in the lineage that the node has abandoned. It is set until the node has joined.
+	Former *state.Database `json:"f,omitempty"`
+}
+
+// NeedsElection reports whether the database needs a new election before it can start again. r may be nil.
+func (r *DatabaseReport) NeedsElection() bool { return r != nil && r.PrimaryEnded }
+
+// FormerState returns Former. r may be nil.
+func (r *DatabaseReport) FormerState() *state.Database {
+	if r == nil {
+		return nil
+	}
+	return r.Former
+}
+
+// CheckReport is the newest result of a check on one node.
+//
+// A group can depend on a service that belongs to the machine, such as a proxy that runs on
+// every node. Each node checks the service and reports the result, which placement uses.
+type CheckReport struct {
+	Check  string `json:"n"`
+	OK     bool   `json:"o"`
+	Reason string `json:"t,omitempty"`
+	Since  int64  `json:"w"` // when OK last changed, in Unix milliseconds
+}
+
+// FenceReport is an executor's report of the fencing attempt in entry Index. Off means
+// success.
+type FenceReport struct {
+	Index  uint64 `json:"i"`
+	Begun  bool   `json:"b,omitempty"` // still running: Off and Reason are not set
+	Off    bool   `json:"o"`
+	Reason string `json:"t"`
+}

@@ -1,0 +1,40 @@
+package protocol
+
+// Identity says which lineage a node's store belongs to.
+type Identity struct {
+	Format  int    `json:"format"`  // of everything in the store
+	Node    string `json:"node"`    // whose store it is
+	Lineage string `json:"lineage"` // 128 random bits in hex; empty: belongs to none yet
+	Parent  string `json:"parent"`  // the lineage this one was forked from
+	RaftID  uint64 `json:"raft_id"` // this node's voter or learner id in the lineage
+	// RivalSeen means that this sole voter heard the coordinator of another lineage while it
+	// was not coordinator itself.
+	RivalSeen bool `json:"rival_seen,omitempty"`
+}
+
+// FenceIntent records that one of two nodes is about to fence the other. It is stored first, so
+// that a daemon restarted in the same boot repeats the fencing.
+type FenceIntent struct {
+	Target     string `json:"target,omitempty"`
+	TargetBoot string `json:"target_boot,omitempty"` // the target's boot id
+	Boot       string `json:"boot,omitempty"`        // this node's boot id
+}
+
+// StoreFormat is the newest format of stored data this program writes and reads.
+const StoreFormat = 2
+
+// Entry is one stored log entry: a marshalled raftpb.Entry and its index.
+type Entry struct {
+	Index uint64
+	Data  []byte
+}
+
+// Stored is what a store holds when the daemon starts. An empty store is the
+// zero value.
+type Stored struct {
+	Identity  Identity
+	Intent    FenceIntent
+	Snapshot  []byte
+	HardState []byte
+	Entries   []Entry
+}
