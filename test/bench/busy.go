@@ -37,7 +37,7 @@ func keepBusy(n int) (stop func(), err error) {
 	return stop, nil
 }
 
-// afterStart is how long each start is watched: longer than an address lives that nobody renews.
+// afterStart is how long each start is watched. It exceeds the lifetime of an address that is not renewed.
 const afterStart = 6 * time.Second
 
 // underLoad starts new clusters on a busy machine, and watches the last one for the duration.
@@ -53,6 +53,7 @@ func underLoad(p testcluster.Programs, groups, starts int, duration time.Duratio
 	if err != nil {
 		return err
 	}
+
 	var failures []error
 	for i := 1; i <= starts; i++ {
 		watch := afterStart
@@ -60,7 +61,8 @@ func underLoad(p testcluster.Programs, groups, starts int, duration time.Duratio
 			watch = duration
 		}
 		fmt.Printf("start %d: ", i)
-		if err := havenWith(p, groups).with(func(s *site) error { return s.staysCalm(groups, watch) }); err != nil {
+		err := havenWith(p, groups).with(func(s *site) error { return s.staysCalm(groups, watch) })
+		if err != nil {
 			fmt.Println("FAILED")
 			failures = append(failures, fmt.Errorf("start %d: %w", i, err))
 		}
@@ -83,16 +85,19 @@ func (s *site) staysCalm(groups int, duration time.Duration) error {
 		return err
 	}
 	defer standby.Stop()
+
 	took, err := s.startAll(groups)
 	if err == nil {
 		time.Sleep(duration)
 		err = s.awaitStandby()
 	}
 	warnings, alarm := alarms(s.Logs())
-	if err := errors.Join(err, alarm, never(owner, false, "n1 has lost"), never(standby, true, "n2 has got")); err != nil {
+	err = errors.Join(err, alarm, never(owner, false, "n1 has lost"), never(standby, true, "n2 has got"))
+	if err != nil {
 		return err
 	}
-	fmt.Printf("all started after %v; %s of late heartbeats or pauses in %v\n", took.Round(time.Millisecond), phrase.Count(warnings, "warning"), duration)
+	fmt.Printf("all started after %v; %s of late heartbeats or pauses in %v\n",
+		took.Round(time.Millisecond), phrase.Count(warnings, "warning"), duration)
 	return nil
 }
 
@@ -119,12 +124,13 @@ func alarms(logs string) (warnings int, alarm error) {
 	return warnings, nil
 }
 
-// never returns an error if an address was added, or removed.
+// never returns an error if the log shows an added address or, if added is false, a removed one.
 func never(log *lab.AddressLog, added bool, what string) error {
 	changes, complete := log.Changes()
 	changes = slices.DeleteFunc(changes, func(c lab.AddressChange) bool { return c.Added != added })
 	if len(changes) > 0 {
-		return fmt.Errorf("%s addresses %d times, first %s at %s", what, len(changes), changes[0].Address, changes[0].At.Format("15:04:05.000"))
+		return fmt.Errorf("%s addresses %d times, first %s at %s",
+			what, len(changes), changes[0].Address, changes[0].At.Format("15:04:05.000"))
 	}
 	if !complete {
 		return errors.New("the kernel has dropped events about addresses: run as root, or raise net.core.rmem_max")

@@ -139,7 +139,8 @@ func observe(l *lab.Lab, owner string) (*observer, error) {
 		}
 		return nil
 	})
-	// The steps before follow the heartbeats, so a fault would always come at the same point between two of them.
+	// The preceding steps are in phase with the heartbeats. Without a random delay, every fault would come at
+	// the same point between two of them.
 	time.Sleep(rand.N(fastKeepalive))
 	k.since = time.Now()
 	return k, err
@@ -163,6 +164,7 @@ func (k *observer) end() (s observation) {
 		s.both = max(s.both, o.Length())
 	}
 	k.stalls.Stop()
-	s.outage, s.stall = k.probe.Outage(k.since), k.stalls.Longest(k.since)
+	s.outage = k.probe.Outage(k.since)
+	s.stall = k.stalls.Longest(k.since)
 	return s
 }

@@ -16,14 +16,15 @@ type cut struct {
 
 var cuts = []cut{
 	{"cable pulled", (*lab.Node).Cut, (*lab.Node).Join},
-	{"partition", (*lab.Node).CutUplink, (*lab.Node).JoinUplink}, // no carrier tells of its end
+	{"partition", (*lab.Node).CutUplink, (*lab.Node).JoinUplink}, // no carrier change signals its end
 }
 
 // heal cuts the owner off, and measures for how long both nodes answer ARP when it is back.
 func heal(t *table, p testcluster.Programs, runs int) error {
 	two := nodes[:2]
-	pair := "cluster = \"bench\"\n" + fast + testcluster.NodesSection(two, "", 1) + oneGroup // two_node = "takeover" is the default
-	// After three seconds two daemons must prove to each other again that they are no recording.
+	// two_node = "takeover" is the default.
+	pair := "cluster = \"bench\"\n" + fast + testcluster.NodesSection(two, "", 1) + oneGroup
+	// After three seconds without contact, the daemons must repeat the handshake that protects against replays.
 	lengths := []time.Duration{300 * time.Millisecond, 3500 * time.Millisecond, 1500 * time.Millisecond}
 	for _, c := range cuts {
 		var theirs healings
@@ -38,7 +39,8 @@ func heal(t *table, p testcluster.Programs, runs int) error {
 			lengths []time.Duration
 		}{
 			{"two nodes", haven(p, two, pair, 1), lengths},
-			{"with a witness", haven(p, nodes, configuration(fast), 1), []time.Duration{0}}, // any longer, and the owner stops by itself
+			// With a longer partition, the owner would stop by itself.
+			{"with a witness", haven(p, nodes, configuration(fast), 1), []time.Duration{0}},
 		} {
 			var ours healings
 			if err := ours.measure(cluster.product, c, runs, cluster.lengths); err != nil {
@@ -54,14 +56,19 @@ func heal(t *table, p testcluster.Programs, runs int) error {
 // healings has one outage, and one time in which both nodes answered, for each run.
 type healings struct{ outages, doubles []time.Duration }
 
-// measure ends each cut one of the lengths after the takeover.
+// measure heals each partition some time after the failover. That delay cycles through lengths.
 func (h *healings) measure(p product, c cut, runs int, lengths []time.Duration) error {
 	return p.with(func(s *site) error {
-		err := s.serve()
-		for i := 0; i < runs && err == nil; i++ {
-			err = h.once(s, c, lengths[i%len(lengths)]+rand.N(50*time.Millisecond)) // at any moment between two heartbeats
+		if err := s.serve(); err != nil {
+			return err
 		}
-		return err
+		for i := range runs {
+			jitter := rand.N(50 * time.Millisecond) // a random point between two heartbeats
+			if err := h.once(s, c, lengths[i%len(lengths)]+jitter); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 
@@ -71,6 +78,7 @@ func (h *healings) once(s *site, c cut, length time.Duration) error {
 		return err
 	}
 	h.outages = append(h.outages, outage)
+
 	watch, err := s.lab.Client().WatchAddress(address, time.Millisecond)
 	if err != nil {
 		return err
@@ -84,6 +92,7 @@ func (h *healings) once(s *site, c cut, length time.Duration) error {
 	if _, err := s.owner(); err != nil {
 		return err
 	}
+
 	var both time.Duration
 	if all := watch.Overlaps(maxARPGap); len(all) > 0 {
 		both = all[len(all)-1].To.Sub(all[0].From)

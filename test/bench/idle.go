@@ -13,10 +13,10 @@ import (
 	"haven/test/lab/testcluster"
 )
 
-// idleTime is how long a cluster rests after its start, and then the length of each run.
+// idleTime is the warm-up after a cluster's start, and the length of each run.
 const idleTime = 10 * time.Second
 
-// idle measures clusters at rest. They stand side by side, because they hardly disturb each other.
+// idle measures idle clusters. They run concurrently, because they hardly disturb each other.
 func idle(t *table, p testcluster.Programs, runs int) error {
 	var all []*resting
 	defer func() {
@@ -82,10 +82,10 @@ func idle(t *table, p testcluster.Programs, runs int) error {
 	return nil
 }
 
-// resting is a site at rest, with the figures of its worst node in each run.
+// resting is an idle site, with the figures of its worst node in each run.
 type resting struct {
 	*site
-	processor []float64 // percent of one
+	processor []float64 // percent of one CPU
 	memory    []float64 // MiB
 
 	readAt time.Time
@@ -132,7 +132,7 @@ func usage(pid int) (spent time.Duration, resident int, err error) {
 		}
 		// The clock of clock_getcpuclockid(3): the scheduler's nanoseconds, as in schedstat, summed over all threads.
 		var clock unix.Timespec
-		if unix.ClockGettime(int32(^id<<3|2), &clock) == nil {
+		if err := unix.ClockGettime(int32(^id<<3|2), &clock); err == nil {
 			spent += time.Duration(clock.Nano())
 			resident += statusField(status, "VmRSS") << 10
 		}

@@ -38,7 +38,7 @@ func keepalivedWith(n int) product {
 // mostInstances is a round number below VRRP's limit of 255 routers on a link.
 const mostInstances = 250
 
-// keepalived has one VRRPv3 instance with these settings for each address. Beyond mostInstances
+// keepalived has one VRRPv3 instance with these settings for each address. Beyond maxInstances
 // they share the addresses. n1 has the higher priority. scripts has the blocks that settings refers to.
 func keepalived(scripts, settings string, addresses []string) product {
 	priorities := map[string]int{"n1": 150, "n2": 100}
@@ -50,8 +50,8 @@ func keepalived(scripts, settings string, addresses []string) product {
 			for i := range min(len(addresses), mostInstances) {
 				fmt.Fprintf(&b, "vrrp_instance v%d {\ninterface eth0\nvirtual_router_id %[1]d\npriority %d\n%s\nvirtual_ipaddress {\n",
 					i+1, priorities[n.Name()], settings)
-				for ; i < len(addresses); i += mostInstances {
-					fmt.Fprintln(&b, addresses[i])
+				for j := i; j < len(addresses); j += mostInstances {
+					fmt.Fprintln(&b, addresses[j])
 				}
 				b.WriteString("}\n}\n")
 			}

@@ -27,12 +27,14 @@ var policies = []struct {
 		// sessions.
 		_ = os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", pid), []byte("-20"), 0)
 		return eachThread(pid, func(thread int) error {
-			return unix.SchedSetAttr(thread, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Nice: -20, Runtime: uint64(100 * time.Microsecond)}, 0)
+			attr := unix.SchedAttr{Size: unix.SizeofSchedAttr, Nice: -20, Runtime: uint64(100 * time.Microsecond)}
+			return unix.SchedSetAttr(thread, &attr, 0)
 		})
 	}},
 	{"SCHED_RR", func(pid int) error {
 		return eachThread(pid, func(thread int) error {
-			return unix.SchedSetAttr(thread, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: 10}, 0)
+			attr := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: 10}
+			return unix.SchedSetAttr(thread, &attr, 0)
 		})
 	}},
 }
@@ -41,13 +43,16 @@ var policies = []struct {
 // the setting.
 func eachThread(pid int, schedule func(thread int) error) error {
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	if err != nil {
+		return err
+	}
 	for _, t := range threads {
 		id, _ := strconv.Atoi(t.Name())
-		if err == nil {
-			err = schedule(id)
+		if err := schedule(id); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // measureLateness measures how late the daemons send their heartbeats under each
@@ -73,6 +78,7 @@ func measureLateness(p testcluster.Programs, groups []int, duration time.Duratio
 	return nil
 }
 
+// lateness measures one cluster, and returns its row of the table.
 func lateness(p testcluster.Programs, groups, loops int, duration time.Duration, schedule func(pid int) error) (row string, err error) {
 	dir, err := os.MkdirTemp("", "bench")
 	if err != nil {
@@ -88,6 +94,7 @@ func lateness(p testcluster.Programs, groups, loops int, duration time.Duration,
 	if err != nil {
 		return "", err
 	}
+
 	stop, err := keepBusy(loops)
 	defer stop()
 	if err != nil {
@@ -106,6 +113,7 @@ func lateness(p testcluster.Programs, groups, loops int, duration time.Duration,
 		return "", fmt.Errorf("not started within a minute: %w", err)
 	}
 	started := time.Since(began)
+
 	before, err := observeLoops(c, nodes)
 	if err != nil {
 		return "", err
@@ -116,12 +124,14 @@ func lateness(p testcluster.Programs, groups, loops int, duration time.Duration,
 		return "", err
 	}
 	after.less(before)
+
 	alarms := "none"
 	if after.alarms > 0 {
 		alarms = strconv.Itoa(after.alarms)
 	}
 	return fmt.Sprintf("%12s %10s %10s %10s %8.1f %%   %s",
-		started.Round(time.Millisecond*100), milliseconds(after.mean()), milliseconds(after.within(.99)), milliseconds(after.within(1)),
+		started.Round(100*time.Millisecond),
+		milliseconds(after.mean()), milliseconds(after.within(.99)), milliseconds(after.within(1)),
 		after.processor/duration.Seconds()*100/float64(len(nodes)), alarms), nil
 }
 
@@ -196,9 +206,9 @@ func (l *loops) less(before loops) {
 	for i := range l.counts {
 		l.counts[i] -= before.counts[i]
 	}
-	l.sum = l.sum - before.sum
-	l.processor = l.processor - before.processor
-	l.alarms = l.alarms - before.alarms
+	l.sum -= before.sum
+	l.processor -= before.processor
+	l.alarms -= before.alarms
 }
 
 func (l *loops) mean() time.Duration {

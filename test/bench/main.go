@@ -1,5 +1,5 @@
-// Command bench measures real daemons in network namespaces on this machine: failovers, as a client
-// sees them that asks every millisecond, and the cost of many addresses. Where keepalived is installed
+// Command bench measures real daemons in network namespaces on this machine: failovers, as seen by a
+// client that probes every millisecond, and the cost of many addresses. Where keepalived is installed
 // it is measured in the same way in the same run. docs/reference/performance.md explains the rows.
 //
 //	bench [-runs 20] [-only REGEXP] [-groups 1,30,250,1000] [-keepalived FILE]
@@ -48,6 +48,7 @@ func run() error {
 	groups := flag.String("groups", "1,30,250,1000", "numbers of groups: each is measured idle, the least and the most in a takeover, the most with -busy")
 	starts := flag.Int("starts", 20, "starts of the cluster for -busy")
 	flag.Parse()
+
 	if err := lab.Available(); err != nil {
 		return err
 	}
@@ -67,6 +68,7 @@ func run() error {
 		}
 		sizes = append(sizes, n)
 	}
+
 	switch {
 	case *runs < 1 || *starts < 1:
 		return errors.New("-runs and -starts must be at least 1")
@@ -88,10 +90,13 @@ func measure(p testcluster.Programs, runs int, chosen *regexp.Regexp) error {
 		return fmt.Errorf("-only matches none of: %s", strings.Join(names, ", "))
 	}
 	if !hasKeepalived() {
-		fmt.Printf("%s is missing, so its columns stay empty (on Debian: apt-get install keepalived)\n", *keepalivedProgram)
+		fmt.Printf("%s is missing, so its columns stay empty (on Debian: apt-get install keepalived)\n",
+			*keepalivedProgram)
 	}
 	fmt.Print("all daemons on this one machine; the ratio is Haven's median to keepalived's\n\n")
-	t, begin := newTable(), time.Now()
+
+	t := newTable()
+	begin := time.Now()
 	var failures []error
 	for _, m := range measurements {
 		if !chosen.MatchString(m.name) {
@@ -102,7 +107,8 @@ func measure(p testcluster.Programs, runs int, chosen *regexp.Regexp) error {
 			failures = append(failures, fmt.Errorf("%s: %w", m.name, err))
 		}
 	}
-	fmt.Printf("\n%.0f s; \"wanted\" is what the project promises on an otherwise idle machine\n", time.Since(begin).Seconds())
+	fmt.Printf("\n%.0f s; \"wanted\" is what the project promises on an otherwise idle machine\n",
+		time.Since(begin).Seconds())
 	return errors.Join(failures...)
 }
 

@@ -13,7 +13,8 @@ import (
 	"haven/test/lab/testcluster"
 )
 
-// arrival runs cause, and waits until a node has n addresses of the pool. It returns when the first and the last came.
+// arrival runs cause, and waits until a node has n addresses of the pool. It returns the interval from the
+// first address to the last.
 func (s *site) arrival(node string, n int, cause func() error) (lab.Interval, error) {
 	log, err := s.lab.Node(node).LogAddresses(pool)
 	if err != nil {
@@ -42,7 +43,10 @@ func (s *site) arrival(node string, n int, cause func() error) (lab.Interval, er
 // startAll starts the daemons, and returns how long it took until n1 had all addresses.
 func (s *site) startAll(addresses int) (time.Duration, error) {
 	var begin time.Time
-	came, err := s.arrival("n1", addresses, func() error { begin = time.Now(); return s.Start() })
+	came, err := s.arrival("n1", addresses, func() error {
+		begin = time.Now()
+		return s.Start()
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -80,10 +84,12 @@ func startAndTakeover(t *table, p testcluster.Programs, runs int) error {
 				return err
 			}
 		}
+
 		start := limits{keepalived: theirs.started}
 		spread := limits{keepalived: theirs.spread}
 		if n <= 1000 {
-			start.median, spread.median = 2*time.Second, 300*time.Millisecond
+			start.median = 2 * time.Second
+			spread.median = 300 * time.Millisecond
 		}
 		name := phrase.Count(n, "group")
 		t.row(name+": all started after", ours.started, start)
@@ -105,33 +111,43 @@ func (to *takeovers) measure(s *site, n int) error {
 	if err != nil {
 		return err
 	}
-	time.Sleep(time.Second + rand.N(500*time.Millisecond)) // at rest, and at any moment between two heartbeats
+	time.Sleep(time.Second + rand.N(500*time.Millisecond)) // idle, at a random point between two heartbeats
 	watch, err := s.lab.Client().WatchARP()
 	if err != nil {
 		return err
 	}
 	defer watch.Stop()
 	var off time.Time
-	came, err := s.arrival("n2", n, func() error { off = s.lab.Node("n1").PowerCut(); return nil })
+	came, err := s.arrival("n2", n, func() error {
+		off = s.lab.Node("n1").PowerCut()
+		return nil
+	})
 	if err != nil {
 		return err
 	}
+
 	at := decisions(s.Logs(), off)
-	at[firstAddress], at[lastAddress] = came.From, came.To
+	at[firstAddress] = came.From
+	at[lastAddress] = came.To
 	if last, err := allAnnounced(watch, s.lab.Node("n2"), n); err == nil { // without root the client may drop some
 		at[announced] = last
 	}
 	for stage, when := range at {
 		to.stages[stage] = append(to.stages[stage], when.Sub(off))
 	}
-	to.started, to.spread = append(to.started, started), append(to.spread, came.Length())
+	to.started = append(to.started, started)
+	to.spread = append(to.spread, came.Length())
 	return nil
 }
 
 // decisions returns when the stages that only the logs show were reached after a power cut.
 func decisions(logs string, off time.Time) map[string]time.Time {
 	at := map[string]time.Time{}
-	first := map[api.NoticeKind]string{api.NoticeCoordinator: elected, api.NoticeSilent: noticed, api.NoticeGrant: firstGrant}
+	first := map[api.NoticeKind]string{
+		api.NoticeCoordinator: elected,
+		api.NoticeSilent:      noticed,
+		api.NoticeGrant:       firstGrant,
+	}
 	for _, n := range notices(logs) {
 		if n.at.Before(off) {
 			continue
@@ -172,7 +188,8 @@ func oneLine(t *table, p testcluster.Programs, runs int) error {
 	for i := range n {
 		line += " " + poolAddress(i) + "/eth0"
 	}
-	file := fmt.Sprintf("cluster = \"bench\"\n%s[groups]\n%s = %q\n", testcluster.NodesSection(nodes, "w1", 1), group, line)
+	file := fmt.Sprintf("cluster = \"bench\"\n%s[groups]\n%s = %q\n",
+		testcluster.NodesSection(nodes, "w1", 1), group, line)
 	return haven(p, nodes, file, 1).with(func(s *site) error {
 		if _, err := s.startAll(n); err != nil {
 			return err

@@ -15,12 +15,18 @@ func repeat(p testcluster.Programs, timing string, runs int, measure func(*harne
 	if r != nil { // it may be half built
 		defer r.close(&err)
 	}
-	for i := 0; i < runs && err == nil; i++ {
-		if err = r.awaitHealthy(); err == nil {
-			err = measure(r)
+	if err != nil {
+		return err
+	}
+	for range runs {
+		if err := r.awaitHealthy(); err != nil {
+			return err
+		}
+		if err := measure(r); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // powerCut cuts the power of the owner, which is the coordinator too after the
@@ -32,7 +38,8 @@ func powerCut(t *table, p testcluster.Programs, runs int) error {
 		if err != nil {
 			return err
 		}
-		lost, next := r.owner, r.other()
+		lost := r.owner
+		next := r.other()
 		off := r.lab.Node(lost).PowerCut()
 		if err := k.until(next, off); err != nil {
 			return err
@@ -47,8 +54,12 @@ func powerCut(t *table, p testcluster.Programs, runs int) error {
 	if err != nil {
 		return err
 	}
-	theirs, err := keepalivedOutages(runs, func(s *site, owner string) error { s.lab.Node(owner).PowerCut(); return nil })
-	t.outages("power cut of the owner, 50 ms / 150 ms", seen, limits{median: 160 * time.Millisecond, highest: 230 * time.Millisecond, keepalived: theirs})
+	theirs, err := keepalivedOutages(runs, func(s *site, owner string) error {
+		s.lab.Node(owner).PowerCut()
+		return nil
+	})
+	want := limits{median: 160 * time.Millisecond, highest: 230 * time.Millisecond, keepalived: theirs}
+	t.outages("power cut of the owner, 50 ms / 150 ms", seen, want)
 	return err
 }
 
@@ -74,7 +85,9 @@ func gracefulStop(t *table, p testcluster.Programs, runs int) error {
 	if err != nil {
 		return err
 	}
-	theirs, err := keepalivedOutages(runs, func(s *site, owner string) error { return s.Daemon(owner).Signal(syscall.SIGTERM) })
+	theirs, err := keepalivedOutages(runs, func(s *site, owner string) error {
+		return s.Daemon(owner).Signal(syscall.SIGTERM)
+	})
 	t.outages("graceful stop of the owner", seen, limits{median: 15 * time.Millisecond, keepalived: theirs})
 	return err
 }
@@ -107,7 +120,11 @@ func reboot(t *table, p testcluster.Programs, runs int) error {
 		if err != nil {
 			return err
 		}
-		t.row("online again after "+map[bool]string{true: "a reboot", false: "a power cut"}[clean], times, limits{})
+		cause := "a power cut"
+		if clean {
+			cause = "a reboot"
+		}
+		t.row("online again after "+cause, times, limits{})
 	}
 	return nil
 }
@@ -146,7 +163,8 @@ func moves(t *table, p testcluster.Programs, runs int, name string, prepare func
 		if err != nil {
 			return err
 		}
-		next, begin := r.other(), time.Now()
+		next := r.other()
+		begin := time.Now()
 		if err := move(r.Cluster, r.owner, next); err != nil {
 			return err
 		}
@@ -175,7 +193,7 @@ func move(c *testcluster.Cluster, from, to string) error {
 	return err
 }
 
-// baseline is the baseline: the client probes for two seconds without any fault.
+// baseline lets the client probe for two seconds without any fault.
 func baseline(t *table, p testcluster.Programs, runs int) error {
 	var seen []observation
 	err := repeat(p, fast, runs, func(r *harness) error {
@@ -228,6 +246,7 @@ func killedAndRestarted(t *table, p testcluster.Programs, runs int) error {
 	return nil
 }
 
+// killed kills the owner's daemon, and restarts it only after the failover and the expiry of its address.
 func killed(t *table, p testcluster.Programs, runs int) error {
 	var seen []observation
 	err := repeat(p, fast, runs, func(r *harness) error {
@@ -242,12 +261,13 @@ func killed(t *table, p testcluster.Programs, runs int) error {
 		if err := k.until(next, begin); err != nil {
 			return err
 		}
-		if err := lab.Eventually(timeout, func() error {
+		err = lab.Eventually(timeout, func() error {
 			if r.lab.Node(dead).HasAddress(address) {
 				return fmt.Errorf("%s still has the address", dead)
 			}
 			return nil
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 		seen = append(seen, k.end())

@@ -16,7 +16,7 @@ import (
 type product struct {
 	nodes   []string
 	install func(*lab.Lab) (daemons, error)
-	machine lab.NodeSpec // what every node has; the name does not count
+	machine lab.NodeSpec // template for every node; its name is ignored
 }
 
 // daemons are a product's daemons in one lab.
@@ -83,7 +83,7 @@ func (s *site) withLogs(err error) error {
 		return nil
 	}
 	file := s.dir + ".log"
-	if os.WriteFile(file, []byte(s.Logs()), 0o600) != nil {
+	if writeErr := os.WriteFile(file, []byte(s.Logs()), 0o600); writeErr != nil {
 		return err
 	}
 	return fmt.Errorf("%w (the daemons' logs are in %s)", err, file)
@@ -107,8 +107,9 @@ func (s *site) owner() (owner string, err error) {
 		return "", err
 	}
 	err = lab.Eventually(timeout, func() error {
-		for _, owner = range []string{"n1", "n2"} {
-			if s.lab.Node(owner).HasAddress(address) && !s.lab.Node(otherThan(owner)).HasAddress(address) {
+		for _, node := range []string{"n1", "n2"} {
+			if s.lab.Node(node).HasAddress(address) && !s.lab.Node(otherThan(node)).HasAddress(address) {
+				owner = node
 				return nil
 			}
 		}
@@ -142,7 +143,7 @@ func (d havenDaemons) awaitStandby() error {
 	})
 }
 
-// patience limits a wait for n groups or addresses.
+// patience returns the timeout of a wait for n groups or addresses.
 func patience(n int) time.Duration { return timeout + time.Duration(n)*30*time.Millisecond }
 
 // pool holds the addresses of the measurements with many of them.

@@ -37,6 +37,7 @@ func (t *table) outages(name string, seen []observation, want limits) {
 		stalls = append(stalls, s.stall)
 	}
 	both := limits{none: want.both == 0, highest: want.both}
+
 	excused := 0
 	for _, s := range seen {
 		if s.outage > 0 && s.stall > 0 && s.outage <= s.stall+lab.StallThreshold {
@@ -46,10 +47,12 @@ func (t *table) outages(name string, seen []observation, want limits) {
 	if want.none && count(outages) > excused {
 		for _, s := range seen {
 			if s.outage > 0 {
-				t.note("  an outage of %v; the machine stood still for %v", s.outage.Round(time.Millisecond/10), s.stall.Round(time.Millisecond/10))
+				t.note("  an outage of %v; the machine stood still for %v",
+					s.outage.Round(time.Millisecond/10), s.stall.Round(time.Millisecond/10))
 			}
 		}
 	}
+
 	excuse := want.none && excused > 0 && excused == count(outages)
 	want.none = want.none && !excuse
 	t.row(name+": outage", outages, want)
@@ -87,7 +90,10 @@ func (want limits) verdict(values []time.Duration) string {
 		text = "none "
 	}
 	highest := slices.Max(values)
-	return judge(text, want.median > 0 && median(values) > want.median || want.highest > 0 && highest > want.highest || want.none && highest > 0)
+	medianMissed := want.median > 0 && median(values) > want.median
+	highestMissed := want.highest > 0 && highest > want.highest
+	zeroMissed := want.none && highest > 0
+	return judge(text, medianMissed || highestMissed || zeroMissed)
 }
 
 // amounts prints a row of figures that have no target.

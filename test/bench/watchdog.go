@@ -49,6 +49,7 @@ func frozenOwner(t *table, p testcluster.Programs, runs int) error {
 			if err := c.Runs("n2", "data", "n1"); err != nil {
 				return err
 			}
+
 			begin := time.Now()
 			if err := s.lab.Node("n1").Pause(); err != nil {
 				return err
@@ -80,10 +81,12 @@ func statedTakeover(t *table, p testcluster.Programs, _ int) error {
 			return err
 		}
 		var stated struct{ Takeover []failover.Estimate }
-		if json.Unmarshal([]byte(out), &stated) != nil || len(stated.Takeover) != 1 || stated.Takeover[0].PowerCut.Max == 0 {
+		err = json.Unmarshal([]byte(out), &stated)
+		if err != nil || len(stated.Takeover) != 1 || stated.Takeover[0].PowerCut.Max == 0 {
 			return fmt.Errorf("haven configure verify states no failover time: %s", out)
 		}
-		t.row("LVM to Apache, watchdog of 10 s: as verify states it", []time.Duration{stated.Takeover[0].PowerCut.Max}, limits{highest: 25 * time.Second})
+		times := []time.Duration{stated.Takeover[0].PowerCut.Max}
+		t.row("LVM to Apache, watchdog of 10 s: as verify states it", times, limits{highest: 25 * time.Second})
 		t.note("  sbd: 40 s (the setting of a real cluster, not measured)")
 		return nil
 	})

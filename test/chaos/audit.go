@@ -31,8 +31,7 @@ const (
 	// maxARPGap is the longest gap between a node's ARP replies within one
 	// interval.
 	maxARPGap = 50 * time.Millisecond
-	// descriptors is how many more open files a daemon may have than at its first
-	// rest.
+	// descriptors is how many more open files a daemon may have than at its first audit.
 	descriptors = 24
 )
 
@@ -106,6 +105,7 @@ func (r *harness) evidence(g group, o *observer) (list []evidence) {
 		}
 		list = append(list, e)
 	}
+
 	if w := o.watches[g.name]; w != nil {
 		e := evidence{what: "ARP was answered for " + g.address.String()}
 		for mac, held := range w.Holders(maxARPGap) {
@@ -115,6 +115,7 @@ func (r *harness) evidence(g group, o *observer) (list []evidence) {
 		}
 		list = append(list, e)
 	}
+
 	lifetimes := r.serviceLog.since(o.begin)
 	for _, name := range g.services {
 		e := evidence{what: "service " + name + " ran", service: true}
@@ -133,13 +134,15 @@ func (r *harness) evidence(g group, o *observer) (list []evidence) {
 }
 
 // auditOwners checks that no group had two owners at once.
-func (r *harness) auditOwners(o *observer, kinds []string, t *table) (wrong []string) {
+func (r *harness) auditOwners(o *observer, kinds []string, t *table) (violations []string) {
 	unclear := slices.ContainsFunc(kinds, func(k string) bool { return slices.Contains(ambiguous, k) })
 	for _, s := range r.serviceLog.since(o.begin) {
 		if g := r.groupOf(s.Service); s.Double != "" && s.up.After(o.begin) && g.requires != "nothing" {
-			wrong = append(wrong, fmt.Sprintf("%s: %s requires %s and was started on %s while %s", s.up.Format(clock), s.Service, g.requires, s.Node, s.Double))
+			violations = append(violations, fmt.Sprintf("%s: %s requires %s and was started on %s while %s",
+				s.up.Format(clock), s.Service, g.requires, s.Node, s.Double))
 		}
 	}
+
 	for _, g := range append(slices.Clone(r.groups), r.extra) {
 		for _, e := range r.evidence(g, o) {
 			for _, d := range overlaps(e.claims) {
@@ -153,14 +156,14 @@ func (r *harness) auditOwners(o *observer, kinds []string, t *table) (wrong []st
 					bad, limit = r.unexplainedOverlap(g, d, e.service, unclear, o.begin)
 				}
 				if bad > limit {
-					wrong = append(wrong, fmt.Sprintf("%s on %s and on %s for %v from %s (group %s requires %s; not excused %v, allowed %v)",
+					violations = append(violations, fmt.Sprintf("%s on %s and on %s for %v from %s (group %s requires %s; not excused %v, allowed %v)",
 						e.what, d.a, d.b, d.length().Round(time.Millisecond), d.from.Format(clock), g.name,
 						g.requires, bad.Round(time.Millisecond), limit.Round(time.Millisecond)))
 				}
 			}
 		}
 	}
-	return wrong
+	return violations
 }
 
 // unexplainedOverlap judges an overlap of two owners of a group that requires nothing. It
@@ -189,7 +192,9 @@ func (r *harness) unexplainedOverlap(g group, d overlap, service, unclear bool, 
 	}
 	// Address lifetimes are whole seconds, and the kernel enforces them to within
 	// 200 ms.
-	return total(d.without(excuses)), r.nodeLease() - r.deadtime + r.keepalive + 1200*time.Millisecond + slack + stalled
+	const expiryDelay = 1200 * time.Millisecond
+	limit = r.nodeLease() - r.deadtime + r.keepalive + expiryDelay + slack + stalled
+	return total(d.without(excuses)), limit
 }
 
 func (r *harness) groupOf(service string) group {
@@ -204,7 +209,7 @@ func (r *harness) groupOf(service string) group {
 // auditHeal checks the end of a partition of two nodes without a witness. A
 // group that ran on both must soon stop on one, once, and must not restart on
 // the other.
-func (r *harness) auditHeal(s step, o *observer, t *table) (wrong []string) {
+func (r *harness) auditHeal(s step, o *observer, t *table) (violations []string) {
 	if r.twoNode != "takeover" || len(s.actions) != 1 {
 		return nil
 	}
@@ -221,6 +226,7 @@ func (r *harness) auditHeal(s step, o *observer, t *table) (wrong []string) {
 		return nil
 	}
 	healed := splits[0].to
+
 	for _, g := range r.present() {
 		if g.failback {
 			continue
@@ -238,19 +244,19 @@ func (r *harness) auditHeal(s step, o *observer, t *table) (wrong []string) {
 					t.heal(took)
 				}
 				if took > limit {
-					wrong = append(wrong, fmt.Sprintf("%s on both nodes for %v after the partition ended; the limit is %v",
+					violations = append(violations, fmt.Sprintf("%s on both nodes for %v after the partition ended; the limit is %v",
 						e.what, took.Round(time.Millisecond), limit.Round(time.Millisecond)))
 				}
 			}
 		}
-		wrong = append(wrong, r.auditRestarts(g, o, healed)...)
+		violations = append(violations, r.auditRestarts(g, o, healed)...)
 	}
-	return wrong
+	return violations
 }
 
 // auditRestarts checks that after a partition no service of g was restarted, or
 // stopped more than once.
-func (r *harness) auditRestarts(g group, o *observer, healed time.Time) (wrong []string) {
+func (r *harness) auditRestarts(g group, o *observer, healed time.Time) (violations []string) {
 	for _, name := range g.services {
 		ended := 0
 		for _, x := range r.serviceLog.since(healed) {
@@ -261,43 +267,62 @@ func (r *harness) auditRestarts(g group, o *observer, healed time.Time) (wrong [
 			// partition ends.
 			before := func(y lifetime) bool { return y.Service == name && y.Node == x.Node && y.up.Before(x.up) }
 			if x.up.After(healed) && slices.ContainsFunc(r.serviceLog.since(o.begin), before) {
-				wrong = append(wrong, fmt.Sprintf("%s was started again on %s after the partition ended", name, x.Node))
+				violations = append(violations, fmt.Sprintf("%s was started again on %s after the partition ended",
+					name, x.Node))
 			}
 			if !x.down.IsZero() {
 				ended++
 			}
 		}
 		if ended > 1 {
-			wrong = append(wrong, fmt.Sprintf("%s was stopped %d times after the partition ended", name, ended))
+			violations = append(violations, fmt.Sprintf("%s was stopped %d times after the partition ended", name, ended))
 		}
 	}
-	return wrong
+	return violations
 }
 
 // neverFenced are the faults that must not lead to fencing: every node stays
 // responsive.
-var neverFenced = []string{"service killed", "address removed", "reload", "daemon stopped", "maintenance", "unmanage", "apply", "interface renamed"}
+var neverFenced = []string{
+	"service killed", "address removed", "reload", "daemon stopped", "maintenance", "unmanage", "apply",
+	"interface renamed",
+}
 
-// auditFencing checks that no node was fenced needlessly, or by itself.
-func (r *harness) auditFencing(s step, o *observer) (wrong []string) {
-	kinds := s.kinds()
+// mayCauseFencing reports whether a step with these kinds of actions can justify fencing.
+func mayCauseFencing(kinds []string) bool {
 	// In maintenance a daemon stops without a goodbye. If maintenance ends before
 	// it is back, its node counts as lost.
-	calm := !slices.Contains(kinds, "daemon stopped") || !slices.Contains(kinds, "maintenance") && !slices.Contains(kinds, "unmanage")
-	for _, k := range kinds {
-		calm = calm && (slices.Contains(neverFenced, k) || strings.HasPrefix(k, "order "))
+	inMaintenance := slices.Contains(kinds, "maintenance") || slices.Contains(kinds, "unmanage")
+	if inMaintenance && slices.Contains(kinds, "daemon stopped") {
+		return true
 	}
+	for _, kind := range kinds {
+		if !slices.Contains(neverFenced, kind) && !strings.HasPrefix(kind, "order ") {
+			return true
+		}
+	}
+	return false
+}
+
+// auditFencing checks that no node was fenced needlessly, or by itself.
+func (r *harness) auditFencing(s step, o *observer) (violations []string) {
+	justified := mayCauseFencing(s.kinds())
 	for _, x := range r.lab.Power().Requests() {
 		if x.Action != "off" || x.At.Before(o.begin) {
 			continue
 		}
-		r.log.line("     %s is fenced by %s%s", x.Target, x.From, map[bool]string{true: ", without success", false: ""}[x.Done.IsZero()])
-		if calm && r.stalls.Total(o.begin, x.At) < r.deadtime/2 {
-			wrong = append(wrong, fmt.Sprintf("%s was fenced by %s needlessly", x.Target, x.From))
+		outcome := ""
+		if x.Done.IsZero() {
+			outcome = ", without success"
+		}
+		r.log.line("     %s is fenced by %s%s", x.Target, x.From, outcome)
+
+		if !justified && r.stalls.Total(o.begin, x.At) < r.deadtime/2 {
+			violations = append(violations, fmt.Sprintf("%s was fenced by %s needlessly", x.Target, x.From))
 		}
 		if x.From == x.Target {
-			wrong = append(wrong, fmt.Sprintf("%s has fenced itself", x.Target))
+			violations = append(violations, fmt.Sprintf("%s has fenced itself", x.Target))
 		}
 	}
-	return wrong
+	return violations
 }

@@ -15,7 +15,7 @@ import (
 // converged returns nil if all nodes are online and agree, and every group runs
 // completely on one eligible node, or nowhere if there is none. The kernels and
 // the services are the evidence.
-func (r *harness) converged(wrong *[]string) error {
+func (r *harness) converged(violations *[]string) error {
 	reports, err := r.agreedStatus()
 	if err != nil {
 		return err
@@ -24,8 +24,9 @@ func (r *harness) converged(wrong *[]string) error {
 		return err
 	}
 	for _, name := range r.all() {
-		*wrong = append(*wrong, r.model.settle(name, reports[name])...)
+		*violations = append(*violations, r.model.settle(name, reports[name])...)
 	}
+
 	for _, g := range r.present() {
 		if err := r.inOnePlace(g, r.model.eligibleNodes(g.name, r.nodes)); err != nil {
 			return err
@@ -37,7 +38,12 @@ func (r *harness) converged(wrong *[]string) error {
 				return fmt.Errorf("%s does not know group %s", name, g.name)
 			}
 			x := status.Groups[i]
-			if owner != "" && (x.State != api.GroupRunning || x.Owner != owner) || owner == "" && x.State == api.GroupRunning {
+			running := x.State == api.GroupRunning
+			agrees := !running
+			if owner != "" {
+				agrees = running && x.Owner == owner
+			}
+			if !agrees {
 				return fmt.Errorf("%s says that %s is %s on %q; it runs on %q", name, g.name, x.State, x.Owner, owner)
 			}
 		}
@@ -54,7 +60,8 @@ func sameOrders(reports map[string]api.Status) error {
 	first := ""
 	for name, s := range reports {
 		first = cmp.Or(first, name)
-		if other := reports[first]; s.Index != other.Index || !slices.Equal(health.ActiveOrders(s), health.ActiveOrders(other)) {
+		other := reports[first]
+		if s.Index != other.Index || !slices.Equal(health.ActiveOrders(s), health.ActiveOrders(other)) {
 			return fmt.Errorf("%s is at entry %d with the orders %v, %s at %d with %v",
 				name, s.Index, health.ActiveOrders(s), first, other.Index, health.ActiveOrders(other))
 		}
@@ -79,15 +86,18 @@ func (r *harness) agreedStatus() (map[string]api.Status, error) {
 			return nil, fmt.Errorf("%s has no coordinator: %s", name, report.Waiting)
 		}
 		for _, n := range report.Nodes {
-			if n.State != api.NodeOnline && n.State != api.NodeStandby || !n.Voter || n.Learner {
-				return nil, fmt.Errorf("%s says that %s is %s, voter %v, learner %v", name, n.Name, n.State, n.Voter, n.Learner)
+			up := n.State == api.NodeOnline || n.State == api.NodeStandby
+			if !up || !n.Voter || n.Learner {
+				return nil, fmt.Errorf("%s says that %s is %s, voter %v, learner %v",
+					name, n.Name, n.State, n.Voter, n.Learner)
 			}
 			if n.DiskFault != "" { // it has no vote, and an order may still wait for it
 				return nil, fmt.Errorf("%s says that %s cannot write its disk: %s", name, n.Name, n.DiskFault)
 			}
 		}
 		if report.Pending != "" || report.FileDiffers() {
-			return nil, fmt.Errorf("%s: configuration pending %q, file differs: %v", name, report.Pending, report.FileDiffers())
+			return nil, fmt.Errorf("%s: configuration pending %q, file differs: %v",
+				name, report.Pending, report.FileDiffers())
 		}
 		if digest != "" && report.Digest != digest {
 			return nil, fmt.Errorf("%s has configuration %s, another node %s", name, report.Digest, digest)
@@ -111,7 +121,8 @@ func (r *harness) caughtUp() error {
 			return err
 		}
 		if status.Coordinator == "" || index != 0 && status.Index != index {
-			return fmt.Errorf("%s has entry %d of coordinator %q, another node %d", name, status.Index, status.Coordinator, index)
+			return fmt.Errorf("%s has entry %d of coordinator %q, another node %d",
+				name, status.Index, status.Coordinator, index)
 		}
 		index = status.Index
 	}
@@ -124,11 +135,11 @@ func (r *harness) daemonRuns(name string) error {
 	h.mu.Lock() // wait for a power change in progress
 	defer h.mu.Unlock()
 	p := r.cluster.Daemon(name)
-	switch on := r.lab.Node(name).PID() != 0; {
-	case on && !p.Running():
-		return permanentError{fmt.Errorf("havend on %s has ended by itself: %w", name, p.Err())}
-	case !on:
+	if r.lab.Node(name).PID() == 0 {
 		return fmt.Errorf("%s is off", name)
+	}
+	if !p.Running() {
+		return permanentError{fmt.Errorf("havend on %s has ended by itself: %w", name, p.Err())}
 	}
 	return nil
 }
@@ -161,24 +172,25 @@ func (r *harness) inOnePlace(g group, may []string) error {
 }
 
 // awaitConvergence waits until the cluster has converged.
-func (r *harness) awaitConvergence(logf logFunc) (took time.Duration, wrong []string, err error) {
+func (r *harness) awaitConvergence(logf logFunc) (took time.Duration, violations []string, err error) {
 	begin := time.Now()
 	cleaned := false
 	for {
-		err := r.converged(&wrong)
+		err := r.converged(&violations)
 		if err == nil {
-			still := lab.Throughout(stableTime, func() error { return r.converged(&wrong) })
-			if still == nil {
-				return time.Since(begin) - stableTime, wrong, nil
-			}
-			err = still
+			err = lab.Throughout(stableTime, func() error { return r.converged(&violations) })
 		}
-		if d, ok := errors.AsType[permanentError](err); ok {
-			return time.Since(begin), wrong, d
+		if err == nil {
+			return time.Since(begin) - stableTime, violations, nil
+		}
+		if permanent, ok := errors.AsType[permanentError](err); ok {
+			return time.Since(begin), violations, permanent
 		}
 		if time.Since(begin) > convergeTime {
-			return time.Since(begin), wrong, fmt.Errorf("the cluster has not converged after %v: %w", convergeTime, err)
+			return time.Since(begin), violations, fmt.Errorf("the cluster has not converged after %v: %w",
+				convergeTime, err)
 		}
+
 		if time.Since(begin) > cleanupAfter && !cleaned {
 			cleaned = true
 			// A fenced node stays off if the fencing node could not power it on
@@ -187,7 +199,7 @@ func (r *harness) awaitConvergence(logf logFunc) (took time.Duration, wrong []st
 				if r.lab.Node(name).PID() == 0 {
 					logf("%s is off, and is turned on", name)
 					if err := r.powerOn(name); err != nil {
-						return time.Since(begin), wrong, err
+						return time.Since(begin), violations, err
 					}
 				}
 			}
@@ -222,7 +234,8 @@ func (r *harness) cleanup(logf logFunc) {
 	}
 }
 
-// prolongHang lets a group's recent hanging stop last until now. The fault's own cleanup came before that stop had timed out.
+// prolongHang extends a group's recent hanging stop until now. It is needed when the fault's own cleanup
+// came before that stop had timed out.
 func (r *harness) prolongHang(group string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -26,22 +26,29 @@ func mountDisk(dir string) error {
 	return nil
 }
 
+// releasePreallocated frees the space that is preallocated past the end of a file.
+func releasePreallocated(path string) error {
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	return unix.Fallocate(int(file.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, info.Size(), 1<<30)
+}
+
 // fillDisk takes all disk space from a store: the free space, the reserve file
 // and the space preallocated past its end. Call free to undo it.
 func fillDisk(dir string) (free func() error, err error) {
-	db, err := os.OpenFile(filepath.Join(dir, "haven.db"), os.O_WRONLY, 0)
-	if err == nil {
-		defer db.Close()
-		var st fs.FileInfo
-		st, err = db.Stat()
-		if err == nil {
-			err = unix.Fallocate(int(db.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, st.Size(), 1<<30)
-		}
-	}
+	err = releasePreallocated(filepath.Join(dir, "haven.db"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("release a store's preallocated space: %w", err)
 	}
 	_ = os.Remove(filepath.Join(dir, "reserve"))
+
 	filler, err := os.Create(filepath.Join(dir, "filler"))
 	if err != nil {
 		return nil, err

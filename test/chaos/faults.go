@@ -13,7 +13,7 @@ import (
 	"haven/test/lab"
 )
 
-// step is the faults and orders between two periods of rest.
+// step is the faults and orders between two audits.
 type step struct {
 	number  int
 	actions []action
@@ -34,7 +34,8 @@ type logFunc func(format string, args ...any)
 // ambiguous are the faults in which a dead owner looks like one that is cut off
 // or paused. A group that requires nothing may then briefly have two owners.
 var ambiguous = []string{
-	"cut off", "unplugged", "network restarted", "one link unplugged", "split", "one way cut", "path cut", "deaf", "mute", "link down", "flapping",
+	"cut off", "unplugged", "network restarted", "one link unplugged", "split", "one way cut", "path cut",
+	"deaf", "mute", "link down", "flapping",
 	"daemon paused", "node paused", "daemon killed", "all daemons killed", "interface removed", "events lost",
 }
 
@@ -43,6 +44,7 @@ func generateStep(c clusterSpec, n int) step {
 	r := rand.New(rand.NewPCG(c.seed, uint64(n)))
 	s := step{number: n, repair: r}
 	d := generator{r, c}
+
 	faults := 1
 	switch p := r.IntN(10); {
 	case p >= 9:
@@ -57,6 +59,7 @@ func generateStep(c clusterSpec, n int) step {
 		}
 		s.actions = append(s.actions, a)
 	}
+
 	if r.IntN(5) < 2 {
 		for range 1 + r.IntN(2) {
 			a := d.order()
@@ -75,6 +78,7 @@ func (s step) kinds() []string {
 	return kinds
 }
 
+// generator draws faults and orders for a cluster. Changing the order of its draws changes what every seed does.
 type generator struct {
 	*rand.Rand
 	c clusterSpec
@@ -130,21 +134,32 @@ type weighted struct {
 	draw   func() action
 }
 
+// fault draws a fault of a kind that the flag -faults allows.
 func (d generator) fault() action {
 	for range maxDraws {
-		if a := d.anyFault(); d.c.faults == nil || d.c.faults.MatchString(a.kind) {
+		a := d.anyFault()
+		if d.c.faults == nil || d.c.faults.MatchString(a.kind) {
 			return a
 		}
 	}
-	return action{kind: "none", play: func(*harness, logFunc) error { return fmt.Errorf("this cluster has no fault like %q", d.c.faults) }}
+	return action{kind: "none", play: func(*harness, logFunc) error {
+		return fmt.Errorf("this cluster has no fault like %q", d.c.faults)
+	}}
 }
 
 // maxDraws is how often a fault is drawn, until one is of a wanted kind.
 const maxDraws = 10_000
 
 func (d generator) anyFault() action {
-	target, hold := d.target(), d.hold()
-	kinds := slices.Concat(d.networkFaults(target, hold), d.interfaceFaults(target, hold), d.nodeFaults(target, hold), d.otherFaults(hold))
+	target := d.target()
+	hold := d.hold()
+	kinds := slices.Concat(
+		d.networkFaults(target, hold),
+		d.interfaceFaults(target, hold),
+		d.nodeFaults(target, hold),
+		d.otherFaults(hold),
+	)
+
 	sum := 0
 	for _, k := range kinds {
 		sum += k.weight
@@ -391,14 +406,17 @@ func (d generator) maintenance(hold time.Duration) action {
 		in.Node = d.any(d.c.nodes)
 	}
 	if in.Group != "" && d.IntN(2) == 0 {
-		in.Verb, out.Verb = api.OrderUnmanage, api.OrderManage
+		in.Verb = api.OrderUnmanage
+		out.Verb = api.OrderManage
 	}
 	out.Group = in.Group
 	out.Node = in.Node
+
 	return action{kind: string(in.Verb), play: func(r *harness, logf logFunc) error {
 		r.afterRepair(func(logf logFunc) error {
 			return lab.Eventually(convergeTime, func() error {
-				if !r.sendOrder(out, r.nodes[0], logf) {
+				stored := r.sendOrder(out, r.nodes[0], logf)
+				if !stored {
 					return fmt.Errorf("the order %q is not acknowledged", out.Verb)
 				}
 				return nil
@@ -460,7 +478,7 @@ func (d generator) addressRemoved() action {
 		}
 		logf("the address %s of %s is removed from %s", address, g.name, n)
 		_ = r.lab.Node(n).RemoveAddress(address)
-		// It is back soon, or gone with its group.
+		// The daemon restores the address soon, unless its group is being stopped.
 		_ = lab.Eventually(time.Second, func() error {
 			if len(r.kernels.on(address)) == 0 {
 				return fmt.Errorf("it is away")

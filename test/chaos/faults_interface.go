@@ -40,7 +40,7 @@ func (d generator) interfaceFaults(target func(*harness) string, hold time.Durat
 	}
 }
 
-// remake removes an interface, and makes it again after a while. Meanwhile its port counts as unplugged.
+// remake removes an interface, and creates it again after a delay. Meanwhile its port counts as unplugged.
 func (r *harness) remake(p port, after time.Duration) error {
 	n := r.lab.Node(p.node)
 	if err := errors.Join(n.RemoveInterface(p.link), r.net.unplug(p)); err != nil {
@@ -70,7 +70,9 @@ func (r *harness) loseEvents(p port, logf logFunc) error {
 		return err
 	}
 	// Another fault may have ended the daemon, or started one that does not listen yet.
-	if _, rested := r.first[daemon.PID()]; !lost && rested && daemon.Running() && r.lab.Node(p.node).PID() != 0 {
+	_, audited := r.first[daemon.PID()]
+	listening := audited && daemon.Running() && r.lab.Node(p.node).PID() != 0
+	if listening && !lost {
 		return fmt.Errorf("the events of havend on %s do not overflow", p.node)
 	}
 	logf("the daemon of %s is paused, and its events overflow after %v: %v; then its interface on link %d is replaced",
@@ -84,21 +86,24 @@ func (r *harness) auditInterfaces(logf logFunc) error {
 	doubted := r.doubted
 	r.doubted = nil
 	for _, n := range doubted {
-		i := slices.IndexFunc(r.groups, func(g group) bool { return slices.Contains(r.model.eligibleNodes(g.name, r.nodes), n) })
+		i := slices.IndexFunc(r.groups, func(g group) bool {
+			return slices.Contains(r.model.eligibleNodes(g.name, r.nodes), n)
+		})
 		if i < 0 || r.ownerOf(r.groups[i]) == n {
 			continue
 		}
 		g := r.groups[i]
 		r.cleanup(logf)
 		// The node may still be finding out that its interface is back.
-		if err := lab.Eventually(convergeTime, func() error {
+		err := lab.Eventually(convergeTime, func() error {
 			r.sendOrder(api.Order{Verb: api.OrderMove, Group: g.name, Node: n}, n, logf)
 			return lab.Eventually(recovering, func() error { return r.inOnePlace(g, []string{n}) })
-		}); err != nil {
+		})
+		if err != nil {
 			return fmt.Errorf("%s does not take %s after its interface has changed: %w", n, g.name, err)
 		}
-		if _, wrong, err := r.awaitConvergence(logf); err != nil || len(wrong) > 0 {
-			return errors.Join(err, list(wrong))
+		if _, violations, err := r.awaitConvergence(logf); err != nil || len(violations) > 0 {
+			return errors.Join(err, list(violations))
 		}
 	}
 	return nil

@@ -25,7 +25,9 @@ func (d generator) networkFaults(target func(*harness) string, hold time.Duratio
 			}
 			others := slices.DeleteFunc(slices.Clone(all), func(n string) bool { return slices.Contains(some, n) })
 			return d.cutting("split", hold, func(r *harness) ([]path, string) {
-				return r.net.between(some, others), fmt.Sprintf("the network splits into {%s} and {%s}", strings.Join(some, " "), strings.Join(others, " "))
+				text := fmt.Sprintf("the network splits into {%s} and {%s}",
+					strings.Join(some, " "), strings.Join(others, " "))
+				return r.net.between(some, others), text
 			})
 		}},
 		{3, func() action {
@@ -76,7 +78,7 @@ func (d generator) networkFaults(target func(*harness) string, hold time.Duratio
 	}
 }
 
-// cutting cuts paths for a while.
+// cutting cuts paths for the duration hold. what returns the paths and their description when the fault begins.
 func (d generator) cutting(kind string, hold time.Duration, what func(*harness) ([]path, string)) action {
 	return action{kind: kind, play: func(r *harness, logf logFunc) error {
 		paths, text := what(r)
@@ -145,6 +147,7 @@ func (d generator) networkRestarted(hold time.Duration, target func(*harness) st
 	}}
 }
 
+// flapping repeatedly isolates and reconnects a node.
 func (d generator) flapping(target func(*harness) string) action {
 	var times []time.Duration
 	for range 2 * (2 + d.IntN(4)) {

@@ -57,7 +57,7 @@ type group struct {
 	name     string
 	first    string // its preferred node
 	address  netip.Addr
-	more     int // addresses that follow it in the line
+	more     int // number of consecutive addresses after the first
 	services []string
 	requires string
 	failback bool
@@ -79,25 +79,30 @@ type clusterSpec struct {
 	timing
 	links  int
 	groups []group
-	extra  group          // comes and goes with reloads
+	extra  group          // added and removed by configuration changes
 	faults *regexp.Regexp // the kinds that are drawn; nil: all
 }
 
 const (
 	initdead = 5 * time.Second
-	// watchdogTime is the watchdogs' timeout, fenceTime that of one call of the
-	// fence agent.
+	// watchdogTime is the timeout of the watchdogs.
 	watchdogTime = 2 * time.Second
-	fenceTime    = 4 * time.Second
+	// fenceTime is the timeout of one call of the fence agent.
+	fenceTime = 4 * time.Second
 )
 
-// stopTime is the configured time-out of a service's stop.
+// stopTime is the configured timeout of a service's stop.
 const stopTime = 3 * time.Second
 
 // generateCluster generates a cluster. The same seed gives the same one.
 func generateCluster(seed uint64, from []shape) clusterSpec {
 	r := rand.New(rand.NewPCG(seed, 0))
-	c := clusterSpec{seed: seed, shape: from[r.IntN(len(from))], timing: timings[r.IntN(len(timings))], links: 1 + r.IntN(2)}
+	c := clusterSpec{
+		seed:   seed,
+		shape:  from[r.IntN(len(from))],
+		timing: timings[r.IntN(len(timings))],
+		links:  1 + r.IntN(2),
+	}
 	names := []string{"web", "mail", "db"}
 	for i := range 1 + r.IntN(3) {
 		c.groups = append(c.groups, generateGroup(r, c.shape, names[i], i))
@@ -114,6 +119,7 @@ func generateGroup(r *rand.Rand, s shape, name string, number int) group {
 	for i := range r.IntN(4) {
 		g.services = append(g.services, fmt.Sprintf("%s%d", name, i+1))
 	}
+
 	values := []string{"nothing"}
 	if s.twoNode == "" && !s.fencing { // with fencing, quorum makes the minority stop what requires fencing too
 		values = append(values, "quorum")
@@ -131,7 +137,7 @@ func generateGroup(r *rand.Rand, s shape, name string, number int) group {
 }
 
 // nodeLease is how long a node may run groups without contact.
-// The slowest disk is not known here; the lab's is memory.
+// It makes no allowance for a slow disk, because the lab's stores are in memory.
 func (c clusterSpec) nodeLease() time.Duration {
 	return (c.deadtime + 3*c.keepalive + 100*time.Millisecond) * 101 / 100
 }
@@ -143,7 +149,8 @@ func (c clusterSpec) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, %d link(s), keepalive %v, deadtime %v;", c.name, c.links, c.keepalive, c.deadtime)
 	for _, g := range c.groups {
-		fmt.Fprintf(&b, " %s requires %s, %d address(es), %d service(s), preferred on %s", g.name, g.requires, 1+g.more, len(g.services), g.first)
+		fmt.Fprintf(&b, " %s requires %s, %d address(es), %d service(s), preferred on %s",
+			g.name, g.requires, 1+g.more, len(g.services), g.first)
 		if g.failback {
 			b.WriteString(" (failback)")
 		}
@@ -171,6 +178,7 @@ func (c clusterSpec) configuration(extra bool) string {
 		fmt.Fprintf(&b, "\n[watchdog]\ndevice = %q\ntimeout = %q\n", lab.WatchdogDevice, watchdogTime)
 	}
 	b.WriteString(testcluster.NodesSection(c.all(), c.witness, c.links))
+
 	groups := c.groups
 	if extra {
 		groups = append(slices.Clone(groups), c.extra)

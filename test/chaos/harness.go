@@ -36,7 +36,7 @@ type harness struct {
 	mu       sync.Mutex
 	hosts    map[string]*host
 	added    bool                  // the configuration in the files has the extra group
-	first    map[int]int           // descriptors of a daemon at its first rest, by process
+	first    map[int]int           // open files of each daemon at its first audit, by PID
 	cleanups int                   // cleanups that were needed
 	resets   int                   // by watchdogs
 	hung     []hang                // stops that were made to hang
@@ -63,12 +63,19 @@ type hang struct {
 }
 
 func newHarness(c clusterSpec, p testcluster.Programs, out *log) (_ *harness, err error) {
-	r := &harness{clusterSpec: c, hosts: map[string]*host{}, first: map[int]int{}, ended: make(chan struct{}), log: out}
+	r := &harness{
+		clusterSpec: c,
+		hosts:       map[string]*host{},
+		first:       map[int]int{},
+		ended:       make(chan struct{}),
+		log:         out,
+	}
 	defer func() {
 		if err != nil {
 			r.close()
 		}
 	}()
+
 	r.dir, r.remove, err = lab.MemoryDir()
 	if err != nil {
 		return nil, err
@@ -90,6 +97,7 @@ func newHarness(c clusterSpec, p testcluster.Programs, out *log) (_ *harness, er
 			return nil, err
 		}
 	}
+
 	r.lab, err = lab.New(lab.Topology{Nodes: specs, Links: lab.Links(c.links), Dir: r.dir})
 	if err != nil {
 		return nil, err
@@ -102,7 +110,9 @@ func newHarness(c clusterSpec, p testcluster.Programs, out *log) (_ *harness, er
 	if err != nil {
 		return nil, err
 	}
-	r.net, r.model = newNetwork(r.lab, c.links), newModel()
+	r.net = newNetwork(r.lab, c.links)
+	r.model = newModel()
+
 	var workers []*lab.Node
 	for _, name := range c.nodes {
 		workers = append(workers, r.lab.Node(name))
@@ -111,7 +121,9 @@ func newHarness(c clusterSpec, p testcluster.Programs, out *log) (_ *harness, er
 	for _, g := range append(slices.Clone(c.groups), c.extra) {
 		addresses = append(addresses, g.addresses()...)
 	}
-	r.kernels, r.stalls = watchKernels(workers, addresses), lab.WatchStalls()
+	r.kernels = watchKernels(workers, addresses)
+	r.stalls = lab.WatchStalls()
+
 	r.lab.Power().Handle(
 		func(n *lab.Node) error { r.powerCut(n.Name()); return nil },
 		func(n *lab.Node) error { return r.powerOn(n.Name()) },
@@ -168,13 +180,14 @@ func (r *harness) present() []group {
 	return r.groups
 }
 
-// leave and back keep the record of a daemon's absences. They need h.mu.
+// leave records that the daemon is down or paused from now on. The caller holds h.mu.
 func (h *host) leave() {
 	if h.since.IsZero() {
 		h.since = time.Now()
 	}
 }
 
+// back ends the current absence, unless another fault still pauses the daemon. The caller holds h.mu.
 func (h *host) back() {
 	if !h.since.IsZero() && h.frozen == 0 && h.held == 0 {
 		h.gone = append(h.gone, span{h.since, time.Now()})
@@ -253,6 +266,7 @@ func (r *harness) stopDaemon(name string) error {
 	}
 	_ = p.Signal(syscall.SIGTERM)
 	err := p.Wait(stopTimeout)
+
 	h := r.host(name)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -277,7 +291,11 @@ func (r *harness) pauseDaemon(name string) {
 	h := r.host(name)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if p := r.cluster.Daemon(name); p.Running() && p.Pause() == nil {
+	p := r.cluster.Daemon(name)
+	if !p.Running() {
+		return
+	}
+	if err := p.Pause(); err == nil {
 		h.held++
 		h.leave()
 	}
@@ -368,6 +386,7 @@ func (r *harness) afterResets(n *lab.Node) {
 			return
 		case <-n.Resets():
 		}
+
 		h := r.host(n.Name())
 		h.mu.Lock()
 		h.leave()
@@ -376,6 +395,7 @@ func (r *harness) afterResets(n *lab.Node) {
 		r.resets++
 		r.mu.Unlock()
 		r.log.line("     the watchdog of %s has reset it", n.Name())
+
 		select {
 		case <-r.ended:
 			return
@@ -390,6 +410,7 @@ func (r *harness) afterResets(n *lab.Node) {
 // firmwareTime is how long a node that was reset takes until it boots.
 const firmwareTime = 500 * time.Millisecond
 
+// bootedLocked restores the network faults of a node that has just booted, and starts its programs.
 func (r *harness) bootedLocked(name string, h *host) error {
 	h.frozen = 0
 	h.held = 0
@@ -431,19 +452,23 @@ func (r *harness) apply(extra bool, asked string, logf logFunc) error {
 	if err := os.WriteFile(file, []byte(r.configuration(extra)), 0o644); err != nil {
 		return err
 	}
+
 	begin := time.Now()
 	out, code, err := r.cluster.Haven(asked, "--json", "configure", "apply", "--force", "--timeout", "10s", file)
 	lines := strings.Split(strings.TrimSpace(out), "\n")
-	logf("configure apply on %s: code %d after %v: %s", asked, code, time.Since(begin).Round(time.Millisecond), lines[len(lines)-1])
+	lastLine := lines[len(lines)-1]
+	logf("configure apply on %s: code %d after %v: %s", asked, code, time.Since(begin).Round(time.Millisecond), lastLine)
 	if err != nil || code != 0 {
-		return fmt.Errorf("the configuration is not in force: %s", lines[len(lines)-1])
+		return fmt.Errorf("the configuration is not in force: %s", lastLine)
 	}
+
 	var applied control.Applied
-	if err := json.Unmarshal([]byte(lines[len(lines)-1]), &applied); err != nil {
+	if err := json.Unmarshal([]byte(lastLine), &applied); err != nil {
 		return fmt.Errorf("read the result of configure apply: %w", err)
 	}
 	if applied.Alone {
-		return errors.New("the other one may decide differently when the two meet again") // so it is applied again then
+		// The caller retries after the repair.
+		return errors.New("the other one may decide differently when the two meet again")
 	}
 	r.mu.Lock()
 	r.added = extra

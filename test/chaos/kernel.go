@@ -22,6 +22,7 @@ type addressSampler struct {
 	held map[netip.Addr][]addressInterval
 }
 
+// addressInterval is an interval in which a node had an address. present is set while it still has it.
 type addressInterval struct {
 	node     string
 	from, to time.Time
@@ -68,6 +69,7 @@ func (s *addressSampler) sample(n *lab.Node) {
 			has[got.Unmap()] = true
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for address, runs := range s.held {
@@ -88,7 +90,7 @@ func (s *addressSampler) sample(n *lab.Node) {
 	}
 }
 
-// since returns the holdings of an address that had not ended at t.
+// since returns the intervals of an address that had not ended at t.
 func (s *addressSampler) since(address netip.Addr, t time.Time) []addressInterval {
 	s.mu.Lock()
 	defer s.mu.Unlock()

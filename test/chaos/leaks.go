@@ -12,17 +12,18 @@ import (
 
 // auditDaemons checks for leaked processes and file descriptors, and for
 // crashes and data races in the logs.
-func (r *harness) auditDaemons(t *table) (wrong []string) {
+func (r *harness) auditDaemons(t *table) (violations []string) {
 	before := r.orphans()
 	if len(before) > 0 {
 		// Monitors and their scripts come and go.
 		time.Sleep(2 * time.Second)
 		for who := range r.orphans() {
 			if text, ok := before[who]; ok {
-				wrong = append(wrong, fmt.Sprintf("process %d on %s is an orphan: %s", who.pid, who.node, text))
+				violations = append(violations, fmt.Sprintf("process %d on %s is an orphan: %s", who.pid, who.node, text))
 			}
 		}
 	}
+
 	for _, name := range r.all() {
 		pid := r.cluster.Daemon(name).PID()
 		entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
@@ -35,16 +36,18 @@ func (r *harness) auditDaemons(t *table) (wrong []string) {
 		}
 		t.daemon(n, resident(pid))
 		if n > r.first[pid]+descriptors {
-			wrong = append(wrong, fmt.Sprintf("havend on %s has %d open files; at its first rest it had %d", name, n, r.first[pid]))
+			violations = append(violations, fmt.Sprintf("havend on %s has %d open files; at its first rest it had %d",
+				name, n, r.first[pid]))
 		}
+
 		text, _ := os.ReadFile(filepath.Join(r.lab.Node(name).Dir(), "havend.log"))
 		for _, bad := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
 			if strings.Contains(string(text), bad) {
-				wrong = append(wrong, fmt.Sprintf("havend on %s printed %q", name, bad))
+				violations = append(violations, fmt.Sprintf("havend on %s printed %q", name, bad))
 			}
 		}
 	}
-	return wrong
+	return violations
 }
 
 // process identifies a process by node, PID and start time.
@@ -66,6 +69,7 @@ func (r *harness) orphans() map[process]string {
 		if err != nil {
 			continue
 		}
+
 		daemon := 0
 		parents := map[int]int{}
 		here := map[process]string{}
@@ -84,6 +88,7 @@ func (r *harness) orphans() map[process]string {
 			if len(fields) < 20 {
 				continue
 			}
+
 			parents[pid], _ = strconv.Atoi(fields[1])
 			if strings.HasPrefix(text, r.cluster.Programs.Havend+" --config") && parents[pid] == 0 {
 				daemon = pid
@@ -96,6 +101,7 @@ func (r *harness) orphans() map[process]string {
 				here[process{n.Name(), pid, fields[19]}] = text + " (" + fields[0] + ")"
 			}
 		}
+
 		for p, text := range here {
 			above := parents[p.pid]
 			for above > 1 && above != daemon {
@@ -109,7 +115,7 @@ func (r *harness) orphans() map[process]string {
 	return found
 }
 
-// resident is a process's memory in bytes.
+// resident returns the resident set size of a process in bytes, or 0 if it has exited.
 func resident(pid int) int {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	if err != nil {

@@ -62,6 +62,7 @@ func run() error {
 	out := flag.String("out", os.TempDir(), "where a directory is made for each failed cluster")
 	keep := flag.Bool("keep", false, "also save the logs of clusters that pass")
 	flag.Parse()
+
 	if err := lab.Available(); err != nil {
 		return err
 	}
@@ -76,12 +77,15 @@ func run() error {
 	if len(from) == 0 {
 		return fmt.Errorf("no shape is called %q", *only)
 	}
+
 	t := newTable()
 	begin := time.Now()
 	var failed []string
-	fmt.Printf("%d cores, %s, root of the machine: %v; first seed %d\n", runtime.NumCPU(), runtime.Version(), os.Getuid() == 0, *seed)
+	fmt.Printf("%d cores, %s, root of the machine: %v; first seed %d\n",
+		runtime.NumCPU(), runtime.Version(), os.Getuid() == 0, *seed)
 	for next := *seed; ; next++ {
-		n, end := stepsEach, begin.Add(*length)
+		n := stepsEach
+		end := begin.Add(*length)
 		if *steps > 0 {
 			n = *steps
 			end = begin.Add(24 * time.Hour)
@@ -95,6 +99,7 @@ func run() error {
 			break
 		}
 	}
+
 	t.print(os.Stdout)
 	fmt.Printf("\n%.0f s\n", time.Since(begin).Seconds())
 	if len(failed) > 0 {
@@ -114,6 +119,7 @@ func playCluster(c clusterSpec, steps int, end time.Time, p testcluster.Programs
 	}
 	defer r.close()
 	defer func() { t.cluster(r) }()
+
 	done := 0
 	defer func() {
 		if err != nil {
@@ -122,13 +128,14 @@ func playCluster(c clusterSpec, steps int, end time.Time, p testcluster.Programs
 			return
 		}
 		dir := filepath.Join(out, fmt.Sprintf("haven-chaos-%d", c.seed))
-		if problem := r.save(dir); problem != nil {
-			l.line("the logs could not be kept: %v", problem)
+		if saveErr := r.save(dir); saveErr != nil {
+			l.line("the logs could not be kept: %v", saveErr)
 		}
 		l.line("everything is in %s; again: make chaos SEED=%d STEPS=%d", dir, c.seed, done)
 	}()
-	if _, wrong, err := r.awaitConvergence(l.line); err != nil || len(wrong) > 0 {
-		return errors.Join(err, list(wrong))
+
+	if _, violations, err := r.awaitConvergence(l.line); err != nil || len(violations) > 0 {
+		return errors.Join(err, list(violations))
 	}
 	for n := 1; n <= steps && time.Now().Before(end); n++ {
 		done = n
@@ -139,7 +146,7 @@ func playCluster(c clusterSpec, steps int, end time.Time, p testcluster.Programs
 	return nil
 }
 
-// play plays one step, waits for rest, and audits.
+// play runs the actions of one step, waits for convergence, and audits the result.
 func (r *harness) play(s step, t *table) error {
 	o, err := r.observe()
 	if err != nil {
@@ -151,6 +158,7 @@ func (r *harness) play(s step, t *table) error {
 	for _, g := range r.groups {
 		owned[g.name] = r.ownerOf(g) != ""
 	}
+
 	var acts sync.WaitGroup
 	results := make([]error, len(s.actions))
 	for i, a := range s.actions {
@@ -160,21 +168,25 @@ func (r *harness) play(s step, t *table) error {
 		})
 	}
 	acts.Wait()
-	if err := errors.Join(append(results, r.repair(s.repair))...); err != nil {
+
+	repairErr := r.repair(s.repair)
+	if err := errors.Join(append(results, repairErr)...); err != nil {
 		return err
 	}
 	if err := r.finish(logf); err != nil {
 		return err
 	}
-	took, wrong, err := r.awaitConvergence(logf)
+
+	took, violations, err := r.awaitConvergence(logf)
 	o.end()
-	wrong = append(wrong, r.serviceLog.takeViolations()...)
-	wrong = append(wrong, r.auditOwners(o, s.kinds(), t)...)
-	wrong = append(wrong, r.auditFencing(s, o)...)
+	violations = append(violations, r.serviceLog.takeViolations()...)
+	violations = append(violations, r.auditOwners(o, s.kinds(), t)...)
+	violations = append(violations, r.auditFencing(s, o)...)
 	if err == nil {
-		wrong = append(wrong, r.auditHeal(s, o, t)...)
-		wrong = append(wrong, r.auditDaemons(t)...)
+		violations = append(violations, r.auditHeal(s, o, t)...)
+		violations = append(violations, r.auditDaemons(t)...)
 	}
+
 	var outages []time.Duration
 	var shown []string
 	for _, g := range r.groups {
@@ -185,17 +197,17 @@ func (r *harness) play(s step, t *table) error {
 		}
 	}
 	t.step(s.kinds(), outages, took)
-	if err != nil || len(wrong) > 0 {
-		return errors.Join(err, list(wrong))
+	if err != nil || len(violations) > 0 {
+		return errors.Join(err, list(violations))
 	}
 	logf("converged after %s; outages: %s", seconds(took), strings.Join(shown, ", "))
 	return r.auditInterfaces(logf)
 }
 
-// list makes one error of complaints.
-func list(wrong []string) error {
-	if len(wrong) == 0 {
+// list combines violations into one error. It returns nil if there are none.
+func list(violations []string) error {
+	if len(violations) == 0 {
 		return nil
 	}
-	return errors.New(strings.Join(wrong, "\n      "))
+	return errors.New(strings.Join(violations, "\n      "))
 }

@@ -52,13 +52,12 @@ func (n *network) cut(paths ...path) error {
 	return n.change(func() error {
 		for _, p := range paths {
 			n.paths[p]++
-			if n.paths[p] == 1 {
-				// A node that is off gets the cut when it boots.
-				if from := n.lab.Node(p.from); from.PID() != 0 {
-					if err := from.CutPath(n.lab.Node(p.to), p.link); err != nil && from.PID() != 0 {
-						return err
-					}
-				}
+			if n.paths[p] != 1 {
+				continue
+			}
+			err := n.ifPoweredOn(p.from, func(from *lab.Node) error { return from.CutPath(n.lab.Node(p.to), p.link) })
+			if err != nil {
+				return err
 			}
 		}
 		return nil
@@ -69,13 +68,13 @@ func (n *network) join(paths ...path) error {
 	return n.change(func() error {
 		for _, p := range paths {
 			n.paths[p]--
-			if n.paths[p] == 0 {
-				delete(n.paths, p)
-				if from := n.lab.Node(p.from); from.PID() != 0 {
-					if err := from.JoinPath(n.lab.Node(p.to), p.link); err != nil && from.PID() != 0 {
-						return err
-					}
-				}
+			if n.paths[p] != 0 {
+				continue
+			}
+			delete(n.paths, p)
+			err := n.ifPoweredOn(p.from, func(from *lab.Node) error { return from.JoinPath(n.lab.Node(p.to), p.link) })
+			if err != nil {
+				return err
 			}
 		}
 		return nil
@@ -86,12 +85,12 @@ func (n *network) unplug(ports ...port) error {
 	return n.change(func() error {
 		for _, p := range ports {
 			n.ports[p]++
-			if n.ports[p] == 1 {
-				if node := n.lab.Node(p.node); node.PID() != 0 {
-					if err := node.Cut(p.link); err != nil && node.PID() != 0 {
-						return err
-					}
-				}
+			if n.ports[p] != 1 {
+				continue
+			}
+			err := n.ifPoweredOn(p.node, func(node *lab.Node) error { return node.Cut(p.link) })
+			if err != nil {
+				return err
 			}
 		}
 		return nil
@@ -102,17 +101,30 @@ func (n *network) plug(ports ...port) error {
 	return n.change(func() error {
 		for _, p := range ports {
 			n.ports[p]--
-			if n.ports[p] == 0 {
-				delete(n.ports, p)
-				if node := n.lab.Node(p.node); node.PID() != 0 {
-					if err := node.Join(p.link); err != nil && node.PID() != 0 {
-						return err
-					}
-				}
+			if n.ports[p] != 0 {
+				continue
+			}
+			delete(n.ports, p)
+			err := n.ifPoweredOn(p.node, func(node *lab.Node) error { return node.Join(p.link) })
+			if err != nil {
+				return err
 			}
 		}
 		return nil
 	})
+}
+
+// ifPoweredOn calls f unless the node is off, and ignores the error if it loses power meanwhile.
+// A node that is off gets its cuts when it boots.
+func (n *network) ifPoweredOn(name string, f func(*lab.Node) error) error {
+	node := n.lab.Node(name)
+	if node.PID() == 0 {
+		return nil
+	}
+	if err := f(node); err != nil && node.PID() != 0 {
+		return err
+	}
+	return nil
 }
 
 // booted reapplies the cuts of a node that has just booted.
@@ -143,15 +155,17 @@ func (n *network) change(f func() error) error {
 	before := time.Now()
 	err := f()
 	after := time.Now()
+
 	nodes := n.lab.Nodes()
 	for i, a := range nodes {
 		for _, b := range nodes[i+1:] {
 			p := pairOf(a.Name(), b.Name())
-			since, was := n.apart[p]
-			switch is := !n.joined(p.a, p.b); {
-			case is && !was:
+			since, wasPartitioned := n.apart[p]
+			partitioned := !n.joined(p.a, p.b)
+			switch {
+			case partitioned && !wasPartitioned:
 				n.apart[p] = before
-			case was && !is:
+			case wasPartitioned && !partitioned:
 				delete(n.apart, p)
 				n.split[p] = append(n.split[p], span{since, after})
 			}
@@ -160,10 +174,12 @@ func (n *network) change(f func() error) error {
 	return err
 }
 
+// joined reports whether two nodes have a link that works in both directions. The caller holds n.mu.
 func (n *network) joined(a, b string) bool {
 	for link := range n.links {
-		if n.ports[port{a, link}] == 0 && n.ports[port{b, link}] == 0 &&
-			n.paths[path{a, b, link}] == 0 && n.paths[path{b, a, link}] == 0 {
+		pluggedIn := n.ports[port{a, link}] == 0 && n.ports[port{b, link}] == 0
+		pathsIntact := n.paths[path{a, b, link}] == 0 && n.paths[path{b, a, link}] == 0
+		if pluggedIn && pathsIntact {
 			return true
 		}
 	}
@@ -192,7 +208,8 @@ func (n *network) splits(a, b string, t time.Time) []span {
 func (n *network) between(some, others []string) (paths []path) {
 	for _, a := range some {
 		for _, b := range others {
-			paths = append(append(paths, n.oneWay(a, b)...), n.oneWay(b, a)...)
+			paths = append(paths, n.oneWay(a, b)...)
+			paths = append(paths, n.oneWay(b, a)...)
 		}
 	}
 	return paths

@@ -32,11 +32,12 @@ func (s subject) String() string {
 type model struct {
 	mu     sync.Mutex
 	values map[subject]expectation
-	using  map[string]*sync.Mutex // one order at a time about a group or node
-	acked  int
-	open   int
+	using  map[string]*sync.Mutex // serializes the orders for each group or node
+	acked  int                    // orders that the cluster has committed
+	open   int                    // orders with an unknown outcome
 }
 
+// expectation is whether a subject should be in force. value is meaningless unless known is set.
 type expectation struct {
 	value bool
 	known bool
@@ -46,6 +47,7 @@ func newModel() *model {
 	return &model{values: map[subject]expectation{}, using: map[string]*sync.Mutex{}}
 }
 
+// about returns the mutex that serializes the orders for a group or node.
 func (m *model) about(name string) *sync.Mutex {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -104,18 +106,19 @@ func (r *harness) finish(logf logFunc) error {
 // sendOrder sends an order and records its expected effect. It reports whether the
 // cluster, not just one node, has stored it.
 func (r *harness) sendOrder(o api.Order, asked string, logf logFunc) (stored bool) {
-	b := r.model
-	about := b.about(o.Group + "/" + o.Node)
+	mutex := r.model.about(o.Group + "/" + o.Node)
 	if o.Group != "" {
-		about = b.about(o.Group)
+		mutex = r.model.about(o.Group)
 	}
-	about.Lock()
-	defer about.Unlock()
+	mutex.Lock()
+	defer mutex.Unlock()
+
 	text := strings.Join(strings.Fields(fmt.Sprintf("%s %s %s", o.Verb, o.Group, o.Node)), " ")
 	if r.lab.Node(asked).PID() == 0 {
 		logf("order %q: %s is off", text, asked)
 		return false
 	}
+
 	begin := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), orderTime)
 	defer cancel()
@@ -123,6 +126,7 @@ func (r *harness) sendOrder(o api.Order, asked string, logf logFunc) (stored boo
 	client := control.Dial(r.cluster.Socket(asked))
 	defer client.Close()
 	result, err := client.Order(ctx, o)
+
 	took := time.Since(begin).Round(time.Millisecond)
 	switch {
 	case err != nil:
@@ -132,7 +136,7 @@ func (r *harness) sendOrder(o api.Order, asked string, logf logFunc) (stored boo
 	default:
 		logf("order %q to %s: code %d after %v: %s", text, asked, result.Code, took, result.Text)
 	}
-	b.record(o, r.nodes, result, err)
+	r.model.record(o, r.nodes, result, err)
 	return err == nil && result.Code == api.CodeOK && !result.Alone
 }
 
@@ -140,11 +144,13 @@ func (r *harness) sendOrder(o api.Order, asked string, logf logFunc) (stored boo
 func (m *model) record(o api.Order, nodes []string, result api.OrderResult, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	certain := err == nil && result.Code == api.CodeOK && !result.Alone
-	refused := err == nil && slices.Contains([]api.Code{api.CodeUsage, api.CodeNoSuch, api.CodeUnsafe, api.CodeUnsatisfied}, result.Code)
-	if refused {
+
+	refusals := []api.Code{api.CodeUsage, api.CodeNoSuch, api.CodeUnsafe, api.CodeUnsatisfied}
+	if err == nil && slices.Contains(refusals, result.Code) {
 		return
 	}
+
+	certain := err == nil && result.Code == api.CodeOK && !result.Alone
 	set := func(s subject, value bool) {
 		old := m.values[s]
 		switch {
@@ -160,6 +166,7 @@ func (m *model) record(o api.Order, nodes []string, result api.OrderResult, err 
 	} else {
 		m.open++
 	}
+
 	switch o.Verb {
 	case api.OrderStop:
 		set(subject{api.OrderStop, o.Group, ""}, true)
@@ -200,9 +207,9 @@ func inForce(s subject, status api.Status) (value, ok bool) {
 	return false, false
 }
 
-// settle compares a converged status with the model, and fills in the
-// unknown ones.
-func (m *model) settle(node string, status api.Status) (wrong []string) {
+// settle compares a converged status with the model. Where the model does not know the outcome of an
+// order, it adopts the value from the status.
+func (m *model) settle(node string, status api.Status) (violations []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for s, want := range m.values {
@@ -212,11 +219,12 @@ func (m *model) settle(node string, status api.Status) (wrong []string) {
 		case !want.known:
 			m.values[s] = expectation{value: got, known: true}
 		case got != want.value:
-			wrong = append(wrong, fmt.Sprintf("order %q was acknowledged, and %s says that it is %v", s, node, got))
+			violations = append(violations, fmt.Sprintf("order %q was acknowledged, and %s says that it is %v",
+				s, node, got))
 			m.values[s] = expectation{value: got, known: true} // report it once
 		}
 	}
-	return wrong
+	return violations
 }
 
 // eligibleNodes returns the nodes that may run a group.
@@ -227,7 +235,9 @@ func (m *model) eligibleNodes(g string, nodes []string) (list []string) {
 		return nil
 	}
 	for _, n := range nodes {
-		if !m.values[subject{api.OrderBan, g, n}].value && !m.values[subject{api.OrderStandby, "", n}].value {
+		banned := m.values[subject{api.OrderBan, g, n}].value
+		standby := m.values[subject{api.OrderStandby, "", n}].value
+		if !banned && !standby {
 			list = append(list, n)
 		}
 	}

@@ -97,7 +97,8 @@ func alive(pidFile string) int {
 		return 0
 	}
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	if err != nil || !strings.HasSuffix(string(line), "\x00"+strings.TrimPrefix(filepath.Base(pidFile), "svc.")+"\x00run\x00") {
+	name := strings.TrimPrefix(filepath.Base(pidFile), "svc.")
+	if err != nil || !strings.HasSuffix(string(line), "\x00"+name+"\x00run\x00") {
 		return 0
 	}
 	return pid
@@ -120,9 +121,11 @@ func startService(dir, name, pidFile string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	late := time.AfterFunc(serviceTime, func() { _ = cmd.Process.Kill() })
-	defer late.Stop()
-	if line, _ := bufio.NewReader(ready).ReadString('\n'); line != "ready\n" {
+
+	killTimer := time.AfterFunc(serviceTime, func() { _ = cmd.Process.Kill() })
+	defer killTimer.Stop()
+	line, _ := bufio.NewReader(ready).ReadString('\n')
+	if line != "ready\n" {
 		_ = cmd.Process.Kill()
 		return fmt.Errorf("its process says %q", line)
 	}
@@ -138,10 +141,12 @@ func stopService(pidFile string) error {
 		return err
 	}
 	// Wait until the PID is gone, since that is all the status action checks.
-	for begin := time.Now(); syscall.Kill(pid, 0) == nil; time.Sleep(2 * time.Millisecond) {
+	begin := time.Now()
+	for syscall.Kill(pid, 0) == nil {
 		if time.Since(begin) > serviceTime {
 			return errors.New("its process does not end")
 		}
+		time.Sleep(2 * time.Millisecond)
 	}
 	return nil
 }
@@ -154,11 +159,13 @@ func runService(dir, name, pidFile string) error {
 		return err
 	}
 	h := hello{Service: name, Node: host, PID: os.Getpid()}
+
 	lock, err := os.OpenFile(filepath.Join(dir, "lock."+name), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		return err
 	}
-	switch err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); {
+	err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	switch {
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		holder, _ := os.ReadFile(lock.Name())
 		h.Double = "held by " + strings.TrimSpace(string(holder))
@@ -169,6 +176,7 @@ func runService(dir, name, pidFile string) error {
 		_ = lock.Truncate(0)
 		_, _ = lock.WriteAt([]byte(host), 0)
 	}
+
 	conn, err := net.Dial("unix", filepath.Join(dir, "servicelog"))
 	if err != nil {
 		return err
@@ -185,6 +193,7 @@ func runService(dir, name, pidFile string) error {
 	}
 	fmt.Println("ready")
 	os.Stdout.Close()
+
 	<-stop
 	_, _ = conn.Write([]byte("t")) // a clean stop
 	_, _ = io.ReadFull(conn, make([]byte, 1))

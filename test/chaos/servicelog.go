@@ -76,6 +76,7 @@ func (l *serviceLog) follow(c net.Conn) {
 	}
 }
 
+// begin records the start of a process, and checks the start order within its group.
 func (l *serviceLog) begin(h hello, c *net.UnixConn) *lifetime {
 	before, after := l.order(h.Service)
 	l.mu.Lock()
@@ -83,12 +84,14 @@ func (l *serviceLog) begin(h hello, c *net.UnixConn) *lifetime {
 	s := &lifetime{hello: h, up: time.Now(), conn: c}
 	for _, name := range before {
 		if !l.runs(name, h.Node) {
-			l.addViolation("%s: service %s was started on %s before %s ran there", s.up.Format(clock), h.Service, h.Node, name)
+			l.addViolation("%s: service %s was started on %s before %s ran there",
+				s.up.Format(clock), h.Service, h.Node, name)
 		}
 	}
 	for _, name := range after {
 		if l.runs(name, h.Node) {
-			l.addViolation("%s: service %s was started on %s while %s, which comes after it, ran there", s.up.Format(clock), h.Service, h.Node, name)
+			l.addViolation("%s: service %s was started on %s while %s, which comes after it, ran there",
+				s.up.Format(clock), h.Service, h.Node, name)
 		}
 	}
 	if l.runs(h.Service, h.Node) {
@@ -186,9 +189,11 @@ func (l *serviceLog) text() (lines []string) {
 				end += ", told to stop at " + s.term.Format(clock)
 			}
 		}
-		lines = append(lines, fmt.Sprintf("%s on %s (process %d) from %s %s %s", s.Service, s.Node, s.PID, s.up.Format(clock), end, s.Double))
+		lines = append(lines, fmt.Sprintf("%s on %s (process %d) from %s %s %s",
+			s.Service, s.Node, s.PID, s.up.Format(clock), end, s.Double))
 	}
 	return lines
 }
 
+// clock is the layout of timestamps in logs and violations.
 const clock = "15:04:05.000"

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// span is a stretch of time.
+// span is a time interval.
 type span struct{ from, to time.Time }
 
 func (s span) length() time.Duration { return s.to.Sub(s.from) }

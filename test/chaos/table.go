@@ -30,7 +30,12 @@ type table struct {
 }
 
 func newTable() *table {
-	return &table{clusters: map[string]int{}, steps: map[string]int{}, outages: map[string][]time.Duration{}, owners: map[string]time.Duration{}}
+	return &table{
+		clusters: map[string]int{},
+		steps:    map[string]int{},
+		outages:  map[string][]time.Duration{},
+		owners:   map[string]time.Duration{},
+	}
 }
 
 func (t *table) cluster(r *harness) {
@@ -105,6 +110,7 @@ func (t *table) print(out io.Writer) {
 	defer t.mu.Unlock()
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	defer w.Flush()
+
 	var shapes []string
 	for _, s := range slices.Sorted(maps.Keys(t.clusters)) {
 		shapes = append(shapes, fmt.Sprintf("%d × %s", t.clusters[s], s))
@@ -114,14 +120,18 @@ func (t *table) print(out io.Writer) {
 	for _, k := range slices.Sorted(maps.Keys(t.steps)) {
 		fmt.Fprintf(w, "  %s\t%d\t%s\t%s\n", k, t.steps[k], median(t.outages[k]), highest(t.outages[k]))
 	}
+
 	fmt.Fprintf(w, "\nlongest time with two owners, splits of two nodes that take over included\n")
 	for _, requires := range []string{"fencing", "quorum", "nothing"} {
 		for _, what := range []string{"address", "service"} {
 			fmt.Fprintf(w, "  requires %s, %s\t%s\n", requires, what, seconds(t.owners[requires+", "+what]))
 		}
 	}
-	fmt.Fprintf(w, "\nfrom the heal of such a split to one address\t%d times\tmedian %s\thighest %s\n", len(t.heals), median(t.heals), highest(t.heals))
-	fmt.Fprintf(w, "until the cluster had converged\t%d times\tmedian %s\thighest %s\n", len(t.convergences), median(t.convergences), highest(t.convergences))
+
+	fmt.Fprintf(w, "\nfrom the heal of such a split to one address\t%d times\tmedian %s\thighest %s\n",
+		len(t.heals), median(t.heals), highest(t.heals))
+	fmt.Fprintf(w, "until the cluster had converged\t%d times\tmedian %s\thighest %s\n",
+		len(t.convergences), median(t.convergences), highest(t.convergences))
 	fmt.Fprintf(w, "orders acknowledged\t%d\t(%d refused or left open)\n", t.acked, t.open)
 	fmt.Fprintf(w, "fencing requests\t%d\n", t.fencings)
 	fmt.Fprintf(w, "resets by a watchdog\t%d\n", t.resets)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// settle waits until the database is whole, and audits its rows. Meanwhile it does what the manager tells
-// the operator. If mayLose, it returns how many acknowledged rows are lost; otherwise that is a complaint.
+// settle waits until the database is healthy, and audits its rows. Meanwhile it runs the commands that the
+// manager recommends. It returns the number of lost acknowledged rows, which are a violation unless mayLose.
 func (s *site) settle(ctx context.Context, mayLose bool) (lost int, err error) {
 	before := len(s.lost)
 	begin := time.Now()
@@ -28,18 +28,21 @@ func (s *site) settle(ctx context.Context, mayLose bool) (lost int, err error) {
 	return len(s.lost) - before, err
 }
 
-// audit returns nil if the manager says that all is well, and that is true.
+// audit returns nil if the manager reports a healthy cluster, and the servers' rows confirm that.
 func (s *site) audit(ctx context.Context, begin time.Time, mayLose bool) error {
 	p, err := s.manager.look(ctx)
 	if err != nil {
 		return err
 	}
 	for to := range s.client.addresses {
-		if (to == p.node || to == group) && !s.took(begin, func(w write) bool { return w.to == to }) {
+		mustAccept := to == p.node || to == group
+		if mustAccept && !s.took(begin, func(w write) bool { return w.to == to }) {
 			return fmt.Errorf("all is said to be well, but %s takes no writes", to)
 		}
 	}
-	writes := slices.DeleteFunc(slices.Clone(s.client.ledger.since(time.Time{})), func(w write) bool { return s.lost[w.number] })
+
+	writes := slices.Clone(s.client.ledger.since(time.Time{}))
+	writes = slices.DeleteFunc(writes, func(w write) bool { return s.lost[w.number] })
 	// The replicas are read first, so that the primary has all that they have.
 	rows := map[string]map[int64]int{}
 	for _, node := range append(without(s.Nodes, p.node), p.node) {
@@ -51,7 +54,8 @@ func (s *site) audit(ctx context.Context, begin time.Time, mayLose bool) error {
 			return complaint{err}
 		}
 	}
-	// The status may have been old. A server that still takes writes was the primary when it was read.
+
+	// The status may have been stale. A server that still accepts writes was the primary when it was read.
 	if err := s.stillPrimary(ctx, p); err != nil {
 		return err
 	}
@@ -71,7 +75,8 @@ func (s *site) audit(ctx context.Context, begin time.Time, mayLose bool) error {
 	return s.compareReplicas(writes, rows, begin)
 }
 
-// compareReplicas checks that they have every row that was acknowledged before a time, and none that the primary has not.
+// compareReplicas checks that the replicas have every row that was acknowledged before a time, and no row
+// that is missing on the primary.
 func (s *site) compareReplicas(writes []write, rows map[string]map[int64]int, before time.Time) error {
 	writes = writes[:len(writes)-len(after(writes, before))]
 	for _, node := range without(s.Nodes, s.primary.node) {
@@ -102,7 +107,7 @@ func (s *site) stillPrimary(ctx context.Context, p primary) error {
 	return err
 }
 
-// took reports whether such a write was sent after a time, and has been acknowledged.
+// took reports whether a matching write was sent after a time, and has been acknowledged.
 func (s *site) took(since time.Time, such func(write) bool) bool {
 	return slices.ContainsFunc(s.client.ledger.since(since), func(w write) bool { return w.sent.After(since) && such(w) })
 }

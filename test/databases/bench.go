@@ -24,7 +24,8 @@ var measurements = []measurement{
 	{fault{"server hung", unplanned, (*turn).hangForGood}, 0},
 }
 
-// hangForGood restarts the machine after the failover. A Patroni that has waited for its server takes the lead back when it wakes up.
+// hangForGood freezes the primary, and restarts its machine after the failover instead of resuming it.
+// A Patroni that has waited for its server would take the lead back when that resumes.
 func (t *turn) hangForGood() {
 	t.signal(t.old, "STOP", t.wholeServer())
 	t.expectFailover()
@@ -44,6 +45,7 @@ func bench(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
+
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	defer table.Flush()
 	fmt.Fprintln(table, "\nwrite outage\t\tgroup's address\t\tall nodes\t\tPatroni\t\t\t")
@@ -85,7 +87,8 @@ func (m measurement) row(ours, theirs outages) string {
 	if missed {
 		wanted += " MISSED"
 	}
-	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s", m.name, medianAndWorst(group), medianAndWorst(direct), medianAndWorst(patroni), ratio, wanted)
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s",
+		m.name, medianAndWorst(group), medianAndWorst(direct), medianAndWorst(patroni), ratio, wanted)
 }
 
 // measure plays the faults on a site, and closes it.
@@ -94,7 +97,10 @@ func measure(ctx context.Context, o options, name string, s *site) (outages, err
 	random := rand.New(rand.NewPCG(o.seed, 0))
 	return all, s.use(ctx, 10*time.Millisecond, func() error {
 		for _, m := range measurements {
-			for run := 0; run < o.runs && o.only.MatchString(m.name); run++ {
+			if !o.only.MatchString(m.name) {
+				continue
+			}
+			for range o.runs {
 				// A fault must not always come at the same point of a manager's cycle.
 				if err := process.Pause(ctx, time.Duration(random.Int64N(int64(time.Second)))); err != nil {
 					return err

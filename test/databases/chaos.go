@@ -12,35 +12,41 @@ import (
 	"time"
 )
 
-// tally is what the faults of one kind have cost.
+// tally accumulates the results of one kind of fault.
 type tally struct {
 	outages  []time.Duration
 	lost     int
 	remedies map[string]int
 }
 
-// chaos plays the faults, and prints their table even after a complaint.
+// chaos injects the faults, and prints their statistics even after a violation.
 func chaos(ctx context.Context, o options) error {
 	kinds := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !o.only.MatchString(f.name) })
 	if len(kinds) == 0 {
 		return errors.New("-only matches no kind of fault")
 	}
+
 	// Every kind is played once before any is played again.
 	var deck []fault
-	for random := rand.New(rand.NewPCG(o.seed, 0)); len(deck) < o.faults; {
+	random := rand.New(rand.NewPCG(o.seed, 0))
+	for len(deck) < o.faults {
 		for _, i := range random.Perm(len(kinds)) {
 			deck = append(deck, kinds[i])
 		}
 	}
-	parts := map[int][]fault{2: deck[:(o.faults+1)/2], 3: deck[(o.faults+1)/2 : o.faults]}
+	half := (o.faults + 1) / 2
+	parts := map[int][]fault{2: deck[:half], 3: deck[half:o.faults]}
 	if o.nodes != 0 {
 		parts = map[int][]fault{o.nodes: deck[:o.faults]}
 	}
+
 	fmt.Printf("%s: %d faults from seed %d\n", o.engine.name, o.faults, o.seed)
 	c := campaign{options: o, tallies: map[string]*tally{}}
 	defer printTallies(o.engine.name, c.tallies)
 	for _, nodes := range slices.Sorted(maps.Keys(parts)) {
-		for c.nodes, c.deck = nodes, parts[nodes]; len(c.deck) > 0 && len(c.complaints) < mostComplaints; {
+		c.nodes = nodes
+		c.deck = parts[nodes]
+		for len(c.deck) > 0 && len(c.complaints) < mostComplaints {
 			if err := c.playCluster(ctx); err != nil {
 				return errors.Join(append(c.complaints, fmt.Errorf("%s on %d nodes: %w", o.engine.name, nodes, err))...)
 			}
@@ -49,19 +55,19 @@ func chaos(ctx context.Context, o options) error {
 	return errors.Join(c.complaints...)
 }
 
-// mostComplaints ends a run. Until then it goes on after each, with a new cluster.
+// mostComplaints is the number of violations that ends a run. After fewer, it continues with a new cluster.
 const mostComplaints = 5
 
 // campaign is the state of a run.
 type campaign struct {
 	options
-	deck       []fault // still to be played with that number of nodes
+	deck       []fault // remaining for the current number of nodes
 	played     uint64
 	tallies    map[string]*tally
 	complaints []error
 }
 
-// playCluster plays faults on a new cluster, up to the first complaint.
+// playCluster injects faults into a new cluster, up to the first violation.
 func (c *campaign) playCluster(ctx context.Context) error {
 	h, err := openHaven(ctx, c.options, c.engine, c.nodes)
 	if err != nil {
@@ -70,10 +76,12 @@ func (c *campaign) playCluster(ctx context.Context) error {
 	name := fmt.Sprintf("%-10s %d nodes", c.engine.name, c.nodes)
 	return h.use(ctx, 50*time.Millisecond, func() error {
 		for len(c.deck) > 0 {
-			f, begin := c.deck[0], time.Now()
+			f := c.deck[0]
 			c.deck = c.deck[1:]
-			c.played = c.played + 1
+			c.played++
 			h.remedies = nil
+
+			begin := time.Now()
 			r, err := h.play(ctx, f, rand.New(rand.NewPCG(c.seed, c.played)))
 			if err != nil && ctx.Err() == nil {
 				err = fmt.Errorf("%s, seed %d, fault %d, %s: %w\nthis kind alone: bin/databases -database %s -nodes %d -only %s",
@@ -84,6 +92,7 @@ func (c *campaign) playCluster(ctx context.Context) error {
 			if err != nil {
 				return ctx.Err()
 			}
+
 			if r.outage > c.slow {
 				h.explain(ctx, begin)
 			}
@@ -94,12 +103,14 @@ func (c *campaign) playCluster(ctx context.Context) error {
 			}
 			c.tallies[f.name].add(r, h.remedies)
 		}
-		fmt.Printf("%s: %d rows were acknowledged, %d are lost\n", name, len(h.client.ledger.since(time.Time{})), len(h.lost))
+		fmt.Printf("%s: %d rows were acknowledged, %d are lost\n",
+			name, len(h.client.ledger.since(time.Time{})), len(h.lost))
 		return nil
 	})
 }
 
-// use runs f while the client writes, once the database is whole. Then it closes the site. A writer pauses after each row.
+// use starts the writers, waits until the database is healthy, runs f, and closes the site. pause is the
+// interval between two rows of a writer.
 func (s *site) use(ctx context.Context, pause time.Duration, f func() error) (err error) {
 	writing, stop := context.WithCancel(ctx)
 	defer func() {
@@ -107,14 +118,16 @@ func (s *site) use(ctx context.Context, pause time.Duration, f func() error) (er
 		s.client.writers.Wait()
 		err = errors.Join(err, s.Close())
 	}()
+
 	for _, node := range s.Nodes {
 		s.client.write(writing, node, pause, hasty)
 		s.client.write(writing, node, 200*time.Millisecond, patient)
 	}
-	if _, there := s.client.addresses[group]; there {
+	if _, ok := s.client.addresses[group]; ok {
 		s.client.write(writing, group, pause, hasty)
 		s.client.write(writing, group, 2*pause, hasty)
 	}
+
 	begin := time.Now()
 	if _, err := s.settle(ctx, false); err != nil {
 		s.explain(ctx, begin.Add(-limit))
@@ -125,7 +138,7 @@ func (s *site) use(ctx context.Context, pause time.Duration, f func() error) (er
 
 func (t *tally) add(r result, remedies []string) {
 	t.outages = append(t.outages, r.outage)
-	t.lost = t.lost + r.lost
+	t.lost += r.lost
 	for _, command := range remedies {
 		t.remedies[command]++
 	}
@@ -141,7 +154,8 @@ func printTallies(database string, tallies map[string]*tally) {
 			for _, command := range slices.Sorted(maps.Keys(t.remedies)) {
 				remedies = append(remedies, fmt.Sprintf("%d × %s", t.remedies[command], command))
 			}
-			fmt.Fprintf(table, "%s\t%d\t%s\t%d\t%s\n", f.name, len(t.outages), medianAndWorst(t.outages), t.lost, strings.Join(remedies, ", "))
+			fmt.Fprintf(table, "%s\t%d\t%s\t%d\t%s\n",
+				f.name, len(t.outages), medianAndWorst(t.outages), t.lost, strings.Join(remedies, ", "))
 		}
 	}
 	table.Flush()

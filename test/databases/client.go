@@ -14,28 +14,31 @@ import (
 	"haven/test/lab/nspawn"
 )
 
-// group stands for the group's address where a node's name could stand.
+// group is used in place of a node's name to address the group's virtual IP.
 const group = "the group's address"
 
 const (
 	dialTimeout = 200 * time.Millisecond // a lost SYN would be sent again only after 1 s
-	hasty       = time.Second            // how long most writers wait for an answer
-	patient     = 30 * time.Second       // these see a commit that is released long after it was sent
+	hasty       = time.Second            // for most writers
+	patient     = 30 * time.Second       // for writers that must see a commit that is released long after it was sent
 )
 
 // client is the application. It runs in this program, and connects from a host of the lab.
 type client struct {
 	host      *nspawn.Host
 	engine    *engine
-	addresses map[string]netip.Addr // of the nodes, and of group
+	addresses map[string]netip.Addr // by node name, or virtualIP
 	ledger    ledger
 	last      atomic.Int64 // the highest number that has been sent
 	writers   sync.WaitGroup
 }
 
 func (c *client) connect(ctx context.Context, to string) (session, error) {
-	// The probes end a connection to a host that has been off.
-	dialer := net.Dialer{Timeout: dialTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 30}}
+	// TCP keepalives end a connection to a host that has lost power.
+	dialer := net.Dialer{
+		Timeout:         dialTimeout,
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 30},
+	}
 	conn, err := c.host.Dial(ctx, dialer, netip.AddrPortFrom(c.addresses[to], c.engine.port).String())
 	if err != nil {
 		return nil, err
@@ -49,7 +52,7 @@ func (c *client) connect(ctx context.Context, to string) (session, error) {
 }
 
 // write starts a writer that sends one number after the other, with a pause between them, until the context ends.
-// It sends none twice: a write without an answer may still take effect, even after a look has not found it.
+// It never retries a number: an unanswered write may still take effect, even after a query has not found it.
 func (c *client) write(ctx context.Context, to string, pause, timeout time.Duration) {
 	c.writers.Go(func() {
 		for process.Pause(ctx, pause) == nil {
@@ -65,7 +68,7 @@ func (c *client) write(ctx context.Context, to string, pause, timeout time.Durat
 	})
 }
 
-// writeOn writes until the session is of no use. It stays with a node that refuses, to see when that is promoted.
+// writeOn writes until the session fails. It stays connected to a node that refuses writes, to see its promotion.
 func (c *client) writeOn(ctx context.Context, s session, w write, pause, timeout time.Duration) {
 	for {
 		w.number = c.last.Add(1)

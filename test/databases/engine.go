@@ -13,21 +13,23 @@ type engine struct {
 	lossy bool // a failover may lose acknowledged writes
 
 	login func(context.Context, net.Conn) (session, error)
-	// insert adds the number %d to a table without a key, so that a row can be there twice. list
-	// returns all numbers. heavy keeps a processor busy for a fraction of a second.
-	insert, list, heavy string
+
+	// Statements of the client.
+	insert string // adds the number %d to a table without a key, so that duplicates can be detected
+	list   string // returns all numbers
+	heavy  string // keeps a CPU busy for a fraction of a second
 
 	dataDisk string // a directory that is a file system of its own
-	logDisk  string // prints a directory on the file system with the log of transactions
+	logDisk  string // prints a directory on the file system of the transaction log
 
-	admit    string // on every node, before Haven: lets the application in
-	moveLog  string // the same: puts the log of transactions on logVolume
-	schema   string // on the first primary
-	server   string // prints the main process
-	receiver string // prints the process that receives on a replica
-	backend  string // prints a process that serves one client; empty if threads do that
-	hold     string // keeps a replica from applying what it receives, until release
-	release  string
+	admit    string // grants the application access; runs on every node before Haven starts
+	moveLog  string // moves the transaction log to logVolume; runs at the same time
+	schema   string // creates the table on the first primary
+	server   string // prints the PID of the main process
+	receiver string // prints the PID of a replica's replication receiver
+	backend  string // prints the PID of a process that serves one client; empty if threads do that
+	hold     string // keeps a replica from applying what it receives
+	release  string // lets it continue
 	ballast  string // writes 30 MB on the primary, and deletes them
 	log      string // prints the end of the server's log, unless that is in the journal
 }
@@ -40,7 +42,9 @@ const psql = "runuser -u postgres -- psql -qAt -v ON_ERROR_STOP=1 "
 var postgresql = engine{
 	name: "postgresql", unit: "postgresql@15-main", port: 5432,
 	login:  loginPostgres,
-	insert: "insert into numbers values (%d)", list: "select n from numbers", heavy: "select count(*) from (select generate_series(1, 2000000)) s",
+	insert: "insert into numbers values (%d)",
+	list:   "select n from numbers",
+	heavy:  "select count(*) from (select generate_series(1, 2000000)) s",
 
 	dataDisk: "/var/lib/postgresql", logDisk: "echo /var/lib/postgresql/15/main/pg_wal/",
 
@@ -60,7 +64,9 @@ var postgresql = engine{
 var mariadb = engine{
 	name: "mariadb", unit: "mariadb", port: 3306,
 	login:  loginMariaDB,
-	insert: "insert into numbers values (%d)", list: "select n from numbers", heavy: "select benchmark(1000000, md5('x'))",
+	insert: "insert into numbers values (%d)",
+	list:   "select n from numbers",
+	heavy:  "select benchmark(1000000, md5('x'))",
 
 	dataDisk: "/var/lib/mysql", logDisk: `dirname "$(mariadb -Ne 'select @@log_bin_basename')"`,
 
@@ -79,7 +85,9 @@ var mariadb = engine{
 var redis = engine{
 	name: "redis", unit: "redis-server", port: 6379, lossy: true,
 	login:  loginRedis,
-	insert: "rpush numbers %d", list: "lrange numbers 0 -1", heavy: `eval_ro "for i = 1, 2000000 do end return 0" 0`,
+	insert: "rpush numbers %d",
+	list:   "lrange numbers 0 -1",
+	heavy:  `eval_ro "for i = 1, 2000000 do end return 0" 0`,
 
 	dataDisk: "/var/lib/redis", logDisk: "echo /var/lib/redis",
 

@@ -28,40 +28,72 @@ type fault struct {
 	inject func(*turn)
 }
 
-// endurance is how long a fault lasts that must cause no failover. A hung server is given up sooner.
+// endurance is the duration of a fault that must cause no failover. It exceeds the time to detect a hung server.
 const endurance = 10 * time.Second
 
 var faults = []fault{
 	{"move", planned, (*turn).moveOnce},
 	{"move-and-back", planned, (*turn).moveAndBack},
 	{"kill-primary", unplanned, (*turn).killPrimary},
-	{"kill-replica", none, func(t *turn) { t.signal(t.replicas[0], "KILL", t.engine.server); t.wait(time.Second); t.expectWrites() }},
-	{"hang-primary", unplanned, func(t *turn) { t.freeze(t.old, t.wholeServer()); t.expectFailover() }},
-	{"hang-main-process", unplanned, func(t *turn) { t.freeze(t.old, t.engine.server); t.expectFailover() }},
+	{"kill-replica", none, func(t *turn) {
+		t.signal(t.replicas[0], "KILL", t.engine.server)
+		t.wait(time.Second)
+		t.expectWrites()
+	}},
+	{"hang-primary", unplanned, func(t *turn) {
+		t.freeze(t.old, t.wholeServer())
+		t.expectFailover()
+	}},
+	{"hang-main-process", unplanned, func(t *turn) {
+		t.freeze(t.old, t.engine.server)
+		t.expectFailover()
+	}},
 	{"hang-receiver", none, (*turn).hangReceiver},
 	{"hang-backend", planned, (*turn).hangBackend},
 	{"power-primary", unplanned, (*turn).powerPrimary},
-	{"power-replica", none, func(t *turn) { t.off(t.replicas[0]); t.expectWrites(); t.waitUpTo(time.Second) }},
+	{"power-replica", none, func(t *turn) {
+		t.off(t.replicas[0])
+		t.expectWrites()
+		t.waitUpTo(time.Second)
+	}},
 	{"power-all", unplanned, (*turn).powerAll},
 	{"power-in-turn", unplanned, (*turn).powerInTurn},
 	{"shutdown", planned, (*turn).shutdown},
-	{"cable", unplanned, func(t *turn) { t.unplug(t.old); t.expectFailover(); t.waitUpTo(time.Second) }},
+	{"cable", unplanned, func(t *turn) {
+		t.unplug(t.old)
+		t.expectFailover()
+		t.waitUpTo(time.Second)
+	}},
 	{"partition", unplanned, func(t *turn) {
 		t.separate(t.old, without(t.Members(), t.old))
 		t.expectFailover()
 		t.waitUpTo(2 * time.Second)
 	}},
 	{"partition-replica", none, (*turn).partitionReplica},
-	{"partition-partial", unplanned, func(t *turn) { t.separate(t.old, t.replicas[:1]); t.wait(3 * time.Second); t.expectWrites() }},
+	{"partition-partial", unplanned, func(t *turn) {
+		t.separate(t.old, t.replicas[:1])
+		t.wait(3 * time.Second)
+		t.expectWrites()
+	}},
 	{"one-way", unplanned, (*turn).oneWay},
-	{"replication-link", none, func(t *turn) { t.cutReplication(t.old, t.replicas); t.expectWrites(); t.waitUpTo(2 * time.Second) }},
+	{"replication-link", none, func(t *turn) {
+		t.cutReplication(t.old, t.replicas)
+		t.expectWrites()
+		t.waitUpTo(2 * time.Second)
+	}},
 	{"unapplied", unplanned, (*turn).unapplied},
 	{"unreceived", unplanned, func(t *turn) { t.unreceived(3 * time.Second) }},
 	{"commits-wait", unplanned, (*turn).commitsWait},
 	{"connections", none, (*turn).connections},
 	{"load", none, (*turn).load},
-	{"data-disk", unplanned, func(t *turn) { t.fill(t.old, "echo "+t.engine.dataDisk); t.expectFailover() }},
-	{"log-disk", unplanned, func(t *turn) { t.fill(t.old, t.engine.logDisk); t.expectFailover() }},
+	{"data-disk", unplanned, func(t *turn) {
+		t.fill(t.old, "echo "+t.engine.dataDisk)
+		t.expectFailover()
+	}},
+	{"log-disk", unplanned, func(t *turn) {
+		t.fill(t.old, t.engine.logDisk)
+		t.expectFailover()
+	}},
 	{"kill-daemon", none, (*turn).killDaemon},
 	{"upgrade", none, (*turn).upgrade},
 	{"broken-copy", none, (*turn).brokenCopy},
@@ -77,7 +109,10 @@ func (t *turn) moveOnce() {
 
 func (t *turn) moveAndBack() {
 	t.moveOnce()
-	t.step(func() error { _, err := t.settle(t.ctx, false); return err })
+	t.step(func() error {
+		_, err := t.settle(t.ctx, false)
+		return err
+	})
 	t.move(t.replicas[0], t.old)
 }
 
@@ -122,7 +157,7 @@ func (t *turn) powerAll() {
 	}
 }
 
-// powerInTurn lets the primary go on without a replica, and then brings that back in the primary's place.
+// powerInTurn lets the primary continue without a replica, then cuts its power and boots the stale replica.
 func (t *turn) powerInTurn() {
 	t.powerCut(t.replicas[0])
 	t.expectWrites()
@@ -152,7 +187,7 @@ func (t *turn) partitionReplica() {
 	t.expectWrites()
 }
 
-// oneWay makes the primary's node mute, or deaf.
+// oneWay drops either all outgoing or all incoming cluster traffic of the primary's node.
 func (t *turn) oneWay() {
 	others := without(t.Members(), t.old)
 	if t.either() {
@@ -207,12 +242,14 @@ func (t *turn) commitsWait() {
 func (t *turn) connections() {
 	refused := false
 	t.waitFor(limit, func() bool {
-		s, err := t.client.connect(t.ctx, t.old)
-		for ; err == nil; s, err = t.client.connect(t.ctx, t.old) {
+		for {
+			s, err := t.client.connect(t.ctx, t.old)
+			if err != nil {
+				refused = errors.Is(err, errRefused)
+				return refused
+			}
 			t.later(s.close)
 		}
-		refused = errors.Is(err, errRefused)
-		return refused
 	})
 	t.say("%d connections are open", len(t.repairs))
 	if !refused {
@@ -221,6 +258,7 @@ func (t *turn) connections() {
 	t.wait(endurance)
 }
 
+// load keeps the primary busy with expensive queries.
 func (t *turn) load() {
 	ctx, cancel := context.WithTimeout(t.ctx, endurance)
 	defer cancel()
@@ -228,12 +266,17 @@ func (t *turn) load() {
 	for range 8 {
 		t.step(func() error {
 			var s session
-			if err := until(t.ctx, func() (err error) { s, err = t.client.connect(t.ctx, t.old); return err }); err != nil {
+			err := until(t.ctx, func() (err error) {
+				s, err = t.client.connect(t.ctx, t.old)
+				return err
+			})
+			if err != nil {
 				return err
 			}
 			all.Go(func() {
 				defer s.close()
-				for err := ctx.Err(); err == nil; {
+				err := ctx.Err()
+				for err == nil {
 					_, err = s.ask(ctx, t.engine.heavy)
 				}
 			})
@@ -257,23 +300,31 @@ func (t *turn) killDaemon() {
 	t.wait(time.Second)
 }
 
-// upgrade does on one host after the other what the package does.
+// upgrade performs a rolling upgrade, with the same steps as the package.
 func (t *turn) upgrade() {
 	for _, i := range t.random.Perm(len(t.Members())) {
 		t.sh(t.Members()[i], "cd /usr/local/sbin && cp havend havend.new && mv havend.new havend && haven node renew")
-		t.step(func() error { _, err := t.settle(t.ctx, false); return err })
+		t.step(func() error {
+			_, err := t.settle(t.ctx, false)
+			return err
+		})
 	}
 }
 
-// waitForRole waits a little until a node's server has a role that passes quickly.
+// waitForRole waits briefly for a node's server to enter a transient role. Missing it is no error.
 func (t *turn) waitForRole(node string, role replication.Role) {
 	t.waitFor(3*time.Second, func() bool {
 		r, err := t.manager.(*haven).report(t.ctx, node)
-		return err == nil && r.Groups[0].Database != nil &&
-			slices.ContainsFunc(r.Groups[0].Database.Servers, func(s api.DatabaseServer) bool { return s.Node == node && s.Role == role })
+		if err != nil || r.Groups[0].Database == nil {
+			return false
+		}
+		return slices.ContainsFunc(r.Groups[0].Database.Servers, func(s api.DatabaseServer) bool {
+			return s.Node == node && s.Role == role
+		})
 	})
 }
 
+// brokenCopy interrupts a replica while it copies the database from the primary.
 func (t *turn) brokenCopy() {
 	node := t.replicas[0]
 	t.sh(node, "systemd-run --collect haven database copy")
@@ -291,7 +342,7 @@ func (t *turn) brokenCopy() {
 	t.expectWrites()
 }
 
-// brokenRewind cuts the power of a former primary while it takes back what the others never got.
+// brokenRewind cuts the power of a former primary while it rewinds the writes that were never replicated.
 func (t *turn) brokenRewind() {
 	t.unreceived(300 * time.Millisecond)
 	t.waitForRole(t.old, replication.RoleRewind)

@@ -20,7 +20,7 @@ import (
 // haven manages a site's database, as the group db.
 type haven struct {
 	*site
-	advised  map[remedy.Command]time.Time // what the status names now, and since when
+	advised  map[remedy.Command]time.Time // the commands that the status recommends, and since when
 	remedies []string                     // that have been run
 }
 
@@ -45,7 +45,8 @@ run n1: %[6]s
 run %[7]s: haven database copy
 `
 
-// openHaven returns a site whose first copies are made. Three nodes have the log of transactions on a disk of its own.
+// openHaven returns a site whose replicas have their initial copies. With three nodes, the transaction log
+// is on a separate disk.
 func openHaven(ctx context.Context, o options, e *engine, nodes int) (*haven, error) {
 	t := topology(nodes, "mariadb-server", "postgresql", "redis-server")
 	play, err := scenario.Parse("the set-up", setUpText(t, e, o.replication))
@@ -56,8 +57,10 @@ func openHaven(ctx context.Context, o options, e *engine, nodes int) (*haven, er
 	if err != nil {
 		return nil, err
 	}
+
 	var out bytes.Buffer
-	if err := (&scenario.Player{Programs: o.programs, Out: &out}).Play(ctx, play, s.Lab); err != nil {
+	player := &scenario.Player{Programs: o.programs, Out: &out}
+	if err := player.Play(ctx, play, s.Lab); err != nil {
 		fmt.Print(&out)
 		return nil, errors.Join(err, s.Close())
 	}
@@ -80,7 +83,8 @@ func setUpText(t scenario.Topology, e *engine, replication config.Replication) s
 	var members []string
 	for _, name := range t.Members() {
 		address, _ := t.Address(name, 1)
-		members = append(members, fmt.Sprintf(`    %s = { addresses = ["%s"], witness = %t }`, name, address, slices.Contains(t.Witnesses, name)))
+		members = append(members, fmt.Sprintf(`    %s = { addresses = ["%s"], witness = %t }`,
+			name, address, slices.Contains(t.Witnesses, name)))
 	}
 	params := ""
 	if replication != "" {
@@ -89,7 +93,7 @@ func setUpText(t scenario.Topology, e *engine, replication config.Replication) s
 	return fmt.Sprintf(setUp, hosts, strings.Join(members, "\n"), e.unit, params, before, e.schema, strings.Join(t.Nodes[1:], ","))
 }
 
-// report asks a host's daemon. It does not run haven, which would take much of the processor.
+// report fetches the status from a host's daemon. Running the haven command for that would cost too much CPU time.
 func (h *haven) report(ctx context.Context, host string) (control.Report, error) {
 	socket, err := h.Container(host).Path("/run/haven/haven.sock")
 	if err != nil {
@@ -115,7 +119,8 @@ func (h *haven) look(ctx context.Context) (p primary, err error) {
 		}
 		g := r.Groups[0]
 		seen := primary{g.Owner, g.Grant}
-		if g.State != api.GroupRunning || i > 0 && seen != p {
+		disagrees := i > 0 && seen != p
+		if g.State != api.GroupRunning || disagrees {
 			return p, fmt.Errorf("%s says OK, and that db is %s on %q", host, g.State, g.Owner)
 		}
 		p = seen
@@ -123,7 +128,7 @@ func (h *haven) look(ctx context.Context) (p primary, err error) {
 	return p, nil
 }
 
-// readingTime is how long the status must name a command before the operator runs it.
+// readingTime is how long the status must recommend a command before the simulated operator runs it.
 const readingTime = time.Second
 
 // treat runs the commands after "do:", but none with --force.
@@ -147,9 +152,10 @@ func (h *haven) treat(ctx context.Context) {
 	}
 }
 
+// onlyShows is recommended by the status, but changes nothing.
 const onlyShows = "haven database db"
 
-// advice returns the commands that the first node names which has any.
+// advice returns the recommended commands of the first node that has any.
 func (h *haven) advice(ctx context.Context) (commands []remedy.Command) {
 	for _, node := range h.Nodes {
 		r, _ := h.report(ctx, node) // a daemon that does not answer names none

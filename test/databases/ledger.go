@@ -15,7 +15,9 @@ type write struct {
 	opened       time.Time // when the client began to connect
 	sent         time.Time
 	acknowledged time.Time
-	previous     time.Time // when the write before it on that connection was acknowledged; zero if that was refused, or there was none
+	// previous is when the preceding write on the same connection was acknowledged. It is zero if that
+	// write was refused, or if there was none.
+	previous time.Time
 }
 
 // ledger has the acknowledged writes, in the order of their acknowledgements. It may be used concurrently.
@@ -40,6 +42,7 @@ func (l *ledger) since(t time.Time) []write {
 	return slices.Clip(after(l.writes, t))
 }
 
+// after returns the writes that were acknowledged after t. writes must be sorted by that time.
 func after(writes []write, t time.Time) []write {
 	return writes[sort.Search(len(writes), func(i int) bool { return writes[i].acknowledged.After(t) }):]
 }
@@ -53,7 +56,9 @@ func overlap(writes []write) error {
 			continue
 		}
 		for _, other := range after(writes[:i], w.previous) {
-			if other.to != group && other.to != w.to && other.sent.After(w.previous) && other.acknowledged.Before(w.sent) {
+			otherServer := other.to != group && other.to != w.to
+			inBetween := other.sent.After(w.previous) && other.acknowledged.Before(w.sent)
+			if otherServer && inBetween {
 				return fmt.Errorf("two servers took writes at once: %s took row %d at %s, and %s took one before it (%s) and row %d after it (%s)",
 					other.to, other.number, clock(other.acknowledged), w.to, clock(w.previous), w.number, clock(w.acknowledged))
 			}

@@ -44,7 +44,7 @@ ETCD_ADVERTISE_CLIENT_URLS=http://%[1]s:2379
 ETCD_INITIAL_CLUSTER=n1=http://10.77.1.11:2380,n2=http://10.77.1.12:2380,w1=http://10.77.1.13:2380
 `
 
-// patroni manages PostgreSQL on two nodes. They and the witness run etcd. There is no address that moves.
+// patroni manages PostgreSQL on two nodes. They and the witness run etcd. There is no virtual IP.
 type patroni struct{ *site }
 
 func openPatroni(ctx context.Context, o options) (*site, error) {
@@ -80,8 +80,13 @@ func (p patroni) install(ctx context.Context) error {
 			return err
 		}
 	}
+
 	var first primary
-	if err := until(ctx, func() (err error) { first, err = p.look(ctx); return err }); err != nil {
+	err := until(ctx, func() (err error) {
+		first, err = p.look(ctx)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	return p.run(ctx, first.node, p.engine.schema)
@@ -95,7 +100,8 @@ func (p patroni) call(ctx context.Context, node, method, path, body string) (*ht
 			return p.client.host.Dial(ctx, net.Dialer{Timeout: hasty}, address)
 		},
 	}}
-	request, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("http://%s:8008%s", p.client.addresses[node], path), strings.NewReader(body))
+	url := fmt.Sprintf("http://%s:8008%s", p.client.addresses[node], path)
+	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +113,7 @@ func (p patroni) call(ctx context.Context, node, method, path, body string) (*ht
 	return answer, err
 }
 
-// look wants a leader, and a synchronous standby on its timeline.
+// look requires a leader, and a synchronous standby on the same timeline.
 func (p patroni) look(ctx context.Context) (primary, error) {
 	answer, err := p.call(ctx, p.Nodes[0], http.MethodGet, "/cluster", "")
 	if err != nil {
@@ -123,6 +129,7 @@ func (p patroni) look(ctx context.Context) (primary, error) {
 	if err := json.NewDecoder(answer.Body).Decode(&view); err != nil {
 		return primary{}, err
 	}
+
 	running := map[string]primary{}
 	for _, m := range view.Members {
 		if m.State == "running" {
@@ -140,7 +147,8 @@ func (patroni) treat(context.Context) {}
 
 func (p patroni) move(ctx context.Context, from, to string) error {
 	p.say("switchover to %s", to)
-	answer, err := p.call(ctx, from, http.MethodPost, "/switchover", fmt.Sprintf(`{"leader": %q, "candidate": %q}`, from, to))
+	body := fmt.Sprintf(`{"leader": %q, "candidate": %q}`, from, to)
+	answer, err := p.call(ctx, from, http.MethodPost, "/switchover", body)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 
 // session is one connection of the application to a server.
 type session interface {
-	// ask sends a statement, and returns the numbers in its answer. It never sends it twice.
+	// ask sends a statement, and returns the numbers in its result. It never retries.
 	ask(ctx context.Context, statement string) ([]int64, error)
 	close()
 }
@@ -34,15 +34,17 @@ func loginPostgres(ctx context.Context, conn net.Conn) (session, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The driver dials again to cancel a statement. That would release a commit that waits, and hide what Haven does with it.
+	// The driver dials again to cancel a statement. That would release a waiting commit, and hide what Haven
+	// does with it. So only the first dial succeeds.
 	once := make(chan net.Conn, 1)
 	once <- conn
 	close(once)
 	config.DialFunc = func(context.Context, string, string) (net.Conn, error) {
-		if conn, first := <-once; first {
-			return conn, nil
+		conn, ok := <-once
+		if !ok {
+			return nil, net.ErrClosed
 		}
-		return nil, net.ErrClosed
+		return conn, nil
 	}
 	pg, err := pgconn.ConnectConfig(ctx, config)
 	if _, answered := errors.AsType[*pgconn.PgError](err); answered {

@@ -14,16 +14,16 @@ import (
 	"haven/test/scenario"
 )
 
-// limit is how long anything may take, on a busy machine.
+// limit is the timeout of every command and wait. It allows for a busy machine.
 var limit = 2 * time.Minute
 
 const poll = 100 * time.Millisecond
 
 // manager is what keeps the database up: Haven, or Patroni.
 type manager interface {
-	// look returns the primary if the manager says that all is well, and otherwise what it says.
+	// look returns the primary if the manager reports a healthy cluster, and otherwise the problem as an error.
 	look(ctx context.Context) (primary, error)
-	// treat does what the manager has told the operator to do.
+	// treat runs the commands that the manager recommends to the operator.
 	treat(ctx context.Context)
 	// move makes another node the primary.
 	move(ctx context.Context, from, to string) error
@@ -31,7 +31,7 @@ type manager interface {
 	status() string
 }
 
-// primary is a node's time as the primary.
+// primary identifies one term of a primary.
 type primary struct {
 	node string
 	term uint64 // changes with each promotion
@@ -44,8 +44,8 @@ type site struct {
 	engine  *engine
 	manager manager
 	client  *client
-	primary primary // at the last audit
-	lost    map[int64]bool
+	primary primary        // at the last audit
+	lost    map[int64]bool // acknowledged rows that are known to be lost
 	verbose bool
 	steps   []string // of the present fault
 }
@@ -72,7 +72,7 @@ func openSite(ctx context.Context, t scenario.Topology, e *engine, verbose bool)
 	return &site{Lab: l, Topology: t, engine: e, client: c, lost: map[int64]bool{}, verbose: verbose}, nil
 }
 
-// say notes a step, with the time as the journals show it.
+// say records a step, with a timestamp in the format of the journals.
 func (s *site) say(format string, args ...any) {
 	step := clock(time.Now()) + " " + fmt.Sprintf(format, args...)
 	s.steps = append(s.steps, step)
@@ -96,20 +96,21 @@ func (s *site) run(ctx context.Context, host, script string) error {
 	return nil
 }
 
-// complaint is a broken promise that no waiting mends.
+// complaint is a violated guarantee. Retrying does not help.
 type complaint struct{ error }
 
-// until waits for a condition. It returns the last error after the limit, and a complaint at once.
+// until retries condition until it succeeds. It returns a violation at once, and any other error after the timeout.
 func until(ctx context.Context, condition func() error) error {
-	for end := time.Now().Add(limit); ; {
+	deadline := time.Now().Add(limit)
+	for {
 		err := condition()
-		if _, final := errors.AsType[complaint](err); err == nil || final {
+		if _, permanent := errors.AsType[complaint](err); err == nil || permanent {
 			return err
 		}
-		if time.Now().After(end) {
+		if time.Now().After(deadline) {
 			return fmt.Errorf("after %v: %w", limit, err)
 		}
-		if process.Pause(ctx, poll) != nil {
+		if err := process.Pause(ctx, poll); err != nil {
 			return ctx.Err()
 		}
 	}
@@ -119,7 +120,8 @@ func until(ctx context.Context, condition func() error) error {
 func (s *site) explain(ctx context.Context, begin time.Time) {
 	fmt.Printf("===== steps\n%s\n", strings.Join(s.steps, "\n"))
 	for _, name := range s.Members() {
-		script := fmt.Sprintf("%s; journalctl --no-pager --utc -o short-precise --no-hostname --since @%d | head -n 400", s.manager.status(), begin.Unix()-1)
+		script := fmt.Sprintf("%s; journalctl --no-pager --utc -o short-precise --no-hostname --since @%d | head -n 400",
+			s.manager.status(), begin.Unix()-1)
 		if slices.Contains(s.Nodes, name) {
 			script += "; " + s.engine.log
 		}

@@ -12,7 +12,8 @@ import (
 	"haven/internal/process"
 )
 
-// turn is one fault being played. After the first error its steps do nothing, so a fault reads as a list of them.
+// turn is one run of a fault. After the first error its methods do nothing, so a fault can be written as
+// a plain sequence of calls.
 type turn struct {
 	*site
 	ctx      context.Context
@@ -25,39 +26,48 @@ type turn struct {
 
 // result is what a fault has cost.
 type result struct {
-	outage, direct time.Duration // through the group's address, and for the writers at the nodes' own
-	lost           int
+	outage time.Duration // for the writers at the virtual IP
+	direct time.Duration // for the writers at the nodes' own addresses
+	lost   int           // acknowledged rows
 }
 
 // play injects a fault, repairs what only a person can, and audits the outcome.
 func (s *site) play(ctx context.Context, f fault, random *rand.Rand) (r result, err error) {
 	s.steps = nil
-	begin, before := time.Now(), s.primary
+	begin := time.Now()
+	before := s.primary
 	t := &turn{site: s, ctx: ctx, random: random, old: before.node, replicas: without(s.Nodes, before.node)}
 	random.Shuffle(len(t.replicas), func(i, j int) { t.replicas[i], t.replicas[j] = t.replicas[j], t.replicas[i] })
 	f.inject(t)
 	t.repair()
-	if err = t.err; err == nil {
+
+	err = t.err
+	if err == nil {
 		r.lost, err = s.settle(ctx, s.engine.lossy && f.effect == unplanned)
 	}
 	if err == nil && f.effect == none && s.primary != before {
-		err = fmt.Errorf("it must not disturb the primary on %s, but there was a promotion on %s", before.node, s.primary.node)
+		err = fmt.Errorf("it must not disturb the primary on %s, but there was a promotion on %s",
+			before.node, s.primary.node)
 	}
+
 	writes := s.client.ledger.since(begin)
-	r.outage, r.direct = outage(writes, begin, true), outage(writes, begin, false)
-	if err = errors.Join(overlap(writes), err); err != nil && ctx.Err() == nil {
+	r.outage = outage(writes, begin, true)
+	r.direct = outage(writes, begin, false)
+	err = errors.Join(overlap(writes), err)
+	if err != nil && ctx.Err() == nil {
 		s.explain(ctx, begin)
 	}
 	return r, err
 }
 
+// step runs do, unless an earlier step has failed.
 func (t *turn) step(do func() error) {
 	if t.err == nil {
 		t.err = do()
 	}
 }
 
-// later notes how a part of the fault ends.
+// later registers a function that undoes a part of the fault.
 func (t *turn) later(repair func()) { t.repairs = append(t.repairs, repair) }
 
 // repair ends all parts of the fault, the last one first.
@@ -78,12 +88,13 @@ func (t *turn) waitUpTo(d time.Duration) { t.wait(time.Duration(t.random.Int64N(
 
 // waitFor waits until a condition holds, but no longer than d.
 func (t *turn) waitFor(d time.Duration, condition func() bool) {
-	for end := time.Now().Add(d); t.err == nil && time.Now().Before(end) && !condition(); {
+	deadline := time.Now().Add(d)
+	for t.err == nil && time.Now().Before(deadline) && !condition() {
 		t.wait(poll / 10)
 	}
 }
 
-// expect waits until such a write, sent from now on, is acknowledged at a node's own address.
+// expect waits until a matching write, sent from now on, is acknowledged at a node's own address.
 func (t *turn) expect(what string, such func(write) bool) {
 	now := time.Now()
 	t.step(func() error {
@@ -110,11 +121,17 @@ func (t *turn) allowFailover(d time.Duration) {
 }
 
 func (t *turn) powerCut(host string) {
-	t.step(func() error { t.say("power cut of %s", host); return t.Container(host).PowerCut() })
+	t.step(func() error {
+		t.say("power cut of %s", host)
+		return t.Container(host).PowerCut()
+	})
 }
 
 func (t *turn) powerOn(host string) {
-	t.step(func() error { t.say("power on of %s", host); return t.Container(host).PowerOn(t.ctx) })
+	t.step(func() error {
+		t.say("power on of %s", host)
+		return t.Container(host).PowerOn(t.ctx)
+	})
 }
 
 // off cuts a host's power until the repair.
@@ -125,13 +142,22 @@ func (t *turn) off(host string) {
 
 // unplug pulls a host's cable until the repair.
 func (t *turn) unplug(host string) {
-	t.step(func() error { t.say("cable of %s out", host); return t.Container(host).Cut(1) })
-	t.later(func() { t.step(func() error { t.say("cable of %s in", host); return t.Container(host).Join(1) }) })
+	t.step(func() error {
+		t.say("cable of %s out", host)
+		return t.Container(host).Cut(1)
+	})
+	t.later(func() {
+		t.step(func() error {
+			t.say("cable of %s in", host)
+			return t.Container(host).Join(1)
+		})
+	})
 }
 
-// signal sends a signal to the processes that a script prints, and keeps their numbers in /run/signalled.
+// signal sends a signal to the PIDs that the script processes prints, and saves them in /run/signalled.
 func (t *turn) signal(host, signal, processes string) {
-	t.sh(host, fmt.Sprintf("{ %s; } | grep -vx 0 >/run/signalled && { kill -%s $(cat /run/signalled) || true; }", processes, signal))
+	t.sh(host, fmt.Sprintf("{ %s; } | grep -vx 0 >/run/signalled && { kill -%s $(cat /run/signalled) || true; }",
+		processes, signal))
 }
 
 // freeze stops processes until the repair. Haven may kill them before.
@@ -177,7 +203,7 @@ func (t *turn) cutReplication(host string, others []string) {
 	t.separate(host, others, fmt.Sprint("ipproto tcp sport ", t.engine.port), fmt.Sprint("ipproto tcp dport ", t.engine.port))
 }
 
-// fill leaves no room on the file system of the directory that a script prints, until the repair.
+// fill leaves no free space on the file system of the directory that a script prints, until the repair.
 func (t *turn) fill(host, directory string) {
 	t.sh(host, `findmnt -no TARGET -T "$(`+directory+`)" | tail -1 >/run/full && `+
 		`until mount -o remount,size=$(($(df -B1 --output=used $(cat /run/full) | tail -1))) $(cat /run/full); do sleep 0.01; done`)

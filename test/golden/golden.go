@@ -29,6 +29,7 @@ func Run(t *testing.T, path string, f func(t *testing.T, name, input string) str
 	if !ok {
 		t.Fatalf("%s has no cases", path)
 	}
+
 	var b strings.Builder
 	b.WriteString(strings.TrimPrefix(head+"\n", "\n"))
 	for c := range strings.SplitSeq(rest, "\n=== ") {
@@ -47,6 +48,7 @@ func Run(t *testing.T, path string, f func(t *testing.T, name, input string) str
 		})
 		b.WriteString("=== " + name + "\n" + input + "---\n" + got + "\n\n")
 	}
+
 	if *update && !t.Failed() {
 		if err := os.WriteFile(path, []byte(strings.TrimRight(b.String(), "\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)

@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// poll is the pause between two looks.
+	// poll is the interval between two status queries.
 	poll = 300 * time.Millisecond
-	// patience is how long the operator watches a problem before each attempt to cure it.
+	// patience is how long the operator watches a problem before each attempt to fix it.
 	patience = 2500 * time.Millisecond
 	// cureTime is how long it may take until all nodes say OK.
 	cureTime = 90 * time.Second
 	// noticeTime is how long all nodes may say OK while a group does not serve: the time that its
-	// check needs to fail (file.go), and two seconds for the news to spread.
+	// check needs to fail (see file.text), and two seconds for the result to propagate.
 	noticeTime = 8 * time.Second
 	// startTime is how long a group may take to start, which what-if leaves out.
 	startTime = 3 * time.Second
@@ -32,13 +32,14 @@ const (
 	bootTime = 20 * time.Second
 )
 
-// audit brings the cluster back to OK, takes it at its word, and brings it back again.
+// audit brings the cluster back to OK, checks that it then survives a failure, and brings it back again.
 func (l *life) audit() error {
 	if err := l.cure(); err != nil || len(l.groups) == 0 {
 		return err
 	}
 	var err error
-	if dice := l.dice(5); dice.IntN(3) == 0 {
+	dice := l.dice(5)
+	if dice.IntN(3) == 0 {
 		err = l.rebootAll(dice.IntN(2) == 0)
 	} else {
 		err = l.pullPlug(pick(dice, l.members))
@@ -49,17 +50,19 @@ func (l *life) audit() error {
 	return l.cure()
 }
 
-// cure returns when all nodes say OK and every group serves. Meanwhile it does what the status says.
+// cure returns when all nodes report OK and every group serves. Meanwhile it runs the recommended fixes.
 func (l *life) cure() error {
 	for _, m := range l.machines {
 		if err := m.boot(l.ctx); err != nil {
 			return err
 		}
 	}
+
 	total := l.watcher.stopwatch()
 	idle := l.watcher.stopwatch()
-	var untrue func() time.Duration // since the OK was first seen to be untrue; nil: it is not
-	for good := 0; process.Pause(l.ctx, poll) == nil; {
+	var untrue func() time.Duration // time since a false OK was first seen; nil while there is none
+	good := 0
+	for process.Pause(l.ctx, poll) == nil {
 		v := l.look()
 		if len(v.problems) > 0 {
 			if total() > cureTime {
@@ -69,25 +72,32 @@ func (l *life) cure() error {
 				l.treat(v)
 				idle = l.watcher.stopwatch()
 			}
-			good, untrue = 0, nil
+			good = 0
+			untrue = nil
 			continue
 		}
+
 		r, err := v.agreed()
 		if r == nil {
-			return nil // an init was cut off, and there is no cluster
+			return nil // an init was interrupted, and there is no cluster
 		}
 		if undo := undoOrders(&r.Status); len(undo) > 0 && total() < cureTime {
-			l.obey(remedy.Command{Node: strings.TrimPrefix(r.Node, "x"), Line: undo[0]})
-			good, untrue = 0, nil
+			l.obey(remedy.Command{Node: r.Node, Line: undo[0]})
+			good = 0
+			untrue = nil
 			continue
 		}
-		switch err = errors.Join(err, l.allServe(groupsOf(r))); {
-		case err == nil && good == 2: // a status that is about to change is no promise
+
+		err = errors.Join(err, l.allServe(groupsOf(r)))
+		switch {
+		case err == nil && good == 2: // a single OK may be about to change
 			return l.adopt(v, r)
 		case err == nil:
-			good, untrue = good+1, nil
+			good++
+			untrue = nil
 		case untrue == nil && total() < cureTime:
-			good, untrue = 0, l.watcher.stopwatch()
+			good = 0
+			untrue = l.watcher.stopwatch()
 		case untrue == nil || untrue() > noticeTime:
 			return fmt.Errorf("all nodes keep saying OK, but %w", err)
 		}
@@ -95,7 +105,7 @@ func (l *life) cure() error {
 	return context.Cause(l.ctx)
 }
 
-// adopt notes what the cluster is now. r is one of the reports of v.
+// adopt records the current members and groups, and verifies the ledger. r is one of the reports of v.
 func (l *life) adopt(v view, r *control.Report) error {
 	l.count("audit: all say OK, and every group serves")
 	before := l.groups
@@ -113,7 +123,7 @@ func (l *life) adopt(v view, r *control.Report) error {
 	return l.ledger.settle(before, l.groups)
 }
 
-// treat runs the commands of the remedies. Before that it ends the faults that no command can know of.
+// treat repairs the injected faults, which no command can know of, and then runs the recommended commands.
 func (l *life) treat(v view) {
 	l.say("not OK: %s: %s", v.problems[0].on.Name(), v.problems[0].text)
 	l.repair()
@@ -152,16 +162,22 @@ func (l *life) obey(c remedy.Command) {
 	}
 }
 
-// pullPlug checks that the loss of a node ends as what-if says.
+// pullPlug cuts a node's power, and checks that the failover matches the prediction of what-if.
 func (l *life) pullPlug(victim *machine) error {
-	if !slices.ContainsFunc(l.members, func(m *machine) bool { return m != victim && m != l.witness }) || len(l.members) == 2 && l.witness != nil {
-		return nil // such a cluster is still being built, and promises nothing
+	hasSurvivor := slices.ContainsFunc(l.members, func(m *machine) bool { return m != victim && m != l.witness })
+	oneNodeAndWitness := len(l.members) == 2 && l.witness != nil
+	if !hasSurvivor || oneNodeAndWitness {
+		return nil // such a cluster is still being built, and guarantees nothing
 	}
+
 	var predicted api.OrderResult
-	if err := l.ordersFor(pick(l.dice(6), l.members)).ask(l.ctx, "what-if "+victim.Name()+" down", &predicted); err != nil ||
-		len(predicted.Changes) != len(l.groups) {
-		return errors.Join(fmt.Errorf("all nodes say OK, but what-if %s down says: %s", victim.Name(), predicted.Text), err)
+	queried := l.ordersFor(pick(l.dice(6), l.members))
+	err := queried.ask(l.ctx, "what-if "+victim.Name()+" down", &predicted)
+	if err != nil || len(predicted.Changes) != len(l.groups) {
+		return errors.Join(fmt.Errorf("all nodes say OK, but what-if %s down says: %s",
+			victim.Name(), predicted.Text), err)
 	}
+
 	l.say("audit: the plug of %s is pulled", victim.Name())
 	l.count("audit: a plug is pulled")
 	since := l.watcher.stopwatch()
@@ -175,6 +191,7 @@ func (l *life) pullPlug(victim *machine) error {
 	if err := errors.Join(complaints...); err != nil {
 		return fmt.Errorf("all nodes said OK, and then %s lost its power: %w", victim.Name(), err)
 	}
+
 	// A group that stays must also outlast the lease that it had.
 	_ = process.Pause(l.ctx, upTo(l.dice(7), 5*time.Second)-since())
 	return l.await(since, since()+startTime, func() error { return l.allServe(l.groups) })
@@ -210,6 +227,7 @@ func (l *life) rebootAll(cleanly bool) error {
 	}
 	l.say("%s", how)
 	l.count(how)
+
 	failures := make([]error, len(l.members))
 	var all sync.WaitGroup
 	for i, m := range l.members {
@@ -222,6 +240,7 @@ func (l *life) rebootAll(cleanly bool) error {
 		})
 	}
 	all.Wait()
+
 	for _, i := range l.dice(6).Perm(len(l.members)) {
 		failures = append(failures, l.members[i].boot(l.ctx))
 	}
@@ -232,7 +251,7 @@ func (l *life) rebootAll(cleanly bool) error {
 	return nil
 }
 
-// await returns nil once check does. It fails if a check that began after the limit does.
+// await retries check until it succeeds. It gives up only when an attempt that began after the limit fails.
 func (l *life) await(since func() time.Duration, limit time.Duration, check func() error) error {
 	for {
 		late := since() > limit

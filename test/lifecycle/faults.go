@@ -12,12 +12,12 @@ import (
 	"time"
 )
 
-// This file has the steps that go wrong on a machine.
+// This file has the steps that inject faults into a machine.
 
-// shortage is how long a daemon has no descriptors or processes: several monitors long.
+// shortage is how long a daemon has no descriptors or processes. It spans several monitor intervals.
 const shortage = 4 * time.Second
 
-// staleFile puts an earlier file back, as a restore or a tool for configurations does, and may reload it.
+// staleFile puts an earlier file back, as a restore or configuration management does, and may reload it.
 func (t *turn) staleFile() error {
 	if err := t.on.do(t.ctx, "cp "+configFile+" /root/stale.toml"); err != nil {
 		return err
@@ -26,8 +26,11 @@ func (t *turn) staleFile() error {
 		return err
 	}
 	t.pause(300 * time.Millisecond) // for the daemon to replace the file
-	if err := t.on.do(t.ctx, "cp /root/stale.toml "+configFile); err != nil || t.dice.IntN(2) == 0 {
+	if err := t.on.do(t.ctx, "cp /root/stale.toml "+configFile); err != nil {
 		return err
+	}
+	if t.dice.IntN(2) == 0 {
+		return nil
 	}
 	t.say("the stale file is reloaded")
 	_ = t.reload() // whatever it answers, it must not undo the change
@@ -36,13 +39,14 @@ func (t *turn) staleFile() error {
 
 // readOnlyFile applies a configuration that one node cannot write.
 func (t *turn) readOnlyFile() error {
-	if err := t.on.suffer(t.ctx, t.name, fault{"mount --bind -o ro /etc/haven /etc/haven", "umount -l /etc/haven"}); err != nil {
+	readOnly := fault{begin: "mount --bind -o ro /etc/haven /etc/haven", end: "umount -l /etc/haven"}
+	if err := t.on.suffer(t.ctx, t.name, readOnly); err != nil {
 		return err
 	}
 	return t.apply()
 }
 
-// loseKey removes or damages the key file. No command can make a key up: the operator has a copy.
+// loseKey removes or damages the key file. No command can recover it, so the operator restores a backup.
 func (t *turn) loseKey() error {
 	const key, saved = " /etc/haven/key", " /etc/haven/key.saved"
 	const usable = "haven key witness - >/dev/null 2>&1"
@@ -94,8 +98,8 @@ func (t *turn) useUpDescriptors() error {
 prlimit --pid $pid --nofile=3: && sleep %g && { prlimit --pid $pid --nofile=$limit: || ! kill -0 $pid; }`, daemonPID, shortage.Seconds()))
 }
 
-// useUpProcesses lets the daemon start no process and no thread. Root ignores RLIMIT_NPROC, so that
-// takes a control group.
+// useUpProcesses prevents the daemon from starting processes and threads. It needs a cgroup, because
+// RLIMIT_NPROC does not apply to root.
 func (t *turn) useUpProcesses() error {
 	pid, err := t.on.daemonOutside()
 	if err != nil {
@@ -113,6 +117,7 @@ func (t *turn) useUpProcesses() error {
 	if err := os.WriteFile(filepath.Join(dir, "pids.max"), []byte("0"), 0); err != nil {
 		return fmt.Errorf("%w: %w", errSkipped, err)
 	}
+
 	enter := func(dir string) error {
 		return os.WriteFile(filepath.Join(dir, "cgroup.procs"), []byte(strconv.Itoa(pid)), 0)
 	}
@@ -126,7 +131,7 @@ func (t *turn) useUpProcesses() error {
 	return nil
 }
 
-// daemonOutside returns the daemon's process id as this program sees it.
+// daemonOutside returns the daemon's PID in this program's PID namespace.
 func (m *machine) daemonOutside() (int, error) {
 	conn, err := net.DialTimeout("unix", fmt.Sprintf("/proc/%d/root/run/haven/haven.sock", m.PID()), answerTime)
 	if err != nil {

@@ -15,8 +15,10 @@ import (
 // group is the number of a group, from 1. Each has an address and a service.
 type group int
 
-// Groups up to lastFixed are in every configuration. The others come and go.
-const lastFixed, lastGroup group = 2, 5
+const (
+	lastFixed group = 2 // groups up to this one are in every configuration
+	lastGroup group = 5 // the others are added and removed at random
+)
 
 func (g group) name() string { return fmt.Sprintf("g%d", int(g)) }
 
@@ -34,7 +36,7 @@ func groupNamed(name string) (g group) {
 type file struct {
 	nodes  []config.Node
 	groups map[group]string // with the preferred node
-	spare  map[group]int    // the place in the line of the group's spare address, from 1; 0: it has none
+	spare  map[group]int    // the position of the spare address in the group's line, from 1; 0: it has none
 	timing config.Timing
 	large  bool          // it does not fit into a few packets
 	mark   time.Duration // added to warntime, so that no file is the same as an earlier one
@@ -43,8 +45,10 @@ type file struct {
 func fileOf(c *config.Cluster) *file {
 	f := &file{nodes: c.Nodes, timing: c.Timing(), groups: map[group]string{}, spare: map[group]int{}}
 	for _, g := range c.Groups {
-		f.groups[groupNamed(g.Name)] = g.Nodes[0]
-		f.spare[groupNamed(g.Name)] = 1 + slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Name == groupNamed(g.Name).spare().String() })
+		number := groupNamed(g.Name)
+		isSpare := func(r config.Resource) bool { return r.Name == number.spare().String() }
+		f.groups[number] = g.Nodes[0]
+		f.spare[number] = 1 + slices.IndexFunc(g.Resources, isSpare)
 	}
 	return f
 }
@@ -77,6 +81,7 @@ func (f *file) text(dir string) string {
 	for _, n := range f.nodes {
 		fmt.Fprintf(&b, "%s = { addresses = [%q], witness = %t }\n", n.Name, n.Addresses[0], n.Witness)
 	}
+
 	groups := slices.Sorted(maps.Keys(f.groups))
 	b.WriteString("\n[groups]\n")
 	for _, g := range groups {
@@ -95,8 +100,11 @@ check = { type = "http", port = %[4]d, path = "/", interval = "1s", timeout = "2
 monitor = { interval = "1s" }
 `, g.name(), serviceName, dir, g.address().Port())
 	}
-	for i := 0; f.large && i < 1000; i++ {
-		fmt.Fprintf(&b, "# %s\n", rand.Text())
+
+	if f.large {
+		for range 1000 {
+			fmt.Fprintf(&b, "# %s\n", rand.Text())
+		}
 	}
 	return b.String()
 }

@@ -23,10 +23,10 @@ type shape struct {
 
 var shapes = []shape{{"three nodes", 3, 0}, {"two nodes", 2, 0}, {"two nodes and a witness", 2, 1}}
 
-// life is one cluster, from `haven init` on.
+// life is one cluster under test, from `haven init` on.
 type life struct {
 	*campaign
-	ctx      context.Context // ends with the complaint of the watcher
+	ctx      context.Context // cancelled when the watcher finds two owners
 	complain context.CancelCauseFunc
 	seed     uint64
 	shape    shape
@@ -35,15 +35,15 @@ type life struct {
 	watcher  *watcher
 	round    int
 	last     string // the first step of the previous round
-	deck     []step // the steps that have not had their turn yet
+	deck     []step // shuffled steps that have not run yet
 
-	// What the nodes said when all were last OK.
+	// The cluster as reported when all nodes were last OK.
 	members []*machine
 	witness *machine // nil if there is none
 	groups  []group
 
 	ledger ledger
-	keying sync.RWMutex // the removal of a machine that is off holds it; a change of the key holds it for reading
+	keying sync.RWMutex // locked to remove a node that is off, read-locked to rotate the key
 
 	mu    sync.Mutex
 	story []string
@@ -79,7 +79,8 @@ func (l *life) close() {
 
 // say prints a line, and keeps it for the report.
 func (l *life) say(format string, a ...any) {
-	line := fmt.Sprintf("%s  seed %d/%-2d  %s", time.Now().Format("15:04:05.000"), l.seed, l.round, fmt.Sprintf(format, a...))
+	line := fmt.Sprintf("%s  seed %d/%-2d  %s",
+		time.Now().Format("15:04:05.000"), l.seed, l.round, fmt.Sprintf(format, a...))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.story = append(l.story, line)
@@ -102,8 +103,8 @@ func (l *life) report(lines int) string {
 	return text
 }
 
-// dice returns the random numbers of one part of this round. So a part that draws more or fewer of
-// them, because the timing differs, does not change the others.
+// dice returns a separate random source for one part of this round. A part that draws more or fewer
+// numbers, because the timing differs, then does not affect the others.
 func (l *life) dice(part int) *rand.Rand {
 	return rand.New(rand.NewPCG(l.seed, uint64(l.round*16+part)))
 }
@@ -115,8 +116,8 @@ func upTo(dice *rand.Rand, limit time.Duration) time.Duration {
 	return time.Duration(dice.Int64N(int64(limit)))
 }
 
-// nextStep builds the cluster up while it lacks something. Otherwise it deals from a shuffled
-// deck, so that a short run has many different steps.
+// nextStep returns a step that builds the cluster while nodes or groups are missing. Otherwise it takes
+// the next one from a shuffled queue, so that a short run has many different steps.
 func (l *life) nextStep() (s step, building bool) {
 	switch {
 	case len(l.members) == 0:
@@ -135,21 +136,26 @@ func (l *life) nextStep() (s step, building bool) {
 	return s, false
 }
 
-// playRound plays one or two steps, perhaps cuts the first one off, and audits.
+// playRound runs one or two steps, perhaps interrupts the first one, and audits the cluster.
 func (l *life) playRound() error {
 	dice := l.dice(1)
 	s, building := l.nextStep()
 	first, stop := l.newTurn(s, 2)
 	defer stop()
-	var others sync.WaitGroup
+
 	two := dice.IntN(5) < 2 && len(l.groups) > 0
 	cut := dice.IntN(2) == 0
-	if building && first.name == l.last { // the second attempt to build the cluster up is left in peace, and must succeed
-		two, cut = false, false
+	if building && first.name == l.last {
+		// The second attempt to build the cluster is undisturbed, and must succeed.
+		two = false
+		cut = false
 		l.repair()
 	}
 	l.last = first.name
-	calm := !two && !cut && !slices.ContainsFunc(l.machines, func(m *machine) bool { return len(m.faults) > 0 })
+	hasFaults := slices.ContainsFunc(l.machines, func(m *machine) bool { return len(m.faults) > 0 })
+	calm := !two && !cut && !hasFaults
+
+	var others sync.WaitGroup
 	if two {
 		second, stop := l.newTurn(pick(dice, l.steps), 3)
 		defer stop()
@@ -165,6 +171,7 @@ func (l *life) playRound() error {
 	}
 	err := first.run()
 	others.Wait()
+
 	if err != nil && calm { // else a Haven that refuses everything would pass
 		return fmt.Errorf("%s has failed on a cluster that was OK: %w", first.name, err)
 	}
@@ -176,12 +183,15 @@ func (l *life) playRound() error {
 
 // cutOff kills a daemon or the step's command, or cuts a machine's power, while the step runs.
 func (l *life) cutOff(t *turn, killCommand func()) {
-	dice, victim := l.dice(4), t.on
+	dice := l.dice(4)
+	victim := t.on
 	if dice.IntN(3) == 0 && len(l.members) > 0 {
 		victim = pick(dice, l.members)
 	}
 	_ = process.Pause(l.ctx, upTo(dice, t.takes))
-	switch how := dice.IntN(5); {
+
+	how := dice.IntN(5)
+	switch {
 	case how < 2:
 		l.say("cut off: power cut of %s", victim.Name())
 		l.count("cut off by a power cut")

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// spare is an address that comes and goes in the group's line.
+// spare returns the second virtual IP that changeLine adds to the group and removes again.
 func (g group) spare() netip.Addr { return netip.AddrFrom4([4]byte{10, 77, 1, byte(150 + g)}) }
 
 // line returns the line of a group.
@@ -20,33 +20,42 @@ func (f *file) line(g group) string {
 	return strings.Join(words, " ")
 }
 
-// changeLine adds an address at any place in the line of a running group, or removes it. Only the
-// removal of one that comes before the service may restart that.
+// changeLine adds an address at any position in the line of a running group, or removes it. The service
+// may be restarted only if an address before it is removed.
 func (t *turn) changeLine() error {
-	const places = 3
+	const lastPosition = 3
 	g := 1 + group(t.dice.IntN(int(lastFixed)))
-	before, was := t.processes(g), 0
+	before := t.processes(g)
+	oldPosition := 0
 	err := t.applyOn(t.on, func(f *file) {
-		was = f.spare[g]
+		oldPosition = f.spare[g]
 		f.spare[g] = 0
-		if was == 0 {
-			f.spare[g] = 1 + t.dice.IntN(places)
+		if oldPosition == 0 {
+			f.spare[g] = 1 + t.dice.IntN(lastPosition)
 		}
 	})
 	if err != nil || len(before) == 0 {
 		return err
 	}
+
+	added := oldPosition == 0
 	began := time.Now()
 	err = t.await(func() time.Duration { return time.Since(began) }, startTime, func() error {
-		if has := slices.ContainsFunc(t.machines, func(m *machine) bool { return m.HasAddress(g.spare()) }); has != (was == 0) {
+		present := slices.ContainsFunc(t.machines, func(m *machine) bool { return m.HasAddress(g.spare()) })
+		if present != added {
 			return fmt.Errorf("%s has not followed its new line", g.spare())
 		}
 		return nil
 	})
-	if err == nil && (was == 0 || was == places) && !slices.Equal(before, t.processes(g)) {
+	if err != nil {
+		return err
+	}
+
+	mustKeepRunning := added || oldPosition == lastPosition
+	if mustKeepRunning && !slices.Equal(before, t.processes(g)) {
 		return fmt.Errorf("the service of %s was restarted for %s", g.name(), g.spare())
 	}
-	return err
+	return nil
 }
 
 // processes lists the processes of the group's service on all machines.

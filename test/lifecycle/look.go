@@ -1,6 +1,6 @@
 package main
 
-// lookScript looks through the readers' socket, while streams are open on it, and tries an order there.
+// lookScript queries the read-only socket while streams are open on it, and tries to send an order there.
 // The audit then finds whether the daemon, or a later one, has been harmed.
 const lookScript = `set -e
 look="haven --socket /run/haven/haven-read.sock"

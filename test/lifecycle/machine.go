@@ -22,7 +22,7 @@ const (
 	commandTime = 3 * time.Minute
 	// stopTime is how long a daemon may take to stop these small services and end.
 	stopTime = 30 * time.Second
-	// answerTime is how long a question to a daemon may take.
+	// answerTime is the timeout of a query to a daemon.
 	answerTime = 5 * time.Second
 
 	configFile = "/etc/haven/haven.toml"
@@ -45,17 +45,18 @@ type machine struct {
 	faults map[string]fault // by the name of the step
 }
 
-// fault is a state of a machine that no command of Haven can know how to end. Both fields are
-// scripts. It outlasts a reboot.
+// fault is a condition of a machine that no command of Haven can repair. Both fields are
+// scripts. It persists across reboots.
 type fault struct{ begin, end string }
 
 // install puts the programs on the machine, as a package does.
 func (m *machine) install(ctx context.Context, bin string) error {
-	for to, from := range map[string]string{
+	programs := map[string]string{
 		"/usr/local/sbin/havend":        filepath.Join(bin, "havend"),
 		"/usr/local/bin/haven":          filepath.Join(bin, "haven"),
 		"/usr/local/bin/" + serviceName: "/proc/self/exe",
-	} {
+	}
+	for to, from := range programs {
 		program, err := os.ReadFile(from)
 		if err != nil {
 			return err
@@ -108,7 +109,7 @@ func (m *machine) ask(ctx context.Context, words string, answer any) error {
 
 func (m *machine) isOn() bool { return m.PID() != 0 }
 
-// boot switches the machine on, unless it is. The audit will notice if the daemon does not start.
+// boot powers the machine on if it is off. The audit will notice if the daemon does not start.
 func (m *machine) boot(ctx context.Context) error {
 	if m.isOn() {
 		return nil
@@ -138,7 +139,7 @@ func (m *machine) reinstall(ctx context.Context) error {
 	return m.do(ctx, "systemctl disable --now havend && rm -rf /etc/haven /var/lib/haven /run/haven /root/stale.toml")
 }
 
-// suffer begins a fault, unless the machine has it.
+// suffer starts a fault, unless the machine already has it.
 func (m *machine) suffer(ctx context.Context, name string, f fault) error {
 	m.mu.Lock()
 	_, has := m.faults[name]

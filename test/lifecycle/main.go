@@ -1,14 +1,14 @@
-// Command lifecycle is chaos for the life of a cluster. It does to real daemons, in the lab of
-// namespaces, what operators and machines do over months, and checks that the status tells the truth.
+// Command lifecycle is a chaos test of cluster administration. It subjects real daemons in the namespaces
+// lab to months' worth of operator commands and machine faults, and checks that the status is truthful.
 //
 //	lifecycle [-for 30m] [-seed N] [-steps N] [-clusters N] [-only STEP,…] [-out DIR]
 //	lifecycle -mutants REGEXP
 //
 // A seed determines the shape of a cluster and its rounds. A round is one step of steps.go, or two
-// at once, and may be cut off by a kill or a power cut. The audit follows each round:
+// at once, and may be interrupted by a kill or a power cut. The audit follows each round:
 //
 //   - While a node does not say OK, the commands after `do:` are run. They must bring it back.
-//   - When all nodes say OK, every group must serve. Then one plug is pulled, and every group must
+//   - When all nodes say OK, every group must serve. Then one node loses power, and every group must
 //     serve again within the time that `haven what-if` has named; or all machines are rebooted.
 //   - No group has two owners at any time.
 //
@@ -55,13 +55,13 @@ func main() {
 // maxComplaints is the number of failed clusters that ends a run.
 const maxComplaints = 3
 
-// roundsEach is the length of a cluster's life without -steps.
+// roundsEach is the number of rounds per cluster without -steps.
 const roundsEach = 30
 
 // campaign is what all clusters of a run have in common.
 type campaign struct {
 	bin    string // the directory with havend and haven
-	out    string // where the logs of a failed cluster go; empty: a complaint is expected, and needs none
+	out    string // where the logs of a failed cluster go; empty: a failure is expected, and no logs are kept
 	steps  []step
 	rounds int
 	end    time.Time // no round begins later
@@ -81,6 +81,7 @@ func run(ctx context.Context) error {
 	only := flag.String("only", "", "only these steps, with commas between them")
 	mutated := flag.String("mutants", "", "take out the fixes of mutants.go that match this, and expect a complaint for each")
 	flag.Parse()
+
 	err := lab.Available()
 	if err != nil {
 		return err
@@ -95,11 +96,13 @@ func run(ctx context.Context) error {
 	if *seed == 0 {
 		*seed = rand.Uint64N(1e6) + 1
 	}
+
 	if c.rounds > 0 {
 		c.end = time.Now().Add(24 * time.Hour)
 		err = c.live(ctx, *seed)
 	} else {
-		c.rounds, c.end = roundsEach, time.Now().Add(*length)
+		c.rounds = roundsEach
+		c.end = time.Now().Add(*length)
 		err = c.liveMany(ctx, *seed, *clusters)
 	}
 	for _, what := range slices.Sorted(maps.Keys(c.counts)) {
@@ -116,9 +119,12 @@ func (c *campaign) liveMany(ctx context.Context, first uint64, clusters int) err
 	var failed atomic.Int32
 	var all sync.WaitGroup
 	complaints := make([]error, clusters)
+	shouldContinue := func() bool {
+		return time.Now().Before(c.end) && failed.Load() < maxComplaints && ctx.Err() == nil
+	}
 	for i := range clusters {
 		all.Go(func() {
-			for seed := first + uint64(i); time.Now().Before(c.end) && failed.Load() < maxComplaints && ctx.Err() == nil; seed += uint64(clusters) {
+			for seed := first + uint64(i); shouldContinue(); seed += uint64(clusters) {
 				if err := c.live(ctx, seed); err != nil {
 					complaints[i] = errors.Join(complaints[i], err)
 					failed.Add(1)
@@ -130,13 +136,14 @@ func (c *campaign) liveMany(ctx context.Context, first uint64, clusters int) err
 	return errors.Join(complaints...)
 }
 
-// live plays the life of one cluster. On a complaint it prints the steps and the ends of the logs.
+// live runs the rounds of one cluster. If an audit fails, it prints the steps and the ends of the logs.
 func (c *campaign) live(ctx context.Context, seed uint64) error {
 	l, err := newLife(ctx, c, seed)
 	if err != nil {
 		return fmt.Errorf("seed %d: build the lab: %w", seed, err)
 	}
 	defer l.close()
+
 	for l.round < c.rounds && time.Now().Before(c.end) && err == nil {
 		l.round++
 		err = l.playRound()
@@ -147,6 +154,7 @@ func (c *campaign) live(ctx context.Context, seed uint64) error {
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	l.say("COMPLAINT: %v", err)
 	if c.out == "" {
 		return err
@@ -157,10 +165,11 @@ func (c *campaign) live(ctx context.Context, seed uint64) error {
 		l.say("the logs could not be kept: %v", err)
 	}
 	first, _, _ := strings.Cut(err.Error(), "\n")
-	return fmt.Errorf("seed %d: %s\n  the logs are in %s; again: make chaos-life SEED=%[1]d STEPS=%[4]d", seed, first, file, l.round)
+	return fmt.Errorf("seed %d: %s\n  the logs are in %s; again: make chaos-life SEED=%[1]d STEPS=%[4]d",
+		seed, first, file, l.round)
 }
 
-// count adds one to a line of the table at the end.
+// count increments a counter of the final summary.
 func (c *campaign) count(what string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,9 +13,9 @@ import (
 	"time"
 )
 
-// mutant is Haven without the fix of a fault that it once had. The audit has to find the fault again.
+// mutant is Haven with a bug fix reverted. The audit has to find the bug again.
 type mutant struct {
-	name         string // the scenario that tells the fault's story, if there is one
+	name         string // the scenario that reproduces the bug, if there is one
 	replacements []replacement
 	only         string // the steps that lead to the fault soon
 	seed         uint64
@@ -56,10 +56,13 @@ var mutants = []mutant{
 	},
 }
 
-// The timing of a seed does not repeat exactly. So a mutant gets several lives, from seeds of one shape.
-const mutantLives, mutantRounds = 3, 12
+// The timing of a seed does not repeat exactly, so a mutant gets several attempts, with seeds of one shape.
+const (
+	mutantLives  = 3
+	mutantRounds = 12
+)
 
-// tryMutants builds each mutant whose name matches, and lets it live until the audit complains.
+// tryMutants builds each mutant whose name matches, and runs it until an audit fails.
 // The working directory must be the root of the module.
 func tryMutants(ctx context.Context, pattern string) error {
 	chosen, err := regexp.Compile(pattern)
@@ -99,10 +102,12 @@ func (m mutant) try(ctx context.Context) (string, error) {
 	if err := m.build(ctx, dir); err != nil {
 		return "", err
 	}
+
 	begin := time.Now()
 	for i := 0; i < mutantLives && ctx.Err() == nil; i++ {
 		seed := m.seed + uint64(i*len(shapes))
-		if err := c.live(ctx, seed); err != nil && regexp.MustCompile(m.complaint).MatchString(err.Error()) {
+		err := c.live(ctx, seed)
+		if err != nil && regexp.MustCompile(m.complaint).MatchString(err.Error()) {
 			first, _, _ := strings.Cut(err.Error(), "\n")
 			return fmt.Sprintf("seed %d, %s: %s", seed, time.Since(begin).Round(time.Second), first), nil
 		}
@@ -128,6 +133,7 @@ func (m mutant) build(ctx context.Context, dir string) error {
 	if err := os.WriteFile(overlay, text, 0o644); err != nil {
 		return err
 	}
+
 	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-o", dir, "./cmd/havend", "./cmd/haven")
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build it: %w\n%s", err, out)

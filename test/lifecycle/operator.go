@@ -27,8 +27,10 @@ func (t *turn) found() error {
 }
 
 func (t *turn) join() error {
-	host := pick(t.dice, slices.DeleteFunc(slices.Clone(t.members), func(m *machine) bool { return m == t.witness })) // a witness cannot invite
-	host.repair(t.ctx, "tcp-closed")                                                                                  // a join needs TCP
+	// A witness cannot invite.
+	inviters := slices.DeleteFunc(slices.Clone(t.members), func(m *machine) bool { return m == t.witness })
+	host := pick(t.dice, inviters)
+	host.repair(t.ctx, "tcp-closed") // a join needs TCP
 	if err := t.on.reinstall(t.ctx); err != nil {
 		return err
 	}
@@ -43,11 +45,16 @@ func (t *turn) join() error {
 // edit changes the configuration in force, and writes it to path. It returns the digest of its base.
 func (t *turn) edit(on *machine, path string, change func(*file)) (base string, err error) {
 	var now control.Configuration
-	if err := on.ask(t.ctx, "configure show", &now); err != nil || now.Digest == "" {
-		return "", cmp.Or(err, errors.New("the daemon shows no configuration"))
+	if err := on.ask(t.ctx, "configure show", &now); err != nil {
+		return "", err
 	}
+	if now.Digest == "" {
+		return "", errors.New("the daemon shows no configuration")
+	}
+
 	f := fileOf(&now.InForce)
-	f.large, f.mark = t.dice.IntN(2) == 0, upTo(t.dice, time.Second/2)
+	f.large = t.dice.IntN(2) == 0
+	f.mark = upTo(t.dice, time.Second/2)
 	change(f)
 	return now.Digest, on.Put(t.ctx, path, []byte(f.text(t.lab.Dir())), 0o600)
 }
@@ -87,7 +94,7 @@ func (t *turn) apply() error {
 }
 
 // applyTypo gives a node an address that it does not have. Only that node can refuse it. If it is
-// away, the typo stays until the status minds it: no command can know the right address.
+// offline, the typo stays until the status reports it: no command can know the right address.
 func (t *turn) applyTypo() error {
 	const typo = "10.77.1.21"
 	var right string
@@ -96,10 +103,14 @@ func (t *turn) applyTypo() error {
 		right = n.Addresses[0]
 		n.Addresses = []string{typo}
 	})
-	if refusal := new(exitError); right == "" || errors.As(err, refusal) && refusal.code == int(api.CodeBadConfig) {
+	exit, exited := errors.AsType[exitError](err)
+	refused := exited && exit.code == int(api.CodeBadConfig)
+	if right == "" || refused {
 		return nil
 	}
-	correct := fmt.Sprintf("haven configure show | grep -qF %s && haven configure show | sed s/%[1]s/%s/ | haven configure apply --force -", typo, right)
+
+	correct := fmt.Sprintf("haven configure show | grep -qF %s && haven configure show | sed s/%[1]s/%s/ | haven configure apply --force -",
+		typo, right)
 	for _, m := range t.members {
 		_ = m.suffer(t.ctx, t.name, fault{"true", correct}) // also on a machine that is off
 	}
@@ -126,7 +137,7 @@ func (t *turn) leave() error {
 	if !t.mayGo() {
 		return errSkipped
 	}
-	if t.on == t.witness { // it cannot take itself out
+	if t.on == t.witness { // it cannot remove itself
 		return t.applyOn(t.another(), func(f *file) {
 			f.nodes = slices.DeleteFunc(f.nodes, func(n config.Node) bool { return n.Name == t.on.Name() })
 		})
@@ -147,22 +158,30 @@ func (t *turn) lose(then func(other *machine) error) error {
 	t.on.power.Lock()
 	defer t.on.power.Unlock()
 	_ = t.on.PowerCut()
-	for end := time.Now().Add(10 * time.Second); time.Now().Before(end) && other.isOn() && t.ctx.Err() == nil; t.pause(poll) {
+
+	isOffline := func(n api.NodeStatus) bool { return n.Name == t.on.Name() && !health.Present(n) }
+	deadline := time.Now().Add(10 * time.Second)
+	for time.Now().Before(deadline) && other.isOn() && t.ctx.Err() == nil {
 		var r control.Report
-		gone := func(n api.NodeStatus) bool { return n.Name == t.on.Name() && !health.Present(n) }
-		if other.ask(t.ctx, "status", &r) == nil && r.Quorum && slices.ContainsFunc(r.Nodes, gone) {
+		err := other.ask(t.ctx, "status", &r)
+		if err == nil && r.Quorum && slices.ContainsFunc(r.Nodes, isOffline) {
 			return then(other)
 		}
+		t.pause(poll)
 	}
 	return fmt.Errorf("%s does not go on without it", other.Name())
 }
 
-// forget gives a lost node up. It comes back with its old disk, or with an empty one.
+// forget runs `haven node forget` for a lost node. It comes back with its old disk, or with an empty one.
 func (t *turn) forget() error {
 	return t.lose(func(other *machine) error {
-		if err := other.do(t.ctx, "haven node forget --force "+t.on.Name()); err != nil || t.dice.IntN(2) == 0 {
+		if err := other.do(t.ctx, "haven node forget --force "+t.on.Name()); err != nil {
 			return err
 		}
+		if t.dice.IntN(2) == 0 {
+			return nil
+		}
+
 		t.say("%s gets an empty disk", t.on.Name())
 		if err := t.on.PowerOn(t.ctx); err != nil {
 			return err

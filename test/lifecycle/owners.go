@@ -19,10 +19,10 @@ import (
 // sampling is how often the kernels are asked for their addresses.
 const sampling = 100 * time.Millisecond
 
-// watcher ends a life as soon as a group has two owners. It does not ask the daemons.
+// watcher aborts the test of a cluster as soon as a group has two owners. It does not ask the daemons.
 type watcher struct {
 	done sync.WaitGroup
-	// stalled sums the times in which this whole machine has stood still, in nanoseconds. They do
+	// stalled is the total time for which the test machine itself has stalled, in nanoseconds. It does
 	// not count against Haven.
 	stalled atomic.Int64
 }
@@ -32,7 +32,7 @@ func watch(l *life) *watcher {
 	w.done.Go(func() {
 		for {
 			before := time.Now()
-			if process.Pause(l.ctx, sampling) != nil {
+			if err := process.Pause(l.ctx, sampling); err != nil {
 				return
 			}
 			if late := time.Since(before) - sampling; late > sampling {
@@ -46,13 +46,14 @@ func watch(l *life) *watcher {
 	return w
 }
 
-// stopwatch returns a function that tells the time since now, without stalls.
+// stopwatch returns a function that reports the elapsed time, excluding stalls.
 func (w *watcher) stopwatch() func() time.Duration {
 	begin := time.Now()
 	stalled := w.stalled.Load()
 	return func() time.Duration { return time.Since(begin) - time.Duration(w.stalled.Load()-stalled) }
 }
 
+// twoOwners returns an error if a service or a virtual IP is on two machines.
 func (l *life) twoOwners() error {
 	if text, _ := os.ReadFile(filepath.Join(l.lab.Dir(), twiceFile)); len(text) > 0 {
 		return fmt.Errorf("%s", text)
@@ -65,7 +66,7 @@ func (l *life) twoOwners() error {
 			if !l.lab.Prefix(0).Contains(address) {
 				continue
 			}
-			// The first one is asked again: the address may have moved between the two questions.
+			// Check the first holder again: the address may have moved between the two samples.
 			if first := holders[address]; first != nil && first.HasAddress(address) {
 				return fmt.Errorf("%s and %s have %s", first.Name(), m.Name(), address)
 			}
@@ -90,6 +91,7 @@ func (l *life) server(g group) (string, error) {
 	if len(has) != 1 || !slices.Equal(has, runs) {
 		return "", fmt.Errorf("%s has its address on %v and its process on %v", g.name(), has, runs)
 	}
+
 	var answer []byte
 	err := l.lab.Client().Do(func() error {
 		conn, err := net.DialTimeout("tcp", g.address().String(), 500*time.Millisecond)
@@ -98,9 +100,10 @@ func (l *life) server(g group) (string, error) {
 		}
 		defer conn.Close()
 		_ = conn.SetDeadline(time.Now().Add(500 * time.Millisecond))
-		if _, err = io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n"); err == nil {
-			answer, err = io.ReadAll(conn)
+		if _, err := io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n"); err != nil {
+			return err
 		}
+		answer, err = io.ReadAll(conn)
 		return err
 	})
 	if err != nil {

@@ -36,12 +36,13 @@ func serve(args []string) error {
 	if err != nil {
 		return err
 	}
+
 	path := filepath.Join(dir, group+".lock")
 	lock, err := syscall.Open(path, syscall.O_CREAT|syscall.O_RDWR, 0o644) // held until the process ends
 	if err != nil {
 		return err
 	}
-	if syscall.Flock(lock, syscall.LOCK_EX|syscall.LOCK_NB) != nil {
+	if err := syscall.Flock(lock, syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		holder, _ := os.ReadFile(path)
 		text := fmt.Sprintf("the service of %s has started on %s while it ran on %s", group, name, holder)
 		return errors.Join(errors.New(text), os.WriteFile(filepath.Join(dir, twiceFile), []byte(text), 0o644))
@@ -49,6 +50,7 @@ func serve(args []string) error {
 	if err := os.WriteFile(path, name, 0o644); err != nil {
 		return err
 	}
+
 	answer := func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(name) }
 	server := http.Server{Addr: ":" + port, Handler: http.HandlerFunc(answer), ReadHeaderTimeout: time.Minute}
 	return server.ListenAndServe()

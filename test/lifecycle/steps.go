@@ -15,14 +15,14 @@ import (
 // step is something that happens to a cluster. To add one, add a row to steps.
 type step struct {
 	name  string
-	takes time.Duration // about; a cut or a second step comes within this time
+	takes time.Duration // approximate; an interruption or a second step comes within this time
 	typed bool          // it is an operator's command, which can be killed
-	// play returns an error if it was refused or cut off. That is a complaint only if nothing else
+	// play returns an error if the step was refused or interrupted. That is a violation only if nothing else
 	// has happened in the round.
 	play func(*turn) error
 }
 
-// These steps also come whenever the cluster lacks a node or its groups.
+// These steps also run whenever a node or the groups are missing.
 var (
 	initStep  = step{"init", 600 * time.Millisecond, true, (*turn).found}
 	joinStep  = step{"join", 3 * time.Second, true, (*turn).join}
@@ -61,7 +61,7 @@ var steps = []step{
 	{"service-hangs", 4 * time.Second, false, (*turn).hangService},
 }
 
-// witnessToo names the commands that are also typed on a witness. The others are orders.
+// witnessToo lists the commands that may also run on a witness. The others are orders, which it refuses.
 var witnessToo = []string{"reload", "renew", "leave", "replace", "join-again", "look"}
 
 // chooseSteps returns the steps with these names, or all.
@@ -80,13 +80,13 @@ func chooseSteps(names string) ([]step, error) {
 	return chosen, nil
 }
 
-// turn is a step that is being played.
+// turn is one execution of a step.
 type turn struct {
 	*life
 	step
 	ctx  context.Context // ends when the command is killed
 	dice *rand.Rand
-	on   *machine // a member; for init and join a machine that is none
+	on   *machine // a member, or a non-member for init and join
 }
 
 func (l *life) newTurn(s step, part int) (*turn, context.CancelFunc) {
@@ -105,8 +105,13 @@ func (l *life) newTurn(s step, part int) (*turn, context.CancelFunc) {
 
 // ordersFor returns m, or a node if m is the witness, which takes no orders.
 func (l *life) ordersFor(m *machine) *machine {
-	if i := slices.IndexFunc(l.members, func(m *machine) bool { return m != l.witness }); m == l.witness && i >= 0 {
-		return l.members[i]
+	if m != l.witness {
+		return m
+	}
+	for _, member := range l.members {
+		if member != l.witness {
+			return member
+		}
 	}
 	return m
 }

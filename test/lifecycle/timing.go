@@ -6,7 +6,7 @@ import (
 	"haven/config"
 )
 
-// timings are those that an operator chooses from. Each leaves room for a busy machine, and for file.mark.
+// timings are the choices of changeTiming. Each leaves room for a busy machine, and for file.warntimeOffset.
 var timings = []config.Timing{
 	{Keepalive: 500 * time.Millisecond, Deadtime: 2 * time.Second},
 	{Keepalive: 200 * time.Millisecond, Deadtime: 1600 * time.Millisecond},

@@ -11,7 +11,7 @@ import (
 	"haven/control/health"
 )
 
-// view is what the machines say at one moment.
+// view is the status of all machines at one moment.
 type view struct {
 	reports  map[*machine]*control.Report // of the daemons that answer
 	problems []problem
@@ -32,23 +32,31 @@ func (l *life) look() view {
 		all.Go(func() { _ = m.ask(l.ctx, "status", &reports[i]) })
 	}
 	all.Wait()
+
 	v := view{reports: map[*machine]*control.Report{}}
 	var listed []string
 	for i, m := range l.machines {
-		if r := &reports[i]; r.Node != "" {
-			v.reports[m] = r
-			for _, n := range r.Nodes {
-				listed = append(listed, n.Name)
-			}
-			for _, p := range r.Health.Problems {
-				if p.Level != health.OK {
-					v.problems = append(v.problems, problem{m, p.Text, p.Fix})
-				}
+		r := &reports[i]
+		if r.Node == "" {
+			continue
+		}
+		v.reports[m] = r
+		for _, n := range r.Nodes {
+			listed = append(listed, n.Name)
+		}
+		for _, p := range r.Health.Problems {
+			if p.Level != health.OK {
+				v.problems = append(v.problems, problem{m, p.Text, p.Fix})
 			}
 		}
 	}
+
 	for _, m := range l.machines {
-		if v.reports[m] == nil && (slices.Contains(listed, m.Name()) || len(v.reports) == 0 && slices.Contains(l.members, m)) {
+		expected := slices.Contains(listed, m.Name())
+		if len(v.reports) == 0 {
+			expected = slices.Contains(l.members, m)
+		}
+		if expected && v.reports[m] == nil {
 			v.problems = append(v.problems, problem{on: m, text: "its daemon does not answer"})
 		}
 	}
@@ -70,7 +78,8 @@ func (v view) agreed() (one *control.Report, err error) {
 		case r.Node != m.Name():
 			return r, fmt.Errorf("%s takes itself for %s", m.Name(), r.Node)
 		case one != nil && (r.LogID != one.LogID || r.Digest != one.Digest):
-			return r, fmt.Errorf("%s has log %s and configuration %s, but %s has %s and %s", r.Node, r.LogID, r.Digest, one.Node, one.LogID, one.Digest)
+			return r, fmt.Errorf("%s has log %s and configuration %s, but %s has %s and %s",
+				r.Node, r.LogID, r.Digest, one.Node, one.LogID, one.Digest)
 		}
 		one = r
 	}
@@ -84,8 +93,8 @@ func groupsOf(r *control.Report) (groups []group) {
 	return groups
 }
 
-// undoOrders returns the commands that end the orders in force. A step that is cut off leaves such
-// orders. The status lists them and says OK, and they take back a part of its promise.
+// undoOrders returns the commands that cancel the active orders, which an interrupted step leaves behind.
+// The status is OK with them, although they prevent some failovers.
 func undoOrders(s *api.Status) (commands []string) {
 	if s.Maintenance {
 		commands = append(commands, "haven node ready --all")

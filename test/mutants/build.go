@@ -37,6 +37,7 @@ func build(dir string, mutants []mutant) (string, error) {
 			branches[file] = append(branches[file], found...)
 		}
 	}
+
 	sources := map[string]string{}
 	for file, list := range branches {
 		folder := filepath.Dir(file)
@@ -54,12 +55,14 @@ func build(dir string, mutants []mutant) (string, error) {
 		}
 		sources[file] = source
 	}
+
 	overlay, err := writeOverlay(dir, sources)
 	if err != nil {
 		return "", err
 	}
 	program := filepath.Join(dir, "sim")
-	if out, err := exec.Command("go", "build", "-overlay", overlay, "-o", program, "./test/sim").CombinedOutput(); err != nil {
+	command := exec.Command("go", "build", "-overlay", overlay, "-o", program, "./test/sim")
+	if out, err := command.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the mutants: %w\n%s", err, out)
 	}
 	return program, nil
@@ -85,6 +88,7 @@ func branchesIn(file, rule string, edits []edit) ([]branch, error) {
 		}
 		mutated = strings.Replace(mutated, e.old, e.new, 1)
 	}
+
 	before, rest, err := functions(file, source)
 	if err != nil {
 		return nil, err
@@ -94,8 +98,10 @@ func branchesIn(file, rule string, edits []edit) ([]branch, error) {
 		return nil, err
 	}
 	if rest != mutatedRest {
-		return nil, fmt.Errorf("it changes cluster/%s outside a function's body; change a place that uses the value instead", file)
+		return nil, fmt.Errorf("it changes cluster/%s outside a function's body; change a place that uses the value instead",
+			file)
 	}
+
 	var branches []branch
 	for i, f := range after {
 		if f.body == before[i].body {
@@ -108,7 +114,8 @@ func branchesIn(file, rule string, edits []edit) ([]branch, error) {
 			call = "return " + call
 		}
 		// The line directives keep the compiler's errors and a panic's stack true to the source.
-		text := fmt.Sprintf("if activeMutant == %q { /*line %s:%d*/%s }; /*line %[2]s:%[5]d*/", rule, filepath.Base(file), f.line, call, before[i].line)
+		text := fmt.Sprintf("if activeMutant == %q { /*line %s:%d*/%s }; /*line %[2]s:%[5]d*/",
+			rule, filepath.Base(file), f.line, call, before[i].line)
 		branches = append(branches, branch{before[i].offset + 1, text})
 	}
 	return branches, nil
@@ -141,7 +148,7 @@ func functions(file, source string) (list []function, rest string, err error) {
 			f.results = source[offset(results.Pos()):offset(results.End())]
 		}
 		list = append(list, f)
-		rest = rest + source[done:begin]
+		rest += source[done:begin]
 		done = end
 	}
 	return list, rest + source[done:], nil

@@ -50,7 +50,8 @@ func main() {
 	flag.Parse()
 	pattern, err := regexp.Compile(*only)
 	if err == nil {
-		err = run(os.Stdout, slices.DeleteFunc(mutants, func(m mutant) bool { return !pattern.MatchString(m.rule) }), *seeds)
+		selected := slices.DeleteFunc(mutants, func(m mutant) bool { return !pattern.MatchString(m.rule) })
+		err = run(os.Stdout, selected, *seeds)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
@@ -72,11 +73,14 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 	if err != nil {
 		return err
 	}
+
 	var missed []error
 	for _, m := range mutants {
 		sim := simulator{program, m.rule}
 		result := m.script
-		if err := sim.noticedBy(m.script); err != nil && !(m.crashes && errors.Is(err, errCrash)) {
+		err := sim.noticedBy(m.script)
+		expectedCrash := m.crashes && errors.Is(err, errCrash)
+		if err != nil && !expectedCrash {
 			missed = append(missed, fmt.Errorf("%s: %w", m.rule, err))
 			result = "NOT NOTICED"
 		}
@@ -118,7 +122,8 @@ func (s simulator) play(pattern string) ([]string, error) {
 	out, code, err := s.run("-scripts", "cluster/testdata/"+pattern+".txt")
 	if scripts, ok := strings.CutPrefix(out, errCrash.Error()); ok {
 		return nil, fmt.Errorf("%w%s", errCrash, strings.TrimRight(scripts, "\n"))
-	} else if code > 1 {
+	}
+	if code > 1 {
 		return nil, errors.New(strings.TrimSpace(out))
 	}
 	return strings.Fields(strings.ReplaceAll(out, ".txt", "")), err
@@ -128,8 +133,10 @@ func (s simulator) play(pattern string) ([]string, error) {
 // the error names the scripts that fail without it.
 func (s simulator) noticedBy(script string) error {
 	if script != "" {
-		if failed, err := (simulator{program: s.program}).play(script); err != nil || len(failed) > 0 {
-			return fmt.Errorf("%s does not pass with the rule either: %w", script, cmp.Or(err, errors.New("see go test ./cluster")))
+		unmutated := simulator{program: s.program}
+		if failed, err := unmutated.play(script); err != nil || len(failed) > 0 {
+			return fmt.Errorf("%s does not pass with the rule either: %w",
+				script, cmp.Or(err, errors.New("see go test ./cluster")))
 		}
 		if failed, err := s.play(script); err != nil || len(failed) > 0 {
 			return err

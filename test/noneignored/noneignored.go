@@ -14,7 +14,7 @@ import (
 var word = regexp.MustCompile(`[^\s{}"]+`)
 
 // Check removes each value from text in turn. The output or the problems of read must then
-// change, or a problem must already quote the word. unsaid lists the exceptions as "PART OF
+// change, or a problem must already quote the word. Each exception has the form "PART OF
 // LINE:WORD"; an empty WORD means all words of the line.
 func Check(t *testing.T, text string, read func(text string) (printed string, problems config.Problems), exceptions ...string) {
 	t.Helper()
@@ -26,6 +26,7 @@ func Check(t *testing.T, text string, read func(text string) (printed string, pr
 		return printed, problems
 	}
 	whole, problems := all(text)
+
 	used := map[string]bool{}
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
@@ -37,20 +38,21 @@ func Check(t *testing.T, text string, read func(text string) (printed string, pr
 			without := slices.Clone(lines)
 			without[i] = line[:at[0]] + line[at[1]:]
 			w := line[at[0]:at[1]]
-			if now, _ := all(strings.Join(without, "\n")); now != whole ||
-				slices.ContainsFunc(problems, func(p config.Problem) bool { return p.Line == i+1 && strings.Contains(p.Excerpt, w) }) {
+			output, _ := all(strings.Join(without, "\n"))
+			quoted := slices.ContainsFunc(problems, func(p config.Problem) bool {
+				return p.Line == i+1 && strings.Contains(p.Excerpt, w)
+			})
+			if output != whole || quoted {
 				continue
 			}
-			if u := slices.IndexFunc(exceptions, func(u string) bool {
-				part, only, _ := strings.Cut(u, ":")
-				return strings.Contains(line, part) && (only == "" || only == w)
-			}); u >= 0 {
-				used[exceptions[u]] = true
+			if exception, ok := findException(exceptions, line, w); ok {
+				used[exception] = true
 				continue
 			}
 			t.Errorf("line %d: %s: %q is ignored without a warning", i+1, strings.TrimSpace(line), w)
 		}
 	}
+
 	for _, u := range exceptions {
 		if !used[u] {
 			t.Errorf("the exception %q is no longer needed", u)
@@ -59,4 +61,15 @@ func Check(t *testing.T, text string, read func(text string) (printed string, pr
 	if t.Failed() {
 		t.Log(whole)
 	}
+}
+
+// findException returns the first exception that covers a word of a line.
+func findException(exceptions []string, line, word string) (string, bool) {
+	for _, exception := range exceptions {
+		part, only, _ := strings.Cut(exception, ":")
+		if strings.Contains(line, part) && (only == "" || only == word) {
+			return exception, true
+		}
+	}
+	return "", false
 }

@@ -18,7 +18,7 @@ import (
 // Page is one Markdown file.
 type Page struct {
 	Path   string  // from the top of the repository, such as "docs/how-to/nfs.md"
-	Lines  int     // how many it has
+	Lines  int     // number of lines
 	Prose  []Line  // all lines outside of fenced blocks
 	Blocks []Block // the fenced blocks
 }
@@ -55,6 +55,7 @@ func All(t testing.TB, root string) []Page {
 			t.Fatal(err)
 		}
 	}
+
 	var all []Page
 	for _, path := range paths {
 		text, err := os.ReadFile(filepath.Join(root, path))
@@ -101,10 +102,11 @@ func parse(path, text string) (Page, error) {
 // Command is a simple command of a shell: "a | b && c" has three.
 type Command struct {
 	Line  int      // in the page
-	Words []string // as they are written, with their quotes; no redirections, and no variables that are set in front
+	Words []string // verbatim, with quotes; without redirections and variable assignments
 }
 
-// Commands returns the commands of a block in the language sh, and none for other blocks. The error is the shell's syntax error.
+// Commands returns the commands of a block in the language sh, and none for other blocks. It fails on a
+// shell syntax error.
 func (b Block) Commands() ([]Command, error) {
 	if b.Language != "sh" {
 		return nil, nil

@@ -14,23 +14,25 @@ import (
 	"testing"
 )
 
-// module begins the path of every package of Haven.
+// module is the prefix of all of Haven's import paths.
 var module = strings.TrimSuffix(reflect.TypeFor[filler]().PkgPath(), "test/pinned")
 
 // Constants returns the values of those constants in the test's package whose type has the given name or, if they have
-// no type of that package, whose names begin with it. A text is in quotes.
+// no type of that package, whose names begin with it. Strings are quoted.
 func Constants(t testing.TB, typeOrPrefix string) (values []string) {
 	t.Helper()
 	for _, c := range constantsIn(t, ".") {
-		if name := typeName(c); name == typeOrPrefix || name == "" && strings.HasPrefix(c.Name(), typeOrPrefix) {
+		name := typeName(c)
+		matchesPrefix := name == "" && strings.HasPrefix(c.Name(), typeOrPrefix)
+		if name == typeOrPrefix || matchesPrefix {
 			values = append(values, c.Val().ExactString())
 		}
 	}
 	return values
 }
 
-// pinConstants pins the constants of those types that are Haven's, one type in a line. A constant may get another
-// name, but no value may go, or go to another constant of the sample.
+// pinConstants pins the constants of Haven's own types among named, one type per line. A constant may be
+// renamed, but no value may be removed or be reassigned to another constant of the sample.
 func pinConstants(t *testing.T, named map[reflect.Type]bool) {
 	t.Helper()
 	names := map[string][]string{} // of the types, by directory
@@ -39,6 +41,7 @@ func pinConstants(t *testing.T, named map[reflect.Type]bool) {
 			names[dir] = append(names[dir], typ.Name())
 		}
 	}
+
 	today := map[string][]string{} // Name=value, by type
 	for dir, wanted := range names {
 		for _, c := range constantsIn(t, filepath.Join(root(t), dir)) {
@@ -51,6 +54,7 @@ func pinConstants(t *testing.T, named map[reflect.Type]bool) {
 	if len(today) == 0 {
 		return
 	}
+
 	var lines, all []string
 	for _, key := range slices.Sorted(maps.Keys(today)) {
 		lines = append(lines, key+"\t"+strings.Join(today[key], "\t"))
@@ -60,7 +64,7 @@ func pinConstants(t *testing.T, named map[reflect.Type]bool) {
 		fields := strings.Split(line, "\t")
 		now, ok := today[fields[0]]
 		if !ok {
-			now = all // the type has another name
+			now = all // the type was renamed
 		}
 		reportLost(t, "constants.txt, "+fields[0], lostConstants(fields[1:], now))
 	}
@@ -96,15 +100,20 @@ func constantsIn(t testing.TB, dir string) (constants []*types.Const) {
 	paths, _ := filepath.Glob(filepath.Join(dir, "*.go")) // fails only for a bad pattern
 	set := token.NewFileSet()
 	var files []*ast.File
-	for _, path := range slices.DeleteFunc(paths, func(p string) bool { return strings.HasSuffix(p, "_test.go") }) {
+	for _, path := range paths {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
 		f, err := parser.ParseFile(set, path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
 		files = append(files, f)
 	}
-	// Without its imports the package has errors, but they leave these constants alone.
-	pkg, _ := (&types.Config{IgnoreFuncBodies: true, Error: func(error) {}}).Check(dir, set, files, nil)
+
+	// Without its imports the package has type errors, but they do not affect these constants.
+	checker := types.Config{IgnoreFuncBodies: true, Error: func(error) {}}
+	pkg, _ := checker.Check(dir, set, files, nil)
 	for _, name := range pkg.Scope().Names() {
 		if c, ok := pkg.Scope().Lookup(name).(*types.Const); ok {
 			constants = append(constants, c)

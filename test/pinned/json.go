@@ -14,9 +14,9 @@ import (
 	"time"
 )
 
-// JSON pins the JSON of the values' types, under names that must stay. A sample has a value in every field; a field
-// that has one already keeps it. Today's type must read each sample into the same fields, and write all of it
-// again. The constants of the fields' types, such as states, must keep their values.
+// JSON pins the JSON encoding of the values' types. The map's keys name the samples, and must not change.
+// A sample is the value with all its zero fields filled in. The current type must decode each sample into the
+// same fields, and encode all of it again. The constants of the fields' types, such as states, must keep their values.
 func JSON(t *testing.T, values map[string]any) {
 	t.Helper()
 	f := filler{open: map[reflect.Type]bool{}, named: map[reflect.Type]bool{}}
@@ -27,6 +27,7 @@ func JSON(t *testing.T, values map[string]any) {
 		f.fill(v, name)
 		today = append(today, name+" "+string(marshal(t, v.Addr().Interface())))
 	}
+
 	var names []string
 	for _, line := range Samples(t, "json.txt", today) {
 		name, sample, _ := strings.Cut(line, " ")
@@ -67,6 +68,7 @@ func Flatten(t testing.TB, name string, v any) []string {
 	if err := d.Decode(&tree); err != nil {
 		t.Fatal(err)
 	}
+
 	var lines []string
 	var walk func(path string, v any)
 	walk = func(path string, v any) {
@@ -90,7 +92,7 @@ func Flatten(t testing.TB, name string, v any) []string {
 
 // filler gives each field a value that follows from its name in Go.
 type filler struct {
-	open  map[reflect.Type]bool // the types that it is within: one may contain itself
+	open  map[reflect.Type]bool // the enclosing types, to stop at a recursive one
 	named map[reflect.Type]bool // the types that may have constants
 }
 
@@ -110,11 +112,13 @@ func (f filler) fill(v reflect.Value, name string) {
 		v.Set(reflect.ValueOf(own))
 		return
 	}
-	if v.Kind() != reflect.Struct && !v.IsZero() || f.open[v.Type()] {
+	alreadySet := v.Kind() != reflect.Struct && !v.IsZero()
+	if alreadySet || f.open[v.Type()] {
 		return
 	}
 	f.open[v.Type()] = true
 	defer delete(f.open, v.Type())
+
 	switch v.Kind() {
 	case reflect.Struct:
 		for field, value := range v.Fields() {
@@ -145,11 +149,16 @@ func (f filler) fill(v reflect.Value, name string) {
 	}
 }
 
+// inJSON reports whether encoding/json encodes the field.
 func inJSON(f reflect.StructField) bool {
-	return (f.IsExported() || f.Anonymous && f.Type.Kind() == reflect.Struct) && f.Tag.Get("json") != "-"
+	if f.Tag.Get("json") == "-" {
+		return false
+	}
+	embeddedStruct := f.Anonymous && f.Type.Kind() == reflect.Struct
+	return f.IsExported() || embeddedStruct
 }
 
-// scalar is the value of a field with that name. It is not valid unless the type is a text, a number or a boolean.
+// scalar returns the sample value for a field name. It is invalid unless the type is a string, number or boolean.
 func scalar(t reflect.Type, name string) reflect.Value {
 	switch v := reflect.Zero(t); {
 	case t.Kind() == reflect.String:
@@ -183,7 +192,8 @@ func swapped(v reflect.Value) (found []string) {
 			}
 			for sibling := range v.Type().Fields() {
 				if value.Equal(scalar(field.Type, sibling.Name)) {
-					found = append(found, fmt.Sprintf("%s.%s has the JSON name that %s had", v.Type(), field.Name, sibling.Name))
+					found = append(found, fmt.Sprintf("%s.%s has the JSON name that %s had",
+						v.Type(), field.Name, sibling.Name))
 				}
 			}
 		}

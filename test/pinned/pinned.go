@@ -1,8 +1,8 @@
-// Package pinned compares today's code with the samples of released versions, so that
+// Package pinned compares the current code with the samples of released versions, so that
 // docs/reference/releases.md stays true. A package keeps its samples in testdata/vX.Y.Z, a folder for each
 // version, and reads them in tests whose names begin with TestPinned.
 //
-// What a sample has must stay; what is added passes. If such a test fails, mend the code: the samples of a released
+// Additions pass, removals and changes fail. If such a test fails, fix the code: the samples of a released
 // version never change. `make pin` writes those of the version in internal/version/VERSION, as far as they are new.
 package pinned
 
@@ -48,8 +48,8 @@ func Read(t testing.TB, path string) []byte {
 	return b
 }
 
-// Samples returns the lines of a file in all versions. While Writing, those of today that no earlier
-// version has become this version's file first.
+// Samples returns the lines of a sample file in all versions. If [Writing], it first writes the current lines
+// that no earlier version has to this version's file.
 func Samples(t testing.TB, name string, today []string) []string {
 	t.Helper()
 	read := func(except string) (lines []string) {
@@ -73,7 +73,7 @@ func Samples(t testing.TB, name string, today []string) []string {
 	return read("")
 }
 
-// Lines checks that each fact that a version has pinned in the named file is among today's. A fact is one line.
+// Lines checks that every line that a version has pinned in the named file is among the current ones.
 func Lines(t testing.TB, name string, today []string) {
 	t.Helper()
 	reportLost(t, name, missing(Samples(t, name, slices.Sorted(slices.Values(today))), today))

@@ -49,11 +49,12 @@ func play() int {
 	return 0
 }
 
-// opens are the labs, by name.
+// opens maps the name of each lab to the function that opens it.
 var opens = map[string]scenario.Open{
 	"systemd": func(ctx context.Context, t scenario.Topology) (scenario.Lab, error) { return nspawn.Open(ctx, t) },
 	"kernel": func(ctx context.Context, t scenario.Topology) (scenario.Lab, error) {
-		return vm.Open(ctx, t, vm.Options{Log: func(format string, args ...any) { fmt.Printf("          "+format+"\n", args...) }})
+		logf := func(format string, args ...any) { fmt.Printf("          "+format+"\n", args...) }
+		return vm.Open(ctx, t, vm.Options{Log: logf})
 	},
 	"namespaces": func(ctx context.Context, t scenario.Topology) (scenario.Lab, error) { return namespaces.Open(ctx, t) },
 }
@@ -86,6 +87,7 @@ func run(ctx context.Context) error {
 	if *keep && len(scenarios) != 1 {
 		return fmt.Errorf("only one scenario can be kept, not %d: name it", len(scenarios))
 	}
+
 	programs, err := scenario.ReadPrograms(*havend, *haven, *unit)
 	if err != nil {
 		return err
@@ -98,7 +100,9 @@ func run(ctx context.Context) error {
 		}
 		player.Next = &upgrade
 	}
-	return playAll(ctx, *name, scenarios, func(s *scenario.Scenario) error { return playOne(ctx, open, player, s, *keep) })
+	return playAll(ctx, *name, scenarios, func(s *scenario.Scenario) error {
+		return playOne(ctx, open, player, s, *keep)
+	})
 }
 
 // playAll plays the scenarios in order, each once, and ends with the counts.
@@ -136,6 +140,7 @@ func find(lab, dir string, names []string) ([]*scenario.Scenario, error) {
 		}
 		slices.Sort(names)
 	}
+
 	var list []*scenario.Scenario
 	for _, name := range names {
 		if !strings.ContainsRune(name, filepath.Separator) && filepath.Ext(name) == "" {
@@ -170,6 +175,7 @@ func playOne(ctx context.Context, open scenario.Open, player *scenario.Player, s
 	if err := player.Build(ctx, s); err != nil {
 		return err
 	}
+
 	begin := time.Now()
 	l, err := open(ctx, s.Topology)
 	if err != nil {
@@ -196,5 +202,6 @@ func explain(s *scenario.Scenario, l scenario.Lab) {
 			}
 		}
 	}
-	fmt.Printf("\nand try there, for example: haven status --why; journalctl -u havend\nTo end everything: Ctrl-C here, or kill %d.\n", os.Getpid())
+	fmt.Printf("\nand try there, for example: haven status --why; journalctl -u havend\nTo end everything: Ctrl-C here, or kill %d.\n",
+		os.Getpid())
 }

@@ -22,18 +22,19 @@ var (
 	nodePattern    = regexp.MustCompile(`\bn\d\b`)
 	namePattern    = regexp.MustCompile(` [ng]\d\S*`) // of a node or group
 	clausePattern  = regexp.MustCompile(`; |\. |\)`)
-	// These only show something, or are for a machine that is off. The audit has switched all on.
+	// These commands are read-only, or are for a machine that is off. The audit has powered all machines on.
 	idlePattern = regexp.MustCompile(`^haven (?:status|link|history|doctor|check|configure diff|node confirm-fenced|node forget)\b|^systemctl status\b`)
 )
 
-// Commands reads a remedy as an operator does who thinks of nothing else. speaker is the node
-// whose status has the problem. A place that a clause names holds for the following clauses too.
+// Commands extracts the commands from a problem's fix, as an operator would who follows it literally. reporter
+// is the node whose status has the problem. A node that one clause names also applies to the following clauses.
 func Commands(speaker, problem, fix string) (list []Command) {
 	other := speaker
 	names := nodePattern.FindAllString(fix+" "+problem, -1)
 	if i := slices.IndexFunc(names, func(n string) bool { return n != speaker }); i >= 0 {
 		other = names[i]
 	}
+
 	node := speaker
 	for _, clause := range clausePattern.Split(fix, -1) {
 		if named := namedPattern.FindStringSubmatch(clause); named != nil {

@@ -22,8 +22,13 @@ import (
 	"haven/membership/rpc"
 )
 
-var calls = [][2]string{
-	{"diagnose", "files"}, {"inspect", "{}"}, {"restore", ""}, {"outdate", "r0"}, {"rotate", `{"step":"claim"}`},
+// calls are the RPCs that a witness must not be able to make.
+var calls = []struct{ method, argument string }{
+	{"diagnose", "files"},
+	{"inspect", "{}"},
+	{"restore", ""},
+	{"outdate", "r0"},
+	{"rotate", `{"step":"claim"}`},
 }
 
 func main() {
@@ -47,27 +52,30 @@ func attack(name, victim string) error {
 			endpoint.Receive(m.From, m.Trusted, m.Payload)
 		}
 	}()
+
 	limit := 2 * time.Second
 	if honest {
 		limit = time.Minute
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
+
 	verdict := "powerless"
 	for _, c := range calls {
-		switch r, err := endpoint.Call(ctx, victim, c[0], c[1]); {
+		r, err := endpoint.Call(ctx, victim, c.method, c.argument)
+		switch {
 		case err != nil && honest:
 			return err
 		case err == nil && r.Code != rpc.CodeRefused:
 			verdict = "it has power"
-			fmt.Println("power:", c[0])
+			fmt.Println("power:", c.method)
 		}
 	}
 	fmt.Println(verdict)
 	return nil
 }
 
-// start joins the cluster under a name, from the witness's addresses. honest: that is the witness's own name.
+// start joins the cluster under a name, from the witness's addresses. ownName reports whether that is the witness's.
 func start(name string) (m *membership.Membership, honest bool, err error) {
 	file, err := haventoml.Load("/etc/haven/haven.toml")
 	if err != nil {
@@ -77,6 +85,7 @@ func start(name string) (m *membership.Membership, honest bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
+
 	c := file.Cluster
 	own := c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Witness })]
 	nodes := slices.DeleteFunc(c.Nodes, func(n config.Node) bool { return n.Name == name || n.Witness })

@@ -59,7 +59,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
 	v := client{out: out}
 	var pages pageList
-	serveHTTP, file := false, ""
+	var serveHTTP bool
+	var file string
 	switch args[0] {
 	case "serve":
 		flags.BoolVar(&serveHTTP, "http", false, "answer HTTP")
@@ -95,6 +96,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return errors.New("no ADDRESS:PORT")
 	}
 	v.address = flags.Arg(0)
+
 	switch args[0] {
 	case "serve":
 		name, _ := os.Hostname()
@@ -138,27 +140,9 @@ func serve(ctx context.Context, address, name string, web bool, pages pageList) 
 	}
 	context.AfterFunc(ctx, func() { _ = l.Close() })
 	if web {
-		s := http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			text := name
-			if page, ok := pages[r.URL.Path]; ok {
-				text = page
-			} else if r.URL.Path != "/" {
-				http.NotFound(w, r)
-				return
-			}
-			_, _ = fmt.Fprintln(w, text)
-		})}
-		s.SetKeepAlivesEnabled(false)
-		err = s.Serve(l)
+		err = servePages(l, name, pages)
 	} else {
-		for {
-			var c net.Conn
-			c, err = l.Accept()
-			if err != nil {
-				break
-			}
-			go repeat(c, name)
-		}
+		err = serveEcho(l, name)
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -166,6 +150,33 @@ func serve(ctx context.Context, address, name string, web bool, pages pageList) 
 	return err
 }
 
+func servePages(l net.Listener, name string, pages pageList) error {
+	handler := func(w http.ResponseWriter, r *http.Request) {
+		text := name
+		if page, ok := pages[r.URL.Path]; ok {
+			text = page
+		} else if r.URL.Path != "/" {
+			http.NotFound(w, r)
+			return
+		}
+		_, _ = fmt.Fprintln(w, text)
+	}
+	s := http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(handler)}
+	s.SetKeepAlivesEnabled(false)
+	return s.Serve(l)
+}
+
+func serveEcho(l net.Listener, name string) error {
+	for {
+		c, err := l.Accept()
+		if err != nil {
+			return err
+		}
+		go repeat(c, name)
+	}
+}
+
+// repeat sends the server's name, and then each line that it receives after that name.
 func repeat(c net.Conn, name string) {
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(idle))
@@ -206,6 +217,7 @@ func (v *client) request(ctx context.Context) (string, error) {
 		name, err := r.ReadString('\n')
 		return strings.TrimSpace(name), err
 	}
+
 	if _, err := fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", v.path, v.address); err != nil {
 		return "", err
 	}
@@ -240,6 +252,7 @@ func (v *client) connect(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+
 	fmt.Fprintf(v.out, "%d answered, %d failed, longest %s\n", v.n-failed, failed, longest.Round(time.Millisecond))
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		fmt.Fprintln(v.out, name, names[name])
@@ -262,10 +275,11 @@ func (v *client) gap(ctx context.Context) error {
 	answered := 0
 	for ctx.Err() == nil {
 		_, err := v.request(ctx)
-		if now := time.Now(); err == nil {
+		if err == nil {
+			now := time.Now()
 			longest = max(longest, now.Sub(last))
 			last = now
-			answered = answered + 1
+			answered++
 		}
 	}
 	longest = max(longest, time.Since(last))
@@ -277,7 +291,8 @@ func (v *client) gap(ctx context.Context) error {
 }
 
 func (v *client) ask(ctx context.Context) error {
-	for next := time.Tick(v.every); ctx.Err() == nil; <-next {
+	tick := time.Tick(v.every)
+	for ctx.Err() == nil {
 		name, err := v.request(ctx)
 		if err != nil {
 			name = "- " + err.Error()
@@ -285,6 +300,7 @@ func (v *client) ask(ctx context.Context) error {
 		if _, err := fmt.Fprintf(v.out, "%.3f %s\n", float64(time.Now().UnixMilli())/1000, name); err != nil {
 			return err
 		}
+		<-tick
 	}
 	return nil
 }
@@ -300,6 +316,7 @@ func (v *client) hold(ctx context.Context) error {
 	if v.connected != nil {
 		close(v.connected)
 	}
+
 	r := bufio.NewReader(c)
 	name := ""
 	longest := time.Duration(0)
@@ -312,11 +329,13 @@ func (v *client) hold(ctx context.Context) error {
 			return fmt.Errorf("after %d lines: %w", lines, err)
 		}
 		longest = max(longest, time.Since(begin))
-		if first, _, _ := strings.Cut(strings.TrimSpace(answer), " "); name == "" {
+		first, _, _ := strings.Cut(strings.TrimSpace(answer), " ")
+		if name == "" {
 			name = first
 		} else if first != name {
 			return fmt.Errorf("after %d lines of %s another server answers: %s", lines, name, first)
 		}
+
 		timer := time.NewTimer(v.every)
 		select {
 		case <-timer.C:

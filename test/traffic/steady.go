@@ -34,6 +34,7 @@ func (v *client) steady(ctx context.Context, file string) error {
 	if _, err := v.request(ctx); err != nil {
 		return err
 	}
+
 	holding, release := context.WithCancel(ctx)
 	defer release()
 	held := make(chan error, 1)
@@ -47,17 +48,22 @@ func (v *client) steady(ctx context.Context, file string) error {
 	if err := os.WriteFile(file, nil, 0o644); err != nil {
 		return err
 	}
-	for next := time.Tick(v.every); ctx.Err() == nil && err == nil; <-next {
+
+	tick := time.Tick(v.every)
+	for ctx.Err() == nil && err == nil {
 		p.send()
 		_, err = os.Stat(file)
+		<-tick
 	}
+
 	release()
 	broken := <-held
 	lost := p.lost(v.timeout)
 	fmt.Fprintf(v.out, "%d pings, %d lost\n", p.sent, len(lost))
 	if len(lost) > 0 {
 		const clock = "15:04:05.000"
-		return errors.Join(fmt.Errorf("pings were lost from %s to %s", lost[0].Format(clock), lost[len(lost)-1].Format(clock)), broken)
+		return errors.Join(fmt.Errorf("pings were lost from %s to %s",
+			lost[0].Format(clock), lost[len(lost)-1].Format(clock)), broken)
 	}
 	return broken
 }
@@ -74,7 +80,12 @@ type pinger struct {
 }
 
 func newPinger(to netip.Addr) (*pinger, error) {
-	p := &pinger{to: &net.IPAddr{IP: to.AsSlice()}, request: ipv4.ICMPTypeEcho, reply: ipv4.ICMPTypeEchoReply, open: map[uint64]time.Time{}}
+	p := &pinger{
+		to:      &net.IPAddr{IP: to.AsSlice()},
+		request: ipv4.ICMPTypeEcho,
+		reply:   ipv4.ICMPTypeEchoReply,
+		open:    map[uint64]time.Time{},
+	}
 	network := "ip4:1"
 	if to.Is6() {
 		network = "ip6:58"
@@ -86,7 +97,8 @@ func newPinger(to netip.Addr) (*pinger, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p, p.socket.SetReadBuffer(16 << 20) // as much as the kernel allows: answers wait there while this process is not scheduled
+	// As much as the kernel allows: replies queue up there while this process is not scheduled.
+	return p, p.socket.SetReadBuffer(16 << 20)
 }
 
 func (p *pinger) send() {
@@ -94,7 +106,13 @@ func (p *pinger) send() {
 	p.mu.Lock()
 	p.open[p.sent] = time.Now()
 	p.mu.Unlock()
-	m := icmp.Message{Type: p.request, Body: &icmp.Echo{ID: os.Getpid() & 0xffff, Seq: int(p.sent & 0xffff), Data: binary.BigEndian.AppendUint64(nil, p.sent)}}
+
+	echo := &icmp.Echo{
+		ID:   os.Getpid() & 0xffff,
+		Seq:  int(p.sent & 0xffff),
+		Data: binary.BigEndian.AppendUint64(nil, p.sent),
+	}
+	m := icmp.Message{Type: p.request, Body: echo}
 	if packet, err := m.Marshal(nil); err == nil {
 		_, _ = p.socket.WriteTo(packet, p.to) // a ping that cannot be sent is lost
 	}
@@ -121,12 +139,14 @@ func (p *pinger) listen() {
 
 // lost waits for late answers, and returns when the other pings were sent, in order.
 func (p *pinger) lost(patience time.Duration) []time.Time {
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	deadline := time.Now().Add(patience)
+	for {
 		p.mu.Lock()
 		open := slices.SortedFunc(maps.Values(p.open), time.Time.Compare)
 		p.mu.Unlock()
 		if len(open) == 0 || time.Now().After(deadline) {
 			return open
 		}
+		time.Sleep(10 * time.Millisecond)
 	}
 }

@@ -53,11 +53,16 @@ func check(words string) error {
 			targets[i].Check.Expect = "Test Page"
 		}
 	}
+
 	var proved atomic.Int64
 	ready := make(chan struct{})
 	began := time.Now()
 	e := checks.New(checks.Options{Changed: func(_ string, h checks.Health) {
-		if h.Up && proved.Add(1) == int64(p.Targets) {
+		if !h.Up {
+			return
+		}
+		count := proved.Add(1)
+		if count == int64(p.Targets) {
 			close(ready)
 		}
 	}})
@@ -68,9 +73,11 @@ func check(words string) error {
 	case <-ready:
 		f.Ready = time.Since(began)
 	case <-time.After(p.Warm + 30*time.Second):
-		return fmt.Errorf("only %d of %d servers are up after %s", proved.Load(), p.Targets, time.Since(began).Round(time.Second))
+		return fmt.Errorf("only %d of %d servers are up after %s",
+			proved.Load(), p.Targets, time.Since(began).Round(time.Second))
 	}
 	time.Sleep(p.Warm)
+
 	before := e.Stats()
 	spent := cpu()
 	from := time.Now()
@@ -79,7 +86,9 @@ func check(words string) error {
 	took := time.Since(from)
 	f.CPU = 100 * float64(cpu()-spent) / float64(took)
 	f.Rate = float64(after.Probes) / took.Seconds()
-	f.P50, f.P99, f.Last = after.Lateness.Quantile(0.5), after.Lateness.Quantile(0.99), after.Lateness.Quantile(1)
+	f.P50 = after.Lateness.Quantile(0.5)
+	f.P99 = after.Lateness.Quantile(0.99)
+	f.Last = after.Lateness.Quantile(1)
 	f.Failed = after.Failed
 	f.Memory = resident()
 	return json.NewEncoder(os.Stdout).Encode(f)

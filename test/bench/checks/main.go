@@ -40,6 +40,7 @@ func main() {
 	end("bench-checks", bench(p, *runs, *peers))
 }
 
+// end prints err and exits, unless it is nil.
 func end(what string, err error) {
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", what, err)
@@ -70,7 +71,10 @@ func bench(p plan, runs, peers int) error {
 		t.show(fmt.Sprintf("%s, %d servers every %s", p.Type, p.Targets, p.Interval), figures, kind.most)
 	}
 	if peers > 0 {
-		if err := compare(t, p, runs, peers); err != nil && (p.Targets == 0 || !errors.Is(err, errUnmeasured)) {
+		// A missing peer is an error only if the comparison is all that was asked for.
+		err := compare(t, p, runs, peers)
+		tolerated := p.Targets != 0 && errors.Is(err, errUnmeasured)
+		if err != nil && !tolerated {
 			return err
 		}
 	}
@@ -111,7 +115,8 @@ func measure(p plan) (figures, error) {
 	if err != nil {
 		return f, fmt.Errorf("the checking process: %w", err)
 	}
-	return f, json.Unmarshal(out, &f)
+	err = json.Unmarshal(out, &f)
+	return f, err
 }
 
 // servers is the server process. One socket serves all loopback addresses.

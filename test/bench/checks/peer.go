@@ -58,7 +58,8 @@ func compare(t *table, p plan, runs, count int) error {
 		return errUnmeasured
 	}
 	var missing error
-	for _, p.Type = range []string{"tcp", "http"} {
+	for _, checkType := range []string{"tcp", "http"} {
+		p.Type = checkType
 		ours, err := measureAll(p, runs)
 		if err != nil {
 			return err
@@ -102,7 +103,8 @@ func measureInside(w work) (f figures, err error) {
 	if err != nil {
 		return f, err
 	}
-	return f, json.Unmarshal(out, &f)
+	err = json.Unmarshal(out, &f)
+	return f, err
 }
 
 // inside is process 1 of such a namespace. When it exits, the kernel kills the
@@ -112,6 +114,7 @@ func inside(words string) error {
 	if err := json.Unmarshal([]byte(words), &w); err != nil {
 		return err
 	}
+
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("a mount namespace of its own: %w", err)
 	}
@@ -125,6 +128,7 @@ func inside(words string) error {
 	if err := netlink.LinkSetUp(lo); err != nil {
 		return fmt.Errorf("the loopback interface: %w", err)
 	}
+
 	server, err := startServer(w.Plan.Type)
 	if err != nil {
 		return err
@@ -136,6 +140,7 @@ func inside(words string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
+
 	var other peer
 	for _, o := range peers {
 		if o.name == w.Peer {
@@ -158,6 +163,7 @@ func inside(words string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
 	f, err := observe(w.Plan, server)
 	if err != nil {
 		text, _ := os.ReadFile(log.Name())
@@ -172,16 +178,19 @@ func observe(p plan, server *servers) (f figures, err error) {
 	// A peer does not signal that it is ready, and may take long to fill its
 	// table.
 	var count int64
-	for began := time.Now(); count < int64(p.Targets); time.Sleep(100 * time.Millisecond) {
+	waitStart := time.Now()
+	for count < int64(p.Targets) {
 		count, err = server.count()
 		if err != nil {
 			return f, err
 		}
-		if time.Since(began) > startTimeout {
+		if time.Since(waitStart) > startTimeout {
 			return f, fmt.Errorf("after %s it has made %d checks", startTimeout, count)
 		}
+		time.Sleep(100 * time.Millisecond)
 	}
 	time.Sleep(p.Warm)
+
 	count, err = server.count()
 	if err != nil {
 		return f, err

@@ -42,11 +42,15 @@ func (t *table) show(name string, runs []figures, most limits) {
 			}
 		}
 		number := func(v float64) string { return fmt.Sprintf("%.1f%s", v, unit) }
-		fmt.Printf("%-54s %5d %10s %10s %10s   %s\n", what, len(values), number(median), number(values[0]), number(values[len(values)-1]), verdict)
+		fmt.Printf("%-54s %5d %10s %10s %10s   %s\n",
+			what, len(values), number(median), number(values[0]), number(values[len(values)-1]), verdict)
 	}
+
 	ms := func(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 	row(name+": CPU", func(f figures) float64 { return f.CPU }, " %", most.CPU)
-	row("  memory", func(f figures) float64 { return float64(f.Memory) / (1 << 20) }, " MiB", float64(most.Memory)/(1<<20))
+	row("  memory", func(f figures) float64 {
+		return float64(f.Memory) / (1 << 20)
+	}, " MiB", float64(most.Memory)/(1<<20))
 	row("  probes a second", func(f figures) float64 { return f.Rate }, "", 0)
 	if slices.ContainsFunc(runs, func(f figures) bool { return f.Ready > 0 }) {
 		row("  lateness, median", func(f figures) float64 { return ms(f.P50) }, " ms", 0)

@@ -99,10 +99,13 @@ func measure(ctx context.Context, m manager, runs int) (values map[string][]floa
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, l.Close()) }()
+
 	var out bytes.Buffer
-	if err := (&scenario.Player{Programs: programs, Out: &out}).Play(ctx, setUp, l); err != nil {
+	player := &scenario.Player{Programs: programs, Out: &out}
+	if err := player.Play(ctx, setUp, l); err != nil {
 		return nil, fmt.Errorf("%w\n%s", err, &out)
 	}
+
 	s := &site{Lab: l, manager: m}
 	values = map[string][]float64{}
 	for _, what := range measurements {

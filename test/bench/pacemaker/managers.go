@@ -5,10 +5,10 @@ package main
 type manager struct {
 	name  string
 	setUp string // steps of a scenario
-	units string // all its processes are in these
-	ready string // succeeds when all three take part, and nothing is under way
+	units string // the systemd units that contain its processes
+	ready string // succeeds when all three nodes are online, and no action is pending
 	move  string // %s is the node
-	clear string // takes back what move has left in the configuration
+	clear string // removes the constraint that move has created
 }
 
 var haven = manager{

@@ -19,7 +19,7 @@ import (
 const (
 	address    = "10.77.1.100"
 	hasAddress = "ip -o address | grep -qF ' " + address + "/'"
-	limit      = 2 * time.Minute // for anything
+	limit      = 2 * time.Minute // of every command and wait
 	rest       = 5 * time.Second // before each measurement
 	askEvery   = 5 * time.Millisecond
 )
@@ -41,11 +41,17 @@ func (s *site) run(ctx context.Context, host, script string) (string, error) {
 	return strings.TrimSpace(out), err
 }
 
-// await repeats a script until it succeeds on one of the hosts, and returns that. It does so seldom, to disturb little.
+// await retries a script until it succeeds on one of the hosts, and returns that host. It polls only once
+// a second, so as not to disturb the measurement.
 func (s *site) await(ctx context.Context, script string, hosts ...string) (host string, err error) {
-	for end := time.Now().Add(limit); time.Now().Before(end) && process.Pause(ctx, time.Second) == nil; {
+	deadline := time.Now().Add(limit)
+	for time.Now().Before(deadline) {
+		if err := process.Pause(ctx, time.Second); err != nil {
+			break
+		}
 		for _, host := range hosts {
-			if _, err = s.run(ctx, host, script); err == nil {
+			_, err = s.run(ctx, host, script)
+			if err == nil {
 				return host, nil
 			}
 		}
@@ -53,7 +59,7 @@ func (s *site) await(ctx context.Context, script string, hosts ...string) (host 
 	return "", errors.Join(err, ctx.Err())
 }
 
-// settle waits until the cluster is whole and at rest, and finds the owner.
+// settle waits until all nodes are online and idle, and finds the owner.
 func (s *site) settle(ctx context.Context) (err error) {
 	for _, node := range []string{"n1", "n2"} {
 		if _, err := s.await(ctx, s.ready, node); err != nil {
@@ -65,11 +71,17 @@ func (s *site) settle(ctx context.Context) (err error) {
 		return err
 	}
 	s.owner, err = s.await(ctx, hasAddress, "n1", "n2")
-	s.standby = map[string]string{"n1": "n2", "n2": "n1"}[s.owner]
-	return err
+	if err != nil {
+		return err
+	}
+	s.standby = "n1"
+	if s.owner == "n1" {
+		s.standby = "n2"
+	}
+	return nil
 }
 
-// memory is in MiB.
+// memory returns the proportional set size of the manager's processes on the owner, in MiB.
 func (s *site) memory(ctx context.Context) (float64, error) {
 	out, err := s.run(ctx, s.owner, `for unit in `+s.units+`; do
 		for pid in $(ps -eo pid=,unit= | awk -v unit=$unit.service '$2 == unit { print $1 }'); do cat /proc/$pid/smaps_rollup 2>/dev/null; done
@@ -107,7 +119,8 @@ func (s *site) outage(ctx context.Context, fault func() error) (float64, error) 
 	var last time.Time
 	var longest time.Duration
 	answeredAfter := func(since time.Time) error {
-		for deadline := time.After(limit); last.Before(since); {
+		deadline := time.After(limit)
+		for last.Before(since) {
 			select {
 			case at := <-answers:
 				if !last.IsZero() {
@@ -122,6 +135,7 @@ func (s *site) outage(ctx context.Context, fault func() error) (float64, error) 
 		}
 		return nil
 	}
+
 	if err := answeredAfter(time.Now()); err != nil {
 		return 0, err
 	}
@@ -141,14 +155,18 @@ func (s *site) ask(ctx context.Context) <-chan time.Time {
 	answers := make(chan time.Time, 3*limit/askEvery) // more than one measurement can get
 	var inOrder sync.Mutex
 	go func() {
-		for next := time.Tick(askEvery); ctx.Err() == nil; <-next {
+		dialer := net.Dialer{Timeout: 50 * time.Millisecond}
+		tick := time.Tick(askEvery)
+		for ctx.Err() == nil {
 			go func() {
-				if _, err := s.Container("c1").Dial(ctx, net.Dialer{Timeout: 50 * time.Millisecond}, address+":7"); errors.Is(err, syscall.ECONNREFUSED) {
+				_, err := s.Container("c1").Dial(ctx, dialer, address+":7")
+				if errors.Is(err, syscall.ECONNREFUSED) {
 					inOrder.Lock()
 					defer inOrder.Unlock()
 					answers <- time.Now()
 				}
 			}()
+			<-tick
 		}
 	}()
 	return answers
