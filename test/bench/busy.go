@@ -37,12 +37,12 @@ func keepBusy(n int) (stop func(), err error) {
 	return stop, nil
 }
 
-// afterStart is how long each start is watched. It exceeds the lifetime of an address that is not renewed.
-const afterStart = 6 * time.Second
+// watchPeriod is how long each start is watched. It exceeds the lifetime of an address that is not renewed.
+const watchPeriod = 6 * time.Second
 
-// underLoad starts new clusters on a busy machine, and watches the last one for the duration.
+// checkUnderLoad starts new clusters on a busy machine, and watches the last one for the duration.
 // It fails on a false alarm, and if an address expires or moves.
-func underLoad(p testcluster.Programs, groups, starts int, duration time.Duration) error {
+func checkUnderLoad(p testcluster.Programs, groups, starts int, duration time.Duration) error {
 	fmt.Printf("%s that prefer n1, beside %s: %s, then %v\n",
 		phrase.Count(groups, "group"), phrase.Count(*busyLoops, "busy loop"), phrase.Count(starts, "start"), duration)
 	if !lab.Realtime() {
@@ -56,12 +56,12 @@ func underLoad(p testcluster.Programs, groups, starts int, duration time.Duratio
 
 	var failures []error
 	for i := 1; i <= starts; i++ {
-		watch := afterStart
+		watch := watchPeriod
 		if i == starts {
 			watch = duration
 		}
 		fmt.Printf("start %d: ", i)
-		err := havenWith(p, groups).with(func(s *site) error { return s.staysCalm(groups, watch) })
+		err := havenWith(p, groups).withSite(func(s *site) error { return s.checkStable(groups, watch) })
 		if err != nil {
 			fmt.Println("FAILED")
 			failures = append(failures, fmt.Errorf("start %d: %w", i, err))
@@ -73,8 +73,8 @@ func underLoad(p testcluster.Programs, groups, starts int, duration time.Duratio
 	return errors.Join(failures...)
 }
 
-// staysCalm starts the daemons, and watches them for the duration after all groups run.
-func (s *site) staysCalm(groups int, duration time.Duration) error {
+// checkStable starts the daemons, and watches them for the duration after all groups run.
+func (s *site) checkStable(groups int, duration time.Duration) error {
 	owner, err := s.lab.Node("n1").LogAddresses(pool)
 	if err != nil {
 		return err
@@ -91,8 +91,8 @@ func (s *site) staysCalm(groups int, duration time.Duration) error {
 		time.Sleep(duration)
 		err = s.awaitStandby()
 	}
-	warnings, alarm := alarms(s.Logs())
-	err = errors.Join(err, alarm, never(owner, false, "n1 has lost"), never(standby, true, "n2 has got"))
+	warnings, alarm := findFalseAlarm(s.Logs())
+	err = errors.Join(err, alarm, checkNoChange(owner, false, "n1 has lost"), checkNoChange(standby, true, "n2 has got"))
 	if err != nil {
 		return err
 	}
@@ -101,10 +101,10 @@ func (s *site) staysCalm(groups int, duration time.Duration) error {
 	return nil
 }
 
-// alarms returns the first false alarm in the logs of a cluster in which nothing has failed.
-func alarms(logs string) (warnings int, alarm error) {
+// findFalseAlarm returns the first false alarm in the logs of a cluster in which nothing has failed.
+func findFalseAlarm(logs string) (warnings int, alarm error) {
 	elections := 0
-	for _, n := range notices(logs) {
+	for _, n := range parseNotices(logs) {
 		switch n.kind {
 		case api.NoticeLate, api.NoticePaused:
 			warnings++
@@ -124,8 +124,8 @@ func alarms(logs string) (warnings int, alarm error) {
 	return warnings, nil
 }
 
-// never returns an error if the log shows an added address or, if added is false, a removed one.
-func never(log *lab.AddressLog, added bool, what string) error {
+// checkNoChange returns an error if the log shows an added address or, if added is false, a removed one.
+func checkNoChange(log *lab.AddressLog, added bool, what string) error {
 	changes, complete := log.Changes()
 	changes = slices.DeleteFunc(changes, func(c lab.AddressChange) bool { return c.Added != added })
 	if len(changes) > 0 {

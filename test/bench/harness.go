@@ -112,9 +112,9 @@ type observer struct {
 
 // observation is the result of one run.
 type observation struct {
-	outage time.Duration // the longest
-	both   time.Duration // the longest time in which two nodes answered
-	stall  time.Duration // the longest stall of the machine itself
+	outage  time.Duration // the longest
+	overlap time.Duration // the longest time in which two nodes answered
+	stall   time.Duration // the longest stall of the machine itself
 }
 
 // observe starts an observer, and returns when the owner has answered for a
@@ -146,8 +146,8 @@ func observe(l *lab.Lab, owner string) (*observer, error) {
 	return k, err
 }
 
-// until waits for a reply from node after the given time.
-func (k *observer) until(node string, after time.Time) error {
+// awaitReply waits for a reply from node after the given time.
+func (k *observer) awaitReply(node string, after time.Time) error {
 	return lab.Eventually(timeout, func() error {
 		if a, ok := k.probe.Last(); ok && a.Node == node && a.At.After(after) {
 			return nil
@@ -156,12 +156,12 @@ func (k *observer) until(node string, after time.Time) error {
 	})
 }
 
-// end stops the observer and returns its result.
-func (k *observer) end() (s observation) {
+// stop stops the observer and returns its result.
+func (k *observer) stop() (s observation) {
 	k.probe.Stop()
 	k.watch.Stop()
 	for _, o := range k.watch.Overlaps(maxARPGap) {
-		s.both = max(s.both, o.Length())
+		s.overlap = max(s.overlap, o.Length())
 	}
 	k.stalls.Stop()
 	s.outage = k.probe.Outage(k.since)

@@ -23,11 +23,11 @@ var cuts = []cut{
 func heal(t *table, p testcluster.Programs, runs int) error {
 	two := nodes[:2]
 	// two_node = "takeover" is the default.
-	pair := "cluster = \"bench\"\n" + fast + testcluster.NodesSection(two, "", 1) + oneGroup
+	pair := "cluster = \"bench\"\n" + fastTiming + testcluster.NodesSection(two, "", 1) + oneGroup
 	// After three seconds without contact, the daemons must repeat the handshake that protects against replays.
 	lengths := []time.Duration{300 * time.Millisecond, 3500 * time.Millisecond, 1500 * time.Millisecond}
 	for _, c := range cuts {
-		var theirs healings
+		var theirs healTimes
 		if hasKeepalived() {
 			if err := theirs.measure(fastKeepalived, c, runs, lengths[:1]); err != nil {
 				return err
@@ -40,31 +40,31 @@ func heal(t *table, p testcluster.Programs, runs int) error {
 		}{
 			{"two nodes", haven(p, two, pair, 1), lengths},
 			// With a longer partition, the owner would stop by itself.
-			{"with a witness", haven(p, nodes, configuration(fast), 1), []time.Duration{0}},
+			{"with a witness", haven(p, nodes, configuration(fastTiming), 1), []time.Duration{0}},
 		} {
-			var ours healings
+			var ours healTimes
 			if err := ours.measure(cluster.product, c, runs, cluster.lengths); err != nil {
 				return err
 			}
 			t.row(c.name+", "+cluster.name+": outage", ours.outages, limits{keepalived: theirs.outages})
-			t.row("  it heals: both nodes answer ARP", ours.doubles, limits{median: 20 * time.Millisecond, keepalived: theirs.doubles})
+			t.row("  it heals: both nodes answer ARP", ours.overlaps, limits{median: 20 * time.Millisecond, keepalived: theirs.overlaps})
 		}
 	}
 	return nil
 }
 
-// healings has one outage, and one time in which both nodes answered, for each run.
-type healings struct{ outages, doubles []time.Duration }
+// healTimes has one outage, and one time in which both nodes answered, for each run.
+type healTimes struct{ outages, overlaps []time.Duration }
 
 // measure heals each partition some time after the failover. That delay cycles through lengths.
-func (h *healings) measure(p product, c cut, runs int, lengths []time.Duration) error {
-	return p.with(func(s *site) error {
+func (h *healTimes) measure(p product, c cut, runs int, lengths []time.Duration) error {
+	return p.withSite(func(s *site) error {
 		if err := s.serve(); err != nil {
 			return err
 		}
 		for i := range runs {
 			jitter := rand.N(50 * time.Millisecond) // a random point between two heartbeats
-			if err := h.once(s, c, lengths[i%len(lengths)]+jitter); err != nil {
+			if err := h.measureOnce(s, c, lengths[i%len(lengths)]+jitter); err != nil {
 				return err
 			}
 		}
@@ -72,7 +72,7 @@ func (h *healings) measure(p product, c cut, runs int, lengths []time.Duration) 
 	})
 }
 
-func (h *healings) once(s *site, c cut, length time.Duration) error {
+func (h *healTimes) measureOnce(s *site, c cut, length time.Duration) error {
 	owner, outage, err := s.failOver(func(s *site, owner string) error { return c.begin(s.lab.Node(owner), 0) })
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (h *healings) once(s *site, c cut, length time.Duration) error {
 		return err
 	}
 	time.Sleep(200 * time.Millisecond) // asking the daemons would slow them down
-	if _, err := s.owner(); err != nil {
+	if _, err := s.awaitOwner(); err != nil {
 		return err
 	}
 
@@ -97,6 +97,6 @@ func (h *healings) once(s *site, c cut, length time.Duration) error {
 	if all := watch.Overlaps(maxARPGap); len(all) > 0 {
 		both = all[len(all)-1].To.Sub(all[0].From)
 	}
-	h.doubles = append(h.doubles, both)
+	h.overlaps = append(h.overlaps, both)
 	return nil
 }

@@ -13,66 +13,66 @@ import (
 	"haven/test/lab/testcluster"
 )
 
-// idleTime is the warm-up after a cluster's start, and the length of each run.
-const idleTime = 10 * time.Second
+// idlePeriod is the warm-up after a cluster's start, and the length of each run.
+const idlePeriod = 10 * time.Second
 
 // idle measures idle clusters. They run concurrently, because they hardly disturb each other.
 func idle(t *table, p testcluster.Programs, runs int) error {
-	var all []*resting
+	var all []*idleSite
 	defer func() {
 		for _, r := range all {
 			r.close()
 		}
 	}()
-	rest := func(p product, addresses int) (*resting, error) {
+	start := func(p product, addresses int) (*idleSite, error) {
 		s, err := p.open()
 		if err != nil {
 			return nil, err
 		}
-		r := &resting{site: s}
+		r := &idleSite{site: s}
 		all = append(all, r)
 		_, err = s.startAll(addresses)
 		return r, s.withLogs(err)
 	}
 
-	oursWithService, err := rest(havenWithService(p), 1)
+	oursWithService, err := start(havenWithService(p), 1)
 	if err != nil {
 		return err
 	}
-	theirsWithService := &resting{}
+	theirsWithService := &idleSite{}
 	if hasKeepalived() {
-		theirsWithService, err = rest(keepalivedWithService, 1)
+		theirsWithService, err = start(keepalivedWithService, 1)
 		if err != nil {
 			return err
 		}
 	}
 
-	ours := map[int]*resting{}
-	theirs := map[int]*resting{}
+	ours := map[int]*idleSite{}
+	theirs := map[int]*idleSite{}
 	for _, n := range sizes {
-		ours[n], err = rest(havenWith(p, n), n)
+		ours[n], err = start(havenWith(p, n), n)
 		if err != nil {
 			return err
 		}
-		theirs[n] = &resting{}
+		theirs[n] = &idleSite{}
 		if hasKeepalived() {
-			theirs[n], err = rest(keepalivedWith(n), n)
+			theirs[n], err = start(keepalivedWith(n), n)
 			if err != nil {
 				return err
 			}
 		}
 	}
-	for range 1 + fewer(runs) {
-		time.Sleep(idleTime)
+	for range 1 + reducedRuns(runs) {
+		time.Sleep(idlePeriod)
 		for _, r := range all {
-			if err := r.read(); err != nil {
+			if err := r.sample(); err != nil {
 				return r.withLogs(err)
 			}
 		}
 	}
 
-	addRows := func(name string, ours, theirs *resting) {
-		t.amounts(name+", idle: processor", "%.2f %%", ours.processor, theirs.processor)
+	addRows := func(name string, ours, theirs *idleSite) {
+		t.amounts(name+", idle: processor", "%.2f %%", ours.cpu, theirs.cpu)
 		t.amounts("  resident memory", "%.1f MiB", ours.memory, theirs.memory)
 	}
 	addRows("address and service", oursWithService, theirsWithService)
@@ -82,32 +82,32 @@ func idle(t *table, p testcluster.Programs, runs int) error {
 	return nil
 }
 
-// resting is an idle site, with the figures of its worst node in each run.
-type resting struct {
+// idleSite is an idle site, with the figures of its worst node in each run.
+type idleSite struct {
 	*site
-	processor []float64 // percent of one CPU
-	memory    []float64 // MiB
+	cpu    []float64 // percent of one CPU
+	memory []float64 // MiB
 
 	readAt time.Time
 	used   map[string]time.Duration // by node, until readAt
 }
 
-// read ends a run, except the first time, and begins the next.
-func (r *resting) read() error {
+// sample ends a run, except the first time, and begins the next.
+func (r *idleSite) sample() error {
 	now := time.Now()
 	used := map[string]time.Duration{}
 	var processor, memory float64
 	for _, n := range r.lab.Nodes() {
-		spent, resident, err := usage(r.Daemon(n.Name()).PID())
+		cpuTime, resident, err := usage(r.Daemon(n.Name()).PID())
 		if err != nil {
 			return fmt.Errorf("the daemon of %s: %w", n.Name(), err)
 		}
-		used[n.Name()] = spent
-		processor = max(processor, 100*(spent-r.used[n.Name()]).Seconds()/now.Sub(r.readAt).Seconds())
+		used[n.Name()] = cpuTime
+		processor = max(processor, 100*(cpuTime-r.used[n.Name()]).Seconds()/now.Sub(r.readAt).Seconds())
 		memory = max(memory, float64(resident)/(1<<20))
 	}
 	if r.used != nil {
-		r.processor = append(r.processor, processor)
+		r.cpu = append(r.cpu, processor)
 		r.memory = append(r.memory, memory)
 	}
 	r.readAt = now
@@ -116,7 +116,7 @@ func (r *resting) read() error {
 }
 
 // usage returns the processor time and the resident bytes of a process and its running children, except the service.
-func usage(pid int) (spent time.Duration, resident int, err error) {
+func usage(pid int) (cpuTime time.Duration, resident int, err error) {
 	all, err := os.ReadDir("/proc")
 	if err != nil {
 		return 0, 0, err
@@ -133,14 +133,14 @@ func usage(pid int) (spent time.Duration, resident int, err error) {
 		// The clock of clock_getcpuclockid(3): the scheduler's nanoseconds, as in schedstat, summed over all threads.
 		var clock unix.Timespec
 		if err := unix.ClockGettime(int32(^id<<3|2), &clock); err == nil {
-			spent += time.Duration(clock.Nano())
+			cpuTime += time.Duration(clock.Nano())
 			resident += statusField(status, "VmRSS") << 10
 		}
 	}
 	if resident == 0 {
 		return 0, 0, fmt.Errorf("process %d has ended", pid)
 	}
-	return spent, resident, nil
+	return cpuTime, resident, nil
 }
 
 // statusField is a number in /proc/PID/status, or 0.

@@ -35,8 +35,8 @@ func keepalivedWith(n int) product {
 	return keepalived("", "advert_int 0.5", addresses)
 }
 
-// mostInstances is a round number below VRRP's limit of 255 routers on a link.
-const mostInstances = 250
+// maxInstances is a round number below VRRP's limit of 255 routers on a link.
+const maxInstances = 250
 
 // keepalived has one VRRPv3 instance with these settings for each address. Beyond maxInstances
 // they share the addresses. n1 has the higher priority. scripts has the blocks that settings refers to.
@@ -47,10 +47,10 @@ func keepalived(scripts, settings string, addresses []string) product {
 			var b strings.Builder
 			b.WriteString("global_defs {\nvrrp_version 3\nvrrp_garp_master_delay 1\n}\n")
 			b.WriteString(scripts)
-			for i := range min(len(addresses), mostInstances) {
+			for i := range min(len(addresses), maxInstances) {
 				fmt.Fprintf(&b, "vrrp_instance v%d {\ninterface eth0\nvirtual_router_id %[1]d\npriority %d\n%s\nvirtual_ipaddress {\n",
 					i+1, priorities[n.Name()], settings)
-				for j := i; j < len(addresses); j += mostInstances {
+				for j := i; j < len(addresses); j += maxInstances {
 					fmt.Fprintln(&b, addresses[j])
 				}
 				b.WriteString("}\n}\n")
@@ -107,7 +107,7 @@ func keepalivedOutages(runs int, fail func(s *site, owner string) error) (outage
 	if !hasKeepalived() {
 		return nil, nil
 	}
-	err = fastKeepalived.with(func(s *site) error {
+	err = fastKeepalived.withSite(func(s *site) error {
 		if err := s.serve(); err != nil {
 			return err
 		}

@@ -63,15 +63,15 @@ func measureLateness(p testcluster.Programs, groups []int, duration time.Duratio
 		"scheduling", "groups", "busy loops", "all started", "mean", "99 % ≤", "worst ≤", "processor", "false alarms")
 	for _, n := range groups {
 		for _, loops := range []int{0, *busyLoops} {
-			for _, way := range policies {
-				if !chosen.MatchString(way.name) {
+			for _, policy := range policies {
+				if !chosen.MatchString(policy.name) {
 					continue
 				}
-				m, err := lateness(p, n, loops, duration, way.schedule)
+				m, err := lateness(p, n, loops, duration, policy.schedule)
 				if err != nil {
 					m = err.Error()
 				}
-				fmt.Printf("%-13s %6d %10d   %s\n", way.name, n, loops, m)
+				fmt.Printf("%-13s %6d %10d   %s\n", policy.name, n, loops, m)
 			}
 		}
 	}
@@ -109,21 +109,21 @@ func lateness(p testcluster.Programs, groups, loops int, duration time.Duration,
 		}
 	}
 	began := time.Now()
-	if err := lab.Eventually(time.Minute, func() error { return allRun(c, groups) }); err != nil {
+	if err := lab.Eventually(time.Minute, func() error { return checkAllRunning(c, groups) }); err != nil {
 		return "", fmt.Errorf("not started within a minute: %w", err)
 	}
 	started := time.Since(began)
 
-	before, err := observeLoops(c, nodes)
+	before, err := readLoopMetrics(c, nodes)
 	if err != nil {
 		return "", err
 	}
 	_ = lab.Throughout(duration, func() error { return nil })
-	after, err := observeLoops(c, nodes)
+	after, err := readLoopMetrics(c, nodes)
 	if err != nil {
 		return "", err
 	}
-	after.less(before)
+	after.subtract(before)
 
 	alarms := "none"
 	if after.alarms > 0 {
@@ -131,8 +131,8 @@ func lateness(p testcluster.Programs, groups, loops int, duration time.Duration,
 	}
 	return fmt.Sprintf("%12s %10s %10s %10s %8.1f %%   %s",
 		started.Round(100*time.Millisecond),
-		milliseconds(after.mean()), milliseconds(after.within(.99)), milliseconds(after.within(1)),
-		after.processor/duration.Seconds()*100/float64(len(nodes)), alarms), nil
+		milliseconds(after.mean()), milliseconds(after.quantile(.99)), milliseconds(after.quantile(1)),
+		after.cpu/duration.Seconds()*100/float64(len(nodes)), alarms), nil
 }
 
 func manyGroups(n int) string {
@@ -144,7 +144,7 @@ func manyGroups(n int) string {
 	return b.String()
 }
 
-func allRun(c *testcluster.Cluster, groups int) error {
+func checkAllRunning(c *testcluster.Cluster, groups int) error {
 	report, err := c.Status("n1")
 	if err != nil {
 		return err
@@ -161,16 +161,16 @@ func allRun(c *testcluster.Cluster, groups int) error {
 	return nil
 }
 
-// loops is the sum of the daemons' event loop metrics.
-type loops struct {
-	bounds    []time.Duration
-	counts    []float64 // cumulative, per bound
-	sum       float64   // seconds
-	processor float64   // seconds
-	alarms    int       // elections, and silences longer than warntime
+// loopMetrics is the sum of the daemons' event loop metrics.
+type loopMetrics struct {
+	bounds []time.Duration
+	counts []float64 // cumulative, per bound
+	sum    float64   // seconds
+	cpu    float64   // seconds
+	alarms int       // elections, and silences longer than warntime
 }
 
-func observeLoops(c *testcluster.Cluster, nodes []string) (o loops, err error) {
+func readLoopMetrics(c *testcluster.Cluster, nodes []string) (o loopMetrics, err error) {
 	for _, n := range nodes {
 		text, err := c.Client(n).Metrics(context.Background())
 		if err != nil {
@@ -193,7 +193,7 @@ func observeLoops(c *testcluster.Cluster, nodes []string) (o loops, err error) {
 			case name == "haven_loop_lateness_seconds_sum":
 				o.sum += value
 			case name == "process_cpu_seconds_total":
-				o.processor += value
+				o.cpu += value
 			case name == "haven_cluster_term", strings.HasPrefix(name, "haven_node_late_silences"):
 				o.alarms += int(value)
 			}
@@ -202,21 +202,21 @@ func observeLoops(c *testcluster.Cluster, nodes []string) (o loops, err error) {
 	return o, nil
 }
 
-func (l *loops) less(before loops) {
+func (l *loopMetrics) subtract(before loopMetrics) {
 	for i := range l.counts {
 		l.counts[i] -= before.counts[i]
 	}
 	l.sum -= before.sum
-	l.processor -= before.processor
+	l.cpu -= before.cpu
 	l.alarms -= before.alarms
 }
 
-func (l *loops) mean() time.Duration {
+func (l *loopMetrics) mean() time.Duration {
 	return time.Duration(l.sum / max(l.counts[len(l.counts)-1], 1) * float64(time.Second))
 }
 
-// within returns an upper bound for a quantile of the lateness.
-func (l *loops) within(share float64) time.Duration {
+// quantile returns an upper bound for a quantile of the lateness.
+func (l *loopMetrics) quantile(share float64) time.Duration {
 	all := l.counts[len(l.counts)-1]
 	for i, n := range l.counts {
 		if n >= share*all {

@@ -63,8 +63,8 @@ func run() error {
 	fmt.Printf("%d cores, %s, root of the machine: %v\n", runtime.NumCPU(), runtime.Version(), os.Getuid() == 0)
 	for text := range strings.SplitSeq(*groups, ",") {
 		n, err := strconv.Atoi(text)
-		if err != nil || n < 1 || n > mostAddresses {
-			return fmt.Errorf("-groups: %q is no number from 1 to %d", text, mostAddresses)
+		if err != nil || n < 1 || n > maxAddresses {
+			return fmt.Errorf("-groups: %q is no number from 1 to %d", text, maxAddresses)
 		}
 		sizes = append(sizes, n)
 	}
@@ -73,7 +73,7 @@ func run() error {
 	case *runs < 1 || *starts < 1:
 		return errors.New("-runs and -starts must be at least 1")
 	case *busy > 0:
-		return underLoad(programs, slices.Max(sizes), *starts, *busy)
+		return checkUnderLoad(programs, slices.Max(sizes), *starts, *busy)
 	case *late > 0:
 		return measureLateness(programs, sizes, *late, chosen)
 	}
@@ -112,8 +112,8 @@ func measure(p testcluster.Programs, runs int, chosen *regexp.Regexp) error {
 	return errors.Join(failures...)
 }
 
-// fewer is the number of runs of a measurement that takes long.
-func fewer(runs int) int { return min(runs, max(3, runs/4)) }
+// reducedRuns is the number of runs of a measurement that takes long.
+func reducedRuns(runs int) int { return min(runs, max(3, runs/4)) }
 
 // measurements in the order of the table.
 var measurements = []struct {
@@ -125,15 +125,15 @@ var measurements = []struct {
 	{"graceful stop", gracefulStop},
 	{"reboot", reboot},
 	{"planned move", plannedMove},
-	{"killed and restarted", killedAndRestarted},
-	{"killed", killed},
+	{"killed and restarted", killAndRestartDaemon},
+	{"killed", killDaemon},
 	{"heal", heal},
 	{"idle", idle},
-	{"start and takeover", startAndTakeover},
-	{"one line", oneLine},
+	{"start and takeover", startAndFailover},
+	{"one line", moveLargeGroup},
 	{"router", moveOnRouter},
 	{"watchdog, frozen owner", frozenOwner},
-	{"watchdog, as stated", statedTakeover},
+	{"watchdog, as stated", estimatedFailover},
 }
 
 // nodes are the benchmark's nodes; w1 is the witness.
@@ -149,7 +149,7 @@ const oneGroup = `
 address = { line = "n1 10.77.1.100/24", requires = "nothing" }
 `
 
-const fast = "keepalive = \"50ms\"\ndeadtime = \"150ms\"\n"
+const fastTiming = "keepalive = \"50ms\"\ndeadtime = \"150ms\"\n"
 
 const fastKeepalive = 50 * time.Millisecond
 

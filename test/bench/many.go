@@ -13,9 +13,9 @@ import (
 	"haven/test/lab/testcluster"
 )
 
-// arrival runs cause, and waits until a node has n addresses of the pool. It returns the interval from the
+// awaitAddresses runs cause, and waits until a node has n addresses of the pool. It returns the interval from the
 // first address to the last.
-func (s *site) arrival(node string, n int, cause func() error) (lab.Interval, error) {
+func (s *site) awaitAddresses(node string, n int, cause func() error) (lab.Interval, error) {
 	log, err := s.lab.Node(node).LogAddresses(pool)
 	if err != nil {
 		return lab.Interval{}, err
@@ -24,7 +24,7 @@ func (s *site) arrival(node string, n int, cause func() error) (lab.Interval, er
 	if err := cause(); err != nil {
 		return lab.Interval{}, err
 	}
-	err = lab.Eventually(patience(n), func() error {
+	err = lab.Eventually(timeoutFor(n), func() error {
 		if has := log.Count(); has != n {
 			return fmt.Errorf("%s has %d of %d addresses", node, has, n)
 		}
@@ -43,42 +43,42 @@ func (s *site) arrival(node string, n int, cause func() error) (lab.Interval, er
 // startAll starts the daemons, and returns how long it took until n1 had all addresses.
 func (s *site) startAll(addresses int) (time.Duration, error) {
 	var begin time.Time
-	came, err := s.arrival("n1", addresses, func() error {
+	arrival, err := s.awaitAddresses("n1", addresses, func() error {
 		begin = time.Now()
 		return s.Start()
 	})
 	if err != nil {
 		return 0, err
 	}
-	return came.To.Sub(begin), s.awaitStandby()
+	return arrival.To.Sub(begin), s.awaitStandby()
 }
 
 // The stages of a takeover, in their usual order.
 const (
-	elected      = "a coordinator is elected"
-	noticed      = "it finds the owner silent"
-	firstGrant   = "first group granted"
-	lastGrant    = "last group granted"
-	firstAddress = "first address"
-	lastAddress  = "last address"
-	announced    = "all announced"
+	stageElected      = "a coordinator is elected"
+	stageDetected     = "it finds the owner silent"
+	stageFirstGrant   = "first group granted"
+	stageLastGrant    = "last group granted"
+	stageFirstAddress = "first address"
+	stageLastAddress  = "last address"
+	stageAnnounced    = "all announced"
 )
 
-// takeovers has the figures of each run.
-type takeovers struct {
+// failoverTimes has the figures of each run.
+type failoverTimes struct {
 	started, spread []time.Duration
 	stages          map[string][]time.Duration // since the power cut
 }
 
-// startAndTakeover starts a new cluster for each run, and cuts the power of the node that has all groups.
-func startAndTakeover(t *table, p testcluster.Programs, runs int) error {
+// startAndFailover starts a new cluster for each run, and cuts the power of the node that has all groups.
+func startAndFailover(t *table, p testcluster.Programs, runs int) error {
 	for _, n := range slices.Compact([]int{slices.Min(sizes), slices.Max(sizes)}) {
-		ours := takeovers{stages: map[string][]time.Duration{}}
-		theirs := takeovers{stages: map[string][]time.Duration{}}
-		for range fewer(runs) {
-			err := havenWith(p, n).with(func(s *site) error { return ours.measure(s, n) })
+		ours := failoverTimes{stages: map[string][]time.Duration{}}
+		theirs := failoverTimes{stages: map[string][]time.Duration{}}
+		for range reducedRuns(runs) {
+			err := havenWith(p, n).withSite(func(s *site) error { return ours.measure(s, n) })
 			if err == nil && hasKeepalived() {
-				err = keepalivedWith(n).with(func(s *site) error { return theirs.measure(s, n) })
+				err = keepalivedWith(n).withSite(func(s *site) error { return theirs.measure(s, n) })
 			}
 			if err != nil {
 				return err
@@ -97,7 +97,7 @@ func startAndTakeover(t *table, p testcluster.Programs, runs int) error {
 			t.row(name+", power cut: first address to last", ours.spread, spread)
 		}
 		t.note("%s, power cut, 500 ms / 2 s: time until", name)
-		for _, stage := range []string{elected, noticed, firstGrant, lastGrant, firstAddress, lastAddress, announced} {
+		for _, stage := range []string{stageElected, stageDetected, stageFirstGrant, stageLastGrant, stageFirstAddress, stageLastAddress, stageAnnounced} {
 			if times := ours.stages[stage]; len(times) > 0 {
 				t.row("  "+stage, times, limits{keepalived: theirs.stages[stage]})
 			}
@@ -106,7 +106,7 @@ func startAndTakeover(t *table, p testcluster.Programs, runs int) error {
 	return nil
 }
 
-func (to *takeovers) measure(s *site, n int) error {
+func (to *failoverTimes) measure(s *site, n int) error {
 	started, err := s.startAll(n)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (to *takeovers) measure(s *site, n int) error {
 	}
 	defer watch.Stop()
 	var off time.Time
-	came, err := s.arrival("n2", n, func() error {
+	arrival, err := s.awaitAddresses("n2", n, func() error {
 		off = s.lab.Node("n1").PowerCut()
 		return nil
 	})
@@ -126,29 +126,29 @@ func (to *takeovers) measure(s *site, n int) error {
 		return err
 	}
 
-	at := decisions(s.Logs(), off)
-	at[firstAddress] = came.From
-	at[lastAddress] = came.To
-	if last, err := allAnnounced(watch, s.lab.Node("n2"), n); err == nil { // without root the client may drop some
-		at[announced] = last
+	at := stageTimes(s.Logs(), off)
+	at[stageFirstAddress] = arrival.From
+	at[stageLastAddress] = arrival.To
+	if last, err := awaitAnnouncements(watch, s.lab.Node("n2"), n); err == nil { // without root the client may drop some
+		at[stageAnnounced] = last
 	}
 	for stage, when := range at {
 		to.stages[stage] = append(to.stages[stage], when.Sub(off))
 	}
 	to.started = append(to.started, started)
-	to.spread = append(to.spread, came.Length())
+	to.spread = append(to.spread, arrival.Length())
 	return nil
 }
 
-// decisions returns when the stages that only the logs show were reached after a power cut.
-func decisions(logs string, off time.Time) map[string]time.Time {
+// stageTimes returns when the stages that only the logs show were reached after a power cut.
+func stageTimes(logs string, off time.Time) map[string]time.Time {
 	at := map[string]time.Time{}
 	first := map[api.NoticeKind]string{
-		api.NoticeCoordinator: elected,
-		api.NoticeSilent:      noticed,
-		api.NoticeGrant:       firstGrant,
+		api.NoticeCoordinator: stageElected,
+		api.NoticeSilent:      stageDetected,
+		api.NoticeGrant:       stageFirstGrant,
 	}
-	for _, n := range notices(logs) {
+	for _, n := range parseNotices(logs) {
 		if n.at.Before(off) {
 			continue
 		}
@@ -156,14 +156,14 @@ func decisions(logs string, off time.Time) map[string]time.Time {
 			at[stage] = n.at
 		}
 		if n.kind == api.NoticeGrant && n.node == "n2" {
-			at[lastGrant] = n.at
+			at[stageLastGrant] = n.at
 		}
 	}
 	return at
 }
 
-// allAnnounced waits until a node has announced n addresses, and returns when the client heard of the last.
-func allAnnounced(watch *lab.Watch, node *lab.Node, n int) (last time.Time, err error) {
+// awaitAnnouncements waits until a node has announced n addresses, and returns when the client heard of the last.
+func awaitAnnouncements(watch *lab.Watch, node *lab.Node, n int) (last time.Time, err error) {
 	mac := node.MAC(0).String()
 	err = lab.Eventually(timeout, func() error {
 		heard := map[netip.Addr]bool{}
@@ -181,8 +181,8 @@ func allAnnounced(watch *lab.Watch, node *lab.Node, n int) (last time.Time, err 
 	return last, err
 }
 
-// oneLine moves a group of many addresses, from the command until the other node has the last one.
-func oneLine(t *table, p testcluster.Programs, runs int) error {
+// moveLargeGroup moves a group of many addresses, from the command until the other node has the last one.
+func moveLargeGroup(t *table, p testcluster.Programs, runs int) error {
 	const n = 300
 	line := "n1"
 	for i := range n {
@@ -190,21 +190,21 @@ func oneLine(t *table, p testcluster.Programs, runs int) error {
 	}
 	file := fmt.Sprintf("cluster = \"bench\"\n%s[groups]\n%s = %q\n",
 		testcluster.NodesSection(nodes, "w1", 1), group, line)
-	return haven(p, nodes, file, 1).with(func(s *site) error {
+	return haven(p, nodes, file, 1).withSite(func(s *site) error {
 		if _, err := s.startAll(n); err != nil {
 			return err
 		}
 		var times []time.Duration
 		for owner := "n1"; len(times) < runs; owner = otherThan(owner) {
 			var begin time.Time
-			came, err := s.arrival(otherThan(owner), n, func() error {
+			arrival, err := s.awaitAddresses(otherThan(owner), n, func() error {
 				begin = time.Now()
 				return move(s.daemons.(havenDaemons).Cluster, owner, otherThan(owner))
 			})
 			if err != nil {
 				return err
 			}
-			times = append(times, came.To.Sub(begin))
+			times = append(times, arrival.To.Sub(begin))
 		}
 		t.row(fmt.Sprintf("%d addresses in one line: a move", n), times, limits{median: 300 * time.Millisecond})
 		return nil

@@ -33,7 +33,7 @@ func repeat(p testcluster.Programs, timing string, runs int, measure func(*harne
 // first run: the one that takes over has to win an election first.
 func powerCut(t *table, p testcluster.Programs, runs int) error {
 	var seen []observation
-	err := repeat(p, fast, runs, func(r *harness) error {
+	err := repeat(p, fastTiming, runs, func(r *harness) error {
 		k, err := r.observe()
 		if err != nil {
 			return err
@@ -41,10 +41,10 @@ func powerCut(t *table, p testcluster.Programs, runs int) error {
 		lost := r.owner
 		next := r.other()
 		off := r.lab.Node(lost).PowerCut()
-		if err := k.until(next, off); err != nil {
+		if err := k.awaitReply(next, off); err != nil {
 			return err
 		}
-		seen = append(seen, k.end())
+		seen = append(seen, k.stop())
 		if err := r.Reboot(lost); err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func powerCut(t *table, p testcluster.Programs, runs int) error {
 
 func gracefulStop(t *table, p testcluster.Programs, runs int) error {
 	var seen []observation
-	err := repeat(p, fast, runs, func(r *harness) error {
+	err := repeat(p, fastTiming, runs, func(r *harness) error {
 		k, err := r.observe()
 		if err != nil {
 			return err
@@ -76,10 +76,10 @@ func gracefulStop(t *table, p testcluster.Programs, runs int) error {
 		if err := r.Stop(leaver, timeout); err != nil {
 			return err
 		}
-		if err := k.until(next, begin); err != nil {
+		if err := k.awaitReply(next, begin); err != nil {
 			return err
 		}
-		seen = append(seen, k.end())
+		seen = append(seen, k.stop())
 		return r.Start(leaver)
 	})
 	if err != nil {
@@ -97,7 +97,7 @@ func gracefulStop(t *table, p testcluster.Programs, runs int) error {
 func reboot(t *table, p testcluster.Programs, runs int) error {
 	for _, clean := range []bool{true, false} {
 		var times []time.Duration
-		err := repeat(p, fast, runs, func(r *harness) error {
+		err := repeat(p, fastTiming, runs, func(r *harness) error {
 			node := r.lab.Node(r.other())
 			if clean {
 				if err := r.Stop(node.Name(), timeout); err != nil {
@@ -130,14 +130,14 @@ func reboot(t *table, p testcluster.Programs, runs int) error {
 }
 
 func plannedMove(t *table, p testcluster.Programs, runs int) error {
-	return moves(t, p, runs, "planned move", func(*harness) error { return nil })
+	return measureMoves(t, p, runs, "planned move", func(*harness) error { return nil })
 }
 
 // routes is the size of a full BGP table.
 const routes = 900_000
 
 func moveOnRouter(t *table, p testcluster.Programs, runs int) error {
-	return moves(t, p, runs, fmt.Sprintf("planned move between routers with %d routes", routes), func(r *harness) error {
+	return measureMoves(t, p, runs, fmt.Sprintf("planned move between routers with %d routes", routes), func(r *harness) error {
 		script := fmt.Sprintf(`awk 'BEGIN { for (i = 0; i < %d; i++)
 			printf "route add %%d.%%d.%%d.0/24 via 10.77.1.13\n", 20 + int(i / 65536), int(i / 256) %% 256, i %% 256 }' | ip -batch -`, routes)
 		for _, n := range []string{"n1", "n2"} {
@@ -149,11 +149,11 @@ func moveOnRouter(t *table, p testcluster.Programs, runs int) error {
 	})
 }
 
-// moves moves the group back and forth, after prepare has run once.
-func moves(t *table, p testcluster.Programs, runs int, name string, prepare func(*harness) error) error {
+// measureMoves moves the group back and forth, after prepare has run once.
+func measureMoves(t *table, p testcluster.Programs, runs int, name string, prepare func(*harness) error) error {
 	var seen []observation
 	var commands []time.Duration
-	err := repeat(p, fast, runs, func(r *harness) error {
+	err := repeat(p, fastTiming, runs, func(r *harness) error {
 		if len(seen) == 0 {
 			if err := prepare(r); err != nil {
 				return err
@@ -169,10 +169,10 @@ func moves(t *table, p testcluster.Programs, runs int, name string, prepare func
 			return err
 		}
 		took := time.Since(begin)
-		if err := k.until(next, begin); err != nil {
+		if err := k.awaitReply(next, begin); err != nil {
 			return err
 		}
-		seen = append(seen, k.end())
+		seen = append(seen, k.stop())
 		commands = append(commands, took)
 		return nil
 	})
@@ -196,28 +196,28 @@ func move(c *testcluster.Cluster, from, to string) error {
 // baseline lets the client probe for two seconds without any fault.
 func baseline(t *table, p testcluster.Programs, runs int) error {
 	var seen []observation
-	err := repeat(p, fast, runs, func(r *harness) error {
+	err := repeat(p, fastTiming, runs, func(r *harness) error {
 		k, err := r.observe()
 		if err != nil {
 			return err
 		}
 		_ = lab.Throughout(2*time.Second, func() error { return nil })
-		seen = append(seen, k.end())
+		seen = append(seen, k.stop())
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	t.outages("nothing happens for 2 s", seen, limits{none: true})
+	t.outages("nothing happens for 2 s", seen, limits{zero: true})
 	return nil
 }
 
-// killedAndRestarted kills the owner's daemon and starts it again at once. With
+// killAndRestartDaemon kills the owner's daemon and starts it again at once. With
 // 50 ms and 150 ms a start has to be done within a deadtime.
-func killedAndRestarted(t *table, p testcluster.Programs, runs int) error {
+func killAndRestartDaemon(t *table, p testcluster.Programs, runs int) error {
 	var seen []observation
 	moved := 0
-	err := repeat(p, fast, runs, func(r *harness) error {
+	err := repeat(p, fastTiming, runs, func(r *harness) error {
 		k, err := r.observe()
 		if err != nil {
 			return err
@@ -235,21 +235,21 @@ func killedAndRestarted(t *table, p testcluster.Programs, runs int) error {
 		if r.owner != owner {
 			moved++
 		}
-		seen = append(seen, k.end())
+		seen = append(seen, k.stop())
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	t.outages("daemon killed and restarted at once", seen, limits{none: true})
+	t.outages("daemon killed and restarted at once", seen, limits{zero: true})
 	t.note("  the group moved in %d of %d runs", moved, runs)
 	return nil
 }
 
-// killed kills the owner's daemon, and restarts it only after the failover and the expiry of its address.
-func killed(t *table, p testcluster.Programs, runs int) error {
+// killDaemon kills the owner's daemon, and restarts it only after the failover and the expiry of its address.
+func killDaemon(t *table, p testcluster.Programs, runs int) error {
 	var seen []observation
-	err := repeat(p, fast, runs, func(r *harness) error {
+	err := repeat(p, fastTiming, runs, func(r *harness) error {
 		k, err := r.observe()
 		if err != nil {
 			return err
@@ -258,7 +258,7 @@ func killed(t *table, p testcluster.Programs, runs int) error {
 		next := r.other()
 		begin := time.Now()
 		r.Daemon(dead).Kill()
-		if err := k.until(next, begin); err != nil {
+		if err := k.awaitReply(next, begin); err != nil {
 			return err
 		}
 		err = lab.Eventually(timeout, func() error {
@@ -270,12 +270,12 @@ func killed(t *table, p testcluster.Programs, runs int) error {
 		if err != nil {
 			return err
 		}
-		seen = append(seen, k.end())
+		seen = append(seen, k.stop())
 		return r.Start(dead)
 	})
 	if err != nil {
 		return err
 	}
-	t.outages("daemon killed, not restarted", seen, limits{both: 3300 * time.Millisecond})
+	t.outages("daemon killed, not restarted", seen, limits{overlap: 3300 * time.Millisecond})
 	return nil
 }

@@ -18,8 +18,8 @@ type notice struct {
 
 var noticeLine = regexp.MustCompile(`^time=(\S+) .* kind=([a-z-]+)`)
 
-// notices reads the text of testcluster.Cluster.Logs.
-func notices(logs string) (all []notice) {
+// parseNotices reads the text of testcluster.Cluster.Logs.
+func parseNotices(logs string) (all []notice) {
 	node := ""
 	for line := range strings.SplitSeq(logs, "\n") {
 		if name, ok := strings.CutPrefix(line, "===== havend on "); ok {

@@ -67,8 +67,8 @@ func (s *site) close() {
 	os.RemoveAll(s.dir)
 }
 
-// with measures on a new site. If that fails, it keeps the logs.
-func (p product) with(measure func(*site) error) error {
+// withSite measures on a new site. If that fails, it keeps the logs.
+func (p product) withSite(measure func(*site) error) error {
 	s, err := p.open()
 	if err != nil {
 		return err
@@ -101,8 +101,8 @@ func (s *site) serve(nodes ...string) error {
 	return s.Start(nodes...)
 }
 
-// owner waits until one node alone has the address, and the other could take over.
-func (s *site) owner() (owner string, err error) {
+// awaitOwner waits until one node alone has the address, and the other could take over.
+func (s *site) awaitOwner() (owner string, err error) {
 	if err := s.awaitStandby(); err != nil {
 		return "", err
 	}
@@ -133,23 +133,23 @@ type havenDaemons struct {
 }
 
 func (d havenDaemons) awaitStandby() error {
-	return lab.Eventually(patience(d.groups), func() error {
+	return lab.Eventually(timeoutFor(d.groups), func() error {
 		for _, n := range d.nodes {
 			if err := d.Online(n, d.nodes...); err != nil {
 				return err
 			}
 		}
-		return allRun(d.Cluster, d.groups)
+		return checkAllRunning(d.Cluster, d.groups)
 	})
 }
 
-// patience returns the timeout of a wait for n groups or addresses.
-func patience(n int) time.Duration { return timeout + time.Duration(n)*30*time.Millisecond }
+// timeoutFor returns the timeout of a wait for n groups or addresses.
+func timeoutFor(n int) time.Duration { return timeout + time.Duration(n)*30*time.Millisecond }
 
 // pool holds the addresses of the measurements with many of them.
 var pool = netip.MustParsePrefix("10.78.0.0/16")
 
-const mostAddresses = 256 * 250
+const maxAddresses = 256 * 250
 
 // poolAddress is the i-th address of the pool, from 0.
 func poolAddress(i int) string { return fmt.Sprintf("10.78.%d.%d/32", i/250, 1+i%250) }
@@ -172,7 +172,7 @@ func havenWithService(p testcluster.Programs) product {
 
 // failOver lets the owner fail, and returns how long the client has waited for another node's answer.
 func (s *site) failOver(fail func(s *site, owner string) error) (owner string, outage time.Duration, err error) {
-	owner, err = s.owner()
+	owner, err = s.awaitOwner()
 	if err != nil {
 		return "", 0, err
 	}
@@ -184,8 +184,8 @@ func (s *site) failOver(fail func(s *site, owner string) error) (owner string, o
 	if err := fail(s, owner); err != nil {
 		return "", 0, err
 	}
-	if err := k.until(otherThan(owner), begin); err != nil {
+	if err := k.awaitReply(otherThan(owner), begin); err != nil {
 		return "", 0, err
 	}
-	return owner, k.end().outage, nil
+	return owner, k.stop().outage, nil
 }

@@ -22,21 +22,21 @@ func newTable() *table {
 // limits holds what a row is compared with. Zero means no limit.
 type limits struct {
 	median, highest time.Duration
-	none            bool            // every value must be zero
-	both            time.Duration   // how long two nodes may answer
+	zero            bool            // every value must be zero
+	overlap         time.Duration   // how long two nodes may answer
 	keepalived      []time.Duration // its values in the same measurement
 }
 
 // outages prints the observations. An outage no longer than a stall of the
 // machine in the same run is shown, but does not violate want.none.
 func (t *table) outages(name string, seen []observation, want limits) {
-	var outages, doubles, stalls []time.Duration
+	var outages, overlaps, stalls []time.Duration
 	for _, s := range seen {
 		outages = append(outages, s.outage)
-		doubles = append(doubles, s.both)
+		overlaps = append(overlaps, s.overlap)
 		stalls = append(stalls, s.stall)
 	}
-	both := limits{none: want.both == 0, highest: want.both}
+	both := limits{zero: want.overlap == 0, highest: want.overlap}
 
 	excused := 0
 	for _, s := range seen {
@@ -44,7 +44,7 @@ func (t *table) outages(name string, seen []observation, want limits) {
 			excused++
 		}
 	}
-	if want.none && count(outages) > excused {
+	if want.zero && countPositive(outages) > excused {
 		for _, s := range seen {
 			if s.outage > 0 {
 				t.note("  an outage of %v; the machine stood still for %v",
@@ -53,19 +53,19 @@ func (t *table) outages(name string, seen []observation, want limits) {
 		}
 	}
 
-	excuse := want.none && excused > 0 && excused == count(outages)
-	want.none = want.none && !excuse
+	excuse := want.zero && excused > 0 && excused == countPositive(outages)
+	want.zero = want.zero && !excuse
 	t.row(name+": outage", outages, want)
 	if excuse {
 		t.note("  none ok: in all of these %d runs the machine itself stood still as long", excused)
 	}
-	t.row("  two nodes answered", doubles, both)
-	if count(stalls) > 0 {
+	t.row("  two nodes answered", overlaps, both)
+	if countPositive(stalls) > 0 {
 		t.row("  the machine stood still", stalls, limits{})
 	}
 }
 
-func count(values []time.Duration) (n int) {
+func countPositive(values []time.Duration) (n int) {
 	for _, v := range values {
 		if v > 0 {
 			n++
@@ -86,14 +86,14 @@ func (want limits) verdict(values []time.Duration) string {
 	if want.highest > 0 {
 		text += fmt.Sprintf("worst ≤ %v ", want.highest)
 	}
-	if want.none {
+	if want.zero {
 		text = "none "
 	}
 	highest := slices.Max(values)
 	medianMissed := want.median > 0 && median(values) > want.median
 	highestMissed := want.highest > 0 && highest > want.highest
-	zeroMissed := want.none && highest > 0
-	return judge(text, medianMissed || highestMissed || zeroMissed)
+	zeroMissed := want.zero && highest > 0
+	return formatVerdict(text, medianMissed || highestMissed || zeroMissed)
 }
 
 // amounts prints a row of figures that have no target.
@@ -101,7 +101,7 @@ func (t *table) amounts(name, format string, values, keepalived []float64) {
 	t.print(name, values, keepalived, format, "")
 }
 
-func judge(wanted string, missed bool) string {
+func formatVerdict(wanted string, missed bool) string {
 	switch {
 	case wanted == "":
 		return ""

@@ -10,9 +10,9 @@ import (
 	"haven/test/lab/testcluster"
 )
 
-// standIn is a resource script that only remembers whether it is started. Its name decides whether
+// stubScript is a resource script that only remembers whether it is started. Its name decides whether
 // Haven takes it for storage. It has the default timeouts.
-const standIn = `#!/bin/sh
+const stubScript = `#!/bin/sh
 mark=/run/started.${0##*/}
 case $1 in
 start) : >"$mark" ;;
@@ -21,14 +21,14 @@ status) if [ -e "$mark" ]; then echo running; else echo stopped; fi ;;
 esac
 `
 
-// guarded is Haven with the default heartbeats, a watchdog as its only fencing, and the group "data".
-func guarded(p testcluster.Programs, watchdog time.Duration, line string) product {
+// havenWithWatchdog is Haven with the default heartbeats, a watchdog as its only fencing, and the group "data".
+func havenWithWatchdog(p testcluster.Programs, watchdog time.Duration, line string) product {
 	text := fmt.Sprintf("cluster = \"bench\"\n%s[watchdog]\ndevice = %q\ntimeout = %q\n[groups]\ndata = %q\n",
 		testcluster.NodesSection(nodes, "w1", 1), lab.WatchdogDevice, watchdog, line)
 	h := haven(p, nodes, text, 1)
 	h.machine = lab.NodeSpec{Watchdog: watchdog, Etc: map[string]string{}}
 	for _, name := range []string{"Raid1", "LVM", "apache"} {
-		h.machine.Etc["ha.d/resource.d/"+name] = standIn
+		h.machine.Etc["ha.d/resource.d/"+name] = stubScript
 	}
 	return h
 }
@@ -37,8 +37,8 @@ func guarded(p testcluster.Programs, watchdog time.Duration, line string) produc
 // Each run has a new cluster. The owner is then the coordinator too, which is the slower case.
 func frozenOwner(t *table, p testcluster.Programs, runs int) error {
 	var times []time.Duration
-	for range fewer(runs) {
-		err := guarded(p, 5*time.Second, "n1 Raid1").with(func(s *site) error {
+	for range reducedRuns(runs) {
+		err := havenWithWatchdog(p, 5*time.Second, "n1 Raid1").withSite(func(s *site) error {
 			if err := s.Start(); err != nil {
 				return err
 			}
@@ -70,11 +70,11 @@ func frozenOwner(t *table, p testcluster.Programs, runs int) error {
 	return nil
 }
 
-// statedTakeover prints the longest failover that `haven configure verify` states for a web server on
+// estimatedFailover prints the longest failover that `haven configure verify` states for a web server on
 // shared storage.
-func statedTakeover(t *table, p testcluster.Programs, _ int) error {
+func estimatedFailover(t *table, p testcluster.Programs, _ int) error {
 	const line = "n1 LVM::vg Filesystem::/dev/vg/www::/srv::ext4 10.77.1.100/24 apache"
-	return guarded(p, 10*time.Second, line).with(func(s *site) error {
+	return havenWithWatchdog(p, 10*time.Second, line).withSite(func(s *site) error {
 		n := s.lab.Node("n1")
 		out, err := n.Run(timeout, p.Haven, "configure", "verify", "--json", testcluster.ConfigFile(n))
 		if err != nil {

@@ -10,29 +10,29 @@ import (
 )
 
 const (
-	// convergeTime is how long a repaired cluster may take to converge. It covers
+	// convergeTimeout is how long a repaired cluster may take to converge. It covers
 	// boots, initdead, order timeouts and failed starts.
-	convergeTime = 60 * time.Second
-	// stableTime is how long it must stay converged.
-	stableTime = time.Second
-	// cleanupAfter is the wait before failed groups are cleaned up, as an
+	convergeTimeout = 60 * time.Second
+	// stablePeriod is how long it must stay converged.
+	stablePeriod = time.Second
+	// cleanupDelay is the wait before failed groups are cleaned up, as an
 	// operator would.
-	cleanupAfter = 12 * time.Second
+	cleanupDelay = 12 * time.Second
 	// slack is the allowance for measuring and for a busy machine.
 	slack = 600 * time.Millisecond
-	// resolving is how long a kernel may take to ask again for the hardware
+	// arpRetryInterval is how long a kernel may take to ask again for the hardware
 	// address of a neighbour that did not answer (retrans_time of arp(7)).
-	resolving = time.Second
-	// recovering is how long a daemon may take from its start, or from being
+	arpRetryInterval = time.Second
+	// recoveryTimeout is how long a daemon may take from its start, or from being
 	// resumed, until services that do not belong on its node are stopped.
-	recovering = 3 * time.Second
+	recoveryTimeout = 3 * time.Second
 	// jitter is the uncertainty of a process's exit time in the service log.
 	jitter = 50 * time.Millisecond
 	// maxARPGap is the longest gap between a node's ARP replies within one
 	// interval.
 	maxARPGap = 50 * time.Millisecond
-	// descriptors is how many more open files a daemon may have than at its first audit.
-	descriptors = 24
+	// maxExtraFiles is how many more open files a daemon may have than at its first audit.
+	maxExtraFiles = 24
 )
 
 // observer watches the groups' addresses from the client during one step.
@@ -58,7 +58,7 @@ func (r *harness) observe() (*observer, error) {
 	return o, nil
 }
 
-func (o *observer) end() {
+func (o *observer) stop() {
 	for _, w := range o.watches {
 		w.Stop()
 	}
@@ -82,7 +82,7 @@ type overlap struct {
 func overlaps(claims []claim) (list []overlap) {
 	for i, x := range claims {
 		for _, y := range claims[i+1:] {
-			if both := x.common(y.span); x.node != y.node && both.length() > 0 {
+			if both := x.intersect(y.span); x.node != y.node && both.length() > 0 {
 				list = append(list, overlap{x.node, y.node, both})
 			}
 		}
@@ -100,7 +100,7 @@ type evidence struct {
 func (r *harness) evidence(g group, o *observer) (list []evidence) {
 	for _, a := range g.addresses() {
 		e := evidence{what: "the kernels had " + a.String()}
-		for _, h := range r.kernels.since(a, o.begin) {
+		for _, h := range r.sampler.since(a, o.begin) {
 			e.claims = append(e.claims, claim{h.node, span{h.from, h.to}})
 		}
 		list = append(list, e)
@@ -121,11 +121,11 @@ func (r *harness) evidence(g group, o *observer) (list []evidence) {
 		e := evidence{what: "service " + name + " ran", service: true}
 		for _, s := range lifetimes {
 			if s.Service == name {
-				end := s.down
+				end := s.exited
 				if end.IsZero() {
 					end = time.Now()
 				}
-				e.claims = append(e.claims, claim{s.Node, span{s.up, end}})
+				e.claims = append(e.claims, claim{s.Node, span{s.started, end}})
 			}
 		}
 		list = append(list, e)
@@ -134,31 +134,31 @@ func (r *harness) evidence(g group, o *observer) (list []evidence) {
 }
 
 // auditOwners checks that no group had two owners at once.
-func (r *harness) auditOwners(o *observer, kinds []string, t *table) (violations []string) {
-	unclear := slices.ContainsFunc(kinds, func(k string) bool { return slices.Contains(ambiguous, k) })
+func (r *harness) auditOwners(o *observer, kinds []string, t *statistics) (violations []string) {
+	isAmbiguous := slices.ContainsFunc(kinds, func(k string) bool { return slices.Contains(ambiguousFaults, k) })
 	for _, s := range r.serviceLog.since(o.begin) {
-		if g := r.groupOf(s.Service); s.Double != "" && s.up.After(o.begin) && g.requires != "nothing" {
+		if g := r.groupOf(s.Service); s.LockHolder != "" && s.started.After(o.begin) && g.requires != "nothing" {
 			violations = append(violations, fmt.Sprintf("%s: %s requires %s and was started on %s while %s",
-				s.up.Format(clock), s.Service, g.requires, s.Node, s.Double))
+				s.started.Format(timeLayout), s.Service, g.requires, s.Node, s.LockHolder))
 		}
 	}
 
 	for _, g := range append(slices.Clone(r.groups), r.extra) {
 		for _, e := range r.evidence(g, o) {
 			for _, d := range overlaps(e.claims) {
-				bad := d.length()
+				unexplained := d.length()
 				limit := time.Duration(0)
-				if e.service && bad <= jitter {
+				if e.service && unexplained <= jitter {
 					continue
 				}
-				t.both(g.requires, e.service, d.length())
+				t.addOverlap(g.requires, e.service, d.length())
 				if g.requires == "nothing" {
-					bad, limit = r.unexplainedOverlap(g, d, e.service, unclear, o.begin)
+					unexplained, limit = r.unexplainedOverlap(g, d, e.service, isAmbiguous, o.begin)
 				}
-				if bad > limit {
+				if unexplained > limit {
 					violations = append(violations, fmt.Sprintf("%s on %s and on %s for %v from %s (group %s requires %s; not excused %v, allowed %v)",
-						e.what, d.a, d.b, d.length().Round(time.Millisecond), d.from.Format(clock), g.name,
-						g.requires, bad.Round(time.Millisecond), limit.Round(time.Millisecond)))
+						e.what, d.a, d.b, d.length().Round(time.Millisecond), d.from.Format(timeLayout), g.name,
+						g.requires, unexplained.Round(time.Millisecond), limit.Round(time.Millisecond)))
 				}
 			}
 		}
@@ -168,24 +168,24 @@ func (r *harness) auditOwners(o *observer, kinds []string, t *table) (violations
 
 // unexplainedOverlap judges an overlap of two owners of a group that requires nothing. It
 // returns the time that no fault explains, and the limit for that time.
-func (r *harness) unexplainedOverlap(g group, d overlap, service, unclear bool, begin time.Time) (bad, limit time.Duration) {
+func (r *harness) unexplainedOverlap(g group, d overlap, service, isAmbiguous bool, begin time.Time) (unexplained, limit time.Duration) {
 	stalled := r.stalls.Total(d.from.Add(-r.nodeLease()), d.to)
 	if r.twoNode == "fence" {
 		return d.length(), 0 // no node takes over without fencing
 	}
-	if !unclear {
+	if !isAmbiguous {
 		return d.length(), stalled
 	}
 	var excuses []span
 	if r.twoNode == "takeover" {
-		for _, s := range r.net.splits(d.a, d.b, begin) {
-			excuses = append(excuses, span{s.from, s.to.Add(2*r.keepalive + resolving + slack)})
+		for _, s := range r.net.partitions(d.a, d.b, begin) {
+			excuses = append(excuses, span{s.from, s.to.Add(2*r.keepalive + arpRetryInterval + slack)})
 		}
 	}
 	if service {
 		for _, n := range []string{d.a, d.b} {
 			for _, s := range r.absences(n, begin) {
-				excuses = append(excuses, span{s.from, s.to.Add(recovering)})
+				excuses = append(excuses, span{s.from, s.to.Add(recoveryTimeout)})
 			}
 			excuses = append(excuses, r.hangs(g, n)...)
 		}
@@ -194,7 +194,7 @@ func (r *harness) unexplainedOverlap(g group, d overlap, service, unclear bool, 
 	// 200 ms.
 	const expiryDelay = 1200 * time.Millisecond
 	limit = r.nodeLease() - r.deadtime + r.keepalive + expiryDelay + slack + stalled
-	return total(d.without(excuses)), limit
+	return total(d.subtract(excuses)), limit
 }
 
 func (r *harness) groupOf(service string) group {
@@ -209,7 +209,7 @@ func (r *harness) groupOf(service string) group {
 // auditHeal checks the end of a partition of two nodes without a witness. A
 // group that ran on both must soon stop on one, once, and must not restart on
 // the other.
-func (r *harness) auditHeal(s step, o *observer, t *table) (violations []string) {
+func (r *harness) auditHeal(s step, o *observer, t *statistics) (violations []string) {
 	if r.twoNode != "takeover" || len(s.actions) != 1 {
 		return nil
 	}
@@ -217,17 +217,17 @@ func (r *harness) auditHeal(s step, o *observer, t *table) (violations []string)
 	switch s.actions[0].kind {
 	case "cut off", "split", "one way cut", "path cut", "deaf", "mute", "link down":
 	case "unplugged", "one link unplugged":
-		extra = resolving
+		extra = arpRetryInterval
 	default:
 		return nil
 	}
-	splits := r.net.splits(r.nodes[0], r.nodes[1], o.begin)
+	splits := r.net.partitions(r.nodes[0], r.nodes[1], o.begin)
 	if len(splits) != 1 {
 		return nil
 	}
 	healed := splits[0].to
 
-	for _, g := range r.present() {
+	for _, g := range r.configuredGroups() {
 		if g.failback {
 			continue
 		}
@@ -241,7 +241,7 @@ func (r *harness) auditHeal(s step, o *observer, t *table) (violations []string)
 				if e.service {
 					limit += time.Duration(len(g.services)) * 200 * time.Millisecond // their stops, one after the other
 				} else {
-					t.heal(took)
+					t.addHeal(took)
 				}
 				if took > limit {
 					violations = append(violations, fmt.Sprintf("%s on both nodes for %v after the partition ended; the limit is %v",
@@ -265,12 +265,12 @@ func (r *harness) auditRestarts(g group, o *observer, healed time.Time) (violati
 			}
 			// A node that took the group over may still be starting it when the
 			// partition ends.
-			before := func(y lifetime) bool { return y.Service == name && y.Node == x.Node && y.up.Before(x.up) }
-			if x.up.After(healed) && slices.ContainsFunc(r.serviceLog.since(o.begin), before) {
+			before := func(y lifetime) bool { return y.Service == name && y.Node == x.Node && y.started.Before(x.started) }
+			if x.started.After(healed) && slices.ContainsFunc(r.serviceLog.since(o.begin), before) {
 				violations = append(violations, fmt.Sprintf("%s was started again on %s after the partition ended",
 					name, x.Node))
 			}
-			if !x.down.IsZero() {
+			if !x.exited.IsZero() {
 				ended++
 			}
 		}
@@ -315,7 +315,7 @@ func (r *harness) auditFencing(s step, o *observer) (violations []string) {
 		if x.Done.IsZero() {
 			outcome = ", without success"
 		}
-		r.log.line("     %s is fenced by %s%s", x.Target, x.From, outcome)
+		r.log.printf("     %s is fenced by %s%s", x.Target, x.From, outcome)
 
 		if !justified && r.stalls.Total(o.begin, x.At) < r.deadtime/2 {
 			violations = append(violations, fmt.Sprintf("%s was fenced by %s needlessly", x.Target, x.From))

@@ -17,7 +17,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 2 && os.Args[1] == serviceWord {
+	if len(os.Args) > 2 && os.Args[1] == serviceCommand {
 		os.Exit(serviceMain(os.Args[2:]))
 	}
 	lab.Main(m.Run)
@@ -36,11 +36,11 @@ func watched(t *testing.T, requires string) (*harness, *observer) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := group{name: "web", first: "n1", address: netip.MustParseAddr("10.77.1.100"), services: []string{"web1", "web2"}, requires: requires}
+	g := group{name: "web", preferred: "n1", address: netip.MustParseAddr("10.77.1.100"), services: []string{"web1", "web2"}, requires: requires}
 	r := &harness{
 		clusterSpec: clusterSpec{shape: shape{nodes: []string{"n1", "n2"}}, timing: timings[0], links: 1, groups: []group{g}},
-		dir:         dir, hosts: map[string]*host{"n1": {}, "n2": {}}, first: map[int]int{},
-		ended: make(chan struct{}), remove: remove, log: &log{out: t.Output()},
+		dir:         dir, hosts: map[string]*host{"n1": {}, "n2": {}}, baselineFiles: map[int]int{},
+		closed: make(chan struct{}), remove: remove, log: &log{out: t.Output()},
 	}
 	etc := map[string]string{"ha.d/resource.d/svc": serviceScript(self, dir)}
 	if r.lab, err = lab.New(lab.Topology{Nodes: []lab.NodeSpec{{Name: "n1", Etc: etc}, {Name: "n2", Etc: etc}}, Dir: dir}); err != nil {
@@ -50,13 +50,13 @@ func watched(t *testing.T, requires string) (*harness, *observer) {
 		t.Fatal(err)
 	}
 	r.net, r.model = newNetwork(r.lab, 1), newModel()
-	r.kernels, r.stalls = watchKernels(r.lab.Nodes(), []netip.Addr{g.address}), lab.WatchStalls()
+	r.sampler, r.stalls = newAddressSampler(r.lab.Nodes(), []netip.Addr{g.address}), lab.WatchStalls()
 	t.Cleanup(r.close)
 	o, err := r.observe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(o.end)
+	t.Cleanup(o.stop)
 	return r, o
 }
 
@@ -91,7 +91,7 @@ func TestOneOwnerPasses(t *testing.T) {
 		}
 		r.service(t, node, "web1", "start")
 		r.service(t, node, "web2", "start")
-		if err := lab.Eventually(commandTimeout, func() error { return r.inOnePlace(r.groups[0], []string{node}) }); err != nil {
+		if err := lab.Eventually(commandTimeout, func() error { return r.checkPlacement(r.groups[0], []string{node}) }); err != nil {
 			t.Error(err)
 		}
 		r.service(t, node, "web2", "stop")
@@ -100,9 +100,9 @@ func TestOneOwnerPasses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	o.end()
+	o.stop()
 	expect(t, r.serviceLog.takeViolations())
-	expect(t, r.auditOwners(o, []string{"power cut"}, newTable()))
+	expect(t, r.auditOwners(o, []string{"power cut"}, newStatistics()))
 }
 
 // The lock, the kernels and ARP each detect two owners. No fault excuses two owners of a
@@ -126,21 +126,21 @@ func TestTwoOwnersAreSeen(t *testing.T) {
 			stalls := r.stalls
 			r.stalls = new(lab.Stalls) // on a busy machine they would excuse the overlap
 			_ = lab.Eventually(commandTimeout, func() error {
-				wrong = r.auditOwners(o, []string{"power cut"}, newTable())
+				wrong = r.auditOwners(o, []string{"power cut"}, newStatistics())
 				text := strings.Join(wrong, "\n")
 				if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) }) {
 					return fmt.Errorf("some findings are still missing")
 				}
 				return nil
 			})
-			o.end()
+			o.stop()
 			r.stalls = stalls
 			expect(t, wrong, words...)
-			if err := r.inOnePlace(r.groups[0], []string{"n1", "n2"}); err == nil {
+			if err := r.checkPlacement(r.groups[0], []string{"n1", "n2"}); err == nil {
 				t.Error("inOnePlace accepts two owners")
 			}
 			// A partition excuses two owners for a while, if the group requires nothing.
-			unclear := r.auditOwners(o, []string{"cut off"}, newTable())
+			unclear := r.auditOwners(o, []string{"cut off"}, newStatistics())
 			if requires == "nothing" && len(unclear) > 0 {
 				t.Errorf("not excused: %v", unclear)
 			}
@@ -149,7 +149,7 @@ func TestTwoOwnersAreSeen(t *testing.T) {
 			}
 			// A hanging stop does not excuse a group that requires quorum or fencing.
 			r.hung = []hang{{"web", "n1", span{o.begin, time.Now()}}}
-			hung := r.auditOwners(o, []string{"cut off", "stop hangs"}, newTable())
+			hung := r.auditOwners(o, []string{"cut off", "stop hangs"}, newStatistics())
 			if (requires != "nothing") != strings.Contains(strings.Join(hung, "\n"), "service web1 ran") {
 				t.Errorf("with a stop that hangs: %v", hung)
 			}
@@ -166,7 +166,7 @@ func TestOrderIsSeen(t *testing.T) {
 	expect(t, r.serviceLog.takeViolations(), "web1 was started on n1 while web2")
 	r.service(t, "n1", "web1", "stop")
 	expect(t, r.serviceLog.takeViolations(), "web1 was stopped on n1 before web2")
-	if len(r.serviceLog.on("web1")) > 0 {
+	if len(r.serviceLog.nodesRunning("web1")) > 0 {
 		t.Error("web1 still runs after its stop")
 	}
 }
@@ -210,7 +210,7 @@ func TestStopHangs(t *testing.T) {
 	if _, err := r.lab.Node("n1").Run(300*time.Millisecond, "/etc/ha.d/resource.d/svc", "web1", "stop"); err == nil {
 		t.Error("the stop has succeeded")
 	}
-	if on := r.serviceLog.on("web1"); !reflect.DeepEqual(on, []string{"n1"}) {
+	if on := r.serviceLog.nodesRunning("web1"); !reflect.DeepEqual(on, []string{"n1"}) {
 		t.Errorf("web1 runs on %v", on)
 	}
 }
@@ -233,16 +233,16 @@ func TestModel(t *testing.T) {
 	b.record(api.Order{Verb: api.OrderStop, Group: "web"}, nodes, done, nil)
 	b.record(api.Order{Verb: api.OrderBan, Group: "web", Node: "n1"}, nodes, done, nil)
 	b.record(api.Order{Verb: api.OrderStart, Group: "web"}, nodes, refused, nil)
-	expect(t, b.settle("n1", status(false, false, "n1")))
+	expect(t, b.reconcile("n1", status(false, false, "n1")))
 	if may := b.eligibleNodes("web", nodes); may != nil {
 		t.Errorf("a stopped group may run on %v", may)
 	}
-	expect(t, b.settle("n2", status(true, false, "n1")), `order "stop web" was acknowledged`)
+	expect(t, b.reconcile("n2", status(true, false, "n1")), `order "stop web" was acknowledged`)
 	b.record(api.Order{Verb: api.OrderStandby, Node: "n1"}, nodes, alone, nil)
-	expect(t, b.settle("n1", status(true, true, "n1")))
-	expect(t, b.settle("n2", status(true, false, "n1")), `order "standby n1" was acknowledged`)
+	expect(t, b.reconcile("n1", status(true, true, "n1")))
+	expect(t, b.reconcile("n2", status(true, false, "n1")), `order "standby n1" was acknowledged`)
 	b.record(api.Order{Verb: api.OrderClear, Group: "web"}, nodes, done, nil)
-	expect(t, b.settle("n1", status(true, false)))
+	expect(t, b.reconcile("n1", status(true, false)))
 	if may := b.eligibleNodes("web", nodes); !reflect.DeepEqual(may, nodes) {
 		t.Errorf("it may run on %v", may)
 	}
@@ -267,7 +267,7 @@ func TestSeedsRepeat(t *testing.T) {
 		}
 		seen[a.name] = true
 	}
-	for _, want := range append(ambiguous, neverFenced...) {
+	for _, want := range append(ambiguousFaults, neverFenced...) {
 		if !seen[want] {
 			t.Errorf("%q is never drawn", want)
 		}
@@ -293,7 +293,7 @@ func TestSpans(t *testing.T) {
 		{[]span{{at(-5), at(20)}}, 0},
 		{[]span{{at(20), at(30)}, {at(-3), at(0)}}, 10 * time.Second},
 	} {
-		if got := total(s.without(c.others)); got != c.left {
+		if got := total(s.subtract(c.others)); got != c.left {
 			t.Errorf("without %v: %v, not %v", c.others, got, c.left)
 		}
 	}

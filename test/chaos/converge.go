@@ -12,23 +12,23 @@ import (
 	"haven/test/lab"
 )
 
-// converged returns nil if all nodes are online and agree, and every group runs
+// checkConverged returns nil if all nodes are online and agree, and every group runs
 // completely on one eligible node, or nowhere if there is none. The kernels and
 // the services are the evidence.
-func (r *harness) converged(violations *[]string) error {
+func (r *harness) checkConverged(violations *[]string) error {
 	reports, err := r.agreedStatus()
 	if err != nil {
 		return err
 	}
-	if err := sameOrders(reports); err != nil {
+	if err := checkSameOrders(reports); err != nil {
 		return err
 	}
-	for _, name := range r.all() {
-		*violations = append(*violations, r.model.settle(name, reports[name])...)
+	for _, name := range r.members() {
+		*violations = append(*violations, r.model.reconcile(name, reports[name])...)
 	}
 
-	for _, g := range r.present() {
-		if err := r.inOnePlace(g, r.model.eligibleNodes(g.name, r.nodes)); err != nil {
+	for _, g := range r.configuredGroups() {
+		if err := r.checkPlacement(g, r.model.eligibleNodes(g.name, r.nodes)); err != nil {
 			return err
 		}
 		owner := r.ownerOf(g)
@@ -48,15 +48,15 @@ func (r *harness) converged(violations *[]string) error {
 			}
 		}
 	}
-	if len(r.present()) == len(r.groups) {
-		return r.inOnePlace(r.extra, nil)
+	if len(r.configuredGroups()) == len(r.groups) {
+		return r.checkPlacement(r.extra, nil)
 	}
 	return nil
 }
 
-// sameOrders returns nil if all nodes are at the same log entry and show the same orders. A
+// checkSameOrders returns nil if all nodes are at the same log entry and show the same orders. A
 // node shows the coordinator's view, which arrives a moment after an order is acknowledged.
-func sameOrders(reports map[string]api.Status) error {
+func checkSameOrders(reports map[string]api.Status) error {
 	first := ""
 	for name, s := range reports {
 		first = cmp.Or(first, name)
@@ -74,8 +74,8 @@ func sameOrders(reports map[string]api.Status) error {
 func (r *harness) agreedStatus() (map[string]api.Status, error) {
 	digest := ""
 	reports := map[string]api.Status{}
-	for _, name := range r.all() {
-		if err := r.daemonRuns(name); err != nil {
+	for _, name := range r.members() {
+		if err := r.checkDaemonRunning(name); err != nil {
 			return nil, err
 		}
 		report, err := r.cluster.Status(name)
@@ -108,12 +108,12 @@ func (r *harness) agreedStatus() (map[string]api.Status, error) {
 	return reports, nil
 }
 
-// caughtUp returns nil if all nodes are at the same log index. A node that is
+// checkCaughtUp returns nil if all nodes are at the same log index. A node that is
 // behind would overwrite a newer file with an applied configuration.
-func (r *harness) caughtUp() error {
+func (r *harness) checkCaughtUp() error {
 	index := uint64(0)
-	for _, name := range r.all() {
-		if err := r.daemonRuns(name); err != nil {
+	for _, name := range r.members() {
+		if err := r.checkDaemonRunning(name); err != nil {
 			return err
 		}
 		status, err := r.cluster.Status(name)
@@ -129,8 +129,8 @@ func (r *harness) caughtUp() error {
 	return nil
 }
 
-// daemonRuns returns nil if a node is on and its daemon runs.
-func (r *harness) daemonRuns(name string) error {
+// checkDaemonRunning returns nil if a node is on and its daemon runs.
+func (r *harness) checkDaemonRunning(name string) error {
 	h := r.host(name)
 	h.mu.Lock() // wait for a power change in progress
 	defer h.mu.Unlock()
@@ -147,25 +147,25 @@ func (r *harness) daemonRuns(name string) error {
 // permanentError is an error that waiting does not fix.
 type permanentError struct{ error }
 
-// inOnePlace returns nil if the whole group runs on exactly one of these nodes;
+// checkPlacement returns nil if the whole group runs on exactly one of these nodes;
 // nowhere, if there are none.
-func (r *harness) inOnePlace(g group, may []string) error {
-	on := r.kernels.on(g.address)
-	if len(may) == 0 {
-		if len(on) > 0 {
-			return fmt.Errorf("%s should run nowhere, but its address is on %v", g.name, on)
+func (r *harness) checkPlacement(g group, eligible []string) error {
+	holders := r.sampler.holders(g.address)
+	if len(eligible) == 0 {
+		if len(holders) > 0 {
+			return fmt.Errorf("%s should run nowhere, but its address is on %v", g.name, holders)
 		}
-	} else if len(on) != 1 || !slices.Contains(may, on[0]) {
-		return fmt.Errorf("the address of %s is on %v; it should be on one of %v", g.name, on, may)
+	} else if len(holders) != 1 || !slices.Contains(eligible, holders[0]) {
+		return fmt.Errorf("the address of %s is on %v; it should be on one of %v", g.name, holders, eligible)
 	}
 	for _, a := range g.addresses()[1:] {
-		if has := r.kernels.on(a); !slices.Equal(has, on) {
-			return fmt.Errorf("%s is on %v, the first address of %s is on %v", a, has, g.name, on)
+		if has := r.sampler.holders(a); !slices.Equal(has, holders) {
+			return fmt.Errorf("%s is on %v, the first address of %s is on %v", a, has, g.name, holders)
 		}
 	}
 	for _, s := range g.services {
-		if runs := r.serviceLog.on(s); !slices.Equal(runs, on) {
-			return fmt.Errorf("%s runs on %v, the address of %s is on %v", s, runs, g.name, on)
+		if runs := r.serviceLog.nodesRunning(s); !slices.Equal(runs, holders) {
+			return fmt.Errorf("%s runs on %v, the address of %s is on %v", s, runs, g.name, holders)
 		}
 	}
 	return nil
@@ -176,26 +176,26 @@ func (r *harness) awaitConvergence(logf logFunc) (took time.Duration, violations
 	begin := time.Now()
 	cleaned := false
 	for {
-		err := r.converged(&violations)
+		err := r.checkConverged(&violations)
 		if err == nil {
-			err = lab.Throughout(stableTime, func() error { return r.converged(&violations) })
+			err = lab.Throughout(stablePeriod, func() error { return r.checkConverged(&violations) })
 		}
 		if err == nil {
-			return time.Since(begin) - stableTime, violations, nil
+			return time.Since(begin) - stablePeriod, violations, nil
 		}
 		if permanent, ok := errors.AsType[permanentError](err); ok {
 			return time.Since(begin), violations, permanent
 		}
-		if time.Since(begin) > convergeTime {
+		if time.Since(begin) > convergeTimeout {
 			return time.Since(begin), violations, fmt.Errorf("the cluster has not converged after %v: %w",
-				convergeTime, err)
+				convergeTimeout, err)
 		}
 
-		if time.Since(begin) > cleanupAfter && !cleaned {
+		if time.Since(begin) > cleanupDelay && !cleaned {
 			cleaned = true
 			// A fenced node stays off if the fencing node could not power it on
 			// again.
-			for _, name := range r.all() {
+			for _, name := range r.members() {
 				if r.lab.Node(name).PID() == 0 {
 					logf("%s is off, and is turned on", name)
 					if err := r.powerOn(name); err != nil {
@@ -240,7 +240,7 @@ func (r *harness) prolongHang(group string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, h := range r.hung {
-		if h.group == group && time.Since(h.to) < convergeTime {
+		if h.group == group && time.Since(h.to) < convergeTimeout {
 			r.hung[i].to = time.Now()
 		}
 	}

@@ -62,13 +62,13 @@ func fillDisk(dir string) (free func() error, err error) {
 	return func() error { return os.Remove(filler.Name()) }, nil
 }
 
-// disksFull fills the store's disk on one node, or on all.
-func (d generator) disksFull(target func(*harness) string, hold time.Duration) action {
+// fillDisks fills the store's disk on one node, or on all.
+func (d generator) fillDisks(target func(*harness) string, hold time.Duration) action {
 	everywhere := d.IntN(3) == 0
 	return action{kind: "disks full", play: func(r *harness, logf logFunc) error {
 		nodes := []string{target(r)}
 		if everywhere {
-			nodes = r.all()
+			nodes = r.members()
 		}
 		logf("there is no disk space left for the store of %s for %v", strings.Join(nodes, ", "), hold)
 		var full []func() error

@@ -31,9 +31,9 @@ type action struct {
 // logFunc logs a line with a timestamp.
 type logFunc func(format string, args ...any)
 
-// ambiguous are the faults in which a dead owner looks like one that is cut off
+// ambiguousFaults are the faults in which a dead owner looks like one that is cut off
 // or paused. A group that requires nothing may then briefly have two owners.
-var ambiguous = []string{
+var ambiguousFaults = []string{
 	"cut off", "unplugged", "network restarted", "one link unplugged", "split", "one way cut", "path cut",
 	"deaf", "mute", "link down", "flapping",
 	"daemon paused", "node paused", "daemon killed", "all daemons killed", "interface removed", "events lost",
@@ -55,7 +55,7 @@ func generateStep(c clusterSpec, n int) step {
 	for i := range faults {
 		a := d.fault()
 		if i > 0 {
-			a.at = d.time(0, 2)
+			a.at = d.duration(0, 2)
 		}
 		s.actions = append(s.actions, a)
 	}
@@ -63,7 +63,7 @@ func generateStep(c clusterSpec, n int) step {
 	if r.IntN(5) < 2 {
 		for range 1 + r.IntN(2) {
 			a := d.order()
-			a.at = d.time(0, 3)
+			a.at = d.duration(0, 3)
 			s.actions = append(s.actions, a)
 		}
 	}
@@ -84,29 +84,29 @@ type generator struct {
 	c clusterSpec
 }
 
-// time draws a duration; from and to are multiples of deadtime.
-func (d generator) time(from, to float64) time.Duration {
+// duration draws a duration; from and to are multiples of deadtime.
+func (d generator) duration(from, to float64) time.Duration {
 	return time.Duration((from + d.Float64()*(to-from)) * float64(d.c.deadtime)).Round(time.Millisecond)
 }
 
-// hold is how long a fault lasts: often shorter than deadtime or about as long.
-func (d generator) hold() time.Duration {
+// faultDuration is how long a fault lasts: often shorter than deadtime or about as long.
+func (d generator) faultDuration() time.Duration {
 	switch d.IntN(4) {
 	case 0:
-		return d.time(0.1, 1)
+		return d.duration(0.1, 1)
 	case 1:
-		return d.time(0.8, 2)
+		return d.duration(0.8, 2)
 	default:
-		return d.time(2, 5)
+		return d.duration(2, 5)
 	}
 }
 
-func (d generator) any(names []string) string { return names[d.IntN(len(names))] }
+func (d generator) pick(names []string) string { return names[d.IntN(len(names))] }
 
 // target draws a fault's victim: a fixed node, a group's owner or the
 // coordinator. It is resolved when the fault begins.
 func (d generator) target() func(*harness) string {
-	fixed := d.any(d.c.all())
+	fixed := d.pick(d.c.members())
 	g := d.c.groups[d.IntN(len(d.c.groups))]
 	role := d.IntN(10)
 	return func(r *harness) string {
@@ -128,8 +128,8 @@ func without(names []string, name string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == name })
 }
 
-// weighted is a kind of fault with its relative frequency.
-type weighted struct {
+// weightedFault is a kind of fault with its relative frequency.
+type weightedFault struct {
 	weight int
 	draw   func() action
 }
@@ -152,7 +152,7 @@ const maxDraws = 10_000
 
 func (d generator) anyFault() action {
 	target := d.target()
-	hold := d.hold()
+	hold := d.faultDuration()
 	kinds := slices.Concat(
 		d.networkFaults(target, hold),
 		d.interfaceFaults(target, hold),
@@ -174,9 +174,9 @@ func (d generator) anyFault() action {
 	panic("chaos: weights")
 }
 
-func (d generator) nodeFaults(target func(*harness) string, hold time.Duration) []weighted {
-	all := d.c.all()
-	return []weighted{
+func (d generator) nodeFaults(target func(*harness) string, hold time.Duration) []weightedFault {
+	all := d.c.members()
+	return []weightedFault{
 		{4, func() action {
 			return action{kind: "daemon paused", play: func(r *harness, logf logFunc) error {
 				n := target(r)
@@ -199,7 +199,7 @@ func (d generator) nodeFaults(target func(*harness) string, hold time.Duration) 
 			}}
 		}},
 		{5, func() action {
-			back := d.time(0, 4)
+			back := d.duration(0, 4)
 			if d.IntN(2) == 0 {
 				back = time.Duration(d.IntN(50)) * time.Millisecond
 			}
@@ -236,7 +236,7 @@ func (d generator) nodeFaults(target func(*harness) string, hold time.Duration) 
 			}}
 		}},
 		{1, func() action {
-			apart := d.time(0, 1)
+			apart := d.duration(0, 1)
 			return action{kind: "power cut of all", play: func(r *harness, logf logFunc) error {
 				logf("all nodes lose their power for %v, and come back %v apart", hold, apart)
 				for _, n := range all {
@@ -284,27 +284,27 @@ func (d generator) nodeFaults(target func(*harness) string, hold time.Duration) 
 				return nil
 			}}
 		}},
-		{3, func() action { return d.disksFull(target, hold) }},
+		{3, func() action { return d.fillDisks(target, hold) }},
 	}
 }
 
 // otherFaults concern resources, fencing and the configuration.
-func (d generator) otherFaults(hold time.Duration) []weighted {
-	return []weighted{
-		{2, d.serviceKilled},
-		{2, d.stopHangs},
+func (d generator) otherFaults(hold time.Duration) []weightedFault {
+	return []weightedFault{
+		{2, d.killService},
+		{2, d.hangStop},
 		{3, func() action { return d.maintenance(hold) }},
-		{when(d.c.fencing, 3), d.fenced},
-		{when(d.c.fencing, 3), func() action { return d.fenceDevice(hold) }},
-		{1, d.addressRemoved},
+		{weightIf(d.c.fencing, 3), d.fenceNode},
+		{weightIf(d.c.fencing, 3), func() action { return d.breakFenceDevice(hold) }},
+		{1, d.removeAddress},
 		{2, func() action {
 			return action{kind: "reload", play: func(r *harness, logf logFunc) error {
 				r.mu.Lock()
-				extra := !r.added
+				extra := !r.hasExtra
 				r.mu.Unlock()
 				logf("all daemons reload their file (with group extra: %v)", extra)
 				r.afterRepair(func(logFunc) error { // for nodes that were down or had no quorum
-					if err := lab.Eventually(convergeTime, r.caughtUp); err != nil {
+					if err := lab.Eventually(convergeTimeout, r.checkCaughtUp); err != nil {
 						return err
 					}
 					return r.reload(extra)
@@ -313,15 +313,15 @@ func (d generator) otherFaults(hold time.Duration) []weighted {
 			}}
 		}},
 		{2, func() action {
-			asked := d.any(d.c.nodes)
+			asked := d.pick(d.c.nodes)
 			return action{kind: "apply", play: func(r *harness, logf logFunc) error {
 				r.mu.Lock()
-				extra := !r.added
+				extra := !r.hasExtra
 				r.mu.Unlock()
 				logf("a configuration (with group extra: %v) is applied on %s", extra, asked)
 				if err := r.apply(extra, asked, logf); err != nil {
 					r.afterRepair(func(logf logFunc) error {
-						return lab.Eventually(convergeTime, func() error { return r.apply(extra, r.nodes[0], logf) })
+						return lab.Eventually(convergeTimeout, func() error { return r.apply(extra, r.nodes[0], logf) })
 					})
 				}
 				return nil
@@ -330,15 +330,15 @@ func (d generator) otherFaults(hold time.Duration) []weighted {
 	}
 }
 
-func (d generator) serviceKilled() action {
+func (d generator) killService() action {
 	var services []string
 	for _, g := range d.c.groups {
 		services = append(services, g.services...)
 	}
 	if len(services) == 0 {
-		return d.addressRemoved()
+		return d.removeAddress()
 	}
-	name := d.any(services)
+	name := d.pick(services)
 	return action{kind: "service killed", play: func(r *harness, logf logFunc) error {
 		for _, s := range r.serviceLog.since(time.Now()) {
 			if s.Service == name {
@@ -352,21 +352,21 @@ func (d generator) serviceKilled() action {
 	}}
 }
 
-func when(possible bool, weight int) int {
+func weightIf(possible bool, weight int) int {
 	if possible {
 		return weight
 	}
 	return 0
 }
 
-// stopHangs makes a service's stop hang and moves its group. If the group
+// hangStop makes a service's stop hang and moves its group. If the group
 // requires fencing, its node is fenced; otherwise it waits for an operator.
-func (d generator) stopHangs() action {
+func (d generator) hangStop() action {
 	g := d.c.groups[d.IntN(len(d.c.groups))]
 	if len(g.services) == 0 {
-		return d.addressRemoved()
+		return d.removeAddress()
 	}
-	name := d.any(g.services)
+	name := d.pick(g.services)
 	return action{kind: "stop hangs", play: func(r *harness, logf logFunc) error {
 		owner := r.ownerOf(g)
 		if owner == "" {
@@ -381,7 +381,7 @@ func (d generator) stopHangs() action {
 			return err
 		}
 		r.sendOrder(api.Order{Verb: api.OrderMove, Group: g.name, Node: to}, to, logf)
-		time.Sleep(stopTime + time.Second)
+		time.Sleep(serviceStopTimeout + time.Second)
 		r.afterRepair(func(logf logFunc) error { // the operator's cleanup
 			r.sendOrder(api.Order{Verb: api.OrderCleanup, Group: g.name}, to, logf)
 			r.mu.Lock()
@@ -396,14 +396,14 @@ func (d generator) stopHangs() action {
 // maintenance puts a group, a node or the cluster into maintenance during the
 // other faults.
 func (d generator) maintenance(hold time.Duration) action {
-	asked := d.any(d.c.nodes)
+	asked := d.pick(d.c.nodes)
 	in := api.Order{Verb: api.OrderMaintenance}
 	out := api.Order{Verb: api.OrderReady}
 	switch d.IntN(3) {
 	case 0:
 		in.Group = d.c.groups[d.IntN(len(d.c.groups))].name
 	case 1:
-		in.Node = d.any(d.c.nodes)
+		in.Node = d.pick(d.c.nodes)
 	}
 	if in.Group != "" && d.IntN(2) == 0 {
 		in.Verb = api.OrderUnmanage
@@ -414,7 +414,7 @@ func (d generator) maintenance(hold time.Duration) action {
 
 	return action{kind: string(in.Verb), play: func(r *harness, logf logFunc) error {
 		r.afterRepair(func(logf logFunc) error {
-			return lab.Eventually(convergeTime, func() error {
+			return lab.Eventually(convergeTimeout, func() error {
 				stored := r.sendOrder(out, r.nodes[0], logf)
 				if !stored {
 					return fmt.Errorf("the order %q is not acknowledged", out.Verb)
@@ -428,11 +428,11 @@ func (d generator) maintenance(hold time.Duration) action {
 	}}
 }
 
-// fenced orders the fencing of a node.
-func (d generator) fenced() action {
+// fenceNode orders the fencing of a node.
+func (d generator) fenceNode() action {
 	target := d.target()
-	asked := d.any(d.c.nodes)
-	fallback := d.any(d.c.nodes)
+	asked := d.pick(d.c.nodes)
+	fallback := d.pick(d.c.nodes)
 	return action{kind: "fence", play: func(r *harness, logf logFunc) error {
 		n := target(r)
 		if n == r.witness {
@@ -446,8 +446,8 @@ func (d generator) fenced() action {
 // fenceDevice is the one device of a cluster with fencing.
 const fenceDevice = "lab"
 
-// fenceDevice makes the device fail, hang or respond slowly for a while.
-func (d generator) fenceDevice(hold time.Duration) action {
+// breakFenceDevice makes the device fail, hang or respond slowly for a while.
+func (d generator) breakFenceDevice(hold time.Duration) action {
 	b := lab.Faults{Fail: true}
 	text := "fails"
 	switch d.IntN(3) {
@@ -455,7 +455,7 @@ func (d generator) fenceDevice(hold time.Duration) action {
 		b = lab.Faults{Hang: true}
 		text = "hangs"
 	case 1:
-		b = lab.Faults{Delay: time.Duration(d.Float64() * 1.5 * float64(fenceTime)).Round(time.Millisecond)}
+		b = lab.Faults{Delay: time.Duration(d.Float64() * 1.5 * float64(fenceTimeout)).Round(time.Millisecond)}
 		text = fmt.Sprintf("takes %v for everything", b.Delay)
 	}
 	return action{kind: "fence device " + strings.Fields(text)[0], play: func(r *harness, logf logFunc) error {
@@ -467,9 +467,9 @@ func (d generator) fenceDevice(hold time.Duration) action {
 	}}
 }
 
-func (d generator) addressRemoved() action {
+func (d generator) removeAddress() action {
 	g := d.c.groups[d.IntN(len(d.c.groups))]
-	address := g.addresses()[d.IntN(1+g.more)]
+	address := g.addresses()[d.IntN(1+g.extraAddresses)]
 	return action{kind: "address removed", play: func(r *harness, logf logFunc) error {
 		n := r.ownerOf(g)
 		if n == "" {
@@ -480,7 +480,7 @@ func (d generator) addressRemoved() action {
 		_ = r.lab.Node(n).RemoveAddress(address)
 		// The daemon restores the address soon, unless its group is being stopped.
 		_ = lab.Eventually(time.Second, func() error {
-			if len(r.kernels.on(address)) == 0 {
+			if len(r.sampler.holders(address)) == 0 {
 				return fmt.Errorf("it is away")
 			}
 			return nil

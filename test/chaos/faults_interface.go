@@ -11,48 +11,48 @@ import (
 )
 
 // interfaceFaults change a node's interfaces under its daemon. Most hit link 0, which has the groups' addresses.
-func (d generator) interfaceFaults(target func(*harness) string, hold time.Duration) []weighted {
+func (d generator) interfaceFaults(target func(*harness) string, hold time.Duration) []weightedFault {
 	fault := func(kind string, play func(*harness, port, logFunc) error) action {
 		link := d.IntN(d.c.links) * d.IntN(2)
 		return action{kind: kind, play: func(r *harness, logf logFunc) error {
 			n := target(r)
 			r.mu.Lock()
-			r.doubted = append(r.doubted, n)
+			r.changedNodes = append(r.changedNodes, n)
 			r.mu.Unlock()
 			return play(r, port{n, link}, logf)
 		}}
 	}
-	return []weighted{
+	return []weightedFault{
 		{2, func() action {
 			name := fmt.Sprintf("lan%d", d.Uint32())
 			return fault("interface renamed", func(r *harness, p port, logf logFunc) error {
 				logf("the interface of %s on link %d is renamed to %s", p.node, p.link, name)
-				return errors.Join(r.lab.Node(p.node).RenameInterface(p.link, name), r.cutAgain(p.node))
+				return errors.Join(r.lab.Node(p.node).RenameInterface(p.link, name), r.reapplyCuts(p.node))
 			})
 		}},
 		{3, func() action {
 			return fault("interface removed", func(r *harness, p port, logf logFunc) error {
 				logf("the interface of %s on link %d is removed, and made again after %v", p.node, p.link, hold)
-				return r.remake(p, hold)
+				return r.recreateInterface(p, hold)
 			})
 		}},
 		{3, func() action { return fault("events lost", (*harness).loseEvents) }},
 	}
 }
 
-// remake removes an interface, and creates it again after a delay. Meanwhile its port counts as unplugged.
-func (r *harness) remake(p port, after time.Duration) error {
+// recreateInterface removes an interface, and creates it again after a delay. Meanwhile its port counts as unplugged.
+func (r *harness) recreateInterface(p port, after time.Duration) error {
 	n := r.lab.Node(p.node)
 	if err := errors.Join(n.RemoveInterface(p.link), r.net.unplug(p)); err != nil {
 		return err
 	}
 	time.Sleep(after)
-	return errors.Join(n.MakeInterface(p.link), r.net.plug(p), r.cutAgain(p.node))
+	return errors.Join(n.MakeInterface(p.link), r.net.plug(p), r.reapplyCuts(p.node))
 }
 
-// cutAgain restores the cuts that a node has lost with an interface.
-func (r *harness) cutAgain(node string) error {
-	if err := r.net.booted(node); err != nil && r.lab.Node(node).PID() != 0 {
+// reapplyCuts restores the cuts that a node has lost with an interface.
+func (r *harness) reapplyCuts(node string) error {
+	if err := r.net.reapplyCuts(node); err != nil && r.lab.Node(node).PID() != 0 {
 		return err
 	}
 	return nil
@@ -70,22 +70,22 @@ func (r *harness) loseEvents(p port, logf logFunc) error {
 		return err
 	}
 	// Another fault may have ended the daemon, or started one that does not listen yet.
-	_, audited := r.first[daemon.PID()]
+	_, audited := r.baselineFiles[daemon.PID()]
 	listening := audited && daemon.Running() && r.lab.Node(p.node).PID() != 0
 	if listening && !lost {
 		return fmt.Errorf("the events of havend on %s do not overflow", p.node)
 	}
 	logf("the daemon of %s is paused, and its events overflow after %v: %v; then its interface on link %d is replaced",
 		p.node, time.Since(begin).Round(time.Millisecond), lost, p.link)
-	return r.remake(p, 0)
+	return r.recreateInterface(p, 0)
 }
 
 // auditInterfaces moves a group to each node whose interfaces have changed. A node that can no longer
 // hold an address would otherwise go unnoticed, because the others run its groups.
 func (r *harness) auditInterfaces(logf logFunc) error {
-	doubted := r.doubted
-	r.doubted = nil
-	for _, n := range doubted {
+	changed := r.changedNodes
+	r.changedNodes = nil
+	for _, n := range changed {
 		i := slices.IndexFunc(r.groups, func(g group) bool {
 			return slices.Contains(r.model.eligibleNodes(g.name, r.nodes), n)
 		})
@@ -95,15 +95,15 @@ func (r *harness) auditInterfaces(logf logFunc) error {
 		g := r.groups[i]
 		r.cleanup(logf)
 		// The node may still be finding out that its interface is back.
-		err := lab.Eventually(convergeTime, func() error {
+		err := lab.Eventually(convergeTimeout, func() error {
 			r.sendOrder(api.Order{Verb: api.OrderMove, Group: g.name, Node: n}, n, logf)
-			return lab.Eventually(recovering, func() error { return r.inOnePlace(g, []string{n}) })
+			return lab.Eventually(recoveryTimeout, func() error { return r.checkPlacement(g, []string{n}) })
 		})
 		if err != nil {
 			return fmt.Errorf("%s does not take %s after its interface has changed: %w", n, g.name, err)
 		}
 		if _, violations, err := r.awaitConvergence(logf); err != nil || len(violations) > 0 {
-			return errors.Join(err, list(violations))
+			return errors.Join(err, joinViolations(violations))
 		}
 	}
 	return nil

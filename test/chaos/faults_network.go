@@ -7,45 +7,45 @@ import (
 	"time"
 )
 
-func (d generator) networkFaults(target func(*harness) string, hold time.Duration) []weighted {
-	all := d.c.all()
-	return []weighted{
+func (d generator) networkFaults(target func(*harness) string, hold time.Duration) []weightedFault {
+	all := d.c.members()
+	return []weightedFault{
 		{6, func() action {
-			return d.cutting("cut off", hold, func(r *harness) ([]path, string) {
+			return d.cutPaths("cut off", hold, func(r *harness) ([]path, string) {
 				n := target(r)
 				return r.net.between([]string{n}, without(all, n)), n + " is cut off from the other nodes"
 			})
 		}},
-		{4, func() action { return d.unplugging("unplugged", hold, target, -1) }},
-		{2, func() action { return d.unplugging("one link unplugged", hold, target, d.IntN(d.c.links)) }},
+		{4, func() action { return d.unplugNode("unplugged", hold, target, -1) }},
+		{2, func() action { return d.unplugNode("one link unplugged", hold, target, d.IntN(d.c.links)) }},
 		{3, func() action {
 			some := slices.DeleteFunc(slices.Clone(all), func(string) bool { return d.IntN(2) == 0 })
 			if len(some) == 0 {
 				some = all[:1]
 			}
 			others := slices.DeleteFunc(slices.Clone(all), func(n string) bool { return slices.Contains(some, n) })
-			return d.cutting("split", hold, func(r *harness) ([]path, string) {
+			return d.cutPaths("split", hold, func(r *harness) ([]path, string) {
 				text := fmt.Sprintf("the network splits into {%s} and {%s}",
 					strings.Join(some, " "), strings.Join(others, " "))
 				return r.net.between(some, others), text
 			})
 		}},
 		{3, func() action {
-			a := d.any(all)
-			b := d.any(without(all, a))
-			return d.cutting("one way cut", hold, func(r *harness) ([]path, string) {
+			a := d.pick(all)
+			b := d.pick(without(all, a))
+			return d.cutPaths("one way cut", hold, func(r *harness) ([]path, string) {
 				return r.net.oneWay(a, b), "the path from " + a + " to " + b + " is cut"
 			})
 		}},
 		{3, func() action {
-			a := d.any(all)
-			b := d.any(without(all, a))
-			return d.cutting("path cut", hold, func(r *harness) ([]path, string) {
+			a := d.pick(all)
+			b := d.pick(without(all, a))
+			return d.cutPaths("path cut", hold, func(r *harness) ([]path, string) {
 				return r.net.between([]string{a}, []string{b}), a + " and " + b + " do not reach each other"
 			})
 		}},
 		{2, func() action {
-			return d.cutting("deaf", hold, func(r *harness) (paths []path, _ string) {
+			return d.cutPaths("deaf", hold, func(r *harness) (paths []path, _ string) {
 				n := target(r)
 				for _, o := range without(all, n) {
 					paths = append(paths, r.net.oneWay(o, n)...)
@@ -54,7 +54,7 @@ func (d generator) networkFaults(target func(*harness) string, hold time.Duratio
 			})
 		}},
 		{2, func() action {
-			return d.cutting("mute", hold, func(r *harness) (paths []path, _ string) {
+			return d.cutPaths("mute", hold, func(r *harness) (paths []path, _ string) {
 				n := target(r)
 				for _, o := range without(all, n) {
 					paths = append(paths, r.net.oneWay(n, o)...)
@@ -64,7 +64,7 @@ func (d generator) networkFaults(target func(*harness) string, hold time.Duratio
 		}},
 		{2, func() action {
 			link := d.IntN(d.c.links)
-			return d.cutting("link down", hold, func(r *harness) (paths []path, _ string) {
+			return d.cutPaths("link down", hold, func(r *harness) (paths []path, _ string) {
 				for _, p := range r.net.between(all, all) {
 					if p.link == link {
 						paths = append(paths, p)
@@ -73,13 +73,13 @@ func (d generator) networkFaults(target func(*harness) string, hold time.Duratio
 				return paths, fmt.Sprintf("link %d is down for all", link)
 			})
 		}},
-		{2, func() action { return d.flapping(target) }},
-		{3, func() action { return d.networkRestarted(hold, target) }},
+		{2, func() action { return d.flapNetwork(target) }},
+		{3, func() action { return d.restartNetwork(hold, target) }},
 	}
 }
 
-// cutting cuts paths for the duration hold. what returns the paths and their description when the fault begins.
-func (d generator) cutting(kind string, hold time.Duration, what func(*harness) ([]path, string)) action {
+// cutPaths cuts paths for the duration hold. what returns the paths and their description when the fault begins.
+func (d generator) cutPaths(kind string, hold time.Duration, what func(*harness) ([]path, string)) action {
 	return action{kind: kind, play: func(r *harness, logf logFunc) error {
 		paths, text := what(r)
 		logf("%s for %v", text, hold)
@@ -87,12 +87,12 @@ func (d generator) cutting(kind string, hold time.Duration, what func(*harness) 
 			return err
 		}
 		time.Sleep(hold)
-		return r.net.join(paths...)
+		return r.net.restore(paths...)
 	}}
 }
 
-// unplugging unplugs one link of a node, or all if link is -1.
-func (d generator) unplugging(kind string, hold time.Duration, target func(*harness) string, link int) action {
+// unplugNode unplugs one link of a node, or all if link is -1.
+func (d generator) unplugNode(kind string, hold time.Duration, target func(*harness) string, link int) action {
 	return action{kind: kind, play: func(r *harness, logf logFunc) error {
 		n := target(r)
 		ports := r.net.portsOf(n)
@@ -110,14 +110,14 @@ func (d generator) unplugging(kind string, hold time.Duration, target func(*harn
 	}}
 }
 
-// networkRestarted takes the addresses of one node away, or those of all at
+// restartNetwork takes the addresses of one node away, or those of all at
 // once. It is unreachable meanwhile, as if it were unplugged.
-func (d generator) networkRestarted(hold time.Duration, target func(*harness) string) action {
+func (d generator) restartNetwork(hold time.Duration, target func(*harness) string) action {
 	everywhere := d.IntN(3) == 0
 	return action{kind: "network restarted", play: func(r *harness, logf logFunc) error {
 		nodes := []string{target(r)}
 		if everywhere {
-			nodes = r.all()
+			nodes = r.members()
 		}
 		logf("the network of %s is restarted and takes %v", strings.Join(nodes, ", "), hold)
 		var ports []port
@@ -139,7 +139,7 @@ func (d generator) networkRestarted(hold time.Duration, target func(*harness) st
 			}
 		}
 		for _, n := range nodes {
-			if err := r.cutAgain(n); err != nil {
+			if err := r.reapplyCuts(n); err != nil {
 				return err
 			}
 		}
@@ -147,20 +147,20 @@ func (d generator) networkRestarted(hold time.Duration, target func(*harness) st
 	}}
 }
 
-// flapping repeatedly isolates and reconnects a node.
-func (d generator) flapping(target func(*harness) string) action {
+// flapNetwork repeatedly isolates and reconnects a node.
+func (d generator) flapNetwork(target func(*harness) string) action {
 	var times []time.Duration
 	for range 2 * (2 + d.IntN(4)) {
-		times = append(times, d.time(0.1, 1.3))
+		times = append(times, d.duration(0.1, 1.3))
 	}
 	return action{kind: "flapping", play: func(r *harness, logf logFunc) error {
 		n := target(r)
 		logf("%s is cut off and joined again: %v", n, times)
-		paths := r.net.between([]string{n}, without(r.all(), n))
+		paths := r.net.between([]string{n}, without(r.members(), n))
 		for i, t := range times {
 			change := r.net.cut
 			if i%2 == 1 {
-				change = r.net.join
+				change = r.net.restore
 			}
 			if err := change(paths...); err != nil {
 				return err

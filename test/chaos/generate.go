@@ -15,15 +15,15 @@ import (
 
 // shape is the kind of a cluster.
 type shape struct {
-	name    string
-	nodes   []string // those that run groups
-	witness string
-	twoNode string // policy of two nodes without a witness; empty: does not apply
-	fencing bool   // a fence device for every node
-	watch   bool   // a watchdog on every node
+	name     string
+	nodes    []string // those that run groups
+	witness  string
+	twoNode  string // policy of two nodes without a witness; empty: does not apply
+	fencing  bool   // a fence device for every node
+	watchdog bool   // a watchdog on every node
 }
 
-func (s shape) all() []string {
+func (s shape) members() []string {
 	if s.witness == "" {
 		return s.nodes
 	}
@@ -37,8 +37,8 @@ var shapes = []shape{
 	{name: "two nodes, fencing", nodes: []string{"n1", "n2"}, twoNode: "fence", fencing: true},
 	{name: "three nodes, fencing", nodes: []string{"n1", "n2", "n3"}, fencing: true},
 	{name: "two nodes and a witness, fencing", nodes: []string{"n1", "n2"}, witness: "w1", fencing: true},
-	{name: "three nodes, watchdogs", nodes: []string{"n1", "n2", "n3"}, watch: true},
-	{name: "two nodes and a witness, watchdogs", nodes: []string{"n1", "n2"}, witness: "w1", watch: true},
+	{name: "three nodes, watchdogs", nodes: []string{"n1", "n2", "n3"}, watchdog: true},
+	{name: "two nodes and a witness, watchdogs", nodes: []string{"n1", "n2"}, witness: "w1", watchdog: true},
 }
 
 // timing is a keepalive and a deadtime. Short ones are hard to meet on a busy
@@ -54,19 +54,19 @@ var timings = []timing{
 // group is one resource group: addresses, and services that record whether
 // they run.
 type group struct {
-	name     string
-	first    string // its preferred node
-	address  netip.Addr
-	more     int // number of consecutive addresses after the first
-	services []string
-	requires string
-	failback bool
+	name           string
+	preferred      string // its preferred node
+	address        netip.Addr
+	extraAddresses int // number of consecutive addresses after the first
+	services       []string
+	requires       string
+	failback       bool
 }
 
 // addresses returns the group's addresses, in the order of its line.
 func (g group) addresses() []netip.Addr {
 	all := []netip.Addr{g.address}
-	for i := range g.more {
+	for i := range g.extraAddresses {
 		all = append(all, all[i].Next())
 	}
 	return all
@@ -85,14 +85,14 @@ type clusterSpec struct {
 
 const (
 	initdead = 5 * time.Second
-	// watchdogTime is the timeout of the watchdogs.
-	watchdogTime = 2 * time.Second
-	// fenceTime is the timeout of one call of the fence agent.
-	fenceTime = 4 * time.Second
+	// watchdogTimeout is the timeout of the watchdogs.
+	watchdogTimeout = 2 * time.Second
+	// fenceTimeout is the timeout of one call of the fence agent.
+	fenceTimeout = 4 * time.Second
 )
 
-// stopTime is the configured timeout of a service's stop.
-const stopTime = 3 * time.Second
+// serviceStopTimeout is the configured timeout of a service's stop.
+const serviceStopTimeout = 3 * time.Second
 
 // generateCluster generates a cluster. The same seed gives the same one.
 func generateCluster(seed uint64, from []shape) clusterSpec {
@@ -113,7 +113,7 @@ func generateCluster(seed uint64, from []shape) clusterSpec {
 
 func generateGroup(r *rand.Rand, s shape, name string, number int) group {
 	g := group{
-		name: name, first: s.nodes[r.IntN(len(s.nodes))],
+		name: name, preferred: s.nodes[r.IntN(len(s.nodes))],
 		address: netip.AddrFrom4([4]byte{10, 77, 1, byte(100 + 10*number)}),
 	}
 	for i := range r.IntN(4) {
@@ -124,7 +124,7 @@ func generateGroup(r *rand.Rand, s shape, name string, number int) group {
 	if s.twoNode == "" && !s.fencing { // with fencing, quorum makes the minority stop what requires fencing too
 		values = append(values, "quorum")
 	}
-	if s.watch {
+	if s.watchdog {
 		values = append(values, "quorum", "quorum")
 	}
 	if s.fencing {
@@ -132,7 +132,7 @@ func generateGroup(r *rand.Rand, s shape, name string, number int) group {
 	}
 	g.requires = values[r.IntN(len(values))]
 	g.failback = r.IntN(4) == 0
-	g.more = r.IntN(2) * (1 + r.IntN(7))
+	g.extraAddresses = r.IntN(2) * (1 + r.IntN(7))
 	return g
 }
 
@@ -150,7 +150,7 @@ func (c clusterSpec) String() string {
 	fmt.Fprintf(&b, "%s, %d link(s), keepalive %v, deadtime %v;", c.name, c.links, c.keepalive, c.deadtime)
 	for _, g := range c.groups {
 		fmt.Fprintf(&b, " %s requires %s, %d address(es), %d service(s), preferred on %s",
-			g.name, g.requires, 1+g.more, len(g.services), g.first)
+			g.name, g.requires, 1+g.extraAddresses, len(g.services), g.preferred)
 		if g.failback {
 			b.WriteString(" (failback)")
 		}
@@ -172,12 +172,12 @@ func (c clusterSpec) configuration(extra bool) string {
 	}
 	if c.fencing {
 		fmt.Fprintf(&b, "\n[fencing.power]\nagent = %q\ntargets = [\"%s\"]\ntimeout = %q\nretries = 1\nmonitor = { interval = \"20s\" }\n",
-			lab.FenceAgent, strings.Join(c.nodes, "\", \""), fenceTime)
+			lab.FenceAgent, strings.Join(c.nodes, "\", \""), fenceTimeout)
 	}
-	if c.watch {
-		fmt.Fprintf(&b, "\n[watchdog]\ndevice = %q\ntimeout = %q\n", lab.WatchdogDevice, watchdogTime)
+	if c.watchdog {
+		fmt.Fprintf(&b, "\n[watchdog]\ndevice = %q\ntimeout = %q\n", lab.WatchdogDevice, watchdogTimeout)
 	}
-	b.WriteString(testcluster.NodesSection(c.all(), c.witness, c.links))
+	b.WriteString(testcluster.NodesSection(c.members(), c.witness, c.links))
 
 	groups := c.groups
 	if extra {
@@ -185,7 +185,7 @@ func (c clusterSpec) configuration(extra bool) string {
 	}
 	b.WriteString("\n[groups]\n")
 	for _, g := range groups {
-		line := g.first
+		line := g.preferred
 		for _, a := range g.addresses() {
 			line += " " + a.String() + "/24"
 		}
@@ -197,7 +197,7 @@ func (c clusterSpec) configuration(extra bool) string {
 	for _, g := range groups {
 		for _, s := range g.services {
 			fmt.Fprintf(&b, "\n[resources.%s]\nagent = \"svc\"\nargs = [%q]\nmonitor = { interval = \"1s\", timeout = \"5s\" }\nstart = \"10s\"\nstop = %q\n",
-				s, s, stopTime)
+				s, s, serviceStopTimeout)
 		}
 	}
 	return b.String()

@@ -28,32 +28,32 @@ type harness struct {
 	remove     func() error
 	net        *network
 	serviceLog *serviceLog
-	kernels    *addressSampler
+	sampler    *addressSampler
 	stalls     *lab.Stalls
 	model      *model
 	log        *log
 
-	mu       sync.Mutex
-	hosts    map[string]*host
-	added    bool                  // the configuration in the files has the extra group
-	first    map[int]int           // open files of each daemon at its first audit, by PID
-	cleanups int                   // cleanups that were needed
-	resets   int                   // by watchdogs
-	hung     []hang                // stops that were made to hang
-	pending  []func(logFunc) error // to be done when everything is repaired
-	doubted  []string              // nodes whose interfaces have changed in this step
-	ended    chan struct{}
+	mu            sync.Mutex
+	hosts         map[string]*host
+	hasExtra      bool                  // the configuration in the files has the extra group
+	baselineFiles map[int]int           // open files of each daemon at its first audit, by PID
+	cleanups      int                   // cleanups that were needed
+	resets        int                   // by watchdogs
+	hung          []hang                // stops that were made to hang
+	deferred      []func(logFunc) error // to be done when everything is repaired
+	changedNodes  []string              // nodes whose interfaces have changed in this step
+	closed        chan struct{}
 }
 
 // host tracks the faults of a node.
 type host struct {
 	mu     sync.Mutex // one change of power or daemon at a time
 	frozen int        // faults that pause the whole node
-	held   int        // faults that pause the daemon
-	// gone are the intervals in which the daemon was down or paused, and so could
+	paused int        // faults that pause the daemon
+	// absences are the intervals in which the daemon was down or paused, and so could
 	// not stop a service.
-	gone  []span
-	since time.Time // start of the current absence; zero: none
+	absences    []span
+	absentSince time.Time // start of the current absence; zero: none
 }
 
 // hang is an interval in which a group could not be stopped on a node.
@@ -64,11 +64,11 @@ type hang struct {
 
 func newHarness(c clusterSpec, p testcluster.Programs, out *log) (_ *harness, err error) {
 	r := &harness{
-		clusterSpec: c,
-		hosts:       map[string]*host{},
-		first:       map[int]int{},
-		ended:       make(chan struct{}),
-		log:         out,
+		clusterSpec:   c,
+		hosts:         map[string]*host{},
+		baselineFiles: map[int]int{},
+		closed:        make(chan struct{}),
+		log:           out,
 	}
 	defer func() {
 		if err != nil {
@@ -86,13 +86,13 @@ func newHarness(c clusterSpec, p testcluster.Programs, out *log) (_ *harness, er
 	}
 	etc := map[string]string{"ha.d/resource.d/svc": serviceScript(self, r.dir)}
 	var specs []lab.NodeSpec
-	for _, name := range c.all() {
+	for _, name := range c.members() {
 		spec := lab.NodeSpec{Name: name, Etc: etc}
-		if c.watch {
-			spec.Watchdog = watchdogTime
+		if c.watchdog {
+			spec.Watchdog = watchdogTimeout
 		}
 		specs = append(specs, spec)
-		r.hosts[name] = &host{since: time.Now()}
+		r.hosts[name] = &host{absentSince: time.Now()}
 		if err := mountDisk(filepath.Join(r.dir, name, "state")); err != nil {
 			return nil, err
 		}
@@ -121,7 +121,7 @@ func newHarness(c clusterSpec, p testcluster.Programs, out *log) (_ *harness, er
 	for _, g := range append(slices.Clone(c.groups), c.extra) {
 		addresses = append(addresses, g.addresses()...)
 	}
-	r.kernels = watchKernels(workers, addresses)
+	r.sampler = newAddressSampler(workers, addresses)
 	r.stalls = lab.WatchStalls()
 
 	r.lab.Power().Handle(
@@ -129,9 +129,9 @@ func newHarness(c clusterSpec, p testcluster.Programs, out *log) (_ *harness, er
 		func(n *lab.Node) error { return r.powerOn(n.Name()) },
 	)
 	for _, n := range r.lab.Nodes() {
-		go r.afterResets(n)
+		go r.rebootAfterResets(n)
 	}
-	for _, name := range c.all() {
+	for _, name := range c.members() {
 		if name != c.witness {
 			if _, err := r.lab.Node(name).StartEcho(); err != nil {
 				return nil, err
@@ -145,12 +145,12 @@ func newHarness(c clusterSpec, p testcluster.Programs, out *log) (_ *harness, er
 }
 
 func (r *harness) close() {
-	close(r.ended)
+	close(r.closed)
 	if r.stalls != nil {
 		r.stalls.Stop()
 	}
-	if r.kernels != nil {
-		r.kernels.close()
+	if r.sampler != nil {
+		r.sampler.close()
 	}
 	if r.lab != nil {
 		r.lab.Power().Handle(func(*lab.Node) error { return nil }, func(*lab.Node) error { return nil })
@@ -170,28 +170,28 @@ func (r *harness) host(name string) *host {
 	return r.hosts[name]
 }
 
-// present returns the groups of the configuration in the files.
-func (r *harness) present() []group {
+// configuredGroups returns the groups of the configuration in the files.
+func (r *harness) configuredGroups() []group {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.added {
+	if r.hasExtra {
 		return append(slices.Clone(r.groups), r.extra)
 	}
 	return r.groups
 }
 
-// leave records that the daemon is down or paused from now on. The caller holds h.mu.
-func (h *host) leave() {
-	if h.since.IsZero() {
-		h.since = time.Now()
+// markAbsent records that the daemon is down or paused from now on. The caller holds h.mu.
+func (h *host) markAbsent() {
+	if h.absentSince.IsZero() {
+		h.absentSince = time.Now()
 	}
 }
 
-// back ends the current absence, unless another fault still pauses the daemon. The caller holds h.mu.
-func (h *host) back() {
-	if !h.since.IsZero() && h.frozen == 0 && h.held == 0 {
-		h.gone = append(h.gone, span{h.since, time.Now()})
-		h.since = time.Time{}
+// markPresent ends the current absence, unless another fault still pauses the daemon. The caller holds h.mu.
+func (h *host) markPresent() {
+	if !h.absentSince.IsZero() && h.frozen == 0 && h.paused == 0 {
+		h.absences = append(h.absences, span{h.absentSince, time.Now()})
+		h.absentSince = time.Time{}
 	}
 }
 
@@ -202,13 +202,13 @@ func (r *harness) absences(name string, t time.Time) []span {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var list []span
-	for _, s := range h.gone {
+	for _, s := range h.absences {
 		if s.to.After(t) {
 			list = append(list, s)
 		}
 	}
-	if !h.since.IsZero() {
-		list = append(list, span{h.since, time.Now()})
+	if !h.absentSince.IsZero() {
+		list = append(list, span{h.absentSince, time.Now()})
 	}
 	return list
 }
@@ -220,7 +220,7 @@ func (r *harness) hangs(g group, node string) (list []span) {
 	defer r.mu.Unlock()
 	for _, h := range r.hung {
 		if h.group == g.name && h.node == node {
-			list = append(list, span{h.from, h.to.Add(recovering)})
+			list = append(list, span{h.from, h.to.Add(recoveryTimeout)})
 		}
 	}
 	return list
@@ -243,8 +243,8 @@ func (r *harness) startDaemonLocked(name string, h *host) error {
 	if err := r.cluster.Start(name); err != nil {
 		return err
 	}
-	h.held = 0
-	h.back()
+	h.paused = 0
+	h.markPresent()
 	return nil
 }
 
@@ -253,7 +253,7 @@ func (r *harness) killDaemon(name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if p := r.cluster.Daemon(name); p.Running() {
-		h.leave()
+		h.markAbsent()
 		p.Kill()
 	}
 }
@@ -265,12 +265,12 @@ func (r *harness) stopDaemon(name string) error {
 		return nil
 	}
 	_ = p.Signal(syscall.SIGTERM)
-	err := p.Wait(stopTimeout)
+	err := p.Wait(daemonStopTimeout)
 
 	h := r.host(name)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.leave()
+	h.markAbsent()
 	if !p.Running() {
 		var exit interface{ ExitCode() int }
 		if errors.As(err, &exit) && exit.ExitCode() > 0 {
@@ -278,14 +278,14 @@ func (r *harness) stopDaemon(name string) error {
 		}
 		return nil // also when another fault has killed it meanwhile
 	}
-	if h.held > 0 || h.frozen > 0 {
+	if h.paused > 0 || h.frozen > 0 {
 		return nil
 	}
-	return fmt.Errorf("havend on %s, told to stop, has not ended after %v", name, stopTimeout)
+	return fmt.Errorf("havend on %s, told to stop, has not ended after %v", name, daemonStopTimeout)
 }
 
-// stopTimeout is longer than the stop budgets of all groups of a cluster.
-const stopTimeout = 60 * time.Second
+// daemonStopTimeout is longer than the stop budgets of all groups of a cluster.
+const daemonStopTimeout = 60 * time.Second
 
 func (r *harness) pauseDaemon(name string) {
 	h := r.host(name)
@@ -296,8 +296,8 @@ func (r *harness) pauseDaemon(name string) {
 		return
 	}
 	if err := p.Pause(); err == nil {
-		h.held++
-		h.leave()
+		h.paused++
+		h.markAbsent()
 	}
 }
 
@@ -305,13 +305,13 @@ func (r *harness) resumeDaemon(name string) {
 	h := r.host(name)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.held == 0 {
+	if h.paused == 0 {
 		return // it was restarted
 	}
-	h.held--
-	if h.held == 0 && h.frozen == 0 {
+	h.paused--
+	if h.paused == 0 && h.frozen == 0 {
 		_ = r.cluster.Daemon(name).Resume()
-		h.back()
+		h.markPresent()
 	}
 }
 
@@ -323,7 +323,7 @@ func (r *harness) freeze(name string) error {
 		return nil
 	}
 	h.frozen++
-	h.leave()
+	h.markAbsent()
 	if err := r.lab.Node(name).Pause(); err != nil && r.lab.Node(name).PID() != 0 {
 		return err
 	}
@@ -344,11 +344,11 @@ func (r *harness) thaw(name string) error {
 	if err := r.lab.Node(name).Resume(); err != nil && r.lab.Node(name).PID() != 0 {
 		return err
 	}
-	if h.held > 0 {
+	if h.paused > 0 {
 		_ = r.cluster.Daemon(name).Pause()
 	}
 	if r.cluster.Daemon(name).Running() {
-		h.back()
+		h.markPresent()
 	}
 	return nil
 }
@@ -357,10 +357,10 @@ func (r *harness) powerCut(name string) {
 	h := r.host(name)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.leave()
+	h.markAbsent()
 	r.lab.Node(name).PowerCut()
 	h.frozen = 0
-	h.held = 0
+	h.paused = 0
 }
 
 // powerOn boots a node that is off, and starts its daemon and echo service.
@@ -375,46 +375,46 @@ func (r *harness) powerOn(name string) error {
 	if err := n.PowerOn(); err != nil {
 		return err
 	}
-	return r.bootedLocked(name, h)
+	return r.finishBootLocked(name, h)
 }
 
-// afterResets boots a node that its watchdog has reset, as the firmware does.
-func (r *harness) afterResets(n *lab.Node) {
+// rebootAfterResets boots a node that its watchdog has reset, as the firmware does.
+func (r *harness) rebootAfterResets(n *lab.Node) {
 	for {
 		select {
-		case <-r.ended:
+		case <-r.closed:
 			return
 		case <-n.Resets():
 		}
 
 		h := r.host(n.Name())
 		h.mu.Lock()
-		h.leave()
+		h.markAbsent()
 		h.mu.Unlock()
 		r.mu.Lock()
 		r.resets++
 		r.mu.Unlock()
-		r.log.line("     the watchdog of %s has reset it", n.Name())
+		r.log.printf("     the watchdog of %s has reset it", n.Name())
 
 		select {
-		case <-r.ended:
+		case <-r.closed:
 			return
-		case <-time.After(firmwareTime):
+		case <-time.After(bootDelay):
 		}
 		if err := r.powerOn(n.Name()); err != nil {
-			r.log.line("     %s does not boot: %v", n.Name(), err)
+			r.log.printf("     %s does not boot: %v", n.Name(), err)
 		}
 	}
 }
 
-// firmwareTime is how long a node that was reset takes until it boots.
-const firmwareTime = 500 * time.Millisecond
+// bootDelay is how long a node that was reset takes until it boots.
+const bootDelay = 500 * time.Millisecond
 
-// bootedLocked restores the network faults of a node that has just booted, and starts its programs.
-func (r *harness) bootedLocked(name string, h *host) error {
+// finishBootLocked restores the network faults of a node that has just booted, and starts its programs.
+func (r *harness) finishBootLocked(name string, h *host) error {
 	h.frozen = 0
-	h.held = 0
-	if err := r.net.booted(name); err != nil {
+	h.paused = 0
+	if err := r.net.reapplyCuts(name); err != nil {
 		return err
 	}
 	if name != r.witness {
@@ -431,9 +431,9 @@ func (r *harness) reload(extra bool) error {
 		return err
 	}
 	r.mu.Lock()
-	r.added = extra
+	r.hasExtra = extra
 	r.mu.Unlock()
-	for _, name := range r.all() {
+	for _, name := range r.members() {
 		if p := r.cluster.Daemon(name); p.Running() {
 			// By force, because the file is often an earlier configuration. Without quorum that takes a while.
 			go func() { _, _, _ = r.cluster.Haven(name, "configure", "reload", "--force") }()
@@ -471,7 +471,7 @@ func (r *harness) apply(extra bool, asked string, logf logFunc) error {
 		return errors.New("the other one may decide differently when the two meet again")
 	}
 	r.mu.Lock()
-	r.added = extra
+	r.hasExtra = extra
 	r.mu.Unlock()
 	return nil
 }
@@ -480,17 +480,17 @@ func (r *harness) apply(extra bool, asked string, logf logFunc) error {
 func (r *harness) repair(random *rand.Rand) error {
 	var failures []error
 	r.lab.Power().SetFaults(fenceDevice, lab.Faults{})
-	all := r.all()
+	all := r.members()
 	for _, i := range random.Perm(len(all)) {
 		name := all[i]
 		h := r.host(name)
 		for {
 			h.mu.Lock()
-			frozen, held := h.frozen, h.held
+			frozen, paused := h.frozen, h.paused
 			h.mu.Unlock()
 			if frozen > 0 {
 				failures = append(failures, r.thaw(name))
-			} else if held > 0 {
+			} else if paused > 0 {
 				r.resumeDaemon(name)
 			} else {
 				break
@@ -504,11 +504,11 @@ func (r *harness) repair(random *rand.Rand) error {
 // ownerOf returns the node that has a group's address or, failing that, one of
 // its services; "" for none.
 func (r *harness) ownerOf(g group) string {
-	if on := r.kernels.on(g.address); len(on) > 0 {
+	if on := r.sampler.holders(g.address); len(on) > 0 {
 		return on[0]
 	}
 	for _, s := range g.services {
-		if on := r.serviceLog.on(s); len(on) > 0 {
+		if on := r.serviceLog.nodesRunning(s); len(on) > 0 {
 			return on[0]
 		}
 	}
@@ -516,7 +516,7 @@ func (r *harness) ownerOf(g group) string {
 }
 
 func (r *harness) coordinator() string {
-	for _, name := range r.all() {
+	for _, name := range r.members() {
 		if r.lab.Node(name).PID() == 0 {
 			continue
 		}
@@ -536,7 +536,7 @@ func (r *harness) save(dir string) error {
 	failures := []error{
 		write("steps.txt", r.log.text()),
 		write("services.txt", strings.Join(r.serviceLog.text(), "\n")+"\n"),
-		write("haven.toml", r.configuration(r.added)),
+		write("haven.toml", r.configuration(r.hasExtra)),
 	}
 	for _, n := range r.lab.Nodes() {
 		if text, err := os.ReadFile(filepath.Join(n.Dir(), "havend.log")); err == nil {

@@ -8,8 +8,8 @@ import (
 	"haven/test/lab"
 )
 
-// sampling is how often the nodes' kernels are asked for their addresses.
-const sampling = 20 * time.Millisecond
+// sampleInterval is how often the nodes' kernels are asked for their addresses.
+const sampleInterval = 20 * time.Millisecond
 
 // addressSampler records when each node's kernel had a group's address. An interval
 // runs from the first to the last consecutive sample, so it is never too long.
@@ -29,13 +29,13 @@ type addressInterval struct {
 	present  bool
 }
 
-func watchKernels(nodes []*lab.Node, addresses []netip.Addr) *addressSampler {
+func newAddressSampler(nodes []*lab.Node, addresses []netip.Addr) *addressSampler {
 	h := &addressSampler{nodes: nodes, stop: make(chan struct{}), held: map[netip.Addr][]addressInterval{}}
 	for _, a := range addresses {
 		h.held[a] = nil
 	}
 	h.done.Go(func() {
-		tick := time.NewTicker(sampling)
+		tick := time.NewTicker(sampleInterval)
 		defer tick.Stop()
 		for {
 			select {
@@ -103,8 +103,8 @@ func (s *addressSampler) since(address netip.Addr, t time.Time) []addressInterva
 	return list
 }
 
-// on returns the nodes that have the address now.
-func (s *addressSampler) on(address netip.Addr) (nodes []string) {
+// holders returns the nodes that have the address now.
+func (s *addressSampler) holders(address netip.Addr) (nodes []string) {
 	for _, n := range s.nodes {
 		if n.HasAddress(address) {
 			nodes = append(nodes, n.Name())

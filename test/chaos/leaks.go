@@ -12,32 +12,32 @@ import (
 
 // auditDaemons checks for leaked processes and file descriptors, and for
 // crashes and data races in the logs.
-func (r *harness) auditDaemons(t *table) (violations []string) {
+func (r *harness) auditDaemons(t *statistics) (violations []string) {
 	before := r.orphans()
 	if len(before) > 0 {
 		// Monitors and their scripts come and go.
 		time.Sleep(2 * time.Second)
-		for who := range r.orphans() {
-			if text, ok := before[who]; ok {
-				violations = append(violations, fmt.Sprintf("process %d on %s is an orphan: %s", who.pid, who.node, text))
+		for orphan := range r.orphans() {
+			if text, ok := before[orphan]; ok {
+				violations = append(violations, fmt.Sprintf("process %d on %s is an orphan: %s", orphan.pid, orphan.node, text))
 			}
 		}
 	}
 
-	for _, name := range r.all() {
+	for _, name := range r.members() {
 		pid := r.cluster.Daemon(name).PID()
 		entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
 		if err != nil {
 			continue
 		}
 		n := len(entries)
-		if _, ok := r.first[pid]; !ok {
-			r.first[pid] = n
+		if _, ok := r.baselineFiles[pid]; !ok {
+			r.baselineFiles[pid] = n
 		}
-		t.daemon(n, resident(pid))
-		if n > r.first[pid]+descriptors {
+		t.addDaemonUsage(n, residentBytes(pid))
+		if n > r.baselineFiles[pid]+maxExtraFiles {
 			violations = append(violations, fmt.Sprintf("havend on %s has %d open files; at its first rest it had %d",
-				name, n, r.first[pid]))
+				name, n, r.baselineFiles[pid]))
 		}
 
 		text, _ := os.ReadFile(filepath.Join(r.lab.Node(name).Dir(), "havend.log"))
@@ -72,7 +72,7 @@ func (r *harness) orphans() map[process]string {
 
 		daemon := 0
 		parents := map[int]int{}
-		here := map[process]string{}
+		candidates := map[process]string{}
 		for _, e := range entries {
 			pid, err := strconv.Atoi(e.Name())
 			if err != nil || pid == 1 {
@@ -94,20 +94,20 @@ func (r *harness) orphans() map[process]string {
 				daemon = pid
 			}
 			known := text == "/proc/self/exe" || pid == daemon
-			if strings.Contains(text, " "+serviceWord+" ") && strings.HasSuffix(text, " run") {
+			if strings.Contains(text, " "+serviceCommand+" ") && strings.HasSuffix(text, " run") {
 				known = slices.ContainsFunc(services, func(s lifetime) bool { return s.Node == n.Name() && s.PID == pid })
 			}
 			if !known {
-				here[process{n.Name(), pid, fields[19]}] = text + " (" + fields[0] + ")"
+				candidates[process{n.Name(), pid, fields[19]}] = text + " (" + fields[0] + ")"
 			}
 		}
 
-		for p, text := range here {
-			above := parents[p.pid]
-			for above > 1 && above != daemon {
-				above = parents[above]
+		for p, text := range candidates {
+			ancestor := parents[p.pid]
+			for ancestor > 1 && ancestor != daemon {
+				ancestor = parents[ancestor]
 			}
-			if daemon == 0 || above != daemon {
+			if daemon == 0 || ancestor != daemon {
 				found[p] = text
 			}
 		}
@@ -115,8 +115,8 @@ func (r *harness) orphans() map[process]string {
 	return found
 }
 
-// resident returns the resident set size of a process in bytes, or 0 if it has exited.
-func resident(pid int) int {
+// residentBytes returns the resident set size of a process in bytes, or 0 if it has exited.
+func residentBytes(pid int) int {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	if err != nil {
 		return 0

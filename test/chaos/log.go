@@ -13,21 +13,21 @@ import (
 type log struct {
 	out io.Writer
 
-	mu   sync.Mutex
-	kept strings.Builder
+	mu     sync.Mutex
+	buffer strings.Builder
 }
 
-// line writes a line with the time.
-func (l *log) line(format string, args ...any) {
-	text := time.Now().Format(clock) + "  " + fmt.Sprintf(format, args...) + "\n"
+// printf writes a line with the time.
+func (l *log) printf(format string, args ...any) {
+	text := time.Now().Format(timeLayout) + "  " + fmt.Sprintf(format, args...) + "\n"
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.kept.WriteString(text)
+	l.buffer.WriteString(text)
 	fmt.Fprint(l.out, text)
 }
 
 func (l *log) text() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.kept.String()
+	return l.buffer.String()
 }

@@ -35,7 +35,7 @@ import (
 )
 
 func main() {
-	if len(os.Args) > 2 && os.Args[1] == serviceWord {
+	if len(os.Args) > 2 && os.Args[1] == serviceCommand {
 		os.Exit(serviceMain(os.Args[2:]))
 	}
 	lab.Program("chaos", run)
@@ -44,8 +44,8 @@ func main() {
 // maxFailures is the number of failed clusters that ends a run.
 const maxFailures = 3
 
-// stepsEach is the number of steps per cluster without -steps.
-const stepsEach = 6
+// defaultSteps is the number of steps per cluster without -steps.
+const defaultSteps = 6
 
 func run() error {
 	havend := flag.String("havend", "bin/havend", "the daemon")
@@ -78,13 +78,13 @@ func run() error {
 		return fmt.Errorf("no shape is called %q", *only)
 	}
 
-	t := newTable()
+	t := newStatistics()
 	begin := time.Now()
 	var failed []string
 	fmt.Printf("%d cores, %s, root of the machine: %v; first seed %d\n",
 		runtime.NumCPU(), runtime.Version(), os.Getuid() == 0, *seed)
 	for next := *seed; ; next++ {
-		n := stepsEach
+		n := defaultSteps
 		end := begin.Add(*length)
 		if *steps > 0 {
 			n = *steps
@@ -110,32 +110,32 @@ func run() error {
 }
 
 // playCluster plays the steps of one cluster.
-func playCluster(c clusterSpec, steps int, end time.Time, p testcluster.Programs, t *table, out string, keep bool) (err error) {
+func playCluster(c clusterSpec, steps int, end time.Time, p testcluster.Programs, t *statistics, out string, keep bool) (err error) {
 	l := &log{out: os.Stdout}
-	l.line("seed %d: %v", c.seed, c)
+	l.printf("seed %d: %v", c.seed, c)
 	r, err := newHarness(c, p, l)
 	if err != nil {
 		return err
 	}
 	defer r.close()
-	defer func() { t.cluster(r) }()
+	defer func() { t.addCluster(r) }()
 
 	done := 0
 	defer func() {
 		if err != nil {
-			l.line("FAILED: %v", err)
+			l.printf("FAILED: %v", err)
 		} else if !keep {
 			return
 		}
 		dir := filepath.Join(out, fmt.Sprintf("haven-chaos-%d", c.seed))
 		if saveErr := r.save(dir); saveErr != nil {
-			l.line("the logs could not be kept: %v", saveErr)
+			l.printf("the logs could not be kept: %v", saveErr)
 		}
-		l.line("everything is in %s; again: make chaos SEED=%d STEPS=%d", dir, c.seed, done)
+		l.printf("everything is in %s; again: make chaos SEED=%d STEPS=%d", dir, c.seed, done)
 	}()
 
-	if _, violations, err := r.awaitConvergence(l.line); err != nil || len(violations) > 0 {
-		return errors.Join(err, list(violations))
+	if _, violations, err := r.awaitConvergence(l.printf); err != nil || len(violations) > 0 {
+		return errors.Join(err, joinViolations(violations))
 	}
 	for n := 1; n <= steps && time.Now().Before(end); n++ {
 		done = n
@@ -147,13 +147,13 @@ func playCluster(c clusterSpec, steps int, end time.Time, p testcluster.Programs
 }
 
 // play runs the actions of one step, waits for convergence, and audits the result.
-func (r *harness) play(s step, t *table) error {
+func (r *harness) play(s step, t *statistics) error {
 	o, err := r.observe()
 	if err != nil {
 		return err
 	}
-	defer o.end()
-	logf := func(format string, args ...any) { r.log.line("%3d  "+format, append([]any{s.number}, args...)...) }
+	defer o.stop()
+	logf := func(format string, args ...any) { r.log.printf("%3d  "+format, append([]any{s.number}, args...)...) }
 	owned := map[string]bool{}
 	for _, g := range r.groups {
 		owned[g.name] = r.ownerOf(g) != ""
@@ -173,12 +173,12 @@ func (r *harness) play(s step, t *table) error {
 	if err := errors.Join(append(results, repairErr)...); err != nil {
 		return err
 	}
-	if err := r.finish(logf); err != nil {
+	if err := r.runDeferred(logf); err != nil {
 		return err
 	}
 
 	took, violations, err := r.awaitConvergence(logf)
-	o.end()
+	o.stop()
 	violations = append(violations, r.serviceLog.takeViolations()...)
 	violations = append(violations, r.auditOwners(o, s.kinds(), t)...)
 	violations = append(violations, r.auditFencing(s, o)...)
@@ -196,16 +196,16 @@ func (r *harness) play(s step, t *table) error {
 			outages = append(outages, outage)
 		}
 	}
-	t.step(s.kinds(), outages, took)
+	t.addStep(s.kinds(), outages, took)
 	if err != nil || len(violations) > 0 {
-		return errors.Join(err, list(violations))
+		return errors.Join(err, joinViolations(violations))
 	}
 	logf("converged after %s; outages: %s", seconds(took), strings.Join(shown, ", "))
 	return r.auditInterfaces(logf)
 }
 
-// list combines violations into one error. It returns nil if there are none.
-func list(violations []string) error {
+// joinViolations combines violations into one error. It returns nil if there are none.
+func joinViolations(violations []string) error {
 	if len(violations) == 0 {
 		return nil
 	}

@@ -13,11 +13,11 @@ type network struct {
 	lab   *lab.Lab
 	links int
 
-	mu    sync.Mutex
-	paths map[path]int
-	ports map[port]int
-	apart map[pair]time.Time // since when two nodes have had no link that works both ways
-	split map[pair][]span    // past partitions
+	mu               sync.Mutex
+	paths            map[path]int
+	ports            map[port]int
+	partitionedSince map[pair]time.Time // since when two nodes have had no link that works both ways
+	pastPartitions   map[pair][]span    // past partitions
 }
 
 // path is one direction between two nodes on a link.
@@ -44,7 +44,7 @@ func pairOf(a, b string) pair {
 func newNetwork(l *lab.Lab, links int) *network {
 	return &network{
 		lab: l, links: links, paths: map[path]int{}, ports: map[port]int{},
-		apart: map[pair]time.Time{}, split: map[pair][]span{},
+		partitionedSince: map[pair]time.Time{}, pastPartitions: map[pair][]span{},
 	}
 }
 
@@ -64,7 +64,7 @@ func (n *network) cut(paths ...path) error {
 	})
 }
 
-func (n *network) join(paths ...path) error {
+func (n *network) restore(paths ...path) error {
 	return n.change(func() error {
 		for _, p := range paths {
 			n.paths[p]--
@@ -127,8 +127,8 @@ func (n *network) ifPoweredOn(name string, f func(*lab.Node) error) error {
 	return nil
 }
 
-// booted reapplies the cuts of a node that has just booted.
-func (n *network) booted(node string) error {
+// reapplyCuts reapplies the cuts of a node that has just booted.
+func (n *network) reapplyCuts(node string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for p := range n.paths {
@@ -160,22 +160,22 @@ func (n *network) change(f func() error) error {
 	for i, a := range nodes {
 		for _, b := range nodes[i+1:] {
 			p := pairOf(a.Name(), b.Name())
-			since, wasPartitioned := n.apart[p]
-			partitioned := !n.joined(p.a, p.b)
+			since, wasPartitioned := n.partitionedSince[p]
+			partitioned := !n.isConnected(p.a, p.b)
 			switch {
 			case partitioned && !wasPartitioned:
-				n.apart[p] = before
+				n.partitionedSince[p] = before
 			case wasPartitioned && !partitioned:
-				delete(n.apart, p)
-				n.split[p] = append(n.split[p], span{since, after})
+				delete(n.partitionedSince, p)
+				n.pastPartitions[p] = append(n.pastPartitions[p], span{since, after})
 			}
 		}
 	}
 	return err
 }
 
-// joined reports whether two nodes have a link that works in both directions. The caller holds n.mu.
-func (n *network) joined(a, b string) bool {
+// isConnected reports whether two nodes have a link that works in both directions. The caller holds n.mu.
+func (n *network) isConnected(a, b string) bool {
 	for link := range n.links {
 		pluggedIn := n.ports[port{a, link}] == 0 && n.ports[port{b, link}] == 0
 		pathsIntact := n.paths[path{a, b, link}] == 0 && n.paths[path{b, a, link}] == 0
@@ -186,18 +186,18 @@ func (n *network) joined(a, b string) bool {
 	return false
 }
 
-// splits returns the partitions between two nodes since t.
-func (n *network) splits(a, b string, t time.Time) []span {
+// partitions returns the partitions between two nodes since t.
+func (n *network) partitions(a, b string, t time.Time) []span {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p := pairOf(a, b)
 	var list []span
-	for _, s := range n.split[p] {
+	for _, s := range n.pastPartitions[p] {
 		if s.to.After(t) {
 			list = append(list, s)
 		}
 	}
-	if since, ok := n.apart[p]; ok {
+	if since, ok := n.partitionedSince[p]; ok {
 		list = append(list, span{since, time.Now()})
 	}
 	return list

@@ -12,8 +12,8 @@ import (
 	"haven/control"
 )
 
-// orderTime is the timeout of an order. It is longer than the daemon's own.
-const orderTime = 15 * time.Second
+// orderTimeout is the timeout of an order. It is longer than the daemon's own.
+const orderTimeout = 15 * time.Second
 
 // subject is what an order is about: a group, a ban of a group, a node.
 type subject struct {
@@ -30,11 +30,11 @@ func (s subject) String() string {
 // an order that got no answer, or was stored on one node only, is unknown until
 // the cluster has converged.
 type model struct {
-	mu     sync.Mutex
-	values map[subject]expectation
-	using  map[string]*sync.Mutex // serializes the orders for each group or node
-	acked  int                    // orders that the cluster has committed
-	open   int                    // orders with an unknown outcome
+	mu            sync.Mutex
+	values        map[subject]expectation
+	mutexes       map[string]*sync.Mutex // serializes the orders for each group or node
+	acked         int                    // orders that the cluster has committed
+	indeterminate int                    // orders with an unknown outcome
 }
 
 // expectation is whether a subject should be in force. value is meaningless unless known is set.
@@ -44,24 +44,24 @@ type expectation struct {
 }
 
 func newModel() *model {
-	return &model{values: map[subject]expectation{}, using: map[string]*sync.Mutex{}}
+	return &model{values: map[subject]expectation{}, mutexes: map[string]*sync.Mutex{}}
 }
 
-// about returns the mutex that serializes the orders for a group or node.
-func (m *model) about(name string) *sync.Mutex {
+// mutexFor returns the mutex that serializes the orders for a group or node.
+func (m *model) mutexFor(name string) *sync.Mutex {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.using[name] == nil {
-		m.using[name] = new(sync.Mutex)
+	if m.mutexes[name] == nil {
+		m.mutexes[name] = new(sync.Mutex)
 	}
-	return m.using[name]
+	return m.mutexes[name]
 }
 
 // order draws an order and the node that receives it.
 func (d generator) order() action {
 	g := d.c.groups[d.IntN(len(d.c.groups))]
-	node := d.any(d.c.nodes)
-	asked := d.any(d.c.nodes)
+	node := d.pick(d.c.nodes)
+	asked := d.pick(d.c.nodes)
 	verbs := []api.Verb{
 		api.OrderMove, api.OrderMove, api.OrderBan, api.OrderClear, api.OrderClear, api.OrderStandby,
 		api.OrderOnline, api.OrderOnline, api.OrderStop, api.OrderStart, api.OrderStart, api.OrderRestart,
@@ -86,14 +86,14 @@ func (d generator) order() action {
 func (r *harness) afterRepair(f func(logFunc) error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.pending = append(r.pending, f)
+	r.deferred = append(r.deferred, f)
 }
 
-// finish runs the deferred functions.
-func (r *harness) finish(logf logFunc) error {
+// runDeferred runs the deferred functions.
+func (r *harness) runDeferred(logf logFunc) error {
 	r.mu.Lock()
-	pending := r.pending
-	r.pending = nil
+	pending := r.deferred
+	r.deferred = nil
 	r.mu.Unlock()
 	for _, f := range pending {
 		if err := f(logf); err != nil {
@@ -106,9 +106,9 @@ func (r *harness) finish(logf logFunc) error {
 // sendOrder sends an order and records its expected effect. It reports whether the
 // cluster, not just one node, has stored it.
 func (r *harness) sendOrder(o api.Order, asked string, logf logFunc) (stored bool) {
-	mutex := r.model.about(o.Group + "/" + o.Node)
+	mutex := r.model.mutexFor(o.Group + "/" + o.Node)
 	if o.Group != "" {
-		mutex = r.model.about(o.Group)
+		mutex = r.model.mutexFor(o.Group)
 	}
 	mutex.Lock()
 	defer mutex.Unlock()
@@ -120,7 +120,7 @@ func (r *harness) sendOrder(o api.Order, asked string, logf logFunc) (stored boo
 	}
 
 	begin := time.Now()
-	ctx, cancel := context.WithTimeout(context.Background(), orderTime)
+	ctx, cancel := context.WithTimeout(context.Background(), orderTimeout)
 	defer cancel()
 	// A client of its own: a paused daemon keeps the others' connections busy.
 	client := control.Dial(r.cluster.Socket(asked))
@@ -164,7 +164,7 @@ func (m *model) record(o api.Order, nodes []string, result api.OrderResult, err 
 	if certain {
 		m.acked++
 	} else {
-		m.open++
+		m.indeterminate++
 	}
 
 	switch o.Verb {
@@ -185,8 +185,8 @@ func (m *model) record(o api.Order, nodes []string, result api.OrderResult, err 
 	}
 }
 
-// inForce returns a subject's value in a status; ok is false if it is missing.
-func inForce(s subject, status api.Status) (value, ok bool) {
+// reportedValue returns a subject's value in a status; ok is false if it is missing.
+func reportedValue(s subject, status api.Status) (value, ok bool) {
 	if s.verb == api.OrderStandby {
 		for _, n := range status.Nodes {
 			if n.Name == s.node {
@@ -207,13 +207,13 @@ func inForce(s subject, status api.Status) (value, ok bool) {
 	return false, false
 }
 
-// settle compares a converged status with the model. Where the model does not know the outcome of an
+// reconcile compares a converged status with the model. Where the model does not know the outcome of an
 // order, it adopts the value from the status.
-func (m *model) settle(node string, status api.Status) (violations []string) {
+func (m *model) reconcile(node string, status api.Status) (violations []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for s, want := range m.values {
-		got, ok := inForce(s, status)
+		got, ok := reportedValue(s, status)
 		switch {
 		case !ok:
 		case !want.known:

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// serviceWord makes this program a test service:
+// serviceCommand makes this program a test service:
 //
 //	chaos service DIR NAME start|stop   what the resource script does
 //	chaos service DIR NAME run          its process
@@ -25,10 +25,10 @@ import (
 // The process locks DIR/lock.NAME, which is the same file on every node. If the
 // lock is taken, there are two owners at that instant. It also keeps a
 // connection to the service log. The kernel releases both when the process dies.
-const serviceWord = "service"
+const serviceCommand = "service"
 
-// serviceTime is how long a service may take to start or to stop.
-const serviceTime = 20 * time.Second
+// serviceTimeout is how long a service may take to start or to stop.
+const serviceTimeout = 20 * time.Second
 
 // serviceScript goes into resource.d as "svc", with the name of the service as
 // its argument. It handles the frequent status calls itself. Where there is a
@@ -47,15 +47,15 @@ if [ "$2" = stop ] && [ -e "%s/hang.$(uname -n).$1" ]; then
 	exec sleep 1000000
 fi
 exec %s %s %s "$@"
-`, dir, self, serviceWord, dir)
+`, dir, self, serviceCommand, dir)
 }
 
 // hello is the first message from a service's process to the service log.
 type hello struct {
-	Service string `json:"service"`
-	Node    string `json:"node"`
-	PID     int    `json:"pid"`              // on its node
-	Double  string `json:"double,omitempty"` // the holder of the lock, if this is a second owner
+	Service    string `json:"service"`
+	Node       string `json:"node"`
+	PID        int    `json:"pid"`              // on its node
+	LockHolder string `json:"double,omitempty"` // the holder of the lock, if this is a second owner
 }
 
 func serviceMain(args []string) int {
@@ -85,9 +85,9 @@ func serviceMain(args []string) int {
 	return 0
 }
 
-// alive returns the PID of a service, or 0. It checks the name too, because
+// runningPID returns the PID of a service, or 0. It checks the name too, because
 // PIDs are reused.
-func alive(pidFile string) int {
+func runningPID(pidFile string) int {
 	text, err := os.ReadFile(pidFile)
 	if err != nil {
 		return 0
@@ -105,14 +105,14 @@ func alive(pidFile string) int {
 }
 
 func startService(dir, name, pidFile string) error {
-	if alive(pidFile) != 0 {
+	if runningPID(pidFile) != 0 {
 		return nil
 	}
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(self, serviceWord, dir, name, "run")
+	cmd := exec.Command(self, serviceCommand, dir, name, "run")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	ready, err := cmd.StdoutPipe()
 	if err != nil {
@@ -122,7 +122,7 @@ func startService(dir, name, pidFile string) error {
 		return err
 	}
 
-	killTimer := time.AfterFunc(serviceTime, func() { _ = cmd.Process.Kill() })
+	killTimer := time.AfterFunc(serviceTimeout, func() { _ = cmd.Process.Kill() })
 	defer killTimer.Stop()
 	line, _ := bufio.NewReader(ready).ReadString('\n')
 	if line != "ready\n" {
@@ -133,7 +133,7 @@ func startService(dir, name, pidFile string) error {
 }
 
 func stopService(pidFile string) error {
-	pid := alive(pidFile)
+	pid := runningPID(pidFile)
 	if pid == 0 {
 		return nil
 	}
@@ -143,7 +143,7 @@ func stopService(pidFile string) error {
 	// Wait until the PID is gone, since that is all the status action checks.
 	begin := time.Now()
 	for syscall.Kill(pid, 0) == nil {
-		if time.Since(begin) > serviceTime {
+		if time.Since(begin) > serviceTimeout {
 			return errors.New("its process does not end")
 		}
 		time.Sleep(2 * time.Millisecond)
@@ -168,7 +168,7 @@ func runService(dir, name, pidFile string) error {
 	switch {
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		holder, _ := os.ReadFile(lock.Name())
-		h.Double = "held by " + strings.TrimSpace(string(holder))
+		h.LockHolder = "held by " + strings.TrimSpace(string(holder))
 		go func() { _ = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX) }()
 	case err != nil:
 		return err

@@ -26,10 +26,10 @@ type serviceLog struct {
 // lifetime is the record of one process of a service.
 type lifetime struct {
 	hello
-	up   time.Time
-	down time.Time // zero: still running
-	term time.Time // when it got SIGTERM; zero: never
-	conn *net.UnixConn
+	started   time.Time
+	exited    time.Time // zero: still running
+	signalled time.Time // when it got SIGTERM; zero: never
+	conn      *net.UnixConn
 }
 
 func newServiceLog(dir string, order func(string) (before, after []string)) (*serviceLog, error) {
@@ -60,84 +60,84 @@ func (l *serviceLog) follow(c net.Conn) {
 	if json.NewDecoder(c).Decode(&h) != nil {
 		return
 	}
-	s := l.begin(h, c.(*net.UnixConn))
+	s := l.recordStart(h, c.(*net.UnixConn))
 	_, _ = c.Write([]byte{1})
 	b := make([]byte, 1)
 	for {
 		_, err := c.Read(b)
 		if err != nil {
 			l.mu.Lock()
-			s.noteEnd()
+			s.recordExit()
 			l.mu.Unlock()
 			return
 		}
-		l.stopping(s)
+		l.recordStop(s)
 		_, _ = c.Write([]byte{1})
 	}
 }
 
-// begin records the start of a process, and checks the start order within its group.
-func (l *serviceLog) begin(h hello, c *net.UnixConn) *lifetime {
+// recordStart records the start of a process, and checks the start order within its group.
+func (l *serviceLog) recordStart(h hello, c *net.UnixConn) *lifetime {
 	before, after := l.order(h.Service)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := &lifetime{hello: h, up: time.Now(), conn: c}
+	s := &lifetime{hello: h, started: time.Now(), conn: c}
 	for _, name := range before {
-		if !l.runs(name, h.Node) {
+		if !l.isRunning(name, h.Node) {
 			l.addViolation("%s: service %s was started on %s before %s ran there",
-				s.up.Format(clock), h.Service, h.Node, name)
+				s.started.Format(timeLayout), h.Service, h.Node, name)
 		}
 	}
 	for _, name := range after {
-		if l.runs(name, h.Node) {
+		if l.isRunning(name, h.Node) {
 			l.addViolation("%s: service %s was started on %s while %s, which comes after it, ran there",
-				s.up.Format(clock), h.Service, h.Node, name)
+				s.started.Format(timeLayout), h.Service, h.Node, name)
 		}
 	}
-	if l.runs(h.Service, h.Node) {
-		l.addViolation("%s: service %s runs twice on %s", s.up.Format(clock), h.Service, h.Node)
+	if l.isRunning(h.Service, h.Node) {
+		l.addViolation("%s: service %s runs twice on %s", s.started.Format(timeLayout), h.Service, h.Node)
 	}
 	l.lifetimes = append(l.lifetimes, s)
 	return s
 }
 
-// stopping records that the process got SIGTERM.
-func (l *serviceLog) stopping(s *lifetime) {
+// recordStop records that the process got SIGTERM.
+func (l *serviceLog) recordStop(s *lifetime) {
 	_, after := l.order(s.Service)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.term = time.Now()
+	s.signalled = time.Now()
 	for _, name := range after {
-		if l.runs(name, s.Node) {
-			l.addViolation("%s: service %s was stopped on %s before %s", s.term.Format(clock), s.Service, s.Node, name)
+		if l.isRunning(name, s.Node) {
+			l.addViolation("%s: service %s was stopped on %s before %s", s.signalled.Format(timeLayout), s.Service, s.Node, name)
 		}
 	}
 }
 
-// runs reports whether the service runs on the node. The caller holds l.mu.
-func (l *serviceLog) runs(service, node string) bool {
+// isRunning reports whether the service runs on the node. The caller holds l.mu.
+func (l *serviceLog) isRunning(service, node string) bool {
 	return slices.ContainsFunc(l.lifetimes, func(s *lifetime) bool {
-		return s.Service == service && s.Node == node && !s.ended()
+		return s.Service == service && s.Node == node && !s.hasExited()
 	})
 }
 
-// ended reports whether the process is gone. It asks the socket, because follow may not have run since.
+// hasExited reports whether the process is gone. It asks the socket, because follow may not have run since.
 // The caller holds l.mu.
-func (s *lifetime) ended() bool {
-	if s.down.IsZero() {
+func (s *lifetime) hasExited() bool {
+	if s.exited.IsZero() {
 		raw, _ := s.conn.SyscallConn() // fails only without a connection
 		_ = raw.Control(func(fd uintptr) {
 			if n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0); n > 0 {
-				s.noteEnd()
+				s.recordExit()
 			}
 		})
 	}
-	return !s.down.IsZero()
+	return !s.exited.IsZero()
 }
 
-func (s *lifetime) noteEnd() {
-	if s.down.IsZero() {
-		s.down = time.Now()
+func (s *lifetime) recordExit() {
+	if s.exited.IsZero() {
+		s.exited = time.Now()
 	}
 }
 
@@ -160,17 +160,17 @@ func (l *serviceLog) since(t time.Time) []lifetime {
 	defer l.mu.Unlock()
 	var list []lifetime
 	for _, s := range l.lifetimes {
-		if !s.ended() || s.down.After(t) {
+		if !s.hasExited() || s.exited.After(t) {
 			list = append(list, *s)
 		}
 	}
 	return list
 }
 
-// on returns the nodes that run a service.
-func (l *serviceLog) on(service string) (nodes []string) {
+// nodesRunning returns the nodes that run a service.
+func (l *serviceLog) nodesRunning(service string) (nodes []string) {
 	for _, s := range l.since(time.Now()) {
-		if s.Service == service && s.down.IsZero() {
+		if s.Service == service && s.exited.IsZero() {
 			nodes = append(nodes, s.Node)
 		}
 	}
@@ -181,19 +181,19 @@ func (l *serviceLog) on(service string) (nodes []string) {
 func (l *serviceLog) text() (lines []string) {
 	for _, s := range l.since(time.Time{}) {
 		end := "lives"
-		if !s.down.IsZero() {
-			end = "to " + s.down.Format(clock)
-			if s.term.IsZero() {
+		if !s.exited.IsZero() {
+			end = "to " + s.exited.Format(timeLayout)
+			if s.signalled.IsZero() {
 				end += ", not told to stop"
 			} else {
-				end += ", told to stop at " + s.term.Format(clock)
+				end += ", told to stop at " + s.signalled.Format(timeLayout)
 			}
 		}
 		lines = append(lines, fmt.Sprintf("%s on %s (process %d) from %s %s %s",
-			s.Service, s.Node, s.PID, s.up.Format(clock), end, s.Double))
+			s.Service, s.Node, s.PID, s.started.Format(timeLayout), end, s.LockHolder))
 	}
 	return lines
 }
 
-// clock is the layout of timestamps in logs and violations.
-const clock = "15:04:05.000"
+// timeLayout is the layout of timestamps in logs and violations.
+const timeLayout = "15:04:05.000"

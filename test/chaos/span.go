@@ -10,9 +10,9 @@ type span struct{ from, to time.Time }
 
 func (s span) length() time.Duration { return s.to.Sub(s.from) }
 
-// common returns the intersection of two spans. Its length is not positive if
+// intersect returns the intersection of two spans. Its length is not positive if
 // there is none.
-func (s span) common(o span) span {
+func (s span) intersect(o span) span {
 	if o.from.After(s.from) {
 		s.from = o.from
 	}
@@ -22,8 +22,8 @@ func (s span) common(o span) span {
 	return s
 }
 
-// without returns the parts of s that the others do not cover.
-func (s span) without(others []span) (left []span) {
+// subtract returns the parts of s that the others do not cover.
+func (s span) subtract(others []span) (left []span) {
 	others = slices.Clone(others)
 	slices.SortFunc(others, func(a, b span) int { return a.from.Compare(b.from) })
 	for _, o := range others {

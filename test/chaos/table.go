@@ -11,39 +11,39 @@ import (
 	"time"
 )
 
-// table collects the statistics of all clusters of a run.
-type table struct {
-	mu           sync.Mutex
-	clusters     map[string]int             // by shape
-	steps        map[string]int             // by kind
-	outages      map[string][]time.Duration // by kind, of steps with that fault alone
-	owners       map[string]time.Duration   // longest time with two owners, by requires and evidence
-	heals        []time.Duration
-	convergences []time.Duration
-	acked        int
-	open         int
-	cleanups     int
-	fencings     int
-	resets       int
-	files        int
-	memory       int
+// statistics collects the statistics of all clusters of a run.
+type statistics struct {
+	mu            sync.Mutex
+	clusters      map[string]int             // by shape
+	steps         map[string]int             // by kind
+	outages       map[string][]time.Duration // by kind, of steps with that fault alone
+	overlaps      map[string]time.Duration   // longest time with two owners, by requires and evidence
+	heals         []time.Duration
+	convergences  []time.Duration
+	acked         int
+	indeterminate int
+	cleanups      int
+	fencings      int
+	resets        int
+	files         int
+	memory        int
 }
 
-func newTable() *table {
-	return &table{
+func newStatistics() *statistics {
+	return &statistics{
 		clusters: map[string]int{},
 		steps:    map[string]int{},
 		outages:  map[string][]time.Duration{},
-		owners:   map[string]time.Duration{},
+		overlaps: map[string]time.Duration{},
 	}
 }
 
-func (t *table) cluster(r *harness) {
+func (t *statistics) addCluster(r *harness) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.clusters[r.name]++
 	t.acked += r.model.acked
-	t.open += r.model.open
+	t.indeterminate += r.model.indeterminate
 	t.cleanups += r.cleanups
 	t.resets += r.resets
 	for _, s := range r.lab.Power().Requests() {
@@ -53,7 +53,7 @@ func (t *table) cluster(r *harness) {
 	}
 }
 
-func (t *table) step(kinds []string, outages []time.Duration, rest time.Duration) {
+func (t *statistics) addStep(kinds []string, outages []time.Duration, convergence time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, k := range kinds {
@@ -62,26 +62,26 @@ func (t *table) step(kinds []string, outages []time.Duration, rest time.Duration
 	if len(kinds) == 1 {
 		t.outages[kinds[0]] = append(t.outages[kinds[0]], outages...)
 	}
-	t.convergences = append(t.convergences, rest)
+	t.convergences = append(t.convergences, convergence)
 }
 
-func (t *table) both(requires string, service bool, length time.Duration) {
+func (t *statistics) addOverlap(requires string, service bool, length time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	key := requires + ", address"
 	if service {
 		key = requires + ", service"
 	}
-	t.owners[key] = max(t.owners[key], length)
+	t.overlaps[key] = max(t.overlaps[key], length)
 }
 
-func (t *table) heal(took time.Duration) {
+func (t *statistics) addHeal(took time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.heals = append(t.heals, took)
 }
 
-func (t *table) daemon(files, memory int) {
+func (t *statistics) addDaemonUsage(files, memory int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.files = max(t.files, files)
@@ -105,7 +105,7 @@ func highest(list []time.Duration) string {
 	return seconds(slices.Max(list))
 }
 
-func (t *table) print(out io.Writer) {
+func (t *statistics) print(out io.Writer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -124,7 +124,7 @@ func (t *table) print(out io.Writer) {
 	fmt.Fprintf(w, "\nlongest time with two owners, splits of two nodes that take over included\n")
 	for _, requires := range []string{"fencing", "quorum", "nothing"} {
 		for _, what := range []string{"address", "service"} {
-			fmt.Fprintf(w, "  requires %s, %s\t%s\n", requires, what, seconds(t.owners[requires+", "+what]))
+			fmt.Fprintf(w, "  requires %s, %s\t%s\n", requires, what, seconds(t.overlaps[requires+", "+what]))
 		}
 	}
 
@@ -132,7 +132,7 @@ func (t *table) print(out io.Writer) {
 		len(t.heals), median(t.heals), highest(t.heals))
 	fmt.Fprintf(w, "until the cluster had converged\t%d times\tmedian %s\thighest %s\n",
 		len(t.convergences), median(t.convergences), highest(t.convergences))
-	fmt.Fprintf(w, "orders acknowledged\t%d\t(%d refused or left open)\n", t.acked, t.open)
+	fmt.Fprintf(w, "orders acknowledged\t%d\t(%d refused or left open)\n", t.acked, t.indeterminate)
 	fmt.Fprintf(w, "fencing requests\t%d\n", t.fencings)
 	fmt.Fprintf(w, "resets by a watchdog\t%d\n", t.resets)
 	fmt.Fprintf(w, "cleanups of failed groups\t%d\n", t.cleanups)

@@ -8,20 +8,20 @@ import (
 	"time"
 )
 
-// settle waits until the database is healthy, and audits its rows. Meanwhile it runs the commands that the
+// awaitHealthy waits until the database is healthy, and audits its rows. Meanwhile it runs the commands that the
 // manager recommends. It returns the number of lost acknowledged rows, which are a violation unless mayLose.
-func (s *site) settle(ctx context.Context, mayLose bool) (lost int, err error) {
+func (s *site) awaitHealthy(ctx context.Context, mayLose bool) (lost int, err error) {
 	before := len(s.lost)
 	begin := time.Now()
 	last := ""
-	err = until(ctx, func() error {
+	err = retry(ctx, func() error {
 		err := s.audit(ctx, begin, mayLose)
 		if err != nil {
 			if err.Error() != last {
-				s.say("%v", err)
+				s.logf("%v", err)
 			}
 			last = err.Error()
-			s.manager.treat(ctx)
+			s.manager.applyFixes(ctx)
 		}
 		return err
 	})
@@ -30,13 +30,13 @@ func (s *site) settle(ctx context.Context, mayLose bool) (lost int, err error) {
 
 // audit returns nil if the manager reports a healthy cluster, and the servers' rows confirm that.
 func (s *site) audit(ctx context.Context, begin time.Time, mayLose bool) error {
-	p, err := s.manager.look(ctx)
+	p, err := s.manager.healthyPrimary(ctx)
 	if err != nil {
 		return err
 	}
 	for to := range s.client.addresses {
-		mustAccept := to == p.node || to == group
-		if mustAccept && !s.took(begin, func(w write) bool { return w.to == to }) {
+		mustAccept := to == p.node || to == virtualIP
+		if mustAccept && !s.acceptedWrite(begin, func(w write) bool { return w.to == to }) {
 			return fmt.Errorf("all is said to be well, but %s takes no writes", to)
 		}
 	}
@@ -50,24 +50,24 @@ func (s *site) audit(ctx context.Context, begin time.Time, mayLose bool) error {
 		if err != nil {
 			return err
 		}
-		if err := doubled(node, rows[node]); err != nil {
-			return complaint{err}
+		if err := checkNoDuplicates(node, rows[node]); err != nil {
+			return violation{err}
 		}
 	}
 
 	// The status may have been stale. A server that still accepts writes was the primary when it was read.
-	if err := s.stillPrimary(ctx, p); err != nil {
+	if err := s.checkStillPrimary(ctx, p); err != nil {
 		return err
 	}
-	if lost := missing(writes, rows[p.node]); len(lost) > 0 {
+	if lost := missingWrites(writes, rows[p.node]); len(lost) > 0 {
 		for _, w := range lost {
 			s.lost[w.number] = true
 		}
 		first := lost[0]
 		err := fmt.Errorf("the primary on %s lacks %d acknowledged rows; the first is %d, acknowledged by %s at %s",
-			p.node, len(lost), first.number, first.to, clock(first.acknowledged))
+			p.node, len(lost), first.number, first.to, formatTime(first.acknowledged))
 		if !mayLose {
-			return complaint{err}
+			return violation{err}
 		}
 		return err
 	}
@@ -78,9 +78,9 @@ func (s *site) audit(ctx context.Context, begin time.Time, mayLose bool) error {
 // compareReplicas checks that the replicas have every row that was acknowledged before a time, and no row
 // that is missing on the primary.
 func (s *site) compareReplicas(writes []write, rows map[string]map[int64]int, before time.Time) error {
-	writes = writes[:len(writes)-len(after(writes, before))]
+	writes = writes[:len(writes)-len(acknowledgedAfter(writes, before))]
 	for _, node := range without(s.Nodes, s.primary.node) {
-		if len(missing(writes, rows[node])) > 0 {
+		if len(missingWrites(writes, rows[node])) > 0 {
 			return fmt.Errorf("all is said to be well, but the replica on %s lacks acknowledged rows", node)
 		}
 		for n := range rows[node] {
@@ -92,27 +92,27 @@ func (s *site) compareReplicas(writes []write, rows map[string]map[int64]int, be
 	return nil
 }
 
-func (s *site) stillPrimary(ctx context.Context, p primary) error {
+func (s *site) checkStillPrimary(ctx context.Context, p primary) error {
 	now := time.Now()
-	for !s.took(now, func(w write) bool { return w.to == p.node }) {
-		if time.Since(now) > hasty {
+	for !s.acceptedWrite(now, func(w write) bool { return w.to == p.node }) {
+		if time.Since(now) > shortTimeout {
 			return fmt.Errorf("all is said to be well, but %s takes no writes", p.node)
 		}
-		time.Sleep(poll / 10)
+		time.Sleep(pollInterval / 10)
 	}
-	again, err := s.manager.look(ctx)
+	again, err := s.manager.healthyPrimary(ctx)
 	if err == nil && again != p {
 		err = errors.New("the primary has changed during the audit")
 	}
 	return err
 }
 
-// took reports whether a matching write was sent after a time, and has been acknowledged.
-func (s *site) took(since time.Time, such func(write) bool) bool {
-	return slices.ContainsFunc(s.client.ledger.since(since), func(w write) bool { return w.sent.After(since) && such(w) })
+// acceptedWrite reports whether a matching write was sent after a time, and has been acknowledged.
+func (s *site) acceptedWrite(since time.Time, matches func(write) bool) bool {
+	return slices.ContainsFunc(s.client.ledger.since(since), func(w write) bool { return w.sent.After(since) && matches(w) })
 }
 
-func missing(writes []write, rows map[int64]int) (lost []write) {
+func missingWrites(writes []write, rows map[int64]int) (lost []write) {
 	for _, w := range writes {
 		if rows[w.number] == 0 {
 			lost = append(lost, w)
@@ -121,7 +121,7 @@ func missing(writes []write, rows map[int64]int) (lost []write) {
 	return lost
 }
 
-func doubled(node string, rows map[int64]int) error {
+func checkNoDuplicates(node string, rows map[int64]int) error {
 	for n, count := range rows {
 		if count > 1 {
 			return fmt.Errorf("%s has row %d %d times", node, n, count)

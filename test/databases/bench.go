@@ -14,22 +14,22 @@ import (
 // measurement is a row of the benchmark.
 type measurement struct {
 	fault
-	wanted time.Duration // 0: only less than Patroni's
+	target time.Duration // 0: only less than Patroni's
 }
 
 var measurements = []measurement{
-	{fault{"planned move", planned, (*turn).moveOnce}, time.Second},
-	{fault{"server killed", unplanned, (*turn).killPrimary}, 3 * time.Second},
-	{fault{"power cut", unplanned, (*turn).powerPrimary}, 5 * time.Second},
-	{fault{"server hung", unplanned, (*turn).hangForGood}, 0},
+	{fault{"planned move", planned, (*faultRun).moveOnce}, time.Second},
+	{fault{"server killed", unplanned, (*faultRun).killPrimary}, 3 * time.Second},
+	{fault{"power cut", unplanned, (*faultRun).powerOffPrimary}, 5 * time.Second},
+	{fault{"server hung", unplanned, (*faultRun).hangUntilReboot}, 0},
 }
 
-// hangForGood freezes the primary, and restarts its machine after the failover instead of resuming it.
+// hangUntilReboot freezes the primary, and restarts its machine after the failover instead of resuming it.
 // A Patroni that has waited for its server would take the lead back when that resumes.
-func (t *turn) hangForGood() {
-	t.signal(t.old, "STOP", t.wholeServer())
+func (t *faultRun) hangUntilReboot() {
+	t.signal(t.oldPrimary, "STOP", t.serverPIDs())
 	t.expectFailover()
-	t.off(t.old)
+	t.powerOffUntilRepair(t.oldPrimary)
 }
 
 // outages are those of one site, by fault.
@@ -76,9 +76,9 @@ func (m measurement) row(ours, theirs outages) string {
 	ratio := "-"
 	wanted := ""
 	missed := false
-	if m.wanted > 0 {
-		wanted = fmt.Sprintf("at most %v", m.wanted)
-		missed = median(group) > m.wanted
+	if m.target > 0 {
+		wanted = fmt.Sprintf("at most %v", m.target)
+		missed = median(group) > m.target
 	}
 	if len(patroni) > 0 {
 		ratio = fmt.Sprintf("%.2f", float64(median(direct))/float64(median(patroni)))
@@ -95,7 +95,7 @@ func (m measurement) row(ours, theirs outages) string {
 func measure(ctx context.Context, o options, name string, s *site) (outages, error) {
 	all := outages{map[string][]time.Duration{}, map[string][]time.Duration{}}
 	random := rand.New(rand.NewPCG(o.seed, 0))
-	return all, s.use(ctx, 10*time.Millisecond, func() error {
+	return all, s.withWriters(ctx, 10*time.Millisecond, func() error {
 		for _, m := range measurements {
 			if !o.only.MatchString(m.name) {
 				continue

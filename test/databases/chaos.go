@@ -27,17 +27,17 @@ func chaos(ctx context.Context, o options) error {
 	}
 
 	// Every kind is played once before any is played again.
-	var deck []fault
+	var queue []fault
 	random := rand.New(rand.NewPCG(o.seed, 0))
-	for len(deck) < o.faults {
+	for len(queue) < o.faults {
 		for _, i := range random.Perm(len(kinds)) {
-			deck = append(deck, kinds[i])
+			queue = append(queue, kinds[i])
 		}
 	}
 	half := (o.faults + 1) / 2
-	parts := map[int][]fault{2: deck[:half], 3: deck[half:o.faults]}
+	parts := map[int][]fault{2: queue[:half], 3: queue[half:o.faults]}
 	if o.nodes != 0 {
-		parts = map[int][]fault{o.nodes: deck[:o.faults]}
+		parts = map[int][]fault{o.nodes: queue[:o.faults]}
 	}
 
 	fmt.Printf("%s: %d faults from seed %d\n", o.engine.name, o.faults, o.seed)
@@ -45,26 +45,26 @@ func chaos(ctx context.Context, o options) error {
 	defer printTallies(o.engine.name, c.tallies)
 	for _, nodes := range slices.Sorted(maps.Keys(parts)) {
 		c.nodes = nodes
-		c.deck = parts[nodes]
-		for len(c.deck) > 0 && len(c.complaints) < mostComplaints {
+		c.queue = parts[nodes]
+		for len(c.queue) > 0 && len(c.violations) < maxViolations {
 			if err := c.playCluster(ctx); err != nil {
-				return errors.Join(append(c.complaints, fmt.Errorf("%s on %d nodes: %w", o.engine.name, nodes, err))...)
+				return errors.Join(append(c.violations, fmt.Errorf("%s on %d nodes: %w", o.engine.name, nodes, err))...)
 			}
 		}
 	}
-	return errors.Join(c.complaints...)
+	return errors.Join(c.violations...)
 }
 
-// mostComplaints is the number of violations that ends a run. After fewer, it continues with a new cluster.
-const mostComplaints = 5
+// maxViolations is the number of violations that ends a run. After fewer, it continues with a new cluster.
+const maxViolations = 5
 
 // campaign is the state of a run.
 type campaign struct {
 	options
-	deck       []fault // remaining for the current number of nodes
+	queue      []fault // remaining for the current number of nodes
 	played     uint64
 	tallies    map[string]*tally
-	complaints []error
+	violations []error
 }
 
 // playCluster injects faults into a new cluster, up to the first violation.
@@ -74,10 +74,10 @@ func (c *campaign) playCluster(ctx context.Context) error {
 		return err
 	}
 	name := fmt.Sprintf("%-10s %d nodes", c.engine.name, c.nodes)
-	return h.use(ctx, 50*time.Millisecond, func() error {
-		for len(c.deck) > 0 {
-			f := c.deck[0]
-			c.deck = c.deck[1:]
+	return h.withWriters(ctx, 50*time.Millisecond, func() error {
+		for len(c.queue) > 0 {
+			f := c.queue[0]
+			c.queue = c.queue[1:]
 			c.played++
 			h.remedies = nil
 
@@ -87,14 +87,14 @@ func (c *campaign) playCluster(ctx context.Context) error {
 				err = fmt.Errorf("%s, seed %d, fault %d, %s: %w\nthis kind alone: bin/databases -database %s -nodes %d -only %s",
 					name, c.seed, c.played, f.name, err, c.engine.name, c.nodes, f.name)
 				fmt.Println("COMPLAINT:", err)
-				c.complaints = append(c.complaints, err)
+				c.violations = append(c.violations, err)
 			}
 			if err != nil {
 				return ctx.Err()
 			}
 
 			if r.outage > c.slow {
-				h.explain(ctx, begin)
+				h.dumpLogs(ctx, begin)
 			}
 			fmt.Printf("%s %3d  %-18s %4.1f s, outage %5.2f s  %s\n",
 				name, c.played, f.name, time.Since(begin).Seconds(), r.outage.Seconds(), strings.Join(h.remedies, ", "))
@@ -109,9 +109,9 @@ func (c *campaign) playCluster(ctx context.Context) error {
 	})
 }
 
-// use starts the writers, waits until the database is healthy, runs f, and closes the site. pause is the
+// withWriters starts the writers, waits until the database is healthy, runs f, and closes the site. pause is the
 // interval between two rows of a writer.
-func (s *site) use(ctx context.Context, pause time.Duration, f func() error) (err error) {
+func (s *site) withWriters(ctx context.Context, pause time.Duration, f func() error) (err error) {
 	writing, stop := context.WithCancel(ctx)
 	defer func() {
 		stop()
@@ -120,17 +120,17 @@ func (s *site) use(ctx context.Context, pause time.Duration, f func() error) (er
 	}()
 
 	for _, node := range s.Nodes {
-		s.client.write(writing, node, pause, hasty)
-		s.client.write(writing, node, 200*time.Millisecond, patient)
+		s.client.startWriter(writing, node, pause, shortTimeout)
+		s.client.startWriter(writing, node, 200*time.Millisecond, longTimeout)
 	}
-	if _, ok := s.client.addresses[group]; ok {
-		s.client.write(writing, group, pause, hasty)
-		s.client.write(writing, group, 2*pause, hasty)
+	if _, ok := s.client.addresses[virtualIP]; ok {
+		s.client.startWriter(writing, virtualIP, pause, shortTimeout)
+		s.client.startWriter(writing, virtualIP, 2*pause, shortTimeout)
 	}
 
 	begin := time.Now()
-	if _, err := s.settle(ctx, false); err != nil {
-		s.explain(ctx, begin.Add(-limit))
+	if _, err := s.awaitHealthy(ctx, false); err != nil {
+		s.dumpLogs(ctx, begin.Add(-waitTimeout))
 		return fmt.Errorf("before the first fault: %w", err)
 	}
 	return f()

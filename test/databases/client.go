@@ -14,13 +14,13 @@ import (
 	"haven/test/lab/nspawn"
 )
 
-// group is used in place of a node's name to address the group's virtual IP.
-const group = "the group's address"
+// virtualIP is used in place of a node's name to address the group's virtual IP.
+const virtualIP = "the group's address"
 
 const (
-	dialTimeout = 200 * time.Millisecond // a lost SYN would be sent again only after 1 s
-	hasty       = time.Second            // for most writers
-	patient     = 30 * time.Second       // for writers that must see a commit that is released long after it was sent
+	dialTimeout  = 200 * time.Millisecond // a lost SYN would be sent again only after 1 s
+	shortTimeout = time.Second            // for most writers
+	longTimeout  = 30 * time.Second       // for writers that must see a commit that is released long after it was sent
 )
 
 // client is the application. It runs in this program, and connects from a host of the lab.
@@ -51,9 +51,9 @@ func (c *client) connect(ctx context.Context, to string) (session, error) {
 	return s, nil
 }
 
-// write starts a writer that sends one number after the other, with a pause between them, until the context ends.
+// startWriter starts a writer that sends one number after the other, with a pause between them, until the context ends.
 // It never retries a number: an unanswered write may still take effect, even after a query has not found it.
-func (c *client) write(ctx context.Context, to string, pause, timeout time.Duration) {
+func (c *client) startWriter(ctx context.Context, to string, pause, timeout time.Duration) {
 	c.writers.Go(func() {
 		for process.Pause(ctx, pause) == nil {
 			login, cancel := context.WithTimeout(ctx, timeout)
@@ -61,25 +61,25 @@ func (c *client) write(ctx context.Context, to string, pause, timeout time.Durat
 			s, err := c.connect(login, to)
 			cancel()
 			if err == nil {
-				c.writeOn(ctx, s, write{to: to, opened: opened}, pause, timeout)
+				c.writeLoop(ctx, s, write{to: to, opened: opened}, pause, timeout)
 				s.close()
 			}
 		}
 	})
 }
 
-// writeOn writes until the session fails. It stays connected to a node that refuses writes, to see its promotion.
-func (c *client) writeOn(ctx context.Context, s session, w write, pause, timeout time.Duration) {
+// writeLoop writes until the session fails. It stays connected to a node that refuses writes, to see its promotion.
+func (c *client) writeLoop(ctx context.Context, s session, w write, pause, timeout time.Duration) {
 	for {
 		w.number = c.last.Add(1)
 		w.sent = time.Now()
 		one, cancel := context.WithTimeout(ctx, timeout)
-		_, err := s.ask(one, fmt.Sprintf(c.engine.insert, w.number))
+		_, err := s.query(one, fmt.Sprintf(c.engine.insert, w.number))
 		cancel()
 		switch {
 		case err == nil:
 			w.previous = c.ledger.add(w)
-		case errors.Is(err, errRefused) && w.to != group:
+		case errors.Is(err, errRefused) && w.to != virtualIP:
 			w.previous = time.Time{}
 		default:
 			return
@@ -99,7 +99,7 @@ func (c *client) rows(ctx context.Context, node string) (map[int64]int, error) {
 		return nil, fmt.Errorf("connect to %s: %w", node, err)
 	}
 	defer s.close()
-	numbers, err := s.ask(ctx, c.engine.list)
+	numbers, err := s.query(ctx, c.engine.list)
 	if err != nil {
 		return nil, fmt.Errorf("read the rows of %s: %w", node, err)
 	}

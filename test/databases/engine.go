@@ -22,16 +22,16 @@ type engine struct {
 	dataDisk string // a directory that is a file system of its own
 	logDisk  string // prints a directory on the file system of the transaction log
 
-	admit    string // grants the application access; runs on every node before Haven starts
-	moveLog  string // moves the transaction log to logVolume; runs at the same time
-	schema   string // creates the table on the first primary
-	server   string // prints the PID of the main process
-	receiver string // prints the PID of a replica's replication receiver
-	backend  string // prints the PID of a process that serves one client; empty if threads do that
-	hold     string // keeps a replica from applying what it receives
-	release  string // lets it continue
-	ballast  string // writes 30 MB on the primary, and deletes them
-	log      string // prints the end of the server's log, unless that is in the journal
+	grantAccess string // grants the application access; runs on every node before Haven starts
+	moveLog     string // moves the transaction log to logVolume; runs at the same time
+	schema      string // creates the table on the first primary
+	mainPID     string // prints the PID of the main process
+	receiverPID string // prints the PID of a replica's replication receiver
+	backendPID  string // prints the PID of a process that serves one client; empty if threads do that
+	pauseApply  string // keeps a replica from applying what it receives
+	resumeApply string // lets it continue
+	bulkWrite   string // writes 30 MB on the primary, and deletes them
+	log         string // prints the end of the server's log, unless that is in the journal
 }
 
 // logVolume is a second disk of each node.
@@ -48,17 +48,17 @@ var postgresql = engine{
 
 	dataDisk: "/var/lib/postgresql", logDisk: "echo /var/lib/postgresql/15/main/pg_wal/",
 
-	admit: "echo 'host app app samenet trust' >>/etc/postgresql/15/main/pg_hba.conf",
+	grantAccess: "echo 'host app app samenet trust' >>/etc/postgresql/15/main/pg_hba.conf",
 	moveLog: "cd /var/lib/postgresql/15/main; chown postgres: " + logVolume + "; mv pg_wal " + logVolume +
 		"; ln -s " + logVolume + "/pg_wal; chown -h postgres: pg_wal",
-	schema:   psql + `-c 'create user app' -c 'create database app owner app' -c '\c app' -c 'set role app' -c 'create table numbers (n bigint)'`,
-	server:   "head -1 /var/lib/postgresql/15/main/postmaster.pid",
-	receiver: psql + "-c 'select pid from pg_stat_wal_receiver'",
-	backend:  psql + `-c "select pid from pg_stat_activity where usename = 'app' limit 1"`,
-	hold:     psql + "-c 'select pg_wal_replay_pause()'",
-	release:  psql + "-c 'select pg_wal_replay_resume()' || true", // it may be the primary by now
-	ballast:  psql + `-c "create table ballast as select repeat('x', 1000) from generate_series(1, 30000); drop table ballast"`,
-	log:      "cat /var/log/postgresql/*.log | grep -av ' app@app ' | tail -n 100",
+	schema:      psql + `-c 'create user app' -c 'create database app owner app' -c '\c app' -c 'set role app' -c 'create table numbers (n bigint)'`,
+	mainPID:     "head -1 /var/lib/postgresql/15/main/postmaster.pid",
+	receiverPID: psql + "-c 'select pid from pg_stat_wal_receiver'",
+	backendPID:  psql + `-c "select pid from pg_stat_activity where usename = 'app' limit 1"`,
+	pauseApply:  psql + "-c 'select pg_wal_replay_pause()'",
+	resumeApply: psql + "-c 'select pg_wal_replay_resume()' || true", // it may be the primary by now
+	bulkWrite:   psql + `-c "create table ballast as select repeat('x', 1000) from generate_series(1, 30000); drop table ballast"`,
+	log:         "cat /var/log/postgresql/*.log | grep -av ' app@app ' | tail -n 100",
 }
 
 var mariadb = engine{
@@ -70,16 +70,16 @@ var mariadb = engine{
 
 	dataDisk: "/var/lib/mysql", logDisk: `dirname "$(mariadb -Ne 'select @@log_bin_basename')"`,
 
-	admit:   "true",
-	moveLog: "chown mysql: " + logVolume + `; printf '[mysqld]\nlog_bin = ` + logVolume + `/binary\n' >/etc/mysql/mariadb.conf.d/60-log.cnf`,
+	grantAccess: "true",
+	moveLog:     "chown mysql: " + logVolume + `; printf '[mysqld]\nlog_bin = ` + logVolume + `/binary\n' >/etc/mysql/mariadb.conf.d/60-log.cnf`,
 	schema: `mariadb -e "create database app; create table app.numbers (n bigint); create table app.ballast (t text);` +
 		` create user app identified by 'app'; grant all on app.* to app"`,
-	server:   "systemctl show -P MainPID mariadb",
-	receiver: "systemctl show -P MainPID mariadb",
-	hold:     "systemd-run --collect --unit hold mariadb -e 'lock tables app.numbers read; do sleep(600)'",
-	release:  `for id in $(mariadb -Ne "select id from information_schema.processlist where info like 'do sleep%'"); do mariadb -e "kill $id"; done; true`,
-	ballast:  `mariadb app -e "set binlog_format = row; insert into ballast select repeat('x', 10000) from seq_1_to_3000; truncate ballast"`,
-	log:      "true",
+	mainPID:     "systemctl show -P MainPID mariadb",
+	receiverPID: "systemctl show -P MainPID mariadb",
+	pauseApply:  "systemd-run --collect --unit hold mariadb -e 'lock tables app.numbers read; do sleep(600)'",
+	resumeApply: `for id in $(mariadb -Ne "select id from information_schema.processlist where info like 'do sleep%'"); do mariadb -e "kill $id"; done; true`,
+	bulkWrite:   `mariadb app -e "set binlog_format = row; insert into ballast select repeat('x', 10000) from seq_1_to_3000; truncate ballast"`,
+	log:         "true",
 }
 
 var redis = engine{
@@ -91,15 +91,15 @@ var redis = engine{
 
 	dataDisk: "/var/lib/redis", logDisk: "echo /var/lib/redis",
 
-	admit:    `printf 'requirepass secret\nuser app on >app ~* +@all\nmaxclients 200\n' >>/etc/redis/redis.conf`,
-	moveLog:  "true", // it keeps all in one directory
-	schema:   "true",
-	server:   "systemctl show -P MainPID redis-server",
-	receiver: "systemctl show -P MainPID redis-server",
-	hold:     "kill -STOP $(systemctl show -P MainPID redis-server | grep -vx 0)",
-	release:  "kill -CONT $(systemctl show -P MainPID redis-server | grep -vx 0) || true",
-	ballast:  redisCLI + `eval "for i = 1, 30 do redis.call('set', 'ballast', string.rep('x', 1000000)) end return redis.call('del', 'ballast')" 0`,
-	log:      "tail -n 60 /var/log/redis/*.log",
+	grantAccess: `printf 'requirepass secret\nuser app on >app ~* +@all\nmaxclients 200\n' >>/etc/redis/redis.conf`,
+	moveLog:     "true", // it keeps all in one directory
+	schema:      "true",
+	mainPID:     "systemctl show -P MainPID redis-server",
+	receiverPID: "systemctl show -P MainPID redis-server",
+	pauseApply:  "kill -STOP $(systemctl show -P MainPID redis-server | grep -vx 0)",
+	resumeApply: "kill -CONT $(systemctl show -P MainPID redis-server | grep -vx 0) || true",
+	bulkWrite:   redisCLI + `eval "for i = 1, 30 do redis.call('set', 'ballast', string.rep('x', 1000000)) end return redis.call('del', 'ballast')" 0`,
+	log:         "tail -n 60 /var/log/redis/*.log",
 }
 
 const redisCLI = "redis-cli -e --user app --pass app --no-auth-warning "

@@ -25,127 +25,129 @@ const (
 type fault struct {
 	name   string
 	effect effect
-	inject func(*turn)
+	inject func(*faultRun)
 }
 
-// endurance is the duration of a fault that must cause no failover. It exceeds the time to detect a hung server.
-const endurance = 10 * time.Second
+// sustainedDuration is the duration of a fault that must cause no failover. It exceeds the time to detect a hung server.
+const sustainedDuration = 10 * time.Second
 
 var faults = []fault{
-	{"move", planned, (*turn).moveOnce},
-	{"move-and-back", planned, (*turn).moveAndBack},
-	{"kill-primary", unplanned, (*turn).killPrimary},
-	{"kill-replica", none, func(t *turn) {
-		t.signal(t.replicas[0], "KILL", t.engine.server)
+	{"move", planned, (*faultRun).moveOnce},
+	{"move-and-back", planned, (*faultRun).moveAndBack},
+	{"kill-primary", unplanned, (*faultRun).killPrimary},
+	{"kill-replica", none, func(t *faultRun) {
+		t.signal(t.replicas[0], "KILL", t.engine.mainPID)
 		t.wait(time.Second)
 		t.expectWrites()
 	}},
-	{"hang-primary", unplanned, func(t *turn) {
-		t.freeze(t.old, t.wholeServer())
+	{"hang-primary", unplanned, func(t *faultRun) {
+		t.freeze(t.oldPrimary, t.serverPIDs())
 		t.expectFailover()
 	}},
-	{"hang-main-process", unplanned, func(t *turn) {
-		t.freeze(t.old, t.engine.server)
+	{"hang-main-process", unplanned, func(t *faultRun) {
+		t.freeze(t.oldPrimary, t.engine.mainPID)
 		t.expectFailover()
 	}},
-	{"hang-receiver", none, (*turn).hangReceiver},
-	{"hang-backend", planned, (*turn).hangBackend},
-	{"power-primary", unplanned, (*turn).powerPrimary},
-	{"power-replica", none, func(t *turn) {
-		t.off(t.replicas[0])
+	{"hang-receiver", none, (*faultRun).hangReceiver},
+	{"hang-backend", planned, (*faultRun).hangBackend},
+	{"power-primary", unplanned, (*faultRun).powerOffPrimary},
+	{"power-replica", none, func(t *faultRun) {
+		t.powerOffUntilRepair(t.replicas[0])
 		t.expectWrites()
 		t.waitUpTo(time.Second)
 	}},
-	{"power-all", unplanned, (*turn).powerAll},
-	{"power-in-turn", unplanned, (*turn).powerInTurn},
-	{"shutdown", planned, (*turn).shutdown},
-	{"cable", unplanned, func(t *turn) {
-		t.unplug(t.old)
+	{"power-all", unplanned, (*faultRun).powerCycleAll},
+	{"power-in-turn", unplanned, (*faultRun).powerOffInTurn},
+	{"shutdown", planned, (*faultRun).shutdown},
+	{"cable", unplanned, func(t *faultRun) {
+		t.unplug(t.oldPrimary)
 		t.expectFailover()
 		t.waitUpTo(time.Second)
 	}},
-	{"partition", unplanned, func(t *turn) {
-		t.separate(t.old, without(t.Members(), t.old))
+	{"partition", unplanned, func(t *faultRun) {
+		t.partition(t.oldPrimary, without(t.Members(), t.oldPrimary))
 		t.expectFailover()
 		t.waitUpTo(2 * time.Second)
 	}},
-	{"partition-replica", none, (*turn).partitionReplica},
-	{"partition-partial", unplanned, func(t *turn) {
-		t.separate(t.old, t.replicas[:1])
+	{"partition-replica", none, (*faultRun).partitionReplica},
+	{"partition-partial", unplanned, func(t *faultRun) {
+		t.partition(t.oldPrimary, t.replicas[:1])
 		t.wait(3 * time.Second)
 		t.expectWrites()
 	}},
-	{"one-way", unplanned, (*turn).oneWay},
-	{"replication-link", none, func(t *turn) {
-		t.cutReplication(t.old, t.replicas)
+	{"one-way", unplanned, (*faultRun).partitionOneWay},
+	{"replication-link", none, func(t *faultRun) {
+		t.cutReplication(t.oldPrimary, t.replicas)
 		t.expectWrites()
 		t.waitUpTo(2 * time.Second)
 	}},
-	{"unapplied", unplanned, (*turn).unapplied},
-	{"unreceived", unplanned, func(t *turn) { t.unreceived(3 * time.Second) }},
-	{"commits-wait", unplanned, (*turn).commitsWait},
-	{"connections", none, (*turn).connections},
-	{"load", none, (*turn).load},
-	{"data-disk", unplanned, func(t *turn) {
-		t.fill(t.old, "echo "+t.engine.dataDisk)
+	{"unapplied", unplanned, (*faultRun).failWithApplyLag},
+	{"unreceived", unplanned, func(t *faultRun) { t.failWithReceiveLag(3 * time.Second) }},
+	{"commits-wait", unplanned, (*faultRun).killWithPendingCommits},
+	{"connections", none, (*faultRun).exhaustConnections},
+	{"load", none, (*faultRun).overload},
+	{"data-disk", unplanned, func(t *faultRun) {
+		t.fillDisk(t.oldPrimary, "echo "+t.engine.dataDisk)
 		t.expectFailover()
 	}},
-	{"log-disk", unplanned, func(t *turn) {
-		t.fill(t.old, t.engine.logDisk)
+	{"log-disk", unplanned, func(t *faultRun) {
+		t.fillDisk(t.oldPrimary, t.engine.logDisk)
 		t.expectFailover()
 	}},
-	{"kill-daemon", none, (*turn).killDaemon},
-	{"upgrade", none, (*turn).upgrade},
-	{"broken-copy", none, (*turn).brokenCopy},
-	{"broken-rewind", unplanned, (*turn).brokenRewind},
+	{"kill-daemon", none, (*faultRun).killDaemon},
+	{"upgrade", none, (*faultRun).upgrade},
+	{"broken-copy", none, (*faultRun).interruptCopy},
+	{"broken-rewind", unplanned, (*faultRun).interruptRewind},
 }
 
-func (t *turn) move(from, to string) { t.step(func() error { return t.manager.move(t.ctx, from, to) }) }
+func (t *faultRun) move(from, to string) {
+	t.step(func() error { return t.manager.move(t.ctx, from, to) })
+}
 
-func (t *turn) moveOnce() {
-	t.move(t.old, t.replicas[0])
+func (t *faultRun) moveOnce() {
+	t.move(t.oldPrimary, t.replicas[0])
 	t.expectFailover()
 }
 
-func (t *turn) moveAndBack() {
+func (t *faultRun) moveAndBack() {
 	t.moveOnce()
 	t.step(func() error {
-		_, err := t.settle(t.ctx, false)
+		_, err := t.awaitHealthy(t.ctx, false)
 		return err
 	})
-	t.move(t.replicas[0], t.old)
+	t.move(t.replicas[0], t.oldPrimary)
 }
 
 // killPrimary accepts a restart on the same node, which may have the highest position.
-func (t *turn) killPrimary() {
-	t.signal(t.old, "KILL", t.engine.server)
+func (t *faultRun) killPrimary() {
+	t.signal(t.oldPrimary, "KILL", t.engine.mainPID)
 	killed := time.Now()
-	t.expect("a new primary takes writes", func(w write) bool { return w.to != t.old || w.opened.After(killed) })
+	t.expect("a new primary takes writes", func(w write) bool { return w.to != t.oldPrimary || w.opened.After(killed) })
 }
 
-func (t *turn) hangReceiver() {
-	t.freeze(t.replicas[0], t.engine.receiver)
+func (t *faultRun) hangReceiver() {
+	t.freeze(t.replicas[0], t.engine.receiverPID)
 	t.expectWrites()
 	t.waitUpTo(2 * time.Second)
 }
 
 // hangBackend moves the primary while it has a process that does not obey a fast shutdown.
-func (t *turn) hangBackend() {
-	if t.engine.backend != "" {
-		t.freeze(t.old, t.engine.backend)
+func (t *faultRun) hangBackend() {
+	if t.engine.backendPID != "" {
+		t.freeze(t.oldPrimary, t.engine.backendPID)
 	}
 	t.moveOnce()
 }
 
-func (t *turn) powerPrimary() {
-	t.off(t.old)
+func (t *faultRun) powerOffPrimary() {
+	t.powerOffUntilRepair(t.oldPrimary)
 	t.expectFailover()
 }
 
-// powerAll cuts the power of all nodes, and perhaps of the witness. They return in any order.
-func (t *turn) powerAll() {
+// powerCycleAll cuts the power of all nodes, and perhaps of the witness. They return in any order.
+func (t *faultRun) powerCycleAll() {
 	hosts := slices.Clone(t.Nodes)
-	if t.either() {
+	if t.coinFlip() {
 		hosts = t.Members()
 	}
 	for _, i := range t.random.Perm(len(hosts)) {
@@ -157,44 +159,44 @@ func (t *turn) powerAll() {
 	}
 }
 
-// powerInTurn lets the primary continue without a replica, then cuts its power and boots the stale replica.
-func (t *turn) powerInTurn() {
+// powerOffInTurn lets the primary continue without a replica, then cuts its power and boots the stale replica.
+func (t *faultRun) powerOffInTurn() {
 	t.powerCut(t.replicas[0])
 	t.expectWrites()
 	t.waitUpTo(time.Second)
-	t.off(t.old)
+	t.powerOffUntilRepair(t.oldPrimary)
 	t.powerOn(t.replicas[0])
 	t.allowFailover(4 * time.Second)
 }
 
-func (t *turn) shutdown() {
-	t.sh(t.old, "systemd-run --on-active=1ms --timer-property=AccuracySec=1ms systemctl poweroff")
+func (t *faultRun) shutdown() {
+	t.sh(t.oldPrimary, "systemd-run --on-active=1ms --timer-property=AccuracySec=1ms systemctl poweroff")
 	t.expectFailover()
 	t.step(func() error {
-		return until(t.ctx, func() error {
-			if _, err := t.Container(t.old).Path("/"); !errors.Is(err, scenario.ErrOff) {
-				return fmt.Errorf("%s is still on", t.old)
+		return retry(t.ctx, func() error {
+			if _, err := t.Container(t.oldPrimary).Path("/"); !errors.Is(err, scenario.ErrOff) {
+				return fmt.Errorf("%s is still on", t.oldPrimary)
 			}
 			return nil
 		})
 	})
-	t.powerOn(t.old)
+	t.powerOn(t.oldPrimary)
 }
 
-func (t *turn) partitionReplica() {
-	t.separate(t.replicas[0], without(t.Members(), t.replicas[0]))
+func (t *faultRun) partitionReplica() {
+	t.partition(t.replicas[0], without(t.Members(), t.replicas[0]))
 	t.wait(3 * time.Second)
 	t.expectWrites()
 }
 
-// oneWay drops either all outgoing or all incoming cluster traffic of the primary's node.
-func (t *turn) oneWay() {
-	others := without(t.Members(), t.old)
-	if t.either() {
-		t.drop(t.old, others)
+// partitionOneWay drops either all outgoing or all incoming cluster traffic of the primary's node.
+func (t *faultRun) partitionOneWay() {
+	others := without(t.Members(), t.oldPrimary)
+	if t.coinFlip() {
+		t.drop(t.oldPrimary, others)
 	} else {
 		for _, other := range others {
-			t.drop(other, []string{t.old})
+			t.drop(other, []string{t.oldPrimary})
 		}
 	}
 	t.wait(3 * time.Second)
@@ -202,72 +204,72 @@ func (t *turn) oneWay() {
 	t.waitUpTo(time.Second)
 }
 
-// unapplied loses the primary while the replicas have applied little of what they have received.
-func (t *turn) unapplied() {
+// failWithApplyLag loses the primary while the replicas have applied little of what they have received.
+func (t *faultRun) failWithApplyLag() {
 	for _, node := range t.replicas {
-		t.sh(node, t.engine.hold)
+		t.sh(node, t.engine.pauseApply)
 	}
 	t.wait(300 * time.Millisecond)
-	t.sh(t.old, t.engine.ballast)
-	t.off(t.old)
+	t.sh(t.oldPrimary, t.engine.bulkWrite)
+	t.powerOffUntilRepair(t.oldPrimary)
 	t.allowFailover(3 * time.Second)
 	for _, node := range t.replicas {
-		t.sh(node, t.engine.release)
+		t.sh(node, t.engine.resumeApply)
 	}
 	t.allowFailover(2 * time.Second)
 }
 
-// unreceived loses the primary some time after its writes have ceased to reach the replicas.
-func (t *turn) unreceived(upTo time.Duration) {
-	t.cutReplication(t.old, t.replicas)
+// failWithReceiveLag loses the primary some time after its writes have ceased to reach the replicas.
+func (t *faultRun) failWithReceiveLag(upTo time.Duration) {
+	t.cutReplication(t.oldPrimary, t.replicas)
 	t.wait(200 * time.Millisecond)
 	t.waitUpTo(upTo)
-	t.powerCut(t.old)
+	t.powerCut(t.oldPrimary)
 	t.allowFailover(4 * time.Second)
-	t.powerOn(t.old)
+	t.powerOn(t.oldPrimary)
 	t.repair()
 }
 
-// commitsWait kills the primary while its commits wait for replicas that hang, or just after they were released.
-func (t *turn) commitsWait() {
+// killWithPendingCommits kills the primary while its commits wait for replicas that hang, or just after they were released.
+func (t *faultRun) killWithPendingCommits() {
 	for _, node := range t.replicas {
-		t.freeze(node, t.wholeServer())
+		t.freeze(node, t.serverPIDs())
 	}
 	t.waitUpTo(3 * time.Second)
-	t.signal(t.old, "KILL", t.wholeServer())
+	t.signal(t.oldPrimary, "KILL", t.serverPIDs())
 	t.waitUpTo(time.Second)
 }
 
-// connections takes every connection that the primary gives to the application.
-func (t *turn) connections() {
+// exhaustConnections takes every connection that the primary gives to the application.
+func (t *faultRun) exhaustConnections() {
 	refused := false
-	t.waitFor(limit, func() bool {
+	t.waitFor(waitTimeout, func() bool {
 		for {
-			s, err := t.client.connect(t.ctx, t.old)
+			s, err := t.client.connect(t.ctx, t.oldPrimary)
 			if err != nil {
 				refused = errors.Is(err, errRefused)
 				return refused
 			}
-			t.later(s.close)
+			t.onRepair(s.close)
 		}
 	})
-	t.say("%d connections are open", len(t.repairs))
+	t.logf("%d connections are open", len(t.repairs))
 	if !refused {
 		t.step(func() error { return errors.New("the server has refused no connection") })
 	}
-	t.wait(endurance)
+	t.wait(sustainedDuration)
 }
 
-// load keeps the primary busy with expensive queries.
-func (t *turn) load() {
-	ctx, cancel := context.WithTimeout(t.ctx, endurance)
+// overload keeps the primary busy with expensive queries.
+func (t *faultRun) overload() {
+	ctx, cancel := context.WithTimeout(t.ctx, sustainedDuration)
 	defer cancel()
 	var all sync.WaitGroup
 	for range 8 {
 		t.step(func() error {
 			var s session
-			err := until(t.ctx, func() (err error) {
-				s, err = t.client.connect(t.ctx, t.old)
+			err := retry(t.ctx, func() (err error) {
+				s, err = t.client.connect(t.ctx, t.oldPrimary)
 				return err
 			})
 			if err != nil {
@@ -277,7 +279,7 @@ func (t *turn) load() {
 				defer s.close()
 				err := ctx.Err()
 				for err == nil {
-					_, err = s.ask(ctx, t.engine.heavy)
+					_, err = s.query(ctx, t.engine.heavy)
 				}
 			})
 			return nil
@@ -291,9 +293,9 @@ func (t *turn) load() {
 
 const killDaemon = "systemctl kill --kill-whom=main --signal=KILL havend"
 
-func (t *turn) killDaemon() {
-	host := t.old
-	if t.either() {
+func (t *faultRun) killDaemon() {
+	host := t.oldPrimary
+	if t.coinFlip() {
 		host = t.Members()[t.random.IntN(len(t.Members()))]
 	}
 	t.sh(host, killDaemon)
@@ -301,18 +303,18 @@ func (t *turn) killDaemon() {
 }
 
 // upgrade performs a rolling upgrade, with the same steps as the package.
-func (t *turn) upgrade() {
+func (t *faultRun) upgrade() {
 	for _, i := range t.random.Perm(len(t.Members())) {
 		t.sh(t.Members()[i], "cd /usr/local/sbin && cp havend havend.new && mv havend.new havend && haven node renew")
 		t.step(func() error {
-			_, err := t.settle(t.ctx, false)
+			_, err := t.awaitHealthy(t.ctx, false)
 			return err
 		})
 	}
 }
 
 // waitForRole waits briefly for a node's server to enter a transient role. Missing it is no error.
-func (t *turn) waitForRole(node string, role replication.Role) {
+func (t *faultRun) waitForRole(node string, role replication.Role) {
 	t.waitFor(3*time.Second, func() bool {
 		r, err := t.manager.(*haven).report(t.ctx, node)
 		if err != nil || r.Groups[0].Database == nil {
@@ -324,15 +326,15 @@ func (t *turn) waitForRole(node string, role replication.Role) {
 	})
 }
 
-// brokenCopy interrupts a replica while it copies the database from the primary.
-func (t *turn) brokenCopy() {
+// interruptCopy interrupts a replica while it copies the database from the primary.
+func (t *faultRun) interruptCopy() {
 	node := t.replicas[0]
 	t.sh(node, "systemd-run --collect haven database copy")
 	t.waitForRole(node, replication.RoleCopying)
 	t.waitUpTo(300 * time.Millisecond)
 	switch t.random.IntN(3) {
 	case 0:
-		t.off(node)
+		t.powerOffUntilRepair(node)
 	case 1:
 		t.sh(node, killDaemon)
 	default:
@@ -342,10 +344,10 @@ func (t *turn) brokenCopy() {
 	t.expectWrites()
 }
 
-// brokenRewind cuts the power of a former primary while it rewinds the writes that were never replicated.
-func (t *turn) brokenRewind() {
-	t.unreceived(300 * time.Millisecond)
-	t.waitForRole(t.old, replication.RoleRewind)
+// interruptRewind cuts the power of a former primary while it rewinds the writes that were never replicated.
+func (t *faultRun) interruptRewind() {
+	t.failWithReceiveLag(300 * time.Millisecond)
+	t.waitForRole(t.oldPrimary, replication.RoleRewind)
 	t.waitUpTo(300 * time.Millisecond)
-	t.off(t.old)
+	t.powerOffUntilRepair(t.oldPrimary)
 }

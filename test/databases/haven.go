@@ -20,8 +20,8 @@ import (
 // haven manages a site's database, as the group db.
 type haven struct {
 	*site
-	advised  map[remedy.Command]time.Time // the commands that the status recommends, and since when
-	remedies []string                     // that have been run
+	recommended map[remedy.Command]time.Time // the commands that the status recommends, and since when
+	remedies    []string                     // that have been run
 }
 
 // setUp is the scenario that makes the cluster as its user does. Timing is the default.
@@ -74,7 +74,7 @@ func openHaven(ctx context.Context, o options, e *engine, nodes int) (*haven, er
 
 func setUpText(t scenario.Topology, e *engine, replication config.Replication) string {
 	hosts := "nodes " + strings.Join(t.Nodes, " ")
-	before := e.admit
+	before := e.grantAccess
 	if len(t.Witnesses) > 0 {
 		hosts += "\nwitness " + t.Witnesses[0]
 	} else {
@@ -108,7 +108,7 @@ func (h *haven) report(ctx context.Context, host string) (control.Report, error)
 	return r, nil
 }
 
-func (h *haven) look(ctx context.Context) (p primary, err error) {
+func (h *haven) healthyPrimary(ctx context.Context) (p primary, err error) {
 	for i, host := range h.Members() {
 		r, err := h.report(ctx, host)
 		if err != nil {
@@ -128,40 +128,40 @@ func (h *haven) look(ctx context.Context) (p primary, err error) {
 	return p, nil
 }
 
-// readingTime is how long the status must recommend a command before the simulated operator runs it.
-const readingTime = time.Second
+// operatorDelay is how long the status must recommend a command before the simulated operator runs it.
+const operatorDelay = time.Second
 
-// treat runs the commands after "do:", but none with --force.
-func (h *haven) treat(ctx context.Context) {
+// applyFixes runs the commands after "do:", but none with --force.
+func (h *haven) applyFixes(ctx context.Context) {
 	advised := map[remedy.Command]time.Time{}
-	before := h.advised
-	h.advised = advised
-	for _, c := range h.advice(ctx) {
+	before := h.recommended
+	h.recommended = advised
+	for _, c := range h.recommendedFixes(ctx) {
 		since, known := before[c]
 		if !known {
 			since = time.Now()
 		}
-		if time.Since(since) < readingTime {
+		if time.Since(since) < operatorDelay {
 			advised[c] = since
 			continue
 		}
 		h.remedies = append(h.remedies, c.Kind())
 		if err := h.run(ctx, c.Node, c.Line); err != nil {
-			h.say("%v", err) // whether it has helped shows in the status
+			h.logf("%v", err) // whether it has helped shows in the status
 		}
 	}
 }
 
-// onlyShows is recommended by the status, but changes nothing.
-const onlyShows = "haven database db"
+// readOnlyCommand is recommended by the status, but changes nothing.
+const readOnlyCommand = "haven database db"
 
-// advice returns the recommended commands of the first node that has any.
-func (h *haven) advice(ctx context.Context) (commands []remedy.Command) {
+// recommendedFixes returns the recommended commands of the first node that has any.
+func (h *haven) recommendedFixes(ctx context.Context) (commands []remedy.Command) {
 	for _, node := range h.Nodes {
 		r, _ := h.report(ctx, node) // a daemon that does not answer names none
 		for _, p := range r.Health.Problems {
 			for _, c := range remedy.Commands(node, p.Text, p.Fix) {
-				if c.Line != onlyShows && !strings.Contains(c.Line, "--force") && !slices.Contains(commands, c) {
+				if c.Line != readOnlyCommand && !strings.Contains(c.Line, "--force") && !slices.Contains(commands, c) {
 					commands = append(commands, c)
 				}
 			}
@@ -177,4 +177,4 @@ func (h *haven) move(ctx context.Context, from, to string) error {
 	return h.run(ctx, from, "haven resource move db "+to+" --wait && haven resource clear db")
 }
 
-func (h *haven) status() string { return "haven status --why; haven database" }
+func (h *haven) statusScript() string { return "haven status --why; haven database" }

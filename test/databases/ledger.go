@@ -39,39 +39,39 @@ func (l *ledger) add(w write) time.Time {
 func (l *ledger) since(t time.Time) []write {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clip(after(l.writes, t))
+	return slices.Clip(acknowledgedAfter(l.writes, t))
 }
 
-// after returns the writes that were acknowledged after t. writes must be sorted by that time.
-func after(writes []write, t time.Time) []write {
+// acknowledgedAfter returns the writes that were acknowledged after t. writes must be sorted by that time.
+func acknowledgedAfter(writes []write, t time.Time) []write {
 	return writes[sort.Search(len(writes), func(i int) bool { return writes[i].acknowledged.After(t) }):]
 }
 
-// overlap reports two servers that took writes at once. A server that takes two writes in a row on one connection was
+// checkSinglePrimary reports two servers that took writes at once. A server that takes two writes in a row on one connection was
 // a primary all the time between them. So no write to another server may lie wholly in that time. A write that
 // merely waited for its answer meanwhile proves nothing: the server may have taken it before.
-func overlap(writes []write) error {
+func checkSinglePrimary(writes []write) error {
 	for i, w := range writes {
-		if w.to == group || w.previous.IsZero() {
+		if w.to == virtualIP || w.previous.IsZero() {
 			continue
 		}
-		for _, other := range after(writes[:i], w.previous) {
-			otherServer := other.to != group && other.to != w.to
+		for _, other := range acknowledgedAfter(writes[:i], w.previous) {
+			otherServer := other.to != virtualIP && other.to != w.to
 			inBetween := other.sent.After(w.previous) && other.acknowledged.Before(w.sent)
 			if otherServer && inBetween {
 				return fmt.Errorf("two servers took writes at once: %s took row %d at %s, and %s took one before it (%s) and row %d after it (%s)",
-					other.to, other.number, clock(other.acknowledged), w.to, clock(w.previous), w.number, clock(w.acknowledged))
+					other.to, other.number, formatTime(other.acknowledged), w.to, formatTime(w.previous), w.number, formatTime(w.acknowledged))
 			}
 		}
 	}
 	return nil
 }
 
-// outage is the longest time after begin, up to the last write, in which no write was acknowledged: through
+// longestOutage is the longest time after begin, up to the last write, in which no write was acknowledged: through
 // the group's address, or else at any node's own.
-func outage(writes []write, begin time.Time, throughGroup bool) (longest time.Duration) {
+func longestOutage(writes []write, begin time.Time, viaVirtualIP bool) (longest time.Duration) {
 	for _, w := range writes {
-		if (w.to == group) == throughGroup {
+		if (w.to == virtualIP) == viaVirtualIP {
 			longest = max(longest, w.acknowledged.Sub(begin))
 			begin = w.acknowledged
 		}
@@ -79,4 +79,4 @@ func outage(writes []write, begin time.Time, throughGroup bool) (longest time.Du
 	return longest
 }
 
-func clock(t time.Time) string { return t.UTC().Format("15:04:05.000") }
+func formatTime(t time.Time) string { return t.UTC().Format("15:04:05.000") }

@@ -56,7 +56,7 @@ func run(ctx context.Context) (err error) {
 	flag.IntVar(&o.faults, "faults", len(faults), "how many")
 	flag.IntVar(&o.nodes, "nodes", 0, "2 and a witness, or 3; 0: half of the faults for each")
 	flag.IntVar(&o.runs, "bench", 0, "measure each outage this often, for all databases and for Patroni")
-	flag.DurationVar(&limit, "limit", limit, "how long to wait for anything")
+	flag.DurationVar(&waitTimeout, "limit", waitTimeout, "how long to wait for anything")
 	flag.DurationVar(&o.slow, "slow", time.Hour, "also print the logs of a fault whose outage is longer")
 	flag.BoolVar(&o.verbose, "v", false, "print each step")
 	flag.Parse()

@@ -52,12 +52,12 @@ func openPatroni(ctx context.Context, o options) (*site, error) {
 	if err != nil {
 		return nil, err
 	}
-	delete(s.client.addresses, group)
+	delete(s.client.addresses, virtualIP)
 	p := patroni{s}
 	s.manager = p
 	begin := time.Now()
 	if err := p.install(ctx); err != nil {
-		s.explain(ctx, begin)
+		s.dumpLogs(ctx, begin)
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -82,8 +82,8 @@ func (p patroni) install(ctx context.Context) error {
 	}
 
 	var first primary
-	err := until(ctx, func() (err error) {
-		first, err = p.look(ctx)
+	err := retry(ctx, func() (err error) {
+		first, err = p.healthyPrimary(ctx)
 		return err
 	})
 	if err != nil {
@@ -94,10 +94,10 @@ func (p patroni) install(ctx context.Context) error {
 
 // call uses a node's REST API.
 func (p patroni) call(ctx context.Context, node, method, path, body string) (*http.Response, error) {
-	api := http.Client{Timeout: limit, Transport: &http.Transport{
+	api := http.Client{Timeout: waitTimeout, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			return p.client.host.Dial(ctx, net.Dialer{Timeout: hasty}, address)
+			return p.client.host.Dial(ctx, net.Dialer{Timeout: shortTimeout}, address)
 		},
 	}}
 	url := fmt.Sprintf("http://%s:8008%s", p.client.addresses[node], path)
@@ -113,8 +113,8 @@ func (p patroni) call(ctx context.Context, node, method, path, body string) (*ht
 	return answer, err
 }
 
-// look requires a leader, and a synchronous standby on the same timeline.
-func (p patroni) look(ctx context.Context) (primary, error) {
+// healthyPrimary requires a leader, and a synchronous standby on the same timeline.
+func (p patroni) healthyPrimary(ctx context.Context) (primary, error) {
 	answer, err := p.call(ctx, p.Nodes[0], http.MethodGet, "/cluster", "")
 	if err != nil {
 		return primary{}, err
@@ -143,10 +143,10 @@ func (p patroni) look(ctx context.Context) (primary, error) {
 	return leader, nil
 }
 
-func (patroni) treat(context.Context) {}
+func (patroni) applyFixes(context.Context) {}
 
 func (p patroni) move(ctx context.Context, from, to string) error {
-	p.say("switchover to %s", to)
+	p.logf("switchover to %s", to)
 	body := fmt.Sprintf(`{"leader": %q, "candidate": %q}`, from, to)
 	answer, err := p.call(ctx, from, http.MethodPost, "/switchover", body)
 	if err != nil {
@@ -155,4 +155,4 @@ func (p patroni) move(ctx context.Context, from, to string) error {
 	return answer.Body.Close()
 }
 
-func (patroni) status() string { return "patronictl -c /etc/patroni/config.yml list" }
+func (patroni) statusScript() string { return "patronictl -c /etc/patroni/config.yml list" }

@@ -16,8 +16,8 @@ import (
 
 // session is one connection of the application to a server.
 type session interface {
-	// ask sends a statement, and returns the numbers in its result. It never retries.
-	ask(ctx context.Context, statement string) ([]int64, error)
+	// query sends a statement, and returns the numbers in its result. It never retries.
+	query(ctx context.Context, statement string) ([]int64, error)
 	close()
 }
 
@@ -53,16 +53,16 @@ func loginPostgres(ctx context.Context, conn net.Conn) (session, error) {
 	return postgresSession{pg}, err
 }
 
-func (s postgresSession) ask(ctx context.Context, statement string) (numbers []int64, err error) {
+func (s postgresSession) query(ctx context.Context, statement string) (numbers []int64, err error) {
 	results, err := s.conn.Exec(ctx, statement).ReadAll()
 	if _, answered := errors.AsType[*pgconn.PgError](err); answered {
 		return nil, fmt.Errorf("%w: %w", errRefused, err)
 	}
 	for _, result := range results {
 		for _, row := range result.Rows {
-			n, unreadable := strconv.ParseInt(string(row[0]), 10, 64)
+			n, parseErr := strconv.ParseInt(string(row[0]), 10, 64)
 			numbers = append(numbers, n)
-			err = errors.Join(err, unreadable)
+			err = errors.Join(err, parseErr)
 		}
 	}
 	return numbers, err
@@ -101,7 +101,7 @@ func mariadbError(err error) error {
 	return err
 }
 
-func (s mariadbSession) ask(ctx context.Context, statement string) (numbers []int64, err error) {
+func (s mariadbSession) query(ctx context.Context, statement string) (numbers []int64, err error) {
 	rows, err := s.conn.QueryContext(ctx, statement)
 	if err != nil {
 		return nil, mariadbError(err)
@@ -130,11 +130,11 @@ type redisSession struct {
 
 func loginRedis(ctx context.Context, conn net.Conn) (session, error) {
 	s := redisSession{conn, bufio.NewReader(conn)}
-	_, err := s.ask(ctx, "auth app app")
+	_, err := s.query(ctx, "auth app app")
 	return s, err
 }
 
-func (s redisSession) ask(ctx context.Context, statement string) (numbers []int64, err error) {
+func (s redisSession) query(ctx context.Context, statement string) (numbers []int64, err error) {
 	defer context.AfterFunc(ctx, s.close)()
 	if _, err := fmt.Fprintf(s.conn, "%s\r\n", statement); err != nil {
 		return nil, err

@@ -14,21 +14,21 @@ import (
 	"haven/test/scenario"
 )
 
-// limit is the timeout of every command and wait. It allows for a busy machine.
-var limit = 2 * time.Minute
+// waitTimeout is the timeout of every command and wait. It allows for a busy machine.
+var waitTimeout = 2 * time.Minute
 
-const poll = 100 * time.Millisecond
+const pollInterval = 100 * time.Millisecond
 
 // manager is what keeps the database up: Haven, or Patroni.
 type manager interface {
-	// look returns the primary if the manager reports a healthy cluster, and otherwise the problem as an error.
-	look(ctx context.Context) (primary, error)
-	// treat runs the commands that the manager recommends to the operator.
-	treat(ctx context.Context)
+	// healthyPrimary returns the primary if the manager reports a healthy cluster, and otherwise the problem as an error.
+	healthyPrimary(ctx context.Context) (primary, error)
+	// applyFixes runs the commands that the manager recommends to the operator.
+	applyFixes(ctx context.Context)
 	// move makes another node the primary.
 	move(ctx context.Context, from, to string) error
-	// status is a script that prints the manager's view.
-	status() string
+	// statusScript is a script that prints the manager's view.
+	statusScript() string
 }
 
 // primary identifies one term of a primary.
@@ -64,7 +64,7 @@ func openSite(ctx context.Context, t scenario.Topology, e *engine, verbose bool)
 	if err != nil {
 		return nil, err
 	}
-	addresses := map[string]netip.Addr{group: netip.MustParseAddr("10.77.1.100")}
+	addresses := map[string]netip.Addr{virtualIP: netip.MustParseAddr("10.77.1.100")}
 	for _, name := range t.Members() {
 		addresses[name], _ = t.Address(name, 1)
 	}
@@ -72,9 +72,9 @@ func openSite(ctx context.Context, t scenario.Topology, e *engine, verbose bool)
 	return &site{Lab: l, Topology: t, engine: e, client: c, lost: map[int64]bool{}, verbose: verbose}, nil
 }
 
-// say records a step, with a timestamp in the format of the journals.
-func (s *site) say(format string, args ...any) {
-	step := clock(time.Now()) + " " + fmt.Sprintf(format, args...)
+// logf records a step, with a timestamp in the format of the journals.
+func (s *site) logf(format string, args ...any) {
+	step := formatTime(time.Now()) + " " + fmt.Sprintf(format, args...)
 	s.steps = append(s.steps, step)
 	if s.verbose {
 		fmt.Println("    " + step)
@@ -83,9 +83,9 @@ func (s *site) say(format string, args ...any) {
 
 // run runs a script on a host. It must succeed.
 func (s *site) run(ctx context.Context, host, script string) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	s.say("%s# %s", host, script)
+	s.logf("%s# %s", host, script)
 	out, code, err := s.Container(host).Run(ctx, script)
 	if err == nil && code != 0 {
 		err = fmt.Errorf("exit code %d", code)
@@ -96,32 +96,32 @@ func (s *site) run(ctx context.Context, host, script string) error {
 	return nil
 }
 
-// complaint is a violated guarantee. Retrying does not help.
-type complaint struct{ error }
+// violation is a violated guarantee. Retrying does not help.
+type violation struct{ error }
 
-// until retries condition until it succeeds. It returns a violation at once, and any other error after the timeout.
-func until(ctx context.Context, condition func() error) error {
-	deadline := time.Now().Add(limit)
+// retry retries condition until it succeeds. It returns a violation at once, and any other error after the timeout.
+func retry(ctx context.Context, condition func() error) error {
+	deadline := time.Now().Add(waitTimeout)
 	for {
 		err := condition()
-		if _, permanent := errors.AsType[complaint](err); err == nil || permanent {
+		if _, permanent := errors.AsType[violation](err); err == nil || permanent {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("after %v: %w", limit, err)
+			return fmt.Errorf("after %v: %w", waitTimeout, err)
 		}
-		if err := process.Pause(ctx, poll); err != nil {
+		if err := process.Pause(ctx, pollInterval); err != nil {
 			return ctx.Err()
 		}
 	}
 }
 
-// explain prints the steps of a fault, and each host's status and logs since it began.
-func (s *site) explain(ctx context.Context, begin time.Time) {
+// dumpLogs prints the steps of a fault, and each host's status and logs since it began.
+func (s *site) dumpLogs(ctx context.Context, begin time.Time) {
 	fmt.Printf("===== steps\n%s\n", strings.Join(s.steps, "\n"))
 	for _, name := range s.Members() {
 		script := fmt.Sprintf("%s; journalctl --no-pager --utc -o short-precise --no-hostname --since @%d | head -n 400",
-			s.manager.status(), begin.Unix()-1)
+			s.manager.statusScript(), begin.Unix()-1)
 		if slices.Contains(s.Nodes, name) {
 			script += "; " + s.engine.log
 		}

@@ -12,16 +12,16 @@ import (
 	"haven/internal/process"
 )
 
-// turn is one run of a fault. After the first error its methods do nothing, so a fault can be written as
+// faultRun is one run of a fault. After the first error its methods do nothing, so a fault can be written as
 // a plain sequence of calls.
-type turn struct {
+type faultRun struct {
 	*site
-	ctx      context.Context
-	random   *rand.Rand
-	old      string   // the primary's node at the beginning
-	replicas []string // the other nodes, in random order
-	repairs  []func()
-	err      error
+	ctx        context.Context
+	random     *rand.Rand
+	oldPrimary string   // the primary's node at the beginning
+	replicas   []string // the other nodes, in random order
+	repairs    []func()
+	err        error
 }
 
 // result is what a fault has cost.
@@ -36,14 +36,14 @@ func (s *site) play(ctx context.Context, f fault, random *rand.Rand) (r result, 
 	s.steps = nil
 	begin := time.Now()
 	before := s.primary
-	t := &turn{site: s, ctx: ctx, random: random, old: before.node, replicas: without(s.Nodes, before.node)}
+	t := &faultRun{site: s, ctx: ctx, random: random, oldPrimary: before.node, replicas: without(s.Nodes, before.node)}
 	random.Shuffle(len(t.replicas), func(i, j int) { t.replicas[i], t.replicas[j] = t.replicas[j], t.replicas[i] })
 	f.inject(t)
 	t.repair()
 
 	err = t.err
 	if err == nil {
-		r.lost, err = s.settle(ctx, s.engine.lossy && f.effect == unplanned)
+		r.lost, err = s.awaitHealthy(ctx, s.engine.lossy && f.effect == unplanned)
 	}
 	if err == nil && f.effect == none && s.primary != before {
 		err = fmt.Errorf("it must not disturb the primary on %s, but there was a promotion on %s",
@@ -51,56 +51,58 @@ func (s *site) play(ctx context.Context, f fault, random *rand.Rand) (r result, 
 	}
 
 	writes := s.client.ledger.since(begin)
-	r.outage = outage(writes, begin, true)
-	r.direct = outage(writes, begin, false)
-	err = errors.Join(overlap(writes), err)
+	r.outage = longestOutage(writes, begin, true)
+	r.direct = longestOutage(writes, begin, false)
+	err = errors.Join(checkSinglePrimary(writes), err)
 	if err != nil && ctx.Err() == nil {
-		s.explain(ctx, begin)
+		s.dumpLogs(ctx, begin)
 	}
 	return r, err
 }
 
 // step runs do, unless an earlier step has failed.
-func (t *turn) step(do func() error) {
+func (t *faultRun) step(do func() error) {
 	if t.err == nil {
 		t.err = do()
 	}
 }
 
-// later registers a function that undoes a part of the fault.
-func (t *turn) later(repair func()) { t.repairs = append(t.repairs, repair) }
+// onRepair registers a function that undoes a part of the fault.
+func (t *faultRun) onRepair(repair func()) { t.repairs = append(t.repairs, repair) }
 
 // repair ends all parts of the fault, the last one first.
-func (t *turn) repair() {
+func (t *faultRun) repair() {
 	for _, repair := range slices.Backward(t.repairs) {
 		repair()
 	}
 	t.repairs = nil
 }
 
-func (t *turn) sh(host, script string) { t.step(func() error { return t.run(t.ctx, host, script) }) }
+func (t *faultRun) sh(host, script string) {
+	t.step(func() error { return t.run(t.ctx, host, script) })
+}
 
-func (t *turn) either() bool { return t.random.IntN(2) == 0 }
+func (t *faultRun) coinFlip() bool { return t.random.IntN(2) == 0 }
 
-func (t *turn) wait(d time.Duration) { t.step(func() error { return process.Pause(t.ctx, d) }) }
+func (t *faultRun) wait(d time.Duration) { t.step(func() error { return process.Pause(t.ctx, d) }) }
 
-func (t *turn) waitUpTo(d time.Duration) { t.wait(time.Duration(t.random.Int64N(int64(d)))) }
+func (t *faultRun) waitUpTo(d time.Duration) { t.wait(time.Duration(t.random.Int64N(int64(d)))) }
 
 // waitFor waits until a condition holds, but no longer than d.
-func (t *turn) waitFor(d time.Duration, condition func() bool) {
+func (t *faultRun) waitFor(d time.Duration, condition func() bool) {
 	deadline := time.Now().Add(d)
 	for t.err == nil && time.Now().Before(deadline) && !condition() {
-		t.wait(poll / 10)
+		t.wait(pollInterval / 10)
 	}
 }
 
 // expect waits until a matching write, sent from now on, is acknowledged at a node's own address.
-func (t *turn) expect(what string, such func(write) bool) {
+func (t *faultRun) expect(what string, matches func(write) bool) {
 	now := time.Now()
 	t.step(func() error {
-		defer t.say("waited until %s", what)
-		return until(t.ctx, func() error {
-			if !t.took(now, func(w write) bool { return w.to != group && such(w) }) {
+		defer t.logf("waited until %s", what)
+		return retry(t.ctx, func() error {
+			if !t.acceptedWrite(now, func(w write) bool { return w.to != virtualIP && matches(w) }) {
 				return fmt.Errorf("it is not true that %s", what)
 			}
 			return nil
@@ -108,72 +110,74 @@ func (t *turn) expect(what string, such func(write) bool) {
 	})
 }
 
-func (t *turn) expectWrites() { t.expect("writes go on", func(write) bool { return true }) }
+func (t *faultRun) expectWrites() { t.expect("writes go on", func(write) bool { return true }) }
 
-func (t *turn) expectFailover() {
-	t.expect("another node takes writes", func(w write) bool { return w.to != t.old })
+func (t *faultRun) expectFailover() {
+	t.expect("another node takes writes", func(w write) bool { return w.to != t.oldPrimary })
 }
 
 // allowFailover gives the others time to take over. Whether they may depends on what they have received.
-func (t *turn) allowFailover(d time.Duration) {
+func (t *faultRun) allowFailover(d time.Duration) {
 	now := time.Now()
-	t.waitFor(d, func() bool { return t.took(now, func(w write) bool { return w.to != t.old && w.to != group }) })
+	t.waitFor(d, func() bool {
+		return t.acceptedWrite(now, func(w write) bool { return w.to != t.oldPrimary && w.to != virtualIP })
+	})
 }
 
-func (t *turn) powerCut(host string) {
+func (t *faultRun) powerCut(host string) {
 	t.step(func() error {
-		t.say("power cut of %s", host)
+		t.logf("power cut of %s", host)
 		return t.Container(host).PowerCut()
 	})
 }
 
-func (t *turn) powerOn(host string) {
+func (t *faultRun) powerOn(host string) {
 	t.step(func() error {
-		t.say("power on of %s", host)
+		t.logf("power on of %s", host)
 		return t.Container(host).PowerOn(t.ctx)
 	})
 }
 
-// off cuts a host's power until the repair.
-func (t *turn) off(host string) {
+// powerOffUntilRepair cuts a host's power until the repair.
+func (t *faultRun) powerOffUntilRepair(host string) {
 	t.powerCut(host)
-	t.later(func() { t.powerOn(host) })
+	t.onRepair(func() { t.powerOn(host) })
 }
 
 // unplug pulls a host's cable until the repair.
-func (t *turn) unplug(host string) {
+func (t *faultRun) unplug(host string) {
 	t.step(func() error {
-		t.say("cable of %s out", host)
+		t.logf("cable of %s out", host)
 		return t.Container(host).Cut(1)
 	})
-	t.later(func() {
+	t.onRepair(func() {
 		t.step(func() error {
-			t.say("cable of %s in", host)
+			t.logf("cable of %s in", host)
 			return t.Container(host).Join(1)
 		})
 	})
 }
 
 // signal sends a signal to the PIDs that the script processes prints, and saves them in /run/signalled.
-func (t *turn) signal(host, signal, processes string) {
+func (t *faultRun) signal(host, signal, processes string) {
 	t.sh(host, fmt.Sprintf("{ %s; } | grep -vx 0 >/run/signalled && { kill -%s $(cat /run/signalled) || true; }",
 		processes, signal))
 }
 
 // freeze stops processes until the repair. Haven may kill them before.
-func (t *turn) freeze(host, processes string) {
+func (t *faultRun) freeze(host, processes string) {
 	t.signal(host, "STOP", processes)
-	t.later(func() { t.sh(host, "[ ! -e /run/signalled ] || kill -CONT $(cat /run/signalled) || true") })
+	t.onRepair(func() { t.sh(host, "[ ! -e /run/signalled ] || kill -CONT $(cat /run/signalled) || true") })
 }
 
-// wholeServer is a script that prints all processes of the server.
-func (t *turn) wholeServer() string {
-	return "main=$(" + t.engine.server + " | grep -vx 0) && echo $main && pgrep -P $main"
+// serverPIDs is a script that prints all processes of the server.
+func (t *faultRun) serverPIDs() string {
+	return "main=$(" + t.engine.mainPID + " | grep -vx 0) && echo $main && pgrep -P $main"
 }
 
 // drop silently discards what a host sends to others, until the repair. Each selector of ip-rule(8) chooses
 // packets; without any, all are discarded. They go to a router that does not exist.
-func (t *turn) drop(host string, to []string, selectors ...string) {
+func (t *faultRun) drop(host string, to []string, selectors ...string) {
 	script := []string{
 		"ip neigh replace 10.77.1.250 lladdr 02:77:de:ad:00:00 dev eth0 nud permanent",
 		"ip route replace default via 10.77.1.250 table 9",
@@ -187,11 +191,11 @@ func (t *turn) drop(host string, to []string, selectors ...string) {
 		}
 	}
 	t.sh(host, strings.Join(script, " && "))
-	t.later(func() { t.sh(host, "while ip rule del table 9; do :; done") })
+	t.onRepair(func() { t.sh(host, "while ip rule del table 9; do :; done") })
 }
 
-// separate drops the packets between a host and others, in both directions. The client still reaches all.
-func (t *turn) separate(host string, others []string, selectors ...string) {
+// partition drops the packets between a host and others, in both directions. The client still reaches all.
+func (t *faultRun) partition(host string, others []string, selectors ...string) {
 	t.drop(host, others, selectors...)
 	for _, other := range others {
 		t.drop(other, []string{host}, selectors...)
@@ -199,13 +203,13 @@ func (t *turn) separate(host string, others []string, selectors ...string) {
 }
 
 // cutReplication separates only the database's connections.
-func (t *turn) cutReplication(host string, others []string) {
-	t.separate(host, others, fmt.Sprint("ipproto tcp sport ", t.engine.port), fmt.Sprint("ipproto tcp dport ", t.engine.port))
+func (t *faultRun) cutReplication(host string, others []string) {
+	t.partition(host, others, fmt.Sprint("ipproto tcp sport ", t.engine.port), fmt.Sprint("ipproto tcp dport ", t.engine.port))
 }
 
-// fill leaves no free space on the file system of the directory that a script prints, until the repair.
-func (t *turn) fill(host, directory string) {
+// fillDisk leaves no free space on the file system of the directory that a script prints, until the repair.
+func (t *faultRun) fillDisk(host, directory string) {
 	t.sh(host, `findmnt -no TARGET -T "$(`+directory+`)" | tail -1 >/run/full && `+
 		`until mount -o remount,size=$(($(df -B1 --output=used $(cat /run/full) | tail -1))) $(cat /run/full); do sleep 0.01; done`)
-	t.later(func() { t.sh(host, "mount -o remount,size=50% $(cat /run/full)") })
+	t.onRepair(func() { t.sh(host, "mount -o remount,size=50% $(cat /run/full)") })
 }

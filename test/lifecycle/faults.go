@@ -14,59 +14,59 @@ import (
 
 // This file has the steps that inject faults into a machine.
 
-// shortage is how long a daemon has no descriptors or processes. It spans several monitor intervals.
-const shortage = 4 * time.Second
+// exhaustionPeriod is how long a daemon has no descriptors or processes. It spans several monitor intervals.
+const exhaustionPeriod = 4 * time.Second
 
 // staleFile puts an earlier file back, as a restore or configuration management does, and may reload it.
-func (t *turn) staleFile() error {
-	if err := t.on.do(t.ctx, "cp "+configFile+" /root/stale.toml"); err != nil {
+func (t *stepRun) staleFile() error {
+	if err := t.target.exec(t.ctx, "cp "+configFile+" /root/stale.toml"); err != nil {
 		return err
 	}
 	if err := t.apply(); err != nil {
 		return err
 	}
 	t.pause(300 * time.Millisecond) // for the daemon to replace the file
-	if err := t.on.do(t.ctx, "cp /root/stale.toml "+configFile); err != nil {
+	if err := t.target.exec(t.ctx, "cp /root/stale.toml "+configFile); err != nil {
 		return err
 	}
-	if t.dice.IntN(2) == 0 {
+	if t.random.IntN(2) == 0 {
 		return nil
 	}
-	t.say("the stale file is reloaded")
+	t.logf("the stale file is reloaded")
 	_ = t.reload() // whatever it answers, it must not undo the change
 	return nil
 }
 
 // readOnlyFile applies a configuration that one node cannot write.
-func (t *turn) readOnlyFile() error {
+func (t *stepRun) readOnlyFile() error {
 	readOnly := fault{begin: "mount --bind -o ro /etc/haven /etc/haven", end: "umount -l /etc/haven"}
-	if err := t.on.suffer(t.ctx, t.name, readOnly); err != nil {
+	if err := t.target.inject(t.ctx, t.name, readOnly); err != nil {
 		return err
 	}
 	return t.apply()
 }
 
 // loseKey removes or damages the key file. No command can recover it, so the operator restores a backup.
-func (t *turn) loseKey() error {
+func (t *stepRun) loseKey() error {
 	const key, saved = " /etc/haven/key", " /etc/haven/key.saved"
 	const usable = "haven key witness - >/dev/null 2>&1"
 	// A rotation may write a new file at any time. That one is not overwritten, and the copy is never older.
-	damage := pick(t.dice, []string{"true", "(set -C; umask 077; echo half a key >" + key + ")"})
+	damage := pick(t.random, []string{"true", "(set -C; umask 077; echo half a key >" + key + ")"})
 	// While the copy exists, a reboot does not lose the new file too.
 	begin := "if [ ! -e" + saved + " ] && " + usable + "; then mv" + key + saved + "; " + damage + "; fi; true"
-	return t.on.suffer(t.ctx, t.name, fault{begin, usable + " || mv" + saved + key + "; rm -f" + saved})
+	return t.target.inject(t.ctx, t.name, fault{begin, usable + " || mv" + saved + key + "; rm -f" + saved})
 }
 
-func (t *turn) changeHostName() error {
-	name := pick(t.dice, []string{"localhost", "dhcp-77", cmp.Or(t.another(), t.on).Name()})
-	return t.on.suffer(t.ctx, t.name, fault{"hostname " + name, "hostname " + t.on.Name()})
+func (t *stepRun) changeHostName() error {
+	name := pick(t.random, []string{"localhost", "dhcp-77", cmp.Or(t.otherNode(), t.target).Name()})
+	return t.target.inject(t.ctx, t.name, fault{"hostname " + name, "hostname " + t.target.Name()})
 }
 
 // closeTCP drops what the cluster's port sends over TCP, on every member, and applies a configuration.
-func (t *turn) closeTCP() error {
+func (t *stepRun) closeTCP() error {
 	const rule = " ipproto tcp sport 694 blackhole"
 	for _, m := range t.members {
-		if err := m.suffer(t.ctx, t.name, fault{"ip rule add" + rule, "ip rule del" + rule}); err != nil {
+		if err := m.inject(t.ctx, t.name, fault{"ip rule add" + rule, "ip rule del" + rule}); err != nil {
 			return err
 		}
 	}
@@ -74,34 +74,34 @@ func (t *turn) closeTCP() error {
 }
 
 // blockLog stops the reader of the daemon's log, and fills the pipe.
-func (t *turn) blockLog() error {
+func (t *stepRun) blockLog() error {
 	const reader = " $(cat /run/reader.pid)"
 	const fill = "; yes '' | dd of=/var/log/havend.log bs=1 oflag=nonblock 2>/dev/null || true"
 	// The open returns once the reader has the pipe.
-	return t.on.suffer(t.ctx, t.name, fault{": >/var/log/havend.log; kill -STOP" + reader + fill, "kill -CONT" + reader})
+	return t.target.inject(t.ctx, t.name, fault{": >/var/log/havend.log; kill -STOP" + reader + fill, "kill -CONT" + reader})
 }
 
 // hangService freezes a service wherever it runs.
-func (t *turn) hangService() error {
-	g := pick(t.dice, t.groups)
+func (t *stepRun) hangService() error {
+	g := pick(t.random, t.groups)
 	for _, m := range t.members {
 		if m.runs(g) {
-			t.say("the service of %s hangs on %s", g.name(), m.Name())
-			return m.do(t.ctx, fmt.Sprintf("pkill -STOP -f '^%s .* %s '", serviceName, g.name()))
+			t.logf("the service of %s hangs on %s", g.name(), m.Name())
+			return m.exec(t.ctx, fmt.Sprintf("pkill -STOP -f '^%s .* %s '", serviceName, g.name()))
 		}
 	}
 	return errSkipped
 }
 
-func (t *turn) useUpDescriptors() error {
-	return t.on.do(t.ctx, fmt.Sprintf(`pid=%s; limit=$(prlimit --pid $pid --nofile --noheadings --output SOFT --raw)
-prlimit --pid $pid --nofile=3: && sleep %g && { prlimit --pid $pid --nofile=$limit: || ! kill -0 $pid; }`, daemonPID, shortage.Seconds()))
+func (t *stepRun) exhaustDescriptors() error {
+	return t.target.exec(t.ctx, fmt.Sprintf(`pid=%s; limit=$(prlimit --pid $pid --nofile --noheadings --output SOFT --raw)
+prlimit --pid $pid --nofile=3: && sleep %g && { prlimit --pid $pid --nofile=$limit: || ! kill -0 $pid; }`, daemonPID, exhaustionPeriod.Seconds()))
 }
 
-// useUpProcesses prevents the daemon from starting processes and threads. It needs a cgroup, because
+// exhaustProcesses prevents the daemon from starting processes and threads. It needs a cgroup, because
 // RLIMIT_NPROC does not apply to root.
-func (t *turn) useUpProcesses() error {
-	pid, err := t.on.daemonOutside()
+func (t *stepRun) exhaustProcesses() error {
+	pid, err := t.target.daemonHostPID()
 	if err != nil {
 		return err
 	}
@@ -124,16 +124,16 @@ func (t *turn) useUpProcesses() error {
 	if err := enter(dir); err != nil {
 		return err
 	}
-	t.pause(shortage)
+	t.pause(exhaustionPeriod)
 	if err := enter(parent); !errors.Is(err, syscall.ESRCH) { // Go ends a program that gets no thread
 		return err
 	}
 	return nil
 }
 
-// daemonOutside returns the daemon's PID in this program's PID namespace.
-func (m *machine) daemonOutside() (int, error) {
-	conn, err := net.DialTimeout("unix", fmt.Sprintf("/proc/%d/root/run/haven/haven.sock", m.PID()), answerTime)
+// daemonHostPID returns the daemon's PID in this program's PID namespace.
+func (m *machine) daemonHostPID() (int, error) {
+	conn, err := net.DialTimeout("unix", fmt.Sprintf("/proc/%d/root/run/haven/haven.sock", m.PID()), queryTimeout)
 	if err != nil {
 		return 0, err
 	}

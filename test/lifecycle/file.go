@@ -34,12 +34,12 @@ func groupNamed(name string) (g group) {
 
 // file is a configuration that an operator is editing.
 type file struct {
-	nodes  []config.Node
-	groups map[group]string // with the preferred node
-	spare  map[group]int    // the position of the spare address in the group's line, from 1; 0: it has none
-	timing config.Timing
-	large  bool          // it does not fit into a few packets
-	mark   time.Duration // added to warntime, so that no file is the same as an earlier one
+	nodes          []config.Node
+	groups         map[group]string // with the preferred node
+	spare          map[group]int    // the position of the spare address in the group's line, from 1; 0: it has none
+	timing         config.Timing
+	large          bool          // it does not fit into a few packets
+	warntimeOffset time.Duration // added to warntime, so that no file is the same as an earlier one
 }
 
 func fileOf(c *config.Cluster) *file {
@@ -53,8 +53,8 @@ func fileOf(c *config.Cluster) *file {
 	return f
 }
 
-// owners lists the nodes that can run groups.
-func (f *file) owners() (names []string) {
+// eligibleNodes lists the nodes that can run groups.
+func (f *file) eligibleNodes() (names []string) {
 	for _, n := range f.nodes {
 		if !n.Witness {
 			names = append(names, n.Name)
@@ -65,7 +65,7 @@ func (f *file) owners() (names []string) {
 
 // avoid gives the groups that prefer a node to another one, if there is one.
 func (f *file) avoid(node string) {
-	others := slices.DeleteFunc(f.owners(), func(n string) bool { return n == node })
+	others := slices.DeleteFunc(f.eligibleNodes(), func(n string) bool { return n == node })
 	for g, preferred := range f.groups {
 		if preferred == node && len(others) > 0 {
 			f.groups[g] = others[0]
@@ -77,7 +77,7 @@ func (f *file) avoid(node string) {
 func (f *file) text(dir string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster = \"haven\"\nkeepalive = %q\ndeadtime = %q\nwarntime = %q\n\n[nodes]\n",
-		f.timing.Keepalive, f.timing.Deadtime, time.Second+f.mark)
+		f.timing.Keepalive, f.timing.Deadtime, time.Second+f.warntimeOffset)
 	for _, n := range f.nodes {
 		fmt.Fprintf(&b, "%s = { addresses = [%q], witness = %t }\n", n.Name, n.Addresses[0], n.Witness)
 	}

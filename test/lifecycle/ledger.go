@@ -11,7 +11,7 @@ type edit struct {
 	group        group
 	added        bool
 	acknowledged bool // the command has succeeded
-	based        bool // the command has named the configuration that it replaces
+	hasBase      bool // the command has named the configuration that it replaces
 }
 
 // ledger records the edits since all nodes were last OK. Without it, the audit would not notice a group
@@ -21,21 +21,21 @@ type ledger struct {
 	edits []edit
 }
 
-func (l *ledger) note(e edit) {
+func (l *ledger) record(e edit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.edits = append(l.edits, e)
 }
 
-// settle returns an error unless the edits explain how the groups have changed. It clears the ledger.
-func (l *ledger) settle(before, now []group) error {
+// verify returns an error unless the edits explain how the groups have changed. It clears the ledger.
+func (l *ledger) verify(before, now []group) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	edits := l.edits
 	l.edits = nil
 
 	// An edit without a base may overwrite a concurrent one, as with any file.
-	overwritten := len(edits) > 1 && slices.ContainsFunc(edits, func(e edit) bool { return !e.based })
+	overwritten := len(edits) > 1 && slices.ContainsFunc(edits, func(e edit) bool { return !e.hasBase })
 	for g := group(1); g <= lastGroup; g++ {
 		own := slices.DeleteFunc(slices.Clone(edits), func(e edit) bool { return e.group != g })
 		has := slices.Contains(now, g)

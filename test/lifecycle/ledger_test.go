@@ -14,7 +14,7 @@ func TestLedger(t *testing.T) {
 		"an edit without answer is lost": {[]edit{{3, true, false, true}}, before, false},
 		"an edit without answer holds":   {[]edit{{3, true, false, true}}, []group{1, 2, 3}, false},
 	} {
-		if err := (&ledger{edits: c.edits}).settle(before, c.now); (err != nil) != c.wrong {
+		if err := (&ledger{edits: c.edits}).verify(before, c.now); (err != nil) != c.wrong {
 			t.Errorf("%s: got error %v", name, err)
 		}
 	}

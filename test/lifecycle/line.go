@@ -22,16 +22,16 @@ func (f *file) line(g group) string {
 
 // changeLine adds an address at any position in the line of a running group, or removes it. The service
 // may be restarted only if an address before it is removed.
-func (t *turn) changeLine() error {
+func (t *stepRun) changeLine() error {
 	const lastPosition = 3
-	g := 1 + group(t.dice.IntN(int(lastFixed)))
+	g := 1 + group(t.random.IntN(int(lastFixed)))
 	before := t.processes(g)
 	oldPosition := 0
-	err := t.applyOn(t.on, func(f *file) {
+	err := t.applyOn(t.target, func(f *file) {
 		oldPosition = f.spare[g]
 		f.spare[g] = 0
 		if oldPosition == 0 {
-			f.spare[g] = 1 + t.dice.IntN(lastPosition)
+			f.spare[g] = 1 + t.random.IntN(lastPosition)
 		}
 	})
 	if err != nil || len(before) == 0 {
@@ -40,7 +40,7 @@ func (t *turn) changeLine() error {
 
 	added := oldPosition == 0
 	began := time.Now()
-	err = t.await(func() time.Duration { return time.Since(began) }, startTime, func() error {
+	err = t.await(func() time.Duration { return time.Since(began) }, startTimeout, func() error {
 		present := slices.ContainsFunc(t.machines, func(m *machine) bool { return m.HasAddress(g.spare()) })
 		if present != added {
 			return fmt.Errorf("%s has not followed its new line", g.spare())
@@ -59,7 +59,7 @@ func (t *turn) changeLine() error {
 }
 
 // processes lists the processes of the group's service on all machines.
-func (l *life) processes(g group) (all []string) {
+func (l *harness) processes(g group) (all []string) {
 	for _, m := range l.machines {
 		all = append(all, m.processesOf(g)...)
 	}

@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	// commandTime is how long a command may take. Haven's own limits are shorter.
-	commandTime = 3 * time.Minute
-	// stopTime is how long a daemon may take to stop these small services and end.
-	stopTime = 30 * time.Second
-	// answerTime is the timeout of a query to a daemon.
-	answerTime = 5 * time.Second
+	// commandTimeout is how long a command may take. Haven's own limits are shorter.
+	commandTimeout = 3 * time.Minute
+	// stopTimeout is how long a daemon may take to stop these small services and end.
+	stopTimeout = 30 * time.Second
+	// queryTimeout is the timeout of a query to a daemon.
+	queryTimeout = 5 * time.Second
 
 	configFile = "/etc/haven/haven.toml"
 	daemonPID  = "$(cat /run/lab-havend.pid)"
@@ -68,7 +68,7 @@ func (m *machine) install(ctx context.Context, bin string) error {
 	return errors.Join(
 		m.Put(ctx, "/usr/local/bin/systemctl", []byte(scenario.Systemctl), 0o755),
 		m.Put(ctx, nameFile, []byte(m.Name()), 0o644),
-		m.do(ctx, bootScript))
+		m.exec(ctx, bootScript))
 }
 
 // exitError is the result of a script that has failed.
@@ -81,7 +81,7 @@ func (e exitError) Error() string { return fmt.Sprintf("exit code %d: %s", e.cod
 
 // output runs a script. It is an error if the exit code is not 0.
 func (m *machine) output(ctx context.Context, script string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	out, code, err := m.Run(ctx, script)
 	out = strings.TrimSpace(out)
@@ -91,14 +91,14 @@ func (m *machine) output(ctx context.Context, script string) (string, error) {
 	return out, err
 }
 
-func (m *machine) do(ctx context.Context, script string) error {
+func (m *machine) exec(ctx context.Context, script string) error {
 	_, err := m.output(ctx, script)
 	return err
 }
 
-// ask decodes the answer of `haven --json WORDS`.
-func (m *machine) ask(ctx context.Context, words string, answer any) error {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+// query decodes the answer of `haven --json WORDS`.
+func (m *machine) query(ctx context.Context, words string, answer any) error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	out, err := m.output(ctx, "exec haven --json "+words)
 	if err != nil {
@@ -123,24 +123,24 @@ func (m *machine) boot(ctx context.Context) error {
 		script += "\n" + f.begin
 	}
 	m.mu.Unlock()
-	return m.do(ctx, script+"\nsystemctl boot >/dev/null 2>&1 &")
+	return m.exec(ctx, script+"\nsystemctl boot >/dev/null 2>&1 &")
 }
 
 // shutDown stops the daemon and switches the machine off.
 func (m *machine) shutDown(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, stopTime)
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	return errors.Join(m.do(ctx, "systemctl stop havend"), m.PowerCut())
+	return errors.Join(m.exec(ctx, "systemctl stop havend"), m.PowerCut())
 }
 
 // reinstall leaves the machine as if Haven had just been installed.
 func (m *machine) reinstall(ctx context.Context) error {
 	m.repair(ctx)
-	return m.do(ctx, "systemctl disable --now havend && rm -rf /etc/haven /var/lib/haven /run/haven /root/stale.toml")
+	return m.exec(ctx, "systemctl disable --now havend && rm -rf /etc/haven /var/lib/haven /run/haven /root/stale.toml")
 }
 
-// suffer starts a fault, unless the machine already has it.
-func (m *machine) suffer(ctx context.Context, name string, f fault) error {
+// inject starts a fault, unless the machine already has it.
+func (m *machine) inject(ctx context.Context, name string, f fault) error {
 	m.mu.Lock()
 	_, has := m.faults[name]
 	m.faults[name] = f
@@ -148,7 +148,7 @@ func (m *machine) suffer(ctx context.Context, name string, f fault) error {
 	if has {
 		return nil
 	}
-	return m.do(ctx, f.begin)
+	return m.exec(ctx, f.begin)
 }
 
 // repair ends the named faults, or all, and returns the names of those that it has ended.
@@ -157,7 +157,7 @@ func (m *machine) repair(ctx context.Context, names ...string) (ended []string) 
 	defer m.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(m.faults)) {
 		if len(names) == 0 || slices.Contains(names, name) {
-			_ = m.do(ctx, m.faults[name].end) // fails if the machine is off, which ends the fault too
+			_ = m.exec(ctx, m.faults[name].end) // fails if the machine is off, which ends the fault too
 			delete(m.faults, name)
 			ended = append(ended, name)
 		}

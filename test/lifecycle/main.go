@@ -52,19 +52,19 @@ func main() {
 	})
 }
 
-// maxComplaints is the number of failed clusters that ends a run.
-const maxComplaints = 3
+// maxFailures is the number of failed clusters that ends a run.
+const maxFailures = 3
 
-// roundsEach is the number of rounds per cluster without -steps.
-const roundsEach = 30
+// defaultRounds is the number of rounds per cluster without -steps.
+const defaultRounds = 30
 
 // campaign is what all clusters of a run have in common.
 type campaign struct {
-	bin    string // the directory with havend and haven
-	out    string // where the logs of a failed cluster go; empty: a failure is expected, and no logs are kept
-	steps  []step
-	rounds int
-	end    time.Time // no round begins later
+	bin      string // the directory with havend and haven
+	out      string // where the logs of a failed cluster go; empty: a failure is expected, and no logs are kept
+	steps    []step
+	rounds   int
+	deadline time.Time // no round begins later
 
 	mu     sync.Mutex
 	counts map[string]int
@@ -98,12 +98,12 @@ func run(ctx context.Context) error {
 	}
 
 	if c.rounds > 0 {
-		c.end = time.Now().Add(24 * time.Hour)
-		err = c.live(ctx, *seed)
+		c.deadline = time.Now().Add(24 * time.Hour)
+		err = c.runCluster(ctx, *seed)
 	} else {
-		c.rounds = roundsEach
-		c.end = time.Now().Add(*length)
-		err = c.liveMany(ctx, *seed, *clusters)
+		c.rounds = defaultRounds
+		c.deadline = time.Now().Add(*length)
+		err = c.runClusters(ctx, *seed, *clusters)
 	}
 	for _, what := range slices.Sorted(maps.Keys(c.counts)) {
 		fmt.Printf("%6d  %s\n", c.counts[what], what)
@@ -114,37 +114,37 @@ func run(ctx context.Context) error {
 	return err
 }
 
-// liveMany plays consecutive seeds until the time is up, several at a time.
-func (c *campaign) liveMany(ctx context.Context, first uint64, clusters int) error {
+// runClusters plays consecutive seeds until the time is up, several at a time.
+func (c *campaign) runClusters(ctx context.Context, first uint64, clusters int) error {
 	var failed atomic.Int32
 	var all sync.WaitGroup
-	complaints := make([]error, clusters)
+	failures := make([]error, clusters)
 	shouldContinue := func() bool {
-		return time.Now().Before(c.end) && failed.Load() < maxComplaints && ctx.Err() == nil
+		return time.Now().Before(c.deadline) && failed.Load() < maxFailures && ctx.Err() == nil
 	}
 	for i := range clusters {
 		all.Go(func() {
 			for seed := first + uint64(i); shouldContinue(); seed += uint64(clusters) {
-				if err := c.live(ctx, seed); err != nil {
-					complaints[i] = errors.Join(complaints[i], err)
+				if err := c.runCluster(ctx, seed); err != nil {
+					failures[i] = errors.Join(failures[i], err)
 					failed.Add(1)
 				}
 			}
 		})
 	}
 	all.Wait()
-	return errors.Join(complaints...)
+	return errors.Join(failures...)
 }
 
-// live runs the rounds of one cluster. If an audit fails, it prints the steps and the ends of the logs.
-func (c *campaign) live(ctx context.Context, seed uint64) error {
-	l, err := newLife(ctx, c, seed)
+// runCluster runs the rounds of one cluster. If an audit fails, it prints the steps and the ends of the logs.
+func (c *campaign) runCluster(ctx context.Context, seed uint64) error {
+	l, err := newHarness(ctx, c, seed)
 	if err != nil {
 		return fmt.Errorf("seed %d: build the lab: %w", seed, err)
 	}
 	defer l.close()
 
-	for l.round < c.rounds && time.Now().Before(c.end) && err == nil {
+	for l.round < c.rounds && time.Now().Before(c.deadline) && err == nil {
 		l.round++
 		err = l.playRound()
 	}
@@ -155,14 +155,14 @@ func (c *campaign) live(ctx context.Context, seed uint64) error {
 		return ctx.Err()
 	}
 
-	l.say("COMPLAINT: %v", err)
+	l.logf("COMPLAINT: %v", err)
 	if c.out == "" {
 		return err
 	}
 	file := filepath.Join(c.out, fmt.Sprintf("haven-life-%d.log", seed))
 	fmt.Printf("\n%s\n", l.report(40))
 	if err := os.WriteFile(file, []byte(l.report(5000)), 0o644); err != nil {
-		l.say("the logs could not be kept: %v", err)
+		l.logf("the logs could not be kept: %v", err)
 	}
 	first, _, _ := strings.Cut(err.Error(), "\n")
 	return fmt.Errorf("seed %d: %s\n  the logs are in %s; again: make chaos-life SEED=%[1]d STEPS=%[4]d",

@@ -19,7 +19,7 @@ type mutant struct {
 	replacements []replacement
 	only         string // the steps that lead to the fault soon
 	seed         uint64
-	complaint    string // a regular expression
+	wantError    string // a regular expression
 }
 
 // replacement changes a piece of source for the compiler alone. old must occur once in file.
@@ -27,39 +27,39 @@ type replacement struct{ file, old, new string }
 
 var mutants = []mutant{
 	{
-		name: "broken-file-then-crash", only: "file-broken,crash", seed: 1, complaint: "two owners|its daemon does not answer",
+		name: "broken-file-then-crash", only: "file-broken,crash", seed: 1, wantError: "two owners|its daemon does not answer",
 		replacements: []replacement{{"cmd/havend/daemon/wiring.go", "if !store.Exists(s.StateDir) {", "if true {"}},
 	},
 	{
-		name: "host-name-lost", only: "host-name,crash", seed: 1, complaint: "two owners|all were rebooted",
+		name: "host-name-lost", only: "host-name,crash", seed: 1, wantError: "two owners|all were rebooted",
 		replacements: []replacement{{"cmd/havend/startup/identity.go", " && previous == nil && !hasAddressOf(state.Node, state.Core.Members())", ""}},
 	},
 	{
-		name: "reload-undoes", only: "file-stale", seed: 1, complaint: "was acknowledged and is lost",
+		name: "reload-undoes", only: "file-stale", seed: 1, wantError: "was acknowledged and is lost",
 		replacements: []replacement{{"cluster/internal/state/configuration.go", "case o.Force, s.Pending != nil", "case true, s.Pending != nil"}},
 	},
 	{
-		name: "apply-address-not-there", only: "apply-typo", seed: 1, complaint: "all nodes said OK|10.77.1.21",
+		name: "apply-address-not-there", only: "apply-typo", seed: 1, wantError: "all nodes said OK|10.77.1.21",
 		replacements: []replacement{{"cmd/havend/daemon/inspect.go", "(addresses), mayHaveAddress)", "(addresses), func(string) bool { return true })"}},
 	},
 	{
-		name: "removed-node-boots-alone", only: "remove", seed: 1, complaint: "two owners|is without quorum",
+		name: "removed-node-boots-alone", only: "remove", seed: 1, wantError: "two owners|is without quorum",
 		replacements: []replacement{{"cluster/internal/state/record_node.go", "s.rememberRemoval(*ns.Retired, at.index)", ""}},
 	},
 	{
-		name: "blocked-log", only: "log-blocked", seed: 1, complaint: "two owners|all nodes said OK",
+		name: "blocked-log", only: "log-blocked", seed: 1, wantError: "two owners|all nodes said OK",
 		replacements: []replacement{{"cmd/havend/main.go", "NewHandler(stderr, ", "NewHandler(os.Stderr, "}},
 	},
 	{
-		name: "a service hangs, and nothing checks it", only: "service-hangs", seed: 1, complaint: "does not answer the client",
+		name: "a service hangs, and nothing checks it", only: "service-hangs", seed: 1, wantError: "does not answer the client",
 		replacements: []replacement{{"resources/check.go", "case op.Resource.Check == nil:", "case true:"}},
 	},
 }
 
 // The timing of a seed does not repeat exactly, so a mutant gets several attempts, with seeds of one shape.
 const (
-	mutantLives  = 3
-	mutantRounds = 12
+	mutantAttempts = 3
+	mutantRounds   = 12
 )
 
 // tryMutants builds each mutant whose name matches, and runs it until an audit fails.
@@ -94,7 +94,7 @@ func (m mutant) try(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer os.RemoveAll(dir)
-	c := &campaign{bin: dir, rounds: mutantRounds, end: time.Now().Add(time.Hour), counts: map[string]int{}}
+	c := &campaign{bin: dir, rounds: mutantRounds, deadline: time.Now().Add(time.Hour), counts: map[string]int{}}
 	c.steps, err = chooseSteps(m.only)
 	if err != nil {
 		return "", err
@@ -104,15 +104,15 @@ func (m mutant) try(ctx context.Context) (string, error) {
 	}
 
 	begin := time.Now()
-	for i := 0; i < mutantLives && ctx.Err() == nil; i++ {
+	for i := 0; i < mutantAttempts && ctx.Err() == nil; i++ {
 		seed := m.seed + uint64(i*len(shapes))
-		err := c.live(ctx, seed)
-		if err != nil && regexp.MustCompile(m.complaint).MatchString(err.Error()) {
+		err := c.runCluster(ctx, seed)
+		if err != nil && regexp.MustCompile(m.wantError).MatchString(err.Error()) {
 			first, _, _ := strings.Cut(err.Error(), "\n")
 			return fmt.Sprintf("seed %d, %s: %s", seed, time.Since(begin).Round(time.Second), first), nil
 		}
 	}
-	return "", fmt.Errorf("no complaint matches %q", m.complaint)
+	return "", fmt.Errorf("no complaint matches %q", m.wantError)
 }
 
 // build puts havend and haven into dir.

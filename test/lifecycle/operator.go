@@ -16,36 +16,36 @@ import (
 
 // This file has the steps that an operator takes.
 
-// found runs `haven init`.
-func (t *turn) found() error {
+// initCluster runs `haven init`.
+func (t *stepRun) initCluster() error {
 	for _, m := range t.machines { // the daemon of an earlier attempt may just have been slow to answer
 		if err := m.reinstall(t.ctx); err != nil {
 			return err
 		}
 	}
-	return t.on.do(t.ctx, "haven init --address "+t.on.Address(0).String())
+	return t.target.exec(t.ctx, "haven init --address "+t.target.Address(0).String())
 }
 
-func (t *turn) join() error {
+func (t *stepRun) join() error {
 	// A witness cannot invite.
 	inviters := slices.DeleteFunc(slices.Clone(t.members), func(m *machine) bool { return m == t.witness })
-	host := pick(t.dice, inviters)
+	host := pick(t.random, inviters)
 	host.repair(t.ctx, "tcp-closed") // a join needs TCP
-	if err := t.on.reinstall(t.ctx); err != nil {
+	if err := t.target.reinstall(t.ctx); err != nil {
 		return err
 	}
 	var invited control.Invitation
-	if err := host.ask(t.ctx, "invite", &invited); err != nil {
+	if err := host.query(t.ctx, "invite", &invited); err != nil {
 		return err
 	}
 	witness := t.shape.witnesses > 0 && t.witness == nil && len(t.members) == t.shape.nodes
-	return t.on.do(t.ctx, fmt.Sprintf("echo %s | haven join --witness=%t %s", invited.Token, witness, host.Address(0)))
+	return t.target.exec(t.ctx, fmt.Sprintf("echo %s | haven join --witness=%t %s", invited.Token, witness, host.Address(0)))
 }
 
 // edit changes the configuration in force, and writes it to path. It returns the digest of its base.
-func (t *turn) edit(on *machine, path string, change func(*file)) (base string, err error) {
+func (t *stepRun) edit(on *machine, path string, change func(*file)) (base string, err error) {
 	var now control.Configuration
-	if err := on.ask(t.ctx, "configure show", &now); err != nil {
+	if err := on.query(t.ctx, "configure show", &now); err != nil {
 		return "", err
 	}
 	if now.Digest == "" {
@@ -53,53 +53,53 @@ func (t *turn) edit(on *machine, path string, change func(*file)) (base string, 
 	}
 
 	f := fileOf(&now.InForce)
-	f.large = t.dice.IntN(2) == 0
-	f.mark = upTo(t.dice, time.Second/2)
+	f.large = t.random.IntN(2) == 0
+	f.warntimeOffset = randomDuration(t.random, time.Second/2)
 	change(f)
 	return now.Digest, on.Put(t.ctx, path, []byte(f.text(t.lab.Dir())), 0o600)
 }
 
 // applyOn applies a change, unless somebody else has changed the configuration meanwhile.
-func (t *turn) applyOn(on *machine, change func(*file)) error {
-	on = t.ordersFor(on)
-	path := fmt.Sprintf("/root/new-%d.toml", t.dice.Uint32())
+func (t *stepRun) applyOn(on *machine, change func(*file)) error {
+	on = t.commandNode(on)
+	path := fmt.Sprintf("/root/new-%d.toml", t.random.Uint32())
 	base, err := t.edit(on, path, change)
 	if err != nil {
 		return err
 	}
-	return on.do(t.ctx, "haven configure apply --force --timeout 15s --from "+base+" "+path)
+	return on.exec(t.ctx, "haven configure apply --force --timeout 15s --from "+base+" "+path)
 }
 
-// toggle adds or removes a group by way of put. If put succeeds, the audit expects that change.
-func (t *turn) toggle(based bool, put func(change func(*file)) error) error {
-	g := lastFixed + 1 + group(t.dice.IntN(int(lastGroup-lastFixed)))
+// toggleGroup adds or removes a group by way of put. If put succeeds, the audit expects that change.
+func (t *stepRun) toggleGroup(based bool, put func(change func(*file)) error) error {
+	g := lastFixed + 1 + group(t.random.IntN(int(lastGroup-lastFixed)))
 	added := false
 	err := put(func(f *file) {
 		for fixed := group(1); fixed <= lastFixed; fixed++ {
-			f.groups[fixed] = cmp.Or(f.groups[fixed], pick(t.dice, f.owners()))
+			f.groups[fixed] = cmp.Or(f.groups[fixed], pick(t.random, f.eligibleNodes()))
 		}
 		added = f.groups[g] == ""
 		if added {
-			f.groups[g] = pick(t.dice, f.owners())
+			f.groups[g] = pick(t.random, f.eligibleNodes())
 		} else {
 			delete(f.groups, g)
 		}
 	})
-	t.ledger.note(edit{group: g, added: added, acknowledged: err == nil, based: based})
+	t.ledger.record(edit{group: g, added: added, acknowledged: err == nil, hasBase: based})
 	return err
 }
 
-func (t *turn) apply() error {
-	return t.toggle(true, func(change func(*file)) error { return t.applyOn(t.on, change) })
+func (t *stepRun) apply() error {
+	return t.toggleGroup(true, func(change func(*file)) error { return t.applyOn(t.target, change) })
 }
 
 // applyTypo gives a node an address that it does not have. Only that node can refuse it. If it is
 // offline, the typo stays until the status reports it: no command can know the right address.
-func (t *turn) applyTypo() error {
+func (t *stepRun) applyTypo() error {
 	const typo = "10.77.1.21"
 	var right string
-	err := t.applyOn(t.on, func(f *file) {
-		n := &f.nodes[t.dice.IntN(len(f.nodes))]
+	err := t.applyOn(t.target, func(f *file) {
+		n := &f.nodes[t.random.IntN(len(f.nodes))]
 		right = n.Addresses[0]
 		n.Addresses = []string{typo}
 	})
@@ -112,125 +112,125 @@ func (t *turn) applyTypo() error {
 	correct := fmt.Sprintf("haven configure show | grep -qF %s && haven configure show | sed s/%[1]s/%s/ | haven configure apply --force -",
 		typo, right)
 	for _, m := range t.members {
-		_ = m.suffer(t.ctx, t.name, fault{"true", correct}) // also on a machine that is off
+		_ = m.inject(t.ctx, t.name, fault{"true", correct}) // also on a machine that is off
 	}
 	return err
 }
 
-func (t *turn) editAndReload() error {
-	return t.toggle(false, func(change func(*file)) error {
-		if _, err := t.edit(t.on, configFile, change); err != nil {
+func (t *stepRun) editAndReload() error {
+	return t.toggleGroup(false, func(change func(*file)) error {
+		if _, err := t.edit(t.target, configFile, change); err != nil {
 			return err
 		}
 		return t.reload()
 	})
 }
 
-func (t *turn) reload() error { return t.on.do(t.ctx, "systemctl reload havend") }
+func (t *stepRun) reload() error { return t.target.exec(t.ctx, "systemctl reload havend") }
 
-// mayGo reports whether the cluster has a node for its groups without t.on.
-func (t *turn) mayGo() bool {
-	return slices.ContainsFunc(t.members, func(m *machine) bool { return m != t.on && m != t.witness })
+// canLoseTarget reports whether the cluster has a node for its groups without t.on.
+func (t *stepRun) canLoseTarget() bool {
+	return slices.ContainsFunc(t.members, func(m *machine) bool { return m != t.target && m != t.witness })
 }
 
-func (t *turn) leave() error {
-	if !t.mayGo() {
+func (t *stepRun) leave() error {
+	if !t.canLoseTarget() {
 		return errSkipped
 	}
-	if t.on == t.witness { // it cannot remove itself
-		return t.applyOn(t.another(), func(f *file) {
-			f.nodes = slices.DeleteFunc(f.nodes, func(n config.Node) bool { return n.Name == t.on.Name() })
+	if t.target == t.witness { // it cannot remove itself
+		return t.applyOn(t.otherNode(), func(f *file) {
+			f.nodes = slices.DeleteFunc(f.nodes, func(n config.Node) bool { return n.Name == t.target.Name() })
 		})
 	}
-	if err := t.applyOn(t.on, func(f *file) { f.avoid(t.on.Name()) }); err != nil {
+	if err := t.applyOn(t.target, func(f *file) { f.avoid(t.target.Name()) }); err != nil {
 		return err
 	}
-	return t.on.do(t.ctx, "haven leave --force --timeout 15s")
+	return t.target.exec(t.ctx, "haven leave --force --timeout 15s")
 }
 
-// lose switches t.on off, and calls then with another member once that one has noticed. Nothing
+// withTargetOffline switches t.on off, and calls then with another member once that one has noticed. Nothing
 // switches the machine on meanwhile, so the operator may confirm that it is off.
-func (t *turn) lose(then func(other *machine) error) error {
-	if !t.mayGo() {
+func (t *stepRun) withTargetOffline(then func(other *machine) error) error {
+	if !t.canLoseTarget() {
 		return errSkipped
 	}
-	other := t.another()
-	t.on.power.Lock()
-	defer t.on.power.Unlock()
-	_ = t.on.PowerCut()
+	other := t.otherNode()
+	t.target.power.Lock()
+	defer t.target.power.Unlock()
+	_ = t.target.PowerCut()
 
-	isOffline := func(n api.NodeStatus) bool { return n.Name == t.on.Name() && !health.Present(n) }
+	isOffline := func(n api.NodeStatus) bool { return n.Name == t.target.Name() && !health.Present(n) }
 	deadline := time.Now().Add(10 * time.Second)
 	for time.Now().Before(deadline) && other.isOn() && t.ctx.Err() == nil {
 		var r control.Report
-		err := other.ask(t.ctx, "status", &r)
+		err := other.query(t.ctx, "status", &r)
 		if err == nil && r.Quorum && slices.ContainsFunc(r.Nodes, isOffline) {
 			return then(other)
 		}
-		t.pause(poll)
+		t.pause(pollInterval)
 	}
 	return fmt.Errorf("%s does not go on without it", other.Name())
 }
 
 // forget runs `haven node forget` for a lost node. It comes back with its old disk, or with an empty one.
-func (t *turn) forget() error {
-	return t.lose(func(other *machine) error {
-		if err := other.do(t.ctx, "haven node forget --force "+t.on.Name()); err != nil {
+func (t *stepRun) forget() error {
+	return t.withTargetOffline(func(other *machine) error {
+		if err := other.exec(t.ctx, "haven node forget --force "+t.target.Name()); err != nil {
 			return err
 		}
-		if t.dice.IntN(2) == 0 {
+		if t.random.IntN(2) == 0 {
 			return nil
 		}
 
-		t.say("%s gets an empty disk", t.on.Name())
-		if err := t.on.PowerOn(t.ctx); err != nil {
+		t.logf("%s gets an empty disk", t.target.Name())
+		if err := t.target.PowerOn(t.ctx); err != nil {
 			return err
 		}
 		// Its files are put back by hand.
 		text, err := other.output(t.ctx, "haven configure show")
 		if err == nil {
-			err = t.on.Put(t.ctx, configFile, []byte(text+"\n"), 0o600)
+			err = t.target.Put(t.ctx, configFile, []byte(text+"\n"), 0o600)
 		}
 		if err == nil {
-			t.on.repair(t.ctx)
-			err = t.on.do(t.ctx, "rm -rf /var/lib/haven")
+			t.target.repair(t.ctx)
+			err = t.target.exec(t.ctx, "rm -rf /var/lib/haven")
 		}
-		return errors.Join(err, t.on.PowerCut())
+		return errors.Join(err, t.target.PowerCut())
 	})
 }
 
 // remove takes a lost node out of the configuration. It comes back with its old disk all the same.
-func (t *turn) remove() error {
-	if !t.keying.TryLock() {
+func (t *stepRun) remove() error {
+	if !t.keyMu.TryLock() {
 		return errSkipped
 	}
-	defer t.keying.Unlock()
-	return t.lose(func(other *machine) error {
-		if err := other.do(t.ctx, "haven node confirm-fenced --force "+t.on.Name()); err != nil {
+	defer t.keyMu.Unlock()
+	return t.withTargetOffline(func(other *machine) error {
+		if err := other.exec(t.ctx, "haven node confirm-fenced --force "+t.target.Name()); err != nil {
 			return err
 		}
 		return t.applyOn(other, func(f *file) {
-			f.avoid(t.on.Name())
-			f.nodes = slices.DeleteFunc(f.nodes, func(n config.Node) bool { return n.Name == t.on.Name() })
+			f.avoid(t.target.Name())
+			f.nodes = slices.DeleteFunc(f.nodes, func(n config.Node) bool { return n.Name == t.target.Name() })
 		})
 	})
 }
 
 // maintenance restarts the daemon during the maintenance of its node, of a group or of the cluster.
-func (t *turn) maintenance() error {
-	commands := pick(t.dice, [][]string{
+func (t *stepRun) maintenance() error {
+	commands := pick(t.random, [][]string{
 		{"haven node maintenance", "systemctl restart havend", "haven node ready"},
 		{"haven node maintenance --all", "systemctl restart havend", "haven node ready --all"},
 		{"haven resource maintenance g1 on", "sleep 0.5", "haven resource maintenance g1 off"},
 	})
-	t.say("%s", strings.Join(commands, "; "))
-	return t.on.do(t.ctx, strings.Join(commands, " && "))
+	t.logf("%s", strings.Join(commands, "; "))
+	return t.target.exec(t.ctx, strings.Join(commands, " && "))
 }
 
-func (t *turn) reboot() error {
-	t.on.power.Lock()
-	defer t.on.power.Unlock()
-	err := t.on.shutDown(t.ctx)
-	t.pause(upTo(t.dice, time.Second))
-	return errors.Join(err, t.on.boot(t.ctx))
+func (t *stepRun) reboot() error {
+	t.target.power.Lock()
+	defer t.target.power.Unlock()
+	err := t.target.shutDown(t.ctx)
+	t.pause(randomDuration(t.random, time.Second))
+	return errors.Join(err, t.target.boot(t.ctx))
 }

@@ -16,8 +16,8 @@ import (
 	"haven/internal/process"
 )
 
-// sampling is how often the kernels are asked for their addresses.
-const sampling = 100 * time.Millisecond
+// sampleInterval is how often the kernels are asked for their addresses.
+const sampleInterval = 100 * time.Millisecond
 
 // watcher aborts the test of a cluster as soon as a group has two owners. It does not ask the daemons.
 type watcher struct {
@@ -27,19 +27,19 @@ type watcher struct {
 	stalled atomic.Int64
 }
 
-func watch(l *life) *watcher {
+func watch(l *harness) *watcher {
 	w := new(watcher)
 	w.done.Go(func() {
 		for {
 			before := time.Now()
-			if err := process.Pause(l.ctx, sampling); err != nil {
+			if err := process.Pause(l.ctx, sampleInterval); err != nil {
 				return
 			}
-			if late := time.Since(before) - sampling; late > sampling {
+			if late := time.Since(before) - sampleInterval; late > sampleInterval {
 				w.stalled.Add(int64(late))
 			}
-			if err := l.twoOwners(); err != nil {
-				l.complain(fmt.Errorf("two owners: %w", err))
+			if err := l.checkSingleOwner(); err != nil {
+				l.abort(fmt.Errorf("two owners: %w", err))
 			}
 		}
 	})
@@ -53,9 +53,9 @@ func (w *watcher) stopwatch() func() time.Duration {
 	return func() time.Duration { return time.Since(begin) - time.Duration(w.stalled.Load()-stalled) }
 }
 
-// twoOwners returns an error if a service or a virtual IP is on two machines.
-func (l *life) twoOwners() error {
-	if text, _ := os.ReadFile(filepath.Join(l.lab.Dir(), twiceFile)); len(text) > 0 {
+// checkSingleOwner returns an error if a service or a virtual IP is on two machines.
+func (l *harness) checkSingleOwner() error {
+	if text, _ := os.ReadFile(filepath.Join(l.lab.Dir(), conflictFile)); len(text) > 0 {
 		return fmt.Errorf("%s", text)
 	}
 	holders := map[netip.Addr]*machine{}
@@ -76,9 +76,9 @@ func (l *life) twoOwners() error {
 	return nil
 }
 
-// server returns the node that serves a group: it answers the client, and it alone has the address
+// servingNode returns the node that serves a group: it answers the client, and it alone has the address
 // and the process.
-func (l *life) server(g group) (string, error) {
+func (l *harness) servingNode(g group) (string, error) {
 	var has, runs []string
 	for _, m := range l.machines {
 		if m.HasAddress(g.address().Addr()) {
@@ -115,10 +115,10 @@ func (l *life) server(g group) (string, error) {
 	return has[0], nil
 }
 
-// allServe returns an error about the first of the groups that does not serve.
-func (l *life) allServe(groups []group) error {
+// checkServing returns an error about the first of the groups that does not serve.
+func (l *harness) checkServing(groups []group) error {
 	for _, g := range groups {
-		if _, err := l.server(g); err != nil {
+		if _, err := l.servingNode(g); err != nil {
 			return err
 		}
 	}

@@ -10,65 +10,65 @@ import (
 
 // replace loses a machine with its disk, and lets a fresh one join under its name. The operator
 // retries a failed or interrupted join until it succeeds.
-func (t *turn) replace() error {
-	return t.lose(func(*machine) error {
-		rest := *t
-		rest.ctx = t.life.ctx // only the first join can be killed
-		if err := t.on.PowerOn(rest.ctx); err != nil {
+func (t *stepRun) replace() error {
+	return t.withTargetOffline(func(*machine) error {
+		uninterrupted := *t
+		uninterrupted.ctx = t.harness.ctx // only the first join can be killed
+		if err := t.target.PowerOn(uninterrupted.ctx); err != nil {
 			return err
 		}
 		for { // retry, because its power may be cut meanwhile
-			if err := t.on.reinstall(rest.ctx); err == nil || rest.ctx.Err() != nil {
+			if err := t.target.reinstall(uninterrupted.ctx); err == nil || uninterrupted.ctx.Err() != nil {
 				break
 			}
-			_ = t.on.PowerOn(rest.ctx)
-			rest.pause(poll)
+			_ = t.target.PowerOn(uninterrupted.ctx)
+			uninterrupted.pause(pollInterval)
 		}
-		_ = t.on.PowerCut()
+		_ = t.target.PowerCut()
 
-		first := t.joinUnderItsName()
+		first := t.joinAsReplacement()
 		err := first
-		deadline := time.Now().Add(commandTime)
-		for err != nil && time.Now().Before(deadline) && rest.ctx.Err() == nil {
-			t.say("the join is repeated: %v", err)
+		deadline := time.Now().Add(commandTimeout)
+		for err != nil && time.Now().Before(deadline) && uninterrupted.ctx.Err() == nil {
+			t.logf("the join is repeated: %v", err)
 			t.repair()
-			rest.pause(time.Second)
-			err = rest.joinUnderItsName()
+			uninterrupted.pause(time.Second)
+			err = uninterrupted.joinAsReplacement()
 		}
 		return errors.Join(first, err)
 	})
 }
 
-// joinUnderItsName runs haven join on t.on, with a token of the first node that makes one.
-func (t *turn) joinUnderItsName() error {
+// joinAsReplacement runs haven join on t.on, with a token of the first node that makes one.
+func (t *stepRun) joinAsReplacement() error {
 	// A join that was nearly finished needs no token.
-	invited := control.Invitation{Token: "none", Address: t.on.Address(0).String()}
-	t.bootMembers(t.on)
+	invited := control.Invitation{Token: "none", Address: t.target.Address(0).String()}
+	t.bootMembers(t.target)
 	for _, m := range t.members {
-		if m == t.on || m == t.witness {
+		if m == t.target || m == t.witness {
 			continue
 		}
 		var invitation control.Invitation
-		if err := m.ask(t.ctx, "invite", &invitation); err == nil {
+		if err := m.query(t.ctx, "invite", &invitation); err == nil {
 			invited = invitation
 			break
 		}
-		if !t.on.isOn() || t.on.do(t.ctx, "test ! -e "+configFile) == nil { // as the refusal advises
-			_ = m.do(t.ctx, "haven node confirm-fenced --force "+t.on.Name())
+		if !t.target.isOn() || t.target.exec(t.ctx, "test ! -e "+configFile) == nil { // as the refusal advises
+			_ = m.exec(t.ctx, "haven node confirm-fenced --force "+t.target.Name())
 		}
 	}
 
-	if err := t.on.boot(t.life.ctx); err != nil {
+	if err := t.target.boot(t.harness.ctx); err != nil {
 		return err
 	}
-	return t.on.do(t.ctx, fmt.Sprintf("echo %s | haven join --witness=%t %s",
-		invited.Token, t.on == t.witness, invited.Address))
+	return t.target.exec(t.ctx, fmt.Sprintf("echo %s | haven join --witness=%t %s",
+		invited.Token, t.target == t.witness, invited.Address))
 }
 
 // bootMembers boots all members except the given one and those that another step keeps off.
-func (l *life) bootMembers(but *machine) {
+func (l *harness) bootMembers(except *machine) {
 	for _, m := range l.members {
-		if m == but {
+		if m == except {
 			continue
 		}
 		if m.power.TryLock() {
@@ -80,10 +80,10 @@ func (l *life) bootMembers(but *machine) {
 
 // joinAgain runs init or join on a machine that is a node. If it has left meanwhile, both fail: one
 // lacks a token, the other an address.
-func (t *turn) joinAgain() error {
-	if t.on != t.witness && t.dice.IntN(2) == 0 {
-		return t.on.do(t.ctx, "haven init")
+func (t *stepRun) joinAgain() error {
+	if t.target != t.witness && t.random.IntN(2) == 0 {
+		return t.target.exec(t.ctx, "haven init")
 	}
-	return t.on.do(t.ctx, fmt.Sprintf("haven join --witness=%t %s </dev/null",
-		t.on == t.witness, pick(t.dice, t.members).Address(0)))
+	return t.target.exec(t.ctx, fmt.Sprintf("haven join --witness=%t %s </dev/null",
+		t.target == t.witness, pick(t.random, t.members).Address(0)))
 }

@@ -18,8 +18,8 @@ import (
 // every machine. If the lock is taken, the group has two owners, and it writes that to DIR/twice.
 const serviceName = "life-service"
 
-// twiceFile is where a second owner reports itself.
-const twiceFile = "twice"
+// conflictFile is where a second owner reports itself.
+const conflictFile = "twice"
 
 // nameFile has the machine's name in the lab, whatever its host name is.
 const nameFile = "/root/name"
@@ -45,7 +45,7 @@ func serve(args []string) error {
 	if err := syscall.Flock(lock, syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		holder, _ := os.ReadFile(path)
 		text := fmt.Sprintf("the service of %s has started on %s while it ran on %s", group, name, holder)
-		return errors.Join(errors.New(text), os.WriteFile(filepath.Join(dir, twiceFile), []byte(text), 0o644))
+		return errors.Join(errors.New(text), os.WriteFile(filepath.Join(dir, conflictFile), []byte(text), 0o644))
 	}
 	if err := os.WriteFile(path, name, 0o644); err != nil {
 		return err

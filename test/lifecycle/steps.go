@@ -14,55 +14,55 @@ import (
 
 // step is something that happens to a cluster. To add one, add a row to steps.
 type step struct {
-	name  string
-	takes time.Duration // approximate; an interruption or a second step comes within this time
-	typed bool          // it is an operator's command, which can be killed
+	name      string
+	duration  time.Duration // approximate; an interruption or a second step comes within this time
+	isCommand bool          // it is an operator's command, which can be killed
 	// play returns an error if the step was refused or interrupted. That is a violation only if nothing else
 	// has happened in the round.
-	play func(*turn) error
+	play func(*stepRun) error
 }
 
 // These steps also run whenever a node or the groups are missing.
 var (
-	initStep  = step{"init", 600 * time.Millisecond, true, (*turn).found}
-	joinStep  = step{"join", 3 * time.Second, true, (*turn).join}
-	applyStep = step{"apply", 200 * time.Millisecond, true, (*turn).apply}
+	initStep  = step{"init", 600 * time.Millisecond, true, (*stepRun).initCluster}
+	joinStep  = step{"join", 3 * time.Second, true, (*stepRun).join}
+	applyStep = step{"apply", 200 * time.Millisecond, true, (*stepRun).apply}
 )
 
 var steps = []step{
 	applyStep,
-	{"apply-typo", 200 * time.Millisecond, true, (*turn).applyTypo},
-	{"change-line", 300 * time.Millisecond, true, (*turn).changeLine},
-	{"change-timing", time.Second, true, (*turn).changeTiming},
-	{"edit-and-reload", 200 * time.Millisecond, true, (*turn).editAndReload},
-	{"reload", 100 * time.Millisecond, true, (*turn).reload},
-	{"leave", time.Second, true, (*turn).leave},
-	{"forget", 5 * time.Second, false, (*turn).forget},
-	{"replace", 8 * time.Second, true, (*turn).replace},
-	{"join-again", 100 * time.Millisecond, true, (*turn).joinAgain},
-	{"remove", 5 * time.Second, false, (*turn).remove},
-	{"lose-majority", 5 * time.Second, true, (*turn).loseMajority},
+	{"apply-typo", 200 * time.Millisecond, true, (*stepRun).applyTypo},
+	{"change-line", 300 * time.Millisecond, true, (*stepRun).changeLine},
+	{"change-timing", time.Second, true, (*stepRun).changeTiming},
+	{"edit-and-reload", 200 * time.Millisecond, true, (*stepRun).editAndReload},
+	{"reload", 100 * time.Millisecond, true, (*stepRun).reload},
+	{"leave", time.Second, true, (*stepRun).leave},
+	{"forget", 5 * time.Second, false, (*stepRun).forget},
+	{"replace", 8 * time.Second, true, (*stepRun).replace},
+	{"join-again", 100 * time.Millisecond, true, (*stepRun).joinAgain},
+	{"remove", 5 * time.Second, false, (*stepRun).remove},
+	{"lose-majority", 5 * time.Second, true, (*stepRun).loseMajority},
 	{"renew", time.Second, true, shell("haven node renew --timeout 15s")},
-	{"maintenance", time.Second, true, (*turn).maintenance},
-	{"look", 500 * time.Millisecond, true, shell(lookScript)},
-	{"reboot", time.Second, false, (*turn).reboot},
+	{"maintenance", time.Second, true, (*stepRun).maintenance},
+	{"look", 500 * time.Millisecond, true, shell(readOnlyScript)},
+	{"reboot", time.Second, false, (*stepRun).reboot},
 	{"crash", 500 * time.Millisecond, false, shell("kill -9 " + daemonPID)},
 	{"file-broken", time.Second, false, shell("echo 'half a line' >>" + configFile)},
 	{"file-missing", time.Second, false, shell("rm -f " + configFile)},
-	{"file-stale", time.Second, false, (*turn).staleFile},
-	{"file-read-only", time.Second, false, (*turn).readOnlyFile},
-	{"key-lost", time.Second, false, (*turn).loseKey},
-	{"rotate-key", 1200 * time.Millisecond, true, (*turn).rotateKey},
-	{"host-name", time.Second, false, (*turn).changeHostName},
-	{"tcp-closed", time.Second, false, (*turn).closeTCP},
-	{"no-descriptors", 4 * time.Second, false, (*turn).useUpDescriptors},
-	{"no-processes", 4 * time.Second, false, (*turn).useUpProcesses},
-	{"log-blocked", time.Second, false, (*turn).blockLog},
-	{"service-hangs", 4 * time.Second, false, (*turn).hangService},
+	{"file-stale", time.Second, false, (*stepRun).staleFile},
+	{"file-read-only", time.Second, false, (*stepRun).readOnlyFile},
+	{"key-lost", time.Second, false, (*stepRun).loseKey},
+	{"rotate-key", 1200 * time.Millisecond, true, (*stepRun).rotateKey},
+	{"host-name", time.Second, false, (*stepRun).changeHostName},
+	{"tcp-closed", time.Second, false, (*stepRun).closeTCP},
+	{"no-descriptors", 4 * time.Second, false, (*stepRun).exhaustDescriptors},
+	{"no-processes", 4 * time.Second, false, (*stepRun).exhaustProcesses},
+	{"log-blocked", time.Second, false, (*stepRun).blockLog},
+	{"service-hangs", 4 * time.Second, false, (*stepRun).hangService},
 }
 
-// witnessToo lists the commands that may also run on a witness. The others are orders, which it refuses.
-var witnessToo = []string{"reload", "renew", "leave", "replace", "join-again", "look"}
+// witnessCommands lists the commands that may also run on a witness. The others are orders, which it refuses.
+var witnessCommands = []string{"reload", "renew", "leave", "replace", "join-again", "look"}
 
 // chooseSteps returns the steps with these names, or all.
 func chooseSteps(names string) ([]step, error) {
@@ -80,31 +80,31 @@ func chooseSteps(names string) ([]step, error) {
 	return chosen, nil
 }
 
-// turn is one execution of a step.
-type turn struct {
-	*life
+// stepRun is one execution of a step.
+type stepRun struct {
+	*harness
 	step
-	ctx  context.Context // ends when the command is killed
-	dice *rand.Rand
-	on   *machine // a member, or a non-member for init and join
+	ctx    context.Context // ends when the command is killed
+	random *rand.Rand
+	target *machine // a member, or a non-member for init and join
 }
 
-func (l *life) newTurn(s step, part int) (*turn, context.CancelFunc) {
+func (l *harness) newStepRun(s step, part int) (*stepRun, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(l.ctx)
-	t := &turn{life: l, step: s, ctx: ctx, dice: l.dice(part)}
+	t := &stepRun{harness: l, step: s, ctx: ctx, random: l.newRandom(part)}
 	from := l.members
 	if s.name == initStep.name || s.name == joinStep.name {
 		from = slices.DeleteFunc(slices.Clone(l.machines), func(m *machine) bool { return slices.Contains(l.members, m) })
 	}
-	t.on = pick(t.dice, from)
-	if s.typed && !slices.Contains(witnessToo, s.name) {
-		t.on = l.ordersFor(t.on)
+	t.target = pick(t.random, from)
+	if s.isCommand && !slices.Contains(witnessCommands, s.name) {
+		t.target = l.commandNode(t.target)
 	}
 	return t, cancel
 }
 
-// ordersFor returns m, or a node if m is the witness, which takes no orders.
-func (l *life) ordersFor(m *machine) *machine {
+// commandNode returns m, or a node if m is the witness, which takes no orders.
+func (l *harness) commandNode(m *machine) *machine {
 	if m != l.witness {
 		return m
 	}
@@ -119,11 +119,11 @@ func (l *life) ordersFor(m *machine) *machine {
 // errSkipped means that a step makes no sense in this cluster, or cannot be played on this machine.
 var errSkipped = errors.New("skipped")
 
-func (t *turn) run() error {
-	t.say("%s on %s", t.name, t.on.Name())
+func (t *stepRun) run() error {
+	t.logf("%s on %s", t.name, t.target.Name())
 	err := t.play(t)
 	if err != nil {
-		t.say("%s on %s: %s", t.name, t.on.Name(), strings.Join(strings.Fields(err.Error()), " "))
+		t.logf("%s on %s: %s", t.name, t.target.Name(), strings.Join(strings.Fields(err.Error()), " "))
 	}
 	if errors.Is(err, errSkipped) {
 		t.count("skipped: " + t.name)
@@ -134,17 +134,17 @@ func (t *turn) run() error {
 }
 
 // shell makes a step of a script.
-func shell(script string) func(*turn) error {
-	return func(t *turn) error { return t.on.do(t.ctx, script) }
+func shell(script string) func(*stepRun) error {
+	return func(t *stepRun) error { return t.target.exec(t.ctx, script) }
 }
 
-// another returns a member other than t.on and the witness, or nil.
-func (t *turn) another() *machine {
-	others := slices.DeleteFunc(slices.Clone(t.members), func(m *machine) bool { return m == t.on || m == t.witness })
+// otherNode returns a member other than t.on and the witness, or nil.
+func (t *stepRun) otherNode() *machine {
+	others := slices.DeleteFunc(slices.Clone(t.members), func(m *machine) bool { return m == t.target || m == t.witness })
 	if len(others) == 0 {
 		return nil
 	}
-	return pick(t.dice, others)
+	return pick(t.random, others)
 }
 
-func (t *turn) pause(d time.Duration) { _ = process.Pause(t.ctx, d) }
+func (t *stepRun) pause(d time.Duration) { _ = process.Pause(t.ctx, d) }

@@ -15,6 +15,6 @@ var timings = []config.Timing{
 }
 
 // changeTiming applies another keepalive and deadtime.
-func (t *turn) changeTiming() error {
-	return t.applyOn(t.on, func(f *file) { f.timing = pick(t.dice, timings) })
+func (t *stepRun) changeTiming() error {
+	return t.applyOn(t.target, func(f *file) { f.timing = pick(t.random, timings) })
 }

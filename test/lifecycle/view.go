@@ -19,17 +19,17 @@ type view struct {
 
 // problem is a line of a machine's status, with its remedy.
 type problem struct {
-	on        *machine
+	reporter  *machine
 	text, fix string
 }
 
-// look asks every machine for its status. A daemon that does not answer is a problem if another one
+// fetchStatus asks every machine for its status. A daemon that does not answer is a problem if another one
 // lists its node, or if none answers and it was a member.
-func (l *life) look() view {
+func (l *harness) fetchStatus() view {
 	reports := make([]control.Report, len(l.machines))
 	var all sync.WaitGroup
 	for i, m := range l.machines {
-		all.Go(func() { _ = m.ask(l.ctx, "status", &reports[i]) })
+		all.Go(func() { _ = m.query(l.ctx, "status", &reports[i]) })
 	}
 	all.Wait()
 
@@ -57,7 +57,7 @@ func (l *life) look() view {
 			expected = slices.Contains(l.members, m)
 		}
 		if expected && v.reports[m] == nil {
-			v.problems = append(v.problems, problem{on: m, text: "its daemon does not answer"})
+			v.problems = append(v.problems, problem{reporter: m, text: "its daemon does not answer"})
 		}
 	}
 	return v
@@ -66,13 +66,13 @@ func (l *life) look() view {
 func (v view) String() string {
 	var lines []string
 	for _, p := range v.problems {
-		lines = append(lines, fmt.Sprintf("%s: %s\n    do: %s", p.on.Name(), p.text, p.fix))
+		lines = append(lines, fmt.Sprintf("%s: %s\n    do: %s", p.reporter.Name(), p.text, p.fix))
 	}
 	return strings.Join(lines, "\n")
 }
 
-// agreed returns the status of one node, or an error unless all are in one cluster with one configuration.
-func (v view) agreed() (one *control.Report, err error) {
+// agreedStatus returns the status of one node, or an error unless all are in one cluster with one configuration.
+func (v view) agreedStatus() (one *control.Report, err error) {
 	for m, r := range v.reports {
 		switch {
 		case r.Node != m.Name():

@@ -89,11 +89,11 @@ func branchesIn(file, rule string, edits []edit) ([]branch, error) {
 		mutated = strings.Replace(mutated, e.old, e.new, 1)
 	}
 
-	before, rest, err := functions(file, source)
+	before, rest, err := splitFunctions(file, source)
 	if err != nil {
 		return nil, err
 	}
-	after, mutatedRest, err := functions(file, mutated)
+	after, mutatedRest, err := splitFunctions(file, mutated)
 	if err != nil {
 		return nil, err
 	}
@@ -127,8 +127,8 @@ type function struct {
 	results, body string // the body has its braces
 }
 
-// functions splits a file into its functions and the text outside their bodies.
-func functions(file, source string) (list []function, rest string, err error) {
+// splitFunctions splits a file into its functions and the text outside their bodies.
+func splitFunctions(file, source string) (list []function, rest string, err error) {
 	positions := token.NewFileSet()
 	tree, err := parser.ParseFile(positions, file, source, parser.SkipObjectResolution)
 	if err != nil {

@@ -78,7 +78,7 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 	for _, m := range mutants {
 		sim := simulator{program, m.rule}
 		result := m.script
-		err := sim.noticedBy(m.script)
+		err := sim.checkDetected(m.script)
 		expectedCrash := m.crashes && errors.Is(err, errCrash)
 		if err != nil && !expectedCrash {
 			missed = append(missed, fmt.Errorf("%s: %w", m.rule, err))
@@ -96,13 +96,13 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 // simulator is test/sim without one rule; with all of them if rule is empty.
 type simulator struct{ program, rule string }
 
-// limited ends a simulator that a mutant has sent into an endless loop. It counts seconds of processor time,
+// cpuLimitScript ends a simulator that a mutant has sent into an endless loop. It counts seconds of processor time,
 // because .ci/run gives the mutants only idle processors, and there may be none for minutes.
-const limited = `ulimit -t 600; exec "$@"`
+const cpuLimitScript = `ulimit -t 600; exec "$@"`
 
 // run returns the simulator's output, and its exit code: 1 if it found a fault, 2 if it crashed.
 func (s simulator) run(args ...string) (string, int, error) {
-	command := exec.Command("sh", append([]string{"-c", limited, "sh", s.program}, args...)...)
+	command := exec.Command("sh", append([]string{"-c", cpuLimitScript, "sh", s.program}, args...)...)
 	command.Env = append(os.Environ(), selector+"="+s.rule)
 	out, err := command.CombinedOutput()
 	exit, failed := errors.AsType[*exec.ExitError](err)
@@ -129,9 +129,9 @@ func (s simulator) play(pattern string) ([]string, error) {
 	return strings.Fields(strings.ReplaceAll(out, ".txt", "")), err
 }
 
-// noticedBy returns nil if the script passes with the rule and fails without it. Otherwise
+// checkDetected returns nil if the script passes with the rule and fails without it. Otherwise
 // the error names the scripts that fail without it.
-func (s simulator) noticedBy(script string) error {
+func (s simulator) checkDetected(script string) error {
 	if script != "" {
 		unmutated := simulator{program: s.program}
 		if failed, err := unmutated.play(script); err != nil || len(failed) > 0 {
@@ -152,12 +152,12 @@ func (s simulator) noticedBy(script string) error {
 	return fmt.Errorf("set its script in test/mutants to one of those that notice it: %s", strings.Join(others, " "))
 }
 
-var failing = regexp.MustCompile(`(?m)^seed (\d+): rule (\S+) broken`)
+var failurePattern = regexp.MustCompile(`(?m)^seed (\d+): rule (\S+) broken`)
 
 // search runs random clusters, and says which is the first to break a rule.
 func (s simulator) search(seeds uint64) string {
 	out, code, err := s.run("-seeds", fmt.Sprint(seeds), "-stop", "1", "-shrink", "0")
-	switch hit := failing.FindStringSubmatch(out); {
+	switch hit := failurePattern.FindStringSubmatch(out); {
 	case err != nil:
 		return err.Error()
 	case hit != nil:

@@ -11,26 +11,26 @@ import (
 	"haven/config"
 )
 
-var word = regexp.MustCompile(`[^\s{}"]+`)
+var wordPattern = regexp.MustCompile(`[^\s{}"]+`)
 
 // Check removes each value from text in turn. The output or the problems of read must then
 // change, or a problem must already quote the word. Each exception has the form "PART OF
 // LINE:WORD"; an empty WORD means all words of the line.
 func Check(t *testing.T, text string, read func(text string) (printed string, problems config.Problems), exceptions ...string) {
 	t.Helper()
-	all := func(text string) (string, config.Problems) {
+	convert := func(text string) (string, config.Problems) {
 		printed, problems := read(text)
 		for _, p := range problems {
 			printed += fmt.Sprintln("\n", p.Line, p.What, p.Fix)
 		}
 		return printed, problems
 	}
-	whole, problems := all(text)
+	baseline, problems := convert(text)
 
 	used := map[string]bool{}
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
-		words := word.FindAllStringIndex(line, -1)
+		words := wordPattern.FindAllStringIndex(line, -1)
 		if len(words) > 1 {
 			words = words[1:] // removing the keyword would make it another directive
 		}
@@ -38,11 +38,11 @@ func Check(t *testing.T, text string, read func(text string) (printed string, pr
 			without := slices.Clone(lines)
 			without[i] = line[:at[0]] + line[at[1]:]
 			w := line[at[0]:at[1]]
-			output, _ := all(strings.Join(without, "\n"))
+			output, _ := convert(strings.Join(without, "\n"))
 			quoted := slices.ContainsFunc(problems, func(p config.Problem) bool {
 				return p.Line == i+1 && strings.Contains(p.Excerpt, w)
 			})
-			if output != whole || quoted {
+			if output != baseline || quoted {
 				continue
 			}
 			if exception, ok := findException(exceptions, line, w); ok {
@@ -59,7 +59,7 @@ func Check(t *testing.T, text string, read func(text string) (printed string, pr
 		}
 	}
 	if t.Failed() {
-		t.Log(whole)
+		t.Log(baseline)
 	}
 }
 

@@ -42,27 +42,27 @@ func pinConstants(t *testing.T, named map[reflect.Type]bool) {
 		}
 	}
 
-	today := map[string][]string{} // Name=value, by type
+	current := map[string][]string{} // Name=value, by type
 	for dir, wanted := range names {
-		for _, c := range constantsIn(t, filepath.Join(root(t), dir)) {
+		for _, c := range constantsIn(t, filepath.Join(moduleRoot(t), dir)) {
 			if slices.Contains(wanted, typeName(c)) {
 				key := filepath.Base(dir) + "." + typeName(c)
-				today[key] = append(today[key], c.Name()+"="+c.Val().ExactString())
+				current[key] = append(current[key], c.Name()+"="+c.Val().ExactString())
 			}
 		}
 	}
-	if len(today) == 0 {
+	if len(current) == 0 {
 		return
 	}
 
 	var lines, all []string
-	for _, key := range slices.Sorted(maps.Keys(today)) {
-		lines = append(lines, key+"\t"+strings.Join(today[key], "\t"))
-		all = append(all, today[key]...)
+	for _, key := range slices.Sorted(maps.Keys(current)) {
+		lines = append(lines, key+"\t"+strings.Join(current[key], "\t"))
+		all = append(all, current[key]...)
 	}
 	for _, line := range Samples(t, "constants.txt", lines) {
 		fields := strings.Split(line, "\t")
-		now, ok := today[fields[0]]
+		now, ok := current[fields[0]]
 		if !ok {
 			now = all // the type was renamed
 		}
@@ -122,8 +122,8 @@ func constantsIn(t testing.TB, dir string) (constants []*types.Const) {
 	return constants
 }
 
-// root is the top of the repository.
-func root(t testing.TB) string {
+// moduleRoot is the top of the repository.
+func moduleRoot(t testing.TB) string {
 	t.Helper()
 	for dir := "."; len(dir) < 30; dir = filepath.Join(dir, "..") {
 		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {

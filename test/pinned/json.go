@@ -19,17 +19,17 @@ import (
 // same fields, and encode all of it again. The constants of the fields' types, such as states, must keep their values.
 func JSON(t *testing.T, values map[string]any) {
 	t.Helper()
-	f := filler{open: map[reflect.Type]bool{}, named: map[reflect.Type]bool{}}
-	var today []string
+	f := filler{visiting: map[reflect.Type]bool{}, named: map[reflect.Type]bool{}}
+	var current []string
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		v := reflect.New(reflect.TypeOf(values[name])).Elem()
 		v.Set(reflect.ValueOf(values[name]))
 		f.fill(v, name)
-		today = append(today, name+" "+string(marshal(t, v.Addr().Interface())))
+		current = append(current, name+" "+string(marshal(t, v.Addr().Interface())))
 	}
 
 	var names []string
-	for _, line := range Samples(t, "json.txt", today) {
+	for _, line := range Samples(t, "json.txt", current) {
 		name, sample, _ := strings.Cut(line, " ")
 		names = append(names, name)
 		if values[name] == nil {
@@ -42,10 +42,10 @@ func JSON(t *testing.T, values map[string]any) {
 			continue
 		}
 		reportLost(t, "json.txt", missing(Flatten(t, name, json.RawMessage(sample)), Flatten(t, name, v.Interface())))
-		reportLost(t, "json.txt", swapped(v))
+		reportLost(t, "json.txt", swappedFields(v))
 	}
-	if news := missing(slices.Collect(maps.Keys(values)), names); len(news) > 0 {
-		t.Errorf("%q have no sample: run make pin", news)
+	if added := missing(slices.Collect(maps.Keys(values)), names); len(added) > 0 {
+		t.Errorf("%q have no sample: run make pin", added)
 	}
 	pinConstants(t, f.named)
 }
@@ -92,12 +92,12 @@ func Flatten(t testing.TB, name string, v any) []string {
 
 // filler gives each field a value that follows from its name in Go.
 type filler struct {
-	open  map[reflect.Type]bool // the enclosing types, to stop at a recursive one
-	named map[reflect.Type]bool // the types that may have constants
+	visiting map[reflect.Type]bool // the enclosing types, to stop at a recursive one
+	named    map[reflect.Type]bool // the types that may have constants
 }
 
-// withOwnFormat has a value for the types whose JSON does not come from their fields.
-var withOwnFormat = map[reflect.Type]any{
+// customSamples has a value for the types whose JSON does not come from their fields.
+var customSamples = map[reflect.Type]any{
 	reflect.TypeFor[time.Time]():       time.Date(2026, 12, 27, 10, 0, 0, 0, time.UTC),
 	reflect.TypeFor[netip.Addr]():      netip.MustParseAddr("10.0.0.11"),
 	reflect.TypeFor[netip.AddrPort]():  netip.MustParseAddrPort("10.0.0.11:80"),
@@ -108,21 +108,21 @@ var withOwnFormat = map[reflect.Type]any{
 
 // fill gives a value to everything within v that has none. name is that of the field which holds v.
 func (f filler) fill(v reflect.Value, name string) {
-	if own, ok := withOwnFormat[v.Type()]; ok {
+	if own, ok := customSamples[v.Type()]; ok {
 		v.Set(reflect.ValueOf(own))
 		return
 	}
 	alreadySet := v.Kind() != reflect.Struct && !v.IsZero()
-	if alreadySet || f.open[v.Type()] {
+	if alreadySet || f.visiting[v.Type()] {
 		return
 	}
-	f.open[v.Type()] = true
-	defer delete(f.open, v.Type())
+	f.visiting[v.Type()] = true
+	defer delete(f.visiting, v.Type())
 
 	switch v.Kind() {
 	case reflect.Struct:
 		for field, value := range v.Fields() {
-			if inJSON(field) {
+			if isEncoded(field) {
 				f.fill(value, field.Name)
 			}
 		}
@@ -149,8 +149,8 @@ func (f filler) fill(v reflect.Value, name string) {
 	}
 }
 
-// inJSON reports whether encoding/json encodes the field.
-func inJSON(f reflect.StructField) bool {
+// isEncoded reports whether encoding/json encodes the field.
+func isEncoded(f reflect.StructField) bool {
 	if f.Tag.Get("json") == "-" {
 		return false
 	}
@@ -171,22 +171,22 @@ func scalar(t reflect.Type, name string) reflect.Value {
 	return reflect.Value{}
 }
 
-// swapped names the fields that have read the value of a sibling: the two have exchanged their names in JSON.
+// swappedFields names the fields that have read the value of a sibling: the two have exchanged their names in JSON.
 // A field that has only got a new name in Go is not among them.
-func swapped(v reflect.Value) (found []string) {
+func swappedFields(v reflect.Value) (found []string) {
 	switch v.Kind() {
 	case reflect.Pointer:
-		return swapped(v.Elem())
+		return swappedFields(v.Elem())
 	case reflect.Slice, reflect.Map:
 		for _, element := range v.Seq2() {
-			found = append(found, swapped(element)...)
+			found = append(found, swappedFields(element)...)
 		}
 	case reflect.Struct:
 		for field, value := range v.Fields() {
-			if !inJSON(field) {
+			if !isEncoded(field) {
 				continue
 			}
-			found = append(found, swapped(value)...)
+			found = append(found, swappedFields(value)...)
 			if own := scalar(field.Type, field.Name); !own.IsValid() || value.Equal(own) || value.IsZero() {
 				continue
 			}

@@ -19,7 +19,7 @@ func TestPinnedNames(t *testing.T) {
 		"secret":      regexp.MustCompile(`\.(?:Secret|ExportKeyingMaterial)\("([^"]+)"`),
 	}
 	var today []string
-	err := filepath.WalkDir(root(t), func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(moduleRoot(t), func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && slices.Contains([]string{".git", "test", "testdata", "scripts"}, d.Name()) {
 			return filepath.SkipDir
 		}

@@ -19,8 +19,8 @@ import (
 // Writing reports whether `make pin` runs the test.
 func Writing() bool { return os.Getenv("HAVEN_PIN") != "" }
 
-// ownFile is the path of a sample of this version.
-func ownFile(name string) string {
+// currentFile is the path of a sample of this version.
+func currentFile(name string) string {
 	number, _, _ := strings.Cut(version.Number(), "-")
 	return filepath.Join("testdata", "v"+number, name)
 }
@@ -50,7 +50,7 @@ func Read(t testing.TB, path string) []byte {
 
 // Samples returns the lines of a sample file in all versions. If [Writing], it first writes the current lines
 // that no earlier version has to this version's file.
-func Samples(t testing.TB, name string, today []string) []string {
+func Samples(t testing.TB, name string, current []string) []string {
 	t.Helper()
 	read := func(except string) (lines []string) {
 		for _, path := range Files(t, name) {
@@ -60,12 +60,12 @@ func Samples(t testing.TB, name string, today []string) []string {
 		}
 		return lines
 	}
-	if own := ownFile(name); Writing() {
-		if news := missing(today, read(own)); len(news) > 0 {
+	if own := currentFile(name); Writing() {
+		if added := missing(current, read(own)); len(added) > 0 {
 			if err := os.MkdirAll(filepath.Dir(own), 0o755); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile(own, []byte(strings.Join(news, "\n")+"\n"), 0o644); err != nil {
+			if err := os.WriteFile(own, []byte(strings.Join(added, "\n")+"\n"), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -74,17 +74,17 @@ func Samples(t testing.TB, name string, today []string) []string {
 }
 
 // Lines checks that every line that a version has pinned in the named file is among the current ones.
-func Lines(t testing.TB, name string, today []string) {
+func Lines(t testing.TB, name string, current []string) {
 	t.Helper()
-	reportLost(t, name, missing(Samples(t, name, slices.Sorted(slices.Values(today))), today))
+	reportLost(t, name, missing(Samples(t, name, slices.Sorted(slices.Values(current))), current))
 }
 
 // Kinds is Lines for the kinds of a message: a new one fails too, until it is pinned.
-func Kinds(t testing.TB, name string, today []string) {
+func Kinds(t testing.TB, name string, current []string) {
 	t.Helper()
-	Lines(t, name, today)
-	if news := missing(today, Samples(t, name, slices.Sorted(slices.Values(today)))); len(news) > 0 {
-		t.Errorf("%s: %q are new: check that the previous release can do without them, and run make pin", name, news)
+	Lines(t, name, current)
+	if added := missing(current, Samples(t, name, slices.Sorted(slices.Values(current)))); len(added) > 0 {
+		t.Errorf("%s: %q are new: check that the previous release can do without them, and run make pin", name, added)
 	}
 }
 

@@ -49,8 +49,8 @@ func play() int {
 	return 0
 }
 
-// opens maps the name of each lab to the function that opens it.
-var opens = map[string]scenario.Open{
+// openers maps the name of each lab to the function that opens it.
+var openers = map[string]scenario.Open{
 	"systemd": func(ctx context.Context, t scenario.Topology) (scenario.Lab, error) { return nspawn.Open(ctx, t) },
 	"kernel": func(ctx context.Context, t scenario.Topology) (scenario.Lab, error) {
 		logf := func(format string, args ...any) { fmt.Printf("          "+format+"\n", args...) }
@@ -70,7 +70,7 @@ func run(ctx context.Context) error {
 	list := flag.Bool("list", false, "only list what would be played")
 	flag.Parse()
 
-	open := opens[*name]
+	open := openers[*name]
 	if open == nil {
 		return fmt.Errorf("there is no lab %q", *name)
 	}
@@ -185,15 +185,15 @@ func playOne(ctx context.Context, open scenario.Open, player *scenario.Player, s
 	fmt.Printf("%8.2f  %s are up\n", time.Since(begin).Seconds(), strings.Join(s.Topology.Hosts(), ", "))
 	err = player.Play(ctx, s, l)
 	if keep && ctx.Err() == nil {
-		explain(s, l)
+		printShells(s, l)
 		<-ctx.Done()
 		fmt.Println("\nEverything is gone again.")
 	}
 	return err
 }
 
-// explain prints how to get a shell on each host.
-func explain(s *scenario.Scenario, l scenario.Lab) {
+// printShells prints how to get a shell on each host.
+func printShells(s *scenario.Scenario, l scenario.Lab) {
 	fmt.Print("\nThe lab stays up. From another terminal, as root, enter a host:\n\n")
 	for _, name := range s.Topology.Hosts() {
 		if h, err := l.Host(name); err == nil {

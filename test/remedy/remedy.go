@@ -23,33 +23,33 @@ var (
 	namePattern    = regexp.MustCompile(` [ng]\d\S*`) // of a node or group
 	clausePattern  = regexp.MustCompile(`; |\. |\)`)
 	// These commands are read-only, or are for a machine that is off. The audit has powered all machines on.
-	idlePattern = regexp.MustCompile(`^haven (?:status|link|history|doctor|check|configure diff|node confirm-fenced|node forget)\b|^systemctl status\b`)
+	ignoredPattern = regexp.MustCompile(`^haven (?:status|link|history|doctor|check|configure diff|node confirm-fenced|node forget)\b|^systemctl status\b`)
 )
 
 // Commands extracts the commands from a problem's fix, as an operator would who follows it literally. reporter
 // is the node whose status has the problem. A node that one clause names also applies to the following clauses.
-func Commands(speaker, problem, fix string) (list []Command) {
-	other := speaker
+func Commands(reporter, problem, fix string) (list []Command) {
+	other := reporter
 	names := nodePattern.FindAllString(fix+" "+problem, -1)
-	if i := slices.IndexFunc(names, func(n string) bool { return n != speaker }); i >= 0 {
+	if i := slices.IndexFunc(names, func(n string) bool { return n != reporter }); i >= 0 {
 		other = names[i]
 	}
 
-	node := speaker
+	node := reporter
 	for _, clause := range clausePattern.Split(fix, -1) {
 		if named := namedPattern.FindStringSubmatch(clause); named != nil {
 			node = named[1]
 		} else if therePattern.MatchString(clause) {
 			node = other
 		} else if herePattern.MatchString(clause) {
-			node = speaker
+			node = reporter
 		}
 		for _, found := range commandPattern.FindAllStringSubmatch(clause, -1) {
 			line := strings.TrimSpace(found[1])
 			if line == "haven leave" {
 				line += " --force" // the operator answers yes
 			}
-			if !idlePattern.MatchString(line) {
+			if !ignoredPattern.MatchString(line) {
 				list = append(list, Command{node, line})
 			}
 		}

@@ -41,7 +41,7 @@ func main() {
 }
 
 func attack(name, victim string) error {
-	members, honest, err := start(name)
+	members, ownName, err := start(name)
 	if err != nil {
 		return err
 	}
@@ -53,18 +53,18 @@ func attack(name, victim string) error {
 		}
 	}()
 
-	limit := 2 * time.Second
-	if honest {
-		limit = time.Minute
+	timeout := 2 * time.Second
+	if ownName {
+		timeout = time.Minute
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 
 	verdict := "powerless"
 	for _, c := range calls {
 		r, err := endpoint.Call(ctx, victim, c.method, c.argument)
 		switch {
-		case err != nil && honest:
+		case err != nil && ownName:
 			return err
 		case err == nil && r.Code != rpc.CodeRefused:
 			verdict = "it has power"
@@ -76,7 +76,7 @@ func attack(name, victim string) error {
 }
 
 // start joins the cluster under a name, from the witness's addresses. ownName reports whether that is the witness's.
-func start(name string) (m *membership.Membership, honest bool, err error) {
+func start(name string) (m *membership.Membership, ownName bool, err error) {
 	file, err := haventoml.Load("/etc/haven/haven.toml")
 	if err != nil {
 		return nil, false, err
@@ -89,11 +89,11 @@ func start(name string) (m *membership.Membership, honest bool, err error) {
 	c := file.Cluster
 	own := c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Witness })]
 	nodes := slices.DeleteFunc(c.Nodes, func(n config.Node) bool { return n.Name == name || n.Witness })
-	honest = own.Name == name
+	ownName = own.Name == name
 	own.Name = name
 	m, err = membership.Start(membership.Options{
 		Node: name, Nodes: append(nodes, own), Port: c.Port, Cluster: c.Name, Keys: key.NewRing(keys),
 		Boot: "stolen", Start: "stolen", Keepalive: c.Keepalive,
 	})
-	return m, honest, err
+	return m, ownName, err
 }

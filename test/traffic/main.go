@@ -70,21 +70,21 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		flags.DurationVar(&v.timeout, "timeout", 2*time.Second, "of each")
 		flags.StringVar(&v.path, "http", "", "ask for this page")
 	case "gap":
-		flags.DurationVar(&v.length, "for", 10*time.Second, "how long")
+		flags.DurationVar(&v.duration, "for", 10*time.Second, "how long")
 		flags.DurationVar(&v.timeout, "timeout", 200*time.Millisecond, "of each connection")
-		flags.DurationVar(&v.most, "most", 0, "longest acceptable time without an answer; 0: no limit")
+		flags.DurationVar(&v.maxGap, "most", 0, "longest acceptable time without an answer; 0: no limit")
 		flags.StringVar(&v.path, "http", "", "ask for this page")
 	case "hold":
-		flags.DurationVar(&v.length, "for", 10*time.Second, "how long")
-		flags.DurationVar(&v.every, "every", 200*time.Millisecond, "between two lines")
+		flags.DurationVar(&v.duration, "for", 10*time.Second, "how long")
+		flags.DurationVar(&v.interval, "every", 200*time.Millisecond, "between two lines")
 		v.timeout = 30 * time.Second
 	case "ask":
-		flags.DurationVar(&v.every, "every", 10*time.Millisecond, "from one connection to the next")
+		flags.DurationVar(&v.interval, "every", 10*time.Millisecond, "from one connection to the next")
 		flags.DurationVar(&v.timeout, "timeout", 100*time.Millisecond, "of each connection")
 	case "steady":
 		flags.StringVar(&file, "while", "/run/steady", "the file")
-		v.length = time.Hour
-		v.every = 10 * time.Millisecond
+		v.duration = time.Hour
+		v.interval = 10 * time.Millisecond
 		v.timeout = 20 * time.Second
 	default:
 		return fmt.Errorf("%q is none of serve, connect, gap, hold, ask and steady", args[0])
@@ -130,8 +130,8 @@ func (p *pageList) Set(s string) error {
 	return nil
 }
 
-// idle is how long a server waits for a line.
-const idle = 10 * time.Minute
+// idleTimeout is how long a server waits for a line.
+const idleTimeout = 10 * time.Minute
 
 func serve(ctx context.Context, address, name string, web bool, pages pageList) error {
 	l, err := net.Listen("tcp", address)
@@ -172,17 +172,17 @@ func serveEcho(l net.Listener, name string) error {
 		if err != nil {
 			return err
 		}
-		go repeat(c, name)
+		go echoLines(c, name)
 	}
 }
 
-// repeat sends the server's name, and then each line that it receives after that name.
-func repeat(c net.Conn, name string) {
+// echoLines sends the server's name, and then each line that it receives after that name.
+func echoLines(c net.Conn, name string) {
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(idle))
+	_ = c.SetDeadline(time.Now().Add(idleTimeout))
 	_, _ = fmt.Fprintln(c, name)
 	for lines := bufio.NewScanner(c); lines.Scan(); {
-		_ = c.SetDeadline(time.Now().Add(idle))
+		_ = c.SetDeadline(time.Now().Add(idleTimeout))
 		if _, err := fmt.Fprintln(c, name, lines.Text()); err != nil {
 			return
 		}
@@ -191,13 +191,13 @@ func repeat(c net.Conn, name string) {
 
 // client is one of the commands that connect.
 type client struct {
-	address, path  string
-	n              int
-	length         time.Duration
-	every, timeout time.Duration
-	most           time.Duration
-	out            io.Writer
-	connected      chan struct{} // hold closes it when it has its connection; may be nil
+	address, path     string
+	n                 int
+	duration          time.Duration
+	interval, timeout time.Duration
+	maxGap            time.Duration
+	out               io.Writer
+	connected         chan struct{} // hold closes it when it has its connection; may be nil
 }
 
 // request makes one connection and returns the server's name.
@@ -268,7 +268,7 @@ func (v *client) connect(ctx context.Context) error {
 }
 
 func (v *client) gap(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, v.length)
+	ctx, cancel := context.WithTimeout(ctx, v.duration)
 	defer cancel()
 	last := time.Now()
 	longest := time.Duration(0)
@@ -284,14 +284,14 @@ func (v *client) gap(ctx context.Context) error {
 	}
 	longest = max(longest, time.Since(last))
 	fmt.Fprintf(v.out, "longest %d ms without an answer, %d answers\n", longest.Milliseconds(), answered)
-	if v.most > 0 && longest > v.most {
-		return fmt.Errorf("%s without an answer; the limit is %s", longest.Round(time.Millisecond), v.most)
+	if v.maxGap > 0 && longest > v.maxGap {
+		return fmt.Errorf("%s without an answer; the limit is %s", longest.Round(time.Millisecond), v.maxGap)
 	}
 	return nil
 }
 
 func (v *client) ask(ctx context.Context) error {
-	tick := time.Tick(v.every)
+	tick := time.Tick(v.interval)
 	for ctx.Err() == nil {
 		name, err := v.request(ctx)
 		if err != nil {
@@ -306,7 +306,7 @@ func (v *client) ask(ctx context.Context) error {
 }
 
 func (v *client) hold(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, v.length)
+	ctx, cancel := context.WithTimeout(ctx, v.duration)
 	defer cancel()
 	c, err := net.DialTimeout("tcp", v.address, v.timeout)
 	if err != nil {
@@ -336,7 +336,7 @@ func (v *client) hold(ctx context.Context) error {
 			return fmt.Errorf("after %d lines of %s another server answers: %s", lines, name, first)
 		}
 
-		timer := time.NewTimer(v.every)
+		timer := time.NewTimer(v.interval)
 		select {
 		case <-timer.C:
 		case <-ctx.Done():

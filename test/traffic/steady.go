@@ -49,7 +49,7 @@ func (v *client) steady(ctx context.Context, file string) error {
 		return err
 	}
 
-	tick := time.Tick(v.every)
+	tick := time.Tick(v.interval)
 	for ctx.Err() == nil && err == nil {
 		p.send()
 		_, err = os.Stat(file)
@@ -57,15 +57,15 @@ func (v *client) steady(ctx context.Context, file string) error {
 	}
 
 	release()
-	broken := <-held
+	holdErr := <-held
 	lost := p.lost(v.timeout)
 	fmt.Fprintf(v.out, "%d pings, %d lost\n", p.sent, len(lost))
 	if len(lost) > 0 {
 		const clock = "15:04:05.000"
 		return errors.Join(fmt.Errorf("pings were lost from %s to %s",
-			lost[0].Format(clock), lost[len(lost)-1].Format(clock)), broken)
+			lost[0].Format(clock), lost[len(lost)-1].Format(clock)), holdErr)
 	}
-	return broken
+	return holdErr
 }
 
 // pinger tells lost pings from late ones: it waits for each answer until the very end.
@@ -75,8 +75,8 @@ type pinger struct {
 	request, reply icmp.Type
 	sent           uint64
 
-	mu   sync.Mutex
-	open map[uint64]time.Time // when the pings without an answer were sent, by number
+	mu      sync.Mutex
+	pending map[uint64]time.Time // when the pings without an answer were sent, by number
 }
 
 func newPinger(to netip.Addr) (*pinger, error) {
@@ -84,7 +84,7 @@ func newPinger(to netip.Addr) (*pinger, error) {
 		to:      &net.IPAddr{IP: to.AsSlice()},
 		request: ipv4.ICMPTypeEcho,
 		reply:   ipv4.ICMPTypeEchoReply,
-		open:    map[uint64]time.Time{},
+		pending: map[uint64]time.Time{},
 	}
 	network := "ip4:1"
 	if to.Is6() {
@@ -104,7 +104,7 @@ func newPinger(to netip.Addr) (*pinger, error) {
 func (p *pinger) send() {
 	p.sent++
 	p.mu.Lock()
-	p.open[p.sent] = time.Now()
+	p.pending[p.sent] = time.Now()
 	p.mu.Unlock()
 
 	echo := &icmp.Echo{
@@ -131,21 +131,21 @@ func (p *pinger) listen() {
 		}
 		if echo, ok := m.Body.(*icmp.Echo); ok && echo.ID == os.Getpid()&0xffff && len(echo.Data) == 8 {
 			p.mu.Lock()
-			delete(p.open, binary.BigEndian.Uint64(echo.Data))
+			delete(p.pending, binary.BigEndian.Uint64(echo.Data))
 			p.mu.Unlock()
 		}
 	}
 }
 
 // lost waits for late answers, and returns when the other pings were sent, in order.
-func (p *pinger) lost(patience time.Duration) []time.Time {
-	deadline := time.Now().Add(patience)
+func (p *pinger) lost(timeout time.Duration) []time.Time {
+	deadline := time.Now().Add(timeout)
 	for {
 		p.mu.Lock()
-		open := slices.SortedFunc(maps.Values(p.open), time.Time.Compare)
+		pending := slices.SortedFunc(maps.Values(p.pending), time.Time.Compare)
 		p.mu.Unlock()
-		if len(open) == 0 || time.Now().After(deadline) {
-			return open
+		if len(pending) == 0 || time.Now().After(deadline) {
+			return pending
 		}
 		time.Sleep(10 * time.Millisecond)
 	}

@@ -25,28 +25,28 @@ type plan struct {
 
 // figures are the results of one run.
 type figures struct {
-	CPU            float64       // of one core, in percent
-	Memory         int64         // peak resident size, in bytes
-	Rate           float64       // probes a second
-	P50, P99, Last time.Duration // how late probes began
-	Ready          time.Duration // from the start until all servers were up
-	Failed         uint64
+	CPU           float64       // of one core, in percent
+	Memory        int64         // peak resident size, in bytes
+	Rate          float64       // probes a second
+	P50, P99, Max time.Duration // how late probes began
+	Ready         time.Duration // from the start until all servers were up
+	Failed        uint64
 }
 
-// server is the address of the n-th server.
-func server(n int) netip.Addr {
+// serverAddress is the address of the n-th server.
+func serverAddress(n int) netip.Addr {
 	return netip.AddrFrom4([4]byte{127, byte(1 + n/(200*200)), byte(n / 200 % 200), byte(1 + n%200)})
 }
 
 // check is the measured process. It runs only the daemon's check engine.
-func check(words string) error {
+func check(planJSON string) error {
 	var p plan
-	if err := json.Unmarshal([]byte(words), &p); err != nil {
+	if err := json.Unmarshal([]byte(planJSON), &p); err != nil {
 		return err
 	}
 	targets := make([]checks.Target, p.Targets)
 	for i := range targets {
-		targets[i] = checks.Target{Server: netip.AddrPortFrom(server(i), p.Port), Check: config.HealthCheck{
+		targets[i] = checks.Target{Server: netip.AddrPortFrom(serverAddress(i), p.Port), Check: config.HealthCheck{
 			Type: config.CheckType(p.Type), Interval: p.Interval, Timeout: 3 * time.Second, Fall: 1, Rise: 1}}
 		if p.Type != "tcp" {
 			targets[i].Check.Path = "/test.html"
@@ -54,14 +54,14 @@ func check(words string) error {
 		}
 	}
 
-	var proved atomic.Int64
+	var up atomic.Int64
 	ready := make(chan struct{})
 	began := time.Now()
 	e := checks.New(checks.Options{Changed: func(_ string, h checks.Health) {
 		if !h.Up {
 			return
 		}
-		count := proved.Add(1)
+		count := up.Add(1)
 		if count == int64(p.Targets) {
 			close(ready)
 		}
@@ -74,28 +74,28 @@ func check(words string) error {
 		f.Ready = time.Since(began)
 	case <-time.After(p.Warm + 30*time.Second):
 		return fmt.Errorf("only %d of %d servers are up after %s",
-			proved.Load(), p.Targets, time.Since(began).Round(time.Second))
+			up.Load(), p.Targets, time.Since(began).Round(time.Second))
 	}
 	time.Sleep(p.Warm)
 
 	before := e.Stats()
-	spent := cpu()
+	cpuBefore := cpuTime()
 	from := time.Now()
 	time.Sleep(p.Window)
 	after := e.Stats().Since(before)
 	took := time.Since(from)
-	f.CPU = 100 * float64(cpu()-spent) / float64(took)
+	f.CPU = 100 * float64(cpuTime()-cpuBefore) / float64(took)
 	f.Rate = float64(after.Probes) / took.Seconds()
 	f.P50 = after.Lateness.Quantile(0.5)
 	f.P99 = after.Lateness.Quantile(0.99)
-	f.Last = after.Lateness.Quantile(1)
+	f.Max = after.Lateness.Quantile(1)
 	f.Failed = after.Failed
-	f.Memory = resident()
+	f.Memory = peakResident()
 	return json.NewEncoder(os.Stdout).Encode(f)
 }
 
-// cpu returns the processor time used so far.
-func cpu() time.Duration {
+// cpuTime returns the processor time used so far.
+func cpuTime() time.Duration {
 	var r syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
 		panic(err) // it cannot fail for this process
@@ -103,8 +103,8 @@ func cpu() time.Duration {
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }
 
-// resident returns the peak resident size of this process.
-func resident() (bytes int64) {
+// peakResident returns the peak resident size of this process.
+func peakResident() (bytes int64) {
 	text, _ := os.ReadFile("/proc/self/status")
 	for line := range strings.Lines(string(text)) {
 		if rest, ok := strings.CutPrefix(line, "VmHWM:"); ok {

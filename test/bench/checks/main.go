@@ -19,13 +19,13 @@ func main() {
 	if len(os.Args) > 1 {
 		switch os.Args[1] {
 		case "serve":
-			end("serve", serve(os.Args[2]))
+			exitOnError("serve", serve(os.Args[2]))
 			return
 		case "check":
-			end("check", check(os.Args[2]))
+			exitOnError("check", check(os.Args[2]))
 			return
 		case "inside":
-			end("the peer", inside(os.Args[2]))
+			exitOnError("the peer", runPeer(os.Args[2]))
 			return
 		}
 	}
@@ -37,11 +37,11 @@ func main() {
 	runs := flag.Int("runs", 3, "measurements of each kind")
 	peers := flag.Int("peers", 500, "servers in the comparison with keepalived and ldirectord")
 	flag.Parse()
-	end("bench-checks", bench(p, *runs, *peers))
+	exitOnError("bench-checks", bench(p, *runs, *peers))
 }
 
-// end prints err and exits, unless it is nil.
-func end(what string, err error) {
+// exitOnError prints err and exits, unless it is nil.
+func exitOnError(what string, err error) {
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", what, err)
 		os.Exit(1)
@@ -105,11 +105,11 @@ func measureAll(p plan, runs int) ([]figures, error) {
 // measure runs the checking process once.
 func measure(p plan) (figures, error) {
 	var f figures
-	words, err := json.Marshal(p)
+	planJSON, err := json.Marshal(p)
 	if err != nil {
 		return f, err
 	}
-	cmd := exec.Command("/proc/self/exe", "check", string(words))
+	cmd := exec.Command("/proc/self/exe", "check", string(planJSON))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

@@ -18,9 +18,9 @@ import (
 
 // peer is another program that checks real servers.
 type peer struct {
-	name  string
-	write func(p plan) string // its configuration
-	start func(program, file string) []string
+	name    string
+	config  func(p plan) string // its configuration
+	command func(program, file string) []string
 }
 
 var peers = []peer{
@@ -34,8 +34,8 @@ var peers = []peer{
 	{"ldirectord", ldirectordConf, func(program, file string) []string { return []string{program, file, "start"} }},
 }
 
-// work describes one run of one peer to the process inside the namespace.
-type work struct {
+// peerJob describes one run of one peer to the process inside the namespace.
+type peerJob struct {
 	Plan    plan
 	Peer    string
 	Program string
@@ -74,7 +74,7 @@ func compare(t *table, p plan, runs, count int) error {
 			}
 			var all []figures
 			for range runs {
-				f, err := measureInside(work{p, other.name, program})
+				f, err := measurePeer(peerJob{p, other.name, program})
 				if err != nil {
 					t.note("  %s cannot be measured: %v", other.name, err)
 					missing = errUnmeasured
@@ -90,13 +90,13 @@ func compare(t *table, p plan, runs, count int) error {
 	return missing
 }
 
-// measureInside runs a peer in namespaces of its own, which end with it.
-func measureInside(w work) (f figures, err error) {
-	words, err := json.Marshal(w)
+// measurePeer runs a peer in namespaces of its own, which end with it.
+func measurePeer(w peerJob) (f figures, err error) {
+	jobJSON, err := json.Marshal(w)
 	if err != nil {
 		return f, err
 	}
-	cmd := exec.Command("/proc/self/exe", "inside", string(words))
+	cmd := exec.Command("/proc/self/exe", "inside", string(jobJSON))
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.Output()
@@ -107,11 +107,11 @@ func measureInside(w work) (f figures, err error) {
 	return f, err
 }
 
-// inside is process 1 of such a namespace. When it exits, the kernel kills the
+// runPeer is process 1 of such a namespace. When it exits, the kernel kills the
 // rest.
-func inside(words string) error {
-	var w work
-	if err := json.Unmarshal([]byte(words), &w); err != nil {
+func runPeer(jobJSON string) error {
+	var w peerJob
+	if err := json.Unmarshal([]byte(jobJSON), &w); err != nil {
 		return err
 	}
 
@@ -148,10 +148,10 @@ func inside(words string) error {
 		}
 	}
 	file := filepath.Join(dir, other.name+".conf")
-	if err := os.WriteFile(file, []byte(other.write(w.Plan)), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte(other.config(w.Plan)), 0o644); err != nil {
 		return err
 	}
-	args := other.start(w.Program, file)
+	args := other.command(w.Program, file)
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
 		return err
@@ -195,7 +195,7 @@ func observe(p plan, server *servers) (f figures, err error) {
 	if err != nil {
 		return f, err
 	}
-	spent, _ := others(server.cmd.Process.Pid)
+	cpuBefore, _ := peerUsage(server.cmd.Process.Pid)
 	began := time.Now()
 	time.Sleep(p.Window)
 	after, err := server.count()
@@ -203,18 +203,18 @@ func observe(p plan, server *servers) (f figures, err error) {
 		return f, err
 	}
 	took := time.Since(began)
-	now, memory := others(server.cmd.Process.Pid)
+	cpuAfter, memory := peerUsage(server.cmd.Process.Pid)
 	if after == count {
 		return f, errors.New("it has not checked anything")
 	}
-	f.CPU = 100 * float64(now-spent) / float64(took)
+	f.CPU = 100 * float64(cpuAfter-cpuBefore) / float64(took)
 	f.Memory = memory
 	f.Rate = float64(after-count) / took.Seconds()
 	return f, nil
 }
 
-// others sums the usage of the peer's processes, including reaped children.
-func others(server int) (cpu time.Duration, memory int64) {
+// peerUsage sums the usage of the peer's processes, including reaped children.
+func peerUsage(server int) (cpu time.Duration, memory int64) {
 	entries, _ := os.ReadDir("/proc")
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
@@ -248,7 +248,7 @@ func keepalivedConf(p plan) string {
 		if p.Type == "http" {
 			check = "HTTP_GET {\n\t\t\turl {\n\t\t\t\tpath /test.html\n\t\t\t\tstatus_code 200\n\t\t\t}\n\t\t\tconnect_timeout 3\n\t\t}"
 		}
-		fmt.Fprintf(&b, "\treal_server %s %d {\n\t\tweight 1\n\t\t%s\n\t}\n", server(i), p.Port, check)
+		fmt.Fprintf(&b, "\treal_server %s %d {\n\t\tweight 1\n\t\t%s\n\t}\n", serverAddress(i), p.Port, check)
 	}
 	b.WriteString("}\n")
 	return b.String()
@@ -259,7 +259,7 @@ func ldirectordConf(p plan) string {
 	fmt.Fprintf(&b, "checkinterval = %d\nchecktimeout = 3\nnegotiatetimeout = 3\nquiescent = no\nsupervised = yes\nvirtual = 10.77.1.100:80\n",
 		int(p.Interval.Seconds()))
 	for i := range p.Targets {
-		fmt.Fprintf(&b, "\treal = %s:%d masq\n", server(i), p.Port)
+		fmt.Fprintf(&b, "\treal = %s:%d masq\n", serverAddress(i), p.Port)
 	}
 	b.WriteString("\tprotocol = tcp\n\tscheduler = rr\n")
 	if p.Type == "tcp" {

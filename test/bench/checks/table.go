@@ -22,7 +22,7 @@ func newTable() *table {
 	return &table{}
 }
 
-func (t *table) show(name string, runs []figures, most limits) {
+func (t *table) show(name string, runs []figures, want limits) {
 	row := func(what string, of func(figures) float64, unit string, limit float64) {
 		values := make([]float64, 0, len(runs))
 		for _, f := range runs {
@@ -47,15 +47,15 @@ func (t *table) show(name string, runs []figures, most limits) {
 	}
 
 	ms := func(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
-	row(name+": CPU", func(f figures) float64 { return f.CPU }, " %", most.CPU)
+	row(name+": CPU", func(f figures) float64 { return f.CPU }, " %", want.CPU)
 	row("  memory", func(f figures) float64 {
 		return float64(f.Memory) / (1 << 20)
-	}, " MiB", float64(most.Memory)/(1<<20))
+	}, " MiB", float64(want.Memory)/(1<<20))
 	row("  probes a second", func(f figures) float64 { return f.Rate }, "", 0)
 	if slices.ContainsFunc(runs, func(f figures) bool { return f.Ready > 0 }) {
 		row("  lateness, median", func(f figures) float64 { return ms(f.P50) }, " ms", 0)
-		row("  lateness, 99th percentile", func(f figures) float64 { return ms(f.P99) }, " ms", ms(most.Late))
-		row("  lateness, longest", func(f figures) float64 { return ms(f.Last) }, " ms", 0)
+		row("  lateness, 99th percentile", func(f figures) float64 { return ms(f.P99) }, " ms", ms(want.Late))
+		row("  lateness, longest", func(f figures) float64 { return ms(f.Max) }, " ms", 0)
 		row("  all servers proved after the start", func(f figures) float64 { return ms(f.Ready) }, " ms", 0)
 		row("  failed probes", func(f figures) float64 { return float64(f.Failed) }, "", 0)
 	}

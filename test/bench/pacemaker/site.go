@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	address    = "10.77.1.100"
-	hasAddress = "ip -o address | grep -qF ' " + address + "/'"
-	limit      = 2 * time.Minute // of every command and wait
-	rest       = 5 * time.Second // before each measurement
-	askEvery   = 5 * time.Millisecond
+	address       = "10.77.1.100"
+	hasAddress    = "ip -o address | grep -qF ' " + address + "/'"
+	timeout       = 2 * time.Minute // of every command and wait
+	settleDelay   = 5 * time.Second // before each measurement
+	probeInterval = 5 * time.Millisecond
 )
 
 // site is a lab with a manager.
@@ -32,7 +32,7 @@ type site struct {
 }
 
 func (s *site) run(ctx context.Context, host, script string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	out, code, err := s.Container(host).Run(ctx, script)
 	if err == nil && code != 0 {
@@ -44,7 +44,7 @@ func (s *site) run(ctx context.Context, host, script string) (string, error) {
 // await retries a script until it succeeds on one of the hosts, and returns that host. It polls only once
 // a second, so as not to disturb the measurement.
 func (s *site) await(ctx context.Context, script string, hosts ...string) (host string, err error) {
-	deadline := time.Now().Add(limit)
+	deadline := time.Now().Add(timeout)
 	for time.Now().Before(deadline) {
 		if err := process.Pause(ctx, time.Second); err != nil {
 			break
@@ -67,7 +67,7 @@ func (s *site) settle(ctx context.Context) (err error) {
 		}
 	}
 	// A fault must not always come at the same point of a manager's cycle.
-	if err := process.Pause(ctx, rest+rand.N(time.Second)); err != nil {
+	if err := process.Pause(ctx, settleDelay+rand.N(time.Second)); err != nil {
 		return err
 	}
 	s.owner, err = s.await(ctx, hasAddress, "n1", "n2")
@@ -113,13 +113,13 @@ func (s *site) powerCut(ctx context.Context) (float64, error) {
 
 // outage returns the client's longest wait for an answer, in milliseconds, while a fault moves the address to the standby.
 func (s *site) outage(ctx context.Context, fault func() error) (float64, error) {
-	asking, stop := context.WithCancel(ctx)
+	probing, stop := context.WithCancel(ctx)
 	defer stop()
-	answers := s.ask(asking)
+	answers := s.probe(probing)
 	var last time.Time
 	var longest time.Duration
-	answeredAfter := func(since time.Time) error {
-		deadline := time.After(limit)
+	awaitAnswer := func(since time.Time) error {
+		deadline := time.After(timeout)
 		for last.Before(since) {
 			select {
 			case at := <-answers:
@@ -136,7 +136,7 @@ func (s *site) outage(ctx context.Context, fault func() error) (float64, error) 
 		return nil
 	}
 
-	if err := answeredAfter(time.Now()); err != nil {
+	if err := awaitAnswer(time.Now()); err != nil {
 		return 0, err
 	}
 	if err := fault(); err != nil {
@@ -145,18 +145,18 @@ func (s *site) outage(ctx context.Context, fault func() error) (float64, error) 
 	if _, err := s.await(ctx, hasAddress, s.standby); err != nil {
 		return 0, err
 	}
-	err := answeredAfter(time.Now())
+	err := awaitAnswer(time.Now())
 	return longest.Seconds() * 1000, err
 }
 
-// ask tries to connect from the client until ctx ends, and reports when it was answered. Nothing listens
+// probe tries to connect from the client until ctx ends, and reports when it was answered. Nothing listens
 // at the port: a refusal is the answer of a node that has the address.
-func (s *site) ask(ctx context.Context) <-chan time.Time {
-	answers := make(chan time.Time, 3*limit/askEvery) // more than one measurement can get
+func (s *site) probe(ctx context.Context) <-chan time.Time {
+	answers := make(chan time.Time, 3*timeout/probeInterval) // more than one measurement can get
 	var inOrder sync.Mutex
 	go func() {
 		dialer := net.Dialer{Timeout: 50 * time.Millisecond}
-		tick := time.Tick(askEvery)
+		tick := time.Tick(probeInterval)
 		for ctx.Err() == nil {
 			go func() {
 				_, err := s.Container("c1").Dial(ctx, dialer, address+":7")
