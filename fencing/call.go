@@ -49,7 +49,7 @@ func newRequest(d config.FenceDevice, m *agentMetadata, action, target string) (
 			name = base
 			value = secret
 			r.secrets = append(r.secrets, secret)
-		} else if secretName(name) {
+		} else if isSecretParam(name) {
 			r.secrets = append(r.secrets, value)
 		}
 		if !isOneLine(name) || !isOneLine(value) || name == "" || strings.Contains(name, "=") {

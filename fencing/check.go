@@ -150,7 +150,7 @@ func (k *checker) checkParams() {
 		}
 		if param, known := m.param(sent); !known {
 			k.warn("params."+name, fmt.Sprintf("%s has no parameter %s and ignores it", d.Agent, name), k.suggest(sent))
-		} else if secretName(sent) && sent == name && !param.Deprecated && value != "" {
+		} else if isSecretParam(sent) && sent == name && !param.Deprecated && value != "" {
 			k.warn("params."+name, name+" is visible to anyone who can read the configuration",
 				fmt.Sprintf(`%s_file = "/etc/haven/%s.pass" with the value in a file of mode 0600`, name, d.Name))
 		}

@@ -1,6 +1,10 @@
 package fencing
 
-import "strings"
+import (
+	"strings"
+
+	"haven/config/redact"
+)
 
 // isOneLine reports whether a text is a valid parameter value: a newline
 // would start another parameter.
@@ -22,16 +26,8 @@ func fileParam(m *agentMetadata, name string) (string, bool) {
 	return base, !own
 }
 
-// secretName reports whether a parameter's value must not be shown.
-func secretName(name string) bool {
-	name = strings.ToLower(name)
-	if strings.HasSuffix(name, "_script") || strings.HasSuffix(name, "_file") {
-		return false // a path
-	}
-	for _, s := range []string{"passw", "secret", "token", "apikey", "api_key", "community"} {
-		if strings.Contains(name, s) {
-			return true
-		}
-	}
-	return false
+// isSecretParam reports whether a parameter's value must not be shown. Fence agents treat "-" and "_" in a
+// name alike, so credentials-file is a path just as credentials_file is.
+func isSecretParam(name string) bool {
+	return redact.IsSecretKey(strings.ReplaceAll(strings.ToLower(name), "-", "_"))
 }
