@@ -128,7 +128,8 @@ func DecodeMessage(b []byte) (Message, error) {
 	err := json.Unmarshal(b, &m)
 	switch {
 	case m.Format > MessageFormat:
-		return Message{}, fmt.Errorf("decode message from %q: %w (%d, known %d)", m.From, ErrNewerFormat, m.Format, MessageFormat)
+		return Message{}, fmt.Errorf("decode message from %q: %w (%d, known %d)",
+			m.From, ErrNewerFormat, m.Format, MessageFormat)
 	case err != nil:
 		return Message{}, fmt.Errorf("decode message: %w", err)
 	case m.Format < 1 || m.From == "" || m.Boot == "" || m.Start == "":

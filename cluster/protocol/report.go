@@ -61,7 +61,7 @@ type GroupReport struct {
 	Permanent bool                 `json:"m,omitempty"`
 	Resources []api.ResourceStatus `json:"r,omitempty"`
 	Failures  []api.FailureReport  `json:"f,omitempty"` // not yet in the log
-	// AwaitHooks means that the node has started the group, has stopped it on purpose or is leaving, and its hooks have not ended.
+	// AwaitHooks means that hooks are still running after a start, a planned stop, or the beginning of a shutdown.
 	AwaitHooks   bool              `json:"h,omitempty"`
 	HookFailures []api.HookFailure `json:"hf,omitempty"`
 }

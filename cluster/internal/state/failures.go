@@ -70,7 +70,7 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 // countFailure adds a failure to Failures, and returns the new count of the resource on that node.
 func (g *Group) countFailure(at entryInfo, r *FailureRecord, res config.Resource) int {
 	f := r.Failure
-	i := slices.IndexFunc(g.Failures, func(total api.Failure) bool { return total.Resource == f.Resource && total.Node == r.Node })
+	i := slices.IndexFunc(g.Failures, func(x api.Failure) bool { return x.Resource == f.Resource && x.Node == r.Node })
 	if i < 0 {
 		g.Failures = append(g.Failures, api.Failure{Resource: f.Resource, Node: r.Node})
 		i = len(g.Failures) - 1

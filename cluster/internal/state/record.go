@@ -35,7 +35,8 @@ type entryInfo struct {
 func Batchable(r Record) bool {
 	switch r.(type) {
 	case *GrantRecord, *ReleaseRecord, *TrimRecord, *AmendRecord, *InterruptRecord, *StoppedRecord, *DeleteGroupRecord,
-		*FailureRecord, *ExpireFailuresRecord, *FoundRunningRecord, *RefuseAdoptionRecord, *RegainedRecord, *SynchronousRecord, *DetachRecord:
+		*FailureRecord, *ExpireFailuresRecord, *FoundRunningRecord, *RefuseAdoptionRecord, *RegainedRecord,
+		*SynchronousRecord, *DetachRecord:
 		return true
 	}
 	return false
