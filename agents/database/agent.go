@@ -27,8 +27,8 @@ const Name = "primary"
 // Agent is the agent "primary". Without a Host it can only check, verify and prepare.
 type Agent struct {
 	Dialects map[string]Dialect // by name
-	Node     string             // this one; empty: unknown
-	Dir      string             // for files that a boot removes
+	Node     string             // the local node; empty if unknown
+	Dir      string             // runtime directory, cleared by a reboot
 	Root     string             // see Instance
 	Runner   process.Runner     // nil: settings are not verified
 	// Unit returns the systemd service with a name, without ".service".
@@ -56,12 +56,12 @@ type Unit interface {
 
 // Host is what the agent needs of the daemon. All functions are called from many goroutines.
 type Host struct {
-	StateDir string // for files that outlive a boot
-	// Secret returns bytes that only the nodes know, and that differ with the purpose.
+	StateDir string // for files that survive a reboot
+	// Secret derives a cluster-wide secret for the given purpose.
 	Secret func(purpose string) []byte
 	// Reaches reports whether the link to this address of another node is up.
 	Reaches func(address string) bool
-	// Report takes the state of a group's server. It must not wait.
+	// Report receives the state of a group's server. It must not block.
 	Report func(group string, r replication.Report)
 	// Job is a command that calls RunJob with its next argument.
 	Job    []string
@@ -96,12 +96,13 @@ func (a *Agent) Metadata(r config.Resource) agents.Metadata {
 	}
 	if r.Agent != "" {
 		def, _ := a.define(r) // Check reports mistakes
-		m.Replication, m.Params = cmp.Or(def.replication, config.Synchronous), slices.Concat(params, def.dialect.Params)
+		m.Replication = cmp.Or(def.replication, config.Synchronous)
+		m.Params = slices.Concat(params, def.dialect.Params)
 	}
 	return m
 }
 
-// definition is a checked resource.
+// definition is a parsed and validated resource.
 type definition struct {
 	unit        string
 	dialect     Dialect
@@ -123,14 +124,17 @@ func (a *Agent) define(r config.Resource) (def definition, err error) {
 		def.params = map[string]string{}
 	}
 	for _, arg := range r.Args {
-		if name, value, ok := strings.Cut(arg, "="); ok && def.unit != "" && name != "unit" {
-			def.params[name] = value
-		} else if def.unit == "" {
+		name, value, hasValue := strings.Cut(arg, "=")
+		switch {
+		case def.unit == "":
 			def.unit = arg
-		} else {
+		case hasValue && name != "unit":
+			def.params[name] = value
+		default:
 			return def, fmt.Errorf("primary: %q: expected one unit, and then NAME=VALUE", arg)
 		}
 	}
+
 	def.unit = strings.TrimSuffix(def.unit, ".service")
 	if def.unit == "" {
 		return def, errors.New("primary needs the server's systemd unit: primary::postgresql@15-main")
@@ -142,6 +146,7 @@ func (a *Agent) define(r config.Resource) (def definition, err error) {
 	if err != nil {
 		return def, err
 	}
+
 	var known []string
 	for _, p := range slices.Concat(params, def.dialect.Params) {
 		known = append(known, p.Name)
@@ -155,11 +160,15 @@ func (a *Agent) define(r config.Resource) (def definition, err error) {
 	return def, err
 }
 
+// dialect returns the named dialect or, if name is empty, the one that matches the unit.
 func (a *Agent) dialect(unit, name string) (Dialect, error) {
+	matchesUnit := func(pattern string) bool {
+		ok, _ := path.Match(pattern, unit)
+		return ok
+	}
 	names := slices.Sorted(maps.Keys(a.Dialects))
 	for _, n := range names {
-		fits := func(pattern string) bool { ok, _ := path.Match(pattern, unit); return ok }
-		if n == name || name == "" && slices.ContainsFunc(a.Dialects[n].Units, fits) {
+		if n == name || name == "" && slices.ContainsFunc(a.Dialects[n].Units, matchesUnit) {
 			return a.Dialects[n], nil
 		}
 	}
@@ -183,6 +192,7 @@ func (def *definition) readReplication() (err error) {
 		return fmt.Errorf("primary: replication %q: the writes of %s cannot wait for a replica", mode, def.unit)
 	}
 	def.replication = mode
+
 	def.maxLag = defaultMaxLag
 	written, given := def.params["max_lag"]
 	if !given {
@@ -204,17 +214,17 @@ func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string 
 	if err != nil {
 		return err.Error()
 	}
-	unit, _ := a.Unit(def.unit) // define has tried that
+	unit, _ := a.Unit(def.unit) // parseDefinition has validated the name
 	return unit.Lacks(ctx)
 }
 
 // Attach gives the agent its daemon. Call it once, before any operation.
 func (a *Agent) Attach(h Host) { a.host = h }
 
-// Configure tells the agent the configuration in force, which has the addresses of the other nodes. It does not wait.
+// Configure sets the active configuration, which has the addresses of the other nodes. It does not block.
 func (a *Agent) Configure(c *config.Cluster) { a.cluster.Store(c) }
 
-// Assign gives a group's server a new task, which is carried out at once. It does not wait.
+// Assign gives a group's server a new task, which is carried out in the background. It does not block.
 func (a *Agent) Assign(group string, r config.Resource, task replication.Task) {
 	d, err := a.database(r)
 	if err != nil { // a newer version has accepted it
@@ -233,7 +243,7 @@ func (a *Agent) Assign(group string, r config.Resource, task replication.Task) {
 	}
 }
 
-// Dismiss ends the work for a group's server, and leaves it as it is. It does not wait.
+// Dismiss stops managing a group's server, and leaves it as it is. It does not block.
 func (a *Agent) Dismiss(group string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -242,7 +252,7 @@ func (a *Agent) Dismiss(group string) {
 	}
 }
 
-// Close ends the work for all servers, and leaves them as they are. It may hang with a disk.
+// Close stops managing all servers, and leaves them as they are. It may block on a hung disk.
 func (a *Agent) Close() {
 	a.mu.Lock()
 	a.closed = true
@@ -270,7 +280,7 @@ func (a *Agent) database(r config.Resource) (*database, error) {
 	return a.databases[def.unit], nil
 }
 
-// assigned returns the server that has the tasks of a group.
+// assigned returns the server that is assigned to a group.
 func (a *Agent) assigned(group string) (*database, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -18,18 +18,21 @@ import (
 
 const asideSuffix = ".aside-"
 
-// Aside returns a new name for data that is taken out of a data directory. All such files and directories are in Report.KeptAside.
+// Aside returns an unused path for data that is moved out of a data directory. Report.KeptAside lists all such
+// files and directories.
 func Aside(data string) string {
-	first := filepath.Clean(data) + asideSuffix + time.Now().Format("20060102-150405")
-	for name, n := first, 2; ; name, n = fmt.Sprintf("%s-%d", first, n), n+1 {
+	base := filepath.Clean(data) + asideSuffix + time.Now().Format("20060102-150405")
+	name := base
+	for n := 2; ; n++ {
 		if _, err := os.Lstat(name); err != nil {
 			return name
 		}
+		name = fmt.Sprintf("%s-%d", base, n)
 	}
 }
 
-// directory is an open directory. The server's user may own its parent, and must not be able to
-// direct root to another one by a link: so its files are reached through the descriptor.
+// directory is an open directory whose files are accessed through its descriptor. The server's user may own the
+// parent, and must not be able to redirect root with a symlink.
 type directory struct{ *os.File }
 
 func openDirectory(path string) (directory, error) {
@@ -37,7 +40,7 @@ func openDirectory(path string) (directory, error) {
 	return directory{f}, err
 }
 
-// path names one of its files, also for a child process.
+// path returns a path to one of the directory's files that is also valid in a child process.
 func (d directory) path(name string) string {
 	return fmt.Sprintf("/proc/%d/fd/%d/%s", os.Getpid(), d.Fd(), name)
 }
@@ -52,18 +55,20 @@ func makeAside(path string) (directory, error) {
 		return d, err
 	}
 	var s unix.Stat_t
-	if unix.Fstat(int(d.Fd()), &s) != nil || int(s.Uid) != os.Geteuid() {
+	err = unix.Fstat(int(d.Fd()), &s)
+	if err != nil || int(s.Uid) != os.Geteuid() {
 		return d, errors.Join(fmt.Errorf("another user has made %s", path), d.Close())
 	}
 	return d, nil
 }
 
-// withContents calls f with the names in a data directory, if it has any besides that of its file system.
+// withContents calls f with the names in a data directory, if it has any besides lost+found.
 func withContents(data string, f func(d directory, names []string) error) error {
 	d, err := openDirectory(data)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	defer d.Close()
@@ -75,9 +80,9 @@ func withContents(data string, f func(d directory, names []string) error) error 
 	return f(d, names)
 }
 
-// moveAside puts the contents of data into aside, and returns when they are on the disk there. The directory itself
-// stays, because it may be a mount point; then the files are copied, and stay too. begin is called before the first change.
-// After a power cut it goes on where it was.
+// moveAside moves the contents of data into aside, and syncs them. The directory itself stays, because it may be a
+// mount point; in that case the files are copied and the originals stay too. begin is called before the first change.
+// A move that was interrupted by a power failure can be resumed.
 func moveAside(ctx context.Context, runner process.Runner, data, aside string, begin func() error) error {
 	return withContents(data, func(from directory, names []string) error {
 		to, err := makeAside(aside)
@@ -86,6 +91,7 @@ func moveAside(ctx context.Context, runner process.Runner, data, aside string, b
 		}
 		defer unix.Rmdir(aside) //nolint:errcheck // it stays unless it is empty
 		defer to.Close()
+
 		if err := checkMove(from, to); err != nil {
 			return err
 		}
@@ -108,15 +114,16 @@ func moveAside(ctx context.Context, runner process.Runner, data, aside string, b
 // checkMove returns an error if the files can be neither renamed nor copied.
 func checkMove(from, to directory) error {
 	stat := func(path string) (s unix.Statx_t) {
-		_ = unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS|unix.STATX_MNT_ID, &s) // a rename would report it
+		// The error is ignored, because the rename will report it.
+		_ = unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS|unix.STATX_MNT_ID, &s)
 		return s
 	}
 	home := stat(from.path("."))
 	there := stat(to.path("."))
-	need := uint64(0)
-	near := func(s unix.Statx_t) bool {
-		return s.Mnt_id == home.Mnt_id && s.Dev_major == home.Dev_major && s.Dev_minor == home.Dev_minor
-	}
+	sameDevice := there.Dev_major == home.Dev_major && there.Dev_minor == home.Dev_minor
+	canRename := sameDevice && there.Mnt_id == home.Mnt_id
+
+	var need uint64
 	err := fs.WalkDir(os.DirFS(from.path(".")), ".", func(name string, _ fs.DirEntry, err error) error {
 		s := stat(from.path(name))
 		need += s.Blocks * 512
@@ -125,7 +132,7 @@ func checkMove(from, to directory) error {
 		}
 		return err
 	})
-	if err != nil || near(there) {
+	if err != nil || canRename {
 		return err
 	}
 	if free, err := freeSpace(to.path(".")); err == nil && free < need+need/10 {
@@ -146,7 +153,7 @@ func empty(data string) error {
 
 // hasOlder reports whether a directory may have a file from before t. Somebody has then put the old data back.
 func hasOlder(dir string, t time.Time) bool {
-	return fs.WalkDir(os.DirFS(dir), ".", func(_ string, e fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS(dir), ".", func(_ string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return err
 		}
@@ -154,7 +161,8 @@ func hasOlder(dir string, t time.Time) bool {
 			return fs.ErrExist
 		}
 		return nil
-	}) != nil
+	})
+	return err != nil
 }
 
 func syncFileSystem(dir string) error {
@@ -166,7 +174,7 @@ func syncFileSystem(dir string) error {
 	return os.NewSyscallError("syncfs "+dir, unix.Syncfs(int(f.Fd())))
 }
 
-// run runs a program of the system.
+// run looks up a system program and runs it.
 func run(ctx context.Context, runner process.Runner, program string, args ...string) error {
 	path := process.Find(program)
 	if path == "" {

@@ -34,21 +34,21 @@ type database struct {
 	job  Unit // runs a copy or a rewind
 	log  *slog.Logger
 
-	// turn is held by whoever changes the server: the reconciler, or an operation.
+	// turn is a semaphore held by whoever changes the server: the reconciler or an operation.
 	turn chan struct{}
 	wake chan struct{}
 	disk disk
 
 	advanced atomic.Int64 // when the position of the primary was last seen to grow, in Unix nanoseconds
-	hung     atomic.Bool  // the last monitor has found that
-	restart  atomic.Bool  // new settings need a new process
+	hung     atomic.Bool  // the last monitor found the server or its disk hung
+	restart  atomic.Bool  // changed settings require a restart
 
 	state     sync.Mutex // guards the rest
 	given     assignment
-	end       context.CancelCauseFunc // of the reconciler; nil: none runs
-	interrupt context.CancelFunc      // of the reconciler's step
-	insisting bool                    // a new task does not interrupt it
-	waiting   int                     // operations that wait for the turn
+	end       context.CancelCauseFunc // nil if no reconciler is running
+	interrupt context.CancelFunc      // cancels the reconciler's current step
+	insisting bool                    // a new task does not cancel the current step
+	waiting   int                     // number of operations waiting for changeLock
 	opened    opened
 	reported  replication.Report
 	answered  uint64 // the assignment that has last been reported on
@@ -56,7 +56,7 @@ type database struct {
 	promoted  time.Time
 }
 
-// assignment is a task, with what it is about.
+// assignment is a task together with its group and resource.
 type assignment struct {
 	replication.Task
 	serial   uint64
@@ -64,7 +64,7 @@ type assignment struct {
 	resource config.Resource
 }
 
-// ending is how this daemon has last ended the server's writes.
+// ending is how this daemon last stopped the server from accepting writes.
 type ending int
 
 const (
@@ -75,10 +75,14 @@ const (
 
 func (a *Agent) newDatabase(def definition, r config.Resource) *database {
 	d := &database{
-		Agent: a, name: def.unit, log: cmp.Or(a.host.Log, slog.New(slog.DiscardHandler)).With("database", def.unit),
-		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), given: assignment{resource: r},
+		Agent: a,
+		name:  def.unit,
+		log:   cmp.Or(a.host.Log, slog.New(slog.DiscardHandler)).With("database", def.unit),
+		turn:  make(chan struct{}, 1),
+		wake:  make(chan struct{}, 1),
+		given: assignment{resource: r},
 	}
-	// define has accepted the name.
+	// parseDefinition has validated the name.
 	d.unit, _ = a.Unit(def.unit)
 	d.job, _ = a.Unit("haven-database-" + strings.ReplaceAll(def.unit, "@", "-"))
 	return d
@@ -96,10 +100,10 @@ type opened struct {
 	definition
 	peers []Peer
 	of    *config.Cluster
-	when  uint64 // the assignment
+	when  uint64 // of the assignment
 }
 
-// server returns the Server for the configuration in force.
+// server returns the Server for the active configuration. It reopens it if the parameters or peers have changed.
 func (d *database) server() opened {
 	c := d.cluster.Load()
 	d.state.Lock()
@@ -108,6 +112,7 @@ func (d *database) server() opened {
 	if old.Server != nil && old.of == c && old.when == d.given.serial {
 		return old
 	}
+
 	def, _ := d.define(d.given.resource) // it has been checked
 	now := opened{Server: old.Server, definition: def, peers: peers(c, d.given.group), of: c, when: d.given.serial}
 	if old.Server == nil || !maps.Equal(old.params, def.params) || !reflect.DeepEqual(old.peers, now.peers) {
@@ -135,9 +140,17 @@ func closeServer(s Server) {
 
 func (a *Agent) open(def definition, peers []Peer, unit Unit, password func() string) Server {
 	return def.dialect.Open(Instance{
-		Unit: def.unit, Params: def.params, Replication: def.replication, Node: a.Node, Peers: peers, Password: password,
-		Root: a.Root, Dir: filepath.Join(a.Dir, def.unit), Service: unit, Runner: cmp.Or(a.host.Runner, a.Runner),
-		Log: cmp.Or(a.host.Log, slog.New(slog.DiscardHandler)).With("database", def.unit),
+		Unit:        def.unit,
+		Params:      def.params,
+		Replication: def.replication,
+		Node:        a.Node,
+		Peers:       peers,
+		Password:    password,
+		Root:        a.Root,
+		Dir:         filepath.Join(a.Dir, def.unit),
+		Service:     unit,
+		Runner:      cmp.Or(a.host.Runner, a.Runner),
+		Log:         cmp.Or(a.host.Log, slog.New(slog.DiscardHandler)).With("database", def.unit),
 	})
 }
 
@@ -163,29 +176,30 @@ func peers(c *config.Cluster, group string) (all []Peer) {
 	return all
 }
 
-// password has 32 characters, the most that MySQL takes for replication. Each database has its own, because its server can read it.
+// password returns the replication password. It has 32 characters, which is MySQL's limit. Each database has its
+// own, because its server can read it.
 func (d *database) password() string {
 	return hex.EncodeToString(d.host.Secret("database: password of " + d.name)[:16])
 }
 
-// without returns a server's words as one line without the password: a server may quote the statement that has failed.
+// without returns a server's message as one line without the password: a server may quote a failed statement.
 func without(password, text string) string {
 	return process.Printable(strings.ReplaceAll(text, password, "REMOVED"))
 }
 
-// file returns the path of one of the agent's own files, which a boot removes.
+// file returns the path of one of the agent's runtime files, which a reboot removes.
 func (d *database) file(kind string) string { return filepath.Join(d.Dir, d.name+"."+kind) }
 
 func (d *database) makeDir() error { return os.MkdirAll(filepath.Join(d.Dir, d.name), 0o700) }
 
-// A mark says whether the server may take writes. It is a file, because a new daemon must
-// know that about a server that does not answer.
+// mark records whether the server may be accepting writes. It is kept in a file, because a restarted daemon must
+// know this even if the server does not respond.
 type mark string
 
 const (
 	markUnknown  mark = ""
 	markReadOnly mark = "read-only"
-	// markWritable lasts until a demotion: a promotion that was broken off may still take effect.
+	// markWritable lasts until a demotion: an interrupted promotion may still take effect.
 	markWritable mark = "writable"
 )
 
@@ -205,17 +219,17 @@ func (d *database) setMark(m mark) error {
 	return atomicfile.Write(d.file("role"), []byte(m), 0o600)
 }
 
-// askTime is how long a server has for one answer.
+// askTime limits one query to the server or to systemd.
 const askTime = 2 * time.Second
 
-// observation is what one look at the server shows.
+// observation is the result of one probe of the server and its unit.
 type observation struct {
 	State
 	systemd.Processes
-	err error // why it has not answered; nil with RoleStopped
+	err error // why the server did not respond; nil with RoleStopped
 }
 
-// look asks the server. A server that answers counts, even if it runs outside its unit.
+// look queries the server and its unit. A server that responds counts as running, even outside its unit.
 func (d *database) look(ctx context.Context) (s observation) {
 	limited, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -223,6 +237,7 @@ func (d *database) look(ctx context.Context) (s observation) {
 	if s.err != nil && limited.Err() != nil && !lives(s.err) {
 		s.err = errSilent
 	}
+
 	limited, cancel = context.WithTimeout(ctx, askTime)
 	defer cancel()
 	var err error
@@ -230,7 +245,8 @@ func (d *database) look(ctx context.Context) (s observation) {
 	switch {
 	case s.err == nil:
 	case err != nil:
-		s.State, s.err = State{}, fmt.Errorf("%w: %w", errUnknown, err)
+		s.State = State{}
+		s.err = fmt.Errorf("%w: %w", errUnknown, err)
 	case s.Starting || errors.Is(s.err, ErrStarting):
 		s.State = State{Role: replication.RoleStarting}
 	case s.Any == 0 && !lives(s.err) && !errors.Is(s.err, errSilent):
@@ -248,12 +264,12 @@ var (
 	errUnknown   = errors.New("systemd does not answer")
 )
 
-// lives reports whether an error is the server's own answer.
+// lives reports whether an error is the server's own response, which shows that it is alive.
 func lives(err error) bool { return errors.Is(err, ErrBusy) || errors.Is(err, ErrStarting) }
 
 func (s observation) stopped() bool { return s.Role == replication.RoleStopped }
 
-// dying reports whether the main process has ended, and others are left.
+// dying reports whether the main process has exited while others remain.
 func (s observation) dying() bool {
 	return s.err != nil && s.Main == 0 && s.Any != 0 && !s.Starting
 }
@@ -266,10 +282,19 @@ func (s observation) readOnly() bool {
 // mayWrite reports whether the server takes writes, or may do so without a further promotion.
 func (d *database) mayWrite(s observation) bool {
 	m := d.mark()
-	return s.Role == replication.RolePrimary || !s.stopped() && (m == markWritable || m == markUnknown && !s.readOnly())
+	switch {
+	case s.Role == replication.RolePrimary:
+		return true
+	case s.stopped():
+		return false
+	case m == markUnknown:
+		return !s.readOnly()
+	}
+	return m == markWritable
 }
 
-// abandon returns f's result, or the context's cause as soon as that ends: f may hang with a disk.
+// abandon returns f's result, or the context's cause as soon as that is done. In that case f is left running in the
+// background, because it may be blocked on a hung disk.
 func abandon[T any](ctx context.Context, f func(context.Context) (T, error)) (T, error) {
 	type result struct {
 		value T
@@ -284,12 +309,13 @@ func abandon[T any](ctx context.Context, f func(context.Context) (T, error)) (T,
 	case r := <-done:
 		return r.value, r.err
 	case <-ctx.Done():
-		return *new(T), context.Cause(ctx)
+		var zero T
+		return zero, context.Cause(ctx)
 	}
 }
 
-// take interrupts the reconciler, and waits for the turn. release gives it back.
-// Only an urgent caller interrupts a boot.
+// take interrupts the reconciler and acquires changeLock. Only an urgent caller interrupts a boot of the server.
+// The caller must call release even after an error.
 func (d *database) take(ctx context.Context, urgent bool) (release func(), err error) {
 	d.state.Lock()
 	d.waiting++
@@ -297,11 +323,13 @@ func (d *database) take(ctx context.Context, urgent bool) (release func(), err e
 		d.interrupt()
 	}
 	d.state.Unlock()
+
 	select {
 	case d.turn <- struct{}{}:
 	case <-ctx.Done():
 		err = fmt.Errorf("an earlier request to the server has not ended: %w", context.Cause(ctx))
 	}
+
 	d.state.Lock()
 	d.waiting--
 	d.state.Unlock()

@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// disk looks at the server's directories. Any access may hang for good, so each kind runs on the side, one at a time.
+// disk probes the server's directories. Any access may block forever, so it runs in a goroutine of its own, with at
+// most one read and one write in flight.
 type disk struct {
 	reading, writing gate
 	known            atomic.Pointer[directories]
@@ -32,13 +33,14 @@ type gate struct {
 	busy chan struct{}
 }
 
-// pass runs f, and returns when f or the context has ended.
+// pass runs f once the gate is free, and returns when f has returned or the context is done.
 func pass[T any](ctx context.Context, g *gate, f func(context.Context) (T, error)) (T, error) {
 	g.once.Do(func() { g.busy = make(chan struct{}, 1) })
 	select {
 	case g.busy <- struct{}{}:
 	case <-ctx.Done():
-		return *new(T), context.Cause(ctx)
+		var zero T
+		return zero, context.Cause(ctx)
 	}
 	return abandon(ctx, func(ctx context.Context) (T, error) {
 		defer func() { <-g.busy }()
@@ -46,7 +48,7 @@ func pass[T any](ctx context.Context, g *gate, f func(context.Context) (T, error
 	})
 }
 
-// directories returns where the server writes; nothing if that is unknown. An answer may be as old as age.
+// directories returns where the server writes, or nil if that is unknown. The result is cached for up to maxAge.
 func (k *disk) directories(ctx context.Context, s Server, age time.Duration) []string {
 	if known := k.known.Load(); known != nil && time.Since(known.read) < age {
 		return known.paths
@@ -74,7 +76,7 @@ func (k *disk) keptAside(ctx context.Context, s Server) ([]string, error) {
 // leastSpace is the free space below which a disk is full, in bytes.
 const leastSpace = 1 << 20
 
-// probe returns an error if a disk is full, or with write if it refuses that.
+// probe returns an error if a disk is full or failing. If write is set, it also tries a write.
 func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 	g := &k.reading
 	if write {
@@ -84,12 +86,15 @@ func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 		tried := map[uint64]bool{}
 		for _, dir := range k.directories(ctx, s, anyAge) {
 			var info unix.Stat_t
-			if err := unix.Stat(dir, &info); errors.Is(err, unix.EIO) {
+			err := unix.Stat(dir, &info)
+			if errors.Is(err, unix.EIO) {
 				return nil, fmt.Errorf("the server's disk fails: %s: %w", dir, err)
-			} else if err != nil || tried[info.Dev] {
+			}
+			if err != nil || tried[info.Dev] {
 				continue
 			}
 			tried[info.Dev] = true
+
 			k.probing.Store(info.Dev)
 			if err := CheckSpace(dir); err != nil {
 				return nil, err
@@ -97,7 +102,8 @@ func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 			if !write {
 				continue
 			}
-			if err := tryWrite(dir); errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS) {
+			err = tryWrite(dir)
+			if errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS) {
 				return nil, fmt.Errorf("the server's disk fails: %s: %w", dir, errors.Unwrap(err))
 			}
 		}
@@ -114,11 +120,14 @@ func CheckSpace(dir string) error {
 	return nil
 }
 
-// freeSpace returns the bytes that a user other than root can still write; 0 if no file can be made.
+// freeSpace returns the bytes available to unprivileged users, or 0 if no inode is free.
 func freeSpace(dir string) (uint64, error) {
 	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil || fs.Files > 0 && fs.Ffree == 0 {
+	if err := unix.Statfs(dir, &fs); err != nil {
 		return 0, err
+	}
+	if fs.Files > 0 && fs.Ffree == 0 {
+		return 0, nil
 	}
 	return fs.Bavail * uint64(fs.Bsize), nil
 }

@@ -4,7 +4,7 @@
 // The agent carries out the tasks of package cluster/replication. What differs between the kinds of
 // servers is behind Server; the packages below this one implement it.
 //
-// For each database a reconciler takes one step after the other towards its task (reconciler.go, lead.go, standby.go).
-// Start and Stop interrupt it (operations.go); Monitor runs beside it (health.go).
+// For each database a reconciler works step by step towards its task (reconciler.go, primary.go, standby.go).
+// Start and Stop interrupt it (operations.go); Monitor runs concurrently with it (health.go).
 // A copy or a rewind runs in a process of its own (jobs.go, worker.go).
 package database

@@ -15,19 +15,19 @@ import (
 	"haven/internal/process"
 )
 
-// A failover under load only moves the load, and adds an outage. So silence alone is never a
-// failure: it must last, and a second sign must show that the server does no work.
+// A failover under load only moves the load, and adds an outage. So a timeout alone is never a failure: the server
+// must stay unresponsive, and a second symptom must show that it does no work.
 
 const (
-	// patience is how long the signs of a failure must last.
+	// patience is how long the symptoms of a failure must last.
 	patience = 6 * time.Second
-	// fewestLooks keeps a pause of this daemon from counting as the server's silence.
+	// fewestLooks keeps a pause of this daemon from being mistaken for an unresponsive server.
 	fewestLooks = 3
-	// sampleEvery is the time between two samples of a silent server's threads.
+	// sampleEvery is the time between two samples of an unresponsive server's threads.
 	sampleEvery = 200 * time.Millisecond
 )
 
-// monitor judges a server that should be the primary. s is the first look at it.
+// monitor checks the health of a server that should be the primary. s is the result of the first probe.
 func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 	s, hung := d.examine(ctx, s)
 	d.hung.Store(hung != nil)
@@ -43,6 +43,7 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 	case s.Role == replication.RoleStarting && ctx.Err() == nil:
 		return d.impaired(s.err)
 	}
+
 	if err := d.examineDisks(ctx); err != nil {
 		r := d.impaired(err)
 		d.hung.Store(r.Outcome == agents.Failed && errors.Is(err, errDiskHangs))
@@ -63,21 +64,22 @@ func (d *database) impaired(why error) agents.Report {
 	return agents.Report{Outcome: agents.Soft, Reason: why.Error() + "; no replica could take over"}
 }
 
-// patienceWithin is patience, unless a short monitor timeout leaves no room for that.
+// patienceWithin returns failureGrace, or less if the monitor timeout is too short for it.
 func patienceWithin(ctx context.Context) time.Duration {
 	return min(patience, process.Remaining(ctx)/2)
 }
 
-// settled reports whether a further look would tell no more.
+// settled reports whether another probe would add no information.
 func (s observation) settled() bool {
 	return s.err == nil || s.dying() || errors.Is(s.err, ErrBusy) || errors.Is(s.err, errUnknown)
 }
 
-// examine keeps asking a server that has not answered. It returns the last look, and an error if the server hangs.
+// examine keeps probing an unresponsive server. It returns the last observation, and an error if the server hangs.
 func (d *database) examine(ctx context.Context, s observation) (last observation, hung error) {
 	if s.settled() {
 		return s, nil
 	}
+
 	began := time.Now()
 	limit := patienceWithin(ctx)
 	main := s.Main
@@ -85,6 +87,7 @@ func (d *database) examine(ctx context.Context, s observation) (last observation
 	defer enough()
 	seen := make(chan activity, 1)
 	go func() { seen <- watchThreads(watching, main) }()
+
 	silent := errors.Is(s.err, errSilent)
 	wasSuspended := suspended(main)
 	for looks := 1; looks < fewestLooks || time.Since(began) < limit; looks++ {
@@ -97,15 +100,22 @@ func (d *database) examine(ctx context.Context, s observation) (last observation
 		}
 		silent = silent && errors.Is(s.err, errSilent)
 		if time.Since(began) >= limit/3 && wasSuspended && suspended(main) {
-			break // no load does that
+			break // load does not suspend a process
 		}
 	}
 	enough()
-	switch a := <-seen; {
-	case a.samples < fewestLooks || s.Main != main:
-	case a.suspended == a.samples:
+
+	threads := <-seen
+	if threads.samples < fewestLooks || s.Main != main {
+		return s, nil
+	}
+	if threads.suspended == threads.samples {
 		return s, errors.New("the server hangs: it does not answer, and its main process is suspended")
-	case silent && time.Since(began) >= limit && a.working*4 < a.samples && d.advanced.Load() < began.UnixNano():
+	}
+	timedOut := silent && time.Since(began) >= limit
+	mostlyAsleep := threads.working*4 < threads.samples
+	wroteNothing := d.advanced.Load() < began.UnixNano()
+	if timedOut && mostlyAsleep && wroteNothing {
 		return s, errors.New("the server hangs: it does not answer, writes nothing, and all its threads sleep")
 	}
 	return s, nil
@@ -120,24 +130,36 @@ type activity struct {
 
 // watchThreads takes samples of a process and its children, until the context ends.
 func watchThreads(ctx context.Context, main int) (a activity) {
+	if main == 0 {
+		return a
+	}
 	var all []process.Process
-	for ok := main != 0; ok; ok = process.Pause(ctx, sampleEvery) == nil {
-		if a.samples%10 == 0 { // a busy machine has many processes
-			var err error
+	for {
+		var err error
+		if a.samples%10 == 0 { // listing is expensive on a busy machine
 			all, err = process.List()
-			if err != nil {
-				continue
-			}
 		}
-		a.samples++
-		if suspended(main) {
-			a.suspended++
+		if err == nil {
+			a.addSample(main, all)
 		}
-		if slices.ContainsFunc(all, func(p process.Process) bool { return (p.PID == main || p.Parent == main) && works(p.PID) }) {
-			a.working++
+		if err := process.Pause(ctx, sampleEvery); err != nil {
+			return a
 		}
 	}
-	return a
+}
+
+// addSample records the current state of the main process and of its children among all.
+func (a *activity) addSample(main int, all []process.Process) {
+	a.samples++
+	if suspended(main) {
+		a.suspended++
+	}
+	working := slices.ContainsFunc(all, func(p process.Process) bool {
+		return (p.PID == main || p.Parent == main) && works(p.PID)
+	})
+	if working {
+		a.working++
+	}
 }
 
 func suspended(pid int) bool {
@@ -150,7 +172,9 @@ func works(pid int) bool {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
 	for _, path := range threads {
 		b, _ := os.ReadFile(path) // it may have ended
-		if state := string(b[strings.LastIndexByte(string(b), ')')+1:]); strings.HasPrefix(state, " R") || strings.HasPrefix(state, " D") {
+		stat := string(b)
+		state := stat[strings.LastIndexByte(stat, ')')+1:]
+		if strings.HasPrefix(state, " R") || strings.HasPrefix(state, " D") {
 			return true
 		}
 	}
@@ -164,7 +188,8 @@ const fullFor = 3 * time.Second
 
 // examineDisks returns an error if a disk of the primary is full, fails or hangs.
 func (d *database) examineDisks(ctx context.Context) error {
-	for began := time.Now(); ; {
+	began := time.Now()
+	for {
 		err := d.probeDisks(ctx)
 		if err == nil || errors.Is(err, errDiskHangs) || time.Since(began) >= fullFor {
 			return err
@@ -175,7 +200,7 @@ func (d *database) examineDisks(ctx context.Context) error {
 	}
 }
 
-// probeDisks tries the disks once. One hangs if a write of ours does not end, the server writes nothing
+// probeDisks probes the disks once. A disk hangs if the probe does not return, the server writes nothing
 // either, and the device completes no request.
 func (d *database) probeDisks(ctx context.Context) error {
 	began := time.Now()
@@ -184,16 +209,19 @@ func (d *database) probeDisks(ctx context.Context) error {
 	idle := began.Sub(time.Unix(0, d.advanced.Load())) > time.Second // else the server's own writes are the test
 	before := d.disk.completed()
 	err := d.disk.probe(limited, d.server(), idle)
-	switch {
-	case err == nil || limited.Err() == nil:
+	if err == nil || limited.Err() == nil {
 		return err
-	case ctx.Err() != nil || d.advanced.Load() > began.Add(time.Second).UnixNano() || d.disk.completed() != before:
+	}
+	serverWrote := d.advanced.Load() > began.Add(time.Second).UnixNano()
+	if ctx.Err() != nil || serverWrote || d.disk.completed() != before {
 		return nil
 	}
-	// If the whole machine has stood still, the write ends now.
+
+	// If the whole machine was paused, a second probe completes at once.
 	limited, cancel = context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if err := d.disk.probe(limited, d.server(), true); err == nil || limited.Err() == nil || ctx.Err() != nil {
+	err = d.disk.probe(limited, d.server(), true)
+	if err == nil || limited.Err() == nil || ctx.Err() != nil {
 		return nil
 	}
 	return errDiskHangs

@@ -20,7 +20,7 @@ import (
 // A copy or a rewind can take hours, so it is a job: a process in a unit of its own, which outlives the
 // daemon. The two talk through files. This file is the daemon's side.
 
-// job is what a job is to do. Its file exists from the launch until the daemon has seen the end.
+// job describes a copy or rewind. Its file exists from the launch until the daemon has seen the job exit.
 type job struct {
 	Role     replication.Role // RoleCopying or RoleRewind
 	Node     string
@@ -32,7 +32,7 @@ type job struct {
 	StateDir string
 }
 
-// outcome is how far the last job of this boot has come.
+// outcome is the progress or result of the last job since the machine booted.
 type outcome struct {
 	Role      replication.Role
 	Primary   string
@@ -42,7 +42,8 @@ type outcome struct {
 	NeedsCopy bool
 }
 
-// unfinished is on the disk for as long as the data directory is not a whole database. Such a server is neither started nor promoted.
+// unfinished is a file that exists for as long as the data directory is incomplete. Such a server is neither
+// started nor promoted.
 type unfinished struct {
 	Role    replication.Role
 	Aside   string    // where the old data goes
@@ -69,7 +70,7 @@ func (d *database) unfinishedFile() string {
 	return filepath.Join(d.host.StateDir, d.name+".unfinished")
 }
 
-// unfinished returns nil only if there is surely no such mark.
+// unfinished returns the marker. It returns nil only if the file is known not to exist.
 func (d *database) unfinished() *unfinished {
 	u, err := readJSON[unfinished](d.unfinishedFile())
 	if errors.Is(err, os.ErrNotExist) {
@@ -88,16 +89,26 @@ func (d *database) jobLaunched() bool {
 	return err == nil
 }
 
-// launch starts a job. The caller has the turn.
+// launch starts a job. The caller holds changeLock.
 func (d *database) launch(ctx context.Context, role replication.Role, primary Peer, port uint16) error {
 	task := d.assignment()
 	j := job{
-		Role: role, Node: d.Node, Resource: task.resource, Peers: d.server().peers, Primary: primary, Port: port,
-		Password: d.password(), StateDir: d.host.StateDir,
+		Role:     role,
+		Node:     d.Node,
+		Resource: task.resource,
+		Peers:    d.server().peers,
+		Primary:  primary,
+		Port:     port,
+		Password: d.password(),
+		StateDir: d.host.StateDir,
 	}
-	err := errors.Join(d.makeDir(), writeJSON(d.file("outcome"), outcome{Role: role, Primary: primary.Node}), writeJSON(d.file("job"), j))
+	err := errors.Join(
+		d.makeDir(),
+		writeJSON(d.file("outcome"), outcome{Role: role, Primary: primary.Node}),
+		writeJSON(d.file("job"), j),
+	)
 	if err == nil {
-		// A launch that is broken off may still take effect.
+		// Ignore cancellation: an interrupted launch might still take effect.
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTime)
 		defer cancel()
 		command := append(slices.Clone(d.host.Job), d.file("job"))
@@ -125,34 +136,24 @@ func (rc *reconciler) attendJob(ctx context.Context) bool {
 			rc.endStalledJob(limited, o)
 			return true
 		}
-		rc.jobProgress = jobProgress{}
-		if !o.Ended {
-			o.Ended = true
-			o.Error = "it was broken off"
-			_ = writeJSON(rc.file("outcome"), o) // otherwise it is resumed
-		}
-		_ = os.Remove(rc.file("job")) // otherwise the next step does
-		rc.identity = ""
-		rc.listed = time.Time{}
-		rc.nextBoot = time.Time{}
-		rc.bootErr = nil
-		rc.began = time.Now()
-		rc.doubtSettings()
+		rc.reapJob(o)
 	}
+
 	u := rc.unfinished()
 	if u == nil {
 		return false
 	}
 	rc.report.Role = replication.RoleStopped
 	o := rc.outcome()
-	switch primary, err := rc.peer(rc.task.Primary.Member()); {
+	primary, err := rc.peer(rc.task.Primary.Member())
+	switch {
 	case u.Role == replication.RoleRewind:
 		rc.needsCopy("a rewind has left its data unusable: %s", cmp.Or(o.Error, "it was broken off"))
 	case o.Error != "":
 		rc.needsCopy("the copy of the data has failed: %s", o.Error)
 	case rc.task.Duty != replication.Follow || err != nil:
 		rc.report.Trouble = "the copy of the data is not finished; it goes on when there is a primary"
-	default: // a reboot has ended it, or the loss of its primary
+	default: // interrupted by a reboot or by the loss of its primary
 		if err := rc.launch(ctx, replication.RoleCopying, primary, 0); err != nil {
 			rc.needsCopy("the copy of the data cannot go on: %v", err)
 		} else {
@@ -162,27 +163,53 @@ func (rc *reconciler) attendJob(ctx context.Context) bool {
 	return true
 }
 
+// reapJob cleans up after a job that has exited, and discards what is known about the old data.
+func (rc *reconciler) reapJob(o outcome) {
+	rc.jobProgress = jobProgress{}
+	if !o.Ended {
+		o.Ended = true
+		o.Error = "it was broken off"
+		_ = writeJSON(rc.file("outcome"), o) // on failure the job is resumed
+	}
+	_ = os.Remove(rc.file("job")) // on failure the next step retries
+
+	rc.identity = ""
+	rc.listed = time.Time{}
+	rc.nextBoot = time.Time{}
+	rc.bootErr = nil
+	rc.began = time.Now()
+	rc.doubtSettings()
+}
+
 // jobProgress is what the reconciler remembers of a running job.
 type jobProgress struct {
-	orphaned bool // the primary that it began with has ended since
+	orphaned bool // the job's source is no longer the primary
 	progress string
-	since    time.Time // it has shown that progress, with a primary to follow
+	since    time.Time // start of the current stall; only time with a primary to follow counts
 }
 
 // orphanTime is how long a job may show no progress once its primary has ended.
 const orphanTime = 2 * time.Minute
 
-// endStalledJob ends a job that waits for a primary which is gone. After a power cut there, nothing else would
-// end it. A copy then begins again, from the new primary.
+// endStalledJob kills a job that waits for a primary which is gone. If that node has lost power, the job would wait
+// forever. A copy then starts over from the new primary.
 func (rc *reconciler) endStalledJob(ctx context.Context, o outcome) {
 	a := &rc.jobProgress
 	follows := rc.task.Duty == replication.Follow
-	a.orphaned = a.orphaned || rc.task.Duty == replication.Detach || follows && !rc.task.Primary.Is(o.Primary)
-	if !a.orphaned || !follows || a.since.IsZero() || a.progress != o.Progress {
+	primaryChanged := follows && !rc.task.Primary.Is(o.Primary)
+	if rc.task.Duty == replication.Detach || primaryChanged {
+		a.orphaned = true
+	}
+	stalled := a.orphaned && follows && a.progress == o.Progress
+	if !stalled || a.since.IsZero() {
 		a.progress = o.Progress
 		a.since = time.Now()
 	}
-	if time.Since(a.since) < orphanTime || rc.job.Kill(ctx) != nil {
+	if time.Since(a.since) < orphanTime {
+		return
+	}
+
+	if err := rc.job.Kill(ctx); err != nil {
 		return
 	}
 	rc.log.Warn("the database server no longer gets data from its former primary: that is broken off", "how", o.Role, "primary", o.Primary)
@@ -199,8 +226,9 @@ const rewindEvery = 30 * time.Second
 func (rc *reconciler) rewind(ctx context.Context, primary Peer, port uint16, why error) {
 	o := rc.outcome()
 	tried := !rc.following.rewound.IsZero() || o.NeedsCopy && o.Primary == primary.Node
+	futile := o.Role == replication.RoleRewind && (o.NeedsCopy || o.Error == "")
 	switch {
-	case tried && o.Role == replication.RoleRewind && (o.NeedsCopy || o.Error == ""):
+	case tried && futile:
 		rc.needsCopy("%v; a rewind does not help: %s", ErrDiverged, cmp.Or(o.Error, why.Error()))
 	case tried && time.Since(rc.following.rewound) < rewindEvery:
 		rc.report.Trouble = "its rewind has failed, and is tried again: " + o.Error
@@ -228,6 +256,7 @@ func (a *Agent) Copy(ctx context.Context, group string) error {
 			return errors.New("there is no primary to copy from, or the group is in maintenance")
 		}
 	}
+
 	release, err := d.take(ctx, true)
 	defer release()
 	if err != nil || d.jobLaunched() {
@@ -256,8 +285,8 @@ func (a *Agent) Progress(group string) (r replication.Report, failure string, er
 	return d.lastReport(), failure, nil
 }
 
-// Restart gives a group's server a new process, so that new settings count. A replica is restarted now, and a primary at its next stop.
-// It returns the server's duty; with Watch it has done nothing.
+// Restart restarts a group's server so that new settings take effect: a replica now, a primary at its next stop.
+// It returns the server's duty. If that is Watch, it has done nothing.
 func (a *Agent) Restart(ctx context.Context, group string) replication.Duty {
 	d, err := a.assigned(group)
 	if err != nil {
@@ -266,8 +295,10 @@ func (a *Agent) Restart(ctx context.Context, group string) replication.Duty {
 	// An election may be about to choose this process.
 	ctx, cancel := context.WithTimeout(ctx, 2*answerTime)
 	defer cancel()
-	for d.assignment().Duty == replication.Detach && process.Pause(ctx, watchSoon) == nil {
-		continue
+	for d.assignment().Duty == replication.Detach {
+		if err := process.Pause(ctx, watchSoon); err != nil {
+			break
+		}
 	}
 	duty := d.assignment().Duty
 	d.restart.Store(duty != replication.Watch)

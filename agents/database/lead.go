@@ -10,9 +10,11 @@ import (
 )
 
 const (
-	// watchEvery is the time between two looks at the replicas. watchSoon applies while something is about to change.
-	watchEvery, watchSoon = 500 * time.Millisecond, 100 * time.Millisecond
-	// enforceEvery is how often WaitFor is put in force again, in case somebody has changed the server.
+	// watchEvery is the time between two polls of the replicas.
+	watchEvery = 500 * time.Millisecond
+	// watchSoon applies instead while a change is expected.
+	watchSoon = 100 * time.Millisecond
+	// enforceEvery is how often WaitFor is reapplied, in case somebody has reconfigured the server.
 	enforceEvery = 10 * time.Second
 	// joinTime is how long the commits of a new primary wait for replicas that have not connected yet.
 	joinTime = time.Second
@@ -20,26 +22,33 @@ const (
 
 // leading is what the reconciler remembers while the server is the primary.
 type leading struct {
-	serial   uint64 // the assignment that is in force
-	index    uint64 // its task
+	serial   uint64 // of the assignment that was last applied
+	index    uint64 // of its task
 	password string
 	enforced time.Time
 	looked   time.Time
-	fresh    bool // the position has not been read since index came into force
+	fresh    bool // the position has not been read since that task was applied
 	replicas replicas
 	last     replication.Report
 }
 
-// lead puts WaitFor in force, and watches the replicas.
+// lead applies the task's WaitFor and polls the replicas. It returns the time until the next step.
 func (rc *reconciler) lead(ctx context.Context) time.Duration {
-	l, server := &rc.leading, rc.server()
+	l := &rc.leading
+	server := rc.server()
 	limited, cancel := context.WithTimeout(ctx, stepTime)
 	defer cancel()
-	if (time.Since(l.looked) > enforceEvery || rc.mark() != markWritable) && !rc.leads(ctx) {
-		return stepEvery / 2 // a start wakes the reconciler
+	if time.Since(l.looked) > enforceEvery || rc.mark() != markWritable {
+		isPrimary := rc.leads(ctx)
+		if !isPrimary {
+			return stepEvery / 2 // Start wakes the reconciler
+		}
 	}
 	rc.report = l.last // while a primary is too busy to answer, nothing is known to have changed
-	if password := rc.password(); l.serial != rc.task.serial || l.password != password || time.Since(l.enforced) > enforceEvery {
+
+	password := rc.password()
+	changed := l.serial != rc.task.serial || l.password != password
+	if changed || time.Since(l.enforced) > enforceEvery {
 		enough := rc.insist()
 		err := server.WaitFor(limited, rc.task.WaitFor)
 		enough()
@@ -54,12 +63,15 @@ func (rc *reconciler) lead(ctx context.Context) time.Duration {
 		l.password = password
 		l.enforced = time.Now()
 	}
-	// A primary may count a write that its disk does not take. No replica gets that. To go on alone would gain nothing, and prevent the failover.
+
+	// A primary's position may include a write that is stuck on its own disk, and that no replica can receive.
+	// Dropping the replicas for that would gain nothing, and would prevent the failover.
 	l.replicas.excuse(time.Now(), func() bool {
 		limited, cancel := context.WithTimeout(ctx, askTime)
 		defer cancel()
 		return rc.disk.probe(limited, server, true) != nil
 	})
+
 	limited, cancel = context.WithTimeout(ctx, askTime)
 	defer cancel()
 	position, connected, err := server.Replicas(limited)
@@ -67,18 +79,23 @@ func (rc *reconciler) lead(ctx context.Context) time.Duration {
 		l.looked = time.Time{}
 		return watchEvery
 	}
-	// A server that has stopped leading has no replicas either. Reported as alone, it could not be replaced.
-	if len(connected) < len(l.last.Replicas) && !rc.leads(ctx) {
-		return watchEvery
+	// A server that is no longer primary also loses its replicas. Reporting that would prevent the failover.
+	if len(connected) < len(l.last.Replicas) {
+		isPrimary := rc.leads(ctx)
+		if !isPrimary {
+			return watchEvery
+		}
 	}
 	return rc.judgeReplicas(server, position, connected)
 }
 
-// leads looks whether the server is the primary. One that is too busy to answer is, if it was.
+// leads probes the server, resets the report, and reports whether the server is the primary. A primary that is too
+// busy to respond still counts.
 func (rc *reconciler) leads(ctx context.Context) bool {
 	rc.report = replication.Report{}
 	s := rc.observe(ctx)
-	if s.Role != replication.RolePrimary && (s.Role != replication.RoleUnknown || s.dying() || rc.mark() != markWritable) {
+	presumedPrimary := s.Role == replication.RoleUnknown && !s.dying() && rc.mark() == markWritable
+	if s.Role != replication.RolePrimary && !presumedPrimary {
 		rc.leading = leading{}
 		return false
 	}
@@ -90,10 +107,12 @@ func (rc *reconciler) leads(ctx context.Context) bool {
 	return true
 }
 
-// judgeReplicas reports on the replicas, and returns the time until the next look.
+// judgeReplicas adds the replicas to the report, and returns the time until the next poll.
 func (rc *reconciler) judgeReplicas(server opened, position uint64, connected []Replica) time.Duration {
-	l, now := &rc.leading, time.Now()
-	if l.replicas.advance(now, position) {
+	l := &rc.leading
+	now := time.Now()
+	advanced := l.replicas.advance(now, position)
+	if advanced {
 		rc.advanced.Store(now.UnixNano())
 	}
 	if l.fresh {
@@ -102,15 +121,18 @@ func (rc *reconciler) judgeReplicas(server opened, position uint64, connected []
 	}
 	rc.report = replication.Report{Role: replication.RolePrimary}
 	rc.retry = 0
+
 	rc.state.Lock()
 	promoted := rc.promoted
 	rc.state.Unlock()
 	missing := func(node string) bool {
 		return !slices.ContainsFunc(connected, func(r Replica) bool { return r.Node == node })
 	}
-	if l.last.Index == 0 && now.Sub(promoted) < joinTime && slices.ContainsFunc(rc.task.WaitFor, missing) {
+	justPromoted := l.last.Index == 0 && now.Sub(promoted) < joinTime
+	if justPromoted && slices.ContainsFunc(rc.task.WaitFor, missing) {
 		return watchSoon / 2
 	}
+
 	l.replicas.maxLag = 0
 	if server.replication == config.Asynchronous {
 		l.replicas.maxLag = server.maxLag

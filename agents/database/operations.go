@@ -39,8 +39,13 @@ func (d *database) promote(ctx context.Context, contested bool) error {
 	if d.jobLaunched() || d.unfinished() != nil {
 		return errors.New("a copy or a rewind of its data is not finished")
 	}
+
 	s := d.look(ctx)
-	for began := time.Now(); s.err != nil && time.Since(began) < patience && process.Pause(ctx, retrySoon) == nil; {
+	began := time.Now()
+	for s.err != nil && time.Since(began) < patience {
+		if err := process.Pause(ctx, retrySoon); err != nil {
+			break
+		}
 		s = d.look(ctx)
 	}
 	switch {
@@ -49,6 +54,7 @@ func (d *database) promote(ctx context.Context, contested bool) error {
 	case s.stopped():
 		return errors.New("the server has ended since it was chosen")
 	}
+
 	if err := d.setMark(markWritable); err != nil {
 		return err
 	}
@@ -65,7 +71,7 @@ func (d *database) promote(ctx context.Context, contested bool) error {
 	return err
 }
 
-// Stop ends all writes. The server has half of the time to do that in order, and is killed then.
+// Stop ends all writes. The server gets half of the timeout for a graceful demotion, and is then killed.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.database(c.Resource)
 	if err != nil {
@@ -74,6 +80,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if d.jobLaunched() {
 		return agents.Report{Outcome: agents.Stopped} // it began with a read-only server
 	}
+
 	gentle, cancel := context.WithTimeout(ctx, process.Remaining(ctx)/2)
 	defer cancel()
 	release, err := d.take(gentle, true)
@@ -84,15 +91,17 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if err == nil {
 		return agents.Report{Outcome: agents.Stopped}
 	}
+
 	if failed := d.kill(ctx, err); failed != nil {
 		return agents.Fail("%w; %w", err, failed)
 	}
 	return agents.Report{Outcome: agents.Stopped, Reason: "it was killed: " + err.Error()}
 }
 
-// demote ends the writes in order. After an error the server must be killed.
+// demote ends the writes gracefully. After an error the server must be killed.
 func (d *database) demote(ctx context.Context) error {
-	if d.hung.Swap(false) {
+	wasHung := d.hung.Swap(false)
+	if wasHung {
 		return errors.New("the server or its disk hangs")
 	}
 	s := d.look(ctx)
@@ -104,9 +113,11 @@ func (d *database) demote(ctx context.Context) error {
 	case suspended(s.Main):
 		return errors.New("its main process is suspended")
 	}
+
 	server := d.server()
 	drain := d.assignment().InSync
-	if _, err := abandon(ctx, func(ctx context.Context) (any, error) { return nil, server.Demote(ctx, drain) }); err != nil {
+	_, err := abandon(ctx, func(ctx context.Context) (any, error) { return nil, server.Demote(ctx, drain) })
+	if err != nil {
 		return fmt.Errorf("demote: %w", err)
 	}
 	s = d.look(ctx)
@@ -117,18 +128,20 @@ func (d *database) demote(ctx context.Context) error {
 	return d.stopForRestart(ctx, s)
 }
 
-// stopForRestart stops a read-only server that needs a new process.
+// stopForRestart stops a read-only server if a restart is pending.
 func (d *database) stopForRestart(ctx context.Context, s observation) error {
-	if !d.restart.Swap(false) || s.stopped() {
+	pending := d.restart.Swap(false)
+	if !pending || s.stopped() {
 		return nil
 	}
 	return d.unit.Stop(ctx)
 }
 
-// killTime is how long a killed server is waited for. A large one needs longer to free its memory, but it does nothing else.
+// killTime is how long to wait for a killed server to exit. A large one needs longer to free its memory, but does
+// nothing else meanwhile.
 const killTime = 2 * time.Second
 
-// kill ends the server's processes. One that hangs with its disk stays, but can never answer a client again.
+// kill kills the server's processes. One that is blocked on a hung disk lingers, but can never answer a client again.
 func (d *database) kill(ctx context.Context, why error) error {
 	d.log.Warn("killing the database server", "reason", why)
 	for {
@@ -136,7 +149,9 @@ func (d *database) kill(ctx context.Context, why error) error {
 		err := d.unit.Kill(limited)
 		cancel()
 		if err == nil {
-			if s := d.look(ctx); s.Role == replication.RolePrimary || s.Any == 0 && !s.stopped() && !s.readOnly() {
+			s := d.look(ctx)
+			mayRunOutsideUnit := s.Any == 0 && !s.stopped() && !s.readOnly()
+			if s.Role == replication.RolePrimary || mayRunOutsideUnit {
 				return fmt.Errorf("a server may still run outside the unit %s: stop it", d.name)
 			}
 		}
@@ -150,7 +165,7 @@ func (d *database) kill(ctx context.Context, why error) error {
 	}
 }
 
-// ended notes that the server takes no writes.
+// ended records that the server no longer accepts writes.
 func (d *database) ended(how ending) {
 	_ = d.setMark(markReadOnly) // unknown is safe too
 	d.state.Lock()
@@ -190,15 +205,16 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	now, err := d.unit.Processes(ctx)
-	// systemd may not know it yet. If the server has ended, or runs outside its unit, the monitors find that out.
+	// systemd may not know the PID yet. If the server has exited, or runs outside its unit, Monitor detects that.
 	for err == nil && now.Main == 0 {
 		pause := stepEvery
 		if now.Starting {
 			pause = watchSoon
 		}
-		if err = process.Pause(ctx, pause); err == nil {
-			now, err = d.unit.Processes(ctx)
+		if err := process.Pause(ctx, pause); err != nil {
+			return err
 		}
+		now, err = d.unit.Processes(ctx)
 	}
 	if err != nil {
 		return err
@@ -206,7 +222,8 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	main, err := process.Read(now.Main)
 	if process.IsShortage(err) {
 		return err
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil // it has just ended
 	}
 	return main.Wait(ctx)

@@ -17,14 +17,14 @@ type reconciler struct {
 	*database
 	task   assignment
 	report replication.Report // of the current step
-	began  time.Time          // when the task came
-	retry  time.Duration      // the last pause after an error
+	began  time.Time          // when the task arrived
+	retry  time.Duration      // the last backoff after an error
 
 	engine, identity string // as last seen
 	aside            []string
-	listed           time.Time // when aside was
+	listed           time.Time // when aside was last refreshed
 	unfit            string    // why the server needs haven database prepare
-	verified         time.Time // when that was looked at
+	verified         time.Time // when the settings were last verified
 
 	nextBoot  time.Time
 	bootPause time.Duration
@@ -36,16 +36,16 @@ type reconciler struct {
 }
 
 const (
-	// retrySoon is the first pause after an error. It doubles up to stepEvery.
+	// retrySoon is the first backoff after an error. The backoff grows up to stepInterval.
 	retrySoon = 25 * time.Millisecond
 	// stepEvery is the time between two steps while nothing happens.
 	stepEvery = 2 * time.Second
 	// stepTime limits a request that changes the server.
 	stepTime = 30 * time.Second
-	// finishTime is how long a step may go on once there is a new task. A request that is broken
-	// off could take effect in the server after the next one.
+	// finishTime is how long a step may continue once there is a new task. An interrupted request could take effect
+	// in the server after the next one.
 	finishTime = 300 * time.Millisecond
-	// answerTime is how long an election waits for a position that is on its way.
+	// answerTime is how long an election waits for this server's position.
 	answerTime = 4 * time.Second
 	// listEvery is the time between two searches for data that is kept aside.
 	listEvery = 10 * time.Second
@@ -61,7 +61,8 @@ func (d *database) assign(group string, r config.Resource, task replication.Task
 	if d.end == nil {
 		var ctx context.Context
 		ctx, d.end = context.WithCancelCause(context.Background())
-		d.reconcilers.Go(func() { (&reconciler{database: d}).run(ctx) })
+		rc := &reconciler{database: d}
+		d.reconcilers.Go(func() { rc.run(ctx) })
 	}
 	if d.interrupt != nil && !d.insisting {
 		time.AfterFunc(finishTime, d.interrupt)
@@ -71,7 +72,7 @@ func (d *database) assign(group string, r config.Resource, task replication.Task
 	time.AfterFunc(answerTime, func() { d.answerLate(given) })
 }
 
-// dismiss ends the reconciler, if it works for that group. An empty name stands for any.
+// dismiss stops the reconciler if it belongs to the group. An empty name matches any group.
 func (d *database) dismiss(group string, cause error) {
 	d.state.Lock()
 	defer d.state.Unlock()
@@ -89,7 +90,7 @@ func (d *database) wakeReconciler() {
 	}
 }
 
-// publish delivers a report if it is news, and the first one for each task.
+// publish delivers a report if it has changed or is the first one for its task.
 func (d *database) publish(task assignment, r replication.Report) {
 	d.state.Lock()
 	defer d.state.Unlock()
@@ -101,7 +102,7 @@ func (d *database) deliver(task assignment, r replication.Report) {
 		return
 	}
 	if task.Duty == replication.Detach && d.answered == task.serial {
-		r.Index = max(r.Index, d.reported.Index) // an answer stays one
+		r.Index = max(r.Index, d.reported.Index) // an answer to an election is never withdrawn
 	}
 	if d.answered == task.serial && reflect.DeepEqual(r, d.reported) {
 		return
@@ -114,7 +115,7 @@ func (d *database) deliver(task assignment, r replication.Report) {
 	d.host.Report(task.group, r)
 }
 
-// answerLate reports for a reconciler that has not got that far: an election must not wait for a server that hangs.
+// answerLate reports on behalf of a reconciler that is late: an election must not wait for a hung server.
 func (d *database) answerLate(task assignment) {
 	d.state.Lock()
 	defer d.state.Unlock()
@@ -132,17 +133,21 @@ func (d *database) answerLate(task assignment) {
 
 func (rc *reconciler) run(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, stepTime)
-	if err := errors.Join(rc.makeDir(), rc.unit.Prepare(limited)); err != nil && ctx.Err() == nil {
+	err := errors.Join(rc.makeDir(), rc.unit.Prepare(limited))
+	if err != nil && ctx.Err() == nil {
 		rc.log.Warn("cannot prepare the unit of the database server; its start may take longer", "error", err)
 	}
 	cancel()
+
 	for ctx.Err() == nil {
+		delay := rc.takeStep(ctx)
 		select {
-		case <-time.After(rc.takeStep(ctx)):
+		case <-time.After(delay):
 		case <-rc.wake:
 		case <-ctx.Done():
 		}
 	}
+
 	if errors.Is(context.Cause(ctx), errRemoved) && rc.assignment().group == "" {
 		rc.forgetServer()
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTime)
@@ -153,7 +158,7 @@ func (rc *reconciler) run(ctx context.Context) {
 	}
 }
 
-// takeStep takes one step when it is the reconciler's turn, and returns the time until the next.
+// takeStep runs one step under changeLock, and returns the time until the next.
 func (rc *reconciler) takeStep(ctx context.Context) time.Duration {
 	select {
 	case rc.turn <- struct{}{}:
@@ -161,15 +166,18 @@ func (rc *reconciler) takeStep(ctx context.Context) time.Duration {
 	case <-ctx.Done():
 		return 0
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	rc.state.Lock()
-	task, yield := rc.given, rc.waiting > 0
+	task := rc.given
+	yield := rc.waiting > 0
 	rc.interrupt = cancel
 	rc.state.Unlock()
 	if yield || task.group == "" {
 		return stepEvery // the operation wakes it
 	}
+
 	if task.serial != rc.task.serial {
 		rc.begin(task)
 	}
@@ -179,6 +187,7 @@ func (rc *reconciler) takeStep(ctx context.Context) time.Duration {
 		return 0
 	}
 	rc.tell()
+
 	if time.Since(rc.listed) > listEvery && task.Duty != replication.Detach {
 		limited, cancel := context.WithTimeout(ctx, askTime/2)
 		defer cancel()
@@ -192,7 +201,7 @@ func (rc *reconciler) takeStep(ctx context.Context) time.Duration {
 	return next
 }
 
-// insist keeps new tasks from interrupting the step, until enough is called.
+// insist keeps new tasks from interrupting the step, until restore is called.
 func (rc *reconciler) insist() (enough func()) {
 	set := func(on bool) {
 		rc.state.Lock()
@@ -203,9 +212,10 @@ func (rc *reconciler) insist() (enough func()) {
 	return func() { set(false) }
 }
 
-// begin forgets what belongs to the last task.
+// begin switches to a new task, and resets the state that belongs to the previous one.
 func (rc *reconciler) begin(task assignment) {
-	if task.Duty != rc.task.Duty || task.Primary != rc.task.Primary || task.Duty == replication.Detach && task.Index != rc.task.Index {
+	newElection := task.Duty == replication.Detach && task.Index != rc.task.Index
+	if task.Duty != rc.task.Duty || task.Primary != rc.task.Primary || newElection {
 		rc.began = time.Now()
 		rc.nextBoot = time.Time{}
 		rc.leading = leading{}
@@ -217,10 +227,13 @@ func (rc *reconciler) begin(task assignment) {
 }
 
 func (rc *reconciler) step(ctx context.Context) time.Duration {
-	switch {
-	case rc.task.Duty == replication.Lead:
+	if rc.task.Duty == replication.Lead {
 		return rc.lead(ctx)
-	case rc.attendJob(ctx):
+	}
+
+	hasJob := rc.attendJob(ctx)
+	switch {
+	case hasJob:
 		rc.report.Index = rc.task.Index
 		return stepEvery / 4
 	case rc.task.Duty == replication.Detach:
@@ -228,17 +241,22 @@ func (rc *reconciler) step(ctx context.Context) time.Duration {
 	case rc.task.Duty == replication.Follow:
 		return rc.follow(ctx)
 	}
-	if s := rc.observe(ctx); s.readOnly() && rc.mark() == markUnknown {
+
+	s := rc.observe(ctx)
+	if s.readOnly() && rc.mark() == markUnknown {
 		_ = rc.setMark(markReadOnly) // unknown is safe too
 	}
 	rc.report.Index = rc.task.Index
 	return stepEvery
 }
 
-// tell publishes the report as far as the step has got.
+// tell publishes the current step's report, which may still be partial.
 func (rc *reconciler) tell() {
 	r := rc.report
-	r.Engine, r.Identity, r.KeptAside, r.Trouble = rc.engine, rc.identity, rc.aside, without(rc.password(), r.Trouble)
+	r.Engine = rc.engine
+	r.Identity = rc.identity
+	r.KeptAside = rc.aside
+	r.Trouble = without(rc.password(), r.Trouble)
 	if r.Trouble == "" && rc.unfit != "" && rc.replicates() {
 		r.Trouble = rc.unfit
 		r.Remedy = "haven database prepare " + rc.task.group
@@ -246,10 +264,9 @@ func (rc *reconciler) tell() {
 	rc.publish(rc.task, r)
 }
 
-// observe looks at the server, and notes that in the report.
-func (rc *reconciler) observe(ctx context.Context) observation { return rc.note(rc.look(ctx)) }
-
-func (rc *reconciler) note(s observation) observation {
+// observe probes the server, and records the result in the report.
+func (rc *reconciler) observe(ctx context.Context) observation {
+	s := rc.look(ctx)
 	rc.report.Role = s.Role
 	if s.err == nil && !s.stopped() {
 		rc.engine = cmp.Or(s.Engine, rc.engine)
@@ -261,10 +278,10 @@ func (rc *reconciler) note(s observation) observation {
 	return s
 }
 
-// troubleAfter is how long a new task may meet errors that pass by themselves, before they are reported.
+// troubleAfter is how long the errors of a new task are assumed to be transient, and are not reported.
 const troubleAfter = 3 * time.Second
 
-// failed notes an error that may pass, and returns the time until the next try.
+// failed records an error that may be transient, and returns the delay before the retry.
 func (rc *reconciler) failed(what string, err error) time.Duration {
 	rc.retry = min(max(rc.retry*3/2, retrySoon), stepEvery)
 	if time.Since(rc.began) > troubleAfter && rc.retry > stepEvery/4 {
@@ -273,7 +290,7 @@ func (rc *reconciler) failed(what string, err error) time.Duration {
 	return rc.retry
 }
 
-// needsCopy notes a problem that only a new copy of the data mends.
+// needsCopy reports a problem that only a new copy of the data can fix.
 func (rc *reconciler) needsCopy(format string, args ...any) {
 	rc.report.Trouble = fmt.Sprintf(format, args...)
 	rc.report.Remedy = "haven database copy " + rc.task.group

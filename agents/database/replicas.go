@@ -10,20 +10,20 @@ import (
 )
 
 const (
-	// stallTime is how long a replica may confirm nothing while commits wait for it.
+	// stallTime is how long a replica may acknowledge nothing while commits wait for it.
 	stallTime = 2 * time.Second
 	// closeTime is how far a replica may be behind when commits begin to wait for it.
 	closeTime = 750 * time.Millisecond
-	// longestProbation ends the doubling of the time for which a replica that keeps stalling must stay close.
+	// longestProbation caps the time for which a replica must stay within maxJoinLag after a stall. Each stall doubles it.
 	longestProbation = time.Minute
 	// mostSamples bounds the history of positions.
 	mostSamples = 1024
 )
 
-// replicas judges a primary's replicas from samples of their positions. It has no clock, and asks nobody.
+// replicas evaluates a primary's replicas from samples of their positions. It reads no clock and does no I/O.
 type replicas struct {
 	maxLag time.Duration // 0: commits wait for replicas
-	goal   uint64        // the primary's position when its task came into force
+	goal   uint64        // the primary's position when its task was applied
 
 	history []sample // of the primary: when each position was first seen
 	known   map[string]*replica
@@ -38,12 +38,12 @@ type sample struct {
 type replica struct {
 	replication.Replica
 	connected bool
-	missed    bool // it was not connected at the last look
+	missed    bool // it was not connected at the last poll
 	received  uint64
-	moved     time.Time // when that last grew
-	stalls    int       // looks since then
-	near      time.Time // since when it is close; zero: it is not
-	dropped   time.Time // when it has last stalled
+	moved     time.Time // when received last grew
+	stalls    int       // polls since then
+	near      time.Time // since when it has been within maxJoinLag; zero if it is not
+	dropped   time.Time // when it last stalled
 	probation time.Duration
 }
 
@@ -57,7 +57,7 @@ func (rs *replicas) advance(now time.Time, position uint64) bool {
 		rs.history = nil
 		n = 0
 	}
-	if n == mostSamples { // the older half gets coarser
+	if n == mostSamples { // downsample the older half
 		for i := range n / 4 {
 			rs.history[i] = rs.history[2*i]
 		}
@@ -67,7 +67,8 @@ func (rs *replicas) advance(now time.Time, position uint64) bool {
 	return n > 0
 }
 
-// behind returns the age of the oldest write after an offset. If that is older than the history, sure is false and the age may be higher.
+// behind returns the age of the oldest write after an offset. If that write predates the history, exact is false and
+// the age is a lower bound.
 func (rs *replicas) behind(now time.Time, offset uint64) (age time.Duration, sure bool) {
 	i := sort.Search(len(rs.history), func(i int) bool { return rs.history[i].position > offset })
 	if i == len(rs.history) {
@@ -76,8 +77,8 @@ func (rs *replicas) behind(now time.Time, offset uint64) (age time.Duration, sur
 	return now.Sub(rs.history[i].at), i > 0
 }
 
-// judge returns the report on those nodes that are connected. counted are the replicas that commits wait for.
-// soon means that the next look may change it.
+// judge returns the report on the nodes that are connected. waitFor lists the replicas that commits wait for.
+// pollSoon means that the next poll may change the report.
 func (rs *replicas) judge(now time.Time, nodes []string, connected []Replica, counted []string) (report []replication.Replica, soon bool) {
 	if rs.known == nil {
 		rs.known = map[string]*replica{}
@@ -90,11 +91,16 @@ func (rs *replicas) judge(now time.Time, nodes []string, connected []Replica, co
 		}
 		switch i := slices.IndexFunc(connected, func(c Replica) bool { return c.Node == node }); {
 		case i >= 0:
-			r.KeepsUp = r.KeepsUp || !rs.judged && slices.Contains(counted, node) // the last daemon has found that
+			if !rs.judged && slices.Contains(counted, node) {
+				r.KeepsUp = true // as established by the previous daemon
+			}
 			rs.update(now, r, connected[i])
-			soon = soon || r.KeepsUp && !r.CaughtUp || r.stalling(now)
+			catchingUp := r.KeepsUp && !r.CaughtUp
+			if catchingUp || r.stalling(now) {
+				soon = true
+			}
 		case r.connected && !r.missed:
-			// A primary that is going down loses its replicas first. It must not be found alone for that.
+			// Tolerate one miss: a dying primary loses its replicas first, and must not be reported as having none.
 			r.missed = true
 			r.CaughtUp = r.CaughtUp && r.received >= rs.goal
 			soon = true
@@ -137,15 +143,20 @@ func (rs *replicas) update(now time.Time, r *replica, seen Replica) {
 	r.connected = true
 	r.missed = false
 	r.received = seen.Received
+
 	lag, lagSure := rs.behind(now, seen.Applied)
 	r.Lag = coarse(lag)
 	if rs.maxLag > 0 {
-		r.KeepsUp = r.KeepsUp && lag <= rs.maxLag || lagSure && lag <= rs.maxLag/2
+		staysInSync := r.KeepsUp && lag <= rs.maxLag
+		getsInSync := lagSure && lag <= rs.maxLag/2
+		r.KeepsUp = staysInSync || getsInSync
 		r.CaughtUp = r.KeepsUp
 		return
 	}
+
+	stalled := r.stalls >= fewestLooks && min(waiting, now.Sub(r.moved)) >= stallTime
 	switch {
-	case r.KeepsUp && r.stalls >= fewestLooks && min(waiting, now.Sub(r.moved)) >= stallTime:
+	case r.KeepsUp && stalled:
 		if now.Sub(r.dropped) > 5*longestProbation {
 			r.probation = 0
 		}

@@ -29,13 +29,13 @@ type Instance struct {
 	Unit        string            // without ".service"
 	Params      map[string]string // of the resource
 	Replication config.Replication
-	Node        string // this one
+	Node        string // the local node
 	Peers       []Peer // the group's nodes in their order, this one included
 	// Password returns the password of the account with which the servers log in to each other. It is
 	// the same on all nodes, has only letters and digits, and changes with the cluster's key.
 	Password func() string
 	Root     string // is prepended to the distribution's paths; empty: "/"
-	Dir      string // for the dialect's own files, which a boot removes; it exists, and only root can read it
+	Dir      string // existing runtime directory for the dialect's files; root only, cleared by a reboot
 	Service  Service
 	Runner   process.Runner
 	Log      *slog.Logger
@@ -62,12 +62,12 @@ type Service interface {
 	PID(ctx context.Context) (int, error)
 }
 
-// Server speaks to the local server. All methods are idempotent, return soon after the context ends, and keep
+// Server controls the local server. All methods are idempotent, return soon after the context ends, and keep
 // nothing in memory that a new daemon would need. Those that change the server are called one at a time;
 // Observe, Replicas, Settings and Directories at any time. One that is an io.Closer is closed after its last use.
 type Server interface {
 	// Observe asks a running server for its state, over a new connection. An error that wraps ErrBusy or
-	// ErrStarting shows that the server lives.
+	// ErrStarting shows that the server is alive.
 	Observe(ctx context.Context) (State, error)
 	// Boot starts a stopped server read-only, replicating from nobody. superseded means that another
 	// node has become the primary, so that writes which still wait for their acknowledgement may be dropped.
@@ -76,26 +76,27 @@ type Server interface {
 	// while that is still growing, and ErrIncomplete if the server may have lost what it had acknowledged.
 	// wasPrimary means that this node had the primary last, or that none has had it yet.
 	Detach(ctx context.Context, wasPrimary bool) (replication.Position, error)
-	// Promote applies all that a detached server has received, and then lets it take writes. WaitFor(waitFor) is in force from the
-	// first write. contested means that the former primary may still run. If the server restarts by itself, it is read-only again.
+	// Promote applies all that a detached server has received, and then makes it writable. WaitFor(waitFor) is in effect
+	// from the first write. contested means that the former primary may still be running. If the server restarts by
+	// itself, it is read-only again.
 	Promote(ctx context.Context, waitFor []string, contested bool) error
-	// WaitFor makes a primary's commits wait for any one of these nodes, or for nobody, and returns when that is in force.
-	// It also keeps the replicas' account usable. Only this method may ever release a waiting commit with a success.
+	// WaitFor makes a primary's commits wait for any one of these nodes, or for none, and returns when that is in effect.
+	// It also keeps the replication account usable. Only this method may ever let a waiting commit succeed.
 	WaitFor(ctx context.Context, nodes []string) error
 	// Replicas returns a primary's position, and then its connected replicas.
 	Replicas(ctx context.Context) (position uint64, replicas []Replica, err error)
-	// Demote ends all writes; commits that wait fail. It then gives the nodes of drain a moment to receive the rest. It leaves
-	// the server stopped, or read-only and replicating from nobody. After an error the caller kills the server.
+	// Demote ends all writes; waiting commits fail. It then gives the nodes in drain a moment to catch up. It leaves the
+	// server stopped, or read-only and detached. After an error the caller kills the server.
 	Demote(ctx context.Context, drain []string) error
-	// Follow makes a read-only server a replica of primary, at its first address. It returns ErrForeign, ErrDiverged or ErrNeedsCopy
-	// if that cannot work. It is called again and again, and changes nothing while the server follows already.
+	// Follow makes a read-only server a replica of primary, at its first address. It returns ErrForeign, ErrDiverged or
+	// ErrNeedsCopy if that cannot work. It is called repeatedly, and changes nothing if the server already follows.
 	Follow(ctx context.Context, primary Peer) error
-	// Rewind takes back what a stopped server has and the primary has not, after saving it in the new directory aside.
+	// Rewind undoes a stopped server's divergent writes, after saving them in the new directory aside.
 	// It returns ErrNeedsCopy if it cannot. Unless the error also wraps ErrUnchanged, the data counts as damaged.
 	Rewind(ctx context.Context, primary Peer, aside string, progress Progress) error
 	// Copy fills the empty or missing data directory of a stopped server from the primary, and leaves the server stopped.
 	Copy(ctx context.Context, primary Peer, progress Progress) error
-	// Settings returns the settings that are unfit. It reads files, and needs no running server.
+	// Settings returns the settings that are unsuitable for failover. It reads files, and needs no running server.
 	Settings(ctx context.Context) ([]Setting, error)
 	// Directories returns where the server writes, the data directory first. It needs no running server.
 	Directories(ctx context.Context) ([]string, error)
@@ -103,13 +104,14 @@ type Server interface {
 
 // Resting is a Server that knows its position while it is stopped. An election then need not wait for its boot.
 type Resting interface {
-	// Rest returns the position that Detach will give after the next Boot. It is not Known unless the server was a primary that has shut down cleanly.
+	// Rest returns the position that Detach will return after the next Boot. It is Known only if the server was a
+	// primary and has shut down cleanly.
 	Rest(ctx context.Context) replication.Position
 }
 
-// State is what a running server says of itself.
+// State is the state that a running server reports.
 type State struct {
-	Engine   string           // for people: "PostgreSQL 15"
+	Engine   string           // display name, such as "PostgreSQL 15"
 	Role     replication.Role // RolePrimary, RoleReplica or RoleDetached
 	Identity string           // see replication.Report
 	Port     uint16           // on which it listens for the other nodes
@@ -122,16 +124,16 @@ type Replica struct {
 	Applied  uint64 // its readers see everything up to here
 }
 
-// Setting is a setting of the server that is unfit for a failover.
+// Setting is a server setting that is unsuitable for failover, with its fix.
 type Setting struct {
 	Why     string // what is wrong, and what follows from it
 	File    string // Line is to be appended to this file, which may not exist yet
-	Line    string // empty if a person must decide
-	Replace bool   // Line replaces all that the file has
-	Restart bool   // it counts only after a restart of the server
+	Line    string // empty if the operator must decide
+	Replace bool   // Line replaces the file's contents
+	Restart bool   // the fix takes effect only after a restart of the server
 }
 
-// Progress is told how far a copy or a rewind has come. total is 0 if it is unknown.
+// Progress receives the progress of a copy or a rewind. totalBytes is 0 if it is unknown.
 type Progress func(step string, doneBytes, totalBytes uint64)
 
 // Errors that a Server wraps, with the details.

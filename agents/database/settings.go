@@ -17,7 +17,7 @@ import (
 	"haven/internal/safefile"
 )
 
-// verifyTime limits the look at one server's settings.
+// verifyTime limits the verification of one server's settings.
 const verifyTime = 5 * time.Second
 
 // local opens this node's server of a group, for work that needs no daemon.
@@ -26,11 +26,12 @@ func (a *Agent) local(c *config.Cluster, group string, r config.Resource) (defin
 	if err != nil {
 		return def, nil, nil, err
 	}
-	unit, _ := a.Unit(def.unit) // define has tried that
+	unit, _ := a.Unit(def.unit) // parseDefinition has validated the name
 	return def, unit, a.open(def, peers(c, group), unit, func() string { return "" }), nil
 }
 
-// Verify names each setting of this node's server that is unfit, with the line that mends it. What one command mends is one warning.
+// Verify warns of each unsuitable setting of this node's server, with the line that fixes it. Everything that
+// haven database prepare fixes is combined into one warning.
 func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []string) {
 	def, unit, server, err := a.local(c, g.Name, g.Resources[i])
 	if err != nil {
@@ -42,6 +43,7 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []st
 	if a.Runner == nil || !slices.Contains(g.Nodes, a.Node) || unit.Lacks(ctx) != "" {
 		return nil
 	}
+
 	settings, err := abandon(ctx, server.Settings)
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
 		warnings = append(warnings, fmt.Sprintf("the settings of %s cannot be read: %v", def.unit, err))
@@ -51,8 +53,9 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []st
 			warnings = append(warnings, s.String())
 		}
 	}
+
 	todo := describeWritable(settings)
-	if enabled, _ := unit.Enabled(ctx); enabled { // without an answer there is nothing to say
+	if enabled, _ := unit.Enabled(ctx); enabled { // no warning if systemd does not respond
 		todo = append(todo, "systemctl disable "+def.unit+", or it starts before the cluster knows its role")
 	}
 	if len(todo) > 0 {
@@ -61,24 +64,29 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []st
 	return warnings
 }
 
-// writable returns the settings that Fit can mend.
+// writable returns the settings that Prepare can fix.
 func writable(settings []Setting) []Setting {
 	return slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool { return s.Line == "" })
 }
 
-// describeWritable says what Fit would write. A fresh server lacks many lines: they are listed by file, without their reasons.
+// describeWritable describes what Prepare would write. A fresh server needs many lines, so more than two are grouped
+// by file and listed without their reasons.
 func describeWritable(settings []Setting) (todo []string) {
 	settings = writable(settings)
+	if len(settings) <= 2 {
+		for _, s := range settings {
+			todo = append(todo, s.change()+" ("+s.Why+")")
+		}
+		return todo
+	}
+
 	for i := 0; i < len(settings); i++ {
 		s := settings[i]
-		for len(settings) > 2 && i+1 < len(settings) && settings[i+1].File == s.File {
+		for i+1 < len(settings) && settings[i+1].File == s.File {
 			i++
 			s.Line = strings.TrimSpace(s.Line) + "\n" + settings[i].Line
 		}
 		todo = append(todo, s.change())
-		if len(settings) <= 2 {
-			todo[i] += " (" + s.Why + ")"
-		}
 	}
 	return todo
 }
@@ -102,14 +110,17 @@ func (s Setting) String() string {
 	return s.Why
 }
 
-// verifyEvery is the time between two looks at settings that were fit.
+// verifyEvery is the time between two verifications while the settings are correct.
 const verifyEvery = time.Minute
 
 // verifySettings notes whether the server needs haven database prepare. A replica can be in sync without that, and
 // still be useless after a failover, as when it listens only on loopback.
 func (rc *reconciler) verifySettings(ctx context.Context) {
-	due := time.Since(rc.verified) > verifyEvery || rc.unfit != "" && time.Since(rc.verified) > stepEvery/2
-	if !due || !rc.replicates() {
+	interval := verifyEvery
+	if rc.unfit != "" {
+		interval = stepEvery / 2
+	}
+	if time.Since(rc.verified) <= interval || !rc.replicates() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
@@ -119,6 +130,7 @@ func (rc *reconciler) verifySettings(ctx context.Context) {
 	if err != nil {
 		return
 	}
+
 	rc.unfit = ""
 	settings = writable(settings)
 	if len(settings) == 1 {
@@ -131,11 +143,14 @@ func (rc *reconciler) verifySettings(ctx context.Context) {
 
 // replicates reports whether the server runs as the primary, or is to be its replica.
 func (rc *reconciler) replicates() bool {
-	return rc.task.Duty == replication.Lead && rc.report.Role == replication.RolePrimary ||
-		rc.task.Duty == replication.Follow && (rc.report.Role == replication.RoleReplica || rc.report.Role == replication.RoleDetached)
+	role := rc.report.Role
+	if rc.task.Duty == replication.Follow {
+		return role == replication.RoleReplica || role == replication.RoleDetached
+	}
+	return rc.task.Duty == replication.Lead && role == replication.RolePrimary
 }
 
-// doubtSettings forgets that the settings were unfit: prepare and copy mend them just before a restart.
+// doubtSettings discards a finding that may be stale: prepare and copy fix the settings just before a restart.
 func (rc *reconciler) doubtSettings() {
 	if rc.unfit != "" {
 		rc.unfit = ""
@@ -143,16 +158,16 @@ func (rc *reconciler) doubtSettings() {
 	}
 }
 
-// Prepared is what Fit has done.
+// Prepared is the result of Prepare.
 type Prepared struct {
 	Unit     string
 	Written  []Setting
-	Left     []Setting // a person must mend these
+	Left     []Setting // the operator must fix these
 	Disabled bool      // the unit was started at boot
 	Restart  bool      // the server runs, and needs a restart for what has been written
 }
 
-// Fit makes this node's server of a group fit for a failover: it writes the lines that Verify names, and keeps the
+// Fit configures this node's server of a group for failover: it writes the lines that Verify names, and keeps the
 // unit from starting at boot. It needs no daemon, and restarts nothing.
 func (a *Agent) Fit(ctx context.Context, c *config.Cluster, g *config.Group) (p Prepared, err error) {
 	r, _ := g.Database()
@@ -168,6 +183,7 @@ func (a *Agent) Fit(ctx context.Context, c *config.Cluster, g *config.Group) (p 
 	if why := unit.Lacks(ctx); why != "" {
 		return p, errors.New(why)
 	}
+
 	if err := p.write(ctx, server); err != nil {
 		return p, err
 	}
@@ -183,17 +199,20 @@ func (a *Agent) Fit(ctx context.Context, c *config.Cluster, g *config.Group) (p 
 	return p, err
 }
 
-// write mends the settings. One line may uncover the need for another, but none is written twice.
+// write fixes the settings. One line may uncover the need for another, but none is written twice.
 func (p *Prepared) write(ctx context.Context, server Server) error {
-	for written := -1; written < len(p.Written); {
+	for {
 		settings, err := server.Settings(ctx)
 		if err != nil {
 			return fmt.Errorf("read the settings of %s: %w", p.Unit, err)
 		}
-		written = len(p.Written)
+		written := len(p.Written)
 		p.Left = nil
 		for _, s := range settings {
-			if s.Line == "" || slices.ContainsFunc(p.Written, func(w Setting) bool { return w.File == s.File && w.Line == s.Line }) {
+			alreadyWritten := slices.ContainsFunc(p.Written, func(w Setting) bool {
+				return w.File == s.File && w.Line == s.Line
+			})
+			if s.Line == "" || alreadyWritten {
 				p.Left = append(p.Left, s)
 				continue
 			}
@@ -202,13 +221,16 @@ func (p *Prepared) write(ctx context.Context, server Server) error {
 			}
 			p.Written = append(p.Written, s)
 		}
+		if len(p.Written) == written {
+			return nil
+		}
 	}
-	return nil
 }
 
-// write returns when the line is on the disk. The server must be able to read a new file, whatever the umask.
+// write writes the line and syncs the file. The server must be able to read a new file, whatever the umask.
 func (s Setting) write() error {
-	path, line := s.File, s.Line
+	path := s.File
+	line := s.Line
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}

@@ -17,11 +17,11 @@ const (
 	supersedeTime = 2 * time.Second
 	// bootTime is how long a boot is waited for. A recovery may go on after that.
 	bootTime = time.Minute
-	// longestBootPause ends the doubling of the pause between two boots.
+	// longestBootPause caps the exponential backoff between two boots.
 	longestBootPause = time.Minute
 )
 
-// detach answers an election.
+// detach takes part in an election: it stops replication and reports the server's position.
 func (rc *reconciler) detach(ctx context.Context) time.Duration {
 	wasPrimary := rc.task.Primary.Is(rc.Node)
 	rc.state.Lock()
@@ -30,8 +30,9 @@ func (rc *reconciler) detach(ctx context.Context) time.Duration {
 	if wasPrimary && ending == endedByKill && rc.task.Index != rc.lastReport().Index {
 		rc.report.Index = rc.task.Index
 		rc.report.Role = replication.RoleStopped
-		rc.tell() // what is left of it may hang
+		rc.tell() // before the probe, which may block on lingering processes
 	}
+
 	s := rc.observe(ctx)
 	if wasPrimary && s.stopped() && ending != endedInOrder {
 		rc.report.Index = rc.task.Index
@@ -42,8 +43,9 @@ func (rc *reconciler) detach(ctx context.Context) time.Duration {
 	if wasPrimary && s.stopped() && ending == endedInOrder && rc.nextBoot.IsZero() {
 		rc.answerAtRest(ctx)
 	}
+
 	s, next, ok := rc.runReadOnly(ctx, s)
-	rc.report.Position = (replication.Position{})
+	rc.report.Position = replication.Position{}
 	if !ok {
 		if rc.bootErr != nil && s.stopped() {
 			rc.report.Index = rc.task.Index
@@ -58,9 +60,11 @@ func (rc *reconciler) answer(ctx context.Context, wasPrimary bool) time.Duration
 	limited, cancel := context.WithTimeout(ctx, stepTime)
 	defer cancel()
 	position, err := rc.server().Detach(limited, wasPrimary)
-	if err != nil && !errors.Is(err, ErrIncomplete) && !errors.Is(err, ErrDiverged) && !errors.Is(err, ErrNeedsCopy) {
+	ineligible := errors.Is(err, ErrIncomplete) || errors.Is(err, ErrDiverged) || errors.Is(err, ErrNeedsCopy)
+	if err != nil && !ineligible {
 		return min(rc.failed("its position is not known yet", err), stepEvery/8)
 	}
+
 	rc.report.Index = rc.task.Index
 	rc.report.Role = replication.RoleDetached
 	if err == nil {
@@ -80,11 +84,16 @@ func (rc *reconciler) answerAtRest(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	server := rc.server()
-	if resting, ok := server.Server.(Resting); ok && rc.disk.probe(ctx, server, false) == nil {
-		if position := resting.Rest(ctx); position.Known {
-			rc.report.Index = rc.task.Index
-			rc.report.Position = position
-		}
+	reader, ok := server.Server.(Resting)
+	if !ok {
+		return
+	}
+	if err := rc.disk.probe(ctx, server, false); err != nil {
+		return
+	}
+	if position := reader.Rest(ctx); position.Known {
+		rc.report.Index = rc.task.Index
+		rc.report.Position = position
 	}
 }
 
@@ -94,9 +103,11 @@ func (d *database) lastReport() replication.Report {
 	return d.reported
 }
 
-// runReadOnly works towards a read-only server that answers. If there is none yet, it returns the time until the next step.
+// runReadOnly demotes or boots the server as needed. ok reports whether it is now read-only and responsive. If not,
+// next is the time until the next step.
 func (rc *reconciler) runReadOnly(ctx context.Context, s observation) (_ observation, next time.Duration, ok bool) {
-	if writes := s.Role == replication.RolePrimary || rc.mark() == markWritable; !s.stopped() && (writes || rc.restart.Load()) {
+	writes := s.Role == replication.RolePrimary || rc.mark() == markWritable
+	if !s.stopped() && (writes || rc.restart.Load()) {
 		limited, cancel := context.WithTimeout(ctx, stepTime/2)
 		defer cancel()
 		if writes {
@@ -109,8 +120,10 @@ func (rc *reconciler) runReadOnly(ctx context.Context, s observation) (_ observa
 		}
 		return s, rc.failed("it does not stay read-only", errors.New("check its settings with haven doctor")), false
 	}
+
 	if s.stopped() {
-		if !rc.boot(ctx) {
+		started := rc.boot(ctx)
+		if !started {
 			if errors.Is(rc.bootErr, ErrNeedsCopy) && rc.task.Duty == replication.Follow {
 				rc.needsCopy("%v", rc.bootErr)
 			} else if rc.bootErr != nil {
@@ -120,6 +133,7 @@ func (rc *reconciler) runReadOnly(ctx context.Context, s observation) (_ observa
 		}
 		s = rc.observe(ctx)
 	}
+
 	if s.readOnly() {
 		_ = rc.setMark(markReadOnly) // unknown is safe too
 		return s, 0, true
@@ -150,7 +164,7 @@ func (rc *reconciler) attendSilent(ctx context.Context, s observation) time.Dura
 	return rc.failed("it cannot be asked", s.err)
 }
 
-// boot starts the server if that is due. A server that keeps ending is started less and less often.
+// boot starts the server if that is due. A server that keeps exiting is restarted with exponential backoff.
 func (rc *reconciler) boot(ctx context.Context) (started bool) {
 	if time.Now().Before(rc.nextBoot) {
 		return false
@@ -158,16 +172,20 @@ func (rc *reconciler) boot(ctx context.Context) (started bool) {
 	if rc.nextBoot.IsZero() || time.Since(rc.nextBoot) > longestBootPause {
 		rc.bootPause = 0
 	}
-	defer rc.insist()()    // every task that follows needs that server
+
+	restore := rc.insist() // any later task needs a running server too
+	defer restore()
 	if rc.bootErr == nil { // otherwise the report would change with each try
 		rc.report.Role = replication.RoleStarting
 		rc.tell()
 	}
 	rc.restart.Store(false)
 	rc.ended(endedUnknown)
+
 	limited, cancel := context.WithTimeout(ctx, bootTime)
 	defer cancel()
-	err := rc.server().Boot(limited, !rc.task.Primary.IsZero() && !rc.task.Primary.Is(rc.Node))
+	superseded := !rc.task.Primary.IsZero() && !rc.task.Primary.Is(rc.Node)
+	err := rc.server().Boot(limited, superseded)
 	rc.bootPause = min(max(2*rc.bootPause, time.Second), longestBootPause)
 	rc.nextBoot = time.Now().Add(rc.bootPause)
 	rc.bootErr = nil
@@ -181,7 +199,7 @@ func (rc *reconciler) boot(ctx context.Context) (started bool) {
 
 // following is what the reconciler remembers while it follows one primary.
 type following struct {
-	address netip.Addr // that is tried first
+	address netip.Addr // the primary's address to try first
 	rewound time.Time  // when the last rewind was launched
 }
 
@@ -191,10 +209,12 @@ func (rc *reconciler) follow(ctx context.Context) time.Duration {
 	if !ok {
 		return next
 	}
+
 	limited, cancel := context.WithTimeout(ctx, stepTime)
 	defer cancel()
 	primary, err := rc.primary()
-	if err == nil && rc.task.Identity != "" && s.Identity != "" && rc.task.Identity != s.Identity {
+	identitiesKnown := rc.task.Identity != "" && s.Identity != ""
+	if err == nil && identitiesKnown && rc.task.Identity != s.Identity {
 		err = ErrForeign
 	}
 	if err == nil {
@@ -219,7 +239,10 @@ func (rc *reconciler) follow(ctx context.Context) time.Duration {
 // follows reports on a server that has been told to follow.
 func (rc *reconciler) follows(ctx context.Context, s observation) time.Duration {
 	rc.report.Index = rc.task.Index
-	if s.Role != replication.RoleReplica && rc.observe(ctx).Role != replication.RoleReplica {
+	if s.Role != replication.RoleReplica {
+		s = rc.observe(ctx)
+	}
+	if s.Role != replication.RoleReplica {
 		return rc.failed("it does not follow "+rc.task.Primary.String(), errors.New("it receives nothing"))
 	}
 	rc.retry = 0

@@ -42,18 +42,25 @@ func (a *Agent) RunJob(ctx context.Context, file string, log *slog.Logger) error
 	if err != nil {
 		return err
 	}
-	a.Node, a.Dir, a.host = j.Node, filepath.Dir(file), Host{StateDir: j.StateDir, Log: log}
-	w := &worker{database: a.newDatabase(def, j.Resource), job: j, outcome: outcome{Role: j.Role, Primary: j.Primary.Node}}
+
+	a.Node = j.Node
+	a.Dir = filepath.Dir(file)
+	a.host = Host{StateDir: j.StateDir, Log: log}
+	w := &worker{
+		database: a.newDatabase(def, j.Resource),
+		job:      j,
+		outcome:  outcome{Role: j.Role, Primary: j.Primary.Node},
+	}
 	w.server = a.open(def, j.Peers, w.unit, func() string { return j.Password })
 	defer closeServer(w.server)
 	err = w.run(ctx)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.outcome.Ended = true
 	if err != nil {
-		w.outcome.Error, w.outcome.NeedsCopy = without(j.Password, err.Error()), errors.Is(err, ErrNeedsCopy)
-	}
-	if err != nil {
+		w.outcome.Error = without(j.Password, err.Error())
+		w.outcome.NeedsCopy = errors.Is(err, ErrNeedsCopy)
 		err = errors.New(w.outcome.Error)
 	}
 	return errors.Join(err, writeJSON(w.file("outcome"), w.outcome))
@@ -81,22 +88,27 @@ func (w *worker) run(ctx context.Context) error {
 // reachTime is how long a job waits for the primary, which may just be restarting.
 const reachTime = 20 * time.Second
 
-// reachPrimary puts an address first at which the primary listens. If there is none, the data stays where it is.
+// reachPrimary moves an address at which the primary listens to the front. If there is none, the job fails before it
+// has touched the data.
 func (w *worker) reachPrimary(ctx context.Context) (err error) {
-	p, port := &w.job.Primary, w.job.Port
+	p := &w.job.Primary
+	port := w.job.Port
 	if port == 0 {
 		return nil
 	}
 	w.progress("connecting to "+p.Node, 0, 0)
-	for began := time.Now(); time.Since(began) < reachTime && ctx.Err() == nil; _ = process.Pause(ctx, watchEvery) {
+	dialer := net.Dialer{Timeout: askTime}
+	began := time.Now()
+	for time.Since(began) < reachTime && ctx.Err() == nil {
 		for i, a := range p.Addresses {
 			var conn net.Conn
-			conn, err = (&net.Dialer{Timeout: askTime}).DialContext(ctx, "tcp", netip.AddrPortFrom(a, port).String())
+			conn, err = dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(a, port).String())
 			if err == nil {
 				p.Addresses = slices.Concat(p.Addresses[i:], p.Addresses[:i])
 				return conn.Close()
 			}
 		}
+		_ = process.Pause(ctx, watchEvery) // the loop checks the context
 	}
 	return fmt.Errorf("the primary cannot be reached: %w; run haven database prepare on %s, and check the firewall", errors.Join(err, ctx.Err()), p.Node)
 }
@@ -104,13 +116,14 @@ func (w *worker) reachPrimary(ctx context.Context) (err error) {
 func (w *worker) stopServer(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, 4*stepTime)
 	defer cancel()
-	if w.unit.Stop(limited) != nil {
+	if err := w.unit.Stop(limited); err != nil {
 		limited, cancel := context.WithTimeout(ctx, stepTime)
 		defer cancel()
 		if err := w.unit.Kill(limited); err != nil && !errors.Is(err, systemd.ErrAbsent) {
 			return err
 		}
 	}
+
 	limited, cancel = context.WithTimeout(ctx, askTime)
 	defer cancel()
 	if _, err := w.server.Observe(limited); err == nil || lives(err) {
@@ -119,7 +132,7 @@ func (w *worker) stopServer(ctx context.Context) error {
 	return nil
 }
 
-// progress is a Progress. It tells the daemon of the same step at most once a second.
+// progress implements Progress. Within one step it updates the file at most once a second.
 func (w *worker) progress(step string, done, total uint64) {
 	text := step
 	if total >= 1<<20 {
@@ -143,7 +156,7 @@ func size(bytes uint64) string {
 	return fmt.Sprintf("%d MiB", bytes>>20)
 }
 
-// setUnfinished returns when the mark is on the disk.
+// setUnfinished writes the marker and syncs it.
 func (w *worker) setUnfinished(u unfinished) error {
 	b, err := json.Marshal(u)
 	if err != nil {
@@ -152,7 +165,7 @@ func (w *worker) setUnfinished(u unfinished) error {
 	return atomicfile.WriteSynced(w.unfinishedFile(), b, 0o600, os.Geteuid(), os.Getegid())
 }
 
-// finish removes the mark, once all data is on the disk.
+// finish syncs the data, and then removes the unfinished marker.
 func (w *worker) finish() error {
 	if err := syncFileSystem(w.data); err != nil {
 		return err
@@ -181,7 +194,7 @@ func (w *worker) rewind(ctx context.Context) error {
 	return errors.Join(err, w.finish())
 }
 
-// copyTries is how often a copy is tried that fails at once: a new primary may not have made the account yet.
+// copyTries limits the attempts of a copy that fails at once: a new primary may not have created the account yet.
 const copyTries = 4
 
 func (w *worker) copy(ctx context.Context) error {
@@ -191,15 +204,22 @@ func (w *worker) copy(ctx context.Context) error {
 	}
 	for try := 1; ; try++ {
 		began := time.Now()
-		if err = w.fill(ctx); err == nil {
+		err = w.fill(ctx)
+		if err == nil {
 			return w.finish()
 		}
-		// What has arrived is useless, and may have filled the disk.
-		if failed := empty(w.data); failed != nil || try == copyTries || time.Since(began) > reachTime || process.Pause(ctx, askTime) != nil {
-			if _, none := os.Stat(u.Aside); none == nil {
+
+		// The partial copy is useless, and may have filled the disk.
+		cleanupErr := empty(w.data)
+		retry := cleanupErr == nil && try < copyTries && time.Since(began) <= reachTime
+		if retry {
+			retry = process.Pause(ctx, askTime) == nil
+		}
+		if !retry {
+			if _, statErr := os.Stat(u.Aside); statErr == nil {
 				err = fmt.Errorf("%w; the old data is in %s", err, u.Aside)
 			}
-			return errors.Join(err, failed)
+			return errors.Join(err, cleanupErr)
 		}
 		w.log.Warn("the copy has failed, and is tried again", "error", err)
 		p := &w.job.Primary
@@ -209,7 +229,9 @@ func (w *worker) copy(ctx context.Context) error {
 
 // clear leaves the data directory empty, and marked as unfinished. It deletes only what an earlier copy has written.
 func (w *worker) clear(ctx context.Context) (u unfinished, err error) {
-	if old := w.unfinished(); old != nil && old.Role == replication.RoleCopying && (old.Filling.IsZero() || !hasOlder(w.data, old.Filling)) {
+	old := w.unfinished()
+	wasCopying := old != nil && old.Role == replication.RoleCopying
+	if wasCopying && (old.Filling.IsZero() || !hasOlder(w.data, old.Filling)) {
 		u = *old
 	} else {
 		u = unfinished{Role: replication.RoleCopying, Aside: Aside(w.data)}
@@ -219,7 +241,8 @@ func (w *worker) clear(ctx context.Context) (u unfinished, err error) {
 		if err := moveAside(ctx, w.Runner, w.data, u.Aside, func() error { return w.setUnfinished(u) }); err != nil {
 			return u, fmt.Errorf("move the old data to %s: %w", u.Aside, err)
 		}
-		// Across file systems the old files are still here. If the power fails before they are gone, they are moved aside again.
+		// Across file systems the old files are still here. If the power fails before they are deleted, they are moved
+		// aside again.
 		u.Filling = time.Now().Add(-time.Second)
 		if err := w.setUnfinished(u); err != nil {
 			return u, err

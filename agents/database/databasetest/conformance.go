@@ -13,7 +13,7 @@ import (
 	"haven/cluster/replication"
 )
 
-// Conformance takes two servers through the life that database.Server promises.
+// Conformance takes two servers through the whole life cycle that database.Server specifies.
 func (f Fixture) Conformance(t *testing.T) {
 	nodes := f.Nodes(t, 2)
 	l := &life{t: t, f: f, primary: nodes[0], replica: nodes[1]}
@@ -117,7 +117,7 @@ func (l *life) pair() {
 	}
 }
 
-// settle waits until the replica has everything. Only asynchronous replication needs it.
+// settle waits until the replica has caught up. Only asynchronous replication needs it.
 func (l *life) settle() {
 	if l.f.Dialect.Asynchronous {
 		l.replica.must(l.replica.Join(l.primary))
@@ -185,7 +185,9 @@ func (l *life) hold() {
 func (l *life) move() {
 	l.demote(l.primary, l.replica.Peer.Node)
 	l.is(l.primary, replication.RoleDetached)
-	if old, next := l.primary.Position(true), l.replica.Position(false); old != next {
+	old := l.primary.Position(true)
+	next := l.replica.Position(false)
+	if old != next {
 		l.t.Fatalf("after a drain the primary is at %+v, and the replica at %+v", old, next)
 	}
 	l.primary, l.replica = l.replica, l.primary
@@ -237,12 +239,13 @@ func (l *life) diverge() {
 	l.primary.Lead(false)
 	l.write()
 	l.replica.Up(true)
-	if !l.rejoin() {
+	repaired := l.rejoin()
+	if !repaired {
 		l.t.Fatal("a server follows that has a row which the primary has not")
 	}
 }
 
-// rejoin makes the replica follow, by a rewind or a copy if it needs one. It reports whether it did.
+// rejoin makes the replica follow, and reports whether that needed a rewind or a copy.
 func (l *life) rejoin() (mended bool) {
 	l.t.Helper()
 	n := l.replica
@@ -254,7 +257,8 @@ func (l *life) rejoin() (mended bool) {
 		n.Do("Rewind", func(ctx context.Context) error {
 			aside := filepath.Join(n.Own("aside"), fmt.Sprint(len(l.rows)))
 			n.must(os.Mkdir(aside, 0o700))
-			if err = n.Rewind(ctx, l.primary.Peer, aside, func(string, uint64, uint64) {}); err == nil {
+			err = n.Rewind(ctx, l.primary.Peer, aside, func(string, uint64, uint64) {})
+			if err == nil {
 				if kept, _ := os.ReadDir(aside); len(kept) == 0 {
 					return errors.New("nothing was kept aside")
 				}

@@ -1,5 +1,5 @@
 // Package databasetest runs real database servers as child processes on the loopback interface, and
-// tests that a dialect keeps the promises of database.Server.
+// tests that a dialect fulfils the contract of database.Server.
 package databasetest
 
 import (
@@ -31,8 +31,8 @@ const (
 // Fixture is what a dialect's test knows of its kind of server.
 type Fixture struct {
 	Dialect database.Dialect
-	// Install makes a stopped server with a new database of its own and fit settings, below n.Instance.Root, that listens
-	// on n.Address. It fills in n.Service and n.Instance.Unit, and may change the rest of n.Instance.
+	// Install creates a stopped server below n.Instance.Root, with a new database and correct settings, that listens on
+	// n.Address. It fills in n.Service and n.Instance.Unit, and may change the rest of n.Instance.
 	Install func(t testing.TB, n *Node)
 	// Write commits one row as an application would, over a new connection. It makes the table if there is none.
 	// If the dialect is asynchronous, writing a row again must succeed and change nothing.
@@ -61,20 +61,32 @@ func (f Fixture) Nodes(t testing.TB, count int) []*Node {
 	var peers []database.Peer
 	for i := 1; i <= count; i++ {
 		n := &Node{Address: FreeAddress(t), t: t, f: f}
-		n.Peer = database.Peer{Node: fmt.Sprint("n", i), Number: i, Addresses: []netip.Addr{n.Address.Addr()}, Port: n.Address.Port()}
+		n.Peer = database.Peer{
+			Node:      fmt.Sprint("n", i),
+			Number:    i,
+			Addresses: []netip.Addr{n.Address.Addr()},
+			Port:      n.Address.Port(),
+		}
 		nodes = append(nodes, n)
 		peers = append(peers, n.Peer)
 	}
+
 	for _, n := range nodes {
 		root, err := os.MkdirTemp("", "db") // short enough for sockets, and open to the server's user
 		n.must(err)
 		n.Service = &Service{Log: filepath.Join(root, "output")}
 		t.Cleanup(func() { n.remove(root) })
 		n.Instance = database.Instance{
-			Params: map[string]string{}, Replication: config.Synchronous, Node: n.Peer.Node, Peers: peers,
-			Password: func() string { return "Replication0Password" },
-			Root:     root, Dir: filepath.Join(root, "haven"), Service: n.Service, Runner: runner{},
-			Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", n.Peer.Node),
+			Params:      map[string]string{},
+			Replication: config.Synchronous,
+			Node:        n.Peer.Node,
+			Peers:       peers,
+			Password:    func() string { return "Replication0Password" },
+			Root:        root,
+			Dir:         filepath.Join(root, "haven"),
+			Service:     n.Service,
+			Runner:      runner{},
+			Log:         slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", n.Peer.Node),
 		}
 		if f.Dialect.Asynchronous {
 			n.Instance.Replication = config.Asynchronous
@@ -97,14 +109,20 @@ func (n *Node) remove(root string) {
 }
 
 // FreeAddress returns a random loopback address, with a port that is free on all addresses. The port is
-// below those of outgoing connections, so that it stays free while its server is stopped.
+// below the ephemeral range, so that it stays free while its server is stopped.
 func FreeAddress(t testing.TB) netip.AddrPort {
 	t.Helper()
 	for range 100 {
 		port := uint16(10000 + rand.N(20000))
-		if l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", fmt.Sprint(":", port)); err == nil && l.Close() == nil {
-			return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 1 + rand.N[byte](250), rand.N[byte](255), 1 + rand.N[byte](250)}), port)
+		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", fmt.Sprint(":", port))
+		if err != nil {
+			continue
 		}
+		if err := l.Close(); err != nil {
+			continue
+		}
+		address := netip.AddrFrom4([4]byte{127, 1 + rand.N[byte](250), rand.N[byte](255), 1 + rand.N[byte](250)})
+		return netip.AddrPortFrom(address, port)
 	}
 	t.Fatal("no port is free")
 	return netip.AddrPort{}
@@ -116,10 +134,12 @@ func (n *Node) Path(name string) string { return filepath.Join(n.Instance.Root, 
 // WriteFile writes a file at a path of the distribution, and makes its directories.
 func (n *Node) WriteFile(name, text string) {
 	n.t.Helper()
-	n.must(errors.Join(os.MkdirAll(filepath.Dir(n.Path(name)), 0o755), os.WriteFile(n.Path(name), []byte(text), 0o644)))
+	n.must(os.MkdirAll(filepath.Dir(n.Path(name)), 0o755))
+	n.must(os.WriteFile(n.Path(name), []byte(text), 0o644))
 }
 
-// Own makes a directory at a path of the distribution if there is none, gives it and all in it to Service.User, and returns its Path.
+// Own creates a directory at a path of the distribution if there is none, chowns it recursively to Service.User, and
+// returns its Path.
 func (n *Node) Own(name string) string {
 	n.t.Helper()
 	as, err := credential(n.Service.User)
@@ -153,7 +173,8 @@ func (n *Node) Do(what string, do func(context.Context) error) {
 func (n *Node) Until(what string, try func(context.Context) error) {
 	n.t.Helper()
 	n.Do(what, func(ctx context.Context) error {
-		for said := time.Now(); ; time.Sleep(pace) {
+		said := time.Now()
+		for {
 			err := try(ctx)
 			if err == nil || ctx.Err() != nil {
 				return err
@@ -162,6 +183,7 @@ func (n *Node) Until(what string, try func(context.Context) error) {
 				said = time.Now()
 				n.t.Logf("%s: %s: still waiting: %v", n.Peer.Node, what, err)
 			}
+			time.Sleep(pace)
 		}
 	})
 }
@@ -172,7 +194,10 @@ func (n *Node) Up(superseded bool) (s database.State) {
 	if n.Service.running() == nil {
 		n.Do("Boot", func(ctx context.Context) error { return n.Boot(ctx, superseded) })
 	}
-	n.Until("Observe", func(ctx context.Context) (err error) { s, err = n.Observe(ctx); return err })
+	n.Until("Observe", func(ctx context.Context) (err error) {
+		s, err = n.Observe(ctx)
+		return err
+	})
 	return s
 }
 
@@ -215,11 +240,13 @@ func (n *Node) Join(primary *Node) (refusal error) {
 		if errors.Is(err, database.ErrForeign) || errors.Is(err, database.ErrDiverged) || errors.Is(err, database.ErrNeedsCopy) {
 			refusal = err
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		position, replicas, err := primary.Replicas(ctx)
-		if err == nil && !slices.ContainsFunc(replicas, func(r database.Replica) bool { return r.Node == n.Peer.Node && r.Received >= position }) {
+		caughtUp := func(r database.Replica) bool { return r.Node == n.Peer.Node && r.Received >= position }
+		if err == nil && !slices.ContainsFunc(replicas, caughtUp) {
 			return fmt.Errorf("the primary is at %d, and has the replicas %+v", position, replicas)
 		}
 		return err
@@ -239,7 +266,8 @@ func (n *Node) Clone(primary *Node) {
 		owner := info.Sys().(*syscall.Stat_t)
 		n.must(os.Rename(dirs[0], fmt.Sprint(dirs[0], ".", time.Now().UnixNano()))) // as a person would
 		err = n.Copy(ctx, primary.Peer, func(string, uint64, uint64) {})
-		if os.Mkdir(dirs[0], info.Mode().Perm()) == nil { // a server that fetches the data by itself
+		mkdirErr := os.Mkdir(dirs[0], info.Mode().Perm())
+		if mkdirErr == nil { // a server that fetches the data by itself
 			err = errors.Join(err, os.Chown(dirs[0], int(owner.Uid), int(owner.Gid)))
 		}
 		return err

@@ -21,7 +21,9 @@ func (runner) Run(ctx context.Context, c process.Command) (process.Output, error
 	}
 	var stdout, rest strings.Builder
 	cmd := exec.CommandContext(ctx, c.Path, c.Args...)
-	cmd.Dir, cmd.Env, cmd.Stdin = cmp.Or(c.Dir, "/"), append([]string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}, c.Env...), strings.NewReader(c.Stdin)
+	cmd.Dir = cmp.Or(c.Dir, "/")
+	cmd.Env = append([]string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}, c.Env...)
+	cmd.Stdin = strings.NewReader(c.Stdin)
 	cmd.Stdout = &rest
 	cmd.Stderr = &rest
 	if c.SeparateStdout {
@@ -29,10 +31,17 @@ func (runner) Run(ctx context.Context, c process.Command) (process.Output, error
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: as, Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	if err := cmd.Run(); ctx.Err() != nil {
+
+	err = cmd.Run()
+	if ctx.Err() != nil {
 		return process.Output{}, context.Cause(ctx)
-	} else if err != nil && !errors.As(err, new(*exec.ExitError)) {
+	}
+	if err != nil && !errors.As(err, new(*exec.ExitError)) {
 		return process.Output{}, err
 	}
-	return process.Output{Exit: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), All: stdout.String() + rest.String()}, nil
+	return process.Output{
+		Exit:   cmd.ProcessState.ExitCode(),
+		Stdout: stdout.String(),
+		All:    stdout.String() + rest.String(),
+	}, nil
 }

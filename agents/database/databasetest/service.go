@@ -24,7 +24,7 @@ type Service struct {
 	User string
 	// StopSignal goes to the main process at Stop; zero: SIGTERM.
 	StopSignal syscall.Signal
-	// Ready is asked until it returns nil, and Start returns only then; nil: Start returns at once.
+	// Ready is polled until it returns nil, and Start returns only then; nil: Start returns at once.
 	Ready func(context.Context) error
 	// Log is the file that gets the output.
 	Log string
@@ -96,8 +96,13 @@ func (s *Service) spawn(env []string) (*run, error) {
 		return nil, err
 	}
 	defer theirs.Close()
+
 	cmd := exec.CommandContext(context.Background(), s.Command[0], s.Command[1:]...)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = "/", append(os.Environ(), env...), log, log, []*os.File{theirs}
+	cmd.Dir = "/"
+	cmd.Env = append(os.Environ(), env...)
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.ExtraFiles = []*os.File{theirs}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: as, Pdeathsig: syscall.SIGKILL}
 	r := &run{gone: make(chan struct{})}
 	r.pipe, err = os.Readlink(fmt.Sprint("/proc/self/fd/", theirs.Fd()))
@@ -107,6 +112,7 @@ func (s *Service) spawn(env []string) (*run, error) {
 	if err != nil {
 		return nil, errors.Join(err, ours.Close())
 	}
+
 	r.main = cmd.Process
 	go func() {
 		defer close(r.gone)

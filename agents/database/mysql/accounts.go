@@ -8,11 +8,12 @@ import (
 	"haven/agents/database"
 )
 
-// A server takes the acknowledgement of any replica, but the cluster's log counts only on those of WaitFor. A write
-// that only another one had would be lost in a failover. So a replica acknowledges only when it is logged in with an account of
-// its own, and the primary has such accounts only for the replicas that may acknowledge. The others replicate with the common account.
+// A server accepts the acknowledgement of any replica, but the cluster's log relies only on those in WaitFor. A write
+// that only another replica had would be lost in a failover. So a replica acknowledges only when it is logged in with
+// a per-node account, and the primary has such accounts only for the replicas that may acknowledge. The others
+// replicate with the shared account.
 
-// account is the common account. The servers also use it to ask each other for their positions, and to make a copy.
+// account is the account that all nodes share. They also use it to query each other's positions and to make a copy.
 const account = "haven"
 
 var ownAccounts = database.Pattern(`^` + account + `_\d+$`)
@@ -21,10 +22,11 @@ func ownAccount(p database.Peer) string { return fmt.Sprint(account, "_", p.Numb
 
 func ours(user string) bool { return user == account || ownAccounts().MatchString(user) }
 
-// password fits MySQL's limit of 32 characters for replication, and the usual rules of the plugins that validate passwords.
+// password returns the replication password in a form that fits MySQL's limit of 32 characters and the usual rules of
+// the password validation plugins.
 func (s *server) password() string { return fmt.Sprintf("Hv1-%.28s", s.Password()) }
 
-// keepAccounts makes the common account usable, and leaves the own accounts of exactly these peers.
+// keepAccounts makes the shared account usable, and ensures that exactly these peers have per-node accounts.
 func (s *server) keepAccounts(ctx context.Context, c *session, peers []database.Peer) error {
 	usable, err := s.accountWorks(ctx)
 	if err != nil {
@@ -38,6 +40,7 @@ func (s *server) keepAccounts(ctx context.Context, c *session, peers []database.
 	for _, p := range peers {
 		want = append(want, ownAccount(p))
 	}
+
 	for _, user := range have {
 		if !slices.Contains(want, user) {
 			if err := c.privileged(ctx, func() error { return c.exec(ctx, "drop user ?@'%'", user) }); err != nil {
@@ -45,7 +48,8 @@ func (s *server) keepAccounts(ctx context.Context, c *session, peers []database.
 			}
 		}
 	}
-	// The common account comes last, because its password stands for all.
+
+	// The shared account comes last, because only its password is tested.
 	for _, user := range append(want, account) {
 		if usable && (user == account || slices.Contains(have, user)) {
 			continue
@@ -54,8 +58,11 @@ func (s *server) keepAccounts(ctx context.Context, c *session, peers []database.
 			return err
 		}
 	}
+
 	// A connection outlives its account.
-	return c.kill(ctx, func(user, _ string) bool { return ownAccounts().MatchString(user) && !slices.Contains(want, user) })
+	return c.kill(ctx, func(user, _ string) bool {
+		return ownAccounts().MatchString(user) && !slices.Contains(want, user)
+	})
 }
 
 // ownAccounts returns the accounts of the replicas that may acknowledge.
@@ -72,10 +79,10 @@ func (s *server) accountWorks(ctx context.Context) (bool, error) {
 	if err == nil {
 		c.close()
 	}
-	return err == nil, ctx.Err() // also if the server is busy: to make an account again does no harm
+	return err == nil, ctx.Err() // also false if the server is busy: recreating an account does no harm
 }
 
-// makeAccount uses another name first, so that no account ever lacks its privileges.
+// makeAccount creates the account under a temporary name first, so that it never exists without its privileges.
 func (c *session) makeAccount(ctx context.Context, user, password string) error {
 	const draft = account + "_new@'%'"
 	privileges := "replication slave"
@@ -85,6 +92,7 @@ func (c *session) makeAccount(ctx context.Context, user, password string) error 
 			privileges += ", slave monitor"
 		}
 	}
+
 	if err := c.run(ctx, "drop user if exists "+draft); err != nil {
 		return err
 	}
@@ -102,10 +110,11 @@ func (c *session) makeAccount(ctx context.Context, user, password string) error 
 func (c *session) kill(ctx context.Context, match func(user, command string) bool) error {
 	sessions, err := c.rows(ctx, "select id, user, command from information_schema.processlist where id <> connection_id()")
 	for _, other := range sessions {
-		if match(other["user"], other["command"]) {
-			if err := c.exec(ctx, "kill connection "+other["id"]); err != nil && !is(err, errNoThread) {
-				return err
-			}
+		if !match(other["user"], other["command"]) {
+			continue
+		}
+		if err := c.exec(ctx, "kill connection "+other["id"]); err != nil && !is(err, errNoThread) {
+			return err
 		}
 	}
 	return err

@@ -8,10 +8,10 @@ import (
 	"strconv"
 )
 
-// A replica acknowledges a transaction only as it arrives. One that came over an earlier connection is not sent again, so
-// its commit waits although the replica has it. A later write cannot be relied on to release it: only two groups of
-// commits fit into the binary log at a time. But a primary takes the place at which a replica asks to begin, if that is given as
-// a file and an offset, for an acknowledgement of all before it. So Haven makes that request for the replica.
+// A replica acknowledges a transaction only as it arrives. One that came over an earlier connection is not sent again,
+// so its commit waits although the replica has it. A later write cannot be relied on to release it: only two group
+// commits fit into the binary log at a time. But when a replica requests the log from a file and an offset, the primary
+// treats that as an acknowledgement of everything before it. So Haven makes that request on the replica's behalf.
 
 // waits returns the number of commits that wait for a replica.
 func waits(semi map[string]string) int {
@@ -19,8 +19,9 @@ func waits(semi map[string]string) int {
 	return n
 }
 
-// acknowledge releases the commits that a replica has received, if none was released since before. Only a replica
-// that may acknowledge counts, and only as far as it has said itself. It returns the accounts that those commits waited for.
+// acknowledge releases the commits that a replica has received, if none has been released since the semi-sync status
+// before was read. Only a replica that may acknowledge counts, and only up to the position that it has reported.
+// It returns the accounts that those commits waited for.
 func (s *server) acknowledge(ctx context.Context, before map[string]string, replicas []replica) (counted []string, err error) {
 	err = s.with(ctx, func(c *session, _ status) error {
 		const released = "rpl_semi_sync_master_yes_tx"
@@ -28,16 +29,19 @@ func (s *server) acknowledge(ctx context.Context, before map[string]string, repl
 		if err != nil || waits(now) == 0 || now[released] != before[released] {
 			return err
 		}
+
 		counted, err = c.ownAccounts(ctx)
 		var best replica
 		for _, r := range replicas {
-			if slices.Contains(counted, r.link["master_user"]) && r.link["master_log_file"] != "" && r.Received > best.Received {
+			mayAcknowledge := slices.Contains(counted, r.link["master_user"])
+			if mayAcknowledge && r.link["master_log_file"] != "" && r.Received > best.Received {
 				best = r
 			}
 		}
 		if err != nil || best.link == nil {
 			return err
 		}
+
 		offset, err := strconv.ParseUint(best.link["read_master_log_pos"], 10, 32)
 		if err != nil {
 			return err
@@ -47,16 +51,24 @@ func (s *server) acknowledge(ctx context.Context, before map[string]string, repl
 	return counted, err
 }
 
-// askForLog sends COM_BINLOG_DUMP as a semi-synchronous replica does, and hangs up: the server would answer only at the next commit.
-// The driver has no such command. The session must be a local one, which has no TLS, and is of no use afterwards.
+// askForLog sends COM_BINLOG_DUMP as a semi-synchronous replica does, and disconnects: the server would respond only
+// at the next commit. The driver has no such command, so this writes to the socket. The session must be a local one,
+// which has no TLS, and is unusable afterwards.
 func (c *session) askForLog(ctx context.Context, file string, offset uint32) error {
-	const binlogDump, nonBlocking = 0x12, 1
-	if err := c.run(ctx, "set @rpl_semi_sync_slave = 1, @mariadb_slave_capability = 4, @master_binlog_checksum = @@global.binlog_checksum"); err != nil {
+	const (
+		binlogDump  = 0x12
+		nonBlocking = 1
+		handshake   = "set @rpl_semi_sync_slave = 1, @mariadb_slave_capability = 4, " +
+			"@master_binlog_checksum = @@global.binlog_checksum"
+	)
+	if err := c.run(ctx, handshake); err != nil {
 		return err
 	}
+
 	command := binary.LittleEndian.AppendUint32([]byte{binlogDump}, offset)
 	command = append(command, nonBlocking, 0, 0, 0, 0, 0) // with the server_id 0, which displaces no replica
 	command = append(command, file...)
-	_, err := c.wire.Write(append(binary.LittleEndian.AppendUint32(nil, uint32(len(command))), command...))
+	header := binary.LittleEndian.AppendUint32(nil, uint32(len(command)))
+	_, err := c.wire.Write(append(header, command...))
 	return errors.Join(err, c.wire.Close())
 }

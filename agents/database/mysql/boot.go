@@ -15,8 +15,9 @@ import (
 
 // Boot implements database.Server.
 //
-// After a crash MariaDB 10.6 and later can cut the transactions off its binary log that it had not committed, which are those that waited for
-// a replica. It then follows without a new copy. The last primary must never do that: its replicas may have them (MDEV-33465).
+// After a crash MariaDB 10.6 and later can truncate the uncommitted transactions from its binary log, which are those
+// that waited for a replica. It then follows without a new copy. The last primary must never do that: its replicas
+// may have them (MDEV-33465).
 func (s *server) Boot(ctx context.Context, superseded bool) error {
 	o, err := s.options()
 	if err != nil {
@@ -26,6 +27,7 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	if !o.on("read_only") || !o.on("skip_slave_start") {
 		flags = []string{"--read-only", "--skip-slave-start"}
 	}
+
 	if logs := o.crashedLogs(); superseded && o.maria && len(logs) > 0 {
 		if err := s.cutOff(ctx, o, logs, flags); err != nil {
 			s.Log.Warn("the server could not drop the commits that were not acknowledged; it may need a new copy", "why", err)
@@ -37,6 +39,7 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 		}
 		return err
 	}
+
 	// Not every unit passes the flags on.
 	return s.with(ctx, func(c *session, st status) error {
 		if !st.quiet() {
@@ -46,7 +49,7 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	})
 }
 
-// start returns when the server answers.
+// start starts the server and waits until it responds.
 func (s *server) start(ctx context.Context, o *options, as login, flags ...string) error {
 	var env []string
 	if len(flags) > 0 {
@@ -56,7 +59,8 @@ func (s *server) start(ctx context.Context, o *options, as login, flags ...strin
 		return err
 	}
 	var answer error
-	_, _ = process.Await(ctx, process.Remaining(ctx), func() (bool, error) { // the last answer says more than the end of the time
+	// The last connection error is more informative than the timeout.
+	_, _ = process.Await(ctx, process.Remaining(ctx), func() (bool, error) {
 		var c *session
 		c, answer = s.connectAs(ctx, o, as)
 		if answer == nil {
@@ -67,7 +71,7 @@ func (s *server) start(ctx context.Context, o *options, as login, flags ...strin
 	return answer
 }
 
-// cutOff starts the server as a replica. It keeps a copy of each binary log that gets shorter by that.
+// cutOff starts the server in the replica role. It keeps a copy of each binary log that the recovery truncates.
 func (s *server) cutOff(ctx context.Context, o *options, logs, flags []string) error {
 	aside := database.Aside(o.dataDir())
 	if err := os.Mkdir(aside, 0o700); err != nil {
@@ -78,7 +82,9 @@ func (s *server) cutOff(ctx context.Context, o *options, logs, flags []string) e
 		saved := filepath.Join(aside, filepath.Base(log))
 		size, err := copyFile(saved, log)
 		defer func() {
-			if now, _ := os.Stat(log); err != nil || ctx.Err() == nil && now != nil && now.Size() >= size {
+			info, _ := os.Stat(log)
+			intact := ctx.Err() == nil && info != nil && info.Size() >= size
+			if err != nil || intact {
 				_ = os.Remove(saved)
 			}
 		}()
@@ -114,6 +120,7 @@ func (o *options) crashedLogs() []string {
 	for i, log := range logs {
 		logs[i] = o.inDataDir(log)
 	}
+
 	last, err := database.OpenFile(logs[len(logs)-1])
 	if err != nil {
 		return nil
@@ -124,7 +131,7 @@ func (o *options) crashedLogs() []string {
 	if _, err := last.ReadAt(flags[:], 4+17); err != nil || flags[0]&1 == 0 {
 		return nil
 	}
-	if info, err := last.Stat(); err == nil && info.Size() > 1<<20 { // it was not begun just now
+	if info, err := last.Stat(); err == nil && info.Size() > 1<<20 { // the log has not just been rotated
 		return logs[len(logs)-1:]
 	}
 	return logs

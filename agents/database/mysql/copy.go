@@ -19,8 +19,8 @@ import (
 	"haven/internal/process"
 )
 
-// Copy implements database.Server. It loads a dump of one snapshot, which needs no program on the primary's node and does not stop its writes.
-// The identity is written last, so a copy that was broken off never follows.
+// Copy implements database.Server. It loads a dump of one snapshot, which needs no program on the primary's node and
+// does not block its writes. The identity is written last, so an interrupted copy never follows.
 func (s *server) Copy(ctx context.Context, primary database.Peer, progress database.Progress) error {
 	o, err := s.options()
 	if err != nil {
@@ -34,12 +34,14 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, progress datab
 	if err != nil {
 		return err
 	}
+
 	progress("making a new data directory", 0, 0)
 	as, err := s.initialize(ctx, o)
 	if err != nil {
 		return err
 	}
-	if err = s.start(ctx, o, as); err == nil {
+	err = s.start(ctx, o, as)
+	if err == nil {
 		err = s.fill(ctx, o, as, from, func() func() { return watch(o.dataDir(), total, progress) })
 	}
 	if err != nil {
@@ -49,18 +51,22 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, progress datab
 	return s.Service.Stop(ctx)
 }
 
-// survey returns the size of the primary's tables.
+// survey returns the size of the primary's tables in bytes. It fails if some of them are not transactional.
 func (s *server) survey(ctx context.Context, from source) (uint64, error) {
 	c, err := s.visit(ctx, from.at)
 	if err != nil {
 		return 0, err
 	}
 	defer c.close()
-	const tables = " from information_schema.tables where table_schema not in ('mysql', 'sys', 'information_schema', 'performance_schema')"
-	loose, err := c.column(ctx, "select concat(table_schema, '.', table_name)"+tables+" and engine in ('MyISAM', 'Aria') limit 5")
+
+	const tables = " from information_schema.tables " +
+		"where table_schema not in ('mysql', 'sys', 'information_schema', 'performance_schema')"
+	loose, err := c.column(ctx,
+		"select concat(table_schema, '.', table_name)"+tables+" and engine in ('MyISAM', 'Aria') limit 5")
 	if err != nil {
 		return 0, err
-	} else if len(loose) > 0 {
+	}
+	if len(loose) > 0 {
 		return 0, fmt.Errorf("tables without transactions cannot be copied while they are in use, and do not survive a crash: "+
 			"run ALTER TABLE … ENGINE = InnoDB on the primary for %s", strings.Join(loose, ", "))
 	}
@@ -72,10 +78,12 @@ func (s *server) survey(ctx context.Context, from source) (uint64, error) {
 // initialize makes an empty database, and returns the login for it.
 func (s *server) initialize(ctx context.Context, o *options) (login, error) {
 	var args []string
-	for _, file := range []string{o.own, o.path("/etc/mysql/my.cnf")} {
-		if len(args) == 0 && exists(file) && (file == o.own || o.root != "") {
-			args = append(args, "--defaults-file="+file)
-		}
+	defaultFile := o.path("/etc/mysql/my.cnf")
+	switch {
+	case exists(o.own):
+		args = append(args, "--defaults-file="+o.own)
+	case o.root != "" && exists(defaultFile):
+		args = append(args, "--defaults-file="+defaultFile)
 	}
 	args = append(args, "--datadir="+o.dataDir(), "--skip-log-bin")
 	if os.Geteuid() == 0 {
@@ -96,7 +104,8 @@ func (s *server) tool(ctx context.Context, name, path string, args ...string) er
 	return err
 }
 
-// owner returns the user that runs the server. The data directory may be missing, or a new one of root's: the server's tools mend both.
+// owner returns the user that runs the server. The data directory may be missing, or new and owned by root: the
+// server's tools fix both.
 func (o *options) owner() string {
 	var st syscall.Stat_t
 	if syscall.Stat(o.dataDir(), &st) == nil && st.Uid != 0 {
@@ -107,7 +116,7 @@ func (o *options) owner() string {
 	return cmp.Or(o.get("user"), "mysql")
 }
 
-// fill loads the primary's data into the running, empty server. Its accounts count from the next start.
+// fill loads the primary's data into the running, empty server. The copied accounts take effect at the next start.
 func (s *server) fill(ctx context.Context, o *options, as login, from source, watch func() (stop func())) error {
 	c, err := s.connectAs(ctx, o, as)
 	if err != nil {
@@ -116,18 +125,28 @@ func (s *server) fill(ctx context.Context, o *options, as login, from source, wa
 	defer c.close()
 	if !c.maria { // its root has no password yet
 		as.password = s.password()
-		if err := errors.Join(c.run(ctx, "set global super_read_only = 0"), c.exec(ctx, "alter user user() identified by ?", as.password)); err != nil {
+		err := errors.Join(
+			c.run(ctx, "set global super_read_only = 0"),
+			c.exec(ctx, "alter user user() identified by ?", as.password),
+		)
+		if err != nil {
 			return err
 		}
 	}
+
 	// Binary logs outside the data directory have survived. MySQL 8.4 has renamed the statement.
-	if _, err = c.conn.ExecContext(ctx, "reset master"); is(err, errSyntax) {
+	_, err = c.conn.ExecContext(ctx, "reset master")
+	if is(err, errSyntax) {
 		err = c.run(ctx, "reset binary logs and gtids")
 	}
 	if err != nil {
 		return fmt.Errorf("cannot empty the binary log: %w", err)
 	}
-	if err := c.run(ctx, "set wait_timeout = 2000000", "set global max_allowed_packet = 1073741824, global innodb_flush_log_at_trx_commit = 2"); err != nil {
+
+	err = c.run(ctx,
+		"set wait_timeout = 2000000",
+		"set global max_allowed_packet = 1073741824, global innodb_flush_log_at_trx_commit = 2")
+	if err != nil {
 		return err
 	}
 	stop := watch()
@@ -136,6 +155,7 @@ func (s *server) fill(ctx context.Context, o *options, as login, from source, wa
 	if err != nil {
 		return err
 	}
+
 	if c.maria {
 		if err := c.beginLog(ctx); err != nil {
 			return err
@@ -147,10 +167,10 @@ func (s *server) fill(ctx context.Context, o *options, as login, from source, wa
 // beginLog lets MariaDB's binary log begin at the copy's position, so that it refuses a replica that is older.
 func (c *session) beginLog(ctx context.Context) error {
 	h, err := c.transactions(ctx, status{})
-	if err == nil {
-		err = c.run(ctx, "reset slave all")
-	}
 	if err != nil {
+		return err
+	}
+	if err := c.run(ctx, "reset slave all"); err != nil {
 		return err
 	}
 	return c.exec(ctx, "set global gtid_binlog_state = ?", h.done.String())
@@ -167,13 +187,21 @@ func (s *server) load(ctx context.Context, o *options, as login, from source) er
 	here := filepath.Join(dir, "here.cnf")
 	done := filepath.Join(dir, "done")
 	const client = "[client]\nuser = %s\npassword = '%s'\n"
-	if err := errors.Join(os.WriteFile(there, fmt.Appendf(nil, client, account, s.password()), 0o600),
-		os.WriteFile(here, fmt.Appendf(nil, client, as.user, as.password), 0o600)); err != nil {
+	err = errors.Join(
+		os.WriteFile(there, fmt.Appendf(nil, client, account, s.password()), 0o600),
+		os.WriteFile(here, fmt.Appendf(nil, client, as.user, as.password), 0o600),
+	)
+	if err != nil {
 		return err
 	}
-	dump := []string{o.program("mariadb-dump", "mysqldump"), "--defaults-file=" + there, "--protocol=tcp", "--host=" + from.at.Addr().String(),
-		fmt.Sprint("--port=", from.at.Port()), "--all-databases", "--single-transaction", "--routines", "--events", "--hex-blob", "--max-allowed-packet=1G"}
-	for _, table := range []string{identityTable, "mysql.gtid_slave_pos", "mysql.innodb_table_stats", "mysql.innodb_index_stats"} {
+
+	dump := []string{
+		o.program("mariadb-dump", "mysqldump"), "--defaults-file=" + there,
+		"--protocol=tcp", "--host=" + from.at.Addr().String(), fmt.Sprint("--port=", from.at.Port()),
+		"--all-databases", "--single-transaction", "--routines", "--events", "--hex-blob", "--max-allowed-packet=1G",
+	}
+	ignored := []string{identityTable, "mysql.gtid_slave_pos", "mysql.innodb_table_stats", "mysql.innodb_index_stats"}
+	for _, table := range ignored {
 		dump = append(dump, "--ignore-table="+table)
 	}
 	if o.maria {
@@ -181,13 +209,17 @@ func (s *server) load(ctx context.Context, o *options, as login, from source) er
 	} else {
 		dump = append(dump, "--set-gtid-purged=ON", "--source-data=2", "--get-server-public-key")
 	}
-	load := []string{o.program("mariadb", "mysql"), "--defaults-file=" + here, "--socket=" + o.socket(), "--binary-mode", "--max-allowed-packet=1G",
-		"--init-command=set sql_log_bin = 0"}
+	load := []string{
+		o.program("mariadb", "mysql"), "--defaults-file=" + here, "--socket=" + o.socket(),
+		"--binary-mode", "--max-allowed-packet=1G", "--init-command=set sql_log_bin = 0",
+	}
 	if dump[0] == "" || load[0] == "" {
 		return errors.New("the server's client and dump program are not installed; Debian has them in mariadb-client")
 	}
-	// A shell tells only how the last command of a pipe has ended.
-	script := fmt.Sprintf("{ %s && : >%s; } | %s && test -e %[2]s", process.Quote(dump...), process.Quote(done), process.Quote(load...))
+
+	// A pipeline has the exit status of its last command, so a file records the success of the dump.
+	script := fmt.Sprintf("{ %s && : >%s; } | %s && test -e %[2]s",
+		process.Quote(dump...), process.Quote(done), process.Quote(load...))
 	if err := s.tool(ctx, "sh", "/bin/sh", "-c", script); err != nil {
 		return fmt.Errorf("load the dump of %s: %w", from.Node, err)
 	}
@@ -200,11 +232,18 @@ func watch(dir string, total uint64, progress database.Progress) (stop func()) {
 	var watching sync.WaitGroup
 	empty := sizeOf(dir)
 	watching.Go(func() {
-		for ok := true; ok; ok = process.Pause(ctx, time.Second) == nil {
-			progress("copying", min(max(sizeOf(dir), empty)-empty, total), total)
+		for {
+			copied := max(sizeOf(dir), empty) - empty
+			progress("copying", min(copied, total), total)
+			if err := process.Pause(ctx, time.Second); err != nil {
+				return
+			}
 		}
 	})
-	return func() { cancel(); watching.Wait() }
+	return func() {
+		cancel()
+		watching.Wait()
+	}
 }
 
 func sizeOf(dir string) (size uint64) {

@@ -27,9 +27,11 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 	if pid, err := s.Service.PID(ctx); err != nil || pid == 0 {
 		return err
 	}
-	if killed, err := s.endWrites(ctx); killed || err != nil {
+	killed, err := s.endWrites(ctx)
+	if killed || err != nil {
 		return err
 	}
+
 	st, position, err := s.position(ctx)
 	if err != nil {
 		return err
@@ -42,14 +44,15 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 	return s.with(ctx, func(c *session, _ status) error { return c.stopReceiving(ctx) })
 }
 
-// endWrites makes the server read-only and ends its clients' sessions, whose locks would hold up the replication.
-// If that is not possible soon, it kills the server: then no client gets an answer, and Boot can cut off the commits that waited.
+// endWrites makes the server read-only and disconnects its clients, whose locks would block replication. If that times
+// out, it kills the server: then no client gets a response, and Boot can truncate the commits that were waiting.
 func (s *server) endWrites(ctx context.Context) (killed bool, err error) {
 	soon, cancel := context.WithTimeout(ctx, demoteLimit)
 	defer cancel()
 	gently, cancel := context.WithTimeout(soon, grace)
 	defer cancel()
-	// If this is broken off the server still waits for its lock, and lets no new write begin.
+
+	// If this times out, the server keeps waiting for its lock, and lets no new write begin.
 	_ = s.with(gently, func(c *session, st status) error { return c.readOnly(gently, st) })
 	err = s.with(soon, func(c *session, st status) error {
 		if !st.quiet() {
@@ -69,7 +72,7 @@ func (s *server) endWrites(ctx context.Context) (killed bool, err error) {
 	return true, s.Service.Kill(ctx)
 }
 
-// quiet makes a server read-only that is to replicate or to be detached.
+// quiet stops a server's writes before it replicates or is detached.
 func (s *server) quiet(ctx context.Context, st status) error {
 	if st.quiet() {
 		return nil
@@ -81,7 +84,7 @@ func (s *server) quiet(ctx context.Context, st status) error {
 	return err
 }
 
-// readOnly waits for running statements, table locks and waiting commits.
+// readOnly makes the server read-only. It waits for running statements, table locks and waiting commits.
 func (c *session) readOnly(ctx context.Context, st status) error {
 	if st.on("event_scheduler") { // an event runs with the privileges of its definer
 		if err := c.run(ctx, "set global event_scheduler = off"); err != nil {
@@ -94,8 +97,8 @@ func (c *session) readOnly(ctx context.Context, st status) error {
 	return c.run(ctx, "set global super_read_only = 1")
 }
 
-// hangUp ends the clients' sessions, but not while commits wait: a commit that is killed stays for good, and
-// the others of its group commit are even acknowledged.
+// hangUp kills the clients' sessions, but not while commits wait: a killed commit becomes permanent, and
+// the others in its group commit are even acknowledged.
 func (c *session) hangUp(ctx context.Context) error {
 	idle, err := process.Await(ctx, answerLimit, func() (bool, error) {
 		semi, err := c.semiSync(ctx)
@@ -103,10 +106,12 @@ func (c *session) hangUp(ctx context.Context) error {
 	})
 	if err != nil {
 		return err
-	} else if !idle {
+	}
+	if !idle {
 		return errCommitsWait
 	}
 	return c.kill(ctx, func(user, command string) bool {
-		return !ours(user) && user != "system user" && command != "Daemon" && !strings.HasPrefix(command, "Binlog")
+		internal := user == "system user" || command == "Daemon" || strings.HasPrefix(command, "Binlog")
+		return !ours(user) && !internal
 	})
 }

@@ -17,21 +17,28 @@ import (
 
 // lastConnect is what a replica knew when it last connected to its primary.
 //
-// A replica acknowledges a transaction when it is in the relay log, which is not synced. MariaDB also throws that log away at
-// each start, and whenever replication begins anew. So a replica can be trusted only when it has again received all that it may have acknowledged.
+// A replica acknowledges a transaction when it is in the relay log, which is not synced. MariaDB also discards that log
+// at each start, and whenever replication is set up again. So a replica can be trusted only when it has again received
+// all that it may have acknowledged.
 type lastConnect struct {
-	Server process.ID `json:"server"` // all this counts only while this process lives
+	Server process.ID `json:"server"` // the record is valid only while this process runs
 	Needs  uint64     `json:"needs"`  // it has acknowledged nothing beyond this position
-	Own    uint64     `json:"own"`    // history.madeBy of itself; more are errant transactions
+	Own    uint64     `json:"own"`    // gtidSet.countFrom for its own origin; more are errant transactions
 	Login  string     `json:"login"`  // a digest of the password
 }
 
 func (s *server) lastConnectFile() string { return filepath.Join(s.Dir, "last-connect.json") }
 
-// met returns false if the running server has not met a primary.
+// lastConnect reads the record. It returns false if the running server has not connected to a primary.
 func (s *server) lastConnect() (m lastConnect, ok bool) {
 	text, err := os.ReadFile(s.lastConnectFile())
-	return m, err == nil && json.Unmarshal(text, &m) == nil && !m.Server.Exited()
+	if err != nil {
+		return m, false
+	}
+	if err := json.Unmarshal(text, &m); err != nil {
+		return m, false
+	}
+	return m, !m.Server.Exited()
 }
 
 func (s *server) remember(ctx context.Context, m lastConnect) error {
@@ -67,7 +74,8 @@ func (s *server) Detach(ctx context.Context, _ bool) (p replication.Position, er
 	return p, err
 }
 
-// detach returns what the server has received, for a replica that applies slowly may have the last acknowledged write.
+// detach stops receiving, and returns the received position rather than the applied one: a replica that applies slowly
+// may have the last acknowledged write.
 func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 	if err := c.stopReceiving(ctx); err != nil {
 		return 0, err
@@ -82,7 +90,9 @@ func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 	if !ours(st.link["master_user"]) { // it has acknowledged nothing that the cluster counts on
 		return h.received(), nil
 	}
-	switch m, ok := s.lastConnect(); {
+
+	m, ok := s.lastConnect()
+	switch {
 	case !ok || h.received() < m.Needs:
 		return 0, fmt.Errorf("%w: it has not caught up with its primary since it was restarted", database.ErrIncomplete)
 	case h.done.madeBy(h.self) > m.Own:
@@ -91,7 +101,7 @@ func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 	return h.received(), nil
 }
 
-// stopReceiving stops the I/O thread. The SQL thread must run on: MariaDB drops the relay log once both have stopped.
+// stopReceiving stops the I/O thread. The SQL thread must keep running: MariaDB drops the relay log once both stop.
 func (c *session) stopReceiving(ctx context.Context) error {
 	st, err := c.status(ctx)
 	if err != nil || !st.receives() {

@@ -15,7 +15,7 @@ import (
 	"haven/internal/process"
 )
 
-// source is a primary as a replica finds it.
+// source is the primary as seen by a replica.
 type source struct {
 	database.Peer
 	at           netip.AddrPort
@@ -40,6 +40,7 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 		if follows && st.link["master_user"] != account {
 			return nil
 		}
+
 		from, err := s.meet(ctx, primary, st.port())
 		switch {
 		case follows && (err != nil || from.account == account): // it may not acknowledge yet
@@ -49,7 +50,9 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 		case err != nil:
 			return err
 		}
-		if err = s.attach(ctx, c, from); errors.Is(err, database.ErrNeedsCopy) || errors.Is(err, database.ErrForeign) {
+
+		err = s.attach(ctx, c, from)
+		if errors.Is(err, database.ErrNeedsCopy) || errors.Is(err, database.ErrForeign) {
 			return errors.Join(err, c.stopReceiving(ctx))
 		}
 		return err
@@ -59,8 +62,11 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 // follows reports whether the replication runs as attach has left it, and nobody else has written since.
 func (s *server) follows(st status, h transactions, primary database.Peer) bool {
 	m, connected := s.lastConnect()
-	return connected && st.streams() && st.pointsAt(primary) && !st.on("rpl_semi_sync_master_enabled") &&
-		h.done.madeBy(h.self) <= m.Own && m.Login == s.loginDigest()
+	if !connected || !st.streams() || !st.pointsAt(primary) {
+		return false
+	}
+	hasErrantTransactions := h.done.madeBy(h.self) > m.Own
+	return !st.on("rpl_semi_sync_master_enabled") && !hasErrantTransactions && m.Login == s.loginDigest()
 }
 
 func (s *server) loginDigest() string {
@@ -79,7 +85,8 @@ func (st status) pointsAtAny(p database.Peer, hosts ...string) bool {
 	return false
 }
 
-// meet asks the primary. One that is not promoted yet may still be applying, so nothing can be compared with it.
+// meet reads the primary's state. It fails if the primary is not promoted yet: it may still be applying, so nothing
+// can be compared with it.
 func (s *server) meet(ctx context.Context, primary database.Peer, port uint16) (from source, err error) {
 	from = source{Peer: primary, at: endpoint(primary, 0, port), account: account}
 	c, err := s.visit(ctx, from.at)
@@ -87,6 +94,7 @@ func (s *server) meet(ctx context.Context, primary database.Peer, port uint16) (
 		return from, fmt.Errorf("cannot ask the primary on %s: %w", primary.Node, err)
 	}
 	defer c.close()
+
 	st, h, err := c.look(ctx)
 	if err != nil {
 		return from, err
@@ -96,16 +104,20 @@ func (s *server) meet(ctx context.Context, primary database.Peer, port uint16) (
 	from.identity, err = c.identity(ctx)
 	if err != nil {
 		return from, err
-	} else if st.on("read_only") || st.link != nil || from.identity == "" {
-		return from, fmt.Errorf("the server on %s is not the primary yet", primary.Node)
-	} else if st.logs() != nil {
-		return from, fmt.Errorf("on %s %w", primary.Node, st.logs())
 	}
+	if st.on("read_only") || st.link != nil || from.identity == "" {
+		return from, fmt.Errorf("the server on %s is not the primary yet", primary.Node)
+	}
+	if err := st.logs(); err != nil {
+		return from, fmt.Errorf("on %s %w", primary.Node, err)
+	}
+
 	me := s.Peers[slices.IndexFunc(s.Peers, func(p database.Peer) bool { return p.Node == s.Node })]
 	own, err := c.column(ctx, "select user from mysql.user where host = '%' and user = ?", ownAccount(me))
 	if err != nil {
 		return from, err
-	} else if len(own) > 0 {
+	}
+	if len(own) > 0 {
 		from.account = own[0]
 	}
 	cipher, err := c.pairs(ctx, "show session status like 'ssl_cipher'")
@@ -113,7 +125,7 @@ func (s *server) meet(ctx context.Context, primary database.Peer, port uint16) (
 	return from, err
 }
 
-// attach begins the replication anew.
+// attach sets up replication from the primary, replacing any earlier setup.
 func (s *server) attach(ctx context.Context, c *session, from source) error {
 	st, h, err := c.look(ctx)
 	if err != nil {
@@ -123,6 +135,7 @@ func (s *server) attach(ctx context.Context, c *session, from source) error {
 		return err
 	}
 	needs := s.acknowledgedAtMost(st, h, from)
+
 	if err := c.stopReceiving(ctx); err != nil {
 		return err
 	}
@@ -143,14 +156,17 @@ func (s *server) attach(ctx context.Context, c *session, from source) error {
 	if err := c.acceptOwn(ctx, h, from); err != nil {
 		return err
 	}
+
 	_, h, err = c.look(ctx)
 	if err != nil {
 		return err
 	}
 	own := max(h.done.madeBy(h.self), from.transactions.done.madeBy(h.self))
-	if err := s.remember(ctx, lastConnect{Needs: max(h.received(), needs), Own: own, Login: s.loginDigest()}); err != nil {
+	record := lastConnect{Needs: max(h.received(), needs), Own: own, Login: s.loginDigest()}
+	if err := s.remember(ctx, record); err != nil {
 		return err
 	}
+
 	if err := s.withSpace(ctx, c, func() error { return c.point(ctx, from, s.password()) }); err != nil {
 		return err
 	}
@@ -160,17 +176,18 @@ func (s *server) attach(ctx context.Context, c *session, from source) error {
 // acknowledgedAtMost bounds what the server may have acknowledged and no longer has. One that only changes its account
 // has lost nothing since it last connected. It must not depend on more: a primary that fails now may never send that.
 func (s *server) acknowledgedAtMost(st status, h transactions, from source) uint64 {
-	if m, _ := s.lastConnect(); s.follows(st, h, from.Peer) {
+	m, _ := s.lastConnect()
+	if s.follows(st, h, from.Peer) {
 		return m.Needs
 	}
 	return from.transactions.applied()
 }
 
-// withSpace runs do, which makes MariaDB create a table's file: to set gtid_slave_pos truncates a table.
+// withSpace runs do, which makes MariaDB create a table's file: setting gtid_slave_pos truncates a table.
 //
-// If that fails on a full disk, 10.11 leaves a redo log that it cannot recover. After the next crash, however much later, it does not
-// start again ("Missing FILE_CREATE"). So do does not run on a full disk, and a checkpoint puts such a log behind the server, also
-// if a client's statement has failed in this way while it was the primary.
+// If that fails on a full disk, 10.11 leaves a redo log that it cannot recover. After the next crash, however much
+// later, it does not start again ("Missing FILE_CREATE"). So do is not run on a full disk. After an error a checkpoint
+// makes such a log obsolete, also if a client's statement failed in this way while the server was the primary.
 func (s *server) withSpace(ctx context.Context, c *session, do func() error) error {
 	if !c.maria {
 		return do()
@@ -179,18 +196,23 @@ func (s *server) withSpace(ctx context.Context, c *session, do func() error) err
 	if err != nil {
 		return err
 	}
-	if err = database.CheckSpace(o.dataDir()); err == nil {
+	err = database.CheckSpace(o.dataDir())
+	if err == nil {
 		err = do()
 	}
-	if err != nil {
-		if failure := c.run(ctx, "set global innodb_log_checkpoint_now = 1"); !is(failure, errNoVariable) {
-			return errors.Join(err, failure)
-		}
+	if err == nil {
+		return nil
+	}
+
+	checkpointErr := c.run(ctx, "set global innodb_log_checkpoint_now = 1")
+	if !is(checkpointErr, errNoVariable) {
+		return errors.Join(err, checkpointErr)
 	}
 	return err
 }
 
-// admit returns an error unless the server has a part of the primary's history, and nothing else.
+// admit returns an error unless the server's transactions are a subset of the primary's. A replica that predates Haven
+// gets the primary's identity.
 func (s *server) admit(ctx context.Context, c *session, st status, h transactions, from source) error {
 	identity, err := c.identity(ctx)
 	switch {
@@ -205,8 +227,12 @@ func (s *server) admit(ctx context.Context, c *session, st status, h transaction
 	case st.vars["server_id"] == from.serverID:
 		return fmt.Errorf("the server has the same server_id as that on %s; give it another one, and restart it", from.Node)
 	}
-	// MySQL lists a commit only when its wait is over. It checks by itself that a replica has no more of the primary's own.
-	more := h.done.tips().union(h.relayed).beyond(from.transactions.done).without(func(s span) bool { return s.madeBy(from.transactions.self) })
+
+	// MySQL lists a commit only when its wait is over, so the primary's own transactions are left out here. The primary
+	// itself checks that a replica has no more of those.
+	fromPrimary := func(s span) bool { return s.madeBy(from.transactions.self) }
+	local := h.done.tips().union(h.relayed)
+	more := local.beyond(from.transactions.done).without(fromPrimary)
 	if len(more) > 0 {
 		return fmt.Errorf("%w: it has transactions that the primary has not, among %s", database.ErrNeedsCopy, more)
 	}
@@ -216,7 +242,7 @@ func (s *server) admit(ctx context.Context, c *session, st status, h transaction
 	return c.setIdentity(ctx, from.identity)
 }
 
-// hasFollowed reports whether the server has replicated from this node before Haven came, and knows its place by GTIDs.
+// hasFollowed reports whether the server replicated from this node, using GTIDs, before Haven managed it.
 func (st status) hasFollowed(ctx context.Context, h transactions, p database.Peer) bool {
 	if st.link["master_log_file"] == "" || st.link["auto_position"] == "0" || h.applied() == 0 {
 		return false
@@ -238,9 +264,9 @@ func (st status) broken(thread string) error {
 	return nil
 }
 
-// acceptOwn lets a former primary fetch transactions of its own that Boot has cut off. MariaDB skips those with its server_id without
-// a word. So until its next start it gets one that none of the missing transactions has. These may have several of its earlier ones,
-// because a session keeps the server_id that it began with.
+// acceptOwn lets a former primary fetch its own transactions that Boot has truncated. MariaDB silently skips those with
+// its server_id. So until its next start it gets an ID that none of the missing transactions has. These may have
+// several of its earlier IDs, because a session keeps the server_id that it began with.
 func (c *session) acceptOwn(ctx context.Context, h transactions, from source) error {
 	if !c.maria {
 		return nil
@@ -252,9 +278,11 @@ func (c *session) acceptOwn(ctx context.Context, h transactions, from source) er
 	if err != nil {
 		return fmt.Errorf("read its server_id: %w", err)
 	}
-	for high := range uint64(256) { // the low bytes keep it apart from the other servers
-		id := own ^ high<<24
-		if text := strconv.FormatUint(id, 10); id != 0 && text != from.serverID && missing.madeBy(text) == 0 {
+
+	for high := range uint64(256) { // the low bytes keep it distinct from the other servers
+		id := own ^ (high << 24)
+		text := strconv.FormatUint(id, 10)
+		if id != 0 && text != from.serverID && missing.madeBy(text) == 0 {
 			return c.exec(ctx, "set global server_id = ?", id)
 		}
 	}
@@ -273,16 +301,23 @@ func (c *session) point(ctx context.Context, from source, password string) error
 		if err != nil {
 			return err
 		}
-		// To stop, the I/O thread connects to the primary once more. If that has lost its power, a failover waits for this timeout.
-		if err := c.exec(ctx, "set global gtid_slave_pos = ?, global rpl_semi_sync_slave_kill_conn_timeout = 1", h.done.tips().String()); err != nil {
+		// To stop, the I/O thread connects to the primary once more. If that has lost power, a failover waits for this
+		// timeout.
+		const statement = "set global gtid_slave_pos = ?, global rpl_semi_sync_slave_kill_conn_timeout = 1"
+		if err := c.exec(ctx, statement, h.done.tips().String()); err != nil {
 			return err
 		}
 	}
-	if err := c.exec(ctx, "set global slave_net_timeout = 5, global rpl_semi_sync_slave_enabled = ?", from.account != account); err != nil {
+
+	mayAcknowledge := from.account != account
+	err := c.exec(ctx, "set global slave_net_timeout = 5, global rpl_semi_sync_slave_enabled = ?", mayAcknowledge)
+	if err != nil {
 		return err
 	}
-	err := c.exec(ctx, "change master to master_host = ?, master_port = ?, master_user = ?, master_password = ?, master_ssl = ?, "+
-		"master_ssl_verify_server_cert = 0, master_connect_retry = 1, master_heartbeat_period = 1, "+position,
+
+	const changeMaster = "change master to master_host = ?, master_port = ?, master_user = ?, master_password = ?, " +
+		"master_ssl = ?, master_ssl_verify_server_cert = 0, master_connect_retry = 1, master_heartbeat_period = 1, "
+	err = c.exec(ctx, changeMaster+position,
 		from.at.Addr().String(), int(from.at.Port()), from.account, password, from.tls)
 	if err != nil {
 		return err
@@ -290,14 +325,15 @@ func (c *session) point(ctx context.Context, from source, password string) error
 	return c.run(ctx, "start slave")
 }
 
-// awaitStream waits for the primary's verdict on the position, which comes only after the connection is made.
+// awaitStream waits for the primary to accept or reject the start position, which it does only after the login.
 func (c *session) awaitStream(ctx context.Context, began uint64, from source) error {
 	var last status
 	_, err := process.Await(ctx, 2*time.Second, func() (bool, error) {
 		st, h, err := c.look(ctx)
 		last = st
 		arrives := h.received() > began || began == from.transactions.applied()
-		return st.streams() && arrives || !st.receives(), errors.Join(err, st.broken("io"), st.broken("sql"))
+		done := st.streams() && arrives || !st.receives()
+		return done, errors.Join(err, st.broken("io"), st.broken("sql"))
 	})
 	if err == nil && !last.streams() {
 		return fmt.Errorf("replication from %s has not begun: %s%s", from.Node, last.link["last_io_error"], last.link["last_sql_error"])
@@ -305,7 +341,7 @@ func (c *session) awaitStream(ctx context.Context, began uint64, from source) er
 	return err
 }
 
-// Rewind implements database.Server. What can be taken back, Boot has cut off.
+// Rewind implements database.Server. It always fails: Boot has already truncated whatever can be undone.
 func (s *server) Rewind(context.Context, database.Peer, string, database.Progress) error {
 	return fmt.Errorf("%w (%w): committed transactions cannot be taken back", database.ErrNeedsCopy, database.ErrUnchanged)
 }

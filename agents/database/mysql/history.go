@@ -22,7 +22,8 @@ type span struct {
 // parseHistory reads a list of MariaDB's GTIDs or a GTID set of MySQL, and returns the union of all.
 func parseHistory(texts ...string) (history, error) {
 	var h history
-	for _, word := range strings.FieldsFunc(strings.Join(texts, ","), func(r rune) bool { return r == ',' || r <= ' ' }) {
+	isSeparator := func(r rune) bool { return r == ',' || r <= ' ' }
+	for _, word := range strings.FieldsFunc(strings.Join(texts, ","), isSeparator) {
 		spans, err := parseSpans(word)
 		if err != nil {
 			return nil, fmt.Errorf("the server has a GTID of an unknown form: %q", word)
@@ -40,11 +41,12 @@ func parseSpans(word string) (spans []span, err error) {
 		last, err := strconv.ParseUint(number, 10, 64)
 		return []span{{domain, origin, 1, last}}, err
 	}
+
 	origin := parts[0]
 	for _, part := range parts[1:] {
 		from, to, _ := strings.Cut(part, "-")
 		first, err := strconv.ParseUint(from, 10, 64)
-		if err != nil {
+		if err != nil { // not a range, so it is a tag
 			origin = parts[0] + ":" + part
 			continue
 		}
@@ -60,10 +62,13 @@ func parseSpans(word string) (spans []span, err error) {
 func (a span) sameOrigin(b span) bool { return a.domain == b.domain && a.origin == b.origin }
 
 func (h history) union(other history) (all history) {
-	for _, s := range slices.SortedFunc(slices.Values(slices.Concat(h, other)), func(a, b span) int {
+	sorted := slices.SortedFunc(slices.Values(slices.Concat(h, other)), func(a, b span) int {
 		return cmp.Or(cmp.Compare(a.domain, b.domain), cmp.Compare(a.origin, b.origin), cmp.Compare(a.first, b.first))
-	}) {
-		if n := len(all) - 1; n >= 0 && all[n].sameOrigin(s) && max(s.first, 1)-1 <= all[n].last {
+	})
+	for _, s := range sorted {
+		n := len(all) - 1
+		extendsLast := n >= 0 && all[n].sameOrigin(s) && max(s.first, 1)-1 <= all[n].last
+		if extendsLast {
 			all[n].last = max(all[n].last, s.last)
 		} else {
 			all = append(all, s)
@@ -108,7 +113,9 @@ func (h history) madeBy(server string) uint64 {
 // beyond returns the spans that other does not have completely.
 func (h history) beyond(other history) history {
 	return h.without(func(s span) bool {
-		return slices.ContainsFunc(other, func(o span) bool { return o.sameOrigin(s) && o.first <= s.first && s.last <= o.last })
+		return slices.ContainsFunc(other, func(o span) bool {
+			return o.sameOrigin(s) && o.first <= s.first && s.last <= o.last
+		})
 	})
 }
 
@@ -147,9 +154,10 @@ func (c *session) transactions(ctx context.Context, st status) (h transactions, 
 	}
 	h.self = row["self"]
 	h.done, err = parseHistory(row["done"])
-	if err == nil {
-		h.relayed, err = parseHistory(st.link["gtid_io_pos"], st.link["retrieved_gtid_set"])
+	if err != nil {
+		return h, err
 	}
+	h.relayed, err = parseHistory(st.link["gtid_io_pos"], st.link["retrieved_gtid_set"])
 	return h, err
 }
 

@@ -26,7 +26,7 @@ type options struct {
 	root   string
 	own    string              // the parameter config
 	values map[string][]string // in the order read, by MariaDB's names; the last one counts
-	last   string              // the file whose lines count most
+	last   string              // the file with the highest precedence
 	ends   map[string]bool     // the files that end in a section of the server
 	maria  bool
 	login  login
@@ -47,8 +47,10 @@ func (s *server) options() (*options, error) {
 		}
 	}
 	o.maria = s.Unit == "mariadb" || o.program("mariadbd") != ""
+
 	client := &options{values: map[string][]string{}, ends: map[string]bool{}}
-	if err := client.read(o.path(loginFile), regexp.MustCompile(`^client$`), 0); err != nil && !errors.Is(err, fs.ErrPermission) {
+	err := client.read(o.path(loginFile), regexp.MustCompile(`^client$`), 0)
+	if err != nil && !errors.Is(err, fs.ErrPermission) {
 		return nil, err
 	}
 	o.login = login{cmp.Or(client.get("user"), "root"), client.get("password")}
@@ -61,7 +63,8 @@ func (o *options) read(file string, sections *regexp.Regexp, depth int) error {
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) || depth > 10 { // the server stops at that depth too
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("cannot read the server's settings: %w", err)
 	}
 	if depth == 0 {
@@ -111,18 +114,22 @@ func (o *options) set(line string) {
 	if m == nil {
 		return
 	}
-	name := fromMySQL.Replace(strings.TrimPrefix(strings.ReplaceAll(strings.ToLower(m[1]), "-", "_"), "loose_"))
+	name := strings.ReplaceAll(strings.ToLower(m[1]), "-", "_")
+	name = fromMySQL.Replace(strings.TrimPrefix(name, "loose_"))
 	value := m[3] + m[4] + strings.TrimSpace(m[5])
 	if name == "skip_log_bin" || name == "disable_log_bin" {
-		name, value = "log_bin", off
+		name = "log_bin"
+		value = off
 	} else if m[2] == "" {
 		value = bare
 	}
 	o.values[name] = append(o.values[name], value)
 }
 
-// The values of an option without one, and of one that is negated.
-const bare, off = "ON", "OFF"
+const (
+	bare = "ON"  // of an option that is given without a value
+	off  = "OFF" // of a negated option
+)
 
 // get returns "" if the option is not set.
 func (o *options) get(name string) string {
@@ -138,7 +145,8 @@ func isOn(value string) bool {
 
 func (o *options) on(name string) bool { return isOn(o.get(name)) }
 
-// wantsEvents reports whether the primary is to run events. The last line must turn the scheduler off for the boot, so any line counts.
+// wantsEvents reports whether the primary should run events. The last line must turn the scheduler off for the boot,
+// so any line that turns it on counts.
 func (o *options) wantsEvents() bool {
 	values := o.values["event_scheduler"]
 	return slices.ContainsFunc(values, isOn) || !o.maria && len(values) == 0
@@ -175,11 +183,10 @@ func (o *options) binlogIndex() string {
 	if name := cmp.Or(o.get("log_bin_index"), o.get("log_bin")); name != bare {
 		return o.inDataDir(strings.TrimSuffix(name, filepath.Ext(name)) + ".index")
 	}
-	if found, _ := filepath.Glob(o.inDataDir(cmp.Or(o.get("log_basename"), "*") + "-bin.index")); len(found) > 0 {
-		found = slices.DeleteFunc(found, func(f string) bool { return strings.HasSuffix(f, "-relay-bin.index") })
-		if len(found) == 1 {
-			return found[0]
-		}
+	found, _ := filepath.Glob(o.inDataDir(cmp.Or(o.get("log_basename"), "*") + "-bin.index"))
+	found = slices.DeleteFunc(found, func(f string) bool { return strings.HasSuffix(f, "-relay-bin.index") })
+	if len(found) == 1 {
+		return found[0]
 	}
 	return ""
 }

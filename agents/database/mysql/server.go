@@ -1,7 +1,7 @@
 // Package mysql is the dialect for MariaDB 10.5 and MySQL 8.0.26, and later ones.
 //
 // Replication uses GTIDs. It is semi-synchronous with the wait point AFTER_SYNC, and never falls back by itself.
-// Statements and names are written in MariaDB's words, which a session translates for MySQL.
+// Statements and names are written in MariaDB's syntax, which a session translates for MySQL.
 // Nothing that Haven writes goes into the binary log, so it never waits for a replica and never moves a position.
 package mysql
 
@@ -41,9 +41,9 @@ func (s *server) Observe(ctx context.Context) (database.State, error) {
 	return database.State{Engine: c.engine(), Role: st.role(), Identity: identity, Port: st.port()}, err
 }
 
-// status is what a server says of itself at one moment.
+// status is a snapshot of a server's variables and replication status.
 type status struct {
-	vars map[string]string // those of watched that it has
+	vars map[string]string // those of statusVariables that the server has
 	link map[string]string // SHOW SLAVE STATUS; nil if it has no primary
 }
 
@@ -73,10 +73,12 @@ func (st status) applies() bool { return st.link["slave_sql_running"] == "Yes" }
 // streams reports whether a replica is connected as Haven has set it up, and applies what it gets.
 func (st status) streams() bool {
 	user := st.link["master_user"]
-	return st.link["slave_io_running"] == "Yes" && st.applies() && ours(user) && (user == account || st.on("rpl_semi_sync_slave_enabled"))
+	configured := ours(user) && (user == account || st.on("rpl_semi_sync_slave_enabled"))
+	return st.link["slave_io_running"] == "Yes" && st.applies() && configured
 }
 
-// role takes a replica from before Haven for a replica even if it is not read-only, as many are. It must not be adopted as the primary.
+// role returns the server's role. A replica that predates Haven counts as a replica even if it is writable, as many
+// are: it must not be adopted as the primary.
 func (st status) role() replication.Role {
 	switch {
 	case st.receives() && (st.on("read_only") || !ours(st.link["master_user"])):
@@ -100,8 +102,8 @@ func (st status) logs() error {
 	return errors.New("the server runs without log_bin or log_slave_updates; haven database prepare sets them")
 }
 
-// The servers have nothing that tells one database from another, and two that were set up alike even have the same GTIDs.
-// So Haven keeps a random identity in a table.
+// identityTable holds a random identifier of the database. The servers have nothing that distinguishes one database
+// from another, and two that were set up alike even have the same GTIDs.
 const identityTable = "mysql.haven_identity"
 
 // identity returns "" if the server has none.
@@ -115,7 +117,8 @@ func (c *session) identity(ctx context.Context) (string, error) {
 
 func (c *session) setIdentity(ctx context.Context, identity string) error {
 	return c.privileged(ctx, func() error {
-		if err := c.run(ctx, "create table if not exists "+identityTable+" (id varchar(64) primary key) engine = InnoDB"); err != nil {
+		const create = "create table if not exists " + identityTable + " (id varchar(64) primary key) engine = InnoDB"
+		if err := c.run(ctx, create); err != nil {
 			return err
 		}
 		return c.exec(ctx, "insert into "+identityTable+" values (?)", identity)

@@ -42,7 +42,7 @@ func denied(err error) bool { return is(err, errDenied, errNoPassword, errHostRe
 type session struct {
 	db      *sql.DB
 	conn    *sql.Conn
-	wire    net.Conn // below conn
+	wire    net.Conn // underlies conn
 	version string
 	maria   bool
 }
@@ -64,6 +64,7 @@ func open(ctx context.Context, network, address, user, password string) (*sessio
 		conf.TLSConfig = "preferred"
 		conf.Timeout = 2 * time.Second
 	}
+
 	c := new(session)
 	conf.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
 		c.wire, err = new(net.Dialer).DialContext(ctx, network, address)
@@ -73,6 +74,7 @@ func open(ctx context.Context, network, address, user, password string) (*sessio
 	if err != nil {
 		return nil, err
 	}
+
 	c.db = sql.OpenDB(connector)
 	c.conn, err = c.db.Conn(ctx)
 	if err == nil {
@@ -108,13 +110,14 @@ func (s *server) connect(ctx context.Context) (*session, error) {
 func (s *server) connectAs(ctx context.Context, o *options, as login) (*session, error) {
 	c, err := open(ctx, "unix", o.socket(), as.user, as.password)
 	if _, closed := errors.AsType[*net.OpError](err); closed && ctx.Err() == nil {
-		if pid, _ := s.Service.PID(ctx); pid != 0 { // it makes its socket after the recovery
+		if pid, _ := s.Service.PID(ctx); pid != 0 { // it creates its socket only after crash recovery
 			return nil, fmt.Errorf("%w: %w", database.ErrStarting, err)
 		}
 	}
 	if denied(err) {
 		return nil, fmt.Errorf("%w; let root log in by the socket, or put its password into the section [client] of %s", err, loginFile)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := c.run(ctx, "set sql_log_bin = 0, autocommit = 1, sql_mode = '', lock_wait_timeout = 30"); err != nil {
@@ -124,7 +127,8 @@ func (s *server) connectAs(ctx context.Context, o *options, as login) (*session,
 	return c, nil
 }
 
-// with runs do in a local session. It waits for the one connection that the server keeps for administrators, which Observe may have.
+// with runs do in a local session. On a full server it waits for the one connection that is reserved for
+// administrators, which Observe may be using.
 func (s *server) with(ctx context.Context, do func(*session, status) error) error {
 	var c *session
 	var err error
@@ -160,13 +164,14 @@ func (c *session) translate(statement string) string {
 	return toMySQL.Replace(statement)
 }
 
-// exec keeps the arguments out of its error: they may be secret.
+// exec runs a statement. It keeps the arguments out of its error, because they may be secret.
 func (c *session) exec(ctx context.Context, statement string, args ...any) error {
 	statement = c.translate(statement)
 	_, err := c.conn.ExecContext(ctx, statement, args...)
 	if len(args) > 0 && is(err, errSyntax) {
 		return fmt.Errorf("the server does not understand a statement: %s", statement)
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("a statement has failed: %s: %w", statement, err)
 	}
 	return nil
@@ -203,6 +208,7 @@ func (c *session) rows(ctx context.Context, query string, args ...any) (all []ma
 		names[i] = fromMySQL.Replace(strings.ToLower(names[i]))
 		fields[i] = new(sql.NullString)
 	}
+
 	for rows.Next() {
 		if err := rows.Scan(fields...); err != nil {
 			return nil, err
@@ -251,11 +257,14 @@ func (c *session) privileged(ctx context.Context, do func() error) error {
 	vars, err := c.pairs(ctx, "show global variables like 'super_read_only'")
 	if err != nil {
 		return err
-	} else if vars["super_read_only"] != "ON" {
+	}
+	if vars["super_read_only"] != "ON" {
 		return do()
 	}
 	if err := c.run(ctx, "set global super_read_only = 0"); err != nil {
 		return err
 	}
-	return errors.Join(do(), c.run(ctx, "set global super_read_only = 1"))
+	err = do()
+	restoreErr := c.run(ctx, "set global super_read_only = 1")
+	return errors.Join(err, restoreErr)
 }

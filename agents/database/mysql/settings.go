@@ -20,7 +20,12 @@ func (s *server) Directories(context.Context) ([]string, error) {
 		return nil, err
 	}
 	dirs := []string{o.dataDir()}
-	for _, dir := range []string{filepath.Dir(o.get("log_bin")), filepath.Dir(o.get("relay_log")), o.get("innodb_log_group_home_dir")} {
+	logDirs := []string{
+		filepath.Dir(o.get("log_bin")),
+		filepath.Dir(o.get("relay_log")),
+		o.get("innodb_log_group_home_dir"),
+	}
+	for _, dir := range logDirs {
 		dir = o.inDataDir(dir)
 		if !slices.Contains(dirs, dir) {
 			dirs = append(dirs, dir)
@@ -29,7 +34,7 @@ func (s *server) Directories(context.Context) ([]string, error) {
 	return dirs, nil
 }
 
-// rule is one thing that the files must say.
+// rule is a requirement on the option files, with the line that satisfies it.
 type rule struct {
 	fit       bool
 	line, why string
@@ -48,6 +53,7 @@ func (s *server) Settings(ctx context.Context) (unfit []database.Setting, err er
 	} else {
 		rules = append(rules, o.mySQLRules()...)
 	}
+
 	for _, r := range rules {
 		if r.fit {
 			continue
@@ -60,15 +66,21 @@ func (s *server) Settings(ctx context.Context) (unfit []database.Setting, err er
 	if len(unfit) > 0 && !o.ends[o.last] {
 		unfit = slices.Insert(unfit, 0, database.Setting{Why: "the settings need a section", File: o.last, Line: "[mysqld]"})
 	}
-	for _, filter := range []string{"binlog_do_db", "binlog_ignore_db", "replicate_do_db", "replicate_ignore_db", "replicate_do_table",
-		"replicate_ignore_table", "replicate_wild_do_table", "replicate_wild_ignore_table"} {
+
+	filters := []string{
+		"binlog_do_db", "binlog_ignore_db", "replicate_do_db", "replicate_ignore_db",
+		"replicate_do_table", "replicate_ignore_table", "replicate_wild_do_table", "replicate_wild_ignore_table",
+	}
+	for _, filter := range filters {
 		if o.get(filter) != "" {
-			unfit = append(unfit, database.Setting{Why: filter + " keeps writes from the replicas, so a failover loses them; remove it"})
+			reason := filter + " keeps writes from the replicas, so a failover loses them; remove it"
+			unfit = append(unfit, database.Setting{Why: reason})
 		}
 	}
 	if users := s.privilegedAccounts(ctx, o); len(users) > 0 {
-		unfit = append(unfit, database.Setting{Why: fmt.Sprintf("%s can write to a replica from other machines, after which it needs a new copy; "+
-			"revoke READ_ONLY ADMIN", strings.Join(users, ", "))})
+		reason := fmt.Sprintf("%s can write to a replica from other machines, after which it needs a new copy; "+
+			"revoke READ_ONLY ADMIN", strings.Join(users, ", "))
+		unfit = append(unfit, database.Setting{Why: reason})
 	}
 	return unfit, nil
 }
@@ -81,46 +93,134 @@ func (s *server) commonRules(o *options) []rule {
 	const lost = "a power cut can lose commits, or leave the binary log and the tables different"
 	logs := o.get("log_bin") != off && (o.get("log_bin") != "" || !o.maria)
 	return []rule{
-		{fit: o.get("server_id") != "", line: fmt.Sprint("server_id = ", me.Number), why: "each server needs a server_id of its own"},
-		{fit: o.listensOn(me.Addresses), line: "bind_address = *", why: "the other nodes cannot reach the server"},
-		{fit: !o.on("skip_networking"), line: "skip_networking = OFF", why: "the server does not listen on the network"},
-		{fit: logs, line: "log_bin = mysql-bin", why: "without a binary log the server can have no replica"},
-		{fit: o.is("log_slave_updates", "OFF", "ON", "ON"), line: "log_slave_updates = ON", why: "a promoted replica could not serve the others"},
-		{fit: o.is("binlog_format", "MIXED", "ROW", "ROW"), line: "binlog_format = ROW", why: "a statement can have another result on a replica"},
-		{fit: o.is("sync_binlog", "0", "1", "1"), line: "sync_binlog = 1", why: lost},
-		{fit: o.is("innodb_flush_log_at_trx_commit", "1", "1", "1"), line: "innodb_flush_log_at_trx_commit = 1", why: lost},
+		{
+			fit:  o.get("server_id") != "",
+			line: fmt.Sprint("server_id = ", me.Number),
+			why:  "each server needs a server_id of its own",
+		},
+		{
+			fit:  o.listensOn(me.Addresses),
+			line: "bind_address = *",
+			why:  "the other nodes cannot reach the server",
+		},
+		{
+			fit:  !o.on("skip_networking"),
+			line: "skip_networking = OFF",
+			why:  "the server does not listen on the network",
+		},
+		{
+			fit:  logs,
+			line: "log_bin = mysql-bin",
+			why:  "without a binary log the server can have no replica",
+		},
+		{
+			fit:  o.is("log_slave_updates", "OFF", "ON", "ON"),
+			line: "log_slave_updates = ON",
+			why:  "a promoted replica could not serve the others",
+		},
+		{
+			fit:  o.is("binlog_format", "MIXED", "ROW", "ROW"),
+			line: "binlog_format = ROW",
+			why:  "a statement can have another result on a replica",
+		},
+		{
+			fit:  o.is("sync_binlog", "0", "1", "1"),
+			line: "sync_binlog = 1",
+			why:  lost,
+		},
+		{
+			fit:  o.is("innodb_flush_log_at_trx_commit", "1", "1", "1"),
+			line: "innodb_flush_log_at_trx_commit = 1",
+			why:  lost,
+		},
 	}
 }
 
 func (o *options) bootRules() []rule {
 	const events = "events would write on a replica; Haven starts the scheduler on the primary"
 	return []rule{
-		{fit: o.on("read_only"), line: "read_only = ON", why: "a server that starts by itself would take writes", atBoot: true},
-		{fit: o.on("skip_slave_start"), line: "skip_slave_start = ON", why: "a server that starts by itself would follow a former primary", atBoot: true},
-		// MySQL's default is written down, or the next line would hide it from wantsEvents.
-		{fit: o.maria || o.get("event_scheduler") != "", line: "event_scheduler = ON", why: "the primary is to run events, as by default", atBoot: true},
-		{fit: !o.is("event_scheduler", "OFF", "ON", "ON"), line: "event_scheduler = OFF", why: events, atBoot: true},
+		{
+			fit:    o.on("read_only"),
+			line:   "read_only = ON",
+			why:    "a server that starts by itself would take writes",
+			atBoot: true,
+		},
+		{
+			fit:    o.on("skip_slave_start"),
+			line:   "skip_slave_start = ON",
+			why:    "a server that starts by itself would follow a former primary",
+			atBoot: true,
+		},
+		// MySQL's default is made explicit, or the next line would hide it from wantsEvents.
+		{
+			fit:    o.maria || o.get("event_scheduler") != "",
+			line:   "event_scheduler = ON",
+			why:    "the primary is to run events, as by default",
+			atBoot: true,
+		},
+		{
+			fit:    !o.is("event_scheduler", "OFF", "ON", "ON"),
+			line:   "event_scheduler = OFF",
+			why:    events,
+			atBoot: true,
+		},
 	}
 }
 
 func (o *options) mariaDBRules() []rule {
 	const cut = "after a crash the primary would drop commits that its replicas have"
 	return []rule{
-		{fit: o.on("gtid_strict_mode"), line: "gtid_strict_mode = ON", why: "a replica with other data would go on replicating"},
-		{fit: !o.on("rpl_semi_sync_slave_enabled"), line: "rpl_semi_sync_slave_enabled = OFF", why: cut, atBoot: true},
-		{fit: o.is("init_rpl_role", "MASTER", "", "MASTER"), line: "init_rpl_role = MASTER", why: cut, atBoot: true},
+		{
+			fit:  o.on("gtid_strict_mode"),
+			line: "gtid_strict_mode = ON",
+			why:  "a replica with other data would go on replicating",
+		},
+		{
+			fit:    !o.on("rpl_semi_sync_slave_enabled"),
+			line:   "rpl_semi_sync_slave_enabled = OFF",
+			why:    cut,
+			atBoot: true,
+		},
+		{
+			fit:    o.is("init_rpl_role", "MASTER", "", "MASTER"),
+			line:   "init_rpl_role = MASTER",
+			why:    cut,
+			atBoot: true,
+		},
 	}
 }
 
 func (o *options) mySQLRules() []rule {
-	const gtids, semi = "positions cannot be compared without GTIDs", "commits cannot wait for a replica without the plugins"
+	const gtids = "positions cannot be compared without GTIDs"
+	const semi = "commits cannot wait for a replica without the plugins"
 	plugins := strings.Join(slices.Concat(o.values["plugin_load"], o.values["plugin_load_add"]), ";")
 	return []rule{
-		{fit: o.on("gtid_mode"), line: "gtid_mode = ON", why: gtids},
-		{fit: o.on("enforce_gtid_consistency"), line: "enforce_gtid_consistency = ON", why: gtids},
-		{fit: o.on("super_read_only"), line: "super_read_only = ON", why: "privileged accounts could write to a server that starts by itself", atBoot: true},
-		{fit: strings.Contains(plugins, "semisync_source"), line: "plugin_load_add = semisync_source.so", why: semi},
-		{fit: strings.Contains(plugins, "semisync_replica"), line: "plugin_load_add = semisync_replica.so", why: semi},
+		{
+			fit:  o.on("gtid_mode"),
+			line: "gtid_mode = ON",
+			why:  gtids,
+		},
+		{
+			fit:  o.on("enforce_gtid_consistency"),
+			line: "enforce_gtid_consistency = ON",
+			why:  gtids,
+		},
+		{
+			fit:    o.on("super_read_only"),
+			line:   "super_read_only = ON",
+			why:    "privileged accounts could write to a server that starts by itself",
+			atBoot: true,
+		},
+		{
+			fit:  strings.Contains(plugins, "semisync_source"),
+			line: "plugin_load_add = semisync_source.so",
+			why:  semi,
+		},
+		{
+			fit:  strings.Contains(plugins, "semisync_replica"),
+			line: "plugin_load_add = semisync_replica.so",
+			why:  semi,
+		},
 	}
 }
 
@@ -135,12 +235,20 @@ func (o *options) is(name, mariaDB, mySQL, want string) bool {
 
 func (o *options) listensOn(addresses []netip.Addr) bool {
 	bound := strings.Split(cmp.Or(o.get("bind_address"), "*"), ",")
-	return !slices.ContainsFunc(addresses, func(a netip.Addr) bool {
-		return !slices.ContainsFunc(bound, func(b string) bool { return b == "*" || b == "::" || b == "0.0.0.0" && a.Is4() || b == a.String() })
-	})
+	if slices.Contains(bound, "*") || slices.Contains(bound, "::") {
+		return true
+	}
+	for _, a := range addresses {
+		coveredByWildcard := a.Is4() && slices.Contains(bound, "0.0.0.0")
+		if !coveredByWildcard && !slices.Contains(bound, a.String()) {
+			return false
+		}
+	}
+	return true
 }
 
-// privilegedAccounts returns the accounts that MariaDB's read_only does not stop, except the local ones. A server that does not answer has none.
+// privilegedAccounts returns the non-local accounts that can bypass MariaDB's read_only. It returns nil if the server
+// does not respond.
 func (s *server) privilegedAccounts(ctx context.Context, o *options) []string {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

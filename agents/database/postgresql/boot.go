@@ -15,7 +15,7 @@ import (
 	"haven/internal/process"
 )
 
-// errClosed means that a standby has replayed its WAL and still lets nobody in. It then waits for
+// errClosed means that a standby has replayed its WAL and still refuses connections. It is waiting for
 // WAL that shows which transactions are open, because one of them had very many subtransactions.
 var errClosed = errors.New("PostgreSQL has recovered, but takes no connections as a standby")
 
@@ -28,23 +28,29 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	before, err := l.control()
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w: %s holds no database", database.ErrNeedsCopy, l.data)
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	if err := errors.Join(s.assign(l, detached), l.removeUnfinishedSegments()); err != nil {
 		return err
 	}
-	crashedPrimary := before.State == stateProduction || before.State == stateCrashRecovery || before.State == stateShuttingDown
-	if err = s.start(ctx, l, crashedPrimary); err == nil || ctx.Err() != nil {
+
+	crashedPrimary := before.State == stateProduction || before.State == stateCrashRecovery ||
+		before.State == stateShuttingDown
+	err = s.start(ctx, l, crashedPrimary)
+	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	// Some servers can start as a primary, but not as a standby: see errClosed and limits. A clean shutdown mends that. It lengthens
-	// the WAL, so it is not for a replica, whose position would then promise writes that it has not.
+
+	// Some servers can start as a primary, but not as a standby: see errNoHotStandby and limits. A clean shutdown fixes
+	// that. It extends the WAL, so it is not for a replica, whose position would then claim writes that it does not have.
 	s.Log.Info("starting PostgreSQL once more", "reason", err)
 	if err := s.stop(ctx, l, nil); err != nil {
 		return err
 	}
-	if errors.Is(err, errClosed) || before.State == stateShutDown && !superseded && len(s.lowLimits(ctx, l)) > 0 {
+	lastPrimary := before.State == stateShutDown && !superseded
+	if errors.Is(err, errClosed) || lastPrimary && s.lowLimits(ctx, l) != "" {
 		if err := s.recoverAlone(ctx, l); err != nil {
 			return err
 		}
@@ -55,7 +61,8 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	return s.start(ctx, l, false)
 }
 
-// start returns when the server takes connections. It does not wait for the unit: Debian's sleeps for two seconds more.
+// start starts the server and waits until it accepts connections. It does not wait for the unit: Debian's sleeps for
+// two more seconds.
 func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) error {
 	started := make(chan error, 1)
 	go func() {
@@ -63,6 +70,7 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 		defer cancel()
 		started <- s.Service.Start(ctx)
 	}()
+
 	var over bool
 	var failure error
 	recovering := time.Now()
@@ -72,10 +80,15 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 			over = true
 		default:
 		}
-		if c, _ := l.control(); !crashedPrimary || c.State != stateArchiveRecovery { // which begins at the end of its WAL
+		// A crashed primary enters archive recovery at the end of its WAL.
+		c, _ := l.control()
+		replayDone := crashedPrimary && c.State == stateArchiveRecovery
+		if !replayDone {
 			recovering = time.Now()
 		}
-		switch p, err := l.postmaster(); {
+
+		p, err := l.postmaster()
+		switch {
 		case err == nil && p.status == statusReady:
 			return true, nil
 		case err == nil && time.Since(recovering) > 5*time.Second:
@@ -86,7 +99,8 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 		if pid, err := s.Service.PID(ctx); pid != 0 && failure == nil {
 			return false, err
 		}
-		return false, errors.Join(fmt.Errorf("PostgreSQL does not start: see its log, and journalctl -u %s", s.Unit), failure)
+		err = fmt.Errorf("PostgreSQL does not start: see its log, and journalctl -u %s", s.Unit)
+		return false, errors.Join(err, failure)
 	})
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", database.ErrStarting, err)
@@ -94,10 +108,12 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 	return err
 }
 
-// recoverAlone runs the server in single-user mode, which replays its WAL and shuts down. It lets no client in, and removes no WAL.
+// recoverAlone runs the server in single-user mode, which replays its WAL and shuts down. It accepts no clients, and
+// removes no WAL.
 func (s *server) recoverAlone(ctx context.Context, l *layout, settings ...string) error {
 	args := []string{"--single", "-D", l.data}
-	for _, setting := range append(settings, "config_file="+l.config, "wal_keep_size=1TB", "hot_standby=off", "recovery_end_command=") {
+	settings = append(settings, "config_file="+l.config, "wal_keep_size=1TB", "hot_standby=off", "recovery_end_command=")
+	for _, setting := range settings {
 		args = append(args, "-c", setting)
 	}
 	err := l.owner.remove(l.in("standby.signal"))
@@ -116,18 +132,21 @@ var limits = []struct{ name, inControlData, byDefault string }{
 	{"max_locks_per_transaction", "max_locks_per_xact", "64"},
 }
 
-// forOneStart ends a line that the next change of the role removes.
+// forOneStart marks a line that the next role change removes.
 const forOneStart = " # haven:once\n"
 
 // lowLimits returns lines that raise the limits which are too low.
 func (s *server) lowLimits(ctx context.Context, l *layout) (lines string) {
 	out, _ := s.run(ctx, l, "pg_controldata", l.data)
 	for _, limit := range limits {
-		if m := regexp.MustCompile(limit.inControlData + ` setting: +(\d+)`).FindStringSubmatch(out); m != nil {
-			needs, _ := strconv.Atoi(m[1])
-			if has, _ := strconv.Atoi(cmp.Or(l.settings[limit.name].value, limit.byDefault)); has < needs {
-				lines += formatLine(limit.name, m[1]) + forOneStart
-			}
+		m := regexp.MustCompile(limit.inControlData + ` setting: +(\d+)`).FindStringSubmatch(out)
+		if m == nil {
+			continue
+		}
+		required, _ := strconv.Atoi(m[1])
+		configured, _ := strconv.Atoi(cmp.Or(l.settings[limit.name].value, limit.byDefault))
+		if configured < required {
+			lines += formatLine(limit.name, m[1]) + forOneStart
 		}
 	}
 	return lines

@@ -76,12 +76,19 @@ func (s settings) include(directive, path string, depth int) error {
 		return err
 	}
 	files, err := os.ReadDir(path)
+	if err != nil {
+		return err
+	}
 	for _, f := range files {
-		if name := f.Name(); err == nil && filepath.Ext(name) == ".conf" && name[0] != '.' && !f.IsDir() {
-			err = s.read(filepath.Join(path, name), depth)
+		name := f.Name()
+		if filepath.Ext(name) != ".conf" || name[0] == '.' || f.IsDir() {
+			continue
+		}
+		if err := s.read(filepath.Join(path, name), depth); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // on and off report whether a setting has been given that value. Neither holds for one that has its default.

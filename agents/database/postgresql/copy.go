@@ -18,15 +18,18 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, progress datab
 	if err != nil {
 		return err
 	}
-	c, err := s.connectTo(ctx, primary, true) // for a plainer error than that of pg_basebackup
+	c, err := s.connectTo(ctx, primary, true) // gives a clearer error than pg_basebackup would
 	if err != nil {
 		return err
 	}
 	c.close()
-	// The owner names the directory in its settings, so root must not give it one. The server refuses a wider mode.
-	if err := l.owner.do(func() error { return errors.Join(os.MkdirAll(l.data, 0o700), os.Chmod(l.data, 0o700)) }); err != nil {
+
+	// The owner chooses the path in its settings, so root must not create it. The server refuses a wider mode.
+	err = l.owner.do(func() error { return errors.Join(os.MkdirAll(l.data, 0o700), os.Chmod(l.data, 0o700)) })
+	if err != nil {
 		return fmt.Errorf("%w; run install -d -o %s %s", err, l.owner.name, l.data)
 	}
+
 	name := fmt.Sprint("haven copy ", s.Node)
 	name = name[:min(len(name), 63)]
 	progress("waiting for a checkpoint on "+primary.Node, 0, 0)
@@ -41,14 +44,16 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, progress datab
 	if err != nil {
 		return err
 	}
-	l, err = s.locate()
-	if err != nil { // the copy may have brought the settings
+
+	l, err = s.locate() // the copy may have brought the settings
+	if err != nil {
 		return err
 	}
 	return s.assign(l, detached)
 }
 
-// watchCopy reports what the primary says of the base backup with this application_name. Without a free connection there it reports nothing.
+// watchCopy reports the progress of the base backup with this application_name, as seen on the primary. It reports
+// nothing if the primary has no free connection.
 func (s *server) watchCopy(ctx context.Context, primary database.Peer, name string, progress database.Progress) {
 	c, err := s.connectTo(ctx, primary, false)
 	if err != nil {

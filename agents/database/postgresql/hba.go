@@ -15,7 +15,7 @@ type hbaRule struct {
 	line             int
 	local            bool
 	databases, users []string
-	from             []netip.Prefix // empty for what only the server can tell, such as a host name
+	from             []netip.Prefix // empty if only the server can resolve it, as with a host name
 	method           string
 }
 
@@ -26,10 +26,17 @@ func parseHBA(text string) (rules []hbaRule) {
 		if len(f) < 4 {
 			continue
 		}
-		r := hbaRule{line: i + 1, local: f[0] == "local", databases: strings.Split(f[1], ","), users: strings.Split(f[2], ","), method: f[3]}
+		r := hbaRule{
+			line:      i + 1,
+			local:     f[0] == "local",
+			databases: strings.Split(f[1], ","),
+			users:     strings.Split(f[2], ","),
+			method:    f[3],
+		}
 		if !r.local {
-			// Replicas use TLS if the server has it, and try the other way if they are refused. So one such line decides nothing against them.
 			r.from, r.method = parseSource(f[3:])
+			// Replicas prefer TLS, and retry without it if they are refused. So a single hostssl or hostnossl line
+			// cannot lock them out.
 			if f[0] != "host" && (f[0] == "hostgssenc" || !r.takesPassword()) {
 				continue
 			}
@@ -49,7 +56,8 @@ func parseSource(f []string) (from []netip.Prefix, method string) {
 		return []netip.Prefix{p}, f[1]
 	}
 	a, err := netip.ParseAddr(f[0])
-	if mask, errMask := netip.ParseAddr(f[1]); err == nil && errMask == nil {
+	mask, maskErr := netip.ParseAddr(f[1])
+	if err == nil && maskErr == nil {
 		bits, _ := net.IPMask(mask.AsSlice()).Size()
 		return []netip.Prefix{netip.PrefixFrom(a, bits)}, f[2]
 	}
@@ -60,19 +68,27 @@ func (r hbaRule) takesPassword() bool {
 	return slices.Contains([]string{"scram-sha-256", "md5", "password", "trust"}, r.method)
 }
 
-// firstRule returns the rule that decides about a login. The zero address is the local socket.
+// firstRule returns the first rule that matches a login. The zero address is the local socket.
 func firstRule(rules []hbaRule, db, user string, from netip.Addr) (hbaRule, bool) {
 	for _, r := range rules {
-		if (slices.Contains(r.databases, db) || db != "replication" && slices.Contains(r.databases, "all")) &&
-			(slices.Contains(r.users, user) || slices.Contains(r.users, "all")) &&
-			(r.local && !from.IsValid() || slices.ContainsFunc(r.from, func(p netip.Prefix) bool { return p.Contains(from) })) {
+		matchesDatabase := slices.Contains(r.databases, db) || db != "replication" && slices.Contains(r.databases, "all")
+		matchesUser := slices.Contains(r.users, user) || slices.Contains(r.users, "all")
+		if matchesDatabase && matchesUser && r.matchesSource(from) {
 			return r, true
 		}
 	}
 	return hbaRule{}, false
 }
 
-// unfitAccess checks that Haven can log in, and the replicas from each link. It includes this node, so that the file suits all nodes.
+func (r hbaRule) matchesSource(from netip.Addr) bool {
+	if r.local && !from.IsValid() {
+		return true
+	}
+	return slices.ContainsFunc(r.from, func(p netip.Prefix) bool { return p.Contains(from) })
+}
+
+// unfitAccess checks that Haven can log in, and that the replicas can over each link. It includes this node, so that
+// the file suits all nodes.
 func (s *server) unfitAccess(l *layout) (unfit []database.Setting, err error) {
 	file := l.hbaFile()
 	text, err := database.ReadFile(file)
@@ -82,13 +98,16 @@ func (s *server) unfitAccess(l *layout) (unfit []database.Setting, err error) {
 	rules := parseHBA(string(text))
 	add := func(who, line string, refusal int) {
 		if refusal == 0 {
-			unfit = append(unfit, database.Setting{Why: "pg_hba.conf does not let " + who + " log in", File: file, Line: line})
+			why := "pg_hba.conf does not let " + who + " log in"
+			unfit = append(unfit, database.Setting{Why: why, File: file, Line: line})
 		} else {
 			why := fmt.Sprintf("line %d of pg_hba.conf does not let %s log in; put this before it: %s", refusal, who, line)
 			unfit = append(unfit, database.Setting{Why: why, File: file})
 		}
 	}
-	if r, _ := firstRule(rules, "postgres", l.owner.name, netip.Addr{}); !slices.Contains([]string{"peer", "ident", "trust"}, r.method) {
+
+	r, _ := firstRule(rules, "postgres", l.owner.name, netip.Addr{})
+	if !slices.Contains([]string{"peer", "ident", "trust"}, r.method) {
 		add("Haven", "local postgres "+l.owner.name+" peer", r.line)
 	}
 	for _, p := range s.Peers {
@@ -99,7 +118,8 @@ func (s *server) unfitAccess(l *layout) (unfit []database.Setting, err error) {
 			refusing := slices.DeleteFunc([]hbaRule{stream, rewind}, hbaRule.takesPassword)
 			if len(refusing) > 0 {
 				line := fmt.Sprintf("host replication,postgres %s %s scram-sha-256", account, netip.PrefixFrom(a, a.BitLen()))
-				add(fmt.Sprintf("the replica on %s (%s)", p.Node, a), line, max(refusing[0].line, refusing[len(refusing)-1].line))
+				refusal := max(refusing[0].line, refusing[len(refusing)-1].line)
+				add(fmt.Sprintf("the replica on %s (%s)", p.Node, a), line, refusal)
 			}
 		}
 	}

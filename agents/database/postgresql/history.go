@@ -27,7 +27,7 @@ type timeline struct {
 	begin uint64
 }
 
-// history is a timeline, after its ancestors.
+// history lists a timeline's ancestors, oldest first, and then the timeline itself.
 type history []timeline
 
 func (h history) newest() uint32 { return h[len(h)-1].id }
@@ -54,7 +54,8 @@ func parseHistory(id uint32, text string) (history, error) {
 		if line == "" || line[0] == '#' {
 			continue
 		}
-		t, end := timeline{begin: begin}, ""
+		t := timeline{begin: begin}
+		var end string
 		_, err := fmt.Sscan(line, &t.id, &end)
 		if err == nil {
 			begin, err = parseLSN(end)
@@ -94,8 +95,8 @@ func (l *layout) newestHistory() (history, error) {
 	return l.history(c.Timeline)
 }
 
-// share returns how many timelines two histories have in common by their files, and where the first of the two leaves the last of those.
-// That is at most end.
+// share returns how many timelines two histories have in common according to their files, and the position at which
+// either of them first leaves the last common timeline. That position is at most end.
 func (h history) share(other history, end uint64) (shared int, fork uint64) {
 	for shared < min(len(h), len(other)) && h[shared] == other[shared] {
 		shared++

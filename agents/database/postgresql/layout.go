@@ -21,7 +21,7 @@ const (
 	nameOne       = "the line needs primary::postgresql@VERSION-NAME, with a version and a name that pg_lsclusters lists"
 )
 
-// layout is where a server's files are, and what its settings say at the moment.
+// layout holds the paths of a server's files, and its current settings.
 type layout struct {
 	data     string // directory
 	config   string // postgresql.conf
@@ -39,25 +39,31 @@ var (
 // locate finds the files from the name of the unit.
 func (s *server) locate() (*layout, error) {
 	at := func(parts ...string) string { return filepath.Join(cmp.Or(s.Root, "/"), filepath.Join(parts...)) }
-	l, version := &layout{}, oldestVersion
+	l := &layout{}
+	version := oldestVersion
 	if m := debianUnit().FindStringSubmatch(s.Unit); m != nil {
 		version, _ = strconv.Atoi(m[1])
-		l.debian, l.config = true, at("etc/postgresql", m[1], m[2], "postgresql.conf")
-		l.data, l.programs = at("var/lib/postgresql", m[1], m[2]), at("usr/lib/postgresql", m[1], "bin")
+		l.debian = true
+		l.config = at("etc/postgresql", m[1], m[2], "postgresql.conf")
+		l.data = at("var/lib/postgresql", m[1], m[2])
+		l.programs = at("usr/lib/postgresql", m[1], "bin")
 		if _, err := os.Stat(l.config); errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("there is no %s: %s", l.config, nameOne)
 		}
 	} else if m := rpmUnit().FindStringSubmatch(s.Unit); m != nil {
 		version, _ = strconv.Atoi(m[1])
-		l.data, l.programs = at("var/lib/pgsql", m[1], "data"), at("usr/pgsql-"+m[1], "bin")
+		l.data = at("var/lib/pgsql", m[1], "data")
+		l.programs = at("usr/pgsql-"+m[1], "bin")
 	} else if exists(at("etc/postgresql")) {
 		return nil, fmt.Errorf("the unit %s is no server on this system: %s", s.Unit, nameOne)
 	} else {
-		l.data, l.programs = at("var/lib/pgsql/data"), at("usr/bin")
+		l.data = at("var/lib/pgsql/data")
+		l.programs = at("usr/bin")
 	}
 	if version < oldestVersion {
 		return nil, fmt.Errorf("PostgreSQL %d is too old: Haven needs %d or later", version, oldestVersion)
 	}
+
 	l.config = cmp.Or(l.config, l.in("postgresql.conf"))
 	if err := l.readSettings(); err != nil {
 		return nil, err
@@ -83,8 +89,10 @@ func (l *layout) readSettings() error {
 	return nil
 }
 
-// in returns a path in the data directory, and beside one in the directory of postgresql.conf.
+// in returns a path in the data directory.
 func (l *layout) in(parts ...string) string { return filepath.Join(l.data, filepath.Join(parts...)) }
+
+// beside returns a path in the directory of postgresql.conf.
 func (l *layout) beside(name string) string { return filepath.Join(filepath.Dir(l.config), name) }
 
 func (l *layout) autoFile() string { return l.in("postgresql.auto.conf") }
@@ -113,7 +121,8 @@ func (s *server) Directories(context.Context) ([]string, error) {
 	return dirs, nil
 }
 
-// run runs one of the server's programs as its owner, and returns its output. The password goes into its environment, which others cannot read.
+// run runs one of the server's programs as its owner, and returns its output. The password is passed in the
+// environment, which other users cannot read.
 func (s *server) run(ctx context.Context, l *layout, program string, args ...string) (string, error) {
 	c := process.Command{Path: filepath.Join(l.programs, program), Args: args, Env: []string{"LC_ALL=C"}}
 	if slices.Contains(args, "--no-password") || program == "pg_rewind" {

@@ -44,8 +44,8 @@ func ownerOf(files ...string) (owner, error) {
 // other reports whether the owner is another user than that of this process.
 func (o owner) other() bool { return o.uid != os.Getuid() }
 
-// do calls f on a thread that has the owner's effective IDs; the rest of the process keeps its own. The server then takes a connection
-// for the owner's (SO_PEERCRED in unix(7)). And a link that the owner has put in place of a file cannot make root write elsewhere.
+// do calls f on a thread that has the owner's effective IDs; the rest of the process keeps its own. That makes peer
+// authentication work (SO_PEERCRED in unix(7)), and keeps the owner from redirecting root's writes with a symlink.
 func (o owner) do(f func() error) error {
 	if !o.other() {
 		return f()
@@ -63,7 +63,12 @@ func (o owner) do(f func() error) error {
 		} else {
 			err = fmt.Errorf("cannot act as the user %s: %w", o.name, err)
 		}
-		if setThreadID(unix.SYS_SETRESUID, uid) == nil && setThreadID(unix.SYS_SETRESGID, gid) == nil {
+
+		restoreErr := setThreadID(unix.SYS_SETRESUID, uid)
+		if restoreErr == nil {
+			restoreErr = setThreadID(unix.SYS_SETRESGID, gid)
+		}
+		if restoreErr == nil {
 			runtime.UnlockOSThread() // else the thread ends with this goroutine
 		}
 		done <- err
@@ -71,15 +76,17 @@ func (o owner) do(f func() error) error {
 	return <-done
 }
 
-// setThreadUser sets the effective user, and keeps CAP_IPC_LOCK of all capabilities. The daemon locks its future memory: without
-// that one, the runtime ends the process if it maps memory on this thread beyond RLIMIT_MEMLOCK (mlock(2)). So nothing is allocated in between.
+// setThreadUser sets the effective user, and drops all effective capabilities except CAP_IPC_LOCK. The daemon locks its
+// future memory, so without that capability the runtime aborts if it maps memory on this thread beyond RLIMIT_MEMLOCK
+// (mlock(2)). For the same reason nothing may be allocated between the last two system calls.
 func setThreadUser(uid int) error {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	sets := [2]unix.CapUserData{}
 	if err := unix.Capget(&header, &sets[0]); err != nil {
 		return err
 	}
-	sets[0].Effective, sets[1].Effective = sets[0].Effective&(1<<unix.CAP_IPC_LOCK), 0
+	sets[0].Effective &= 1 << unix.CAP_IPC_LOCK
+	sets[1].Effective = 0
 	if err := setThreadID(unix.SYS_SETRESUID, uid); err != nil {
 		return err
 	}
@@ -95,13 +102,17 @@ func setThreadID(call uintptr, id int) error {
 	return nil
 }
 
-// read returns a file that the owner can read. Use it for all that is written back: by a link the owner would get a copy of one of root's.
+// read reads a file as the owner. Use it for everything that is written back: otherwise a symlink would get the owner
+// a copy of one of root's files.
 func (o owner) read(file string) (text []byte, err error) {
-	err = o.do(func() (err error) { text, err = database.ReadFile(file); return err })
+	err = o.do(func() (err error) {
+		text, err = database.ReadFile(file)
+		return err
+	})
 	return text, err
 }
 
-// write replaces a file in one step that survives a power cut, unless it has that text already. A new file is for the owner alone.
+// write replaces a file atomically and durably, unless it already has that text. A new file gets mode 0600.
 func (o owner) write(file, text string) error {
 	return o.do(func() error {
 		if old, err := database.ReadFile(file); err == nil && string(old) == text {
@@ -115,6 +126,7 @@ func (o owner) write(file, text string) error {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
+
 		f, err := os.OpenFile(file+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
 		if err != nil {
 			return err
@@ -126,6 +138,7 @@ func (o owner) write(file, text string) error {
 		if err := os.Rename(f.Name(), file); err != nil {
 			return err
 		}
+
 		f, err = os.Open(dir)
 		if err != nil {
 			return err

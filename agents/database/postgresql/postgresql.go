@@ -21,7 +21,7 @@ var Dialect = database.Dialect{
 
 type server struct {
 	database.Instance
-	// port is the one that was configured last. Where the settings are in the data directory, a copy finds none.
+	// port is the last configured port. It is remembered because a copy removes settings that are in the data directory.
 	port atomic.Uint32
 
 	mu   sync.Mutex
@@ -40,7 +40,12 @@ func (s *server) Observe(ctx context.Context) (database.State, error) {
 	if err != nil {
 		return database.State{}, err
 	}
-	state := database.State{Engine: "PostgreSQL " + r[2], Role: replication.RoleDetached, Identity: r[3], Port: uint16(r.number(4))}
+	state := database.State{
+		Engine:   "PostgreSQL " + r[2],
+		Role:     replication.RoleDetached,
+		Identity: r[3],
+		Port:     uint16(r.number(4)),
+	}
 	switch {
 	case !r.is(0):
 		state.Role = replication.RolePrimary
@@ -50,13 +55,13 @@ func (s *server) Observe(ctx context.Context) (database.State, error) {
 	return state, nil
 }
 
-// Close ends the connection that is kept open.
+// Close closes the cached session.
 func (s *server) Close() error {
 	s.keep(nil)
 	return nil
 }
 
-// keep exchanges the connection that is kept open. Either may be nil.
+// keep replaces the cached session with c, which may be nil, and closes the previous one.
 func (s *server) keep(c *session) {
 	s.mu.Lock()
 	old := s.kept
@@ -67,7 +72,7 @@ func (s *server) keep(c *session) {
 	}
 }
 
-// borrow returns the connection that is kept open, or else a new one.
+// borrow takes the cached session out of the cache, or opens a new one.
 func (s *server) borrow(ctx context.Context) (*session, error) {
 	s.mu.Lock()
 	c := s.kept

@@ -39,10 +39,13 @@ func (l *layout) postmaster() (postmaster, error) {
 	return postmaster{id, lines[3], lines[4], strings.TrimSpace(lines[7])}, nil
 }
 
-// process identifies a live process of this server. The number may be an old one, and now that of any other process.
+// process identifies a live process of this server. The PID may be stale, and reused by any other process.
 func (l *layout) process(pid int) (process.ID, bool) {
 	p, err := process.Read(pid)
-	if err != nil || p.State == 'Z' || p.Command != "postgres" && p.Command != "postmaster" {
+	if err != nil || p.State == 'Z' {
+		return process.ID{}, false
+	}
+	if p.Command != "postgres" && p.Command != "postmaster" {
 		return process.ID{}, false
 	}
 	cwd, err := os.Stat(fmt.Sprintf("/proc/%d/cwd", pid))

@@ -30,12 +30,13 @@ func (s *server) Promote(ctx context.Context, waitFor []string, _ bool) error {
 		if _, err := c.rows(ctx, "select pg_promote(wait => false)"); err != nil {
 			return err
 		}
-		if err := await(ctx, "the promotion", func() (bool, error) {
+		err := await(ctx, "the promotion", func() (bool, error) {
 			if _, err := c.rows(ctx, endConflicts); err != nil {
 				return false, err
 			}
 			return c.holds(ctx, "not pg_is_in_recovery()")
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 		go c.hurryCheckpoint(context.WithoutCancel(ctx))
@@ -43,8 +44,9 @@ func (s *server) Promote(ctx context.Context, waitFor []string, _ bool) error {
 	return s.WaitFor(ctx, waitFor) // it also puts standby.signal back
 }
 
-// hurryCheckpoint runs until the checkpoint that follows a promotion is over, which may take minutes. It hurries it only for a rewind,
-// which waits for it: a checkpointer in a hurry loads no settings, so commits that wait for a lost replica could not be released meanwhile.
+// hurryCheckpoint runs until the checkpoint that follows a promotion is done, which may take minutes. It requests an
+// immediate checkpoint only if a rewind waits for it: during one the checkpointer reloads no settings, so commits that
+// wait for a lost replica could not be released.
 func (l *layout) hurryCheckpoint(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Hour)
 	defer cancel()
@@ -53,8 +55,10 @@ func (l *layout) hurryCheckpoint(ctx context.Context) {
 		return
 	}
 	defer c.close()
+
+	const rewindWaits = "exists (select from pg_stat_activity where application_name = '" + rewindName + "')"
 	for process.Pause(ctx, 250*time.Millisecond) == nil {
-		r, err := c.row(ctx, "select "+checkpointed+", exists (select from pg_stat_activity where application_name = '"+rewindName+"')")
+		r, err := c.row(ctx, "select "+checkpointed+", "+rewindWaits)
 		if err != nil || r.is(0) {
 			return
 		}
@@ -64,7 +68,7 @@ func (l *layout) hurryCheckpoint(ctx context.Context) {
 	}
 }
 
-// awaited returns those of the nodes that commits wait for. The log names some even if the replication is asynchronous.
+// awaited returns the nodes that commits wait for. The task names some even if replication is asynchronous.
 func (s *server) awaited(nodes []string) []string {
 	if s.Replication == config.Asynchronous {
 		return nil
@@ -80,11 +84,14 @@ func (s *server) WaitFor(ctx context.Context, nodes []string) error {
 		return err
 	}
 	defer c.close()
-	if standby, err := c.holds(ctx, "pg_is_in_recovery()"); err != nil {
+	standby, err := c.holds(ctx, "pg_is_in_recovery()")
+	if err != nil {
 		return err
-	} else if standby {
+	}
+	if standby {
 		return errors.New("PostgreSQL is not a primary")
 	}
+
 	has, _, err := c.role(ctx)
 	if err != nil {
 		return err
@@ -97,21 +104,25 @@ func (s *server) WaitFor(ctx context.Context, nodes []string) error {
 	if err := s.apply(ctx, c, leading(nodes)); err != nil {
 		return err
 	}
-	// Each WAL sender decides by itself whether its replica's answer releases commits, and shows it here.
-	others := "from pg_stat_replication where sync_priority > 0 and application_name <> all(" + literals(standbyNames(nodes)) + ")"
-	if err := await(ctx, "the WAL senders to load the settings", func() (bool, error) {
+
+	// Each WAL sender decides by itself whether its replica's reply releases commits, and shows that here.
+	others := "from pg_stat_replication where sync_priority > 0 and application_name <> all(" +
+		literals(standbyNames(nodes)) + ")"
+	err = await(ctx, "the WAL senders to load the settings", func() (bool, error) {
 		if len(nodes) == 0 {
 			return true, nil
 		}
 		return c.holds(ctx, "not exists (select "+others+")")
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	return s.keepAccount(ctx, c)
 }
 
-// holdCommits returns when commits wait. A reload is not enough: they look at a flag in shared memory, which the checkpointer sets when it
-// finds the time. No view shows the flag, and a quick replica hides it. So this names no replica for a moment, and watches a commit of its own.
+// holdCommits makes commits wait, and returns once they do. A reload is not enough: commits check a flag in shared
+// memory, which the checkpointer sets some time later. No view shows the flag, and a fast replica hides its effect.
+// So this briefly names a standby that does not exist, and watches a commit of its own.
 func (s *server) holdCommits(ctx context.Context, c *session) error {
 	probe, err := c.connect(ctx)
 	if err != nil {
@@ -122,6 +133,7 @@ func (s *server) holdCommits(ctx context.Context, c *session) error {
 		probe.close()
 		return err
 	}
+
 	// The probe's last commit ends like any other, when a replica has it or Haven releases it.
 	probing, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -129,16 +141,19 @@ func (s *server) holdCommits(ctx context.Context, c *session) error {
 	go func() {
 		defer probe.close()
 		failed <- await(probing, "a commit to wait", func() (bool, error) {
-			_, err := probe.rows(probing, "set synchronous_commit = on; select pg_logical_emit_message(true, 'haven', ''::text)")
+			const commit = "set synchronous_commit = on; select pg_logical_emit_message(true, 'haven', ''::text)"
+			_, err := probe.rows(probing, commit)
 			return false, err
 		})
 	}()
+
+	probeWaits := fmt.Sprintf("exists (select from pg_stat_activity where pid = %d and wait_event = 'SyncRep')", pid)
 	return await(ctx, "commits to wait for a replica", func() (bool, error) {
 		select {
 		case err := <-failed:
 			return false, err
 		default:
-			return c.holds(ctx, fmt.Sprintf("exists (select from pg_stat_activity where pid = %d and wait_event = 'SyncRep')", pid))
+			return c.holds(ctx, probeWaits)
 		}
 	})
 }
@@ -159,9 +174,11 @@ func (s *server) Replicas(ctx context.Context) (uint64, []database.Replica, erro
 		where state in ('catchup', 'streaming') and flush_lsn is not null order by backend_start desc`)
 	var replicas []database.Replica
 	for _, p := range s.Peers {
-		if i := slices.IndexFunc(rows, func(r row) bool { return r[0] == standbyName(p.Node) }); i >= 0 && p.Node != s.Node {
-			replicas = append(replicas, database.Replica{Node: p.Node, Received: rows[i].number(1), Applied: rows[i].number(2)})
+		i := slices.IndexFunc(rows, func(r row) bool { return r[0] == standbyName(p.Node) })
+		if i < 0 || p.Node == s.Node {
+			continue
 		}
+		replicas = append(replicas, database.Replica{Node: p.Node, Received: rows[i].number(1), Applied: rows[i].number(2)})
 	}
 	return position.number(0), replicas, err
 }

@@ -11,15 +11,16 @@ import (
 	"haven/cluster/replication"
 )
 
-// stepLimit is how long Detach and Follow wait for one thing before they say that it has not happened yet.
+// stepLimit limits each wait in Detach and Follow. After it they return an error, and are retried.
 var stepLimit = 2 * time.Second
 
-// endConflicts ends the readers' transactions if the replay waits for one, which it would do for max_standby_streaming_delay.
+// endConflicts terminates the readers' transactions if replay is waiting for one, which it would otherwise do for
+// max_standby_streaming_delay.
 const endConflicts = `select pg_terminate_backend(pid) from pg_stat_activity
 	where backend_type = 'client backend' and xact_start is not null and application_name <> '` + ownName + `' and exists (select from pg_stat_activity
 		where backend_type = 'startup' and (wait_event_type = 'Lock' or wait_event like 'RecoveryConflict%' or wait_event = 'BufferPin'))`
 
-// standby is what a server in recovery is doing.
+// standby is the state of a server in recovery.
 type standby struct {
 	received  uint64 // 0 if it has not streamed since its start
 	replayed  uint64
@@ -44,7 +45,14 @@ func (c *session) standby(ctx context.Context) (standby, error) {
 	if promoting || !r.is(5) {
 		return standby{}, errPrimary
 	}
-	return standby{idle: r.is(0), receiver: int(r.number(1)), streaming: r.is(2), received: r.number(3), replayed: r.number(4), paused: r.is(6)}, nil
+	return standby{
+		idle:      r.is(0),
+		receiver:  int(r.number(1)),
+		streaming: r.is(2),
+		received:  r.number(3),
+		replayed:  r.number(4),
+		paused:    r.is(6),
+	}, nil
 }
 
 // Detach implements database.Server.
@@ -63,7 +71,7 @@ func (s *server) Detach(ctx context.Context, _ bool) (replication.Position, erro
 	return replication.Position{Known: true, Offset: max(st.received, st.replayed), Unit: replication.Bytes}, nil
 }
 
-// detach ends the replication, and then waits a moment for the replay to be far enough.
+// detach stops replication, and then waits up to stepTimeout until replayedEnough returns true.
 func (s *server) detach(ctx context.Context, c *session, enough func(standby) bool) (st standby, err error) {
 	if _, err := c.standby(ctx); err != nil {
 		return st, err
@@ -72,10 +80,14 @@ func (s *server) detach(ctx context.Context, c *session, enough func(standby) bo
 	if err := s.apply(ctx, c, detached); err != nil {
 		return st, err
 	}
+
 	ok, err := awaitFor(ctx, stepLimit, "the replication to end", func() (_ bool, err error) {
 		st, err = c.standby(ctx)
-		if err != nil || st.receiver == 0 && enough(st) && !st.paused {
+		if err != nil {
 			return true, err
+		}
+		if st.receiver == 0 && enough(st) && !st.paused {
+			return true, nil
 		}
 		// The server would end the receiver only after the replay.
 		if err := c.signal(st.receiver, syscall.SIGTERM); err != nil {
@@ -91,8 +103,11 @@ func (s *server) detach(ctx context.Context, c *session, enough func(standby) bo
 	if ok || err != nil {
 		return st, err
 	}
-	// A receiver that is still there hangs. Its death makes the server restart, with all the WAL that it has confirmed.
-	return st, errors.Join(fmt.Errorf("%w: it has replayed up to %s", database.ErrStarting, lsn(st.replayed)), c.signal(st.receiver, syscall.SIGKILL))
+
+	// A receiver that is still running is hung. Killing it makes the server restart, with all the WAL that it has
+	// acknowledged.
+	killErr := c.signal(st.receiver, syscall.SIGKILL)
+	return st, errors.Join(fmt.Errorf("%w: it has replayed up to %s", database.ErrStarting, lsn(st.replayed)), killErr)
 }
 
 func (l *layout) signal(pid int, sig syscall.Signal) error {
@@ -109,6 +124,7 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 		return err
 	}
 	defer c.close()
+
 	want := s.following(c.layout, primary, standbyName(s.Node))
 	has, _, err := c.role(ctx)
 	if err != nil {
@@ -127,13 +143,18 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 			return err
 		}
 	}
-	// A server that cannot follow does not say so. It looks like a replica, and may even confirm WAL that it cannot replay.
+
+	// A server that cannot follow reports no error. It looks like a replica, and may even acknowledge WAL that it cannot
+	// replay.
 	if err := s.canFollow(ctx, c.layout, primary, st.replayed); err != nil {
-		if errors.Is(err, database.ErrForeign) || errors.Is(err, database.ErrDiverged) || errors.Is(err, database.ErrNeedsCopy) {
+		permanent := errors.Is(err, database.ErrForeign) || errors.Is(err, database.ErrDiverged) ||
+			errors.Is(err, database.ErrNeedsCopy)
+		if permanent {
 			return errors.Join(err, s.apply(ctx, c, detached))
 		}
 		return err
 	}
+
 	if err := s.apply(ctx, c, want); err != nil {
 		return err
 	}
@@ -147,7 +168,7 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 	return err
 }
 
-// canFollow checks that the local WAL, which ends at end, is the beginning of the primary's, and that the primary has the rest.
+// canFollow checks that the local WAL up to end is a prefix of the primary's, and that the primary has the rest.
 func (s *server) canFollow(ctx context.Context, l *layout, primary database.Peer, end uint64) error {
 	up, err := s.upstream(ctx, l, primary)
 	if err != nil {

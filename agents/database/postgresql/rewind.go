@@ -13,9 +13,11 @@ import (
 )
 
 const (
-	// checkpointed holds on a primary that has had a checkpoint since its promotion. Before version 16 pg_rewind takes the timeline from that.
+	// checkpointed is true on a primary that has had a checkpoint since its promotion. Before version 16 pg_rewind takes
+	// the timeline from that checkpoint.
 	checkpointed = "(pg_control_checkpoint()).timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int"
-	// rewindName is the application_name by which a rewind asks the primary for that checkpoint, which its account may not order.
+	// rewindName is the application_name by which a rewind asks the primary for that checkpoint. Its account is not
+	// allowed to run CHECKPOINT.
 	rewindName = "haven rewind"
 )
 
@@ -27,15 +29,15 @@ func (s *server) Rewind(ctx context.Context, primary database.Peer, aside string
 		return fmt.Errorf("%w (%w)", err, database.ErrUnchanged)
 	}
 	defer up.close()
-	if err := s.rewind(ctx, l, up, primary, aside, progress); errors.Is(err, database.ErrNeedsCopy) {
-		return err
-	} else if err != nil {
+
+	err = s.rewind(ctx, l, up, primary, aside, progress)
+	if err != nil && !errors.Is(err, database.ErrNeedsCopy) {
 		return fmt.Errorf("%w: the rewind has failed: %w", database.ErrNeedsCopy, err)
 	}
-	return nil
+	return err
 }
 
-// beginRewind does all that changes nothing.
+// beginRewind checks the preconditions and waits for the primary's checkpoint. It changes no data.
 func (s *server) beginRewind(ctx context.Context, primary database.Peer) (*layout, *upstream, error) {
 	l, err := s.locate()
 	if err != nil {
@@ -44,11 +46,14 @@ func (s *server) beginRewind(ctx context.Context, primary database.Peer) (*layou
 	if _, err := l.postmaster(); !errors.Is(err, errStopped) {
 		return nil, nil, errors.New("PostgreSQL still runs")
 	}
-	if hints, checksums, err := s.logsHints(ctx, l); err != nil {
+	hints, checksums, err := s.logsHints(ctx, l)
+	if err != nil {
 		return nil, nil, err
-	} else if !hints && !checksums {
+	}
+	if !hints && !checksums {
 		return nil, nil, fmt.Errorf("%w: it cannot be rewound, because it has run without wal_log_hints", database.ErrNeedsCopy)
 	}
+
 	c, err := s.connectTo(ctx, primary, false)
 	if err != nil {
 		return nil, nil, err
@@ -57,7 +62,8 @@ func (s *server) beginRewind(ctx context.Context, primary database.Peer) (*layou
 	if _, err := c.rows(ctx, "set application_name = '"+rewindName+"'"); err != nil {
 		return nil, nil, err
 	}
-	if err := await(ctx, "a checkpoint on "+primary.Node, func() (bool, error) { return c.holds(ctx, checkpointed) }); err != nil {
+	err = await(ctx, "a checkpoint on "+primary.Node, func() (bool, error) { return c.holds(ctx, checkpointed) })
+	if err != nil {
 		return nil, nil, err
 	}
 	up, err := s.upstream(ctx, l, primary)
@@ -77,29 +83,36 @@ func (s *server) rewind(ctx context.Context, l *layout, up *upstream, primary da
 	if err := s.saveWAL(l, own[shared-1:], fork, up.segmentSize, aside); err != nil {
 		return fmt.Errorf("cannot keep its WAL aside: %w", err)
 	}
-	// pg_rewind goes by the history files alone. Where they hide the fork, let the local timeline begin a little later: it takes the earlier of the two.
+
+	// pg_rewind relies on the history files alone. If they hide the fork, let the local timeline begin a little later:
+	// it takes the earlier of the two positions.
 	if shared < min(len(own), len(up.history)) && own[shared] == up.history[shared] {
 		own[shared].begin++
 		if err := l.owner.write(l.in("pg_wal", historyName(own.newest())), own.String()); err != nil {
 			return err
 		}
 	}
+
 	progress("rewinding", 0, 0)
-	if err := l.keepingSettings(func() error {
-		_, err := s.run(ctx, l, "pg_rewind", "--target-pgdata="+l.data, "--source-server="+s.conninfo(primary)+" dbname=postgres")
+	err = l.keepingSettings(func() error {
+		source := s.conninfo(primary) + " dbname=postgres"
+		_, err := s.run(ctx, l, "pg_rewind", "--target-pgdata="+l.data, "--source-server="+source)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	if err := l.dropSegments(own[shared:], up); err != nil {
 		return err
 	}
+
 	progress("replaying the WAL of "+primary.Node, 0, 0)
 	return s.catchUp(ctx, l, primary)
 }
 
-// branchOff ends the local WAL with a checkpoint on a new timeline, whose number is not avoid, and returns its history. It lets no client in.
-// pg_rewind says "no rewind required" or misses changes if both servers have the same number, or a standby's last checkpoint is on an older timeline.
+// branchOff ends the local WAL with a checkpoint on a new timeline whose ID differs from avoid, and returns its
+// history. It accepts no clients. pg_rewind says "no rewind required" or misses changes if both servers have the same
+// timeline ID, or if a standby's last checkpoint is on an older timeline.
 func (s *server) branchOff(ctx context.Context, l *layout, avoid uint32) (h history, err error) {
 	defer func() { err = errors.Join(err, l.owner.remove(l.in("recovery.signal"))) }()
 	for len(h) == 0 || h.newest() == avoid {
@@ -140,19 +153,22 @@ func (s *server) saveWAL(l *layout, h history, fork, segmentSize uint64, aside s
 		return err
 	}
 	var commands string
-	for i, t := range h[:len(h)-1] { // the last one is that of branchOff
+	for i, t := range h[:len(h)-1] { // the last one was created by forkTimeline
 		from := max(fork, t.begin)
 		end := h[i+1].begin
 		if from >= end {
 			continue
 		}
-		commands += fmt.Sprintf("    %s --path=. --timeline=%d --start=%s --end=%s\n", filepath.Join(l.programs, "pg_waldump"), t.id, lsn(from), lsn(end))
+		commands += fmt.Sprintf("    %s --path=. --timeline=%d --start=%s --end=%s\n",
+			filepath.Join(l.programs, "pg_waldump"), t.id, lsn(from), lsn(end))
 		names := []string{historyName(t.id)}
 		for at := from - from%segmentSize; at < end; at += segmentSize {
 			names = append(names, segmentName(t.id, at, segmentSize))
 		}
 		for _, name := range names {
-			if err := l.save(l.in("pg_wal", name), filepath.Join(aside, name)); err != nil && (t.id > 1 || name != names[0]) {
+			optional := t.id <= 1 && name == names[0] // the first timeline has no history file
+			err := l.save(l.in("pg_wal", name), filepath.Join(aside, name))
+			if err != nil && !optional {
 				return err
 			}
 		}
@@ -160,7 +176,9 @@ func (s *server) saveWAL(l *layout, h history, fork, segmentSize uint64, aside s
 	if commands == "" {
 		return nil
 	}
-	if err := os.WriteFile(filepath.Join(aside, "README"), fmt.Appendf(nil, readme, s.Node, lsn(fork), commands), 0o600); err != nil {
+
+	text := fmt.Appendf(nil, readme, s.Node, lsn(fork), commands)
+	if err := os.WriteFile(filepath.Join(aside, "README"), text, 0o600); err != nil {
 		return err
 	}
 	dir, err := os.Open(aside)
@@ -172,7 +190,11 @@ func (s *server) saveWAL(l *layout, h history, fork, segmentSize uint64, aside s
 
 func (l *layout) save(file, target string) error {
 	var from *os.File
-	if err := l.owner.do(func() (err error) { from, err = os.Open(file); return err }); err != nil {
+	err := l.owner.do(func() (err error) {
+		from, err = os.Open(file)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	defer from.Close()
@@ -184,7 +206,8 @@ func (l *layout) save(file, target string) error {
 	return errors.Join(err, to.Sync(), to.Close())
 }
 
-// keepingSettings calls f, and then puts back the settings and certificates in the data directory: pg_rewind replaces them with the primary's.
+// keepingSettings calls f, and then restores the settings and certificates in the data directory, which pg_rewind
+// replaces with the primary's.
 func (l *layout) keepingSettings(f func() error) error {
 	texts := map[string]string{}
 	err := l.owner.do(func() error {
@@ -203,6 +226,7 @@ func (l *layout) keepingSettings(f func() error) error {
 	if err != nil {
 		return err
 	}
+
 	err = f()
 	for file, text := range texts {
 		err = errors.Join(err, l.owner.write(file, text))
@@ -214,7 +238,7 @@ func (l *layout) keepingSettings(f func() error) error {
 // A later promotion can make a timeline of that number, and the server would then replay its old WAL as that timeline's.
 func (l *layout) dropSegments(abandoned history, up *upstream) (err error) {
 	for _, t := range abandoned {
-		first := "Z" // after all names
+		first := "Z" // sorts after all segment names
 		if i := slices.IndexFunc(up.history, func(theirs timeline) bool { return theirs.id == t.id }); i >= 0 {
 			first = segmentName(t.id, up.history[i].begin, up.segmentSize) // from here on the files are the primary's
 		}
@@ -229,18 +253,26 @@ func (l *layout) dropSegments(abandoned history, up *upstream) (err error) {
 
 var firstSegment = database.Pattern(`\b[0-9A-F]{24}\b`)
 
-// catchUp lets a rewound server replay until it is consistent. Until then it takes no connections, so it could not be told whom to follow.
+// catchUp lets a rewound server replay until it is consistent. Until then it accepts no connections, so Follow could
+// not configure it.
 func (s *server) catchUp(ctx context.Context, l *layout, primary database.Peer) error {
 	label, err := database.ReadFile(l.in("backup_label"))
 	if err != nil {
 		return fmt.Errorf("pg_rewind has done nothing: %w", err)
 	}
 	name := firstSegment().FindString(string(label))
-	if found, _ := filepath.Glob(l.in("pg_wal", "????????"+name[min(len(name), 8):])); len(found) == 0 { // on any timeline
+	onAnyTimeline := "????????" + name[min(len(name), 8):]
+	if found, _ := filepath.Glob(l.in("pg_wal", onAnyTimeline)); len(found) == 0 {
 		return fmt.Errorf("%s no longer has the WAL segment %s; a greater wal_keep_size keeps it longer", primary.Node, name)
 	}
 	if err := s.assign(l, s.following(l, primary, ownName)); err != nil { // under this name it releases no commit
 		return err
 	}
-	return errors.Join(s.raiseLimits(ctx, l), s.start(ctx, l, false), s.stop(ctx, l, nil), s.assign(l, detached))
+
+	// Every step runs even after an error, so that the server is left stopped and detached.
+	limitsErr := s.raiseLimits(ctx, l)
+	startErr := s.start(ctx, l, false)
+	stopErr := s.stop(ctx, l, nil)
+	detachErr := s.assign(l, detached)
+	return errors.Join(limitsErr, startErr, stopErr, detachErr)
 }

@@ -19,8 +19,9 @@ type role struct {
 	standbys string // synchronous_standby_names
 }
 
-// nobody makes commits wait for ever. Every standby has it: so one that is promoted by hand acknowledges nothing. And
-// the server's shared memory says "commits wait" long before a promotion, which on a standby could not be checked.
+// nobody is a value of synchronous_standby_names that makes commits wait forever. Every standby has it, so one that is
+// promoted manually acknowledges nothing. It also sets the flag in shared memory that makes commits wait long before a
+// promotion; that flag cannot be checked on a standby.
 const nobody = `"(none)"`
 
 var detached = role{standbys: nobody}
@@ -31,7 +32,7 @@ const (
 	passName = "haven.pgpass"
 )
 
-// standbyName returns the application_name of a node's replica, which the server would cut after 63 bytes.
+// standbyName returns the application_name of a node's replica. The server would truncate it after 63 bytes.
 func standbyName(node string) string {
 	if len(node) > 63 {
 		return fmt.Sprintf("%.46s-%.8x", node, sha256.Sum256([]byte(node)))
@@ -54,21 +55,28 @@ func leading(nodes []string) role {
 	return role{standbys: `ANY 1 ("` + strings.Join(standbyNames(nodes), `", "`) + `")`}
 }
 
-// following returns the role of a replica that calls itself name. The primary drops it after ten seconds of silence.
+// following returns the role of a replica with this application_name. The primary drops it after ten silent seconds.
 func (s *server) following(l *layout, primary database.Peer, name string) role {
-	conninfo := fmt.Sprintf("%s application_name='%s' passfile='%s' options='-c wal_sender_timeout=10s'", s.conninfo(primary), name, l.beside(passName))
+	conninfo := fmt.Sprintf("%s application_name='%s' passfile='%s' options='-c wal_sender_timeout=10s'",
+		s.conninfo(primary), name, l.beside(passName))
 	return role{conninfo, nobody}
 }
 
-// settings returns all that Haven sets, which includes what an earlier set-up may have left, and would break a failover.
+// settings returns all settings that Haven manages. They include those that an earlier setup may have left, and that
+// would break a failover.
 func (r role) settings() map[string]string {
 	retry := "5s" // each attempt makes a line in the log
 	if r.conninfo != "" {
 		retry = "500ms"
 	}
 	return map[string]string{
-		"primary_conninfo": r.conninfo, "synchronous_standby_names": r.standbys, "wal_retrieve_retry_interval": retry,
-		"hot_standby": "on", "primary_slot_name": "", "recovery_min_apply_delay": "0", "recovery_target_timeline": "latest",
+		"primary_conninfo":            r.conninfo,
+		"synchronous_standby_names":   r.standbys,
+		"wal_retrieve_retry_interval": retry,
+		"hot_standby":                 "on",
+		"primary_slot_name":           "",
+		"recovery_min_apply_delay":    "0",
+		"recovery_target_timeline":    "latest",
 	}
 }
 
@@ -96,6 +104,7 @@ func (s *server) writeRole(l *layout, r role) error {
 	if err != nil {
 		return err
 	}
+
 	own := r.settings()
 	text := "# Haven writes this file whenever the role of this server changes. Do not edit or copy it.\n"
 	for _, name := range slices.Sorted(maps.Keys(own)) {
@@ -107,7 +116,7 @@ func (s *server) writeRole(l *layout, r role) error {
 	return s.prevail(l, own)
 }
 
-// prevail sees to it that no other file overrides Haven's: it takes these settings out of postgresql.auto.conf, which
+// prevail ensures that no other file overrides Haven's. It removes these settings from postgresql.auto.conf, which
 // the server reads last, and includes Haven's file at the end of postgresql.conf if it must.
 func (s *server) prevail(l *layout, own map[string]string) error {
 	text, _ := l.owner.read(l.autoFile())
@@ -125,20 +134,23 @@ func (s *server) prevail(l *layout, own map[string]string) error {
 			return err
 		}
 	}
+
 	if err := l.readSettings(); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(slices.Collect(maps.Keys(own)), func(name string) bool { return l.settings[name].file != l.beside(roleName) }) {
+	overridden := func(name string) bool { return l.settings[name].file != l.beside(roleName) }
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(own)), overridden) {
 		return nil
 	}
 	text, err := l.owner.read(l.config)
 	if err != nil {
 		return err
 	}
-	return l.owner.write(l.config, string(text)+"\n"+formatLine("include_if_exists", roleName)+" # added by Haven; keep it last\n")
+	include := formatLine("include_if_exists", roleName) + " # added by Haven; keep it last\n"
+	return l.owner.write(l.config, string(text)+"\n"+include)
 }
 
-// role returns the role that a session has from the server. It also reports whether a file has changed since the server has read it.
+// role returns the role in effect in this session. stale means that pg_hba.conf has changed since the last reload.
 func (c *session) role(ctx context.Context) (_ role, stale bool, _ error) {
 	r, err := c.row(ctx, `select current_setting('primary_conninfo'), current_setting('synchronous_standby_names'),
 		(extract(epoch from pg_conf_load_time()) * 1e6)::bigint`)
@@ -146,19 +158,24 @@ func (c *session) role(ctx context.Context) (_ role, stale bool, _ error) {
 		return role{}, false, err
 	}
 	info, err := os.Stat(c.hbaFile()) // it gets lines when a node joins
-	return role{r[0], r[1]}, err == nil && info.ModTime().UnixMicro() > int64(r.number(2)), nil
+	stale = err == nil && info.ModTime().UnixMicro() > int64(r.number(2))
+	return role{conninfo: r[0], standbys: r[1]}, stale, nil
 }
 
-// apply gives the running server a role. At the return the postmaster has it, and has signalled all its processes: it does both before it makes
-// the next session. Some of them may not have acted on it yet.
+// apply gives the running server a role. On return the postmaster has loaded it and signalled all its processes: it
+// does both before it forks the next session. Some of them may not have acted on it yet.
 func (s *server) apply(ctx context.Context, c *session, r role) error {
 	if err := s.assign(c.layout, r); err != nil {
 		return err
 	}
 	has, stale, err := c.role(ctx)
-	if err != nil || has == r && !stale {
+	if err != nil {
 		return err
 	}
+	if has == r && !stale {
+		return nil
+	}
+
 	p, err := c.postmaster()
 	if err != nil {
 		return err
@@ -166,7 +183,8 @@ func (s *server) apply(ctx context.Context, c *session, r role) error {
 	if err := p.Signal(syscall.SIGHUP); err != nil {
 		return err
 	}
-	return await(ctx, "PostgreSQL to load "+c.beside(roleName)+" (its log says if another file has an error)", func() (bool, error) {
+	what := "PostgreSQL to load " + c.beside(roleName) + " (its log says if another file has an error)"
+	return await(ctx, what, func() (bool, error) {
 		if has, _, err := c.role(ctx); has != r || err != nil {
 			return false, err
 		}

@@ -6,11 +6,11 @@ import (
 	"os"
 )
 
-// The segment in which a timeline begins is there twice: under that timeline, and under its parent. The server
-// reads only the first of these, also for what lies before the fork. If that is wrong, it never finishes its start.
+// The segment in which a timeline begins exists twice: under that timeline, and under its parent. The server reads
+// only the former, even for the WAL before the fork. If that file is incomplete, the server never finishes starting.
 
-// removeUnfinishedSegments removes the first segment of a timeline if the server ended while it received that, before it had got to
-// the fork. WAL arrives in order, so the file has nothing that the parent's has not.
+// removeUnfinishedSegments removes the first segment of a timeline if the server stopped while receiving it, before it
+// had reached the fork. WAL arrives in order, so the file contains nothing that is not in the parent's.
 func (l *layout) removeUnfinishedSegments() error {
 	h, err := l.newestHistory()
 	if err != nil {
@@ -28,7 +28,9 @@ func (l *layout) removeUnfinishedSegments() error {
 		size := uint64(info.Size())
 		own := l.in("pg_wal", segmentName(t.id, t.begin, size))
 		parent := l.in("pg_wal", segmentName(h[i].id, t.begin, size))
-		if a, b := blankBefore(own, t.begin, size), blankBefore(parent, t.begin, size); errors.Is(a, errBlank) && b == nil {
+		ownErr := blankBefore(own, t.begin, size)
+		parentErr := blankBefore(parent, t.begin, size)
+		if errors.Is(ownErr, errBlank) && parentErr == nil {
 			return l.owner.remove(own)
 		}
 	}
@@ -37,10 +39,10 @@ func (l *layout) removeUnfinishedSegments() error {
 
 var errBlank = errors.New("nothing has been written there")
 
-// blankBefore returns errBlank if a segment lacks the page that leads up to a position. The file may be a recycled one,
-// so this goes by the address in the page's header (xlog_internal.h).
+// blankBefore returns errUnwritten if the page that leads up to a position is missing from a segment. The file may be
+// a recycled one, so this checks the address in the page header (xlog_internal.h).
 func blankBefore(file string, position, size uint64) error {
-	const page, addressAt = 8192, 8
+	const addressAt = 8 // offset of xlp_pageaddr
 	if position%size == 0 {
 		return nil
 	}
@@ -49,7 +51,7 @@ func blankBefore(file string, position, size uint64) error {
 		return err
 	}
 	defer f.Close()
-	want := (position - 1) / page * page
+	want := (position - 1) / walPage * walPage
 	address := make([]byte, 8)
 	if _, err := f.ReadAt(address, int64(want%size+addressAt)); err != nil {
 		return err

@@ -61,15 +61,17 @@ func (l *layout) connect(ctx context.Context) (*session, error) {
 	if p.status != statusReady { // a login would only add a line to its log
 		return nil, database.ErrStarting
 	}
+
 	c, err := clientConfig("host=/ sslmode=disable")
 	if err != nil {
 		return nil, err
 	}
 	c.User = l.owner.name
 	// Whatever the defaults of the database are, Haven's statements run to their end, and wait for no replica.
-	for _, pair := range [][2]string{{"search_path", "pg_catalog"}, {"synchronous_commit", "local"}, {"statement_timeout", "0"}, {"log_statement", "none"}} {
-		c.RuntimeParams[pair[0]] = pair[1]
-	}
+	c.RuntimeParams["search_path"] = "pg_catalog"
+	c.RuntimeParams["synchronous_commit"] = "local"
+	c.RuntimeParams["statement_timeout"] = "0"
+	c.RuntimeParams["log_statement"] = "none"
 	c.DialFunc = func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
 		err = l.owner.do(func() (err error) {
 			conn, err = new(net.Dialer).DialContext(ctx, "unix", filepath.Join(p.socketDir, ".s.PGSQL."+p.port))
@@ -77,9 +79,11 @@ func (l *layout) connect(ctx context.Context) (*session, error) {
 		})
 		return conn, err
 	}
+
 	conn, err := pgconn.ConnectConfig(ctx, c)
 	if hasCode(err, tooManyConnections) {
-		// Commits that wait can use up all connections, and Haven must get in to release them. This kind counts against max_wal_senders instead.
+		// Waiting commits can use up all connections, and Haven must log in to release them. A replication connection
+		// counts against max_wal_senders instead.
 		c.RuntimeParams["replication"] = "database"
 		conn, err = pgconn.ConnectConfig(ctx, c)
 		if err != nil {
@@ -88,7 +92,8 @@ func (l *layout) connect(ctx context.Context) (*session, error) {
 	}
 	if hasCode(err, cannotConnectNow) {
 		return nil, fmt.Errorf("%w: %w", database.ErrStarting, plain(err))
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, fmt.Errorf("cannot log in to PostgreSQL as %s: %w", c.User, plain(err))
 	}
 	return &session{conn, l}, nil
@@ -104,13 +109,14 @@ func clientConfig(conninfo string) (*pgconn.Config, error) {
 	return c, nil
 }
 
-// conninfo says how a program of PostgreSQL reaches a peer, without the password.
+// conninfo returns the connection string for a peer, without the password.
 func (s *server) conninfo(p database.Peer) string {
 	port := cmp.Or(uint32(p.Port), s.port.Load(), defaultPort)
 	return fmt.Sprintf("host=%s port=%d user=%s connect_timeout=3", p.Addresses[0], port, account)
 }
 
-// connectTo logs in to a peer with the replicas' account. A replication connection takes no SQL, but needs none of max_connections.
+// connectTo logs in to a peer with the replication account. A replication connection accepts no SQL, but does not
+// count against max_connections.
 func (s *server) connectTo(ctx context.Context, p database.Peer, replication bool) (*session, error) {
 	c, err := clientConfig(s.conninfo(p) + " sslmode=prefer")
 	if err != nil {
@@ -130,7 +136,7 @@ func hasCode(err error, code string) bool {
 	return ok && refusal.Code == code
 }
 
-// plain leaves out the driver's list of its attempts.
+// plain returns the cause of a connection error, without the driver's list of attempts.
 func plain(err error) error {
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return refusal
@@ -164,7 +170,7 @@ func (c *session) rows(ctx context.Context, sql string) ([]row, error) {
 	return rows, nil
 }
 
-// row is rows for a result that always has one.
+// row runs a query that must return exactly one row.
 func (c *session) row(ctx context.Context, sql string) (row, error) {
 	rows, err := c.rows(ctx, sql)
 	if err != nil {
@@ -176,13 +182,13 @@ func (c *session) row(ctx context.Context, sql string) (row, error) {
 	return rows[0], nil
 }
 
-// holds returns the value of a condition in SQL.
+// holds evaluates an SQL condition.
 func (c *session) holds(ctx context.Context, condition string) (bool, error) {
 	r, err := c.row(ctx, "select "+condition)
 	return err == nil && r.is(0), err
 }
 
-// literal returns a string constant of SQL.
+// literal quotes text as an SQL string constant.
 func literal(text string) string { return "E'" + quoter.Replace(text) + "'" }
 
 func literals(texts []string) string {
@@ -193,7 +199,7 @@ func literals(texts []string) string {
 	return "array[" + strings.Join(list, ",") + "]::text[]"
 }
 
-// await asks until the answer is yes, or the context ends.
+// await polls until done returns true or an error, or the context ends.
 func await(ctx context.Context, what string, done func() (bool, error)) error {
 	_, err := awaitFor(ctx, math.MaxInt64, what, done)
 	return err

@@ -22,39 +22,86 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 	if !set.on("wal_log_hints") {
 		_, checksums, _ = s.logsHints(ctx, l) // without data there are none
 	}
-	senders, err := strconv.Atoi(set["max_wal_senders"].value)
+
 	var unfit []database.Setting
-	for _, rule := range []struct {
-		broken      bool
-		name, value string
-		restart     bool
-		why         string
-	}{
-		{!s.listens(set), "listen_addresses", "*", true, "the other nodes cannot connect"},
-		{set.among("wal_level", "minimal"), "wal_level", "replica", true, "the server can neither have a replica nor be one"},
-		{err == nil && senders < len(s.Peers)+3, "max_wal_senders", "10", true, "too few connections are left for replicas and a copy"},
-		{!set.on("wal_log_hints") && !checksums, "wal_log_hints", "on", true, "a former primary cannot be rewound, and needs a new copy"},
-		{set.off("full_page_writes"), "full_page_writes", "on", false, "a former primary cannot be rewound, and a power cut can damage pages"},
-		{megabytes(set["wal_keep_size"].value) == 0, "wal_keep_size", "1GB", false, "a replica needs a new copy after a short absence"},
-		{set.off("fsync"), "fsync", "on", false, "a power cut can destroy the data"},
-		{s.Replication != config.Asynchronous && (set.off("synchronous_commit") || set.among("synchronous_commit", "local", "remote_write")),
-			"synchronous_commit", "on", false, "commits do not wait until a replica has them on its disk"},
-	} {
+	for _, rule := range s.rules(set, checksums) {
 		if !rule.broken {
 			continue
 		}
-		is, file := "not set", l.config
+		is := "not set"
+		file := l.config
 		if now, ok := set[rule.name]; ok {
 			is = "'" + now.value + "'"
 			if now.file == l.autoFile() {
 				file = now.file
 			}
 		}
-		why := fmt.Sprintf("%s is %s, so %s", rule.name, is, rule.why)
-		unfit = append(unfit, database.Setting{Why: why, File: file, Line: formatLine(rule.name, rule.value), Restart: rule.restart})
+		unfit = append(unfit, database.Setting{
+			Why:     fmt.Sprintf("%s is %s, so %s", rule.name, is, rule.why),
+			File:    file,
+			Line:    formatLine(rule.name, rule.value),
+			Restart: rule.restart,
+		})
 	}
+
 	access, err := s.unfitAccess(l)
 	return slices.Concat(unfit, access, l.unfitStart()), err
+}
+
+// settingRule is a requirement on one setting, with the value that satisfies it.
+type settingRule struct {
+	broken      bool
+	name, value string
+	restart     bool
+	why         string
+}
+
+// rules evaluates the requirements. checksums tells whether the data has page checksums.
+func (s *server) rules(set settings, checksums bool) []settingRule {
+	senders, err := strconv.Atoi(set["max_wal_senders"].value)
+	weakCommits := set.off("synchronous_commit") || set.among("synchronous_commit", "local", "remote_write")
+	return []settingRule{
+		{
+			broken: !s.listens(set),
+			name:   "listen_addresses", value: "*", restart: true,
+			why: "the other nodes cannot connect",
+		},
+		{
+			broken: set.among("wal_level", "minimal"),
+			name:   "wal_level", value: "replica", restart: true,
+			why: "the server can neither have a replica nor be one",
+		},
+		{
+			broken: err == nil && senders < len(s.Peers)+3,
+			name:   "max_wal_senders", value: "10", restart: true,
+			why: "too few connections are left for replicas and a copy",
+		},
+		{
+			broken: !set.on("wal_log_hints") && !checksums,
+			name:   "wal_log_hints", value: "on", restart: true,
+			why: "a former primary cannot be rewound, and needs a new copy",
+		},
+		{
+			broken: set.off("full_page_writes"),
+			name:   "full_page_writes", value: "on",
+			why: "a former primary cannot be rewound, and a power cut can damage pages",
+		},
+		{
+			broken: megabytes(set["wal_keep_size"].value) == 0,
+			name:   "wal_keep_size", value: "1GB",
+			why: "a replica needs a new copy after a short absence",
+		},
+		{
+			broken: set.off("fsync"),
+			name:   "fsync", value: "on",
+			why: "a power cut can destroy the data",
+		},
+		{
+			broken: s.Replication != config.Asynchronous && weakCommits,
+			name:   "synchronous_commit", value: "on",
+			why: "commits do not wait until a replica has them on its disk",
+		},
+	}
 }
 
 // listens reports whether the server listens on all of this node's links.
@@ -62,8 +109,12 @@ func (s *server) listens(set settings) bool {
 	listed := strings.FieldsFunc(set["listen_addresses"].value, func(r rune) bool { return r == ',' || r == ' ' })
 	for _, p := range s.Peers {
 		for _, a := range p.Addresses {
-			all := map[bool]string{true: "0.0.0.0", false: "::"}[a.Is4()]
-			if p.Node == s.Node && !slices.ContainsFunc(listed, func(one string) bool { return one == "*" || one == all || one == a.String() }) {
+			wildcard := "::"
+			if a.Is4() {
+				wildcard = "0.0.0.0"
+			}
+			covers := func(entry string) bool { return entry == "*" || entry == wildcard || entry == a.String() }
+			if p.Node == s.Node && !slices.ContainsFunc(listed, covers) {
 				return false
 			}
 		}
@@ -71,7 +122,7 @@ func (s *server) listens(set settings) bool {
 	return true
 }
 
-// unfitStart looks at start.conf, by which Debian starts a server at boot even if its unit is disabled.
+// unfitStart checks start.conf, by which Debian starts a server at boot even if its unit is disabled.
 func (l *layout) unfitStart() []database.Setting {
 	if !l.debian {
 		return nil
@@ -81,11 +132,17 @@ func (l *layout) unfitStart() []database.Setting {
 		line, _, _ = strings.Cut(line, "#")
 		if strings.TrimSpace(line) == "manual" {
 			return nil
-		} else if strings.TrimSpace(line) != "" {
+		}
+		if strings.TrimSpace(line) != "" {
 			break
 		}
 	}
-	return []database.Setting{{Why: "start.conf does not leave the start of the server to Haven", File: l.beside("start.conf"), Line: "manual", Replace: true}}
+	return []database.Setting{{
+		Why:     "start.conf does not leave the start of the server to Haven",
+		File:    l.beside("start.conf"),
+		Line:    "manual",
+		Replace: true,
+	}}
 }
 
 var size = database.Pattern(`^(\d+)\s*(|B|kB|MB|GB|TB)$`)
@@ -97,7 +154,9 @@ func megabytes(value string) uint64 {
 		return 0
 	}
 	n, _ := strconv.ParseUint(m[1], 10, 64)
-	return n << map[string]int{"B": 0, "kB": 10, "": 20, "MB": 20, "GB": 30, "TB": 40}[m[2]] >> 20
+	shifts := map[string]int{"B": 0, "kB": 10, "": 20, "MB": 20, "GB": 30, "TB": 40}
+	bytes := n << shifts[m[2]]
+	return bytes >> 20
 }
 
 var (

@@ -17,7 +17,7 @@ import (
 
 // How long the steps of a shutdown may take. Tests allow more.
 var (
-	reactLimit   = time.Second            // for the postmaster to answer or obey
+	reactLimit   = time.Second            // for the postmaster to react to a query or a signal
 	clientsLimit = 3 * time.Second        // for the sessions to end
 	drainLimit   = 2 * time.Second        // for the replicas that were keeping up to confirm the last record
 	othersLimit  = 100 * time.Millisecond // for other replicas, and the archiver
@@ -35,7 +35,8 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 	return s.stop(ctx, l, l.senders(ctx, drain))
 }
 
-// Rest implements database.Resting: the WAL of a primary that has shut down ends with the record of its checkpoint (xlogrecord.h).
+// Rest implements database.OfflinePositioner. After a clean shutdown a primary's WAL ends with its checkpoint record
+// (xlogrecord.h).
 func (s *server) Rest(context.Context) (p replication.Position) {
 	l, err := s.locate()
 	if err != nil {
@@ -50,6 +51,7 @@ func (s *server) Rest(context.Context) (p replication.Position) {
 	if err != nil || info.Size() == 0 {
 		return p
 	}
+
 	size := uint64(info.Size())
 	f, err := database.OpenFile(l.in("pg_wal", segmentName(c.Timeline, c.Checkpoint, size)))
 	if err != nil {
@@ -57,9 +59,11 @@ func (s *server) Rest(context.Context) (p replication.Position) {
 	}
 	defer f.Close()
 	var length uint32
-	if binary.Read(io.NewSectionReader(f, int64(c.Checkpoint%size), 4), binary.NativeEndian, &length) != nil {
+	record := io.NewSectionReader(f, int64(c.Checkpoint%size), 4)
+	if err := binary.Read(record, binary.NativeEndian, &length); err != nil {
 		return p
 	}
+
 	// Records are aligned to eight bytes. If this one reaches into the next page, the boot finds its end.
 	end := c.Checkpoint + (uint64(length)+7)&^7
 	if length == 0 || c.Checkpoint/walPage != end/walPage {
@@ -68,7 +72,7 @@ func (s *server) Rest(context.Context) (p replication.Position) {
 	return replication.Position{Known: true, Offset: end, Unit: replication.Bytes}
 }
 
-// senders returns the processes that send WAL to these nodes, if the server tells at once.
+// senders returns the WAL senders for these nodes, or nil if the server does not respond promptly.
 func (l *layout) senders(ctx context.Context, nodes []string) (ids []process.ID) {
 	if len(nodes) == 0 {
 		return nil
@@ -90,7 +94,7 @@ func (l *layout) senders(ctx context.Context, nodes []string) (ids []process.ID)
 	return ids
 }
 
-// stop is a fast shutdown, and an immediate one as soon as that hangs (PostgreSQL, "Shutting Down the Server").
+// stop does a fast shutdown, and escalates to an immediate one if that hangs (PostgreSQL, "Shutting Down the Server").
 // The unit's own stop would wait a minute for a dead replica, and an hour for a hung session.
 func (s *server) stop(ctx context.Context, l *layout, senders []process.ID) error {
 	if p, err := l.postmaster(); err == nil {
@@ -114,21 +118,33 @@ func (l *layout) awaitShutdown(ctx context.Context, p postmaster, senders []proc
 		c, err := l.control()
 		return err == nil && slices.Contains(states, c.State)
 	}
-	for _, step := range []struct {
+	stopping := func() bool {
+		current, err := l.postmaster()
+		return err != nil || current.status == statusStopping
+	}
+	sessionsEnded := func() bool { return !state(stateProduction) }
+	checkpointDone := func() bool { return state(stateShutDown, stateShutDownInRecovery) }
+	sendersExited := func() bool {
+		return !slices.ContainsFunc(senders, func(id process.ID) bool { return !id.Exited() })
+	}
+
+	steps := []struct {
 		what  string
 		limit time.Duration
 		done  func() bool
 	}{
-		{"the postmaster", reactLimit, func() bool { now, err := l.postmaster(); return err != nil || now.status == statusStopping }},
-		{"the sessions", clientsLimit, func() bool { return !state(stateProduction) }},
-		{"the last checkpoint", process.Remaining(ctx) / 2, func() bool { return state(stateShutDown, stateShutDownInRecovery) }},
-		{"the replicas", drainLimit, func() bool { return !slices.ContainsFunc(senders, func(id process.ID) bool { return !id.Exited() }) }},
+		{"the postmaster", reactLimit, stopping},
+		{"the sessions", clientsLimit, sessionsEnded},
+		{"the last checkpoint", process.Remaining(ctx) / 2, checkpointDone},
+		{"the replicas", drainLimit, sendersExited},
 		{"other replicas or the archiver", othersLimit, p.Exited},
-	} {
+	}
+	for _, step := range steps {
 		ok, err := awaitFor(ctx, step.limit, step.what, func() (bool, error) { return p.Exited() || step.done(), nil })
 		if err != nil {
 			return err
-		} else if !ok {
+		}
+		if !ok {
 			return fmt.Errorf("its shutdown has waited %s for %s", step.limit.Round(time.Millisecond), step.what)
 		}
 	}

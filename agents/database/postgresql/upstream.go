@@ -22,7 +22,7 @@ type upstream struct {
 	segmentSize uint64
 }
 
-// upstream connects to a primary that has the same database as the local server. It gives a promotion a moment.
+// upstream connects to a primary that has the same database as the local server. It waits briefly for a promotion.
 func (s *server) upstream(ctx context.Context, l *layout, primary database.Peer) (*upstream, error) {
 	c, err := s.connectTo(ctx, primary, true)
 	if err != nil {
@@ -43,9 +43,11 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 	})
 	if err != nil {
 		return err
-	} else if !promoted {
+	}
+	if !promoted {
 		return fmt.Errorf("the server on %s is not promoted yet", up.node)
 	}
+
 	own, err := l.control()
 	if err != nil {
 		return err
@@ -57,6 +59,7 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 	if r.number(0) != own.Identity {
 		return fmt.Errorf("%w: its system identifier is %d, and that on %s %s", database.ErrForeign, own.Identity, up.node, r[0])
 	}
+
 	id := uint32(r.number(1))
 	file := row{"", ""}
 	up.end, err = parseLSN(r[2])
@@ -70,6 +73,7 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 	if err != nil {
 		return err
 	}
+
 	r, err = up.row(ctx, "SHOW wal_segment_size")
 	if err != nil {
 		return err
@@ -81,7 +85,8 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 	return nil
 }
 
-// fork returns how many of the local timelines are also the primary's, and up to where the local WAL is. It uses up the connection.
+// fork returns how many of the local timelines are also the primary's, and the position up to which their WAL is
+// identical. The connection is unusable afterwards.
 //
 // History files do not settle that. Two servers that are promoted at the same position, one after the other, make
 // timelines with the same number and the same file. So fork compares the last WAL that both should have.
@@ -90,6 +95,7 @@ func (up *upstream) fork(ctx context.Context, l *layout, own history, end uint64
 	if shared == 0 {
 		return 0, 0, fmt.Errorf("%w: it has no timeline in common with %s", database.ErrNeedsCopy, up.node)
 	}
+
 	last := shared - 1
 	for last > 0 && own[last].begin >= fork {
 		last--
@@ -110,8 +116,8 @@ func (up *upstream) fork(ctx context.Context, l *layout, own history, end uint64
 	return last, own[last].begin, nil
 }
 
-// sameBefore compares the end of the WAL before a position on the first timeline of h. Records have checksums and times, so a page is enough.
-// It returns ErrNeedsCopy if the primary has removed the segment from which a replica would go on.
+// sameBefore compares the WAL just before a position on the first timeline of h. Records have checksums and timestamps,
+// so a page is enough. It returns ErrNeedsCopy if the primary has removed the segment at which a replica would resume.
 func (up *upstream) sameBefore(ctx context.Context, l *layout, h history, position uint64) (bool, error) {
 	from := max(position-walPage, position-position%up.segmentSize, h[0].begin)
 	if from == position && position == up.end {
@@ -125,17 +131,21 @@ func (up *upstream) sameBefore(ctx context.Context, l *layout, h history, positi
 			}
 		}
 	}
+
 	theirs, err := up.read(ctx, id, from, max(position-from, 1))
 	if hasCode(err, undefinedFile) {
 		return false, fmt.Errorf("%w: %s no longer has the WAL from %s on; a greater wal_keep_size keeps it longer", database.ErrNeedsCopy, up.node, lsn(from))
-	} else if err != nil || from == position {
+	}
+	if err != nil || from == position {
 		return true, err
 	}
+
 	for _, t := range h { // the segment in which a timeline begins starts as a copy of its parent's
 		f, err := database.OpenFile(l.in("pg_wal", segmentName(t.id, from, up.segmentSize)))
 		if errors.Is(err, os.ErrNotExist) {
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return false, err
 		}
 		ours := make([]byte, len(theirs))
@@ -145,13 +155,15 @@ func (up *upstream) sameBefore(ctx context.Context, l *layout, h history, positi
 	return false, fmt.Errorf("%w: it no longer has its own WAL from %s on", database.ErrNeedsCopy, lsn(from))
 }
 
-// read returns a piece of the primary's WAL. It confirms nothing.
+// read returns a range of the primary's WAL, without acknowledging it.
 func (up *upstream) read(ctx context.Context, id uint32, from, length uint64) ([]byte, error) {
 	const header = 25 // of XLogData
-	up.conn.Frontend().Send(&pgproto3.Query{String: fmt.Sprintf("START_REPLICATION PHYSICAL %s TIMELINE %d", lsn(from), id)})
+	query := fmt.Sprintf("START_REPLICATION PHYSICAL %s TIMELINE %d", lsn(from), id)
+	up.conn.Frontend().Send(&pgproto3.Query{String: query})
 	if err := up.conn.Frontend().Flush(); err != nil {
 		return nil, err
 	}
+
 	var wal []byte
 	for uint64(len(wal)) < length {
 		message, err := up.conn.ReceiveMessage(ctx)

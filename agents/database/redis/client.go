@@ -37,8 +37,11 @@ func dial(ctx context.Context, network, address, user, password string) (*client
 	default:
 		_, err = c.ask("AUTH", user, password)
 	}
-	// A server refuses a password that was not yet in its file at its start, but then it needs none.
-	if refused := resp.Error(""); err != nil && (user != "" || !errors.As(err, &refused) || refused.Code() != "ERR") {
+
+	// A server that was started before the password was added to its file rejects AUTH, but then needs no password.
+	refused, isRefusal := errors.AsType[resp.Error](err)
+	needsNoPassword := user == "" && isRefusal && refused.Code() == "ERR"
+	if err != nil && !needsNoPassword {
 		c.close()
 		return nil, err
 	}
@@ -120,17 +123,18 @@ func (i info) primary() bool  { return i["role"] == "master" }
 func (i info) linked() bool   { return i["master_link_status"] == "up" }
 func (i info) offset() uint64 { return i.number("master_repl_offset") }
 
-// history names the sequence of writes that offset counts. Each promotion begins a new one.
+// history identifies the sequence of writes that offset counts. Each promotion begins a new one.
 func (i info) history() string { return i["master_replid"] }
 
 func (i info) follows(a netip.AddrPort) bool {
 	return !i.primary() && i["master_host"] == a.Addr().String() && i.number("master_port") == uint64(a.Port())
 }
 
-// within reports whether the server's writes are a beginning of the other server's.
+// within reports whether the server's writes are a prefix of the other server's.
 func (i info) within(other info) bool {
-	return i.history() == other.history() && i.offset() <= other.offset() ||
-		i.history() == other["master_replid2"] && i.offset() < other.number("second_repl_offset")
+	inCurrentHistory := i.history() == other.history() && i.offset() <= other.offset()
+	inPreviousHistory := i.history() == other["master_replid2"] && i.offset() < other.number("second_repl_offset")
+	return inCurrentHistory || inPreviousHistory
 }
 
 func (i info) empty() bool {

@@ -61,7 +61,8 @@ func (c *conf) read(path string, depth int) error {
 		if len(words) < 2 {
 			continue
 		}
-		d := directive{strings.Replace(strings.ToLower(words[0]), "slave", "replica", 1), words[1:], depth > 0}
+		name := strings.Replace(strings.ToLower(words[0]), "slave", "replica", 1)
+		d := directive{name: name, args: words[1:], included: depth > 0}
 		c.lines = append(c.lines, d)
 		if d.name != "include" {
 			continue
@@ -96,22 +97,26 @@ func splitLine(line string) (words []string) {
 	return words
 }
 
+// unquote parses text that follows an opening quote. It returns the word, and what follows the closing quote.
 func unquote(text string, quote byte) (word, rest string) {
 	var b []byte
 	for text != "" && text[0] != quote {
 		next, rest := text[0], text[1:]
-		if next == '\\' && rest != "" && (quote == '"' || rest[0] == quote) {
+		escapable := rest != "" && (quote == '"' || rest[0] == quote)
+		if next == '\\' && escapable {
 			next, rest = rest[0], rest[1:]
-			if r, _, after, err := strconv.UnquoteChar(text, quote); err == nil && strings.IndexByte("xnrtba", next) >= 0 {
+			r, _, after, err := strconv.UnquoteChar(text, quote)
+			if err == nil && strings.IndexByte("xnrtba", next) >= 0 {
 				next, rest = byte(r), after
 			}
 		}
-		b, text = append(b, next), rest
+		b = append(b, next)
+		text = rest
 	}
 	return string(b), strings.TrimPrefix(text, string(quote))
 }
 
-// args returns those of the last line with that name, which is the one that counts.
+// args returns the arguments of the last directive with that name, which overrides earlier ones.
 func (c *conf) args(name string) []string {
 	for _, d := range slices.Backward(c.lines) {
 		if d.name == name {
@@ -128,8 +133,9 @@ func (c *conf) port() string { return cmp.Or(c.get("port"), "6379") }
 
 // bound returns the addresses on which the server listens.
 func (c *conf) bound() (addresses []netip.Addr) {
+	aliases := strings.NewReplacer("::*", "::", "*", "0.0.0.0", "localhost", "127.0.0.1")
 	for word := range strings.FieldsSeq(cmp.Or(c.get("bind"), "* ::*")) {
-		word = strings.NewReplacer("::*", "::", "*", "0.0.0.0", "localhost", "127.0.0.1").Replace(strings.TrimPrefix(word, "-"))
+		word = aliases.Replace(strings.TrimPrefix(word, "-"))
 		if a, err := netip.ParseAddr(word); err == nil {
 			addresses = append(addresses, a)
 		}
@@ -144,7 +150,7 @@ func (c *conf) local() (network, address string) {
 	}
 	host := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	bound := c.bound()
-	// Another address may be the group's, which can be on the other node.
+	// Prefer loopback: another address may be the group's virtual IP, which can be on the other node.
 	if len(bound) > 0 && !slices.Contains(bound, host) && !slices.Contains(bound, netip.IPv4Unspecified()) {
 		host = bound[0]
 	}
@@ -169,7 +175,7 @@ func (s *server) files() (*conf, string, error) {
 	return c, filepath.Clean(dir), nil
 }
 
-// owner returns -1 if the file is missing.
+// owner returns the UID of a file's owner, or -1 if the file is missing.
 func owner(path string) int {
 	file, err := os.Stat(path)
 	if err != nil {
@@ -181,7 +187,11 @@ func owner(path string) int {
 // dataFiles returns the names in the data directory under which the server keeps its data, the snapshot first.
 func (c *conf) dataFiles() []string {
 	name := func(key, usual string) string { return filepath.Base(cmp.Or(c.get(key), usual)) }
-	return []string{name("dbfilename", "dump.rdb"), name("appenddirname", "appendonlydir"), name("appendfilename", "appendonly.aof")}
+	return []string{
+		name("dbfilename", "dump.rdb"),
+		name("appenddirname", "appendonlydir"),
+		name("appendfilename", "appendonly.aof"),
+	}
 }
 
 // Directories implements database.Server.
@@ -205,47 +215,67 @@ func (s *server) Settings(context.Context) ([]database.Setting, error) {
 			unfit = append(unfit, database.Setting{Why: why, File: c.path, Line: line, Restart: line != ""})
 		}
 	}
-	add(c.get("replica-read-only") == "no", "a replica takes writes, which it then loses", c.ifDurable("replica-read-only yes"))
-	add(!c.durable(), "the server keeps nothing on disk, so a restart without a replica loses all data; set save, as in save 300 1", "")
+
+	add(c.get("replica-read-only") == "no",
+		"a replica takes writes, which it then loses", c.ifDurable("replica-read-only yes"))
+	add(!c.durable(),
+		"the server keeps nothing on disk, so a restart without a replica loses all data; set save, as in save 300 1", "")
 	add(c.get("cluster-enabled") == "yes", "cluster-enabled is set, and a Redis Cluster fails over by itself", "")
 	add(c.port() == "0", "port is 0, and Haven does not replicate over TLS", "")
-	add(strings.Contains(s.Unit, "@") && slices.Contains([]string{"/var/lib/redis", "/var/lib/valkey"}, filepath.Clean(c.get("dir"))),
+	usesDefaultDir := slices.Contains([]string{"/var/lib/redis", "/var/lib/valkey"}, filepath.Clean(c.get("dir")))
+	add(strings.Contains(s.Unit, "@") && usesDefaultDir,
 		"dir is shared with other instances, whose data a new copy would move aside too; give it a directory of its own", "")
+
+	requiredCommands := []string{"acl", "bgsave", "client", "config", "info", "replicaof"}
 	for _, d := range c.lines {
-		needed := slices.Contains([]string{"acl", "bgsave", "client", "config", "info", "replicaof"}, strings.ToLower(d.args[0]))
-		add(d.name == "rename-command" && needed, "rename-command takes away "+d.args[0]+", which Haven needs; limit the clients with an ACL instead", "")
+		required := slices.Contains(requiredCommands, strings.ToLower(d.args[0]))
+		add(d.name == "rename-command" && required,
+			"rename-command takes away "+d.args[0]+", which Haven needs; limit the clients with an ACL instead", "")
 	}
 	return unfit, nil
 }
 
-// boot has the server start as a replica of nobody. The line is in a file of its own, because
+// boot checks that the server starts as a detached replica. The line is in a file of its own, because
 // CONFIG REWRITE on a primary takes it out of the main file.
 func (c *conf) boot() (unfit []database.Setting) {
 	const why = "a server that starts by itself takes writes, and may give its replicas old or empty data"
 	target := strings.Join(replicaOf(nobody)[1:], " ")
-	if c.get("replicaof") == target && slices.ContainsFunc(c.lines, func(d directive) bool { return d.name == "replicaof" && d.included }) {
+	included := slices.ContainsFunc(c.lines, func(d directive) bool { return d.name == "replicaof" && d.included })
+	if c.get("replicaof") == target && included {
 		return nil
 	}
 	own := &conf{path: filepath.Join(filepath.Dir(c.path), "haven-boot.conf")}
-	if err := own.read(own.path, 0); err != nil || own.get("replicaof") != target {
+	err := own.read(own.path, 0)
+	if err != nil || own.get("replicaof") != target {
 		unfit = append(unfit, database.Setting{Why: why, File: own.path, Line: "replicaof " + target})
 	}
 	return append(unfit, database.Setting{Why: why, File: c.path, Line: "include " + own.path})
 }
 
-// reach has the server listen for the other nodes. Only a person opens a server without a password to the network.
+// reach checks that the server listens for the other nodes. Opening a server without a password to the network is left
+// to the operator.
 func (s *server) reach(c *conf) []database.Setting {
 	listens := slices.ContainsFunc(c.bound(), func(b netip.Addr) bool {
-		return slices.ContainsFunc(s.self().Addresses, func(a netip.Addr) bool { return a == b || b.IsUnspecified() && a.Is4() == b.Is4() })
+		return slices.ContainsFunc(s.self().Addresses, func(a netip.Addr) bool {
+			return a == b || b.IsUnspecified() && a.Is4() == b.Is4()
+		})
 	})
 	const open = "bind * -::*"
-	switch password := c.hasPassword(); {
-	case !password && (!listens || c.get("protected-mode") != "no"):
-		return []database.Setting{{File: c.path, Why: "the server has no password, so Haven does not open it to the other nodes; " +
-			"write requirepass PASSWORD, the same on all nodes (or, if everybody on the network may use it, protected-mode no and " + open + ")"}}
+	switch {
+	case !c.hasPassword() && (!listens || c.get("protected-mode") != "no"):
+		return []database.Setting{{
+			Why: "the server has no password, so Haven does not open it to the other nodes; " +
+				"write requirepass PASSWORD, the same on all nodes " +
+				"(or, if everybody on the network may use it, protected-mode no and " + open + ")",
+			File: c.path,
+		}}
 	case !listens:
-		return []database.Setting{{Why: "the server does not listen on this node's address (" + open + ")",
-			File: c.path, Line: c.ifDurable(open), Restart: true}}
+		return []database.Setting{{
+			Why:     "the server does not listen on this node's address (" + open + ")",
+			File:    c.path,
+			Line:    c.ifDurable(open),
+			Restart: true,
+		}}
 	}
 	return nil
 }
@@ -253,8 +283,10 @@ func (s *server) reach(c *conf) []database.Setting {
 // hasPassword reports whether a client must log in. The rules of the user "default" overrule requirepass.
 func (c *conf) hasPassword() bool {
 	users := &conf{lines: slices.Clone(c.lines)}
-	if file := c.get("aclfile"); file != "" && users.read(file, 0) != nil {
-		return false
+	if file := c.get("aclfile"); file != "" {
+		if err := users.read(file, 0); err != nil {
+			return false
+		}
 	}
 	for _, d := range slices.Backward(users.lines) {
 		if d.name == "user" && d.args[0] == "default" {
@@ -268,7 +300,7 @@ func (c *conf) durable() bool {
 	return c.get("appendonly") == "yes" || c.args("save") == nil || c.get("save") != ""
 }
 
-// ifDurable leaves a line that needs a restart to a person, if that restart would lose the data.
+// ifDurable returns a line that needs a restart. If a restart would lose the data, it returns "": the operator decides.
 func (c *conf) ifDurable(line string) string {
 	if c.durable() {
 		return line

@@ -14,11 +14,12 @@ import (
 	"haven/internal/process"
 )
 
-// The fence: a primary refuses writes once no replica has answered for more than maxSilence seconds.
+// A primary fences itself: it refuses writes once no replica has acknowledged for more than maxReplicaLag seconds.
 const (
-	// A replica answers once a second, and the server counts whole seconds. So with 1 it would refuse writes now and then.
+	// A replica acknowledges once a second, and the server counts whole seconds. So 1 would cause spurious refusals.
 	maxSilence = 2
-	// fenceTime is how long that can take after the last answer: one second more by the rounding, and one until the server looks.
+	// fenceTime is how long that can take after the last acknowledgement: one more second for the rounding, and one until
+	// the server checks.
 	fenceTime = (maxSilence+2)*time.Second + 250*time.Millisecond
 )
 
@@ -32,7 +33,8 @@ const (
 )
 
 func account(user, password string, commands ...string) []string {
-	return append([]string{"ACL", "SETUSER", user, "on", "resetpass", fmt.Sprintf("#%x", sha256.Sum256([]byte(password))), "-@all"}, commands...)
+	passwordHash := fmt.Sprintf("#%x", sha256.Sum256([]byte(password)))
+	return append([]string{"ACL", "SETUSER", user, "on", "resetpass", passwordHash, "-@all"}, commands...)
 }
 
 // replicaPassword is valid for one run of the primary. A replica reconnects by itself, and would
@@ -64,16 +66,20 @@ func (s *server) WaitFor(ctx context.Context, nodes []string) error {
 func (s *server) lead(c *client, i info, waitFor []string) error {
 	s.noteHistory(ownHistory)
 	if !s.hasLed(i) {
-		_ = os.WriteFile(s.ledFile(), []byte(i["run_id"]), 0o600) // without it the server counts as restarted, which is safe
+		// If this fails the server counts as restarted, which is safe.
+		_ = os.WriteFile(s.ledFile(), []byte(i["run_id"]), 0o600)
 	}
 	return c.do(
-		set("min-replicas-max-lag", maxSilence), set("min-replicas-to-write", min(len(waitFor), 1)),
+		set("min-replicas-max-lag", maxSilence),
+		set("min-replicas-to-write", min(len(waitFor), 1)),
 		set("repl-backlog-ttl", 0), // without its backlog a primary stops counting, and forgets its history
-		account(infoUser, s.Password(), "+info"), account(replicaUser, s.replicaPassword(i), "+psync", "+replconf", "+ping"))
+		account(infoUser, s.Password(), "+info"),
+		account(replicaUser, s.replicaPassword(i), "+psync", "+replconf", "+ping"),
+	)
 }
 
-// Replicas implements database.Server. It leaves out a silent replica a second before the fence does, so
-// that the log can let the primary go on alone before a write is refused.
+// Replicas implements database.Server. It omits an unresponsive replica a second before the primary fences itself, so
+// that the cluster can let the primary continue without it before a write is refused.
 func (s *server) Replicas(ctx context.Context) (position uint64, replicas []database.Replica, err error) {
 	err = s.with(ctx, func(_ *client, i info) error {
 		position = i.offset()
@@ -83,14 +89,17 @@ func (s *server) Replicas(ctx context.Context) (position uint64, replicas []data
 	return position, replicas, err
 }
 
-// connected returns the replicas that have not been silent for more than so many seconds.
+// connected returns the replicas whose last acknowledgement is at most maxLag seconds old.
 func (s *server) connected(i info, silence uint64) (replicas []database.Replica) {
 	for n := range min(i.number("connected_slaves"), uint64(len(i))) {
 		r := fields(i[fmt.Sprint("slave", n)], ",", "=")
 		address, _ := netip.ParseAddr(r["ip"])
-		at := slices.IndexFunc(s.Peers, func(p database.Peer) bool { return p.Node != s.Node && slices.Contains(p.Addresses, address) })
+		at := slices.IndexFunc(s.Peers, func(p database.Peer) bool {
+			return p.Node != s.Node && slices.Contains(p.Addresses, address)
+		})
 		if at >= 0 && r["state"] == "online" && r.number("lag") <= silence {
-			replicas = append(replicas, database.Replica{Node: s.Peers[at].Node, Received: r.number("offset"), Applied: r.number("offset")})
+			offset := r.number("offset")
+			replicas = append(replicas, database.Replica{Node: s.Peers[at].Node, Received: offset, Applied: offset})
 		}
 	}
 	return replicas
@@ -102,7 +111,7 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 		if !i.primary() {
 			return c.do(replicaOf(nobody))
 		}
-		// Some versions drop their replicas when they become one, so those get the rest first.
+		// Some versions disconnect their replicas when they become a replica, so drain first.
 		if err := c.do([]string{"CLIENT", "PAUSE", fmt.Sprint(2 * drainTime.Milliseconds()), "WRITE"}); err != nil {
 			return err
 		}
@@ -116,21 +125,24 @@ func (s *server) drain(ctx context.Context, c *client, nodes []string) {
 	ctx, cancel := context.WithTimeout(ctx, drainTime)
 	defer cancel()
 	for _, node := range nodes {
-		if ok, _ := process.Await(ctx, drainTime, func() (bool, error) { return s.drained(ctx, c, node), nil }); !ok {
+		ok, _ := process.Await(ctx, drainTime, func() (bool, error) { return s.drained(ctx, c, node), nil })
+		if !ok {
 			s.Log.Warn("a replica has not received the last writes in time", "replica", node)
 			return
 		}
 	}
 }
 
-// drained reports whether there is nothing to wait for. It also asks the replica itself, whose own answer comes only once a second.
+// drained reports whether there is nothing to wait for. It also queries the replica directly, because that
+// acknowledges only once a second.
 func (s *server) drained(ctx context.Context, c *client, node string) bool {
 	own, err := c.info()
 	if err != nil {
 		return true
 	}
 	connected := s.connected(own, math.MaxUint64)
-	if at := slices.IndexFunc(connected, func(r database.Replica) bool { return r.Node == node }); at < 0 || connected[at].Received >= own.offset() {
+	at := slices.IndexFunc(connected, func(r database.Replica) bool { return r.Node == node })
+	if at < 0 || connected[at].Received >= own.offset() {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, drainTime/10)

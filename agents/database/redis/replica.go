@@ -41,6 +41,7 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 			s.noteHistory(own.history())
 			return nil
 		}
+
 		other, err := s.remote(ctx, at)
 		switch {
 		case err != nil: // not wrapped: it is not this server that is busy or starting
@@ -49,12 +50,18 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 			return fmt.Errorf("the server at %s is not the primary yet", at)
 		}
 		if loss := s.loss(own, other); loss != nil {
-			return cmp.Or(c.do(replicaOf(nobody)), save(ctx, c), loss)
+			detachErr := c.do(replicaOf(nobody))
+			saveErr := save(ctx, c)
+			return cmp.Or(detachErr, saveErr, loss)
 		}
+
 		s.noteHistory(cmp.Or(s.lastHistory(), ownHistory))
-		// The primary knows its replicas by their addresses.
-		return c.do(set("replica-announce-ip", s.self().Addresses[0]), set("masteruser", replicaUser),
-			set("masterauth", s.replicaPassword(other)), replicaOf(at))
+		return c.do(
+			set("replica-announce-ip", s.self().Addresses[0]), // the primary identifies its replicas by address
+			set("masteruser", replicaUser),
+			set("masterauth", s.replicaPassword(other)),
+			replicaOf(at),
+		)
 	})
 }
 
@@ -72,9 +79,10 @@ func (s *server) loss(own, primary info) error {
 	return fmt.Errorf("%w: its offset %d is not in the primary's history", database.ErrDiverged, own.offset())
 }
 
-// save brings all data to the disk, where it can be kept aside.
+// save writes a snapshot of all data to disk, so that it can be kept aside.
 func save(ctx context.Context, c *client) error {
-	for begun := false; ; {
+	begun := false
+	for {
 		i, err := c.info()
 		switch {
 		case err != nil:
@@ -111,7 +119,8 @@ func (s *server) Rewind(ctx context.Context, _ database.Peer, aside string, _ da
 		return nil
 	}
 	// Unlike a rename, mv also works if the data directory is a file system of its own.
-	if _, err := process.RunChecked(ctx, s.Runner, process.Command{Path: "/bin/mv", Args: slices.Concat([]string{"-t", aside, "--"}, files)}); err != nil {
+	move := process.Command{Path: "/bin/mv", Args: slices.Concat([]string{"-t", aside, "--"}, files)}
+	if _, err := process.RunChecked(ctx, s.Runner, move); err != nil {
 		return fmt.Errorf("the data cannot be moved to %s: %w", aside, err)
 	}
 	return nil
@@ -120,11 +129,12 @@ func (s *server) Rewind(ctx context.Context, _ database.Peer, aside string, _ da
 // Copy implements database.Server. An empty server fetches the data by itself when it follows.
 func (s *server) Copy(context.Context, database.Peer, database.Progress) error { return nil }
 
-// ownHistory stands in the history file of a server that has been promoted, or has not got a primary's data yet.
+// ownHistory is in the history file of a server that has been promoted, or has not received a primary's data yet.
 const ownHistory = "own"
 
-// historyFile returns the directory and name of the file that says whose data the server has: the history
-// of the primary that it has followed last, or ownHistory. The server's user owns that directory, so links must not lead out of it.
+// historyFile returns the directory and name of the file that records whose data the server has: the replication ID of
+// the primary that it last followed, or ownHistory. The server's user owns that directory, so symlinks must not lead
+// out of it.
 func (s *server) historyFile() (*os.Root, string, error) {
 	c, dir, err := s.files()
 	if err != nil {
@@ -145,7 +155,7 @@ func (s *server) lastHistory() string {
 	return string(text)
 }
 
-// noteHistory never fails, because a full disk must not stop a promotion.
+// noteHistory writes the history file. It only logs errors, because a full disk must not stop a promotion.
 func (s *server) noteHistory(history string) {
 	if s.lastHistory() == history {
 		return

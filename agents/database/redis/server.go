@@ -1,7 +1,7 @@
 // Package redis is the dialect of Redis and Valkey, from Redis 7 on.
 //
-// Their replication is asynchronous, and a replica takes whatever its primary has, even nothing. So a server starts
-// as a replica of nobody, and follows only a primary that has its data, or after that data has been kept aside.
+// Their replication is asynchronous, and a replica takes whatever its primary has, even an empty data set. So a server
+// starts detached, and follows only a primary that has its data, or after that data has been kept aside.
 package redis
 
 import (
@@ -33,7 +33,8 @@ var Dialect = database.Dialect{
 
 type server struct{ database.Instance }
 
-// nobody is the primary of a detached server. A replica without its primary takes no writes, and gives its own replicas no data.
+// nobody is the unreachable address that a detached server replicates from. A replica without its primary accepts no
+// writes, and sends its own replicas no data.
 var nobody = netip.MustParseAddrPort("127.0.0.1:0")
 
 // with connects to the local server, and reads its state.
@@ -49,6 +50,7 @@ func (s *server) with(ctx context.Context, do func(*client, info) error) error {
 			return fmt.Errorf("the server's password cannot be read: %w", err)
 		}
 	}
+
 	network, address := conf.local()
 	c, err := dial(ctx, network, address, s.Params["login"], password)
 	if err != nil {
@@ -77,10 +79,15 @@ func (s *server) Observe(ctx context.Context) (state database.State, err error) 
 		engine := "Redis"
 		version := i["redis_version"]
 		if v := i["valkey_version"]; v != "" {
-			engine, version = "Valkey", v
+			engine = "Valkey"
+			version = v
 		}
 		major, _, _ := strings.Cut(version, ".")
-		state = database.State{Engine: engine + " " + major, Role: replication.RoleReplica, Port: uint16(i.number("tcp_port"))}
+		state = database.State{
+			Engine: engine + " " + major,
+			Role:   replication.RoleReplica,
+			Port:   uint16(i.number("tcp_port")),
+		}
 		if i.primary() {
 			state.Role = replication.RolePrimary
 		} else if i.follows(nobody) {
@@ -91,7 +98,7 @@ func (s *server) Observe(ctx context.Context) (state database.State, err error) 
 	return state, err
 }
 
-// Boot implements database.Server. The server's file makes it detached; the command is for a file that does not yet.
+// Boot implements database.Server. A prepared server starts detached; the command covers one that is not prepared.
 func (s *server) Boot(ctx context.Context, _ bool) error {
 	if err := s.Service.Start(ctx); err != nil {
 		return err
@@ -99,8 +106,8 @@ func (s *server) Boot(ctx context.Context, _ bool) error {
 	return s.with(ctx, func(c *client, _ info) error { return c.do(replicaOf(nobody)) })
 }
 
-// Detach implements database.Server. A server that has restarted has only what was on its disk. That
-// is a position if it was the primary, because nobody may have more; it is never ahead of a replica that has the same writes.
+// Detach implements database.Server. A restarted server has only what was on its disk. That counts as a position if it
+// was the primary, because possibly no other server has more. It is never ahead of a replica that has the same writes.
 func (s *server) Detach(ctx context.Context, wasPrimary bool) (p replication.Position, err error) {
 	err = s.with(ctx, func(c *client, i info) (err error) {
 		if !i.follows(nobody) {
@@ -112,8 +119,10 @@ func (s *server) Detach(ctx context.Context, wasPrimary bool) (p replication.Pos
 				return err
 			}
 		}
+
 		offset := i.offset()
-		if s.hasLed(i) || i["master_link_down_since_seconds"] != "-1" {
+		wasLinked := i["master_link_down_since_seconds"] != "-1"
+		if s.hasLed(i) || wasLinked {
 			offset = max(offset, 1) // ahead of a server that has started empty
 		} else if !wasPrimary {
 			return fmt.Errorf("%w: it has not met its primary since its start", database.ErrIncomplete)
@@ -124,7 +133,8 @@ func (s *server) Detach(ctx context.Context, wasPrimary bool) (p replication.Pos
 	return p, err
 }
 
-// ledFile has the run_id of the last server process that was the cluster's primary. After its demotion nothing else tells it from one that has just started.
+// ledFile holds the run_id of the last server process that was the cluster's primary. After its demotion nothing else
+// distinguishes it from one that has just started.
 func (s *server) ledFile() string { return filepath.Join(s.Dir, "led") }
 
 func (s *server) hasLed(i info) bool {
