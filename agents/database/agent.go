@@ -47,7 +47,7 @@ type Agent struct {
 type Unit interface {
 	Service
 	Processes(ctx context.Context) (systemd.Processes, error)
-	Lacks(ctx context.Context) string
+	MissingPrerequisite(ctx context.Context) string
 	Enabled(ctx context.Context) (bool, error)
 	Prepare(ctx context.Context) error
 	Release(ctx context.Context) error
@@ -59,14 +59,14 @@ type Host struct {
 	StateDir string // for files that survive a reboot
 	// Secret derives a cluster-wide secret for the given purpose.
 	Secret func(purpose string) []byte
-	// Reaches reports whether the link to this address of another node is up.
-	Reaches func(address string) bool
+	// LinkUp reports whether the link to this address of another node is up.
+	LinkUp func(address string) bool
 	// Report receives the state of a group's server. It must not block.
 	Report func(group string, r replication.Report)
-	// Job is a command that calls RunJob with its next argument.
-	Job    []string
-	Runner process.Runner
-	Log    *slog.Logger
+	// JobCommand is a command that calls RunJob with its next argument.
+	JobCommand []string
+	Runner     process.Runner
+	Log        *slog.Logger
 }
 
 var (
@@ -95,7 +95,7 @@ func (a *Agent) Metadata(r config.Resource) agents.Metadata {
 		Timing:  agents.Timing{Start: 10 * time.Minute, Stop: 30 * time.Second, Monitor: 30 * time.Second, Interval: 2 * time.Second},
 	}
 	if r.Agent != "" {
-		def, _ := a.define(r) // Check reports mistakes
+		def, _ := a.parseDefinition(r) // Check reports mistakes
 		m.Replication = cmp.Or(def.replication, config.Synchronous)
 		m.Params = slices.Concat(params, def.dialect.Params)
 	}
@@ -113,11 +113,11 @@ type definition struct {
 
 // Check rejects an unknown kind of server, and parameters that do not fit it.
 func (a *Agent) Check(r config.Resource) error {
-	_, err := a.define(r)
+	_, err := a.parseDefinition(r)
 	return err
 }
 
-func (a *Agent) define(r config.Resource) (def definition, err error) {
+func (a *Agent) parseDefinition(r config.Resource) (def definition, err error) {
 	def.unit = r.Params["unit"]
 	def.params = maps.Clone(r.Params)
 	if def.params == nil {
@@ -142,7 +142,7 @@ func (a *Agent) define(r config.Resource) (def definition, err error) {
 	if _, err := a.Unit(def.unit); err != nil {
 		return def, fmt.Errorf("primary: %w", err)
 	}
-	def.dialect, err = a.dialect(def.unit, def.params["dialect"])
+	def.dialect, err = a.findDialect(def.unit, def.params["dialect"])
 	if err != nil {
 		return def, err
 	}
@@ -156,12 +156,12 @@ func (a *Agent) define(r config.Resource) (def definition, err error) {
 			return def, fmt.Errorf("primary::%s has no parameter %q; it has %s", def.unit, name, strings.Join(known, ", "))
 		}
 	}
-	err = def.readReplication()
+	err = def.parseReplication()
 	return def, err
 }
 
-// dialect returns the named dialect or, if name is empty, the one that matches the unit.
-func (a *Agent) dialect(unit, name string) (Dialect, error) {
+// findDialect returns the named dialect or, if name is empty, the one that matches the unit.
+func (a *Agent) findDialect(unit, name string) (Dialect, error) {
 	matchesUnit := func(pattern string) bool {
 		ok, _ := path.Match(pattern, unit)
 		return ok
@@ -179,43 +179,43 @@ func (a *Agent) dialect(unit, name string) (Dialect, error) {
 		"or add ::dialect= with one of %s", unit, strings.Join(names, ", "))
 }
 
-func (def *definition) readReplication() (err error) {
-	usual := config.Synchronous
+func (def *definition) parseReplication() (err error) {
+	defaultMode := config.Synchronous
 	if def.dialect.Asynchronous {
-		usual = config.Asynchronous
+		defaultMode = config.Asynchronous
 	}
-	mode := cmp.Or(config.Replication(def.params["replication"]), usual)
+	mode := cmp.Or(config.Replication(def.params["replication"]), defaultMode)
 	switch {
 	case mode != config.Synchronous && mode != config.Strict && mode != config.Asynchronous:
 		return fmt.Errorf("primary: replication %q: expected synchronous, strict or asynchronous", mode)
-	case def.dialect.Asynchronous && mode != usual:
+	case def.dialect.Asynchronous && mode != defaultMode:
 		return fmt.Errorf("primary: replication %q: the writes of %s cannot wait for a replica", mode, def.unit)
 	}
 	def.replication = mode
 
 	def.maxLag = defaultMaxLag
-	written, given := def.params["max_lag"]
+	text, given := def.params["max_lag"]
 	if !given {
 		return nil
 	}
 	if mode != config.Asynchronous {
 		return errors.New("primary: max_lag needs replication=asynchronous: otherwise only a replica that has every write is promoted")
 	}
-	def.maxLag, err = time.ParseDuration(written)
+	def.maxLag, err = time.ParseDuration(text)
 	if err != nil || def.maxLag < 2*time.Second {
-		return fmt.Errorf("primary: max_lag %q: expected a time of at least 2s", written)
+		return fmt.Errorf("primary: max_lag %q: expected a time of at least 2s", text)
 	}
 	return nil
 }
 
 // MissingPrerequisite reports a unit that is not installed.
 func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
-	def, err := a.define(c.Resource)
+	def, err := a.parseDefinition(c.Resource)
 	if err != nil {
 		return err.Error()
 	}
 	unit, _ := a.Unit(def.unit) // parseDefinition has validated the name
-	return unit.Lacks(ctx)
+	return unit.MissingPrerequisite(ctx)
 }
 
 // Attach gives the agent its daemon. Call it once, before any operation.
@@ -265,7 +265,7 @@ func (a *Agent) Close() {
 
 // database returns the server of a resource. There is one for each unit, whatever group names it.
 func (a *Agent) database(r config.Resource) (*database, error) {
-	def, err := a.define(r)
+	def, err := a.parseDefinition(r)
 	if err != nil {
 		return nil, err
 	}
@@ -280,8 +280,8 @@ func (a *Agent) database(r config.Resource) (*database, error) {
 	return a.databases[def.unit], nil
 }
 
-// assigned returns the server that is assigned to a group.
-func (a *Agent) assigned(group string) (*database, error) {
+// databaseOfGroup returns the server that is assigned to a group.
+func (a *Agent) databaseOfGroup(group string) (*database, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, d := range a.databases {

@@ -69,11 +69,11 @@ func TestOnlyTheChosenServerIsPromoted(t *testing.T) {
 			f.t.Errorf("before the start: %+v", r)
 		}
 		f.operate(f.agent.Start, false, agents.Running)
-		f.pass(joinTime / 2)
+		f.pass(joinTimeout / 2)
 		if r := f.report(); r.Index != 0 {
 			f.t.Errorf("its replica has had no time to connect: %+v", r)
 		}
-		f.pass(joinTime)
+		f.pass(joinTimeout)
 		if r := f.report(); r.Index != f.index || r.Role != primary {
 			f.t.Errorf("after the start: %+v", r)
 		}
@@ -220,13 +220,13 @@ func TestAFormerPrimaryAnswers(t *testing.T) {
 		if r := f.report(); r.Index != f.index || r.Position.Known {
 			f.t.Errorf("%+v", r)
 		}
-		f.pass(supersedeTime / 2)
+		f.pass(supersedeDelay / 2)
 		f.assign(followN2)
 		f.did("boot true; follow 10.0.0.2")
 	})
 	play(t, stopped, func(f *fake) { // nobody replaces it
 		f.assign(afterN1)
-		f.pass(supersedeTime)
+		f.pass(supersedeDelay)
 		f.did("boot false; detach")
 		if r := f.report(); r.Index != f.index || !r.Position.Known {
 			f.t.Errorf("%+v", r)
@@ -255,7 +255,7 @@ func TestNoPosition(t *testing.T) {
 			play(t, replication.RoleReplica, func(f *fake) {
 				fault(f)
 				f.assign(afterN2)
-				f.pass(answerTime + time.Second)
+				f.pass(reportTimeout + time.Second)
 				if r := f.report(); r.Index != f.index || r.Position.Known {
 					f.t.Errorf("%+v", r)
 				}
@@ -268,7 +268,7 @@ func TestFollow(t *testing.T) {
 	play(t, primary, func(f *fake) {
 		f.errs["Follow"] = errors.New("no route")
 		f.assign(followN2)
-		f.pass(retrySoon)
+		f.pass(minBackoff)
 		f.set(func() { f.errs["Follow"] = nil })
 		f.pass(time.Minute)
 		f.did("demote []; follow 10.0.0.2; follow 10.1.0.2")
@@ -296,7 +296,7 @@ func TestUnpreparedIsReported(t *testing.T) {
 		primary: {Duty: replication.Lead, Primary: replication.On("n1")}, detached: {Duty: replication.Follow, Primary: replication.On("n2")},
 	} {
 		play(t, role, func(f *fake) {
-			f.set(func() { f.settings = []Setting{{Why: "ask a person"}, {Why: "it is deaf", Line: "bind *"}} })
+			f.set(func() { f.settings = []Setting{{Reason: "ask a person"}, {Reason: "it is deaf", Line: "bind *"}} })
 			f.assign(task)
 			if f.pass(5 * time.Second); f.report().Trouble != "it is deaf" || f.report().Remedy != "haven database prepare db" {
 				f.t.Errorf("%s: %+v", role, f.report())
@@ -315,18 +315,18 @@ func TestPrepare(t *testing.T) {
 	if err := os.WriteFile(old, []byte("a = 1"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f.settings = []Setting{{Why: "b", File: old, Line: "b = 2"}, {Why: "c", File: made, Line: "c = 3", Restart: true}, {Why: "ask a person"}}
+	f.settings = []Setting{{Reason: "b", File: old, Line: "b = 2"}, {Reason: "c", File: made, Line: "c = 3", Restart: true}, {Reason: "ask a person"}}
 	g := &twoLinks.Groups[0]
 	if got := f.agent.Verify(twoLinks, g, 0); len(got) != 2 || !strings.Contains(got[1], "add `b = 2` to "+old+" (b); ") {
 		t.Errorf("%q", got)
 	}
-	fresh := []Setting{{Why: "a", File: "x", Line: "a"}, {Why: "b", File: "x", Line: "b"}, {Why: "c", File: "y", Line: "c", Replace: true}}
-	if got := strings.Join(describeWritable(fresh), "; "); got != "add `a`, `b` to x; make `c` the only line of y" {
+	fresh := []Setting{{Reason: "a", File: "x", Line: "a"}, {Reason: "b", File: "x", Line: "b"}, {Reason: "c", File: "y", Line: "c", Replace: true}}
+	if got := strings.Join(describeFixes(fresh), "; "); got != "add `a`, `b` to x; make `c` the only line of y" {
 		t.Error(got)
 	}
 	for _, first := range []bool{true, false} {
-		p, err := f.agent.Fit(t.Context(), twoLinks, g)
-		if text, _ := os.ReadFile(old); err != nil || p.Restart != first || len(p.Left) != 1 || string(text) != "a = 1\nb = 2\n" {
+		p, err := f.agent.Prepare(t.Context(), twoLinks, g)
+		if text, _ := os.ReadFile(old); err != nil || p.Restart != first || len(p.Manual) != 1 || string(text) != "a = 1\nb = 2\n" {
 			t.Errorf("%+v, %v: %q", p, err, text)
 		}
 	}

@@ -18,9 +18,9 @@ import (
 
 const asideSuffix = ".aside-"
 
-// Aside returns an unused path for data that is moved out of a data directory. Report.KeptAside lists all such
+// NewAsidePath returns an unused path for data that is moved out of a data directory. Report.KeptAside lists all such
 // files and directories.
-func Aside(data string) string {
+func NewAsidePath(data string) string {
 	base := filepath.Clean(data) + asideSuffix + time.Now().Format("20060102-150405")
 	name := base
 	for n := 2; ; n++ {
@@ -101,7 +101,7 @@ func moveAside(ctx context.Context, runner process.Runner, data, aside string, b
 		for _, name := range names {
 			err := unix.Rename(from.path(name), to.path(name))
 			if errors.Is(err, unix.EXDEV) || errors.Is(err, unix.ENOTEMPTY) { // overlayfs cannot rename every directory either
-				err = run(ctx, runner, "cp", "-a", "--remove-destination", "--reflink=auto", from.path(name), to.path("."))
+				err = runProgram(ctx, runner, "cp", "-a", "--remove-destination", "--reflink=auto", from.path(name), to.path("."))
 			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
@@ -118,16 +118,16 @@ func checkMove(from, to directory) error {
 		_ = unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS|unix.STATX_MNT_ID, &s)
 		return s
 	}
-	home := stat(from.path("."))
-	there := stat(to.path("."))
-	sameDevice := there.Dev_major == home.Dev_major && there.Dev_minor == home.Dev_minor
-	canRename := sameDevice && there.Mnt_id == home.Mnt_id
+	source := stat(from.path("."))
+	target := stat(to.path("."))
+	sameDevice := target.Dev_major == source.Dev_major && target.Dev_minor == source.Dev_minor
+	canRename := sameDevice && target.Mnt_id == source.Mnt_id
 
 	var need uint64
 	err := fs.WalkDir(os.DirFS(from.path(".")), ".", func(name string, _ fs.DirEntry, err error) error {
 		s := stat(from.path(name))
 		need += s.Blocks * 512
-		if err == nil && s.Mnt_id != home.Mnt_id {
+		if err == nil && s.Mnt_id != source.Mnt_id {
 			return fmt.Errorf("%s is a mount point: move the data away by hand", name)
 		}
 		return err
@@ -136,13 +136,13 @@ func checkMove(from, to directory) error {
 		return err
 	}
 	if free, err := freeSpace(to.path(".")); err == nil && free < need+need/10 {
-		return fmt.Errorf("it has %s, and only %s are free there: make room, or move the data away by hand", size(need), size(free))
+		return fmt.Errorf("it has %s, and only %s are free there: make room, or move the data away by hand", formatSize(need), formatSize(free))
 	}
 	return nil
 }
 
-// empty deletes the contents of a data directory.
-func empty(data string) error {
+// removeContents deletes the contents of a data directory.
+func removeContents(data string) error {
 	return withContents(data, func(d directory, names []string) (err error) {
 		for _, name := range names {
 			err = errors.Join(err, os.RemoveAll(d.path(name)))
@@ -151,8 +151,8 @@ func empty(data string) error {
 	})
 }
 
-// hasOlder reports whether a directory may have a file from before t. Somebody has then put the old data back.
-func hasOlder(dir string, t time.Time) bool {
+// hasFileOlderThan reports whether a directory may have a file from before t. Somebody has then put the old data back.
+func hasFileOlderThan(dir string, t time.Time) bool {
 	err := fs.WalkDir(os.DirFS(dir), ".", func(_ string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return err
@@ -174,8 +174,8 @@ func syncFileSystem(dir string) error {
 	return os.NewSyscallError("syncfs "+dir, unix.Syncfs(int(f.Fd())))
 }
 
-// run looks up a system program and runs it.
-func run(ctx context.Context, runner process.Runner, program string, args ...string) error {
+// runProgram looks up a system program and runs it.
+func runProgram(ctx context.Context, runner process.Runner, program string, args ...string) error {
 	path := process.Find(program)
 	if path == "" {
 		return fmt.Errorf("there is no program %s", program)

@@ -29,31 +29,31 @@ import (
 // database is this node's server of one database.
 type database struct {
 	*Agent
-	name string // of its unit
-	unit Unit
-	job  Unit // runs a copy or a rewind
-	log  *slog.Logger
+	name    string // of its unit
+	unit    Unit
+	jobUnit Unit // runs a copy or a rewind
+	log     *slog.Logger
 
-	// turn is a semaphore held by whoever changes the server: the reconciler or an operation.
-	turn chan struct{}
-	wake chan struct{}
-	disk disk
+	// changeLock is a semaphore held by whoever changes the server: the reconciler or an operation.
+	changeLock chan struct{}
+	wake       chan struct{}
+	disk       disk
 
-	advanced atomic.Int64 // when the position of the primary was last seen to grow, in Unix nanoseconds
-	hung     atomic.Bool  // the last monitor found the server or its disk hung
-	restart  atomic.Bool  // changed settings require a restart
+	lastAdvance    atomic.Int64 // when the position of the primary was last seen to grow, in Unix nanoseconds
+	hung           atomic.Bool  // the last monitor found the server or its disk hung
+	restartPending atomic.Bool  // changed settings require a restart
 
-	state     sync.Mutex // guards the rest
-	given     assignment
-	end       context.CancelCauseFunc // nil if no reconciler is running
-	interrupt context.CancelFunc      // cancels the reconciler's current step
-	insisting bool                    // a new task does not cancel the current step
-	waiting   int                     // number of operations waiting for changeLock
-	opened    opened
-	reported  replication.Report
-	answered  uint64 // the assignment that has last been reported on
-	ending    ending
-	promoted  time.Time
+	stateMu         sync.Mutex // guards the rest
+	assigned        assignment
+	stopReconciler  context.CancelCauseFunc // nil if no reconciler is running
+	cancelStep      context.CancelFunc      // cancels the reconciler's current step
+	uninterruptible bool                    // a new task does not cancel the current step
+	waiters         int                     // number of operations waiting for changeLock
+	handle          serverHandle
+	reported        replication.Report
+	reportedSerial  uint64 // the assignment that has last been reported on
+	lastStop        stopKind
+	promotedAt      time.Time
 }
 
 // assignment is a task together with its group and resource.
@@ -64,71 +64,71 @@ type assignment struct {
 	resource config.Resource
 }
 
-// ending is how this daemon last stopped the server from accepting writes.
-type ending int
+// stopKind is how this daemon last stopped the server from accepting writes.
+type stopKind int
 
 const (
-	endedUnknown ending = iota
-	endedInOrder
-	endedByKill
+	stopUnknown stopKind = iota
+	stopGraceful
+	stopKilled
 )
 
 func (a *Agent) newDatabase(def definition, r config.Resource) *database {
 	d := &database{
-		Agent: a,
-		name:  def.unit,
-		log:   cmp.Or(a.host.Log, slog.New(slog.DiscardHandler)).With("database", def.unit),
-		turn:  make(chan struct{}, 1),
-		wake:  make(chan struct{}, 1),
-		given: assignment{resource: r},
+		Agent:      a,
+		name:       def.unit,
+		log:        cmp.Or(a.host.Log, slog.New(slog.DiscardHandler)).With("database", def.unit),
+		changeLock: make(chan struct{}, 1),
+		wake:       make(chan struct{}, 1),
+		assigned:   assignment{resource: r},
 	}
 	// parseDefinition has validated the name.
 	d.unit, _ = a.Unit(def.unit)
-	d.job, _ = a.Unit("haven-database-" + strings.ReplaceAll(def.unit, "@", "-"))
+	d.jobUnit, _ = a.Unit("haven-database-" + strings.ReplaceAll(def.unit, "@", "-"))
 	return d
 }
 
 func (d *database) assignment() assignment {
-	d.state.Lock()
-	defer d.state.Unlock()
-	return d.given
+	d.stateMu.Lock()
+	defer d.stateMu.Unlock()
+	return d.assigned
 }
 
-// opened is the Server for one definition and one list of nodes.
-type opened struct {
+// serverHandle is the Server for one definition and one list of nodes.
+type serverHandle struct {
 	Server
 	definition
-	peers []Peer
-	of    *config.Cluster
-	when  uint64 // of the assignment
+	peers   []Peer
+	cluster *config.Cluster
+	serial  uint64 // of the assignment
 }
 
 // server returns the Server for the active configuration. It reopens it if the parameters or peers have changed.
-func (d *database) server() opened {
+func (d *database) server() serverHandle {
 	c := d.cluster.Load()
-	d.state.Lock()
-	defer d.state.Unlock()
-	old := d.opened
-	if old.Server != nil && old.of == c && old.when == d.given.serial {
+	d.stateMu.Lock()
+	defer d.stateMu.Unlock()
+	old := d.handle
+	if old.Server != nil && old.cluster == c && old.serial == d.assigned.serial {
 		return old
 	}
 
-	def, _ := d.define(d.given.resource) // it has been checked
-	now := opened{Server: old.Server, definition: def, peers: peers(c, d.given.group), of: c, when: d.given.serial}
-	if old.Server == nil || !maps.Equal(old.params, def.params) || !reflect.DeepEqual(old.peers, now.peers) {
+	def, _ := d.parseDefinition(d.assigned.resource) // it has been checked
+	current := serverHandle{Server: old.Server, definition: def, peers: peers(c, d.assigned.group), cluster: c, serial: d.assigned.serial}
+	if old.Server == nil || !maps.Equal(old.params, def.params) || !reflect.DeepEqual(old.peers, current.peers) {
 		go closeServer(old.Server)
-		now.Server = d.open(def, now.peers, d.unit, d.password)
+		current.Server = d.open(def, current.peers, d.unit, d.password)
 	}
-	d.opened = now
-	return now
+	d.handle = current
+	return current
 }
 
-// forgetServer closes the Server, which may hold one of the server's connections.
-func (d *database) forgetServer() {
-	d.state.Lock()
-	old := d.opened
-	d.opened = opened{}
-	d.state.Unlock()
+// dropServer closes the Server, which may hold one of the server's connections.
+func (d *database) dropServer() {
+	d.stateMu.Lock()
+	old := d.handle
+	d.handle = serverHandle{}
+	d.stateMu.Unlock()
 	closeServer(old.Server)
 }
 
@@ -182,13 +182,13 @@ func (d *database) password() string {
 	return hex.EncodeToString(d.host.Secret("database: password of " + d.name)[:16])
 }
 
-// without returns a server's message as one line without the password: a server may quote a failed statement.
-func without(password, text string) string {
+// redactPassword returns a server's message as one line without the password: a server may quote a failed statement.
+func redactPassword(password, text string) string {
 	return process.Printable(strings.ReplaceAll(text, password, "REMOVED"))
 }
 
-// file returns the path of one of the agent's runtime files, which a reboot removes.
-func (d *database) file(kind string) string { return filepath.Join(d.Dir, d.name+"."+kind) }
+// runtimeFile returns the path of one of the agent's runtime files, which a reboot removes.
+func (d *database) runtimeFile(kind string) string { return filepath.Join(d.Dir, d.name+"."+kind) }
 
 func (d *database) makeDir() error { return os.MkdirAll(filepath.Join(d.Dir, d.name), 0o700) }
 
@@ -204,7 +204,7 @@ const (
 )
 
 func (d *database) mark() mark {
-	b, _ := os.ReadFile(d.file("role")) // without the file it is unknown
+	b, _ := os.ReadFile(d.runtimeFile("role")) // without the file it is unknown
 	return mark(b)
 }
 
@@ -212,15 +212,15 @@ func (d *database) setMark(m mark) error {
 	if d.mark() == m {
 		return nil
 	}
-	_ = os.Remove(d.file("role")) // if the write fails, unknown is better than wrong
+	_ = os.Remove(d.runtimeFile("role")) // if the write fails, unknown is better than wrong
 	if err := d.makeDir(); err != nil {
 		return err
 	}
-	return atomicfile.Write(d.file("role"), []byte(m), 0o600)
+	return atomicfile.Write(d.runtimeFile("role"), []byte(m), 0o600)
 }
 
-// askTime limits one query to the server or to systemd.
-const askTime = 2 * time.Second
+// queryTimeout limits one query to the server or to systemd.
+const queryTimeout = 2 * time.Second
 
 // observation is the result of one probe of the server and its unit.
 type observation struct {
@@ -229,16 +229,16 @@ type observation struct {
 	err error // why the server did not respond; nil with RoleStopped
 }
 
-// look queries the server and its unit. A server that responds counts as running, even outside its unit.
-func (d *database) look(ctx context.Context) (s observation) {
-	limited, cancel := context.WithTimeout(ctx, askTime)
+// probe queries the server and its unit. A server that responds counts as running, even outside its unit.
+func (d *database) probe(ctx context.Context) (s observation) {
+	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	s.State, s.err = abandon(limited, d.server().Observe)
-	if s.err != nil && limited.Err() != nil && !lives(s.err) {
-		s.err = errSilent
+	s.State, s.err = runCancelable(limited, d.server().Observe)
+	if s.err != nil && limited.Err() != nil && !provesAlive(s.err) {
+		s.err = errUnresponsive
 	}
 
-	limited, cancel = context.WithTimeout(ctx, askTime)
+	limited, cancel = context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var err error
 	s.Processes, err = d.unit.Processes(limited)
@@ -246,10 +246,10 @@ func (d *database) look(ctx context.Context) (s observation) {
 	case s.err == nil:
 	case err != nil:
 		s.State = State{}
-		s.err = fmt.Errorf("%w: %w", errUnknown, err)
+		s.err = fmt.Errorf("%w: %w", errUnitStateUnknown, err)
 	case s.Starting || errors.Is(s.err, ErrStarting):
 		s.State = State{Role: replication.RoleStarting}
-	case s.Any == 0 && !lives(s.err) && !errors.Is(s.err, errSilent):
+	case s.Any == 0 && !provesAlive(s.err) && !errors.Is(s.err, errUnresponsive):
 		s.State = State{Role: replication.RoleStopped}
 		s.err = nil
 	default:
@@ -259,18 +259,18 @@ func (d *database) look(ctx context.Context) (s observation) {
 }
 
 var (
-	errSilent    = errors.New("the server does not answer")
-	errMainEnded = errors.New("the server's main process has ended")
-	errUnknown   = errors.New("systemd does not answer")
+	errUnresponsive     = errors.New("the server does not answer")
+	errMainExited       = errors.New("the server's main process has ended")
+	errUnitStateUnknown = errors.New("systemd does not answer")
 )
 
-// lives reports whether an error is the server's own response, which shows that it is alive.
-func lives(err error) bool { return errors.Is(err, ErrBusy) || errors.Is(err, ErrStarting) }
+// provesAlive reports whether an error is the server's own response, which shows that it is alive.
+func provesAlive(err error) bool { return errors.Is(err, ErrBusy) || errors.Is(err, ErrStarting) }
 
 func (s observation) stopped() bool { return s.Role == replication.RoleStopped }
 
-// dying reports whether the main process has exited while others remain.
-func (s observation) dying() bool {
+// mainExited reports whether the main process has exited while others remain.
+func (s observation) mainExited() bool {
 	return s.err != nil && s.Main == 0 && s.Any != 0 && !s.Starting
 }
 
@@ -293,9 +293,9 @@ func (d *database) mayWrite(s observation) bool {
 	return m == markWritable
 }
 
-// abandon returns f's result, or the context's cause as soon as that is done. In that case f is left running in the
+// runCancelable returns f's result, or the context's cause as soon as that is done. In that case f is left running in the
 // background, because it may be blocked on a hung disk.
-func abandon[T any](ctx context.Context, f func(context.Context) (T, error)) (T, error) {
+func runCancelable[T any](ctx context.Context, f func(context.Context) (T, error)) (T, error) {
 	type result struct {
 		value T
 		err   error
@@ -314,28 +314,28 @@ func abandon[T any](ctx context.Context, f func(context.Context) (T, error)) (T,
 	}
 }
 
-// take interrupts the reconciler and acquires changeLock. Only an urgent caller interrupts a boot of the server.
+// acquire interrupts the reconciler and acquires changeLock. Only an urgent caller interrupts a boot of the server.
 // The caller must call release even after an error.
-func (d *database) take(ctx context.Context, urgent bool) (release func(), err error) {
-	d.state.Lock()
-	d.waiting++
-	if d.interrupt != nil && (urgent || !d.insisting) {
-		d.interrupt()
+func (d *database) acquire(ctx context.Context, urgent bool) (release func(), err error) {
+	d.stateMu.Lock()
+	d.waiters++
+	if d.cancelStep != nil && (urgent || !d.uninterruptible) {
+		d.cancelStep()
 	}
-	d.state.Unlock()
+	d.stateMu.Unlock()
 
 	select {
-	case d.turn <- struct{}{}:
+	case d.changeLock <- struct{}{}:
 	case <-ctx.Done():
 		err = fmt.Errorf("an earlier request to the server has not ended: %w", context.Cause(ctx))
 	}
 
-	d.state.Lock()
-	d.waiting--
-	d.state.Unlock()
+	d.stateMu.Lock()
+	d.waiters--
+	d.stateMu.Unlock()
 	return func() {
 		if err == nil {
-			<-d.turn
+			<-d.changeLock
 		}
 		d.wakeReconciler()
 	}, err

@@ -18,13 +18,13 @@ import (
 // most one read and one write in flight.
 type disk struct {
 	reading, writing gate
-	known            atomic.Pointer[directories]
-	probing          atomic.Uint64 // the device of the last probe
+	cache            atomic.Pointer[cachedDirectories]
+	probedDevice     atomic.Uint64 // the device of the last probe
 }
 
-type directories struct {
-	paths []string // the data directory first
-	read  time.Time
+type cachedDirectories struct {
+	paths  []string // the data directory first
+	readAt time.Time
 }
 
 // gate admits one function at a time.
@@ -33,8 +33,8 @@ type gate struct {
 	busy chan struct{}
 }
 
-// pass runs f once the gate is free, and returns when f has returned or the context is done.
-func pass[T any](ctx context.Context, g *gate, f func(context.Context) (T, error)) (T, error) {
+// runGated runs f once the gate is free, and returns when f has returned or the context is done.
+func runGated[T any](ctx context.Context, g *gate, f func(context.Context) (T, error)) (T, error) {
 	g.once.Do(func() { g.busy = make(chan struct{}, 1) })
 	select {
 	case g.busy <- struct{}{}:
@@ -42,29 +42,29 @@ func pass[T any](ctx context.Context, g *gate, f func(context.Context) (T, error
 		var zero T
 		return zero, context.Cause(ctx)
 	}
-	return abandon(ctx, func(ctx context.Context) (T, error) {
+	return runCancelable(ctx, func(ctx context.Context) (T, error) {
 		defer func() { <-g.busy }()
 		return f(ctx)
 	})
 }
 
 // directories returns where the server writes, or nil if that is unknown. The result is cached for up to maxAge.
-func (k *disk) directories(ctx context.Context, s Server, age time.Duration) []string {
-	if known := k.known.Load(); known != nil && time.Since(known.read) < age {
+func (k *disk) directories(ctx context.Context, s Server, maxAge time.Duration) []string {
+	if known := k.cache.Load(); known != nil && time.Since(known.readAt) < maxAge {
 		return known.paths
 	}
 	paths, err := s.Directories(ctx)
 	if err == nil {
-		k.known.Store(&directories{paths, time.Now()})
+		k.cache.Store(&cachedDirectories{paths, time.Now()})
 	}
 	return paths
 }
 
 const anyAge = time.Duration(1<<63 - 1)
 
-// keptAside lists the data that has been moved aside.
-func (k *disk) keptAside(ctx context.Context, s Server) ([]string, error) {
-	return pass(ctx, &k.reading, func(ctx context.Context) ([]string, error) {
+// listAside lists the data that has been moved aside.
+func (k *disk) listAside(ctx context.Context, s Server) ([]string, error) {
+	return runGated(ctx, &k.reading, func(ctx context.Context) ([]string, error) {
 		paths := k.directories(ctx, s, time.Minute)
 		if len(paths) == 0 {
 			return nil, nil
@@ -73,8 +73,8 @@ func (k *disk) keptAside(ctx context.Context, s Server) ([]string, error) {
 	})
 }
 
-// leastSpace is the free space below which a disk is full, in bytes.
-const leastSpace = 1 << 20
+// minFreeSpace is the free space below which a disk is full, in bytes.
+const minFreeSpace = 1 << 20
 
 // probe returns an error if a disk is full or failing. If write is set, it also tries a write.
 func (k *disk) probe(ctx context.Context, s Server, write bool) error {
@@ -82,7 +82,7 @@ func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 	if write {
 		g = &k.writing
 	}
-	_, err := pass(ctx, g, func(ctx context.Context) (any, error) {
+	_, err := runGated(ctx, g, func(ctx context.Context) (any, error) {
 		tried := map[uint64]bool{}
 		for _, dir := range k.directories(ctx, s, anyAge) {
 			var info unix.Stat_t
@@ -95,7 +95,7 @@ func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 			}
 			tried[info.Dev] = true
 
-			k.probing.Store(info.Dev)
+			k.probedDevice.Store(info.Dev)
 			if err := CheckSpace(dir); err != nil {
 				return nil, err
 			}
@@ -114,7 +114,7 @@ func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 
 // CheckSpace returns an error if the disk of a server's directory is known to be full.
 func CheckSpace(dir string) error {
-	if free, err := freeSpace(dir); err == nil && free < leastSpace {
+	if free, err := freeSpace(dir); err == nil && free < minFreeSpace {
 		return fmt.Errorf("the server's disk is full: %s", dir)
 	}
 	return nil
@@ -151,10 +151,10 @@ func tryWrite(dir string) error {
 	return f.Sync()
 }
 
-// completed returns how many writes the device of the last probe has completed; empty if the kernel does not
+// completedWrites returns how many writes the device of the last probe has completed; empty if the kernel does not
 // count them (Documentation/block/stat.rst).
-func (k *disk) completed() string {
-	device := k.probing.Load()
+func (k *disk) completedWrites() string {
+	device := k.probedDevice.Load()
 	b, _ := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(device), unix.Minor(device)))
 	if fields := strings.Fields(string(b)); len(fields) > 4 {
 		return fields[4]

@@ -79,7 +79,7 @@ func (f *fake) newDaemon(dir string) {
 	}
 	f.agent = f.newAgent(dir)
 	f.agent.Attach(Host{
-		StateDir: dir, Secret: func(string) []byte { return make([]byte, 32) }, Reaches: func(string) bool { return true },
+		StateDir: dir, Secret: func(string) []byte { return make([]byte, 32) }, LinkUp: func(string) bool { return true },
 		Report: func(_ string, r replication.Report) { f.set(func() { f.reports = append(f.reports, r) }) },
 	})
 	f.agent.Configure(twoLinks)
@@ -234,13 +234,13 @@ type fakeUnit struct {
 	job bool
 }
 
-func (u fakeUnit) Start(context.Context, ...string) error { return nil }
-func (u fakeUnit) Lacks(context.Context) string           { return "" }
-func (u fakeUnit) Enabled(context.Context) (bool, error)  { return false, nil }
-func (u fakeUnit) Prepare(context.Context) error          { return nil }
-func (u fakeUnit) Release(context.Context) error          { return nil }
-func (u fakeUnit) Stop(context.Context) error             { return u.end("stop") }
-func (u fakeUnit) Kill(context.Context) error             { return u.end("kill") }
+func (u fakeUnit) Start(context.Context, ...string) error     { return nil }
+func (u fakeUnit) MissingPrerequisite(context.Context) string { return "" }
+func (u fakeUnit) Enabled(context.Context) (bool, error)      { return false, nil }
+func (u fakeUnit) Prepare(context.Context) error              { return nil }
+func (u fakeUnit) Release(context.Context) error              { return nil }
+func (u fakeUnit) Stop(context.Context) error                 { return u.end("stop") }
+func (u fakeUnit) Kill(context.Context) error                 { return u.end("kill") }
 
 func (u fakeUnit) end(how string) (err error) {
 	u.f.set(func() {

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// longestFile limits ReadFile, in bytes.
-const longestFile = 16 << 20
+// maxFileSize limits ReadFile, in bytes.
+const maxFileSize = 16 << 20
 
 // OpenFile opens a regular file for reading. Use it for paths that the server's user controls through a symlink or an
 // include: that user must not make root block on a pipe or open a device. Symlinks are followed, as the server
@@ -46,8 +46,8 @@ func ReadFile(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info.Size() > longestFile {
-		return nil, fmt.Errorf("%s is longer than %s", path, size(longestFile))
+	if info.Size() > maxFileSize {
+		return nil, fmt.Errorf("%s is longer than %s", path, formatSize(maxFileSize))
 	}
 	return io.ReadAll(io.LimitReader(f, info.Size())) // the files of /proc have no size, and may have no end
 }

@@ -13,7 +13,7 @@ func TestReadFileTakesOnlyRegularFiles(t *testing.T) {
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
 	if err := errors.Join(os.WriteFile(at("file"), []byte("text"), 0o600), os.Symlink("file", at("link")), os.Symlink("/dev/zero", at("device")),
-		syscall.Mkfifo(at("pipe"), 0o600), os.WriteFile(at("long"), nil, 0o600), os.Truncate(at("long"), longestFile+1)); err != nil {
+		syscall.Mkfifo(at("pipe"), 0o600), os.WriteFile(at("long"), nil, 0o600), os.Truncate(at("long"), maxFileSize+1)); err != nil {
 		t.Fatal(err)
 	}
 	if text, err := ReadFile(at("link")); string(text) != "text" || err != nil {

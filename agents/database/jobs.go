@@ -32,8 +32,8 @@ type job struct {
 	StateDir string
 }
 
-// outcome is the progress or result of the last job since the machine booted.
-type outcome struct {
+// jobStatus is the progress or result of the last job since the machine booted.
+type jobStatus struct {
 	Role      replication.Role
 	Primary   string
 	Progress  string
@@ -42,9 +42,9 @@ type outcome struct {
 	NeedsCopy bool
 }
 
-// unfinished is a file that exists for as long as the data directory is incomplete. Such a server is neither
+// unfinishedMarker is a file that exists for as long as the data directory is incomplete. Such a server is neither
 // started nor promoted.
-type unfinished struct {
+type unfinishedMarker struct {
 	Role    replication.Role
 	Aside   string    // where the old data goes
 	Filling time.Time // since when the directory has only new data; zero: the old data is still being moved
@@ -70,27 +70,27 @@ func (d *database) unfinishedFile() string {
 	return filepath.Join(d.host.StateDir, d.name+".unfinished")
 }
 
-// unfinished returns the marker. It returns nil only if the file is known not to exist.
-func (d *database) unfinished() *unfinished {
-	u, err := readJSON[unfinished](d.unfinishedFile())
+// readUnfinished returns the marker. It returns nil only if the file is known not to exist.
+func (d *database) readUnfinished() *unfinishedMarker {
+	u, err := readJSON[unfinishedMarker](d.unfinishedFile())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	return &u
 }
 
-func (d *database) outcome() outcome {
-	o, _ := readJSON[outcome](d.file("outcome")) // without the file there has been no job
+func (d *database) readJobStatus() jobStatus {
+	o, _ := readJSON[jobStatus](d.runtimeFile("outcome")) // without the file there has been no job
 	return o
 }
 
 func (d *database) jobLaunched() bool {
-	_, err := os.Stat(d.file("job"))
+	_, err := os.Stat(d.runtimeFile("job"))
 	return err == nil
 }
 
-// launch starts a job. The caller holds changeLock.
-func (d *database) launch(ctx context.Context, role replication.Role, primary Peer, port uint16) error {
+// launchJob starts a job. The caller holds changeLock.
+func (d *database) launchJob(ctx context.Context, role replication.Role, primary Peer, port uint16) error {
 	task := d.assignment()
 	j := job{
 		Role:     role,
@@ -104,18 +104,18 @@ func (d *database) launch(ctx context.Context, role replication.Role, primary Pe
 	}
 	err := errors.Join(
 		d.makeDir(),
-		writeJSON(d.file("outcome"), outcome{Role: role, Primary: primary.Node}),
-		writeJSON(d.file("job"), j),
+		writeJSON(d.runtimeFile("outcome"), jobStatus{Role: role, Primary: primary.Node}),
+		writeJSON(d.runtimeFile("job"), j),
 	)
 	if err == nil {
 		// Ignore cancellation: an interrupted launch might still take effect.
-		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTime)
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 		defer cancel()
-		command := append(slices.Clone(d.host.Job), d.file("job"))
-		err = d.job.Launch(limited, fmt.Sprintf("Haven: %s the database of group %s", role, task.group), command...)
+		command := append(slices.Clone(d.host.JobCommand), d.runtimeFile("job"))
+		err = d.jobUnit.Launch(limited, fmt.Sprintf("Haven: %s the database of group %s", role, task.group), command...)
 	}
 	if err != nil {
-		_ = os.Remove(d.file("job"))
+		_ = os.Remove(d.runtimeFile("job"))
 		return err
 	}
 	d.log.Info("the database server gets the primary's data", "how", role, "primary", primary.Node)
@@ -123,39 +123,39 @@ func (d *database) launch(ctx context.Context, role replication.Role, primary Pe
 	return nil
 }
 
-// attendJob reports on a job, or on data that a job has left unfinished. It returns false if there is neither.
-func (rc *reconciler) attendJob(ctx context.Context) bool {
-	limited, cancel := context.WithTimeout(ctx, askTime)
+// superviseJob reports on a job, or on data that a job has left unfinished. It returns false if there is neither.
+func (rc *reconciler) superviseJob(ctx context.Context) bool {
+	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if rc.jobLaunched() {
-		now, err := rc.job.Processes(limited)
-		o := rc.outcome()
-		if err != nil || now.Any != 0 || now.Starting {
+		processes, err := rc.jobUnit.Processes(limited)
+		o := rc.readJobStatus()
+		if err != nil || processes.Any != 0 || processes.Starting {
 			rc.report.Role = o.Role
 			rc.report.Progress = o.Progress
-			rc.endStalledJob(limited, o)
+			rc.killStalledJob(limited, o)
 			return true
 		}
 		rc.reapJob(o)
 	}
 
-	u := rc.unfinished()
+	u := rc.readUnfinished()
 	if u == nil {
 		return false
 	}
 	rc.report.Role = replication.RoleStopped
-	o := rc.outcome()
+	o := rc.readJobStatus()
 	primary, err := rc.peer(rc.task.Primary.Member())
 	switch {
 	case u.Role == replication.RoleRewind:
-		rc.needsCopy("a rewind has left its data unusable: %s", cmp.Or(o.Error, "it was broken off"))
+		rc.reportNeedsCopy("a rewind has left its data unusable: %s", cmp.Or(o.Error, "it was broken off"))
 	case o.Error != "":
-		rc.needsCopy("the copy of the data has failed: %s", o.Error)
+		rc.reportNeedsCopy("the copy of the data has failed: %s", o.Error)
 	case rc.task.Duty != replication.Follow || err != nil:
 		rc.report.Trouble = "the copy of the data is not finished; it goes on when there is a primary"
 	default: // interrupted by a reboot or by the loss of its primary
-		if err := rc.launch(ctx, replication.RoleCopying, primary, 0); err != nil {
-			rc.needsCopy("the copy of the data cannot go on: %v", err)
+		if err := rc.launchJob(ctx, replication.RoleCopying, primary, 0); err != nil {
+			rc.reportNeedsCopy("the copy of the data cannot go on: %v", err)
 		} else {
 			rc.report.Role = replication.RoleCopying
 		}
@@ -164,21 +164,21 @@ func (rc *reconciler) attendJob(ctx context.Context) bool {
 }
 
 // reapJob cleans up after a job that has exited, and discards what is known about the old data.
-func (rc *reconciler) reapJob(o outcome) {
+func (rc *reconciler) reapJob(o jobStatus) {
 	rc.jobProgress = jobProgress{}
 	if !o.Ended {
 		o.Ended = true
 		o.Error = "it was broken off"
-		_ = writeJSON(rc.file("outcome"), o) // on failure the job is resumed
+		_ = writeJSON(rc.runtimeFile("outcome"), o) // on failure the job is resumed
 	}
-	_ = os.Remove(rc.file("job")) // on failure the next step retries
+	_ = os.Remove(rc.runtimeFile("job")) // on failure the next step retries
 
 	rc.identity = ""
-	rc.listed = time.Time{}
+	rc.asideListedAt = time.Time{}
 	rc.nextBoot = time.Time{}
 	rc.bootErr = nil
-	rc.began = time.Now()
-	rc.doubtSettings()
+	rc.taskStart = time.Now()
+	rc.invalidateSettings()
 }
 
 // jobProgress is what the reconciler remembers of a running job.
@@ -188,57 +188,57 @@ type jobProgress struct {
 	since    time.Time // start of the current stall; only time with a primary to follow counts
 }
 
-// orphanTime is how long a job may show no progress once its primary has ended.
-const orphanTime = 2 * time.Minute
+// orphanTimeout is how long a job may show no progress once its primary has ended.
+const orphanTimeout = 2 * time.Minute
 
-// endStalledJob kills a job that waits for a primary which is gone. If that node has lost power, the job would wait
+// killStalledJob kills a job that waits for a primary which is gone. If that node has lost power, the job would wait
 // forever. A copy then starts over from the new primary.
-func (rc *reconciler) endStalledJob(ctx context.Context, o outcome) {
-	a := &rc.jobProgress
+func (rc *reconciler) killStalledJob(ctx context.Context, o jobStatus) {
+	tracked := &rc.jobProgress
 	follows := rc.task.Duty == replication.Follow
 	primaryChanged := follows && !rc.task.Primary.Is(o.Primary)
 	if rc.task.Duty == replication.Detach || primaryChanged {
-		a.orphaned = true
+		tracked.orphaned = true
 	}
-	stalled := a.orphaned && follows && a.progress == o.Progress
-	if !stalled || a.since.IsZero() {
-		a.progress = o.Progress
-		a.since = time.Now()
+	stalled := tracked.orphaned && follows && tracked.progress == o.Progress
+	if !stalled || tracked.since.IsZero() {
+		tracked.progress = o.Progress
+		tracked.since = time.Now()
 	}
-	if time.Since(a.since) < orphanTime {
+	if time.Since(tracked.since) < orphanTimeout {
 		return
 	}
 
-	if err := rc.job.Kill(ctx); err != nil {
+	if err := rc.jobUnit.Kill(ctx); err != nil {
 		return
 	}
 	rc.log.Warn("the database server no longer gets data from its former primary: that is broken off", "how", o.Role, "primary", o.Primary)
 	if o.Role == replication.RoleCopying {
 		o.Ended = true
-		_ = writeJSON(rc.file("outcome"), o) // otherwise the status names the command
+		_ = writeJSON(rc.runtimeFile("outcome"), o) // otherwise the status names the command
 	}
 }
 
-// rewindEvery is the time between two tries of a rewind that has changed nothing.
-const rewindEvery = 30 * time.Second
+// rewindRetryInterval is the time between two tries of a rewind that has changed nothing.
+const rewindRetryInterval = 30 * time.Second
 
 // rewind launches a rewind, unless the last one has shown that it does not help.
-func (rc *reconciler) rewind(ctx context.Context, primary Peer, port uint16, why error) {
-	o := rc.outcome()
-	tried := !rc.following.rewound.IsZero() || o.NeedsCopy && o.Primary == primary.Node
+func (rc *reconciler) rewind(ctx context.Context, primary Peer, port uint16, reason error) {
+	o := rc.readJobStatus()
+	tried := !rc.asReplica.rewoundAt.IsZero() || o.NeedsCopy && o.Primary == primary.Node
 	futile := o.Role == replication.RoleRewind && (o.NeedsCopy || o.Error == "")
 	switch {
 	case tried && futile:
-		rc.needsCopy("%v; a rewind does not help: %s", ErrDiverged, cmp.Or(o.Error, why.Error()))
-	case tried && time.Since(rc.following.rewound) < rewindEvery:
+		rc.reportNeedsCopy("%v; a rewind does not help: %s", ErrDiverged, cmp.Or(o.Error, reason.Error()))
+	case tried && time.Since(rc.asReplica.rewoundAt) < rewindRetryInterval:
 		rc.report.Trouble = "its rewind has failed, and is tried again: " + o.Error
 	default:
-		rc.log.Warn("rewinding the database server; what only it has is kept aside", "reason", why)
-		if err := rc.launch(ctx, replication.RoleRewind, primary, port); err != nil {
+		rc.log.Warn("rewinding the database server; what only it has is kept aside", "reason", reason)
+		if err := rc.launchJob(ctx, replication.RoleRewind, primary, port); err != nil {
 			rc.report.Trouble = "its rewind does not start: " + err.Error()
 			return
 		}
-		rc.following.rewound = time.Now()
+		rc.asReplica.rewoundAt = time.Now()
 		rc.report.Role = replication.RoleRewind
 		rc.wakeReconciler()
 	}
@@ -247,17 +247,17 @@ func (rc *reconciler) rewind(ctx context.Context, primary Peer, port uint16, why
 // Copy begins to replace the data of a group's server with the primary's, unless a job runs already. The old data
 // is moved aside. It waits for an election to end, but at most until the context does.
 func (a *Agent) Copy(ctx context.Context, group string) error {
-	d, err := a.assigned(group)
+	d, err := a.databaseOfGroup(group)
 	if err != nil {
 		return err
 	}
 	for d.assignment().Duty != replication.Follow && d.assignment().Duty != replication.Lead && !d.jobLaunched() {
-		if process.Pause(ctx, watchSoon) != nil {
+		if process.Pause(ctx, fastPollInterval) != nil {
 			return errors.New("there is no primary to copy from, or the group is in maintenance")
 		}
 	}
 
-	release, err := d.take(ctx, true)
+	release, err := d.acquire(ctx, true)
 	defer release()
 	if err != nil || d.jobLaunched() {
 		return err
@@ -270,16 +270,16 @@ func (a *Agent) Copy(ctx context.Context, group string) error {
 	if err != nil {
 		return err
 	}
-	return d.launch(ctx, replication.RoleCopying, primary, d.look(ctx).Port)
+	return d.launchJob(ctx, replication.RoleCopying, primary, d.probe(ctx).Port)
 }
 
 // Progress returns the newest report of a group's server. failure is why its last copy has failed, if it has.
 func (a *Agent) Progress(group string) (r replication.Report, failure string, err error) {
-	d, err := a.assigned(group)
+	d, err := a.databaseOfGroup(group)
 	if err != nil {
 		return r, "", err
 	}
-	if o := d.outcome(); o.Role == replication.RoleCopying {
+	if o := d.readJobStatus(); o.Role == replication.RoleCopying {
 		failure = o.Error
 	}
 	return d.lastReport(), failure, nil
@@ -288,20 +288,20 @@ func (a *Agent) Progress(group string) (r replication.Report, failure string, er
 // Restart restarts a group's server so that new settings take effect: a replica now, a primary at its next stop.
 // It returns the server's duty. If that is Watch, it has done nothing.
 func (a *Agent) Restart(ctx context.Context, group string) replication.Duty {
-	d, err := a.assigned(group)
+	d, err := a.databaseOfGroup(group)
 	if err != nil {
 		return replication.Watch
 	}
 	// An election may be about to choose this process.
-	ctx, cancel := context.WithTimeout(ctx, 2*answerTime)
+	ctx, cancel := context.WithTimeout(ctx, 2*reportTimeout)
 	defer cancel()
 	for d.assignment().Duty == replication.Detach {
-		if err := process.Pause(ctx, watchSoon); err != nil {
+		if err := process.Pause(ctx, fastPollInterval); err != nil {
 			break
 		}
 	}
 	duty := d.assignment().Duty
-	d.restart.Store(duty != replication.Watch)
+	d.restartPending.Store(duty != replication.Watch)
 	d.wakeReconciler()
 	return duty
 }

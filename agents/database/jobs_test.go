@@ -109,7 +109,7 @@ func TestAFailedCopyIsNamed(t *testing.T) {
 func TestNoLinkIsFollowedAside(t *testing.T) {
 	f, other := newFake(t, stopped), t.TempDir()
 	_ = f.write("old")
-	aside := Aside(f.dirs[0])
+	aside := NewAsidePath(f.dirs[0])
 	if err := errors.Join(os.Chmod(f.agent.Dir, 0o777), os.Symlink(other, aside)); err != nil {
 		t.Fatal(err)
 	}
@@ -167,12 +167,12 @@ func TestACopyFromALostPrimaryBeginsAgain(t *testing.T) {
 		f.beginCopy()
 		f.work(func() error { runtime.Goexit(); return nil })
 		f.set(func() { f.jobRuns = true }) // it hangs there
-		f.pass(2 * orphanTime)
+		f.pass(2 * orphanTimeout)
 		f.assign(afterN2)
-		f.pass(2 * orphanTime)
+		f.pass(2 * orphanTimeout)
 		f.did("follow 10.0.0.2; launch; stop")
 		f.assign(followN2)
-		f.pass(3 * orphanTime)
+		f.pass(3 * orphanTimeout)
 		f.did("kill the job; launch")
 	})
 }

@@ -10,132 +10,132 @@ import (
 )
 
 const (
-	// watchEvery is the time between two polls of the replicas.
-	watchEvery = 500 * time.Millisecond
-	// watchSoon applies instead while a change is expected.
-	watchSoon = 100 * time.Millisecond
-	// enforceEvery is how often WaitFor is reapplied, in case somebody has reconfigured the server.
-	enforceEvery = 10 * time.Second
-	// joinTime is how long the commits of a new primary wait for replicas that have not connected yet.
-	joinTime = time.Second
+	// pollInterval is the time between two polls of the replicas.
+	pollInterval = 500 * time.Millisecond
+	// fastPollInterval applies instead while a change is expected.
+	fastPollInterval = 100 * time.Millisecond
+	// enforceInterval is how often WaitFor is reapplied, in case somebody has reconfigured the server.
+	enforceInterval = 10 * time.Second
+	// joinTimeout is how long the commits of a new primary wait for replicas that have not connected yet.
+	joinTimeout = time.Second
 )
 
-// leading is what the reconciler remembers while the server is the primary.
-type leading struct {
-	serial   uint64 // of the assignment that was last applied
-	index    uint64 // of its task
-	password string
-	enforced time.Time
-	looked   time.Time
-	fresh    bool // the position has not been read since that task was applied
-	replicas replicas
-	last     replication.Report
+// primaryState is what the reconciler remembers while the server is the primary.
+type primaryState struct {
+	serial        uint64 // of the assignment that was last applied
+	index         uint64 // of its task
+	password      string
+	enforcedAt    time.Time
+	probedAt      time.Time
+	targetPending bool // the position has not been read since that task was applied
+	replicas      replicaTracker
+	last          replication.Report
 }
 
 // lead applies the task's WaitFor and polls the replicas. It returns the time until the next step.
 func (rc *reconciler) lead(ctx context.Context) time.Duration {
-	l := &rc.leading
+	state := &rc.asPrimary
 	server := rc.server()
-	limited, cancel := context.WithTimeout(ctx, stepTime)
+	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	if time.Since(l.looked) > enforceEvery || rc.mark() != markWritable {
-		isPrimary := rc.leads(ctx)
+	if time.Since(state.probedAt) > enforceInterval || rc.mark() != markWritable {
+		isPrimary := rc.confirmPrimary(ctx)
 		if !isPrimary {
-			return stepEvery / 2 // Start wakes the reconciler
+			return stepInterval / 2 // Start wakes the reconciler
 		}
 	}
-	rc.report = l.last // while a primary is too busy to answer, nothing is known to have changed
+	rc.report = state.last // while a primary is too busy to answer, nothing is known to have changed
 
 	password := rc.password()
-	changed := l.serial != rc.task.serial || l.password != password
-	if changed || time.Since(l.enforced) > enforceEvery {
-		enough := rc.insist()
+	changed := state.serial != rc.task.serial || state.password != password
+	if changed || time.Since(state.enforcedAt) > enforceInterval {
+		restore := rc.disableInterrupts()
 		err := server.WaitFor(limited, rc.task.WaitFor)
-		enough()
+		restore()
 		if err != nil {
-			l.looked = time.Time{}
-			l.serial = 0
-			return min(rc.failed("it cannot be told which replicas to wait for", err), watchEvery)
+			state.probedAt = time.Time{}
+			state.serial = 0
+			return min(rc.backOffAfter("it cannot be told which replicas to wait for", err), pollInterval)
 		}
-		l.fresh = l.fresh || l.index != rc.task.Index
-		l.serial = rc.task.serial
-		l.index = rc.task.Index
-		l.password = password
-		l.enforced = time.Now()
+		state.targetPending = state.targetPending || state.index != rc.task.Index
+		state.serial = rc.task.serial
+		state.index = rc.task.Index
+		state.password = password
+		state.enforcedAt = time.Now()
 	}
 
 	// A primary's position may include a write that is stuck on its own disk, and that no replica can receive.
 	// Dropping the replicas for that would gain nothing, and would prevent the failover.
-	l.replicas.excuse(time.Now(), func() bool {
-		limited, cancel := context.WithTimeout(ctx, askTime)
+	state.replicas.resetStallsIf(time.Now(), func() bool {
+		limited, cancel := context.WithTimeout(ctx, queryTimeout)
 		defer cancel()
 		return rc.disk.probe(limited, server, true) != nil
 	})
 
-	limited, cancel = context.WithTimeout(ctx, askTime)
+	limited, cancel = context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	position, connected, err := server.Replicas(limited)
 	if err != nil {
-		l.looked = time.Time{}
-		return watchEvery
+		state.probedAt = time.Time{}
+		return pollInterval
 	}
 	// A server that is no longer primary also loses its replicas. Reporting that would prevent the failover.
-	if len(connected) < len(l.last.Replicas) {
-		isPrimary := rc.leads(ctx)
+	if len(connected) < len(state.last.Replicas) {
+		isPrimary := rc.confirmPrimary(ctx)
 		if !isPrimary {
-			return watchEvery
+			return pollInterval
 		}
 	}
-	return rc.judgeReplicas(server, position, connected)
+	return rc.reportReplicas(server, position, connected)
 }
 
-// leads probes the server, resets the report, and reports whether the server is the primary. A primary that is too
+// confirmPrimary probes the server, resets the report, and reports whether the server is the primary. A primary that is too
 // busy to respond still counts.
-func (rc *reconciler) leads(ctx context.Context) bool {
+func (rc *reconciler) confirmPrimary(ctx context.Context) bool {
 	rc.report = replication.Report{}
 	s := rc.observe(ctx)
-	presumedPrimary := s.Role == replication.RoleUnknown && !s.dying() && rc.mark() == markWritable
+	presumedPrimary := s.Role == replication.RoleUnknown && !s.mainExited() && rc.mark() == markWritable
 	if s.Role != replication.RolePrimary && !presumedPrimary {
-		rc.leading = leading{}
+		rc.asPrimary = primaryState{}
 		return false
 	}
-	if rc.leading.last.Role == "" {
-		rc.tell() // the first report on its replicas takes longer
+	if rc.asPrimary.last.Role == "" {
+		rc.publishReport() // the first report on its replicas takes longer
 	}
-	rc.leading.looked = time.Now()
-	rc.leading.last.Role = replication.RolePrimary
+	rc.asPrimary.probedAt = time.Now()
+	rc.asPrimary.last.Role = replication.RolePrimary
 	return true
 }
 
-// judgeReplicas adds the replicas to the report, and returns the time until the next poll.
-func (rc *reconciler) judgeReplicas(server opened, position uint64, connected []Replica) time.Duration {
-	l := &rc.leading
+// reportReplicas adds the replicas to the report, and returns the time until the next poll.
+func (rc *reconciler) reportReplicas(server serverHandle, position uint64, connected []Replica) time.Duration {
+	state := &rc.asPrimary
 	now := time.Now()
-	advanced := l.replicas.advance(now, position)
+	advanced := state.replicas.advance(now, position)
 	if advanced {
-		rc.advanced.Store(now.UnixNano())
+		rc.lastAdvance.Store(now.UnixNano())
 	}
-	if l.fresh {
-		l.fresh = false
-		l.replicas.goal = position
+	if state.targetPending {
+		state.targetPending = false
+		state.replicas.target = position
 	}
 	rc.report = replication.Report{Role: replication.RolePrimary}
-	rc.retry = 0
+	rc.backoff = 0
 
-	rc.state.Lock()
-	promoted := rc.promoted
-	rc.state.Unlock()
+	rc.stateMu.Lock()
+	promoted := rc.promotedAt
+	rc.stateMu.Unlock()
 	missing := func(node string) bool {
 		return !slices.ContainsFunc(connected, func(r Replica) bool { return r.Node == node })
 	}
-	justPromoted := l.last.Index == 0 && now.Sub(promoted) < joinTime
+	justPromoted := state.last.Index == 0 && now.Sub(promoted) < joinTimeout
 	if justPromoted && slices.ContainsFunc(rc.task.WaitFor, missing) {
-		return watchSoon / 2
+		return fastPollInterval / 2
 	}
 
-	l.replicas.maxLag = 0
+	state.replicas.maxLag = 0
 	if server.replication == config.Asynchronous {
-		l.replicas.maxLag = server.maxLag
+		state.replicas.maxLag = server.maxLag
 	}
 	var others []string
 	for _, p := range server.peers {
@@ -143,12 +143,12 @@ func (rc *reconciler) judgeReplicas(server opened, position uint64, connected []
 			others = append(others, p.Node)
 		}
 	}
-	var soon bool
-	rc.report.Replicas, soon = l.replicas.judge(now, others, connected, rc.task.WaitFor)
-	rc.report.Index = l.index
-	l.last = rc.report
-	if soon {
-		return watchSoon
+	var pollSoon bool
+	rc.report.Replicas, pollSoon = state.replicas.evaluate(now, others, connected, rc.task.WaitFor)
+	rc.report.Index = state.index
+	state.last = rc.report
+	if pollSoon {
+		return fastPollInterval
 	}
-	return watchEvery
+	return pollInterval
 }

@@ -19,13 +19,13 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
-	release, err := d.take(ctx, false)
+	release, err := d.acquire(ctx, false)
 	defer release()
 	if err == nil {
 		err = d.promote(ctx, !c.Uncontested)
 	}
 	if err != nil {
-		return agents.Fail("promote %s: %s", d.name, without(d.password(), err.Error()))
+		return agents.Fail("promote %s: %s", d.name, redactPassword(d.password(), err.Error()))
 	}
 	return agents.Report{Outcome: agents.Running}
 }
@@ -36,17 +36,17 @@ func (d *database) promote(ctx context.Context, contested bool) error {
 	if task.Duty != replication.Lead {
 		return errors.New("the cluster has not chosen this node's server: haven resource move does that")
 	}
-	if d.jobLaunched() || d.unfinished() != nil {
+	if d.jobLaunched() || d.readUnfinished() != nil {
 		return errors.New("a copy or a rewind of its data is not finished")
 	}
 
-	s := d.look(ctx)
+	s := d.probe(ctx)
 	began := time.Now()
-	for s.err != nil && time.Since(began) < patience {
-		if err := process.Pause(ctx, retrySoon); err != nil {
+	for s.err != nil && time.Since(began) < failureGrace {
+		if err := process.Pause(ctx, minBackoff); err != nil {
 			break
 		}
-		s = d.look(ctx)
+		s = d.probe(ctx)
 	}
 	switch {
 	case s.err != nil:
@@ -58,16 +58,16 @@ func (d *database) promote(ctx context.Context, contested bool) error {
 	if err := d.setMark(markWritable); err != nil {
 		return err
 	}
-	d.state.Lock()
-	d.ending = endedUnknown
-	d.state.Unlock()
+	d.stateMu.Lock()
+	d.lastStop = stopUnknown
+	d.stateMu.Unlock()
 	if s.Role == replication.RolePrimary {
 		return server.WaitFor(ctx, task.WaitFor)
 	}
 	err := server.Promote(ctx, task.WaitFor, contested)
-	d.state.Lock()
-	defer d.state.Unlock()
-	d.promoted = time.Now()
+	d.stateMu.Lock()
+	defer d.stateMu.Unlock()
+	d.promotedAt = time.Now()
 	return err
 }
 
@@ -81,19 +81,19 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Report{Outcome: agents.Stopped} // it began with a read-only server
 	}
 
-	gentle, cancel := context.WithTimeout(ctx, process.Remaining(ctx)/2)
+	gracefulCtx, cancel := context.WithTimeout(ctx, process.Remaining(ctx)/2)
 	defer cancel()
-	release, err := d.take(gentle, true)
+	release, err := d.acquire(gracefulCtx, true)
 	defer release()
 	if err == nil {
-		err = d.demote(gentle)
+		err = d.demote(gracefulCtx)
 	}
 	if err == nil {
 		return agents.Report{Outcome: agents.Stopped}
 	}
 
-	if failed := d.kill(ctx, err); failed != nil {
-		return agents.Fail("%w; %w", err, failed)
+	if killErr := d.kill(ctx, err); killErr != nil {
+		return agents.Fail("%w; %w", err, killErr)
 	}
 	return agents.Report{Outcome: agents.Stopped, Reason: "it was killed: " + err.Error()}
 }
@@ -104,73 +104,73 @@ func (d *database) demote(ctx context.Context) error {
 	if wasHung {
 		return errors.New("the server or its disk hangs")
 	}
-	s := d.look(ctx)
+	s := d.probe(ctx)
 	switch {
 	case !d.mayWrite(s):
 		return d.stopForRestart(ctx, s)
-	case s.dying():
-		return errMainEnded
-	case suspended(s.Main):
+	case s.mainExited():
+		return errMainExited
+	case isSuspended(s.Main):
 		return errors.New("its main process is suspended")
 	}
 
 	server := d.server()
 	drain := d.assignment().InSync
-	_, err := abandon(ctx, func(ctx context.Context) (any, error) { return nil, server.Demote(ctx, drain) })
+	_, err := runCancelable(ctx, func(ctx context.Context) (any, error) { return nil, server.Demote(ctx, drain) })
 	if err != nil {
 		return fmt.Errorf("demote: %w", err)
 	}
-	s = d.look(ctx)
+	s = d.probe(ctx)
 	if !s.stopped() && !s.readOnly() {
 		return errors.New("after its demotion it is neither stopped nor read-only")
 	}
-	d.ended(endedInOrder)
+	d.recordStop(stopGraceful)
 	return d.stopForRestart(ctx, s)
 }
 
 // stopForRestart stops a read-only server if a restart is pending.
 func (d *database) stopForRestart(ctx context.Context, s observation) error {
-	pending := d.restart.Swap(false)
+	pending := d.restartPending.Swap(false)
 	if !pending || s.stopped() {
 		return nil
 	}
 	return d.unit.Stop(ctx)
 }
 
-// killTime is how long to wait for a killed server to exit. A large one needs longer to free its memory, but does
+// killTimeout is how long to wait for a killed server to exit. A large one needs longer to free its memory, but does
 // nothing else meanwhile.
-const killTime = 2 * time.Second
+const killTimeout = 2 * time.Second
 
 // kill kills the server's processes. One that is blocked on a hung disk lingers, but can never answer a client again.
-func (d *database) kill(ctx context.Context, why error) error {
-	d.log.Warn("killing the database server", "reason", why)
+func (d *database) kill(ctx context.Context, reason error) error {
+	d.log.Warn("killing the database server", "reason", reason)
 	for {
-		limited, cancel := context.WithTimeout(ctx, killTime)
+		limited, cancel := context.WithTimeout(ctx, killTimeout)
 		err := d.unit.Kill(limited)
 		cancel()
 		if err == nil {
-			s := d.look(ctx)
+			s := d.probe(ctx)
 			mayRunOutsideUnit := s.Any == 0 && !s.stopped() && !s.readOnly()
 			if s.Role == replication.RolePrimary || mayRunOutsideUnit {
 				return fmt.Errorf("a server may still run outside the unit %s: stop it", d.name)
 			}
 		}
 		if err == nil || errors.Is(err, systemd.ErrLingers) {
-			d.ended(endedByKill)
+			d.recordStop(stopKilled)
 			return nil
 		}
-		if process.Pause(ctx, retrySoon) != nil {
+		if process.Pause(ctx, minBackoff) != nil {
 			return err
 		}
 	}
 }
 
-// ended records that the server no longer accepts writes.
-func (d *database) ended(how ending) {
+// recordStop records that the server no longer accepts writes.
+func (d *database) recordStop(how stopKind) {
 	_ = d.setMark(markReadOnly) // unknown is safe too
-	d.state.Lock()
-	defer d.state.Unlock()
-	d.ending = how
+	d.stateMu.Lock()
+	defer d.stateMu.Unlock()
+	d.lastStop = how
 }
 
 // Monitor reports whether this node's server is the primary, and whether that is healthy.
@@ -182,12 +182,12 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if d.jobLaunched() {
 		return agents.Report{Outcome: agents.Stopped}
 	}
-	s := d.look(ctx)
+	s := d.probe(ctx)
 	if !c.Probe && !c.Idle {
 		return d.monitor(ctx, s)
 	}
 	if d.mark() == markUnknown {
-		s, _ = d.examine(ctx, s) // a replica that is starting would count as a primary
+		s, _ = d.detectHang(ctx, s) // a replica that is starting would count as a primary
 	}
 	switch {
 	case !d.mayWrite(s):
@@ -204,22 +204,22 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	now, err := d.unit.Processes(ctx)
+	processes, err := d.unit.Processes(ctx)
 	// systemd may not know the PID yet. If the server has exited, or runs outside its unit, Monitor detects that.
-	for err == nil && now.Main == 0 {
-		pause := stepEvery
-		if now.Starting {
-			pause = watchSoon
+	for err == nil && processes.Main == 0 {
+		pause := stepInterval
+		if processes.Starting {
+			pause = fastPollInterval
 		}
 		if err := process.Pause(ctx, pause); err != nil {
 			return err
 		}
-		now, err = d.unit.Processes(ctx)
+		processes, err = d.unit.Processes(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	main, err := process.Read(now.Main)
+	main, err := process.Read(processes.Main)
 	if process.IsShortage(err) {
 		return err
 	}

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Pattern returns a regular expression that is compiled at its first use, so that a daemon without a database does
+// LazyRegexp returns a regular expression that is compiled at its first use, so that a daemon without a database does
 // not pay for it.
-func Pattern(expression string) func() *regexp.Regexp {
+func LazyRegexp(expression string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }

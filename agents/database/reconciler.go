@@ -15,71 +15,71 @@ import (
 // reconciler brings the server into the state of its task, step by step, and reports. Only its goroutine uses it.
 type reconciler struct {
 	*database
-	task   assignment
-	report replication.Report // of the current step
-	began  time.Time          // when the task arrived
-	retry  time.Duration      // the last backoff after an error
+	task      assignment
+	report    replication.Report // of the current step
+	taskStart time.Time          // when the task arrived
+	backoff   time.Duration      // the last backoff after an error
 
 	engine, identity string // as last seen
 	aside            []string
-	listed           time.Time // when aside was last refreshed
-	unfit            string    // why the server needs haven database prepare
-	verified         time.Time // when the settings were last verified
+	asideListedAt    time.Time // when aside was last refreshed
+	settingsProblem  string    // why the server needs haven database prepare
+	verifiedAt       time.Time // when the settings were last verified
 
-	nextBoot  time.Time
-	bootPause time.Duration
-	bootErr   error // of the last boot
+	nextBoot    time.Time
+	bootBackoff time.Duration
+	bootErr     error // of the last boot
 
-	leading     leading
-	following   following
+	asPrimary   primaryState
+	asReplica   replicaState
 	jobProgress jobProgress
 }
 
 const (
-	// retrySoon is the first backoff after an error. The backoff grows up to stepInterval.
-	retrySoon = 25 * time.Millisecond
-	// stepEvery is the time between two steps while nothing happens.
-	stepEvery = 2 * time.Second
-	// stepTime limits a request that changes the server.
-	stepTime = 30 * time.Second
-	// finishTime is how long a step may continue once there is a new task. An interrupted request could take effect
+	// minBackoff is the first backoff after an error. The backoff grows up to stepInterval.
+	minBackoff = 25 * time.Millisecond
+	// stepInterval is the time between two steps while nothing happens.
+	stepInterval = 2 * time.Second
+	// stepTimeout limits a request that changes the server.
+	stepTimeout = 30 * time.Second
+	// interruptGrace is how long a step may continue once there is a new task. An interrupted request could take effect
 	// in the server after the next one.
-	finishTime = 300 * time.Millisecond
-	// answerTime is how long an election waits for this server's position.
-	answerTime = 4 * time.Second
-	// listEvery is the time between two searches for data that is kept aside.
-	listEvery = 10 * time.Second
+	interruptGrace = 300 * time.Millisecond
+	// reportTimeout is how long an election waits for this server's position.
+	reportTimeout = 4 * time.Second
+	// asideListInterval is the time between two searches for data that is kept aside.
+	asideListInterval = 10 * time.Second
 )
 
 var errRemoved = errors.New("the database has left the configuration")
 
 // assign hands a task to the reconciler, and starts that if need be.
 func (d *database) assign(group string, r config.Resource, task replication.Task) {
-	d.state.Lock()
-	defer d.state.Unlock()
-	d.given = assignment{Task: task, serial: d.given.serial + 1, group: group, resource: r}
-	if d.end == nil {
+	d.stateMu.Lock()
+	defer d.stateMu.Unlock()
+	d.assigned = assignment{Task: task, serial: d.assigned.serial + 1, group: group, resource: r}
+	if d.stopReconciler == nil {
 		var ctx context.Context
-		ctx, d.end = context.WithCancelCause(context.Background())
+		ctx, d.stopReconciler = context.WithCancelCause(context.Background())
 		rc := &reconciler{database: d}
 		d.reconcilers.Go(func() { rc.run(ctx) })
 	}
-	if d.interrupt != nil && !d.insisting {
-		time.AfterFunc(finishTime, d.interrupt)
+	if d.cancelStep != nil && !d.uninterruptible {
+		time.AfterFunc(interruptGrace, d.cancelStep)
 	}
 	d.wakeReconciler()
-	given := d.given
-	time.AfterFunc(answerTime, func() { d.answerLate(given) })
+	given := d.assigned
+	time.AfterFunc(reportTimeout, func() { d.reportOnTimeout(given) })
 }
 
 // dismiss stops the reconciler if it belongs to the group. An empty name matches any group.
 func (d *database) dismiss(group string, cause error) {
-	d.state.Lock()
-	defer d.state.Unlock()
-	if d.end != nil && (group == "" || group == d.given.group) {
-		d.end(cause)
-		d.end = nil
-		d.given = assignment{serial: d.given.serial + 1, resource: d.given.resource}
+	d.stateMu.Lock()
+	defer d.stateMu.Unlock()
+	if d.stopReconciler != nil && (group == "" || group == d.assigned.group) {
+		d.stopReconciler(cause)
+		d.stopReconciler = nil
+		d.assigned = assignment{serial: d.assigned.serial + 1, resource: d.assigned.resource}
 	}
 }
 
@@ -92,35 +92,35 @@ func (d *database) wakeReconciler() {
 
 // publish delivers a report if it has changed or is the first one for its task.
 func (d *database) publish(task assignment, r replication.Report) {
-	d.state.Lock()
-	defer d.state.Unlock()
-	d.deliver(task, r)
+	d.stateMu.Lock()
+	defer d.stateMu.Unlock()
+	d.publishLocked(task, r)
 }
 
-func (d *database) deliver(task assignment, r replication.Report) {
-	if task.serial != d.given.serial {
+func (d *database) publishLocked(task assignment, r replication.Report) {
+	if task.serial != d.assigned.serial {
 		return
 	}
-	if task.Duty == replication.Detach && d.answered == task.serial {
+	if task.Duty == replication.Detach && d.reportedSerial == task.serial {
 		r.Index = max(r.Index, d.reported.Index) // an answer to an election is never withdrawn
 	}
-	if d.answered == task.serial && reflect.DeepEqual(r, d.reported) {
+	if d.reportedSerial == task.serial && reflect.DeepEqual(r, d.reported) {
 		return
 	}
 	if r.Trouble != "" && r.Trouble != d.reported.Trouble {
 		d.log.Warn("the database server has a problem", "problem", r.Trouble, "remedy", r.Remedy)
 	}
 	d.reported = r
-	d.answered = task.serial
+	d.reportedSerial = task.serial
 	d.host.Report(task.group, r)
 }
 
-// answerLate reports on behalf of a reconciler that is late: an election must not wait for a hung server.
-func (d *database) answerLate(task assignment) {
-	d.state.Lock()
-	defer d.state.Unlock()
+// reportOnTimeout reports on behalf of a reconciler that is late: an election must not wait for a hung server.
+func (d *database) reportOnTimeout(task assignment) {
+	d.stateMu.Lock()
+	defer d.stateMu.Unlock()
 	r := d.reported
-	if d.answered != task.serial {
+	if d.reportedSerial != task.serial {
 		r.Index = 0
 		r.Position = replication.Position{}
 		r.Replicas = nil
@@ -128,11 +128,11 @@ func (d *database) answerLate(task assignment) {
 	if task.Duty == replication.Detach {
 		r.Index = task.Index
 	}
-	d.deliver(task, r)
+	d.publishLocked(task, r)
 }
 
 func (rc *reconciler) run(ctx context.Context) {
-	limited, cancel := context.WithTimeout(ctx, stepTime)
+	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	err := errors.Join(rc.makeDir(), rc.unit.Prepare(limited))
 	if err != nil && ctx.Err() == nil {
 		rc.log.Warn("cannot prepare the unit of the database server; its start may take longer", "error", err)
@@ -140,7 +140,7 @@ func (rc *reconciler) run(ctx context.Context) {
 	cancel()
 
 	for ctx.Err() == nil {
-		delay := rc.takeStep(ctx)
+		delay := rc.runStep(ctx)
 		select {
 		case <-time.After(delay):
 		case <-rc.wake:
@@ -149,8 +149,8 @@ func (rc *reconciler) run(ctx context.Context) {
 	}
 
 	if errors.Is(context.Cause(ctx), errRemoved) && rc.assignment().group == "" {
-		rc.forgetServer()
-		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTime)
+		rc.dropServer()
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 		defer cancel()
 		if err := rc.unit.Release(limited); err != nil {
 			rc.log.Warn("cannot remove the drop-in of the database server", "error", err)
@@ -158,72 +158,72 @@ func (rc *reconciler) run(ctx context.Context) {
 	}
 }
 
-// takeStep runs one step under changeLock, and returns the time until the next.
-func (rc *reconciler) takeStep(ctx context.Context) time.Duration {
+// runStep runs one step under changeLock, and returns the time until the next.
+func (rc *reconciler) runStep(ctx context.Context) time.Duration {
 	select {
-	case rc.turn <- struct{}{}:
-		defer func() { <-rc.turn }()
+	case rc.changeLock <- struct{}{}:
+		defer func() { <-rc.changeLock }()
 	case <-ctx.Done():
 		return 0
 	}
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	rc.state.Lock()
-	task := rc.given
-	yield := rc.waiting > 0
-	rc.interrupt = cancel
-	rc.state.Unlock()
+	rc.stateMu.Lock()
+	task := rc.assigned
+	yield := rc.waiters > 0
+	rc.cancelStep = cancel
+	rc.stateMu.Unlock()
 	if yield || task.group == "" {
-		return stepEvery // the operation wakes it
+		return stepInterval // the operation wakes it
 	}
 
 	if task.serial != rc.task.serial {
-		rc.begin(task)
+		rc.beginTask(task)
 	}
 	rc.report = replication.Report{}
 	next := rc.step(ctx)
 	if ctx.Err() != nil {
 		return 0
 	}
-	rc.tell()
+	rc.publishReport()
 
-	if time.Since(rc.listed) > listEvery && task.Duty != replication.Detach {
-		limited, cancel := context.WithTimeout(ctx, askTime/2)
+	if time.Since(rc.asideListedAt) > asideListInterval && task.Duty != replication.Detach {
+		limited, cancel := context.WithTimeout(ctx, queryTimeout/2)
 		defer cancel()
-		if aside, err := rc.disk.keptAside(limited, rc.server()); err == nil {
+		if aside, err := rc.disk.listAside(limited, rc.server()); err == nil {
 			rc.aside = aside
 		}
-		rc.listed = time.Now()
-		rc.tell()
+		rc.asideListedAt = time.Now()
+		rc.publishReport()
 	}
 	rc.verifySettings(ctx)
 	return next
 }
 
-// insist keeps new tasks from interrupting the step, until restore is called.
-func (rc *reconciler) insist() (enough func()) {
+// disableInterrupts keeps new tasks from interrupting the step, until restore is called.
+func (rc *reconciler) disableInterrupts() (restore func()) {
 	set := func(on bool) {
-		rc.state.Lock()
-		defer rc.state.Unlock()
-		rc.insisting = on
+		rc.stateMu.Lock()
+		defer rc.stateMu.Unlock()
+		rc.uninterruptible = on
 	}
 	set(true)
 	return func() { set(false) }
 }
 
-// begin switches to a new task, and resets the state that belongs to the previous one.
-func (rc *reconciler) begin(task assignment) {
+// beginTask switches to a new task, and resets the state that belongs to the previous one.
+func (rc *reconciler) beginTask(task assignment) {
 	newElection := task.Duty == replication.Detach && task.Index != rc.task.Index
 	if task.Duty != rc.task.Duty || task.Primary != rc.task.Primary || newElection {
-		rc.began = time.Now()
+		rc.taskStart = time.Now()
 		rc.nextBoot = time.Time{}
-		rc.leading = leading{}
-		rc.following = following{}
-		rc.doubtSettings()
+		rc.asPrimary = primaryState{}
+		rc.asReplica = replicaState{}
+		rc.invalidateSettings()
 	}
 	rc.task = task
-	rc.retry = 0
+	rc.backoff = 0
 }
 
 func (rc *reconciler) step(ctx context.Context) time.Duration {
@@ -231,11 +231,11 @@ func (rc *reconciler) step(ctx context.Context) time.Duration {
 		return rc.lead(ctx)
 	}
 
-	hasJob := rc.attendJob(ctx)
+	hasJob := rc.superviseJob(ctx)
 	switch {
 	case hasJob:
 		rc.report.Index = rc.task.Index
-		return stepEvery / 4
+		return stepInterval / 4
 	case rc.task.Duty == replication.Detach:
 		return rc.detach(ctx)
 	case rc.task.Duty == replication.Follow:
@@ -247,18 +247,18 @@ func (rc *reconciler) step(ctx context.Context) time.Duration {
 		_ = rc.setMark(markReadOnly) // unknown is safe too
 	}
 	rc.report.Index = rc.task.Index
-	return stepEvery
+	return stepInterval
 }
 
-// tell publishes the current step's report, which may still be partial.
-func (rc *reconciler) tell() {
+// publishReport publishes the current step's report, which may still be partial.
+func (rc *reconciler) publishReport() {
 	r := rc.report
 	r.Engine = rc.engine
 	r.Identity = rc.identity
 	r.KeptAside = rc.aside
-	r.Trouble = without(rc.password(), r.Trouble)
-	if r.Trouble == "" && rc.unfit != "" && rc.replicates() {
-		r.Trouble = rc.unfit
+	r.Trouble = redactPassword(rc.password(), r.Trouble)
+	if r.Trouble == "" && rc.settingsProblem != "" && rc.isReplicating() {
+		r.Trouble = rc.settingsProblem
 		r.Remedy = "haven database prepare " + rc.task.group
 	}
 	rc.publish(rc.task, r)
@@ -266,7 +266,7 @@ func (rc *reconciler) tell() {
 
 // observe probes the server, and records the result in the report.
 func (rc *reconciler) observe(ctx context.Context) observation {
-	s := rc.look(ctx)
+	s := rc.probe(ctx)
 	rc.report.Role = s.Role
 	if s.err == nil && !s.stopped() {
 		rc.engine = cmp.Or(s.Engine, rc.engine)
@@ -278,20 +278,20 @@ func (rc *reconciler) observe(ctx context.Context) observation {
 	return s
 }
 
-// troubleAfter is how long the errors of a new task are assumed to be transient, and are not reported.
-const troubleAfter = 3 * time.Second
+// errorReportDelay is how long the errors of a new task are assumed to be transient, and are not reported.
+const errorReportDelay = 3 * time.Second
 
-// failed records an error that may be transient, and returns the delay before the retry.
-func (rc *reconciler) failed(what string, err error) time.Duration {
-	rc.retry = min(max(rc.retry*3/2, retrySoon), stepEvery)
-	if time.Since(rc.began) > troubleAfter && rc.retry > stepEvery/4 {
+// backOffAfter records an error that may be transient, and returns the delay before the retry.
+func (rc *reconciler) backOffAfter(what string, err error) time.Duration {
+	rc.backoff = min(max(rc.backoff*3/2, minBackoff), stepInterval)
+	if time.Since(rc.taskStart) > errorReportDelay && rc.backoff > stepInterval/4 {
 		rc.report.Trouble = fmt.Sprintf("%s: %v", what, err)
 	}
-	return rc.retry
+	return rc.backoff
 }
 
-// needsCopy reports a problem that only a new copy of the data can fix.
-func (rc *reconciler) needsCopy(format string, args ...any) {
+// reportNeedsCopy reports a problem that only a new copy of the data can fix.
+func (rc *reconciler) reportNeedsCopy(format string, args ...any) {
 	rc.report.Trouble = fmt.Sprintf(format, args...)
 	rc.report.Remedy = "haven database copy " + rc.task.group
 }

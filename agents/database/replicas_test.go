@@ -25,7 +25,7 @@ func TestReplicas(t *testing.T) {
 		{name: "never quite there", looks: "llll", want: "oKKK"},
 		{name: "asynchronous", maxLag: 2 * time.Second, looks: ".ccccccc.", want: "KKKKKKooK"},
 	} {
-		rs, now := replicas{maxLag: c.maxLag}, time.Now()
+		rs, now := replicaTracker{maxLag: c.maxLag}, time.Now()
 		var counted []string
 		if c.counted {
 			counted = n2
@@ -41,7 +41,7 @@ func TestReplicas(t *testing.T) {
 				connected = nil
 			}
 			rs.advance(now, position)
-			switch report, _ := rs.judge(now, n2, connected, counted); {
+			switch report, _ := rs.evaluate(now, n2, connected, counted); {
 			case len(report) == 0:
 				got += "-"
 			case report[0].KeepsUp:
@@ -57,24 +57,24 @@ func TestReplicas(t *testing.T) {
 }
 
 func TestCaughtUpNeedsAllThatDidNotWait(t *testing.T) {
-	rs, now := replicas{goal: 500}, time.Now()
+	rs, now := replicaTracker{target: 500}, time.Now()
 	rs.advance(now, 600)
 	for _, received := range []uint64{499, 500} {
-		if report, _ := rs.judge(now, n2, []Replica{{Node: "n2", Received: received}}, n2); report[0].CaughtUp != (received == 500) {
+		if report, _ := rs.evaluate(now, n2, []Replica{{Node: "n2", Received: received}}, n2); report[0].CaughtUp != (received == 500) {
 			t.Errorf("%d: %+v", received, report)
 		}
 	}
 }
 
 func TestLagOutlastsTheHistory(t *testing.T) {
-	rs, now := replicas{}, time.Now()
+	rs, now := replicaTracker{}, time.Now()
 	for position := range uint64(10000) {
 		now = now.Add(time.Second)
 		rs.advance(now, position)
 	}
-	recent, _ := rs.behind(now, 9989)
-	old, _ := rs.behind(now, 9000)
-	if len(rs.history) > mostSamples || recent != 9*time.Second || old < 990*time.Second || old > 998*time.Second {
+	recent, _ := rs.lagAt(now, 9989)
+	old, _ := rs.lagAt(now, 9000)
+	if len(rs.history) > maxSamples || recent != 9*time.Second || old < 990*time.Second || old > 998*time.Second {
 		t.Errorf("%d samples, %v, %v", len(rs.history), recent, old)
 	}
 }

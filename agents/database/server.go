@@ -102,11 +102,11 @@ type Server interface {
 	Directories(ctx context.Context) ([]string, error)
 }
 
-// Resting is a Server that knows its position while it is stopped. An election then need not wait for its boot.
-type Resting interface {
-	// Rest returns the position that Detach will return after the next Boot. It is Known only if the server was a
+// OfflinePositioner is a Server that knows its position while it is stopped. An election then need not wait for its boot.
+type OfflinePositioner interface {
+	// OfflinePosition returns the position that Detach will return after the next Boot. It is Known only if the server was a
 	// primary and has shut down cleanly.
-	Rest(ctx context.Context) replication.Position
+	OfflinePosition(ctx context.Context) replication.Position
 }
 
 // State is the state that a running server reports.
@@ -126,7 +126,7 @@ type Replica struct {
 
 // Setting is a server setting that is unsuitable for failover, with its fix.
 type Setting struct {
-	Why     string // what is wrong, and what follows from it
+	Reason  string // what is wrong, and what follows from it
 	File    string // Line is to be appended to this file, which may not exist yet
 	Line    string // empty if the operator must decide
 	Replace bool   // Line replaces the file's contents

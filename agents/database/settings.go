@@ -17,12 +17,12 @@ import (
 	"haven/internal/safefile"
 )
 
-// verifyTime limits the verification of one server's settings.
-const verifyTime = 5 * time.Second
+// verifyTimeout limits the verification of one server's settings.
+const verifyTimeout = 5 * time.Second
 
-// local opens this node's server of a group, for work that needs no daemon.
-func (a *Agent) local(c *config.Cluster, group string, r config.Resource) (definition, Unit, Server, error) {
-	def, err := a.define(r)
+// openLocal opens this node's server of a group, for work that needs no daemon.
+func (a *Agent) openLocal(c *config.Cluster, group string, r config.Resource) (definition, Unit, Server, error) {
+	def, err := a.parseDefinition(r)
 	if err != nil {
 		return def, nil, nil, err
 	}
@@ -33,18 +33,18 @@ func (a *Agent) local(c *config.Cluster, group string, r config.Resource) (defin
 // Verify warns of each unsuitable setting of this node's server, with the line that fixes it. Everything that
 // haven database prepare fixes is combined into one warning.
 func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []string) {
-	def, unit, server, err := a.local(c, g.Name, g.Resources[i])
+	def, unit, server, err := a.openLocal(c, g.Name, g.Resources[i])
 	if err != nil {
 		return nil
 	}
 	defer closeServer(server)
-	ctx, cancel := context.WithTimeout(context.Background(), verifyTime)
+	ctx, cancel := context.WithTimeout(context.Background(), verifyTimeout)
 	defer cancel()
-	if a.Runner == nil || !slices.Contains(g.Nodes, a.Node) || unit.Lacks(ctx) != "" {
+	if a.Runner == nil || !slices.Contains(g.Nodes, a.Node) || unit.MissingPrerequisite(ctx) != "" {
 		return nil
 	}
 
-	settings, err := abandon(ctx, server.Settings)
+	settings, err := runCancelable(ctx, server.Settings)
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
 		warnings = append(warnings, fmt.Sprintf("the settings of %s cannot be read: %v", def.unit, err))
 	}
@@ -54,7 +54,7 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []st
 		}
 	}
 
-	todo := describeWritable(settings)
+	todo := describeFixes(settings)
 	if enabled, _ := unit.Enabled(ctx); enabled { // no warning if systemd does not respond
 		todo = append(todo, "systemctl disable "+def.unit+", or it starts before the cluster knows its role")
 	}
@@ -64,18 +64,18 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []st
 	return warnings
 }
 
-// writable returns the settings that Prepare can fix.
-func writable(settings []Setting) []Setting {
+// fixableSettings returns the settings that Prepare can fix.
+func fixableSettings(settings []Setting) []Setting {
 	return slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool { return s.Line == "" })
 }
 
-// describeWritable describes what Prepare would write. A fresh server needs many lines, so more than two are grouped
+// describeFixes describes what Prepare would write. A fresh server needs many lines, so more than two are grouped
 // by file and listed without their reasons.
-func describeWritable(settings []Setting) (todo []string) {
-	settings = writable(settings)
+func describeFixes(settings []Setting) (todo []string) {
+	settings = fixableSettings(settings)
 	if len(settings) <= 2 {
 		for _, s := range settings {
-			todo = append(todo, s.change()+" ("+s.Why+")")
+			todo = append(todo, s.describeFix()+" ("+s.Reason+")")
 		}
 		return todo
 	}
@@ -86,13 +86,13 @@ func describeWritable(settings []Setting) (todo []string) {
 			i++
 			s.Line = strings.TrimSpace(s.Line) + "\n" + settings[i].Line
 		}
-		todo = append(todo, s.change())
+		todo = append(todo, s.describeFix())
 	}
 	return todo
 }
 
-// change says what to write where.
-func (s Setting) change() string {
+// describeFix says what to write where.
+func (s Setting) describeFix() string {
 	if s.Replace {
 		return fmt.Sprintf("make `%s` the only line of %s", s.Line, s.File)
 	}
@@ -103,46 +103,46 @@ func (s Setting) change() string {
 func (s Setting) String() string {
 	switch {
 	case s.Line != "":
-		return s.Why + ": " + s.change()
+		return s.Reason + ": " + s.describeFix()
 	case s.File != "":
-		return fmt.Sprintf("%s: see %s", s.Why, s.File)
+		return fmt.Sprintf("%s: see %s", s.Reason, s.File)
 	}
-	return s.Why
+	return s.Reason
 }
 
-// verifyEvery is the time between two verifications while the settings are correct.
-const verifyEvery = time.Minute
+// verifyInterval is the time between two verifications while the settings are correct.
+const verifyInterval = time.Minute
 
 // verifySettings notes whether the server needs haven database prepare. A replica can be in sync without that, and
 // still be useless after a failover, as when it listens only on loopback.
 func (rc *reconciler) verifySettings(ctx context.Context) {
-	interval := verifyEvery
-	if rc.unfit != "" {
-		interval = stepEvery / 2
+	interval := verifyInterval
+	if rc.settingsProblem != "" {
+		interval = stepInterval / 2
 	}
-	if time.Since(rc.verified) <= interval || !rc.replicates() {
+	if time.Since(rc.verifiedAt) <= interval || !rc.isReplicating() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	settings, err := abandon(ctx, rc.server().Settings)
-	rc.verified = time.Now()
+	settings, err := runCancelable(ctx, rc.server().Settings)
+	rc.verifiedAt = time.Now()
 	if err != nil {
 		return
 	}
 
-	rc.unfit = ""
-	settings = writable(settings)
+	rc.settingsProblem = ""
+	settings = fixableSettings(settings)
 	if len(settings) == 1 {
-		rc.unfit = settings[0].Why
+		rc.settingsProblem = settings[0].Reason
 	} else if len(settings) > 1 {
-		rc.unfit = "its settings are not fit for a failover"
+		rc.settingsProblem = "its settings are not fit for a failover"
 	}
-	rc.tell()
+	rc.publishReport()
 }
 
-// replicates reports whether the server runs as the primary, or is to be its replica.
-func (rc *reconciler) replicates() bool {
+// isReplicating reports whether the server runs as the primary, or is to be its replica.
+func (rc *reconciler) isReplicating() bool {
 	role := rc.report.Role
 	if rc.task.Duty == replication.Follow {
 		return role == replication.RoleReplica || role == replication.RoleDetached
@@ -150,28 +150,28 @@ func (rc *reconciler) replicates() bool {
 	return rc.task.Duty == replication.Lead && role == replication.RolePrimary
 }
 
-// doubtSettings discards a finding that may be stale: prepare and copy fix the settings just before a restart.
-func (rc *reconciler) doubtSettings() {
-	if rc.unfit != "" {
-		rc.unfit = ""
-		rc.verified = time.Time{}
+// invalidateSettings discards a finding that may be stale: prepare and copy fix the settings just before a restart.
+func (rc *reconciler) invalidateSettings() {
+	if rc.settingsProblem != "" {
+		rc.settingsProblem = ""
+		rc.verifiedAt = time.Time{}
 	}
 }
 
-// Prepared is the result of Prepare.
-type Prepared struct {
+// PrepareResult is the result of Prepare.
+type PrepareResult struct {
 	Unit     string
 	Written  []Setting
-	Left     []Setting // the operator must fix these
+	Manual   []Setting // the operator must fix these
 	Disabled bool      // the unit was started at boot
 	Restart  bool      // the server runs, and needs a restart for what has been written
 }
 
-// Fit configures this node's server of a group for failover: it writes the lines that Verify names, and keeps the
+// Prepare configures this node's server of a group for failover: it writes the lines that Verify names, and keeps the
 // unit from starting at boot. It needs no daemon, and restarts nothing.
-func (a *Agent) Fit(ctx context.Context, c *config.Cluster, g *config.Group) (p Prepared, err error) {
+func (a *Agent) Prepare(ctx context.Context, c *config.Cluster, g *config.Group) (p PrepareResult, err error) {
 	r, _ := g.Database()
-	def, unit, server, err := a.local(c, g.Name, r)
+	def, unit, server, err := a.openLocal(c, g.Name, r)
 	if err != nil {
 		return p, err
 	}
@@ -180,16 +180,16 @@ func (a *Agent) Fit(ctx context.Context, c *config.Cluster, g *config.Group) (p 
 	if !slices.Contains(g.Nodes, a.Node) {
 		return p, fmt.Errorf("group %s does not run on this node", g.Name)
 	}
-	if why := unit.Lacks(ctx); why != "" {
-		return p, errors.New(why)
+	if reason := unit.MissingPrerequisite(ctx); reason != "" {
+		return p, errors.New(reason)
 	}
 
-	if err := p.write(ctx, server); err != nil {
+	if err := p.fixSettings(ctx, server); err != nil {
 		return p, err
 	}
 	p.Disabled, err = unit.Enabled(ctx)
 	if p.Disabled { // this also runs the generators, which have read the old files
-		err = run(ctx, a.Runner, "systemctl", "disable", def.unit)
+		err = runProgram(ctx, a.Runner, "systemctl", "disable", def.unit)
 	}
 	if err != nil {
 		return p, err
@@ -199,21 +199,21 @@ func (a *Agent) Fit(ctx context.Context, c *config.Cluster, g *config.Group) (p 
 	return p, err
 }
 
-// write fixes the settings. One line may uncover the need for another, but none is written twice.
-func (p *Prepared) write(ctx context.Context, server Server) error {
+// fixSettings fixes the settings. One line may uncover the need for another, but none is written twice.
+func (p *PrepareResult) fixSettings(ctx context.Context, server Server) error {
 	for {
 		settings, err := server.Settings(ctx)
 		if err != nil {
 			return fmt.Errorf("read the settings of %s: %w", p.Unit, err)
 		}
 		written := len(p.Written)
-		p.Left = nil
+		p.Manual = nil
 		for _, s := range settings {
 			alreadyWritten := slices.ContainsFunc(p.Written, func(w Setting) bool {
 				return w.File == s.File && w.Line == s.Line
 			})
 			if s.Line == "" || alreadyWritten {
-				p.Left = append(p.Left, s)
+				p.Manual = append(p.Manual, s)
 				continue
 			}
 			if err := s.write(); err != nil {
@@ -258,5 +258,5 @@ func (s Setting) write() error {
 
 // RestartUnit restarts a server that no cluster runs yet.
 func (a *Agent) RestartUnit(ctx context.Context, unit string) error {
-	return run(ctx, a.Runner, "systemctl", "restart", unit)
+	return runProgram(ctx, a.Runner, "systemctl", "restart", unit)
 }

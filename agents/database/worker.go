@@ -27,9 +27,9 @@ type worker struct {
 	server Server
 	data   string // the data directory
 
-	mu      sync.Mutex
-	outcome outcome
-	written time.Time
+	mu        sync.Mutex
+	status    jobStatus
+	writtenAt time.Time
 }
 
 // RunJob carries out the copy or rewind that the daemon has described in a file. The agent must have no Host.
@@ -38,7 +38,7 @@ func (a *Agent) RunJob(ctx context.Context, file string, log *slog.Logger) error
 	if err != nil {
 		return err
 	}
-	def, err := a.define(j.Resource)
+	def, err := a.parseDefinition(j.Resource)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (a *Agent) RunJob(ctx context.Context, file string, log *slog.Logger) error
 	w := &worker{
 		database: a.newDatabase(def, j.Resource),
 		job:      j,
-		outcome:  outcome{Role: j.Role, Primary: j.Primary.Node},
+		status:   jobStatus{Role: j.Role, Primary: j.Primary.Node},
 	}
 	w.server = a.open(def, j.Peers, w.unit, func() string { return j.Password })
 	defer closeServer(w.server)
@@ -57,13 +57,13 @@ func (a *Agent) RunJob(ctx context.Context, file string, log *slog.Logger) error
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.outcome.Ended = true
+	w.status.Ended = true
 	if err != nil {
-		w.outcome.Error = without(j.Password, err.Error())
-		w.outcome.NeedsCopy = errors.Is(err, ErrNeedsCopy)
-		err = errors.New(w.outcome.Error)
+		w.status.Error = redactPassword(j.Password, err.Error())
+		w.status.NeedsCopy = errors.Is(err, ErrNeedsCopy)
+		err = errors.New(w.status.Error)
 	}
-	return errors.Join(err, writeJSON(w.file("outcome"), w.outcome))
+	return errors.Join(err, writeJSON(w.runtimeFile("outcome"), w.status))
 }
 
 func (w *worker) run(ctx context.Context) error {
@@ -85,8 +85,8 @@ func (w *worker) run(ctx context.Context) error {
 	return w.copy(ctx)
 }
 
-// reachTime is how long a job waits for the primary, which may just be restarting.
-const reachTime = 20 * time.Second
+// connectTimeout is how long a job waits for the primary, which may just be restarting.
+const connectTimeout = 20 * time.Second
 
 // reachPrimary moves an address at which the primary listens to the front. If there is none, the job fails before it
 // has touched the data.
@@ -97,9 +97,9 @@ func (w *worker) reachPrimary(ctx context.Context) (err error) {
 		return nil
 	}
 	w.progress("connecting to "+p.Node, 0, 0)
-	dialer := net.Dialer{Timeout: askTime}
+	dialer := net.Dialer{Timeout: queryTimeout}
 	began := time.Now()
-	for time.Since(began) < reachTime && ctx.Err() == nil {
+	for time.Since(began) < connectTimeout && ctx.Err() == nil {
 		for i, a := range p.Addresses {
 			var conn net.Conn
 			conn, err = dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(a, port).String())
@@ -108,25 +108,25 @@ func (w *worker) reachPrimary(ctx context.Context) (err error) {
 				return conn.Close()
 			}
 		}
-		_ = process.Pause(ctx, watchEvery) // the loop checks the context
+		_ = process.Pause(ctx, pollInterval) // the loop checks the context
 	}
 	return fmt.Errorf("the primary cannot be reached: %w; run haven database prepare on %s, and check the firewall", errors.Join(err, ctx.Err()), p.Node)
 }
 
 func (w *worker) stopServer(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, 4*stepTime)
+	limited, cancel := context.WithTimeout(ctx, 4*stepTimeout)
 	defer cancel()
 	if err := w.unit.Stop(limited); err != nil {
-		limited, cancel := context.WithTimeout(ctx, stepTime)
+		limited, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
 		if err := w.unit.Kill(limited); err != nil && !errors.Is(err, systemd.ErrAbsent) {
 			return err
 		}
 	}
 
-	limited, cancel = context.WithTimeout(ctx, askTime)
+	limited, cancel = context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	if _, err := w.server.Observe(limited); err == nil || lives(err) {
+	if _, err := w.server.Observe(limited); err == nil || provesAlive(err) {
 		return fmt.Errorf("a server runs outside the unit %s: stop it", w.name)
 	}
 	return nil
@@ -136,20 +136,20 @@ func (w *worker) stopServer(ctx context.Context) error {
 func (w *worker) progress(step string, done, total uint64) {
 	text := step
 	if total >= 1<<20 {
-		text += fmt.Sprintf(": %s of %s (%d %%)", size(done), size(total), min(100*done/total, 100))
+		text += fmt.Sprintf(": %s of %s (%d %%)", formatSize(done), formatSize(total), min(100*done/total, 100))
 	} else if done >= 1<<20 {
-		text += ": " + size(done)
+		text += ": " + formatSize(done)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.outcome.Progress = text
-	if done == 0 || time.Since(w.written) >= time.Second {
-		w.written = time.Now()
-		_ = writeJSON(w.file("outcome"), w.outcome) // the job does not depend on it
+	w.status.Progress = text
+	if done == 0 || time.Since(w.writtenAt) >= time.Second {
+		w.writtenAt = time.Now()
+		_ = writeJSON(w.runtimeFile("outcome"), w.status) // the job does not depend on it
 	}
 }
 
-func size(bytes uint64) string {
+func formatSize(bytes uint64) string {
 	if bytes >= 10<<30 {
 		return fmt.Sprintf("%d GiB", bytes>>30)
 	}
@@ -157,7 +157,7 @@ func size(bytes uint64) string {
 }
 
 // setUnfinished writes the marker and syncs it.
-func (w *worker) setUnfinished(u unfinished) error {
+func (w *worker) setUnfinished(u unfinishedMarker) error {
 	b, err := json.Marshal(u)
 	if err != nil {
 		return err
@@ -177,14 +177,14 @@ func (w *worker) finish() error {
 }
 
 func (w *worker) rewind(ctx context.Context) error {
-	aside := Aside(w.data)
+	aside := NewAsidePath(w.data)
 	to, err := makeAside(aside)
 	if err != nil {
 		return err
 	}
 	defer to.Close()
 	defer os.Remove(aside) // it stays unless it is empty
-	if err := w.setUnfinished(unfinished{Role: replication.RoleRewind, Aside: aside}); err != nil {
+	if err := w.setUnfinished(unfinishedMarker{Role: replication.RoleRewind, Aside: aside}); err != nil {
 		return err
 	}
 	err = w.server.Rewind(ctx, w.job.Primary, to.path(""), w.progress)
@@ -194,26 +194,26 @@ func (w *worker) rewind(ctx context.Context) error {
 	return errors.Join(err, w.finish())
 }
 
-// copyTries limits the attempts of a copy that fails at once: a new primary may not have created the account yet.
-const copyTries = 4
+// maxCopyAttempts limits the attempts of a copy that fails at once: a new primary may not have created the account yet.
+const maxCopyAttempts = 4
 
 func (w *worker) copy(ctx context.Context) error {
-	u, err := w.clear(ctx)
+	u, err := w.clearDataDir(ctx)
 	if err != nil {
 		return err
 	}
 	for try := 1; ; try++ {
 		began := time.Now()
-		err = w.fill(ctx)
+		err = w.fetchData(ctx)
 		if err == nil {
 			return w.finish()
 		}
 
 		// The partial copy is useless, and may have filled the disk.
-		cleanupErr := empty(w.data)
-		retry := cleanupErr == nil && try < copyTries && time.Since(began) <= reachTime
+		cleanupErr := removeContents(w.data)
+		retry := cleanupErr == nil && try < maxCopyAttempts && time.Since(began) <= connectTimeout
 		if retry {
-			retry = process.Pause(ctx, askTime) == nil
+			retry = process.Pause(ctx, queryTimeout) == nil
 		}
 		if !retry {
 			if _, statErr := os.Stat(u.Aside); statErr == nil {
@@ -227,14 +227,14 @@ func (w *worker) copy(ctx context.Context) error {
 	}
 }
 
-// clear leaves the data directory empty, and marked as unfinished. It deletes only what an earlier copy has written.
-func (w *worker) clear(ctx context.Context) (u unfinished, err error) {
-	old := w.unfinished()
+// clearDataDir leaves the data directory empty, and marked as unfinished. It deletes only what an earlier copy has written.
+func (w *worker) clearDataDir(ctx context.Context) (u unfinishedMarker, err error) {
+	old := w.readUnfinished()
 	wasCopying := old != nil && old.Role == replication.RoleCopying
-	if wasCopying && (old.Filling.IsZero() || !hasOlder(w.data, old.Filling)) {
+	if wasCopying && (old.Filling.IsZero() || !hasFileOlderThan(w.data, old.Filling)) {
 		u = *old
 	} else {
-		u = unfinished{Role: replication.RoleCopying, Aside: Aside(w.data)}
+		u = unfinishedMarker{Role: replication.RoleCopying, Aside: NewAsidePath(w.data)}
 	}
 	if u.Filling.IsZero() {
 		w.progress("moving the old data to "+u.Aside, 0, 0)
@@ -248,17 +248,17 @@ func (w *worker) clear(ctx context.Context) (u unfinished, err error) {
 			return u, err
 		}
 	}
-	return u, empty(w.data)
+	return u, removeContents(w.data)
 }
 
-// fill copies the primary's data. It gives up as soon as it is known that the disk is too small.
-func (w *worker) fill(ctx context.Context) error {
+// fetchData copies the primary's data. It gives up as soon as it is known that the disk is too small.
+func (w *worker) fetchData(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	free, unknown := freeSpace(w.data)
+	free, statErr := freeSpace(w.data)
 	err := w.server.Copy(ctx, w.job.Primary, func(step string, done, total uint64) {
-		if unknown == nil && total > free {
-			cancel(fmt.Errorf("it needs %s, and only %s are free in %s", size(total), size(free), w.data))
+		if statErr == nil && total > free {
+			cancel(fmt.Errorf("it needs %s, and only %s are free in %s", formatSize(total), formatSize(free), w.data))
 		}
 		w.progress(step, done, total)
 	})

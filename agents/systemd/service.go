@@ -40,8 +40,8 @@ type Processes struct {
 // ErrLingers means that processes remain after SIGKILL. They are blocked in the kernel and will never run again.
 var ErrLingers = errors.New("its processes have been killed, and hang in the kernel")
 
-// Lacks says why this node cannot run the service; empty if it can.
-func (s *Service) Lacks(ctx context.Context) string {
+// MissingPrerequisite says why this node cannot run the service; empty if it can.
+func (s *Service) MissingPrerequisite(ctx context.Context) string {
 	if s.agent.units.checkRunning() != nil {
 		return "systemd is not running on this node"
 	}

@@ -16,16 +16,16 @@ import (
 // Conformance takes two servers through the whole life cycle that database.Server specifies.
 func (f Fixture) Conformance(t *testing.T) {
 	nodes := f.Nodes(t, 2)
-	l := &life{t: t, f: f, primary: nodes[0], replica: nodes[1]}
+	l := &scenario{t: t, f: f, primary: nodes[0], replica: nodes[1]}
 	for _, step := range []struct {
 		name string
 		play func()
 	}{
-		{"two new servers", l.begin},
-		{"foreign data, and the first copy", l.foreign},
-		{"commits wait, and are released", l.hold},
-		{"a planned move", l.move},
-		{"and back", l.move},
+		{"two new servers", l.bootstrap},
+		{"foreign data, and the first copy", l.replaceForeignData},
+		{"commits wait, and are released", l.blockCommits},
+		{"a planned move", l.switchover},
+		{"and back", l.switchover},
 		{"the primary is killed, and is promoted again", l.restart},
 		{"the primary is killed, and the replica is promoted", l.failover},
 		{"the primary has more than its successor", l.diverge},
@@ -33,13 +33,13 @@ func (f Fixture) Conformance(t *testing.T) {
 		began := time.Now()
 		step.play()
 		l.write()
-		l.primary.Has(l.rows...)
+		l.primary.ExpectRows(l.rows...)
 		t.Logf("passed in %s: %s", time.Since(began).Round(time.Millisecond), step.name)
 	}
-	l.replica.Has(l.rows...)
+	l.replica.ExpectRows(l.rows...)
 }
 
-type life struct {
+type scenario struct {
 	t                *testing.T
 	f                Fixture
 	primary, replica *Node
@@ -54,49 +54,49 @@ const (
 	waitingRow
 )
 
-func (l *life) next() int {
+func (l *scenario) nextRow() int {
 	l.rows = append(l.rows, len(l.rows)+1)
 	return len(l.rows)
 }
 
-func (l *life) write() {
+func (l *scenario) write() {
 	l.t.Helper()
-	l.primary.Write(l.next())
+	l.primary.Write(l.nextRow())
 }
 
-// is checks a server's role, and that only a primary takes writes. It boots a stopped server.
-func (l *life) is(n *Node, role replication.Role) {
+// expectRole checks a server's role, and that only a primary takes writes. It boots a stopped server.
+func (l *scenario) expectRole(n *Node, role replication.Role) {
 	l.t.Helper()
-	if s := n.Up(false); s.Role != role || s.Engine == "" || s.Port != n.Address.Port() {
+	if s := n.EnsureRunning(false); s.Role != role || s.Engine == "" || s.Port != n.Address.Port() {
 		l.t.Fatalf("%s: state %+v, want a %s on port %d", n.Peer.Node, s, role, n.Address.Port())
 	}
 	if role != replication.RolePrimary {
-		l.refuses(n)
+		l.expectReadOnly(n)
 	}
 }
 
-func (l *life) refuses(n *Node) {
+func (l *scenario) expectReadOnly(n *Node) {
 	l.t.Helper()
-	if <-l.send(n, refusedRow) == nil {
+	if <-l.writeAsync(n, refusedRow) == nil {
 		l.t.Fatalf("%s takes writes", n.Peer.Node)
 	}
 }
 
-func (l *life) send(n *Node, row int) <-chan error {
+func (l *scenario) writeAsync(n *Node, row int) <-chan error {
 	answer := make(chan error, 1)
 	go func() {
-		ctx, cancel := context.WithTimeout(l.t.Context(), patience)
+		ctx, cancel := context.WithTimeout(l.t.Context(), waitTimeout)
 		defer cancel()
 		answer <- l.f.Write(ctx, n, row)
 	}()
 	return answer
 }
 
-// stuck writes a row that must wait for the replica, which is detached. On a busy machine the commit may not have begun
+// writeBlocked writes a row that must wait for the replica, which is detached. On a busy machine the commit may not have begun
 // at the return: the test then proves less, but does not fail.
-func (l *life) stuck(row int) <-chan error {
+func (l *scenario) writeBlocked(row int) <-chan error {
 	l.t.Helper()
-	answer := l.send(l.primary, row)
+	answer := l.writeAsync(l.primary, row)
 	select {
 	case err := <-answer:
 		l.t.Fatalf("a commit has not waited for the replica: %v", err)
@@ -106,36 +106,36 @@ func (l *life) stuck(row int) <-chan error {
 }
 
 // pair makes the replica follow, and the primary wait for it.
-func (l *life) pair() {
+func (l *scenario) pair() {
 	l.t.Helper()
 	l.replica.must(l.replica.Join(l.primary))
-	l.primary.Await(l.replica.Peer.Node)
-	l.is(l.primary, replication.RolePrimary)
-	l.is(l.replica, replication.RoleReplica)
-	if one, other := l.primary.Up(false).Identity, l.replica.Up(false).Identity; one != other {
+	l.primary.SetWaitFor(l.replica.Peer.Node)
+	l.expectRole(l.primary, replication.RolePrimary)
+	l.expectRole(l.replica, replication.RoleReplica)
+	if one, other := l.primary.EnsureRunning(false).Identity, l.replica.EnsureRunning(false).Identity; one != other {
 		l.t.Fatalf("the primary has the identity %q, and its replica %q", one, other)
 	}
 }
 
-// settle waits until the replica has caught up. Only asynchronous replication needs it.
-func (l *life) settle() {
+// awaitCatchUp waits until the replica has caught up. Only asynchronous replication needs it.
+func (l *scenario) awaitCatchUp() {
 	if l.f.Dialect.Asynchronous {
 		l.replica.must(l.replica.Join(l.primary))
 	}
 }
 
-func (l *life) demote(n *Node, drain ...string) {
+func (l *scenario) demote(n *Node, drain ...string) {
 	l.t.Helper()
 	n.Do("Demote", func(ctx context.Context) error { return n.Demote(ctx, drain) })
-	l.refuses(n)
+	l.expectReadOnly(n)
 }
 
-func (l *life) begin() {
+func (l *scenario) bootstrap() {
 	for _, n := range []*Node{l.primary, l.replica} {
-		l.is(n, replication.RoleDetached)
+		l.expectRole(n, replication.RoleDetached)
 		n.Position(true) // before the first promotion, each server has the only copy of its data
-		n.Lead(false)
-		l.is(n, replication.RolePrimary)
+		n.MakePrimary(false)
+		l.expectRole(n, replication.RolePrimary)
 		n.Do("Settings", func(ctx context.Context) error {
 			unfit, err := n.Settings(ctx)
 			if len(unfit) > 0 {
@@ -146,22 +146,22 @@ func (l *life) begin() {
 	}
 }
 
-func (l *life) foreign() {
+func (l *scenario) replaceForeignData() {
 	l.replica.Write(foreignRow)
 	l.demote(l.replica)
-	l.replica.Up(true)
+	l.replica.EnsureRunning(true)
 	if l.replica.Join(l.primary) == nil {
 		l.t.Fatal("a server with other data follows")
 	}
-	l.replica.Has(foreignRow)
+	l.replica.ExpectRows(foreignRow)
 	l.replica.Clone(l.primary)
 	l.pair()
-	l.replica.Has(l.rows...)
+	l.replica.ExpectRows(l.rows...)
 }
 
-func (l *life) hold() {
+func (l *scenario) blockCommits() {
 	first := l.replica.Position(false)
-	l.is(l.replica, replication.RoleDetached)
+	l.expectRole(l.replica, replication.RoleDetached)
 	if l.f.Dialect.Asynchronous {
 		l.primary.Until("refuse writes", func(ctx context.Context) error {
 			if l.f.Write(ctx, l.primary, l.rows[0]) == nil { // a row that is there already
@@ -169,11 +169,11 @@ func (l *life) hold() {
 			}
 			return nil
 		})
-		l.primary.Await()
+		l.primary.SetWaitFor()
 		l.write()
 	} else {
-		answer := l.stuck(l.next())
-		l.primary.Await()
+		answer := l.writeBlocked(l.nextRow())
+		l.primary.SetWaitFor()
 		l.primary.must(<-answer)
 	}
 	if again := l.replica.Position(false); again != first {
@@ -182,63 +182,63 @@ func (l *life) hold() {
 	l.pair()
 }
 
-func (l *life) move() {
+func (l *scenario) switchover() {
 	l.demote(l.primary, l.replica.Peer.Node)
-	l.is(l.primary, replication.RoleDetached)
+	l.expectRole(l.primary, replication.RoleDetached)
 	old := l.primary.Position(true)
 	next := l.replica.Position(false)
 	if old != next {
 		l.t.Fatalf("after a drain the primary is at %+v, and the replica at %+v", old, next)
 	}
 	l.primary, l.replica = l.replica, l.primary
-	l.primary.Lead(false, l.replica.Peer.Node)
+	l.primary.MakePrimary(false, l.replica.Peer.Node)
 	l.pair()
 }
 
-func (l *life) restart() {
-	l.settle()
+func (l *scenario) restart() {
+	l.awaitCatchUp()
 	l.primary.Do("Kill", l.primary.Service.Kill)
-	l.is(l.primary, replication.RoleDetached)
+	l.expectRole(l.primary, replication.RoleDetached)
 	old := l.primary.Position(true)
 	other := l.replica.Position(false)
 	if old.Offset < other.Offset && !l.f.Dialect.Asynchronous {
 		l.t.Fatalf("the restarted primary is at %+v, behind its replica at %+v", old, other)
 	}
-	l.primary.Lead(false)
+	l.primary.MakePrimary(false)
 	l.rejoin()
 }
 
-func (l *life) failover() {
-	l.settle()
+func (l *scenario) failover() {
+	l.awaitCatchUp()
 	l.primary.Do("Kill", l.primary.Service.Kill)
 	l.replica.Position(false)
 	l.primary, l.replica = l.replica, l.primary
-	l.primary.Lead(true)
-	l.primary.Has(l.rows...)
+	l.primary.MakePrimary(true)
+	l.primary.ExpectRows(l.rows...)
 	l.write()
-	l.replica.Up(true)
+	l.replica.EnsureRunning(true)
 	l.rejoin()
 }
 
-func (l *life) diverge() {
-	l.settle()
+func (l *scenario) diverge() {
+	l.awaitCatchUp()
 	l.replica.Position(false)
-	l.primary.Await()
+	l.primary.SetWaitFor()
 	l.primary.Write(divergedRow)
 	if l.f.Dialect.Asynchronous {
 		l.demote(l.primary)
 	} else {
-		l.primary.Await(l.replica.Peer.Node)
-		answer := l.stuck(waitingRow)
+		l.primary.SetWaitFor(l.replica.Peer.Node)
+		answer := l.writeBlocked(waitingRow)
 		l.demote(l.primary, l.replica.Peer.Node)
 		if <-answer == nil {
 			l.t.Fatal("Demote has acknowledged a commit that no replica has")
 		}
 	}
 	l.primary, l.replica = l.replica, l.primary
-	l.primary.Lead(false)
+	l.primary.MakePrimary(false)
 	l.write()
-	l.replica.Up(true)
+	l.replica.EnsureRunning(true)
 	repaired := l.rejoin()
 	if !repaired {
 		l.t.Fatal("a server follows that has a row which the primary has not")
@@ -246,23 +246,23 @@ func (l *life) diverge() {
 }
 
 // rejoin makes the replica follow, and reports whether that needed a rewind or a copy.
-func (l *life) rejoin() (mended bool) {
+func (l *scenario) rejoin() (repaired bool) {
 	l.t.Helper()
 	n := l.replica
 	err := n.Join(l.primary)
-	mended = err != nil
+	repaired = err != nil
 	if errors.Is(err, database.ErrDiverged) {
 		l.t.Logf("%s is rewound: %v", n.Peer.Node, err)
 		n.Do("Stop", n.Service.Stop)
 		n.Do("Rewind", func(ctx context.Context) error {
-			aside := filepath.Join(n.Own("aside"), fmt.Sprint(len(l.rows)))
+			aside := filepath.Join(n.MakeOwnedDir("aside"), fmt.Sprint(len(l.rows)))
 			n.must(os.Mkdir(aside, 0o700))
 			err = n.Rewind(ctx, l.primary.Peer, aside, func(string, uint64, uint64) {})
 			if err == nil {
 				if kept, _ := os.ReadDir(aside); len(kept) == 0 {
 					return errors.New("nothing was kept aside")
 				}
-				n.Up(true)
+				n.EnsureRunning(true)
 			}
 			return nil
 		})
@@ -274,6 +274,6 @@ func (l *life) rejoin() (mended bool) {
 		n.must(err)
 	}
 	l.pair()
-	n.Has(l.rows...)
-	return mended
+	n.ExpectRows(l.rows...)
+	return repaired
 }

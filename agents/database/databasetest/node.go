@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	patience = 2 * time.Minute // for anything that must happen; the machine may be very busy
-	pace     = 20 * time.Millisecond
+	waitTimeout  = 2 * time.Minute // for anything that must happen; the machine may be very busy
+	pollInterval = 20 * time.Millisecond
 )
 
 // Fixture is what a dialect's test knows of its kind of server.
@@ -99,7 +99,7 @@ func (f Fixture) Nodes(t testing.TB, count int) []*Node {
 }
 
 func (n *Node) remove(root string) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	err := n.Service.Kill(ctx)
 	if output, _ := os.ReadFile(n.Service.Log); n.t.Failed() {
@@ -138,9 +138,9 @@ func (n *Node) WriteFile(name, text string) {
 	n.must(os.WriteFile(n.Path(name), []byte(text), 0o644))
 }
 
-// Own creates a directory at a path of the distribution if there is none, chowns it recursively to Service.User, and
+// MakeOwnedDir creates a directory at a path of the distribution if there is none, chowns it recursively to Service.User, and
 // returns its Path.
-func (n *Node) Own(name string) string {
+func (n *Node) MakeOwnedDir(name string) string {
 	n.t.Helper()
 	as, err := credential(n.Service.User)
 	n.must(errors.Join(err, os.MkdirAll(n.Path(name), 0o755)))
@@ -162,7 +162,7 @@ func (n *Node) must(err error) {
 // Do calls do once, with a generous deadline.
 func (n *Node) Do(what string, do func(context.Context) error) {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(n.t.Context(), waitTimeout)
 	defer cancel()
 	if err := do(ctx); err != nil {
 		n.t.Fatalf("%s: %s: %v", n.Peer.Node, what, err)
@@ -173,23 +173,23 @@ func (n *Node) Do(what string, do func(context.Context) error) {
 func (n *Node) Until(what string, try func(context.Context) error) {
 	n.t.Helper()
 	n.Do(what, func(ctx context.Context) error {
-		said := time.Now()
+		lastLogged := time.Now()
 		for {
 			err := try(ctx)
 			if err == nil || ctx.Err() != nil {
 				return err
 			}
-			if time.Since(said) > 5*time.Second {
-				said = time.Now()
+			if time.Since(lastLogged) > 5*time.Second {
+				lastLogged = time.Now()
 				n.t.Logf("%s: %s: still waiting: %v", n.Peer.Node, what, err)
 			}
-			time.Sleep(pace)
+			time.Sleep(pollInterval)
 		}
 	})
 }
 
-// Up boots the server if it is stopped, and waits for its state.
-func (n *Node) Up(superseded bool) (s database.State) {
+// EnsureRunning boots the server if it is stopped, and waits for its state.
+func (n *Node) EnsureRunning(superseded bool) (s database.State) {
 	n.t.Helper()
 	if n.Service.running() == nil {
 		n.Do("Boot", func(ctx context.Context) error { return n.Boot(ctx, superseded) })
@@ -218,15 +218,15 @@ func (n *Node) Position(wasPrimary bool) (p replication.Position) {
 	return p
 }
 
-// Lead promotes a detached server, as the agent does.
-func (n *Node) Lead(contested bool, waitFor ...string) {
+// MakePrimary promotes a detached server, as the agent does.
+func (n *Node) MakePrimary(contested bool, waitFor ...string) {
 	n.t.Helper()
 	n.Do("Promote", func(ctx context.Context) error { return n.Promote(ctx, waitFor, contested) })
-	n.Await(waitFor...)
+	n.SetWaitFor(waitFor...)
 }
 
-// Await makes the primary's commits wait for these nodes.
-func (n *Node) Await(nodes ...string) {
+// SetWaitFor makes the primary's commits wait for these nodes.
+func (n *Node) SetWaitFor(nodes ...string) {
 	n.t.Helper()
 	n.Do("WaitFor", func(ctx context.Context) error { return n.WaitFor(ctx, nodes) })
 }
@@ -275,7 +275,7 @@ func (n *Node) Clone(primary *Node) {
 	if n.Service.running() != nil {
 		n.t.Fatalf("%s: the server runs after Copy", n.Peer.Node)
 	}
-	n.Up(true)
+	n.EnsureRunning(true)
 	n.must(n.Join(primary))
 }
 
@@ -289,8 +289,8 @@ func (n *Node) Write(row int) {
 	do(fmt.Sprint("write row ", row), func(ctx context.Context) error { return n.f.Write(ctx, n, row) })
 }
 
-// Has waits until the server has exactly these rows, which are in ascending order.
-func (n *Node) Has(want ...int) {
+// ExpectRows waits until the server has exactly these rows, which are in ascending order.
+func (n *Node) ExpectRows(want ...int) {
 	n.t.Helper()
 	n.Until("read", func(ctx context.Context) error {
 		rows, err := n.f.Read(ctx, n)

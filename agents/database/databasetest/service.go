@@ -30,24 +30,24 @@ type Service struct {
 	Log string
 
 	mu   sync.Mutex
-	last *run
+	last *processSet
 }
 
-// run is the processes of one start. They all inherit one pipe as descriptor 3. That finds them even
+// processSet is the processes of one start. They all inherit one pipe as descriptor 3. That finds them even
 // if they have a session of their own or have lost their parent, and the pipe ends when the last one does.
-type run struct {
-	main *os.Process
-	pipe string // as in /proc/PID/fd
-	gone chan struct{}
+type processSet struct {
+	main   *os.Process
+	pipe   string // as in /proc/PID/fd
+	exited chan struct{}
 }
 
 // running returns nil if no process is left.
-func (s *Service) running() *run {
+func (s *Service) running() *processSet {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last != nil {
 		select {
-		case <-s.last.gone:
+		case <-s.last.exited:
 			s.last = nil
 		default:
 		}
@@ -71,17 +71,17 @@ func (s *Service) Start(ctx context.Context, env ...string) error {
 			break
 		}
 		select {
-		case <-r.gone:
+		case <-r.exited:
 			return fmt.Errorf("the server has ended: %w", err)
 		case <-ctx.Done():
 			return errors.Join(context.Cause(ctx), err)
-		case <-time.After(pace):
+		case <-time.After(pollInterval):
 		}
 	}
 	return nil
 }
 
-func (s *Service) spawn(env []string) (*run, error) {
+func (s *Service) spawn(env []string) (*processSet, error) {
 	as, err := credential(s.User)
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (s *Service) spawn(env []string) (*run, error) {
 	cmd.Stderr = log
 	cmd.ExtraFiles = []*os.File{theirs}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: as, Pdeathsig: syscall.SIGKILL}
-	r := &run{gone: make(chan struct{})}
+	r := &processSet{exited: make(chan struct{})}
 	r.pipe, err = os.Readlink(fmt.Sprint("/proc/self/fd/", theirs.Fd()))
 	if err == nil {
 		err = cmd.Start()
@@ -115,7 +115,7 @@ func (s *Service) spawn(env []string) (*run, error) {
 
 	r.main = cmd.Process
 	go func() {
-		defer close(r.gone)
+		defer close(r.exited)
 		defer ours.Close()
 		_ = cmd.Wait()
 		_, _ = io.Copy(io.Discard, ours)
@@ -134,7 +134,7 @@ func (s *Service) Stop(ctx context.Context) error {
 	}
 	_ = r.main.Signal(cmp.Or(s.StopSignal, syscall.SIGTERM)) // it may just have ended
 	select {
-	case <-r.gone:
+	case <-r.exited:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -153,10 +153,10 @@ func (s *Service) Kill(ctx context.Context) error {
 			}
 		}
 		select {
-		case <-r.gone:
+		case <-r.exited:
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(10 * pace):
+		case <-time.After(10 * pollInterval):
 		}
 	}
 	return nil

@@ -13,80 +13,82 @@ import (
 // a per-node account, and the primary has such accounts only for the replicas that may acknowledge. The others
 // replicate with the shared account.
 
-// account is the account that all nodes share. They also use it to query each other's positions and to make a copy.
-const account = "haven"
+// sharedAccount is the account that all nodes share. They also use it to query each other's positions and to make a copy.
+const sharedAccount = "haven"
 
-var ownAccounts = database.Pattern(`^` + account + `_\d+$`)
+var nodeAccountPattern = database.LazyRegexp(`^` + sharedAccount + `_\d+$`)
 
-func ownAccount(p database.Peer) string { return fmt.Sprint(account, "_", p.Number) }
+func nodeAccount(p database.Peer) string { return fmt.Sprint(sharedAccount, "_", p.Number) }
 
-func ours(user string) bool { return user == account || ownAccounts().MatchString(user) }
+func isHavenAccount(user string) bool {
+	return user == sharedAccount || nodeAccountPattern().MatchString(user)
+}
 
 // password returns the replication password in a form that fits MySQL's limit of 32 characters and the usual rules of
 // the password validation plugins.
 func (s *server) password() string { return fmt.Sprintf("Hv1-%.28s", s.Password()) }
 
-// keepAccounts makes the shared account usable, and ensures that exactly these peers have per-node accounts.
-func (s *server) keepAccounts(ctx context.Context, c *session, peers []database.Peer) error {
+// ensureAccounts makes the shared account usable, and ensures that exactly these peers have per-node accounts.
+func (s *server) ensureAccounts(ctx context.Context, c *session, peers []database.Peer) error {
 	usable, err := s.accountWorks(ctx)
 	if err != nil {
 		return err
 	}
-	have, err := c.ownAccounts(ctx)
+	have, err := c.nodeAccounts(ctx)
 	if err != nil {
 		return err
 	}
 	var want []string
 	for _, p := range peers {
-		want = append(want, ownAccount(p))
+		want = append(want, nodeAccount(p))
 	}
 
 	for _, user := range have {
 		if !slices.Contains(want, user) {
-			if err := c.privileged(ctx, func() error { return c.exec(ctx, "drop user ?@'%'", user) }); err != nil {
+			if err := c.withoutSuperReadOnly(ctx, func() error { return c.exec(ctx, "drop user ?@'%'", user) }); err != nil {
 				return err
 			}
 		}
 	}
 
 	// The shared account comes last, because only its password is tested.
-	for _, user := range append(want, account) {
-		if usable && (user == account || slices.Contains(have, user)) {
+	for _, user := range append(want, sharedAccount) {
+		if usable && (user == sharedAccount || slices.Contains(have, user)) {
 			continue
 		}
-		if err := c.privileged(ctx, func() error { return c.makeAccount(ctx, user, s.password()) }); err != nil {
+		if err := c.withoutSuperReadOnly(ctx, func() error { return c.createAccount(ctx, user, s.password()) }); err != nil {
 			return err
 		}
 	}
 
 	// A connection outlives its account.
-	return c.kill(ctx, func(user, _ string) bool {
-		return ownAccounts().MatchString(user) && !slices.Contains(want, user)
+	return c.killSessions(ctx, func(user, _ string) bool {
+		return nodeAccountPattern().MatchString(user) && !slices.Contains(want, user)
 	})
 }
 
-// ownAccounts returns the accounts of the replicas that may acknowledge.
-func (c *session) ownAccounts(ctx context.Context) ([]string, error) {
-	return c.column(ctx, "select user from mysql.user where host = '%' and user regexp ?", ownAccounts().String())
+// nodeAccounts returns the accounts of the replicas that may acknowledge.
+func (c *session) nodeAccounts(ctx context.Context) ([]string, error) {
+	return c.column(ctx, "select user from mysql.user where host = '%' and user regexp ?", nodeAccountPattern().String())
 }
 
 func (s *server) accountWorks(ctx context.Context) (bool, error) {
-	o, err := s.options()
+	o, err := s.readOptions()
 	if err != nil {
 		return false, err
 	}
-	c, err := open(ctx, "unix", o.socket(), account, s.password())
+	c, err := open(ctx, "unix", o.socket(), sharedAccount, s.password())
 	if err == nil {
 		c.close()
 	}
 	return err == nil, ctx.Err() // also false if the server is busy: recreating an account does no harm
 }
 
-// makeAccount creates the account under a temporary name first, so that it never exists without its privileges.
-func (c *session) makeAccount(ctx context.Context, user, password string) error {
-	const draft = account + "_new@'%'"
+// createAccount creates the account under a temporary name first, so that it never exists without its privileges.
+func (c *session) createAccount(ctx context.Context, user, password string) error {
+	const draft = sharedAccount + "_new@'%'"
 	privileges := "replication slave"
-	if user == account {
+	if user == sharedAccount {
 		privileges += ", replication client, select, show view, event, trigger, reload, process, lock tables"
 		if c.maria {
 			privileges += ", slave monitor"
@@ -106,14 +108,14 @@ func (c *session) makeAccount(ctx context.Context, user, password string) error 
 	return c.run(ctx, "drop user if exists "+user+"@'%'", "rename user "+draft+" to "+user+"@'%'")
 }
 
-// kill ends the other sessions that match.
-func (c *session) kill(ctx context.Context, match func(user, command string) bool) error {
+// killSessions ends the other sessions that match.
+func (c *session) killSessions(ctx context.Context, match func(user, command string) bool) error {
 	sessions, err := c.rows(ctx, "select id, user, command from information_schema.processlist where id <> connection_id()")
 	for _, other := range sessions {
 		if !match(other["user"], other["command"]) {
 			continue
 		}
-		if err := c.exec(ctx, "kill connection "+other["id"]); err != nil && !is(err, errNoThread) {
+		if err := c.exec(ctx, "kill connection "+other["id"]); err != nil && !hasErrorNumber(err, errNoThread) {
 			return err
 		}
 	}

@@ -13,8 +13,8 @@ import (
 // commits fit into the binary log at a time. But when a replica requests the log from a file and an offset, the primary
 // treats that as an acknowledgement of everything before it. So Haven makes that request on the replica's behalf.
 
-// waits returns the number of commits that wait for a replica.
-func waits(semi map[string]string) int {
+// waitingCommits returns the number of commits that wait for a replica.
+func waitingCommits(semi map[string]string) int {
 	n, _ := strconv.Atoi(semi["rpl_semi_sync_master_wait_sessions"])
 	return n
 }
@@ -23,38 +23,38 @@ func waits(semi map[string]string) int {
 // before was read. Only a replica that may acknowledge counts, and only up to the position that it has reported.
 // It returns the accounts that those commits waited for.
 func (s *server) acknowledge(ctx context.Context, before map[string]string, replicas []replica) (counted []string, err error) {
-	err = s.with(ctx, func(c *session, _ status) error {
+	err = s.withSession(ctx, func(c *session, _ status) error {
 		const released = "rpl_semi_sync_master_yes_tx"
-		now, err := c.semiSync(ctx)
-		if err != nil || waits(now) == 0 || now[released] != before[released] {
+		now, err := c.semiSyncStatus(ctx)
+		if err != nil || waitingCommits(now) == 0 || now[released] != before[released] {
 			return err
 		}
 
-		counted, err = c.ownAccounts(ctx)
+		counted, err = c.nodeAccounts(ctx)
 		var best replica
 		for _, r := range replicas {
-			mayAcknowledge := slices.Contains(counted, r.link["master_user"])
-			if mayAcknowledge && r.link["master_log_file"] != "" && r.Received > best.Received {
+			mayAcknowledge := slices.Contains(counted, r.slave["master_user"])
+			if mayAcknowledge && r.slave["master_log_file"] != "" && r.Received > best.Received {
 				best = r
 			}
 		}
-		if err != nil || best.link == nil {
+		if err != nil || best.slave == nil {
 			return err
 		}
 
-		offset, err := strconv.ParseUint(best.link["read_master_log_pos"], 10, 32)
+		offset, err := strconv.ParseUint(best.slave["read_master_log_pos"], 10, 32)
 		if err != nil {
 			return err
 		}
-		return c.askForLog(ctx, best.link["master_log_file"], uint32(offset))
+		return c.requestBinlog(ctx, best.slave["master_log_file"], uint32(offset))
 	})
 	return counted, err
 }
 
-// askForLog sends COM_BINLOG_DUMP as a semi-synchronous replica does, and disconnects: the server would respond only
+// requestBinlog sends COM_BINLOG_DUMP as a semi-synchronous replica does, and disconnects: the server would respond only
 // at the next commit. The driver has no such command, so this writes to the socket. The session must be a local one,
 // which has no TLS, and is unusable afterwards.
-func (c *session) askForLog(ctx context.Context, file string, offset uint32) error {
+func (c *session) requestBinlog(ctx context.Context, file string, offset uint32) error {
 	const (
 		binlogDump  = 0x12
 		nonBlocking = 1
@@ -69,6 +69,6 @@ func (c *session) askForLog(ctx context.Context, file string, offset uint32) err
 	command = append(command, nonBlocking, 0, 0, 0, 0, 0) // with the server_id 0, which displaces no replica
 	command = append(command, file...)
 	header := binary.LittleEndian.AppendUint32(nil, uint32(len(command)))
-	_, err := c.wire.Write(append(header, command...))
-	return errors.Join(err, c.wire.Close())
+	_, err := c.socket.Write(append(header, command...))
+	return errors.Join(err, c.socket.Close())
 }

@@ -19,7 +19,7 @@ import (
 // that waited for a replica. It then follows without a new copy. The last primary must never do that: its replicas
 // may have them (MDEV-33465).
 func (s *server) Boot(ctx context.Context, superseded bool) error {
-	o, err := s.options()
+	o, err := s.readOptions()
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	}
 
 	if logs := o.crashedLogs(); superseded && o.maria && len(logs) > 0 {
-		if err := s.cutOff(ctx, o, logs, flags); err != nil {
+		if err := s.startTruncating(ctx, o, logs, flags); err != nil {
 			s.Log.Warn("the server could not drop the commits that were not acknowledged; it may need a new copy", "why", err)
 		}
 	}
@@ -41,9 +41,9 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	}
 
 	// Not every unit passes the flags on.
-	return s.with(ctx, func(c *session, st status) error {
-		if !st.quiet() {
-			err = c.readOnly(ctx, st)
+	return s.withSession(ctx, func(c *session, st status) error {
+		if !st.isQuiesced() {
+			err = c.setReadOnly(ctx, st)
 		}
 		return errors.Join(err, c.stopReceiving(ctx))
 	})
@@ -58,22 +58,22 @@ func (s *server) start(ctx context.Context, o *options, as login, flags ...strin
 	if err := s.Service.Start(ctx, env...); err != nil {
 		return err
 	}
-	var answer error
+	var connectErr error
 	// The last connection error is more informative than the timeout.
 	_, _ = process.Await(ctx, process.Remaining(ctx), func() (bool, error) {
 		var c *session
-		c, answer = s.connectAs(ctx, o, as)
-		if answer == nil {
+		c, connectErr = s.connectAs(ctx, o, as)
+		if connectErr == nil {
 			c.close()
 		}
-		return !errors.Is(answer, database.ErrStarting), nil
+		return !errors.Is(connectErr, database.ErrStarting), nil
 	})
-	return answer
+	return connectErr
 }
 
-// cutOff starts the server in the replica role. It keeps a copy of each binary log that the recovery truncates.
-func (s *server) cutOff(ctx context.Context, o *options, logs, flags []string) error {
-	aside := database.Aside(o.dataDir())
+// startTruncating starts the server in the replica role. It keeps a copy of each binary log that the recovery truncates.
+func (s *server) startTruncating(ctx context.Context, o *options, logs, flags []string) error {
+	aside := database.NewAsidePath(o.dataDir())
 	if err := os.Mkdir(aside, 0o700); err != nil {
 		return err
 	}

@@ -22,15 +22,15 @@ import (
 // Copy implements database.Server. It loads a dump of one snapshot, which needs no program on the primary's node and
 // does not block its writes. The identity is written last, so an interrupted copy never follows.
 func (s *server) Copy(ctx context.Context, primary database.Peer, progress database.Progress) error {
-	o, err := s.options()
+	o, err := s.readOptions()
 	if err != nil {
 		return err
 	}
-	from, err := s.meet(ctx, primary, o.port())
+	from, err := s.queryPrimary(ctx, primary, o.port())
 	if err != nil {
 		return err
 	}
-	total, err := s.survey(ctx, from)
+	total, err := s.measureTables(ctx, from)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, progress datab
 	}
 	err = s.start(ctx, o, as)
 	if err == nil {
-		err = s.fill(ctx, o, as, from, func() func() { return watch(o.dataDir(), total, progress) })
+		err = s.restore(ctx, o, as, from, func() func() { return watchProgress(o.dataDir(), total, progress) })
 	}
 	if err != nil {
 		return errors.Join(err, s.Service.Kill(context.WithoutCancel(ctx)))
@@ -51,9 +51,9 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, progress datab
 	return s.Service.Stop(ctx)
 }
 
-// survey returns the size of the primary's tables in bytes. It fails if some of them are not transactional.
-func (s *server) survey(ctx context.Context, from source) (uint64, error) {
-	c, err := s.visit(ctx, from.at)
+// measureTables returns the size of the primary's tables in bytes. It fails if some of them are not transactional.
+func (s *server) measureTables(ctx context.Context, from source) (uint64, error) {
+	c, err := s.connectRemote(ctx, from.address)
 	if err != nil {
 		return 0, err
 	}
@@ -61,14 +61,14 @@ func (s *server) survey(ctx context.Context, from source) (uint64, error) {
 
 	const tables = " from information_schema.tables " +
 		"where table_schema not in ('mysql', 'sys', 'information_schema', 'performance_schema')"
-	loose, err := c.column(ctx,
+	nonTransactional, err := c.column(ctx,
 		"select concat(table_schema, '.', table_name)"+tables+" and engine in ('MyISAM', 'Aria') limit 5")
 	if err != nil {
 		return 0, err
 	}
-	if len(loose) > 0 {
+	if len(nonTransactional) > 0 {
 		return 0, fmt.Errorf("tables without transactions cannot be copied while they are in use, and do not survive a crash: "+
-			"run ALTER TABLE … ENGINE = InnoDB on the primary for %s", strings.Join(loose, ", "))
+			"run ALTER TABLE … ENGINE = InnoDB on the primary for %s", strings.Join(nonTransactional, ", "))
 	}
 	row, err := c.row(ctx, "select sum(data_length + index_length) size"+tables)
 	size, _ := strconv.ParseUint(row["size"], 10, 64)
@@ -80,8 +80,8 @@ func (s *server) initialize(ctx context.Context, o *options) (login, error) {
 	var args []string
 	defaultFile := o.path("/etc/mysql/my.cnf")
 	switch {
-	case exists(o.own):
-		args = append(args, "--defaults-file="+o.own)
+	case exists(o.configFile):
+		args = append(args, "--defaults-file="+o.configFile)
 	case o.root != "" && exists(defaultFile):
 		args = append(args, "--defaults-file="+defaultFile)
 	}
@@ -91,12 +91,12 @@ func (s *server) initialize(ctx context.Context, o *options) (login, error) {
 	}
 	if o.maria {
 		args = append(args, "--skip-test-db", "--skip-name-resolve", "--auth-root-socket-user="+o.login.user)
-		return login{user: o.login.user}, s.tool(ctx, "mariadb-install-db", o.program("mariadb-install-db"), args...)
+		return login{user: o.login.user}, s.runTool(ctx, "mariadb-install-db", o.program("mariadb-install-db"), args...)
 	}
-	return login{user: "root"}, s.tool(ctx, "mysqld", o.program("mysqld"), append(args, "--initialize-insecure")...)
+	return login{user: "root"}, s.runTool(ctx, "mysqld", o.program("mysqld"), append(args, "--initialize-insecure")...)
 }
 
-func (s *server) tool(ctx context.Context, name, path string, args ...string) error {
+func (s *server) runTool(ctx context.Context, name, path string, args ...string) error {
 	if path == "" {
 		return fmt.Errorf("%s is not installed", name)
 	}
@@ -116,8 +116,8 @@ func (o *options) owner() string {
 	return cmp.Or(o.get("user"), "mysql")
 }
 
-// fill loads the primary's data into the running, empty server. The copied accounts take effect at the next start.
-func (s *server) fill(ctx context.Context, o *options, as login, from source, watch func() (stop func())) error {
+// restore loads the primary's data into the running, empty server. The copied accounts take effect at the next start.
+func (s *server) restore(ctx context.Context, o *options, as login, from source, watch func() (stop func())) error {
 	c, err := s.connectAs(ctx, o, as)
 	if err != nil {
 		return err
@@ -136,7 +136,7 @@ func (s *server) fill(ctx context.Context, o *options, as login, from source, wa
 
 	// Binary logs outside the data directory have survived. MySQL 8.4 has renamed the statement.
 	_, err = c.conn.ExecContext(ctx, "reset master")
-	if is(err, errSyntax) {
+	if hasErrorNumber(err, errSyntax) {
 		err = c.run(ctx, "reset binary logs and gtids")
 	}
 	if err != nil {
@@ -150,22 +150,22 @@ func (s *server) fill(ctx context.Context, o *options, as login, from source, wa
 		return err
 	}
 	stop := watch()
-	err = s.load(ctx, o, as, from)
+	err = s.loadDump(ctx, o, as, from)
 	stop()
 	if err != nil {
 		return err
 	}
 
 	if c.maria {
-		if err := c.beginLog(ctx); err != nil {
+		if err := c.initBinlogState(ctx); err != nil {
 			return err
 		}
 	}
 	return c.setIdentity(ctx, from.identity)
 }
 
-// beginLog lets MariaDB's binary log begin at the copy's position, so that it refuses a replica that is older.
-func (c *session) beginLog(ctx context.Context) error {
+// initBinlogState lets MariaDB's binary log begin at the copy's position, so that it refuses a replica that is older.
+func (c *session) initBinlogState(ctx context.Context) error {
 	h, err := c.transactions(ctx, status{})
 	if err != nil {
 		return err
@@ -173,31 +173,31 @@ func (c *session) beginLog(ctx context.Context) error {
 	if err := c.run(ctx, "reset slave all"); err != nil {
 		return err
 	}
-	return c.exec(ctx, "set global gtid_binlog_state = ?", h.done.String())
+	return c.exec(ctx, "set global gtid_binlog_state = ?", h.executed.String())
 }
 
-// load pipes the dump into the local server. The passwords are in files that only root can read.
-func (s *server) load(ctx context.Context, o *options, as login, from source) error {
+// loadDump pipes the dump into the local server. The passwords are in files that only root can read.
+func (s *server) loadDump(ctx context.Context, o *options, as login, from source) error {
 	dir, err := os.MkdirTemp(s.Dir, "copy")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	there := filepath.Join(dir, "there.cnf")
-	here := filepath.Join(dir, "here.cnf")
+	remoteConfig := filepath.Join(dir, "there.cnf")
+	localConfig := filepath.Join(dir, "here.cnf")
 	done := filepath.Join(dir, "done")
 	const client = "[client]\nuser = %s\npassword = '%s'\n"
 	err = errors.Join(
-		os.WriteFile(there, fmt.Appendf(nil, client, account, s.password()), 0o600),
-		os.WriteFile(here, fmt.Appendf(nil, client, as.user, as.password), 0o600),
+		os.WriteFile(remoteConfig, fmt.Appendf(nil, client, sharedAccount, s.password()), 0o600),
+		os.WriteFile(localConfig, fmt.Appendf(nil, client, as.user, as.password), 0o600),
 	)
 	if err != nil {
 		return err
 	}
 
 	dump := []string{
-		o.program("mariadb-dump", "mysqldump"), "--defaults-file=" + there,
-		"--protocol=tcp", "--host=" + from.at.Addr().String(), fmt.Sprint("--port=", from.at.Port()),
+		o.program("mariadb-dump", "mysqldump"), "--defaults-file=" + remoteConfig,
+		"--protocol=tcp", "--host=" + from.address.Addr().String(), fmt.Sprint("--port=", from.address.Port()),
 		"--all-databases", "--single-transaction", "--routines", "--events", "--hex-blob", "--max-allowed-packet=1G",
 	}
 	ignored := []string{identityTable, "mysql.gtid_slave_pos", "mysql.innodb_table_stats", "mysql.innodb_index_stats"}
@@ -210,7 +210,7 @@ func (s *server) load(ctx context.Context, o *options, as login, from source) er
 		dump = append(dump, "--set-gtid-purged=ON", "--source-data=2", "--get-server-public-key")
 	}
 	load := []string{
-		o.program("mariadb", "mysql"), "--defaults-file=" + here, "--socket=" + o.socket(),
+		o.program("mariadb", "mysql"), "--defaults-file=" + localConfig, "--socket=" + o.socket(),
 		"--binary-mode", "--max-allowed-packet=1G", "--init-command=set sql_log_bin = 0",
 	}
 	if dump[0] == "" || load[0] == "" {
@@ -220,20 +220,20 @@ func (s *server) load(ctx context.Context, o *options, as login, from source) er
 	// A pipeline has the exit status of its last command, so a file records the success of the dump.
 	script := fmt.Sprintf("{ %s && : >%s; } | %s && test -e %[2]s",
 		process.Quote(dump...), process.Quote(done), process.Quote(load...))
-	if err := s.tool(ctx, "sh", "/bin/sh", "-c", script); err != nil {
+	if err := s.runTool(ctx, "sh", "/bin/sh", "-c", script); err != nil {
 		return fmt.Errorf("load the dump of %s: %w", from.Node, err)
 	}
 	return nil
 }
 
-// watch reports how a directory grows, until stop is called. The total is an estimate.
-func watch(dir string, total uint64, progress database.Progress) (stop func()) {
+// watchProgress reports how a directory grows, until stop is called. The total is an estimate.
+func watchProgress(dir string, total uint64, progress database.Progress) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
-	empty := sizeOf(dir)
+	initial := directorySize(dir)
 	watching.Go(func() {
 		for {
-			copied := max(sizeOf(dir), empty) - empty
+			copied := max(directorySize(dir), initial) - initial
 			progress("copying", min(copied, total), total)
 			if err := process.Pause(ctx, time.Second); err != nil {
 				return
@@ -246,7 +246,7 @@ func watch(dir string, total uint64, progress database.Progress) (stop func()) {
 	}
 }
 
-func sizeOf(dir string) (size uint64) {
+func directorySize(dir string) (size uint64) {
 	_ = fs.WalkDir(os.DirFS(dir), ".", func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil {
 			if info, err := entry.Info(); err == nil {

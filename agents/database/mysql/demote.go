@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	grace       = 200 * time.Millisecond // for running statements, before their sessions are ended
-	answerLimit = 500 * time.Millisecond // for a replica to acknowledge the last commits
-	demoteLimit = 5 * time.Second        // for the end of all writes
-	drainLimit  = 2 * time.Second
+	statementGrace = 200 * time.Millisecond // for running statements, before their sessions are ended
+	ackTimeout     = 500 * time.Millisecond // for a replica to acknowledge the last commits
+	demoteTimeout  = 5 * time.Second        // for the end of all writes
+	drainTimeout   = 2 * time.Second
 )
 
 var errCommitsWait = errors.New("commits wait for a replica that does not answer")
@@ -27,7 +27,7 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 	if pid, err := s.Service.PID(ctx); err != nil || pid == 0 {
 		return err
 	}
-	killed, err := s.endWrites(ctx)
+	killed, err := s.stopWrites(ctx)
 	if killed || err != nil {
 		return err
 	}
@@ -37,33 +37,33 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 		return err
 	}
 	// A drain that fails costs nothing but time: the election compares the positions.
-	_, _ = process.Await(ctx, drainLimit, func() (bool, error) {
+	_, _ = process.Await(ctx, drainTimeout, func() (bool, error) {
 		behind := func(r replica) bool { return r.Received < position }
-		return len(drain) == 0 || !slices.ContainsFunc(s.replicas(ctx, st, s.others(drain)), behind), nil
+		return len(drain) == 0 || !slices.ContainsFunc(s.queryReplicas(ctx, st, s.otherPeers(drain)), behind), nil
 	})
-	return s.with(ctx, func(c *session, _ status) error { return c.stopReceiving(ctx) })
+	return s.withSession(ctx, func(c *session, _ status) error { return c.stopReceiving(ctx) })
 }
 
-// endWrites makes the server read-only and disconnects its clients, whose locks would block replication. If that times
+// stopWrites makes the server read-only and disconnects its clients, whose locks would block replication. If that times
 // out, it kills the server: then no client gets a response, and Boot can truncate the commits that were waiting.
-func (s *server) endWrites(ctx context.Context) (killed bool, err error) {
-	soon, cancel := context.WithTimeout(ctx, demoteLimit)
+func (s *server) stopWrites(ctx context.Context) (killed bool, err error) {
+	demoteCtx, cancel := context.WithTimeout(ctx, demoteTimeout)
 	defer cancel()
-	gently, cancel := context.WithTimeout(soon, grace)
+	graceCtx, cancel := context.WithTimeout(demoteCtx, statementGrace)
 	defer cancel()
 
 	// If this times out, the server keeps waiting for its lock, and lets no new write begin.
-	_ = s.with(gently, func(c *session, st status) error { return c.readOnly(gently, st) })
-	err = s.with(soon, func(c *session, st status) error {
-		if !st.quiet() {
-			if err := c.hangUp(soon); err != nil {
+	_ = s.withSession(graceCtx, func(c *session, st status) error { return c.setReadOnly(graceCtx, st) })
+	err = s.withSession(demoteCtx, func(c *session, st status) error {
+		if !st.isQuiesced() {
+			if err := c.disconnectClients(demoteCtx); err != nil {
 				return err
 			}
-			if err := c.readOnly(soon, st); err != nil {
+			if err := c.setReadOnly(demoteCtx, st); err != nil {
 				return err
 			}
 		}
-		return c.hangUp(soon)
+		return c.disconnectClients(demoteCtx)
 	})
 	if err == nil || ctx.Err() != nil {
 		return false, err
@@ -72,20 +72,20 @@ func (s *server) endWrites(ctx context.Context) (killed bool, err error) {
 	return true, s.Service.Kill(ctx)
 }
 
-// quiet stops a server's writes before it replicates or is detached.
-func (s *server) quiet(ctx context.Context, st status) error {
-	if st.quiet() {
+// quiesce stops a server's writes before it replicates or is detached.
+func (s *server) quiesce(ctx context.Context, st status) error {
+	if st.isQuiesced() {
 		return nil
 	}
-	killed, err := s.endWrites(ctx)
+	killed, err := s.stopWrites(ctx)
 	if killed && err == nil {
 		return fmt.Errorf("%w: it was killed to end its writes", database.ErrStarting)
 	}
 	return err
 }
 
-// readOnly makes the server read-only. It waits for running statements, table locks and waiting commits.
-func (c *session) readOnly(ctx context.Context, st status) error {
+// setReadOnly makes the server read-only. It waits for running statements, table locks and waiting commits.
+func (c *session) setReadOnly(ctx context.Context, st status) error {
 	if st.on("event_scheduler") { // an event runs with the privileges of its definer
 		if err := c.run(ctx, "set global event_scheduler = off"); err != nil {
 			return err
@@ -97,12 +97,12 @@ func (c *session) readOnly(ctx context.Context, st status) error {
 	return c.run(ctx, "set global super_read_only = 1")
 }
 
-// hangUp kills the clients' sessions, but not while commits wait: a killed commit becomes permanent, and
+// disconnectClients kills the clients' sessions, but not while commits wait: a killed commit becomes permanent, and
 // the others in its group commit are even acknowledged.
-func (c *session) hangUp(ctx context.Context) error {
-	idle, err := process.Await(ctx, answerLimit, func() (bool, error) {
-		semi, err := c.semiSync(ctx)
-		return waits(semi) == 0, err
+func (c *session) disconnectClients(ctx context.Context) error {
+	idle, err := process.Await(ctx, ackTimeout, func() (bool, error) {
+		semi, err := c.semiSyncStatus(ctx)
+		return waitingCommits(semi) == 0, err
 	})
 	if err != nil {
 		return err
@@ -110,8 +110,8 @@ func (c *session) hangUp(ctx context.Context) error {
 	if !idle {
 		return errCommitsWait
 	}
-	return c.kill(ctx, func(user, command string) bool {
+	return c.killSessions(ctx, func(user, command string) bool {
 		internal := user == "system user" || command == "Daemon" || strings.HasPrefix(command, "Binlog")
-		return !ours(user) && !internal
+		return !isHavenAccount(user) && !internal
 	})
 }

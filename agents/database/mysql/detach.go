@@ -21,16 +21,16 @@ import (
 // at each start, and whenever replication is set up again. So a replica can be trusted only when it has again received
 // all that it may have acknowledged.
 type lastConnect struct {
-	Server process.ID `json:"server"` // the record is valid only while this process runs
-	Needs  uint64     `json:"needs"`  // it has acknowledged nothing beyond this position
-	Own    uint64     `json:"own"`    // gtidSet.countFrom for its own origin; more are errant transactions
-	Login  string     `json:"login"`  // a digest of the password
+	Server          process.ID `json:"server"` // the record is valid only while this process runs
+	MaxAcknowledged uint64     `json:"needs"`  // it has acknowledged nothing beyond this position
+	OwnTransactions uint64     `json:"own"`    // gtidSet.countFrom for its own origin; more are errant transactions
+	LoginDigest     string     `json:"login"`  // a digest of the password
 }
 
 func (s *server) lastConnectFile() string { return filepath.Join(s.Dir, "last-connect.json") }
 
-// lastConnect reads the record. It returns false if the running server has not connected to a primary.
-func (s *server) lastConnect() (m lastConnect, ok bool) {
+// readLastConnect reads the record. It returns false if the running server has not connected to a primary.
+func (s *server) readLastConnect() (m lastConnect, ok bool) {
 	text, err := os.ReadFile(s.lastConnectFile())
 	if err != nil {
 		return m, false
@@ -41,7 +41,7 @@ func (s *server) lastConnect() (m lastConnect, ok bool) {
 	return m, !m.Server.Exited()
 }
 
-func (s *server) remember(ctx context.Context, m lastConnect) error {
+func (s *server) saveLastConnect(ctx context.Context, m lastConnect) error {
 	pid, err := s.Service.PID(ctx)
 	if err != nil {
 		return err
@@ -60,11 +60,11 @@ func (s *server) remember(ctx context.Context, m lastConnect) error {
 
 // Detach implements database.Server. A former primary is known by having no primary of its own: Promote resets that.
 func (s *server) Detach(ctx context.Context, _ bool) (p replication.Position, err error) {
-	err = s.with(ctx, func(_ *session, st status) error { return s.quiet(ctx, st) })
+	err = s.withSession(ctx, func(_ *session, st status) error { return s.quiesce(ctx, st) })
 	if err != nil {
 		return p, err
 	}
-	err = s.with(ctx, func(c *session, _ status) error {
+	err = s.withSession(ctx, func(c *session, _ status) error {
 		offset, err := s.detach(ctx, c)
 		if err == nil {
 			p = replication.Position{Known: true, Offset: offset, Unit: replication.Transactions}
@@ -80,22 +80,22 @@ func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 	if err := c.stopReceiving(ctx); err != nil {
 		return 0, err
 	}
-	st, h, err := c.look(ctx)
+	st, h, err := c.readState(ctx)
 	if err != nil {
 		return 0, err
 	}
-	if h.applied() < h.received() && !st.applies() {
+	if h.applied() < h.received() && !st.isApplying() {
 		return 0, fmt.Errorf("%w: it has received transactions, and has stopped applying them; see SHOW SLAVE STATUS", database.ErrIncomplete)
 	}
-	if !ours(st.link["master_user"]) { // it has acknowledged nothing that the cluster counts on
+	if !isHavenAccount(st.slave["master_user"]) { // it has acknowledged nothing that the cluster counts on
 		return h.received(), nil
 	}
 
-	m, ok := s.lastConnect()
+	m, ok := s.readLastConnect()
 	switch {
-	case !ok || h.received() < m.Needs:
+	case !ok || h.received() < m.MaxAcknowledged:
 		return 0, fmt.Errorf("%w: it has not caught up with its primary since it was restarted", database.ErrIncomplete)
-	case h.done.madeBy(h.self) > m.Own:
+	case h.executed.countFrom(h.self) > m.OwnTransactions:
 		return 0, fmt.Errorf("%w: a privileged account has written to it, so its position says nothing", database.ErrIncomplete)
 	}
 	return h.received(), nil
@@ -104,21 +104,21 @@ func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 // stopReceiving stops the I/O thread. The SQL thread must keep running: MariaDB drops the relay log once both stop.
 func (c *session) stopReceiving(ctx context.Context) error {
 	st, err := c.status(ctx)
-	if err != nil || !st.receives() {
+	if err != nil || !st.isReceiving() {
 		return err
 	}
-	if !st.applies() && st.link["last_sql_errno"] == "0" {
+	if !st.isApplying() && st.slave["last_sql_errno"] == "0" {
 		err = c.run(ctx, "start slave sql_thread")
 	}
 	return errors.Join(err, c.run(ctx, "stop slave io_thread"))
 }
 
-// apply waits until a server that receives nothing has applied its relay log, and reports whether it has.
-func (c *session) apply(ctx context.Context, limit time.Duration) (applied bool, err error) {
+// awaitApplied waits until a server that receives nothing has applied its relay log, and reports whether it has.
+func (c *session) awaitApplied(ctx context.Context, limit time.Duration) (applied bool, err error) {
 	_, err = process.Await(ctx, limit, func() (bool, error) {
-		st, h, err := c.look(ctx)
+		st, h, err := c.readState(ctx)
 		applied = err == nil && h.applied() >= h.received()
-		return applied || !st.applies(), err
+		return applied || !st.isApplying(), err
 	})
 	return applied, err
 }

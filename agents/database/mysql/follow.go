@@ -18,7 +18,7 @@ import (
 // source is the primary as seen by a replica.
 type source struct {
 	database.Peer
-	at           netip.AddrPort
+	address      netip.AddrPort
 	identity     string
 	serverID     string
 	transactions transactions
@@ -28,24 +28,24 @@ type source struct {
 
 // Follow implements database.Server. No server can be rewound, so it returns ErrNeedsCopy for one that has diverged.
 func (s *server) Follow(ctx context.Context, primary database.Peer) error {
-	if err := s.with(ctx, func(_ *session, st status) error { return s.quiet(ctx, st) }); err != nil {
+	if err := s.withSession(ctx, func(_ *session, st status) error { return s.quiesce(ctx, st) }); err != nil {
 		return err
 	}
-	return s.with(ctx, func(c *session, st status) error {
+	return s.withSession(ctx, func(c *session, st status) error {
 		h, err := c.transactions(ctx, st)
 		if err != nil {
 			return err
 		}
-		follows := s.follows(st, h, primary)
-		if follows && st.link["master_user"] != account {
+		follows := s.isFollowing(st, h, primary)
+		if follows && st.slave["master_user"] != sharedAccount {
 			return nil
 		}
 
-		from, err := s.meet(ctx, primary, st.port())
+		from, err := s.queryPrimary(ctx, primary, st.port())
 		switch {
-		case follows && (err != nil || from.account == account): // it may not acknowledge yet
+		case follows && (err != nil || from.account == sharedAccount): // it may not acknowledge yet
 			return nil
-		case err != nil && st.receives() && !st.pointsAt(primary) && ours(st.link["master_user"]):
+		case err != nil && st.isReceiving() && !st.pointsAt(primary) && isHavenAccount(st.slave["master_user"]):
 			return errors.Join(err, c.stopReceiving(ctx)) // it must not acknowledge the commits of a former primary
 		case err != nil:
 			return err
@@ -59,43 +59,43 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 	})
 }
 
-// follows reports whether the replication runs as attach has left it, and nobody else has written since.
-func (s *server) follows(st status, h transactions, primary database.Peer) bool {
-	m, connected := s.lastConnect()
-	if !connected || !st.streams() || !st.pointsAt(primary) {
+// isFollowing reports whether the replication runs as attach has left it, and nobody else has written since.
+func (s *server) isFollowing(st status, h transactions, primary database.Peer) bool {
+	m, connected := s.readLastConnect()
+	if !connected || !st.isStreaming() || !st.pointsAt(primary) {
 		return false
 	}
-	hasErrantTransactions := h.done.madeBy(h.self) > m.Own
-	return !st.on("rpl_semi_sync_master_enabled") && !hasErrantTransactions && m.Login == s.loginDigest()
+	hasErrantTransactions := h.executed.countFrom(h.self) > m.OwnTransactions
+	return !st.on("rpl_semi_sync_master_enabled") && !hasErrantTransactions && m.LoginDigest == s.loginDigest()
 }
 
 func (s *server) loginDigest() string {
 	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(s.password())))
 }
 
-func (st status) pointsAt(p database.Peer) bool { return st.pointsAtAny(p, st.link["master_host"]) }
+func (st status) pointsAt(p database.Peer) bool { return st.pointsAtAny(p, st.slave["master_host"]) }
 
 func (st status) pointsAtAny(p database.Peer, hosts ...string) bool {
 	for link := range p.Addresses {
 		at := endpoint(p, link, st.port())
-		if slices.Contains(hosts, at.Addr().String()) && st.link["master_port"] == strconv.Itoa(int(at.Port())) {
+		if slices.Contains(hosts, at.Addr().String()) && st.slave["master_port"] == strconv.Itoa(int(at.Port())) {
 			return true
 		}
 	}
 	return false
 }
 
-// meet reads the primary's state. It fails if the primary is not promoted yet: it may still be applying, so nothing
+// queryPrimary reads the primary's state. It fails if the primary is not promoted yet: it may still be applying, so nothing
 // can be compared with it.
-func (s *server) meet(ctx context.Context, primary database.Peer, port uint16) (from source, err error) {
-	from = source{Peer: primary, at: endpoint(primary, 0, port), account: account}
-	c, err := s.visit(ctx, from.at)
+func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port uint16) (from source, err error) {
+	from = source{Peer: primary, address: endpoint(primary, 0, port), account: sharedAccount}
+	c, err := s.connectRemote(ctx, from.address)
 	if err != nil {
 		return from, fmt.Errorf("cannot ask the primary on %s: %w", primary.Node, err)
 	}
 	defer c.close()
 
-	st, h, err := c.look(ctx)
+	st, h, err := c.readState(ctx)
 	if err != nil {
 		return from, err
 	}
@@ -105,94 +105,94 @@ func (s *server) meet(ctx context.Context, primary database.Peer, port uint16) (
 	if err != nil {
 		return from, err
 	}
-	if st.on("read_only") || st.link != nil || from.identity == "" {
+	if st.on("read_only") || st.slave != nil || from.identity == "" {
 		return from, fmt.Errorf("the server on %s is not the primary yet", primary.Node)
 	}
-	if err := st.logs(); err != nil {
+	if err := st.checkBinlog(); err != nil {
 		return from, fmt.Errorf("on %s %w", primary.Node, err)
 	}
 
 	me := s.Peers[slices.IndexFunc(s.Peers, func(p database.Peer) bool { return p.Node == s.Node })]
-	own, err := c.column(ctx, "select user from mysql.user where host = '%' and user = ?", ownAccount(me))
+	own, err := c.column(ctx, "select user from mysql.user where host = '%' and user = ?", nodeAccount(me))
 	if err != nil {
 		return from, err
 	}
 	if len(own) > 0 {
 		from.account = own[0]
 	}
-	cipher, err := c.pairs(ctx, "show session status like 'ssl_cipher'")
+	cipher, err := c.variables(ctx, "show session status like 'ssl_cipher'")
 	from.tls = cipher["ssl_cipher"] != ""
 	return from, err
 }
 
 // attach sets up replication from the primary, replacing any earlier setup.
 func (s *server) attach(ctx context.Context, c *session, from source) error {
-	st, h, err := c.look(ctx)
+	st, h, err := c.readState(ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.admit(ctx, c, st, h, from); err != nil {
+	if err := s.ensureCompatible(ctx, c, st, h, from); err != nil {
 		return err
 	}
-	needs := s.acknowledgedAtMost(st, h, from)
+	acknowledged := s.maxAcknowledged(st, h, from)
 
 	if err := c.stopReceiving(ctx); err != nil {
 		return err
 	}
-	if _, err := c.apply(ctx, time.Second); err != nil { // the rest is fetched again
+	if _, err := c.awaitApplied(ctx, time.Second); err != nil { // the rest is fetched again
 		return err
 	}
 	if st.on("rpl_semi_sync_master_enabled") { // it would wait for replicas of its own
-		if err := c.hangUp(ctx); err != nil {
+		if err := c.disconnectClients(ctx); err != nil {
 			return err
 		}
 		if err := c.run(ctx, "set global rpl_semi_sync_master_enabled = 0"); err != nil {
 			return err
 		}
 	}
-	if err := s.keepAccounts(ctx, c, nil); err != nil {
+	if err := s.ensureAccounts(ctx, c, nil); err != nil {
 		return err
 	}
-	if err := c.acceptOwn(ctx, h, from); err != nil {
+	if err := c.adjustServerID(ctx, h, from); err != nil {
 		return err
 	}
 
-	_, h, err = c.look(ctx)
+	_, h, err = c.readState(ctx)
 	if err != nil {
 		return err
 	}
-	own := max(h.done.madeBy(h.self), from.transactions.done.madeBy(h.self))
-	record := lastConnect{Needs: max(h.received(), needs), Own: own, Login: s.loginDigest()}
-	if err := s.remember(ctx, record); err != nil {
+	own := max(h.executed.countFrom(h.self), from.transactions.executed.countFrom(h.self))
+	record := lastConnect{MaxAcknowledged: max(h.received(), acknowledged), OwnTransactions: own, LoginDigest: s.loginDigest()}
+	if err := s.saveLastConnect(ctx, record); err != nil {
 		return err
 	}
 
-	if err := s.withSpace(ctx, c, func() error { return c.point(ctx, from, s.password()) }); err != nil {
+	if err := s.withDiskFullGuard(ctx, c, func() error { return c.changeMaster(ctx, from, s.password()) }); err != nil {
 		return err
 	}
 	return c.awaitStream(ctx, h.applied(), from)
 }
 
-// acknowledgedAtMost bounds what the server may have acknowledged and no longer has. One that only changes its account
+// maxAcknowledged bounds what the server may have acknowledged and no longer has. One that only changes its account
 // has lost nothing since it last connected. It must not depend on more: a primary that fails now may never send that.
-func (s *server) acknowledgedAtMost(st status, h transactions, from source) uint64 {
-	m, _ := s.lastConnect()
-	if s.follows(st, h, from.Peer) {
-		return m.Needs
+func (s *server) maxAcknowledged(st status, h transactions, from source) uint64 {
+	m, _ := s.readLastConnect()
+	if s.isFollowing(st, h, from.Peer) {
+		return m.MaxAcknowledged
 	}
 	return from.transactions.applied()
 }
 
-// withSpace runs do, which makes MariaDB create a table's file: setting gtid_slave_pos truncates a table.
+// withDiskFullGuard runs do, which makes MariaDB create a table's file: setting gtid_slave_pos truncates a table.
 //
 // If that fails on a full disk, 10.11 leaves a redo log that it cannot recover. After the next crash, however much
 // later, it does not start again ("Missing FILE_CREATE"). So do is not run on a full disk. After an error a checkpoint
 // makes such a log obsolete, also if a client's statement failed in this way while the server was the primary.
-func (s *server) withSpace(ctx context.Context, c *session, do func() error) error {
+func (s *server) withDiskFullGuard(ctx context.Context, c *session, do func() error) error {
 	if !c.maria {
 		return do()
 	}
-	o, err := s.options()
+	o, err := s.readOptions()
 	if err != nil {
 		return err
 	}
@@ -205,15 +205,15 @@ func (s *server) withSpace(ctx context.Context, c *session, do func() error) err
 	}
 
 	checkpointErr := c.run(ctx, "set global innodb_log_checkpoint_now = 1")
-	if !is(checkpointErr, errNoVariable) {
+	if !hasErrorNumber(checkpointErr, errNoVariable) {
 		return errors.Join(err, checkpointErr)
 	}
 	return err
 }
 
-// admit returns an error unless the server's transactions are a subset of the primary's. A replica that predates Haven
+// ensureCompatible returns an error unless the server's transactions are a subset of the primary's. A replica that predates Haven
 // gets the primary's identity.
-func (s *server) admit(ctx context.Context, c *session, st status, h transactions, from source) error {
+func (s *server) ensureCompatible(ctx context.Context, c *session, st status, h transactions, from source) error {
 	identity, err := c.identity(ctx)
 	switch {
 	case err != nil:
@@ -222,21 +222,21 @@ func (s *server) admit(ctx context.Context, c *session, st status, h transaction
 		return fmt.Errorf("%w: its data is not a copy of the primary's", database.ErrNeedsCopy)
 	case identity != "" && identity != from.identity:
 		return database.ErrForeign
-	case st.logs() != nil:
-		return st.logs()
+	case st.checkBinlog() != nil:
+		return st.checkBinlog()
 	case st.vars["server_id"] == from.serverID:
 		return fmt.Errorf("the server has the same server_id as that on %s; give it another one, and restart it", from.Node)
 	}
 
 	// MySQL lists a commit only when its wait is over, so the primary's own transactions are left out here. The primary
 	// itself checks that a replica has no more of those.
-	fromPrimary := func(s span) bool { return s.madeBy(from.transactions.self) }
-	local := h.done.tips().union(h.relayed)
-	more := local.beyond(from.transactions.done).without(fromPrimary)
-	if len(more) > 0 {
-		return fmt.Errorf("%w: it has transactions that the primary has not, among %s", database.ErrNeedsCopy, more)
+	fromPrimary := func(s gtidRange) bool { return s.isFrom(from.transactions.self) }
+	local := h.executed.latestPerDomain().union(h.retrieved)
+	errant := local.notIn(from.transactions.executed).without(fromPrimary)
+	if len(errant) > 0 {
+		return fmt.Errorf("%w: it has transactions that the primary has not, among %s", database.ErrNeedsCopy, errant)
 	}
-	if err := st.broken("sql"); err != nil || identity != "" {
+	if err := st.permanentError("sql"); err != nil || identity != "" {
 		return err
 	}
 	return c.setIdentity(ctx, from.identity)
@@ -244,35 +244,35 @@ func (s *server) admit(ctx context.Context, c *session, st status, h transaction
 
 // hasFollowed reports whether the server replicated from this node, using GTIDs, before Haven managed it.
 func (st status) hasFollowed(ctx context.Context, h transactions, p database.Peer) bool {
-	if st.link["master_log_file"] == "" || st.link["auto_position"] == "0" || h.applied() == 0 {
+	if st.slave["master_log_file"] == "" || st.slave["auto_position"] == "0" || h.applied() == 0 {
 		return false
 	}
-	hosts, _ := net.DefaultResolver.LookupHost(ctx, st.link["master_host"])
+	hosts, _ := net.DefaultResolver.LookupHost(ctx, st.slave["master_host"])
 	return st.pointsAtAny(p, hosts...)
 }
 
-// broken returns the error that has stopped the thread "io" or "sql", if another attempt would not help.
-func (st status) broken(thread string) error {
-	number := st.link["last_"+thread+"_errno"]
-	lasting := !slices.Contains([]string{"", "0", "1205", "1213", "1317", "1927"}, number) // not a lock, not killed
+// permanentError returns the error that has stopped the thread "io" or "sql", if another attempt would not help.
+func (st status) permanentError(thread string) error {
+	number := st.slave["last_"+thread+"_errno"]
+	permanent := !slices.Contains([]string{"", "0", "1205", "1213", "1317", "1927"}, number) // not a lock, not killed
 	if thread == "io" {
-		lasting = number == "1236" || number == "13114" // the primary does not have what comes next
+		permanent = number == "1236" || number == "13114" // the primary does not have what comes next
 	}
-	if lasting && st.link["slave_"+thread+"_running"] == "No" {
-		return fmt.Errorf("%w: replication has stopped with error %s: %s", database.ErrNeedsCopy, number, st.link["last_"+thread+"_error"])
+	if permanent && st.slave["slave_"+thread+"_running"] == "No" {
+		return fmt.Errorf("%w: replication has stopped with error %s: %s", database.ErrNeedsCopy, number, st.slave["last_"+thread+"_error"])
 	}
 	return nil
 }
 
-// acceptOwn lets a former primary fetch its own transactions that Boot has truncated. MariaDB silently skips those with
+// adjustServerID lets a former primary fetch its own transactions that Boot has truncated. MariaDB silently skips those with
 // its server_id. So until its next start it gets an ID that none of the missing transactions has. These may have
 // several of its earlier IDs, because a session keeps the server_id that it began with.
-func (c *session) acceptOwn(ctx context.Context, h transactions, from source) error {
+func (c *session) adjustServerID(ctx context.Context, h transactions, from source) error {
 	if !c.maria {
 		return nil
 	}
-	missing := from.transactions.done.without(func(s span) bool {
-		return slices.ContainsFunc(h.done, func(o span) bool { return o.domain == s.domain && o.last >= s.last })
+	missing := from.transactions.executed.without(func(s gtidRange) bool {
+		return slices.ContainsFunc(h.executed, func(o gtidRange) bool { return o.domain == s.domain && o.last >= s.last })
 	})
 	own, err := strconv.ParseUint(h.self, 10, 32)
 	if err != nil {
@@ -282,15 +282,15 @@ func (c *session) acceptOwn(ctx context.Context, h transactions, from source) er
 	for high := range uint64(256) { // the low bytes keep it distinct from the other servers
 		id := own ^ (high << 24)
 		text := strconv.FormatUint(id, 10)
-		if id != 0 && text != from.serverID && missing.madeBy(text) == 0 {
+		if id != 0 && text != from.serverID && missing.countFrom(text) == 0 {
 			return c.exec(ctx, "set global server_id = ?", id)
 		}
 	}
 	return fmt.Errorf("%w: no server_id is left with which it could fetch its own transactions", database.ErrNeedsCopy)
 }
 
-// point makes the server replicate from the primary, from what it has applied.
-func (c *session) point(ctx context.Context, from source, password string) error {
+// changeMaster makes the server replicate from the primary, from what it has applied.
+func (c *session) changeMaster(ctx context.Context, from source, password string) error {
 	if err := c.run(ctx, "stop slave"); err != nil {
 		return err
 	}
@@ -304,12 +304,12 @@ func (c *session) point(ctx context.Context, from source, password string) error
 		// To stop, the I/O thread connects to the primary once more. If that has lost power, a failover waits for this
 		// timeout.
 		const statement = "set global gtid_slave_pos = ?, global rpl_semi_sync_slave_kill_conn_timeout = 1"
-		if err := c.exec(ctx, statement, h.done.tips().String()); err != nil {
+		if err := c.exec(ctx, statement, h.executed.latestPerDomain().String()); err != nil {
 			return err
 		}
 	}
 
-	mayAcknowledge := from.account != account
+	mayAcknowledge := from.account != sharedAccount
 	err := c.exec(ctx, "set global slave_net_timeout = 5, global rpl_semi_sync_slave_enabled = ?", mayAcknowledge)
 	if err != nil {
 		return err
@@ -318,7 +318,7 @@ func (c *session) point(ctx context.Context, from source, password string) error
 	const changeMaster = "change master to master_host = ?, master_port = ?, master_user = ?, master_password = ?, " +
 		"master_ssl = ?, master_ssl_verify_server_cert = 0, master_connect_retry = 1, master_heartbeat_period = 1, "
 	err = c.exec(ctx, changeMaster+position,
-		from.at.Addr().String(), int(from.at.Port()), from.account, password, from.tls)
+		from.address.Addr().String(), int(from.address.Port()), from.account, password, from.tls)
 	if err != nil {
 		return err
 	}
@@ -326,17 +326,17 @@ func (c *session) point(ctx context.Context, from source, password string) error
 }
 
 // awaitStream waits for the primary to accept or reject the start position, which it does only after the login.
-func (c *session) awaitStream(ctx context.Context, began uint64, from source) error {
+func (c *session) awaitStream(ctx context.Context, startPosition uint64, from source) error {
 	var last status
 	_, err := process.Await(ctx, 2*time.Second, func() (bool, error) {
-		st, h, err := c.look(ctx)
+		st, h, err := c.readState(ctx)
 		last = st
-		arrives := h.received() > began || began == from.transactions.applied()
-		done := st.streams() && arrives || !st.receives()
-		return done, errors.Join(err, st.broken("io"), st.broken("sql"))
+		arrives := h.received() > startPosition || startPosition == from.transactions.applied()
+		done := st.isStreaming() && arrives || !st.isReceiving()
+		return done, errors.Join(err, st.permanentError("io"), st.permanentError("sql"))
 	})
-	if err == nil && !last.streams() {
-		return fmt.Errorf("replication from %s has not begun: %s%s", from.Node, last.link["last_io_error"], last.link["last_sql_error"])
+	if err == nil && !last.isStreaming() {
+		return fmt.Errorf("replication from %s has not begun: %s%s", from.Node, last.slave["last_io_error"], last.slave["last_sql_error"])
 	}
 	return err
 }

@@ -7,13 +7,13 @@ func FuzzHistory(f *testing.F) {
 	f.Add("0-1-42,0-2-40,5-2-3", "0-1-41")
 	f.Add("a:1-5:7:tag:1-3,\nb:3", "a:1-18446744073709551615,a:2")
 	f.Fuzz(func(t *testing.T, one, other string) {
-		a, errA := parseHistory(one)
-		b, errB := parseHistory(other)
+		a, errA := parseGTIDSet(one)
+		b, errB := parseGTIDSet(other)
 		if errA != nil || errB != nil {
 			return
 		}
 		all := a.union(b)
-		if left := append(a.beyond(all), b.beyond(all)...); len(left) > 0 {
+		if left := append(a.notIn(all), b.notIn(all)...); len(left) > 0 {
 			t.Errorf("the union of %s and %s lacks %s", a, b, left)
 		}
 		if other := b.union(a); other.size() != all.size() {

@@ -9,22 +9,22 @@ import (
 	"strings"
 )
 
-// history is a set of transactions, in ascending order and without overlaps.
-type history []span
+// gtidSet is a set of transactions, in ascending order and without overlaps.
+type gtidSet []gtidRange
 
-// span is a range of the sequence numbers of one origin. MariaDB's GTID 0-1-42 is the span from 1 to 42
+// gtidRange is a range of the sequence numbers of one origin. MariaDB's GTID 0-1-42 is the span from 1 to 42
 // of the origin 1 in the domain 0. MySQL has no domains, and an origin is a server's UUID with an optional tag.
-type span struct {
+type gtidRange struct {
 	domain, origin string
 	first, last    uint64
 }
 
-// parseHistory reads a list of MariaDB's GTIDs or a GTID set of MySQL, and returns the union of all.
-func parseHistory(texts ...string) (history, error) {
-	var h history
+// parseGTIDSet reads a list of MariaDB's GTIDs or a GTID set of MySQL, and returns the union of all.
+func parseGTIDSet(texts ...string) (gtidSet, error) {
+	var h gtidSet
 	isSeparator := func(r rune) bool { return r == ',' || r <= ' ' }
 	for _, word := range strings.FieldsFunc(strings.Join(texts, ","), isSeparator) {
-		spans, err := parseSpans(word)
+		spans, err := parseGTIDRanges(word)
 		if err != nil {
 			return nil, fmt.Errorf("the server has a GTID of an unknown form: %q", word)
 		}
@@ -33,13 +33,13 @@ func parseHistory(texts ...string) (history, error) {
 	return h.union(nil), nil
 }
 
-func parseSpans(word string) (spans []span, err error) {
+func parseGTIDRanges(word string) (spans []gtidRange, err error) {
 	parts := strings.Split(word, ":")
 	if len(parts) == 1 {
 		domain, rest, _ := strings.Cut(word, "-")
 		origin, number, _ := strings.Cut(rest, "-")
 		last, err := strconv.ParseUint(number, 10, 64)
-		return []span{{domain, origin, 1, last}}, err
+		return []gtidRange{{domain, origin, 1, last}}, err
 	}
 
 	origin := parts[0]
@@ -54,15 +54,15 @@ func parseSpans(word string) (spans []span, err error) {
 		if err != nil || last < first {
 			return nil, strconv.ErrSyntax
 		}
-		spans = append(spans, span{"", origin, first, last})
+		spans = append(spans, gtidRange{"", origin, first, last})
 	}
 	return spans, nil
 }
 
-func (a span) sameOrigin(b span) bool { return a.domain == b.domain && a.origin == b.origin }
+func (a gtidRange) sameOrigin(b gtidRange) bool { return a.domain == b.domain && a.origin == b.origin }
 
-func (h history) union(other history) (all history) {
-	sorted := slices.SortedFunc(slices.Values(slices.Concat(h, other)), func(a, b span) int {
+func (h gtidSet) union(other gtidSet) (all gtidSet) {
+	sorted := slices.SortedFunc(slices.Values(slices.Concat(h, other)), func(a, b gtidRange) int {
 		return cmp.Or(cmp.Compare(a.domain, b.domain), cmp.Compare(a.origin, b.origin), cmp.Compare(a.first, b.first))
 	})
 	for _, s := range sorted {
@@ -77,8 +77,8 @@ func (h history) union(other history) (all history) {
 	return all
 }
 
-// tips keeps only the newest GTID of each of MariaDB's domains, where the origins share one sequence.
-func (h history) tips() (tips history) {
+// latestPerDomain keeps only the newest GTID of each of MariaDB's domains, where the origins share one sequence.
+func (h gtidSet) latestPerDomain() (tips gtidSet) {
 	for _, s := range h {
 		if n := len(tips) - 1; n < 0 || s.domain == "" || tips[n].domain != s.domain {
 			tips = append(tips, s)
@@ -90,37 +90,37 @@ func (h history) tips() (tips history) {
 }
 
 // size counts the transactions.
-func (h history) size() (n uint64) {
-	for _, s := range h.tips() {
+func (h gtidSet) size() (n uint64) {
+	for _, s := range h.latestPerDomain() {
 		n += s.last - s.first + 1
 	}
 	return n
 }
 
-func (h history) without(drop func(span) bool) history {
+func (h gtidSet) without(drop func(gtidRange) bool) gtidSet {
 	return slices.DeleteFunc(slices.Clone(h), drop)
 }
 
-func (s span) madeBy(server string) bool {
+func (s gtidRange) isFrom(server string) bool {
 	return s.origin == server || strings.HasPrefix(s.origin, server+":")
 }
 
-// madeBy returns a number that grows with each transaction of this server.
-func (h history) madeBy(server string) uint64 {
-	return h.without(func(s span) bool { return !s.madeBy(server) }).size()
+// countFrom returns a number that grows with each transaction of this server.
+func (h gtidSet) countFrom(server string) uint64 {
+	return h.without(func(s gtidRange) bool { return !s.isFrom(server) }).size()
 }
 
-// beyond returns the spans that other does not have completely.
-func (h history) beyond(other history) history {
-	return h.without(func(s span) bool {
-		return slices.ContainsFunc(other, func(o span) bool {
+// notIn returns the spans that other does not have completely.
+func (h gtidSet) notIn(other gtidSet) gtidSet {
+	return h.without(func(s gtidRange) bool {
+		return slices.ContainsFunc(other, func(o gtidRange) bool {
 			return o.sameOrigin(s) && o.first <= s.first && s.last <= o.last
 		})
 	})
 }
 
 // String returns the server's own notation.
-func (h history) String() string {
+func (h gtidSet) String() string {
 	var words []string
 	for _, s := range h {
 		if s.domain != "" {
@@ -134,13 +134,13 @@ func (h history) String() string {
 
 // transactions are what one server has applied and received.
 type transactions struct {
-	self    string  // the origin of its own transactions
-	done    history // has been applied, or written here; for MariaDB with the last GTID of each origin
-	relayed history // has been received in full, and perhaps not been applied
+	self      string  // the origin of its own transactions
+	executed  gtidSet // has been applied, or written here; for MariaDB with the last GTID of each origin
+	retrieved gtidSet // has been received in full, and perhaps not been applied
 }
 
-func (h transactions) received() uint64 { return h.done.union(h.relayed).size() }
-func (h transactions) applied() uint64  { return h.done.size() }
+func (h transactions) received() uint64 { return h.executed.union(h.retrieved).size() }
+func (h transactions) applied() uint64  { return h.executed.size() }
 
 // transactions reads what has been applied. What has been received is taken from st.
 func (c *session) transactions(ctx context.Context, st status) (h transactions, err error) {
@@ -153,16 +153,16 @@ func (c *session) transactions(ctx context.Context, st status) (h transactions, 
 		return h, err
 	}
 	h.self = row["self"]
-	h.done, err = parseHistory(row["done"])
+	h.executed, err = parseGTIDSet(row["done"])
 	if err != nil {
 		return h, err
 	}
-	h.relayed, err = parseHistory(st.link["gtid_io_pos"], st.link["retrieved_gtid_set"])
+	h.retrieved, err = parseGTIDSet(st.slave["gtid_io_pos"], st.slave["retrieved_gtid_set"])
 	return h, err
 }
 
-// look reads the status, and then the transactions.
-func (c *session) look(ctx context.Context) (status, transactions, error) {
+// readState reads the status, and then the transactions.
+func (c *session) readState(ctx context.Context) (status, transactions, error) {
 	st, err := c.status(ctx)
 	if err != nil {
 		return st, transactions{}, err

@@ -14,15 +14,15 @@ func TestHistory(t *testing.T) {
 		{text: "1:1-5:7,\nb:3,1:4-6", other: "1:1-9", beyond: "b:3-3", size: 8, own: 7},
 		{text: "1:1-2:tag:1-3", other: "1:1-9", beyond: "1:tag:1-3", size: 5, own: 5},
 	} {
-		h, err := parseHistory(c.text)
+		h, err := parseGTIDSet(c.text)
 		check(t, err)
-		other, err := parseHistory(c.other)
+		other, err := parseGTIDSet(c.other)
 		check(t, err)
-		if h.size() != c.size || h.madeBy("1") != c.own || h.beyond(other).String() != c.beyond {
-			t.Errorf("%q: size %d, own %d, beyond %q", c.text, h.size(), h.madeBy("1"), h.beyond(other))
+		if h.size() != c.size || h.countFrom("1") != c.own || h.notIn(other).String() != c.beyond {
+			t.Errorf("%q: size %d, own %d, beyond %q", c.text, h.size(), h.countFrom("1"), h.notIn(other))
 		}
 	}
-	if _, err := parseHistory("0-1"); err == nil {
+	if _, err := parseGTIDSet("0-1"); err == nil {
 		t.Error("half a GTID is accepted")
 	}
 }

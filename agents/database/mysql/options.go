@@ -23,24 +23,24 @@ type login struct{ user, password string }
 
 // options are the server's option files. See "Configuring MariaDB with Option Files".
 type options struct {
-	root   string
-	own    string              // the parameter config
-	values map[string][]string // in the order read, by MariaDB's names; the last one counts
-	last   string              // the file with the highest precedence
-	ends   map[string]bool     // the files that end in a section of the server
-	maria  bool
-	login  login
+	root       string
+	configFile string              // the parameter config
+	values     map[string][]string // in the order read, by MariaDB's names; the last one counts
+	lastFile   string              // the file with the highest precedence
+	inSection  map[string]bool     // the files that end in a section of the server
+	maria      bool
+	login      login
 }
 
-var serverSections = database.Pattern(`^(client-server|server|(mysqld|mariadbd?)(-[\d.]+)?)$`)
+var serverSections = database.LazyRegexp(`^(client-server|server|(mysqld|mariadbd?)(-[\d.]+)?)$`)
 
-func (s *server) options() (*options, error) {
-	o := &options{root: s.Root, own: s.Params["config"], values: map[string][]string{}, ends: map[string]bool{}}
+func (s *server) readOptions() (*options, error) {
+	o := &options{root: s.Root, configFile: s.Params["config"], values: map[string][]string{}, inSection: map[string]bool{}}
 	files := []string{o.path("/etc/my.cnf"), o.path("/etc/mysql/my.cnf")}
-	if o.own != "" {
-		files = []string{o.own}
+	if o.configFile != "" {
+		files = []string{o.configFile}
 	}
-	o.last = files[0]
+	o.lastFile = files[0]
 	for _, file := range files {
 		if err := o.read(file, serverSections(), 0); err != nil {
 			return nil, err
@@ -48,7 +48,7 @@ func (s *server) options() (*options, error) {
 	}
 	o.maria = s.Unit == "mariadb" || o.program("mariadbd") != ""
 
-	client := &options{values: map[string][]string{}, ends: map[string]bool{}}
+	client := &options{values: map[string][]string{}, inSection: map[string]bool{}}
 	err := client.read(o.path(loginFile), regexp.MustCompile(`^client$`), 0)
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
 		return nil, err
@@ -68,7 +68,7 @@ func (o *options) read(file string, sections *regexp.Regexp, depth int) error {
 		return fmt.Errorf("cannot read the server's settings: %w", err)
 	}
 	if depth == 0 {
-		o.last = file
+		o.lastFile = file
 	}
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
@@ -80,11 +80,11 @@ func (o *options) read(file string, sections *regexp.Regexp, depth int) error {
 			}
 		case line[0] == '[':
 			name, _, _ := strings.Cut(line[1:], "]")
-			o.ends[file] = sections.MatchString(strings.ToLower(strings.TrimSpace(name)))
-		case o.ends[file]:
+			o.inSection[file] = sections.MatchString(strings.ToLower(strings.TrimSpace(name)))
+		case o.inSection[file]:
 			o.set(line)
 			if depth == 0 {
-				o.last = file
+				o.lastFile = file
 			}
 		}
 	}
@@ -96,7 +96,7 @@ func (o *options) include(words []string, sections *regexp.Regexp, depth int) er
 	if words[0] == "!includedir" && len(words) > 1 {
 		files, _ = filepath.Glob(filepath.Join(words[1], "*.cnf"))
 		if depth == 0 {
-			o.last = filepath.Join(words[1], "zz-haven.cnf")
+			o.lastFile = filepath.Join(words[1], "zz-haven.cnf")
 		}
 	}
 	for _, file := range files {
@@ -107,7 +107,7 @@ func (o *options) include(words []string, sections *regexp.Regexp, depth int) er
 	return nil
 }
 
-var optionLine = database.Pattern(`^([\w-]+)\s*(=\s*(?:"([^"]*)"|'([^']*)'|([^#]*)))?`)
+var optionLine = database.LazyRegexp(`^([\w-]+)\s*(=\s*(?:"([^"]*)"|'([^']*)'|([^#]*)))?`)
 
 func (o *options) set(line string) {
 	m := optionLine().FindStringSubmatch(line)
@@ -119,16 +119,16 @@ func (o *options) set(line string) {
 	value := m[3] + m[4] + strings.TrimSpace(m[5])
 	if name == "skip_log_bin" || name == "disable_log_bin" {
 		name = "log_bin"
-		value = off
+		value = valueOff
 	} else if m[2] == "" {
-		value = bare
+		value = valueOn
 	}
 	o.values[name] = append(o.values[name], value)
 }
 
 const (
-	bare = "ON"  // of an option that is given without a value
-	off  = "OFF" // of a negated option
+	valueOn  = "ON"  // of an option that is given without a value
+	valueOff = "OFF" // of a negated option
 )
 
 // get returns "" if the option is not set.
@@ -180,7 +180,7 @@ func (o *options) inDataDir(name string) string {
 
 // binlogIndex returns the file that lists the binary logs, or "".
 func (o *options) binlogIndex() string {
-	if name := cmp.Or(o.get("log_bin_index"), o.get("log_bin")); name != bare {
+	if name := cmp.Or(o.get("log_bin_index"), o.get("log_bin")); name != valueOn {
 		return o.inDataDir(strings.TrimSuffix(name, filepath.Ext(name)) + ".index")
 	}
 	found, _ := filepath.Glob(o.inDataDir(cmp.Or(o.get("log_basename"), "*") + "-bin.index"))

@@ -43,17 +43,17 @@ func (s *server) Observe(ctx context.Context) (database.State, error) {
 
 // status is a snapshot of a server's variables and replication status.
 type status struct {
-	vars map[string]string // those of statusVariables that the server has
-	link map[string]string // SHOW SLAVE STATUS; nil if it has no primary
+	vars  map[string]string // those of statusVariables that the server has
+	slave map[string]string // SHOW SLAVE STATUS; nil if it has no primary
 }
 
-const watched = `'read_only', 'super_read_only', 'event_scheduler', 'port', 'server_id', 'log_bin', 'log_slave_updates',
+const statusVariables = `'read_only', 'super_read_only', 'event_scheduler', 'port', 'server_id', 'log_bin', 'log_slave_updates',
 	'rpl_semi_sync_master_enabled', 'rpl_semi_sync_slave_enabled'`
 
 func (c *session) status(ctx context.Context) (st status, err error) {
-	st.vars, err = c.pairs(ctx, "show global variables where variable_name in ("+watched+")")
+	st.vars, err = c.variables(ctx, "show global variables where variable_name in ("+statusVariables+")")
 	if err == nil {
-		st.link, err = c.row(ctx, "show slave status")
+		st.slave, err = c.row(ctx, "show slave status")
 	}
 	return st, err
 }
@@ -65,23 +65,23 @@ func (st status) port() uint16 {
 	return uint16(port)
 }
 
-// receives reports whether the I/O thread runs, connected or not.
-func (st status) receives() bool { return st.link != nil && st.link["slave_io_running"] != "No" }
+// isReceiving reports whether the I/O thread runs, connected or not.
+func (st status) isReceiving() bool { return st.slave != nil && st.slave["slave_io_running"] != "No" }
 
-func (st status) applies() bool { return st.link["slave_sql_running"] == "Yes" }
+func (st status) isApplying() bool { return st.slave["slave_sql_running"] == "Yes" }
 
-// streams reports whether a replica is connected as Haven has set it up, and applies what it gets.
-func (st status) streams() bool {
-	user := st.link["master_user"]
-	configured := ours(user) && (user == account || st.on("rpl_semi_sync_slave_enabled"))
-	return st.link["slave_io_running"] == "Yes" && st.applies() && configured
+// isStreaming reports whether a replica is connected as Haven has set it up, and applies what it gets.
+func (st status) isStreaming() bool {
+	user := st.slave["master_user"]
+	configured := isHavenAccount(user) && (user == sharedAccount || st.on("rpl_semi_sync_slave_enabled"))
+	return st.slave["slave_io_running"] == "Yes" && st.isApplying() && configured
 }
 
 // role returns the server's role. A replica that predates Haven counts as a replica even if it is writable, as many
 // are: it must not be adopted as the primary.
 func (st status) role() replication.Role {
 	switch {
-	case st.receives() && (st.on("read_only") || !ours(st.link["master_user"])):
+	case st.isReceiving() && (st.on("read_only") || !isHavenAccount(st.slave["master_user"])):
 		return replication.RoleReplica
 	case st.on("read_only"):
 		return replication.RoleDetached
@@ -89,13 +89,13 @@ func (st status) role() replication.Role {
 	return replication.RolePrimary
 }
 
-// quiet reports whether nothing but replication and privileged accounts can write.
-func (st status) quiet() bool {
+// isQuiesced reports whether nothing but replication and privileged accounts can write.
+func (st status) isQuiesced() bool {
 	return st.on("read_only") && st.vars["super_read_only"] != "OFF" && !st.on("event_scheduler")
 }
 
-// logs returns an error unless the server could be a primary with replicas.
-func (st status) logs() error {
+// checkBinlog returns an error unless the server could be a primary with replicas.
+func (st status) checkBinlog() error {
 	if st.on("log_bin") && st.on("log_slave_updates") {
 		return nil
 	}
@@ -109,14 +109,14 @@ const identityTable = "mysql.haven_identity"
 // identity returns "" if the server has none.
 func (c *session) identity(ctx context.Context) (string, error) {
 	row, err := c.row(ctx, "select id from "+identityTable)
-	if is(err, errNoTable) {
+	if hasErrorNumber(err, errNoTable) {
 		return "", nil
 	}
 	return row["id"], err
 }
 
 func (c *session) setIdentity(ctx context.Context, identity string) error {
-	return c.privileged(ctx, func() error {
+	return c.withoutSuperReadOnly(ctx, func() error {
 		const create = "create table if not exists " + identityTable + " (id varchar(64) primary key) engine = InnoDB"
 		if err := c.run(ctx, create); err != nil {
 			return err

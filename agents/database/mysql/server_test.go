@@ -58,11 +58,11 @@ func fixture(unit, base, program, more string) databasetest.Fixture {
 		n.WriteFile("/etc/mysql/my.cnf", fmt.Sprintf("[mysqld]\nbasedir = %s\ndatadir = %s\nsocket = %s/mysqld.sock\ntmpdir = %[3]s\n"+
 			"bind-address = %s\nport = %d\ninnodb_buffer_pool_size = 16M\nperformance_schema = OFF\nskip-name-resolve\n"+
 			"user = %s\nmax_connections = 20\n%s!includedir %s\n",
-			base, n.Own("/var/lib/mysql"), n.Own("/run/mysqld"), n.Address.Addr(), n.Address.Port(), me.Username, more, n.Own("/etc/mysql/conf.d")))
+			base, n.MakeOwnedDir("/var/lib/mysql"), n.MakeOwnedDir("/run/mysqld"), n.Address.Addr(), n.Address.Port(), me.Username, more, n.MakeOwnedDir("/etc/mysql/conf.d")))
 		n.Service.Command = []string{"sh", "-c", "exec " + program + " --defaults-file=" + file + " $MYSQLD_OPTS"}
 		s := &server{n.Instance}
 		prepare(t, s)
-		o, err := s.options()
+		o, err := s.readOptions()
 		check(t, err)
 		_, err = s.initialize(t.Context(), o)
 		check(t, err)
@@ -83,7 +83,7 @@ func prepare(t testing.TB, s *server) {
 
 // admin runs statements as the administrator, and logs them.
 func admin(ctx context.Context, n *node, statements ...string) error {
-	return (&server{n.Instance}).with(ctx, func(c *session, _ status) error {
+	return (&server{n.Instance}).withSession(ctx, func(c *session, _ status) error {
 		return c.run(ctx, append([]string{"set sql_log_bin = 1"}, statements...)...)
 	})
 }
@@ -91,10 +91,10 @@ func admin(ctx context.Context, n *node, statements ...string) error {
 // application logs in without privileges. On a primary it first makes its account and its table if there are none.
 func application(ctx context.Context, n *node) (*session, error) {
 	c, err := open(ctx, "tcp", n.Address.String(), "app", "app")
-	if !denied(err) {
+	if !isAccessDenied(err) {
 		return c, err
 	}
-	err = (&server{n.Instance}).with(ctx, func(c *session, st status) error {
+	err = (&server{n.Instance}).withSession(ctx, func(c *session, st status) error {
 		if st.on("read_only") {
 			return errors.New("the server is read-only")
 		}
@@ -126,7 +126,7 @@ func read(ctx context.Context, n *node) (rows []int, err error) {
 }
 
 func query(ctx context.Context, n *node, text string) (answer string, err error) {
-	err = (&server{n.Instance}).with(ctx, func(c *session, _ status) error {
+	err = (&server{n.Instance}).withSession(ctx, func(c *session, _ status) error {
 		values, err := c.column(ctx, text)
 		answer = strings.Join(values, " ")
 		return err

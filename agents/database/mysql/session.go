@@ -20,29 +20,31 @@ import (
 
 // The servers' error numbers.
 const (
-	errTooMany     = 1040
-	errDenied      = 1045
-	errSyntax      = 1064
-	errNoThread    = 1094
-	errHostRefused = 1130
-	errNoTable     = 1146
-	errNoVariable  = 1193
-	errNoPlugin    = 1524 // MySQL gives an unknown user a plugin at random
-	errNoPassword  = 1698
+	errTooManyConnections = 1040
+	errDenied             = 1045
+	errSyntax             = 1064
+	errNoThread           = 1094
+	errHostRefused        = 1130
+	errNoTable            = 1146
+	errNoVariable         = 1193
+	errNoPlugin           = 1524 // MySQL gives an unknown user a plugin at random
+	errNoPassword         = 1698
 )
 
-func is(err error, numbers ...uint16) bool {
+func hasErrorNumber(err error, numbers ...uint16) bool {
 	refusal, ok := errors.AsType[*driver.MySQLError](err)
 	return ok && slices.Contains(numbers, refusal.Number)
 }
 
-func denied(err error) bool { return is(err, errDenied, errNoPassword, errHostRefused, errNoPlugin) }
+func isAccessDenied(err error) bool {
+	return hasErrorNumber(err, errDenied, errNoPassword, errHostRefused, errNoPlugin)
+}
 
 // session is one connection to a server. Its writes are not logged if it is a local one.
 type session struct {
 	db      *sql.DB
 	conn    *sql.Conn
-	wire    net.Conn // underlies conn
+	socket  net.Conn // underlies conn
 	version string
 	maria   bool
 }
@@ -67,8 +69,8 @@ func open(ctx context.Context, network, address, user, password string) (*sessio
 
 	c := new(session)
 	conf.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
-		c.wire, err = new(net.Dialer).DialContext(ctx, network, address)
-		return c.wire, err
+		c.socket, err = new(net.Dialer).DialContext(ctx, network, address)
+		return c.socket, err
 	}
 	connector, err := driver.NewConnector(conf)
 	if err != nil {
@@ -82,7 +84,7 @@ func open(ctx context.Context, network, address, user, password string) (*sessio
 	}
 	if err != nil {
 		c.close()
-		if is(err, errTooMany) {
+		if hasErrorNumber(err, errTooManyConnections) {
 			err = database.ErrBusy
 		}
 		return nil, fmt.Errorf("cannot log in at %s as %s: %w", address, user, err)
@@ -100,7 +102,7 @@ func (c *session) close() {
 
 // connect logs in to the local server as its administrator.
 func (s *server) connect(ctx context.Context) (*session, error) {
-	o, err := s.options()
+	o, err := s.readOptions()
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +116,7 @@ func (s *server) connectAs(ctx context.Context, o *options, as login) (*session,
 			return nil, fmt.Errorf("%w: %w", database.ErrStarting, err)
 		}
 	}
-	if denied(err) {
+	if isAccessDenied(err) {
 		return nil, fmt.Errorf("%w; let root log in by the socket, or put its password into the section [client] of %s", err, loginFile)
 	}
 	if err != nil {
@@ -127,9 +129,9 @@ func (s *server) connectAs(ctx context.Context, o *options, as login) (*session,
 	return c, nil
 }
 
-// with runs do in a local session. On a full server it waits for the one connection that is reserved for
+// withSession runs do in a local session. On a full server it waits for the one connection that is reserved for
 // administrators, which Observe may be using.
-func (s *server) with(ctx context.Context, do func(*session, status) error) error {
+func (s *server) withSession(ctx context.Context, do func(*session, status) error) error {
 	var c *session
 	var err error
 	_, _ = process.Await(ctx, time.Second, func() (bool, error) {
@@ -147,9 +149,9 @@ func (s *server) with(ctx context.Context, do func(*session, status) error) erro
 	return do(c, st)
 }
 
-// visit logs in to another node's server.
-func (s *server) visit(ctx context.Context, at netip.AddrPort) (*session, error) {
-	return open(ctx, "tcp", at.String(), account, s.password())
+// connectRemote logs in to another node's server.
+func (s *server) connectRemote(ctx context.Context, at netip.AddrPort) (*session, error) {
+	return open(ctx, "tcp", at.String(), sharedAccount, s.password())
 }
 
 // endpoint returns where a peer's server listens. port is that of the local one.
@@ -168,7 +170,7 @@ func (c *session) translate(statement string) string {
 func (c *session) exec(ctx context.Context, statement string, args ...any) error {
 	statement = c.translate(statement)
 	_, err := c.conn.ExecContext(ctx, statement, args...)
-	if len(args) > 0 && is(err, errSyntax) {
+	if len(args) > 0 && hasErrorNumber(err, errSyntax) {
 		return fmt.Errorf("the server does not understand a statement: %s", statement)
 	}
 	if err != nil {
@@ -242,8 +244,8 @@ func (c *session) column(ctx context.Context, query string, args ...any) (values
 	return values, err
 }
 
-// pairs returns the answer to SHOW VARIABLES or SHOW STATUS.
-func (c *session) pairs(ctx context.Context, query string) (map[string]string, error) {
+// variables returns the answer to SHOW VARIABLES or SHOW STATUS.
+func (c *session) variables(ctx context.Context, query string) (map[string]string, error) {
 	rows, err := c.rows(ctx, query)
 	pairs := map[string]string{}
 	for _, row := range rows {
@@ -252,9 +254,9 @@ func (c *session) pairs(ctx context.Context, query string) (map[string]string, e
 	return pairs, err
 }
 
-// privileged lets do write although MySQL's super_read_only may be on. Ordinary accounts stay locked out meanwhile.
-func (c *session) privileged(ctx context.Context, do func() error) error {
-	vars, err := c.pairs(ctx, "show global variables like 'super_read_only'")
+// withoutSuperReadOnly lets do write although MySQL's super_read_only may be on. Ordinary accounts stay locked out meanwhile.
+func (c *session) withoutSuperReadOnly(ctx context.Context, do func() error) error {
+	vars, err := c.variables(ctx, "show global variables like 'super_read_only'")
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 
 // Directories implements database.Server.
 func (s *server) Directories(context.Context) ([]string, error) {
-	o, err := s.options()
+	o, err := s.readOptions()
 	if err != nil {
 		return nil, err
 	}
@@ -36,14 +36,14 @@ func (s *server) Directories(context.Context) ([]string, error) {
 
 // rule is a requirement on the option files, with the line that satisfies it.
 type rule struct {
-	fit       bool
-	line, why string
-	atBoot    bool // it matters only when the server starts
+	satisfied    bool
+	line, reason string
+	atBoot       bool // it matters only when the server starts
 }
 
 // Settings implements database.Server.
-func (s *server) Settings(ctx context.Context) (unfit []database.Setting, err error) {
-	o, err := s.options()
+func (s *server) Settings(ctx context.Context) (problems []database.Setting, err error) {
+	o, err := s.readOptions()
 	if err != nil {
 		return nil, err
 	}
@@ -55,16 +55,16 @@ func (s *server) Settings(ctx context.Context) (unfit []database.Setting, err er
 	}
 
 	for _, r := range rules {
-		if r.fit {
+		if r.satisfied {
 			continue
 		}
 		if !o.maria {
 			r.line = toMySQL.Replace(r.line)
 		}
-		unfit = append(unfit, database.Setting{Why: r.why, File: o.last, Line: r.line, Restart: !r.atBoot})
+		problems = append(problems, database.Setting{Reason: r.reason, File: o.lastFile, Line: r.line, Restart: !r.atBoot})
 	}
-	if len(unfit) > 0 && !o.ends[o.last] {
-		unfit = slices.Insert(unfit, 0, database.Setting{Why: "the settings need a section", File: o.last, Line: "[mysqld]"})
+	if len(problems) > 0 && !o.inSection[o.lastFile] {
+		problems = slices.Insert(problems, 0, database.Setting{Reason: "the settings need a section", File: o.lastFile, Line: "[mysqld]"})
 	}
 
 	filters := []string{
@@ -74,15 +74,15 @@ func (s *server) Settings(ctx context.Context) (unfit []database.Setting, err er
 	for _, filter := range filters {
 		if o.get(filter) != "" {
 			reason := filter + " keeps writes from the replicas, so a failover loses them; remove it"
-			unfit = append(unfit, database.Setting{Why: reason})
+			problems = append(problems, database.Setting{Reason: reason})
 		}
 	}
 	if users := s.privilegedAccounts(ctx, o); len(users) > 0 {
 		reason := fmt.Sprintf("%s can write to a replica from other machines, after which it needs a new copy; "+
 			"revoke READ_ONLY ADMIN", strings.Join(users, ", "))
-		unfit = append(unfit, database.Setting{Why: reason})
+		problems = append(problems, database.Setting{Reason: reason})
 	}
-	return unfit, nil
+	return problems, nil
 }
 
 func (s *server) commonRules(o *options) []rule {
@@ -91,47 +91,47 @@ func (s *server) commonRules(o *options) []rule {
 		me = s.Peers[i]
 	}
 	const lost = "a power cut can lose commits, or leave the binary log and the tables different"
-	logs := o.get("log_bin") != off && (o.get("log_bin") != "" || !o.maria)
+	logs := o.get("log_bin") != valueOff && (o.get("log_bin") != "" || !o.maria)
 	return []rule{
 		{
-			fit:  o.get("server_id") != "",
-			line: fmt.Sprint("server_id = ", me.Number),
-			why:  "each server needs a server_id of its own",
+			satisfied: o.get("server_id") != "",
+			line:      fmt.Sprint("server_id = ", me.Number),
+			reason:    "each server needs a server_id of its own",
 		},
 		{
-			fit:  o.listensOn(me.Addresses),
-			line: "bind_address = *",
-			why:  "the other nodes cannot reach the server",
+			satisfied: o.listensOn(me.Addresses),
+			line:      "bind_address = *",
+			reason:    "the other nodes cannot reach the server",
 		},
 		{
-			fit:  !o.on("skip_networking"),
-			line: "skip_networking = OFF",
-			why:  "the server does not listen on the network",
+			satisfied: !o.on("skip_networking"),
+			line:      "skip_networking = OFF",
+			reason:    "the server does not listen on the network",
 		},
 		{
-			fit:  logs,
-			line: "log_bin = mysql-bin",
-			why:  "without a binary log the server can have no replica",
+			satisfied: logs,
+			line:      "log_bin = mysql-bin",
+			reason:    "without a binary log the server can have no replica",
 		},
 		{
-			fit:  o.is("log_slave_updates", "OFF", "ON", "ON"),
-			line: "log_slave_updates = ON",
-			why:  "a promoted replica could not serve the others",
+			satisfied: o.hasValue("log_slave_updates", "OFF", "ON", "ON"),
+			line:      "log_slave_updates = ON",
+			reason:    "a promoted replica could not serve the others",
 		},
 		{
-			fit:  o.is("binlog_format", "MIXED", "ROW", "ROW"),
-			line: "binlog_format = ROW",
-			why:  "a statement can have another result on a replica",
+			satisfied: o.hasValue("binlog_format", "MIXED", "ROW", "ROW"),
+			line:      "binlog_format = ROW",
+			reason:    "a statement can have another result on a replica",
 		},
 		{
-			fit:  o.is("sync_binlog", "0", "1", "1"),
-			line: "sync_binlog = 1",
-			why:  lost,
+			satisfied: o.hasValue("sync_binlog", "0", "1", "1"),
+			line:      "sync_binlog = 1",
+			reason:    lost,
 		},
 		{
-			fit:  o.is("innodb_flush_log_at_trx_commit", "1", "1", "1"),
-			line: "innodb_flush_log_at_trx_commit = 1",
-			why:  lost,
+			satisfied: o.hasValue("innodb_flush_log_at_trx_commit", "1", "1", "1"),
+			line:      "innodb_flush_log_at_trx_commit = 1",
+			reason:    lost,
 		},
 	}
 }
@@ -140,29 +140,29 @@ func (o *options) bootRules() []rule {
 	const events = "events would write on a replica; Haven starts the scheduler on the primary"
 	return []rule{
 		{
-			fit:    o.on("read_only"),
-			line:   "read_only = ON",
-			why:    "a server that starts by itself would take writes",
-			atBoot: true,
+			satisfied: o.on("read_only"),
+			line:      "read_only = ON",
+			reason:    "a server that starts by itself would take writes",
+			atBoot:    true,
 		},
 		{
-			fit:    o.on("skip_slave_start"),
-			line:   "skip_slave_start = ON",
-			why:    "a server that starts by itself would follow a former primary",
-			atBoot: true,
+			satisfied: o.on("skip_slave_start"),
+			line:      "skip_slave_start = ON",
+			reason:    "a server that starts by itself would follow a former primary",
+			atBoot:    true,
 		},
 		// MySQL's default is made explicit, or the next line would hide it from wantsEvents.
 		{
-			fit:    o.maria || o.get("event_scheduler") != "",
-			line:   "event_scheduler = ON",
-			why:    "the primary is to run events, as by default",
-			atBoot: true,
+			satisfied: o.maria || o.get("event_scheduler") != "",
+			line:      "event_scheduler = ON",
+			reason:    "the primary is to run events, as by default",
+			atBoot:    true,
 		},
 		{
-			fit:    !o.is("event_scheduler", "OFF", "ON", "ON"),
-			line:   "event_scheduler = OFF",
-			why:    events,
-			atBoot: true,
+			satisfied: !o.hasValue("event_scheduler", "OFF", "ON", "ON"),
+			line:      "event_scheduler = OFF",
+			reason:    events,
+			atBoot:    true,
 		},
 	}
 }
@@ -171,21 +171,21 @@ func (o *options) mariaDBRules() []rule {
 	const cut = "after a crash the primary would drop commits that its replicas have"
 	return []rule{
 		{
-			fit:  o.on("gtid_strict_mode"),
-			line: "gtid_strict_mode = ON",
-			why:  "a replica with other data would go on replicating",
+			satisfied: o.on("gtid_strict_mode"),
+			line:      "gtid_strict_mode = ON",
+			reason:    "a replica with other data would go on replicating",
 		},
 		{
-			fit:    !o.on("rpl_semi_sync_slave_enabled"),
-			line:   "rpl_semi_sync_slave_enabled = OFF",
-			why:    cut,
-			atBoot: true,
+			satisfied: !o.on("rpl_semi_sync_slave_enabled"),
+			line:      "rpl_semi_sync_slave_enabled = OFF",
+			reason:    cut,
+			atBoot:    true,
 		},
 		{
-			fit:    o.is("init_rpl_role", "MASTER", "", "MASTER"),
-			line:   "init_rpl_role = MASTER",
-			why:    cut,
-			atBoot: true,
+			satisfied: o.hasValue("init_rpl_role", "MASTER", "", "MASTER"),
+			line:      "init_rpl_role = MASTER",
+			reason:    cut,
+			atBoot:    true,
 		},
 	}
 }
@@ -196,36 +196,36 @@ func (o *options) mySQLRules() []rule {
 	plugins := strings.Join(slices.Concat(o.values["plugin_load"], o.values["plugin_load_add"]), ";")
 	return []rule{
 		{
-			fit:  o.on("gtid_mode"),
-			line: "gtid_mode = ON",
-			why:  gtids,
+			satisfied: o.on("gtid_mode"),
+			line:      "gtid_mode = ON",
+			reason:    gtids,
 		},
 		{
-			fit:  o.on("enforce_gtid_consistency"),
-			line: "enforce_gtid_consistency = ON",
-			why:  gtids,
+			satisfied: o.on("enforce_gtid_consistency"),
+			line:      "enforce_gtid_consistency = ON",
+			reason:    gtids,
 		},
 		{
-			fit:    o.on("super_read_only"),
-			line:   "super_read_only = ON",
-			why:    "privileged accounts could write to a server that starts by itself",
-			atBoot: true,
+			satisfied: o.on("super_read_only"),
+			line:      "super_read_only = ON",
+			reason:    "privileged accounts could write to a server that starts by itself",
+			atBoot:    true,
 		},
 		{
-			fit:  strings.Contains(plugins, "semisync_source"),
-			line: "plugin_load_add = semisync_source.so",
-			why:  semi,
+			satisfied: strings.Contains(plugins, "semisync_source"),
+			line:      "plugin_load_add = semisync_source.so",
+			reason:    semi,
 		},
 		{
-			fit:  strings.Contains(plugins, "semisync_replica"),
-			line: "plugin_load_add = semisync_replica.so",
-			why:  semi,
+			satisfied: strings.Contains(plugins, "semisync_replica"),
+			line:      "plugin_load_add = semisync_replica.so",
+			reason:    semi,
 		},
 	}
 }
 
-// is reports whether an option has the wanted value, given the defaults of the two servers.
-func (o *options) is(name, mariaDB, mySQL, want string) bool {
+// hasValue reports whether an option has the wanted value, given the defaults of the two servers.
+func (o *options) hasValue(name, mariaDB, mySQL, want string) bool {
 	value := cmp.Or(o.get(name), mySQL)
 	if o.maria {
 		value = cmp.Or(o.get(name), mariaDB)

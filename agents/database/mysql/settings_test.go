@@ -39,7 +39,7 @@ func TestSettings(t *testing.T) {
 	if left := lines(); !slices.Equal(left, []string{""}) {
 		t.Errorf("only the filter should be left: %q", left)
 	}
-	o, err := s.options()
+	o, err := s.readOptions()
 	check(t, err)
 	dirs, _ := s.Directories(t.Context())
 	if !o.wantsEvents() || o.socket() != "/s" || o.binlogIndex() != "/var/log/mysql/bin.index" ||

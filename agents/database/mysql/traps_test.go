@@ -36,8 +36,8 @@ func waiting(t *testing.T, n *node, rows ...int) <-chan error {
 		go func() { answers <- write(t.Context(), n, row) }()
 	}
 	n.Until("a commit waits", func(ctx context.Context) error {
-		return (&server{n.Instance}).with(ctx, func(c *session, _ status) error {
-			semi, err := c.semiSync(ctx)
+		return (&server{n.Instance}).withSession(ctx, func(c *session, _ status) error {
+			semi, err := c.semiSyncStatus(ctx)
 			if err == nil && semi["rpl_semi_sync_master_wait_sessions"] == "0" {
 				return errors.New("none does")
 			}
@@ -65,7 +65,7 @@ func joins(t *testing.T, primary *node, replicas ...*node) {
 func handMade(t *testing.T, f databasetest.Fixture, count int) []*node {
 	nodes := f.Nodes(t, count)
 	for _, n := range nodes {
-		n.Up(false)
+		n.EnsureRunning(false)
 		sqlOn(n, "set global read_only = 0")
 	}
 	sqlOn(nodes[0], "create user rep identified by 'rep'", "grant all on *.* to rep")
@@ -77,8 +77,8 @@ func handMade(t *testing.T, f databasetest.Fixture, count int) []*node {
 	for _, n := range nodes[1:] {
 		sqlOn(n, fmt.Sprintf("change master to master_host = '%s', master_port = %d, master_user = 'rep', master_password = 'rep', %s",
 			nodes[0].Address.Addr(), nodes[0].Address.Port(), position), "start slave")
-		n.Has(1)
-		if role := n.Up(false).Role; role != replication.RoleReplica {
+		n.ExpectRows(1)
+		if role := n.EnsureRunning(false).Role; role != replication.RoleReplica {
 			t.Fatalf("a writable replica is a %s", role)
 		}
 	}
@@ -91,13 +91,13 @@ func TestReplica(t *testing.T) {
 		n1, n2 := nodes[0], nodes[1]
 
 		t.Log("an existing pair needs no copy")
-		n1.Await()
+		n1.SetWaitFor()
 		joins(t, n1, n2)
-		n1.Await("n2")
+		n1.SetWaitFor("n2")
 
 		t.Log("a restarted replica has no position until it has met its primary")
 		n2.Do("Kill", n2.Service.Kill)
-		n2.Up(true)
+		n2.EnsureRunning(true)
 		unfit(t, n2)
 		if _, _, err := n2.Replicas(t.Context()); err == nil || n2.WaitFor(t.Context(), nil) == nil {
 			t.Fatal("a read-only server is taken for a primary")
@@ -114,7 +114,7 @@ func TestReplica(t *testing.T) {
 			n.Instance.Password = func() string { return "Another0Password" }
 			n.Server = Dialect.Open(n.Instance)
 		}
-		n1.Await("n2")
+		n1.SetWaitFor("n2")
 		n2.Position(false)
 		answers = waiting(t, n1, 5)
 		joins(t, n1, n2)
@@ -124,7 +124,7 @@ func TestReplica(t *testing.T) {
 		reader, err := application(t.Context(), n2)
 		check(t, err)
 		defer reader.close()
-		n2.Has(1, 2, 3, 4, 5)
+		n2.ExpectRows(1, 2, 3, 4, 5)
 		check(t, reader.run(t.Context(), "lock tables app.t read"))
 		n1.Write(6)
 		position, _, err := n1.Replicas(t.Context())
@@ -135,9 +135,9 @@ func TestReplica(t *testing.T) {
 			t.Fatalf("the replica is at %d, want %d", p.Offset, position)
 		}
 		n1.Do("Kill", n1.Service.Kill)
-		n2.Lead(true)
-		n2.Has(1, 2, 3, 4, 5, 6)
-		n1.Up(true)
+		n2.MakePrimary(true)
+		n2.ExpectRows(1, 2, 3, 4, 5, 6)
+		n1.EnsureRunning(true)
 		joins(t, n2, n1)
 
 		t.Log("used-up connections are no failure")
@@ -158,8 +158,8 @@ func TestReplica(t *testing.T) {
 
 		t.Log("an errant transaction is seen")
 		n1.Do("write", func(ctx context.Context) error {
-			return (&server{n1.Instance}).with(ctx, func(c *session, _ status) error {
-				return c.privileged(ctx, func() error { return c.run(ctx, "set sql_log_bin = 1", "insert into app.t values (99)") })
+			return (&server{n1.Instance}).withSession(ctx, func(c *session, _ status) error {
+				return c.withoutSuperReadOnly(ctx, func() error { return c.run(ctx, "set sql_log_bin = 1", "insert into app.t values (99)") })
 			})
 		})
 		unfit(t, n1)
@@ -173,15 +173,15 @@ func TestThreeNodes(t *testing.T) {
 	both(t, func(t *testing.T, f databasetest.Fixture) {
 		nodes := handMade(t, f, 3)
 		n1, n2, n3 := nodes[0], nodes[1], nodes[2]
-		n1.Await()
+		n1.SetWaitFor()
 		joins(t, n1, n2, n3)
 
 		t.Log("a replica that the log does not count on replicates, and cannot release a commit")
-		n1.Await("n2")
+		n1.SetWaitFor("n2")
 		n2.Position(false)
 		answers := waiting(t, n1, 2)
 		joins(t, n1, n3)
-		n3.Has(1, 2)
+		n3.ExpectRows(1, 2)
 		if len(answers) > 0 {
 			t.Fatalf("the commit has ended: %v", <-answers)
 		}
@@ -200,7 +200,7 @@ func TestThreeNodes(t *testing.T) {
 		if <-answers == nil || <-more == nil || <-more == nil {
 			t.Fatal("a commit was acknowledged")
 		}
-		n3.Lead(false, "n2")
+		n3.MakePrimary(false, "n2")
 		joins(t, n3, n2)
 		n3.Write(5)
 		if n1.Instance.Unit == "mysql" {
@@ -208,15 +208,15 @@ func TestThreeNodes(t *testing.T) {
 		}
 
 		t.Log("the old primary cuts them off, keeps them aside, and fetches the one that its successor has")
-		n1.Up(true)
+		n1.EnsureRunning(true)
 		joins(t, n3, n1)
-		n1.Has(1, 2, 5)
+		n1.ExpectRows(1, 2, 5)
 		if kept, _ := filepath.Glob(n1.Path("/var/lib/mysql.aside-*/mysql-bin.*")); len(kept) != 1 {
 			t.Errorf("kept aside: %v", kept)
 		}
 
 		t.Log("it acknowledges when the log counts on it")
-		n3.Await("n1")
+		n3.SetWaitFor("n1")
 		joins(t, n3, n1)
 		n3.Write(6)
 	})
@@ -230,21 +230,21 @@ func TestAFormerPrimaryFetchesTheTransactionsOfAllItsServerIDs(t *testing.T) {
 		if n1.Instance.Unit == "mysql" {
 			return // it knows its transactions by its UUID
 		}
-		n1.Await()
+		n1.SetWaitFor()
 		joins(t, n1, n2)
 		n2.Position(false)
 		own, err := query(t.Context(), n1, "select @@global.server_id")
 		check(t, err)
 		n1.Do("Demote", func(ctx context.Context) error { return n1.Demote(ctx, nil) })
-		n2.Lead(false)
+		n2.MakePrimary(false)
 		for row, other := range []int{0, 1 << 24, 1 << 30} {
 			sqlOn(n2, fmt.Sprintf("set session sql_log_bin = 1, server_id = %s ^ %d", own, other), fmt.Sprintf("insert into app.t values (%d)", row+2))
 		}
 		n2.Write(5)
-		n2.Await("n3") // a replica that acknowledges skips nothing
-		n1.Up(true)
+		n2.SetWaitFor("n3") // a replica that acknowledges skips nothing
+		n1.EnsureRunning(true)
 		joins(t, n2, n1)
-		n1.Has(1, 2, 3, 4, 5)
+		n1.ExpectRows(1, 2, 3, 4, 5)
 	})
 }
 
@@ -252,15 +252,15 @@ func TestCommitsEndThatAReplicaGotBeforeItCouldAcknowledge(t *testing.T) {
 	both(t, func(t *testing.T, f databasetest.Fixture) {
 		nodes := handMade(t, f, 2)
 		n1, n2 := nodes[0], nodes[1]
-		n1.Await("n3") // which is not there
+		n1.SetWaitFor("n3") // which is not there
 		joins(t, n1, n2)
 
 		t.Log("two groups of commits are in the binary log, so no later write can get there")
 		first := waiting(t, n1, 2)
-		n2.Has(1, 2)
+		n2.ExpectRows(1, 2)
 		second := waiting(t, n1, 3)
 		if n1.Instance.Unit == "mariadb" {
-			n2.Has(1, 2, 3)
+			n2.ExpectRows(1, 2, 3)
 		}
 
 		t.Log("a replica that the log does not count on releases none")
@@ -271,7 +271,7 @@ func TestCommitsEndThatAReplicaGotBeforeItCouldAcknowledge(t *testing.T) {
 		}
 
 		t.Log("when the log counts on it they end, and later commits still wait")
-		n1.Await("n2")
+		n1.SetWaitFor("n2")
 		n1.Until("the commits end", func(ctx context.Context) error {
 			if err := n2.Follow(ctx, n1.Peer); err != nil || len(first)+len(second) == 2 {
 				return err
@@ -292,9 +292,9 @@ func TestCommitsEndThatAReplicaGotBeforeItCouldAcknowledge(t *testing.T) {
 func TestAReplicaKeepsItsPositionWhenItBeginsToAcknowledge(t *testing.T) {
 	nodes := handMade(t, mariaDB(t), 2)
 	n1, n2 := nodes[0], nodes[1]
-	n1.Await("n3") // which is not there
+	n1.SetWaitFor("n3") // which is not there
 	joins(t, n1, n2)
-	n2.Has(1)
+	n2.ExpectRows(1)
 
 	t.Log("the primary has a transaction that does not arrive")
 	sqlOn(n2, "set global read_binlog_speed_limit = 1")
@@ -303,7 +303,7 @@ func TestAReplicaKeepsItsPositionWhenItBeginsToAcknowledge(t *testing.T) {
 	}()
 	waiting(t, n1)
 
-	n1.Await("n2")
+	n1.SetWaitFor("n2")
 	n2.Do("Follow", func(ctx context.Context) error { return n2.Follow(ctx, n1.Peer) })
 	says(n2, "select @@rpl_semi_sync_slave_enabled", "1")
 	if _, err := n2.Detach(t.Context(), false); err != nil {
@@ -315,14 +315,14 @@ func TestAServerWhoseDiskWasFullSurvivesACrash(t *testing.T) {
 	machine.Require(t, machine.Root)
 	nodes := handMade(t, mariaDB(t), 2)
 	n1, n2 := nodes[0], nodes[1]
-	n1.Await()
+	n1.SetWaitFor()
 	n2.Do("Stop", n2.Service.Stop)
 	data := n2.Path("/var/lib/mysql")
 	check(t, errors.Join(os.Rename(data, data+".old"), os.Mkdir(data, 0o700)))
 	check(t, syscall.Mount("tmpfs", data, "tmpfs", 0, "size=64m"))
 	t.Cleanup(func() { check(t, syscall.Unmount(data, syscall.MNT_DETACH)) })
 	check(t, os.CopyFS(data, os.DirFS(data+".old")))
-	n2.Up(true)
+	n2.EnsureRunning(true)
 	joins(t, n1, n2)
 	n2.Position(false)
 
@@ -337,11 +337,11 @@ func TestAServerWhoseDiskWasFullSurvivesACrash(t *testing.T) {
 	check(t, os.Remove(ballast))
 	joins(t, n1, n2)
 	n1.Write(2)
-	n2.Has(1, 2)
+	n2.ExpectRows(1, 2)
 	n2.Do("Kill", n2.Service.Kill)
-	n2.Up(true)
+	n2.EnsureRunning(true)
 	joins(t, n1, n2)
-	n2.Has(1, 2)
+	n2.ExpectRows(1, 2)
 }
 
 func TestCopyHasEverythingAndEventsRunOnlyOnThePrimary(t *testing.T) {
@@ -351,9 +351,9 @@ func TestCopyHasEverythingAndEventsRunOnlyOnThePrimary(t *testing.T) {
 		file := n1.Path("/etc/mysql/conf.d/events.cnf")
 		check(t, os.WriteFile(file, []byte("[mysqld]\nevent_scheduler = ON\n"), 0o644))
 		prepare(t, &server{n1.Instance})
-		n1.Up(false)
+		n1.EnsureRunning(false)
 		says(n1, "select @@event_scheduler", "OFF")
-		n1.Lead(false)
+		n1.MakePrimary(false)
 		says(n1, "select @@event_scheduler", "ON")
 		n1.Write(1)
 		sqlOn(n1, "create procedure app.p() select 1", "create event app.e on schedule every 1 day do do 1", "create view app.v as select n from app.t",
@@ -367,7 +367,7 @@ func TestCopyHasEverythingAndEventsRunOnlyOnThePrimary(t *testing.T) {
 			union all select trigger_name from information_schema.triggers where trigger_schema = 'app' union all select count(*) from app.v`, "p e g 1")
 		says(n2, "select @@event_scheduler", "OFF")
 		n1.Do("Demote", func(ctx context.Context) error { return n1.Demote(ctx, nil) })
-		if n1.Up(false).Role != replication.RoleDetached {
+		if n1.EnsureRunning(false).Role != replication.RoleDetached {
 			t.Fatal("the server is not detached")
 		}
 		says(n1, "select @@event_scheduler", "OFF")

@@ -16,18 +16,18 @@ const account = "haven"
 const rewindFunctions = `pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
 	pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean)`
 
-// keepAccount creates or repairs the replication account. It writes nothing if the account is correct.
-func (s *server) keepAccount(ctx context.Context, c *session) error {
-	secret, err := verifier(s.Password())
+// ensureAccount creates or repairs the replication account. It writes nothing if the account is correct.
+func (s *server) ensureAccount(ctx context.Context, c *session) error {
+	secret, err := scramVerifier(s.Password())
 	if err != nil {
 		return err
 	}
 	rows, err := c.rows(ctx, fmt.Sprintf(`select rolcanlogin and rolreplication and rolpassword = %s
-		and has_function_privilege(oid, 'pg_read_binary_file(text)', 'execute') from pg_authid where rolname = '%s'`, literal(secret), account))
+		and has_function_privilege(oid, 'pg_read_binary_file(text)', 'execute') from pg_authid where rolname = '%s'`, quoteLiteral(secret), account))
 	if err != nil {
 		return err
 	}
-	if len(rows) == 1 && rows[0].is(0) {
+	if len(rows) == 1 && rows[0].isTrue(0) {
 		return nil
 	}
 
@@ -37,17 +37,17 @@ func (s *server) keepAccount(ctx context.Context, c *session) error {
 	}
 	statements := fmt.Sprintf(`%[1]s role %[2]s login replication password %[3]s;
 		grant connect, temporary on database postgres to %[2]s; grant execute on function %[4]s to %[2]s`,
-		verb, account, literal(secret), rewindFunctions)
+		verb, account, quoteLiteral(secret), rewindFunctions)
 	if _, err := c.rows(ctx, statements); err != nil {
 		return fmt.Errorf("cannot make the account for the replicas: %w", err)
 	}
 	return nil
 }
 
-// verifier returns what the server stores for a password (RFC 5803), so that the password itself appears in no
+// scramVerifier returns what the server stores for a password (RFC 5803), so that the password itself appears in no
 // statement or log. The password is random, so the salt can be derived from it. That makes the result comparable with
 // what the server already has.
-func verifier(password string) (string, error) {
+func scramVerifier(password string) (string, error) {
 	const rounds = 4096
 	mac := func(key []byte, text string) []byte {
 		h := hmac.New(sha256.New, key)

@@ -15,9 +15,9 @@ import (
 	"haven/internal/process"
 )
 
-// errClosed means that a standby has replayed its WAL and still refuses connections. It is waiting for
+// errNoHotStandby means that a standby has replayed its WAL and still refuses connections. It is waiting for
 // WAL that shows which transactions are open, because one of them had very many subtransactions.
-var errClosed = errors.New("PostgreSQL has recovered, but takes no connections as a standby")
+var errNoHotStandby = errors.New("PostgreSQL has recovered, but takes no connections as a standby")
 
 // Boot implements database.Server. It drops no writes: only a rewind does.
 func (s *server) Boot(ctx context.Context, superseded bool) error {
@@ -25,14 +25,14 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	if err != nil {
 		return err
 	}
-	before, err := l.control()
+	before, err := l.readControl()
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w: %s holds no database", database.ErrNeedsCopy, l.data)
 	}
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.assign(l, detached), l.removeUnfinishedSegments()); err != nil {
+	if err := errors.Join(s.saveRole(l, detachedRole), l.removeUnfinishedSegments()); err != nil {
 		return err
 	}
 
@@ -50,8 +50,8 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 		return err
 	}
 	lastPrimary := before.State == stateShutDown && !superseded
-	if errors.Is(err, errClosed) || lastPrimary && s.lowLimits(ctx, l) != "" {
-		if err := s.recoverAlone(ctx, l); err != nil {
+	if errors.Is(err, errNoHotStandby) || lastPrimary && s.limitOverrides(ctx, l) != "" {
+		if err := s.recoverSingleUser(ctx, l); err != nil {
 			return err
 		}
 	}
@@ -71,36 +71,36 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 		started <- s.Service.Start(ctx)
 	}()
 
-	var over bool
-	var failure error
-	recovering := time.Now()
+	var startReturned bool
+	var startErr error
+	lastReplaying := time.Now()
 	err := await(ctx, "PostgreSQL to take connections", func() (bool, error) {
 		select {
-		case failure = <-started:
-			over = true
+		case startErr = <-started:
+			startReturned = true
 		default:
 		}
 		// A crashed primary enters archive recovery at the end of its WAL.
-		c, _ := l.control()
+		c, _ := l.readControl()
 		replayDone := crashedPrimary && c.State == stateArchiveRecovery
 		if !replayDone {
-			recovering = time.Now()
+			lastReplaying = time.Now()
 		}
 
 		p, err := l.postmaster()
 		switch {
 		case err == nil && p.status == statusReady:
 			return true, nil
-		case err == nil && time.Since(recovering) > 5*time.Second:
-			return false, errClosed
-		case err == nil || !over:
+		case err == nil && time.Since(lastReplaying) > 5*time.Second:
+			return false, errNoHotStandby
+		case err == nil || !startReturned:
 			return false, nil
 		}
-		if pid, err := s.Service.PID(ctx); pid != 0 && failure == nil {
+		if pid, err := s.Service.PID(ctx); pid != 0 && startErr == nil {
 			return false, err
 		}
 		err = fmt.Errorf("PostgreSQL does not start: see its log, and journalctl -u %s", s.Unit)
-		return false, errors.Join(err, failure)
+		return false, errors.Join(err, startErr)
 	})
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", database.ErrStarting, err)
@@ -108,19 +108,19 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 	return err
 }
 
-// recoverAlone runs the server in single-user mode, which replays its WAL and shuts down. It accepts no clients, and
+// recoverSingleUser runs the server in single-user mode, which replays its WAL and shuts down. It accepts no clients, and
 // removes no WAL.
-func (s *server) recoverAlone(ctx context.Context, l *layout, settings ...string) error {
+func (s *server) recoverSingleUser(ctx context.Context, l *layout, settings ...string) error {
 	args := []string{"--single", "-D", l.data}
 	settings = append(settings, "config_file="+l.config, "wal_keep_size=1TB", "hot_standby=off", "recovery_end_command=")
 	for _, setting := range settings {
 		args = append(args, "-c", setting)
 	}
-	err := l.owner.remove(l.in("standby.signal"))
+	err := l.owner.remove(l.dataPath("standby.signal"))
 	if err == nil {
 		_, err = s.run(ctx, l, "postgres", append(args, "template1")...)
 	}
-	return errors.Join(err, l.stayStandby())
+	return errors.Join(err, l.writeStandbySignal())
 }
 
 // limits are the settings that must not be lower on a standby than on the server that wrote its WAL (PostgreSQL, "Hot Standby").
@@ -132,11 +132,11 @@ var limits = []struct{ name, inControlData, byDefault string }{
 	{"max_locks_per_transaction", "max_locks_per_xact", "64"},
 }
 
-// forOneStart marks a line that the next role change removes.
-const forOneStart = " # haven:once\n"
+// temporaryMarker marks a line that the next role change removes.
+const temporaryMarker = " # haven:once\n"
 
-// lowLimits returns lines that raise the limits which are too low.
-func (s *server) lowLimits(ctx context.Context, l *layout) (lines string) {
+// limitOverrides returns lines that raise the limits which are too low.
+func (s *server) limitOverrides(ctx context.Context, l *layout) (lines string) {
 	out, _ := s.run(ctx, l, "pg_controldata", l.data)
 	for _, limit := range limits {
 		m := regexp.MustCompile(limit.inControlData + ` setting: +(\d+)`).FindStringSubmatch(out)
@@ -146,7 +146,7 @@ func (s *server) lowLimits(ctx context.Context, l *layout) (lines string) {
 		required, _ := strconv.Atoi(m[1])
 		configured, _ := strconv.Atoi(cmp.Or(l.settings[limit.name].value, limit.byDefault))
 		if configured < required {
-			lines += formatLine(limit.name, m[1]) + forOneStart
+			lines += formatLine(limit.name, m[1]) + temporaryMarker
 		}
 	}
 	return lines
@@ -154,7 +154,7 @@ func (s *server) lowLimits(ctx context.Context, l *layout) (lines string) {
 
 // raiseLimits lets a standby start whose limits are too low.
 func (s *server) raiseLimits(ctx context.Context, l *layout) error {
-	lines := s.lowLimits(ctx, l)
+	lines := s.limitOverrides(ctx, l)
 	if lines == "" {
 		return nil
 	}

@@ -17,11 +17,11 @@ type settings map[string]setting
 
 type setting struct{ value, file string }
 
-// maxIncludes is how deep the server lets files include each other.
-const maxIncludes = 10
+// maxIncludeDepth is how deep the server lets files include each other.
+const maxIncludeDepth = 10
 
 var (
-	assignment = database.Pattern(`^\s*([\w.]+)\s*=?\s*(?:'((?:[^'\\]|''|\\.)*)'|([^\s#']+))`)
+	assignment = database.LazyRegexp(`^\s*([\w.]+)\s*=?\s*(?:'((?:[^'\\]|''|\\.)*)'|([^\s#']+))`)
 	unquoter   = strings.NewReplacer(`''`, `'`, `\'`, `'`, `\\`, `\`)
 	quoter     = strings.NewReplacer(`'`, `''`, `\`, `\\`)
 )
@@ -43,7 +43,7 @@ func formatLine(name, value string) string { return name + " = '" + quoter.Repla
 
 // read adds a file, and those that it includes.
 func (s settings) read(file string, depth int) error {
-	if depth > maxIncludes {
+	if depth > maxIncludeDepth {
 		return fmt.Errorf("%s includes itself", file)
 	}
 	text, err := database.ReadFile(file)
@@ -92,11 +92,11 @@ func (s settings) include(directive, path string, depth int) error {
 }
 
 // on and off report whether a setting has been given that value. Neither holds for one that has its default.
-func (s settings) on(name string) bool { return s.among(name, "on", "true", "t", "yes", "y", "1") }
+func (s settings) on(name string) bool { return s.isOneOf(name, "on", "true", "t", "yes", "y", "1") }
 func (s settings) off(name string) bool {
-	return s.among(name, "off", "of", "false", "f", "no", "n", "0")
+	return s.isOneOf(name, "off", "of", "false", "f", "no", "n", "0")
 }
 
-func (s settings) among(name string, values ...string) bool {
+func (s settings) isOneOf(name string, values ...string) bool {
 	return slices.Contains(values, strings.ToLower(s[name].value))
 }

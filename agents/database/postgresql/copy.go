@@ -25,7 +25,7 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, progress datab
 	c.close()
 
 	// The owner chooses the path in its settings, so root must not create it. The server refuses a wider mode.
-	err = l.owner.do(func() error { return errors.Join(os.MkdirAll(l.data, 0o700), os.Chmod(l.data, 0o700)) })
+	err = l.owner.runAs(func() error { return errors.Join(os.MkdirAll(l.data, 0o700), os.Chmod(l.data, 0o700)) })
 	if err != nil {
 		return fmt.Errorf("%w; run install -d -o %s %s", err, l.owner.name, l.data)
 	}
@@ -49,7 +49,7 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, progress datab
 	if err != nil {
 		return err
 	}
-	return s.assign(l, detached)
+	return s.saveRole(l, detachedRole)
 }
 
 // watchCopy reports the progress of the base backup with this application_name, as seen on the primary. It reports
@@ -62,7 +62,7 @@ func (s *server) watchCopy(ctx context.Context, primary database.Peer, name stri
 	defer c.close()
 	for process.Pause(ctx, 250*time.Millisecond) == nil {
 		rows, err := c.rows(ctx, `select backup_streamed, backup_total from pg_stat_progress_basebackup join pg_stat_activity using (pid)
-			where backup_streamed > 0 and application_name = `+literal(name))
+			where backup_streamed > 0 and application_name = `+quoteLiteral(name))
 		if err != nil {
 			return
 		}

@@ -29,11 +29,11 @@ func pair(t *testing.T, debian bool, change func(*node)) (n1, n2 *node) {
 	f.Install = func(t testing.TB, n *node) { install(t, n, debian, n.Peer.Number == 1); change(n) }
 	nodes := f.Nodes(t, 2)
 	n1, n2 = nodes[0], nodes[1]
-	n1.Up(false)
-	n1.Lead(false)
+	n1.EnsureRunning(false)
+	n1.MakePrimary(false)
 	n1.Write(1)
 	n2.Clone(n1)
-	n1.Await(n2.Peer.Node)
+	n1.SetWaitFor(n2.Peer.Node)
 	return n1, n2
 }
 
@@ -49,7 +49,7 @@ func demote(n *node, drain ...string) {
 // rewind expects that n has diverged, makes it a replica again, and returns where it has saved its WAL.
 func rewind(t *testing.T, n, primary *node) (aside string) {
 	t.Helper()
-	n.Up(true)
+	n.EnsureRunning(true)
 	if err := n.Join(primary); !errors.Is(err, database.ErrDiverged) {
 		t.Fatalf("Follow: %v, want ErrDiverged", err)
 	}
@@ -58,7 +58,7 @@ func rewind(t *testing.T, n, primary *node) (aside string) {
 	n.Do("Rewind", func(ctx context.Context) error {
 		return n.Rewind(ctx, primary.Peer, aside, func(string, uint64, uint64) {})
 	})
-	n.Up(true)
+	n.EnsureRunning(true)
 	must(t, n.Join(primary))
 	return aside
 }
@@ -72,15 +72,15 @@ func TestTimelineMadeTwice(t *testing.T) {
 	})
 	sql(n2, "alter system set work_mem = '5MB'")
 	demote(n1, n2.Peer.Node)
-	atRest := n1.Server.(database.Resting).Rest(t.Context())
-	n1.Up(false)
+	atRest := n1.Server.(database.OfflinePositioner).OfflinePosition(t.Context())
+	n1.EnsureRunning(false)
 	if one, other := n1.Position(true), n2.Position(false); one != other || atRest.Known && atRest != one {
 		t.Fatalf("after the drain the positions are %v (%v before the boot) and %v", one, atRest, other)
 	}
-	n2.Lead(false)
+	n2.MakePrimary(false)
 	n2.Write(666)
 	n2.Do("Kill", n2.Service.Kill)
-	n1.Lead(false)
+	n1.MakePrimary(false)
 	n1.Write(2)
 	sql(n1, "create table more as select generate_series(1, 5000)") // n2 is not even ahead
 
@@ -88,9 +88,9 @@ func TestTimelineMadeTwice(t *testing.T) {
 	if left, _ := filepath.Glob(n2.Path("var/lib/pgsql/15/data/pg_wal/00000004*")); len(left) > 0 {
 		t.Errorf("the rewind has left WAL of the next timeline's number: %v", left)
 	}
-	n1.Await(n2.Peer.Node)
+	n1.SetWaitFor(n2.Peer.Node)
 	n1.Write(3)
-	n2.Has(1, 2, 3)
+	n2.ExpectRows(1, 2, 3)
 	if got := sql(n2, "show work_mem")[0][0]; got != "5MB" {
 		t.Errorf("after the rewind work_mem is %s", got)
 	}
@@ -110,7 +110,7 @@ func TestTimelineMadeTwice(t *testing.T) {
 
 	t.Log("the primary removes WAL that its replica needs")
 	n2.Position(false)
-	n1.Await()
+	n1.SetWaitFor()
 	sql(n1, "alter system set wal_keep_size = 0")
 	sql(n1, "select pg_reload_conf()")
 	first := sql(n1, "select pg_walfile_name(pg_current_wal_lsn())")[0][0]
@@ -135,7 +135,7 @@ func TestAwkwardServers(t *testing.T) {
 	t.Log("ALTER SYSTEM does not switch the waiting off")
 	sql(n1, "alter system set synchronous_standby_names = ''")
 	sql(n1, "select pg_reload_conf()")
-	n1.Await("n2")
+	n1.SetWaitFor("n2")
 	if got := sql(n1, "show synchronous_standby_names")[0][0]; got != `ANY 1 ("n2")` {
 		t.Errorf("commits wait for %q", got)
 	}
@@ -161,12 +161,12 @@ func TestAwkwardServers(t *testing.T) {
 		n.WriteFile("etc/postgresql/15/main/conf.d/small.conf", "max_connections = 6\n")
 	}
 	n2.Do("Stop", n2.Service.Stop)
-	n1.Up(false)
-	n2.Up(true)
+	n1.EnsureRunning(false)
+	n2.EnsureRunning(true)
 	n1.Position(true)
-	n1.Lead(false, "n2")
+	n1.MakePrimary(false, "n2")
 	must(t, n2.Join(n1))
-	n2.Has(1, 2)
+	n2.ExpectRows(1, 2)
 
 	t.Log("Haven gets in when all connections are taken")
 	n2.Position(false)
@@ -179,17 +179,17 @@ func TestAwkwardServers(t *testing.T) {
 		}
 		defer c.close()
 	}
-	n1.Up(false)
-	n1.Await()
+	n1.EnsureRunning(false)
+	n1.SetWaitFor()
 	must(t, n2.Join(n1))
-	n1.Await("n2")
+	n1.SetWaitFor("n2")
 
 	t.Log("asynchronous commits wait for nobody")
 	instance := n1.Instance
 	instance.Replication = config.Asynchronous
 	n1.Server = Dialect.Open(instance)
-	n1.Await("n2")
-	if text, _ := os.ReadFile(n1.Path("etc/postgresql/15/main/" + roleName)); !strings.Contains(string(text), formatLine("synchronous_standby_names", "")) {
+	n1.SetWaitFor("n2")
+	if text, _ := os.ReadFile(n1.Path("etc/postgresql/15/main/" + roleFile)); !strings.Contains(string(text), formatLine("synchronous_standby_names", "")) {
 		t.Errorf("the settings are:\n%s", text)
 	}
 }
@@ -198,8 +198,8 @@ func TestAwkwardServers(t *testing.T) {
 func TestCrashWithManySubtransactions(t *testing.T) {
 	t.Parallel()
 	n := fixture.Nodes(t, 1)[0]
-	n.Up(false)
-	n.Lead(false)
+	n.EnsureRunning(false)
+	n.MakePrimary(false)
 	n.Write(1)
 	c, err := login(t.Context(), n)
 	must(t, err)
@@ -208,8 +208,8 @@ func TestCrashWithManySubtransactions(t *testing.T) {
 	must(t, err)
 	sql(n, "checkpoint")
 	n.Do("Kill", n.Service.Kill)
-	n.Up(false)
+	n.EnsureRunning(false)
 	n.Position(true)
-	n.Lead(false)
-	n.Has(1)
+	n.MakePrimary(false)
+	n.ExpectRows(1)
 }

@@ -14,7 +14,7 @@ func FuzzSetting(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		_, value := parseLine(text)
-		megabytes(value)
+		parseMegabytes(value)
 		if name, value := parseLine(formatLine("a", text)); !strings.Contains(text, "\n") && (name != "a" || value != text) {
 			t.Errorf("%q comes back as %q = %q", text, name, value)
 		}

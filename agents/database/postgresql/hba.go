@@ -37,7 +37,7 @@ func parseHBA(text string) (rules []hbaRule) {
 			r.from, r.method = parseSource(f[3:])
 			// Replicas prefer TLS, and retry without it if they are refused. So a single hostssl or hostnossl line
 			// cannot lock them out.
-			if f[0] != "host" && (f[0] == "hostgssenc" || !r.takesPassword()) {
+			if f[0] != "host" && (f[0] == "hostgssenc" || !r.acceptsPassword()) {
 				continue
 			}
 		}
@@ -64,7 +64,7 @@ func parseSource(f []string) (from []netip.Prefix, method string) {
 	return nil, f[1]
 }
 
-func (r hbaRule) takesPassword() bool {
+func (r hbaRule) acceptsPassword() bool {
 	return slices.Contains([]string{"scram-sha-256", "md5", "password", "trust"}, r.method)
 }
 
@@ -87,9 +87,9 @@ func (r hbaRule) matchesSource(from netip.Addr) bool {
 	return slices.ContainsFunc(r.from, func(p netip.Prefix) bool { return p.Contains(from) })
 }
 
-// unfitAccess checks that Haven can log in, and that the replicas can over each link. It includes this node, so that
+// checkHBA checks that Haven can log in, and that the replicas can over each link. It includes this node, so that
 // the file suits all nodes.
-func (s *server) unfitAccess(l *layout) (unfit []database.Setting, err error) {
+func (s *server) checkHBA(l *layout) (problems []database.Setting, err error) {
 	file := l.hbaFile()
 	text, err := database.ReadFile(file)
 	if err != nil {
@@ -98,11 +98,11 @@ func (s *server) unfitAccess(l *layout) (unfit []database.Setting, err error) {
 	rules := parseHBA(string(text))
 	add := func(who, line string, refusal int) {
 		if refusal == 0 {
-			why := "pg_hba.conf does not let " + who + " log in"
-			unfit = append(unfit, database.Setting{Why: why, File: file, Line: line})
+			reason := "pg_hba.conf does not let " + who + " log in"
+			problems = append(problems, database.Setting{Reason: reason, File: file, Line: line})
 		} else {
-			why := fmt.Sprintf("line %d of pg_hba.conf does not let %s log in; put this before it: %s", refusal, who, line)
-			unfit = append(unfit, database.Setting{Why: why, File: file})
+			reason := fmt.Sprintf("line %d of pg_hba.conf does not let %s log in; put this before it: %s", refusal, who, line)
+			problems = append(problems, database.Setting{Reason: reason, File: file})
 		}
 	}
 
@@ -115,7 +115,7 @@ func (s *server) unfitAccess(l *layout) (unfit []database.Setting, err error) {
 			a = a.WithZone("")
 			stream, _ := firstRule(rules, "replication", account, a)
 			rewind, _ := firstRule(rules, "postgres", account, a)
-			refusing := slices.DeleteFunc([]hbaRule{stream, rewind}, hbaRule.takesPassword)
+			refusing := slices.DeleteFunc([]hbaRule{stream, rewind}, hbaRule.acceptsPassword)
 			if len(refusing) > 0 {
 				line := fmt.Sprintf("host replication,postgres %s %s scram-sha-256", account, netip.PrefixFrom(a, a.BitLen()))
 				refusal := max(refusing[0].line, refusing[len(refusing)-1].line)
@@ -123,5 +123,5 @@ func (s *server) unfitAccess(l *layout) (unfit []database.Setting, err error) {
 			}
 		}
 	}
-	return unfit, nil
+	return problems, nil
 }

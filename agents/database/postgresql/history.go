@@ -8,7 +8,7 @@ import (
 	"haven/agents/database"
 )
 
-const walPage = 8192 // bytes
+const walPageSize = 8192 // bytes
 
 // lsn is a position in the WAL, in bytes.
 type lsn uint64
@@ -41,7 +41,7 @@ func segmentName(id uint32, position, segmentSize uint64) string {
 
 // segments returns the local files of a timeline.
 func (l *layout) segments(id uint32) []string {
-	files, _ := filepath.Glob(l.in("pg_wal", fmt.Sprintf("%08X%s", id, strings.Repeat("[0-9A-F]", 16))))
+	files, _ := filepath.Glob(l.dataPath("pg_wal", fmt.Sprintf("%08X%s", id, strings.Repeat("[0-9A-F]", 16))))
 	return files
 }
 
@@ -76,7 +76,7 @@ func (h history) String() (text string) {
 }
 
 func (l *layout) history(id uint32) (history, error) {
-	text, err := database.ReadFile(l.in("pg_wal", historyName(id)))
+	text, err := database.ReadFile(l.dataPath("pg_wal", historyName(id)))
 	if err != nil && id > 1 {
 		return nil, err
 	}
@@ -85,19 +85,19 @@ func (l *layout) history(id uint32) (history, error) {
 
 // newestHistory returns the history that the local server follows in recovery.
 func (l *layout) newestHistory() (history, error) {
-	c, err := l.control()
+	c, err := l.readControl()
 	if err != nil {
 		return nil, err
 	}
-	for exists(l.in("pg_wal", historyName(c.Timeline+1))) {
+	for exists(l.dataPath("pg_wal", historyName(c.Timeline+1))) {
 		c.Timeline++
 	}
 	return l.history(c.Timeline)
 }
 
-// share returns how many timelines two histories have in common according to their files, and the position at which
+// commonPrefix returns how many timelines two histories have in common according to their files, and the position at which
 // either of them first leaves the last common timeline. That position is at most end.
-func (h history) share(other history, end uint64) (shared int, fork uint64) {
+func (h history) commonPrefix(other history, end uint64) (shared int, fork uint64) {
 	for shared < min(len(h), len(other)) && h[shared] == other[shared] {
 		shared++
 	}

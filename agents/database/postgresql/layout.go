@@ -16,55 +16,55 @@ import (
 )
 
 const (
-	oldestVersion = 13 // the first that changes primary_conninfo without a restart
-	defaultPort   = 5432
-	nameOne       = "the line needs primary::postgresql@VERSION-NAME, with a version and a name that pg_lsclusters lists"
+	minVersion   = 13 // the first that changes primary_conninfo without a restart
+	defaultPort  = 5432
+	unitNameHint = "the line needs primary::postgresql@VERSION-NAME, with a version and a name that pg_lsclusters lists"
 )
 
 // layout holds the paths of a server's files, and its current settings.
 type layout struct {
 	data     string // directory
 	config   string // postgresql.conf
-	programs string // directory
+	binDir   string // directory
 	debian   bool
 	owner    owner
 	settings settings
 }
 
 var (
-	debianUnit = database.Pattern(`^postgresql@(\d+)-(.+)$`)
-	rpmUnit    = database.Pattern(`^postgresql-(\d+)$`)
+	debianUnit = database.LazyRegexp(`^postgresql@(\d+)-(.+)$`)
+	rpmUnit    = database.LazyRegexp(`^postgresql-(\d+)$`)
 )
 
 // locate finds the files from the name of the unit.
 func (s *server) locate() (*layout, error) {
 	at := func(parts ...string) string { return filepath.Join(cmp.Or(s.Root, "/"), filepath.Join(parts...)) }
 	l := &layout{}
-	version := oldestVersion
+	version := minVersion
 	if m := debianUnit().FindStringSubmatch(s.Unit); m != nil {
 		version, _ = strconv.Atoi(m[1])
 		l.debian = true
 		l.config = at("etc/postgresql", m[1], m[2], "postgresql.conf")
 		l.data = at("var/lib/postgresql", m[1], m[2])
-		l.programs = at("usr/lib/postgresql", m[1], "bin")
+		l.binDir = at("usr/lib/postgresql", m[1], "bin")
 		if _, err := os.Stat(l.config); errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("there is no %s: %s", l.config, nameOne)
+			return nil, fmt.Errorf("there is no %s: %s", l.config, unitNameHint)
 		}
 	} else if m := rpmUnit().FindStringSubmatch(s.Unit); m != nil {
 		version, _ = strconv.Atoi(m[1])
 		l.data = at("var/lib/pgsql", m[1], "data")
-		l.programs = at("usr/pgsql-"+m[1], "bin")
+		l.binDir = at("usr/pgsql-"+m[1], "bin")
 	} else if exists(at("etc/postgresql")) {
-		return nil, fmt.Errorf("the unit %s is no server on this system: %s", s.Unit, nameOne)
+		return nil, fmt.Errorf("the unit %s is no server on this system: %s", s.Unit, unitNameHint)
 	} else {
 		l.data = at("var/lib/pgsql/data")
-		l.programs = at("usr/bin")
+		l.binDir = at("usr/bin")
 	}
-	if version < oldestVersion {
-		return nil, fmt.Errorf("PostgreSQL %d is too old: Haven needs %d or later", version, oldestVersion)
+	if version < minVersion {
+		return nil, fmt.Errorf("PostgreSQL %d is too old: Haven needs %d or later", version, minVersion)
 	}
 
-	l.config = cmp.Or(l.config, l.in("postgresql.conf"))
+	l.config = cmp.Or(l.config, l.dataPath("postgresql.conf"))
 	if err := l.readSettings(); err != nil {
 		return nil, err
 	}
@@ -89,15 +89,17 @@ func (l *layout) readSettings() error {
 	return nil
 }
 
-// in returns a path in the data directory.
-func (l *layout) in(parts ...string) string { return filepath.Join(l.data, filepath.Join(parts...)) }
+// dataPath returns a path in the data directory.
+func (l *layout) dataPath(parts ...string) string {
+	return filepath.Join(l.data, filepath.Join(parts...))
+}
 
-// beside returns a path in the directory of postgresql.conf.
-func (l *layout) beside(name string) string { return filepath.Join(filepath.Dir(l.config), name) }
+// configPath returns a path in the directory of postgresql.conf.
+func (l *layout) configPath(name string) string { return filepath.Join(filepath.Dir(l.config), name) }
 
-func (l *layout) autoFile() string { return l.in("postgresql.auto.conf") }
+func (l *layout) autoFile() string { return l.dataPath("postgresql.auto.conf") }
 func (l *layout) hbaFile() string {
-	return cmp.Or(l.settings["hba_file"].value, l.beside("pg_hba.conf"))
+	return cmp.Or(l.settings["hba_file"].value, l.configPath("pg_hba.conf"))
 }
 
 func exists(path string) bool {
@@ -112,8 +114,8 @@ func (s *server) Directories(context.Context) ([]string, error) {
 		return nil, err
 	}
 	dirs := []string{l.data}
-	tablespaces, _ := filepath.Glob(l.in("pg_tblspc", "*"))
-	for _, link := range slices.Concat([]string{l.in("pg_wal")}, tablespaces) {
+	tablespaces, _ := filepath.Glob(l.dataPath("pg_tblspc", "*"))
+	for _, link := range slices.Concat([]string{l.dataPath("pg_wal")}, tablespaces) {
 		if dir, err := os.Readlink(link); err == nil && filepath.IsAbs(dir) {
 			dirs = append(dirs, dir)
 		}
@@ -124,11 +126,11 @@ func (s *server) Directories(context.Context) ([]string, error) {
 // run runs one of the server's programs as its owner, and returns its output. The password is passed in the
 // environment, which other users cannot read.
 func (s *server) run(ctx context.Context, l *layout, program string, args ...string) (string, error) {
-	c := process.Command{Path: filepath.Join(l.programs, program), Args: args, Env: []string{"LC_ALL=C"}}
+	c := process.Command{Path: filepath.Join(l.binDir, program), Args: args, Env: []string{"LC_ALL=C"}}
 	if slices.Contains(args, "--no-password") || program == "pg_rewind" {
 		c.Env = append(c.Env, "PGPASSWORD="+s.Password())
 	}
-	if l.owner.other() {
+	if l.owner.isOtherUser() {
 		c.User = l.owner.name
 	}
 	return process.RunChecked(ctx, s.Runner, c)

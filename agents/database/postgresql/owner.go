@@ -41,13 +41,13 @@ func ownerOf(files ...string) (owner, error) {
 	return owner{u.Username, uid, gid}, nil
 }
 
-// other reports whether the owner is another user than that of this process.
-func (o owner) other() bool { return o.uid != os.Getuid() }
+// isOtherUser reports whether the owner is another user than that of this process.
+func (o owner) isOtherUser() bool { return o.uid != os.Getuid() }
 
-// do calls f on a thread that has the owner's effective IDs; the rest of the process keeps its own. That makes peer
+// runAs calls f on a thread that has the owner's effective IDs; the rest of the process keeps its own. That makes peer
 // authentication work (SO_PEERCRED in unix(7)), and keeps the owner from redirecting root's writes with a symlink.
-func (o owner) do(f func() error) error {
-	if !o.other() {
+func (o owner) runAs(f func() error) error {
+	if !o.isOtherUser() {
 		return f()
 	}
 	done := make(chan error, 1)
@@ -105,7 +105,7 @@ func setThreadID(call uintptr, id int) error {
 // read reads a file as the owner. Use it for everything that is written back: otherwise a symlink would get the owner
 // a copy of one of root's files.
 func (o owner) read(file string) (text []byte, err error) {
-	err = o.do(func() (err error) {
+	err = o.runAs(func() (err error) {
 		text, err = database.ReadFile(file)
 		return err
 	})
@@ -114,7 +114,7 @@ func (o owner) read(file string) (text []byte, err error) {
 
 // write replaces a file atomically and durably, unless it already has that text. A new file gets mode 0600.
 func (o owner) write(file, text string) error {
-	return o.do(func() error {
+	return o.runAs(func() error {
 		if old, err := database.ReadFile(file); err == nil && string(old) == text {
 			return nil
 		}
@@ -149,7 +149,7 @@ func (o owner) write(file, text string) error {
 
 // remove removes a file if it exists.
 func (o owner) remove(file string) error {
-	if err := o.do(func() error { return os.Remove(file) }); !errors.Is(err, fs.ErrNotExist) {
+	if err := o.runAs(func() error { return os.Remove(file) }); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

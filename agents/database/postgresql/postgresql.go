@@ -24,8 +24,8 @@ type server struct {
 	// port is the last configured port. It is remembered because a copy removes settings that are in the data directory.
 	port atomic.Uint32
 
-	mu   sync.Mutex
-	kept *session // for Replicas, which is called too often to make the server fork each time
+	mu     sync.Mutex
+	cached *session // for Replicas, which is called too often to make the server fork each time
 }
 
 // Observe implements database.Server.
@@ -47,9 +47,9 @@ func (s *server) Observe(ctx context.Context) (database.State, error) {
 		Port:     uint16(r.number(4)),
 	}
 	switch {
-	case !r.is(0):
+	case !r.isTrue(0):
 		state.Role = replication.RolePrimary
-	case r.is(1):
+	case r.isTrue(1):
 		state.Role = replication.RoleReplica
 	}
 	return state, nil
@@ -57,26 +57,26 @@ func (s *server) Observe(ctx context.Context) (database.State, error) {
 
 // Close closes the cached session.
 func (s *server) Close() error {
-	s.keep(nil)
+	s.cacheSession(nil)
 	return nil
 }
 
-// keep replaces the cached session with c, which may be nil, and closes the previous one.
-func (s *server) keep(c *session) {
+// cacheSession replaces the cached session with c, which may be nil, and closes the previous one.
+func (s *server) cacheSession(c *session) {
 	s.mu.Lock()
-	old := s.kept
-	s.kept = c
+	old := s.cached
+	s.cached = c
 	s.mu.Unlock()
 	if old != nil {
 		old.close()
 	}
 }
 
-// borrow takes the cached session out of the cache, or opens a new one.
-func (s *server) borrow(ctx context.Context) (*session, error) {
+// borrowSession takes the cached session out of the cache, or opens a new one.
+func (s *server) borrowSession(ctx context.Context) (*session, error) {
 	s.mu.Lock()
-	c := s.kept
-	s.kept = nil
+	c := s.cached
+	s.cached = nil
 	s.mu.Unlock()
 	if c != nil {
 		if c.conn.Ping(ctx) == nil {

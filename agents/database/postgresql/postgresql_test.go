@@ -77,8 +77,8 @@ func install(t testing.TB, n *databasetest.Node, debian, withData bool) {
 	}
 	must(t, os.MkdirAll(filepath.Dir(n.Path(programs)), 0o755))
 	must(t, os.Symlink(filepath.Dir(postgres), n.Path(programs)))
-	n.Own(filepath.Dir(data))
-	must(t, os.Chmod(n.Own(data), 0o700))
+	n.MakeOwnedDir(filepath.Dir(data))
+	must(t, os.Chmod(n.MakeOwnedDir(data), 0o700))
 	if withData {
 		out, err := n.Instance.Runner.Run(t.Context(), process.Command{Path: n.Path(programs + "/initdb"), User: n.Service.User,
 			Args: []string{"--no-sync", "--wal-segsize=1", "--locale=C", "--auth=trust", n.Path(data)}})
@@ -91,17 +91,17 @@ func install(t testing.TB, n *databasetest.Node, debian, withData bool) {
 	if debian {
 		conf += fmt.Sprintf("data_directory = '%s'\ninclude_dir = 'conf.d'\n", n.Path(data))
 		n.WriteFile(etc+"/start.conf", "# a comment\nmanual\n")
-		n.Own(etc + "/conf.d")
+		n.MakeOwnedDir(etc + "/conf.d")
 	}
 	n.WriteFile(etc+"/postgresql.conf", conf)
 	n.WriteFile(etc+"/pg_ident.conf", "")
 	n.WriteFile(etc+"/pg_hba.conf", "local all all peer\nhost replication,postgres haven 127.0.0.0/8 scram-sha-256\nhost all all 127.0.0.0/8 trust\n")
 	n.Instance.Unit, n.Service.StopSignal = unit, syscall.SIGINT
-	n.Service.Command = []string{postgres, "-D", n.Own(etc), "-p", strconv.Itoa(int(n.Address.Port())), "-k", n.Own("run"), "-h", n.Address.Addr().String()}
+	n.Service.Command = []string{postgres, "-D", n.MakeOwnedDir(etc), "-p", strconv.Itoa(int(n.Address.Port())), "-k", n.MakeOwnedDir("run"), "-h", n.Address.Addr().String()}
 }
 
 func TestMain(m *testing.M) {
-	reactLimit, clientsLimit, drainLimit, stepLimit = time.Minute, time.Minute, time.Minute, time.Minute // the machine may be busy
+	postmasterTimeout, sessionsTimeout, drainTimeout, stepTimeout = time.Minute, time.Minute, time.Minute, time.Minute // the machine may be busy
 	// The servers sync thousands of files, which takes most of the time on a disk.
 	var shm syscall.Statfs_t
 	if syscall.Statfs("/dev/shm", &shm) == nil && shm.Bavail*uint64(shm.Bsize) > 2<<30 {

@@ -26,7 +26,7 @@ const (
 var errStopped = errors.New("PostgreSQL does not run")
 
 func (l *layout) postmaster() (postmaster, error) {
-	text, err := database.ReadFile(l.in("postmaster.pid"))
+	text, err := database.ReadFile(l.dataPath("postmaster.pid"))
 	if process.IsShortage(err) {
 		return postmaster{}, err
 	}
@@ -56,8 +56,8 @@ func (l *layout) process(pid int) (process.ID, bool) {
 	return p.ID, err == nil && os.SameFile(cwd, data)
 }
 
-// control is the part of global/pg_control that has been the same in all versions (pg_control.h).
-type control struct {
+// controlData is the part of global/pg_control that has been the same in all versions (pg_control.h).
+type controlData struct {
 	Identity   uint64
 	_          [2]uint32
 	State      uint32
@@ -78,8 +78,8 @@ const (
 	stateProduction
 )
 
-func (l *layout) control() (c control, err error) {
-	raw, err := database.ReadFile(l.in("global", "pg_control"))
+func (l *layout) readControl() (c controlData, err error) {
+	raw, err := database.ReadFile(l.dataPath("global", "pg_control"))
 	if err == nil {
 		_, err = binary.Decode(raw, binary.NativeEndian, &c)
 	}

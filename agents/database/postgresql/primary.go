@@ -19,35 +19,35 @@ func (s *server) Promote(ctx context.Context, waitFor []string, _ bool) error {
 		return err
 	}
 	defer c.close()
-	standby, err := c.holds(ctx, "pg_is_in_recovery()")
+	standby, err := c.queryBool(ctx, "pg_is_in_recovery()")
 	if err != nil {
 		return err
 	}
 	if standby {
-		if err := s.apply(ctx, c, leading(s.awaited(waitFor))); err != nil {
+		if err := s.applyRole(ctx, c, primaryRole(s.syncStandbys(waitFor))); err != nil {
 			return err
 		}
 		if _, err := c.rows(ctx, "select pg_promote(wait => false)"); err != nil {
 			return err
 		}
 		err := await(ctx, "the promotion", func() (bool, error) {
-			if _, err := c.rows(ctx, endConflicts); err != nil {
+			if _, err := c.rows(ctx, terminateConflictsSQL); err != nil {
 				return false, err
 			}
-			return c.holds(ctx, "not pg_is_in_recovery()")
+			return c.queryBool(ctx, "not pg_is_in_recovery()")
 		})
 		if err != nil {
 			return err
 		}
-		go c.hurryCheckpoint(context.WithoutCancel(ctx))
+		go c.expediteCheckpoint(context.WithoutCancel(ctx))
 	}
 	return s.WaitFor(ctx, waitFor) // it also puts standby.signal back
 }
 
-// hurryCheckpoint runs until the checkpoint that follows a promotion is done, which may take minutes. It requests an
+// expediteCheckpoint runs until the checkpoint that follows a promotion is done, which may take minutes. It requests an
 // immediate checkpoint only if a rewind waits for it: during one the checkpointer reloads no settings, so commits that
 // wait for a lost replica could not be released.
-func (l *layout) hurryCheckpoint(ctx context.Context) {
+func (l *layout) expediteCheckpoint(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Hour)
 	defer cancel()
 	c, err := l.connect(ctx)
@@ -56,20 +56,20 @@ func (l *layout) hurryCheckpoint(ctx context.Context) {
 	}
 	defer c.close()
 
-	const rewindWaits = "exists (select from pg_stat_activity where application_name = '" + rewindName + "')"
+	const rewindWaits = "exists (select from pg_stat_activity where application_name = '" + rewindAppName + "')"
 	for process.Pause(ctx, 250*time.Millisecond) == nil {
-		r, err := c.row(ctx, "select "+checkpointed+", "+rewindWaits)
-		if err != nil || r.is(0) {
+		r, err := c.row(ctx, "select "+checkpointedSQL+", "+rewindWaits)
+		if err != nil || r.isTrue(0) {
 			return
 		}
-		if r.is(1) {
+		if r.isTrue(1) {
 			_, _ = c.rows(ctx, "checkpoint") // the next round sees the result
 		}
 	}
 }
 
-// awaited returns the nodes that commits wait for. The task names some even if replication is asynchronous.
-func (s *server) awaited(nodes []string) []string {
+// syncStandbys returns the nodes that commits wait for. The task names some even if replication is asynchronous.
+func (s *server) syncStandbys(nodes []string) []string {
 	if s.Replication == config.Asynchronous {
 		return nil
 	}
@@ -78,13 +78,13 @@ func (s *server) awaited(nodes []string) []string {
 
 // WaitFor implements database.Server.
 func (s *server) WaitFor(ctx context.Context, nodes []string) error {
-	nodes = s.awaited(nodes)
+	nodes = s.syncStandbys(nodes)
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	standby, err := c.holds(ctx, "pg_is_in_recovery()")
+	standby, err := c.queryBool(ctx, "pg_is_in_recovery()")
 	if err != nil {
 		return err
 	}
@@ -92,44 +92,44 @@ func (s *server) WaitFor(ctx context.Context, nodes []string) error {
 		return errors.New("PostgreSQL is not a primary")
 	}
 
-	has, _, err := c.role(ctx)
+	current, _, err := c.role(ctx)
 	if err != nil {
 		return err
 	}
-	if len(nodes) > 0 && (has.standbys == "" || has.standbys == nobody) {
-		if err := s.holdCommits(ctx, c); err != nil {
+	if len(nodes) > 0 && (current.standbys == "" || current.standbys == noStandby) {
+		if err := s.enableSyncCommits(ctx, c); err != nil {
 			return err
 		}
 	}
-	if err := s.apply(ctx, c, leading(nodes)); err != nil {
+	if err := s.applyRole(ctx, c, primaryRole(nodes)); err != nil {
 		return err
 	}
 
 	// Each WAL sender decides by itself whether its replica's reply releases commits, and shows that here.
 	others := "from pg_stat_replication where sync_priority > 0 and application_name <> all(" +
-		literals(standbyNames(nodes)) + ")"
+		quoteArray(standbyNames(nodes)) + ")"
 	err = await(ctx, "the WAL senders to load the settings", func() (bool, error) {
 		if len(nodes) == 0 {
 			return true, nil
 		}
-		return c.holds(ctx, "not exists (select "+others+")")
+		return c.queryBool(ctx, "not exists (select "+others+")")
 	})
 	if err != nil {
 		return err
 	}
-	return s.keepAccount(ctx, c)
+	return s.ensureAccount(ctx, c)
 }
 
-// holdCommits makes commits wait, and returns once they do. A reload is not enough: commits check a flag in shared
+// enableSyncCommits makes commits wait, and returns once they do. A reload is not enough: commits check a flag in shared
 // memory, which the checkpointer sets some time later. No view shows the flag, and a fast replica hides its effect.
 // So this briefly names a standby that does not exist, and watches a commit of its own.
-func (s *server) holdCommits(ctx context.Context, c *session) error {
+func (s *server) enableSyncCommits(ctx context.Context, c *session) error {
 	probe, err := c.connect(ctx)
 	if err != nil {
 		return err
 	}
 	pid := probe.conn.PID()
-	if err := s.apply(ctx, c, detached); err != nil {
+	if err := s.applyRole(ctx, c, detachedRole); err != nil {
 		probe.close()
 		return err
 	}
@@ -153,18 +153,18 @@ func (s *server) holdCommits(ctx context.Context, c *session) error {
 		case err := <-failed:
 			return false, err
 		default:
-			return c.holds(ctx, probeWaits)
+			return c.queryBool(ctx, probeWaits)
 		}
 	})
 }
 
 // Replicas implements database.Server.
 func (s *server) Replicas(ctx context.Context) (uint64, []database.Replica, error) {
-	c, err := s.borrow(ctx)
+	c, err := s.borrowSession(ctx)
 	if err != nil {
 		return 0, nil, err
 	}
-	defer s.keep(c)
+	defer s.cacheSession(c)
 	position, err := c.row(ctx, "select pg_current_wal_flush_lsn() - '0/0'")
 	if err != nil {
 		return 0, nil, err

@@ -11,17 +11,17 @@ import (
 	"haven/cluster/replication"
 )
 
-// stepLimit limits each wait in Detach and Follow. After it they return an error, and are retried.
-var stepLimit = 2 * time.Second
+// stepTimeout limits each wait in Detach and Follow. After it they return an error, and are retried.
+var stepTimeout = 2 * time.Second
 
-// endConflicts terminates the readers' transactions if replay is waiting for one, which it would otherwise do for
+// terminateConflictsSQL terminates the readers' transactions if replay is waiting for one, which it would otherwise do for
 // max_standby_streaming_delay.
-const endConflicts = `select pg_terminate_backend(pid) from pg_stat_activity
-	where backend_type = 'client backend' and xact_start is not null and application_name <> '` + ownName + `' and exists (select from pg_stat_activity
+const terminateConflictsSQL = `select pg_terminate_backend(pid) from pg_stat_activity
+	where backend_type = 'client backend' and xact_start is not null and application_name <> '` + agentAppName + `' and exists (select from pg_stat_activity
 		where backend_type = 'startup' and (wait_event_type = 'Lock' or wait_event like 'RecoveryConflict%' or wait_event = 'BufferPin'))`
 
-// standby is the state of a server in recovery.
-type standby struct {
+// standbyStatus is the state of a server in recovery.
+type standbyStatus struct {
 	received  uint64 // 0 if it has not streamed since its start
 	replayed  uint64
 	receiver  int // process ID; 0: none
@@ -32,26 +32,26 @@ type standby struct {
 
 var errPrimary = errors.New("PostgreSQL is a primary, or is becoming one")
 
-func (c *session) standby(ctx context.Context) (standby, error) {
-	promoting := exists(c.in("promote"))
+func (c *session) standbyStatus(ctx context.Context) (standbyStatus, error) {
+	promoting := exists(c.dataPath("promote"))
 	// Idle is read first: the positions are then final.
 	r, err := c.row(ctx, `select exists (select from pg_stat_activity where backend_type = 'startup' and wait_event = 'RecoveryRetrieveRetryInterval'),
 		(select pid from pg_stat_activity where backend_type = 'walreceiver'), exists (select from pg_stat_wal_receiver where status = 'streaming'),
 		pg_last_wal_receive_lsn() - '0/0', pg_last_wal_replay_lsn() - '0/0',
 		pg_is_in_recovery(), case when pg_is_in_recovery() then pg_is_wal_replay_paused() end`)
 	if err != nil {
-		return standby{}, err
+		return standbyStatus{}, err
 	}
-	if promoting || !r.is(5) {
-		return standby{}, errPrimary
+	if promoting || !r.isTrue(5) {
+		return standbyStatus{}, errPrimary
 	}
-	return standby{
-		idle:      r.is(0),
+	return standbyStatus{
+		idle:      r.isTrue(0),
 		receiver:  int(r.number(1)),
-		streaming: r.is(2),
+		streaming: r.isTrue(2),
 		received:  r.number(3),
 		replayed:  r.number(4),
-		paused:    r.is(6),
+		paused:    r.isTrue(6),
 	}, nil
 }
 
@@ -64,7 +64,7 @@ func (s *server) Detach(ctx context.Context, _ bool) (replication.Position, erro
 	defer c.close()
 	// A server streams only when it has replayed its own WAL. So if it has received more than it has replayed, that is the end of its WAL.
 	// After a restart only the replay finds the end.
-	st, err := s.detach(ctx, c, func(st standby) bool { return st.idle || st.received > st.replayed })
+	st, err := s.detach(ctx, c, func(st standbyStatus) bool { return st.idle || st.received > st.replayed })
 	if err != nil {
 		return replication.Position{}, err
 	}
@@ -72,21 +72,21 @@ func (s *server) Detach(ctx context.Context, _ bool) (replication.Position, erro
 }
 
 // detach stops replication, and then waits up to stepTimeout until replayedEnough returns true.
-func (s *server) detach(ctx context.Context, c *session, enough func(standby) bool) (st standby, err error) {
-	if _, err := c.standby(ctx); err != nil {
+func (s *server) detach(ctx context.Context, c *session, replayedEnough func(standbyStatus) bool) (st standbyStatus, err error) {
+	if _, err := c.standbyStatus(ctx); err != nil {
 		return st, err
 	}
 	// This also takes the password away, so a receiver that is just being started cannot log in.
-	if err := s.apply(ctx, c, detached); err != nil {
+	if err := s.applyRole(ctx, c, detachedRole); err != nil {
 		return st, err
 	}
 
-	ok, err := awaitFor(ctx, stepLimit, "the replication to end", func() (_ bool, err error) {
-		st, err = c.standby(ctx)
+	ok, err := awaitFor(ctx, stepTimeout, "the replication to end", func() (_ bool, err error) {
+		st, err = c.standbyStatus(ctx)
 		if err != nil {
 			return true, err
 		}
-		if st.receiver == 0 && enough(st) && !st.paused {
+		if st.receiver == 0 && replayedEnough(st) && !st.paused {
 			return true, nil
 		}
 		// The server would end the receiver only after the replay.
@@ -96,7 +96,7 @@ func (s *server) detach(ctx context.Context, c *session, enough func(standby) bo
 		if st.paused {
 			_, err = c.rows(ctx, "select pg_wal_replay_resume()")
 		} else {
-			_, err = c.rows(ctx, endConflicts)
+			_, err = c.rows(ctx, terminateConflictsSQL)
 		}
 		return false, err
 	})
@@ -125,20 +125,20 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 	}
 	defer c.close()
 
-	want := s.following(c.layout, primary, standbyName(s.Node))
-	has, _, err := c.role(ctx)
+	want := s.replicaRole(c.layout, primary, standbyName(s.Node))
+	current, _, err := c.role(ctx)
 	if err != nil {
 		return err
 	}
-	st, err := c.standby(ctx)
+	st, err := c.standbyStatus(ctx)
 	if err != nil {
 		return err
 	}
-	if has == want && st.streaming {
-		return s.assign(c.layout, want) // the password may have changed
+	if current == want && st.streaming {
+		return s.saveRole(c.layout, want) // the password may have changed
 	}
-	if has != want {
-		st, err = s.detach(ctx, c, func(st standby) bool { return st.idle })
+	if current != want {
+		st, err = s.detach(ctx, c, func(st standbyStatus) bool { return st.idle })
 		if err != nil {
 			return err
 		}
@@ -146,20 +146,20 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 
 	// A server that cannot follow reports no error. It looks like a replica, and may even acknowledge WAL that it cannot
 	// replay.
-	if err := s.canFollow(ctx, c.layout, primary, st.replayed); err != nil {
+	if err := s.checkCanFollow(ctx, c.layout, primary, st.replayed); err != nil {
 		permanent := errors.Is(err, database.ErrForeign) || errors.Is(err, database.ErrDiverged) ||
 			errors.Is(err, database.ErrNeedsCopy)
 		if permanent {
-			return errors.Join(err, s.apply(ctx, c, detached))
+			return errors.Join(err, s.applyRole(ctx, c, detachedRole))
 		}
 		return err
 	}
 
-	if err := s.apply(ctx, c, want); err != nil {
+	if err := s.applyRole(ctx, c, want); err != nil {
 		return err
 	}
-	ok, err := awaitFor(ctx, stepLimit, "the replication to begin", func() (bool, error) {
-		st, err := c.standby(ctx)
+	ok, err := awaitFor(ctx, stepTimeout, "the replication to begin", func() (bool, error) {
+		st, err := c.standbyStatus(ctx)
 		return st.streaming, err
 	})
 	if !ok && err == nil {
@@ -168,9 +168,9 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 	return err
 }
 
-// canFollow checks that the local WAL up to end is a prefix of the primary's, and that the primary has the rest.
-func (s *server) canFollow(ctx context.Context, l *layout, primary database.Peer, end uint64) error {
-	up, err := s.upstream(ctx, l, primary)
+// checkCanFollow checks that the local WAL up to end is a prefix of the primary's, and that the primary has the rest.
+func (s *server) checkCanFollow(ctx context.Context, l *layout, primary database.Peer, end uint64) error {
+	up, err := s.connectUpstream(ctx, l, primary)
 	if err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func (s *server) canFollow(ctx context.Context, l *layout, primary database.Peer
 	if err != nil {
 		return err
 	}
-	shared, fork, err := up.fork(ctx, l, own, end)
+	shared, fork, err := up.findFork(ctx, l, own, end)
 	if err == nil && (fork < end || shared < len(own)) {
 		return fmt.Errorf("%w: its WAL ends at %s on timeline %d, and that of %s is the same only up to %s",
 			database.ErrDiverged, lsn(end), own.newest(), primary.Node, lsn(fork))

@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	// checkpointed is true on a primary that has had a checkpoint since its promotion. Before version 16 pg_rewind takes
+	// checkpointedSQL is true on a primary that has had a checkpoint since its promotion. Before version 16 pg_rewind takes
 	// the timeline from that checkpoint.
-	checkpointed = "(pg_control_checkpoint()).timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int"
-	// rewindName is the application_name by which a rewind asks the primary for that checkpoint. Its account is not
+	checkpointedSQL = "(pg_control_checkpoint()).timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int"
+	// rewindAppName is the application_name by which a rewind asks the primary for that checkpoint. Its account is not
 	// allowed to run CHECKPOINT.
-	rewindName = "haven rewind"
+	rewindAppName = "haven rewind"
 )
 
 // Rewind implements database.Server.
 func (s *server) Rewind(ctx context.Context, primary database.Peer, aside string, progress database.Progress) error {
 	progress("waiting for a checkpoint on "+primary.Node, 0, 0)
-	l, up, err := s.beginRewind(ctx, primary)
+	l, up, err := s.prepareRewind(ctx, primary)
 	if err != nil {
 		return fmt.Errorf("%w (%w)", err, database.ErrUnchanged)
 	}
@@ -37,8 +37,8 @@ func (s *server) Rewind(ctx context.Context, primary database.Peer, aside string
 	return err
 }
 
-// beginRewind checks the preconditions and waits for the primary's checkpoint. It changes no data.
-func (s *server) beginRewind(ctx context.Context, primary database.Peer) (*layout, *upstream, error) {
+// prepareRewind checks the preconditions and waits for the primary's checkpoint. It changes no data.
+func (s *server) prepareRewind(ctx context.Context, primary database.Peer) (*layout, *upstream, error) {
 	l, err := s.locate()
 	if err != nil {
 		return nil, nil, err
@@ -46,7 +46,7 @@ func (s *server) beginRewind(ctx context.Context, primary database.Peer) (*layou
 	if _, err := l.postmaster(); !errors.Is(err, errStopped) {
 		return nil, nil, errors.New("PostgreSQL still runs")
 	}
-	hints, checksums, err := s.logsHints(ctx, l)
+	hints, checksums, err := s.rewindSupport(ctx, l)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -59,24 +59,24 @@ func (s *server) beginRewind(ctx context.Context, primary database.Peer) (*layou
 		return nil, nil, err
 	}
 	defer c.close()
-	if _, err := c.rows(ctx, "set application_name = '"+rewindName+"'"); err != nil {
+	if _, err := c.rows(ctx, "set application_name = '"+rewindAppName+"'"); err != nil {
 		return nil, nil, err
 	}
-	err = await(ctx, "a checkpoint on "+primary.Node, func() (bool, error) { return c.holds(ctx, checkpointed) })
+	err = await(ctx, "a checkpoint on "+primary.Node, func() (bool, error) { return c.queryBool(ctx, checkpointedSQL) })
 	if err != nil {
 		return nil, nil, err
 	}
-	up, err := s.upstream(ctx, l, primary)
+	up, err := s.connectUpstream(ctx, l, primary)
 	return l, up, err
 }
 
 func (s *server) rewind(ctx context.Context, l *layout, up *upstream, primary database.Peer, aside string, progress database.Progress) error {
 	progress("saving the WAL that "+primary.Node+" has not", 0, 0)
-	own, err := s.branchOff(ctx, l, up.history.newest())
+	own, err := s.forkTimeline(ctx, l, up.history.newest())
 	if err != nil {
 		return err
 	}
-	shared, fork, err := up.fork(ctx, l, own, own[len(own)-1].begin)
+	shared, fork, err := up.findFork(ctx, l, own, own[len(own)-1].begin)
 	if err != nil {
 		return err
 	}
@@ -88,13 +88,13 @@ func (s *server) rewind(ctx context.Context, l *layout, up *upstream, primary da
 	// it takes the earlier of the two positions.
 	if shared < min(len(own), len(up.history)) && own[shared] == up.history[shared] {
 		own[shared].begin++
-		if err := l.owner.write(l.in("pg_wal", historyName(own.newest())), own.String()); err != nil {
+		if err := l.owner.write(l.dataPath("pg_wal", historyName(own.newest())), own.String()); err != nil {
 			return err
 		}
 	}
 
 	progress("rewinding", 0, 0)
-	err = l.keepingSettings(func() error {
+	err = l.preserveSettings(func() error {
 		source := s.conninfo(primary) + " dbname=postgres"
 		_, err := s.run(ctx, l, "pg_rewind", "--target-pgdata="+l.data, "--source-server="+source)
 		return err
@@ -110,19 +110,19 @@ func (s *server) rewind(ctx context.Context, l *layout, up *upstream, primary da
 	return s.catchUp(ctx, l, primary)
 }
 
-// branchOff ends the local WAL with a checkpoint on a new timeline whose ID differs from avoid, and returns its
+// forkTimeline ends the local WAL with a checkpoint on a new timeline whose ID differs from avoid, and returns its
 // history. It accepts no clients. pg_rewind says "no rewind required" or misses changes if both servers have the same
 // timeline ID, or if a standby's last checkpoint is on an older timeline.
-func (s *server) branchOff(ctx context.Context, l *layout, avoid uint32) (h history, err error) {
-	defer func() { err = errors.Join(err, l.owner.remove(l.in("recovery.signal"))) }()
+func (s *server) forkTimeline(ctx context.Context, l *layout, avoid uint32) (h history, err error) {
+	defer func() { err = errors.Join(err, l.owner.remove(l.dataPath("recovery.signal"))) }()
 	for len(h) == 0 || h.newest() == avoid {
-		if err := l.owner.write(l.in("recovery.signal"), ""); err != nil {
+		if err := l.owner.write(l.dataPath("recovery.signal"), ""); err != nil {
 			return nil, err
 		}
-		if err := s.recoverAlone(ctx, l, "restore_command=false", "recovery_target_timeline=current"); err != nil {
+		if err := s.recoverSingleUser(ctx, l, "restore_command=false", "recovery_target_timeline=current"); err != nil {
 			return nil, err
 		}
-		c, err := l.control()
+		c, err := l.readControl()
 		if err != nil {
 			return nil, err
 		}
@@ -160,14 +160,14 @@ func (s *server) saveWAL(l *layout, h history, fork, segmentSize uint64, aside s
 			continue
 		}
 		commands += fmt.Sprintf("    %s --path=. --timeline=%d --start=%s --end=%s\n",
-			filepath.Join(l.programs, "pg_waldump"), t.id, lsn(from), lsn(end))
+			filepath.Join(l.binDir, "pg_waldump"), t.id, lsn(from), lsn(end))
 		names := []string{historyName(t.id)}
 		for at := from - from%segmentSize; at < end; at += segmentSize {
 			names = append(names, segmentName(t.id, at, segmentSize))
 		}
 		for _, name := range names {
 			optional := t.id <= 1 && name == names[0] // the first timeline has no history file
-			err := l.save(l.in("pg_wal", name), filepath.Join(aside, name))
+			err := l.copyFile(l.dataPath("pg_wal", name), filepath.Join(aside, name))
 			if err != nil && !optional {
 				return err
 			}
@@ -188,9 +188,9 @@ func (s *server) saveWAL(l *layout, h history, fork, segmentSize uint64, aside s
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-func (l *layout) save(file, target string) error {
+func (l *layout) copyFile(file, target string) error {
 	var from *os.File
-	err := l.owner.do(func() (err error) {
+	err := l.owner.runAs(func() (err error) {
 		from, err = os.Open(file)
 		return err
 	})
@@ -206,13 +206,13 @@ func (l *layout) save(file, target string) error {
 	return errors.Join(err, to.Sync(), to.Close())
 }
 
-// keepingSettings calls f, and then restores the settings and certificates in the data directory, which pg_rewind
+// preserveSettings calls f, and then restores the settings and certificates in the data directory, which pg_rewind
 // replaces with the primary's.
-func (l *layout) keepingSettings(f func() error) error {
+func (l *layout) preserveSettings(f func() error) error {
 	texts := map[string]string{}
-	err := l.owner.do(func() error {
+	err := l.owner.runAs(func() error {
 		for _, pattern := range []string{"*.conf", "conf.d/*.conf", "*.crt", "*.key"} {
-			files, _ := filepath.Glob(l.in(pattern))
+			files, _ := filepath.Glob(l.dataPath(pattern))
 			for _, file := range files {
 				text, err := os.ReadFile(file)
 				if err != nil {
@@ -231,7 +231,7 @@ func (l *layout) keepingSettings(f func() error) error {
 	for file, text := range texts {
 		err = errors.Join(err, l.owner.write(file, text))
 	}
-	return errors.Join(err, l.stayStandby())
+	return errors.Join(err, l.writeStandbySignal())
 }
 
 // dropSegments removes what is left of the abandoned timelines: pg_rewind keeps the segment of the fork under the name of the newest.
@@ -251,21 +251,21 @@ func (l *layout) dropSegments(abandoned history, up *upstream) (err error) {
 	return err
 }
 
-var firstSegment = database.Pattern(`\b[0-9A-F]{24}\b`)
+var firstSegment = database.LazyRegexp(`\b[0-9A-F]{24}\b`)
 
 // catchUp lets a rewound server replay until it is consistent. Until then it accepts no connections, so Follow could
 // not configure it.
 func (s *server) catchUp(ctx context.Context, l *layout, primary database.Peer) error {
-	label, err := database.ReadFile(l.in("backup_label"))
+	label, err := database.ReadFile(l.dataPath("backup_label"))
 	if err != nil {
 		return fmt.Errorf("pg_rewind has done nothing: %w", err)
 	}
 	name := firstSegment().FindString(string(label))
 	onAnyTimeline := "????????" + name[min(len(name), 8):]
-	if found, _ := filepath.Glob(l.in("pg_wal", onAnyTimeline)); len(found) == 0 {
+	if found, _ := filepath.Glob(l.dataPath("pg_wal", onAnyTimeline)); len(found) == 0 {
 		return fmt.Errorf("%s no longer has the WAL segment %s; a greater wal_keep_size keeps it longer", primary.Node, name)
 	}
-	if err := s.assign(l, s.following(l, primary, ownName)); err != nil { // under this name it releases no commit
+	if err := s.saveRole(l, s.replicaRole(l, primary, agentAppName)); err != nil { // under this name it releases no commit
 		return err
 	}
 
@@ -273,6 +273,6 @@ func (s *server) catchUp(ctx context.Context, l *layout, primary database.Peer) 
 	limitsErr := s.raiseLimits(ctx, l)
 	startErr := s.start(ctx, l, false)
 	stopErr := s.stop(ctx, l, nil)
-	detachErr := s.assign(l, detached)
+	detachErr := s.saveRole(l, detachedRole)
 	return errors.Join(limitsErr, startErr, stopErr, detachErr)
 }

@@ -19,17 +19,17 @@ type role struct {
 	standbys string // synchronous_standby_names
 }
 
-// nobody is a value of synchronous_standby_names that makes commits wait forever. Every standby has it, so one that is
+// noStandby is a value of synchronous_standby_names that makes commits wait forever. Every standby has it, so one that is
 // promoted manually acknowledges nothing. It also sets the flag in shared memory that makes commits wait long before a
 // promotion; that flag cannot be checked on a standby.
-const nobody = `"(none)"`
+const noStandby = `"(none)"`
 
-var detached = role{standbys: nobody}
+var detachedRole = role{standbys: noStandby}
 
 const (
-	roleName = "conf.d/zz-haven.conf"
-	// passName has the password while the server follows. In primary_conninfo it would reach the log at each reload.
-	passName = "haven.pgpass"
+	roleFile = "conf.d/zz-haven.conf"
+	// passwordFile has the password while the server follows. In primary_conninfo it would reach the log at each reload.
+	passwordFile = "haven.pgpass"
 )
 
 // standbyName returns the application_name of a node's replica. The server would truncate it after 63 bytes.
@@ -47,19 +47,19 @@ func standbyNames(nodes []string) (names []string) {
 	return names
 }
 
-// leading returns the role of a primary whose commits wait for any one of these nodes.
-func leading(nodes []string) role {
+// primaryRole returns the role of a primary whose commits wait for any one of these nodes.
+func primaryRole(nodes []string) role {
 	if len(nodes) == 0 {
 		return role{}
 	}
 	return role{standbys: `ANY 1 ("` + strings.Join(standbyNames(nodes), `", "`) + `")`}
 }
 
-// following returns the role of a replica with this application_name. The primary drops it after ten silent seconds.
-func (s *server) following(l *layout, primary database.Peer, name string) role {
+// replicaRole returns the role of a replica with this application_name. The primary drops it after ten silent seconds.
+func (s *server) replicaRole(l *layout, primary database.Peer, name string) role {
 	conninfo := fmt.Sprintf("%s application_name='%s' passfile='%s' options='-c wal_sender_timeout=10s'",
-		s.conninfo(primary), name, l.beside(passName))
-	return role{conninfo, nobody}
+		s.conninfo(primary), name, l.configPath(passwordFile))
+	return role{conninfo, noStandby}
 }
 
 // settings returns all settings that Haven manages. They include those that an earlier setup may have left, and that
@@ -80,26 +80,26 @@ func (r role) settings() map[string]string {
 	}
 }
 
-// stayStandby makes the next start of the server that of a standby. A running primary does not look at the file.
-func (l *layout) stayStandby() error { return l.owner.write(l.in("standby.signal"), "") }
+// writeStandbySignal makes the next start of the server that of a standby. A running primary does not look at the file.
+func (l *layout) writeStandbySignal() error { return l.owner.write(l.dataPath("standby.signal"), "") }
 
-// assign puts a role into the server's files.
-func (s *server) assign(l *layout, r role) error {
-	if err := s.writeRole(l, r); err != nil {
+// saveRole puts a role into the server's files.
+func (s *server) saveRole(l *layout, r role) error {
+	if err := s.writeRoleFiles(l, r); err != nil {
 		return fmt.Errorf("cannot write the settings of PostgreSQL: %w", err)
 	}
 	return nil
 }
 
-func (s *server) writeRole(l *layout, r role) error {
-	err := l.stayStandby()
+func (s *server) writeRoleFiles(l *layout, r role) error {
+	err := l.writeStandbySignal()
 	if err != nil {
 		return err
 	}
 	if r.conninfo == "" {
-		err = l.owner.remove(l.beside(passName))
+		err = l.owner.remove(l.configPath(passwordFile))
 	} else {
-		err = l.owner.write(l.beside(passName), "*:*:*:"+account+":"+s.Password()+"\n")
+		err = l.owner.write(l.configPath(passwordFile), "*:*:*:"+account+":"+s.Password()+"\n")
 	}
 	if err != nil {
 		return err
@@ -110,22 +110,22 @@ func (s *server) writeRole(l *layout, r role) error {
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		text += formatLine(name, own[name]) + "\n"
 	}
-	if err := l.owner.write(l.beside(roleName), text); err != nil {
+	if err := l.owner.write(l.configPath(roleFile), text); err != nil {
 		return err
 	}
-	return s.prevail(l, own)
+	return s.ensurePrecedence(l, own)
 }
 
-// prevail ensures that no other file overrides Haven's. It removes these settings from postgresql.auto.conf, which
+// ensurePrecedence ensures that no other file overrides Haven's. It removes these settings from postgresql.auto.conf, which
 // the server reads last, and includes Haven's file at the end of postgresql.conf if it must.
-func (s *server) prevail(l *layout, own map[string]string) error {
+func (s *server) ensurePrecedence(l *layout, own map[string]string) error {
 	text, _ := l.owner.read(l.autoFile())
 	var rest string
 	for line := range strings.Lines(string(text)) {
 		name, _ := parseLine(line)
 		if _, ours := own[name]; ours {
 			s.Log.Info("removing a setting that Haven manages", "setting", name, "file", l.autoFile())
-		} else if !strings.HasSuffix(line, forOneStart) {
+		} else if !strings.HasSuffix(line, temporaryMarker) {
 			rest += line
 		}
 	}
@@ -138,7 +138,7 @@ func (s *server) prevail(l *layout, own map[string]string) error {
 	if err := l.readSettings(); err != nil {
 		return err
 	}
-	overridden := func(name string) bool { return l.settings[name].file != l.beside(roleName) }
+	overridden := func(name string) bool { return l.settings[name].file != l.configPath(roleFile) }
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(own)), overridden) {
 		return nil
 	}
@@ -146,7 +146,7 @@ func (s *server) prevail(l *layout, own map[string]string) error {
 	if err != nil {
 		return err
 	}
-	include := formatLine("include_if_exists", roleName) + " # added by Haven; keep it last\n"
+	include := formatLine("include_if_exists", roleFile) + " # added by Haven; keep it last\n"
 	return l.owner.write(l.config, string(text)+"\n"+include)
 }
 
@@ -162,17 +162,17 @@ func (c *session) role(ctx context.Context) (_ role, stale bool, _ error) {
 	return role{conninfo: r[0], standbys: r[1]}, stale, nil
 }
 
-// apply gives the running server a role. On return the postmaster has loaded it and signalled all its processes: it
+// applyRole gives the running server a role. On return the postmaster has loaded it and signalled all its processes: it
 // does both before it forks the next session. Some of them may not have acted on it yet.
-func (s *server) apply(ctx context.Context, c *session, r role) error {
-	if err := s.assign(c.layout, r); err != nil {
+func (s *server) applyRole(ctx context.Context, c *session, r role) error {
+	if err := s.saveRole(c.layout, r); err != nil {
 		return err
 	}
-	has, stale, err := c.role(ctx)
+	current, stale, err := c.role(ctx)
 	if err != nil {
 		return err
 	}
-	if has == r && !stale {
+	if current == r && !stale {
 		return nil
 	}
 
@@ -183,9 +183,9 @@ func (s *server) apply(ctx context.Context, c *session, r role) error {
 	if err := p.Signal(syscall.SIGHUP); err != nil {
 		return err
 	}
-	what := "PostgreSQL to load " + c.beside(roleName) + " (its log says if another file has an error)"
+	what := "PostgreSQL to load " + c.configPath(roleFile) + " (its log says if another file has an error)"
 	return await(ctx, what, func() (bool, error) {
-		if has, _, err := c.role(ctx); has != r || err != nil {
+		if current, _, err := c.role(ctx); current != r || err != nil {
 			return false, err
 		}
 		next, err := c.connect(ctx)

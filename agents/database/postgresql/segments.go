@@ -26,22 +26,22 @@ func (l *layout) removeUnfinishedSegments() error {
 			continue
 		}
 		size := uint64(info.Size())
-		own := l.in("pg_wal", segmentName(t.id, t.begin, size))
-		parent := l.in("pg_wal", segmentName(h[i].id, t.begin, size))
-		ownErr := blankBefore(own, t.begin, size)
-		parentErr := blankBefore(parent, t.begin, size)
-		if errors.Is(ownErr, errBlank) && parentErr == nil {
+		own := l.dataPath("pg_wal", segmentName(t.id, t.begin, size))
+		parent := l.dataPath("pg_wal", segmentName(h[i].id, t.begin, size))
+		ownErr := checkPageBefore(own, t.begin, size)
+		parentErr := checkPageBefore(parent, t.begin, size)
+		if errors.Is(ownErr, errUnwritten) && parentErr == nil {
 			return l.owner.remove(own)
 		}
 	}
 	return nil
 }
 
-var errBlank = errors.New("nothing has been written there")
+var errUnwritten = errors.New("nothing has been written there")
 
-// blankBefore returns errUnwritten if the page that leads up to a position is missing from a segment. The file may be
+// checkPageBefore returns errUnwritten if the page that leads up to a position is missing from a segment. The file may be
 // a recycled one, so this checks the address in the page header (xlog_internal.h).
-func blankBefore(file string, position, size uint64) error {
+func checkPageBefore(file string, position, size uint64) error {
 	const addressAt = 8 // offset of xlp_pageaddr
 	if position%size == 0 {
 		return nil
@@ -51,13 +51,13 @@ func blankBefore(file string, position, size uint64) error {
 		return err
 	}
 	defer f.Close()
-	want := (position - 1) / walPage * walPage
+	want := (position - 1) / walPageSize * walPageSize
 	address := make([]byte, 8)
 	if _, err := f.ReadAt(address, int64(want%size+addressAt)); err != nil {
 		return err
 	}
 	if binary.NativeEndian.Uint64(address) != want {
-		return errBlank
+		return errUnwritten
 	}
 	return nil
 }

@@ -18,8 +18,8 @@ import (
 	"haven/internal/process"
 )
 
-// ownName is the application_name of Haven's own connections. No node has a name with a space.
-const ownName = "haven agent"
+// agentAppName is the application_name of Haven's own connections. No node has a name with a space.
+const agentAppName = "haven agent"
 
 // SQLSTATEs (PostgreSQL, "Error Codes").
 const (
@@ -37,7 +37,7 @@ type session struct {
 // row is a row of a result; NULL is empty.
 type row []string
 
-func (r row) is(column int) bool { return r[column] == "t" }
+func (r row) isTrue(column int) bool { return r[column] == "t" }
 
 func (r row) number(column int) uint64 {
 	n, _ := strconv.ParseUint(r[column], 10, 64)
@@ -73,7 +73,7 @@ func (l *layout) connect(ctx context.Context) (*session, error) {
 	c.RuntimeParams["statement_timeout"] = "0"
 	c.RuntimeParams["log_statement"] = "none"
 	c.DialFunc = func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
-		err = l.owner.do(func() (err error) {
+		err = l.owner.runAs(func() (err error) {
 			conn, err = new(net.Dialer).DialContext(ctx, "unix", filepath.Join(p.socketDir, ".s.PGSQL."+p.port))
 			return err
 		})
@@ -91,10 +91,10 @@ func (l *layout) connect(ctx context.Context) (*session, error) {
 		}
 	}
 	if hasCode(err, cannotConnectNow) {
-		return nil, fmt.Errorf("%w: %w", database.ErrStarting, plain(err))
+		return nil, fmt.Errorf("%w: %w", database.ErrStarting, connectCause(err))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot log in to PostgreSQL as %s: %w", c.User, plain(err))
+		return nil, fmt.Errorf("cannot log in to PostgreSQL as %s: %w", c.User, connectCause(err))
 	}
 	return &session{conn, l}, nil
 }
@@ -105,7 +105,7 @@ func clientConfig(conninfo string) (*pgconn.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the environment of the daemon (PG…) is not usable: %w", err)
 	}
-	c.RuntimeParams = map[string]string{"application_name": ownName, "default_transaction_read_only": "off"}
+	c.RuntimeParams = map[string]string{"application_name": agentAppName, "default_transaction_read_only": "off"}
 	return c, nil
 }
 
@@ -126,7 +126,7 @@ func (s *server) connectTo(ctx context.Context, p database.Peer, replication boo
 	c.RuntimeParams["replication"] = strconv.FormatBool(replication)
 	conn, err := pgconn.ConnectConfig(ctx, c)
 	if err != nil {
-		return nil, fmt.Errorf("cannot log in to the primary on %s at %s: %w", p.Node, p.Addresses[0], plain(err))
+		return nil, fmt.Errorf("cannot log in to the primary on %s at %s: %w", p.Node, p.Addresses[0], connectCause(err))
 	}
 	return &session{conn: conn}, nil
 }
@@ -136,8 +136,8 @@ func hasCode(err error, code string) bool {
 	return ok && refusal.Code == code
 }
 
-// plain returns the cause of a connection error, without the driver's list of attempts.
-func plain(err error) error {
+// connectCause returns the cause of a connection error, without the driver's list of attempts.
+func connectCause(err error) error {
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return refusal
 	}
@@ -182,19 +182,19 @@ func (c *session) row(ctx context.Context, sql string) (row, error) {
 	return rows[0], nil
 }
 
-// holds evaluates an SQL condition.
-func (c *session) holds(ctx context.Context, condition string) (bool, error) {
+// queryBool evaluates an SQL condition.
+func (c *session) queryBool(ctx context.Context, condition string) (bool, error) {
 	r, err := c.row(ctx, "select "+condition)
-	return err == nil && r.is(0), err
+	return err == nil && r.isTrue(0), err
 }
 
-// literal quotes text as an SQL string constant.
-func literal(text string) string { return "E'" + quoter.Replace(text) + "'" }
+// quoteLiteral quotes text as an SQL string constant.
+func quoteLiteral(text string) string { return "E'" + quoter.Replace(text) + "'" }
 
-func literals(texts []string) string {
+func quoteArray(texts []string) string {
 	var list []string
 	for _, text := range texts {
-		list = append(list, literal(text))
+		list = append(list, quoteLiteral(text))
 	}
 	return "array[" + strings.Join(list, ",") + "]::text[]"
 }

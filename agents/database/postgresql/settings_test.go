@@ -95,7 +95,7 @@ func TestShare(t *testing.T) {
 		{history{{1, 0}, {2, 0x100}, {3, 0x900}}, second + 9, 0x900, 2},
 		{history{{1, 0}, {4, 0x180}}, second + 9, 0x100, 1},
 	} {
-		if shared, fork := own.share(c.primary, c.end); shared != c.shared || fork != c.fork {
+		if shared, fork := own.commonPrefix(c.primary, c.end); shared != c.shared || fork != c.fork {
 			t.Errorf("with %q it shares %d timelines up to %s, want %d up to %s", c.primary, shared, lsn(fork), c.shared, lsn(c.fork))
 		}
 	}
@@ -109,9 +109,9 @@ func TestRootsFilesAreNotCopiedForTheOwner(t *testing.T) {
 	defer os.RemoveAll(dir)
 	l := &layout{data: dir, config: filepath.Join(dir, "postgresql.conf"), owner: owner{"nobody", 65534, 65534}}
 	must(t, os.Chown(dir, l.owner.uid, l.owner.gid))
-	must(t, os.WriteFile(l.in("key"), []byte("secret\n"), 0o600))
+	must(t, os.WriteFile(l.dataPath("key"), []byte("secret\n"), 0o600))
 	must(t, os.Symlink("key", l.config))
-	err = (&server{}).prevail(l, detached.settings())
+	err = (&server{}).ensurePrecedence(l, detachedRole.settings())
 	if text, _ := l.owner.read(l.config); err == nil || len(text) > 0 {
 		t.Errorf("the owner reads %q; error: %v", text, err)
 	}

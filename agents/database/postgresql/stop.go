@@ -17,10 +17,10 @@ import (
 
 // How long the steps of a shutdown may take. Tests allow more.
 var (
-	reactLimit   = time.Second            // for the postmaster to react to a query or a signal
-	clientsLimit = 3 * time.Second        // for the sessions to end
-	drainLimit   = 2 * time.Second        // for the replicas that were keeping up to confirm the last record
-	othersLimit  = 100 * time.Millisecond // for other replicas, and the archiver
+	postmasterTimeout = time.Second            // for the postmaster to react to a query or a signal
+	sessionsTimeout   = 3 * time.Second        // for the sessions to end
+	drainTimeout      = 2 * time.Second        // for the replicas that were keeping up to confirm the last record
+	exitTimeout       = 100 * time.Millisecond // for other replicas, and the archiver
 )
 
 // Demote implements database.Server. PostgreSQL can end its writes only by stopping.
@@ -29,20 +29,20 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 	if err != nil {
 		return err
 	}
-	if err := l.stayStandby(); err != nil { // a full disk must not keep the server from stopping
+	if err := l.writeStandbySignal(); err != nil { // a full disk must not keep the server from stopping
 		s.Log.Warn("PostgreSQL will take writes if it is started by hand", "error", err)
 	}
-	return s.stop(ctx, l, l.senders(ctx, drain))
+	return s.stop(ctx, l, l.walSenders(ctx, drain))
 }
 
-// Rest implements database.OfflinePositioner. After a clean shutdown a primary's WAL ends with its checkpoint record
+// OfflinePosition implements database.OfflinePositioner. After a clean shutdown a primary's WAL ends with its checkpoint record
 // (xlogrecord.h).
-func (s *server) Rest(context.Context) (p replication.Position) {
+func (s *server) OfflinePosition(context.Context) (p replication.Position) {
 	l, err := s.locate()
 	if err != nil {
 		return p
 	}
-	c, err := l.control()
+	c, err := l.readControl()
 	segments := l.segments(c.Timeline)
 	if err != nil || c.State != stateShutDown || len(segments) == 0 {
 		return p
@@ -53,7 +53,7 @@ func (s *server) Rest(context.Context) (p replication.Position) {
 	}
 
 	size := uint64(info.Size())
-	f, err := database.OpenFile(l.in("pg_wal", segmentName(c.Timeline, c.Checkpoint, size)))
+	f, err := database.OpenFile(l.dataPath("pg_wal", segmentName(c.Timeline, c.Checkpoint, size)))
 	if err != nil {
 		return p
 	}
@@ -66,18 +66,18 @@ func (s *server) Rest(context.Context) (p replication.Position) {
 
 	// Records are aligned to eight bytes. If this one reaches into the next page, the boot finds its end.
 	end := c.Checkpoint + (uint64(length)+7)&^7
-	if length == 0 || c.Checkpoint/walPage != end/walPage {
+	if length == 0 || c.Checkpoint/walPageSize != end/walPageSize {
 		return p
 	}
 	return replication.Position{Known: true, Offset: end, Unit: replication.Bytes}
 }
 
-// senders returns the WAL senders for these nodes, or nil if the server does not respond promptly.
-func (l *layout) senders(ctx context.Context, nodes []string) (ids []process.ID) {
+// walSenders returns the WAL senders for these nodes, or nil if the server does not respond promptly.
+func (l *layout) walSenders(ctx context.Context, nodes []string) (ids []process.ID) {
 	if len(nodes) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, reactLimit)
+	ctx, cancel := context.WithTimeout(ctx, postmasterTimeout)
 	defer cancel()
 	c, err := l.connect(ctx)
 	if err != nil {
@@ -85,7 +85,7 @@ func (l *layout) senders(ctx context.Context, nodes []string) (ids []process.ID)
 	}
 	defer c.close()
 	rows, _ := c.rows(ctx, `select distinct on (application_name) pid from pg_stat_replication
-		where application_name = any(`+literals(standbyNames(nodes))+`) order by application_name, backend_start desc`)
+		where application_name = any(`+quoteArray(standbyNames(nodes))+`) order by application_name, backend_start desc`)
 	for _, r := range rows {
 		if id, ok := l.process(int(r.number(0))); ok {
 			ids = append(ids, id)
@@ -107,7 +107,7 @@ func (s *server) stop(ctx context.Context, l *layout, senders []process.ID) erro
 		if err := p.Signal(syscall.SIGQUIT); err != nil {
 			return err
 		}
-		_, _ = process.Await(ctx, reactLimit/4, func() (bool, error) { return p.Exited(), nil })
+		_, _ = process.Await(ctx, postmasterTimeout/4, func() (bool, error) { return p.Exited(), nil })
 	}
 	return s.Service.Kill(ctx)
 }
@@ -115,7 +115,7 @@ func (s *server) stop(ctx context.Context, l *layout, senders []process.ID) erro
 // awaitShutdown follows a fast shutdown step by step, and returns an error at the first that takes too long.
 func (l *layout) awaitShutdown(ctx context.Context, p postmaster, senders []process.ID) error {
 	state := func(states ...uint32) bool {
-		c, err := l.control()
+		c, err := l.readControl()
 		return err == nil && slices.Contains(states, c.State)
 	}
 	stopping := func() bool {
@@ -133,11 +133,11 @@ func (l *layout) awaitShutdown(ctx context.Context, p postmaster, senders []proc
 		limit time.Duration
 		done  func() bool
 	}{
-		{"the postmaster", reactLimit, stopping},
-		{"the sessions", clientsLimit, sessionsEnded},
+		{"the postmaster", postmasterTimeout, stopping},
+		{"the sessions", sessionsTimeout, sessionsEnded},
 		{"the last checkpoint", process.Remaining(ctx) / 2, checkpointDone},
-		{"the replicas", drainLimit, sendersExited},
-		{"other replicas or the archiver", othersLimit, p.Exited},
+		{"the replicas", drainTimeout, sendersExited},
+		{"other replicas or the archiver", exitTimeout, p.Exited},
 	}
 	for _, step := range steps {
 		ok, err := awaitFor(ctx, step.limit, step.what, func() (bool, error) { return p.Exited() || step.done(), nil })

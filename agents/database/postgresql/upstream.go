@@ -22,8 +22,8 @@ type upstream struct {
 	segmentSize uint64
 }
 
-// upstream connects to a primary that has the same database as the local server. It waits briefly for a promotion.
-func (s *server) upstream(ctx context.Context, l *layout, primary database.Peer) (*upstream, error) {
+// connectUpstream connects to a primary that has the same database as the local server. It waits briefly for a promotion.
+func (s *server) connectUpstream(ctx context.Context, l *layout, primary database.Peer) (*upstream, error) {
 	c, err := s.connectTo(ctx, primary, true)
 	if err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func (s *server) upstream(ctx context.Context, l *layout, primary database.Peer)
 }
 
 func (up *upstream) identify(ctx context.Context, l *layout) error {
-	promoted, err := awaitFor(ctx, stepLimit, "the promotion of "+up.node, func() (bool, error) {
+	promoted, err := awaitFor(ctx, stepTimeout, "the promotion of "+up.node, func() (bool, error) {
 		r, err := up.row(ctx, "SHOW transaction_read_only")
 		return err == nil && r[0] == "off", err
 	})
@@ -48,7 +48,7 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 		return fmt.Errorf("the server on %s is not promoted yet", up.node)
 	}
 
-	own, err := l.control()
+	own, err := l.readControl()
 	if err != nil {
 		return err
 	}
@@ -78,20 +78,20 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 	if err != nil {
 		return err
 	}
-	up.segmentSize = megabytes(r[0]) << 20
+	up.segmentSize = parseMegabytes(r[0]) << 20
 	if up.segmentSize == 0 {
 		return fmt.Errorf("the server on %s has the wal_segment_size %q", up.node, r[0])
 	}
 	return nil
 }
 
-// fork returns how many of the local timelines are also the primary's, and the position up to which their WAL is
+// findFork returns how many of the local timelines are also the primary's, and the position up to which their WAL is
 // identical. The connection is unusable afterwards.
 //
 // History files do not settle that. Two servers that are promoted at the same position, one after the other, make
 // timelines with the same number and the same file. So fork compares the last WAL that both should have.
-func (up *upstream) fork(ctx context.Context, l *layout, own history, end uint64) (shared int, fork uint64, err error) {
-	shared, fork = own.share(up.history, end)
+func (up *upstream) findFork(ctx context.Context, l *layout, own history, end uint64) (shared int, fork uint64, err error) {
+	shared, fork = own.commonPrefix(up.history, end)
 	if shared == 0 {
 		return 0, 0, fmt.Errorf("%w: it has no timeline in common with %s", database.ErrNeedsCopy, up.node)
 	}
@@ -102,7 +102,7 @@ func (up *upstream) fork(ctx context.Context, l *layout, own history, end uint64
 	}
 	same := fork <= up.end
 	if same {
-		same, err = up.sameBefore(ctx, l, own[last:], fork)
+		same, err = up.walMatchesBefore(ctx, l, own[last:], fork)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -116,10 +116,10 @@ func (up *upstream) fork(ctx context.Context, l *layout, own history, end uint64
 	return last, own[last].begin, nil
 }
 
-// sameBefore compares the WAL just before a position on the first timeline of h. Records have checksums and timestamps,
+// walMatchesBefore compares the WAL just before a position on the first timeline of h. Records have checksums and timestamps,
 // so a page is enough. It returns ErrNeedsCopy if the primary has removed the segment at which a replica would resume.
-func (up *upstream) sameBefore(ctx context.Context, l *layout, h history, position uint64) (bool, error) {
-	from := max(position-walPage, position-position%up.segmentSize, h[0].begin)
+func (up *upstream) walMatchesBefore(ctx context.Context, l *layout, h history, position uint64) (bool, error) {
+	from := max(position-walPageSize, position-position%up.segmentSize, h[0].begin)
 	if from == position && position == up.end {
 		return true, nil
 	}
@@ -132,7 +132,7 @@ func (up *upstream) sameBefore(ctx context.Context, l *layout, h history, positi
 		}
 	}
 
-	theirs, err := up.read(ctx, id, from, max(position-from, 1))
+	theirs, err := up.readWAL(ctx, id, from, max(position-from, 1))
 	if hasCode(err, undefinedFile) {
 		return false, fmt.Errorf("%w: %s no longer has the WAL from %s on; a greater wal_keep_size keeps it longer", database.ErrNeedsCopy, up.node, lsn(from))
 	}
@@ -141,7 +141,7 @@ func (up *upstream) sameBefore(ctx context.Context, l *layout, h history, positi
 	}
 
 	for _, t := range h { // the segment in which a timeline begins starts as a copy of its parent's
-		f, err := database.OpenFile(l.in("pg_wal", segmentName(t.id, from, up.segmentSize)))
+		f, err := database.OpenFile(l.dataPath("pg_wal", segmentName(t.id, from, up.segmentSize)))
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
@@ -155,8 +155,8 @@ func (up *upstream) sameBefore(ctx context.Context, l *layout, h history, positi
 	return false, fmt.Errorf("%w: it no longer has its own WAL from %s on", database.ErrNeedsCopy, lsn(from))
 }
 
-// read returns a range of the primary's WAL, without acknowledging it.
-func (up *upstream) read(ctx context.Context, id uint32, from, length uint64) ([]byte, error) {
+// readWAL returns a range of the primary's WAL, without acknowledging it.
+func (up *upstream) readWAL(ctx context.Context, id uint32, from, length uint64) ([]byte, error) {
 	const header = 25 // of XLogData
 	query := fmt.Sprintf("START_REPLICATION PHYSICAL %s TIMELINE %d", lsn(from), id)
 	up.conn.Frontend().Send(&pgproto3.Query{String: query})

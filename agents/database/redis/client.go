@@ -33,9 +33,9 @@ func dial(ctx context.Context, network, address, user, password string) (*client
 	switch {
 	case password == "":
 	case user == "":
-		_, err = c.ask("AUTH", password)
+		_, err = c.call("AUTH", password)
 	default:
-		_, err = c.ask("AUTH", user, password)
+		_, err = c.call("AUTH", user, password)
 	}
 
 	// A server that was started before the password was added to its file rejects AUTH, but then needs no password.
@@ -53,8 +53,8 @@ func (c *client) close() {
 	_ = c.conn.Close()
 }
 
-// ask sends a command. Errors name only its first word, because the others may be secret.
-func (c *client) ask(words ...string) (string, error) {
+// call sends a command. Errors name only its first word, because the others may be secret.
+func (c *client) call(words ...string) (string, error) {
 	text, err := resp.Do(c.reader, c.conn, words...)
 	var refused resp.Error
 	errors.As(err, &refused)
@@ -74,14 +74,16 @@ func (c *client) ask(words ...string) (string, error) {
 // do sends commands until one fails.
 func (c *client) do(commands ...[]string) error {
 	for _, words := range commands {
-		if _, err := c.ask(words...); err != nil {
+		if _, err := c.call(words...); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func set(name string, value any) []string { return []string{"CONFIG", "SET", name, fmt.Sprint(value)} }
+func configSet(name string, value any) []string {
+	return []string{"CONFIG", "SET", name, fmt.Sprint(value)}
+}
 
 func replicaOf(a netip.AddrPort) []string {
 	return []string{"REPLICAOF", a.Addr().String(), strconv.Itoa(int(a.Port()))}
@@ -92,21 +94,21 @@ type info map[string]string
 
 // info returns ErrStarting while the server loads its data, because its offsets mean nothing then.
 func (c *client) info() (info, error) {
-	text, err := c.ask("INFO")
+	text, err := c.call("INFO")
 	if err != nil {
 		return nil, err
 	}
-	i := fields(text, "\r\n", ":")
+	i := parseFields(text, "\r\n", ":")
 	if i["loading"] == "1" {
 		return nil, fmt.Errorf("%w: it has loaded %s%% of its data", database.ErrStarting, i["loading_loaded_perc"])
 	}
 	return i, nil
 }
 
-func fields(text, between, within string) info {
+func parseFields(text, fieldSeparator, valueSeparator string) info {
 	i := info{}
-	for field := range strings.SplitSeq(text, between) {
-		if name, value, ok := strings.Cut(field, within); ok {
+	for field := range strings.SplitSeq(text, fieldSeparator) {
+		if name, value, ok := strings.Cut(field, valueSeparator); ok {
 			i[name] = value
 		}
 	}
@@ -119,25 +121,25 @@ func (i info) number(name string) uint64 {
 	return n
 }
 
-func (i info) primary() bool  { return i["role"] == "master" }
-func (i info) linked() bool   { return i["master_link_status"] == "up" }
-func (i info) offset() uint64 { return i.number("master_repl_offset") }
+func (i info) isPrimary() bool { return i["role"] == "master" }
+func (i info) linkUp() bool    { return i["master_link_status"] == "up" }
+func (i info) offset() uint64  { return i.number("master_repl_offset") }
 
-// history identifies the sequence of writes that offset counts. Each promotion begins a new one.
-func (i info) history() string { return i["master_replid"] }
+// replicationID identifies the sequence of writes that offset counts. Each promotion begins a new one.
+func (i info) replicationID() string { return i["master_replid"] }
 
 func (i info) follows(a netip.AddrPort) bool {
-	return !i.primary() && i["master_host"] == a.Addr().String() && i.number("master_port") == uint64(a.Port())
+	return !i.isPrimary() && i["master_host"] == a.Addr().String() && i.number("master_port") == uint64(a.Port())
 }
 
-// within reports whether the server's writes are a prefix of the other server's.
-func (i info) within(other info) bool {
-	inCurrentHistory := i.history() == other.history() && i.offset() <= other.offset()
-	inPreviousHistory := i.history() == other["master_replid2"] && i.offset() < other.number("second_repl_offset")
+// isPrefixOf reports whether the server's writes are a prefix of the other server's.
+func (i info) isPrefixOf(other info) bool {
+	inCurrentHistory := i.replicationID() == other.replicationID() && i.offset() <= other.offset()
+	inPreviousHistory := i.replicationID() == other["master_replid2"] && i.offset() < other.number("second_repl_offset")
 	return inCurrentHistory || inPreviousHistory
 }
 
-func (i info) empty() bool {
+func (i info) isEmpty() bool {
 	for name, value := range i {
 		if strings.HasPrefix(name, "db") && strings.HasPrefix(value, "keys=") {
 			return false

@@ -40,7 +40,7 @@ func (s *server) confPath() string {
 	return filepath.Join("/", s.Root, "etc", name, name+instance+".conf")
 }
 
-func (s *server) conf() (*conf, error) {
+func (s *server) readConf() (*conf, error) {
 	c := &conf{path: s.confPath()}
 	if err := c.read(c.path, 0); err != nil {
 		return nil, fmt.Errorf("the server's configuration cannot be read; if it is elsewhere, name it in the parameter config: %w", err)
@@ -131,8 +131,8 @@ func (c *conf) get(name string) string { return strings.Join(c.args(name), " ") 
 
 func (c *conf) port() string { return cmp.Or(c.get("port"), "6379") }
 
-// bound returns the addresses on which the server listens.
-func (c *conf) bound() (addresses []netip.Addr) {
+// bindAddresses returns the addresses on which the server listens.
+func (c *conf) bindAddresses() (addresses []netip.Addr) {
 	aliases := strings.NewReplacer("::*", "::", "*", "0.0.0.0", "localhost", "127.0.0.1")
 	for word := range strings.FieldsSeq(cmp.Or(c.get("bind"), "* ::*")) {
 		word = aliases.Replace(strings.TrimPrefix(word, "-"))
@@ -143,13 +143,13 @@ func (c *conf) bound() (addresses []netip.Addr) {
 	return addresses
 }
 
-// local returns how this node reaches the server.
-func (c *conf) local() (network, address string) {
+// localAddress returns how this node reaches the server.
+func (c *conf) localAddress() (network, address string) {
 	if socket := c.get("unixsocket"); socket != "" {
 		return "unix", socket
 	}
 	host := netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	bound := c.bound()
+	bound := c.bindAddresses()
 	// Prefer loopback: another address may be the group's virtual IP, which can be on the other node.
 	if len(bound) > 0 && !slices.Contains(bound, host) && !slices.Contains(bound, netip.IPv4Unspecified()) {
 		host = bound[0]
@@ -158,9 +158,9 @@ func (c *conf) local() (network, address string) {
 	return "tcp", netip.AddrPortFrom(host, uint16(port)).String()
 }
 
-// files returns the configuration and the data directory.
-func (s *server) files() (*conf, string, error) {
-	c, err := s.conf()
+// locate returns the configuration and the data directory.
+func (s *server) locate() (*conf, string, error) {
+	c, err := s.readConf()
 	if err != nil {
 		return nil, "", err
 	}
@@ -169,14 +169,14 @@ func (s *server) files() (*conf, string, error) {
 		return nil, "", fmt.Errorf("%s does not name the data directory by its full path (dir)", c.path)
 	}
 	// The server's user can write the file, and must not make root move other people's files by that.
-	if user := owner(c.path); user > 0 && owner(dir) >= 0 && owner(dir) != user {
+	if user := ownerUID(c.path); user > 0 && ownerUID(dir) >= 0 && ownerUID(dir) != user {
 		return nil, "", fmt.Errorf("%s and its data directory %s have different owners", c.path, dir)
 	}
 	return c, filepath.Clean(dir), nil
 }
 
-// owner returns the UID of a file's owner, or -1 if the file is missing.
-func owner(path string) int {
+// ownerUID returns the UID of a file's owner, or -1 if the file is missing.
+func ownerUID(path string) int {
 	file, err := os.Stat(path)
 	if err != nil {
 		return -1
@@ -186,7 +186,7 @@ func owner(path string) int {
 
 // dataFiles returns the names in the data directory under which the server keeps its data, the snapshot first.
 func (c *conf) dataFiles() []string {
-	name := func(key, usual string) string { return filepath.Base(cmp.Or(c.get(key), usual)) }
+	name := func(key, fallback string) string { return filepath.Base(cmp.Or(c.get(key), fallback)) }
 	return []string{
 		name("dbfilename", "dump.rdb"),
 		name("appenddirname", "appendonlydir"),
@@ -196,7 +196,7 @@ func (c *conf) dataFiles() []string {
 
 // Directories implements database.Server.
 func (s *server) Directories(context.Context) ([]string, error) {
-	_, dir, err := s.files()
+	_, dir, err := s.locate()
 	if err != nil {
 		return nil, err
 	}
@@ -205,14 +205,14 @@ func (s *server) Directories(context.Context) ([]string, error) {
 
 // Settings implements database.Server.
 func (s *server) Settings(context.Context) ([]database.Setting, error) {
-	c, err := s.conf()
+	c, err := s.readConf()
 	if err != nil {
 		return nil, err
 	}
-	unfit := append(c.boot(), s.reach(c)...)
-	add := func(wrong bool, why, line string) {
+	problems := append(c.checkStartsDetached(), s.checkReachable(c)...)
+	add := func(wrong bool, reason, line string) {
 		if wrong {
-			unfit = append(unfit, database.Setting{Why: why, File: c.path, Line: line, Restart: line != ""})
+			problems = append(problems, database.Setting{Reason: reason, File: c.path, Line: line, Restart: line != ""})
 		}
 	}
 
@@ -232,14 +232,14 @@ func (s *server) Settings(context.Context) ([]database.Setting, error) {
 		add(d.name == "rename-command" && required,
 			"rename-command takes away "+d.args[0]+", which Haven needs; limit the clients with an ACL instead", "")
 	}
-	return unfit, nil
+	return problems, nil
 }
 
-// boot checks that the server starts as a detached replica. The line is in a file of its own, because
+// checkStartsDetached checks that the server starts as a detached replica. The line is in a file of its own, because
 // CONFIG REWRITE on a primary takes it out of the main file.
-func (c *conf) boot() (unfit []database.Setting) {
-	const why = "a server that starts by itself takes writes, and may give its replicas old or empty data"
-	target := strings.Join(replicaOf(nobody)[1:], " ")
+func (c *conf) checkStartsDetached() (problems []database.Setting) {
+	const reason = "a server that starts by itself takes writes, and may give its replicas old or empty data"
+	target := strings.Join(replicaOf(noPrimary)[1:], " ")
 	included := slices.ContainsFunc(c.lines, func(d directive) bool { return d.name == "replicaof" && d.included })
 	if c.get("replicaof") == target && included {
 		return nil
@@ -247,15 +247,15 @@ func (c *conf) boot() (unfit []database.Setting) {
 	own := &conf{path: filepath.Join(filepath.Dir(c.path), "haven-boot.conf")}
 	err := own.read(own.path, 0)
 	if err != nil || own.get("replicaof") != target {
-		unfit = append(unfit, database.Setting{Why: why, File: own.path, Line: "replicaof " + target})
+		problems = append(problems, database.Setting{Reason: reason, File: own.path, Line: "replicaof " + target})
 	}
-	return append(unfit, database.Setting{Why: why, File: c.path, Line: "include " + own.path})
+	return append(problems, database.Setting{Reason: reason, File: c.path, Line: "include " + own.path})
 }
 
-// reach checks that the server listens for the other nodes. Opening a server without a password to the network is left
+// checkReachable checks that the server listens for the other nodes. Opening a server without a password to the network is left
 // to the operator.
-func (s *server) reach(c *conf) []database.Setting {
-	listens := slices.ContainsFunc(c.bound(), func(b netip.Addr) bool {
+func (s *server) checkReachable(c *conf) []database.Setting {
+	listens := slices.ContainsFunc(c.bindAddresses(), func(b netip.Addr) bool {
 		return slices.ContainsFunc(s.self().Addresses, func(a netip.Addr) bool {
 			return a == b || b.IsUnspecified() && a.Is4() == b.Is4()
 		})
@@ -264,14 +264,14 @@ func (s *server) reach(c *conf) []database.Setting {
 	switch {
 	case !c.hasPassword() && (!listens || c.get("protected-mode") != "no"):
 		return []database.Setting{{
-			Why: "the server has no password, so Haven does not open it to the other nodes; " +
+			Reason: "the server has no password, so Haven does not open it to the other nodes; " +
 				"write requirepass PASSWORD, the same on all nodes " +
 				"(or, if everybody on the network may use it, protected-mode no and " + open + ")",
 			File: c.path,
 		}}
 	case !listens:
 		return []database.Setting{{
-			Why:     "the server does not listen on this node's address (" + open + ")",
+			Reason:  "the server does not listen on this node's address (" + open + ")",
 			File:    c.path,
 			Line:    c.ifDurable(open),
 			Restart: true,

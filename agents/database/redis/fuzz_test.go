@@ -17,7 +17,7 @@ func FuzzLine(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if words := splitLine(text); len(words) > 1 {
 			c := &conf{lines: []directive{{name: words[0], args: words[1:]}}}
-			c.local()
+			c.localAddress()
 			c.dataFiles()
 		}
 		var quoted strings.Builder
@@ -35,10 +35,10 @@ func FuzzInfo(f *testing.F) {
 	f.Add("role:master\r\nconnected_slaves:1\r\nslave0:ip=10.0.0.2,state=online,offset=7,lag=0\r\ndb0:keys=1")
 	f.Add("connected_slaves:18446744073709551615")
 	f.Fuzz(func(t *testing.T, text string) {
-		i := fields(text, "\r\n", ":")
-		if replicas := (&server{database.Instance{}}).connected(i, 1); len(replicas) > 0 || !i.within(i) {
+		i := parseFields(text, "\r\n", ":")
+		if replicas := (&server{database.Instance{}}).connectedReplicas(i, 1); len(replicas) > 0 || !i.isPrefixOf(i) {
 			t.Errorf("%v has the replicas %v", i, replicas)
 		}
-		i.empty()
+		i.isEmpty()
 	})
 }

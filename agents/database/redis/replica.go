@@ -20,8 +20,8 @@ func endpoint(p database.Peer, own info) netip.AddrPort {
 	return netip.AddrPortFrom(p.Addresses[0], cmp.Or(p.Port, uint16(own.number("tcp_port"))))
 }
 
-// remote returns the state of another node's server.
-func (s *server) remote(ctx context.Context, at netip.AddrPort) (info, error) {
+// remoteInfo returns the state of another node's server.
+func (s *server) remoteInfo(ctx context.Context, at netip.AddrPort) (info, error) {
 	c, err := dial(ctx, "tcp", at.String(), infoUser, s.Password())
 	if err != nil {
 		return nil, err
@@ -32,46 +32,46 @@ func (s *server) remote(ctx context.Context, at netip.AddrPort) (info, error) {
 
 // Follow implements database.Server.
 func (s *server) Follow(ctx context.Context, primary database.Peer) error {
-	return s.with(ctx, func(c *client, own info) error {
+	return s.withClient(ctx, func(c *client, own info) error {
 		at := endpoint(primary, own)
-		if err := c.do(account(infoUser, s.Password(), "+info")); err != nil {
+		if err := c.do(aclSetUser(infoUser, s.Password(), "+info")); err != nil {
 			return err
 		}
-		if own.follows(at) && own.linked() {
-			s.noteHistory(own.history())
+		if own.follows(at) && own.linkUp() {
+			s.saveHistory(own.replicationID())
 			return nil
 		}
 
-		other, err := s.remote(ctx, at)
+		other, err := s.remoteInfo(ctx, at)
 		switch {
 		case err != nil: // not wrapped: it is not this server that is busy or starting
 			return fmt.Errorf("the primary at %s cannot be asked: %s", at, err.Error())
-		case !other.primary():
+		case !other.isPrimary():
 			return fmt.Errorf("the server at %s is not the primary yet", at)
 		}
-		if loss := s.loss(own, other); loss != nil {
-			detachErr := c.do(replicaOf(nobody))
-			saveErr := save(ctx, c)
+		if loss := s.checkDataLoss(own, other); loss != nil {
+			detachErr := c.do(replicaOf(noPrimary))
+			saveErr := saveSnapshot(ctx, c)
 			return cmp.Or(detachErr, saveErr, loss)
 		}
 
-		s.noteHistory(cmp.Or(s.lastHistory(), ownHistory))
+		s.saveHistory(cmp.Or(s.lastHistory(), ownHistory))
 		return c.do(
-			set("replica-announce-ip", s.self().Addresses[0]), // the primary identifies its replicas by address
-			set("masteruser", replicaUser),
-			set("masterauth", s.replicaPassword(other)),
+			configSet("replica-announce-ip", s.self().Addresses[0]), // the primary identifies its replicas by address
+			configSet("masteruser", replicaUser),
+			configSet("masterauth", s.replicaPassword(other)),
 			replicaOf(at),
 		)
 	})
 }
 
-// loss returns an error if the server may have data that it would lose by following the primary.
-func (s *server) loss(own, primary info) error {
+// checkDataLoss returns an error if the server may have data that it would lose by following the primary.
+func (s *server) checkDataLoss(own, primary info) error {
 	last := s.lastHistory()
 	switch {
-	case own.empty() || own.within(primary):
+	case own.isEmpty() || own.isPrefixOf(primary):
 		return nil
-	case own.offset() == 0 && last == primary.history(): // it has started from its append-only file, which keeps no offset
+	case own.offset() == 0 && last == primary.replicationID(): // it has started from its append-only file, which keeps no offset
 		return nil
 	case last == "":
 		return fmt.Errorf("%w: it has keys of its own, and has never been a part of this database", database.ErrForeign)
@@ -79,8 +79,8 @@ func (s *server) loss(own, primary info) error {
 	return fmt.Errorf("%w: its offset %d is not in the primary's history", database.ErrDiverged, own.offset())
 }
 
-// save writes a snapshot of all data to disk, so that it can be kept aside.
-func save(ctx context.Context, c *client) error {
+// saveSnapshot writes a snapshot of all data to disk, so that it can be kept aside.
+func saveSnapshot(ctx context.Context, c *client) error {
 	begun := false
 	for {
 		i, err := c.info()
@@ -93,7 +93,7 @@ func save(ctx context.Context, c *client) error {
 		case i["rdb_changes_since_last_save"] == "0" && i["rdb_saves"] != "0" && i["rdb_last_bgsave_status"] == "ok":
 			return nil
 		default:
-			if _, err := c.ask("BGSAVE"); err != nil {
+			if _, err := c.call("BGSAVE"); err != nil {
 				return err
 			}
 			begun = true
@@ -106,7 +106,7 @@ func save(ctx context.Context, c *client) error {
 
 // Rewind implements database.Server. It moves all data aside, and the empty server then gets the primary's.
 func (s *server) Rewind(ctx context.Context, _ database.Peer, aside string, _ database.Progress) error {
-	c, dir, err := s.files()
+	c, dir, err := s.locate()
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (s *server) Rewind(ctx context.Context, _ database.Peer, aside string, _ da
 	for _, name := range c.dataFiles() {
 		files = append(files, filepath.Join(dir, name))
 	}
-	files = slices.DeleteFunc(files, func(file string) bool { return owner(file) < 0 })
+	files = slices.DeleteFunc(files, func(file string) bool { return ownerUID(file) < 0 })
 	if len(files) == 0 {
 		return nil
 	}
@@ -136,7 +136,7 @@ const ownHistory = "own"
 // the primary that it last followed, or ownHistory. The server's user owns that directory, so symlinks must not lead
 // out of it.
 func (s *server) historyFile() (*os.Root, string, error) {
-	c, dir, err := s.files()
+	c, dir, err := s.locate()
 	if err != nil {
 		return nil, "", err
 	}
@@ -155,8 +155,8 @@ func (s *server) lastHistory() string {
 	return string(text)
 }
 
-// noteHistory writes the history file. It only logs errors, because a full disk must not stop a promotion.
-func (s *server) noteHistory(history string) {
+// saveHistory writes the history file. It only logs errors, because a full disk must not stop a promotion.
+func (s *server) saveHistory(history string) {
 	if s.lastHistory() == history {
 		return
 	}

@@ -33,13 +33,13 @@ var Dialect = database.Dialect{
 
 type server struct{ database.Instance }
 
-// nobody is the unreachable address that a detached server replicates from. A replica without its primary accepts no
+// noPrimary is the unreachable address that a detached server replicates from. A replica without its primary accepts no
 // writes, and sends its own replicas no data.
-var nobody = netip.MustParseAddrPort("127.0.0.1:0")
+var noPrimary = netip.MustParseAddrPort("127.0.0.1:0")
 
-// with connects to the local server, and reads its state.
-func (s *server) with(ctx context.Context, do func(*client, info) error) error {
-	conf, err := s.conf()
+// withClient connects to the local server, and reads its state.
+func (s *server) withClient(ctx context.Context, do func(*client, info) error) error {
+	conf, err := s.readConf()
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (s *server) with(ctx context.Context, do func(*client, info) error) error {
 		}
 	}
 
-	network, address := conf.local()
+	network, address := conf.localAddress()
 	c, err := dial(ctx, network, address, s.Params["login"], password)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (s *server) self() database.Peer { return s.peer(s.Node) }
 
 // Observe implements database.Server.
 func (s *server) Observe(ctx context.Context) (state database.State, err error) {
-	err = s.with(ctx, func(_ *client, i info) error {
+	err = s.withClient(ctx, func(_ *client, i info) error {
 		engine := "Redis"
 		version := i["redis_version"]
 		if v := i["valkey_version"]; v != "" {
@@ -88,9 +88,9 @@ func (s *server) Observe(ctx context.Context) (state database.State, err error) 
 			Role:   replication.RoleReplica,
 			Port:   uint16(i.number("tcp_port")),
 		}
-		if i.primary() {
+		if i.isPrimary() {
 			state.Role = replication.RolePrimary
-		} else if i.follows(nobody) {
+		} else if i.follows(noPrimary) {
 			state.Role = replication.RoleDetached
 		}
 		return nil
@@ -103,15 +103,15 @@ func (s *server) Boot(ctx context.Context, _ bool) error {
 	if err := s.Service.Start(ctx); err != nil {
 		return err
 	}
-	return s.with(ctx, func(c *client, _ info) error { return c.do(replicaOf(nobody)) })
+	return s.withClient(ctx, func(c *client, _ info) error { return c.do(replicaOf(noPrimary)) })
 }
 
 // Detach implements database.Server. A restarted server has only what was on its disk. That counts as a position if it
 // was the primary, because possibly no other server has more. It is never ahead of a replica that has the same writes.
 func (s *server) Detach(ctx context.Context, wasPrimary bool) (p replication.Position, err error) {
-	err = s.with(ctx, func(c *client, i info) (err error) {
-		if !i.follows(nobody) {
-			if err := c.do(replicaOf(nobody)); err != nil {
+	err = s.withClient(ctx, func(c *client, i info) (err error) {
+		if !i.follows(noPrimary) {
+			if err := c.do(replicaOf(noPrimary)); err != nil {
 				return err
 			}
 			i, err = c.info()
@@ -122,7 +122,7 @@ func (s *server) Detach(ctx context.Context, wasPrimary bool) (p replication.Pos
 
 		offset := i.offset()
 		wasLinked := i["master_link_down_since_seconds"] != "-1"
-		if s.hasLed(i) || wasLinked {
+		if s.hasBeenPrimary(i) || wasLinked {
 			offset = max(offset, 1) // ahead of a server that has started empty
 		} else if !wasPrimary {
 			return fmt.Errorf("%w: it has not met its primary since its start", database.ErrIncomplete)
@@ -133,11 +133,11 @@ func (s *server) Detach(ctx context.Context, wasPrimary bool) (p replication.Pos
 	return p, err
 }
 
-// ledFile holds the run_id of the last server process that was the cluster's primary. After its demotion nothing else
+// primaryRunFile holds the run_id of the last server process that was the cluster's primary. After its demotion nothing else
 // distinguishes it from one that has just started.
-func (s *server) ledFile() string { return filepath.Join(s.Dir, "led") }
+func (s *server) primaryRunFile() string { return filepath.Join(s.Dir, "led") }
 
-func (s *server) hasLed(i info) bool {
-	id, _ := os.ReadFile(s.ledFile()) // without the file it has not
+func (s *server) hasBeenPrimary(i info) bool {
+	id, _ := os.ReadFile(s.primaryRunFile()) // without the file it has not
 	return string(id) == i["run_id"]
 }

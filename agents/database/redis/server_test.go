@@ -25,7 +25,7 @@ func command(ctx context.Context, n *databasetest.Node, words ...string) (string
 		return "", err
 	}
 	defer c.close()
-	return c.ask(words...)
+	return c.call(words...)
 }
 
 // fixture runs the redis-server that is first in PATH, which may be Valkey's.
@@ -38,7 +38,7 @@ func fixture(t *testing.T, settings string) databasetest.Fixture {
 			n.Instance.Unit = "redis-server"
 			n.WriteFile("etc/redis/haven-boot.conf", "replicaof 127.0.0.1 0\n")
 			n.WriteFile("etc/redis/redis.conf", fmt.Sprintf("bind %s\nport %d\ndir %s\nrequirepass %q\nrepl-diskless-sync-delay 0\ninclude %s\n%s\n",
-				n.Address.Addr(), n.Address.Port(), n.Own("data"), password, n.Path("etc/redis/haven-boot.conf"), settings))
+				n.Address.Addr(), n.Address.Port(), n.MakeOwnedDir("data"), password, n.Path("etc/redis/haven-boot.conf"), settings))
 			n.Service.Command = []string{"redis-server", n.Path("etc/redis/redis.conf")}
 			n.Service.Ready = func(ctx context.Context) error { _, err := command(ctx, n, "DBSIZE"); return err }
 		},
@@ -58,7 +58,7 @@ func fixture(t *testing.T, settings string) databasetest.Fixture {
 }
 
 func TestMain(m *testing.M) {
-	drainTime = 20 * time.Second // the machine may be busy
+	drainTimeout = 20 * time.Second // the machine may be busy
 	m.Run()
 }
 
@@ -68,20 +68,20 @@ func TestConformance(t *testing.T) { fixture(t, "appendonly yes\nappendfsync alw
 func pair(t *testing.T, settings string) (primary, replica *databasetest.Node) {
 	nodes := fixture(t, settings).Nodes(t, 2)
 	primary, replica = nodes[0], nodes[1]
-	primary.Up(false)
-	replica.Up(false)
-	primary.Lead(false)
+	primary.EnsureRunning(false)
+	replica.EnsureRunning(false)
+	primary.MakePrimary(false)
 	primary.Write(1)
 	if err := replica.Join(primary); err != nil {
 		t.Fatal(err)
 	}
-	replica.Has(1)
+	replica.ExpectRows(1)
 	return primary, replica
 }
 
 func state(n *databasetest.Node) (i info) {
 	n.Do("INFO", func(ctx context.Context) error {
-		return n.Server.(*server).with(ctx, func(_ *client, got info) error { i = got; return nil })
+		return n.Server.(*server).withClient(ctx, func(_ *client, got info) error { i = got; return nil })
 	})
 	return i
 }
@@ -98,7 +98,7 @@ func TestMoveNeedsNoNewCopy(t *testing.T) {
 	if a, b := old.Position(false), next.Position(false); a != b {
 		t.Fatalf("the positions are %+v and %+v", a, b)
 	}
-	next.Lead(false, "n1")
+	next.MakePrimary(false, "n1")
 	if err := old.Join(next); err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestPrimaryThatRestartsEmpty(t *testing.T) {
 	primary.Do("Kill", primary.Service.Kill)
 	_ = os.Remove(primary.Path("data/dump.rdb"))
 	restart(primary)
-	if role := primary.Up(false).Role; role != replication.RoleDetached {
+	if role := primary.EnsureRunning(false).Role; role != replication.RoleDetached {
 		t.Fatalf("it has started as %s", role)
 	}
 	if p := primary.Position(true); p.Offset != 0 {
@@ -121,14 +121,14 @@ func TestPrimaryThatRestartsEmpty(t *testing.T) {
 	}
 
 	// It is promoted all the same, while the replica's node is away. The replica reconnects by itself.
-	primary.Lead(false)
+	primary.MakePrimary(false)
 	primary.Until("the replica is turned away", func(ctx context.Context) error {
 		if log, err := command(ctx, primary, "ACL", "LOG"); !strings.Contains(log, replicaUser) {
 			return errors.Join(err, errors.New("not yet"))
 		}
 		return nil
 	})
-	replica.Has(1)
+	replica.ExpectRows(1)
 	if p := replica.Position(false); p.Offset == 0 {
 		t.Errorf("the replica with the data is at %+v", p)
 	}
@@ -138,8 +138,8 @@ func TestPrimaryThatRestartsEmpty(t *testing.T) {
 	replica.Do("Kill", replica.Service.Kill)
 	aside := t.TempDir()
 	replica.Do("Rewind", func(ctx context.Context) error { return replica.Rewind(ctx, primary.Peer, aside, nil) })
-	replica.Up(true)
-	replica.Has()
+	replica.EnsureRunning(true)
+	replica.ExpectRows()
 	replica.Do("Kill", replica.Service.Kill)
 	if text, err := os.ReadFile(filepath.Join(aside, "dump.rdb")); err != nil || !strings.Contains(string(text), "rows") {
 		t.Errorf("what was kept aside: %q, %v", text, err)
@@ -161,7 +161,7 @@ func TestRestartedReplica(t *testing.T) {
 			if err := replica.Join(primary); err != nil {
 				t.Fatalf("it has lost nothing that the primary lacks, but: %v", err)
 			}
-			replica.Has(1, 2)
+			replica.ExpectRows(1, 2)
 			replica.Position(false)
 		})
 	}
@@ -169,10 +169,10 @@ func TestRestartedReplica(t *testing.T) {
 
 func TestUsedUpConnections(t *testing.T) {
 	n := fixture(t, "").Nodes(t, 1)[0]
-	n.Up(false)
+	n.EnsureRunning(false)
 	n.Do("use them up", func(ctx context.Context) error {
-		return n.Server.(*server).with(ctx, func(c *client, _ info) error {
-			if err := c.do(set("maxclients", 1)); err != nil {
+		return n.Server.(*server).withClient(ctx, func(c *client, _ info) error {
+			if err := c.do(configSet("maxclients", 1)); err != nil {
 				return err
 			}
 			if _, err := n.Observe(ctx); !errors.Is(err, database.ErrBusy) {

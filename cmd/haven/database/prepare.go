@@ -40,7 +40,7 @@ Exit codes: 0 the server is fit, 1 a person must mend a setting.`,
 			if err != nil {
 				return err
 			}
-			if len(p.Left) > 0 {
+			if len(p.Manual) > 0 {
 				return cli.ExitCode(api.CodeError)
 			}
 			env.Printf("%s is prepared\n", p.Unit)
@@ -55,10 +55,10 @@ const (
 )
 
 // prepareServer writes the settings, and prints what it has changed and what the operator still has to fix.
-func prepareServer(ctx context.Context, env *cli.Env, db localServer) (database.Prepared, error) {
+func prepareServer(ctx context.Context, env *cli.Env, db localServer) (database.PrepareResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
-	p, err := db.agent.Fit(ctx, db.cluster, db.group)
+	p, err := db.agent.Prepare(ctx, db.cluster, db.group)
 	file := ""
 	for _, s := range p.Written {
 		if s.File != file {
@@ -73,7 +73,7 @@ func prepareServer(ctx context.Context, env *cli.Env, db localServer) (database.
 	if p.Disabled {
 		env.Printf("%s no longer starts at boot: Haven starts it\n", p.Unit)
 	}
-	for _, s := range p.Left {
+	for _, s := range p.Manual {
 		env.Printf("left to you: %s\n", s)
 	}
 	return p, nil

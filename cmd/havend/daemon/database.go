@@ -23,11 +23,11 @@ func (d *daemon) attachDatabases() {
 	program, _ := os.Executable() // without it the start of a job fails, and says so
 	d.databases = standard.Databases(d.self.registry)
 	d.databases.Attach(database.Host{
-		StateDir: d.settings.StateDir, Job: []string{program, DatabaseJobCommand}, Log: d.log,
+		StateDir: d.settings.StateDir, JobCommand: []string{program, DatabaseJobCommand}, Log: d.log,
 		Runner: resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "database"},
 		// A witness, whose key would derive a different secret, has no databases.
 		Secret: func(purpose string) []byte { return d.self.keys.Keys()[0].Derive(purpose) },
-		Reaches: func(address string) bool {
+		LinkUp: func(address string) bool {
 			return slices.ContainsFunc(d.members.Links(), func(l membership.LinkStatus) bool {
 				return l.Up && l.Remote == address
 			})
