@@ -140,7 +140,8 @@ type transactions struct {
 }
 
 func (h transactions) received() uint64 { return h.executed.union(h.retrieved).size() }
-func (h transactions) applied() uint64  { return h.executed.size() }
+
+func (h transactions) applied() uint64 { return h.executed.size() }
 
 // transactions reads what has been applied. What has been received is taken from st.
 func (c *session) transactions(ctx context.Context, st status) (h transactions, err error) {
