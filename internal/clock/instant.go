@@ -1,3 +1,4 @@
+// Package clock defines readings of the monotonic clocks as plain values. Package sysclock takes them.
 package clock
 
 import "time"

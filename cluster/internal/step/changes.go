@@ -2,30 +2,33 @@ package step
 
 import "iter"
 
-// changes numbers all changes, to invalidate cached conclusions about groups. An event then
-// costs time only for the groups it affects. Code that changes an input of decisions,
-// reports or the status must call step.touch or step.InvalidateGroup.
+// changes gives each change a revision number, to invalidate cached conclusions about groups. An event
+// then costs time only for the groups it affects. Code that changes an input of decisions, reports or
+// the status must call Context.Invalidate or Context.InvalidateGroup.
 type changes struct {
-	Newest  uint64
-	Common  uint64 // newest change that may affect every group
-	topics  map[string]*Topic
-	latest  *Topic                      // the one that has changed last
-	Related func(group string) []string // see replica.related
-	None    bool                        // for tests: disables the caches
+	Newest  uint64                      // revision of the latest change
+	Common  uint64                      // revision of the latest change that may affect every group
+	Related func(group string) []string // the groups that a change of this one affects too
+	None    bool                        // for tests: every lookup reports a change
+
+	topics map[string]*Topic
+	latest *Topic // the one that has changed last
 }
 
 // Topic tracks the changes of one group.
 type Topic struct {
 	of             *changes
 	group          string
-	newest         uint64 // newest change of this group, or of a related one
-	earlier, later *Topic // its neighbours in the order of newest
+	newest         uint64 // revision of the latest change of this group, or of a related one
+	earlier, later *Topic // its neighbours in the order of that revision
 }
 
+// NewChanges returns a tracker in which every group counts as changed since revision 0.
 func NewChanges() changes {
 	return changes{Newest: 1, Common: 1, topics: map[string]*Topic{}, Related: func(string) []string { return nil }}
 }
 
+// ToAll records a change that may affect every group.
 func (c *changes) ToAll() {
 	c.Newest++
 	c.Common = c.Newest
@@ -40,6 +43,7 @@ func (c *changes) to(group string) {
 	c.mark(c.Topic(group))
 }
 
+// mark gives t the latest revision, and moves it to the end of the list.
 func (c *changes) mark(t *Topic) {
 	t.newest = c.Newest
 	if t == c.latest {
@@ -54,7 +58,9 @@ func (c *changes) mark(t *Topic) {
 	if c.latest != nil {
 		c.latest.later = t
 	}
-	t.earlier, t.later, c.latest = c.latest, nil, t
+	t.earlier = c.latest
+	t.later = nil
+	c.latest = t
 }
 
 // AllSince reports whether a change after the given one may affect every group.
@@ -69,11 +75,15 @@ func (c *changes) AllSince(change uint64) bool {
 // It takes no time for the others. The caller must record no change meanwhile.
 func (c *changes) GroupsSince(change uint64) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for t := c.latest; t != nil && t.newest > change && yield(t.group); t = t.earlier {
+		for t := c.latest; t != nil && t.newest > change; t = t.earlier {
+			if !yield(t.group) {
+				return
+			}
 		}
 	}
 }
 
+// Topic returns the tracker of a group, and creates it on first use. Callers may keep it.
 func (c *changes) Topic(group string) *Topic {
 	t := c.topics[group]
 	if t == nil {
@@ -83,7 +93,7 @@ func (c *changes) Topic(group string) *Topic {
 	return t
 }
 
-// Changed returns the newest change that may affect the group.
+// Changed returns the revision of the latest change that may affect the group.
 func (t *Topic) Changed() uint64 {
 	if t.of.None {
 		t.of.ToAll()

@@ -1,3 +1,5 @@
+// Package step holds what the core's state machines share during one call of Core.Step: the time, the
+// effects, the next wake-up, and which groups have changed. Nothing in it is safe for concurrent use.
 package step
 
 import (
@@ -9,33 +11,35 @@ import (
 	"haven/internal/clock"
 )
 
-// Context is what the machines of a Core share: the time and effects of the current Step, and the
-// state of the daemon itself. Only Core.Step sets now.
+// Context is the time and the output of the current Step, and the state of the daemon itself.
 type Context struct {
 	Options protocol.Options
-	Self    string // this node's name
-	Now     clock.Instant
-	Started clock.Instant
+	Self    string        // this node's name
+	Now     clock.Instant // of the current Step
+	Started clock.Instant // when this daemon started
 	Awake   time.Duration // CLOCK_BOOTTIME minus this daemon's pauses
 
-	Effects       []protocol.Effect
-	Wake          time.Duration // the next Step is due then at the latest
-	Changed       bool          // Status would show something else
-	Stale         bool          // reconcile has to run
-	Changes       changes
-	PendingTimers int    // counts unexpired timers and proposals; a conclusion that raised it is not cached
-	OpSeq         uint64 // numbers operations and Fence effects
-	Leaving       bool
-	Exited        bool
+	Effects []protocol.Effect // see Emit
+	Wake    time.Duration     // the next Step is due then at the latest; see WakeIn
+	Changed bool              // Status would show something else
+	Stale   bool              // decisions and operations have to be reconciled
+	Changes changes
+	// PendingTimers counts unexpired timers and proposals. A conclusion that has raised it is not cached.
+	PendingTimers int
+
+	OpSeq   uint64 // numbers operations and Fence effects
+	Leaving bool   // the daemon is shutting down
+	Exited  bool   // an Exit has been emitted, and later events are ignored
 }
 
 // Invalidate records a change that may affect the status and any decision.
 func (s *Context) Invalidate() {
-	s.Changed, s.Stale = true, true
+	s.Changed = true
+	s.Stale = true
 	s.Changes.ToAll()
 }
 
-// InvalidateGroup is touch for one group.
+// InvalidateGroup records a change that affects only one group, and those related to it.
 func (s *Context) InvalidateGroup(name string) {
 	s.Changed = true
 	s.RevisitGroup(name)
@@ -47,28 +51,34 @@ func (s *Context) RevisitGroup(name string) {
 	s.Changes.to(name)
 }
 
+// Emit adds an effect to the result of the current Step.
 func (s *Context) Emit(e protocol.Effect) { s.Effects = append(s.Effects, e) }
 
+// Note emits a notice for the daemon's log. group and resource may be empty.
 func (s *Context) Note(level api.NoticeLevel, kind api.NoticeKind, group, resource, format string, a ...any) {
 	s.Publish(api.Notice{Level: level, Kind: kind, Group: group, Resource: resource}, format, a...)
 }
 
-// NotePeer is note for an observation of another node.
+// NotePeer is Note for an observation of another node.
 func (s *Context) NotePeer(level api.NoticeLevel, kind api.NoticeKind, peer, format string, a ...any) {
 	s.Publish(api.Notice{Level: level, Kind: kind, Peer: peer}, format, a...)
 }
 
-// NoteFailure is note for a failure of a resource. The format gets group, resource and cause.
+// NoteFailure is Note for a failure of a resource. The format gets group, resource and cause.
 func (s *Context) NoteFailure(kind api.NoticeKind, group, resource, format, cause string) {
 	n := api.Notice{Level: api.LevelError, Kind: kind, Group: group, Resource: resource, Cause: cause}
 	s.Publish(n, format, group, resource, cause)
 }
 
+// Publish emits n with the current time, this node's name and the formatted text.
 func (s *Context) Publish(n api.Notice, format string, a ...any) {
-	n.Timestamp, n.Node, n.Text = s.Now.Wall, s.Self, fmt.Sprintf(format, a...)
-	s.Emit(protocol.Note{n})
+	n.Timestamp = s.Now.Wall
+	n.Node = s.Self
+	n.Text = fmt.Sprintf(format, a...)
+	s.Emit(protocol.Note{Note: n})
 }
 
+// Fatal ends the daemon with an error.
 func (s *Context) Fatal(text string) {
 	s.Note(api.LevelError, api.NoticeFatal, "", "", "%s", text)
 	s.Emit(protocol.Exit{Reason: text, Failed: true})
@@ -77,7 +87,7 @@ func (s *Context) Fatal(text string) {
 
 // SurelyElapsed reports whether at least d has passed on both clocks. Use it before taking
 // something over. A false result has side effects: it schedules a wake-up for the deadline,
-// and raises open so that the caller's conclusion is not cached.
+// and raises PendingTimers so that the caller's conclusion is not cached.
 func (s *Context) SurelyElapsed(since clock.Instant, d time.Duration) bool {
 	left := d - s.Now.Shortest(since)
 	if left <= 0 {
@@ -100,4 +110,5 @@ func (s *Context) MaybeElapsed(since clock.Instant, d time.Duration) bool {
 	return false
 }
 
+// WakeIn asks for the next Step after d at the latest.
 func (s *Context) WakeIn(d time.Duration) { s.Wake = min(s.Wake, d) }
