@@ -8,7 +8,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
-	"haven/config/haventoml"
 	"haven/control/internal/wire"
 )
 
@@ -27,13 +26,13 @@ type ApplyRequest struct {
 // api.CodeBadConfig and the cluster has not seen the file.
 type Applied struct {
 	api.OrderResult
-	Changed  bool               `json:"changed"` // something is, or would be, different
-	DryRun   bool               `json:"dry_run,omitempty"`
-	Digest   string             `json:"digest,omitempty"` // of the file
-	Base     string             `json:"base,omitempty"`   // of the configuration in force before
-	Diff     []haventoml.Change `json:"diff,omitempty"`   // in the configuration; Changes is what becomes of the groups
-	Mistakes config.Problems    `json:"mistakes,omitempty"`
-	Warnings config.Problems    `json:"warnings,omitempty"`
+	Changed  bool            `json:"changed"` // something is, or would be, different
+	DryRun   bool            `json:"dry_run,omitempty"`
+	Digest   string          `json:"digest,omitempty"` // of the file
+	Base     string          `json:"base,omitempty"`   // of the configuration in force before
+	Diff     []config.Change `json:"diff,omitempty"`   // in the configuration; Changes is what becomes of the groups
+	Mistakes config.Problems `json:"mistakes,omitempty"`
+	Warnings config.Problems `json:"warnings,omitempty"`
 	// Lacks lists the groups that some node cannot run at present. Until the file is in force, it
 	// covers only the node that checked the file.
 	Lacks []api.MissingDependency `json:"lacks,omitempty"`

@@ -12,28 +12,10 @@ import (
 	"haven/config/redact"
 )
 
-// ChangeKind classifies a Change.
-type ChangeKind string
-
-// The kinds of changes. The first three apply to groups and directors.
-const (
-	Added    ChangeKind = "added"
-	Changed  ChangeKind = "changed"
-	Removed  ChangeKind = "removed"
-	Settings ChangeKind = "settings" // something outside the groups and their resources
-)
-
-// Change describes one difference between two configurations.
-type Change struct {
-	What  string     `json:"what"`            // a sentence without a full stop
-	Group string     `json:"group,omitempty"` // empty for settings
-	Kind  ChangeKind `json:"kind"`
-}
-
 // Diff lists the changes from old to new: first settings and nodes, then the groups of new in
 // order, then removed groups, then directors. It is empty exactly when the digests are equal. Line
 // numbers are ignored.
-func Diff(old, new *config.Cluster) []Change {
+func Diff(old, new *config.Cluster) []config.Change {
 	general := slices.Concat(
 		clusterKeys.diff(old, new, ":"),
 		quorumKeys.diff(old, new, ":"),
@@ -54,7 +36,9 @@ func Diff(old, new *config.Cluster) []Change {
 	return changes
 }
 
-func settingsChange(what string) Change { return Change{Kind: Settings, What: what} }
+func settingsChange(what string) config.Change {
+	return config.Change{Kind: config.ChangeSettings, What: what}
+}
 
 // diffValue returns "label a → b", or nothing if the two are equal.
 func diffValue[V comparable](label string, a, b V) []string {
@@ -197,20 +181,20 @@ func diffServiceCheck(a, b *config.ServiceCheck) []string {
 		diffSettings(serviceCheckKeys.write(a), serviceCheckKeys.write(b))...)
 }
 
-func diffGroups(old, new *config.Cluster) []Change {
-	var changes []Change
+func diffGroups(old, new *config.Cluster) []config.Change {
+	var changes []config.Change
 	all, reordered := matchByName(old.Groups, new.Groups, func(g config.Group) string { return g.Name }, "order of groups:")
 	for _, v := range all {
-		add := func(kind ChangeKind, details string) {
+		add := func(kind config.ChangeKind, details string) {
 			changes = append(changes,
-				Change{Kind: kind, Group: v.name, What: fmt.Sprintf("group %s %s: %s", v.name, kind, details)})
+				config.Change{Kind: kind, Group: v.name, What: fmt.Sprintf("group %s %s: %s", v.name, kind, details)})
 		}
 		if v.old == nil {
-			add(Added, redact.Text(v.new.Text))
+			add(config.ChangeAdded, redact.Text(v.new.Text))
 		} else if v.new == nil {
-			add(Removed, "it is stopped")
+			add(config.ChangeRemoved, "it is stopped")
 		} else if fields := diffGroup(v.old, v.new); len(fields) > 0 {
-			add(Changed, strings.Join(fields, "; "))
+			add(config.ChangeChanged, strings.Join(fields, "; "))
 		}
 	}
 	return append(changes, mapSlice(reordered, settingsChange)...)

@@ -10,22 +10,22 @@ import (
 )
 
 // diffDirectors never prints a password or secret.
-func diffDirectors(old, new *config.Cluster) []Change {
-	var changes []Change
+func diffDirectors(old, new *config.Cluster) []config.Change {
+	var changes []config.Change
 	all, reordered := matchByName(old.Directors, new.Directors, func(d config.Director) string { return d.Name },
 		"order of directors:")
 	for _, v := range all {
-		add := func(kind ChangeKind, c *config.Cluster, details string) {
+		add := func(kind config.ChangeKind, c *config.Cluster, details string) {
 			group, _, _ := c.DirectorGroup(v.name)
 			changes = append(changes,
-				Change{Kind: kind, Group: group, What: fmt.Sprintf("director %s %s%s", v.name, kind, details)})
+				config.Change{Kind: kind, Group: group, What: fmt.Sprintf("director %s %s%s", v.name, kind, details)})
 		}
 		if v.old == nil {
-			add(Added, new, fmt.Sprintf(": %s for %s", phrase.Count(len(v.new.Servers), "server"), describeVirtuals(v.new)))
+			add(config.ChangeAdded, new, fmt.Sprintf(": %s for %s", phrase.Count(len(v.new.Servers), "server"), describeVirtuals(v.new)))
 		} else if v.new == nil {
-			add(Removed, old, "")
+			add(config.ChangeRemoved, old, "")
 		} else if fields := directorKeys.diff(v.old, v.new, ""); len(fields) > 0 {
-			add(Changed, new, ": "+strings.Join(fields, "; "))
+			add(config.ChangeChanged, new, ": "+strings.Join(fields, "; "))
 		}
 	}
 	return append(changes, mapSlice(reordered, settingsChange)...)

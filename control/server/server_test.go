@@ -20,7 +20,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
-	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/controltest"
 	"haven/control/health"
@@ -124,7 +123,7 @@ func TestApply(t *testing.T) {
 	d.ApplyFunc = func(_ context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 		got = a
 		return control.Applied{OrderResult: api.OrderResult{Text: "by " + by, Changes: []api.Transition{{Group: "web", What: "stop"}}}, Changed: true,
-			Diff: []haventoml.Change{{What: "deadtime"}}, Mistakes: config.Problems{{What: "none"}}}, nil
+			Diff: []config.Change{{What: "deadtime"}}, Mistakes: config.Problems{{What: "none"}}}, nil
 	}
 	c := dial(t, controltest.Serve(t, d, server.NewJournal(10)))
 	a := control.ApplyRequest{File: "haven.toml", Text: strings.Repeat("\t# \"ü\"\n", config.MaxFileSize/9), DryRun: true, Base: "1af8"}

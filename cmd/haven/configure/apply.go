@@ -13,7 +13,6 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/config"
-	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/process"
 )
@@ -151,7 +150,7 @@ func risks(file string, a control.Applied) (texts []string) {
 	var stopped, stranded []string
 	for _, x := range a.Changes {
 		if x.What == api.TransitionStop {
-			removesGroup := func(d haventoml.Change) bool { return d.Group == x.Group && d.Kind == haventoml.Removed }
+			removesGroup := func(d config.Change) bool { return d.Group == x.Group && d.Kind == config.ChangeRemoved }
 			if slices.ContainsFunc(a.Diff, removesGroup) {
 				stopped = append(stopped, x.Group)
 			} else {
@@ -215,7 +214,7 @@ func printApplyResult(env *cli.Env, a control.Applied) error {
 	switch {
 	case env.JSON:
 		if a.Diff == nil {
-			a.Diff = []haventoml.Change{}
+			a.Diff = []config.Change{}
 		}
 		env.PrintJSON(a)
 	case a.Code != api.CodeOK:

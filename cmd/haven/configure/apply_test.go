@@ -15,7 +15,6 @@ import (
 	"haven/cmd/haven/clitest"
 	"haven/cmd/haven/configure"
 	"haven/config"
-	"haven/config/haventoml"
 	"haven/control"
 )
 
@@ -47,15 +46,15 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 			out.Lacks = []api.MissingDependency{{Group: "web", Node: "n1", Text: `ngnix: agent "ngnix": no such agent; did you mean nginx?`}}
 		}
 		out.Changed = true
-		out.Diff = []haventoml.Change{
-			{Kind: haventoml.Settings, What: "failback_delay: 0s → 1m"},
-			{Kind: haventoml.Added, Group: "mail", What: "group mail added: n1 10.0.0.102"},
+		out.Diff = []config.Change{
+			{Kind: config.ChangeSettings, What: "failback_delay: 0s → 1m"},
+			{Kind: config.ChangeAdded, Group: "mail", What: "group mail added: n1 10.0.0.102"},
 		}
 		if len(changes) > 0 && changes[0].What == api.TransitionStop {
-			out.Diff = append(out.Diff, haventoml.Change{Kind: haventoml.Removed, Group: "web", What: "group web removed: it is stopped"})
+			out.Diff = append(out.Diff, config.Change{Kind: config.ChangeRemoved, Group: "web", What: "group web removed: it is stopped"})
 		}
 		for _, l := range out.Lacks {
-			out.Diff = append(out.Diff, haventoml.Change{Kind: haventoml.Changed, Group: l.Group, What: "group " + l.Group + " changed"})
+			out.Diff = append(out.Diff, config.Change{Kind: config.ChangeChanged, Group: l.Group, What: "group " + l.Group + " changed"})
 		}
 		out.OrderResult = api.OrderResult{Text: "done", Index: 300, Changes: changes}
 		if !a.DryRun {
@@ -199,7 +198,7 @@ func TestLacks(t *testing.T) {
 	var out bytes.Buffer
 	client := control.Dial(x.Socket)
 	defer client.Close()
-	got := configure.AwaitPrerequisites(t.Context(), &cli.Env{Out: &out}, client, []haventoml.Change{{Group: "web"}})
+	got := configure.AwaitPrerequisites(t.Context(), &cli.Env{Out: &out}, client, []config.Change{{Group: "web"}})
 	if len(got) != 1 || got[0].Text != "it runs on as it was" || out.String() != "waiting for n1, n2 to check the groups' requirements\n" {
 		t.Errorf("%+v\n%s", got, out.String())
 	}

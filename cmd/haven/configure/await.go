@@ -11,7 +11,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cmd/haven/cli"
-	"haven/config/haventoml"
+	"haven/config"
 	"haven/control"
 	"haven/control/health"
 )
@@ -21,7 +21,7 @@ const prerequisitesTimeout = 5 * time.Second
 
 // awaitPrerequisites waits until every node has checked the changed groups, and returns what is missing where.
 func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Client,
-	diff []haventoml.Change) (missing []api.MissingDependency) {
+	diff []config.Change) (missing []api.MissingDependency) {
 	ctx, cancel := context.WithTimeout(ctx, prerequisitesTimeout)
 	defer cancel()
 	printed := ""
@@ -32,7 +32,7 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 		missing = nil
 		var pendingNodes []string
 		for _, g := range report.Groups {
-			if !slices.ContainsFunc(diff, func(d haventoml.Change) bool { return d.Group == g.Name }) {
+			if !slices.ContainsFunc(diff, func(d config.Change) bool { return d.Group == g.Name }) {
 				continue
 			}
 			for _, w := range g.Why {

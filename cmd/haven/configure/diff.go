@@ -13,8 +13,8 @@ import (
 
 // DiffResult is what diff prints as JSON.
 type DiffResult struct {
-	File    string             `json:"file"`
-	Changes []haventoml.Change `json:"changes"`
+	File    string          `json:"file"`
+	Changes []config.Change `json:"changes"`
 }
 
 func diffCommand(env *cli.Env) *cobra.Command {
@@ -59,7 +59,7 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 			d.Changes = haventoml.Diff(&configuration.InForce, file)
 			if env.JSON {
 				if d.Changes == nil {
-					d.Changes = []haventoml.Change{}
+					d.Changes = []config.Change{}
 				}
 				env.PrintJSON(d)
 			} else {
@@ -83,9 +83,9 @@ func printChanges(env *cli.Env, d DiffResult) {
 	printDiff(env, d.Changes)
 }
 
-func printDiff(env *cli.Env, changes []haventoml.Change) {
-	sign := map[haventoml.ChangeKind]string{haventoml.Added: "+", haventoml.Removed: "-", haventoml.Changed: "~",
-		haventoml.Settings: "~"}
+func printDiff(env *cli.Env, changes []config.Change) {
+	sign := map[config.ChangeKind]string{config.ChangeAdded: "+", config.ChangeRemoved: "-", config.ChangeChanged: "~",
+		config.ChangeSettings: "~"}
 	for _, change := range changes {
 		env.Printf("  %s %s\n", sign[change.Kind], change.What)
 	}

@@ -13,7 +13,6 @@ import (
 	"haven/cluster/protocol"
 	"haven/cmd/havend/startup"
 	"haven/config"
-	"haven/config/haventoml"
 	"haven/internal/process"
 	"haven/membership/rpc"
 )
@@ -38,7 +37,7 @@ const inspectLimit = 64 << 10
 // For a dry run, unmet lists the other nodes' missing prerequisites. A node that does not answer is no reason
 // to refuse a change: watchAddresses reports it later.
 func (cf *configurator) inspect(
-	ctx context.Context, old, next *config.Cluster, diff []haventoml.Change, dryRun bool,
+	ctx context.Context, old, next *config.Cluster, diff []config.Change, dryRun bool,
 ) (missing string, unmet []api.MissingDependency) {
 	request := inspection{Addresses: map[string][]string{}}
 	for _, n := range next.Nodes {
@@ -55,7 +54,7 @@ func (cf *configurator) inspect(
 		if !dryRun || size >= inspectLimit {
 			break
 		}
-		if slices.ContainsFunc(diff, func(c haventoml.Change) bool { return c.Group == g.Name }) {
+		if slices.ContainsFunc(diff, func(c config.Change) bool { return c.Group == g.Name }) {
 			request.Groups = append(request.Groups, g)
 			size += len(asJSON(g))
 		}
