@@ -188,8 +188,8 @@ var fencingMutants = []mutant{
 	{
 		rule:   "fencing by order says nothing of the peer's next boot (5)",
 		script: "attack-05-booted-since-fencing", file: "internal/consensus/fence_race.go",
-		old: "call.Succeeded && !fr.bootedSince(peer)",
-		new: "call.Succeeded",
+		old: "attempt.Succeeded && !fr.bootedSince(peer)",
+		new: "attempt.Succeeded",
 	},
 	{
 		rule:   "the intent stays until the result of fencing is in the log (21)",

@@ -5,26 +5,26 @@ var lineageMutants = []mutant{
 	{
 		rule:   "recovery: every lost voter is confirmed",
 		script: "story-majority-lost", file: "internal/consensus/recovery.go",
-		old: "; len(missing) > 0 {",
-		new: "; len(missing) > 9 {",
+		old: "if len(missing) > 0 {",
+		new: "if len(missing) > 9 {",
 	},
 	{
 		rule:   "recovery: a confirmation ends when its node is heard",
 		script: "attack-29-confirmed-and-back", file: "internal/consensus/recovery.go",
-		old: " && (c.empty || !ever || heard.Boot < c.at.Boot)",
-		new: " && (ever || heard.IsZero())",
+		old: "return c.empty || !ever || heard.Boot < c.at.Boot",
+		new: "return ever || heard.IsZero()",
 	},
 	{
 		rule:   "recovery: a confirmation expires",
 		script: "attack-29-confirmed-and-back", file: "internal/consensus/recovery.go",
-		old: " && m.Now.Longest(c.at) < confirmationTimeout",
+		old: " || m.Now.Longest(c.at) >= confirmationTimeout",
 		new: "",
 	},
 	{
 		rule:   "recovery: the survivor with the newest log goes on",
 		script: "story-majority-lost-two-survivors", file: "internal/consensus/recovery.go",
-		old: "(end.Before(own) || end == own && n.Votes > votes)",
-		new: "(best == \"\" || end == own && n.Votes > votes)",
+		old: "better := end.Before(own) ||",
+		new: "better := best == \"\" ||",
 	},
 	{
 		rule:   "recovery: a lost node may have newer data",
@@ -113,8 +113,8 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node that went on alone gives way to a majority of the same origin (22)",
 		script: "attack-22-confirmed-and-booted-alone", file: "internal/consensus/lineage.go",
-		old: "return m.identity.Parent != \"\" && msg.Parent == m.identity.Parent || l.Origin != \"\" && l.Origin == s.Origin()",
-		new: "return false",
+		old: "return sameParent || sameOrigin",
+		new: "return false && (sameParent || sameOrigin)",
 	},
 	{
 		rule:   "what two have confirmed outlives what one has decided alone (28)",
@@ -161,8 +161,8 @@ var lineageMutants = []mutant{
 	{
 		rule:   "of two last voters that boot and hear each other one decides (22)",
 		script: "attack-22-two-last-voters-boot", file: "internal/consensus/two_node.go",
-		old:  "m.joinedThisBoot() || !rival && !(",
-		new:  "m.joinedThisBoot() || !(",
+		old:  "(rival || fencesAtBoot)",
+		new:  "fencesAtBoot",
 		also: []edit{{"internal/consensus/two_node.go", "\trival := ", "\t_ = "}},
 	},
 	{
@@ -198,8 +198,8 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node that has no vote follows at once the one that went on alone",
 		script: "story-disk-full-joining", file: "internal/consensus/heal.go",
-		old: "m.InContact() && !(h.Descendant && m.SurelyElapsed(m.election.heard, m.promiseDuration()))",
-		new: "m.InContact()",
+		old: "followsFork := h.Descendant &&",
+		new: "followsFork := false &&",
 	},
 	{
 		rule:   "... and says what its lineage comes from",

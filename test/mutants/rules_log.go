@@ -210,8 +210,8 @@ var logMutants = []mutant{
 	{
 		rule:   "a Bye that was overtaken ends the promise",
 		script: "story-bye-overtaken", file: "internal/consensus/messages.go",
-		old: " || m.election.endsPromise(msg), true",
-		new: ", true",
+		old: " || m.election.endsPromise(msg)",
+		new: "",
 	},
 	{
 		rule:   "a beat that the Bye has overtaken gets no promise",
@@ -325,8 +325,8 @@ var logMutants = []mutant{
 	{
 		rule:   "an overtaken message is no heartbeat (26)",
 		script: "story-bye-overtakes-a-beat", file: "internal/consensus/messages.go",
-		old:  "n.start == msg.Start && msg.Count <= n.count)",
-		new:  "n.start == msg.Start && msg.Count < 0*n.count)",
+		old:  "return msg.Count <= seq.count",
+		new:  "return false",
 		also: []edit{{"internal/consensus/following.go", "if b.Sent.Boot <= max(f.Heartbeat.Boot, f.Deaf.Boot) {", "if false {"}},
 	},
 	{
@@ -368,8 +368,8 @@ var logMutants = []mutant{
 	{
 		rule:   "... and what a deposed coordinator has sent contradicts nothing (27)",
 		script: "attack-27-uncommitted-entries-replayed", file: "internal/consensus/raft_receive.go",
-		old: "in.GetTerm() >= l.Term() && slices",
-		new: "slices",
+		old: " || in.GetTerm() < l.Term()",
+		new: "",
 	},
 	{
 		rule:   "the end of the log may lie behind a snapshot that is being stored",
@@ -386,8 +386,8 @@ var logMutants = []mutant{
 	{
 		rule:   "a recording from another lineage delays no failover (26)",
 		script: "attack-26-replayed-to-a-restarted-daemon", file: "internal/consensus/messages.go",
-		old: "if !late { // a recording",
-		new: "if true { // a recording",
+		old: "if !late { // a replayed",
+		new: "if true { // a replayed",
 	},
 	{
 		rule:   "a first state counts although Hellos have overtaken it",

@@ -89,8 +89,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "an earlier file does not decide about booting alone",
 		script: "story-earlier-file-at-boot", file: "internal/consensus/two_node.go",
-		old: "slices.Contains(s.Digests, m.fileDigest) || ",
-		new: "",
+		old: "slices.Contains(s.Digests, m.fileDigest)",
+		new: "false",
 	},
 	{
 		rule:   "a machine that is heard is not replaced",
@@ -285,14 +285,14 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a witness makes no node give up its log",
 		script: "attack-witness-stolen", file: "internal/consensus/witness.go",
-		old: "PeerLost: h.PeerLost}",
-		new: "PeerLost: h.PeerLost, Superseded: h.Superseded}",
+		old: "h.PeerLost,",
+		new: "h.PeerLost, Superseded: h.Superseded,",
 	},
 	{
 		rule:   "a log from a witness must be sealed",
-		script: "attack-witness-stolen", file: "internal/consensus/handover.go",
-		old: "plain, failed := m.unseal(sealed, place)",
-		new: "plain, failed := sealed, error(nil)",
+		script: "attack-witness-stolen", file: "internal/consensus/seal.go",
+		old: "plain, err := m.unseal(sealed, place)",
+		new: "plain, err := sealed, error(nil)",
 	},
 	{
 		rule:   "the log of a witness is sealed anew for a new key",

@@ -35,8 +35,8 @@ var ordersMutants = []mutant{
 	{
 		rule:   "an order that was void in the log is not answered as done",
 		script: "story-two-applies-at-once", file: "internal/consensus/order_result.go",
-		old: "return m.ID == o.ID }); i >= 0 {",
-		new: "return m.ID == o.ID }); false {",
+		old: "return r.ID == o.ID }); i >= 0 {",
+		new: "return r.ID == o.ID }); false {",
 	},
 	{
 		rule:   "a reload does not put an edit of an old file in force",

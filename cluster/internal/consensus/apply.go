@@ -12,6 +12,57 @@ import (
 	"haven/internal/clock"
 )
 
+// applyEntry applies one committed entry. An unreadable one is fatal.
+func (m *Member) applyEntry(e *pb.Entry) {
+	l := m.Log
+	l.Applied = e.GetIndex()
+	l.sinceSnapshot++
+	switch e.GetType() {
+	case pb.EntryConfChange:
+		m.applyConfChange(e)
+	case pb.EntryNormal:
+		if err := m.applyRecords(e); err != nil {
+			m.Fatal(err.Error())
+			return
+		}
+	}
+	m.appliedIndexMoved()
+}
+
+func (m *Member) applyConfChange(e *pb.Entry) {
+	l := m.Log
+	cc := new(pb.ConfChange)
+	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
+		panic("cluster: committed change of voters cannot be read: " + err.Error())
+	}
+	conf := l.raw.ApplyConfChange(cc)
+	changeVoters(l.State, e.GetIndex(), cc, conf)
+	m.observer.VotersChanged()
+	// A sole voter that restarted believing in two voters would wait for ever for its peer.
+	m.storeCommitAndConfirm()
+}
+
+// applyRecords applies the records of an entry to the state. A witness cannot read them.
+func (m *Member) applyRecords(e *pb.Entry) error {
+	l := m.Log
+	if len(e.GetData()) == 0 || l.OfWitness() {
+		return nil
+	}
+	entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
+	if err != nil {
+		return err
+	}
+	if len(entry.Records) > 1 {
+		l.sinceSnapshot += uint64(len(entry.Records)) // a batch takes as long to replay as that many entries
+	}
+	notices := l.State.Apply(l.Applied, entry, m.observer.RecordApplied)
+	for _, n := range notices {
+		m.Emit(protocol.Note{Note: n})
+	}
+	m.entryApplied(entry)
+	return nil
+}
+
 // appliedIndexMoved is called after an entry or a snapshot has changed the state.
 func (m *Member) appliedIndexMoved() {
 	m.election.checkCaughtUp()
@@ -99,46 +150,11 @@ func (l *Log) FailureTime(index uint64) (at clock.Instant, known bool) {
 // AssumeFailureTime sets the time of a failure whose FailureTime is unknown.
 func (l *Log) AssumeFailureTime(index uint64, at clock.Instant) { l.failureTimes[index] = at }
 
-// StoreCommitIndex stores the commit index now and then. Safety does not depend on it, but a daemon
+// StoreCommitIndex stores the commit index if it has moved. Safety does not depend on it, but a daemon
 // that restarts without contact needs it to know its grants.
 func (m *Member) StoreCommitIndex() {
 	l := m.Log
 	if l.ready == nil && l.Committed() > l.commit {
 		m.disk.store(protocol.Store{HardState: l.hardStateToStore()})
 	}
-}
-
-func (m *Member) applyEntry(e *pb.Entry) {
-	l := m.Log
-	l.Applied = e.GetIndex()
-	l.sinceSnapshot++
-	switch e.GetType() {
-	case pb.EntryConfChange:
-		cc := new(pb.ConfChange)
-		if err := proto.Unmarshal(e.GetData(), cc); err != nil {
-			panic("cluster: committed change of voters cannot be read: " + err.Error())
-		}
-		conf := l.raw.ApplyConfChange(cc)
-		changeVoters(l.State, e.GetIndex(), cc, conf)
-		m.observer.VotersChanged()
-		// Store the commit index. A sole voter that restarted believing in two voters would
-		// wait for ever for its peer.
-		m.storeCommitAndConfirm()
-	case pb.EntryNormal:
-		if len(e.GetData()) > 0 && !l.OfWitness() {
-			entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
-			if err != nil {
-				m.Fatal(err.Error())
-				return
-			}
-			if len(entry.Records) > 1 {
-				l.sinceSnapshot += uint64(len(entry.Records)) // a batch takes as long to replay as that many entries
-			}
-			for _, n := range l.State.Apply(l.Applied, entry, m.observer.RecordApplied) {
-				m.Emit(protocol.Note{n})
-			}
-			m.entryApplied(entry)
-		}
-	}
-	m.appliedIndexMoved()
 }

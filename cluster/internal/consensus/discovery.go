@@ -1,11 +1,8 @@
 package consensus
 
 import (
-	"fmt"
 	"slices"
 
-	"haven/cluster/api"
-	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -39,8 +36,8 @@ func (d *discovery) forget(node string) { delete(d.hellos, node) }
 // join one, or heal a fork.
 func (d *discovery) sendHellos() {
 	m := d.member
-	lonely := m.Log == nil || m.Lead == nil && !m.hasRecentHeartbeat()
-	if !lonely {
+	leaderless := m.Log == nil || m.Lead == nil && !m.hasRecentHeartbeat()
+	if !leaderless {
 		return
 	}
 	if m.Log == nil && m.identity.Lineage != "" {
@@ -49,6 +46,7 @@ func (d *discovery) sendHellos() {
 	if !d.lastSent.IsZero() && !m.SurelyElapsed(d.lastSent, m.HeartbeatInterval()/2) {
 		return
 	}
+
 	d.lastSent = m.Now
 	if m.identity.Lineage == "" && len(m.Config().Voters()) == 1 && !m.DiskBusy() && !m.Leaving {
 		m.formation.tryCreate() // a single voter waits for no Hello
@@ -62,13 +60,22 @@ func (d *discovery) sendHellos() {
 }
 
 // sendHello describes this node's lineage to another node. Once that node's lineage is known,
-// it adds the figures that meet needs.
+// it adds the values that healer.meet compares.
 func (d *discovery) sendHello(node string) {
 	m := d.member
-	h := &protocol.Hello{Digest: m.digestFor(node), PeerLost: m.peerLost(), Empty: m.identity.Lineage == "", Lead: m.Active(), StoreDelay: m.Options.StoreDelay,
-		Rank: m.Config().Rank(m.Self), Led: m.healer.abandoned != nil && m.healer.abandoned.led}
+	h := &protocol.Hello{
+		Digest:     m.digestFor(node),
+		PeerLost:   m.peerLost(),
+		Empty:      m.identity.Lineage == "",
+		Lead:       m.Active(),
+		StoreDelay: m.Options.StoreDelay,
+		Rank:       m.Config().Rank(m.Self),
+		Led:        m.healer.abandoned != nil && m.healer.abandoned.led,
+	}
 	if m.Log != nil {
-		h.Index, h.Term, h.Recovered = m.Log.Last(), m.Log.end().Term, m.Log.State.Recovered
+		h.Index = m.Log.Last()
+		h.Term = m.Log.end().Term
+		h.Recovered = m.Log.State.Recovered
 		h.Voters = len(m.Log.State.Voters)
 		h.Alone = m.Log.SoleVoter()
 		h.JoinedThisBoot = m.joinedThisBoot() && !m.identity.RivalSeen
@@ -77,13 +84,14 @@ func (d *discovery) sendHello(node string) {
 	} else if m.former != nil {
 		h.Origin = m.former.Origin()
 	}
+
 	if f, ok := d.hellos[node]; ok && f.Lineage != m.identity.Lineage && f.Lineage != "" && m.Log != nil {
 		h.Descendant = slices.Contains(m.Log.State.Ancestors, f.Lineage)
 		if m.Active() {
 			h.Meet = f.Lineage
 			h.MeetStart = f.Start
 		}
-		if m.Active() && !m.IsWitness(node) { // it leads no lineage, and could name any number of them
+		if m.Active() && !m.IsWitness(node) { // a witness leads no lineage, and could name any number of them
 			h.LedFor = m.Lead.ledAtMeeting(f.Lineage, m.Now)
 		}
 	}
@@ -110,9 +118,7 @@ func (d *discovery) answerOutsider(msg *protocol.Message) {
 	}
 }
 
-// handleHello handles a Hello, depending on which of the two nodes has a lineage.
-//
-//nolint:gocyclo // a list of cases in their order
+// handleHello records a Hello, and acts on it depending on which of the two nodes has a lineage.
 func (d *discovery) handleHello(msg *protocol.Message) {
 	m := d.member
 	h := msg.Hello
@@ -122,14 +128,19 @@ func (d *discovery) handleHello(msg *protocol.Message) {
 	old, known := d.hellos[msg.From]
 	d.hellos[msg.From] = LastHello{Hello: *h, Lineage: msg.Lineage, Boot: msg.Boot, Start: msg.Start, at: m.Now}
 	m.recovery.noteHello(msg.From, d.hellos[msg.From])
-	if m.DiskBusy() || m.Leaving || m.recovery.resolveMeeting(msg) {
+	if m.DiskBusy() || m.Leaving {
 		return
 	}
+	resolved := m.recovery.resolveMeeting(msg)
+	if resolved {
+		return
+	}
+
 	m.roster.introduce(msg.From)
 	switch {
 	case m.identity.Lineage == "" && msg.Lineage == "":
 		if h.Digest != m.digestFor(msg.From) {
-			m.waitReason.set(m.Context, "the configuration of %s differs from the one here, and a cluster is formed only with the same one: "+
+			m.setWaitReason("the configuration of %s differs from the one here, and a cluster is formed only with the same one: "+
 				"compare the files, and run `haven configure reload` on both", msg.From)
 			return
 		}
@@ -140,7 +151,17 @@ func (d *discovery) handleHello(msg *protocol.Message) {
 		}
 	case msg.Lineage == "":
 		m.formation.resendForms()
-		m.Stale = true // the coordinator runs assignRaftID
+		m.Stale = true // the coordinator assigns it a raft id
+	default:
+		d.compareLogs(msg)
+	}
+}
+
+// compareLogs acts on a Hello if both nodes have a lineage.
+func (d *discovery) compareLogs(msg *protocol.Message) {
+	m := d.member
+	h := msg.Hello
+	switch {
 	case m.Log != nil && h.Superseded == m.identity.Lineage:
 		m.healer.abandon(msg.From)
 	case msg.Lineage != m.identity.Lineage:
@@ -153,32 +174,17 @@ func (d *discovery) handleHello(msg *protocol.Message) {
 	}
 }
 
-// handleWelcome makes this node a follower of the lineage that took it in.
+// handleWelcome makes this node a follower of the lineage that has admitted it.
 func (d *discovery) handleWelcome(msg *protocol.Message) {
 	m := d.member
 	w := msg.Welcome
-	if m.identity.Lineage != "" || m.DiskBusy() || w.Boot != m.Options.Boot || w.Start != m.Options.Start || msg.Lineage == "" {
+	if m.identity.Lineage != "" || m.DiskBusy() {
 		return
 	}
-	m.identity = protocol.Identity{Format: protocol.StoreFormat, Node: m.Self, Lineage: msg.Lineage, Parent: msg.Parent, RaftID: w.RaftID}
+	if w.Boot != m.Options.Boot || w.Start != m.Options.Start || msg.Lineage == "" {
+		return
+	}
+	m.setIdentity(msg.Lineage, msg.Parent, w.RaftID)
 	// The store keeps its old log until the first snapshot arrives (ProcessReady).
 	m.openLog(&protocol.Stored{Identity: m.identity})
-}
-
-// set sets the reason that the status shows. Each reason is logged only once, because
-// two may alternate.
-func (m *waitReason) set(s *step.Context, format string, a ...any) {
-	before := m.text
-	m.text = fmt.Sprintf(format, a...)
-	m.at = s.Now
-	if m.text != before {
-		s.Invalidate()
-	}
-	if !m.logged[m.text] {
-		if m.logged == nil {
-			m.logged = map[string]bool{}
-		}
-		m.logged[m.text] = true
-		s.Note(api.LevelWarn, api.NoticeWaiting, "", "", "%s", m.text)
-	}
 }

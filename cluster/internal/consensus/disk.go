@@ -63,7 +63,8 @@ func (m *Member) DiskChanged(d protocol.DiskState) {
 	switch {
 	case d.Fault != "" && was.Fault == "":
 		m.Note(api.LevelError, api.NoticeDisk, "", "",
-			"the cluster's log cannot be written here: %s; this node has no vote until that is fixed; its groups keep running", d.Fault)
+			"the cluster's log cannot be written here: %s; this node has no vote until that is fixed; its groups keep running",
+			d.Fault)
 	case d.Fault == "" && was.Fault != "":
 		m.Note(api.LevelWarn, api.NoticeDisk, "", "", "the cluster's log can be written here again")
 	}
@@ -103,11 +104,17 @@ func (d *disk) store(s protocol.Store) uint64 {
 }
 
 // storeThen runs f once the store has been written.
-func (d *disk) storeThen(s protocol.Store, f func()) { d.callbacks[d.store(s)] = f }
+func (d *disk) storeThen(s protocol.Store, f func()) {
+	seq := d.store(s)
+	d.callbacks[seq] = f
+}
 
 // DiskBusy reports whether a write other than raft's is pending, or the disk is behind. The log
 // must not change meanwhile.
 func (m *Member) DiskBusy() bool { return len(m.disk.callbacks) > 0 || m.DiskBehind() }
+
+// writePending is like DiskBusy, but raft's own writes count too.
+func (m *Member) writePending() bool { return m.DiskBusy() || m.Log != nil && m.Log.ready != nil }
 
 // StoreSaved resumes the work that waited for a Store.
 func (m *Member) StoreSaved(seq uint64) {

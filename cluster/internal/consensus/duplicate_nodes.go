@@ -11,12 +11,12 @@ import (
 	"haven/internal/clock"
 )
 
-// A twin is a second machine with a node's name, key and store: a clone of a virtual machine, or
+// A duplicate is a second machine with a node's name, key and store: a clone of a virtual machine, or
 // a test of a backup. To the other nodes it looks like a reboot. Three rules tell the two apart:
 //
 //   - A node listens to one boot of each name, for as long as it hears that boot (listensTo).
 //   - A message names the boot that it is for, and no other boot takes it (isForThisBoot).
-//   - A boot on other hardware does not prove that the previous one has ended (replacedBlocks).
+//   - A boot on other hardware does not prove that the previous one has ended (see package coordinator).
 //
 // The uptime is not used. Containers have that of their host, and a copy can boot at any time.
 
@@ -25,7 +25,7 @@ type duplicateNodes struct {
 	member  *Member
 	heard   map[string]heardBoot // by node: the boot that this node listens to
 	refused map[string]*series   // by node: messages of another boot
-	known   []string             // nodes that have a twin, sorted
+	known   []string             // nodes that have a duplicate, sorted
 
 	misaddressed series // messages for another boot of this node's name
 	lastSender   string // sender of the newest of those
@@ -48,26 +48,27 @@ func (s *series) extend(now clock.Instant, gap time.Duration) {
 	s.last = now
 }
 
-// holdTime is how long after its last message a boot counts as up. A daemon that gets no beats sends
-// its first Hello after 1.5 keepalives. The hold ends before deadtime, so no reboot makes a node
+// holdTime is how long after its last message a boot counts as up. A daemon that gets no heartbeats sends
+// its first Hello after 1.5 keepalives. The hold time ends before deadtime, so no reboot makes a node
 // silent, and it ends long before a real machine has booted.
 func (t *duplicateNodes) holdTime() time.Duration {
 	return min(3*t.member.Keepalive(), 2*t.member.Deadtime()/3)
 }
 
-// outlastsReboot reports whether a series is too long for a reboot, which is over after one hold.
+// outlastsReboot reports whether a series is too long for a reboot, which is over after one holdTime.
 func (t *duplicateNodes) outlastsReboot(s *series) bool {
 	return !s.first.IsZero() && s.last.Shortest(s.first) > 2*t.holdTime()
 }
 
-// retention is how long a twin counts as present after its last message. The two machines share an
+// retention is how long a duplicate counts as present after its last message. The two machines share an
 // address, so each of them gets only some of the packets.
 func (t *duplicateNodes) retention() time.Duration { return 10 * t.member.Deadtime() }
 
-// currentBoot returns the boot of a node that is known to be up, or "". A boot that has said
-// goodbye or was fenced does not hold the next one up.
+// currentBoot returns the boot of a node that is known to be up, or "". A boot that has left the cluster
+// or was fenced does not delay the next one.
 func (t *duplicateNodes) currentBoot(node string) string {
-	m, h := t.member, t.heard[node]
+	m := t.member
+	h := t.heard[node]
 	if h.boot == "" || m.Now.Longest(h.at) >= t.holdTime() {
 		return ""
 	}
@@ -85,15 +86,17 @@ func (t *duplicateNodes) nodeState(node string) *state.Node {
 }
 
 // listensTo reports whether a message comes from the boot that stands for its sender's name. The
-// boot that the log has taken in comes first, so that all nodes choose the same one.
+// boot that the log has admitted comes first, so that all nodes choose the same one.
 func (t *duplicateNodes) listensTo(msg *protocol.Message) bool {
 	m := t.member
 	current := t.currentBoot(msg.From)
 	ns := t.nodeState(msg.From)
-	if current == "" || current == msg.Boot || ns != nil && ns.Joined && ns.Boot == msg.Boot {
+	admitted := ns != nil && ns.Joined && ns.Boot == msg.Boot
+	if current == "" || current == msg.Boot || admitted {
 		t.heard[msg.From] = heardBoot{msg.Boot, m.Now}
 		return true
 	}
+
 	if t.refused[msg.From] == nil {
 		t.refused[msg.From] = new(series)
 	}
@@ -105,13 +108,13 @@ func (t *duplicateNodes) listensTo(msg *protocol.Message) bool {
 	return false
 }
 
-// isForThisBoot reports whether a message is meant for this boot. A twin that took its original's
-// messages would count their sender as heard, and go on alone when they stop.
+// isForThisBoot reports whether a message is meant for this boot. A duplicate that took its original's
+// messages would count their sender as heard, and continue alone when they stop.
 func (t *duplicateNodes) isForThisBoot(msg *protocol.Message, late bool) bool {
 	m := t.member
 	mine := msg.ToBoot == "" || msg.ToBoot == m.Options.Boot
 	switch {
-	case late, msg.ToBoot == "": // a recording says nothing about the present
+	case late, msg.ToBoot == "": // a replayed message says nothing about the present
 	case !mine && m.Displaced():
 		t.misaddressed.last = m.Now
 		t.lastSender = msg.From
@@ -140,10 +143,10 @@ func (t *duplicateNodes) mayBeDisplaced() bool {
 // modify the slice.
 func (m *Member) DuplicateNodes() []string { return m.duplicates.known }
 
-// has reports whether a node is known to have a twin.
+// has reports whether a node is known to have a duplicate.
 func (t *duplicateNodes) has(node string) bool { return slices.Contains(t.known, node) }
 
-// update notes the twins that have appeared or gone.
+// update notes the duplicates that have appeared or gone.
 func (t *duplicateNodes) update() {
 	m := t.member
 	var now []string
@@ -157,14 +160,17 @@ func (t *duplicateNodes) update() {
 		}
 	}
 	slices.Sort(now)
+
 	for _, node := range now {
 		switch {
 		case t.has(node):
 		case node == m.Self:
 			m.NotePeer(api.LevelError, api.NoticeTwin, node,
-				"two machines are called %s, and %s listens to the other one: this one runs nothing; switch one of them off", node, t.lastSender)
+				"two machines are called %s, and %s listens to the other one: this one runs nothing; switch one of them off",
+				node, t.lastSender)
 		default:
-			m.NotePeer(api.LevelError, api.NoticeTwin, node, "two machines are called %s: the one that came later is ignored; switch one of them off", node)
+			m.NotePeer(api.LevelError, api.NoticeTwin, node,
+				"two machines are called %s: the one that came later is ignored; switch one of them off", node)
 		}
 	}
 	if !slices.Equal(now, t.known) {

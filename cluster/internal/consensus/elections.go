@@ -7,7 +7,7 @@ import (
 	"haven/internal/clock"
 )
 
-// election is this node's state in elections. They use no random timeouts: a follower's raft
+// election is this node's state in elections. Elections use no random timeouts: a follower's raft
 // is never ticked. Instead it is made to forget a silent leader, and to campaign after a
 // delay that depends on its rank.
 type election struct {
@@ -15,16 +15,16 @@ type election struct {
 
 	heard          clock.Instant // the leader's last heartbeat, or the start of the daemon
 	leader         string        // sender of that heartbeat
-	answered       clock.Instant // newest beat this node answered: its promise not to vote
+	answered       clock.Instant // newest heartbeat this node answered: its promise not to vote
 	promisedTo     string        // the coordinator that has the promise
-	promiseSeq     messageSeq    // its boot and daemon start, and the number of that beat
+	promiseSeq     messageSeq    // its boot and daemon start, and the number of that heartbeat
 	lastCampaign   clock.Instant // newest Campaign
 	candidateSince clock.Instant // when this node became a candidate, after the pre-vote
 	start          clock.Instant // of this daemon, which does not know the previous daemon's promises
 
 	caughtUp bool // this daemon has caught up with the coordinator at least once
 	fresh    bool // the lineage began under this daemon, so there are no earlier promises
-	forked   bool // this daemon has gone on alone itself
+	forked   bool // this daemon has continued alone itself
 
 	knownApplied appliedMark // newest entry that any node of this lineage has applied
 }
@@ -63,7 +63,7 @@ func (e *election) markForked() { e.forked = true }
 // setPreviousLeader records the leader whose silence causes the next election.
 func (e *election) setPreviousLeader(leader string) { e.leader = leader }
 
-// promise counts a beat as the leader's heartbeat, and promises its sender not to vote for a
+// promise restarts the election timer at a coordinator's Heartbeat, and promises its sender not to vote for a
 // while (mayVote).
 func (e *election) promise(beat *protocol.Message) {
 	e.heard = e.member.Now
@@ -73,8 +73,8 @@ func (e *election) promise(beat *protocol.Message) {
 	e.promiseSeq = messageSeq{beat.Boot, beat.Start, beat.Count}
 }
 
-// checkCaughtUp records that this node has applied everything that the newest beat announced. It
-// also runs between beats, because the next one may never come.
+// checkCaughtUp records that this node has applied everything that the newest heartbeat announced. It
+// also runs between heartbeats, because the next one may never come.
 func (e *election) checkCaughtUp() {
 	m := e.member
 	if m.Follow.From != "" && m.Log.Applied >= m.Follow.leaderApplied {
@@ -83,7 +83,7 @@ func (e *election) checkCaughtUp() {
 }
 
 // mayVote keeps the voter's promise. It refuses votes and pre-votes for deadtime less a keepalive after the newest
-// beat that this node answered, because the leader lease rests on that answer. It also
+// heartbeat that this node answered, because the leader lease rests on that answer. It also
 // refuses them for as long after the daemon's start, because the previous daemon's answers are
 // unknown.
 //
@@ -131,6 +131,7 @@ func (e *election) stepRaft(msg *protocol.Message, late bool) {
 			e.leader = msg.From
 		}
 	}
+
 	if m.DiskBehind() {
 		m.Log.skipCommitted(in)
 	}
@@ -154,7 +155,7 @@ func (e *election) stepRaft(msg *protocol.Message, late bool) {
 //	is the only voter               elects itself, unless its peer may be deciding too
 //	is no longer configured         leaves the election to the others for three deadtimes
 //	is a candidate                  gives the election time to finish
-//	lacks a known decision          forgets the leader after the promise, and does not campaign
+//	misses a known decision         forgets the leader after the promise, and does not campaign
 //	otherwise                       forgets it too, and campaigns after deadtime + rank × pace/4
 func (e *election) run() {
 	m := e.member
@@ -198,13 +199,13 @@ func (e *election) campaignAlone() {
 			return
 		}
 	}
-	// A sole voter listens for deadtime after its start. Its peer may have gone on alone
+	// A sole voter listens for deadtime after its start. Its peer may have continued alone
 	// meanwhile, and both would start the same groups.
 	if len(m.QuorumConfig().Voters()) == 2 && !e.forked && !m.SurelyElapsed(e.start, m.Deadtime()) {
 		return
 	}
 	// A coordinator that gave up its vote may still have a leader lease from this node's answer,
-	// until its Bye.
+	// until its Leave.
 	if !e.answered.IsZero() && !m.SurelyElapsed(e.answered, m.promiseDuration()) {
 		return
 	}
@@ -233,6 +234,7 @@ func (e *election) campaignByRank() {
 		}
 	}
 	e.candidateSince = clock.Instant{}
+
 	if !m.SurelyElapsed(e.heard, m.promiseDuration()) {
 		return
 	}
@@ -242,13 +244,17 @@ func (e *election) campaignByRank() {
 	if e.unelectable(l.end()) {
 		return
 	}
-	if !m.SurelyElapsed(e.heard, m.Deadtime()+rank*pace/4) || !e.lastCampaign.IsZero() && !m.SurelyElapsed(e.lastCampaign, pace/2+rank*pace/4) {
+	if !m.SurelyElapsed(e.heard, m.Deadtime()+rank*pace/4) {
+		return
+	}
+	if !e.lastCampaign.IsZero() && !m.SurelyElapsed(e.lastCampaign, pace/2+rank*pace/4) {
 		return
 	}
 	if !e.mayVote() {
 		m.WakeIn(k / 4)
 		return
 	}
+
 	e.lastCampaign = m.Now
 	l.campaign()
 	m.ProcessReady()
@@ -257,18 +263,25 @@ func (e *election) campaignByRank() {
 // handleLeave handles a coordinator's announcement that it has stopped deciding.
 func (e *election) handleLeave(msg *protocol.Message) {
 	m := e.member
-	if msg.Leave.Term >= m.Log.Term() && !m.Follow.hasResigned(msg.From, msg.Leave.Term) { // a repetition would restart the ranks' delays
-		if m.Follow.From == msg.From {
-			m.Follow.resigned = true
-		}
-		e.releasePromise(msg.From)
+	if msg.Leave.Term < m.Log.Term() {
+		return
 	}
+	if m.Follow.hasResigned(msg.From, msg.Leave.Term) {
+		return // a repetition would restart the ranks' delays
+	}
+	if m.Follow.From == msg.From {
+		m.Follow.resigned = true
+	}
+	e.releasePromise(msg.From)
 }
 
-// endsPromise reports whether msg is a Bye that was sent after the beat that has this node's promise.
+// endsPromise reports whether msg is a Leave that was sent after the heartbeat that has this node's promise.
 // That is true of it even if another message has overtaken it.
 func (e *election) endsPromise(msg *protocol.Message) bool {
-	return msg.Leave != nil && e.promisedTo == msg.From && e.promiseSeq.boot == msg.Boot && e.promiseSeq.start == msg.Start && msg.Count > e.promiseSeq.count
+	if msg.Leave == nil || e.promisedTo != msg.From {
+		return false
+	}
+	return e.promiseSeq.boot == msg.Boot && e.promiseSeq.start == msg.Start && msg.Count > e.promiseSeq.count
 }
 
 // releaseIfRestarted ends the promise to a coordinator whose daemon has restarted. Starts are ordered

@@ -12,8 +12,8 @@ import (
 )
 
 // fenceRace implements two_node = "fence": when two nodes lose contact, one fences the other
-// and goes on alone. Neither has quorum, so this decision cannot be a log entry. It is safe
-// because a node goes on only after its fencing has succeeded.
+// and continues alone. Neither has quorum, so this decision cannot be a log entry. It is safe
+// because a node continues only after its fencing has succeeded.
 type fenceRace struct {
 	member *Member
 	intent protocol.FenceIntent // as stored
@@ -49,7 +49,7 @@ func (m *Member) StoreFenceIntent(intent protocol.FenceIntent) {
 	m.fenceRace.storeIntent(intent, func() {})
 }
 
-// run fences a silent peer, and goes on alone once the peer is off. The peer's
+// run fences a silent peer, and continues alone once the peer is off. The peer's
 // silence must last for deadtime:
 //
 //	this daemon                         the silence counts from
@@ -62,22 +62,25 @@ func (m *Member) StoreFenceIntent(intent protocol.FenceIntent) {
 //
 //	the peer                                   this node
 //	is in maintenance, or has no fence device  waits
-//	owns nothing, and leaves a group alone     waits
+//	owns nothing, but runs an unadopted group  waits
 //	is being fenced from here for a log entry  waits for the result
-//	was fenced from here, or is out            goes on alone
+//	was fenced from here, or is out            continues alone
 //	otherwise                                  fences it after its delay
 func (fr *fenceRace) run(peer string) {
 	m := fr.member
 	if fr.op != 0 || !m.Log.HasState() {
 		return
 	}
-	if _, ever := m.heardInLineage[peer]; (!m.Log.State.IsVoter(m.Log.ID) || m.election.missesDecisions()) && (ever || m.bootAlone() != config.BootFence) {
-		return // a learner, or a node that lacks decisions, goes on only after booting alone
+	since, ever := m.heardInLineage[peer]
+	incomplete := !m.Log.State.IsVoter(m.Log.ID) || m.election.missesDecisions()
+	if incomplete && (ever || m.bootAlone() != config.BootFence) {
+		return // a learner, or a node that misses decisions, continues only after booting alone
 	}
-	if m.forkForEmptyPeer(peer) {
+	peerIsEmpty := m.forkForEmptyPeer(peer)
+	if peerIsEmpty {
 		return
 	}
-	since, ever := m.heardInLineage[peer]
+
 	intent := fr.intent
 	unfinished := intent.Target == peer && intent.Boot == m.Options.Boot
 	switch {
@@ -104,27 +107,42 @@ func (fr *fenceRace) run(peer string) {
 	fr.handleSilentPeer(peer, since)
 }
 
-// handleSilentPeer goes on alone if the peer is known to be off, and otherwise fences it.
+// handleSilentPeer continues alone if the peer is known to be off, and otherwise fences it.
 func (fr *fenceRace) handleSilentPeer(peer string, since clock.Instant) {
 	m := fr.member
 	ns := m.Log.State.Node(peer)
-	if (m.Log.State.Maintenance || ns.Maintenance || m.Log.State.HasOnlyUnadopted(peer)) && ns.MayBeRunning(ns.Boot) || len(m.QuorumConfig().Devices(peer)) == 0 {
+	exempt := m.Log.State.Maintenance || ns.Maintenance || m.Log.State.HasOnlyUnadopted(peer)
+	if exempt && ns.MayBeRunning(ns.Boot) {
 		return
 	}
-	if call := m.observer.FenceAttempt(peer); call != nil && (call.Running || call.Succeeded && !fr.bootedSince(peer)) {
-		// This node has begun to fence the peer for a coordinator, which may have been the
-		// peer itself.
-		if !call.Running {
-			m.fork(peer, since, fmt.Sprintf("%s has been fenced (%s): this node goes on alone", peer, call.Reason), true)
+	if len(m.QuorumConfig().Devices(peer)) == 0 {
+		return
+	}
+
+	// This node may have begun to fence the peer for a coordinator, which may have been the peer itself.
+	if attempt := m.observer.FenceAttempt(peer); attempt != nil {
+		if attempt.Running {
+			return
 		}
-		return
+		if attempt.Succeeded && !fr.bootedSince(peer) {
+			fr.forkAfterFencing(peer, since, attempt.Reason)
+			return
+		}
 	}
-	if _, ever := m.heardInLineage[peer]; ever && ns.EverJoined && !ns.Joined && m.Log.Applied == m.Log.Last() {
-		// The peer said goodbye or is already fenced.
+
+	_, ever := m.heardInLineage[peer]
+	leftOrFenced := ns.EverJoined && !ns.Joined
+	if ever && leftOrFenced && m.Log.Applied == m.Log.Last() {
 		m.fork(peer, since, fmt.Sprintf("%s is known to be off: this node goes on alone", peer), true)
 		return
 	}
 	fr.fenceAfterDelay(peer)
+}
+
+// forkAfterFencing continues without a peer that this node has fenced. result is the fence agent's report.
+func (fr *fenceRace) forkAfterFencing(peer string, since clock.Instant, result string) {
+	reason := fmt.Sprintf("%s has been fenced (%s): this node goes on alone", peer, result)
+	fr.member.fork(peer, since, reason, true)
 }
 
 // fenceAfterDelay waits for this node's delay, stores the intent, and then calls the devices.
@@ -142,21 +160,24 @@ func (fr *fenceRace) fenceAfterDelay(peer string) {
 		}
 		m.Invalidate()
 	}
+
 	// Each retry comes four units later, which keeps the two nodes' turns apart.
 	if !m.SurelyElapsed(fr.since, delay+time.Duration(fr.tries)*4*m.Log.State.RaceUnit()) {
 		return
 	}
 	if !fr.stored {
 		// Use the boot that was heard last; the log may know only an earlier one.
-		it := protocol.FenceIntent{Target: peer, TargetBoot: cmp.Or(m.lastMessage[peer].boot, ns.Boot), Boot: m.Options.Boot}
-		fr.storeIntent(it, func() { fr.stored = true })
+		boot := cmp.Or(m.lastMessage[peer].boot, ns.Boot)
+		intent := protocol.FenceIntent{Target: peer, TargetBoot: boot, Boot: m.Options.Boot}
+		fr.storeIntent(intent, func() { fr.stored = true })
 		return
 	}
+
 	m.OpSeq++
 	fr.op = m.OpSeq
-	why := fmt.Sprintf("it has been silent for %v, and must be off before the other node goes on alone", m.Deadtime())
-	m.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", peer, why)
-	m.Emit(protocol.Fence{ID: fr.op, Target: peer, Devices: cfg.Devices(peer), Before: m.Now.Add(m.Deadtime()), Reason: why})
+	reason := fmt.Sprintf("it has been silent for %v, and must be off before the other node goes on alone", m.Deadtime())
+	m.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", peer, reason)
+	m.Emit(protocol.Fence{ID: fr.op, Target: peer, Devices: cfg.Devices(peer), Before: m.Now.Add(m.Deadtime()), Reason: reason})
 	m.Invalidate()
 }
 
@@ -168,15 +189,19 @@ func (fr *fenceRace) storeIntent(it protocol.FenceIntent, then func()) {
 	})
 }
 
-// handleResult goes on alone if the peer was fenced. After a failure, fenceAfterDelay retries.
+// handleResult continues alone if the peer was fenced. After a failure, fenceAfterDelay retries.
 func (fr *fenceRace) handleResult(ev protocol.FenceResult) {
 	m := fr.member
 	fr.op = 0
 	m.Invalidate()
 	peer := fr.intent.Target
-	if m.Log == nil || m.Log.SoleVoter() && !m.mustHear(peer) || peer == "" {
+	if m.Log == nil || peer == "" {
 		return
 	}
+	if m.Log.SoleVoter() && !m.mustHear(peer) {
+		return
+	}
+
 	if !ev.Off {
 		fr.tries++
 		fr.reason = ev.Reason
@@ -192,7 +217,7 @@ func (fr *fenceRace) handleResult(ev protocol.FenceResult) {
 	if !m.upToDate() && m.bootAlone() != config.BootFence {
 		return
 	}
-	m.fork(peer, m.Now.Add(-m.LongestDeadtime()), fmt.Sprintf("%s has been fenced (%s): this node goes on alone", peer, ev.Reason), true)
+	fr.forkAfterFencing(peer, m.Now.Add(-m.LongestDeadtime()), ev.Reason)
 }
 
 // bootedSince reports whether the peer has been heard in another boot than the one that was

@@ -10,15 +10,15 @@ import (
 
 // Following is this node's contact with the coordinator that it hears.
 type Following struct {
-	Term          uint64        // of the newest beat
+	Term          uint64        // of the newest heartbeat
 	From          string        // the coordinator
-	Heartbeat     clock.Instant // send time of the newest beat, on the coordinator's clocks
-	Deaf          clock.Instant // the same for beats marked Deaf
-	receivedAt    clock.Instant // when beat was received
+	Heartbeat     clock.Instant // send time of the newest heartbeat, on the coordinator's clocks
+	Deaf          clock.Instant // the same for heartbeats marked Deaf
+	receivedAt    clock.Instant // when the newest heartbeat was received
 	View          uint64        // newest View received
-	leaderApplied uint64        // newest entry that the coordinator had applied at its newest beat
-	resigned      bool          // the coordinator has sent its Bye
-	Lag           api.Lag       // of the newest beat
+	leaderApplied uint64        // newest entry that the coordinator had applied at its newest heartbeat
+	resigned      bool          // the coordinator has sent its Leave
+	Lag           api.Lag       // of the newest heartbeat
 
 	sample int64 // its newest request for the state of the copies
 
@@ -31,12 +31,12 @@ func (m *Member) ConfirmView(version uint64) { m.Follow.View = version }
 // unfollow forgets the coordinator, but keeps the time of its last echo.
 func (m *Member) unfollow() { m.Follow = &Following{Contact: m.Follow.Contact} }
 
-// hasResigned reports whether a node has said its Bye as the coordinator of that term.
+// hasResigned reports whether a node has sent its Leave as the coordinator of that term.
 func (f *Following) hasResigned(node string, term uint64) bool {
 	return f.resigned && f.From == node && f.Term == term
 }
 
-// handleHeartbeat handles a coordinator's beat, and reports whether to answer it. The answer is a
+// handleHeartbeat handles a coordinator's heartbeat, and reports whether to answer it. The answer is a
 // promise not to vote for a while (mayVote).
 func (m *Member) handleHeartbeat(msg *protocol.Message, late bool) bool {
 	b := msg.Heartbeat
@@ -58,11 +58,12 @@ func (m *Member) handleHeartbeat(msg *protocol.Message, late bool) bool {
 		m.Invalidate()
 	}
 	if b.Sent.Boot <= max(f.Heartbeat.Boot, f.Deaf.Boot) {
-		return false // a duplicate or late beat does not prove that the coordinator is alive
+		return false // a duplicate or late heartbeat does not prove that the coordinator is alive
 	}
 	if late && f.resigned {
-		return false // sent before the Bye; a new promise would delay the election by deadtime
+		return false // sent before the Leave; a new promise would delay the election by deadtime
 	}
+
 	f.leaderApplied = b.Applied
 	if b.Stalled != f.Lag.Stalled || !slices.Equal(b.Behind, f.Lag.Behind) {
 		f.Lag = b.Lag
@@ -71,8 +72,9 @@ func (m *Member) handleHeartbeat(msg *protocol.Message, late bool) bool {
 	m.election.checkCaughtUp()
 	if b.Deaf {
 		f.Deaf = b.Sent
-		return true // answer, but count no heartbeat and promise nothing
+		return true // answer, but promise nothing, and let the election timer run
 	}
+
 	f.Heartbeat = b.Sent
 	f.receivedAt = m.Now
 	f.resigned = false
@@ -90,15 +92,27 @@ func (m *Member) handleHeartbeat(msg *protocol.Message, late bool) bool {
 	return true
 }
 
-// handleRaftIDMismatch handles a beat whose raft id for this node differs from the stored one.
+// handleRaftIDMismatch handles a heartbeat whose raft id for this node differs from the stored one.
 func (m *Member) handleRaftIDMismatch(msg *protocol.Message) {
-	b, f := msg.Heartbeat, m.Follow
-	// Raft ids only grow, so a beat with a lower id, or from a shorter log, is an old one.
-	old := b.Term < f.Term || b.Term == f.Term && b.Sent.Boot < f.Heartbeat.Boot || b.Applied < m.Log.Applied ||
-		b.RaftID == 0 && msg.Count < m.lastMessage[msg.From].count
-	if (b.RaftID > m.Log.ID || b.RaftID == 0) && !old && !m.DiskBusy() {
+	// Raft ids only grow, so a heartbeat with a lower id is a stale one.
+	id := msg.Heartbeat.RaftID
+	revoked := id > m.Log.ID || id == 0
+	if revoked && !m.isStaleHeartbeat(msg) && !m.DiskBusy() {
 		m.healer.raftIDRevoked(msg.From)
 	}
+}
+
+// isStaleHeartbeat reports whether a heartbeat was sent before something that this node has already received.
+func (m *Member) isStaleHeartbeat(msg *protocol.Message) bool {
+	hb := msg.Heartbeat
+	f := m.Follow
+	if hb.Term < f.Term || hb.Applied < m.Log.Applied {
+		return true
+	}
+	if hb.Term == f.Term && hb.Sent.Boot < f.Heartbeat.Boot {
+		return true
+	}
+	return hb.RaftID == 0 && msg.Count < m.lastMessage[msg.From].count
 }
 
 // Echoed records an echoed send time, and reports whether it is the newest.
@@ -110,12 +124,15 @@ func (f *Following) Echoed(sent clock.Instant) bool {
 	return true
 }
 
-// InContact reports whether a coordinator with a majority has echoed lately.
+// InContact reports whether a coordinator with a majority has echoed recently. It may schedule a wake-up.
 func (m *Member) InContact() bool {
-	return (m.Follow.From != "" || m.Active()) && !m.Follow.Contact.IsZero() && !m.MaybeElapsed(m.Follow.Contact, m.Deadtime()+m.Keepalive())
+	if m.Follow.From == "" && !m.Active() {
+		return false
+	}
+	return !m.Follow.Contact.IsZero() && !m.MaybeElapsed(m.Follow.Contact, m.Deadtime()+m.Keepalive())
 }
 
-// hasRecentHeartbeat reports whether a beat has arrived within one and a half keepalives.
+// hasRecentHeartbeat reports whether a heartbeat has arrived within one and a half keepalives.
 func (m *Member) hasRecentHeartbeat() bool {
 	if m.Follow.From == "" {
 		return false

@@ -23,7 +23,8 @@ type formation struct {
 func (fm *formation) tryCreate() {
 	m := fm.member
 	voters := fm.founders()
-	if len(voters) == 0 || voters[0] != m.Self || m.IsWitness(m.Self) || m.healer.abandoned != nil {
+	isFirst := len(voters) > 0 && voters[0] == m.Self
+	if !isFirst || m.IsWitness(m.Self) || m.healer.abandoned != nil {
 		return
 	}
 	delay := m.Options.StoreDelay
@@ -97,7 +98,7 @@ func (fm *formation) sendForms() {
 		}
 		f := &protocol.Form{Lineage: m.identity.Lineage, Digest: m.digestFor(v), Initial: first}
 		if m.IsWitness(v) {
-			f.Initial = MustMarshal(m.witnessSnapshot(true, 0))
+			f.Initial = m.PublicState(true, 0)
 		}
 		m.Send(v, protocol.Message{Form: f})
 	}
@@ -111,14 +112,20 @@ func (fm *formation) resendForms() {
 	if !m.Log.Pristine() || m.Lead != nil || len(m.Log.State.Voters) < 2 {
 		return
 	}
-	shared, differs := false, ""
+
+	shared := false // another founder has this first state
+	differs := ""   // a founder with another first state or configuration
 	for _, v := range fm.founders() {
 		if v == m.Self {
 			continue
 		}
 		f, ok := m.discovery.hellos[v]
+		if !ok || m.Now.Longest(f.at) > 2*m.Deadtime() {
+			return
+		}
 		other := f.Lineage != "" && f.Lineage != m.identity.Lineage
-		if !ok || m.Now.Longest(f.at) > 2*m.Deadtime() || f.Hello.Index > 1 || other && f.Hello.Index == 0 {
+		mayHaveDecisions := f.Hello.Index > 1 || other && f.Hello.Index == 0
+		if mayHaveDecisions {
 			return
 		}
 		shared = shared || f.Lineage == m.identity.Lineage
@@ -126,6 +133,7 @@ func (fm *formation) resendForms() {
 			differs = v
 		}
 	}
+
 	if differs != "" && !shared {
 		m.restartEmpty(differs)
 		return
@@ -136,8 +144,12 @@ func (fm *formation) resendForms() {
 // stillOffered reports whether a late message is a first state that its sender still has, by its
 // newest Hello. A first state is long, so on a slow link Hellos always overtake it.
 func (fm *formation) stillOffered(msg *protocol.Message) bool {
-	f, recent := fm.member.RecentHello(msg.From)
-	return msg.Form != nil && !msg.Form.Stored && recent && f.Start == msg.Start && f.Lineage == msg.Form.Lineage && f.Hello.Index == 1
+	if msg.Form == nil || msg.Form.Stored {
+		return false
+	}
+	last, recent := fm.member.RecentHello(msg.From)
+	sameDaemon := recent && last.Start == msg.Start
+	return sameDaemon && last.Lineage == msg.Form.Lineage && last.Hello.Index == 1
 }
 
 // handleForm stores the first state from a Form, or counts the answer to one.
@@ -155,9 +167,13 @@ func (fm *formation) handleForm(msg *protocol.Message) {
 		m.Send(msg.From, protocol.Message{Form: &protocol.Form{Lineage: f.Lineage, Stored: true}})
 		return
 	}
-	if m.identity.Lineage != "" || m.DiskBusy() || m.healer.abandoned != nil || f.Digest != m.digestFor(msg.From) {
+	if m.identity.Lineage != "" || m.DiskBusy() || m.healer.abandoned != nil {
 		return
 	}
+	if f.Digest != m.digestFor(msg.From) {
+		return
+	}
+
 	s, err := decodeFirstState(f.Initial)
 	if err != nil || s.Lineage != f.Lineage || s.Nodes[m.Self] == nil {
 		return

@@ -2,14 +2,17 @@ package consensus
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 )
+
+// A witness may have entries that no surviving node has. It cannot lead, and raft would not let it vote for a node
+// with an older log. So it hands its sealed log over to that node, which can then be elected.
 
 // handOverLog sends a witness's log to a node whose log ends earlier. msg is a message of that node.
 func (m *Member) handOverLog(msg *protocol.Message, end api.Position) {
@@ -22,7 +25,7 @@ func (m *Member) handOverLog(msg *protocol.Message, end api.Position) {
 		h.Snapshot = l.State.Witness.Snapshot
 	}
 	if h.After.Index < l.Last() {
-		entries, _ := l.mem.Entries(h.After.Index+1, l.Last()+1, ^uint64(0)) // it has all after its snapshot
+		entries, _ := l.mem.Entries(h.After.Index+1, l.Last()+1, math.MaxUint64) // it has all after its snapshot
 		for _, e := range entries {
 			h.Entries = append(h.Entries, e.GetData())
 		}
@@ -32,27 +35,31 @@ func (m *Member) handOverLog(msg *protocol.Message, end api.Position) {
 
 // openHandover returns a Handover as one append of raft, with the snapshot in it if there is one, and where it ends.
 func (m *Member) openHandover(h *protocol.Handover) (msg *pb.Message, end api.Position, err error) {
-	open := func(sealed []byte, place string, into proto.Message) {
-		plain, failed := m.unseal(sealed, place)
-		err = errors.Join(failed, proto.Unmarshal(plain, into))
-	}
 	msg = &pb.Message{Type: pb.MsgApp.Enum()}
 	end = h.After
 	if h.Snapshot != nil {
 		msg.Snapshot = new(pb.Snapshot)
-		open(h.Snapshot, "snapshot", msg.Snapshot)
-		end = api.Position{msg.Snapshot.GetMetadata().GetTerm(), msg.Snapshot.GetMetadata().GetIndex()}
+		if err := m.unsealProto(h.Snapshot, "snapshot", msg.Snapshot); err != nil {
+			return nil, end, err
+		}
+		meta := msg.Snapshot.GetMetadata()
+		end = api.Position{Term: meta.GetTerm(), Index: meta.GetIndex()}
 	}
 	msg.LogTerm = new(end.Term)
 	msg.Index = new(end.Index)
-	for i := 0; i < len(h.Entries) && err == nil; i++ {
+
+	for _, sealed := range h.Entries {
 		one := new(pb.Message)
-		open(h.Entries[i], entryPlace(end.Index+1, end.Term), one)
+		if err := m.unsealProto(sealed, entryPlace(end.Index+1, end.Term), one); err != nil {
+			return nil, end, err
+		}
 		for _, e := range one.GetEntries() {
-			msg.Entries, msg.Commit, end = append(msg.Entries, e), new(max(msg.GetCommit(), one.GetCommit())), api.Position{e.GetTerm(), e.GetIndex()}
+			msg.Entries = append(msg.Entries, e)
+			msg.Commit = new(max(msg.GetCommit(), one.GetCommit()))
+			end = api.Position{Term: e.GetTerm(), Index: e.GetIndex()}
 		}
 	}
-	return msg, end, err
+	return msg, end, nil
 }
 
 // handleHandover takes a witness's log if that is newer by raft's rule for votes. It then has every
@@ -60,15 +67,20 @@ func (m *Member) openHandover(h *protocol.Handover) (msg *pb.Message, end api.Po
 func (m *Member) handleHandover(msg *protocol.Message) {
 	l := m.Log
 	m.ProcessReady()
-	if !l.HasState() || l.OfWitness() || l.IsLeader() || l.ready != nil || m.DiskBusy() {
-		return // the witness repeats it
-	}
-	log, end, err := m.openHandover(msg.Handover)
-	if err != nil {
-		m.waitReason.set(m.Context, "the witness %s offers a log that no node has sealed with the present key: it is ignored", msg.From)
+	if !l.HasState() || l.OfWitness() || l.IsLeader() {
 		return
 	}
-	if log.Snapshot == nil && len(log.Entries) == 0 || !l.end().Before(end) {
+	if m.writePending() {
+		return // the witness repeats it
+	}
+
+	log, end, err := m.openHandover(msg.Handover)
+	if err != nil {
+		m.setWaitReason("the witness %s offers a log that no node has sealed with the present key: it is ignored", msg.From)
+		return
+	}
+	empty := log.Snapshot == nil && len(log.Entries) == 0
+	if empty || !l.end().Before(end) {
 		return
 	}
 	if err := l.adopt(log, end); err != nil {
@@ -94,9 +106,11 @@ func (l *Log) adopt(msg *pb.Message, end api.Position) (err error) {
 	if l.contradicts(in) {
 		return nil
 	}
+
 	defer l.forgetLeader()
 	if msg.Snapshot != nil {
-		err = l.step(incoming{Message: &pb.Message{Type: pb.MsgSnap.Enum(), From: msg.From, To: msg.To, Term: msg.Term, Snapshot: msg.Snapshot}})
+		snap := &pb.Message{Type: pb.MsgSnap.Enum(), From: msg.From, To: msg.To, Term: msg.Term, Snapshot: msg.Snapshot}
+		err = l.step(incoming{Message: snap})
 	}
 	l.skipCommitted(in)
 	return errors.Join(err, l.step(in))

@@ -16,7 +16,7 @@ import (
 type healer struct {
 	member    *Member
 	abandoned *abandonedLog   // a log that was given up, until the winner's snapshot is stored
-	rejoins   []clock.Instant // when this daemon has set its store aside lately
+	rejoins   []clock.Instant // when this daemon has set its store aside recently
 	Rejoin
 }
 
@@ -27,17 +27,17 @@ const (
 	meetIgnore         verdict = iota
 	meetAnswer                 // keep this lineage, and send a Hello so that the other node can judge
 	meetYield                  // give this lineage up
-	meetAnswerAndYield         // answer first, because the winner needs this side's figures; then yield
+	meetAnswerAndYield         // answer first, because the winner needs this side's values; then yield
 	meetStayApart              // leave it to an operator
 )
 
 // meet handles a Hello from another lineage. Both sides apply the same table to the same
-// figures, so they agree on the winner. The first matching row applies:
+// values, so they agree on the winner. The first matching row applies:
 //
 //	the other node                    this node                          verdict
 //	has a lineage that was given up   any                                answer
 //	is no coordinator                 is coordinator                     answer
-//	is no coordinator, is a descendant has lost its coordinator           yield
+//	the same, and is a descendant     has lost its coordinator           yield
 //	is no coordinator                 any                                ignore
 //	has not met this daemon yet       any                                answer
 //	is a sibling, and alone           is one of many                     answer
@@ -51,7 +51,7 @@ const (
 // many" means that three or more voters are configured and at least two still vote.
 //
 // The loser sets its log aside and joins as a learner. No group is stopped before the
-// winner commits the record that takes the loser in (see keptGroups).
+// winner commits the JoinRecord that admits the loser.
 func (hl *healer) meet(msg *protocol.Message) {
 	m := hl.member
 	v := meetIgnore
@@ -67,6 +67,7 @@ func (hl *healer) meet(msg *protocol.Message) {
 	case h.Descendant && !hl.staysWithCoordinator(msg):
 		v = meetYield // this store predates the fork, so neither node can use the other's vote
 	}
+
 	switch v {
 	case meetAnswer:
 		m.discovery.sendHello(msg.From)
@@ -76,7 +77,7 @@ func (hl *healer) meet(msg *protocol.Message) {
 		m.discovery.sendHello(msg.From)
 		hl.abandon(msg.From)
 	case meetStayApart:
-		m.waitReason.set(m.Context, "%s has another cluster's log, and the two are kept apart: "+
+		m.setWaitReason("%s has another cluster's log, and the two are kept apart: "+
 			"empty the state directory of the node whose log is not wanted, to let it join the other", msg.From)
 	}
 }
@@ -108,15 +109,16 @@ func (hl *healer) meetCoordinator(msg *protocol.Message) verdict {
 // losesTo reports whether this coordinator yields to that of another lineage. The first
 // difference decides. The winner is:
 //
-//  1. a sibling with several voters, over a sole voter: it has taken in other nodes since
+//  1. a sibling with several voters, over a sole voter: it has admitted other nodes since
 //     the fork, and has a majority;
-//  2. the node that went on alone: the other cannot commit anything without it;
+//  2. the node that continued alone: the other cannot commit anything without it;
 //  3. the lineage with more forks: between two forks, two nodes confirmed its decisions;
 //  4. the node that had been coordinator for longer when they first met;
 //  5. the node that comes first in [nodes].
 func (hl *healer) losesTo(msg *protocol.Message) bool {
 	m := hl.member
-	h, alone := msg.Hello, m.Log.SoleVoter()
+	h := msg.Hello
+	alone := m.Log.SoleVoter()
 	if alone && h.Voters > 1 && hl.isSibling(msg) {
 		return true
 	}
@@ -129,7 +131,10 @@ func (hl *healer) losesTo(msg *protocol.Message) bool {
 		mine = int64(forks)
 		theirs = int64(h.Forks)
 	}
-	return theirs > mine || theirs == mine && h.Rank < m.Config().Rank(m.Self)
+	if theirs != mine {
+		return theirs > mine
+	}
+	return h.Rank < m.Config().Rank(m.Self)
 }
 
 // staysWithCoordinator reports whether this node stays with its coordinator after meeting another
@@ -141,7 +146,11 @@ func (hl *healer) staysWithCoordinator(msg *protocol.Message) bool {
 	if h.Descendant && msg.From == m.Follow.From {
 		return false // its own coordinator has begun that lineage
 	}
-	return m.InContact() && !(h.Descendant && m.SurelyElapsed(m.election.heard, m.promiseDuration()))
+	if !m.InContact() {
+		return false
+	}
+	followsFork := h.Descendant && m.SurelyElapsed(m.election.heard, m.promiseDuration())
+	return !followsFork
 }
 
 // setRivalSeen stores whether another lineage has a coordinator. A daemon that restarts before
@@ -160,7 +169,7 @@ func (hl *healer) setRivalSeen(seen bool) {
 func (l *Leadership) ledAtMeeting(lineage string, now clock.Instant) int64 {
 	led, ok := l.met[lineage]
 	if !ok {
-		led = int64(now.Shortest(l.ElectedAt) / time.Millisecond * time.Millisecond)
+		led = int64(now.Shortest(l.ElectedAt).Truncate(time.Millisecond))
 		l.met[lineage] = led
 	}
 	return led
@@ -173,7 +182,8 @@ func (hl *healer) raftIDRevoked(by string) {
 	if !hl.mayRejoin(by) {
 		return
 	}
-	m.Note(api.LevelWarn, api.NoticeRejoin, "", "", "the store of this node is no longer part of the cluster: it is kept as a backup, and this node rejoins")
+	m.Note(api.LevelWarn, api.NoticeRejoin, "", "",
+		"the store of this node is no longer part of the cluster: it is kept as a backup, and this node rejoins")
 	m.restartEmpty(by)
 }
 
@@ -184,12 +194,13 @@ const (
 	rejoinWindow = 10 * time.Minute
 )
 
-// mayRejoin counts a new start with an empty store, unless there have been too many.
+// mayRejoin counts a restart with an empty store, and reports whether the limit allows it.
 func (hl *healer) mayRejoin(by string) bool {
 	m := hl.member
 	hl.rejoins = slices.DeleteFunc(hl.rejoins, func(at clock.Instant) bool { return m.Now.Longest(at) > rejoinWindow })
 	if len(hl.rejoins) >= maxRejoins {
-		m.waitReason.set(m.Context, "%s keeps rejecting the store of this node, which now waits before it rejoins again: compare [nodes] on both", by)
+		m.setWaitReason("%s keeps rejecting the store of this node, which now waits before it rejoins again: compare [nodes] on both",
+			by)
 		return false
 	}
 	hl.rejoins = append(hl.rejoins, m.Now)
@@ -200,26 +211,30 @@ func (hl *healer) mayRejoin(by string) bool {
 // replaced them. after is the last common entry.
 func (hl *healer) logDiverged(by string, after uint64) {
 	m := hl.member
-	if m.DiskBusy() || m.Log.ready != nil || !hl.mayRejoin(by) {
+	if m.writePending() {
 		return // the leader will repeat the message
 	}
+	if !hl.mayRejoin(by) {
+		return
+	}
 	m.Note(api.LevelError, api.NoticeRejoin, "", "",
-		"the other nodes have lost decisions that are stored here, and %s decides without them: this node keeps its log as a backup and rejoins", by)
+		"the other nodes have lost decisions that are stored here, and %s decides without them: this node keeps its log as a backup and rejoins",
+		by)
 	if s, err := m.Log.StateAtEnd(func(*state.State) bool { return true }); err == nil {
 		hl.begin(m.Context, s, func(n api.Notice) bool { return n.Index > after })
 	}
 	m.restartEmpty(by)
 }
 
-// Rejoin is the state of a node that has given up its lineage and is not yet taken into
+// Rejoin is the state of a node that has given up its lineage and is not yet admitted to
 // the winner's.
 type Rejoin struct {
 	pending       bool            // the winner has not decided yet about the groups that run here
-	Overruled     bool            // it has gone on after a lost majority, and takes none of them
+	Overruled     bool            // the winner has recovered from a lost majority, and keeps none of those groups
 	Dropped       []api.Notice    // orders that were lost with the lineage
-	OwnedAlone    map[string]bool // the groups that it owned there, if it was alone
-	Lineage       string          // its lineage
-	abandonedAt   time.Duration   // when it was given up, on step.awake
+	OwnedAlone    map[string]bool // the groups that this node owned there, if it was alone
+	Lineage       string          // the lineage that was given up, if this node was a voter in it
+	abandonedAt   time.Duration   // when it was given up, on the Awake clock
 	abandonedWall int64           // the same, in Unix milliseconds
 }
 
@@ -242,16 +257,17 @@ func (h *Rejoin) begin(at *step.Context, s *state.State, lost func(api.Notice) b
 	}
 }
 
-// finishRejoin is called when the log has taken this daemon in.
+// finishRejoin is called when the log has admitted this daemon.
 func (hl *healer) finishRejoin() { hl.Rejoin = Rejoin{} }
 
 // abandon gives up this node's lineage for that of another node. Its groups keep running.
 func (hl *healer) abandon(to string) {
 	m := hl.member
-	if m.DiskBusy() || m.Log.ready != nil {
+	if m.writePending() {
 		return // the two will meet again in a moment
 	}
-	m.Note(api.LevelWarn, api.NoticeHeal, "", "", "%s decides for the cluster: this node keeps its own log as a backup and follows", to)
+	m.Note(api.LevelWarn, api.NoticeHeal, "", "",
+		"%s decides for the cluster: this node keeps its own log as a backup and follows", to)
 	if m.Log.State.IsVoter(m.Log.ID) { // a lineage can continue without a learner
 		hl.Lineage = m.identity.Lineage
 	}
@@ -261,6 +277,7 @@ func (hl *healer) abandon(to string) {
 	for name, g := range m.Log.State.Groups {
 		hl.OwnedAlone[name] = g.Owner == m.Self && m.Log.Alone()
 	}
+
 	// The store keeps the old log until the winner's snapshot arrives, so nothing is lost if
 	// the winner dies first.
 	hl.abandoned = &abandonedLog{log: m.Log, id: m.identity, to: to, at: m.Now, heard: m.heardInLineage, led: m.Active()}
@@ -268,7 +285,7 @@ func (hl *healer) abandon(to string) {
 	m.discovery.sendHello(to)
 }
 
-// overruledBy gives up this node's lineage for one that has gone on after a lost majority.
+// overruledBy gives up this node's lineage for one that has recovered from a lost majority.
 func (hl *healer) overruledBy(survivor string) {
 	hl.abandon(survivor)
 	hl.Overruled = hl.member.Log == nil
@@ -292,7 +309,7 @@ func (hl *healer) forgetAbandoned() { hl.abandoned = nil }
 func (hl *healer) resumeAbandoned() {
 	m := hl.member
 	l := hl.abandoned
-	if l == nil || m.DiskBusy() || m.Log != nil && m.Log.ready != nil {
+	if l == nil || m.writePending() {
 		return
 	}
 	heard := l.at
@@ -302,7 +319,9 @@ func (hl *healer) resumeAbandoned() {
 	if !m.SurelyElapsed(heard, m.Deadtime()) {
 		return
 	}
-	m.Note(api.LevelWarn, api.NoticeHeal, "", "", "%s fell silent before this node had joined: this node goes back to its own log", l.to)
+
+	m.Note(api.LevelWarn, api.NoticeHeal, "", "",
+		"%s fell silent before this node had joined: this node goes back to its own log", l.to)
 	m.Log = l.log
 	m.identity = l.id
 	m.heardInLineage = l.heard

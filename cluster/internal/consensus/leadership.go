@@ -7,12 +7,12 @@ import (
 	"haven/internal/clock"
 )
 
-// Leadership is the member's state while this node leads. The coordinator shares it.
+// Leadership is the state of a Member while it leads. The coordinator reads it.
 type Leadership struct {
 	Term      uint64
 	ElectedAt clock.Instant    // time of the election; not shifted by pauses
 	Active    bool             // the first entry of its term is applied
-	Deaf      bool             // no majority was heard at the newest beat
+	Deaf      bool             // no majority was heard at the newest heartbeat
 	Resigned  bool             // it leaves or hands over, and echoes no more
 	met       map[string]int64 // other lineages: how long this node had led at the first meeting
 	// unstored has, for each node whose disk has failed, the newest entry that it has applied
@@ -48,12 +48,12 @@ func (m *Member) NoteFollowerDisk(node string, disk protocol.DiskState, applied 
 	m.Lead.unstored[node] = applied
 }
 
-// StepDown ends this node's lead.
+// StepDown ends this node's leadership. Lead must not be nil.
 func (m *Member) StepDown() {
 	if m.Lead.Active {
 		m.Note(api.LevelWarn, api.NoticeCoordinator, "", "", "no longer the coordinator")
 	}
-	// A winner that is unseated before its first commit retries at once: the rival may lack
+	// A winner that is unseated before its first commit retries at once: the rival may be missing
 	// that entry, and then cannot win.
 	if m.Lead.Active || m.Log.Term() == m.Lead.Term {
 		m.election.resetTimer()
@@ -83,8 +83,8 @@ func (m *Member) SendLeave() {
 	}
 }
 
-// Propose offers a record to the log. The proposal may be lost, so the caller must retry until
-// the record is applied.
+// Propose offers records to the log as one entry, and reports whether raft took it. The proposal may still be
+// lost, so the caller must retry until the records are applied.
 func (m *Member) Propose(records ...state.Record) bool {
 	entry := state.Entry{Timestamp: m.Now.Wall, Records: records}
 	return m.Log.propose(entry.Marshal())

@@ -14,15 +14,29 @@ import (
 // Lineage returns the id of this node's lineage, or "" if it has none.
 func (m *Member) Lineage() string { return m.identity.Lineage }
 
+// setIdentity sets this node's lineage and its raft id there, in memory only.
+func (m *Member) setIdentity(lineage, parent string, raftID uint64) {
+	m.identity = protocol.Identity{
+		Format:  protocol.StoreFormat,
+		Node:    m.Self,
+		Lineage: lineage,
+		Parent:  parent,
+		RaftID:  raftID,
+	}
+}
+
 // isSibling reports whether the sender's lineage and this node's are different forks of a
 // common ancestor.
 func (hl *healer) isSibling(msg *protocol.Message) bool {
 	m := hl.member
-	s, l := m.Log.State, msg.Hello
-	if msg.Lineage == m.identity.Lineage || l.Descendant || slices.Contains(s.Ancestors, msg.Lineage) {
+	s := m.Log.State
+	h := msg.Hello
+	if msg.Lineage == m.identity.Lineage || h.Descendant || slices.Contains(s.Ancestors, msg.Lineage) {
 		return false // one descends from the other
 	}
-	return m.identity.Parent != "" && msg.Parent == m.identity.Parent || l.Origin != "" && l.Origin == s.Origin()
+	sameParent := m.identity.Parent != "" && msg.Parent == m.identity.Parent
+	sameOrigin := h.Origin != "" && h.Origin == s.Origin()
+	return sameParent || sameOrigin
 }
 
 // superseded returns lineage if it was given up for this log, or "". l may be nil.
@@ -33,11 +47,9 @@ func (l *Log) superseded(lineage string) string {
 	return lineage
 }
 
-// noteFork logs that this node forks the lineage s, and puts the same notice into its history.
-func (m *Member) noteFork(s *state.State, text string) {
-	n := api.Notice{Timestamp: m.Now.Wall, Level: api.LevelWarn, Kind: api.NoticeForked, Node: m.Self, Text: text}
-	m.Emit(protocol.Note{n})
-	s.AppendHistory(n)
+// forkNotice returns the entry for the history which says that this node has forked.
+func (m *Member) forkNotice(text string) api.Notice {
+	return api.Notice{Timestamp: m.Now.Wall, Level: api.LevelWarn, Kind: api.NoticeForked, Node: m.Self, Text: text}
 }
 
 // Pristine reports whether the log has only its first state. l may be nil.
@@ -61,7 +73,7 @@ func (hl *healer) hasNoDecisions() bool {
 
 // beginLineage stores a first or forked state, opens the log on it, and calls then.
 func (m *Member) beginLineage(s *state.State, id, index, term uint64, then func()) {
-	m.identity = protocol.Identity{Format: protocol.StoreFormat, Node: m.Self, Lineage: s.Lineage, Parent: s.Parent, RaftID: id}
+	m.setIdentity(s.Lineage, s.Parent, id)
 	m.endLead()
 	var failures map[uint64]clock.Instant
 	if m.Log != nil {
@@ -71,8 +83,10 @@ func (m *Member) beginLineage(s *state.State, id, index, term uint64, then func(
 	m.Invalidate()
 	m.unfollow()
 	m.election.lineageBegins()
+
 	first := firstStored(m.identity, s, index, term)
-	m.disk.storeThen(protocol.Store{Reset: true, Identity: &first.Identity, Snapshot: first.Snapshot, HardState: first.HardState}, func() {
+	store := protocol.Store{Reset: true, Identity: &first.Identity, Snapshot: first.Snapshot, HardState: first.HardState}
+	m.disk.storeThen(store, func() {
 		m.openLog(&first)
 		if m.Log == nil {
 			return
@@ -111,13 +125,13 @@ func (m *Member) restartEmpty(to string) {
 func (m *Member) dropLineage() {
 	m.observer.LineageAbandoned()
 	m.endLead()
-	if m.Log.HasState() && !m.Log.Pristine() {
+	if m.Formed() {
 		m.former = m.Log.State
 		m.formerID = m.identity.RaftID
 	}
 	m.Log = nil
 	m.unfollow()
-	m.identity = protocol.Identity{Format: protocol.StoreFormat, Node: m.Self}
+	m.setIdentity("", "", 0)
 	m.Invalidate()
 }
 

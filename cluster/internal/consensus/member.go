@@ -15,18 +15,22 @@ import (
 // logs. It does not know which groups run here, and decides nothing about them.
 type Member struct {
 	*step.Context
+
+	// Other packages read these three, and change them only through methods.
+	Log    *Log        // nil until this node belongs to a lineage
+	Lead   *Leadership // not nil while this node's raft leads
+	Follow *Following  // never nil; a new one for each coordinator
+
 	observer Observer
-	Lead     *Leadership // not nil while this node's raft leads
 
 	file       config.Cluster // this node's configuration file
 	fileDigest string         // of file; empty if it has not been read
 	fileSource string         // its text
-	former     *state.State   // of the log that this daemon has given up last, or nil
 
-	formerID uint64 // this node's raft id in former
+	former   *state.State // of the log that this daemon has given up last, or nil
+	formerID uint64       // this node's raft id in former
 
 	identity protocol.Identity
-	Log      *Log // nil until this node belongs to a lineage
 	disk     disk
 
 	sentCount      uint64                   // of messages sent
@@ -34,12 +38,11 @@ type Member struct {
 	heardInLineage map[string]clock.Instant // the same, of this node's own lineage only
 	lastMessage    map[string]messageSeq    // sequence number of each node's newest message
 
-	Follow     *Following // a new one for each coordinator
 	waitReason waitReason
 	learned    learnedTiming
 	announced  announcements
 
-	// Each part has its own state, which only its own methods change.
+	// The parts, each with its own state.
 	roster       roster
 	removal      removal
 	election     election
@@ -52,19 +55,33 @@ type Member struct {
 	duplicates   duplicateNodes
 }
 
+// New returns the Member of a starting daemon. It fails if the stored log is unreadable, or has a newer format.
+// The first ProcessReady replays the committed entries.
 func New(s *step.Context, obs Observer) (*Member, error) {
-	if format := s.Options.Stored.Identity.Format; format > protocol.StoreFormat { // it may come from the copy in /run, which the store does not check
-		return nil, fmt.Errorf("the store was written by a newer Haven (format %d, known here: %d): install that version again", format, protocol.StoreFormat)
+	// The log may come from the copy in /run, whose format the store does not check.
+	if format := s.Options.Stored.Identity.Format; format > protocol.StoreFormat {
+		return nil, fmt.Errorf("the store was written by a newer Haven (format %d, known here: %d): install that version again",
+			format, protocol.StoreFormat)
 	}
+
 	m := &Member{
-		Context: s, observer: obs, Follow: &Following{},
-		file: s.Options.Config, fileDigest: s.Options.Digest, fileSource: s.Options.Source, identity: s.Options.Stored.Identity,
-		disk:  disk{Context: s, callbacks: map[uint64]func(){}},
-		heard: map[string]clock.Instant{}, heardInLineage: map[string]clock.Instant{}, lastMessage: map[string]messageSeq{},
+		Context:        s,
+		Follow:         &Following{},
+		observer:       obs,
+		file:           s.Options.Config,
+		fileDigest:     s.Options.Digest,
+		fileSource:     s.Options.Source,
+		identity:       s.Options.Stored.Identity,
+		disk:           disk{Context: s, callbacks: map[uint64]func(){}},
+		heard:          map[string]clock.Instant{},
+		heardInLineage: map[string]clock.Instant{},
+		lastMessage:    map[string]messageSeq{},
+		waitReason:     waitReason{logged: map[string]bool{}},
 	}
 	m.identity.Format = protocol.StoreFormat
 	m.identity.Node = s.Self
-	m.roster, m.healer = roster{member: m}, healer{member: m}
+	m.roster = roster{member: m}
+	m.healer = healer{member: m}
 	m.removal = removal{member: m, heard: map[string]*series{}}
 	m.election = election{member: m, heard: s.Now, start: s.Now}
 	m.discovery = discovery{member: m, hellos: map[string]LastHello{}}
@@ -72,6 +89,7 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 	m.recovery = recovery{member: m, hellos: map[string]LastHello{}, confirmed: map[string]confirmation{}}
 	m.fenceRace = fenceRace{member: m, intent: s.Options.Stored.Intent}
 	m.formation = formation{member: m, confirmedOff: map[string]bool{}, stored: map[string]bool{}}
+
 	if m.identity.Lineage != "" {
 		var err error
 		m.Log, err = openRaftLog(&s.Options.Stored)
@@ -103,14 +121,14 @@ func (m *Member) SeekQuorum() {
 // ContactNow asks for an exchange with the coordinator before the next heartbeat is due.
 func (m *Member) ContactNow(urgent bool) { m.observer.ContactNow(urgent) }
 
-// Observer receives the member's events. Core implements it.
+// Observer receives the events of a Member, synchronously. Its methods may call the Member.
 type Observer interface {
 	Won()         // this node leads now
 	Lost()        // it leads no longer
 	SteppedDown() // follows Lost if raft has ended the leadership
 
 	Applied()                                   // the applied index has moved
-	RecordApplied(record state.Record, ok bool) // ok is false if the record was void
+	RecordApplied(record state.Record, ok bool) // ok is false if the record was stale, and changed nothing
 	EntryApplied(entry state.Entry)             // after all its records, and their notices
 	VotersChanged()
 
@@ -148,7 +166,7 @@ func (m *Member) Config() *config.Cluster {
 	return &m.file
 }
 
-// ConfigDigest is the digest of conf.
+// ConfigDigest returns the digest of Config.
 func (m *Member) ConfigDigest() string {
 	if s := m.KnownState(); s != nil {
 		return s.Digest
@@ -210,7 +228,7 @@ func (m *Member) DiscountPause(later func(clock.Instant) clock.Instant) {
 	m.disk.waitingSince = m.Now // the Saved event may already be queued
 }
 
-// QuorumConfig is state.QuorumConfig, or conf while there is no log.
+// QuorumConfig returns the state's QuorumConfig, or Config while there is no log.
 func (m *Member) QuorumConfig() *config.Cluster {
 	if m.Log != nil && len(m.Log.State.Config.Nodes) > 0 {
 		return m.Log.State.QuorumConfig()

@@ -35,7 +35,7 @@ func (m *Member) Receive(msg *protocol.Message) (forCaller *protocol.Message, la
 	}
 
 	if m.Log == nil || msg.Lineage != m.identity.Lineage {
-		if !late { // a recording, if replayed, would make a dead node seem about to join
+		if !late { // a replayed message would make a dead node seem about to join
 			m.discovery.answerOutsider(msg)
 		}
 		return nil, late
@@ -45,7 +45,8 @@ func (m *Member) Receive(msg *protocol.Message) (forCaller *protocol.Message, la
 		m.servingTimes.noteTogether(msg)
 		m.discovery.forget(msg.From)
 	}
-	if m.receiveInLineage(msg, late) {
+	handled = m.receiveInLineage(msg, late)
+	if handled {
 		return nil, late
 	}
 	return msg, late
@@ -59,7 +60,8 @@ func (m *Member) trustedPart(msg *protocol.Message) *protocol.Message {
 	if m.Removed() {
 		return nil
 	}
-	if m.removal.rejectRemoved(msg) {
+	rejected := m.removal.rejectRemoved(msg)
+	if rejected {
 		return nil
 	}
 	if m.IsWitness(msg.From) {
@@ -83,7 +85,8 @@ func (m *Member) receiveFromAnyLineage(msg *protocol.Message) bool {
 	case msg.Introduction != nil:
 		m.roster.handleIntroduction(msg)
 	case msg.Removal != nil:
-		if m.removal.accept(msg) {
+		removed := m.removal.accept(msg)
+		if removed {
 			m.observer.Removed()
 		}
 	default:
@@ -119,14 +122,17 @@ func (m *Member) LastHeard(node string) (at clock.Instant, ever bool) {
 	return at, ever
 }
 
-// Send addresses a message. It goes out with the other effects of this Step.
+// Send fills in the header of a message, and emits it with the other effects of this Step.
 func (m *Member) Send(to string, msg protocol.Message) {
 	m.sentCount++
 	msg.From = m.Self
 	msg.Boot = m.Options.Boot
 	msg.Start = m.Options.Start
 	msg.Count = m.sentCount
-	msg.Lineage, msg.Parent, msg.ID, msg.ToBoot = m.identity.Lineage, m.identity.Parent, m.ownID(), cmp.Or(msg.ToBoot, m.duplicates.currentBoot(to))
+	msg.Lineage = m.identity.Lineage
+	msg.Parent = m.identity.Parent
+	msg.ID = m.ownID()
+	msg.ToBoot = cmp.Or(msg.ToBoot, m.duplicates.currentBoot(to))
 	if m.Log != nil {
 		msg.Applied = m.Log.appliedPosition()
 		m.attachTiming(&msg)
@@ -149,22 +155,32 @@ type messageSeq struct {
 	count       uint64
 }
 
+// covers reports whether msg is the message with this number, or an earlier one of the same boot.
+func (seq messageSeq) covers(msg *protocol.Message) bool {
+	if seq.boot != msg.Boot {
+		return false
+	}
+	if seq.start != msg.Start {
+		return StartedBefore(msg.Start, seq.start)
+	}
+	return msg.Count <= seq.count
+}
+
 // admit records a message and reports whether to handle it: the sender must be known, and
-// some kinds must not be late. A late or duplicate message is no heartbeat, because it may
+// some kinds must not be late. A late or duplicate message is no sign of life, because it may
 // be a replay.
 func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
 	if msg.From == m.Self || !m.roster.accepts(msg.From) {
 		return false, false
 	}
-	n := m.lastMessage[msg.From]
-	late = n.boot == msg.Boot && (StartedBefore(msg.Start, n.start) || n.start == msg.Start && msg.Count <= n.count)
+	late = m.lastMessage[msg.From].covers(msg)
 	if !m.duplicates.listensTo(msg) || !m.duplicates.isForThisBoot(msg, late) {
 		return false, false
 	}
 	if late {
-		// These kinds describe a state, such as an empty store, that may have changed since.
-		return msg.Hello == nil && msg.Form == nil && msg.Welcome == nil && msg.Leave == nil || m.formation.stillOffered(msg) || m.election.endsPromise(msg), true
+		return m.validWhenLate(msg), true
 	}
+
 	m.heard[msg.From] = m.Now
 	m.election.observeApplied(msg)
 	m.lastMessage[msg.From] = messageSeq{msg.Boot, msg.Start, msg.Count}
@@ -174,7 +190,14 @@ func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
 	return true, false
 }
 
-// StartedBefore compares two starts of a daemon in the same boot.
+// validWhenLate reports whether a message still counts after a newer one.
+func (m *Member) validWhenLate(msg *protocol.Message) bool {
+	// These kinds describe a state, such as an empty store, that may have changed since.
+	describesState := msg.Hello != nil || msg.Form != nil || msg.Welcome != nil || msg.Leave != nil
+	return !describesState || m.formation.stillOffered(msg) || m.election.endsPromise(msg)
+}
+
+// StartedBefore reports whether a is the earlier of two daemon starts in the same boot. Both are decimal numbers.
 func StartedBefore(a, b string) bool {
 	if len(a) != len(b) {
 		return len(a) < len(b)

@@ -8,6 +8,7 @@ import (
 	"haven/cluster/internal/state"
 )
 
+// StoredHere is the warning in the result of an order while the log is Alone.
 const StoredHere = "; stored on this node only, because the other one is away"
 
 // OrderResult is the answer to an order that is in the log.
@@ -22,7 +23,7 @@ func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 	}
 	switch o.Verb {
 	case api.OrderConfig:
-		if i := slices.IndexFunc(l.State.Refused, func(m api.Refusal) bool { return m.ID == o.ID }); i >= 0 {
+		if i := slices.IndexFunc(l.State.Refused, func(r api.Refusal) bool { return r.ID == o.ID }); i >= 0 {
 			refusal := l.State.Refused[i].Result
 			return &refusal
 		}
@@ -30,9 +31,9 @@ func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
 		res.Bare = false
 		s := l.State
-		if why := s.UnknownServer(&s.Config, api.ServerOrder{Director: o.Director, Server: o.Server}); why != "" {
+		if reason := s.UnknownServer(&s.Config, api.ServerOrder{Director: o.Director, Server: o.Server}); reason != "" {
 			res.Code = api.CodeNoSuch
-			res.Text = why // a new configuration has removed the server
+			res.Text = reason // a new configuration has removed the server
 			return res
 		}
 		res.Unchanged = s.ChangedNothing(o.ID)
@@ -56,7 +57,8 @@ func serverOrderReply(o *api.Order, unchanged bool) string {
 	case unchanged:
 		return fmt.Sprintf("nothing to undo: no order has drained or disabled %s%s", o.Server, where)
 	case o.Verb == api.OrderDrain:
-		return fmt.Sprintf("%s is drained%s: it gets no new connections, existing ones continue; undo: %s", o.Server, where, undo)
+		return fmt.Sprintf("%s is drained%s: it gets no new connections, existing ones continue; undo: %s",
+			o.Server, where, undo)
 	case o.Verb == api.OrderDisable:
 		return fmt.Sprintf("%s is disabled%s: it is out of the table at once; undo: %s", o.Server, where, undo)
 	}

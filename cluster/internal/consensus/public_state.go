@@ -3,6 +3,7 @@ package consensus
 import (
 	"bytes"
 	"errors"
+	"math"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -22,7 +23,7 @@ func (l *Log) KnownIndex() uint64 {
 	return l.Applied
 }
 
-// WitnessProgress returns Answer.Kept.
+// WitnessProgress returns what a witness has stored, for its answer to the coordinator. It is zero on a node.
 func (l *Log) WitnessProgress() protocol.WitnessProgress {
 	if !l.OfWitness() {
 		return protocol.WitnessProgress{}
@@ -30,7 +31,7 @@ func (l *Log) WitnessProgress() protocol.WitnessProgress {
 	return protocol.WitnessProgress{StateIndex: l.State.Witness.StateIndex, Snapshot: l.snapshotIndex, Key: l.State.Witness.Key}
 }
 
-// handlePublicState takes a brief from the coordinator as the state of this witness.
+// handlePublicState replaces the state of this witness with the one that the coordinator has sent.
 func (m *Member) handlePublicState(msg *protocol.Message, late bool) {
 	l := m.Log
 	if !l.OfWitness() || l.restoring() || msg.From != m.Follow.From {
@@ -38,15 +39,16 @@ func (m *Member) handlePublicState(msg *protocol.Message, late bool) {
 	}
 	old := l.State
 	s, err := DecodePublicState(msg.PublicState)
-	if err != nil { // its vote still helps, so it goes on
-		m.waitReason.set(m.Context, "this witness cannot read the state that %s sends: install the nodes' version of Haven here", msg.From)
+	if err != nil { // its vote still helps, so it continues
+		m.setWaitReason("this witness cannot read the state that %s sends: install the nodes' version of Haven here",
+			msg.From)
 		return
 	}
 	if late && s.Witness.StateIndex < old.Witness.StateIndex {
 		return
 	}
+
 	w := s.Witness
-	news := s.History
 	compact := uint64(0)
 	if w.Snapshot != nil && l.snapshotIndex <= w.StateIndex && w.StateIndex <= l.Applied {
 		l.snapshotIndex = w.StateIndex
@@ -56,16 +58,18 @@ func (m *Member) handlePublicState(msg *protocol.Message, late bool) {
 		w.Snapshot = old.Witness.Snapshot
 		w.Key = old.Witness.Key
 	}
-	s.History = old.History
+
+	news := s.History
 	for _, n := range news {
 		if n.Index > old.Witness.StateIndex {
 			s.AppendHistory(n)
-			m.Emit(protocol.Note{n})
+			m.Emit(protocol.Note{Note: n})
 		}
 	}
 	l.State = s
+
 	// The history alone is not worth a write, which may be long.
-	if compact > 0 || !bytes.Equal(old.Public(^uint64(0)).Marshal(), s.Public(^uint64(0)).Marshal()) {
+	if compact > 0 || !bytes.Equal(old.Public(math.MaxUint64).Marshal(), s.Public(math.MaxUint64).Marshal()) {
 		m.storePublicState(compact)
 	}
 	if s.Nodes[m.Self].HasJoined(m.Options.Boot, m.Options.Start) {
@@ -85,7 +89,11 @@ func (m *Member) PublicState(whole bool, after uint64) []byte {
 func (m *Member) storePublicState(compact uint64) {
 	l := m.Log
 	at := l.position(l.snapshotIndex)
-	st := protocol.Store{Snapshot: MustMarshal(MakeSnapshot(at.Index, at.Term, l.State)), HardState: l.hardStateToStore(), Compact: compact}
+	st := protocol.Store{
+		Snapshot:  MustMarshal(MakeSnapshot(at.Index, at.Term, l.State)),
+		HardState: l.hardStateToStore(),
+		Compact:   compact,
+	}
 	m.disk.storeThen(st, func() { m.observer.ContactNow(true) })
 }
 
@@ -97,20 +105,24 @@ func (m *Member) witnessSnapshot(whole bool, after uint64) *pb.Snapshot {
 	p := l.State.Public(after)
 	p.Witness = &state.WitnessState{StateIndex: at.Index, Introduction: m.roster.sealedIntroduction()}
 	if whole {
-		p.Witness.Snapshot, p.Witness.Key = m.seal(l.newestSnapshot(), "snapshot"), protocol.KeyMark(m.Options.Sealer)
+		p.Witness.Snapshot = m.seal(l.newestSnapshot(), "snapshot")
+		p.Witness.Key = protocol.KeyMark(m.Options.Sealer)
 	}
 	return MakeSnapshot(at.Index, at.Term, p)
 }
 
-// DecodePublicState returns the state in a marshalled witnessSnapshot.
+// DecodePublicState decodes the result of Member.PublicState.
 func DecodePublicState(b []byte) (*state.State, error) {
 	snap := new(pb.Snapshot)
 	if err := proto.Unmarshal(b, snap); err != nil {
 		return nil, err
 	}
 	s, err := snapshotState(snap)
-	if err == nil && s.Witness == nil {
+	if err != nil {
+		return nil, err
+	}
+	if s.Witness == nil {
 		return nil, errors.New("it is not meant for a witness")
 	}
-	return s, err
+	return s, nil
 }

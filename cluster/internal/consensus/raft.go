@@ -19,7 +19,7 @@ import (
 const maxAppend = 1 << 20
 
 // maxInflight is how many appends a follower may leave unanswered. Short messages are not paced, so
-// a burst of them would delay the beats on a slow link. Further entries wait, and go as one long message.
+// a burst of them would delay the heartbeats on a slow link. Further entries wait, and go as one long message.
 const maxInflight = 16
 
 // unusedID is a raft id that no node has.
@@ -31,12 +31,13 @@ const unusedID = 1 << 62
 // At most one Ready is being written at a time. Its committed entries wait for Saved, and so
 // do its messages unless this node leads (ProcessReady).
 type Log struct {
-	raw     *raft.RawNode
-	mem     *raft.MemoryStorage
-	ID      uint64
-	Applied uint64
-	State   *state.State
-	routes  map[uint64]string // senders by raft id, for a learner that has no state yet
+	ID      uint64       // this node's raft id
+	Applied uint64       // index of the newest applied entry
+	State   *state.State // after that entry; never nil, but empty unless HasState
+
+	raw    *raft.RawNode
+	mem    *raft.MemoryStorage
+	routes map[uint64]string // senders by raft id, for a learner that has no state yet
 
 	ready         *raft.Ready // being stored
 	seq           uint64      // the Store that carries it
@@ -45,14 +46,18 @@ type Log struct {
 	commit        uint64      // newest commit index that is stored
 	withheldAck   *pb.Message // the newest acknowledgement that waits for a disk that is behind
 
-	failureTimes map[uint64]clock.Instant // when each failure entry was applied here, so a new coordinator can expire it on time
+	// failureTimes has when each failure entry was applied here, so a new coordinator can expire it on time.
+	failureTimes map[uint64]clock.Instant
 }
 
 // openRaftLog rebuilds the log from what is stored.
 func openRaftLog(st *protocol.Stored) (*Log, error) {
 	l := &Log{
-		mem: raft.NewMemoryStorage(), ID: st.Identity.RaftID, routes: map[uint64]string{},
-		failureTimes: map[uint64]clock.Instant{}, State: &state.State{Nodes: map[string]*state.Node{}, Groups: map[string]*state.Group{}},
+		ID:           st.Identity.RaftID,
+		State:        &state.State{Nodes: map[string]*state.Node{}, Groups: map[string]*state.Group{}},
+		mem:          raft.NewMemoryStorage(),
+		routes:       map[uint64]string{},
+		failureTimes: map[uint64]clock.Instant{},
 	}
 	if len(st.Snapshot) > 0 {
 		snap := new(pb.Snapshot)
@@ -67,6 +72,7 @@ func openRaftLog(st *protocol.Stored) (*Log, error) {
 		}
 		l.snapshotIndex = l.Applied
 	}
+
 	if len(st.HardState) > 0 {
 		hs := new(pb.HardState)
 		if err := proto.Unmarshal(st.HardState, hs); err != nil {
@@ -80,6 +86,7 @@ func openRaftLog(st *protocol.Stored) (*Log, error) {
 		}
 		l.commit = hs.GetCommit()
 	}
+
 	var entries []*pb.Entry
 	for _, e := range st.Entries {
 		if e.Index <= l.Applied {
@@ -117,7 +124,8 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 	if at == l.Last() {
 		return s, nil
 	}
-	entries, err := l.mem.Entries(at+1, l.Last()+1, ^uint64(0))
+
+	entries, err := l.mem.Entries(at+1, l.Last()+1, math.MaxUint64)
 	if err != nil {
 		panic("cluster: log in memory has its end: " + err.Error())
 	}
@@ -125,7 +133,7 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 		switch {
 		case e.GetType() == pb.EntryConfChange:
 			cc := new(pb.ConfChange)
-			if proto.Unmarshal(e.GetData(), cc) == nil {
+			if err := proto.Unmarshal(e.GetData(), cc); err == nil {
 				changeVoters(s, e.GetIndex(), cc, confStateAfter(s, cc))
 			}
 		case len(e.GetData()) > 0:
@@ -143,15 +151,21 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 }
 
 // open creates the RawNode. Only the leader's is ticked, once per keepalive, so raft never
-// starts an election by itself (see elections.go). raft's election timeout cannot be changed
+// starts an election by itself (see election). raft's election timeout cannot be changed
 // later, so it never ends, and CheckQuorum does its work.
 func (l *Log) open() error {
 	raw, err := raft.NewRawNode(&raft.Config{
-		ID: l.ID, ElectionTick: math.MaxInt / 2, HeartbeatTick: 1,
-		Storage: raftStorage{l.mem, l}, Applied: l.Applied,
-		MaxSizePerMsg: maxAppend, MaxInflightMsgs: maxInflight,
-		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true,
-		Logger: discardLogger{},
+		ID:                        l.ID,
+		ElectionTick:              math.MaxInt / 2,
+		HeartbeatTick:             1,
+		Storage:                   raftStorage{l.mem, l},
+		Applied:                   l.Applied,
+		MaxSizePerMsg:             maxAppend,
+		MaxInflightMsgs:           maxInflight,
+		CheckQuorum:               true,
+		PreVote:                   true,
+		DisableProposalForwarding: true,
+		Logger:                    discardLogger{},
 	})
 	if err != nil {
 		return fmt.Errorf("open the cluster's log: %w", err)
@@ -163,12 +177,24 @@ func (l *Log) open() error {
 // HasState reports whether there is a log and it has applied anything. l may be nil.
 func (l *Log) HasState() bool { return l != nil && l.Applied > 0 }
 
+// Last returns the index of the last entry, which may not be committed yet.
 func (l *Log) Last() uint64 {
 	i, err := l.mem.LastIndex()
 	if err != nil {
 		panic("cluster: log in memory has a last index: " + err.Error())
 	}
 	return i
+}
+
+// end returns the position of the last entry.
+func (l *Log) end() api.Position { return l.position(l.Last()) }
+
+// appliedPosition returns the position of the last applied entry.
+func (l *Log) appliedPosition() api.Position { return l.position(l.Applied) }
+
+func (l *Log) position(index uint64) api.Position {
+	term, _ := l.mem.Term(index) // 0 for an empty log
+	return api.Position{Term: term, Index: index}
 }
 
 // hasAppliedTerm reports whether an entry of the term has been applied here. The term's
@@ -178,6 +204,7 @@ func (l *Log) hasAppliedTerm(term uint64) bool {
 	return err == nil && t == term
 }
 
+// IsLeader reports whether raft is in the leader state.
 func (l *Log) IsLeader() bool { return l.raw.BasicStatus().RaftState == raft.StateLeader }
 
 func (l *Log) isFollower() bool { return l.raw.BasicStatus().RaftState == raft.StateFollower }
@@ -220,7 +247,7 @@ func (l *Log) campaign() { _ = l.raw.Campaign() }
 // forgetLeader lets this node vote before raft's leader lease has expired.
 func (l *Log) forgetLeader() { _ = l.raw.ForgetLeader() }
 
-// AnsweredBy passes a voter's answer to a beat on to raft, as a heartbeat response.
+// AnsweredBy passes a voter's Answer on to raft, as a response to raft's own heartbeat.
 func (l *Log) AnsweredBy(id, term uint64) {
 	_ = l.raw.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(id), To: new(l.ID), Term: new(term)})
 }
@@ -248,6 +275,7 @@ func (l *Log) hardStateToStore() []byte {
 	return MustMarshal(hs)
 }
 
+// MustMarshal encodes one of raft's values deterministically.
 func MustMarshal(msg proto.Message) []byte {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(msg)
 	if err != nil {
@@ -282,14 +310,3 @@ func (discardLogger) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format,
 func (discardLogger) Panic(v ...any) { panic(fmt.Sprint(v...)) }
 
 func (discardLogger) Panicf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
-
-// end returns the position of the last stored entry.
-func (l *Log) end() api.Position { return l.position(l.Last()) }
-
-// appliedPosition returns the position of the last applied entry.
-func (l *Log) appliedPosition() api.Position { return l.position(l.Applied) }
-
-func (l *Log) position(index uint64) api.Position {
-	term, _ := l.mem.Term(index) // 0 for an empty log
-	return api.Position{term, index}
-}

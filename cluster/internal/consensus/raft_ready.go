@@ -15,34 +15,15 @@ func (m *Member) ProcessReady() {
 	m.skipFailedStore()
 	for l != nil && l.ready == nil && l.raw.HasReady() {
 		rd := l.raw.Ready()
-		if !raft.IsEmptySnap(rd.Snapshot) {
-			if err := l.mem.ApplySnapshot(rd.Snapshot); err != nil {
-				panic("cluster: raft gave a snapshot older than its own: " + err.Error())
-			}
-		}
-		if !raft.IsEmptyHardState(rd.HardState) {
-			_ = l.mem.SetHardState(rd.HardState) // never fails
-		}
-		if err := l.mem.Append(rd.Entries); err != nil {
-			panic("cluster: raft gave entries that do not follow: " + err.Error())
-		}
-		if (!rd.MustSync || l.Applied == 0) && len(rd.Entries) == 0 && raft.IsEmptySnap(rd.Snapshot) {
+		l.appendToMemory(&rd)
+		hasData := len(rd.Entries) > 0 || !raft.IsEmptySnap(rd.Snapshot)
+		needsWrite := hasData || rd.MustSync && l.Applied > 0
+		if !needsWrite {
 			m.finishReady(&rd) // at most the commit index moved: it may be forgotten in a crash
 			continue
 		}
-		st := protocol.Store{HardState: l.hardStateToStore()}
-		for _, e := range rd.Entries {
-			st.Entries = append(st.Entries, protocol.Entry{Index: e.GetIndex(), Data: MustMarshal(e)})
-		}
-		if !raft.IsEmptySnap(rd.Snapshot) {
-			st.Snapshot = MustMarshal(rd.Snapshot)
-			st.Reset = true // stored entries after the snapshot may contradict it
-			if l.Applied == 0 {
-				id := m.identity
-				st.Identity = &id
-				st.Aside = m.healer.abandoned != nil
-			}
-		}
+
+		st := m.storeFor(&rd)
 		if l.IsLeader() {
 			// A leader may replicate while it writes: it counts itself only after Saved
 			// (Ongaro, "Consensus", 10.2.1).
@@ -52,6 +33,40 @@ func (m *Member) ProcessReady() {
 		l.seq = m.disk.store(st)
 		m.skipFailedStore()
 	}
+}
+
+// appendToMemory adds a Ready to the storage that raft reads.
+func (l *Log) appendToMemory(rd *raft.Ready) {
+	if !raft.IsEmptySnap(rd.Snapshot) {
+		if err := l.mem.ApplySnapshot(rd.Snapshot); err != nil {
+			panic("cluster: raft gave a snapshot older than its own: " + err.Error())
+		}
+	}
+	if !raft.IsEmptyHardState(rd.HardState) {
+		_ = l.mem.SetHardState(rd.HardState) // never fails
+	}
+	if err := l.mem.Append(rd.Entries); err != nil {
+		panic("cluster: raft gave entries that do not follow: " + err.Error())
+	}
+}
+
+// storeFor returns the write that makes a Ready durable. The first snapshot of a lineage also replaces the identity.
+func (m *Member) storeFor(rd *raft.Ready) protocol.Store {
+	l := m.Log
+	st := protocol.Store{HardState: l.hardStateToStore()}
+	for _, e := range rd.Entries {
+		st.Entries = append(st.Entries, protocol.Entry{Index: e.GetIndex(), Data: MustMarshal(e)})
+	}
+	if !raft.IsEmptySnap(rd.Snapshot) {
+		st.Snapshot = MustMarshal(rd.Snapshot)
+		st.Reset = true // stored entries after the snapshot may contradict it
+		if l.Applied == 0 {
+			id := m.identity
+			st.Identity = &id
+			st.Aside = m.healer.abandoned != nil
+		}
+	}
+	return st
 }
 
 // finishReady sends the messages of a stored Ready, and applies its committed entries.
@@ -75,9 +90,9 @@ func (m *Member) finishReady(rd *raft.Ready) {
 	m.compactLog()
 }
 
-// ResendEntries sends the voters the entries that they lack. raft does that itself, but not
+// ResendEntries sends the voters the entries that they are missing. raft does that itself, but not
 // while the leader's own write is pending. Only voters that can store them get them: the
-// others acknowledge nothing, and would get the same entries with every beat.
+// others acknowledge nothing, and would get the same entries with every heartbeat.
 func (m *Member) ResendEntries(stores func(node string) bool) {
 	l := m.Log
 	first, _ := l.mem.FirstIndex() // never fails
@@ -101,24 +116,25 @@ func (m *Member) sendAll(rd *raft.Ready) {
 	rd.Messages = nil
 }
 
-// sendRaft sends one of raft's messages. It drops those that a deaf coordinator, a Bye or a
+// sendRaft sends one of raft's messages. It drops those that a deaf coordinator, a Leave or a
 // failed disk forbids or makes useless.
 func (m *Member) sendRaft(msg *pb.Message) {
 	to := m.Log.State.NodeByID(msg.GetTo())
 	if to == "" {
 		to = m.Log.routes[msg.GetTo()]
 	}
-	if to == "" || to == m.Self || m.Lead != nil && m.Lead.Deaf {
+	deaf := m.Lead != nil && m.Lead.Deaf
+	if to == "" || to == m.Self || deaf {
 		if msg.GetType() == pb.MsgSnap {
 			m.Log.raw.ReportSnapshot(msg.GetTo(), raft.SnapshotFailure) // raft would wait for it for ever
 		}
 		return
 	}
 	if m.Lead != nil && m.Lead.Resigned && msg.GetType() == pb.MsgHeartbeat {
-		return // no heartbeats after the Bye
+		return // no heartbeats after the Leave
 	}
 	if n := len(msg.GetEntries()); n > 0 && m.Lead != nil && msg.GetEntries()[n-1].GetIndex() <= m.Lead.unstored[to] {
-		return // raft would repeat these entries with every beat until that disk works again
+		return // raft would repeat these entries with every heartbeat until that disk works again
 	}
 	if m.DiskBehind() && needsDisk(msg) {
 		if msg.GetType() == pb.MsgAppResp {
@@ -126,6 +142,7 @@ func (m *Member) sendRaft(msg *pb.Message) {
 		}
 		return
 	}
+
 	if m.IsWitness(to) && !m.Log.OfWitness() {
 		msg = m.sealRaft(msg)
 	}
@@ -139,12 +156,14 @@ func (m *Member) sendRaft(msg *pb.Message) {
 // sendWithheldAck sends a withheld acknowledgement once the disk has caught up. The leader may
 // be unable to ask again, if its own disk has failed.
 func (m *Member) sendWithheldAck() {
-	if l := m.Log; l != nil && l.withheldAck != nil && !m.DiskBehind() {
-		if l.withheldAck.GetTerm() == l.Term() {
-			m.sendRaft(l.withheldAck)
-		}
-		l.withheldAck = nil
+	l := m.Log
+	if l == nil || l.withheldAck == nil || m.DiskBehind() {
+		return
 	}
+	if l.withheldAck.GetTerm() == l.Term() {
+		m.sendRaft(l.withheldAck)
+	}
+	l.withheldAck = nil
 }
 
 // needsDisk reports whether a message acknowledges entries, grants a vote or requests one.

@@ -34,16 +34,20 @@ type incoming struct {
 // sender or the receiver.
 func (l *Log) decode(msg *protocol.Message) (in incoming, ok bool) {
 	in.Message = new(pb.Message)
-	if err := proto.Unmarshal(msg.Raft, in.Message); err != nil || in.GetTo() != l.ID || in.GetFrom() == 0 {
+	if err := proto.Unmarshal(msg.Raft, in.Message); err != nil {
 		return in, false
 	}
-	if known := l.State.NodeByID(in.GetFrom()); known != "" && known != msg.From || in.GetFrom() == unusedID {
+	if in.GetTo() != l.ID || in.GetFrom() == 0 || in.GetFrom() == unusedID {
+		return in, false
+	}
+	if known := l.State.NodeByID(in.GetFrom()); known != "" && known != msg.From {
 		return in, false
 	}
 	if l.routes[in.GetFrom()] != msg.From { // one for each sender, however many ids it makes up
 		maps.DeleteFunc(l.routes, func(_ uint64, node string) bool { return node == msg.From })
 		l.routes[in.GetFrom()] = msg.From
 	}
+
 	switch in.GetType() {
 	case pb.MsgAppResp:
 		in.kind = raftAppendResponse
@@ -60,7 +64,7 @@ func (l *Log) decode(msg *protocol.Message) (in incoming, ok bool) {
 }
 
 // handOver marks a vote request as a leadership transfer, so that raft grants it despite the
-// leader's lease. That lease ended with the Bye, and with two voters the peer needs this
+// leader's lease. That lease ended with the Leave, and with two voters the peer needs this
 // vote.
 func (in incoming) handOver() { in.Context = []byte("CampaignTransfer") }
 
@@ -72,7 +76,9 @@ func (l *Log) skipCommitted(in incoming) {
 	last := in.GetIndex() + uint64(len(in.GetEntries()))
 	if c := l.Committed(); in.GetType() == pb.MsgApp && first < c && c <= last {
 		known := in.Entries[:c-first]
-		in.Index, in.LogTerm, in.Entries = new(c), new(known[len(known)-1].GetTerm()), in.Entries[c-first:]
+		in.Index = new(c)
+		in.LogTerm = new(known[len(known)-1].GetTerm())
+		in.Entries = in.Entries[c-first:]
 	}
 }
 
@@ -82,14 +88,16 @@ func (in incoming) candidate(l *Log) api.Position {
 	if in.GetType() == pb.MsgPreVoteResp {
 		return l.end()
 	}
-	return api.Position{in.GetLogTerm(), in.GetIndex()}
+	return api.Position{Term: in.GetLogTerm(), Index: in.GetIndex()}
 }
 
 // probeIfEntriesLost turns a heartbeat that commits entries this node has lost into an append,
 // because raft would panic. The rejection shows the leader where this log ends.
 func (l *Log) probeIfEntriesLost(in incoming) {
 	if in.GetType() == pb.MsgHeartbeat && in.GetCommit() > l.Last() {
-		in.Type, in.Index, in.LogTerm = pb.MsgApp.Enum(), new(in.GetCommit()), new(in.GetTerm())
+		in.Type = pb.MsgApp.Enum()
+		in.Index = new(in.GetCommit())
+		in.LogTerm = new(in.GetTerm())
 	}
 }
 
@@ -102,24 +110,27 @@ func (l *Log) followerLostEntries(in incoming) bool {
 // the follower is removed from the leader's local configuration and added back. A dummy
 // voter keeps the quorum from shrinking meanwhile.
 func (l *Log) resetProgress(id uint64) {
-	back := ToVoter
+	role := ToVoter
 	if !l.State.IsVoter(id) {
-		back = ToLearner
+		role = ToLearner
 	}
-	for _, c := range []struct {
-		to RoleChange
-		id uint64
-	}{{ToVoter, unusedID}, {ToRemoved, id}, {back, id}, {ToRemoved, unusedID}} {
-		l.raw.ApplyConfChange(&pb.ConfChange{Type: c.to.Enum(), NodeId: new(c.id)})
+	change := func(id uint64, to RoleChange) {
+		l.raw.ApplyConfChange(&pb.ConfChange{Type: to.Enum(), NodeId: new(id)})
 	}
+	change(unusedID, ToVoter)
+	change(id, ToRemoved)
+	change(id, role)
+	change(unusedID, ToRemoved)
 }
 
 // contradicts reports whether the leader sends an entry that differs from one committed
 // here, which raft would not notice. Messages of earlier terms do not count.
 func (l *Log) contradicts(in incoming) bool {
-	return in.GetType() == pb.MsgApp && in.GetTerm() >= l.Term() && slices.ContainsFunc(in.GetEntries(), func(e *pb.Entry) bool {
-		term, err := l.mem.Term(e.GetIndex())
-		return e.GetIndex() <= l.Committed() && err == nil && term != e.GetTerm()
+	if in.GetType() != pb.MsgApp || in.GetTerm() < l.Term() {
+		return false
+	}
+	return slices.ContainsFunc(in.GetEntries(), func(e *pb.Entry) bool {
+		return e.GetIndex() <= l.Committed() && l.conflictsWith(e)
 	})
 }
 

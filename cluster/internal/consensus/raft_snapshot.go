@@ -35,6 +35,7 @@ func (s raftStorage) Snapshot() (*pb.Snapshot, error) {
 	return MakeSnapshot(l.Applied, term, l.State), nil
 }
 
+// MakeSnapshot returns a raft snapshot of s, which is the state after the entry with that index and term.
 func MakeSnapshot(index, term uint64, s *state.State) *pb.Snapshot {
 	return &pb.Snapshot{
 		Data: s.Marshal(),
@@ -52,8 +53,11 @@ func firstStored(id protocol.Identity, s *state.State, index, term uint64) proto
 	if len(s.Voters) == 1 {
 		vote = id.RaftID
 	}
-	return protocol.Stored{Identity: id, Snapshot: MustMarshal(MakeSnapshot(index, term, s)),
-		HardState: MustMarshal(&pb.HardState{Term: proto.Uint64(term), Commit: proto.Uint64(index), Vote: proto.Uint64(vote)})}
+	return protocol.Stored{
+		Identity:  id,
+		Snapshot:  MustMarshal(MakeSnapshot(index, term, s)),
+		HardState: MustMarshal(&pb.HardState{Term: new(term), Commit: new(index), Vote: new(vote)}),
+	}
 }
 
 // decodeFirstState decodes the first state of a lineage from a Form.
@@ -92,7 +96,9 @@ func (l *Log) restore(snap *pb.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	l.State, l.Applied, l.sinceSnapshot = s, snap.GetMetadata().GetIndex(), 0
+	l.State = s
+	l.Applied = snap.GetMetadata().GetIndex()
+	l.sinceSnapshot = 0
 	return nil
 }
 
@@ -101,12 +107,13 @@ func (m *Member) compactLog() {
 	l := m.Log
 	every := m.SnapshotEvery()
 	if l.OfWitness() {
-		return // it gets its snapshots in briefs
+		return // it gets its snapshots with the public state
 	}
 	// A snapshot costs as much as a few records for each group, and must not follow every takeover.
 	if l.Applied-l.snapshotIndex < every && l.sinceSnapshot < max(every, 8*uint64(len(l.State.Groups))) {
 		return
 	}
+
 	term, err := l.mem.Term(l.Applied)
 	if err != nil {
 		return
@@ -115,15 +122,17 @@ func (m *Member) compactLog() {
 	if _, err := l.mem.CreateSnapshot(l.Applied, snap.GetMetadata().GetConfState(), nil); err != nil {
 		return
 	}
+
 	// A follower that is a little behind still gets entries instead of a snapshot.
 	keep := l.Applied - min(every, l.Applied-l.snapshotIndex)/2
 	l.snapshotIndex = l.Applied
 	l.sinceSnapshot = 0
-	if l.mem.Compact(keep) == nil {
+	if err := l.mem.Compact(keep); err == nil {
 		m.disk.store(protocol.Store{Snapshot: MustMarshal(snap), HardState: l.hardStateToStore(), Compact: l.Applied})
 	}
 }
 
+// SnapshotEvery returns the number of entries after which the log is compacted.
 func (m *Member) SnapshotEvery() uint64 { return cmp.Or(m.Options.SnapshotEvery, snapshotEvery) }
 
 // restoring reports whether a snapshot is on its way to the disk.

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"haven/cluster/internal/state"
 )
@@ -15,6 +14,7 @@ import (
 // RoleChange is the new role of a raft id.
 type RoleChange = pb.ConfChangeType
 
+// The roles that ProposeChange can give.
 const (
 	ToVoter   = pb.ConfChangeAddNode
 	ToLearner = pb.ConfChangeAddLearnerNode
@@ -23,12 +23,13 @@ const (
 
 // ProposeChange offers a change of one voter. raft refuses a second one while
 // the first is not applied.
-func (m *Member) ProposeChange(to RoleChange, id uint64, node, why string) bool {
-	ctx, err := json.Marshal(ChangeContext{Node: node, Reason: why, Timestamp: m.Now.Wall})
+func (m *Member) ProposeChange(to RoleChange, id uint64, node, reason string) bool {
+	ctx, err := json.Marshal(ChangeContext{Node: node, Reason: reason, Timestamp: m.Now.Wall})
 	if err != nil {
 		panic("cluster: a change is always marshallable: " + err.Error())
 	}
-	return m.Log.raw.ProposeConfChange(&pb.ConfChange{Type: to.Enum(), NodeId: proto.Uint64(id), Context: ctx}) == nil
+	change := &pb.ConfChange{Type: to.Enum(), NodeId: new(id), Context: ctx}
+	return m.Log.raw.ProposeConfChange(change) == nil
 }
 
 // ChangeContext is the context of a raft ConfChange.

@@ -23,7 +23,7 @@ type recovery struct {
 	confirmed map[string]confirmation
 }
 
-// confirmation is an operator's word that a node is off, or that the store it had is gone.
+// confirmation is an operator's statement that a node is off, or that the store it had is gone.
 type confirmation struct {
 	at    clock.Instant
 	empty bool // the node was heard, with an empty store
@@ -33,7 +33,7 @@ type confirmation struct {
 // where this node cannot hear it.
 const confirmationTimeout = 10 * time.Minute
 
-// unseenIDs is more raft ids than a lost majority can have given out. None may be given twice (replacement.go).
+// unseenIDs is more raft ids than a lost majority can have given out. None may be given twice (rejectPredecessor).
 const unseenIDs = 10000
 
 func (rc *recovery) noteHello(node string, h LastHello) { rc.hellos[node] = h }
@@ -60,7 +60,8 @@ func (rc *recovery) lostVoters() (lost []string) {
 	if !m.Log.HasState() {
 		return nil
 	}
-	s, left := m.Log.State, 0
+	s := m.Log.State
+	left := 0
 	for _, n := range m.Nodes() {
 		votes := s.Nodes[n.Name] != nil && s.IsVoter(s.Nodes[n.Name].RaftID)
 		switch survives := rc.survives(n.Name); {
@@ -90,11 +91,21 @@ func (m *Member) AwaitedVoters() []string {
 // long enough to know, and no node that it hears has a coordinator.
 func (rc *recovery) isDue() bool {
 	m := rc.member
-	return m.SurelyElapsed(m.Started, m.Deadtime()) && len(rc.lostVoters()) > 0 && !m.duplicates.mayBeDisplaced() &&
-		!slices.ContainsFunc(m.OtherNodes(), func(n string) bool { _, ok := rc.leaderlessHello(n); return m.Hears(n) && !ok })
+	if !m.SurelyElapsed(m.Started, m.Deadtime()) {
+		return false
+	}
+	if len(rc.lostVoters()) == 0 || m.duplicates.mayBeDisplaced() {
+		return false
+	}
+	for _, n := range m.OtherNodes() {
+		if _, leaderless := rc.leaderlessHello(n); m.Hears(n) && !leaderless {
+			return false
+		}
+	}
+	return true
 }
 
-// bestSurvivor returns the survivor that goes on: the one with the newest log, then a voter, then by rank. All
+// bestSurvivor returns the survivor that continues: the one with the newest log, then a voter, then by rank. All
 // survivors choose the same one. A witness is never chosen, so the result may be "".
 func (rc *recovery) bestSurvivor() (best string) {
 	m := rc.member
@@ -110,7 +121,8 @@ func (rc *recovery) bestSurvivor() (best string) {
 				continue
 			}
 		}
-		if !n.Witness && (end.Before(own) || end == own && n.Votes > votes) {
+		better := end.Before(own) || end == own && n.Votes > votes
+		if better && !n.Witness {
 			best = n.Name
 			end = own
 			votes = n.Votes
@@ -119,22 +131,25 @@ func (rc *recovery) bestSurvivor() (best string) {
 	return best
 }
 
-// confirm takes the operator's word for a node, and returns the lost voters for which it is missing.
+// confirm records the confirmation for a node, and returns the lost voters that still need one.
 func (rc *recovery) confirm(node string) (missing []string) {
 	rc.confirmed[node] = confirmation{at: rc.member.Now, empty: rc.isEmpty(node)}
 	return slices.DeleteFunc(rc.lostVoters(), rc.isConfirmed)
 }
 
-// isConfirmed reports whether the word for a node still holds. It ends when a node that was off is heard.
+// isConfirmed reports whether the confirmation for a node still holds. It ends when a node that was off is heard.
 func (rc *recovery) isConfirmed(node string) bool {
 	m := rc.member
 	c, ok := rc.confirmed[node]
+	if !ok || m.Now.Longest(c.at) >= confirmationTimeout || c.empty != rc.isEmpty(node) {
+		return false
+	}
 	heard, ever := m.heard[node]
-	return ok && m.Now.Longest(c.at) < confirmationTimeout && c.empty == rc.isEmpty(node) && (c.empty || !ever || heard.Boot < c.at.Boot)
+	return c.empty || !ever || heard.Boot < c.at.Boot
 }
 
 // fork makes this node the only voter of a new lineage, in one transaction, and then calls done. Like
-// fork, it takes its whole log as committed.
+// Member.fork, it treats its whole log as committed.
 func (rc *recovery) fork(by string, done func(api.OrderResult)) error {
 	m := rc.member
 	l := m.Log
@@ -152,12 +167,17 @@ func (rc *recovery) fork(by string, done func(api.OrderResult)) error {
 		Boot:         rc.currentBoot,
 		ConfirmedOff: func(name string) bool { return rc.isConfirmed(name) && !rc.isEmpty(name) },
 	})
-	text := fmt.Sprintf("%s goes on without %s, which %s has confirmed to be lost; what was decided without %[1]s is dropped", m.Self, lost, by)
-	m.noteFork(s, text)
+	text := fmt.Sprintf("%s goes on without %s, which %s has confirmed to be lost; what was decided without %[1]s is dropped",
+		m.Self, lost, by)
+	notice := m.forkNotice(text)
+	m.Emit(protocol.Note{Note: notice})
+	s.AppendHistory(notice)
+
 	clear(rc.confirmed)
 	m.beginAlone(s, "", func() {
 		done(api.OrderResult{Recovered: true, Text: fmt.Sprintf(
-			"confirmed: %s goes on without %s; start a lost machine again only where it can hear %[1]s, or with an empty disk", m.Self, lost)})
+			"confirmed: %s goes on without %s; start a lost machine again only where it can hear %[1]s, or with an empty disk",
+			m.Self, lost)})
 	})
 	return nil
 }
@@ -179,7 +199,7 @@ func (rc *recovery) resolveMeeting(msg *protocol.Message) bool {
 		return false
 	}
 	order := m.Log.State.CompareRecovery(msg.Hello.Origin, msg.Hello.Recovered)
-	if order > 0 { // never by a witness's word: filterWitnessMessage drops both fields
+	if order > 0 { // a witness cannot cause this: filterWitnessMessage drops both fields
 		m.healer.overruledBy(msg.From)
 	} else if order < 0 {
 		m.discovery.sendHello(msg.From)
@@ -191,7 +211,7 @@ func (rc *recovery) resolveMeeting(msg *protocol.Message) bool {
 // order instead, or "". reply is not called while the order has to wait.
 func (m *Member) ConfirmLost(o *api.Order, reply func(api.OrderResult)) (forwardTo string) {
 	rc := &m.recovery
-	if m.DiskBusy() || m.Log == nil || m.Log.ready != nil || !rc.isDue() {
+	if m.Log == nil || m.writePending() || !rc.isDue() {
 		return ""
 	}
 	switch best := rc.bestSurvivor(); {
@@ -203,7 +223,8 @@ func (m *Member) ConfirmLost(o *api.Order, reply func(api.OrderResult)) (forward
 	case best != m.Self:
 		return best
 	default:
-		if missing := rc.confirm(o.Node); len(missing) > 0 {
+		missing := rc.confirm(o.Node)
+		if len(missing) > 0 {
 			reply(api.OrderResult{Code: api.CodeAgain, Missing: missing, Text: fmt.Sprintf(
 				"%s counts as lost, but that is not enough to go on; within ten minutes, if it is true: haven node confirm-fenced %s",
 				o.Node, strings.Join(missing, " "))})

@@ -12,15 +12,15 @@ import (
 	"haven/config"
 )
 
-// removal tells removed nodes of their removal, and notes that of this node.
+// removal tells removed nodes that they were removed, and records when this node is told so.
 type removal struct {
 	member     *Member
 	reportedBy string             // the node from which this one knows that it was removed, or ""
 	replaced   bool               // that was because another machine has its name
 	heard      map[string]*series // by removed node: its packets
-	contacts   []config.Node      // the removed nodes that have been heard lately
+	contacts   []config.Node      // the removed nodes that have been heard recently
 	loggedBoot string             // the boot of a replaced machine that was logged last
-	running    []string           // those whose daemons have not ended at once, and this node if it was removed
+	running    []string           // removed nodes whose daemons have not exited in time, and this node if it was removed
 }
 
 // Removed reports whether this node has learned that it was removed from the cluster.
@@ -43,7 +43,7 @@ func (rm *removal) lookup(node string) (state.RemovedNode, bool) {
 func (rm *removal) exitTimeout() time.Duration { return 2 * rm.member.Deadtime() }
 
 // retention is how long a removed node counts as running after its last packet. One that does not know
-// this node is noticed only after each patience, by its next probe.
+// this node is noticed only after each exitTimeout, by its next probe.
 func (rm *removal) retention() time.Duration { return rm.exitTimeout() + 2*time.Second }
 
 // NoteStranger records a packet from a node that is no member. It matters only if that node was removed.
@@ -54,7 +54,8 @@ func (m *Member) NoteStranger(node string) {
 	}
 	if rm.heard[node] == nil {
 		rm.heard[node] = new(series)
-		m.NotePeer(api.LevelInfo, api.NoticeConfiguration, node, "%s has been removed from the cluster: its daemon is told to end", node)
+		m.NotePeer(api.LevelInfo, api.NoticeConfiguration, node,
+			"%s has been removed from the cluster: its daemon is told to end", node)
 	}
 	rm.heard[node].extend(m.Now, rm.retention())
 }
@@ -67,12 +68,14 @@ func (rm *removal) rejectRemoved(msg *protocol.Message) bool {
 		return true
 	}
 	if msg.Removal != nil && msg.Removal.Below > 0 && msg.ToBoot != m.Options.Boot {
-		return true // it is for this node's predecessor, and no sign of a twin
+		return true // it is for this node's predecessor, and no sign of a duplicate
 	}
 	old, ok := rm.lookup(msg.From)
 	if ok && msg.Removal == nil {
 		m.NoteStranger(msg.From)
-		m.Send(msg.From, protocol.Message{Removal: &protocol.Removal{Origin: m.KnownState().Origin(), Index: old.Index, Recovered: m.KnownState().Recovered}})
+		s := m.KnownState()
+		reply := &protocol.Removal{Origin: s.Origin(), Index: old.Index, Recovered: s.Recovered}
+		m.Send(msg.From, protocol.Message{Removal: reply})
 	}
 	return ok
 }
@@ -89,7 +92,8 @@ func (rm *removal) update() {
 	if len(rm.heard) > 0 { // rare; this runs in every Step
 		for _, node := range step.SortedKeys(rm.heard) {
 			s := rm.heard[node]
-			if old, _ := rm.lookup(node); m.Now.Longest(s.last) <= rm.exitTimeout() {
+			if m.Now.Longest(s.last) <= rm.exitTimeout() {
+				old, _ := rm.lookup(node)
 				rm.contacts = append(rm.contacts, old.Node)
 			}
 			if s.last.Longest(s.first) > rm.exitTimeout() {
@@ -114,13 +118,15 @@ func (rm *removal) accept(msg *protocol.Message) bool {
 	own, before := s.LastRemoval(m.Self)
 	switch {
 	case s == nil: // it may be a new machine that is about to be added
-		m.waitReason.set(m.Context, "%s says that %s has been removed from the cluster: apply a configuration with this node there", msg.From, m.Self)
+		m.setWaitReason("%s says that %s has been removed from the cluster: apply a configuration with this node there",
+			msg.From, m.Self)
 		return false
 	case msg.Removal.Origin != s.Origin():
 		return false // another cluster with the same key
 	case msg.Removal.Recovered < s.Recovered:
-		return false // the word of a majority that was given up for lost
-	case msg.Removal.Recovered > s.Recovered && (msg.Removal.Below == 0 || m.ownID() != 0): // this node is part of that majority
+		return false // it comes from a majority that was confirmed to be lost
+	case msg.Removal.Recovered > s.Recovered && (msg.Removal.Below == 0 || m.ownID() != 0):
+		// This node is part of such a majority.
 	case msg.Removal.Below > 0:
 		if m.ownID() == 0 || m.ownID() >= msg.Removal.Below {
 			return false // this is the new machine
@@ -130,9 +136,11 @@ func (rm *removal) accept(msg *protocol.Message) bool {
 	case m.Lead == nil && m.InContact() && msg.From != m.Follow.From:
 		return false // its coordinator knows better
 	}
+
 	rm.reportedBy = msg.From
 	rm.replaced = msg.Removal.Below > 0
-	m.Note(api.LevelWarn, api.NoticeLeaving, "", "", "%s says that this node has been removed from the cluster: it stops its groups and ends", msg.From)
+	m.Note(api.LevelWarn, api.NoticeLeaving, "", "",
+		"%s says that this node has been removed from the cluster: it stops its groups and ends", msg.From)
 	if m.Lead != nil {
 		m.SendLeave()
 		m.StepDown()
@@ -148,10 +156,13 @@ func (m *Member) ownID() uint64 {
 	return m.formerID
 }
 
-// isRelated reports whether a message comes from this cluster. Another one gives the same raft ids.
+// isRelated reports whether a message comes from this cluster. Another cluster uses the same raft ids.
 func isRelated(s *state.State, msg *protocol.Message) bool {
 	known := func(lineage string) bool { return lineage == s.Lineage || slices.Contains(s.Ancestors, lineage) }
-	return known(msg.Lineage) || known(msg.Parent) || msg.Hello != nil && msg.Hello.Origin == s.Origin()
+	if known(msg.Lineage) || known(msg.Parent) {
+		return true
+	}
+	return msg.Hello != nil && msg.Hello.Origin == s.Origin()
 }
 
 // rejectPredecessor answers a message from a machine that has been replaced, and reports whether it is one.
@@ -168,10 +179,12 @@ func (rm *removal) rejectPredecessor(msg *protocol.Message) bool {
 	if rm.loggedBoot != msg.Boot {
 		rm.loggedBoot = msg.Boot
 		m.NotePeer(api.LevelWarn, api.NoticeConfiguration, msg.From,
-			"the machine that was %s before it was replaced is back: it is ignored, and told to end; switch it off", msg.From)
+			"the machine that was %s before it was replaced is back: it is ignored, and told to end; switch it off",
+			msg.From)
 	}
 	if msg.Removal == nil {
-		m.Send(msg.From, protocol.Message{ToBoot: msg.Boot, Removal: &protocol.Removal{Origin: s.Origin(), Below: below, Recovered: s.Recovered}})
+		reply := &protocol.Removal{Origin: s.Origin(), Below: below, Recovered: s.Recovered}
+		m.Send(msg.From, protocol.Message{ToBoot: msg.Boot, Removal: reply})
 	}
 	return true
 }

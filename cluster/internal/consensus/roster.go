@@ -43,7 +43,11 @@ func (m *Member) Nodes() []config.Node { return m.roster.current().nodes }
 
 // accepts reports whether a node is a member, or has been introduced as one.
 func (ro *roster) accepts(name string) bool {
-	return ro.member.HasNode(name) || slices.ContainsFunc(ro.introducedNodes(), func(n config.Node) bool { return n.Name == name })
+	return ro.member.HasNode(name) || containsNode(ro.introducedNodes(), name)
+}
+
+func containsNode(nodes []config.Node, name string) bool {
+	return slices.ContainsFunc(nodes, func(n config.Node) bool { return n.Name == name })
 }
 
 // current returns the cache, after bringing it up to date.
@@ -68,7 +72,7 @@ func (ro *roster) collectNodes() []config.Node {
 	m := ro.member
 	nodes := slices.Clone(m.Config().Nodes)
 	add := func(n config.Node) {
-		if !slices.ContainsFunc(nodes, func(msg config.Node) bool { return msg.Name == n.Name }) {
+		if !containsNode(nodes, n.Name) {
 			nodes = append(nodes, n)
 		}
 	}
@@ -100,7 +104,8 @@ type introduction struct {
 // have been added while that node was away, and be unknown to it.
 func (ro *roster) introduce(to string) {
 	m := ro.member
-	if m.Log != nil && m.Lead == nil && m.hasRecentHeartbeat() && m.Follow.From != to && m.Log.Applied > 0 {
+	follows := m.Log != nil && m.Lead == nil && m.hasRecentHeartbeat()
+	if follows && m.Follow.From != to && m.Log.HasState() {
 		m.Send(to, protocol.Message{Introduction: ro.introduction()})
 	}
 }
@@ -120,13 +125,18 @@ func (ro *roster) sealedIntroduction() []byte {
 }
 
 // openIntroduction returns what a node has sealed in a witness's Introduction, or nil.
-func (ro *roster) openIntroduction(sealed *protocol.Introduction) (i *protocol.Introduction) {
-	if m := ro.member; !m.IsWitness(m.Self) {
-		if b, err := m.unseal(sealed.Sealed, "introduction"); err == nil {
-			_ = json.Unmarshal(b, &i) // a node has written it
-		}
+func (ro *roster) openIntroduction(sealed *protocol.Introduction) *protocol.Introduction {
+	m := ro.member
+	if m.IsWitness(m.Self) {
+		return nil
 	}
-	return i
+	plain, err := m.unseal(sealed.Sealed, "introduction")
+	if err != nil {
+		return nil
+	}
+	var opened *protocol.Introduction
+	_ = json.Unmarshal(plain, &opened) // a node has written it
+	return opened
 }
 
 // handleIntroduction keeps an Introduction, unless it is outdated or from another lineage.
@@ -134,7 +144,9 @@ func (ro *roster) handleIntroduction(msg *protocol.Message) {
 	m := ro.member
 	i := msg.Introduction
 	old := &ro.introduced
-	if (m.identity.Lineage == "" || m.identity.Lineage == msg.Lineage) && (old.lineage != msg.Lineage || old.index <= i.Index) {
+	foreign := m.identity.Lineage != "" && m.identity.Lineage != msg.Lineage
+	outdated := old.lineage == msg.Lineage && old.index > i.Index
+	if !foreign && !outdated {
 		ro.introduced = introduction{msg.Lineage, i.Index, i.Nodes}
 	}
 }
@@ -148,7 +160,9 @@ func (ro *roster) introducedNodes() []config.Node {
 	if len(i.nodes) == 0 {
 		return nil
 	}
-	if m.Lead != nil || m.Log != nil && (m.identity.Lineage != i.lineage || m.Log.Applied > 0 && m.Log.State.ConfigIndex >= i.index) {
+	foreign := m.Log != nil && m.identity.Lineage != i.lineage
+	caughtUp := m.Log.HasState() && m.Log.State.ConfigIndex >= i.index
+	if m.Lead != nil || foreign || caughtUp {
 		*i = introduction{}
 		return nil
 	}

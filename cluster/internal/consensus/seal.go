@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// seal seals a text for one place in this lineage.
+// seal encrypts and authenticates data for a witness to keep. It opens only for the same place in this lineage.
 func (m *Member) seal(plain []byte, place string) []byte {
 	sealed, err := m.Options.Sealer.Seal(plain, []byte(m.identity.Lineage+" "+place))
 	if err != nil {
@@ -19,6 +19,15 @@ func (m *Member) seal(plain []byte, place string) []byte {
 // unseal undoes seal.
 func (m *Member) unseal(sealed []byte, place string) ([]byte, error) {
 	return m.Options.Sealer.Open(sealed, []byte(m.identity.Lineage+" "+place))
+}
+
+// unsealProto opens and decodes a sealed message of raft.
+func (m *Member) unsealProto(sealed []byte, place string, into proto.Message) error {
+	plain, err := m.unseal(sealed, place)
+	if err != nil {
+		return err
+	}
+	return proto.Unmarshal(plain, into)
 }
 
 // entryPlace is the place of an entry that follows one of the given term. In raft, index and term
@@ -38,9 +47,11 @@ func (m *Member) sealRaft(msg *pb.Message) *pb.Message {
 	}
 	after := msg.GetLogTerm()
 	for i, e := range msg.GetEntries() {
-		// The commit index goes with it, as in raft: no node may have two changes of voters without knowing that the first is committed.
+		// The commit index goes with it, as in raft: no node may have two changes of voters without knowing that
+		// the first is committed.
 		one := &pb.Message{Entries: []*pb.Entry{e}, Commit: new(min(msg.GetCommit(), e.GetIndex()))}
-		msg.Entries[i] = &pb.Entry{Term: e.Term, Index: e.Index, Data: m.seal(MustMarshal(one), entryPlace(e.GetIndex(), after))}
+		sealed := m.seal(MustMarshal(one), entryPlace(e.GetIndex(), after))
+		msg.Entries[i] = &pb.Entry{Term: e.Term, Index: e.Index, Data: sealed}
 		after = e.GetTerm()
 	}
 	return msg

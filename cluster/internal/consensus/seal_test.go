@@ -32,7 +32,7 @@ func TestHandoverCannotBeRearranged(t *testing.T) {
 		{"one that a later coordinator has replaced", [][]byte{five, lostSix, seven}, false},
 		{"one of another lineage", [][]byte{five, foreign}, false},
 	} {
-		if _, _, err := m.openHandover(&protocol.Handover{After: api.Position{2, 4}, Entries: c.entries}); (err == nil) != c.ok {
+		if _, _, err := m.openHandover(&protocol.Handover{After: api.Position{Term: 2, Index: 4}, Entries: c.entries}); (err == nil) != c.ok {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}

@@ -9,12 +9,12 @@ import (
 
 // This file measures how long a copy of a group's data has served clients since two nodes
 // were split. That is not how long the group has run: a pulled cable cuts a node off from both its
-// peer and its clients, and its idle copy must not win (split_brain.go).
+// peer and its clients, and its idle copy must not win when the coordinator resolves the split brain.
 
 // ServingTime is how long a copy has served, in milliseconds.
 type ServingTime struct {
 	Total    int64
-	Unpinged int64 // the part of total in which the node reached no ping host
+	Unpinged int64 // the part of Total in which the node reached no ping host
 }
 
 // Against returns the time to compare with the other copy's. A node that reached no ping host
@@ -27,7 +27,7 @@ func (s ServingTime) Against(other ServingTime) int64 {
 	return max(s.Total-min(s.Unpinged, other.Total-other.Unpinged), 1)
 }
 
-// servingTimes records when each group has served on this node. All its times are on step.awake.
+// servingTimes records when each group has served on this node. All its times are on the Awake clock.
 type servingTimes struct {
 	member       *Member
 	spans        map[string][]span        // by group, oldest first
@@ -43,7 +43,7 @@ func newServingTimes(m *Member) servingTimes {
 	return st
 }
 
-// span is a time in which a group served on this node, on step.awake.
+// span is a time in which a group served on this node, on the Awake clock.
 type span struct {
 	from, to time.Duration
 	unpinged bool
@@ -65,7 +65,8 @@ func (m *Member) RecordServing(group string, serves, unpinged bool) {
 		spans[n-1].to = m.Awake
 	}
 	if serves {
-		st.spans[group] = append(spans[max(len(spans)-maxSpans, 0):], span{m.Awake, ongoing, unpinged})
+		kept := spans[max(len(spans)-maxSpans, 0):]
+		st.spans[group] = append(kept, span{from: m.Awake, to: ongoing, unpinged: unpinged})
 	}
 }
 
@@ -73,7 +74,8 @@ func (m *Member) RecordServing(group string, serves, unpinged bool) {
 func (st *servingTimes) noteTogether(msg *protocol.Message) {
 	m := st.member
 	nodes := m.Log.State.Nodes
-	if !m.healer.pending && nodes[m.Self].HasJoined(m.Options.Boot, m.Options.Start) && nodes[msg.From].HasJoined(msg.Boot, msg.Start) {
+	selfJoined := !m.healer.pending && nodes[m.Self].HasJoined(m.Options.Boot, m.Options.Start)
+	if selfJoined && nodes[msg.From].HasJoined(msg.Boot, msg.Start) {
 		st.lastTogether[msg.From] = m.Awake
 	}
 }
@@ -88,20 +90,26 @@ func (m *Member) ServedSinceSplit(on, other string, report protocol.GroupReport)
 	if !known { // they were split before this daemon started
 		met = st.splitAt
 	}
-	until, wall := m.Awake, m.Now.Wall
+	until := m.Awake
+	wall := m.Now.Wall
 	if m.healer.pending {
 		until = m.healer.abandonedAt
 		wall = m.healer.abandonedWall
 	}
+	if until-met < time.Millisecond {
+		return s
+	}
+
 	// Only two nodes know when they were split: followers do not talk to each other.
 	runs := report.Since != 0
 	two := m.Log.Alone() && (m.Log.State.AbsentPeer == m.Self || m.Log.State.AbsentPeer == other)
-	if until-met < time.Millisecond || !runs && (!two || on != m.Self) {
+	if !runs && (!two || on != m.Self) {
 		return s
 	}
 	if on != m.Self {
 		return ServingTime{Total: max(min((until-met).Milliseconds(), wall-report.Since), 0)}
 	}
+
 	if report.Since == BeforeThisDaemon {
 		s.Total = max(m.Started.Boot-met, 0).Milliseconds()
 	}

@@ -116,3 +116,19 @@ type waitReason struct {
 	at     clock.Instant   // when it last applied
 	logged map[string]bool // reasons that were logged
 }
+
+// setWaitReason sets the reason that the status shows. Each reason is logged only once, because
+// two may alternate.
+func (m *Member) setWaitReason(format string, a ...any) {
+	w := &m.waitReason
+	text := fmt.Sprintf(format, a...)
+	w.at = m.Now
+	if text != w.text {
+		w.text = text
+		m.Invalidate()
+	}
+	if !w.logged[text] {
+		w.logged[text] = true
+		m.Note(api.LevelWarn, api.NoticeWaiting, "", "", "%s", text)
+	}
+}

@@ -15,10 +15,11 @@ type learnedTiming struct {
 }
 
 // Timing returns the timing in use. A node whose log is behind has it from the other nodes: it may
-// have been out during a change, or its store may have gone back. It must not promise less than its
+// have been offline during a change, or its store may have been rolled back. It must not promise less than its
 // coordinator counts on, nor take a longer lease.
 func (m *Member) Timing() state.Timing {
-	if m.Log != nil && m.learned.Index > m.Log.KnownIndex() && m.learned.lineage == m.identity.Lineage && !m.Active() {
+	logIsBehind := m.Log != nil && m.learned.Index > m.Log.KnownIndex()
+	if logIsBehind && m.learned.lineage == m.identity.Lineage && !m.Active() {
 		return m.learned.Timing
 	}
 	if s := m.KnownState(); s != nil {
@@ -28,9 +29,13 @@ func (m *Member) Timing() state.Timing {
 }
 
 // attachTiming adds a timing that has ever changed to a message. Of the messages that are exchanged
-// at rest, only the beat needs it.
+// at rest, only the heartbeat needs it.
 func (m *Member) attachTiming(msg *protocol.Message) {
-	if t := m.Timing(); t.Index > 0 && msg.Answer == nil && msg.Echo == nil && (msg.Raft == nil || !m.Log.hasLeader()) {
+	t := m.Timing()
+	if t.Index == 0 || msg.Answer != nil || msg.Echo != nil {
+		return
+	}
+	if msg.Raft == nil || !m.Log.hasLeader() {
 		msg.Timing = t
 	}
 }
@@ -38,30 +43,36 @@ func (m *Member) attachTiming(msg *protocol.Message) {
 // learnTiming takes note of the timing in a message of this lineage.
 func (m *Member) learnTiming(msg *protocol.Message) {
 	t := msg.Timing
-	if m.Log == nil || msg.Lineage != m.identity.Lineage || min(t.Of(state.UseHeartbeats).Keepalive, t.Of(state.UseWait).Keepalive) < config.MinKeepalive {
+	if m.Log == nil || msg.Lineage != m.identity.Lineage {
 		return
 	}
-	if t.Index > m.learned.Index || msg.Lineage != m.learned.lineage || msg.Heartbeat != nil && msg.Heartbeat.Term >= m.Log.Term() {
-		m.Stale = m.Stale || t != m.learned.Timing
+	if min(t.Of(state.UseHeartbeats).Keepalive, t.Of(state.UseWait).Keepalive) < config.MinKeepalive {
+		return // the message has no timing, or an invalid one
+	}
+	fromCoordinator := msg.Heartbeat != nil && msg.Heartbeat.Term >= m.Log.Term()
+	if t.Index > m.learned.Index || msg.Lineage != m.learned.lineage || fromCoordinator {
+		if t != m.learned.Timing {
+			m.Stale = true
+		}
 		m.learned = learnedTiming{t, msg.Lineage}
 	}
 }
 
-// HeartbeatInterval is how often this node sends beats or Hellos.
+// HeartbeatInterval is how often this node sends heartbeats or Hellos.
 func (m *Member) HeartbeatInterval() time.Duration {
 	return m.Timing().Of(state.UseHeartbeats).Keepalive
 }
 
-// Keepalive is k: the longest time between two beats of any coordinator.
+// Keepalive is the longest time between two heartbeats of any coordinator.
 func (m *Member) Keepalive() time.Duration { return m.Timing().Of(state.UseSilence).Keepalive }
 
-// Deadtime is the silence after which this node does without its coordinator, or its one peer.
+// Deadtime is the silence after which this node gives up on its coordinator, or on its only peer.
 func (m *Member) Deadtime() time.Duration { return m.Timing().Of(state.UseSilence).Deadtime }
 
-// promiseDuration is how long a voter refuses its vote after it has answered a beat.
+// promiseDuration is how long a voter refuses its vote after it has answered a heartbeat.
 func (m *Member) promiseDuration() time.Duration { return m.Timing().Of(state.UseSilence).Promise }
 
-// Pace is p: the time for a step of an election.
+// Pace is the time allowed for one step of an election.
 func (m *Member) Pace() time.Duration { return m.Timing().Of(state.UseSilence).Pace() }
 
 // PauseThreshold is the longest time between two Steps that does not count as a pause.
@@ -73,13 +84,13 @@ func (m *Member) Grace() time.Duration { return m.Timing().Of(state.UseLease).Gr
 // LongestGrace is the longest grace that any node may be using.
 func (m *Member) LongestGrace() time.Duration { return m.Timing().Of(state.UseWait).Grace(m.Slack()) }
 
-// LongestDeadtime is the deadtime that belongs to it: after that a coordinator takes a node for silent.
+// LongestDeadtime is the longest deadtime that any node may be using. After it, a coordinator counts a node as silent.
 func (m *Member) LongestDeadtime() time.Duration { return m.Timing().Of(state.UseWait).Deadtime }
 
 // Initdead is the deadtime of a node that this daemon has never heard.
 func (m *Member) Initdead() time.Duration { return max(m.Config().Initdead, m.LongestDeadtime()) }
 
-// Warntime is the silence after which a node is late. The configured one may not fit the beats yet.
+// Warntime is the silence after which a node is late. The configured one may not fit the heartbeats yet.
 func (m *Member) Warntime() time.Duration {
 	if !m.Timing().Is(m.Config()) {
 		return m.LongestDeadtime() / 2

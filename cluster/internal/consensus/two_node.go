@@ -14,15 +14,15 @@ import (
 // continueWithoutPeer lets one of two voters continue without the other:
 //
 //	two_node  the peer                    this node
-//	takeover  is silent for deadtime      forks; in a partition both do (heal.go)
-//	takeover  has an empty store          forks, and takes the peer in
+//	takeover  is silent for deadtime      forks; in a partition both do (see healer)
+//	takeover  has an empty store          forks, and admits the peer
 //	takeover  was never heard             forks after initdead, if boot_alone = "takeover"
-//	fence     has an empty store          forks, and takes the peer in
-//	fence     is silent                   fences the peer first (fence_race.go)
+//	fence     has an empty store          forks, and admits the peer
+//	fence     is silent                   fences the peer first (see fenceRace)
 //	stop      booted with an empty store  forks, if this daemon knew the peer before
 //	stop      is silent                   waits
 //
-// Under "takeover", a node that may lack decisions acts as if it had never heard the peer.
+// Under "takeover", a node that may be missing decisions acts as if it had never heard the peer.
 func (m *Member) continueWithoutPeer() {
 	cfg := m.QuorumConfig()
 	if m.healer.abandoned != nil {
@@ -30,9 +30,13 @@ func (m *Member) continueWithoutPeer() {
 		return
 	}
 	voters := cfg.Voters()
-	if m.Leaving || m.DiskBusy() || len(voters) != 2 || !slices.Contains(voters, m.Self) || m.IsWitness(m.Self) || m.duplicates.mayBeDisplaced() {
+	if len(voters) != 2 || !slices.Contains(voters, m.Self) {
 		return
 	}
+	if m.Leaving || m.DiskBusy() || m.IsWitness(m.Self) || m.duplicates.mayBeDisplaced() {
+		return
+	}
+
 	peer := voters[1-slices.Index(voters, m.Self)]
 	if m.Log != nil && m.Log.SoleVoter() && !m.mustHear(peer) {
 		m.fenceRace.end()
@@ -41,76 +45,92 @@ func (m *Member) continueWithoutPeer() {
 	if m.Log != nil && !m.Log.State.OnlyVoters(m.Self, peer) {
 		return // a third voter may still connect the two
 	}
+
 	switch cfg.TwoNode {
 	case config.Takeover:
 		m.takeOver(peer)
 	case config.TwoNodeFence:
 		m.fenceRace.run(peer)
 	case config.StopAlone:
-		// This daemon must have heard the peer, or it may lack entries that only the peer had.
+		if m.Log == nil || !m.Log.State.IsVoter(m.Log.ID) {
+			return
+		}
+		// This daemon must have heard the peer, or it may be missing entries that only the peer had.
 		// The peer must have rebooted, because nothing else ends the groups it ran before.
-		_, stayed := m.heardInLineage[peer]
-		if m.Log != nil && stayed && m.Log.State.IsVoter(m.Log.ID) && m.lastMessage[peer].boot != m.Log.State.Node(peer).Boot {
+		_, heard := m.heardInLineage[peer]
+		rebooted := m.lastMessage[peer].boot != m.Log.State.Node(peer).Boot
+		if heard && rebooted {
 			m.forkForEmptyPeer(peer)
 		}
 	}
 }
 
-// forkForEmptyPeer goes on alone if the peer is up but has lost its store, and so its vote.
+// forkForEmptyPeer continues alone if the peer is up but has lost its store, and so its vote.
 // It reports whether that is the case. The peer reports its running groups when it joins.
 func (m *Member) forkForEmptyPeer(peer string) bool {
-	since, ever := m.heardInLineage[peer]
-	f, ok := m.RecentHello(peer)
-	if !ok || !f.Hello.Empty || !m.SurelyElapsed(m.Started, m.Deadtime()) || ever && !m.SurelyElapsed(since, m.Deadtime()) {
+	last, recent := m.RecentHello(peer)
+	if !recent || !last.Hello.Empty || !m.SurelyElapsed(m.Started, m.Deadtime()) {
+		return false
+	}
+	if since, ever := m.heardInLineage[peer]; ever && !m.SurelyElapsed(since, m.Deadtime()) {
 		return false
 	}
 	if m.Log.Pristine() {
 		return true // it is about to get its first state
 	}
-	m.fork(peer, m.Now.Add(-m.LongestDeadtime()), fmt.Sprintf("%s has an empty store: this node goes on alone, and lets it join", peer), false)
+	reason := fmt.Sprintf("%s has an empty store: this node goes on alone, and lets it join", peer)
+	m.fork(peer, m.Now.Add(-m.LongestDeadtime()), reason, false)
 	return true
 }
 
 // takeOver implements the "takeover" rows of continueWithoutPeer.
 func (m *Member) takeOver(peer string) {
-	since, ever := m.heardInLineage[peer]
-	if ever && m.Log != nil && m.upToDate() {
-		if !m.SurelyElapsed(since, m.Deadtime()) {
-			return
-		}
-	} else if f, ok := m.RecentHello(peer); ok && m.Log != nil && f.Hello.Empty {
-		// The peer has lost its store, so this one is the only copy. The exception is a
-		// cluster that is being formed: the peer is about to get its first state.
-		if !m.SurelyElapsed(m.Started, m.Deadtime()) || m.Log.Pristine() {
-			return
-		}
-	} else {
-		// This node booted alone, so its store may be older than the peer's. Its own
-		// boot_alone setting decides.
-		if m.bootAlone() != config.BootTakeover || !m.SurelyElapsed(m.Started, m.Initdead()) {
-			return
-		}
-		if heard, ok := m.heard[peer]; ok && !m.SurelyElapsed(heard, m.Deadtime()) {
-			return // the peer is up, and the two will meet
-		}
+	if !m.takeoverIsDue(peer) {
+		return
 	}
 	if m.Log == nil {
 		if m.identity.Lineage == "" {
-			m.Note(api.LevelWarn, api.NoticeAlone, "", "", "%s has not been heard for initdead: this node forms the cluster alone", peer)
+			m.Note(api.LevelWarn, api.NoticeAlone, "", "",
+				"%s has not been heard for initdead: this node forms the cluster alone", peer)
 			m.formation.createAlone()
 		}
 		return
 	}
+
+	since, ever := m.heardInLineage[peer]
 	if !ever {
 		since = m.Started
 	}
-	m.fork(peer, since, fmt.Sprintf("%s has been silent for %v: this node goes on alone (two_node = \"takeover\")",
-		peer, m.Deadtime().Round(time.Millisecond)), false)
+	reason := fmt.Sprintf("%s has been silent for %v: this node goes on alone (two_node = \"takeover\")",
+		peer, m.Deadtime().Round(time.Millisecond))
+	m.fork(peer, since, reason, false)
+}
+
+// takeoverIsDue reports whether this node has waited long enough for its peer.
+func (m *Member) takeoverIsDue(peer string) bool {
+	since, ever := m.heardInLineage[peer]
+	if ever && m.Log != nil && m.upToDate() {
+		return m.SurelyElapsed(since, m.Deadtime())
+	}
+	if last, recent := m.RecentHello(peer); recent && m.Log != nil && last.Hello.Empty {
+		// The peer has lost its store, so this one is the only copy. The exception is a
+		// cluster that is being formed: the peer is about to get its first state.
+		return m.SurelyElapsed(m.Started, m.Deadtime()) && !m.Log.Pristine()
+	}
+
+	// This node booted alone, so its store may be older than the peer's. Its own boot_alone setting decides.
+	if m.bootAlone() != config.BootTakeover || !m.SurelyElapsed(m.Started, m.Initdead()) {
+		return false
+	}
+	if heard, ok := m.heard[peer]; ok && !m.SurelyElapsed(heard, m.Deadtime()) {
+		return false // the peer is up, and the two will meet
+	}
+	return true
 }
 
 // MayBeAloneToo returns the other of two voters if this node is alone and the other may be
 // too, or "". The voters must not change meanwhile: two lineages heal only if both know
-// that there are two voters (heal.go).
+// that there are two voters (healer.meet).
 func (l *Log) MayBeAloneToo(self string) string {
 	if !l.Alone() {
 		return ""
@@ -129,17 +149,20 @@ func (l *Log) MayBeAloneToo(self string) string {
 // needs a complete copy. The snapshot is one entry and one term beyond the log, so a peer
 // with the same log cannot mistake the fork for its own lineage.
 //
-// off means that the peer was fenced, or that an operator confirmed that it is off.
-func (m *Member) fork(peer string, since clock.Instant, why string, off bool) bool {
+// since is when the peer fell silent. off means that it was fenced, or that an operator confirmed that it is off.
+func (m *Member) fork(peer string, since clock.Instant, reason string, off bool) bool {
 	l := m.Log
-	if l.Applied == 0 || !m.upToDate() && !off && m.bootAlone() != config.BootTakeover {
+	if !l.HasState() {
+		return false
+	}
+	if !m.upToDate() && !off && m.bootAlone() != config.BootTakeover {
 		return false // a learner without a complete copy
 	}
 	s, err := l.StateAtEnd(func(s *state.State) bool { return off || len(s.QuorumConfig().Voters()) == 2 })
 	switch {
 	case err != nil:
 		// The peer may have acted on the unreadable entry, so it cannot be skipped.
-		m.waitReason.set(m.Context, "%s does not go on alone: %v", m.Self, err)
+		m.setWaitReason("%s does not go on alone: %v", m.Self, err)
 		return false
 	case s == nil:
 		return false // uncommitted entries change the number of voters
@@ -150,6 +173,7 @@ func (m *Member) fork(peer string, since clock.Instant, why string, off bool) bo
 	if s.PairIndex >= l.Applied && !off {
 		return false // only a commit after that change proves that the peer knows of it
 	}
+
 	if off {
 		s.ConfirmPeerOff(peer)
 	}
@@ -160,15 +184,15 @@ func (m *Member) fork(peer string, since clock.Instant, why string, off bool) bo
 		}
 	}
 	s.OutdateOtherLineages()
-	m.forkFrom(s, peer, since, why)
+	m.forkFrom(s, peer, since, reason)
 	return true
 }
 
-// forkFrom goes on without the peer. s is the state at the end of this node's log.
-func (m *Member) forkFrom(s *state.State, peer string, since clock.Instant, why string) {
+// forkFrom continues without the peer. s is the state at the end of this node's log.
+func (m *Member) forkFrom(s *state.State, peer string, since clock.Instant, reason string) {
 	s.EvictPeer(peer)
-	m.Note(api.LevelWarn, api.NoticeAlone, "", "", "%s", why)
-	s.AppendHistory(api.Notice{Timestamp: m.Now.Wall, Level: api.LevelWarn, Kind: api.NoticeForked, Node: m.Self, Text: m.Self + " went on alone without " + peer + ": " + why})
+	m.Note(api.LevelWarn, api.NoticeAlone, "", "", "%s", reason)
+	s.AppendHistory(m.forkNotice(m.Self + " went on alone without " + peer + ": " + reason))
 	m.beginAlone(s, peer, func() {
 		m.election.setPreviousLeader(peer)
 		m.heard[peer] = since // its silence has lasted deadtime already
@@ -176,7 +200,7 @@ func (m *Member) forkFrom(s *state.State, peer string, since clock.Instant, why 
 }
 
 // upToDate reports whether this node has every decision of its lineage, as far as it can
-// tell. A learner may have been away since its goodbye, and a voter's store may have been
+// tell. A learner may have been away since it left, and a voter's store may have been
 // rolled back.
 func (m *Member) upToDate() bool {
 	return m.Log.State.IsVoter(m.Log.ID) && !m.election.missesDecisions() || m.election.caughtUp
@@ -190,21 +214,28 @@ func (l *Log) Alone() bool {
 
 // mustHear reports whether this sole voter must hear or fence its peer before it decides.
 // That is so if it has booted under boot_alone = "fence" (the peer may have fenced it and
-// gone on), if it has heard the peer act as coordinator, or if the peer is the sole voter of
-// another lineage and has booted too. Otherwise, under "wait", the peer never goes on alone.
+// continued), if it has heard the peer act as coordinator, or if the peer is the sole voter of
+// another lineage and has booted too. Otherwise, under "wait", the peer never continues alone.
 func (m *Member) mustHear(peer string) bool {
 	cfg := m.QuorumConfig()
-	if len(cfg.Voters()) != 2 || cfg.TwoNode == config.Takeover || m.Log.Applied == 0 || m.election.forked || m.IsWitness(peer) {
+	if len(cfg.Voters()) != 2 || cfg.TwoNode == config.Takeover {
+		return false
+	}
+	if m.Log.Applied == 0 || m.election.forked || m.IsWitness(peer) {
 		return false
 	}
 	if _, follows := m.heardInLineage[peer]; follows {
 		return false // the peer follows this node's log
 	}
+
 	f, heard := m.RecentHello(peer)
 	rival := heard && f.Hello.Alone && f.Lineage != m.identity.Lineage
-	if !m.identity.RivalSeen && (m.joinedThisBoot() || !rival && !(cfg.UsesTwoNodeFencing() && cfg.BootAlone == config.BootFence)) {
+	fencesAtBoot := cfg.UsesTwoNodeFencing() && cfg.BootAlone == config.BootFence
+	uncertainAfterBoot := !m.joinedThisBoot() && (rival || fencesAtBoot)
+	if !m.identity.RivalSeen && !uncertainAfterBoot {
 		return false
 	}
+
 	switch {
 	case !heard:
 		return true
@@ -219,17 +250,21 @@ func (m *Member) mustHear(peer string) bool {
 	return f.Hello.Alone && cfg.Rank(peer) < cfg.Rank(m.Self)
 }
 
-// joinedThisBoot reports whether the log has taken this node in during its current boot.
+// joinedThisBoot reports whether the log has admitted this node during its current boot.
 func (m *Member) joinedThisBoot() bool { return m.Log.State.Node(m.Self).Boot == m.Options.Boot }
 
 // isRetiring reports whether self is the only configured voter, while the peer, which is no
 // longer configured, still has its vote.
 func (l *Log) isRetiring(self, peer string) bool {
 	s := l.State
-	voters := l.State.Config.Voters()
+	if !l.HasState() || !slices.Equal(s.Config.Voters(), []string{self}) {
+		return false
+	}
 	ns := s.Nodes[peer]
-	return l.Applied > 0 && len(voters) == 1 && voters[0] == self && len(s.Voters) == 2 &&
-		s.IsVoter(l.ID) && ns != nil && ns.Retired != nil && s.IsVoter(ns.RaftID)
+	if ns == nil || ns.Retired == nil {
+		return false
+	}
+	return len(s.Voters) == 2 && s.IsVoter(l.ID) && s.IsVoter(ns.RaftID)
 }
 
 // isOneOfTwoVoters reports whether the rules for two nodes apply to this one.
@@ -249,7 +284,13 @@ func (m *Member) bootAlone() config.BootAlone {
 	if len(m.file.Voters()) > 2 || len(m.Config().Voters()) > 2 {
 		return config.BootWait
 	}
-	if s := m.KnownState(); s != nil && (slices.Contains(s.Digests, m.fileDigest) || m.file.Name != s.Config.Name || !slices.Equal(m.file.Voters(), s.Config.Voters())) {
+	s := m.KnownState()
+	if s == nil {
+		return m.file.BootAlone
+	}
+	outdated := slices.Contains(s.Digests, m.fileDigest)
+	foreign := m.file.Name != s.Config.Name || !slices.Equal(m.file.Voters(), s.Config.Voters())
+	if outdated || foreign {
 		return s.Config.BootAlone
 	}
 	return m.file.BootAlone

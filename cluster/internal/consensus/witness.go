@@ -13,8 +13,9 @@ import (
 	"haven/internal/clock"
 )
 
-// A witness may be stolen, so it has no power over the nodes (docs/reference/security.md). It votes, answers beats, and
-// keeps a sealed copy of the log (seal.go). It never leads, goes on alone, fences or takes an order.
+// A witness may be stolen, so it has no power over the nodes (docs/reference/security.md). It votes, answers
+// heartbeats, and keeps a sealed copy of the log (sealRaft). It never leads, continues alone, fences or takes an
+// order.
 
 // IsWitness reports whether a name belongs to a witness. An unknown one is trusted no more than that.
 func (m *Member) IsWitness(name string) bool {
@@ -30,10 +31,13 @@ func (m *Member) IsWitness(name string) bool {
 	return name != m.Self && (!removed || old.Node.Witness)
 }
 
-// HasOtherNodeVoter reports whether a voter other than this one can be elected.
+// HasOtherNodeVoter reports whether a voter other than node can be elected.
 func (m *Member) HasOtherNodeVoter(node string) bool {
 	s := m.Log.State
-	return slices.ContainsFunc(s.Voters, func(id uint64) bool { return s.NodeByID(id) != node && !m.IsWitness(s.NodeByID(id)) })
+	return slices.ContainsFunc(s.Voters, func(id uint64) bool {
+		voter := s.NodeByID(id)
+		return voter != node && !m.IsWitness(voter)
+	})
 }
 
 // filterWitnessMessage returns the part of a witness's message that counts, or nil. It names what it copies, so a new
@@ -43,17 +47,27 @@ func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
 	if ids != protocol.SanitizeWord(ids) {
 		return nil // they get into the log and the status
 	}
-	// Not its Timing: that would let it lengthen a node's lease.
-	out := &protocol.Message{From: msg.From, Boot: msg.Boot, Start: msg.Start, Count: msg.Count, Lineage: msg.Lineage, Parent: msg.Parent, Applied: msg.Applied, ID: msg.ID}
 	if msg.ToBoot != "" && msg.ToBoot != m.Options.Boot {
-		return nil // it must not make this node take itself for a twin
+		return nil // it must not make this node take itself for a duplicate
+	}
+
+	// The Timing is left out: it would let a witness lengthen a node's lease.
+	out := &protocol.Message{
+		From:    msg.From,
+		Boot:    msg.Boot,
+		Start:   msg.Start,
+		Count:   msg.Count,
+		Lineage: msg.Lineage,
+		Parent:  msg.Parent,
+		Applied: msg.Applied,
+		ID:      msg.ID,
 	}
 	switch {
 	case msg.Raft != nil && m.isResponse(msg.Raft):
 		out.Raft = msg.Raft
 	case msg.Answer != nil:
 		out.Answer = msg.Answer.SanitizeWitness()
-		// The answer to a beat of the future would be a vote for the leader lease, and a sign of life, for ever.
+		// The answer to a heartbeat of the future would be a vote for the leader lease, and a sign of life, for ever.
 		if max(msg.Answer.Heartbeat.Boot, msg.Answer.Deaf.Boot) > m.Now.Boot {
 			out.Answer.Heartbeat = clock.Instant{}
 			out.Answer.Deaf = clock.Instant{}
@@ -61,7 +75,14 @@ func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
 	case msg.Hello != nil:
 		// Nothing that makes a node give up its log.
 		h := msg.Hello
-		out.Hello = &protocol.Hello{Digest: h.Digest, Empty: h.Empty, Index: h.Index, Term: h.Term, StoreDelay: h.StoreDelay, PeerLost: h.PeerLost}
+		out.Hello = &protocol.Hello{
+			Digest:     h.Digest,
+			Empty:      h.Empty,
+			Index:      h.Index,
+			Term:       h.Term,
+			StoreDelay: h.StoreDelay,
+			PeerLost:   h.PeerLost,
+		}
 	case msg.Form != nil && msg.Form.Stored:
 		out.Form = &protocol.Form{Lineage: msg.Form.Lineage, Stored: true}
 	case msg.Handover != nil:
@@ -88,31 +109,44 @@ func (m *Member) ChangesRole(next *config.Cluster) string {
 	return ""
 }
 
-// peerLost reports whether this witness is one of the last two voters, and a node in its place would go on
+// peerLost reports whether this witness is one of the last two voters, and a node in its place would continue
 // alone now (takeOver).
 func (m *Member) peerLost() bool {
 	l := m.Log
-	if !l.OfWitness() || len(l.State.Voters) != 2 || !l.State.IsVoter(l.ID) || l.State.PairIndex >= l.KnownIndex() || m.election.missesDecisions() {
+	if !l.OfWitness() || len(l.State.Voters) != 2 || !l.State.IsVoter(l.ID) {
+		return false
+	}
+	if l.State.PairIndex >= l.KnownIndex() || m.election.missesDecisions() {
 		return false
 	}
 	peer := l.State.OtherVoter(m.Self)
 	if since, ever := m.heardInLineage[peer]; ever {
 		return m.SurelyElapsed(since, m.Deadtime())
 	}
-	return !l.State.Node(peer).Joined && m.SurelyElapsed(m.Started, m.Deadtime()) // it has said goodbye
+	return !l.State.Node(peer).Joined && m.SurelyElapsed(m.Started, m.Deadtime()) // it has left
 }
 
-// forkForWitness lets this node go on alone in the place of a deserted witness, once it has the witness's log. That is
-// the third of three voters coming back after the other node was lost too. The log itself must allow it.
+// forkForWitness lets this node continue alone in the place of a witness that has lost its peer, once it has the
+// witness's log. That is the third of three voters coming back after the other node was lost too. The log itself
+// must allow it.
 func (m *Member) forkForWitness(msg *protocol.Message) {
-	l, h := m.Log, msg.Hello
-	if !h.PeerLost || !l.HasState() || l.OfWitness() || l.ready != nil || l.end() != h.End() || m.duplicates.mayBeDisplaced() {
+	l := m.Log
+	h := msg.Hello
+	if !h.PeerLost || !l.HasState() || l.OfWitness() {
+		return
+	}
+	if l.ready != nil || l.end() != h.End() || m.duplicates.mayBeDisplaced() {
 		return
 	}
 	s, err := l.StateAtEnd(func(*state.State) bool { return true })
-	if err != nil || len(s.Voters) != 2 || s.QuorumConfig() == &s.Config || !s.IsVoter(s.Node(msg.From).RaftID) {
+	if err != nil {
 		return
 	}
+	shrunkToTwo := len(s.Voters) == 2 && s.QuorumConfig() != &s.Config
+	if !shrunkToTwo || !s.IsVoter(s.Node(msg.From).RaftID) {
+		return
+	}
+
 	peer := s.OtherVoter(msg.From)
 	since, ever := m.heard[peer]
 	if !ever {
@@ -122,7 +156,8 @@ func (m *Member) forkForWitness(msg *protocol.Message) {
 		return
 	}
 	s.RevokeRaftID(msg.From)
-	m.forkFrom(s, peer, since, fmt.Sprintf("%s is lost, and the witness %s has passed on its log: this node goes on alone", peer, msg.From))
+	reason := fmt.Sprintf("%s is lost, and the witness %s has passed on its log: this node goes on alone", peer, msg.From)
+	m.forkFrom(s, peer, since, reason)
 }
 
 // maxTermJump is how far a witness may raise a node's term at once. A term that overflows would end all elections.
@@ -133,8 +168,14 @@ const maxResponse = 256
 
 // isResponse reports whether a message of raft is a follower's or a voter's response.
 func (m *Member) isResponse(raw []byte) bool {
+	if m.Log == nil || len(raw) > maxResponse {
+		return false
+	}
 	msg := new(pb.Message)
-	if m.Log == nil || len(raw) > maxResponse || proto.Unmarshal(raw, msg) != nil || msg.GetTerm() > m.Log.Term()+maxTermJump {
+	if err := proto.Unmarshal(raw, msg); err != nil {
+		return false
+	}
+	if msg.GetTerm() > m.Log.Term()+maxTermJump {
 		return false
 	}
 	switch msg.GetType() {
