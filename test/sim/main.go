@@ -32,8 +32,16 @@ func main() {
 	if *one > 0 {
 		os.Exit(single(*one, *trace, *shrink))
 	}
-	c := simulation.Campaign{From: *from, Seeds: *seeds, Databases: *databases, Workers: *workers, Shrink: *shrink, Stop: *stop,
-		Print: func(line string) { fmt.Println(line) }}
+
+	c := simulation.Campaign{
+		From:      *from,
+		Seeds:     *seeds,
+		Databases: *databases,
+		Workers:   *workers,
+		Shrink:    *shrink,
+		Stop:      *stop,
+		Print:     func(line string) { fmt.Println(line) },
+	}
 	tally := c.Run()
 	fmt.Println(tally)
 	if tally.Failed > 0 {

@@ -14,6 +14,7 @@ import (
 // is zero) while the daemon runs and the node lease is renewed; the simulation
 // computes only its end.
 
+// lastArm is the remaining lease time at which an address is re-armed for the last time.
 const lastArm = 1200 * time.Millisecond
 
 // graceOf is the length of a lease, without the margin for drift.
@@ -24,14 +25,15 @@ func graceOf(t config.Timing) time.Duration {
 // grace is the longest grace that a node may be using.
 func (w *World) grace() time.Duration { return graceOf(w.timing.Timing) }
 
-// setTiming follows the core's timing as the driver does. Where the grace is too short for whole seconds,
-// 1 s is armed until the lapse.
+// setTiming adopts the core's timing, as the driver does. If the grace is too short for lifetimes
+// in whole seconds, addresses are re-armed for 1 s until the lease expires.
 func (n *node) setTiming(t protocol.Timing) {
 	n.timing = t
 	n.short = n.short || t.Grace < 2*lastArm
 	n.setAddressTimer()
 }
 
+// armedLast returns how long before the lease expires the daemon stops re-arming addresses.
 func (n *node) armedLast() time.Duration {
 	if n.short {
 		return 0
@@ -88,7 +90,7 @@ func (n *node) stopRearming() {
 	}
 	w := n.w
 	for _, r := range n.resources {
-		if !r.def.Address || r.state != truthRunning || r.expires > 0 || r.lifetime == protocol.LifetimeForever {
+		if !r.isRunningAddress() || r.expires > 0 || r.lifetime == protocol.LifetimeForever {
 			continue
 		}
 		ago := w.between(0, n.timing.Keepalive)
@@ -98,7 +100,8 @@ func (n *node) stopRearming() {
 			continue
 		}
 		left := n.leaseLeft()
-		armed, seconds := w.now-ago, int64(1)
+		armed := w.now - ago
+		seconds := int64(1)
 		switch {
 		case left+ago >= lastArm:
 			seconds = int64((left + ago) / lastArm)
@@ -113,6 +116,8 @@ func (n *node) stopRearming() {
 	n.timerAt()
 }
 
+func (r *resource) isRunningAddress() bool { return r.def.Address && r.state == truthRunning }
+
 // setAddressTimer re-arms the addresses, if the daemon runs and may do so.
 func (n *node) setAddressTimer() {
 	if !n.awake() {
@@ -122,11 +127,12 @@ func (n *node) setAddressTimer() {
 	left := n.leaseLeft()
 	last := n.armedLast()
 	for _, r := range n.resources {
-		if !r.def.Address || r.state != truthRunning {
+		if !r.isRunningAddress() {
 			continue
 		}
 		kind := n.daemon.lifetimes[r.group]
-		r.unarmed = r.unarmed && (!r.knownRunning || kind == protocol.LifetimeNodeLease && left <= last)
+		leaseEnding := kind == protocol.LifetimeNodeLease && left <= last
+		r.unarmed = r.unarmed && (!r.knownRunning || leaseEnding)
 		if r.unarmed {
 			continue
 		}
@@ -149,7 +155,7 @@ func (n *node) timerAt() {
 		}
 	}
 	for _, r := range n.resources {
-		if !r.def.Address || r.state != truthRunning {
+		if !r.isRunningAddress() {
 			continue
 		}
 		if r.expires > 0 {
@@ -172,10 +178,10 @@ func (n *node) addressCheck(e *event) {
 		return
 	}
 	if n.wakeFor <= n.w.now {
-		n.wakeFor = 0 // it may come late: the machine stood still
+		n.wakeFor = 0 // the event is late if the machine was suspended
 	}
 	for _, r := range n.resources {
-		if r.def.Address && r.state == truthRunning && r.expires > 0 && r.expires <= n.w.now {
+		if r.isRunningAddress() && r.expires > 0 && r.expires <= n.w.now {
 			n.w.tracef("%s kernel removes %s", n.name, r.key)
 			n.w.rules.checkAddressExpiry(r)
 			n.w.rules.died(r)

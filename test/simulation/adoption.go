@@ -12,14 +12,14 @@ import (
 	"haven/config"
 )
 
-// I22: what another manager runs whole on one node is not stopped without a cause, and nothing starts
-// beside what a node is known to leave alone. From the adoption on, I1 counts it like any other resource.
+// I22: a group that another manager runs completely on one node is not stopped without a cause, and no group
+// starts while it is known to run unadopted elsewhere. Once adopted, it counts for I1 like any other group.
 
-// inheritance is what another manager has left of a group.
+// inheritance tracks the adoption of a group that another manager has started.
 type inheritance struct {
-	on      *node            // where it is whole, if it is to be adopted
+	on      *node            // the node that runs all of it and should adopt it; nil: none
 	version int              // of the group's definition then
-	found   map[*node]string // the nodes that the log knows to leave it alone, and in which lineage
+	found   map[*node]string // the nodes where the log records it as found running, with the log's lineage
 	foundAt time.Duration    // of the newest such entry
 	adopted time.Duration
 }
@@ -40,9 +40,11 @@ func (c *command) foreign() error {
 	}
 	for _, res := range def.Resources {
 		r := n.resource(def.Name, res)
-		// Without a status nobody could ever tell that it runs. So it counts from Haven's start on.
-		// What the node cannot run, no other manager has started either.
-		if t := n.faultsOf(r.key); (len(c.words) == 0 || slices.Contains(c.words, res.Name)) && !t.noStatus && !t.unable {
+		// A resource without a usable status cannot be detected, so it counts only once Haven has started it.
+		// A resource that the node cannot run has not been started by the other manager either.
+		faults := n.faultsOf(r.key)
+		selected := len(c.words) == 0 || slices.Contains(c.words, res.Name)
+		if selected && !faults.noStatus && !faults.unable {
 			c.w.tracef("another manager starts %s on %s", r.key, n.name)
 			r.foreign = true
 			r.unarmed = true
@@ -75,7 +77,7 @@ func (n *node) lacksPartOf(def *config.Group) bool {
 	return slices.ContainsFunc(def.Resources, func(res config.Resource) bool { return n.faultsOf(def.Name + "/" + res.Name).unable })
 }
 
-// rivals reports whether the node has more of the group than some of its services.
+// rivals reports whether the node runs an address or storage of the group, or the whole group.
 func (n *node) rivals(def *config.Group) bool {
 	whole := n.hasPartOf(def.Name)
 	for _, res := range def.Resources {
@@ -88,7 +90,7 @@ func (n *node) rivals(def *config.Group) bool {
 	return whole
 }
 
-// noted follows the entries about adoptions, as soon as any node has applied them.
+// noted tracks the log entries about adoptions, as soon as any node has applied them.
 func (r *rules) noted(at *node, notice api.Notice) {
 	g := r.groups[notice.Group]
 	n := r.w.byName[notice.Node]
@@ -101,7 +103,7 @@ func (r *rules) noted(at *node, notice api.Notice) {
 			g.left.found = map[*node]string{}
 		}
 		if _, known := g.left.found[n]; !known && !g.started {
-			g.left.found[n] = at.disk.stored.Identity.Lineage
+			g.left.found[n] = at.lineage()
 			g.left.foundAt = r.w.now
 		}
 	case api.NoticeUnadopted:
@@ -120,11 +122,12 @@ func (r *rules) noted(at *node, notice api.Notice) {
 func (r *rules) firstGrant(g *groupTruth, n *node) {
 	g.started = true
 	if n != g.left.on {
-		g.left.on = nil // it has not been heard in time
+		g.left.on = nil // its report came too late
 	}
 	if g.left.found[n] != "" {
 		g.left.found[n] = ""
-	} else if g.left.on == nil { // otherwise it was found in an entry that came without a notice, in a snapshot
+	} else if g.left.on == nil {
+		// With a node that should adopt it, the entry may have arrived in a snapshot, which causes no notice.
 		return
 	}
 	g.left.adopted = r.w.now
@@ -142,16 +145,17 @@ func (r *rules) checkBesideForeign(o *operation) {
 	g := r.group(o.op.Group)
 	for _, other := range r.w.nodes {
 		lineage := g.left.found[other]
-		if other != o.n && lineage != "" && lineage == o.n.disk.stored.Identity.Lineage && other.falselyOffAt == 0 &&
-			slices.ContainsFunc(other.resources, func(p *resource) bool { return p.group == g.name && p.foreign && p.present() }) {
+		recorded := lineage != "" && lineage == o.n.lineage()
+		if other == o.n || !recorded || other.falselyOffAt != 0 {
+			continue
+		}
+		if slices.ContainsFunc(other.resources, func(p *resource) bool { return p.group == g.name && p.foreign && p.present() }) {
 			r.w.violate("I22", "%s starts %s, which %s is known to run for another manager", o.n.name, o.r.key, other.name)
 		}
 	}
 }
 
-// checkInheritedStop checks the first stop of a group that was found whole against I22.
-//
-//nolint:gocyclo // a list of the causes that excuse a stop
+// checkInheritedStop checks I22 at the first stop of a group that was found running completely on one node.
 func (r *rules) checkInheritedStop(o *operation) {
 	n := o.n
 	w := r.w
@@ -160,27 +164,50 @@ func (r *rules) checkInheritedStop(o *operation) {
 		return
 	}
 	g.left.on = nil
-	faulty := slices.ContainsFunc(w.nodes, func(v *node) bool {
-		return v.disk.filled > 0 || v.disk.lost > 0 || slices.ContainsFunc(g.def.Resources, func(res config.Resource) bool {
-			t := *v.faultsOf(g.name + "/" + res.Name)
-			return t != resourceFaults{noStatus: t.noStatus}
-		})
-	})
-	if faulty || g.left.version != g.version || r.orderedAt > 0 || len(g.failedAt) > 0 || len(g.def.Needs) > 0 || w.unguarded(n, &g.def) ||
-		n.falselyOffAt > 0 || !o.r.present() || g.overlap || hasRival(n.inForce(), g.name) || !r.prerequisitesAreInherited(g) {
+
+	if r.hasCauseToStop(g, n) || !o.r.present() || !r.prerequisitesAreInherited(g) {
 		return
 	}
-	if since := g.left.adopted; since > 0 && (g.def.AutoFailback || n.daemon.leaving || !r.quiet(w.now-since) || n.lapsedWithin(w.now-since) ||
-		slices.ContainsFunc(w.nodes, func(v *node) bool { return v.ended > since-r.graceWithDrift() })) {
+	if g.left.adopted > 0 && (g.def.AutoFailback || r.disturbedSince(n, g.left.adopted)) {
 		return
 	}
 	if g.def.AutoFailback && g.left.found[n] != "" {
 		return // no refusal was noted, and an entry that a fork has applied comes without a notice
 	}
-	if _, known := g.left.found[n]; (!known || n.ended < g.left.foundAt+w.timing.Deadtime) && !n.daemon.firstLease {
-		return // its store may lack that entry, and then cannot tell that the previous daemon had no grant
+	_, recorded := g.left.found[n]
+	entryMayBeMissing := !recorded || n.ended < g.left.foundAt+w.timing.Deadtime
+	if entryMayBeMissing && !n.daemon.firstLease {
+		return // without that entry, the daemon cannot tell that its predecessor had no grant
 	}
 	w.violate("I22", "%s stops %s, which was found whole there and nowhere else", n.name, o.r.key)
+}
+
+// hasCauseToStop reports whether a fault, an order or the configuration may stop a group that n should adopt.
+func (r *rules) hasCauseToStop(g *groupTruth, n *node) bool {
+	faulty := slices.ContainsFunc(r.w.nodes, func(v *node) bool {
+		if v.disk.filled > 0 || v.disk.lost > 0 {
+			return true
+		}
+		return slices.ContainsFunc(g.def.Resources, func(res config.Resource) bool {
+			return v.faultsOf(g.name + "/" + res.Name).anyButNoStatus()
+		})
+	})
+	if faulty || len(g.failedAt) > 0 || n.falselyOffAt > 0 || g.overlap {
+		return true
+	}
+	if g.left.version != g.version || r.orderedAt > 0 {
+		return true
+	}
+	return len(g.def.Needs) > 0 || r.w.unguarded(n, &g.def) || hasRival(n.inForce(), g.name)
+}
+
+// disturbedSince reports whether n is leaving, or there was a fault, a lease expiry or a daemon exit since then.
+func (r *rules) disturbedSince(n *node, since time.Duration) bool {
+	elapsed := r.w.now - since
+	if n.daemon.leaving || !r.quiet(elapsed) || n.lapsedWithin(elapsed) {
+		return true
+	}
+	return slices.ContainsFunc(r.w.nodes, func(v *node) bool { return v.ended > since-r.graceWithDrift() })
 }
 
 // adoptions lets another manager run some groups before the cluster is formed, or before they are added.
@@ -209,7 +236,7 @@ func (d *draw) adoptions(seed uint64) {
 	}
 	d.set++
 	if d.chance(0.5) {
-		at := time.Duration(d.r.Int64N(int64(d.s.Length)))
+		at := d.upTo(d.s.Length)
 		d.do(at, "%s", d.group("old", 7))
 		d.foreign("old", func(string) time.Duration { return at }, at)
 		d.do(at, "apply %s", pick(d, d.nodes...))
@@ -238,19 +265,19 @@ func (d *draw) foreign(name string, at func(node string) time.Duration, probed t
 		d.do(probed, "slowdisk %s %s", other, d.k/4)
 		d.do(probed+2*d.dead, "slowdisk %s 0s", other)
 	}
-	when := probed + time.Duration(d.r.Int64N(int64(pick(d, 100*time.Millisecond, d.k, 3*d.k))))
+	when := probed + d.upTo(pick(d, 100*time.Millisecond, d.k, 3*d.k))
 	fault := pick(d, [2]string{"kill", "restart"}, [2]string{"leave", "restart"}, [2]string{"crash", "boot"}, [2]string{"cut", "heal"})
 	who := pick(d, n, n, pick(d, d.nodes...))
 	d.do(when, "%s %s", fault[0], who)
 	d.do(when+d.lasts(), "%s %s", fault[1], who)
 }
 
-// foundOnSilent reports whether a group waits for a node that has left it alone, and has fallen silent.
+// foundOnSilent reports whether a group waits for an unresponsive node on which it was found running.
 func (r *rules) foundOnSilent(why api.Reason) bool {
 	return why.Code == placement.ReasonFound && !r.w.byName[why.Node].awake()
 }
 
-// unawareOfAdoption reports whether a group has been adopted where it runs, by an entry that the node has yet to apply.
+// unawareOfAdoption reports whether the node has yet to apply the entry that adopted the group.
 func (n *node) unawareOfAdoption(g *groupTruth) bool {
 	owner, grant := n.ownerOf(g.name)
 	return g.left.adopted > 0 && (owner == "" || n.daemon.status().Index < grant)

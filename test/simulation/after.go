@@ -10,15 +10,16 @@ import (
 	"haven/config"
 )
 
-// I25: a group starts only while those that it runs after run, stops before they are stopped on purpose, and at
-// rest has started later than they have.
+// I25: a group starts only while its prerequisites (the groups in its `after`) run, and stops before a planned
+// stop of one of them. In a settled cluster it has been started later than they have.
 
 // prerequisites returns the groups that a group runs after in a configuration, directly or through others.
 func prerequisites(c *config.Cluster, name string) (all []config.Group) {
 	g, _ := c.Group(name)
 	for _, direct := range g.After {
 		first, _ := c.Group(direct)
-		all = append(append(all, first), prerequisites(c, direct)...)
+		all = append(all, first)
+		all = append(all, prerequisites(c, direct)...)
 	}
 	return all
 }
@@ -30,7 +31,8 @@ func (r *rules) checkAfter(o *operation) {
 		return
 	}
 	g.operatedAt = r.w.now
-	if o.op.Action == api.Start && (!o.op.Resource.Address || g.version == 1) { // a new line may add an address unnoticed
+	// A changed definition may add an address without a restart of the dependents.
+	if o.op.Action == api.Start && (!o.op.Resource.Address || g.version == 1) {
 		g.startedAt[o.n.name+" "+o.op.Resource.Name] = r.w.now
 	}
 	if !r.everAfter || !r.reportsAreTrue() {
@@ -43,19 +45,31 @@ func (r *rules) checkAfter(o *operation) {
 	}
 }
 
-// reactionTime is how long the cluster may act on what is no longer true.
+// reactionTime is how long the cluster may act on stale information.
 func (r *rules) reactionTime() time.Duration {
 	return 2*r.w.timing.Deadtime + 2*r.graceWithDrift() + time.Second
 }
 
-// reportsAreTrue reports whether the coordinator must know what each node knows.
+// reportsAreTrue reports whether the coordinator's view of every node must be up to date.
 func (r *rules) reportsAreTrue() bool {
-	w, d := r.w, r.reactionTime()
-	return r.quiet(d) && !slices.ContainsFunc(w.machines(), func(n *node) bool {
-		return n.falselyOffAt > 0 || n.disk.full || n.disk.freed > 0 && w.now-n.disk.freed < d || n.lapsed > 0 && w.now-n.lapsed < d ||
-			n.ended > 0 && w.now-n.ended < d && slices.ContainsFunc(n.resources, (*resource).present) ||
-			n.adopts && !n.upFor(d) || n.daemon != nil && n.inForce().Digest() != w.digest()
-	})
+	d := r.reactionTime()
+	return r.quiet(d) && !slices.ContainsFunc(r.w.machines(), func(n *node) bool { return n.reportMayBeStale(d) })
+}
+
+// reportMayBeStale reports whether anything within the last d may have kept the node's state from the coordinator.
+func (n *node) reportMayBeStale(d time.Duration) bool {
+	w := n.w
+	switch {
+	case n.falselyOffAt > 0 || w.recent(n.lapsed, d):
+		return true
+	case n.disk.full || w.recent(n.disk.freed, d):
+		return true
+	case w.recent(n.ended, d) && slices.ContainsFunc(n.resources, (*resource).present):
+		return true
+	case n.adopts && !n.upFor(d):
+		return true
+	}
+	return n.daemon != nil && n.inForce().Digest() != w.digest()
 }
 
 func (g *groupTruth) failedWithin(now, d time.Duration) bool {
@@ -72,7 +86,7 @@ func (r *rules) checkPrerequisites(o *operation) {
 	for _, name := range def.After {
 		first := r.group(name)
 		knownToRun := func(n *node) bool {
-			if first.version > 1 { // it may have any of its lines
+			if first.version > 1 { // any of its definitions may be in force
 				return slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == name && (p.knownRunning || p.unchecked) })
 			}
 			return !slices.ContainsFunc(first.def.Resources, func(res config.Resource) bool {
@@ -80,7 +94,10 @@ func (r *rules) checkPrerequisites(o *operation) {
 				return p == nil || !p.knownRunning && !p.unchecked
 			})
 		}
-		if !slices.ContainsFunc(r.w.machines(), knownToRun) && !first.failedWithin(r.w.now, time.Second) && !r.anyLeaving() {
+		if slices.ContainsFunc(r.w.machines(), knownToRun) {
+			continue
+		}
+		if !first.failedWithin(r.w.now, time.Second) && !r.anyLeaving() {
 			r.w.violate("I25", "%s starts %s/%s, though %s does not run", o.n.name, def.Name, o.op.Resource.Name, name)
 		}
 	}
@@ -95,33 +112,43 @@ func (r *rules) onPurpose(o *operation) bool {
 	w := r.w
 	n := o.n
 	g := r.group(o.op.Group)
-	if p := n.byKey[g.name+"/"+o.op.Resource.Name]; p == nil || !p.knownRunning || p.state != truthRunning || !n.leaseValid() {
+	p := n.byKey[g.name+"/"+o.op.Resource.Name]
+	if p == nil || !p.knownRunning || p.state != truthRunning || !n.leaseValid() {
 		return false
 	}
-	if g.overlap || g.overlapped > 0 && w.now-g.overlapped < lookback || len(g.def.Needs) > 0 && n.failingChanged > 0 {
+	needsChanged := len(g.def.Needs) > 0 && n.failingChanged > 0
+	if g.overlap || w.recent(g.overlapped, lookback) || needsChanged {
 		return false
 	}
 	if r.everFrozen && g.failedAt[n.name] > 0 && w.now-r.orderedAt < lookback {
-		return false // what has died during maintenance is recovered at its end
+		return false // a resource that died during maintenance is recovered when that ends
 	}
-	return !slices.ContainsFunc(r.names(), func(name string) bool {
-		return r.group(name).failedWithin(w.now, lookback) || len(r.group(name).stuck) > 0
-	}) && !slices.ContainsFunc(n.resources, func(p *resource) bool {
-		return p.group == g.name && (*n.faultsOf(p.key) != resourceFaults{} || p.carrierBack > 0 && w.now-p.carrierBack < lookback)
+	for _, other := range r.groups {
+		if other.failedWithin(w.now, lookback) || len(other.stuck) > 0 {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(n.resources, func(p *resource) bool {
+		return p.group == g.name && (*n.faultsOf(p.key) != resourceFaults{} || w.recent(p.carrierBack, lookback))
 	})
 }
 
 func (r *rules) checkDependents(o *operation) {
+	if !r.onPurpose(o) {
+		return
+	}
 	blocked := func(g api.GroupStatus) bool { return g.State == api.GroupBlocked }
-	if !r.onPurpose(o) || o.n.daemon.leaving && (r.everFrozen || slices.ContainsFunc(o.n.daemon.status().Groups, blocked)) {
+	if o.n.daemon.leaving && (r.everFrozen || slices.ContainsFunc(o.n.daemon.status().Groups, blocked)) {
 		return // a shutdown does not wait for an operator
 	}
+
+	isStopping := func(def config.Group) bool { return def.Name == o.op.Group }
 	for _, m := range r.w.nodes {
 		for _, p := range m.resources {
-			if m.daemon == nil || !p.present() || !p.knownRunning && p.op == nil || r.group(p.group).version > 1 {
+			if m.daemon == nil || !p.knownPresent() || r.group(p.group).version > 1 {
 				continue
 			}
-			if slices.ContainsFunc(prerequisites(o.n.inForce(), p.group), func(first config.Group) bool { return first.Name == o.op.Group }) {
+			if slices.ContainsFunc(prerequisites(o.n.inForce(), p.group), isStopping) {
 				r.w.violate("I25", "%s stops %s/%s on purpose, while %s still runs on %s", o.n.name, o.op.Group, o.op.Resource.Name, p.key, m.name)
 				return
 			}
@@ -129,25 +156,35 @@ func (r *rules) checkDependents(o *operation) {
 	}
 }
 
-// prerequisiteExplains reports whether a group may be stopped for the sake of one that it runs after (I8).
+// prerequisiteExplains reports whether the state of a prerequisite explains a stop of the group (I8).
 func (r *rules) prerequisiteExplains(inForce *config.Cluster, g *groupTruth) bool {
 	w := r.w
 	return slices.ContainsFunc(prerequisites(&w.file, g.name), func(def config.Group) bool {
 		first := r.group(def.Name)
 		i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.runs(&def) })
-		if i < 0 || w.now-first.operatedAt < lookback || !r.quiet(lookback) || first.version > 1 || first.startedSince(g) {
+		if i < 0 || w.now-first.operatedAt < lookback || !r.quiet(lookback) {
 			return true
 		}
-		// Whatever would explain a stop of the prerequisite comes after this one.
+		if first.version > 1 || first.startedSince(g) {
+			return true
+		}
+
+		// The dependent stops first, so any cause to stop the prerequisite counts too.
 		n := w.nodes[i]
-		away := n.daemon == nil || !n.upFor(lookback) && n.started-n.ended > w.timing.Deadtime-2*w.timing.Keepalive
-		return away || r.stopExpected(n, first) || r.unhealthy(n, first) || r.mayMakeRoom(inForce, first) ||
-			def.AutoFailback && def.Nodes[0] != n.name || r.quorumAtRisk(n)
+		slowRestart := !n.upFor(lookback) && n.started-n.ended > w.timing.Deadtime-2*w.timing.Keepalive
+		if n.daemon == nil || slowRestart {
+			return true
+		}
+		if r.stopExpected(n, first) || r.unhealthy(n, first) || r.mayMakeRoom(inForce, first) {
+			return true
+		}
+		failsBack := def.AutoFailback && def.Nodes[0] != n.name
+		return failsBack || r.quorumAtRisk(n)
 	})
 }
 
-// startedSince reports whether g has been started after all of its dependent. That one is then still to be restarted:
-// its stop has waited for a dependent of its own.
+// startedSince reports whether g was started later than its dependent. The dependent's restart is then still
+// pending, because its stop had to wait for a dependent of its own.
 func (g *groupTruth) startedSince(dependent *groupTruth) bool {
 	newest := func(of *groupTruth) time.Duration {
 		return slices.Max(append(slices.Collect(maps.Values(of.startedAt)), 0))
@@ -155,19 +192,27 @@ func (g *groupTruth) startedSince(dependent *groupTruth) bool {
 	return newest(g) > newest(dependent)
 }
 
-// prerequisitesAreInherited reports whether all that a group runs after was found whole too, and has no cause to stop (I22).
+// prerequisitesAreInherited reports whether all prerequisites are to be adopted too, and have no cause to stop (I22).
 func (r *rules) prerequisitesAreInherited(g *groupTruth) bool {
 	w := r.w
 	return !slices.ContainsFunc(prerequisites(&w.file, g.name), func(def config.Group) bool {
 		first := r.group(def.Name)
 		n := first.left.on
-		return n == nil || !n.runs(&def) || !n.awake() || n.ended > 0 || first.left.version != first.version || len(first.failedAt) > 0 ||
-			def.AutoFailback || len(def.Needs) > 0 || w.unguarded(n, &def) || hasRival(&w.file, def.Name) ||
-			slices.ContainsFunc(w.nodes, func(v *node) bool { return v.hasFault(&def) })
+		switch {
+		case n == nil || !n.runs(&def) || !n.awake() || n.ended > 0:
+			return true
+		case first.left.version != first.version || len(first.failedAt) > 0:
+			return true
+		case def.AutoFailback || len(def.Needs) > 0:
+			return true
+		case w.unguarded(n, &def) || hasRival(&w.file, def.Name):
+			return true
+		}
+		return slices.ContainsFunc(w.nodes, func(v *node) bool { return v.hasFault(&def) })
 	})
 }
 
-// prerequisitesRun reports whether all that a group runs after truly runs.
+// prerequisitesRun reports whether each direct prerequisite of the group is actually present on some node.
 func (w *World) prerequisitesRun(def *config.Group) bool {
 	return !slices.ContainsFunc(def.After, func(name string) bool {
 		return !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.hasPartOf(name) })
@@ -186,12 +231,14 @@ func (w *World) checkStartOrder(s *api.Status, gs *api.GroupStatus, def *config.
 			continue
 		}
 		blocks := func(res config.Resource) bool { return res.OnFailure == config.FailBlock }
-		if w.rules.group(first.Name).overlapped > 0 && len(g.failedAt) > 0 && slices.ContainsFunc(def.Resources, blocks) {
-			continue // a known limit: it was blocked in a partition, and the heal has dropped the restart that it owed
+		prerequisite := w.rules.group(first.Name)
+		if prerequisite.overlapped > 0 && len(g.failedAt) > 0 && slices.ContainsFunc(def.Resources, blocks) {
+			continue // a known limit: it was blocked in a partition, and the heal has dropped its pending restart
 		}
 		for _, res := range first.Resources {
-			if at := w.rules.group(first.Name).startedAt[w.byName[first.Owner].name+" "+res.Name]; at > began+time.Second {
-				return &Violation{Rule: "I25", At: w.now, Text: gs.Name + " has not been started again after " + first.Name + "/" + res.Name}
+			if prerequisite.startedAt[w.byName[first.Owner].name+" "+res.Name] > began+time.Second {
+				text := gs.Name + " has not been started again after " + first.Name + "/" + res.Name
+				return &Violation{Rule: "I25", At: w.now, Text: text}
 			}
 		}
 	}
@@ -209,7 +256,7 @@ func (w *World) dropUnknownPrerequisites() {
 	}
 }
 
-// after makes some groups run after others, and has those stopped on purpose: among the faults, and after them.
+// after gives some groups prerequisites, and draws planned stops of those, during the faults and after them.
 func (d *draw) after(seed uint64) {
 	d.r = newRandom(seed, 70)
 	var names []string
@@ -230,7 +277,7 @@ func (d *draw) after(seed uint64) {
 	}
 	for range d.r.IntN(4) {
 		d.set++
-		d.stopOnPurpose(time.Duration(d.r.Int64N(int64(d.s.Length))), names)
+		d.stopOnPurpose(d.upTo(d.s.Length), names)
 	}
 	if d.ended() || d.chance(0.5) {
 		return

@@ -36,7 +36,7 @@ type resource struct {
 	// The current daemon's knowledge.
 	knownRunning   bool // known to run
 	unchecked      bool // the last check was Unable: if started here, it counts as running
-	falselyRunning bool // its status has said "running" whatever was true
+	falselyRunning bool // its status has reported "running" regardless of the actual state
 	stopUnable     bool // the last stop was Unable: if started here, the stop has failed
 	changed        time.Duration
 	carrierBack    time.Duration // when its soft fault last ended
@@ -74,6 +74,9 @@ type resourceFaults struct {
 	addressTaken                     bool          // a machine outside the cluster has the address
 }
 
+// anyButNoStatus reports whether there is a fault other than an unusable status, which is permanent.
+func (f *resourceFaults) anyButNoStatus() bool { return *f != resourceFaults{noStatus: f.noStatus} }
+
 // reportShortage tells the daemon whether the node has a shortage.
 func (n *node) reportShortage() {
 	var s api.Shortage
@@ -91,10 +94,16 @@ func (n *node) reportShortage() {
 // present reports whether the resource runs, is being started, or an unkillable
 // start may still complete.
 func (r *resource) present() bool {
-	return r.state == truthRunning ||
-		r.op != nil && r.op.op.Action == api.Start && r.op.outcome != api.Contested ||
-		r.stuck != nil && r.stuck.op.Action == api.Start
+	if r.state == truthRunning {
+		return true
+	}
+	starting := r.op != nil && r.op.op.Action == api.Start && r.op.outcome != api.Contested
+	mayStartLate := r.stuck != nil && r.stuck.op.Action == api.Start
+	return starting || mayStartLate
 }
+
+// knownPresent reports whether the resource is present, and the daemon has seen it run or is operating on it.
+func (r *resource) knownPresent() bool { return r.present() && (r.knownRunning || r.op != nil) }
 
 func (r *resource) set(t truth) {
 	if r.state == t {
@@ -140,7 +149,7 @@ type operation struct {
 	op        protocol.Operation
 	n         *node
 	boot      int
-	life      uint64 // of the daemon that gave it
+	life      uint64 // of the daemon that issued it
 	r         *resource
 	begun     bool
 	ended     bool
@@ -159,13 +168,14 @@ func (n *node) operate(op protocol.Operation) {
 	n.w.push(n.w.between(200*time.Microsecond, 2*time.Millisecond), event{kind: evBegin, node: n, op: o})
 }
 
-// alive reports whether the daemon that gave the operation still runs.
+// alive reports whether the daemon that issued the operation still runs.
 func (o *operation) alive() bool {
 	return o.n.daemon != nil && o.n.daemon.life == o.life && o.n.boots == o.boot
 }
 
 func (o *operation) begin() {
-	n, w := o.n, o.n.w
+	n := o.n
+	w := o.n.w
 	if o.ended || !o.alive() {
 		return
 	}
@@ -187,12 +197,14 @@ func (o *operation) begin() {
 		w.after(time.Second, func() { o.answer(api.NoResult, "too many open files") })
 		return
 	}
+
 	r := n.resource(o.op.Group, o.op.Resource)
 	o.r = r
 	o.begun = true
 	o.at = w.now
 	if o.op.Action == api.Start {
-		if n.faultsOf(r.key).late || o.op.Resource.Address && !n.short && n.leaseLeft() < lastArm {
+		tooLateToArm := o.op.Resource.Address && !n.short && n.leaseLeft() < lastArm
+		if n.faultsOf(r.key).late || tooLateToArm {
 			o.answer(api.Late, "too little time is left to arm the address's lifetime")
 			return
 		}
@@ -213,6 +225,7 @@ func (o *operation) begin() {
 		o.ends(min(o.op.Timeout, 50*time.Millisecond))
 		return
 	}
+
 	t := n.faultsOf(r.key)
 	switch o.op.Action {
 	case api.Start:
@@ -225,7 +238,8 @@ func (o *operation) begin() {
 }
 
 func (o *operation) beginStart(r *resource, t *resourceFaults) {
-	n, w := o.n, o.n.w
+	n := o.n
+	w := o.n.w
 	if n.daemon != nil {
 		n.daemon.hasStarted = true
 	}
@@ -270,7 +284,9 @@ func (o *operation) beginStart(r *resource, t *resourceFaults) {
 	if o.effect == truthRunning && t.dieAfter > 0 {
 		boot := o.n.boots
 		w.after(took+t.dieAfter, func() {
-			if o.n.boots == boot && o.n.powered && r.state == truthRunning && o.n.faultsOf(r.key).dieAfter > 0 { // not fixed meanwhile
+			sameBoot := n.boots == boot && n.powered
+			repaired := n.faultsOf(r.key).dieAfter <= 0
+			if sameBoot && r.state == truthRunning && !repaired {
 				r.die(false)
 			}
 		})
@@ -284,9 +300,11 @@ func (n *node) contested(o *operation) bool {
 		return false
 	}
 	return n.faultsOf(o.r.key).addressTaken || slices.ContainsFunc(n.w.nodes, func(other *node) bool {
+		if other == n || !other.powered || other.stopped {
+			return false
+		}
 		r := other.byKey[o.r.key]
-		return other != n && other.powered && !other.stopped && r != nil && r.state == truthRunning &&
-			n.w.net.direct(n.id, other.id) && n.w.net.direct(other.id, n.id)
+		return r != nil && r.state == truthRunning && n.w.net.directBothWays(n, other)
 	})
 }
 
@@ -296,17 +314,18 @@ func (o *operation) beginStop(r *resource, t *resourceFaults) {
 	o.outcome = api.Stopped
 	o.effect = truthStopped
 	took := o.took(10*time.Millisecond, 600*time.Millisecond)
-	if t.unable {
+	switch {
+	case t.unable:
 		o.outcome = api.Unable
 		o.effect = r.state
 		o.reason = "its program is missing"
-	} else if t.alwaysRunning {
+	case t.alwaysRunning:
 		o.outcome = api.Failed
 		o.effect = r.state
 		o.reason = "its status still says that it runs"
-	} else if r.state == truthStopped {
+	case r.state == truthStopped:
 		took = o.took(5*time.Millisecond, 50*time.Millisecond)
-	} else if t.hangStop {
+	case t.hangStop:
 		o.outcome = api.Failed
 		o.effect = truthRunning
 		o.reason = "the stop hangs"
@@ -314,11 +333,11 @@ func (o *operation) beginStop(r *resource, t *resourceFaults) {
 			o.outcome = api.Unfinished
 		}
 		took = o.op.Timeout
-	} else if t.failStop {
+	case t.failStop:
 		o.outcome = api.Failed
 		o.effect = truthRunning
 		o.reason = "the stop fails"
-	} else if t.slowStop > 0 {
+	case t.slowStop > 0:
 		took = min(t.slowStop, o.op.Timeout)
 	}
 	o.ends(took)
@@ -359,7 +378,8 @@ func (o *operation) finish() {
 	if o.ended || o.n.boots != o.boot || !o.n.powered || !o.begun {
 		return
 	}
-	r, w := o.r, o.n.w
+	r := o.r
+	w := o.n.w
 	switch o.op.Action {
 	case api.Start, api.Stop:
 		if r.stuck == nil {
@@ -378,7 +398,8 @@ func (o *operation) finish() {
 
 // finishCheck determines the outcome of a probe or monitor.
 func (o *operation) finishCheck() {
-	r, w := o.r, o.n.w
+	r := o.r
+	w := o.n.w
 	t := o.n.faultsOf(r.key)
 	if o.op.Cleaned && t.noStatus && r.stuck == nil && r.state == truthRunning {
 		// An operator who orders a cleanup has stopped the resource by hand.
@@ -403,7 +424,7 @@ func (o *operation) finishCheck() {
 	}
 }
 
-// find returns what the resource's agent would say of it now.
+// find returns what the resource's agent would report now.
 func (r *resource) find() finding {
 	switch t := r.n.faultsOf(r.key); {
 	case r.stuck != nil:
@@ -426,7 +447,7 @@ func (r *resource) find() finding {
 	return finding{outcome: api.Running}
 }
 
-// distrustProbe corrects a probe that says "stopped" although the last start or stop leaves a doubt.
+// distrustProbe overrides a probe's "stopped" if the result of the last start or stop is uncertain.
 func (o *operation) distrustProbe() {
 	if o.op.Action == api.Probe && o.outcome == api.Stopped && !o.op.Cleaned {
 		switch o.r.distrust {
@@ -443,7 +464,8 @@ func (o *operation) distrustProbe() {
 
 // applyEffect applies the operation's effect.
 func (o *operation) applyEffect(effect truth) {
-	r, w := o.r, o.n.w
+	r := o.r
+	w := o.n.w
 	if r.op == o {
 		r.op = nil
 	}
@@ -479,7 +501,8 @@ const unkillableFor = time.Minute
 // abandon leaves an operation that cannot be killed behind; it may complete, or
 // end without effect, much later.
 func (o *operation) abandon() {
-	r, w := o.r, o.n.w
+	r := o.r
+	w := o.n.w
 	if r.op == o {
 		r.op = nil
 	}
@@ -649,7 +672,8 @@ func (r *resource) die(silent bool) {
 
 // suspect prompts the daemon to check a resource.
 func (n *node) suspect(r *resource) {
-	group, name := r.group, r.def.Name
+	group := r.group
+	name := r.def.Name
 	boot := n.boots
 	n.w.after(n.w.between(time.Millisecond, 20*time.Millisecond), func() {
 		if n.boots == boot && n.powered {

@@ -12,7 +12,7 @@ import (
 	"haven/config"
 )
 
-// apart reads apart=db,mail:5.
+// apart parses the value of apart=db,mail:5.
 func apart(value string) (all []config.Apart, err error) {
 	for _, word := range strings.Split(value, ",") {
 		name, weight, soft := strings.Cut(word, ":")
@@ -28,16 +28,19 @@ func apart(value string) (all []config.Apart, err error) {
 	return all, nil
 }
 
-// areApart reports whether a configuration keeps two groups apart: in any way, and without a weight.
-func areApart(c *config.Cluster, a, b string) (at, hard bool) {
+// areApart reports whether two groups have an anti-affinity, and whether it is mandatory (has no weight).
+func areApart(c *config.Cluster, a, b string) (found, hard bool) {
 	for _, g := range c.Groups {
 		for _, x := range g.Apart {
-			if g.Name == a && x.Group == b || g.Name == b && x.Group == a {
-				at, hard = true, hard || x.Weight == 0
+			forward := g.Name == a && x.Group == b
+			backward := g.Name == b && x.Group == a
+			if forward || backward {
+				found = true
+				hard = hard || x.Weight == 0
 			}
 		}
 	}
-	return at, hard
+	return found, hard
 }
 
 func mustBeApart(c *config.Cluster, a, b string) bool {
@@ -56,31 +59,45 @@ func hasRival(c *config.Cluster, group string) bool {
 // without the daemon's knowledge does not count.
 func (r *rules) checkApart(o *operation) {
 	for _, p := range o.n.resources {
-		if p.present() && (p.knownRunning || p.op != nil) && p.group != o.op.Group && mustBeApart(o.n.inForce(), o.op.Group, p.group) {
+		if p.knownPresent() && p.group != o.op.Group && mustBeApart(o.n.inForce(), o.op.Group, p.group) {
 			r.w.violate("I23", "%s starts %s/%s beside %s", o.n.name, o.op.Group, o.op.Resource.Name, p.key)
 			return
 		}
 	}
 }
 
-// mayMakeRoom reports whether something has happened lately to a group that is planned with this one.
+// mayMakeRoom reports whether g may have to move because of a group that is linked to it by anti-affinities.
 func (r *rules) mayMakeRoom(inForce *config.Cluster, g *groupTruth) bool {
-	w, set := r.w, []string{g.name}
+	w := r.w
+	set := []string{g.name}
 	for i := 0; i < len(set); i++ {
 		for _, name := range r.names() {
 			now, _ := areApart(inForce, set[i], name)
-			if next, _ := areApart(&w.file, set[i], name); (now || next) && !slices.Contains(set, name) {
+			next, _ := areApart(&w.file, set[i], name)
+			if (now || next) && !slices.Contains(set, name) {
 				set = append(set, name)
 			}
 		}
 	}
-	return len(set) > 1 && (!r.quiet(lookback) || slices.ContainsFunc(set, func(name string) bool {
-		other := r.group(name)
-		return other.version != 1 || other.def.AutoFailback || slices.ContainsFunc(w.nodes, func(n *node) bool {
-			return !n.upFor(lookback) || n.hasFault(&other.def) || len(other.failedAt) > 0 || len(other.def.Needs) > 0 && n.failingChanged > 0 ||
-				n.repaired > 0 && w.now-n.repaired < lookback || r.stopExpected(n, other)
-		})
-	}))
+	if len(set) == 1 {
+		return false
+	}
+	return !r.quiet(lookback) || slices.ContainsFunc(set, r.placementMayChange)
+}
+
+// placementMayChange reports whether anything has happened that may move the group.
+func (r *rules) placementMayChange(group string) bool {
+	g := r.group(group)
+	if g.version != 1 || g.def.AutoFailback {
+		return true
+	}
+	return slices.ContainsFunc(r.w.nodes, func(n *node) bool {
+		if !n.upFor(lookback) || n.hasFault(&g.def) || len(g.failedAt) > 0 {
+			return true
+		}
+		needsChanged := len(g.def.Needs) > 0 && n.failingChanged > 0
+		return needsChanged || r.w.recent(n.repaired, lookback) || r.stopExpected(n, g)
+	})
 }
 
 // checkApartAtRest checks that no two groups that must be apart have one owner.
@@ -89,7 +106,8 @@ func (w *World) checkApartAtRest(s *api.Status) *Violation {
 	for i, a := range s.Groups {
 		for _, b := range s.Groups[:i] {
 			if a.Owner != "" && a.Owner == b.Owner && mustBeApart(file, a.Name, b.Name) {
-				return &Violation{Rule: "I23", At: w.now, Text: fmt.Sprintf("%s and %s are both on %s", b.Name, a.Name, a.Owner)}
+				text := fmt.Sprintf("%s and %s are both on %s", b.Name, a.Name, a.Owner)
+				return &Violation{Rule: "I23", At: w.now, Text: text}
 			}
 		}
 	}
@@ -103,7 +121,7 @@ func (w *World) inForceBy(s *api.Status) *config.Cluster {
 	return &w.file
 }
 
-// crowdedOut reports whether a group has no room beside the earlier groups that have. It tries every arrangement.
+// crowdedOut reports whether the groups listed before this one leave no node for it. It tries every arrangement.
 func (w *World) crowdedOut(s *api.Status, group string) bool {
 	file := w.inForceBy(s)
 	if !hasRival(file, group) {
@@ -137,7 +155,7 @@ func (w *World) crowdedOut(s *api.Status, group string) bool {
 		def, _ := file.Group(gs.Name)
 		_, can := w.locate(s, &gs, def)
 		held := slices.DeleteFunc(slices.Clone(can), func(n string) bool { return n != gs.Moved })
-		down := !gs.Wanted || !w.prerequisitesRun(&def) || slices.ContainsFunc(gs.Why, func(r api.Reason) bool { return r.Code == placement.ReasonHalted })
+		down := !gs.Wanted || !w.prerequisitesRun(&def) || hasReason(&gs, placement.ReasonHalted)
 		runs := !down && (admits(gs.Name, held) || admits(gs.Name, can))
 		if gs.Name == group {
 			return !runs && !down
@@ -152,7 +170,8 @@ func (w *World) crowdedOut(s *api.Status, group string) bool {
 func (r *rules) checkStrictStart(o *operation) {
 	def, _ := o.n.inForce().Group(o.op.Group)
 	for _, need := range def.Needs {
-		if check, _ := o.n.inForce().ServiceCheck(need.Check); need.Strict && check.AppliesTo(o.n.name) && !o.n.daemon.checkResults[need.Check] {
+		check, _ := o.n.inForce().ServiceCheck(need.Check)
+		if need.Strict && check.AppliesTo(o.n.name) && !o.n.daemon.checkResults[need.Check] {
 			r.w.violate("I24", "%s starts %s/%s, but check %s has not passed there", o.n.name, def.Name, o.op.Resource.Name, need.Check)
 		}
 	}
@@ -162,20 +181,21 @@ func (r *rules) checkStrictStart(o *operation) {
 func (r *rules) watchStrict(def *config.Group, limit time.Duration) {
 	w := r.w
 	wrong := slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return slices.ContainsFunc(def.Needs, func(need config.Need) bool { return need.Strict && n.failing[need.Check] }) &&
-			n.upFor(limit) && n.runs(def) && !n.hasFault(def)
+		fails := slices.ContainsFunc(def.Needs, func(need config.Need) bool { return need.Strict && n.failing[need.Check] })
+		return fails && n.upFor(limit) && n.runs(def) && !n.hasFault(def)
 	})
 	if wrong {
 		_, g := r.wanted(def)
-		wrong = g != nil && g.State == api.GroupRunning && r.quiet(limit+2*r.graceWithDrift()) &&
-			!slices.ContainsFunc(g.Why, func(why api.Reason) bool { return why.Code == placement.ReasonFrozen })
+		running := g != nil && g.State == api.GroupRunning
+		wrong = running && r.quiet(limit+2*r.graceWithDrift()) && !hasReason(g, placement.ReasonFrozen)
 	}
-	if lasts := w.trueFor(&r.group(def.Name).strictUnmetSince, wrong); lasts > limit {
+	lasts := w.trueFor(&r.group(def.Name).strictUnmetSince, wrong)
+	if lasts > limit {
 		w.violate("I24", "%s has run for %s where a strict check fails", def.Name, lasts)
 	}
 }
 
-// dropApart takes the groups that the operator's file no longer has out of apart.
+// dropApart removes the anti-affinities with groups that are no longer in the operator's file.
 func (w *World) dropApart() {
 	for i, g := range w.file.Groups {
 		gone := func(a config.Apart) bool { _, there := w.file.Group(a.Group); return !there }
@@ -203,11 +223,12 @@ func (d *draw) apart(seed uint64) {
 		for _, other := range earlier {
 			switch {
 			case !some || d.chance(0.2):
-			case d.chance(0.3) || hard == 2 && len(d.workers) == 2: // three would not fit, and the file would be refused
+			case d.chance(0.3) || hard == 2 && len(d.workers) == 2:
+				// A third mandatory one would not fit on two nodes, and the file would be rejected.
 				from = append(from, other+pick(d, ":3", ":10"))
 			default:
 				from = append(from, other)
-				hard = hard + 1
+				hard++
 			}
 		}
 		name := strings.Fields(line)[1]

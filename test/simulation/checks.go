@@ -53,7 +53,7 @@ func (c *command) check() error {
 	return err
 }
 
-// needs reads needs=proxy,replica:5,primary:strict.
+// needs parses the value of needs=proxy,replica:5,primary:strict.
 func needs(value string) (all []config.Need, err error) {
 	for _, word := range strings.Split(value, ",") {
 		name, weight, heavy := strings.Cut(word, ":")
@@ -210,8 +210,9 @@ func (r *rules) watchNeeds() {
 		if where != "" && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.hangsInStop(def) }) {
 			where = "" // it may start nowhere before that stop has ended
 		}
-		if lasts := w.trueFor(&g.needsUnmetSince,
-			where != "" && r.quiet(limit+2*r.graceWithDrift()) && w.now-r.orderedAt >= limit+r.graceWithDrift()); lasts > limit {
+		misplaced := where != "" && r.quiet(limit+2*r.graceWithDrift()) && w.now-r.orderedAt >= limit+r.graceWithDrift()
+		lasts := w.trueFor(&g.needsUnmetSince, misplaced)
+		if lasts > limit {
 			w.violate("I15", "%s has not run on a node that meets its needs for %s, but could be on %s", def.Name, lasts, where)
 		}
 	}
@@ -220,7 +221,8 @@ func (r *rules) watchNeeds() {
 // hangsInStop reports whether a stop of one of the group's resources hangs on the node.
 func (n *node) hangsInStop(def *config.Group) bool {
 	return slices.ContainsFunc(n.resources, func(p *resource) bool {
-		return p.group == def.Name && p.op != nil && p.op.op.Action == api.Stop && n.faultsOf(p.key).hangStop
+		stopping := p.op != nil && p.op.op.Action == api.Stop
+		return p.group == def.Name && stopping && n.faultsOf(p.key).hangStop
 	})
 }
 
@@ -249,19 +251,20 @@ func (r *rules) better(def *config.Group) string {
 	if g == nil || g.Pinned != "" {
 		return ""
 	}
-	if owner := r.w.byName[g.Owner]; owner != nil &&
-		(owner.awake() && owner.needsMet(def) || slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
-			return owner.faultsOf(def.Name + "/" + res.Name).unable
-		})) {
-		return "" // it is starting there, has failed, or its state is unknown
+	if owner := r.w.byName[g.Owner]; owner != nil {
+		suitable := owner.awake() && owner.needsMet(def)
+		if suitable || owner.lacksPartOf(def) {
+			return "" // it is starting there, has failed, or its state is unknown
+		}
 	}
 	if slices.ContainsFunc(g.Why, r.forbidsAnyStart) {
 		return ""
 	}
 	for _, n := range slices.Backward(able) {
-		if !slices.ContainsFunc(g.Why, func(why api.Reason) bool {
+		excludes := func(why api.Reason) bool {
 			return (why.Node == n.name || why.Node == "") && slices.Contains(excludingReasons, why.Code)
-		}) {
+		}
+		if !slices.ContainsFunc(g.Why, excludes) {
 			return n.name
 		}
 	}
@@ -270,8 +273,17 @@ func (r *rules) better(def *config.Group) string {
 
 // forbidsAnyStart reports whether a reason holds on every node, as when the group is not known to have stopped elsewhere.
 func (r *rules) forbidsAnyStart(why api.Reason) bool {
-	return r.foundOnSilent(why) || slices.Contains([]placement.ReasonCode{placement.ReasonWaitingStop, placement.ReasonWaitingFencing,
-		placement.ReasonWaitingAfter, placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code)
+	switch why.Code {
+	case placement.ReasonWaitingStop, placement.ReasonWaitingFencing, placement.ReasonWaitingAfter,
+		placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen:
+		return true
+	}
+	return r.foundOnSilent(why)
+}
+
+// hasReason reports whether code is among the reasons for the group's placement.
+func hasReason(g *api.GroupStatus, code placement.ReasonCode) bool {
+	return slices.ContainsFunc(g.Why, func(reason api.Reason) bool { return reason.Code == code })
 }
 
 // runs reports whether all of the group truly runs on the node.
@@ -303,10 +315,14 @@ func (r *rules) wanted(def *config.Group) (*api.Status, *api.GroupStatus) {
 		return nil, nil
 	}
 	i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == def.Name })
-	if i < 0 || !s.Groups[i].ShouldRun() || s.Groups[i].Maintenance || s.Groups[i].Unmanaged || s.Digest != r.w.digest() {
+	if i < 0 {
 		return nil, nil
 	}
-	return s, &s.Groups[i]
+	g := &s.Groups[i]
+	if !g.ShouldRun() || g.Maintenance || g.Unmanaged || s.Digest != r.w.digest() {
+		return nil, nil
+	}
+	return s, g
 }
 
 // quorateStatus returns the status of a coordinator with quorum, or nil.
@@ -341,7 +357,7 @@ func (d *draw) needs(seed uint64) {
 	d.s.Setup = slices.Insert(d.s.Setup, 1, "check proxy", "check replica")
 	for range 1 + d.r.IntN(12) {
 		d.set++
-		at := time.Duration(d.r.Int64N(int64(d.s.Length)))
+		at := d.upTo(d.s.Length)
 		n := pick(d, d.workers...)
 		check := pick(d, all...)
 		if d.chance(0.2) {

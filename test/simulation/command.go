@@ -44,8 +44,8 @@ import (
 //	kill NODE…        restart NODE…         SIGKILL the daemon, start it again
 //	leave NODE        rejoin = restart      the daemon leaves the cluster cleanly
 //	pause NODE [D]    resume NODE           the daemon is not scheduled
-//	suspend NODE [D]  halt NODE [D]  wakeup NODE   the machine stands still; CLOCK_MONOTONIC_RAW too, or not
-//	migrate NODE [D]                        the same, and no clock of it shows the time
+//	suspend NODE [D]  halt NODE [D]  wakeup NODE   the machine is paused; CLOCK_MONOTONIC_RAW too, or not
+//	migrate NODE [D]                        the same, and all its clocks stop
 //	drift NODE BOOT RAW                     parts per million
 //	slew NODE PPM                           of CLOCK_BOOTTIME alone
 //	wallclock NODE D                        how far its wall clock is ahead
@@ -285,7 +285,7 @@ func (c *command) nodes() ([]*node, error) {
 	return nodes, nil
 }
 
-// nodesBut reads nodes up to the last words, which are left.
+// nodesBut parses node names, and leaves the given number of words at the end unread.
 func (c *command) nodesBut(last int) ([]*node, error) {
 	if len(c.words) < last {
 		return nil, fmt.Errorf("too few arguments")
@@ -395,7 +395,8 @@ func (c *command) order() error {
 			}
 		}
 	case api.OrderCleanup:
-		o.Group, o.Resource = c.next(), c.next()
+		o.Group = c.next()
+		o.Resource = c.next()
 	case api.OrderNewest: // as the storage does, of its own node
 		o.Group, o.Resource, _ = strings.Cut(c.next(), "/")
 		o.Node = n.name
@@ -404,9 +405,11 @@ func (c *command) order() error {
 	case api.OrderManage, api.OrderUnmanage:
 		o.Group = c.next()
 	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
-		o.Server, o.Director = c.next(), c.next()
+		o.Server = c.next()
+		o.Director = c.next()
 	case api.OrderMaintenance, api.OrderReady:
-		switch name := c.next(); {
+		name := c.next()
+		switch {
 		case name == "":
 		case c.w.byName[name] != nil:
 			o.Node = name
@@ -424,7 +427,7 @@ func (c *command) order() error {
 	return nil
 }
 
-// apply offers the newest file to the whole cluster at a node.
+// reload offers a node's own file to the cluster.
 func (c *command) reload() error {
 	n, err := c.node()
 	if err != nil {
@@ -437,6 +440,7 @@ func (c *command) reload() error {
 	return nil
 }
 
+// apply offers the newest file to the whole cluster at a node.
 func (c *command) apply() error {
 	n, err := c.node()
 	if err != nil {
@@ -486,7 +490,8 @@ func (c *command) operator() error {
 // powerOnAll switches on the nodes that are off although they have power.
 func (w *World) powerOnAll() {
 	for _, n := range w.nodes {
-		if !n.powered && !n.supplyCut && n.boots > 0 && !slices.Contains(w.away, n) && w.violation == nil {
+		switchedOff := !n.powered && !n.supplyCut && n.boots > 0
+		if switchedOff && !slices.Contains(w.away, n) && w.violation == nil {
 			w.rules.disturb()
 			_ = n.powerOn()
 		}

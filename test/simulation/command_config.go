@@ -82,14 +82,22 @@ func (w *World) build(cl config.Cluster, links int) error {
 		w.newNode(cl.Nodes[i].Name).witness = cl.Nodes[i].Witness
 	}
 	w.net.grow(w, links)
-	w.file, w.timing = cl, w.timingOf(&cl)
+	w.file = cl
+	w.timing = w.timingOf(&cl)
 	w.distributeFile()
 	return nil
 }
 
 // newNode makes a machine, which is off.
 func (w *World) newNode(name string) *node {
-	n := &node{w: w, id: len(w.nodes), name: name, byKey: map[string]*resource{}, faults: map[string]*resourceFaults{}, failing: map[string]bool{}}
+	n := &node{
+		w:       w,
+		id:      len(w.nodes),
+		name:    name,
+		byKey:   map[string]*resource{},
+		faults:  map[string]*resourceFaults{},
+		failing: map[string]bool{},
+	}
 	if w.opts.Noise {
 		n.clock.bootRate = w.random.Int64N(2*maxDrift) - maxDrift
 		n.clock.rawRate = w.random.Int64N(2*maxDrift) - maxDrift
@@ -108,7 +116,7 @@ func (w *World) distributeFile() {
 	w.ops.newest[w.file.Digest()] = w.file
 }
 
-// exclusives are the agents of storage, by their usual names.
+// exclusives lists the agents that manage exclusive storage.
 var exclusives = []string{"drbddisk", "Filesystem", "LVM"}
 
 //nolint:gocyclo // one case for each option
@@ -184,11 +192,17 @@ func (c *command) group() error {
 	}
 	addResources(&g, line[1:], sample, copies)
 	if hasDatabase(&g) {
-		two := len(w.file.Voters()) == 2
-		g.SplitBrain = g.SplitBrain || g.Requires == config.RequiresNothing &&
-			(two && w.file.TwoNode == config.Takeover || !two && sample.Replication == config.Asynchronous && w.file.NoQuorum == config.QuorumIgnore)
+		mayDiverge := w.file.TwoNode == config.Takeover
+		if len(w.file.Voters()) != 2 {
+			mayDiverge = sample.Replication == config.Asynchronous && w.file.NoQuorum == config.QuorumIgnore
+		}
+		if mayDiverge && g.Requires == config.RequiresNothing {
+			g.SplitBrain = true
+		}
 		if w.databases[name] == nil {
-			w.database(name).volatile, w.database(name).separate = db.volatile, db.separate
+			created := w.database(name)
+			created.volatile = db.volatile
+			created.separate = db.separate
 		}
 	}
 	w.limited[name] = only
@@ -230,7 +244,8 @@ func addResources(g *config.Group, words []string, sample config.Resource, copie
 		r.Name = word
 		r.Agent = word
 		if agent, args, ok := strings.Cut(word, "::"); ok {
-			r.Agent, r.Args = agent, strings.Split(args, "::")
+			r.Agent = agent
+			r.Args = strings.Split(args, "::")
 			r.Name = agent
 		}
 		if _, err := netip.ParseAddr(word); err == nil {

@@ -43,7 +43,10 @@ func (n *node) replace() error {
 func (n *node) hasLogOf(other *node) bool {
 	mine := n.w.rules.checked[n]
 	theirs := n.w.rules.checked[other]
-	return theirs == nil || mine != nil && mine.lineage == theirs.lineage && mine.upto >= theirs.upto
+	if theirs == nil {
+		return true
+	}
+	return mine != nil && mine.lineage == theirs.lineage && mine.upto >= theirs.upto
 }
 
 func (c *command) drift() error {

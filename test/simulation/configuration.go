@@ -28,11 +28,19 @@ func (w *World) apply(n *node, dry bool) *issuedOrder {
 		}
 	}
 	if w.onlyRetimes(n.inForce()) {
-		defer func(at time.Duration) { w.rules.orderedAt = at }(w.rules.orderedAt) // it is no cause for a stop or a delay
+		// A change of timing must not excuse a stop or a delay, as other orders do.
+		orderedAt := w.rules.orderedAt
+		defer func() { w.rules.orderedAt = orderedAt }()
 	}
 	return w.order(n, api.Order{
-		Verb: api.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest), Base: n.daemon.configured, Force: true,
-		DryRun: dry, MissingDependencies: lacks,
+		Verb:                api.OrderConfig,
+		Config:              &file,
+		Digest:              digest,
+		Source:              sourceOf(digest),
+		Base:                n.daemon.configured,
+		Force:               true,
+		DryRun:              dry,
+		MissingDependencies: lacks,
 	})
 }
 
@@ -52,7 +60,7 @@ func (w *World) setPolicy(c *config.Cluster, key, value string) (err error) {
 	case "watchdog":
 		mode, times, _ := strings.Cut(value, ",")
 		timeout, stopTime, _ := strings.Cut(times, ",")
-		c.Watchdog = (config.Watchdog{})
+		c.Watchdog = config.Watchdog{}
 		if mode != "off" {
 			c.Watchdog = config.Watchdog{Device: "/dev/watchdog", Mode: config.WatchdogMode(mode)}
 		}
@@ -70,7 +78,7 @@ func (w *World) setPolicy(c *config.Cluster, key, value string) (err error) {
 	return err
 }
 
-// alter changes such a setting in the operator's file.
+// alter changes keys of [quorum] or [watchdog] in the operator's file.
 func (c *command) alter() error {
 	w := c.w
 	err := c.options(func(key, value string) error { return w.setPolicy(&w.file, key, value) })
@@ -115,7 +123,7 @@ func (w *World) refused() error {
 // followConfiguration replaces the file of a node if that is an earlier configuration, as the driver does.
 func (n *node) followConfiguration(e protocol.Configured) {
 	w := n.w
-	if e.Public { // n.file stays whole, and equip takes its public part
+	if e.Public { // n.file stays complete; setCredentials takes its public part
 		if n.wanted() && e.Digest == w.file.Public().Digest() {
 			n.file = w.file
 		}
@@ -132,12 +140,13 @@ func (n *node) followConfiguration(e protocol.Configured) {
 	if own == e.Digest || n.fileBase == "" {
 		n.fileBase = own
 	}
-	if !slices.Contains(e.Earlier, own) || own == e.Pending || own != n.fileBase && !changed {
+	keepEdit := own != n.fileBase && !changed
+	if !slices.Contains(e.Earlier, own) || own == e.Pending || keepEdit {
 		return
 	}
 	life := n.daemon.life
 	w.push(w.between(time.Millisecond, 20*time.Millisecond), event{kind: evOn, node: n, fn: func() {
-		if n.daemon != nil && n.daemon.life == life && n.daemon.configured == e.Digest && n.file.Digest() == own {
+		if n.runsDaemon(life) && n.daemon.configured == e.Digest && n.file.Digest() == own {
 			n.file = file
 			n.fileBase = e.Digest
 			w.tracef("%s has the new configuration in its file", n.name)
@@ -156,11 +165,14 @@ func (n *node) setMembers(nodes []config.Node) {
 // knows reports whether the node accepts other as a peer.
 func (n *node) knows(other *node) bool { return !n.nonMembers[other.nodeName()] }
 
-// listed reports whether the node's file or its store has it, and it has not ended
-// as removed. Otherwise its daemon does not start.
+// listed reports whether the node appears in its own file or store, and has not
+// been removed from the cluster.
 func (n *node) listed() bool {
-	if _, ok := n.file.Node(n.nodeName()); ok || n.disk.removed {
-		return !n.disk.removed
+	if n.disk.removed {
+		return false
+	}
+	if _, ok := n.file.Node(n.nodeName()); ok {
+		return true
 	}
 	_, err := cluster.New(protocol.Options{Node: n.nodeName(), Stored: n.contents()}, n.clocks())
 	return err == nil

@@ -9,7 +9,7 @@ import (
 	"haven/cluster/protocol"
 )
 
-// storageCopy is what replicated storage says of a node's copy when it is asked. Until a script sets it, the copy is good.
+// storageCopy is the state of a node's copy of replicated storage. The zero value is a good copy.
 type storageCopy struct {
 	protocol.CopyState
 	mute bool // it does not answer

@@ -10,8 +10,8 @@ import (
 	"haven/config"
 )
 
-// database is the replicated database of a group, as it truly is. Its servers need no daemon: they go on
-// taking writes and replicating as they were last told. Clients write to every server that lets them.
+// database is the actual state of a group's replicated database. Its servers need no daemon: they keep accepting
+// writes and replicating as last configured. Clients write to every server that accepts writes.
 type database struct {
 	w        *World
 	group    string
@@ -56,18 +56,18 @@ type server struct {
 type serverFaults struct {
 	hung      bool
 	cut       bool          // its replication alone
-	lag       time.Duration // it receives this much later
-	slowBoot  time.Duration // after a demotion it tells its position at once, and follows only this much later
+	lag       time.Duration // replication delay
+	slowBoot  time.Duration // after a demotion it reports its position at once, but replicates only this much later
 	slowApply bool          // it receives, and applies nothing until it is detached
 }
 
-// stream is a replica's connection, as its primary has it.
+// stream is a replication connection, as the primary sees it.
 type stream struct {
 	replica  *server
-	began    uint64        // the primary's position then
-	sent     []sentWrites  // on their way
-	received uint64        // as the replica has acknowledged
-	heard    time.Duration // when it last did
+	began    uint64        // the primary's position when the replica connected
+	sent     []sentWrites  // in flight
+	received uint64        // the position that the replica has acknowledged
+	heard    time.Duration // time of the replica's last response
 }
 
 type sentWrites struct {
@@ -78,12 +78,12 @@ type sentWrites struct {
 const (
 	// flowEvery is how often clients write to a database, and its servers talk to each other.
 	flowEvery = 100 * time.Millisecond
-	// streamTimeout is when a primary gives a silent replica up. An asynchronous one that is to wait for
-	// replicas takes no writes without any, so a contested promotion waits that long.
+	// streamTimeout is when a primary drops an unresponsive replica. An asynchronous primary that requires
+	// replicas accepts no writes without any, so a contested promotion waits that long.
 	streamTimeout = time.Second
 )
 
-// database returns a group's database, and makes it at the first call.
+// database returns a group's database, and creates it on first use.
 func (w *World) database(group string) *database {
 	db := w.databases[group]
 	if db == nil {
@@ -135,13 +135,12 @@ func (s *server) works() bool { return s.running && !s.hung && !s.n.stopped }
 // leads reports whether it is a primary that works.
 func (s *server) leads() bool { return s.promotion > 0 && s.works() }
 
-// reaches reports whether a connection between two servers works. Nobody relays it.
+// reaches reports whether two servers can connect. Replication traffic is never relayed.
 func (s *server) reaches(o *server) bool {
-	net := &s.db.w.net
-	return !s.cut && !o.cut && net.direct(s.n.id, o.n.id) && net.direct(o.n.id, s.n.id)
+	return !s.cut && !o.cut && s.db.w.net.directBothWays(s.n, o.n)
 }
 
-// canFollow reports whether the server's data is a beginning of the primary's.
+// canFollow reports whether the server's history is a prefix of the primary's.
 func (s *server) canFollow(primary *server) bool {
 	return s.identity == primary.identity && !s.damaged && primary.history.lacks(s.history) == 0
 }
@@ -168,7 +167,10 @@ func (s *server) flow() {
 }
 
 func (s *server) feeds(r *server) bool {
-	return r.source == s && s.db.w.now >= r.booted && r.works() && r.reaches(s) && r.canFollow(s)
+	if r.source != s || s.db.w.now < r.booted {
+		return false
+	}
+	return r.works() && r.reaches(s) && r.canFollow(s)
 }
 
 func (s *server) streamTo(r *server) *stream {
@@ -178,9 +180,10 @@ func (s *server) streamTo(r *server) *stream {
 	return nil
 }
 
-// send passes writes on to a replica, and takes its answer.
+// send streams writes to a replica, and records its acknowledgement.
 func (s *server) send(r *server) {
-	w, st := s.db.w, s.streamTo(r)
+	w := s.db.w
+	st := s.streamTo(r)
 	if st == nil {
 		st = &stream{replica: r, began: s.history.position()}
 		s.streams = append(s.streams, st)
@@ -209,7 +212,7 @@ func (s *server) waitsFor(st *stream) bool {
 	return slices.ContainsFunc(s.waitFor, func(name string) bool { return s.db.w.byName[name] == st.replica.n })
 }
 
-// acknowledge answers the commits that need wait no longer.
+// acknowledge completes the commits that have been replicated far enough.
 func (s *server) acknowledge() {
 	upto := s.history.position()
 	if s.mode != config.Asynchronous && len(s.waitFor) > 0 {
@@ -245,7 +248,9 @@ func (s *server) promote(r *resource) {
 	s.hung = false
 	s.incomplete = false
 	s.source = nil
-	s.mode, s.waitFor, s.confirmed = r.def.Replication, s.agent.start.waitFor, s.history.position()
+	s.mode = r.def.Replication
+	s.waitFor = s.agent.start.waitFor
+	s.confirmed = s.history.position()
 	if r.foreign {
 		s.waitFor = nil
 	}
@@ -264,7 +269,7 @@ func (s *server) demote() {
 	s.end()
 }
 
-// end is the end of the server's processes.
+// end terminates the server's processes.
 func (s *server) end() {
 	if s.db.volatile && s.source != nil {
 		s.history.take(s.history, min(s.applied, s.history.position()))
@@ -317,7 +322,7 @@ func (s *server) kill() {
 	}
 }
 
-// database does something to a node's server.
+// database injects or repairs a fault of a node's database server.
 func (c *command) database() error {
 	n, err := c.node()
 	if err != nil {

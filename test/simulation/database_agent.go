@@ -11,8 +11,8 @@ import (
 	"haven/config"
 )
 
-// databaseAgent is the part of a daemon that brings the node's server into the state of its task. It takes
-// its time, and finishes with a task although the next one has come.
+// databaseAgent is the part of a daemon that reconciles the node's server with its task. It works
+// asynchronously, and completes a task even if the next one has arrived.
 type databaseAgent struct {
 	of       *daemon
 	mode     config.Replication
@@ -20,13 +20,13 @@ type databaseAgent struct {
 	done     replication.Task // the last one that it has carried out
 	mark     uint64           // the primary's position then
 	busy     bool
-	due      bool // a report is, even if nothing has changed
+	due      bool // send a report even if nothing has changed
 	reported replication.Report
 
 	start promotionOrder // the newest
 }
 
-// promotionOrder is what a start knew when it began. It may end much later, if its machine stands still.
+// promotionOrder is what a start knew when it began. It may end much later, if its machine is suspended.
 type promotionOrder struct {
 	waitFor []string
 	lineage string
@@ -63,9 +63,13 @@ func (s *server) tend() {
 	w := s.db.w
 	a := &s.agent
 	d := s.n.daemon
-	if d == nil || a.of != d || a.busy || !s.n.awake() || !a.due && s.converged() && sameReport(s.report(), a.reported) {
+	if d == nil || a.of != d || a.busy || !s.n.awake() {
 		return
 	}
+	if !a.due && s.converged() && sameReport(s.report(), a.reported) {
+		return
+	}
+
 	task := a.task
 	mode := a.mode
 	due := a.due
@@ -99,13 +103,15 @@ func (s *server) tend() {
 }
 
 func sameReport(a, b replication.Report) bool {
-	return a.Index == b.Index && a.Role == b.Role && a.Identity == b.Identity && a.Position == b.Position && a.Trouble == b.Trouble &&
-		len(a.KeptAside) == len(b.KeptAside) && slices.Equal(a.Replicas, b.Replicas)
+	sameState := a.Index == b.Index && a.Role == b.Role && a.Trouble == b.Trouble
+	sameData := a.Identity == b.Identity && a.Position == b.Position && len(a.KeptAside) == len(b.KeptAside)
+	return sameState && sameData && slices.Equal(a.Replicas, b.Replicas)
 }
 
 func (s *server) converged() bool {
 	a := &s.agent
-	switch done := a.done.Index == a.task.Index && a.done.Duty == a.task.Duty; a.task.Duty {
+	done := a.done.Index == a.task.Index && a.done.Duty == a.task.Duty
+	switch a.task.Duty {
 	case replication.Lead:
 		return done || s.promotion == 0
 	case replication.Follow:
@@ -118,10 +124,13 @@ func (s *server) converged() bool {
 
 // carryOut does what can be done now for a task. Only a start promotes a server, and only a stop demotes it.
 func (s *server) carryOut(task replication.Task, mode config.Replication) {
-	a, r := &s.agent, s.resource()
+	a := &s.agent
+	r := s.resource()
+	operationPending := r != nil && (r.op != nil || r.stuck != nil)
+	wrongRole := (task.Duty == replication.Lead) != (s.promotion > 0)
 	switch {
 	case task.Duty == replication.Watch:
-	case r != nil && (r.op != nil || r.stuck != nil), (task.Duty == replication.Lead) != (s.promotion > 0):
+	case operationPending || wrongRole:
 		return
 	case task.Duty == replication.Lead:
 		if s.hung {
@@ -157,7 +166,8 @@ func (s *server) follow(n *node) {
 		s.applied = s.history.position()
 	}
 	s.source = primary
-	if s.identity != primary.identity || !primary.leads() || !s.reaches(primary) || s.canFollow(primary) {
+	available := primary.leads() && s.reaches(primary)
+	if s.identity != primary.identity || !available || s.canFollow(primary) {
 		return
 	}
 	s.source = nil
@@ -170,7 +180,8 @@ func (s *server) follow(n *node) {
 // copyAnew is `haven database copy`.
 func (s *server) copyAnew() error {
 	a := &s.agent
-	if !s.n.awake() || a.of != s.n.daemon || a.task.Duty != replication.Follow || s.promotion > 0 || s.job != nil {
+	following := s.n.awake() && a.of == s.n.daemon && a.task.Duty == replication.Follow
+	if !following || s.promotion > 0 || s.job != nil {
 		return fmt.Errorf("the server of %s is not to be a replica now", s.n.name)
 	}
 	primary := s.db.on(s.db.w.byName[a.task.Primary.Member()])
@@ -186,7 +197,7 @@ func (s *server) copyAnew() error {
 	return nil
 }
 
-// begin stops the server for a job. One that is broken off leaves useless data.
+// begin stops the server and runs a job. An interrupted job leaves the data damaged.
 func (s *server) begin(role replication.Role, primary *server, finish func()) {
 	w, j := s.db.w, &job{role}
 	s.end()
@@ -196,7 +207,8 @@ func (s *server) begin(role replication.Role, primary *server, finish func()) {
 		if s.job != j {
 			return
 		}
-		s.job, s.damaged = nil, !primary.leads() || !s.reaches(primary) || s.n.stopped
+		s.job = nil
+		s.damaged = !primary.leads() || !s.reaches(primary) || s.n.stopped
 		if !s.damaged {
 			finish()
 		}
@@ -286,13 +298,14 @@ func (s *server) replicas() (all []replication.Replica) {
 // noteStart is called when a start of the primary role begins, however that ends.
 func (s *server) noteStart() {
 	_, grant := s.n.ownerOf(s.db.group)
-	s.agent.start = promotionOrder{waitFor: s.agent.task.WaitFor, lineage: s.n.disk.stored.Identity.Lineage, grant: grant}
+	s.agent.start = promotionOrder{waitFor: s.agent.task.WaitFor, lineage: s.n.lineage(), grant: grant}
 }
 
 // beginPromotion prepares a start of the primary role, and returns how much longer it takes.
 func (s *server) beginPromotion(o *operation) (longer time.Duration) {
 	a := &s.agent
-	if s.promotion == 0 && (a.of != s.n.daemon || a.task.Duty != replication.Lead || !s.works()) {
+	promotable := a.of == s.n.daemon && a.task.Duty == replication.Lead && s.works()
+	if s.promotion == 0 && !promotable {
 		o.outcome = api.Failed
 		o.effect = truthStopped
 		o.reason = "the server cannot be promoted now"

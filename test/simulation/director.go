@@ -76,7 +76,9 @@ func (w *World) serverFacts(o *api.Order, at time.Duration) map[string]string {
 	}
 	for _, d := range w.file.Directors {
 		for _, s := range servers(d) {
-			if (o.Director == "" || o.Director == d.Name) && (o.Server == s.String() || o.Server == s.Addr().String()) {
+			directorMatches := o.Director == "" || o.Director == d.Name
+			serverMatches := o.Server == s.String() || o.Server == s.Addr().String()
+			if directorMatches && serverMatches {
 				facts["server "+d.Name+" "+s.String()] = string(o.Verb)
 			}
 		}

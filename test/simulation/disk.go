@@ -17,7 +17,7 @@ type disk struct {
 	stored   protocol.Stored
 	aside    []protocol.Stored // set aside when the node joined another lineage
 	queue    []protocol.Store
-	life     uint64        // of the queue: rises when it is emptied by a crash
+	life     uint64        // of the queue: incremented when a crash empties it
 	slow     time.Duration // a transaction takes this much longer
 	full     bool          // writes fail
 	filled   time.Duration // since when
@@ -30,6 +30,9 @@ type disk struct {
 	restored bool // a backup has been put back
 	obsolete bool // a backup from another lineage was put back, which is worth no more than an empty disk
 }
+
+// lineage returns the lineage of the node's store, or "" if the store is empty.
+func (n *node) lineage() string { return n.disk.stored.Identity.Lineage }
 
 // usualStore and slowestStore bound a transaction on a healthy disk. The cores
 // get slowestStore as the 99th percentile.
@@ -100,9 +103,12 @@ func (n *node) diskIs(fault string) {
 	}
 }
 
-// stored is the end of the first transaction in the queue.
+// stored completes the first transaction in the queue.
 func (n *node) stored(e *event) {
-	if e.life != n.disk.life || n.postpone(e) {
+	if e.life != n.disk.life {
+		return
+	}
+	if n.postpone(e) {
 		return
 	}
 	if n.disk.full {
@@ -146,7 +152,7 @@ func (n *node) interruptWrites() {
 	}
 }
 
-// apply carries a transaction out, in the order cluster.Store promises.
+// apply executes a transaction, in the order that protocol.Store specifies.
 func (n *node) apply(s *protocol.Store) {
 	st := &n.disk.stored
 	if s.Aside {
@@ -217,7 +223,8 @@ func (n *node) backUp() error {
 	if st.Identity.Lineage == "" {
 		return fmt.Errorf("%s has no store to back up", n.name)
 	}
-	n.disk.backup, n.disk.alone = &st, n.daemon == nil || n.daemon.status().Alone
+	n.disk.backup = &st
+	n.disk.alone = n.daemon == nil || n.daemon.status().Alone
 	return nil
 }
 
@@ -229,7 +236,7 @@ func (n *node) restore() error {
 	}
 	known := n.knownToOthers()
 	n.w.tracef("%s gets its backup back", n.name)
-	n.disk.obsolete = n.disk.obsolete || n.disk.backup.Identity.Lineage != n.disk.stored.Identity.Lineage
+	n.disk.obsolete = n.disk.obsolete || n.disk.backup.Identity.Lineage != n.lineage()
 	n.disk.stored = *n.disk.backup
 	n.disk.restored = true
 	n.disk.stored = n.contents() // the backup can be put back again
@@ -237,31 +244,35 @@ func (n *node) restore() error {
 	n.w.rules.disturb()
 	if !known {
 		_, last := endOf(&n.disk.stored)
-		n.w.rules.forget(n.disk.stored.Identity.Lineage, last)
+		n.w.rules.forget(n.lineage(), last)
 	}
 	return nil
 }
 
-// knownToOthers reports whether the others know all that this node has stored, and it will
-// ask them: all voters vote, and a majority has it without this node, or the other one of two.
+// knownToOthers reports whether the node can and will recover its whole log from its peers: no voter has lost its
+// vote, and the log is on a majority without this node, or on the peer in a two-node cluster.
 func (n *node) knownToOthers() bool {
 	if n.disk.alone {
 		return false
 	}
-	voters, have := n.w.voters(), 0
+	voters := n.w.voters()
 	for _, peer := range n.w.nodes {
-		if _, listed := n.w.file.Node(peer.nodeName()); !listed && !peer.disk.removed && peer.disk.stored.Identity.Lineage == n.disk.stored.Identity.Lineage {
+		_, listed := n.w.file.Node(peer.nodeName())
+		if !listed && !peer.disk.removed && peer.lineage() == n.lineage() {
 			voters = append(voters, peer) // the file without it may not be in force yet
 		}
 	}
+
+	have := 0
 	for _, peer := range voters {
-		if peer == n || peer.disk.stored.Identity.Lineage != n.disk.stored.Identity.Lineage || olderLog(&peer.disk.stored, &n.disk.stored) {
+		if peer == n || peer.lineage() != n.lineage() || olderLog(&peer.disk.stored, &n.disk.stored) {
 			continue
 		}
 		have++
 		if peer.daemon == nil && peer.askedToLeave >= peer.started {
 			return false // it has given up its vote
-		} else if peer.daemon == nil {
+		}
+		if peer.daemon == nil {
 			continue
 		}
 		for _, s := range peer.daemon.status().Nodes {
@@ -270,7 +281,10 @@ func (n *node) knownToOthers() bool {
 			}
 		}
 	}
-	return have > len(voters)/2 || len(voters) == 2 && have == 1 && slices.ContainsFunc(voters, func(peer *node) bool { return peer != n && peer.hasLogOf(n) })
+	if len(voters) == 2 && have == 1 {
+		return slices.ContainsFunc(voters, func(peer *node) bool { return peer != n && peer.hasLogOf(n) })
+	}
+	return have > len(voters)/2
 }
 
 // olderLog reports whether a log ends before another one.

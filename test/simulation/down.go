@@ -24,7 +24,7 @@ func (r *rules) watchDown() {
 	w.after(250*time.Millisecond, r.watchDown)
 	w.watchTiming()
 	reaction := 2*w.timing.Deadtime + 2*r.graceWithDrift() + recoveryTime // time to detect a silent node and react
-	quiet := r.quiet(reaction) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.ended > 0 && w.now-n.ended < reaction })
+	quiet := r.quiet(reaction) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return w.recent(n.ended, reaction) })
 	for i := range w.file.Groups {
 		def := &w.file.Groups[i]
 		g := r.group(def.Name)
@@ -36,7 +36,8 @@ func (r *rules) watchDown() {
 		if hasDatabase(def) {
 			limit += electionTime
 		}
-		if lasts := w.trueFor(&g.down, where != ""); lasts > limit {
+		lasts := w.trueFor(&g.down, where != "")
+		if lasts > limit {
 			w.violate("I16", "%s has been down for %s, but could run on %s", def.Name, lasts, where)
 		}
 	}
@@ -45,7 +46,8 @@ func (r *rules) watchDown() {
 // idleCandidate returns a node that could run the group, if the group runs nowhere and
 // nothing is in progress.
 func (r *rules) idleCandidate(def *config.Group) string {
-	if slices.ContainsFunc(r.w.nodes, func(n *node) bool { return n.runs(def) || n.busyWith(def) || n.keepsAddressOf(def) }) {
+	active := func(n *node) bool { return n.runs(def) || n.busyWith(def) || n.keepsAddressOf(def) }
+	if slices.ContainsFunc(r.w.nodes, active) {
 		return ""
 	}
 	able := r.candidates(def, r.w.timing.Initdead)
@@ -56,7 +58,7 @@ func (r *rules) idleCandidate(def *config.Group) string {
 	if g == nil {
 		return ""
 	}
-	if r.w.now-r.electedAt <= r.w.timing.Deadtime && slices.ContainsFunc(g.Why, func(why api.Reason) bool { return why.Code == placement.ReasonAwaited }) {
+	if r.w.now-r.electedAt <= r.w.timing.Deadtime && hasReason(g, placement.ReasonAwaited) {
 		return "" // a new coordinator gives every node deadtime to answer
 	}
 	if owner := r.w.byName[g.Owner]; g.State == api.GroupRunning || owner != nil && owner.hasFault(def) {
@@ -65,15 +67,18 @@ func (r *rules) idleCandidate(def *config.Group) string {
 	if g.NextTry > r.w.byName[s.Coordinator].clocks().Wall || slices.ContainsFunc(g.Why, r.keepsDown) {
 		return "" // a retry is pending, or it may not start
 	}
+
+	// candidates has checked the actual state behind these reasons, so they excuse nothing.
+	disproved := []placement.ReasonCode{placement.ReasonFailed, placement.ReasonLacks, placement.ReasonNeeds}
 	for _, n := range able {
 		rival := func(o api.GroupStatus) bool { return o.Owner == n.name && slices.Contains(g.Apart, o.Name) }
 		if len(g.Failures) > 0 && slices.ContainsFunc(s.Groups, rival) {
-			continue // a retry leaves a group alone that must be apart
+			continue // a retry does not displace a group that must be apart
 		}
-		if !slices.ContainsFunc(g.Why, func(why api.Reason) bool {
-			return why.Node == n.name && why.Excludes() &&
-				!slices.Contains([]placement.ReasonCode{placement.ReasonFailed, placement.ReasonLacks, placement.ReasonNeeds}, why.Code)
-		}) {
+		excludes := func(why api.Reason) bool {
+			return why.Node == n.name && why.Excludes() && !slices.Contains(disproved, why.Code)
+		}
+		if !slices.ContainsFunc(g.Why, excludes) {
 			return n.name
 		}
 	}
@@ -82,15 +87,21 @@ func (r *rules) idleCandidate(def *config.Group) string {
 
 // keepsDown reports whether a reason means that the group should be down, or that another node must stop it first.
 func (r *rules) keepsDown(why api.Reason) bool {
-	return strings.HasPrefix(string(why.Code), "waiting-") || r.foundOnSilent(why) ||
-		slices.Contains([]placement.ReasonCode{placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code)
+	switch why.Code {
+	case placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen:
+		return true
+	}
+	return strings.HasPrefix(string(why.Code), "waiting-") || r.foundOnSilent(why)
 }
 
 // candidates returns the nodes that could run the group and have been up longer than
 // up.
 func (r *rules) candidates(def *config.Group, up time.Duration) (able []*node) {
 	for _, n := range r.w.nodes {
-		if slices.Contains(def.Nodes, n.name) && n.awake() && n.upFor(up) && n.needsMet(def) && !r.w.unguarded(n, def) && !n.hasFault(def) {
+		if !slices.Contains(def.Nodes, n.name) || !n.awake() || !n.upFor(up) {
+			continue
+		}
+		if n.needsMet(def) && !r.w.unguarded(n, def) && !n.hasFault(def) {
 			able = append(able, n)
 		}
 	}
@@ -124,16 +135,19 @@ func (n *node) hasFault(def *config.Group) bool {
 
 // failsOverAtOnce reports whether a group has only addresses, waits for no other group, and is neither blocked nor in maintenance.
 func failsOverAtOnce(def *config.Group, g *api.GroupStatus) bool {
-	return def.AddressesOnly() && len(def.After)+len(g.Apart) == 0 && g.State != api.GroupBlocked &&
-		!slices.ContainsFunc(g.Why, func(why api.Reason) bool { return why.Code == placement.ReasonFrozen })
+	independent := len(def.After)+len(g.Apart) == 0
+	held := g.State == api.GroupBlocked || hasReason(g, placement.ReasonFrozen)
+	return def.AddressesOnly() && independent && !held
 }
 
 // expectFailover is called before a node loses power. If there is no other
 // fault, each of its addresses must be on another node a second after deadtime.
 func (r *rules) expectFailover(dead *node) {
-	w, since := r.w, r.w.now
+	w := r.w
+	since := r.w.now
 	calm := w.timing.Deadtime + 2*r.graceWithDrift()
-	if !r.quiet(calm) || !r.othersSteady(dead, calm) || len(w.voters()) < 3 && w.file.TwoNode != config.Takeover {
+	survivorsCanDecide := len(w.voters()) >= 3 || w.file.TwoNode == config.Takeover
+	if !r.quiet(calm) || !r.othersSteady(dead, calm) || !survivorsCanDecide {
 		return
 	}
 	// The last voter to stand for election does so that much after deadtime.
@@ -144,9 +158,11 @@ func (r *rules) expectFailover(dead *node) {
 		if g == nil || !failsOverAtOnce(def, g) || !dead.runs(def) {
 			continue
 		}
-		if !slices.ContainsFunc(r.candidates(def, calm), func(n *node) bool {
-			return n != dead && !slices.ContainsFunc(g.Why, func(why api.Reason) bool { return why.Node == n.name && why.Excludes() })
-		}) {
+		eligible := func(n *node) bool {
+			excludes := func(why api.Reason) bool { return why.Node == n.name && why.Excludes() }
+			return n != dead && !slices.ContainsFunc(g.Why, excludes)
+		}
+		if !slices.ContainsFunc(r.candidates(def, calm), eligible) {
 			continue
 		}
 		// A change to "fencing" counts at once, any other with the next grant: an
@@ -157,9 +173,10 @@ func (r *rules) expectFailover(dead *node) {
 		addresses := *def
 		addresses.Resources = slices.DeleteFunc(slices.Clone(def.Resources), func(res config.Resource) bool { return !res.Address })
 		w.after(limit, func() {
-			if r.disturbedAt == since && r.othersSteady(dead, calm) && !slices.ContainsFunc(w.nodes, func(n *node) bool {
+			startedOrFailed := func(n *node) bool {
 				return n.runs(&addresses) || n != dead && r.group(def.Name).failedAt[n.name] > since
-			}) {
+			}
+			if r.disturbedAt == since && r.othersSteady(dead, calm) && !slices.ContainsFunc(w.nodes, startedOrFailed) {
 				w.violate("I16", "%s is still down %s after %s lost power", def.Name, limit, dead.name)
 			}
 		})
@@ -171,6 +188,7 @@ func (r *rules) expectFailover(dead *node) {
 func (r *rules) othersSteady(dead *node, calm time.Duration) bool {
 	w := r.w
 	return w.now-r.orderedAt >= calm && !slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return n != dead && (!n.upFor(calm) || n.disk.full || w.now-n.failingChanged < calm)
+		unsteady := !n.upFor(calm) || n.disk.full || w.now-n.failingChanged < calm
+		return n != dead && unsteady
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Draw makes a script from a seed. Each stage that takes the seed after faults
+// Draw generates a random script from a seed. Each stage after the basic faults
 // uses its own random stream, so adding one does not change the others' draws.
 func Draw(seed uint64) *Script {
 	d := &draw{r: newRandom(seed, 3), s: &Script{}, database: seed%DatabaseEvery == 0}
@@ -17,7 +17,7 @@ func Draw(seed uint64) *Script {
 	d.groups()
 	d.at = 0
 	for _, n := range d.nodes {
-		d.do(time.Duration(d.r.Int64N(int64(2*time.Second))), "boot %s", n)
+		d.do(d.upTo(2*time.Second), "boot %s", n)
 	}
 	d.faults()
 	d.databases(seed)
@@ -48,11 +48,12 @@ func Draw(seed uint64) *Script {
 
 func newRandom(seed, of uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, of)) }
 
+// draw holds the state of Draw: the script so far, and what later stages need to know of the cluster.
 type draw struct {
 	r   *rand.Rand
 	s   *Script
-	at  time.Duration
-	set int
+	at  time.Duration // when the next fault begins
+	set int           // Action.Set of the next actions
 
 	nodes   []string // all
 	workers []string // those that run groups
@@ -73,11 +74,12 @@ type draw struct {
 	pings       bool // there are ping hosts
 
 	database  bool // the first group has one
-	keptApart bool // some groups are
-	replaced  bool
+	keptApart bool // some groups have an anti-affinity
+	replaced  bool // no further disk may be replaced
 	grown     bool // a node has been added or removed
 }
 
+// do appends a command to the script.
 func (d *draw) do(at time.Duration, format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
 	for _, verb := range []string{"order", "apply", "reload"} { // a witness would refuse them
@@ -105,6 +107,11 @@ func (d *draw) afterFaults() time.Duration {
 }
 
 func (d *draw) chance(p float64) bool { return d.r.Float64() < p }
+
+// upTo draws a duration in [0, limit).
+func (d *draw) upTo(limit time.Duration) time.Duration {
+	return time.Duration(d.r.Int64N(int64(limit)))
+}
 
 func pick[T any](d *draw, from ...T) T { return from[d.r.IntN(len(from))] }
 
@@ -193,7 +200,8 @@ func (d *draw) shape() (two, extra string) {
 		d.nodes = []string{"n3"}
 	}
 	if d.voters > 2 {
-		d.fencing, d.watchdog = d.chance(0.5), d.chance(0.4)
+		d.fencing = d.chance(0.5)
+		d.watchdog = d.chance(0.4)
 	} else if two == "fence" {
 		d.watchdog = d.chance(0.2)
 	}
@@ -231,7 +239,11 @@ func (d *draw) quorumOptions() (line string) {
 	d.stop = d.chance(0.5)
 	if d.watchdog {
 		d.required = d.chance(0.7)
-		line += " watchdog=" + map[bool]string{true: "required", false: "automatic"}[d.required]
+		if d.required {
+			line += " watchdog=required"
+		} else {
+			line += " watchdog=automatic"
+		}
 		if d.chance(0.6) {
 			line += d.watchdogTimes()
 		}
@@ -356,7 +368,8 @@ func (d *draw) group(name string, i int) string {
 	if d.fencing {
 		requires = append(requires, "fencing", "fencing")
 	}
-	if !d.alone && d.stop && (!storage || d.required && d.voters > 2) {
+	storageProtected := !storage || d.required && d.voters > 2
+	if !d.alone && d.stop && storageProtected {
 		requires = append(requires, "quorum", "quorum")
 	}
 	if storage && len(requires) > 1 && d.chance(0.9) {

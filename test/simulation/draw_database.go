@@ -6,12 +6,17 @@ import (
 	"time"
 )
 
-// DatabaseEvery says which seeds have a database: its multiples.
+// DatabaseEvery selects the seeds whose cluster has a database: the multiples of this number.
 const DatabaseEvery = 4
 
 // databaseGroup draws the resources and the options of a group with a database.
 func (d *draw) databaseGroup(address string) (members []string, options string) {
-	members = pick(d, []string{"primary::db", address}, []string{"primary::db", address}, []string{"primary::db", address, "app"}, []string{"primary::db"})
+	members = pick(d,
+		[]string{"primary::db", address},
+		[]string{"primary::db", address},
+		[]string{"primary::db", address, "app"},
+		[]string{"primary::db"},
+	)
 	options = " replication=" + pick(d, "synchronous", "synchronous", "synchronous", "strict", "asynchronous")
 	return members, options + pick(d, "", "", "", " volatile", " volatile", " separate")
 }
@@ -29,12 +34,13 @@ func (d *draw) databases(seed uint64) {
 	}
 	for range 2 + d.r.IntN(10) {
 		d.set++
-		d.at = 5*time.Second + time.Duration(d.r.Int64N(int64(d.s.Length-5*time.Second)))
+		d.at = 5*time.Second + d.upTo(d.s.Length-5*time.Second)
 		d.serverFault(pick(d, d.workers...))
 		for range d.r.IntN(3) {
-			d.at += time.Duration(d.r.Int64N(int64(pick(d, 50*time.Millisecond, 1500*time.Millisecond, 3*d.dead))))
+			d.at += d.upTo(pick(d, 50*time.Millisecond, 1500*time.Millisecond, 3*d.dead))
 			if d.at < d.s.Length {
-				pick(d, d.power, d.cut, d.daemon, d.serverFault, d.moveDatabase)(pick(d, d.workers...))
+				fault := pick(d, d.power, d.cut, d.daemon, d.serverFault, d.moveDatabase)
+				fault(pick(d, d.workers...))
 			}
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// lasts draws how long a fault lasts, with the lengths that matter made likely.
+// lasts draws the duration of a fault. It favours durations close to the protocol's timeouts.
 func (d *draw) lasts() time.Duration {
 	g := d.dead + 3*d.k + 100*time.Millisecond
 	base := pick(d, d.dead/3, d.dead-d.k, d.dead, d.dead+d.k, g, g+d.dead, 3*g, 10*d.dead)
@@ -32,7 +32,7 @@ func (d *draw) faults() {
 		{2, 0.3, d.lossy},
 		{1, 0.2, d.slow},
 		{1, 0.2, func(n string) {
-			d.do(d.at, "slowdisk %s %s", n, time.Duration(d.r.Int64N(int64(d.dead))))
+			d.do(d.at, "slowdisk %s %s", n, d.upTo(d.dead))
 			d.do(d.at+d.lasts(), "slowdisk %s 0s", n)
 		}},
 		{4, 0.4, d.agent},
@@ -80,7 +80,8 @@ func (d *draw) faults() {
 		}
 	}
 	d.s.Length = d.at + 2*d.dead
-	if away := pick(d, d.nodes...); d.chance(0.25) && !d.grown && !strings.Contains(d.s.Setup[0], "two_node=stop") {
+	away := pick(d, d.nodes...)
+	if d.chance(0.25) && !d.grown && !strings.Contains(d.s.Setup[0], "two_node=stop") {
 		d.set++
 		d.do(d.s.Length, "settlewithout %s", away)
 	}
@@ -90,7 +91,7 @@ func (d *draw) power(n string) {
 	d.do(d.at, "crash %s", n)
 	back := d.at + d.lasts() + 2*time.Second
 	if d.chance(0.3) {
-		confirmed := d.at + time.Duration(d.r.Int64N(int64(back-d.at)))
+		confirmed := d.at + d.upTo(back-d.at)
 		d.do(confirmed, "operator confirm %s %s", n, pick(d, d.nodes...))
 		if d.chance(0.5) {
 			back += 4 * d.dead
@@ -99,11 +100,11 @@ func (d *draw) power(n string) {
 	d.do(back, "boot %s", n)
 }
 
-// blackout takes the power from all, and gives it back one by one.
+// blackout cuts the power of all nodes, and boots them one by one.
 func (d *draw) blackout(string) {
 	for _, n := range d.nodes {
 		d.do(d.at+time.Duration(d.r.IntN(50))*time.Millisecond, "crash %s", n)
-		d.do(d.at+3*time.Second+time.Duration(d.r.Int64N(int64(2*d.dead))), "boot %s", n)
+		d.do(d.at+3*time.Second+d.upTo(2*d.dead), "boot %s", n)
 	}
 }
 
@@ -120,7 +121,7 @@ func (d *draw) link() string {
 	return ""
 }
 
-// cut takes one node off, or splits the cluster in two.
+// cut isolates one node, or splits the cluster in two.
 func (d *draw) cut(n string) {
 	link, end := d.link(), d.at+d.lasts()
 	if len(d.nodes) > 3 && d.chance(0.5) {
@@ -183,7 +184,7 @@ func (d *draw) lossy(string) {
 }
 
 func (d *draw) slow(string) {
-	d.do(d.at, "delay %s %s", time.Duration(d.r.Int64N(int64(d.dead))), time.Duration(1+d.r.Int64N(int64(d.dead))))
+	d.do(d.at, "delay %s %s", d.upTo(d.dead), time.Duration(1+d.r.Int64N(int64(d.dead))))
 	d.do(d.at+d.lasts(), "delay 0s")
 }
 
@@ -253,7 +254,8 @@ func (d *draw) order(at string) {
 
 // reload changes a group, adds one or removes one, and reloads one node.
 func (d *draw) reload(n string) {
-	switch i := d.r.IntN(len(d.names)); d.r.IntN(3) {
+	i := d.r.IntN(len(d.names))
+	switch d.r.IntN(3) {
 	case 0:
 		name := fmt.Sprintf("new%d", d.set)
 		d.do(d.at, "%s", d.group(name, 50+d.set))
@@ -274,7 +276,8 @@ func (d *draw) reload(n string) {
 
 // apply offers a changed configuration to the whole cluster.
 func (d *draw) apply(n string) {
-	switch i := d.r.IntN(len(d.names)); d.r.IntN(4) {
+	i := d.r.IntN(len(d.names))
+	switch d.r.IntN(4) {
 	case 0:
 		name := fmt.Sprintf("new%d", d.set)
 		d.do(d.at, "%s", d.group(name, 50+d.set))
@@ -306,7 +309,7 @@ func (d *draw) resize(n string) {
 			d.do(d.at, "fence ipmi-%s targets=%s", name, name)
 		}
 		d.do(d.at+time.Millisecond, "apply %s", n)
-		d.do(d.at+time.Duration(d.r.Int64N(int64(4*d.dead))), "boot %s", name)
+		d.do(d.at+d.upTo(4*d.dead), "boot %s", name)
 		return
 	}
 	gone := pick(d, d.nodes...)

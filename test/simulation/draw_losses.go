@@ -13,8 +13,8 @@ func (d *draw) losses(seed uint64) {
 	if d.voters < 3 || d.chance(0.5) || d.ended() {
 		return
 	}
-	// The last two may go on alone only with settings that are valid for two
-	// nodes.
+	// One of the last two may continue without its peer only with settings that are
+	// valid for two nodes.
 	if two := d.fencing && !d.selfFencing; two || d.chance(0.7) {
 		for i, line := range d.s.Setup {
 			if two {
@@ -30,7 +30,7 @@ func (d *draw) losses(seed uint64) {
 	shuffle()
 	at := d.s.Length
 	gap := func() time.Duration {
-		return pick(d, d.lasts(), lossLasts, lossLasts, lossLasts) + time.Duration(d.r.Int64N(int64(4*d.dead)))
+		return pick(d, d.lasts(), lossLasts, lossLasts, lossLasts) + d.upTo(4*d.dead)
 	}
 	d.set++
 	for _, n := range nodes[:len(nodes)-d.r.IntN(2)] {

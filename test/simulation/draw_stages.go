@@ -18,7 +18,7 @@ func (d *draw) servers(seed uint64) {
 	for range 1 + d.r.IntN(8) {
 		d.set++
 		where := pick(d, "10.0.8.1", "10.0.8.1:80", "10.0.8.1:80 www", "10.0.8.1 tls", "10.0.8.2", "10.0.8.3:443 tls")
-		d.do(time.Duration(d.r.Int64N(int64(d.s.Length))), "order %s %s %s", pick(d, d.nodes...), pick(d, "drain", "disable", "enable"), where)
+		d.do(d.upTo(d.s.Length), "order %s %s %s", pick(d, d.nodes...), pick(d, "drain", "disable", "enable"), where)
 	}
 }
 
@@ -31,8 +31,10 @@ func (d *draw) directors(seed uint64) {
 		name, members, ok := strings.Cut(strings.TrimPrefix(line, "group "), " \"")
 		members, rest, _ := strings.Cut(members, "\"")
 		words := strings.Fields(members)
-		if !ok || !strings.HasPrefix(line, "group ") || len(words) < 2 || d.chance(0.5) ||
-			slices.ContainsFunc(words[1:], func(w string) bool { _, err := netip.ParseAddr(w); return err != nil }) {
+		if !ok || !strings.HasPrefix(line, "group ") || len(words) < 2 {
+			continue
+		}
+		if d.chance(0.5) || slices.ContainsFunc(words[1:], func(word string) bool { return !isAddress(word) }) {
 			continue
 		}
 		of := []string{words[1], fmt.Sprintf("10.0.7.%d", len(more)+1)}
@@ -43,12 +45,17 @@ func (d *draw) directors(seed uint64) {
 		d.s.Setup[i] = fmt.Sprintf("group %s \"%s ipvs::%s\"%s", name, members, name, rest)
 		more = append(more, fmt.Sprintf(`director %s "%s:8080 10.0.8.9"`, name, of[0]))
 		if d.chance(0.3) {
-			at := time.Duration(d.r.Int64N(int64(d.s.Length)))
+			at := d.upTo(d.s.Length)
 			d.do(at, `director %s "%s:8080 10.0.8.9"`, name, of[1])
 			d.do(at, "apply %s", pick(d, d.nodes...))
 		}
 	}
 	d.s.Setup = append(d.s.Setup, more...)
+}
+
+func isAddress(word string) bool {
+	_, err := netip.ParseAddr(word)
+	return err == nil
 }
 
 // statusless gives some scripts an unusable status for the whole run. They
@@ -60,7 +67,8 @@ func (d *draw) statusless(seed uint64) {
 	}
 	for _, key := range d.keys {
 		_, name, _ := strings.Cut(key, "/")
-		if _, err := netip.ParseAddr(name); err == nil || name == "Filesystem" || name == "drbddisk" || name == "primary" || d.chance(0.4) {
+		hasData := name == "Filesystem" || name == "drbddisk" || name == "primary"
+		if isAddress(name) || hasData || d.chance(0.4) {
 			continue
 		}
 		d.set++
@@ -89,7 +97,7 @@ func (d *draw) lying(seed uint64) {
 		return
 	}
 	d.set++
-	end := time.Duration(d.r.Int64N(int64(d.s.Length)))
+	end := d.upTo(d.s.Length)
 	for _, n := range d.workers {
 		if d.chance(0.6) {
 			d.do(0, "fail %s %s always-running", n, key)
@@ -107,7 +115,7 @@ func (d *draw) lacking(seed uint64) {
 	}
 	for range 1 + d.r.IntN(5) {
 		d.set++
-		begin := time.Duration(d.r.Int64N(int64(d.s.Length)))
+		begin := d.upTo(d.s.Length)
 		if d.chance(0.3) {
 			begin = 0 // it was never there
 		}
@@ -127,7 +135,7 @@ func (d *draw) lacking(seed uint64) {
 	}
 }
 
-// interfaces takes the carrier from addresses, or lets a stranger answer for one: on one node or on all.
+// interfaces draws carrier losses and address conflicts, on one node or on all.
 func (d *draw) interfaces(seed uint64) {
 	d.r = newRandom(seed, 31)
 	addresses := slices.DeleteFunc(slices.Clone(d.keys), func(key string) bool { return !strings.Contains(key, ".") })
@@ -136,7 +144,7 @@ func (d *draw) interfaces(seed uint64) {
 	}
 	for range 1 + d.r.IntN(5) {
 		d.set++
-		begin := time.Duration(d.r.Int64N(int64(d.s.Length)))
+		begin := d.upTo(d.s.Length)
 		end := begin + pick(d, 10*time.Millisecond, time.Second, d.lasts(), time.Duration(d.r.IntN(60))*time.Second)
 		key := pick(d, addresses...)
 		how := pick(d, "soft", "soft", "address-taken")
@@ -158,7 +166,7 @@ func (d *draw) disks(seed uint64) {
 		on := slices.Clone(d.nodes)
 		d.r.Shuffle(len(on), func(i, j int) { on[i], on[j] = on[j], on[i] })
 		on = on[:pick(d, 1, len(on)/2+1, len(on))]
-		begin := time.Duration(d.r.Int64N(int64(d.s.Length)))
+		begin := d.upTo(d.s.Length)
 		for _, n := range on {
 			d.do(begin, "full %s", n)
 			d.do(begin+pick(d, time.Second, d.lasts(), time.Duration(d.r.IntN(300))*time.Second), "freespace %s", n)
@@ -174,7 +182,7 @@ func (d *draw) mtu(seed uint64) {
 	}
 	for range 1 + d.r.IntN(3) {
 		d.set++
-		begin := time.Duration(d.r.Int64N(int64(d.s.Length)))
+		begin := d.upTo(d.s.Length)
 		if d.chance(0.3) {
 			begin = 0 // from the start
 		}
@@ -202,8 +210,8 @@ func (d *draw) backups(seed uint64) {
 	for range 1 + d.r.IntN(3) {
 		d.set++
 		n := pick(d, d.nodes...)
-		from := time.Duration(d.r.Int64N(int64(d.s.Length)))
-		at := from + time.Duration(d.r.Int64N(int64(d.s.Length-from)))
+		from := d.upTo(d.s.Length)
+		at := from + d.upTo(d.s.Length-from)
 		d.do(from, "backup %s", n)
 		d.do(at, "crash %s", n)
 		d.do(at+time.Millisecond, "restore %s known", n)
@@ -221,7 +229,7 @@ func (d *draw) policies(seed uint64) {
 	all := strings.Join(d.workers, ",")
 	for range 1 + d.r.IntN(3) {
 		d.set++
-		at := 5*time.Second + time.Duration(d.r.Int64N(int64(d.s.Length-5*time.Second)))
+		at := 5*time.Second + d.upTo(d.s.Length-5*time.Second)
 		watchdog := pick(d, "off", "off", "required", "required", "automatic")
 		if watchdog != "off" && d.chance(0.6) {
 			watchdog += d.watchdogTimes()
@@ -260,7 +268,8 @@ func (d *draw) policies(seed uint64) {
 // require changes requires of most groups, unless the value is empty.
 func (d *draw) require(at time.Duration, requires string) {
 	for _, line := range d.s.Setup {
-		if before, after, ok := strings.Cut(line, " requires="); ok && requires != "" && strings.HasPrefix(line, "group ") && d.chance(0.8) {
+		before, after, ok := strings.Cut(line, " requires=")
+		if ok && requires != "" && strings.HasPrefix(line, "group ") && d.chance(0.8) {
 			_, after, _ = strings.Cut(after, " ")
 			d.do(at, "%s requires=%s %s", before, requires, after)
 		}

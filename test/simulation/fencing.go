@@ -60,10 +60,18 @@ type fenceOp struct {
 	reasons    []string
 }
 
-// fence carries the effect out.
+// fence executes a Fence effect.
 func (n *node) fence(e protocol.Fence) {
 	w := n.w
-	s := &fenceOp{w: w, by: n, boot: n.boots, life: n.daemon.life, effect: e, target: w.byName[e.Target], ordered: w.now}
+	s := &fenceOp{
+		w:       w,
+		by:      n,
+		boot:    n.boots,
+		life:    n.daemon.life,
+		effect:  e,
+		target:  w.byName[e.Target],
+		ordered: w.now,
+	}
 	w.tracef("%s fences %s", n.name, e.Target)
 	w.rules.checkFence(s)
 	if w.violation != nil {
@@ -100,7 +108,7 @@ func (f *fenceOp) later(d time.Duration, fn func()) {
 // call asks the next device.
 func (f *fenceOp) call() {
 	w := f.w
-	if f.by.daemon == nil || f.by.daemon.life != f.life {
+	if !f.by.runsDaemon(f.life) {
 		return // the daemon that would call the next one is gone
 	}
 	def := f.levels[f.level][f.place]
@@ -168,7 +176,8 @@ func (f *fenceOp) call() {
 
 // act cuts one supply; with the last one of its level the target is off.
 func (f *fenceOp) act(def config.FenceDevice, sound bool) {
-	if f.level >= len(f.levels) || !slices.ContainsFunc(f.levels[f.level], func(d config.FenceDevice) bool { return d.Name == def.Name }) {
+	isDevice := func(d config.FenceDevice) bool { return d.Name == def.Name }
+	if f.level >= len(f.levels) || !slices.ContainsFunc(f.levels[f.level], isDevice) {
 		return // another level has been tried since
 	}
 	f.acted++
@@ -178,7 +187,7 @@ func (f *fenceOp) act(def config.FenceDevice, sound bool) {
 	f.w.cutOff(f, def, sound)
 }
 
-// cutOff takes the power from the target, whatever boot it is in.
+// cutOff switches the target off, even if it has rebooted since the request.
 func (w *World) cutOff(s *fenceOp, def config.FenceDevice, sound bool) {
 	n := s.target
 	n.power++ // cancels a pending boot
@@ -220,7 +229,7 @@ func (f *fenceOp) succeeded(lie bool) {
 	if lie {
 		f.acted++
 	}
-	f.place = f.place + 1
+	f.place++
 	f.tries = 0
 	if f.place < len(level) {
 		f.call()
@@ -236,7 +245,7 @@ func (f *fenceOp) succeeded(lie bool) {
 func (f *fenceOp) answer(off bool, reason string) {
 	w := f.w
 	w.fences.pending = slices.DeleteFunc(w.fences.pending, func(o *fenceOp) bool { return o == f })
-	if d := f.by.daemon; d == nil || d.life != f.life {
+	if !f.by.runsDaemon(f.life) {
 		return
 	}
 	if off {
@@ -264,7 +273,7 @@ func (n *node) bootLater(after time.Duration) {
 type fences struct {
 	devices []*fenceDevice
 	pending []*fenceOp
-	turn    int // rises when the operator has repaired them all
+	turn    int // incremented when the operator repairs all devices
 }
 
 func (f *fences) device(name string) *fenceDevice {
@@ -290,15 +299,16 @@ func (f *fences) repair() {
 func (n *node) checkDevices() {
 	life := n.daemon.life
 	for _, def := range n.file.Fencing {
-		if def.Agent == config.FenceManual || def.Agent == config.FenceWatchdog || def.MonitorInterval <= 0 ||
-			len(def.Targets) == 1 && def.Targets[0] == n.name {
+		noAgent := def.Agent == config.FenceManual || def.Agent == config.FenceWatchdog
+		onlyFencesSelf := len(def.Targets) == 1 && def.Targets[0] == n.name
+		if noAgent || def.MonitorInterval <= 0 || onlyFencesSelf {
 			continue
 		}
 		d := n.w.fences.device(def.Name)
 		var check func()
 		again := func(after time.Duration) { n.w.push(after, event{kind: evOn, node: n, fn: check}) }
 		check = func() {
-			if n.daemon == nil || n.daemon.life != life {
+			if !n.runsDaemon(life) {
 				return
 			}
 			m := d.mode(n)
@@ -322,7 +332,14 @@ func (c *command) fence() error {
 		return fmt.Errorf("the cluster command must come first")
 	}
 	name := c.next()
-	def := config.FenceDevice{Name: name, Agent: "fence_simulated", Level: 1, Action: "reboot", Timeout: 10 * time.Second, MonitorInterval: time.Minute}
+	def := config.FenceDevice{
+		Name:            name,
+		Agent:           "fence_simulated",
+		Level:           1,
+		Action:          "reboot",
+		Timeout:         10 * time.Second,
+		MonitorInterval: time.Minute,
+	}
 	d := w.fences.device(name)
 	err := c.options(func(key, value string) (err error) {
 		switch key {

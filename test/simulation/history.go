@@ -26,7 +26,7 @@ func (h *history) write(promotion int) {
 	(*h)[len(*h)-1].end++
 }
 
-// take makes h the beginning of another history, or of itself, up to a position.
+// take sets h to the prefix of from that ends at position. from may be h itself.
 func (h *history) take(from history, position uint64) {
 	if position == 0 {
 		*h = (*h)[:0]
@@ -48,5 +48,5 @@ func (h history) shared(o history) (position uint64) {
 	return position
 }
 
-// lacks returns how many writes of another history h has not.
+// lacks returns how many writes of o are missing from h.
 func (h history) lacks(o history) uint64 { return o.position() - h.shared(o) }

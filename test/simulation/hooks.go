@@ -70,7 +70,11 @@ func (w *World) wrongRole() string {
 			}
 			role := n.roles[g.Name]
 			owns := g.Owner == n.nodeName()
-			if role.Started != owns || owns != (role.LastHook == config.HookStart) || !owns && role.LastHook != config.HookStandby {
+			wantHook := config.HookStandby
+			if owns {
+				wantHook = config.HookStart
+			}
+			if role.Started != owns || role.LastHook != wantHook {
 				return fmt.Sprintf("%s runs on %s, but the last hook on %s was %q", g.Name, g.Owner, n.name, role.LastHook)
 			}
 		}

@@ -8,7 +8,7 @@ import (
 
 // Differ plays the transcripts that match a pattern of filepath.Glob, and returns
 // the names of those whose output differs or that break a rule. Those in which a core
-// panics are returned apart.
+// panics are returned separately.
 func Differ(pattern string) (differ, panicked []string, err error) {
 	files, err := filepath.Glob(pattern)
 	if err != nil {
@@ -22,7 +22,8 @@ func Differ(pattern string) (differ, panicked []string, err error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("read transcript: %w", err)
 		}
-		switch got, w := Play(string(text), Options{}); {
+		got, w := Play(string(text), Options{})
+		switch {
 		case w.Violation() != nil && w.Violation().Rule == "panic":
 			panicked = append(panicked, filepath.Base(file))
 		case got != string(text) || w.Violation() != nil:

@@ -12,7 +12,7 @@ import (
 	"haven/config"
 )
 
-// I18: a new configuration touches what its dry run says, and never the unchanged beginning of a line.
+// I18: a new configuration changes exactly what its dry run predicts, and never stops the unchanged prefix of a group's resources.
 
 // changeTime is longer than a change takes on a cluster without faults.
 const changeTime = 15 * time.Second
@@ -41,6 +41,7 @@ func (c *command) change() error {
 		owner, _ := n.ownerOf(g.Name)
 		owned[g.Name] = owner != ""
 	}
+
 	dry := w.apply(n, true)
 	w.Run(time.Second)
 	w.rules.touched = map[string][]*operation{}
@@ -48,9 +49,10 @@ func (c *command) change() error {
 	w.Run(changeTime + 2*w.file.Keepalive)
 	touched := w.rules.touched
 	w.rules.touched = nil
-	if !dry.answered || !done.answered || dry.result.Code != api.CodeOK || done.result.Code != api.CodeOK {
+	if !dry.succeeded() || !done.succeeded() {
 		return nil
 	}
+
 	predicted := map[string]api.Transition{}
 	for _, t := range dry.result.Changes {
 		predicted[t.Group] = t
@@ -64,10 +66,11 @@ func (c *command) change() error {
 		if hasDatabase(&next) && !owned[name] {
 			continue // only its election can tell whether a server may be promoted
 		}
-		// A failback, the end of a timed move, or the result of a check, comes in its own time.
+		// A failback, the end of a timed move and the result of a check may come at any time.
 		moves := func(g config.Group) bool { return movesByItself(g) || returns[g.Name] }
 		newNeed := slices.ContainsFunc(next.Needs, func(need config.Need) bool { return !slices.Contains(old.Needs, need) })
-		if !newNeed && !slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves) && predicted[name].What != api.TransitionWait {
+		mayMove := newNeed || slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves)
+		if !mayMove && predicted[name].What != api.TransitionWait {
 			w.checkTouched(name, predicted[name], touched[name])
 			w.checkBeginning(old, next, predicted[name], touched[name])
 		}
@@ -87,7 +90,8 @@ func (r *rules) touches(o *operation) {
 }
 
 func sameWord(a, b config.Resource) bool {
-	return a.Name == b.Name && a.Agent == b.Agent && slices.Equal(a.Args, b.Args) && maps.Equal(a.Params, b.Params)
+	sameArguments := slices.Equal(a.Args, b.Args) && maps.Equal(a.Params, b.Params)
+	return a.Name == b.Name && a.Agent == b.Agent && sameArguments
 }
 
 // checkTouched compares a group's operations with the dry run. Addresses may go in any order.
@@ -105,15 +109,18 @@ func (w *World) checkTouched(group string, t api.Transition, ops []*operation) {
 	ordered := func(steps []string) []string {
 		return slices.DeleteFunc(slices.Clone(steps), func(s string) bool { return strings.Contains(s, ".") })
 	}
-	if !slices.Equal(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(got))) || !slices.Equal(ordered(want), ordered(got)) {
+	sameSteps := slices.Equal(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(got)))
+	sameOrder := slices.Equal(ordered(want), ordered(got))
+	if !sameSteps || !sameOrder {
 		w.violate("I18", "the dry run has said %q of %s, but the change was %q", want, group, got)
 	}
 }
 
-// checkBeginning checks that a group that stays on its node keeps what both lines begin with. Added
-// addresses do not count.
+// checkBeginning checks that a group that stays on its node keeps the common prefix of its old and new resources
+// running. Added addresses do not count.
 func (w *World) checkBeginning(old, next config.Group, t api.Transition, ops []*operation) {
-	if t.What == api.TransitionMove || t.What == api.TransitionStop || t.What == api.TransitionRestart && len(next.After) > 0 {
+	restartsAsDependent := t.What == api.TransitionRestart && len(next.After) > 0
+	if t.What == api.TransitionMove || t.What == api.TransitionStop || restartsAsDependent {
 		return
 	}
 	line := slices.DeleteFunc(slices.Clone(next.Resources), func(r config.Resource) bool {
@@ -126,7 +133,7 @@ func (w *World) checkBeginning(old, next config.Group, t api.Transition, ops []*
 	}
 }
 
-// keptOf returns what two lines begin with. Nothing is kept if a database is to start: its election may choose another node.
+// keptOf returns the common prefix of two resource lists. Nothing is kept if a database is to start: its election may choose another node.
 func keptOf(old, next []config.Resource) []config.Resource {
 	same := 0
 	for same < min(len(next), len(old)) && sameWord(next[same], old[same]) {
@@ -138,17 +145,17 @@ func keptOf(old, next []config.Resource) []config.Resource {
 	return next[:same]
 }
 
-// edits changes the lines of running groups word by word: among the faults, and when the cluster is at rest.
+// edits changes running groups one resource at a time, during the faults and after the cluster has settled.
 func (d *draw) edits(seed uint64) {
 	d.r = newRandom(seed, 40)
 	lines := slices.DeleteFunc(slices.Clone(d.s.Setup), func(line string) bool { return !strings.HasPrefix(line, "group ") })
-	at := 5*time.Second + time.Duration(d.r.Int64N(int64(d.s.Length-5*time.Second)))
+	at := 5*time.Second + d.upTo(d.s.Length-5*time.Second)
 	for range pick(d, 0, 0, 0, 1, 2, 4) {
 		d.set++
 		n := pick(d, d.workers...)
 		d.edit(at, lines)
 		d.do(at, "apply %s", pick(d, d.nodes...))
-		soon := at + time.Duration(d.r.Int64N(int64(pick(d, 20*time.Millisecond, time.Second))))
+		soon := at + d.upTo(pick(d, 20*time.Millisecond, time.Second))
 		switch d.r.IntN(6) {
 		case 0:
 			d.isolateAround(at)

@@ -77,6 +77,14 @@ func (net *network) direct(from, to int) bool {
 	return false
 }
 
+// directBothWays reports whether two nodes reach each other without a relay.
+func (net *network) directBothWays(a, b *node) bool {
+	return net.direct(a.id, b.id) && net.direct(b.id, a.id)
+}
+
+// connected reports whether two nodes reach each other, directly or through a relay.
+func (w *World) connected(a, b *node) bool { return w.hops(a, b) > 0 && w.hops(b, a) > 0 }
+
 // hops is 1 for a packet that goes directly, 2 for one that a third node's
 // membership layer passes on, 0 for none.
 func (w *World) hops(from, to *node) int {
@@ -87,8 +95,8 @@ func (w *World) hops(from, to *node) int {
 		return 0
 	}
 	for _, via := range w.nodes {
-		if via != from && via != to && via.awake() &&
-			w.net.direct(from.id, via.id) && w.net.direct(via.id, to.id) {
+		canRelay := via != from && via != to && via.awake()
+		if canRelay && w.net.direct(from.id, via.id) && w.net.direct(via.id, to.id) {
 			return 2
 		}
 	}
@@ -103,7 +111,8 @@ func (w *World) send(from *node, to string, m *protocol.Message) {
 	}
 	if !dest.knows(from) {
 		if w.hops(from, dest) == 1 {
-			w.push(time.Millisecond, event{kind: evOn, node: dest, fn: func() { dest.deliver(protocol.UnknownSender{Node: from.nodeName()}) }})
+			notify := func() { dest.deliver(protocol.UnknownSender{Node: from.nodeName()}) }
+			w.push(time.Millisecond, event{kind: evOn, node: dest, fn: notify})
 		}
 		return
 	}
@@ -221,7 +230,8 @@ func deepCopy(m *protocol.Message) {
 		h := *m.Hello
 		m.Hello = &h
 	}
-	m.PublicState, m.Handover = clip(m.PublicState), copyJSON(m.Handover)
+	m.PublicState = clip(m.PublicState)
+	m.Handover = copyJSON(m.Handover)
 	m.Form = copyJSON(m.Form)
 	m.Welcome = copyJSON(m.Welcome)
 	m.Forward = copyJSON(m.Forward)

@@ -29,13 +29,13 @@ type node struct {
 	power        int           // incremented on every power action
 	falselyOffAt time.Duration // when it was last falsely reported as off
 	recovered    int64         // the newest Status.Recovered that it has had
-	unmet        bool          // and it lost its power again before it could hear the others
+	unmet        bool          // it was falsely reported as off, and lost power again before it reached the others
 	clock        nodeClock
-	boots        int // boot id is made of it
+	boots        int // number of boots; the boot ID derives from it
 	starts       int
-	askedToLeave time.Duration // when a daemon last was
+	askedToLeave time.Duration // when a daemon was last asked to leave
 	repaired     time.Duration // when a missing program last came back
-	fencing      *fenceOp      // the last that it has ordered
+	fencing      *fenceOp      // the last fencing that it has requested
 
 	// stopped: the machine does not run, though its clocks may (suspended, or
 	// paused by its hypervisor in a way the guest can see). Its events wait in
@@ -77,7 +77,7 @@ type daemon struct {
 
 	core    Core
 	cached  *api.Status // cached until the next step
-	life    uint64
+	life    uint64      // tells this run from others on the same node
 	start   string
 	begun   time.Duration
 	paused  bool // SIGSTOP, or starved of the processor
@@ -87,7 +87,7 @@ type daemon struct {
 	wakeAt  time.Duration // when the core wants a Tick
 	wakeSet time.Duration // time of the queued evWake; zero: none
 
-	hasStarted   bool                         // it has started a resource, so the log has taken it in
+	hasStarted   bool                         // it has started a resource, so it has been admitted to the cluster
 	feeds        bool                         // it has opened the watchdog
 	shortage     api.Shortage                 // as last delivered
 	pinged       string                       // last reported state of the ping hosts: up or down
@@ -101,16 +101,16 @@ type daemon struct {
 	copies map[string]storageCopy // by GROUP/RESOURCE
 	sample int64                  // of the newest SampleCopies
 
-	ops            []*operation // under way, by id
-	networkChanged bool         // and its addresses have not been looked at yet
+	ops            []*operation // in progress, by ID
+	networkChanged bool         // a check of its addresses is pending
 	leaving        bool
 	exited         string
 	spin           int // steps at this moment
 	spinAt         time.Duration
 	coord          string
 
-	sent   protocol.Message // by a witness, last; see forge
-	answer protocol.Answer  // the same
+	sent   protocol.Message // the last message of a witness; see forge
+	answer protocol.Answer  // the last answer of a witness
 }
 
 // bootID is a counter, to keep transcripts readable.
@@ -130,6 +130,11 @@ func (n *node) awake() bool {
 	return n.powered && !n.stopped && n.daemon != nil && !n.daemon.paused
 }
 
+// runsDaemon reports whether the daemon of that generation is still the node's current one.
+func (n *node) runsDaemon(generation uint64) bool {
+	return n.daemon != nil && n.daemon.life == generation
+}
+
 func (n *node) clocks() clock.Instant { return n.clock.read(n.w.now) }
 
 // powerOn boots the machine and starts its daemon.
@@ -145,7 +150,8 @@ func (n *node) powerOn() error {
 	n.nodeLease = clock.Instant{}
 	n.wakeFor = 0
 	n.roles = map[string]protocol.Role{}
-	n.resources, n.byKey = nil, map[string]*resource{}
+	n.resources = nil
+	n.byKey = map[string]*resource{}
 	n.w.tracef("%s boots", n.name)
 	if n.w.ops.confirmedOff(n) || n.unmet || n.missesRecovery() {
 		n.falselyOffAt = n.w.now
@@ -194,7 +200,8 @@ func (n *node) powerOff() error {
 	n.clock.suspended = false
 	n.clock.hidden = false
 	n.nodeLease = clock.Instant{}
-	n.resources, n.byKey = nil, map[string]*resource{}
+	n.resources = nil
+	n.byKey = map[string]*resource{}
 	for _, r := range gone {
 		n.w.rules.recount(r.group)
 	}
@@ -214,6 +221,7 @@ func (n *node) startDaemon() error {
 	if !n.listed() {
 		return fmt.Errorf("the daemon of %s cannot be started: it is no node", n.name)
 	}
+
 	n.endPredecessor()
 	n.setMembers(n.file.Nodes)
 	n.starts++
@@ -246,16 +254,28 @@ func (n *node) startDaemon() error {
 		w.violate("start", "the daemon of %s does not start: %v", n.name, err)
 		return err
 	}
+
 	n.daemon = &daemon{
-		core: core, life: w.seq, start: opts.Start, begun: w.now, firstLease: n.nodeLease.IsZero(), lifetimes: map[string]protocol.Lifetime{},
-		inspected: n.file.Digest(), checking: map[string]bool{}, checkResults: map[string]bool{}, hooks: map[string]bool{},
-		copies: map[string]storageCopy{},
+		core:         core,
+		life:         w.seq,
+		start:        opts.Start,
+		begun:        w.now,
+		firstLease:   n.nodeLease.IsZero(),
+		lifetimes:    map[string]protocol.Lifetime{},
+		inspected:    n.file.Digest(),
+		checking:     map[string]bool{},
+		checkResults: map[string]bool{},
+		hooks:        map[string]bool{},
+		copies:       map[string]storageCopy{},
 	}
 	// A quick restart must go unnoticed: running groups are adopted. (Its vote is
 	// held back for the promise, and an election must still fit into the grace.)
-	n.adopts = n.starts > 1 && n.leaseValid() && w.now-n.ended <= 2*n.timing.Keepalive && (n.adopts || n.ended-n.started > time.Minute)
+	quickRestart := n.starts > 1 && n.leaseValid() && w.now-n.ended <= 2*n.timing.Keepalive
+	wasEstablished := n.adopts || n.ended-n.started > time.Minute
+	n.adopts = quickRestart && wasEstablished
 	n.started = w.now
 	n.resumedAt = w.now
+
 	w.tracef("%s daemon starts", n.name)
 	w.rules.daemonStarted(n)
 	n.setAddressTimer()
@@ -311,8 +331,8 @@ func (n *node) resume() {
 	n.resumed()
 }
 
-// suspend stops the whole machine. With sleep the kernel's own clocks stand
-// still and only CLOCK_BOOTTIME counts the time; without, both go on.
+// suspend stops the whole machine. With sleep only CLOCK_BOOTTIME keeps
+// counting; without it, both clocks do.
 func (n *node) suspend(sleep bool) error {
 	if !n.powered || n.stopped {
 		return fmt.Errorf("%s cannot be suspended: powered %t, suspended %t", n.name, n.powered, n.stopped)
@@ -326,7 +346,7 @@ func (n *node) suspend(sleep bool) error {
 	return nil
 }
 
-// migrate has the hypervisor stop the machine: none of its clocks shows the time.
+// migrate simulates a pause by the hypervisor, which stops all clocks of the machine.
 func (n *node) migrate() error {
 	err := n.suspend(true)
 	n.clock.hidden = err == nil
@@ -348,7 +368,7 @@ func (n *node) wakeup() {
 	if asleep {
 		for _, r := range n.resources {
 			if r.expires > 0 {
-				r.expires += slept // the kernel's timers stood still
+				r.expires += slept // the kernel's timers were stopped
 			}
 		}
 	}
@@ -399,7 +419,7 @@ func (n *node) postpone(e *event) bool {
 // socketBuffer is how many packets wait for a daemon that does not read them.
 const socketBuffer = 256
 
-// packet is a message arriving.
+// packet handles an arriving message.
 func (n *node) packet(e *event) {
 	if !n.powered || n.stopped || n.daemon == nil {
 		return
@@ -450,9 +470,10 @@ func (n *node) setWake() {
 	d.wakeSet = max(d.wakeAt, n.w.now)
 }
 
-// step runs the core and carries its effects out.
+// step runs the core and executes its effects.
 func (n *node) step(ev protocol.Event) {
-	w, d := n.w, n.daemon
+	w := n.w
+	d := n.daemon
 	if d.spinAt != w.now {
 		d.spin = 0
 		d.spinAt = w.now

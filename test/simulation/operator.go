@@ -1,8 +1,8 @@
 package simulation
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -26,7 +26,7 @@ type operators struct {
 	directorsChangedAt time.Duration // when the directors in the file were changed last
 }
 
-// issuedOrder is an order on its way, or answered.
+// issuedOrder is a pending or answered order.
 type issuedOrder struct {
 	order    api.Order
 	reload   bool
@@ -44,17 +44,26 @@ type issuedOrder struct {
 	recovered int64 // Status.Recovered of the node when it answered
 }
 
+// succeeded reports whether the order has been answered with success.
+func (o *issuedOrder) succeeded() bool { return o.answered && o.result.Code == api.CodeOK }
+
 // done reports whether the order is durable: stored by a majority, or by a lone
 // node that has made sure that the other is off.
 func (o *issuedOrder) done(w *World) bool {
-	return o.answered && o.result.Code == api.CodeOK && !o.forgotten && !o.order.DryRun && o.recovered >= w.ops.recovered &&
-		(!o.result.Alone || w.surelyAlone())
+	if !o.succeeded() || o.order.DryRun {
+		return false
+	}
+	if o.forgotten || o.recovered < w.ops.recovered {
+		return false
+	}
+	return !o.result.Alone || w.surelyAlone()
 }
 
-// surelyAlone reports whether a node that goes on alone has always made sure that
-// the other is off.
+// surelyAlone reports whether a node that continues without its peer has always
+// made sure that the peer is off.
 func (w *World) surelyAlone() bool {
-	return !w.ops.apart && !w.rules.fencing.altered && w.file.TwoNode == config.TwoNodeFence && w.file.BootAlone == config.BootWait
+	fencesFirst := w.file.TwoNode == config.TwoNodeFence && w.file.BootAlone == config.BootWait
+	return fencesFirst && !w.ops.apart && !w.rules.fencing.altered
 }
 
 func (ops *operators) init() {
@@ -81,7 +90,7 @@ func (w *World) order(n *node, o api.Order) *issuedOrder {
 		}
 	case api.OrderConfirm:
 		w.ops.confirmed = true
-		g.lineage = n.disk.stored.Identity.Lineage
+		g.lineage = n.lineage()
 		_, g.last = endOf(&n.disk.stored)
 	case api.OrderReady, api.OrderManage:
 		w.rules.thawedBy(&o)
@@ -96,8 +105,17 @@ func (w *World) order(n *node, o api.Order) *issuedOrder {
 func (w *World) reload(n *node, force bool) *issuedOrder {
 	w.ops.count++
 	id := fmt.Sprintf("reload-%d", w.ops.count)
-	file, digest := n.file, n.file.Digest()
-	o := api.Order{ID: id, By: "operator", Verb: api.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest), Base: n.fileBase}
+	file := n.file
+	digest := n.file.Digest()
+	o := api.Order{
+		ID:     id,
+		By:     "operator",
+		Verb:   api.OrderConfig,
+		Config: &file,
+		Digest: digest,
+		Source: sourceOf(digest),
+		Base:   n.fileBase,
+	}
 	if force {
 		o.Base = n.daemon.configured
 		o.Force = true
@@ -139,11 +157,12 @@ func (ops *operators) reply(w *World, n *node, id string, result api.OrderResult
 			}
 		}
 	}
-	if g.order.Verb == api.OrderConfig && !g.order.DryRun && result.Code == api.CodeOK && result.Index > 0 {
+	committed := result.Code == api.CodeOK && result.Index > 0
+	if g.order.Verb == api.OrderConfig && !g.order.DryRun && committed {
 		w.rules.offered[g.order.Digest] = result.Index
 	}
 	if g.done(w) && result.Index > 0 {
-		lineage := n.disk.stored.Identity.Lineage
+		lineage := n.lineage()
 		w.rules.acked[lineage] = max(w.rules.acked[lineage], result.Index)
 		if g.order.Verb == api.OrderMaintenance || g.order.Verb == api.OrderUnmanage {
 			w.rules.froze(n, g)
@@ -151,9 +170,10 @@ func (ops *operators) reply(w *World, n *node, id string, result api.OrderResult
 	}
 }
 
-// answered takes back what the rules have expected before an order got this answer.
+// answered withdraws the expectations that an order's result has invalidated.
 func (r *rules) answered(n *node, g *issuedOrder) {
-	switch ok := g.result.Code == api.CodeOK; {
+	ok := g.result.Code == api.CodeOK
+	switch {
 	case g.order.Verb == api.OrderCleanup && !ok && !r.w.stored(g.order.ID):
 		r.uncleaned(g.order.Group, g.failed)
 	case g.order.Verb == api.OrderConfirm && ok && g.result.Alone && n.disk.restored:
@@ -166,11 +186,16 @@ func (r *rules) answered(n *node, g *issuedOrder) {
 // The reply to that order warns against this.
 func (ops *operators) confirmedOff(n *node) bool {
 	return slices.ContainsFunc(ops.orders, func(g *issuedOrder) bool {
+		if g.order.Verb != api.OrderConfirm || g.order.Node != n.name || g.at < n.ended {
+			return false
+		}
+		withoutPeer := g.result.Alone || g.result.Index == 0 // index 0: the cluster is formed without n
+		if !g.succeeded() || !withoutPeer {
+			return false
+		}
 		by := n.w.byName[g.node]
-		// 0: the cluster is formed without it
-		return g.order.Verb == api.OrderConfirm && g.order.Node == n.name && g.at >= n.ended &&
-			g.answered && g.result.Code == api.CodeOK && (g.result.Alone || g.result.Index == 0) &&
-			(n.w.hops(n, by) == 0 || n.w.hops(by, n) == 0 || n.w.net.mtu > 0 || by.powered && !by.awake())
+		unresponsive := by.powered && !by.awake()
+		return !n.w.connected(n, by) || n.w.net.mtu > 0 || unresponsive
 	})
 }
 
@@ -223,7 +248,7 @@ func (o *issuedOrder) effects(w *World) map[string]string {
 		}
 		return facts
 	case api.OrderMaintenance, api.OrderReady:
-		return map[string]string{fmt.Sprintf("maintenance %s%s", order.Group, order.Node): fmt.Sprint(order.Verb == api.OrderMaintenance)}
+		return map[string]string{"maintenance " + order.Group + order.Node: fmt.Sprint(order.Verb == api.OrderMaintenance)}
 	case api.OrderUnmanage, api.OrderManage:
 		return map[string]string{"unmanaged " + order.Group: fmt.Sprint(order.Verb == api.OrderUnmanage)}
 	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
@@ -237,8 +262,8 @@ func (o *issuedOrder) effects(w *World) map[string]string {
 	return nil
 }
 
-// lost compares a status with what was acknowledged (I6): for each fact the
-// newest acknowledged order holds, or one given later or at the same time, or whose fate is not known.
+// lost describes an acknowledged order that the status contradicts (I6), or returns "". Each fact must match the
+// newest acknowledged order, a concurrent or later one, or one whose outcome is unknown.
 //
 // boot_alone = "takeover" or "fence" is the operator's explicit choice that can lose orders.
 func (w *World) lost(s *api.Status) string {
@@ -261,12 +286,7 @@ func (w *World) lost(s *api.Status) string {
 		}
 	}
 	shown := shownBy(s, w)
-	keys := make([]string, 0, len(facts))
-	for key := range facts {
-		keys = append(keys, key)
-	}
-	slices.SortFunc(keys, cmp.Compare[string])
-	for _, key := range keys {
+	for _, key := range slices.Sorted(maps.Keys(facts)) {
 		f := facts[key]
 		now, ok := shown[key]
 		if !ok || now == f.value {
@@ -276,7 +296,8 @@ func (w *World) lost(s *api.Status) string {
 			continue // orders are dropped with their group, even if the name is reused
 		}
 		excused := slices.ContainsFunc(w.ops.orders, func(g *issuedOrder) bool {
-			return g.effects(w)[key] == now && (!g.done(w) || g.result.Index == 0 || g.at+g.took >= f.last.at)
+			mayBeNewer := !g.done(w) || g.result.Index == 0 || g.at+g.took >= f.last.at
+			return mayBeNewer && g.effects(w)[key] == now
 		})
 		if !excused {
 			return fmt.Sprintf("%q, acknowledged by %s in entry %d, is lost: %s is %s", f.last.words(), f.last.node, f.last.result.Index, key, now)

@@ -8,12 +8,12 @@ import (
 	"haven/cluster/api"
 )
 
-// watchRecovery notes that a node has a lineage that has gone on after a lost majority. Machines that
-// were confirmed to be off for that, and have been switched on since, run against the operator's word.
+// watchRecovery records that the node follows a lineage that has recovered from a lost majority. Machines that
+// were confirmed to be off for that recovery, but have booted since, count as falsely reported off.
 func (n *node) watchRecovery() {
 	w := n.w
 	if !w.ops.confirmed {
-		return // spares the status
+		return // avoids computing the status
 	}
 	n.recovered = max(n.recovered, n.daemon.status().Recovered)
 	if n.recovered <= w.ops.recovered {
@@ -31,7 +31,8 @@ func (n *node) watchRecovery() {
 // confirmedSinceOff reports whether a node has been confirmed to be off since its daemon last ended.
 func (ops *operators) confirmedSinceOff(n *node) bool {
 	return slices.ContainsFunc(ops.orders, func(g *issuedOrder) bool {
-		return g.order.Node == n.name && g.at >= n.ended && (len(g.result.Missing) > 0 || g.result.Recovered)
+		forRecovery := len(g.result.Missing) > 0 || g.result.Recovered
+		return g.order.Node == n.name && g.at >= n.ended && forRecovery
 	})
 }
 
@@ -39,13 +40,17 @@ func (ops *operators) confirmedSinceOff(n *node) bool {
 // the confirmation warns against this.
 func (n *node) missesRecovery() bool {
 	w := n.w
-	return n.recovered < w.ops.recovered && (w.net.faulty() || !slices.ContainsFunc(w.nodes, func(o *node) bool {
+	if n.recovered >= w.ops.recovered {
+		return false
+	}
+	isSurvivor := func(o *node) bool {
 		return o.awake() && o.recovered == w.ops.recovered && o.upFor(w.file.Deadtime)
-	}))
+	}
+	return w.net.faulty() || !slices.ContainsFunc(w.nodes, isSurvivor)
 }
 
-// majority has a majority lost at once, and an operator confirm it. The lost machines come back later,
-// in half of the cases where they hear only each other.
+// majority crashes a majority at once, and has an operator confirm that. The lost machines return later,
+// in half of the cases partitioned from the survivors.
 func (d *draw) majority(seed uint64) {
 	d.r = newRandom(seed, 43)
 	if d.voters < 3 || d.chance(0.6) || d.ended() {
@@ -91,11 +96,11 @@ func (d *draw) majority(seed uint64) {
 	d.s.Length = at + 3*d.dead + d.lasts()
 }
 
-// confirmEmptyMajority has an operator go on with the stores that are left, if they are no majority. One lost disk is
-// enough for that when another voter has never been able to store the log: nobody can tell that from a second loss.
+// confirmEmptyMajority has an operator recover from the remaining stores, if they are no majority. One lost disk
+// is enough for that if another voter has never been able to store the log, which looks like a second loss.
 func (w *World) confirmEmptyMajority() {
 	voters := w.voters()
-	empty := slices.DeleteFunc(slices.Clone(voters), func(n *node) bool { return n.disk.stored.Identity.Lineage != "" })
+	empty := slices.DeleteFunc(slices.Clone(voters), func(n *node) bool { return n.lineage() != "" })
 	if 2*len(empty) < len(voters) || !slices.ContainsFunc(empty, func(n *node) bool { return n.disk.lost > 0 }) {
 		return
 	}
@@ -105,8 +110,8 @@ func (w *World) confirmEmptyMajority() {
 		}
 		s := at.daemon.status()
 		votes := slices.ContainsFunc(s.Nodes, func(ns api.NodeStatus) bool { return ns.Name == s.Node && ns.Voter })
-		if s.LogID == "" || len(voters) == 2 && votes { // one of two goes on by itself, unless it has yet to get its vote back
-			continue
+		if s.LogID == "" || len(voters) == 2 && votes {
+			continue // one of two continues without an operator, unless it has yet to get its vote back
 		}
 		for _, n := range empty {
 			w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})

@@ -26,7 +26,7 @@ type lastHeard struct {
 type recordedPacket struct {
 	from, to *node
 	msg      *protocol.Message
-	taken    uint64 // the life of the receiver's daemon that has it already; 0: none
+	taken    uint64 // the generation of the daemon that has received it; 0: none
 }
 
 const (
@@ -64,7 +64,8 @@ func (w *World) recordPacket(from, to *node, m *protocol.Message, arrives bool) 
 		return
 	}
 	l := r.heard[[2]*node{old.from, to}]
-	if l.by == to.daemon.life && l.boot == old.msg.Boot && l.start == old.msg.Start && w.now-l.at < replayWindow {
+	sameDaemons := l.by == to.daemon.life && l.boot == old.msg.Boot && l.start == old.msg.Start
+	if sameDaemons && w.now-l.at < replayWindow {
 		old.taken = to.daemon.life
 		w.push(w.transit(old.from, to, 1), event{kind: evPacket, node: to, msg: w.copyMessage(old.msg)})
 	}

@@ -21,7 +21,7 @@ import (
 //	I4  committed entries are the same on all nodes of a lineage
 //	I5  one coordinator echoes at a time
 //	I6  no acknowledged order is lost
-//	I7  when the faults have ended the cluster comes to rest, everything wanted
+//	I7  when the faults have ended the cluster settles, everything wanted
 //	    runs once, and all nodes agree
 //	I8  a healthy group is neither stopped nor restarted without a cause
 //	I9  a group that could not be stopped starts nowhere else until a cleanup
@@ -36,9 +36,9 @@ import (
 //	    node that dies is on another one a second after deadtime
 //	I17 of two copies of a group's data that were both written, the one with more
 //	    acknowledged writes is kept; clients write steadily to every node they reach
-//	I18 a new configuration touches what its dry run says, and not the unchanged beginning of a line
-//	I19 a witness is told nothing that may hold a password or a command, and never coordinates
-//	I21 a lineage that has gone on after a lost majority wins over all from before
+//	I18 a new configuration changes what its dry run predicts, and not the unchanged prefix of a group
+//	I19 a witness receives nothing that may hold a password or a command, and never coordinates
+//	I21 a lineage that has recovered from a lost majority wins over all earlier ones
 //	I22 a group that is found whole on one node is not stopped without a cause, and no group
 //	    starts beside what a node is known to run for another manager
 //	I23 a node starts nothing of a group while it has anything of one that must be apart; at rest they
@@ -65,7 +65,7 @@ type rules struct {
 	offered    map[string]uint64       // digest: entry of the newest order that offered it
 	frozen     []*freeze               // maintenance orders in force
 	touched    map[string][]*operation // by group: its starts and stops during the command change
-	everAfter  bool                    // a group has had after at some time
+	everAfter  bool                    // some group has had prerequisites
 	everFrozen bool                    // maintenance was ordered at some time
 
 	disturbedAt time.Duration // the last time anything was broken or healed
@@ -89,15 +89,15 @@ type groupTruth struct {
 	version int           // how often the definition changed
 	dropped time.Duration // when the operator last took it out of the file
 
-	splitBrain bool // a definition has accepted it
+	splitBrain bool // some definition has accepted split brain
 
 	started bool // it has had an owner
 	left    inheritance
 
-	overlap bool
-	since   time.Duration
-	turn    uint64 // of the overlap
-	where   string
+	overlap bool          // it is on several nodes
+	since   time.Duration // when the overlap began
+	turn    uint64        // number of the overlap, to detect stale timers
+	where   string        // the nodes of the overlap, for messages
 	// overlapped is when the last overlap ended.
 	overlapped time.Duration
 	keptBoth   time.Duration // when maintenance was last the cause of one
@@ -159,11 +159,12 @@ func (r *rules) group(name string) *groupTruth {
 	return g
 }
 
-// configured takes note of the operator's file.
+// configured records the group definitions of the operator's file.
 func (r *rules) configured(c *config.Cluster) {
 	for _, def := range c.Groups {
 		g := r.group(def.Name)
-		g.def, g.splitBrain = def, g.splitBrain || def.SplitBrain
+		g.def = def
+		g.splitBrain = g.splitBrain || def.SplitBrain
 		g.version++
 		r.everAfter = r.everAfter || len(def.After) > 0
 		if g.version == 1 {
@@ -219,7 +220,9 @@ func (r *rules) quiet(d time.Duration) bool {
 		if n.receiver() != n {
 			return false // its twin gets its packets
 		}
-		if n.stopped || n.disk.slow > 0 || n.disk.full && (r.disturbedAt >= n.disk.filled || n.started >= n.disk.filled) || n.daemon != nil && n.daemon.paused {
+		paused := n.stopped || n.daemon != nil && n.daemon.paused
+		writesBlocked := n.disk.full && (r.disturbedAt >= n.disk.filled || n.started >= n.disk.filled)
+		if paused || n.disk.slow > 0 || writesBlocked {
 			return false
 		}
 	}
@@ -235,14 +238,7 @@ func (r *rules) ordered(o *operation) {
 		if other.op.ID == op.ID {
 			r.w.violate("contract", "%s uses operation id %d twice", o.n.name, op.ID)
 		}
-		if other.op.Group != op.Group {
-			continue
-		}
-		one := other.op.Action != api.Monitor
-		two := op.Action != api.Monitor
-		same := other.op.Resource.Name == op.Resource.Name
-		addresses := op.Resource.Address && other.op.Resource.Address && op.Action == other.op.Action
-		if one && two && !addresses || same && (one || two) {
+		if operationsConflict(op, &other.op) {
 			r.w.violate("contract", "%s orders %s of %s/%s while %s of %s is in progress", o.n.name,
 				op.Action, op.Group, op.Resource.Name, other.op.Action, other.op.Resource.Name)
 		}
@@ -254,12 +250,26 @@ func (r *rules) ordered(o *operation) {
 			r.w.violate("I2", "%s orders the start of %s/%s, but its newest grant (entry %d) belongs to %q", o.n.name, op.Group, op.Resource.Name, grant, owner)
 		}
 	}
-	if g := r.group(op.Group); !g.ran[o.n] && (op.Action == api.Start || op.Action == api.Monitor && !op.Idle && o.n.leaseValid()) {
+	g := r.group(op.Group)
+	monitorsAsOwner := op.Action == api.Monitor && !op.Idle && o.n.leaseValid()
+	if !g.ran[o.n] && (op.Action == api.Start || monitorsAsOwner) {
 		owner, _ := o.n.ownerOf(op.Group)
 		g.ran[o.n] = owner == o.n.nodeName()
 	}
 	r.inOrder(o)
 	r.checkAfter(o)
+}
+
+// operationsConflict reports whether two operations must not run on one node at the same time.
+func operationsConflict(a, b *protocol.Operation) bool {
+	if a.Group != b.Group {
+		return false
+	}
+	if a.Resource.Name == b.Resource.Name {
+		return a.Action != api.Monitor || b.Action != api.Monitor
+	}
+	addressBatch := a.Resource.Address && b.Resource.Address && a.Action == b.Action
+	return a.Action != api.Monitor && b.Action != api.Monitor && !addressBatch
 }
 
 // ownerOf returns a group's owner and grant as the node knows them. An unknown
@@ -276,7 +286,8 @@ func (n *node) ownerOf(group string) (owner string, grant uint64) {
 // inOrder checks I3 against the core's knowledge when it orders an operation,
 // not when the operation begins.
 func (r *rules) inOrder(o *operation) {
-	n, w := o.n, r.w
+	n := o.n
+	w := r.w
 	g := r.group(o.op.Group)
 	at := g.place(o.op.Resource.Name)
 	if at < 0 || g.version != 1 {
@@ -292,18 +303,23 @@ func (r *rules) inOrder(o *operation) {
 	switch o.op.Action {
 	case api.Start:
 		for _, before := range g.def.Resources[:from] {
-			if p := known(before); p == nil || !p.knownRunning && !p.unchecked && !p.batchPending() {
+			if p := known(before); p == nil || !p.assumedRunning() {
 				w.violate("I3", "%s starts %s while %s is not known to run", n.name, name, before.Name)
 				return
 			}
 		}
 	case api.Stop:
-		// At a lapse addresses go first, and a cleanup lets what it has begun go on.
+		// When the lease expires, addresses stop first; and a cleanup lets that sequence continue.
 		lapsed := n.lapsedWithin(g.def.StopBudget() + 2*time.Second)
 		for _, after := range g.def.Resources[to:] {
 			p := known(after)
-			if p == nil || !p.knownRunning || p.state != truthRunning || lapsed && after.Address ||
-				o.op.Resource.Address && (lapsed || p.changed < n.lapsed) {
+			if p == nil || !p.knownRunning || p.state != truthRunning {
+				continue
+			}
+			if lapsed && after.Address {
+				continue
+			}
+			if o.op.Resource.Address && (lapsed || p.changed < n.lapsed) {
 				continue
 			}
 			w.violate("I3", "%s stops %s while the later resource %s still runs", n.name, name, after.Name)
@@ -312,7 +328,11 @@ func (r *rules) inOrder(o *operation) {
 	}
 }
 
-// batchPending reports whether the core may have yet to look at an address's monitor. It takes those of a group together.
+// assumedRunning reports whether the core may take the resource to be running.
+func (r *resource) assumedRunning() bool { return r.knownRunning || r.unchecked || r.batchPending() }
+
+// batchPending reports whether the core may not have processed an address's monitor yet. It processes the address
+// monitors of a group as one batch.
 func (r *resource) batchPending() bool {
 	return r.def.Address && r.ran && slices.ContainsFunc(r.n.daemon.ops, func(o *operation) bool {
 		return o.op.Group == r.group && o.op.Action == api.Monitor && o.op.Resource.Address
@@ -342,7 +362,8 @@ func (r *rules) begins(o *operation) {
 }
 
 func (r *rules) beginsStart(o *operation) {
-	n, w := o.n, r.w
+	n := o.n
+	w := r.w
 	g := r.group(o.op.Group)
 	name := o.op.Group + "/" + o.op.Resource.Name
 	if o.op.Before.IsZero() {
@@ -380,7 +401,7 @@ func (g *groupTruth) place(resource string) int {
 	return slices.IndexFunc(g.def.Resources, func(r config.Resource) bool { return r.Name == resource })
 }
 
-// neighbours returns the bounds of the resources that need no order towards the one at that index.
+// neighbours returns the range of resources that may start or stop concurrently with the one at that index.
 func (g *groupTruth) neighbours(at int) (from, to int) {
 	all := g.def.Resources
 	ordered := func(r config.Resource) bool { return !r.Address || r.Check != nil }
@@ -390,14 +411,15 @@ func (g *groupTruth) neighbours(at int) (from, to int) {
 	for i, r := range all {
 		if ordered(r) && i > at {
 			return from, i
-		} else if ordered(r) {
+		}
+		if ordered(r) {
 			from = i + 1
 		}
 	}
 	return from, len(all)
 }
 
-// startsAMinute is more than any sensible cluster needs for one group.
+// startsAMinute is the limit of I10. It is more than any sensible cluster needs for one group.
 const startsAMinute = 40
 
 func (r *rules) count(g *groupTruth) {
@@ -414,18 +436,19 @@ func (r *rules) count(g *groupTruth) {
 const lookback = time.Minute
 
 // checkStopCause checks I8: a healthy group is not stopped without a cause.
-//
-//nolint:gocyclo // a list of the causes that excuse a stop
 func (r *rules) checkStopCause(o *operation) {
 	n := o.n
 	w := r.w
 	g := r.group(o.op.Group)
-	if o.r.foreign || r.stopExpected(n, g) || r.prerequisiteExplains(n.inForce(), g) || r.mayMakeRoom(n.inForce(), g) {
+	if o.r.foreign || r.stopExpected(n, g) {
 		return
 	}
-	// Such a group must keep running, whatever happens to the others or the network.
-	independent := r.survivesLapse(n, g) && n.owns(g.name) && r.orderedAt == 0 && r.steady(n, lookback) && n.disk.slow == 0 && !g.def.AutoFailback
-	if !independent && (!r.quiet(lookback) || !n.upFor(lookback) && !n.adopts || w.now-n.resumedAt < lookback && !n.adopts) {
+	if r.prerequisiteExplains(n.inForce(), g) || r.mayMakeRoom(n.inForce(), g) {
+		return
+	}
+	independent := r.mustKeepRunning(n, g)
+	interrupted := !n.adopts && (!n.upFor(lookback) || w.now-n.resumedAt < lookback)
+	if !independent && (!r.quiet(lookback) || interrupted) {
 		return
 	}
 	if r.unhealthy(n, g) {
@@ -444,27 +467,38 @@ func (r *rules) checkStopCause(o *operation) {
 	w.violate("I8", "%s stops %s/%s: %s", n.name, g.name, o.op.Resource.Name, why)
 }
 
+// mustKeepRunning reports whether the group must stay on the node, whatever happens to the others or the network.
+func (r *rules) mustKeepRunning(n *node, g *groupTruth) bool {
+	if !r.survivesLapse(n, g) || !n.owns(g.name) {
+		return false
+	}
+	nodeHealthy := r.steady(n, lookback) && n.disk.slow == 0
+	return nodeHealthy && r.orderedAt == 0 && !g.def.AutoFailback
+}
+
 // stopExpected reports whether an order or a decision of the cluster explains a
 // stop of the group on the node.
 func (r *rules) stopExpected(n *node, g *groupTruth) bool {
 	w := r.w
+	movedTemporarily := func(s api.GroupStatus) bool { return s.Name == g.name && s.Home != "" }
 	switch {
 	case g.version != 1 || n.daemon.leaving:
 		return true
-	case n.askedToLeave > 0 && n.ended >= n.askedToLeave && w.now-n.askedToLeave < w.timing.Deadtime:
-		return true // the previous daemon has said that it leaves
-	case w.now-r.orderedAt < lookback && r.orderedAt > 0:
+	case w.recent(n.askedToLeave, w.timing.Deadtime) && n.ended >= n.askedToLeave:
+		return true // the previous daemon has announced its leave
+	case w.recent(r.orderedAt, lookback):
 		return true
-	case slices.ContainsFunc(n.daemon.status().Groups, func(s api.GroupStatus) bool { return s.Name == g.name && s.Home != "" }):
+	case slices.ContainsFunc(n.daemon.status().Groups, movedTemporarily):
 		return true // a temporary move ends by itself
-	case g.overlap || g.overlapped > 0 && w.now-g.overlapped < lookback:
+	case g.overlap || w.recent(g.overlapped, lookback):
 		return true // one of two has to give way
 	case n.falselyOffAt > 0:
 		return true
-	case slices.ContainsFunc(w.nodes, func(v *node) bool { return v.disk.freed > 0 && w.now-v.disk.freed < lookback }):
+	case slices.ContainsFunc(w.nodes, func(v *node) bool { return w.recent(v.disk.freed, lookback) }):
 		return true // decisions delayed by a full disk take effect now
-	case len(g.def.Needs) > 0 && (movesByItself(g.def) || w.now-n.failingChanged < lookback || !n.needsMet(&g.def)):
-		return true // something that it needs has failed here, or is better elsewhere
+	case len(g.def.Needs) > 0:
+		// A service that it needs may have failed here, or be better elsewhere.
+		return movesByItself(g.def) || w.now-n.failingChanged < lookback || !n.needsMet(&g.def)
 	}
 	return false
 }
@@ -483,19 +517,29 @@ func (r *rules) unhealthy(n *node, g *groupTruth) bool {
 			return true
 		}
 	}
-	for _, def := range g.def.Resources {
-		p := n.byKey[g.name+"/"+def.Name]
-		if p == nil || !p.knownRunning && !n.adopts || p.state != truthRunning || n.adopts && w.now-p.changed < lookback {
-			return true
-		}
-		if def.Address && p.carrierBack > 0 && w.now-p.carrierBack < time.Second {
-			return true // the move may have been decided just before
-		}
-		if t := *n.faultsOf(p.key); t != (resourceFaults{noStatus: t.noStatus}) || t.noStatus && p.distrust != api.Unmonitored {
-			return true // its status may have been usable at the last check
-		}
+	return slices.ContainsFunc(g.def.Resources, func(def config.Resource) bool {
+		return n.resourceMayBeUnhealthy(g.name, def)
+	})
+}
+
+// resourceMayBeUnhealthy reports whether the daemon has any reason to doubt that a resource runs well.
+func (n *node) resourceMayBeUnhealthy(group string, def config.Resource) bool {
+	p := n.byKey[group+"/"+def.Name]
+	switch {
+	case p == nil || p.state != truthRunning:
+		return true
+	case !n.adopts && !p.knownRunning:
+		return true
+	case n.adopts && n.w.now-p.changed < lookback:
+		return true
+	case def.Address && n.w.recent(p.carrierBack, time.Second):
+		return true // the move may have been decided just before
 	}
-	return false
+	faults := n.faultsOf(p.key)
+	if faults.noStatus && p.distrust != api.Unmonitored {
+		return true // its status may have been usable at the last check
+	}
+	return faults.anyButNoStatus()
 }
 
 // quorumAtRisk reports whether absent voters may have cost the node its lease.
@@ -504,8 +548,10 @@ func (r *rules) quorumAtRisk(n *node) bool {
 	votes := w.voters()
 	up, away := 0, 0
 	for _, v := range votes {
+		online := v.upFor(lookback) || v.daemon != nil && v.adopts
 		// A node with a full disk answers its coordinator but cannot elect another.
-		if (v.upFor(lookback) || v.daemon != nil && v.adopts) && !(v.disk.full && r.coordinatorLost(n, lookback)) {
+		cannotElect := v.disk.full && r.coordinatorLost(n, lookback)
+		if online && !cannotElect {
 			up++
 		}
 		if !v.upFor(lookback) {
@@ -515,45 +561,55 @@ func (r *rules) quorumAtRisk(n *node) bool {
 	if away > 1 {
 		return true // each restart holds a vote back; together they outlast the grace
 	}
-	if up*2 <= len(votes) && (!w.alonePossible() || n.adopts || n.disk.full) {
-		return true // a daemon does not go on alone if it never heard its peer, or cannot store that
+	if up*2 > len(votes) {
+		return false
 	}
-	return false
+	// A daemon does not continue without a peer that it has never heard, or if it cannot store that decision.
+	return !w.alonePossible() || n.adopts || n.disk.full
 }
 
 // coordinatorLost reports whether the latest coordinator of the node's lineage
 // is down, or has been up for no more than d.
 func (r *rules) coordinatorLost(n *node, d time.Duration) bool {
-	lineage := n.disk.stored.Identity.Lineage
+	lineage := n.lineage()
 	last := r.w.byName[r.echoedBy[lineage]]
 	return last != nil && !last.upFor(d)
 }
 
 // ends is called when an operation has ended, before its Result is delivered.
 func (r *rules) ends(o *operation) {
-	if g := r.group(o.op.Group); o.op.Action == api.Start && o.outcome != api.Contested && g.place(o.op.Resource.Name) == 0 {
+	g := r.group(o.op.Group)
+	if o.op.Action == api.Start && o.outcome != api.Contested && g.place(o.op.Resource.Name) == 0 {
 		r.count(g)
 	}
-	// Its start is on record, and without its program the daemon cannot know that
-	// it has died. Nor, after maintenance or a restart, that a start of the group never got that far.
-	mayHaveRun := o.r.ran || (r.everFrozen || o.n.adopts) && o.n.hasPartOf(o.op.Group)
-	if o.outcome == api.Unable && o.op.Action == api.Stop && mayHaveRun && !o.r.def.Address {
-		r.justifyFencing(r.group(o.op.Group), o.n, true)
+	if o.outcome == api.Unable && o.op.Action == api.Stop && r.mayHaveRun(o) && !o.r.def.Address {
+		r.justifyFencing(g, o.n, true)
 	}
 	if o.op.Action == api.Monitor && o.outcome == api.Stopped {
 		r.foundStopped(o.r)
 	}
-	if o.failed() {
-		g := r.group(o.op.Group)
-		g.failedAt[o.n.name] = r.w.now
-		r.justifyFencing(g, o.n, o.op.Action == api.Stop || o.outcome == api.Unfinished)
-		if (o.op.Action == api.Stop && !o.cancelled || o.outcome == api.Unfinished) && o.alive() {
-			f := &failedStop{at: r.w.now}
-			g.stuck[o.n] = f
-			r.watch(g, o.n, f)
-			r.recount(g.name)
-		}
+	if !o.failed() {
+		return
 	}
+
+	g.failedAt[o.n.name] = r.w.now
+	r.justifyFencing(g, o.n, o.op.Action == api.Stop || o.outcome == api.Unfinished)
+	blocksGroup := o.op.Action == api.Stop && !o.cancelled || o.outcome == api.Unfinished
+	if blocksGroup && o.alive() {
+		f := &failedStop{at: r.w.now}
+		g.stuck[o.n] = f
+		r.watch(g, o.n, f)
+		r.recount(g.name)
+	}
+}
+
+// mayHaveRun reports whether the daemon must assume that a resource runs whose program is missing.
+func (r *rules) mayHaveRun(o *operation) bool {
+	if o.r.ran {
+		return true // its start is on record, and the daemon cannot see that it has died
+	}
+	// After maintenance or a restart, the daemon cannot know that the group's start never got that far.
+	return (r.everFrozen || o.n.adopts) && o.n.hasPartOf(o.op.Group)
 }
 
 // foundStopped notes a failure that a monitor shows only now.
@@ -572,7 +628,8 @@ func (r *rules) foundStopped(p *resource) {
 // was stopped earlier is no obstacle: the log records that.
 func (o *operation) failed() bool {
 	if o.outcome == api.Unable && o.op.Action == api.Stop {
-		return o.r.present() || o.r.ran && !o.r.def.Address && o.n.hasPartOf(o.op.Group)
+		blocksEarlierStops := o.r.ran && !o.r.def.Address && o.n.hasPartOf(o.op.Group)
+		return o.r.present() || blocksEarlierStops
 	}
 	return o.outcome == api.Failed || o.outcome == api.Unfinished
 }
@@ -594,7 +651,7 @@ func (r *rules) cleaned(group string, at *node) (before map[*node]*failedStop) {
 	before = g.stuck
 	g.stuck = map[*node]*failedStop{}
 	for n := range before {
-		if n != at && (r.w.hops(at, n) == 0 || r.w.hops(n, at) == 0) {
+		if n != at && !r.w.connected(at, n) {
 			g.stuck[n] = &failedStop{}
 		}
 	}
@@ -629,7 +686,8 @@ func (r *rules) powerLost(n *node) {
 			left.on = nil
 		}
 	}
-	n.unmet = n.falselyOffAt > 0 && slices.ContainsFunc(r.w.nodes, func(o *node) bool { return o != n && (r.w.hops(n, o) == 0 || r.w.hops(o, n) == 0) })
+	unreachable := func(other *node) bool { return other != n && !r.w.connected(n, other) }
+	n.unmet = n.falselyOffAt > 0 && slices.ContainsFunc(r.w.nodes, unreachable)
 	n.falselyOffAt = 0
 	delete(r.fencing.justified, n)
 	delete(r.fencing.ordered, n)
@@ -667,7 +725,11 @@ func (r *rules) exits(n *node, reason string) {
 	for _, p := range n.resources {
 		held := slices.ContainsFunc(n.resources, func(q *resource) bool { return q.group == p.group && q.stopUnable })
 		g := r.group(p.group)
-		if p.present() && !p.foreign && !n.unawareOfAdoption(g) && g.stuck[n] == nil && !held && p.stuck == nil && !r.everFrozen {
+		if !p.present() || p.foreign || n.unawareOfAdoption(g) {
+			continue
+		}
+		stopFailed := g.stuck[n] != nil || held || p.stuck != nil
+		if !stopFailed && !r.everFrozen {
 			r.w.violate("contract", "%s exits while %s runs there", n.name, p.key)
 		}
 	}

@@ -15,16 +15,16 @@ import (
 
 // writeRules is what clients know of a database.
 type writeRules struct {
-	acknowledged history       // all of it
+	acknowledged history       // every acknowledged write
 	promised     uint64        // up to here it was acknowledged synchronously
 	ackedAt      time.Duration // when that last grew
 	lost         uint64        // how many acknowledged writes promotions have cost
 
 	promotions int
 	primary    *server        // the one that was promoted last
-	order      promotionOrder // of that
+	order      promotionOrder // of its promotion
 	identity   string         // of its database
-	began      history        // what it had then
+	began      history        // its history when it was promoted
 	demotedAt  time.Duration  // when it was stopped on purpose, in good health; zero: it was not
 	excused    int            // the newest promotion that was allowed to lose writes
 
@@ -33,14 +33,17 @@ type writeRules struct {
 
 func (r *writeRules) demoted(s *server) {
 	w := s.db.w
-	if at, failed := w.rules.group(s.db.group).failedAt[s.n.name]; s == r.primary && s.works() && (!failed || w.now-at > lookback) {
+	at, failed := w.rules.group(s.db.group).failedAt[s.n.name]
+	failedRecently := failed && w.now-at <= lookback
+	if s == r.primary && s.works() && !failedRecently {
 		r.demotedAt = w.now
 	}
 }
 
 // checkPromoted checks that a new primary has what clients were promised, and numbers the promotion.
 func (db *database) checkPromoted(s *server, foreign bool) {
-	w, r := db.w, &db.writes
+	w := db.w
+	r := &db.writes
 	r.promotions++
 	s.promotion = r.promotions
 	s.overtaken = !foreign && s.agent.start.overtakenBy(r.order)
@@ -66,7 +69,7 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 		w.tracef("%s loses %d acknowledged writes", db.group, lacks)
 	}
 	r.acknowledged.take(r.acknowledged, has)
-	r.lost = r.lost + lacks
+	r.lost += lacks
 	r.promised = min(r.promised, has)
 	r.primary = s
 	r.began = slices.Clone(s.history)
@@ -78,18 +81,23 @@ func (o promotionOrder) overtakenBy(other promotionOrder) bool {
 	return o.lineage == other.lineage && o.grant < other.grant
 }
 
-// planned reports whether the last primary was stopped in good health, and could be asked ever since.
+// planned reports whether the last primary was stopped in good health, and has been reachable ever since.
 func (db *database) planned() bool {
-	w, r := db.w, &db.writes
+	w := db.w
+	r := &db.writes
+	if r.demotedAt <= 0 || !r.primary.works() || r.primary.history.lacks(r.acknowledged) != 0 {
+		return false
+	}
 	since := w.now - r.demotedAt + w.rules.graceWithDrift()
-	return r.demotedAt > 0 && r.primary.works() && r.primary.history.lacks(r.acknowledged) == 0 && r.primary.n.upFor(since) && w.rules.quiet(since)
+	return r.primary.n.upFor(since) && w.rules.quiet(since)
 }
 
 // mayLose reports whether an operator has accepted that a promotion of this server loses writes.
 func (db *database) mayLose(s *server) bool {
 	w := db.w
 	forced := slices.ContainsFunc(w.ops.orders, func(o *issuedOrder) bool {
-		return o.order.Verb == api.OrderMove && o.order.Force && o.order.Group == db.group && w.byName[o.order.Node] == s.n
+		forcedMove := o.order.Verb == api.OrderMove && o.order.Force
+		return forcedMove && o.order.Group == db.group && w.byName[o.order.Node] == s.n
 	})
 	return forced || db.unprotected()
 }
@@ -97,15 +105,20 @@ func (db *database) mayLose(s *server) bool {
 // unprotected reports whether the cluster may have had two logs, or has lost the end of its log, by an operator's choice.
 func (db *database) unprotected() bool {
 	w := db.w
-	return db.writes.dropped || w.rules.group(db.group).splitBrain || w.ops.apart || w.file.BootAlone != config.BootWait
+	if db.writes.dropped {
+		return true
+	}
+	return w.rules.group(db.group).splitBrain || w.ops.apart || w.file.BootAlone != config.BootWait
 }
 
 // checkAcknowledged is called when a primary has acknowledged more writes.
 func (db *database) checkAcknowledged(s *server) {
-	w, r := db.w, &db.writes
+	w := db.w
+	r := &db.writes
+	isCurrent := s == r.primary && !s.overtaken
 	switch {
 	case s.resource().foreign, s.overtaken && r.excused > 0:
-	case r.primary == nil || s == r.primary && !s.overtaken || db.adopted(s):
+	case r.primary == nil || isCurrent || db.adopted(s):
 		r.primary = s
 		r.ackedAt = w.now
 		r.acknowledged.take(s.history, s.confirmed)
@@ -127,19 +140,26 @@ func (db *database) adopted(s *server) bool {
 func (w *World) electable(gs *api.GroupStatus, n *node) bool {
 	db := w.databases[gs.Name]
 	st := gs.Database
-	if db == nil || st == nil || gs.Owner == n.name && db.on(n).promotion > 0 {
+	if db == nil || st == nil {
 		return true
 	}
 	s := db.on(n)
+	if gs.Owner == n.name && s.promotion > 0 {
+		return true
+	}
+
 	primary := w.byName[cmp.Or(st.Primary, st.Servers[0].Node)]
+	otherDatabase := st.Primary != "" && s.identity != db.writes.identity && db.writes.identity != ""
+	outdated := func(r api.Reason) bool { return r.Node == n.name && r.Code == placement.ReasonOlder }
+	inSync := func(o api.DatabaseServer) bool { return o.InSync && o.Node == n.name }
 	switch {
-	case !s.tellsPosition() || st.Primary != "" && s.identity != db.writes.identity && db.writes.identity != "":
+	case !s.tellsPosition() || otherDatabase:
 		return false
-	case w.logMayBeLost() && slices.ContainsFunc(gs.Why, func(r api.Reason) bool { return r.Node == n.name && r.Code == placement.ReasonOlder }):
+	case w.logMayBeLost() && slices.ContainsFunc(gs.Why, outdated):
 		return false
 	case primary == n:
 		return st.Primary != "" || !db.hasNewerCopy(s)
-	case st.Primary == "" || !slices.ContainsFunc(st.Servers, func(o api.DatabaseServer) bool { return o.InSync && o.Node == n.name }):
+	case st.Primary == "" || !slices.ContainsFunc(st.Servers, inSync):
 		return false
 	case primary != nil && s.hasAllOf(db.on(primary)):
 		return true
@@ -162,7 +182,8 @@ func (w *World) logMayBeLost() bool {
 
 // replicasDecide reports whether a server is behind none of the replicas that the log counts on, and that is enough.
 func (db *database) replicasDecide(st *api.DatabaseStatus, s *server) bool {
-	if primary := db.w.byName[st.Primary]; primary != nil && db.on(primary).tellsPosition() && st.Replication == config.Asynchronous {
+	primary := db.w.byName[st.Primary]
+	if primary != nil && db.on(primary).tellsPosition() && st.Replication == config.Asynchronous {
 		return false
 	}
 	return !slices.ContainsFunc(st.Servers, func(o api.DatabaseServer) bool { return o.InSync && !s.hasAllOf(db.on(db.w.byName[o.Node])) })
@@ -197,10 +218,12 @@ func (w *World) checkWhole(first *api.Status, gs *api.GroupStatus) *Violation {
 			replicas++
 		}
 	}
+
+	writable := replicas > 0 || primary.mode != config.Strict
 	switch {
 	case replicas > 0 && inSync == 0:
 		return w.notWhole("%s has %d replicas, and none is in sync", gs.Name, replicas)
-	case w.now-db.writes.ackedAt > 3*time.Second && !db.unprotected() && (replicas > 0 || primary.mode != config.Strict):
+	case w.now-db.writes.ackedAt > 3*time.Second && !db.unprotected() && writable:
 		return w.notWhole("%s acknowledges no writes on %s, and waits for %v", gs.Name, gs.Owner, primary.waitFor)
 	}
 	return nil
@@ -216,7 +239,10 @@ func (w *World) notWhole(format string, args ...any) *Violation {
 func (w *World) mendDatabases() {
 	for _, group := range slices.Sorted(maps.Keys(w.databases)) {
 		for _, s := range w.databases[group].servers {
-			if s.agent.reported.Remedy != "" && w.violation == nil && s.copyAnew() == nil {
+			if s.agent.reported.Remedy == "" || w.violation != nil {
+				continue
+			}
+			if err := s.copyAnew(); err == nil {
 				w.Run(3 * time.Second)
 			}
 		}

@@ -18,6 +18,9 @@ type fenceRules struct {
 	altered   bool                  // an operator has changed the nodes, quorum, watchdog or fencing
 }
 
+// fenceExpected reports whether an order or a failure justifies fencing the node.
+func (r *rules) fenceExpected(n *node) bool { return r.fencing.ordered[n] || r.fencing.justified[n] }
+
 type fencedNode struct {
 	by    *fenceOp
 	at    time.Duration
@@ -53,8 +56,8 @@ func (r *rules) checkFence(op *fenceOp) {
 		w.violate("I12", "%s fences %s for a group that has not run there in this boot: %s", n.name, e.Target, e.Reason)
 		return
 	}
-	if op.target.awake() && r.steady(op.target, calm) && r.steady(n, calm) &&
-		r.quiet(calm) && !r.fencing.ordered[op.target] && !r.fencing.justified[op.target] {
+	bothHealthy := op.target.awake() && r.steady(op.target, calm) && r.steady(n, calm)
+	if bothHealthy && r.quiet(calm) && !r.fenceExpected(op.target) {
 		w.violate("I12", "%s fences %s, which answers and has had no failure: %s", n.name, e.Target, e.Reason)
 		return
 	}
@@ -66,8 +69,10 @@ func (r *rules) checkFence(op *fenceOp) {
 func (r *rules) neverRan(op *fenceOp) bool {
 	name := op.effect.Group
 	g, n := r.groups[name], op.target
-	return g != nil && g.stuck[n] != nil && !g.ran[n] && !n.hasPartOf(name) &&
-		slices.ContainsFunc(op.by.daemon.status().Nodes, func(ns api.NodeStatus) bool { return ns.Boot == n.bootID() })
+	if g == nil || g.stuck[n] == nil || g.ran[n] || n.hasPartOf(name) {
+		return false
+	}
+	return slices.ContainsFunc(op.by.daemon.status().Nodes, func(ns api.NodeStatus) bool { return ns.Boot == n.bootID() })
 }
 
 // checkFenceQuorum checks that a minority does not fence, and marks fence races.
@@ -86,8 +91,9 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 	}
 	reached := 0
 	for _, v := range voters {
-		left := v.daemon == nil && v.ended > 0 && w.now-v.ended < 2*r.graceWithDrift() // it has only just left
-		if v == n || left || v.awake() && w.hops(n, v) > 0 && w.hops(v, n) > 0 {
+		justLeft := v.daemon == nil && w.recent(v.ended, 2*r.graceWithDrift())
+		reachable := v.awake() && w.connected(n, v)
+		if v == n || justLeft || reachable {
 			reached++
 		}
 	}
@@ -101,9 +107,12 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 func (op *fenceOp) outOfTurn() bool {
 	n := op.by
 	w := op.w
-	last := op.by.fencing
-	return w.file.BootAlone == config.BootFence && !n.upFor(w.timing.Initdead+3*w.file.FenceDelay) ||
-		last != nil && last.boot == op.boot && last.life != op.life && !n.upFor(w.timing.Deadtime+4*w.file.FenceDelay)
+	if w.file.BootAlone == config.BootFence && !n.upFor(w.timing.Initdead+3*w.file.FenceDelay) {
+		return true
+	}
+	last := n.fencing
+	predecessorFenced := last != nil && last.boot == op.boot && last.life != op.life
+	return predecessorFenced && !n.upFor(w.timing.Deadtime+4*w.file.FenceDelay)
 }
 
 // steady reports whether the node's daemon has run for d without a pause.
@@ -114,12 +123,16 @@ func (r *rules) steady(n *node, d time.Duration) bool {
 // fencedOff checks I13 just before fencing cuts a node's power.
 func (r *rules) fencedOff(s *fenceOp, sound bool) {
 	w := r.w
-	sound = sound && !s.irregular && !r.fencing.ordered[s.target] && !r.fencing.justified[s.target]
+	sound = sound && !s.irregular && !r.fenceExpected(s.target)
 	k := r.fencing.killed[s.by]
 	r.fencing.killed[s.target] = &fencedNode{s, w.now, sound}
-	if k == nil || !sound || !k.sound || k.by.by != s.target || k.at < s.ordered ||
-		max(w.now-s.ordered, w.now-k.by.ordered) > w.file.FenceDelay-w.file.Deadtime ||
-		!s.race || !k.by.race || w.file.TwoNode != config.TwoNodeFence {
+	if k == nil || !sound || !k.sound {
+		return
+	}
+	mutual := k.by.by == s.target && k.at >= s.ordered
+	withinDelay := max(w.now-s.ordered, w.now-k.by.ordered) <= w.file.FenceDelay-w.file.Deadtime
+	race := s.race && k.by.race && w.file.TwoNode == config.TwoNodeFence
+	if !mutual || !withinDelay || !race {
 		return
 	}
 	// Both nodes lost the same fence race.
@@ -132,7 +145,8 @@ func (r *rules) justifyFencing(g *groupTruth, n *node, stop bool) {
 	if !g.ran[n] && !n.hasPartOf(g.name) {
 		return // no node is fenced for a group that never ran there
 	}
-	if stop || g.version != 1 || slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.OnFailure == config.FailFence }) {
+	fencesOnFailure := func(d config.Resource) bool { return d.OnFailure == config.FailFence }
+	if stop || g.version != 1 || slices.ContainsFunc(g.def.Resources, fencesOnFailure) {
 		r.fencing.justified[n] = true
 	}
 }
@@ -142,7 +156,7 @@ func (r *rules) justifyFencing(g *groupTruth, n *node, stop bool) {
 func (r *rules) checkReset(n *node) {
 	w := r.w
 	while := n.watchdog.timeout + 3*time.Second + 2*w.timing.Keepalive
-	if !n.awake() || !r.steady(n, while) || r.fencing.ordered[n] || r.fencing.justified[n] || n.falselyOffAt > 0 {
+	if !n.awake() || !r.steady(n, while) || r.fenceExpected(n) || n.falselyOffAt > 0 {
 		return
 	}
 	if n.leaseValid() && w.now-n.lapsed > while && n.upFor(while+r.graceWithDrift()) {
@@ -150,7 +164,8 @@ func (r *rules) checkReset(n *node) {
 		return
 	}
 	fedUntil := n.nodeLease.Add(w.file.Watchdog.EffectiveStopTime())
-	if n.daemon.hasStarted && !r.fencing.altered && !n.leaseValid() && !n.clocks().Reached(fedUntil) {
+	withinStopTime := !n.leaseValid() && !n.clocks().Reached(fedUntil)
+	if n.daemon.hasStarted && !r.fencing.altered && withinStopTime {
 		w.violate("I14", "%s is reset by its watchdog before its stop time is over", n.name)
 		return
 	}
@@ -215,7 +230,19 @@ type freeze struct {
 }
 
 func (f *freeze) covers(g *groupTruth, n *node) bool {
-	return (f.group == "" || f.group == g.name) && (f.node == "" || f.node == n.name)
+	coversGroup := f.group == "" || f.group == g.name
+	coversNode := f.node == "" || f.node == n.name
+	return coversGroup && coversNode
+}
+
+// pins reports whether the order keeps the group on n, which owned it when maintenance began.
+func (f *freeze) pins(g *groupTruth, n *node) bool {
+	return f.covers(g, n) && f.owners[g.name] == n.name
+}
+
+// appliedBy reports whether the node's daemon has applied the log up to the order's index.
+func (f *freeze) appliedBy(n *node) bool {
+	return n.daemon != nil && n.daemon.status().Index >= f.index
 }
 
 // frozenByItself reports whether the node shows maintenance of any kind.
@@ -237,11 +264,21 @@ func (n *node) owns(group string) bool {
 // froze records an acknowledged maintenance order.
 func (r *rules) froze(n *node, g *issuedOrder) {
 	o := &g.order
-	f := &freeze{group: o.Group, node: o.Node, at: r.w.now, index: g.result.Index, lineage: n.disk.stored.Identity.Lineage,
-		unsure: g.result.NotPermanent}
+	f := &freeze{
+		group:   o.Group,
+		node:    o.Node,
+		at:      r.w.now,
+		index:   g.result.Index,
+		lineage: n.lineage(),
+		unsure:  g.result.NotPermanent,
+	}
 	for _, other := range r.w.ops.orders {
-		if ends := other.order.Verb == api.OrderReady || other.order.Verb == api.OrderManage; ends &&
-			(!other.answered || other.at+other.took >= g.at || other.result.Code != api.CodeOK && other.at+time.Minute > g.at) {
+		if other.order.Verb != api.OrderReady && other.order.Verb != api.OrderManage {
+			continue
+		}
+		concurrent := !other.answered || other.at+other.took >= g.at
+		mayCommitLate := other.result.Code != api.CodeOK && other.at+time.Minute > g.at
+		if concurrent || mayCommitLate {
 			return // the order of the two is unknown
 		}
 	}
@@ -262,15 +299,18 @@ func (r *rules) thawedBy(o *api.Order) {
 // when it resumes, and it does not violate the order.
 func (f *freeze) leftover(o *operation, g *groupTruth) bool {
 	owner := f.owners[g.name]
-	return o.op.Action == api.Stop && f.node == "" && owner != "" && owner != o.n.name && o.n.lapsedWithin(g.def.StopBudget()+2*time.Second)
+	ownedElsewhere := owner != "" && owner != o.n.name
+	if o.op.Action != api.Stop || f.node != "" || !ownedElsewhere {
+		return false
+	}
+	return o.n.lapsedWithin(g.def.StopBudget() + 2*time.Second)
 }
 
 // frozenAt returns the maintenance order that covers the group on the node, if
 // the node has received it.
 func (r *rules) frozenAt(n *node, g *groupTruth) *freeze {
 	for _, f := range r.frozen {
-		if f.covers(g, n) && g.version == 1 && f.lineage == n.disk.stored.Identity.Lineage &&
-			n.daemon != nil && n.daemon.status().Index >= f.index {
+		if f.covers(g, n) && g.version == 1 && f.lineage == n.lineage() && f.appliedBy(n) {
 			return f
 		}
 	}
@@ -279,7 +319,8 @@ func (r *rules) frozenAt(n *node, g *groupTruth) *freeze {
 
 // checkFrozen checks a Start or Stop against I11.
 func (r *rules) checkFrozen(o *operation) {
-	n, w := o.n, r.w
+	n := o.n
+	w := r.w
 	g := r.group(o.op.Group)
 	if len(r.frozen) == 0 || n.daemon.leaving {
 		return
@@ -296,7 +337,7 @@ func (r *rules) checkFrozen(o *operation) {
 			continue
 		}
 		for _, f := range r.frozen {
-			if f.covers(g, other) && f.owners[g.name] == other.name && g.version == 1 && f.lineage == n.disk.stored.Identity.Lineage {
+			if f.pins(g, other) && g.version == 1 && f.lineage == n.lineage() {
 				w.violate("I11", "%s starts %s/%s, which runs on %s and has been in maintenance there for %s",
 					n.name, g.name, o.op.Resource.Name, other.name, w.now-f.at)
 				return
@@ -309,7 +350,8 @@ func (r *rules) checkFrozen(o *operation) {
 func (r *rules) checkAddressExpiry(p *resource) {
 	n := p.n
 	g := r.group(p.group)
-	if len(r.frozen) == 0 || g.version != 1 || n.watchdog.open && n.daemon == nil {
+	resetPending := n.watchdog.open && n.daemon == nil
+	if len(r.frozen) == 0 || g.version != 1 || resetPending {
 		return
 	}
 	for _, other := range r.w.nodes {
@@ -318,8 +360,8 @@ func (r *rules) checkAddressExpiry(p *resource) {
 		}
 	}
 	for _, f := range r.frozen {
-		if f.covers(g, n) && f.owners[g.name] == n.name && p.changed < f.at && f.lineage == n.disk.stored.Identity.Lineage &&
-			(!f.unsure || n.daemon != nil && n.daemon.status().Index >= f.index) {
+		protected := f.pins(g, n) && p.changed < f.at && f.lineage == n.lineage()
+		if protected && (!f.unsure || f.appliedBy(n)) {
 			r.w.violate("I11", "the kernel of %s removes %s, which has been in maintenance for %s", n.name, p.key, r.w.now-f.at)
 			return
 		}

@@ -20,7 +20,8 @@ func (r *rules) applied(n *node, s *protocol.Store) {
 		c = &checkedLog{lineage: st.Identity.Lineage}
 		r.checked[n] = c
 	}
-	if n.witness || c.lineage == "" || len(st.HardState) == 0 || len(s.HardState) == 0 && len(s.Entries) == 0 {
+	logUnchanged := len(s.HardState) == 0 && len(s.Entries) == 0
+	if n.witness || c.lineage == "" || len(st.HardState) == 0 || logUnchanged {
 		return
 	}
 	var hs raftpb.HardState
@@ -81,10 +82,16 @@ func (r *rules) forget(lineage string, last uint64) {
 
 func sameEntry(a, b []byte) bool {
 	var x, y raftpb.Entry
-	return proto.Unmarshal(a, &x) == nil && proto.Unmarshal(b, &y) == nil &&
-		x.GetTerm() == y.GetTerm() && x.GetType() == y.GetType() && bytes.Equal(x.GetData(), y.GetData())
+	if err := proto.Unmarshal(a, &x); err != nil {
+		return false
+	}
+	if err := proto.Unmarshal(b, &y); err != nil {
+		return false
+	}
+	return x.GetTerm() == y.GetTerm() && x.GetType() == y.GetType() && bytes.Equal(x.GetData(), y.GetData())
 }
 
+// sends checks the sender of an outgoing message, and I5 if it is an echo.
 func (r *rules) sends(n *node, e *protocol.Send) {
 	m := &e.Message
 	if m.From != n.nodeName() || m.Boot != n.bootID() || m.Start != n.daemon.start {
@@ -115,13 +122,13 @@ func (r *rules) sends(n *node, e *protocol.Send) {
 	}
 }
 
-// elected checks a new coordinator for the orders that were acknowledged.
+// elected checks that a new coordinator has all acknowledged orders (I6).
 func (r *rules) elected(n *node, lineage string) {
 	if r.w.opts.Trace != nil {
 		n.changed()
 	}
 	if acked := r.acked[lineage]; acked > 0 {
-		// In the same step it may have gone on to another lineage.
+		// It may have switched to another lineage in the same step.
 		if s := n.daemon.status(); s.Index < acked && strings.HasPrefix(lineage, s.LogID) && s.LogID != "" {
 			r.w.violate("I6", "%s coordinates with %d entries applied, though an order in entry %d was acknowledged", n.name, s.Index, acked)
 		}

@@ -14,8 +14,10 @@ import (
 //nolint:gocyclo // a list of rules in their order
 func (g *groupTruth) counts(n *node) bool {
 	strict := n.w.rules.strict(g)
-	if strict && n.stopped && !g.fenced && (g.def.AddressesOnly() || n.watchdog.pauses || !n.watchdog.open) {
-		return false // a suspended machine serves no client; only fencing guarantees more
+	if strict && n.stopped && !g.fenced {
+		if g.def.AddressesOnly() || n.watchdog.pauses || !n.watchdog.open {
+			return false // a suspended machine serves no client; only fencing guarantees more
+		}
 	}
 	if n.falselyOffAt > 0 {
 		return false // it was falsely reported as off
@@ -82,7 +84,7 @@ func (r *rules) recount(group string) {
 func (r *rules) beginOverlap(g *groupTruth, on []*node) {
 	g.overlap = true
 	g.since = r.w.now
-	r.w.alonePossible() // it may be over when the time is up
+	r.w.alonePossible() // records that a node decides alone, which may be over by the deadline
 	g.turn++
 	g.where = ""
 	resumed := g.clean > 0 && g.clean == r.w.now
@@ -101,21 +103,25 @@ func (r *rules) beginOverlap(g *groupTruth, on []*node) {
 				dozed = n.watchdog.timeout
 			}
 		}
-		if !resumed || g.fenced || !g.def.AddressesOnly() && dozed == 0 {
+		endsByItself := g.def.AddressesOnly() || dozed != 0
+		tolerated := resumed && !g.fenced && endsByItself
+		if !tolerated {
 			r.w.violate("I1", "%s requires %s and is on %s", g.name, g.def.Requires, g.where)
 			return
 		}
 		r.w.after(g.def.StopBudget()+time.Second+dozed, func() { r.overlapped(g, turn) })
 		return
 	}
-	if !resumed && r.quiet(2*r.graceWithDrift()+g.def.StopBudget()+10*time.Second) && on[0].upFor(r.graceWithDrift()) && on[1].upFor(r.graceWithDrift()) {
+	grace := r.graceWithDrift()
+	bothUp := on[0].upFor(grace) && on[1].upFor(grace)
+	if !resumed && r.quiet(2*grace+g.def.StopBudget()+10*time.Second) && bothUp {
 		r.w.violate("I1", "%s is on %s, though no node had been silent", g.name, g.where)
 		return
 	}
 	r.w.after(r.overlapLimit(g), func() { r.overlapped(g, turn) })
 }
 
-// measure keeps the time in which no node serves the whole group.
+// measure updates the group's downtime, and how long clients have written to each node.
 func (r *rules) measure(g *groupTruth) {
 	var serving []*node
 	for _, n := range r.w.nodes {
@@ -184,13 +190,17 @@ func (n *node) serves(g *groupTruth) bool {
 
 // checkKeptCopy checks I17 when one of two nodes that serve a group stops it.
 func (r *rules) checkKeptCopy(o *operation) {
-	n, g := o.n, r.group(o.op.Group)
+	n := o.n
+	g := r.group(o.op.Group)
 	storage := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
-	if !storage || g.version != 1 || !n.serves(g) || n.daemon.leaving || len(g.failedAt) > 0 {
+	if !storage || g.version != 1 || !n.serves(g) {
+		return
+	}
+	if n.daemon.leaving || len(g.failedAt) > 0 {
 		return
 	}
 	if n.lapsedWithin(r.w.now - g.since) {
-		return // it has gone on without a lease (no_quorum = "ignore"), and the majority's decision stands
+		return // it has continued without a lease (no_quorum = "ignore"), and the majority's decision stands
 	}
 	replicated := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Replicated })
 	if movesByItself(g.def) && !replicated {
@@ -236,17 +246,19 @@ func (r *rules) overlapLimit(g *groupTruth) time.Duration {
 	return limit
 }
 
-// alonePossible reports whether one of two voters may go on alone, by the
+// alonePossible reports whether one of two voters may continue without its peer, by the
 // operator's file or by an older configuration still in force. It is also true
 // for the time of a heal after the last node of a larger cluster has done so.
+// As a side effect it records when it last saw such a node.
 func (w *World) alonePossible() bool {
 	if w.anywhere(func(c *config.Cluster) bool { return len(c.Voters()) == 2 && c.TwoNode == config.Takeover }) {
 		return true
 	}
-	if w.file.TwoNode == config.Takeover && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.daemon != nil && n.daemon.status().Alone }) {
+	alone := func(n *node) bool { return n.daemon != nil && n.daemon.status().Alone }
+	if w.file.TwoNode == config.Takeover && slices.ContainsFunc(w.nodes, alone) {
 		w.rules.aloneAt = w.now
 	}
-	return w.rules.aloneAt > 0 && w.now-w.rules.aloneAt < w.healTime()+w.rules.graceWithDrift()
+	return w.recent(w.rules.aloneAt, w.healTime()+w.rules.graceWithDrift())
 }
 
 // votes returns the voters as the node knows them. Lost nodes drop out over
@@ -278,41 +290,49 @@ func (n *node) inForce() *config.Cluster {
 
 // strict reports whether the group must never be on two nodes, not even for a moment.
 func (r *rules) strict(g *groupTruth) bool {
+	if g.strict {
+		// The value of the newest grant counts. But if two voters may each continue
+		// alone, no lease expires and "quorum" is rejected, so that value is stale.
+		stale := g.def.Requires == config.RequiresNothing && r.w.alonePossible()
+		if !stale {
+			return true
+		}
+	}
 	f := &r.w.file
-	// The value of the newest grant counts. But if two voters may each continue
-	// alone, no node lapses and "quorum" is refused, so that value is left over.
-	former := func() bool { return g.def.Requires == config.RequiresNothing && r.w.alonePossible() }
-	return g.strict && !former() || f.TwoNode == config.TwoNodeFence && len(f.Nodes) == 2 &&
-		len(f.Voters()) == 2 && f.BootAlone != config.BootTakeover && !r.fencing.altered
+	fencingPair := f.TwoNode == config.TwoNodeFence && len(f.Nodes) == 2 && len(f.Voters()) == 2
+	return fencingPair && f.BootAlone != config.BootTakeover && !r.fencing.altered
 }
 
+// overlapped runs at the deadline of an overlap. It reports a violation of I1, or extends the deadline.
 func (r *rules) overlapped(g *groupTruth, turn uint64) {
 	if !g.overlap || g.turn != turn {
 		return
 	}
 	w := r.w
+	recheck := func() { r.overlapped(g, turn) }
 	if r.everFrozen && slices.ContainsFunc(w.nodes, (*node).frozenByItself) {
 		// A group in maintenance is never stopped.
 		g.keptBoth = w.now
-		w.after(time.Second, func() { r.overlapped(g, turn) })
+		w.after(time.Second, recheck)
 		return
 	}
 	limit := r.overlapLimit(g)
+	ignoresQuorum := func(c *config.Cluster) bool { return c.NoQuorum == config.QuorumIgnore }
 	if r.strict(g) {
 		limit = g.def.StopBudget() + time.Second
-	} else if w.alonePossible() || w.anywhere(func(c *config.Cluster) bool { return c.NoQuorum == config.QuorumIgnore }) {
+	} else if w.alonePossible() || w.anywhere(ignoresQuorum) {
 		// Both may decide for themselves until they meet again.
 		limit += w.healTime()
 		if !r.quiet(limit) || slices.ContainsFunc(w.nodes, func(n *node) bool { return n.powered && !n.upFor(limit) }) {
-			w.after(500*time.Millisecond, func() { r.overlapped(g, turn) })
+			w.after(500*time.Millisecond, recheck)
 			return
 		}
 	} else if r.fencing.altered && !r.quiet(limit+w.healTime()) {
-		w.after(500*time.Millisecond, func() { r.overlapped(g, turn) }) // a new configuration may have ended that only now
+		w.after(500*time.Millisecond, recheck) // a new configuration may have ended that only now
 		return
 	}
 	if left := g.keptBoth + limit - w.now; g.keptBoth > g.since && left > 0 {
-		w.after(left, func() { r.overlapped(g, turn) })
+		w.after(left, recheck)
 		return
 	}
 	w.violate("I1", "%s has been on %s for %s; the limit is %s", g.name, g.where, w.now-g.since, limit)

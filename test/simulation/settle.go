@@ -163,13 +163,20 @@ func (w *World) SettleWithout(away []*node) {
 // an empty disk and the other has restarted since that disk was lost, or when one has an obsolete backup.
 func (w *World) confirmEmptyPeer() {
 	for _, n := range w.nodes {
-		if w.violation != nil || !n.awake() || n.disk.lost == 0 && !n.disk.obsolete || n.daemon.status().LogID != "" {
+		if w.violation != nil || !n.awake() {
 			continue
 		}
-		if !slices.ContainsFunc(w.nodes, func(peer *node) bool {
-			return peer.awake() && peer.daemon.begun >= n.disk.lost && peer.daemon.status().LogID != "" &&
-				peer.inForce().TwoNode == config.StopAlone && len(peer.inForce().Voters()) == 2
-		}) {
+		storeLost := n.disk.lost != 0 || n.disk.obsolete
+		if !storeLost || n.daemon.status().LogID != "" {
+			continue
+		}
+		blocked := func(peer *node) bool {
+			if !peer.awake() || peer.daemon.begun < n.disk.lost || peer.daemon.status().LogID == "" {
+				return false
+			}
+			return peer.inForce().TwoNode == config.StopAlone && len(peer.inForce().Voters()) == 2
+		}
+		if !slices.ContainsFunc(w.nodes, blocked) {
 			continue
 		}
 		_ = n.crash()
@@ -191,7 +198,7 @@ func (w *World) confirm(n *node) {
 			}
 			answer := w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
 			w.Run(10 * time.Second)
-			if answer.answered && answer.result.Code == api.CodeOK {
+			if answer.succeeded() {
 				return
 			}
 		}
@@ -199,7 +206,7 @@ func (w *World) confirm(n *node) {
 	}
 }
 
-// unguarded reports whether a group cannot start on a node for want of a watchdog.
+// unguarded reports whether a group cannot start on a node because it has no watchdog.
 func (w *World) unguarded(n *node, g *config.Group) bool {
 	if !n.watchdog.none && (n.daemon == nil || n.daemon.feeds) {
 		return false
@@ -208,9 +215,9 @@ func (w *World) unguarded(n *node, g *config.Group) bool {
 	if n.daemon != nil {
 		f = n.inForce()
 	}
-	guarded := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive }) ||
-		g.Requires == config.RequiresFencing &&
-			slices.ContainsFunc(f.Devices(n.name), func(d config.FenceDevice) bool { return d.Agent == config.FenceWatchdog })
+	storage := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
+	isWatchdog := func(d config.FenceDevice) bool { return d.Agent == config.FenceWatchdog }
+	guarded := storage || g.Requires == config.RequiresFencing && slices.ContainsFunc(f.Devices(n.name), isWatchdog)
 	needed := f.Watchdog.Mode == config.WatchdogRequired || f.Watchdog.Enabled() && g.Requires == config.RequiresQuorum
 	return guarded && needed
 }
@@ -257,7 +264,9 @@ func (w *World) retire() {
 		_ = n.crash()
 		retired = true
 		w.Run(2*w.timing.Deadtime + 2*time.Second)
-		if at := w.anyNode(); at != nil && slices.ContainsFunc(at.daemon.status().Nodes, func(s api.NodeStatus) bool { return s.Name == n.name }) {
+		at := w.anyNode()
+		isRetired := func(s api.NodeStatus) bool { return s.Name == n.name }
+		if at != nil && slices.ContainsFunc(at.daemon.status().Nodes, isRetired) {
 			w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
 			w.Run(2*w.timing.Deadtime + 2*time.Second)
 		}
@@ -330,7 +339,8 @@ func (w *World) rejoin() {
 		if n.daemon == nil && n.disk.removed && n.mayBeReplaced() {
 			n.disk = disk{life: n.disk.life + 1, lost: n.ended}
 		}
-		if n.powered && n.daemon == nil && n.listed() && !slices.Contains(w.away, n) && w.violation == nil {
+		canStart := n.powered && n.daemon == nil && n.listed()
+		if canStart && !slices.Contains(w.away, n) && w.violation == nil {
 			w.rules.disturb()
 			_ = n.startDaemon()
 		}
@@ -357,12 +367,14 @@ func (w *World) cleanup(group string) {
 			return
 		}
 		answer = w.order(n, api.Order{Verb: api.OrderCleanup, Group: group})
-		for end := w.now + 5*w.timing.Deadtime + 2*time.Second; w.now < end && !answer.answered && w.violation == nil; {
+		end := w.now + 5*w.timing.Deadtime + 2*time.Second
+		for w.now < end && !answer.answered && w.violation == nil {
 			w.Run(w.timing.Keepalive)
 		}
-		if w.violation != nil || answer.done(w) || w.away != nil && answer.answered && answer.result.Code == api.CodeOK ||
-			answer.result.Code == api.CodeNoSuch {
-			return // 105: it is no longer configured
+		accepted := answer.done(w) || w.away != nil && answer.succeeded()
+		groupRemoved := answer.result.Code == api.CodeNoSuch
+		if w.violation != nil || accepted || groupRemoved {
+			return
 		}
 		w.Run(w.timing.Deadtime)
 	}
@@ -370,10 +382,14 @@ func (w *World) cleanup(group string) {
 		group, w.now-w.rules.disturbedAt, answer.result.Code, answer.result.Text)
 }
 
+// acceptsOrders reports whether an operator can give orders at the node.
+func (n *node) acceptsOrders() bool { return n.awake() && n.wanted() && !n.witness }
+
+// anyNode draws a node that accepts orders. It returns nil if there is none.
 func (w *World) anyNode() *node {
 	var up []*node
 	for _, n := range w.nodes {
-		if n.awake() && n.wanted() && !n.witness {
+		if n.acceptsOrders() {
 			up = append(up, n)
 		}
 	}
@@ -391,7 +407,7 @@ func (w *World) anyNode() *node {
 func (w *World) member() *node {
 	n := w.anyNode()
 	for _, other := range w.nodes {
-		if n != nil && n.daemon.status().Coordinator == "" && other.awake() && other.wanted() && !other.witness {
+		if n != nil && n.daemon.status().Coordinator == "" && other.acceptsOrders() {
 			n = other
 		}
 	}
@@ -433,8 +449,8 @@ func (w *World) checkRest() *Violation {
 	// for what another manager runs of a group that was never applied.
 	for _, n := range w.nodes {
 		for _, r := range n.resources {
-			if r.present() && !r.foreign && w.rules.group(r.group).failedAt[n.name] == 0 &&
-				!slices.ContainsFunc(first.Groups, func(g api.GroupStatus) bool { return g.Name == r.group }) {
+			configured := slices.ContainsFunc(first.Groups, func(g api.GroupStatus) bool { return g.Name == r.group })
+			if r.present() && !r.foreign && w.rules.group(r.group).failedAt[n.name] == 0 && !configured {
 				return w.notAtRest("%s runs on %s, but its group has been removed", r.key, n.name)
 			}
 		}
@@ -493,15 +509,15 @@ func (w *World) checkGroup(first *api.Status, gs *api.GroupStatus) *Violation {
 		return w.notAtRest("%s/%s has not been monitored since it last changed", gs.Name, address)
 	}
 	on, can := w.locate(first, gs, def)
-	why := make([]string, 0, len(gs.Why))
+	var texts []string
 	for _, r := range gs.Why {
-		why = append(why, r.Node+" "+string(r.Code)+": "+r.Text)
+		texts = append(texts, r.Node+" "+string(r.Code)+": "+r.Text)
 	}
-	reasons := strings.Join(why, "; ")
+	reasons := strings.Join(texts, "; ")
 	whole := fmt.Sprintf("(%d of %d)", len(def.Resources), len(def.Resources))
+	runnable := gs.Wanted && len(can) > 0 && w.prerequisitesRun(&def)
 	switch {
-	case !gs.Wanted || len(can) == 0 || !w.prerequisitesRun(&def) || w.crowdedOut(first, gs.Name) ||
-		slices.ContainsFunc(gs.Why, func(r api.Reason) bool { return r.Code == placement.ReasonHalted }):
+	case !runnable || w.crowdedOut(first, gs.Name) || hasReason(gs, placement.ReasonHalted):
 		if len(on) > 0 {
 			return w.notAtRest("%s should not run (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, can, strings.Join(on, ", "))
 		}
@@ -537,8 +553,10 @@ func (w *World) locate(first *api.Status, gs *api.GroupStatus, def config.Group)
 		standby := slices.ContainsFunc(first.Nodes, func(s api.NodeStatus) bool { return s.Name == n.name && s.Standby })
 		// A group keeps running if it started before a watchdog was required.
 		stays := w.rules.fencing.altered && n.name == gs.Owner && running == len(def.Resources)
-		if slices.Contains(def.Nodes, n.name) && !banned && !standby && !slices.Contains(w.away, n) && (stays || !w.unguarded(n, &def)) &&
-			w.electable(gs, n) {
+		if !slices.Contains(def.Nodes, n.name) || banned || standby || slices.Contains(w.away, n) {
+			continue
+		}
+		if (stays || !w.unguarded(n, &def)) && w.electable(gs, n) {
 			can = append(can, n.name)
 		}
 	}

@@ -23,7 +23,8 @@ func (w *World) timingOf(c *config.Cluster) auditedTiming {
 
 // mayUse makes the rules allow for the timing of a configuration.
 func (w *World) mayUse(c *config.Cluster) {
-	t, o := &w.timing, w.timingOf(c)
+	t := &w.timing
+	o := w.timingOf(c)
 	t.Keepalive = max(t.Keepalive, o.Keepalive)
 	t.Deadtime = max(t.Deadtime, o.Deadtime)
 	t.Initdead = max(t.Initdead, o.Initdead)
@@ -31,13 +32,17 @@ func (w *World) mayUse(c *config.Cluster) {
 	t.doubted = w.now
 }
 
-// watchTiming goes back to the file's timing, once all daemons have been using it for longer than
-// anything lasts that has begun under another.
+// watchTiming reverts to the file's timing once all daemons use it, and every lease and heal that began
+// under another timing must have ended.
 func (w *World) watchTiming() {
 	if !w.retimed {
 		return
 	}
-	settled := protocol.Timing{Keepalive: w.file.Keepalive, Deadtime: w.file.Deadtime, Grace: w.file.Timing().Grace(max(config.Slack, 4*slowestStore))}
+	settled := protocol.Timing{
+		Keepalive: w.file.Keepalive,
+		Deadtime:  w.file.Deadtime,
+		Grace:     w.file.Timing().Grace(max(config.Slack, 4*slowestStore)),
+	}
 	for _, n := range w.nodes {
 		if n.daemon == nil {
 			continue
@@ -54,16 +59,22 @@ func (w *World) watchTiming() {
 
 // setTiming sets a key of the timing, and reports whether it is one.
 func setTiming(c *config.Cluster, key, value string) (ok bool, err error) {
-	at := map[string]*time.Duration{"keepalive": &c.Keepalive, "deadtime": &c.Deadtime, "warntime": &c.Warntime, "initdead": &c.Initdead}[key]
-	switch _, known := profiles[value]; {
-	case at != nil:
-		*at, err = time.ParseDuration(value)
-	case key != "profile":
-		return false, nil
-	case !known:
-		err = fmt.Errorf("unknown profile %q", value)
-	default:
+	switch key {
+	case "keepalive":
+		c.Keepalive, err = time.ParseDuration(value)
+	case "deadtime":
+		c.Deadtime, err = time.ParseDuration(value)
+	case "warntime":
+		c.Warntime, err = time.ParseDuration(value)
+	case "initdead":
+		c.Initdead, err = time.ParseDuration(value)
+	case "profile":
+		if _, known := profiles[value]; !known {
+			return true, fmt.Errorf("unknown profile %q", value)
+		}
 		c.Profile = value
+	default:
+		return false, nil
 	}
 	return true, err
 }
@@ -83,7 +94,8 @@ func completeTiming(c *config.Cluster) {
 
 // retime replaces the timing in the operator's file.
 func (c *command) retime() error {
-	w, f := c.w, &c.w.file
+	w := c.w
+	f := &c.w.file
 	f.Profile = "normal"
 	f.Keepalive = 0
 	f.Deadtime = 0
@@ -100,7 +112,8 @@ func (c *command) retime() error {
 	if !w.given["fence_delay"] && len(f.Fencing) > 0 {
 		f.FenceDelay = f.Deadtime + 10*time.Second
 	}
-	w.retimed, w.ops.newest[f.Digest()] = true, *f
+	w.retimed = true
+	w.ops.newest[f.Digest()] = *f
 	w.mayUse(f)
 	return err
 }
@@ -127,7 +140,7 @@ func (d *draw) timings(seed uint64) {
 	first := config.Timing{Keepalive: d.k, Deadtime: d.dead}
 	for range 1 + d.r.IntN(2) {
 		d.set++
-		at := 5*time.Second + time.Duration(d.r.Int64N(int64(d.s.Length-5*time.Second)))
+		at := 5*time.Second + d.upTo(d.s.Length-5*time.Second)
 		next := d.retime(at, d.timing())
 		grace := max(graceOf(first), graceOf(next))
 		for range d.r.IntN(3) {
@@ -136,9 +149,9 @@ func (d *draw) timings(seed uint64) {
 		if d.chance(0.3) {
 			next = d.retime(at+d.pointOfChange(grace), d.timing())
 		}
-		// Many short beats cost too much in a long run.
+		// Frequent heartbeats cost too much CPU in a long run.
 		if next.Keepalive < first.Keepalive/2 || d.chance(0.3) {
-			back := at + grace + time.Duration(d.r.Int64N(int64(3*grace)))
+			back := at + grace + d.upTo(3*grace)
 			d.retime(back, first)
 			d.duringChange(back, grace)
 		}
@@ -160,7 +173,7 @@ func (d *draw) retime(at time.Duration, t config.Timing) config.Timing {
 // pointOfChange draws a time since a change began: between its steps, which take milliseconds, or
 // while it waits for leases to run out.
 func (d *draw) pointOfChange(grace time.Duration) time.Duration {
-	return 2*time.Millisecond + time.Duration(d.r.Int64N(int64(pick(d, 30*time.Millisecond, 100*time.Millisecond, 300*time.Millisecond, grace))))
+	return 2*time.Millisecond + d.upTo(pick(d, 30*time.Millisecond, 100*time.Millisecond, 300*time.Millisecond, grace))
 }
 
 // duringChange draws a fault that begins just before a change, or at some point of it.
@@ -170,11 +183,14 @@ func (d *draw) duringChange(change, grace time.Duration) {
 		d.at = max(change-d.pointOfChange(grace), 5*time.Second)
 	}
 	n := pick(d, d.nodes...)
-	pick(d, d.power, d.daemon, d.oneway, d.lossy, d.cut, func(n string) {
+	isolate := func(n string) {
 		d.do(d.at, "cut %s", n)
 		d.do(d.at+2*grace+d.lasts(), "heal %s", n)
-	}, func(n string) {
+	}
+	leave := func(n string) {
 		d.do(d.at, "leave %s", n)
-		d.do(d.at+time.Duration(d.r.Int64N(int64(2*grace))), "restart %s", n)
-	})(n)
+		d.do(d.at+d.upTo(2*grace), "restart %s", n)
+	}
+	fault := pick(d, d.power, d.daemon, d.oneway, d.lossy, d.cut, isolate, leave)
+	fault(n)
 }

@@ -24,7 +24,7 @@ import (
 //	failures GROUP      counted failures
 //	history [WORD…]     what the log of the first running node tells, with these words in it
 //	data GROUP          what the servers of its database truly do and have
-//	outage GROUP        how long it was nowhere whole, since the last outage
+//	outage GROUP        its downtime since the last such query
 //
 // Each event is printed in the block in which it happens, with the seconds
 // since that block began. A broken rule is printed as VIOLATION.
@@ -92,8 +92,14 @@ func (p *player) command(line string) {
 	w := p.w
 	words, _ := split(line)
 	query := map[string]func([]string) error{
-		"status": p.status, "why": p.why, "owners": p.owners, "log": p.log, "history": p.history, "failures": p.failures, "outage": p.outage,
-		"data": p.data,
+		"status":   p.status,
+		"why":      p.why,
+		"owners":   p.owners,
+		"log":      p.log,
+		"history":  p.history,
+		"failures": p.failures,
+		"outage":   p.outage,
+		"data":     p.data,
 	}[words[0]]
 	var err error
 	func() {
@@ -115,7 +121,7 @@ func (p *player) command(line string) {
 	}
 }
 
-// state asks a node's core.
+// state returns the status of the named node, or of the first one that runs.
 func (p *player) state(words []string) (*api.Status, error) {
 	if len(words) > 0 {
 		n, err := p.w.find(words[0])
@@ -291,9 +297,14 @@ func (p *player) owners([]string) error {
 	return nil
 }
 
+// matchesFilter reports whether line contains any of the words. Without words, every line matches.
+func matchesFilter(line string, words []string) bool {
+	return len(words) == 0 || slices.ContainsFunc(words, func(word string) bool { return strings.Contains(line, word) })
+}
+
 func (p *player) log(words []string) error {
 	for _, line := range p.w.log {
-		if len(words) == 0 || slices.ContainsFunc(words, func(word string) bool { return strings.Contains(line, word) }) {
+		if matchesFilter(line, words) {
 			p.printf("%s", line)
 		}
 	}
@@ -312,7 +323,7 @@ func (p *player) history(words []string) error {
 		}
 		for _, note := range h.History() {
 			line := string(note.Kind) + " " + note.Text
-			if len(words) == 0 || slices.ContainsFunc(words, func(word string) bool { return strings.Contains(line, word) }) {
+			if matchesFilter(line, words) {
 				p.printf("%s", line)
 			}
 		}

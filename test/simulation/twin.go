@@ -19,8 +19,16 @@ func (c *command) clone() error {
 		return fmt.Errorf("%s has a twin already", n.name)
 	}
 	n.twin = &node{
-		w: n.w, id: n.id, name: n.name + "-twin", original: n, witness: n.witness, file: n.file, disk: disk{stored: n.contents()},
-		byKey: map[string]*resource{}, faults: map[string]*resourceFaults{}, failing: map[string]bool{},
+		w:         n.w,
+		id:        n.id,
+		name:      n.name + "-twin",
+		original:  n,
+		witness:   n.witness,
+		file:      n.file,
+		disk:      disk{stored: n.contents()},
+		byKey:     map[string]*resource{},
+		faults:    map[string]*resourceFaults{},
+		failing:   map[string]bool{},
 		exactCopy: c.next() == "exact",
 	}
 	n.w.byName[n.twin.name] = n.twin
@@ -56,7 +64,10 @@ func (n *node) hardware() string {
 
 // receiver returns the machine that gets the packets for a node.
 func (n *node) receiver() *node {
-	if n != nil && n.twin != nil && n.twin.powered && (n.twinHasAddress || !n.powered) {
+	if n == nil || n.twin == nil {
+		return n
+	}
+	if n.twin.powered && (n.twinHasAddress || !n.powered) {
 		return n.twin
 	}
 	return n
@@ -94,7 +105,7 @@ func (d *draw) replacement(seed uint64) {
 	d.do(at, "operator confirm %s %s", n, other)
 	at += time.Second
 	d.do(at, "order %s replace %s", other, n)
-	soon := at + time.Duration(d.r.Int64N(int64(pick(d, 20*time.Millisecond, 3*d.k))))
+	soon := at + d.upTo(pick(d, 20*time.Millisecond, 3*d.k))
 	d.do(soon, "%s %s", pick(d, "crash", "kill", "cut", "pause"), pick(d, d.nodes...))
 	at += pick(d, 10*time.Millisecond, time.Second, d.lasts())
 	d.do(at, "replace %s", n)

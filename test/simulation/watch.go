@@ -12,7 +12,7 @@ import (
 // Addresses have no monitor interval. As in package resources, a daemon remembers how the last monitor of each
 // address ended. After a change of the network it sends a Suspect for the groups where one would end differently.
 
-// finding is how a monitor ends.
+// finding is the result of a monitor operation.
 type finding struct {
 	outcome api.Outcome
 	reason  string

@@ -21,7 +21,7 @@ type watchdog struct {
 	timeout time.Duration
 	fed     time.Duration // true time
 	until   clock.Instant // the newest Feed of the daemon that feeds it
-	turn    uint64        // rises when it is opened or closed
+	turn    uint64        // incremented when it is opened or closed
 }
 
 // defaultWatchdogTimeout is the driver's default.
@@ -29,7 +29,8 @@ const defaultWatchdogTimeout = 15 * time.Second
 
 // arm opens the watchdog, feeds it once and answers.
 func (n *node) arm(c config.Watchdog) {
-	g, d := &n.watchdog, n.daemon
+	g := &n.watchdog
+	d := n.daemon
 	if g.none {
 		n.deliverSoon(protocol.WatchdogArmed{Reason: "there is no " + c.Device})
 		return
@@ -87,8 +88,10 @@ func (n *node) watchdogLater(d time.Duration) {
 // watchdogTick feeds the watchdog if the daemon may, or resets the machine when it
 // expires.
 func (n *node) watchdogTick(e *event) {
-	g, w := &n.watchdog, n.w
-	if !n.powered || !g.open || e.life != g.turn || n.stopped && g.pauses {
+	g := &n.watchdog
+	w := n.w
+	paused := n.stopped && g.pauses
+	if !n.powered || !g.open || e.life != g.turn || paused {
 		return
 	}
 	if n.awake() && n.daemon.feeds && !n.clocks().Reached(g.until) {
@@ -118,7 +121,7 @@ func (n *node) resumeWatchdog(pause time.Duration) {
 func (n *node) deliverSoon(ev protocol.Event) {
 	life := n.daemon.life
 	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evOn, node: n, fn: func() {
-		if n.daemon != nil && n.daemon.life == life {
+		if n.runsDaemon(life) {
 			n.deliver(ev)
 		}
 	}})
@@ -152,8 +155,6 @@ func (c *command) watchdog() error {
 	return nil
 }
 
-// ---- ping hosts
-
 // dampening is how long a change of ping reachability must last to be reported.
 const dampening = 5 * time.Second
 
@@ -173,12 +174,16 @@ func (n *node) pingChanged(ok bool) {
 // pingLater reports the ping state after a delay, unless it has changed
 // meanwhile.
 func (n *node) pingLater(after time.Duration) {
-	life, was := n.daemon.life, n.noPing
+	life := n.daemon.life
+	was := n.noPing
 	n.w.push(after, event{kind: evOn, node: n, fn: func() {
-		if n.daemon == nil || n.daemon.life != life || n.noPing != was {
+		if !n.runsDaemon(life) || n.noPing != was {
 			return
 		}
-		word := map[bool]string{false: "up", true: "down"}[was]
+		word := "up"
+		if was {
+			word = "down"
+		}
 		if n.daemon.pinged == word {
 			return
 		}

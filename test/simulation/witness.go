@@ -15,16 +15,19 @@ import (
 	"haven/config/key"
 )
 
-// A witness has neither the node key nor the whole file. I19 checks what it gets, and forge plays its thief.
+// A witness has neither the node key nor the whole file. I19 checks what it receives, and forge simulates an attacker who controls it.
 
 func nodeKey(number byte) key.Key { return key.FromSecret([key.Size]byte{number}) }
 
-// equip gives a starting daemon what its role allows.
+// equip gives a starting daemon the keys and the part of the configuration that its role allows.
 func (n *node) equip(opts *protocol.Options) {
 	opts.Sealer = n.w.keys
 	if n.witness {
 		public := n.file.Public()
-		opts.Config, opts.Digest, opts.Source, opts.Sealer = *public, public.Digest(), "", key.NewRing(n.w.keys.Keys().Witness())
+		opts.Config = *public
+		opts.Digest = public.Digest()
+		opts.Source = ""
+		opts.Sealer = key.NewRing(n.w.keys.Keys().Witness())
 	}
 }
 
@@ -36,7 +39,10 @@ func (c *command) rotate() error {
 }
 
 // private matches the JSON of everything that may hold a password or a command, and what agents say here.
-var private = []string{`"args"`, `"params"`, `"source"`, `"targets"`, `"verb"`, `::`, `the start fails`, `the stop fails`, `is missing`}
+var private = []string{
+	`"args"`, `"params"`, `"source"`, `"targets"`, `"verb"`, `::`,
+	`the start fails`, `the stop fails`, `is missing`,
+}
 
 // keepsSecrets checks I19 for a message.
 func (r *rules) keepsSecrets(from *node, e *protocol.Send) {
@@ -50,7 +56,10 @@ func (r *rules) keepsSecrets(from *node, e *protocol.Send) {
 			r.w.violate("I19", "the witness %s acts as a coordinator, or gives an order", from.name)
 		}
 	}
-	if to := r.w.byName[e.To]; to == nil || !to.witness || m.Heartbeat != nil || m.Echo != nil || m.Hello != nil {
+	if to := r.w.byName[e.To]; to == nil || !to.witness {
+		return
+	}
+	if m.Heartbeat != nil || m.Echo != nil || m.Hello != nil {
 		return
 	}
 	plain := slices.Concat(m.Raft, m.PublicState)
@@ -68,7 +77,7 @@ func (r *rules) keepsSecrets(from *node, e *protocol.Send) {
 	}
 }
 
-// forge sends a node what a stolen witness would, to stop a group or to be rid of the node.
+// forge sends what a compromised witness would send to stop a group or to evict the node.
 func (c *command) forge() error {
 	thief, err := c.node()
 	if err != nil {
@@ -101,8 +110,16 @@ func (n *node) forge(m *protocol.Message, victim *node, kind, group string) erro
 	case "order":
 		m.Forward = order
 	case "entry":
-		m.Raft = marshal(&raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(n.disk.stored.Identity.RaftID), To: new(victim.disk.stored.Identity.RaftID),
-			Term: entry.Term, LogTerm: &term, Index: &last, Commit: entry.Index, Entries: []*raftpb.Entry{entry}})
+		m.Raft = marshal(&raftpb.Message{
+			Type:    raftpb.MsgApp.Enum(),
+			From:    new(n.disk.stored.Identity.RaftID),
+			To:      new(victim.disk.stored.Identity.RaftID),
+			Term:    entry.Term,
+			LogTerm: &term,
+			Index:   &last,
+			Commit:  entry.Index,
+			Entries: []*raftpb.Entry{entry},
+		})
 	case "handover":
 		unsealed := marshal(&raftpb.Message{Entries: []*raftpb.Entry{entry}, Commit: entry.Index})
 		m.Handover = &protocol.Handover{After: api.Position{Term: term, Index: last}, Entries: [][]byte{unsealed}}

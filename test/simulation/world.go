@@ -76,20 +76,20 @@ type World struct {
 	retimed   bool // the timing in the file has been changed
 	nodes     []*node
 	byName    map[string]*node
-	given     map[string]bool // options of the file that the operator has given
+	given     map[string]bool // options that the script has set explicitly
 	snapshots uint64          // applied entries between snapshots; 0: the default
-	limited   map[string]bool // groups with nodes of their own
+	limited   map[string]bool // groups with an explicit list of nodes
 	net       network
 	fences    fences
 	databases map[string]*database // by group
-	away      []*node              // those that stay off while the others come to rest
+	away      []*node              // nodes that stay off during SettleWithout
 	ops       operators
 	rules     rules
 	keys      *key.Ring // of all nodes
 	rotations byte
 
-	// atWrite is called right before a transaction is on a disk and right after,
-	// before the core hears of it; true: the machine has lost its power.
+	// atWrite is called just before and just after a transaction reaches the disk,
+	// before the core is notified. It returns true if it has cut the node's power.
 	atWrite func(*node) bool
 
 	log       []string // notices since the last log command, while Trace is set
@@ -105,9 +105,16 @@ func NewWorld(opts Options) *World {
 	if opts.New == nil {
 		opts.New = realCore
 	}
-	w := &World{opts: opts, atWrite: func(*node) bool { return false }, byName: map[string]*node{}, given: map[string]bool{}, limited: map[string]bool{}}
-	w.digest, w.keys = w.file.Digest, key.NewRing(key.Keys{nodeKey(0)})
-	w.databases = map[string]*database{}
+	w := &World{
+		opts:      opts,
+		byName:    map[string]*node{},
+		given:     map[string]bool{},
+		limited:   map[string]bool{},
+		databases: map[string]*database{},
+		keys:      key.NewRing(key.Keys{nodeKey(0)}),
+		atWrite:   func(*node) bool { return false },
+	}
+	w.digest = w.file.Digest
 	w.seed()
 	w.rules.init(w)
 	w.ops.init()
@@ -122,6 +129,9 @@ func (w *World) seed() {
 
 // Now is the true time since the world began.
 func (w *World) Now() time.Duration { return w.now }
+
+// recent reports whether at is less than d ago. A zero time means never.
+func (w *World) recent(at, d time.Duration) bool { return at > 0 && w.now-at < d }
 
 // Steps is how many events cores have been given.
 func (w *World) Steps() uint64 { return w.steps }
